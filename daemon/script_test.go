@@ -3,6 +3,7 @@ package daemon_test
 import (
 	"context"
 	"database/sql"
+	"encoding/csv"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -49,6 +51,7 @@ func TestScript(t *testing.T) {
 			"exit":       exitCommand,
 			"same-json":  sameJSON,
 			"sqlite":     sqlite,
+			"sum":        sumCommand,
 		},
 		Setup: func(env *testscript.Env) error {
 			env.Setenv("GORACE", promptRace)
@@ -95,6 +98,24 @@ func eventually(ts *testscript.TestScript, neg bool, args []string) {
 		if time.Now().After(deadline) {
 			ts.Fatalf("no output that matches %s within %s", pattern, patience)
 		}
+	}
+}
+
+// sumCommand is the script command `sum COLUMN TOTAL`: a column of the CSV on standard output comes to so much, in however many rows.
+func sumCommand(ts *testscript.TestScript, neg bool, args []string) {
+	if neg || len(args) != 2 {
+		ts.Fatalf("usage: sum COLUMN TOTAL")
+	}
+	rows, err := csv.NewReader(strings.NewReader(ts.ReadFile("stdout"))).ReadAll()
+	ts.Check(err)
+	column, total := slices.Index(rows[0], args[0]), 0
+	for _, row := range rows[1:] {
+		n, err := strconv.Atoi(row[column])
+		ts.Check(err)
+		total += n
+	}
+	if strconv.Itoa(total) != args[1] {
+		ts.Fatalf("%s comes to %d, want %s", args[0], total, args[1])
 	}
 }
 
