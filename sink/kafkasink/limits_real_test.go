@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -373,5 +374,28 @@ func TestHead(t *testing.T) {
 	fails = batch.NewError(batch.Transient, batch.CodeUnavailable, "schema registry", errors.New("it is away"), "start it")
 	if _, err := s.Claim(t.Context(), 1); batch.CodeOf(err) != batch.CodeUnavailable || batch.KindOf(err) != batch.Transient {
 		t.Errorf("a registry that is away: %v", err)
+	}
+}
+
+// TestRule7ProgressIsRefreshed: the progress lies in a group of its own, and is written again while no batch comes, also after that has failed once.
+func TestRule7ProgressIsRefreshed(t *testing.T) {
+	p := newTopic(t, testenv.Kafka(t), 1)
+	s := p.claimed(1).(*Sink)
+	p.deliver(s, output(1, 1, value("a")))
+	p.claimed(1) // takes the producer's id away
+	if s.again(); s.client != nil {
+		t.Fatal("a producer that was fenced has written")
+	}
+	if s.again(); s.client == nil {
+		t.Fatal("one failure has ended the refreshes")
+	}
+	p.holds("a")
+	gone, err := kadm.NewClient(s.client).DeleteGroup(t.Context(), "tridentd.sink."+p.cfg.Pipeline+".out")
+	must(t, errors.Join(err, gone.Err))
+	s.again()
+	got, err := s.Claim(t.Context(), 1)
+	must(t, err)
+	if got != (sink.Progress{Txid: 1, Epoch: 1, Chain: 1}) {
+		t.Errorf("after the group was lost: %+v", got)
 	}
 }

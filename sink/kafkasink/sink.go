@@ -25,6 +25,7 @@ type Sink struct {
 	mu       sync.Mutex
 	client   *kgo.Client   // of the claim; nil before the first, and after a failure
 	progress sink.Progress // as the group holds it; valid if there is a client
+	lapsed   bool          // a refresh has failed, and nobody has claimed the sink since
 	open     *sink.Progress
 	txid     batch.Txid // that records without a key are placed by
 	head     []byte     // in front of each value
@@ -64,7 +65,13 @@ func (s *Sink) Progress(ctx context.Context) (sink.Progress, error) {
 func (s *Sink) Claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	return s.claim(ctx, epoch)
+}
+
+// claim is Claim. REQUIRES: s.mu is held.
+func (s *Sink) claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, error) {
 	s.drop()
+	s.lapsed = false
 	// A predecessor's transaction is settled before the brokers hand the id over.
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
@@ -323,17 +330,29 @@ func (s *Sink) keepAlive() {
 	}
 }
 
+// again writes the progress as it is. After a failure it claims the sink first: no batch may come that would, for longer than a group lasts.
 func (s *Sink) again() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.client == nil || s.open != nil {
+	if s.client == nil && !s.lapsed || s.open != nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), s.cfg.Timeout)
 	defer cancel()
+	if s.lapsed {
+		was := s.progress
+		if p, err := s.claim(ctx, was.Epoch); err != nil || p != was {
+			// A progress that has changed is for the next batch's claim to find.
+			s.log.Warn("the sink couldn't be claimed as it was left, to keep its progress from expiring", "error", err)
+			s.drop()
+			s.lapsed = err != nil && batch.KindOf(err) == batch.Transient
+			return
+		}
+	}
 	if err := s.alone(ctx, s.progress); err != nil {
-		s.log.Warn("the sink's progress couldn't be written again, which it needs now and then so as not to expire; the next batch claims the sink anew", "error", s.failure("refresh", err))
+		s.log.Warn("the sink's progress couldn't be written again, which it needs now and then so as not to expire; trying again later", "error", s.failure("refresh", err))
 		s.drop()
+		s.lapsed = true
 	}
 }
 
