@@ -66,7 +66,7 @@ var table = map[string]rule{
 	"internal/columnar":  {ours: []string{"internal/vec"}, clients: []string{"github.com/twmb/avro", "github.com/bufbuild/protocompile", "google.golang.org/protobuf"}},
 	"internal/expr":      {ours: []string{"internal/vec"}, clients: []string{"github.com/expr-lang/expr", xxhash}},
 	"internal/sim":       {ours: []string{"emitter", "txstate", "state", "sink"}},
-	"internal/redisdb":   {ours: []string{"batch"}, bare: true},
+	"internal/redisdb":   {ours: []string{"batch"}, clients: []string{"github.com/redis/go-redis/v9"}, bare: true},
 	"internal/sqldb":     {ours: []string{"batch"}, clients: []string{"github.com/jackc/pgx/v5", "modernc.org/sqlite"}, bare: true},
 	"internal/testenv":   {clients: []string{franz, zk, "github.com/jackc/pgx/v5"}},
 	"internal/zkconn":    {clients: []string{hclog, zk}},
@@ -89,6 +89,7 @@ var table = map[string]rule{
 	"connect/blob/s3test":       {},
 	"connect/zookeeper":         {ours: []string{"txstate", "txstate/zkstore", "internal/zkconn", "emitter", "engine"}, clients: []string{hclog}},
 	"migrate/storm":             {ours: []string{"txstate", "internal/zkconn", "state"}, clients: []string{hclog, zk}},
+	"txstate/pgjournal":         {ours: []string{"txstate", "emitter", "internal/sqldb"}},
 	"txstate/kafkagroup":        {ours: []string{"txstate"}, clients: []string{hclog, franz}},
 	"state/sqlstate":            {ours: []string{"state", "emitter", "sink", "sink/sqlsink", "internal/sqldb"}},
 	"state/redisstate":          {ours: []string{"state", "emitter", "sink", "internal/redisdb"}},
@@ -98,7 +99,7 @@ var table = map[string]rule{
 	"sink/sqlsink":              {ours: []string{"sink", "codec", "emitter", "internal/sqldb"}, clients: []string{hclog}},
 	"sink/httpsink":             {ours: []string{"sink", "codec", "emitter"}, clients: []string{hclog}},
 	"sink/filesink":             {ours: []string{"sink", "sink/deadletter", "codec", "emitter", "bucket"}, clients: []string{hclog, lz, xsync, "github.com/parquet-go/parquet-go"}},
-	"pebblestate":               {ours: []string{"state", "txstate", "agg"}, clients: []string{hclog, xxhash, pebble, "github.com/cockroachdb/errors", "github.com/hashicorp/golang-lru/v2"}},
+	"pebblestate":               {ours: []string{"state", "txstate", "agg"}, clients: []string{hclog, xxhash, lz, pebble, "github.com/cockroachdb/errors", "github.com/hashicorp/golang-lru/v2"}},
 
 	// The engine.
 	"internal/plan":     {ours: []string{"emitter", "txstate", "state", "sink", "sink/deadletter", "agg"}},
@@ -136,13 +137,13 @@ var table = map[string]rule{
 		ours: []string{
 			"bucket", "savepoint",
 			"engine", "internal/plan", "internal/windowop", "internal/vec", "internal/expr", "state", "txstate", "agg", "window", "codec", "emitter", "sink", "sink/deadletter",
-			"emitter/kafka", "emitter/file", "emitter/gen", "connect/kafka", "connect/schema", "internal/columnar", "connect/zookeeper", "txstate/zkstore",
+			"emitter/kafka", "emitter/file", "emitter/gen", "connect/kafka", "connect/schema", "internal/columnar", "connect/zookeeper", "txstate/zkstore", "txstate/pgjournal",
 			"state/sqlstate", "state/redisstate", "sink/kafkasink", "sink/sqlsink", "sink/filesink", "sink/httpsink",
 		},
 		clients: []string{hclog, xxhash, yaml, lz, "github.com/invopop/jsonschema"},
 	},
 	"spec/spectest": {
-		ours: []string{"spec", "emitter", "sink", "sink/deadletter", "state", "txstate", "pebblestate", "internal/plan", "internal/exec", "internal/query", "internal/rerun"},
+		ours: []string{"spec", "emitter", "sink", "sink/deadletter", "state", "txstate", "pebblestate", "internal/plan", "internal/exec", "internal/query", "internal/rerun", "internal/vec"},
 	},
 	"server":       {ours: []string{"engine", "replay", "state", "txstate"}, clients: []string{hclog, "github.com/prometheus/client_golang"}},
 	"daemon":       {any: true},

@@ -1,20 +1,18 @@
-// Package redisdb speaks to a Redis server, or to the node of a cluster that has the keys it is asked for, and says of each failure whether another
-// attempt may succeed. All keys of one call must lie in one slot: give them a hash tag. No error holds a password.
+// Package redisdb connects to a Redis server, or to the cluster that it is a node of, and says of each failure whether another attempt
+// may succeed. All keys of one call must lie in one slot: give them a hash tag. No error holds a password.
 package redisdb
 
 import (
-	"bufio"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
-	"net"
-	neturl "net/url"
 	"os"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/redis/go-redis/v9/logging"
 
 	"github.com/tridentd/tridentd/batch"
 )
@@ -22,243 +20,107 @@ import (
 // connectTimeout bounds the making of a connection.
 const connectTimeout = 10 * time.Second
 
+// Quiet keeps the client library from writing to standard error, in the whole process. What matters of that is returned as errors.
+func Quiet() { logging.Disable() }
+
 // DB is a database of Redis. It is for one goroutine at a time. Close it.
 type DB struct {
 	Place string // what people call it by, without secrets: host:port/database
 
-	addr, user, password, file, number string
-	secure                             bool     // by TLS
-	conn                               net.Conn // nil: not connected
-	in                                 *bufio.Reader
-	out                                *bufio.Writer
+	options redis.UniversalOptions
+	client  redis.UniversalClient // nil until the first call
 }
 
 // Open returns the database at a URL (redis://user:password@host:port/0, with TLS rediss://…). It contacts nobody. The password is the content of
 // passwordFile, which is read for each connection, so that it may change; where that is empty, the URL's.
 func Open(url, passwordFile string) (*DB, error) {
-	u, err := neturl.Parse(url)
-	const form = "write it as redis://user:password@host:port/0, or rediss:// for TLS"
-	if err != nil || u.Scheme != "redis" && u.Scheme != "rediss" || u.Hostname() == "" || u.RawQuery != "" {
-		return nil, configError(form, "url: it can't be read") // the cause quotes parts of the URL
+	u, err := redis.ParseURL(url)
+	if err != nil || u.Network != "tcp" || u.DB < 0 || strings.Contains(url, "?") {
+		// The cause quotes parts of the URL.
+		return nil, configError("write it as redis://user:password@host:port/0, or rediss:// for TLS", "url: it can't be read")
 	}
-	number := strings.Trim(u.Path, "/")
-	if n, err := strconv.Atoi(number); number != "" && (err != nil || n < 0) {
-		return nil, configError(form, "url: a database of Redis has a number")
-	}
-	port := u.Port()
-	if port == "" {
-		port = "6379"
-	}
-	db := &DB{addr: net.JoinHostPort(u.Hostname(), port), user: u.User.Username(), number: number, file: passwordFile, secure: u.Scheme == "rediss"}
-	db.Place = db.addr + "/" + number
-	var has bool
-	if db.password, has = u.User.Password(); has && passwordFile != "" {
+	if u.Password != "" && passwordFile != "" {
 		return nil, configError("keep one of them", "password_file: the URL has a password, too")
 	}
-	return db, nil
+	if u.TLSConfig != nil {
+		u.TLSConfig.ServerName = "" // that of whichever node is dialled
+	}
+	credentials := func(context.Context) (user, password string, err error) {
+		if passwordFile == "" {
+			return u.Username, u.Password, nil
+		}
+		b, err := os.ReadFile(passwordFile)
+		if err != nil {
+			return "", "", configError("name a readable file", "password_file: %w", err)
+		}
+		return u.Username, strings.TrimRight(string(b), "\r\n"), nil
+	}
+	return &DB{Place: u.Addr + "/" + strconv.Itoa(u.DB), options: redis.UniversalOptions{
+		Addrs: []string{u.Addr}, DB: u.DB, TLSConfig: u.TLSConfig, CredentialsProviderContext: credentials, Protocol: 2, DisableIdentity: true,
+		// The caller bounds each call, and decides what is tried again.
+		DialTimeout: connectTimeout, ReadTimeout: -1, WriteTimeout: -1, ContextTimeoutEnabled: true, MaxRetries: -1, DialerRetries: 1,
+	}}, nil
 }
 
 func configError(remedy, format string, args ...any) *batch.Error {
 	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "redis", fmt.Errorf(format, args...), remedy)
 }
 
-// Reply is what a command is answered: a []byte, an int64, nil or a []Reply.
-type Reply any
-
-// Refusal is a command's answer that is an error, in the server's words.
-type Refusal string
-
-func (r Refusal) Error() string { return string(r) }
+// Reply is what a command is answered: a string, an int64, nil or a []Reply.
+type Reply = any
 
 // Command is one with its arguments.
 type Command []string
 
-// redirects bounds how often a call is sent to another node.
-const redirects = 3
-
-// Do sends all commands at once and returns the answers, in order. If one is refused, that is the error; the others have been carried out all the same.
-// After any other error it isn't known what has been.
+// Do sends all commands at once and returns the answers, in order. After an error it isn't known which have been carried out; in a
+// cluster, where they follow their slot, they may have been twice.
 func (db *DB) Do(ctx context.Context, commands ...Command) ([]Reply, error) {
-	for range redirects {
-		replies, err := db.try(ctx, commands)
-		to, moved := strings.CutPrefix(refusalOf(err), "MOVED ")
-		if !moved {
-			return replies, err
-		}
+	replies, err := db.try(ctx, commands)
+	if redis.HasErrorPrefix(err, "MOVED ") && !db.options.IsClusterMode {
 		// All keys lie in one slot, so that this node has carried out none of the commands.
 		db.Close()
-		_, addr, _ := strings.Cut(to, " ")
-		host, port, err := net.SplitHostPort(addr)
-		if err != nil {
-			return nil, Refusal("MOVED " + to)
-		}
-		if host == "" { // that of the node that answered
-			if host, _, err = net.SplitHostPort(db.addr); err != nil {
-				return nil, err
-			}
-		}
-		db.addr = net.JoinHostPort(host, port)
-	}
-	return nil, errors.New("the cluster's nodes send the call from one to the other")
-}
-
-func refusalOf(err error) string {
-	r, _ := errors.AsType[Refusal](err)
-	return string(r)
-}
-
-func (db *DB) try(ctx context.Context, commands []Command) (replies []Reply, err error) {
-	if db.conn == nil {
-		if err := db.connect(ctx); err != nil {
-			return nil, err
-		}
-	}
-	replies, err = db.exchange(ctx, commands)
-	if err != nil && refusalOf(err) == "" {
-		db.Close() // what else comes on it answers nothing that is asked later
+		db.options.IsClusterMode = true
+		return db.try(ctx, commands)
 	}
 	return replies, err
 }
 
-// connect makes a connection, and tells who we are.
-func (db *DB) connect(ctx context.Context) error {
-	dialer := net.Dialer{Timeout: connectTimeout}
-	dial := dialer.DialContext
-	if db.secure {
-		dial = (&tls.Dialer{NetDialer: &dialer}).DialContext
+func (db *DB) try(ctx context.Context, commands []Command) ([]Reply, error) {
+	if db.client == nil {
+		db.client = redis.NewUniversalClient(&db.options)
 	}
-	conn, err := dial(ctx, "tcp", db.addr)
-	if err != nil {
-		return err
-	}
-	db.conn, db.in, db.out = conn, bufio.NewReaderSize(conn, 64<<10), bufio.NewWriterSize(conn, 64<<10)
-	password := db.password
-	if db.file != "" {
-		b, err := os.ReadFile(db.file)
-		if err != nil {
-			db.Close()
-			return configError("name a readable file", "password_file: %w", err)
+	pipe := db.client.Pipeline()
+	sent := make([]*redis.Cmd, len(commands))
+	for i, c := range commands {
+		args := make([]any, len(c))
+		for j := range c {
+			args[j] = c[j]
 		}
-		password = strings.TrimRight(string(b), "\r\n")
+		sent[i] = pipe.Do(ctx, args...)
 	}
-	var hello []Command
-	switch {
-	case db.user != "":
-		hello = append(hello, Command{"AUTH", db.user, password})
-	case password != "":
-		hello = append(hello, Command{"AUTH", password})
+	// The client heeds a context's deadline while it waits, and not its being cancelled.
+	client := db.client
+	stop := context.AfterFunc(ctx, func() { _ = client.Close() })
+	_, err := pipe.Exec(ctx)
+	if !stop() {
+		db.client = nil
+		return nil, ctx.Err()
 	}
-	if db.number != "" && db.number != "0" {
-		hello = append(hello, Command{"SELECT", db.number})
-	}
-	if len(hello) == 0 {
-		return nil
-	}
-	if _, err := db.exchange(ctx, hello); err != nil {
-		db.Close()
-		return err
-	}
-	return nil
-}
-
-// exchange sends commands and reads their answers.
-func (db *DB) exchange(ctx context.Context, commands []Command) ([]Reply, error) {
-	deadline, _ := ctx.Deadline()
-	if err := db.conn.SetDeadline(deadline); err != nil {
-		return nil, err
-	}
-	conn := db.conn
-	defer context.AfterFunc(ctx, func() { conn.SetDeadline(time.Unix(1, 0)) })() //nolint:errcheck // it fails only if the connection is closed
-	sent := make(chan error, 1)
-	go func() { sent <- db.send(commands) }() // the server may stop reading while nobody takes its answers
-	replies := make([]Reply, len(commands))
-	var refused error
-	for i := range commands {
-		r, err := db.read()
-		if err != nil {
-			conn.Close() //nolint:errcheck // it has failed
-			<-sent
-			if ctx.Err() != nil {
-				err = ctx.Err()
-			}
-			return nil, err
-		}
-		if e, ok := r.(Refusal); ok && refused == nil {
-			refused = e
-		}
-		replies[i] = r
-	}
-	if err := <-sent; err != nil {
-		return nil, err
-	}
-	return replies, refused
-}
-
-func (db *DB) send(commands []Command) error {
-	for _, c := range commands {
-		fmt.Fprintf(db.out, "*%d\r\n", len(c)) //nolint:errcheck // Flush tells
-		for _, arg := range c {
-			db.out.WriteByte('$')                      //nolint:errcheck // Flush tells
-			db.out.WriteString(strconv.Itoa(len(arg))) //nolint:errcheck // Flush tells
-			db.out.WriteString("\r\n")                 //nolint:errcheck // Flush tells
-			db.out.WriteString(arg)                    //nolint:errcheck // Flush tells
-			db.out.WriteString("\r\n")                 //nolint:errcheck // Flush tells
-		}
-	}
-	return db.out.Flush()
-}
-
-var errProtocol = errors.New("what answers doesn't speak Redis' protocol")
-
-func (db *DB) read() (Reply, error) {
-	line, err := db.in.ReadString('\n')
 	if err != nil {
 		return nil, err
 	}
-	if len(line) < 3 || line[len(line)-2] != '\r' {
-		return nil, errProtocol
+	replies := make([]Reply, len(sent))
+	for i, c := range sent {
+		replies[i] = c.Val()
 	}
-	kind, text := line[0], line[1:len(line)-2]
-	switch kind {
-	case '+':
-		return []byte(text), nil
-	case '-':
-		return Refusal(text), nil
-	}
-	n, err := strconv.ParseInt(text, 10, 64)
-	if err != nil {
-		return nil, errProtocol
-	}
-	switch {
-	case kind == ':':
-		return n, nil
-	case n < 0 && (kind == '$' || kind == '*'):
-		return nil, nil //nolint:nilnil // a reply that is null
-	case kind == '$' && n <= 512<<20: // Redis has no longer strings
-		b := make([]byte, n+2)
-		if _, err := io.ReadFull(db.in, b); err != nil {
-			return nil, err
-		}
-		return b[:n], nil
-	case kind == '*':
-		var all []Reply
-		for range n {
-			r, err := db.read()
-			if err != nil {
-				return nil, err
-			}
-			all = append(all, r)
-		}
-		return all, nil
-	}
-	return nil, errProtocol
+	return replies, nil
 }
 
-// Close gives up the connection. The next call makes another one.
+// Close gives up the connections. The next call makes others.
 func (db *DB) Close() {
-	if db.conn != nil {
-		db.conn.Close() //nolint:errcheck // nothing is left to be sent
-		db.conn = nil
+	if db.client != nil {
+		db.client.Close() //nolint:errcheck // nothing is left to be sent
+		db.client = nil
 	}
 }
 
@@ -268,7 +130,10 @@ func (db *DB) Failure(op string, err error) *batch.Error {
 		return e
 	}
 	kind, code, remedy := batch.Transient, batch.CodeUnavailable, "see the server's log if it lasts"
-	word, _, _ := strings.Cut(refusalOf(err), " ")
+	var word, rest string
+	if refusal, ok := errors.AsType[redis.Error](err); ok {
+		word, rest, _ = strings.Cut(refusal.Error(), " ")
+	}
 	switch word {
 	case "":
 		remedy = "check that Redis runs and can be reached from here"
@@ -287,8 +152,10 @@ func (db *DB) Failure(op string, err error) *batch.Error {
 		remedy = "connect to the primary server: this one takes no writes"
 	case "WRONGTYPE":
 		kind, code, remedy = batch.Permanent, batch.CodeConfiguration, "name another key: this one holds something else"
-	case "ERR":
-		kind, code, remedy = batch.Permanent, batch.CodeConfiguration, "let the server carry out the command (Redis 6 or later, with scripts)"
+	case "ERR": // also what passes, such as too many clients
+		if strings.HasPrefix(rest, "unknown command") || strings.HasPrefix(rest, "DB index") || strings.HasPrefix(rest, "SELECT") {
+			kind, code, remedy = batch.Permanent, batch.CodeConfiguration, "name a database that the server has, of Redis 6 or later with scripts"
+		}
 	}
 	return batch.NewError(kind, code, op, fmt.Errorf("%s: %w", op, err), remedy)
 }

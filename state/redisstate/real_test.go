@@ -144,14 +144,12 @@ func TestCommitCutOff(t *testing.T) {
 		_, err = k.Claim(t.Context(), 1)
 		must(t, err)
 		must(t, k.Prepare(t.Context(), output(txid, "a", "1")))
-		if before {
-			proxy.Cut()
-		} else {
-			proxy.SwallowReplies(true)
-		}
+		proxy.SwallowRequests(before)
+		proxy.SwallowReplies(!before)
 		if err := k.Commit(t.Context()); err == nil {
 			t.Fatal("a commit without an answer succeeded")
 		}
+		proxy.SwallowRequests(false)
 		proxy.SwallowReplies(false)
 		proxy.Cut()
 		p, err := k.Claim(t.Context(), 1)

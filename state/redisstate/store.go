@@ -142,6 +142,6 @@ func fieldsOf(info string) map[string]string {
 }
 
 func text(r redisdb.Reply) string {
-	b, _ := r.([]byte)
-	return string(b)
+	s, _ := r.(string)
+	return s
 }

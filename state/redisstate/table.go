@@ -275,7 +275,7 @@ func (t *table) stamp(ctx context.Context, txid batch.Txid, fields, values []str
 		var before json.RawMessage
 		if i < len(was) {
 			var held []json.RawMessage
-			if b, _ := was[i].([]byte); json.Unmarshal(b, &held) == nil && len(held) > 1 {
+			if json.Unmarshal([]byte(text(was[i])), &held) == nil && len(held) > 1 {
 				before = held[1]
 			}
 		}
