@@ -269,7 +269,7 @@ func (w *writer) putSet(t *table, s *state.WriteSet) error {
 
 // commit syncs one write that holds commits, then makes it visible. REQUIRES: db.writing is held.
 func (db *DB) commit(w *write, commits []Commit) error {
-	if err := db.sync(w.b); err != nil {
+	if err := db.sync(w.b, w.committed.txid); err != nil {
 		return err
 	}
 	if err := db.floor.write(floorMark{txid: w.committed.txid}); err != nil {
@@ -318,8 +318,8 @@ func (db *DB) updateCaches(states map[string]*table, commits []Commit) {
 const failureGrace = 2 * time.Second
 
 // sync applies a batch of Pebble and returns when it has been synced. It fails before anything is written, or with
-// ErrUnknownOutcome. REQUIRES: db.writing is held.
-func (db *DB) sync(b *pebble.Batch) error {
+// ErrUnknownOutcome. txid is the last committed with it. REQUIRES: db.writing is held.
+func (db *DB) sync(b *pebble.Batch, txid batch.Txid) error {
 	if db.opts.ReadOnly {
 		return batch.NewError(batch.Permanent, batch.CodeInternal, "commit", errors.New("the database was opened for reading"), "")
 	}
@@ -329,9 +329,20 @@ func (db *DB) sync(b *pebble.Batch) error {
 	if err := db.Err(); err != nil {
 		return err
 	}
-	if err := db.checkFree(int64(b.Len())); err != nil {
+	if err := checkFree(&db.opts, int64(b.Len())); err != nil {
 		return err
 	}
+	switch {
+	case db.journal != nil:
+		return db.journaled(b, txid)
+	case db.rec.mark != txstate.Mark{}:
+		return db.applyAt(b, txstate.Mark{})
+	}
+	return db.apply(b)
+}
+
+// apply is sync in Pebble alone. Each error wraps ErrUnknownOutcome.
+func (db *DB) apply(b *pebble.Batch) error {
 	done := make(chan error, 1)
 	go func() {
 		err := errors.New("Pebble ended the write") // stands if Goexit ends it
@@ -385,17 +396,17 @@ func unknown(err error) error {
 }
 
 // checkFree fails if a write of n bytes would leave too little room on the device.
-func (db *DB) checkFree(n int64) error {
-	if db.opts.MinFreeBytes < 0 {
+func checkFree(o *Options, n int64) error {
+	if o.MinFreeBytes < 0 {
 		return nil
 	}
-	u, err := db.opts.FS.GetDiskUsage(db.opts.Dir)
+	u, err := o.FS.GetDiskUsage(o.Dir)
 	if err != nil {
 		return nil // not every file system can tell; the write itself will
 	}
-	if need := uint64(n + db.opts.MinFreeBytes); u.AvailBytes < need {
+	if need := uint64(n + o.MinFreeBytes); u.AvailBytes < need {
 		return batch.NewError(batch.Permanent, batch.CodeStoreFull, "commit",
-			fmt.Errorf("%d bytes are free on the device of %s, a commit needs %d", u.AvailBytes, db.opts.Dir, need), remedyFull)
+			fmt.Errorf("%d bytes are free on the device of %s, a commit needs %d", u.AvailBytes, o.Dir, need), remedyFull)
 	}
 	return nil
 }

@@ -35,6 +35,8 @@ type DB struct {
 	lock   io.Closer
 	pebble *pebble.DB
 	floor  *floor // nil if read-only
+	// journal is nil without one. It is set before the database is handed out.
+	journal *journaling
 
 	// current is what readers see. It is replaced only by what has been synced; nil once the database is closed.
 	current  atomic.Pointer[version]
@@ -89,6 +91,11 @@ func (db *DB) Created() time.Time { return db.format.Created }
 func (db *DB) Err() error {
 	if err := db.failure.Load(); err != nil {
 		return *err
+	}
+	if db.journal != nil {
+		if err := db.journal.failure.Load(); err != nil {
+			return *err
+		}
 	}
 	return nil
 }
@@ -201,9 +208,12 @@ func (db *DB) Close() error {
 }
 
 func (db *DB) close() error {
+	if db.journal != nil {
+		db.journal.close()
+	}
 	db.writing.Lock() // a write under way ends soon even if the database has failed
 	defer db.writing.Unlock()
-	if db.Err() != nil {
+	if db.failure.Load() != nil {
 		return db.giveUp()
 	}
 	if old := db.current.Swap(nil); old != nil {

@@ -29,6 +29,7 @@ var (
 	keyPlan      = []byte{kindMeta, 'p', 'l', 'a', 'n'}
 	keyStates    = []byte{kindMeta, 's', 't', 'a', 't', 'e', 's'}
 	keyIdentity  = []byte{kindMeta, 'i', 'd', 'e', 'n', 't', 'i', 't', 'y'}
+	keyMark      = []byte{kindMeta, 'm', 'a', 'r', 'k'}
 )
 
 func stateKey(name string) []byte { return append([]byte{kindState}, name...) }

@@ -185,7 +185,7 @@ func (db *DB) Load(ctx context.Context, schema state.Schema, rows iter.Seq2[Row,
 	}
 	t := states[schema.Name]
 	flush := func() error {
-		if err := db.sync(w.b); err != nil {
+		if err := db.sync(w.b, current.txid); err != nil {
 			return err
 		}
 		w = db.newWriter(current.txid)

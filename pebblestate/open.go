@@ -32,7 +32,11 @@ func Open(ctx context.Context, o Options) (*DB, error) {
 	if err != nil {
 		return nil, err
 	}
-	db, err := open(ctx, o)
+	opener := open
+	if o.Journal != nil {
+		opener = openJournaled
+	}
+	db, err := opener(ctx, o)
 	if err != nil {
 		var e *batch.Error
 		if errors.As(err, &e) && errors.Is(error(e), err) && e.Pipeline == "" {
@@ -76,7 +80,7 @@ func open(ctx context.Context, o Options) (_ *DB, err error) {
 		if o.ReadOnly || !o.CreateIfMissing {
 			return nil, notExist(&o)
 		}
-		if err := create(&o); err != nil {
+		if err := create(&o, o.empty); err != nil {
 			return nil, createError(&o, err)
 		}
 	}
@@ -158,20 +162,22 @@ func find(o *Options) (bool, error) {
 	return false, nil
 }
 
-// create makes an empty database. CREATING stands until FORMAT is durable, so that a crash in between is told apart
-// from a database that lost its FORMAT.
-func create(o *Options) error {
+// empty writes what a new database begins with.
+func (o *Options) empty(p *pebble.DB) (format, error) {
 	f := format{Format: FormatVersion, Pipeline: o.Pipeline, Shards: o.Shards, Created: time.Now().UTC().Truncate(time.Second)}
+	return f, p.Set(keyFormat, f.encode(), pebble.Sync)
+}
+
+// create makes a database with what fill writes and syncs, in the place of whatever is there. CREATING stands until FORMAT is durable, so
+// that a crash in between is told apart from a database that lost its FORMAT.
+func create(o *Options, fill func(*pebble.DB) (format, error)) error {
 	if err := writeFile(o.FS, o.Dir, creatingName, nil); err != nil {
 		return err
 	}
+	if err := discard(o); err != nil {
+		return err
+	}
 	dir := o.FS.PathJoin(o.Dir, dbName)
-	if err := o.FS.RemoveAll(dir); err != nil {
-		return err
-	}
-	if err := o.FS.RemoveAll(o.FS.PathJoin(o.Dir, floorName)); err != nil {
-		return err
-	}
 	if err := o.FS.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
@@ -185,7 +191,8 @@ func create(o *Options) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(p.Set(keyFormat, f.encode(), pebble.Sync), p.Close()); err != nil {
+	f, err := fill(p)
+	if err := also(err, p.Close()); err != nil {
 		return err
 	}
 	if err := writeFile(o.FS, o.Dir, formatName, f.encode()); err != nil {
@@ -194,8 +201,28 @@ func create(o *Options) error {
 	return o.FS.Remove(o.FS.PathJoin(o.Dir, creatingName))
 }
 
+// discard removes a database, or what is left of one. Its FORMAT goes first, and for good: half a database must not be taken for a damaged one.
+func discard(o *Options) error {
+	names := []string{dbName, floorName}
+	switch err := o.FS.Remove(o.FS.PathJoin(o.Dir, formatName)); {
+	case err == nil:
+		if err := syncDir(o.FS, o.Dir); err != nil {
+			return err
+		}
+		names = append(names, BasesDir)
+	case !errors.Is(err, fs.ErrNotExist):
+		return err
+	}
+	for _, name := range names {
+		if err := o.FS.RemoveAll(o.FS.PathJoin(o.Dir, name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func createError(o *Options, err error) error {
-	if isFull(err) || errors.Is(err, fs.ErrPermission) {
+	if _, named := errors.AsType[*batch.Error](err); named || isFull(err) || errors.Is(err, fs.ErrPermission) {
 		return openError(o.Dir, o.FS, err)
 	}
 	return fmt.Errorf("creating the database in %s: %w", o.Dir, err)
@@ -341,6 +368,9 @@ func (db *DB) load() (map[string]*table, error) {
 	}
 	db.rec = record{}
 	db.rec.budget.limit = db.opts.CacheBytes
+	if db.rec.mark, err = db.markOf(db.pebble); err != nil {
+		return nil, err
+	}
 	if b, err = db.value(keyEpoch); err == nil && b != nil {
 		r := enc.NewReader(b)
 		db.rec.epoch = batch.Epoch(r.Uvarint())

@@ -14,6 +14,7 @@ import (
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/txstate"
 )
 
 // Defaults of Options.
@@ -53,6 +54,9 @@ type Options struct {
 	CreateIfMissing bool
 	// Lock is that of Dir, if the caller holds it; Close leaves it held. Nil: Open takes it.
 	Lock *Lock
+	// Journal, whose lock is held, is where the database really lies: Dir is brought to its end, or made from it, and each write goes
+	// there first. An empty one begins with what Dir holds. Nil: Dir is all there is.
+	Journal txstate.Journal
 	// CacheBytes bounds the values kept in memory, and once more the table blocks.
 	CacheBytes int64
 	// MemTableBytes is how much is written before it goes from memory and log to a table.
@@ -67,8 +71,9 @@ type Options struct {
 	// status 1. Nothing that had committed is lost by that.
 	Fatal func(error)
 
-	merge    mergeFunc     // nil: agg.Merge
-	patience time.Duration // how long readers are waited for, in tests; 0: lockPatience
+	merge        mergeFunc     // nil: agg.Merge
+	compactBytes int64         // 0: the constant
+	patience     time.Duration // how long readers are waited for, in tests; 0: lockPatience
 }
 
 func (o Options) withDefaults() (Options, error) {
@@ -90,6 +95,10 @@ func (o Options) withDefaults() (Options, error) {
 	def(&o.MemTableBytes, DefaultMemTableBytes)
 	def(&o.MaxBatchBytes, DefaultMaxBatchBytes)
 	def(&o.MinFreeBytes, DefaultMinFreeBytes)
+	def(&o.compactBytes, compactBytes)
+	if o.Journal != nil {
+		o.MaxBatchBytes = min(o.MaxBatchBytes, journalBatchBytes)
+	}
 	if o.Shards == 0 {
 		o.Shards = DefaultShards
 	}
@@ -108,6 +117,8 @@ func (o Options) withDefaults() (Options, error) {
 		return refuse("Options.Dir is empty")
 	case o.Pipeline == "" && !o.ReadOnly:
 		return refuse("Options.Pipeline is empty")
+	case o.Journal != nil && o.ReadOnly:
+		return refuse("Options.Journal and Options.ReadOnly are both set")
 	case o.Shards < 1 || o.Shards > MaxShards:
 		return refuse("Options.Shards is %d, possible are 1 to %d", o.Shards, MaxShards)
 	case o.CacheBytes < 0:

@@ -19,6 +19,7 @@ type record struct {
 	committed committed
 	trimmed   batch.Txid      // entries up to here have been trimmed
 	recorded  []txstate.Entry // txids committed+1, …
+	mark      txstate.Mark    // of the journal that the database is a copy of; zero: of none
 	budget    budget          // of the caches
 }
 
@@ -136,7 +137,7 @@ func (s store) write(ctx context.Context, build func(w *writer) (done func(), er
 	if err != nil {
 		return err
 	}
-	if err := db.sync(w.b); err != nil {
+	if err := db.sync(w.b, db.rec.committed.txid); err != nil {
 		return err
 	}
 	done()

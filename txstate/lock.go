@@ -17,7 +17,7 @@ type Observing interface {
 // doubt.
 type Gate interface {
 	// Pass returns nil when batches may be planned and committed: at once if nothing is in the way, otherwise when it is
-	// gone. It fails when ctx ends, or with a permanent *batch.Error if they never may again in this run.
+	// gone. It fails when ctx ends, with a permanent *batch.Error if they never may again in this run, or with a transient one to be asked again.
 	Pass(ctx context.Context) error
 }
 
@@ -46,7 +46,8 @@ type Lease interface {
 	// Claim writes the run's epoch under the lock, on condition that it is still held.
 	Claim(ctx context.Context, epoch batch.Epoch) error
 	// Lost is closed once the lock is known, or must be assumed, to be lost: at the latest when the session's time-out
-	// has passed without an answer, by the local clock. It isn't closed by a short loss of the connection.
+	// has passed without an answer, by the local clock. It isn't closed by a short loss of the connection. The lease of a
+	// Journal, whose writes are conditional on it, assumes nothing.
 	Lost() <-chan struct{}
 	// Err says why, once Lost is closed: CodeLockLost.
 	Err() error

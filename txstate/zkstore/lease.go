@@ -336,7 +336,7 @@ func (e *Lease) Release(ctx context.Context) error {
 func (r *Record) Under(lease txstate.Lease) {
 	e, ok := lease.(interface{ Guard() []any })
 	if !ok {
-		panic(fmt.Sprintf("zkstore: a record can't work under a %T", lease))
+		return // the lock lies elsewhere: a deposed master finds the record's version changed, as without one
 	}
 	r.work.Lock()
 	defer r.work.Unlock()

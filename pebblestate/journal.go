@@ -1,0 +1,256 @@
+package pebblestate
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"iter"
+	"sync/atomic"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// With a journal each write goes there first, then into Pebble together with the journal's new mark. So the database always equals the
+// journal at the mark that it holds, and is brought to the journal's end by the writes behind that. A write without the journal
+// removes the mark: such a database is nobody's copy any more, and is never overwritten.
+
+const (
+	// journalBatchBytes bounds one write, which a journal takes as one value.
+	journalBatchBytes = 256 << 20
+	// compactBytes is the least that writes come to before a new image takes their place.
+	compactBytes = 32 << 20
+)
+
+// journaling is what a database knows of its journal.
+type journaling struct {
+	txstate.Journal
+	// Of the image. They belong to whoever makes the next one.
+	image, imageBytes int64
+	// failure is that of a write which the journal may or may not hold. Pebble is well, but can't be written until it has caught up.
+	failure atomic.Pointer[error]
+	// open ends when the database is closed, and with it the calls under way.
+	open  context.Context
+	close context.CancelFunc
+}
+
+// Pull brings the database in o.Dir to the end of o.Journal, or makes it there, without the journal's lock. An empty journal changes nothing.
+func Pull(ctx context.Context, o Options) error {
+	o, err := o.withDefaults()
+	if err != nil {
+		return err
+	}
+	return o.Journal.Read(ctx, func(v txstate.JournalView) error {
+		if v.Head() == (txstate.JournalHead{}) {
+			return nil
+		}
+		db, err := openCopy(ctx, o, v)
+		if err != nil {
+			return err
+		}
+		return db.Close()
+	})
+}
+
+// Push makes o.Journal, whose lock is held, equal to the database in o.Dir, if it isn't: after that was changed without it.
+func Push(ctx context.Context, o Options) error {
+	o, err := o.withDefaults()
+	if err != nil {
+		return err
+	}
+	var head txstate.JournalHead
+	if err := o.Journal.Read(ctx, func(v txstate.JournalView) error { head = v.Head(); return nil }); err != nil {
+		return err
+	}
+	db, err := open(ctx, o)
+	if err != nil {
+		return err
+	}
+	return also(db.attach(ctx, head), db.Close())
+}
+
+// openJournaled opens the database as o.Journal has it, for writes that go there. An empty journal begins with what the database holds.
+func openJournaled(ctx context.Context, o Options) (db *DB, err error) {
+	if err := o.Journal.Fence(ctx); err != nil {
+		return nil, err
+	}
+	var head txstate.JournalHead
+	err = o.Journal.Read(ctx, func(v txstate.JournalView) (err error) {
+		if head = v.Head(); head == (txstate.JournalHead{}) {
+			db, err = open(ctx, o)
+		} else {
+			db, err = openCopy(ctx, o, v)
+		}
+		return err
+	})
+	if err == nil {
+		err = db.attach(ctx, head)
+	}
+	if err != nil && db != nil {
+		return nil, also(err, db.Close())
+	}
+	return db, err
+}
+
+// attach has all further writes go to the journal. If that ends elsewhere than the database, it is given an image first.
+func (db *DB) attach(ctx context.Context, head txstate.JournalHead) error {
+	j := &journaling{Journal: db.opts.Journal, image: head.Image, imageBytes: head.ImageBytes}
+	j.open, j.close = context.WithCancel(context.Background())
+	if head.End != (txstate.Mark{}) && db.rec.mark == head.End {
+		db.journal = j
+		return nil
+	}
+	// Asked for later, by a copy, it would be a write that the journal lacks.
+	if _, err := db.Identity(ctx); err != nil {
+		return err
+	}
+	at := txstate.Mark{Journal: head.End.Journal, Offset: head.End.Offset + 1, Stamp: random(), Txid: db.rec.committed.txid}
+	if at.Journal == 0 {
+		at.Journal = random()
+	}
+	if err := db.applyAt(db.pebble.NewBatch(), at); err != nil {
+		return err
+	}
+	if err := db.publish(at.Txid, db.current.Load().states); err != nil {
+		return err
+	}
+	db.journal = j
+	db.opts.Logger.Info("the data directory is copied to the journal", "journal", j.Name(), "txid", uint64(at.Txid))
+	return db.sendImage(ctx)
+}
+
+// random is never 0. No result depends on it.
+func random() uint64 {
+	var b [8]byte
+	_, _ = rand.Read(b[:]) // it never fails
+	return binary.BigEndian.Uint64(b[:]) | 1
+}
+
+// journaled makes a write durable in the journal, then in Pebble. txid is the last committed with it. REQUIRES: db.writing is held.
+func (db *DB) journaled(b *pebble.Batch, txid batch.Txid) error {
+	j, after := db.journal, db.rec.mark
+	record := seal(after.Stamp, txid, b.Repr())
+	to := behind(after, record)
+	if err := j.Append(j.open, after, to, record); err != nil {
+		j.failure.Store(&err)
+		return unknown(err)
+	}
+	return db.applyAt(b, to)
+}
+
+// applyAt syncs a batch after which the database equals the journal at a mark.
+func (db *DB) applyAt(b *pebble.Batch, at txstate.Mark) error {
+	if err := b.Set(keyMark, appendMark(nil, at), nil); err != nil {
+		return err
+	}
+	if err := db.apply(b); err != nil {
+		return err
+	}
+	db.rec.mark = at
+	return nil
+}
+
+// CompactJournal gives the journal a new image if the writes since the last take more room than that does: the journal stays within
+// a few times the database's size, and a byte is sent a few times at most. Commits go on meanwhile. It is for one goroutine at a time, and
+// does nothing without a journal.
+func (db *DB) CompactJournal(ctx context.Context) error {
+	j := db.journal
+	if j == nil {
+		return nil
+	}
+	db.writing.Lock()
+	written := db.rec.mark.Offset - j.image
+	db.writing.Unlock()
+	if written <= max(j.imageBytes, db.opts.compactBytes) {
+		return nil
+	}
+	return db.background(func() error { return db.sendImage(ctx) })
+}
+
+// sendImage makes what readers see the journal's image.
+func (db *DB) sendImage(ctx context.Context) error {
+	j := db.journal
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(j.open, cancel)()
+	v, err := db.acquire()
+	if err != nil {
+		return err
+	}
+	defer db.release(v)
+	at, err := db.markOf(v.snap)
+	if err != nil {
+		return err
+	}
+	var sent int64
+	if err := j.Replace(ctx, at, db.imageOf(v.snap, &sent)); err != nil {
+		return err
+	}
+	j.image, j.imageBytes = at.Offset, sent
+	return nil
+}
+
+// imageRecordBytes is how many bytes of keys and values make a record of an image.
+const imageRecordBytes = 4 << 20
+
+// imageOf yields all keys of a snapshot as batches of Pebble, and an empty record that says that these were all. It adds their sizes to total.
+func (db *DB) imageOf(snap *pebble.Snapshot, total *int64) iter.Seq2[[]byte, error] {
+	return func(yield func([]byte, error) bool) {
+		var at txstate.Mark
+		send := func(repr []byte) bool {
+			record := seal(at.Stamp, 0, repr)
+			at = behind(at, record)
+			*total += int64(len(record))
+			return yield(record, nil)
+		}
+		// No iterator stays open while a record is sent: it would pin memtables for as long as the journal takes.
+		for from := []byte{}; from != nil; {
+			var b pebble.Batch
+			var err error
+			if from, err = db.copyKeys(&b, snap, from); err != nil {
+				yield(nil, err)
+				return
+			}
+			if !send(b.Repr()) {
+				return
+			}
+		}
+		send(nil)
+	}
+}
+
+// copyKeys fills b with a record's worth of keys from one on, and returns the next key; nil if there is none.
+func (db *DB) copyKeys(b *pebble.Batch, snap *pebble.Snapshot, from []byte) (next []byte, err error) {
+	it, err := snap.NewIter(nil)
+	if err != nil {
+		return nil, db.failedRead(err)
+	}
+	for it.SeekGE(from); it.Valid() && err == nil; it.Next() {
+		if b.Len() >= imageRecordBytes {
+			next = append(next, it.Key()...)
+			break
+		}
+		err = b.Set(it.Key(), it.Value(), nil)
+	}
+	return next, db.closed(it, err)
+}
+
+// markOf reads where in its journal a database stands; the zero value if nowhere.
+func (db *DB) markOf(r pebble.Reader) (txstate.Mark, error) {
+	b, closer, err := r.Get(keyMark)
+	if errors.Is(err, pebble.ErrNotFound) {
+		return txstate.Mark{}, nil
+	}
+	if err != nil {
+		return txstate.Mark{}, db.failedRead(err)
+	}
+	m, err := decodeMark(b)
+	if err != nil {
+		err = db.garbled(fmt.Sprintf("the journal's mark %x", b), err)
+	}
+	return m, also(err, closer.Close())
+}

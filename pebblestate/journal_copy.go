@@ -1,0 +1,179 @@
+package pebblestate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// openCopy opens the database in o.Dir as a journal that isn't empty has it: what is there catches up, or is made anew.
+func openCopy(ctx context.Context, o Options, v txstate.JournalView) (_ *DB, err error) {
+	if err := makeDir(o.FS, o.Dir); err != nil {
+		return nil, createError(&o, err)
+	}
+	lock, err := lockDir(ctx, &o)
+	if err != nil {
+		return nil, err
+	}
+	defer func() {
+		if err != nil {
+			err = also(err, lock.Close())
+		}
+	}()
+	o.Lock, o.CreateIfMissing = &Lock{lock}, false
+	db, err := openRecent(ctx, o, v.Head())
+	loaded := errors.Is(err, ErrNotExist)
+	if loaded {
+		o.Logger.Info("the data directory is made from the journal", "journal", o.Journal.Name(), "txid", uint64(v.Head().End.Txid))
+		if err := create(&o, func(p *pebble.DB) (format, error) { return loadImage(&o, p, v) }); err != nil {
+			return nil, createError(&o, err)
+		}
+		db, err = open(ctx, o)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if err := db.catchUp(v, loaded); err != nil {
+		return nil, also(err, db.Close())
+	}
+	db.lock = lock
+	return db, nil
+}
+
+// openRecent opens a database that the journal's writes lead on from. The error is ErrNotExist where there is none, or one that holds
+// nothing which the journal hasn't had.
+func openRecent(ctx context.Context, o Options, head txstate.JournalHead) (*DB, error) {
+	db, err := open(ctx, o)
+	if e, ok := errors.AsType[*batch.Error](err); ok && e.Code == batch.CodeStoreDamaged {
+		e.Remedy = "remove the directory: it is made again from " + o.Journal.Name()
+	}
+	if err != nil {
+		return nil, err
+	}
+	snap, err := db.Store().Load(ctx)
+	switch at := db.rec.mark; {
+	case err != nil:
+	case at == head.End:
+		return db, nil
+	case snap.Txid == 0 && len(snap.Positions) == 0:
+		err = ErrNotExist
+	case at.Journal != head.End.Journal:
+		err = db.diverged(head, "it was changed without the journal, or is another store of the pipeline")
+	case at.Offset < head.Image:
+		err = ErrNotExist
+	default:
+		return db, nil
+	}
+	if cerr := db.Close(); cerr != nil {
+		return nil, cerr
+	}
+	return nil, err
+}
+
+// diverged refuses a database and a journal of which neither follows from the other.
+func (db *DB) diverged(head txstate.JournalHead, why string) error {
+	return batch.NewError(batch.Permanent, batch.CodeStoreForeign, "open",
+		fmt.Errorf("%s, at txid %d, is no copy of %s, at txid %d: %s", db.opts.Dir, db.rec.committed.txid, db.opts.Journal.Name(), head.End.Txid, why),
+		"to go on from the journal, move the directory away; to go on from the directory, stop all processes of the pipeline, remove the journal (docs/reference/no-disk.md) and start this one first")
+}
+
+func damagedJournal(o *Options, err error) error {
+	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "open", fmt.Errorf("%s is damaged: %w", o.Journal.Name(), err),
+		"restore the database from a backup; or remove the journal (docs/reference/no-disk.md), and start from a data directory of the pipeline or from a savepoint")
+}
+
+// loadImage fills an empty Pebble with a journal's image.
+func loadImage(o *Options, p *pebble.DB, v txstate.JournalView) (format, error) {
+	var at txstate.Mark
+	whole := false
+	for record, err := range v.Image() {
+		if err != nil {
+			return format{}, err
+		}
+		repr, err := unseal(at.Stamp, record)
+		if err != nil {
+			return format{}, damagedJournal(o, fmt.Errorf("its image: %w", err))
+		}
+		if at, whole = behind(at, record), len(repr) == 0; whole {
+			break
+		}
+		b := p.NewBatch()
+		if err := b.SetRepr(repr); err != nil {
+			return format{}, damagedJournal(o, fmt.Errorf("its image: %w", err))
+		}
+		if err := checkFree(o, int64(len(repr))); err != nil {
+			return format{}, err
+		}
+		if err := errors.Join(b.Commit(pebble.NoSync), b.Close()); err != nil {
+			return format{}, err
+		}
+	}
+	if !whole {
+		return format{}, damagedJournal(o, errors.New("its image lacks its end"))
+	}
+	b, closer, err := p.Get(keyFormat)
+	if err != nil {
+		return format{}, err
+	}
+	f, err := decodeFormat(b)
+	return f, errors.Join(err, closer.Close(), p.Flush())
+}
+
+// catchUp applies the journal's writes behind the database's mark. loaded says that the database is the journal's own image, so that
+// what doesn't fit is the journal's fault. Nobody else uses the database yet.
+func (db *DB) catchUp(v txstate.JournalView, loaded bool) error {
+	from, head := db.rec.mark, v.Head()
+	if from == head.End {
+		return nil
+	}
+	at, b := from, db.pebble.NewBatch()
+	misfit := func(err error) error {
+		if at == from && !loaded && !errors.Is(err, errRecord) {
+			return db.diverged(head, "it has writes that the journal hasn't, as after a restore of the database or a fail-over to a replica that lagged")
+		}
+		return damagedJournal(&db.opts, fmt.Errorf("behind txid %d: %w", at.Txid, err))
+	}
+	for record, err := range v.Writes(from.Offset) {
+		if err != nil {
+			return err
+		}
+		if err := addRecord(b, at.Stamp, record); err != nil {
+			return misfit(err)
+		}
+		if at = behind(at, record); b.Len() >= loadBytes {
+			if err := db.applyAt(b, at); err != nil {
+				return err
+			}
+			b = db.pebble.NewBatch()
+		}
+	}
+	if at != head.End {
+		return misfit(errors.New("its last writes are missing"))
+	}
+	if err := db.applyAt(b, at); err != nil {
+		return err
+	}
+	states, err := db.load()
+	if err != nil {
+		return err
+	}
+	return db.publish(db.rec.committed.txid, states)
+}
+
+// addRecord adds to b the writes of a record that is to follow the one with a stamp.
+func addRecord(b *pebble.Batch, before uint64, record []byte) error {
+	repr, err := unseal(before, record)
+	if err != nil {
+		return err
+	}
+	var writes pebble.Batch
+	if err := writes.SetRepr(repr); err != nil {
+		return err
+	}
+	return b.Apply(&writes, nil)
+}

@@ -1,0 +1,67 @@
+package pebblestate
+
+import (
+	"encoding/binary"
+	"errors"
+
+	"github.com/cespare/xxhash/v2"
+	"github.com/klauspost/compress/s2"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/enc"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// A record of a journal is [stamp 8][stamp of the record before 8][txid 8][a batch of Pebble, packed by S2], big endian. The stamp
+// is the digest of all that follows it, so that a record that is changed, missing or out of order shows.
+const (
+	journalHeader = 24
+	// recordCost is what a record counts beyond its bytes: a row in the journal, and the work of applying it.
+	recordCost = 256
+)
+
+var (
+	errRecord = errors.New("a record doesn't have its checksum")
+	errOrder  = errors.New("a record doesn't follow the one before")
+)
+
+// seal makes the record that follows the one with a stamp.
+func seal(before uint64, txid batch.Txid, repr []byte) []byte {
+	record := make([]byte, journalHeader+s2.MaxEncodedLen(len(repr)))
+	record = record[:journalHeader+len(s2.Encode(record[journalHeader:], repr))]
+	binary.BigEndian.PutUint64(record[8:], before)
+	binary.BigEndian.PutUint64(record[16:], uint64(txid))
+	binary.BigEndian.PutUint64(record, xxhash.Sum64(record[8:]))
+	return record
+}
+
+// unseal returns the batch in a record that is to follow the one with a stamp.
+func unseal(before uint64, record []byte) ([]byte, error) {
+	if len(record) < journalHeader || binary.BigEndian.Uint64(record) != xxhash.Sum64(record[8:]) {
+		return nil, errRecord
+	}
+	if binary.BigEndian.Uint64(record[8:]) != before {
+		return nil, errOrder
+	}
+	return s2.Decode(nil, record[journalHeader:])
+}
+
+// behind is the mark that a sound record leads to.
+func behind(m txstate.Mark, record []byte) txstate.Mark {
+	m.Offset += int64(len(record)) + recordCost
+	m.Stamp, m.Txid = binary.BigEndian.Uint64(record), batch.Txid(binary.BigEndian.Uint64(record[16:]))
+	return m
+}
+
+func appendMark(dst []byte, m txstate.Mark) []byte {
+	for _, v := range [...]uint64{m.Journal, uint64(m.Offset), m.Stamp, uint64(m.Txid)} {
+		dst = enc.AppendUint64(dst, v)
+	}
+	return dst
+}
+
+func decodeMark(b []byte) (txstate.Mark, error) {
+	r := enc.NewReader(b)
+	m := txstate.Mark{Journal: r.Uint64(), Offset: int64(r.Uint64()), Stamp: r.Uint64(), Txid: batch.Txid(r.Uint64())}
+	return m, r.Done()
+}
