@@ -26,6 +26,8 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/redisdb"
 	"github.com/tridentd/tridentd/spec"
 )
 
@@ -57,6 +59,7 @@ type Program struct {
 
 // Main runs the command line of the process and ends it.
 func (p Program) Main() {
+	redisdb.Quiet()
 	os.Exit(p.Execute(context.Background(), os.Args[1:], os.Stdout, os.Stderr))
 }
 
@@ -139,7 +142,11 @@ func (a *app) root() *cobra.Command {
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		return usagef("%w; see %s --help", err, cmd.CommandPath())
 	})
-	root.AddCommand(a.runCommand(), a.demoCommand(), a.validateCommand(), a.testCommand(), a.queryCommand(), a.ledgerCommand(), a.replayCommand(), a.diffCommand(), a.migrateCommand(), a.savepointCommand(), a.statusCommand(), a.doctorCommand(), a.offsetsCommand(), a.stateCommand(), a.lagCommand(), a.deadLettersCommand(), a.transactionsCommand(), a.versionCommand())
+	root.AddCommand(
+		a.runCommand(), a.demoCommand(), a.validateCommand(), a.testCommand(), a.statusCommand(), a.doctorCommand(), a.versionCommand(),
+		a.reads(a.queryCommand()), a.reads(a.ledgerCommand()), a.reads(a.replayCommand()), a.reads(a.diffCommand()), a.reads(a.lagCommand()),
+		a.changes(a.migrateCommand()), a.savepointCommand(), a.offsetsCommand(), a.stateCommand(), a.deadLettersCommand(), a.transactionsCommand(),
+	)
 	return root
 }
 
@@ -165,9 +172,10 @@ func addCompletion(root *cobra.Command) {
 // target is the pipeline that a command is about.
 type target struct {
 	pipeline *engine.Pipeline
-	lines    []string // its plan, for people
-	root     string   // the directory that holds the data directories of pipelines
-	dir      string   // this pipeline's data directory
+	lines    []string      // its plan, for people
+	journal  *plan.Journal // nil without one
+	root     string        // the directory that holds the data directories of pipelines
+	dir      string        // this pipeline's data directory
 }
 
 // resolve finds the pipeline named by the first of args, and returns the other arguments.
@@ -180,7 +188,7 @@ func (a *app) resolve(args []string, data string) (*target, []string, error) {
 	if err != nil {
 		return nil, nil, usage(err)
 	}
-	t := &target{pipeline: p, lines: pl.Lines, root: data}
+	t := &target{pipeline: p, lines: pl.Lines, journal: pl.Journal, root: data}
 	if t.root == "" {
 		t.root = os.Getenv("TRIDENTD_DATA_DIR")
 	}

@@ -100,7 +100,7 @@ func examine(ctx context.Context, t *target, pl *plan.Plan, timeout time.Duratio
 	case s = <-opened:
 	default: // it hangs
 	}
-	env := doctor.Env{Pipeline: pl.Name, Logger: hclog.NewNullLogger(), Running: s.running, Locked: pl.Keeper != nil && pl.Keeper.Lock != nil}
+	env := doctor.Env{Pipeline: pl.Name, Logger: hclog.NewNullLogger(), Running: s.running, Locked: pl.NewLock() != nil}
 
 	checks := []*check{
 		begin(ctx, "disk", func(context.Context) []doctor.Finding { return checkSpace(t.dir) }),
@@ -129,6 +129,10 @@ func examine(ctx context.Context, t *target, pl *plan.Plan, timeout time.Duratio
 		if o.Check != nil {
 			checks = append(checks, begin(ctx, "state "+o.Schema.Name, func(ctx context.Context) []doctor.Finding { return o.Check(ctx, env) }))
 		}
+	}
+	if j := pl.Journal; j != nil {
+		s.standing = nil // the directory may be an old copy, or none
+		checks = append(checks, begin(ctx, "ledger", func(ctx context.Context) []doctor.Finding { return j.Check(ctx, env) }))
 	}
 	if k := pl.Keeper; k != nil && k.Check != nil {
 		env := env

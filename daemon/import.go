@@ -100,7 +100,7 @@ func (a *app) stateCommand() *cobra.Command {
 			return cmd.Help()
 		},
 	}
-	cmd.AddCommand(a.stateImportCommand())
+	cmd.AddCommand(a.changes(a.stateImportCommand()))
 	return cmd
 }
 

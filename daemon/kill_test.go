@@ -4,6 +4,7 @@ package daemon_test
 
 import (
 	"bytes"
+	"context"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -12,6 +13,9 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -146,4 +150,54 @@ func progressOf(t *testing.T, dir string) (batch.Txid, int64) {
 		}
 	}
 	return snap.Txid, done
+}
+
+// readCommitted reads the values of a topic to its end.
+func readCommitted(t *testing.T, brokers []string, topic string) (values [][]byte) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	cl, err := kgo.NewClient(kgo.SeedBrokers(brokers...), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	var ends kadm.ListedOffsets
+	for settled := false; !settled; time.Sleep(20 * time.Millisecond) { // the markers of the last commit come a moment after it
+		log, err := kadm.NewClient(cl).ListEndOffsets(ctx, topic)
+		if err == nil {
+			ends, err = kadm.NewClient(cl).ListCommittedOffsets(ctx, topic)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		settled = true
+		log.Each(func(o kadm.ListedOffset) {
+			if s, ok := ends.Lookup(o.Topic, o.Partition); !ok || s.Offset != o.Offset {
+				settled = false
+			}
+		})
+	}
+	left := map[int32]int64{}
+	ends.Each(func(o kadm.ListedOffset) {
+		if o.Offset > 0 {
+			left[o.Partition] = o.Offset
+		}
+	})
+	for len(left) > 0 {
+		fs := cl.PollFetches(ctx)
+		if err := fs.Err(); err != nil {
+			t.Fatal(err)
+		}
+		fs.EachRecord(func(r *kgo.Record) {
+			if r.Offset+1 >= left[r.Partition] {
+				delete(left, r.Partition)
+			}
+			if !r.Attrs.IsControl() {
+				values = append(values, r.Value)
+			}
+		})
+	}
+	return values
 }

@@ -63,7 +63,7 @@ func (a *app) runCommand() *cobra.Command {
 	dataFlag(cmd, &f.data)
 	runFlagsOf(cmd, &f)
 	cmd.Flags().StringVar(&f.until, "until", "", "caught-up: end once every partition has reached its present end")
-	cmd.Flags().BoolVar(&f.standby, "standby", false, "wait for the pipeline's lock and data directory while another process has them, then take over; needs zookeeper with role: lock")
+	cmd.Flags().BoolVar(&f.standby, "standby", false, "wait for the pipeline's lock and data directory while another process has them, then take over; needs zookeeper with role: lock, or a ledger in postgres")
 	cmd.Flags().StringVar(&f.onStop, "on-stop", "exit", "after a stop that a restart won't mend: exit, or hold (stay up, /readyz names the cause)")
 	return cmd
 }
@@ -123,7 +123,7 @@ func (a *app) run(ctx context.Context, t *target, f *runFlags, s *stopper) error
 	if err != nil {
 		return err
 	}
-	door := &access{standby: f.standby, log: log}
+	door := &access{log: log}
 	h, err := engine.Start(context.WithoutCancel(ctx), t.pipeline, engine.Options{
 		DataDir: t.root, Logger: log, UntilCaughtUp: f.until != "", Procs: f.procs, CheckDeterminism: f.twice, Fresh: f.fresh, Refill: f.refill, Standby: f.standby, Registerer: reg, Observer: obs,
 		MemoryLimit: defaultMemoryLimit(),
@@ -137,7 +137,7 @@ func (a *app) run(ctx context.Context, t *target, f *runFlags, s *stopper) error
 	s.passOn(h)
 	b := &backend{h: h, answers: known, stop: s.ask}
 	cfg := server.Config{Backend: b, Metrics: reg, Listen: f.listen, Dir: h.Dir(), Logger: log}
-	if f.standby {
+	if h.OpensLate() {
 		cfg.Dir = "" // the socket there is the leader's
 	}
 	serving, err := server.Start(cfg)
@@ -146,7 +146,7 @@ func (a *app) run(ctx context.Context, t *target, f *runFlags, s *stopper) error
 		bar.stop()
 		return runError(errors.Join(err, h.Wait()))
 	}
-	door.serve(serving, h.Dir())
+	door.serve(serving, h.Dir(), h.OpensLate())
 	if addr := serving.Addr(); addr != "" {
 		log.Info("listening", "url", "http://"+addr)
 	}

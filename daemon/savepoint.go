@@ -30,7 +30,7 @@ func (a *app) savepointCommand() *cobra.Command {
 			return cmd.Help()
 		},
 	}
-	cmd.AddCommand(a.savepointCreate(), a.savepointList(), a.savepointInspect(), a.savepointVerify(), a.savepointRestore(), a.savepointRemove(), a.savepointExport(), a.savepointImport())
+	cmd.AddCommand(a.reads(a.savepointCreate()), a.savepointList(), a.savepointInspect(), a.savepointVerify(), a.changes(a.savepointRestore()), a.savepointRemove(), a.savepointExport(), a.savepointImport())
 	return cmd
 }
 

@@ -24,6 +24,7 @@ import (
 // tables are those that a pipeline writes: one that rows are added to, one with a row for each key, and one with the rows of a state.
 type tables struct {
 	db       *sqldb.DB
+	url      string // or the file
 	settings string // of a sink, in YAML: where they are
 	serial   string // the type of a column that counts rows
 }
@@ -36,7 +37,7 @@ var tablesOf = map[string]func(t *testing.T) tables{
 		if err != nil {
 			t.Fatal(err)
 		}
-		return tables{db, `postgres: {url: "` + at + `", `, "bigserial"}
+		return tables{db, at, `postgres: {url: "` + at + `", `, "bigserial"}
 	},
 	"sqlite": func(t *testing.T) tables {
 		at := filepath.Join(t.TempDir(), "out.db")
@@ -44,7 +45,7 @@ var tablesOf = map[string]func(t *testing.T) tables{
 		if err != nil {
 			t.Fatal(err)
 		}
-		return tables{db, `sqlite: {path: "` + at + `", `, "integer"}
+		return tables{db, at, `sqlite: {path: "` + at + `", `, "integer"}
 	},
 }
 

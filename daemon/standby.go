@@ -13,12 +13,12 @@ import (
 // access is how others reach a run's store: by the socket in its data directory, and through a server that outlives the
 // times in which a standby leads. Only who has the directory serves the socket in it.
 type access struct {
-	standby bool
-	log     hclog.Logger
+	log hclog.Logger
 
 	mu   sync.Mutex
 	srv  *server.Server // nil until it has been started
 	dir  string
+	late bool // the store is opened when the run begins to lead
 	open bool // the store is
 }
 
@@ -39,7 +39,7 @@ func (a *access) end() {
 		return
 	}
 	a.srv.EndReads()
-	if !a.standby {
+	if !a.late {
 		return // the socket goes with the server, and until then says why nothing is answered
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
@@ -50,16 +50,16 @@ func (a *access) end() {
 }
 
 // serve is told the server, once it runs.
-func (a *access) serve(srv *server.Server, dir string) {
+func (a *access) serve(srv *server.Server, dir string, late bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.srv, a.dir = srv, dir
+	a.srv, a.dir, a.late = srv, dir, late
 	a.admit()
 }
 
 // admit opens what there is to open. REQUIRES: a.mu is held.
 func (a *access) admit() {
-	if a.srv == nil || !a.open || !a.standby {
+	if a.srv == nil || !a.open || !a.late {
 		return
 	}
 	a.srv.BeginReads()

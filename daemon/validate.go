@@ -58,7 +58,10 @@ func (a *app) explain(pl *plan.Plan) error {
 	for _, part := range []struct {
 		title   string
 		remarks []plan.Remark
-	}{{"how it runs", x.Stages}, {"what is kept", x.Kept}} {
+	}{{"how it runs", x.Stages}, {"what is kept", x.Kept}, {"what is guaranteed outside", x.Guarantees}} {
+		if len(part.remarks) == 0 {
+			continue
+		}
 		width := 0
 		for _, r := range part.remarks {
 			width = max(width, len(r.What))
@@ -88,9 +91,9 @@ func (a *app) explainRows(pl *plan.Plan, format string) error {
 		}
 	}
 	x := pl.Explain(plan.DefaultShards)
-	for part, remarks := range [][]plan.Remark{x.Stages, x.Kept} {
+	for part, remarks := range [][]plan.Remark{x.Stages, x.Kept, x.Guarantees} {
 		for _, r := range remarks {
-			if err := row([]string{"stage", "kept"}[part], r.What, r.Says); err != nil {
+			if err := row([]string{"stage", "kept", "guarantee"}[part], r.What, r.Says); err != nil {
 				return err
 			}
 		}

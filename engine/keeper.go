@@ -173,6 +173,9 @@ func (h *Handle) letPass(b *heldBatch) {
 
 // heldBack says why a gate keeps batches from committing.
 func (h *Handle) heldBack(g txstate.Gate) string {
+	if _, lease := g.(txstate.Lease); lease && h.plan.Journal != nil {
+		return "commits wait until the ledger's database has renewed the lease"
+	}
 	if r, ok := g.(interface{ Holding() error }); ok {
 		if err := r.Holding(); err != nil {
 			return "commits wait for ZooKeeper: " + err.Error()
@@ -321,7 +324,7 @@ func ExportRecord(ctx context.Context, p *Pipeline, db *pebblestate.DB, env emit
 	}
 	at = txstate.Point{Txid: snap.Txid, Epoch: snap.Epoch, Time: snap.Time, Chain: snap.Chain, Positions: snap.Positions}
 	var lease txstate.Lease
-	if pl.Keeper.Lock != nil {
+	if pl.NewLock() != nil {
 		var release func() error
 		if lease, release, err = exportLease(ctx, pl, env); err != nil {
 			return "", at, err
@@ -349,7 +352,7 @@ func ExportRecord(ctx context.Context, p *Pipeline, db *pebblestate.DB, env emit
 
 // exportLease takes the pipeline's lock for an export, and returns what gives it up.
 func exportLease(ctx context.Context, pl *plan.Plan, env emitter.Env) (txstate.Lease, func() error, error) {
-	lock, err := pl.Keeper.Lock(env)
+	lock, err := pl.NewLock()(env)
 	if err != nil {
 		return nil, nil, err
 	}

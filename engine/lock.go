@@ -34,6 +34,9 @@ func (r Role) String() string {
 // directoryPoll is the time between two looks at a data directory that another process has.
 const directoryPoll = 200 * time.Millisecond
 
+// journalPause is the time between two attempts to open a store from its journal: nobody leads meanwhile.
+const journalPause = time.Second
+
 // lockRetryMax is the largest back-off while the lock can't be asked for: nobody leads meanwhile, and an attempt takes its time, as it
 // waits for a connection.
 const lockRetryMax = 3 * time.Second
@@ -43,7 +46,7 @@ const lossGrace = 5 * time.Second
 
 func errNoLock(pipeline string) error {
 	e := batch.NewError(batch.Permanent, batch.CodeConfiguration, "standby", errors.New("the pipeline has no lock, so that nothing says which process leads"),
-		"give it zookeeper with role: lock, or start it without --standby")
+		"give it zookeeper with role: lock or a ledger in postgres, or start it without --standby")
 	e.Pipeline = pipeline
 	return e
 }
@@ -54,7 +57,7 @@ func errNoLock(pipeline string) error {
 // The order is: lock, directory, the epoch, claimed in the store and under the lock, then everything else. At
 // the end the store is closed before the lock is given up, so that the next leader finds the directory free.
 func (h *Handle) underLock(ctx context.Context) (err error) {
-	lock, err := h.plan.Keeper.Lock(plan.Env{Logger: h.log})
+	lock, err := h.plan.NewLock()(plan.Env{Logger: h.log})
 	if err != nil {
 		return errors.Join(err, h.closeStore())
 	}
@@ -115,17 +118,26 @@ func (h *Handle) takeStore(ctx context.Context, lease txstate.Lease) (ok bool, e
 	h.mu.Lock()
 	open := h.db != nil
 	h.mu.Unlock()
+	ctx, cancel := h.untilDrained(ctx)
+	defer cancel()
 	for !open {
 		err := h.openStore(ctx)
+		pause := directoryPoll
 		switch {
 		case err == nil:
 			open = true
 			continue
+		case ctx.Err() != nil:
+			return false, nil
+		case h.plan.Journal != nil && batch.KindOf(err) == batch.Transient:
+			pause = journalPause
+			h.o.Observer.Failed(err)
+			h.log.Error("opening the store failed; trying again", "error", err, "code", string(batch.CodeOf(err)), "backoff", pause)
 		case batch.CodeOf(err) != batch.CodeStoreInUse:
 			return false, err
 		}
 		h.setOpening(err)
-		t := time.NewTimer(directoryPoll)
+		t := time.NewTimer(pause)
 		select {
 		case <-t.C:
 		case <-lease.Lost():
@@ -163,7 +175,7 @@ func (h *Handle) lossOf(lease txstate.Lease, err error) error {
 	ctx, undrained := h.untilDrained(ctx)
 	defer undrained()
 	code := batch.CodeOf(err)
-	if c, ok := lease.(txstate.Confirming); ok && (code == batch.CodeRecordForeign || code == batch.CodeRecordAhead) {
+	if c, ok := lease.(txstate.Confirming); ok && (code == batch.CodeRecordForeign || code == batch.CodeRecordAhead || code == batch.CodeDeposed || h.plan.Journal != nil) {
 		_ = c.Confirm(ctx)
 	} else { // it looks at the clock, and isn't waited for
 		cancel()

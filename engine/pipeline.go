@@ -50,6 +50,7 @@ type Pipeline struct {
 	memory     int64
 	savepoints plan.Savepoints
 	keeper     Keeper
+	journal    JournalPlace
 	steps      int
 
 	compiled *plan.Plan
@@ -115,6 +116,9 @@ func WithBatching(b Batching) PipelineOption {
 
 // Ledger says what is kept of batches that have committed. Zero fields keep their defaults.
 type Ledger struct {
+	// In keeps the ledger, with positions, states and the pipeline's lock, outside the machine: the data directory is then a copy that
+	// may be lost, and a process with Options.Standby can take over anywhere. By default the data directory is all there is.
+	In JournalPlace
 	// KeepChanges keeps what each batch changed beside its ledger entry, so that a replay that comes out otherwise names
 	// key and both values. It costs the disk what the batches write; by default only a digest is kept.
 	KeepChanges bool
@@ -137,6 +141,7 @@ func WithLedger(l Ledger) PipelineOption {
 		if l.HeldAge < 0 || l.HeldBytes < 0 {
 			p.errorf("Ledger: HeldAge is %s, HeldBytes is %d", l.HeldAge, l.HeldBytes)
 		}
+		p.journal = l.In
 		p.ledger = plan.Ledger{Changes: l.KeepChanges, MaxAge: l.MaxAge, MaxBytes: l.MaxBytes, MaxBatches: l.MaxBatches, HeldAge: l.HeldAge, HeldBytes: l.HeldBytes}
 	}
 }
@@ -261,6 +266,11 @@ func (p *Pipeline) Plan() (*plan.Plan, error) {
 		pl.Sinks = append(pl.Sinks, s.plan)
 	}
 	errs = p.planOutside(pl)
+	if p.journal != nil {
+		if err := PlanJournal(pl, p.journal, ""); err != nil {
+			errs = append(errs, err)
+		}
+	}
 	if len(errs) > 0 {
 		return nil, fmt.Errorf("pipeline %s: %w", p.name, errors.Join(errs...))
 	}

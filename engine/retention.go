@@ -100,6 +100,7 @@ func (h *Handle) trimLedger(ctx context.Context, stop <-chan struct{}) {
 			if seen := r.seen; seen.First > 0 {
 				h.ledger.Store(&seen)
 			}
+			err = errors.Join(err, db.CompactJournal(ctx))
 		}
 		switch {
 		case ctx.Err() != nil:

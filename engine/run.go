@@ -84,7 +84,7 @@ type Handle struct {
 }
 
 // Start opens the store and begins to run in the background. Mistakes of the pipeline and of the store are returned
-// at once; everything else is told by Wait.
+// at once, unless the store is opened late (Handle.OpensLate); everything else is told by Wait.
 func Start(ctx context.Context, p *Pipeline, o Options) (*Handle, error) {
 	pl, err := p.Plan()
 	if err != nil {
@@ -114,11 +114,11 @@ func Start(ctx context.Context, p *Pipeline, o Options) (*Handle, error) {
 		h.checked = func(batch.Txid) { m.checked.Inc() }
 		h.putOff = m.putOff.Inc
 	}
-	locked := pl.Keeper != nil && pl.Keeper.Lock != nil
+	locked := pl.NewLock() != nil
 	switch {
 	case o.Standby && !locked:
 		err = errNoLock(pl.Name)
-	case o.Standby: // it opens the store once it leads
+	case h.OpensLate():
 		h.mu.Lock() // its metrics may be collected already
 		h.role = Standby
 		h.mu.Unlock()
@@ -165,6 +165,7 @@ func (h *Handle) open(ctx context.Context) (*pebblestate.DB, error) {
 	}
 	o := pebblestate.Options{
 		Dir: h.dir, Pipeline: h.plan.Name, Shards: plan.DefaultShards, CreateIfMissing: true, Logger: h.log, CacheBytes: h.memory.Cache, MemTableBytes: h.memory.MemTable,
+		Journal: h.journal(),
 	}
 	if h.o.store != nil {
 		h.o.store(&o)

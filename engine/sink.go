@@ -13,6 +13,8 @@ import (
 )
 
 // Target is a place outside that takes a stream's values: a Kafka topic, say. What it keeps of a batch it keeps whole and once.
+//
+// One whose Open returns sink.AtLeastOnce(…) must say so by a method AtLeastOnce() bool, which validate goes by.
 type Target[T any] interface {
 	// Describe names the target and the form of its records in one line, without addresses and secrets. It belongs to what
 	// decides the results.
@@ -85,6 +87,9 @@ func addSink[T any](p *Pipeline, name string, target Target[T]) *sinkDef {
 	}}
 	if ch, ok := target.(doctor.Checker); ok {
 		def.plan.Check = ch.Check
+	}
+	if r, ok := target.(interface{ AtLeastOnce() bool }); ok {
+		def.plan.AtLeastOnce = r.AtLeastOnce()
 	}
 	if tx, ok := target.(transactor); ok {
 		def.plan.Transactions = func() (sink.Transactions, error) { return tx.Transactions(p.name, name) }

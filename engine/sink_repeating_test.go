@@ -3,12 +3,17 @@ package engine_test
 import (
 	"context"
 	"errors"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/emitter/file"
+	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/sink"
 )
 
@@ -42,6 +47,7 @@ func (p *post) Close(context.Context) error { return nil }
 type repeating struct{ p *post }
 
 func (repeating) Describe() string                      { return "post" }
+func (repeating) AtLeastOnce() bool                     { return true }
 func (repeating) Encode(v string, r *sink.Record) error { r.Value = []byte(v); return nil }
 func (t repeating) Open(string, string, emitter.Env) (sink.Sink, error) {
 	return sink.AtLeastOnce(t.p), nil
@@ -117,5 +123,37 @@ func TestRefusedForGood(t *testing.T) {
 	r.exact("out")
 	if len(r.post.sent) != 5 {
 		t.Errorf("%d batches were sent: %+v", len(r.post.sent), r.post.sent)
+	}
+}
+
+// boasting is a target that is at least once, and doesn't say so.
+type boasting struct{ repeating }
+
+func (boasting) AtLeastOnce() bool { return false }
+
+func TestAtLeastOnceIsDeclared(t *testing.T) {
+	p := engine.New("p")
+	engine.To(engine.From(p, "in", file.Paths("in.txt"), codec.String()), "out", boasting{repeating{&post{}}})
+	err := engine.Run(t.Context(), p, engine.Options{DataDir: t.TempDir(), UntilCaughtUp: true})
+	if err == nil || !strings.Contains(err.Error(), "passes for exactly once") {
+		t.Errorf("%v", err)
+	}
+}
+
+// TestBatchesOverlapWithASink has a target take the first batch only once the third is being computed.
+func TestBatchesOverlapWithASink(t *testing.T) {
+	r := newSinkRun(t, 45)
+	third, begun := context.WithTimeout(t.Context(), time.Minute)
+	defer begun()
+	p := engine.New("p", engine.WithBatching(engine.Batching{MaxRecords: 10}))
+	lines := engine.TryMap(engine.From(p, "in", file.Paths(filepath.Join(r.dir, "lines.txt")), codec.String()), func(b *engine.Batch, line string) (string, error) {
+		if b.Txid() == 3 {
+			begun()
+		}
+		return line, nil
+	})
+	engine.To(lines, "out", repeating{&post{fault: func(bool) error { <-third.Done(); return nil }}})
+	if err := engine.Run(t.Context(), p, engine.Options{DataDir: r.data, UntilCaughtUp: true}); err != nil || !errors.Is(third.Err(), context.Canceled) {
+		t.Errorf("the run: %v; the wait for the third batch: %v", err, third.Err())
 	}
 }

@@ -1,6 +1,10 @@
 package spec
 
-import "github.com/tridentd/tridentd/internal/plan"
+import (
+	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/txstate/pgjournal"
+)
 
 func ledgerField() *field {
 	return &field{name: "ledger", kind: kindObject, doc: "What is kept of batches that have committed, for `ledger`, `replay` and what rebuilds earlier states.", fields: []*field{
@@ -17,7 +21,35 @@ func ledgerField() *field {
 			{name: "age", kind: kindDuration, def: "no bound", doc: "How long a batch is kept after its commit; `0s`: for ever."},
 			{name: "size", kind: kindSize, def: "no bound", doc: "How large the ledger and the kept changes may become on disk; `0`: any size."},
 		}},
+		{
+			name: "postgres", kind: kindObject,
+			doc:    "Keeps the ledger, with positions, states and the pipeline's lock, in PostgreSQL: the data directory is a copy that may be lost, and `run --standby` takes over anywhere. See [no-disk.md](no-disk.md).",
+			fields: append(postgresConnection(false), &field{name: "lease", kind: kindDuration, def: "10s", doc: "How long after the leader's last sign of life another process may take over; at least 200ms."}),
+		},
 	}}
+}
+
+// journal is the place that the setting ledger.postgres names; nil if there is none, or if it is at fault, which has been reported.
+func (c *checker) journal(n *node) engine.JournalPlace {
+	if n == nil {
+		return nil
+	}
+	url, file, ok := c.database("postgres", n, n.keyAt, "the ledger")
+	if !ok {
+		return nil
+	}
+	place := pgjournal.New(url).PasswordFile(file)
+	if lease := n.get("lease"); lease != nil {
+		place = place.Lease(lease.dur)
+	}
+	if _, err := place.Describe(); err != nil {
+		msg, hint := saying(err)
+		c.add(n.keyAt, hint, "%s", msg)
+	}
+	if role := c.m.keeper.get("role"); role.str() == "lock" {
+		c.add(role.at, "write role: record", "a ledger in postgres is the pipeline's lock already")
+	}
+	return place
 }
 
 // ledgerOf reads the setting ledger. Nothing in it is its default.

@@ -24,6 +24,7 @@ type model struct {
 	savepoints  plan.Savepoints
 	connections *node
 	keeper      *node
+	journal     *node
 	sources     []*sourceDecl
 	statics     []*staticDecl
 	outside     []*outsideDecl
@@ -229,7 +230,7 @@ func (b *modeler) build(root *node) *model {
 	}
 	m.onBad = onBadOf(root.get("on_bad_record"), plan.Stop)
 	m.limits = b.limits(root.get("batch"))
-	m.ledger = ledgerOf(root.get("ledger"))
+	m.ledger, m.journal = ledgerOf(root.get("ledger")), root.get("ledger").get("postgres")
 	if n := root.get("memory_limit"); n != nil {
 		m.memory = n.num
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/emitter/kafka"
+	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/internal/windowop"
@@ -27,9 +28,10 @@ type Pipeline struct {
 	dir        string
 	m          *model
 	c          *checker
-	connectors []connector     // as c.sources
-	tables     []connector     // as c.statics
-	keeper     *connect.Keeper // nil: nothing keeps the record outside
+	connectors []connector         // as c.sources
+	tables     []connector         // as c.statics
+	keeper     *connect.Keeper     // nil: nothing keeps the record outside
+	journal    engine.JournalPlace // nil: the store lies in the data directory alone
 	notes      []string
 }
 
@@ -67,6 +69,11 @@ func (p *Pipeline) Plan() (*plan.Plan, error) {
 		return nil, err
 	}
 	pl := &plan.Plan{Name: p.name, Batch: p.m.limits, Ledger: p.m.ledger, Memory: p.m.memory, Savepoints: saves, Text: p.text(), Definition: p.definition(), Lines: p.lines(), Keeper: p.planKeeper()}
+	if p.journal != nil {
+		if err := engine.PlanJournal(pl, p.journal, p.dir); err != nil {
+			return nil, err
+		}
+	}
 	for i, s := range p.c.sources {
 		con := p.connectors[i]
 		src := &plan.Source{

@@ -217,9 +217,10 @@ func (s *sinkDecl) label() string {
 
 // targetDecl is what a sink writes to.
 type targetDecl struct {
-	describe string
-	check    func(ctx context.Context, env doctor.Env) []doctor.Finding // nil: it can't be checked
-	open     func(pipeline, name string, env plan.Env) (sink.Sink, error)
+	atLeastOnce bool
+	describe    string
+	check       func(ctx context.Context, env doctor.Env) []doctor.Finding // nil: it can't be checked
+	open        func(pipeline, name string, env plan.Env) (sink.Sink, error)
 	// Transactions are those that the target's servers hold; nil: they hold none.
 	transactions func(pipeline, name string) (sink.Transactions, error)
 	// Of a target of dead letters: what makes a record of one, and what reads them again.
@@ -291,7 +292,7 @@ func (c *checker) sinkTarget(s *sinkDecl) targetDecl {
 			describe += " " + connect.PlainText
 		}
 		return targetDecl{
-			describe: describe, check: check, encode: connect.EncodeLetter,
+			describe: describe, atLeastOnce: cfg.Plain, check: check, encode: connect.EncodeLetter,
 			open: func(pipeline, name string, env plan.Env) (sink.Sink, error) {
 				return connect.NewSink(cluster, cfg, pipeline, name, env)
 			},
@@ -451,7 +452,7 @@ func (p *Pipeline) sinkTo(name, describe string, target targetDecl) *plan.Sink {
 			return target.check(ctx, env)
 		}
 	}
-	out := &plan.Sink{Name: name, Describe: describe, Check: check, Open: func(env plan.Env) (sink.Sink, error) {
+	out := &plan.Sink{Name: name, Describe: describe, AtLeastOnce: target.atLeastOnce, Check: check, Open: func(env plan.Env) (sink.Sink, error) {
 		env.Dir = p.dir
 		return target.open(p.name, name, env)
 	}}

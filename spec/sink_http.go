@@ -56,7 +56,7 @@ func (c *checker) httpTarget(s *sinkDecl) targetDecl {
 		return targetDecl{}
 	}
 	return targetDecl{
-		describe: cfg.Describe(),
+		describe: cfg.Describe(), atLeastOnce: true,
 		check: func(ctx context.Context, env doctor.Env) []doctor.Finding {
 			return httpsink.Check(ctx, cfg.In(env.Dir))
 		},

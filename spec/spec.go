@@ -100,7 +100,7 @@ func Parse(name string, src []byte, opts Options) (*Pipeline, error) {
 		c.dead = c.sinkTarget(m.dead.target)
 	}
 	c.outsideStores()
-	p.keeper = c.keeper(m.keeper)
+	p.keeper, p.journal = c.keeper(m.keeper), c.journal(m.journal)
 	if len(r.list) > 0 {
 		return nil, r.problems().asError()
 	}

@@ -169,8 +169,8 @@ func (s Source) Group(name string) Source { s.cfg.Group = name; return s }
 // NoMirror keeps the committed offsets out of any consumer group. Committed needs a Group nevertheless.
 func (s Source) NoMirror() Source { s.unmirrored = true; return s }
 
-// Opaque lets a second attempt of a batch hold other records than the first, where nothing of the first can have
-// been applied. The default is transactional: the same records.
+// Opaque names Trident's opaque spout. It changes nothing: any source's batch is planned anew until something of it can have left, and
+// reads its recorded ranges from then on.
 func (s Source) Opaque() Source { s.cfg.Mode = kafka.Opaque; return s }
 
 // ReadUncommitted reads records of transactions that are open or were aborted, too.

@@ -106,6 +106,9 @@ func (t Target[T]) Describe() string {
 	return strings.Join(what, ", ")
 }
 
+// AtLeastOnce tells whether it sends without transactions.
+func (t Target[T]) AtLeastOnce() bool { return t.cfg.Plain }
+
 // PlainText says in a sink's description that it has no transactions.
 const PlainText = "without transactions (at least once)"
 

@@ -23,13 +23,12 @@ const (
 	DefaultDiscoverEvery = 10 * time.Second
 )
 
-// Mode says what a second attempt of a batch may hold.
+// Mode is one of Trident's kinds of spout. The engine gives both the same: recorded ranges are served again, and a batch that nothing
+// can have left of is planned anew (docs/adr/0010).
 type Mode uint8
 
 const (
-	// Transactional sources serve the recorded ranges again.
 	Transactional Mode = iota
-	// Opaque sources plan anew where nothing of the first attempt can have been applied.
 	Opaque
 )
 

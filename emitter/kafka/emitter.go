@@ -93,9 +93,6 @@ func New(id string, cfg Config, env emitter.Env) (*Emitter, error) {
 // ID is the source's name in the pipeline.
 func (e *Emitter) ID() string { return e.id }
 
-// Mode says what a second attempt of a batch may hold.
-func (e *Emitter) Mode() Mode { return e.cfg.Mode }
-
 // Ready receives a value after Plan, Discovered or Err may have something new.
 func (e *Emitter) Ready() <-chan struct{} { return e.ready }
 

@@ -64,7 +64,12 @@ func (x *Executor) openSinks(ctx context.Context) (batch.Epoch, error) {
 		if err != nil {
 			return 0, sinkError(s.Name, err)
 		}
-		x.targets = append(x.targets, &target{Sink: out, name: s.Name})
+		t := &target{Sink: out, name: s.Name}
+		x.targets = append(x.targets, t)
+		if t.repeats() && !s.AtLeastOnce {
+			return 0, sinkError(s.Name, batch.NewError(batch.Permanent, batch.CodeConfiguration, "",
+				errors.New("it is at least once, and its target passes for exactly once"), "give the target a method AtLeastOnce() bool that returns true"))
+		}
 		p, err := out.Progress(ctx)
 		if err != nil {
 			return 0, sinkError(s.Name, err)

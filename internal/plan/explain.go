@@ -14,8 +14,9 @@ type Keeping interface {
 	Keeps() (waiting, output string)
 }
 
-// Explanation tells people how a plan runs, in the order in which it does, and what is kept for how long.
-type Explanation struct{ Stages, Kept []Remark }
+// Explanation tells people how a plan runs, in the order in which it does, what is kept for how long, and what each target outside
+// is guaranteed.
+type Explanation struct{ Stages, Kept, Guarantees []Remark }
 
 // Remark is one line of an explanation: what it is about, and what is said of it.
 type Remark struct{ What, Says string }
@@ -53,9 +54,15 @@ func (p *Plan) Explain(shards int) Explanation {
 			what = "records turned away"
 		}
 		x.stage("sink "+s.Name, s.Describe+": the batch's "+what+", sent when it commits")
+		says := "exactly once (transactional): the txid is written with the output"
+		if s.AtLeastOnce {
+			says = "at least once (non-transactional): after a crash the last batch may come again, the same"
+		}
+		x.Guarantees = append(x.Guarantees, Remark{"sink " + s.Name, says})
 	}
 	for _, o := range p.Outside {
 		x.stage("state "+o.Schema.Name, o.Describe+": the batch's changes, sent when it commits")
+		x.Guarantees = append(x.Guarantees, Remark{"state " + o.Schema.Name, "exactly once (transactional): its rows are those of a whole batch"})
 	}
 	p.explainStates(&x)
 	p.explainRest(&x)

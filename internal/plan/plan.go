@@ -66,7 +66,8 @@ type Plan struct {
 	Savepoints Savepoints
 
 	// Keeper is where the master keeps its record besides the store; nil: nowhere.
-	Keeper *Keeper
+	Keeper  *Keeper
+	Journal *Journal // nil: the store lies in the data directory alone
 }
 
 // Keeper is a server outside that is told what the master does, and may say who is the master: ZooKeeper. It is no part
@@ -80,6 +81,24 @@ type Keeper struct {
 	Lock func(env Env) (txstate.Lock, error)
 	// Check asks the servers.
 	Check func(ctx context.Context, env doctor.Env) []doctor.Finding
+}
+
+// Journal is a server outside that holds the store and the lock. It is no part of Plan.Text.
+type Journal struct {
+	// Open contacts nobody.
+	Open  func(env Env) (txstate.Journal, error)
+	Check func(ctx context.Context, env doctor.Env) []doctor.Finding
+}
+
+// NewLock returns what makes the pipeline's lock; nil: whoever has the data directory may run.
+func (p *Plan) NewLock() func(Env) (txstate.Lock, error) {
+	switch {
+	case p.Journal != nil:
+		return func(env Env) (txstate.Lock, error) { return p.Journal.Open(env) }
+	case p.Keeper != nil:
+		return p.Keeper.Lock
+	}
+	return nil
 }
 
 // Ledger says what is kept of committed batches. It is no part of Plan.Text.
@@ -407,6 +426,8 @@ type Sink struct {
 	Name string
 	// Describe names the target in one line, without addresses and secrets.
 	Describe string
+	// AtLeastOnce says that Open makes a sink.Repeating.
+	AtLeastOnce bool
 	// Open makes the sink of one run. It contacts nobody.
 	Open func(env Env) (sink.Sink, error)
 	// Check asks the target how it is; nil: it can't be checked.

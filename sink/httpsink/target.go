@@ -72,6 +72,9 @@ func (t Target[T]) Client(c *http.Client) Target[T] { t.cfg.Client = c; return t
 // Describe says what is sent, and not where to.
 func (t Target[T]) Describe() string { return t.cfg.Describe() + ", json" }
 
+// AtLeastOnce is true: a service keeps no progress.
+func (Target[T]) AtLeastOnce() bool { return true }
+
 // Encode makes a record of a value.
 func (t Target[T]) Encode(v T, r *sink.Record) (err error) {
 	if t.err != nil {

@@ -1,0 +1,285 @@
+//go:build realsql
+
+package daemon_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/daemon"
+	"github.com/tridentd/tridentd/internal/redisdb"
+	"github.com/tridentd/tridentd/internal/testenv"
+	"github.com/tridentd/tridentd/server"
+)
+
+// everywhere is a pipeline with tables in PostgreSQL, a state in Redis and a sink to Kafka, and its ledger beside the tables.
+type everywhere struct {
+	*job
+	tables  tables
+	redis   *redisdb.DB
+	brokers []string
+	topic   string // also the pipeline's name, and the key in Redis
+	// cuts stand before PostgreSQL and Redis.
+	cuts  []*testenv.Proxy
+	files int
+}
+
+// recordsPerFile make 20 batches.
+const recordsPerFile = 2_000
+
+func newEverywhere(t *testing.T) *everywhere {
+	k, redis := testenv.Kafka(t), testenv.Redis(t)
+	e := &everywhere{tables: newTables(t, "postgres"), brokers: k.Brokers(), topic: k.Topic(t, "out", 2, nil)}
+	postgres, _, _ := strings.Cut(e.tables.db.Place, "/")
+	e.cuts = []*testenv.Proxy{testenv.NewProxy(t, postgres), testenv.NewProxy(t, redis.Addr)}
+	var err error
+	if e.redis, err = redisdb.Open("redis://"+redis.Addr, ""); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(e.redis.Close)
+	e.job = newJob(t, nil, fmt.Sprintf(`pipeline: %[1]s
+connections:
+  postgres: {url: "%[2]s"}
+  redis: {url: "redis://%[3]s"}
+  kafka: {brokers: "%[4]s"}
+ledger: {postgres: {lease: 300ms}}
+batch: {max_records: 100}
+sources:
+  in:
+    file: {paths: [in-*.jsonl]}
+    decode: json
+    types: {file: string, n: int}
+streams:
+  odd: {from: in, steps: [{filter: n %% 2 == 1}]}
+  files: {from: in, steps: [{group_by: file}, {aggregate: {rows: count()}}]}
+  totals:
+    from: in
+    steps:
+      - set: {k: string(n %% 10)}
+      - group_by: k
+      - aggregate: {rows: count(), total: sum(n)}
+states:
+  totals: {postgres: {table: states}}
+  files: {redis: {key: %[1]s, values: opaque}}
+sinks:
+  odd: {from: odd, postgres: {table: odd, columns: [file, n]}}
+  totals: {from: totals, postgres: {table: totals, columns: [k, rows, total], key: k}}
+  topic: {from: odd, kafka: {topic: %[1]s}}
+`, e.topic, testenv.Through(t, e.tables.url, e.cuts[0]), e.cuts[1].Addr, k.Addr))
+	return e
+}
+
+// feed adds a file to the input. Processes that run find it whole.
+func (e *everywhere) feed() {
+	aside, name := e.t.TempDir(), fmt.Sprintf("in-%d.jsonl", e.files)
+	input(e.t, aside, e.files, recordsPerFile)
+	if err := os.Rename(filepath.Join(aside, name), filepath.Join(e.dir, name)); err != nil {
+		e.t.Fatal(err)
+	}
+	e.files++
+}
+
+// elsewhere is the same job on a machine of its own.
+func (j *job) elsewhere() *job {
+	other := *j
+	other.data = j.t.TempDir()
+	return &other
+}
+
+func (e *everywhere) txid() (txid batch.Txid) {
+	e.tables.row(e.t, "SELECT txid FROM tridentd_journals", &txid)
+	return txid
+}
+
+// exact holds all targets against the input.
+func (e *everywhere) exact() {
+	t := e.t
+	t.Helper()
+	e.tables.holds(t, e.files, recordsPerFile)
+	for f := range e.files {
+		got, err := e.redis.Do(t.Context(), redisdb.Command{"HGET", e.topic, fmt.Sprint("f", f)})
+		if err != nil || !strings.Contains(got[0].(string), fmt.Sprintf(",%d,", recordsPerFile)) {
+			t.Errorf("Redis, file %d: %v, %v", f, got, err)
+		}
+	}
+	values, distinct := readCommitted(t, e.brokers, e.topic), map[string]bool{}
+	for _, v := range values {
+		distinct[string(v)] = true
+	}
+	if want := e.files * recordsPerFile / 2; len(values) != want || len(distinct) != want {
+		t.Errorf("the topic has %d records, %d different ones; want %d", len(values), len(distinct), want)
+	}
+	e.tells(e.elsewhere().does("replay", "--verify"), "final state equal")
+}
+
+// does runs a command, of one word or two, that must succeed, and returns all that it printed.
+func (j *job) does(command string, args ...string) string {
+	j.t.Helper()
+	var out lockedBuffer
+	if code := daemon.Execute(j.t.Context(), append(append(strings.Fields(command), j.file, "--data", j.data), args...), &out, &out); code != 0 {
+		j.t.Fatalf("%s: exit %d\n%s", command, code, out.String())
+	}
+	return out.String()
+}
+
+// leads starts a process, and waits until it has committed a batch behind a txid.
+func (j *job) leads(after batch.Txid, flags ...string) *process {
+	j.t.Helper()
+	p := j.spawn(j.runArgs(flags...)...)
+	defer func() {
+		if j.t.Failed() {
+			j.t.Log(p.errs.String())
+		}
+	}()
+	j.await("a commit", func(st *server.Status) bool { return st.Committed > after })
+	return p
+}
+
+// TestKillWithoutADisk kills processes by SIGKILL at random moments; the next one has the same directory, an older one, or none.
+func TestKillWithoutADisk(t *testing.T) {
+	kills := 15
+	if testenv.Full() {
+		kills = 200
+	}
+	e, rng := newEverywhere(t), rand.New(rand.NewPCG(20261224, 1))
+	machines := []*job{nil, e.elsewhere(), e.elsewhere()}
+	var last batch.Txid
+	for i := range kills {
+		e.feed()
+		machines[0] = e.elsewhere()
+		j := machines[rng.IntN(len(machines))]
+		var p *process
+		if i%4 == 3 { // while it takes the lock, or makes its directory
+			p = j.spawn(j.runArgs("--standby")...)
+			time.Sleep(time.Duration(rng.IntN(500)) * time.Millisecond)
+		} else {
+			p = j.leads(last, "--standby")
+			time.Sleep(time.Duration(rng.IntN(100)) * time.Millisecond)
+		}
+		p.signal(syscall.SIGKILL)
+		p.exit(patience)
+		txid := e.txid()
+		if txid < last {
+			t.Fatalf("kill %d: txid %d after %d", i+1, txid, last)
+		}
+		last = txid
+	}
+	e.run(0, "--standby")
+	e.exact()
+	t.Logf("%d records, %d kills, %d batches", e.files*recordsPerFile, kills, e.txid())
+}
+
+// TestRule6FrozenLeader stops a leader by SIGSTOP beyond its lease, has a standby elsewhere take over and finish, and wakes the first: it
+// changes nothing in PostgreSQL, Kafka or Redis. If it is a standby itself it leads again, from where the other ended.
+func TestRule6FrozenLeader(t *testing.T) {
+	rounds := 4
+	if testenv.Full() {
+		rounds = 20
+	}
+	e, rng := newEverywhere(t), rand.New(rand.NewPCG(20261224, 2))
+	var last batch.Txid
+	for i := range rounds {
+		e.feed()
+		first := e.leads(last, fmt.Sprintf("--standby=%t", i%2 == 1))
+		time.Sleep(time.Duration(rng.IntN(60)) * time.Millisecond)
+		first.signal(syscall.SIGSTOP)
+		e.feed()
+		e.elsewhere().run(0, "--standby")
+		last = e.txid()
+		first.signal(syscall.SIGCONT)
+		want := 1
+		if i%2 == 1 {
+			e.await("leading again", func(st *server.Status) bool { return st.Committed == last && st.Ready })
+			first.signal(syscall.SIGTERM)
+			want = 0
+		}
+		if code := first.exit(patience); code != want || e.txid() != last {
+			t.Errorf("the first process, awake: exit %d at txid %d, want %d at %d\n%s", code, e.txid(), want, last, first.errs.String())
+		}
+		e.tells(first.errs.String(), "no longer holds the lock")
+		e.exact()
+	}
+}
+
+// TestCutsWithoutADisk cuts the connections to PostgreSQL and Redis of one process, with requests or their answers on the way.
+func TestCutsWithoutADisk(t *testing.T) {
+	cuts := 12
+	if testenv.Full() {
+		cuts = 100
+	}
+	e, rng := newEverywhere(t), rand.New(rand.NewPCG(20261224, 3))
+	e.feed()
+	p := e.leads(0)
+	for i := range cuts {
+		last := e.txid()
+		e.feed()
+		e.await("a commit", func(st *server.Status) bool { return st.Committed > last })
+		time.Sleep(time.Duration(rng.IntN(30)) * time.Millisecond)
+		proxy := e.cuts[i%3/2]
+		swallow := []func(bool){proxy.SwallowReplies, proxy.SwallowRequests}[i%2]
+		swallow(true)
+		time.Sleep(50 * time.Millisecond)
+		swallow(false)
+		proxy.Cut()
+	}
+	e.awaitNext(int64(e.files * recordsPerFile))
+	p.signal(syscall.SIGTERM)
+	if code := p.exit(patience); code != 0 {
+		t.Errorf("exit %d\n%s", code, p.errs.String())
+	}
+	e.exact()
+	again := 0
+	for _, entry := range e.ledger() {
+		again += int(entry.Attempts) - 1
+	}
+	t.Logf("%d cuts, %d attempts beyond the first", cuts, again)
+	if again == 0 {
+		t.Error("no cut has met a batch")
+	}
+}
+
+// TestCommandsWithoutADisk moves a pipeline's ledger to PostgreSQL, and gives each command a directory of its own.
+func TestCommandsWithoutADisk(t *testing.T) {
+	const local = `pipeline: words
+savepoints: {to: saved}
+sources: {in: {file: {paths: [in-*.txt]}, decode: string}}
+streams: {counts: {from: in, steps: [{group_by: value}, {aggregate: {n: count()}}]}}
+`
+	text := local + `ledger: {postgres: {url: "` + testenv.Postgres(t).Database(t) + `"}}` + "\n"
+	j := newJob(t, nil, local)
+	j.put("in-1.txt", "a\n")
+	j.run(0)
+	j.rewrite(nil, text)
+	j.tells(j.run(0), "the data directory is copied to the journal")
+	j.elsewhere().does("savepoint create", "--name", "one")
+
+	j.put("in-2.txt", "b\n")
+	leader := j.elsewhere()
+	stop := leader.start()
+	leader.awaitNext(2)
+	j.holds("counts", "a,1", "b,1")
+	j.refused(1, "the lock is held by process", "--standby")
+	if code, log := stop(); code != 0 {
+		t.Fatal(log)
+	}
+	j.tells(j.elsewhere().does("doctor"), "holds txid 2")
+
+	j.elsewhere().does("savepoint restore", "one", "--replace")
+	leader.holds("counts", "a,1")
+	j.rewrite(nil, strings.Replace(text, "counts", "words", 1))
+	j.elsewhere().does("migrate", "--rename", "counts=words")
+	j.run(0)
+	j.elsewhere().holds("words", "a,1", "b,1")
+
+	j.rewrite(nil, strings.Replace(local, "counts", "words", 1))
+	j.run(0)
+	j.rewrite(nil, strings.Replace(text, "counts", "words", 1))
+	j.refused(4, "it was changed without the journal", "move the directory away")
+}
