@@ -100,7 +100,7 @@ func (f *flags) yaml() (string, error) {
 		server, path, _ := strings.Cut(f.zookeeper, "/")
 		fmt.Fprintf(&b, "zookeeper: {servers: [%q], path: %q}\n", server, "/"+path)
 	}
-	fmt.Fprintf(&b, "ledger: {changes: %s}\n", f.changes)
+	fmt.Fprintln(&b, f.more)
 	fmt.Fprintf(&b, "sources:\n  records:\n    kafka:\n      brokers: [%q]\n      topics: [%s]\n", f.brokers, f.topic)
 	if f.group != "" {
 		fmt.Fprintf(&b, "      group: %s\n", f.group)
@@ -123,6 +123,9 @@ func (f *flags) dump(ctx context.Context, p *engine.Pipeline) error {
 		h.Drain()
 		_ = h.Wait() // it did nothing
 	}()
+	if err := h.WaitFor(ctx, 1); err != nil { // the store may be opened late
+		return err
+	}
 	snap, err := h.Snapshot()
 	if err != nil {
 		return err

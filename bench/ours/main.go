@@ -36,9 +36,9 @@ import (
 )
 
 type flags struct {
-	brokers, topic, dir, totals, commits, job, group, zookeeper, table, changes, profile string
-	n                                                                                    int64
-	live, metrics, verify                                                                bool
+	brokers, topic, dir, totals, commits, job, group, zookeeper, table, more, profile string
+	n                                                                                 int64
+	live, metrics, verify                                                             bool
 }
 
 func main() {
@@ -52,7 +52,7 @@ func main() {
 	flag.StringVar(&f.group, "group", "", "the group that offsets are shown in; off: none")
 	flag.StringVar(&f.zookeeper, "zookeeper", "", "HOST:PORT/PATH: keeps a record there, too")
 	flag.StringVar(&f.table, "table", "", "job lookup: the static table, CSV")
-	flag.StringVar(&f.changes, "changes", "digests", "what the ledger keeps of a batch's changes")
+	flag.StringVar(&f.more, "more", "", "a further line of the pipeline's file")
 	flag.StringVar(&f.profile, "cpuprofile", "", "file for a profile of the processor's time")
 	flag.Int64Var(&f.n, "n", 0, "records after which the result is told")
 	flag.BoolVar(&f.live, "live", false, "go on until told to stop")

@@ -25,18 +25,19 @@ import (
 
 // bench is one call of the command.
 type bench struct {
-	root, dir        string
-	records          int64
-	rounds, seconds  int
-	rate             int
-	keys             int64
-	quiet            time.Duration
-	keepRuns         bool
-	heap, profiles   string
-	kafka, zookeeper *server
-	loaded           map[string]workload.Expected
-	runs             int
-	report           Report
+	root, dir       string
+	records         int64
+	rounds, seconds int
+	rate            int
+	keys            int64
+	quiet           time.Duration
+	keepRuns        bool
+	heap, profiles  string
+	kafka           *server
+	beside          *server // of the run at hand; nil if it needs none
+	loaded          map[string]workload.Expected
+	runs            int
+	report          Report
 }
 
 func main() {
@@ -107,7 +108,7 @@ func run(ctx context.Context) (err error) {
 	if err := b.build(ctx); err != nil {
 		return err
 	}
-	if b.kafka, err = startServer(ctx, b.root, "kafka.sh", filepath.Join(b.dir, "kafka"), "node-1/kafka.pid"); err != nil {
+	if b.kafka, err = startServer(ctx, b.root, kafka, filepath.Join(b.dir, "kafka")); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, b.kafka.end(keep)) }()

@@ -28,7 +28,11 @@ func (b *bench) peer(ctx context.Context, name, dir string, s workload.Spec, env
 		return nil, fmt.Errorf("building %s: %w", dir, err)
 	}
 	classes := strings.TrimSpace(string(out))
-	return &program{name: name, spec: s, zookeeper: dir == "storm", command: func(r *request) ([]string, []string) {
+	var needs *kind
+	if dir == "storm" {
+		needs = zookeeper
+	}
+	return &program{name: name, spec: s, needs: needs, command: func(r *request) ([]string, []string) {
 		args := []string{"java", "-Xmx" + b.heap, "-XX:+UseG1GC", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"}
 		for _, p := range opened {
 			args = append(args, "--add-opens=java.base/"+p+"=ALL-UNNAMED")
@@ -39,8 +43,8 @@ func (b *bench) peer(ctx context.Context, name, dir string, s workload.Spec, env
 		vars := append([]string{
 			"BOOTSTRAP=" + b.kafka.address, "TOPIC=" + r.topic, fmt.Sprintf("N=%d", r.n), "WORK=" + r.dir, "TOTALS=" + r.totals, "APP=" + peerApp + r.run,
 		}, env...)
-		if b.zookeeper != nil {
-			vars = append(vars, "ZK="+b.zookeeper.address)
+		if b.beside != nil {
+			vars = append(vars, "ZK="+b.beside.address)
 		}
 		return append(args, "-cp", classes, "Peer"), vars
 	}}, nil

@@ -55,15 +55,36 @@ func processorTime(pid int) (time.Duration, error) {
 	return parseProcess(string(b))
 }
 
-func parseProcess(stat string) (time.Duration, error) {
+// familyTime is what a process and its children have used so far, ended ones too: PostgreSQL has one for each connection.
+func familyTime(pid int) (time.Duration, error) {
+	children, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", pid)) // where the kernel doesn't tell, they count as others' work
+	var sum time.Duration
+	for child := range strings.FieldsSeq(string(children)) {
+		if n, err := strconv.Atoi(child); err == nil {
+			t, _ := familyTime(n) // one that has ended meanwhile is in its parent's figures
+			sum += t
+		}
+	}
+	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	if err != nil {
+		return 0, err
+	}
+	own, err := parseTimes(string(b), 4)
+	return sum + own, err
+}
+
+func parseProcess(stat string) (time.Duration, error) { return parseTimes(stat, 2) }
+
+// parseTimes adds up the first n of a process' times: its own as user and in the system, then those of its ended children.
+func parseTimes(stat string, n int) (time.Duration, error) {
 	// The second field is the program's name in brackets, and may hold anything.
 	f := strings.Fields(stat[strings.LastIndexByte(stat, ')')+1:])
-	const user, system = 11, 12
-	if len(f) <= system {
+	const first = 11
+	if len(f) < first+n {
 		return 0, fmt.Errorf("/proc/PID/stat is %q", stat)
 	}
 	var sum int64
-	for _, s := range []string{f[user], f[system]} {
+	for _, s := range f[first : first+n] {
 		n, err := strconv.ParseInt(s, 10, 64)
 		if err != nil {
 			return 0, fmt.Errorf("/proc/PID/stat: %w", err)

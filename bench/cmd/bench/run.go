@@ -30,7 +30,7 @@ type Run struct {
 	// Wall is the time from the process' start to its result, in seconds.
 	Wall float64 `json:"wall_seconds"`
 	Rate float64 `json:"records_per_second"`
-	// CPU is the processor time of the program, Servers that of Kafka and ZooKeeper, in seconds.
+	// CPU is the processor time of the program, Servers that of the servers, in seconds.
 	CPU     float64 `json:"cpu_seconds"`
 	Servers float64 `json:"servers_cpu_seconds"`
 	// Other is what everything else took of the machine, between 0 and 1.
@@ -53,8 +53,8 @@ type program struct {
 	units int64
 	// then runs behind it, on the directory that it leaves.
 	then *program
-	// zookeeper gives each run a ZooKeeper of its own.
-	zookeeper bool
+	// needs is a server of which each run gets one of its own; nil: none.
+	needs *kind
 }
 
 // request is what a program is told.
@@ -87,15 +87,15 @@ func (b *bench) measured(ctx context.Context, scenario string, p *program, round
 	if err := b.waitQuiet(ctx); err != nil {
 		return Run{}, err
 	}
-	if p.zookeeper {
-		if b.zookeeper, err = startServer(ctx, b.root, "zookeeper.sh", filepath.Join(rq.dir, "zookeeper"), "node-1/zookeeper.pid"); err != nil {
+	if p.needs != nil {
+		if b.beside, err = startServer(ctx, b.root, p.needs, filepath.Join(rq.dir, "server")); err != nil {
 			return Run{}, err
 		}
 	}
 	r, err := b.spawn(ctx, p, rq)
-	if p.zookeeper {
-		err = errors.Join(err, b.zookeeper.end(false))
-		b.zookeeper = nil
+	if p.needs != nil {
+		err = errors.Join(err, b.beside.end(false))
+		b.beside = nil
 	}
 	if err := b.record(scenario, p, round, rq, &r, &expected, err); err != nil || p.then == nil {
 		return r, err
@@ -211,11 +211,11 @@ func (b *bench) usage(pid int) (usage, error) {
 	if u.machine, err = readMachine(); err != nil {
 		return u, err
 	}
-	for _, s := range []*server{b.kafka, b.zookeeper} {
+	for _, s := range []*server{b.kafka, b.beside} {
 		if s == nil {
 			continue
 		}
-		t, err := processorTime(s.pid)
+		t, err := familyTime(s.pid)
 		if err != nil {
 			return u, fmt.Errorf("%s: %w", s.script, err)
 		}

@@ -23,6 +23,7 @@ var scenarios = []scenario{
 	{"partitions", "the same from 4, 100 and 1,000 partitions", manyPartitions},
 	{"operators", "word count, windows, a join with a static table", operators},
 	{"costs", "what the group's mirror, ZooKeeper, metrics and kept changes cost", costs},
+	{"outside", "what a sink to Kafka, a state in PostgreSQL and a ledger there cost", outside},
 	{"replay", "what has been committed, run again and compared", replays},
 	{"live", "whether generator, broker and tridentd keep up with a rate on the same cores", live},
 	{"latency", "from produce to committed and synced, at 1,000 records a second", latency},
@@ -180,14 +181,14 @@ func costs(ctx context.Context, b *bench) error {
 	s := b.views()
 	zk := b.ours("with ZooKeeper's record", "yaml", s)
 	bare := zk.command
-	zk.zookeeper = true
+	zk.needs = zookeeper
 	zk.command = func(r *request) (args, env []string) {
 		args, env = bare(r)
-		return append(args, "-group", "off", "-zookeeper", b.zookeeper.address+"/bench"), env
+		return append(args, "-group", "off", "-zookeeper", b.beside.address+"/bench"), env
 	}
 	goals := []*program{b.ours("with the group's mirror", "yaml", s), zk, b.ours("with metrics", "yaml", s, "-group", "off", "-metrics")}
 	all := append([]*program{b.ours("neither", "yaml", s, "-group", "off")}, goals...)
-	all = append(all, b.ours("with changes kept", "yaml", s, "-group", "off", "-changes", "keep"))
+	all = append(all, b.ours("with changes kept", "yaml", s, "-group", "off", "-more", "ledger: {changes: keep}"))
 	rows, err := b.compare(ctx, "costs", all...)
 	for _, p := range goals {
 		if r, ok := find(rows, p.name); ok {
@@ -197,13 +198,35 @@ func costs(ctx context.Context, b *bench) error {
 	return err
 }
 
+// outside asks what exactly once costs beyond the local store.
+func outside(ctx context.Context, b *bench) (err error) {
+	s := b.views()
+	topic, remove, err := b.liveTopic(ctx, "outside", s.Partitions)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, remove()) }()
+	withPostgres := func(name, line string) *program {
+		return &program{name: name, spec: s, needs: postgres, command: func(r *request) (args, env []string) {
+			return b.ours(name, "yaml", s, "-more", fmt.Sprintf(line, b.beside.address)).command(r)
+		}}
+	}
+	_, err = b.compare(ctx, "outside",
+		b.ours("local state", "yaml", s),
+		b.ours("new values to Kafka", "yaml", s, "-more", fmt.Sprintf("sinks: {out: {from: totals, kafka: {brokers: %q, topic: %s, key: user}}}", b.kafka.address, topic)),
+		withPostgres("state in PostgreSQL", "states: {totals: {postgres: {url: %q}}}"),
+		withPostgres("ledger in PostgreSQL", "ledger: {postgres: {url: %q}}"),
+	)
+	return err
+}
+
 // replays asks whether a replay is as fast as the run that it is of.
 func replays(ctx context.Context, b *bench) error {
 	s := b.views()
 	var all []*program
 	for _, keep := range []string{"digests", "keep"} {
-		live := b.ours("live, changes: "+keep, "yaml", s, "-group", "off", "-changes", keep)
-		live.then = b.ours("replay, changes: "+keep, "yaml", s, "-group", "off", "-changes", keep, "-verify")
+		live := b.ours("live, changes: "+keep, "yaml", s, "-group", "off", "-more", "ledger: {changes: "+keep+"}")
+		live.then = b.ours("replay, changes: "+keep, "yaml", s, "-group", "off", "-more", "ledger: {changes: "+keep+"}", "-verify")
 		all = append(all, live)
 	}
 	rows, err := b.compare(ctx, "replay", all...)

@@ -14,24 +14,33 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// server is a Kafka or ZooKeeper that one of the scripts in scripts/servers runs.
+// kind is a kind of server: its script, and where that leaves the process' number.
+type kind struct{ script, pidFile string }
+
+var (
+	kafka     = &kind{"kafka.sh", "node-1/kafka.pid"}
+	zookeeper = &kind{"zookeeper.sh", "node-1/zookeeper.pid"}
+	postgres  = &kind{"postgres.sh", "postgres.pid"}
+)
+
+// server is one that one of the scripts in scripts/servers runs.
 type server struct {
 	script, dir, address string
 	pid                  int
 }
 
 // startServer starts it on a free port. What it writes lies in dir; one that runs there already is taken over.
-func startServer(ctx context.Context, root, script, dir, pidFile string) (*server, error) {
-	s := &server{script: filepath.Join(root, "scripts", "servers", script), dir: dir}
+func startServer(ctx context.Context, root string, k *kind, dir string) (*server, error) {
+	s := &server{script: filepath.Join(root, "scripts", "servers", k.script), dir: dir}
 	if out, err := s.call(ctx, "start", "--port", "auto"); err != nil {
-		return nil, fmt.Errorf("%s start: %w\n%s", script, err, out)
+		return nil, fmt.Errorf("%s start: %w\n%s", k.script, err, out)
 	}
 	out, err := s.call(ctx, "address")
 	if err != nil {
-		return nil, fmt.Errorf("%s address: %w\n%s", script, err, out)
+		return nil, fmt.Errorf("%s address: %w\n%s", k.script, err, out)
 	}
 	s.address = strings.TrimSpace(out)
-	b, err := os.ReadFile(filepath.Join(dir, pidFile))
+	b, err := os.ReadFile(filepath.Join(dir, k.pidFile))
 	if err != nil {
 		return nil, err
 	}
