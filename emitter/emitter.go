@@ -94,3 +94,11 @@ type Emitter interface {
 	// Close ends all background work and returns when it has ended, or when ctx is done.
 	Close(ctx context.Context) error
 }
+
+// Filling is an Emitter that knows when it is behind. A batch of a backlog that takes only what happens to be fetched is small, and
+// each key's write is paid for once per batch.
+type Filling interface {
+	// Filling tells whether the next batch should wait, as records that the source has are on their way and would fit within the
+	// limit, both of whose bounds are set. It says so for a fraction of a second at most; Ready receives a value when it may no longer.
+	Filling(limit Limit) bool
+}

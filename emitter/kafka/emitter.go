@@ -18,6 +18,9 @@ import (
 
 // Emitter reads the partitions of the topics of one source. It implements emitter.Emitter.
 type Emitter struct {
+	// fillingSince is since when a batch waits for more records; zero: none does. It belongs to whoever plans.
+	fillingSince time.Time
+
 	id      string
 	cfg     Config
 	pattern *regexp.Regexp

@@ -117,7 +117,7 @@ func (f *fetcher) survey() survey {
 	defer e.mu.RUnlock()
 	now := e.now()
 	full := e.buffered.Load() >= e.cfg.MaxBuffer
-	share := max(e.cfg.MaxBuffer/2/int64(max(len(e.order), 1)), int64(e.cfg.FetchMaxBytes))
+	share := e.share()
 	s := survey{all: true}
 	var rest []want // has something already: behind those that have nothing
 	f.turn++

@@ -115,6 +115,8 @@ type Executor struct {
 	outside []*table  // as Plan.Outside; empty without Config.Deliver
 	// By source: partitions that appeared and whose starts aren't durable yet. Only Plan works on it.
 	appeared [][]batch.Position
+	// The source that the next batch waits for; nil: none. Only Plan works on it.
+	fills emitter.Filling
 	// By source that is being loaded: the ends up to which others wait. Only Open and Plan work on it.
 	loading map[string]map[batch.Partition]int64
 

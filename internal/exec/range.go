@@ -40,7 +40,11 @@ func (x *Executor) Plan(ctx context.Context, b *batch.Batch, recorded bool) (ok 
 		if pressed && x.putOff() {
 			return false, nil
 		}
-		x.planRanges(b, pressed)
+		limit := x.limit(pressed)
+		if x.filling(limit) {
+			return false, nil
+		}
+		x.planRanges(b, limit)
 		if len(b.Ranges) == 0 {
 			if due, err := x.due(ctx, b); err != nil || !due {
 				return false, x.located(err, b.Txid)
@@ -121,9 +125,9 @@ func (x *Executor) revive(ctx context.Context) error {
 	return err
 }
 
-// planRanges asks each emitter for the next range of each partition. The bytes that one batch may hold are shared
+// limit bounds a partition's range in the next batch. The bytes that one batch may hold are shared
 // evenly among the partitions that had something last time; what an emitter has fetched bounds the rest.
-func (x *Executor) planRanges(b *batch.Batch, pressed bool) {
+func (x *Executor) limit(pressed bool) emitter.Limit {
 	lim := x.plan.Batch
 	records := lim.MaxRecords
 	if records <= 0 {
@@ -141,7 +145,29 @@ func (x *Executor) planRanges(b *batch.Batch, pressed bool) {
 	for _, em := range x.emitters {
 		active += x.active[em.ID()]
 	}
-	limit := emitter.Limit{Records: records, Bytes: max(bytes/int64(pending)/int64(max(active, 1)), 1)}
+	return emitter.Limit{Records: records, Bytes: max(bytes/int64(pending)/int64(max(active, 1)), 1)}
+}
+
+// filling tells whether the next batch waits for more of a backlog. Of the sources that had something in the last batch, only the first that
+// has a backlog is waited for, so that waits don't add up.
+func (x *Executor) filling(limit emitter.Limit) bool {
+	if x.fills != nil {
+		if !x.fills.Filling(limit) {
+			x.fills = nil
+		}
+		return x.fills != nil
+	}
+	for _, em := range x.emitters {
+		if f, ok := em.(emitter.Filling); ok && x.active[em.ID()] > 0 && f.Filling(limit) {
+			x.fills = f
+			return true
+		}
+	}
+	return false
+}
+
+// planRanges asks each emitter for the next range of each partition.
+func (x *Executor) planRanges(b *batch.Batch, limit emitter.Limit) {
 	for _, em := range x.emitters {
 		n := 0
 		if x.holds(em.ID()) {
