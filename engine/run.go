@@ -320,9 +320,15 @@ func (h *Handle) term(ctx context.Context, lease txstate.Lease) (err error) {
 		if h.o.BeforeClose != nil {
 			h.o.BeforeClose()
 		}
-		if db != nil {
-			err = errors.Join(err, db.Close())
+		if db == nil {
+			return
 		}
+		if err == nil {
+			flushing, cancel := context.WithTimeout(ctx, closeGrace)
+			defer cancel()
+			_ = db.Flush(flushing) // it only saves the next start time; the store logs what fails
+		}
+		err = errors.Join(err, db.Close())
 	}()
 	defer func() {
 		if fatal := h.endTerm(); fatal != nil {
@@ -378,7 +384,9 @@ func (h *Handle) term(ctx context.Context, lease txstate.Lease) (err error) {
 	savepoint.SweepCopies(h.dir)
 	defer h.keepLedger(work)() // before the store is closed
 	defer h.saver.start(work)()
-	go h.watchDrain(finished, r)
+	ran := make(chan struct{})
+	defer close(ran)
+	go h.watchDrain(ran, r)
 	if h.abandoned() != nil { // meanwhile
 		r.Stop()
 	}

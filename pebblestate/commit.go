@@ -30,7 +30,7 @@ type Commit struct {
 // that wraps ErrUnknownOutcome the batches, or the first of them, may be found when the database is opened again;
 // after any other error nothing has been written.
 //
-// The batches go into one write, or, where that would exceed Options.MaxBatchBytes, into as few as possible. Commit
+// The batches go into one write, or, where that would exceed Options.MaxBatchBytes, into several. Commit
 // panics if their txids don't follow the last committed one.
 func (db *DB) Commit(ctx context.Context, commits []Commit) error {
 	db.writing.Lock()
@@ -47,33 +47,17 @@ func (db *DB) Commit(ctx context.Context, commits []Commit) error {
 	if current == nil {
 		return ErrClosed
 	}
-	var writes []*write
-	states := current.states
-	for i := range commits {
-		w, err := db.buildCommit(&commits[i], states)
-		if err != nil {
-			return err
-		}
-		states = w.states
-		writes = append(writes, w)
+	writes, err := db.buildWrites(commits, current.states)
+	if err != nil {
+		return err
 	}
-	first := 0 // of the batches that the write at hand holds
-	for i := 1; i <= len(writes); i++ {
-		if i < len(writes) && int64(writes[first].b.Len()+writes[i].b.Len()) <= db.opts.MaxBatchBytes {
-			if err := writes[first].b.Apply(writes[i].b, nil); err != nil {
-				return err
-			}
-			continue
-		}
-		w := writes[first]
-		w.committed, w.states = writes[i-1].committed, writes[i-1].states
-		if err := db.commit(w, commits[first:i]); err != nil {
-			if first > 0 && !errors.Is(err, ErrUnknownOutcome) {
-				err = fmt.Errorf("txids up to %d of this commit have been written: %w: %w", commits[first-1].Entry.Txid, ErrUnknownOutcome, err)
+	for i, w := range writes {
+		if err := db.commit(w); err != nil {
+			if i > 0 && !errors.Is(err, ErrUnknownOutcome) {
+				err = fmt.Errorf("txids up to %d of this commit have been written: %w: %w", writes[i-1].committed.txid, ErrUnknownOutcome, err)
 			}
 			return err
 		}
-		first = i
 	}
 	return nil
 }
@@ -81,52 +65,80 @@ func (db *DB) Commit(ctx context.Context, commits []Commit) error {
 // write is one write of Pebble in the making, and what the database is after it.
 type write struct {
 	b         *pebble.Batch
+	commits   []Commit
 	committed committed
 	states    map[string]*table
 }
 
-// buildCommit encodes a commit. Nothing of the database changes by it.
-func (db *DB) buildCommit(c *Commit, states map[string]*table) (*write, error) {
-	e := &c.Entry
-	w := db.newWriter(e.Txid)
-	states, err := w.putSchemas(c, states)
+// buildWrites encodes commits as one write, or, if that would be too large, each half by itself. Nothing of the database changes by it.
+func (db *DB) buildWrites(commits []Commit, states map[string]*table) ([]*write, error) {
+	if len(commits) == 0 {
+		return nil, nil
+	}
+	w, err := db.buildWrite(commits, states)
+	if err == nil {
+		return []*write{w}, nil
+	}
+	if len(commits) == 1 {
+		return nil, err
+	}
+	first, err := db.buildWrites(commits[:len(commits)/2], states)
 	if err != nil {
 		return nil, err
 	}
+	rest, err := db.buildWrites(commits[len(commits)/2:], first[len(first)-1].states)
+	return append(first, rest...), err
+}
+
+func (db *DB) buildWrite(commits []Commit, states map[string]*table) (_ *write, err error) {
+	e := &commits[len(commits)-1].Entry
+	w := db.newWriter(e.Txid)
 	last := committed{txid: e.Txid, chain: e.Chain, time: e.Time}
 	if err := w.set(keyCommitted, last.append(nil)); err != nil {
 		return nil, err
 	}
-	for i := range c.Positions {
-		p := &c.Positions[i]
-		if err := w.set(positionKey(p.Partition), appendPosition(nil, p)); err != nil {
+	for i := range commits {
+		if states, err = w.putSchemas(&commits[i], states); err != nil {
+			return nil, err
+		}
+		if err := w.putEntry(&commits[i]); err != nil {
 			return nil, err
 		}
 	}
-	if err := w.set(txidKey(kindLedger, e.Txid), appendEntry(nil, e)); err != nil {
-		return nil, err
-	}
-	if db.rec.recordedUpTo() >= e.Txid {
-		if err := w.delete(txidKey(kindRecorded, e.Txid)); err != nil {
+	for _, run := range runsOf(commits) {
+		if err := w.putSets(states[run[0].State], run); err != nil {
 			return nil, err
+		}
+	}
+	return &write{b: w.b, commits: commits, committed: last, states: states}, nil
+}
+
+// putEntry writes all of a commit but its schemas and rows.
+func (w *writer) putEntry(c *Commit) error {
+	w.txid = c.Entry.Txid
+	for i := range c.Positions {
+		p := &c.Positions[i]
+		if err := w.set(positionKey(p.Partition), appendPosition(nil, p)); err != nil {
+			return err
+		}
+	}
+	if err := w.set(txidKey(kindLedger, w.txid), appendEntry(nil, &c.Entry)); err != nil {
+		return err
+	}
+	if w.db.rec.recordedUpTo() >= w.txid {
+		if err := w.delete(txidKey(kindRecorded, w.txid)); err != nil {
+			return err
 		}
 	}
 	for i := range c.Statics {
 		if err := w.putStatic(&c.Statics[i]); err != nil {
-			return nil, err
-		}
-	}
-	for _, s := range c.Sets {
-		if err := w.putSet(states[s.State], s); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	if c.Keep {
-		if err := w.putChanges(c.Sets); err != nil {
-			return nil, err
-		}
+		return w.putChanges(c.Sets)
 	}
-	return &write{b: w.b, committed: last, states: states}, nil
+	return nil
 }
 
 // writer fills a batch of Pebble up to a limit.
@@ -213,11 +225,14 @@ func (w *writer) putSchemas(c *Commit, states map[string]*table) (map[string]*ta
 	return states, nil
 }
 
-// putSet writes what a batch does to one state: dropped windows first, then each shard's writes in key order.
-func (w *writer) putSet(t *table, s *state.WriteSet) error {
-	if len(s.Shards) != w.shards {
-		panic(fmt.Sprintf("pebblestate: a write set of state %s has %d shards, the database %d", s.State, len(s.Shards), w.shards))
+// putSets writes what a run of batches does to one state: dropped windows first, then each shard's writes in key order.
+func (w *writer) putSets(t *table, run []*state.WriteSet) error {
+	for _, s := range run {
+		if len(s.Shards) != w.shards {
+			panic(fmt.Sprintf("pebblestate: a write set of state %s has %d shards, the database %d", s.State, len(s.Shards), w.shards))
+		}
 	}
+	s, f := run[0], folder{merge: w.db.opts.merge}
 	for _, window := range s.DropWindows {
 		if len(window) == 0 {
 			panic("pebblestate: state " + s.State + ": a window without a start")
@@ -233,7 +248,11 @@ func (w *writer) putSet(t *table, s *state.WriteSet) error {
 			}
 		}
 	}
-	for shard, writes := range s.Shards {
+	for shard := range w.shards {
+		writes, err := f.fold(run, shard)
+		if err != nil {
+			return err
+		}
 		if len(writes) == 0 {
 			continue
 		}
@@ -267,8 +286,8 @@ func (w *writer) putSet(t *table, s *state.WriteSet) error {
 	return nil
 }
 
-// commit syncs one write that holds commits, then makes it visible. REQUIRES: db.writing is held.
-func (db *DB) commit(w *write, commits []Commit) error {
+// commit syncs one write, then makes it visible. REQUIRES: db.writing is held.
+func (db *DB) commit(w *write) error {
 	if err := db.sync(w.b, w.committed.txid); err != nil {
 		return err
 	}
@@ -281,7 +300,7 @@ func (db *DB) commit(w *write, commits []Commit) error {
 	}
 	db.rec.committed = w.committed
 	db.rec.forget(w.committed.txid)
-	db.updateCaches(w.states, commits)
+	db.updateCaches(w.states, w.commits)
 	return nil
 }
 
@@ -393,6 +412,28 @@ func unknown(err error) error {
 		return &c
 	}
 	return batch.NewError(batch.Transient, batch.CodeUnavailable, "commit", fmt.Errorf("%w: %w", ErrUnknownOutcome, err), "")
+}
+
+// flushBytes is how much must lie in the log alone for Flush to be worth a table.
+const flushBytes = 1 << 20
+
+// Flush brings what lies in the log into tables, so that whoever opens the database next needn't read it. Nothing depends on it.
+func (db *DB) Flush(ctx context.Context) error {
+	return db.background(func() error {
+		if n := int64(db.pebble.Metrics().WAL.Size); n < flushBytes || checkFree(&db.opts, n) != nil {
+			return nil
+		}
+		flushed, err := db.pebble.AsyncFlush()
+		if err != nil {
+			return err
+		}
+		select {
+		case <-flushed:
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	})
 }
 
 // checkFree fails if a write of n bytes would leave too little room on the device.

@@ -60,7 +60,7 @@ func (db *DB) Migrate(ctx context.Context, m Migration) error {
 	if err := w.putPlan(&m.Plan); err != nil {
 		return err
 	}
-	return db.commit(&write{b: w.b, committed: last, states: states}, nil)
+	return db.commit(&write{b: w.b, committed: last, states: states})
 }
 
 // migrateStates drops, renames and redefines, and returns the states as they are then.

@@ -190,6 +190,7 @@ func (l logger) Fatalf(format string, args ...any) {
 const throttle = 50 * time.Millisecond
 
 func (db *DB) listener() *pebble.EventListener {
+	var stalled time.Time // when that was told last
 	return &pebble.EventListener{
 		BackgroundError: func(err error) {
 			if errors.Is(err, errFenced) {
@@ -206,7 +207,11 @@ func (db *DB) listener() *pebble.EventListener {
 			}
 		},
 		WriteStallBegin: func(info pebble.WriteStallBeginInfo) {
-			db.opts.Logger.Warn("commits wait for the database's background work", "reason", info.Reason)
+			// Under a backlog that is how it is held back, several times a second. Pebble's mutex is held.
+			if time.Since(stalled) >= time.Minute {
+				stalled = time.Now()
+				db.opts.Logger.Warn("commits wait for the database's background work", "reason", info.Reason)
+			}
 		},
 	}
 }

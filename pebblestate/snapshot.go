@@ -304,3 +304,30 @@ func (db *DB) Digest(ctx context.Context) (uint64, error) {
 	defer func() { _ = s.Close() }()
 	return s.Digest(ctx)
 }
+
+// Fingerprint is a digest of all states in the order in which their rows are stored: a fraction of the work of Digest, and comparable
+// only between databases with the same number of shards. It is never kept.
+func (db *DB) Fingerprint(ctx context.Context) (uint64, error) {
+	v, err := db.acquire()
+	if err != nil {
+		return 0, err
+	}
+	defer db.release(v)
+	h := xxhash.New()
+	var row []byte
+	for _, name := range slices.Sorted(maps.Keys(v.states)) {
+		prefix := v.states[name].prefix
+		it, err := v.snap.NewIterWithContext(ctx, &pebble.IterOptions{LowerBound: prefix, UpperBound: enc.PrefixEnd(prefix)})
+		if err != nil {
+			return 0, db.failedRead(err)
+		}
+		for it.First(); it.Valid() && ctx.Err() == nil; it.Next() {
+			row = enc.AppendBytes(enc.AppendBytes(enc.AppendString(row[:0], name), it.Key()[len(prefix):]), it.Value())
+			h.Write(row)
+		}
+		if err := db.closed(it, ctx.Err()); err != nil {
+			return 0, err
+		}
+	}
+	return h.Sum64(), nil
+}
