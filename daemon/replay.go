@@ -72,7 +72,7 @@ func (a *app) replayCommand() *cobra.Command {
 	cmd.Flags().Uint64Var(&f.from, "from", 1, "first txid to compare; those before are run unseen")
 	cmd.Flags().Uint64Var(&f.to, "to", 0, "last txid (default: the last committed)")
 	cmd.Flags().BoolVar(&f.anyPlan, "any-plan", false, "run what another plan has made, too: the first difference is what the change of the pipeline alters")
-	cmd.Flags().IntVar(&f.procs, "procs", 0, "how many partitions and shards are worked on at once (default: GOMAXPROCS); no result depends on it")
+	cmd.Flags().IntVar(&f.procs, "procs", 0, "how many partitions and shards are worked on at once (default: twice GOMAXPROCS); no result depends on it")
 	cmd.Flags().StringVar(&f.logLevel, "log-level", "warn", "trace, debug, info, warn or error")
 	return cmd
 }

@@ -188,12 +188,12 @@ func positionText(p *txstate.SavedPosition) string {
 }
 
 // compareStates compares the rows of all states.
-func (r *run) compareStates(ctx context.Context, db *pebblestate.DB) error {
-	want, err := r.o.Store.Digest(ctx)
+func (r *run) compareStates(ctx context.Context, db *pebblestate.DB, fingerprint func() (uint64, error)) error {
+	want, err := fingerprint()
 	if err != nil {
 		return err
 	}
-	got, err := db.Digest(ctx)
+	got, err := db.Fingerprint(ctx)
 	if err != nil || want == got {
 		return err
 	}

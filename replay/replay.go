@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"runtime"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -25,6 +27,10 @@ import (
 
 // DefaultPending is how many batches are worked on at once.
 const DefaultPending = 4
+
+// together is how many batches share a write. Nobody waits for a replay's commits, and a key that several change is written once; with
+// more, reads would pass through too many overlays.
+const together = 16
 
 // Options are the settings of a replay. Store has no default.
 type Options struct {
@@ -48,8 +54,8 @@ type Options struct {
 	AnyPlan bool
 	// SkipStates leaves the final states uncompared.
 	SkipStates bool
-	// Procs bounds how many partitions and shards are worked on at once (default: GOMAXPROCS), Pending how many batches
-	// (default: DefaultPending). No result depends on them.
+	// Procs bounds how many partitions and shards are worked on at once (default: twice GOMAXPROCS, as each waits for its
+	// own records to be fetched), Pending how many batches (default: DefaultPending). No result depends on them.
 	Procs, Pending int
 	// MemoryLimit bounds what is kept in memory, in bytes, unless the pipeline has a limit of its own: as engine.Options.MemoryLimit does,
 	// shared by the batches that are worked on at once. Default: none.
@@ -226,6 +232,14 @@ func (r *run) verify(ctx context.Context) (rep Report, err error) {
 		return rep, err
 	}
 	rep.From = r.o.From
+	var want func() (uint64, error)
+	if r.o.To == r.last && !r.o.SkipStates {
+		reading, stop := context.WithCancel(ctx)
+		want = sync.OnceValues(func() (uint64, error) { return r.o.Store.Fingerprint(reading) })
+		go want()    //nolint:errcheck // it is asked again below
+		defer want() //nolint:errcheck // the store isn't read behind the return
+		defer stop()
+	}
 	before, err := r.drive(ctx, db, r.base+1, r.o.To, r.o.From)
 	rep.Took = time.Since(began)
 	rep.Kept = r.kept.Load()
@@ -248,9 +262,9 @@ func (r *run) verify(ctx context.Context) (rep Report, err error) {
 	if r.o.To >= r.o.From {
 		rep.Batches, rep.Records = int64(r.o.To-r.o.From+1), r.outline.records
 	}
-	if r.o.To == r.last && !r.o.SkipStates {
+	if want != nil {
 		rep.States = true
-		err = r.compareStates(ctx, db)
+		err = r.compareStates(ctx, db, want)
 	}
 	return rep, err
 }
@@ -308,7 +322,7 @@ func (r *run) failed(ctx context.Context, err error) error {
 // below it that differs.
 func (r *run) drive(ctx context.Context, db *pebblestate.DB, first, last, from batch.Txid) (before *exec.Difference, err error) {
 	cfg := exec.Config{
-		Plan: r.plan, DB: db, Shards: db.Shards(), Logger: r.o.Logger, Procs: r.o.Procs,
+		Plan: r.plan, DB: db, Shards: db.Shards(), Logger: r.o.Logger, Procs: cmp.Or(r.o.Procs, 2*runtime.GOMAXPROCS(0)),
 		Build: engine.Build(), PlanSum: r.sum, Now: time.Now,
 		OnCommit: r.o.Committed, Sources: r.open, Mark: r.knows, Tables: r.table,
 	}
@@ -322,7 +336,7 @@ func (r *run) drive(ctx context.Context, db *pebblestate.DB, first, last, from b
 	if _, err := x.Open(ctx); err != nil {
 		return nil, err
 	}
-	return x.DriveWith(ctx, r.entries(ctx, first, last), exec.DriveOptions{Pending: r.o.Pending, From: from, Kept: r.changes})
+	return x.DriveWith(ctx, r.entries(ctx, first, last), exec.DriveOptions{Pending: r.o.Pending, Together: together, From: from, Kept: r.changes})
 }
 
 // changes returns what had been kept of a batch.

@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"iter"
@@ -45,6 +46,8 @@ func (x *Executor) Drive(ctx context.Context, entries []txstate.Entry, pending i
 // DriveOptions are the settings of DriveWith.
 type DriveOptions struct {
 	Pending int
+	// Together is how many batches may share a commit, as far as memory allows; 0: none do.
+	Together int
 	// From is the first batch whose outcome must be as recorded. That of those before is compared, too, and told; the input of
 	// all must be.
 	From batch.Txid
@@ -55,130 +58,195 @@ type DriveOptions struct {
 // DriveWith is Drive with other settings. It takes each entry when its batch is to begin, and keeps it until that has committed. It
 // also returns the first batch below o.From that didn't come out as recorded.
 func (x *Executor) DriveWith(ctx context.Context, entries iter.Seq2[txstate.Entry, error], o DriveOptions) (before *Difference, _ error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	type running struct {
-		b    *batch.Batch
-		e    *txstate.Entry
-		was  uint64 // the recorded chain of the entry before; 0 where there is none
-		done chan error
-		kept *Difference // set once done has been sent to
+	d := &driver{x: x, o: o}
+	work, cancel := context.WithCancel(ctx)
+	err := d.run(work, entries)
+	cancel()
+	var dropped []*batch.Batch
+	for _, r := range slices.Backward(d.flying) {
+		<-r.done
+		dropped = append(dropped, r.b)
 	}
-	var flying []*running
-	drop := func(err error) error {
-		cancel()
-		var bs []*batch.Batch
-		for _, f := range slices.Backward(flying) {
-			<-f.done //nolint:errcheck // the first failure is what is reported
-			bs = append(bs, f.b)
+	x.Abort(dropped)
+	// What came out equal is committed, whatever became of the batches behind it.
+	if cerr := d.commit(ctx); cerr != nil {
+		slices.Reverse(d.equal)
+		x.Abort(d.equal)
+		err = cerr
+	}
+	return d.before, err
+}
+
+// driver is one call of DriveWith.
+type driver struct {
+	x      *Executor
+	o      DriveOptions
+	before *Difference
+
+	flying []*driven // being computed, or not compared yet
+	raw    int64     // bytes of their records
+	// equal lie before those, and wait for their commit.
+	equal  []*batch.Batch
+	held   int64 // bytes that they hold
+	failed error // of a commit
+}
+
+// driven is a batch at work.
+type driven struct {
+	b    *batch.Batch
+	e    *txstate.Entry
+	was  uint64        // the recorded chain of the entry before; 0 where there is none
+	done chan struct{} // closed when err and kept are set
+	err  error
+	kept *Difference
+}
+
+func (d *driver) run(ctx context.Context, entries iter.Seq2[txstate.Entry, error]) error {
+	var was uint64
+	for e, err := range entries {
+		for err == nil && len(d.flying) > 0 && (e.Reset || len(d.flying) >= d.o.Pending || d.x.crowded(d.raw, &e)) {
+			err = d.compare(ctx)
 		}
-		x.Abort(bs)
+		switch {
+		case err != nil:
+		case e.Reset:
+			err = d.redo(ctx, &e, was)
+		default:
+			err = d.begin(ctx, &e, was)
+		}
+		if err != nil {
+			return err
+		}
+		was = e.Chain
+	}
+	for len(d.flying) > 0 {
+		if err := d.compare(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (d *driver) begin(ctx context.Context, e *txstate.Entry, was uint64) error {
+	x := d.x
+	b := &batch.Batch{Txid: e.Txid, Attempt: e.Attempt, Time: e.Time, Seed: e.Seed, Idle: e.Idle, Joined: e.Joined}
+	for _, r := range e.Ranges {
+		b.Ranges = append(b.Ranges, r.Range)
+	}
+	if e.Chain != 0 {
+		x.mu.Lock()
+		x.recorded[e.Txid] = *e
+		x.mu.Unlock()
+	}
+	if _, err := x.Plan(ctx, b, true); err != nil {
 		return err
 	}
-	// chain is what a batch is chained to: the recorded chain, so that a difference shows in the batch where it arises.
-	chain := func(was uint64) uint64 {
-		if was != 0 {
-			return was
+	r := &driven{b: b, e: e, was: was, done: make(chan struct{})}
+	d.flying, d.raw = append(d.flying, r), d.raw+rawBytes(e)
+	go func() {
+		defer close(r.done)
+		if r.err = x.Process(ctx, b); r.err == nil && d.o.Kept != nil {
+			r.kept, r.err = x.compareKept(ctx, b, d.o.Kept)
 		}
-		x.mu.Lock()
-		defer x.mu.Unlock()
-		return x.chain
+	}()
+	return nil
+}
+
+// redo does again what a command has done, behind all batches before.
+func (d *driver) redo(ctx context.Context, e *txstate.Entry, was uint64) error {
+	if err := d.commit(ctx); err != nil {
+		return err
 	}
-	// differs takes the outcome of a batch and tells whether it ends the drive.
-	differs := func(e *txstate.Entry, d *Difference) bool {
-		if d == nil || e.Txid >= o.From {
-			return d != nil
-		}
-		if before == nil {
-			before = d
-		}
-		return false
+	diff, err := d.x.redo(ctx, e, d.chain(was), e.Txid >= d.o.From)
+	if err != nil {
+		return err
 	}
-	commit := func() error {
-		r := flying[0]
-		if err := <-r.done; err != nil {
-			r.done <- err
-			return drop(err)
-		}
-		e := r.e
-		d := x.difference(r.b, e, chain(r.was))
-		switch {
-		case d != nil && r.kept != nil:
-			d.Keys = r.kept.Keys
-		case d == nil && before == nil: // else the values are made of others
-			d = r.kept
-		}
-		if differs(e, d) {
-			r.done <- nil
-			return drop(d)
-		}
-		if err := x.Commit(ctx, []*batch.Batch{r.b}); err != nil {
-			r.done <- err
-			return drop(err)
-		}
-		x.Success(r.b)
-		flying = flying[1:]
+	return d.ends(diff)
+}
+
+// compare waits for the oldest batch at work, and holds it against its entry.
+func (d *driver) compare(ctx context.Context) error {
+	x, r := d.x, d.flying[0]
+	if <-r.done; r.err != nil {
+		return r.err
+	}
+	diff := x.difference(r.b, r.e, d.chain(r.was))
+	switch {
+	case diff != nil && r.kept != nil:
+		diff.Keys = r.kept.Keys
+	case diff == nil && d.before == nil: // else the values are made of others
+		diff = r.kept
+	}
+	if err := d.ends(diff); err != nil {
+		return err
+	}
+	d.flying, d.raw = d.flying[1:], d.raw-rawBytes(r.e)
+	d.equal, d.held = append(d.equal, r.b), d.held+x.heldBy(r.b)
+	// An entry without a chain leaves the next one only the committed chain to go by.
+	if len(d.equal) < d.o.Together && r.e.Chain != 0 && !x.crowded(d.held, r.e) {
 		return nil
 	}
-	var last uint64
-	var raw int64 // bytes of the records in flight
-	for entry, err := range entries {
-		if err != nil {
-			return before, drop(err)
-		}
-		e, was := &entry, last
-		last = e.Chain
-		for len(flying) > 0 && (len(flying) >= o.Pending || x.crowded(raw, e)) {
-			raw -= rawBytes(flying[0].e)
-			if err := commit(); err != nil {
-				return before, err
-			}
-		}
-		raw += rawBytes(e)
-		if e.Reset {
-			for len(flying) > 0 {
-				if err := commit(); err != nil {
-					return before, err
-				}
-			}
-			raw = 0
-			d, err := x.redo(ctx, e, chain(was), e.Txid >= o.From)
-			if err != nil {
-				return before, err
-			}
-			if differs(e, d) {
-				return before, d
-			}
-			continue
-		}
-		b := &batch.Batch{Txid: e.Txid, Attempt: e.Attempt, Time: e.Time, Seed: e.Seed, Idle: e.Idle, Joined: e.Joined}
-		for _, r := range e.Ranges {
-			b.Ranges = append(b.Ranges, r.Range)
-		}
-		if e.Chain != 0 {
-			x.mu.Lock()
-			x.recorded[e.Txid] = *e
-			x.mu.Unlock()
-		}
-		if _, err := x.Plan(ctx, b, true); err != nil {
-			return before, drop(err)
-		}
-		r := &running{b: b, e: e, was: was, done: make(chan error, 1)}
-		flying = append(flying, r)
-		go func() {
-			err := x.Process(ctx, b)
-			if err == nil && o.Kept != nil {
-				r.kept, err = x.compareKept(ctx, b, o.Kept)
-			}
-			r.done <- err
-		}()
+	return d.commit(ctx)
+}
+
+// commit writes the batches that wait for it.
+func (d *driver) commit(ctx context.Context) error {
+	if len(d.equal) == 0 || d.failed != nil {
+		return d.failed
 	}
-	for len(flying) > 0 {
-		if err := commit(); err != nil {
-			return before, err
+	if d.failed = d.x.Commit(ctx, d.equal); d.failed != nil {
+		return d.failed
+	}
+	for _, b := range d.equal {
+		d.x.Success(b)
+	}
+	d.equal, d.held = nil, 0
+	return nil
+}
+
+// chain is what a batch is chained to: the recorded chain, so that a difference shows in the batch where it arises.
+func (d *driver) chain(was uint64) uint64 {
+	if was != 0 {
+		return was
+	}
+	d.x.mu.Lock()
+	defer d.x.mu.Unlock()
+	return d.x.chain
+}
+
+// ends returns a difference that ends the drive, and notes the first that doesn't.
+func (d *driver) ends(diff *Difference) error {
+	if diff != nil && diff.Txid >= d.o.From {
+		return diff
+	}
+	d.before = cmp.Or(d.before, diff)
+	return nil
+}
+
+// heldBy is about how many bytes a processed batch keeps in memory.
+func (x *Executor) heldBy(b *batch.Batch) (n int64) {
+	const perWrite = 56 // a state.Write
+	x.mu.Lock()
+	f := x.flights[b.Txid]
+	x.mu.Unlock()
+	rows := len(f.stages)+len(x.plan.Sinks)+len(x.plan.Persists) > 0 // they keep what isn't combined
+	for _, r := range f.results {
+		if rows {
+			n += r.input.Bytes
+		}
+		for _, deltas := range r.out {
+			n += deltas.Bytes()
 		}
 	}
-	return before, nil
+	for _, s := range f.sets {
+		for _, writes := range s.Shards {
+			n += int64(cap(writes)) * perWrite
+			for i := range writes {
+				n += int64(len(writes[i].Value))
+			}
+		}
+	}
+	return n
 }
 
 // crowded tells whether a batch must wait for those in flight, which hold so many raw bytes.

@@ -21,11 +21,11 @@ type Deltas struct {
 
 // Delta refers to one key and its delta in the arena of its Deltas.
 type Delta struct {
-	Prefix   uint64 // the key's first eight bytes, big endian, zero padded: decides most comparisons
-	key, val uint32
-	keyLen   uint32
-	valLen   uint32
-	shard    uint32
+	Prefix uint64 // the key's first eight bytes, big endian, zero padded: decides most comparisons
+	key    uint32 // the delta lies behind it
+	keyLen uint32
+	valLen uint32
+	shard  uint32
 }
 
 // Reset empties d, for a pipeline with so many shards. The memory is kept.
@@ -58,7 +58,7 @@ func (d *Deltas) AddAt(shard int, key, value []byte) error {
 	d.starts[shard+1]++
 	d.entries = append(d.entries, Delta{
 		Prefix: prefix(key), key: uint32(off), keyLen: uint32(len(key)),
-		val: uint32(off + len(key)), valLen: uint32(len(value)), shard: uint32(shard),
+		valLen: uint32(len(value)), shard: uint32(shard),
 	})
 	return nil
 }
@@ -86,6 +86,12 @@ func (d *Deltas) InOrder() []Delta { return d.entries }
 // Len is the number of keys.
 func (d *Deltas) Len() int { return len(d.entries) }
 
+// Bytes is about how much memory its keys and deltas take.
+func (d *Deltas) Bytes() int64 {
+	const perDelta = 24 // a Delta
+	return int64(len(d.arena) + perDelta*(len(d.entries)+len(d.sorted)))
+}
+
 // Keys iterates over the keys, shard by shard, in the order in which they were added. A key with several deltas comes several
 // times.
 func (d *Deltas) Keys() iter.Seq[[]byte] {
@@ -105,7 +111,10 @@ func (d *Deltas) Shard(i int) []Delta { return d.sorted[d.starts[i]:d.starts[i+1
 func (d *Deltas) Key(e *Delta) []byte { return d.arena[e.key : e.key+e.keyLen : e.key+e.keyLen] }
 
 // Value returns the delta of an entry of d.
-func (d *Deltas) Value(e *Delta) []byte { return d.arena[e.val : e.val+e.valLen : e.val+e.valLen] }
+func (d *Deltas) Value(e *Delta) []byte {
+	at := e.key + e.keyLen
+	return d.arena[at : at+e.valLen : at+e.valLen]
+}
 
 // Before tells whether d was added earlier than e to the same Deltas.
 func (d *Delta) Before(e *Delta) bool { return d.key < e.key }
