@@ -77,7 +77,9 @@ func (c *Config) Validate() error {
 	}
 	switch c.Body {
 	case "":
-		c.Body = Array
+		if !c.PerRecord {
+			c.Body = Array
+		}
 	case Array, Lines:
 		if c.PerRecord {
 			return configError("leave it out", "body: a request for each record has the record as its body")

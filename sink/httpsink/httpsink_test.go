@@ -234,7 +234,7 @@ func TestAnswers(t *testing.T) {
 		{429, batch.Transient, batch.CodeUnavailable, "429 Too Many Requests"},
 		{409, batch.Transient, batch.CodeUnavailable, "409"},
 		{400, batch.Permanent, batch.CodeBadRecord, "400 Bad Request: no luck today"},
-		{401, batch.Permanent, batch.CodeUnauthorized, "401"},
+		{401, batch.Transient, batch.CodeUnauthorized, "401"},
 		{404, batch.Permanent, batch.CodeConfiguration, "404"},
 		{413, batch.Permanent, batch.CodeBatchTooLarge, "413"},
 		{302, batch.Permanent, batch.CodeConfiguration, "302"},

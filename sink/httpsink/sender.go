@@ -31,7 +31,6 @@ type sender struct {
 	cfg    Config
 	client *http.Client
 
-	body      bytes.Buffer
 	chain     uint64    // of the output that was sent last, or in part
 	confirmed int       // how many of its requests were answered well
 	notBefore time.Time // what the last answer asked for
@@ -65,8 +64,7 @@ func (s *sender) Send(ctx context.Context, out *sink.Output) error {
 	header.Set(TxidHeader, strconv.FormatUint(uint64(out.Txid), 10))
 	if !s.cfg.PerRecord {
 		header.Set(KeyHeader, key)
-		s.fill(out)
-		if err := s.request(ctx, header, s.body.Bytes()); err != nil {
+		if err := s.request(ctx, header, s.body(out)); err != nil {
 			return err
 		}
 		return nil
@@ -113,27 +111,28 @@ func value(r *sink.Record) []byte {
 	return r.Value
 }
 
-// fill makes the body of a batch's request.
-func (s *sender) fill(out *sink.Output) {
-	s.body.Reset()
+// body is that of a batch's request. Each has its own: the transport may still read one whose answer has come.
+func (s *sender) body(out *sink.Output) []byte {
+	var b bytes.Buffer
 	lines := s.cfg.Body == Lines
 	if !lines {
-		s.body.WriteByte('[')
+		b.WriteByte('[')
 	}
 	first := true
 	for _, r := range out.All() {
 		if !lines && !first {
-			s.body.WriteByte(',')
+			b.WriteByte(',')
 		}
 		first = false
-		s.body.Write(value(r))
+		b.Write(value(r))
 		if lines {
-			s.body.WriteByte('\n')
+			b.WriteByte('\n')
 		}
 	}
 	if !lines {
-		s.body.WriteByte(']')
+		b.WriteByte(']')
 	}
+	return b.Bytes()
 }
 
 // request sends one request, and returns nil if it was answered well.
@@ -144,7 +143,7 @@ func (s *sender) request(ctx context.Context, header http.Header, body []byte) *
 	if err != nil {
 		return configError("correct the settings", "%w", err)
 	}
-	req.Header = header
+	req.Header = header.Clone()
 	resp, err := s.client.Do(req)
 	if err != nil {
 		return s.cfg.unanswered(s.cfg.Method, err)
@@ -204,7 +203,7 @@ func (c *Config) refused(resp *http.Response, text []byte) *batch.Error {
 	case s == http.StatusConflict: // what services say of a key whose first request they are still at
 		return fail(batch.Transient, batch.CodeUnavailable, "if it lasts, see why the service refuses the request")
 	case s == http.StatusUnauthorized, s == http.StatusForbidden, s == http.StatusProxyAuthRequired:
-		return fail(batch.Permanent, batch.CodeUnauthorized, "give the sink the credentials that the service takes")
+		return fail(batch.Transient, batch.CodeUnauthorized, "give the sink the credentials that the service takes")
 	case s == http.StatusRequestEntityTooLarge:
 		return fail(batch.Permanent, batch.CodeBatchTooLarge, "let the service take larger requests, or lower batch.max_records")
 	case s == http.StatusBadRequest, s == http.StatusUnprocessableEntity:
