@@ -30,6 +30,7 @@ func sinkField() *field {
 		},
 		{name: "kafka", kind: kindObject, operator: true, doc: "A topic of a Kafka cluster; each batch is one transaction, unless `transactions` says otherwise.", fields: kafkaTarget(
 			&field{name: "key", kind: kindExpr, def: "none", example: "key: id", doc: "The records' key, as text; null leaves a record without one. Without keys, the records of a batch go to one partition."},
+			&field{name: "partitioner", kind: kindEnum, enum: []string{"murmur2", "crc32", "fnv1a"}, def: "murmur2", doc: "How keys are placed in partitions: as Kafka's own clients do, as librdkafka, or as Sarama."},
 		)},
 		{name: "file", kind: kindObject, operator: true, doc: "Files in a folder or a bucket: one for each batch.", fields: []*field{
 			{name: "dir", kind: kindString, required: true, example: "dir: archive", doc: "The folder; it is made if it isn't there. A relative one is relative to the pipeline's file. Or a bucket and a prefix, as `s3://bucket/prefix?region=eu-west-1`."},
@@ -257,6 +258,7 @@ func (c *checker) sinkTarget(s *sinkDecl) targetDecl {
 			return targetDecl{}
 		}
 		cfg := kafkasink.Config{Topic: n.get("topic").str(), Compression: n.get("compression").str(), Plain: n.get("transactions").str() == "off"}
+		cfg.Partitioner = kafkasink.Partitioners[n.get("partitioner").str()]
 		if t := n.get("transaction_timeout"); t != nil {
 			cfg.TransactionTimeout = t.dur
 		}

@@ -77,6 +77,13 @@ func (t Target[T]) TopicBy(f func(T) string) Target[T] { t.topic = f; return t }
 // Headers adds headers to each record.
 func (t Target[T]) Headers(f func(T) []batch.Header) Target[T] { t.headers = f; return t }
 
+// Partitioner places a record's key in one of n partitions, from 0. It must be a pure function; kafkasink.Partitioners has those of other
+// clients. By default keys are placed as Kafka's own clients do.
+func (t Target[T]) Partitioner(f func(key []byte, n int) int) Target[T] {
+	t.cfg.Partitioner = f
+	return t
+}
+
 // Compression of the records: none (the default), gzip, snappy, lz4, zstd.
 func (t Target[T]) Compression(name string) Target[T] { t.cfg.Compression = name; return t }
 

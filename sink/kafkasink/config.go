@@ -3,6 +3,8 @@ package kafkasink
 import (
 	"context"
 	"fmt"
+	"hash/crc32"
+	"hash/fnv"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -32,6 +34,8 @@ type Config struct {
 	Client []kgo.Opt
 	// Compression of the records sent: none, gzip, snappy, lz4, zstd; empty: none.
 	Compression string
+	// Partitioner places a key in one of n partitions, from 0, and must be a pure function: see Partitioners. nil: murmur2.
+	Partitioner func(key []byte, n int) int
 	// TransactionTimeout is after what the brokers give up a transaction whose producer is gone. It must be within their
 	// transaction.max.timeout.ms, and above what sending a batch takes.
 	TransactionTimeout time.Duration
@@ -53,6 +57,18 @@ func Group(pipeline, name string) string { return "tridentd.sink." + pipeline + 
 
 func configError(field, remedy, format string, args ...any) *batch.Error {
 	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "kafka sink", fmt.Errorf("%s: "+format, append([]any{field}, args...)...), remedy)
+}
+
+// Partitioners place keys as other clients do by default, so that topics can be shared with them: murmur2 as Kafka's own (nil), crc32 as
+// librdkafka, fnv1a as Sarama.
+var Partitioners = map[string]func(key []byte, n int) int{
+	"murmur2": nil,
+	"crc32":   func(key []byte, n int) int { return int(crc32.ChecksumIEEE(key) % uint32(n)) },
+	"fnv1a": kgo.SaramaCompatHasher(func(key []byte) uint32 {
+		h := fnv.New32a()
+		_, _ = h.Write(key) // it never fails
+		return h.Sum32()
+	}),
 }
 
 var codecs = map[string]kgo.CompressionCodec{

@@ -1,6 +1,7 @@
 package kafkasink
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -128,14 +129,14 @@ func (s *Sink) fetch(ctx context.Context, client *kgo.Client, stable bool) (p si
 		code := resp.ErrorCode
 		for _, t := range resp.Topics {
 			for _, pt := range t.Partitions {
-				offset, metadata, code = pt.Offset, pt.Metadata, max(code, pt.ErrorCode)
+				offset, metadata, code = pt.Offset, pt.Metadata, cmp.Or(code, pt.ErrorCode)
 			}
 		}
 		for _, g := range resp.Groups {
-			code = max(code, g.ErrorCode)
+			code = cmp.Or(code, g.ErrorCode)
 			for _, t := range g.Topics {
 				for _, pt := range t.Partitions {
-					offset, metadata, code = pt.Offset, pt.Metadata, max(code, pt.ErrorCode)
+					offset, metadata, code = pt.Offset, pt.Metadata, cmp.Or(code, pt.ErrorCode)
 				}
 			}
 		}

@@ -83,6 +83,10 @@ func (s *Sink) claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 		return fail("the records' schema", err)
 	}
 	client := s.client
+	// Taking the id would abort a successor's transaction. Only what is read behind that decides anything else.
+	if p, err := s.fetch(ctx, client, false); err == nil && p.Epoch > epoch {
+		return fail("claim", sink.Deposed("topic "+s.cfg.Topic, p.Epoch, epoch))
+	}
 	if _, _, err := client.ProducerID(ctx); err != nil {
 		if errors.Is(err, kerr.InvalidTransactionTimeout) {
 			err = s.tooLong(ctx, client, err)
@@ -356,10 +360,10 @@ func (s *Sink) again() {
 	}
 }
 
-// partitioner places records with a key as Kafka's own clients do, and those without one by the batch: all of a batch in one partition, so
+// partitioner places records with a key by its hash, and those without one by the batch: all of a batch in one partition, so
 // that another attempt puts them where the first did.
 func (s *Sink) partitioner() kgo.Partitioner {
-	keyed := kgo.StickyKeyPartitioner(nil)
+	keyed := kgo.StickyKeyPartitioner(s.cfg.Partitioner)
 	return kgo.BasicConsistentPartitioner(func(topic string) func(*kgo.Record, int) int {
 		of := keyed.ForTopic(topic)
 		return func(r *kgo.Record, n int) int {
