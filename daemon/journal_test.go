@@ -283,3 +283,57 @@ streams: {counts: {from: in, steps: [{group_by: value}, {aggregate: {n: count()}
 	j.rewrite(nil, strings.Replace(text, "counts", "words", 1))
 	j.refused(4, "it was changed without the journal", "move the directory away")
 }
+
+// TestRedisFallsBack has Redis lose something between two batches, without a call that fails, and changes the form of its values.
+func TestRedisFallsBack(t *testing.T) {
+	url, key, b := "redis://"+testenv.Redis(t).Addr, testenv.Unique("counts"), fakeBrokers(t)
+	db, err := redisdb.Open(url, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	do := func(command ...string) string {
+		t.Helper()
+		replies, err := db.Do(t.Context(), command)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return fmt.Sprint(replies[0])
+	}
+	b.topic("t", 1)
+	text := `pipeline: p
+sources: {in: {kafka: {brokers: BROKERS, topics: [t]}, decode: string}}
+streams: {counts: {from: in, steps: [{group_by: value}, {aggregate: {n: count()}}]}}
+states: {counts: {redis: {url: "` + url + `", key: ` + key + `, values: plain}}}
+`
+	j, progress := newJob(t, b, text), "{"+key+"}:tridentd:progress"
+	stop := j.start()
+	var sent int64
+	after := func(value, want string) {
+		t.Helper()
+		b.produce("t", value)
+		sent++
+		if j.awaitNext(sent); do("HMGET", key, "a", "b") != want {
+			t.Fatalf("record %d: %s, want %s", sent, do("HMGET", key, "a", "b"), want)
+		}
+	}
+	after("a", "[1 <nil>]")
+	rows, at := do("DUMP", key), do("DUMP", progress)
+	after("a", "[2 <nil>]")
+	do("RESTORE", key, "0", rows, "REPLACE")
+	do("RESTORE", progress, "0", at, "REPLACE")
+	after("b", "[2 1]")
+	do("DEL", progress)
+	after("b", "[2 2]")
+	do("HDEL", key, "a")
+	after("b", "[2 3]")
+	do("DEL", key)
+	after("b", "[2 4]")
+	stop()
+	j.rewrite(b, strings.Replace(text, "plain", "transactional", 1))
+	j.start()
+	after("b", "[[6,2] [7,5]]")
+	if left := do("KEYS", "{"+key+"}*"); left != "["+progress+"]" {
+		t.Errorf("beside the rows lie %s", left)
+	}
+}

@@ -20,21 +20,27 @@ import (
 // number in its name, and a script puts it into place only if nobody has claimed the state since: commands of a former claim, be they late on the way,
 // change nothing.
 
-// claimScript takes the state over. KEYS: the rows, the progress. ARGV: the epoch. It returns the progress with the claim's number. Where rows are missing,
-// as the server has thrown them away, nothing is left of the progress.
+// claimScript takes the state over. KEYS: the rows, the progress. ARGV: the epoch, the form of values, and whether the caller knows the rows
+// to be the state's. It returns the progress, the claim's number, whether the rows are stale, and the claim before. Rows are stale where they are the
+// state's and the server has thrown some away, or their progress, or where they have another form: nothing is left of the txid then.
 const claimScript = `
-local held = redis.call('HMGET', KEYS[2], 'epoch', 'rows')
+local held = redis.call('HMGET', KEYS[2], 'epoch', 'claim', 'rows', 'form')
 if not held[1] or tonumber(held[1]) <= tonumber(ARGV[1]) then
-  redis.call('HSET', KEYS[2], 'epoch', ARGV[1])
+  local rows = redis.call('HLEN', KEYS[1])
+  redis.call('HSET', KEYS[2], 'epoch', ARGV[1], 'form', ARGV[2], 'before', (held[1] or '') .. '.' .. (held[2] or ''))
   redis.call('HINCRBY', KEYS[2], 'claim', 1)
-  if redis.call('HLEN', KEYS[1]) ~= tonumber(held[2] or '0') then redis.call('HSET', KEYS[2], 'txid', '0', 'chain', '0') end
+  if (held[3] or ARGV[3] == 'true') and (rows ~= tonumber(held[3] or '0') or rows > 0 and held[4] ~= ARGV[2]) then
+    redis.call('HSET', KEYS[2], 'txid', '0', 'chain', '0', 'rows', rows, 'stale', rows > 0 and '1' or '')
+  end
 end
-return redis.call('HMGET', KEYS[2], 'txid', 'epoch', 'chain', 'claim')`
+return redis.call('HMGET', KEYS[2], 'txid', 'epoch', 'chain', 'claim', 'stale', 'before')`
 
-// owned begins the scripts that change something. KEYS: the rows, the progress, what is kept aside. ARGV: the epoch, the claim, the new txid and chain.
+// owned begins the scripts that change something. KEYS: the rows, the progress, what is kept aside. ARGV: the epoch, the claim, the new txid and chain,
+// a length, and the txid and chain that the server was left at: one that has fallen back to a snapshot, or a replica, needn't drop a call to show it.
 const owned = `
-local held = redis.call('HMGET', KEYS[2], 'epoch', 'claim', 'rows')
+local held = redis.call('HMGET', KEYS[2], 'epoch', 'claim', 'rows', 'txid', 'chain')
 if held[1] ~= ARGV[1] or held[2] ~= ARGV[2] then return 'claimed' end
+if (held[4] or '0') ~= ARGV[6] or (held[5] or '0') ~= ARGV[7] then return 'lost' end
 `
 
 // commitScript applies a list of fields and values, where an empty value removes the field. ARGV[5]: its length.
@@ -67,7 +73,7 @@ else
   redis.call('RENAME', KEYS[3], KEYS[1])
   redis.call('PERSIST', KEYS[1])
 end
-redis.call('HSET', KEYS[2], 'txid', ARGV[3], 'chain', ARGV[4], 'rows', ARGV[5])
+redis.call('HSET', KEYS[2], 'txid', ARGV[3], 'chain', ARGV[4], 'rows', ARGV[5], 'stale', '')
 return 'done'`
 
 const (
@@ -91,6 +97,9 @@ type table struct {
 	values  reader
 
 	claimed  bool
+	held     sink.Progress // what the server was found or left at
+	stale    bool          // the rows are to be filled again
+	ours     bool          // they were seen with a txid
 	epoch    batch.Epoch
 	claim    string
 	out      *sink.Output // what is prepared
@@ -130,7 +139,7 @@ func (t *table) aside(what string) string {
 
 // Progress implements sink.Sink.
 func (t *table) Progress(ctx context.Context) (sink.Progress, error) {
-	replies, err := t.do(ctx, redisdb.Command{"HMGET", t.progress(), "txid", "epoch", "chain", "claim"})
+	replies, err := t.do(ctx, redisdb.Command{"HMGET", t.progress(), "txid", "epoch", "chain", "claim", "stale", "before"})
 	if err != nil {
 		return sink.Progress{}, t.failure("reading the progress", err)
 	}
@@ -138,38 +147,42 @@ func (t *table) Progress(ctx context.Context) (sink.Progress, error) {
 	return p, err
 }
 
-// read reads the progress and the number of claims.
-func (t *table) read(r redisdb.Reply) (p sink.Progress, claim string, err error) {
+// read reads the progress, and returns the three fields behind it.
+func (t *table) read(r redisdb.Reply) (p sink.Progress, rest []redisdb.Reply, err error) {
 	fields, _ := r.([]redisdb.Reply)
-	if len(fields) != 4 {
-		return p, "", t.failure("reading the progress", errors.New("the answer has another form"))
+	if len(fields) != 6 {
+		return p, nil, t.failure("reading the progress", errors.New("the answer has another form"))
 	}
 	var all [3]uint64
 	for i, base := range []int{10, 10, 16} {
 		if s := text(fields[i]); s != "" {
 			if all[i], err = strconv.ParseUint(s, base, 64); err != nil {
-				return p, "", batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "progress", fmt.Errorf("the hash %s says %q", t.progress(), s), "remove it and the rows; the next start fills them again")
+				return p, nil, batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "progress", fmt.Errorf("the hash %s says %q", t.progress(), s), "remove it and the rows; the next start fills them again")
 			}
 		}
 	}
-	return sink.Progress{Txid: batch.Txid(all[0]), Epoch: batch.Epoch(all[1]), Chain: all[2]}, text(fields[3]), nil
+	return sink.Progress{Txid: batch.Txid(all[0]), Epoch: batch.Epoch(all[1]), Chain: all[2]}, fields[3:], nil
 }
 
 // Claim implements sink.Sink.
 func (t *table) Claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, error) {
 	t.claimed, t.out = false, nil
-	replies, err := t.do(ctx, redisdb.Command{"EVAL", claimScript, "2", t.key, t.progress(), strconv.FormatUint(uint64(epoch), 10)})
+	replies, err := t.do(ctx, redisdb.Command{"EVAL", claimScript, "2", t.key, t.progress(), strconv.FormatUint(uint64(epoch), 10), strconv.Itoa(int(t.form)), strconv.FormatBool(t.ours)})
 	if err != nil {
 		return sink.Progress{}, t.failure("claim", err)
 	}
-	p, claim, err := t.read(replies[0])
+	p, rest, err := t.read(replies[0])
 	if err != nil {
 		return sink.Progress{}, err
 	}
 	if p.Epoch != epoch {
 		return sink.Progress{}, sink.Deposed("hash "+t.key, p.Epoch, epoch)
 	}
-	t.claimed, t.epoch, t.claim = true, epoch, claim
+	if _, err := t.do(ctx, redisdb.Command{"UNLINK", t.beside + "batch." + text(rest[2]), t.beside + "rows." + text(rest[2])}); err != nil {
+		return sink.Progress{}, t.failure("removing what the claim before had kept aside", err)
+	}
+	t.claimed, t.epoch, t.claim = true, epoch, text(rest[0])
+	t.held, t.stale, t.ours = p, text(rest[1]) != "", t.ours || p.Txid > 0
 	return p, nil
 }
 
@@ -179,6 +192,9 @@ var errUnclaimed = errors.New("the state isn't claimed, or has nothing prepared"
 func (t *table) Prepare(ctx context.Context, out *sink.Output) error {
 	if !t.claimed || t.out != nil {
 		return t.failure("prepare", errUnclaimed)
+	}
+	if t.stale {
+		return batch.NewError(batch.Permanent, batch.CodeSinkDiffers, "prepare", fmt.Errorf("the hash %s holds what is left of an earlier run's rows", t.key), "run once with --refill "+t.schema.Name)
 	}
 	n, err := t.send(ctx, out)
 	if err != nil {
@@ -192,7 +208,7 @@ func (t *table) Prepare(ctx context.Context, out *sink.Output) error {
 // send keeps a batch's changes aside, and returns how long their list is.
 func (t *table) send(ctx context.Context, out *sink.Output) (n int, err error) {
 	list := t.aside("batch")
-	p := pipe{t: t, commands: []redisdb.Command{{"DEL", list}}}
+	p := pipe{t: t, key: list, commands: []redisdb.Command{{"DEL", list}}}
 	var fields, values []string
 	flush := func() error {
 		if len(fields) == 0 {
@@ -225,15 +241,13 @@ func (t *table) send(ctx context.Context, out *sink.Output) (n int, err error) {
 	if err := flush(); err != nil {
 		return 0, err
 	}
-	if err := p.add(ctx, redisdb.Command{"EXPIRE", list, asideFor}); err != nil {
-		return 0, err
-	}
 	return n, p.flush(ctx)
 }
 
-// pipe sends many commands, and reads their answers from time to time.
+// pipe sends many commands that fill a key aside, and reads their answers from time to time.
 type pipe struct {
 	t        *table
+	key      string
 	commands []redisdb.Command
 	bytes    int
 }
@@ -253,7 +267,7 @@ func (p *pipe) flush(ctx context.Context) error {
 	if len(p.commands) == 0 {
 		return nil
 	}
-	_, err := p.t.do(ctx, p.commands...)
+	_, err := p.t.do(ctx, append(p.commands, redisdb.Command{"EXPIRE", p.key, asideFor})...)
 	p.commands, p.bytes = p.commands[:0], 0
 	return err
 }
@@ -304,12 +318,14 @@ func (t *table) evaluate(ctx context.Context, script, aside string, next sink.Pr
 	replies, err := t.do(ctx, redisdb.Command{
 		"EVAL", script, "3", t.key, t.progress(), aside,
 		strconv.FormatUint(uint64(t.epoch), 10), t.claim, strconv.FormatUint(uint64(next.Txid), 10), strconv.FormatUint(next.Chain, 16), strconv.Itoa(n),
+		strconv.FormatUint(uint64(t.held.Txid), 10), strconv.FormatUint(t.held.Chain, 16),
 	})
 	if err != nil {
 		return err
 	}
 	switch text(replies[0]) {
 	case "done":
+		t.held, t.stale, t.ours = next, false, true
 		return nil
 	case "claimed":
 		return errors.New("the state was claimed by somebody else")
@@ -355,7 +371,7 @@ func (t *table) Empty(ctx context.Context) (bool, error) {
 	if err != nil {
 		return false, t.failure("looking for rows", err)
 	}
-	return replies[0] == int64(0), nil
+	return t.stale || replies[0] == int64(0), nil
 }
 
 // Refill implements sink.Table.
@@ -370,9 +386,11 @@ func (t *table) Refill(ctx context.Context, r sink.Refill) error {
 
 func (t *table) refill(ctx context.Context, r sink.Refill) error {
 	hash := t.aside("rows")
-	p := pipe{t: t, commands: []redisdb.Command{{"DEL", hash}}}
+	p := pipe{t: t, key: hash, commands: []redisdb.Command{{"DEL", hash}}}
 	set := redisdb.Command{"HSET", hash}
+	n := 0 // counted here: the server may lose some meanwhile
 	put := func(field, value string) error {
+		n++
 		if set = append(set, field, value); len(set) < 2*chunk {
 			return nil
 		}
@@ -380,6 +398,7 @@ func (t *table) refill(ctx context.Context, r sink.Refill) error {
 		set = redisdb.Command{"HSET", hash}
 		return p.add(ctx, full)
 	}
+	old := map[string]bool{} // fields that were put, of windows whose rows stay
 	for rec, err := range r.Rows {
 		if err != nil {
 			return err
@@ -388,7 +407,21 @@ func (t *table) refill(ctx context.Context, r sink.Refill) error {
 		if err != nil {
 			return batch.NewError(batch.Permanent, batch.CodeBadRecord, "write", err, "give the state's key a value")
 		}
+		if r.Keep != sink.NoTimestamp && t.beganBefore(field, r.Keep) {
+			old[field] = true
+		}
 		if err := put(field, t.valueOf(r.Progress.Txid, value, nil)); err != nil {
+			return err
+		}
+	}
+	if r.Keep != sink.NoTimestamp {
+		if err := t.oldRows(ctx, r.Keep, func(field, value string) error {
+			if old[field] {
+				return nil
+			}
+			old[field] = true
+			return put(field, value)
+		}); err != nil {
 			return err
 		}
 	}
@@ -400,21 +433,11 @@ func (t *table) refill(ctx context.Context, r sink.Refill) error {
 	if err := p.flush(ctx); err != nil {
 		return err
 	}
-	if r.Keep != sink.NoTimestamp {
-		if err := t.keepOld(ctx, hash, r.Keep); err != nil {
-			return err
-		}
-	}
-	replies, err := t.do(ctx, redisdb.Command{"EXPIRE", hash, asideFor}, redisdb.Command{"HLEN", hash})
-	if err != nil {
-		return err
-	}
-	n, _ := replies[1].(int64)
-	return t.evaluate(ctx, refillScript, hash, r.Progress, int(n))
+	return t.evaluate(ctx, refillScript, hash, r.Progress, n)
 }
 
-// keepOld copies the rows of windows that began before a time to the hash that takes the place of the rows.
-func (t *table) keepOld(ctx context.Context, hash string, before int64) error {
+// oldRows passes on the rows of windows that began before a time; some may come twice.
+func (t *table) oldRows(ctx context.Context, before int64, yield func(field, value string) error) error {
 	for cursor := "0"; ; {
 		replies, err := t.do(ctx, redisdb.Command{"HSCAN", t.key, cursor, "COUNT", strconv.Itoa(chunk)})
 		if err != nil {
@@ -425,16 +448,12 @@ func (t *table) keepOld(ctx context.Context, hash string, before int64) error {
 			return errors.New("HSCAN is answered in another form")
 		}
 		rows, _ := page[1].([]redisdb.Reply)
-		p := pipe{t: t}
 		for i := 0; i+1 < len(rows); i += 2 {
 			if field := text(rows[i]); t.beganBefore(field, before) {
-				if err := p.add(ctx, redisdb.Command{"HSETNX", hash, field, text(rows[i+1])}); err != nil {
+				if err := yield(field, text(rows[i+1])); err != nil {
 					return err
 				}
 			}
-		}
-		if err := p.flush(ctx); err != nil {
-			return err
 		}
 		if cursor = text(page[0]); cursor == "0" {
 			return nil
@@ -532,13 +551,16 @@ func (t *table) fieldOf(r *sink.Record) (field, value string, err error) {
 	return field, string(append(object, '}')), nil
 }
 
-// text is the only column's value as it is, without quotes.
+// text is the only column's value as it is, without quotes. Of a column of any type, a string keeps them if it could be taken for another value.
 func (r *reader) text() (string, error) {
 	switch f := r.found[0]; f.Kind {
 	case jsonscan.Missing, jsonscan.Null:
 		return "", fmt.Errorf("%s is the state's key, and is null", r.columns[0].Name)
 	case jsonscan.String:
 		b, err := jsonscan.Unescape(nil, f.Raw)
+		if r.columns[0].Type == "any" && json.Valid(b) {
+			b = r.appendJSON(nil, 0)
+		}
 		return string(b), err
 	default:
 		return string(f.Raw), nil

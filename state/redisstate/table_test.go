@@ -20,6 +20,8 @@ func TestFields(t *testing.T) {
 		{[]state.Column{word}, []state.Column{n}, `{"word":"a \"é\u00e9"}`, `{"word":"…","n":7}`, `a "éé`, "7"},
 		{[]state.Column{n}, []state.Column{word}, `{"n":-7}`, `{"n":-7,"word":"a\n"}`, "-7", `"a\n"`},
 		{[]state.Column{at, word}, []state.Column{n, sum}, `{"window_start":"2026-01-01T00:00:00Z","word":null}`, `{"n":null,"sum":"1.50"}`, `["2026-01-01T00:00:00Z",null]`, `{"n":null,"sum":"1.50"}`},
+		{[]state.Column{{Name: "k", Type: "any"}}, []state.Column{n}, `{"k":"1"}`, `{"n":2}`, `"1"`, "2"},
+		{[]state.Column{{Name: "k", Type: "any"}}, []state.Column{n}, `{"k":"fox"}`, `{"n":2}`, "fox", "2"},
 		{nil, []state.Column{n}, `{}`, `{"n":1}`, "[]", "1"},
 	} {
 		k := newTable(nil, "k", state.Schema{Key: c.key, Values: c.values}, Plain, DefaultTimeout)
