@@ -62,6 +62,31 @@ func (db *DB) Commit(ctx context.Context, commits []Commit) error {
 	return nil
 }
 
+// Fits fails as Commit would if c is too large for one write, or nearly: room is left for positions and schemas. Nothing is written.
+func (db *DB) Fits(c Commit) error {
+	var n int64
+	for _, s := range c.Sets {
+		for _, writes := range s.Shards {
+			n += int64(len(s.DropWindows)) * opBytes
+			for i := range writes {
+				n += int64(len(writes[i].Key)+len(writes[i].Value)) + opBytes
+			}
+		}
+	}
+	limit := db.opts.MaxBatchBytes
+	if n < limit/8 && len(c.Statics) == 0 { // no encoding makes that much of it
+		return nil
+	}
+	db.writing.Lock()
+	defer db.writing.Unlock()
+	current := db.current.Load()
+	if current == nil {
+		return ErrClosed
+	}
+	_, err := db.buildWrite([]Commit{c}, current.states, limit-limit/16)
+	return err
+}
+
 // write is one write of Pebble in the making, and what the database is after it.
 type write struct {
 	b         *pebble.Batch
@@ -75,7 +100,7 @@ func (db *DB) buildWrites(commits []Commit, states map[string]*table) ([]*write,
 	if len(commits) == 0 {
 		return nil, nil
 	}
-	w, err := db.buildWrite(commits, states)
+	w, err := db.buildWrite(commits, states, db.opts.MaxBatchBytes)
 	if err == nil {
 		return []*write{w}, nil
 	}
@@ -90,9 +115,10 @@ func (db *DB) buildWrites(commits []Commit, states map[string]*table) ([]*write,
 	return append(first, rest...), err
 }
 
-func (db *DB) buildWrite(commits []Commit, states map[string]*table) (_ *write, err error) {
+func (db *DB) buildWrite(commits []Commit, states map[string]*table, limit int64) (_ *write, err error) {
 	e := &commits[len(commits)-1].Entry
 	w := db.newWriter(e.Txid)
+	w.limit = limit
 	last := committed{txid: e.Txid, chain: e.Chain, time: e.Time}
 	if err := w.set(keyCommitted, last.append(nil)); err != nil {
 		return nil, err

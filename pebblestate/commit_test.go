@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 
@@ -601,4 +602,23 @@ func numOf(b []byte) (uint64, error) {
 		n = n<<8 | uint64(c)
 	}
 	return n, nil
+}
+
+// TestFits: whatever fits can be committed, with its changes kept too.
+func TestFits(t *testing.T) {
+	o := testOptions(vfs.NewMem())
+	o.MaxBatchBytes = 32 << 10
+	db := mustOpen(t, o)
+	defer mustClose(t, db)
+	for size := 1 << 10; ; size += 500 {
+		c := commitOf(txidOf(t, db)+1, setOf("s", 4, set("k", strings.Repeat("x", size))))
+		c.Keep = true
+		if err := db.Fits(c); err != nil {
+			if wantCode(t, err, batch.CodeBatchTooLarge); size < 14<<10 {
+				t.Errorf("%d bytes don't fit", size)
+			}
+			return
+		}
+		mustCommit(t, db, c)
+	}
 }

@@ -44,8 +44,9 @@ func Pull(ctx context.Context, o Options) error {
 	if err != nil {
 		return err
 	}
+	o.passing = true
 	return o.Journal.Read(ctx, func(v txstate.JournalView) error {
-		if v.Head() == (txstate.JournalHead{}) {
+		if v.Head().Empty() {
 			return nil
 		}
 		db, err := openCopy(ctx, o, v)
@@ -80,7 +81,7 @@ func openJournaled(ctx context.Context, o Options) (db *DB, err error) {
 	}
 	var head txstate.JournalHead
 	err = o.Journal.Read(ctx, func(v txstate.JournalView) (err error) {
-		if head = v.Head(); head == (txstate.JournalHead{}) {
+		if head = v.Head(); head.Empty() {
 			db, err = open(ctx, o)
 		} else {
 			db, err = openCopy(ctx, o, v)
@@ -100,9 +101,14 @@ func openJournaled(ctx context.Context, o Options) (db *DB, err error) {
 func (db *DB) attach(ctx context.Context, head txstate.JournalHead) error {
 	j := &journaling{Journal: db.opts.Journal, image: head.Image, imageBytes: head.ImageBytes}
 	j.open, j.close = context.WithCancel(context.Background())
-	if head.End != (txstate.Mark{}) && db.rec.mark == head.End {
+	if !head.Empty() && db.rec.mark == head.End {
 		db.journal = j
 		return nil
+	}
+	if head.Empty() && db.rec.committed.txid < head.End.Txid {
+		return batch.NewError(batch.Permanent, batch.CodeStoreMissing, "open",
+			fmt.Errorf("a data directory at txid %d was being copied to %s, and that was cut off; %s is at txid %d", head.End.Txid, j.Name(), db.opts.Dir, db.rec.committed.txid),
+			"start the process that has that directory first")
 	}
 	// Asked for later, by a copy, it would be a write that the journal lacks.
 	if _, err := db.Identity(ctx); err != nil {

@@ -174,6 +174,8 @@ func TestJournalBeginsWithTheDirectory(t *testing.T) {
 		t.Fatal(err)
 	}
 	j.cut = noCut
+	_, err := Open(t.Context(), j.options(vfs.NewMem()))
+	wantCode(t, err, batch.CodeStoreMissing, "at txid 4 was being copied")
 	j.add(j.options(fs), add("n", 1))
 	j.holds(vfs.NewMem())
 }

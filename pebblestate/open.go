@@ -129,6 +129,9 @@ func lockDir(ctx context.Context, o *Options) (io.Closer, error) {
 }
 
 func writeOwner(o *Options) error {
+	if o.passing {
+		return nil
+	}
 	b, err := json.Marshal(self())
 	if err != nil {
 		panic(err) // a number, a string and a time within the calendar
@@ -346,7 +349,9 @@ func (db *DB) openOrFail(po *pebble.Options) (*pebble.DB, error) {
 	}
 }
 
-func (db *DB) disown() error { return db.opts.FS.Remove(db.opts.FS.PathJoin(db.opts.Dir, ownerName)) }
+func (db *DB) disown() error {
+	return db.opts.FS.RemoveAll(db.opts.FS.PathJoin(db.opts.Dir, ownerName))
+}
 
 // fatal is where Pebble's Fatalf ends.
 func (db *DB) fatal(err error) {

@@ -72,6 +72,7 @@ type Options struct {
 	Fatal func(error)
 
 	merge        mergeFunc     // nil: agg.Merge
+	passing      bool          // it is soon closed again: no owner is named, so that others wait as for a reader
 	compactBytes int64         // 0: the constant
 	patience     time.Duration // how long readers are waited for, in tests; 0: lockPatience
 }

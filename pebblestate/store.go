@@ -121,6 +121,13 @@ func (s store) Record(ctx context.Context, e txstate.Entry) error {
 	})
 }
 
+// ForgetRecorded drops the batches that were recorded and have not committed. The caller has made sure that nobody holds anything of them.
+func (db *DB) ForgetRecorded(ctx context.Context) error {
+	return store{db}.write(ctx, func(w *writer) (func(), error) {
+		return func() { db.rec.recorded = nil }, w.b.DeleteRange([]byte{kindRecorded}, []byte{kindRecorded + 1}, nil)
+	})
+}
+
 // write syncs what build puts into the writer, then calls what build returned.
 func (s store) write(ctx context.Context, build func(w *writer) (done func(), err error)) error {
 	db := s.db

@@ -35,12 +35,15 @@ type Mark struct {
 	Txid    batch.Txid
 }
 
-// JournalHead says what a journal holds. The zero value says that it is empty.
+// JournalHead says what a journal holds.
 type JournalHead struct {
 	End        Mark
 	Image      int64 // the offset that the image is of
 	ImageBytes int64
 }
+
+// Empty tells whether it has no image yet. End.Txid is then that of an image that was begun, and cut off.
+func (h JournalHead) Empty() bool { return h.End.Offset == 0 }
 
 // JournalView is a journal at one moment. One iteration ends before the next begins; a record is valid until the next is asked for.
 type JournalView interface {

@@ -112,7 +112,7 @@ func (j *journal) Append(ctx context.Context, after, to txstate.Mark, record []b
 func (j *journal) Replace(ctx context.Context, at txstate.Mark, records iter.Seq2[[]byte, error]) error {
 	const op = "writing an image"
 	turn := j.turn.Load()
-	image, err := j.write(ctx, op, "UPDATE tridentd_journals SET images = images + 1"+ourTurn+" RETURNING images", turn)
+	image, err := j.write(ctx, op, "UPDATE tridentd_journals SET images = images + 1, txid = CASE end_offset WHEN 0 THEN $4 ELSE txid END"+ourTurn+" RETURNING images", turn, int64(at.Txid))
 	if err != nil {
 		return err
 	}

@@ -116,7 +116,7 @@ func (p Place) Check(ctx context.Context, env doctor.Env) []doctor.Finding {
 		return []doctor.Finding{doctor.Of(subject, err)}
 	}
 	all := []doctor.Finding{{Subject: subject, Text: "holds nothing yet: the next run copies its data directory there"}}
-	if head != (txstate.JournalHead{}) {
+	if !head.Empty() {
 		all[0].Text = fmt.Sprintf("holds txid %d, in about %d bytes", head.End.Txid, head.ImageBytes+head.End.Offset-head.Image)
 	}
 	if !durable {
