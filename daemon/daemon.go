@@ -145,7 +145,7 @@ func (a *app) root() *cobra.Command {
 	root.AddCommand(
 		a.runCommand(), a.demoCommand(), a.validateCommand(), a.testCommand(), a.statusCommand(), a.doctorCommand(), a.versionCommand(),
 		a.reads(a.queryCommand()), a.reads(a.ledgerCommand()), a.reads(a.replayCommand()), a.reads(a.diffCommand()), a.reads(a.lagCommand()),
-		a.changes(a.migrateCommand()), a.savepointCommand(), a.offsetsCommand(), a.stateCommand(), a.deadLettersCommand(), a.transactionsCommand(),
+		a.changes(a.migrateCommand()), a.changes(a.abandonCommand()), a.savepointCommand(), a.offsetsCommand(), a.stateCommand(), a.deadLettersCommand(), a.transactionsCommand(),
 	)
 	return root
 }

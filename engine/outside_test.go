@@ -63,7 +63,7 @@ func (r *outsideRun) write(n int) {
 	}
 }
 
-func (r *outsideRun) run(change ...func(*engine.Options)) error {
+func (r *outsideRun) pipeline() *engine.Pipeline {
 	p := engine.New("test", engine.WithBatching(engine.Batching{MaxRecords: 10, RetryMin: time.Millisecond, RetryMax: 2 * time.Millisecond}))
 	s := engine.From(p, "lines", file.Paths(filepath.Join(r.dir, "lines.txt")), codec.String())
 	first := r.key
@@ -87,11 +87,15 @@ func (r *outsideRun) run(change ...func(*engine.Options)) error {
 	if r.last != nil {
 		engine.WriteThrough(p, "last", inMemory{r.last})
 	}
+	return p
+}
+
+func (r *outsideRun) run(change ...func(*engine.Options)) error {
 	o := engine.Options{DataDir: r.data, UntilCaughtUp: true}
 	for _, c := range change {
 		c(&o)
 	}
-	return engine.Run(r.t.Context(), p, o)
+	return engine.Run(r.t.Context(), r.pipeline(), o)
 }
 
 // equal compares what lies outside with what the lines come to.

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -23,4 +24,16 @@ func Reset(ctx context.Context, p *Pipeline, db *pebblestate.DB, moves []Move) (
 		return txstate.Entry{}, err
 	}
 	return exec.Reset(ctx, db, moves, exec.ResetOptions{Build: Build(), PlanSum: xxhash.Sum64String(pl.Text), Now: time.Now()})
+}
+
+// Abandon drops the batches of a pipeline at rest that were recorded and have not committed, such as one that a target refuses: the next
+// run plans their records anew, and the pipeline may be changed before. p is the pipeline that recorded them. It is refused where a sink
+// holds one of them; a sink that is at least once may be sent their records again in other batches.
+func Abandon(ctx context.Context, p *Pipeline, db *pebblestate.DB) error {
+	pl, err := p.Plan()
+	if err != nil {
+		return err
+	}
+	x := exec.New(exec.Config{Plan: pl, DB: db, Shards: db.Shards(), Build: Build(), PlanSum: xxhash.Sum64String(pl.Text), Now: time.Now, Deliver: true})
+	return errors.Join(x.Abandon(ctx), x.Close(ctx))
 }

@@ -16,6 +16,10 @@ func (x *Executor) Record(ctx context.Context, b *batch.Batch) error {
 	f := x.flights[b.Txid]
 	x.mu.Unlock()
 	e := x.entryOf(f)
+	// Once a target holds the batch it must commit here, too.
+	if err := x.cfg.DB.Fits(x.commitOf(f, e)); err != nil {
+		return x.located(err, b.Txid)
+	}
 	if err := x.cfg.DB.Store().Record(ctx, *e); err != nil {
 		return x.located(err, b.Txid)
 	}
@@ -23,6 +27,15 @@ func (x *Executor) Record(ctx context.Context, b *batch.Batch) error {
 	x.recorded[b.Txid] = *e
 	x.mu.Unlock()
 	return nil
+}
+
+// commitOf is what a processed batch writes, but for positions and schemas.
+func (x *Executor) commitOf(f *flight, e *txstate.Entry) pebblestate.Commit {
+	c := pebblestate.Commit{Entry: *e, Sets: f.sets, Keep: x.plan.Ledger.Changes}
+	for _, content := range f.contents {
+		c.Statics = append(c.Statics, content.table)
+	}
+	return c
 }
 
 // entryOf is the ledger's entry of a processed batch, but for its chain and its commit.
@@ -101,16 +114,13 @@ func (x *Executor) Commit(ctx context.Context, bs []*batch.Batch) error {
 		chain = chainOf(chain, f.entry)
 		f.entry.Chain = chain
 		f.entry.Committed = began
-		commits[i] = pebblestate.Commit{Entry: *f.entry, Sets: f.sets, Keep: x.plan.Ledger.Changes}
+		commits[i] = x.commitOf(f, f.entry)
 		for _, j := range f.b.Joined {
 			joined[j.Partition] = f.b.Txid
 			commits[i].Positions = append(commits[i].Positions, x.movedTo(f, j, joined))
 		}
 		for _, r := range f.entry.Ranges {
 			commits[i].Positions = append(commits[i].Positions, x.movedTo(f, r.Position(), joined))
-		}
-		for _, c := range f.contents {
-			commits[i].Statics = append(commits[i].Statics, c.table)
 		}
 	}
 	commits[0].Schemas = x.schemas
@@ -120,7 +130,7 @@ func (x *Executor) Commit(ctx context.Context, bs []*batch.Batch) error {
 			panic(fmt.Sprintf("exec: commit of %d batches at once, with targets outside", len(fs)))
 		}
 		if err := x.deliver(ctx, fs[0], chain); err != nil {
-			return x.located(err, bs[0].Txid)
+			return x.located(refusedForGood(err), bs[0].Txid)
 		}
 	}
 	if err := x.cfg.DB.Commit(ctx, commits); err != nil {

@@ -234,6 +234,41 @@ func isMarker(p batch.Partition) bool { return p.Topic == "" }
 // partitions' starts are durable when it returns. A transient failure may be followed by Close and another
 // executor's Open; a permanent one is a reason not to start.
 func (x *Executor) Open(ctx context.Context) (txstate.Snapshot, error) {
+	snap, err := x.takeOver(ctx)
+	if err != nil {
+		return snap, err
+	}
+	if err := x.loadStatics(ctx); err != nil {
+		return snap, err
+	}
+	pump, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	x.stop = cancel
+	for _, s := range x.plan.Sources {
+		em, err := x.openSource(ctx, s, snap.Positions)
+		if err != nil {
+			return snap, x.located(err, 0)
+		}
+		x.emitters = append(x.emitters, em)
+		x.pumps.Go(func() { x.pump(pump, em) })
+	}
+	if x.cfg.Tables == nil { // recorded batches list only the partitions that move in them
+		x.warnUnlisted(snap.Positions)
+	}
+	loaded := map[string]bool{}
+	for _, p := range snap.Positions {
+		if p.Partition == loadedMark(p.Source) {
+			loaded[p.Source] = true
+		}
+	}
+	if err := x.beginLoading(ctx, loaded); err != nil {
+		return snap, x.located(err, 0)
+	}
+	x.signal()
+	return snap, nil
+}
+
+// takeOver claims the next epoch in the store and in every target, and holds plan and targets against the store.
+func (x *Executor) takeOver(ctx context.Context) (txstate.Snapshot, error) {
 	store := x.cfg.DB.Store()
 	snap, err := store.Load(ctx)
 	if err != nil {
@@ -275,32 +310,6 @@ func (x *Executor) Open(ctx context.Context) (txstate.Snapshot, error) {
 	if err := x.claimTables(ctx, &snap); err != nil {
 		return snap, x.located(err, 0)
 	}
-	if err := x.loadStatics(ctx); err != nil {
-		return snap, err
-	}
-	pump, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	x.stop = cancel
-	for _, s := range x.plan.Sources {
-		em, err := x.openSource(ctx, s, snap.Positions)
-		if err != nil {
-			return snap, x.located(err, 0)
-		}
-		x.emitters = append(x.emitters, em)
-		x.pumps.Go(func() { x.pump(pump, em) })
-	}
-	if x.cfg.Tables == nil { // recorded batches list only the partitions that move in them
-		x.warnUnlisted(snap.Positions)
-	}
-	loaded := map[string]bool{}
-	for _, p := range snap.Positions {
-		if p.Partition == loadedMark(p.Source) {
-			loaded[p.Source] = true
-		}
-	}
-	if err := x.beginLoading(ctx, loaded); err != nil {
-		return snap, x.located(err, 0)
-	}
-	x.signal()
 	return snap, nil
 }
 

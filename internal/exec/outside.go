@@ -441,6 +441,7 @@ func (x *Executor) offer(ctx context.Context, f *flight, chain uint64) ([]delive
 		switch p := t.progress; {
 		case next.is(p):
 			x.log.Info("the state's table holds the batch already", "state", t.of.Schema.Name, "txid", uint64(f.b.Txid))
+			t.stands = p
 			continue
 		case p.Txid == f.b.Txid:
 			// It was given the batch as it was before: read from other ranges, or made by another pipeline. That never committed.

@@ -43,7 +43,7 @@ func Reset(ctx context.Context, db *pebblestate.DB, moves []Move, o ResetOptions
 	}
 	if n := len(snap.Recorded); n > 0 {
 		e := batch.NewError(batch.Permanent, batch.CodeConfiguration, "reset", errors.New("its ranges are recorded, and it hasn't committed yet"),
-			"run the pipeline until it has, then reset")
+			"run the pipeline until it has, or drop it with the command abandon; then reset")
 		e.Txid = snap.Recorded[n-1].Txid
 		return txstate.Entry{}, e
 	}

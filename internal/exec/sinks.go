@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -343,7 +344,7 @@ type delivery struct {
 // target that holds it already is passed over. chain is that of the ledger up to the batch.
 //
 // Those that only find out by sending whether the target takes the output come first: what it refuses for good is then in no other target, and
-// the pipeline may be changed.
+// can be abandoned.
 func (x *Executor) deliver(ctx context.Context, f *flight, chain uint64) error {
 	all, err := x.outputs(ctx, f)
 	if err != nil {
@@ -436,7 +437,9 @@ func sinkError(name string, err error) error {
 		e = batch.NewError(batch.Transient, batch.CodeOf(err), "", err, "")
 	}
 	c := *e
-	c.Op = "sink " + name
+	if c.Op = name; !strings.HasPrefix(name, outsideName("")) {
+		c.Op = "sink " + name
+	}
 	return &c
 }
 

@@ -160,7 +160,7 @@ func (x *Executor) checkRecorded(recorded []txstate.Entry) error {
 			continue
 		}
 		err := batch.NewError(batch.Permanent, batch.CodeStoreForeign, "open", cause,
-			"start the pipeline as it was once more, so that the batch commits, then change it")
+			"start the pipeline as it was once more, so that the batch commits, then change it; if the batch can never commit, give the pipeline as it was to the command abandon")
 		err.Txid = e.Txid
 		return err
 	}
