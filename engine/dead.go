@@ -57,6 +57,36 @@ func WithDeadLimit(l DeadLimit) PipelineOption {
 	}
 }
 
+// OnBadRecord sets the policy for the values that the operator which s comes from fails on, instead of the pipeline's. It stands where
+// Name may. To have dead letters of some operators only, give the pipeline the option OnBadRecord beside DeadLetters.
+func (s Stream[T]) OnBadRecord(policy Policy) Stream[T] {
+	p, step := s.p, &s.n.step
+	switch {
+	case p.outer != nil:
+		p.errorf("OnBadRecord: a query turns nothing away: a call fails where one of its steps does")
+	case s.n.kind == "":
+		p.errorf("OnBadRecord(%s): it belongs directly behind an operator that Name can name; others go by the pipeline's policy", policy)
+	case slices.ContainsFunc(p.policies, func(o stepPolicy) bool { return o.step == step }):
+		p.errorf("OnBadRecord(%s): %s has a policy already", policy, *step)
+	default:
+		p.policies = append(p.policies, stepPolicy{step, policy})
+	}
+	return s
+}
+
+// stepPolicy is an operator's own policy.
+type stepPolicy struct {
+	step   *string // it may be named later
+	policy Policy
+}
+
+func (p *Pipeline) stepPolicies() (all plan.StepPolicies) {
+	for _, s := range p.policies {
+		all = append(all, plan.StepPolicy{Step: *s.step, OnBad: s.policy})
+	}
+	return all
+}
+
 // deadDef is what the options say of dead letters.
 type deadDef struct {
 	target DeadTarget // nil: only a limit was set
@@ -69,8 +99,14 @@ func (p *Pipeline) checkDead() []error {
 	wrong := func(remedy, format string, args ...any) []error {
 		return []error{batch.NewError(batch.Permanent, batch.CodeConfiguration, "", fmt.Errorf(format, args...), remedy)}
 	}
+	steps := p.stepPolicies()
+	for _, s := range steps {
+		if s.Step == "decode" || s.Step == "peek" {
+			return wrong("give it another name", "OnBadRecord: the operator named %q can't be told from the other steps that are called so", s.Step)
+		}
+	}
 	if p.dead == nil {
-		if p.onBad == plan.DeadLetter {
+		if p.onBad == plan.DeadLetter || steps.Dead() {
 			return wrong("add engine.DeadLetters", "OnBadRecord(DeadLetter): no option says where dead letters go")
 		}
 		return nil
@@ -78,7 +114,7 @@ func (p *Pipeline) checkDead() []error {
 	switch {
 	case p.dead.target == nil:
 		return wrong("add engine.DeadLetters", "WithDeadLimit: no option says where dead letters go")
-	case p.policySet && p.onBad != plan.DeadLetter:
+	case p.policySet && p.onBad != plan.DeadLetter && !steps.Dead():
 		return wrong("leave one of the options out", "DeadLetters: by OnBadRecord(%s) nothing would go there", p.onBad)
 	}
 	for _, d := range p.sinks {
@@ -86,7 +122,10 @@ func (p *Pipeline) checkDead() []error {
 			return wrong("give it another name", "a sink named %q takes the dead letters", d.plan.Name)
 		}
 	}
-	p.onBad, p.dead.limit = plan.DeadLetter, p.dead.limit.WithDefaults()
+	if !p.policySet {
+		p.onBad = plan.DeadLetter
+	}
+	p.dead.limit = p.dead.limit.WithDefaults()
 	return nil
 }
 

@@ -97,3 +97,55 @@ func TestDeadLetterOptions(t *testing.T) {
 		t.Errorf("%v: %q", err, p.Lines)
 	}
 }
+
+// TestStepPolicies has operators whose policies aren't the pipeline's, one of them in a later stage.
+func TestStepPolicies(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "lines.txt"), []byte("a\nb\nc\nd\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	target := filesink.DeadLetters(filepath.Join(dir, "dead"))
+	refuse := func(s engine.Stream[string], bad string) engine.Stream[string] {
+		return engine.Map(s, func(l string) string {
+			if l == bad {
+				panic("refused " + l)
+			}
+			return l
+		})
+	}
+	run := func(last engine.Policy, opts ...engine.PipelineOption) error {
+		p := engine.New("test", opts...)
+		s := engine.From(p, "lines", file.Paths(filepath.Join(dir, "lines.txt")), codec.String())
+		s = refuse(s, "a").OnBadRecord(engine.Skip)
+		s = refuse(s, "b").OnBadRecord(engine.DeadLetter).Name("early")
+		s = refuse(s.Global(), "c").Name("later").OnBadRecord(last)
+		engine.Aggregate(engine.GroupBy(s, strings.ToUpper, "line"), "counts", agg.Count[string]("n"))
+		return engine.Run(t.Context(), p, engine.Options{DataDir: filepath.Join(dir, "data"), UntilCaughtUp: true})
+	}
+	if err := run(engine.Skip); err == nil || !strings.Contains(err.Error(), "no option says where dead letters go") {
+		t.Errorf("without a target: %v", err)
+	}
+	if err := run(engine.Stop, engine.DeadLetters(target)); batch.CodeOf(err) != batch.CodeBadRecord || !strings.Contains(err.Error(), "refused c") {
+		t.Errorf("an operator that stops: %v", err)
+	}
+	if err := run(engine.DeadLetter, engine.DeadLetters(target), engine.OnBadRecord(engine.Stop)); err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	err := target.ReadLetters(t.Context(), emitter.Env{}, "test", func(l *deadletter.Letter) error {
+		got = append(got, l.Step)
+		return nil
+	})
+	if err != nil || !slices.Equal(got, []string{"early", "later"}) {
+		t.Errorf("letters of %q, %v", got, err)
+	}
+
+	p := engine.New("test")
+	refuse(engine.From(p, "lines", file.Paths("x"), codec.String()).OnBadRecord(engine.Skip), "").OnBadRecord(engine.Skip).OnBadRecord(engine.Stop).Name("decode")
+	_, err = p.Plan()
+	for _, want := range []string{"directly behind an operator", "has a policy already", "can't be told from"} {
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v, want %q", err, want)
+		}
+	}
+}

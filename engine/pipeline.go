@@ -43,6 +43,7 @@ type Pipeline struct {
 	defined    []plan.StateDefinition
 	tables     []plan.Part
 	onBad      plan.OnBad
+	policies   []stepPolicy
 	policySet  bool
 	dead       *deadDef // nil: there are no dead letters
 	limits     plan.Limits
@@ -79,7 +80,7 @@ const (
 )
 
 // OnBadRecord sets the policy for bad records, and for bad rows behind a BatchAggregate. The default is Stop, or DeadLetter with the
-// option DeadLetters.
+// option DeadLetters. Stream.OnBadRecord overrides it for one operator.
 func OnBadRecord(policy Policy) PipelineOption {
 	return func(p *Pipeline) { p.onBad, p.policySet = policy, true }
 }
@@ -289,6 +290,7 @@ func (p *Pipeline) Plan() (*plan.Plan, error) {
 	}
 	pl.Text = strings.Join(append([]string{"pipeline " + p.name, fmt.Sprintf("on_bad_record %d", p.onBad)}, p.text...), "\n")
 	pl.Definition = p.definition()
+	pl.SetStepPolicies(p.stepPolicies())
 	p.compiled = pl
 	return pl, nil
 }

@@ -50,7 +50,7 @@ func (rc *rec) bad(step string, cause error) {
 		rc.fail(t.At(part, offset))
 		return
 	}
-	if rc.tc.OnBad != plan.Stop {
+	if rc.tc.Policy(plan.RejectBad, step) != plan.Stop {
 		if rc.from != nil {
 			cause = fmt.Errorf("row of %s at offset %d: %w", part, offset, cause)
 		}
@@ -69,7 +69,7 @@ func (rc *rec) reject(kind plan.RejectKind, step, cause string) {
 	if rc.r != nil {
 		rej.Timestamp = rc.r.Timestamp
 		rej.Key, rej.Value = bytes.Clone(rc.r.Key), bytes.Clone(rc.r.Value)
-		if rc.tc.OnBad == plan.DeadLetter {
+		if rc.tc.Policy(kind, step) == plan.DeadLetter {
 			rej.Headers = batch.CloneHeaders(rc.r.Headers)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 func deadLettersField() *field {
 	return &field{
 		name: "dead_letters", kind: kindObject,
-		doc:     "Where records go whose source has `on_bad_record: dead_letter`: see [dead-letters.md](dead-letters.md).",
+		doc:     "Where records go whose source or step has `on_bad_record: dead_letter`: see [dead-letters.md](dead-letters.md).",
 		example: "dead_letters: {kafka: {topic: orders-dead}}",
 		fields: []*field{
 			{name: "kafka", kind: kindObject, operator: true, doc: "A topic of a Kafka cluster. A letter is the record as it was, key, value and headers, with headers `tridentd.…` added.", fields: kafkaTarget()},
@@ -28,6 +28,44 @@ func deadLettersField() *field {
 	}
 }
 
+// fallible are the steps that can fail on a row.
+var fallible = []string{"filter", "set", "flat_map", "lookup", "aggregate", "batch_aggregate"}
+
+func stepPolicyField() *field {
+	f := onBadRecord("What happens to a row that this step fails on; for `" + strings.Join(fallible, "`, `") + "`.")
+	f.def = "that of the source"
+	return f
+}
+
+// stepPolicies are those of the steps that have their own.
+func (m *model) stepPolicies() (all plan.StepPolicies) {
+	for _, s := range m.streams {
+		for _, st := range s.steps {
+			if st.onBad != nil {
+				all = append(all, plan.StepPolicy{Step: st.label, OnBad: onBadOf(st.onBad, plan.Stop)})
+			}
+		}
+	}
+	return all
+}
+
+// firstDead names a source or step that has the policy dead_letter; empty: none has.
+func (m *model) firstDead() (what string, at pos) {
+	for _, s := range m.sources {
+		if s.onBad == plan.DeadLetter {
+			return "source " + s.name, s.at
+		}
+	}
+	for _, s := range m.streams {
+		for _, st := range s.steps {
+			if onBadOf(st.onBad, plan.Stop) == plan.DeadLetter {
+				return st.label, st.onBad.at
+			}
+		}
+	}
+	return "", pos{}
+}
+
 // deadDecl is `dead_letters`.
 type deadDecl struct {
 	target *sinkDecl // of the name plan.DeadLettersSink, without rows of streams
@@ -36,15 +74,15 @@ type deadDecl struct {
 
 // deadLetters reads `dead_letters`; given tells that it stands in the file, be it wrong.
 func (b *modeler) deadLetters(n *node, given bool) {
-	used := slices.IndexFunc(b.m.sources, func(s *sourceDecl) bool { return s.onBad == plan.DeadLetter })
+	used, at := b.m.firstDead()
 	if n == nil {
-		if used >= 0 && !given {
-			b.add(b.m.sources[used].at, "dead_letters: {kafka: {topic: …}}, or {file: {dir: …}}", "the bad records of source %s are to be dead letters, and dead_letters names no place for these", b.m.sources[used].name)
+		if used != "" && !given {
+			b.add(at, "dead_letters: {kafka: {topic: …}}, or {file: {dir: …}}", "the bad records of %s are to be dead letters, and dead_letters names no place for these", used)
 		}
 		return
 	}
-	if used < 0 && len(b.broken) == 0 {
-		b.add(n.keyAt, "set on_bad_record: dead_letter", "no source has the policy dead_letter: nothing would go there")
+	if used == "" && len(b.broken) == 0 {
+		b.add(n.keyAt, "set on_bad_record: dead_letter", "no source or step has the policy dead_letter: nothing would go there")
 	}
 	for _, s := range b.m.sinks {
 		if s.name == plan.DeadLettersSink {

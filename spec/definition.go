@@ -15,7 +15,7 @@ func (p *Pipeline) definition() *plan.Definition {
 			{Name: "decode", Value: s.decl.decode.text()},
 			{Name: "on_bad_record", Value: s.decl.onBad.String(), Policy: true},
 		}}
-		if s.decl.onBad == plan.DeadLetter {
+		if s.decl.onBad == plan.DeadLetter || p.m.stepPolicies().Dead() {
 			part.Settings = append(part.Settings, plan.Setting{Name: "dead_letters", Value: p.m.dead.limit.Definition(), Policy: true})
 		}
 		if t := s.decl.time; t != nil {

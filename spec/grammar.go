@@ -212,6 +212,7 @@ func stepField() *field {
 		limitField(),
 		peekField(),
 		repartitionField(),
+		stepPolicyField(),
 	})}
 }
 

@@ -118,6 +118,7 @@ type stepDecl struct {
 	aggs  []aggDecl
 	state *node
 	emit  *node
+	onBad *node // nil: it has no policy of its own
 	// ttl and ttlBy say when the rows of its state expire; nil: they don't.
 	ttl, ttlBy *node
 	// filter holds the condition of a table's removals; empty: none.
@@ -433,6 +434,9 @@ func (b *modeler) stream(name string, n *node) *streamDecl {
 	lost := 0 // steps that are wrong, and keep their places
 	for _, v := range steps.list {
 		op, arg := v.operator()
+		if own := v.get("on_bad_record"); own != nil && op != "" && !slices.Contains(fallible, op) {
+			b.add(own.keyAt, "it is an option of "+strings.Join(fallible, ", "), "%s fails on no row, and takes no on_bad_record", op)
+		}
 		switch op {
 		case "":
 			lost++
@@ -442,7 +446,7 @@ func (b *modeler) stream(name string, n *node) *streamDecl {
 			continue
 		}
 		n := len(s.steps) + lost + 1
-		st := &stepDecl{op: op, at: arg.keyAt, n: arg, label: stepLabel(name, n, op)}
+		st := &stepDecl{op: op, at: arg.keyAt, n: arg, label: stepLabel(name, n, op), onBad: v.get("on_bad_record")}
 		switch op {
 		case "filter":
 			st.exprs = b.exprs(st.exprs, "", arg)

@@ -136,6 +136,7 @@ func (p *Pipeline) Plan() (*plan.Plan, error) {
 	for _, q := range pl.Queries {
 		pl.Lines = append(pl.Lines, q.Lines...)
 	}
+	pl.SetStepPolicies(p.m.stepPolicies())
 	return pl, nil
 }
 

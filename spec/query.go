@@ -65,6 +65,9 @@ func (b *modeler) query(name string, n *node) *queryDecl {
 		}
 	}
 	for _, st := range q.stream.steps {
+		if st.onBad != nil {
+			b.add(st.onBad.keyAt, "leave it out", "a query turns nothing away: a call fails where one of its steps does")
+		}
 		if !slices.Contains(answerable, st.op) {
 			b.add(st.at, "a query may have "+strings.Join(answerable, ", "), "a query changes nothing and has no rows but its own: there can be no %s", st.op)
 		}

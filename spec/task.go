@@ -356,12 +356,13 @@ func (t *task) turnAway() error {
 		if t.src.asked() {
 			return failedAnswer(b.step, b.cause)
 		}
-		if b.kind == plan.RejectBad && t.tc.OnBad == plan.Stop {
+		policy := t.tc.Policy(b.kind, b.step)
+		if b.kind == plan.RejectBad && policy == plan.Stop {
 			return batch.NewError(batch.Permanent, batch.CodeBadRecord, b.step, errors.New(b.cause),
 				"mend the record or the step, or set on_bad_record: skip or dead_letter").At(t.tc.Partition, rec.Offset)
 		}
 		var headers []batch.Header
-		if t.tc.OnBad == plan.DeadLetter {
+		if policy == plan.DeadLetter {
 			headers = batch.CloneHeaders(rec.Headers)
 		}
 		t.tc.Rejected = append(t.tc.Rejected, plan.Rejected{

@@ -39,7 +39,7 @@ func (x *Executor) check(ctx context.Context, f *flight, earlier []*flight, wind
 			seen[i] = r.eventTime
 			g.counts.Read += r.input.Records
 			g.counts.Filtered += r.filtered
-			g.countRejected(r.rejected, x.sourcePolicy(&g.b.Ranges[i]))
+			x.countRejected(g, r.rejected, x.sourcePolicy(&g.b.Ranges[i]))
 		}
 		g.times = g.left.next(x.plan, g.b, seen)
 		err = s.stateStage(ctx, g, earlier, windows)

@@ -36,6 +36,11 @@ func (x *Executor) sourcePolicy(r *batch.Range) plan.OnBad {
 	return x.plan.Sources[x.sourceAt[r.Source]].OnBad
 }
 
+// dead tells whether a row that was turned away in a source or stage with a policy is a dead letter. The others go to _rejected.
+func (x *Executor) dead(r *plan.Rejected, policy plan.OnBad) bool {
+	return x.plan.Steps.Of(r.Kind, r.Step, policy) == plan.DeadLetter
+}
+
 // DeadState is the state that counts the bad records that became dead letters, by which their limit is kept.
 const DeadState = "_dead_letters"
 
@@ -189,7 +194,10 @@ func overLimit(l plan.DeadLimit, sum counted, last *deadletter.Letter) error {
 
 // letters makes the batch's dead letters, in the order in which they are sent.
 func (x *Executor) letters(f *flight, yield func(*deadletter.Letter)) {
-	letter := func(p batch.Partition, offset int64, r *plan.Rejected) {
+	letter := func(p batch.Partition, offset int64, r *plan.Rejected, policy plan.OnBad) {
+		if !x.dead(r, policy) {
+			return
+		}
 		yield(&deadletter.Letter{
 			Pipeline: x.plan.Name, Txid: f.b.Txid, Kind: string(r.Kind), Partition: p, Offset: offset, Timestamp: r.Timestamp,
 			Step: r.Step, Cause: deadletter.ShortCause(r.Cause), Key: r.Key, Value: r.Value, Headers: r.Headers,
@@ -197,21 +205,15 @@ func (x *Executor) letters(f *flight, yield func(*deadletter.Letter)) {
 	}
 	for i, res := range f.results {
 		r := &f.b.Ranges[i]
-		if x.sourcePolicy(r) != plan.DeadLetter {
-			continue
-		}
 		for j := range res.rejected {
-			letter(r.Partition, res.rejected[j].Offset, &res.rejected[j])
+			letter(r.Partition, res.rejected[j].Offset, &res.rejected[j], x.sourcePolicy(r))
 		}
-	}
-	if x.onBad != plan.DeadLetter {
-		return
 	}
 	for _, st := range f.stages {
 		for k := range st.parts {
 			part := &st.parts[k]
 			for j := range part.rejected {
-				letter(st.partition(part), int64(j), &part.rejected[j])
+				letter(st.partition(part), int64(j), &part.rejected[j], x.onBad)
 			}
 		}
 	}

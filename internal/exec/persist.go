@@ -210,7 +210,10 @@ func RejectedSchema() state.Schema {
 // shard, so that no two batches write the same key.
 func (x *Executor) collectRejected(f *flight) {
 	w := newRowWriter(context.Background(), nil, x.cfg.Shards)
-	put := func(p batch.Partition, offset, n int64, r *plan.Rejected) {
+	put := func(p batch.Partition, offset, n int64, r *plan.Rejected, policy plan.OnBad) {
+		if x.dead(r, policy) {
+			return
+		}
 		key := value.AppendKey(nil, value.StringOf(p.Source))
 		key = value.AppendKey(key, value.StringOf(p.Topic))
 		key = value.AppendKey(key, value.IntOf(int64(p.Number)))
@@ -224,27 +227,21 @@ func (x *Executor) collectRejected(f *flight) {
 			ts, bytesOrNull(r.Key), bytesOrNull(r.Value)))
 	}
 	for i, res := range f.results {
-		if x.sourcePolicy(&f.b.Ranges[i]) == plan.DeadLetter {
-			continue
-		}
 		n, last := int64(0), int64(-2)
 		for j := range res.rejected {
 			r := &res.rejected[j]
 			if r.Offset != last {
 				n, last = 0, r.Offset
 			}
-			put(f.b.Ranges[i].Partition, r.Offset, n, r)
+			put(f.b.Ranges[i].Partition, r.Offset, n, r, x.sourcePolicy(&f.b.Ranges[i]))
 			n++
 		}
 	}
 	for _, st := range f.stages {
-		if x.onBad == plan.DeadLetter {
-			break
-		}
 		for k := range st.parts {
 			part := &st.parts[k]
 			for j := range part.rejected {
-				put(st.partition(part), int64(f.b.Txid), int64(j), &part.rejected[j])
+				put(st.partition(part), int64(f.b.Txid), int64(j), &part.rejected[j], x.onBad)
 			}
 		}
 	}

@@ -164,7 +164,7 @@ func (x *Executor) sourceStage(ctx context.Context, f, before *flight, committed
 		seen[i] = r.eventTime
 		f.counts.Read += r.input.Records
 		f.counts.Filtered += r.filtered
-		f.countRejected(r.rejected, x.sourcePolicy(&f.b.Ranges[i]))
+		x.countRejected(f, r.rejected, x.sourcePolicy(&f.b.Ranges[i]))
 	}
 	f.times = left.next(x.plan, f.b, seen)
 	f.took.Read = x.cfg.Now().Sub(began)
@@ -231,11 +231,11 @@ func (x *Executor) runRanges(ctx context.Context, f *flight) error {
 }
 
 // countRejected adds rows that were turned away under a policy to the batch's figures.
-func (f *flight) countRejected(rows []plan.Rejected, policy plan.OnBad) {
-	if policy == plan.DeadLetter {
-		f.counts.Dead += int64(len(rows))
-	}
+func (x *Executor) countRejected(f *flight, rows []plan.Rejected, policy plan.OnBad) {
 	for i := range rows {
+		if x.dead(&rows[i], policy) {
+			f.counts.Dead++
+		}
 		switch rows[i].Kind {
 		case plan.RejectLate:
 			f.counts.Late++
@@ -292,7 +292,7 @@ func (x *Executor) runTask(ctx context.Context, task plan.Task, f *flight, r bat
 	}()
 	src := x.plan.Sources[si]
 	tc := &plan.TaskContext{
-		Batch: f.b, Partition: r.Partition, OnBad: src.OnBad, Careful: careful,
+		Batch: f.b, Partition: r.Partition, OnBad: src.OnBad, Steps: x.plan.Steps, Careful: careful,
 		Watermarks: f.left.marks, Statics: f.tables,
 		EventTime: txstate.NoTime, Out: res.out, Persist: res.persist, Sinks: make([]*sink.Buffer, len(x.plan.Sinks)), Trace: res.trace,
 	}

@@ -115,7 +115,7 @@ func (x *Executor) stateStage(ctx context.Context, f *flight, before []*flight, 
 			if out := st.parts[i].out; out != nil {
 				inputs = append(inputs, out)
 			}
-			f.countRejected(st.parts[i].rejected, x.onBad)
+			x.countRejected(f, st.parts[i].rejected, x.onBad)
 			f.counts.Filtered += st.parts[i].filtered
 		}
 	}
@@ -484,7 +484,7 @@ func (r *exchangeRun) sends() bool {
 // stageContext is the context of a task of a later stage.
 func (x *Executor) stageContext(f *flight, shard int) *plan.TaskContext {
 	return &plan.TaskContext{
-		Batch: f.b, Shard: shard, OnBad: x.onBad, Watermarks: f.left.marks, Statics: f.tables,
+		Batch: f.b, Shard: shard, OnBad: x.onBad, Steps: x.plan.Steps, Watermarks: f.left.marks, Statics: f.tables,
 		EventTime: txstate.NoTime, Persist: make([]any, len(x.plan.Persists)), Sinks: make([]*sink.Buffer, len(x.plan.Sinks)),
 	}
 }

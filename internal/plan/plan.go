@@ -54,7 +54,9 @@ type Plan struct {
 	Persists  []*Persist
 	Sinks     []*Sink    // by name
 	Outside   []*Outside // by state
-	// Dead is what becomes of records under the policy DeadLetter; nil if no source has it.
+	// Steps are the policies that override those of sources and stages: see SetStepPolicies.
+	Steps StepPolicies
+	// Dead is what becomes of records under the policy DeadLetter; nil if no source or step has it.
 	Dead    *DeadLetters
 	Statics []*Static
 	Queries []*Query // by name
@@ -245,7 +247,8 @@ type TaskContext struct {
 	// batch. It is nil in the source stage. The state must exist and not be Mergeable. A Reader isn't used by two goroutines
 	// at once.
 	State  func(name string) state.Reader
-	OnBad  OnBad
+	OnBad  OnBad // of the source or stage: see Policy
+	Steps  StepPolicies
 	Future time.Duration
 	// Careful asks the task to guard each user function by itself, so that a panic is a bad record of that step.
 	// Without it, the task may let panics through: the executor runs it again, careful.
@@ -450,7 +453,7 @@ type Outside struct {
 	Check func(ctx context.Context, env doctor.Env) []doctor.Finding
 }
 
-// DeadLetters says what becomes of records that a source with the policy DeadLetter turns away. The plan has a sink of the name
+// DeadLetters says what becomes of records that a source or step with the policy DeadLetter turns away. The plan has a sink of the name
 // DeadLettersSink, to which no task sends anything: the letters of a batch are its output, in the order of source partitions, then of
 // later stages and their shards.
 type DeadLetters struct {

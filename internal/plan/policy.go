@@ -1,0 +1,58 @@
+package plan
+
+import (
+	"slices"
+	"strings"
+)
+
+// StepPolicy is a step's own policy for the rows that it fails on.
+type StepPolicy struct {
+	Step  string // as Rejected.Step has it
+	OnBad OnBad
+}
+
+// StepPolicies are those of the steps that have one.
+type StepPolicies []StepPolicy
+
+// Of is the policy for a row that a step turns away, where the source or stage has the policy def. Rows that are late or of the
+// future are no step's fault, and go by def.
+func (all StepPolicies) Of(kind RejectKind, step string, def OnBad) OnBad {
+	for _, p := range all {
+		if kind == RejectBad && p.Step == step {
+			return p.OnBad
+		}
+	}
+	return def
+}
+
+// Dead tells whether a step makes dead letters.
+func (all StepPolicies) Dead() bool {
+	return slices.ContainsFunc(all, func(p StepPolicy) bool { return p.OnBad == DeadLetter })
+}
+
+// SetStepPolicies gives a plan that is otherwise complete its steps' policies, and adds them to its text, lines and definition.
+func (p *Plan) SetStepPolicies(all StepPolicies) {
+	if len(all) == 0 {
+		return
+	}
+	p.Steps = all
+	var texts []string
+	for _, s := range all {
+		texts = append(texts, s.Step+" "+s.OnBad.String())
+	}
+	slices.Sort(texts)
+	setting := Setting{Name: "on_bad_record of steps", Value: strings.Join(texts, ", "), Policy: true}
+	line := setting.Name + ": " + setting.Value
+	p.Text = strings.TrimSuffix(p.Text, "\n") + "\n" + line + "\n"
+	p.Lines = append(slices.Clip(p.Lines), line)
+	// They stand with the policies that they override, not in the ways of states: a change of them keeps every state.
+	for i := range p.Definition.Sources {
+		s := &p.Definition.Sources[i]
+		s.Settings = append(s.Settings, setting)
+	}
+}
+
+// Policy is what happens to a row that a step of this task turns away.
+func (tc *TaskContext) Policy(kind RejectKind, step string) OnBad {
+	return tc.Steps.Of(kind, step, tc.OnBad)
+}
