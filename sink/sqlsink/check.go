@@ -24,15 +24,23 @@ func Check(ctx context.Context, cfg Config) []doctor.Finding {
 	defer s.db.Close() //nolint:errcheck // it has been asked only
 	ctx, cancel := s.limit(ctx)
 	defer cancel()
-	server, table := cfg.kind()+" "+s.db.Place, cfg.kind()+" table "+cfg.Table
+	server, table := cfg.dialect().Name()+" "+s.db.Place, cfg.dialect().Name()+" table "+cfg.Table
+	if cfg.Make != nil {
+		switch there, err := s.exists(ctx); {
+		case err != nil:
+			return []doctor.Finding{doctor.Of(server, err)}
+		case !there:
+			return []doctor.Finding{{Subject: table, Text: "there is no table " + cfg.Table + " yet: the run makes it"}}
+		}
+	}
 	version, err := s.version(ctx)
 	if err != nil {
 		return []doctor.Finding{doctor.Of(server, s.failure("asking for the version", err))}
 	}
 	all := []doctor.Finding{{Subject: server, Text: version}}
 	columns, err := inspect(ctx, &s.cfg, s.db, s.db)
-	if err == nil {
-		err = s.dialect.refusal(ctx, &s.cfg, s.db)
+	if g, ok := s.dialect.(guarded); ok && err == nil {
+		err = g.refusal(ctx, &s.cfg, s.db)
 	}
 	if err != nil {
 		all = append(all, doctor.Of(table, s.failure("looking at the table", err)))
@@ -47,10 +55,10 @@ func Check(ctx context.Context, cfg Config) []doctor.Finding {
 }
 
 func (s *Sink) version(ctx context.Context) (string, error) {
-	if err := s.dialect.present(&s.cfg); err != nil {
+	if err := s.cfg.present(); err != nil {
 		return "", err
 	}
-	return s.dialect.version(ctx, s.db)
+	return s.dialect.Version(ctx, s.db)
 }
 
 // written says what goes to a table.

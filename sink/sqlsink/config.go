@@ -10,6 +10,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/sqldb"
+	"github.com/tridentd/tridentd/state"
 )
 
 // DefaultTimeout bounds each step that needs the database's answer.
@@ -21,14 +22,18 @@ const progressTable = "tridentd_sinks"
 // Config says where to write. Pipeline, Sink, Table and Columns have no defaults.
 type Config struct {
 	Pipeline, Sink string
-	// Exactly one of them: PostgreSQL's URL, or the file of a database of SQLite.
+	// Exactly one of them: PostgreSQL's URL, the file of a database of SQLite, or another database.
 	URL, Path string
+	Dialect   Dialect
 	// PasswordFile holds the password to PostgreSQL. It is read for each connection, so that the password may change.
 	PasswordFile string
 	// Table, with its schema if it is in another than the user's own: schema.table.
 	Table string
 	// Columns to write, each of the field of its name.
 	Columns []string
+	// Make, if it is set, are the Columns with their types. The table is then made where there is none, and one that is there must hold every
+	// value of these types.
+	Make []state.Column
 	// Key are the columns that tell rows apart: a record replaces the row with its key. Without it each record is a row of its own.
 	Key []string
 	// Timeout bounds each step that needs the database's answer; zero: DefaultTimeout.
@@ -44,7 +49,7 @@ func configError(remedy, format string, args ...any) *batch.Error {
 
 // Describe names the table and what is written to it in one line, without the place and its secrets.
 func (c *Config) Describe() string {
-	text := c.kind() + " table " + c.Table + " (" + strings.Join(c.Columns, ", ") + ")"
+	text := c.dialect().Name() + " table " + c.Table + " (" + strings.Join(c.Columns, ", ") + ")"
 	if len(c.Key) > 0 {
 		text += ", key " + strings.Join(c.Key, ", ")
 	}
@@ -53,14 +58,14 @@ func (c *Config) Describe() string {
 
 // Validate checks the settings and sets the defaults. It contacts nobody.
 func (c *Config) Validate() error {
-	if (c.URL == "") == (c.Path == "") {
+	if c.URL != "" && c.Path != "" || (c.URL == "" && c.Path == "") == (c.Dialect == nil) {
 		return configError("name the database", "no database is given, or two are")
 	}
 	if c.URL != "" {
 		if _, err := sqldb.ParsePostgres(c.URL, c.PasswordFile); err != nil {
 			return err
 		}
-	} else if c.PasswordFile != "" {
+	} else if c.Path != "" && c.PasswordFile != "" {
 		return configError("leave it out", "password_file: a database of SQLite has no password")
 	}
 	parts := strings.Split(c.Table, ".")
@@ -71,7 +76,7 @@ func (c *Config) Validate() error {
 		return configError("name the columns to write", "columns: none is given")
 	}
 	for i, name := range c.Columns {
-		if name == "" || name == deleted || strings.ContainsAny(name, "\"\\\x00") {
+		if name == "" || name == Deleted || strings.ContainsAny(name, "\"\\\x00") {
 			return configError("name another column", "columns: %q can't be written", name)
 		}
 		if slices.Contains(c.Columns[:i], name) {
@@ -95,26 +100,23 @@ func (c *Config) Validate() error {
 	return nil
 }
 
-// open returns the database, and what the sink does otherwise there than on another.
-func (c *Config) open() (*sqldb.DB, dialect, error) {
-	if c.URL != "" {
-		db, err := sqldb.OpenPostgres(c.URL, c.PasswordFile)
-		return db, postgres{}, err
+func (c *Config) open() (*sqldb.DB, error) {
+	d := c.dialect()
+	db, place, err := d.Open(c)
+	if err != nil {
+		return nil, d.Failure(d.Name(), err)
 	}
-	open := sqldb.OpenSQLite
-	if c.asks {
-		open = sqldb.AskSQLite
-	}
-	db, err := open(c.Path)
-	return db, sqlite{}, err
+	return &sqldb.DB{DB: db, Dialect: d, Place: place}, nil
 }
 
-// kind is the name of the sort of database.
-func (c *Config) kind() string {
-	if c.URL != "" {
-		return "postgres"
+func (c *Config) dialect() Dialect {
+	switch {
+	case c.Dialect != nil:
+		return c.Dialect
+	case c.URL != "":
+		return postgres{}
 	}
-	return "sqlite"
+	return sqlite{}
 }
 
 // progressName is the quoted name of the table of progresses.

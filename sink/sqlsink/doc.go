@@ -1,4 +1,4 @@
-// Package sqlsink writes a pipeline's output to a table of a SQL database: PostgreSQL or SQLite. The rows of a batch and the sink's
+// Package sqlsink writes a pipeline's output to a table of a SQL database: PostgreSQL, SQLite, or one that has a [Dialect]. The rows of a batch and the sink's
 // progress are written in one transaction, so that the table holds each batch whole and once.
 //
 // The progress is a row of the table tridentd_sinks, beside the table that is written: pipeline, sink, txid, epoch and chain. It is only

@@ -2,31 +2,80 @@ package sqlsink
 
 import (
 	"context"
+	"database/sql"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/jsonscan"
 	"github.com/tridentd/tridentd/internal/sqldb"
+	"github.com/tridentd/tridentd/state"
 )
 
 // postgres writes in a transaction that is open from prepare to commit.
-type postgres struct{}
+type postgres struct{ sqldb.Postgres }
 
-func (postgres) present(*Config) error { return nil }
+var _ guarded = postgres{}
 
-func (postgres) holds() bool { return true }
+func (postgres) Name() string { return "postgres" }
 
-// unfit: PostgreSQL refuses what it can't hold.
-func (postgres) unfit(sqldb.Column, jsonscan.Field) string { return "" }
+func (postgres) Open(cfg *Config) (*sql.DB, string, error) {
+	return opened(sqldb.OpenPostgres(cfg.URL, cfg.PasswordFile))
+}
+
+func (postgres) Holds() bool { return true }
+
+func (postgres) Type(c state.Column, _ bool) string {
+	typ, _ := postgresType(c)
+	return typ
+}
+
+func (postgres) Mend(c state.Column, key bool, have Column) (wrong, alter []string) {
+	typ, takes := postgresType(c)
+	column := "ALTER COLUMN " + sqldb.QuoteColumn(c.Name)
+	bare, _, _ := strings.Cut(have.Type, "(")
+	if have.Type != typ && !slices.Contains(takes, strings.TrimRight(bare, " ")) || strings.HasPrefix(have.Type, "numeric(") {
+		wrong = append(wrong, fmt.Sprintf("column %s is %s, which doesn't hold every value as it is", c.Name, have.Type))
+		alter = append(alter, column+" TYPE "+typ)
+	}
+	if key && !have.NotNull {
+		wrong = append(wrong, fmt.Sprintf("column %s is in the key, and may be null", c.Name))
+		alter = append(alter, column+" SET NOT NULL")
+	}
+	return wrong, alter
+}
+
+// postgresType is the type for a column, and the others that hold every value as it is, or refuse it.
+func postgresType(c state.Column) (typ string, takes []string) {
+	switch c.Type {
+	case "string":
+		return "text", []string{"character varying"}
+	case "int":
+		if c.Agg == "sum" { // of integers of 64 bits: it may have more
+			return "numeric", []string{"bigint", "integer", "smallint"}
+		}
+		return "bigint", []string{"numeric", "integer", "smallint"}
+	case "float":
+		return "double precision", nil
+	case "decimal":
+		return "numeric", nil
+	case "bool":
+		return "boolean", nil
+	case "timestamp":
+		return "timestamp with time zone", nil
+	case "bytes":
+		return "bytea", nil
+	}
+	return "jsonb", nil // a list, or what only each value tells
+}
 
 // position is the name of a record's number in the array, from 1. No column can have it.
 const position = `"tridentd order"`
 
-// statements: of several records with a key the last counts, as the key's type compares: no statement may touch a row twice.
-func (postgres) statements(cfg *Config, columns []sqldb.Column) statements {
+// Statements: of several records with a key the last counts, as the key's type compares: no statement may touch a row twice.
+func (postgres) Statements(cfg *Config, columns []sqldb.Column) Statements {
 	table, names := sqldb.Quote(cfg.Table), list(cfg.Columns, sqldb.QuoteColumn)
 	var typed, values []string
 	for _, c := range columns {
@@ -42,34 +91,34 @@ func (postgres) statements(cfg *Config, columns []sqldb.Column) statements {
 	}
 	insert := "INSERT INTO " + table + " (" + names + ") SELECT "
 	if len(cfg.Key) == 0 {
-		return statements{write: insert + strings.Join(values, ", ") + from(typed, names+", "+position) + " WHERE " + position + " <= $2 ORDER BY " + position}
+		return Statements{Write: insert + strings.Join(values, ", ") + from(typed, names+", "+position) + " WHERE " + position + " <= $2 ORDER BY " + position}
 	}
-	gone := sqldb.QuoteColumn(deleted)
+	gone := sqldb.QuoteColumn(Deleted)
 	rows := "(SELECT " + strings.Join(values, ", ") + ", " + gone + ", " + position + from(append(typed, gone+" boolean"), names+", "+gone+", "+position) + ") AS r"
 	key := list(cfg.Key, sqldb.QuoteColumn)
 	last := "(SELECT DISTINCT ON (" + key + ") * FROM " + rows + " ORDER BY " + key + ", " + position + " DESC) AS r"
-	return statements{
-		remove: "DELETE FROM " + table + " t USING " + last + " WHERE r." + gone + " AND r." + position + " <= $2 AND " + same(cfg),
-		write:  insert + names + " FROM " + last + " WHERE r." + gone + " IS NOT TRUE AND r." + position + " <= $2 ORDER BY " + position + conflict(cfg),
+	return Statements{
+		Remove: "DELETE FROM " + table + " t USING " + last + " WHERE r." + gone + " AND r." + position + " <= $2 AND " + same(cfg),
+		Write:  insert + names + " FROM " + last + " WHERE r." + gone + " IS NOT TRUE AND r." + position + " <= $2 ORDER BY " + position + conflict(cfg),
 	}
 }
 
-func (postgres) keys(cfg *Config) (create []string, drop string) {
-	key, name := list(cfg.Key, sqldb.QuoteColumn), sqldb.Quote(kept)
+func (postgres) Keys(cfg *Config, name string) (create []string, drop string) {
+	key := list(cfg.Key, sqldb.QuoteColumn)
 	return []string{
 		"CREATE TEMPORARY TABLE " + name + " ON COMMIT DROP AS SELECT " + key + " FROM " + sqldb.Quote(cfg.Table) + " WITH NO DATA",
 		"CREATE INDEX ON " + name + " (" + key + ")",
 	}, "DROP TABLE " + name
 }
 
-func (postgres) instant(n int) string { return fmt.Sprintf("($%d::text || 'Z')::timestamptz", n) }
+func (postgres) Instant(n int) string { return fmt.Sprintf("($%d::text || 'Z')::timestamptz", n) }
 
 // lockKeys are the two keys of 32 bits of the lock of a name.
 func lockKeys(name string) string {
 	return "hashtext(" + sqldb.Literal("tridentd") + "), hashtext(" + sqldb.Literal(name) + ")"
 }
 
-func (postgres) lock(ctx context.Context, tx sqldb.Queryer, name string, limit time.Duration) error {
+func (postgres) Lock(ctx context.Context, tx sqldb.Queryer, name string, limit time.Duration) error {
 	if _, err := tx.ExecContext(ctx, fmt.Sprintf("SET LOCAL lock_timeout = %d", max(1, limit.Milliseconds()))); err != nil {
 		return err
 	}
@@ -77,13 +126,13 @@ func (postgres) lock(ctx context.Context, tx sqldb.Queryer, name string, limit t
 	return err
 }
 
-func (postgres) endOthers(ctx context.Context, q sqldb.Queryer, name string) error {
+func (postgres) EndOthers(ctx context.Context, q sqldb.Queryer, name string) error {
 	_, err := q.ExecContext(ctx, "SELECT pg_terminate_backend(l.pid) FROM pg_locks l, (SELECT "+lockKeys(name)+") AS k (a, b) WHERE l.locktype = 'advisory' AND l.objsubid = 2 AND l.granted"+
 		" AND l.database = (SELECT oid FROM pg_database WHERE datname = current_database()) AND l.classid::bigint = k.a::bigint & 4294967295 AND l.objid::bigint = k.b::bigint & 4294967295 AND l.pid <> pg_backend_pid()")
 	return err
 }
 
-func (postgres) version(ctx context.Context, q sqldb.Queryer) (string, error) {
+func (postgres) Version(ctx context.Context, q sqldb.Queryer) (string, error) {
 	var version, user string
 	err := q.QueryRowContext(ctx, "SELECT current_setting('server_version'), current_user").Scan(&version, &user)
 	return "PostgreSQL " + version + ", as user " + user, err

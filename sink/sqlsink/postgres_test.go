@@ -82,7 +82,7 @@ func TestCheckPostgres(t *testing.T) {
 	role := strings.ReplaceAll(testenv.Unique("role"), "-", "_")
 	p.exec(t, "CREATE ROLE "+role+" LOGIN PASSWORD 'hidden'")
 	t.Cleanup(func() {
-		db, _, err := (&Config{URL: p.url}).open()
+		db, err := (&Config{URL: p.url}).open()
 		if err == nil {
 			_, err = db.ExecContext(context.Background(), "DROP OWNED BY "+role+" CASCADE; DROP ROLE "+role)
 		}

@@ -44,14 +44,14 @@ func (s *Sink) Refill(ctx context.Context, r sink.Refill) error {
 }
 
 func (s *Sink) refill(ctx context.Context, tx *transaction, r sink.Refill) error {
-	if err := s.dialect.lock(ctx, tx, s.lockName(), s.cfg.Timeout*2/3); err != nil {
+	if err := s.dialect.Lock(ctx, tx, s.lockName(), s.cfg.Timeout*2/3); err != nil {
 		return err
 	}
 	exec := func(statement string, args ...any) error {
 		_, err := tx.ExecContext(ctx, statement, args...)
 		return err
 	}
-	create, drop := s.dialect.keys(&s.cfg)
+	create, drop := s.dialect.Keys(&s.cfg, sqldb.Quote(kept))
 	for _, statement := range create {
 		if err := exec(statement); err != nil {
 			return err
@@ -67,7 +67,7 @@ func (s *Sink) refill(ctx context.Context, tx *transaction, r sink.Refill) error
 			}
 		}
 	}
-	note := s.dialect.statements(&keys, types).write
+	note := s.dialect.Statements(&keys, types).Write
 
 	var part sink.Part
 	var names []byte
@@ -108,7 +108,7 @@ func (s *Sink) refill(ctx context.Context, tx *transaction, r sink.Refill) error
 	if r.Keep == sink.NoTimestamp {
 		err = exec(gone)
 	} else {
-		err = exec(gone+" AND t."+sqldb.QuoteColumn(windowStart)+" >= "+s.dialect.instant(1), time.Unix(0, r.Keep).UTC().Format("2006-01-02T15:04:05"))
+		err = exec(gone+" AND t."+sqldb.QuoteColumn(windowStart)+" >= "+s.dialect.Instant(1), time.Unix(0, r.Keep).UTC().Format("2006-01-02T15:04:05"))
 	}
 	if err == nil {
 		err = exec(drop)

@@ -20,15 +20,15 @@ import (
 type Sink struct {
 	cfg     Config
 	db      *sqldb.DB
-	dialect dialect
-	scan    *jsonscan.Scanner // for the columns and deleted
+	dialect Dialect
+	scan    *jsonscan.Scanner // for the columns and Deleted
 	found   []jsonscan.Field  // room for what it finds
 
 	mu       sync.Mutex
 	claimed  bool
 	progress sink.Progress  // as the database holds it; valid if claimed
 	columns  []sqldb.Column // those written; valid if claimed
-	stmts    statements     // valid if claimed
+	stmts    Statements     // valid if claimed
 	tx       *transaction   // of what is prepared; nil where the dialect holds none
 	out      *sink.Output   // what is prepared
 }
@@ -40,12 +40,12 @@ func New(cfg Config) (*Sink, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	db, d, err := cfg.open()
+	db, err := cfg.open()
 	if err != nil {
 		return nil, err
 	}
-	fields := append(slices.Clone(cfg.Columns), deleted)
-	return &Sink{cfg: cfg, db: db, dialect: d, scan: jsonscan.New(fields), found: make([]jsonscan.Field, len(fields))}, nil
+	fields := append(slices.Clone(cfg.Columns), Deleted)
+	return &Sink{cfg: cfg, db: db, dialect: cfg.dialect(), scan: jsonscan.New(fields), found: make([]jsonscan.Field, len(fields))}, nil
 }
 
 // transaction is one that outlives the call that began it. No end of it takes longer than the sink's time limit.
@@ -116,8 +116,8 @@ func (s *Sink) failure(op string, err error) error {
 func (s *Sink) Progress(ctx context.Context) (sink.Progress, error) {
 	ctx, cancel := s.limit(ctx)
 	defer cancel()
-	if err := s.dialect.present(&s.cfg); err != nil {
-		return sink.Progress{}, s.failure("reading the progress", err)
+	if s.cfg.noFile() {
+		return sink.Progress{}, s.cfg.present()
 	}
 	p, err := s.read(ctx, s.db)
 	return p, s.failure("reading the progress", err)
@@ -153,10 +153,13 @@ func (s *Sink) Claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 	s.drop()
 	ctx, cancel := s.limit(ctx)
 	defer cancel()
-	if err := s.dialect.present(&s.cfg); err != nil {
+	if err := s.cfg.present(); err != nil {
 		return sink.Progress{}, s.failure("claim", err)
 	}
-	if err := s.createProgress(ctx); err != nil {
+	if err := s.makeTable(ctx); err != nil {
+		return sink.Progress{}, err
+	}
+	if err := s.makeProgress(ctx); err != nil {
 		return sink.Progress{}, err
 	}
 	columns, err := inspect(ctx, &s.cfg, s.db, s.db)
@@ -170,17 +173,15 @@ func (s *Sink) Claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 	if held.Epoch > epoch {
 		return sink.Progress{}, s.deposed(held.Epoch, epoch)
 	}
-	if err := s.dialect.endOthers(ctx, s.db, s.lockName()); err != nil {
+	if err := s.dialect.EndOthers(ctx, s.db, s.lockName()); err != nil {
 		return sink.Progress{}, s.failure("ending the transaction of a former run", err)
 	}
 	var p sink.Progress
 	err = s.in(ctx, func(tx *transaction) (err error) {
-		if err := s.dialect.lock(ctx, tx, s.lockName(), s.cfg.Timeout*2/3); err != nil {
+		if err := s.dialect.Lock(ctx, tx, s.lockName(), s.cfg.Timeout*2/3); err != nil {
 			return err
 		}
-		// A statement of its own: its snapshot has what the lock's former holder has committed.
-		if _, err := tx.ExecContext(ctx, "INSERT INTO "+s.cfg.progressName()+" AS t (pipeline, sink, txid, epoch, chain) VALUES ("+s.db.Param(1)+", "+s.db.Param(2)+", 0, "+s.db.Param(3)+", '0000000000000000')"+
-			" ON CONFLICT (pipeline, sink) DO UPDATE SET epoch = excluded.epoch WHERE t.epoch <= excluded.epoch", s.cfg.Pipeline, s.cfg.Sink, int64(epoch)); err != nil {
+		if err := s.raise(ctx, tx, epoch); err != nil {
 			return err
 		}
 		if p, err = s.read(ctx, tx); err == nil && p.Epoch != epoch {
@@ -191,28 +192,25 @@ func (s *Sink) Claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 	if err != nil {
 		return sink.Progress{}, s.failure("claim", err)
 	}
-	s.claimed, s.progress, s.columns, s.stmts = true, p, columns, s.dialect.statements(&s.cfg, columns)
+	s.claimed, s.progress, s.columns, s.stmts = true, p, columns, s.dialect.Statements(&s.cfg, columns)
 	return p, nil
 }
 
-func (s *Sink) createProgress(ctx context.Context) error {
-	there, err := s.db.TableExists(ctx, s.db, s.cfg.progressName())
-	if err != nil {
-		return s.failure("looking for the progress", err)
+// raise writes the epoch to the progress, unless that has a higher one. The transaction holds the sink's lock.
+func (s *Sink) raise(ctx context.Context, tx *transaction, epoch batch.Epoch) error {
+	n, table := s.db.Param, s.cfg.progressName()
+	var rows int
+	if err := tx.QueryRowContext(ctx, "SELECT count(*) FROM "+table+" WHERE pipeline = "+n(1)+" AND sink = "+n(2), s.cfg.Pipeline, s.cfg.Sink).Scan(&rows); err != nil {
+		return err
 	}
-	if there {
-		return nil
+	if rows > 0 {
+		_, err := tx.ExecContext(ctx, "UPDATE "+table+" SET epoch = "+n(1)+" WHERE pipeline = "+n(2)+" AND sink = "+n(3)+" AND epoch <= "+n(4),
+			int64(epoch), s.cfg.Pipeline, s.cfg.Sink, int64(epoch))
+		return err
 	}
-	create := "CREATE TABLE IF NOT EXISTS " + s.cfg.progressName() + " (pipeline text, sink text, txid bigint NOT NULL, epoch bigint NOT NULL, chain text NOT NULL, PRIMARY KEY (pipeline, sink))"
-	if _, err := s.db.ExecContext(ctx, create); err != nil {
-		e := s.db.Failure("creating the table of the progress", err)
-		switch e.Code {
-		case batch.CodeUnauthorized:
-			e.Remedy = "let this user create tables, or run, and grant SELECT, INSERT and UPDATE on it: " + create
-		case batch.CodeBadRecord: // somebody else makes it at the same moment
-			e.Kind, e.Code, e.Remedy = batch.Transient, batch.CodeUnavailable, ""
-		}
-		return e
+	if _, err := tx.ExecContext(ctx, "INSERT INTO "+table+" (pipeline, sink, txid, epoch, chain) VALUES ("+n(1)+", "+n(2)+", 0, "+n(3)+", "+n(4)+")",
+		s.cfg.Pipeline, s.cfg.Sink, int64(epoch), hex(0)); err != nil {
+		return s.raced("claim", err)
 	}
 	return nil
 }
@@ -257,7 +255,7 @@ func (s *Sink) prepare(ctx context.Context, out *sink.Output) error {
 		return err
 	}
 	s.tx = tx
-	if err := s.dialect.lock(ctx, tx, s.lockName(), s.cfg.Timeout*2/3); err != nil {
+	if err := s.dialect.Lock(ctx, tx, s.lockName(), s.cfg.Timeout*2/3); err != nil {
 		return err
 	}
 	p, err := s.read(ctx, tx)
@@ -270,7 +268,7 @@ func (s *Sink) prepare(ctx context.Context, out *sink.Output) error {
 	if err := s.write(ctx, tx, out); err != nil {
 		return err
 	}
-	if s.dialect.holds() {
+	if s.dialect.Holds() {
 		return nil
 	}
 	s.tx = nil

@@ -2,6 +2,7 @@ package sqlsink
 
 import (
 	"context"
+	"database/sql"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,53 +14,95 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/jsonscan"
 	"github.com/tridentd/tridentd/internal/sqldb"
+	"github.com/tridentd/tridentd/state"
 )
 
 // sqlite writes twice: to see that the table takes the rows, and with the progress.
-type sqlite struct{}
+type sqlite struct{ sqldb.SQLite }
 
-func (sqlite) present(cfg *Config) error {
-	_, err := os.Stat(cfg.Path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return configError("create the database with its table, or correct the path", "there is no file %s", cfg.Path)
+var (
+	_ guarded  = sqlite{}
+	_ rounding = sqlite{}
+)
+
+func (sqlite) Name() string { return "sqlite" }
+
+func (sqlite) Open(cfg *Config) (*sql.DB, string, error) {
+	if cfg.asks {
+		return opened(sqldb.AskSQLite(cfg.Path))
 	}
-	return err
+	return opened(sqldb.OpenSQLite(cfg.Path))
 }
 
-func (sqlite) holds() bool { return false }
+// noFile tells of a database of SQLite that isn't there, and that a question would make.
+func (c *Config) noFile() bool {
+	if c.Path == "" {
+		return false
+	}
+	_, err := os.Stat(c.Path)
+	return errors.Is(err, fs.ErrNotExist)
+}
 
-// lock: the transaction holds the one lock that there is.
-func (sqlite) lock(context.Context, sqldb.Queryer, string, time.Duration) error { return nil }
+// present fails if the database's file isn't there, unless the sink makes it.
+func (c *Config) present() error {
+	if c.Make == nil && c.noFile() {
+		return configError("create the database with its table, or correct the path", "there is no file %s", c.Path)
+	}
+	return nil
+}
 
-// endOthers: there is no server that could end anything.
-func (sqlite) endOthers(context.Context, sqldb.Queryer, string) error { return nil }
+// Mend: a column takes what it is given, and unfit refuses what would be rounded.
+func (sqlite) Mend(state.Column, bool, Column) (wrong, alter []string) { return nil, nil }
 
-// statements: of several records with a key the last counts.
-func (sqlite) statements(cfg *Config, _ []sqldb.Column) statements {
+// Type: decimals are texts, as SQLite would round them.
+func (sqlite) Type(c state.Column, _ bool) string {
+	switch c.Type {
+	case "int":
+		return "INTEGER"
+	case "float":
+		return "REAL"
+	case "bool":
+		return "BOOLEAN"
+	case "string", "decimal", "timestamp", "bytes", "list":
+		return "TEXT"
+	}
+	return "" // values stay what they are
+}
+
+func (sqlite) Holds() bool { return false }
+
+// Lock: the transaction holds the one lock that there is.
+func (sqlite) Lock(context.Context, sqldb.Queryer, string, time.Duration) error { return nil }
+
+// EndOthers: there is no server that could end anything.
+func (sqlite) EndOthers(context.Context, sqldb.Queryer, string) error { return nil }
+
+// Statements: of several records with a key the last counts.
+func (sqlite) Statements(cfg *Config, _ []sqldb.Column) Statements {
 	table, names := sqldb.Quote(cfg.Table), list(cfg.Columns, sqldb.QuoteColumn)
 	field := func(name string) string { return "value ->> " + sqldb.Literal(`$."`+name+`"`) }
 	insert := "INSERT INTO " + table + " (" + names + ") SELECT "
 	if len(cfg.Key) == 0 {
-		return statements{write: insert + list(cfg.Columns, field) + " FROM json_each(?1) WHERE key < ?2 ORDER BY key"}
+		return Statements{Write: insert + list(cfg.Columns, field) + " FROM json_each(?1) WHERE key < ?2 ORDER BY key"}
 	}
-	last := "(SELECT " + list(cfg.Columns, func(n string) string { return field(n) + " AS " + sqldb.QuoteColumn(n) }) + ", " + field(deleted) + " AS gone, key AS ord, " +
+	last := "(SELECT " + list(cfg.Columns, func(n string) string { return field(n) + " AS " + sqldb.QuoteColumn(n) }) + ", " + field(Deleted) + " AS gone, key AS ord, " +
 		"row_number() OVER (PARTITION BY " + list(cfg.Key, field) + " ORDER BY key DESC) AS nth FROM json_each(?1))"
-	return statements{
-		remove: "DELETE FROM " + table + " AS t WHERE EXISTS (SELECT 1 FROM " + last + " AS r WHERE nth = 1 AND gone AND ord < ?2 AND " + same(cfg) + ")",
-		write:  insert + names + " FROM " + last + " WHERE nth = 1 AND gone IS NULL AND ord < ?2 ORDER BY ord" + conflict(cfg),
+	return Statements{
+		Remove: "DELETE FROM " + table + " AS t WHERE EXISTS (SELECT 1 FROM " + last + " AS r WHERE nth = 1 AND gone AND ord < ?2 AND " + same(cfg) + ")",
+		Write:  insert + names + " FROM " + last + " WHERE nth = 1 AND gone IS NULL AND ord < ?2 ORDER BY ord" + conflict(cfg),
 	}
 }
 
-func (sqlite) keys(cfg *Config) (create []string, drop string) {
-	key, name := list(cfg.Key, sqldb.QuoteColumn), sqldb.Quote(kept)
+func (sqlite) Keys(cfg *Config, name string) (create []string, drop string) {
+	key := list(cfg.Key, sqldb.QuoteColumn)
 	return []string{
 		"CREATE TEMPORARY TABLE " + name + " AS SELECT " + key + " FROM " + sqldb.Quote(cfg.Table) + " WHERE 0",
 		"CREATE INDEX temp." + sqldb.Quote(kept+"_key") + " ON " + name + " (" + key + ")",
 	}, "DROP TABLE temp." + name
 }
 
-// instant: times are texts, and a beginning of one comes before it.
-func (sqlite) instant(n int) string { return fmt.Sprintf("?%d", n) }
+// Instant: times are texts, and a beginning of one comes before it.
+func (sqlite) Instant(n int) string { return fmt.Sprintf("?%d", n) }
 
 // affinity is what a column makes of numbers, by SQLite's own rules.
 type affinity uint8
@@ -146,7 +189,7 @@ func significant(number string) (digits string, exponent int, ok bool) {
 	return digits, exponent + n - len(digits), true
 }
 
-func (sqlite) version(ctx context.Context, q sqldb.Queryer) (string, error) {
+func (sqlite) Version(ctx context.Context, q sqldb.Queryer) (string, error) {
 	var version string
 	err := q.QueryRowContext(ctx, "SELECT sqlite_version()").Scan(&version)
 	return "SQLite " + version, err

@@ -30,7 +30,7 @@ func sqliteFile(t *testing.T) place { return place{path: filepath.Join(t.TempDir
 func (p place) db(t *testing.T) *sqldb.DB {
 	t.Helper()
 	c := Config{URL: p.url, Path: p.path}
-	db, _, err := c.open()
+	db, err := c.open()
 	must(t, err)
 	t.Cleanup(func() { db.Close() }) //nolint:errcheck // the database goes
 	return db

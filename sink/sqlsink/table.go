@@ -9,16 +9,6 @@ import (
 	"github.com/tridentd/tridentd/internal/sqldb"
 )
 
-// deleted is the name under which a record says that the row with its key goes. No column can have it.
-const deleted = "tridentd deleted"
-
-// statements are those that write records. They take an array of JSON objects, one for each record, and how many of the records from
-// the first on are to be written: what the others hide stays hidden.
-type statements struct {
-	write  string
-	remove string // goes before write where some records delete; empty: there is no key, and none may
-}
-
 // inspect holds the settings against the table. It returns the table's columns that are written, in the settings' order.
 func inspect(ctx context.Context, cfg *Config, d sqldb.Dialect, q sqldb.Queryer) ([]sqldb.Column, error) {
 	table := sqldb.Quote(cfg.Table)

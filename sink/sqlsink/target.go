@@ -36,6 +36,11 @@ func SQLite[T any](path, table string, columns ...string) Target[T] {
 	return newTarget[T](Config{Path: path, Table: table, Columns: columns})
 }
 
+// Database writes to a table of the database that a dialect opens.
+func Database[T any](d Dialect, table string, columns ...string) Target[T] {
+	return newTarget[T](Config{Dialect: d, Table: table, Columns: columns})
+}
+
 func newTarget[T any](cfg Config) Target[T] {
 	cfg.Columns = slices.Clone(cfg.Columns)
 	enc, err := codec.EncodeJSON[T]()

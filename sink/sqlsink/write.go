@@ -84,7 +84,7 @@ func (s *Sink) appendObject(dst []byte, r *sink.Record) ([]byte, error) {
 		}
 		fields = map[string]json.RawMessage{s.cfg.Key[0]: text}
 	}
-	fields[deleted] = json.RawMessage("true")
+	fields[Deleted] = json.RawMessage("true")
 	object, err := json.Marshal(fields) // it sorts the names
 	return append(dst, object...), err
 }
@@ -96,13 +96,17 @@ func (s *Sink) fits(value []byte) error {
 		return fmt.Errorf("the value is no JSON object that a row can be made of: %w", err)
 	}
 	if found[len(s.cfg.Columns)].Kind != jsonscan.Missing {
-		return fmt.Errorf("the value has a field %q", deleted)
+		return fmt.Errorf("the value has a field %q", Deleted)
 	}
+	r, rounds := s.dialect.(rounding)
 	for i, name := range s.cfg.Columns {
 		if slices.Contains(s.cfg.Key, name) && (found[i].Kind == jsonscan.Missing || found[i].Kind == jsonscan.Null) {
 			return fmt.Errorf("%s is in the sink's key, and is null", name)
 		}
-		if why := s.dialect.unfit(s.columns[i], found[i]); why != "" {
+		if !rounds {
+			continue
+		}
+		if why := r.unfit(s.columns[i], found[i]); why != "" {
 			return fmt.Errorf("column %s: %s", name, why)
 		}
 	}
@@ -121,11 +125,11 @@ func (s *Sink) send(ctx context.Context, tx *transaction, array []byte, records 
 		defer cancel()
 		text := string(array[:ends[n-1]]) + "]"
 		if deletes {
-			if _, err := tx.ExecContext(ctx, s.stmts.remove, text, m); err != nil {
+			if _, err := tx.ExecContext(ctx, s.stmts.Remove, text, m); err != nil {
 				return err
 			}
 		}
-		_, err := tx.ExecContext(ctx, s.stmts.write, text, m)
+		_, err := tx.ExecContext(ctx, s.stmts.Write, text, m)
 		return err
 	}
 	all := len(records)

@@ -30,18 +30,25 @@ type place struct {
 
 func sqliteFile(t *testing.T) place { return place{t, SQLite(filepath.Join(t.TempDir(), "a b.db"))} }
 
-func (p place) open(s state.Schema) *table {
+func (p place) open(s state.Schema) sink.Table {
 	p.t.Helper()
 	k, err := p.store.Open("p", s, emitter.Env{})
 	must(p.t, err)
 	p.t.Cleanup(func() { k.Close(context.Background()) }) //nolint:errcheck // the database goes
-	return k.(*table)
+	return k
 }
 
 func (p place) Open() (sink.Table, error) { return p.open(sinktest.TableSchema()), nil }
 
+func (p place) connect() (*sqldb.DB, error) {
+	if url := p.store.cfg.URL; url != "" {
+		return sqldb.OpenPostgres(url, "")
+	}
+	return sqldb.OpenSQLite(p.store.cfg.Path)
+}
+
 func (p place) db() *sqldb.DB {
-	db, err := (&table{cfg: p.store.cfg}).open()
+	db, err := p.connect()
 	must(p.t, err)
 	p.t.Cleanup(func() { db.Close() }) //nolint:errcheck // the database goes
 	return db
