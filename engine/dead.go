@@ -13,7 +13,8 @@ import (
 	"github.com/tridentd/tridentd/sink/deadletter"
 )
 
-// DeadTarget is where dead letters go: kafka.Cluster's DeadLetters, filesink.DeadLetters, or a target of one's own.
+// DeadTarget is where dead letters go: kafka.Cluster's DeadLetters, filesink.DeadLetters, sqlsink.PostgresDeadLetters and
+// SQLiteDeadLetters, or a target of one's own.
 type DeadTarget = Target[*deadletter.Letter]
 
 // LettersReader is a DeadTarget whose letters can be read again: the command deadletters lists them.

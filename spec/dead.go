@@ -10,6 +10,7 @@ import (
 )
 
 func deadLettersField() *field {
+	table := &field{name: "table", kind: kindString, required: true, example: "table: dead_letters", doc: "The table; it is made if it isn't there. Pipelines may share it."}
 	return &field{
 		name: "dead_letters", kind: kindObject,
 		doc:     "Where records go whose source or step has `on_bad_record: dead_letter`: see [dead-letters.md](dead-letters.md).",
@@ -18,6 +19,11 @@ func deadLettersField() *field {
 			{name: "kafka", kind: kindObject, operator: true, doc: "A topic of a Kafka cluster. A letter is the record as it was, key, value and headers, with headers `tridentd.…` added.", fields: kafkaTarget()},
 			{name: "file", kind: kindObject, operator: true, doc: "Files in a folder: one for each batch that has dead letters, a line of JSON for each.", fields: []*field{
 				{name: "dir", kind: kindString, required: true, example: "dir: dead", doc: "The folder; it is made if it isn't there. A relative one is relative to the pipeline's file."},
+			}},
+			{name: "postgres", kind: kindObject, operator: true, doc: "A table of PostgreSQL, with a row for each letter.", fields: append(postgresConnection(false), table)},
+			{name: "sqlite", kind: kindObject, operator: true, doc: "A table of a database of SQLite, with a row for each letter.", fields: []*field{
+				{name: "path", kind: kindString, required: true, example: "path: dead.db", doc: "The database's file; it is made if it isn't there. A relative path is relative to the pipeline's file."},
+				table,
 			}},
 			{name: "limit", kind: kindObject, def: "1,000 or 1% within 1h", doc: "How many bad records the pipeline lets pass before it stops: what is met first. Where one of `count` and `share` is given, the other sets no bound. Late rows, and those of the future, don't count.", fields: []*field{
 				{name: "count", kind: kindInt, min: 1, def: "1,000", doc: "The most dead letters."},

@@ -6,6 +6,7 @@ import (
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/sink"
+	"github.com/tridentd/tridentd/sink/deadletter"
 	"github.com/tridentd/tridentd/sink/sqlsink"
 )
 
@@ -46,6 +47,9 @@ func (c *checker) tableTarget(s *sinkDecl) targetDecl {
 		Path:  n.get("path").str(),
 		Table: n.get("table").str(), Columns: n.get("columns").texts(), Key: n.get("key").texts(),
 	}
+	if c.m.dead != nil && s == c.m.dead.target {
+		cfg = cfg.ForLetters()
+	}
 	if s.connector == "postgres" {
 		var ok bool
 		if cfg.URL, cfg.PasswordFile, ok = c.database("postgres", n, s.at, s.label()); !ok {
@@ -62,6 +66,13 @@ func (c *checker) tableTarget(s *sinkDecl) targetDecl {
 	}
 	return targetDecl{
 		describe: cfg.Describe(),
+		encode: func(l *deadletter.Letter, r *sink.Record) error {
+			r.Value = l.AppendTableRow(nil)
+			return nil
+		},
+		letters: func(ctx context.Context, env plan.Env, pipeline string, yield func(*deadletter.Letter) error) error {
+			return sqlsink.ReadLetters(ctx, cfg.In(env.Dir), pipeline, yield)
+		},
 		check: func(ctx context.Context, env doctor.Env) []doctor.Finding {
 			return sqlsink.Check(ctx, cfg.In(env.Dir))
 		},

@@ -96,7 +96,7 @@ var table = map[string]rule{
 	"sink/deadletter":           {ours: []string{"sink"}, clients: []string{rapid}},
 	"sink/sinktest":             {ours: []string{"sink", "state"}},
 	"sink/kafkasink":            {ours: []string{"sink"}, clients: []string{hclog, franz}},
-	"sink/sqlsink":              {ours: []string{"sink", "state", "codec", "emitter", "internal/sqldb"}, clients: []string{hclog}},
+	"sink/sqlsink":              {ours: []string{"sink", "sink/deadletter", "state", "codec", "emitter", "internal/sqldb"}, clients: []string{hclog}},
 	"sink/httpsink":             {ours: []string{"sink", "codec", "emitter"}, clients: []string{hclog}},
 	"sink/filesink":             {ours: []string{"sink", "sink/deadletter", "codec", "emitter", "bucket"}, clients: []string{hclog, lz, xsync, "github.com/parquet-go/parquet-go"}},
 	"pebblestate":               {ours: []string{"state", "txstate", "agg"}, clients: []string{hclog, xxhash, lz, pebble, "github.com/cockroachdb/errors", "github.com/hashicorp/golang-lru/v2"}},

@@ -1,11 +1,12 @@
 // Package deadletter defines what becomes of a record that a pipeline turns away under the policy dead_letter: a letter with the record's
 // own bytes, its place, and the cause. A letter goes to its target as any other output of its batch does, once.
 //
-// A letter has two forms, and both give it back whole: a line of JSON ([Letter.AppendJSON], [ParseJSON]), and a record of Kafka, which is
+// A letter has three forms, and each gives it back: a line of JSON ([Letter.AppendJSON], [ParseJSON]), a [TableRow], and a record of Kafka, which is
 // the original one with headers added ([Letter.Record], [Parse]).
 package deadletter
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strconv"
@@ -127,10 +128,14 @@ func Parse(key, value []byte, headers []batch.Header) (*Letter, error) {
 	return l, nil
 }
 
-// Read reads a letter in whichever of the two forms it is.
+// Read reads a letter in whichever of the forms it is.
 func Read(key, value []byte, headers []batch.Header) (*Letter, error) {
 	l, err := Parse(key, value, headers)
 	if errors.Is(err, ErrNoLetter) && len(headers) == 0 {
+		var row TableRow
+		if json.Unmarshal(value, &row) == nil && row.Headers != "" { // a line's headers are no string
+			return row.Letter()
+		}
 		return ParseJSON(value)
 	}
 	return l, err

@@ -84,20 +84,36 @@ func marshal(v any) ([]byte, error) {
 func (l *Letter) AppendJSON(dst []byte) []byte {
 	v := line{
 		Pipeline: l.Pipeline, Txid: uint64(l.Txid), Kind: l.Kind, Source: l.Partition.Source, Topic: l.Partition.Topic,
-		Partition: l.Partition.Number, Offset: l.Offset, Step: l.Step, Cause: l.Cause, Key: l.Key, Value: l.Value, Headers: []header{},
+		Partition: l.Partition.Number, Offset: l.Offset, Step: l.Step, Cause: l.Cause, Key: l.Key, Value: l.Value, Headers: headersOf(l),
 	}
 	if l.Timestamp != 0 {
 		t := TimeText(l.Timestamp)
 		v.Timestamp = &t
 	}
-	for _, h := range l.Headers {
-		v.Headers = append(v.Headers, header{h.Key, h.Value})
-	}
-	b, err := marshal(&v)
+	return append(dst, plain(&v)...)
+}
+
+// plain is the JSON of what holds only numbers, strings and bytes, and so can't fail.
+func plain(v any) []byte {
+	b, err := marshal(v)
 	if err != nil {
-		panic("deadletter: " + err.Error()) // a line holds only numbers, strings and bytes
+		panic("deadletter: " + err.Error())
 	}
-	return append(dst, b...)
+	return b
+}
+
+func headersOf(l *Letter) []header {
+	all := []header{}
+	for _, h := range l.Headers {
+		all = append(all, header{h.Key, h.Value})
+	}
+	return all
+}
+
+func (l *Letter) addHeaders(all []header) {
+	for _, h := range all {
+		l.Headers = append(l.Headers, batch.Header{Key: h.Key, Value: h.Value})
+	}
 }
 
 // ParseJSON reads the letter that AppendJSON wrote.
@@ -122,8 +138,6 @@ func ParseJSON(b []byte) (*Letter, error) {
 		}
 		l.Timestamp = t.UnixMilli()
 	}
-	for _, h := range v.Headers {
-		l.Headers = append(l.Headers, batch.Header{Key: h.Key, Value: h.Value})
-	}
+	l.addHeaders(v.Headers)
 	return l, nil
 }

@@ -29,6 +29,11 @@ func TestRefusedRecordPostgres(t *testing.T) { refusals(t, server(t)) }
 func TestHiddenRecordPostgres(t *testing.T)  { hidden(t, server(t)) }
 func TestTableMismatchPostgres(t *testing.T) { mismatches(t, server(t)) }
 
+func TestLettersPostgres(t *testing.T) {
+	p := server(t)
+	letters(t, p, PostgresDeadLetters(p.url, "dead"))
+}
+
 // TestTypesPostgres writes what JSON has no form of its own for.
 func TestTypesPostgres(t *testing.T) {
 	p := server(t)
