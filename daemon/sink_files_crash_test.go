@@ -28,7 +28,12 @@ import (
 // TestKillWithFormsOfFiles writes the lines of a file to CSV, to Parquet in four folders, and to JSON lines in a bucket, in a process that is
 // killed by SIGKILL again and again. Each line must be in one file of each form, once, and no file may be other than one of a run that nobody
 // disturbs, the manifests included.
-func TestKillWithFormsOfFiles(t *testing.T) {
+func TestKillWithFormsOfFiles(t *testing.T) { killWithFiles(t, "") }
+
+// TestKillWithRolledFiles does the same with files that some batches share.
+func TestKillWithRolledFiles(t *testing.T) { killWithFiles(t, "roll: {size: 16KiB, every: 24h}, ") }
+
+func killWithFiles(t *testing.T, roll string) {
 	records, kills := 20_000, 25
 	if testenv.Full() {
 		records, kills = 120_000, 200
@@ -58,6 +63,7 @@ sinks:
   hours: {from: odd, fields: [n, at, half], encode: parquet, file: {dir: parquet, by: {field: at, unit: hour}, compression: zstd}}
   objects: {from: odd, fields: [n, at, half], file: {dir: "BUCKET"}}
 `
+	def = strings.ReplaceAll(def, "file: {dir:", "file: {"+roll+"dir:")
 	write(t, file, strings.Replace(def, "BUCKET", server.Place(s3test.Bucket, "killed"), 1))
 	var in bytes.Buffer
 	for i := range records {

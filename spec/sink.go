@@ -32,11 +32,15 @@ func sinkField() *field {
 			&field{name: "key", kind: kindExpr, def: "none", example: "key: id", doc: "The records' key, as text; null leaves a record without one. Without keys, the records of a batch go to one partition."},
 			&field{name: "partitioner", kind: kindEnum, enum: []string{"murmur2", "crc32", "fnv1a"}, def: "murmur2", doc: "How keys are placed in partitions: as Kafka's own clients do, as librdkafka, or as Sarama."},
 		)},
-		{name: "file", kind: kindObject, operator: true, doc: "Files in a folder or a bucket: one for each batch.", fields: []*field{
+		{name: "file", kind: kindObject, operator: true, doc: "Files in a folder or a bucket: one for each batch, or with `roll` for many.", fields: []*field{
 			{name: "dir", kind: kindString, required: true, example: "dir: archive", doc: "The folder; it is made if it isn't there. A relative one is relative to the pipeline's file. Or a bucket and a prefix, as `s3://bucket/prefix?region=eu-west-1`."},
 			{name: "by", kind: kindObject, doc: "Folders below `dir` by a time of the rows, as `day=2026-01-31/hour=07`: a batch has one file in each that it has rows for.", example: "by: {field: at, unit: hour}", fields: []*field{
 				{name: "field", kind: kindRef, required: true, doc: "A timestamp. Rows where it is null share a folder."},
 				{name: "unit", kind: kindEnum, enum: []string{string(filesink.Day), string(filesink.Hour)}, required: true, doc: "How long the time of a folder is, in UTC."},
+			}},
+			{name: "roll", kind: kindObject, doc: "Batches share files: rows wait, committed and hidden, until a limit is reached or the run ends.", example: "roll: {size: 256MiB, every: 5m}", fields: []*field{
+				{name: "size", kind: kindSize, min: 1, def: "128MiB", doc: "How many bytes of rows end a file: as JSON lines, not packed, of all folders together."},
+				{name: "every", kind: kindDuration, min: 1, def: "10m", doc: "How long the oldest rows wait, whether more come or not."},
 			}},
 			{name: "compression", kind: kindEnum, enum: []string{"none", "gzip", "zstd", "snappy"}, def: "none, of Parquet snappy", doc: "How files are packed. Only Parquet has snappy."},
 			{name: "scale", kind: kindInt, min: 0, def: strconv.Itoa(filesink.DefaultScale), doc: "How many digits behind the point decimals have in Parquet, of 38 in all. One with more is a bad record."},
@@ -108,6 +112,20 @@ func (b *modeler) file(s *sinkDecl, form *node) *fileDecl {
 		}
 	}
 	return d
+}
+
+func rollOf(n *node) (r filesink.Roll) {
+	if n == nil {
+		return r
+	}
+	r.Size = filesink.DefaultRollSize
+	if size := n.get("size"); size != nil {
+		r.Size = size.num
+	}
+	if every := n.get("every"); every != nil {
+		r.Every = every.dur
+	}
+	return r
 }
 
 func (d *fileDecl) scale(n *node) int {
@@ -250,7 +268,7 @@ func (c *checker) sinkTarget(s *sinkDecl) targetDecl {
 			return targetDecl{describe: "files", open: t.Open, encode: t.Encode, letters: t.ReadLetters}
 		}
 		return targetDecl{describe: "files", open: func(pipeline, name string, env plan.Env) (sink.Sink, error) {
-			return filesink.Open(filesink.Config{Pipeline: pipeline, Sink: name, Dir: dir, Format: s.file.format, Logger: env.Logger}, env.Dir)
+			return filesink.Open(filesink.Config{Pipeline: pipeline, Sink: name, Dir: dir, Format: s.file.format, Roll: rollOf(n.get("roll")), Logger: env.Logger}, env.Dir)
 		}}
 	case "kafka":
 		cluster, from, ok := c.cluster(n, s.at, s.label())

@@ -31,6 +31,7 @@ func Readings(dir string) *engine.Pipeline {
 	known := readings.Filter(func(r Reading) bool { return r.Sensor != "shed" })
 	engine.To(known, "hours", filesink.Parquet[Reading](dir).
 		By(filesink.Hour, func(r Reading) time.Time { return r.At }).
+		Roll(filesink.Roll{Every: time.Hour}).
 		Compression("zstd").
 		Scale(2))
 	return p

@@ -24,5 +24,6 @@ sinks:
     file:
       dir: ${READINGS_DIR:-out}
       by: {field: at, unit: hour}
+      roll: {every: 1h}
       compression: zstd
       scale: 2

@@ -71,8 +71,8 @@ func TestReadings(t *testing.T) {
 					got[filepath.ToSlash(folder)] = append(got[filepath.ToSlash(folder)], []any{r.Sensor, r.At.UTC().Format("2006-01-02T15:04:05.000Z"), hundredths(r.Celsius), float64(r.Battery)})
 				}
 			}
-			if len(files) <= len(want) {
-				t.Errorf("%d files in %d folders: no hour is of two batches", len(files), len(want))
+			if len(files) != len(want) {
+				t.Errorf("%d files in %d folders: the batches of an hour don't share one", len(files), len(want))
 			}
 			for folder, rows := range want {
 				if !reflect.DeepEqual(got[folder], rows) {

@@ -13,6 +13,8 @@
 // processes only one can take the next step: a former master that wakes up finds its step taken, and what it wrote stays aside. A claim
 // finishes what a crash has cut off behind a step, and removes what was left aside.
 //
+// With Roll, a batch's step decides hidden pieces instead of files, and a later step the files that they are joined to (ADR 0009).
+//
 // A folder must be on a file system with hard links that are atomic: a local one, or NFS. A bucket must refuse to create an object that is
 // there, which the first step of each run puts to the test; as objects can't be renamed, it is asked to copy them.
 package filesink

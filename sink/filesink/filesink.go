@@ -16,6 +16,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -32,6 +33,7 @@ type Config struct {
 	// Name begins the files' names; empty: Sink. Sinks of one folder need different ones.
 	Name   string
 	Format Format
+	Roll   Roll
 	Logger hclog.Logger
 }
 
@@ -46,8 +48,9 @@ type Sink struct {
 	journal  journal
 	manifest manifest
 	claimed  bool
-	at       step  // our latest; valid if claimed
-	part     *step // of what is prepared
+	at       step        // our latest; valid if claimed
+	part     *step       // of what is prepared
+	timer    *time.Timer // of the next roll; nil until rows wait
 }
 
 var _ sink.Sink = (*Sink)(nil)
@@ -69,7 +72,7 @@ func New(cfg Config) (*Sink, error) {
 	if cfg.Name == "" {
 		cfg.Name = cfg.Sink
 	}
-	if err := cfg.Format.Check(); err != nil {
+	if err := errors.Join(cfg.Format.Check(), cfg.Roll.complete()); err != nil {
 		return nil, refuse(err, "")
 	}
 	if cfg.Logger == nil {
@@ -186,6 +189,9 @@ func (s *Sink) claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 		if err := s.sweep(ctx, epoch); err != nil {
 			return sink.Progress{}, err
 		}
+		if err := s.rollIfDue(ctx); err != nil {
+			return sink.Progress{}, err
+		}
 		return next.progress()
 	}
 }
@@ -216,17 +222,20 @@ func (s *Sink) isOver(name string, epoch batch.Epoch) bool {
 
 // fileName is the name of a batch's file in a folder, relative and with slashes. What is written once the sink has started over comes
 // behind what is there.
-func (s *Sink) fileName(folder string, st *step) string {
+func (s *Sink) fileName(folder string, st *step, f *Format) string {
 	name := s.cfg.Name
 	if st.Round > 0 {
 		name += fmt.Sprintf("-r%04d", st.Round)
 	}
-	return path.Join(folder, fmt.Sprintf("%s-%020d%s", name, st.Txid, s.cfg.Format.extension()))
+	if st.First > 0 {
+		name += fmt.Sprintf("-%020d", st.First)
+	}
+	return path.Join(folder, fmt.Sprintf("%s-%020d%s", name, st.Txid, f.extension()))
 }
 
 // files lists the names of a step's files.
 func (s *Sink) files(st *step) []string {
-	if len(st.Files) > 0 || st.Txid == 0 {
+	if len(st.Files) > 0 || st.Txid == 0 || st.Waiting != nil {
 		return st.Files
 	}
 	return []string{fmt.Sprintf("%s-%020d.jsonl", s.cfg.Name, st.Txid)} // of a step from before files had folders and forms
@@ -253,17 +262,18 @@ func (s *Sink) publish(ctx context.Context, st *step, epoch batch.Epoch, must bo
 	return s.manifest.add(ctx, st, s.journal.asideName(st.Number, epoch))
 }
 
-// sweep removes what was written and never counted, but for what a process writes that has taken over from us meanwhile.
+// sweep removes what was written and never counted, and pieces that are joined, but for what a process writes that has taken over from us meanwhile.
 func (s *Sink) sweep(ctx context.Context, epoch batch.Epoch) error {
 	names, err := s.place.names(ctx, s.journal.dir)
 	if err != nil {
 		return err
 	}
+	waits := s.at.Waiting.pieces()
 	for _, name := range names {
-		if ext := path.Ext(name); ext != partExt && ext != stepExt {
+		if ext := path.Ext(name); ext != partExt && ext != stepExt && ext != pieceExt {
 			continue
 		}
-		if !s.isOver(name, epoch) {
+		if !s.isOver(name, epoch) || slices.Contains(waits, name) {
 			continue
 		}
 		if err := s.place.remove(ctx, path.Join(s.journal.dir, name)); err != nil {
@@ -282,28 +292,75 @@ func (s *Sink) Prepare(ctx context.Context, out *sink.Output) error {
 	if !s.claimed {
 		return s.failure("prepare", errUnclaimed)
 	}
-	st := &step{
-		Pipeline: s.cfg.Pipeline, Sink: s.cfg.Sink, Run: s.run, Epoch: out.Epoch, Txid: out.Txid, Chain: hex(out.Chain),
-		PartEpoch: out.Epoch, PartRun: s.run, Round: s.at.Round, Entry: s.at.Entry + 1,
+	st := s.next(out.Epoch, out.Txid, hex(out.Chain))
+	folders, err := byFolder(out)
+	if err != nil {
+		return err
 	}
-	folders := byFolder(out)
-	for i, folder := range slices.Sorted(maps.Keys(folders)) {
-		name := s.fileName(folder, st)
-		switch there, err := s.place.has(ctx, name); {
-		case err != nil:
-			return s.failure("writing the batch", err)
-		case there:
-			return batch.NewError(batch.Permanent, batch.CodeSinkDiffers, "write", fmt.Errorf("%s has a file %s, of which the sink's journal knows nothing", s.place, name),
-				"move the files of former runs away, or name an empty folder: what readers have seen is never changed")
+	if s.cfg.Roll == (Roll{}) {
+		feeds := map[string]feed{}
+		for folder, records := range folders {
+			feeds[folder] = feedOf(records)
 		}
-		c, err := s.write(ctx, s.partName(st, i), folder, folders[folder])
-		if err != nil {
-			return s.failure("writing the batch", err)
-		}
-		st.Files, st.Contents = append(st.Files, name), append(st.Contents, c)
+		err = s.writeFiles(ctx, st, &s.cfg.Format, feeds)
+	} else {
+		st.Waiting, err = s.writePieces(ctx, out, folders)
+	}
+	if err != nil {
+		return s.failure("writing the batch", err)
 	}
 	s.part = st
 	return nil
+}
+
+// next begins the step behind our latest.
+func (s *Sink) next(epoch batch.Epoch, txid batch.Txid, chain string) *step {
+	return &step{
+		Pipeline: s.cfg.Pipeline, Sink: s.cfg.Sink, Run: s.run, Epoch: epoch, Txid: txid, Chain: chain,
+		PartEpoch: epoch, PartRun: s.run, Round: s.at.Round, Entry: s.at.Entry,
+	}
+}
+
+// writeFiles writes a file for each folder aside, and notes them in st.
+func (s *Sink) writeFiles(ctx context.Context, st *step, f *Format, folders map[string]feed) error {
+	st.Entry++
+	for i, folder := range slices.Sorted(maps.Keys(folders)) {
+		name := s.fileName(folder, st, f)
+		switch there, err := s.place.has(ctx, name); {
+		case err != nil:
+			return err
+		case there:
+			return s.unlessOvertaken(ctx, batch.NewError(batch.Permanent, batch.CodeSinkDiffers, "write", fmt.Errorf("%s has a file %s, of which the sink's journal knows nothing", s.place, name),
+				"move the files of former runs away, or name an empty folder: what readers have seen is never changed"))
+		}
+		var c content
+		err := s.place.write(ctx, s.partName(st, i), func(w io.Writer) error {
+			m := &measured{w: w, sum: sha256.New()}
+			n, err := f.write(m, folders[folder])
+			c = content{Records: n, Bytes: m.bytes, SHA256: fmt.Sprintf("%x", m.sum.Sum(nil))}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		st.Files, st.Contents = append(st.Files, name), append(st.Contents, c)
+	}
+	return nil
+}
+
+// unlessOvertaken returns what seems wrong with the place, unless it is the work of a process that has taken over.
+func (s *Sink) unlessOvertaken(ctx context.Context, wrong error) error {
+	switch last, err := s.journal.last(ctx); {
+	case err != nil:
+		return err
+	case last.Number > s.at.Number:
+		return s.overtaken()
+	}
+	return wrong
+}
+
+func (s *Sink) overtaken() error {
+	return fmt.Errorf("somebody else has claimed the %s: %w", s.place, errTaken)
 }
 
 // placed is a record with the partition that it is of.
@@ -313,12 +370,16 @@ type placed struct {
 }
 
 // byFolder sorts a batch's records by the folder that each goes to, which its topic names.
-func byFolder(out *sink.Output) map[string][]placed {
+func byFolder(out *sink.Output) (map[string][]placed, error) {
 	all := map[string][]placed{}
 	for p, r := range out.All() {
+		if r.Topic != "" && all[r.Topic] == nil && !isFolder(r.Topic) {
+			return nil, batch.NewError(batch.Permanent, batch.CodeBadRecord, "write", fmt.Errorf("%q names no folder below the sink's", r.Topic), "name folders by words with slashes between, none of which begins with a dot").
+				At(p, r.Offset)
+		}
 		all[r.Topic] = append(all[r.Topic], placed{p, r})
 	}
-	return all
+	return all, nil
 }
 
 // measured counts and digests what is written.
@@ -335,37 +396,33 @@ func (m *measured) Write(b []byte) (int, error) {
 	return n, err
 }
 
-func (s *Sink) write(ctx context.Context, name, folder string, records []placed) (c content, err error) {
-	if folder != "" && !isFolder(folder) {
-		return c, batch.NewError(batch.Permanent, batch.CodeBadRecord, "write", fmt.Errorf("%q names no folder below the sink's", folder), "name folders by words with slashes between, none of which begins with a dot").
-			At(records[0].partition, records[0].Offset)
-	}
-	err = s.place.write(ctx, name, func(f io.Writer) error {
-		m := &measured{w: f, sum: sha256.New()}
-		if err := s.rows(m, records); err != nil {
-			return err
+// feed passes on the rows of one file, as often as it is called.
+type feed func(add func(*sink.Record) error) error
+
+func feedOf(records []placed) feed {
+	return func(add func(*sink.Record) error) error {
+		for _, r := range records {
+			if err := add(r.Record); err != nil {
+				if e, ok := errors.AsType[*batch.Error](err); ok {
+					return e.At(r.partition, r.Offset)
+				}
+				return err
+			}
 		}
-		c = content{Records: int64(len(records)), Bytes: m.bytes, SHA256: fmt.Sprintf("%x", m.sum.Sum(nil))}
 		return nil
-	})
-	return c, err
+	}
 }
 
-// rows writes records in the sink's form.
-func (s *Sink) rows(f io.Writer, records []placed) error {
-	w, err := s.cfg.Format.begin(f)
+// write writes a file, and counts its rows.
+func (f *Format) write(to io.Writer, from feed) (n int64, err error) {
+	w, err := f.begin(to)
 	if err != nil {
-		return err
+		return 0, err
 	}
-	for _, r := range records {
-		if err := w.add(r.Record); err != nil {
-			if e, ok := errors.AsType[*batch.Error](err); ok {
-				return e.At(r.partition, r.Offset)
-			}
-			return err
-		}
+	if err := from(func(r *sink.Record) error { n++; return w.add(r) }); err != nil {
+		return 0, err
 	}
-	return w.end()
+	return n, w.end()
 }
 
 // isFolder tells whether a name with slashes is one of a folder within another, none of it hidden.
@@ -382,16 +439,28 @@ func (s *Sink) Commit(ctx context.Context) error {
 		return s.failure("commit", errUnclaimed)
 	}
 	s.part, s.claimed = nil, false // unless it succeeds
+	if err := s.decide(ctx, st); err != nil {
+		return err
+	}
+	if err := s.rollIfDue(ctx); err != nil {
+		return s.failure("rolling", err)
+	}
+	s.claimed = true
+	return nil
+}
+
+// decide takes a step and gives its files their names.
+func (s *Sink) decide(ctx context.Context, st *step) error {
 	if err := s.journal.take(ctx, s.at.Number, st); err != nil {
 		if errors.Is(err, errTaken) {
-			err = fmt.Errorf("somebody else has claimed the %s: %w", s.place, err)
+			err = s.overtaken()
 		}
 		return s.failure("commit", err)
 	}
 	if err := s.publish(ctx, st, st.Epoch, true); err != nil {
 		return s.failure("naming the file", err)
 	}
-	s.claimed, s.at = true, *st
+	s.at = *st
 	return nil
 }
 
@@ -402,12 +471,8 @@ func (s *Sink) Abort(ctx context.Context) error {
 	if s.part == nil {
 		return s.failure("abort", errUnclaimed)
 	}
-	var errs []error
-	for i := range s.part.Files {
-		errs = append(errs, s.place.remove(ctx, s.partName(s.part, i)))
-	}
 	s.part = nil
-	return s.failure("abort", errors.Join(errs...))
+	return s.failure("abort", s.sweep(ctx, s.at.Epoch))
 }
 
 // Forget implements sink.Sink.
@@ -418,6 +483,9 @@ func (s *Sink) Forget(ctx context.Context) error {
 		return s.failure("forget", errUnclaimed)
 	}
 	s.claimed = false // unless it succeeds
+	if err := s.roll(ctx); err != nil {
+		return s.failure("rolling", err)
+	}
 	st := &step{Pipeline: s.cfg.Pipeline, Sink: s.cfg.Sink, Run: s.run, Epoch: s.at.Epoch, Chain: hex(0), Round: s.at.Round + 1, Entry: s.at.Entry}
 	if err := s.journal.take(ctx, s.at.Number, st); err != nil {
 		return s.failure("forget", err)
@@ -426,14 +494,19 @@ func (s *Sink) Forget(ctx context.Context) error {
 	return nil
 }
 
-// Close implements sink.Sink.
-func (s *Sink) Close(context.Context) error {
+// Close implements sink.Sink. Rows that wait for a roll get their files, which may take longer than ctx allows: there may be no next run.
+func (s *Sink) Close(ctx context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.place == nil {
 		return nil
 	}
+	s.part = nil
+	err := s.unasked(context.WithoutCancel(ctx), s.roll)
+	if s.timer != nil {
+		s.timer.Stop()
+	}
 	p := s.place
 	s.place, s.claimed = nil, false
-	return p.close()
+	return errors.Join(err, p.close())
 }

@@ -38,6 +38,10 @@ type step struct {
 	Entry uint64 `json:"entry,omitempty"`
 	// Contents are those of Files; none if the step is of a version without a manifest.
 	Contents []content `json:"contents,omitempty"`
+	// First is the first batch that Files have rows of, if the step is a roll.
+	First batch.Txid `json:"first_txid,omitempty"`
+	// Waiting are the rows up to Txid that are in no file yet; nil: none.
+	Waiting *waiting `json:"waiting,omitempty"`
 }
 
 // content is what is known of a file's.
@@ -83,6 +87,11 @@ func parseStep(n uint64, b []byte) (step, error) {
 	for _, f := range st.Files {
 		if !isFolder(f) {
 			return step{}, damaged(n, fmt.Errorf("%q is no file of the sink's", f))
+		}
+	}
+	if st.Waiting != nil {
+		if err := st.Waiting.check(); err != nil {
+			return step{}, damaged(n, err)
 		}
 	}
 	return st, nil

@@ -112,6 +112,10 @@ func (l local) publish(_ context.Context, moves []move) (gone []move, err error)
 		from, to := l.path(m.from), l.path(m.to)
 		if _, err := os.Lstat(from); errors.Is(err, fs.ErrNotExist) {
 			gone = append(gone, m)
+			// Whoever renamed it may have died before that was for good.
+			if err := syncDir(filepath.Dir(to)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return nil, err
+			}
 			continue
 		}
 		dir := filepath.Dir(to)

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"slices"
 
 	"github.com/tridentd/tridentd/batch"
 )
@@ -36,6 +37,8 @@ type File struct {
 	Entry   uint64     `json:"entry"` // files of one batch share it
 	File    string     `json:"file"`  // relative to the sink's folder, with slashes
 	Txid    batch.Txid `json:"txid"`
+	// First is the first batch of a file that was rolled, and Txid the last.
+	First batch.Txid `json:"first_txid,omitempty"`
 	content
 }
 
@@ -44,8 +47,8 @@ func (st *step) lines() ([]byte, error) {
 	var b bytes.Buffer
 	enc := json.NewEncoder(&b)
 	enc.SetEscapeHTML(false)
-	for i, name := range st.Files {
-		if err := enc.Encode(File{Version: manifestVersion, Entry: st.Entry, File: name, Txid: st.Txid, content: st.Contents[i]}); err != nil {
+	for i, c := range st.Contents {
+		if err := enc.Encode(File{Version: manifestVersion, Entry: st.Entry, File: st.Files[i], Txid: st.Txid, First: st.First, content: c}); err != nil {
 			return nil, err
 		}
 	}
@@ -56,13 +59,14 @@ func (m *manifest) entry(n uint64) string { return path.Join(m.dir, numbered(n))
 
 func (m *manifest) page(last uint64) string { return path.Join(m.dir, "pages", numbered(last)) }
 
-// last is the number of the last entry that is there.
+// last is the number of the last entry that is there, by itself or in a page.
 func (m *manifest) last(ctx context.Context) (uint64, error) {
 	all, err := numbers(ctx, m.place, m.dir)
-	if err != nil || len(all) == 0 {
+	if err != nil {
 		return 0, err
 	}
-	return all[len(all)-1], nil
+	pages, err := numbers(ctx, m.place, path.Dir(m.page(0)))
+	return slices.Max(slices.Concat(all, pages, []uint64{0})), err
 }
 
 // add writes the entry of a step, and the page that ends with it, unless they are there. aside is where they may lie meanwhile.

@@ -71,3 +71,13 @@ func TestManifest(t *testing.T) {
 		}
 	})
 }
+
+// TestManifestOfPagesAlone: the journal is gone, and so are the entries that a page holds.
+func TestManifestOfPagesAlone(t *testing.T) {
+	at := memory(t)
+	must(t, at.place().create(t.Context(), at.open(Config{}).manifest.page(PageEntries), "", nil))
+	deliver(t, at.claimed(1), out(1, 1, "a"))
+	if files := manifestOf(t, at.place()); len(files) != 1 || files[0].Entry != PageEntries+1 {
+		t.Errorf("%+v", files)
+	}
+}

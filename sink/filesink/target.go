@@ -20,6 +20,7 @@ type Target[T any] struct {
 	shared bool   // files' names begin with the pipeline's
 	form   string // what the lines are; empty: the format's form
 	format Format
+	roll   Roll
 	encode codec.Encode[T]
 	by     func(T) time.Time
 	unit   Unit
@@ -104,6 +105,9 @@ func (t Target[T]) Compression(name string) Target[T] { t.format.Compression = n
 // By puts values into a folder for each hour or day of the time that f returns, as day=2026-01-31/hour=07. The zero time stands for none.
 func (t Target[T]) By(unit Unit, f func(T) time.Time) Target[T] { t.unit, t.by = unit, f; return t }
 
+// Roll has batches share files, which end by size or time.
+func (t Target[T]) Roll(r Roll) Target[T] { t.roll = r; return t }
+
 // Scale is how many digits behind the point Parquet's decimals have, of 38 digits in all; the default is 9. A decimal with more of them
 // is a bad record.
 func (t Target[T]) Scale(digits int) Target[T] {
@@ -155,7 +159,7 @@ func (t Target[T]) Open(pipeline, name string, env emitter.Env) (sink.Sink, erro
 	if err != nil {
 		return nil, batch.NewError(batch.Permanent, batch.CodeConfiguration, "file sink", err, "")
 	}
-	cfg := Config{Pipeline: pipeline, Sink: name, Dir: t.dir, Format: t.format, Logger: env.Logger}
+	cfg := Config{Pipeline: pipeline, Sink: name, Dir: t.dir, Format: t.format, Roll: t.roll, Logger: env.Logger}
 	if t.shared {
 		cfg.Name = sharedName(pipeline, name)
 	}

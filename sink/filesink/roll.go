@@ -1,0 +1,260 @@
+package filesink
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/gob"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/sink"
+)
+
+// Roll has batches share files: their rows wait, committed and hidden, until one of the limits is reached, MaxPieces wait, or the run ends.
+// With the zero value each batch has its own files.
+type Roll struct {
+	// Size is how many bytes of rows end a file: as JSON lines, not packed, of all folders together. 0: DefaultRollSize.
+	Size int64
+	// Every is how long the oldest rows wait, whether more batches come or not. 0: DefaultRollEvery.
+	Every time.Duration
+}
+
+// The limits of rolling.
+const (
+	DefaultRollSize  = 128 << 20
+	DefaultRollEvery = 10 * time.Minute
+	// MaxPieces bounds how long a roll holds the pipeline up. A piece is what one batch has for one folder.
+	MaxPieces = 1000
+)
+
+const (
+	rollTimeout = 5 * time.Minute // of a roll that no batch asks for
+	rollAgain   = 5 * time.Second // after such a one has failed
+	pieceExt    = ".piece"
+)
+
+// complete checks the limits and fills in the defaults.
+func (r *Roll) complete() error {
+	if r.Size < 0 || r.Every < 0 {
+		return fmt.Errorf("roll: size %d or every %s is negative", r.Size, r.Every)
+	}
+	if *r != (Roll{}) {
+		r.Size, r.Every = cmp.Or(r.Size, DefaultRollSize), cmp.Or(r.Every, DefaultRollEvery)
+	}
+	return nil
+}
+
+// waiting are the rows that have committed and are in no file yet. Once in a step, it is never changed.
+type waiting struct {
+	First batch.Txid `json:"first_txid"`
+	Since time.Time  `json:"since"` // the clock of First
+	Bytes int64      `json:"bytes"`
+	// Format is the one that the rows are known to fit; the pipeline may have another by the time they are joined.
+	Format Format   `json:"format"`
+	Series []series `json:"series"` // those of one folder are in the order of their batches
+}
+
+// series are the pieces that one process has written for one folder. They are counted, not listed, so that steps stay small.
+type series struct {
+	Folder string      `json:"folder,omitempty"`
+	Epoch  batch.Epoch `json:"epoch"`
+	Run    string      `json:"run"`
+	Step   uint64      `json:"step"` // that of its first piece
+	Pieces int         `json:"pieces"`
+}
+
+// piece names piece n of series i, within the journal's folder.
+func (w *waiting) piece(i, n int) string {
+	r := &w.Series[i]
+	return fmt.Sprintf("%020d.%d.%s.%d.%d%s", r.Step, r.Epoch, r.Run, i, n, pieceExt)
+}
+
+// pieces names all of them. w may be nil.
+func (w *waiting) pieces() (all []string) {
+	if w == nil {
+		return nil
+	}
+	for i, r := range w.Series {
+		for n := range r.Pieces {
+			all = append(all, w.piece(i, n))
+		}
+	}
+	return all
+}
+
+// check says what is wrong with what was read from a journal.
+func (w *waiting) check() error {
+	for i, r := range w.Series {
+		if name := w.piece(i, 0); r.Pieces < 1 || r.Pieces > MaxPieces || path.Base(name) != name || r.Folder != "" && !isFolder(r.Folder) {
+			return fmt.Errorf("%+v are no pieces of the sink's", r)
+		}
+	}
+	for _, c := range w.Format.Columns {
+		if c.Type > TypeList || c.Elem >= TypeList {
+			return fmt.Errorf("column %s has no known type", c.Name)
+		}
+	}
+	return w.Format.Check()
+}
+
+// writePieces writes a batch aside, and returns what waits once it has committed.
+func (s *Sink) writePieces(ctx context.Context, out *sink.Output, folders map[string][]placed) (*waiting, error) {
+	w := waiting{First: out.Txid, Since: out.Time, Format: s.cfg.Format}
+	if s.at.Waiting != nil {
+		w = *s.at.Waiting
+		w.Series = slices.Clone(w.Series)
+	}
+	trial := w.Format
+	trial.Compression = "none"
+	for _, folder := range slices.Sorted(maps.Keys(folders)) {
+		// A row that doesn't fit must fail now: a roll can't turn it away any more.
+		if _, err := trial.write(io.Discard, feedOf(folders[folder])); err != nil {
+			return nil, err
+		}
+		values := make([]string, len(folders[folder]))
+		for i, r := range folders[folder] {
+			if values[i] = string(r.Value); r.Value == nil {
+				values[i] = "null"
+			}
+			w.Bytes += int64(len(values[i])) + 1
+		}
+		i := len(w.Series) - 1
+		for i >= 0 && w.Series[i].Folder != folder {
+			i--
+		}
+		if i < 0 || w.Series[i].Run != s.run || w.Series[i].Epoch != out.Epoch {
+			i = len(w.Series)
+			w.Series = append(w.Series, series{Folder: folder, Epoch: out.Epoch, Run: s.run, Step: s.at.Number + 1})
+		}
+		name := path.Join(s.journal.dir, w.piece(i, w.Series[i].Pieces))
+		if err := s.place.write(ctx, name, func(f io.Writer) error { return gob.NewEncoder(f).Encode(values) }); err != nil {
+			return nil, err
+		}
+		w.Series[i].Pieces++
+	}
+	return &w, nil
+}
+
+// readPiece passes on the rows of a piece.
+func (s *Sink) readPiece(ctx context.Context, name string, add func(*sink.Record) error) error {
+	b, err := readAll(ctx, s.place, path.Join(s.journal.dir, name))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	var values []string
+	if err == nil {
+		err = gob.NewDecoder(bytes.NewReader(b)).Decode(&values)
+	}
+	if err != nil {
+		return s.unlessOvertaken(ctx, damaged(s.at.Number, fmt.Errorf("its rows in %s: %w", name, err)))
+	}
+	for _, v := range values {
+		if err := add(&sink.Record{Value: []byte(v)}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// roll joins what waits to a file in each folder. It is a step like a batch's, but for the progress, which stays.
+func (s *Sink) roll(ctx context.Context) error {
+	w := s.at.Waiting
+	if w == nil {
+		return nil
+	}
+	st := s.next(s.at.Epoch, s.at.Txid, s.at.Chain)
+	st.First = w.First
+	feeds := map[string]feed{}
+	for _, of := range w.Series {
+		feeds[of.Folder] = func(add func(*sink.Record) error) error {
+			for i, r := range w.Series {
+				for n := 0; r.Folder == of.Folder && n < r.Pieces; n++ {
+					if err := s.readPiece(ctx, w.piece(i, n), add); err != nil {
+						return err
+					}
+				}
+			}
+			return nil
+		}
+	}
+	if err := s.writeFiles(ctx, st, &w.Format, feeds); err != nil {
+		return err
+	}
+	if err := s.decide(ctx, st); err != nil {
+		return err
+	}
+	pieces := w.pieces()
+	return each(ctx, len(pieces), func(ctx context.Context, i int) error {
+		return s.place.remove(ctx, path.Join(s.journal.dir, pieces[i]))
+	})
+}
+
+// rollIfDue rolls if no further batch may join those that wait, and otherwise sets the timer. To a sink that doesn't roll all is due.
+func (s *Sink) rollIfDue(ctx context.Context) error {
+	w, f := s.at.Waiting, &s.cfg.Format
+	if w == nil {
+		return nil
+	}
+	pieces := 0
+	for _, r := range w.Series {
+		pieces += r.Pieces
+	}
+	left := s.cfg.Roll.Every - time.Since(w.Since)
+	same := w.Format.Form == f.Form && w.Format.Compression == f.Compression && slices.Equal(w.Format.Columns, f.Columns)
+	if left <= 0 || w.Bytes >= s.cfg.Roll.Size || pieces >= MaxPieces || !same {
+		return s.roll(ctx)
+	}
+	s.wakeIn(left)
+	return nil
+}
+
+func (s *Sink) wakeIn(d time.Duration) {
+	if s.timer == nil {
+		s.timer = time.AfterFunc(d, s.wake)
+		return
+	}
+	s.timer.Reset(d)
+}
+
+// wake rolls when no batch comes that would.
+func (s *Sink) wake() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.part != nil { // it builds on what waits
+		s.wakeIn(rollAgain)
+		return
+	}
+	if err := s.unasked(context.Background(), s.rollIfDue); err != nil {
+		s.log.Warn("rows that have committed are in no file yet; it is tried again", "error", err)
+		s.wakeIn(rollAgain)
+	}
+}
+
+// unasked rolls where the engine won't claim after a failure. A place that somebody else has claimed is left to him.
+func (s *Sink) unasked(ctx context.Context, roll func(context.Context) error) error {
+	if s.place == nil || s.at.Number == 0 || s.cfg.Roll == (Roll{}) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, rollTimeout)
+	defer cancel()
+	last, err := s.journal.last(ctx)
+	if err != nil || last.Run != s.run {
+		return s.failure("rolling", err)
+	}
+	if !s.claimed {
+		_, err = s.claim(ctx, last.Epoch)
+	}
+	if err == nil {
+		err = roll(ctx)
+	}
+	s.claimed = err == nil
+	return s.failure("rolling", err)
+}
