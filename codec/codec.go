@@ -58,7 +58,8 @@ type Decode[T any] interface {
 	// Begin tells the columns of the records to come, nil for sources that have none. It is called before the first
 	// record and whenever they change. An error is no single record's fault and stops the pipeline.
 	Begin(fields []string) error
-	// Decode sets *into, which may hold an earlier value. What it sets shares no memory with r.
+	// Decode sets *into, which may hold an earlier value. What it sets shares no memory with r. A *batch.Error whose code isn't
+	// batch.CodeBadRecord is no fault of the record's, and fails the batch.
 	Decode(r *batch.Record, into *T) error
 }
 

@@ -1,6 +1,7 @@
 package codec
 
 import (
+	"context"
 	"encoding"
 	"encoding/base64"
 	"encoding/json"
@@ -15,6 +16,19 @@ import (
 
 // Encode appends a value's bytes to dst. Like the decoders it depends on the value alone. nil stands for null.
 type Encode[T any] func(dst []byte, v T) ([]byte, error)
+
+// Encoder describes how values of T become records that follow a schema. Package connect/schema has those of Avro and Protobuf.
+type Encoder[T any] interface {
+	// Describe names form and schema in one line. Encoders with equal descriptions give equal bytes.
+	Describe() string
+	// Writer returns what writes the values of a topic, and their Head, which may be nil. It contacts nobody.
+	Writer(topic string) (Encode[T], Head, error)
+}
+
+// Head tells what stands in front of each value that isn't null: the id of its schema. A sink asks when it is claimed.
+type Head interface {
+	Head(ctx context.Context) ([]byte, error)
+}
 
 // EncodeJSON returns what writes a type as JSON, with the names that JSON reads: what JSON makes of the bytes is the value. The fields of
 // a struct come in their order, the keys of a map sorted. A float that JSON has no number for is an error.

@@ -76,3 +76,11 @@ func Of(subject string, err error) Finding {
 	}
 	return f
 }
+
+// Then returns a check with the findings of first, which may be nil, and then those of next.
+func Then(first func(context.Context, Env) []Finding, next Checker) func(context.Context, Env) []Finding {
+	if first == nil {
+		return next.Check
+	}
+	return func(ctx context.Context, env Env) []Finding { return append(first(ctx, env), next.Check(ctx, env)...) }
+}

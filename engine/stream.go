@@ -87,6 +87,9 @@ func From[T any](p *Pipeline, id string, src emitter.Source, dec codec.Decoder[T
 	if ch, ok := src.(doctor.Checker); ok {
 		def.plan.Check = ch.Check
 	}
+	if ch, ok := dec.(doctor.Checker); ok {
+		def.plan.Check = doctor.Then(def.plan.Check, ch)
+	}
 	for _, o := range opts {
 		o(def)
 	}

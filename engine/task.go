@@ -3,6 +3,7 @@ package engine
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -248,6 +249,9 @@ func (t *sourceTask[T]) Process(c *batch.Chunk) error {
 		rc.r, rc.offset, rc.time = r, r.Offset, txstate.NoTime
 		t.v = zero
 		if err := t.dec.Decode(r, &t.v); err != nil {
+			if e, ok := errors.AsType[*batch.Error](err); ok && e.Code != batch.CodeBadRecord {
+				return e.At(rc.tc.Partition, r.Offset)
+			}
 			rc.bad("decode", err)
 		} else {
 			f(rc, t.v)

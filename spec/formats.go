@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"time"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -234,13 +233,7 @@ func checkRegistry(d *schemaDecl, check func(ctx context.Context, env doctor.Env
 	if d == nil || d.registry == nil {
 		return check
 	}
-	return func(ctx context.Context, env doctor.Env) []doctor.Finding {
-		var found []doctor.Finding
-		if check != nil {
-			found = check(ctx, env)
-		}
-		return append(found, d.registry.Check(ctx, env)...)
-	}
+	return doctor.Then(check, d.registry)
 }
 
 // schemaDecoder reads the fields in use of Avro or Protobuf records.
@@ -305,11 +298,8 @@ func (s *schemaDecoder) decode(r *batch.Record, i int) error {
 	head := r.Value[:len(r.Value)-len(rest)]
 	known, ok := s.readers[string(head)]
 	if !ok {
-		if known.read, known.err = s.reader(id, index); known.err != nil {
-			// Only what an id stands for is kept: that a registry doesn't know it may be different tomorrow, as may be that it is away.
-			if _, ours := errors.AsType[*batch.Error](known.err); ours || errors.Is(known.err, schema.ErrUnknown) {
-				return known.err
-			}
+		if known.read, known.err = s.reader(id, index); !schema.Lasts(known.err) {
+			return known.err
 		}
 		s.readers[string(head)] = known
 	}
@@ -319,11 +309,8 @@ func (s *schemaDecoder) decode(r *batch.Record, i int) error {
 	return known.read.Read(rest, i)
 }
 
-// askTimeout bounds a question to the registry, with those after the schemas that a schema refers to.
-const askTimeout = 30 * time.Second
-
 func (s *schemaDecoder) reader(id int, index []int) (rowReader, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), schema.AskTimeout)
 	defer cancel()
 	if s.decl.format == "avro" {
 		writer, err := s.decl.registry.Avro(ctx, id)

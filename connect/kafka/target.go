@@ -29,6 +29,7 @@ type Target[T any] struct {
 	encode  func(v T, r *sink.Record) error
 	topic   func(T) string
 	headers func(T) []batch.Header
+	head    codec.Head // nil: none
 }
 
 // JSON writes values as JSON objects with the fields that codec.JSON reads: snake_case names, or those that tags say. A value that is
@@ -40,9 +41,27 @@ func JSON[T, K any](c *Cluster, topic string, key func(T) K) Target[T] {
 	if err != nil {
 		t.err = batch.NewError(batch.Permanent, batch.CodeConfiguration, "kafka", fmt.Errorf("topic %s: value: %w", topic, err), "give the type fields that JSON can hold")
 	}
+	return encoding(t, key, enc)
+}
+
+// Encoded writes values as records of a schema: see schema.Avro and schema.Protobuf. The key is as with JSON.
+func Encoded[T, K any](c *Cluster, topic string, key func(T) K, format codec.Encoder[T]) Target[T] {
+	t := newTarget[T](c, topic, format.Describe())
+	enc, head, err := format.Writer(topic)
+	if err != nil {
+		t.err = batch.NewError(batch.Permanent, batch.CodeConfiguration, "kafka", fmt.Errorf("topic %s: value: %w", topic, err), "mend the format or its schema")
+	}
+	if head != nil {
+		t.head, t.cfg.Head = head, head.Head
+	}
+	return encoding(t, key, enc)
+}
+
+// encoding gives a target its keys and values.
+func encoding[T, K any](t Target[T], key func(T) K, enc codec.Encode[T]) Target[T] {
 	keyed, err := codec.EncodeText[K]()
 	if key != nil && err != nil {
-		t.err = batch.NewError(batch.Permanent, batch.CodeConfiguration, "kafka", fmt.Errorf("topic %s: key: %w", topic, err), "make the key a string")
+		t.err = batch.NewError(batch.Permanent, batch.CodeConfiguration, "kafka", fmt.Errorf("topic %s: key: %w", t.cfg.Topic, err), "make the key a string")
 	}
 	if t.err != nil {
 		return t
@@ -149,7 +168,11 @@ func (t Target[T]) Check(ctx context.Context, env doctor.Env) []doctor.Finding {
 	if t.err != nil {
 		return []doctor.Finding{doctor.Of("kafka", t.err)}
 	}
-	return CheckSink(ctx, t.cluster.cfg, t.cfg, env.Pipeline, env.Sink)
+	found := CheckSink(ctx, t.cluster.cfg, t.cfg, env.Pipeline, env.Sink)
+	if ch, ok := t.head.(doctor.Checker); ok {
+		found = append(found, ch.Check(ctx, env)...)
+	}
+	return found
 }
 
 // Transactions returns those that the cluster holds for the pipeline's sinks, nil for a target without them. It contacts nobody.

@@ -43,6 +43,9 @@ func ParseAvro(text string, refs ...string) (*AvroSchema, error) {
 // String is the schema in JSON.
 func (s *AvroSchema) String() string { return s.parsed.String() }
 
+// Parsed is the schema as the library has it.
+func (s *AvroSchema) Parsed() *avro.Schema { return s.parsed }
+
 type avroKind uint8
 
 const (

@@ -23,6 +23,9 @@ type ProtoMessage struct {
 	desc protoreflect.MessageDescriptor
 }
 
+// ProtoMessageOf is the message of a descriptor.
+func ProtoMessageOf(desc protoreflect.MessageDescriptor) *ProtoMessage { return &ProtoMessage{desc} }
+
 // ParseProto compiles the file of a name. open returns the text of it and of what it imports; the well-known files of Google's need
 // not be there.
 func ParseProto(name string, open func(name string) (string, error)) (*ProtoFile, error) {

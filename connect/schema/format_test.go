@@ -1,0 +1,126 @@
+package schema_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"net/http"
+	"reflect"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/connect/kafka"
+	"github.com/tridentd/tridentd/connect/schema"
+	"github.com/tridentd/tridentd/connect/schema/schematest"
+	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/engine/enginetest"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func registry(t *testing.T) (*schematest.Registry, *schema.Registry) {
+	t.Helper()
+	server := schematest.New(t)
+	r, err := schema.New(schema.Config{URLs: []string{server.URL}})
+	must(t, err)
+	return server, r
+}
+
+func withID(id int, data string) *batch.Record {
+	return &batch.Record{Value: append(schema.AppendID(nil, id), data...)}
+}
+
+func TestAvroInAPipeline(t *testing.T) {
+	server, r := registry(t)
+	old := withID(server.Add("a", "", `{"type":"record","name":"Order","fields":[{"name":"gone","type":"int"},{"name":"number","type":"string"}]}`), "\x02\x02a")
+	f, c := schema.Avro[Order](orderSchema).Registry(r), kafka.New("127.0.0.1:1")
+	try := func(rec *batch.Record) (*enginetest.Result, error) {
+		p := engine.New("p")
+		engine.To(engine.From(p, "in", c.Topics("in"), f), "out", kafka.Encoded(c, "out", func(o Order) string { return o.ID }, f))
+		return enginetest.Try(t, p, enginetest.Input{"in": {enginetest.Record(*rec)}})
+	}
+	for status, code := range map[int]batch.Code{http.StatusServiceUnavailable: batch.CodeUnavailable, http.StatusUnauthorized: batch.CodeUnauthorized} {
+		server.Fail(status)
+		if _, err := try(old); batch.CodeOf(err) != code || (batch.KindOf(err) == batch.Transient) != (code == batch.CodeUnavailable) {
+			t.Errorf("status %d: %v", status, err)
+		}
+	}
+	server.Fail(0)
+	res, err := try(old)
+	must(t, err)
+	if out := res.Output("out", 1); len(out) != 1 || string(out[0].Value) != "\x02a\x02" {
+		t.Errorf("%+v", out)
+	}
+	for name, rec := range map[string]*batch.Record{
+		"null":         {},
+		"unknown":      withID(1, ""),
+		"unreadable":   withID(server.Add("b", "", "{"), ""),
+		"incompatible": withID(server.Add("c", "", `{"type":"record","name":"Order","fields":[]}`), ""),
+		"too long":     withID(server.Add("d", "", orderSchema), "\x02a\x02x"),
+	} {
+		if _, err := try(rec); batch.CodeOf(err) != batch.CodeBadRecord {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestAvroMapsHaveOneOrder(t *testing.T) {
+	type row struct {
+		B bool
+		F float32
+		M []map[string]map[string]*float64
+	}
+	f := schema.Avro[row](`{"type":"record","name":"R","fields":[{"name":"B","type":"boolean"},{"name":"F","type":"float"},
+ {"name":"M","type":{"type":"array","items":{"type":"map","values":{"type":"map","values":["null","double"]}}}}]}`)
+	v := row{true, 1, []map[string]map[string]*float64{{}, {}}}
+	for i := range 200 {
+		v.M[1][fmt.Sprint(i)] = map[string]*float64{"a": nil, "b": new(float64(i))}
+	}
+	enc, _, err := f.Writer("t")
+	must(t, err)
+	a, err := enc(nil, v)
+	must(t, err)
+	b, err := enc([]byte("x"), v)
+	var got row
+	must(t, errors.Join(err, f.New().Decode(&batch.Record{Value: a}, &got)))
+	if !bytes.Equal(a, b[1:]) || !reflect.DeepEqual(got, v) {
+		t.Errorf("written as %x, then as %x; read as %v", a, b[1:], got)
+	}
+}
+
+func TestProtobufWithARegistry(t *testing.T) {
+	const text = `syntax = "proto3"; package google.protobuf; message Other {} message Duration { int64 seconds = 1; int32 nanos = 2; }`
+	server, r := registry(t)
+	want := withID(server.Add("t-value", "PROTOBUF", text), "\x02\x02\x08\x03")
+	f := schema.Protobuf[*durationpb.Duration](text).Registry(r)
+	enc, subject, err := f.Writer("t")
+	must(t, err)
+	head, err := subject.Head(t.Context())
+	var v *durationpb.Duration
+	must(t, errors.Join(err, f.New().Decode(want, &v)))
+	if b, err := enc(head, v); err != nil || v.GetSeconds() != 3 || !bytes.Equal(b, want.Value) {
+		t.Errorf("%v is %x, %v", v, b, err)
+	}
+	for _, v := range []*durationpb.Duration{nil, {}} {
+		if b, err := enc(nil, v); err != nil || (b == nil) != (v == nil) {
+			t.Errorf("%v is %#v, %v", v, b, err)
+		}
+	}
+	for _, wrong := range []string{"", "x", strings.Replace(text, "= 2", "= 3", 1)} {
+		if _, _, err := schema.Protobuf[*durationpb.Duration](wrong).Registry(r).Writer("t"); err == nil {
+			t.Errorf("%q is taken", wrong)
+		}
+	}
+	if schema.Protobuf[proto.Message]("").Err() == nil {
+		t.Error("an interface is taken for a message")
+	}
+}
