@@ -83,14 +83,24 @@ func (Lines) Encode(v string, r *sink.Record) error {
 
 // Open implements engine.Target.
 func (l Lines) Open(pipeline, name string, _ emitter.Env) (sink.Sink, error) {
-	return &Sink{file: l.file, name: []byte(pipeline + "." + name)}, nil
+	return &Sink{file: l.file, name: []byte(pipeline + "." + name), bucket: entriesBucket, write: appendEntry}, nil
 }
 
-// Sink appends the output of each batch in one transaction of bbolt, with the progress in it.
+func appendEntry(b *bbolt.Bucket, r *sink.Record) error {
+	n, err := b.NextSequence()
+	if err != nil {
+		return err
+	}
+	return b.Put(binary.BigEndian.AppendUint64(nil, n), r.Value)
+}
+
+// Sink writes the output of each batch in one transaction of bbolt, with the progress in it.
 type Sink struct {
-	file  *File
-	name  []byte      // of the progress
-	epoch batch.Epoch // that the file was last claimed for by this sink; 0: it wasn't
+	file   *File
+	name   []byte // of the progress
+	bucket []byte // of the output
+	write  func(*bbolt.Bucket, *sink.Record) error
+	epoch  batch.Epoch // that the file was last claimed for by this sink; 0: it wasn't
 
 	prepared *sink.Output // nil: nothing is
 }
@@ -190,45 +200,54 @@ func (s *Sink) Prepare(_ context.Context, out *sink.Output) error {
 	return nil
 }
 
-// Commit implements sink.Sink. bbolt syncs the file before Update returns.
+// Commit implements sink.Sink.
 func (s *Sink) Commit(context.Context) error {
 	out := s.prepared
-	if out == nil || s.epoch == 0 {
+	if out == nil {
 		return failure("commit", errUnclaimed)
+	}
+	return s.advance("commit", sink.Progress{Txid: out.Txid, Chain: out.Chain}, func(b *bbolt.Bucket) error {
+		for _, r := range out.All() {
+			if err := s.write(b, r); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// advance changes the bucket and the progress in one transaction, if the claim still holds. bbolt syncs the file before Update returns.
+func (s *Sink) advance(op string, to sink.Progress, change func(*bbolt.Bucket) error) error {
+	if s.epoch == 0 {
+		return failure(op, errUnclaimed)
 	}
 	db, err := s.file.open()
 	if err != nil {
 		return err
 	}
-	epoch := s.epoch
+	to.Epoch = s.epoch
 	s.prepared, s.epoch = nil, 0 // unless it succeeds
 	err = db.Update(func(tx *bbolt.Tx) error {
 		h, err := s.held(tx)
 		if err != nil {
 			return err
 		}
-		if h.Epoch != epoch {
-			return sink.Deposed("file", h.Epoch, epoch)
+		if h.Epoch != to.Epoch {
+			return sink.Deposed("file", h.Epoch, to.Epoch)
 		}
-		b, err := tx.CreateBucketIfNotExists(entriesBucket)
+		b, err := tx.CreateBucketIfNotExists(s.bucket)
 		if err != nil {
 			return err
 		}
-		for _, r := range out.All() {
-			n, err := b.NextSequence()
-			if err != nil {
-				return err
-			}
-			if err := b.Put(binary.BigEndian.AppendUint64(nil, n), r.Value); err != nil {
-				return err
-			}
+		if err := change(b); err != nil {
+			return err
 		}
-		return s.put(tx, progress{Txid: out.Txid, Epoch: epoch, Chain: out.Chain})
+		return s.put(tx, progress(to))
 	})
 	if err != nil {
-		return failure("commit", err)
+		return failure(op, err)
 	}
-	s.epoch = epoch
+	s.epoch = to.Epoch
 	return nil
 }
 
@@ -243,23 +262,7 @@ func (s *Sink) Abort(context.Context) error {
 
 // Forget implements sink.Sink.
 func (s *Sink) Forget(context.Context) error {
-	if s.epoch == 0 {
-		return failure("forget", errUnclaimed)
-	}
-	db, err := s.file.open()
-	if err != nil {
-		return err
-	}
-	return failure("forget", db.Update(func(tx *bbolt.Tx) error {
-		h, err := s.held(tx)
-		if err != nil {
-			return err
-		}
-		if h.Epoch != s.epoch {
-			return sink.Deposed("file", h.Epoch, s.epoch)
-		}
-		return s.put(tx, progress{Epoch: s.epoch})
-	}))
+	return s.advance("forget", sink.Progress{}, func(*bbolt.Bucket) error { return nil })
 }
 
 // Close implements sink.Sink. The file stays open for other sinks of the process, until that ends.
@@ -269,13 +272,15 @@ func (s *Sink) Close(context.Context) error {
 }
 
 // Entries lists what the file holds, in order.
-func (f *File) Entries() (all []string, err error) {
+func (f *File) Entries() ([]string, error) { return f.values(entriesBucket) }
+
+func (f *File) values(bucket []byte) (all []string, err error) {
 	db, err := f.open()
 	if err != nil {
 		return nil, err
 	}
 	err = db.View(func(tx *bbolt.Tx) error {
-		b := tx.Bucket(entriesBucket)
+		b := tx.Bucket(bucket)
 		if b == nil {
 			return nil
 		}

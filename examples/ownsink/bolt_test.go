@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"os"
 	"path/filepath"
@@ -33,16 +34,43 @@ func (h held) Records(context.Context) (recs []sink.Record, err error) {
 	return recs, err
 }
 
+// rows is a file as the suite of tables takes it.
+type rows struct{ *File }
+
+func (r rows) Open() (sink.Table, error) {
+	return r.States().Open("p", sinktest.TableSchema(), emitter.Env{})
+}
+
+func (r rows) Rows(context.Context) (found []sinktest.Row, err error) {
+	all, err := r.values([]byte("p.state.suite"))
+	for _, text := range all {
+		var row struct {
+			Start time.Time `json:"window_start"`
+			Name  string
+			N     int64
+		}
+		err = errors.Join(err, json.Unmarshal([]byte(text), &row))
+		found = append(found, sinktest.Row(row))
+	}
+	return found, err
+}
+
+func newFile(t *testing.T) *File {
+	f := &File{Path: filepath.Join(t.TempDir(), "out.bolt")}
+	t.Cleanup(func() {
+		if f.db != nil {
+			f.db.Close() //nolint:errcheck // the test is over
+		}
+	})
+	return f
+}
+
 func TestConformance(t *testing.T) {
-	sinktest.Run(t, func(t *testing.T) sinktest.Target {
-		f := &File{Path: filepath.Join(t.TempDir(), "out.bolt")}
-		t.Cleanup(func() {
-			if f.db != nil {
-				f.db.Close() //nolint:errcheck // the test is over
-			}
-		})
-		return held{f}
-	}, sinktest.ValuesOnly())
+	sinktest.Run(t, func(t *testing.T) sinktest.Target { return held{newFile(t)} }, sinktest.ValuesOnly())
+}
+
+func TestConformanceOfTables(t *testing.T) {
+	sinktest.RunTables(t, func(t *testing.T) sinktest.Tables { return rows{newFile(t)} })
 }
 
 func TestErrorsAreNamed(t *testing.T) {
@@ -105,6 +133,10 @@ func TestCommands(t *testing.T) {
 	}
 	if len(got) > 0 {
 		t.Errorf("more: %q", got)
+	}
+	got, err = f.values([]byte("stock.state.stock"))
+	if want := []string{`{"shelf":"a1","pieces":14}`, `{"shelf":"b4","pieces":8}`, `{"shelf":"c2","pieces":5}`}; err != nil || !slices.Equal(got, want) {
+		t.Errorf("the state: %q, %v", got, err)
 	}
 	if got := command("replay", "--verify"); !strings.Contains(got, "equal (byte for byte)") {
 		t.Error(got)

@@ -1,6 +1,6 @@
 // Command ownsink writes its output to a place that tridentd knows nothing of: a file of bbolt, an embedded key-value store. It has a
-// sink of its own (bolt.go), held to the conformance suite of sinks (bolt_test.go). It has all of tridentd's commands; run it in this
-// folder:
+// sink of its own (bolt.go) and a place of its own for states (table.go), both held to the conformance suites (bolt_test.go). It has all
+// of tridentd's commands; run it in this folder:
 //
 //	go run . run --until caught-up
 //	go run . entries
@@ -25,12 +25,12 @@ type Movement struct {
 	Pieces int64
 }
 
-// Stock keeps how many pieces lie on each shelf, and enters each change of it in a file.
+// Stock keeps how many pieces lie on each shelf, in a file too, and enters each change of it there.
 func Stock(f *File) *engine.Pipeline {
 	p := engine.New("stock", engine.WithBatching(engine.Batching{MaxRecords: 4}))
 	movements := engine.From(p, "movements", file.Paths("data/movements.jsonl"), codec.JSON[Movement]())
 	stock := engine.Aggregate(engine.GroupBy(movements, func(m Movement) string { return m.Shelf }, "shelf"), "stock",
-		agg.SumOf("pieces", func(m Movement) int64 { return m.Pieces }))
+		agg.SumOf("pieces", func(m Movement) int64 { return m.Pieces }), f.States())
 	lines := engine.Map(engine.Updates[int64](stock), func(r engine.Result[string, int64]) string {
 		return fmt.Sprintf("%s %d", r.Key, r.Value)
 	})
