@@ -16,7 +16,7 @@ import (
 )
 
 // TestKillWithDeadLetters reads a topic in which each seventh record is bad, in a process that is killed by SIGKILL again and again. Each
-// bad record must be a dead letter once, with its own bytes and place, in a topic and in files.
+// bad record must be a dead letter once, with its own bytes and place, in a topic, in files and in a table.
 func TestKillWithDeadLetters(t *testing.T) {
 	records, kills := 100_000, 20
 	if testenv.Full() {
@@ -53,7 +53,7 @@ func TestKillWithDeadLetters(t *testing.T) {
 	if err := cl.Flush(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	for name, to := range map[string]string{"topic": fmt.Sprintf("kafka: {topic: %s}", target), "files": "file: {dir: dead}"} {
+	for name, to := range map[string]string{"topic": fmt.Sprintf("kafka: {topic: %s}", target), "files": "file: {dir: dead}", "table": "sqlite: {path: dead.db, table: dead}"} {
 		t.Run(name, func(t *testing.T) {
 			pipeline := "dead-" + name + "-" + topic
 			file, data := filepath.Join(dir, name+".yaml"), filepath.Join(dir, "data")

@@ -22,6 +22,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/savepoint"
+	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -360,7 +361,9 @@ func (h *Handle) term(ctx context.Context, lease txstate.Lease) (err error) {
 		}
 		closing, cancel := context.WithTimeout(ctx, closeGrace)
 		defer cancel()
-		h.closeSources(closing, x)
+		if cerr := h.closeSources(closing, x); err == nil && errors.Is(cerr, sink.ErrUnfinished) {
+			err = cerr
+		}
 	}()
 	defer func() { h.endsWith(err) }()
 	var snap txstate.Snapshot
@@ -424,10 +427,13 @@ func (h *Handle) endsWith(err error) {
 	h.cause = err
 }
 
-func (h *Handle) closeSources(ctx context.Context, x *exec.Executor) {
-	if err := x.Close(ctx); err != nil {
-		h.log.Warn("a source didn't close in order", "error", err)
+// closeSources closes sources and targets, and logs what it returns.
+func (h *Handle) closeSources(ctx context.Context, x *exec.Executor) error {
+	err := x.Close(ctx)
+	if err != nil {
+		h.log.Warn("a source or a target didn't close in order", "error", err)
 	}
+	return err
 }
 
 // watchDrain passes a drain on, and ends by force what hangs.
@@ -561,7 +567,7 @@ func (h *Handle) openSources(ctx context.Context, lease txstate.Lease) (*exec.Ex
 		if snap, err = x.Open(ctx); err != nil {
 			closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeGrace)
 			defer cancel()
-			h.closeSources(closing, x)
+			_ = h.closeSources(closing, x)
 		}
 		return err
 	})

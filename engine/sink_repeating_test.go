@@ -19,8 +19,9 @@ import (
 
 // post is a service that keeps what it is sent, and no progress.
 type post struct {
-	fault func(done bool) error // before a batch is taken, and after
-	sent  []sent
+	fault  func(done bool) error // before a batch is taken, and after
+	sent   []sent
+	closed error // what Close returns
 }
 
 type sent struct {
@@ -41,7 +42,7 @@ func (p *post) Send(_ context.Context, out *sink.Output) error {
 	return p.fault(true)
 }
 
-func (p *post) Close(context.Context) error { return nil }
+func (p *post) Close(context.Context) error { return p.closed }
 
 // repeating is the target of a post.
 type repeating struct{ p *post }
@@ -156,4 +157,12 @@ func TestBatchesOverlapWithASink(t *testing.T) {
 	if err := engine.Run(t.Context(), p, engine.Options{DataDir: r.data, UntilCaughtUp: true}); err != nil || !errors.Is(third.Err(), context.Canceled) {
 		t.Errorf("the run: %v; the wait for the third batch: %v", err, third.Err())
 	}
+}
+
+func TestUnfinishedOutputFailsTheRun(t *testing.T) {
+	r := newSinkRun(t, 5)
+	r.post = &post{fault: func(bool) error { return nil }, closed: errors.New("the connection was gone")}
+	must(t, r.run(), "")
+	r.post.closed = sink.ErrUnfinished
+	must(t, r.run(), "isn't visible yet")
 }

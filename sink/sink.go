@@ -11,6 +11,7 @@ package sink
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"time"
@@ -55,9 +56,13 @@ type Sink interface {
 	Abort(ctx context.Context) error
 	// Forget makes the target forget the progress, not the output: a pipeline starts over on purpose. It follows a Claim.
 	Forget(ctx context.Context) error
-	// Close gives up what the sink holds. What was prepared and not committed never becomes visible.
+	// Close gives up what the sink holds. What was prepared and not committed never becomes visible. Its error is only logged, unless it
+	// wraps ErrUnfinished.
 	Close(ctx context.Context) error
 }
+
+// ErrUnfinished says that a sink was closed with output that has committed, and that readers will see only after the next run.
+var ErrUnfinished = errors.New("output that has committed isn't visible yet; the next run completes it")
 
 // Transactions are those that the servers of a target hold for a pipeline's sinks.
 type Transactions interface {

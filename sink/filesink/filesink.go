@@ -503,6 +503,9 @@ func (s *Sink) Close(ctx context.Context) error {
 	}
 	s.part = nil
 	err := s.unasked(context.WithoutCancel(ctx), s.roll)
+	if err != nil {
+		err = fmt.Errorf("%w: %w", sink.ErrUnfinished, err)
+	}
 	if s.timer != nil {
 		s.timer.Stop()
 	}

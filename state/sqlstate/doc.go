@@ -4,5 +4,5 @@
 // Each field of the state's key, and each aggregate, is a column, and the key is the primary key. The table is made where there is none; one that is
 // there is held against the state, and never changed: the error says which statements would make it fit.
 //
-// How far the table has come is a row of tridentd_sinks, beside the table, whose sink is called state:NAME.
+// How far the table has come is a row of tridentd_sinks, beside the table, whose sink is called state:NAME:TABLE.
 package sqlstate

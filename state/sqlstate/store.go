@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
@@ -48,10 +49,11 @@ func (s Store) Expires() bool { return s.expires }
 // config returns the settings for a state.
 func (s Store) config(pipeline, dir string, schema state.Schema) (sqlsink.Config, error) {
 	cfg := s.cfg.In(dir)
-	cfg.Pipeline, cfg.Sink = pipeline, "state:"+schema.Name
 	if cfg.Table == "" {
 		cfg.Table = schema.Name
 	}
+	// The progress is the table's: a state that goes to another one, or comes back, must not find that of the last. It lies in the table's schema.
+	cfg.Pipeline, cfg.Sink = pipeline, "state:"+schema.Name+":"+cfg.Table[strings.LastIndexByte(cfg.Table, '.')+1:]
 	cfg.Make = slices.Concat(schema.Key, schema.Values)
 	for _, c := range cfg.Make {
 		cfg.Columns = append(cfg.Columns, c.Name)
