@@ -2,7 +2,6 @@ package schema_test
 
 import (
 	"fmt"
-	"log"
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
@@ -39,7 +38,7 @@ func ExampleProtobuf() {
 func ExampleFormat_Registry() {
 	registry, err := schema.New(schema.Config{URLs: []string{"http://127.0.0.1:8081"}})
 	if err != nil {
-		log.Fatal(err)
+		panic(err)
 	}
 	format := schema.Avro[Order](orderSchema).Registry(registry)
 	cluster := kafka.New("127.0.0.1:9092")

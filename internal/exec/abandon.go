@@ -8,7 +8,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 )
 
-// Abandon, called instead of Open, forgets the batches that were recorded and have not committed, so that their records are planned
+// Abandon is called instead of Open. It forgets the batches that were recorded and have not committed, so that their records are planned
 // anew, by any plan. It is refused where a sink's target holds one of them; the tables of outside states are brought back. What a sink
 // that is at least once was sent can't be known, nor taken back.
 func (x *Executor) Abandon(ctx context.Context) error {

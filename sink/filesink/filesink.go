@@ -391,7 +391,7 @@ type measured struct {
 
 func (m *measured) Write(b []byte) (int, error) {
 	n, err := m.w.Write(b)
-	m.sum.Write(b[:n]) //nolint:errcheck // hashes don't fail
+	m.sum.Write(b[:n])
 	m.bytes += int64(n)
 	return n, err
 }

@@ -42,7 +42,7 @@ func Check(ctx context.Context, cfg Config) []doctor.Finding {
 	if err != nil {
 		return fail(cfg.unanswered(http.MethodHead, err))
 	}
-	defer resp.Body.Close() //nolint:errcheck // it has none
+	defer resp.Body.Close()
 	f := doctor.Finding{Subject: subject, Text: fmt.Sprintf("%s can be reached; records are sent there at least once", cfg.place())}
 	switch s := resp.StatusCode; {
 	case s == http.StatusUnauthorized, s == http.StatusForbidden, s == http.StatusProxyAuthRequired:

@@ -148,7 +148,7 @@ func (s *sender) request(ctx context.Context, header http.Header, body []byte) *
 	if err != nil {
 		return s.cfg.unanswered(s.cfg.Method, err)
 	}
-	defer resp.Body.Close() //nolint:errcheck // the answer is known
+	defer resp.Body.Close()
 	text, err := io.ReadAll(io.LimitReader(resp.Body, readBytes))
 	if resp.StatusCode >= 200 && resp.StatusCode < 300 {
 		return nil // it has taken the request, whatever became of the rest of its answer

@@ -65,7 +65,7 @@ func (s Store) keyOf(pipeline, name string) string {
 }
 
 // Describe names the place. It contacts nobody.
-func (s Store) Describe(schema state.Schema) (string, error) {
+func (s Store) Describe(_ state.Schema) (string, error) {
 	if _, err := redisdb.Open(s.url, s.file); err != nil {
 		return "", err
 	}
