@@ -65,7 +65,9 @@ type Handle struct {
 	mirrors []txstate.Mirror
 	left    []MirrorFailures // of the terms before
 	drained bool
-	drain   chan struct{} // closed by Drain
+	drain   chan struct{} // closed by Drain, and when a bounded run has got where it was to go
+	told    bool
+	hurry   chan struct{} // closed by Drain alone
 	opening error         // what keeps the sources from being opened
 	since   time.Time     // of opening
 	ended   time.Time     // zero until the run has ended
@@ -98,7 +100,7 @@ func Start(ctx context.Context, p *Pipeline, o Options) (*Handle, error) {
 	h := &Handle{
 		o: o, plan: pl, memory: exec.NewBudget(cmp.Or(pl.Memory, o.MemoryLimit), o.CacheBytes, pl.Batch.MaxBytes), dir: filepath.Join(o.DataDir, pl.Name),
 		log:  o.Logger.With("pipeline", pl.Name),
-		done: make(chan struct{}), drain: make(chan struct{}), moved: make(chan struct{}), began: time.Now(),
+		done: make(chan struct{}), drain: make(chan struct{}), hurry: make(chan struct{}), moved: make(chan struct{}), began: time.Now(),
 	}
 	if h.saver, err = newSaver(h); err != nil {
 		return nil, err
@@ -219,6 +221,15 @@ func (h *Handle) advance(txid batch.Txid) {
 func (h *Handle) Drain() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if !h.told {
+		h.told = true
+		close(h.hurry)
+	}
+	h.endBatches()
+}
+
+// endBatches lets no further batch begin. REQUIRES: h.mu is held.
+func (h *Handle) endBatches() {
 	if !h.drained {
 		h.drained = true
 		close(h.drain)
@@ -386,7 +397,8 @@ func (h *Handle) term(ctx context.Context, lease txstate.Lease) (err error) {
 	h.log.Info("running", "txid", uint64(snap.Txid), "epoch", uint64(snap.Epoch), "data", h.dir)
 	savepoint.SweepCopies(h.dir)
 	defer h.keepLedger(work)() // before the store is closed
-	defer h.saver.start(work)()
+	stopSaving := h.saver.start(work, h.hurry)
+	defer func() { stopSaving(h.o.UntilCaughtUp && err == nil && h.abandoned() == nil) }()
 	ran := make(chan struct{})
 	defer close(ran)
 	go h.watchDrain(ran, r)
@@ -637,7 +649,9 @@ func (h *Handle) reached(x *exec.Executor) {
 	targets := h.targets
 	h.mu.Unlock()
 	if targets != nil && x.Reached(targets) {
-		h.Drain()
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.endBatches()
 	}
 }
 

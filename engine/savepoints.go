@@ -112,25 +112,33 @@ func newSaver(h *Handle) (*saver, error) {
 	return s, bucket.Check(s.To)
 }
 
-// start begins to make savepoints, and returns what ends that.
-func (s *saver) start(ctx context.Context) (stop func()) {
+// start begins to make savepoints, and returns what ends that. With finish, the one that is under way or due is made first, unless
+// hurry is closed.
+func (s *saver) start(ctx context.Context, hurry <-chan struct{}) (stop func(finish bool)) {
 	if s == nil {
-		return func() {}
+		return func(bool) {}
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	ended := make(chan struct{})
+	last, ended := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(ended)
-		s.run(ctx)
+		s.run(ctx, last)
 	}()
-	return func() {
+	return func(finish bool) {
+		if finish {
+			close(last)
+			select {
+			case <-ended:
+			case <-hurry:
+			}
+		}
 		cancel()
 		<-ended
 	}
 }
 
-// run makes savepoints until ctx ends. Nothing that goes wrong here stops a batch.
-func (s *saver) run(ctx context.Context) {
+// run makes savepoints until ctx ends, or a last one, if it is due, once last is closed. Nothing that goes wrong here stops a batch.
+func (s *saver) run(ctx context.Context, last <-chan struct{}) {
 	whole, err := filepath.Abs(s.dir)
 	if err == nil {
 		s.dir = whole
@@ -145,6 +153,13 @@ func (s *saver) run(ctx context.Context) {
 		t := time.NewTimer(s.turn(ctx))
 		select {
 		case <-t.C:
+		case <-last:
+			t.Stop()
+			if ctx.Err() == nil {
+				s.next = s.last.Created.Add(s.Every) // it may have been put off as nothing had committed
+				s.turn(ctx)
+			}
+			return
 		case <-ctx.Done():
 			t.Stop()
 			return
@@ -211,6 +226,9 @@ func (s *saver) due(ctx context.Context) error {
 	}
 	info, err := s.place.Scheduled(ctx, s.dir, at, s.checkpoint)
 	if err != nil {
+		if ctx.Err() != nil {
+			s.log.Warn("a savepoint is abandoned, as the run ends: the next run makes it", "place", s.where(), "txid", uint64(txid))
+		}
 		return err
 	}
 	took := s.now().Sub(now)

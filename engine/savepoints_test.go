@@ -286,3 +286,29 @@ func TestSavepointsOfTwo(t *testing.T) {
 	}
 	mine.holds(4, 5)
 }
+
+// TestSavepointAtTheEnd: the one that is due is made, unless the end is asked for; then the log says so.
+func TestSavepointAtTheEnd(t *testing.T) {
+	t.Parallel()
+	s := newSavings(t)
+	s.at(time.Now(), time.Hour) // put off, as nothing has committed
+	s.commit(1)
+	s.start(t.Context(), nil)(true)
+	s.holds(1)
+
+	s.commit(2)
+	var log strings.Builder
+	hurry := make(chan struct{})
+	s.log = hclog.New(&hclog.LoggerOptions{Output: &log})
+	s.now = func() time.Time { return time.Now().Add(2 * time.Hour) }
+	s.checkpoint = func(ctx context.Context, _ string) error {
+		close(hurry)
+		<-ctx.Done()
+		return ctx.Err()
+	}
+	s.start(t.Context(), hurry)(true)
+	s.holds(1)
+	if !strings.Contains(log.String(), "a savepoint is abandoned") {
+		t.Errorf("the log: %s", &log)
+	}
+}
