@@ -323,6 +323,26 @@ func Exact(cells []byte) bool {
 	return true
 }
 
+// Reorder appends a row's cells to dst in another order: order[i] is the cell that comes to stand at i.
+func Reorder(dst, cells []byte, order []int) ([]byte, error) {
+	each := make([][]byte, 0, len(order))
+	for len(cells) > 0 {
+		t := tag(cells[0])
+		rest, err := skip(t, cells[1:])
+		if err != nil {
+			return dst, cellError(nil, len(each), t, err)
+		}
+		each, cells = append(each, cells[:len(cells)-len(rest)]), rest
+	}
+	if len(each) != len(order) {
+		return dst, fmt.Errorf("%d aggregates make %d columns, which can't be moved one by one: rebuild the state", len(each), len(order))
+	}
+	for _, i := range order {
+		dst = append(dst, each[i]...)
+	}
+	return dst, nil
+}
+
 // skip returns what follows a payload.
 func skip(t tag, b []byte) (rest []byte, err error) {
 	switch t {

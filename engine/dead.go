@@ -138,6 +138,7 @@ func (p *Pipeline) planDead(pl *plan.Plan) {
 	}
 	t := d.target
 	d.sink = addSink(p, plan.DeadLettersSink, t)
+	p.defineFlow(nil, "dead letters", t.Describe())
 	p.text = append(p.text, fmt.Sprintf("dead letters: %s, %s", t.Describe(), d.limit.Definition()))
 	pl.Lines = append(slices.Clip(pl.Lines), fmt.Sprintf("dead letters: %s; at most %s", t.Describe(), d.limit))
 	pl.Dead = &plan.DeadLetters{Limit: d.limit, Encode: func(l *deadletter.Letter, r *sink.Record) (err error) {

@@ -13,8 +13,9 @@ import (
 type trail struct {
 	source *sourceDef // where it begins; nil behind an operator
 	from   []*trail
-	step   *string // of the operator, which may be named later
-	table  string  // that the operator looks up
+	step   *string       // of the operator, which may be named later
+	table  string        // that the operator looks up
+	join   *state.Schema // of the state in which the operator has values wait
 }
 
 // behind is the trail of an operator's stream.
@@ -53,18 +54,38 @@ func (t *trail) ways() (ways []plan.Way, tables []string) {
 	return ways, tables
 }
 
+// joins are the states in which values wait on the trail.
+func (t *trail) joins() (names []string) {
+	if t == nil {
+		return nil
+	}
+	for _, f := range t.from {
+		names = append(names, f.joins()...)
+	}
+	if t.join != nil {
+		names = append(names, t.join.Name)
+	}
+	return names
+}
+
+// defineFlow notes a sink, or an operator's name, at the end of a trail.
+func (p *Pipeline) defineFlow(t *trail, name, text string) {
+	ways, _ := t.ways()
+	p.flows = append(p.flows, plan.Flow{Name: name, Text: text, Sources: plan.SourcesOf(ways)})
+}
+
 // define notes how a state comes about.
 func (p *Pipeline) define(t *trail, name string, last ...string) {
 	ways, tables := t.ways()
 	for i := range ways {
 		ways[i].Steps = append(slices.Clip(ways[i].Steps), last...)
 	}
-	p.defined = append(p.defined, plan.StateDefinition{Schema: state.Schema{Name: name}, Ways: ways, Tables: tables})
+	p.defined = append(p.defined, plan.StateDefinition{Schema: state.Schema{Name: name}, Ways: ways, Tables: tables, Joins: t.joins()})
 }
 
 // definition describes the pipeline by its parts.
 func (p *Pipeline) definition() *plan.Definition {
-	d := &plan.Definition{States: p.defined, Tables: p.tables}
+	d := &plan.Definition{States: p.defined, Tables: p.tables, Flows: p.flows}
 	for _, s := range p.sources {
 		part := plan.Part{Name: s.plan.ID, Settings: []plan.Setting{
 			{Name: "input", Value: s.desc, Items: s.inputs},

@@ -4,11 +4,13 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/sink/sinktest"
 )
 
 func TestDefinitionFollowsEachStateToItsSources(t *testing.T) {
@@ -52,5 +54,24 @@ func TestReservedName(t *testing.T) {
 		if _, err := engine.New(name).Plan(); err == nil || !strings.Contains(err.Error(), "holds the pipelines' savepoints") {
 			t.Errorf("a pipeline named %s: %v", name, err)
 		}
+	}
+}
+
+func TestDefinitionNamesJoinsAndSinks(t *testing.T) {
+	p := engine.New("test")
+	same := func(s string) string { return s }
+	timed := func(name string) engine.Stream[string] {
+		return engine.From(p, name, nowhere{}, codec.String()).EventTime(func(string) time.Time { return time.Time{} }, 0)
+	}
+	alone := engine.AntiJoin(timed("a"), timed("b"), time.Hour, same, same).Name("alone")
+	engine.Aggregate(engine.GroupBy(alone, same), "counts", agg.Count[string]("n"))
+	engine.To(alone, "out", upper{m: &sinktest.Memory{}})
+	pl, err := p.Plan()
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := pl.Definition
+	if !reflect.DeepEqual(d.States[1].Joins, []string{d.States[0].Schema.Name}) || len(d.Flows) != 2 || !reflect.DeepEqual(d.Flows[1].Sources, []string{"a", "b"}) {
+		t.Errorf("got %+v", d)
 	}
 }

@@ -105,6 +105,8 @@ func joinWithin[K comparable, A, B, R any](j intervalJoin[A, B, R], a Stream[A],
 	}
 	defined := len(p.defined)
 	p.define(out.trail, "", "within "+within.String())
+	p.defined[defined].Joins = nil // a join owns none of those before it
+	out.trail.join = &e.State.Schema
 	out.n.renamed = func() {
 		was, name := e.State.Schema.Name, joinState(out.n.step)
 		delete(p.states, was)

@@ -40,6 +40,7 @@ func (s Stream[T]) Name(name string) Stream[T] {
 		t.step = &kind
 	}
 	n.step = name
+	p.defineFlow(s.trail, "operator "+name, s.way())
 	if n.stage != nil {
 		n.stage.Name = name
 	}

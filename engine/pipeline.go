@@ -41,6 +41,7 @@ type Pipeline struct {
 	text   []string
 	// What the plan's definition is made of.
 	defined    []plan.StateDefinition
+	flows      []plan.Flow
 	tables     []plan.Part
 	onBad      plan.OnBad
 	policies   []stepPolicy

@@ -40,6 +40,7 @@ func To[T any](s Stream[T], name string, target Target[T]) {
 		}
 	}
 	def := addSink(p, name, target)
+	p.defineFlow(s.trail, "sink "+name, target.Describe()+" from "+s.way())
 	p.describe("sink %s: %s, from %s", name, def.plan.Describe, s.way())
 	step := "sink " + name
 	s.to(func(b *builder) push[T] {

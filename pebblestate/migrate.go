@@ -25,6 +25,8 @@ type Migration struct {
 	Rename, Sources map[string]string
 	// Schemas are those of states that change, by their new names.
 	Schemas []state.Schema
+	// Positions replace those of their partitions, by the new names of their sources.
+	Positions []txstate.SavedPosition
 }
 
 // Migrate applies m. What isn't there to be dropped or renamed is passed over. It panics if m.Entry's txid doesn't follow the
@@ -49,6 +51,11 @@ func (db *DB) Migrate(ctx context.Context, m Migration) error {
 	}
 	if err := w.migratePositions(ctx, m.Sources, current); err != nil {
 		return err
+	}
+	for i := range m.Positions {
+		if err := w.set(positionKey(m.Positions[i].Partition), appendPosition(nil, &m.Positions[i])); err != nil {
+			return err
+		}
 	}
 	last := committed{txid: m.Entry.Txid, chain: m.Entry.Chain, time: m.Entry.Time}
 	if err := w.set(keyCommitted, last.append(nil)); err != nil {

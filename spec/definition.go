@@ -8,7 +8,7 @@ import (
 
 // definition describes the pipeline by its parts: what text says as a whole.
 func (p *Pipeline) definition() *plan.Definition {
-	d := &plan.Definition{}
+	d := &plan.Definition{Flows: p.flows()}
 	for i, s := range p.c.sources {
 		part := plan.Part{Name: s.decl.name, Settings: []plan.Setting{
 			{Name: "input", Value: p.connectors[i].describe, Items: p.connectors[i].inputs},
@@ -43,7 +43,10 @@ func (p *Pipeline) definition() *plan.Definition {
 		}
 		def := plan.StateDefinition{Schema: o.schema, Ways: p.m.ways(o.stream)}
 		for _, s := range p.m.upstream(o.stream) {
-			for _, st := range s.steps {
+			for i, st := range s.steps {
+				if st.op == "join" && st.n.get("within") != nil {
+					def.Joins = append(def.Joins, s.joinState(i))
+				}
 				if st.op == "lookup" && p.m.looksIn(st) == nil {
 					def.Tables = append(def.Tables, st.n.get("state").text)
 				}
@@ -56,6 +59,21 @@ func (p *Pipeline) definition() *plan.Definition {
 		}
 	}
 	return d
+}
+
+// flows describes the streams and sinks.
+func (p *Pipeline) flows() []plan.Flow {
+	var all []plan.Flow
+	for _, s := range p.m.streams {
+		all = append(all, plan.Flow{Name: "stream " + s.name, Text: s.text(), Sources: plan.SourcesOf(p.m.ways(s))})
+	}
+	for i, s := range p.m.sinks {
+		all = append(all, plan.Flow{Name: "sink " + s.name, Text: s.text(p.c.targets[i].describe)})
+	}
+	if p.m.dead != nil {
+		all = append(all, plan.Flow{Name: "dead letters", Text: p.c.dead.describe})
+	}
+	return all
 }
 
 // upstream lists a stream and those before it.

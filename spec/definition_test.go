@@ -100,6 +100,22 @@ streams:
     }
    ]
   }
+ ],
+ "flows": [
+  {
+   "name": "stream counts",
+   "text": "stream counts from words\n  filter value != \"x\"\n  group_by value\n  aggregate n = count() in state counts\n",
+   "sources": [
+    "lines"
+   ]
+  },
+  {
+   "name": "stream words",
+   "text": "stream words from lines\n  filter len(value) \u003e 1\n",
+   "sources": [
+    "lines"
+   ]
+  }
  ]
 }`
 	if string(got) != want {

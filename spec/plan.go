@@ -375,16 +375,23 @@ func (p *Pipeline) text() string {
 		fmt.Fprintf(&b, "function %s, %s\n", f, f.Purity())
 	}
 	for _, s := range p.m.streams {
-		fmt.Fprintf(&b, "stream %s from %s\n", s.name, strings.Join(slices.Sorted(slices.Values((&node{list: s.from}).texts())), ", "))
-		for _, st := range s.steps {
-			fmt.Fprintf(&b, "  %s\n", st.text(s))
-		}
+		b.WriteString(s.text())
 	}
 	for i, s := range p.m.sinks {
 		fmt.Fprintf(&b, "sink %s: %s\n", s.name, s.text(p.c.targets[i].describe))
 	}
 	if d := p.m.dead; d != nil {
 		fmt.Fprintf(&b, "dead letters: %s, %s\n", p.c.dead.describe, d.limit.Definition())
+	}
+	return b.String()
+}
+
+// text writes a stream, a line for each step.
+func (s *streamDecl) text() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "stream %s from %s\n", s.name, strings.Join(slices.Sorted(slices.Values((&node{list: s.from}).texts())), ", "))
+	for _, st := range s.steps {
+		fmt.Fprintf(&b, "  %s\n", st.text(s))
 	}
 	return b.String()
 }

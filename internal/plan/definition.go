@@ -13,7 +13,16 @@ import (
 type Definition struct {
 	Sources []Part            `json:"sources"` // by name
 	Tables  []Part            `json:"tables,omitempty"`
-	States  []StateDefinition `json:"states"` // by name, without the engine's own
+	States  []StateDefinition `json:"states"`          // by name, without the engine's own
+	Flows   []Flow            `json:"flows,omitempty"` // by name
+}
+
+// Flow is a stream or a sink. What is kept goes on whatever becomes of it, but batches come out otherwise: the ledger has the digests
+// of sinks, and a stream's name is in what it turns away and seeds its random numbers.
+type Flow struct {
+	Name    string   `json:"name"` // with its kind: "sink out"
+	Text    string   `json:"text"`
+	Sources []string `json:"sources,omitempty"` // that feed it; none: any may
 }
 
 // Part is a source, or a static table.
@@ -37,12 +46,30 @@ type StateDefinition struct {
 	Schema state.Schema `json:"schema"`
 	Ways   []Way        `json:"ways,omitempty"` // by source
 	Tables []string     `json:"tables,omitempty"`
+	// Joins are the states in which rows wait on their way to this one, in an order that doesn't depend on their names.
+	Joins []string `json:"joins,omitempty"`
 }
+
+// Behind a state's name, these name the states that hold its open windows and its times of expiry.
+const (
+	OpenSuffix = ".open"
+	TTLSuffix  = ".ttl"
+)
 
 // Way is one chain of steps from a source to a state.
 type Way struct {
 	Source string   `json:"source"`
 	Steps  []string `json:"steps"`
+}
+
+// SourcesOf lists the sources at which ways begin, in order.
+func SourcesOf(ways []Way) []string {
+	var all []string
+	for _, w := range ways {
+		all = append(all, w.Source)
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
 }
 
 // Define completes what the plan's author has said of its parts: every source, and every state with one of the schemas, is
@@ -61,6 +88,7 @@ func (p *Plan) Define(schemas []state.Schema) Definition {
 	byName := func(a, b Part) int { return strings.Compare(a.Name, b.Name) }
 	slices.SortFunc(d.Sources, byName)
 	slices.SortFunc(d.Tables, byName)
+	d.Flows = slices.SortedFunc(slices.Values(d.Flows), func(a, b Flow) int { return strings.Compare(a.Name, b.Name) })
 	described := d.States
 	d.States = nil
 	for _, s := range schemas {

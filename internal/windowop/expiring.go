@@ -65,7 +65,7 @@ func (l *LatestTimes) Note(n int, at int64) {
 func AppendTimed(dst []byte, time int64) []byte { return binary.AppendVarint(dst, time) }
 
 // TTLName is the name of the state in which an Expiring keeps when the rows of another expire.
-func TTLName(rows string) string { return rows + ".ttl" }
+func TTLName(rows string) string { return rows + plan.TTLSuffix }
 
 // ExpiringSchema is the state that an Expiring keeps beside one of rows.
 func ExpiringSchema(rows state.Schema) state.Schema {

@@ -12,6 +12,7 @@ import (
 	"errors"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/state"
 )
@@ -193,7 +194,7 @@ func (r *reader) bytes() []byte {
 // The schemas of an operator's two states: what it keeps for a key, and the rows of windows, whose keys begin with start and end.
 
 // KeptName is the name of the state that an operator keeps beside the state of its rows.
-func KeptName(rows string) string { return rows + ".open" }
+func KeptName(rows string) string { return rows + plan.OpenSuffix }
 
 func schemas(rows, typ string, key, values []state.Column) (kept, out state.Schema) {
 	kept = state.Schema{Name: KeptName(rows), Kind: "opaque", Key: key}
