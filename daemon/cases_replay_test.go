@@ -74,6 +74,10 @@ func deletedRecords(t *testing.T, b *brokers) {
 	b.deleteBelow("t", 2)
 	j.unreplayable("lines/t-0", "[0,6)")
 	j.holds("counts", "a,4", "b,2")
+	if code, _, said := j.command("migrate", "--rebuild", "counts", "--from-input"); code != 0 || !strings.Contains(said, "lines/t-0 begins at offset 2") {
+		t.Fatalf("exit %d\n%s", code, said)
+	}
+	j.holds("counts", "a,3", "b,1")
 }
 
 func TestReplayOfDeletedRecords(t *testing.T) {

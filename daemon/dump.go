@@ -189,9 +189,11 @@ func (a *app) dump(ctx context.Context, t *target, f *replayFlags) error {
 			return err
 		} else if !kept && o.To > 1 {
 			o.Dir, o.Scratch = filepath.Join(p.tmp, "dump"), true
-			if o.Base, err = p.base(ctx, o.To-1, o.Dir); err != nil {
+			base, err := p.base(ctx, o.To-1, o.Dir)
+			if err != nil {
 				return err
 			}
+			o.Base = base > 0
 		}
 		from, err := replay.Writes(ctx, t.pipeline, o, d.write)
 		if err != nil {

@@ -35,7 +35,7 @@ func (f *ledgerFilter) set() bool { return f.offset != "" || f.since != "" || f.
 func (f *ledgerFilter) add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.offset, "offset", "", "only the batch that took this record: TOPIC-PARTITION:OFFSET")
 	cmd.Flags().StringVar(&f.since, "since", "", "only batches that committed at this time or later (RFC 3339)")
-	cmd.Flags().StringVar(&f.until, "until", "", "only batches that committed before this time (RFC 3339)")
+	cmd.Flags().StringVar(&f.until, "until", "", "only batches that committed at this time or before (RFC 3339)")
 }
 
 // check reads what was given.
@@ -52,6 +52,9 @@ func (f *ledgerFilter) check() error {
 			return usagef("%s %q isn't a time such as 2026-12-01T10:00:00Z", b.flag, b.text)
 		}
 		*b.to = at
+	}
+	if f.until != "" {
+		f.end = lastMoment(f.until, f.end)
 	}
 	if f.offset == "" {
 		return nil
@@ -74,6 +77,15 @@ func (f *ledgerFilter) check() error {
 	return nil
 }
 
+// lastMoment is the end of what a time, written as text, stands for: one without a fraction, as the ledger's table prints them, is
+// all of its second.
+func lastMoment(text string, at time.Time) time.Time {
+	if strings.ContainsAny(text, ".,") {
+		return at
+	}
+	return at.Add(time.Second - 1)
+}
+
 // takes tells whether an entry is wanted.
 func (f *ledgerFilter) takes(e *server.LedgerEntry) bool {
 	for i := range e.Ranges {
@@ -84,7 +96,7 @@ func (f *ledgerFilter) takes(e *server.LedgerEntry) bool {
 			f.next = r.End
 		}
 	}
-	if !f.begin.IsZero() && e.Committed.Before(f.begin) || !f.end.IsZero() && !e.Committed.Before(f.end) {
+	if !f.begin.IsZero() && e.Committed.Before(f.begin) || !f.end.IsZero() && e.Committed.After(f.end) {
 		return false
 	}
 	if f.topic == "" {

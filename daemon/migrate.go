@@ -31,6 +31,7 @@ import (
 type migrateFlags struct {
 	data, format            string
 	dryRun, accept          bool
+	fromInput               bool
 	rename                  []string
 	rebuild, backfill, drop []string
 }
@@ -67,6 +68,7 @@ func (a *app) migrateCommand() *cobra.Command {
 	cmd.Flags().StringSliceVar(&f.rename, "rename", nil, "OLD=NEW: a state or source has another name by now (state:OLD=NEW or source:OLD=NEW where both do)")
 	cmd.Flags().StringSliceVar(&f.rebuild, "rebuild", nil, "make a kept state anew from the recorded batches (all: every state)")
 	cmd.Flags().StringSliceVar(&f.backfill, "backfill", nil, "fill a new state from the recorded batches")
+	cmd.Flags().BoolVar(&f.fromInput, "from-input", false, "rebuild and backfill from what the sources still hold, where the ledger or the input doesn't reach back")
 	cmd.Flags().StringSliceVar(&f.drop, "drop", nil, "remove a state that the pipeline doesn't keep any more, with its rows")
 	return cmd
 }
@@ -76,7 +78,7 @@ const everyState = "all"
 
 // decisions are what the flags say, of the two definitions.
 func (f *migrateFlags) decisions(was, is plan.Definition, stored []state.Schema) (change.Decisions, error) {
-	d := change.Decisions{Accept: f.accept, Rename: map[string]string{}, Sources: map[string]string{}, Backfill: f.backfill, Drop: f.drop}
+	d := change.Decisions{Accept: f.accept, Rename: map[string]string{}, Sources: map[string]string{}, Backfill: f.backfill, Drop: f.drop, FromInput: f.fromInput}
 	for _, name := range f.rebuild {
 		if name == everyState {
 			d.RebuildAll = true
@@ -117,6 +119,9 @@ func (f *migrateFlags) decisions(was, is plan.Definition, stored []state.Schema)
 
 // migrate compares, and does what the flags say.
 func (a *app) migrate(ctx context.Context, t *target, f *migrateFlags) error {
+	if f.fromInput && len(f.rebuild)+len(f.backfill) == 0 {
+		return usagef("--from-input is for --rebuild and --backfill")
+	}
 	if f.dryRun {
 		return withStore(ctx, t.dir, func(db *pebblestate.DB) error {
 			r, err := resolve(ctx, t, db, f)
@@ -138,6 +143,9 @@ func (a *app) migrate(ctx context.Context, t *target, f *migrateFlags) error {
 	}
 	if !pebblestate.Exists(t.dir) {
 		return usagef("%s holds no data: the pipeline hasn't run with this --data", t.dir)
+	}
+	if err := t.followLink(); err != nil {
+		return err
 	}
 	lock, err := pebblestate.LockDir(ctx, t.dir)
 	if err != nil {
@@ -211,7 +219,7 @@ func (a *app) migrateLocked(ctx context.Context, t *target, lock *pebblestate.Lo
 	if err := os.RemoveAll(tmp); err != nil {
 		return err
 	}
-	if err := a.migrateCopy(ctx, t, db, tmp, r, did); err != nil {
+	if err := a.migrateCopy(ctx, t, db, tmp, r, did, f.fromInput); err != nil {
 		return errors.Join(err, os.RemoveAll(tmp))
 	}
 	closed = true
@@ -251,14 +259,14 @@ func doing(r *change.Resolution) []string {
 }
 
 // migrateCopy makes a migrated copy of db in dir.
-func (a *app) migrateCopy(ctx context.Context, t *target, db *pebblestate.DB, dir string, r *change.Resolution, did []string) (err error) {
+func (a *app) migrateCopy(ctx context.Context, t *target, db *pebblestate.DB, dir string, r *change.Resolution, did []string, fromInput bool) (err error) {
 	pl, err := t.pipeline.Plan()
 	if err != nil {
 		return err
 	}
 	now := time.Now()
 	m := exec.Migration{
-		Plan: exec.PlanFor(xxhash.Sum64String(pl.Text), exec.DefinitionOf(pl)), Did: did, Schemas: r.Schemas,
+		Plan: exec.PlanFor(xxhash.Sum64String(pl.Text), exec.DefinitionOf(pl)), Did: did, Schemas: r.Schemas, Retimed: r.Retimed,
 		Rename: map[string]string{}, Sources: map[string]string{}, Build: engine.Build(), Now: now,
 	}
 	for _, s := range r.Steps {
@@ -267,12 +275,20 @@ func (a *app) migrateCopy(ctx context.Context, t *target, db *pebblestate.DB, di
 			m.Rename[s.Old] = s.Name
 		case change.ActionRenameSource:
 			m.Sources[s.Old] = s.Name
+		case change.ActionAccept:
+			for _, schema := range exec.SchemasOf(pl) {
+				if schema.Name == s.Name && s.Difference.Order != nil {
+					m.Reorder = append(m.Reorder, exec.Reordered{Schema: schema, Order: s.Difference.Order})
+				}
+			}
 		case change.ActionDrop:
 			m.Drop = append(m.Drop, s.Name)
 		}
 	}
 	if len(r.Refill) > 0 {
-		from, done, err := a.refill(ctx, t, db, m.Sources)
+		from, done, err := a.refill(ctx, t, db, replay.Refilling{
+			Sources: m.Sources, States: m.Rename, Drop: m.Drop, FromInput: fromInput, Note: func(text string) { fmt.Fprintln(a.err, text) },
+		})
 		if err != nil {
 			return err
 		}
@@ -303,13 +319,14 @@ func (a *app) migrateCopy(ctx context.Context, t *target, db *pebblestate.DB, di
 }
 
 // refill runs the ledger with the changed pipeline, and opens what came of it. done gives that up.
-func (a *app) refill(ctx context.Context, t *target, db *pebblestate.DB, sources map[string]string) (from *pebblestate.DB, done func() error, err error) {
+func (a *app) refill(ctx context.Context, t *target, db *pebblestate.DB, how replay.Refilling) (from *pebblestate.DB, done func() error, err error) {
 	root, remove, err := scratch.Make("", "tridentd-migrate-")
 	if err != nil {
 		return nil, nil, err
 	}
-	seen := newReplayProgress(a.err)
-	err = replay.Refill(ctx, t.pipeline, replay.Options{Store: db, Dir: filepath.Join(root, "store"), MemoryLimit: t.boundMemory(), Committed: seen.committed}, sources)
+	o := replay.Options{Store: db, Dir: filepath.Join(root, "store"), MemoryLimit: t.boundMemory()}
+	seen := newReplayProgress(a.err, &o)
+	err = replay.Refill(ctx, t.pipeline, o, how)
 	seen.stop()
 	if err == nil {
 		from, err = pebblestate.Open(ctx, pebblestate.Options{Dir: filepath.Join(root, "store"), Pipeline: t.pipeline.Name(), ReadOnly: true})
@@ -317,6 +334,9 @@ func (a *app) refill(ctx context.Context, t *target, db *pebblestate.DB, sources
 	if err != nil {
 		if batch.CodeOf(err) == batch.CodeBadRecord {
 			err = fmt.Errorf("the recorded batches can't be run with the changed pipeline: %w", err)
+		}
+		if e, ok := errors.AsType[*batch.Error](err); ok && e.Code == batch.CodeUnreplayable && !how.FromInput {
+			e.Remedy += "; or --from-input reads what the sources still hold"
 		}
 		return nil, nil, errors.Join(err, remove())
 	}

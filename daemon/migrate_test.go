@@ -20,6 +20,10 @@ func migrationPipeline(batch int, parts ...string) string {
 		"totals": "    steps:\n      - group_by: [user]\n      - aggregate: {n: count(), sum: sum(amount)}\n",
 		"kept":   "    steps:\n      - filter: amount % 3 != 0\n      - group_by: [user]\n      - aggregate: {n: count(), mean: avg(amount)}\n",
 		"hourly": "    steps:\n      - window: {tumbling: 1h}\n      - group_by: [user]\n      - aggregate: {n: count(), most: max(amount)}\n",
+		"visits": "    steps:\n      - window: {session: 2h}\n      - group_by: [user]\n      - aggregate: {n: count()}\n",
+		"fives":  "    steps:\n      - window: {count: 5}\n      - group_by: [user]\n      - aggregate: {n: count()}\n",
+		"recent": "    steps:\n      - group_by: [amount]\n      - {aggregate: {n: count()}, ttl: 5h}\n",
+		"pairs":  "    steps:\n      - join: {with: orders, on: {user: user}, within: 1h, as: other}\n      - group_by: [user]\n      - aggregate: {n: count()}\n",
 	}
 	streams["by_hour"] = streams["hourly"]
 	s := fmt.Sprintf(`pipeline: orders
@@ -86,6 +90,7 @@ func appendOrders(t *testing.T, dir string, rng *rand.Rand, n int) {
 // A state that is filled from the recorded batches, wherever in the input that happens, is in the end the state of a pipeline
 // that had it from the start.
 func TestBackfilledIsAsFromTheStart(t *testing.T) {
+	all := []string{"totals", "kept", "hourly", "visits", "fives", "recent", "pairs"}
 	for seed := range uint64(4) {
 		rng := rand.New(rand.NewPCG(20261201, seed))
 		dir := t.TempDir()
@@ -96,13 +101,13 @@ func TestBackfilledIsAsFromTheStart(t *testing.T) {
 			appendOrders(t, dir, rng, rng.IntN(60))
 			run(moved, "totals")
 		}
-		writeFile(t, file, migrationPipeline(10, "totals", "kept", "hourly"))
-		command(t, 0, "migrate", file, "--data", moved, "--backfill", "kept,hourly")
+		writeFile(t, file, migrationPipeline(10, all...))
+		command(t, 0, "migrate", file, "--data", moved, "--backfill", strings.Join(all[1:], ","))
 		appendOrders(t, dir, rng, rng.IntN(60))
-		run(moved, "totals", "kept", "hourly")
+		run(moved, all...)
 		command(t, 0, "replay", file, "--data", moved, "--verify")
-		run(fresh, "totals", "kept", "hourly")
-		for _, state := range []string{"totals", "kept", "hourly"} {
+		run(fresh, all...)
+		for _, state := range append([]string{"recent.ttl"}, all...) {
 			got := command(t, 0, "query", file, state, "--data", moved, "--format", "csv")
 			if want := command(t, 0, "query", file, state, "--data", fresh, "--format", "csv"); got != want {
 				t.Errorf("seed %d, state %s: backfilled\n%s\nfrom the start\n%s", seed, state, got, want)

@@ -48,10 +48,16 @@ func newProgress(w io.Writer, name string, obs *observer) *progress {
 // draw makes the bar.
 func (p *progress) draw() {
 	p.tty = true
-	p.pool = mpb.New(mpb.WithOutput(p.w), mpb.WithAutoRefresh(), mpb.WithRefreshRate(redraw), mpb.WithWidth(32))
-	p.bar = p.pool.New(0, mpb.BarStyle().Lbound("").Filler("█").Tip("█").Padding("░").Rbound(""),
-		mpb.PrependDecorators(decor.Name(p.name+"  ")),
-		mpb.AppendDecorators(decor.Any(func(decor.Statistics) string { return "  " + p.figures() })),
+	p.pool, p.bar = newBar(p.w, p.name, p.figures)
+}
+
+// newBar draws a bar between a name and figures, until it is aborted.
+func newBar(w io.Writer, name string, figures func() string) (*mpb.Progress, *mpb.Bar) {
+	pool := mpb.New(mpb.WithOutput(w), mpb.WithAutoRefresh(), mpb.WithRefreshRate(redraw))
+	return pool, pool.New(0, mpb.BarStyle().Lbound("").Filler("█").Tip("█").Padding("░").Rbound(""),
+		mpb.BarWidth(32),
+		mpb.PrependDecorators(decor.Name(name+"  ")),
+		mpb.AppendDecorators(decor.Any(func(decor.Statistics) string { return "  " + figures() })),
 		mpb.BarRemoveOnComplete())
 }
 

@@ -1,11 +1,16 @@
 package daemon
 
 import (
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/tridentd/tridentd/replay"
+	"github.com/tridentd/tridentd/txstate"
 )
 
 // screen is what a terminal shows, in the order in which it came.
@@ -38,6 +43,22 @@ func TestLogsAfterTheBar(t *testing.T) {
 	for _, want := range []string{"while it runs", "stopped for good"} {
 		if !strings.Contains(term.String(), want) {
 			t.Errorf("the terminal doesn't show %q:\n%s", want, term.String())
+		}
+	}
+}
+
+func TestReplayBar(t *testing.T) {
+	var term screen
+	var o replay.Options
+	p := newReplayProgress(&term, &o)
+	p.tty = true
+	defer p.stop()
+	o.Begins(2)
+	o.Committed(&txstate.Entry{Counts: txstate.Counts{Read: 7}})
+	half := regexp.MustCompile(`█░+ +1 of 2 batches, 7 records`)
+	for deadline := time.Now().Add(time.Minute); !half.MatchString(term.String()); <-time.After(redraw) {
+		if time.Now().After(deadline) {
+			t.Fatalf("the terminal shows:\n%s", term.String())
 		}
 	}
 }

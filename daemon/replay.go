@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -71,7 +72,7 @@ func (a *app) replayCommand() *cobra.Command {
 	cmd.Flags().StringVar(&f.into, "into", "", "keep the replayed store: the directory below which the pipeline's data directory is made")
 	cmd.Flags().Uint64Var(&f.from, "from", 1, "first txid to compare; those before are run unseen")
 	cmd.Flags().Uint64Var(&f.to, "to", 0, "last txid (default: the last committed)")
-	cmd.Flags().BoolVar(&f.anyPlan, "any-plan", false, "run what another plan has made, too: the first difference is what the change of the pipeline alters")
+	cmd.Flags().BoolVar(&f.anyPlan, "any-plan", false, "run what another plan has made, too, back to the last migration: the first difference is what the change of the pipeline alters")
 	cmd.Flags().IntVar(&f.procs, "procs", 0, "how many partitions and shards are worked on at once (default: twice GOMAXPROCS); no result depends on it")
 	cmd.Flags().StringVar(&f.logLevel, "log-level", "warn", "trace, debug, info, warn or error")
 	return cmd
@@ -146,27 +147,13 @@ func (a *app) replayStore(ctx context.Context, t *target, db *pebblestate.DB, f 
 		o.Dir = filepath.Join(dir, "store")
 		defer func() { err = errors.Join(err, remove()) }()
 	}
-	seen := newReplayProgress(a.err)
-	o.Committed = seen.committed
+	seen := newReplayProgress(a.err, &o)
 	rep, err := replay.Verify(ctx, t.pipeline, o)
 	seen.stop()
 	if err != nil {
 		return replayError(err)
 	}
-	for _, c := range []*replay.PlanChange{rep.Since, rep.Behind} {
-		switch {
-		case c == nil:
-		case rep.From > rep.To:
-			fmt.Fprintf(a.err, "%s, and no batch has committed since\n", c)
-		default:
-			fmt.Fprintf(a.err, "%s: txids %d to %d are those of this pipeline\n", c, rep.From, rep.To)
-		}
-	}
-	if begun != "" {
-		fmt.Fprintf(a.err, "the replay began at savepoint %s\n", begun)
-	} else if rep.Since == nil && rep.From > max(batch.Txid(f.from), 1) {
-		fmt.Fprintf(a.err, "the ledger has been trimmed: the replay began behind txid %d, of which there is a base\n", rep.From-1)
-	}
+	a.tellStretch(&rep, f, begun)
 	if rep.Before != nil {
 		if f.into != "" {
 			return replayError(rep.Before)
@@ -190,6 +177,24 @@ func (a *app) replayStore(ctx context.Context, t *target, db *pebblestate.DB, f 
 	}
 	fmt.Fprintln(a.out, replayLine(rep))
 	return nil
+}
+
+// tellStretch says why a replay hasn't run all batches, if it hasn't. begun is the savepoint that it began at.
+func (a *app) tellStretch(rep *replay.Report, f *replayFlags, begun string) {
+	for _, c := range []*replay.PlanChange{rep.Since, rep.Behind} {
+		switch {
+		case c == nil:
+		case rep.From > rep.To:
+			fmt.Fprintf(a.err, "%s, and no batch has committed since\n", c)
+		default:
+			fmt.Fprintf(a.err, "%s: txids %d to %d are those of this pipeline\n", c, rep.From, rep.To)
+		}
+	}
+	if begun != "" {
+		fmt.Fprintf(a.err, "the replay began at savepoint %s\n", begun)
+	} else if rep.Since == nil && rep.From > max(batch.Txid(f.from), 1) {
+		fmt.Fprintf(a.err, "the ledger has been trimmed: the replay began behind txid %d, of which there is a base\n", rep.From-1)
+	}
 }
 
 // savepointFor is what restores a savepoint for a replay to begin at, from where t's pipeline has its savepoints. name tells which.
@@ -283,58 +288,61 @@ func replayLine(rep replay.Report) string {
 	return fmt.Sprintf("%s batches, %s records: %s equal (byte for byte), %s records/s", grouped(rep.Batches), grouped(rep.Records), what, grouped(rate))
 }
 
-// replayProgress tells how far a replay has come: in one line that is written over on a terminal, in a plain line now and then
-// otherwise.
+// replayProgress tells how far a replay has come: by a bar on a terminal, in a plain line now and then otherwise.
 type replayProgress struct {
-	w       io.Writer
-	tty     bool
-	batches atomic.Int64
-	records atomic.Int64
-	done    chan struct{}
-	ended   chan struct{}
+	w                       io.Writer
+	tty                     bool
+	total, batches, records atomic.Int64
+	done                    chan struct{}
+	shown                   sync.WaitGroup
 }
 
-func newReplayProgress(w io.Writer) *replayProgress {
-	p := &replayProgress{w: w, done: make(chan struct{}), ended: make(chan struct{})}
+// newReplayProgress follows the replay that is run with o.
+func newReplayProgress(w io.Writer, o *replay.Options) *replayProgress {
+	p := &replayProgress{w: w, done: make(chan struct{})}
 	if f, ok := w.(*os.File); ok {
 		p.tty = isatty.IsTerminal(f.Fd())
 	}
-	go p.follow()
+	o.Begins = func(batches int64) {
+		if batches > 0 && p.total.Add(batches) == batches { // a difference may have further batches run
+			p.shown.Go(p.follow)
+		}
+	}
+	o.Committed = func(e *txstate.Entry) {
+		p.batches.Add(1)
+		p.records.Add(e.Counts.Read)
+	}
 	return p
 }
 
-func (p *replayProgress) committed(e *txstate.Entry) {
-	p.batches.Add(1)
-	p.records.Add(e.Counts.Read)
+func (p *replayProgress) figures() string {
+	return fmt.Sprintf("%s of %s batches, %s records", grouped(p.batches.Load()), grouped(p.total.Load()), grouped(p.records.Load()))
 }
 
 func (p *replayProgress) follow() {
-	defer close(p.ended)
-	every := plainEvery
+	every, show := plainEvery, func() { fmt.Fprintln(p.w, "replayed", p.figures()) }
 	if p.tty {
-		every = redraw
+		pool, bar := newBar(p.w, "replay", p.figures)
+		defer pool.Wait()
+		defer bar.Abort(true)
+		every, show = redraw, func() {
+			bar.SetTotal(p.total.Load(), false)
+			bar.SetCurrent(p.batches.Load())
+		}
 	}
 	t := time.NewTicker(every)
 	defer t.Stop()
 	for {
 		select {
 		case <-p.done:
-			if p.tty {
-				fmt.Fprint(p.w, "\r\x1b[K")
-			}
 			return
 		case <-t.C:
-		}
-		line := fmt.Sprintf("replayed %s batches, %s records", grouped(p.batches.Load()), grouped(p.records.Load()))
-		if p.tty {
-			fmt.Fprint(p.w, "\r\x1b[K"+line)
-		} else {
-			fmt.Fprintln(p.w, line)
+			show()
 		}
 	}
 }
 
 func (p *replayProgress) stop() {
 	close(p.done)
-	<-p.ended
+	p.shown.Wait()
 }

@@ -29,10 +29,8 @@ func (a *app) untilDifferent(ctx context.Context, t *target, f *replayFlags) (er
 		return err
 	}
 	defer func() { err = errors.Join(err, remove()) }()
-	seen := newReplayProgress(a.err)
-	defer seen.stop()
 	o := a.replayOptions(t, f)
-	o.Dir, o.Scratch, o.Committed = filepath.Join(dir, "store"), true, seen.committed
+	o.Dir, o.Scratch = filepath.Join(dir, "store"), true
 	var total replay.Report
 	for {
 		live := committedLive(ctx, t.dir)
@@ -43,7 +41,13 @@ func (a *app) untilDifferent(ctx context.Context, t *target, f *replayFlags) (er
 			if !o.Base {
 				o.Savepoint = a.savepointFor(t, db, &begun)
 			}
+			seen := newReplayProgress(a.err, &o)
 			rep, err := replay.Verify(ctx, t.pipeline, o)
+			seen.stop()
+			if err == nil && !o.Base {
+				a.tellStretch(&rep, f, begun)
+			}
+			total.Behind = rep.Behind
 			if rep.Before != nil && total.Before == nil {
 				total.Before = rep.Before
 				fmt.Fprintf(a.err, "something before txid %d differs: %s\n", f.from, rep.Before)
@@ -58,6 +62,11 @@ func (a *app) untilDifferent(ctx context.Context, t *target, f *replayFlags) (er
 			return nil
 		case err != nil:
 			return replayError(err)
+		case total.Behind != nil:
+			fmt.Fprintln(a.out, replayLine(total))
+			return batch.NewError(batch.Permanent, batch.CodePlanChanged, "replay",
+				fmt.Errorf("the batches from txid %d on were made by another pipeline than this, and weren't compared", total.Behind.Txid),
+				"follow them with the pipeline that made them")
 		case live == nil:
 			fmt.Fprintln(a.out, replayLine(total))
 			return nil

@@ -44,14 +44,14 @@ func (a *app) savepointRestore() *cobra.Command {
 	cmd.Flags().BoolVar(&r.replace, "replace", false, "move the present data directory aside")
 	cmd.Flags().BoolVar(&r.other, "other-store", false, "restore a savepoint of another store of the pipeline than the one that is replaced")
 	cmd.Flags().BoolVar(&r.anySinks, "any-sinks", false, "restore it whatever the targets of the sinks hold: a run of it may be refused")
-	cmd.Flags().Uint64Var(&r.to, "to-txid", 0, "run the batches behind the savepoint again, up to this one")
+	cmd.Flags().Var(&r.to, "to-txid", "run the batches behind the savepoint again, up to this one")
 	timeoutFlag(cmd, &r.timeout)
 	return cmd
 }
 
 // restoring says how a savepoint is restored.
 type restoring struct {
-	to                       uint64 // 0: the savepoint's own txid
+	to                       txidFlag // not given: the savepoint's own txid
 	replace, other, anySinks bool
 	timeout                  time.Duration // of asking the sinks
 }
@@ -59,11 +59,14 @@ type restoring struct {
 // restore makes a savepoint the data directory of t. From its first look at what is there until that has been replaced nobody
 // else can open it.
 func (a *app) restore(ctx context.Context, t *target, place savepoint.Place, name string, r *restoring) (err error) {
-	to := batch.Txid(r.to)
+	to := r.to.txid
 
 	if client, err := server.Dial(t.dir); err == nil {
 		client.Close()
 		return usagef("a daemon works in %s: stop it first", t.dir)
+	}
+	if err := t.followLink(); err != nil {
+		return err
 	}
 	there, occupied := pebblestate.Exists(t.dir), false
 	if entries, err := os.ReadDir(t.dir); err == nil {
@@ -76,7 +79,7 @@ func (a *app) restore(ctx context.Context, t *target, place savepoint.Place, nam
 		return usagef("%s holds the pipeline's data: --replace moves it aside", t.dir)
 	case occupied && !r.replace:
 		return usagef("%s isn't empty, though it holds no store that can be opened: --replace moves it aside", t.dir)
-	case to != 0 && !there:
+	case r.to.given && !there:
 		return usagef("--to-txid %d needs the ledger behind the savepoint, and %s holds none", to, t.dir)
 	}
 	if err := movable(t.dir); err != nil {
@@ -104,8 +107,8 @@ func (a *app) restore(ctx context.Context, t *target, place savepoint.Place, nam
 		return errors.Join(err, os.RemoveAll(tmp))
 	}
 	at := info.Txid
-	if to != 0 {
-		if err := a.forward(ctx, t, lock, tmp, info.Txid, to); err != nil {
+	if r.to.given && (to > 0 || at > 0) {
+		if err := a.forward(ctx, t, lock, place, &info, tmp, to); err != nil {
 			return errors.Join(err, os.RemoveAll(tmp))
 		}
 		at = to
@@ -121,6 +124,31 @@ func (a *app) restore(ctx context.Context, t *target, place savepoint.Place, nam
 	}
 	fmt.Fprintf(a.err, "%s holds the pipeline as of txid %d\n", t.dir, at)
 	return nil
+}
+
+// followLink makes t's directory the one that it is a symbolic link to, be that there or not: what replaces it must lie on the disk
+// that the link was made for.
+func (t *target) followLink() error {
+	if _, err := os.Stat(t.dir); err != nil && !errors.Is(err, os.ErrNotExist) { // such as links in a circle
+		return err
+	}
+	for {
+		to, err := os.Readlink(t.dir)
+		if errors.Is(err, syscall.EINVAL) || errors.Is(err, os.ErrNotExist) { // it is no link
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		if !filepath.IsAbs(to) {
+			parent, err := filepath.EvalSymlinks(filepath.Dir(t.dir))
+			if err != nil {
+				return err
+			}
+			to = filepath.Join(parent, to)
+		}
+		t.dir = filepath.Clean(to)
+	}
 }
 
 // movable refuses a directory that can't be exchanged for another: one that a file system is mounted at.
@@ -233,9 +261,9 @@ func syncDir(dir string) error {
 }
 
 // forward runs the batches behind a restored store again, from the ledger of the present one.
-func (a *app) forward(ctx context.Context, t *target, lock *pebblestate.Lock, dir string, from, to batch.Txid) error {
-	if to < from {
-		return usagef("--to-txid %d lies before the savepoint, which is of txid %d: choose an older one", to, from)
+func (a *app) forward(ctx context.Context, t *target, lock *pebblestate.Lock, place savepoint.Place, from *savepoint.Info, dir string, to batch.Txid) error {
+	if to < from.Txid {
+		return usagef("--to-txid %d lies before the savepoint, which is of txid %d: choose an older one", to, from.Txid)
 	}
 	db, err := pebblestate.Open(ctx, pebblestate.Options{Dir: t.dir, Pipeline: t.pipeline.Name(), ReadOnly: true, Lock: lock})
 	if err != nil {
@@ -243,6 +271,17 @@ func (a *app) forward(ctx context.Context, t *target, lock *pebblestate.Lock, di
 	}
 	defer db.Close() //nolint:errcheck // nothing was written
 	_, err = replay.Verify(ctx, t.pipeline, replay.Options{Store: db, Dir: dir, Base: true, To: to, MemoryLimit: t.boundMemory()})
+	if batch.CodeOf(err) == batch.CodePlanChanged { // no replay leads across that, but a copy was kept there
+		if ours, herr := inHistory(ctx, db, from); !ours {
+			return savepointError(errors.Join(err, herr))
+		}
+		if err := os.RemoveAll(dir); err != nil {
+			return err
+		}
+		if err = (&past{target: t, place: place, db: db}).build(ctx, to, dir); err == nil {
+			fmt.Fprintf(a.err, "the pipeline has changed since savepoint %s: txid %d is made from the last copy of the store up to it\n", from.Name, to)
+		}
+	}
 	if _, ok := errors.AsType[*replay.Different](err); ok {
 		return &exitError{exitDifferent, err}
 	}
@@ -265,7 +304,7 @@ func (a *app) sinksAgree(ctx context.Context, t *target, lock *pebblestate.Lock,
 		s := &asked[i]
 		switch e, ok := errors.AsType[*batch.Error](s.Err); {
 		case s.Err == nil:
-		case ok && s.Refused() && !r.anySinks:
+		case ok && s.Refused() && !r.anySinks && s.State == "": // a table is brought back by --refill, as the error says
 			e.Pipeline, e.Remedy = t.pipeline.Name(), restoreRemedy(e, s.Progress.Txid, t, &was)
 			refused = append(refused, e)
 		case s.Refused():
@@ -283,7 +322,7 @@ func (t *target) askSinks(ctx context.Context, dir string, timeout time.Duration
 	if err != nil {
 		return nil, usage(err)
 	}
-	if len(pl.Sinks) == 0 {
+	if len(pl.Sinks)+len(pl.Outside) == 0 {
 		return nil, nil
 	}
 	db, err := pebblestate.Open(ctx, pebblestate.Options{Dir: dir, Pipeline: t.pipeline.Name(), ReadOnly: true})

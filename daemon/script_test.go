@@ -48,6 +48,8 @@ func TestScript(t *testing.T) {
 		UpdateScripts:       os.Getenv("TRIDENTD_UPDATE_SCRIPTS") == "1",
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"eventually": eventually,
+			"edit":       edit,
+			"capture":    capture,
 			"exit":       exitCommand,
 			"same-json":  sameJSON,
 			"sqlite":     sqlite,
@@ -80,6 +82,26 @@ func exitCommand(ts *testscript.TestScript, neg bool, args []string) {
 	if code != want {
 		ts.Fatalf("%s ended with %d, want %d", args[1], code, want)
 	}
+}
+
+// edit is the script command `edit FILE OLD NEW`: a text that the file must have is replaced, wherever it stands.
+func edit(ts *testscript.TestScript, neg bool, args []string) {
+	if neg || len(args) != 3 || !strings.Contains(ts.ReadFile(args[0]), args[1]) {
+		ts.Fatalf("usage: edit FILE OLD NEW, where FILE has OLD")
+	}
+	ts.Check(os.WriteFile(ts.MkAbs(args[0]), []byte(strings.ReplaceAll(ts.ReadFile(args[0]), args[1], args[2])), 0o600))
+}
+
+// capture is the script command `capture NAME PATTERN`: a variable is set to the first match in standard output.
+func capture(ts *testscript.TestScript, neg bool, args []string) {
+	if neg || len(args) != 2 {
+		ts.Fatalf("usage: capture NAME PATTERN")
+	}
+	found := regexp.MustCompile(args[1]).FindString(ts.ReadFile("stdout"))
+	if found == "" {
+		ts.Fatalf("no match for %s", args[1])
+	}
+	ts.Setenv(args[0], found)
 }
 
 // eventually is the script command `eventually PATTERN COMMAND ARGS…`: the command is run until it succeeds and its

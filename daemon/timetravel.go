@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -30,6 +31,7 @@ type past struct {
 	db     *pebblestate.DB // the store as it is
 	last   batch.Txid
 	tmp    string
+	notes  io.Writer
 }
 
 // inThePast passes what rebuilds earlier stores to f, and removes behind it what was built.
@@ -45,7 +47,7 @@ func (a *app) inThePast(ctx context.Context, t *target, f func(p *past) error) e
 			place = savepoint.At(t.localSavepoints(), t.pipeline.Name())
 		}
 		defer place.Close() //nolint:errcheck // it was only read
-		p := &past{target: t, place: place, db: db, last: snap.Txid}
+		p := &past{target: t, place: place, db: db, last: snap.Txid, notes: a.err}
 		tmp, remove, err := scratch.Make("", "tridentd-past-")
 		if err != nil {
 			return err
@@ -83,67 +85,85 @@ func (p *past) rebuild(ctx context.Context, txid batch.Txid) (*pebblestate.DB, e
 	if txid == 0 { // for a replay that is the last
 		return pebblestate.Open(ctx, pebblestate.Options{Dir: dir, Pipeline: p.target.pipeline.Name(), Shards: p.db.Shards(), CreateIfMissing: true})
 	}
-	base, err := p.base(ctx, txid, dir)
-	if err != nil {
-		return nil, err
-	}
-	_, err = replay.Verify(ctx, p.target.pipeline, replay.Options{Store: p.db, Dir: dir, Base: base, To: txid, MemoryLimit: p.target.boundMemory()})
-	if _, ok := errors.AsType[*replay.Different](err); ok {
-		return nil, &exitError{exitDifferent, err}
-	}
-	if err != nil {
-		return nil, queryError(err)
+	if err := p.build(ctx, txid, dir); err != nil && !p.trimmed(ctx, txid, dir) {
+		return nil, replayError(err)
 	}
 	return openAtRest(ctx, dir)
 }
 
-// base restores the latest base or savepoint up to txid that is of this store's history, if there is one. One that can't be
-// used isn't needed: an older one serves, or the first batch.
-func (p *past) base(ctx context.Context, txid batch.Txid, dir string) (bool, error) {
+// build makes the store as of txid in dir. A copy of just that txid needs neither the pipeline that made it nor its input.
+func (p *past) build(ctx context.Context, txid batch.Txid, dir string) error {
+	base, err := p.base(ctx, txid, dir)
+	if err != nil || base == txid {
+		return err
+	}
+	_, err = replay.Verify(ctx, p.target.pipeline, replay.Options{Store: p.db, Dir: dir, Base: base > 0, To: txid, MemoryLimit: p.target.boundMemory()})
+	return err
+}
+
+// trimmed restores the store's newest savepoint of just that txid, if there is one and the ledger doesn't reach back to it.
+func (p *past) trimmed(ctx context.Context, txid batch.Txid, dir string) bool {
+	id, err := p.db.Identity(ctx)
+	if first, _ := p.db.Ledger(); err != nil || txid >= first || os.RemoveAll(dir) != nil {
+		return false
+	}
 	all, _ := p.place.List(ctx)
-	slices.SortStableFunc(all, func(a, b savepoint.Info) int { return cmp.Compare(b.Txid, a.Txid) })
-	latest := slices.IndexFunc(all, func(i savepoint.Info) bool { return i.Txid <= txid })
+	for _, info := range slices.Backward(all) {
+		if info.Txid != txid || info.Identity != id {
+			continue
+		}
+		if _, err := p.place.Restore(ctx, info.Name, dir); err == nil {
+			fmt.Fprintf(p.notes, "txid %d is as savepoint %s has it: the ledger has been trimmed, and can't tell whether a restore has undone it since\n", txid, info.Name)
+			return true
+		}
+	}
+	return false
+}
+
+// base restores the latest base or savepoint up to txid that is of this store's history, and returns its txid; 0 if there is none.
+// One that can't be used isn't needed: an older one serves, or the first batch.
+func (p *past) base(ctx context.Context, txid batch.Txid, dir string) (batch.Txid, error) {
 	bases, err := p.db.Bases()
 	if err != nil {
-		return false, err
+		return 0, err
 	}
-	for _, b := range slices.Backward(bases) {
-		if b.Txid > txid || latest >= 0 && b.Txid < all[latest].Txid {
-			continue
-		}
-		if _, err := p.db.RestoreBase(ctx, b.Txid, dir); err == nil || ctx.Err() != nil {
-			return err == nil, err
+	var all []savepoint.Info // bases have no name, and go before savepoints of their txid as they are at hand
+	for _, b := range bases {
+		all = append(all, savepoint.Info{Txid: b.Txid})
+	}
+	saved, _ := p.place.List(ctx)
+	all = slices.DeleteFunc(append(all, saved...), func(i savepoint.Info) bool { return i.Txid > txid })
+	slices.SortStableFunc(all, func(a, b savepoint.Info) int { return cmp.Compare(b.Txid, a.Txid) })
+	for _, info := range all {
+		if info.Name != "" {
+			if ok, err := restoreOurs(ctx, p.db, p.place, &info, dir); ok || err != nil {
+				return info.Txid, err
+			}
+		} else if _, err := p.db.RestoreBase(ctx, info.Txid, dir); err == nil || ctx.Err() != nil {
+			return info.Txid, err
 		}
 		if err := os.RemoveAll(dir); err != nil {
-			return false, err
+			return 0, err
 		}
 	}
-	for i := range all {
-		if all[i].Txid > txid {
-			continue
-		}
-		ok, err := restoreOurs(ctx, p.db, p.place, &all[i], dir)
-		if ok || err != nil {
-			return ok, err
-		}
+	return 0, nil
+}
+
+// inHistory tells whether the ledger shows a savepoint to be of the store's own history.
+func inHistory(ctx context.Context, db *pebblestate.DB, info *savepoint.Info) (bool, error) {
+	if info.Txid == 0 {
+		return false, nil
+	}
+	for e, err := range db.Store().Entries(ctx, info.Txid, info.Txid) {
+		return err == nil && fmt.Sprintf("%016x", e.Chain) == info.Chain, err
 	}
 	return false, nil
 }
 
-// restoreOurs restores a savepoint in dir if it is of the store's own history, as the ledger tells, and whole.
+// restoreOurs restores a savepoint in dir if it is of the store's own history, and whole.
 func restoreOurs(ctx context.Context, db *pebblestate.DB, place savepoint.Place, info *savepoint.Info, dir string) (bool, error) {
-	if info.Txid == 0 {
-		return false, nil
-	}
-	ours := false
-	for e, err := range db.Store().Entries(ctx, info.Txid, info.Txid) {
-		if err != nil {
-			return false, err
-		}
-		ours = fmt.Sprintf("%016x", e.Chain) == info.Chain
-	}
-	if !ours {
-		return false, nil
+	if ours, err := inHistory(ctx, db, info); !ours {
+		return false, err
 	}
 	if _, err := place.Restore(ctx, info.Name, dir); err != nil {
 		return false, ctx.Err()
@@ -224,7 +244,7 @@ func (f *atFlags) choose(ctx context.Context, p *past) (batch.Txid, error) {
 	case err != nil:
 		return 0, usagef("--at-time %q isn't a time such as 2026-12-01T10:00:00Z", f.time)
 	}
-	return p.txidAt(ctx, at)
+	return p.txidAt(ctx, lastMoment(f.time, at))
 }
 
 // queryPast prints a state as it was.
@@ -322,18 +342,15 @@ func (a *app) diff(ctx context.Context, t *target, name string, txids []batch.Tx
 }
 
 func printChanges(ctx context.Context, was, now *pebblestate.Snapshot, name string, w rowPrinter) error {
-	schema, err := query.Schema(now, name)
+	before, after, err := replay.Schemas(was, now, name)
 	if err != nil {
-		var werr error
-		if schema, werr = query.Schema(was, name); werr != nil {
-			return queryError(err)
-		}
+		return queryError(err)
 	}
-	cols := query.Columns(schema)
-	n := len(schema.Key)
-	head := append([]state.Column{{Name: "change", Type: "string"}}, cols[:n]...)
-	for _, side := range []string{"was_", "now_"} {
-		for _, c := range cols[n:] {
+	n := len(after.Key)
+	values := [][]state.Column{query.Columns(before)[n:], query.Columns(after)[n:]}
+	head := append([]state.Column{{Name: "change", Type: "string"}}, query.Columns(after)[:n]...)
+	for s, side := range []string{"was_", "now_"} {
+		for _, c := range values[s] {
 			c.Name = side + c.Name
 			head = append(head, c)
 		}
@@ -353,8 +370,8 @@ func printChanges(ctx context.Context, was, now *pebblestate.Snapshot, name stri
 			kind = "removed"
 		}
 		row := append([]value.Value{value.StringOf(kind)}, c.Key...)
-		for _, side := range [][]value.Value{c.Was, c.Now} {
-			for i := range cols[n:] {
+		for s, side := range [][]value.Value{c.Was, c.Now} {
+			for i := range values[s] {
 				if side == nil {
 					row = append(row, value.NullValue())
 				} else {

@@ -2,8 +2,12 @@ package replay
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"iter"
+	"slices"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/query"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -12,29 +16,41 @@ import (
 
 // Change is one key of a state that differs between two stores. A row that isn't there is nil.
 type Change struct {
-	Schema   state.Schema
+	Schema   state.Schema // in the later store
 	Key      []value.Value
-	Was, Now []value.Value // the values behind the key
+	Was, Now []value.Value // the values behind the key, each side by its own schema
+}
+
+// Schemas are those of a state in two snapshots; one that doesn't have it gets the other's. Keys that differ are an error.
+func Schemas(was, now *pebblestate.Snapshot, name string) (before, after state.Schema, err error) {
+	older, errOlder := schemasOf(now, was)
+	newer, errNewer := schemasOf(was, now)
+	if err := errors.Join(errOlder, errNewer); err != nil {
+		return before, after, err
+	}
+	before, ok := older[name]
+	if after = newer[name]; !ok {
+		_, err = query.Schema(now, name)
+	} else if !slices.Equal(before.Key, after.Key) {
+		err = batch.NewError(batch.Permanent, batch.CodePlanChanged, "diff",
+			fmt.Errorf("state %s has other key columns at txid %d than at txid %d, so its rows can't be matched", name, now.Txid(), was.Txid()),
+			"query it at each of them")
+	}
+	return before, after, err
 }
 
 // Changes lists the keys of a state whose values differ between two snapshots, in key order.
 func Changes(ctx context.Context, was, now *pebblestate.Snapshot, name string) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
-		schemas, err := schemasOf(was, now)
+		before, after, err := Schemas(was, now, name)
 		if err != nil {
 			yield(Change{}, err)
 			return
 		}
-		s, ok := schemas[name]
-		if !ok {
-			_, err := query.Schema(now, name)
-			yield(Change{}, err)
-			return
-		}
 		for p, err := range differentRows(ctx, was, now, name) {
-			c := Change{Schema: s}
+			c := Change{Schema: after}
 			if err == nil {
-				err = p.decode(&c)
+				err = p.decode(&c, before)
 			}
 			if !yield(c, err) || err != nil {
 				return
@@ -44,19 +60,20 @@ func Changes(ctx context.Context, was, now *pebblestate.Snapshot, name string) i
 }
 
 // decode fills in what the pair holds.
-func (p *pair) decode(c *Change) error {
+func (p *pair) decode(c *Change, before state.Schema) error {
 	for _, side := range []struct {
-		value []byte
-		to    *[]value.Value
-	}{{p.was, &c.Was}, {p.is, &c.Now}} {
+		schema state.Schema
+		value  []byte
+		to     *[]value.Value
+	}{{before, p.was, &c.Was}, {c.Schema, p.is, &c.Now}} {
 		if side.value == nil {
 			continue
 		}
-		row, err := query.Decode(nil, c.Schema, p.key, side.value)
+		row, err := query.Decode(nil, side.schema, p.key, side.value)
 		if err != nil {
 			return err
 		}
-		n := len(c.Schema.Key)
+		n := len(side.schema.Key)
 		c.Key, *side.to = row[:n], row[n:]
 	}
 	return nil

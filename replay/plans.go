@@ -140,13 +140,17 @@ func (r *run) differences(ctx context.Context, sum uint64) []string {
 		return nil
 	}
 	var all []string
-	for _, d := range change.Compare(was, exec.DefinitionOf(r.plan)) {
+	is := exec.DefinitionOf(r.plan)
+	for _, d := range change.Compare(was, is) {
 		d.Means = ""
-		if all = append(all, d.String()); len(all) == shownDifferences {
-			break
+		all = append(all, d.String())
+	}
+	if len(all) == 0 { // else they would mostly say the same again
+		for _, d := range change.CompareFlows(was, is) {
+			all = append(all, d.Name+": "+d.Aspect)
 		}
 	}
-	return all
+	return all[:min(len(all), shownDifferences)]
 }
 
 func (r *run) foreign(ctx context.Context, e *txstate.Entry, what string) error {

@@ -10,19 +10,33 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/change"
 	"github.com/tridentd/tridentd/internal/exec"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
 
+// Refilling says how a pipeline stands to the store whose ledger it is to run.
+type Refilling struct {
+	// Sources and States are those that have other names by now, by their old ones.
+	Sources, States map[string]string
+	// Drop lists the states whose rows end: what was imported into them doesn't come back.
+	Drop []string
+	// FromInput reads what the sources still hold, up to the committed positions, and compares none of it. What lies before the
+	// ledger's first entry is read in batches made up for it.
+	FromInput bool
+	// Note is told in what that differs from running all batches as they were. It must be set with FromInput.
+	Note func(text string)
+}
+
 // Refill runs the ledger of o.Store from its first batch to its last with a pipeline that may be another than made it, into a
 // store of its own in o.Dir: its states then hold what they would if the pipeline had been like that from the beginning, with
-// the batches' borders, clocks and seeds as they were. sources are the sources that have other names by now, by their old
-// ones. Input must come out as it was recorded; what becomes of it isn't compared.
+// the batches' borders, clocks and seeds as they were.
+// Input must come out as it was recorded; what becomes of it isn't compared.
 //
 // Sources that the pipeline doesn't have any more are left out, and sources that it has since are read by no batch.
-func Refill(ctx context.Context, p *engine.Pipeline, o Options, sources map[string]string) (err error) {
+func Refill(ctx context.Context, p *engine.Pipeline, o Options, how Refilling) (err error) {
 	r, err := newRun(p, o)
 	if err != nil {
 		return err
@@ -31,7 +45,13 @@ func Refill(ctx context.Context, p *engine.Pipeline, o Options, sources map[stri
 		return err
 	}
 	r.plan.Ledger.Changes = false
-	if err := r.prepare(ctx, sources); err != nil {
+	r.first, _ = o.Store.Ledger()
+	if r.first = max(r.first, 1); r.first > 1 && !how.FromInput {
+		return batch.NewError(batch.Permanent, batch.CodeUnreplayable, "replay",
+			fmt.Errorf("the ledger begins at txid %d: txids 1 to %d have been trimmed, so their input isn't known any more", r.first, r.first-1),
+			"let the state begin empty, or keep a longer ledger")
+	}
+	if err := r.prepare(ctx, &how); err != nil {
 		return err
 	}
 	db, err := r.openStore(ctx)
@@ -40,7 +60,7 @@ func Refill(ctx context.Context, p *engine.Pipeline, o Options, sources map[stri
 	}
 	defer func() { err = errors.Join(err, db.Close()) }()
 	if r.last > 0 {
-		_, err = r.drive(ctx, db, 1, r.last, r.last+1)
+		_, err = r.drive(ctx, db, r.first, r.last, r.last+1)
 	}
 	return err
 }
@@ -52,22 +72,20 @@ type era struct {
 }
 
 // prepare reads the whole ledger for what must be known before it is run, and has it run in the names and with the sources and
-// tables of the run's plan. sources are those that get other names now.
-func (r *run) prepare(ctx context.Context, sources map[string]string) error {
+// tables of the run's plan.
+func (r *run) prepare(ctx context.Context, how *Refilling) error {
 	var eras []era // the last one first
 	var migrations []txstate.Entry
-	next, first := batch.Txid(1), batch.Txid(0)
+	var first batch.Txid
+	var brought imports
 	used := map[string]batch.Txid{} // static tables, by name: the first batch that used it
-	for e, err := range r.o.Store.Store().Entries(ctx, 1, r.last) {
+	for e, err := range r.entries(ctx, r.first, r.last) {
 		if err != nil {
 			return err
 		}
-		if e.Txid != next {
-			return batch.NewError(batch.Permanent, batch.CodeUnreplayable, "replay",
-				fmt.Errorf("the ledger begins at txid %d: txids %d to %d have been trimmed, so their input isn't known any more", e.Txid, next, e.Txid-1),
-				"let the state begin empty, or keep a longer ledger")
+		if err := r.followImports(ctx, &brought, &e); err != nil {
+			return err
 		}
-		next++
 		if first == 0 && !e.Reset {
 			first = e.Txid
 		}
@@ -76,18 +94,18 @@ func (r *run) prepare(ctx context.Context, sources map[string]string) error {
 				used[v.Name] = e.Txid
 			}
 		}
-		if len(renamedSources(e.Migrated)) > 0 {
+		if len(migrationOf(e.Migrated).Sources) > 0 {
 			migrations = append(migrations, e)
 		}
 	}
-	now := maps.Clone(sources)
+	now := maps.Clone(how.Sources)
 	for _, m := range slices.Backward(migrations) {
 		eras = append(eras, era{now: now})
 		before := maps.Clone(now)
 		if before == nil {
 			before = map[string]string{}
 		}
-		for old, to := range renamedSources(m.Migrated) { // order: each name by itself
+		for old, to := range migrationOf(m.Migrated).Sources { // order: each name by itself
 			before[old] = to
 			if later, ok := now[to]; ok {
 				before[old] = later
@@ -99,6 +117,15 @@ func (r *run) prepare(ctx context.Context, sources map[string]string) error {
 	slices.Reverse(eras)
 	for i := range migrations {
 		eras[i].end = migrations[i].Txid
+	}
+	r.tables = map[string]pebblestate.StaticTable{}
+	brought.follow(how)
+	imported, err := r.loadImports(ctx, brought)
+	if err != nil {
+		return err
+	}
+	if r.first > 1 { // a batch that is made up is the first
+		first, used = r.first-1, nil
 	}
 	fresh, err := r.newTables(ctx, first, used)
 	if err != nil {
@@ -112,11 +139,19 @@ func (r *run) prepare(ctx context.Context, sources map[string]string) error {
 			}
 			return name
 		})
+		e.Statics = append(e.Statics, imported[e.Txid]...)
 		if e.Txid == first {
 			e.Statics = append(e.Statics, fresh...)
 		}
 	}
-	for e, err := range r.entries(ctx, 1, r.last) {
+	entries := r.entries(ctx, r.first, r.last)
+	if how.FromInput {
+		if r.input, err = r.survey(ctx, how, fresh); err != nil {
+			return err
+		}
+		entries = r.input.around(entries)
+	}
+	for e, err := range entries {
 		if err != nil {
 			return err
 		}
@@ -125,16 +160,22 @@ func (r *run) prepare(ctx context.Context, sources map[string]string) error {
 	return nil
 }
 
-// renamedSources are the sources that a migration has given other names.
-func renamedSources(did []string) map[string]string {
-	all := map[string]string{}
+// migrationOf tells what a migration has renamed and dropped.
+func migrationOf(did []string) *Refilling {
+	m := &Refilling{Sources: map[string]string{}, States: map[string]string{}}
 	for _, d := range did {
-		if rest, ok := strings.CutPrefix(d, "rename source:"); ok {
-			old, to, _ := strings.Cut(rest, "=")
-			all[old] = to
+		action, what, _ := strings.Cut(d, " ")
+		old, to, _ := strings.Cut(what, "=")
+		switch source, ok := strings.CutPrefix(old, "source:"); {
+		case action == change.ActionDrop:
+			m.Drop = append(m.Drop, what)
+		case action == change.ActionRename && ok:
+			m.Sources[source] = to
+		case action == change.ActionRename:
+			m.States[old] = to
 		}
 	}
-	return all
+	return m
 }
 
 func (r *run) translateEntry(e *txstate.Entry, name func(string) string) {
@@ -157,16 +198,7 @@ func (r *run) translateEntry(e *txstate.Entry, name func(string) string) {
 	}
 	slices.SortStableFunc(e.Joined, func(a, b batch.Position) int { return a.Compare(b.Partition) })
 	e.Watermarks = nil // made again
-	schemas := exec.SchemasOf(r.plan)
 	e.Statics = slices.DeleteFunc(e.Statics, func(v txstate.StaticVersion) bool {
-		if state, ok := strings.CutPrefix(v.Name, "state "); ok { // of an import
-			for _, s := range schemas {
-				if s.Name == state {
-					return false
-				}
-			}
-			return true
-		}
 		return !slices.ContainsFunc(r.plan.Statics, func(s *plan.Static) bool { return s.Name == v.Name })
 	})
 }
@@ -184,9 +216,6 @@ func (r *run) newTables(ctx context.Context, first batch.Txid, used map[string]b
 		t, err := exec.ReadStatic(ctx, s, r.o.Logger)
 		if err != nil {
 			return nil, fmt.Errorf("static table %s: %w", s.Name, err)
-		}
-		if r.tables == nil {
-			r.tables = map[string]pebblestate.StaticTable{}
 		}
 		r.tables[s.Name] = t
 		fresh = append(fresh, txstate.StaticVersion{Name: s.Name, Digest: t.Digest})

@@ -60,6 +60,8 @@ type Options struct {
 	// MemoryLimit bounds what is kept in memory, in bytes, unless the pipeline has a limit of its own: as engine.Options.MemoryLimit does,
 	// shared by the batches that are worked on at once. Default: none.
 	MemoryLimit int64
+	// Begins is told how many batches are about to be run. May be nil.
+	Begins func(batches int64)
 	// Committed is told each batch that has been run, in txid order. It must not block. May be nil.
 	Committed func(e *txstate.Entry)
 	Logger    hclog.Logger // default: none
@@ -141,6 +143,7 @@ type run struct {
 	sum     uint64          // the plan's hash
 	same    map[uint64]bool // by hash: plans that make the same of a batch
 	outline outline
+	input   *input // nil: the ledger alone says what is read
 	// translate puts an entry into the names of the run's plan; nil: as it was recorded.
 	translate func(e *txstate.Entry)
 	epoch     batch.Epoch      // of the store in question
@@ -336,7 +339,16 @@ func (r *run) drive(ctx context.Context, db *pebblestate.DB, first, last, from b
 	if _, err := x.Open(ctx); err != nil {
 		return nil, err
 	}
-	return x.DriveWith(ctx, r.entries(ctx, first, last), exec.DriveOptions{Pending: r.o.Pending, Together: together, From: from, Kept: r.changes})
+	entries, n := r.entries(ctx, first, last), int64(last+1-first)
+	o := exec.DriveOptions{Pending: r.o.Pending, Together: together, From: from, Kept: r.changes}
+	if r.input != nil {
+		entries, n = r.input.around(entries), n+r.input.batches()
+		o.AnyInput, o.Kept = true, nil
+	}
+	if r.o.Begins != nil {
+		r.o.Begins(n)
+	}
+	return x.DriveWith(ctx, entries, o)
 }
 
 // changes returns what had been kept of a batch.

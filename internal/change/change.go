@@ -48,6 +48,8 @@ type Difference struct {
 	Means string
 	// Like is the removed part that an added one looks like.
 	Like string
+	// Order tells, of a state whose aggregates have changed places, where each of them stood.
+	Order []int
 }
 
 // String is the difference in a line.
@@ -209,7 +211,38 @@ func (c *comparison) sameWay(was, is plan.Way) bool {
 // sameForm tells whether the bytes of one state can be read as those of the other.
 func sameForm(a, b *state.Schema) bool {
 	a, b = told(a, b)
-	return formOf(a) == formOf(b)
+	return formOf(a) == formOf(b) && !moved(a, b)
+}
+
+// moved tells whether a column stands elsewhere in b than in a: its bytes would be taken for another's.
+func moved(a, b *state.Schema) bool {
+	was := slices.Concat(a.Key, a.Values)
+	for i, c := range slices.Concat(b.Key, b.Values) {
+		if (i >= len(was) || was[i].Name != c.Name) && slices.ContainsFunc(was, func(w state.Column) bool { return w.Name == c.Name }) {
+			return true
+		}
+	}
+	return false
+}
+
+// Fit tells whether rows of was can become rows of is. order is nil where they are that already, else what agg.Reorder needs.
+func Fit(was, is *state.Schema) (order []int, ok bool) {
+	if sameForm(was, is) {
+		return nil, true
+	}
+	sorted := *was
+	sorted.Values = is.Values
+	if was.Kind != "aggregate" || len(was.Values) != len(is.Values) || !sameForm(&sorted, is) {
+		return nil, false
+	}
+	for _, c := range is.Values {
+		i := slices.Index(was.Values, c)
+		if i < 0 {
+			return nil, false
+		}
+		order = append(order, i)
+	}
+	return order, true
 }
 
 // told leaves out what opaque values consist of where one of two schemas doesn't tell.
@@ -226,8 +259,12 @@ func (c *comparison) schema(was, is *plan.StateDefinition) {
 	name := is.Schema.Name
 	a, b := told(&was.Schema, &is.Schema)
 	d := Difference{Kind: State, Name: name, Was: schemaText(a), Is: schemaText(b), States: []string{name}}
-	switch {
-	case !sameForm(&was.Schema, &is.Schema):
+	switch order, _ := Fit(a, b); {
+	case order != nil && stateOf(c.is.States, name+plan.OpenSuffix) == nil: // open windows hold aggregates in a form of their own
+		d.Aspect, d.Need, d.Order = "order of columns", Accept, order
+		d.Means = "accepted, each column keeps its values"
+		c.add(d)
+	case !sameForm(a, b):
 		d.Aspect, d.Need = "what it keeps", Rebuild
 		d.Means = "what is kept can't be read as that"
 		c.add(d)
@@ -279,9 +316,36 @@ func middle(a, b []string) (at int, x, y []string) {
 	return at, a, b
 }
 
+// FlowDifference is a stream or sink that is "added", "removed" or "changed". It needs no decision.
+type FlowDifference struct{ Name, Aspect string }
+
+// CompareFlows lists the streams and sinks that differ, by name.
+func CompareFlows(was, is plan.Definition) []FlowDifference {
+	var all []FlowDifference
+	for _, name := range namesOf(was.Flows, is.Flows, func(f plan.Flow) string { return f.Name }) {
+		switch w, i := flow(was.Flows, name), flow(is.Flows, name); {
+		case w == nil:
+			all = append(all, FlowDifference{name, "added"})
+		case i == nil:
+			all = append(all, FlowDifference{name, "removed"})
+		case w.Text != i.Text:
+			all = append(all, FlowDifference{name, "changed"})
+		}
+	}
+	return all
+}
+
 // SameResults tells whether is makes of the batches that was has made just what that did: what differs has no part in them.
 func SameResults(was, is plan.Definition) bool {
 	fresh := func(source string) bool { return part(was.Sources, source) == nil }
+	for _, d := range CompareFlows(was, is) {
+		if d.Aspect != "added" {
+			return false
+		}
+		if from := flow(is.Flows, d.Name).Sources; len(from) == 0 || slices.ContainsFunc(from, func(s string) bool { return !fresh(s) }) {
+			return false
+		}
+	}
 	for _, d := range Compare(was, is) {
 		switch {
 		case d.Kind == Source && d.Aspect == "added", d.Kind == Table && d.Aspect == "removed":

@@ -19,6 +19,7 @@ type Decisions struct {
 	Rebuild         []string          // kept states to be made anew from the recorded batches
 	RebuildAll      bool              // every state that the pipeline keeps
 	Backfill        []string          // new states to be filled from the recorded batches
+	FromInput       bool              // both from what the sources still hold
 	Drop            []string          // states that nothing changes any more, to be removed with their rows
 }
 
@@ -73,12 +74,16 @@ type Resolution struct {
 	Schemas []state.Schema
 	// Refill lists the states to be made from the recorded batches: rebuilt and backfilled ones, by name.
 	Refill []string
+	// Retimed lists the sources that go on with the event times that the refill comes to.
+	Retimed []string
 }
 
 // Resolve applies decisions to what Compare finds. stored are the schemas of all states in the store: it may hold more than
 // the pipeline that ran last has declared. Decisions that fit nothing are an error.
 func Resolve(was, is plan.Definition, stored []state.Schema, d Decisions) (*Resolution, error) {
 	r := &resolver{was: was, is: is, stored: stored, d: d, out: &Resolution{}}
+	r.followDrops()
+	r.followRenames()
 	if err := r.renames(); err != nil {
 		return nil, err
 	}
@@ -92,6 +97,7 @@ func Resolve(was, is plan.Definition, stored []state.Schema, d Decisions) (*Reso
 	}
 	r.drop()
 	r.refill()
+	r.out.Retimed = r.retimed()
 	for i := range r.is.States {
 		s := &r.is.States[i]
 		if w := stateOf(r.was.States, s.Schema.Name); w != nil && !r.remade(s.Schema.Name) && sameForm(&w.Schema, &s.Schema) && !sameSchema(&w.Schema, &s.Schema) {
@@ -106,10 +112,6 @@ type resolver struct {
 	stored  []state.Schema
 	d       Decisions
 	out     *Resolution
-}
-
-func (r *resolver) remade(name string) bool {
-	return r.d.RebuildAll || slices.Contains(r.d.Rebuild, name) || slices.Contains(r.d.Backfill, name)
 }
 
 // renames gives what was its new names.
@@ -144,6 +146,7 @@ func (r *resolver) renames() error {
 	for i := range w.States {
 		ways := slices.Clone(w.States[i].Ways)
 		for j := range ways {
+			ways[j].Steps = r.renamedIn(ways[j].Steps)
 			if to, ok := r.d.Sources[ways[j].Source]; ok {
 				ways[j].Source = to
 			}
@@ -168,7 +171,7 @@ func (r *resolver) renames() error {
 			errs = append(errs, fmt.Errorf("state %s is the engine's own", old))
 		case stateOf(r.is.States, name) == nil:
 			errs = append(errs, noSuch(State, name, "the pipeline", statesIn(r.is.States)))
-		case r.holds(name) && r.d.Rename[name] == "" && !slices.Contains(r.d.Drop, name):
+		case r.holds(name) && !r.leaves(name):
 			errs = append(errs, fmt.Errorf("state %s can't become %s: the store holds a state of that name; drop it, or rename it, too", old, name))
 		default:
 			if at := slices.IndexFunc(r.was.States, func(s plan.StateDefinition) bool { return s.Schema.Name == old }); at >= 0 {
@@ -179,6 +182,11 @@ func (r *resolver) renames() error {
 				w.States = append(w.States, plan.StateDefinition{Schema: s})
 			}
 			r.step(Step{Action: ActionRename, What: "state " + old, Old: old, Name: name, Means: "its rows go on under that name"})
+		}
+	}
+	for i, s := range slices.Backward(r.was.States) {
+		if name := s.Schema.Name; taken[name] != "" && slices.Contains(r.d.Drop, name) { // another takes its place
+			w.States = slices.Delete(w.States, i, i+1)
 		}
 	}
 	slices.SortFunc(w.Sources, func(a, b plan.Part) int { return strings.Compare(a.Name, b.Name) })
@@ -192,7 +200,7 @@ func (r *resolver) left() {
 	for i := range r.out.Differences {
 		d := &r.out.Differences[i]
 		at := slices.IndexFunc(r.stored, func(s state.Schema) bool { return s.Name == d.Name })
-		if d.Kind != State || d.Aspect != "added" || at < 0 || slices.Contains(r.d.Drop, d.Name) {
+		if d.Kind != State || d.Aspect != "added" || at < 0 || r.leaves(d.Name) {
 			continue
 		}
 		d.Aspect, d.Need, d.Like, d.Was = "back again", Accept, "", schemaText(&r.stored[at])
@@ -256,7 +264,7 @@ func (r *resolver) settle(d *Difference) {
 	remade := len(d.States) > 0 && !slices.ContainsFunc(d.States, func(s string) bool { return !r.remade(s) })
 	switch {
 	case d.Aspect == "added" && d.Kind == State:
-		if slices.Contains(r.d.Backfill, d.Name) || r.d.RebuildAll {
+		if r.remade(d.Name) {
 			return // a step of its own
 		}
 		if d.Need == Rename && !r.d.Accept && !slices.Contains(r.d.Drop, d.Like) {
@@ -291,16 +299,20 @@ func (r *resolver) drop() {
 }
 
 func (r *resolver) refill() {
+	from := "the recorded batches"
+	if r.d.FromInput {
+		from = "what the sources still hold"
+	}
 	for i := range r.is.States {
 		name := r.is.States[i].Schema.Name
 		switch {
 		case !r.remade(name):
 		case stateOf(r.was.States, name) != nil:
 			r.out.Refill = append(r.out.Refill, name)
-			r.step(Step{Action: ActionRebuild, What: "state " + name, Name: name, Means: "made anew from the recorded batches"})
+			r.step(Step{Action: ActionRebuild, What: "state " + name, Name: name, Means: "made anew from " + from})
 		default:
 			r.out.Refill = append(r.out.Refill, name)
-			r.step(Step{Action: ActionBackfill, What: "state " + name, Name: name, Means: "filled from the recorded batches"})
+			r.step(Step{Action: ActionBackfill, What: "state " + name, Name: name, Means: "filled from " + from})
 		}
 	}
 }

@@ -32,6 +32,13 @@ func part(all []plan.Part, name string) *plan.Part {
 	return nil
 }
 
+func flow(all []plan.Flow, name string) *plan.Flow {
+	if i := slices.IndexFunc(all, func(f plan.Flow) bool { return f.Name == name }); i >= 0 {
+		return &all[i]
+	}
+	return nil
+}
+
 func stateOf(all []plan.StateDefinition, name string) *plan.StateDefinition {
 	for i := range all {
 		if all[i].Schema.Name == name {

@@ -51,6 +51,8 @@ type DriveOptions struct {
 	// From is the first batch whose outcome must be as recorded. That of those before is compared, too, and told; the input of
 	// all must be.
 	From batch.Txid
+	// AnyInput takes what the ranges hold now, whatever the entries say that they held. No entry has a chain then.
+	AnyInput bool
 	// Kept returns what a batch had written, if that was kept, as pebblestate.DB.Changes does; nil if nothing was.
 	Kept func(ctx context.Context, txid batch.Txid) ([]*state.WriteSet, bool, error)
 }
@@ -133,9 +135,13 @@ func (d *driver) begin(ctx context.Context, e *txstate.Entry, was uint64) error 
 	for _, r := range e.Ranges {
 		b.Ranges = append(b.Ranges, r.Range)
 	}
-	if e.Chain != 0 {
+	if e.Chain != 0 || d.o.AnyInput {
+		recorded := *e
+		if d.o.AnyInput {
+			recorded.Ranges = nil
+		}
 		x.mu.Lock()
-		x.recorded[e.Txid] = *e
+		x.recorded[e.Txid] = recorded
 		x.mu.Unlock()
 	}
 	if _, err := x.Plan(ctx, b, true); err != nil {
@@ -183,7 +189,7 @@ func (d *driver) compare(ctx context.Context) error {
 	d.flying, d.raw = d.flying[1:], d.raw-rawBytes(r.e)
 	d.equal, d.held = append(d.equal, r.b), d.held+x.heldBy(r.b)
 	// An entry without a chain leaves the next one only the committed chain to go by.
-	if len(d.equal) < d.o.Together && r.e.Chain != 0 && !x.crowded(d.held, r.e) {
+	if len(d.equal) < d.o.Together && (r.e.Chain != 0 || d.o.AnyInput) && !x.crowded(d.held, r.e) {
 		return nil
 	}
 	return d.commit(ctx)

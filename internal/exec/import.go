@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -24,8 +25,20 @@ type ImportedState struct {
 // ImportedRow is one of them, encoded as the state keeps it.
 type ImportedRow struct{ Key, Value []byte }
 
-// importTable is the static table that keeps what was imported into a state. No table of a pipeline has a space in its name.
-func importTable(stateName string) string { return "state " + stateName }
+// ImportTable is the static table that keeps what was imported into a state. No table of a pipeline has a space in its name.
+func ImportTable(stateName string) string { return "state " + stateName }
+
+// ReorderImport has the aggregates of the rows in such a table change places, as agg.Reorder does.
+func ReorderImport(t *pebblestate.StaticTable, order []int) (err error) {
+	for _, part := range t.Parts {
+		for i := range part.Records {
+			if part.Records[i].Value, err = agg.Reorder(nil, part.Records[i].Value, order); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
 
 // addTo puts the rows into a commit, and what they are into its entry.
 func (s *ImportedState) addTo(c *pebblestate.Commit, e *txstate.Entry, shards int) {
@@ -44,7 +57,7 @@ func (s *ImportedState) addTo(c *pebblestate.Commit, e *txstate.Entry, shards in
 			part.Records = append(part.Records, batch.Record{Offset: int64(len(part.Records)), Key: wr.Key, Value: wr.Value})
 		}
 	}
-	t := pebblestate.StaticTable{Name: importTable(s.Schema.Name), Version: 1, Digest: set.Digest, Parts: []pebblestate.StaticPart{part}}
+	t := pebblestate.StaticTable{Name: ImportTable(s.Schema.Name), Version: 1, Digest: set.Digest, Parts: []pebblestate.StaticPart{part}}
 	c.Sets = append(c.Sets, set)
 	c.Statics = append(c.Statics, t)
 	e.States = append(e.States, txstate.StateDigest{State: s.Schema.Name, Writes: set.Writes, Digest: set.Digest})
@@ -62,7 +75,7 @@ func (x *Executor) reimport(ctx context.Context, want *txstate.Entry, c *pebbles
 	}
 	schemas := schemasOf(x.plan)
 	for _, v := range want.Statics {
-		name, ok := strings.CutPrefix(v.Name, importTable(""))
+		name, ok := strings.CutPrefix(v.Name, ImportTable(""))
 		i := slices.IndexFunc(schemas, func(s state.Schema) bool { return s.Name == name })
 		if !ok || i < 0 {
 			return fail("txid %d imported rows of state %q, which the pipeline doesn't keep", want.Txid, name)

@@ -5,11 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -28,12 +31,21 @@ type Migration struct {
 	// Refill lists the states that are taken over whole from another store, as of the same txid.
 	Refill []state.Schema
 	From   *pebblestate.DB // may be nil if Refill is empty
-	Build  string
-	Now    time.Time
+	// Retimed lists the sources whose event times are taken from there, too.
+	Retimed []string
+	Reorder []Reordered
+	Build   string
+	Now     time.Time
+}
+
+// Reordered is a kept state whose aggregates change places, as agg.Reorder has it.
+type Reordered struct {
+	Schema state.Schema // as it is from now on
+	Order  []int
 }
 
 // Migrate changes a store at rest: a copy that nobody uses before Migrate has returned, as it takes several writes if states are
-// refilled. It returns the ledger's entry, which is in the last of them.
+// refilled. It returns the ledger's entry.
 func Migrate(ctx context.Context, db *pebblestate.DB, m Migration) (txstate.Entry, error) {
 	store := db.Store()
 	snap, err := store.Load(ctx)
@@ -61,8 +73,15 @@ func Migrate(ctx context.Context, db *pebblestate.DB, m Migration) (txstate.Entr
 			e.Watermarks = append(e.Watermarks, w)
 		}
 	}
+	positions, err := m.retime(ctx, &e, snap.Positions)
+	if err != nil {
+		return e, err
+	}
 	slices.SortFunc(e.Watermarks, func(a, b txstate.Watermark) int { return strings.Compare(a.Source, b.Source) })
 	if err := store.Claim(ctx, e.Attempt.Epoch); err != nil {
+		return e, err
+	}
+	if err := describeImport(ctx, db); err != nil {
 		return e, err
 	}
 	for _, s := range []state.Schema{WindowsSchema(), TimersSchema()} {
@@ -70,26 +89,118 @@ func Migrate(ctx context.Context, db *pebblestate.DB, m Migration) (txstate.Entr
 			return e, err
 		}
 	}
-	for _, s := range m.Refill {
-		from, err := m.From.Snapshot()
-		if err != nil {
-			return e, err
-		}
-		n, err := db.Load(ctx, s, from.Scan(ctx, s.Name, nil, nil))
-		if err := errors.Join(err, from.Close()); err != nil {
-			return e, fmt.Errorf("state %s: %w", s.Name, err)
-		}
-		d, err := digestOf(ctx, db, s.Name)
-		if err != nil {
-			return e, err
-		}
-		e.States = append(e.States, txstate.StateDigest{State: s.Name, Writes: n, Digest: d})
+	if e.States, err = m.digests(ctx); err != nil {
+		return e, err
 	}
-	slices.SortFunc(e.States, func(a, b txstate.StateDigest) int { return strings.Compare(a.State, b.State) })
 	e.Chain = chainOf(snap.Chain, &e)
-	return e, db.Migrate(ctx, pebblestate.Migration{
-		Entry: e, Plan: m.Plan, Drop: m.Drop, Rename: m.Rename, Sources: m.Sources, Schemas: m.Schemas,
+	err = db.Migrate(ctx, pebblestate.Migration{
+		Entry: e, Plan: m.Plan, Drop: m.Drop, Rename: m.Rename, Sources: m.Sources, Schemas: m.Schemas, Positions: positions,
 	})
+	if err != nil {
+		return e, err
+	}
+	// Only now do the names mean what the pipeline means by them.
+	for _, s := range m.Refill {
+		if err := load(ctx, db, m.From, s, nil); err != nil {
+			return e, err
+		}
+	}
+	for _, r := range m.Reorder {
+		if err := load(ctx, db, db, r.Schema, r.Order); err != nil {
+			return e, err
+		}
+	}
+	return e, nil
+}
+
+// describeImport keeps what the states are like under the plan of the import that the ledger begins with, if that plan has never
+// run: a later refill must know the columns of the imported rows.
+func describeImport(ctx context.Context, db *pebblestate.DB) error {
+	for e, err := range db.Store().Entries(ctx, 1, 1) {
+		if err != nil || e.Imported == "" {
+			return err
+		}
+		if _, known, err := db.PlanWith(ctx, e.Plan); err != nil || known {
+			return err
+		}
+		was, _, err := StoredDefinition(ctx, db, plan.Definition{})
+		if err != nil {
+			return err
+		}
+		return db.SetPlan(ctx, PlanFor(e.Plan, was))
+	}
+	return nil
+}
+
+// load makes a state's rows in db those that it has in from, with their aggregates in another order unless that is nil.
+func load(ctx context.Context, db, from *pebblestate.DB, s state.Schema, order []int) error {
+	snap, err := from.Snapshot()
+	if err != nil {
+		return err
+	}
+	_, err = db.Load(ctx, s, func(yield func(pebblestate.Row, error) bool) {
+		for row, err := range snap.Scan(ctx, s.Name, nil, nil) {
+			if err == nil && order != nil {
+				row.Value, err = agg.Reorder(nil, row.Value, order)
+			}
+			if !yield(row, err) {
+				return
+			}
+		}
+	})
+	if err := errors.Join(err, snap.Close()); err != nil {
+		return fmt.Errorf("state %s: %w", s.Name, err)
+	}
+	return nil
+}
+
+// retime gives e the refill's watermarks of the retimed sources, and of those that have none. It returns their positions, with the
+// refill's event times.
+func (m *Migration) retime(ctx context.Context, e *txstate.Entry, saved []txstate.SavedPosition) ([]txstate.SavedPosition, error) {
+	if m.From == nil {
+		return nil, nil
+	}
+	from, err := m.From.Store().Load(ctx)
+	if err != nil {
+		return nil, err
+	}
+	e.Watermarks = slices.DeleteFunc(e.Watermarks, func(w txstate.Watermark) bool { return slices.Contains(m.Retimed, w.Source) })
+	stays := map[string]bool{}
+	for _, w := range e.Watermarks {
+		stays[w.Source] = true
+	}
+	// The resets of a refill carry no watermarks on.
+	for txid, reset := from.Txid, true; txid > 0 && reset; txid-- {
+		for last, err := range m.From.Store().Entries(ctx, txid, txid) {
+			if err != nil {
+				return nil, err
+			}
+			reset = last.Reset
+			e.Watermarks = append(e.Watermarks, slices.DeleteFunc(last.Watermarks, func(w txstate.Watermark) bool { return stays[w.Source] })...)
+		}
+	}
+	seen := map[batch.Partition]int64{}
+	for _, p := range from.Positions {
+		seen[p.Partition] = p.EventTime
+	}
+	var positions []txstate.SavedPosition
+	renamed := slices.Sorted(maps.Values(m.Sources))
+	for _, p := range saved {
+		if to, ok := m.Sources[p.Source]; ok {
+			p.Source = to
+		} else if slices.Contains(renamed, p.Source) { // an earlier source of that name has left it, and it ends
+			continue
+		}
+		at, read := seen[p.Partition]
+		if !read {
+			at = txstate.NoTime
+		}
+		if read && !stays[p.Source] || slices.Contains(m.Retimed, p.Source) {
+			p.EventTime = at
+			positions = append(positions, p)
+		}
+	}
+	return positions, nil
 }
 
 // Settled refuses a store with batches that are recorded and haven't committed: the pipeline that recorded them settles them.
@@ -104,14 +215,22 @@ func Settled(snap *txstate.Snapshot) error {
 	return e
 }
 
-func digestOf(ctx context.Context, db *pebblestate.DB, name string) (uint64, error) {
-	all, err := db.StateDigests(ctx)
+// digests tells what the refilled states hold, by name.
+func (m *Migration) digests(ctx context.Context) (refilled []txstate.StateDigest, err error) {
+	if m.From == nil {
+		return nil, nil
+	}
+	all, err := m.From.StateDigests(ctx)
 	for _, d := range all {
-		if d.State == name {
-			return d.Digest, err
+		if m.refills(d.State) {
+			refilled = append(refilled, txstate.StateDigest{State: d.State, Writes: d.Rows, Digest: d.Digest})
 		}
 	}
-	return 0, err
+	return refilled, err
+}
+
+func (m *Migration) refills(name string) bool {
+	return slices.ContainsFunc(m.Refill, func(s state.Schema) bool { return s.Name == name })
 }
 
 // index brings what the store remembers of windows, or timers, in line with the states, whose names lead the keys there.
@@ -141,9 +260,6 @@ func (m *Migration) index(ctx context.Context, db *pebblestate.DB, index state.S
 		}
 		return nil
 	}
-	refilled := func(name string) bool {
-		return slices.ContainsFunc(m.Refill, func(s state.Schema) bool { return s.Name == name })
-	}
 	err := take(db, func(name string) (string, bool) {
 		if slices.Contains(m.Drop, name) {
 			return name, false
@@ -151,14 +267,14 @@ func (m *Migration) index(ctx context.Context, db *pebblestate.DB, index state.S
 		if to, ok := m.Rename[name]; ok {
 			name = to
 		}
-		return name, !refilled(name)
+		return name, !m.refills(name)
 	})
 	if err != nil {
 		return err
 	}
 	if m.From != nil {
 		n := len(rows)
-		if err := take(m.From, func(name string) (string, bool) { return name, refilled(name) }); err != nil {
+		if err := take(m.From, func(name string) (string, bool) { return name, m.refills(name) }); err != nil {
 			return err
 		}
 		changed = changed || len(rows) > n

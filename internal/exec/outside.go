@@ -105,12 +105,32 @@ func (x *Executor) claimTables(ctx context.Context, snap *txstate.Snapshot) erro
 			}
 			continue
 		}
-		recorded := slices.ContainsFunc(snap.Recorded, func(e txstate.Entry) bool { return e.Txid == t.progress.Txid })
-		if err := x.align(ctx, t, at, recorded); err != nil {
+		if err := x.align(ctx, t, at, t.pending(snap)); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// pending tells whether the table stands at a batch that is recorded and hasn't committed.
+func (t *table) pending(snap *txstate.Snapshot) bool {
+	return slices.ContainsFunc(snap.Recorded, func(e txstate.Entry) bool { return e.Txid == t.progress.Txid })
+}
+
+// askTable holds a table against a store at rest, and changes neither.
+func askTable(ctx context.Context, o *plan.Outside, db *pebblestate.DB, snap *txstate.Snapshot, log hclog.Logger) (sink.Progress, error) {
+	t, err := openTable(o, log)
+	if err != nil {
+		return sink.Progress{}, err
+	}
+	defer t.Close(ctx) //nolint:errcheck // it was only asked
+	if t.progress, err = t.Progress(ctx); err != nil {
+		return t.progress, sinkError(t.name, err)
+	}
+	if t.progress.Txid > 0 { // otherwise it may not have been made yet, and is the same to every store
+		_, err = t.compare(ctx, db, point{snap.Txid, snap.Chain}, t.pending(snap))
+	}
+	return t.progress, err
 }
 
 // align brings a claimed table to a committed point, or says why that isn't for it to do. pending says that the table may be a batch ahead: that

@@ -155,21 +155,25 @@ func Refused(open []change.Difference) error {
 			panic("exec: " + d.String() + " is open, and needs nothing")
 		case change.Accept:
 			for _, s := range d.States {
-				add("--rebuild " + s)
+				way := "--rebuild " + change.Owner(s)
+				if d.Kind == change.Source && d.Aspect == "input" { // the recorded batches are of the other one
+					way += " --from-input"
+				}
+				add(way)
 			}
 		case change.Rebuild:
-			add("--rebuild " + d.Name)
-			rebuilt[d.Name] = true
+			add("--rebuild " + change.Owner(d.Name))
+			rebuilt[change.Owner(d.Name)] = true
 		case change.Rename:
 			if d.Kind == change.Source {
 				add("--rename source:" + d.Like + "=" + d.Name)
 			} else {
-				add("--rename " + d.Like + "=" + d.Name)
+				add("--rename " + change.Owner(d.Like) + "=" + change.Owner(d.Name))
 			}
 		}
 	}
 	accepted := func(d change.Difference) bool {
-		return d.Need == change.Accept && slices.ContainsFunc(d.States, func(s string) bool { return !rebuilt[s] })
+		return d.Need == change.Accept && slices.ContainsFunc(d.States, func(s string) bool { return !rebuilt[change.Owner(s)] })
 	}
 	if slices.ContainsFunc(open, accepted) {
 		add("--accept, if the change is meant and the rows are to go on")

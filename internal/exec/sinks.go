@@ -175,6 +175,7 @@ func (x *Executor) Given() []Given {
 // Asked is what a sink's target says of a store.
 type Asked struct {
 	Sink     string
+	State    string // whose table the target is; empty for a sink
 	Progress sink.Progress
 	Err      error // why a run of the store would be refused, or why the target could not be asked
 }
@@ -188,7 +189,7 @@ func (a *Asked) Refused() bool {
 	return false
 }
 
-// AskSinks holds what the targets of a pipeline's sinks say against a store at rest. It claims nothing, and changes neither.
+// AskSinks holds what the targets of a pipeline's sinks, and the tables of its outside states, say against a store at rest. It claims nothing, and changes neither.
 func AskSinks(ctx context.Context, p *plan.Plan, db *pebblestate.DB, log hclog.Logger) ([]Asked, error) {
 	all, err := loadGiven(ctx, p, db)
 	if err != nil {
@@ -213,6 +214,11 @@ func AskSinks(ctx context.Context, p *plan.Plan, db *pebblestate.DB, log hclog.L
 			continue
 		}
 		asked[i].Progress, asked[i].Err = t.progress, t.agrees(all[i], &snap)
+	}
+	for _, o := range p.Outside {
+		a := Asked{Sink: outsideName(o.Schema.Name), State: o.Schema.Name}
+		a.Progress, a.Err = askTable(ctx, o, db, &snap, log)
+		asked = append(asked, a)
 	}
 	return asked, nil
 }

@@ -1,0 +1,195 @@
+package replay
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// input is what the sources still hold. The batches that the ledger has keep their borders and clocks, so that a refill ends with
+// the windows closed that the store has closed; for what lies before them batches are made up.
+type input struct {
+	starts map[batch.Partition]int64 // the lowest offset of each partition that is there
+	phases [2]phase                  // of the sources that are loaded first, and of the others
+	joined []batch.Position          // the partitions of both
+	idle   []batch.Partition         // those of which nothing is left before the ledger
+	clock  time.Time                 // of the ledger's first entry
+	tables []txstate.StaticVersion   // that the first batch begins with
+}
+
+// phase is ranges that are read side by side. Each batch takes the same share of each, which keeps their times near each other.
+type phase struct {
+	ranges  []batch.Range
+	batches int64
+}
+
+// madeUpRecords is how many offsets of a partition a batch that is made up takes, unless the pipeline says.
+const madeUpRecords = 20_000
+
+// survey asks the sources what they hold.
+func (r *run) survey(ctx context.Context, how *Refilling, tables []txstate.StaticVersion) (*input, error) {
+	in := &input{starts: map[batch.Partition]int64{}, tables: tables, clock: r.stands.Time}
+	if e := r.entry(ctx, r.first); e != nil {
+		in.clock = e.Time
+	}
+	if r.first > 1 {
+		in.phases[1].batches = 1 // for partitions and tables to begin with
+		how.Note(fmt.Sprintf("the ledger begins at txid %d: the input before it is read in other batches than it was, and without what was imported or reset then; "+
+			"what depends on the borders, clocks or seeds of batches may come out otherwise", r.first))
+	}
+	begins, err := r.beginnings(ctx, how.Sources)
+	if err != nil {
+		return nil, err
+	}
+	partitions := slices.SortedFunc(maps.Keys(begins), batch.Partition.Compare)
+	for _, s := range r.plan.Sources {
+		if s.Survey == nil {
+			return nil, batch.NewError(batch.Permanent, batch.CodeConfiguration, "replay",
+				fmt.Errorf("source %s can't be asked what it holds", s.ID), "give it a method Survey, or let the state begin empty")
+		}
+		all, err := s.Survey(ctx, plan.Env{Logger: r.o.Logger.With("source", s.ID)}, emitter.SurveyQuery{})
+		if err != nil {
+			return nil, fmt.Errorf("source %s: %w", s.ID, err)
+		}
+		for _, p := range partitions {
+			switch i := slices.IndexFunc(all, func(h emitter.Survey) bool { return h.Partition == p }); {
+			case p.Source != s.ID:
+			case i < 0:
+				how.Note(fmt.Sprintf("%s isn't in the source any more: its records are left out", p))
+			case all[i].Err != nil:
+				return nil, fmt.Errorf("%s: %w", p, all[i].Err)
+			default:
+				b, start := begins[p], all[i].Start
+				if start > b.next || start > 0 && !b.joins {
+					how.Note(fmt.Sprintf("%s begins at offset %d: the records before it are gone, and left out", p, start))
+				}
+				in.starts[p] = start
+				if !b.joins {
+					in.add(s, batch.Range{Partition: p, Start: start, End: max(start, b.next), Identity: all[i].Identity, LeaderEpoch: batch.NoEpoch},
+						cmp.Or(r.plan.Batch.MaxRecords, madeUpRecords))
+				}
+			}
+		}
+	}
+	return in, nil
+}
+
+// beginning is where the ledger, as far as it is kept, first has a partition.
+type beginning struct {
+	next  int64
+	joins bool // it wasn't read before
+}
+
+// beginnings are those of all partitions that have been read. sources are those that get other names now.
+func (r *run) beginnings(ctx context.Context, sources map[string]string) (map[batch.Partition]beginning, error) {
+	all := map[batch.Partition]beginning{}
+	note := func(p batch.Partition, b beginning) {
+		if _, ok := all[p]; !ok && p.Topic != "" {
+			all[p] = b
+		}
+	}
+	for e, err := range r.entries(ctx, r.first, r.last) {
+		if err != nil {
+			return nil, err
+		}
+		for _, p := range e.Joined {
+			note(p.Partition, beginning{p.Next, true})
+		}
+		for _, g := range e.Ranges {
+			note(g.Partition, beginning{next: g.Start})
+		}
+	}
+	for _, p := range r.stands.Positions {
+		if p.Source = cmp.Or(sources[p.Source], p.Source); p.Joined != 0 {
+			note(p.Partition, beginning{next: p.Next})
+		}
+	}
+	return all, nil
+}
+
+// add has a range read before the ledger's batches, at most so many offsets at a time. Ranges come in the order of their partitions.
+func (in *input) add(s *plan.Source, g batch.Range, most int64) {
+	ph := &in.phases[1]
+	if s.LoadFirst {
+		ph = &in.phases[0]
+	}
+	ph.ranges, ph.batches = append(ph.ranges, g), max(ph.batches, (g.End-g.Start-1)/most+1)
+	in.joined = append(in.joined, batch.Position{Partition: g.Partition, Next: g.Start, Identity: g.Identity, LeaderEpoch: batch.NoEpoch})
+	if g.Start == g.End {
+		in.idle = append(in.idle, g.Partition)
+	}
+}
+
+// batches counts those that are made up.
+func (in *input) batches() int64 { return in.phases[0].batches + in.phases[1].batches }
+
+// share is what the i-th batch of the phase reads.
+func (ph *phase) share(i int64) (ranges []txstate.RangeEntry) {
+	for _, g := range ph.ranges {
+		each, rest := (g.End-g.Start)/ph.batches, (g.End-g.Start)%ph.batches
+		g.Start, g.End = g.Start+each*i+rest*i/ph.batches, g.Start+each*(i+1)+rest*(i+1)/ph.batches
+		if g.Start < g.End {
+			ranges = append(ranges, txstate.RangeEntry{Range: g})
+		}
+	}
+	return ranges
+}
+
+// around yields the batches that are made up, then the recorded ones without what is gone, counted from txid 1.
+func (in *input) around(recorded iter.Seq2[txstate.Entry, error]) iter.Seq2[txstate.Entry, error] {
+	return func(yield func(txstate.Entry, error) bool) {
+		var txid batch.Txid
+		for _, ph := range in.phases {
+			for i := range ph.batches {
+				txid++
+				e := txstate.Entry{
+					Txid: txid, Attempt: batch.Attempt{Epoch: 1, N: 1}, Time: in.clock, Seed: xxhash.Sum64String(txid.String()), Ranges: ph.share(i), Idle: in.idle,
+				}
+				if txid == 1 {
+					e.Joined, e.Statics = in.joined, in.tables
+				}
+				if !yield(e, nil) {
+					return
+				}
+			}
+		}
+		for e, err := range recorded {
+			txid++
+			e.Txid, e.Chain = txid, 0
+			in.clip(&e)
+			if !yield(e, err) {
+				return
+			}
+		}
+	}
+}
+
+// clip takes out of an entry what the sources don't hold any more.
+func (in *input) clip(e *txstate.Entry) {
+	gone := func(p batch.Partition) bool {
+		_, there := in.starts[p]
+		return !there
+	}
+	for i := range e.Ranges {
+		g := &e.Ranges[i]
+		g.Start, g.End = max(g.Start, in.starts[g.Partition]), max(g.End, in.starts[g.Partition])
+	}
+	for i := range e.Joined {
+		p := &e.Joined[i]
+		p.Next = max(p.Next, in.starts[p.Partition])
+	}
+	e.Ranges = slices.DeleteFunc(e.Ranges, func(g txstate.RangeEntry) bool { return gone(g.Partition) || g.Start == g.End && !e.Reset })
+	e.Joined = slices.DeleteFunc(e.Joined, func(p batch.Position) bool { return gone(p.Partition) })
+	e.Idle = slices.DeleteFunc(e.Idle, gone)
+}
