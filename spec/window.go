@@ -43,6 +43,10 @@ func (c *checker) window(st *stepDecl, e *env) *windowDecl {
 			return nil
 		}
 		w.shape = window.Sliding(arg.dur, d)
+		if err := w.shape.Validate(); err != nil {
+			c.add(every.at, "", "%v", err)
+			return nil
+		}
 	case "count":
 		n := arg.num
 		if every != nil {
@@ -114,6 +118,8 @@ func (c *checker) needsTime(what string, st *stepDecl, e *env) {
 	case o == nil && e.src.decl.timeField == nil:
 		c.add(st.at, "", "%s needs event time, and source %s (line %d) has no time:", what, e.src.decl.name, e.src.decl.at.line)
 	case o == nil: // its time is wrong, and reported
+	case o.kept && o.window == nil:
+		c.add(st.at, "put a window before that aggregate, or go by batch time", "%s needs event time, and the rows of %s have none: its aggregate has no window", what, o.stream.name)
 	case o.kept:
 		c.add(st.at, "", "%s needs event time, and the rows of %s have none: its windows don't go by it", what, o.stream.name)
 	case o.join != nil && o.join.passes():

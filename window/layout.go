@@ -115,6 +115,10 @@ func (l *Layout) reached(wall int64) int64 {
 	for {
 		_, off := at.Zone()
 		_, end := at.ZoneBounds()
+		if !end.IsZero() && !end.After(at) {
+			// Where a zone goes by a rule, package time ends each year after 365 days, also when asked on the 366th.
+			end = time.Date(at.UTC().Year()+1, time.January, 1, 0, 0, 0, 0, time.UTC).In(l.Zone)
+		}
 		hit := time.Unix(0, wall-int64(off)*int64(time.Second))
 		if end.IsZero() || hit.Before(end) {
 			return max(hit.UnixNano(), at.UnixNano())

@@ -206,3 +206,31 @@ func TestShapesAreValidated(t *testing.T) {
 		}
 	}
 }
+
+func TestDaysAtTheEndOfLeapYears(t *testing.T) {
+	for _, name := range []string{"Europe/Berlin", "America/New_York", "Australia/Sydney"} {
+		zone, err := window.LoadZone(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		w := window.Tumbling(24 * time.Hour).Zone(name)
+		for _, year := range []int{2024, 2040, 2096} {
+			for day := 29; day <= 34; day++ {
+				start := time.Date(year, time.December, day, 0, 0, 0, 0, zone)
+				got := w.Start(start.Add(12 * time.Hour).UnixNano())
+				if got != start.UnixNano() || w.End(got) != start.AddDate(0, 0, 1).UnixNano() {
+					t.Errorf("the day of %s lasts from %d to %d", start, got, w.End(got))
+				}
+			}
+		}
+	}
+}
+
+func TestOverlapIsBounded(t *testing.T) {
+	if err := window.Sliding(window.MaxOverlap*time.Second, time.Second).Validate(); err != nil {
+		t.Error(err)
+	}
+	if window.Sliding(window.MaxOverlap*time.Second+1, time.Second).Validate() == nil {
+		t.Error("one window too many is accepted")
+	}
+}

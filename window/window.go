@@ -77,6 +77,9 @@ func (w Windows) ByBatchTime() Windows {
 
 const day = 24 * time.Hour
 
+// MaxOverlap is in how many sliding windows a time may lie: a value costs work and memory in each of them.
+const MaxOverlap = 10_000
+
 // Validate says what is wrong with w, if anything.
 func (w Windows) Validate() error {
 	switch w.kind {
@@ -106,6 +109,8 @@ func (w Windows) Validate() error {
 		return errors.New("the size of a window must be above 0, as 1h")
 	case w.slide < 0 || w.slide > w.size:
 		return fmt.Errorf("a window must begin at least every %s, its size, and the slide must be above 0", w.size)
+	case w.slide > 0 && (w.size-1)/w.slide >= MaxOverlap:
+		return fmt.Errorf("with a window of %s every %s each value lies in more than %d windows; let them begin less often", w.size, w.slide, MaxOverlap)
 	case w.slide > 0:
 		every = w.slide
 	}
