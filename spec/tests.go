@@ -25,6 +25,7 @@ type Test struct {
 type TestBatch struct {
 	Clock     time.Time // zero: a second after the batch before
 	Watermark time.Time // zero: where the records have brought it
+	Idle      []string  // sources, or partitions as "source/number"
 	// Records are the batch's, by "source", for its partition 0, or "source/number".
 	Records map[string][]*Literal
 	// RecordKeys are the keys of Records in the order of the file.
@@ -79,6 +80,7 @@ func testsField() *field {
 					{name: "records", kind: kindMap, keys: kindRef, doc: "What the batch takes: for each source the list of its records. `NAME` is partition 0 of a source, `NAME/2` its partition 2.", item: rows("records of", "The records.", "")},
 					{name: "clock", kind: kindString, def: "a second after the batch before", doc: "The batch's clock, in RFC 3339. The first one's is 2026-01-01T00:00:00Z."},
 					{name: "watermark", kind: kindString, def: "where the records have brought it", doc: "To where event time has come before this batch, in all sources that have any: windows that end by then close in it. In RFC 3339."},
+					{name: "idle", kind: kindList, item: &field{kind: kindString}, def: "none", example: "idle: [payments]", doc: "Sources (`NAME`) or partitions (`NAME/2`) that are idle in this batch: they don't hold back the watermark by which the next one goes."},
 					{name: "expect", kind: kindObject, doc: "What must be there once the batch has committed.", fields: []*field{
 						{name: "states", kind: kindMap, keys: kindName, doc: "For each state that counts the list of all its rows. Of a row the fields that are named count; those of the key must be.", item: rows("rows of", "The state's rows.", "")},
 						{name: "sinks", kind: kindMap, keys: kindName, doc: "For each sink that counts the list of all records that the batch has for it, in order. Of a record the fields that are named count; `_key` is its key. No target is contacted.", item: rows("records for", "The records.", "")},
@@ -213,6 +215,9 @@ func (r *reporter) testBatch(n *node, last bool) TestBatch {
 		return at
 	}
 	b.Clock, b.Watermark = instant("clock"), instant("watermark")
+	if idle := n.get("idle"); idle != nil {
+		b.Idle = idle.texts()
+	}
 	if records := n.get("records"); records != nil {
 		for _, name := range records.keys {
 			b.RecordKeys = append(b.RecordKeys, name)

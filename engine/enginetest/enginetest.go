@@ -44,6 +44,7 @@ var Clock = rerun.Clock
 const (
 	clockKey     = "\x00clock"
 	watermarkKey = "\x00watermark"
+	idleKey      = "\x00idle"
 	recordMark   = "\x00record"
 )
 
@@ -56,11 +57,21 @@ func AdvanceTo(t time.Time) Input {
 
 // At returns the batch with another clock; those behind it go on from there. It goes by whole milliseconds and never back.
 func (in Input) At(clock time.Time) Input {
+	return in.with(clockKey, clock.UTC().Format(time.RFC3339Nano))
+}
+
+// Idle returns the batch with sources ("lines") or single partitions ("lines/2") that are idle in it, as if they had stood at their
+// ends for the idle limit. They don't hold back the watermark that it leaves, by which the next batch goes.
+func (in Input) Idle(names ...string) Input {
+	return in.with(idleKey, slices.Concat(in[idleKey], names)...)
+}
+
+func (in Input) with(key string, values ...string) Input {
 	other := maps.Clone(in)
 	if other == nil {
 		other = Input{}
 	}
-	other[clockKey] = []string{clock.UTC().Format(time.RFC3339Nano)}
+	other[key] = values
 	return other
 }
 
@@ -267,6 +278,9 @@ func readInput(step *rerun.Step, pl *plan.Plan, key string, values []string, isC
 	case clockKey:
 		step.Clock, err = time.Parse(time.RFC3339Nano, values[0])
 		return err
+	case idleKey:
+		step.Idle = values
+		return nil
 	case watermarkKey:
 		step.Watermark, err = time.Parse(time.RFC3339Nano, values[0])
 		return err

@@ -124,7 +124,8 @@ func (x *Executor) idleDue() time.Time {
 	})
 	// held[i] are the largest event times of source i's partitions, the first to be idle first, and those that stay at the end.
 	times := &times{marks: slices.Clone(x.times.marks)}
-	held := x.heldBack(all)
+	held, silent := x.heldBack(all)
+	idle := make([]bool, len(x.plan.Sources))
 	for n := 0; n < len(all); {
 		at := all[n].from
 		for ; n < len(all) && all[n].from.Equal(at); n++ {
@@ -132,7 +133,9 @@ func (x *Executor) idleDue() time.Time {
 			if held[i] = held[i][1:]; len(held[i]) > 0 && held[i][0] != txstate.NoTime && held[i][0] != math.MaxInt64 {
 				times.marks[i] = max(times.marks[i], held[i][0]-int64(x.plan.Sources[i].Time.Lateness))
 			}
+			idle[i] = silent[i] && len(held[i]) == 1
 		}
+		times.follow(x.plan, idle)
 		if x.mayLet(times) {
 			if at.IsZero() {
 				return time.UnixMilli(1)
@@ -145,8 +148,8 @@ func (x *Executor) idleDue() time.Time {
 
 // heldBack returns, for each source, the least of the largest event times seen in its partitions before any of the quiet ones is
 // idle, then once the first is, and so on; once all are, the largest of all. It is txstate.NoTime where a partition has shown none,
-// the greatest int64 where no partition takes part.
-func (x *Executor) heldBack(all []quiet) map[int][]int64 {
+// the greatest int64 where no partition takes part. silent are the sources all of whose partitions are quiet.
+func (x *Executor) heldBack(all []quiet) (held map[int][]int64, silent map[int]bool) {
 	order := map[int][]batch.Partition{}
 	left := map[int]int64{}
 	isQuiet := map[batch.Partition]bool{}
@@ -174,13 +177,13 @@ func (x *Executor) heldBack(all []quiet) map[int][]int64 {
 			left[i] = txstate.NoTime
 		}
 	}
-	held := map[int][]int64{}
+	held, silent = map[int][]int64{}, map[int]bool{}
 	for i, parts := range order { // order: each source by itself
 		least, ok := left[i]
 		steps := []int64{least}
 		if !ok { // all of the source's are quiet
 			least = math.MaxInt64
-			if steps[0], ok = x.times.most(parts[0].Source); !ok {
+			if steps[0], silent[i] = x.times.most(parts[0].Source); !silent[i] {
 				steps[0] = math.MaxInt64
 			}
 		}
@@ -191,7 +194,7 @@ func (x *Executor) heldBack(all []quiet) map[int][]int64 {
 		slices.Reverse(steps)
 		held[i] = steps
 	}
-	return held
+	return held, silent
 }
 
 // mayLet is lets by what is in memory: an operator's hint may be too early. REQUIRES: x.mu is held.

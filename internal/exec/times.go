@@ -2,6 +2,7 @@ package exec
 
 import (
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -34,7 +35,8 @@ func newTimes(p *plan.Plan) *times {
 // next returns what batch b leaves, whose ranges brought the event times of seen (same order as b.Ranges). A
 // source's watermark is the least, over its partitions that are not idle, of the largest event time seen less
 // the lateness; it never falls. A partition that joined and has shown no time yet holds it where it is. Once all are idle it is the
-// largest time of all: as it would be if they had become idle one after the other, the last to speak last.
+// largest time of all: as it would be if they had become idle one after the other, the last to speak last. Such a source is idle
+// itself: see follow.
 func (t *times) next(p *plan.Plan, b *batch.Batch, seen []int64) *times {
 	timed := map[string]int{}
 	for i, s := range p.Sources {
@@ -73,12 +75,13 @@ func (t *times) next(p *plan.Plan, b *batch.Batch, seen []int64) *times {
 			least[i] = et
 		}
 	}
+	silent := make([]bool, len(p.Sources))
 	for id, i := range timed { // order: each source by itself
 		if _, held := least[i]; held {
 			continue
 		}
 		if et, ok := n.most(id); ok {
-			least[i] = et
+			least[i], silent[i] = et, true
 		}
 	}
 	for i, et := range least { // order: each source by itself
@@ -89,7 +92,34 @@ func (t *times) next(p *plan.Plan, b *batch.Batch, seen []int64) *times {
 			n.marks[i] = w
 		}
 	}
+	n.follow(p, silent)
 	return n
+}
+
+// follow raises the watermarks of idle sources until they hold back no state that goes by several: to the least of its sources
+// that aren't idle, or to the largest if all are. Leaving them out of the state's minimum instead would let that fall when they
+// wake up, and let it overtake the windows that feed it.
+func (t *times) follow(p *plan.Plan, idle []bool) {
+	for raised := slices.Contains(idle, true); raised; {
+		raised = false
+		for _, e := range p.Exchanges {
+			if e.State == nil {
+				continue
+			}
+			least, most := int64(math.MaxInt64), int64(txstate.NoTime)
+			for _, i := range e.State.TimeSources {
+				most = max(most, t.marks[i])
+				if !idle[i] {
+					least = min(least, t.marks[i])
+				}
+			}
+			for _, i := range e.State.TimeSources {
+				if to := min(least, most); t.marks[i] < to {
+					t.marks[i], raised = to, true
+				}
+			}
+		}
+	}
 }
 
 // most is the largest event time that a partition of a source has shown; false if none takes part.

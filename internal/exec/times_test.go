@@ -110,3 +110,23 @@ func TestDigestTellsNullFromEmptyAndOrder(t *testing.T) {
 		t.Error("a record read twice doesn't show")
 	}
 }
+
+func TestIdleSourcesFollow(t *testing.T) {
+	// Source 1 meets source 2 in one state and source 0 in another; source 3 meets nobody.
+	p := &plan.Plan{Exchanges: []*plan.Exchange{{}, {State: &plan.State{TimeSources: []int{1, 2}}}, {State: &plan.State{TimeSources: []int{0, 1}}}}}
+	for _, c := range []struct {
+		name string
+		idle []bool
+		want [4]int64
+	}{
+		{"none is idle", []bool{false, false, false, false}, [4]int64{90, txstate.NoTime, 20, 5}},
+		{"as far as any state needs", []bool{false, true, false, true}, [4]int64{90, 90, 20, 5}},
+		{"it never falls", []bool{true, false, false, false}, [4]int64{90, txstate.NoTime, 20, 5}},
+		{"all idle: the largest", []bool{true, true, true, true}, [4]int64{90, 90, 90, 5}},
+	} {
+		ts := &times{marks: []int64{90, txstate.NoTime, 20, 5}}
+		if ts.follow(p, c.idle); [4]int64(ts.marks) != c.want {
+			t.Errorf("%s: %v, want %v", c.name, ts.marks, c.want)
+		}
+	}
+}

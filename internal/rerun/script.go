@@ -39,6 +39,8 @@ type Step struct {
 	// Watermark is where event time has come to before the batch, in every source that has any; zero: where the records have
 	// brought it.
 	Watermark time.Time
+	// Idle names what is idle in the batch: "lines" is all of source lines, "lines/2" its partition 2.
+	Idle []string
 	// Records are what the batch takes. Their offsets are given to them.
 	Records map[batch.Partition][]batch.Record
 }
@@ -127,8 +129,36 @@ func (s *Script) add(step *Step) error {
 		e.Ranges = append(e.Ranges, entryOf(p, start, part.End()))
 	}
 	slices.SortFunc(e.Ranges, func(a, b txstate.RangeEntry) int { return a.Compare(b.Partition) })
+	for _, name := range step.Idle {
+		parts, err := s.idlePartitions(name, step)
+		if err != nil {
+			return err
+		}
+		e.Idle = append(e.Idle, parts...)
+	}
 	s.in.Batches = append(s.in.Batches, e)
 	return nil
+}
+
+// idlePartitions lists what a name of Step.Idle stands for.
+func (s *Script) idlePartitions(name string, step *Step) (parts []batch.Partition, _ error) {
+	id, number, numbered := strings.Cut(name, "/")
+	if _, timed := s.timed[id]; !timed {
+		return nil, fmt.Errorf("%s can't be idle: the pipeline has no source %q with event time", name, id)
+	}
+	for _, p := range s.in.Sources[id].Partitions() {
+		if p.Topic != id || numbered && number != strconv.Itoa(int(p.Number)) {
+			continue
+		}
+		if len(step.Records[p]) > 0 {
+			return nil, fmt.Errorf("%s can't be idle in a batch that has records of it", name)
+		}
+		parts = append(parts, p)
+	}
+	if parts == nil {
+		return nil, fmt.Errorf("%s can't be idle: no batch names that partition; give it an empty list of records", name)
+	}
+	return parts, nil
 }
 
 // end is the offset that the batches so far have come to in a partition.
@@ -180,22 +210,20 @@ func (s *Script) advance(to time.Time) error {
 	return nil
 }
 
-// idle sets which partitions count as idle: none, unless there are watermark partitions.
+// idle adds to the partitions that the steps call idle those that must be for the sake of watermark partitions.
 func (s *Script) idle() {
-	if len(s.marks) == 0 {
-		return
-	}
 	for i := range s.in.Batches {
 		e := &s.in.Batches[i]
 		for id := range s.timed { // order: sorted below
 			_, marked := s.marks[mark{watermarkOf(id), e.Txid}]
 			for _, p := range s.in.Sources[id].Partitions() {
-				if marked != (p.Topic == watermarkTopic) {
+				if len(s.marks) > 0 && marked != (p.Topic == watermarkTopic) {
 					e.Idle = append(e.Idle, p)
 				}
 			}
 		}
 		slices.SortFunc(e.Idle, batch.Partition.Compare)
+		e.Idle = slices.Compact(e.Idle)
 	}
 }
 

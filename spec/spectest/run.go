@@ -88,7 +88,7 @@ func (r *run) newScript() (*rerun.Script, error) {
 	}
 	var steps []rerun.Step
 	for _, b := range r.test.Batches {
-		step := rerun.Step{Clock: b.Clock, Watermark: b.Watermark, Records: map[batch.Partition][]batch.Record{}}
+		step := rerun.Step{Clock: b.Clock, Watermark: b.Watermark, Idle: b.Idle, Records: map[batch.Partition][]batch.Record{}}
 		for _, key := range b.RecordKeys {
 			p, w, err := place(key)
 			if err != nil {
