@@ -232,37 +232,13 @@ type checker struct {
 	targets []targetDecl // as model.sinks
 	dead    targetDecl   // of dead letters, if there are any
 	peeked  []*peekEnd
-	dotted  []string // all names with a dot that any expression uses
 	// mirrored is what sources write besides the store, and which source it is.
 	mirrored map[string]string
 }
 
 func (c *checker) check() {
 	for _, s := range c.m.streams {
-		for _, st := range s.steps {
-			for _, x := range slices.Concat(st.exprs, st.filter) {
-				c.noteDotted(x.e)
-			}
-			for _, a := range st.aggs {
-				for _, x := range a.call.Args {
-					c.noteDotted(x)
-				}
-			}
-		}
 		c.outputs = append(c.outputs, c.outputsOf(s)...)
-	}
-	for _, s := range c.m.sinks {
-		if s.key != nil {
-			c.noteDotted(s.key.e)
-		}
-		if s.remove != nil {
-			c.noteDotted(s.remove.e)
-		}
-		for _, f := range s.fields {
-			if strings.Contains(f.text, ".") && !slices.Contains(c.dotted, f.text) {
-				c.dotted = append(c.dotted, f.text)
-			}
-		}
 	}
 	c.findLookups()
 	// An exchange is fed by those before it.
@@ -462,14 +438,6 @@ func (c *checker) used(stream string) bool {
 	})
 }
 
-func (c *checker) noteDotted(x *expr.Expr) {
-	for _, name := range x.Fields() {
-		if strings.Contains(name, ".") && !slices.Contains(c.dotted, name) {
-			c.dotted = append(c.dotted, name)
-		}
-	}
-}
-
 // header holds declared types against the columns that a CSV file has.
 func (c *checker) header(d *decodeDecl, header []string) {
 	if header == nil {
@@ -598,7 +566,7 @@ func (c *checker) branch(s *streamDecl, e *env, way map[string]bool, from int) *
 				if as != nil {
 					c.add(as.at, "", "%s is a property of the record and can't be set", as.text)
 				}
-				c.assume(as, e)
+				c.assume(b.stream, st, e)
 				continue
 			}
 			if window != nil {
@@ -771,7 +739,7 @@ func (c *checker) flatMap(b *branch, st *stepDecl, e *env) {
 func (c *checker) lookup(b *branch, st *stepDecl, e *env) {
 	ref, as := st.n.get("state"), st.n.get("as")
 	if ref == nil || as == nil {
-		c.assume(as, e)
+		c.assume(b.stream, st, e)
 		return
 	}
 	var t *static
@@ -784,7 +752,7 @@ func (c *checker) lookup(b *branch, st *stepDecl, e *env) {
 	}
 	if t == nil {
 		c.add(ref.at, nearest(ref.text, all), "there is no state %s", ref.text)
-		c.assume(as, e)
+		c.assume(b.stream, st, e)
 		return
 	}
 	if n := len(st.exprs); n != 1 {
@@ -793,7 +761,7 @@ func (c *checker) lookup(b *branch, st *stepDecl, e *env) {
 			at = k.keyAt
 		}
 		c.add(at, "as in key: "+t.decl.key.str(), "the key of a static table is one value, that of the lookup has length %d", n)
-		c.assume(as, e)
+		c.assume(b.stream, st, e)
 		return
 	}
 	x := st.exprs[0]
@@ -808,16 +776,18 @@ func (c *checker) lookup(b *branch, st *stepDecl, e *env) {
 		c.add(as.at, "", "%s is a property of the record and can't be set", as.text)
 		return
 	}
-	if t.open {
-		for _, d := range c.dotted {
-			if f, ok := strings.CutPrefix(d, as.text+"."); ok && !strings.Contains(f, ".") {
-				t.column(f)
-			}
+	named := c.m.namedBehind(b.stream, st)
+	for _, f := range named {
+		if t.open && !strings.Contains(f, ".") {
+			t.column(f)
 		}
 	}
 	o := op{kind: st.op, label: st.label, scope: e.freeze(x.e), exprs: []exprDecl{x}, frame: e.frame, table: t, inner: st.n.get("kind").str() == "inner"}
 	e.drop(as.text)
 	for i, col := range t.cols {
+		if t.open && !col.check && i != t.key && !slices.Contains(named, col.name) {
+			continue // another lookup has asked for it
+		}
 		ty := col.typ
 		ty.Nullable = true
 		into := e.set(as.text+"."+col.name, ty)
@@ -828,13 +798,8 @@ func (c *checker) lookup(b *branch, st *stepDecl, e *env) {
 }
 
 // assume declares whatever is used of a lookup that is wrong, so that this isn't reported as well.
-func (c *checker) assume(as *node, e *env) {
-	if as == nil {
-		return
-	}
-	for _, d := range c.dotted {
-		if strings.HasPrefix(d, as.text+".") {
-			e.set(d, expr.Any)
-		}
+func (c *checker) assume(s *streamDecl, st *stepDecl, e *env) {
+	for _, f := range c.m.namedBehind(s, st) {
+		e.set(st.alias()+"."+f, expr.Any)
 	}
 }

@@ -257,10 +257,8 @@ func (c *checker) joined(o *output) {
 			}
 		}
 	}
-	for _, d := range c.dotted {
-		if f, ok := strings.CutPrefix(d, j.as+"."); ok && j.as != "" {
-			o.joinColumn(1, f)
-		}
+	for _, f := range c.m.namedBehind(o.stream, o.stream.steps[o.step]) {
+		o.joinColumn(1, f)
 	}
 	if j.lookup != nil {
 		for _, name := range j.lookup.names() {

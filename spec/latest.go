@@ -182,14 +182,8 @@ func (c *checker) tableColumns(out *output, st *stepDecl, e *env) {
 	var named []string
 	for _, s := range c.m.streams {
 		for _, l := range s.steps {
-			as := l.n.get("as")
-			if l.op != "lookup" || l.n.get("state").str() != out.stream.state || as == nil {
-				continue
-			}
-			for _, d := range c.dotted {
-				if f, ok := strings.CutPrefix(d, as.text+"."); ok {
-					named = append(named, f)
-				}
+			if c.m.looksIn(l) == out.stream {
+				named = append(named, c.m.namedBehind(s, l)...)
 			}
 		}
 	}
