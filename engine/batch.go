@@ -47,7 +47,8 @@ func (b *Batch) Offset() int64 {
 	return batch.NoOffset
 }
 
-// Rand is a source of random numbers for this step at this record. Each call begins the same sequence again.
+// Rand is a source of random numbers for this step at this record. Each call begins the same sequence again, also for each of
+// the values that a FlatMap has made of one record: to give them different numbers, draw these in the Each that makes them.
 func (b *Batch) Rand() *batch.Rand {
 	return b.values().Rand(b.step, b.Partition(), b.Offset())
 }

@@ -18,6 +18,9 @@
 // that keeps state of its own breaks the guarantee. A value that a function was given must not be kept or changed
 // after it returned, unless it made the value itself.
 //
+// A time.Time that goes from task to task (through a repartitioning, a join, a lookup in a state) or into a state keeps its
+// instant and loses its location: it comes out in UTC. Call In before asking it for a local day or hour.
+//
 // A function that panics, or a Try variant that returns an error, makes a bad record of its step: the pipeline
 // stops with the record's place and the cause, or turns the record away into the state _rejected, as
 // [OnBadRecord] says. [Transient] marks an error as worth another attempt of the whole batch.

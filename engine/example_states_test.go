@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/codec"
+	"github.com/tridentd/tridentd/emitter/file"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/window"
 )
@@ -160,4 +162,16 @@ func ExampleStateQuery() {
 	// Unordered output:
 	// 1: ann: 2
 	// 1: bob: none
+}
+
+func ExampleStatic() {
+	show(func(p *engine.Pipeline) engine.Stream[string] {
+		names := engine.Static(p, "names", file.Paths("testdata/names.txt"), codec.String(), firstWord)
+		return engine.Lookup(source(p, "orders"), names, firstWord, func(order string, row *string) string {
+			return order + ": " + deref(row)
+		})
+	}, feed{"orders": {"7 pen", "8 ink"}})
+	// Output:
+	// 1: 7 pen: 7 Ann
+	// 1: 8 ink: -
 }

@@ -68,7 +68,8 @@ type stateRow struct {
 // Updates sends on the new value of each key that a batch changed: once per batch and key, in the order of shards and keys. In
 // Trident's words it is the stream of new values of a persistentAggregate. R is the aggregate's value (int64 for a count), or the
 // struct of accumulators given to agg.Fields. Where the state has windows of event time, a result's is the last nanosecond of its
-// window.
+// window. The span of a session grows: a result replaces the earlier ones of its key whose spans it covers, and nothing takes
+// these back. For a target that keeps a row for each session use Closed, or WriteThrough.
 func Updates[R any, K comparable](s *State[K]) Stream[Result[K, R]] {
 	return results[R](s, "updates of", plan.EmitUpdates)
 }

@@ -154,6 +154,9 @@ func (c *combine[K, T]) tooLate(rc *rec, v T, start int64) {
 		c.late(rc, v)
 		return
 	}
+	if c.g.windows.late.n != nil {
+		return // the group's first aggregate hands it on
+	}
 	rc.reject(plan.RejectLate, c.name, fmt.Sprintf("the window that began at %s had closed: event time %s, watermark %s",
 		nanoText(start), nanoText(rc.time), nanoText(c.mark)))
 }

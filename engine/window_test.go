@@ -489,3 +489,17 @@ func TestWindowsThatCannotBe(t *testing.T) {
 		}
 	}
 }
+
+func TestLateOfTwoAggregates(t *testing.T) {
+	for _, shape := range []window.Windows{window.Tumbling(time.Second), window.Session(time.Second)} {
+		p := engine.New("test")
+		g := engine.GroupByWindow(timedClicks(p, 0), shape, userOf, "user")
+		engine.Aggregate(g, "one", agg.Count[click]("n"))
+		engine.Aggregate(g, "two", agg.Count[click]("n"))
+		enginetest.Watch(engine.LateOf(g), "late")
+		r := enginetest.Run(t, p, batches(1, json("ann", 1, second(60)), json("ann", 1, second(1)))...)
+		if late := enginetest.Rows[click](r, "late", 2); len(late) != 1 || len(r.Rejected()) > 0 {
+			t.Errorf("%s: sent on %v, turned away %v", shape, late, r.Rejected())
+		}
+	}
+}

@@ -22,7 +22,10 @@ func aggregateKeyed[K comparable, T any](g Grouped[K, T], s *State[K], a agg.Agg
 		kept.Schema, out.Schema = windowop.SessionSchemas(name, g.codec.Columns(), a.Columns())
 		p.timed[kept], out.Gap = g.s.sources, shape.Size()
 		e.Operator = func() plan.Operator {
-			return &windowop.Session{Aggregate: does, Step: name, Gap: shape.Size(), Retention: retention, Emit: s.emit, SendLate: s.sendLate}
+			return &windowop.Session{
+				Aggregate: does, Step: name, Gap: shape.Size(), Retention: retention, Emit: s.emit,
+				SendLate: s.sendLate, DropLate: !s.sendLate && g.windows.late.n != nil,
+			}
 		}
 	} else {
 		kept.Schema, out.Schema = windowop.CountSchemas(name, g.codec.Columns(), a.Columns())

@@ -100,9 +100,10 @@ type Result struct {
 	// Entries are the ledger's entries, in txid order.
 	Entries []txstate.Entry
 	// snaps holds what each batch left; snaps[0] is the empty store.
-	snaps   []*pebblestate.Snapshot
-	outputs rerun.Outputs
-	sinks   []string
+	snaps    []*pebblestate.Snapshot
+	outputs  rerun.Outputs
+	sinks    []string
+	persists []string
 }
 
 // Run runs p on the batches. A failure fails the test.
@@ -129,6 +130,9 @@ func Try(t testing.TB, p *engine.Pipeline, in ...Input) (*Result, error) {
 	r := &Result{t: t, db: db, outputs: rerun.Outputs{}}
 	for _, s := range w.plan.Sinks {
 		r.sinks = append(r.sinks, s.Name)
+	}
+	for _, q := range w.plan.Persists {
+		r.persists = append(r.persists, q.Name)
 	}
 	t.Cleanup(func() {
 		for _, s := range r.snaps {
@@ -173,7 +177,7 @@ func (r *Result) At(txid batch.Txid) *Result {
 	if int64(txid) >= int64(len(r.snaps)) {
 		r.t.Fatalf("At(%d): txid %d was the last that committed", txid, r.Txid())
 	}
-	return &Result{t: r.t, db: r.db, Entries: r.Entries[:txid], snaps: r.snaps[:txid+1], outputs: r.outputs, sinks: r.sinks}
+	return &Result{t: r.t, db: r.db, Entries: r.Entries[:txid], snaps: r.snaps[:txid+1], outputs: r.outputs, sinks: r.sinks, persists: r.persists}
 }
 
 func (r *Result) snap() *pebblestate.Snapshot { return r.snaps[len(r.snaps)-1] }

@@ -2,6 +2,7 @@ package enginetest
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
@@ -54,6 +55,9 @@ func count(st *engine.KV[watched, []byte], txid int64) (int64, error) {
 // behind them, and within these as it came.
 func Rows[T any](r *Result, name string, txid batch.Txid) []T {
 	r.t.Helper()
+	if !slices.Contains(r.persists, name) {
+		r.t.Fatalf("no stream is watched as %q; give Rows the name that Watch was given", name)
+	}
 	at := r.At(txid)
 	if !at.has(name) {
 		return nil

@@ -24,6 +24,7 @@ type Session struct {
 	Retention int64  // nanoseconds of event time for which the rows of a closed session are kept
 	Emit      plan.Emit
 	SendLate  bool // late values are handed on, not turned away
+	DropLate  bool // neither: another operator over the same values hands them on
 
 	open   []session
 	closed []span
@@ -134,6 +135,9 @@ func (o *Session) turnAway(c *plan.KeyContext, d *Delta) error {
 	if o.SendLate {
 		o.row = appendRow(o.row[:0], Row{Kind: Late, Start: d.Time, Cells: d.Wire})
 		return c.Emit(o.row)
+	}
+	if o.DropLate {
+		return nil
 	}
 	c.Reject(plan.Rejected{
 		Kind: plan.RejectLate, Step: o.Step, Timestamp: d.Origin.Timestamp, Key: slices.Clone(d.Origin.Key), Value: slices.Clone(d.Origin.Value),
