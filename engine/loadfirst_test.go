@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/emitter/file"
@@ -129,4 +131,36 @@ func TestLoadFirst(t *testing.T) {
 		}
 	}
 	t.Error("the other source wasn't read")
+}
+
+// What a table's source gets between two runs doesn't make the loading longer.
+func TestLoadFirstKeepsItsEnd(t *testing.T) {
+	dir := t.TempDir()
+	write := func(name string, lines int) string {
+		path := filepath.Join(dir, name)
+		if err := os.WriteFile(path, []byte(strings.Repeat("x\n", lines)), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	asks := write("asks.txt", 1)
+	run := func(lines int, broken bool) string {
+		p := engine.New("test", engine.WithBatching(engine.Batching{MaxRecords: 5}))
+		count(engine.From(p, "table", file.Paths(write("table.txt", lines)), codec.String(), engine.LoadFirst).Peek(func(*engine.Batch, string) {
+			if broken {
+				panic("not yet")
+			}
+		}), "rows")
+		count(engine.From(p, "asks", file.Paths(asks), codec.String()), "asked")
+		var log strings.Builder
+		logger := hclog.New(&hclog.LoggerOptions{Output: &log})
+		if err := engine.Run(t.Context(), p, engine.Options{DataDir: filepath.Join(dir, "data"), UntilCaughtUp: true, Logger: logger}); (err != nil) != broken {
+			t.Fatalf("broken %t: %v", broken, err)
+		}
+		return log.String()
+	}
+	run(7, true)
+	if log := run(20, false); !strings.Contains(log, "before others begin") || !strings.Contains(log, "-0:7]") {
+		t.Errorf("the loading doesn't end at offset 7:\n%s", log)
+	}
 }

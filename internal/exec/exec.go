@@ -254,13 +254,7 @@ func (x *Executor) Open(ctx context.Context) (txstate.Snapshot, error) {
 	if x.cfg.Tables == nil { // recorded batches list only the partitions that move in them
 		x.warnUnlisted(snap.Positions)
 	}
-	loaded := map[string]bool{}
-	for _, p := range snap.Positions {
-		if p.Partition == loadedMark(p.Source) {
-			loaded[p.Source] = true
-		}
-	}
-	if err := x.beginLoading(ctx, loaded); err != nil {
+	if err := x.beginLoading(ctx, snap.Positions); err != nil {
 		return snap, x.located(err, 0)
 	}
 	x.signal()
