@@ -98,7 +98,7 @@ func results[R any, K comparable](s *State[K], what string, kind plan.Emit) Stre
 	out.at = []*int{&s.exchange.Parallel}
 	if s.keyed != nil {
 		schema = s.exchange.Output.Schema
-		out.timed = s.keyed.Kind() == window.OfSession
+		out.timed = s.keyed.Kind() == window.OfSession && !s.keyed.BatchTime()
 	} else {
 		out.timed = schema.Window != nil && !schema.Window.ByBatch
 	}
@@ -158,7 +158,7 @@ func (s *stateRows) stage(step string) {
 	s.rows = rows
 	if w := s.keyed; w != nil {
 		s.exchange.Next = func() plan.StageTask {
-			return &resultTask{chains: chains[stateRow]{n: rows}, name: name, decode: keyedRow(w.Kind())}
+			return &resultTask{chains: chains[stateRow]{n: rows}, name: name, decode: keyedRow(w)}
 		}
 		return
 	}
@@ -218,7 +218,7 @@ func timedRow(w *state.Window) func(tc *plan.TaskContext, key, b []byte) (stateR
 }
 
 // keyedRow decodes the rows that an operator hands on.
-func keyedRow(kind window.Kind) func(tc *plan.TaskContext, key, b []byte) (stateRow, int64, error) {
+func keyedRow(w *window.Windows) func(tc *plan.TaskContext, key, b []byte) (stateRow, int64, error) {
 	return func(_ *plan.TaskContext, key, b []byte) (stateRow, int64, error) {
 		r, err := windowop.ReadRow(b)
 		row := stateRow{key: key, cells: r.Cells, kind: r.Kind}
@@ -228,11 +228,14 @@ func keyedRow(kind window.Kind) func(tc *plan.TaskContext, key, b []byte) (state
 		case r.Kind == windowop.Late:
 			row.from = r.Start
 			return row, r.Start, nil
-		case kind == window.OfCount:
+		case w.Kind() == window.OfCount:
 			row.span = Span{First: r.Start, Limit: r.End}
 			return row, txstate.NoTime, nil
 		}
 		row.span = timeSpan(r.Start, r.End)
+		if w.BatchTime() {
+			return row, txstate.NoTime, nil
+		}
 		return row, r.End - 1, nil
 	}
 }

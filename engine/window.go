@@ -56,7 +56,7 @@ type windowSettings struct{ retention time.Duration }
 // DefaultRetention is for how long a window's rows are kept after it has closed.
 const DefaultRetention = plan.DefaultRetention
 
-// Retention sets for how long a window's rows are kept after it has closed: of batch time, for sessions of event time.
+// Retention sets for how long a window's rows are kept after it has closed: of batch time, for sessions of the time that they go by.
 func Retention(d time.Duration) WindowOption { return func(w *windowSettings) { w.retention = d } }
 
 // GroupByWindow brings values together by window and by key. Tumbling and sliding windows and sessions go by event time, unless

@@ -20,10 +20,15 @@ func aggregateKeyed[K comparable, T any](g Grouped[K, T], s *State[K], a agg.Agg
 	retention := int64(g.windows.retention)
 	if shape.Kind() == window.OfSession {
 		kept.Schema, out.Schema = windowop.SessionSchemas(name, g.codec.Columns(), a.Columns())
-		p.timed[kept], out.Gap = g.s.sources, shape.Size()
+		out.Gap = shape.Size()
+		if shape.BatchTime() {
+			kept.Clock = plan.ClockBatch
+		} else {
+			p.timed[kept] = g.s.sources
+		}
 		e.Operator = func() plan.Operator {
 			return &windowop.Session{
-				Aggregate: does, Step: name, Gap: shape.Size(), Retention: retention, Emit: s.emit,
+				Aggregate: does, Step: name, Gap: shape.Size(), Retention: retention, ByBatch: shape.BatchTime(), Emit: s.emit,
 				SendLate: s.sendLate, DropLate: !s.sendLate && g.windows.late.n != nil,
 			}
 		}

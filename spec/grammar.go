@@ -237,7 +237,7 @@ func windowField() *field {
 		{name: "every", kind: kindString, def: "none", example: "every: 5m", doc: "How often a sliding window begins, a duration; with `count`, every how many rows one does."},
 		{name: "offset", kind: kindDuration, def: "0s", doc: "Moves the borders of tumbling and sliding windows."},
 		{name: "zone", kind: kindString, def: "UTC", example: "zone: Europe/Berlin", doc: "The time zone whose clocks show the borders of tumbling and sliding windows: days begin at midnight there, and have 23 or 25 hours when the clocks change."},
-		{name: "by", kind: kindEnum, enum: []string{"event", "batch"}, def: "event", doc: "The time that tumbling and sliding windows go by: the rows' own (`time` of the source), or the batches' clock, by which nothing is late."},
+		{name: "by", kind: kindEnum, enum: []string{"event", "batch"}, def: "event", doc: "The time that tumbling and sliding windows and sessions go by: the rows' own (`time` of the source), or the batches' clock, by which nothing is late."},
 		{name: "late", kind: kindName, def: "none", doc: "The name of a stream that late rows go to, instead of `_rejected`: other streams can begin at it. For windows that go by event time."},
 		{name: "retention", kind: kindDuration, def: "7d", min: 1, doc: "How long a closed window's rows are kept, in batch time; for sessions, in event time."},
 	}}

@@ -55,7 +55,10 @@ func (r *leafRun) list(sel []int32) {
 		}
 		rec := &r.t.recs[r.f.records[i]]
 		if v.shape.Kind() == window.OfSession {
-			d := windowop.Delta{Time: r.times.Int[r.f.records[i]]}
+			var d windowop.Delta
+			if r.times != nil {
+				d.Time = r.times.Int[r.f.records[i]]
+			}
 			if alone := d.Time + v.shape.Size(); alone >= d.Time && alone <= r.c.mark {
 				d.Origin = &windowop.Origin{Partition: r.t.tc.Partition, Offset: rec.Offset, Timestamp: rec.Timestamp, Key: rec.Key, Value: rec.Value}
 				r.wire = appendRow(r.wire[:0], r.back, int(i))

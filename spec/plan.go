@@ -208,8 +208,11 @@ func (o *output) operate(e *plan.Exchange, does windowop.Aggregate) {
 	if w.shape.Kind() == window.OfSession {
 		step := o.stream.windowLabel()
 		e.Output.Gap = w.shape.Size()
+		if w.shape.BatchTime() {
+			e.State.Clock = plan.ClockBatch
+		}
 		e.Operator = func() plan.Operator {
-			return &windowop.Session{Aggregate: does, Step: step, Gap: w.shape.Size(), Retention: w.retention, Emit: o.emits, SendLate: o.late != nil}
+			return &windowop.Session{Aggregate: does, Step: step, Gap: w.shape.Size(), Retention: w.retention, ByBatch: w.shape.BatchTime(), Emit: o.emits, SendLate: o.late != nil}
 		}
 		return
 	}

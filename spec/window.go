@@ -59,7 +59,7 @@ func (c *checker) window(st *stepDecl, e *env) *windowDecl {
 		w.shape = window.SlidingCount(arg.num, n)
 	}
 	timed := op == "tumbling" || op == "sliding"
-	for _, name := range []string{"offset", "zone", "by"} {
+	for _, name := range []string{"offset", "zone"} {
 		if n := st.n.get(name); n != nil && !timed {
 			c.add(n.keyAt, "", "%s is for tumbling and sliding windows", name)
 			return nil
@@ -68,6 +68,12 @@ func (c *checker) window(st *stepDecl, e *env) *windowDecl {
 	if n := st.n.get("late"); n != nil && op == "count" {
 		c.add(n.keyAt, "", "nothing is late in windows of rows")
 		return nil
+	}
+	if n := st.n.get("by"); n != nil && op == "count" {
+		c.add(n.keyAt, "", "windows of rows go by no time")
+		return nil
+	} else if n.str() == "batch" {
+		w.shape = w.shape.ByBatchTime()
 	}
 	if timed && !c.borders(st, w) {
 		return nil
@@ -82,9 +88,6 @@ func (c *checker) window(st *stepDecl, e *env) *windowDecl {
 
 // borders takes what moves the borders of windows of time.
 func (c *checker) borders(st *stepDecl, w *windowDecl) bool {
-	if n := st.n.get("by"); n.str() == "batch" {
-		w.shape = w.shape.ByBatchTime()
-	}
 	if n := st.n.get("offset"); n != nil {
 		if w.shape = w.shape.Offset(n.dur); w.shape.Validate() != nil {
 			if w.shape.Slide() == 0 {

@@ -185,7 +185,7 @@ func TestShapesAreValidated(t *testing.T) {
 	day := 24 * time.Hour
 	for _, w := range []window.Windows{
 		window.Sliding(time.Hour, 0), window.Sliding(time.Hour, -1), window.Sliding(time.Hour, 2*time.Hour), window.Sliding(time.Hour, time.Minute).Offset(time.Minute),
-		window.Session(0), window.Session(time.Hour).Offset(1), window.Session(time.Hour).Zone("UTC"), window.Session(time.Hour).ByBatchTime(),
+		window.Session(0), window.Session(time.Hour).Offset(1), window.Session(time.Hour).Zone("UTC"),
 		window.Count(0), window.SlidingCount(5, 6), window.SlidingCount(5, 0), window.Count(5).Zone("UTC"), window.Count(5).ByBatchTime(),
 		window.Tumbling(day).Zone("Berlin"), window.Tumbling(day).Zone("Local"), window.Tumbling(7 * time.Hour).Zone("Europe/Berlin"),
 		window.Sliding(day, 5*time.Hour).Zone("Europe/Berlin"),

@@ -97,8 +97,8 @@ func (w Windows) Validate() error {
 		switch {
 		case w.size <= 0:
 			return errors.New("the gap between sessions must be above 0, as 30m")
-		case w.offset != 0 || w.zone != "" || w.byBatch:
-			return errors.New("sessions begin with their values: they have no offset, no zone and no other clock")
+		case w.offset != 0 || w.zone != "":
+			return errors.New("sessions begin with their values: they have no offset and no zone")
 		}
 		return nil
 	case OfTime:
@@ -190,7 +190,7 @@ func (w Windows) String() string {
 	case w.kind == OfCount:
 		return fmt.Sprintf("count %d, every %d", w.n, w.step)
 	case w.kind == OfSession:
-		return "session " + w.size.String()
+		s = "session " + w.size.String()
 	case w.slide != 0:
 		s = fmt.Sprintf("sliding %s, every %s", w.size, w.slide)
 	default:

@@ -469,6 +469,9 @@ func (b *builder) grouped(s stream, n *model.Node) group {
 		shape = window.Tumbling(24 * time.Hour).Zone("Europe/Berlin")
 	case model.Session:
 		shape = window.Session(seconds(w.Size))
+		if w.OfBatches {
+			shape = shape.ByBatchTime()
+		}
 	case model.ByCount:
 		shape = window.SlidingCount(w.Size, w.Slide)
 		if w.Size == w.Slide {

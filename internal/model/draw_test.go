@@ -296,7 +296,7 @@ func (d *drawing) ttl(timed bool) model.TTL {
 
 func (d *drawing) window(timed bool) model.Window {
 	t := d.t
-	shapes := []model.Shape{model.NoWindow, model.ByCount, model.ByBatchTime}
+	shapes := []model.Shape{model.NoWindow, model.ByCount, model.ByBatchTime, model.Session}
 	if timed {
 		shapes = []model.Shape{model.NoWindow, model.Tumbling, model.Sliding, model.Session, model.Tumbling, model.Sliding, model.Session, model.ByCount, model.ByBatchTime}
 		if d.days {
@@ -305,7 +305,8 @@ func (d *drawing) window(timed bool) model.Window {
 	}
 	w := model.Window{Shape: rapid.SampledFrom(shapes).Draw(t, "window")}
 	unit := d.unit()
-	if w.Shape == model.ByCount || w.Shape == model.ByBatchTime {
+	w.OfBatches = w.Shape == model.Session && (!timed || rapid.IntRange(0, 4).Draw(t, "by batch") == 4)
+	if !w.ByEvents() {
 		unit = 1
 	}
 	switch w.Shape {

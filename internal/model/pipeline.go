@@ -149,11 +149,12 @@ type Window struct {
 	Offset       int64
 	Retention    int64 // 0: the default
 	RetentionSet bool
+	OfBatches    bool // sessions go by batch time
 }
 
 // ByEvents tells of windows that event time closes.
 func (w Window) ByEvents() bool {
-	return w.Shape == Tumbling || w.Shape == Sliding || w.Shape == Days || w.Shape == Session
+	return w.Shape == Tumbling || w.Shape == Sliding || w.Shape == Days || w.Shape == Session && !w.OfBatches
 }
 
 // ByTime tells of windows whose borders are fixed.
@@ -171,7 +172,7 @@ func (w Window) String() string {
 	case Days:
 		s = "days in Berlin"
 	case Session:
-		s = fmt.Sprintf("sessions with gaps of %ds", w.Size)
+		s = fmt.Sprintf("sessions with gaps of %ds, by batch %t", w.Size, w.OfBatches)
 	case ByCount:
 		s = fmt.Sprintf("windows of %d values by %d", w.Size, w.Slide)
 	case ByBatchTime:

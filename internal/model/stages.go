@@ -432,7 +432,7 @@ func (m *Machine) due(i int, k *keyed) bool {
 	if w.Shape != Session {
 		return slices.ContainsFunc(k.closed, func(s session) bool { return s.until <= m.now })
 	}
-	now := m.mark(i)
+	now := m.clock(i)
 	return slices.ContainsFunc(k.open, func(s session) bool { return s.end <= now }) ||
 		slices.ContainsFunc(k.closed, func(s session) bool { return s.end+w.retention() <= now })
 }
@@ -440,7 +440,7 @@ func (m *Machine) due(i int, k *keyed) bool {
 // sessions works on a key of sessions.
 func (m *Machine) sessions(t *task, i int, key string, deltas []delta) {
 	w, c := m.p.Nodes[i].Window, m.kept[i]
-	k, now, gap := c.keys[key], m.mark(i), m.p.Nodes[i].Window.Size*int64(time.Second)
+	k, now, gap := c.keys[key], m.clock(i), m.p.Nodes[i].Window.Size*int64(time.Second)
 	was := slices.Clone(k.open)
 	touches := func(s session, at int64) bool {
 		return at < s.end && s.start < at+gap || m.mutation == GapIncluded && (at == s.end || s.start == at+gap)
@@ -462,6 +462,9 @@ func (m *Machine) sessions(t *task, i int, key string, deltas []delta) {
 	}
 	var late []delta
 	for _, d := range deltas {
+		if w.OfBatches {
+			d.at = now
+		}
 		if d.may && d.at+gap <= now && m.mutation != SessionsTakeAll {
 			late = append(late, d)
 			continue

@@ -10,7 +10,11 @@ var _, _, _, _ plan.Keeping = (*Session)(nil), (*Count)(nil), (*Join)(nil), (*Ex
 
 // Keeps is part of plan.Keeping.
 func (o *Session) Keeps() (waiting, output string) {
-	return "while a session is open", plan.Duration(time.Duration(o.Retention)) + " of event time after the session has closed"
+	clock := "event"
+	if o.ByBatch {
+		clock = "batch"
+	}
+	return "while a session is open", plan.Duration(time.Duration(o.Retention)) + " of " + clock + " time after the session has closed"
 }
 
 // Keeps is part of plan.Keeping.

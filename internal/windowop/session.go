@@ -22,6 +22,7 @@ type Session struct {
 	Step      string // of the rows that it turns away
 	Gap       int64  // nanoseconds, above 0
 	Retention int64  // nanoseconds of event time for which the rows of a closed session are kept
+	ByBatch   bool   // times are those of batches, of the retention too: a value has that of the batch that brings it
 	Emit      plan.Emit
 	SendLate  bool // late values are handed on, not turned away
 	DropLate  bool // neither: another operator over the same values hands them on
@@ -66,6 +67,9 @@ func (o *Session) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]b
 		d, err := readDelta(b)
 		if err != nil {
 			return nil, false, err
+		}
+		if o.ByBatch {
+			d.Time = c.Now
 		}
 		if d.Origin != nil && o.alone(d.Time) <= c.Now {
 			o.late = append(o.late, d)
