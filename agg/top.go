@@ -2,6 +2,7 @@ package agg
 
 import (
 	"encoding/binary"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"reflect"
@@ -231,6 +232,17 @@ type TopBy[V, W Ordered] struct{ t top }
 type Ranked[V, W any] struct {
 	Value  V
 	Weight W
+}
+
+// UnmarshalJSON reads a pair [value, weight], as the rows of states have it, or the object that package json writes.
+func (r *Ranked[V, W]) UnmarshalJSON(b []byte) error {
+	if len(b) > 0 && b[0] == '[' {
+		return json.Unmarshal(b, &[2]any{&r.Value, &r.Weight})
+	}
+	return json.Unmarshal(b, &struct {
+		Value  *V
+		Weight *W
+	}{&r.Value, &r.Weight})
 }
 
 // Add takes v with its weight into account.

@@ -152,6 +152,13 @@ type accumulators struct {
 
 func ends(e model.Ends) []int64 { return []int64{e.F, e.L, e.S} }
 
+func spread(f *float64) []int64 {
+	if f == nil {
+		return one(-1)
+	}
+	return one(model.Thousandths(*f))
+}
+
 var kits = map[model.Agg]kit{
 	model.Count:    kitOf(agg.Count[row]("v"), one),
 	model.Sum:      kitOf(agg.SumOf("v", number), one),
@@ -176,8 +183,18 @@ var kits = map[model.Agg]kit{
 	}), func(t totals) []int64 {
 		return []int64{t.Count, t.Sum, t.Most, t.Last, int64(math.Float64bits(t.Mean))}
 	}),
-	model.Combine: kitOf(agg.Combine("v", model.Lift, model.Together), ends),
-	model.Fold:    kitOf(agg.Fold("v", func() model.Ends { return model.Ends{} }, model.FoldIn), ends),
+	model.TopTwoBy: kitOf(agg.TopByOf("v", 2, at, number), func(top []agg.Ranked[int64, int64]) (all []int64) {
+		for _, r := range top {
+			all = append(all, r.Value, r.Weight)
+		}
+		return all
+	}),
+	model.Median:   kitOf(agg.QuantileOf("v", 0.5, number), func(f float64) []int64 { return one(int64(f)) }),
+	model.Variance: kitOf(agg.VarianceOf("v", number), spread),
+	model.StdDev:   kitOf(agg.StdDevOf("v", number), spread),
+	model.Reduce:   kitOf(agg.Reduce("v", model.ReduceIn), model.WatchedRow),
+	model.Combine:  kitOf(agg.Combine("v", model.Lift, model.Together), ends),
+	model.Fold:     kitOf(agg.Fold("v", func() model.Ends { return model.Ends{} }, model.FoldIn), ends),
 }
 
 // builder makes an engine's pipeline of a described one.

@@ -354,6 +354,7 @@ func (d *drawing) batches() []model.Batch {
 			}
 		}
 		b.Clock = clock
+		b.Quiet = timed && rapid.IntRange(0, 3).Draw(t, "quiet") == 3
 		for i := range d.p.Nodes {
 			if d.p.Nodes[i].Op != model.Source {
 				continue
@@ -374,6 +375,7 @@ func (d *drawing) batches() []model.Batch {
 		}
 		clock += 3
 		b.Clock = clock
+		b.Quiet = timed && rapid.Bool().Draw(t, "quiet")
 		all = append(all, b)
 	}
 	return all

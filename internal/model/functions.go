@@ -197,6 +197,12 @@ func Together(a, b Ends) Ends { return Ends{a.F, b.L, a.S + b.S} }
 // FoldIn is Fold's: not associative.
 func FoldIn(a Ends, r Row) Ends { return Ends{a.F + 1, r.N, bounded(a.S*31 + r.N)} }
 
+// ReduceIn is Reduce's: not associative.
+func ReduceIn(acc, r Row) Row { return Row{K: acc.K, N: bounded(acc.N*31 + r.N), At: r.At} }
+
+// Thousandths makes a whole number of a float.
+func Thousandths(f float64) int64 { return int64(f * 1000) }
+
 // WatchedRow is a row of a watched stream as numbers.
 func WatchedRow(r Row) []int64 {
 	return []int64{int64(hash([]byte(r.K)) % 1_000_000), r.N, r.At}

@@ -285,6 +285,7 @@ func (m *Machine) Rejected() []Rejected { return m.rejected }
 
 // advance brings the watermarks on.
 func (m *Machine) advance(b, next *Batch) {
+	idle := map[int]bool{}
 	for i, mark := range m.marks { // order: each source by itself
 		if !m.p.Nodes[i].Timed {
 			continue
@@ -293,8 +294,8 @@ func (m *Machine) advance(b, next *Batch) {
 			m.marks[i] = max(mark, next.AdvanceTo*1e9)
 			continue
 		}
-		least := int64(math.MaxInt64)
-		for part := range b.Records[i] {
+		least, most := int64(math.MaxInt64), int64(noTime)
+		for part, records := range b.Records[i] {
 			at, ok := m.seen[place{i, part}]
 			if !ok {
 				at = noTime
@@ -302,11 +303,42 @@ func (m *Machine) advance(b, next *Batch) {
 			if m.mutation == WatermarkOfOne && part > 0 {
 				continue
 			}
-			least = min(least, at)
+			most = max(most, at)
+			if !b.Quiet || len(records) > 0 {
+				least = min(least, at)
+			}
 		}
-		if least != noTime && least != math.MaxInt64 {
+		if least == math.MaxInt64 {
+			least, idle[i] = most, true
+		}
+		if least != noTime {
 			m.marks[i] = max(mark, least-m.p.Nodes[i].Seconds*1e9)
 		}
+	}
+	for range len(idle) { // one may follow another
+		for i, n := range m.p.Nodes {
+			if n.Op == JoinWithin || n.Window.ByEvents() || n.TTL.Seconds > 0 && !n.TTL.ByBatch {
+				m.follow(m.sources[i], idle)
+			}
+		}
+	}
+}
+
+// follow brings the idle ones of a node's sources as far as the others are.
+func (m *Machine) follow(sources []int, idle map[int]bool) {
+	var all, busy []int64
+	for _, s := range sources {
+		all = append(all, m.marks[s])
+		if !idle[s] {
+			busy = append(busy, m.marks[s])
+		}
+	}
+	to := slices.Max(all)
+	if busy != nil {
+		to = slices.Min(busy)
+	}
+	for _, s := range sources {
+		m.marks[s] = max(m.marks[s], to)
 	}
 }
 

@@ -173,6 +173,9 @@ func (r *run) steps(pl *plan.Plan) []rerun.Step {
 			for part, records := range parts {
 				p := batch.Partition{Source: model.Name(node), Topic: model.Name(node), Number: int32(part)}
 				st.Records[p] = nil
+				if b.Quiet && len(records) == 0 && r.s.p.Nodes[node].Timed {
+					st.Idle = append(st.Idle, fmt.Sprintf("%s/%d", p.Source, part))
+				}
 				for _, rec := range records {
 					st.Records[p] = append(st.Records[p], batch.Record{Value: []byte(text(rec))})
 				}

@@ -115,14 +115,19 @@ const (
 	FirstTwo
 	LastTwo
 	TopTwo
-	Fields // count, sum, greatest, last and mean
+	Fields   // count, sum, greatest, last and mean
+	TopTwoBy // of At, by N
+	Median
+	Variance
+	StdDev
+	Reduce
 	Combine
 	Fold
 )
 
 var aggNames = [...]string{
 	"count", "sum", "min", "max", "first", "last", "count_odd", "distinct", "min_by", "max_by", "collect", "first_2", "last_2", "top_2",
-	"fields", "combine", "fold",
+	"fields", "top_2_by", "median", "variance", "stddev", "reduce", "combine", "fold",
 }
 
 func (a Agg) String() string { return aggNames[a] }
@@ -295,12 +300,17 @@ type Batch struct {
 	// AdvanceTo, if Advance, is where event time came to before the batch, in all sources: seconds since 1970.
 	Advance   bool
 	AdvanceTo int64
+	// Quiet has all partitions be idle that have no records in the batch.
+	Quiet bool
 }
 
 // String writes the batch a line for each partition.
 func (b *Batch) String() string {
 	var s strings.Builder
 	fmt.Fprintf(&s, "clock +%ds", b.Clock)
+	if b.Quiet {
+		s.WriteString(", what brings nothing is idle")
+	}
 	if b.Advance {
 		fmt.Fprintf(&s, ", event time comes to %d", b.AdvanceTo)
 	}

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"encoding/binary"
 	"math"
 	"slices"
@@ -55,6 +56,29 @@ func (a Agg) of(rows []Row) []int64 {
 		return top[:min(len(top), 2)]
 	case Fields:
 		return []int64{int64(n), sum, sorted[n-1], ns[n-1], int64(math.Float64bits(float64(sum) / float64(n)))}
+	case TopTwoBy:
+		return heaviest(rows, 2)
+	case Median:
+		return []int64{median(sorted)}
+	case Variance, StdDev:
+		if n < 2 {
+			return []int64{-1}
+		}
+		squares := int64(0)
+		for _, v := range ns {
+			squares += v * v
+		}
+		v := float64(int64(n)*squares-sum*sum) / float64(n*(n-1))
+		if a == StdDev {
+			v = math.Sqrt(v)
+		}
+		return []int64{Thousandths(v)}
+	case Reduce:
+		acc := rows[0]
+		for _, r := range rows[1:] {
+			acc = ReduceIn(acc, r)
+		}
+		return WatchedRow(acc)
 	case Combine:
 		return []int64{ns[0], ns[n-1], sum}
 	default:
@@ -64,6 +88,28 @@ func (a Agg) of(rows []Row) []int64 {
 		e = FoldIn(e, r)
 	}
 	return []int64{e.F, e.L, e.S}
+}
+
+// heaviest lists the k distinct At with the greatest N, each with that N.
+func heaviest(rows []Row, k int) (top []int64) {
+	rows = slices.Clone(rows)
+	slices.SortFunc(rows, func(a, b Row) int { return cmp.Or(cmp.Compare(b.N, a.N), cmp.Compare(a.At, b.At)) })
+	seen := map[int64]bool{}
+	for _, r := range rows {
+		if !seen[r.At] && len(seen) < k {
+			seen[r.At], top = true, append(top, r.At, r.N)
+		}
+	}
+	return top
+}
+
+// median is as a sketch has it: cut to its first eight bits, but not beyond the least and the greatest number.
+func median(sorted []int64) int64 {
+	v, unit := sorted[(len(sorted)-1)/2], int64(1)
+	for max(v, -v)/unit >= 256 {
+		unit *= 2
+	}
+	return min(max(v/unit*unit, sorted[0]), sorted[len(sorted)-1])
 }
 
 // Where a key lies, and in which order keys come, follows from its bytes: docs/internals/values.md.
