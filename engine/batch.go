@@ -30,7 +30,8 @@ func (b *Batch) Txid() batch.Txid { return b.values().Txid }
 // Time is the batch's clock, UTC, in whole milliseconds. It never falls from one txid to the next.
 func (b *Batch) Time() time.Time { return b.values().Time }
 
-// Partition is the source partition that is worked on; behind a BatchAggregate, its name and the shard.
+// Partition is the source partition that is worked on; behind a BatchAggregate, its name and the shard; behind a lookup in a
+// state, its name and the number of the task.
 func (b *Batch) Partition() batch.Partition {
 	if b.rc != nil {
 		return b.rc.tc.Partition

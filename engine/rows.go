@@ -233,6 +233,7 @@ type rowsTask[R any] struct {
 	stage *plan.Exchange
 	sides []side
 	take  func(t *rowsTask[R], key []byte, rows []row) error
+	begin func() // of a task; may be nil
 	rows  []row
 	sent  int64 // rows handed on
 }
@@ -241,6 +242,9 @@ func (t *rowsTask[R]) Begin(tc *plan.TaskContext) error {
 	tc.Careful = true // a panic can't be blamed on a record here, but on its step and key
 	tc.Partition = batch.Partition{Source: t.stage.Name, Number: int32(tc.Shard)}
 	t.sent = 0
+	if t.begin != nil {
+		t.begin()
+	}
 	return t.start(tc)
 }
 
@@ -316,6 +320,10 @@ func sendRows[T any](s Stream[T], e *plan.Exchange, index, side, parts int, wire
 				return false
 			}
 			o.end(slot, row)
+			if e.InOrder { // each row is a group by itself
+				o.flush(of)
+				o.clear()
+			}
 			return true
 		}
 		return func(rc *rec, v T) {

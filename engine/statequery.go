@@ -12,12 +12,12 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// A query of a state, be it a Lookup in a table that moves or a StateQuery, brings the values of a stream to the shards that hold
-// their keys and reads there, as a join does. Within a batch it sees the state as the batch's own updates have left it. Which
+// A query of a state, be it a Lookup in a table that moves or a StateQuery, has the values of a stream wait for
+// the state. Within a batch it sees the state as the batch's own updates have left it. Which
 // updates these are is up to the borders of batches; they are recorded, so that a replay gives the same.
 //
-// The values that had been in the order of their partitions come out in the order of shards and keys. They keep their event
-// times. Their types must be of exported fields throughout, as they go from task to task.
+// The values keep their order and their event times.
+// Their types must be of exported fields throughout, as they go from task to task.
 
 // StateQuery hands each value to f with the row that a state has for its key; nil if there is none. It is Trident's stateQuery
 // with MapGet. The row is shared and must not be changed. V is the aggregate's value (int64 for a count), or the struct of
@@ -140,6 +140,7 @@ func queryRows[T, V, R any](
 ) Stream[R] {
 	p := s.p
 	out, e, index := rowsStage[R](p, kind, " in "+name)
+	e.InOrder = true
 	after(&out, s)
 	step := kind + " in " + name
 	out.trail.step = &step
@@ -173,18 +174,23 @@ func queryRows[T, V, R any](
 		vals := &sideOf[T]{wire: wire}
 		decode := decoder()
 		t := &rowsTask[R]{chains: chains[R]{n: out.n}, stage: e, sides: []side{vals}}
+		known := map[string]*V{} // a row is read once by each task
+		t.begin = func() { clear(known) }
 		t.take = func(t *rowsTask[R], key []byte, rows []row) error {
-			// The key is found in the state of the batch, or of the snapshot: nothing is waited for.
-			b, ok, err := t.rc.tc.State(name).Get(context.Background(), key)
-			if err != nil {
-				return err
-			}
-			var found *V
-			if ok {
-				found = new(V)
-				if err := decode(b, found); err != nil {
-					return batch.NewError(batch.Permanent, batch.CodeInternal, e.Name, fmt.Errorf("state %s, key %s: %w", name, value.KeyText(key), err), "")
+			found, ok := known[string(key)]
+			if !ok {
+				// The key is found in the state of the batch, or of the snapshot: nothing is waited for.
+				b, ok, err := t.rc.tc.State(name).Get(context.Background(), key)
+				if err != nil {
+					return err
 				}
+				if ok {
+					found = new(V)
+					if err := decode(b, found); err != nil {
+						return batch.NewError(batch.Permanent, batch.CodeInternal, e.Name, fmt.Errorf("state %s, key %s: %w", name, value.KeyText(key), err), "")
+					}
+				}
+				known[string(key)] = found
 			}
 			for i := range rows {
 				var r R

@@ -379,6 +379,7 @@ func (o *output) waiting() []state.Column {
 func (o *output) joinExchange() *plan.Exchange {
 	j := o.join
 	e := &plan.Exchange{Name: o.name, FormatKey: value.KeyText, Parallel: o.derived.parallel, Next: func() plan.StageTask { return newStage(o.derived) }}
+	e.InOrder = j.lookup != nil
 	if j.timed {
 		e.State = &plan.State{Schema: o.schema, TimeSources: o.timeSources}
 		e.Operator = func() plan.Operator { return &windowop.Join{Within: j.within, Pairs: j.pairs, Alone: j.alone} }

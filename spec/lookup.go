@@ -15,8 +15,8 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// A lookup in a state that changes while the pipeline runs brings the rows of its stream to the shards that hold their keys and
-// reads there, as the second side of a join. It sees the state as the batch's own records have left it.
+// A lookup in a state that changes while the pipeline runs has the rows of its stream wait for the state, which is then
+// read as the second side of a join. The rows keep their order. It sees the state as the batch's own records have left it.
 
 func lookupField() *field {
 	return &field{name: "lookup", kind: kindObject, operator: true, doc: "Looks a row up in a static table, in one of latest values, or in the state of a stream; not in one of sessions or of windows of so many rows. Its fields are then `as.field`; without a match they are null. In what is no static table it is looked up as the batch's own records have left it.", fields: []*field{
@@ -240,17 +240,18 @@ func lookupText(st *stepDecl) string {
 	return text
 }
 
-// lookupReader reads the rows of a state in one shard.
+// lookupReader reads the rows of a state in one task.
 type lookupReader struct {
 	l     *lookupDecl
 	state state.Reader
 	cols  []int // of each carried field, in the state's rows
 	row   []value.Value
 	timed bool
+	known map[string][]value.Value // by key: what fields has returned in this task
 }
 
 func newLookupReader(o *output, carried []int) *lookupReader {
-	r := &lookupReader{l: o.join.lookup, timed: o.derived.time >= 0}
+	r := &lookupReader{l: o.join.lookup, timed: o.derived.time >= 0, known: map[string][]value.Value{}}
 	for _, i := range carried {
 		col, _, ok := r.l.column(o.join.fields[i].name)
 		if !ok {
@@ -259,6 +260,26 @@ func newLookupReader(o *output, carried []int) *lookupReader {
 		r.cols = append(r.cols, col)
 	}
 	return r
+}
+
+// fields returns the carried fields of a key's row; nil if there is no row.
+func (r *lookupReader) fields(key []byte) ([]value.Value, error) {
+	vals, ok := r.known[string(key)]
+	if ok {
+		return vals, nil
+	}
+	found, err := r.find(key)
+	if err != nil {
+		return nil, err
+	}
+	if found {
+		vals = make([]value.Value, len(r.cols))
+		for k, col := range r.cols {
+			vals[k] = r.row[col]
+		}
+	}
+	r.known[string(key)] = vals
+	return vals, nil
 }
 
 // find reads the row of a key.
@@ -295,11 +316,11 @@ func (r *lookupReader) find(key []byte) (found bool, err error) {
 
 // look calls row for each row that has come for a key.
 func (r *joinReader) look(key, b []byte, row func(vals []value.Value, at int64) error) error {
-	found, err := r.lookup.find(key)
+	found, err := r.lookup.fields(key)
 	if err != nil {
 		return err
 	}
-	if !found && r.lookup.l.inner {
+	if found == nil && r.lookup.l.inner {
 		return nil
 	}
 	for rest := b; len(rest) > 0; {
@@ -311,10 +332,8 @@ func (r *joinReader) look(key, b []byte, row func(vals []value.Value, at int64) 
 		if err != nil {
 			return err
 		}
-		if found {
-			for k, i := range r.carried[1] {
-				r.vals[i] = r.lookup.row[r.lookup.cols[k]]
-			}
+		for k, v := range found {
+			r.vals[r.carried[1][k]] = v
 		}
 		if err := row(r.vals, at); err != nil {
 			return err

@@ -514,7 +514,7 @@ func (p *Pipeline) lines() []string {
 				continue
 			}
 			if l := o.join.lookup; l != nil {
-				lines = append(lines, fmt.Sprintf("stage %s: %s; as the batch has left the state; %d shards", o.name, lookupText(o.stream.steps[o.step]), plan.DefaultShards))
+				lines = append(lines, fmt.Sprintf("stage %s: %s; as the batch has left the state; rows keep their order", o.name, lookupText(o.stream.steps[o.step])))
 				continue
 			}
 			line := fmt.Sprintf("stage %s: %s; ", o.name, joinText(o.stream.steps[o.step]))

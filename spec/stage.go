@@ -40,6 +40,7 @@ func (s *stage) Begin(tc *plan.TaskContext) error {
 	}
 	if s.join != nil && s.join.lookup != nil {
 		s.join.lookup.state = tc.State(s.join.lookup.l.of.stream.state)
+		clear(s.join.lookup.known)
 	}
 	s.clear()
 	return s.t.Begin(tc)

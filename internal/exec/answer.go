@@ -206,6 +206,9 @@ func (r *answering) exchange(e *plan.Exchange, in *plan.Deltas) error {
 		return nil
 	}
 	task := e.Next()
+	if e.InOrder {
+		return r.inOrder(task, in)
+	}
 	var acc, tmp []byte
 	for shard := range plan.DefaultShards {
 		entries := slices.Clone(in.Shard(shard))
@@ -244,5 +247,24 @@ func (r *answering) exchange(e *plan.Exchange, in *plan.Deltas) error {
 		}
 		r.take(tc)
 	}
+	return nil
+}
+
+// inOrder gives all deltas to one task, as they came.
+func (r *answering) inOrder(task plan.StageTask, in *plan.Deltas) error {
+	if err := context.Cause(r.ctx); err != nil {
+		return err
+	}
+	tc := r.context(0)
+	if err := task.Begin(tc); err != nil {
+		return err
+	}
+	if err := handInOrder(task, in); err != nil {
+		return err
+	}
+	if err := task.End(); err != nil {
+		return err
+	}
+	r.take(tc)
 	return nil
 }

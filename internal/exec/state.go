@@ -239,7 +239,11 @@ func (r *exchangeRun) run(ctx context.Context, windows windowSet) (*stageOut, er
 		defer snap.Close() //nolint:errcheck // it only reads
 		r.scan = snap
 	}
-	shards := make([]shardOut, x.cfg.Shards)
+	tasks := x.cfg.Shards
+	if r.e.InOrder {
+		tasks = len(r.in)
+	}
+	shards := make([]shardOut, tasks)
 	err := r.runShards(ctx, shards)
 	for i := range shards {
 		if next := shards[i].next; next != nil {
@@ -273,26 +277,26 @@ func (r *exchangeRun) runShards(ctx context.Context, shards []shardOut) error {
 	x := r.x
 	var turns []int
 	if x.turns != nil {
-		turns = x.turns(x.cfg.Shards)
+		turns = x.turns(len(shards))
 	}
 	failed := newFirstFailure()
 	var next atomic.Int64
 	var mu sync.Mutex
 	var wg sync.WaitGroup
-	workers := min(x.cfg.Procs, x.cfg.Shards)
+	workers := min(x.cfg.Procs, len(shards))
 	if r.e.Parallel > 0 {
 		workers = min(workers, r.e.Parallel)
 	}
 	for range workers {
 		wg.Go(func() {
 			if err := acquire(ctx, x.shardSlots); err != nil {
-				failed.note(x.cfg.Shards, err)
+				failed.note(len(shards), err)
 				return
 			}
 			defer func() { <-x.shardSlots }()
 			w := &shardWorker{exchangeRun: r}
 			// Shards are taken in order: when one has failed, those before it have been taken, and run to their end.
-			for k := int(next.Add(1)) - 1; k < x.cfg.Shards; k = int(next.Add(1)) - 1 {
+			for k := int(next.Add(1)) - 1; k < len(shards); k = int(next.Add(1)) - 1 {
 				i := k
 				if turns != nil {
 					i = turns[k]
@@ -411,12 +415,14 @@ func (w *shardWorker) group(i int) (key []byte, end int) {
 func (w *shardWorker) delta(i int) []byte { return w.in[w.refs[i].task].Value(&w.refs[i].Delta) }
 
 func (w *shardWorker) run(ctx context.Context, shard int, out *shardOut) error {
-	w.gather(shard)
+	if !w.e.InOrder {
+		w.gather(shard)
+	}
 	var due [][]byte
 	if w.due != nil {
 		due = w.due[shard]
 	}
-	if len(w.refs) == 0 && len(w.closing) == 0 && len(due) == 0 {
+	if !w.e.InOrder && len(w.refs) == 0 && len(w.closing) == 0 && len(due) == 0 {
 		return nil
 	}
 	out.digest = seedChange
@@ -452,9 +458,12 @@ func (w *shardWorker) run(ctx context.Context, shard int, out *shardOut) error {
 		}
 	}
 	var err error
-	if w.e.Operator != nil {
+	switch {
+	case w.e.InOrder:
+		err = handInOrder(w.stage, w.in[shard])
+	case w.e.Operator != nil:
 		err = w.operate(ctx, shard, due, tc, out)
-	} else {
+	default:
 		err = w.merge(ctx, shard, out)
 	}
 	if err == nil && len(w.closing) > 0 {
@@ -471,6 +480,16 @@ func (w *shardWorker) run(ctx context.Context, shard int, out *shardOut) error {
 	}
 	if tc != nil {
 		out.next.finish(tc)
+	}
+	return nil
+}
+
+// handInOrder gives a stage the deltas of one task as they were added.
+func handInOrder(stage plan.StageTask, in *plan.Deltas) error {
+	for _, d := range in.InOrder() {
+		if err := stage.Row(in.Key(&d), in.Value(&d)); err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -104,6 +104,7 @@ type session struct {
 type delta struct {
 	key        string // encoded
 	text       string
+	by         *task
 	row        Row
 	side       int
 	at         int64 // event time
@@ -453,7 +454,7 @@ func (m *Machine) take(t *task, e edge, v value) {
 	i := e.node
 	n := &m.p.Nodes[i]
 	view := View{Txid: m.txid, Seconds: m.batch.Clock, Partition: t.part, Offset: t.offset}
-	d := delta{text: KeyOf(n.Key, v.Row), row: v.Row, side: e.side, at: v.at, may: v.may && v.at != noTime}
+	d := delta{by: t, text: KeyOf(n.Key, v.Row), row: v.Row, side: e.side, at: v.at, may: v.may && v.at != noTime}
 	d.key = textKey(d.text)
 	switch n.Op {
 	case Map:

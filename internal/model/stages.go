@@ -32,6 +32,9 @@ func (m *Machine) exchange(i int) {
 			m.totals(i, deltas)
 		}
 		return
+	case Lookup, StateQuery, WindowQuery:
+		m.lookUp(i, deltas)
+		return
 	case JoinWithin:
 		m.joinWithin(i, deltas)
 		return
@@ -48,6 +51,18 @@ func (m *Machine) exchange(i int) {
 		t := m.task(Name(i), int64(shard))
 		for _, key := range sortedKeys(groups[shard]) {
 			m.group(t, i, groups[shard][key])
+		}
+		m.end(t, m.outs[i])
+	}
+}
+
+// lookUp hands values on as they came, with what is found for them: those of each task in one, those of a query all in one.
+func (m *Machine) lookUp(i int, deltas []delta) {
+	for number := int64(0); len(deltas) > 0; number++ {
+		t := m.task(Name(i), number)
+		for by := deltas[0].by; len(deltas) > 0 && (deltas[0].by == by || m.outer != nil); deltas = deltas[1:] {
+			d := deltas[0]
+			m.send(t, i, Found(d.row, m.find(m.p.Nodes[i].Of, d.key)), d.at, d.may)
 		}
 		m.end(t, m.outs[i])
 	}
@@ -154,12 +169,6 @@ func (m *Machine) group(t *task, i int, deltas []delta) {
 		outer = 0b11
 	case BatchAggregate, AggregateAll:
 		m.send(t, i, Row{K: deltas[0].text, N: Digest(n.Agg.of(sides[0]))}, noTime, false)
-		return
-	case Lookup, StateQuery, WindowQuery:
-		found := m.find(n.Of, deltas[0].key)
-		for _, d := range deltas {
-			m.send(t, i, Found(d.row, found), d.at, d.may)
-		}
 		return
 	case LimitBy:
 		for _, d := range m.limit(deltas, 1+n.F) {

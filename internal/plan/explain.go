@@ -74,6 +74,9 @@ func (x *Explanation) keep(what, says string)  { x.Kept = append(x.Kept, Remark{
 
 // explain tells what an exchange does.
 func (e *Exchange) explain(shards int) string {
+	if e.InOrder {
+		return "rows wait until the batch has updated the state that they look in; then a task for each one before takes them on, in their order"
+	}
 	var parts []string
 	n := fmt.Sprintf("%d shards by key", shards)
 	if e.Parallel > 0 {

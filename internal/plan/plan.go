@@ -327,6 +327,9 @@ type Exchange struct {
 	Output *State
 	// Next makes the tasks of the stage behind the exchange; nil if there is none.
 	Next func() StageTask
+	// InOrder brings nothing together: each task that has deltas is followed by one of the stage behind, whose Shard is its number
+	// among these, and which takes them one by one as they were added. It is for stages that only wait for a state. There is no State.
+	InOrder bool
 	// FormatKey writes an encoded key for people, in errors.
 	FormatKey func(key []byte) string
 	// Parallel bounds how many shards are worked on at once; 0: as many as there are procs. No result depends on it.

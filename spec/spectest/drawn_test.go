@@ -94,9 +94,9 @@ type stream struct {
 	rows func(in []row) []row // of the records that were read
 	// ordered: the rows come in the order of partitions and offsets. timed: they have event times. batched: the model knows the batches in which
 	// they come. byBatch: which rows there are depends on where batches begin and end. joined: there may be very many. made: they are of windows or
-	// joins, and so never late. mixed: some are.
-	ordered, timed, batched, byBatch, joined, made, mixed bool
-	sources                                               []string
+	// joins, and so never late. mixed: some are. staged: they have been to a lookup, and come behind those that haven't.
+	ordered, timed, batched, byBatch, joined, made, mixed, staged bool
+	sources                                                       []string
 }
 
 // table is the state of an aggregate, with its rows as JSON.
@@ -165,7 +165,7 @@ func (p *pipeline) merge(t *rapid.T, name string) *stream {
 			return both
 		}
 		twice := slices.ContainsFunc(s.sources, func(id string) bool { return slices.Contains(o.sources, id) })
-		s.ordered, s.timed, s.batched = s.ordered && o.ordered && !twice, s.timed && o.timed, s.batched && o.batched
+		s.ordered, s.timed, s.batched = s.ordered && o.ordered && !twice && !s.staged && !o.staged, s.timed && o.timed, s.batched && o.batched
 		s.byBatch, s.joined, s.mixed = s.byBatch || o.byBatch, s.joined || o.joined, s.mixed || o.mixed || s.made != o.made
 		s.sources = slices.Concat(s.sources, o.sources)
 	}
@@ -318,7 +318,8 @@ func (p *pipeline) step(t *rapid.T, s *stream) {
 			}
 			return rows
 		})
-		s.byBatch = true
+		s.byBatch, s.staged = true, true
+		return
 	case "join":
 		p.join(t, s, rapid.SampledFrom(others).Draw(t, "with"), then)
 	}

@@ -276,7 +276,7 @@ tests:
           states:
             traced: [{_headers.trace: abc, word: a, n: 1}, {_headers.trace: abc, word: b, n: 1}, {_headers.trace: "", word: a, n: 1}]
             last: [{key: ann, value: c}, {key: bob, value: d}]
-            found: [{t: abc, values: [c]}, {t: none, values: [d, c]}, {t: "", values: [d]}]
+            found: [{t: abc, values: [c]}, {t: none, values: [c, d]}, {t: "", values: [d]}]
           sinks:
             out: [{value: a b, _headers.trace: YWJj}, {value: c, _headers.trace: null}, {value: a, _headers.trace: ""}, {value: d, _headers.trace: null}]
 `
