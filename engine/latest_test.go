@@ -231,7 +231,7 @@ func TestLookupBadRecord(t *testing.T) {
 	r := enginetest.Run(t, p, enginetest.Input{"orders": {"a1", "b1"}, "customers": {"a=de"}})
 	want(t, r, "found", map[string]int64{"a1de": 1})
 	bad := r.Rejected()
-	if len(bad) != 1 || !strings.Contains(bad[0].Cause, "row of orders/orders-0 at offset 1") || bad[0].Value != `"b1"` {
+	if len(bad) != 1 || bad[0].Source != "orders" || bad[0].Offset != 1 || bad[0].Value != `"b1"` {
 		t.Errorf("turned away: %+v", bad)
 	}
 }

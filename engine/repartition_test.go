@@ -247,9 +247,9 @@ func TestBadRowBehindRepartitioning(t *testing.T) {
 	wantRows(t, r, "rows", map[string][]string{"all": {"a", "x", "a"}})
 	var rejected []string
 	for _, rej := range r.Rejected() {
-		rejected = append(rejected, fmt.Sprintf("%s|%s|%s|%s", rej.Source, rej.Step, rej.Cause, rej.Value))
+		rejected = append(rejected, fmt.Sprintf("%s/%d@%d|%s|%s|%s", rej.Source, rej.Partition, rej.Offset, rej.Step, rej.Cause, rej.Value))
 	}
-	if want := []string{"in|spread|partition 2 of 2|abc", `spread|check|row of in/in-2 at offset 3: no b|"b"`}; !slices.Equal(rejected, want) {
+	if want := []string{"in/2@2|spread|partition 2 of 2|abc", `in/2@3|check|no b|"b"`}; !slices.Equal(rejected, want) {
 		t.Errorf("turned away: %q, want %q", rejected, want)
 	}
 	_, err := enginetest.Try(t, build(engine.Stop), in[0], in[1], enginetest.Input{"in/2": {"b"}})

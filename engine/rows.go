@@ -17,10 +17,12 @@ import (
 // task, as they were sent. A group is made of one block per task:
 //
 //	block  source, topic (each its length, its bytes), partition (varint), length of the rows, rows
-//	row    flags, side (uvarint), offset (varint), event time (varint; if flagTimed), value.Wire
+//	row    flags, side (uvarint), offset (varint), partition (as of a block; if flagPassed), event time (varint; if flagTimed), value.Wire
 const (
 	flagTimed  = 1 << iota // the row has an event time
 	flagRecord             // that of records: it can be late
+	flagRead               // partition and offset are those of the record that it comes from
+	flagPassed             // that partition isn't the block's
 )
 
 // outbox collects the rows that one task has for one exchange.
@@ -70,8 +72,17 @@ func (o *outbox) begin(rc *rec, key []byte, side int) (slot int, row []byte) {
 			flags |= flagRecord
 		}
 	}
+	offset := rc.offset
+	if rc.r != nil {
+		flags |= flagRead
+	} else if rc.from != nil && rc.from.record {
+		flags, offset = flags|flagRead|flagPassed, rc.from.offset
+	}
 	row = binary.AppendUvarint(append(o.rows[slot], flags), uint64(side))
-	row = binary.AppendVarint(row, rc.offset)
+	row = binary.AppendVarint(row, offset)
+	if flags&flagPassed != 0 {
+		row = appendPartition(row, rc.from.part)
+	}
 	if flags&flagTimed != 0 {
 		row = binary.AppendVarint(row, rc.time)
 	}
@@ -92,11 +103,7 @@ func (o *outbox) flush(rc *rec) {
 		if len(rows) == 0 {
 			continue // its first row couldn't be encoded
 		}
-		b := o.block[:0]
-		for _, s := range []string{p.Source, p.Topic} {
-			b = append(binary.AppendUvarint(b, uint64(len(s))), s...)
-		}
-		b = binary.AppendVarint(b, int64(p.Number))
+		b := appendPartition(o.block[:0], p)
 		o.block = append(binary.AppendUvarint(b, uint64(len(rows))), rows...)
 		var err error
 		if o.parts == 0 {
@@ -169,20 +176,11 @@ var errCutOff = errors.New("a group of rows is cut off")
 func readGroup(rows []row, sides []side, b []byte) (_ []row, err error) {
 	for len(b) > 0 {
 		var from batch.Partition
-		for _, s := range []*string{&from.Source, &from.Topic} {
-			var text []byte
-			if text, b, err = sized(b); err != nil {
-				return rows, err
-			}
-			*s = string(text)
+		if from, b, err = readPartition(b); err != nil {
+			return rows, err
 		}
-		n, w := binary.Varint(b)
-		if w <= 0 {
-			return rows, errCutOff
-		}
-		from.Number = int32(n)
 		var block []byte
-		if block, b, err = sized(b[w:]); err != nil {
+		if block, b, err = sized(b); err != nil {
 			return rows, err
 		}
 		for len(block) > 0 {
@@ -199,8 +197,13 @@ func readGroup(rows []row, sides []side, b []byte) (_ []row, err error) {
 			if w <= 0 {
 				return rows, errCutOff
 			}
-			r.from = &origin{part: from, offset: offset}
+			r.from = &origin{part: from, offset: offset, record: flags&flagRead != 0}
 			block = block[w:]
+			if flags&flagPassed != 0 {
+				if r.from.part, block, err = readPartition(block); err != nil {
+					return rows, err
+				}
+			}
 			if flags&flagTimed != 0 {
 				if r.time, w = binary.Varint(block); w <= 0 {
 					return rows, errCutOff
@@ -216,6 +219,29 @@ func readGroup(rows []row, sides []side, b []byte) (_ []row, err error) {
 		}
 	}
 	return rows, nil
+}
+
+func appendPartition(b []byte, p batch.Partition) []byte {
+	for _, s := range []string{p.Source, p.Topic} {
+		b = append(binary.AppendUvarint(b, uint64(len(s))), s...)
+	}
+	return binary.AppendVarint(b, int64(p.Number))
+}
+
+func readPartition(b []byte) (p batch.Partition, rest []byte, err error) {
+	for _, s := range []*string{&p.Source, &p.Topic} {
+		var text []byte
+		if text, b, err = sized(b); err != nil {
+			return p, nil, err
+		}
+		*s = string(text)
+	}
+	n, w := binary.Varint(b)
+	if w <= 0 {
+		return p, nil, errCutOff
+	}
+	p.Number = int32(n)
+	return p, b[w:], nil
 }
 
 func sized(b []byte) (s, rest []byte, err error) {

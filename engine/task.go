@@ -28,10 +28,11 @@ type rec struct {
 	err       error   // stops the task
 }
 
-// origin is the place that a row had in the task that handed it over.
+// origin is the record that a row comes from or, if there is no single one, the place that it had in the task that handed it over.
 type origin struct {
 	part   batch.Partition
 	offset int64
+	record bool
 }
 
 // fail stops the task. The first failure counts.
@@ -52,7 +53,7 @@ func (rc *rec) bad(step string, cause error) {
 		return
 	}
 	if rc.tc.Policy(plan.RejectBad, step) != plan.Stop {
-		if rc.from != nil {
+		if rc.from != nil && !rc.from.record {
 			cause = fmt.Errorf("row of %s at offset %d: %w", part, offset, cause)
 		}
 		rc.reject(plan.RejectBad, step, cause.Error())
@@ -73,6 +74,9 @@ func (rc *rec) reject(kind plan.RejectKind, step, cause string) {
 		if rc.tc.Policy(kind, step) == plan.DeadLetter {
 			rej.Headers = batch.CloneHeaders(rc.r.Headers)
 		}
+	}
+	if o := rc.from; o != nil && o.record {
+		rej.From = &plan.Origin{Partition: o.part, Offset: o.offset}
 	}
 	if rc.key != nil {
 		rej.Key = []byte(value.KeyText(rc.key))

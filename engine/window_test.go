@@ -243,7 +243,7 @@ func TestLateForASession(t *testing.T) {
 	rejected := r.Rejected()
 	var causes []string
 	for _, j := range rejected {
-		if j.Source == "sessions" {
+		if j.Source == "clicks" && j.Step == "sessions" {
 			causes = append(causes, j.Kind+" "+j.Step+" "+j.Cause)
 		}
 	}

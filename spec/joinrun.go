@@ -25,6 +25,7 @@ type joinSender struct {
 	runs   []*joinRun
 	rows   valueList // the heads are the deltas
 	mark   int64     // the watermark by which rows are late
+	part   int64     // of the task of a source, as recordRef has it
 	deltas *plan.Deltas
 	limit  *plan.Limiter // nil: all rows are sent
 	// Of a repartition: a row's hash, and which row of a record came last on which way.
@@ -92,6 +93,9 @@ func (s *joinSender) begin(tc *plan.TaskContext) {
 	s.rows.reset()
 	s.deltas = tc.Out[s.out.index]
 	s.lastOffset = batch.NoOffset
+	if s.t.stage == nil {
+		s.part = 1 + int64(slices.IndexFunc(tc.Batch.Ranges, func(r batch.Range) bool { return r.Partition == tc.Partition }))
+	}
 	if s.limit != nil {
 		s.limit.Reset()
 	}
@@ -138,8 +142,11 @@ func (r *joinRun) run(sel []int32) {
 			continue
 		}
 		r.wire = appendRow(r.wire[:0], r.sorts, int(i))
-		if r.times != nil && s.out.join.passes() {
-			r.wire = binary.AppendVarint(r.wire, at)
+		if s.out.join.passes() {
+			r.wire = s.ref(rec).append(r.wire)
+			if r.times != nil {
+				r.wire = binary.AppendVarint(r.wire, at)
+			}
 		}
 		r.wire = appendRow(r.wire, r.cols, int(i))
 		if s.out.join.timed {
@@ -201,6 +208,7 @@ type joinReader struct {
 	carried [2][]int
 	rows    [2][][]byte
 	vals    []value.Value // by field
+	ref     recordRef     // of the row in vals
 	lookup  *lookupReader // of a lookup; nil for others
 	relay   *relayReader  // of a relay; nil for others
 	// filtered counts the rows that a limit drops.
@@ -294,8 +302,11 @@ func (r *joinReader) fill(side int, b []byte) (err error) {
 	return nil
 }
 
-// passed reads a row that a step hands on as it was: its fields and, if timed, its event time.
+// passed reads a row that a step hands on as it was: its record, its fields and, if timed, its event time.
 func (r *joinReader) passed(wire []byte, timed bool) (at int64, err error) {
+	if wire, err = r.ref.read(wire); err != nil {
+		return 0, err
+	}
 	if timed {
 		n := 0
 		if at, n = binary.Varint(wire); n <= 0 {

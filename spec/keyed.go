@@ -61,6 +61,9 @@ func (r *leafRun) list(sel []int32) {
 			}
 			if alone := d.Time + v.shape.Size(); alone >= d.Time && alone <= r.c.mark {
 				d.Origin = &windowop.Origin{Partition: r.t.tc.Partition, Offset: rec.Offset, Timestamp: rec.Timestamp, Key: rec.Key, Value: rec.Value}
+				if from, row := r.t.passedRow(r.f.records[i]); from != nil {
+					d.Origin = &windowop.Origin{Partition: from.Partition, Offset: from.Offset, Value: row}
+				}
 				r.wire = appendRow(r.wire[:0], r.back, int(i))
 				d.Wire = r.wire
 			}

@@ -19,6 +19,7 @@ type stage struct {
 	values []value.Value  // of the block's rows, one row after the other
 	times  []int64        // event times; of rows that have some
 	recs   []batch.Record // the key of each row, and its number
+	refs   []recordRef    // by row
 	next   *int64         // the number of the next row in the batch and shard
 	keys   []byte
 	join   *joinReader // of the rows of a join
@@ -26,6 +27,7 @@ type stage struct {
 
 func newStage(s *source) *stage {
 	g := &stage{t: newTask(s), next: new(int64)}
+	g.t.stage = g
 	if s.out.join != nil {
 		g.join = newJoinReader(s.out)
 	}
@@ -48,7 +50,7 @@ func (s *stage) Begin(tc *plan.TaskContext) error {
 
 func (s *stage) clear() {
 	clear(s.values)
-	s.values, s.times, s.recs, s.keys = s.values[:0], s.times[:0], s.recs[:0], s.keys[:0]
+	s.values, s.times, s.recs, s.keys, s.refs = s.values[:0], s.times[:0], s.recs[:0], s.keys[:0], s.refs[:0]
 }
 
 func (s *stage) Row(key, cells []byte) error {
@@ -102,6 +104,11 @@ func (s *stage) add(key []byte) error {
 	at := len(s.keys)
 	s.keys = append(s.keys, key...)
 	s.recs = append(s.recs, batch.Record{Offset: *s.next, Key: s.keys[at:]})
+	var ref recordRef
+	if s.join != nil {
+		ref = s.join.ref
+	}
+	s.refs = append(s.refs, ref)
 	*s.next++
 	if len(s.recs) == blockRows {
 		return s.flush()

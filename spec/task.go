@@ -23,6 +23,7 @@ const blockRows = 2048
 // task runs one partition's records through all streams that begin at its source.
 type task struct {
 	src      *source
+	stage    *stage // that feeds it; nil: it reads records
 	dec      decoder
 	mem      vec.Arena // what decoding must write anew
 	fields   []string
@@ -345,13 +346,16 @@ func (t *task) turnAway() error {
 	for i := range t.bad {
 		b := &t.bad[i]
 		rec := &t.recs[b.record]
-		key := rec.Key
-		if t.src.out != nil && !(t.src.asked() && len(key) == 0) {
+		key, val, at := rec.Key, rec.Value, plan.Origin{Partition: t.tc.Partition, Offset: rec.Offset}
+		from, row := t.passedRow(b.record)
+		if from != nil {
+			key, val, at = nil, row, *from
+		} else if t.src.out != nil && !(t.src.asked() && len(key) == 0) {
 			key = []byte(value.KeyText(key))
 			b.cause = fmt.Sprintf("key %s: %s", key, b.cause)
 		}
 		if engine.IsTransient(b.err) {
-			return batch.NewError(batch.Transient, batch.CodeUserError, b.step, errors.New(b.cause), "").At(t.tc.Partition, rec.Offset)
+			return batch.NewError(batch.Transient, batch.CodeUserError, b.step, errors.New(b.cause), "").At(at.Partition, at.Offset)
 		}
 		if t.src.asked() {
 			return failedAnswer(b.step, b.cause)
@@ -359,7 +363,7 @@ func (t *task) turnAway() error {
 		policy := t.tc.Policy(b.kind, b.step)
 		if b.kind == plan.RejectBad && policy == plan.Stop {
 			return batch.NewError(batch.Permanent, batch.CodeBadRecord, b.step, errors.New(b.cause),
-				"mend the record or the step, or set on_bad_record: skip or dead_letter").At(t.tc.Partition, rec.Offset)
+				"mend the record or the step, or set on_bad_record: skip or dead_letter").At(at.Partition, at.Offset)
 		}
 		var headers []batch.Header
 		if policy == plan.DeadLetter {
@@ -367,7 +371,7 @@ func (t *task) turnAway() error {
 		}
 		t.tc.Rejected = append(t.tc.Rejected, plan.Rejected{
 			Kind: b.kind, Offset: rec.Offset, Timestamp: rec.Timestamp, Step: b.step, Cause: b.cause,
-			Key: slices.Clone(key), Value: slices.Clone(rec.Value), Headers: headers,
+			Key: slices.Clone(key), Value: slices.Clone(val), Headers: headers, From: from,
 		})
 	}
 	return nil

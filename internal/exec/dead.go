@@ -198,9 +198,13 @@ func (x *Executor) letters(f *flight, yield func(*deadletter.Letter)) {
 		if !x.dead(r, policy) {
 			return
 		}
+		stage := ""
+		if r.From != nil {
+			stage, p, offset = p.Source, r.From.Partition, r.From.Offset
+		}
 		yield(&deadletter.Letter{
 			Pipeline: x.plan.Name, Txid: f.b.Txid, Kind: string(r.Kind), Partition: p, Offset: offset, Timestamp: r.Timestamp,
-			Step: r.Step, Cause: deadletter.ShortCause(r.Cause), Key: r.Key, Value: r.Value, Headers: r.Headers,
+			Stage: stage, Step: r.Step, Cause: deadletter.ShortCause(r.Cause), Key: r.Key, Value: r.Value, Headers: r.Headers,
 		})
 	}
 	for i, res := range f.results {

@@ -181,7 +181,7 @@ func (x *Executor) checkOrder(f *flight, through int) {
 // RejectedState is the state that holds the rows turned away.
 const RejectedState = "_rejected"
 
-// RejectedSchema describes it: the place of the record, then what became of it. For a row of a later stage source is the
+// RejectedSchema describes it: the place of the record, then what became of it. For a row of no single record source is the
 // stage's name, topic is empty, partition is the shard, offset the txid and n the row's number in the shard.
 func RejectedSchema() state.Schema {
 	return state.Schema{
@@ -205,8 +205,8 @@ func RejectedSchema() state.Schema {
 	}
 }
 
-// collectRejected writes the rows turned away that don't become dead letters. A record's offset says which it is, n tells apart several of one record. A
-// later stage's rows have no offsets that would last: theirs is the txid, as if each batch were one record of the
+// collectRejected writes the rows turned away that don't become dead letters. A record's offset says which it is, n tells apart several of one record. Rows
+// of no single record have no offsets that would last: theirs is the txid, as if each batch were one record of the
 // shard, so that no two batches write the same key.
 func (x *Executor) collectRejected(f *flight) {
 	w := newRowWriter(context.Background(), nil, x.cfg.Shards)
@@ -226,22 +226,26 @@ func (x *Executor) collectRejected(f *flight) {
 		w.Set(key, rowOf(value.StringOf(string(r.Kind)), value.StringOf(r.Step), value.StringOf(r.Cause), value.IntOf(int64(f.b.Txid)),
 			ts, bytesOrNull(r.Key), bytesOrNull(r.Value)))
 	}
+	taken := map[plan.Origin]int64{}
+	ofRecord := func(at plan.Origin, r *plan.Rejected, policy plan.OnBad) {
+		put(at.Partition, at.Offset, taken[at], r, policy)
+		taken[at]++
+	}
 	for i, res := range f.results {
-		n, last := int64(0), int64(-2)
+		read := &f.b.Ranges[i]
 		for j := range res.rejected {
-			r := &res.rejected[j]
-			if r.Offset != last {
-				n, last = 0, r.Offset
-			}
-			put(f.b.Ranges[i].Partition, r.Offset, n, r, x.sourcePolicy(&f.b.Ranges[i]))
-			n++
+			ofRecord(plan.Origin{Partition: read.Partition, Offset: res.rejected[j].Offset}, &res.rejected[j], x.sourcePolicy(read))
 		}
 	}
 	for _, st := range f.stages {
 		for k := range st.parts {
 			part := &st.parts[k]
 			for j := range part.rejected {
-				put(st.partition(part), int64(f.b.Txid), int64(j), &part.rejected[j], x.onBad)
+				if r := &part.rejected[j]; r.From != nil {
+					ofRecord(*r.From, r, x.onBad)
+				} else {
+					put(st.partition(part), int64(f.b.Txid), int64(j), r, x.onBad)
+				}
 			}
 		}
 	}

@@ -19,7 +19,7 @@ var Start = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 // futureBound is how far ahead of the batch's clock an event time may lie.
 const futureBound = int64(time.Hour)
 
-// Rejected is a row that was turned away: the record's place, or the stage and shard of a row behind one, with the txid as its offset.
+// Rejected is a row that was turned away: the record's place, or the stage and shard of a row of no single record, with the txid as its offset.
 type Rejected struct {
 	Kind      string // bad, late, future
 	Source    string
@@ -105,6 +105,7 @@ type delta struct {
 	key        string // encoded
 	text       string
 	by         *task
+	from       *origin
 	row        Row
 	side       int
 	at         int64 // event time
@@ -123,12 +124,19 @@ type task struct {
 	source, topic string
 	part          int64
 	stage         bool
-	offset        int64 // of the record or row that is on its way
+	offset        int64   // of the record or row that is on its way
+	from          *origin // of that row; nil: no single record
 	sent          int64
 	aggs          map[int][]Row
 	rows          map[int][]Row // by persist
 	outputs       map[int][]Output
 	shuffled      map[int]*[2]int64
+}
+
+// origin is where a record was read.
+type origin struct {
+	source       string
+	part, offset int64
 }
 
 // value is on its way through a task.
@@ -360,6 +368,7 @@ func (m *Machine) read(source, part int, records []Record) {
 	at := place{source, part}
 	for _, r := range records {
 		t.offset = m.offsets[at]
+		t.from = &origin{t.source, t.part, t.offset}
 		m.offsets[at]++
 		if r.Bad {
 			m.bad(t, "decode")
@@ -387,6 +396,7 @@ func (m *Machine) task(source string, part int64) *task {
 
 // end ends the task whose values begin on their way along edges.
 func (m *Machine) end(t *task, edges []edge) {
+	t.from = nil
 	var order []int
 	m.ends(map[int]bool{}, edges, &order)
 	for _, i := range slices.Backward(order) {
@@ -437,7 +447,9 @@ func (m *Machine) bad(t *task, step string) {
 
 func (m *Machine) reject(t *task, kind, step string) {
 	r := Rejected{kind, t.source, t.part, t.offset, step, m.txid}
-	if t.stage {
+	if o := t.from; o != nil {
+		r.Source, r.Partition, r.Offset = o.source, o.part, o.offset
+	} else if t.stage {
 		r.Offset = m.txid
 	}
 	m.rejected = append(m.rejected, r)
@@ -454,7 +466,7 @@ func (m *Machine) take(t *task, e edge, v value) {
 	i := e.node
 	n := &m.p.Nodes[i]
 	view := View{Txid: m.txid, Seconds: m.batch.Clock, Partition: t.part, Offset: t.offset}
-	d := delta{by: t, text: KeyOf(n.Key, v.Row), row: v.Row, side: e.side, at: v.at, may: v.may && v.at != noTime}
+	d := delta{by: t, from: t.from, text: KeyOf(n.Key, v.Row), row: v.Row, side: e.side, at: v.at, may: v.may && v.at != noTime}
 	d.key = textKey(d.text)
 	switch n.Op {
 	case Map:

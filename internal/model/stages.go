@@ -62,7 +62,7 @@ func (m *Machine) lookUp(i int, deltas []delta) {
 		t := m.task(Name(i), number)
 		for by := deltas[0].by; len(deltas) > 0 && (deltas[0].by == by || m.outer != nil); deltas = deltas[1:] {
 			d := deltas[0]
-			m.send(t, i, Found(d.row, m.find(m.p.Nodes[i].Of, d.key)), d.at, d.may)
+			m.pass(t, i, Found(d.row, m.find(m.p.Nodes[i].Of, d.key)), d)
 		}
 		m.end(t, m.outs[i])
 	}
@@ -77,7 +77,7 @@ func (m *Machine) repartition(i int, deltas []delta) {
 	for _, part := range sortedKeys(parts) {
 		t := m.task(Name(i), part)
 		for _, d := range parts[part] {
-			m.send(t, i, d.row, d.at, d.may)
+			m.pass(t, i, d.row, d)
 		}
 		m.end(t, m.outs[i])
 	}
@@ -100,7 +100,7 @@ func (m *Machine) extreme(i int, deltas []delta) {
 		}
 	}
 	t := m.task(Name(i), 0)
-	m.send(t, i, deltas[best].row, deltas[best].at, deltas[best].may)
+	m.pass(t, i, deltas[best].row, deltas[best])
 	m.end(t, m.outs[i])
 }
 
@@ -118,7 +118,7 @@ func (m *Machine) arrange(i int, deltas []delta) {
 		slices.SortStableFunc(rows, func(a, b delta) int { return Compare(f*2, a.row, b.row) })
 	}
 	for _, d := range rows {
-		m.send(t, i, d.row, d.at, d.may)
+		m.pass(t, i, d.row, d)
 	}
 	m.end(t, m.outs[i])
 }
@@ -149,6 +149,13 @@ func (m *Machine) send(t *task, node int, r Row, at int64, may bool) {
 	m.push(t, node, value{r, at, may})
 }
 
+// pass hands on a row that is still that of its record.
+func (m *Machine) pass(t *task, node int, r Row, d delta) {
+	t.from = d.from
+	m.send(t, node, r, d.at, d.may)
+	t.from = nil
+}
+
 // group works on what came for a key.
 func (m *Machine) group(t *task, i int, deltas []delta) {
 	n := &m.p.Nodes[i]
@@ -172,7 +179,7 @@ func (m *Machine) group(t *task, i int, deltas []delta) {
 		return
 	case LimitBy:
 		for _, d := range m.limit(deltas, 1+n.F) {
-			m.send(t, i, d.row, d.at, d.may)
+			m.pass(t, i, d.row, d)
 		}
 		return
 	case InnerJoin:
@@ -486,7 +493,9 @@ func (m *Machine) sessions(t *task, i int, key string, deltas []delta) {
 			continue
 		}
 		if !m.handLate(t, i, d) {
+			t.from = d.from
 			m.reject(t, "late", Name(i))
+			t.from = nil
 		}
 	}
 	for _, s := range was {

@@ -296,6 +296,14 @@ type Rejected struct {
 	Headers   []batch.Header // of a source record under the policy DeadLetter; copied
 	Step      string
 	Cause     string
+	// From is, in later stages, the record that the row comes from; nil where it stands for several.
+	From *Origin
+}
+
+// Origin is where a record was read.
+type Origin struct {
+	Partition batch.Partition
+	Offset    int64
 }
 
 // Peek is a place in a plan of which rows are shown to people. It is no part of Plan.Text, and no result depends on it.

@@ -143,8 +143,12 @@ func (o *Session) turnAway(c *plan.KeyContext, d *Delta) error {
 	if o.DropLate {
 		return nil
 	}
+	var from *plan.Origin
+	if d.Origin.Partition.Topic != "" { // stages have none
+		from = &plan.Origin{Partition: d.Origin.Partition, Offset: d.Origin.Offset}
+	}
 	c.Reject(plan.Rejected{
-		Kind: plan.RejectLate, Step: o.Step, Timestamp: d.Origin.Timestamp, Key: slices.Clone(d.Origin.Key), Value: slices.Clone(d.Origin.Value),
+		From: from, Kind: plan.RejectLate, Step: o.Step, Timestamp: d.Origin.Timestamp, Key: slices.Clone(d.Origin.Key), Value: slices.Clone(d.Origin.Value),
 		Cause: fmt.Sprintf("row of %s at offset %d: the session that it would begin had ended at %s: event time %s, watermark %s",
 			d.Origin.Partition, d.Origin.Offset, nanoText(o.alone(d.Time)), nanoText(d.Time), nanoText(c.Now)),
 	})

@@ -36,7 +36,7 @@ type Letter struct {
 	Pipeline string
 	Txid     batch.Txid
 	Kind     string
-	// Partition is where the record was read. Of a row behind an aggregate or a repartitioning it is the stage's name and the shard,
+	// Partition is where the record was read. Of a row behind an aggregate or a join it is the stage's name and the shard,
 	// without a topic: no single record stands for the row.
 	Partition batch.Partition
 	Offset    int64 // of the record; of a row of a stage its number among those turned away there
@@ -46,10 +46,12 @@ type Letter struct {
 	Key       []byte // nil: none
 	Value     []byte // nil: null
 	Headers   []batch.Header
+	// Stage names the lookup, repartitioning or the like that a record's row had come to. Key and Value are the row's then.
+	Stage string
 }
 
 // Row tells of a letter that holds a row of a stage instead of a record.
-func (l *Letter) Row() bool { return l.Partition.Topic == "" }
+func (l *Letter) Row() bool { return l.Partition.Topic == "" || l.Stage != "" }
 
 // ShortCause cuts a cause to MaxCause bytes, between two characters.
 func ShortCause(s string) string {
@@ -71,6 +73,9 @@ var added = [...]string{
 	prefix + "timestamp", prefix + "step", prefix + "cause",
 }
 
+// stageHeader follows them in letters that have a Stage.
+const stageHeader = prefix + "stage"
+
 // Record makes r the letter's record of Kafka: key, value and headers as they were, and the added headers, as text. A record that has no
 // time of its own has an empty tridentd.timestamp. What r refers to is the letter's.
 func (l *Letter) Record(r *sink.Record) {
@@ -86,6 +91,9 @@ func (l *Letter) Record(r *sink.Record) {
 	} {
 		r.Headers = append(r.Headers, batch.Header{Key: added[i], Value: []byte(v)})
 	}
+	if l.Stage != "" {
+		r.Headers = append(r.Headers, batch.Header{Key: stageHeader, Value: []byte(l.Stage)})
+	}
 }
 
 // ErrNoLetter is what Parse returns of a record that nobody made of a letter.
@@ -93,6 +101,10 @@ var ErrNoLetter = errors.New("the record doesn't end in the headers " + added[0]
 
 // Parse reads the letter that Record made a record of. It refers to the record's memory.
 func Parse(key, value []byte, headers []batch.Header) (*Letter, error) {
+	stage := ""
+	if last := len(headers) - 1; last >= 0 && headers[last].Key == stageHeader {
+		stage, headers = string(headers[last].Value), headers[:last]
+	}
 	own := len(headers) - len(added)
 	if own < 0 {
 		return nil, ErrNoLetter
@@ -106,7 +118,7 @@ func Parse(key, value []byte, headers []batch.Header) (*Letter, error) {
 	}
 	l := &Letter{
 		Pipeline: text[0], Kind: text[2], Partition: batch.Partition{Source: text[3], Topic: text[4]}, Step: text[8], Cause: text[9],
-		Key: key, Value: value, Headers: headers[:own:own],
+		Key: key, Value: value, Headers: headers[:own:own], Stage: stage,
 	}
 	var err error
 	number := func(i, bits int) int64 {

@@ -116,3 +116,16 @@ func TestShortCause(t *testing.T) {
 		}
 	}
 }
+
+// A row must not be taken for the record that it comes from: it would be sent to the record's topic.
+func TestRowWithOrigin(t *testing.T) {
+	l := &Letter{Pipeline: "p", Txid: 1, Partition: batch.Partition{Source: "s", Topic: "t"}, Stage: "s.1"}
+	var kafka sink.Record
+	l.Record(&kafka)
+	for _, r := range []sink.Record{kafka, {Value: l.AppendJSON(nil)}} {
+		got, err := Read(r.Key, r.Value, r.Headers)
+		if err != nil || !got.Row() || got.Stage != l.Stage || len(got.Headers) > 0 {
+			t.Errorf("%+v, %v", got, err)
+		}
+	}
+}

@@ -21,6 +21,7 @@ type line struct {
 	Partition int32    `json:"partition"`
 	Offset    int64    `json:"offset"`
 	Timestamp *string  `json:"timestamp"`
+	Stage     string   `json:"stage,omitempty"`
 	Step      string   `json:"step"`
 	Cause     string   `json:"cause"`
 	Key       raw      `json:"key"`
@@ -84,7 +85,7 @@ func marshal(v any) ([]byte, error) {
 func (l *Letter) AppendJSON(dst []byte) []byte {
 	v := line{
 		Pipeline: l.Pipeline, Txid: uint64(l.Txid), Kind: l.Kind, Source: l.Partition.Source, Topic: l.Partition.Topic,
-		Partition: l.Partition.Number, Offset: l.Offset, Step: l.Step, Cause: l.Cause, Key: l.Key, Value: l.Value, Headers: headersOf(l),
+		Partition: l.Partition.Number, Offset: l.Offset, Stage: l.Stage, Step: l.Step, Cause: l.Cause, Key: l.Key, Value: l.Value, Headers: headersOf(l),
 	}
 	if l.Timestamp != 0 {
 		t := TimeText(l.Timestamp)
@@ -126,7 +127,7 @@ func ParseJSON(b []byte) (*Letter, error) {
 	}
 	l := &Letter{
 		Pipeline: v.Pipeline, Txid: batch.Txid(v.Txid), Kind: v.Kind, Partition: batch.Partition{Source: v.Source, Topic: v.Topic, Number: v.Partition},
-		Offset: v.Offset, Step: v.Step, Cause: v.Cause, Key: v.Key, Value: v.Value,
+		Offset: v.Offset, Stage: v.Stage, Step: v.Step, Cause: v.Cause, Key: v.Key, Value: v.Value,
 	}
 	if v.Pipeline == "" || v.Txid == 0 {
 		return nil, errors.New("the line is no dead letter: it names no pipeline and txid")

@@ -19,6 +19,7 @@ type TableRow struct {
 	Offset    int64  `json:"offset"`
 	// Timestamp is a number, as a record may have one that no column of times takes; nil: it has none.
 	Timestamp *int64 `json:"timestamp_ms"`
+	Stage     string `json:"stage"`
 	Step      string `json:"step"`
 	Cause     string `json:"cause"`
 	Key       []byte `json:"key"`
@@ -31,7 +32,7 @@ type TableRow struct {
 func (l *Letter) AppendTableRow(dst []byte) []byte {
 	r := TableRow{
 		Pipeline: l.Pipeline, Txid: uint64(l.Txid), Kind: l.Kind, Source: l.Partition.Source, Topic: l.Partition.Topic, Partition: l.Partition.Number,
-		Offset: l.Offset, Step: l.Step, Cause: strings.ReplaceAll(l.Cause, "\x00", "\uFFFD"), Key: l.Key, Value: l.Value, Headers: string(plain(headersOf(l))),
+		Offset: l.Offset, Stage: l.Stage, Step: l.Step, Cause: strings.ReplaceAll(l.Cause, "\x00", "\uFFFD"), Key: l.Key, Value: l.Value, Headers: string(plain(headersOf(l))),
 	}
 	if l.Timestamp != 0 {
 		r.Timestamp = &l.Timestamp
@@ -47,7 +48,7 @@ func (r *TableRow) Letter() (*Letter, error) {
 	}
 	l := &Letter{
 		Pipeline: r.Pipeline, Txid: batch.Txid(r.Txid), Kind: r.Kind, Partition: batch.Partition{Source: r.Source, Topic: r.Topic, Number: r.Partition},
-		Offset: r.Offset, Step: r.Step, Cause: r.Cause, Key: r.Key, Value: r.Value,
+		Offset: r.Offset, Stage: r.Stage, Step: r.Step, Cause: r.Cause, Key: r.Key, Value: r.Value,
 	}
 	if r.Timestamp != nil {
 		l.Timestamp = *r.Timestamp

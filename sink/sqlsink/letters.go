@@ -22,6 +22,7 @@ var letterColumns = []state.Column{
 	{Name: "partition", Type: "int"},
 	{Name: "offset", Type: "int"},
 	{Name: "timestamp_ms", Type: "int"},
+	{Name: "stage", Type: "string"},
 	{Name: "step", Type: "string"},
 	{Name: "cause", Type: "string"},
 	{Name: "key", Type: "bytes"},
@@ -83,7 +84,7 @@ func ReadLetters(ctx context.Context, cfg Config, pipeline string, yield func(*d
 	for rows.Next() {
 		var r deadletter.TableRow
 		var l *deadletter.Letter
-		err := rows.Scan(&r.Pipeline, &r.Txid, &r.Kind, &r.Source, &r.Topic, &r.Partition, &r.Offset, &r.Timestamp, &r.Step, &r.Cause,
+		err := rows.Scan(&r.Pipeline, &r.Txid, &r.Kind, &r.Source, &r.Topic, &r.Partition, &r.Offset, &r.Timestamp, &r.Stage, &r.Step, &r.Cause,
 			(*stored)(&r.Key), (*stored)(&r.Value), &r.Headers)
 		if err == nil {
 			l, err = r.Letter()

@@ -29,7 +29,7 @@ func letters(t *testing.T, p place, target Target[*deadletter.Letter]) {
 		t.Fatalf("without a table: %v, %v", got, err)
 	}
 	all := []deadletter.Letter{
-		{Pipeline: "p", Txid: 1, Kind: deadletter.Late, Value: []byte{}},
+		{Pipeline: "p", Txid: 1, Kind: deadletter.Late, Stage: "s.1", Value: []byte{}},
 		{
 			Pipeline: "p", Txid: 1, Kind: deadletter.Bad, Partition: batch.Partition{Source: "s", Topic: "t", Number: 2}, Offset: 3, Timestamp: math.MaxInt64,
 			Step: "decode", Cause: "a\x00\xff", Key: []byte("\xd7\x6d\xf8"), Value: []byte("\x00\xff"),
