@@ -8,7 +8,8 @@ import (
 )
 
 // BatchMin keeps the least value of each batch, by compare, which is as in slices.SortFunc: of equals the first, by source id, topic,
-// partition and offset. A batch without values has none. The type must be of exported fields throughout.
+// partition and offset. A batch without values has none. The type must be of exported fields throughout. Where compare panics the
+// later value is a bad record; the first is compared with itself.
 func (s Stream[T]) BatchMin(compare func(a, b T) int) Stream[T] {
 	return extreme(s, "batch_min", func(a, b T) bool { return compare(b, a) < 0 })
 }
@@ -60,6 +61,8 @@ func extreme[T any](s Stream[T], kind string, better func(a, b T) bool) Stream[T
 				if !replaces {
 					return
 				}
+			} else if !rc.try(b, step, func() error { better(v, v); return nil }) {
+				return // kept, it would have each later value blamed
 			}
 			cur = v
 			var err error
@@ -81,10 +84,8 @@ func extreme[T any](s Stream[T], kind string, better func(a, b T) bool) Stream[T
 			best := 0
 			for i := range rows {
 				replaces := false
-				if !t.rc.guard(e.Name, func() { replaces = better(vals.vals[best], vals.vals[i]) }) {
-					return nil
-				}
-				if replaces {
+				t.rc.from, t.rc.wire = rows[i].from, rows[i].wire
+				if t.rc.guard(e.Name, func() { replaces = better(vals.vals[best], vals.vals[i]) }) && replaces {
 					best = i
 				}
 			}

@@ -10,11 +10,19 @@ import (
 )
 
 // BatchSort brings the values of each batch into the order of compare, which is as in slices.SortFunc: equal ones stay as they came, by source id,
-// topic, partition and offset. One task takes all of them; they keep their event times. If compare panics, none of the batch's values are
+// topic, partition and offset. One task takes all of them; they keep their event times. A value that compare panics on when it is compared
+// with itself is a bad record. If it panics only on two different ones, there is no order: none of the batch's values are
 // handed on, and they count as one bad row. The type must be of exported fields throughout.
 func (s Stream[T]) BatchSort(compare func(a, b T) int) Stream[T] {
 	return arrange(s, "batch_sort", 0, func(t *rowsTask[T], vals []T, rows []row) []row {
-		sorted := slices.Clone(rows)
+		sorted := make([]row, 0, len(rows))
+		for _, r := range rows {
+			t.rc.from, t.rc.wire = r.from, r.wire
+			if t.rc.guard(t.stage.Name, func() { compare(vals[r.at], vals[r.at]) }) {
+				sorted = append(sorted, r)
+			}
+		}
+		t.rc.from, t.rc.wire = nil, nil
 		if !t.rc.guard(t.stage.Name, func() {
 			slices.SortStableFunc(sorted, func(a, b row) int { return compare(vals[a.at], vals[b.at]) })
 		}) {
