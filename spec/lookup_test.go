@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -301,6 +302,34 @@ streams:
 		r := enginetest.Run(t, engine.Wrap(pl), enginetest.Input{"xs": {has("a"), has("b"), has("c"), none("a")}}, enginetest.Input{"xs": {none("b")}})
 		if rows := enginetest.State[string, struct{ ID string }](r, "last"); len(rows) != 1 || rows["c"].ID != "x" {
 			t.Errorf("%s: rows %v, want that of c alone", decode, rows)
+		}
+	}
+}
+
+// What one stream names of its p is nothing to another stream's p.
+func TestAliasesDontLeak(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "t.jsonl")
+	const person = `{"id":"ann","secret":1}`
+	if err := os.WriteFile(path, []byte(person+"\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	const join, static = "join: {with: people, on: {who: id}, as: p}", "lookup: {state: fixed, key: who, as: p}"
+	for _, steps := range [][2]string{{join, join}, {join, "lookup: {state: person, key: who, as: p}"}, {static, static}} {
+		build := parsed(t, fmt.Sprintf(lookupHead+`
+states:
+  person: {latest: {from: people, key: id}}
+  fixed: {static: {file: {paths: [%q]}, decode: json, key: id}}
+streams:
+  asks: {from: orders, steps: [{%s}, {aggregate: {n: max(p.secret)}}]}
+  other: {from: orders, steps: [{%s}]}
+sinks: {out: {from: other, file: {dir: out}}}
+`, "stop", path, steps[0], steps[1]))
+		out := enginetest.Run(t, build(), enginetest.Input{"people": {person}, "orders": {buys("ann", 1, 0)}}).Output("out", 1)
+		if len(out) != 1 {
+			t.Fatalf("%s: %d records", steps[1], len(out))
+		}
+		if got := string(out[0].Value); strings.Contains(got, "secret") {
+			t.Errorf("%s: %s", steps[1], got)
 		}
 	}
 }

@@ -392,6 +392,9 @@ func TestWindowsThatCannotBe(t *testing.T) {
 	}
 	const count = "      - aggregate: {n: count()}\n"
 	for streams, want := range map[string]string{
+		stream("{sliding: 30d, every: 1ms}", count): "more than 10000 windows",
+		stream("{count: 3, by: batch}", count):      "windows of rows go by no time",
+		"  c: {from: clicks, steps: [{aggregate: {n: count()}}]}\n  w: {from: c, steps: [{window: {tumbling: 1h}}, {aggregate: {n: count()}}]}\n": "its aggregate has no window",
 		stream("{session: 10s, zone: Europe/Berlin}", count):                                          "p.yaml:14:32: zone is for tumbling and sliding windows",
 		stream("{count: 10, late: l}", count):                                                         "nothing is late in windows of rows",
 		stream("{sliding: 10s, every: 11s}", count):                                                   "p.yaml:14:39: every must be a duration above 0 of at most 10s, the windows' length",

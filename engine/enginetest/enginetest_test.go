@@ -197,13 +197,17 @@ func TestMistakes(t *testing.T) {
 		"no partition":        {[]enginetest.Input{{"views/x": {"x"}}}, `"x" is not a partition number`},
 		"clock goes back":     {[]enginetest.Input{enginetest.Input{}.At(at(2, 0)), enginetest.Input{}.At(at(1, 0))}, "batch 2: its clock 2026-01-01T00:01:00Z lies before"},
 		"time goes back":      {[]enginetest.Input{{}, enginetest.AdvanceTo(at(1, 0)), early}, "has come to 2026-01-01T00:01:00Z before"},
+		"idle with records":   {[]enginetest.Input{enginetest.Input{"views": {"x"}}.Idle("views")}, "in a batch that has records of it"},
+		"idle, no source":     {[]enginetest.Input{enginetest.Input{}.Idle("viws")}, `no source "viws" with event time`},
+		"idle, no partition":  {[]enginetest.Input{enginetest.Input{}.Idle("views/3")}, "no batch names that partition"},
+		"rows, not watched":   {[]enginetest.Input{{}}, `no stream is watched as "nothing"`},
 		"time before a batch": {[]enginetest.Input{early}, "begin with a batch"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			tb := &fatalTB{TB: t}
 			func() {
 				defer func() { recover() }() //nolint:errcheck // Fatal of fatalTB ends it
-				enginetest.Try(tb, views(), tc.in...)
+				enginetest.Rows[view](enginetest.Run(tb, views(), tc.in...), "nothing", 1)
 			}()
 			if !strings.Contains(tb.message, tc.want) {
 				t.Errorf("%q lacks %q", tb.message, tc.want)
