@@ -387,12 +387,16 @@ func (b *builder) add(i int, n *model.Node) {
 	case model.Filter:
 		put(s.Filter(func(r row) bool { return model.Keep(n.F, r) }).Name(name))
 	case model.TryFilter:
-		put(s.TryFilter(func(_ *engine.Batch, r row) (bool, error) {
+		kept := s.TryFilter(func(_ *engine.Batch, r row) (bool, error) {
 			if model.Fails(n.F, r) {
 				return true, errors.New("no")
 			}
 			return model.Keep(n.F, r), nil
-		}).Name(name))
+		}).Name(name)
+		if n.F%2 == 1 && b.outer == nil {
+			kept = kept.OnBadRecord(engine.Skip)
+		}
+		put(kept)
 	case model.Pass:
 		put(pass(s, n.F))
 	case model.Extreme:

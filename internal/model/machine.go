@@ -482,9 +482,12 @@ func (m *Machine) take(t *task, e edge, v value) {
 	case Flaky, Merge, Pass:
 		m.push(t, i, v)
 	case TryFilter:
-		if Fails(n.F, v.Row) {
+		switch fails := Fails(n.F, v.Row); {
+		case fails && n.F%2 == 1 && m.outer == nil: // it skips by a policy of its own
+			m.reject(t, "bad", Name(i))
+		case fails:
 			m.bad(t, Name(i))
-		} else if Keep(n.F, v.Row) {
+		case Keep(n.F, v.Row):
 			m.push(t, i, v)
 		}
 	case StaticLookup:
