@@ -170,7 +170,20 @@ func resolve(ctx context.Context, t *target, db *pebblestate.DB, f *migrateFlags
 		return nil, err
 	}
 	r, err := change.Resolve(was, is, stored, d)
-	return r, usage(err)
+	if err != nil {
+		return nil, usage(err)
+	}
+	for _, e := range pl.Exchanges {
+		if e.State == nil || !r.Keeps(e.State.Schema.Name) {
+			continue
+		}
+		for _, i := range e.State.TimeSources {
+			if id, owner := pl.Sources[i].ID, change.Owner(e.State.Schema.Name); slices.Contains(r.Retimed, id) {
+				return nil, usagef("the event time of source %s begins anew, and state %s, which is kept, has gone by the one before: add --rebuild %[2]s", id, owner)
+			}
+		}
+	}
+	return r, nil
 }
 
 // migrateLocked migrates a copy of the store and lets it take the store's place. Nobody else can open that meanwhile.
@@ -287,7 +300,7 @@ func (a *app) migrateCopy(ctx context.Context, t *target, db *pebblestate.DB, di
 	}
 	if len(r.Refill) > 0 {
 		from, done, err := a.refill(ctx, t, db, replay.Refilling{
-			Sources: m.Sources, States: m.Rename, Drop: m.Drop, FromInput: fromInput, Note: func(text string) { fmt.Fprintln(a.err, text) },
+			Sources: m.Sources, States: m.Rename, Drop: m.Drop, Retimed: m.Retimed, FromInput: fromInput, Note: func(text string) { fmt.Fprintln(a.err, text) },
 		})
 		if err != nil {
 			return err

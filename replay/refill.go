@@ -1,6 +1,7 @@
 package replay
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,6 +24,8 @@ type Refilling struct {
 	Sources, States map[string]string
 	// Drop lists the states whose rows end: what was imported into them doesn't come back.
 	Drop []string
+	// Retimed lists the sources whose event time begins anew. The watermarks of all others end where those of the store stand.
+	Retimed []string
 	// FromInput reads what the sources still hold, up to the committed positions, and compares none of it. What lies before the
 	// ledger's first entry is read in batches made up for it.
 	FromInput bool
@@ -131,14 +134,15 @@ func (r *run) prepare(ctx context.Context, how *Refilling) error {
 	if err != nil {
 		return err
 	}
+	named := func(txid batch.Txid, source string) string {
+		i := slices.IndexFunc(eras, func(a era) bool { return a.end == 0 || txid < a.end })
+		return cmp.Or(eras[i].now[source], source)
+	}
+	if r.pace, err = r.paceOf(ctx, how.Retimed, named); err != nil {
+		return err
+	}
 	r.translate = func(e *txstate.Entry) {
-		i := slices.IndexFunc(eras, func(a era) bool { return a.end == 0 || e.Txid < a.end })
-		r.translateEntry(e, func(name string) string {
-			if to, ok := eras[i].now[name]; ok {
-				return to
-			}
-			return name
-		})
+		r.translateEntry(e, func(source string) string { return named(e.Txid, source) })
 		e.Statics = append(e.Statics, imported[e.Txid]...)
 		if e.Txid == first {
 			e.Statics = append(e.Statics, fresh...)

@@ -143,6 +143,7 @@ type run struct {
 	sum     uint64          // the plan's hash
 	same    map[uint64]bool // by hash: plans that make the same of a batch
 	outline outline
+	pace    *pace  // of a refill; may be nil
 	input   *input // nil: the ledger alone says what is read
 	// translate puts an entry into the names of the run's plan; nil: as it was recorded.
 	translate func(e *txstate.Entry)
@@ -329,6 +330,9 @@ func (r *run) drive(ctx context.Context, db *pebblestate.DB, first, last, from b
 		Build: engine.Build(), PlanSum: r.sum, Now: time.Now,
 		OnCommit: r.o.Committed, Sources: r.open, Mark: r.knows, Tables: r.table,
 	}
+	if r.pace != nil {
+		cfg.Watermark = r.pace.watermark
+	}
 	r.memory.Bound(&cfg)
 	x := exec.New(cfg)
 	defer func() {
@@ -344,6 +348,10 @@ func (r *run) drive(ctx context.Context, db *pebblestate.DB, first, last, from b
 	if r.input != nil {
 		entries, n = r.input.around(entries), n+r.input.batches()
 		o.AnyInput, o.Kept = true, nil
+	}
+	if r.pace != nil {
+		r.pace.last = batch.Txid(n) // a refill begins at txid 1
+		entries, n = r.pace.behind(entries), n+paceBatches
 	}
 	if r.o.Begins != nil {
 		r.o.Begins(n)

@@ -76,6 +76,7 @@ type Resolution struct {
 	Refill []string
 	// Retimed lists the sources that go on with the event times that the refill comes to.
 	Retimed []string
+	kept    []string
 }
 
 // Resolve applies decisions to what Compare finds. stored are the schemas of all states in the store: it may hold more than
@@ -100,12 +101,20 @@ func Resolve(was, is plan.Definition, stored []state.Schema, d Decisions) (*Reso
 	r.out.Retimed = r.retimed()
 	for i := range r.is.States {
 		s := &r.is.States[i]
-		if w := stateOf(r.was.States, s.Schema.Name); w != nil && !r.remade(s.Schema.Name) && sameForm(&w.Schema, &s.Schema) && !sameSchema(&w.Schema, &s.Schema) {
+		w := stateOf(r.was.States, s.Schema.Name)
+		if w == nil || r.remade(s.Schema.Name) {
+			continue
+		}
+		r.out.kept = append(r.out.kept, s.Schema.Name)
+		if sameForm(&w.Schema, &s.Schema) && !sameSchema(&w.Schema, &s.Schema) {
 			r.out.Schemas = append(r.out.Schemas, s.Schema)
 		}
 	}
 	return r.out, nil
 }
+
+// Keeps tells whether a state goes on with the rows that it has.
+func (r *Resolution) Keeps(name string) bool { return slices.Contains(r.kept, name) }
 
 type resolver struct {
 	was, is plan.Definition

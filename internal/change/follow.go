@@ -105,18 +105,15 @@ func (r *resolver) remade(name string) bool {
 	return follows
 }
 
-// retimed lists the sources whose event time is to be that of the refill: it is taken from elsewhere by now, or nothing that is kept
-// has gone by it.
+// retimed lists the sources whose event time is to be that of the refill: it is taken from another field by now, or from another input.
 func (r *resolver) retimed() (sources []string) {
 	for _, p := range r.is.Sources {
-		var remade, kept bool
-		for _, s := range r.is.States {
-			if name := s.Schema.Name; len(waysFrom(s.Ways, p.Name)) > 0 {
-				remade = remade || r.remade(name)
-				kept = kept || !r.remade(name) && stateOf(r.was.States, name) != nil
-			}
+		was := part(r.was.Sources, p.Name)
+		if was == nil || !slices.ContainsFunc(r.is.States, func(s plan.StateDefinition) bool { return len(waysFrom(s.Ways, p.Name)) > 0 && r.remade(s.Schema.Name) }) {
+			continue
 		}
-		if was := part(r.was.Sources, p.Name); remade && (!kept || was != nil && settingText(was, "time") != settingText(&p, "time")) {
+		from, to := setting(was, "input"), setting(&p, "input")
+		if settingText(was, "time") != settingText(&p, "time") || from.Value != to.Value && !sameList(from, to) {
 			sources = append(sources, p.Name)
 		}
 	}

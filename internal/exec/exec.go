@@ -78,6 +78,8 @@ type Config struct {
 	// Mark, if not nil, tells whether a source that is opened for the first time is remembered as opened: what appears of it
 	// later then begins at its beginning. A replay of batches that don't know the source must leave that open.
 	Mark func(source string) bool
+	// Watermark, if not nil, says what watermark a batch leaves of a source, in the place of its own. It must not let one fall.
+	Watermark func(txid batch.Txid, source string, own int64) int64
 	// Sources, if not nil, replaces Plan.Sources[i].Open: the test kit and the replay driver bring their own.
 	Sources func(id string) (emitter.Emitter, error)
 	// Tables, if not nil, replaces Plan.Statics[i].Open: it returns the content of a static table that a ledger entry

@@ -167,6 +167,11 @@ func (x *Executor) sourceStage(ctx context.Context, f, before *flight, committed
 		x.countRejected(f, r.rejected, x.sourcePolicy(&f.b.Ranges[i]))
 	}
 	f.times = left.next(x.plan, f.b, seen)
+	for i, s := range x.plan.Sources {
+		if s.Time != nil && x.cfg.Watermark != nil {
+			f.times.marks[i] = x.cfg.Watermark(f.b.Txid, s.ID, f.times.marks[i])
+		}
+	}
 	f.took.Read = x.cfg.Now().Sub(began)
 	return nil
 }
