@@ -65,17 +65,23 @@ func ledgerBounds(l plan.Ledger) plan.Ledger {
 }
 
 // keepLedger trims the ledger in the background, until what it returns is called. However short the run, one pass is made, unless
-// that takes longer than the end of a run may.
-func (h *Handle) keepLedger(ctx context.Context) (end func()) {
+// that takes longer than the end of a run may that was told to stop, or has failed. One that ends by itself says finish.
+func (h *Handle) keepLedger(ctx context.Context) (end func(finish bool)) {
 	ctx, cancel := context.WithCancel(ctx)
 	stop, ended := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(ended)
 		h.trimLedger(ctx, stop)
 	}()
-	return func() {
+	return func(finish bool) {
 		defer cancel()
 		close(stop)
+		if finish {
+			select {
+			case <-ended:
+			case <-h.hurry:
+			}
+		}
 		t := time.NewTimer(closeGrace)
 		defer t.Stop()
 		select {

@@ -396,9 +396,11 @@ func (h *Handle) term(ctx context.Context, lease txstate.Lease) (err error) {
 	h.advance(snap.Txid)
 	h.log.Info("running", "txid", uint64(snap.Txid), "epoch", uint64(snap.Epoch), "data", h.dir)
 	savepoint.SweepCopies(h.dir)
-	defer h.keepLedger(work)() // before the store is closed
+	byItself := func() bool { return h.o.UntilCaughtUp && err == nil && h.abandoned() == nil }
+	stopTrimming := h.keepLedger(work)
+	defer func() { stopTrimming(byItself()) }() // before the store is closed
 	stopSaving := h.saver.start(work, h.hurry)
-	defer func() { stopSaving(h.o.UntilCaughtUp && err == nil && h.abandoned() == nil) }()
+	defer func() { stopSaving(byItself()) }()
 	ran := make(chan struct{})
 	defer close(ran)
 	go h.watchDrain(ran, r)

@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"maps"
 	"slices"
 	"strings"
 )
@@ -120,6 +121,10 @@ func (w *nameWalk) consumers(stream string) {
 			for _, pair := range newJoin(st).on {
 				w.note(pair[1].text)
 			}
+			// Behind the join the row's fields stand under the join's alias. Streams that were seen end a cycle, which is reported elsewhere.
+			behind := &nameWalk{m: w.m, alias: st.alias(), seen: maps.Clone(w.seen)}
+			behind.steps(s, slices.Index(s.steps, st)+1)
+			w.note(behind.found...)
 			w.consumers(st.lates()[1].str())
 		}
 	}

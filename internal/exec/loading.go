@@ -47,6 +47,9 @@ func (x *Executor) beginLoading(ctx context.Context, saved []txstate.SavedPositi
 // Identity names.
 const firstEndMark = 2
 
+// endOfLoading names a partition without its source, which may be renamed.
+func endOfLoading(p batch.Partition) string { return fmt.Sprintf("%s-%d", p.Topic, p.Number) }
+
 // firstEnds returns the ends that a source had when its loading began; if it begins now, it makes the present ones durable. Nothing
 // is waited for that the source has lost since.
 func (x *Executor) firstEnds(ctx context.Context, source string, now map[batch.Partition]int64, saved []txstate.SavedPosition) (map[batch.Partition]int64, error) {
@@ -59,16 +62,19 @@ func (x *Executor) firstEnds(ctx context.Context, source string, now map[batch.P
 	if len(recorded) > 0 {
 		ends := map[batch.Partition]int64{}
 		for p, end := range now { // order: a map is made
-			if was, ok := recorded[p.String()]; ok {
+			if was, ok := recorded[endOfLoading(p)]; ok {
 				ends[p] = min(was, end)
 			}
+		}
+		if len(ends) == 0 { // it is another input by now
+			return now, nil
 		}
 		return ends, nil
 	}
 	var marks []batch.Position
 	for i, p := range slices.SortedFunc(maps.Keys(now), batch.Partition.Compare) {
 		at := batch.Partition{Source: source, Number: int32(firstEndMark + i)}
-		marks = append(marks, batch.Position{Partition: at, Next: now[p], Identity: p.String(), LeaderEpoch: batch.NoEpoch})
+		marks = append(marks, batch.Position{Partition: at, Next: now[p], Identity: endOfLoading(p), LeaderEpoch: batch.NoEpoch})
 	}
 	return now, x.cfg.DB.Store().Admit(ctx, marks)
 }
