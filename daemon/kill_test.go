@@ -43,7 +43,7 @@ func awaitCommit(t *testing.T, dir string, after batch.Txid) bool {
 func build(t *testing.T, dir string) string {
 	t.Helper()
 	bin := filepath.Join(dir, "tridentd")
-	cmd := exec.Command("go", "build", "-o", bin, "github.com/tridentd/tridentd/cmd/tridentd")
+	cmd := exec.Command("go", "build", "-ldflags=-s -w", "-o", bin, "github.com/tridentd/tridentd/cmd/tridentd") // most of the linking is for debuggers
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("go build: %v\n%s", err, out)
 	}
