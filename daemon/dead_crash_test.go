@@ -78,7 +78,7 @@ streams:
       - aggregate: {n: count()}
 `, pipeline, strings.Join(k.Brokers(), `", "`), to, records, topic))
 			store := filepath.Join(data, pipeline)
-			running := runKilled(t, bin, file, data, store, kills, 20261203)
+			running := runKilled(t, bin, file, data, store, kills, records/200, 20261203)
 			out, err := exec.Command(bin, "deadletters", file, "--format", "json").Output()
 			if err != nil {
 				t.Fatalf("deadletters: %v", err)

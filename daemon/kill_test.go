@@ -84,18 +84,20 @@ func openStore(t *testing.T, dir string, readOnly bool) *pebblestate.DB {
 }
 
 // runKilled kills a pipeline's process by SIGKILL again and again: mostly a moment after a commit, else at any moment, the start included. Then it has
-// the rest done; some must be left by then. running counts the kills after a commit.
-func runKilled(t *testing.T, bin, file, data, store string, kills int, seed uint64) (running int) {
+// the rest done; some must be left by then. running counts the kills after a commit. The input makes at least so many batches:
+// processes live the shorter the quicker the machine is, so that the kills use up about half of them.
+func runKilled(t *testing.T, bin, file, data, store string, kills, batches int, seed uint64) (running int) {
 	t.Helper()
 	rng := rand.New(rand.NewPCG(seed, 7))
 	var last batch.Txid
+	life := 30 * time.Millisecond
 	for i := range kills {
 		cmd := start(t, bin, file, data)
 		if rng.IntN(10) > 0 && i%4 != 3 {
 			awaitCommit(t, store, last)
 			running++
 		}
-		time.Sleep(time.Duration(rng.IntN(120)) * time.Millisecond)
+		time.Sleep(time.Duration(rng.Float64() * float64(life)))
 		if err := cmd.Process.Kill(); err != nil {
 			t.Fatal(err)
 		}
@@ -105,6 +107,9 @@ func runKilled(t *testing.T, bin, file, data, store string, kills int, seed uint
 			t.Fatalf("kill %d: txid %d after %d", i+1, txid, last)
 		}
 		last = txid
+		if life = min(life*3/2, 120*time.Millisecond); 2*int(last)*kills > (i+1)*batches {
+			life = max(life/4, 2*time.Millisecond)
+		}
 	}
 	toTheEnd(t, bin, file, data)
 	if after, _ := progressOf(t, store); after == last {

@@ -74,7 +74,7 @@ sinks:
 		t.Fatal(err)
 	}
 	store := filepath.Join(data, "relay-"+topic)
-	running := runKilled(t, bin, file, data, store, kills, 20261202)
+	running := runKilled(t, bin, file, data, store, kills, records/200, 20261202)
 
 	each := func(where string, rows [][]byte) {
 		t.Helper()

@@ -73,7 +73,7 @@ sinks:
 
 	data := filepath.Join(dir, "data")
 	store := filepath.Join(data, "files")
-	running := runKilled(t, bin, file, data, store, kills, 20261203)
+	running := runKilled(t, bin, file, data, store, kills, records/100, 20261203)
 	replayed := verified(t, bin, file, data)
 
 	killed := filesOf(t, dir, server, "killed/")

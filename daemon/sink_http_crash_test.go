@@ -55,9 +55,9 @@ func receive(t *testing.T) *receiver {
 // TestKillWithRequests sends the lines of a file to a service, by requests for each batch and for each record, in a process that is killed by
 // SIGKILL again and again. What the service has taken must be what an undisturbed run sends it, in the same order.
 func TestKillWithRequests(t *testing.T) {
-	records, kills := 20_000, 25
+	records, kills := 60_000, 25
 	if testenv.Full() {
-		records, kills = 120_000, 200
+		records, kills = 400_000, 200
 	}
 	dir := t.TempDir()
 	bin := build(t, dir)
@@ -90,7 +90,7 @@ sinks:
 	}
 	file, each, all := pipeline(filepath.Join(dir, "killed"))
 	data := filepath.Join(dir, "data")
-	running := runKilled(t, bin, file, data, filepath.Join(data, "post"), kills, 20261224)
+	running := runKilled(t, bin, file, data, filepath.Join(data, "post"), kills, records/100, 20261224)
 	replayed := verified(t, bin, file, data)
 
 	file, calmEach, calmAll := pipeline(filepath.Join(dir, "calm"))

@@ -177,7 +177,7 @@ func TestKillWithTables(t *testing.T) {
 			w, dir := newTables(t, kind), t.TempDir()
 			file, data := w.pipeline(t, dir, perFile), filepath.Join(dir, "data")
 			store := filepath.Join(data, "tables")
-			running := runKilled(t, bin, file, data, store, kills, 20261203)
+			running := runKilled(t, bin, file, data, store, kills, perFile/100, 20261203)
 			w.holds(t, inputs, perFile)
 			t.Logf("%d records, %d kills, %d of them after a commit: %s", inputs*perFile, kills, running, verified(t, bin, file, data))
 		})
