@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -198,6 +199,17 @@ func (y *replayer) keep(p batch.Partition, l *leftover) {
 type place struct {
 	leader int32
 	topic  *topic
+	// density is how many bytes an offset took in the last answer, packed; 0: not known.
+	density atomic.Int64
+}
+
+// maxFetches is how many times the usual size of a fetch one for a recorded range may have.
+const maxFetches = 8
+
+// fetchBytes is how much to ask for, so that one answer brings so many offsets, and little beyond them.
+func (at *place) fetchBytes(offsets int64, usual int32) int32 {
+	need := min(offsets, maxResponse) * at.density.Load()
+	return max(usual, int32(min(need, maxFetches*int64(usual), maxResponse)), 1)
 }
 
 func (y *replayer) read(ctx context.Context, r batch.Range, dec *decoder, yield func(*batch.Chunk) error) error {
@@ -320,9 +332,10 @@ func (y *replayer) locate(ctx context.Context, r batch.Range, next int64) (*plac
 // fetch gets the segments at next. Nil without an error means that the broker has nothing to give there now.
 func (y *replayer) fetch(ctx context.Context, client *kgo.Client, at *place, r batch.Range, next int64) (*leftover, error) {
 	e := y.e
-	req := fetchRequest(e.cfg.Isolation, minWait, max(e.cfg.FetchMaxBytes, 1))
+	size := at.fetchBytes(r.End-next, e.cfg.FetchMaxBytes)
+	req := fetchRequest(e.cfg.Isolation, minWait, size)
 	rt := fetchTopic(at.topic)
-	rt.Partitions = append(rt.Partitions, fetchPartition(r.Number, next, batch.NoEpoch, e.cfg.FetchMaxBytes))
+	rt.Partitions = append(rt.Partitions, fetchPartition(r.Number, next, batch.NoEpoch, size))
 	req.Topics = append(req.Topics, rt)
 	resp, err := e.exchange(ctx, client, at.leader, req, minWait)
 	if err != nil {
@@ -358,6 +371,7 @@ func (y *replayer) parse(ctx context.Context, at *place, r batch.Range, next int
 		}
 		return nil, err
 	}
+	at.density.Store(int64(len(rp.RecordBatches))/(got.next-next) + 1)
 	l := &leftover{identity: at.topic.identity()}
 	l.buf.reset(next)
 	l.buf.add(got)
