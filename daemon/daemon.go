@@ -65,7 +65,7 @@ func (p Program) Main() {
 
 // Execute runs one command and returns its exit code.
 func (p Program) Execute(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	a := &app{out: stdout, err: stderr, pipelines: p.Pipelines, functions: p.Functions}
+	a := &app{out: stdout, err: stderr, pipelines: p.Pipelines, functions: p.Functions, loaded: map[string]*engine.Pipeline{}}
 	root := a.root()
 	root.SetArgs(args)
 	root.SetOut(stdout)
@@ -122,6 +122,8 @@ type app struct {
 	out, err  io.Writer
 	pipelines []*engine.Pipeline
 	functions []spec.Func
+	// loaded are the pipelines of the files that were read, by name: a file may be a pipe, which can be read once.
+	loaded map[string]*engine.Pipeline
 }
 
 func (a *app) root() *cobra.Command {
@@ -206,6 +208,9 @@ func (a *app) find(args []string) (p *engine.Pipeline, beside string, rest []str
 				return p, ".", args[1:], nil
 			}
 		}
+		if p := a.loaded[args[0]]; p != nil {
+			return p, filepath.Dir(args[0]), args[1:], nil
+		}
 		if isFile(args[0]) {
 			sp, err := spec.Load(args[0], a.specOptions())
 			if err != nil {
@@ -215,7 +220,8 @@ func (a *app) find(args []string) (p *engine.Pipeline, beside string, rest []str
 			if err != nil {
 				return nil, "", nil, usage(err)
 			}
-			return engine.Wrap(pl), filepath.Dir(args[0]), args[1:], nil
+			a.loaded[args[0]] = engine.Wrap(pl)
+			return a.loaded[args[0]], filepath.Dir(args[0]), args[1:], nil
 		}
 	}
 	if len(a.pipelines) == 1 {
