@@ -125,6 +125,9 @@ func TestLookupInARetriedBatch(t *testing.T) {
 		"txid 1: k, counted 1, kept 1": 1, "txid 2: k, counted 2, kept 2": 1, "txid 3: gone, counted 2, not kept": 1, "txid 4: k, counted 3, kept 1": 1,
 	}
 	for _, fails := range []string{"", "process", "commit"} {
+		if fails == "commit" {
+			w.batch.MaxPending = 1 // or txid 3 might share the write of txid 2
+		}
 		failures := 0
 		w.hook = func(call string, b *batch.Batch, after bool) error {
 			// A commit that has done its work would have to be of unknown outcome.

@@ -80,7 +80,8 @@ type world struct {
 	// build, if not nil, makes another pipeline than that of everything.
 	build func() *engine.Pipeline
 
-	// hook, if not nil, is called before and after each call of the executor: what it returns is the call's error.
+	// hook, if not nil, is called before and after each call of the executor: what it returns is the call's error. Of batches that
+	// share a commit it is told the first.
 	hook func(call string, b *batch.Batch, after bool) error
 	// takeover, if not nil, is done to the store before it is opened again.
 	takeover func(db *pebblestate.DB) error
