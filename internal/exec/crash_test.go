@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/coordinator"
 )
 
 // syncPoints keeps what a crash would have left just before each sync that is asked for.
@@ -61,9 +62,23 @@ func TestCrashAtEverySync(t *testing.T) {
 	for _, keep := range keeps {
 		points := &syncPoints{mem: vfs.NewCrashableMem(), rng: rand.New(rand.NewPCG(uint64(keep), 1)), keep: keep}
 		w.commit = nil
-		w.hook = slowCommits
+		// The first commit waits for all that may be in flight, so that it or the second is shared.
+		processed, full := 0, make(chan struct{})
+		w.event = func(ev coordinator.Event) {
+			if _, ok := ev.(coordinator.Processed); ok {
+				if processed++; processed == w.batch.MaxPending {
+					close(full)
+				}
+			}
+		}
+		w.hook = func(call string, b *batch.Batch, after bool) error {
+			if call == "commit" {
+				<-full
+			}
+			return slowCommits(call, b, after)
+		}
 		w.same(want, w.once(points.fs()), "without a crash")
-		w.hook = nil
+		w.hook, w.event = nil, nil
 		shared := 0
 		for _, n := range w.commit {
 			shared = max(shared, n)

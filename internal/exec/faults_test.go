@@ -155,7 +155,7 @@ func TestLookupInARetriedBatch(t *testing.T) {
 // nothing is lost or doubled, whether what was written is found or not.
 func TestFailedSync(t *testing.T) {
 	w := newBrokenWorld(t)
-	w.fill(30)
+	w.fill(60)
 	want := w.once(vfs.NewMem())
 	met := 0
 	for at := int64(1); ; at++ {
