@@ -57,15 +57,17 @@ type Scanner struct {
 	index  map[string]int32
 	key    []byte // an unescaped name
 
-	// shape holds the names of the last document's members in their order. Most documents of a source have the
-	// same members in the same order, and comparing a name to the one expected is much cheaper than looking it
-	// up. It speeds up, it never decides.
+	// shape holds what stood before the values of the last document's members, in their order. Most documents of a
+	// source have the same members in the same order, and comparing that text to the one expected is much cheaper
+	// than reading it and looking the name up. It speeds up, it never decides.
 	shape []member
 }
 
 type member struct {
-	text  []byte // the name in quotes with the colon behind it, without white space
-	field int32  // -1: not wanted
+	// lead is all between the value before, or the document's start, and this value: brace or comma, name, colon, white space.
+	lead       []byte
+	head, mask uint64 // the first word of lead, and which of its bits there are
+	field      int32  // -1: not wanted
 }
 
 const (
@@ -91,72 +93,143 @@ func New(fields []string) *Scanner {
 // room for all fields; after an error its content means nothing. The error is an *Error.
 func (s *Scanner) Scan(doc []byte, out []Field) error {
 	out = out[:len(s.fields)]
-	clear(out)
-	i := skipSpace(doc, 0)
-	if i == len(doc) {
-		return fail(doc, i, badEnd)
+	for i := range out { // for so few, quicker than clear
+		f := &out[i]
+		f.Raw, f.Kind, f.Escaped = nil, Missing, false
 	}
-	if doc[i] != '{' {
-		return fail(doc, i, badDocument)
+	i, n := s.expected(doc, out, 0, 0)
+	for n == 0 || i != len(doc)-1 || doc[i] != '}' {
+		var closed bool
+		var err error
+		if i, closed, err = s.member(doc, out, i, n); err != nil {
+			return err
+		}
+		if closed {
+			return trailing(doc, i)
+		}
+		i, n = s.expected(doc, out, i, n+1)
 	}
-	i = skipSpace(doc, i+1)
-	if i < len(doc) && doc[i] == '}' {
-		return trailing(doc, i+1)
-	}
-	for n := 0; ; n++ {
-		var field int32
-		if n < len(s.shape) && bytes.HasPrefix(doc[i:], s.shape[n].text) {
-			i += len(s.shape[n].text)
-			field = s.shape[n].field
-		} else {
-			var why reason
-			if i, field, why = s.name(doc, i, n); why != ok {
-				return fail(doc, i, why)
-			}
-		}
-		if i < len(doc) && doc[i] <= ' ' {
-			i = skipSpace(doc, i)
-		}
-		start := i
-		end, kind, escaped, why := value(doc, i, 1)
-		if why != ok {
-			return fail(doc, end, why)
-		}
-		if field >= 0 {
-			f := &out[field]
-			if f.Kind != Missing {
-				return &Error{Offset: start, Msg: "field " + s.fields[field] + " occurs twice"}
-			}
-			f.Kind, f.Escaped = kind, escaped
-			if kind == String {
-				f.Raw = doc[start+1 : end-1 : end-1]
-			} else {
-				f.Raw = doc[start:end:end]
-			}
-		}
-		i = end
-		if i < len(doc) && doc[i] <= ' ' {
-			i = skipSpace(doc, i)
-		}
-		if i == len(doc) {
-			return fail(doc, i, badEnd)
-		}
-		switch doc[i] {
-		case ',':
-			i++
-			if i < len(doc) && doc[i] <= ' ' {
-				i = skipSpace(doc, i)
-			}
-		case '}':
-			return trailing(doc, i+1)
-		default:
-			return fail(doc, i, badAfterMember)
-		}
-	}
+	return nil
 }
 
-// name reads the n-th member's name and the colon behind it.
-func (s *Scanner) name(doc []byte, i, n int) (next int, field int32, why reason) {
+// expected reads members from the n-th on, whose lead begins at i, as long as they are those of the shape and hold a string of plain
+// ASCII or a natural number. It returns the first that it leaves to member. It calls nothing, so that its variables stay in registers.
+func (s *Scanner) expected(doc []byte, out []Field, i, n int) (int, int) {
+	if len(doc) < 8 {
+		return i, n
+	}
+	for ; n < len(s.shape); n++ {
+		m := &s.shape[n]
+		start := i + len(m.lead)
+		if start >= len(doc) || word(doc, i)&m.mask != m.head {
+			break
+		}
+		for k := len(m.lead) - 8; k > 0; k -= 8 {
+			if word(doc, i+k) != word(m.lead, k) {
+				return i, n
+			}
+		}
+		end, kind, quote := start+1, Number, 0
+		switch c := doc[start]; {
+		case c == '"':
+			for run := 8; run == 8; end += run {
+				run = plainBytes(word(doc, end))
+			}
+			if end >= len(doc) || doc[end] != '"' {
+				return i, n
+			}
+			kind, quote = String, 1
+		case c-'0' <= 9:
+			for run := 8; run == 8; end += run {
+				run = digitBytes(word(doc, end))
+			}
+			if end >= len(doc) || doc[end] != ',' && doc[end] != '}' || end > start+1 && c == '0' {
+				return i, n
+			}
+		default:
+			return i, n
+		}
+		if m.field >= 0 {
+			f := &out[m.field]
+			if f.Kind != Missing {
+				break
+			}
+			f.Raw, f.Kind = doc[start+quote:end:end], kind
+		}
+		i = end + quote
+	}
+	return i, n
+}
+
+// member reads the n-th member, whose lead begins at i, or the closing brace, and returns where that ends.
+func (s *Scanner) member(doc []byte, out []Field, i, n int) (end int, closed bool, err error) {
+	var start int
+	var field int32
+	if n < len(s.shape) && bytes.HasPrefix(doc[i:], s.shape[n].lead) {
+		start, field = skipSpace(doc, i+len(s.shape[n].lead)), s.shape[n].field
+	} else {
+		var why reason
+		if start, closed, why = separator(doc, i, n == 0); closed {
+			return start, true, nil
+		}
+		if why == ok {
+			start, field, why = s.name(doc, start)
+		}
+		if why != ok {
+			return 0, false, fail(doc, start, why)
+		}
+		start = skipSpace(doc, start)
+		s.expect(n, doc[i:start], field)
+	}
+	end, kind, escaped, why := value(doc, start, 1)
+	switch {
+	case why != ok:
+		return 0, false, fail(doc, end, why)
+	case field < 0:
+	case out[field].Kind != Missing:
+		return 0, false, &Error{Offset: start, Msg: "field " + s.fields[field] + " occurs twice"}
+	case kind == String:
+		out[field] = Field{Raw: doc[start+1 : end-1 : end-1], Kind: kind, Escaped: escaped}
+	default:
+		out[field] = Field{Raw: doc[start:end:end], Kind: kind}
+	}
+	return end, false, nil
+}
+
+// separator reads up to a member's name, or behind the closing brace.
+func separator(doc []byte, i int, first bool) (next int, closed bool, why reason) {
+	switch i = skipSpace(doc, i); {
+	case i == len(doc):
+		return i, false, badEnd
+	case first && doc[i] != '{':
+		return i, false, badDocument
+	case first:
+		if i = skipSpace(doc, i+1); i == len(doc) || doc[i] != '}' {
+			return i, false, ok
+		}
+	case doc[i] == ',':
+		return skipSpace(doc, i+1), false, ok
+	case doc[i] != '}':
+		return i, false, badAfterMember
+	}
+	return i + 1, true, ok
+}
+
+// expect notes the n-th member in the shape.
+func (s *Scanner) expect(n int, lead []byte, field int32) {
+	if n > len(s.shape) || n >= maxShape || len(lead) > maxShapeText {
+		return
+	}
+	if n == len(s.shape) {
+		s.shape = append(s.shape, member{})
+	}
+	var head [8]byte
+	size := copy(head[:], lead)
+	s.shape[n] = member{lead: append(s.shape[n].lead[:0], lead...), head: word(head[:], 0), mask: 1<<(8*size) - 1, field: field}
+}
+
+// name reads a member's name and the colon behind it.
+func (s *Scanner) name(doc []byte, i int) (next int, field int32, why reason) {
 	end, escaped, why := key(doc, i)
 	if why != ok {
 		return end, 0, why
@@ -175,18 +248,7 @@ func (s *Scanner) name(doc []byte, i, n int) (next int, field int32, why reason)
 		field = s.find(text)
 	}
 	next, why = colon(doc, end)
-	if why != ok {
-		return next, 0, why
-	}
-	if next == end+1 && n < maxShape && next-i <= maxShapeText {
-		if n < len(s.shape) {
-			m := &s.shape[n]
-			m.text, m.field = append(m.text[:0], doc[i:next]...), field
-		} else if n == len(s.shape) {
-			s.shape = append(s.shape, member{text: bytes.Clone(doc[i:next]), field: field})
-		}
-	}
-	return next, field, ok
+	return next, field, why
 }
 
 func (s *Scanner) find(name []byte) int32 {
@@ -410,20 +472,32 @@ const (
 	highs = 0x8080808080808080
 )
 
+// word is the eight bytes from i on, the first lowest, with zeros for those behind the end. b has at least eight.
+func word(b []byte, i int) uint64 {
+	last := len(b) - 8
+	if i > last {
+		return binary.LittleEndian.Uint64(b[last:]) >> (8 * uint(i-last))
+	}
+	return binary.LittleEndian.Uint64(b[i : i+8])
+}
+
+// plainBytes counts a word's bytes before the first that is a quote, a backslash, a control character or not ASCII. A borrow of the
+// subtractions spoils only bytes above that one.
+func plainBytes(x uint64) int {
+	return bits.TrailingZeros64((((x^ones*'"')-ones)|((x^ones*'\\')-ones)|(x-ones*' ')|x)&highs) >> 3
+}
+
+// digitBytes counts a word's bytes before the first that is no digit.
+func digitBytes(x uint64) int {
+	x ^= ones * '0'
+	return bits.TrailingZeros64(((x+ones*(0x80-10))|x)&highs) >> 3
+}
+
 // str reads a string whose content begins at i, up to and with its closing quote.
 func str(doc []byte, i int) (end int, escaped bool, why reason) {
 	for {
-		// Eight bytes at a time up to the first that is a quote, a backslash, a control character or not ASCII.
-		// A borrow of the subtractions spoils only bytes above that one.
-		for i+8 <= len(doc) {
-			x := binary.LittleEndian.Uint64(doc[i:])
-			q, b := x^(ones*'"'), x^(ones*'\\')
-			hit := ((q-ones)&^q | (b-ones)&^b | (x-ones*' ')&^x | x) & highs
-			if hit != 0 {
-				i += bits.TrailingZeros64(hit) >> 3
-				break
-			}
-			i += 8
+		for run := 8; run == 8 && i+8 <= len(doc); i += run {
+			run = plainBytes(word(doc, i))
 		}
 		for i < len(doc) && plain[doc[i]] {
 			i++

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"reflect"
 	"strconv"
 	"strings"
 	"testing"
@@ -400,5 +401,35 @@ func TestElementsAndMembers(t *testing.T) {
 	want := `a=an array [1 false] [x\n true] [[] false] a=null e=an object`
 	if g := strings.Join(got, " "); g != want {
 		t.Errorf("got  %s\nwant %s", g, want)
+	}
+}
+
+// Whatever byte stands anywhere in a document of the expected shape, and wherever that is cut, the outcome is that of a new scanner.
+func TestShapeNeverDecides(t *testing.T) {
+	fields := []string{"user", "n", "a_rather_long_name_of_a_field"}
+	for _, usual := range []string{
+		`{"user":"u00012","page":"/shop/item/p077","m":1764600000001,"n":3}`,
+		`{"n": 0, "a_rather_long_name_of_a_field": 12345678, "x": -1.5, "user": ""} `,
+		`{"n":10}`,
+	} {
+		warm := New(fields)
+		compare := func(doc []byte) {
+			got, want := make([]Field, len(fields)), make([]Field, len(fields))
+			if err := warm.Scan([]byte(usual), got); err != nil {
+				t.Fatal(err)
+			}
+			err, wantErr := warm.Scan(doc, got), New(fields).Scan(doc, want)
+			if !reflect.DeepEqual(err, wantErr) || err == nil && (!reflect.DeepEqual(got, want) || !valid(doc)) {
+				t.Fatalf("%q: %v, %v; want %v, %v", doc, got, err, want, wantErr)
+			}
+		}
+		for i := range len(usual) {
+			doc := []byte(usual)
+			compare(doc[:i])
+			for c := range 256 {
+				doc[i] = byte(c)
+				compare(doc)
+			}
+		}
 	}
 }
