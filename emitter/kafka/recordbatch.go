@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"math"
 	"slices"
 	"sort"
 
@@ -211,61 +212,61 @@ type reader struct {
 	end         int
 }
 
-func (r *reader) varint() int64 {
-	// Most numbers take one byte, and nearly all of the rest two.
-	if p := r.pos; p+1 < len(r.in) {
-		if b := r.in[p]; b < 0x80 {
-			r.pos = p + 1
-			return int64(b>>1) ^ -int64(b&1)
-		} else if c := r.in[p+1]; c < 0x80 {
-			r.pos = p + 2
-			u := uint64(b&0x7f) | uint64(c)<<7
-			return int64(u>>1) ^ -int64(u&1)
+// garbled is the position behind what can't be read. Nothing can be read there either, so it is enough to look at the last of a row.
+const garbled = math.MaxInt
+
+// varint reads a zigzag number at pos and returns the position behind it. It is small enough to be inlined.
+func varint(in []byte, pos int) (int64, int) {
+	var u uint64
+	for shift := uint(0); shift < 64 && uint(pos) < uint(len(in)); shift += 7 {
+		b := in[pos]
+		pos++
+		u |= uint64(b&0x7f) << shift
+		if b < 0x80 {
+			return int64(u>>1) ^ -int64(u&1), pos
 		}
 	}
-	v, n := binary.Varint(r.in[r.pos:])
-	if n <= 0 {
-		r.bad = true
-		return 0
-	}
-	r.pos += n
-	return v
+	return 0, garbled
 }
 
-// bytes reads a length and as many bytes; a negative length is null.
-func (r *reader) bytes() []byte {
-	n := r.varint()
-	if n < 0 || r.bad {
-		return nil
+// span reads n bytes at pos; a negative n is null.
+func span(in []byte, pos int, n int64) ([]byte, int) {
+	if n < 0 {
+		return nil, pos
 	}
-	if n > int64(len(r.in)-r.pos) {
-		r.bad = true
-		return nil
+	if n > int64(len(in)-pos) {
+		return nil, garbled
 	}
-	b := r.in[r.pos : r.pos+int(n) : r.pos+int(n)]
-	r.pos += int(n)
+	end := pos + int(n)
+	return in[pos:end:end], end
+}
+
+// bytes reads a length and as many bytes.
+func (r *reader) bytes() (b []byte) {
+	n, pos := varint(r.in, r.pos)
+	b, r.pos = span(r.in, pos, n)
 	return b
 }
 
 // record reads the record at pos, but for its headers, and moves behind it.
 func (r *reader) record() {
-	size := r.varint()
-	if r.bad || size < 1 || size > int64(len(r.in)-r.pos) {
+	n, pos := varint(r.in, r.pos)
+	if n < 1 || n > int64(len(r.in)-pos) {
 		r.bad = true
 		return
 	}
-	r.end = r.pos + int(size)
-	r.pos++ // attributes, unused
-	r.timeDelta = r.varint()
-	r.offsetDelta = r.varint()
-	r.key = r.bytes()
-	r.value = r.bytes()
-	r.headers = int(r.varint())
-	r.headersAt = r.pos
-	if r.pos > r.end || r.headers > r.end-r.pos {
+	in := r.in[:pos+int(n)]
+	r.timeDelta, pos = varint(in, pos+1) // behind the attributes, which are unused
+	r.offsetDelta, pos = varint(in, pos)
+	n, pos = varint(in, pos)
+	r.key, pos = span(in, pos, n)
+	n, pos = varint(in, pos)
+	r.value, pos = span(in, pos, n)
+	n, pos = varint(in, pos)
+	if n > int64(len(in)-pos) {
 		r.bad = true
 	}
-	r.pos = r.end
+	r.headers, r.headersAt, r.pos, r.end = int(n), pos, len(in), len(in)
 }
 
 // header reads the next header; pos must be at one.
