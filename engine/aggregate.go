@@ -9,8 +9,10 @@ import (
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/keytable"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/internal/vec"
 	"github.com/tridentd/tridentd/internal/windowop"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -121,9 +123,10 @@ type combine[K comparable, T any] struct {
 
 	table agg.Table[T]
 	slots map[groupKey[K]]int32
-	keys  []byte // encoded keys, one behind the other
-	ends  []int  // by slot: where its key ends in keys
-	live  []bool // by slot: a value has been added; false after a failure only
+	texts keytable.Table // instead of slots where a key is one string and there are no windows
+	keys  []byte         // encoded keys, one behind the other
+	ends  []int          // by slot: where its key ends in keys
+	live  []bool         // by slot: a value has been added; false after a failure only
 	cells []byte
 
 	timed  bool                 // deltas begin with times
@@ -145,6 +148,7 @@ func (c *combine[K, T]) spread() bool {
 func (c *combine[K, T]) reset(rc *rec) {
 	c.table.Reset()
 	clear(c.slots)
+	c.texts.Reset()
 	c.keys, c.ends, c.live, c.latest = c.keys[:0], c.ends[:0], c.live[:0], c.latest[:0]
 	if c.g.windows != nil {
 		c.mark = c.g.windows.mark(rc.tc, c.timeSources())
@@ -173,15 +177,25 @@ func (c *combine[K, T]) put(rc *rec, start int64, v T) bool {
 	} else if !rc.guard("group by", func() { k.key = c.g.key(v) }) {
 		return false
 	}
-	slot, ok := c.slots[k]
-	if !ok {
+	var slot int32
+	var known bool
+	text, byText := any(&k.key).(*string)
+	if byText = byText && c.g.windows == nil; byText {
+		slot = c.texts.Number(vec.Raw(*text)) // every string can be encoded, so numbers and slots keep in step
+		known = int(slot) < len(c.ends)
+	} else {
+		slot, known = c.slots[k]
+	}
+	if !known {
 		keys, err := c.g.encode(c.keys, k)
 		if err != nil {
 			rc.bad("group by", err)
 			return false
 		}
 		slot = int32(c.table.New())
-		c.slots[k] = slot
+		if !byText {
+			c.slots[k] = slot
+		}
 		c.keys, c.ends, c.live = keys, append(c.ends, len(keys)), append(c.live, false)
 	}
 	if c.careful {

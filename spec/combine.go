@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/keytable"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/internal/windowop"
@@ -18,7 +19,7 @@ type combiner struct {
 	t      *task
 	out    *output
 	leaves []*leafRun
-	groups groupTable
+	groups keytable.Table
 	list   *valueList // instead of groups, where an operator sorts the rows into windows
 	accums []accumulator
 	deltas *plan.Deltas
@@ -48,7 +49,7 @@ func (t *task) combiner(o *output) *combiner {
 }
 
 func (c *combiner) begin(tc *plan.TaskContext) {
-	c.groups.reset()
+	c.groups.Reset()
 	c.latest = c.latest[:0]
 	c.failed = nil
 	for _, a := range c.accums {
@@ -77,7 +78,7 @@ func (c *combiner) startBlock() {
 
 // endBlock adds the block's rows.
 func (c *combiner) endBlock() {
-	n := c.groups.len()
+	n := c.groups.Len()
 	if c.list != nil {
 		n = len(c.list.rows)
 	}
@@ -153,7 +154,7 @@ func (c *combiner) key(n int) []byte {
 	if c.list != nil {
 		return c.list.key(n)
 	}
-	return c.groups.key(n)
+	return c.groups.Key(n)
 }
 
 // end hands over the groups, in the order in which they first came.
@@ -164,7 +165,7 @@ func (c *combiner) end() error {
 	if c.list != nil {
 		return c.endList()
 	}
-	for n := range c.groups.len() {
+	for n := range c.groups.Len() {
 		cells := c.cells[:0]
 		if c.out.ttl.events() {
 			cells = windowop.AppendTimed(cells, c.latest[n])
@@ -173,7 +174,7 @@ func (c *combiner) end() error {
 			cells = a.append(cells, n)
 		}
 		c.cells = cells
-		if err := c.deltas.Add(c.groups.key(n), cells); err != nil {
+		if err := c.deltas.Add(c.groups.Key(n), cells); err != nil {
 			return batch.NewError(batch.Permanent, batch.CodeBatchTooLarge, "aggregate of stream "+c.out.stream.name, err, "lower batch.max_records")
 		}
 	}

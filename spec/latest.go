@@ -8,6 +8,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/expr"
+	"github.com/tridentd/tridentd/internal/keytable"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/vec"
 	"github.com/tridentd/tridentd/internal/windowop"
@@ -220,7 +221,7 @@ type tableSender struct {
 	t     *task
 	out   *output
 	runs  []*tableRun
-	slots groupTable
+	slots keytable.Table
 	rows  []lastRow // by slot
 	// latest are by slot, where rows expire by their event times; delta is of one slot then.
 	latest windowop.LatestTimes
@@ -284,7 +285,7 @@ func (t *task) newTableRun(end *tableEnd) *tableRun {
 }
 
 func (s *tableSender) begin(tc *plan.TaskContext) {
-	s.slots.reset()
+	s.slots.Reset()
 	s.rows, s.latest = s.rows[:0], s.latest[:0]
 	s.deltas = tc.Out[s.out.index]
 }
@@ -358,7 +359,7 @@ func (r *tableRun) put(i int32, gone bool, at int64) {
 		r.delta = appendRow(r.delta, r.values, int(i))
 	}
 	s := r.s
-	slot := int(s.slots.number(r.key))
+	slot := int(s.slots.Number(r.key))
 	if r.times != nil {
 		s.latest.Note(slot, at)
 	}
@@ -384,7 +385,7 @@ func (s *tableSender) end() error {
 			s.delta = append(windowop.AppendTimed(s.delta[:0], s.latest[n]), delta...)
 			delta = s.delta
 		}
-		if err := s.deltas.Add(s.slots.key(n), delta); err != nil {
+		if err := s.deltas.Add(s.slots.Key(n), delta); err != nil {
 			return batch.NewError(batch.Permanent, batch.CodeBatchTooLarge, "table "+s.out.name, err, "lower batch.max_records")
 		}
 	}

@@ -23,6 +23,7 @@ type leafRun struct {
 	args    []argument // of each aggregate, and its second ones
 	bys     []argument
 	key     []byte
+	keyEnds []int
 	sel     []int32 // the rows to add
 	numbers []int32 // and the group of each
 
@@ -265,30 +266,39 @@ func (r *leafRun) expand(sel []int32) []int32 {
 	return rows
 }
 
-// number finds the group of each row.
+// number finds the group of each row. Many keys are written before the first is looked up: a processor stalls at reading words from bytes
+// that it has only just stored.
 func (r *leafRun) number(sel []int32) {
-	key := r.key
-	windowed := r.leaf.out.window != nil
-	if !windowed && len(r.keys) == 1 && r.keys[0].Type.Kind == vec.String && !r.keys[0].HasNulls() {
-		for _, i := range sel {
-			key = value.AppendKeyString(key[:0], r.keys[0].Str[i])
-			r.numbers = append(r.numbers, r.c.groups.number(key))
-		}
-		r.key = key
-		return
-	}
+	keys, ends := r.key[:0], r.keyEnds[:0]
+	window := r.leaf.out.window
+	oneString := len(r.keys) == 1 && r.keys[0].Type.Kind == vec.String && !r.keys[0].HasNulls()
 	for n, i := range sel {
-		key = key[:0]
-		if windowed {
-			key = value.AppendKeyTime(key, r.starts[n])
-			if r.leaf.out.window.time.Slide != 0 {
-				key = value.AppendKeyTime(key, r.layout.End(r.starts[n]))
+		if window != nil {
+			keys = value.AppendKeyTime(keys, r.starts[n])
+			if window.time.Slide != 0 {
+				keys = value.AppendKeyTime(keys, r.layout.End(r.starts[n]))
 			}
 		}
-		for _, c := range r.keys {
-			key = appendKey(key, c, int(i))
+		if oneString {
+			keys = value.AppendKeyString(keys, r.keys[0].Str[i])
+		} else {
+			for _, c := range r.keys {
+				keys = appendKey(keys, c, int(i))
+			}
 		}
-		r.numbers = append(r.numbers, r.c.groups.number(key))
+		ends = append(ends, len(keys))
+		if len(keys) < keysAtOnce && n < len(sel)-1 {
+			continue
+		}
+		start := 0
+		for _, end := range ends {
+			r.numbers = append(r.numbers, r.c.groups.Number(keys[start:end]))
+			start = end
+		}
+		keys, ends = keys[:0], ends[:0]
 	}
-	r.key = key
+	r.key, r.keyEnds = keys, ends
 }
+
+// keysAtOnce is how many bytes of keys are written before they are looked up.
+const keysAtOnce = 2048
