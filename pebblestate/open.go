@@ -238,7 +238,12 @@ func openPebble(dir string, o *pebble.Options) (p *pebble.DB, err error) {
 			p, err = nil, fmt.Errorf("Pebble panicked: %v", r)
 		}
 	}()
-	return pebble.Open(dir, o)
+	later := new(compactions)
+	o.Experimental.CompactionScheduler = later
+	if p, err = pebble.Open(dir, o); err == nil {
+		later.start()
+	}
+	return p, err
 }
 
 func (db *DB) open(ctx context.Context) error {
