@@ -26,6 +26,19 @@ type Commit struct {
 	Keep bool
 }
 
+// rowBytes is about what the sets take in a write.
+func (c *Commit) rowBytes() (n int64) {
+	for _, s := range c.Sets {
+		for _, writes := range s.Shards {
+			n += int64(len(s.DropWindows)) * opBytes
+			for i := range writes {
+				n += int64(len(writes[i].Key)+len(writes[i].Value)) + opBytes
+			}
+		}
+	}
+	return n
+}
+
 // Commit makes consecutive batches durable. What it returns nil for has been synced and is visible; after an error
 // that wraps ErrUnknownOutcome the batches, or the first of them, may be found when the database is opened again;
 // after any other error nothing has been written.
@@ -64,17 +77,8 @@ func (db *DB) Commit(ctx context.Context, commits []Commit) error {
 
 // Fits fails as Commit would if c is too large for one write, or nearly: room is left for positions and schemas. Nothing is written.
 func (db *DB) Fits(c Commit) error {
-	var n int64
-	for _, s := range c.Sets {
-		for _, writes := range s.Shards {
-			n += int64(len(s.DropWindows)) * opBytes
-			for i := range writes {
-				n += int64(len(writes[i].Key)+len(writes[i].Value)) + opBytes
-			}
-		}
-	}
 	limit := db.opts.MaxBatchBytes
-	if n < limit/8 && len(c.Statics) == 0 { // no encoding makes that much of it
+	if c.rowBytes() < limit/8 && len(c.Statics) == 0 { // no encoding makes that much of it
 		return nil
 	}
 	db.writing.Lock()
@@ -117,7 +121,12 @@ func (db *DB) buildWrites(commits []Commit, states map[string]*table) ([]*write,
 
 func (db *DB) buildWrite(commits []Commit, states map[string]*table, limit int64) (_ *write, err error) {
 	e := &commits[len(commits)-1].Entry
-	w := db.newWriter(e.Txid)
+	var size int64
+	for i := range commits {
+		size += commits[i].rowBytes()
+	}
+	// Left to itself, a batch of Pebble grows by doubling: up to four times its size in memory.
+	w := db.newWriter(e.Txid, int(min(size, limit)))
 	w.limit = limit
 	last := committed{txid: e.Txid, chain: e.Chain, time: e.Time}
 	if err := w.set(keyCommitted, last.append(nil)); err != nil {
@@ -177,8 +186,9 @@ type writer struct {
 	key    []byte
 }
 
-func (db *DB) newWriter(txid batch.Txid) *writer {
-	return &writer{b: db.pebble.NewBatch(), txid: txid, limit: db.opts.MaxBatchBytes, shards: db.format.Shards, db: db}
+// newWriter has room for size bytes from the start.
+func (db *DB) newWriter(txid batch.Txid, size int) *writer {
+	return &writer{b: db.pebble.NewBatchWithSize(size), txid: txid, limit: db.opts.MaxBatchBytes, shards: db.format.Shards, db: db}
 }
 
 // opBytes is at least what an operation costs in a batch beyond key and value: kind and two lengths.

@@ -44,7 +44,7 @@ func (db *DB) Migrate(ctx context.Context, m Migration) error {
 	if current == nil {
 		return ErrClosed
 	}
-	w := db.newWriter(m.Entry.Txid)
+	w := db.newWriter(m.Entry.Txid, 0)
 	states, err := w.migrateStates(&m, current.states)
 	if err != nil {
 		return err
@@ -177,7 +177,7 @@ func (db *DB) Load(ctx context.Context, schema state.Schema, rows iter.Seq2[Row,
 	if current == nil {
 		return 0, ErrClosed
 	}
-	w := db.newWriter(current.txid)
+	w := db.newWriter(current.txid, 0)
 	states := current.states
 	if t := states[schema.Name]; t != nil {
 		states = maps.Clone(states)
@@ -195,7 +195,7 @@ func (db *DB) Load(ctx context.Context, schema state.Schema, rows iter.Seq2[Row,
 		if err := db.sync(w.b, current.txid); err != nil {
 			return err
 		}
-		w = db.newWriter(current.txid)
+		w = db.newWriter(current.txid, 0)
 		return nil
 	}
 	for row, err := range rows {

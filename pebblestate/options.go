@@ -140,6 +140,8 @@ const pebbleFormat = pebble.FormatValueSeparation
 //
 //   - Memtables of 16 MiB (4 MiB): a batch of 100,000 keys fits. Larger ones take more memory and are no faster: inserting takes longer.
 //     Up to MemTables of them (2) may wait for their flush before a commit waits.
+//   - Level 0 is compacted from 4 sublevels on (2; the threshold is twice that): each flush covers all shards, so each such compaction
+//     writes the whole level below anew.
 //   - Level 0 stops writes at 1,000 sublevels (12): a commit waits for memory, hardly ever for compaction.
 //   - Blocks of 16 KiB (4 KiB), half the index, and ten bits of bloom filter per key (none): states are read by
 //     point lookups, mostly of keys that the cache misses because they are new.
@@ -158,7 +160,7 @@ func (o *Options) pebbleOptions(fs vfs.FS, logger pebble.Logger, listener *pebbl
 		CacheSize:                   max(o.CacheBytes, 8<<20),
 		MemTableSize:                uint64(o.MemTableBytes),
 		MemTableStopWritesThreshold: MemTables,
-		L0CompactionThreshold:       4,
+		L0CompactionThreshold:       8,
 		L0StopWritesThreshold:       1000,
 		LBaseMaxBytes:               64 << 20,
 		CompactionConcurrencyRange:  func() (lower, upper int) { return 1, max(1, runtime.GOMAXPROCS(0)/2) },

@@ -139,7 +139,7 @@ func (s store) write(ctx context.Context, build func(w *writer) (done func(), er
 	if db.current.Load() == nil {
 		return ErrClosed
 	}
-	w := db.newWriter(0)
+	w := db.newWriter(0, 0)
 	done, err := build(w)
 	if err != nil {
 		return err
