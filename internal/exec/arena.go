@@ -1,29 +1,20 @@
 package exec
 
-// arena hands out byte slices that stay where they are. It grows by pages.
-type arena struct {
-	pages [][]byte
-	page  int
-	off   int
-}
+// arena makes many byte slices from one allocation. They stay where they are.
+type arena struct{ page []byte }
 
-const pageSize = 64 << 10
+// Pages begin small, as most batches of a pipeline that has caught up are.
+const (
+	minPage = 256
+	maxPage = 64 << 10
+)
 
-// copy returns a copy of b in the arena.
+// copy returns a copy of b in the arena; never nil.
 func (a *arena) copy(b []byte) []byte {
-	for {
-		if a.page < len(a.pages) {
-			p := a.pages[a.page]
-			if a.off+len(b) <= len(p) {
-				s := p[a.off : a.off+len(b) : a.off+len(b)]
-				a.off += len(b)
-				copy(s, b)
-				return s
-			}
-			a.page++
-			a.off = 0
-			continue
-		}
-		a.pages = append(a.pages, make([]byte, max(pageSize, len(b))))
+	if a.page == nil || cap(a.page)-len(a.page) < len(b) {
+		a.page = make([]byte, 0, max(min(4*cap(a.page), maxPage), minPage, len(b)))
 	}
+	at := len(a.page)
+	a.page = append(a.page, b...)
+	return a.page[at:len(a.page):len(a.page)]
 }

@@ -225,7 +225,7 @@ func (x *Executor) release(f *flight) {
 			x.outs.put(st.parts[i].out)
 		}
 	}
-	f.results, f.stages, f.sets, f.pages, f.outputs, f.changes = nil, nil, nil, nil, nil, nil
+	f.results, f.stages, f.sets, f.outputs, f.changes = nil, nil, nil, nil, nil
 }
 
 // Reopen opens the database again after a commit of unknown outcome and tells what it holds.

@@ -18,6 +18,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -109,6 +110,8 @@ type Executor struct {
 	windowed bool
 	timed    bool
 	loads    bool // a source is loaded first
+	// What the deltas of the latest source stage took: the guess for the batches to come.
+	deltaBytes atomic.Int64
 	// The policy of later stages, whose rows come of several sources: see stagePolicy.
 	onBad plan.OnBad
 
@@ -159,7 +162,6 @@ type flight struct {
 	results  []*partResult        // as b.Ranges
 	stages   []*stageOut          // of later stages
 	placed   map[int]int          // by index in Plan.Persists: how many stages were through when it was applied
-	pages    []*arena             // memory that sets refer to
 	read     chan struct{}        // closed when the source stage is done
 	done     chan struct{}        // closed when the state stage is done
 	times    *times               // what the batch leaves

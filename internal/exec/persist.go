@@ -209,6 +209,9 @@ func RejectedSchema() state.Schema {
 // of no single record have no offsets that would last: theirs is the txid, as if each batch were one record of the
 // shard, so that no two batches write the same key.
 func (x *Executor) collectRejected(f *flight) {
+	if f.counts.Rejected+f.counts.Late+f.counts.Future == 0 {
+		return
+	}
 	w := newRowWriter(context.Background(), nil, x.cfg.Shards)
 	put := func(p batch.Partition, offset, n int64, r *plan.Rejected, policy plan.OnBad) {
 		if x.dead(r, policy) {

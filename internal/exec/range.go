@@ -37,7 +37,7 @@ func (x *Executor) Plan(ctx context.Context, b *batch.Batch, recorded bool) (ok 
 	x.mu.Unlock()
 	if !recorded {
 		pressed := x.cfg.Pressed != nil && x.cfg.Pressed()
-		if pressed && x.putOff() {
+		if x.putOff(pressed) {
 			return false, nil
 		}
 		limit := x.limit(pressed)
@@ -96,15 +96,27 @@ func (x *Executor) Plan(ctx context.Context, b *batch.Batch, recorded bool) (ok 
 // pressedShare is the part of its bytes, one in so many, that a batch has while memory is short.
 const pressedShare = 4
 
+// deltaCopies is how many times its size a delta takes until it is committed: as itself, as a write, and in the store's batch.
+const deltaCopies = 3
+
 // putOff tells whether the next batch has to wait for one in flight. The end of that asks for it again.
-func (x *Executor) putOff() bool {
+//
+// Where records hardly combine, what they change outweighs them, and the store sets the pace: more batches than one that commits and
+// one that is computed would only lie in memory.
+func (x *Executor) putOff(pressed bool) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if len(x.flights) > 0 && !x.waiting && x.cfg.OnPutOff != nil {
+	n := int64(len(x.flights))
+	wait := pressed && n > 0 || n > 1 && (n+1)*deltaCopies*x.deltaBytes.Load() > x.maxBytes()
+	if wait && !x.waiting && x.cfg.OnPutOff != nil {
 		x.cfg.OnPutOff()
 	}
-	x.waiting = len(x.flights) > 0
-	return x.waiting
+	x.waiting = wait
+	return wait
+}
+
+func (x *Executor) maxBytes() int64 {
+	return cmp.Or(x.cfg.MaxBytes, x.plan.Batch.MaxBytes, plan.DefaultMaxBytes)
 }
 
 // revive opens the store again if its handle is done for and nothing uses it. As long as batches are in flight, the
@@ -133,7 +145,7 @@ func (x *Executor) limit(pressed bool) emitter.Limit {
 	if records <= 0 {
 		records = plan.DefaultMaxRecords
 	}
-	bytes := cmp.Or(x.cfg.MaxBytes, lim.MaxBytes, plan.DefaultMaxBytes)
+	bytes := x.maxBytes()
 	if pressed {
 		bytes /= pressedShare
 	}

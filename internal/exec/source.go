@@ -160,12 +160,17 @@ func (x *Executor) sourceStage(ctx context.Context, f, before *flight, committed
 		return err
 	}
 	seen := make([]int64, len(f.results))
+	var deltaBytes int64
 	for i, r := range f.results {
+		for _, d := range r.out {
+			deltaBytes += d.Bytes()
+		}
 		seen[i] = r.eventTime
 		f.counts.Read += r.input.Records
 		f.counts.Filtered += r.filtered
 		x.countRejected(f, r.rejected, x.sourcePolicy(&f.b.Ranges[i]))
 	}
+	x.deltaBytes.Store(deltaBytes)
 	f.times = left.next(x.plan, f.b, seen)
 	for i, s := range x.plan.Sources {
 		if s.Time != nil && x.cfg.Watermark != nil {

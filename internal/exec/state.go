@@ -179,6 +179,7 @@ func (x *Executor) stateStage(ctx context.Context, f *flight, before []*flight, 
 
 // shardOut is what one shard of an exchange came to.
 type shardOut struct {
+	shard   int // where rows go on in order, the number of the task that had them
 	writes  []state.Write
 	values  map[string][]byte // new values, for the overlay
 	digest  digest
@@ -239,11 +240,7 @@ func (r *exchangeRun) run(ctx context.Context, windows windowSet) (*stageOut, er
 		defer snap.Close() //nolint:errcheck // it only reads
 		r.scan = snap
 	}
-	tasks := x.cfg.Shards
-	if r.e.InOrder {
-		tasks = len(r.in)
-	}
-	shards := make([]shardOut, tasks)
+	shards := r.busyShards()
 	err := r.runShards(ctx, shards)
 	for i := range shards {
 		if next := shards[i].next; next != nil {
@@ -273,6 +270,25 @@ func (r *exchangeRun) run(ctx context.Context, windows windowSet) (*stageOut, er
 	return out, nil
 }
 
+// busyShards are those that have something to do, in order. A small batch pays for no others.
+func (r *exchangeRun) busyShards() []shardOut {
+	n := r.x.cfg.Shards
+	if r.e.InOrder {
+		n = len(r.in)
+	}
+	var shards []shardOut
+	for i := range n {
+		busy := r.e.InOrder || len(r.closing) > 0 || r.due != nil && len(r.due[i]) > 0
+		for t := 0; !busy && t < len(r.in); t++ {
+			busy = len(r.in[t].Shard(i)) > 0
+		}
+		if busy {
+			shards = append(shards, shardOut{shard: i})
+		}
+	}
+	return shards
+}
+
 func (r *exchangeRun) runShards(ctx context.Context, shards []shardOut) error {
 	x := r.x
 	var turns []int
@@ -281,7 +297,6 @@ func (r *exchangeRun) runShards(ctx context.Context, shards []shardOut) error {
 	}
 	failed := newFirstFailure()
 	var next atomic.Int64
-	var mu sync.Mutex
 	var wg sync.WaitGroup
 	workers := min(x.cfg.Procs, len(shards))
 	if r.e.Parallel > 0 {
@@ -304,7 +319,7 @@ func (r *exchangeRun) runShards(ctx context.Context, shards []shardOut) error {
 				if !failed.matters(i) {
 					return
 				}
-				err := w.run(ctx, i, &shards[i])
+				err := w.run(ctx, &shards[i])
 				if err == nil {
 					err = context.Cause(ctx)
 				}
@@ -313,9 +328,6 @@ func (r *exchangeRun) runShards(ctx context.Context, shards []shardOut) error {
 					return
 				}
 			}
-			mu.Lock()
-			r.f.pages = append(r.f.pages, &w.mem)
-			mu.Unlock()
 		})
 	}
 	wg.Wait()
@@ -323,22 +335,22 @@ func (r *exchangeRun) runShards(ctx context.Context, shards []shardOut) error {
 }
 
 func (x *Executor) collectState(f *flight, st *plan.State, shards []shardOut) {
-	set := &state.WriteSet{State: st.Schema.Name, Shards: make([][]state.Write, len(shards))}
+	set := &state.WriteSet{State: st.Schema.Name, Shards: make([][]state.Write, x.cfg.Shards)}
 	d := digest(seedChange)
 	var o *overlay
 	if !st.Mergeable {
-		o = &overlay{shards: make([]map[string][]byte, len(shards))}
+		o = &overlay{shards: make([]map[string][]byte, x.cfg.Shards)}
 	}
 	for i := range shards {
 		s := &shards[i]
 		if s.changes == 0 {
 			continue
 		}
-		set.Shards[i] = s.writes
+		set.Shards[s.shard] = s.writes
 		set.Writes += s.changes
-		d = d.word(uint64(i)).word(uint64(s.changes)).word(s.digest.sum())
+		d = d.word(uint64(s.shard)).word(uint64(s.changes)).word(s.digest.sum())
 		if o != nil {
-			o.shards[i] = s.values
+			o.shards[s.shard] = s.values
 		}
 	}
 	if set.Writes == 0 {
@@ -357,7 +369,7 @@ type shardWorker struct {
 	*exchangeRun
 	mem arena
 
-	refs     []ref
+	sorted   gathered
 	acc, tmp []byte
 	stage    plan.StageTask
 	read     func(string) state.Reader
@@ -365,71 +377,20 @@ type shardWorker struct {
 	deltas   [][]byte
 }
 
-// ref is one delta and the task it comes from.
-type ref struct {
-	plan.Delta
-	task int32
-}
-
-// gather sorts the deltas of a shard by key, then task, then as they were added.
-func (w *shardWorker) gather(shard int) {
-	w.refs = w.refs[:0]
-	for t, d := range w.in {
-		for _, e := range d.Shard(shard) {
-			w.refs = append(w.refs, ref{e, int32(t)})
-		}
-	}
-	slices.SortFunc(w.refs, func(a, b ref) int {
-		if a.Prefix != b.Prefix {
-			if a.Prefix < b.Prefix {
-				return -1
-			}
-			return 1
-		}
-		if c := bytes.Compare(w.in[a.task].Key(&a.Delta), w.in[b.task].Key(&b.Delta)); c != 0 {
-			return c
-		}
-		if a.task != b.task {
-			return int(a.task - b.task)
-		}
-		if a.Before(&b.Delta) {
-			return -1
-		}
-		return 1
-	})
-}
-
-// group returns the key of ref i and the index behind its last delta.
-func (w *shardWorker) group(i int) (key []byte, end int) {
-	first := &w.refs[i]
-	key = w.in[first.task].Key(&first.Delta)
-	for end = i + 1; end < len(w.refs); end++ {
-		r := &w.refs[end]
-		if r.Prefix != first.Prefix || !bytes.Equal(w.in[r.task].Key(&r.Delta), key) {
-			break
-		}
-	}
-	return key, end
-}
-
-func (w *shardWorker) delta(i int) []byte { return w.in[w.refs[i].task].Value(&w.refs[i].Delta) }
-
-func (w *shardWorker) run(ctx context.Context, shard int, out *shardOut) error {
+func (w *shardWorker) run(ctx context.Context, out *shardOut) error {
+	shard := out.shard
 	if !w.e.InOrder {
-		w.gather(shard)
+		w.sorted.gather(w.in, shard)
 	}
 	var due [][]byte
 	if w.due != nil {
 		due = w.due[shard]
 	}
-	if !w.e.InOrder && len(w.refs) == 0 && len(w.closing) == 0 && len(due) == 0 {
-		return nil
-	}
 	out.digest = seedChange
 	if w.e.State != nil {
-		out.writes = make([]state.Write, 0, len(w.refs))
+		out.writes = make([]state.Write, 0, w.sorted.len())
 		if w.view != nil {
-			out.values = make(map[string][]byte, len(w.refs))
+			out.values = make(map[string][]byte, w.sorted.len())
 		}
 	}
 	var closing map[string][]byte
@@ -438,7 +399,7 @@ func (w *shardWorker) run(ctx context.Context, shard int, out *shardOut) error {
 		if closing, err = w.closingRows(ctx, shard); err != nil {
 			return err
 		}
-		if len(w.refs) == 0 && len(closing) == 0 {
+		if w.sorted.len() == 0 && len(closing) == 0 {
 			return nil
 		}
 	}
@@ -519,18 +480,18 @@ func (p *stagePart) finish(tc *plan.TaskContext) {
 // merge combines the deltas of each key, and updates the state or hands them on.
 func (w *shardWorker) merge(ctx context.Context, shard int, out *shardOut) error {
 	emits := w.sends() && (w.e.State == nil || w.e.State.Emit&plan.EmitUpdates != 0)
-	for i := 0; i < len(w.refs); {
-		key, j := w.group(i)
-		delta := w.delta(i)
+	for i := 0; i < w.sorted.len(); {
+		key, j := w.sorted.group(i)
+		delta := w.sorted.delta(i)
 		if w.e.Merge == nil && j > i+1 {
 			w.acc = append(w.acc[:0], delta...)
 			for k := i + 1; k < j; k++ {
-				w.acc = append(w.acc, w.delta(k)...)
+				w.acc = append(w.acc, w.sorted.delta(k)...)
 			}
 			delta = w.acc
 		}
 		for k := i + 1; k < j && w.e.Merge != nil; k++ {
-			merged, err := w.e.Merge(w.tmp[:0], delta, w.delta(k))
+			merged, err := w.e.Merge(w.tmp[:0], delta, w.sorted.delta(k))
 			if err != nil {
 				return w.fail("merge", key, err)
 			}

@@ -188,18 +188,18 @@ func (w *shardWorker) operate(ctx context.Context, shard int, due [][]byte, tc *
 		Delete: func(k []byte) { out.rows = append(out.rows, outputRow{key: bytes.Clone(k)}) },
 		Expire: func(k []byte) { out.rows = append(out.rows, outputRow{key: bytes.Clone(k), expired: true}) },
 	}
-	for i := 0; i < len(w.refs) || len(due) > 0; {
+	for i := 0; i < w.sorted.len() || len(due) > 0; {
 		w.deltas = w.deltas[:0]
 		order := 1 // of the first due key to that of ref i
-		if i == len(w.refs) {
+		if i == w.sorted.len() {
 			order = -1
 		} else if len(due) > 0 {
-			order = bytes.Compare(due[0], w.in[w.refs[i].task].Key(&w.refs[i].Delta))
+			order = bytes.Compare(due[0], w.sorted.key(i))
 		}
 		if order >= 0 {
 			var j int
-			for key, j = w.group(i); i < j; i++ {
-				w.deltas = append(w.deltas, w.delta(i))
+			for key, j = w.sorted.group(i); i < j; i++ {
+				w.deltas = append(w.deltas, w.sorted.delta(i))
 			}
 		} else {
 			key = due[0]

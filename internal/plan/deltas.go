@@ -1,27 +1,27 @@
 package plan
 
 import (
-	"encoding/binary"
 	"fmt"
 	"iter"
 	"math"
+	"slices"
+	"sync"
 
 	"github.com/tridentd/tridentd/state"
 )
 
 // Deltas are the combined changes that one task has for one exchange, grouped by shard after Finish. A key may
 // have several deltas; they count in the order in which they were added. Keys and values lie in one arena;
-// whoever holds slices of it must not call Reset.
+// whoever holds slices of it must not call Finish or Reset.
 type Deltas struct {
 	arena   []byte
 	entries []Delta
 	sorted  []Delta
-	starts  []int32
+	starts  []int32 // by shard: its number of entries; after Finish where they begin in sorted
 }
 
 // Delta refers to one key and its delta in the arena of its Deltas.
 type Delta struct {
-	Prefix uint64 // the key's first eight bytes, big endian, zero padded: decides most comparisons
 	key    uint32 // the delta lies behind it
 	keyLen uint32
 	valLen uint32
@@ -55,9 +55,9 @@ func (d *Deltas) AddAt(shard int, key, value []byte) error {
 		return fmt.Errorf("more than 4 GiB of changes in one batch and partition; lower batch.max_records")
 	}
 	d.arena = append(append(d.arena, key...), value...)
-	d.starts[shard+1]++
+	d.starts[shard]++
 	d.entries = append(d.entries, Delta{
-		Prefix: prefix(key), key: uint32(off), keyLen: uint32(len(key)),
+		key: uint32(off), keyLen: uint32(len(key)),
 		valLen: uint32(len(value)), shard: uint32(shard),
 	})
 	return nil
@@ -65,6 +65,9 @@ func (d *Deltas) AddAt(shard int, key, value []byte) error {
 
 // Finish groups the entries by shard. Nothing may be added afterwards.
 func (d *Deltas) Finish() {
+	if len(d.arena) > cachedBytes {
+		d.cluster()
+	}
 	for i := 1; i < len(d.starts); i++ {
 		d.starts[i] += d.starts[i-1]
 	}
@@ -72,11 +75,35 @@ func (d *Deltas) Finish() {
 		d.sorted = make([]Delta, len(d.entries), cap(d.entries))
 	}
 	d.sorted = d.sorted[:len(d.entries)]
-	next := make([]int32, len(d.starts)-1)
-	copy(next, d.starts)
+	for _, e := range slices.Backward(d.entries) {
+		d.starts[e.shard]--
+		d.sorted[d.starts[e.shard]] = e
+	}
+}
+
+// cachedBytes is up to where the order within an arena doesn't matter for speed.
+const cachedBytes = 16 << 10
+
+var copies = sync.Pool{New: func() any { return new([]byte) }}
+
+// cluster moves the bytes of each shard together, while the processor still has them at hand. They are read shard by shard, by the
+// state stage and again by the commit, where each key would be a miss of the cache.
+func (d *Deltas) cluster() {
+	was := copies.Get().(*[]byte)
+	defer copies.Put(was)
+	*was = append((*was)[:0], d.arena...)
+	next := make([]uint32, len(d.starts))
 	for _, e := range d.entries {
-		d.sorted[next[e.shard]] = e
-		next[e.shard]++
+		next[e.shard+1] += e.keyLen + e.valLen
+	}
+	for i := 1; i < len(next); i++ {
+		next[i] += next[i-1]
+	}
+	for i := range d.entries {
+		e := &d.entries[i]
+		both := (*was)[e.key:][:e.keyLen+e.valLen]
+		e.key = next[e.shard]
+		next[e.shard] += uint32(copy(d.arena[e.key:], both))
 	}
 }
 
@@ -88,7 +115,7 @@ func (d *Deltas) Len() int { return len(d.entries) }
 
 // Bytes is about how much memory its keys and deltas take.
 func (d *Deltas) Bytes() int64 {
-	const perDelta = 24 // a Delta
+	const perDelta = 16 // a Delta
 	return int64(len(d.arena) + perDelta*(len(d.entries)+len(d.sorted)))
 }
 
@@ -104,7 +131,7 @@ func (d *Deltas) Keys() iter.Seq[[]byte] {
 	}
 }
 
-// Shard returns the entries of one shard.
+// Shard returns the entries of one shard, in the order in which they were added.
 func (d *Deltas) Shard(i int) []Delta { return d.sorted[d.starts[i]:d.starts[i+1]] }
 
 // Key returns the key of an entry of d.
@@ -114,16 +141,4 @@ func (d *Deltas) Key(e *Delta) []byte { return d.arena[e.key : e.key+e.keyLen : 
 func (d *Deltas) Value(e *Delta) []byte {
 	at := e.key + e.keyLen
 	return d.arena[at : at+e.valLen : at+e.valLen]
-}
-
-// Before tells whether d was added earlier than e to the same Deltas.
-func (d *Delta) Before(e *Delta) bool { return d.key < e.key }
-
-func prefix(key []byte) uint64 {
-	if len(key) >= 8 {
-		return binary.BigEndian.Uint64(key)
-	}
-	var b [8]byte
-	copy(b[:], key)
-	return binary.BigEndian.Uint64(b[:])
 }

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"bytes"
+	"strconv"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -39,20 +40,27 @@ func TestDeltasGroupByShardAndKeepTheirOrder(t *testing.T) {
 				if !bytes.Equal(d.Key(&got[i]), want[s][i].key) || !bytes.Equal(d.Value(&got[i]), want[s][i].value) {
 					t.Fatalf("shard %d entry %d: %x %x, want %x %x", s, i, d.Key(&got[i]), d.Value(&got[i]), want[s][i].key, want[s][i].value)
 				}
-				if i > 0 && !got[i-1].Before(&got[i]) && len(want[s][i-1].key)+len(want[s][i-1].value) > 0 {
-					t.Fatalf("shard %d: entry %d isn't before entry %d", s, i-1, i)
-				}
 			}
 		}
 	})
 }
 
-func TestPrefixOrdersAsKeys(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		a := rapid.SliceOfN(rapid.Byte(), 0, 12).Draw(t, "a")
-		b := rapid.SliceOfN(rapid.Byte(), 0, 12).Draw(t, "b")
-		if pa, pb := prefix(a), prefix(b); pa < pb && bytes.Compare(a, b) >= 0 {
-			t.Fatalf("%x has a lower prefix than %x", a, b)
+func TestLargeDeltasKeepBothOrders(t *testing.T) {
+	const shards, n = 7, cachedBytes
+	var d Deltas
+	d.Reset(shards)
+	text := func(i int) []byte { return bytes.Repeat([]byte(strconv.Itoa(i)), i%3) }
+	for i := range n {
+		if err := d.AddAt(i%shards, text(i), text(i/2)); err != nil {
+			t.Fatal(err)
 		}
-	})
+	}
+	d.Finish()
+	for i := range n {
+		for _, e := range []Delta{d.InOrder()[i], d.Shard(i % shards)[i/shards]} {
+			if !bytes.Equal(d.Key(&e), text(i)) || !bytes.Equal(d.Value(&e), text(i/2)) {
+				t.Fatalf("delta %d: %q %q", i, d.Key(&e), d.Value(&e))
+			}
+		}
+	}
 }
