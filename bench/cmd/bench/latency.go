@@ -50,7 +50,8 @@ func latency(ctx context.Context, b *bench) (err error) {
 	if err != nil {
 		return err
 	}
-	us, err := b.start(ctx, filepath.Join(dir, "ours.log"), b.bin("ours"), "-brokers", b.kafka.address, "-topic", topic, "-dir", data, "-live", "-n", fmt.Sprint(n), "-commits", commits)
+	us, err := b.start(ctx, filepath.Join(dir, "ours.log"),
+		b.profiled("latency", b.bin("ours"), "-brokers", b.kafka.address, "-topic", topic, "-dir", data, "-live", "-n", fmt.Sprint(n), "-commits", commits)...)
 	if err != nil {
 		return err
 	}

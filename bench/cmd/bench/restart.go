@@ -56,7 +56,7 @@ func restart(ctx context.Context, b *bench) (err error) {
 		if err != nil {
 			return err
 		}
-		c, err := b.start(ctx, filepath.Join(dir, "again.log"), append(ours, "-live")...)
+		c, err := b.start(ctx, filepath.Join(dir, "again.log"), b.profiled("restart", append(ours, "-live")...)...)
 		if err != nil {
 			return err
 		}

@@ -40,11 +40,16 @@ func (b *bench) ours(name, job string, s workload.Spec, more ...string) *program
 		args := []string{
 			b.bin("ours"), "-brokers", b.kafka.address, "-topic", r.topic, "-dir", filepath.Join(r.dir, "data"), "-totals", r.totals, "-n", fmt.Sprint(r.n), "-job", job,
 		}
-		if b.profiles != "" {
-			args = append(args, "-cpuprofile", filepath.Join(b.profiles, job+"-"+r.run+".pprof"))
-		}
-		return append(args, more...), nil
+		return b.profiled(job+"-"+r.run, append(args, more...)...), nil
 	}}
+}
+
+// profiled is a command line of ours that leaves a profile, if these are wanted.
+func (b *bench) profiled(name string, args ...string) []string {
+	if b.profiles == "" {
+		return args
+	}
+	return append(args, "-cpuprofile", filepath.Join(b.profiles, name+".pprof"))
 }
 
 func (b *bench) ceiling(s workload.Spec) *program {
