@@ -1,0 +1,116 @@
+package mem
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"unsafe"
+)
+
+// offset is a place within a T. It keeps an accessor from being converted to that of another T. Whoever adds it to a
+// *T dereferences that first, as nil plus an offset would pass for an address.
+type offset[T any] uintptr
+
+// follow finds a field by its index, as reflect.Type.FieldByIndex, but panics rather than leave T through a pointer.
+func follow[T any](index []int) (t reflect.Type, at offset[T]) {
+	t = reflect.TypeFor[T]()
+	for _, i := range index {
+		f := t.Field(i)
+		t, at = f.Type, at+offset[T](f.Offset)
+	}
+	return t, at
+}
+
+// Field reads a scalar within a T.
+type Field[T any] struct {
+	at, valid offset[T]
+	size      uintptr
+	kind      Kind
+	pointer   bool // at holds a pointer to the scalar
+	guarded   bool // valid holds a bool
+}
+
+// FieldOf returns the field at index, a path through nested structs; the empty path is T itself. A pointer stands for
+// what it points to, and is null if it is nil.
+func FieldOf[T any](index []int) Field[T] {
+	t, at := follow[T](index)
+	pointer := t.Kind() == reflect.Pointer
+	if pointer {
+		t = t.Elem()
+	}
+	return Field[T]{at: at, size: t.Size(), kind: KindOf(t), pointer: pointer}
+}
+
+// If returns a field like f that is null unless the bool at index is true.
+func (f Field[T]) If(index []int) Field[T] {
+	t, at := follow[T](index)
+	if t.Kind() != reflect.Bool {
+		panic(fmt.Sprintf("mem: %s is no bool", t))
+	}
+	f.valid, f.guarded = at, true
+	return f
+}
+
+// In returns the field of *t.
+func (f *Field[T]) In(t *T) Scalar {
+	_ = *t
+	p := unsafe.Add(unsafe.Pointer(t), f.at)
+	if f.guarded && !*(*bool)(unsafe.Add(unsafe.Pointer(t), f.valid)) {
+		p = nil
+	} else if f.pointer {
+		p = *(*unsafe.Pointer)(p)
+	}
+	return Scalar{p, f.size, f.kind}
+}
+
+// Part gives the address of a field of a T as an interface I.
+type Part[T, I any] struct {
+	proto I // holds a nil pointer to the field's type
+	at    offset[T]
+	made  bool
+}
+
+// PartOf returns the part at index, a path as of FieldOf. It panics unless a pointer to the field implements I.
+func PartOf[T, I any](index []int) Part[T, I] {
+	t, at := follow[T](index)
+	proto, ok := reflect.Zero(reflect.PointerTo(t)).Interface().(I)
+	if i := reflect.TypeFor[I](); !ok || i.Kind() != reflect.Interface {
+		panic(fmt.Sprintf("mem: %s is no interface of *%s", i, t))
+	}
+	return Part[T, I]{proto, at, true}
+}
+
+// In returns the part of *t, which thereby escapes to the heap.
+func (p *Part[T, I]) In(t *T) I {
+	if !p.made {
+		panic("mem: a zero Part")
+	}
+	_ = *t
+	i := p.proto
+	// An interface that holds a pointer is two words: what tells the type, and the pointer.
+	(*[2]unsafe.Pointer)(unsafe.Pointer(&i))[1] = unsafe.Add(unsafe.Pointer(t), p.at)
+	return i
+}
+
+// Flags is a list of bytes within a T. The zero Flags is empty.
+type Flags[T any, F ~uint8] struct{ at []offset[T] }
+
+// With returns the list with one more: the byte that lies in each T where flag does in *t. It panics if that is outside.
+func (f Flags[T, F]) With(t *T, flag *F) Flags[T, F] {
+	at := uintptr(unsafe.Pointer(flag)) - uintptr(unsafe.Pointer(t))
+	if t == nil || at >= unsafe.Sizeof(*t) {
+		panic(fmt.Sprintf("mem: a flag outside its %s", reflect.TypeFor[T]()))
+	}
+	return Flags[T, F]{append(slices.Clip(f.at), offset[T](at))}
+}
+
+// Any tells whether some flag of *t isn't 0.
+func (f Flags[T, F]) Any(t *T) bool {
+	_ = *t
+	for _, at := range f.at {
+		if *(*F)(unsafe.Add(unsafe.Pointer(t), at)) != 0 {
+			return true
+		}
+	}
+	return false
+}
