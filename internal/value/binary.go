@@ -32,11 +32,11 @@ func AppendBinary(dst []byte, v Value) []byte {
 	case Null:
 		return append(dst, binNull)
 	case Bool:
-		return append(dst, binFalse+byte(v.num))
+		return append(dst, binFalse+byte(v.ref.Bits()))
 	case Int:
-		return binary.AppendVarint(append(dst, binInt), int64(v.num))
+		return binary.AppendVarint(append(dst, binInt), int64(v.ref.Bits()))
 	case Float:
-		bits := v.num
+		bits := v.ref.Bits()
 		if f := math.Float64frombits(bits); f != f {
 			bits = nanBits
 		}
@@ -45,9 +45,9 @@ func AppendBinary(dst []byte, v Value) []byte {
 		if v.raw {
 			dst = append(dst, binInteger)
 		}
-		if v.ptr == nil {
+		if v.ref.Pointer() == nil {
 			dst = binary.AppendVarint(append(dst, binDecimal), int64(v.exp))
-			return binary.AppendVarint(dst, int64(v.num))
+			return binary.AppendVarint(dst, int64(v.ref.Bits()))
 		}
 		return appendWideDecimal(dst, v.Decimal())
 	case String:
@@ -55,13 +55,13 @@ func AppendBinary(dst []byte, v Value) []byte {
 		if v.raw {
 			tag = binJSON
 		}
-		return append(binary.AppendUvarint(append(dst, tag), v.num), v.data()...)
+		return append(binary.AppendUvarint(append(dst, tag), v.ref.Bits()), v.ref.Bytes()...)
 	case Bytes:
-		return append(binary.AppendUvarint(append(dst, binBytes), v.num), v.data()...)
+		return append(binary.AppendUvarint(append(dst, binBytes), v.ref.Bits()), v.ref.Bytes()...)
 	case Time:
-		return binary.AppendVarint(append(dst, binTime), int64(v.num))
+		return binary.AppendVarint(append(dst, binTime), int64(v.ref.Bits()))
 	case List:
-		dst = binary.AppendUvarint(append(dst, binList), v.num)
+		dst = binary.AppendUvarint(append(dst, binList), uint64(len(v.ref.Slice())))
 		for _, e := range v.List() {
 			dst = AppendBinary(dst, e)
 		}

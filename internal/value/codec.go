@@ -8,22 +8,29 @@ import (
 	"fmt"
 	"math"
 	"reflect"
+	"slices"
 	"time"
-	"unsafe"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/mem"
 	"github.com/tridentd/tridentd/internal/names"
 	"github.com/tridentd/tridentd/state"
 )
 
 // Codec encodes a Go type as a key: a scalar as one column, a struct as its exported fields in order. Decode(Encode(x))
 // is x (apart from -0, which is 0, and the bits of a NaN), and equal values have equal bytes. It is safe for use by many goroutines at once.
-type Codec[T any] struct{ layout }
+type Codec[T any] struct {
+	layout
+	at []mem.Field[T] // by field
+}
 
 // Row encodes a Go type as a row of values: like Codec, and in addition nested structs, slices and maps, each as
 // one column of type "any" that holds JSON text (maps by sorted key).
-type Row[T any] struct{ layout }
+type Row[T any] struct {
+	layout
+	at []mem.Field[T] // by field
+}
 
 // KeyOf returns the codec of keys of type T. Scalars are strings, integers, floats, bools, decimal.Decimal, time.Time,
 // []byte and arrays of bytes; their column is named names[0], "key" by default. A struct's columns are its exported
@@ -35,7 +42,7 @@ func KeyOf[T any](names ...string) (*Codec[T], error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Codec[T]{l}, nil
+	return &Codec[T]{l, reach[T](l.fields)}, nil
 }
 
 // RowOf returns the codec of rows of type T, with the rules of KeyOf; a scalar's column is "value" by default.
@@ -44,7 +51,7 @@ func RowOf[T any](names ...string) (*Row[T], error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Row[T]{l}, nil
+	return &Row[T]{l, reach[T](l.fields)}, nil
 }
 
 // CellOf is RowOf with always exactly one column: a struct that isn't a scalar becomes JSON text as a whole.
@@ -53,26 +60,26 @@ func CellOf[T any](names ...string) (*Row[T], error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Row[T]{l}, nil
+	return &Row[T]{l, reach[T](l.fields)}, nil
 }
 
 // Columns describes the encoded columns.
 func (l *layout) Columns() []state.Column {
 	cols := make([]state.Column, len(l.fields))
 	for i := range l.fields {
-		cols[i] = state.Column{Name: l.fields[i].name, Type: l.fields[i].op.column()}
+		cols[i] = state.Column{Name: l.fields[i].name, Type: column(l.fields[i].kind)}
 	}
 	return cols
 }
 
 // Encode appends the key of t. Only a value that its column can't hold is an error (a time out of range).
 func (c *Codec[T]) Encode(dst []byte, t T) ([]byte, error) {
-	return c.appendKey(dst, unsafe.Pointer(&t))
+	return c.appendKey(dst, &t)
 }
 
 // Append is Encode for callers that can't tell which record is to blame: it panics with a *batch.Error.
 func (c *Codec[T]) Append(dst []byte, t T) []byte {
-	dst, err := c.appendKey(dst, unsafe.Pointer(&t))
+	dst, err := c.appendKey(dst, &t)
 	if err != nil {
 		panic(cannotHold(err))
 	}
@@ -82,7 +89,7 @@ func (c *Codec[T]) Append(dst []byte, t T) []byte {
 // Decode reads a key that Encode wrote, and nothing behind it.
 func (c *Codec[T]) Decode(b []byte) (T, error) {
 	var t T
-	err := c.decode(b, unsafe.Pointer(&t), DecodeKey)
+	err := c.decode(b, reflect.ValueOf(&t).Elem(), DecodeKey)
 	return t, err
 }
 
@@ -92,9 +99,9 @@ func (r *Row[T]) Encode(dst []byte, t T) ([]byte, error) {
 	if r.json {
 		// Encoding JSON needs reflection, which moves its argument to the heap; other types stay off it.
 		moved := t
-		return r.appendJSONRow(dst, unsafe.Pointer(&moved))
+		return r.appendJSONRow(dst, &moved)
 	}
-	return r.appendRow(dst, unsafe.Pointer(&t))
+	return r.appendRow(dst, &t)
 }
 
 // Append is Encode for callers that can't tell which record is to blame: it panics with a *batch.Error.
@@ -113,76 +120,49 @@ func cannotHold(err error) *batch.Error {
 // Decode reads a row that Encode wrote, and nothing behind it.
 func (r *Row[T]) Decode(b []byte) (T, error) {
 	var t T
-	err := r.decode(b, unsafe.Pointer(&t), DecodeBinary)
+	err := r.decode(b, reflect.ValueOf(&t).Elem(), DecodeBinary)
 	return t, err
 }
 
 // DecodeInto is Decode into *t, which must be zero.
 func (r *Row[T]) DecodeInto(b []byte, t *T) error {
-	return r.decode(b, unsafe.Pointer(t), DecodeBinary)
+	return r.decode(b, reflect.ValueOf(t).Elem(), DecodeBinary)
 }
 
-// layout is a compiled type: where its fields lie and how each is encoded. Fields are reached by their offsets, which
-// come from reflect and so are right for the type; the pointers never outlive the call.
+// layout is a compiled type: where its fields lie and how each is encoded.
 type layout struct {
 	typ    reflect.Type
 	fields []field
-	json   bool // some field is opJSON
+	json   bool // some field is JSON
 }
 
 type field struct {
-	name   string
-	op     op
-	null   nullability
-	offset uintptr
-	inner  uintptr      // of V, within a struct of the form {V, Valid}
-	valid  uintptr      // of Valid, likewise
-	size   int          // of an array of bytes
-	typ    reflect.Type // of the value itself: of X for *X and {V X; Valid bool}
+	name  string
+	kind  mem.Kind
+	null  nullability
+	index []int        // the path through embedded structs; empty for the whole value
+	typ   reflect.Type // of the value itself: of X for *X and {V X; Valid bool}
 }
 
-// op says how one Go type is read and written.
-type op uint8
-
-const (
-	opBool op = iota
-	opInt
-	opInt8
-	opInt16
-	opInt32
-	opInt64
-	opUint
-	opUint8
-	opUint16
-	opUint32
-	opUint64
-	opUintptr
-	opFloat32
-	opFloat64
-	opString
-	opBytes
-	opArray
-	opTime
-	opDecimal
-	opJSON
-)
+// kindJSON is the kind of a field that is no scalar, and so is kept as JSON text.
+const kindJSON = mem.None
 
 // column returns the type of a column as state.Column names it.
-func (o op) column() string {
+func column(k mem.Kind) string {
 	switch {
-	case o == opBool:
+	case k == mem.Bool:
 		return "bool"
-	case o <= opUintptr:
+	case k.Signed() || k.Unsigned():
 		return "int"
-	case o <= opFloat64:
+	case k.Float():
 		return "float"
-	case o == opString:
+	case k == mem.String:
 		return "string"
-	case o == opBytes || o == opArray:
+	case k == mem.ByteSlice || k == mem.ByteArray:
 		return "bytes"
-	case o == opTime:
+	case k == mem.Time:
 		return "timestamp"
-	case o == opDecimal:
+	case k == mem.Decimal:
 		return "decimal"
 	}
 	return "any"
@@ -196,66 +176,34 @@ const (
 	pair                // struct{V X; Valid bool}
 )
 
-var (
-	timeType    = reflect.TypeFor[time.Time]()
-	decimalType = reflect.TypeFor[decimal.Decimal]()
+// The fields of a pair.
+const (
+	pairV = iota
+	pairValid
 )
-
-// scalarOp returns the op of a type that has a column type of its own.
-func scalarOp(t reflect.Type) (o op, size int, ok bool) {
-	switch t {
-	case timeType:
-		return opTime, 0, true
-	case decimalType:
-		return opDecimal, 0, true
-	}
-	switch k := t.Kind(); k {
-	case reflect.Bool:
-		return opBool, 0, true
-	case reflect.Int, reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64:
-		return opInt + op(k-reflect.Int), 0, true
-	case reflect.Uint, reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64, reflect.Uintptr:
-		return opUint + op(k-reflect.Uint), 0, true
-	case reflect.Float32:
-		return opFloat32, 0, true
-	case reflect.Float64:
-		return opFloat64, 0, true
-	case reflect.String:
-		return opString, 0, true
-	case reflect.Slice:
-		if t.Elem().Kind() == reflect.Uint8 {
-			return opBytes, 0, true
-		}
-	case reflect.Array:
-		if t.Elem().Kind() == reflect.Uint8 {
-			return opArray, t.Len(), true
-		}
-	}
-	return 0, 0, false
-}
 
 // fieldOf compiles a type that becomes one column.
 func fieldOf(t reflect.Type, jsonToo bool) (field, bool) {
-	if o, size, ok := scalarOp(t); ok {
-		return field{op: o, size: size, typ: t}, true
+	if k := mem.KindOf(t); k != mem.None {
+		return field{kind: k, typ: t}, true
 	}
 	if t.Kind() == reflect.Pointer {
-		if o, size, ok := scalarOp(t.Elem()); ok {
-			return field{op: o, size: size, typ: t.Elem(), null: pointer}, true
+		if k := mem.KindOf(t.Elem()); k != mem.None {
+			return field{kind: k, typ: t.Elem(), null: pointer}, true
 		}
 	}
 	if t.Kind() == reflect.Struct && t.NumField() == 2 {
-		v, valid := t.Field(0), t.Field(1)
+		v, valid := t.Field(pairV), t.Field(pairValid)
 		if v.Name == "V" && valid.Name == "Valid" && valid.Type.Kind() == reflect.Bool {
-			if o, size, ok := scalarOp(v.Type); ok {
-				return field{op: o, size: size, typ: v.Type, null: pair, inner: v.Offset, valid: valid.Offset}, true
+			if k := mem.KindOf(v.Type); k != mem.None {
+				return field{kind: k, typ: v.Type, null: pair}, true
 			}
 		}
 	}
 	if !jsonToo || !encodable(t, map[reflect.Type]bool{}) {
 		return field{}, false
 	}
-	return field{op: opJSON, typ: t}, true
+	return field{kind: kindJSON, typ: t}, true
 }
 
 // encodable tells whether encoding/json can bring a value of type t back as it was.
@@ -304,7 +252,7 @@ func cellLayout(t reflect.Type, name string, rename []string) (layout, error) {
 		return layout{}, unsupported(t, "", true)
 	}
 	f.name = name
-	return layout{typ: t, fields: []field{f}, json: f.op == opJSON}, nil
+	return layout{typ: t, fields: []field{f}, json: f.kind == kindJSON}, nil
 }
 
 func layoutOf(t reflect.Type, name string, rename []string, row bool) (layout, error) {
@@ -316,7 +264,7 @@ func layoutOf(t reflect.Type, name string, rename []string, row bool) (layout, e
 		return cellLayout(t, name, rename)
 	}
 	l := layout{typ: t}
-	if err := l.addFields(t, 0, row); err != nil {
+	if err := l.addFields(t, nil, row); err != nil {
 		return layout{}, err
 	}
 	if len(l.fields) == 0 {
@@ -335,20 +283,20 @@ func layoutOf(t reflect.Type, name string, rename []string, row bool) (layout, e
 			return layout{}, fmt.Errorf(`%s has two columns named %s; rename one by a trident:"name" tag`, t, f.name)
 		}
 		seen[f.name] = true
-		l.json = l.json || f.op == opJSON
+		l.json = l.json || f.kind == kindJSON
 	}
 	return l, nil
 }
 
-func (l *layout) addFields(t reflect.Type, base uintptr, row bool) error {
+func (l *layout) addFields(t reflect.Type, base []int, row bool) error {
 	for sf := range t.Fields() {
 		tag := sf.Tag.Get("trident")
 		if tag == "-" || sf.Name == "_" {
 			continue
 		}
 		f, ok := fieldOf(sf.Type, row)
-		if sf.Anonymous && tag == "" && sf.Type.Kind() == reflect.Struct && (!ok || f.op == opJSON) {
-			if err := l.addFields(sf.Type, base+sf.Offset, row); err != nil {
+		if sf.Anonymous && tag == "" && sf.Type.Kind() == reflect.Struct && (!ok || f.kind == kindJSON) {
+			if err := l.addFields(sf.Type, slices.Concat(base, sf.Index), row); err != nil {
 				return err
 			}
 			continue
@@ -359,7 +307,7 @@ func (l *layout) addFields(t reflect.Type, base uintptr, row bool) error {
 		if !ok {
 			return unsupported(sf.Type, fmt.Sprintf("field %s of %s: ", sf.Name, l.typ), row)
 		}
-		f.name, f.offset = tag, base+sf.Offset
+		f.name, f.index = tag, slices.Concat(base, sf.Index)
 		if tag == "" {
 			f.name = names.Snake(sf.Name)
 		}
@@ -375,56 +323,30 @@ func unsupported(t reflect.Type, where string, row bool) error {
 	return fmt.Errorf("%stype %s can't be (part of) a key; use strings, numbers, bools, decimals, times, bytes, or a flat struct of these", where, t)
 }
 
-// locate returns where f's value lies, or nil for null.
-func (f *field) locate(base unsafe.Pointer) unsafe.Pointer {
-	p := unsafe.Add(base, f.offset)
-	switch f.null {
-	case pointer:
-		return *(*unsafe.Pointer)(p)
-	case pair:
-		if !*(*bool)(unsafe.Add(p, f.valid)) {
-			return nil
+// reach returns what reads each of the fields of a T.
+func reach[T any](fields []field) []mem.Field[T] {
+	at := make([]mem.Field[T], len(fields))
+	for i, f := range fields {
+		if f.null == pair {
+			at[i] = mem.FieldOf[T](slices.Concat(f.index, []int{pairV})).If(slices.Concat(f.index, []int{pairValid}))
+		} else {
+			at[i] = mem.FieldOf[T](f.index)
 		}
-		return unsafe.Add(p, f.inner)
 	}
-	return p
+	return at
 }
 
-// integer reads an integer field; wide = true means that i holds the bits of a uint64 beyond int64.
-func (f *field) integer(p unsafe.Pointer) (i int64, wide bool) {
-	switch f.op {
-	case opInt:
-		return int64(*(*int)(p)), false
-	case opInt8:
-		return int64(*(*int8)(p)), false
-	case opInt16:
-		return int64(*(*int16)(p)), false
-	case opInt32:
-		return int64(*(*int32)(p)), false
-	case opInt64:
-		return *(*int64)(p), false
-	case opUint8:
-		return int64(*(*uint8)(p)), false
-	case opUint16:
-		return int64(*(*uint16)(p)), false
-	case opUint32:
-		return int64(*(*uint32)(p)), false
-	case opUint:
-		u := *(*uint)(p)
-		return int64(u), uint64(u) > math.MaxInt64
-	case opUint64:
-		u := *(*uint64)(p)
-		return int64(u), u > math.MaxInt64
-	case opUintptr:
-		u := *(*uintptr)(p)
-		return int64(u), uint64(u) > math.MaxInt64
+// in returns the field within the whole value.
+func (f *field) in(v reflect.Value) reflect.Value {
+	for _, i := range f.index {
+		v = v.Field(i)
 	}
-	panic("value: not an integer field")
+	return v
 }
 
 // nanos reads a time; null = true for the zero time of a field that has no null of its own.
-func (f *field) nanos(p unsafe.Pointer) (n int64, null bool, err error) {
-	t := *(*time.Time)(p)
+func (f *field) nanos(s mem.Scalar) (n int64, null bool, err error) {
+	t := s.Time()
 	if f.null == never && t.IsZero() {
 		return 0, true, nil
 	}
@@ -444,29 +366,26 @@ func Nanos(t time.Time) (int64, error) {
 	return t.UnixNano(), nil
 }
 
-func (l *layout) appendKey(dst []byte, base unsafe.Pointer) ([]byte, error) {
-	for i := range l.fields {
-		f := &l.fields[i]
-		p := f.locate(base)
-		if p == nil {
+func (c *Codec[T]) appendKey(dst []byte, t *T) ([]byte, error) {
+	for i := range c.at {
+		s := c.at[i].In(t)
+		if s.IsNull() {
 			dst = AppendKeyNull(dst)
 			continue
 		}
-		switch f.op {
-		case opString:
-			dst = AppendKeyString(dst, *(*string)(p))
-		case opBool:
-			dst = AppendKeyBool(dst, *(*bool)(p))
-		case opFloat32:
-			dst = AppendKeyFloat(dst, float64(*(*float32)(p)))
-		case opFloat64:
-			dst = AppendKeyFloat(dst, *(*float64)(p))
-		case opBytes:
-			dst = AppendKeyBytes(dst, *(*[]byte)(p))
-		case opArray:
-			dst = AppendKeyBytes(dst, unsafe.Slice((*byte)(p), f.size))
-		case opTime:
-			n, null, err := f.nanos(p)
+		if s.Kind() == mem.String { // most common by far, and so spared the jump table
+			dst = AppendKeyString(dst, s.Text())
+			continue
+		}
+		switch s.Kind() {
+		case mem.Bool:
+			dst = AppendKeyBool(dst, s.Bool())
+		case mem.Float32, mem.Float64:
+			dst = AppendKeyFloat(dst, s.Float())
+		case mem.ByteSlice, mem.ByteArray:
+			dst = AppendKeyBytes(dst, s.Bytes())
+		case mem.Time:
+			n, null, err := c.fields[i].nanos(s)
 			if err != nil {
 				return dst, err
 			}
@@ -475,40 +394,38 @@ func (l *layout) appendKey(dst []byte, base unsafe.Pointer) ([]byte, error) {
 			} else {
 				dst = AppendKeyTime(dst, n)
 			}
-		case opDecimal:
-			dst = AppendKeyDecimal(dst, *(*decimal.Decimal)(p))
-		case opJSON:
+		case mem.Decimal:
+			dst = AppendKeyDecimal(dst, s.Decimal())
+		case kindJSON:
 			panic("value: JSON in a key")
+		case mem.Uint8, mem.Uint16, mem.Uint32, mem.Uint64:
+			dst = AppendKeyUint(dst, s.Uint())
 		default:
-			if n, wide := f.integer(p); wide {
-				dst = AppendKeyUint(dst, uint64(n))
-			} else {
-				dst = AppendKeyInt(dst, n)
-			}
+			dst = AppendKeyInt(dst, s.Int())
 		}
 	}
 	return dst, nil
 }
 
-func (l *layout) appendRow(dst []byte, base unsafe.Pointer) ([]byte, error) {
-	for i := range l.fields {
+func (r *Row[T]) appendRow(dst []byte, t *T) ([]byte, error) {
+	for i := range r.fields {
 		var err error
-		if dst, err = l.fields[i].appendCell(dst, base); err != nil {
+		if dst, err = r.fields[i].appendCell(dst, r.at[i].In(t)); err != nil {
 			return dst, err
 		}
 	}
 	return dst, nil
 }
 
-// appendJSONRow is appendRow for a base on the heap.
-func (l *layout) appendJSONRow(dst []byte, base unsafe.Pointer) ([]byte, error) {
-	for i := range l.fields {
-		f := &l.fields[i]
+// appendJSONRow is appendRow for a t on the heap.
+func (r *Row[T]) appendJSONRow(dst []byte, t *T) ([]byte, error) {
+	for i := range r.fields {
+		f := &r.fields[i]
 		var err error
-		if f.op == opJSON {
-			dst, err = f.appendJSON(dst, reflect.NewAt(f.typ, unsafe.Add(base, f.offset)).Elem())
+		if f.kind == kindJSON {
+			dst, err = f.appendJSON(dst, f.in(reflect.ValueOf(t).Elem()))
 		} else {
-			dst, err = f.appendCell(dst, base)
+			dst, err = f.appendCell(dst, r.at[i].In(t))
 		}
 		if err != nil {
 			return dst, err
@@ -531,7 +448,7 @@ func (f *field) appendJSON(dst []byte, v reflect.Value) ([]byte, error) {
 	if replaced(text) {
 		return dst, fmt.Errorf("column %s: a string within it isn't UTF-8", f.name)
 	}
-	return AppendBinary(dst, JSONOf(unsafe.String(&text[0], len(text)))), nil
+	return AppendBinary(dst, JSONOf(mem.Text(text))), nil
 }
 
 // replaced tells whether encoding/json put U+FFFD in place of bytes that aren't UTF-8: it writes that as an escape,
@@ -549,26 +466,21 @@ func replaced(text []byte) bool {
 	}
 }
 
-func (f *field) appendCell(dst []byte, base unsafe.Pointer) ([]byte, error) {
-	p := f.locate(base)
-	if p == nil {
+func (f *field) appendCell(dst []byte, s mem.Scalar) ([]byte, error) {
+	if s.IsNull() {
 		return AppendBinary(dst, NullValue()), nil
 	}
-	switch f.op {
-	case opString:
-		return AppendBinary(dst, StringOf(*(*string)(p))), nil
-	case opBool:
-		return AppendBinary(dst, BoolOf(*(*bool)(p))), nil
-	case opFloat32:
-		return AppendBinary(dst, FloatOf(float64(*(*float32)(p)))), nil
-	case opFloat64:
-		return AppendBinary(dst, FloatOf(*(*float64)(p))), nil
-	case opBytes:
-		return AppendBinary(dst, BytesOf(*(*[]byte)(p))), nil
-	case opArray:
-		return AppendBinary(dst, BytesOf(unsafe.Slice((*byte)(p), f.size))), nil
-	case opTime:
-		n, null, err := f.nanos(p)
+	switch s.Kind() {
+	case mem.String:
+		return AppendBinary(dst, StringOf(s.Text())), nil
+	case mem.Bool:
+		return AppendBinary(dst, BoolOf(s.Bool())), nil
+	case mem.Float32, mem.Float64:
+		return AppendBinary(dst, FloatOf(s.Float())), nil
+	case mem.ByteSlice, mem.ByteArray:
+		return AppendBinary(dst, BytesOf(s.Bytes())), nil
+	case mem.Time:
+		n, null, err := f.nanos(s)
 		if err != nil {
 			return dst, err
 		}
@@ -576,26 +488,29 @@ func (f *field) appendCell(dst []byte, base unsafe.Pointer) ([]byte, error) {
 			return AppendBinary(dst, NullValue()), nil
 		}
 		return AppendBinary(dst, TimeOf(n)), nil
-	case opDecimal:
-		return AppendBinary(dst, DecimalOf(*(*decimal.Decimal)(p))), nil
-	case opJSON:
+	case mem.Decimal:
+		return AppendBinary(dst, DecimalOf(s.Decimal())), nil
+	case kindJSON:
 		panic("value: a JSON column without JSON")
+	case mem.Uint8, mem.Uint16, mem.Uint32, mem.Uint64:
+		u := s.Uint()
+		if u > math.MaxInt64 {
+			return AppendBinary(dst, UintOf(u)), nil
+		}
+		return AppendBinary(dst, IntOf(int64(u))), nil
+	default:
+		return AppendBinary(dst, IntOf(s.Int())), nil
 	}
-	n, wide := f.integer(p)
-	if wide {
-		return AppendBinary(dst, UintOf(uint64(n))), nil
-	}
-	return AppendBinary(dst, IntOf(n)), nil
 }
 
-func (l *layout) decode(b []byte, base unsafe.Pointer, next func([]byte) (Value, []byte, error)) error {
+func (l *layout) decode(b []byte, whole reflect.Value, next func([]byte) (Value, []byte, error)) error {
 	for i := range l.fields {
 		f := &l.fields[i]
 		v, rest, err := next(b)
 		if err != nil {
 			return fmt.Errorf("column %s: %w", f.name, err)
 		}
-		if err := f.store(base, v); err != nil {
+		if err := f.store(f.in(whole), v); err != nil {
 			return fmt.Errorf("column %s: %w", f.name, err)
 		}
 		b = rest
@@ -608,83 +523,76 @@ func (l *layout) decode(b []byte, base unsafe.Pointer, next func([]byte) (Value,
 
 var errKind = errors.New("another type is stored here")
 
-// store sets the field to v. The value at base is zero before.
-func (f *field) store(base unsafe.Pointer, v Value) error {
-	p := unsafe.Add(base, f.offset)
+// store sets target, which is the field and zero, to v.
+func (f *field) store(target reflect.Value, v Value) error {
 	if v.IsNull() {
-		if f.null != never || f.op == opTime || f.op == opJSON {
+		if f.null != never || f.kind == mem.Time || f.kind == kindJSON {
 			return nil
 		}
 		return fmt.Errorf("%w: null, not %s", errKind, f.typ)
 	}
 	switch f.null {
 	case pointer:
-		target := reflect.New(f.typ).UnsafePointer()
-		*(*unsafe.Pointer)(p) = target
-		p = target
+		target.Set(reflect.New(f.typ))
+		target = target.Elem()
 	case pair:
-		*(*bool)(unsafe.Add(p, f.valid)) = true
-		p = unsafe.Add(p, f.inner)
+		target.Field(pairValid).SetBool(true)
+		target = target.Field(pairV)
 	}
 	ok := false
-	switch f.op {
-	case opBool:
+	switch f.kind {
+	case mem.Bool:
 		if ok = v.kind == Bool; ok {
-			*(*bool)(p) = v.Bool()
+			target.SetBool(v.Bool())
 		}
-	case opFloat32:
+	case mem.Float32, mem.Float64:
 		if ok = v.kind == Float; ok {
-			*(*float32)(p) = float32(v.Float())
+			target.SetFloat(v.Float())
 		}
-	case opFloat64:
-		if ok = v.kind == Float; ok {
-			*(*float64)(p) = v.Float()
-		}
-	case opString:
+	case mem.String:
 		if ok = v.kind == String && !v.raw; ok {
-			*(*string)(p) = v.Str()
+			target.SetString(v.Str())
 		}
-	case opBytes:
+	case mem.ByteSlice:
 		if ok = v.kind == Bytes; ok {
-			*(*[]byte)(p) = v.Bytes()
+			target.SetBytes(v.Bytes())
 		}
-	case opArray:
-		if ok = v.kind == Bytes && int(v.num) == f.size; ok {
-			copy(unsafe.Slice((*byte)(p), f.size), v.Bytes())
+	case mem.ByteArray:
+		if ok = v.kind == Bytes && len(v.Bytes()) == target.Len(); ok {
+			copy(target.Bytes(), v.Bytes())
 		}
-	case opTime:
+	case mem.Time:
 		if ok = v.kind == Time; ok {
-			*(*time.Time)(p) = time.Unix(0, v.Nanos()).UTC()
+			*target.Addr().Interface().(*time.Time) = time.Unix(0, v.Nanos()).UTC()
 		}
-	case opDecimal:
+	case mem.Decimal:
 		if ok = v.kind == Decimal && !v.raw; ok {
-			*(*decimal.Decimal)(p) = v.Decimal()
+			*target.Addr().Interface().(*decimal.Decimal) = v.Decimal()
 		}
-	case opJSON:
+	case kindJSON:
 		if ok = v.IsJSON(); ok {
-			if err := json.Unmarshal(v.data(), reflect.NewAt(f.typ, p).Interface()); err != nil {
+			if err := json.Unmarshal(v.ref.Bytes(), target.Addr().Interface()); err != nil {
 				return fmt.Errorf("%w: %w", ErrCorrupt, err)
 			}
 		}
 	default:
-		ok = f.storeInteger(p, v)
+		ok = f.storeInteger(target, v)
 	}
 	switch {
 	case ok:
 		return nil
-	case v.IsInteger() && f.op.column() == "int":
+	case v.IsInteger() && column(f.kind) == "int":
 		return fmt.Errorf("%s doesn't fit %s", v, f.typ)
 	}
 	return fmt.Errorf("%w: %s, not %s", errKind, v.kind, f.typ)
 }
 
 // storeInteger sets an integer field; false if v is no integer or doesn't fit.
-func (f *field) storeInteger(p unsafe.Pointer, v Value) bool {
+func (f *field) storeInteger(target reflect.Value, v Value) bool {
 	if !v.IsInteger() {
 		return false
 	}
-	target := reflect.NewAt(f.typ, p).Elem()
-	if f.op >= opUint {
+	if f.kind.Unsigned() {
 		var u uint64
 		if v.kind == Int {
 			if v.Int() < 0 {

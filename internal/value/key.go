@@ -8,9 +8,9 @@ import (
 	"math"
 	"math/big"
 	"strconv"
-	"unsafe"
 
 	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/mem"
 )
 
 // ErrCorrupt is what errors of the decoders wrap.
@@ -69,11 +69,11 @@ func AppendKey(dst []byte, v Value) []byte {
 	case Null:
 		return append(dst, keyNull)
 	case Bool:
-		return AppendKeyBool(dst, v.num != 0)
+		return AppendKeyBool(dst, v.ref.Bits() != 0)
 	case Int:
-		return AppendKeyInt(dst, int64(v.num))
+		return AppendKeyInt(dst, int64(v.ref.Bits()))
 	case Float:
-		return AppendKeyFloat(dst, math.Float64frombits(v.num))
+		return AppendKeyFloat(dst, math.Float64frombits(v.ref.Bits()))
 	case Decimal:
 		if v.raw {
 			return appendKeyWide(dst, v.Decimal())
@@ -81,13 +81,13 @@ func AppendKey(dst []byte, v Value) []byte {
 		return AppendKeyDecimal(dst, v.Decimal())
 	case String:
 		if v.raw {
-			return appendEscaped(append(dst, keyJSON), v.data())
+			return appendEscaped(append(dst, keyJSON), v.ref.Bytes())
 		}
-		return appendEscaped(append(dst, keyString), v.data())
+		return appendEscaped(append(dst, keyString), v.ref.Bytes())
 	case Bytes:
-		return appendEscaped(append(dst, keyBytes), v.data())
+		return appendEscaped(append(dst, keyBytes), v.ref.Bytes())
 	case Time:
-		return AppendKeyTime(dst, int64(v.num))
+		return AppendKeyTime(dst, int64(v.ref.Bits()))
 	case List:
 		dst = append(dst, keyList)
 		for _, e := range v.List() {
@@ -158,18 +158,12 @@ func fromSortableBits(bits uint64) float64 {
 
 // AppendKeyString appends a string given as a string or as bytes.
 func AppendKeyString[S ~string | ~[]byte](dst []byte, s S) []byte {
-	return appendEscaped(append(dst, keyString), view(s))
+	return appendEscaped(append(dst, keyString), mem.Bytes(s))
 }
 
 // AppendKeyBytes appends bytes.
 func AppendKeyBytes[S ~string | ~[]byte](dst []byte, s S) []byte {
-	return appendEscaped(append(dst, keyBytes), view(s))
-}
-
-// view returns the bytes of s for reading, without a copy.
-func view[S ~string | ~[]byte](s S) []byte {
-	// Strings and slices both begin with a pointer to their bytes.
-	return unsafe.Slice(*(**byte)(unsafe.Pointer(&s)), len(s))
+	return appendEscaped(append(dst, keyBytes), mem.Bytes(s))
 }
 
 func appendEscaped(dst, s []byte) []byte {

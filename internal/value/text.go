@@ -17,11 +17,11 @@ func AppendJSON(dst []byte, v Value) []byte {
 	case Null:
 		return append(dst, "null"...)
 	case Bool:
-		return strconv.AppendBool(dst, v.num != 0)
+		return strconv.AppendBool(dst, v.ref.Bits() != 0)
 	case Int:
-		return strconv.AppendInt(dst, int64(v.num), 10)
+		return strconv.AppendInt(dst, int64(v.ref.Bits()), 10)
 	case Float:
-		f := math.Float64frombits(v.num)
+		f := math.Float64frombits(v.ref.Bits())
 		if math.IsNaN(f) || math.IsInf(f, 0) {
 			return append(appendFloat(append(dst, '"'), f), '"')
 		}
@@ -33,14 +33,14 @@ func AppendJSON(dst []byte, v Value) []byte {
 		return append(appendPlain(append(dst, '"'), v), '"')
 	case String:
 		if v.raw {
-			return append(dst, v.data()...)
+			return append(dst, v.ref.Bytes()...)
 		}
-		return appendQuoted(dst, v.text())
+		return appendQuoted(dst, v.ref.Text())
 	case Bytes:
-		dst = base64.StdEncoding.AppendEncode(append(dst, '"'), v.data())
+		dst = base64.StdEncoding.AppendEncode(append(dst, '"'), v.ref.Bytes())
 		return append(dst, '"')
 	case Time:
-		return append(appendTime(append(dst, '"'), int64(v.num)), '"')
+		return append(appendTime(append(dst, '"'), int64(v.ref.Bits())), '"')
 	case List:
 		dst = append(dst, '[')
 		for i, e := range v.List() {
@@ -62,15 +62,15 @@ func AppendText(dst []byte, v Value) []byte {
 	case Null:
 		return dst
 	case Float:
-		return appendFloat(dst, math.Float64frombits(v.num))
+		return appendFloat(dst, math.Float64frombits(v.ref.Bits()))
 	case Decimal:
 		return appendPlain(dst, v)
 	case String:
-		return append(dst, v.data()...)
+		return append(dst, v.ref.Bytes()...)
 	case Bytes:
-		return base64.StdEncoding.AppendEncode(dst, v.data())
+		return base64.StdEncoding.AppendEncode(dst, v.ref.Bytes())
 	case Time:
-		return appendTime(dst, int64(v.num))
+		return appendTime(dst, int64(v.ref.Bits()))
 	default:
 		return AppendJSON(dst, v)
 	}

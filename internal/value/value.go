@@ -15,9 +15,9 @@ import (
 	"math"
 	"math/big"
 	"strings"
-	"unsafe"
 
 	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/mem"
 )
 
 // Kind is the type of a value. The order of the kinds is the order of their values, numbers aside.
@@ -48,12 +48,10 @@ func (k Kind) String() string {
 // Value is a value of any kind. The zero Value is null. Strings, bytes and lists are shared, not copied: whoever
 // makes a Value of them mustn't change them as long as it is in use. Compare values with Compare.
 //
-// The layout keeps a Value at three words. By kind: num holds the bool, int, float bits, nanoseconds, a small
-// decimal's coefficient or a length; ptr points to the bytes, the first element, or a wide *decimal.Decimal.
+// The layout keeps a Value at three words. By kind, ref holds the bits of a bool, an int, a float, nanoseconds or a small
+// decimal's coefficient; or it refers to the bytes, the elements, or a wide decimal.
 type Value struct {
-	_    [0]func() // == would compare addresses
-	ptr  unsafe.Pointer
-	num  uint64
+	ref  mem.Ref[Value, decimal.Decimal] // forbids ==, which would compare addresses
 	exp  int32
 	kind Kind
 	raw  bool // the JSON form is the text itself, without quotes: an integer beyond int64, or JSON text
@@ -64,15 +62,17 @@ func NullValue() Value { return Value{} }
 
 // BoolOf returns a bool.
 func BoolOf(b bool) Value {
-	v := Value{kind: Bool}
+	var bits uint64
 	if b {
-		v.num = 1
+		bits = 1
 	}
-	return v
+	return Value{kind: Bool, ref: mem.BitsRef[Value, decimal.Decimal](bits)}
 }
 
 // IntOf returns an int.
-func IntOf(i int64) Value { return Value{kind: Int, num: uint64(i)} }
+func IntOf(i int64) Value {
+	return Value{kind: Int, ref: mem.BitsRef[Value, decimal.Decimal](uint64(i))}
+}
 
 // UintOf returns the integer u: an Int if it fits, otherwise as WideIntOf.
 func UintOf(u uint64) Value { return WideIntOf(0, u) }
@@ -94,21 +94,25 @@ func WideIntOf(hi int64, lo uint64) Value {
 }
 
 // FloatOf returns a float.
-func FloatOf(f float64) Value { return Value{kind: Float, num: math.Float64bits(f)} }
+func FloatOf(f float64) Value {
+	return Value{kind: Float, ref: mem.BitsRef[Value, decimal.Decimal](math.Float64bits(f))}
+}
 
 // DecimalOf returns a decimal.
 func DecimalOf(d decimal.Decimal) Value {
 	if coef, exp, ok := d.Small(); ok {
-		return Value{kind: Decimal, num: uint64(coef), exp: exp}
+		return Value{kind: Decimal, ref: mem.BitsRef[Value, decimal.Decimal](uint64(coef)), exp: exp}
 	}
 	return wideDecimal(d)
 }
 
-func wideDecimal(d decimal.Decimal) Value { return Value{kind: Decimal, ptr: unsafe.Pointer(&d)} }
+func wideDecimal(d decimal.Decimal) Value {
+	return Value{kind: Decimal, ref: mem.PointerRef[Value](&d)}
+}
 
 // StringOf returns a string.
 func StringOf(s string) Value {
-	return Value{kind: String, ptr: unsafe.Pointer(unsafe.StringData(s)), num: uint64(len(s))}
+	return Value{kind: String, ref: mem.TextRef[Value, decimal.Decimal](s)}
 }
 
 // JSONOf returns a string that holds JSON text and prints as such, without quotes.
@@ -120,15 +124,17 @@ func JSONOf(text string) Value {
 
 // BytesOf returns bytes. A nil slice is empty, not null.
 func BytesOf(b []byte) Value {
-	return Value{kind: Bytes, ptr: unsafe.Pointer(unsafe.SliceData(b)), num: uint64(len(b))}
+	return Value{kind: Bytes, ref: mem.BytesRef[Value, decimal.Decimal](b)}
 }
 
 // TimeOf returns a timestamp of so many nanoseconds since 1970-01-01T00:00:00Z.
-func TimeOf(nanos int64) Value { return Value{kind: Time, num: uint64(nanos)} }
+func TimeOf(nanos int64) Value {
+	return Value{kind: Time, ref: mem.BitsRef[Value, decimal.Decimal](uint64(nanos))}
+}
 
 // ListOf returns a list.
 func ListOf(vs []Value) Value {
-	return Value{kind: List, ptr: unsafe.Pointer(unsafe.SliceData(vs)), num: uint64(len(vs))}
+	return Value{kind: List, ref: mem.SliceRef[Value, decimal.Decimal](vs)}
 }
 
 // Kind returns the kind of v.
@@ -153,21 +159,21 @@ func (v Value) want(k Kind) {
 func (v Value) wrong(k Kind) { panic(fmt.Sprintf("value: %s taken for %s", v.kind, k)) }
 
 // Bool returns the bool. Like the other accessors it panics if v is of another kind.
-func (v Value) Bool() bool { v.want(Bool); return v.num != 0 }
+func (v Value) Bool() bool { v.want(Bool); return v.ref.Bits() != 0 }
 
 // Int returns the int.
-func (v Value) Int() int64 { v.want(Int); return int64(v.num) }
+func (v Value) Int() int64 { v.want(Int); return int64(v.ref.Bits()) }
 
 // Float returns the float.
-func (v Value) Float() float64 { v.want(Float); return math.Float64frombits(v.num) }
+func (v Value) Float() float64 { v.want(Float); return math.Float64frombits(v.ref.Bits()) }
 
 // Decimal returns the decimal.
 func (v Value) Decimal() decimal.Decimal {
 	v.want(Decimal)
-	if v.ptr != nil {
-		return *(*decimal.Decimal)(v.ptr)
+	if wide := v.ref.Pointer(); wide != nil {
+		return *wide
 	}
-	d, err := decimal.New(int64(v.num), v.exp)
+	d, err := decimal.New(int64(v.ref.Bits()), v.exp)
 	if err != nil {
 		panic("value: a decimal became invalid: " + err.Error())
 	}
@@ -175,21 +181,16 @@ func (v Value) Decimal() decimal.Decimal {
 }
 
 // Str returns the string.
-func (v Value) Str() string { v.want(String); return v.text() }
-
-func (v Value) text() string { return unsafe.String((*byte)(v.ptr), int(v.num)) }
+func (v Value) Str() string { v.want(String); return v.ref.Text() }
 
 // Bytes returns the bytes. They mustn't be changed.
-func (v Value) Bytes() []byte { v.want(Bytes); return v.data() }
-
-// data returns the bytes of a String or Bytes, with no capacity beyond them.
-func (v Value) data() []byte { return unsafe.Slice((*byte)(v.ptr), int(v.num)) }
+func (v Value) Bytes() []byte { v.want(Bytes); return v.ref.Bytes() }
 
 // Nanos returns the timestamp in nanoseconds since 1970.
-func (v Value) Nanos() int64 { v.want(Time); return int64(v.num) }
+func (v Value) Nanos() int64 { v.want(Time); return int64(v.ref.Bits()) }
 
 // List returns the elements. They mustn't be changed.
-func (v Value) List() []Value { v.want(List); return unsafe.Slice((*Value)(v.ptr), int(v.num)) }
+func (v Value) List() []Value { v.want(List); return v.ref.Slice() }
 
 // String returns v as AppendText writes it, and "null" for null.
 func (v Value) String() string {
@@ -203,14 +204,14 @@ func (v Value) String() string {
 func (v Value) Clone() Value {
 	switch v.kind {
 	case String, Bytes:
-		b := append([]byte(nil), v.data()...)
-		v.ptr = unsafe.Pointer(unsafe.SliceData(b))
+		b := append([]byte(nil), v.ref.Bytes()...)
+		v.ref = mem.BytesRef[Value, decimal.Decimal](b)
 	case List:
 		vs := make([]Value, len(v.List()))
 		for i, e := range v.List() {
 			vs[i] = e.Clone()
 		}
-		v.ptr = unsafe.Pointer(unsafe.SliceData(vs))
+		v.ref = mem.SliceRef[Value, decimal.Decimal](vs)
 	}
 	return v
 }
@@ -229,15 +230,15 @@ func Compare(a, b Value) int {
 	case Null:
 		return 0
 	case Bool:
-		return order(a.num, b.num)
+		return order(a.ref.Bits(), b.ref.Bits())
 	case Int, Time:
-		return order(int64(a.num), int64(b.num))
+		return order(int64(a.ref.Bits()), int64(b.ref.Bits()))
 	case Float:
 		return compareFloats(a.Float(), b.Float())
 	case Decimal:
 		return a.Decimal().Cmp(b.Decimal())
 	case String, Bytes:
-		return strings.Compare(a.text(), b.text())
+		return strings.Compare(a.ref.Text(), b.ref.Text())
 	case List:
 		x, y := a.List(), b.List()
 		for i := range min(len(x), len(y)) {

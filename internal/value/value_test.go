@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"math"
 	"math/big"
+	"reflect"
 	"strconv"
 	"strings"
 	"testing"
 	"unicode/utf8"
-	"unsafe"
 
 	"pgregory.net/rapid"
 
@@ -20,7 +20,7 @@ import (
 )
 
 func TestSize(t *testing.T) {
-	if got := unsafe.Sizeof(value.Value{}); got != 24 {
+	if got := reflect.TypeFor[value.Value]().Size(); got != 24 {
 		t.Errorf("a Value has %d bytes", got)
 	}
 }

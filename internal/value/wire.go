@@ -9,7 +9,8 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-	"unsafe"
+
+	"github.com/tridentd/tridentd/internal/mem"
 )
 
 // Wire encodes a Go type so that a value can be handed from one task to another, in the form of AppendBinary: structs,
@@ -70,8 +71,8 @@ func (c *wireCompiler) compile(t reflect.Type, path string) (*wire, error) {
 
 func (c *wireCompiler) fill(w *wire, t reflect.Type, path string) error {
 	byteSlice := t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Uint8
-	if o, size, ok := scalarOp(t); ok && !byteSlice {
-		w.scalar(&field{name: path, op: o, size: size, typ: t})
+	if k := mem.KindOf(t); k != mem.None && !byteSlice {
+		w.scalar(&field{name: path, kind: k, typ: t})
 		return nil
 	}
 	switch t.Kind() {
@@ -126,9 +127,9 @@ func cantCross(t reflect.Type, path string) error {
 }
 
 func (w *wire) scalar(f *field) {
-	w.nullable = f.op == opTime
+	w.nullable = f.kind == mem.Time
 	w.enc = func(dst []byte, v reflect.Value, _ int) ([]byte, error) {
-		dst, err := f.appendCell(dst, v.Addr().UnsafePointer())
+		dst, err := f.appendCell(dst, mem.ScalarOf(v))
 		if err != nil {
 			return dst, fmt.Errorf("%s: %w", f.typ, err)
 		}
@@ -139,7 +140,7 @@ func (w *wire) scalar(f *field) {
 		if err != nil {
 			return nil, err
 		}
-		return rest, f.store(v.Addr().UnsafePointer(), s)
+		return rest, f.store(v, s)
 	}
 }
 
@@ -383,19 +384,19 @@ func marshaled(w *wire, t reflect.Type) bool {
 			b, err := v.(encoding.BinaryMarshaler).MarshalBinary()
 			return BytesOf(b), err
 		}
-		unmarshal = func(s Value, v any) error { return v.(encoding.BinaryUnmarshaler).UnmarshalBinary(s.data()) }
+		unmarshal = func(s Value, v any) error { return v.(encoding.BinaryUnmarshaler).UnmarshalBinary(s.ref.Bytes()) }
 	case both[encoding.TextMarshaler, encoding.TextUnmarshaler](p):
 		marshal = func(v any) (Value, error) {
 			b, err := v.(encoding.TextMarshaler).MarshalText()
-			return StringOf(unsafe.String(unsafe.SliceData(b), len(b))), err
+			return StringOf(mem.Text(b)), err
 		}
-		unmarshal = func(s Value, v any) error { return v.(encoding.TextUnmarshaler).UnmarshalText(s.data()) }
+		unmarshal = func(s Value, v any) error { return v.(encoding.TextUnmarshaler).UnmarshalText(s.ref.Bytes()) }
 	case both[json.Marshaler, json.Unmarshaler](p):
 		marshal = func(v any) (Value, error) {
 			b, err := json.Marshal(v)
-			return JSONOf(unsafe.String(unsafe.SliceData(b), len(b))), err
+			return JSONOf(mem.Text(b)), err
 		}
-		unmarshal = func(s Value, v any) error { return json.Unmarshal(s.data(), v) }
+		unmarshal = func(s Value, v any) error { return json.Unmarshal(s.ref.Bytes(), v) }
 	default:
 		return false
 	}

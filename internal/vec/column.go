@@ -2,9 +2,9 @@ package vec
 
 import (
 	"fmt"
-	"unsafe"
 
 	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/mem"
 	"github.com/tridentd/tridentd/internal/value"
 )
 
@@ -425,7 +425,7 @@ func KindOf(v value.Value) Kind {
 }
 
 // Text returns b as a string without copying: the string is good for as long as b isn't written to.
-func Text(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
+func Text(b []byte) string { return mem.Text(b) }
 
 // Raw returns the bytes of s without copying. They must not be written to.
-func Raw(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(s)) }
+func Raw(s string) []byte { return mem.Bytes(s) }
