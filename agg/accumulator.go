@@ -7,9 +7,9 @@ import (
 	"reflect"
 	"sync"
 	"time"
-	"unsafe"
 
 	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/mem"
 	"github.com/tridentd/tridentd/internal/value"
 )
 
@@ -27,14 +27,12 @@ type Ordered interface {
 type accumulator interface {
 	// describe returns the aggregate's name and the type of its column, or what is wrong with the type parameter.
 	describe() (fn, typ string, err error)
-	// at returns the accumulator at p, which must be of the same type.
-	at(p unsafe.Pointer) accumulator
 	// append appends the cell.
 	append(dst []byte) []byte
 	// load sets a zero accumulator to what a cell holds and returns the cells behind it.
 	load(cells []byte) (rest []byte, err error)
-	// status is where the status lies within the accumulator.
-	status() uintptr
+	// status returns the status, which lies within the accumulator itself.
+	status() *status
 	// failure says what happened to an accumulator whose status isn't ok.
 	failure() error
 	// detach makes a copy of an accumulator independent of what it was copied from.
@@ -62,94 +60,24 @@ func (s status) err() error {
 	return nil
 }
 
-// kind is how the bytes of a number or an ordered value are read. It holds a reflect.Kind, or one of two more for the
-// structs among them; 0 stands for "not known yet".
-type kind uint8
+func kindOf[N any]() mem.Kind { return mem.KindOf(reflect.TypeFor[N]()) }
 
-const (
-	kindDecimal kind = 100 + iota
-	kindTime
-
-	kindInt64 = kind(reflect.Int64) // most common by far, and so looked for first
-)
-
-func kindOf[N any]() kind {
-	switch t := reflect.TypeFor[N](); t {
-	case reflect.TypeFor[decimal.Decimal]():
-		return kindDecimal
-	case reflect.TypeFor[time.Time]():
-		return kindTime
-	default:
-		switch k := t.Kind(); {
-		case k == reflect.Int && t.Size() == 8:
-			return kindInt64
-		case k == reflect.Uint && t.Size() == 8:
-			return kind(reflect.Uint64)
-		default:
-			return kind(k)
-		}
-	}
-}
-
-func (k kind) float() bool { return k == kind(reflect.Float32) || k == kind(reflect.Float64) }
-
-// signed reads an integer of up to 64 bits with a sign; ok = false if k is of another kind.
-func (k kind) signed(p unsafe.Pointer) (i int64, ok bool) {
-	switch reflect.Kind(k) {
-	case reflect.Int64:
-		return *(*int64)(p), true
-	case reflect.Int:
-		return int64(*(*int)(p)), true
-	case reflect.Int32:
-		return int64(*(*int32)(p)), true
-	case reflect.Int16:
-		return int64(*(*int16)(p)), true
-	case reflect.Int8:
-		return int64(*(*int8)(p)), true
-	}
-	return 0, false
-}
-
-func (k kind) unsigned(p unsafe.Pointer) uint64 {
-	switch reflect.Kind(k) {
-	case reflect.Uint64:
-		return *(*uint64)(p)
-	case reflect.Uint:
-		return uint64(*(*uint)(p))
-	case reflect.Uint32:
-		return uint64(*(*uint32)(p))
-	case reflect.Uint16:
-		return uint64(*(*uint16)(p))
-	case reflect.Uint8:
-		return uint64(*(*uint8)(p))
-	}
-	panic(fmt.Sprintf("agg: %s is no number", reflect.Kind(k)))
-}
-
-func (k kind) real(p unsafe.Pointer) float64 {
-	if k == kind(reflect.Float32) {
-		return float64(*(*float32)(p))
-	}
-	return *(*float64)(p)
-}
-
-// value reads any kind. Only a time can be out of range.
-func (k kind) value(p unsafe.Pointer) (value.Value, error) {
-	if i, ok := k.signed(p); ok {
-		return value.IntOf(i), nil
-	}
-	switch {
-	case k.float():
-		return value.FloatOf(k.real(p)), nil
-	case k == kindDecimal:
-		return value.DecimalOf(*(*decimal.Decimal)(p)), nil
-	case k == kindTime:
-		n, err := value.Nanos(*(*time.Time)(p))
+// valueOf reads a number or an ordered value. Only a time can be out of range.
+func valueOf(x mem.Scalar) (value.Value, error) {
+	switch k := x.Kind(); {
+	case k.Signed():
+		return value.IntOf(x.Int()), nil
+	case k.Float():
+		return value.FloatOf(x.Float()), nil
+	case k == mem.Decimal:
+		return value.DecimalOf(x.Decimal()), nil
+	case k == mem.Time:
+		n, err := value.Nanos(x.Time())
 		return value.TimeOf(n), err
-	case k == kind(reflect.String):
-		return value.StringOf(*(*string)(p)), nil
+	case k == mem.String:
+		return value.StringOf(x.Text()), nil
 	}
-	return value.UintOf(k.unsigned(p)), nil
+	return value.UintOf(x.Uint()), nil
 }
 
 // Counter counts records.
@@ -191,9 +119,8 @@ func (c Counter) Value() int64 { return c.n }
 func (c Counter) String() string { return fmt.Sprint(c.n) }
 
 func (c *Counter) describe() (fn, typ string, err error) { return "count", "int", nil }
-func (c *Counter) at(p unsafe.Pointer) accumulator       { return (*Counter)(p) }
 func (c *Counter) append(dst []byte) []byte              { return AppendCount(dst, c.n) }
-func (c *Counter) status() uintptr                       { return unsafe.Offsetof(c.bad) }
+func (c *Counter) status() *status                       { return &c.bad }
 func (c *Counter) failure() error                        { return c.bad.err() }
 func (c *Counter) detach()                               {}
 func (c *Counter) load(cells []byte) (rest []byte, err error) {
@@ -224,50 +151,48 @@ func open(cells []byte, want tag) ([]byte, error) {
 }
 
 // numbers sums numbers of one kind, for Sum and Mean.
-type numbers struct {
-	n    int64
-	num  Int128 // the sum of integers; Lo holds the bits of a sum of floats
-	dec  decimal.Decimal
-	kind kind
-	bad  status
+type numbers[N Number] struct {
+	n   int64
+	num Int128 // the sum of integers; Lo holds the bits of a sum of floats
+	dec decimal.Decimal
+	typ mem.Type[N] // zero until a number is added or loaded
+	bad status
 }
 
-func (s *numbers) add(k kind, p unsafe.Pointer) {
-	s.kind = k
-	if k == kindInt64 {
-		s.num.Add(*(*int64)(p)) // there aren't enough records in a batch to leave 128 bits
-		s.n++
-		return
+// add adds a number of any kind. An int64 is most common by far, so Sum and Mean add that themselves and spare the call.
+func (s *numbers[N]) add(n N) {
+	if s.typ.Kind() == mem.None {
+		s.typ = mem.TypeFor[N]()
 	}
-	switch i, ok := k.signed(p); {
-	case ok:
-		s.num.Add(i)
-	case k.float():
-		sum := k.real(p)
+	switch x := s.typ.Scalar(&n); {
+	case x.Kind().Signed():
+		s.num.Add(x.Int()) // there aren't enough records in a batch to leave 128 bits
+	case x.Kind().Float():
+		sum := x.Float()
 		if s.n > 0 {
 			sum = math.Float64frombits(s.num.Lo) + sum
 		}
 		s.num.Lo = math.Float64bits(sum)
-	case k == kindDecimal:
-		d, err := AddDecimal(s.dec, *(*decimal.Decimal)(p))
+	case x.Kind() == mem.Decimal:
+		d, err := AddDecimal(s.dec, x.Decimal())
 		if err != nil {
 			s.bad = sumOverflow
 			return
 		}
 		s.dec = d
 	default:
-		s.num.AddUint(k.unsigned(p))
+		s.num.AddUint(x.Uint())
 	}
 	s.n++
 }
 
 // tags of the cell, by kind.
-func (s *numbers) tag(k kind, mean bool) tag {
+func (s *numbers[N]) tag(k mem.Kind, mean bool) tag {
 	t := tagSumInt
 	switch {
-	case k.float():
+	case k.Float():
 		t = tagSumFloat
-	case k == kindDecimal:
+	case k == mem.Decimal:
 		t = tagSumDecimal
 	}
 	if mean {
@@ -276,29 +201,29 @@ func (s *numbers) tag(k kind, mean bool) tag {
 	return t
 }
 
-func (s *numbers) append(dst []byte, k kind, mean bool) []byte {
+func (s *numbers[N]) append(dst []byte, k mem.Kind, mean bool) []byte {
 	dst = append(dst, byte(s.tag(k, mean)))
 	switch {
-	case k.float():
+	case k.Float():
 		return floatSum{s.n, math.Float64frombits(s.num.Lo)}.append(dst)
-	case k == kindDecimal:
+	case k == mem.Decimal:
 		return decimalSum{s.n, s.dec}.append(dst)
 	}
 	return intSum{s.n, s.num}.append(dst)
 }
 
-func (s *numbers) load(cells []byte, k kind, mean bool) (rest []byte, err error) {
+func (s *numbers[N]) load(cells []byte, k mem.Kind, mean bool) (rest []byte, err error) {
 	b, err := open(cells, s.tag(k, mean))
 	if err != nil {
 		return nil, err
 	}
-	s.kind = k
+	s.typ = mem.TypeFor[N]()
 	switch {
-	case k.float():
+	case k.Float():
 		f, rest, err := readFloatSum(b)
 		s.n, s.num.Lo = f.n, math.Float64bits(f.sum)
 		return rest, err
-	case k == kindDecimal:
+	case k == mem.Decimal:
 		d, rest, err := readDecimalSum(b)
 		s.n, s.dec = d.n, d.sum
 		return rest, err
@@ -309,13 +234,13 @@ func (s *numbers) load(cells []byte, k kind, mean bool) (rest []byte, err error)
 }
 
 // result is what queries show.
-func (s *numbers) result(mean bool) value.Value {
+func (s *numbers[N]) result(mean bool) value.Value {
 	switch {
 	case s.n == 0:
 		return value.NullValue()
-	case s.kind.float():
+	case s.typ.Kind().Float():
 		return floatSum{s.n, math.Float64frombits(s.num.Lo)}.result(mean)
-	case s.kind == kindDecimal:
+	case s.typ.Kind() == mem.Decimal:
 		v, err := decimalSum{s.n, s.dec}.result(mean)
 		if err != nil { // the mean of a number isn't longer than the number
 			panic("agg: mean of decimals: " + err.Error())
@@ -326,11 +251,11 @@ func (s *numbers) result(mean bool) value.Value {
 }
 
 // numberType returns the column type of a kind.
-func numberType(k kind) string {
+func numberType(k mem.Kind) string {
 	switch {
-	case k.float():
+	case k.Float():
 		return "float"
-	case k == kindDecimal:
+	case k == mem.Decimal:
 		return "decimal"
 	}
 	return "int"
@@ -338,15 +263,16 @@ func numberType(k kind) string {
 
 // Sum adds up numbers: integers in 128 bits and decimals exactly, floats one after the other in the order of the
 // records.
-type Sum[N Number] struct{ s numbers }
+type Sum[N Number] struct{ s numbers[N] }
 
 // Add adds x.
 func (s *Sum[N]) Add(x N) {
-	k := s.s.kind
-	if k == 0 {
-		k = kindOf[N]()
+	if s.s.typ.Kind() != mem.Int64 {
+		s.s.add(x)
+		return
 	}
-	s.s.add(k, unsafe.Pointer(&x))
+	s.s.num.Add(s.s.typ.Scalar(&x).Int())
+	s.s.n++
 }
 
 // Value returns the sum; ok = false if there was no number, or if the sum doesn't fit an N (String shows it).
@@ -356,24 +282,24 @@ func (s Sum[N]) Value() (sum N, ok bool) { return convert[N](s.s.result(false)) 
 func (s Sum[N]) String() string { return s.s.result(false).String() }
 
 func (s *Sum[N]) describe() (fn, typ string, err error) { return "sum", numberType(kindOf[N]()), nil }
-func (s *Sum[N]) at(p unsafe.Pointer) accumulator       { return (*Sum[N])(p) }
 func (s *Sum[N]) append(dst []byte) []byte              { return s.s.append(dst, kindOf[N](), false) }
 
-func (s *Sum[N]) status() uintptr                   { return unsafe.Offsetof(s.s) + unsafe.Offsetof(s.s.bad) }
+func (s *Sum[N]) status() *status                   { return &s.s.bad }
 func (s *Sum[N]) failure() error                    { return s.s.bad.err() }
 func (s *Sum[N]) detach()                           {}
 func (s *Sum[N]) load(cells []byte) ([]byte, error) { return s.s.load(cells, kindOf[N](), false) }
 
 // Mean is the arithmetic mean of numbers: the sum, as of Sum, divided once by their number.
-type Mean[N Number] struct{ s numbers }
+type Mean[N Number] struct{ s numbers[N] }
 
 // Add adds x.
 func (m *Mean[N]) Add(x N) {
-	k := m.s.kind
-	if k == 0 {
-		k = kindOf[N]()
+	if m.s.typ.Kind() != mem.Int64 {
+		m.s.add(x)
+		return
 	}
-	m.s.add(k, unsafe.Pointer(&x))
+	m.s.num.Add(m.s.typ.Scalar(&x).Int())
+	m.s.n++
 }
 
 // Value returns the mean; ok = false if there was no number. A mean of decimals has more digits, which String shows.
@@ -395,43 +321,42 @@ func (m *Mean[N]) describe() (fn, typ string, err error) {
 	typ, err = funcs["avg"].Result(numberType(kindOf[N]()))
 	return "avg", typ, err
 }
-func (m *Mean[N]) at(p unsafe.Pointer) accumulator   { return (*Mean[N])(p) }
 func (m *Mean[N]) append(dst []byte) []byte          { return m.s.append(dst, kindOf[N](), true) }
-func (m *Mean[N]) status() uintptr                   { return unsafe.Offsetof(m.s) + unsafe.Offsetof(m.s.bad) }
+func (m *Mean[N]) status() *status                   { return &m.s.bad }
 func (m *Mean[N]) failure() error                    { return m.s.bad.err() }
 func (m *Mean[N]) detach()                           {}
 func (m *Mean[N]) load(cells []byte) ([]byte, error) { return m.s.load(cells, kindOf[N](), true) }
 
 // extreme keeps the least or the greatest value, for Min and Max.
 type extreme[N Ordered] struct {
-	v    N
-	kind kind // 0 as long as there is no value
-	bad  status
+	v   N
+	typ mem.Type[N] // zero as long as there is no value
+	bad status
 }
 
 func (e *extreme[N]) add(x N, max bool) {
-	if e.kind == 0 {
-		k := kindOf[N]()
-		if _, err := k.value(unsafe.Pointer(&x)); err != nil {
+	if e.typ.Kind() == mem.None {
+		typ := mem.TypeFor[N]()
+		if _, err := valueOf(typ.Scalar(&x)); err != nil {
 			e.bad = cannotHold
 			return
 		}
-		e.v, e.kind = x, k
+		e.v, e.typ = x, typ
 		return
 	}
-	if e.kind == kindInt64 {
-		i, best := *(*int64)(unsafe.Pointer(&x)), *(*int64)(unsafe.Pointer(&e.v))
+	if typ := e.typ; typ.Kind() == mem.Int64 { // most common by far
+		i, best := typ.Scalar(&x).Int(), typ.Scalar(&e.v).Int()
 		if max && i > best || !max && i < best {
 			e.v = x
 		}
 		return
 	}
-	v, err := e.kind.value(unsafe.Pointer(&x))
+	v, err := valueOf(e.typ.Scalar(&x))
 	if err != nil {
 		e.bad = cannotHold
 		return
 	}
-	best, err := e.kind.value(unsafe.Pointer(&e.v))
+	best, err := valueOf(e.typ.Scalar(&e.v))
 	if err != nil {
 		panic("agg: a value went out of range while it was kept: " + err.Error())
 	}
@@ -441,10 +366,10 @@ func (e *extreme[N]) add(x N, max bool) {
 }
 
 func (e *extreme[N]) append(dst []byte, max bool) []byte {
-	if e.kind == 0 {
+	if e.typ.Kind() == mem.None {
 		return AppendMinMax(dst, max, value.NullValue())
 	}
-	v, err := e.kind.value(unsafe.Pointer(&e.v))
+	v, err := valueOf(e.typ.Scalar(&e.v))
 	if err != nil {
 		panic("agg: a value went out of range while it was kept: " + err.Error())
 	}
@@ -464,15 +389,15 @@ func (e *extreme[N]) load(cells []byte, t tag) (rest []byte, err error) {
 	if !ok {
 		return nil, fmt.Errorf("%s is a %s and doesn't fit %s", v, v.Kind(), reflect.TypeFor[N]())
 	}
-	e.v, e.kind = x, kindOf[N]()
+	e.v, e.typ = x, mem.TypeFor[N]()
 	return rest, nil
 }
 
 func (e *extreme[N]) text() string {
-	if e.kind == 0 {
+	if e.typ.Kind() == mem.None {
 		return "null"
 	}
-	v, err := e.kind.value(unsafe.Pointer(&e.v))
+	v, err := valueOf(e.typ.Scalar(&e.v))
 	if err != nil {
 		panic("agg: a value went out of range while it was kept: " + err.Error())
 	}
@@ -494,15 +419,14 @@ type Min[N Ordered] struct{ e extreme[N] }
 func (m *Min[N]) Add(x N) { m.e.add(x, false) }
 
 // Value returns the least value; ok = false if there was none.
-func (m Min[N]) Value() (least N, ok bool) { return m.e.v, m.e.kind != 0 }
+func (m Min[N]) Value() (least N, ok bool) { return m.e.v, m.e.typ.Kind() != mem.None }
 
 // String returns the least value, "null" if there was none.
 func (m Min[N]) String() string { return m.e.text() }
 
 func (m *Min[N]) describe() (fn, typ string, err error) { return describeCell[N]("min") }
-func (m *Min[N]) at(p unsafe.Pointer) accumulator       { return (*Min[N])(p) }
 func (m *Min[N]) append(dst []byte) []byte              { return m.e.append(dst, false) }
-func (m *Min[N]) status() uintptr                       { return unsafe.Offsetof(m.e) + unsafe.Offsetof(m.e.bad) }
+func (m *Min[N]) status() *status                       { return &m.e.bad }
 func (m *Min[N]) failure() error                        { return m.e.bad.err() }
 func (m *Min[N]) detach()                               {}
 func (m *Min[N]) load(cells []byte) ([]byte, error)     { return m.e.load(cells, tagMin) }
@@ -514,15 +438,14 @@ type Max[N Ordered] struct{ e extreme[N] }
 func (m *Max[N]) Add(x N) { m.e.add(x, true) }
 
 // Value returns the greatest value; ok = false if there was none.
-func (m Max[N]) Value() (greatest N, ok bool) { return m.e.v, m.e.kind != 0 }
+func (m Max[N]) Value() (greatest N, ok bool) { return m.e.v, m.e.typ.Kind() != mem.None }
 
 // String returns the greatest value, "null" if there was none.
 func (m Max[N]) String() string { return m.e.text() }
 
 func (m *Max[N]) describe() (fn, typ string, err error) { return describeCell[N]("max") }
-func (m *Max[N]) at(p unsafe.Pointer) accumulator       { return (*Max[N])(p) }
 func (m *Max[N]) append(dst []byte) []byte              { return m.e.append(dst, true) }
-func (m *Max[N]) status() uintptr                       { return unsafe.Offsetof(m.e) + unsafe.Offsetof(m.e.bad) }
+func (m *Max[N]) status() *status                       { return &m.e.bad }
 func (m *Max[N]) failure() error                        { return m.e.bad.err() }
 func (m *Max[N]) detach()                               {}
 func (m *Max[N]) load(cells []byte) ([]byte, error)     { return m.e.load(cells, tagMax) }

@@ -3,11 +3,12 @@ package agg
 import (
 	"fmt"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
-	"unsafe"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/mem"
 	"github.com/tridentd/tridentd/internal/names"
 	"github.com/tridentd/tridentd/state"
 )
@@ -76,7 +77,7 @@ func with[T, A any](name, param string, add func(a *A, v T)) Aggregation[T] {
 			return f
 		}
 	}
-	if f.cells, f.err = describe(nil, name, 0, acc); f.err == nil {
+	if f.cells, f.err = describe(nil, name, nil, acc); f.err == nil {
 		f.cells[0].param = param
 	}
 	f.prepare()
@@ -189,13 +190,18 @@ type configured interface {
 type cellAt struct {
 	column state.Column
 	param  string // what the accumulator must know; empty for most
-	offset uintptr
-	status uintptr // where its status lies, within the struct
-	proto  accumulator
+	index  []int  // the path through embedded structs; empty if the accumulator is the whole
 	exact  bool
 }
 
-func (c *cellAt) in(base unsafe.Pointer) accumulator { return c.proto.at(unsafe.Add(base, c.offset)) }
+// partsOf returns what reaches each of the accumulators of an A.
+func partsOf[A any](cells []cellAt) []mem.Part[A, accumulator] {
+	parts := make([]mem.Part[A, accumulator], len(cells))
+	for i := range cells {
+		parts[i] = mem.PartOf[A, accumulator](cells[i].index)
+	}
+	return parts
+}
 
 var accumulatorType = reflect.TypeFor[accumulator]()
 
@@ -204,7 +210,7 @@ func accumulatorsOf(t reflect.Type) ([]cellAt, error) {
 	if t.Kind() != reflect.Struct || reflect.PointerTo(t).Implements(accumulatorType) {
 		return nil, fmt.Errorf("%s is no struct of accumulators such as agg.Counter", t)
 	}
-	cells, err := addAccumulators(nil, t, t, 0)
+	cells, err := addAccumulators(nil, t, t, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -221,7 +227,7 @@ func accumulatorsOf(t reflect.Type) ([]cellAt, error) {
 	return cells, nil
 }
 
-func addAccumulators(cells []cellAt, top, t reflect.Type, base uintptr) ([]cellAt, error) {
+func addAccumulators(cells []cellAt, top, t reflect.Type, base []int) ([]cellAt, error) {
 	for sf := range t.Fields() {
 		tag, options, _ := strings.Cut(sf.Tag.Get("trident"), ",")
 		acc, ok := reflect.TypeAssert[accumulator](reflect.New(sf.Type))
@@ -230,7 +236,7 @@ func addAccumulators(cells []cellAt, top, t reflect.Type, base uintptr) ([]cellA
 		case tag == "-" || sf.Name == "_":
 			continue
 		case !ok && sf.Anonymous && sf.Type.Kind() == reflect.Struct:
-			cells, err = addAccumulators(cells, top, sf.Type, base+sf.Offset)
+			cells, err = addAccumulators(cells, top, sf.Type, slices.Concat(base, sf.Index))
 		case !ok:
 			err = fmt.Errorf(`field %s of %s is a %s and no accumulator; use one of package agg's, such as agg.Counter or agg.Sum, or leave it out by a trident:"-" tag`, sf.Name, top, sf.Type)
 		case !sf.IsExported():
@@ -241,7 +247,7 @@ func addAccumulators(cells []cellAt, top, t reflect.Type, base uintptr) ([]cellA
 			}
 			var param string
 			if param, err = configure(acc, options); err == nil {
-				if cells, err = describe(cells, tag, base+sf.Offset, acc); err == nil {
+				if cells, err = describe(cells, tag, slices.Concat(base, sf.Index), acc); err == nil {
 					cells[len(cells)-1].param = param
 				}
 			}
@@ -275,23 +281,23 @@ func configure(acc accumulator, options string) (param string, err error) {
 	return param, nil
 }
 
-func describe(cells []cellAt, name string, offset uintptr, acc accumulator) ([]cellAt, error) {
+func describe(cells []cellAt, name string, index []int, acc accumulator) ([]cellAt, error) {
 	fn, typ, err := acc.describe()
 	if err != nil {
 		return nil, err
 	}
 	return append(cells, cellAt{
-		column: state.Column{Name: name, Type: typ, Agg: fn}, offset: offset, status: offset + acc.status(), proto: acc,
+		column: state.Column{Name: name, Type: typ, Agg: fn}, index: index,
 		exact: Exact(acc.append(nil)),
 	}), nil
 }
 
 // fields is an Aggregation whose state is a struct of accumulators.
 type fields[T, A any] struct {
-	add   func(*A, T)
-	cells []cellAt
-	// By cell, apart from the rest because they are looked at for each value: where the status lies.
-	status []uintptr
+	add    func(*A, T)
+	cells  []cellAt
+	parts  []mem.Part[A, accumulator] // by cell
+	status mem.Flags[A, status]       // of all cells: looked at for each value, so without a call
 	names  []string
 	exact  bool
 	err    error
@@ -300,14 +306,15 @@ type fields[T, A any] struct {
 
 func (f *fields[T, A]) prepare() {
 	f.exact = true
+	f.parts = partsOf[A](f.cells)
 	for i := range f.cells {
-		c := &f.cells[i]
-		if acc, ok := c.in(unsafe.Pointer(&f.empty)).(configured); ok && f.err == nil {
+		c, part := &f.cells[i], f.parts[i].In(&f.empty)
+		if acc, ok := part.(configured); ok && f.err == nil {
 			if err := acc.configure(c.param); err != nil {
 				panic("agg: " + err.Error()) // it was tried before
 			}
 		}
-		f.status = append(f.status, c.status)
+		f.status = f.status.With(&f.empty, part.status())
 		f.names = append(f.names, c.column.Name)
 		f.exact = f.exact && c.exact
 	}
@@ -334,8 +341,7 @@ func (f *fields[T, A]) Update(dst, old, delta []byte) ([]byte, error) {
 	return f.Merge(dst, old, delta)
 }
 
-// table holds the accumulators of a partition's keys in one slice. Accumulators are reached by their offsets, which
-// are right for A since they come from its type; no pointer to a slot is kept, as the slice may move.
+// table holds the accumulators of a partition's keys in one slice. No pointer to a slot is kept, as the slice may move.
 type table[T, A any] struct {
 	f     *fields[T, A]
 	slots []A
@@ -355,18 +361,21 @@ func (t *table[T, A]) New() int {
 func (t *table[T, A]) Add(slot int, v T) error {
 	a := &t.slots[slot]
 	t.f.add(a, v)
-	for i, at := range t.f.status {
-		if *(*status)(unsafe.Add(unsafe.Pointer(a), at)) != 0 {
-			return t.failure(i, unsafe.Pointer(a))
-		}
+	if t.f.status.Any(a) {
+		return t.failure(a)
 	}
 	return nil
 }
 
-func (t *table[T, A]) failure(i int, base unsafe.Pointer) error {
-	c := &t.f.cells[i]
-	err := c.in(base).failure()
-	if *(*status)(unsafe.Add(base, c.status)) == cannotHold {
+// failure returns the error of the first accumulator that has failed. There must be one.
+func (t *table[T, A]) failure(a *A) error {
+	i := 0
+	for *t.f.parts[i].In(a).status() == 0 {
+		i++
+	}
+	acc := t.f.parts[i].In(a)
+	err := acc.failure()
+	if *acc.status() == cannotHold {
 		return batch.NewError(batch.Permanent, batch.CodeBadRecord, cellName(t.f.names, i), err, "filter such values out before they are aggregated")
 	}
 	return overflow(cellName(t.f.names, i), err)
@@ -374,17 +383,17 @@ func (t *table[T, A]) failure(i int, base unsafe.Pointer) error {
 
 func (t *table[T, A]) Save(slot int) {
 	t.saved = t.slots[slot]
-	for i := range t.f.cells {
-		t.f.cells[i].in(unsafe.Pointer(&t.saved)).detach()
+	for i := range t.f.parts {
+		t.f.parts[i].In(&t.saved).detach()
 	}
 }
 
 func (t *table[T, A]) Restore(slot int) { t.slots[slot] = t.saved }
 
 func (t *table[T, A]) Append(dst []byte, slot int) []byte {
-	base := unsafe.Pointer(&t.slots[slot])
-	for i := range t.f.cells {
-		dst = t.f.cells[i].in(base).append(dst)
+	a := &t.slots[slot]
+	for i := range t.f.parts {
+		dst = t.f.parts[i].In(a).append(dst)
 	}
 	return dst
 }

@@ -2,8 +2,8 @@ package agg
 
 import (
 	"bytes"
-	"unsafe"
 
+	"github.com/tridentd/tridentd/internal/mem"
 	"github.com/tridentd/tridentd/internal/value"
 )
 
@@ -79,7 +79,7 @@ type byOf[V any, W Ordered] struct {
 }
 
 func (o *byOf[V, W]) add(v V, w W) {
-	x, err := kindOf[W]().value(unsafe.Pointer(&w))
+	x, err := valueOf(mem.TypeFor[W]().Scalar(&w))
 	switch {
 	case err != nil:
 		o.y.fail(err)
@@ -159,14 +159,11 @@ func (m MinBy[V, W]) Value() (v V, ok bool) { return m.o.value() }
 func (m MinBy[V, W]) String() string { return m.o.text() }
 
 func (m *MinBy[V, W]) describe() (fn, typ string, err error) { return describeBy[V, W]("min_by") }
-func (m *MinBy[V, W]) at(p unsafe.Pointer) accumulator       { return (*MinBy[V, W])(p) }
 func (m *MinBy[V, W]) append(dst []byte) []byte              { return m.o.y.Append(dst) }
-func (m *MinBy[V, W]) status() uintptr {
-	return unsafe.Offsetof(m.o) + unsafe.Offsetof(m.o.y) + unsafe.Offsetof(m.o.y.fault) + unsafe.Offsetof(m.o.y.fault.bad)
-}
-func (m *MinBy[V, W]) failure() error                    { return m.o.y.failure() }
-func (m *MinBy[V, W]) detach()                           { m.o.y.cell = bytes.Clone(m.o.y.cell) }
-func (m *MinBy[V, W]) load(cells []byte) ([]byte, error) { return m.o.load(cells, false) }
+func (m *MinBy[V, W]) status() *status                       { return &m.o.y.bad }
+func (m *MinBy[V, W]) failure() error                        { return m.o.y.failure() }
+func (m *MinBy[V, W]) detach()                               { m.o.y.cell = bytes.Clone(m.o.y.cell) }
+func (m *MinBy[V, W]) load(cells []byte) ([]byte, error)     { return m.o.load(cells, false) }
 
 // MaxBy keeps the value that came with the greatest W; of several the first.
 type MaxBy[V any, W Ordered] struct{ o byOf[V, W] }
@@ -184,15 +181,12 @@ func (m MaxBy[V, W]) Value() (v V, ok bool) { return m.o.value() }
 func (m MaxBy[V, W]) String() string { return m.o.text() }
 
 func (m *MaxBy[V, W]) describe() (fn, typ string, err error) { return describeBy[V, W]("max_by") }
-func (m *MaxBy[V, W]) at(p unsafe.Pointer) accumulator       { return (*MaxBy[V, W])(p) }
 func (m *MaxBy[V, W]) append(dst []byte) []byte {
 	m.o.y.max = true
 	return m.o.y.Append(dst)
 }
 
-func (m *MaxBy[V, W]) status() uintptr {
-	return unsafe.Offsetof(m.o) + unsafe.Offsetof(m.o.y) + unsafe.Offsetof(m.o.y.fault) + unsafe.Offsetof(m.o.y.fault.bad)
-}
+func (m *MaxBy[V, W]) status() *status                   { return &m.o.y.bad }
 func (m *MaxBy[V, W]) failure() error                    { return m.o.y.failure() }
 func (m *MaxBy[V, W]) detach()                           { m.o.y.cell = bytes.Clone(m.o.y.cell) }
 func (m *MaxBy[V, W]) load(cells []byte) ([]byte, error) { return m.o.load(cells, true) }

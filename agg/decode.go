@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"reflect"
 	"strings"
-	"unsafe"
 
+	"github.com/tridentd/tridentd/internal/mem"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/state"
 )
@@ -20,7 +20,7 @@ func Decoder[V any](cols []state.Column) (func(cells []byte, dst *V) error, erro
 		if len(cols) != 1 {
 			return nil, fmt.Errorf("%s is one aggregate; there are %d columns", t, len(cols))
 		}
-		found, err := describe(nil, cols[0].Name, 0, acc)
+		found, err := describe(nil, cols[0].Name, nil, acc)
 		if err != nil {
 			return nil, err
 		}
@@ -50,18 +50,19 @@ func accumulatorDecoder[V any](found []cellAt, cols []state.Column) (func([]byte
 			return nil, fmt.Errorf("%s has %s where column %d is %s", reflect.TypeFor[V](), describeColumn(c.column), i+1, describeColumn(cols[i]))
 		}
 	}
+	parts := partsOf[V](found)
 	return func(cells []byte, dst *V) error {
 		var zero V
 		*dst = zero
-		return loadCells(found, names, cells, unsafe.Pointer(dst))
+		return loadCells(parts, names, cells, dst)
 	}, nil
 }
 
 func describeColumn(c state.Column) string { return fmt.Sprintf("%s %s(%s)", c.Name, c.Agg, c.Type) }
 
-func loadCells(found []cellAt, names []string, cells []byte, base unsafe.Pointer) error {
-	for i := range found {
-		rest, err := found[i].in(base).load(cells)
+func loadCells[A any](parts []mem.Part[A, accumulator], names []string, cells []byte, dst *A) error {
+	for i := range parts {
+		rest, err := parts[i].In(dst).load(cells)
 		if err != nil {
 			return damaged(names, i, err)
 		}
@@ -135,7 +136,7 @@ func DecodeInto[A any](cells []byte, dst *A) error {
 	}
 	var zero A
 	*dst = zero
-	return loadCells(found, names, cells, unsafe.Pointer(dst))
+	return loadCells(partsOf[A](found), names, cells, dst)
 }
 
 // Scalar returns the result of a single cell. Null is an error unless V is a pointer or of the form {V X; Valid bool}.

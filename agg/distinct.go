@@ -6,7 +6,6 @@ import (
 	"math"
 	"math/bits"
 	"slices"
-	"unsafe"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -340,12 +339,9 @@ func (d *Distinct[V]) describe() (fn, typ string, err error) {
 	_, _, err = describeCell[V]("distinct")
 	return "distinct", "int", err
 }
-func (d *Distinct[V]) at(p unsafe.Pointer) accumulator { return (*Distinct[V])(p) }
-func (d *Distinct[V]) append(dst []byte) []byte        { return d.h.Append(dst) }
-func (d *Distinct[V]) status() uintptr {
-	return unsafe.Offsetof(d.h) + unsafe.Offsetof(d.h.fault) + unsafe.Offsetof(d.h.fault.bad)
-}
-func (d *Distinct[V]) failure() error { return d.h.failure() }
+func (d *Distinct[V]) append(dst []byte) []byte { return d.h.Append(dst) }
+func (d *Distinct[V]) status() *status          { return &d.h.bad }
+func (d *Distinct[V]) failure() error           { return d.h.failure() }
 func (d *Distinct[V]) detach() {
 	d.h.detach()
 	d.cell = nil

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"unsafe"
 
 	"github.com/tridentd/tridentd/internal/value"
 )
@@ -287,11 +286,8 @@ func (f FirstN[V]) String() string { return f.f.text() }
 func (f *FirstN[V]) describe() (fn, typ string, err error) {
 	return describeList[V]("first_n", f.f.f.limit)
 }
-func (f *FirstN[V]) at(p unsafe.Pointer) accumulator { return (*FirstN[V])(p) }
-func (f *FirstN[V]) append(dst []byte) []byte        { return f.f.f.Append(dst) }
-func (f *FirstN[V]) status() uintptr {
-	return unsafe.Offsetof(f.f) + unsafe.Offsetof(f.f.f) + unsafe.Offsetof(f.f.f.fault) + unsafe.Offsetof(f.f.f.fault.bad)
-}
+func (f *FirstN[V]) append(dst []byte) []byte          { return f.f.f.Append(dst) }
+func (f *FirstN[V]) status() *status                   { return &f.f.f.bad }
 func (f *FirstN[V]) failure() error                    { return f.f.f.failure() }
 func (f *FirstN[V]) detach()                           { f.f.f.detach() }
 func (f *FirstN[V]) load(cells []byte) ([]byte, error) { return f.f.load(cells, false) }
@@ -323,15 +319,12 @@ func (l LastN[V]) String() string {
 func (l *LastN[V]) describe() (fn, typ string, err error) {
 	return describeList[V]("last_n", l.f.f.limit)
 }
-func (l *LastN[V]) at(p unsafe.Pointer) accumulator { return (*LastN[V])(p) }
 func (l *LastN[V]) append(dst []byte) []byte {
 	l.f.f.last = true
 	return l.f.f.Append(dst)
 }
 
-func (l *LastN[V]) status() uintptr {
-	return unsafe.Offsetof(l.f) + unsafe.Offsetof(l.f.f) + unsafe.Offsetof(l.f.f.fault) + unsafe.Offsetof(l.f.f.fault.bad)
-}
+func (l *LastN[V]) status() *status                   { return &l.f.f.bad }
 func (l *LastN[V]) failure() error                    { return l.f.f.failure() }
 func (l *LastN[V]) detach()                           { l.f.f.detach() }
 func (l *LastN[V]) load(cells []byte) ([]byte, error) { return l.f.load(cells, true) }

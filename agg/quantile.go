@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"unsafe"
 
 	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/mem"
 	"github.com/tridentd/tridentd/internal/value"
 )
 
@@ -283,16 +283,16 @@ func shareOf(p string) (float64, error) {
 // all. Which, a tag of the field says: `trident:",p=0.99"`. The result is less than 0.8 % off; for
 // integers up to 256, and if all numbers are the same, it is exact.
 type Quantile[N Number] struct {
-	h    histogram
-	kind kind
+	h   histogram
+	typ mem.Type[N]
 }
 
 // Add takes x into account.
 func (q *Quantile[N]) Add(x N) {
-	if q.kind == 0 {
-		q.kind = kindOf[N]()
+	if q.typ.Kind() == mem.None {
+		q.typ = mem.TypeFor[N]()
 	}
-	v, err := q.kind.value(unsafe.Pointer(&x))
+	v, err := valueOf(q.typ.Scalar(&x))
 	if err != nil {
 		q.h.fail(err)
 		return
@@ -324,13 +324,10 @@ func (q *Quantile[N]) describe() (fn, typ string, err error) {
 	}
 	return fn, "float", nil
 }
-func (q *Quantile[N]) at(p unsafe.Pointer) accumulator { return (*Quantile[N])(p) }
-func (q *Quantile[N]) append(dst []byte) []byte        { return q.h.Append(dst) }
-func (q *Quantile[N]) status() uintptr {
-	return unsafe.Offsetof(q.h) + unsafe.Offsetof(q.h.fault) + unsafe.Offsetof(q.h.fault.bad)
-}
-func (q *Quantile[N]) failure() error { return q.h.failure() }
-func (q *Quantile[N]) detach()        { q.h.detach() }
+func (q *Quantile[N]) append(dst []byte) []byte { return q.h.Append(dst) }
+func (q *Quantile[N]) status() *status          { return &q.h.bad }
+func (q *Quantile[N]) failure() error           { return q.h.failure() }
+func (q *Quantile[N]) detach()                  { q.h.detach() }
 
 func (q *Quantile[N]) load(cells []byte) ([]byte, error) {
 	b, err := open(cells, tagQuantile)

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-	"unsafe"
 
+	"github.com/tridentd/tridentd/internal/mem"
 	"github.com/tridentd/tridentd/internal/value"
 )
 
@@ -188,7 +188,7 @@ type Top[V Ordered] struct{ t top }
 
 // Add takes v into account.
 func (t *Top[V]) Add(v V) {
-	x, err := kindOf[V]().value(unsafe.Pointer(&v))
+	x, err := valueOf(mem.TypeFor[V]().Scalar(&v))
 	t.t.addOrdered(x, value.NullValue(), err, nil)
 }
 
@@ -205,13 +205,10 @@ func (t Top[V]) Values() []V {
 func (t Top[V]) String() string { return t.t.result().String() }
 
 func (t *Top[V]) describe() (fn, typ string, err error) { return describeList[V]("top", t.t.limit) }
-func (t *Top[V]) at(p unsafe.Pointer) accumulator       { return (*Top[V])(p) }
 func (t *Top[V]) append(dst []byte) []byte              { return t.t.Append(dst) }
-func (t *Top[V]) status() uintptr {
-	return unsafe.Offsetof(t.t) + unsafe.Offsetof(t.t.fault) + unsafe.Offsetof(t.t.fault.bad)
-}
-func (t *Top[V]) failure() error { return t.t.failure() }
-func (t *Top[V]) detach()        { t.t.detach() }
+func (t *Top[V]) status() *status                       { return &t.t.bad }
+func (t *Top[V]) failure() error                        { return t.t.failure() }
+func (t *Top[V]) detach()                               { t.t.detach() }
 func (t *Top[V]) load(cells []byte) ([]byte, error) {
 	rest, err := t.t.load(cells)
 	for _, e := range t.t.entries {
@@ -248,8 +245,8 @@ func (r *Ranked[V, W]) UnmarshalJSON(b []byte) error {
 // Add takes v with its weight into account.
 func (t *TopBy[V, W]) Add(v V, weight W) {
 	t.t.weighted = true
-	x, errX := kindOf[V]().value(unsafe.Pointer(&v))
-	w, errW := kindOf[W]().value(unsafe.Pointer(&weight))
+	x, errX := valueOf(mem.TypeFor[V]().Scalar(&v))
+	w, errW := valueOf(mem.TypeFor[W]().Scalar(&weight))
 	t.t.addOrdered(x, w, errX, errW)
 }
 
@@ -274,17 +271,14 @@ func (t *TopBy[V, W]) describe() (fn, typ string, err error) {
 	}
 	return describeList[V]("top", t.t.limit)
 }
-func (t *TopBy[V, W]) at(p unsafe.Pointer) accumulator { return (*TopBy[V, W])(p) }
 func (t *TopBy[V, W]) append(dst []byte) []byte {
 	t.t.weighted = true
 	return t.t.Append(dst)
 }
 
-func (t *TopBy[V, W]) status() uintptr {
-	return unsafe.Offsetof(t.t) + unsafe.Offsetof(t.t.fault) + unsafe.Offsetof(t.t.fault.bad)
-}
-func (t *TopBy[V, W]) failure() error { return t.t.failure() }
-func (t *TopBy[V, W]) detach()        { t.t.detach() }
+func (t *TopBy[V, W]) status() *status { return &t.t.bad }
+func (t *TopBy[V, W]) failure() error  { return t.t.failure() }
+func (t *TopBy[V, W]) detach()         { t.t.detach() }
 func (t *TopBy[V, W]) load(cells []byte) ([]byte, error) {
 	t.t.weighted = true
 	rest, err := t.t.load(cells)

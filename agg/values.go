@@ -3,7 +3,6 @@ package agg
 import (
 	"bytes"
 	"encoding/binary"
-	"unsafe"
 
 	"github.com/tridentd/tridentd/internal/value"
 )
@@ -109,9 +108,8 @@ func (f First[V]) Value() (v V, ok bool) { return f.h.value() }
 func (f First[V]) String() string { return f.h.text() }
 
 func (f *First[V]) describe() (fn, typ string, err error) { return describeCell[V]("first") }
-func (f *First[V]) at(p unsafe.Pointer) accumulator       { return (*First[V])(p) }
 func (f *First[V]) append(dst []byte) []byte              { return f.h.append(dst, tagFirst) }
-func (f *First[V]) status() uintptr                       { return unsafe.Offsetof(f.h) + unsafe.Offsetof(f.h.bad) }
+func (f *First[V]) status() *status                       { return &f.h.bad }
 func (f *First[V]) failure() error                        { return f.h.err }
 func (f *First[V]) detach()                               { f.h.cell = bytes.Clone(f.h.cell) }
 func (f *First[V]) load(cells []byte) ([]byte, error)     { return f.h.load(cells, tagFirst) }
@@ -129,9 +127,8 @@ func (l Last[V]) Value() (v V, ok bool) { return l.h.value() }
 func (l Last[V]) String() string { return l.h.text() }
 
 func (l *Last[V]) describe() (fn, typ string, err error) { return describeCell[V]("last") }
-func (l *Last[V]) at(p unsafe.Pointer) accumulator       { return (*Last[V])(p) }
 func (l *Last[V]) append(dst []byte) []byte              { return l.h.append(dst, tagLast) }
-func (l *Last[V]) status() uintptr                       { return unsafe.Offsetof(l.h) + unsafe.Offsetof(l.h.bad) }
+func (l *Last[V]) status() *status                       { return &l.h.bad }
 func (l *Last[V]) failure() error                        { return l.h.err }
 func (l *Last[V]) detach()                               { l.h.cell = bytes.Clone(l.h.cell) }
 func (l *Last[V]) load(cells []byte) ([]byte, error)     { return l.h.load(cells, tagLast) }
@@ -203,11 +200,10 @@ func (c *Collect[V]) describe() (fn, typ string, err error) {
 	_, _, err = describeCell[V]("collect")
 	return "collect", "list", err
 }
-func (c *Collect[V]) at(p unsafe.Pointer) accumulator { return (*Collect[V])(p) }
 func (c *Collect[V]) append(dst []byte) []byte {
 	return append(binary.AppendUvarint(append(dst, byte(tagCollect)), uint64(c.n)), c.cells...)
 }
-func (c *Collect[V]) status() uintptr { return unsafe.Offsetof(c.bad) }
+func (c *Collect[V]) status() *status { return &c.bad }
 func (c *Collect[V]) failure() error  { return c.err }
 
 // detach has nothing to do: cells only grow, behind the length that the copy has.

@@ -6,9 +6,9 @@ import (
 	"math"
 	"math/big"
 	"math/bits"
-	"unsafe"
 
 	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/mem"
 	"github.com/tridentd/tridentd/internal/value"
 )
 
@@ -397,7 +397,7 @@ func decimalResult(v *big.Rat, root bool) (value.Value, error) {
 type momentsOf[N Number] struct{ m moments }
 
 func (o *momentsOf[N]) add(x N) {
-	v, err := kindOf[N]().value(unsafe.Pointer(&x))
+	v, err := valueOf(mem.TypeFor[N]().Scalar(&x))
 	if err != nil {
 		o.m.fail(err)
 		return
@@ -459,14 +459,11 @@ func (v Variance[N]) Value() (variance float64, ok bool) { return v.o.number(fal
 func (v Variance[N]) String() string { return v.o.text(false) }
 
 func (v *Variance[N]) describe() (fn, typ string, err error) { return v.o.describe("variance") }
-func (v *Variance[N]) at(p unsafe.Pointer) accumulator       { return (*Variance[N])(p) }
 func (v *Variance[N]) append(dst []byte) []byte              { return v.o.append(dst, false) }
-func (v *Variance[N]) status() uintptr {
-	return unsafe.Offsetof(v.o) + unsafe.Offsetof(v.o.m) + unsafe.Offsetof(v.o.m.fault) + unsafe.Offsetof(v.o.m.fault.bad)
-}
-func (v *Variance[N]) failure() error                    { return v.o.m.failure() }
-func (v *Variance[N]) detach()                           {}
-func (v *Variance[N]) load(cells []byte) ([]byte, error) { return v.o.load(cells, false) }
+func (v *Variance[N]) status() *status                       { return &v.o.m.bad }
+func (v *Variance[N]) failure() error                        { return v.o.m.failure() }
+func (v *Variance[N]) detach()                               {}
+func (v *Variance[N]) load(cells []byte) ([]byte, error)     { return v.o.load(cells, false) }
 
 // StdDev is the standard deviation of a sample: the root of what Variance gives.
 type StdDev[N Number] struct{ o momentsOf[N] }
@@ -481,11 +478,8 @@ func (s StdDev[N]) Value() (deviation float64, ok bool) { return s.o.number(true
 func (s StdDev[N]) String() string { return s.o.text(true) }
 
 func (s *StdDev[N]) describe() (fn, typ string, err error) { return s.o.describe("stddev") }
-func (s *StdDev[N]) at(p unsafe.Pointer) accumulator       { return (*StdDev[N])(p) }
 func (s *StdDev[N]) append(dst []byte) []byte              { return s.o.append(dst, true) }
-func (s *StdDev[N]) status() uintptr {
-	return unsafe.Offsetof(s.o) + unsafe.Offsetof(s.o.m) + unsafe.Offsetof(s.o.m.fault) + unsafe.Offsetof(s.o.m.fault.bad)
-}
-func (s *StdDev[N]) failure() error                    { return s.o.m.failure() }
-func (s *StdDev[N]) detach()                           {}
-func (s *StdDev[N]) load(cells []byte) ([]byte, error) { return s.o.load(cells, true) }
+func (s *StdDev[N]) status() *status                       { return &s.o.m.bad }
+func (s *StdDev[N]) failure() error                        { return s.o.m.failure() }
+func (s *StdDev[N]) detach()                               {}
+func (s *StdDev[N]) load(cells []byte) ([]byte, error)     { return s.o.load(cells, true) }
