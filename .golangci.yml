@@ -74,6 +74,11 @@ linters:
           deny:
             - {pkg: testing, desc: tests only}
             - {pkg: pgregory.net/rapid, desc: tests only}
+        unsafe:
+          list-mode: lax
+          files: ["!**/internal/mem/**"]
+          deny:
+            - {pkg: unsafe$, desc: package internal/mem has typed operations}
         replaced:
           list-mode: lax
           deny:

@@ -12,14 +12,14 @@ type rule struct {
 	clients []string // prefixes of other modules' import paths
 	// bare packages may import neither batch nor the helpers; all others may.
 	bare bool
-	// any lifts all limits: programs and what ties everything together.
+	// any lifts all limits but that on unsafe: programs and what ties everything together.
 	any bool
 }
 
 // helpers are packages without side effects that everyone but the bare may use.
 var helpers = []string{
 	"batch", "decimal", "doctor",
-	"internal/csvscan", "internal/enc", "internal/invariant", "internal/jsonscan", "internal/names", "internal/value",
+	"internal/csvscan", "internal/enc", "internal/invariant", "internal/jsonscan", "internal/mem", "internal/names", "internal/value",
 }
 
 // Modules that many packages use, and that are no client of anything.
@@ -59,6 +59,7 @@ var table = map[string]rule{
 	"internal/enc":       {},
 	"internal/invariant": {bare: true},
 	"internal/jsonscan":  {bare: true},
+	"internal/mem":       {ours: []string{"decimal"}, bare: true},
 	"internal/names":     {bare: true},
 	"internal/scratch":   {bare: true},
 	"internal/value":     {ours: []string{"state"}},
@@ -171,6 +172,9 @@ func lookup(name string) (rule, bool) {
 
 // forbidden tells what is wrong with an import, or nothing.
 func forbidden(r rule, name, path string) string {
+	if path == "unsafe" && name != "internal/mem" {
+		return name + " may not import unsafe: that is for internal/mem alone"
+	}
 	if r.any {
 		return ""
 	}
@@ -237,6 +241,9 @@ func TestForbiddenImports(t *testing.T) {
 		{"emitter/kafka", franz + "/pkg/kgo", false},
 		{"emitter/file", franz + "/pkg/kgo", true},
 		{"emitter/kafka", "github.com/twmb/franz-gopher", true},
+		{"internal/mem", "unsafe", false},
+		{"agg", "unsafe", true},
+		{"daemon", "unsafe", true},
 		{"examples/words", module + "/internal/exec", false},
 	} {
 		r, ok := lookup(c.name)
