@@ -150,7 +150,7 @@ func TestSessionIsAsSaid(t *testing.T) {
 				if slices.ContainsFunc(open, func(s *naive) bool { start, end := s.span(gap); return v.at < end && start < v.at+gap }) {
 					take(v.at, v.name)
 				} else {
-					late = append(late, string(v.name))
+					late = append(late, string([]byte{v.name}))
 				}
 			}
 			var still []*naive
