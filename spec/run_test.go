@@ -154,7 +154,16 @@ func (b *bench) stage(e *plan.Exchange, bt *batch.Batch, rows map[string][]byte,
 	task := e.Next()
 	for shard := range 4 {
 		entries := slices.Clone(shards.Shard(shard))
-		slices.SortStableFunc(entries, func(x, y plan.Delta) int { return bytes.Compare(d.Key(&x), d.Key(&y)) })
+		slices.SortFunc(entries, func(x, y plan.Delta) int { return bytes.Compare(shards.Key(&x), shards.Key(&y)) })
+		tc := &plan.TaskContext{Batch: bt, Shard: shard, OnBad: b.onBad(), Statics: b.statics, EventTime: txstate.NoTime}
+		for range b.plan.Exchanges {
+			d := new(plan.Deltas)
+			d.Reset(4)
+			tc.Out = append(tc.Out, d)
+		}
+		if err := task.Begin(tc); err != nil {
+			return nil, err
+		}
 		for i := range entries {
 			if err := task.Row(shards.Key(&entries[i]), shards.Value(&entries[i])); err != nil {
 				return nil, err
@@ -188,15 +197,7 @@ func mergeInto(into map[string][]byte, e *plan.Exchange, d *plan.Deltas) error {
 	d.Finish()
 	for shard := range 4 {
 		entries := slices.Clone(d.Shard(shard))
-		slices.SortFunc(entries, func(x, y plan.Delta) int {
-			if c := bytes.Compare(d.Key(&x), d.Key(&y)); c != 0 {
-				return c
-			}
-			if x.Before(&y) {
-				return -1
-			}
-			return 1
-		})
+		slices.SortStableFunc(entries, func(x, y plan.Delta) int { return bytes.Compare(d.Key(&x), d.Key(&y)) })
 		for i := range entries {
 			key, val := string(d.Key(&entries[i])), d.Value(&entries[i])
 			old, ok := into[key]
