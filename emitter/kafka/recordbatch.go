@@ -222,7 +222,7 @@ func varint(in []byte, pos int) (int64, int) {
 		b := in[pos]
 		pos++
 		u |= uint64(b&0x7f) << shift
-		if b < 0x80 {
+		if b < 0x80 && u>>shift == uint64(b) { // the last byte, and no bit of it lost
 			return int64(u>>1) ^ -int64(u&1), pos
 		}
 	}
