@@ -169,3 +169,9 @@ func (s Scalar) Time() time.Time { return *(*time.Time)(s.as(Time)) }
 
 // Decimal reads a Decimal.
 func (s Scalar) Decimal() decimal.Decimal { return *(*decimal.Decimal)(s.as(Decimal)) }
+
+// SetTime writes a Time; also one that is embedded under an unexported name, which reflection refuses.
+func (s Scalar) SetTime(t time.Time) { *(*time.Time)(s.as(Time)) = t }
+
+// SetDecimal is SetTime for a Decimal.
+func (s Scalar) SetDecimal(d decimal.Decimal) { *(*decimal.Decimal)(s.as(Decimal)) = d }

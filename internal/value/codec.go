@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/decimal"
 	"github.com/tridentd/tridentd/internal/mem"
 	"github.com/tridentd/tridentd/internal/names"
 	"github.com/tridentd/tridentd/state"
@@ -563,11 +562,11 @@ func (f *field) store(target reflect.Value, v Value) error {
 		}
 	case mem.Time:
 		if ok = v.kind == Time; ok {
-			*target.Addr().Interface().(*time.Time) = time.Unix(0, v.Nanos()).UTC()
+			mem.ScalarOf(target).SetTime(time.Unix(0, v.Nanos()).UTC())
 		}
 	case mem.Decimal:
 		if ok = v.kind == Decimal && !v.raw; ok {
-			*target.Addr().Interface().(*decimal.Decimal) = v.Decimal()
+			mem.ScalarOf(target).SetDecimal(v.Decimal())
 		}
 	case kindJSON:
 		if ok = v.IsJSON(); ok {

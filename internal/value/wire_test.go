@@ -179,3 +179,12 @@ func TestWireCutOff(t *testing.T) {
 		}
 	}
 }
+
+func TestWireOfATimeEmbeddedByAnAlias(t *testing.T) {
+	type stamp = time.Time
+	type event struct {
+		stamp
+		N int
+	}
+	same(t, event{time.Unix(7, 0).UTC(), 3})
+}
