@@ -33,6 +33,7 @@ func BenchmarkCommit(b *testing.B) {
 				sets[i] = setOf("s", o.Shards, ws...)
 			}
 			txid := batch.Txid(0)
+			b.ReportAllocs()
 			for b.Loop() {
 				txid++
 				mustCommit(b, db, commitOf(txid, sets[int(txid)%len(sets)]))

@@ -26,6 +26,9 @@ type Commit struct {
 	Keep bool
 }
 
+// entryBytes is about what a ledger entry takes, and again each range of it with its position.
+const entryBytes = 256
+
 // rowBytes is about what the sets take in a write.
 func (c *Commit) rowBytes() (n int64) {
 	for _, s := range c.Sets {
@@ -123,7 +126,10 @@ func (db *DB) buildWrite(commits []Commit, states map[string]*table, limit int64
 	e := &commits[len(commits)-1].Entry
 	var size int64
 	for i := range commits {
-		size += commits[i].rowBytes()
+		rows := commits[i].rowBytes()
+		if size += rows + entryBytes*int64(1+len(commits[i].Positions)); commits[i].Keep {
+			size += rows
+		}
 	}
 	// Left to itself, a batch of Pebble grows by doubling: up to four times its size in memory.
 	w := db.newWriter(e.Txid, int(min(size, limit)))
