@@ -6,6 +6,7 @@ import (
 	"runtime/debug"
 
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/exec"
 )
 
 // defaultMemoryLimit is what a run may keep in memory if its pipeline doesn't say, in bytes: GOMEMLIMIT, else half of what there is; 0 if
@@ -23,11 +24,10 @@ func defaultMemoryLimit() int64 {
 	}
 }
 
-// boundHeap tells Go's garbage collector of a run's limit, unless GOMEMLIMIT does. A quarter is left for what the store keeps outside
-// the heap: blocks of tables and memtables.
+// boundHeap tells Go's garbage collector of a run's limit, unless GOMEMLIMIT does.
 func boundHeap(limit int64) {
 	if limit > 0 && os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(limit - limit/4)
+		debug.SetMemoryLimit(exec.HeapLimit(limit))
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
+	osexec "os/exec"
 	"runtime/debug"
 	"strconv"
 	"strings"
@@ -23,9 +23,13 @@ import (
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/codec"
+	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/emitter/gen"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/exec"
 	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/sink"
+	"github.com/tridentd/tridentd/sink/sinktest"
 )
 
 // slowDisk lets all writes together have no more than rate bytes a second.
@@ -78,27 +82,48 @@ func (f *slowFile) WriteAt(p []byte, at int64) (int, error) {
 	return f.File.WriteAt(p, at)
 }
 
-const memoryVar = "TRIDENTD_TEST_MEMORY_LIMIT"
+// slowSink takes 20,000 records a second, and keeps nothing but their number.
+type slowSink struct {
+	upper
+	sink.Sink
+	records int64
+}
 
-// A source that is always ahead, rows that are all different, and a disk that takes a fraction of what comes: the process, with everything that it is, stays
+func (s *slowSink) Open(string, string, emitter.Env) (_ sink.Sink, err error) {
+	s.Sink, err = new(sinktest.Memory).Open()
+	return s, err
+}
+
+func (s *slowSink) Prepare(ctx context.Context, out *sink.Output) error {
+	time.Sleep(time.Duration(out.Count) * time.Second / 20_000)
+	s.records += out.Count
+	return s.Sink.Prepare(ctx, &sink.Output{Txid: out.Txid, Epoch: out.Epoch, Chain: out.Chain})
+}
+
+// slowVar tells the process whose memory is watched what is slow in it.
+const slowVar = "TRIDENTD_TEST_SLOW"
+
+// A source that is always ahead, rows that are all different, and a disk or a sink that takes a fraction of what comes: the process, with everything that it is, stays
 // within its limit, and every record is there in the end.
 func TestMemoryLimit(t *testing.T) {
-	if v := os.Getenv(memoryVar); v != "" {
-		limit, err := strconv.ParseInt(v, 10, 64)
-		if err != nil {
-			t.Fatal(err)
-		}
-		drainSlowly(t, limit)
+	const limit = 160 << 20
+	if slow := os.Getenv(slowVar); slow != "" {
+		drainSlowly(t, limit, slow)
 		return
 	}
 	t.Parallel()
-	const limit = 160 << 20
+	for _, slow := range []string{"disk", "sink"} {
+		t.Run(slow, func(t *testing.T) { staysWithin(t, limit, slow) })
+	}
+}
+
+func staysWithin(t *testing.T, limit int64, slow string) {
 	exe, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.Command(exe, "-test.run=^TestMemoryLimit$", "-test.v", "-test.count=1")
-	cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%d", memoryVar, limit))
+	cmd := osexec.Command(exe, "-test.run=^TestMemoryLimit$", "-test.v", "-test.count=1")
+	cmd.Env = append(os.Environ(), slowVar+"="+slow)
 	out, err := cmd.CombinedOutput()
 	if err != nil || !bytes.Contains(out, []byte("--- PASS: TestMemoryLimit")) {
 		t.Fatalf("%v\n%s", err, out)
@@ -113,12 +138,12 @@ func TestMemoryLimit(t *testing.T) {
 	}
 	t.Logf("at most %d MiB", peak>>20)
 	if peak > limit {
-		t.Errorf("the process had %d MiB, its limit is %d", peak>>20, int64(limit)>>20)
+		t.Errorf("the process had %d MiB, its limit is %d", peak>>20, limit>>20)
 	}
 }
 
-func drainSlowly(t *testing.T, limit int64) {
-	debug.SetMemoryLimit(limit - limit/4) // as the command run does
+func drainSlowly(t *testing.T, limit int64, slow string) {
+	debug.SetMemoryLimit(exec.HeapLimit(limit)) // as the command run does
 	const size, count = 512, 120_000
 	p := engine.New("slow", engine.WithMemoryLimit(limit))
 	in := engine.From(p, "in", gen.New(gen.Config{MaxBytes: size, Count: count, Partitions: 2, Make: func(rng *batch.Rand, partition int32, offset int64, rec *batch.Record) {
@@ -127,7 +152,12 @@ func drainSlowly(t *testing.T, limit int64) {
 			rec.Value = append(rec.Value, byte(' '+rng.IntN(64)))
 		}
 	}}), codec.String())
-	engine.Aggregate(engine.GroupBy(in, func(s string) string { return s[:32] }, "id"), "rows", agg.LastOf("row", func(s string) string { return s }))
+	var out slowSink
+	if slow == "sink" {
+		engine.To[string](in, "out", &out)
+	} else {
+		engine.Aggregate(engine.GroupBy(in, func(s string) string { return s[:32] }, "id"), "rows", agg.LastOf("row", func(s string) string { return s }))
+	}
 	engine.Aggregate(engine.GroupBy(in, func(string) string { return "all" }, "what"), "counts", agg.Count[string]("n"))
 	o := engine.Options{DataDir: t.TempDir(), UntilCaughtUp: true}
 	h, err := engine.Start(context.Background(), p, engine.StoreOn(o, &slowDisk{FS: vfs.Default, rate: 80 << 20}))
@@ -149,8 +179,8 @@ func drainSlowly(t *testing.T, limit int64) {
 	if err := errors.Join(err, snap.Close(), db.Close()); err != nil {
 		t.Fatal(err)
 	}
-	if all["all"] != count {
-		t.Errorf("%d records are counted, want %d", all["all"], count)
+	if all["all"] != count || slow == "sink" && out.records != count {
+		t.Errorf("%d records are counted and %d sent, want %d", all["all"], out.records, count)
 	}
 	status, err := os.ReadFile("/proc/self/status")
 	if err != nil {

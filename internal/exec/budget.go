@@ -33,9 +33,16 @@ func NewBudget(limit, cache, inFlight int64) Budget {
 	b.InFlight = min(b.InFlight, limit/16)
 	b.MemTable = min(b.MemTable, limit/16/pebblestate.MemTables)
 	b.Fetched = limit / 16
-	b.live = limit / 2
+	b.live = HeapLimit(limit) / 3 * 2
 	return b
 }
+
+// programBytes is about how much of the executable is resident.
+const programBytes = 32 << 20
+
+// HeapLimit is Go's share of a memory limit. Beside it lie the program itself, and a quarter for what the store keeps outside the heap:
+// blocks of tables and memtables.
+func HeapLimit(limit int64) int64 { return max(limit-limit/4-programBytes, limit/2) }
 
 // Bound has an executor keep to its share.
 func (b Budget) Bound(c *Config) {
