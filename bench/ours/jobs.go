@@ -135,7 +135,12 @@ func (f *flags) dump(ctx context.Context, p *engine.Pipeline) error {
 	if err != nil {
 		return err
 	}
-	totals := map[string]workload.Total{}
+	w := bufio.NewWriter(out)
+	write := func(key string, t workload.Total) {
+		_, _ = w.Write(workload.AppendLine(w.AvailableBuffer(), key, t)) // an error shows at Flush
+	}
+	windowed := jobs[f.job].key > 0
+	totals := map[string]workload.Total{} // over the windows
 	for row, err := range snap.Scan(ctx, stateName, nil, nil) {
 		if err != nil {
 			return err
@@ -153,15 +158,14 @@ func (f *flags) dump(ctx context.Context, p *engine.Pipeline) error {
 		if len(vs) > 1 {
 			t.Sum += vs[1].Int()
 		}
-		totals[key] = t
-	}
-	w := bufio.NewWriter(out)
-	var line []byte
-	for k, t := range totals { // order: whoever compares them doesn't mind
-		line = workload.AppendLine(line[:0], k, t)
-		if _, err := w.Write(line); err != nil {
-			return err
+		if windowed {
+			totals[key] = t
+		} else {
+			write(key, t)
 		}
+	}
+	for key, t := range totals { // order: whoever compares them doesn't mind
+		write(key, t)
 	}
 	if err := w.Flush(); err != nil {
 		return err

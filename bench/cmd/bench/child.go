@@ -79,6 +79,15 @@ func (c *child) stop() error {
 	return c.wait()
 }
 
+// kill ends it without a warning.
+func (c *child) kill() error {
+	if err := c.cmd.Process.Kill(); err != nil {
+		return err
+	}
+	_ = c.wait() // which tells that it was killed
+	return nil
+}
+
 // wait waits for its end.
 func (c *child) wait() error {
 	for line := range c.lines {

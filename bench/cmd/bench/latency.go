@@ -16,8 +16,14 @@ import (
 	"github.com/tridentd/tridentd/bench/workload"
 )
 
-// latencyRate is how many records are sent in a second.
-const latencyRate = 1000
+const (
+	// latencyRate is how many records are sent in a second.
+	latencyRate = 1000
+	// warmSeconds go before those that count. A broker whose code isn't compiled yet is slow, which would flatter the ratios to it.
+	warmSeconds = 45
+	// smallLedger is a bound that a long run meets within minutes.
+	smallLedger = "ledger: {retention: {size: 32MiB}}"
+)
 
 // sending is one record's way: when it was sent, and when the broker had it.
 type sending struct {
@@ -45,13 +51,14 @@ func latency(ctx context.Context, b *bench) (err error) {
 		return err
 	}
 	commits, data := filepath.Join(dir, "commits.txt"), filepath.Join(dir, "data")
-	n := latencyRate * b.seconds
+	warm := latencyRate * min(warmSeconds, 2*b.seconds)
+	n := warm + latencyRate*b.seconds
 	before, err := b.usage(os.Getpid()) // which is the generator
 	if err != nil {
 		return err
 	}
 	us, err := b.start(ctx, filepath.Join(dir, "ours.log"),
-		b.profiled("latency", b.bin("ours"), "-brokers", b.kafka.address, "-topic", topic, "-dir", data, "-live", "-n", fmt.Sprint(n), "-commits", commits)...)
+		b.profiled("latency", b.bin("ours"), "-brokers", b.kafka.address, "-topic", topic, "-dir", data, "-live", "-n", fmt.Sprint(n), "-commits", commits, "-more", smallLedger)...)
 	if err != nil {
 		return err
 	}
@@ -97,10 +104,6 @@ func latency(ctx context.Context, b *bench) (err error) {
 	}
 	after.own += own
 	disturbed := others(before, after) > quietShare
-	warm := latencyRate // the first second
-	if len(produced) <= warm {
-		warm = 0
-	}
 	p, c := produced[warm:], committed[warm:]
 	for _, q := range []float64{0.5, 0.9, 0.99, 0.999, 1} {
 		name := fmt.Sprintf("p%g", 100*q)
@@ -108,8 +111,10 @@ func latency(ctx context.Context, b *bench) (err error) {
 		b.figure("latency", "produce to committed and synced, "+name, quantile(c, q), "ms")
 	}
 	if minute := 60 * latencyRate; len(c) >= 2*minute {
-		b.figure("latency", "p99 in the first minute", quantile(c[:minute], 0.99), "ms")
-		b.figure("latency", "p99 in the last minute", quantile(c[len(c)-minute:], 0.99), "ms")
+		for _, q := range []float64{0.5, 0.99} {
+			b.figure("latency", fmt.Sprintf("p%g in the first minute", 100*q), quantile(c[:minute], q), "ms")
+			b.figure("latency", fmt.Sprintf("p%g in the last minute", 100*q), quantile(c[len(c)-minute:], q), "ms")
+		}
 	}
 	b.figure("latency", "data directory in the end", float64(disk)/(1<<20), "MB")
 	b.atMost("latency, p50", quantile(c, 0.5), 2, "ms", disturbed)

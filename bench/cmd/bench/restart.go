@@ -10,7 +10,8 @@ import (
 )
 
 // restart fills a state with many keys, then starts on it again and again, with a few new records waiting, and takes the time from the
-// process' start to its first commit.
+// process' start to its first commit. The process that fills is killed at its last commit, when its log is as long as it gets; the
+// others end in order.
 func restart(ctx context.Context, b *bench) (err error) {
 	b.say("\nrestart with %d keys", b.keys)
 	topic, remove, err := b.liveTopic(ctx, "restart", 4)
@@ -28,14 +29,14 @@ func restart(ctx context.Context, b *bench) (err error) {
 		return err
 	}
 	ours := []string{b.bin("ours"), "-brokers", b.kafka.address, "-topic", topic, "-dir", filepath.Join(dir, "data")}
-	fill, err := b.start(ctx, filepath.Join(dir, "fill.log"), append(ours, "-n", fmt.Sprint(b.keys))...)
+	fill, err := b.start(ctx, filepath.Join(dir, "fill.log"), append(ours, "-live", "-n", fmt.Sprint(b.keys))...)
 	if err != nil {
 		return err
 	}
 	if _, err := fill.until(ctx, runLimit, "RESULT"); err != nil {
 		return errors.Join(err, fill.stop())
 	}
-	if err := fill.wait(); err != nil {
+	if err := fill.kill(); err != nil {
 		return err
 	}
 	disk, err := size(filepath.Join(dir, "data"))
@@ -44,7 +45,7 @@ func restart(ctx context.Context, b *bench) (err error) {
 	}
 	var took []float64
 	disturbed := false
-	for range b.rounds {
+	for range 1 + b.rounds {
 		more := exec.CommandContext(ctx, b.bin("load"), append(load, "1000")...)
 		if out, err := more.CombinedOutput(); err != nil {
 			return fmt.Errorf("adding records: %w\n%s", err, out)
@@ -76,6 +77,7 @@ func restart(ctx context.Context, b *bench) (err error) {
 		disturbed = disturbed || others(before, after) > quietShare
 	}
 	b.figure("restart", "data directory", float64(disk)/(1<<20), "MB")
-	b.atMost(fmt.Sprintf("restart with %d keys, to the first commit", b.keys), median(took), 1, "s", disturbed)
+	b.atMost(fmt.Sprintf("restart with %d keys, to the first commit", b.keys), median(took[1:]), 1, "s", disturbed)
+	b.atMost("restart behind a kill in a backlog", took[0], 1, "s", disturbed)
 	return nil
 }
