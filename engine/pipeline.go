@@ -90,7 +90,7 @@ func OnBadRecord(policy Policy) PipelineOption {
 type Batching struct {
 	MaxRecords int64         // per source partition and batch; default adaptive, at most 200,000
 	MaxBytes   int64         // raw bytes of everything that is in flight; default 64 MiB
-	MaxPending int           // batches in flight; default 4
+	MaxPending int           // batches in flight, down to two where their changes outweigh MaxBytes; default 4
 	Interval   time.Duration // the least time between two beginnings; default 0: data starts a batch at once
 	Timeout    time.Duration // of one attempt; default none
 	RetryMin   time.Duration // first back-off after a transient failure; default 100 ms

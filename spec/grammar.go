@@ -47,7 +47,7 @@ func onBadRecord(doc string) *field {
 func batchField() *field {
 	return &field{name: "batch", kind: kindObject, doc: "How records are cut into batches. None of it changes what a batch of given ranges computes.", fields: []*field{
 		{name: "max_records", kind: kindInt, min: 1, def: "adaptive, at most 200,000", doc: "The most records of one source partition in one batch."},
-		{name: "max_bytes", kind: kindSize, min: 1, def: "64MiB", doc: "The most raw bytes of keys, values and headers in all batches in flight."},
+		{name: "max_bytes", kind: kindSize, min: 1, def: "64MiB", doc: "The most raw bytes of keys, values and headers in all batches in flight. Where their changes would take more than that, fewer are in flight, down to two."},
 		{name: "max_pending", kind: kindInt, min: 1, def: "4", doc: "How many batches may be in flight."},
 		{name: "interval", kind: kindDuration, def: "0s", doc: "The least time between the beginnings of two batches."},
 		{name: "timeout", kind: kindDuration, def: "none", doc: "How long an attempt may take before it counts as a transient failure."},

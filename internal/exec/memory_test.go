@@ -1,6 +1,7 @@
 package exec_test
 
 import (
+	"slices"
 	"sync/atomic"
 	"testing"
 
@@ -40,5 +41,38 @@ func TestShortOfMemory(t *testing.T) {
 	}
 	if len(o.entries) < 12 || most.Load() != 1 {
 		t.Errorf("%d batches, at most %d in flight", len(o.entries), most.Load())
+	}
+}
+
+// Batches whose changes outweigh what may be in flight go two at a time, light ones as many as are asked for.
+func TestLargeChangesBoundWhatIsInFlight(t *testing.T) {
+	for maxBytes, want := range map[int64]int{1: 2, 1 << 30: 4} {
+		w := newWorld(t)
+		w.batch.MaxBytes = maxBytes
+		w.fill(200)
+		p, err := w.start(vfs.NewMem())
+		if err != nil {
+			t.Fatal(err)
+		}
+		var planned []*batch.Batch
+		for txid := range batch.Txid(4) {
+			b := &batch.Batch{Txid: txid + 1, Attempt: batch.Attempt{Epoch: p.Epoch(), N: 1}, Time: w.now()}
+			ok, err := p.Plan(t.Context(), b, false)
+			if ok {
+				planned = append(planned, b)
+				err = p.Process(t.Context(), b)
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		if len(planned) != want {
+			t.Errorf("with %d bytes %d batches are in flight, want %d", maxBytes, len(planned), want)
+		}
+		slices.Reverse(planned)
+		p.Abort(planned)
+		if err := p.finish(); err != nil {
+			t.Fatal(err)
+		}
 	}
 }

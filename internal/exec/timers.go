@@ -190,7 +190,7 @@ func (w *shardWorker) operate(ctx context.Context, shard int, due [][]byte, tc *
 	}
 	for i := 0; i < w.sorted.len() || len(due) > 0; {
 		w.deltas = w.deltas[:0]
-		order := 1 // of the first due key to that of ref i
+		order := 1 // of the first due key to that of delta i
 		if i == w.sorted.len() {
 			order = -1
 		} else if len(due) > 0 {
