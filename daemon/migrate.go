@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/cespare/xxhash/v2"
 	"github.com/spf13/cobra"
 
 	"github.com/tridentd/tridentd/batch"
@@ -279,7 +278,7 @@ func (a *app) migrateCopy(ctx context.Context, t *target, db *pebblestate.DB, di
 	}
 	now := time.Now()
 	m := exec.Migration{
-		Plan: exec.PlanFor(xxhash.Sum64String(pl.Text), exec.DefinitionOf(pl)), Did: did, Schemas: r.Schemas, Retimed: r.Retimed,
+		Plan: exec.PlanFor(pl.Sum(), exec.DefinitionOf(pl)), Did: did, Schemas: r.Schemas, Retimed: r.Retimed,
 		Rename: map[string]string{}, Sources: map[string]string{}, Build: engine.Build(), Now: now,
 	}
 	for _, s := range r.Steps {

@@ -10,9 +10,9 @@ import (
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/keytable"
+	"github.com/tridentd/tridentd/internal/mem"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/value"
-	"github.com/tridentd/tridentd/internal/vec"
 	"github.com/tridentd/tridentd/internal/windowop"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -181,7 +181,7 @@ func (c *combine[K, T]) put(rc *rec, start int64, v T) bool {
 	var known bool
 	text, byText := any(&k.key).(*string)
 	if byText = byText && c.g.windows == nil; byText {
-		slot = c.texts.Number(vec.Raw(*text)) // every string can be encoded, so numbers and slots keep in step
+		slot = c.texts.Number(mem.Bytes(*text)) // every string can be encoded, so numbers and slots keep in step
 		known = int(slot) < len(c.ends)
 	} else {
 		slot, known = c.slots[k]

@@ -8,8 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/cespare/xxhash/v2"
-
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/exec"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -54,6 +52,6 @@ func ImportInto(ctx context.Context, p *Pipeline, db *pebblestate.DB, in Import)
 	states := slices.Clone(in.States)
 	slices.SortFunc(states, func(a, b ImportedState) int { return strings.Compare(a.Schema.Name, b.Schema.Name) })
 	return exec.Reset(ctx, db, in.Moves, exec.ResetOptions{
-		Build: Build(), PlanSum: xxhash.Sum64String(pl.Text), Now: time.Now(), Imported: in.From, States: states,
+		Build: Build(), PlanSum: pl.Sum(), Now: time.Now(), Imported: in.From, States: states,
 	})
 }

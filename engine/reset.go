@@ -5,8 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/cespare/xxhash/v2"
-
 	"github.com/tridentd/tridentd/internal/exec"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
@@ -23,7 +21,7 @@ func Reset(ctx context.Context, p *Pipeline, db *pebblestate.DB, moves []Move) (
 	if err != nil {
 		return txstate.Entry{}, err
 	}
-	return exec.Reset(ctx, db, moves, exec.ResetOptions{Build: Build(), PlanSum: xxhash.Sum64String(pl.Text), Now: time.Now()})
+	return exec.Reset(ctx, db, moves, exec.ResetOptions{Build: Build(), PlanSum: pl.Sum(), Now: time.Now()})
 }
 
 // Abandon drops the batches of a pipeline at rest that were recorded and have not committed, such as one that a target refuses: the next
@@ -34,6 +32,6 @@ func Abandon(ctx context.Context, p *Pipeline, db *pebblestate.DB) error {
 	if err != nil {
 		return err
 	}
-	x := exec.New(exec.Config{Plan: pl, DB: db, Shards: db.Shards(), Build: Build(), PlanSum: xxhash.Sum64String(pl.Text), Now: time.Now, Deliver: true})
+	x := exec.New(exec.Config{Plan: pl, DB: db, Shards: db.Shards(), Build: Build(), PlanSum: pl.Sum(), Now: time.Now, Deliver: true})
 	return errors.Join(x.Abandon(ctx), x.Close(ctx))
 }

@@ -568,7 +568,7 @@ func (h *Handle) openSources(ctx context.Context, lease txstate.Lease) (*exec.Ex
 		}
 		cfg := exec.Config{
 			Plan: h.plan, DB: db, Shards: db.Shards(), Logger: h.log, Procs: h.o.Procs,
-			Build: Build(), PlanSum: xxhash.Sum64String(h.plan.Text), Now: time.Now,
+			Build: Build(), PlanSum: h.plan.Sum(), Now: time.Now,
 			Mirrors: h.mirrors, OnCommit: h.committed, Reopened: h.reopen,
 			Check: h.o.CheckDeterminism, OnChecked: h.checked, OnPutOff: h.putOff,
 			Deliver: true, Fresh: h.o.Fresh, Refill: h.o.Refill,

@@ -9,8 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/cespare/xxhash/v2"
-
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/exec"
@@ -105,7 +103,7 @@ func (r *run) causes(ctx context.Context, d *exec.Difference) []string {
 		all = append(all, fmt.Sprintf("something before txid %d differs: from txid %d on", r.o.From, r.before.Txid))
 	}
 	e := r.entry(ctx, d.Txid)
-	if e != nil && e.Plan != xxhash.Sum64String(r.plan.Text) {
+	if e != nil && e.Plan != r.plan.Sum() {
 		all = append(all, "the pipeline's definition has changed since")
 	}
 	if now := engine.Build(); e != nil && e.Build != now {

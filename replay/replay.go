@@ -12,7 +12,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/cespare/xxhash/v2"
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
@@ -125,7 +124,7 @@ func newRun(p *engine.Pipeline, o Options) (*run, error) {
 		o.Logger = hclog.NewNullLogger()
 	}
 	own := *pl // the pipeline's may be shared
-	return &run{o: o, plan: &own, memory: exec.NewBudget(cmp.Or(pl.Memory, o.MemoryLimit), 0, pl.Batch.MaxBytes), sum: xxhash.Sum64String(own.Text), same: map[uint64]bool{}}, nil
+	return &run{o: o, plan: &own, memory: exec.NewBudget(cmp.Or(pl.Memory, o.MemoryLimit), 0, pl.Batch.MaxBytes), sum: own.Sum(), same: map[uint64]bool{}}, nil
 }
 
 // run is one replay.

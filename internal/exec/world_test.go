@@ -14,7 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cespare/xxhash/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/go-hclog"
 	"go.uber.org/goleak"
@@ -241,7 +240,7 @@ func (w *world) accept(fs vfs.FS) {
 		w.t.Fatal(err)
 	}
 	pl := w.pipeline()
-	err = db.SetPlan(context.Background(), exec.PlanFor(xxhash.Sum64String(pl.Text), exec.DefinitionOf(pl)))
+	err = db.SetPlan(context.Background(), exec.PlanFor(pl.Sum(), exec.DefinitionOf(pl)))
 	if err := errors.Join(err, db.Close()); err != nil {
 		w.t.Fatal(err)
 	}
@@ -277,7 +276,7 @@ func (w *world) start(fs vfs.FS) (*process, error) {
 	p := &process{w: w, fs: fs, db: db}
 	pl := w.pipeline()
 	p.Executor = exec.New(exec.Config{
-		Plan: pl, DB: db, Shards: db.Shards(), Procs: w.procs, PlanSum: xxhash.Sum64String(pl.Text), Build: w.buildID, Logger: logger,
+		Plan: pl, DB: db, Shards: db.Shards(), Procs: w.procs, PlanSum: pl.Sum(), Build: w.buildID, Logger: logger,
 		Now:      func() time.Time { return clock0 },
 		OnCommit: p.committed, Reopened: p.reopened, Pressed: w.pressed, OnPutOff: w.putOff,
 	})
@@ -446,7 +445,7 @@ func (w *world) driven(fs vfs.FS, set func(c *exec.Config), f func(ctx context.C
 	}
 	pl := w.pipeline()
 	c := exec.Config{
-		Plan: pl, DB: db, Shards: db.Shards(), Procs: w.procs, PlanSum: xxhash.Sum64String(pl.Text), Build: "test",
+		Plan: pl, DB: db, Shards: db.Shards(), Procs: w.procs, PlanSum: pl.Sum(), Build: "test",
 		Now: func() time.Time { return clock0 },
 	}
 	if set != nil {

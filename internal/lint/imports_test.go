@@ -19,7 +19,7 @@ type rule struct {
 // helpers are packages without side effects that everyone but the bare may use.
 var helpers = []string{
 	"batch", "decimal", "doctor",
-	"internal/csvscan", "internal/enc", "internal/invariant", "internal/jsonscan", "internal/mem", "internal/names", "internal/value",
+	"internal/csvscan", "internal/enc", "internal/invariant", "internal/jsonscan", "internal/keytable", "internal/mem", "internal/names", "internal/value",
 }
 
 // Modules that many packages use, and that are no client of anything.
@@ -59,6 +59,7 @@ var table = map[string]rule{
 	"internal/enc":       {},
 	"internal/invariant": {bare: true},
 	"internal/jsonscan":  {bare: true},
+	"internal/keytable":  {bare: true},
 	"internal/mem":       {ours: []string{"decimal"}, bare: true},
 	"internal/names":     {bare: true},
 	"internal/scratch":   {bare: true},
@@ -103,7 +104,7 @@ var table = map[string]rule{
 	"pebblestate":               {ours: []string{"state", "txstate", "agg"}, clients: []string{hclog, xxhash, lz, pebble, "github.com/cockroachdb/errors", "github.com/hashicorp/golang-lru/v2"}},
 
 	// The engine.
-	"internal/plan":     {ours: []string{"emitter", "txstate", "state", "sink", "sink/deadletter", "agg"}},
+	"internal/plan":     {ours: []string{"emitter", "txstate", "state", "sink", "sink/deadletter", "agg"}, clients: []string{xxhash}},
 	"internal/exec":     {ours: []string{"internal/plan", "internal/change", "internal/query", "emitter", "state", "sink", "sink/deadletter", "agg", "codec", "txstate", "pebblestate"}, clients: []string{hclog, xxhash, xsync}},
 	"internal/change":   {ours: []string{"internal/plan", "state"}},
 	"internal/windowop": {ours: []string{"internal/plan", "state", "txstate"}},

@@ -14,6 +14,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/cespare/xxhash/v2"
+
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter"
@@ -71,6 +73,9 @@ type Plan struct {
 	Keeper  *Keeper
 	Journal *Journal // nil: the store lies in the data directory alone
 }
+
+// Sum is the hash of Text, by which the store and the ledger know the plan.
+func (p *Plan) Sum() uint64 { return xxhash.Sum64String(p.Text) }
 
 // Keeper is a server outside that is told what the master does, and may say who is the master: ZooKeeper. It is no part
 // of Plan.Text, as no result depends on it.

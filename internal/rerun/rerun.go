@@ -13,7 +13,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/cespare/xxhash/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/tridentd/tridentd/batch"
@@ -59,7 +58,7 @@ func (in *Input) Run(ctx context.Context, pl *plan.Plan, db *pebblestate.DB, c C
 		return err
 	}
 	cfg := exec.Config{
-		Plan: pl, DB: db, Shards: db.Shards(), Procs: c.Procs, PlanSum: xxhash.Sum64String(pl.Text), Build: "rerun",
+		Plan: pl, DB: db, Shards: db.Shards(), Procs: c.Procs, PlanSum: pl.Sum(), Build: "rerun",
 		// What only informs must not differ between two runs either.
 		Now:      func() time.Time { return Clock },
 		OnCommit: c.OnCommit,

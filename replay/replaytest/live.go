@@ -112,7 +112,7 @@ func (l Live) record(ctx context.Context, pl *plan.Plan, check bool) (_ *recordi
 	defer func() { err = errors.Join(err, db.Close()) }()
 	rec := &recording{plan: pl, in: &rerun.Input{Sources: map[string]*rerun.Source{}}}
 	cfg := exec.Config{
-		Plan: pl, DB: db, Shards: db.Shards(), PlanSum: xxhash.Sum64String(pl.Text), Build: "replaytest", Now: func() time.Time { return rerun.Clock },
+		Plan: pl, DB: db, Shards: db.Shards(), PlanSum: pl.Sum(), Build: "replaytest", Now: func() time.Time { return rerun.Clock },
 		Sources: rec.tee,
 	}
 	if check {
