@@ -71,8 +71,17 @@ func latency(ctx context.Context, b *bench) (err error) {
 	if _, err := us.until(ctx, startLimit, "READY"); err != nil {
 		return err
 	}
+	// The broker acknowledges without a sync, so what the disk takes is told beside it.
+	var syncs []float64
+	sent, probed := make(chan struct{}), make(chan error, 1)
+	go func() {
+		var err error
+		syncs, err = probeDisk(sent, filepath.Join(dir, "probe"))
+		probed <- err
+	}()
 	all, err := b.produceEvenly(ctx, topic, n, partitions)
-	if err != nil {
+	close(sent)
+	if err := errors.Join(err, <-probed); err != nil {
 		return err
 	}
 	if _, err := us.until(ctx, extraLimit, "RESULT"); err != nil {
@@ -105,9 +114,11 @@ func latency(ctx context.Context, b *bench) (err error) {
 	after.own += own
 	disturbed := others(before, after) > quietShare
 	p, c := produced[warm:], committed[warm:]
+	syncs = syncs[len(syncs)*warm/n:]
 	for _, q := range []float64{0.5, 0.9, 0.99, 0.999, 1} {
 		name := fmt.Sprintf("p%g", 100*q)
 		b.figure("latency", "produce to acknowledged, "+name, quantile(p, q), "ms")
+		b.figure("latency", "a bare write and sync, "+name, quantile(syncs, q), "ms")
 		b.figure("latency", "produce to committed and synced, "+name, quantile(c, q), "ms")
 	}
 	if minute := 60 * latencyRate; len(c) >= 2*minute {

@@ -17,6 +17,8 @@ type scenario struct {
 }
 
 var scenarios = []scenario{
+	// First: the others leave gigabytes that are written back or removed later, which holds up syncs.
+	{"latency", "from produce to committed and synced, at 1,000 records a second", latency},
 	{"drain", "count and sum by user over what waits: the hand-written loop, ours in YAML and in Go", drain},
 	{"peers", "the same beside Kafka Streams, Storm Trident and Flink, which Maven fetches", peers},
 	{"keys", "the same with many distinct keys in equal shares", manyKeys},
@@ -26,7 +28,6 @@ var scenarios = []scenario{
 	{"outside", "what a sink to Kafka, a state in PostgreSQL and a ledger there cost", outside},
 	{"replay", "what has been committed, run again and compared", replays},
 	{"live", "whether generator, broker and tridentd keep up with a rate on the same cores", live},
-	{"latency", "from produce to committed and synced, at 1,000 records a second", latency},
 	{"restart", "from a start with many keys to its first commit", restart},
 }
 
