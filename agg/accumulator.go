@@ -282,7 +282,8 @@ func (s Sum[N]) Value() (sum N, ok bool) { return convert[N](s.s.result(false)) 
 func (s Sum[N]) String() string { return s.s.result(false).String() }
 
 func (s *Sum[N]) describe() (fn, typ string, err error) { return "sum", numberType(kindOf[N]()), nil }
-func (s *Sum[N]) append(dst []byte) []byte              { return s.s.append(dst, kindOf[N](), false) }
+
+func (s *Sum[N]) append(dst []byte) []byte { return s.s.append(dst, kindOf[N](), false) }
 
 func (s *Sum[N]) status() *status                   { return &s.s.bad }
 func (s *Sum[N]) failure() error                    { return s.s.bad.err() }

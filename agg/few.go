@@ -319,6 +319,7 @@ func (l LastN[V]) String() string {
 func (l *LastN[V]) describe() (fn, typ string, err error) {
 	return describeList[V]("last_n", l.f.f.limit)
 }
+
 func (l *LastN[V]) append(dst []byte) []byte {
 	l.f.f.last = true
 	return l.f.f.Append(dst)

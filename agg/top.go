@@ -271,6 +271,7 @@ func (t *TopBy[V, W]) describe() (fn, typ string, err error) {
 	}
 	return describeList[V]("top", t.t.limit)
 }
+
 func (t *TopBy[V, W]) append(dst []byte) []byte {
 	t.t.weighted = true
 	return t.t.Append(dst)

@@ -200,6 +200,7 @@ func (c *Collect[V]) describe() (fn, typ string, err error) {
 	_, _, err = describeCell[V]("collect")
 	return "collect", "list", err
 }
+
 func (c *Collect[V]) append(dst []byte) []byte {
 	return append(binary.AppendUvarint(append(dst, byte(tagCollect)), uint64(c.n)), c.cells...)
 }

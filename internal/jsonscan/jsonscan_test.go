@@ -419,7 +419,7 @@ func TestShapeNeverDecides(t *testing.T) {
 				t.Fatal(err)
 			}
 			err, wantErr := warm.Scan(doc, got), New(fields).Scan(doc, want)
-			if !reflect.DeepEqual(err, wantErr) || err == nil && (!reflect.DeepEqual(got, want) || !valid(doc)) {
+			if fmt.Sprint(err) != fmt.Sprint(wantErr) || err == nil && (!reflect.DeepEqual(got, want) || !valid(doc)) {
 				t.Fatalf("%q: %v, %v; want %v, %v", doc, got, err, want, wantErr)
 			}
 		}

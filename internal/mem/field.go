@@ -73,7 +73,7 @@ type Part[T, I any] struct {
 // PartOf returns the part at index, a path as of FieldOf. It panics unless a pointer to the field implements I.
 func PartOf[T, I any](index []int) Part[T, I] {
 	t, at := follow[T](index)
-	proto, ok := reflect.Zero(reflect.PointerTo(t)).Interface().(I)
+	proto, ok := reflect.TypeAssert[I](reflect.Zero(reflect.PointerTo(t)))
 	if i := reflect.TypeFor[I](); !ok || i.Kind() != reflect.Interface {
 		panic(fmt.Sprintf("mem: %s is no interface of *%s", i, t))
 	}
