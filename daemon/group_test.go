@@ -50,6 +50,7 @@ func newGroupWorld(t *testing.T, brokers []string, partitions int32, settings st
 		if _, err := w.adm.CreateTopic(t.Context(), n, 1, nil, topic); err != nil {
 			t.Fatal(err)
 		}
+		testenv.AwaitTopic(t, w.cl, topic)
 	}
 	t.Cleanup(func() { w.adm.DeleteTopics(context.Background(), w.topic, w.topic+"-other") }) //nolint:errcheck // a shared broker is only kept tidy
 	text := fmt.Sprintf(`pipeline: %s

@@ -16,6 +16,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/emitter/emittertest"
+	"github.com/tridentd/tridentd/internal/testenv"
 )
 
 // patience bounds every wait of the tests.
@@ -72,6 +73,7 @@ func (c *cluster) create(topic string, partitions int32, configs map[string]stri
 	if err != nil {
 		c.t.Fatalf("create topic %s: %v", topic, err)
 	}
+	testenv.AwaitTopic(c.t, c.cl, topic)
 }
 
 func (c *cluster) remove(topic string) {
