@@ -50,7 +50,10 @@ func TestBench(t *testing.T) {
 	for _, f := range r.Figures {
 		figures[f.Scenario+": "+f.Name] = f.Value
 	}
-	for _, name := range []string{"live: sent", "latency: produce to acknowledged, p50", "latency: produce to committed and synced, p99", "restart: data directory"} {
+	for _, name := range []string{
+		"live: sent", "restart: data directory",
+		"latency: produce to acknowledged, p50", "latency: produce to synced by a bare consumer, p99", "latency: produce to committed and synced, p99",
+	} {
 		if figures[name] <= 0 {
 			t.Errorf("%s is %v", name, figures[name])
 		}

@@ -21,6 +21,8 @@ const (
 	latencyRate = 1000
 	// warmSeconds go before those that count. A broker whose code isn't compiled yet is slow, which would flatter the ratios to it.
 	warmSeconds = 45
+	// floorSeconds bound the bare consumer's run: it has nothing that could age.
+	floorSeconds = 300
 	// smallLedger is a bound that a long run meets within minutes.
 	smallLedger = "ledger: {retention: {size: 32MiB}}"
 )
@@ -33,92 +35,22 @@ type sending struct {
 	failed      error
 }
 
-// latency sends records one by one at an even rate. When each was committed, and synced, is what our process noted.
-func latency(ctx context.Context, b *bench) (err error) {
+// latency has a bare consumer, and then ours, follow records that are sent one by one at an even rate.
+func latency(ctx context.Context, b *bench) error {
 	b.say("\nlatency: %d records/s for %d s", latencyRate, b.seconds)
-	const partitions = 4
-	topic, remove, err := b.liveTopic(ctx, "latency", partitions)
+	floor, err := b.follow(ctx, min(b.seconds, floorSeconds), b.bin("floor"))
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, remove()) }()
-	dir := filepath.Join(b.dir, topic)
-	defer os.RemoveAll(dir) //nolint:errcheck // only room on the disk is lost
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return err
-	}
-	if err := b.waitQuiet(ctx); err != nil {
-		return err
-	}
-	commits, data := filepath.Join(dir, "commits.txt"), filepath.Join(dir, "data")
-	warm := latencyRate * min(warmSeconds, 2*b.seconds)
-	n := warm + latencyRate*b.seconds
-	before, err := b.usage(os.Getpid()) // which is the generator
+	ours, err := b.follow(ctx, b.seconds, b.profiled("latency", b.bin("ours"), "-live", "-more", smallLedger)...)
 	if err != nil {
 		return err
 	}
-	us, err := b.start(ctx, filepath.Join(dir, "ours.log"),
-		b.profiled("latency", b.bin("ours"), "-brokers", b.kafka.address, "-topic", topic, "-dir", data, "-live", "-n", fmt.Sprint(n), "-commits", commits, "-more", smallLedger)...)
-	if err != nil {
-		return err
-	}
-	stopped := false
-	defer func() {
-		if !stopped {
-			err = errors.Join(err, us.stop())
-		}
-	}()
-	if _, err := us.until(ctx, startLimit, "READY"); err != nil {
-		return err
-	}
-	// The broker acknowledges without a sync, so what the disk takes is told beside it.
-	var syncs []float64
-	sent, probed := make(chan struct{}), make(chan error, 1)
-	go func() {
-		var err error
-		syncs, err = probeDisk(sent, filepath.Join(dir, "probe"))
-		probed <- err
-	}()
-	all, err := b.produceEvenly(ctx, topic, n, partitions)
-	close(sent)
-	if err := errors.Join(err, <-probed); err != nil {
-		return err
-	}
-	if _, err := us.until(ctx, extraLimit, "RESULT"); err != nil {
-		return err
-	}
-	after, err := b.usage(us.cmd.Process.Pid)
-	if err != nil {
-		return err
-	}
-	stopped = true
-	if err := us.stop(); err != nil {
-		return err
-	}
-	done, err := readCommits(commits, partitions)
-	if err != nil {
-		return err
-	}
-	produced, committed, err := waits(all, done)
-	if err != nil {
-		return err
-	}
-	disk, err := size(data)
-	if err != nil {
-		return err
-	}
-	own, err := processorTime(os.Getpid())
-	if err != nil {
-		return err
-	}
-	after.own += own
-	disturbed := others(before, after) > quietShare
-	p, c := produced[warm:], committed[warm:]
-	syncs = syncs[len(syncs)*warm/n:]
+	c := ours.committed
 	for _, q := range []float64{0.5, 0.9, 0.99, 0.999, 1} {
 		name := fmt.Sprintf("p%g", 100*q)
-		b.figure("latency", "produce to acknowledged, "+name, quantile(p, q), "ms")
-		b.figure("latency", "a bare write and sync, "+name, quantile(syncs, q), "ms")
+		b.figure("latency", "produce to acknowledged, "+name, quantile(ours.produced, q), "ms")
+		b.figure("latency", "produce to synced by a bare consumer, "+name, quantile(floor.committed, q), "ms")
 		b.figure("latency", "produce to committed and synced, "+name, quantile(c, q), "ms")
 	}
 	if minute := 60 * latencyRate; len(c) >= 2*minute {
@@ -127,10 +59,94 @@ func latency(ctx context.Context, b *bench) (err error) {
 			b.figure("latency", fmt.Sprintf("p%g in the last minute", 100*q), quantile(c[len(c)-minute:], q), "ms")
 		}
 	}
-	b.figure("latency", "data directory in the end", float64(disk)/(1<<20), "MB")
-	b.atMost("latency, p50", quantile(c, 0.5), 2, "ms", disturbed)
-	b.atMost("latency, p99, of the broker's own", quantile(c, 0.99)/quantile(p, 0.99), 2, "times", disturbed)
+	b.figure("latency", "the bare consumer's p99, of the broker's own in its run", floor.ofBroker(), "times")
+	b.figure("latency", "data directory in the end", float64(ours.disk)/(1<<20), "MB")
+	b.atMost("latency, p50", quantile(c, 0.5), 2, "ms", ours.disturbed)
+	b.atMost("latency, p99, of the broker's own", ours.ofBroker(), 2, "times", ours.disturbed)
 	return nil
+}
+
+// followed is how one consumer kept up.
+type followed struct {
+	produced, committed []float64 // milliseconds from each record's sending, in that order
+	disk                int64     // bytes in its directory
+	disturbed           bool
+}
+
+func (f *followed) ofBroker() float64 {
+	return quantile(f.committed, 0.99) / quantile(f.produced, 0.99)
+}
+
+// follow sends records to a new topic while a command consumes them. When each was synced is what that has noted.
+func (b *bench) follow(ctx context.Context, seconds int, consumer ...string) (_ *followed, err error) {
+	const partitions = 4
+	topic, remove, err := b.liveTopic(ctx, "latency", partitions)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, remove()) }()
+	dir := filepath.Join(b.dir, topic)
+	defer os.RemoveAll(dir) //nolint:errcheck // only room on the disk is lost
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return nil, err
+	}
+	if err := b.waitQuiet(ctx); err != nil {
+		return nil, err
+	}
+	commits, data := filepath.Join(dir, "commits.txt"), filepath.Join(dir, "data")
+	warm := latencyRate * min(warmSeconds, 2*seconds)
+	n := warm + latencyRate*seconds
+	before, err := b.usage(os.Getpid()) // which is the generator
+	if err != nil {
+		return nil, err
+	}
+	us, err := b.start(ctx, filepath.Join(dir, "consumer.log"),
+		append(consumer, "-brokers", b.kafka.address, "-topic", topic, "-dir", data, "-n", fmt.Sprint(n), "-commits", commits)...)
+	if err != nil {
+		return nil, err
+	}
+	stopped := false
+	defer func() {
+		if !stopped {
+			err = errors.Join(err, us.stop())
+		}
+	}()
+	if _, err := us.until(ctx, startLimit, "READY"); err != nil {
+		return nil, err
+	}
+	all, err := b.produceEvenly(ctx, topic, n, partitions)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := us.until(ctx, extraLimit, "RESULT"); err != nil {
+		return nil, err
+	}
+	after, err := b.usage(us.cmd.Process.Pid)
+	if err != nil {
+		return nil, err
+	}
+	stopped = true
+	if err := us.stop(); err != nil {
+		return nil, err
+	}
+	done, err := readCommits(commits, partitions)
+	if err != nil {
+		return nil, err
+	}
+	produced, committed, err := waits(all, done)
+	if err != nil {
+		return nil, err
+	}
+	disk, err := size(data)
+	if err != nil {
+		return nil, err
+	}
+	own, err := processorTime(os.Getpid())
+	if err != nil {
+		return nil, err
+	}
+	after.own += own
+	return &followed{produced: produced[warm:], committed: committed[warm:], disk: disk, disturbed: others(before, after) > quietShare}, nil
 }
 
 // produceEvenly sends n records, each by itself.
@@ -169,7 +185,7 @@ func (b *bench) produceEvenly(ctx context.Context, topic string, n int, partitio
 // commit is when a partition's records before end were committed.
 type commit struct{ end, at int64 }
 
-// readCommits reads what ours noted: by partition, in the order of offsets.
+// readCommits reads what a consumer noted: by partition, in the order of offsets.
 func readCommits(name string, partitions int) ([][]commit, error) {
 	f, err := os.Open(name)
 	if err != nil {

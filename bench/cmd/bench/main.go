@@ -154,7 +154,7 @@ func chosen(names []string) ([]scenario, error) {
 // build makes the programs.
 func (b *bench) build(ctx context.Context) error {
 	b.say("building")
-	for _, name := range []string{"load", "ours", "ceiling"} {
+	for _, name := range []string{"load", "ours", "ceiling", "floor"} {
 		cmd := exec.CommandContext(ctx, "go", "build", "-o", b.bin(name), "./bench/"+name)
 		cmd.Dir = b.root
 		cmd.Env = append(os.Environ(), "GOFLAGS="+strings.TrimSpace(os.Getenv("GOFLAGS")+" -buildvcs=false"))
