@@ -131,7 +131,7 @@ func (f *fence) Lock(string) (io.Closer, error) { return noLock{}, nil }
 // removes the marker that it replaces, before the directory has been synced: a file system that doesn't keep the
 // order of changes in a directory could lose the one and keep the other.
 func (f *fence) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	return f.file(name, func() (vfs.File, error) {
+	file, err := f.file(name, func() (vfs.File, error) {
 		if isMarker(f.PathBase(name)) && !f.copied(name) {
 			if err := syncDir(f.FS, f.PathDir(name)); err != nil {
 				return nil, err
@@ -139,6 +139,10 @@ func (f *fence) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
 		}
 		return f.FS.Create(name, c)
 	})
+	if err == nil && f.PathDir(name) == f.dir && strings.HasSuffix(name, ".sst") {
+		file = newTableFile(file) // around the fence, which what it has kept back must still pass
+	}
+	return file, err
 }
 
 // OpenDir opens a directory, which is opened to be synced.
