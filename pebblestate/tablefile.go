@@ -3,6 +3,7 @@ package pebblestate
 import (
 	"bufio"
 	"errors"
+	"sync"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -13,11 +14,12 @@ const tableWriteBytes = 256 << 10
 // tableFile is a new table, which is written from front to back and read only by opening it again.
 type tableFile struct {
 	vfs.File
-	w *bufio.Writer // once it has failed, so does every sync
+	w     *bufio.Writer // once it has failed, so does every sync
+	close func() error
 }
 
 func newTableFile(f vfs.File) *tableFile {
-	return &tableFile{File: f, w: bufio.NewWriterSize(f, tableWriteBytes)}
+	return &tableFile{File: f, w: bufio.NewWriterSize(f, tableWriteBytes), close: sync.OnceValue(f.Close)}
 }
 
 func (t *tableFile) Write(p []byte) (int, error) { return t.w.Write(p) }
@@ -31,11 +33,12 @@ func (t *tableFile) SyncTo(length int64) (full bool, err error) {
 	return full, err
 }
 
-func (t *tableFile) Close() error { return errors.Join(t.w.Flush(), t.File.Close()) }
+func (t *tableFile) Close() error { return errors.Join(t.w.Flush(), t.close()) }
 
-func (t *tableFile) flushed(sync func() error) error {
+func (t *tableFile) flushed(then func() error) error {
 	if err := t.w.Flush(); err != nil {
-		return err
+		// Pebble doesn't close what it can't sync, and an open file keeps its room on a full device.
+		return errors.Join(err, t.close())
 	}
-	return sync()
+	return then()
 }

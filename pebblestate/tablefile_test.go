@@ -2,6 +2,7 @@ package pebblestate
 
 import (
 	"errors"
+	"syscall"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -58,5 +59,29 @@ func TestTableFile(t *testing.T) {
 				t.Errorf("the table holds %q, %v", got, err)
 			}
 		})
+	}
+}
+
+// roomless is a file on a full device.
+type roomless struct {
+	vfs.File
+	closed int
+}
+
+func (*roomless) Write([]byte) (int, error) { return 0, syscall.ENOSPC }
+func (*roomless) Fd() uintptr               { return vfs.InvalidFd }
+func (r *roomless) Close() error            { r.closed++; return nil }
+
+func TestTableFileIsClosedOnAFullDevice(t *testing.T) {
+	var inner roomless
+	f := vfs.NewSyncingFile(newTableFile(&inner), vfs.SyncingFileOptions{}) // as Pebble has it
+	if _, err := f.Write([]byte("a block")); err != nil {
+		t.Fatal(err)
+	}
+	if err := f.Sync(); !isFull(err) {
+		t.Errorf("Sync: %v", err)
+	}
+	if err := f.Close(); !isFull(err) || inner.closed != 1 {
+		t.Errorf("Close: %v, closed %d times", err, inner.closed)
 	}
 }
