@@ -1,5 +1,5 @@
-// Command floor does the least that makes records durable: it polls a topic, appends what has come to a file, and syncs that. Its
-// latency is what broker, disk and kernel take of that of any consumer.
+// Command floor is a bare consumer: it polls a topic, writes what has come to a file, and syncs that. Its latency is about what
+// broker, disk and kernel take of ours.
 //
 // Like ours, it prints READY, and RESULT once -n records are synced.
 package main
@@ -50,6 +50,9 @@ func run() (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, log.Close()) }()
+	if err := fill(log); err != nil {
+		return err
+	}
 	file, err := os.Create(*commits)
 	if err != nil {
 		return err
@@ -69,9 +72,24 @@ func run() (err error) {
 	return nil
 }
 
+// logBytes are written over again and again, so that a sync has no size and no blocks to record.
+const logBytes = 16 << 20
+
+// fill writes page by page: larger writes make the kernel cache, and later sync, larger pieces.
+func fill(log vfs.File) error {
+	page := make([]byte, os.Getpagesize())
+	for range logBytes / len(page) {
+		if _, err := log.Write(page); err != nil {
+			return err
+		}
+	}
+	return log.Sync()
+}
+
 func consume(ctx context.Context, cl *kgo.Client, log vfs.File, notes io.Writer) error {
 	result := workload.Result{First: time.Now().UnixMilli()}
 	var values []byte
+	var at int64
 	for result.Records < *records {
 		fetches := cl.PollFetches(ctx)
 		if err := fetches.Err(); err != nil {
@@ -81,7 +99,8 @@ func consume(ctx context.Context, cl *kgo.Client, log vfs.File, notes io.Writer)
 		for r := range fetches.RecordsAll() {
 			values = append(values, r.Value...)
 		}
-		_, err := log.Write(values)
+		_, err := log.WriteAt(values, at)
+		at = (at + int64(len(values))) % logBytes
 		if err := errors.Join(err, log.SyncData()); err != nil {
 			return err
 		}

@@ -61,7 +61,7 @@ func TestBench(t *testing.T) {
 	if figures["latency: produce to committed and synced, p50"] < figures["latency: produce to acknowledged, p50"]/2 {
 		t.Errorf("commits came long before acknowledgements: %v", figures)
 	}
-	if len(r.Goals) != 19 {
-		t.Errorf("%d goals, want 19: %+v", len(r.Goals), r.Goals)
+	if len(r.Goals) != 20 {
+		t.Errorf("%d goals, want 20: %+v", len(r.Goals), r.Goals)
 	}
 }

@@ -59,10 +59,10 @@ func latency(ctx context.Context, b *bench) error {
 			b.figure("latency", fmt.Sprintf("p%g in the last minute", 100*q), quantile(c[len(c)-minute:], q), "ms")
 		}
 	}
-	b.figure("latency", "the bare consumer's p99, of the broker's own in its run", floor.ofBroker(), "times")
 	b.figure("latency", "data directory in the end", float64(ours.disk)/(1<<20), "MB")
 	b.atMost("latency, p50", quantile(c, 0.5), 2, "ms", ours.disturbed)
 	b.atMost("latency, p99, of the broker's own", ours.ofBroker(), 2, "times", ours.disturbed)
+	b.atMost("the same of the bare consumer, for comparison", floor.ofBroker(), 2, "times", floor.disturbed)
 	return nil
 }
 
