@@ -18,6 +18,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/enc"
+	"github.com/tridentd/tridentd/internal/malloc"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -303,6 +304,7 @@ func (db *DB) open(ctx context.Context) error {
 
 // openAs opens Pebble, loads what writes build on and checks that nothing is missing.
 func (db *DB) openAs(ctx context.Context, readOnly bool, mark floorMark, files manifest) error {
+	malloc.ReturnLarge()
 	db.fence = newFence(db.opts.FS, db.pebbleDir(), db.fail)
 	po := db.opts.pebbleOptions(db.fence, logger{db.opts.Logger, db.fatal}, db.listener())
 	po.ReadOnly = readOnly

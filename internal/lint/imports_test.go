@@ -60,6 +60,7 @@ var table = map[string]rule{
 	"internal/invariant": {bare: true},
 	"internal/jsonscan":  {bare: true},
 	"internal/keytable":  {bare: true},
+	"internal/malloc":    {bare: true},
 	"internal/mem":       {ours: []string{"decimal"}, bare: true},
 	"internal/names":     {bare: true},
 	"internal/scratch":   {bare: true},
@@ -101,7 +102,7 @@ var table = map[string]rule{
 	"sink/sqlsink":              {ours: []string{"sink", "sink/deadletter", "state", "codec", "emitter", "internal/sqldb"}, clients: []string{hclog}},
 	"sink/httpsink":             {ours: []string{"sink", "codec", "emitter"}, clients: []string{hclog}},
 	"sink/filesink":             {ours: []string{"sink", "sink/deadletter", "codec", "emitter", "bucket"}, clients: []string{hclog, lz, xsync, "github.com/parquet-go/parquet-go"}},
-	"pebblestate":               {ours: []string{"state", "txstate", "agg"}, clients: []string{hclog, xxhash, lz, pebble, "github.com/cockroachdb/errors", "github.com/hashicorp/golang-lru/v2"}},
+	"pebblestate":               {ours: []string{"state", "txstate", "agg", "internal/malloc"}, clients: []string{hclog, xxhash, lz, pebble, "github.com/cockroachdb/errors", "github.com/hashicorp/golang-lru/v2"}},
 
 	// The engine.
 	"internal/plan":     {ours: []string{"emitter", "txstate", "state", "sink", "sink/deadletter", "agg"}, clients: []string{xxhash}},
