@@ -76,7 +76,7 @@ linters:
             - {pkg: pgregory.net/rapid, desc: tests only}
         unsafe:
           list-mode: lax
-          files: ["!**/internal/mem/**"]
+          files: ["!**/internal/mem/**", "!**/internal/malloc/glibc.go"] # what cgo generates imports it
           deny:
             - {pkg: unsafe$, desc: package internal/mem has typed operations}
         replaced:
