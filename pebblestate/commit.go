@@ -1,10 +1,12 @@
 package pebblestate
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -146,7 +148,12 @@ func (db *DB) buildWrite(commits []Commit, states map[string]*table, limit int64
 			return nil, err
 		}
 	}
-	for _, run := range runsOf(commits) {
+	runs := runsOf(commits)
+	// In key order the write can be a table.
+	slices.SortStableFunc(runs, func(a, b []*state.WriteSet) int {
+		return bytes.Compare(states[a[0].State].prefix, states[b[0].State].prefix)
+	})
+	for _, run := range runs {
 		if err := w.putSets(states[run[0].State], run); err != nil {
 			return nil, err
 		}
@@ -413,11 +420,7 @@ func (db *DB) apply(b *pebble.Batch) error {
 			}
 			done <- err
 		}()
-		// Apply would report a failed sync by Fatalf. Visible before it is synced, the write is hidden from
-		// readers by the version that they read.
-		if err = db.pebble.ApplyNoSyncWait(b, pebble.Sync); err == nil {
-			err = b.SyncWait()
-		}
+		err = db.store(b)
 	}()
 	var err error
 	select {

@@ -54,6 +54,7 @@ func TestModel(t *testing.T) {
 		o := testOptions(vfs.NewMem())
 		o.Shards = rapid.SampledFrom([]int{1, 3, 16}).Draw(rt, "shards")
 		o.CacheBytes = rapid.SampledFrom([]int64{1, 2000, 1 << 20}).Draw(rt, "cache")
+		o.ingestKeys = rapid.SampledFrom([]int64{0, 1, 12}).Draw(rt, "ingested from")
 		db := mustOpen(t, o)
 		defer func() { mustClose(t, db) }()
 		m := model{"sums": {}, "texts": {}}

@@ -65,7 +65,7 @@ func (c *crashPoints) String() string { return "crash points" }
 // TestCrash crashes a run at many points, with part of what wasn't synced lost. Whatever is left must open, at the
 // last txid whose commit had returned or at one in flight, and hold exactly what that txid had left.
 func TestCrash(t *testing.T) {
-	for seed := range uint64(6) {
+	for seed := range uint64(9) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()
 			crashRun(t, seed)
@@ -78,7 +78,8 @@ func crashRun(t *testing.T, seed uint64) {
 	mem := vfs.NewCrashableMem()
 	points := &crashPoints{fs: mem, rnd: rand.New(rand.NewPCG(seed, 8)), every: 6}
 	o := testOptions(errorfs.Wrap(mem, points))
-	o.MemTableBytes = 64 << 10 // flushes and new logs all the time
+	o.MemTableBytes = 64 << 10                // flushes and new logs all the time
+	o.ingestKeys = []int64{0, 1, 150}[seed%3] // no write, nearly each, or those of several batches
 	db := mustOpen(t, o)
 	points.created.Store(true)
 
@@ -189,13 +190,17 @@ func (d *device) String() string { return "device" }
 // TestDiskFull fills the device under the log, under the tables, under everything. Commits must fail with the cause
 // in bounded time; with space again, nothing is missing or there twice.
 func TestDiskFull(t *testing.T) {
-	for _, only := range []string{"", ".log", ".sst", "MANIFEST"} {
-		t.Run("files "+only, func(t *testing.T) {
+	for _, c := range []struct {
+		only       string
+		ingestKeys int64
+	}{{"", 0}, {".log", 0}, {".sst", 0}, {"MANIFEST", 0}, {"", 1}, {stagedName, 1}, {"MANIFEST", 1}} {
+		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
 			t.Parallel()
 			mem := vfs.NewMem()
-			d := &device{only: only}
+			d := &device{only: c.only}
 			o := testOptions(errorfs.Wrap(mem, d))
 			o.MemTableBytes = 64 << 10
+			o.ingestKeys = c.ingestKeys
 			fatal := make(chan error, 100)
 			o.Fatal = func(err error) { fatal <- err }
 			db := mustOpen(t, o)

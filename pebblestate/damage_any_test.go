@@ -117,12 +117,13 @@ func readAll(ctx context.Context, db *DB) (h holding, err error) {
 	return h, err
 }
 
-// damagedBase makes a database with something of everything: tables, a log, bases of states, a static table, an identity; as an orderly
+// damagedBase makes a database with something of everything: flushed and ingested tables, a log, bases of states, a static table, an identity; as an orderly
 // end leaves it, or the end of its process.
 func damagedBase(t testing.TB, kill bool) (Options, files, holding) {
 	t.Helper()
 	mem := vfs.NewCrashableMem()
 	o := testOptions(mem)
+	o.ingestKeys = 20
 	db := mustOpen(t, o)
 	if _, err := db.Identity(t.Context()); err != nil {
 		t.Fatal(err)
@@ -133,8 +134,11 @@ func damagedBase(t testing.TB, kill bool) (Options, files, holding) {
 			c.Schemas = []state.Schema{{Name: "s", Kind: "opaque"}}
 			c.Statics = []StaticTable{{Name: "table", Version: 1, Digest: 7, Parts: []StaticPart{{Fields: []string{"a"}, Records: []batch.Record{{Value: []byte("v")}}}}}}
 		}
+		if txid == 24 {
+			c.Sets[1] = setOf("other", 4, counts(o.ingestKeys, 1)...)
+		}
 		mustCommit(t, db, c)
-		if txid == 12 || txid == 24 {
+		if txid == 12 {
 			if err := db.pebble.Flush(); err != nil {
 				t.Fatal(err)
 			}

@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/sstable"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/state"
@@ -34,7 +35,8 @@ type DB struct {
 	fence  *fence
 	lock   io.Closer
 	pebble *pebble.DB
-	floor  *floor // nil if read-only
+	tables sstable.WriterOptions // of those that are ingested
+	floor  *floor                // nil if read-only
 	// journal is nil without one. It is set before the database is handed out.
 	journal *journaling
 

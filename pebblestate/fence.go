@@ -29,6 +29,7 @@ var errFenced = errors.New("the database handle has been given up")
 type fence struct {
 	vfs.FS
 	dir    string      // Pebble's own; what is copied elsewhere isn't vital
+	staged string      // the table that is to be ingested
 	fail   func(error) // told of failures
 	armed  atomic.Bool // Pebble has been opened
 	down   atomic.Bool
@@ -40,7 +41,7 @@ type fence struct {
 }
 
 func newFence(fsys vfs.FS, dir string, fail func(error)) *fence {
-	return &fence{FS: fsys, dir: dir, fail: fail, parked: make(chan struct{})}
+	return &fence{FS: fsys, dir: dir, staged: fsys.PathJoin(dir, stagedName), fail: fail, parked: make(chan struct{})}
 }
 
 type noLock struct{}
@@ -167,11 +168,18 @@ func (f *fence) ReuseForWrite(oldname, newname string, c vfs.DiskWriteCategory) 
 	return f.file(newname, func() (vfs.File, error) { return f.FS.ReuseForWrite(oldname, newname, c) })
 }
 
+// Link moves the staged table, which Pebble would link and then remove: not every file system has links.
 func (f *fence) Link(oldname, newname string) error {
+	if oldname == f.staged {
+		return f.Rename(oldname, newname)
+	}
 	return f.do(newname, func() error { return f.FS.Link(oldname, newname) })
 }
 
 func (f *fence) Remove(name string) error {
+	if name == f.staged {
+		return nil // Link has moved it
+	}
 	if f.down.Load() {
 		return errFenced
 	}

@@ -3,16 +3,26 @@ package pebblestate
 import (
 	"bufio"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/state"
 )
 
 const workerEnv = "PEBBLESTATE_TEST_DIR"
+
+const workerKeys = 20
+
+// workerSet is large enough to be ingested in two of three batches.
+func workerSet(txid batch.Txid, shards int) *state.WriteSet {
+	return setOf("s", shards, counts(1+workerKeys*int64(txid%3), uint64(txid))...)
+}
 
 // TestWorker is the process that TestKill kills: it commits, and tells each txid once its commit has returned.
 func TestWorker(t *testing.T) {
@@ -22,9 +32,10 @@ func TestWorker(t *testing.T) {
 	}
 	o := testOptions(nil)
 	o.Dir = dir
+	o.ingestKeys = workerKeys
 	db := mustOpen(t, o)
 	for txid := txidOf(t, db) + 1; ; txid++ {
-		mustCommit(t, db, commitOf(txid, setOf("s", o.Shards, add("total", uint64(txid)))))
+		mustCommit(t, db, commitOf(txid, workerSet(txid, o.Shards)))
 		fmt.Printf("committed %d\n", txid)
 	}
 }
@@ -35,7 +46,12 @@ func TestKill(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "words")
 	o := testOptions(nil)
 	o.Dir = dir
-	for range 3 {
+	kills := 6
+	if os.Getenv("TRIDENTD_TEST_FULL") == "1" {
+		kills = 300
+	}
+	m, modelled := model{}, batch.Txid(0)
+	for range kills {
 		cmd := exec.Command(os.Args[0], "-test.run=^TestWorker$")
 		cmd.Env = append(os.Environ(), workerEnv+"="+dir)
 		out, err := cmd.StdoutPipe()
@@ -57,6 +73,7 @@ func TestKill(t *testing.T) {
 		}
 		_, err = Open(t.Context(), o)
 		wantCode(t, err, batch.CodeStoreInUse, fmt.Sprintf("process %d", cmd.Process.Pid))
+		time.Sleep(rand.N(10 * time.Millisecond))
 		if err := cmd.Process.Kill(); err != nil {
 			t.Fatal(err)
 		}
@@ -71,7 +88,9 @@ func TestKill(t *testing.T) {
 		if got < told || got > told+1 {
 			t.Fatalf("opened at txid %d, %d had committed", got, told)
 		}
-		m := model{"s": {"total": string(num(uint64(got) * uint64(got+1) / 2))}}
+		for ; modelled < got; modelled++ {
+			m.apply(workerSet(modelled+1, o.Shards))
+		}
 		mustHold(t, db, m)
 		mustClose(t, db)
 	}

@@ -291,7 +291,7 @@ func (db *DB) open(ctx context.Context) error {
 	if err := db.openAs(ctx, false, mark, files); err != nil {
 		return also(also(err, db.floor.close(false)), db.disown())
 	}
-	err = o.FS.RemoveAll(o.FS.PathJoin(o.Dir, creatingName))
+	err = errors.Join(o.FS.RemoveAll(o.FS.PathJoin(o.Dir, creatingName)), o.FS.RemoveAll(db.fence.staged))
 	if err == nil {
 		err = db.floor.enter(working, db.rec.committed.txid)
 	}
@@ -308,6 +308,7 @@ func (db *DB) openAs(ctx context.Context, readOnly bool, mark floorMark, files m
 	db.fence = newFence(db.opts.FS, db.pebbleDir(), db.fail)
 	po := db.opts.pebbleOptions(db.fence, logger{db.opts.Logger, db.fatal}, db.listener())
 	po.ReadOnly = readOnly
+	db.tables = stagedOptions(po)
 	db.manifested.Store(false)
 	p, err := db.openOrFail(po)
 	if err != nil {
@@ -461,7 +462,7 @@ const checkedEntries = 1 << 19
 // check finds what was lost without Pebble noticing: commits at the end by the floor, commits in between by gaps in
 // the ledger.
 func (db *DB) check(ctx context.Context, mark floorMark, files manifest) error {
-	path := db.opts.FS.PathJoin(db.pebbleDir(), "*.log")
+	path := files.path + " or " + db.opts.FS.PathJoin(db.pebbleDir(), "*.log") // a commit lies in either
 	if files.torn {
 		path = files.path
 	}

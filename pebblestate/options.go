@@ -74,6 +74,7 @@ type Options struct {
 	merge        mergeFunc     // nil: agg.Merge
 	passing      bool          // it is soon closed again: no owner is named, so that others wait as for a reader
 	compactBytes int64         // 0: the constant
+	ingestKeys   int64         // 0: the constant
 	patience     time.Duration // how long readers are waited for, in tests; 0: lockPatience
 }
 
@@ -96,6 +97,7 @@ func (o Options) withDefaults() (Options, error) {
 	def(&o.MemTableBytes, DefaultMemTableBytes)
 	def(&o.MaxBatchBytes, DefaultMaxBatchBytes)
 	def(&o.MinFreeBytes, DefaultMinFreeBytes)
+	def(&o.ingestKeys, ingestKeys)
 	def(&o.compactBytes, compactBytes)
 	if o.Journal != nil {
 		o.MaxBatchBytes = min(o.MaxBatchBytes, journalBatchBytes)
@@ -136,6 +138,9 @@ func (o Options) withDefaults() (Options, error) {
 // of the library doesn't change what older builds can open.
 const pebbleFormat = pebble.FormatValueSeparation
 
+// maxSublevels is the depth of level 0 at which commits wait for compaction.
+const maxSublevels = 1000
+
 // pebbleOptions are tuned for few, large, sorted, synced batches. Where a value differs from Pebble's default:
 //
 //   - Memtables of 16 MiB (4 MiB): a batch of 100,000 keys fits. Larger ones take more memory and are no faster: inserting takes longer.
@@ -161,10 +166,12 @@ func (o *Options) pebbleOptions(fs vfs.FS, logger pebble.Logger, listener *pebbl
 		MemTableSize:                uint64(o.MemTableBytes),
 		MemTableStopWritesThreshold: MemTables,
 		L0CompactionThreshold:       8,
-		L0StopWritesThreshold:       1000,
+		L0StopWritesThreshold:       maxSublevels,
 		LBaseMaxBytes:               64 << 20,
 		CompactionConcurrencyRange:  func() (lower, upper int) { return 1, max(1, runtime.GOMAXPROCS(0)/2) },
 	}
+	// An ingested table waits for the flush of what it overlaps, so that no log ever refers to a table.
+	p.Experimental.DisableIngestAsFlushable = func() bool { return true }
 	p.TargetFileSizes[0] = 4 << 20
 	for i := range p.Levels {
 		p.Levels[i].BlockSize = 16 << 10

@@ -111,6 +111,14 @@ func add(key string, n uint64) state.Write {
 	return state.Write{Op: state.Merge, Key: []byte(key), Value: num(n)}
 }
 
+// counts adds n to each of so many keys.
+func counts(keys int64, n uint64) (writes []state.Write) {
+	for i := range keys {
+		writes = append(writes, add(fmt.Sprintf("k%06d", i), n))
+	}
+	return writes
+}
+
 func del(key string) state.Write { return state.Write{Op: state.Delete, Key: []byte(key)} }
 
 // model is what a database should hold: state, key, value.

@@ -1,0 +1,108 @@
+package pebblestate
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/batchrepr"
+	"github.com/cockroachdb/pebble/v2/objstorage/objstorageprovider"
+	"github.com/cockroachdb/pebble/v2/sstable"
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// A large write is sorted already: log, memtable and flush would only make a table of it the long way. It is written as one table,
+// with its ledger entries and positions, and is committed by the synced record of the MANIFEST that names it (ADR 0012).
+
+const (
+	// ingestKeys fill half a memtable of the default size, whatever they hold, and Pebble flushes such a write by itself. Smaller ones
+	// are better off in the memtable, where they share a flush.
+	ingestKeys = 40 << 10
+	// stagedName is the table in Pebble's directory until Pebble has given it a number.
+	stagedName = "staged.sst"
+)
+
+// store makes a batch durable, through the log or as a table. Pebble may show it before it is synced; the version that readers have doesn't.
+func (db *DB) store(b *pebble.Batch) error {
+	// Pebble holds back only writes to the log when level 0 is too deep.
+	if int64(b.Count()) >= db.opts.ingestKeys && db.pebble.Metrics().Levels[0].Sublevels < maxSublevels {
+		if rest, ok := besideRows(b.Reader()); ok {
+			return db.ingest(rest, b.Reader())
+		}
+	}
+	// Apply would report a failed sync by Fatalf.
+	if err := db.pebble.ApplyNoSyncWait(b, pebble.Sync); err != nil {
+		return err
+	}
+	return b.SyncWait()
+}
+
+// operation is one of a batch of Pebble.
+type operation struct {
+	kind       pebble.InternalKeyKind
+	key, value []byte
+}
+
+// besideRows returns the last operation of each key that isn't a row's, in key order. ok tells whether a table can stand for the
+// batch: its keys all have one sequence number, so nothing in it can come behind something else.
+func besideRows(r batchrepr.Reader) (rest []operation, ok bool) {
+	last := map[string]operation{}
+	var row []byte
+	for len(r) > 0 {
+		kind, key, value, _, err := r.Next()
+		replaces := kind == pebble.InternalKeyKindSet || kind == pebble.InternalKeyKindDelete
+		switch {
+		case err != nil || len(key) == 0:
+			return nil, false
+		case key[0] < kindRow && replaces:
+			last[string(key)] = operation{kind, key, value}
+		case key[0] == kindRow && (replaces || kind == pebble.InternalKeyKindMerge) && bytes.Compare(row, key) < 0:
+			row = key
+		default:
+			return nil, false
+		}
+	}
+	return slices.SortedFunc(maps.Values(last), func(a, b operation) int { return bytes.Compare(a.key, b.key) }), true
+}
+
+// ingest writes rest and the rows of a batch as a table, and has Pebble take that.
+func (db *DB) ingest(rest []operation, batch batchrepr.Reader) error {
+	f, err := db.fence.Create(db.fence.staged, vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return err
+	}
+	w := sstable.NewRawWriter(objstorageprovider.NewFileWritable(f), db.tables)
+	// Close syncs.
+	if err := cmp.Or(fillTable(w, rest, batch), w.Close()); err != nil {
+		return also(err, db.fence.RemoveAll(db.fence.staged))
+	}
+	return db.pebble.Ingest(context.Background(), []string{db.fence.staged})
+}
+
+func fillTable(w sstable.RawWriter, rest []operation, batch batchrepr.Reader) error {
+	for _, op := range rest {
+		if err := w.Add(pebble.MakeInternalKey(op.key, 0, op.kind), op.value, false); err != nil {
+			return err
+		}
+	}
+	for len(batch) > 0 {
+		kind, key, value, _, err := batch.Next()
+		if err == nil && key[0] == kindRow {
+			err = w.Add(pebble.MakeInternalKey(key, 0, kind), value, false)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// stagedOptions are those of level 0.
+func stagedOptions(o *pebble.Options) sstable.WriterOptions {
+	o = o.Clone()
+	o.EnsureDefaults()
+	return o.MakeWriterOptions(0, pebbleFormat.MaxTableFormat())
+}
