@@ -1,40 +1,52 @@
 package engine
 
 import (
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// BenchmarkLedgerCommit is a synced commit of one small batch, behind a minute of them and behind a day.
+// BenchmarkLedgerCommit is a minute's synced commits of small batches behind a day of them. They take turns with those of a new store's first
+// minute, so that both have the disk in the same state, and are told as a ratio to these.
 func BenchmarkLedgerCommit(b *testing.B) {
-	const minute, day = 600, 864_000 // batches of 100 ms
+	const each, minute, day = 100 * time.Millisecond, 600, 864_000
+	timed := func(w *ledgerWorld) float64 {
+		began := time.Now()
+		w.commit(1, each)
+		return float64(time.Since(began).Microseconds())
+	}
 	for _, c := range []struct {
 		name   string
-		before int
 		bounds plan.Ledger
-	}{{"minute", minute, plan.Ledger{}}, {"day", day, plan.Ledger{}}, {"day, trimmed", day, plan.Ledger{MaxBytes: 2 << 20}}} {
+	}{{"whole", plan.Ledger{}}, {"trimmed", plan.Ledger{MaxBytes: 2 << 20}}} {
 		b.Run(c.name, func(b *testing.B) {
-			w := newLedgerWorld(b, c.bounds)
-			w.r.every = 0
-			for done := 0; done < c.before; done += 500 {
-				w.commit(500, 100*time.Millisecond)
-				w.pass()
+			old := newLedgerWorld(b, c.bounds)
+			old.r.every = 0
+			for range day / minute {
+				old.commit(minute, each)
+				old.pass()
 			}
-			var longest time.Duration
-			n := 0
+			var first, late []float64
 			b.ReportAllocs()
 			for b.Loop() {
-				began := time.Now()
-				w.commit(1, 100*time.Millisecond)
-				longest = max(longest, time.Since(began))
-				if n++; n%500 == 0 {
-					w.pass()
+				young := newLedgerWorld(b, c.bounds)
+				for range minute {
+					first, late = append(first, timed(young)), append(late, timed(old))
+				}
+				old.pass()
+				if err := young.db.Close(); err != nil {
+					b.Fatal(err)
 				}
 			}
-			b.ReportMetric(float64(longest.Microseconds())/1000, "longest-ms")
-			b.ReportMetric(float64(w.r.seen.Bytes)/(1<<20), "ledger-MB")
+			slices.Sort(first)
+			slices.Sort(late)
+			p50, p99 := len(late)/2, len(late)*99/100
+			b.ReportMetric(late[p50], "p50-µs")
+			b.ReportMetric(late[p50]/first[p50], "p50/first")
+			b.ReportMetric(late[p99]/first[p99], "p99/first")
+			b.ReportMetric(float64(old.r.seen.Bytes)/(1<<20), "ledger-MB")
 		})
 	}
 }
