@@ -158,18 +158,13 @@ func (db *DB) release(v *version) {
 	if v.refs.Add(-1) > 0 {
 		return
 	}
-	ended := make(chan struct{})
+	// Nobody but Close waits for it: it looks for compactions, and a failure can leave Pebble's locks taken.
 	go func() {
-		defer close(ended)
 		defer db.versions.Done()
 		if err := v.snap.Close(); err != nil {
 			db.opts.Logger.Warn("closing a snapshot", "error", err)
 		}
 	}()
-	select {
-	case <-ended:
-	case <-db.failed: // a failure can leave Pebble's locks taken
-	}
 }
 
 // publish makes what has been synced visible. It fails only if the database has failed.

@@ -5,8 +5,8 @@
 // call for its batches has returned, and that Run returns: on Drain when what is in flight has ended, on Stop
 // within Config.StopTimeout, whatever hangs.
 //
-// One goroutine, that of Run, owns the order of events; each call of the Executor that can take time runs in its
-// own.
+// One goroutine, that of Run, owns the order of events; each call of the Executor that can take time runs in
+// another, which has nothing else to do meanwhile.
 package runner
 
 import (
@@ -85,6 +85,7 @@ type Runner struct {
 	timer  Timer // nil if the executor isn't one
 	log    hclog.Logger
 	events chan coordinator.Event
+	idle   chan func() // received from by goroutines whose call has returned
 	drain  chan struct{}
 	stop   chan struct{}
 	ended  chan struct{} // closed when Run returns: late reports are dropped
@@ -131,6 +132,7 @@ func New(cfg Config) (*Runner, error) {
 	r := &Runner{
 		cfg: cfg, exec: cfg.Executor, log: cfg.Logger, machine: m,
 		events:  make(chan coordinator.Event, 64),
+		idle:    make(chan func()),
 		drain:   make(chan struct{}, 1),
 		stop:    make(chan struct{}, 1),
 		ended:   make(chan struct{}),
@@ -439,7 +441,7 @@ func (r *Runner) spawn(op string, fs []*flight, fn func() coordinator.Event) {
 	r.mu.Lock()
 	r.calls = append(r.calls, c)
 	r.mu.Unlock()
-	go func() {
+	job := func() {
 		ev := fn()
 		r.mu.Lock()
 		r.calls = slices.DeleteFunc(r.calls, func(d *Call) bool { return d == c })
@@ -448,7 +450,24 @@ func (r *Runner) spawn(op string, fs []*flight, fn func() coordinator.Event) {
 			f.calls.Done()
 		}
 		r.send(ev)
-	}()
+	}
+	select {
+	case r.idle <- job:
+	default:
+		go r.work(job)
+	}
+}
+
+// work does a job, and further ones until Run returns. A new goroutine for each would spend more on growing its stack than a small batch takes.
+func (r *Runner) work(job func()) {
+	for {
+		job()
+		select {
+		case job = <-r.idle:
+		case <-r.ended:
+			return
+		}
+	}
 }
 
 func (r *Runner) send(ev coordinator.Event) {

@@ -227,7 +227,7 @@ func (x *Executor) runRanges(ctx context.Context, f *flight) error {
 		if turns != nil {
 			i = turns[k]
 		}
-		if x.alone {
+		if x.alone || k == n-1 { // most batches of a pipeline that has caught up then need no further goroutine
 			work(i)
 			continue
 		}

@@ -302,34 +302,36 @@ func (r *exchangeRun) runShards(ctx context.Context, shards []shardOut) error {
 	if r.e.Parallel > 0 {
 		workers = min(workers, r.e.Parallel)
 	}
-	for range workers {
-		wg.Go(func() {
-			if err := acquire(ctx, x.shardSlots); err != nil {
-				failed.note(len(shards), err)
+	work := func() {
+		if err := acquire(ctx, x.shardSlots); err != nil {
+			failed.note(len(shards), err)
+			return
+		}
+		defer func() { <-x.shardSlots }()
+		w := &shardWorker{exchangeRun: r}
+		// Shards are taken in order: when one has failed, those before it have been taken, and run to their end.
+		for k := int(next.Add(1)) - 1; k < len(shards); k = int(next.Add(1)) - 1 {
+			i := k
+			if turns != nil {
+				i = turns[k]
+			}
+			if !failed.matters(i) {
 				return
 			}
-			defer func() { <-x.shardSlots }()
-			w := &shardWorker{exchangeRun: r}
-			// Shards are taken in order: when one has failed, those before it have been taken, and run to their end.
-			for k := int(next.Add(1)) - 1; k < len(shards); k = int(next.Add(1)) - 1 {
-				i := k
-				if turns != nil {
-					i = turns[k]
-				}
-				if !failed.matters(i) {
-					return
-				}
-				err := w.run(ctx, &shards[i])
-				if err == nil {
-					err = context.Cause(ctx)
-				}
-				if err != nil {
-					failed.note(i, err)
-					return
-				}
+			err := w.run(ctx, &shards[i])
+			if err == nil {
+				err = context.Cause(ctx)
 			}
-		})
+			if err != nil {
+				failed.note(i, err)
+				return
+			}
+		}
 	}
+	for range workers - 1 {
+		wg.Go(work)
+	}
+	work()
 	wg.Wait()
 	return failed.first()
 }
