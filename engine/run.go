@@ -340,7 +340,7 @@ func (h *Handle) term(ctx context.Context, lease txstate.Lease) (err error) {
 			defer cancel()
 			_ = db.Flush(flushing) // it only saves the next start time; the store logs what fails
 		}
-		err = errors.Join(err, db.Close())
+		err = errors.Join(err, db.CloseBy(h.hurry))
 	}()
 	defer func() {
 		if fatal := h.endTerm(); fatal != nil {

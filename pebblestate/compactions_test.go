@@ -2,12 +2,18 @@ package pebblestate
 
 import (
 	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/tridentd/tridentd/batch"
 )
 
 // heldCompactions keeps compactions from writing until let is closed.
@@ -18,7 +24,7 @@ type heldCompactions struct {
 }
 
 func (h *heldCompactions) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	if c == "pebble-compaction" {
+	if c == compactionOutput {
 		h.begun()
 		<-h.let
 	}
@@ -59,4 +65,54 @@ func TestOpeningWaitsForNoCompaction(t *testing.T) {
 		t.Errorf("%d tables are left in level 0", n)
 	}
 	must(p.Close())
+}
+
+// TestClosingBesideACompaction closes while one is at the first of its tables. Nothing is lost either way, and nothing is left over.
+func TestClosingBesideACompaction(t *testing.T) {
+	for _, hurried := range []bool{false, true} {
+		t.Run(fmt.Sprint("in a hurry: ", hurried), func(t *testing.T) {
+			begun := make(chan struct{}, 100) // a value for each table
+			mem := vfs.NewMem()
+			fs := &heldCompactions{FS: mem, begun: func() { begun <- struct{}{} }, let: make(chan struct{})}
+			o := testOptions(fs)
+			o.ingestKeys = 1
+			db, m := mustOpen(t, o), model{}
+			random, value := rand.NewChaCha8([32]byte{}), make([]byte, 6<<20)
+			for txid := range batch.Txid(8) {
+				_, _ = random.Read(value) // it never fails
+				s := setOf("s", o.Shards, set(fmt.Sprint(txid), string(value)))
+				mustCommit(t, db, commitOf(txid+1, s))
+				m.apply(s)
+			}
+			<-begun
+			hurry, closed := make(chan struct{}), make(chan error)
+			go func() { closed <- db.CloseBy(hurry) }()
+			if hurried {
+				close(hurry)
+				for !db.fence.hurried.Load() {
+					time.Sleep(time.Millisecond)
+				}
+			}
+			close(fs.let)
+			if err := <-closed; err != nil {
+				t.Fatal(err)
+			}
+			if (len(begun) == 0) != hurried {
+				t.Errorf("%d more tables were written", len(begun))
+			}
+
+			o.FS, o.ReadOnly = mem, true
+			db = mustOpen(t, o)
+			defer mustClose(t, db)
+			mustHold(t, db, m)
+			names, err := mem.List(db.pebbleDir())
+			if err != nil {
+				t.Fatal(err)
+			}
+			tables := slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, ".sst") })
+			if want := db.pebble.Metrics().Total().TablesCount; int64(len(tables)) != want {
+				t.Errorf("%d tables are in use, the directory has %v", want, tables)
+			}
+		})
+	}
 }

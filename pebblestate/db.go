@@ -198,13 +198,17 @@ const (
 	closeLimit = 5 * time.Second  // for Pebble, after a failure
 )
 
-// Close ends the work on the database and gives up its lock. It waits up to ten seconds for open snapshots.
-func (db *DB) Close() error {
-	db.closing.Do(func() { db.closeErr = db.close() })
+// Close ends the work on the database and gives up its lock. It waits up to ten seconds for open snapshots, and for as long as
+// it takes for compactions under way: behind a large backlog, many seconds.
+func (db *DB) Close() error { return db.CloseBy(nil) }
+
+// CloseBy is Close, until hurry is closed. From then on compactions under way are dropped; they are done again after the next opening.
+func (db *DB) CloseBy(hurry <-chan struct{}) error {
+	db.closing.Do(func() { db.closeErr = db.close(hurry) })
 	return db.closeErr
 }
 
-func (db *DB) close() error {
+func (db *DB) close(hurry <-chan struct{}) error {
 	if db.journal != nil {
 		db.journal.close()
 	}
@@ -232,14 +236,20 @@ func (db *DB) close() error {
 	}
 	closed := make(chan error, 1)
 	go func() { closed <- db.pebble.Close() }()
-	select {
-	case err := <-closed:
-		if db.floor != nil {
-			err = errors.Join(err, db.floor.close(err == nil && db.Err() == nil))
+	for {
+		select {
+		case <-hurry:
+			// No earlier: a write may be waiting for a compaction, and Pebble begins a dropped one again for as long as it is open.
+			db.fence.hurried.Store(true)
+			hurry = nil
+		case err := <-closed:
+			if db.floor != nil {
+				err = errors.Join(err, db.floor.close(err == nil && db.Err() == nil))
+			}
+			return errors.Join(err, db.unlock())
+		case <-db.fence.parked:
+			return also(db.Err(), db.giveUp())
 		}
-		return errors.Join(err, db.unlock())
-	case <-db.fence.parked:
-		return also(db.Err(), db.giveUp())
 	}
 }
 

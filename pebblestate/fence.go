@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
@@ -38,7 +39,12 @@ type fence struct {
 	parked chan struct{} // closed when a goroutine is parked
 	// copying is the directory that a checkpoint is being made in, which syncs it in the end rather than file by file.
 	copying atomic.Pointer[string]
+	// hurried ends each compaction at its next table. Pebble has no call for that, but takes the error for a cancellation of its own.
+	hurried atomic.Bool
 }
+
+// compactionOutput is what Pebble calls the tables that compactions write.
+const compactionOutput vfs.DiskWriteCategory = "pebble-compaction"
 
 func newFence(fsys vfs.FS, dir string, fail func(error)) *fence {
 	return &fence{FS: fsys, dir: dir, staged: fsys.PathJoin(dir, stagedName), fail: fail, parked: make(chan struct{})}
@@ -132,6 +138,9 @@ func (f *fence) Lock(string) (io.Closer, error) { return noLock{}, nil }
 // removes the marker that it replaces, before the directory has been synced: a file system that doesn't keep the
 // order of changes in a directory could lose the one and keep the other.
 func (f *fence) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	if c == compactionOutput && f.hurried.Load() {
+		return nil, pebble.ErrCancelledCompaction
+	}
 	file, err := f.file(name, func() (vfs.File, error) {
 		if isMarker(f.PathBase(name)) && !f.copied(name) {
 			if err := syncDir(f.FS, f.PathDir(name)); err != nil {
