@@ -19,8 +19,10 @@ import (
 const (
 	// latencyRate is how many records are sent in a second.
 	latencyRate = 1000
-	// warmSeconds go before those that count. A broker whose code isn't compiled yet is slow, which would flatter the ratios to it.
-	warmSeconds = 45
+	// warmSeconds go before the first round. A broker whose code isn't compiled yet is slow, which would flatter the ratios to it.
+	warmSeconds = 60
+	// settleSeconds lead each run and don't count: producer and consumer connect and find the new topic.
+	settleSeconds = 2
 	// floorSeconds bound the bare consumer's run: it has nothing that could age.
 	floorSeconds = 300
 	// smallLedger is a bound that a long run meets within minutes.
@@ -35,32 +37,59 @@ type sending struct {
 	failed      error
 }
 
-// latency has a bare consumer, and then ours, follow records that are sent one by one at an even rate.
+// follower is a consumer whose latency is asked for.
+type follower struct {
+	name    string // of what it does
+	command []string
+	seconds int
+	rounds  []*followed
+}
+
+// pooled is all rounds as one.
+func (f *follower) pooled() *followed {
+	all := &followed{}
+	for _, r := range f.rounds {
+		all.produced, all.committed = append(all.produced, r.produced...), append(all.committed, r.committed...)
+		all.disk, all.disturbed = max(all.disk, r.disk), all.disturbed || r.disturbed
+	}
+	return all
+}
+
+// latency has a bare consumer and ours, by turns, follow records that are sent one by one at an even rate.
 func latency(ctx context.Context, b *bench) error {
 	b.say("\nlatency: %d records/s for %d s", latencyRate, b.seconds)
-	floor, err := b.follow(ctx, min(b.seconds, floorSeconds), b.bin("floor"))
-	if err != nil {
+	bare := &follower{name: "synced by a bare consumer", command: []string{b.bin("floor")}, seconds: min(b.seconds, floorSeconds)}
+	us := &follower{name: "committed and synced", command: b.profiled("latency", b.bin("ours"), "-live", "-more", smallLedger), seconds: b.seconds}
+	if _, err := b.follow(ctx, min(warmSeconds, b.seconds*b.rounds), us.command...); err != nil {
 		return err
 	}
-	ours, err := b.follow(ctx, b.seconds, b.profiled("latency", b.bin("ours"), "-live", "-more", smallLedger)...)
-	if err != nil {
-		return err
+	both := []*follower{bare, us}
+	for round := range b.rounds {
+		for i := range both {
+			f := both[(i+round)%len(both)]
+			r, err := b.follow(ctx, f.seconds, f.command...)
+			if err != nil {
+				return err
+			}
+			f.rounds = append(f.rounds, r)
+			b.say("%-28s round %d: p50 %5.2f ms  p99 %6.2f ms, %.2f times the broker's", f.name, round+1, quantile(r.committed, 0.5), quantile(r.committed, 0.99), r.ofBroker())
+		}
 	}
-	c := ours.committed
+	floor, ours := bare.pooled(), us.pooled()
 	for _, q := range []float64{0.5, 0.9, 0.99, 0.999, 1} {
-		name := fmt.Sprintf("p%g", 100*q)
-		b.figure("latency", "produce to acknowledged, "+name, quantile(ours.produced, q), "ms")
-		b.figure("latency", "produce to synced by a bare consumer, "+name, quantile(floor.committed, q), "ms")
-		b.figure("latency", "produce to committed and synced, "+name, quantile(c, q), "ms")
+		name := fmt.Sprintf(", p%g", 100*q)
+		b.figure("latency", "produce to acknowledged"+name, quantile(ours.produced, q), "ms")
+		b.figure("latency", "produce to "+bare.name+name, quantile(floor.committed, q), "ms")
+		b.figure("latency", "produce to "+us.name+name, quantile(ours.committed, q), "ms")
 	}
-	if minute := 60 * latencyRate; len(c) >= 2*minute {
+	if c, minute := us.rounds[0].committed, 60*latencyRate; len(c) >= 2*minute {
 		for _, q := range []float64{0.5, 0.99} {
 			b.figure("latency", fmt.Sprintf("p%g in the first minute", 100*q), quantile(c[:minute], q), "ms")
 			b.figure("latency", fmt.Sprintf("p%g in the last minute", 100*q), quantile(c[len(c)-minute:], q), "ms")
 		}
 	}
 	b.figure("latency", "data directory in the end", float64(ours.disk)/(1<<20), "MB")
-	b.atMost("latency, p50", quantile(c, 0.5), 2, "ms", ours.disturbed)
+	b.atMost("latency, p50", quantile(ours.committed, 0.5), 2, "ms", ours.disturbed)
 	b.atMost("latency, p99, of the broker's own", ours.ofBroker(), 2, "times", ours.disturbed)
 	b.atMost("the same of the bare consumer, for comparison", floor.ofBroker(), 2, "times", floor.disturbed)
 	return nil
@@ -94,7 +123,7 @@ func (b *bench) follow(ctx context.Context, seconds int, consumer ...string) (_ 
 		return nil, err
 	}
 	commits, data := filepath.Join(dir, "commits.txt"), filepath.Join(dir, "data")
-	warm := latencyRate * min(warmSeconds, 2*seconds)
+	warm := latencyRate * settleSeconds
 	n := warm + latencyRate*seconds
 	before, err := b.usage(os.Getpid()) // which is the generator
 	if err != nil {
