@@ -24,7 +24,7 @@ func TestBench(t *testing.T) {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	cmd := exec.CommandContext(t.Context(), bin, "-root", root, "-n", "20000", "-rounds", "1", "-keys", "5000", "-seconds", "2", "-rate", "20000", "-json", report,
-		"drain", "keys", "operators", "replay", "live", "latency", "restart")
+		"drain", "keys", "operators", "digests", "replay", "live", "latency", "restart")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
@@ -43,7 +43,7 @@ func TestBench(t *testing.T) {
 			t.Errorf("%+v", row)
 		}
 	}
-	if rows["drain"] != 3 || rows["keys"] != 2 || rows["operators"] != 4 || rows["replay"] != 4 {
+	if rows["drain"] != 3 || rows["keys"] != 2 || rows["operators"] != 4 || rows["digests"] != 2 || rows["replay"] != 4 {
 		t.Errorf("rows by scenario: %v", rows)
 	}
 	figures := map[string]float64{}
@@ -51,7 +51,7 @@ func TestBench(t *testing.T) {
 		figures[f.Scenario+": "+f.Name] = f.Value
 	}
 	for _, name := range []string{
-		"live: sent", "restart: data directory",
+		"live: sent", "restart: data directory", "restart: longest from SIGTERM to the end",
 		"latency: produce to acknowledged, p50", "latency: produce to synced by a bare consumer, p99", "latency: produce to committed and synced, p99",
 	} {
 		if figures[name] <= 0 {
@@ -61,7 +61,7 @@ func TestBench(t *testing.T) {
 	if figures["latency: produce to committed and synced, p50"] < figures["latency: produce to acknowledged, p50"]/2 {
 		t.Errorf("commits came long before acknowledgements: %v", figures)
 	}
-	if len(r.Goals) != 20 {
-		t.Errorf("%d goals, want 20: %+v", len(r.Goals), r.Goals)
+	if len(r.Goals) != 21 {
+		t.Errorf("%d goals, want 21: %+v", len(r.Goals), r.Goals)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -65,7 +66,7 @@ func run(ctx context.Context) (err error) {
 	fs.Usage = func() { usageText(fs) }
 	fs.Int64Var(&b.records, "n", 4_000_000, "records to drain")
 	fs.IntVar(&b.rounds, "rounds", 5, "how often each program runs")
-	fs.IntVar(&b.seconds, "seconds", 30, "how long latency and live go on")
+	fs.IntVar(&b.seconds, "seconds", 30, "how long live goes on, and each round of latency")
 	fs.IntVar(&b.rate, "rate", 1_000_000, "live: records a second")
 	fs.Int64Var(&b.keys, "keys", 10_000_000, "keys, restart: how many distinct keys there are; as many records are drained")
 	fs.DurationVar(&b.quiet, "quiet", 0, "how long to wait, before each run, for a machine that nobody else uses")
@@ -155,12 +156,20 @@ func chosen(names []string) ([]scenario, error) {
 func (b *bench) build(ctx context.Context) error {
 	b.say("building")
 	for _, name := range []string{"load", "ours", "ceiling", "floor"} {
-		cmd := exec.CommandContext(ctx, "go", "build", "-o", b.bin(name), "./bench/"+name)
-		cmd.Dir = b.root
-		cmd.Env = append(os.Environ(), "GOFLAGS="+strings.TrimSpace(os.Getenv("GOFLAGS")+" -buildvcs=false"))
-		if out, err := cmd.CombinedOutput(); err != nil {
-			return fmt.Errorf("building %s: %w\n%s", name, err, out)
+		if err := b.compile(ctx, name, b.bin(name)); err != nil {
+			return err
 		}
+	}
+	return nil
+}
+
+// compile makes the program bin from a folder of bench/.
+func (b *bench) compile(ctx context.Context, name, bin string, flags ...string) error {
+	cmd := exec.CommandContext(ctx, "go", slices.Concat([]string{"build", "-o", bin}, flags, []string{"./bench/" + name})...)
+	cmd.Dir = b.root
+	cmd.Env = append(os.Environ(), "GOFLAGS="+strings.TrimSpace(os.Getenv("GOFLAGS")+" -buildvcs=false"))
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("building %s: %w\n%s", name, err, out)
 	}
 	return nil
 }

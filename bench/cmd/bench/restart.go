@@ -7,6 +7,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"time"
 )
 
 // restart fills a state with many keys, then starts on it again and again, with a few new records waiting, and takes the time from the
@@ -43,7 +45,7 @@ func restart(ctx context.Context, b *bench) (err error) {
 	if err != nil {
 		return err
 	}
-	var took []float64
+	var took, stops []float64
 	disturbed := false
 	for range 1 + b.rounds {
 		more := exec.CommandContext(ctx, b.bin("load"), append(load, "1000")...)
@@ -66,9 +68,11 @@ func restart(ctx context.Context, b *bench) (err error) {
 			return errors.Join(err, c.stop())
 		}
 		after, err := b.usage(c.cmd.Process.Pid)
+		told := time.Now()
 		if err := errors.Join(err, c.stop()); err != nil {
 			return err
 		}
+		stops = append(stops, time.Since(told).Seconds())
 		var at int64
 		if _, err := fmt.Sscanf(line, "FIRST %d", &at); err != nil {
 			return fmt.Errorf("%q: %w", line, err)
@@ -77,6 +81,7 @@ func restart(ctx context.Context, b *bench) (err error) {
 		disturbed = disturbed || others(before, after) > quietShare
 	}
 	b.figure("restart", "data directory", float64(disk)/(1<<20), "MB")
+	b.figure("restart", "longest from SIGTERM to the end", slices.Max(stops), "s")
 	b.atMost(fmt.Sprintf("restart with %d keys, to the first commit", b.keys), median(took[1:]), 1, "s", disturbed)
 	b.atMost("restart behind a kill in a backlog", took[0], 1, "s", disturbed)
 	return nil

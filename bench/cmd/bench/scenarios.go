@@ -25,6 +25,7 @@ var scenarios = []scenario{
 	{"partitions", "the same from 4, 100 and 1,000 partitions", manyPartitions},
 	{"operators", "word count, windows, a join with a static table", operators},
 	{"costs", "what the group's mirror, ZooKeeper, metrics and kept changes cost", costs},
+	{"digests", "what the digests of input and changes cost, beside a build without them", digests},
 	{"outside", "what a sink to Kafka, a state in PostgreSQL and a ledger there cost", outside},
 	{"replay", "what has been committed, run again and compared", replays},
 	{"live", "whether generator, broker and tridentd keep up with a rate on the same cores", live},
@@ -197,11 +198,33 @@ func costs(ctx context.Context, b *bench) error {
 	all = append(all, b.ours("with changes kept", "yaml", s, "-group", "off", "-more", "ledger: {changes: keep}"))
 	rows, err := b.compare(ctx, "costs", all...)
 	for _, p := range goals {
-		if r, ok := find(rows, p.name); ok {
-			b.atMost(p.name+": more processor time", 100*(r.CPURatio-1), 5, "%", r.Disturbed > 0)
-		}
+		b.costsLittle(rows, p)
 	}
 	return err
+}
+
+// digests asks the same of what can't be switched off.
+func digests(ctx context.Context, b *bench) error {
+	bin, err := b.buildUndigested(ctx)
+	if err != nil {
+		return err
+	}
+	with := b.ours("with digests", "yaml", b.views())
+	without := &program{name: "a build without", spec: with.spec, command: func(r *request) (args, env []string) {
+		args, env = with.command(r)
+		args[0] = bin
+		return args, env
+	}}
+	rows, err := b.compare(ctx, "digests", without, with)
+	b.costsLittle(rows, with)
+	return err
+}
+
+// costsLittle holds a program against the first of its scenario.
+func (b *bench) costsLittle(rows []Row, p *program) {
+	if r, ok := find(rows, p.name); ok {
+		b.atMost(p.name+": more processor time", 100*(r.CPURatio-1), 5, "%", r.Disturbed > 0)
+	}
 }
 
 // outside asks what exactly once costs beyond the local store.
