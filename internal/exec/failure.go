@@ -1,11 +1,25 @@
 package exec
 
 import (
+	"cmp"
 	"math"
 	"sync"
 
 	"github.com/tridentd/tridentd/batch"
 )
+
+// whole calls f, which must return. A function of the pipeline that ends its goroutine would otherwise leave its part of a batch undone without
+// an error, and the batch would commit.
+func whole(f func()) {
+	why := any("exec: a function of the pipeline has ended its goroutine (runtime.Goexit, as t.Fatal does); nothing of the batch was applied")
+	defer func() {
+		if why != nil {
+			panic(cmp.Or(recover(), why))
+		}
+	}()
+	f()
+	why = nil
+}
 
 // patience is how many attempts of a batch a transient failure may end at once. From then on the parts beside it run to their
 // end, so that it doesn't hide a permanent failure of one of them for as long as it lasts.

@@ -100,7 +100,12 @@ func acquire(ctx context.Context, slots chan<- struct{}) error {
 
 // Process computes what batch b changes. It may be called for several batches at once: each waits for what it
 // needs of the one before.
-func (x *Executor) Process(ctx context.Context, b *batch.Batch) error {
+func (x *Executor) Process(ctx context.Context, b *batch.Batch) (err error) {
+	whole(func() { err = x.process(ctx, b) })
+	return err
+}
+
+func (x *Executor) process(ctx context.Context, b *batch.Batch) error {
 	x.mu.Lock()
 	f, before := x.flights[b.Txid], x.flights[b.Txid-1]
 	times, windows := x.times, x.windows // what it leaves, unless it is in flight
@@ -231,7 +236,7 @@ func (x *Executor) runRanges(ctx context.Context, f *flight) error {
 			work(i)
 			continue
 		}
-		wg.Go(func() { work(i) })
+		wg.Go(func() { whole(func() { work(i) }) })
 	}
 	wg.Wait()
 	for _, rows := range peeked {

@@ -329,7 +329,7 @@ func (r *exchangeRun) runShards(ctx context.Context, shards []shardOut) error {
 		}
 	}
 	for range workers - 1 {
-		wg.Go(work)
+		wg.Go(func() { whole(work) })
 	}
 	work()
 	wg.Wait()
