@@ -18,9 +18,15 @@ import (
 // TestCheckpoint takes copies while batches commit. Each must hold just what the database held at its txid, and go on
 // from there, whatever becomes of the original.
 func TestCheckpoint(t *testing.T) {
+	t.Run("through the log", func(t *testing.T) { copiesBesideCommits(t, ingestKeys) })
+	t.Run("as tables", func(t *testing.T) { copiesBesideCommits(t, 1) })
+}
+
+func copiesBesideCommits(t *testing.T, ingestedFrom int64) {
 	const batches, copies = 120, 4
 	root := t.TempDir()
 	o := testOptions(vfs.Default)
+	o.ingestKeys = ingestedFrom
 	o.Dir = filepath.Join(root, "words")
 	db := mustOpen(t, o)
 	digests := make([]uint64, batches+1)

@@ -125,9 +125,11 @@ func TestJournalAnything(t *testing.T) {
 	j, rng := newJournal(t), rand.New(rand.NewPCG(7, 7))
 	dirs := []vfs.FS{vfs.NewMem(), vfs.NewMem(), vfs.NewMem()}
 	var txid batch.Txid
-	for range 80 {
+	for round := range 80 {
 		dirs[0], j.cut = vfs.NewMem(), noCut
-		db := mustOpen(t, j.options(dirs[rng.IntN(len(dirs))]))
+		o := j.options(dirs[rng.IntN(len(dirs))])
+		o.ingestKeys = int64(round % 2) // through the log, or as tables
+		db := mustOpen(t, o)
 		if got := txidOf(t, db); got != txid {
 			t.Fatalf("txid %d, want %d", got, txid)
 		}

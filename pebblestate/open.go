@@ -297,6 +297,7 @@ func (db *DB) open(ctx context.Context) error {
 	}
 	if err != nil {
 		db.release(db.current.Swap(nil))
+		db.versions.Wait()
 		return also(also(also(openError(o.Dir, o.FS, err), db.pebble.Close()), db.floor.close(false)), db.disown())
 	}
 	return nil

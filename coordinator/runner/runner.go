@@ -429,7 +429,7 @@ func (r *Runner) call(op string, f *flight, fn func() coordinator.Event) {
 	r.spawn(op, []*flight{f}, fn)
 }
 
-// spawn runs fn in a goroutine of its own, as a call for the flights, and sends the event that it returns.
+// spawn runs fn in an idle goroutine or a new one, as a call for the flights, and sends the event that it returns.
 func (r *Runner) spawn(op string, fs []*flight, fn func() coordinator.Event) {
 	c := &Call{Op: op, Since: r.cfg.Now()}
 	var ids []string
