@@ -29,11 +29,11 @@ func BenchmarkLedgerCommit(b *testing.B) {
 				old.pass()
 			}
 			var first, late []float64
-			b.ReportAllocs()
 			for b.Loop() {
 				young := newLedgerWorld(b, c.bounds)
-				for range minute {
+				for range minute / 2 {
 					first, late = append(first, timed(young)), append(late, timed(old))
+					late, first = append(late, timed(old)), append(first, timed(young))
 				}
 				old.pass()
 				if err := young.db.Close(); err != nil {
@@ -43,6 +43,8 @@ func BenchmarkLedgerCommit(b *testing.B) {
 			slices.Sort(first)
 			slices.Sort(late)
 			p50, p99 := len(late)/2, len(late)*99/100
+			b.ReportMetric(0, "ns/op") // of a whole minute in two stores
+			b.ReportMetric(testing.AllocsPerRun(minute, func() { old.commit(1, each) }), "allocs/commit")
 			b.ReportMetric(late[p50], "p50-µs")
 			b.ReportMetric(late[p50]/first[p50], "p50/first")
 			b.ReportMetric(late[p99]/first[p99], "p99/first")

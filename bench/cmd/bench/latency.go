@@ -59,12 +59,14 @@ func (f *follower) pooled() *followed {
 func latency(ctx context.Context, b *bench) error {
 	b.say("\nlatency: %d records/s for %d s", latencyRate, b.seconds)
 	bare := &follower{name: "synced by a bare consumer", command: []string{b.bin("floor")}, seconds: min(b.seconds, floorSeconds)}
-	us := &follower{name: "committed and synced", command: b.profiled("latency", b.bin("ours"), "-live", "-more", smallLedger), seconds: b.seconds}
-	if _, err := b.follow(ctx, min(warmSeconds, b.seconds*b.rounds), us.command...); err != nil {
+	us := &follower{name: "committed and synced", seconds: b.seconds}
+	live := []string{b.bin("ours"), "-live", "-more", smallLedger}
+	if _, err := b.follow(ctx, min(warmSeconds, b.seconds*b.rounds), live...); err != nil {
 		return err
 	}
 	both := []*follower{bare, us}
 	for round := range b.rounds {
+		us.command = b.profiled(fmt.Sprint("latency-", round+1), live...)
 		for i := range both {
 			f := both[(i+round)%len(both)]
 			r, err := b.follow(ctx, f.seconds, f.command...)

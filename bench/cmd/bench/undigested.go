@@ -15,7 +15,7 @@ import (
 
 const digestFile = "internal/exec/digest.go"
 
-// undigested is the text of digestFile with nothing hashed and nothing folded. Records and bytes are still counted.
+// undigested is the text of digestFile with no key or value hashed and nothing folded. Records and bytes are still counted.
 func undigested(text string) (string, error) {
 	for _, edit := range [][2]string{
 		{"return digest(bits.RotateLeft64(uint64(d)^v*prime2, 31) * prime1)", "_ = bits.UintSize\n\treturn d"},
@@ -31,8 +31,8 @@ func undigested(text string) (string, error) {
 
 // buildUndigested makes ours without digests, and returns the program's path.
 func (b *bench) buildUndigested(ctx context.Context) (string, error) {
-	original, bin := filepath.Join(b.root, digestFile), b.bin("undigested")
-	text, err := os.ReadFile(original)
+	bin := b.bin("undigested")
+	text, err := os.ReadFile(filepath.Join(b.root, digestFile))
 	if err != nil {
 		return "", err
 	}
@@ -40,7 +40,8 @@ func (b *bench) buildUndigested(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	overlay, err := json.Marshal(map[string]map[string]string{"Replace": {original: bin + ".go"}})
+	// Relative to where the go command runs: a path that it spells otherwise, through a link, would be ignored.
+	overlay, err := json.Marshal(map[string]map[string]string{"Replace": {digestFile: bin + ".go"}})
 	if err != nil {
 		return "", err
 	}
