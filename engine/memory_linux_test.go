@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -35,7 +36,8 @@ import (
 // slowDisk lets all writes together have no more than rate bytes a second.
 type slowDisk struct {
 	vfs.FS
-	rate int64
+	rate   int64
+	staged atomic.Bool // a table has been made to be ingested
 
 	mu   sync.Mutex
 	free time.Time // when the disk has written what it was given
@@ -60,6 +62,9 @@ func (d *slowDisk) slow(f vfs.File, err error) (vfs.File, error) {
 }
 
 func (d *slowDisk) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	if d.PathBase(name) == "staged.sst" {
+		d.staged.Store(true)
+	}
 	return d.slow(d.FS.Create(name, c))
 }
 
@@ -112,7 +117,7 @@ func TestMemoryLimit(t *testing.T) {
 		return
 	}
 	t.Parallel()
-	for _, slow := range []string{"disk", "sink"} {
+	for _, slow := range []string{"disk", "disk, small rows", "disk, tables", "sink"} {
 		t.Run(slow, func(t *testing.T) { staysWithin(t, limit, slow) })
 	}
 }
@@ -144,28 +149,43 @@ func staysWithin(t *testing.T, limit int64, slow string) {
 
 func drainSlowly(t *testing.T, limit int64, slow string) {
 	debug.SetMemoryLimit(exec.HeapLimit(limit)) // as the command run does
-	const size, count = 512, 120_000
+	size, count := 512, int64(120_000)
 	p := engine.New("slow", engine.WithMemoryLimit(limit))
-	in := engine.From(p, "in", gen.New(gen.Config{MaxBytes: size, Count: count, Partitions: 2, Make: func(rng *batch.Rand, partition int32, offset int64, rec *batch.Record) {
+	disk := &slowDisk{FS: vfs.Default, rate: 80 << 20}
+	switch slow {
+	case "disk, small rows": // which take many times their size
+		size, count = 32, 400_000
+	case "disk, tables": // a batch has so many keys that it goes past the memtables, which hold others back
+		size, count, disk.rate = 32, 1_000_000, 4<<20
+		p = engine.New("slow", engine.WithMemoryLimit(limit), engine.WithBatching(engine.Batching{MaxPending: 1}))
+	}
+	in := engine.From(p, "in", gen.New(gen.Config{MaxBytes: int64(size), Count: count, Partitions: 2, Make: func(rng *batch.Rand, partition int32, offset int64, rec *batch.Record) {
 		rec.Value = fmt.Appendf(rec.Value, "%032x", uint64(offset)*2+uint64(partition))
 		for len(rec.Value) < size {
 			rec.Value = append(rec.Value, byte(' '+rng.IntN(64)))
 		}
 	}}), codec.String())
 	var out slowSink
-	if slow == "sink" {
+	id := func(s string) string { return s[:32] }
+	switch slow {
+	case "sink":
 		engine.To[string](in, "out", &out)
-	} else {
-		engine.Aggregate(engine.GroupBy(in, func(s string) string { return s[:32] }, "id"), "rows", agg.LastOf("row", func(s string) string { return s }))
+	case "disk, tables":
+		engine.Aggregate(engine.GroupBy(in, id, "id"), "rows", agg.Count[string]("n"))
+	default:
+		engine.Aggregate(engine.GroupBy(in, id, "id"), "rows", agg.LastOf("row", func(s string) string { return s }))
 	}
 	engine.Aggregate(engine.GroupBy(in, func(string) string { return "all" }, "what"), "counts", agg.Count[string]("n"))
 	o := engine.Options{DataDir: t.TempDir(), UntilCaughtUp: true}
-	h, err := engine.Start(context.Background(), p, engine.StoreOn(o, &slowDisk{FS: vfs.Default, rate: 80 << 20}))
+	h, err := engine.Start(context.Background(), p, engine.StoreOn(o, disk))
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := h.Wait(); err != nil {
 		t.Fatal(err)
+	}
+	if slow == "disk, tables" && !disk.staged.Load() {
+		t.Error("no batch was written as a table")
 	}
 	db, err := pebblestate.Open(context.Background(), pebblestate.Options{Dir: h.Dir(), Pipeline: "slow", ReadOnly: true, CacheBytes: 1 << 20})
 	if err != nil {

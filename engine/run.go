@@ -168,7 +168,7 @@ func (h *Handle) open(ctx context.Context) (*pebblestate.DB, error) {
 	}
 	o := pebblestate.Options{
 		Dir: h.dir, Pipeline: h.plan.Name, Shards: plan.DefaultShards, CreateIfMissing: true, Logger: h.log, CacheBytes: h.memory.Cache, MemTableBytes: h.memory.MemTable,
-		Journal: h.journal(),
+		MaxSublevels: h.memory.Sublevels, Journal: h.journal(),
 	}
 	if h.o.store != nil {
 		h.o.store(&o)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -115,4 +116,34 @@ func TestClosingBesideACompaction(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestTablesWaitForCompaction: while none ends, commits come to a halt, although tables pass by the memtables that hold other writes back.
+func TestTablesWaitForCompaction(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fs := &heldCompactions{FS: vfs.NewMem(), begun: func() {}, let: make(chan struct{})}
+		o := testOptions(fs)
+		o.ingestKeys, o.MaxSublevels = 1, 10
+		db, m := mustOpen(t, o), model{}
+		defer mustClose(t, db)
+		const commits = 40
+		var wg sync.WaitGroup
+		wg.Go(func() {
+			for txid := range batch.Txid(commits) {
+				s := setOf("s", o.Shards, add("n", 1), set("large", strings.Repeat("x", int(o.MemTableBytes))))
+				if err := db.Commit(t.Context(), []Commit{commitOf(txid+1, s)}); err != nil {
+					t.Error(err)
+					return
+				}
+				m.apply(s)
+			}
+		})
+		synctest.Wait()
+		if depth := db.pebble.Metrics().Levels[0].Sublevels; depth < 10 || depth > 12 || db.current.Load().txid == commits {
+			t.Errorf("level 0 is %d deep at txid %d", depth, db.current.Load().txid)
+		}
+		close(fs.let)
+		wg.Wait()
+		mustHold(t, db, m)
+	})
 }

@@ -24,6 +24,7 @@ const (
 	DefaultMemTableBytes = 16 << 20
 	// MemTables is how many of them may wait for their flush before a commit waits.
 	MemTables            = 4
+	DefaultMaxSublevels  = 1000
 	DefaultMaxBatchBytes = 1 << 30
 	DefaultMinFreeBytes  = 16 << 20
 
@@ -61,6 +62,9 @@ type Options struct {
 	CacheBytes int64
 	// MemTableBytes is how much is written before it goes from memory and log to a table.
 	MemTableBytes int64
+	// MaxSublevels is how many flushes and ingested tables may lie above each other, not compacted yet, before a commit waits; at
+	// least 8. Each takes about 100 KB of memory while they are compacted, and a look of each read that misses the cache.
+	MaxSublevels int64
 	// MaxBatchBytes bounds one write, at most 3 GiB: a batch that changes more is refused.
 	MaxBatchBytes int64
 	// MinFreeBytes is the room that a commit leaves on the device: below it commits fail with
@@ -95,6 +99,7 @@ func (o Options) withDefaults() (Options, error) {
 	}
 	def(&o.CacheBytes, DefaultCacheBytes)
 	def(&o.MemTableBytes, DefaultMemTableBytes)
+	def(&o.MaxSublevels, DefaultMaxSublevels)
 	def(&o.MaxBatchBytes, DefaultMaxBatchBytes)
 	def(&o.MinFreeBytes, DefaultMinFreeBytes)
 	def(&o.ingestKeys, ingestKeys)
@@ -128,6 +133,8 @@ func (o Options) withDefaults() (Options, error) {
 		return refuse("Options.CacheBytes is %d", o.CacheBytes)
 	case o.MemTableBytes < 64<<10 || o.MemTableBytes > 1<<30:
 		return refuse("Options.MemTableBytes is %d, possible are 64 KiB to 1 GiB", o.MemTableBytes)
+	case o.MaxSublevels < l0Threshold:
+		return refuse("Options.MaxSublevels is %d, at least %d are needed", o.MaxSublevels, l0Threshold)
 	case o.MaxBatchBytes < 1 || o.MaxBatchBytes > maxBatchBytes:
 		return refuse("Options.MaxBatchBytes is %d, possible are 1 to %d", o.MaxBatchBytes, int64(maxBatchBytes))
 	}
@@ -138,8 +145,8 @@ func (o Options) withDefaults() (Options, error) {
 // of the library doesn't change what older builds can open.
 const pebbleFormat = pebble.FormatValueSeparation
 
-// maxSublevels is the depth of level 0 at which commits wait for compaction.
-const maxSublevels = 1000
+// l0Threshold is twice the depth of level 0 from which it is compacted.
+const l0Threshold = 8
 
 // pebbleOptions are tuned for few, large, sorted, synced batches. Where a value differs from Pebble's default:
 //
@@ -147,7 +154,7 @@ const maxSublevels = 1000
 //     Up to MemTables of them (2) may wait for their flush before a commit waits.
 //   - Level 0 is compacted from 4 sublevels on (2; the threshold is twice that): each flush covers all shards, so each such compaction
 //     writes the whole level below anew.
-//   - Level 0 stops writes at 1,000 sublevels (12): a commit waits for memory, hardly ever for compaction.
+//   - Level 0 stops writes at Options.MaxSublevels (12): in a backlog, the more are compacted at once, the less often the level below is written.
 //   - Blocks of 16 KiB (4 KiB), half the index, and ten bits of bloom filter per key (none): states are read by
 //     point lookups, mostly of keys that the cache misses because they are new.
 //   - Half the cores (1) compact at once, as the other half computes.
@@ -165,8 +172,8 @@ func (o *Options) pebbleOptions(fs vfs.FS, logger pebble.Logger, listener *pebbl
 		CacheSize:                   max(o.CacheBytes, 8<<20),
 		MemTableSize:                uint64(o.MemTableBytes),
 		MemTableStopWritesThreshold: MemTables,
-		L0CompactionThreshold:       8,
-		L0StopWritesThreshold:       maxSublevels,
+		L0CompactionThreshold:       l0Threshold,
+		L0StopWritesThreshold:       int(o.MaxSublevels),
 		LBaseMaxBytes:               64 << 20,
 		CompactionConcurrencyRange:  func() (lower, upper int) { return 1, max(1, runtime.GOMAXPROCS(0)/2) },
 	}

@@ -276,7 +276,7 @@ func (r *run) verify(ctx context.Context) (rep Report, err error) {
 func (r *run) openStore(ctx context.Context) (*pebblestate.DB, error) {
 	return pebblestate.Open(ctx, pebblestate.Options{
 		Dir: r.o.Dir, Pipeline: r.plan.Name, Shards: r.o.Store.Shards(), CreateIfMissing: true, Logger: r.o.Logger,
-		CacheBytes: r.memory.Cache, MemTableBytes: r.memory.MemTable,
+		CacheBytes: r.memory.Cache, MemTableBytes: r.memory.MemTable, MaxSublevels: r.memory.Sublevels,
 	})
 }
 

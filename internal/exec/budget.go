@@ -12,19 +12,29 @@ import (
 // wait for their flush, what sources have fetched and the raw records in flight. These are there about seven times at worst, where every record becomes
 // a large row of its own: as rows, deltas, values and in the batches and the log of the store. Where the limit leaves more than
 // the defaults take, these stay.
+//
+// Two things go by their number rather than their size: records in flight get a quarter for that, tables that wait for compaction an eighth.
 type Budget struct {
-	Limit    int64 // 0: none; all others are the defaults then
-	Cache    int64 // of values, and once more of blocks
-	MemTable int64
-	Fetched  int64 // over all sources
-	InFlight int64
-	live     int64 // live heap from which on batches wait for each other
+	Limit     int64 // 0: none; all others are the defaults then
+	Cache     int64 // of values, and once more of blocks
+	MemTable  int64
+	Sublevels int64 // see pebblestate.Options.MaxSublevels
+	Fetched   int64 // over all sources
+	InFlight  int64
+	Records   int64 // in flight; 0: no bound
+	live      int64 // live heap from which on batches wait for each other
 }
+
+const (
+	rowBytes      = 512       // of a record in flight, beyond its own bytes and their copies
+	sublevelBytes = 128 << 10 // of a compaction's buffers, and of the index of level 0
+)
 
 // NewBudget shares a limit out. Cache and bytes in flight are what was asked for, 0 for the defaults.
 func NewBudget(limit, cache, inFlight int64) Budget {
 	b := Budget{
-		Limit: limit, Cache: cmp.Or(cache, pebblestate.DefaultCacheBytes), MemTable: pebblestate.DefaultMemTableBytes, InFlight: cmp.Or(inFlight, plan.DefaultMaxBytes),
+		Limit: limit, Cache: cmp.Or(cache, pebblestate.DefaultCacheBytes), MemTable: pebblestate.DefaultMemTableBytes,
+		Sublevels: pebblestate.DefaultMaxSublevels, InFlight: cmp.Or(inFlight, plan.DefaultMaxBytes),
 	}
 	if limit == 0 {
 		return b
@@ -32,7 +42,9 @@ func NewBudget(limit, cache, inFlight int64) Budget {
 	b.Cache = min(b.Cache, limit/16)
 	b.InFlight = min(b.InFlight, limit/16)
 	b.MemTable = min(b.MemTable, limit/16/pebblestate.MemTables)
+	b.Sublevels = min(b.Sublevels, max(limit/8/sublevelBytes, 16))
 	b.Fetched = limit / 16
+	b.Records = limit / 4 / rowBytes
 	b.live = HeapLimit(limit) / 3 * 2
 	return b
 }
@@ -46,7 +58,7 @@ func HeapLimit(limit int64) int64 { return max(limit-limit/4-programBytes, limit
 
 // Bound has an executor keep to its share.
 func (b Budget) Bound(c *Config) {
-	c.MaxBytes, c.Fetched = b.InFlight, b.Fetched
+	c.MaxBytes, c.MaxRecords, c.Fetched = b.InFlight, b.Records, b.Fetched
 	if b.Limit > 0 {
 		c.Pressed = b.pressed
 	}

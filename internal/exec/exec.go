@@ -52,6 +52,8 @@ type Config struct {
 	Deliver bool
 	// MaxBytes takes the place of Plan.Batch.MaxBytes unless it is 0.
 	MaxBytes int64
+	// MaxRecords bounds the records of all batches in flight together; 0: only their bytes are bounded.
+	MaxRecords int64
 	// Fetched bounds what the sources together fetch before batches take it, in bytes; 0: their defaults.
 	Fetched int64
 	// Pressed tells that memory is short: a batch then waits until nothing is in flight, and is small. May be nil.

@@ -44,6 +44,26 @@ func TestShortOfMemory(t *testing.T) {
 	}
 }
 
+// Three partitions have a backlog at once. The first batch, which didn't know, still has its bound; from the second on they have equal shares.
+func TestRecordsInFlight(t *testing.T) {
+	w := newWorld(t)
+	w.batch.MaxRecords, w.records = 0, 4*30
+	w.fill(200)
+	o := w.once(vfs.NewMem())
+	if err := o.check(w); err != nil {
+		t.Error(err)
+	}
+	for i, want := range [][]int64{{30, 1, 1}, {10, 10, 10}} {
+		var got []int64
+		for _, r := range o.entries[i].Ranges {
+			got = append(got, r.Records)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("batch %d has %v records, want %v", i+1, got, want)
+		}
+	}
+}
+
 // Batches whose changes outweigh what may be in flight go two at a time, light ones as many as are asked for.
 func TestLargeChangesBoundWhatIsInFlight(t *testing.T) {
 	for maxBytes, want := range map[int64]int{1: 2, 1 << 30: 4} {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -40,11 +41,11 @@ func (x *Executor) Plan(ctx context.Context, b *batch.Batch, recorded bool) (ok 
 		if x.putOff(pressed) {
 			return false, nil
 		}
-		limit := x.limit(pressed)
+		limit, records := x.limit(pressed)
 		if x.filling(limit) {
 			return false, nil
 		}
-		x.planRanges(b, limit)
+		x.planRanges(b, limit, records)
 		if len(b.Ranges) == 0 {
 			if due, err := x.due(ctx, b); err != nil || !due {
 				return false, x.located(err, b.Txid)
@@ -93,7 +94,7 @@ func (x *Executor) Plan(ctx context.Context, b *batch.Batch, recorded bool) (ok 
 	return true, nil
 }
 
-// pressedShare is the part of its bytes, one in so many, that a batch has while memory is short.
+// pressedShare is the part of its bytes and records, one in so many, that a batch has while memory is short.
 const pressedShare = 4
 
 // deltaCopies is how many times its size a delta takes until it is committed: as itself, as a write, and in the store's batch.
@@ -137,27 +138,24 @@ func (x *Executor) revive(ctx context.Context) error {
 	return err
 }
 
-// limit bounds a partition's range in the next batch. The bytes that one batch may hold are shared
-// evenly among the partitions that had something last time; what an emitter has fetched bounds the rest.
-func (x *Executor) limit(pressed bool) emitter.Limit {
+// limit bounds a partition's range in the next batch, and tells how many records the whole batch may have. What one batch may hold is shared
+// evenly among the partitions that had something last time; what an emitter has fetched bounds the bytes of the rest.
+func (x *Executor) limit(pressed bool) (_ emitter.Limit, records int64) {
 	lim := x.plan.Batch
-	records := lim.MaxRecords
-	if records <= 0 {
-		records = plan.DefaultMaxRecords
-	}
-	bytes := x.maxBytes()
+	batches := int64(cmp.Or(max(lim.MaxPending, 0), plan.DefaultMaxPending))
 	if pressed {
-		bytes /= pressedShare
+		batches *= pressedShare
 	}
-	pending := lim.MaxPending
-	if pending <= 0 {
-		pending = plan.DefaultMaxPending
-	}
-	active := 0
+	var active int64
 	for _, em := range x.emitters {
-		active += x.active[em.ID()]
+		active += int64(x.active[em.ID()])
 	}
-	return emitter.Limit{Records: records, Bytes: max(bytes/int64(pending)/int64(max(active, 1)), 1)}
+	records = cmp.Or(x.cfg.MaxRecords, math.MaxInt64) / batches
+	share := func(all int64) int64 { return max(all/max(active, 1), 1) }
+	return emitter.Limit{
+		Records: min(cmp.Or(max(lim.MaxRecords, 0), plan.DefaultMaxRecords), share(records)),
+		Bytes:   share(x.maxBytes() / batches),
+	}, records
 }
 
 // filling tells whether the next batch waits for more of a backlog. Of the sources that had something in the last batch, only the first that
@@ -178,8 +176,9 @@ func (x *Executor) filling(limit emitter.Limit) bool {
 	return false
 }
 
-// planRanges asks each emitter for the next range of each partition.
-func (x *Executor) planRanges(b *batch.Batch, limit emitter.Limit) {
+// planRanges asks each emitter for the next range of each partition. If more of them have something than last time, the batch's records are used up
+// before the end: the rest get one each, and so their share of the next batch.
+func (x *Executor) planRanges(b *batch.Batch, limit emitter.Limit, records int64) {
 	for _, em := range x.emitters {
 		n := 0
 		if x.holds(em.ID()) {
@@ -190,11 +189,13 @@ func (x *Executor) planRanges(b *batch.Batch, limit emitter.Limit) {
 			x.mu.Lock()
 			from := x.cursors[p].next
 			x.mu.Unlock()
+			limit.Records = max(min(limit.Records, records), 1)
 			if r, ok := em.Plan(p, from, limit); ok {
 				if r.Start != from || r.End <= from {
 					panic(fmt.Sprintf("exec: emitter %s planned %s from offset %d", em.ID(), r, from))
 				}
 				b.Ranges = append(b.Ranges, r)
+				records -= min(r.End-r.Start, limit.Records) // offsets without records take no memory
 				n++
 			}
 		}

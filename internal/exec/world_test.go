@@ -89,6 +89,8 @@ type world struct {
 	event func(coordinator.Event)
 	// pressed, if not nil, tells whether memory is short.
 	pressed func() bool
+	// records bounds those in flight; 0: nothing does.
+	records int64
 	// putOff, if not nil, is told each batch that waits for memory.
 	putOff func()
 	// total, if not nil, is called for each row of the batch aggregate, in the state stage; its error makes the row bad.
@@ -278,7 +280,7 @@ func (w *world) start(fs vfs.FS) (*process, error) {
 	p.Executor = exec.New(exec.Config{
 		Plan: pl, DB: db, Shards: db.Shards(), Procs: w.procs, PlanSum: pl.Sum(), Build: w.buildID, Logger: logger,
 		Now:      func() time.Time { return clock0 },
-		OnCommit: p.committed, Reopened: p.reopened, Pressed: w.pressed, OnPutOff: w.putOff,
+		OnCommit: p.committed, Reopened: p.reopened, Pressed: w.pressed, MaxRecords: w.records, OnPutOff: w.putOff,
 	})
 	snap, err := p.Open(ctx)
 	if err != nil {
