@@ -148,7 +148,7 @@ func (d *driver) begin(ctx context.Context, e *txstate.Entry, was uint64) error 
 		return err
 	}
 	r := &driven{b: b, e: e, was: was, done: make(chan struct{})}
-	d.flying, d.raw = append(d.flying, r), d.raw+rawBytes(e)
+	d.flying, d.raw = append(d.flying, r), d.raw+x.rawBytes(e)
 	go func() {
 		defer close(r.done)
 		if r.err = x.Process(ctx, b); r.err == nil && d.o.Kept != nil {
@@ -186,7 +186,7 @@ func (d *driver) compare(ctx context.Context) error {
 	if err := d.ends(diff); err != nil {
 		return err
 	}
-	d.flying, d.raw = d.flying[1:], d.raw-rawBytes(r.e)
+	d.flying, d.raw = d.flying[1:], d.raw-x.rawBytes(r.e)
 	d.equal, d.held = append(d.equal, r.b), d.held+x.heldBy(r.b)
 	// An entry without a chain leaves the next one only the committed chain to go by.
 	if len(d.equal) < d.o.Together && (r.e.Chain != 0 || d.o.AnyInput) && !x.crowded(d.held, r.e) {
@@ -257,12 +257,17 @@ func (x *Executor) heldBy(b *batch.Batch) (n int64) {
 
 // crowded tells whether a batch must wait for those in flight, which hold so many raw bytes.
 func (x *Executor) crowded(raw int64, next *txstate.Entry) bool {
-	return x.cfg.MaxBytes > 0 && raw+rawBytes(next) > x.cfg.MaxBytes || x.cfg.Pressed != nil && x.cfg.Pressed()
+	return x.cfg.MaxBytes > 0 && raw+x.rawBytes(next) > x.cfg.MaxBytes || x.cfg.Pressed != nil && x.cfg.Pressed()
 }
 
-func rawBytes(e *txstate.Entry) (n int64) {
+// rawBytes is what a batch takes of Config.MaxBytes: its bytes, or as large a share as it has of Config.MaxRecords, if that is more.
+func (x *Executor) rawBytes(e *txstate.Entry) int64 {
+	var n, records int64
 	for i := range e.Ranges {
-		n += e.Ranges[i].Bytes
+		n, records = n+e.Ranges[i].Bytes, records+e.Ranges[i].Records
+	}
+	if x.cfg.MaxRecords > 0 {
+		n = max(n, records*(x.cfg.MaxBytes/x.cfg.MaxRecords))
 	}
 	return n
 }

@@ -331,6 +331,7 @@ func TestDriveWithinMemory(t *testing.T) {
 		{name: "no bound", set: func(*exec.Config) {}, most: 4},
 		{name: "short", set: func(c *exec.Config) { c.Pressed = func() bool { return true } }, most: 1},
 		{name: "bytes of one batch", set: func(c *exec.Config) { c.MaxBytes = 1 }, most: 1},
+		{name: "records of one batch", set: func(c *exec.Config) { c.MaxBytes, c.MaxRecords = 1<<30, 1 }, most: 1},
 		{name: "bytes of all batches", set: func(c *exec.Config) { c.MaxBytes = 1 << 30 }, most: 4},
 	} {
 		t.Run(c.name, func(t *testing.T) {
