@@ -76,7 +76,7 @@ func NewMetrics(pipeline string, status func() Status) *Metrics {
 			"Attempts that failed, by what the failure means and its cause."), []string{"kind", "code"}),
 		batches: prometheus.NewCounter(counter("batches_total", "Batches committed since the process started.")),
 		checked: prometheus.NewCounter(counter("batches_checked_total", "Batches that were computed twice and came out equal (run --check-determinism).")),
-		putOff:  prometheus.NewCounter(counter("batches_put_off_total", "Batches that waited for an earlier one to commit, as memory was short (memory_limit) or their changes large (batch.max_bytes).")),
+		putOff:  prometheus.NewCounter(counter("batches_put_off_total", "Batches that waited for an earlier one to commit, as memory was short (memory_limit) or their changes large (batch.max_bytes), or for the compaction of the store.")),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Namespace: "tridentd", Name: "batch_seconds", ConstLabels: labels,
 			Help:    "Seconds that committed batches spent in each phase: plan, read, process, commit.",

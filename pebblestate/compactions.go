@@ -7,6 +7,31 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
+// Behind tells whether Options.MaxSublevels wait for compaction. Whoever then holds further batches back never has a commit wait for that, nor
+// Close for the commit. If so, again, which must not block, is called when it is worth asking anew. It is cheap, and for one goroutine at a time.
+func (db *DB) Behind(again func()) bool {
+	db.again.Store(&again)
+	// A loop, as a change that came before behind was stored has called nobody.
+	for db.reshaped.Swap(false) {
+		err := db.background(func() error {
+			db.behind.Store(int64(db.pebble.Metrics().Levels[0].Sublevels) >= db.opts.MaxSublevels)
+			return nil
+		})
+		if err != nil {
+			return false // the next write tells of it
+		}
+	}
+	return db.behind.Load() && db.Err() == nil
+}
+
+// reshape notes that the answer of Behind may be another now. Pebble's mutex may be held.
+func (db *DB) reshape() {
+	db.reshaped.Store(true)
+	if db.behind.Load() {
+		(*db.again.Load())()
+	}
+}
+
 // compactions lets as many run as Pebble's own scheduler would, but none before start. Opening flushes the log, which may call for a
 // compaction, and would wait for the end of that: seconds in a large store, before the first batch.
 //

@@ -126,7 +126,7 @@ func TestTablesWaitForCompaction(t *testing.T) {
 		o.ingestKeys, o.MaxSublevels = 1, 10
 		db, m := mustOpen(t, o), model{}
 		defer mustClose(t, db)
-		const commits = 40
+		const commits, halt = 70, 10 + spareSublevels
 		var wg sync.WaitGroup
 		wg.Go(func() {
 			for txid := range batch.Txid(commits) {
@@ -139,11 +139,14 @@ func TestTablesWaitForCompaction(t *testing.T) {
 			}
 		})
 		synctest.Wait()
-		if depth := db.pebble.Metrics().Levels[0].Sublevels; depth < 10 || depth > 12 || db.current.Load().txid == commits {
+		if depth := db.pebble.Metrics().Levels[0].Sublevels; depth < halt || depth > halt+2 || !db.Behind(func() {}) || db.current.Load().txid == commits {
 			t.Errorf("level 0 is %d deep at txid %d", depth, db.current.Load().txid)
 		}
 		close(fs.let)
 		wg.Wait()
 		mustHold(t, db, m)
+		if synctest.Wait(); db.Behind(func() {}) {
+			t.Error("still behind, with nothing left to compact")
+		}
 	})
 }

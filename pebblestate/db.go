@@ -57,6 +57,10 @@ type DB struct {
 	// an empty one.
 	manifested atomic.Bool
 
+	// reshaped tells that tables have come or gone since behind was worked out.
+	reshaped, behind atomic.Bool
+	again            atomic.Pointer[func()] // set before behind is
+
 	// basing is held while bases are made or removed; taken before writing.
 	basing sync.Mutex
 
@@ -107,6 +111,7 @@ func (db *DB) fail(err error) {
 	err = db.failedWrite(err)
 	if db.failure.CompareAndSwap(nil, &err) {
 		close(db.failed)
+		db.reshape()
 	}
 }
 

@@ -28,7 +28,7 @@ const (
 // store makes a batch durable, through the log or as a table. Pebble may show it before it is synced; the version that readers have doesn't.
 func (db *DB) store(b *pebble.Batch) error {
 	// Pebble holds back only writes to the log when level 0 is too deep.
-	if int64(b.Count()) >= db.opts.ingestKeys && int64(db.pebble.Metrics().Levels[0].Sublevels) < db.opts.MaxSublevels {
+	if int64(b.Count()) >= db.opts.ingestKeys && int64(db.pebble.Metrics().Levels[0].Sublevels) < db.opts.MaxSublevels+spareSublevels {
 		if rest, ok := besideRows(b.Reader()); ok {
 			return db.ingest(rest, b.Reader())
 		}

@@ -311,6 +311,7 @@ func (db *DB) openAs(ctx context.Context, readOnly bool, mark floorMark, files m
 	po.ReadOnly = readOnly
 	db.tables = stagedOptions(po)
 	db.manifested.Store(false)
+	db.reshaped.Store(true)
 	p, err := db.openOrFail(po)
 	if err != nil {
 		if files.torn {

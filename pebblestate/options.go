@@ -62,8 +62,8 @@ type Options struct {
 	CacheBytes int64
 	// MemTableBytes is how much is written before it goes from memory and log to a table.
 	MemTableBytes int64
-	// MaxSublevels is how many flushes and ingested tables may lie above each other, not compacted yet, before a commit waits; at
-	// least 8. Each takes about 100 KB of memory while they are compacted, and a look of each read that misses the cache.
+	// MaxSublevels is how many flushes and ingested tables may lie above each other, not compacted yet, before DB.Behind says so; at
+	// least 8. With 32 more, commits wait. Each takes about 100 KB of memory while they are compacted, and a look of each read that misses the cache.
 	MaxSublevels int64
 	// MaxBatchBytes bounds one write, at most 3 GiB: a batch that changes more is refused.
 	MaxBatchBytes int64
@@ -148,13 +148,17 @@ const pebbleFormat = pebble.FormatValueSeparation
 // l0Threshold is twice the depth of level 0 from which it is compacted.
 const l0Threshold = 8
 
+// spareSublevels take what is in flight and in memtables when the database falls behind. Beyond them Pebble holds writes and flushes back, and
+// nothing can cut that wait short.
+const spareSublevels = 32
+
 // pebbleOptions are tuned for few, large, sorted, synced batches. Where a value differs from Pebble's default:
 //
 //   - Memtables of 16 MiB (4 MiB): a batch of 100,000 keys fits. Larger ones take more memory and are no faster: inserting takes longer.
 //     Up to MemTables of them (2) may wait for their flush before a commit waits.
 //   - Level 0 is compacted from 4 sublevels on (2; the threshold is twice that): each flush covers all shards, so each such compaction
 //     writes the whole level below anew.
-//   - Level 0 stops writes at Options.MaxSublevels (12): in a backlog, the more are compacted at once, the less often the level below is written.
+//   - Level 0 stops writes a little above Options.MaxSublevels (12): in a backlog, the more are compacted at once, the less often the level below is written.
 //   - Blocks of 16 KiB (4 KiB), half the index, and ten bits of bloom filter per key (none): states are read by
 //     point lookups, mostly of keys that the cache misses because they are new.
 //   - Half the cores (1) compact at once, as the other half computes.
@@ -173,7 +177,7 @@ func (o *Options) pebbleOptions(fs vfs.FS, logger pebble.Logger, listener *pebbl
 		MemTableSize:                uint64(o.MemTableBytes),
 		MemTableStopWritesThreshold: MemTables,
 		L0CompactionThreshold:       l0Threshold,
-		L0StopWritesThreshold:       int(o.MaxSublevels),
+		L0StopWritesThreshold:       int(o.MaxSublevels + spareSublevels),
 		LBaseMaxBytes:               64 << 20,
 		CompactionConcurrencyRange:  func() (lower, upper int) { return 1, max(1, runtime.GOMAXPROCS(0)/2) },
 	}
@@ -217,6 +221,9 @@ func (db *DB) listener() *pebble.EventListener {
 			db.fail(err)
 			time.Sleep(throttle)
 		},
+		FlushEnd:       func(pebble.FlushInfo) { db.reshape() },
+		TableIngested:  func(pebble.TableIngestInfo) { db.reshape() },
+		CompactionEnd:  func(pebble.CompactionInfo) { db.reshape() },
 		DataCorruption: func(info pebble.DataCorruptionInfo) { db.fail(db.damagedBy(info.Path, info.Details)) },
 		ManifestCreated: func(info pebble.ManifestCreateInfo) {
 			if info.Err == nil {

@@ -58,7 +58,7 @@ type Config struct {
 	Fetched int64
 	// Pressed tells that memory is short: a batch then waits until nothing is in flight, and is small. May be nil.
 	Pressed func() bool
-	// OnPutOff is told each batch that begins later since memory is short or changes are large; it must not block. May be nil.
+	// OnPutOff is told each batch that begins later since memory is short, changes are large or the store is behind; it must not block. May be nil.
 	OnPutOff func()
 	// Fresh lets the pipeline start over although a sink's target holds output of it. The tables of outside states are emptied.
 	Fresh bool

@@ -100,15 +100,16 @@ const pressedShare = 4
 // deltaCopies is how many times its size a delta takes until it is committed: as itself, as a write, and in the store's batch.
 const deltaCopies = 3
 
-// putOff tells whether the next batch has to wait for one in flight. The end of that asks for it again.
+// putOff tells whether the next batch has to wait for one in flight, or for the store's compaction. The end of that asks for it again.
 //
 // Where records hardly combine, what they change outweighs them, and the store sets the pace: more batches than one that commits and
 // one that is computed would only lie in memory.
 func (x *Executor) putOff(pressed bool) bool {
+	behind := x.cfg.DB.Behind(x.signal)
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	n := int64(len(x.flights))
-	wait := pressed && n > 0 || n > 1 && (n+1)*deltaCopies*x.deltaBytes.Load() > x.maxBytes()
+	wait := behind || pressed && n > 0 || n > 1 && (n+1)*deltaCopies*x.deltaBytes.Load() > x.maxBytes()
 	if wait && !x.waiting && x.cfg.OnPutOff != nil {
 		x.cfg.OnPutOff()
 	}
