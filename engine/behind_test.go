@@ -14,6 +14,7 @@ import (
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/emitter/gen"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/pebblestate"
 )
 
 // heldCompactions keeps compactions from writing until let is closed.
@@ -32,19 +33,18 @@ func (h heldCompactions) Create(name string, c vfs.DiskWriteCategory) (vfs.File,
 // While compaction is behind by as much as the memory limit allows, no batch begins. No commit hangs for it, so that a stop is orderly; and
 // the run goes on by itself once it has caught up.
 func TestCompactionFallsBehind(t *testing.T) {
-	const count = 200 // of records that each fill a memtable; the least limit has room for 64 tables
-	padding := strings.Repeat("x", 1<<20)
+	padding := strings.Repeat("x", 1<<20) // each batch fills a memtable; the least limit has room for 64 tables
 	for _, then := range []string{"stop", "go on"} {
 		t.Run(then, func(t *testing.T) {
 			p := engine.New("behind", engine.WithMemoryLimit(engine.MinMemoryLimit), engine.WithBatching(engine.Batching{MaxRecords: 1, MaxPending: 1}))
-			in := engine.From(p, "in", gen.New(gen.Config{Count: count, Partitions: 1, Make: func(_ *batch.Rand, _ int32, offset int64, rec *batch.Record) {
+			in := engine.From(p, "in", gen.New(gen.Config{Count: 2000, Partitions: 1, Make: func(_ *batch.Rand, _ int32, offset int64, rec *batch.Record) {
 				rec.Value = fmt.Append(rec.Value, offset)
 			}}), codec.String())
 			engine.Aggregate(engine.GroupBy(in, func(string) string { return "all" }, "what"), "rows", agg.LastOf("row", func(s string) string { return s + padding }))
 			fs := heldCompactions{vfs.NewMem(), make(chan struct{})}
 			let := sync.OnceFunc(func() { close(fs.let) })
 			defer let()
-			h, err := engine.Start(t.Context(), p, engine.StoreOn(engine.Options{DataDir: t.TempDir(), UntilCaughtUp: true, BeforeClose: let}, fs))
+			h, err := engine.Start(t.Context(), p, engine.StoreOn(engine.Options{DataDir: t.TempDir(), BeforeClose: let}, fs))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -53,19 +53,16 @@ func TestCompactionFallsBehind(t *testing.T) {
 			for ; halt != h.Status().Txid; time.Sleep(500 * time.Millisecond) {
 				halt = h.Status().Txid
 			}
-			if halt > 80 {
-				t.Errorf("batches came to a halt at txid %d", halt)
+			if halt > (64+pebblestate.MemTables)*pebblestate.MemTables { // a flush may take all memtables at once
+				t.Errorf("batches came to a halt only at txid %d", halt)
 			}
-			if then == "stop" {
-				h.Drain()
-			} else {
+			if then == "go on" {
 				let()
+				waitFor(t, h, "further batches", func(s engine.Status) bool { return s.Txid > halt+10 })
 			}
+			h.Drain()
 			if err := ended(t, h); err != nil {
-				t.Fatal(err)
-			}
-			if txid := h.Status().Txid; (txid == count) != (then == "go on") {
-				t.Errorf("the run ended at txid %d", txid)
+				t.Error(err)
 			}
 		})
 	}
