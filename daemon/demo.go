@@ -5,6 +5,7 @@ import (
 	_ "embed"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"path/filepath"
@@ -20,7 +21,8 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/emitter/gen"
-	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/command"
+	"github.com/tridentd/tridentd/internal/humanize"
 	"github.com/tridentd/tridentd/spec"
 )
 
@@ -33,8 +35,8 @@ const (
 	demoBrokersVar = "TRIDENTD_DEMO_BROKERS"
 )
 
-func (a *app) demoCommand() *cobra.Command {
-	var f runFlags
+func demoCommand() *cobra.Command {
+	var r command.Runner
 	var dir string
 	var rate int
 	var length time.Duration
@@ -43,10 +45,10 @@ func (a *app) demoCommand() *cobra.Command {
 		Short: "A complete pipeline on an embedded Kafka; nothing to install",
 		Long: "demo starts an embedded Kafka and a producer of page views, and counts them by user and by page, exactly once. Ctrl-C ends\n" +
 			"it, kill -9 crashes it; start it again and it goes on. While it runs, or afterwards, ask it from another terminal.",
-		Args: atMost(0),
+		Args: command.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if rate < 1 {
-				return usagef("--rate %d: at least one record a second", rate)
+				return command.Usagef("--rate %d: at least one record a second", rate)
 			}
 			ctx := cmd.Context()
 			if length > 0 {
@@ -54,22 +56,20 @@ func (a *app) demoCommand() *cobra.Command {
 				ctx, cancel = context.WithTimeout(ctx, length)
 				defer cancel()
 			}
-			s, end := newStopper(ctx, f.logger(a.err))
+			s, end := r.Listen(ctx, cmd.ErrOrStderr())
 			defer end()
-			return a.demo(ctx, dir, rate, &f, s)
+			return demo(ctx, dir, rate, &r, s, cmd.ErrOrStderr())
 		},
 	}
 	cmd.Flags().StringVar(&dir, "dir", "tridentd-demo", "directory for the embedded Kafka, the pipeline's file and its data")
 	cmd.Flags().IntVar(&rate, "rate", 1000, "page views a second")
 	cmd.Flags().DurationVar(&length, "for", 0, "how long to run (default: until Ctrl-C)")
-	runFlagsOf(cmd, &f)
-	cmd.Flags().Lookup("log-level").DefValue = "warn"
-	f.logLevel = "warn"
+	r.AddFlags(cmd, "warn")
 	return cmd
 }
 
-func (a *app) demo(ctx context.Context, dir string, rate int, f *runFlags, s *stopper) error {
-	if err := f.check(); err != nil {
+func demo(ctx context.Context, dir string, rate int, r *command.Runner, s *command.Stopper, stderr io.Writer) error {
+	if err := r.Check(); err != nil {
 		return err
 	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -94,7 +94,7 @@ func (a *app) demo(ctx context.Context, dir string, rate int, f *runFlags, s *st
 	defer cluster.Close()
 	brokers := cluster.ListenAddrs()[0]
 
-	sp, err := spec.Load(file, spec.Options{Env: func(name string) (string, bool) {
+	p, err := load(file, spec.Options{Env: func(name string) (string, bool) {
 		if name == demoBrokersVar {
 			return brokers, true
 		}
@@ -103,15 +103,9 @@ func (a *app) demo(ctx context.Context, dir string, rate int, f *runFlags, s *st
 	if err != nil {
 		return err
 	}
-	pl, err := sp.Plan()
-	if err != nil {
-		return err
-	}
-	root := filepath.Join(dir, "tridentd-data")
-	t := &target{pipeline: engine.Wrap(pl), root: root, dir: filepath.Join(root, pl.Name)}
 
-	fmt.Fprintf(a.err, "An embedded Kafka on %s takes %s page views a second; their pipeline is %s.\n", brokers, grouped(int64(rate)), file)
-	fmt.Fprintf(a.err, "In another terminal:\n\n    tridentd query %s by_page\n    tridentd status %s\n    tridentd ledger %s\n\nCtrl-C ends it; started again, it goes on.\n\n", file, file, file)
+	fmt.Fprintf(stderr, "An embedded Kafka on %s takes %s page views a second; their pipeline is %s.\n", brokers, humanize.Int(int64(rate)), file)
+	fmt.Fprintf(stderr, "In another terminal:\n\n    tridentd query %s by_page\n    tridentd status %s\n    tridentd ledger %s\n\nCtrl-C ends it; started again, it goes on.\n\n", file, file, file)
 
 	producing, stopProducing := context.WithCancel(ctx)
 	defer stopProducing()
@@ -119,13 +113,13 @@ func (a *app) demo(ctx context.Context, dir string, rate int, f *runFlags, s *st
 	go func() {
 		err := produceViews(producing, brokers, rate)
 		if err != nil && producing.Err() == nil {
-			s.ask()
+			s.Stop()
 		} else {
 			err = nil
 		}
 		failed <- err
 	}()
-	err = a.run(ctx, t, f, s)
+	err = r.Run(ctx, p, filepath.Join(dir, "tridentd-data"), s, stderr)
 	stopProducing()
 	if perr := <-failed; perr != nil {
 		err = errors.Join(err, fmt.Errorf("producing page views: %w", perr))
@@ -133,7 +127,7 @@ func (a *app) demo(ctx context.Context, dir string, rate int, f *runFlags, s *st
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(a.err, "\nIts results stay:\n\n    tridentd query %s by_page\n", file)
+	fmt.Fprintf(stderr, "\nIts results stay:\n\n    tridentd query %s by_page\n", file)
 	return nil
 }
 

@@ -4,12 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"regexp"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/tridentd/tridentd/internal/command"
+	"github.com/tridentd/tridentd/internal/humanize"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/spec"
 	"github.com/tridentd/tridentd/spec/spectest"
@@ -23,7 +26,7 @@ type testFlags struct {
 	deterministic bool
 }
 
-func (a *app) testCommand() *cobra.Command {
+func testCommand(options spec.Options) *cobra.Command {
 	var f testFlags
 	cmd := &cobra.Command{
 		Use:   "test FILE...",
@@ -32,16 +35,16 @@ func (a *app) testCommand() *cobra.Command {
 			"server and writes no file: the batches of each test run on a store in memory. It exits with 1 if a test fails.",
 		Example: "  tridentd test flights.yaml\n  tridentd test *_test.yaml --run late --deterministic",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := checkFormat(f.format); err != nil {
+			if err := command.CheckFormat(f.format); err != nil {
 				return err
 			}
 			if len(args) == 0 {
-				return usagef("name the file of a pipeline, or of its tests")
+				return command.Usagef("name the file of a pipeline, or of its tests")
 			}
-			return a.test(cmd.Context(), args, &f)
+			return f.test(cmd.Context(), args, options, cmd.OutOrStdout(), cmd.ErrOrStderr())
 		},
 	}
-	formatFlag(cmd, &f.format)
+	command.FormatFlag(cmd, &f.format)
 	cmd.Flags().StringVar(&f.run, "run", "", "run the tests whose names match this regular expression")
 	cmd.Flags().BoolVar(&f.deterministic, "deterministic", false, "also run each test on other numbers of cores, with other numbers of batches in flight, and after a crash at every point: the same bytes must come of it")
 	return cmd
@@ -54,16 +57,16 @@ type testSuite struct {
 	tests    []*spec.Test
 }
 
-func (a *app) test(ctx context.Context, files []string, f *testFlags) error {
+func (f *testFlags) test(ctx context.Context, files []string, options spec.Options, stdout, stderr io.Writer) error {
 	pattern, err := regexp.Compile(f.run)
 	if err != nil {
-		return usagef("--run: %w", err)
+		return command.Usagef("--run: %w", err)
 	}
 	// All files are read before anything runs: what is wrong in one is told at once.
 	var suites []testSuite
 	var wrong []error
 	for _, file := range files {
-		p, tests, err := spec.LoadTests(file, a.specOptions())
+		p, tests, err := spec.LoadTests(file, options)
 		if err == nil && len(tests) == 0 {
 			err = fmt.Errorf("%s has no tests: write some under tests, or in a file beside it", file)
 		}
@@ -74,9 +77,12 @@ func (a *app) test(ctx context.Context, files []string, f *testFlags) error {
 		suites = append(suites, testSuite{file, p, tests})
 	}
 	if len(wrong) > 0 {
-		return usage(errors.Join(wrong...))
+		return command.Usage(errors.Join(wrong...))
 	}
-	report := newTestReport(a, f.format)
+	report := &testReport{out: stdout, err: stderr}
+	if f.format != command.FormatTable {
+		report.rows = command.NewPrinter(f.format, stdout)
+	}
 	for _, s := range suites {
 		for _, test := range s.tests {
 			if !pattern.MatchString(test.Name) {
@@ -84,7 +90,7 @@ func (a *app) test(ctx context.Context, files []string, f *testFlags) error {
 			}
 			out, err := spectest.RunTest(ctx, s.pipeline, test, spectest.Options{Deterministic: f.deterministic})
 			if p, ok := errors.AsType[spec.Problem](err); ok {
-				return usage(p)
+				return command.Usage(p)
 			}
 			if err != nil {
 				return err
@@ -99,8 +105,8 @@ func (a *app) test(ctx context.Context, files []string, f *testFlags) error {
 
 // testReport tells what came of tests, in the order in which they run.
 type testReport struct {
-	a             *app
-	rows          rowPrinter // nil for people
+	out, err      io.Writer
+	rows          command.Printer // nil for people
 	tests, failed int
 	took          time.Duration
 }
@@ -113,14 +119,6 @@ var testColumns = []state.Column{
 	{Name: "records", Type: "int"},
 	{Name: "seconds", Type: "float"},
 	{Name: "failures", Type: "list"},
-}
-
-func newTestReport(a *app, format string) *testReport {
-	r := &testReport{a: a}
-	if format != formatTable {
-		r.rows = newPrinter(format, a.out)
-	}
-	return r
 }
 
 func (r *testReport) add(out *spectest.Outcome) error {
@@ -150,38 +148,31 @@ func (r *testReport) add(out *spectest.Outcome) error {
 
 func (r *testReport) print(out *spectest.Outcome) error {
 	if len(out.Failures) == 0 {
-		_, err := fmt.Fprintf(r.a.out, "ok    %s: %s, %s\n", out.Test.Name, counted(int64(out.Batches), "batch", "batches"), counted(out.Records, "record", "records"))
+		_, err := fmt.Fprintf(r.out, "ok    %s: %s, %s\n", out.Test.Name, humanize.Count(int64(out.Batches), "batch", "batches"), humanize.Records(out.Records))
 		return err
 	}
-	_, err := fmt.Fprintf(r.a.out, "FAIL  %s\n", out.Test.Name)
+	_, err := fmt.Fprintf(r.out, "FAIL  %s\n", out.Test.Name)
 	for _, f := range out.Failures {
 		if err == nil {
-			_, err = fmt.Fprintf(r.a.out, "      %s\n", strings.ReplaceAll(f, "\n", "\n      "))
+			_, err = fmt.Fprintf(r.out, "      %s\n", strings.ReplaceAll(f, "\n", "\n      "))
 		}
 	}
 	return err
 }
 
-func counted(n int64, one, many string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return grouped(n) + " " + many
-}
-
 // end tells the sum of it all.
 func (r *testReport) end(pattern *regexp.Regexp) error {
 	if r.tests == 0 {
-		return usagef("--run %s: no test has such a name", pattern)
+		return command.Usagef("--run %s: no test has such a name", pattern)
 	}
 	if r.rows != nil {
-		if err := r.rows.end(); err != nil {
+		if err := r.rows.End(); err != nil {
 			return err
 		}
 	}
 	if r.failed > 0 {
-		return &exitError{exitFailed, fmt.Errorf("%d of %s failed", r.failed, counted(int64(r.tests), "test", "tests"))}
+		return fmt.Errorf("%d of %s failed", r.failed, humanize.Count(int64(r.tests), "test", "tests"))
 	}
-	fmt.Fprintf(r.a.err, "%s passed\n", counted(int64(r.tests), "test", "tests"))
+	fmt.Fprintf(r.err, "%s passed\n", humanize.Count(int64(r.tests), "test", "tests"))
 	return nil
 }

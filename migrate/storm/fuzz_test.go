@@ -86,8 +86,8 @@ func FuzzSettle(f *testing.F) {
 	f.Add([]byte("[4,10,null]"), int64(4), uint8(2))
 	f.Add([]byte("12"), int64(4), uint8(0))
 	f.Fuzz(func(t *testing.T, stored []byte, current int64, format uint8) {
-		v, ok, err := Format(format%uint8(len(formats))).Settle(json.RawMessage(stored), current)
-		if err == nil && ok && format%uint8(len(formats)) != 0 && !json.Valid(v) {
+		v, ok, err := Format(format%uint8(Opaque+1)).Settle(json.RawMessage(stored), current)
+		if err == nil && ok && format%uint8(Opaque+1) != 0 && !json.Valid(v) {
 			t.Errorf("%q settles as %q", stored, v)
 		}
 	})

@@ -262,7 +262,8 @@ func TestGarbage(t *testing.T) {
 		Committed(1, data)                             //nolint:errcheck // it must not panic
 		Opaque.Settle(json.RawMessage(data), 5)        //nolint:errcheck // likewise
 		Transactional.Settle(json.RawMessage(data), 5) //nolint:errcheck // likewise
-		partitionDir("partition_" + data)
+		// Nor may the name of a partition's node cause a panic.
+		ReadSpout(rt.Context(), memory{"/r/s/partition_" + data: "{}"}, "/r", "s") //nolint:errcheck // likewise
 	})
 }
 

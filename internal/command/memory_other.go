@@ -1,0 +1,5 @@
+//go:build !linux
+
+package command
+
+func memoryTotal() int64 { return 0 }

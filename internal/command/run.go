@@ -1,0 +1,267 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/spf13/cobra"
+
+	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/server"
+)
+
+// Runner runs a pipeline with its HTTP interface, progress display and signal handling. Flags set its fields.
+type Runner struct {
+	data      string
+	until     string
+	listen    string
+	onStop    string
+	logLevel  string
+	logFormat string
+	procs     int
+	twice     float64
+	fresh     bool
+	refill    []string
+	standby   bool
+}
+
+// hardStop is how long a graceful shutdown may take before the process exits regardless.
+const hardStop = 18 * time.Second
+
+func (a *app) runCommand() *cobra.Command {
+	var r Runner
+	cmd := &cobra.Command{
+		Use:   "run FILE",
+		Short: "Run a pipeline",
+		Long: "run processes batches until it is told to stop. Ctrl-C or SIGTERM: the batches in flight are finished, then it ends,\n" +
+			"within 20 seconds whatever hangs; what wasn't committed is done by the next run. A second signal ends it at once.\n" +
+			"With --until caught-up it ends by itself once every partition has reached the end that it had at the start.",
+		Example: "  tridentd run flights.yaml --until caught-up",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			s, end := r.Listen(cmd.Context(), a.err)
+			defer end()
+			t, rest, err := a.resolve(args, r.data)
+			if err != nil {
+				return err
+			}
+			if len(rest) > 0 {
+				return Usagef("unexpected argument %q", rest[0])
+			}
+			return r.Run(cmd.Context(), t.pipeline, t.root, s, a.err)
+		},
+	}
+	dataFlag(cmd, &r.data)
+	r.AddFlags(cmd, "info")
+	cmd.Flags().StringVar(&r.until, "until", "", "caught-up: end once every partition has reached its present end")
+	cmd.Flags().BoolVar(&r.standby, "standby", false, "wait for the pipeline's lock and data directory while another process has them, then take over; needs zookeeper with role: lock, or a ledger in postgres")
+	cmd.Flags().StringVar(&r.onStop, "on-stop", "exit", "after a stop that a restart won't mend: exit, or hold (stay up, /readyz names the cause)")
+	return cmd
+}
+
+// AddFlags declares the flags that all commands that run a pipeline share. logLevel is the default of --log-level.
+func (r *Runner) AddFlags(cmd *cobra.Command, logLevel string) {
+	cmd.Flags().BoolVar(&r.fresh, "fresh", false, "start over if the data directory is empty, although the pipeline's consumer group or ZooKeeper says that it has run; deletes nothing")
+	cmd.Flags().StringSliceVar(&r.refill, "refill", nil, "make the tables outside of these states equal to the store first, whatever they hold")
+	cmd.Flags().StringVar(&r.listen, "listen", "", "loopback address of the HTTP interface, or off (default "+server.DefaultListen+", or the next free port)")
+	cmd.Flags().StringVar(&r.logLevel, "log-level", logLevel, "trace, debug, info, warn or error")
+	cmd.Flags().StringVar(&r.logFormat, "log-format", "text", "text or json")
+	cmd.Flags().Float64Var(&r.twice, "check-determinism", 0, "compute this share of the batches, 0 to 1, twice before they commit, and stop at the first that comes out otherwise")
+	cmd.Flags().IntVar(&r.procs, "procs", 0, "how many partitions and shards are worked on at once (default: GOMAXPROCS); no result depends on it")
+}
+
+// Check validates the flags.
+func (r *Runner) Check() error {
+	if r.until != "" && r.until != "caught-up" {
+		return Usagef("--until %q: the only choice is caught-up", r.until)
+	}
+	if r.onStop != "" && r.onStop != "exit" && r.onStop != "hold" {
+		return Usagef("--on-stop %q: it is exit or hold", r.onStop)
+	}
+	if hclog.LevelFromString(r.logLevel) == hclog.NoLevel {
+		return Usagef("--log-level %q: it is trace, debug, info, warn or error", r.logLevel)
+	}
+	if r.logFormat != "text" && r.logFormat != "json" {
+		return Usagef("--log-format %q: it is text or json", r.logFormat)
+	}
+	if r.procs < 0 {
+		return Usagef("--procs %d is negative", r.procs)
+	}
+	if !(r.twice >= 0 && r.twice <= 1) {
+		return Usagef("--check-determinism %v: it is a share of the batches, between 0 and 1", r.twice)
+	}
+	return Usage(server.CheckListen(r.listen))
+}
+
+func (r *Runner) logger(w io.Writer) hclog.Logger {
+	return hclog.New(&hclog.LoggerOptions{
+		Name: "tridentd", Level: hclog.LevelFromString(r.logLevel), Output: w, JSONFormat: r.logFormat == "json",
+		TimeFormat: "2006-01-02T15:04:05.000Z", TimeFn: func() time.Time { return time.Now().UTC() },
+	})
+}
+
+// Run runs a pipeline until it ends or s stops it. Logs and progress go to stderr.
+func (r *Runner) Run(ctx context.Context, p *engine.Pipeline, root string, s *Stopper, stderr io.Writer) error {
+	t := &target{pipeline: p, root: root, dir: filepath.Join(root, p.Name())}
+	if err := r.Check(); err != nil {
+		return err
+	}
+	obs, reg, growing := &observer{}, prometheus.NewRegistry(), newLagGrowing(t.pipeline.Name())
+	reg.MustRegister(growing)
+	bar := newProgress(stderr, t.pipeline.Name(), obs)
+	defer bar.stop()
+	log := r.logger(bar.logs())
+	s.log.Store(&log)
+
+	known, err := newAnswers(t.pipeline)
+	if err != nil {
+		return err
+	}
+	door := &access{log: log}
+	h, err := engine.Start(context.WithoutCancel(ctx), t.pipeline, engine.Options{
+		DataDir: t.root, Logger: log, UntilCaughtUp: r.until != "", Procs: r.procs, CheckDeterminism: r.twice, Fresh: r.fresh, Refill: r.refill, Standby: r.standby, Registerer: reg, Observer: obs,
+		MemoryLimit: defaultMemoryLimit(),
+		AfterOpen:   door.begin, BeforeClose: door.end,
+	})
+	if err != nil {
+		bar.stop()
+		return r.hold(ctx, t, s, log, runError(err))
+	}
+	boundHeap(h.MemoryLimit())
+	s.passOn(h)
+	b := &backend{h: h, answers: known, stop: s.Stop}
+	cfg := server.Config{Backend: b, Metrics: reg, Listen: r.listen, Dir: h.Dir(), Logger: log}
+	if h.OpensLate() {
+		cfg.Dir = "" // the socket there is the leader's
+	}
+	serving, err := server.Start(cfg)
+	if err != nil {
+		h.Drain()
+		bar.stop()
+		return runError(errors.Join(err, h.Wait()))
+	}
+	door.serve(serving, h.Dir(), h.OpensLate())
+	if addr := serving.Addr(); addr != "" {
+		log.Info("listening", "url", "http://"+addr)
+	}
+
+	go bar.follow(h)
+	go watchLag(h, growing, log)
+	err = h.Wait()
+	bar.stop()
+	if r.holds(err) {
+		log.Error("stopped for good; staying up until told to end", "error", err)
+		<-s.asked
+	}
+	closeServer(ctx, serving, log)
+	fmt.Fprintln(stderr, bar.line())
+	return runError(err)
+}
+
+// holds reports whether the process stays up after err.
+func (r *Runner) holds(err error) bool {
+	e, ok := errors.AsType[*exitError](runError(err))
+	return r.onStop == "hold" && ok && e.code == exitStop
+}
+
+// hold keeps the process up after a failed start, if --on-stop asks for that. It returns err.
+func (r *Runner) hold(ctx context.Context, t *target, s *Stopper, log hclog.Logger, err error) error {
+	if !r.holds(err) {
+		return err
+	}
+	b := &idle{target: t, began: time.Now(), why: err, stop: s.Stop}
+	reg := prometheus.NewRegistry()
+	reg.MustRegister(engine.NewMetrics(t.pipeline.Name(), b.status))
+	cfg := server.Config{Backend: b, Metrics: reg, Listen: r.listen, Logger: log}
+	if info, serr := os.Stat(t.dir); serr == nil && info.IsDir() {
+		cfg.Dir = t.dir // for the socket
+	}
+	srv, serr := server.Start(cfg)
+	if serr != nil {
+		return errors.Join(err, serr)
+	}
+	log.Error("not started, for good; staying up until told to end", "error", err, "url", "http://"+srv.Addr())
+	<-s.asked
+	closeServer(ctx, srv, log)
+	return err
+}
+
+func closeServer(ctx context.Context, srv *server.Server, log hclog.Logger) {
+	closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+	defer cancel()
+	if err := srv.Close(closing); err != nil {
+		log.Warn("closing the HTTP interface", "error", err)
+	}
+}
+
+// Stopper relays a request to shut down, which comes from a signal, the control socket or the end of a context.
+type Stopper struct {
+	once  sync.Once
+	asked chan struct{} // closed when somebody has asked
+	ended chan struct{} // closed when the process is about to end
+	log   atomic.Pointer[hclog.Logger]
+}
+
+// Listen handles signals until end is called. A second signal exits the process at once, and so does a shutdown that
+// takes too long. A command calls Listen first, because until then a signal kills the process.
+func (r *Runner) Listen(ctx context.Context, stderr io.Writer) (s *Stopper, end func()) {
+	log := r.logger(stderr)
+	s = &Stopper{asked: make(chan struct{}), ended: make(chan struct{})}
+	s.log.Store(&log)
+	signals := make(chan os.Signal, 2)
+	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
+	go s.listen(ctx, signals)
+	return s, func() {
+		signal.Stop(signals)
+		close(s.ended)
+	}
+}
+
+// Stop requests a graceful shutdown and returns at once.
+func (s *Stopper) Stop() { s.once.Do(func() { close(s.asked) }) }
+
+func (s *Stopper) logger() hclog.Logger { return *s.log.Load() }
+
+func (s *Stopper) listen(ctx context.Context, signals <-chan os.Signal) {
+	select {
+	case sig := <-signals:
+		s.logger().Info("stopping: finishing the batches in flight", "signal", sig.String())
+	case <-ctx.Done():
+	case <-s.asked:
+	case <-s.ended:
+		return
+	}
+	s.Stop()
+	t := time.NewTimer(hardStop)
+	defer t.Stop()
+	select {
+	case sig := <-signals:
+		s.logger().Warn("ending at once: what was not committed is done by the next run", "signal", sig.String())
+	case <-t.C:
+		s.logger().Error("the stop took too long: ending at once; what was not committed is done by the next run", "after", hardStop)
+	case <-s.ended:
+		return
+	}
+	os.Exit(exitFailed)
+}
+
+// passOn drains h when a shutdown is requested.
+func (s *Stopper) passOn(h *engine.Handle) {
+	go func() {
+		select {
+		case <-s.asked:
+			h.Drain() // whatever hangs, the process ends in time
+		case <-h.Done():
+		}
+	}()
+}

@@ -1,0 +1,24 @@
+// Package humanize formats numbers for messages.
+package humanize
+
+import "strconv"
+
+// Int formats n with a comma between groups of three digits.
+func Int(n int64) string {
+	s := strconv.FormatInt(n, 10)
+	for i := len(s) - 3; i > 0 && s[i-1] != '-'; i -= 3 {
+		s = s[:i] + "," + s[i:]
+	}
+	return s
+}
+
+// Count formats n followed by the singular or the plural of what it counts.
+func Count(n int64, one, many string) string {
+	if n == 1 {
+		return "1 " + one
+	}
+	return Int(n) + " " + many
+}
+
+// Records formats a number of records.
+func Records(n int64) string { return Count(n, "record", "records") }
