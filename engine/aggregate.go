@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
@@ -37,33 +36,28 @@ func Aggregate[K comparable, T any](g Grouped[K, T], name string, a agg.Aggregat
 	if g.codec == nil {
 		return s
 	}
-	if g.windows != nil && !g.windows.byTime() {
-		aggregateKeyed(g, s, a)
-		return s
+	windows := g.windows.settings()
+	e := windowop.Aggregation{
+		Aggregate: windowop.Aggregate{Merge: a.Merge, Update: a.Update},
+		State:     name, Key: g.codec.Columns(), Values: a.Columns(), Windows: windows,
+		Zero: func() []byte { return zero(a) }, Mergeable: a.Exact(),
+		Step: name, Late: func() windowop.LateRows { return g.windows.late.handling(&s.stateRows) },
+	}.Exchange(name)
+	s.exchange = e
+	if windows.ByEventTime() {
+		p.timed[e.State] = g.s.sources
 	}
-	var win *state.Window
-	if g.windows != nil {
-		win = g.windows.time
+	if windows.Keyed() {
+		s.keyed = &windows.Shape
+		g.sendEach(name, a, e)
+		for _, st := range []string{name, e.State.Schema.Name} {
+			p.define(g.s.trail, st, "group", "window "+windows.Shape.String(), "aggregate")
+		}
+	} else {
+		g.exchange(name, a, e)
+		p.define(g.s.trail, name, "group", "aggregate")
 	}
-	st := &plan.State{
-		Schema:    state.Schema{Name: name, Kind: "aggregate", Window: win, Key: schemaColumns(g.codec.Columns(), win), Values: a.Columns()},
-		Mergeable: a.Exact(),
-		Zero:      func() []byte { return zero(a) },
-		Update: func(dst, old, delta []byte) ([]byte, bool, error) {
-			v, err := a.Update(dst, old, delta)
-			return v, true, err
-		},
-	}
-	switch {
-	case g.windows.byEvents():
-		p.timed[st] = g.s.sources
-	case win != nil:
-		st.Clock = plan.ClockBatch
-	}
-	s.exchange = &plan.Exchange{Name: name, Merge: a.Merge, State: st, FormatKey: value.KeyText}
-	g.exchange(name, a, s.exchange)
-	p.define(g.s.trail, name, "group", "aggregate")
-	p.describe("  state %s: %s by %s", name, aggregateNames(a.Columns()), columnNames(st.Schema.Key))
+	p.describe("  state %s: %s by %s", name, aggregateNames(a.Columns()), columnNames(e.Rows().Schema.Key))
 	return s
 }
 
@@ -99,7 +93,7 @@ func (g Grouped[K, T]) exchange(name string, a agg.Aggregation[T], e *plan.Excha
 		switch {
 		case g.windows == nil:
 			return c.add
-		case c.spread():
+		case !g.windows.Simple():
 			c.layout = g.windows.time.Layout()
 			return c.addSpread
 		}
@@ -133,16 +127,10 @@ type combine[K comparable, T any] struct {
 	latest windowop.LatestTimes // by slot, if they do
 
 	// With windows.
-	mark   int64   // the watermark by which rows are late
-	late   push[T] // takes late rows; nil: they are turned away
+	mark   plan.Watermark // the watermark by which rows are late
+	late   push[T]        // takes late rows; nil: they are turned away
 	layout window.Layout
 	starts []int64
-}
-
-// spread tells of windows that are more than so many nanoseconds of event time.
-func (c *combine[K, T]) spread() bool {
-	w := c.g.windows.time
-	return w.Slide != 0 || w.Zone != "" || w.ByBatch
 }
 
 func (c *combine[K, T]) reset(rc *rec) {
@@ -151,21 +139,19 @@ func (c *combine[K, T]) reset(rc *rec) {
 	c.texts.Reset()
 	c.keys, c.ends, c.live, c.latest = c.keys[:0], c.ends[:0], c.live[:0], c.latest[:0]
 	if c.g.windows != nil {
-		c.mark = c.g.windows.mark(rc.tc, c.timeSources())
+		c.mark = rc.tc.Watermark(c.p.exchanges[c.index].State.TimeSources)
 	}
 }
 
 func (c *combine[K, T]) addWindowed(rc *rec, v T) {
 	w := c.g.windows.time
 	start := window.Start(rc.time, w.Size, w.Offset)
-	if end := w.End(start); end <= c.mark && (rc.r != nil || rc.mayBeLate) { // results of windows are never late
+	if c.mark.Closed(w.End(start)) && rc.canBeLate() {
 		c.tooLate(rc, v, start)
 		return
 	}
 	c.put(rc, start, v)
 }
-
-func nanoText(ns int64) string { return time.Unix(0, ns).UTC().Format(time.RFC3339Nano) }
 
 func (c *combine[K, T]) add(rc *rec, v T) { c.put(rc, 0, v) }
 
@@ -323,7 +309,7 @@ func BatchAggregate[R any, K comparable, T any](g Grouped[K, T], name string, a 
 		p.errorf("batch aggregate %s: %w", name, err)
 		return out
 	}
-	e := &plan.Exchange{Name: name, Merge: a.Merge, FormatKey: value.KeyText}
+	e := plan.NewExchange(name, a.Merge)
 	out.at = []*int{&e.Parallel}
 	e.Next = func() plan.StageTask {
 		dec, err := decoderOf[R](a.Columns())
@@ -380,6 +366,3 @@ func (t *stageTask[K, R]) End() error { return t.finish() }
 func decoderOf[R any](cols []state.Column) (func(cells []byte, dst *R) error, error) {
 	return agg.Decoder[R](slices.Clone(cols))
 }
-
-// timeSources are the sources by whose watermarks the windows close.
-func (c *combine[K, T]) timeSources() []int { return c.p.exchanges[c.index].State.TimeSources }

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"fmt"
 	"strings"
 	"time"
 
@@ -96,13 +95,7 @@ func joinWithin[K comparable, A, B, R any](j intervalJoin[A, B, R], a Stream[A],
 	}
 	op := j.op
 	op.Within = int64(within)
-	e.State = &plan.State{}
-	e.State.Schema.Kind, e.State.Schema.Key = "opaque", keys.Columns()
-	p.timed[e.State] = out.sources
-	e.Operator = func() plan.Operator {
-		o := op
-		return &o
-	}
+	p.timed[windowop.JoinWithin(e, op, windowop.JoinSchema("", keys.Columns(), nil))] = out.sources
 	defined := len(p.defined)
 	p.define(out.trail, "", "within "+within.String())
 	p.defined[defined].Joins = nil // a join owns none of those before it
@@ -140,18 +133,12 @@ func keyed[K comparable, T any](keys *value.Codec[K], key func(T) K) func(dst []
 func sendTimed[T any](s Stream[T], e *plan.Exchange, index, side int, at *stepName, wire *value.Wire[T], key func(dst []byte, v T) ([]byte, error)) {
 	s.to(func(b *builder) push[T] {
 		step := at.step
-		var mark int64
+		var mark plan.Watermark
 		var keyBuf, wireBuf, delta []byte
-		b.begin = append(b.begin, func(rc *rec) {
-			sources := e.State.TimeSources
-			mark = rc.tc.Watermarks[sources[0]]
-			for _, i := range sources[1:] {
-				mark = min(mark, rc.tc.Watermarks[i])
-			}
-		})
+		b.begin = append(b.begin, func(rc *rec) { mark = rc.tc.Watermark(e.State.TimeSources) })
 		return func(rc *rec, v T) {
-			if rc.time < mark && (rc.r != nil || rc.mayBeLate) {
-				rc.reject(plan.RejectLate, step, fmt.Sprintf("event time %s lies before the watermark %s", nanoText(rc.time), nanoText(mark)))
+			if mark.Passed(rc.time) && rc.canBeLate() {
+				rc.reject(plan.RejectLate, step, mark.PassedCause(rc.time))
 				return
 			}
 			var err error

@@ -11,7 +11,6 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/names"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/state"
 )
 
 // Pipeline is a set of streams from sources to states. It is built by one goroutine; once it runs it isn't
@@ -294,12 +293,4 @@ func (p *Pipeline) Plan() (*plan.Plan, error) {
 	pl.SetStepPolicies(p.stepPolicies())
 	p.compiled = pl
 	return pl, nil
-}
-
-// schemaColumns are a state's key columns, a windowed one's led by those of the window.
-func schemaColumns(key []state.Column, w *state.Window) []state.Column {
-	if w == nil {
-		return key
-	}
-	return append(w.Columns(), key...)
 }

@@ -28,18 +28,7 @@ type stateRows struct {
 	trail    *trail
 	rows     *node[stateRow] // what the stage behind the state takes; nil as long as nobody asks
 	timed    bool            // the stream that it is kept of has event times
-	// Where an operator keeps the windows: what it hands on.
-	keyed    *window.Windows
-	emit     plan.Emit
-	sendLate bool
-}
-
-// state is the state whose rows they are.
-func (s *stateRows) state() *plan.State {
-	if s.keyed == nil && s.exchange.Output != nil { // they expire
-		return s.exchange.Output
-	}
-	return s.exchange.State
+	keyed    *window.Windows // the shape of sessions or count windows; nil for other states
 }
 
 // Span is a window: from Start to less than End, both UTC; or the values of a key from the one numbered First to less than Limit, from
@@ -93,11 +82,10 @@ func results[R any, K comparable](s *State[K], what string, kind plan.Emit) Stre
 	if s.exchange == nil {
 		return out
 	}
-	st := s.state()
+	st := s.exchange.Rows()
 	schema := st.Schema
 	out.at = []*int{&s.exchange.Parallel}
 	if s.keyed != nil {
-		schema = s.exchange.Output.Schema
 		out.timed = s.keyed.Kind() == window.OfSession && !s.keyed.BatchTime()
 	} else {
 		out.timed = schema.Window != nil && !schema.Window.ByBatch
@@ -106,12 +94,8 @@ func results[R any, K comparable](s *State[K], what string, kind plan.Emit) Stre
 		p.errorf("%s: %w", step, err)
 		return out
 	}
-	if s.keyed != nil {
-		s.emit |= kind
-	} else {
-		st.Emit |= kind
-		st.Mergeable = false
-	}
+	st.Emit |= kind
+	st.Mergeable = false
 	s.stage(step)
 	rowKind := windowop.Update
 	if kind == plan.EmitCloses {
@@ -170,7 +154,6 @@ func (s *stateRows) stage(step string) {
 
 // lateRows attaches what takes the values that come too late for the windows of an operator.
 func (s *stateRows) lateRows(f func(b *builder) push[stateRow]) {
-	s.sendLate = true
 	s.stage("late for " + s.name)
 	s.rows.outs = append(s.rows.outs, func(b *builder) push[stateRow] {
 		next := f(b)

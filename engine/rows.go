@@ -68,7 +68,7 @@ func (o *outbox) begin(rc *rec, key []byte, side int) (slot int, row []byte) {
 	var flags byte
 	if rc.time != txstate.NoTime {
 		flags |= flagTimed
-		if rc.r != nil || rc.mayBeLate {
+		if rc.canBeLate() {
 			flags |= flagRecord
 		}
 	}
@@ -309,7 +309,7 @@ func (t *rowsTask[R]) pass(v R, r *row) {
 func rowsStage[R any](p *Pipeline, kind, suffix string) (out Stream[R], e *plan.Exchange, index int) {
 	out = Stream[R]{p: p, n: &node[R]{}}
 	out.n.named(p, kind, suffix)
-	e = &plan.Exchange{Name: out.n.step, FormatKey: value.KeyText}
+	e = plan.NewExchange(out.n.step, nil)
 	out.n.stage, out.at = e, []*int{&e.Parallel}
 	out.trail = &trail{step: &out.n.step}
 	index = len(p.exchanges)

@@ -3,7 +3,6 @@ package engine
 import (
 	"context"
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
@@ -137,10 +136,12 @@ func (s Stream[T]) EventTime(f func(T) time.Time, lateness time.Duration, opts .
 	}
 	s.root.plan.Time = et
 	s.p.describe("  event time of %s: lateness %s, idle after %s, at most %s ahead", s.root.plan.ID, lateness, et.Idle, et.Future)
-	const step = "event time"
+	const step = plan.EventTimeStep
 	out.n.step = step
 	s.to(func(b *builder) push[T] {
 		next := out.n.build(b)
+		var limit int64
+		b.begin = append(b.begin, func(rc *rec) { limit = rc.tc.FutureLimit() })
 		return func(rc *rec, v T) {
 			var t time.Time
 			if !b.careful {
@@ -153,15 +154,8 @@ func (s Stream[T]) EventTime(f func(T) time.Time, lateness time.Duration, opts .
 				rc.bad(step, fmt.Errorf("time %s lies outside the years 1678 to 2261", t.Format(time.RFC3339)))
 				return
 			}
-			limit := rc.tc.Batch.Time.UnixNano()
-			if rc.tc.Future > math.MaxInt64-time.Duration(limit) {
-				limit = math.MaxInt64
-			} else {
-				limit += int64(rc.tc.Future)
-			}
 			if ns > limit {
-				rc.reject(plan.RejectFuture, step, fmt.Sprintf("event time %s lies more than %s ahead of the batch's clock %s",
-					t.UTC().Format(time.RFC3339Nano), rc.tc.Future, rc.tc.Batch.Time.Format(time.RFC3339Nano)))
+				rc.reject(plan.RejectFuture, step, rc.tc.FutureCause(ns))
 				return
 			}
 			rc.time = ns

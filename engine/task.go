@@ -89,6 +89,9 @@ func (rc *rec) reject(kind plan.RejectKind, step, cause string) {
 	rc.tc.Rejected = append(rc.tc.Rejected, rej)
 }
 
+// canBeLate reports whether the current value has the event time of a record. Results of windows are never late.
+func (rc *rec) canBeLate() bool { return rc.r != nil || rc.mayBeLate }
+
 // guard calls a user's function; a panic in it is a bad record of the step.
 func (rc *rec) guard(step string, f func()) (ok bool) {
 	defer func() {

@@ -1,22 +1,20 @@
 package engine
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/internal/windowop"
 	"github.com/tridentd/tridentd/state"
-	"github.com/tridentd/tridentd/txstate"
 	"github.com/tridentd/tridentd/window"
 )
 
 // windows are the windows of a group.
 type windows[T any] struct {
-	shape     window.Windows
-	time      *state.Window // of tumbling and sliding windows; nil: the borders lie where a key's values put them
-	retention time.Duration
-	late      lateValues[T]
+	windowop.Windows
+	time *state.Window // Windows.Fixed
+	late lateValues[T]
 }
 
 // lateValues are where values go that come too late for their windows.
@@ -26,26 +24,23 @@ type lateValues[T any] struct {
 	from *stateRows // the first aggregate of the group, which sends them: the others would send them once more
 }
 
-// byTime tells of tumbling and sliding windows.
-func (w *windows[T]) byTime() bool { return w != nil && w.time != nil }
-
-// byEvents tells of windows that event time closes.
-func (w *windows[T]) byEvents() bool {
-	return w != nil && !w.shape.BatchTime() && w.shape.Kind() != window.OfCount
+// settings returns nil for a group without windows.
+func (w *windows[T]) settings() *windowop.Windows {
+	if w == nil {
+		return nil
+	}
+	return &w.Windows
 }
 
-// mark is the watermark by which values are late in the batch of tc.
-func (w *windows[T]) mark(tc *plan.TaskContext, timeSources []int) int64 {
-	mark := int64(txstate.NoTime)
-	if !w.byEvents() {
-		return mark
+// handling returns what the aggregate s of the group does with late values.
+func (l *lateValues[T]) handling(s *stateRows) windowop.LateRows {
+	switch {
+	case l.n == nil:
+		return windowop.RejectLate
+	case l.from == s:
+		return windowop.ForwardLate
 	}
-	for i, at := range timeSources {
-		if m := tc.Watermarks[at]; i == 0 || m < mark {
-			mark = m
-		}
-	}
-	return mark
+	return windowop.DropLate
 }
 
 // WindowOption is a setting of a windowed group.
@@ -72,8 +67,8 @@ func GroupByWindow[K comparable, T any](s Stream[T], w window.Windows, key func(
 	for _, o := range opts {
 		o(&set)
 	}
-	g.windows = &windows[T]{shape: w, retention: set.retention}
-	if !s.timed && g.windows.byEvents() {
+	g.windows = &windows[T]{Windows: windowop.Windows{Shape: w, Retention: set.retention}}
+	if !s.timed && g.windows.ByEventTime() {
 		s.p.errorf("GroupByWindow: the stream has no event time; give each of its sources one with EventTime, and group before a BatchAggregate")
 	}
 	if set.retention < 0 {
@@ -84,13 +79,8 @@ func GroupByWindow[K comparable, T any](s Stream[T], w window.Windows, key func(
 		g.codec = nil
 		return g
 	}
-	if w.Kind() == window.OfTime {
-		g.windows.time = &state.Window{
-			Size: w.Size(), Offset: w.OffsetNanos(), Retention: int64(set.retention),
-			Slide: w.Slide(), Zone: w.ZoneName(), ByBatch: w.BatchTime(),
-		}
-	}
-	if w.Kind() == window.OfTime && w.Slide() == 0 && w.ZoneName() == "" && !w.BatchTime() {
+	g.windows.time = g.windows.Fixed()
+	if g.windows.Simple() {
 		s.p.describe("  window of %s, offset %s, kept %s", time.Duration(w.Size()), time.Duration(w.OffsetNanos()), set.retention)
 	} else {
 		s.p.describe("  window %s, kept %s", w, set.retention)
@@ -108,7 +98,7 @@ func LateOf[K comparable, T any](g Grouped[K, T]) Stream[T] {
 	out := derive[T](g.s)
 	w := g.windows
 	switch {
-	case w == nil || !w.byEvents():
+	case !w.settings().ByEventTime():
 		p.errorf("LateOf: nothing is late where no windows of event time are")
 		return out
 	case w.late.n != nil:
@@ -123,7 +113,7 @@ func LateOf[K comparable, T any](g Grouped[K, T]) Stream[T] {
 	w.late.n = out.n
 	out.n.step = "late for " + w.late.from.name
 	p.describe("  late for %s: sent on", w.late.from.name)
-	if w.byTime() {
+	if !w.Keyed() {
 		return out
 	}
 	wire, err := value.WireOf[T]()
@@ -157,8 +147,7 @@ func (c *combine[K, T]) tooLate(rc *rec, v T, start int64) {
 	if c.g.windows.late.n != nil {
 		return // the group's first aggregate hands it on
 	}
-	rc.reject(plan.RejectLate, c.name, fmt.Sprintf("the window that began at %s had closed: event time %s, watermark %s",
-		nanoText(start), nanoText(rc.time), nanoText(c.mark)))
+	rc.reject(plan.RejectLate, c.name, c.mark.ClosedCause(start, rc.time))
 }
 
 // addSpread adds a value to each of its windows that is open.
@@ -171,7 +160,7 @@ func (c *combine[K, T]) addSpread(rc *rec, v T) {
 	c.starts = c.layout.Starts(c.starts[:0], at)
 	late := true
 	for _, start := range c.starts {
-		if c.layout.End(start) <= c.mark && (rc.r != nil || rc.mayBeLate) {
+		if c.mark.Closed(c.layout.End(start)) && rc.canBeLate() {
 			continue
 		}
 		late = false

@@ -9,38 +9,9 @@ import (
 	"github.com/tridentd/tridentd/window"
 )
 
-// aggregateKeyed is Aggregate in windows whose borders lie where the values of a key put them: an operator keeps what is open.
-func aggregateKeyed[K comparable, T any](g Grouped[K, T], s *State[K], a agg.Aggregation[T]) {
-	p, name, shape := g.s.p, s.name, &g.windows.shape
-	s.keyed = shape
-	does := windowop.Aggregate{Merge: a.Merge, Update: a.Update}
-	kept := &plan.State{}
-	out := &plan.State{Zero: func() []byte { return zero(a) }}
-	e := &plan.Exchange{Name: name, State: kept, Output: out, FormatKey: value.KeyText}
-	retention := int64(g.windows.retention)
-	if shape.Kind() == window.OfSession {
-		kept.Schema, out.Schema = windowop.SessionSchemas(name, g.codec.Columns(), a.Columns())
-		out.Gap = shape.Size()
-		if shape.BatchTime() {
-			kept.Clock = plan.ClockBatch
-		} else {
-			p.timed[kept] = g.s.sources
-		}
-		e.Operator = func() plan.Operator {
-			return &windowop.Session{
-				Aggregate: does, Step: name, Gap: shape.Size(), Retention: retention, ByBatch: shape.BatchTime(), Emit: s.emit,
-				SendLate: s.sendLate, DropLate: !s.sendLate && g.windows.late.n != nil,
-			}
-		}
-	} else {
-		kept.Schema, out.Schema = windowop.CountSchemas(name, g.codec.Columns(), a.Columns())
-		kept.Clock = plan.ClockBatch
-		n, every := shape.Values()
-		e.Operator = func() plan.Operator {
-			return &windowop.Count{Aggregate: does, N: n, Every: every, Retention: retention, Emit: s.emit}
-		}
-	}
-	s.exchange = e
+// sendEach adds e, whose operator maintains keyed windows, to the pipeline, and sends it one delta for each value.
+func (g Grouped[K, T]) sendEach(name string, a agg.Aggregation[T], e *plan.Exchange) {
+	p := g.s.p
 	index := len(p.exchanges)
 	p.exchanges = append(p.exchanges, e)
 	g.s.to(func(b *builder) push[T] {
@@ -48,10 +19,6 @@ func aggregateKeyed[K comparable, T any](g Grouped[K, T], s *State[K], a agg.Agg
 		b.begin = append(b.begin, v.reset)
 		return v.send
 	})
-	for _, st := range []string{name, kept.Schema.Name} {
-		p.define(g.s.trail, st, "group", "window "+shape.String(), "aggregate")
-	}
-	p.describe("  state %s: %s by %s", name, aggregateNames(a.Columns()), columnNames(out.Schema.Key))
 }
 
 // valueSender sends the values of one task to an operator of windows, each with what it comes to alone: it is for the operator to
@@ -64,7 +31,7 @@ type valueSender[K comparable, T any] struct {
 	careful bool
 
 	table agg.Table[T]
-	mark  int64
+	mark  plan.Watermark
 	delta windowop.Delta
 	key   []byte
 	cells []byte
@@ -73,7 +40,7 @@ type valueSender[K comparable, T any] struct {
 }
 
 func (s *valueSender[K, T]) reset(rc *rec) {
-	s.mark = s.g.windows.mark(rc.tc, s.e.State.TimeSources)
+	s.mark = rc.tc.Watermark(s.e.State.TimeSources)
 }
 
 func (s *valueSender[K, T]) send(rc *rec, v T) {
@@ -93,7 +60,7 @@ func (s *valueSender[K, T]) send(rc *rec, v T) {
 	}
 	s.cells = s.table.Append(s.cells[:0], 0)
 	out := s.cells
-	if s.g.windows.shape.Kind() == window.OfSession {
+	if s.g.windows.Shape.Kind() == window.OfSession {
 		if !s.session(rc, &v) {
 			return
 		}
@@ -129,7 +96,7 @@ func (s *valueSender[K, T]) lift(rc *rec, v T) bool {
 // session makes s.buf what a session takes of v.
 func (s *valueSender[K, T]) session(rc *rec, v *T) bool {
 	s.delta = windowop.Delta{Time: rc.time, Cells: s.cells}
-	if alone := rc.time + int64(s.g.windows.shape.Size()); (rc.r != nil || rc.mayBeLate) && alone >= rc.time && alone <= s.mark {
+	if s.mark.SessionEnded(rc.time, s.g.windows.Shape.Size()) && rc.canBeLate() {
 		s.delta.Origin = originOf(rc)
 		if wire := s.g.windows.late.wire; wire != nil {
 			var err error

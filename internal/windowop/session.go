@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"time"
 
 	"github.com/tridentd/tridentd/internal/plan"
 )
@@ -150,12 +149,10 @@ func (o *Session) turnAway(c *plan.KeyContext, d *Delta) error {
 	c.Reject(plan.Rejected{
 		From: from, Kind: plan.RejectLate, Step: o.Step, Timestamp: d.Origin.Timestamp, Key: slices.Clone(d.Origin.Key), Value: slices.Clone(d.Origin.Value),
 		Cause: fmt.Sprintf("row of %s at offset %d: the session that it would begin had ended at %s: event time %s, watermark %s",
-			d.Origin.Partition, d.Origin.Offset, nanoText(o.alone(d.Time)), nanoText(d.Time), nanoText(c.Now)),
+			d.Origin.Partition, d.Origin.Offset, plan.TimeText(o.alone(d.Time)), plan.TimeText(d.Time), plan.TimeText(c.Now)),
 	})
 	return nil
 }
-
-func nanoText(ns int64) string { return time.Unix(0, ns).UTC().Format(time.RFC3339Nano) }
 
 // write brings the output in line with the sessions, hands rows on, and closes and forgets sessions.
 func (o *Session) write(c *plan.KeyContext, key []byte) error {

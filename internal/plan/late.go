@@ -1,0 +1,77 @@
+package plan
+
+import (
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// This file holds the rules for late and future rows. The causes that it returns are stored in the state _rejected and
+// in dead letters, and are digested: their text must not change.
+
+// Watermark is the event time, in nanoseconds, against which one batch judges whether a row is late.
+type Watermark int64
+
+// NoWatermark is the watermark before any event time has been seen. No row is late by it.
+const NoWatermark = Watermark(txstate.NoTime)
+
+// Watermark returns the lowest watermark that the previous batch left for the given sources, which are indices in
+// Plan.Sources. It returns NoWatermark if there are no sources.
+func (tc *TaskContext) Watermark(sources []int) Watermark {
+	if len(sources) == 0 {
+		return NoWatermark
+	}
+	mark := tc.Watermarks[sources[0]]
+	for _, i := range sources[1:] {
+		mark = min(mark, tc.Watermarks[i])
+	}
+	return Watermark(mark)
+}
+
+// Closed reports whether a tumbling or sliding window that ends at end has closed. A row is late if all its windows
+// have.
+func (w Watermark) Closed(end int64) bool { return end <= int64(w) }
+
+// ClosedCause is the cause of a late row with event time at, whose last window begins at start.
+func (w Watermark) ClosedCause(start, at int64) string {
+	return fmt.Sprintf("the window that began at %s had closed: event time %s, watermark %s",
+		TimeText(start), TimeText(at), TimeText(int64(w)))
+}
+
+// Passed reports whether a row with event time at is late for an interval join.
+func (w Watermark) Passed(at int64) bool { return at < int64(w) }
+
+// PassedCause is the cause of a row that is late for an interval join.
+func (w Watermark) PassedCause(at int64) string {
+	return fmt.Sprintf("event time %s lies before the watermark %s", TimeText(at), TimeText(int64(w)))
+}
+
+// SessionEnded reports whether the session that a row with event time at would form alone has ended. Such a row is
+// late unless an open session absorbs it, which only the session operator can decide.
+func (w Watermark) SessionEnded(at, gap int64) bool {
+	end := at + gap
+	return end >= at && end <= int64(w)
+}
+
+// FutureLimit returns the latest event time that the batch accepts: its timestamp plus TaskContext.Future.
+func (tc *TaskContext) FutureLimit() int64 {
+	now := tc.Batch.Time.UnixNano()
+	if int64(tc.Future) > math.MaxInt64-now {
+		return math.MaxInt64
+	}
+	return now + int64(tc.Future)
+}
+
+// FutureCause is the cause of a row whose event time is later than FutureLimit.
+func (tc *TaskContext) FutureCause(at int64) string {
+	return fmt.Sprintf("event time %s lies more than %s ahead of the batch's clock %s",
+		TimeText(at), tc.Future, tc.Batch.Time.Format(time.RFC3339Nano))
+}
+
+// EventTimeStep is the step label of rows that are rejected because of their event time.
+const EventTimeStep = "event time"
+
+// TimeText formats nanoseconds since 1970 as they appear in the cause of a rejected row.
+func TimeText(ns int64) string { return time.Unix(0, ns).UTC().Format(time.RFC3339Nano) }
