@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/expr"
-	"github.com/tridentd/tridentd/internal/names"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/vec"
 	"github.com/tridentd/tridentd/state"
@@ -219,8 +218,8 @@ func (s *static) names() []string {
 	return all
 }
 
-// checker types a model: from each source through all streams that begin there.
-type checker struct {
+// typeChecker types a model: from each source through all streams that begin there.
+type typeChecker struct {
 	*reporter
 	m       *model
 	sources []*source
@@ -228,15 +227,15 @@ type checker struct {
 	outputs []*output
 	queries []*queryCheck
 	query   *queryCheck  // that is checked; nil: the pipeline is
-	outer   *checker     // of a query: the pipeline's, whose states and tables its lookups see
-	targets []targetDecl // as model.sinks
-	dead    targetDecl   // of dead letters, if there are any
+	outer   *typeChecker // of a query: the pipeline's, whose states and tables its lookups see
 	peeked  []*peekEnd
-	// mirrored is what sources write besides the store, and which source it is.
-	mirrored map[string]string
+	// The connectors, once connect has been called.
+	planSources []plan.Source
+	planStatics []plan.Static
+	planSinks   []plan.Sink
 }
 
-func (c *checker) check() {
+func (c *typeChecker) check() {
 	for _, s := range c.m.streams {
 		c.outputs = append(c.outputs, c.outputsOf(s)...)
 	}
@@ -294,7 +293,7 @@ func (c *checker) check() {
 }
 
 // findLookups tells lookups and states of each other.
-func (c *checker) findLookups() {
+func (c *typeChecker) findLookups() {
 	for _, o := range c.outputs {
 		if o.join == nil || o.join.lookup == nil {
 			continue
@@ -328,7 +327,7 @@ func (m *model) states() []string {
 }
 
 // outputsOf lists the aggregates of a stream.
-func (c *checker) outputsOf(s *streamDecl) []*output {
+func (c *typeChecker) outputsOf(s *streamDecl) []*output {
 	var all []*output
 	way := map[string]bool{}
 	depth := c.depth(s, way)
@@ -381,7 +380,7 @@ func (c *checker) outputsOf(s *streamDecl) []*output {
 }
 
 // depth is how many aggregates and joins the rows that a stream takes have passed at most.
-func (c *checker) depth(s *streamDecl, way map[string]bool) int {
+func (c *typeChecker) depth(s *streamDecl, way map[string]bool) int {
 	most := 0
 	way[s.name] = true
 	for _, f := range s.from {
@@ -392,7 +391,7 @@ func (c *checker) depth(s *streamDecl, way map[string]bool) int {
 }
 
 // depthOf is how many the rows of what a name stands for have passed.
-func (c *checker) depthOf(name string, way map[string]bool) int {
+func (c *typeChecker) depthOf(name string, way map[string]bool) int {
 	up := c.m.before(name)
 	if up == nil || way[up.name] {
 		return 0
@@ -416,7 +415,7 @@ func (c *checker) depthOf(name string, way map[string]bool) int {
 }
 
 // output returns the aggregate that a step of a stream is.
-func (c *checker) output(s *streamDecl, step int) *output {
+func (c *typeChecker) output(s *streamDecl, step int) *output {
 	for _, o := range c.outputs {
 		if o.stream == s && o.step == step {
 			return o
@@ -425,7 +424,7 @@ func (c *checker) output(s *streamDecl, step int) *output {
 	panic("spec: stream " + s.name + " has no such aggregate")
 }
 
-func (c *checker) used(stream string) bool {
+func (c *typeChecker) used(stream string) bool {
 	for _, s := range c.m.streams {
 		for _, f := range s.references() {
 			if f.text == stream {
@@ -439,7 +438,7 @@ func (c *checker) used(stream string) bool {
 }
 
 // header holds declared types against the columns that a CSV file has.
-func (c *checker) header(d *decodeDecl, header []string) {
+func (c *typeChecker) header(d *decodeDecl, header []string) {
 	if header == nil {
 		return
 	}
@@ -450,14 +449,7 @@ func (c *checker) header(d *decodeDecl, header []string) {
 	}
 }
 
-func nearest(name string, candidates []string) string {
-	if near, ok := names.Nearest(name, candidates); ok {
-		return "did you mean " + near + "?"
-	}
-	return ""
-}
-
-func (c *checker) staticKey(s *static) {
+func (c *typeChecker) staticKey(s *static) {
 	name := s.decl.key.text
 	if !s.open && !slices.Contains(s.names(), name) {
 		c.add(s.decl.key.at, nearest(name, s.names()), "the table has no column %s", name)
@@ -468,7 +460,7 @@ func (c *checker) staticKey(s *static) {
 }
 
 // eventTime finds the column of a source's event time.
-func (c *checker) eventTime(s *source) {
+func (c *typeChecker) eventTime(s *source) {
 	f := s.decl.timeField
 	if f == nil {
 		return
@@ -508,7 +500,7 @@ func typeText(t expr.Type) string {
 }
 
 // consumers checks every stream that begins at a source or stream, with the environment that it finds there.
-func (c *checker) consumers(name string, at *env, way map[string]bool) []*branch {
+func (c *typeChecker) consumers(name string, at *env, way map[string]bool) []*branch {
 	var all []*branch
 	for _, s := range c.m.streams {
 		if way[s.name] { // a cycle, reported already
@@ -533,7 +525,7 @@ func (c *checker) consumers(name string, at *env, way map[string]bool) []*branch
 }
 
 // branch checks the steps of a stream from one on, up to an aggregate.
-func (c *checker) branch(s *streamDecl, e *env, way map[string]bool, from int) *branch {
+func (c *typeChecker) branch(s *streamDecl, e *env, way map[string]bool, from int) *branch {
 	b := &branch{stream: s}
 	if p := &e.src.parallel; s.parallel > 0 && (*p == 0 || s.parallel < *p) {
 		*p = s.parallel
@@ -611,7 +603,7 @@ func (c *checker) branch(s *streamDecl, e *env, way map[string]bool, from int) *
 }
 
 // typed checks an expression and marks what it reads; ok is false if it is wrong.
-func (c *checker) typed(x exprDecl, e *env) (t expr.Type, ok bool) {
+func (c *typeChecker) typed(x exprDecl, e *env) (t expr.Type, ok bool) {
 	t, errs := x.e.Check(e.scope)
 	if len(errs) > 0 {
 		c.exprError(x.n, errs)
@@ -630,7 +622,7 @@ func expressions(list []exprDecl) []*expr.Expr {
 }
 
 // condition checks an expression that must be true or false.
-func (c *checker) condition(x exprDecl, what string, e *env) bool {
+func (c *typeChecker) condition(x exprDecl, what string, e *env) bool {
 	t, ok := c.typed(x, e)
 	if ok && t.Kind != vec.Bool && t.Kind != vec.Any && t.Kind != vec.Null {
 		c.add(x.n.place(0), "", "%s needs a condition, this is %s", what, typeText(t))
@@ -639,7 +631,7 @@ func (c *checker) condition(x exprDecl, what string, e *env) bool {
 	return ok
 }
 
-func (c *checker) filter(b *branch, st *stepDecl, e *env) {
+func (c *typeChecker) filter(b *branch, st *stepDecl, e *env) {
 	for _, x := range st.exprs {
 		if c.condition(x, "filter", e) {
 			b.ops = append(b.ops, op{kind: st.op, label: st.label, scope: e.freeze(x.e), exprs: []exprDecl{x}, frame: e.frame})
@@ -647,7 +639,7 @@ func (c *checker) filter(b *branch, st *stepDecl, e *env) {
 	}
 }
 
-func (c *checker) set(b *branch, st *stepDecl, e *env) {
+func (c *typeChecker) set(b *branch, st *stepDecl, e *env) {
 	o := op{kind: "set", label: st.label, frame: e.frame}
 	types := make([]expr.Type, len(st.exprs))
 	for i, x := range st.exprs {
@@ -672,7 +664,7 @@ func (c *checker) set(b *branch, st *stepDecl, e *env) {
 }
 
 // named resolves the fields that a step lists; records are passed over.
-func (c *checker) named(st *stepDecl, e *env) []string {
+func (c *typeChecker) named(st *stepDecl, e *env) []string {
 	var all []string
 	for _, n := range st.n.list {
 		if slices.Contains(all, n.text) {
@@ -699,9 +691,9 @@ func firstNames(s *expr.Scope) []string {
 	return all
 }
 
-func (c *checker) keep(st *stepDecl, e *env) { e.keep(c.named(st, e)) }
+func (c *typeChecker) keep(st *stepDecl, e *env) { e.keep(c.named(st, e)) }
 
-func (c *checker) drop(st *stepDecl, e *env) {
+func (c *typeChecker) drop(st *stepDecl, e *env) {
 	for _, name := range c.named(st, e) {
 		if isMeta(name) {
 			continue
@@ -710,7 +702,7 @@ func (c *checker) drop(st *stepDecl, e *env) {
 	}
 }
 
-func (c *checker) flatMap(b *branch, st *stepDecl, e *env) {
+func (c *typeChecker) flatMap(b *branch, st *stepDecl, e *env) {
 	if len(st.exprs) == 0 {
 		return
 	}
@@ -736,7 +728,7 @@ func (c *checker) flatMap(b *branch, st *stepDecl, e *env) {
 	b.ops = append(b.ops, o)
 }
 
-func (c *checker) lookup(b *branch, st *stepDecl, e *env) {
+func (c *typeChecker) lookup(b *branch, st *stepDecl, e *env) {
 	ref, as := st.n.get("state"), st.n.get("as")
 	if ref == nil || as == nil {
 		c.assume(b.stream, st, e)
@@ -798,8 +790,16 @@ func (c *checker) lookup(b *branch, st *stepDecl, e *env) {
 }
 
 // assume declares whatever is used of a lookup that is wrong, so that this isn't reported as well.
-func (c *checker) assume(s *streamDecl, st *stepDecl, e *env) {
+func (c *typeChecker) assume(s *streamDecl, st *stepDecl, e *env) {
 	for _, f := range c.m.namedBehind(s, st) {
 		e.set(st.alias()+"."+f, expr.Any)
 	}
+}
+
+// checkTypes checks the streams and queries of a model.
+func checkTypes(r *reporter, m *model) *typeChecker {
+	c := &typeChecker{reporter: r, m: m}
+	c.check()
+	c.checkQueries()
+	return c
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-func (c *checker) groupBy(st *stepDecl, e *env) []int {
+func (c *typeChecker) groupBy(st *stepDecl, e *env) []int {
 	var keys []int
 	for _, name := range c.named(st, e) {
 		if e.scope.IsRecord(name) {
@@ -21,7 +21,7 @@ func (c *checker) groupBy(st *stepDecl, e *env) []int {
 	return keys
 }
 
-func (c *checker) aggregate(l *leaf, st *stepDecl, e *env, w *windowDecl) {
+func (c *typeChecker) aggregate(l *leaf, st *stepDecl, e *env, w *windowDecl) {
 	out := l.out
 	l.aggs = st.aggs
 	var args []*expr.Expr
@@ -122,6 +122,6 @@ func merged(a, b vec.Kind) (k vec.Kind, ok bool) {
 	return 0, false
 }
 
-func (c *checker) disagree(st *stepDecl, what string, a, b expr.Type) {
+func (c *typeChecker) disagree(st *stepDecl, what string, a, b expr.Type) {
 	c.add(st.at, "declare it alike in types", "the merged streams disagree: %s is %s in one and %s in another", what, typeText(a), typeText(b))
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/emitter/file"
 	"github.com/tridentd/tridentd/emitter/kafka"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -235,4 +236,86 @@ func (c *checker) kafkaError(d *sourceDecl, shared *node, err error) {
 		}
 	}
 	c.add(at, hint, "%s", msg)
+}
+
+// KafkaSource is a source that reads Kafka, with the settings that it is opened with. Config.Group is the consumer
+// group in which committed offsets are shown; empty for none.
+type KafkaSource struct {
+	ID     string
+	Config kafka.Config
+}
+
+// KafkaSources lists the sources that read Kafka, by ID.
+func (p *Pipeline) KafkaSources() []KafkaSource {
+	var all []KafkaSource
+	for i, s := range p.m.sources {
+		if k := p.connectors[i].kafka; k != nil {
+			all = append(all, KafkaSource{ID: s.name, Config: *k})
+		}
+	}
+	return all
+}
+
+func (p *Pipeline) opener(id string, c connector) func(plan.Env) (emitter.Emitter, error) {
+	return func(env plan.Env) (emitter.Emitter, error) {
+		env.Dir = p.dir
+		return c.open(id, env)
+	}
+}
+
+func (p *Pipeline) checker(c connector) func(context.Context, doctor.Env) []doctor.Finding {
+	if c.check == nil {
+		return nil
+	}
+	return func(ctx context.Context, env doctor.Env) []doctor.Finding {
+		env.Dir = p.dir
+		return c.check(ctx, env)
+	}
+}
+
+// checker checks the settings of sources, sinks and external states.
+type checker struct {
+	*reporter
+	m       *model
+	targets []targetDecl // as model.sinks
+	dead    targetDecl   // of dead letters, if there are any
+	// mirrored is what sources write besides the store, and which source it is.
+	mirrored map[string]string
+}
+
+// planSources returns the sources of a plan, in the order of model.sources. The compiler adds their tasks.
+func (p *Pipeline) planSources() []plan.Source {
+	var all []plan.Source
+	for i, s := range p.m.sources {
+		con := p.connectors[i]
+		src := plan.Source{
+			ID: s.name, OnBad: s.onBad, Time: s.time, LoadFirst: s.load,
+			Open: p.opener(s.name, con), Check: p.checker(con), Mirrored: con.mirrored, Resend: con.resend,
+		}
+		if con.mirror != nil {
+			src.Mirror = func(env plan.Env) (txstate.Mirror, error) { return con.mirror(s.name, env) }
+		}
+		if con.exporter != nil {
+			src.Exporter = func(env plan.Env, group string) (txstate.Mirror, error) {
+				return con.exporter(s.name, group, env)
+			}
+		}
+		if con.survey != nil {
+			src.Survey = func(ctx context.Context, env plan.Env, q emitter.SurveyQuery) ([]emitter.Survey, error) {
+				env.Dir = p.dir
+				return con.survey(ctx, s.name, env, q)
+			}
+		}
+		all = append(all, src)
+	}
+	return all
+}
+
+// planStatics returns the static tables of a plan, in the order of model.statics. The compiler adds Build.
+func (p *Pipeline) planStatics() []plan.Static {
+	var all []plan.Static
+	for i, s := range p.m.statics {
+		all = append(all, plan.Static{Name: s.name, Open: p.opener(s.name, p.tables[i]), Check: p.checker(p.tables[i])})
+	}
+	return all
 }

@@ -2,8 +2,6 @@ package spec
 
 import (
 	"context"
-	"slices"
-	"strings"
 
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/sink/deadletter"
@@ -32,44 +30,6 @@ func deadLettersField() *field {
 			}},
 		},
 	}
-}
-
-// fallible are the steps that can fail on a row.
-var fallible = []string{"filter", "set", "flat_map", "lookup", "aggregate", "batch_aggregate"}
-
-func stepPolicyField() *field {
-	f := onBadRecord("What happens to a row that this step fails on; for `" + strings.Join(fallible, "`, `") + "`.")
-	f.def = "that of the source"
-	return f
-}
-
-// stepPolicies are those of the steps that have their own.
-func (m *model) stepPolicies() (all plan.StepPolicies) {
-	for _, s := range m.streams {
-		for _, st := range s.steps {
-			if st.onBad != nil {
-				all = append(all, plan.StepPolicy{Step: st.label, OnBad: onBadOf(st.onBad, plan.Stop)})
-			}
-		}
-	}
-	return all
-}
-
-// firstDead names a source or step that has the policy dead_letter; empty: none has.
-func (m *model) firstDead() (what string, at pos) {
-	for _, s := range m.sources {
-		if s.onBad == plan.DeadLetter {
-			return "source " + s.name, s.at
-		}
-	}
-	for _, s := range m.streams {
-		for _, st := range s.steps {
-			if onBadOf(st.onBad, plan.Stop) == plan.DeadLetter {
-				return st.label, st.onBad.at
-			}
-		}
-	}
-	return "", pos{}
 }
 
 // deadDecl is `dead_letters`.
@@ -119,16 +79,14 @@ func (m *model) sinkIndex(i int) int {
 	return i
 }
 
-// planDead adds what becomes of dead letters to the plan.
-func (p *Pipeline) planDead(pl *plan.Plan) {
+// planDead returns the plan's dead-letter settings; nil if there are none.
+func (p *Pipeline) planDead() *plan.DeadLetters {
 	d := p.m.dead
 	if d == nil {
-		return
+		return nil
 	}
-	pl.Dead = &plan.DeadLetters{Limit: d.limit, Encode: p.c.dead.encode, Read: func(ctx context.Context, env plan.Env, yield func(*deadletter.Letter) error) error {
+	return &plan.DeadLetters{Limit: d.limit, Encode: p.c.dead.encode, Read: func(ctx context.Context, env plan.Env, yield func(*deadletter.Letter) error) error {
 		env.Dir = p.dir
 		return p.c.dead.letters(ctx, env, p.name, yield)
 	}}
-	at, _ := slices.BinarySearchFunc(pl.Sinks, plan.DeadLettersSink, func(s *plan.Sink, name string) int { return strings.Compare(s.Name, name) })
-	pl.Sinks = slices.Insert(pl.Sinks, at, p.sinkTo(plan.DeadLettersSink, p.c.dead.describe+", dead letters", p.c.dead))
 }

@@ -1,13 +1,11 @@
 package spec
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/tridentd/tridentd/connect/schema"
 	"github.com/tridentd/tridentd/internal/columnar"
-	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/internal/vec"
 )
 
@@ -138,18 +136,18 @@ func (d *encodeDecl) writer(fields []columnar.Field, cols []*vec.Column) rowWrit
 	return w
 }
 
-// fits checks that the rows which a sink takes on one way can be written by its schema.
-func (c *checker) fits(s *sinkDecl, end *sinkEnd) {
-	for _, name := range end.names {
-		if !slices.Contains(s.encode.names, name) {
-			s.encode.names = append(s.encode.names, name)
+// fitsSchema checks that the rows which a sink takes on one way can be written by its schema.
+func (s *sinkDecl) fitsSchema(r *reporter, fields []columnar.Field) {
+	for _, f := range fields {
+		if !slices.Contains(s.encode.names, f.Name) {
+			s.encode.names = append(s.encode.names, f.Name)
 		}
 	}
 	d := s.encode.schema
-	if d == nil || d.avro == nil && d.proto == nil || len(end.types) == 0 {
+	if d == nil || d.avro == nil && d.proto == nil || len(fields) == 0 {
 		return
 	}
-	_, err := s.encode.rowWriterOf(end.types, nil)
+	_, err := s.encode.rowWriterOf(fields, nil)
 	if err == nil {
 		return
 	}
@@ -162,37 +160,6 @@ func (c *checker) fits(s *sinkDecl, end *sinkEnd) {
 		if len(s.fields) == 0 && strings.Contains(err.Error(), "has no such field") {
 			hint = "fields: [a, b] names those to write"
 		}
-		c.add(s.encode.settings.get("schema").at, hint, "sink %s: %v", s.name, err)
+		r.add(s.encode.settings.get("schema").at, hint, "sink %s: %v", s.name, err)
 	}
-}
-
-// SinkValue is the value of a record that the pipeline has for a sink, as a JSON object, whatever form it is written in: the fields that the
-// sink's rows have.
-func (p *Pipeline) SinkValue(sink string, b []byte) ([]byte, error) {
-	i := slices.IndexFunc(p.m.sinks, func(s *sinkDecl) bool { return s.name == sink })
-	if i < 0 {
-		return nil, fmt.Errorf("the pipeline has no sink %s", sink)
-	}
-	d := &p.m.sinks[i].encode
-	if d.schema == nil {
-		return b, nil
-	}
-	var fields []target
-	for _, name := range d.names {
-		c := new(vec.Column)
-		c.Reset(vec.Type{Kind: vec.Any}, 1)
-		fields = append(fields, target{name: name, typ: c.Type, col: c})
-	}
-	if err := newSchemaDecoder(d.schema.data(), fields, new(vec.Arena)).plain.Read(b, 0); err != nil {
-		return nil, fmt.Errorf("sink %s: %w", sink, err)
-	}
-	out := []byte{'{'}
-	for i, f := range fields {
-		if i > 0 {
-			out = append(out, ',')
-		}
-		out = append(value.AppendJSON(out, value.StringOf(f.name)), ':')
-		out = value.AppendJSON(out, f.col.Value(0))
-	}
-	return append(out, '}'), nil
 }

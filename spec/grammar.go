@@ -1,8 +1,6 @@
 package spec
 
 import (
-	"slices"
-
 	"github.com/tridentd/tridentd/emitter/kafka"
 	"github.com/tridentd/tridentd/engine"
 )
@@ -177,68 +175,5 @@ func stateField() *field {
 		postgresState(),
 		sqliteState(),
 		redisState(),
-	}}
-}
-
-func streamField() *field {
-	return &field{name: "stream", kind: kindObject, fields: []*field{
-		{
-			name: "from", kind: kindList, required: true, item: &field{kind: kindName}, example: "from: [orders, returns]",
-			doc: "The source or stream whose rows this stream takes. A list merges them: every row of each.",
-		},
-		{name: "parallelism", kind: kindInt, min: 1, def: "all cores", doc: "How many of the tasks that the stream's steps run in may work at once: of partitions of its sources, or of a stage. It spares memory, or a server that a function asks; no result depends on it. Where several streams begin at a source, the least bound counts."},
-		{name: "steps", kind: kindList, required: true, item: stepField(), doc: "What is done with each row, in this order. A step is one operator and its options."},
-	}}
-}
-
-func stepField() *field {
-	return &field{name: "step", kind: kindObject, fields: slices.Concat([]*field{
-		{name: "filter", kind: kindExpr, operator: true, example: `filter: dep_delay != nil`, doc: "Keeps the rows for which the expression is true. Null counts as false."},
-		{name: "set", kind: kindMap, keys: kindField, item: &field{kind: kindExpr}, operator: true, example: "set:\n  airline: al.name", doc: "Sets fields to the values of expressions, which see the row as it was before the step. The row's other fields stay; an existing field of the same name is replaced."},
-		{name: "keep", kind: kindList, item: &field{kind: kindRef}, operator: true, doc: "Drops all fields but these."},
-		{name: "drop", kind: kindList, item: &field{kind: kindRef}, operator: true, doc: "Drops these fields."},
-		{name: "flat_map", kind: kindMap, keys: kindField, item: &field{kind: kindExpr}, operator: true, example: "flat_map:\n  word: split(lower(value), \" \")", doc: "Makes one row for each element of a list; the element is in the named field, the other fields stay. An empty list gives no row."},
-		lookupField(),
-		windowField(),
-		{name: "group_by", kind: kindList, item: &field{kind: kindRef}, operator: true, doc: "The fields by which the following aggregate groups the rows. Null is a group of its own."},
-		{name: "aggregate", kind: kindMap, keys: kindField, item: &field{kind: kindAggregate}, operator: true, example: "aggregate:\n  flights: count()\n  worst: max(dep_delay)", doc: "Keeps the named aggregates of each group in a state. It is the last step of a stream."},
-		{name: "state", kind: kindName, of: "aggregate", def: "the stream's name", doc: "The state's name."},
-		{name: "emit", kind: kindEnum, of: "aggregate", enum: []string{"closed", "updates"}, def: "closed with windows, updates without", doc: "Which rows the streams that begin at this stream take: `closed`, those of each window once it closes; `updates`, those that a batch changed, with their new values."},
-	}, ttlFields("aggregate"), []*field{
-		{name: "batch_aggregate", kind: kindMap, keys: kindField, item: &field{kind: kindAggregate}, operator: true, example: "batch_aggregate:\n  n: count()", doc: "Makes one row for each group of what a batch brings, with the group's fields and the named aggregates; the steps behind it work on these rows. What they come to depends on where batches begin and end."},
-		{name: "distinct", kind: kindList, item: &field{kind: kindRef}, operator: true, example: "distinct: [user, page]", doc: "Makes one row for each combination of these fields in what a batch brings, with these fields only."},
-		joinField(),
-		sortField(),
-		limitField(),
-		peekField(),
-		repartitionField(),
-		stepPolicyField(),
-	})}
-}
-
-func joinField() *field {
-	return &field{name: "join", kind: kindObject, operator: true, doc: "Brings the rows together with those of another source or stream that have equal fields: by `within` those whose event times lie at most so far apart, without it those of the same batch. The other row's fields are then `as.field`; where an outer join has none they are null.", fields: []*field{
-		{name: "with", kind: kindName, required: true, doc: "The source or stream whose rows are joined to this stream's."},
-		{name: "kind", kind: kindEnum, enum: []string{"inner", "left", "right", "full", "anti"}, def: "inner", doc: "Which rows are sent on: `inner`, pairs; `left`, also this stream's rows without a partner; `right`, also the other's; `full`, also both; `anti`, only this stream's rows without a partner."},
-		{name: "on", kind: kindMap, keys: kindRef, item: &field{kind: kindRef}, required: true, example: "on: {id: order}", doc: "The fields that must be equal: this stream's, then the other's. Null equals null."},
-		{name: "within", kind: kindDuration, def: "none: in the same batch", example: "within: 24h", doc: "How far apart the event times of two rows may lie, in either direction. Rows wait in a state until the watermark has passed their time by this; a row is late, and goes to `_rejected`, if its time lies before the watermark that the batch before left."},
-		{name: "as", kind: kindField, def: "none, with `anti`", doc: "The name under which the other row's fields are seen."},
-		{name: "late", kind: kindName, def: "none", doc: "With `within`: the name of a stream that late rows of this stream go to, instead of `_rejected`: other streams can begin at it."},
-		{name: "late_with", kind: kindName, def: "none", doc: "The same for late rows of the other stream."},
-	}}
-}
-
-func windowField() *field {
-	return &field{name: "window", kind: kindObject, operator: true, doc: "Sorts the rows into windows; the aggregate that follows keeps one row for each window and group. By event time a row is late, and goes to `_rejected`, if no window that it lies in ends after the watermark that the batch before left.", fields: []*field{
-		{name: "tumbling", kind: kindDuration, operator: true, min: 1, example: "tumbling: 1h", doc: "Windows of this length, one behind the other. They are aligned to 1970-01-01T00:00:00Z."},
-		{name: "sliding", kind: kindDuration, operator: true, min: 1, example: "sliding: 1h", doc: "Windows of this length, of which one begins every so often (`every`)."},
-		{name: "session", kind: kindDuration, operator: true, min: 1, example: "session: 30m", doc: "Windows that the rows of a group make: rows less than this far apart belong together. A window begins at its first row's time and ends this long after that of its last."},
-		{name: "count", kind: kindInt, operator: true, min: 1, example: "count: 100", doc: "Windows of so many rows of a group, in the order in which they are read."},
-		{name: "every", kind: kindString, def: "none", example: "every: 5m", doc: "How often a sliding window begins, a duration; with `count`, every how many rows one does."},
-		{name: "offset", kind: kindDuration, def: "0s", doc: "Moves the borders of tumbling and sliding windows."},
-		{name: "zone", kind: kindString, def: "UTC", example: "zone: Europe/Berlin", doc: "The time zone whose clocks show the borders of tumbling and sliding windows: days begin at midnight there, and have 23 or 25 hours when the clocks change."},
-		{name: "by", kind: kindEnum, enum: []string{"event", "batch"}, def: "event", doc: "The time that tumbling and sliding windows and sessions go by: the rows' own (`time` of the source), or the batches' clock, by which nothing is late."},
-		{name: "late", kind: kindName, def: "none", doc: "The name of a stream that late rows go to, instead of `_rejected`: other streams can begin at it. For windows that go by event time."},
-		{name: "retention", kind: kindDuration, def: "7d", min: 1, doc: "How long a closed window's rows are kept, in batch time; for sessions, in event time."},
 	}}
 }

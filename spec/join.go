@@ -169,7 +169,7 @@ func (s *streamDecl) joinState(n int) string {
 }
 
 // joining returns a branch for each join with what name stands for.
-func (c *checker) joining(name string, at *env, way map[string]bool) []*branch {
+func (c *typeChecker) joining(name string, at *env, way map[string]bool) []*branch {
 	var all []*branch
 	for _, o := range c.outputs {
 		if o.join == nil {
@@ -184,7 +184,7 @@ func (c *checker) joining(name string, at *env, way map[string]bool) []*branch {
 }
 
 // joinSide checks one way to a join.
-func (c *checker) joinSide(o *output, side int, st *stepDecl, e *env, way map[string]bool) *joinSide {
+func (c *typeChecker) joinSide(o *output, side int, st *stepDecl, e *env, way map[string]bool) *joinSide {
 	j := o.join
 	s := &joinSide{out: o, side: side, env: e, label: st.label}
 	if j.timed {
@@ -233,7 +233,7 @@ func (o *output) addSide(s *joinSide) {
 
 // joined declares the columns of a join's rows: the stream's own fields, those of the other side behind the name that `as` gives it, and,
 // without a name, the event time of rows joined in event time.
-func (c *checker) joined(o *output) {
+func (c *typeChecker) joined(o *output) {
 	j, s := o.join, o.derived
 	switch {
 	case j.lookup != nil:

@@ -89,7 +89,7 @@ type tableEnd struct {
 }
 
 // tableEnd checks one way to a table.
-func (c *checker) tableEnd(out *output, st *stepDecl, e *env, direct bool) *tableEnd {
+func (c *typeChecker) tableEnd(out *output, st *stepDecl, e *env, direct bool) *tableEnd {
 	c.expires(out, st, e)
 	t := &tableEnd{out: out, frame: e.frame, label: st.label, source: direct && e.src.out == nil, byRecord: true}
 	fresh := out.sources == nil
@@ -155,7 +155,7 @@ func (c *checker) tableEnd(out *output, st *stepDecl, e *env, direct bool) *tabl
 }
 
 // tableColumns says which fields of its rows a table keeps.
-func (c *checker) tableColumns(out *output, st *stepDecl, e *env) {
+func (c *typeChecker) tableColumns(out *output, st *stepDecl, e *env) {
 	add := func(name string) {
 		isKey := slices.ContainsFunc(out.schema.Key, func(k state.Column) bool { return k.Name == name })
 		if !isKey && !slices.ContainsFunc(out.table, func(t tableColumn) bool { return t.name == name }) {

@@ -128,7 +128,7 @@ func (l *lookupDecl) names() []string {
 }
 
 // lookupSide checks the way of a stream's rows to a lookup in a state that changes.
-func (c *checker) lookupSide(b *branch, o *output, st *stepDecl, e *env) *joinSide {
+func (c *typeChecker) lookupSide(b *branch, o *output, st *stepDecl, e *env) *joinSide {
 	s := &joinSide{out: o, env: e, label: st.label}
 	set := op{kind: "set", label: st.label, frame: e.frame}
 	for _, x := range st.exprs {
@@ -156,7 +156,7 @@ func (c *checker) lookupSide(b *branch, o *output, st *stepDecl, e *env) *joinSi
 }
 
 // lookedUp holds a lookup against the state, which has been checked by now, and declares the event time of its rows.
-func (c *checker) lookedUp(o *output) {
+func (c *typeChecker) lookedUp(o *output) {
 	l, st := o.join.lookup, o.stream.steps[o.step]
 	ref := st.n.get("state")
 	if l.of.sources == nil {

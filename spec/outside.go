@@ -2,13 +2,13 @@ package spec
 
 import (
 	"context"
-	"slices"
 	"strings"
 
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/sink"
+	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/state/redisstate"
 	"github.com/tridentd/tridentd/state/sqlstate"
 )
@@ -98,7 +98,6 @@ type outsideDecl struct {
 	kind     string // of the database
 	settings *node
 	store    engine.Outside
-	out      *output // nil if something is at fault
 }
 
 func (b *modeler) outside(name string, n *node) *outsideDecl {
@@ -109,16 +108,10 @@ func (b *modeler) outside(name string, n *node) *outsideDecl {
 	return nil
 }
 
-// outsideStores makes the places of the states, and finds what keeps these.
+// outsideStores creates the external store of each state that has one.
 func (c *checker) outsideStores() {
 	for _, d := range c.m.outside {
-		if d.store = c.outsideStore(d); d.store == nil {
-			continue
-		}
-		if i := slices.IndexFunc(c.outputs, func(o *output) bool { return o.kept && o.stream.state == d.name }); i >= 0 {
-			d.out = c.outputs[i]
-			d.out.outside = true
-		}
+		d.store = c.outsideStore(d)
 	}
 }
 
@@ -156,13 +149,10 @@ func (c *checker) outsideStore(d *outsideDecl) engine.Outside {
 	return s.Table(n.get("table").str())
 }
 
-// checkOutside looks whether the rows of states can lie where they are to. Their schemas are complete.
-func (c *checker) checkOutside() {
+// checkOutside checks that each external store can hold the rows of its state.
+func (c *checker) checkOutside(schemaOf func(name string) state.Schema) {
 	for _, d := range c.m.outside {
-		if d.out == nil {
-			continue
-		}
-		if _, err := d.store.Describe(d.out.schema); err != nil {
+		if _, err := d.store.Describe(schemaOf(d.name)); err != nil {
 			msg, hint := saying(err)
 			c.add(d.settings.keyAt, hint, "%s", msg)
 		}

@@ -81,7 +81,7 @@ type peekEnd struct {
 }
 
 // peeks checks the peeks that stand ahead of a step of a stream.
-func (c *checker) peeks(b *branch, s *streamDecl, step int, e *env) {
+func (c *typeChecker) peeks(b *branch, s *streamDecl, step int, e *env) {
 	for _, p := range s.peeks {
 		if p.before != step {
 			continue
@@ -117,7 +117,7 @@ func fieldsOf(s *expr.Scope, record string) []string {
 }
 
 // resolvePeeks finds the columns that peeks show. A field that is asked for by name and isn't there is a mistake.
-func (c *checker) resolvePeeks() {
+func (c *typeChecker) resolvePeeks() {
 	for _, p := range c.peeked {
 		e := p.env
 		if p.decl.fields != nil {

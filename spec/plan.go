@@ -1,161 +1,18 @@
 package spec
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/tridentd/tridentd/agg"
-	connect "github.com/tridentd/tridentd/connect/zookeeper"
-	"github.com/tridentd/tridentd/doctor"
-	"github.com/tridentd/tridentd/emitter"
-	"github.com/tridentd/tridentd/emitter/kafka"
-	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/internal/windowop"
 	"github.com/tridentd/tridentd/state"
-	"github.com/tridentd/tridentd/txstate"
 	"github.com/tridentd/tridentd/window"
 )
-
-// Pipeline is a checked pipeline. It is immutable.
-type Pipeline struct {
-	name       string
-	dir        string
-	m          *model
-	c          *checker
-	connectors []connector         // as c.sources
-	tables     []connector         // as c.statics
-	keeper     *connect.Keeper     // nil: nothing keeps the record outside
-	journal    engine.JournalPlace // nil: the store lies in the data directory alone
-	notes      []string
-}
-
-// Name is the pipeline's name.
-func (p *Pipeline) Name() string { return p.name }
-
-// Dir is the directory that relative paths in the file are relative to.
-func (p *Pipeline) Dir() string { return p.dir }
-
-// Notes tell what is worth knowing and no mistake.
-func (p *Pipeline) Notes() []string { return slices.Clone(p.notes) }
-
-// KafkaSource is a source that reads Kafka, with the settings that it is opened with. Config.Group is the consumer
-// group in which committed offsets are shown; empty for none.
-type KafkaSource struct {
-	ID     string
-	Config kafka.Config
-}
-
-// KafkaSources lists the sources that read Kafka, by ID.
-func (p *Pipeline) KafkaSources() []KafkaSource {
-	var all []KafkaSource
-	for i, s := range p.c.sources {
-		if k := p.connectors[i].kafka; k != nil {
-			all = append(all, KafkaSource{ID: s.decl.name, Config: *k})
-		}
-	}
-	return all
-}
-
-// Plan compiles the pipeline. Each call gives a plan of its own.
-func (p *Pipeline) Plan() (*plan.Plan, error) {
-	saves, err := p.planSavepoints()
-	if err != nil {
-		return nil, err
-	}
-	pl := &plan.Plan{Name: p.name, Batch: p.m.limits, Ledger: p.m.ledger, Memory: p.m.memory, Savepoints: saves, Text: p.text(), Definition: p.definition(), Lines: p.lines(), Keeper: p.planKeeper()}
-	if p.journal != nil {
-		if err := engine.PlanJournal(pl, p.journal, p.dir); err != nil {
-			return nil, err
-		}
-	}
-	for i, s := range p.c.sources {
-		con := p.connectors[i]
-		src := &plan.Source{
-			ID: s.decl.name, OnBad: s.decl.onBad, Time: s.decl.time,
-			Open:      p.opener(s.decl.name, con),
-			NewTask:   func() plan.Task { return newTask(s) },
-			Mirrored:  con.mirrored,
-			LoadFirst: s.decl.load,
-			Parallel:  s.parallel,
-			Resend:    con.resend,
-		}
-		if con.mirror != nil {
-			src.Mirror = func(env plan.Env) (txstate.Mirror, error) { return con.mirror(s.decl.name, env) }
-		}
-		if con.exporter != nil {
-			src.Exporter = func(env plan.Env, group string) (txstate.Mirror, error) {
-				return con.exporter(s.decl.name, group, env)
-			}
-		}
-		if con.survey != nil {
-			src.Survey = func(ctx context.Context, env plan.Env, q emitter.SurveyQuery) ([]emitter.Survey, error) {
-				env.Dir = p.dir
-				return con.survey(ctx, s.decl.name, env, q)
-			}
-		}
-		src.Check = p.checker(con)
-		pl.Sources = append(pl.Sources, src)
-	}
-	for _, o := range p.c.outputs {
-		if o.join != nil {
-			pl.Exchanges = append(pl.Exchanges, o.joinExchange())
-			continue
-		}
-		if o.stream.table {
-			e := plan.Table(o.name, o.schema)
-			if o.ttl != nil {
-				o.expire(e)
-			}
-			pl.Exchanges = append(pl.Exchanges, e)
-			continue
-		}
-		pl.Exchanges = append(pl.Exchanges, o.exchange())
-	}
-	for i := range p.m.sinks {
-		pl.Sinks = append(pl.Sinks, p.planSink(i))
-	}
-	p.planDead(pl)
-	if err := p.planOutside(pl); err != nil {
-		return nil, err
-	}
-	for i, s := range p.c.statics {
-		pl.Statics = append(pl.Statics, &plan.Static{
-			Name: s.decl.name, Build: s.build, Open: p.opener(s.decl.name, p.tables[i]), Check: p.checker(p.tables[i]),
-		})
-	}
-	for _, q := range p.c.queries {
-		pl.Queries = append(pl.Queries, q.plan())
-	}
-	slices.SortFunc(pl.Queries, func(a, b *plan.Query) int { return strings.Compare(a.Name, b.Name) })
-	for _, q := range pl.Queries {
-		pl.Lines = append(pl.Lines, q.Lines...)
-	}
-	pl.SetStepPolicies(p.m.stepPolicies())
-	return pl, nil
-}
-
-func (p *Pipeline) opener(id string, c connector) func(plan.Env) (emitter.Emitter, error) {
-	return func(env plan.Env) (emitter.Emitter, error) {
-		env.Dir = p.dir
-		return c.open(id, env)
-	}
-}
-
-func (p *Pipeline) checker(c connector) func(context.Context, doctor.Env) []doctor.Finding {
-	if c.check == nil {
-		return nil
-	}
-	return func(ctx context.Context, env doctor.Env) []doctor.Finding {
-		env.Dir = p.dir
-		return c.check(ctx, env)
-	}
-}
 
 func (o *output) exchange() *plan.Exchange {
 	merge := agg.Merger(o.schema.Values)
@@ -249,8 +106,8 @@ func (o *output) exact() bool {
 	return true
 }
 
-// finish completes the outputs once all sources have been checked: their schemas and the indices that plans use.
-func (c *checker) finish() {
+// finishOutputs completes the outputs once all sources have been checked: their schemas and the indices that plans use.
+func (c *typeChecker) finishOutputs() {
 	for _, o := range c.outputs {
 		if o.kept {
 			o.schema.Name, o.schema.Kind = o.stream.state, "aggregate"
@@ -312,7 +169,7 @@ func (c *checker) finish() {
 }
 
 // indices are the numbers of sources in a plan.
-func (c *checker) indices(of []*source) []int {
+func (c *typeChecker) indices(of []*source) []int {
 	var all []int
 	for i, s := range c.sources {
 		if slices.Contains(of, s) {
@@ -357,38 +214,6 @@ func (b *branch) propagate() {
 	}
 }
 
-// text is the canonical description of everything that decides the results.
-func (p *Pipeline) text() string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "pipeline %s\n", p.name)
-	for i, s := range p.c.sources {
-		fmt.Fprintf(&b, "source %s: %s; %s; on_bad_record %d", s.decl.name, p.connectors[i].describe, s.decl.decode.text(), s.decl.onBad)
-		if t := s.decl.time; t != nil {
-			fmt.Fprintf(&b, "; time %s lateness %s idle %s future %s", s.decl.timeField.text, t.Lateness, orDefault(t.Idle, plan.DefaultIdle), orDefault(t.Future, plan.DefaultFuture))
-		}
-		if s.decl.load {
-			b.WriteString("; load first")
-		}
-		b.WriteByte('\n')
-	}
-	for i, s := range p.c.statics {
-		fmt.Fprintf(&b, "static %s: %s; %s; key %s\n", s.decl.name, p.tables[i].describe, s.decl.decode.text(), s.decl.key.text)
-	}
-	for _, f := range p.m.customs() {
-		fmt.Fprintf(&b, "function %s, %s\n", f, f.Purity())
-	}
-	for _, s := range p.m.streams {
-		b.WriteString(s.text())
-	}
-	for i, s := range p.m.sinks {
-		fmt.Fprintf(&b, "sink %s: %s\n", s.name, s.text(p.c.targets[i].describe))
-	}
-	if d := p.m.dead; d != nil {
-		fmt.Fprintf(&b, "dead letters: %s, %s\n", p.c.dead.describe, d.limit.Definition())
-	}
-	return b.String()
-}
-
 // text writes a stream, a line for each step.
 func (s *streamDecl) text() string {
 	var b strings.Builder
@@ -397,32 +222,6 @@ func (s *streamDecl) text() string {
 		fmt.Fprintf(&b, "  %s\n", st.text(s))
 	}
 	return b.String()
-}
-
-func orDefault(d, def time.Duration) time.Duration {
-	if d == 0 {
-		return def
-	}
-	return d
-}
-
-func (d *decodeDecl) text() string {
-	text := "decode " + d.kind
-	if len(d.nulls) > 0 {
-		text += fmt.Sprintf(" nulls %q", d.nulls)
-	}
-	if d.schema != nil {
-		text += d.schema.text()
-	}
-	var types []string
-	for _, t := range d.types {
-		types = append(types, t.name+" "+t.kind.String())
-	}
-	if len(types) > 0 {
-		slices.Sort(types)
-		text += " types " + strings.Join(types, ", ")
-	}
-	return text
 }
 
 // text writes a step in one line, without what has no effect on the results.
@@ -467,31 +266,92 @@ func (st *stepDecl) text(s *streamDecl) string {
 	return st.op + " " + strings.Join(parts, ", ")
 }
 
-// lines describe the plan for people.
-func (p *Pipeline) lines() []string {
+func columnsText(cols []state.Column) string {
+	var parts []string
+	for _, c := range cols {
+		parts = append(parts, c.Name+" "+c.Type)
+	}
+	return "[" + strings.Join(parts, ", ") + "]"
+}
+
+// fieldsInUse lists the columns that are decoded for a source.
+func (c *typeChecker) fieldsInUse(source int) string {
+	var all []string
+	for _, col := range c.sources[source].root.cols {
+		if (col.used || col.check) && (col.origin == fromDocument || col.origin == fromMeta) {
+			all = append(all, col.name)
+		}
+	}
+	if len(all) == 0 {
+		return "none"
+	}
+	return strings.Join(all, ", ")
+}
+
+// finish completes a pipeline in which no problem was found. It may report problems of peeks.
+func (c *typeChecker) finish() {
+	for _, d := range c.m.outside {
+		c.keeping(d.name).outside = true
+	}
+	for _, q := range c.queries {
+		q.c.finishOutputs()
+	}
+	c.finishOutputs()
+	c.resolvePeeks()
+}
+
+// keeping returns the output that keeps a state.
+func (c *typeChecker) keeping(name string) *output {
+	return c.outputs[slices.IndexFunc(c.outputs, func(o *output) bool { return o.kept && o.stream.state == name })]
+}
+
+// stateSchema returns the schema of a state that a stream keeps. It is valid after finish.
+func (c *typeChecker) stateSchema(name string) state.Schema { return c.keeping(name).schema }
+
+// connect attaches the connectors: sources and static tables in the order of the model, sinks sorted by name.
+func (c *typeChecker) connect(sources []plan.Source, statics []plan.Static, sinks []plan.Sink) {
+	c.planSources, c.planStatics, c.planSinks = sources, statics, sinks
+}
+
+// compile returns a new plan with the sources, exchanges, sinks, static tables and queries.
+func (c *typeChecker) compile() *plan.Plan {
+	pl := &plan.Plan{}
+	for i, src := range c.planSources {
+		src.NewTask, src.Parallel = func() plan.Task { return newTask(c.sources[i]) }, c.sources[i].parallel
+		pl.Sources = append(pl.Sources, &src)
+	}
+	for _, o := range c.outputs {
+		switch {
+		case o.join != nil:
+			pl.Exchanges = append(pl.Exchanges, o.joinExchange())
+		case o.stream.table:
+			e := plan.Table(o.name, o.schema)
+			if o.ttl != nil {
+				o.expire(e)
+			}
+			pl.Exchanges = append(pl.Exchanges, e)
+		default:
+			pl.Exchanges = append(pl.Exchanges, o.exchange())
+		}
+	}
+	for _, s := range c.planSinks {
+		pl.Sinks = append(pl.Sinks, &s)
+	}
+	for i, s := range c.planStatics {
+		s.Build = c.statics[i].build
+		pl.Statics = append(pl.Statics, &s)
+	}
+	for _, q := range c.queries {
+		pl.Queries = append(pl.Queries, q.plan())
+	}
+	slices.SortFunc(pl.Queries, func(a, b *plan.Query) int { return strings.Compare(a.Name, b.Name) })
+	return pl
+}
+
+// lines describe the streams and the stages between them for people.
+func (c *typeChecker) lines() []string {
 	var lines []string
-	for i, s := range p.c.sources {
-		lines = append(lines, fmt.Sprintf("source %s: %s", s.decl.name, p.connectors[i].describe))
-		lines = append(lines, "  "+s.decl.decode.text()+"; fields in use: "+s.inUse())
-		if t := s.decl.time; t != nil {
-			lines = append(lines, fmt.Sprintf("  event time %s, lateness %s, idle after %s, at most %s ahead", s.decl.timeField.text, t.Lateness,
-				orDefault(t.Idle, plan.DefaultIdle), orDefault(t.Future, plan.DefaultFuture)))
-		}
-		if con := p.connectors[i]; con.mirror != nil {
-			lines = append(lines, "  committed offsets are shown in consumer group "+con.kafka.Group)
-		}
-		if s.decl.load {
-			lines = append(lines, "  read to its present end before other sources begin")
-		}
-		lines = append(lines, "  "+[...]string{plan.Stop: "a bad record stops the pipeline", plan.Skip: "bad records go to _rejected", plan.DeadLetter: "bad records become dead letters"}[s.decl.onBad])
-	}
-	for i, s := range p.c.statics {
-		lines = append(lines, fmt.Sprintf("table %s: %s, by %s", s.decl.name, p.tables[i].describe, s.decl.key.text))
-	}
-	for _, f := range p.m.customs() {
-		lines = append(lines, fmt.Sprintf("function %s, %s", f, f.Purity()))
-	}
-	for _, s := range p.m.streams {
+	for _, s := range c.m.streams {
 		if s.table {
 			lines = append(lines, fmt.Sprintf("table %s from %s: %s", s.name, s.from[0].text, s.steps[0].text(s)))
 			continue
@@ -507,7 +367,7 @@ func (p *Pipeline) lines() []string {
 			}
 		}
 	}
-	for _, o := range p.c.outputs {
+	for _, o := range c.outputs {
 		if o.join != nil {
 			if r := o.join.relay; r != nil {
 				lines = append(lines, fmt.Sprintf("stage %s: %s; of each batch; %s", o.name, relayText(o.stream.steps[o.step]), r.tasks()))
@@ -555,39 +415,5 @@ func (p *Pipeline) lines() []string {
 		}
 		lines = append(lines, fmt.Sprintf("state %s: %s by %s; %s; %d shards", o.schema.Name, columnsText(o.schema.Values), columnsText(o.schema.Key), how, plan.DefaultShards))
 	}
-	for i, s := range p.m.sinks {
-		lines = append(lines, fmt.Sprintf("sink %s: %s; ranges are made durable before output leaves, batches commit one by one", s.name, s.text(p.c.targets[i].describe)))
-	}
-	if d := p.m.dead; d != nil {
-		lines = append(lines, fmt.Sprintf("dead letters: %s; at most %s; ranges are made durable before output leaves, batches commit one by one", p.c.dead.describe, d.limit))
-	}
-	if p.keeper != nil {
-		lines = append(lines, p.keeper.Describe(p.name))
-	}
-	for _, n := range p.notes {
-		lines = append(lines, "note: "+n)
-	}
 	return lines
-}
-
-func columnsText(cols []state.Column) string {
-	var parts []string
-	for _, c := range cols {
-		parts = append(parts, c.Name+" "+c.Type)
-	}
-	return "[" + strings.Join(parts, ", ") + "]"
-}
-
-// inUse lists the columns that are decoded.
-func (s *source) inUse() string {
-	var all []string
-	for _, c := range s.root.cols {
-		if (c.used || c.check) && (c.origin == fromDocument || c.origin == fromMeta) {
-			all = append(all, c.name)
-		}
-	}
-	if len(all) == 0 {
-		return "none"
-	}
-	return strings.Join(all, ", ")
 }

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/names"
 )
 
 // Problem is one mistake in a pipeline's file.
@@ -149,4 +150,11 @@ func (r *reporter) problems() Problems {
 		return cmp.Or(cmp.Compare(a.Line, b.Line), cmp.Compare(a.Column, b.Column))
 	})
 	return r.list
+}
+
+func nearest(name string, candidates []string) string {
+	if near, ok := names.Nearest(name, candidates); ok {
+		return "did you mean " + near + "?"
+	}
+	return ""
 }

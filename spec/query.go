@@ -91,7 +91,7 @@ func (b *modeler) query(name string, n *node) *queryDecl {
 // queryCheck is a checked query.
 type queryCheck struct {
 	decl *queryDecl
-	c    *checker
+	c    *typeChecker
 	src  *source
 	// Of the answer.
 	cols []state.Column
@@ -104,10 +104,10 @@ type answerEnd struct {
 }
 
 // checkQueries checks the queries, once everything else has been.
-func (c *checker) checkQueries() {
+func (c *typeChecker) checkQueries() {
 	for _, d := range c.m.queries {
 		q := &queryCheck{decl: d}
-		q.c = &checker{
+		q.c = &typeChecker{
 			reporter: c.reporter, outer: c, query: q, statics: c.statics,
 			m: &model{
 				outer: c.m, name: c.m.name, streams: []*streamDecl{d.stream},
@@ -123,7 +123,7 @@ func (c *checker) checkQueries() {
 }
 
 // answerEnd takes the columns of the answer.
-func (c *checker) answerEnd(e *env) *answerEnd {
+func (c *typeChecker) answerEnd(e *env) *answerEnd {
 	end := &answerEnd{frame: e.frame}
 	for _, name := range c.query.decl.answer {
 		f, ok := e.lookup(name)

@@ -103,7 +103,7 @@ func (b *modeler) relay(st *stepDecl) {
 }
 
 // relaySide checks one way of a stream's rows to a relay.
-func (c *checker) relaySide(o *output, st *stepDecl, e *env) *joinSide {
+func (c *typeChecker) relaySide(o *output, st *stepDecl, e *env) *joinSide {
 	s := &joinSide{out: o, env: e, label: st.label}
 	r := o.join.relay
 	field := func(n *node, name string) (int, bool) {
@@ -136,7 +136,7 @@ func (c *checker) relaySide(o *output, st *stepDecl, e *env) *joinSide {
 }
 
 // keepTimes declares the event time of rows that go on as they are, if all have one.
-func (c *checker) keepTimes(o *output) {
+func (c *typeChecker) keepTimes(o *output) {
 	st := o.stream.steps[o.step]
 	timed, late := 0, 0
 	for _, src := range o.sources {

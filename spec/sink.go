@@ -1,7 +1,6 @@
 package spec
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -14,7 +13,6 @@ import (
 	"github.com/tridentd/tridentd/internal/columnar"
 	"github.com/tridentd/tridentd/internal/expr"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/internal/vec"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/sink/deadletter"
@@ -136,7 +134,7 @@ func (d *fileDecl) scale(n *node) int {
 }
 
 // column is a field of the rows as files have it.
-func (d *fileDecl) column(name string, t expr.Type, scale int) (col filesink.Column, ok bool) {
+func (d *fileDecl) column(name string, t vec.Type, scale int) (col filesink.Column, ok bool) {
 	col = filesink.Column{Name: name, Scale: scale}
 	if t.Kind == vec.List {
 		elem := t.Elem
@@ -330,107 +328,47 @@ func (c *checker) sinkTarget(s *sinkDecl) targetDecl {
 	return targetDecl{}
 }
 
-// sinkEnd is the end of a branch at a sink.
-type sinkEnd struct {
-	index int // in Plan.Sinks
-	decl  *sinkDecl
-	frame *frame
-	scope *expr.Scope
-	names []string
-	cols  []int
-	key   []int            // in names: what a row that removes another one has
-	by    int              // the column whose time names the folder; -1: none
-	types []columnar.Field // of the names
+// removalKey lists the fields of the record that deletes a row; see sinkDecl.remove.
+func (s *sinkDecl) removalKey() []string { return s.settings.get("key").texts() }
+
+// folders returns the timestamp field that selects a row's directory, and the function that names the directory. All
+// times of one hour share a directory. The field is nil if the sink has no directories.
+func (s *sinkDecl) folders() (by *node, name func(time.Time) string) {
+	if s.file == nil {
+		return nil, nil
+	}
+	return s.file.by, func(at time.Time) string { return filesink.Folder(at, s.file.unit) }
 }
 
-// sinkBranch checks what a sink takes of the rows that reach it on one way.
-func (c *checker) sinkBranch(index int, s *sinkDecl, e *env) *branch {
-	end := &sinkEnd{index: c.m.sinkIndex(index), decl: s, frame: e.frame, by: -1}
-	b := &branch{sink: end}
-	if e.src.time >= 0 {
-		e.src.root.cols[e.src.time].used = true // records have their rows' times
+// newValidator returns a function that rejects an encoded row that the sink cannot store; nil if it stores any.
+func (s *sinkDecl) newValidator() func(row []byte) error {
+	if s.file == nil {
+		return nil
 	}
-	take := func(name string) {
-		if f, ok := e.lookup(name); ok {
-			end.names, end.cols = append(end.names, name), append(end.cols, f.Index)
-			end.types = append(end.types, columnar.Field{Name: name, Type: f.Type.Type})
-		}
-	}
-	switch {
-	case len(s.fields) > 0:
-		for i, f := range s.fields {
-			switch {
-			case slices.ContainsFunc(s.fields[:i], func(g *node) bool { return g.text == f.text }):
-				c.add(f.at, "", "%s is listed twice", f.text)
-			default:
-				if _, ok := e.scope.Lookup(f.text); !ok {
-					c.add(f.at, nearest(f.text, firstNames(e.scope)), "there is no field %s here", f.text)
-					continue
-				}
-				take(f.text)
-			}
-		}
-	case e.open && e.src.decl != nil && len(e.src.decl.decode.types) == 0:
-		c.add(s.at, "fields: [a, b]", "sink %s: nothing says which fields the documents of %s have", s.name, e.src.decl.name)
-	default:
-		for _, name := range e.scope.Names() {
-			if !isMeta(name) {
-				take(name)
-			}
-		}
-		if len(end.names) == 0 {
-			c.add(s.at, "fields: [_offset]", "sink %s: the rows have no fields", s.name)
-		}
-	}
-	c.fits(s, end)
-	var xs []*expr.Expr
-	if s.key != nil {
-		if t, ok := c.typed(*s.key, e); ok && (t.Kind == vec.List) {
-			c.add(s.key.n.place(0), "", "a key is one value, this is %s", typeText(t))
-		}
-		xs = append(xs, s.key.e)
-	}
-	if s.remove != nil && c.condition(*s.remove, "delete_if", e) {
-		xs = append(xs, s.remove.e)
-		for _, k := range s.settings.get("key").texts() {
-			if i := slices.Index(end.names, k); i >= 0 {
-				end.key = append(end.key, i)
-			}
-		}
-	}
+	return s.file.format.Fits()
+}
+
+// checkFields checks that the sink can write rows with these fields. It is called once for each path that leads to
+// the sink; from names the path in messages.
+func (s *sinkDecl) checkFields(r *reporter, fields []columnar.Field, from string) {
+	s.fitsSchema(r, fields)
 	if s.file != nil {
-		c.fileColumns(end, e)
+		s.fileColumns(r, fields, from)
 	}
-	end.scope = e.freeze(xs...)
-	return b
 }
 
-// fileColumns checks what a sink of files takes of the rows that reach it on one way.
-func (c *checker) fileColumns(end *sinkEnd, e *env) {
-	s, d := end.decl, end.decl.file
-	if d.by != nil {
-		switch f, ok := e.lookup(d.by.text); {
-		case !ok:
-			c.add(d.by.at, nearest(d.by.text, firstNames(e.scope)), "there is no field %s here", d.by.text)
-		case f.Type.Kind != vec.Time:
-			c.add(d.by.at, "declare it under types, or set: {"+d.by.text+": timestamp("+d.by.text+")}", "folders need a timestamp, %s is %s", d.by.text, typeText(f.Type))
-		default:
-			end.by = f.Index
-		}
-	}
+// fileColumns takes the columns of CSV and Parquet files from the first path, and compares the other paths with it.
+func (s *sinkDecl) fileColumns(r *reporter, fields []columnar.Field, from string) {
+	d := s.file
 	if d.format.Form == filesink.FormJSON {
 		return
 	}
-	from := "rows on another way"
-	if e.src.decl != nil {
-		from = "rows of " + e.src.decl.name
-	}
-	columns := make([]filesink.Column, len(end.names))
-	for i, name := range end.names {
-		f, _ := e.scope.Lookup(name)
+	columns := make([]filesink.Column, len(fields))
+	for i, f := range fields {
+		name := f.Name
 		col, ok := d.column(name, f.Type, d.scale(s.settings))
 		if !ok && d.format.Form == filesink.FormParquet {
-			c.add(s.at, "declare it under types, or leave it out by fields", "sink %s: a column of Parquet needs a type, %s is %s", s.name, name, typeText(f.Type))
+			r.add(s.at, "declare it under types, or leave it out by fields", "sink %s: a column of Parquet needs a type, %s is %s", s.name, name, typeText(expr.Type{Type: f.Type}))
 			return
 		}
 		if columns[i] = col; d.format.Form == filesink.FormCSV {
@@ -442,7 +380,7 @@ func (c *checker) fileColumns(end *sinkEnd, e *env) {
 		return
 	}
 	if !slices.Equal(d.format.Columns, columns) {
-		c.add(s.at, "name fields that all of them have, of the same types", "sink %s: %s have the columns %s, %s have %s, and a file has one list of them", s.name, from, d.text(columns), d.first, d.text(d.format.Columns))
+		r.add(s.at, "name fields that all of them have, of the same types", "sink %s: %s have the columns %s, %s have %s, and a file has one list of them", s.name, from, d.text(columns), d.first, d.text(d.format.Columns))
 	}
 }
 
@@ -458,13 +396,20 @@ func (d *fileDecl) text(columns []filesink.Column) string {
 	return strings.Join(all, ", ")
 }
 
-// planSink makes a sink of a plan.
-func (p *Pipeline) planSink(i int) *plan.Sink {
-	s, target := p.m.sinks[i], p.c.targets[i]
-	return p.sinkTo(s.name, s.text(target.describe), target)
+// planSinks returns the sinks of a plan, that of dead letters among them, sorted by name.
+func (p *Pipeline) planSinks() []plan.Sink {
+	var all []plan.Sink
+	for i, s := range p.m.sinks {
+		all = append(all, p.sinkTo(s.name, s.text(p.c.targets[i].describe), p.c.targets[i]))
+	}
+	if p.m.dead != nil {
+		all = append(all, p.sinkTo(plan.DeadLettersSink, p.c.dead.describe+", dead letters", p.c.dead))
+	}
+	slices.SortFunc(all, func(a, b plan.Sink) int { return strings.Compare(a.Name, b.Name) })
+	return all
 }
 
-func (p *Pipeline) sinkTo(name, describe string, target targetDecl) *plan.Sink {
+func (p *Pipeline) sinkTo(name, describe string, target targetDecl) plan.Sink {
 	check := target.check
 	if check != nil {
 		check = func(ctx context.Context, env doctor.Env) []doctor.Finding {
@@ -472,7 +417,7 @@ func (p *Pipeline) sinkTo(name, describe string, target targetDecl) *plan.Sink {
 			return target.check(ctx, env)
 		}
 	}
-	out := &plan.Sink{Name: name, Describe: describe, AtLeastOnce: target.atLeastOnce, Check: check, Open: func(env plan.Env) (sink.Sink, error) {
+	out := plan.Sink{Name: name, Describe: describe, AtLeastOnce: target.atLeastOnce, Check: check, Open: func(env plan.Env) (sink.Sink, error) {
 		env.Dir = p.dir
 		return target.open(p.name, name, env)
 	}}
@@ -480,193 +425,4 @@ func (p *Pipeline) sinkTo(name, describe string, target targetDecl) *plan.Sink {
 		out.Transactions = func() (sink.Transactions, error) { return target.transactions(p.name, name) }
 	}
 	return out
-}
-
-// outlet collects what one task has for one sink. Several ways through the streams may lead there: the rows of a block are brought into the
-// order of their records, those of one record into that of the ways, so that it doesn't show how records are cut into blocks.
-type outlet struct {
-	t     *task
-	index int
-	buf   *sink.Buffer
-	rows  []outletRow
-	arena []byte // of the block
-}
-
-type outletRow struct {
-	record int32
-	sink.Record
-}
-
-func (t *task) outlet(index int) *outlet {
-	for _, o := range t.outlets {
-		if o.index == index {
-			return o
-		}
-	}
-	o := &outlet{t: t, index: index}
-	t.outlets = append(t.outlets, o)
-	return o
-}
-
-func (o *outlet) begin(tc *plan.TaskContext) {
-	if tc.Sinks[o.index] == nil { // else another task of the same stage writes there, too
-		tc.Sinks[o.index] = &sink.Buffer{}
-	}
-	o.buf = tc.Sinks[o.index]
-}
-
-func (o *outlet) endBlock() {
-	slices.SortStableFunc(o.rows, func(a, b outletRow) int { return cmp.Compare(a.record, b.record) })
-	for i := range o.rows {
-		o.buf.Add(o.rows[i].Record)
-	}
-	clear(o.rows)
-	o.rows, o.arena = o.rows[:0], o.arena[:0]
-}
-
-// sinkRun writes the rows that reach a sink on one way, in one task.
-type sinkRun struct {
-	t     *task
-	f     *frameRun
-	end   *sinkEnd
-	out   *outlet
-	names [][]byte
-	cols  []*vec.Column
-	form  rowWriter     // nil: JSON
-	key   *expr.Program // nil: none
-	keys  vec.Column
-	gone  *expr.Program // nil: no row removes another one
-	goes  []int32       // the rows that do, in order
-	all   []int         // names
-	times *vec.Column   // event times of the records; nil if they have none
-	by    *vec.Column   // times that name folders; nil if there are none
-	fits  func(row []byte) error
-	hour  time.Time // of named
-	named string    // the folder of the row before; empty: none
-}
-
-func (t *task) newSinkRun(e *sinkEnd) *sinkRun {
-	r := &sinkRun{t: t, f: t.frame(e.frame), end: e, out: t.outlet(e.index)}
-	for i, name := range e.names {
-		r.names = append(r.names, append(value.AppendJSON(nil, value.StringOf(name)), ':'))
-		r.cols = append(r.cols, r.f.rows.Cols[e.cols[i]])
-		r.all = append(r.all, i)
-	}
-	if e.decl.encode.schema != nil {
-		r.form = e.decl.encode.writer(e.types, r.cols)
-	}
-	if e.decl.key != nil {
-		r.key = compiled(expr.Compile(e.decl.key.e, e.scope))
-	}
-	if e.decl.remove != nil {
-		r.gone = compiled(expr.CompileFilter(e.decl.remove.e, e.scope))
-	}
-	if t.src.time >= 0 {
-		r.times = t.root.rows.Cols[t.src.time]
-	}
-	if e.by >= 0 {
-		r.by = r.f.rows.Cols[e.by]
-	}
-	if f := e.decl.file; f != nil {
-		r.fits = f.format.Fits()
-	}
-	return r
-}
-
-func (r *sinkRun) run(sel []int32) {
-	if r.key != nil {
-		r.key.Eval(r.t.evaluates(r.f, r.end.decl.label()), &r.f.rows, sel, &r.keys)
-		sel = r.t.without(r.f, sel, r.end.decl.label())
-	}
-	if r.gone != nil {
-		r.goes = r.gone.Filter(r.t.evaluates(r.f, r.end.decl.label()), &r.f.rows, sel, r.goes[:0])
-		sel = r.t.without(r.f, sel, r.end.decl.label())
-	}
-	o, goes := r.out, r.goes
-	for _, i := range sel {
-		row := outletRow{record: r.f.records[i], Record: sink.Record{Offset: r.f.offsets[i], Timestamp: sink.NoTimestamp}}
-		if r.times != nil {
-			row.Timestamp = r.times.Int[row.record] / int64(time.Millisecond)
-		}
-		at := len(o.arena)
-		if r.key != nil && !r.keys.IsNull(int(i)) {
-			o.arena = appendKeyText(o.arena, r.keys.Value(int(i)))
-			row.Key = o.arena[at:len(o.arena):len(o.arena)]
-			at = len(o.arena)
-		}
-		if len(goes) > 0 && goes[0] == i {
-			goes = goes[1:]
-			r.object(i, r.end.key)
-			row.Key = o.arena[at:len(o.arena):len(o.arena)]
-			o.rows = append(o.rows, row)
-			continue
-		}
-		if r.form == nil {
-			r.object(i, r.all)
-		} else if !r.write(i, row.record) {
-			continue
-		}
-		row.Value = o.arena[at:len(o.arena):len(o.arena)]
-		if r.fits != nil {
-			if err := r.fits(row.Value); err != nil {
-				r.t.reject(row.record, plan.RejectBad, r.end.decl.label(), err.Error())
-				continue
-			}
-		}
-		if r.by != nil {
-			row.Topic = r.folder(int(i))
-		}
-		o.rows = append(o.rows, row)
-	}
-}
-
-// folder is that of row i. Rows near each other mostly share theirs.
-func (r *sinkRun) folder(i int) string {
-	if r.by.IsNull(i) {
-		return filesink.Folder(time.Time{}, r.end.decl.file.unit)
-	}
-	at := time.Unix(0, r.by.Int[i]).UTC()
-	if hour := at.Truncate(time.Hour); !hour.Equal(r.hour) || r.named == "" {
-		r.hour, r.named = hour, filesink.Folder(at, r.end.decl.file.unit)
-	}
-	return r.named
-}
-
-// object appends row i as a JSON object of some of the names.
-func (r *sinkRun) object(i int32, names []int) {
-	o := r.out
-	o.arena = append(o.arena, '{')
-	for n, k := range names {
-		if n > 0 {
-			o.arena = append(o.arena, ',')
-		}
-		c := r.cols[k]
-		o.arena = append(o.arena, r.names[k]...)
-		if c.IsNull(int(i)) {
-			o.arena = append(o.arena, "null"...)
-			continue
-		}
-		o.arena = value.AppendJSON(o.arena, c.Value(int(i)))
-	}
-	o.arena = append(o.arena, '}')
-}
-
-// write appends row i in the form of the sink. ok is false where the row has none: its record is turned away.
-func (r *sinkRun) write(i, record int32) (ok bool) {
-	b, err := r.form.Write(r.out.arena, int(i))
-	if err != nil {
-		r.out.arena = b[:len(r.out.arena)]
-		r.t.reject(record, plan.RejectBad, r.end.decl.label(), err.Error())
-		return false
-	}
-	r.out.arena = b
-	return true
-}
-
-// appendKeyText appends a key as text: strings and bytes as they are.
-func appendKeyText(dst []byte, v value.Value) []byte {
-	if v.Kind() == value.Bytes {
-		return append(dst, v.Bytes()...)
-	}
-	return value.AppendText(dst, v)
 }

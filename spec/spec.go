@@ -5,7 +5,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"unicode/utf8"
+
+	connect "github.com/tridentd/tridentd/connect/zookeeper"
+	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // Options are what a file is read with.
@@ -83,15 +88,14 @@ func Parse(name string, src []byte, opts Options) (*Pipeline, error) {
 	m := b.build(root)
 	b.readSchemas(opts.Dir)
 	m.readHeaders(opts.Dir)
+	types := checkTypes(r, m)
 	c := &checker{reporter: r, m: m, mirrored: map[string]string{}}
-	c.check()
-	c.checkQueries()
-	p := &Pipeline{name: m.name, dir: opts.Dir, m: m, c: c}
-	for _, s := range c.sources {
-		p.connectors = append(p.connectors, c.connect(s.decl))
+	p := &Pipeline{name: m.name, dir: opts.Dir, m: m, c: c, types: types}
+	for _, s := range m.sources {
+		p.connectors = append(p.connectors, c.connect(s))
 	}
-	for _, s := range c.statics {
-		p.tables = append(p.tables, c.connectStatic(s.decl))
+	for _, s := range m.statics {
+		p.tables = append(p.tables, c.connectStatic(s))
 	}
 	for _, s := range m.sinks {
 		c.targets = append(c.targets, c.sinkTarget(s))
@@ -104,15 +108,60 @@ func Parse(name string, src []byte, opts Options) (*Pipeline, error) {
 	if len(r.list) > 0 {
 		return nil, r.problems().asError()
 	}
-	for _, q := range c.queries {
-		q.c.finish()
-	}
-	c.finish()
-	c.checkOutside()
-	if c.resolvePeeks(); len(r.list) > 0 {
+	types.finish()
+	if c.checkOutside(types.stateSchema); len(r.list) > 0 {
 		return nil, r.problems().asError()
 	}
+	types.connect(p.planSources(), p.planStatics(), p.planSinks())
 	m.noteOutside()
 	p.notes = m.notes
 	return p, nil
+}
+
+// Pipeline is a checked pipeline. It is immutable.
+type Pipeline struct {
+	name       string
+	dir        string
+	m          *model
+	c          *checker
+	types      *typeChecker
+	connectors []connector         // as m.sources
+	tables     []connector         // as m.statics
+	keeper     *connect.Keeper     // nil: nothing keeps the record outside
+	journal    engine.JournalPlace // nil: the store lies in the data directory alone
+	notes      []string
+}
+
+// Name is the pipeline's name.
+func (p *Pipeline) Name() string { return p.name }
+
+// Dir is the directory that relative paths in the file are relative to.
+func (p *Pipeline) Dir() string { return p.dir }
+
+// Notes tell what is worth knowing and no mistake.
+func (p *Pipeline) Notes() []string { return slices.Clone(p.notes) }
+
+// Plan compiles the pipeline. Each call gives a plan of its own.
+func (p *Pipeline) Plan() (*plan.Plan, error) {
+	saves, err := p.planSavepoints()
+	if err != nil {
+		return nil, err
+	}
+	pl := p.types.compile()
+	pl.Name, pl.Batch, pl.Ledger, pl.Memory, pl.Savepoints = p.name, p.m.limits, p.m.ledger, p.m.memory, saves
+	pl.Text, pl.Definition, pl.Lines = p.text(), p.definition(), p.lines()
+	pl.Keeper, pl.Dead = p.planKeeper(), p.planDead()
+	if p.journal != nil {
+		if err := engine.PlanJournal(pl, p.journal, p.dir); err != nil {
+			return nil, err
+		}
+	}
+	if err := p.planOutside(pl); err != nil {
+		return nil, err
+	}
+	for _, q := range pl.Queries {
+		pl.Lines = append(pl.Lines, q.Lines...)
+	}
+	pl.SetStepPolicies(p.m.stepPolicies())
+	return pl, nil
 }

@@ -321,7 +321,7 @@ type Shape struct {
 
 // SourceShape tells how a source's records are written.
 func (p *Pipeline) SourceShape(name string) (Shape, bool) {
-	for _, s := range p.c.sources {
+	for _, s := range p.types.sources {
 		if s.decl.name != name {
 			continue
 		}
@@ -332,7 +332,7 @@ func (p *Pipeline) SourceShape(name string) (Shape, bool) {
 
 // TableShape tells how a static table's rows are written.
 func (p *Pipeline) TableShape(name string) (Shape, bool) {
-	for _, s := range p.c.statics {
+	for _, s := range p.types.statics {
 		if s.decl.name == name {
 			return shapeFor(&s.decl.decode, s.decl.header, s.cols), true
 		}

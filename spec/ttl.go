@@ -42,7 +42,7 @@ func (st *stepDecl) expiry() *expiry {
 }
 
 // expires checks the time to live of a state's rows on one way to it.
-func (c *checker) expires(o *output, st *stepDecl, e *env) {
+func (c *typeChecker) expires(o *output, st *stepDecl, e *env) {
 	x := st.expiry()
 	switch {
 	case x == nil && st.ttlBy != nil:

@@ -9,7 +9,7 @@ import (
 )
 
 // window checks a window step; nil if it can't be used.
-func (c *checker) window(st *stepDecl, e *env) *windowDecl {
+func (c *typeChecker) window(st *stepDecl, e *env) *windowDecl {
 	op, arg := st.n.operator()
 	if op == "" {
 		return nil
@@ -87,7 +87,7 @@ func (c *checker) window(st *stepDecl, e *env) *windowDecl {
 }
 
 // borders takes what moves the borders of windows of time.
-func (c *checker) borders(st *stepDecl, w *windowDecl) bool {
+func (c *typeChecker) borders(st *stepDecl, w *windowDecl) bool {
 	if n := st.n.get("offset"); n != nil {
 		if w.shape = w.shape.Offset(n.dur); w.shape.Validate() != nil {
 			if w.shape.Slide() == 0 {
@@ -113,7 +113,7 @@ func (c *checker) borders(st *stepDecl, w *windowDecl) bool {
 }
 
 // needsTime holds the rows against a step's need of event time.
-func (c *checker) needsTime(what string, st *stepDecl, e *env) {
+func (c *typeChecker) needsTime(what string, st *stepDecl, e *env) {
 	o := e.src.out
 	switch {
 	case e.src.time >= 0:
@@ -135,7 +135,7 @@ func (c *checker) needsTime(what string, st *stepDecl, e *env) {
 }
 
 // lateSide is how the rows of one way go to a session's operator, so that it can send those back that turn out to be late.
-func (c *checker) lateSide(o *output, st *stepDecl, e *env) *joinSide {
+func (c *typeChecker) lateSide(o *output, st *stepDecl, e *env) *joinSide {
 	if o.late == nil {
 		l := &output{stream: o.stream, step: o.step, name: o.name, join: &joinDecl{relay: &relayDecl{op: "window", late: true}}}
 		l.derived = &source{root: &frame{byName: map[string]int{}}, time: -1, out: l}
@@ -147,7 +147,7 @@ func (c *checker) lateSide(o *output, st *stepDecl, e *env) *joinSide {
 }
 
 // windowNames reports fields that have the name of a window's own columns.
-func (c *checker) windowNames(l *leaf, st *stepDecl, e *env, w *windowDecl) {
+func (c *typeChecker) windowNames(l *leaf, st *stepDecl, e *env, w *windowDecl) {
 	own := map[string]bool{"window_start": true, "window_end": w.time == nil || w.time.Slide != 0 || l.out.derived != nil}
 	for _, k := range l.keys {
 		if name := e.frame.cols[k].name; own[name] {
@@ -162,7 +162,7 @@ func (c *checker) windowNames(l *leaf, st *stepDecl, e *env, w *windowDecl) {
 }
 
 // emits finds which rows of a state are sent on.
-func (c *checker) emits(o *output, st *stepDecl) {
+func (c *typeChecker) emits(o *output, st *stepDecl) {
 	if o.window != nil && o.derived != nil && o.kept {
 		o.emits = plan.EmitCloses
 	}
