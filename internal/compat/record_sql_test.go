@@ -1,0 +1,66 @@
+//go:build record && realsql
+
+package compat
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+func TestRecordPostgresFixtures(t *testing.T) {
+	for name, pipeline := range map[string]string{"totals-yaml": "totals.yaml", "totals-go": "totals"} {
+		t.Run(name, func(t *testing.T) {
+			useDatabase(t, readFile(t, examplesDir, "totals", "schema.sql"))
+			r := newRecorder(t)
+			r.example("totals", pipeline, "../orders/data/orders.jsonl")
+			r.also("postgres totals")
+			r.finish(postgresPrefix+name, r.dump)
+		})
+	}
+	t.Run("journal", func(t *testing.T) {
+		useDatabase(t, nil)
+		r := newRecorder(t)
+		r.start("tridentd", "letters.yaml", eventsA, eventsB, payments)
+		r.edit(r.Pipeline, "ledger: {", `ledger: {postgres: {url: "${DATABASE_URL}"}, `)
+		r.edit(r.Pipeline, "tumbling: {sqlite: {path: out.db}}", `tumbling: {postgres: {url: "${DATABASE_URL}"}}`)
+		r.do(runLine)
+		r.leaveRecorded(false)
+		r.also("files out/dead", "sqlite totals", "postgres tumbling")
+		r.finish(postgresPrefix+"journal", func() {
+			r.dump()
+			check(t, os.RemoveAll(r.path(dataDir)))
+		})
+	})
+}
+
+// tablesQuery lists each table with its columns and constraints, those that others refer to first.
+const tablesQuery = `
+SELECT c.oid::regclass::text, concat_ws(', ',
+  (SELECT string_agg(concat_ws(' ', quote_ident(attname), format_type(atttypid, atttypmod),
+            CASE WHEN attnotnull THEN 'NOT NULL' END, 'DEFAULT ' || pg_get_expr(adbin, adrelid)), ', ' ORDER BY attnum)
+   FROM pg_attribute LEFT JOIN pg_attrdef ON (adrelid, adnum) = (attrelid, attnum)
+   WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped),
+  (SELECT string_agg(pg_get_constraintdef(oid), ', ') FROM pg_constraint WHERE conrelid = c.oid AND contype <> 'n'))
+FROM pg_class c WHERE relkind = 'r' AND relnamespace = 'public'::regnamespace ORDER BY c.oid`
+
+// dump writes the statements that recreate the database's tables and rows.
+func (r *recorder) dump() {
+	db := openPostgres(r.t)
+	defer db.Close()
+	result, err := db.QueryContext(r.t.Context(), tablesQuery)
+	check(r.t, err)
+	defer result.Close()
+	var out []byte
+	for result.Next() {
+		var table, definition, rows string
+		check(r.t, result.Scan(&table, &definition))
+		query := "SELECT quote_literal(coalesce(json_agg(t), '[]')::text) FROM " + table + " t"
+		check(r.t, db.QueryRowContext(r.t.Context(), query).Scan(&rows))
+		out = fmt.Appendf(out, "CREATE TABLE %[1]s (%[2]s);\n"+
+			"INSERT INTO %[1]s SELECT * FROM json_populate_recordset(NULL::%[1]s, %[3]s);\n", table, definition, rows)
+	}
+	check(r.t, result.Err())
+	writeFile(r.t, filepath.Join(r.root, dumpFile), out)
+}

@@ -1,0 +1,113 @@
+package compat
+
+import (
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// postgresPrefix begins the names of the fixtures that need PostgreSQL.
+const postgresPrefix = "postgres-"
+
+const ledgerTable = "command ledger PIPELINE --format json"
+
+// fixtures lists the recorded fixtures that do or do not need PostgreSQL.
+func fixtures(t *testing.T, postgres bool) (names []string) {
+	t.Helper()
+	files, err := filepath.Glob(releaseDir + "/*.tar.zst")
+	check(t, err)
+	for _, file := range files {
+		if name := strings.TrimSuffix(filepath.Base(file), ".tar.zst"); strings.HasPrefix(name, postgresPrefix) == postgres {
+			names = append(names, name)
+		}
+	}
+	if len(names) == 0 {
+		t.Fatalf("no fixtures in %s", releaseDir)
+	}
+	return names
+}
+
+func TestDataDirectoriesOfTheRelease(t *testing.T) {
+	t.Parallel()
+	for _, name := range fixtures(t, false) {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := unpack(t, name)
+			w.checkStored()
+			w.checkResumes()
+		})
+	}
+}
+
+func TestSavepointsOfTheRelease(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"operators-yaml", "operators-go"} {
+		t.Run(name+"/exported", func(t *testing.T) {
+			t.Parallel()
+			w := unpack(t, name)
+			check(t, os.RemoveAll(w.path(dataDir)))
+			w.do("savepoint import PIPELINE " + exportFile)
+			w.do("savepoint restore PIPELINE stored")
+			w.checkStored()
+			w.checkResumes()
+		})
+		t.Run(name+"/replayed", func(t *testing.T) {
+			t.Parallel()
+			w := unpack(t, name)
+			w.do("savepoint verify PIPELINE early")
+			w.do("savepoint restore PIPELINE early --replace --to-txid " + w.Txid)
+			for _, entry := range w.Stored[ledgerTable] { // this build has committed some of them again
+				for _, column := range []string{"committed", "took_seconds", "build", "arch"} {
+					delete(entry, column)
+				}
+			}
+			w.checkStored()
+			w.checkResumes()
+		})
+	}
+}
+
+// checkStored checks that the stored data gives the release's rows, and that its whole ledger verifies.
+func (w *workspace) checkStored() {
+	w.t.Helper()
+	if got := w.verify(); got != w.Verified {
+		w.t.Errorf("replay --verify covers %q, the release covered %q", got, w.Verified)
+	}
+	for _, table := range slices.Sorted(maps.Keys(w.Stored)) {
+		if d := difference(w.read(table), w.Stored[table], nil); d != "" {
+			w.t.Errorf("as stored, %s: %s", table, d)
+		}
+	}
+}
+
+// checkResumes checks that the pipeline resumes without a migration, reaches the release's rows, and verifies again.
+func (w *workspace) checkResumes() {
+	w.t.Helper()
+	w.resume()
+	for _, table := range slices.Sorted(maps.Keys(w.Resumed)) {
+		// The cause of a rejected row is prose, which may be reworded.
+		ignored := append([]string{"cause"}, w.Volatile[table]...)
+		if d := difference(w.lasting(table, w.read(table)), w.lasting(table, w.Resumed[table]), ignored); d != "" {
+			w.t.Errorf("after resuming, %s: %s", table, d)
+		}
+	}
+	w.verify()
+}
+
+// lasting leaves out the rows whose presence depends on the date: those of the windows that were already closed in the
+// stored data, if their retention can end.
+func (w *workspace) lasting(table string, rows []row) []row {
+	const open = `"AA=="` // the closing time 0, as a varint in base64
+	if !w.Expiring {
+		return rows
+	}
+	return slices.DeleteFunc(slices.Clone(rows), func(r row) bool {
+		return slices.ContainsFunc(w.Stored["state _windows"], func(window row) bool {
+			return `"`+strings.TrimPrefix(table, "state ")+`"` == string(window["state"]) &&
+				string(window["window_start"]) == string(r["window_start"]) && string(window["value"]) != open
+		})
+	})
+}
