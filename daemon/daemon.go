@@ -25,6 +25,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/admin"
 	"github.com/tridentd/tridentd/internal/command"
 	"github.com/tridentd/tridentd/internal/redisdb"
 	"github.com/tridentd/tridentd/internal/zkconn"
@@ -79,6 +80,6 @@ func load(file string, options spec.Options) (*engine.Pipeline, error) {
 	return engine.Wrap(pl), nil
 }
 
-func dialZooKeeper(servers []string, user, password string) (command.ZooKeeper, error) {
+func dialZooKeeper(servers []string, user, password string) (admin.ZooKeeper, error) {
 	return storm.Connect(zkconn.Config{Servers: servers, User: user, Password: password, Logger: hclog.NewNullLogger()})
 }

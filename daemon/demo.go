@@ -10,7 +10,6 @@ import (
 	"os"
 	"path/filepath"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -21,8 +20,11 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/emitter/gen"
+	"github.com/tridentd/tridentd/internal/admin"
 	"github.com/tridentd/tridentd/internal/command"
 	"github.com/tridentd/tridentd/internal/humanize"
+	"github.com/tridentd/tridentd/internal/platform"
+	"github.com/tridentd/tridentd/internal/usage"
 	"github.com/tridentd/tridentd/spec"
 )
 
@@ -48,7 +50,7 @@ func demoCommand() *cobra.Command {
 		Args: command.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if rate < 1 {
-				return command.Usagef("--rate %d: at least one record a second", rate)
+				return usage.Errorf("--rate %d: at least one record a second", rate)
 			}
 			ctx := cmd.Context()
 			if length > 0 {
@@ -104,6 +106,11 @@ func demo(ctx context.Context, dir string, rate int, r *command.Runner, s *comma
 		return err
 	}
 
+	t, err := admin.NewTarget(p, filepath.Join(dir, "tridentd-data"))
+	if err != nil {
+		return err
+	}
+
 	fmt.Fprintf(stderr, "An embedded Kafka on %s takes %s page views a second; their pipeline is %s.\n", brokers, humanize.Int(int64(rate)), file)
 	fmt.Fprintf(stderr, "In another terminal:\n\n    tridentd query %s by_page\n    tridentd status %s\n    tridentd ledger %s\n\nCtrl-C ends it; started again, it goes on.\n\n", file, file, file)
 
@@ -119,7 +126,7 @@ func demo(ctx context.Context, dir string, rate int, r *command.Runner, s *comma
 		}
 		failed <- err
 	}()
-	err = r.Run(ctx, p, filepath.Join(dir, "tridentd-data"), s, stderr)
+	err = r.Run(ctx, t, s, stderr)
 	stopProducing()
 	if perr := <-failed; perr != nil {
 		err = errors.Join(err, fmt.Errorf("producing page views: %w", perr))
@@ -137,7 +144,7 @@ func lockDemo(dir string) (unlock func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
+	if err := platform.TryLock(f); err != nil {
 		f.Close() //nolint:errcheck // nothing was written
 		return nil, fmt.Errorf("%s is in use by another demo; end it, or choose another --dir", dir)
 	}

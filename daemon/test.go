@@ -13,6 +13,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/command"
 	"github.com/tridentd/tridentd/internal/humanize"
+	"github.com/tridentd/tridentd/internal/usage"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/spec"
 	"github.com/tridentd/tridentd/spec/spectest"
@@ -39,7 +40,7 @@ func testCommand(options spec.Options) *cobra.Command {
 				return err
 			}
 			if len(args) == 0 {
-				return command.Usagef("name the file of a pipeline, or of its tests")
+				return usage.Errorf("name the file of a pipeline, or of its tests")
 			}
 			return f.test(cmd.Context(), args, options, cmd.OutOrStdout(), cmd.ErrOrStderr())
 		},
@@ -60,7 +61,7 @@ type testSuite struct {
 func (f *testFlags) test(ctx context.Context, files []string, options spec.Options, stdout, stderr io.Writer) error {
 	pattern, err := regexp.Compile(f.run)
 	if err != nil {
-		return command.Usagef("--run: %w", err)
+		return usage.Errorf("--run: %w", err)
 	}
 	// All files are read before anything runs: what is wrong in one is told at once.
 	var suites []testSuite
@@ -77,7 +78,7 @@ func (f *testFlags) test(ctx context.Context, files []string, options spec.Optio
 		suites = append(suites, testSuite{file, p, tests})
 	}
 	if len(wrong) > 0 {
-		return command.Usage(errors.Join(wrong...))
+		return usage.Wrap(errors.Join(wrong...))
 	}
 	report := &testReport{out: stdout, err: stderr}
 	if f.format != command.FormatTable {
@@ -90,7 +91,7 @@ func (f *testFlags) test(ctx context.Context, files []string, options spec.Optio
 			}
 			out, err := spectest.RunTest(ctx, s.pipeline, test, spectest.Options{Deterministic: f.deterministic})
 			if p, ok := errors.AsType[spec.Problem](err); ok {
-				return command.Usage(p)
+				return usage.Wrap(p)
 			}
 			if err != nil {
 				return err
@@ -163,7 +164,7 @@ func (r *testReport) print(out *spectest.Outcome) error {
 // end tells the sum of it all.
 func (r *testReport) end(pattern *regexp.Regexp) error {
 	if r.tests == 0 {
-		return command.Usagef("--run %s: no test has such a name", pattern)
+		return usage.Errorf("--run %s: no test has such a name", pattern)
 	}
 	if r.rows != nil {
 		if err := r.rows.End(); err != nil {

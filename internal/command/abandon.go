@@ -1,17 +1,14 @@
 package command
 
 import (
-	"context"
-	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
 
-	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/internal/admin"
 )
 
-func (a *app) abandonCommand() *cobra.Command {
+func abandonCommand(a *app) *cobra.Command {
 	var data string
 	var yes bool
 	cmd := &cobra.Command{
@@ -21,52 +18,28 @@ func (a *app) abandonCommand() *cobra.Command {
 			"abandon, with the pipeline as it was and at rest, makes sure that no target holds the batch, and drops its record. No position\n" +
 			"moves: the next run plans the same records anew, with other limits or other steps.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			t, rest, err := a.resolve(args, data)
+			t, err := a.target(args, data)
 			if err != nil {
 				return err
 			}
-			if len(rest) > 0 {
-				return Usagef("unexpected argument %q", rest[0])
+			u, err := admin.Abandon(cmd.Context(), t, func(u admin.Uncommitted) error {
+				for _, sink := range u.AtLeastOnce {
+					fmt.Fprintf(a.err, "sink %s is at least once: what it has taken of txid %d may come again "+
+						"in another batch, under other keys\n", sink, u.After+1)
+				}
+				return a.confirm(yes || len(u.AtLeastOnce) == 0, "Drop the batch?")
+			})
+			switch {
+			case err != nil:
+			case u.Batches == 0:
+				fmt.Fprintf(a.err, "nothing is recorded behind txid %d\n", u.After)
+			default:
+				fmt.Fprintf(a.err, "what was recorded behind txid %d is dropped: the next run plans it anew\n", u.After)
 			}
-			return a.abandon(cmd.Context(), t, yes)
+			return err
 		},
 	}
 	dataFlag(cmd, &data)
 	cmd.Flags().BoolVar(&yes, "yes", false, "don't ask where a sink that is at least once may have been sent the batch")
 	return cmd
-}
-
-func (a *app) abandon(ctx context.Context, t *target, yes bool) (err error) {
-	pl, err := t.pipeline.Plan()
-	if err != nil {
-		return Usage(err)
-	}
-	db, err := pebblestate.Open(ctx, pebblestate.Options{Dir: t.dir, Pipeline: pl.Name})
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, db.Close()) }()
-	snap, err := db.Store().Load(ctx)
-	if err != nil {
-		return err
-	}
-	if len(snap.Recorded) == 0 {
-		fmt.Fprintf(a.err, "nothing is recorded behind txid %d\n", snap.Txid)
-		return nil
-	}
-	safe := true
-	for _, s := range pl.Sinks {
-		if s.AtLeastOnce {
-			safe = false
-			fmt.Fprintf(a.err, "sink %s is at least once: what it has taken of txid %d may come again in another batch, under other keys\n", s.Name, snap.Txid+1)
-		}
-	}
-	if err := a.confirm(yes || safe, "Drop the batch?"); err != nil {
-		return err
-	}
-	if err := engine.Abandon(ctx, t.pipeline, db); err != nil {
-		return err
-	}
-	fmt.Fprintf(a.err, "what was recorded behind txid %d is dropped: the next run plans it anew\n", snap.Txid)
-	return nil
 }

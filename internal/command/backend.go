@@ -4,11 +4,11 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"sync/atomic"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/admin"
 	"github.com/tridentd/tridentd/internal/query"
 	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/state"
@@ -18,11 +18,15 @@ import (
 // backend shows a running pipeline to the server.
 type backend struct {
 	h       *engine.Handle
-	answers *answers
-	stop    func() // asks for the end of the process
+	queries *admin.Queries
+	stop    func() // requests a shutdown
 }
 
-var _ server.Answering = (*backend)(nil)
+var (
+	_ server.Answering    = (*backend)(nil)
+	_ server.Positioner   = (*backend)(nil)
+	_ server.Checkpointer = (*backend)(nil)
+)
 
 func (b *backend) Status(context.Context) server.Status { return serverStatus(b.h.Status()) }
 
@@ -97,7 +101,7 @@ func (b *backend) Query(ctx context.Context, name string, keys []string, w serve
 	if _, err := query.Schema(snap, name); err != nil {
 		return server.NotFound(err)
 	}
-	return querySnapshot(ctx, snap, name, keys, w)
+	return admin.QuerySnapshot(ctx, snap, name, keys, w)
 }
 
 func (b *backend) Ledger(ctx context.Context, from, to batch.Txid, emit func(*txstate.Entry) error) error {
@@ -112,10 +116,10 @@ func (b *backend) Ledger(ctx context.Context, from, to batch.Txid, emit func(*tx
 	return nil
 }
 
-func (b *backend) Queries() []server.QueryInfo { return b.answers.list() }
+func (b *backend) Queries() []server.QueryInfo { return b.queries.List() }
 
 func (b *backend) Call(ctx context.Context, c server.QueryCall, w server.RowWriter) error {
-	call, err := b.answers.prepare(c)
+	call, err := b.queries.Prepare(c)
 	if err != nil {
 		return err
 	}
@@ -127,24 +131,25 @@ func (b *backend) Call(ctx context.Context, c server.QueryCall, w server.RowWrit
 		return err
 	}
 	defer snap.Close() //nolint:errcheck // nothing was written
-	return call.answer(ctx, snap, b.h.Entries, w)
+	return call.Answer(ctx, snap, b.h.Entries, w)
 }
 
 func (b *backend) Stop() { b.stop() }
 
-// observer counts for the progress bar.
-type observer struct {
-	records atomic.Int64
-	batches atomic.Int64
-	txid    atomic.Uint64
+// Positions implements server.Positioner. A run that has ended, in a process that stays up, doesn't hold the store any more.
+func (b *backend) Positions(ctx context.Context) (txstate.Snapshot, error) {
+	snap, err := b.h.Positions(ctx)
+	select {
+	case <-b.h.Done():
+		if err != nil {
+			err = server.NotFound(err)
+		}
+	default:
+	}
+	return snap, err
 }
 
-func (o *observer) Resumed(txid batch.Txid)         { o.txid.Store(uint64(txid)) }
-func (o *observer) Begun(batch.Txid, batch.Attempt) {}
-func (o *observer) Failed(error)                    {}
-
-func (o *observer) Committed(e *txstate.Entry) {
-	o.records.Add(e.Counts.Read)
-	o.batches.Add(1)
-	o.txid.Store(uint64(e.Txid))
+// Checkpoint implements server.Checkpointer.
+func (b *backend) Checkpoint(ctx context.Context, dir string) (batch.Txid, error) {
+	return b.h.Checkpoint(ctx, dir)
 }

@@ -5,28 +5,14 @@ package command
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/plan"
-)
-
-// The exit codes.
-const (
-	exitDone   = 0
-	exitFailed = 1
-	exitUsage  = 2
-	// A verification found a difference.
-	exitDifferent = 3
-	exitStop      = 4
+	"github.com/tridentd/tridentd/internal/usage"
 )
 
 // Program describes one executable: its pipelines, and the features that need a heavy dependency.
@@ -42,7 +28,7 @@ type Program struct {
 
 // errNeedsDaemon is the error for a feature that the Program lacks.
 func errNeedsDaemon(feature string) error {
-	return Usagef("%s is not available in this program: call daemon.Main (package github.com/tridentd/tridentd/daemon) "+
+	return usage.Errorf("%s is not available in this program: call daemon.Main (package github.com/tridentd/tridentd/daemon) "+
 		"in place of cli.Main, or use tridentd", feature)
 }
 
@@ -59,67 +45,26 @@ func orRefusal(cmd *cobra.Command, name string) *cobra.Command {
 
 // Execute runs one command and returns its exit code.
 func (p Program) Execute(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	a := &app{out: stdout, err: stderr, Program: p, loaded: map[string]*engine.Pipeline{}}
-	root := a.root()
+	root := p.root(console{out: stdout, err: stderr})
 	root.SetArgs(args)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
 	addCompletion(root)
 	err := root.ExecuteContext(ctx)
-	if err == nil {
-		return exitDone
+	if err != nil {
+		fmt.Fprintln(stderr, strings.TrimRight(err.Error(), "\n"))
 	}
-	fmt.Fprintln(stderr, strings.TrimRight(err.Error(), "\n"))
-	if e, ok := errors.AsType[*exitError](err); ok {
-		return e.code
-	}
-	return exitFailed
+	return exitCode(err)
 }
 
-// exitError is an error with the exit code it asks for.
-type exitError struct {
-	code int
-	err  error
-}
-
-func (e *exitError) Error() string { return e.err.Error() }
-func (e *exitError) Unwrap() error { return e.err }
-
-func Usage(err error) error {
-	if err == nil {
-		return nil
-	}
-	return &exitError{exitUsage, err}
-}
-
-func Usagef(format string, args ...any) error { return Usage(fmt.Errorf(format, args...)) }
-
-// runError gives the failure of a run its exit code.
-func runError(err error) error {
-	if err == nil {
-		return nil
-	}
-	if batch.KindOf(err) != batch.Permanent {
-		return &exitError{exitFailed, err}
-	}
-	switch batch.CodeOf(err) {
-	case batch.CodeConfiguration, batch.CodeTopicMissing:
-		return &exitError{exitUsage, err}
-	case batch.CodeStoreInUse, batch.CodeStoreFull, batch.CodeLockHeld, batch.CodeLockLost:
-		return &exitError{exitFailed, err}
-	}
-	return &exitError{exitStop, err}
-}
-
-// app is one command line.
+// app is what the commands of one invocation share.
 type app struct {
-	out, err io.Writer
-	Program
-	// loaded are the pipelines of the files that were read, by name: a file may be a pipe, which can be read once.
-	loaded map[string]*engine.Pipeline
+	console
+	*catalog
+	dialZooKeeper ZooKeeperDialer
 }
 
-func (a *app) root() *cobra.Command {
+func (p Program) root(c console) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "tridentd",
 		Short:         "Exactly-once micro-batch pipelines",
@@ -128,24 +73,31 @@ func (a *app) root() *cobra.Command {
 		SilenceErrors: true,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				return Usagef("unknown command %q; tridentd --help lists them", args[0])
+				return usage.Errorf("unknown command %q; tridentd --help lists them", args[0])
 			}
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		return Usagef("%w; see %s --help", err, cmd.CommandPath())
+		return usage.Errorf("%w; see %s --help", err, cmd.CommandPath())
 	})
+	a := &app{console: c, dialZooKeeper: p.ZooKeeper, catalog: &catalog{
+		pipelines: p.Pipelines, load: p.Load, loaded: map[string]*engine.Pipeline{},
+		notify: func(text string) { fmt.Fprintln(c.err, text) },
+	}}
 	root.AddCommand(
-		a.runCommand(), orRefusal(a.Demo, "demo"), a.validateCommand(), orRefusal(a.Test, "test"), a.statusCommand(), a.doctorCommand(), a.versionCommand(),
-		a.reads(a.queryCommand()), a.reads(a.ledgerCommand()), a.reads(a.replayCommand()), a.reads(a.diffCommand()), a.reads(a.lagCommand()),
-		a.changes(a.migrateCommand()), a.changes(a.abandonCommand()), a.savepointCommand(), a.offsetsCommand(), a.stateCommand(), a.deadLettersCommand(), a.transactionsCommand(),
+		runCommand(a), validateCommand(a), statusCommand(a), doctorCommand(a), versionCommand(a),
+		orRefusal(p.Demo, "demo"), orRefusal(p.Test, "test"),
+		a.reads(queryCommand(a)), a.reads(ledgerCommand(a)), a.reads(lagCommand(a)),
+		a.reads(replayCommand(a)), a.reads(diffCommand(a)),
+		a.changes(migrateCommand(a)), a.changes(abandonCommand(a)),
+		savepointCommand(a), offsetsCommand(a), stateCommand(a), deadLettersCommand(a), transactionsCommand(a),
 	)
 	return root
 }
 
-// addCompletion adds the completion command, which writes to what root writes to by now.
+// addCompletion adds the completion command. Call it after setting root's output, which the command captures.
 func addCompletion(root *cobra.Command) {
 	root.InitDefaultCompletionCmd()
 	for _, c := range root.Commands() {
@@ -158,101 +110,8 @@ func addCompletion(root *cobra.Command) {
 			s.Args = NoArgs
 		}
 		c.Args = func(*cobra.Command, []string) error {
-			return Usagef("name the shell: %s", strings.Join(shells, ", "))
+			return usage.Errorf("name the shell: %s", strings.Join(shells, ", "))
 		}
-		c.RunE = func(*cobra.Command, []string) error { return nil } // never reached: no arguments will do
+		c.RunE = func(*cobra.Command, []string) error { return nil } // never reached: Args always fails
 	}
-}
-
-// target is the pipeline that a command is about.
-type target struct {
-	pipeline *engine.Pipeline
-	lines    []string      // its plan, for people
-	journal  *plan.Journal // nil without one
-	root     string        // the directory that holds the data directories of pipelines
-	dir      string        // this pipeline's data directory
-}
-
-// resolve finds the pipeline named by the first of args, and returns the other arguments.
-func (a *app) resolve(args []string, data string) (*target, []string, error) {
-	p, beside, rest, err := a.find(args)
-	if err != nil {
-		return nil, nil, err
-	}
-	pl, err := p.Plan()
-	if err != nil {
-		return nil, nil, Usage(err)
-	}
-	t := &target{pipeline: p, lines: pl.Lines, journal: pl.Journal, root: data}
-	if t.root == "" {
-		t.root = os.Getenv("TRIDENTD_DATA_DIR")
-	}
-	if t.root == "" {
-		t.root = filepath.Join(beside, "tridentd-data")
-	}
-	t.dir = filepath.Join(t.root, p.Name())
-	return t, rest, nil
-}
-
-func (a *app) find(args []string) (p *engine.Pipeline, beside string, rest []string, err error) {
-	if len(args) > 0 {
-		for _, p := range a.Pipelines {
-			if p.Name() == args[0] {
-				return p, ".", args[1:], nil
-			}
-		}
-		if p := a.loaded[args[0]]; p != nil {
-			return p, filepath.Dir(args[0]), args[1:], nil
-		}
-		if a.Load == nil && isYAML(args[0]) {
-			return nil, "", nil, errNeedsDaemon(args[0] + ": reading pipelines from YAML")
-		}
-		if a.Load != nil && isFile(args[0]) {
-			p, err := a.Load(args[0])
-			if err != nil {
-				return nil, "", nil, Usage(err)
-			}
-			a.loaded[args[0]] = p
-			return p, filepath.Dir(args[0]), args[1:], nil
-		}
-	}
-	if len(a.Pipelines) == 1 {
-		return a.Pipelines[0], ".", args, nil
-	}
-	if len(args) > 0 && a.Load != nil {
-		return nil, "", nil, Usagef("%s: %w", args[0], errors.Join(errNoFile(args[0])))
-	}
-	if len(a.Pipelines) > 1 {
-		var names []string
-		for _, p := range a.Pipelines {
-			names = append(names, p.Name())
-		}
-		return nil, "", nil, Usagef("name a pipeline: %s", strings.Join(names, ", "))
-	}
-	return nil, "", nil, Usagef("name the pipeline's file")
-}
-
-func isFile(name string) bool {
-	info, err := os.Stat(name)
-	return err == nil && !info.IsDir()
-}
-
-func errNoFile(name string) error {
-	info, err := os.Stat(name)
-	switch {
-	case err != nil && errors.Is(err, os.ErrNotExist):
-		return errors.New("no such file")
-	case err != nil:
-		return err
-	case info.IsDir():
-		return errors.New("is a directory, not a pipeline's file")
-	}
-	return nil
-}
-
-// NoArgs makes any positional argument a usage error.
-func NoArgs(cmd *cobra.Command, args []string) error { return Usage(cobra.MaximumNArgs(0)(cmd, args)) }
-
-func dataFlag(cmd *cobra.Command, data *string) {
-	cmd.Flags().StringVar(data, "data", "", "directory that holds the data directories of pipelines (default: TRIDENTD_DATA_DIR, or tridentd-data beside the file)")
 }

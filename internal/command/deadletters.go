@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
+	"maps"
 	"slices"
 	"strings"
 
@@ -14,6 +16,7 @@ import (
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/humanize"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/usage"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/sink/deadletter"
 	"github.com/tridentd/tridentd/state"
@@ -45,7 +48,7 @@ func (f *letterFilter) takes(l *deadletter.Letter) bool {
 		strings.Contains(l.Step, f.step) && strings.Contains(l.Cause, f.cause)
 }
 
-func (a *app) deadLettersCommand() *cobra.Command {
+func deadLettersCommand(a *app) *cobra.Command {
 	var f letterFlags
 	cmd := &cobra.Command{
 		Use:   "deadletters FILE",
@@ -60,14 +63,11 @@ func (a *app) deadLettersCommand() *cobra.Command {
 			if err := f.check(cmd.Flags().Changed("partition")); err != nil {
 				return err
 			}
-			t, rest, err := a.resolve(args, f.data)
+			t, err := a.target(args, f.data)
 			if err != nil {
 				return err
 			}
-			if len(rest) > 0 {
-				return Usagef("unexpected argument %q", rest[0])
-			}
-			return a.deadLetters(cmd.Context(), t, &f)
+			return f.run(cmd.Context(), a.console, t.Plan)
 		},
 	}
 	FormatFlag(cmd, &f.format)
@@ -92,30 +92,26 @@ func (f *letterFlags) check(partitioned bool) error {
 	}
 	switch {
 	case partitioned && f.partition < 0:
-		return Usagef("--partition %d is negative", f.partition)
+		return usage.Errorf("--partition %d is negative", f.partition)
 	case f.kind != "" && !slices.Contains([]string{deadletter.Bad, deadletter.Late, deadletter.Future}, f.kind):
-		return Usagef("--kind %q: it is bad, late or future", f.kind)
+		return usage.Errorf("--kind %q: it is bad, late or future", f.kind)
 	case f.to != 0 && f.from > f.to:
-		return Usagef("--from %d is above --to %d", f.from, f.to)
+		return usage.Errorf("--from %d is above --to %d", f.from, f.to)
 	case f.into != "" && !f.reinject:
-		return Usagef("--into says where --reinject sends to")
+		return usage.Errorf("--into says where --reinject sends to")
 	}
 	return nil
 }
 
-func (a *app) deadLetters(ctx context.Context, t *target, f *letterFlags) error {
-	pl, err := t.pipeline.Plan()
-	if err != nil {
-		return Usage(err)
-	}
+func (f *letterFlags) run(ctx context.Context, c console, pl *plan.Plan) error {
 	switch {
 	case pl.Dead == nil:
-		return Usagef("pipeline %s has no dead letters: no dead_letters says where they go", pl.Name)
+		return usage.Errorf("pipeline %s has no dead letters: no dead_letters says where they go", pl.Name)
 	case pl.Dead.Read == nil:
-		return Usagef("pipeline %s: the target of its dead letters can't be read (it has no ReadLetters)", pl.Name)
+		return usage.Errorf("pipeline %s: the target of its dead letters can't be read (it has no ReadLetters)", pl.Name)
 	}
 	var all []*deadletter.Letter
-	err = pl.Dead.Read(ctx, plan.Env{Logger: hclog.NewNullLogger()}, func(l *deadletter.Letter) error {
+	err := pl.Dead.Read(ctx, plan.Env{Logger: hclog.NewNullLogger()}, func(l *deadletter.Letter) error {
 		if f.takes(l) {
 			all = append(all, l)
 		}
@@ -127,10 +123,10 @@ func (a *app) deadLetters(ctx context.Context, t *target, f *letterFlags) error 
 	slices.SortStableFunc(all, func(a, b *deadletter.Letter) int {
 		return cmp.Or(cmp.Compare(a.Txid, b.Txid), a.Partition.Compare(b.Partition), cmp.Compare(a.Offset, b.Offset))
 	})
-	if err := a.printLetters(all, f.format); err != nil || !f.reinject {
+	if err := printLetters(c.out, all, f.format); err != nil || !f.reinject {
 		return err
 	}
-	return a.reinject(ctx, pl, all, f)
+	return f.send(ctx, c, pl, all)
 }
 
 var letterColumns = []state.Column{
@@ -147,11 +143,11 @@ var letterColumns = []state.Column{
 	{Name: "value", Type: "string"},
 }
 
-func (a *app) printLetters(all []*deadletter.Letter, format string) error {
+func printLetters(w io.Writer, all []*deadletter.Letter, format string) error {
 	if format == FormatJSON {
-		return a.printLetterObjects(all)
+		return printLetterObjects(w, all)
 	}
-	p := newStatePrinter(format, a.out)
+	p := newStatePrinter(format, w)
 	if err := p.Begin(0, letterColumns); err != nil {
 		return err
 	}
@@ -172,7 +168,7 @@ func (a *app) printLetters(all []*deadletter.Letter, format string) error {
 }
 
 // printLetterObjects prints letters in the form that files have them in, headers included.
-func (a *app) printLetterObjects(all []*deadletter.Letter) error {
+func printLetterObjects(w io.Writer, all []*deadletter.Letter) error {
 	var b []byte
 	b = append(b, '[')
 	for i, l := range all {
@@ -184,7 +180,7 @@ func (a *app) printLetterObjects(all []*deadletter.Letter) error {
 	if len(all) > 0 {
 		b = append(b, '\n')
 	}
-	_, err := a.out.Write(append(b, "]\n"...))
+	_, err := w.Write(append(b, "]\n"...))
 	return err
 }
 
@@ -231,16 +227,16 @@ func planResending(pl *plan.Plan, all []*deadletter.Letter, into string) (out []
 	return out, rows, unsent
 }
 
-func (a *app) reinject(ctx context.Context, pl *plan.Plan, all []*deadletter.Letter, f *letterFlags) error {
+func (f *letterFlags) send(ctx context.Context, c console, pl *plan.Plan, all []*deadletter.Letter) error {
 	out, rows, unsent := planResending(pl, all, f.into)
 	if rows > 0 {
-		fmt.Fprintf(a.err, "%s left out: they hold rows of a stage, and no record\n", humanize.Count(int64(rows), "letter is", "letters are"))
+		fmt.Fprintf(c.err, "%s left out: they hold rows of a stage, and no record\n", humanize.Count(int64(rows), "letter is", "letters are"))
 	}
 	if unsent > 0 {
-		fmt.Fprintf(a.err, "%s left out: the pipeline has no such source, or nothing can be sent to it\n", humanize.Count(int64(unsent), "letter is", "letters are"))
+		fmt.Fprintf(c.err, "%s left out: the pipeline has no such source, or nothing can be sent to it\n", humanize.Count(int64(unsent), "letter is", "letters are"))
 	}
 	if len(out) == 0 {
-		fmt.Fprintln(a.err, "nothing to send")
+		fmt.Fprintln(c.err, "nothing to send")
 		return nil
 	}
 	for _, s := range out {
@@ -248,16 +244,11 @@ func (a *app) reinject(ctx context.Context, pl *plan.Plan, all []*deadletter.Let
 		for i := range s.records {
 			by[s.records[i].Topic]++
 		}
-		topics := make([]string, 0, len(by))
-		for topic := range by { // order: sorted below
-			topics = append(topics, topic)
-		}
-		slices.Sort(topics)
-		for _, topic := range topics {
-			fmt.Fprintf(a.err, "source %s: %s to topic %s\n", s.source.ID, humanize.Records(by[topic]), topic)
+		for _, topic := range slices.Sorted(maps.Keys(by)) {
+			fmt.Fprintf(c.err, "source %s: %s to topic %s\n", s.source.ID, humanize.Records(by[topic]), topic)
 		}
 	}
-	if err := a.confirm(f.yes, "Send them?"); err != nil {
+	if err := c.confirm(f.yes, "Send them?"); err != nil {
 		return err
 	}
 	total := 0
@@ -268,6 +259,6 @@ func (a *app) reinject(ctx context.Context, pl *plan.Plan, all []*deadletter.Let
 			return fmt.Errorf("%s sent, of the others it isn't known; another call sends all of them again: %w", humanize.Count(int64(total), "record was", "records were"), err)
 		}
 	}
-	fmt.Fprintf(a.err, "%s sent; another call sends them again\n", humanize.Count(int64(total), "record was", "records were"))
+	fmt.Fprintf(c.err, "%s sent; another call sends them again\n", humanize.Count(int64(total), "record was", "records were"))
 	return nil
 }

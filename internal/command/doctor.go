@@ -2,21 +2,18 @@ package command
 
 import (
 	"bufio"
-	"context"
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/cobra"
 
-	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
-	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/admin"
+	"github.com/tridentd/tridentd/internal/usage"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/state"
 )
@@ -24,7 +21,7 @@ import (
 // defaultDoctorTimeout bounds the command doctor as a whole.
 const defaultDoctorTimeout = 15 * time.Second
 
-func (a *app) doctorCommand() *cobra.Command {
+func doctorCommand(a *app) *cobra.Command {
 	var data, format string
 	var timeout time.Duration
 	cmd := &cobra.Command{
@@ -38,20 +35,13 @@ func (a *app) doctorCommand() *cobra.Command {
 				return err
 			}
 			if timeout <= 0 {
-				return Usagef("--timeout %s: it must be positive", timeout)
+				return usage.Errorf("--timeout %s: it must be positive", timeout)
 			}
-			t, rest, err := a.resolve(args, data)
+			t, err := a.target(args, data)
 			if err != nil {
 				return err
 			}
-			if len(rest) > 0 {
-				return Usagef("unexpected argument %q", rest[0])
-			}
-			pl, err := t.pipeline.Plan()
-			if err != nil {
-				return Usage(err)
-			}
-			findings := examine(cmd.Context(), t, pl, timeout)
+			findings := admin.Examine(cmd.Context(), t, timeout)
 			if err := printFindings(a.out, format, findings); err != nil {
 				return err
 			}
@@ -76,143 +66,9 @@ func verdict(findings []doctor.Finding) error {
 	case 0:
 		return nil
 	case 1:
-		return &exitError{exitFailed, errors.New("1 fault must be mended")}
+		return errors.New("1 fault must be mended")
 	}
-	return &exitError{exitFailed, fmt.Errorf("%d faults must be mended", n)}
-}
-
-// examine makes all checks at once and returns their findings in an order that doesn't depend on who answers first.
-func examine(ctx context.Context, t *target, pl *plan.Plan, timeout time.Duration) []doctor.Finding {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	// The store comes first: the sources are asked about the positions that it holds. A disk that hangs must leave time to
-	// ask them.
-	opening, stop := context.WithTimeout(ctx, timeout/3)
-	defer stop()
-	opened := make(chan store, 1)
-	findings := begin(opening, "data "+t.dir, func(ctx context.Context) []doctor.Finding {
-		s := checkStore(ctx, t)
-		opened <- s
-		return s.findings
-	}).wait(opening)
-	var s store
-	select {
-	case s = <-opened:
-	default: // it hangs
-	}
-	env := doctor.Env{Pipeline: pl.Name, Logger: hclog.NewNullLogger(), Running: s.running, Locked: pl.NewLock() != nil}
-
-	checks := []*check{
-		begin(ctx, "disk", func(context.Context) []doctor.Finding { return checkSpace(t.dir) }),
-		begin(ctx, "memory", func(context.Context) []doctor.Finding { return checkMemory(pl.Memory, pl.Batch) }),
-	}
-	for _, src := range pl.Sources {
-		if src.Check == nil {
-			continue
-		}
-		env := env
-		env.Source = src.ID
-		env.Positions = positionsOf(s.positions, src.ID)
-		checks = append(checks, begin(ctx, "source "+src.ID, func(ctx context.Context) []doctor.Finding { return src.Check(ctx, env) }))
-	}
-	for _, table := range pl.Statics {
-		if table.Check != nil {
-			checks = append(checks, begin(ctx, "table "+table.Name, func(ctx context.Context) []doctor.Finding { return table.Check(ctx, env) }))
-		}
-	}
-	for _, out := range pl.Sinks {
-		env := env
-		env.Sink = out.Name
-		checks = append(checks, begin(ctx, "sink "+out.Name, func(ctx context.Context) []doctor.Finding { return checkSink(ctx, out, env) }))
-	}
-	for _, o := range pl.Outside {
-		if o.Check != nil {
-			checks = append(checks, begin(ctx, "state "+o.Schema.Name, func(ctx context.Context) []doctor.Finding { return o.Check(ctx, env) }))
-		}
-	}
-	if j := pl.Journal; j != nil {
-		s.standing = nil // the directory may be an old copy, or none
-		checks = append(checks, begin(ctx, "ledger", func(ctx context.Context) []doctor.Finding { return j.Check(ctx, env) }))
-	}
-	if k := pl.Keeper; k != nil && k.Check != nil {
-		env := env
-		env.Positions = s.positions
-		checks = append(checks, begin(ctx, k.Describe, func(ctx context.Context) []doctor.Finding {
-			found := k.Check(ctx, env)
-			if !slices.ContainsFunc(found, func(f doctor.Finding) bool { return f.Level == doctor.OK }) {
-				return found // nobody serves
-			}
-			return append(found, checkRecord(ctx, k, s.standing)...)
-		}))
-	}
-	for _, c := range checks {
-		findings = append(findings, c.wait(ctx)...)
-	}
-	return distinct(findings)
-}
-
-// positionsOf are those of one source; nil only if there is no store.
-func positionsOf(all []batch.Position, source string) []batch.Position {
-	if all == nil {
-		return nil
-	}
-	of := []batch.Position{}
-	for _, p := range all {
-		if p.Source == source {
-			of = append(of, p)
-		}
-	}
-	return of
-}
-
-// check is a check under way. One that doesn't heed its context is left behind when the time is up.
-type check struct {
-	subject string
-	done    chan []doctor.Finding
-}
-
-// checkReserve is the part of the time that checks leave for saying what they have found out.
-const checkReserve = 20
-
-func begin(ctx context.Context, subject string, f func(context.Context) []doctor.Finding) *check {
-	c := &check{subject: subject, done: make(chan []doctor.Finding, 1)}
-	cancel := func() {}
-	if d, ok := ctx.Deadline(); ok {
-		ctx, cancel = context.WithDeadline(ctx, d.Add(-time.Until(d)/checkReserve))
-	}
-	go func() {
-		defer cancel()
-		c.done <- f(ctx)
-	}()
-	return c
-}
-
-func (c *check) wait(ctx context.Context) []doctor.Finding {
-	select {
-	case found := <-c.done:
-		return found
-	case <-ctx.Done():
-	}
-	select { // both may have been ready
-	case found := <-c.done:
-		return found
-	default:
-	}
-	return []doctor.Finding{{
-		Level: doctor.Error, Subject: c.subject, Code: doctor.CodeNotChecked, Text: "had not been checked to the end when the time was up",
-		Remedy: "see what hangs, or give it more time (--timeout)",
-	}}
-}
-
-// distinct drops what has been said before: two sources of one cluster find the same of its brokers.
-func distinct(findings []doctor.Finding) []doctor.Finding {
-	var all []doctor.Finding
-	for _, f := range findings {
-		if !slices.Contains(all, f) {
-			all = append(all, f)
-		}
-	}
-	return all
+	return fmt.Errorf("%d faults must be mended", n)
 }
 
 var findingColumns = []state.Column{

@@ -4,12 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
+	"io"
 	"strings"
 	"time"
 	"unicode/utf8"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/admin"
 	"github.com/tridentd/tridentd/internal/query"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/replay"
@@ -40,17 +41,18 @@ var (
 
 // dumper prints a batch.
 type dumper struct {
+	w      io.Writer
 	format string
 	json   bool
 	input  Printer
 	writes Printer // the same as input but in tables
 }
 
-func newDumper(a *app, format string, txid batch.Txid) (*dumper, error) {
-	d := &dumper{format: format, json: format == FormatJSON, input: newStatePrinter(format, a.out)}
+func newDumper(w io.Writer, format string, txid batch.Txid) (*dumper, error) {
+	d := &dumper{w: w, format: format, json: format == FormatJSON, input: newStatePrinter(format, w)}
 	d.writes = d.input
 	if format == FormatTable {
-		d.writes = newStatePrinter(format, a.out)
+		d.writes = newStatePrinter(format, w)
 		return d, errors.Join(d.input.Begin(txid, dumpInput), d.writes.Begin(txid, dumpWrites))
 	}
 	all := append([]state.Column{{Name: "kind", Type: "string"}}, dumpInput...)
@@ -154,57 +156,28 @@ func (d *dumper) fields(cols []state.Column, row []value.Value) value.Value {
 	return value.StringOf(strings.Join(all, " "))
 }
 
-func (d *dumper) end(a *app) error {
+func (d *dumper) end() error {
 	if err := d.input.End(); err != nil || d.format != FormatTable {
 		return err
 	}
-	if _, err := fmt.Fprintln(a.out); err != nil {
+	if _, err := fmt.Fprintln(d.w); err != nil {
 		return err
 	}
 	return d.writes.End()
 }
 
 // dump prints what one batch read and wrote.
-func (a *app) dump(ctx context.Context, t *target, f *replayFlags) error {
-	return a.inThePast(ctx, t, func(p *past) error {
-		o := a.replayOptions(t, f)
-		o.From, o.To, o.Store = 0, batch.Txid(f.dump), p.db
-		d, err := newDumper(a, f.format, o.To)
-		if err != nil {
-			return err
-		}
-		for e, err := range p.db.Store().Entries(ctx, o.To, o.To) {
-			if err != nil {
-				return err
-			}
-			if by := replay.NoBatch(&e); by != "" {
-				fmt.Fprintf(a.err, "txid %d is no batch, and neither read nor wrote anything: %s\n", o.To, by)
-				return d.end(a)
-			}
-		}
-		if err := replay.Input(ctx, t.pipeline, o, d.record); err != nil {
-			return replayError(err)
-		}
-		if _, kept, err := p.db.Changes(ctx, o.To); err != nil {
-			return err
-		} else if !kept && o.To > 1 {
-			o.Dir, o.Scratch = filepath.Join(p.tmp, "dump"), true
-			base, err := p.base(ctx, o.To-1, o.Dir)
-			if err != nil {
-				return err
-			}
-			o.Base = base > 0
-		}
-		from, err := replay.Writes(ctx, t.pipeline, o, d.write)
-		if err != nil {
-			return replayError(err)
-		}
-		if err := d.end(a); err != nil {
-			return err
-		}
-		if from.Different != nil {
-			return replayError(from.Different)
-		}
-		return nil
-	})
+func dump(ctx context.Context, w io.Writer, format string, t *admin.Target, txid batch.Txid, o admin.ReplayOptions) error {
+	d, err := newDumper(w, format, txid)
+	if err != nil {
+		return err
+	}
+	different, err := admin.Dump(ctx, t, admin.DumpOptions{ReplayOptions: o, Txid: txid, Record: d.record, Write: d.write})
+	if err != nil {
+		return err
+	}
+	if err := d.end(); err != nil || different == nil {
+		return err
+	}
+	return different
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/admin"
 	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -13,7 +14,7 @@ import (
 
 // idle is the backend of a process that stays up without a pipeline that runs: it says why, and can be stopped.
 type idle struct {
-	target *target
+	target *admin.Target
 	began  time.Time
 	why    error // asked for anything else than its status, it answers with this
 	stop   func()
@@ -25,7 +26,7 @@ func (b *idle) Status(context.Context) server.Status { return serverStatus(b.sta
 
 func (b *idle) status() engine.Status {
 	return engine.Status{
-		Pipeline: b.target.pipeline.Name(), Dir: b.target.dir, Began: b.began,
+		Pipeline: b.target.Pipeline.Name(), Dir: b.target.Dir, Began: b.began,
 		Reasons: []string{b.why.Error()}, Failure: b.why, FailureSince: b.began, Failing: true,
 	}
 }

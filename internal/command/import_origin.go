@@ -1,21 +1,14 @@
 package command
 
 import (
-	"context"
-	"errors"
-	"fmt"
 	"net"
 	"os"
 	"strings"
-	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/cobra"
 
-	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/storm"
-	"github.com/tridentd/tridentd/txstate"
+	"github.com/tridentd/tridentd/internal/admin"
+	"github.com/tridentd/tridentd/internal/usage"
 )
 
 // The origins of an import.
@@ -38,7 +31,6 @@ type originFlags struct {
 	authFile string
 	group    string
 	path     string
-	dial     ZooKeeperDialer
 }
 
 func (o *originFlags) add(cmd *cobra.Command) {
@@ -58,13 +50,11 @@ func (o *originFlags) check(withState bool) error {
 	group := o.from == fromClient || o.from == fromGroup
 	switch {
 	case o.from == "":
-		return Usagef("say where from: --from storm-zk, trident-zk, storm-client, kafka-group or file")
+		return usage.Errorf("say where from: --from storm-zk, trident-zk, storm-client, kafka-group or file")
 	case !zk && !group && o.from != fromFile && o.from != fromStart:
-		return Usagef("--from %q: it is storm-zk, trident-zk, storm-client, kafka-group or file", o.from)
-	case zk && o.dial == nil:
-		return errNeedsDaemon("--from " + o.from)
+		return usage.Errorf("--from %q: it is storm-zk, trident-zk, storm-client, kafka-group or file", o.from)
 	case o.from == fromStart && !withState:
-		return Usagef("--from start brings no positions along: it is for rows of a state; without any, just run the pipeline")
+		return usage.Errorf("--from start brings no positions along: it is for rows of a state; without any, just run the pipeline")
 	}
 	for _, f := range []struct {
 		name  string
@@ -82,36 +72,23 @@ func (o *originFlags) check(withState bool) error {
 	} {
 		switch {
 		case f.given && !f.fits:
-			return Usagef("%s has no meaning with --from %s", f.name, o.from)
+			return usage.Errorf("%s has no meaning with --from %s", f.name, o.from)
 		case f.must && f.fits && !f.given:
-			return Usagef("--from %s needs %s", o.from, f.name)
+			return usage.Errorf("--from %s needs %s", o.from, f.name)
 		}
 	}
 	if o.chroot != "" && (!strings.HasPrefix(o.chroot, "/") || strings.HasSuffix(o.chroot, "/")) {
-		return Usagef("--chroot %q: it is a path like /a/b", o.chroot)
+		return usage.Errorf("--chroot %q: it is a path like /a/b", o.chroot)
 	}
 	if len(o.ids) > 1 && o.from == fromStormZK {
-		return Usagef("--spout-id: --from storm-zk takes one")
+		return usage.Errorf("--spout-id: --from storm-zk takes one")
 	}
 	for _, s := range o.servers {
 		if _, _, err := net.SplitHostPort(s); err != nil {
-			return Usagef("--servers %q: it is host:port", s)
+			return usage.Errorf("--servers %q: it is host:port", s)
 		}
 	}
 	return nil
-}
-
-// text says where from, for people and the ledger, without secrets.
-func (o *originFlags) text() string {
-	switch o.from {
-	case fromStormZK, fromTridentZK:
-		return fmt.Sprintf("%s %s%s %s", o.from, strings.Join(o.servers, ","), o.root(), strings.Join(o.ids, ","))
-	case fromClient, fromGroup:
-		return o.from + " " + o.group
-	case fromFile:
-		return o.from + " " + o.path
-	}
-	return o.from
 }
 
 // root is the path below which the ids lie, the chroot included: nothing is made that isn't there.
@@ -126,121 +103,39 @@ func (o *originFlags) root() string {
 	return o.chroot + path
 }
 
-// read asks the origin. The sources are those that may take the positions.
-func (o *originFlags) read(ctx context.Context, pl *plan.Plan) (left *storm.Left, err error) {
-	switch o.from {
-	case fromStormZK, fromTridentZK:
-		return o.readZooKeeper(ctx)
-	case fromClient, fromGroup:
-		return o.readGroup(ctx, pl)
-	case fromFile:
-		f, err := os.Open(o.path)
-		if err != nil {
-			return nil, Usagef("--path: %w", err)
-		}
-		defer f.Close() //nolint:errcheck // it was only read
-		return storm.ReadFile(o.path, f)
-	}
-	return &storm.Left{}, nil
-}
-
-func (o *originFlags) readZooKeeper(ctx context.Context) (left *storm.Left, err error) {
-	var user, password string
-	if o.authFile != "" {
-		b, err := os.ReadFile(o.authFile)
-		if err != nil {
-			return nil, Usagef("--zk-auth-file: %w", err)
-		}
-		var ok bool
-		user, password, ok = strings.Cut(strings.TrimRight(string(b), "\r\n"), ":")
-		if !ok || user == "" {
-			return nil, Usagef("--zk-auth-file %s holds no user:password", o.authFile)
-		}
-	}
-	nodes, err := o.dial(o.servers, user, password)
-	if err != nil {
-		return nil, err
-	}
-	defer func() {
-		closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
-		defer cancel()
-		err = errors.Join(err, nodes.Close(closing))
-	}()
-	if o.from == fromStormZK {
-		return storm.ReadSpout(ctx, nodes, o.root(), o.ids[0])
-	}
-	return storm.ReadTrident(ctx, nodes, o.root(), o.ids...)
-}
-
-// readGroup asks each source's cluster for what the group holds of the source's topics.
-func (o *originFlags) readGroup(ctx context.Context, pl *plan.Plan) (*storm.Left, error) {
-	left := &storm.Left{}
-	type place struct {
-		topic     string
-		partition int32
-	}
-	seen := map[place]bool{} // two sources of one topic are told apart later
-	var errs []error
-	asked := 0
-	for _, s := range pl.Sources {
-		if s.Exporter == nil {
-			continue
-		}
-		asked++
-		shown, err := mirrorShows(ctx, func() (txstate.Mirror, error) { return s.Exporter(plan.Env{Logger: hclog.NewNullLogger()}, o.group) })
-		if err != nil {
-			return nil, err
-		}
-		for _, sh := range shown {
-			at := place{sh.Topic, sh.Number}
-			if seen[at] {
-				continue
-			}
-			seen[at] = true
-			p, err := o.committed(&sh)
-			if err != nil {
-				errs = append(errs, err)
-				continue
-			}
-			left.Positions = append(left.Positions, p)
-		}
-	}
-	switch {
-	case asked == 0:
-		return nil, Usagef("pipeline %s has no such source that reads Kafka: there is nothing for a consumer group", pl.Name)
-	case len(errs) > 0:
-		return nil, few(errs)
-	case len(left.Positions) == 0:
-		return nil, Usagef("group %s holds no offset of a topic that the pipeline reads", o.group)
-	}
-	return left, nil
-}
-
-// committed is what a group's offset means.
-func (o *originFlags) committed(sh *txstate.Shown) (storm.Position, error) {
-	p := storm.Position{Topic: sh.Topic, Partition: sh.Number, Next: sh.Next, From: "group " + o.group}
-	refuse := func(remedy, format string, args ...any) error {
-		return batch.NewError(batch.Permanent, batch.CodeConfiguration, "import", fmt.Errorf("group %s: "+format, append([]any{o.group}, args...)...), remedy).
-			At(sh.Partition, sh.Next)
-	}
-	if o.from == fromGroup {
-		if storm.Inclusive(sh.Metadata) {
-			return p, refuse("say --from storm-client", "an old storm-kafka-client committed it, whose offsets have been processed already")
-		}
-		return p, nil
-	}
-	var err error
-	if p.Next, p.Topology, err = storm.Committed(sh.Next, sh.Metadata); err != nil {
-		return p, refuse("say --from kafka-group, if the offset is the one to be read next", "%w", err)
-	}
-	return p, nil
-}
-
-// ZooKeeper is a session with an ensemble.
-type ZooKeeper interface {
-	storm.Nodes
-	Close(ctx context.Context) error
-}
-
 // ZooKeeperDialer opens a session. An empty user means no authentication.
-type ZooKeeperDialer func(servers []string, user, password string) (ZooKeeper, error)
+type ZooKeeperDialer func(servers []string, user, password string) (admin.ZooKeeper, error)
+
+// origin converts flags that have passed check. dial is nil in a program without a ZooKeeper client.
+func (o *originFlags) origin(dial ZooKeeperDialer) (admin.Origin, error) {
+	switch o.from {
+	case fromStart:
+		return admin.FromStart{}, nil
+	case fromFile:
+		return admin.FromFile{Path: o.path}, nil
+	case fromClient, fromGroup:
+		return admin.FromGroup{Group: o.group, Storm: o.from == fromClient}, nil
+	}
+	if dial == nil {
+		return nil, errNeedsDaemon("--from " + o.from)
+	}
+	return admin.FromZooKeeper{
+		Servers: o.servers, Trident: o.from == fromTridentZK, Root: o.root(), IDs: o.ids,
+		Connect: func() (admin.ZooKeeper, error) { return o.connect(dial) },
+	}, nil
+}
+
+func (o *originFlags) connect(dial ZooKeeperDialer) (admin.ZooKeeper, error) {
+	if o.authFile == "" {
+		return dial(o.servers, "", "")
+	}
+	b, err := os.ReadFile(o.authFile)
+	if err != nil {
+		return nil, usage.Errorf("--zk-auth-file: %w", err)
+	}
+	user, password, ok := strings.Cut(strings.TrimRight(string(b), "\r\n"), ":")
+	if !ok || user == "" {
+		return nil, usage.Errorf("--zk-auth-file %s holds no user:password", o.authFile)
+	}
+	return dial(o.servers, user, password)
+}

@@ -8,11 +8,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/internal/admin"
+	"github.com/tridentd/tridentd/internal/usage"
 	"github.com/tridentd/tridentd/server"
 )
 
-func (a *app) ledgerCommand() *cobra.Command {
+func ledgerCommand(a *app) *cobra.Command {
 	var data, format string
 	var from, to uint64
 	var filter ledgerFilter
@@ -31,7 +32,7 @@ func (a *app) ledgerCommand() *cobra.Command {
 				return err
 			}
 			if to != 0 && to < from {
-				return Usagef("--to %d is below --from %d", to, from)
+				return usage.Errorf("--to %d is below --from %d", to, from)
 			}
 			if err := filter.check(); err != nil {
 				return err
@@ -40,21 +41,21 @@ func (a *app) ledgerCommand() *cobra.Command {
 			if one {
 				switch {
 				case follow || cmd.Flags().Changed("from") || to != 0 || filter.set():
-					return Usagef("--txid names one batch: leave the other choices out")
+					return usage.Errorf("--txid names one batch: leave the other choices out")
 				case txid == 0:
-					return Usagef("--txid 0: the first batch is 1")
+					return usage.Errorf("--txid 0: the first batch is 1")
 				}
 				from, to = txid, txid
 			}
 			if follow && to != 0 {
-				return Usagef("--follow has no end: leave --to out")
+				return usage.Errorf("--follow has no end: leave --to out")
 			}
 			dir, rest, err := a.dataDir(args, data)
 			if err != nil {
 				return err
 			}
 			if len(rest) > 0 {
-				return Usagef("unexpected argument %q", rest[0])
+				return usage.Errorf("unexpected argument %q", rest[0])
 			}
 			p := newLedgerPrinter(format, a.out, wide, one)
 			first, shown := batch.Txid(0), false
@@ -73,13 +74,13 @@ func (a *app) ledgerCommand() *cobra.Command {
 			if follow {
 				err = followLedger(cmd.Context(), dir, last, emit, p.flush)
 			} else {
-				err = ledgerDir(cmd.Context(), dir, batch.Txid(from), batch.Txid(to), emit)
+				err = admin.Ledger(cmd.Context(), dir, batch.Txid(from), batch.Txid(to), emit)
 			}
 			if err != nil {
-				return queryError(err)
+				return usage.IfConfiguration(err)
 			}
 			if one && !shown {
-				return a.noEntry(cmd.Context(), dir, batch.Txid(txid))
+				return noEntry(cmd.Context(), dir, batch.Txid(txid))
 			}
 			if whole := !cmd.Flags().Changed("from") && to == 0 && filter.since == "" && filter.until == ""; filter.offset != "" && !shown && whole && !follow {
 				if err := filter.noBatch(first); err != nil {
@@ -107,34 +108,18 @@ func (a *app) ledgerCommand() *cobra.Command {
 }
 
 // noEntry says why the ledger has no entry of a txid.
-func (a *app) noEntry(ctx context.Context, dir string, txid batch.Txid) error {
+func noEntry(ctx context.Context, dir string, txid batch.Txid) error {
 	var first batch.Txid
 	found := errors.New("found")
-	err := ledgerDir(ctx, dir, 1, 0, func(e server.LedgerEntry) error {
+	err := admin.Ledger(ctx, dir, 1, 0, func(e server.LedgerEntry) error {
 		first = e.Txid
 		return found
 	})
 	switch {
 	case err != nil && !errors.Is(err, found):
-		return queryError(err)
+		return usage.IfConfiguration(err)
 	case first > txid:
 		return fmt.Errorf("txid %d has been trimmed: the ledger begins at txid %d", txid, first)
 	}
-	return Usagef("txid %d isn't committed", txid)
-}
-
-func ledgerDir(ctx context.Context, dir string, from, to batch.Txid, emit func(server.LedgerEntry) error) error {
-	return askOrRead(ctx, dir, func(c *server.Client) error {
-		return c.Ledger(ctx, from, to, emit)
-	}, func(db *pebblestate.DB) error {
-		for e, err := range db.Store().Entries(ctx, from, to) {
-			if err != nil {
-				return err
-			}
-			if err := emit(server.LedgerEntryOf(&e)); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
+	return usage.Errorf("txid %d isn't committed", txid)
 }

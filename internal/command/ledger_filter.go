@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/usage"
 	"github.com/tridentd/tridentd/server"
 )
 
@@ -49,7 +50,7 @@ func (f *ledgerFilter) check() error {
 		}
 		at, err := time.Parse(time.RFC3339Nano, b.text)
 		if err != nil {
-			return Usagef("%s %q isn't a time such as 2026-12-01T10:00:00Z", b.flag, b.text)
+			return usage.Errorf("%s %q isn't a time such as 2026-12-01T10:00:00Z", b.flag, b.text)
 		}
 		*b.to = at
 	}
@@ -59,7 +60,7 @@ func (f *ledgerFilter) check() error {
 	if f.offset == "" {
 		return nil
 	}
-	bad := Usagef("--offset %q isn't TOPIC-PARTITION:OFFSET, such as orders-3:123456", f.offset)
+	bad := usage.Errorf("--offset %q isn't TOPIC-PARTITION:OFFSET, such as orders-3:123456", f.offset)
 	colon := strings.LastIndexByte(f.offset, ':')
 	if colon < 0 {
 		return bad
@@ -123,11 +124,11 @@ func (f *ledgerFilter) noBatch(first batch.Txid) error {
 	case first > 1 && (!f.read || f.at < f.from):
 		return fmt.Errorf("the batch that took %s may have been trimmed: the ledger begins at txid %d", f.offset, first)
 	case !f.read:
-		return Usagef("no batch has read %s-%d", f.topic, f.partition)
+		return usage.Errorf("no batch has read %s-%d", f.topic, f.partition)
 	case f.at < f.from:
-		return Usagef("no batch took %s: %s-%d was read from offset %d on", f.offset, f.topic, f.partition, f.from)
+		return usage.Errorf("no batch took %s: %s-%d was read from offset %d on", f.offset, f.topic, f.partition, f.from)
 	case f.at >= f.next:
-		return Usagef("no batch has taken %s so far: %s-%d is read up to before offset %d", f.offset, f.topic, f.partition, f.next)
+		return usage.Errorf("no batch has taken %s so far: %s-%d is read up to before offset %d", f.offset, f.topic, f.partition, f.next)
 	}
 	return nil
 }
@@ -139,7 +140,7 @@ const followEvery = 250 * time.Millisecond
 func followLedger(ctx context.Context, dir string, after batch.Txid, emit func(server.LedgerEntry) error, flush func() error) error {
 	client, err := server.Dial(dir)
 	if errors.Is(err, server.ErrNotRunning) {
-		return Usagef("%s: no daemon is running there: nothing is added to the ledger", dir)
+		return usage.Errorf("%s: no daemon is running there: nothing is added to the ledger", dir)
 	}
 	if err != nil {
 		return err

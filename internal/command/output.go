@@ -9,8 +9,6 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/spf13/cobra"
-
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/state"
@@ -22,18 +20,6 @@ const (
 	FormatJSON  = "json"
 	FormatCSV   = "csv"
 )
-
-func FormatFlag(cmd *cobra.Command, format *string) {
-	cmd.Flags().StringVar(format, "format", FormatTable, "table, json or csv")
-}
-
-func CheckFormat(format string) error {
-	switch format {
-	case FormatTable, FormatJSON, FormatCSV:
-		return nil
-	}
-	return Usagef("--format %q: it is table, json or csv", format)
-}
 
 // Printer prints rows in one form. It is a server.RowWriter; end completes the output.
 type Printer interface {
@@ -217,4 +203,12 @@ func noted(s string) value.Value {
 		return value.NullValue()
 	}
 	return value.StringOf(s)
+}
+
+// known is an offset, null where nobody knows it.
+func known(n int64) value.Value {
+	if n < 0 {
+		return value.NullValue()
+	}
+	return value.IntOf(n)
 }

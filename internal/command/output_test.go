@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/state"
 )
@@ -46,5 +47,17 @@ func TestNullAndEmpty(t *testing.T) {
 		if b.String() != want {
 			t.Errorf("%s:\n%q, want\n%q", format, b.String(), want)
 		}
+	}
+}
+
+func TestFindingsTable(t *testing.T) {
+	var b strings.Builder
+	err := findingsTable(&b, []doctor.Finding{
+		{Subject: "kafka a", Text: "well"},
+		{Level: doctor.Warn, Subject: "kafka a/ö", Code: "x", Text: "odd\x1b[1m\n", Remedy: "mend it"},
+	})
+	want := "ok     kafka a    well\n" + `warn   kafka a/ö  odd\x1b[1m\n   → mend it` + "\n"
+	if err != nil || b.String() != want {
+		t.Errorf("%v\n%q, want\n%q", err, b.String(), want)
 	}
 }

@@ -6,14 +6,17 @@ import (
 	"io"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/mattn/go-isatty"
 	"github.com/vbauerster/mpb/v8"
 	"github.com/vbauerster/mpb/v8/decor"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/humanize"
+	"github.com/tridentd/tridentd/txstate"
 )
 
 // progress shows how far a run has come: a bar on a terminal, a plain line now and then otherwise.
@@ -139,4 +142,23 @@ func (p *progress) figures() string {
 	n := p.obs.records.Load()
 	rate := int64(float64(n) / max(took.Seconds(), 1e-3))
 	return fmt.Sprintf("%s records  %s batches  %s/s  committed txid %d", humanize.Int(n), humanize.Int(p.obs.batches.Load()), humanize.Int(rate), p.obs.txid.Load())
+}
+
+// observer counts for the progress bar.
+type observer struct {
+	records atomic.Int64
+	batches atomic.Int64
+	txid    atomic.Uint64
+}
+
+func (o *observer) Resumed(txid batch.Txid) { o.txid.Store(uint64(txid)) }
+
+func (o *observer) Begun(batch.Txid, batch.Attempt) {}
+
+func (o *observer) Failed(error) {}
+
+func (o *observer) Committed(e *txstate.Entry) {
+	o.records.Add(e.Counts.Read)
+	o.batches.Add(1)
+	o.txid.Store(uint64(e.Txid))
 }

@@ -1,27 +1,32 @@
 package command
 
 import (
+	"cmp"
 	"context"
-	"errors"
-	"fmt"
-	"os"
-	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/admin"
+	"github.com/tridentd/tridentd/internal/exec"
 	"github.com/tridentd/tridentd/internal/query"
-	"github.com/tridentd/tridentd/internal/value"
-	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/internal/usage"
 	"github.com/tridentd/tridentd/server"
 )
 
-func (a *app) queryCommand() *cobra.Command {
-	var data, format string
-	var at atFlags
-	var call callFlags
+// queryFlags are the settings of query.
+type queryFlags struct {
+	data, format string
+	atTxid       txidFlag
+	atTime       string
+	call         string
+	atLeast      uint64
+	timeout      time.Duration
+}
+
+func queryCommand(a *app) *cobra.Command {
+	var f queryFlags
 	cmd := &cobra.Command{
 		Use:   "query FILE STATE [KEY...] | query FILE --call NAME [ARGUMENT...]",
 		Short: "Print the rows of a state at a committed txid, or the answer to a query",
@@ -32,200 +37,95 @@ func (a *app) queryCommand() *cobra.Command {
 			"ARGUMENT is NAME=VALUE, or the value of the first argument that has none yet.",
 		Example: "  tridentd query flights.yaml by_carrier\n  tridentd query flights.yaml daily 2013-01-01T00:00:00Z EWR --format json\n  tridentd query --data tridentd-data by_carrier UA\n  reach query reach --call reach page=/a --at-least 1234",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := CheckFormat(format); err != nil {
+			if err := CheckFormat(f.format); err != nil {
 				return err
 			}
-			p := newStatePrinter(format, a.out)
-			if call.name != "" {
-				if err := a.queryCall(cmd.Context(), args, data, &call, &at, p); err != nil {
-					return queryError(err)
-				}
-				return p.End()
-			}
-			if call.atLeast > 0 {
-				return Usagef("--at-least goes with --call")
-			}
-			if at.set() {
-				if err := a.queryPast(cmd.Context(), args, data, &at, p); err != nil {
-					return queryError(err)
-				}
-				return p.End()
-			}
-			dir, rest, err := a.dataDir(args, data)
-			if err != nil {
-				return err
-			}
-			if len(rest) == 0 {
-				return Usagef("name the state to print")
-			}
-			if err := queryDir(cmd.Context(), dir, rest[0], rest[1:], p); err != nil {
-				return queryError(err)
+			p := newStatePrinter(f.format, a.out)
+			if err := f.query(cmd.Context(), a.catalog, args, p); err != nil {
+				return usage.IfConfiguration(err)
 			}
 			return p.End()
 		},
 	}
-	dataFlag(cmd, &data)
-	FormatFlag(cmd, &format)
-	at.add(cmd)
-	cmd.Flags().StringVar(&call.name, "call", "", "answer this query of the pipeline")
-	cmd.Flags().Uint64Var(&call.atLeast, "at-least", 0, "with --call: wait until this txid has committed")
-	cmd.Flags().DurationVar(&call.timeout, "timeout", server.DefaultCallTimeout, "with --call: give up after this time")
+	dataFlag(cmd, &f.data)
+	FormatFlag(cmd, &f.format)
+	cmd.Flags().Var(&f.atTxid, "at-txid", "as of this txid, rebuilt by replay from the ledger (0: before the first batch)")
+	cmd.Flags().StringVar(&f.atTime, "at-time", "", "as of the last txid that had committed at this time (RFC 3339)")
+	cmd.Flags().StringVar(&f.call, "call", "", "answer this query of the pipeline")
+	cmd.Flags().Uint64Var(&f.atLeast, "at-least", 0, "with --call: wait until this txid has committed")
+	cmd.Flags().DurationVar(&f.timeout, "timeout", server.DefaultCallTimeout, "with --call: give up after this time")
 	return cmd
 }
 
-func queryError(err error) error {
-	if batch.KindOf(err) == batch.Permanent && batch.CodeOf(err) == batch.CodeConfiguration {
-		return Usage(err)
+// moment returns the earlier txid or time that the flags select, or nil for the last committed txid.
+func (f *queryFlags) moment() (*admin.Moment, error) {
+	switch txid := f.atTxid.txid; {
+	case txid != nil && f.atTime != "":
+		return nil, usage.Errorf("give --at-txid or --at-time, not both")
+	case txid != nil:
+		return &admin.Moment{Txid: *txid}, nil
+	case f.atTime == "":
+		return nil, nil
 	}
-	return err
-}
-
-// dataDir finds the data directory that a command is about: by the pipeline, or by --data alone. With --data a first argument
-// is a pipeline's file only if it looks like one: a state may be named as some file in the working directory.
-func (a *app) dataDir(args []string, data string) (dir string, rest []string, err error) {
-	if data != "" && (len(args) == 0 || !namesFile(args[0])) && !a.holds(args) {
-		dir, err := onlyPipeline(data)
-		return dir, args, err
-	}
-	t, rest, err := a.resolve(args, data)
+	at, err := time.Parse(time.RFC3339Nano, f.atTime)
 	if err != nil {
-		return "", nil, err
+		return nil, usage.Errorf("--at-time %q isn't a time such as 2026-12-01T10:00:00Z", f.atTime)
 	}
-	return t.dir, rest, nil
+	return &admin.Moment{Time: lastMoment(f.atTime, at)}, nil
 }
 
-// namesFile reports whether an argument looks like the name of a pipeline file, whether or not the file exists.
-func namesFile(arg string) bool {
-	return isYAML(arg) || strings.ContainsRune(arg, filepath.Separator) || strings.ContainsRune(arg, '/')
-}
-
-func isYAML(name string) bool {
-	ext := strings.ToLower(filepath.Ext(name))
-	return ext == ".yaml" || ext == ".yml"
-}
-
-// holds tells whether the program's own pipelines answer to the arguments.
-func (a *app) holds(args []string) bool {
-	for _, p := range a.Pipelines {
-		if len(a.Pipelines) == 1 || len(args) > 0 && p.Name() == args[0] {
-			return true
-		}
+func (f *queryFlags) query(ctx context.Context, c *catalog, args []string, w Printer) error {
+	if f.call == "" && f.atLeast > 0 {
+		return usage.Errorf("--at-least goes with --call")
 	}
-	return false
-}
-
-// onlyPipeline is data itself, if it is a pipeline's directory, or the one such directory in it.
-func onlyPipeline(data string) (string, error) {
-	if pebblestate.Exists(data) {
-		return data, nil
-	}
-	entries, err := os.ReadDir(data)
+	at, err := f.moment()
 	if err != nil {
-		return "", Usagef("--data: %w", err)
+		return err
 	}
-	var found []string
-	for _, e := range entries {
-		// No pipeline's name holds a dot: what does is a copy that was put aside.
-		if dir := filepath.Join(data, e.Name()); e.IsDir() && !strings.ContainsRune(e.Name(), '.') && pebblestate.Exists(dir) {
-			found = append(found, dir)
+	errNoState := usage.Errorf("name the state to print")
+	if f.call == "" && at == nil {
+		dir, rest, err := c.dataDir(args, f.data)
+		if err != nil || len(rest) == 0 {
+			return cmp.Or(err, errNoState)
 		}
+		return admin.Query(ctx, dir, rest[0], rest[1:], w)
 	}
-	switch len(found) {
-	case 1:
-		return found[0], nil
-	case 0:
-		return "", Usagef("--data %s: no pipeline's data is in it", data)
+	t, rest, err := c.resolve(args, f.data)
+	if err != nil {
+		return err
 	}
-	return "", Usagef("--data %s: several pipelines' data are in it; name one of %v", data, found)
-}
-
-// errStarted says that somebody has begun to work in a directory that was to be read at rest: it can be asked soon.
-var errStarted = errors.New("it isn't at rest")
-
-const (
-	startPatience = 3 * time.Second // between a daemon's lock and its socket
-	startEvery    = 50 * time.Millisecond
-)
-
-// askOrRead calls ask for the daemon that works in dir, or read for the directory at rest if there is none.
-func askOrRead(ctx context.Context, dir string, ask func(*server.Client) error, read func(*pebblestate.DB) error) error {
-	for deadline := time.Now().Add(startPatience); ; {
-		err := askOrReadOnce(ctx, dir, ask, read)
-		if !errors.Is(err, errStarted) || time.Now().After(deadline) {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-time.After(startEvery):
-		}
+	if at != nil {
+		limitMemory(t)
 	}
-}
-
-func askOrReadOnce(ctx context.Context, dir string, ask func(*server.Client) error, read func(*pebblestate.DB) error) error {
-	client, err := server.Dial(dir)
 	switch {
-	case err == nil:
-		defer client.Close()
-		if err = ask(client); !holdsNoStore(err) {
-			return err
-		}
-	case !errors.Is(err, server.ErrNotRunning):
-		return err
-	default:
-		err = nil
+	case f.call != "":
+		return f.answer(ctx, t, at, rest, w)
+	case len(rest) == 0:
+		return errNoState
 	}
-	db, rerr := openAtRest(ctx, dir)
-	if rerr != nil {
-		if err != nil {
-			return err // it does hold it
-		}
-		return rerr
-	}
-	defer db.Close() //nolint:errcheck // nothing was written
-	return read(db)
+	return admin.QueryAsOf(ctx, t, *at, rest[0], rest[1:], w)
 }
 
-// holdsNoStore tells whether an answer may be that of a process that only stays up: its pipeline has stopped for good.
-func holdsNoStore(err error) bool {
-	return err != nil && !errors.Is(err, server.ErrNotFound) && batch.CodeOf(err) == batch.CodeUnavailable
-}
-
-func queryDir(ctx context.Context, dir, name string, keys []string, w server.RowWriter) error {
-	return askOrRead(ctx, dir, func(c *server.Client) error {
-		return c.Query(ctx, name, keys, w)
-	}, func(db *pebblestate.DB) error {
-		snap, err := db.Snapshot()
-		if err != nil {
-			return err
-		}
-		defer snap.Close() //nolint:errcheck // nothing was written
-		return querySnapshot(ctx, snap, name, keys, w)
-	})
-}
-
-func querySnapshot(ctx context.Context, snap *pebblestate.Snapshot, name string, keys []string, w server.RowWriter) error {
-	schema, err := query.Schema(snap, name)
+// answer calls a query that the pipeline declares.
+func (f *queryFlags) answer(ctx context.Context, t *admin.Target, at *admin.Moment, args []string, w Printer) error {
+	q, err := exec.QueryNamed(t.Plan, f.call)
 	if err != nil {
 		return err
 	}
-	if _, err := query.Prefixes(schema, keys); err != nil {
+	given, err := query.ParseArgs(q.Params, args)
+	if err != nil {
 		return err
 	}
-	if err := w.Begin(snap.Txid(), query.Columns(schema)); err != nil {
+	request := server.QueryCall{Name: f.call, AtLeast: batch.Txid(f.atLeast)}
+	if request.Args, err = query.ArgsJSON(q.Params, given); err != nil {
 		return err
 	}
-	return query.Rows(ctx, snap, schema, keys, func(row []value.Value) error { return w.Row(row) })
-}
-
-// openAtRest opens a store for reading. If a daemon begins to work on it just then, that is errStarted.
-func openAtRest(ctx context.Context, dir string) (*pebblestate.DB, error) {
-	db, err := pebblestate.Open(ctx, pebblestate.Options{Dir: dir, ReadOnly: true})
+	call, err := admin.NewQueries(t.Plan).Prepare(request)
 	switch {
-	case errors.Is(err, pebblestate.ErrNotExist):
-		return nil, Usagef("%s holds no data: the pipeline hasn't run with this --data", dir)
-	case batch.CodeOf(err) == batch.CodeStoreInUse:
-		return nil, fmt.Errorf("%w: %w", errStarted, err)
+	case err != nil:
+		return err
+	case at != nil:
+		return call.AsOf(ctx, t, *at, w)
 	}
-	return db, err
+	return call.Latest(ctx, t.Dir, f.timeout, w)
 }

@@ -6,11 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/signal"
-	"path/filepath"
-	"sync"
-	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -18,6 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/admin"
+	"github.com/tridentd/tridentd/internal/usage"
 	"github.com/tridentd/tridentd/server"
 )
 
@@ -36,10 +33,7 @@ type Runner struct {
 	standby   bool
 }
 
-// hardStop is how long a graceful shutdown may take before the process exits regardless.
-const hardStop = 18 * time.Second
-
-func (a *app) runCommand() *cobra.Command {
+func runCommand(a *app) *cobra.Command {
 	var r Runner
 	cmd := &cobra.Command{
 		Use:   "run FILE",
@@ -51,14 +45,11 @@ func (a *app) runCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, end := r.Listen(cmd.Context(), a.err)
 			defer end()
-			t, rest, err := a.resolve(args, r.data)
+			t, err := a.target(args, r.data)
 			if err != nil {
 				return err
 			}
-			if len(rest) > 0 {
-				return Usagef("unexpected argument %q", rest[0])
-			}
-			return r.Run(cmd.Context(), t.pipeline, t.root, s, a.err)
+			return r.Run(cmd.Context(), t, s, a.err)
 		},
 	}
 	dataFlag(cmd, &r.data)
@@ -83,24 +74,24 @@ func (r *Runner) AddFlags(cmd *cobra.Command, logLevel string) {
 // Check validates the flags.
 func (r *Runner) Check() error {
 	if r.until != "" && r.until != "caught-up" {
-		return Usagef("--until %q: the only choice is caught-up", r.until)
+		return usage.Errorf("--until %q: the only choice is caught-up", r.until)
 	}
 	if r.onStop != "" && r.onStop != "exit" && r.onStop != "hold" {
-		return Usagef("--on-stop %q: it is exit or hold", r.onStop)
+		return usage.Errorf("--on-stop %q: it is exit or hold", r.onStop)
 	}
 	if hclog.LevelFromString(r.logLevel) == hclog.NoLevel {
-		return Usagef("--log-level %q: it is trace, debug, info, warn or error", r.logLevel)
+		return usage.Errorf("--log-level %q: it is trace, debug, info, warn or error", r.logLevel)
 	}
 	if r.logFormat != "text" && r.logFormat != "json" {
-		return Usagef("--log-format %q: it is text or json", r.logFormat)
+		return usage.Errorf("--log-format %q: it is text or json", r.logFormat)
 	}
 	if r.procs < 0 {
-		return Usagef("--procs %d is negative", r.procs)
+		return usage.Errorf("--procs %d is negative", r.procs)
 	}
 	if !(r.twice >= 0 && r.twice <= 1) {
-		return Usagef("--check-determinism %v: it is a share of the batches, between 0 and 1", r.twice)
+		return usage.Errorf("--check-determinism %v: it is a share of the batches, between 0 and 1", r.twice)
 	}
-	return Usage(server.CheckListen(r.listen))
+	return usage.Wrap(server.CheckListen(r.listen))
 }
 
 func (r *Runner) logger(w io.Writer) hclog.Logger {
@@ -111,26 +102,22 @@ func (r *Runner) logger(w io.Writer) hclog.Logger {
 }
 
 // Run runs a pipeline until it ends or s stops it. Logs and progress go to stderr.
-func (r *Runner) Run(ctx context.Context, p *engine.Pipeline, root string, s *Stopper, stderr io.Writer) error {
-	t := &target{pipeline: p, root: root, dir: filepath.Join(root, p.Name())}
+func (r *Runner) Run(ctx context.Context, t *admin.Target, s *Stopper, stderr io.Writer) error {
 	if err := r.Check(); err != nil {
 		return err
 	}
-	obs, reg, growing := &observer{}, prometheus.NewRegistry(), newLagGrowing(t.pipeline.Name())
+	obs, reg, growing := &observer{}, prometheus.NewRegistry(), newLagGrowing(t.Pipeline.Name())
 	reg.MustRegister(growing)
-	bar := newProgress(stderr, t.pipeline.Name(), obs)
+	bar := newProgress(stderr, t.Pipeline.Name(), obs)
 	defer bar.stop()
 	log := r.logger(bar.logs())
 	s.log.Store(&log)
 
-	known, err := newAnswers(t.pipeline)
-	if err != nil {
-		return err
-	}
 	door := &access{log: log}
-	h, err := engine.Start(context.WithoutCancel(ctx), t.pipeline, engine.Options{
-		DataDir: t.root, Logger: log, UntilCaughtUp: r.until != "", Procs: r.procs, CheckDeterminism: r.twice, Fresh: r.fresh, Refill: r.refill, Standby: r.standby, Registerer: reg, Observer: obs,
-		MemoryLimit: defaultMemoryLimit(),
+	h, err := engine.Start(context.WithoutCancel(ctx), t.Pipeline, engine.Options{
+		DataDir: t.Root, Logger: log, UntilCaughtUp: r.until != "", Procs: r.procs, CheckDeterminism: r.twice,
+		Fresh: r.fresh, Refill: r.refill, Standby: r.standby, Registerer: reg, Observer: obs,
+		MemoryLimit: admin.DefaultMemoryLimit(),
 		AfterOpen:   door.begin, BeforeClose: door.end,
 	})
 	if err != nil {
@@ -139,7 +126,7 @@ func (r *Runner) Run(ctx context.Context, p *engine.Pipeline, root string, s *St
 	}
 	boundHeap(h.MemoryLimit())
 	s.passOn(h)
-	b := &backend{h: h, answers: known, stop: s.Stop}
+	b := &backend{h: h, queries: admin.NewQueries(t.Plan), stop: s.Stop}
 	cfg := server.Config{Backend: b, Metrics: reg, Listen: r.listen, Dir: h.Dir(), Logger: log}
 	if h.OpensLate() {
 		cfg.Dir = "" // the socket there is the leader's
@@ -170,21 +157,20 @@ func (r *Runner) Run(ctx context.Context, p *engine.Pipeline, root string, s *St
 
 // holds reports whether the process stays up after err.
 func (r *Runner) holds(err error) bool {
-	e, ok := errors.AsType[*exitError](runError(err))
-	return r.onStop == "hold" && ok && e.code == exitStop
+	return r.onStop == "hold" && exitCode(runError(err)) == exitStop
 }
 
 // hold keeps the process up after a failed start, if --on-stop asks for that. It returns err.
-func (r *Runner) hold(ctx context.Context, t *target, s *Stopper, log hclog.Logger, err error) error {
+func (r *Runner) hold(ctx context.Context, t *admin.Target, s *Stopper, log hclog.Logger, err error) error {
 	if !r.holds(err) {
 		return err
 	}
 	b := &idle{target: t, began: time.Now(), why: err, stop: s.Stop}
 	reg := prometheus.NewRegistry()
-	reg.MustRegister(engine.NewMetrics(t.pipeline.Name(), b.status))
+	reg.MustRegister(engine.NewMetrics(t.Pipeline.Name(), b.status))
 	cfg := server.Config{Backend: b, Metrics: reg, Listen: r.listen, Logger: log}
-	if info, serr := os.Stat(t.dir); serr == nil && info.IsDir() {
-		cfg.Dir = t.dir // for the socket
+	if info, serr := os.Stat(t.Dir); serr == nil && info.IsDir() {
+		cfg.Dir = t.Dir // for the socket
 	}
 	srv, serr := server.Start(cfg)
 	if serr != nil {
@@ -202,66 +188,4 @@ func closeServer(ctx context.Context, srv *server.Server, log hclog.Logger) {
 	if err := srv.Close(closing); err != nil {
 		log.Warn("closing the HTTP interface", "error", err)
 	}
-}
-
-// Stopper relays a request to shut down, which comes from a signal, the control socket or the end of a context.
-type Stopper struct {
-	once  sync.Once
-	asked chan struct{} // closed when somebody has asked
-	ended chan struct{} // closed when the process is about to end
-	log   atomic.Pointer[hclog.Logger]
-}
-
-// Listen handles signals until end is called. A second signal exits the process at once, and so does a shutdown that
-// takes too long. A command calls Listen first, because until then a signal kills the process.
-func (r *Runner) Listen(ctx context.Context, stderr io.Writer) (s *Stopper, end func()) {
-	log := r.logger(stderr)
-	s = &Stopper{asked: make(chan struct{}), ended: make(chan struct{})}
-	s.log.Store(&log)
-	signals := make(chan os.Signal, 2)
-	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
-	go s.listen(ctx, signals)
-	return s, func() {
-		signal.Stop(signals)
-		close(s.ended)
-	}
-}
-
-// Stop requests a graceful shutdown and returns at once.
-func (s *Stopper) Stop() { s.once.Do(func() { close(s.asked) }) }
-
-func (s *Stopper) logger() hclog.Logger { return *s.log.Load() }
-
-func (s *Stopper) listen(ctx context.Context, signals <-chan os.Signal) {
-	select {
-	case sig := <-signals:
-		s.logger().Info("stopping: finishing the batches in flight", "signal", sig.String())
-	case <-ctx.Done():
-	case <-s.asked:
-	case <-s.ended:
-		return
-	}
-	s.Stop()
-	t := time.NewTimer(hardStop)
-	defer t.Stop()
-	select {
-	case sig := <-signals:
-		s.logger().Warn("ending at once: what was not committed is done by the next run", "signal", sig.String())
-	case <-t.C:
-		s.logger().Error("the stop took too long: ending at once; what was not committed is done by the next run", "after", hardStop)
-	case <-s.ended:
-		return
-	}
-	os.Exit(exitFailed)
-}
-
-// passOn drains h when a shutdown is requested.
-func (s *Stopper) passOn(h *engine.Handle) {
-	go func() {
-		select {
-		case <-s.asked:
-			h.Drain() // whatever hangs, the process ends in time
-		case <-h.Done():
-		}
-	}()
 }

@@ -4,21 +4,23 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/tridentd/tridentd/internal/admin"
 	"github.com/tridentd/tridentd/internal/humanize"
+	"github.com/tridentd/tridentd/internal/platform"
+	"github.com/tridentd/tridentd/internal/usage"
 	"github.com/tridentd/tridentd/internal/value"
-	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/savepoint"
-	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/state"
 )
 
-func (a *app) savepointCommand() *cobra.Command {
+func savepointCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "savepoint",
 		Short: "Keep copies of a pipeline's store, and go back to them",
@@ -26,12 +28,15 @@ func (a *app) savepointCommand() *cobra.Command {
 			"of each file. It is made while the pipeline runs, without a stop.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				return Usagef("unknown command %q; tridentd savepoint --help lists them", args[0])
+				return usage.Errorf("unknown command %q; tridentd savepoint --help lists them", args[0])
 			}
 			return cmd.Help()
 		},
 	}
-	cmd.AddCommand(a.reads(a.savepointCreate()), a.savepointList(), a.savepointInspect(), a.savepointVerify(), a.changes(a.savepointRestore()), a.savepointRemove(), a.savepointExport(), a.savepointImport())
+	cmd.AddCommand(
+		a.reads(savepointCreate(a)), savepointList(a), savepointInspect(a), savepointVerify(a),
+		a.changes(savepointRestore(a)), savepointRemove(a), savepointExport(a), savepointImport(a),
+	)
 	return cmd
 }
 
@@ -44,24 +49,24 @@ func (f *savepointFlags) add(cmd *cobra.Command) {
 }
 
 // at passes the pipeline, its savepoints and the arguments behind the pipeline's, at least least and at most most of them, to do.
-func (a *app) at(ctx context.Context, f *savepointFlags, args []string, least, most int, what string, do func(t *target, place savepoint.Place, rest []string) error) error {
+func (f *savepointFlags) with(
+	ctx context.Context, a *app, args []string, n int, what string,
+	do func(t *admin.Target, place savepoint.Place, rest []string) error,
+) error {
 	t, rest, err := a.resolve(args, f.data)
 	if err != nil {
 		return err
 	}
-	if len(rest) < least || len(rest) > most {
-		return Usagef("behind the pipeline: %s", what)
+	if len(rest) != n {
+		return usage.Errorf("behind the pipeline: %s", what)
 	}
-	place, err := t.savepoints(ctx, f.place)
+	place, err := t.Savepoints(ctx, f.place)
 	if err != nil {
-		return savepointError(err)
+		return usage.IfConfiguration(err)
 	}
-	defer place.Close() //nolint:errcheck // what was written has been answered
+	defer place.Close() //nolint:errcheck // every write has been acknowledged
 	return do(t, place, rest)
 }
-
-// savepointError gives an error of a savepoint its exit code.
-func savepointError(err error) error { return queryError(err) }
 
 var savepointColumns = []state.Column{
 	{Name: "name", Type: "string"},
@@ -86,8 +91,8 @@ func madeFor(i *savepoint.Info) string {
 	return string(i.Made)
 }
 
-func (a *app) printSavepoints(format string, all ...savepoint.Info) error {
-	p := NewPrinter(format, a.out)
+func printSavepoints(w io.Writer, format string, all ...savepoint.Info) error {
+	p := NewPrinter(format, w)
 	if err := p.Begin(0, savepointColumns); err != nil {
 		return err
 	}
@@ -99,7 +104,7 @@ func (a *app) printSavepoints(format string, all ...savepoint.Info) error {
 	return p.End()
 }
 
-func (a *app) savepointCreate() *cobra.Command {
+func savepointCreate(a *app) *cobra.Command {
 	var f savepointFlags
 	var name, format string
 	cmd := &cobra.Command{
@@ -110,22 +115,13 @@ func (a *app) savepointCreate() *cobra.Command {
 			if err := CheckFormat(format); err != nil {
 				return err
 			}
-			return a.at(cmd.Context(), &f, args, 0, 0, "no further argument; --name names the savepoint", func(t *target, place savepoint.Place, _ []string) error {
-				whole, err := filepath.Abs(t.dir)
+			return f.with(cmd.Context(), a, args, 0, "no further argument; --name names the savepoint", func(t *admin.Target, place savepoint.Place, _ []string) error {
+				info, err := admin.CreateSavepoint(cmd.Context(), t, place, name)
 				if err != nil {
 					return err
 				}
-				if !pebblestate.Exists(t.dir) {
-					return Usagef("%s holds no data: the pipeline hasn't run with this --data", t.dir)
-				}
-				info, err := place.Create(cmd.Context(), name, whole, time.Now(), func(ctx context.Context, dir string) error {
-					return checkpoint(ctx, t, dir)
-				})
-				if err != nil {
-					return savepointError(err)
-				}
-				a.sweepPlace(cmd.Context(), place)
-				return a.printSavepoints(format, info)
+				sweepPlace(cmd.Context(), a.err, place)
+				return printSavepoints(a.out, format, info)
 			})
 		},
 	}
@@ -136,33 +132,13 @@ func (a *app) savepointCreate() *cobra.Command {
 }
 
 // sweepPlace removes what commands that were killed have left in a place.
-func (a *app) sweepPlace(ctx context.Context, place savepoint.Place) {
+func sweepPlace(ctx context.Context, stderr io.Writer, place savepoint.Place) {
 	if err := place.Sweep(ctx, time.Now().Add(-savepoint.LeftBehind)); err != nil {
-		fmt.Fprintf(a.err, "what was left of savepoints can't be removed: %v\n", err)
+		fmt.Fprintf(stderr, "what was left of savepoints can't be removed: %v\n", err)
 	}
 }
 
-// checkpoint copies a pipeline's store to a directory, by the daemon that works on it or at rest.
-func checkpoint(ctx context.Context, t *target, to string) error {
-	client, err := server.Dial(t.dir)
-	if err == nil {
-		defer client.Close()
-		if _, err := client.Checkpoint(ctx, to); !holdsNoStore(err) {
-			return err
-		}
-	} else if !errors.Is(err, server.ErrNotRunning) {
-		return err
-	}
-	// A store that is only read can't be copied: what its logs hold must be in tables first.
-	db, err := pebblestate.Open(ctx, pebblestate.Options{Dir: t.dir, Pipeline: t.pipeline.Name()})
-	if err != nil {
-		return err
-	}
-	_, err = db.Checkpoint(ctx, to)
-	return errors.Join(err, db.Close())
-}
-
-func (a *app) savepointList() *cobra.Command {
+func savepointList(a *app) *cobra.Command {
 	var f savepointFlags
 	var format string
 	cmd := &cobra.Command{
@@ -172,9 +148,9 @@ func (a *app) savepointList() *cobra.Command {
 			if err := CheckFormat(format); err != nil {
 				return err
 			}
-			return a.at(cmd.Context(), &f, args, 0, 0, "no further argument", func(_ *target, place savepoint.Place, _ []string) error {
+			return f.with(cmd.Context(), a, args, 0, "no further argument", func(_ *admin.Target, place savepoint.Place, _ []string) error {
 				all, err := place.List(cmd.Context())
-				return errors.Join(a.printSavepoints(format, all...), savepointError(err))
+				return errors.Join(printSavepoints(a.out, format, all...), usage.IfConfiguration(err))
 			})
 		},
 	}
@@ -183,16 +159,16 @@ func (a *app) savepointList() *cobra.Command {
 	return cmd
 }
 
-func (a *app) savepointVerify() *cobra.Command {
+func savepointVerify(a *app) *cobra.Command {
 	var f savepointFlags
 	cmd := &cobra.Command{
 		Use:   "verify FILE NAME",
 		Short: "Read every byte of a savepoint and compare it with its checksums",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.at(cmd.Context(), &f, args, 1, 1, "the savepoint's name", func(_ *target, place savepoint.Place, rest []string) error {
+			return f.with(cmd.Context(), a, args, 1, "the savepoint's name", func(_ *admin.Target, place savepoint.Place, rest []string) error {
 				info, err := place.Verify(cmd.Context(), rest[0])
 				if err != nil {
-					return savepointError(err)
+					return usage.IfConfiguration(err)
 				}
 				fmt.Fprintf(a.out, "%s: txid %d, %d files, %s bytes: whole\n", info.Name, info.Txid, len(info.Files), humanize.Int(info.Bytes))
 				return nil
@@ -203,14 +179,14 @@ func (a *app) savepointVerify() *cobra.Command {
 	return cmd
 }
 
-func (a *app) savepointRemove() *cobra.Command {
+func savepointRemove(a *app) *cobra.Command {
 	var f savepointFlags
 	cmd := &cobra.Command{
 		Use:   "remove FILE NAME",
 		Short: "Delete a savepoint",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.at(cmd.Context(), &f, args, 1, 1, "the savepoint's name", func(_ *target, place savepoint.Place, rest []string) error {
-				return savepointError(place.Remove(cmd.Context(), rest[0]))
+			return f.with(cmd.Context(), a, args, 1, "the savepoint's name", func(_ *admin.Target, place savepoint.Place, rest []string) error {
+				return usage.IfConfiguration(place.Remove(cmd.Context(), rest[0]))
 			})
 		},
 	}
@@ -218,15 +194,15 @@ func (a *app) savepointRemove() *cobra.Command {
 	return cmd
 }
 
-func (a *app) savepointExport() *cobra.Command {
+func savepointExport(a *app) *cobra.Command {
 	var f savepointFlags
 	cmd := &cobra.Command{
 		Use:     "export FILE NAME ARCHIVE",
 		Short:   "Write a savepoint to one file (tar, zstd), to be taken elsewhere",
 		Example: "  tridentd savepoint export orders.yaml before-upgrade orders.tar.zst",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.at(cmd.Context(), &f, args, 2, 2, "the savepoint's name and the file to write", func(_ *target, place savepoint.Place, rest []string) error {
-				return a.exportSavepoint(cmd.Context(), place, rest[0], rest[1])
+			return f.with(cmd.Context(), a, args, 2, "the savepoint's name and the file to write", func(_ *admin.Target, place savepoint.Place, rest []string) error {
+				return exportSavepoint(cmd.Context(), a.err, place, rest[0], rest[1])
 			})
 		},
 	}
@@ -235,11 +211,11 @@ func (a *app) savepointExport() *cobra.Command {
 }
 
 // exportSavepoint writes an archive, which takes its name once it is whole.
-func (a *app) exportSavepoint(ctx context.Context, place savepoint.Place, name, to string) (err error) {
+func exportSavepoint(ctx context.Context, stderr io.Writer, place savepoint.Place, name, to string) (err error) {
 	tmp := to + ".partial"
 	out, err := os.Create(tmp)
 	if err != nil {
-		return Usage(err)
+		return usage.Wrap(err)
 	}
 	defer func() {
 		if err != nil {
@@ -251,19 +227,19 @@ func (a *app) exportSavepoint(ctx context.Context, place savepoint.Place, name, 
 		err = out.Sync()
 	}
 	if err = errors.Join(err, out.Close()); err != nil {
-		return savepointError(err)
+		return usage.IfConfiguration(err)
 	}
 	if err := os.Rename(tmp, to); err != nil {
 		return err
 	}
-	if err := syncDir(filepath.Dir(to)); err != nil {
+	if err := platform.SyncDir(filepath.Dir(to)); err != nil {
 		return err
 	}
-	fmt.Fprintf(a.err, "%s: txid %d, %s bytes\n", to, info.Txid, humanize.Int(info.Bytes))
+	fmt.Fprintf(stderr, "%s: txid %d, %s bytes\n", to, info.Txid, humanize.Int(info.Bytes))
 	return nil
 }
 
-func (a *app) savepointImport() *cobra.Command {
+func savepointImport(a *app) *cobra.Command {
 	var f savepointFlags
 	var name, format string
 	cmd := &cobra.Command{
@@ -273,18 +249,18 @@ func (a *app) savepointImport() *cobra.Command {
 			if err := CheckFormat(format); err != nil {
 				return err
 			}
-			return a.at(cmd.Context(), &f, args, 1, 1, "the file to read", func(_ *target, place savepoint.Place, rest []string) error {
+			return f.with(cmd.Context(), a, args, 1, "the file to read", func(_ *admin.Target, place savepoint.Place, rest []string) error {
 				in, err := os.Open(rest[0])
 				if err != nil {
-					return Usage(err)
+					return usage.Wrap(err)
 				}
 				defer in.Close() //nolint:errcheck // it was only read
 				info, err := place.Import(cmd.Context(), in, rest[0], name)
 				if err != nil {
-					return savepointError(err)
+					return usage.IfConfiguration(err)
 				}
-				a.sweepPlace(cmd.Context(), place)
-				return a.printSavepoints(format, info)
+				sweepPlace(cmd.Context(), a.err, place)
+				return printSavepoints(a.out, format, info)
 			})
 		},
 	}

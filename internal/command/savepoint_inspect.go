@@ -3,16 +3,19 @@ package command
 import (
 	"encoding/json"
 	"fmt"
+	"io"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/tridentd/tridentd/internal/admin"
+	"github.com/tridentd/tridentd/internal/usage"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/savepoint"
 	"github.com/tridentd/tridentd/state"
 )
 
-func (a *app) savepointInspect() *cobra.Command {
+func savepointInspect(a *app) *cobra.Command {
 	var f savepointFlags
 	var format string
 	cmd := &cobra.Command{
@@ -24,12 +27,12 @@ func (a *app) savepointInspect() *cobra.Command {
 			if err := CheckFormat(format); err != nil {
 				return err
 			}
-			return a.at(cmd.Context(), &f, args, 1, 1, "the savepoint's name", func(_ *target, place savepoint.Place, rest []string) error {
+			return f.with(cmd.Context(), a, args, 1, "the savepoint's name", func(_ *admin.Target, place savepoint.Place, rest []string) error {
 				info, err := place.Load(cmd.Context(), rest[0])
 				if err != nil {
-					return savepointError(err)
+					return usage.IfConfiguration(err)
 				}
-				return a.printSavepoint(&info, place, format)
+				return printSavepoint(a.out, &info, place, format)
 			})
 		},
 	}
@@ -40,13 +43,13 @@ func (a *app) savepointInspect() *cobra.Command {
 
 var inspectColumns = []state.Column{{Name: "field", Type: "string"}, {Name: "value", Type: "string"}}
 
-func (a *app) printSavepoint(i *savepoint.Info, place savepoint.Place, format string) error {
+func printSavepoint(w io.Writer, i *savepoint.Info, place savepoint.Place, format string) error {
 	if format == FormatJSON {
-		enc := json.NewEncoder(a.out)
+		enc := json.NewEncoder(w)
 		enc.SetIndent("", "  ")
 		return enc.Encode(i)
 	}
-	p := NewPrinter(format, a.out)
+	p := NewPrinter(format, w)
 	if err := p.Begin(i.Txid, inspectColumns); err != nil {
 		return err
 	}

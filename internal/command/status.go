@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"runtime"
 	"runtime/debug"
 	"strings"
@@ -12,12 +13,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tridentd/tridentd/internal/humanize"
+	"github.com/tridentd/tridentd/internal/usage"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/state"
 )
 
-func (a *app) statusCommand() *cobra.Command {
+func statusCommand(a *app) *cobra.Command {
 	var data, format string
 	cmd := &cobra.Command{
 		Use:   "status FILE",
@@ -31,7 +33,7 @@ func (a *app) statusCommand() *cobra.Command {
 				return err
 			}
 			if len(rest) > 0 {
-				return Usagef("unexpected argument %q", rest[0])
+				return usage.Errorf("unexpected argument %q", rest[0])
 			}
 			client, err := server.Dial(dir)
 			if errors.Is(err, server.ErrNotRunning) {
@@ -45,7 +47,7 @@ func (a *app) statusCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return a.printStatus(&st, format)
+			return printStatus(a.out, &st, format)
 		},
 	}
 	dataFlag(cmd, &data)
@@ -63,9 +65,9 @@ var statusColumns = []state.Column{
 	{Name: "note", Type: "string"},
 }
 
-func (a *app) printStatus(st *server.Status, format string) error {
+func printStatus(w io.Writer, st *server.Status, format string) error {
 	if format == FormatJSON {
-		enc := json.NewEncoder(a.out)
+		enc := json.NewEncoder(w)
 		enc.SetIndent("", "  ")
 		return enc.Encode(st)
 	}
@@ -74,48 +76,42 @@ func (a *app) printStatus(st *server.Status, format string) error {
 		if !st.Ready {
 			ready = "not ready: " + strings.Join(st.Reasons, "; ")
 		}
-		fmt.Fprintf(a.out, "pipeline %s  pid %d  up %s  epoch %d  committed txid %d  in flight %d\n%s\n",
+		fmt.Fprintf(w, "pipeline %s  pid %d  up %s  epoch %d  committed txid %d  in flight %d\n%s\n",
 			st.Pipeline, st.PID, time.Duration(st.Uptime*float64(time.Second)).Round(time.Second), st.Epoch, st.Committed, len(st.InFlight), ready)
 		if e := st.LastError; e != nil {
-			fmt.Fprintf(a.out, "last error (%s, %s, since %s): %s\n", e.Kind, e.Code, e.Since.Format(time.RFC3339), e.Message)
+			fmt.Fprintf(w, "last error (%s, %s, since %s): %s\n", e.Kind, e.Code, e.Since.Format(time.RFC3339), e.Message)
 		}
 		if st.Role != "" {
-			fmt.Fprintf(a.out, "role: %s\n", st.Role)
+			fmt.Fprintf(w, "role: %s\n", st.Role)
 		}
 		for _, m := range st.Mirrors {
-			fmt.Fprintf(a.out, "%s: written up to txid %d\n", m.Name, m.Txid)
+			fmt.Fprintf(w, "%s: written up to txid %d\n", m.Name, m.Txid)
 			if e := m.Error; e != nil {
-				fmt.Fprintf(a.out, "  not up to date (%s, since %s): %s", e.Code, e.Since.Format(time.RFC3339), e.Message)
+				fmt.Fprintf(w, "  not up to date (%s, since %s): %s", e.Code, e.Since.Format(time.RFC3339), e.Message)
 				if e.Remedy != "" {
-					fmt.Fprintf(a.out, " (%s)", e.Remedy)
+					fmt.Fprintf(w, " (%s)", e.Remedy)
 				}
-				fmt.Fprintln(a.out)
+				fmt.Fprintln(w)
 			}
 		}
 	}
 	if format == FormatTable {
 		for _, k := range st.Sinks {
-			fmt.Fprintf(a.out, "sink %s: %d records up to txid %d (%s)\n", k.Name, k.Records, k.Txid, k.Target)
+			fmt.Fprintf(w, "sink %s: %d records up to txid %d (%s)\n", k.Name, k.Records, k.Txid, k.Target)
 		}
 	}
 	if format == FormatTable && st.Savepoints != nil {
-		a.printSavepointStatus(st.Savepoints)
+		printSavepointStatus(w, st.Savepoints)
 	}
 	if l := st.Ledger; format == FormatTable && l != nil {
-		fmt.Fprintf(a.out, "ledger from txid %d on: %s bytes\n", l.First, humanize.Int(l.Bytes))
+		fmt.Fprintf(w, "ledger from txid %d on: %s bytes\n", l.First, humanize.Int(l.Bytes))
 		if l.HeldFor != "" {
-			fmt.Fprintf(a.out, "  more than its bounds allow, for savepoint %s\n", l.HeldFor)
+			fmt.Fprintf(w, "  more than its bounds allow, for savepoint %s\n", l.HeldFor)
 		}
 	}
-	p := NewPrinter(format, a.out)
+	p := NewPrinter(format, w)
 	if err := p.Begin(st.Committed, statusColumns); err != nil {
 		return err
-	}
-	known := func(n int64) value.Value {
-		if n < 0 {
-			return value.NullValue()
-		}
-		return value.IntOf(n)
 	}
 	for _, s := range st.Partitions {
 		note := s.Error
@@ -133,22 +129,22 @@ func (a *app) printStatus(st *server.Status, format string) error {
 	return p.End()
 }
 
-func (a *app) printSavepointStatus(s *server.SavepointStatus) {
+func printSavepointStatus(w io.Writer, s *server.SavepointStatus) {
 	last := "none yet"
 	if s.Name != "" {
 		last = fmt.Sprintf("last %s, %s bytes", s.Name, humanize.Int(s.Bytes))
 	}
-	fmt.Fprintf(a.out, "savepoints in %s: %s\n", s.Place, last)
+	fmt.Fprintf(w, "savepoints in %s: %s\n", s.Place, last)
 	if e := s.Error; e != nil {
-		fmt.Fprintf(a.out, "  one is due and can't be made (%s, since %s): %s", e.Code, e.Since.Format(time.RFC3339), e.Message)
+		fmt.Fprintf(w, "  one is due and can't be made (%s, since %s): %s", e.Code, e.Since.Format(time.RFC3339), e.Message)
 		if e.Remedy != "" {
-			fmt.Fprintf(a.out, " (%s)", e.Remedy)
+			fmt.Fprintf(w, " (%s)", e.Remedy)
 		}
-		fmt.Fprintln(a.out)
+		fmt.Fprintln(w)
 	}
 }
 
-func (a *app) versionCommand() *cobra.Command {
+func versionCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "version",
 		Short: "Print the version",

@@ -3,17 +3,18 @@ package command
 import (
 	"context"
 	"fmt"
-	"os"
+	"io"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/tridentd/tridentd/internal/admin"
 	"github.com/tridentd/tridentd/internal/humanize"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/usage"
 	"github.com/tridentd/tridentd/internal/value"
-	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/state"
 )
@@ -26,7 +27,7 @@ type transactionFlags struct {
 	timeout      time.Duration
 }
 
-func (a *app) transactionsCommand() *cobra.Command {
+func transactionsCommand(a *app) *cobra.Command {
 	var f transactionFlags
 	cmd := &cobra.Command{
 		Use:   "transactions FILE",
@@ -42,14 +43,11 @@ func (a *app) transactionsCommand() *cobra.Command {
 			if err := CheckFormat(f.format); err != nil {
 				return err
 			}
-			t, rest, err := a.resolve(args, f.data)
+			t, err := a.target(args, f.data)
 			if err != nil {
 				return err
 			}
-			if len(rest) > 0 {
-				return Usagef("unexpected argument %q", rest[0])
-			}
-			return a.transactions(cmd.Context(), t, &f)
+			return f.run(cmd.Context(), a.console, t)
 		},
 	}
 	dataFlag(cmd, &f.data)
@@ -66,22 +64,17 @@ type heldTransaction struct {
 	in sink.Transactions
 }
 
-func (a *app) transactions(ctx context.Context, t *target, f *transactionFlags) error {
-	pl, err := t.pipeline.Plan()
-	if err != nil {
-		return Usage(err)
-	}
+func (f *transactionFlags) run(ctx context.Context, c console, t *admin.Target) error {
+	pl := t.Plan
 	if !slices.ContainsFunc(pl.Sinks, func(s *plan.Sink) bool { return s.Transactions != nil }) {
-		return Usagef("pipeline %s has no sink with transactions on a server: they are those of Kafka sinks", pl.Name)
+		return usage.Errorf("pipeline %s has no sink with transactions on a server: they are those of Kafka sinks", pl.Name)
 	}
 	if f.settle {
-		if _, err := os.Stat(t.dir); err == nil {
-			lock, err := pebblestate.LockDir(ctx, t.dir)
-			if err != nil {
-				return err
-			}
-			defer lock.Close() //nolint:errcheck // nothing was written
+		unlock, err := t.Lock(ctx)
+		if err != nil {
+			return err
 		}
+		defer unlock() //nolint:errcheck // nothing was written
 	}
 	var all []heldTransaction
 	for _, s := range pl.Sinks {
@@ -112,15 +105,15 @@ func (a *app) transactions(ctx context.Context, t *target, f *transactionFlags) 
 		}
 	}
 	slices.SortStableFunc(all, func(a, b heldTransaction) int { return strings.Compare(a.ID, b.ID) })
-	if err := a.printTransactions(all, f.format); err != nil || !f.settle {
+	if err := printTransactions(c.out, all, f.format); err != nil || !f.settle {
 		return err
 	}
 	open := slices.DeleteFunc(all, func(x heldTransaction) bool { return !x.Open })
 	if len(open) == 0 {
-		fmt.Fprintln(a.err, "nothing to settle: none is open")
+		fmt.Fprintln(c.err, "nothing to settle: none is open")
 		return nil
 	}
-	if err := a.confirm(f.yes, fmt.Sprintf("Settle %s?", humanize.Count(int64(len(open)), "transaction", "transactions"))); err != nil {
+	if err := c.confirm(f.yes, fmt.Sprintf("Settle %s?", humanize.Count(int64(len(open)), "transaction", "transactions"))); err != nil {
 		return err
 	}
 	for _, x := range open {
@@ -130,7 +123,7 @@ func (a *app) transactions(ctx context.Context, t *target, f *transactionFlags) 
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(a.err, "%s is settled\n", x.ID)
+		fmt.Fprintf(c.err, "%s is settled\n", x.ID)
 	}
 	return nil
 }
@@ -147,8 +140,8 @@ var transactionColumns = []state.Column{
 	{Name: "partitions", Type: "string"},
 }
 
-func (a *app) printTransactions(all []heldTransaction, format string) error {
-	p := newStatePrinter(format, a.out)
+func printTransactions(w io.Writer, all []heldTransaction, format string) error {
+	p := newStatePrinter(format, w)
 	if err := p.Begin(0, transactionColumns); err != nil {
 		return err
 	}

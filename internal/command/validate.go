@@ -2,6 +2,7 @@ package command
 
 import (
 	"fmt"
+	"io"
 
 	"github.com/spf13/cobra"
 
@@ -10,7 +11,7 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-func (a *app) validateCommand() *cobra.Command {
+func validateCommand(a *app) *cobra.Command {
 	var format string
 	cmd := &cobra.Command{
 		Use:   "validate FILE",
@@ -21,21 +22,14 @@ func (a *app) validateCommand() *cobra.Command {
 			if err := CheckFormat(format); err != nil {
 				return err
 			}
-			t, rest, err := a.resolve(args, "")
+			t, err := a.target(args, "")
 			if err != nil {
 				return err
 			}
-			if len(rest) > 0 {
-				return Usagef("unexpected argument %q", rest[0])
-			}
-			pl, err := t.pipeline.Plan()
-			if err != nil {
-				return Usage(err)
-			}
 			if format == FormatTable {
-				return a.explain(pl)
+				return explain(a.out, t.Plan)
 			}
-			return a.explainRows(pl, format)
+			return explainRows(a.out, t.Plan, format)
 		},
 	}
 	FormatFlag(cmd, &format)
@@ -43,11 +37,11 @@ func (a *app) validateCommand() *cobra.Command {
 }
 
 // explain prints a plan for people.
-func (a *app) explain(pl *plan.Plan) error {
+func explain(w io.Writer, pl *plan.Plan) error {
 	var err error
 	print := func(format string, args ...any) {
 		if err == nil {
-			_, err = fmt.Fprintf(a.out, format+"\n", args...)
+			_, err = fmt.Fprintf(w, format+"\n", args...)
 		}
 	}
 	print("pipeline %s", pl.Name)
@@ -77,8 +71,8 @@ func (a *app) explain(pl *plan.Plan) error {
 var explainColumns = []state.Column{{Name: "part", Type: "string"}, {Name: "what", Type: "string"}, {Name: "says", Type: "string"}}
 
 // explainRows prints a plan for programs: a row for each line.
-func (a *app) explainRows(pl *plan.Plan, format string) error {
-	p := NewPrinter(format, a.out)
+func explainRows(w io.Writer, pl *plan.Plan, format string) error {
+	p := NewPrinter(format, w)
 	if err := p.Begin(0, explainColumns); err != nil {
 		return err
 	}

@@ -1,11 +1,8 @@
-package command
+package admin
 
 import (
 	"context"
 	"fmt"
-	"time"
-
-	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
@@ -13,24 +10,17 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// recordClose bounds the end of the session by which a record was read.
-const recordClose = time.Second
-
-// checkRecord holds the record that a keeper has against the store, as the start of a run would. Nothing is written. A daemon that
-// runs does that by itself, and tells of it in its status.
+// checkRecord compares the status document in ZooKeeper with the store, as the start of a run does. It writes nothing.
+// A running pipeline does this itself and reports the result in its status.
 func checkRecord(ctx context.Context, k *plan.Keeper, standing *txstate.Standing) []doctor.Finding {
 	if standing == nil || k.Record == nil {
 		return nil
 	}
-	m, err := k.Record(plan.Env{Logger: hclog.NewNullLogger()})
+	m, err := k.Record(quiet())
 	if err != nil {
 		return []doctor.Finding{doctor.Of("zookeeper record", err)}
 	}
-	defer func() {
-		closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordClose)
-		defer cancel()
-		m.Close(closing) //nolint:errcheck // it has been told nothing
-	}()
+	defer closeMirror(ctx, m) //nolint:errcheck // nothing was written
 	r, ok := m.(txstate.Recorder)
 	if !ok {
 		return nil
@@ -44,7 +34,7 @@ func checkRecord(ctx context.Context, k *plan.Keeper, standing *txstate.Standing
 	unread := err
 	switch {
 	case err != nil && batch.KindOf(err) != batch.Permanent:
-		return nil // what is said of the servers says why
+		return nil // the findings about the servers give the cause
 	case err != nil && standing.Empty:
 		return []doctor.Finding{doctor.Of(f.Subject, err)}
 	case err == nil && len(held) == 0:

@@ -1,4 +1,4 @@
-package command
+package admin
 
 import (
 	"bufio"
@@ -16,10 +16,11 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/query"
 	"github.com/tridentd/tridentd/internal/storm"
+	"github.com/tridentd/tridentd/internal/usage"
 	"github.com/tridentd/tridentd/state"
 )
 
-// importedStates reads the rows of each state from its file. Everything that is wrong with them is told by its line.
+// importedStates reads the rows of each state from its file. Errors name the line.
 func importedStates(pl *plan.Plan, files map[string]string, form storm.Format, current int64) ([]engine.ImportedState, error) {
 	var all []engine.ImportedState
 	for _, name := range slices.Sorted(maps.Keys(files)) {
@@ -29,11 +30,11 @@ func importedStates(pl *plan.Plan, files map[string]string, form storm.Format, c
 		}
 		enc, err := query.NewEncoder(schema, zero)
 		if err != nil {
-			return nil, Usage(fmt.Errorf("no rows can be imported: %w", err))
+			return nil, usage.Wrap(fmt.Errorf("no rows can be imported: %w", err))
 		}
 		f, err := os.Open(files[name])
 		if err != nil {
-			return nil, Usagef("state %s: %w", name, err)
+			return nil, usage.Errorf("state %s: %w", name, err)
 		}
 		rows, err := readRows(f, files[name], enc, form, current)
 		if err = errors.Join(err, f.Close()); err != nil {
@@ -44,7 +45,7 @@ func importedStates(pl *plan.Plan, files map[string]string, form storm.Format, c
 	return all, nil
 }
 
-// importable finds a state in a plan.
+// importable returns the schema of the named state, and the function that makes its zero value if it has one.
 func importable(pl *plan.Plan, name string) (state.Schema, func() []byte, error) {
 	var have []string
 	for _, e := range pl.Exchanges {
@@ -66,14 +67,14 @@ func importable(pl *plan.Plan, name string) (state.Schema, func() []byte, error)
 	if near, ok := names.Nearest(name, have); ok {
 		hint = fmt.Sprintf("; did you mean %s?", near)
 	}
-	return state.Schema{}, nil, Usagef("the pipeline keeps no state %q%s", name, hint)
+	return state.Schema{}, nil, usage.Errorf("the pipeline keeps no state %q%s", name, hint)
 }
 
-// readRows reads a JSON object a line.
+// readRows reads one JSON object per line.
 func readRows(r io.Reader, name string, enc *query.Encoder, form storm.Format, current int64) ([]engine.ImportedRow, error) {
 	var rows []engine.ImportedRow
 	var errs []error
-	lines := map[string]int{} // where a key was given
+	lines := map[string]int{} // the line of each key
 	b := bufio.NewReader(r)
 	for n := 1; ; n++ {
 		line, err := b.ReadBytes('\n')
@@ -97,12 +98,12 @@ func readRows(r io.Reader, name string, enc *query.Encoder, form storm.Format, c
 		}
 	}
 	if len(errs) > 0 {
-		return nil, Usage(few(errs))
+		return nil, usage.Wrap(few(errs))
 	}
 	return rows, nil
 }
 
-// importedRow encodes one line. ok is false for a key that only a transaction has made that hasn't committed.
+// importedRow encodes one line. ok is false for a key that only an uncommitted Trident transaction has written.
 func importedRow(line []byte, enc *query.Encoder, form storm.Format, current int64) (row engine.ImportedRow, ok bool, err error) {
 	var fields map[string]json.RawMessage
 	if err := json.Unmarshal(line, &fields); err != nil {
@@ -112,7 +113,7 @@ func importedRow(line []byte, enc *query.Encoder, form storm.Format, current int
 	for _, c := range enc.Values() {
 		stored, there := fields[c.Name]
 		if !there {
-			continue // told by the encoder
+			continue // the encoder reports it
 		}
 		settled, there, err := form.Settle(stored, current)
 		if err != nil {

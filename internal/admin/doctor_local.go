@@ -1,4 +1,4 @@
-package command
+package admin
 
 import (
 	"cmp"
@@ -16,29 +16,30 @@ import (
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/platform"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Below these bounds of free space a device is spoken of. Compactions need room for a while that they give back.
+// Free space below littleSpace is a warning, and below noSpace an error. Compactions temporarily need extra space.
 const (
 	littleSpace = 1 << 30
 	noSpace     = 64 << 20
 )
 
-// store is what a data directory tells.
+// store is the result of checking a data directory.
 type store struct {
 	findings  []doctor.Finding
 	positions []batch.Position // nil: there is no store
 	running   bool
-	standing  *txstate.Standing // what a record elsewhere is held against; nil where it can't be told, or moves
+	standing  *txstate.Standing // to compare with ZooKeeper; nil if it is unknown or changing
 }
 
-// checkStore looks at a data directory: by the daemon that works in it, if there is one.
-func checkStore(ctx context.Context, t *target) store {
-	subject := "data " + t.dir
-	client, err := server.Dial(t.dir)
+// checkStore checks a data directory, through the process that runs in it if there is one.
+func checkStore(ctx context.Context, t *Target) store {
+	subject := "data " + t.Dir
+	client, err := server.Dial(t.Dir)
 	if err == nil {
 		defer client.Close()
 		st, err := client.Status(ctx)
@@ -47,22 +48,22 @@ func checkStore(ctx context.Context, t *target) store {
 		}
 		return runningStore(subject, &st)
 	}
-	if !pebblestate.Exists(t.dir) {
-		return store{findings: []doctor.Finding{newStore(subject, t.dir)}, standing: &txstate.Standing{Empty: true}}
+	if !pebblestate.Exists(t.Dir) {
+		return store{findings: []doctor.Finding{newStore(subject, t.Dir)}, standing: &txstate.Standing{Empty: true}}
 	}
 	if !errors.Is(err, server.ErrNotRunning) {
 		return store{findings: []doctor.Finding{doctor.Of(subject, err)}}
 	}
-	return storeAtRest(ctx, t, subject)
+	return offlineStore(ctx, t, subject)
 }
 
-func storeAtRest(ctx context.Context, t *target, subject string) store {
-	db, err := openAtRest(ctx, t.dir)
+func offlineStore(ctx context.Context, t *Target, subject string) store {
+	db, err := openOffline(ctx, t.Dir)
 	if err != nil {
 		return store{findings: []doctor.Finding{doctor.Of(subject, err)}}
 	}
 	defer db.Close() //nolint:errcheck // nothing was written
-	if p := db.Pipeline(); p != t.pipeline.Name() {
+	if p := db.Pipeline(); p != t.Plan.Name {
 		return store{findings: []doctor.Finding{{
 			Level: doctor.Error, Subject: subject, Code: batch.CodeStoreForeign, Text: fmt.Sprintf("belongs to pipeline %s", p), Remedy: "give each pipeline a name of its own",
 		}}}
@@ -78,22 +79,22 @@ func storeAtRest(ctx context.Context, t *target, subject string) store {
 	s := store{positions: []batch.Position{}, standing: &txstate.Standing{
 		Store: id, Empty: snap.Txid == 0 && len(snap.Positions) == 0 && len(snap.Recorded) == 0,
 		Txid: snap.Txid, Chain: snap.Chain, Epoch: snap.Epoch, Positions: snap.Positions,
-		ChainAt: func(ctx context.Context, txid batch.Txid) (uint64, bool, error) { return chainAt(ctx, t.dir, txid) },
+		ChainAt: func(ctx context.Context, txid batch.Txid) (uint64, bool, error) { return chainAt(ctx, t.Dir, txid) },
 	}}
 	for _, p := range snap.Positions {
 		s.positions = append(s.positions, p.Position)
 	}
 	f := doctor.Finding{Subject: subject, Text: fmt.Sprintf("opens, at rest, committed txid %d", snap.Txid)}
-	if err := mayWrite(t.dir); err != nil {
+	if err := platform.CheckWritable(t.Dir); err != nil {
 		f.Level, f.Code, f.Text, f.Remedy = doctor.Error, doctor.CodeNotWritable, "can't be written to: "+reason(err), "give this user the right to write there"
 	}
 	s.findings = append(s.findings, f)
 	return s
 }
 
-// chainAt reads one entry's chain from the ledger. It opens the store anew, as nobody is to be kept from it meanwhile.
+// chainAt reads the digest chain of one ledger entry. It opens the store only briefly, so as not to block a run.
 func chainAt(ctx context.Context, dir string, txid batch.Txid) (chain uint64, ok bool, err error) {
-	db, err := openAtRest(ctx, dir)
+	db, err := openOffline(ctx, dir)
 	if err != nil {
 		return 0, false, err
 	}
@@ -104,7 +105,7 @@ func chainAt(ctx context.Context, dir string, txid batch.Txid) (chain uint64, ok
 	return 0, false, nil
 }
 
-// runningStore is what the daemon says of itself.
+// runningStore derives findings from the status of a running process.
 func runningStore(subject string, st *server.Status) store {
 	s := store{running: true, positions: []batch.Position{}}
 	f := doctor.Finding{Subject: subject, Text: fmt.Sprintf("process %d works in it, committed txid %d", st.PID, st.Committed)}
@@ -136,7 +137,7 @@ func runningStore(subject string, st *server.Status) store {
 	return s
 }
 
-// newStore tells whether the first run will be able to make the directory.
+// newStore checks that the first run can create the data directory.
 func newStore(subject, dir string) doctor.Finding {
 	f := doctor.Finding{Subject: subject, Text: "nothing yet: the first run makes it"}
 	parent := existing(dir)
@@ -146,7 +147,7 @@ func newStore(subject, dir string) doctor.Finding {
 	case !info.IsDir():
 		err = errors.New("isn't a directory")
 	default:
-		err = mayWrite(parent)
+		err = platform.CheckWritable(parent)
 	}
 	if err != nil {
 		f.Level, f.Code, f.Text, f.Remedy = doctor.Error, doctor.CodeNotWritable, "can't be made: "+parent+": "+reason(err), "give this user the right to write there, or name another --data"
@@ -154,7 +155,7 @@ func newStore(subject, dir string) doctor.Finding {
 	return f
 }
 
-// existing is the nearest directory above that is there.
+// existing returns dir or its nearest ancestor that exists.
 func existing(dir string) string {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -179,10 +180,10 @@ func reason(err error) string {
 	return err.Error()
 }
 
-// checkSpace looks at the device that holds the data.
+// checkSpace checks the free space on the device that holds dir.
 func checkSpace(dir string) []doctor.Finding {
-	free, size, known := spaceOf(existing(dir))
-	if !known {
+	free, size, err := platform.DiskSpace(existing(dir))
+	if err != nil {
 		return nil
 	}
 	return []doctor.Finding{spaceFinding(free, size)}
@@ -201,9 +202,9 @@ func spaceFinding(free, size uint64) doctor.Finding {
 
 func clamp(n uint64) int64 { return int64(min(n, math.MaxInt64)) }
 
-// checkMemory compares what a run may use with what the pipeline's batches may hold.
+// checkMemory compares the memory limit with the size that the pipeline's batches can reach.
 func checkMemory(own int64, limits plan.Limits) []doctor.Finding {
-	limit := cmp.Or(own, defaultMemoryLimit())
+	limit := cmp.Or(own, DefaultMemoryLimit())
 	if limit == 0 {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package command
+package admin
 
 import (
 	"context"
@@ -8,7 +8,6 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
-	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/txstate"
@@ -34,7 +33,7 @@ func TestExamineLeavesBehindWhatHangs(t *testing.T) {
 	}}}
 	dir := t.TempDir()
 	began := time.Now()
-	all := examine(t.Context(), &target{pipeline: engine.New("p"), root: dir, dir: dir + "/p"}, pl, time.Second)
+	all := Examine(t.Context(), &Target{Plan: pl, Root: dir, Dir: dir + "/p"}, time.Second)
 	if took := time.Since(began); took > time.Minute {
 		t.Errorf("it took %s", took)
 	}
@@ -57,18 +56,6 @@ func statusOf() *server.Status {
 		PID: 7, Committed: 3, Reasons: []string{"it waits"}, LastError: &server.ErrorStatus{Code: "timeout"},
 		Mirrors:    []server.MirrorStatus{{Name: "kafka group g", Error: &server.ErrorStatus{Code: batch.CodeGroupMembers, Message: "members", Remedy: "end them"}}, {Name: "other"}},
 		Partitions: []server.PartitionStatus{{Source: "s", Topic: "t", Committed: 5}, {Source: "s", Topic: "t", Partition: 1, Committed: -1}},
-	}
-}
-
-func TestFindingsTable(t *testing.T) {
-	var b strings.Builder
-	err := findingsTable(&b, []doctor.Finding{
-		{Subject: "kafka a", Text: "well"},
-		{Level: doctor.Warn, Subject: "kafka a/ö", Code: "x", Text: "odd\x1b[1m\n", Remedy: "mend it"},
-	})
-	want := "ok     kafka a    well\n" + `warn   kafka a/ö  odd\x1b[1m\n   → mend it` + "\n"
-	if err != nil || b.String() != want {
-		t.Errorf("%v\n%q, want\n%q", err, b.String(), want)
 	}
 }
 

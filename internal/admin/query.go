@@ -1,0 +1,52 @@
+package admin
+
+import (
+	"context"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/query"
+	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/server"
+)
+
+// Query writes the rows of a state whose keys begin with keys to w, as of the last committed txid.
+func Query(ctx context.Context, dir, name string, keys []string, w server.RowWriter) error {
+	return askOrRead(ctx, dir, func(c *server.Client) error {
+		return c.Query(ctx, name, keys, w)
+	}, func(db *pebblestate.DB) error {
+		return withSnapshot(db, func(snap *pebblestate.Snapshot) error { return QuerySnapshot(ctx, snap, name, keys, w) })
+	})
+}
+
+// QuerySnapshot is like Query for a snapshot that the caller holds.
+func QuerySnapshot(ctx context.Context, snap *pebblestate.Snapshot, name string, keys []string, w server.RowWriter) error {
+	schema, err := query.Schema(snap, name)
+	if err != nil {
+		return err
+	}
+	if _, err := query.Prefixes(schema, keys); err != nil {
+		return err
+	}
+	if err := w.Begin(snap.Txid(), query.Columns(schema)); err != nil {
+		return err
+	}
+	return query.Rows(ctx, snap, schema, keys, func(row []value.Value) error { return w.Row(row) })
+}
+
+// Ledger calls emit for the committed entries with txids in [from, to]. If to is 0, there is no upper bound.
+func Ledger(ctx context.Context, dir string, from, to batch.Txid, emit func(server.LedgerEntry) error) error {
+	return askOrRead(ctx, dir, func(c *server.Client) error {
+		return c.Ledger(ctx, from, to, emit)
+	}, func(db *pebblestate.DB) error {
+		for e, err := range db.Store().Entries(ctx, from, to) {
+			if err != nil {
+				return err
+			}
+			if err := emit(server.LedgerEntryOf(&e)); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}

@@ -1,0 +1,55 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"path/filepath"
+	"time"
+
+	"github.com/tridentd/tridentd/internal/names"
+	"github.com/tridentd/tridentd/internal/usage"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/savepoint"
+	"github.com/tridentd/tridentd/server"
+)
+
+// Savepoints opens the directory or bucket at where. If where is empty, it opens the location that the pipeline
+// configures, or else a directory in Root. The caller closes it.
+func (t *Target) Savepoints(ctx context.Context, where string) (savepoint.Place, error) {
+	return savepoint.Open(ctx, cmp.Or(where, t.Plan.Savepoints.To, t.localSavepoints()), t.Plan.Name)
+}
+
+func (t *Target) localSavepoints() string { return filepath.Join(t.Root, names.Savepoints) }
+
+// CreateSavepoint copies the store to place, whether or not the pipeline is running. An empty name means txid-<txid>.
+func CreateSavepoint(ctx context.Context, t *Target, place savepoint.Place, name string) (savepoint.Info, error) {
+	abs, err := filepath.Abs(t.Dir)
+	if err != nil {
+		return savepoint.Info{}, err
+	}
+	if !pebblestate.Exists(t.Dir) {
+		return savepoint.Info{}, errNoData(t.Dir)
+	}
+	info, err := place.Create(ctx, name, abs, time.Now(), t.checkpoint)
+	return info, usage.IfConfiguration(err)
+}
+
+// checkpoint copies the store to a new directory, through the running process if there is one.
+func (t *Target) checkpoint(ctx context.Context, to string) error {
+	client, err := server.Dial(t.Dir)
+	if err == nil {
+		defer client.Close()
+		if _, err := client.Checkpoint(ctx, to); !holdsNoStore(err) {
+			return err
+		}
+	} else if !errors.Is(err, server.ErrNotRunning) {
+		return err
+	}
+	db, err := t.open(ctx, t.Dir) // for writing, because a checkpoint flushes the write-ahead log
+	if err != nil {
+		return err
+	}
+	_, err = db.Checkpoint(ctx, to)
+	return errors.Join(err, db.Close())
+}

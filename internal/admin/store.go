@@ -1,0 +1,155 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/usage"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/savepoint"
+	"github.com/tridentd/tridentd/server"
+)
+
+// errStarted means that a process took the data directory just before it was to be read offline. Its socket opens soon.
+var errStarted = errors.New("it isn't at rest")
+
+const (
+	startPatience = 3 * time.Second // the longest time between a process taking the lock and opening its socket
+	startEvery    = 50 * time.Millisecond
+)
+
+func errNoData(dir string) error {
+	return usage.Errorf("%s holds no data: the pipeline hasn't run with this --data", dir)
+}
+
+// running reports whether a process answers on the control socket of dir.
+func running(dir string) bool {
+	client, err := server.Dial(dir)
+	if err == nil {
+		client.Close()
+	}
+	return err == nil
+}
+
+// askOrRead calls ask with a client of the process that runs in dir. If there is none, it calls read with the store.
+func askOrRead(ctx context.Context, dir string, ask func(*server.Client) error, read func(*pebblestate.DB) error) error {
+	for deadline := time.Now().Add(startPatience); ; {
+		err := askOrReadOnce(ctx, dir, ask, read)
+		if !errors.Is(err, errStarted) || time.Now().After(deadline) {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(startEvery):
+		}
+	}
+}
+
+func askOrReadOnce(ctx context.Context, dir string, ask func(*server.Client) error, read func(*pebblestate.DB) error) error {
+	client, err := server.Dial(dir)
+	switch {
+	case err == nil:
+		defer client.Close()
+		if err = ask(client); !holdsNoStore(err) {
+			return err
+		}
+	case !errors.Is(err, server.ErrNotRunning):
+		return err
+	default:
+		err = nil
+	}
+	db, rerr := openOffline(ctx, dir)
+	if rerr != nil {
+		if err != nil {
+			return err // the process holds the store after all
+		}
+		return rerr
+	}
+	defer db.Close() //nolint:errcheck // nothing was written
+	return read(db)
+}
+
+// holdsNoStore reports whether err may come from a process whose pipeline has stopped permanently (--on-stop hold).
+func holdsNoStore(err error) bool {
+	return err != nil && !errors.Is(err, server.ErrNotFound) && batch.CodeOf(err) == batch.CodeUnavailable
+}
+
+// openOffline opens a store read-only. It returns errStarted if a process holds the store.
+func openOffline(ctx context.Context, dir string) (*pebblestate.DB, error) {
+	db, err := pebblestate.Open(ctx, pebblestate.Options{Dir: dir, ReadOnly: true})
+	switch {
+	case errors.Is(err, pebblestate.ErrNotExist):
+		return nil, errNoData(dir)
+	case batch.CodeOf(err) == batch.CodeStoreInUse:
+		return nil, fmt.Errorf("%w: %w", errStarted, err)
+	}
+	return db, err
+}
+
+// withSnapshot calls f with a snapshot of db.
+func withSnapshot(db *pebblestate.DB, f func(*pebblestate.Snapshot) error) error {
+	snap, err := db.Snapshot()
+	if err != nil {
+		return err
+	}
+	defer snap.Close() //nolint:errcheck // nothing was written
+	return f(snap)
+}
+
+// withStore calls f with the store in dir, read-only. If the pipeline is running, f gets a temporary checkpoint of it.
+func withStore(ctx context.Context, dir string, f func(db *pebblestate.DB) error) (err error) {
+	client, err := server.Dial(dir)
+	switch {
+	case errors.Is(err, server.ErrNotRunning):
+	case err != nil:
+		return err
+	default:
+		defer client.Close()
+		whole, aerr := filepath.Abs(dir) // err is the result, which the deferred removal adds to
+		if aerr != nil {
+			return aerr
+		}
+		// The checkpoint goes next to the database, where hard links make it cheap.
+		tmp, remove, aerr := savepoint.MakeCopies(whole)
+		if aerr != nil {
+			return aerr
+		}
+		defer func() { err = errors.Join(err, remove()) }()
+		copied := filepath.Join(tmp, "store")
+		switch _, cerr := client.Checkpoint(ctx, copied); {
+		case cerr == nil:
+			if err := linkBases(ctx, whole, copied); err != nil {
+				return err
+			}
+			dir = copied
+		case !holdsNoStore(cerr): // otherwise the pipeline has stopped, and dir can be opened
+			return cerr
+		}
+	}
+	db, err := openOffline(ctx, dir)
+	if err != nil {
+		return err
+	}
+	defer db.Close() //nolint:errcheck // nothing was written
+	return f(db)
+}
+
+// linkBases adds the base snapshots of dir to a checkpoint, which omits them. Replays of a trimmed ledger need them.
+func linkBases(ctx context.Context, dir, copied string) (err error) {
+	for range 3 {
+		if err = pebblestate.LinkBases(ctx, dir, copied); !errors.Is(err, os.ErrNotExist) {
+			return err
+		}
+		// Retention removed a base in the meantime, which is rare.
+		if err := os.RemoveAll(filepath.Join(copied, pebblestate.BasesDir)); err != nil {
+			return err
+		}
+	}
+	return err
+}

@@ -1,0 +1,55 @@
+package command
+
+import (
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/admin"
+	"github.com/tridentd/tridentd/internal/usage"
+)
+
+func diffCommand(a *app) *cobra.Command {
+	var data, format string
+	cmd := &cobra.Command{
+		Use:   "diff FILE STATE TXID [TXID]",
+		Short: "Show the keys of a state that changed between two txids",
+		Long: "diff prints the rows of a state that differ between two committed txids, the second of which is the last committed unless\n" +
+			"it is given. Earlier states are rebuilt by replay from the ledger.",
+		Example: "  tridentd diff orders.yaml revenue 1200 1234",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := CheckFormat(format); err != nil {
+				return err
+			}
+			t, rest, err := a.resolve(args, data)
+			if err != nil {
+				return err
+			}
+			if len(rest) < 2 || len(rest) > 3 {
+				return usage.Errorf("name a state and one or two txids")
+			}
+			var txids []batch.Txid
+			for _, s := range rest[1:] {
+				n, err := strconv.ParseUint(s, 10, 63)
+				if err != nil {
+					return usage.Errorf("%q is no txid", s)
+				}
+				txids = append(txids, batch.Txid(n))
+			}
+			o := admin.DiffOptions{State: rest[0], From: txids[0]}
+			if len(txids) > 1 {
+				o.To = &txids[1]
+			}
+			limitMemory(t)
+			p := newStatePrinter(format, a.out)
+			if err := admin.Diff(cmd.Context(), t, o, p); err != nil {
+				return err
+			}
+			return p.End()
+		},
+	}
+	dataFlag(cmd, &data)
+	FormatFlag(cmd, &format)
+	return cmd
+}

@@ -1,0 +1,64 @@
+package command
+
+import (
+	"errors"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/admin"
+	"github.com/tridentd/tridentd/internal/usage"
+)
+
+// NoArgs makes any positional argument a usage error.
+func NoArgs(cmd *cobra.Command, args []string) error {
+	return usage.Wrap(cobra.MaximumNArgs(0)(cmd, args))
+}
+
+func dataFlag(cmd *cobra.Command, data *string) {
+	cmd.Flags().StringVar(data, "data", "", "directory that holds the data directories of pipelines (default: TRIDENTD_DATA_DIR, or tridentd-data beside the file)")
+}
+
+func timeoutFlag(cmd *cobra.Command, timeout *time.Duration) {
+	cmd.Flags().DurationVar(timeout, "timeout", admin.DefaultTimeout, "how long to wait for the servers that are asked")
+}
+
+// FormatFlag declares --format.
+func FormatFlag(cmd *cobra.Command, format *string) {
+	cmd.Flags().StringVar(format, "format", FormatTable, "table, json or csv")
+}
+
+// CheckFormat validates the value of --format.
+func CheckFormat(format string) error {
+	switch format {
+	case FormatTable, FormatJSON, FormatCSV:
+		return nil
+	}
+	return usage.Errorf("--format %q: it is table, json or csv", format)
+}
+
+// txidFlag is the value of a flag that takes a txid. It is nil until the flag is set.
+type txidFlag struct{ txid *batch.Txid }
+
+// String implements pflag.Value.
+func (f *txidFlag) String() string {
+	if f.txid == nil {
+		return ""
+	}
+	return strconv.FormatUint(uint64(*f.txid), 10)
+}
+
+// Set implements pflag.Value.
+func (f *txidFlag) Set(s string) error {
+	n, err := strconv.ParseUint(s, 10, 63)
+	if err != nil {
+		return errors.New("it is no txid: a whole number from 0 on")
+	}
+	f.txid = new(batch.Txid(n))
+	return nil
+}
+
+// Type implements pflag.Value.
+func (f *txidFlag) Type() string { return "int" }

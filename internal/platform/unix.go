@@ -1,0 +1,44 @@
+//go:build unix
+
+package platform
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
+)
+
+// RenamesBusyDirs reports whether a directory can be renamed while a file in it is open.
+const RenamesBusyDirs = true
+
+// SyncDir makes the creation, renaming and removal of a directory's entries durable.
+func SyncDir(dir string) error {
+	f, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close())
+}
+
+// CheckWritable returns the reason why the process cannot create files in dir, or nil if it can.
+func CheckWritable(dir string) error { return unix.Access(dir, unix.W_OK|unix.X_OK) }
+
+// IsMountPoint reports whether a file system is mounted at dir, which is an absolute path.
+func IsMountPoint(dir string) (bool, error) {
+	var dev [2]unix.Stat_t
+	for i, path := range []string{dir, filepath.Dir(dir)} {
+		if err := unix.Stat(path, &dev[i]); err != nil {
+			return false, &os.PathError{Op: "stat", Path: path, Err: err}
+		}
+	}
+	return dev[0].Dev != dev[1].Dev, nil
+}
+
+// IsLink reports whether a mode from os.Lstat is that of a link that os.Readlink resolves.
+func IsLink(mode fs.FileMode) bool { return mode&fs.ModeSymlink != 0 }
+
+// TryLock takes an exclusive lock on f without waiting. Closing f or ending the process releases it.
+func TryLock(f *os.File) error { return unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) }
