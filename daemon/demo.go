@@ -151,8 +151,7 @@ func lockDemo(dir string) (unlock func(), err error) {
 	return func() { f.Close() }, nil //nolint:errcheck // nothing was written
 }
 
-// produceViews produces made-up page views at a rate, going on where the topic ends: the view at an offset is always
-// the same.
+// produceViews appends generated page views to the topic at a rate. The view at an offset is always the same.
 func produceViews(ctx context.Context, brokers string, rate int) error {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(brokers), kgo.DefaultProduceTopic(demoTopic), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerLinger(0))

@@ -63,7 +63,7 @@ func (f *testFlags) test(ctx context.Context, files []string, options spec.Optio
 	if err != nil {
 		return usage.Errorf("--run: %w", err)
 	}
-	// All files are read before anything runs: what is wrong in one is told at once.
+	// Load all files first, so that their errors are reported before any test runs.
 	var suites []testSuite
 	var wrong []error
 	for _, file := range files {
@@ -104,10 +104,10 @@ func (f *testFlags) test(ctx context.Context, files []string, options spec.Optio
 	return report.end(pattern)
 }
 
-// testReport tells what came of tests, in the order in which they run.
+// testReport prints the outcomes of tests as they finish.
 type testReport struct {
 	out, err      io.Writer
-	rows          command.Printer // nil for people
+	rows          command.Printer // nil in the table format
 	tests, failed int
 	took          time.Duration
 }
@@ -161,7 +161,7 @@ func (r *testReport) print(out *spectest.Outcome) error {
 	return err
 }
 
-// end tells the sum of it all.
+// end prints the summary, and returns an error if a test failed or none ran.
 func (r *testReport) end(pattern *regexp.Regexp) error {
 	if r.tests == 0 {
 		return usage.Errorf("--run %s: no test has such a name", pattern)

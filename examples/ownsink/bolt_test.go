@@ -15,7 +15,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/daemon"
+	"github.com/tridentd/tridentd/cli"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/sink/sinktest"
@@ -107,7 +107,7 @@ func TestCommands(t *testing.T) {
 	command := func(args ...string) string {
 		t.Helper()
 		var out, errs bytes.Buffer
-		if code := daemon.Execute(t.Context(), append(args, "--data", data), &out, &errs, Stock(f)); code != 0 {
+		if code := cli.Execute(t.Context(), append(args, "--data", data), &out, &errs, Stock(f)); code != 0 {
 			t.Fatalf("%v: exit %d\n%s", args, code, errs.String())
 		}
 		return out.String()

@@ -1,6 +1,6 @@
 // Command ownsink writes its output to a place that tridentd knows nothing of: a file of bbolt, an embedded key-value store. It has a
-// sink of its own (bolt.go) and a place of its own for states (table.go), both held to the conformance suites (bolt_test.go). It has all
-// of tridentd's commands; run it in this folder:
+// sink of its own (bolt.go) and a place of its own for states (table.go), both held to the conformance suites (bolt_test.go). It has
+// tridentd's operator commands; run it in this folder:
 //
 //	go run . run --until caught-up
 //	go run . entries
@@ -13,8 +13,8 @@ import (
 	"os"
 
 	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/cli"
 	"github.com/tridentd/tridentd/codec"
-	"github.com/tridentd/tridentd/daemon"
 	"github.com/tridentd/tridentd/emitter/file"
 	"github.com/tridentd/tridentd/engine"
 )
@@ -51,5 +51,5 @@ func main() {
 		}
 		return
 	}
-	daemon.Main(Stock(f))
+	cli.Main(Stock(f))
 }

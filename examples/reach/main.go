@@ -4,8 +4,8 @@ package main
 
 import (
 	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/cli"
 	"github.com/tridentd/tridentd/codec"
-	"github.com/tridentd/tridentd/daemon"
 	"github.com/tridentd/tridentd/emitter/file"
 	"github.com/tridentd/tridentd/engine"
 )
@@ -52,4 +52,4 @@ func one(people []string) []string { return people }
 
 func self(person string) string { return person }
 
-func main() { daemon.Main(Reach()) }
+func main() { cli.Main(Reach()) }

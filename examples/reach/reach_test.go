@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tridentd/tridentd/daemon"
+	"github.com/tridentd/tridentd/cli"
 )
 
 // TestReach runs the pipeline to its end and asks it at rest, as it was, and while it runs.
@@ -22,7 +22,7 @@ func TestReach(t *testing.T) {
 	reach := func(args ...string) (string, string, int) {
 		t.Helper()
 		var out, errs bytes.Buffer
-		code := daemon.Execute(t.Context(), args, &out, &errs, Reach())
+		code := cli.Execute(t.Context(), args, &out, &errs, Reach())
 		return out.String(), errs.String(), code
 	}
 	if _, errs, code := reach("run", "--data", data, "--until", "caught-up", "--listen", "off"); code != 0 {
@@ -63,7 +63,7 @@ func TestReachRunning(t *testing.T) {
 	t.Chdir(dir)
 	tridentd := func(ctx context.Context, args ...string) (string, error) {
 		var out, errs bytes.Buffer
-		if code := daemon.Execute(ctx, args, &out, &errs, Reach()); code != 0 {
+		if code := cli.Execute(ctx, args, &out, &errs, Reach()); code != 0 {
 			return "", fmt.Errorf("%q: exit code %d\n%s", args, code, &errs)
 		}
 		return out.String(), nil

@@ -15,7 +15,7 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// backend shows a running pipeline to the server.
+// backend adapts a running pipeline to the server.
 type backend struct {
 	h       *engine.Handle
 	queries *admin.Queries
@@ -30,7 +30,7 @@ var (
 
 func (b *backend) Status(context.Context) server.Status { return serverStatus(b.h.Status()) }
 
-// serverStatus puts a status of the engine's into the server's words.
+// serverStatus converts the engine's status.
 func serverStatus(s engine.Status) server.Status {
 	st := server.Status{
 		Pipeline: s.Pipeline, Version: version(), PID: os.Getpid(), Data: s.Dir,
@@ -136,7 +136,7 @@ func (b *backend) Call(ctx context.Context, c server.QueryCall, w server.RowWrit
 
 func (b *backend) Stop() { b.stop() }
 
-// Positions implements server.Positioner. A run that has ended, in a process that stays up, doesn't hold the store any more.
+// Positions implements server.Positioner. After the run has ended, the process no longer holds the store.
 func (b *backend) Positions(ctx context.Context) (txstate.Snapshot, error) {
 	snap, err := b.h.Positions(ctx)
 	select {

@@ -31,13 +31,13 @@ type letterFlags struct {
 	yes          bool
 }
 
-// letterFilter says which letters are wanted. Empty fields, and a negative partition, take all.
+// letterFilter selects dead letters. Empty fields and a negative partition match everything.
 type letterFilter struct {
 	txid, from, to uint64
 	source, topic  string
 	partition      int32
 	kind           string
-	step, cause    string // parts
+	step, cause    string // substrings
 }
 
 func (f *letterFilter) takes(l *deadletter.Letter) bool {
@@ -167,7 +167,7 @@ func printLetters(w io.Writer, all []*deadletter.Letter, format string) error {
 	return p.End()
 }
 
-// printLetterObjects prints letters in the form that files have them in, headers included.
+// printLetterObjects prints dead letters in their file format, which includes headers.
 func printLetterObjects(w io.Writer, all []*deadletter.Letter) error {
 	var b []byte
 	b = append(b, '[')
@@ -184,13 +184,14 @@ func printLetterObjects(w io.Writer, all []*deadletter.Letter) error {
 	return err
 }
 
-// resending is what goes back through one source.
+// resending holds the records to reinject through one source.
 type resending struct {
 	source  *plan.Source
 	records []emitter.Resent
 }
 
-// planResending sorts letters by the source that can send them, each record once, and counts those that none can.
+// planResending groups the records of dead letters by source, without duplicates. It counts the letters that hold a row
+// instead of a record, and those that no source can send.
 func planResending(pl *plan.Plan, all []*deadletter.Letter, into string) (out []resending, rows, unsent int) {
 	type place struct {
 		batch.Partition

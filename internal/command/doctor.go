@@ -54,7 +54,7 @@ func doctorCommand(a *app) *cobra.Command {
 	return cmd
 }
 
-// verdict is an error if something must be mended.
+// verdict returns an error if any finding is one.
 func verdict(findings []doctor.Finding) error {
 	n := 0
 	for _, f := range findings {
@@ -99,7 +99,7 @@ func printFindings(w io.Writer, format string, findings []doctor.Finding) error 
 	return p.End()
 }
 
-// findingsTable prints a line for each finding: level, subject, what is so, and behind an arrow what to do.
+// findingsTable prints one line per finding: level, subject, text and remedy.
 func findingsTable(w io.Writer, findings []doctor.Finding) error {
 	width := 0
 	for _, f := range findings {

@@ -17,7 +17,7 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// The columns of a dump: of the records that a batch read, and of what it wrote. In JSON and CSV a row has both, behind its kind.
+// The columns for the records that a batch read and for its writes. JSON and CSV rows have a kind and then both sets.
 var (
 	dumpInput = []state.Column{
 		{Name: "source", Type: "string"},
@@ -45,7 +45,7 @@ type dumper struct {
 	format string
 	json   bool
 	input  Printer
-	writes Printer // the same as input but in tables
+	writes Printer // the same as input, except in the table format
 }
 
 func newDumper(w io.Writer, format string, txid batch.Txid) (*dumper, error) {
@@ -59,7 +59,7 @@ func newDumper(w io.Writer, format string, txid batch.Txid) (*dumper, error) {
 	return d, d.input.Begin(txid, append(all, dumpWrites...))
 }
 
-// nulls are as many.
+// nulls returns n null values.
 func nulls(n int) []value.Value {
 	row := make([]value.Value, n)
 	for i := range row {
@@ -83,7 +83,7 @@ func (d *dumper) record(p batch.Partition, r *batch.Record) error {
 	return d.input.Row(append(append([]value.Value{value.StringOf("input")}, row...), nulls(len(dumpWrites))...))
 }
 
-// shown is text as it is, and anything else as base64.
+// shown returns b as a string if it is UTF-8, and otherwise as bytes, which print as base64.
 func shown(b []byte) value.Value {
 	switch {
 	case b == nil:
@@ -140,7 +140,7 @@ func (d *dumper) write(w replay.Write) error {
 	return d.writes.Row(append(append([]value.Value{value.StringOf("write")}, nulls(len(dumpInput))...), row...))
 }
 
-// fields are columns with their values: an object in JSON.
+// fields formats columns with their values as one cell.
 func (d *dumper) fields(cols []state.Column, row []value.Value) value.Value {
 	all := make([]string, len(row))
 	for i, v := range row {

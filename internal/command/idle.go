@@ -12,11 +12,11 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// idle is the backend of a process that stays up without a pipeline that runs: it says why, and can be stopped.
+// idle is the backend of a process that stays up after its pipeline failed to start.
 type idle struct {
 	target *admin.Target
 	began  time.Time
-	why    error // asked for anything else than its status, it answers with this
+	why    error // the answer to every request except status and stop
 	stop   func()
 }
 

@@ -44,7 +44,7 @@ func (o *originFlags) add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&o.path, "path", "", "file: its path")
 }
 
-// check tells what is missing, and what belongs to another origin.
+// check reports missing flags, and flags that belong to another origin.
 func (o *originFlags) check(withState bool) error {
 	zk := o.from == fromStormZK || o.from == fromTridentZK
 	group := o.from == fromClient || o.from == fromGroup
@@ -91,7 +91,8 @@ func (o *originFlags) check(withState bool) error {
 	return nil
 }
 
-// root is the path below which the ids lie, the chroot included: nothing is made that isn't there.
+// root returns the parent path of the spouts' nodes. It includes the chroot, because connecting with a chroot would
+// create it.
 func (o *originFlags) root() string {
 	path := o.zkPath
 	if path == "" && o.from == fromTridentZK {

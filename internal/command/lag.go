@@ -94,5 +94,5 @@ func printLag(w io.Writer, head *admin.Head, lags []admin.Lag, format string, no
 	return err
 }
 
-// seconds rounds to milliseconds. A record of the future has no age.
+// seconds rounds an age down to milliseconds. A negative age becomes 0.
 func seconds(d time.Duration) float64 { return float64(max(d, 0).Milliseconds()) / 1e3 }

@@ -12,31 +12,31 @@ import (
 )
 
 const (
-	// lagEvery is the time between two looks at the lag.
+	// lagEvery is the sampling interval.
 	lagEvery = 30 * time.Second
-	// lagLooks is how many looks in a row must show more lag than the one before until that is worth a warning.
+	// lagLooks is the number of consecutive increases that triggers a warning.
 	lagLooks = 5
-	// lagQuiet is for how long a lag that goes on growing isn't warned of again.
+	// lagQuiet is the time between warnings about a lag that keeps growing.
 	lagQuiet = 10 * time.Minute
 )
 
-// lagWatch notices sources whose lag keeps growing: the pipeline is slower than what comes in.
+// lagWatch warns about sources whose lag keeps growing.
 type lagWatch struct {
 	log     hclog.Logger
 	growing func(source string, is bool) // for metrics
 	sources map[string]*lagTrend
 }
 
-// lagTrend is how the lag of one source has gone.
+// lagTrend is the recent history of one source's lag.
 type lagTrend struct {
-	lag    int64 // at the last look
-	rises  int   // looks in a row that showed more than the one before
+	lag    int64 // in the last sample
+	rises  int   // consecutive increases
 	from   int64 // the lag before the first of them
 	since  time.Time
-	warned time.Time // zero: it isn't known to grow
+	warned time.Time // zero unless the lag is reported as growing
 }
 
-// newLagGrowing returns the metric that says so.
+// newLagGrowing returns the gauge that lagWatch sets.
 func newLagGrowing(pipeline string) *prometheus.GaugeVec {
 	return prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Namespace: "tridentd", Name: "lag_growing", Help: "1 while the lag of a source has grown from look to look.",
@@ -44,7 +44,7 @@ func newLagGrowing(pipeline string) *prometheus.GaugeVec {
 	}, []string{"source"})
 }
 
-// watchLag looks at the lag of a run until that has ended.
+// watchLag samples the lag of a run until the run ends.
 func watchLag(h *engine.Handle, growing *prometheus.GaugeVec, log hclog.Logger) {
 	w := &lagWatch{log: log, growing: func(source string, is bool) {
 		v := 0.0
@@ -65,7 +65,7 @@ func watchLag(h *engine.Handle, growing *prometheus.GaugeVec, log hclog.Logger) 
 	}
 }
 
-// look takes one look. Partitions whose end isn't known count as they were: nothing.
+// look takes one sample. A partition whose end is unknown counts as having no lag.
 func (w *lagWatch) look(now time.Time, parts []engine.PartitionStatus) {
 	sum := map[string]int64{}
 	for _, p := range parts {
@@ -95,7 +95,7 @@ func (w *lagWatch) look(now time.Time, parts []engine.PartitionStatus) {
 	}
 }
 
-// level notes that the lag doesn't grow any more.
+// level records that the lag has stopped growing.
 func (w *lagWatch) level(source string, t *lagTrend, now time.Time) {
 	if !t.warned.IsZero() {
 		w.growing(source, false)

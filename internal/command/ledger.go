@@ -107,7 +107,7 @@ func ledgerCommand(a *app) *cobra.Command {
 	return cmd
 }
 
-// noEntry says why the ledger has no entry of a txid.
+// noEntry returns the error for a txid that the ledger does not contain.
 func noEntry(ctx context.Context, dir string, txid batch.Txid) error {
 	var first batch.Txid
 	found := errors.New("found")

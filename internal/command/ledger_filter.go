@@ -19,18 +19,18 @@ import (
 type ledgerFilter struct {
 	offset, since, until string // as given
 
-	topic      string // empty: whichever
+	topic      string // empty without --offset
 	partition  int32
 	at         int64
 	begin, end time.Time // of commits; zero: no bound
 
-	skipped batch.Txid // the reset that skipped the record which was asked for
-	read    bool       // some entry is of the partition that was asked for
+	skipped batch.Txid // the reset that skipped the record
+	read    bool       // an entry has a range of the partition
 	from    int64      // where the first of them begins
 	next    int64      // where the last of them ends
 }
 
-// set tells whether anything is to be left out.
+// set reports whether any filter is set.
 func (f *ledgerFilter) set() bool { return f.offset != "" || f.since != "" || f.until != "" }
 
 func (f *ledgerFilter) add(cmd *cobra.Command) {
@@ -39,7 +39,7 @@ func (f *ledgerFilter) add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.until, "until", "", "only batches that committed at this time or before (RFC 3339)")
 }
 
-// check reads what was given.
+// check parses the flags.
 func (f *ledgerFilter) check() error {
 	for _, b := range []struct {
 		flag, text string
@@ -78,8 +78,8 @@ func (f *ledgerFilter) check() error {
 	return nil
 }
 
-// lastMoment is the end of what a time, written as text, stands for: one without a fraction, as the ledger's table prints them, is
-// all of its second.
+// lastMoment returns the last instant that a parsed time covers. A time without a fraction, as the ledger's table
+// prints it, covers its whole second.
 func lastMoment(text string, at time.Time) time.Time {
 	if strings.ContainsAny(text, ".,") {
 		return at
@@ -87,7 +87,7 @@ func lastMoment(text string, at time.Time) time.Time {
 	return at.Add(time.Second - 1)
 }
 
-// takes tells whether an entry is wanted.
+// takes reports whether an entry matches.
 func (f *ledgerFilter) takes(e *server.LedgerEntry) bool {
 	for i := range e.Ranges {
 		if r := &e.Ranges[i]; f.topic != "" && r.Topic == f.topic && r.Partition == f.partition {
@@ -116,11 +116,11 @@ func (f *ledgerFilter) takes(e *server.LedgerEntry) bool {
 	return false
 }
 
-// noBatch says why no batch of a whole ledger, which begins at txid first, took the record that was asked for.
+// noBatch explains why no batch in a ledger that starts at txid first contains the record of --offset.
 func (f *ledgerFilter) noBatch(first batch.Txid) error {
 	switch {
 	case f.skipped != 0:
-		return nil // which is told
+		return nil // the caller reports it
 	case first > 1 && (!f.read || f.at < f.from):
 		return fmt.Errorf("the batch that took %s may have been trimmed: the ledger begins at txid %d", f.offset, first)
 	case !f.read:
@@ -133,10 +133,10 @@ func (f *ledgerFilter) noBatch(first batch.Txid) error {
 	return nil
 }
 
-// followEvery is how often a ledger that is followed is asked for.
+// followEvery is the polling interval of ledger --follow.
 const followEvery = 250 * time.Millisecond
 
-// follow prints the entries that a running daemon adds, until ctx or the daemon ends.
+// followLedger emits the entries that a running pipeline adds, until ctx ends or the process exits.
 func followLedger(ctx context.Context, dir string, after batch.Txid, emit func(server.LedgerEntry) error, flush func() error) error {
 	client, err := server.Dial(dir)
 	if errors.Is(err, server.ErrNotRunning) {

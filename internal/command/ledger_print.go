@@ -22,7 +22,8 @@ type ledgerPrinter interface {
 	End() error
 }
 
-// newLedgerPrinter makes the printer of a format. Of a table, wide adds columns, and one shows the fields one below the other.
+// newLedgerPrinter returns the printer for a format. In the table format, wide adds columns, and one prints a field per
+// line.
 func newLedgerPrinter(format string, w io.Writer, wide, one bool) ledgerPrinter {
 	switch format {
 	case FormatJSON:
@@ -135,7 +136,7 @@ func sinksText(e *server.LedgerEntry) string {
 	return strings.Join(all, " ")
 }
 
-// kindOf says what made an entry.
+// kindOf returns the kind of operation that wrote an entry.
 func kindOf(e *server.LedgerEntry) string {
 	switch {
 	case e.Imported != "":
@@ -196,7 +197,7 @@ func (t *ledgerTable) flush() error {
 	return t.End()
 }
 
-// end prints the rows. The next ones, if there are any, are aligned with themselves.
+// End prints the buffered rows. Later rows are aligned independently of them.
 func (t *ledgerTable) End() error {
 	if err := t.begin(); err != nil {
 		return err
@@ -306,8 +307,8 @@ func (l *ledgerJSON) End() error {
 	return err
 }
 
-// ledgerCSV prints one record for each range, and one for an entry without any. Behind kind all is the entry's: records,
-// counts and states are repeated with each of its ranges.
+// ledgerCSV prints one record per range, or one for an entry without ranges. Each record repeats the entry's own
+// fields.
 type ledgerCSV struct {
 	w     *csv.Writer
 	begun bool

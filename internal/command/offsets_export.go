@@ -68,7 +68,7 @@ func offsetsExportCommand(a *app) *cobra.Command {
 	return cmd
 }
 
-// exportFile writes the positions as JSON, in place of a file that is there.
+// exportFile writes the positions as JSON, and atomically replaces an existing file. The path - is standard output.
 func exportFile(c console, pipeline string, head *admin.Head, path string) error {
 	ps := server.PositionsOf(pipeline, &txstate.Snapshot{Txid: head.Txid, Epoch: head.Epoch, Positions: head.Positions})
 	ps.Positions = slices.DeleteFunc(ps.Positions, func(p server.Position) bool { return p.Topic == "" })

@@ -94,7 +94,7 @@ func printOffsets(w io.Writer, head *admin.Head, groups, keeper []txstate.Shown,
 	return p.End()
 }
 
-// shownValues are the columns of what one mirror holds.
+// shownValues returns the cells for one mirror's position.
 func shownValues(s *txstate.Shown) []value.Value {
 	if s == nil {
 		return []value.Value{value.NullValue(), value.NullValue(), value.NullValue()}

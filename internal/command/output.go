@@ -14,20 +14,21 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// Output forms of everything that prints data.
+// The values of --format.
 const (
 	FormatTable = "table"
 	FormatJSON  = "json"
 	FormatCSV   = "csv"
 )
 
-// Printer prints rows in one form. It is a server.RowWriter; end completes the output.
+// Printer prints rows in one format. It is a server.RowWriter. End completes and flushes the output.
 type Printer interface {
 	Begin(txid batch.Txid, columns []state.Column) error
 	Row(values []value.Value) error
 	End() error
 }
 
+// NewPrinter returns a Printer for a format that has passed CheckFormat.
 func NewPrinter(format string, w io.Writer) Printer {
 	switch format {
 	case FormatJSON:
@@ -38,7 +39,7 @@ func NewPrinter(format string, w io.Writer) Printer {
 	return &tablePrinter{w: bufio.NewWriter(w)}
 }
 
-// newStatePrinter prints rows of a state, in which a null and an empty string are told apart.
+// newStatePrinter is like NewPrinter, but its tables distinguish null from the empty string.
 func newStatePrinter(format string, w io.Writer) Printer {
 	p := NewPrinter(format, w)
 	if t, ok := p.(*tablePrinter); ok {
@@ -158,7 +159,7 @@ func (p *tablePrinter) Row(values []value.Value) error {
 	return nil
 }
 
-// printable keeps a cell on its line, and the terminal from obeying it.
+// printable escapes control characters and invalid UTF-8, so that a cell cannot break its line or control the terminal.
 func printable(s string) string {
 	if strings.ContainsFunc(s, unicode.IsControl) || !utf8.ValidString(s) {
 		q := fmt.Sprintf("%q", s)
@@ -197,7 +198,7 @@ func (p *tablePrinter) End() error {
 	return p.w.Flush()
 }
 
-// noted is a note, or null where there is nothing to note.
+// noted returns s, or null if s is empty.
 func noted(s string) value.Value {
 	if s == "" {
 		return value.NullValue()
@@ -205,7 +206,7 @@ func noted(s string) value.Value {
 	return value.StringOf(s)
 }
 
-// known is an offset, null where nobody knows it.
+// known returns an offset or count, or null if it is negative, which means unknown.
 func known(n int64) value.Value {
 	if n < 0 {
 		return value.NullValue()

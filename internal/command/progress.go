@@ -19,7 +19,7 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// progress shows how far a run has come: a bar on a terminal, a plain line now and then otherwise.
+// progress shows the progress of a run: as a bar on a terminal, and otherwise as a periodic line.
 type progress struct {
 	w     io.Writer
 	name  string
@@ -55,7 +55,7 @@ func (p *progress) draw() {
 	p.pool, p.bar = newBar(p.w, p.name, p.figures)
 }
 
-// newBar draws a bar between a name and figures, until it is aborted.
+// newBar draws a bar between a name and statistics until the bar is aborted.
 func newBar(w io.Writer, name string, figures func() string) (*mpb.Progress, *mpb.Bar) {
 	pool := mpb.New(mpb.WithOutput(w), mpb.WithAutoRefresh(), mpb.WithRefreshRate(redraw))
 	return pool, pool.New(0, mpb.BarStyle().Lbound("").Filler("█").Tip("█").Padding("░").Rbound(""),
@@ -65,7 +65,7 @@ func newBar(w io.Writer, name string, figures func() string) (*mpb.Progress, *mp
 		mpb.BarRemoveOnComplete())
 }
 
-// logs is where logs go, so that they don't run into the bar.
+// logs returns a writer for logs that does not disturb the bar.
 func (p *progress) logs() io.Writer { return logs{p} }
 
 type logs struct{ p *progress }

@@ -15,7 +15,7 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// replayProgress tells how far a replay has come: by a bar on a terminal, in a plain line now and then otherwise.
+// replayProgress shows the progress of a replay: as a bar on a terminal, and otherwise as a periodic line.
 type replayProgress struct {
 	w                       io.Writer
 	tty                     bool
@@ -31,7 +31,7 @@ func newReplayProgress(w io.Writer, o *replay.Options) *replayProgress {
 		p.tty = isatty.IsTerminal(f.Fd())
 	}
 	o.Begins = func(batches int64) {
-		if batches > 0 && p.total.Add(batches) == batches { // a difference may have further batches run
+		if batches > 0 && p.total.Add(batches) == batches { // explaining a difference may replay more batches
 			p.shown.Go(p.follow)
 		}
 	}

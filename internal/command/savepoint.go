@@ -40,7 +40,7 @@ func savepointCommand(a *app) *cobra.Command {
 	return cmd
 }
 
-// savepointFlags are those that all of them have.
+// savepointFlags are the flags that all savepoint commands share.
 type savepointFlags struct{ data, place string }
 
 func (f *savepointFlags) add(cmd *cobra.Command) {
@@ -48,7 +48,8 @@ func (f *savepointFlags) add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.place, "place", "", "folder, or URL of a bucket, that holds savepoints (default: the pipeline's savepoints.to, or savepoints beside the data directories)")
 }
 
-// at passes the pipeline, its savepoints and the arguments behind the pipeline's, at least least and at most most of them, to do.
+// with calls do with the pipeline, its savepoints and the n arguments after the pipeline's. what describes those
+// arguments.
 func (f *savepointFlags) with(
 	ctx context.Context, a *app, args []string, n int, what string,
 	do func(t *admin.Target, place savepoint.Place, rest []string) error,
@@ -131,7 +132,7 @@ func savepointCreate(a *app) *cobra.Command {
 	return cmd
 }
 
-// sweepPlace removes what commands that were killed have left in a place.
+// sweepPlace removes incomplete savepoints that killed processes left.
 func sweepPlace(ctx context.Context, stderr io.Writer, place savepoint.Place) {
 	if err := place.Sweep(ctx, time.Now().Add(-savepoint.LeftBehind)); err != nil {
 		fmt.Fprintf(stderr, "what was left of savepoints can't be removed: %v\n", err)
@@ -210,7 +211,7 @@ func savepointExport(a *app) *cobra.Command {
 	return cmd
 }
 
-// exportSavepoint writes an archive, which takes its name once it is whole.
+// exportSavepoint writes an archive under a temporary name and renames it when it is complete.
 func exportSavepoint(ctx context.Context, stderr io.Writer, place savepoint.Place, name, to string) (err error) {
 	tmp := to + ".partial"
 	out, err := os.Create(tmp)

@@ -10,8 +10,8 @@ import (
 	"github.com/tridentd/tridentd/server"
 )
 
-// access is how others reach a run's store: by the socket in its data directory, and through a server that outlives the
-// times in which a standby leads. Only who has the directory serves the socket in it.
+// access connects the server to a run's store. A standby opens the store only while it leads, and its server outlives
+// those terms. Only the process that holds the data directory serves the socket in it.
 type access struct {
 	log hclog.Logger
 
@@ -19,10 +19,10 @@ type access struct {
 	srv  *server.Server // nil until it has been started
 	dir  string
 	late bool // the store is opened when the run begins to lead
-	open bool // the store is
+	open bool // the store is open
 }
 
-// begin is told that the store has been opened.
+// begin is called after the store is opened.
 func (a *access) begin() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -30,7 +30,7 @@ func (a *access) begin() {
 	a.admit()
 }
 
-// end is told that the store is about to be closed: nobody reads from it any more when it returns.
+// end is called before the store is closed. When it returns, no request is reading the store.
 func (a *access) end() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -40,7 +40,7 @@ func (a *access) end() {
 	}
 	a.srv.EndReads()
 	if !a.late {
-		return // the socket goes with the server, and until then says why nothing is answered
+		return // the socket closes with the server, and reports the status until then
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
@@ -49,7 +49,7 @@ func (a *access) end() {
 	}
 }
 
-// serve is told the server, once it runs.
+// serve is called once the server runs.
 func (a *access) serve(srv *server.Server, dir string, late bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -57,7 +57,7 @@ func (a *access) serve(srv *server.Server, dir string, late bool) {
 	a.admit()
 }
 
-// admit opens what there is to open. REQUIRES: a.mu is held.
+// admit starts serving reads and the socket if both the server and a late store are ready. REQUIRES: a.mu is held.
 func (a *access) admit() {
 	if a.srv == nil || !a.open || !a.late {
 		return

@@ -21,7 +21,7 @@ const hardStop = 18 * time.Second
 // Stopper relays a request to shut down, which comes from a signal, the control socket or the end of a context.
 type Stopper struct {
 	once  sync.Once
-	asked chan struct{} // closed when somebody has asked
+	asked chan struct{} // closed by Stop
 	ended chan struct{} // closed when the process is about to end
 	log   atomic.Pointer[hclog.Logger]
 }

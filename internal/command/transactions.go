@@ -58,7 +58,7 @@ func transactionsCommand(a *app) *cobra.Command {
 	return cmd
 }
 
-// heldTransaction is one of a cluster.
+// heldTransaction is a transaction with the cluster that holds it.
 type heldTransaction struct {
 	sink.Transaction
 	in sink.Transactions
@@ -86,7 +86,7 @@ func (f *transactionFlags) run(ctx context.Context, c console, t *admin.Target) 
 			return fmt.Errorf("sink %s: %w", s.Name, err)
 		}
 		if in == nil {
-			continue // it works without
+			continue // the sink does not use transactions
 		}
 		defer in.Close()
 		asking, cancel := context.WithTimeout(ctx, f.timeout)
@@ -96,7 +96,7 @@ func (f *transactionFlags) run(ctx context.Context, c console, t *admin.Target) 
 			return fmt.Errorf("sink %s: %w", s.Name, err)
 		}
 		for _, x := range list {
-			// Sinks of one cluster see the same.
+			// Sinks in one cluster list the same transactions.
 			if !slices.ContainsFunc(all, func(o heldTransaction) bool {
 				return o.ID == x.ID && o.Producer == x.Producer && o.Since.Equal(x.Since)
 			}) {

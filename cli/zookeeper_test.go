@@ -1,0 +1,19 @@
+//go:build realzk
+
+package cli_test
+
+import (
+	"testing"
+
+	"github.com/tridentd/tridentd/connect/zookeeper"
+	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/testenv"
+)
+
+func TestOperatorCommandsWithZooKeeper(t *testing.T) {
+	t.Parallel()
+	z := testenv.ZooKeeper(t)
+	p := fromFiles(t, engine.KeptBy(zookeeper.New(z.Servers()...).Chroot(z.Chroot(t, "cli")).Lock()))
+	p.operate()
+	p.exits(0, "offsets", "export", "--to", "zookeeper")
+}
