@@ -9,6 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+
+	"github.com/tridentd/tridentd/internal/platform"
 )
 
 // copyFiles copies the files of a store that info lists to a directory that doesn't exist, and compares what it has copied: a store
@@ -59,7 +61,7 @@ func syncTree(dir string) error {
 		if err != nil || !d.IsDir() {
 			return err
 		}
-		return syncDir(path)
+		return platform.SyncDir(path)
 	})
 }
 
@@ -80,17 +82,9 @@ func makeDir(dir string) error {
 		return err
 	}
 	for _, parent := range slices.Backward(made) {
-		if err := syncDir(parent); err != nil {
+		if err := platform.SyncDir(parent); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-func syncDir(dir string) error {
-	f, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(f.Sync(), f.Close())
 }

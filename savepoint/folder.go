@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/tridentd/tridentd/internal/platform"
 )
 
 // folder is a storage in a directory: <dir>/<name>/savepoint.json and <dir>/<name>/store/. What is being made, and what is being
@@ -72,7 +74,7 @@ func (f folder) put(ctx context.Context, info Info, from string) (err error) {
 		}
 		return err
 	}
-	return syncDir(f.dir)
+	return platform.SyncDir(f.dir)
 }
 
 func (f folder) names(context.Context) ([]string, error) {
@@ -140,10 +142,10 @@ func (f folder) remove(_ context.Context, name string) error {
 	if err := os.Rename(f.path(name, ""), tmp); err != nil {
 		return err
 	}
-	if err := syncDir(f.dir); err != nil { // it must have lost its name for good before a file of it goes
+	if err := platform.SyncDir(f.dir); err != nil { // it must have lost its name for good before a file of it goes
 		return err
 	}
-	return errors.Join(os.RemoveAll(tmp), syncDir(f.dir))
+	return errors.Join(os.RemoveAll(tmp), platform.SyncDir(f.dir))
 }
 
 func (f folder) sweep(_ context.Context, since time.Time) error {

@@ -29,6 +29,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/platform"
 	"github.com/tridentd/tridentd/internal/scratch"
 	"github.com/tridentd/tridentd/pebblestate"
 )
@@ -495,5 +496,5 @@ func (p Place) Restore(ctx context.Context, name, dir string) (Info, error) {
 	if err := os.Rename(tmp, dir); err != nil {
 		return info, err
 	}
-	return info, syncDir(filepath.Dir(dir))
+	return info, platform.SyncDir(filepath.Dir(dir))
 }
