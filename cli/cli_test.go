@@ -163,6 +163,7 @@ func (p *program) operate() {
 	p.lengths = true
 	p.prints("backfill", "migrate", "--backfill", "lengths")
 	p.holds("1,3 2,2", "lengths")
+	p.exits(0, "savepoint", "create") // without the data directory, a replay of later batches starts here
 	p.feed("ddd")
 	p.run()
 	p.holds("1,3 2,2 3,1", "lengths")
