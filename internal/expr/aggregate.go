@@ -6,8 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/expr-lang/expr/ast"
-
+	"github.com/tridentd/tridentd/internal/expr/ast"
 	"github.com/tridentd/tridentd/internal/vec"
 )
 

@@ -4,9 +4,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/expr-lang/expr/ast"
-
 	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/expr/ast"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/internal/vec"
 )

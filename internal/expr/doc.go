@@ -4,7 +4,7 @@
 // values and the same errors on any machine. No clock, locale, time zone or map order is within its reach; an
 // integer result that doesn't fit 64 bits is an error of its row and never wraps.
 //
-// The grammar is that of github.com/expr-lang/expr, which does the parsing; types, meaning and execution are this
+// The grammar is that of github.com/expr-lang/expr, and package ast parses it; types, meaning and execution are this
 // package's own (docs/reference/expressions.md is the reference). Parse and Check report all mistakes with their
 // byte offsets. Compile makes a Program, which is evaluated for a selection of the rows of a vec.Rows; what goes
 // wrong at a row makes the row's value null and is told in Context.Errs.

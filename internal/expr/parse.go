@@ -5,15 +5,12 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"unicode/utf8"
 
-	"github.com/expr-lang/expr/ast"
-	"github.com/expr-lang/expr/builtin"
-	"github.com/expr-lang/expr/conf"
 	"github.com/expr-lang/expr/file"
-	"github.com/expr-lang/expr/parser"
 	"github.com/expr-lang/expr/parser/operator"
+
+	"github.com/tridentd/tridentd/internal/expr/ast"
 )
 
 // MaxSource bounds the length of an expression in bytes. It keeps the depth of the syntax tree, over which the
@@ -28,20 +25,6 @@ type Expr struct {
 	// functions are those of Go that calls may be of; nil: none.
 	functions map[string]*Custom
 }
-
-// parserConfig registers all built-in functions of expr-lang, and the aggregates, as ordinary functions, so that
-// their calls parse as calls with any number of arguments.
-var parserConfig = sync.OnceValue(func() *conf.Config {
-	c := conf.CreateNew()
-	c.DisableIfOperator = true
-	for _, f := range builtin.Builtins {
-		c.Functions[f.Name] = &builtin.Function{Name: f.Name}
-	}
-	for name := range aggregates {
-		c.Functions[name] = &builtin.Function{Name: name}
-	}
-	return c
-})
 
 // Parse parses an expression. The error is of type Errors.
 func Parse(src string) (*Expr, error) {
@@ -65,14 +48,11 @@ func Parse(src string) (*Expr, error) {
 		}
 		e.offsets = append(e.offsets, len(src))
 	}
-	// A Config memoises within itself, so each parser gets a shallow copy.
-	cfg := *parserConfig()
-	tree, err := parser.ParseWithConfig(src, &cfg)
-	if err != nil {
+	var err error
+	if e.node, err = ast.Parse(src); err != nil {
 		errs.add(e.syntaxError(err))
 		return nil, errs
 	}
-	e.node = tree.Node
 	v := validator{e: e, seen: map[ast.Node]bool{}}
 	v.node(e.node)
 	errs = v.errs
@@ -266,9 +246,6 @@ func (v *validator) node(n ast.Node) {
 		return
 	case *ast.SequenceNode:
 		no("an expression is a single value", "take the ; away")
-		return
-	case *ast.BuiltinNode, *ast.PredicateNode, *ast.PointerNode:
-		no("this isn't part of the language", "")
 		return
 	}
 	children(n, v.node)

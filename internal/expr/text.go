@@ -3,9 +3,9 @@ package expr
 import (
 	"strconv"
 
-	"github.com/expr-lang/expr/ast"
 	"github.com/expr-lang/expr/parser/operator"
 
+	"github.com/tridentd/tridentd/internal/expr/ast"
 	"github.com/tridentd/tridentd/internal/value"
 )
 
