@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/tridentd/tridentd/internal/invariant"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -28,8 +29,14 @@ type Delta struct {
 	shard  uint32
 }
 
-// Reset empties d, for a pipeline with so many shards. The memory is kept.
+// Shard is the shard that the delta belongs to.
+func (e Delta) Shard() int { return int(e.shard) }
+
+// Reset empties d for a pipeline with the given number of shards. It keeps the memory.
 func (d *Deltas) Reset(shards int) {
+	if invariant.Enabled {
+		clear(d.arena) // a write set that still refers to the arena now produces a visibly wrong result
+	}
 	d.arena = d.arena[:0]
 	d.entries = d.entries[:0]
 	d.sorted = d.sorted[:0]

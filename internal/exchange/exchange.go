@@ -1,0 +1,51 @@
+// Package exchange carries the output of a batch's tasks from one stage to the next.
+//
+// It is the seam between computing and transport. Everything that crosses it is plain data with a wire format, so the
+// tasks of a batch can run in different processes. ([plan.Exchange] describes the operator that consumes the data; this
+// package moves the data.)
+package exchange
+
+import (
+	"context"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/sink"
+)
+
+// TaskOutput is what one task produced: the task of a source partition, or of a shard in a later stage.
+type TaskOutput struct {
+	// Task is the task's position in its stage, from 0. Results are merged in this order.
+	Task int
+	// Partition is the source partition. In a later stage it holds the stage's name and the shard.
+	Partition batch.Partition
+	// Input counts and digests the records that a source task read.
+	Input batch.Input
+	// EventTime is the largest event time seen in the source partition so far, or txstate.NoTime.
+	EventTime int64
+	// Deltas holds the finished deltas for each of Plan.Exchanges. It is empty if the task feeds none.
+	Deltas []*plan.Deltas
+	// Sinks holds the records for each of Plan.Sinks.
+	Sinks    [][]sink.Record
+	Rejected []plan.Rejected
+	Filtered int64 // rows dropped by filters
+}
+
+// Stage identifies one stage of one attempt of a batch.
+type Stage struct {
+	Txid    batch.Txid
+	Attempt batch.Attempt
+	N       int // 0 is the source stage
+}
+
+// Exchange transports task outputs. Its methods are safe for concurrent use. TestConformance checks implementations.
+type Exchange interface {
+	// Send publishes the output of one task, once. The receiver may share the output's memory, so the sender must not
+	// modify it until the batch has committed or has been aborted.
+	Send(ctx context.Context, stage Stage, out *TaskOutput) error
+	// Receive waits for the outputs of tasks 0 to tasks-1 and returns them in that order, whatever the order in which
+	// they were sent. It is called once for a stage.
+	Receive(ctx context.Context, stage Stage, tasks int) ([]*TaskOutput, error)
+	// Discard drops whatever was sent for a stage that will not be received.
+	Discard(stage Stage)
+}
