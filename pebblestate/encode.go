@@ -24,8 +24,10 @@ const (
 	countedVersion = 4
 	// sinkVersion is of an entry that ends in Imported, Migrated, Counts.Filtered, Sinks and a checksum, when there were no dead letters.
 	sinkVersion = 5
-	// entryVersion is of an entry that ends in Imported, Migrated, Counts.Filtered, Sinks, Counts.Dead and a checksum.
-	entryVersion = 6
+	// deadVersion adds Counts.Dead before the checksum. The first release writes it.
+	deadVersion = 6
+	// entryVersion adds Semantics before the checksum.
+	entryVersion = 7
 
 	positionVersion = 1
 	staticVersion   = 1
@@ -122,6 +124,7 @@ func appendEntry(b []byte, e *txstate.Entry) []byte {
 		b = enc.AppendUint64(b, s.Chain)
 	}
 	b = enc.AppendVarint(b, e.Counts.Dead)
+	b = enc.AppendUvarint(b, uint64(e.Semantics))
 	return enc.AppendUint64(b, xxhash.Sum64(b[begin:]))
 }
 
@@ -176,7 +179,7 @@ func decodeEntry(b []byte) (txstate.Entry, error) {
 	e.Statics = readSlice(r, 10, func() txstate.StaticVersion {
 		return txstate.StaticVersion{Name: r.String(), Rows: r.Varint(), Digest: r.Uint64()}
 	})
-	e.Counts.Filtered = txstate.Uncounted
+	e.Counts.Filtered, e.Semantics = txstate.Uncounted, txstate.SemanticsInitial
 	switch version {
 	case importVersion:
 		if e.Imported = r.String(); r.Err() == nil && e.Imported == "" {
@@ -192,15 +195,18 @@ func decodeEntry(b []byte) (txstate.Entry, error) {
 		if e.Counts.Filtered = r.Varint(); r.Err() == nil && e.Counts.Filtered == txstate.Uncounted {
 			return e, fmt.Errorf("%w: a ledger entry of version %d without its count", enc.ErrMalformed, version)
 		}
-	case sinkVersion, entryVersion:
+	case sinkVersion, deadVersion, entryVersion:
 		e.Imported = r.String()
 		e.Migrated = readSlice(r, 1, r.String)
 		e.Counts.Filtered = r.Varint()
 		e.Sinks = readSlice(r, 10, func() txstate.SinkDigest {
 			return txstate.SinkDigest{Sink: r.String(), Records: r.Varint(), Chain: r.Uint64()}
 		})
-		if version == entryVersion {
+		if version >= deadVersion {
 			e.Counts.Dead = r.Varint()
+		}
+		if version >= entryVersion {
+			e.Semantics = txstate.Semantics(r.Uint32())
 		}
 	}
 	return e, r.Done()

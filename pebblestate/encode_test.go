@@ -101,7 +101,7 @@ func TestGolden(t *testing.T) {
 	whole := goldenEntry
 	whole.Counts.Filtered = 40
 	whole.Sinks = []txstate.SinkDigest{{Sink: "out", Records: 70, Chain: 0x8182838485868788}}
-	whole.Counts.Dead = 4
+	whole.Counts.Dead, whole.Semantics = 4, txstate.SemanticsStableDigests
 	golden(t, "entry", appendEntry(nil, &whole))
 	golden(t, "position", appendPosition(nil, &goldenPosition))
 	golden(t, "position_key", positionKey(goldenPartition))
@@ -130,6 +130,8 @@ func TestEarlierEntries(t *testing.T) {
 	migrated.Migrated = []string{"accept", "drop c"}
 	delivered := counted
 	delivered.Sinks = []txstate.SinkDigest{{Sink: "out", Records: 70, Chain: 0x8182838485868788}}
+	released := delivered
+	released.Counts.Dead = 4
 	v3 := readGolden(t, "entry_v1_reset")
 	v3[0] = migrationVersion
 	v3 = append(v3, "\x02\x06accept\x06drop c"...)
@@ -144,7 +146,9 @@ func TestEarlierEntries(t *testing.T) {
 		{"version 3", v3, migrated},
 		{"version 4", readGolden(t, "entry_v4"), counted},
 		{"version 5", readGolden(t, "entry_v5"), delivered},
+		{"version 6", readGolden(t, "entry_v6"), released},
 	} {
+		c.want.Semantics = txstate.SemanticsInitial
 		got, err := decodeEntry(c.b)
 		if err != nil || !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%s: %v\n got %+v\nwant %+v", c.name, err, got, c.want)

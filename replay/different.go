@@ -87,7 +87,7 @@ func (r *run) explain(ctx context.Context, db *pebblestate.DB, d *exec.Differenc
 		r.o.Logger.Warn("the batches behind the first different one don't run", "error", err)
 		return found
 	}
-	keys, err := r.differentKeys(ctx, db)
+	keys, _, err := r.differentKeys(ctx, db)
 	found.Keys = keys
 	return errors.Join(found, err)
 }
@@ -195,8 +195,8 @@ func (r *run) compareStates(ctx context.Context, db *pebblestate.DB, fingerprint
 	if err != nil || want == got {
 		return err
 	}
-	keys, err := r.differentKeys(ctx, db)
-	if err != nil {
+	keys, reworded, err := r.differentKeys(ctx, db)
+	if err != nil || reworded && len(keys) == 0 {
 		return err
 	}
 	d := &Different{

@@ -76,6 +76,10 @@ type Report struct {
 	States bool
 	// Kept counts those of the batches whose changes were kept, and were compared one by one.
 	Kept int64
+	// Reworded counts the compared batches that were recorded under [txstate.SemanticsInitial] and whose digests of
+	// rejected rows or dead letters could not be reproduced. Those digests cover step labels and error messages, which
+	// may have been reworded since. The batches reject as many rows as recorded and are equal in everything else.
+	Reworded int64
 	// Before is the first batch below From that doesn't come out equal, if there is one: what From and later batches make of
 	// earlier values may then differ, too.
 	Before *Different
@@ -150,6 +154,7 @@ type run struct {
 	stands    txstate.Snapshot // of the store in question
 	before    *Different       // the first below o.From
 	kept      atomic.Int64     // batches whose kept changes were compared
+	reworded  int64            // see Report.Reworded
 }
 
 // choose settles what is to be run.
@@ -245,7 +250,12 @@ func (r *run) verify(ctx context.Context) (rep Report, err error) {
 	}
 	before, err := r.drive(ctx, db, r.base+1, r.o.To, r.o.From)
 	rep.Took = time.Since(began)
-	rep.Kept = r.kept.Load()
+	rep.Kept, rep.Reworded = r.kept.Load(), r.reworded
+	if r.reworded > 0 {
+		r.o.Logger.Warn("some batches were recorded under semantics version 1, whose digests cover the text of error messages; "+
+			"the digests of their rejected rows or dead letters differ now, so only the counts of these were compared",
+			"batches", r.reworded)
+	}
 	if before != nil {
 		r.before = r.told(ctx, before)
 		rep.Before = r.before
@@ -344,6 +354,11 @@ func (r *run) drive(ctx context.Context, db *pebblestate.DB, first, last, from b
 	}
 	entries, n := r.entries(ctx, first, last), int64(last+1-first)
 	o := exec.DriveOptions{Pending: r.o.Pending, Together: together, From: from, Kept: r.changes}
+	o.Reworded = func(txid batch.Txid) {
+		if txid >= from {
+			r.reworded++
+		}
+	}
 	if r.input != nil {
 		entries, n = r.input.around(entries), n+r.input.batches()
 		o.AnyInput, o.Kept = true, nil

@@ -17,37 +17,41 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// differentKeys lists the first rows in which the states of the two stores differ.
-func (r *run) differentKeys(ctx context.Context, db *pebblestate.DB) ([]Key, error) {
+// differentKeys lists the first rows in which the states of the two stores differ. reworded reports that it skipped
+// rejected rows that differ only in their text.
+func (r *run) differentKeys(ctx context.Context, db *pebblestate.DB) (keys []Key, reworded bool, _ error) {
 	was, err := r.o.Store.Snapshot()
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	defer was.Close() //nolint:errcheck // nothing was written
 	is, err := db.Snapshot()
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	defer is.Close() //nolint:errcheck // nothing was written
 	schemas, err := schemasOf(was, is)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
-	var keys []Key
 	var raw []rawKey
 	for _, name := range slices.Sorted(maps.Keys(schemas)) {
 		for p, err := range differentRows(ctx, was, is, name) {
 			if err != nil {
-				return nil, err
+				return nil, false, err
+			}
+			if p.was != nil && p.is != nil && exec.SameValue(name, p.was, p.is) {
+				reworded = true
+				continue
 			}
 			k := p.text(schemas[name])
 			raw = append(raw, rawKey{name, p.key})
 			if keys = append(keys, k); len(keys) == shownKeys {
-				return keys, r.lastWriters(ctx, keys, raw)
+				return keys, reworded, r.lastWriters(ctx, keys, raw)
 			}
 		}
 	}
-	return keys, r.lastWriters(ctx, keys, raw)
+	return keys, reworded, r.lastWriters(ctx, keys, raw)
 }
 
 // rawKey is a key as it is stored.

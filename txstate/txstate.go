@@ -107,6 +107,9 @@ type Entry struct {
 	Plan      uint64 // hash of the plan that ran
 	Committed time.Time
 	Took      Durations
+	// Semantics is the version of the rules that produced the entry. In an entry that no engine has produced yet, zero
+	// stands for CurrentSemantics.
+	Semantics Semantics
 }
 
 // Snapshot is the state of the record at a start.

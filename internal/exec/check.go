@@ -7,91 +7,67 @@ import (
 	"fmt"
 	"runtime"
 	"slices"
-	"strings"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/emitter"
-	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/exchange"
+	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/state"
 )
 
-// checkStep is the step whose random numbers say which batches are checked, and in which order their parts run then.
+// checkStep seeds the random numbers that select the batches to check and shuffle their schedule.
 const checkStep = "check determinism"
 
-// checks tells whether a batch belongs to the share that is computed twice. It is a function of the batch's seed and txid, so that
-// another attempt of the batch is checked, too.
-func (x *Executor) checks(b *batch.Batch) bool {
-	if x.cfg.Check <= 0 {
-		return false
-	}
-	return b.Rand(checkStep, batch.Partition{}, int64(b.Txid)).Float64() < x.cfg.Check
+// checks reports whether a batch is computed twice. It depends on the seed and txid only, so a retry is checked too.
+func (e *env) checks(b *batch.Batch) bool {
+	return e.cfg.Check > 0 && b.Rand(checkStep, batch.Partition{}, int64(b.Txid)).Float64() < e.cfg.Check
 }
 
-// check computes batch f a second time, in other circumstances, and compares what it came to: input, event times, rows turned
-// away and every write. earlier and windows are what the first run had. Nothing of either run has been written.
-func (x *Executor) check(ctx context.Context, f *flight, earlier []*flight, windows windowSet) error {
-	s := x.shadow(f.b)
-	g := s.again(f)
-	err := s.runRanges(ctx, g)
+// check computes a batch again under a different schedule, and compares input, event times, rejected rows and every
+// write with the first result. Nothing of either has been written.
+func (x *Executor) check(ctx context.Context, first *result, prior past) error {
+	s, j := x.stages.shuffled(first.job.Batch), *first.job
+	j.peeks = nil
+	var second *result
+	read, err := s.sourceStage(ctx, &j, prior.times)
 	if err == nil {
-		seen := make([]int64, len(g.results))
-		for i, r := range g.results {
-			seen[i] = r.eventTime
-			g.counts.Read += r.input.Records
-			g.counts.Filtered += r.filtered
-			x.countRejected(g, r.rejected, x.sourcePolicy(&g.b.Ranges[i]))
-		}
-		g.times = g.left.next(x.plan, g.b, seen)
-		err = s.stateStage(ctx, g, earlier, windows)
+		second, err = s.stateStage(ctx, &j, prior, read)
 	}
 	if err != nil {
-		return x.failedAgain(err)
+		return failedAgain(err)
 	}
-	for i, r := range f.results {
-		if again := g.results[i].input; r.input != again {
-			rg := f.b.Ranges[i]
+	for i, r := range j.Ranges {
+		if a, b := first.tasks[i].Input, second.tasks[i].Input; a != b {
 			return batch.NewError(batch.Permanent, batch.CodeUnreplayable, "check",
-				fmt.Errorf("[%d,%d) held %d records with digest %016x when it was read first, and %d with digest %016x a moment later", rg.Start, rg.End,
-					r.input.Records, r.input.Digest, again.Records, again.Digest),
-				"find out who changes the source below what has been read").At(rg.Partition, rg.Start)
+				fmt.Errorf("[%d,%d) held %d records with digest %016x when it was read first, and %d with digest %016x a moment later",
+					r.Start, r.End, a.Records, a.Digest, b.Records, b.Digest),
+				"find out who changes the source below what has been read").At(r.Partition, r.Start)
 		}
 	}
-	if x.equal(f, g) {
-		if x.cfg.OnChecked != nil {
-			x.cfg.OnChecked(f.b.Txid)
-		}
-		return nil
+	if !equalResults(first, second) {
+		return (&comparison{stages: s, before: prior.times, first: first, second: second}).explain(ctx)
 	}
-	c := &comparison{x: x, s: s, f: f, g: g}
-	return c.explain(ctx)
+	if x.cfg.OnChecked != nil {
+		x.cfg.OnChecked(j.Txid)
+	}
+	return nil
 }
 
-// shadow returns an executor that runs batches as x does, with as little in common as can be: its tasks are new, it works on another
-// number of parts at once, begins them in another order, and gets its records in other pieces. It commits nothing.
-func (x *Executor) shadow(b *batch.Batch) *Executor {
-	rng := b.Rand(checkStep, batch.Partition{}, batch.NoOffset)
-	s := &Executor{
-		cfg: x.cfg, plan: x.plan, log: x.log, sourceAt: x.sourceAt, windowed: x.windowed, timed: x.timed, onBad: x.onBad,
-		tasks: make([]taskPool, len(x.tasks)), outs: outPool{n: x.outs.n},
+// shuffled returns stages that share as little with s as possible. They have new tasks and a different degree of
+// parallelism, start ranges and shards in a different order, and get their records in different chunks.
+func (s *stages) shuffled(b *batch.Batch) *stages {
+	procs := max(4, 2*s.procs, 2*runtime.GOMAXPROCS(0))
+	serial := s.procs > 1 && b.Rand(checkStep, batch.Partition{}, batch.NoOffset).IntN(2) == 0
+	if serial {
+		procs = 1
 	}
-	for i := range x.tasks {
-		s.tasks[i].make = x.tasks[i].make
-	}
-	for _, em := range x.emitters {
-		s.emitters = append(s.emitters, recut{em, b})
-	}
-	if s.alone = x.cfg.Procs > 1 && rng.IntN(2) == 0; s.alone {
-		s.cfg.Procs = 1
-	} else {
-		s.cfg.Procs = max(4, 2*x.cfg.Procs, 2*runtime.GOMAXPROCS(0))
-	}
-	s.taskSlots, s.shardSlots = make(chan struct{}, s.cfg.Procs), make(chan struct{}, s.cfg.Procs)
-	s.turns = func(n int) []int {
+	other := newStages(s.env, recut{s.input, b}, new(exchange.Memory), procs)
+	other.serial, other.sourceSlots = serial, make([]slots, len(s.plan.Sources))
+	other.order = func(n int) []int {
 		order := make([]int, n)
 		for i := range order {
 			order[i] = i
 		}
-		// Drawn by the batch and n alone: shards of several exchanges ask in no certain order.
+		// Seeded by the batch and n only, so that the order of calls does not matter.
 		r := b.Rand(checkStep, batch.Partition{Number: int32(n)}, batch.NoOffset)
 		for i := n - 1; i > 0; i-- {
 			j := r.IntN(i + 1)
@@ -99,18 +75,18 @@ func (x *Executor) shadow(b *batch.Batch) *Executor {
 		}
 		return order
 	}
-	return s
+	return other
 }
 
-// recut passes on what an emitter reads in other chunks.
+// recut splits each chunk of a reader at a random point.
 type recut struct {
-	emitter.Emitter
+	rangeReader
 	b *batch.Batch
 }
 
-func (e recut) Read(ctx context.Context, r batch.Range, yield func(*batch.Chunk) error) error {
+func (e recut) read(ctx context.Context, source int, r batch.Range, yield func(*batch.Chunk) error) error {
 	rng := e.b.Rand(checkStep, r.Partition, r.Start)
-	return e.Emitter.Read(ctx, r, func(c *batch.Chunk) error {
+	return e.rangeReader.read(ctx, source, r, func(c *batch.Chunk) error {
 		cut := rng.IntN(len(c.Records) + 1)
 		for _, recs := range [][]batch.Record{c.Records[:cut], c.Records[cut:]} {
 			if len(recs) == 0 {
@@ -124,13 +100,8 @@ func (e recut) Read(ctx context.Context, r batch.Range, yield func(*batch.Chunk)
 	})
 }
 
-// again returns a flight for another run of f's batch.
-func (x *Executor) again(f *flight) *flight {
-	return &flight{b: f.b, expect: f.expect, known: f.known, left: f.left, tables: f.tables, given: f.given, was: f.was, again: true, overlays: map[string]*overlay{}}
-}
-
 // failedAgain is the failure of a second run whose first one succeeded.
-func (x *Executor) failedAgain(err error) error {
+func failedAgain(err error) error {
 	e, ok := errors.AsType[*batch.Error](err)
 	if !ok || e.Kind != batch.Permanent {
 		return err
@@ -145,201 +116,26 @@ func (x *Executor) failedAgain(err error) error {
 
 const notDeterministicRemedy = "mend the function: it must depend on nothing but its arguments, Batch.Time and Batch.Rand (no clock, random number, map order, nor what it keeps between calls); nothing of this batch was applied"
 
-// equal compares two runs of a batch whose input was the same.
-func (x *Executor) equal(f, g *flight) bool {
-	if f.counts != g.counts || !slices.Equal(f.times.watermarks(x.plan), g.times.watermarks(x.plan)) || len(f.sets) != len(g.sets) {
-		return false
+// equalResults compares two results of a batch whose input was the same.
+func equalResults(a, b *result) bool {
+	sameTask := func(s, t task) bool {
+		return s.EventTime == t.EventTime && rejectedDiffer(s.Rejected, t.Rejected, s.Partition) == nil
 	}
-	for i := range f.results {
-		if f.results[i].eventTime != g.results[i].eventTime {
-			return false
-		}
+	sameSet := func(s, t *state.WriteSet) bool {
+		// The digest covers the deltas. The values that they produce must be equal too.
+		return s.State == t.State && s.Digest == t.Digest && s.Writes == t.Writes &&
+			slices.EqualFunc(s.DropWindows, t.DropWindows, bytes.Equal) &&
+			slices.EqualFunc(s.Shards, t.Shards, func(v, w []state.Write) bool { return slices.EqualFunc(v, w, equalWrites) })
 	}
-	for i, a := range f.sets {
-		b := g.sets[i]
-		if a.State != b.State || a.Digest != b.Digest || a.Writes != b.Writes || !slices.EqualFunc(a.DropWindows, b.DropWindows, bytes.Equal) {
-			return false
-		}
-		// The digest is over what the batch brought; what became of it with the old value must be the same, too.
-		for shard := range a.Shards {
-			if !slices.EqualFunc(a.Shards[shard], b.Shards[shard], equalWrites) {
-				return false
-			}
-		}
+	// The digest of dead letters leaves out the text and the target's encoding, so compare their records.
+	sameOutput := func(s, t *sink.Output) bool {
+		return s == t || s != nil && t != nil && outputDigest(0, s) == outputDigest(0, t)
 	}
-	return true
+	return a.counts == b.counts && slices.Equal(a.carry.times.marks, b.carry.times.marks) &&
+		slices.EqualFunc(a.sourceTasks(), b.sourceTasks(), sameTask) && slices.EqualFunc(a.sets, b.sets, sameSet) &&
+		slices.EqualFunc(a.outputs, b.outputs, sameOutput)
 }
 
 func equalWrites(a, b state.Write) bool {
 	return a.Op == b.Op && bytes.Equal(a.Key, b.Key) && bytes.Equal(a.Value, b.Value)
-}
-
-// comparison finds out where two runs of a batch part.
-type comparison struct {
-	x, s *Executor // s ran the second
-	f, g *flight
-}
-
-// finding is the first thing that differs.
-type finding struct {
-	what          string // "state counts", "rows turned away", …
-	key           string
-	first, second string
-	part          batch.Partition
-	offset        int64
-	step          string
-	detail        string         // of the step
-	ranged        int            // index in the batch's ranges of the part in which it arose, -1 if none
-	exchange      *plan.Exchange // in what the part hands to it the difference shows; nil: in something else
-	fed           int            // its index
-}
-
-func (c *comparison) explain(ctx context.Context) error {
-	d := c.find()
-	if d.ranged >= 0 && d.step == "" {
-		c.trace(ctx, d)
-	}
-	var b strings.Builder
-	fmt.Fprintf(&b, "computed twice, the batch came to two results: %s", d.what)
-	if d.key != "" {
-		fmt.Fprintf(&b, ", key %s", d.key)
-	}
-	fmt.Fprintf(&b, ": %s, then %s", orNothing(d.first), orNothing(d.second))
-	if d.step != "" {
-		fmt.Fprintf(&b, "; the difference arises in step %s%s", d.step, d.detail)
-	}
-	return batch.NewError(batch.Permanent, batch.CodeNotDeterministic, "check", errors.New(b.String()), notDeterministicRemedy).At(d.part, d.offset)
-}
-
-func orNothing(s string) string {
-	if s == "" {
-		return "nothing"
-	}
-	return s
-}
-
-// find looks along the batch's way: rows turned away by a source's steps, what comes to each exchange, what a state makes of it.
-func (c *comparison) find() *finding {
-	for i, r := range c.f.results {
-		p := c.f.b.Ranges[i].Partition
-		if d := rejectedDiffer(r.rejected, c.g.results[i].rejected, p); d != nil {
-			d.ranged = i
-			return d
-		}
-	}
-	for i, e := range c.x.plan.Exchanges {
-		if d := c.exchange(i, e); d != nil {
-			d.exchange, d.fed = e, i
-			return d
-		}
-		if e.State != nil {
-			if d := c.state(&e.State.Schema); d != nil {
-				d.step = "aggregate " + e.Name
-				return d
-			}
-		}
-		if e.Output != nil {
-			if d := c.state(&e.Output.Schema); d != nil {
-				d.step = "aggregate " + e.Name
-				return d
-			}
-		}
-	}
-	for k, st := range c.f.stages {
-		for j := range st.parts {
-			if k < len(c.g.stages) && j < len(c.g.stages[k].parts) {
-				if d := rejectedDiffer(st.parts[j].rejected, c.g.stages[k].parts[j].rejected, st.partition(&st.parts[j])); d != nil {
-					return d
-				}
-			}
-		}
-	}
-	for i, p := range c.x.plan.Persists {
-		if d := c.state(&p.Schema); d != nil {
-			c.persisted(i, d)
-			return d
-		}
-	}
-	for i, r := range c.f.results {
-		if a, b := r.eventTime, c.g.results[i].eventTime; a != b {
-			return &finding{what: "the largest event time", first: fmt.Sprint(a), second: fmt.Sprint(b), part: c.f.b.Ranges[i].Partition, offset: batch.NoOffset, ranged: i}
-		}
-	}
-	for _, s := range []state.Schema{RejectedSchema(), WindowsSchema(), TimersSchema(), DeadSchema(), SinksSchema()} {
-		if d := c.state(&s); d != nil {
-			return d
-		}
-	}
-	return &finding{
-		what: "counts", first: fmt.Sprintf("%+v", c.f.counts), second: fmt.Sprintf("%+v", c.g.counts), offset: batch.NoOffset, ranged: -1,
-	}
-}
-
-// rejectedDiffer compares the rows that one part turned away.
-func rejectedDiffer(a, b []plan.Rejected, p batch.Partition) *finding {
-	for i := range max(len(a), len(b)) {
-		var first, second *plan.Rejected
-		if i < len(a) {
-			first = &a[i]
-		}
-		if i < len(b) {
-			second = &b[i]
-		}
-		if first != nil && second != nil && first.Offset == second.Offset && first.Kind == second.Kind && first.Step == second.Step && first.Cause == second.Cause {
-			continue
-		}
-		// The row that only one of the runs turned away is the one in front.
-		switch {
-		case first != nil && second != nil && first.Offset < second.Offset:
-			second = nil
-		case first != nil && second != nil && second.Offset < first.Offset:
-			first = nil
-		}
-		d := &finding{what: "rows turned away", part: p, ranged: -1}
-		for _, side := range []struct {
-			row  *plan.Rejected
-			text *string
-		}{{first, &d.first}, {second, &d.second}} {
-			if side.row != nil {
-				d.offset, d.step = side.row.Offset, side.row.Step
-				*side.text = fmt.Sprintf("%s (%s)", side.row.Kind, side.row.Cause)
-			}
-		}
-		return d
-	}
-	return nil
-}
-
-// trace runs the range in question again, a few times, and notes what each step hands on. A difference that doesn't show again isn't told.
-func (c *comparison) trace(ctx context.Context, d *finding) {
-	first := c.traced(ctx, d.ranged)
-	if first == nil {
-		return
-	}
-	const runs = 5
-	for range runs {
-		again := c.traced(ctx, d.ranged)
-		if again == nil {
-			return
-		}
-		if t, ok := first.trace.Differ(again.trace); ok {
-			d.step, d.offset = t.Step, t.Offset
-			d.detail = fmt.Sprintf(", which handed on %s, then %s", orNothing(t.First), orNothing(t.Second))
-			return
-		}
-		if e := d.exchange; e != nil && c.feedsDiffer(e, feed{}, merged(e, first.out[d.fed]), merged(e, again.out[d.fed])) != nil {
-			d.step, d.detail = "group by or aggregate "+e.Name, ": what came to it was the same"
-			return
-		}
-	}
-}
-
-func (c *comparison) traced(ctx context.Context, i int) *partResult {
-	r := c.f.b.Ranges[i]
-	si := c.s.sourceAt[r.Source]
-	res := &partResult{out: c.s.outs.get(c.s.cfg.Shards), persist: make([]any, len(c.s.plan.Persists)), trace: &plan.Trace{}}
-	if err := c.s.runTask(ctx, c.s.tasks[si].make(), c.f, r, si, true, res); err != nil || len(res.trace.Steps) == 0 {
-		return nil
-	}
-	return res
 }

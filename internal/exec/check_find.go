@@ -3,6 +3,7 @@ package exec
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -23,35 +24,32 @@ type feed struct {
 }
 
 // feeds lists the parts that feed an exchange: ranges, then the shards of the stages before it.
-func feeds(f *flight, exchange int) []feed {
-	var all []feed
-	for i, r := range f.results {
-		all = append(all, feed{f.b.Ranges[i].Partition, i, r.out[exchange]})
-	}
-	for _, st := range f.stages {
-		for i := range st.parts {
-			if st.parts[i].out != nil {
-				all = append(all, feed{st.partition(&st.parts[i]), -1, st.parts[i].out[exchange]})
-			}
+func feeds(res *result, exchange int) (all []feed) {
+	for i, t := range res.tasks {
+		if i >= len(res.job.Ranges) {
+			i = -1
+		}
+		if len(t.Deltas) > 0 {
+			all = append(all, feed{t.Partition, i, t.Deltas[exchange]})
 		}
 	}
 	return all
 }
 
-// exchange compares what comes to an exchange, part by part: a key's deltas merged, as their number is no result.
-func (c *comparison) exchange(i int, e *plan.Exchange) *finding {
+// fed compares what comes to an exchange, part by part: a key's deltas merged, as their number is no result.
+func (c *comparison) fed(i int, e *plan.Exchange) *finding {
 	second := map[batch.Partition]map[string][]byte{}
 	left := map[batch.Partition]feed{}
-	for _, fd := range feeds(c.g, i) {
+	for _, fd := range feeds(c.second, i) {
 		second[fd.part], left[fd.part] = merged(e, fd.deltas), fd
 	}
-	for _, fd := range feeds(c.f, i) {
+	for _, fd := range feeds(c.first, i) {
 		if d := c.feedsDiffer(e, fd, merged(e, fd.deltas), second[fd.part]); d != nil {
 			return d
 		}
 		delete(left, fd.part)
 	}
-	for _, fd := range feeds(c.g, i) { // parts of a later stage that only the second run had
+	for _, fd := range feeds(c.second, i) { // parts of a later stage that only the second run had
 		if _, ok := left[fd.part]; !ok {
 			continue
 		}
@@ -85,19 +83,9 @@ func merged(e *plan.Exchange, d *plan.Deltas) map[string][]byte {
 }
 
 func (c *comparison) feedsDiffer(e *plan.Exchange, fd feed, a, b map[string][]byte) *finding {
-	keys := map[string]bool{}
-	for k := range a { // order: sorted below
-		keys[k] = true
-	}
-	for k := range b { // order: sorted below
-		keys[k] = true
-	}
-	var sorted []string
-	for k := range keys { // order: sorted
-		sorted = append(sorted, k)
-	}
-	slices.Sort(sorted)
-	for _, k := range sorted {
+	keys := slices.AppendSeq(slices.Collect(maps.Keys(a)), maps.Keys(b)) // order: sorted below
+	slices.Sort(keys)
+	for _, k := range keys {
 		first, inA := a[k]
 		second, inB := b[k]
 		if inA == inB && bytes.Equal(first, second) {
@@ -134,12 +122,12 @@ func (c *comparison) written(name string, key []byte) (first, second *state.Writ
 		}
 		return &ws[i]
 	}
-	return at(c.f.setOf(name)), at(c.g.setOf(name))
+	return at(c.first.setOf(name)), at(c.second.setOf(name))
 }
 
 // state compares what the two runs write to a state.
 func (c *comparison) state(s *state.Schema) *finding {
-	a, b := c.f.setOf(s.Name), c.g.setOf(s.Name)
+	a, b := c.first.setOf(s.Name), c.second.setOf(s.Name)
 	var keys [][]byte
 	for _, set := range []*state.WriteSet{a, b} {
 		if set == nil {
@@ -177,19 +165,14 @@ func (c *comparison) state(s *state.Schema) *finding {
 
 // persisted finds the part whose rows for a persist differ; if none does, it is the update function that isn't pure.
 func (c *comparison) persisted(i int, d *finding) {
-	for j, r := range c.f.results {
-		if !reflect.DeepEqual(r.persist[i], c.g.results[j].persist[i]) {
-			d.part, d.ranged = c.f.b.Ranges[j].Partition, j
-			return
-		}
-	}
-	d.step = "persist " + c.x.plan.Persists[i].Name
-	for k, st := range c.f.stages {
-		for j := range st.parts {
-			if k >= len(c.g.stages) || j >= len(c.g.stages[k].parts) || !reflect.DeepEqual(st.parts[j].persist[i], c.g.stages[k].parts[j].persist[i]) {
-				d.part, d.step = st.partition(&st.parts[j]), ""
-				return
+	d.step = "persist " + c.plan.Persists[i].Name
+	for k, t := range c.first.tasks {
+		if k >= len(c.second.tasks) || !reflect.DeepEqual(t.persist[i], c.second.tasks[k].persist[i]) {
+			d.part, d.step = t.Partition, ""
+			if k < len(c.first.job.Ranges) {
+				d.ranged = k
 			}
+			return
 		}
 	}
 }

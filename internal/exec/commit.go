@@ -6,246 +6,134 @@ import (
 	"fmt"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/invariant"
 	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Record makes a batch's ranges durable before anything of it is applied outside the local store.
-func (x *Executor) Record(ctx context.Context, b *batch.Batch) error {
-	x.mu.Lock()
-	f := x.flights[b.Txid]
-	x.mu.Unlock()
-	e := x.entryOf(f)
-	// Once a target holds the batch it must commit here, too.
-	if err := x.cfg.DB.Fits(x.commitOf(f, e)); err != nil {
-		return x.located(err, b.Txid)
+// committer makes results durable: it extends the ledger's chain, delivers to the targets, and writes the store last.
+// It owns the targets. It needs no lock, because Open, Commit and Close never run concurrently, and record reads none
+// of its fields.
+type committer struct {
+	*env
+	line    *timeline
+	epoch   batch.Epoch
+	sinks   []*target      // as Plan.Sinks; empty without Config.Deliver
+	outside []*table       // as Plan.Outside; empty without Config.Deliver
+	schemas []state.Schema // new or changed schemas, which the next commit stores
+}
+
+// pending is a processed batch that waits for its commit.
+type pending struct {
+	*result
+	took txstate.Durations
+}
+
+// record writes a batch's entry ahead of its commit.
+func (c *committer) record(ctx context.Context, res *result, took txstate.Durations) error {
+	e := c.entryOf(res)
+	e.Took = took
+	// Once a target holds the batch, it must be able to commit here too.
+	if err := c.db().Fits(c.commitOf(res, e)); err != nil {
+		return err
 	}
-	if err := x.cfg.DB.Store().Record(ctx, *e); err != nil {
-		return x.located(err, b.Txid)
+	if err := c.db().Store().Record(ctx, *e); err != nil {
+		return err
 	}
-	x.mu.Lock()
-	x.recorded[b.Txid] = *e
-	x.mu.Unlock()
+	c.line.setRecord(&record{Entry: *e})
 	return nil
 }
 
-// commitOf is what a processed batch writes, but for positions and schemas.
-func (x *Executor) commitOf(f *flight, e *txstate.Entry) pebblestate.Commit {
-	c := pebblestate.Commit{Entry: *e, Sets: f.sets, Keep: x.plan.Ledger.Changes}
-	for _, content := range f.contents {
-		c.Statics = append(c.Statics, content.table)
+// commitOf is what a batch writes, without positions and schemas.
+func (c *committer) commitOf(res *result, e *txstate.Entry) pebblestate.Commit {
+	commit := pebblestate.Commit{Entry: *e, Sets: res.sets, Keep: c.plan.Ledger.Changes}
+	for _, content := range res.job.contents {
+		commit.Statics = append(commit.Statics, content.table)
 	}
-	return c
+	return commit
 }
 
-// entryOf is the ledger's entry of a processed batch, but for its chain and its commit.
-func (x *Executor) entryOf(f *flight) *txstate.Entry {
-	b := f.b
-	e := &txstate.Entry{
-		Txid: b.Txid, Attempt: b.Attempt, Attempts: b.Attempt.N, Time: b.Time, Seed: b.Seed,
-		Idle: b.Idle, Joined: b.Joined, Counts: f.counts, States: f.states,
-		Build: x.cfg.Build, Plan: x.cfg.PlanSum, Took: f.took, Watermarks: f.times.watermarks(x.plan),
-	}
-	for i, r := range b.Ranges {
-		e.Ranges = append(e.Ranges, txstate.RangeEntry{Range: r, Input: f.results[i].input, EventTime: f.times.partTime(r.Partition)})
-	}
-	for i, out := range f.outputs {
-		if out != nil {
-			e.Sinks = append(e.Sinks, txstate.SinkDigest{Sink: x.plan.Sinks[i].Name, Records: out.Count, Chain: out.Chain})
-		}
-	}
-	for _, c := range f.contents {
-		e.Statics = append(e.Statics, txstate.StaticVersion{Name: c.table.Name, Rows: rowsOf(&c.table), Digest: c.table.Digest})
-	}
-	return e
-}
-
-func (t *times) partTime(p batch.Partition) int64 {
-	if et, ok := t.parts[p]; ok {
-		return et
-	}
-	return txstate.NoTime
-}
-
-// chainOf is the digest of everything before and everything this batch was and did.
-func chainOf(before uint64, e *txstate.Entry) uint64 {
-	d := digest(seedChain).word(before).word(uint64(e.Txid)).word(uint64(e.Time.UnixMilli())).word(e.Seed)
-	for _, r := range e.Ranges {
-		d = d.text(r.Source).text(r.Topic).word(uint64(r.Number)).word(uint64(r.Start)).word(uint64(r.End)).
-			word(uint64(r.Records)).word(r.Digest)
-	}
-	for _, s := range e.States {
-		d = d.text(s.State).word(uint64(s.Writes)).word(s.Digest)
-	}
-	for _, s := range e.Statics {
-		d = d.text(s.Name).word(s.Digest)
-	}
-	if e.Reset {
-		d = d.word(seedReset)
-		for _, r := range e.Ranges {
-			d = d.text(r.Identity)
-		}
-	}
-	if e.Imported != "" {
-		d = d.text(e.Imported)
-	}
-	for _, m := range e.Migrated {
-		d = d.text(m)
-	}
-	return d.sum()
-}
-
-// Commit makes consecutive batches durable in one synced write.
-func (x *Executor) Commit(ctx context.Context, bs []*batch.Batch) error {
-	began := x.cfg.Now()
-	x.mu.Lock()
-	fs := make([]*flight, len(bs))
-	for i, b := range bs {
-		if fs[i] = x.flights[b.Txid]; fs[i] == nil || fs[i].b != b {
-			x.mu.Unlock()
-			panic(fmt.Sprintf("exec: commit of txid %d attempt %s, which is not in flight", b.Txid, b.Attempt))
-		}
-	}
-	chain := x.chain
+// commit commits consecutive batches in one synced write. It returns their entries even if it fails, because a write
+// of unknown outcome may turn out to have succeeded.
+func (c *committer) commit(ctx context.Context, batches []pending) ([]*txstate.Entry, error) {
+	began := c.cfg.Now()
+	head, _ := c.line.state()
+	chain := head.chain
 	joined := map[batch.Partition]batch.Txid{}
-	commits := make([]pebblestate.Commit, len(fs))
-	for i, f := range fs {
-		f.entry = x.entryOf(f)
-		chain = chainOf(chain, f.entry)
-		f.entry.Chain = chain
-		f.entry.Committed = began
-		commits[i] = x.commitOf(f, f.entry)
-		for _, j := range f.b.Joined {
-			joined[j.Partition] = f.b.Txid
-			commits[i].Positions = append(commits[i].Positions, x.movedTo(f, j, joined))
+	entries, commits := make([]*txstate.Entry, len(batches)), make([]pebblestate.Commit, len(batches))
+	for i, b := range batches {
+		e := c.entryOf(b.result)
+		chain = chainOf(chain, e)
+		e.Chain, e.Committed, e.Took = chain, began, b.took
+		entries[i], commits[i] = e, c.commitOf(b.result, e)
+		commits[i].Positions = c.positionsOf(e, b.carry.times, joined)
+	}
+	commits[0].Schemas = c.schemas
+	if len(c.sinks)+len(c.outside) > 0 {
+		invariant.Check(len(batches) == 1, "%d batches with external targets share a commit", len(batches))
+		if invariant.Enabled {
+			invariant.Check(c.line.record(head.txid+1) != nil, "txid %d is delivered before it is recorded", head.txid+1)
 		}
-		for _, r := range f.entry.Ranges {
-			commits[i].Positions = append(commits[i].Positions, x.movedTo(f, r.Position(), joined))
+		if err := c.deliver(ctx, head, batches[0].result, chain); err != nil {
+			return entries, adviseAbandon(err)
 		}
 	}
-	commits[0].Schemas = x.schemas
-	x.mu.Unlock()
-	if len(x.targets)+len(x.outside) > 0 {
-		if len(fs) != 1 {
-			panic(fmt.Sprintf("exec: commit of %d batches at once, with targets outside", len(fs)))
-		}
-		if err := x.deliver(ctx, fs[0], chain); err != nil {
-			return x.located(refusedForGood(err), bs[0].Txid)
-		}
-	}
-	if err := x.cfg.DB.Commit(ctx, commits); err != nil {
-		if x.cfg.DB.Err() != nil && !errors.Is(err, pebblestate.ErrUnknownOutcome) {
-			// Surely nothing was written, but nothing can be until the store has been opened again.
+	if err := c.db().Commit(ctx, commits); err != nil {
+		if c.db().Err() != nil && !errors.Is(err, pebblestate.ErrUnknownOutcome) {
+			// Nothing was written, but the store needs the same reopening as after an unknown outcome.
 			err = fmt.Errorf("%w: %w", pebblestate.ErrUnknownOutcome, err)
 		}
-		return x.located(err, bs[0].Txid)
+		return entries, err
 	}
-	took := x.cfg.Now().Sub(began)
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	x.schemas = nil
-	for i, f := range fs {
-		delete(x.recorded, f.b.Txid)
-		f.took.Commit = took
-		f.entry.Took = f.took
-		for _, p := range commits[i].Positions {
-			x.cursors[p.Partition].saved = p
-		}
-		x.txid, x.chain, x.clock, x.times = f.b.Txid, f.entry.Chain, f.b.Time, f.times
-		if x.windowed {
-			x.windows = f.windows
-		}
-		x.given, x.wakes, x.tally = f.gives, f.wakes, f.tally
+	c.schemas = nil
+	took := c.cfg.Now().Sub(began)
+	for i, e := range entries {
+		e.Took.Commit = took
+		c.line.advance(e, batches[i].carry, commits[i].Positions)
 	}
-	return nil
+	if invariant.Enabled {
+		c.assertPlanStored(ctx)
+		assertWakes(ctx, c.db(), batches[len(batches)-1].carry.wakes)
+	}
+	return entries, nil
 }
 
-// movedTo is the saved position of a partition that batch f moved or admitted.
-func (x *Executor) movedTo(f *flight, p batch.Position, joined map[batch.Partition]batch.Txid) txstate.SavedPosition {
-	s := txstate.SavedPosition{Position: p, EventTime: f.times.partTime(p.Partition), MovedAt: f.b.Time, Txid: f.b.Txid}
-	if s.Joined = joined[p.Partition]; s.Joined == 0 {
-		s.Joined = x.cursors[p.Partition].saved.Joined
+// positionsOf returns the positions of the partitions that a batch admits or moves. joined tracks the partitions that
+// batches of the same commit have admitted.
+func (c *committer) positionsOf(e *txstate.Entry, t *times, joined map[batch.Partition]batch.Txid) []txstate.SavedPosition {
+	all := make([]txstate.SavedPosition, 0, len(e.Joined)+len(e.Ranges))
+	add := func(p batch.Position) {
+		at := txstate.SavedPosition{Position: p, EventTime: t.partTime(p.Partition), MovedAt: e.Time, Txid: e.Txid}
+		if at.Joined = joined[p.Partition]; at.Joined == 0 {
+			was, _ := c.line.position(p.Partition)
+			at.Joined = was.Joined
+		}
+		all = append(all, at)
 	}
-	return s
+	for _, p := range e.Joined {
+		joined[p.Partition] = e.Txid
+		add(p)
+	}
+	for i := range e.Ranges {
+		add(e.Ranges[i].Position())
+	}
+	return all
 }
 
-// Success tells sources and mirrors that a batch has committed, and frees what it held.
-func (x *Executor) Success(b *batch.Batch) {
-	x.mu.Lock()
-	f := x.flights[b.Txid]
-	delete(x.flights, b.Txid)
-	again := x.waiting
-	x.waiting = false
-	x.mu.Unlock()
-	if again {
-		defer x.signal()
-	}
-	byRange := map[string][]batch.Range{}
-	for _, r := range b.Ranges {
-		byRange[r.Source] = append(byRange[r.Source], r)
-	}
-	for _, em := range x.emitters {
-		if rs := byRange[em.ID()]; rs != nil {
-			em.Ack(b.Txid, rs)
-		}
-	}
-	if len(x.cfg.Mirrors) > 0 {
-		at := x.Point()
-		for _, m := range x.cfg.Mirrors {
-			Tell(m, at)
-		}
-	}
-	if x.cfg.OnOutput != nil {
-		for i, out := range f.outputs {
-			if out != nil {
-				x.cfg.OnOutput(x.plan.Sinks[i].Name, out)
-			}
-		}
-	}
-	if x.cfg.OnCommit != nil {
-		x.cfg.OnCommit(f.entry)
-	}
-	if x.loads {
-		x.signal() // what waits for a source to be loaded may go on
-	}
-	x.mu.Lock()
-	x.release(f)
-	x.mu.Unlock()
+// assertPlanStored checks that the store has the definition of the plan that its entries name.
+func (c *committer) assertPlanStored(ctx context.Context) {
+	_, known, err := c.db().PlanWith(ctx, c.cfg.PlanSum)
+	invariant.Check(known || err != nil, "the ledger names plan %016x, which the store does not know", c.cfg.PlanSum)
 }
 
-// release gives a batch's buffers back. Overlays stay with whoever still reads them.
-func (x *Executor) release(f *flight) {
-	for _, r := range f.results {
-		if r != nil {
-			x.outs.put(r.out)
-		}
+func (c *committer) close(ctx context.Context) error {
+	var errs []error
+	for _, t := range c.sinks {
+		errs = append(errs, t.Close(ctx))
 	}
-	for _, st := range f.stages {
-		for i := range st.parts {
-			x.outs.put(st.parts[i].out)
-		}
+	for _, t := range c.outside {
+		errs = append(errs, t.Close(ctx))
 	}
-	f.results, f.stages, f.sets, f.outputs, f.changes = nil, nil, nil, nil, nil
-}
-
-// Reopen opens the database again after a commit of unknown outcome and tells what it holds.
-func (x *Executor) Reopen(ctx context.Context) (batch.Txid, error) {
-	db, err := x.cfg.Reopened(ctx)
-	if err != nil {
-		return 0, err
-	}
-	x.cfg.DB = db
-	snap, err := db.Store().Load(ctx)
-	if err != nil {
-		return 0, err
-	}
-	if snap.Epoch != x.epoch {
-		return 0, x.located(batch.NewError(batch.Permanent, batch.CodeStoreInUse, "reopen",
-			fmt.Errorf("the store is held by epoch %d, this run has epoch %d", snap.Epoch, x.epoch),
-			"make sure that one process runs the pipeline, and start again"), 0)
-	}
-	if err := x.restore(ctx, snap); err != nil {
-		return 0, err
-	}
-	return snap.Txid, nil
+	return errors.Join(errs...)
 }

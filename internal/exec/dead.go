@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 	"strconv"
 	"time"
@@ -12,33 +13,15 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/sink/deadletter"
 	"github.com/tridentd/tridentd/state"
 )
 
-// stagePolicy is the policy of stages whose rows come of several sources: a bad row stops the pipeline unless each of the sources
-// lets its own pass, and becomes a dead letter if one of them does so with its own.
-func stagePolicy(p *plan.Plan) plan.OnBad {
-	policy := plan.Skip
-	for _, s := range p.Sources {
-		switch {
-		case s.OnBad == plan.Stop:
-			return plan.Stop
-		case s.OnBad == plan.DeadLetter:
-			policy = plan.DeadLetter
-		}
-	}
-	return policy
-}
-
-func (x *Executor) sourcePolicy(r *batch.Range) plan.OnBad {
-	return x.plan.Sources[x.sourceAt[r.Source]].OnBad
-}
-
-// dead tells whether a row that was turned away in a source or stage with a policy is a dead letter. The others go to _rejected.
-func (x *Executor) dead(r *plan.Rejected, policy plan.OnBad) bool {
-	return x.plan.Steps.Of(r.Kind, r.Step, policy) == plan.DeadLetter
+// isDeadLetter reports whether a row that was rejected under a task's policy becomes a dead letter.
+func (p *program) isDeadLetter(r *plan.Rejected, policy plan.OnBad) bool {
+	return p.plan.Steps.Of(r.Kind, r.Step, policy) == plan.DeadLetter
 }
 
 // DeadState is the state that counts the bad records that became dead letters, by which their limit is kept.
@@ -96,11 +79,8 @@ func (t tally) add(l plan.DeadLimit, at time.Time, bad, records int64) (after ta
 func (c counted) key() []byte { return value.AppendKey(nil, value.TimeOf(c.since)) }
 
 // loadTally reads what the last committed batch has left.
-func (x *Executor) loadTally(ctx context.Context) (tally, error) {
-	if x.plan.Dead == nil {
-		return nil, nil
-	}
-	snap, err := x.cfg.DB.Snapshot()
+func loadTally(ctx context.Context, db *pebblestate.DB) (tally, error) {
+	snap, err := db.Snapshot()
 	if err != nil {
 		return nil, err
 	}
@@ -112,8 +92,8 @@ func (x *Executor) loadTally(ctx context.Context) (tally, error) {
 		}
 		c, err := parseCounted(row.Key, row.Value)
 		if err != nil {
-			return nil, x.located(batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "open", fmt.Errorf("state %s, key %x: %w", DeadState, row.Key, err),
-				"restore a savepoint, or rebuild by replay"), 0)
+			return nil, batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "open",
+				fmt.Errorf("state %s, key %x: %w", DeadState, row.Key, err), remedyRestore)
 		}
 		t = append(t, c)
 	}
@@ -137,40 +117,38 @@ func parseCounted(key, row []byte) (c counted, err error) {
 	return counted{cols[0].Nanos(), cols[1].Int(), cols[2].Int()}, nil
 }
 
-// collectDead holds the batch's dead letters against their limit and notes them in _dead_letters. A batch that was recorded has been held against the limit that counted then.
-func (x *Executor) collectDead(f *flight) error {
-	if x.plan.Dead == nil {
+// assembleTally counts the batch's dead letters in DeadState and enforces their limit. A recorded batch has already
+// passed the limit that applied then.
+func (p *program) assembleTally(res *result, before tally) error {
+	if p.plan.Dead == nil {
 		return nil
 	}
-	bad := int64(0)
+	var bad int64
 	var last *deadletter.Letter
-	x.letters(f, func(l *deadletter.Letter) {
+	for l := range p.letters(res) {
 		if l.Kind == deadletter.Bad {
 			bad, last = bad+1, l
 		}
-	})
-	limit := x.plan.Dead.Limit
-	after, sum := f.was.add(limit, f.b.Time, bad, f.counts.Read)
-	f.tally = after
-	if bad > 0 && !f.known {
-		if err := overLimit(limit, sum, last); err != nil {
+	}
+	after, sum := before.add(p.plan.Dead.Limit, res.job.Time, bad, res.counts.Read)
+	if bad > 0 && res.job.record == nil {
+		if err := overLimit(p.plan.Dead.Limit, sum, last); err != nil {
 			return err
 		}
 	}
-	w := newRowWriter(context.Background(), nil, x.cfg.Shards)
-	for _, c := range f.was {
+	w := newRowWriter(p.shards)
+	for _, c := range before {
 		if !slices.ContainsFunc(after, func(d counted) bool { return d.since == c.since }) {
 			w.Delete(c.key())
 		}
 	}
 	for _, c := range after {
-		if !slices.Contains(f.was, c) {
+		if !slices.Contains(before, c) {
 			w.Set(c.key(), rowOf(value.IntOf(c.bad), value.IntOf(c.records)))
 		}
 	}
-	if set, _ := w.set(DeadState); set != nil {
-		f.sets = append(f.sets, set)
-	}
+	res.carry.tally = after
+	res.add(w.writeSet(DeadState, nil))
 	return nil
 }
 
@@ -192,52 +170,63 @@ func overLimit(l plan.DeadLimit, sum counted, last *deadletter.Letter) error {
 		At(last.Partition, last.Offset)
 }
 
-// letters makes the batch's dead letters, in the order in which they are sent.
-func (x *Executor) letters(f *flight, yield func(*deadletter.Letter)) {
-	letter := func(p batch.Partition, offset int64, r *plan.Rejected, policy plan.OnBad) {
-		if !x.dead(r, policy) {
-			return
-		}
-		stage := ""
-		if r.From != nil {
-			stage, p, offset = p.Source, r.From.Partition, r.From.Offset
-		}
-		yield(&deadletter.Letter{
-			Pipeline: x.plan.Name, Txid: f.b.Txid, Kind: string(r.Kind), Partition: p, Offset: offset, Timestamp: r.Timestamp,
-			Stage: stage, Step: r.Step, Cause: deadletter.ShortCause(r.Cause), Key: r.Key, Value: r.Value, Headers: r.Headers,
-		})
-	}
-	for i, res := range f.results {
-		r := &f.b.Ranges[i]
-		for j := range res.rejected {
-			letter(r.Partition, res.rejected[j].Offset, &res.rejected[j], x.sourcePolicy(r))
-		}
-	}
-	for _, st := range f.stages {
-		for k := range st.parts {
-			part := &st.parts[k]
-			for j := range part.rejected {
-				letter(st.partition(part), int64(j), &part.rejected[j], x.onBad)
+// letters iterates over the batch's dead letters in the order in which they are sent.
+func (p *program) letters(res *result) iter.Seq[*deadletter.Letter] {
+	return func(yield func(*deadletter.Letter) bool) {
+		for k, t := range res.tasks {
+			for i := range t.Rejected {
+				r := &t.Rejected[i]
+				if !p.isDeadLetter(r, t.policy) {
+					continue
+				}
+				l := &deadletter.Letter{
+					Pipeline: p.plan.Name, Txid: res.job.Txid, Kind: string(r.Kind), Partition: t.Partition, Offset: r.Offset,
+					Timestamp: r.Timestamp, Step: r.Step, Cause: deadletter.ShortCause(r.Cause),
+					Key: r.Key, Value: r.Value, Headers: r.Headers,
+				}
+				switch {
+				case r.From != nil:
+					l.Stage, l.Partition, l.Offset = t.Partition.Source, r.From.Partition, r.From.Offset
+				case k >= len(res.job.Ranges):
+					l.Offset = int64(i)
+				}
+				if !yield(l) {
+					return
+				}
 			}
 		}
 	}
 }
 
-// addLetters adds the batch's dead letters to the output for their sink.
-func (x *Executor) addLetters(f *flight, out *sink.Output) error {
-	var failed error
-	x.letters(f, func(l *deadletter.Letter) {
+// addLetters encodes the batch's dead letters as the output of their sink.
+func (p *program) addLetters(res *result, out *sink.Output) error {
+	for l := range p.letters(res) {
 		r := sink.Record{Offset: l.Offset, Timestamp: sink.NoTimestamp}
-		if err := x.plan.Dead.Encode(l, &r); err != nil && failed == nil {
-			failed = batch.NewError(batch.Permanent, batch.CodeUserError, "sink "+plan.DeadLettersSink, fmt.Errorf("a dead letter can't be written: %w; its cause: %s", err, l.Cause), "mend the target's Encode").At(l.Partition, l.Offset)
+		if err := p.plan.Dead.Encode(l, &r); err != nil {
+			return batch.NewError(batch.Permanent, batch.CodeUserError, "sink "+plan.DeadLettersSink,
+				fmt.Errorf("a dead letter can't be written: %w; its cause: %s", err, l.Cause),
+				"mend the target's Encode").At(l.Partition, l.Offset)
 		}
-		n := len(out.Parts)
-		if n == 0 || out.Parts[n-1].Partition != l.Partition {
+		if n := len(out.Parts); n == 0 || out.Parts[n-1].Partition != l.Partition {
 			out.Parts = append(out.Parts, sink.Part{Partition: l.Partition})
-			n++
 		}
-		out.Parts[n-1].Records = append(out.Parts[n-1].Records, r)
+		last := &out.Parts[len(out.Parts)-1]
+		last.Records = append(last.Records, r)
 		out.Count++
-	})
-	return failed
+	}
+	return nil
+}
+
+// lettersChain extends the chain of the dead-letter sink by the batch's letters. It covers their kind, location and
+// content, but not their step label and cause.
+func (p *program) lettersChain(res *result, before uint64, out *sink.Output) uint64 {
+	if res.job.digestsText() {
+		return res.adoptLettersChain(plan.DeadLettersSink, outputDigest(before, out))
+	}
+	d := digest(seedOutput).word(before).word(uint64(out.Txid)).word(uint64(out.Count))
+	for l := range p.letters(res) {
+		d = d.text(l.Kind).text(l.Partition.Source).text(l.Partition.Topic).word(uint64(l.Partition.Number)).
+			word(uint64(l.Offset)).word(uint64(l.Timestamp)).text(l.Stage).nullable(l.Key).nullable(l.Value).headers(l.Headers)
+	}
+	return d.sum()
 }

@@ -6,10 +6,12 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/sink"
+	"github.com/tridentd/tridentd/txstate"
 )
 
 // The primes of xxHash64; digests here are its rounds over 64-bit words, with fixed seeds. They are part of the
-// ledger's format (docs/internals/format.md): a change needs a new format version.
+// ledger's format (docs/internals/format.md): a change needs a new semantics version.
 const (
 	prime1 = 0x9E3779B185EBCA87
 	prime2 = 0xC2B2AE3D27D4EB4F
@@ -54,6 +56,51 @@ func (d digest) nullable(b []byte) digest {
 		return d.word(null)
 	}
 	return d.word(xxhash.Sum64(b)).word(uint64(len(b)))
+}
+
+func (d digest) headers(all []batch.Header) digest {
+	d = d.word(uint64(len(all)))
+	for _, h := range all {
+		d = d.text(h.Key).nullable(h.Value)
+	}
+	return d
+}
+
+// outputDigest extends a sink's chain by a batch's output. It does not cover which task produced a record.
+func outputDigest(before uint64, out *sink.Output) uint64 {
+	d := digest(seedOutput).word(before).word(uint64(out.Txid)).word(uint64(out.Count))
+	for _, r := range out.All() {
+		d = d.text(r.Topic).word(uint64(r.Timestamp)).nullable(r.Key).nullable(r.Value).headers(r.Headers)
+	}
+	return d.sum()
+}
+
+// chainOf extends the ledger's chain by an entry.
+func chainOf(before uint64, e *txstate.Entry) uint64 {
+	d := digest(seedChain).word(before).word(uint64(e.Txid)).word(uint64(e.Time.UnixMilli())).word(e.Seed)
+	for _, r := range e.Ranges {
+		d = d.text(r.Source).text(r.Topic).word(uint64(r.Number)).word(uint64(r.Start)).word(uint64(r.End)).
+			word(uint64(r.Records)).word(r.Digest)
+	}
+	for _, s := range e.States {
+		d = d.text(s.State).word(uint64(s.Writes)).word(s.Digest)
+	}
+	for _, s := range e.Statics {
+		d = d.text(s.Name).word(s.Digest)
+	}
+	if e.Reset {
+		d = d.word(seedReset)
+		for _, r := range e.Ranges {
+			d = d.text(r.Identity)
+		}
+	}
+	if e.Imported != "" {
+		d = d.text(e.Imported)
+	}
+	for _, m := range e.Migrated {
+		d = d.text(m)
+	}
+	return d.sum()
 }
 
 // input accumulates what was read of one range: offset, timestamp, key, value and headers of each record.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/exchange"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -18,15 +19,18 @@ import (
 // benchKeys is how many keys each of benchTasks tasks has for an exchange.
 const benchKeys, benchTasks = 20_000, 4
 
-func benchExecutor(st *plan.State, next func() plan.StageTask, db *pebblestate.DB) *exchangeRun {
-	e := &plan.Exchange{Name: "totals", Merge: agg.Merge, State: st, Next: next, FormatKey: func(key []byte) string { return fmt.Sprintf("%x", key) }}
-	x := New(Config{Plan: &plan.Plan{Name: "bench", Exchanges: []*plan.Exchange{e}}, DB: db, Shards: plan.DefaultShards, Now: time.Now})
-	return &exchangeRun{x: x, e: e}
-}
-
-// again makes r the run of a new batch.
-func (r *exchangeRun) again() {
-	r.f = &flight{b: &batch.Batch{Txid: 2, Time: time.Unix(3600, 0)}, overlays: map[string]*overlay{}, left: &times{}}
+// benchExchange returns a function that runs one exchange of a new batch.
+func benchExchange(b *testing.B, st *plan.State, next func() plan.StageTask, db *pebblestate.DB, procs int) func([]task, windowSet) *stateOutput {
+	e := &plan.Exchange{Name: "totals", Merge: agg.Merge, State: st, Next: next}
+	x := New(Config{Plan: &plan.Plan{Name: "bench", Exchanges: []*plan.Exchange{e}}, DB: db, Shards: plan.DefaultShards, Procs: procs})
+	j := &job{Batch: &batch.Batch{Txid: 2, Time: time.Unix(3600, 0)}}
+	return func(tasks []task, windows windowSet) *stateOutput {
+		out := &stateOutput{tasks: tasks, writes: writes{overlays: overlays{}}}
+		if _, err := x.stages.runExchange(b.Context(), j, past{carry: carry{times: &times{}, windows: windows}}, 0, out); err != nil {
+			b.Fatal(err)
+		}
+		return out
+	}
 }
 
 func userKey(prefix []byte, i int) []byte {
@@ -37,7 +41,8 @@ func userKey(prefix []byte, i int) []byte {
 // the order of the tasks, and made writes of a state.
 func BenchmarkExchange(b *testing.B) {
 	st := &plan.State{Schema: state.Schema{Name: "totals", Kind: "aggregate"}, Mergeable: true}
-	r := benchExecutor(st, nil, nil)
+	run := benchExchange(b, st, nil, nil, 0)
+	var tasks []task
 	for t := range benchTasks {
 		d := new(plan.Deltas)
 		d.Reset(plan.DefaultShards)
@@ -47,15 +52,11 @@ func BenchmarkExchange(b *testing.B) {
 			}
 		}
 		d.Finish()
-		r.in = append(r.in, d)
+		tasks = append(tasks, task{TaskOutput: &exchange.TaskOutput{Deltas: []*plan.Deltas{d}}})
 	}
 	b.ReportAllocs()
 	for b.Loop() {
-		r.again()
-		if _, err := r.run(b.Context(), nil); err != nil {
-			b.Fatal(err)
-		}
-		if n := r.f.sets[0].Writes; n < benchKeys || n > benchKeys+benchTasks {
+		if n := run(tasks, nil).sets[0].Writes; n < benchKeys || n > benchKeys+benchTasks {
 			b.Fatalf("%d keys were written, want about %d", n, benchKeys)
 		}
 	}
@@ -101,16 +102,12 @@ func BenchmarkWindowClose(b *testing.B) {
 	}
 	sent := 0
 	st := &plan.State{Schema: schema, Emit: plan.EmitCloses, Clock: plan.ClockBatch}
-	r := benchExecutor(st, func() plan.StageTask { return counter{&sent} }, db)
-	r.x.cfg.Procs = 1 // one counter
+	run := benchExchange(b, st, func() plan.StageTask { return counter{&sent} }, db, 1) // one counter
 	b.ReportAllocs()
 	n := 0
 	for b.Loop() {
 		n++
-		r.again()
-		if _, err := r.run(ctx, windowSet{schema.Name: {string(closing): 0}}); err != nil {
-			b.Fatal(err)
-		}
+		run(nil, windowSet{schema.Name: {string(closing): 0}})
 	}
 	if sent != n*benchKeys {
 		b.Fatalf("%d rows were sent, want %d", sent, n*benchKeys)

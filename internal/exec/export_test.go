@@ -1,15 +1,13 @@
 package exec
 
-// InFlight tells how many batches the executor holds anything for.
+// InFlight returns the number of batches in flight.
 func (x *Executor) InFlight() int {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	return len(x.flights)
+	_, n := x.line.state()
+	return n
 }
 
 // Watermark is what the last committed batch left for a source, in nanoseconds.
 func (x *Executor) Watermark(source string) int64 {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	return x.times.marks[x.sourceAt[source]]
+	head, _ := x.line.state()
+	return head.times.marks[x.sourceAt[source]]
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -16,15 +17,15 @@ const (
 
 // checkHead compares the positions that were moved last with the ledger's newest entries: were one of them another, records would
 // be counted twice, or left out, without a trace. A replay compares them all.
-func (x *Executor) checkHead(ctx context.Context, snap *txstate.Snapshot) error {
+func checkHead(ctx context.Context, db *pebblestate.DB, snap *txstate.Snapshot) error {
 	at := make(map[batch.Partition]*txstate.SavedPosition, len(snap.Positions))
 	for i := range snap.Positions {
 		at[snap.Positions[i].Partition] = &snap.Positions[i]
 	}
-	first, _ := x.cfg.DB.Ledger()
+	first, _ := db.Ledger()
 	moved := map[batch.Partition]bool{}
 	for txid := snap.Txid; txid >= max(first, 1) && txid+headEntries > snap.Txid && len(moved) < headRanges; txid-- {
-		for e, err := range x.cfg.DB.Store().Entries(ctx, txid, txid) {
+		for e, err := range db.Store().Entries(ctx, txid, txid) {
 			if err != nil {
 				return err
 			}
@@ -49,7 +50,9 @@ func (x *Executor) checkHead(ctx context.Context, snap *txstate.Snapshot) error 
 	return nil
 }
 
+const remedyRestore = "restore a savepoint, or rebuild by replay"
+
 func misplaced(r *batch.Range, txid batch.Txid, has string) error {
 	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "open", fmt.Errorf("by the ledger txid %d has moved it to offset %d, %s", txid, r.End, has),
-		"restore a savepoint, or rebuild by replay").At(r.Partition, r.End)
+		remedyRestore).At(r.Partition, r.End)
 }

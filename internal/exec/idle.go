@@ -1,52 +1,42 @@
 package exec
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// planIdle lists the partitions of timed sources that stood at their end, with the source answering, for the
-// idle limit of batch time, and those that are saved but not read any more: nothing will come of them.
-func (x *Executor) planIdle(b *batch.Batch) {
-	b.Idle = nil
+// chooseIdle lists the partitions that do not hold the watermark back in batch b: those that have been at their end
+// for the idle timeout, in batch time, and those that have a saved position but are not read any more.
+func (p *planner) chooseIdle(b *batch.Batch) {
 	moves := make(map[batch.Partition]bool, len(b.Ranges))
 	for _, r := range b.Ranges {
 		moves[r.Partition] = true
 	}
-	for i, em := range x.emitters {
-		rule := x.plan.Sources[i].Time
+	b.Idle = nil
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for i, em := range p.sources.emitters {
+		rule := p.plan.Sources[i].Time
 		if rule == nil {
 			continue
 		}
-		x.mu.Lock()
-		read := em.Partitions()
-		for p := range x.cursors { // order: sorted below
-			if _, found := slices.BinarySearchFunc(read, p, batch.Partition.Compare); p.Source == em.ID() && !found {
-				b.Idle = append(b.Idle, p)
-			}
-		}
-		x.mu.Unlock()
-		limit := rule.Idle
-		if limit <= 0 {
-			limit = plan.DefaultIdle
-		}
+		b.Idle = append(b.Idle, p.unread(em)...)
 		for _, st := range em.Status() {
 			if moves[st.Partition] || !st.AtEnd {
 				continue
 			}
-			x.mu.Lock()
-			c := x.cursors[st.Partition]
-			if c.movedPlan.IsZero() {
-				c.movedPlan = b.Time // the first batch that could have moved it
+			c := p.cursors[st.Partition]
+			if c.moved.IsZero() {
+				c.moved = b.Time // the first batch that could have moved it
 			}
-			since := b.Time.Sub(c.movedPlan)
-			x.mu.Unlock()
-			if since >= limit {
+			if b.Time.Sub(c.moved) >= idleTimeout(rule) {
 				b.Idle = append(b.Idle, st.Partition)
 			}
 		}
@@ -54,91 +44,76 @@ func (x *Executor) planIdle(b *batch.Batch) {
 	slices.SortFunc(b.Idle, batch.Partition.Compare)
 }
 
-// waits tells whether something is left that a higher watermark would let close or wake. REQUIRES: x.mu is held.
-func (x *Executor) waits() bool {
-	for _, st := range windowedStates(x.plan) {
-		if st.Emit&plan.EmitCloses == 0 || st.Clock != plan.ClockEvent {
-			continue
-		}
-		for _, closed := range x.windows[st.Schema.Name] { // order: whether there is one
-			if closed == 0 {
-				return true
-			}
-		}
-	}
-	for st := range operators(x.plan) {
-		if wake, known := x.wakes[st.Schema.Name]; st.Clock == plan.ClockEvent && (!known || wake != never) {
-			return true
-		}
-	}
-	return false
+func idleTimeout(rule *plan.EventTime) time.Duration {
+	return cmp.Or(max(rule.Idle, 0), plan.DefaultIdle)
 }
 
-// quiet is a partition of a timed source that nothing comes of.
+// unread lists, in no order, the partitions of a source that have a cursor but are not read. The caller holds p.mu.
+func (p *planner) unread(em emitter.Emitter) (all []batch.Partition) {
+	read := em.Partitions()
+	for part := range p.cursors { // order: the callers sort
+		if _, found := slices.BinarySearchFunc(read, part, batch.Partition.Compare); part.Source == em.ID() && !found {
+			all = append(all, part)
+		}
+	}
+	return all
+}
+
+// quiet is a partition of a timed source that has no data.
 type quiet struct {
 	source    int
 	partition batch.Partition
 	from      time.Time // when it is idle
 }
 
-// idleDue tells when a partition that holds a watermark back will have been idle for its limit, so that something can be closed or
-// woken; the zero time: nothing would come of it. Where a source can't tell yet whether a partition stands at its end, it
-// is the time to look again. Nothing is in flight. REQUIRES: x.mu is held.
-func (x *Executor) idleDue() time.Time {
-	if !x.waits() {
+// idleDue returns the time at which enough partitions will be idle for the watermark to close a window or fire a timer,
+// or the zero time. If a source does not know yet whether a partition is at its end, it returns a time to check again.
+// No batch is in flight. The caller holds p.mu.
+func (p *planner) idleDue(c carry) time.Time {
+	if !c.waitsForWatermark(p.program) {
 		return time.Time{}
 	}
 	var all []quiet
 	var again time.Time
-	for i, em := range x.emitters {
-		rule := x.plan.Sources[i].Time
+	for i, em := range p.sources.emitters {
+		rule := p.plan.Sources[i].Time
 		if rule == nil {
 			continue
 		}
-		limit := rule.Idle
-		if limit <= 0 {
-			limit = plan.DefaultIdle
-		}
-		read := em.Partitions()
-		for p := range x.cursors { // order: sorted below
-			if _, found := slices.BinarySearchFunc(read, p, batch.Partition.Compare); p.Source == em.ID() && !found {
-				all = append(all, quiet{i, p, time.Time{}})
-			}
+		limit := idleTimeout(rule)
+		for _, part := range p.unread(em) {
+			all = append(all, quiet{i, part, time.Time{}})
 		}
 		for _, st := range em.Status() {
-			c := x.cursors[st.Partition]
-			if c == nil || !st.AtEnd || c.movedPlan.IsZero() {
-				if t := x.asked.Add(limit); again.IsZero() || t.Before(again) {
+			cur := p.cursors[st.Partition]
+			if cur == nil || !st.AtEnd || cur.moved.IsZero() {
+				if t := p.asked.Add(limit); again.IsZero() || t.Before(again) {
 					again = t
 				}
 				continue
 			}
-			all = append(all, quiet{i, st.Partition, c.movedPlan.Add(limit)})
+			all = append(all, quiet{i, st.Partition, cur.moved.Add(limit)})
 		}
 	}
 	slices.SortFunc(all, func(a, b quiet) int {
-		if c := a.from.Compare(b.from); c != 0 {
-			return c
-		}
-		return a.partition.Compare(b.partition)
+		return cmp.Or(a.from.Compare(b.from), a.partition.Compare(b.partition))
 	})
-	// held[i] are the largest event times of source i's partitions, the first to be idle first, and those that stay at the end.
-	times := &times{marks: slices.Clone(x.times.marks)}
-	held, silent := x.heldBack(all)
-	idle := make([]bool, len(x.plan.Sources))
+	times := &times{marks: slices.Clone(c.times.marks)}
+	held, silent := p.heldBack(c.times, all)
+	idle := make([]bool, len(p.plan.Sources))
 	for n := 0; n < len(all); {
 		at := all[n].from
 		for ; n < len(all) && all[n].from.Equal(at); n++ {
 			i := all[n].source
 			if held[i] = held[i][1:]; len(held[i]) > 0 && held[i][0] != txstate.NoTime && held[i][0] != math.MaxInt64 {
-				times.marks[i] = max(times.marks[i], held[i][0]-int64(x.plan.Sources[i].Time.Lateness))
+				times.marks[i] = max(times.marks[i], held[i][0]-int64(p.plan.Sources[i].Time.Lateness))
 			}
 			idle[i] = silent[i] && len(held[i]) == 1
 		}
-		times.follow(x.plan, idle)
-		if x.mayLet(times) {
+		times.follow(p.plan, idle)
+		if c.mayBeDue(p.program, times) {
 			if at.IsZero() {
-				return time.UnixMilli(1)
+				return atOnce
 			}
 			return at
 		}
@@ -146,10 +121,11 @@ func (x *Executor) idleDue() time.Time {
 	return again
 }
 
-// heldBack returns, for each source, the least of the largest event times seen in its partitions before any of the quiet ones is
-// idle, then once the first is, and so on; once all are, the largest of all. It is txstate.NoTime where a partition has shown none,
-// the greatest int64 where no partition takes part. silent are the sources all of whose partitions are quiet.
-func (x *Executor) heldBack(all []quiet) (held map[int][]int64, silent map[int]bool) {
+// heldBack returns, for each source, the event time that bounds its watermark while none of its quiet partitions is
+// idle, then once the first is, and so on. Once all are, that is the largest time of all. It is txstate.NoTime while a
+// partition has shown no time, and math.MaxInt64 if no partition has joined. silent holds the sources whose partitions
+// are all quiet.
+func (p *planner) heldBack(t *times, all []quiet) (held map[int][]int64, silent map[int]bool) {
 	order := map[int][]batch.Partition{}
 	left := map[int]int64{}
 	isQuiet := map[batch.Partition]bool{}
@@ -157,23 +133,23 @@ func (x *Executor) heldBack(all []quiet) (held map[int][]int64, silent map[int]b
 		order[q.source] = append(order[q.source], q.partition)
 		isQuiet[q.partition] = true
 	}
-	shown := func(p batch.Partition) int64 {
-		if et, ok := x.times.parts[p]; ok {
+	shown := func(part batch.Partition) int64 {
+		if et, ok := t.parts[part]; ok {
 			return et
 		}
-		return math.MaxInt64 // it doesn't take part yet
+		return math.MaxInt64 // it has not joined yet
 	}
-	for p, et := range x.times.parts { // order: a minimum
-		i, listed := x.sourceAt[p.Source]
-		if !listed || isQuiet[p] {
+	for part, et := range t.parts { // order: a minimum
+		i, listed := p.sourceAt[part.Source]
+		if !listed || isQuiet[part] {
 			continue
 		}
 		if m, ok := left[i]; !ok || et < m {
 			left[i] = et
 		}
 	}
-	for _, p := range x.joining {
-		if i, listed := x.sourceAt[p.Source]; listed && p.Topic != "" {
+	for _, part := range p.joining {
+		if i, listed := p.sourceAt[part.Source]; listed && part.Topic != "" {
 			left[i] = txstate.NoTime
 		}
 	}
@@ -183,29 +159,16 @@ func (x *Executor) heldBack(all []quiet) (held map[int][]int64, silent map[int]b
 		steps := []int64{least}
 		if !ok { // all of the source's are quiet
 			least = math.MaxInt64
-			if steps[0], silent[i] = x.times.most(parts[0].Source); !silent[i] {
+			if steps[0], silent[i] = t.most(parts[0].Source); !silent[i] {
 				steps[0] = math.MaxInt64
 			}
 		}
-		for _, p := range slices.Backward(parts) {
-			least = min(least, shown(p))
+		for _, part := range slices.Backward(parts) {
+			least = min(least, shown(part))
 			steps = append(steps, least)
 		}
 		slices.Reverse(steps)
 		held[i] = steps
 	}
 	return held, silent
-}
-
-// mayLet is lets by what is in memory: an operator's hint may be too early. REQUIRES: x.mu is held.
-func (x *Executor) mayLet(times *times) bool {
-	if x.closable(times, txstate.NoTime) {
-		return true
-	}
-	for st := range operators(x.plan) {
-		if st.Clock == plan.ClockEvent && x.wakes[st.Schema.Name] <= times.least(st.TimeSources) {
-			return true
-		}
-	}
-	return false
 }

@@ -42,11 +42,11 @@ func ReorderImport(t *pebblestate.StaticTable, order []int) (err error) {
 
 // addTo puts the rows into a commit, and what they are into its entry.
 func (s *ImportedState) addTo(c *pebblestate.Commit, e *txstate.Entry, shards int) {
-	w := newRowWriter(context.Background(), nil, shards)
+	w := newRowWriter(shards)
 	for _, r := range s.Rows {
 		w.Set(r.Key, r.Value)
 	}
-	set, _ := w.set(s.Schema.Name)
+	set := w.writeSet(s.Schema.Name, nil)
 	c.Schemas = append(c.Schemas, s.Schema)
 	if set == nil {
 		return
@@ -65,22 +65,18 @@ func (s *ImportedState) addTo(c *pebblestate.Commit, e *txstate.Entry, shards in
 }
 
 // reimport does again what an import brought into states, from the copies that the store in question keeps.
-func (x *Executor) reimport(ctx context.Context, want *txstate.Entry, c *pebblestate.Commit, e *txstate.Entry) error {
-	find := x.cfg.Tables
-	if find == nil {
-		find = x.cfg.DB.StaticWith
-	}
+func (e *env) reimport(ctx context.Context, want *txstate.Entry, c *pebblestate.Commit, entry *txstate.Entry) error {
 	fail := func(format string, args ...any) error {
 		return batch.NewError(batch.Permanent, batch.CodeUnreplayable, "plan", fmt.Errorf(format, args...), "begin at a savepoint made behind the import")
 	}
-	schemas := schemasOf(x.plan)
+	schemas := SchemasOf(e.plan)
 	for _, v := range want.Statics {
 		name, ok := strings.CutPrefix(v.Name, ImportTable(""))
 		i := slices.IndexFunc(schemas, func(s state.Schema) bool { return s.Name == name })
 		if !ok || i < 0 {
 			return fail("txid %d imported rows of state %q, which the pipeline doesn't keep", want.Txid, name)
 		}
-		t, ok, err := find(ctx, v.Name, v.Digest)
+		t, ok, err := e.staticWith(ctx, v.Name, v.Digest)
 		switch {
 		case err != nil:
 			return err
@@ -91,7 +87,7 @@ func (x *Executor) reimport(ctx context.Context, want *txstate.Entry, c *pebbles
 		for _, r := range t.Parts[0].Records {
 			s.Rows = append(s.Rows, ImportedRow{r.Key, r.Value})
 		}
-		s.addTo(c, e, x.cfg.Shards)
+		s.addTo(c, entry, e.shards)
 	}
 	return nil
 }

@@ -26,23 +26,24 @@ type KeyDifference struct {
 const keyDifferences = 5
 
 // compareKept compares what a processed batch writes with what had been kept of its writes.
-func (x *Executor) compareKept(ctx context.Context, b *batch.Batch, kept func(context.Context, batch.Txid) ([]*state.WriteSet, bool, error)) (*Difference, error) {
-	want, ok, err := kept(ctx, b.Txid)
+func (p *program) compareKept(ctx context.Context, res *result, kept func(context.Context, batch.Txid) ([]*state.WriteSet, bool, error)) (*Difference, error) {
+	want, ok, err := kept(ctx, res.job.Txid)
 	damaged := err != nil && batch.CodeOf(err) == batch.CodeStoreDamaged && want != nil
 	if err != nil && !damaged || !ok {
-		return nil, x.located(err, b.Txid)
+		return nil, p.located(err, res.job.Txid)
 	}
-	x.mu.Lock()
-	f := x.flights[b.Txid]
-	x.mu.Unlock()
-	keys := differentWrites(want, f.sets)
+	keys := differentWrites(want, res.sets)
 	if len(keys) == 0 && !damaged {
 		return nil, nil
 	}
 	for i := range keys {
-		keys[i].From = x.reach(f, &keys[i])
+		k := &keys[i]
+		k.Key, k.From = bytes.Clone(k.Key), p.reach(res, k) // the difference outlives the batch's buffers
+		if k.Got != nil {
+			k.Got = &state.Write{Op: k.Got.Op, Key: k.Key, Value: bytes.Clone(k.Got.Value)}
+		}
 	}
-	d := &Difference{Txid: b.Txid, What: "the kept changes", Keys: keys, Kept: true, Want: "other writes", Got: "those that its digests are of"}
+	d := &Difference{Txid: res.job.Txid, What: "the kept changes", Keys: keys, Kept: true, Want: "other writes", Got: "those that its digests are of"}
 	if damaged {
 		d.Want = err.Error()
 	} else if len(keys) > 0 {
@@ -76,15 +77,12 @@ func differentSets(want, got *state.WriteSet) []KeyDifference {
 	if got == nil {
 		got, none.State = none, want.State
 	}
-	all := differentRuns(dropsOf(want), dropsOf(got))
+	all := differentRuns(got.State, dropsOf(want), dropsOf(got))
 	for i := range all {
 		all[i].Window = true
 	}
 	for i := range max(len(want.Shards), len(got.Shards)) {
-		all = append(all, differentRuns(shardOf(want, i), shardOf(got, i))...)
-	}
-	for i := range all {
-		all[i].State = got.State
+		all = append(all, differentRuns(got.State, shardOf(want, i), shardOf(got, i))...)
 	}
 	slices.SortStableFunc(all, func(a, b KeyDifference) int { return bytes.Compare(a.Key, b.Key) })
 	return all
@@ -107,10 +105,10 @@ func dropsOf(s *state.WriteSet) []state.Write {
 }
 
 // differentRuns compares two lists of writes in key order, up to keyDifferences differences.
-func differentRuns(want, got []state.Write) []KeyDifference {
+func differentRuns(name string, want, got []state.Write) []KeyDifference {
 	var all []KeyDifference
 	for len(want)+len(got) > 0 && len(all) < keyDifferences {
-		var d KeyDifference
+		d := KeyDifference{State: name}
 		order := 0
 		switch {
 		case len(got) == 0:
@@ -126,7 +124,7 @@ func differentRuns(want, got []state.Write) []KeyDifference {
 		if order >= 0 {
 			d.Key, d.Got, got = got[0].Key, &got[0], got[1:]
 		}
-		if order != 0 || d.Want.Op != d.Got.Op || !bytes.Equal(d.Want.Value, d.Got.Value) {
+		if order != 0 || d.Want.Op != d.Got.Op || !SameValue(name, d.Want.Value, d.Got.Value) {
 			all = append(all, d)
 		}
 	}
@@ -134,29 +132,26 @@ func differentRuns(want, got []state.Write) []KeyDifference {
 }
 
 // reach lists the partitions with a delta for a key of a state that they feed without a stage between.
-func (x *Executor) reach(f *flight, k *KeyDifference) []batch.Partition {
+func (p *program) reach(res *result, k *KeyDifference) []batch.Partition {
 	if k.Window {
 		return nil
 	}
 	var all []batch.Partition
-	for i, e := range x.plan.Exchanges {
+	for i, e := range p.plan.Exchanges {
 		if e.State == nil || e.State.Schema.Name != k.State {
 			continue
 		}
-		shard := state.ShardOf(k.Key, x.cfg.Shards)
-		for j, r := range f.results {
-			d := r.out[i]
+		shard := state.ShardOf(k.Key, p.shards)
+		for _, t := range res.sourceTasks() {
+			d := t.Deltas[i]
 			if d.Len() == 0 {
 				continue
 			}
 			deltas := d.Shard(shard)
 			if slices.ContainsFunc(deltas, func(e plan.Delta) bool { return bytes.Equal(d.Key(&e), k.Key) }) {
-				all = append(all, f.b.Ranges[j].Partition)
+				all = append(all, t.Partition)
 			}
 		}
 	}
 	return all
 }
-
-// SchemasOf lists the schemas of all states that a plan keeps.
-func SchemasOf(p *plan.Plan) []state.Schema { return schemasOf(p) }

@@ -57,7 +57,7 @@ func Migrate(ctx context.Context, db *pebblestate.DB, m Migration) (txstate.Entr
 	}
 	e := txstate.Entry{
 		Txid: snap.Txid + 1, Attempt: batch.Attempt{Epoch: snap.Epoch + 1, N: 1}, Attempts: 1, Time: m.Now.UTC().Truncate(time.Millisecond),
-		Reset: true, Migrated: m.Did, Build: m.Build, Plan: m.Plan.Sum, Committed: m.Now.UTC(),
+		Semantics: txstate.CurrentSemantics, Reset: true, Migrated: m.Did, Build: m.Build, Plan: m.Plan.Sum, Committed: m.Now.UTC(),
 	}
 	if e.Time.Before(snap.Time) {
 		e.Time = snap.Time

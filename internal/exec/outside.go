@@ -2,9 +2,7 @@ package exec
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"iter"
 	"slices"
 	"time"
 
@@ -13,20 +11,18 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/enc"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/query"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/sink"
-	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// An outside state is written through: the local store has it as it has any other, and answers all reads, while a table outside takes
-// what each batch makes of it before the batch commits. The table says which point of the ledger it stands at (a txid and the chain up to it), so that
-// it can be held against the ledger. As the local rows are the truth, a table that stands anywhere else in the same history is brought back by
-// them.
+// An external state is written through. The local store holds it like any other state and serves all reads, and an
+// external table receives each batch's changes before the batch commits. The table stores its point in the ledger, a
+// txid and the chain up to it. The local rows are authoritative, so a table at another point of the same history is
+// refilled from them.
 
-// table is an outside state of the run, with what is known of it. It belongs to Open, then to Commit.
+// table is the open table of an external state.
 type table struct {
 	target
 	rows sink.Table // the target's Sink
@@ -38,21 +34,21 @@ type table struct {
 func outsideName(state string) string { return "state " + state }
 
 // openTables makes the tables and returns the highest epoch that one of them holds.
-func (x *Executor) openTables(ctx context.Context) (highest batch.Epoch, err error) {
-	if !x.cfg.Deliver {
+func (c *committer) openTables(ctx context.Context) (highest batch.Epoch, err error) {
+	if !c.cfg.Deliver {
 		return 0, nil
 	}
-	for _, name := range x.cfg.Refill {
-		if !slices.ContainsFunc(x.plan.Outside, func(o *plan.Outside) bool { return o.Schema.Name == name }) {
+	for _, name := range c.cfg.Refill {
+		if !slices.ContainsFunc(c.plan.Outside, func(o *plan.Outside) bool { return o.Schema.Name == name }) {
 			return 0, batch.NewError(batch.Permanent, batch.CodeConfiguration, "refill", fmt.Errorf("no state %s lies outside", name), "name a state that is written through")
 		}
 	}
-	for _, o := range x.plan.Outside {
-		t, err := openTable(o, x.log)
+	for _, o := range c.plan.Outside {
+		t, err := openTable(o, c.log)
 		if err != nil {
 			return 0, err
 		}
-		x.outside = append(x.outside, t)
+		c.outside = append(c.outside, t)
 		p, err := t.Progress(ctx)
 		if err != nil {
 			return 0, sinkError(t.name, err)
@@ -84,28 +80,28 @@ func (p point) progress(epoch batch.Epoch) sink.Progress {
 func (p point) is(q sink.Progress) bool { return p.txid == q.Txid && p.chain == q.Chain }
 
 // claimTables takes all tables over and brings them to where the store is, if that can be done without losing anything.
-func (x *Executor) claimTables(ctx context.Context, snap *txstate.Snapshot) error {
+func (c *committer) claimTables(ctx context.Context, snap *txstate.Snapshot) error {
 	at := point{snap.Txid, snap.Chain}
-	for _, t := range x.outside {
-		if err := t.claim(ctx, x.epoch); err != nil {
+	for _, t := range c.outside {
+		if err := t.claim(ctx, c.epoch); err != nil {
 			return err
 		}
 		name := t.of.Schema.Name
-		if slices.Contains(x.cfg.Refill, name) {
-			x.log.Info("the state's table is filled again, as asked for", "state", name, "txid", uint64(at.txid), "was", uint64(t.progress.Txid))
-			if err := x.refill(ctx, t, at); err != nil {
+		if slices.Contains(c.cfg.Refill, name) {
+			c.log.Info("the state's table is filled again, as asked for", "state", name, "txid", uint64(at.txid), "was", uint64(t.progress.Txid))
+			if err := c.refill(ctx, t, at); err != nil {
 				return err
 			}
 			continue
 		}
-		if x.cfg.Fresh && snap.Txid == 0 && len(snap.Recorded) == 0 && t.progress.Txid != 0 {
-			x.log.Warn("the state's table holds rows of another run of the pipeline, which go: it starts over", "state", name, "txid", uint64(t.progress.Txid))
-			if err := x.refill(ctx, t, at); err != nil {
+		if c.cfg.Fresh && snap.Txid == 0 && len(snap.Recorded) == 0 && t.progress.Txid != 0 {
+			c.log.Warn("the state's table holds rows of another run of the pipeline, which go: it starts over", "state", name, "txid", uint64(t.progress.Txid))
+			if err := c.refill(ctx, t, at); err != nil {
 				return err
 			}
 			continue
 		}
-		if err := x.align(ctx, t, at, t.pending(snap)); err != nil {
+		if err := c.align(ctx, t, at, t.pending(snap)); err != nil {
 			return err
 		}
 	}
@@ -135,14 +131,14 @@ func askTable(ctx context.Context, o *plan.Outside, db *pebblestate.DB, snap *tx
 
 // align brings a claimed table to a committed point, or says why that isn't for it to do. pending says that the table may be a batch ahead: that
 // batch comes again, and is held against it then.
-func (x *Executor) align(ctx context.Context, t *table, at point, pending bool) error {
-	v, err := t.compare(ctx, x.cfg.DB, at, pending)
+func (c *committer) align(ctx context.Context, t *table, at point, pending bool) error {
+	v, err := t.compare(ctx, c.db(), at, pending)
 	if err != nil {
 		return err
 	}
 	if v.refill != "" {
-		x.log.Warn("the state's table is filled from the store", "state", t.of.Schema.Name, "why", v.refill, "txid", uint64(at.txid), "was", uint64(t.progress.Txid))
-		return x.refill(ctx, t, at)
+		c.log.Warn("the state's table is filled from the store", "state", t.of.Schema.Name, "why", v.refill, "txid", uint64(at.txid), "was", uint64(t.progress.Txid))
+		return c.refill(ctx, t, at)
 	}
 	t.stands = t.progress
 	return nil
@@ -234,8 +230,8 @@ func hasRows(ctx context.Context, db *pebblestate.DB, name string) (bool, error)
 }
 
 // refill makes a table's rows those of the store, which is at a point.
-func (x *Executor) refill(ctx context.Context, t *table, at point) error {
-	snap, err := x.cfg.DB.Snapshot()
+func (c *committer) refill(ctx context.Context, t *table, at point) error {
+	snap, err := c.db().Snapshot()
 	if err != nil {
 		return err
 	}
@@ -243,9 +239,9 @@ func (x *Executor) refill(ctx context.Context, t *table, at point) error {
 	if snap.Txid() != at.txid {
 		panic(fmt.Sprintf("exec: state %s is to be filled at txid %d, the store is at txid %d", t.of.Schema.Name, at.txid, snap.Txid()))
 	}
-	r := sink.Refill{Progress: at.progress(x.epoch)}
-	if r.Keep, err = x.keeps(ctx, snap, t.of); err != nil {
-		return x.located(err, at.txid)
+	r := sink.Refill{Progress: at.progress(c.epoch)}
+	if r.Keep, err = c.keeps(ctx, snap, t.of); err != nil {
+		return c.located(err, at.txid)
 	}
 	r.Rows = tableRows(ctx, snap, t.of.Schema)
 	t.claimed = false
@@ -258,13 +254,12 @@ func (x *Executor) refill(ctx context.Context, t *table, at point) error {
 
 // keeps says for a refill which rows the table keeps though the store has dropped them: those of windows that began before this time. No batch behind the
 // committed one, such as an attempt that the table took and the store didn't, can have written to any of these: they have closed.
-func (x *Executor) keeps(ctx context.Context, snap *pebblestate.Snapshot, o *plan.Outside) (int64, error) {
+func (c *committer) keeps(ctx context.Context, snap *pebblestate.Snapshot, o *plan.Outside) (int64, error) {
 	if o.Expires || snap.Txid() == 0 {
 		return sink.NoTimestamp, nil
 	}
-	x.mu.Lock()
-	first, ok := x.firstOpen(o.Schema.Name)
-	x.mu.Unlock()
+	head, _ := c.line.state()
+	first, ok := c.firstOpen(head, o.Schema.Name)
 	if !ok {
 		return sink.NoTimestamp, nil
 	}
@@ -274,7 +269,7 @@ func (x *Executor) keeps(ctx context.Context, snap *pebblestate.Snapshot, o *pla
 		}
 		start, _, err := value.DecodeKey(row.Key)
 		if err != nil {
-			return 0, batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "refill", fmt.Errorf("state %s, key %x: %w", o.Schema.Name, row.Key, err), "restore a savepoint, or rebuild by replay")
+			return 0, batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "refill", fmt.Errorf("state %s, key %x: %w", o.Schema.Name, row.Key, err), remedyRestore)
 		}
 		first = min(first, start.Nanos())
 		break
@@ -283,8 +278,8 @@ func (x *Executor) keeps(ctx context.Context, snap *pebblestate.Snapshot, o *pla
 }
 
 // firstOpen is the earliest start of a window that the next batch may write to; ok is false if the state has no windows in time, or none has closed.
-func (x *Executor) firstOpen(name string) (start int64, ok bool) {
-	for _, e := range x.plan.Exchanges {
+func (p *program) firstOpen(head head, name string) (start int64, ok bool) {
+	for _, e := range p.plan.Exchanges {
 		st := e.State
 		if e.Output != nil && e.Output.Schema.Name == name {
 			st = e.Output
@@ -292,9 +287,9 @@ func (x *Executor) firstOpen(name string) (start int64, ok bool) {
 		if st == nil || st.Schema.Name != name || st.Schema.Window == nil && st.Gap == 0 {
 			continue
 		}
-		mark := x.times.least(e.State.TimeSources)
+		mark := head.times.least(e.State.TimeSources)
 		if e.State.Clock == plan.ClockBatch {
-			mark = x.clock.UnixNano()
+			mark = head.clock.UnixNano()
 		}
 		switch {
 		case mark == txstate.NoTime:
@@ -308,124 +303,19 @@ func (x *Executor) firstOpen(name string) (start int64, ok bool) {
 	return 0, false
 }
 
-// tableRows iterates over all rows of a state, as tables take them.
-func tableRows(ctx context.Context, snap *pebblestate.Snapshot, s state.Schema) iter.Seq2[*sink.Record, error] {
-	return func(yield func(*sink.Record, error) bool) {
-		w := rowsOut{schema: s}
-		for row, err := range snap.Scan(ctx, s.Name, nil, nil) {
-			var r sink.Record
-			if err == nil {
-				r, err = w.record(row.Key, row.Value)
-			}
-			if !yield(&r, err) || err != nil {
-				return
-			}
-		}
-	}
-}
-
-// rowsOut writes the rows of a state as tables take them.
-type rowsOut struct {
-	schema state.Schema
-	row    []value.Value
-}
-
-// record makes the record of a row; a nil value removes it.
-func (w *rowsOut) record(key, val []byte) (r sink.Record, err error) {
-	r.Timestamp = sink.NoTimestamp
-	if w.row, err = query.Key(w.schema, key); err != nil {
-		return r, err
-	}
-	cols := query.Columns(w.schema)
-	r.Key = appendObject(nil, cols, w.row)
-	if val == nil {
-		return r, nil
-	}
-	if w.row, err = query.Decode(w.row[:0], w.schema, key, val); err != nil {
-		return r, err
-	}
-	r.Value = appendObject(make([]byte, 0, 2*len(r.Key)+16*len(w.schema.Values)), cols, w.row)
-	return r, nil
-}
-
-// appendObject writes the first columns of a row, as many as there are values.
-func appendObject(dst []byte, cols []state.Column, row []value.Value) []byte {
-	dst = append(dst, '{')
-	for i, v := range row {
-		if i > 0 {
-			dst = append(dst, ',')
-		}
-		dst = append(value.AppendJSON(dst, value.StringOf(cols[i].Name)), ':')
-		dst = value.AppendJSON(dst, v)
-	}
-	return append(dst, '}')
-}
-
-// expire notes that a row is removed for its age alone.
-func (f *flight) expire(name string, key []byte) {
-	if f.expired == nil {
-		f.expired = map[string]map[string]bool{}
-	}
-	if f.expired[name] == nil {
-		f.expired[name] = map[string]bool{}
-	}
-	f.expired[name][string(key)] = true
-}
-
-// collectOutside writes down what the batch makes of the outside states.
-func (x *Executor) collectOutside(f *flight) error {
-	if !x.cfg.Deliver || f.again {
-		return nil
-	}
-	f.changes = make([]*sink.Output, len(x.plan.Outside))
-	for i, o := range x.plan.Outside {
-		name := o.Schema.Name
-		out := &sink.Output{Txid: f.b.Txid, Time: f.b.Time}
-		f.changes[i] = out
-		set := f.setOf(name)
-		if set == nil {
-			continue
-		}
-		w := rowsOut{schema: o.Schema}
-		for shard, writes := range set.Shards {
-			part := sink.Part{Partition: batch.Partition{Source: name, Number: int32(shard)}}
-			for j := range writes {
-				wr := &writes[j]
-				switch {
-				case wr.Op == state.Merge:
-					panic("exec: state " + name + " lies outside, too, and is written as merge operands")
-				case wr.Op == state.Delete && !o.Expires && f.expired[name][string(wr.Key)]:
-					continue
-				}
-				r, err := w.record(wr.Key, wr.Value)
-				if err != nil {
-					return err
-				}
-				r.Offset = int64(j)
-				part.Records = append(part.Records, r)
-			}
-			if len(part.Records) > 0 {
-				out.Parts = append(out.Parts, part)
-				out.Count += int64(len(part.Records))
-			}
-		}
-	}
-	return nil
-}
-
 // drops adds the rows of windows that the batch drops, none of which it writes to, for a table that wants them gone, too. The store is at the batch before.
-func (x *Executor) drops(ctx context.Context, f *flight, o *plan.Outside, out *sink.Output) error {
-	set := f.setOf(o.Schema.Name)
+func (c *committer) drops(ctx context.Context, res *result, o *plan.Outside, out *sink.Output) error {
+	set := res.setOf(o.Schema.Name)
 	if !o.Expires || set == nil || len(set.DropWindows) == 0 {
 		return nil
 	}
-	snap, err := x.cfg.DB.Snapshot()
+	snap, err := c.db().Snapshot()
 	if err != nil {
 		return err
 	}
 	defer snap.Close() //nolint:errcheck // it only reads
 	w := rowsOut{schema: o.Schema}
-	part := sink.Part{Partition: batch.Partition{Source: o.Schema.Name, Number: int32(x.cfg.Shards)}}
+	part := sink.Part{Partition: batch.Partition{Source: o.Schema.Name, Number: int32(c.shards)}}
 	for _, start := range set.DropWindows {
 		for row, err := range snap.Scan(ctx, o.Schema.Name, start, enc.PrefixEnd(start)) {
 			if err != nil {
@@ -446,62 +336,38 @@ func (x *Executor) drops(ctx context.Context, f *flight, o *plan.Outside, out *s
 }
 
 // offer says which outside states a batch is still to be given to: those whose tables don't hold it. They stand at the batch before then.
-func (x *Executor) offer(ctx context.Context, f *flight, chain uint64) ([]delivery, error) {
-	x.mu.Lock()
-	at := point{x.txid, x.chain}
-	x.mu.Unlock()
+func (c *committer) offer(ctx context.Context, head head, res *result, chain uint64) ([]delivery, error) {
+	at := point{head.txid, head.chain}
 	var all []delivery
-	for i, t := range x.outside {
+	for i, t := range c.outside {
 		if !t.claimed {
-			if err := t.claim(ctx, x.epoch); err != nil {
+			if err := t.claim(ctx, c.epoch); err != nil {
 				return nil, err
 			}
 		}
-		next := point{f.b.Txid, chain}
+		next := point{res.job.Txid, chain}
 		switch p := t.progress; {
 		case next.is(p):
-			x.log.Info("the state's table holds the batch already", "state", t.of.Schema.Name, "txid", uint64(f.b.Txid))
+			c.log.Info("the state's table holds the batch already", "state", t.of.Schema.Name, "txid", uint64(res.job.Txid))
 			t.stands = p
 			continue
-		case p.Txid == f.b.Txid:
+		case p.Txid == res.job.Txid:
 			// It was given the batch as it was before: read from other ranges, or made by another pipeline. That never committed.
-			x.log.Warn("the state's table holds the batch as it was in an attempt that didn't commit, and is brought back to the one before", "state", t.of.Schema.Name, "txid", uint64(f.b.Txid))
-			if err := x.refill(ctx, t, at); err != nil {
+			c.log.Warn("the state's table holds the batch as it was in an attempt that didn't commit, and is brought back to the one before", "state", t.of.Schema.Name, "txid", uint64(res.job.Txid))
+			if err := c.refill(ctx, t, at); err != nil {
 				return nil, err
 			}
 		case p.Txid != t.stands.Txid || p.Chain != t.stands.Chain:
-			if err := x.align(ctx, t, at, false); err != nil {
+			if err := c.align(ctx, t, at, false); err != nil {
 				return nil, err
 			}
 		}
-		out := *f.changes[i] // a repeated commit begins with the same
-		out.Epoch, out.Chain = x.epoch, chain
-		if err := x.drops(ctx, f, t.of, &out); err != nil {
+		out := *res.changes[i] // a repeated commit begins with the same
+		out.Epoch, out.Chain = c.epoch, chain
+		if err := c.drops(ctx, res, t.of, &out); err != nil {
 			return nil, err
 		}
 		all = append(all, delivery{&t.target, &out, func(p sink.Progress) { t.stands = p }})
 	}
 	return all, nil
-}
-
-func (x *Executor) closeTables(ctx context.Context) error {
-	var errs []error
-	for _, t := range x.outside {
-		errs = append(errs, t.Close(ctx))
-	}
-	return errors.Join(errs...)
-}
-
-// checkOutside panics if the plan's outside states can't be written through: whoever compiled it is at fault.
-func checkOutside(p *plan.Plan) {
-	for i, o := range p.Outside {
-		if i > 0 && p.Outside[i-1].Schema.Name >= o.Schema.Name {
-			panic("exec: the plan's outside states aren't in the order of their names: " + o.Schema.Name)
-		}
-		for _, e := range p.Exchanges {
-			if e.State != nil && e.State.Schema.Name == o.Schema.Name && e.State.Mergeable {
-				panic("exec: state " + o.Schema.Name + " lies outside, too, and is written as merge operands")
-			}
-		}
-	}
 }

@@ -1,26 +1,37 @@
 package exec
 
-import "github.com/tridentd/tridentd/internal/plan"
+import (
+	"github.com/hashicorp/go-hclog"
 
-// tellPeeked writes to the log what the batch's peeks show and hasn't been written yet: of each peek the first rows, in the order of tasks,
-// so that the number of cores doesn't show. A batch that fails tells what its tasks had come to; another attempt tells it again. A replay
-// shows nothing: what it would show has been shown.
-func (x *Executor) tellPeeked(f *flight) {
-	rows := f.peeked
-	f.peeked = nil
-	if x.cfg.Tables != nil {
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// peekLog logs the first rows of each peek in one attempt of a batch. Stages call it in task order, also for tasks that
+// failed, so the log does not depend on the number of cores. A nil peekLog shows nothing.
+type peekLog struct {
+	log   hclog.Logger
+	txid  batch.Txid
+	shown map[*plan.Peek]int
+}
+
+func (l *peekLog) show(rows []plan.Peeked) {
+	if l == nil {
 		return
 	}
 	for i := range rows {
 		r := &rows[i]
-		if f.told[r.Peek] == r.Peek.Rows {
+		if l.shown[r.Peek] == r.Peek.Rows {
 			continue
 		}
-		if f.told == nil {
-			f.told = map[*plan.Peek]int{}
+		if l.shown == nil {
+			l.shown = map[*plan.Peek]int{}
 		}
-		f.told[r.Peek]++
-		args := []any{"stream", r.Peek.Stream, "peek", r.Peek.N, "txid", uint64(f.b.Txid), "partition", r.Partition.String(), "offset", r.Offset}
-		x.log.Info("peek", append(args, r.Fields...)...)
+		l.shown[r.Peek]++
+		args := []any{
+			"stream", r.Peek.Stream, "peek", r.Peek.N, "txid", uint64(l.txid),
+			"partition", r.Partition.String(), "offset", r.Offset,
+		}
+		l.log.Info("peek", append(args, r.Fields...)...)
 	}
 }

@@ -49,7 +49,7 @@ func Reset(ctx context.Context, db *pebblestate.DB, moves []Move, o ResetOptions
 	}
 	e := txstate.Entry{
 		Txid: snap.Txid + 1, Attempt: batch.Attempt{Epoch: snap.Epoch + 1, N: 1}, Attempts: 1, Time: o.Now.UTC().Truncate(time.Millisecond),
-		Reset: true, Imported: o.Imported, Build: o.Build, Plan: o.PlanSum, Committed: o.Now.UTC(),
+		Semantics: txstate.CurrentSemantics, Reset: true, Imported: o.Imported, Build: o.Build, Plan: o.PlanSum, Committed: o.Now.UTC(),
 	}
 	if e.Time.Before(snap.Time) {
 		e.Time = snap.Time
@@ -111,61 +111,68 @@ func resetPositions(e *txstate.Entry, was func(batch.Partition) txstate.SavedPos
 	return all
 }
 
-// redo does a recorded reset again: what a replay does where the ledger has one. before is the recorded chain of the entry before.
-// With compare nothing is written if it comes out otherwise. Nothing is in flight.
+// redo repeats a recorded reset during a replay. before is the recorded chain of the previous entry. If compare is set
+// and the chain differs, nothing is written. No batch is in flight.
 func (x *Executor) redo(ctx context.Context, want *txstate.Entry, before uint64, compare bool) (d *Difference, _ error) {
 	e := want.Clone()
 	e.States, e.Statics = nil, nil
-	fail := func(format string, args ...any) error {
-		return x.located(batch.NewError(batch.Permanent, batch.CodeUnreplayable, "plan", fmt.Errorf(format, args...),
-			"put its source back into the pipeline until the batch has committed"), e.Txid)
-	}
 	var c pebblestate.Commit
 	if err := x.reimport(ctx, want, &c, &e); err != nil {
 		return nil, x.located(err, e.Txid)
 	}
-	x.mu.Lock()
-	for _, j := range e.Joined {
-		if c := x.cursors[j.Partition]; c == nil {
-			x.cursors[j.Partition] = &cursor{next: j.Next, saved: txstate.AdmittedAt(j)}
-		}
+	if err := x.planner.beginReset(&e); err != nil {
+		return nil, x.located(err, e.Txid)
 	}
-	for _, r := range e.Ranges {
-		c := x.cursors[r.Partition]
-		if _, listed := x.sourceAt[r.Source]; c == nil || !listed {
-			x.mu.Unlock()
-			return nil, fail("a reset of %s, which no source reads", r.Partition)
-		}
-		if c.next != r.Start {
-			x.mu.Unlock()
-			panic(fmt.Sprintf("exec: txid %d: %s is reset from %d, but stands at %d", e.Txid, r.Partition, r.Start, c.next))
-		}
-	}
-	e.Chain = chainOf(x.chain, &e)
-	positions := resetPositions(&e, func(p batch.Partition) txstate.SavedPosition { return x.cursors[p].saved })
-	x.mu.Unlock()
 	if now := chainOf(before, &e); want.Chain != 0 && now != want.Chain {
 		d = &Difference{Txid: e.Txid, What: "chain", Want: fmt.Sprintf("%016x", want.Chain), Got: fmt.Sprintf("%016x", now)}
 		if compare {
 			return d, nil
 		}
 	}
-	c.Entry, c.Positions, c.Keep = e, positions, x.plan.Ledger.Changes
-	if err := x.cfg.DB.Commit(ctx, []pebblestate.Commit{c}); err != nil {
+	head, _ := x.line.state()
+	e.Chain = chainOf(head.chain, &e)
+	c.Entry, c.Keep = e, x.plan.Ledger.Changes
+	c.Positions = resetPositions(&e, func(p batch.Partition) txstate.SavedPosition {
+		was, _ := x.line.position(p)
+		return was
+	})
+	if err := x.db().Commit(ctx, []pebblestate.Commit{c}); err != nil {
 		return d, x.located(err, e.Txid)
 	}
-	x.mu.Lock()
-	x.joining = slices.DeleteFunc(x.joining, func(p batch.Position) bool {
-		return slices.ContainsFunc(e.Joined, func(q batch.Position) bool { return p.Partition == q.Partition })
-	})
-	x.times = x.times.next(x.plan, &batch.Batch{Joined: e.Joined}, nil)
-	for _, p := range positions {
-		x.cursors[p.Partition] = &cursor{next: p.Next, movedPlan: p.MovedAt, saved: p}
-	}
-	x.txid, x.chain, x.clock = e.Txid, e.Chain, e.Time
-	x.mu.Unlock()
+	head.times = head.times.next(x.plan, &batch.Batch{Joined: e.Joined}, nil)
+	x.planner.finishReset(&e, head.carry, c.Positions)
 	if x.cfg.OnCommit != nil {
 		x.cfg.OnCommit(&e)
 	}
 	return d, nil
+}
+
+// beginReset admits the partitions that a recorded reset joins, and checks that its ranges start at the cursors.
+func (p *planner) beginReset(e *txstate.Entry) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, at := range e.Joined {
+		if p.cursors[at.Partition] == nil {
+			p.line.admit(at)
+			p.cursors[at.Partition] = &cursor{next: at.Next}
+		}
+	}
+	for _, r := range e.Ranges {
+		if !p.isAt(e.Txid, r.Range) {
+			return batch.NewError(batch.Permanent, batch.CodeUnreplayable, "plan",
+				fmt.Errorf("a reset of %s, which no source reads", r.Partition), remedySourceGone)
+		}
+	}
+	return nil
+}
+
+// finishReset moves the cursors and the timeline past a committed reset.
+func (p *planner) finishReset(e *txstate.Entry, c carry, moved []txstate.SavedPosition) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.dropJoined(e.Joined)
+	for _, at := range moved {
+		p.cursors[at.Partition] = &cursor{next: at.Next, moved: at.MovedAt}
+	}
+	p.line.advance(e, c, moved)
 }

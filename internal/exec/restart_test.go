@@ -175,7 +175,7 @@ func TestRecordedBatchOfNoSource(t *testing.T) {
 	}
 }
 
-// A recorded batch is settled by the plan, and the build, that recorded it, before another starts.
+// A recorded batch is settled by the plan that recorded it, before another starts.
 func TestRule4RecordedBatchOfAnotherPlan(t *testing.T) {
 	w := newWorld(t)
 	w.fill(12)
@@ -187,14 +187,6 @@ func TestRule4RecordedBatchOfAnotherPlan(t *testing.T) {
 		t.Fatalf("error %v", err)
 	}
 	w.policy = 1
-	w.buildID = "another"
-	_, err = w.start(fs)
-	if batch.CodeOf(err) != batch.CodeStoreForeign || batch.KindOf(err) != batch.Permanent || !strings.Contains(err.Error(), `build "test"`) {
-		t.Fatalf("error %v", err)
-	}
-	w.buildID = "test"
-	w.once(fs)
-	w.buildID = "another" // nothing is unsettled any more
 	w.once(fs)
 }
 

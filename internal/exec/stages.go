@@ -1,209 +1,191 @@
 package exec
 
 import (
-	"bytes"
 	"context"
-	"fmt"
-	"maps"
-	"slices"
+	"sync"
 
-	"github.com/tridentd/tridentd/internal/enc"
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/exchange"
+	"github.com/tridentd/tridentd/internal/invariant"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/value"
-	"github.com/tridentd/tridentd/state"
+	"github.com/tridentd/tridentd/sink"
+	"github.com/tridentd/tridentd/txstate"
 )
 
-// checkStages panics where a plan asks for what can't be: whoever compiled it is at fault. It tells whether a state has windows.
-func checkStages(p *plan.Plan) (windowed bool) {
-	stages := map[string]bool{}
-	stage := func(name string) {
-		if stages[name] {
-			panic("exec: two stages are named " + name + ", by which the rows that they turn away are told apart")
-		}
-		stages[name] = true
-	}
-	for _, e := range p.Exchanges {
-		st := e.State
-		windowed = windowed || st != nil && st.Schema.Window != nil || e.Output != nil && e.Output.Schema.Window != nil
-		if e.Next != nil || e.Operator != nil {
-			stage(e.Name)
-		}
-		if e.Operator != nil {
-			if st == nil || st.Mergeable || st.Emit != 0 || st.Schema.Window != nil {
-				panic("exec: the operator of " + e.Name + " needs a state of its own, without windows, that emits nothing by itself")
-			}
-			continue
-		}
-		switch {
-		case e.Output != nil:
-			panic("exec: " + e.Name + " has no operator that could write to its output")
-		case st == nil:
-		case st.Mergeable && st.Emit != 0:
-			panic("exec: rows of " + e.Name + " are sent on, so its state can't be written as merge operands")
-		case (st.Emit != 0) != (e.Next != nil):
-			panic("exec: " + e.Name + " sends rows on and nothing takes them, or the other way round")
-		case st.Emit&plan.EmitCloses != 0 && st.Schema.Window == nil:
-			panic("exec: " + e.Name + " has no windows that could close")
-		}
-	}
-	for _, q := range p.Persists {
-		if q.Next == nil {
-			continue
-		}
-		stage(q.Name)
-	}
-	for _, q := range p.Persists {
-		if q.Before != nil && !slices.Contains(p.Exchanges, q.Before) {
-			panic("exec: persist " + q.Name + " is placed before an exchange of another plan")
-		}
-	}
-	return windowed
+// stages computes batches. It keeps nothing from one batch to the next except buffers and scheduling limits, so it is
+// safe for several batches at once.
+type stages struct {
+	*env
+	input    rangeReader
+	exchange exchange.Exchange
+	procs    int
+	// A running task or shard holds a slot. They have separate slots, so that a hanging read cannot keep an earlier
+	// batch from finishing.
+	taskSlots, shardSlots slots
+	sourceSlots           []slots // by source; nil unless the source limits its parallelism
+	tasks                 []pool[plan.Task]
+	deltas                pool[[]*plan.Deltas]
+
+	// The determinism check changes the schedule with these.
+	order  func(n int) []int // the order in which n ranges or shards start; nil is ascending
+	serial bool              // run ranges one after the other
 }
 
-// stateReader reads a state for a later stage.
-type stateReader struct {
-	view   *view
-	shards int
+// rangeReader reads a range from the source with the given index in Plan.Sources.
+type rangeReader interface {
+	read(ctx context.Context, source int, r batch.Range, yield func(*batch.Chunk) error) error
 }
 
-func (r *stateReader) Get(ctx context.Context, key []byte) ([]byte, bool, error) {
-	return r.view.get(ctx, state.ShardOf(key, r.shards), key)
+func newStages(e *env, input rangeReader, ex exchange.Exchange, procs int) *stages {
+	s := &stages{
+		env: e, input: input, exchange: ex, procs: procs,
+		taskSlots: make(slots, procs), shardSlots: make(slots, procs),
+		sourceSlots: make([]slots, len(e.plan.Sources)), tasks: make([]pool[plan.Task], len(e.plan.Sources)),
+	}
+	for i, src := range e.plan.Sources {
+		if src.Parallel > 0 {
+			s.sourceSlots[i] = make(slots, src.Parallel)
+		}
+	}
+	return s
 }
 
-// readerOf returns what TaskContext.State is in one worker: states as the exchanges of f that are through have left them.
-func (x *Executor) readerOf(f *flight, before []*flight) func(name string) state.Reader {
-	readers := map[string]state.Reader{}
-	return func(name string) state.Reader {
-		if r := readers[name]; r != nil {
-			return r
+// schedule returns a function from a position in the schedule to the range or shard that starts there.
+func (s *stages) schedule(n int) func(int) int {
+	if s.order == nil {
+		return func(k int) int { return k }
+	}
+	order := s.order(n)
+	return func(k int) int { return order[k] }
+}
+
+// task is a finished task: its output, and what stays in the process that ran it.
+type task struct {
+	*exchange.TaskOutput
+	policy plan.OnBad // for its rejected rows, unless a step has its own
+	// persist holds the rows for each of Plan.Persists. They are Go values and do not cross the exchange.
+	persist []any
+	// buffers are the deltas as the task wrote them. Write sets may refer to their memory, so they belong to the batch
+	// until it has committed or has been aborted.
+	buffers []*plan.Deltas
+}
+
+// taskContext returns the context of a task, set up for a later stage. before holds the previous batch's watermarks.
+func (s *stages) taskContext(j *job, before *times, shard int) *plan.TaskContext {
+	return &plan.TaskContext{
+		Batch: j.Batch, Shard: shard, OnBad: s.onBad, Steps: s.plan.Steps, Watermarks: before.marks, Statics: j.tables,
+		EventTime: txstate.NoTime, Persist: make([]any, len(s.plan.Persists)), Sinks: make([]*sink.Buffer, len(s.plan.Sinks)),
+	}
+}
+
+// finishTask collects what a task left in its context.
+func finishTask(tc *plan.TaskContext, p batch.Partition) task {
+	for _, d := range tc.Out {
+		d.Finish()
+	}
+	out := &exchange.TaskOutput{
+		Partition: p, EventTime: tc.EventTime, Deltas: tc.Out, Sinks: make([][]sink.Record, len(tc.Sinks)),
+		Rejected: tc.Rejected, Filtered: tc.Filtered,
+	}
+	for i, buf := range tc.Sinks {
+		if buf != nil {
+			out.Sinks[i] = buf.Records
 		}
-		if !x.readable(name) {
-			panic("exec: a stage reads state " + name + ", which doesn't exist or is written as merge operands")
-		}
-		v, err := x.viewOf(name, append([]*flight{f}, before...))
-		r := state.Reader(&stateReader{v, x.cfg.Shards})
+	}
+	return task{TaskOutput: out, policy: tc.OnBad, persist: tc.Persist, buffers: tc.Out}
+}
+
+// stagePartition names a shard of a later stage in the place of a source partition.
+func stagePartition(stage string, shard int) batch.Partition {
+	return batch.Partition{Source: stage, Number: int32(shard)}
+}
+
+// transfer sends the outputs of a stage's tasks through the exchange and replaces them with what arrives.
+func (s *stages) transfer(ctx context.Context, j *job, n int, tasks []task) (err error) {
+	if len(tasks) == 0 {
+		return nil
+	}
+	stage := exchange.Stage{Txid: j.Txid, Attempt: j.Attempt, N: n}
+	defer func() {
 		if err != nil {
-			r = failedReader{err}
+			s.exchange.Discard(stage)
 		}
-		readers[name] = r
-		return r
+	}()
+	for i, t := range tasks {
+		t.Task = i
+		if err := s.exchange.Send(ctx, stage, t.TaskOutput); err != nil {
+			return err
+		}
 	}
+	received, err := s.exchange.Receive(ctx, stage, len(tasks))
+	for i, out := range received {
+		tasks[i].TaskOutput = out
+	}
+	return err
 }
 
-// readable tells whether batches in flight keep what they make of a state.
-func (x *Executor) readable(name string) bool {
-	for _, e := range x.plan.Exchanges {
-		for _, st := range []*plan.State{e.State, e.Output} {
-			if st != nil && st.Schema.Name == name {
-				return !st.Mergeable
-			}
+// newDeltas returns an empty Deltas for each exchange.
+func (s *stages) newDeltas() []*plan.Deltas {
+	all, ok := s.deltas.get()
+	if !ok {
+		all = make([]*plan.Deltas, len(s.plan.Exchanges))
+		for i := range all {
+			all[i] = new(plan.Deltas)
 		}
 	}
-	return slices.ContainsFunc(x.plan.Persists, func(p *plan.Persist) bool { return p.Schema.Name == name })
-}
-
-// failedReader is a state of a database that has been closed.
-type failedReader struct{ err error }
-
-func (r failedReader) Get(context.Context, []byte) ([]byte, bool, error) { return nil, false, r.err }
-
-// endOf is where the window with an encoded start ends.
-func endOf(w *state.Window, name, start string) int64 {
-	v, _, err := value.DecodeKey([]byte(start))
-	if err != nil {
-		panic(fmt.Sprintf("exec: state %s: window key %x: %v", name, start, err))
-	}
-	return w.End(v.Nanos())
-}
-
-// closing lists the encoded starts of the windows that the batch closes, the earliest first: of those open before it and those
-// that its deltas are for. closed is what the batch before left.
-func (f *flight) closing(st *plan.State, closed map[string]int64, in []*plan.Deltas) [][]byte {
-	name, win := st.Schema.Name, st.Schema.Window
-	mark := f.clockOf(st)
-	starts := startsIn(name, in)
-	for start, at := range closed { // order: sorted below
-		if at == 0 {
-			starts[start] = struct{}{}
-		}
-	}
-	var all [][]byte
-	for _, start := range slices.Sorted(maps.Keys(starts)) {
-		if endOf(win, name, start) <= mark {
-			all = append(all, []byte(start))
-		}
+	for _, d := range all {
+		d.Reset(s.shards)
 	}
 	return all
 }
 
-// startsIn lists the encoded window starts that lead the keys of deltas.
-func startsIn(name string, in []*plan.Deltas) map[string]struct{} {
-	starts := map[string]struct{}{}
-	for _, d := range in {
-		var last []byte
-		for key := range d.Keys() {
-			if last == nil || !bytes.HasPrefix(key, last) {
-				last = leadingTime(name, key)
-				starts[string(last)] = struct{}{}
+// recycle takes back the buffers of a batch that has committed or has been aborted.
+func (s *stages) recycle(tasks []task) {
+	for _, t := range tasks {
+		if invariant.Enabled {
+			for _, d := range t.buffers {
+				d.Reset(s.shards) // exposes anything that still refers to the memory
 			}
 		}
+		if t.buffers != nil {
+			s.deltas.put(t.buffers)
+		}
 	}
-	return starts
 }
 
-// leadingTime is the encoded time that leads a key.
-func leadingTime(name string, key []byte) []byte {
-	_, rest, err := value.DecodeKey(key)
-	if err != nil {
-		panic(fmt.Sprintf("exec: state %s: key %x: %v", name, key, err))
-	}
-	return key[:len(key)-len(rest)]
+// pool is a free list. Unlike sync.Pool it survives garbage collections, so tasks keep their grown buffers.
+type pool[T any] struct {
+	mu   sync.Mutex
+	free []T
 }
 
-// closingRows collects the rows of closing windows in one shard as they were before the batch.
-func (w *shardWorker) closingRows(ctx context.Context, shard int) (map[string][]byte, error) {
-	rows := map[string][]byte{}
-	for _, start := range w.closing {
-		for row, err := range w.scan.ScanShard(ctx, w.e.State.Schema.Name, shard, start, enc.PrefixEnd(start)) {
-			if err != nil {
-				return nil, err
-			}
-			rows[string(row.Key)] = row.Value
-		}
+func (p *pool[T]) get() (v T, ok bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	n := len(p.free)
+	if n == 0 {
+		return v, false
 	}
-	closes := func(key []byte) bool {
-		return slices.ContainsFunc(w.closing, func(start []byte) bool { return bytes.HasPrefix(key, start) })
-	}
-	for _, o := range slices.Backward(w.view.overlays) { // the oldest first
-		for _, start := range o.dropped {
-			maps.DeleteFunc(rows, func(k string, _ []byte) bool { return bytes.HasPrefix([]byte(k), start) })
-		}
-		for k, v := range o.shards[shard] { // order: a key is there once
-			switch {
-			case v == nil:
-				delete(rows, k)
-			case closes([]byte(k)):
-				rows[k] = v
-			}
-		}
-	}
-	return rows, nil
+	v, p.free = p.free[n-1], p.free[:n-1]
+	return v, true
 }
 
-// sendClosing hands the rows of closing windows to the stage behind, with what the batch itself made of them.
-func (w *shardWorker) sendClosing(rows, own map[string][]byte) error {
-	for k, v := range own { // order: a key is there once
-		switch {
-		case v == nil:
-			delete(rows, k)
-		case slices.ContainsFunc(w.closing, func(start []byte) bool { return bytes.HasPrefix([]byte(k), start) }):
-			rows[k] = v
-		}
-	}
-	for _, k := range slices.Sorted(maps.Keys(rows)) {
-		if err := w.stage.Row([]byte(k), rows[k]); err != nil {
-			return err
-		}
-	}
-	return nil
+func (p *pool[T]) put(v T) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.free = append(p.free, v)
 }
+
+// slots is a counting semaphore.
+type slots chan struct{}
+
+func (s slots) acquire(ctx context.Context) error {
+	select {
+	case s <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+func (s slots) release() { <-s }

@@ -11,7 +11,6 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/pebblestate"
-	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -25,10 +24,10 @@ type content struct {
 // and never changed.
 type tables struct {
 	inUse []*content // nil for a table that no batch has used yet
-	next  []*content // what the next batch that is planned anew is the first to use; nil for nothing new
+	next  []*content // the version that the next new batch is the first to use; nil if there is none
 }
 
-func (t tables) clone() tables { return tables{slices.Clone(t.inUse), slices.Clone(t.next)} }
+func (t *tables) clone() tables { return tables{slices.Clone(t.inUse), slices.Clone(t.next)} }
 
 // take makes c the content in use, as a new version.
 func (t *tables) take(i int, c *content) *content {
@@ -44,41 +43,40 @@ func (t *tables) take(i int, c *content) *content {
 	return c
 }
 
-// loadStatics reads each static table whole. Where its content differs from the one in the store it becomes a new
-// version; where it can't be read at all, the one in the store serves.
-func (x *Executor) loadStatics(ctx context.Context) error {
-	n := len(x.plan.Statics)
-	x.tables = tables{make([]*content, n), make([]*content, n)}
-	for i, s := range x.plan.Statics {
-		stored, have, err := x.cfg.DB.Static(ctx, s.Name)
+// loadTables reads each static table. Content that differs from the stored copy becomes a new version. If a table
+// cannot be read at all, the stored copy is used.
+func loadTables(ctx context.Context, e *env) (tables, error) {
+	t := tables{make([]*content, len(e.plan.Statics)), make([]*content, len(e.plan.Statics))}
+	for i, s := range e.plan.Statics {
+		stored, have, err := e.db().Static(ctx, s.Name)
 		if err != nil {
-			return err
+			return t, err
 		}
 		if have {
-			x.tables.inUse[i] = &content{table: stored}
+			t.inUse[i] = &content{table: stored}
 		}
-		if x.cfg.Tables != nil {
+		if e.cfg.replaying() {
 			continue
 		}
-		c := x.tables.inUse[i]
-		table, err := x.readStatic(ctx, s)
+		c := t.inUse[i]
+		table, err := ReadStatic(ctx, s, e.log)
 		switch {
 		case err != nil && have && batch.CodeOf(err) != batch.CodeFileDamaged:
-			x.log.Warn("static table can't be read; going on with the copy in the store", "table", s.Name, "error", err)
+			e.log.Warn("static table can't be read; going on with the copy in the store", "table", s.Name, "error", err)
 		case err != nil:
-			return x.located(fmt.Errorf("static table %s: %w", s.Name, err), 0)
+			return t, fmt.Errorf("static table %s: %w", s.Name, err)
 		case !have || stored.Digest != table.Digest:
 			c = &content{table: table}
-			x.tables.next[i] = c
+			t.next[i] = c
 			if have {
-				x.log.Info("static table has changed: the next batch uses its new content", "table", s.Name, "rows", rowsOf(&table))
+				e.log.Info("static table has changed: the next batch uses its new content", "table", s.Name, "rows", rowsOf(&table))
 			}
 		}
-		if err := c.build(s); err != nil { // a bad row is told before anything begins
-			return x.located(err, 0)
+		if err := c.build(s); err != nil { // report a bad row before the first batch
+			return t, err
 		}
 	}
-	return nil
+	return t, nil
 }
 
 func (c *content) build(s *plan.Static) (err error) {
@@ -88,83 +86,52 @@ func (c *content) build(s *plan.Static) (err error) {
 	return err
 }
 
-// tablesFor gives a batch the static tables that it uses, and returns what it leaves to the next. A recorded batch
-// uses what its record names, whatever the tables hold by now; one that is planned anew takes what is new.
-func (x *Executor) tablesFor(ctx context.Context, f *flight) (tables, error) {
-	x.mu.Lock()
-	n := x.tables.clone()
-	e, recorded := x.recorded[f.b.Txid]
-	x.mu.Unlock()
-	for i, s := range x.plan.Statics {
-		c := n.next[i]
-		if recorded {
-			var err error
-			if c, err = x.recordedContent(ctx, &e, s, n, i); err != nil {
-				return n, err
+// assign gives a job its static tables and updates t to what the batch leaves. A batch with a record uses the versions
+// that the record names, and any other batch the newest.
+func (t *tables) assign(ctx context.Context, e *env, j *job, rec *record) (err error) {
+	for i, s := range e.plan.Statics {
+		c := t.next[i]
+		if rec != nil {
+			if c, err = t.recorded(ctx, e, rec, i); err != nil {
+				return err
 			}
 		}
 		if c != nil {
-			f.contents = append(f.contents, n.take(i, c))
+			j.contents = append(j.contents, t.take(i, c))
 		}
-		if err := n.inUse[i].build(s); err != nil {
-			return n, err
+		if err := t.inUse[i].build(s); err != nil {
+			return err
 		}
-		f.tables = append(f.tables, n.inUse[i].built)
+		j.tables = append(j.tables, t.inUse[i].built)
 	}
-	return n, nil
+	return nil
 }
 
-// recordedContent is the content of table i that the recorded batch e is the first to use; nil if it goes on with the
-// one in use.
-func (x *Executor) recordedContent(ctx context.Context, e *txstate.Entry, s *plan.Static, t tables, i int) (*content, error) {
-	at := slices.IndexFunc(e.Statics, func(v txstate.StaticVersion) bool { return v.Name == s.Name })
+// recorded returns the version of table i that a recorded batch is the first to use, or nil if it keeps the current one.
+func (t *tables) recorded(ctx context.Context, e *env, rec *record, i int) (*content, error) {
+	s := e.plan.Statics[i]
+	at := slices.IndexFunc(rec.Statics, func(v txstate.StaticVersion) bool { return v.Name == s.Name })
 	if at < 0 {
 		if t.inUse[i] != nil {
 			return nil, nil
 		}
 		return nil, batch.NewError(batch.Permanent, batch.CodeUnreplayable, "plan",
-			fmt.Errorf("no content of static table %s is recorded with txid %d or before", s.Name, e.Txid), "run it with the pipeline that recorded it")
+			fmt.Errorf("no content of static table %s is recorded with txid %d or before", s.Name, rec.Txid), "run it with the pipeline that recorded it")
 	}
-	want := e.Statics[at].Digest
+	want := rec.Statics[at].Digest
 	if n := t.next[i]; n != nil && n.table.Digest == want {
 		return n, nil
 	}
-	find := x.cfg.Tables
-	if find == nil {
-		find = x.cfg.DB.StaticWith
-	}
-	table, ok, err := find(ctx, s.Name, want)
+	table, ok, err := e.staticWith(ctx, s.Name, want)
 	switch {
 	case err != nil:
 		return nil, err
 	case !ok:
 		return nil, batch.NewError(batch.Permanent, batch.CodeUnreplayable, "plan",
-			fmt.Errorf("txid %d used static table %s with digest %016x, which is neither in the store nor what the table holds now", e.Txid, s.Name, want),
+			fmt.Errorf("txid %d used static table %s with digest %016x, which is neither in the store nor what the table holds now", rec.Txid, s.Name, want),
 			"put the table back as it was until the batch has committed")
 	}
 	return &content{table: table}, nil
-}
-
-// checkRecorded refuses to go on with batches that another plan, or the code of another build, has recorded: they might
-// come out differently.
-func (x *Executor) checkRecorded(recorded []txstate.Entry) error {
-	for i := range recorded {
-		e := &recorded[i]
-		var cause error
-		switch {
-		case e.Plan != x.cfg.PlanSum:
-			cause = fmt.Errorf("txid %d was recorded by plan %016x and hasn't committed; the plan now is %016x", e.Txid, e.Plan, x.cfg.PlanSum)
-		case e.Build != x.cfg.Build:
-			cause = fmt.Errorf("txid %d was recorded by build %q and hasn't committed; the build now is %q", e.Txid, e.Build, x.cfg.Build)
-		default:
-			continue
-		}
-		err := batch.NewError(batch.Permanent, batch.CodeStoreForeign, "open", cause,
-			"start the pipeline as it was once more, so that the batch commits, then change it; if the batch can never commit, give the pipeline as it was to the command abandon")
-		err.Txid = e.Txid
-		return err
-	}
-	return nil
 }
 
 func rowsOf(t *pebblestate.StaticTable) int64 {
@@ -181,11 +148,6 @@ func partsOf(t *pebblestate.StaticTable) []plan.StaticPart {
 		parts[i] = plan.StaticPart{Partition: p.Partition, Chunk: batch.Chunk{Records: p.Records, Fields: p.Fields}}
 	}
 	return parts
-}
-
-// readStatic reads the table's source from its beginning to its present end.
-func (x *Executor) readStatic(ctx context.Context, s *plan.Static) (pebblestate.StaticTable, error) {
-	return ReadStatic(ctx, s, x.log)
 }
 
 // ReadStatic reads what a static table holds now.
@@ -240,36 +202,4 @@ func cloneRecord(r *batch.Record) batch.Record {
 	c.Key, c.Value = slices.Clone(r.Key), slices.Clone(r.Value)
 	c.Headers = batch.CloneHeaders(r.Headers)
 	return c
-}
-
-// schemasOf lists the schemas of every state that the plan keeps, the engine's own included.
-func schemasOf(p *plan.Plan) []state.Schema {
-	var all []state.Schema
-	windowed, timers := false, false
-	for _, e := range p.Exchanges {
-		for _, st := range []*plan.State{e.State, e.Output} {
-			if st != nil {
-				all = append(all, st.Schema)
-				windowed = windowed || st.Schema.Window != nil
-			}
-		}
-		timers = timers || e.Operator != nil
-	}
-	for _, s := range p.Persists {
-		all = append(all, s.Schema)
-	}
-	all = append(all, RejectedSchema())
-	if windowed {
-		all = append(all, WindowsSchema())
-	}
-	if timers {
-		all = append(all, TimersSchema())
-	}
-	if p.Dead != nil {
-		all = append(all, DeadSchema())
-	}
-	if len(p.Sinks) > 0 {
-		all = append(all, SinksSchema())
-	}
-	return all
 }

@@ -122,6 +122,14 @@ func (t *times) follow(p *plan.Plan, idle []bool) {
 	}
 }
 
+// partTime is the largest event time of a partition, or txstate.NoTime.
+func (t *times) partTime(p batch.Partition) int64 {
+	if et, ok := t.parts[p]; ok {
+		return et
+	}
+	return txstate.NoTime
+}
+
 // most is the largest event time that a partition of a source has shown; false if none takes part.
 func (t *times) most(source string) (most int64, ok bool) {
 	for q, et := range t.parts { // order: a maximum

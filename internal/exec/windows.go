@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -31,12 +32,9 @@ func WindowsSchema() state.Schema {
 // (milliseconds since 1970, 0 while open). It is a value: copied when it changes.
 type windowSet map[string]map[string]int64
 
-func (x *Executor) loadWindows(ctx context.Context) (windowSet, error) {
+func loadWindows(ctx context.Context, db *pebblestate.DB) (windowSet, error) {
 	ws := windowSet{}
-	if !x.windowed {
-		return ws, nil
-	}
-	snap, err := x.cfg.DB.Snapshot()
+	snap, err := db.Snapshot()
 	if err != nil {
 		return nil, err
 	}
@@ -48,7 +46,7 @@ func (x *Executor) loadWindows(ctx context.Context) (windowSet, error) {
 		name, start, closed, err := decodeWindow(row.Key, row.Value)
 		if err != nil {
 			return nil, batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "load windows",
-				fmt.Errorf("state %s, key %x: %w", windowsState, row.Key, err), "restore a savepoint, or rebuild by replay")
+				fmt.Errorf("state %s, key %x: %w", windowsState, row.Key, err), remedyRestore)
 		}
 		m := ws[name]
 		if m == nil {
@@ -77,14 +75,15 @@ func decodeWindow(key, val []byte) (name, start string, closed int64, err error)
 	return n.Str(), string(rest), int64(ms), nil
 }
 
-// closeWindows notes the windows that the batch wrote to for the first time and those that the watermark of the
-// batch before has passed, and drops those that have been closed for their retention. A window that the batch writes to
-// stays: its watermark may have gone back, as another source now counts for it.
-func (x *Executor) closeWindows(f *flight, base windowSet) {
-	ws := maps.Clone(base)
-	w := newRowWriter(context.Background(), nil, x.cfg.Shards)
-	now := f.b.Time.UnixMilli()
-	for _, st := range windowedStates(x.plan) {
+// assembleWindows updates _windows. It opens the windows that the batch writes to for the first time, closes those that
+// the previous batch's watermark has passed, and drops those whose retention has ended. A window that the batch writes
+// to is never dropped: its watermark may have gone back because another source now counts for it.
+func (p *program) assembleWindows(res *result, before carry) {
+	ws := windowSet{}
+	maps.Copy(ws, before.windows)
+	w := newRowWriter(p.shards)
+	now := res.job.Time.UnixMilli()
+	for _, st := range p.windowed {
 		win := st.Schema.Window
 		name := st.Schema.Name
 		m := maps.Clone(ws[name])
@@ -95,14 +94,14 @@ func (x *Executor) closeWindows(f *flight, base windowSet) {
 			m[start] = closed
 			w.Set(append(value.AppendKey(nil, value.StringOf(name)), start...), binary.AppendUvarint(nil, uint64(closed)))
 		}
-		set := f.setOf(name)
+		set := res.setOf(name)
 		written := startsOf(set)
 		for start := range written { // order: each window by itself
 			if closed, ok := m[start]; !ok || closed != 0 && st.Emit&plan.EmitCloses != 0 {
 				put(start, 0)
 			}
 		}
-		mark := f.clockOf(st)
+		mark := res.job.clockOf(st, before.times)
 		var drop [][]byte
 		for _, start := range slices.Sorted(maps.Keys(m)) {
 			closed := m[start]
@@ -119,15 +118,15 @@ func (x *Executor) closeWindows(f *flight, base windowSet) {
 		ws[name] = m
 		if len(drop) > 0 {
 			if set == nil {
-				set = &state.WriteSet{State: name, Shards: make([][]state.Write, x.cfg.Shards)}
-				f.sets = append(f.sets, set)
+				set = &state.WriteSet{State: name, Shards: make([][]state.Write, p.shards)}
+				res.add(set)
 			}
 			set.DropWindows = drop
 			if !st.Mergeable {
-				if f.overlays[name] == nil {
-					f.overlays[name] = &overlay{shards: make([]map[string][]byte, x.cfg.Shards)}
+				if res.overlays[name] == nil {
+					res.overlays[name] = &overlay{shards: make([]map[string][]byte, p.shards)}
 				}
-				f.overlays[name].dropped = drop
+				res.overlays[name].dropped = drop
 			}
 			d := digest(set.Digest)
 			for _, k := range drop {
@@ -137,32 +136,8 @@ func (x *Executor) closeWindows(f *flight, base windowSet) {
 			set.Writes += int64(len(drop))
 		}
 	}
-	f.windows = ws
-	if set, _ := w.set(windowsState); set != nil {
-		f.sets = append(f.sets, set)
-	}
-}
-
-// windowedStates lists the states with windows.
-func windowedStates(p *plan.Plan) []*plan.State {
-	var all []*plan.State
-	for _, e := range p.Exchanges {
-		for _, st := range []*plan.State{e.State, e.Output} {
-			if st != nil && st.Schema.Window != nil {
-				all = append(all, st)
-			}
-		}
-	}
-	return all
-}
-
-func (f *flight) setOf(name string) *state.WriteSet {
-	for _, s := range f.sets {
-		if s.State == name {
-			return s
-		}
-	}
-	return nil
+	res.carry.windows = ws
+	res.add(w.writeSet(windowsState, nil))
 }
 
 // startsOf lists the encoded window starts that lead the keys of a write set.
@@ -183,4 +158,22 @@ func startsOf(set *state.WriteSet) map[string]struct{} {
 		}
 	}
 	return starts
+}
+
+// endOf is where the window with an encoded start ends.
+func endOf(w *state.Window, name, start string) int64 {
+	v, _, err := value.DecodeKey([]byte(start))
+	if err != nil {
+		panic(fmt.Sprintf("exec: state %s: window key %x: %v", name, start, err))
+	}
+	return w.End(v.Nanos())
+}
+
+// leadingTime is the encoded time that leads a key.
+func leadingTime(name string, key []byte) []byte {
+	_, rest, err := value.DecodeKey(key)
+	if err != nil {
+		panic(fmt.Sprintf("exec: state %s: key %x: %v", name, key, err))
+	}
+	return key[:len(key)-len(rest)]
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/exchange"
 	"github.com/tridentd/tridentd/internal/exec"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -39,6 +40,8 @@ type Circumstances struct {
 	Procs, Pending int
 	// Check has every batch computed twice.
 	Check bool
+	// Wire passes the output of every task through its wire format, as between two machines.
+	Wire bool
 	// OnCommit is told each batch once it has committed. May be nil.
 	OnCommit func(*txstate.Entry)
 	// OnOutput is told what each batch has for a sink, before OnCommit; it must not keep what it is told. May be nil.
@@ -48,7 +51,11 @@ type Circumstances struct {
 }
 
 func (c Circumstances) String() string {
-	return fmt.Sprintf("with %d procs and %d batches in flight", c.Procs, c.Pending)
+	s := fmt.Sprintf("with %d procs and %d batches in flight", c.Procs, c.Pending)
+	if c.Wire {
+		s += ", through an encoded exchange"
+	}
+	return s
 }
 
 // Run runs the batches that the store in db doesn't hold yet.
@@ -77,6 +84,9 @@ func (in *Input) Run(ctx context.Context, pl *plan.Plan, db *pebblestate.DB, c C
 	if c.Check {
 		cfg.Check = 1
 	}
+	if c.Wire {
+		cfg.Exchange = &exchange.Wire{Shards: db.Shards()}
+	}
 	x := exec.New(cfg)
 	if _, err := x.Open(ctx); err != nil {
 		return errors.Join(err, x.Close(ctx))
@@ -84,6 +94,7 @@ func (in *Input) Run(ctx context.Context, pl *plan.Plan, db *pebblestate.DB, c C
 	var batches []txstate.Entry
 	for _, e := range in.Batches[snap.Txid:] {
 		b := txstate.Entry{Txid: e.Txid, Attempt: batch.Attempt{Epoch: x.Epoch(), N: 1}, Time: e.Time, Seed: e.Seed, Idle: e.Idle, Joined: e.Joined}
+		b.Semantics = e.Semantics
 		for _, r := range e.Ranges {
 			b.Ranges = append(b.Ranges, txstate.RangeEntry{Range: r.Range})
 		}
@@ -135,7 +146,7 @@ func (in *Input) Verify(ctx context.Context, build Build, o Options) (difference
 	all := slices.Clone(o.More)
 	for _, procs := range []int{1, 2, 16} {
 		for _, pending := range []int{1, 4} {
-			all = append(all, Circumstances{Procs: procs, Pending: pending})
+			all = append(all, Circumstances{Procs: procs, Pending: pending, Wire: procs == 2 && pending == 4})
 		}
 	}
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))

@@ -3,7 +3,6 @@ package exec
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"iter"
 	"slices"
 
@@ -11,22 +10,6 @@ import (
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
 )
-
-// Difference is a batch that didn't come out as its ledger entry says.
-type Difference struct {
-	Txid batch.Txid
-	What string // "state <name>", "counts", …
-	Want string
-	Got  string
-	// Keys are the first writes that differ, by state and key, where the recorded ones had been kept.
-	Keys []KeyDifference
-	// Kept says that the batch came out as its entry says: only the changes kept beside it differ.
-	Kept bool
-}
-
-func (d *Difference) Error() string {
-	return fmt.Sprintf("txid %d: %s differs: recorded %s, now %s", d.Txid, d.What, d.Want, d.Got)
-}
 
 // Drive runs the batches of entries, which follow the last committed one, over their recorded ranges, with so
 // many in flight. Where an entry carries digests (its Chain isn't zero), the batch must come out equal: the first
@@ -45,7 +28,10 @@ func (x *Executor) Drive(ctx context.Context, entries []txstate.Entry, pending i
 
 // DriveOptions are the settings of DriveWith.
 type DriveOptions struct {
-	Pending int
+	Pending int // batches in flight
+	// Reworded, if set, is called for each batch of semantics version 1 whose rejected rows or dead letters now have a
+	// different step label or cause. Their digest could not be compared, only their number.
+	Reworded func(batch.Txid)
 	// Together is how many batches may share a commit, as far as memory allows; 0: none do.
 	Together int
 	// From is the first batch whose outcome must be as recorded. That of those before is compared, too, and told; the input of
@@ -97,8 +83,9 @@ type driver struct {
 type driven struct {
 	b    *batch.Batch
 	e    *txstate.Entry
-	was  uint64        // the recorded chain of the entry before; 0 where there is none
-	done chan struct{} // closed when err and kept are set
+	was  uint64 // the recorded chain of the entry before; 0 where there is none
+	res  *result
+	done chan struct{} // closed when res, err and kept are set
 	err  error
 	kept *Difference
 }
@@ -106,7 +93,7 @@ type driven struct {
 func (d *driver) run(ctx context.Context, entries iter.Seq2[txstate.Entry, error]) error {
 	var was uint64
 	for e, err := range entries {
-		for err == nil && len(d.flying) > 0 && (e.Reset || len(d.flying) >= d.o.Pending || d.x.crowded(d.raw, &e)) {
+		for err == nil && len(d.flying) > 0 && (e.Reset || len(d.flying) >= d.o.Pending || d.crowded(d.raw, &e)) {
 			err = d.compare(ctx)
 		}
 		switch {
@@ -135,24 +122,30 @@ func (d *driver) begin(ctx context.Context, e *txstate.Entry, was uint64) error 
 	for _, r := range e.Ranges {
 		b.Ranges = append(b.Ranges, r.Range)
 	}
+	if err := checkSemantics(e); err != nil {
+		return x.located(err, e.Txid)
+	}
 	if e.Chain != 0 || d.o.AnyInput {
-		recorded := *e
+		rec := &record{Entry: *e}
 		if d.o.AnyInput {
-			recorded.Ranges = nil
+			rec.Ranges = nil
 		}
-		x.mu.Lock()
-		x.recorded[e.Txid] = recorded
-		x.mu.Unlock()
+		x.line.setRecord(rec)
 	}
 	if _, err := x.Plan(ctx, b, true); err != nil {
 		return err
 	}
+	f := x.line.flight(b)
+	f.job.semantics = cmp.Or(e.Semantics, f.job.semantics)
 	r := &driven{b: b, e: e, was: was, done: make(chan struct{})}
-	d.flying, d.raw = append(d.flying, r), d.raw+x.rawBytes(e)
+	d.flying, d.raw = append(d.flying, r), d.raw+d.weight(e)
 	go func() {
 		defer close(r.done)
-		if r.err = x.Process(ctx, b); r.err == nil && d.o.Kept != nil {
-			r.kept, r.err = x.compareKept(ctx, b, d.o.Kept)
+		if r.err = x.Process(ctx, b); r.err != nil {
+			return
+		}
+		if r.res = f.result; d.o.Kept != nil {
+			r.kept, r.err = x.compareKept(ctx, r.res, d.o.Kept)
 		}
 	}()
 	return nil
@@ -176,7 +169,7 @@ func (d *driver) compare(ctx context.Context) error {
 	if <-r.done; r.err != nil {
 		return r.err
 	}
-	diff := x.difference(r.b, r.e, d.chain(r.was))
+	diff := difference(x.entryOf(r.res), r.e, d.chain(r.was))
 	switch {
 	case diff != nil && r.kept != nil:
 		diff.Keys = r.kept.Keys
@@ -186,10 +179,13 @@ func (d *driver) compare(ctx context.Context) error {
 	if err := d.ends(diff); err != nil {
 		return err
 	}
-	d.flying, d.raw = d.flying[1:], d.raw-x.rawBytes(r.e)
-	d.equal, d.held = append(d.equal, r.b), d.held+x.heldBy(r.b)
+	if r.res.reworded && d.o.Reworded != nil {
+		d.o.Reworded(r.b.Txid)
+	}
+	d.flying, d.raw = d.flying[1:], d.raw-d.weight(r.e)
+	d.equal, d.held = append(d.equal, r.b), d.held+x.heldBy(r.res)
 	// An entry without a chain leaves the next one only the committed chain to go by.
-	if len(d.equal) < d.o.Together && (r.e.Chain != 0 || d.o.AnyInput) && !x.crowded(d.held, r.e) {
+	if len(d.equal) < d.o.Together && (r.e.Chain != 0 || d.o.AnyInput) && !d.crowded(d.held, r.e) {
 		return nil
 	}
 	return d.commit(ctx)
@@ -215,9 +211,8 @@ func (d *driver) chain(was uint64) uint64 {
 	if was != 0 {
 		return was
 	}
-	d.x.mu.Lock()
-	defer d.x.mu.Unlock()
-	return d.x.chain
+	head, _ := d.x.line.state()
+	return head.chain
 }
 
 // ends returns a difference that ends the drive, and notes the first that doesn't.
@@ -230,21 +225,18 @@ func (d *driver) ends(diff *Difference) error {
 }
 
 // heldBy is about how many bytes a processed batch keeps in memory.
-func (x *Executor) heldBy(b *batch.Batch) (n int64) {
-	const perWrite = 56 // a state.Write
-	x.mu.Lock()
-	f := x.flights[b.Txid]
-	x.mu.Unlock()
-	rows := len(f.stages)+len(x.plan.Sinks)+len(x.plan.Persists) > 0 // they keep what isn't combined
-	for _, r := range f.results {
+func (p *program) heldBy(res *result) (n int64) {
+	const perWrite = 56                                                                        // a state.Write
+	rows := len(res.tasks) > len(res.job.Ranges) || len(p.plan.Sinks)+len(p.plan.Persists) > 0 // they keep rows uncombined
+	for _, t := range res.sourceTasks() {
 		if rows {
-			n += r.input.Bytes
+			n += t.Input.Bytes
 		}
-		for _, deltas := range r.out {
+		for _, deltas := range t.Deltas {
 			n += deltas.Bytes()
 		}
 	}
-	for _, s := range f.sets {
+	for _, s := range res.sets {
 		for _, writes := range s.Shards {
 			n += int64(cap(writes)) * perWrite
 			for i := range writes {
@@ -256,82 +248,20 @@ func (x *Executor) heldBy(b *batch.Batch) (n int64) {
 }
 
 // crowded tells whether a batch must wait for those in flight, which hold so many raw bytes.
-func (x *Executor) crowded(raw int64, next *txstate.Entry) bool {
-	return x.cfg.MaxBytes > 0 && raw+x.rawBytes(next) > x.cfg.MaxBytes || x.cfg.Pressed != nil && x.cfg.Pressed()
+func (d *driver) crowded(raw int64, next *txstate.Entry) bool {
+	cfg := &d.x.cfg
+	return cfg.MaxBytes > 0 && raw+d.weight(next) > cfg.MaxBytes || cfg.Pressed != nil && cfg.Pressed()
 }
 
-// rawBytes is what a batch takes of Config.MaxBytes: its bytes, or as large a share as it has of Config.MaxRecords, if that is more.
-func (x *Executor) rawBytes(e *txstate.Entry) int64 {
+// weight is what a batch takes of Config.MaxBytes: its bytes, or as large a share as it has of Config.MaxRecords, if that is more.
+func (d *driver) weight(e *txstate.Entry) int64 {
+	cfg := &d.x.cfg
 	var n, records int64
 	for i := range e.Ranges {
 		n, records = n+e.Ranges[i].Bytes, records+e.Ranges[i].Records
 	}
-	if x.cfg.MaxRecords > 0 {
-		n = max(n, records*(x.cfg.MaxBytes/x.cfg.MaxRecords))
+	if cfg.MaxRecords > 0 {
+		n = max(n, records*(cfg.MaxBytes/cfg.MaxRecords))
 	}
 	return n
-}
-
-// difference compares what a processed batch came to with its ledger entry, which follows one with the given chain.
-func (x *Executor) difference(b *batch.Batch, want *txstate.Entry, before uint64) *Difference {
-	if want.Chain == 0 {
-		return nil
-	}
-	x.mu.Lock()
-	f := x.flights[b.Txid]
-	x.mu.Unlock()
-	got := x.entryOf(f)
-	diff := func(what string, want, got any) *Difference {
-		return &Difference{Txid: b.Txid, What: what, Want: fmt.Sprint(want), Got: fmt.Sprint(got)}
-	}
-	// An entry of a build that didn't list them has them in the digest of the state _sinks alone.
-	if len(want.Sinks) > 0 || !slices.ContainsFunc(want.States, func(s txstate.StateDigest) bool { return s.State == SinksState }) {
-		if name, w, g, ok := differentSink(want.Sinks, got.Sinks); ok {
-			return diff("sink "+name, w, g)
-		}
-	}
-	digests := map[string]txstate.StateDigest{}
-	for _, s := range got.States {
-		digests[s.State] = s
-	}
-	for _, w := range want.States {
-		g, ok := digests[w.State]
-		if !ok || g != w {
-			return diff("state "+w.State, fmt.Sprintf("%d writes, digest %016x", w.Writes, w.Digest), fmt.Sprintf("%d writes, digest %016x", g.Writes, g.Digest))
-		}
-		delete(digests, w.State)
-	}
-	for _, s := range got.States {
-		if _, extra := digests[s.State]; extra {
-			return diff("state "+s.State, "no write", fmt.Sprintf("%d writes", s.Writes))
-		}
-	}
-	if want.Counts.Filtered == txstate.Uncounted {
-		got.Counts.Filtered = txstate.Uncounted
-	}
-	if got.Counts != want.Counts {
-		return diff("counts", fmt.Sprintf("%+v", want.Counts), fmt.Sprintf("%+v", got.Counts))
-	}
-	if chain := chainOf(before, got); chain != want.Chain {
-		return diff("chain", fmt.Sprintf("%016x", want.Chain), fmt.Sprintf("%016x", chain))
-	}
-	return nil
-}
-
-// differentSink finds the first sink, by name, that was given something else than recorded.
-func differentSink(want, got []txstate.SinkDigest) (name, wantText, gotText string, ok bool) {
-	text := func(s *txstate.SinkDigest) string { return fmt.Sprintf("%d records, digest %016x", s.Records, s.Chain) }
-	const nothing = "no record"
-	for len(want) > 0 || len(got) > 0 {
-		switch {
-		case len(got) == 0 || len(want) > 0 && want[0].Sink < got[0].Sink:
-			return want[0].Sink, text(&want[0]), nothing, true
-		case len(want) == 0 || got[0].Sink < want[0].Sink:
-			return got[0].Sink, nothing, text(&got[0]), true
-		case want[0] != got[0]:
-			return want[0].Sink, text(&want[0]), text(&got[0]), true
-		}
-		want, got = want[1:], got[1:]
-	}
-	return "", "", "", false
 }

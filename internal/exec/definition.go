@@ -16,7 +16,7 @@ import (
 
 // DefinitionOf describes a plan by its parts, the engine's own states left out.
 func DefinitionOf(p *plan.Plan) plan.Definition {
-	return p.Define(slices.DeleteFunc(schemasOf(p), func(s state.Schema) bool { return ours(s.Name) }))
+	return p.Define(slices.DeleteFunc(SchemasOf(p), func(s state.Schema) bool { return ours(s.Name) }))
 }
 
 // ours tells whether a state is the engine's own.
@@ -62,46 +62,48 @@ func PlanFor(sum uint64, d plan.Definition) pebblestate.Plan {
 	return pebblestate.Plan{Sum: sum, Definition: b}
 }
 
-// checkPlan compares the plan with the one that the store's states are those of. What goes on by itself is logged and the store
-// told of it; anything else is refused. A replay runs what a plan has made, and compares nothing.
-func (x *Executor) checkPlan(ctx context.Context, txid batch.Txid) error {
-	is := DefinitionOf(x.plan)
-	was, stored, err := StoredDefinition(ctx, x.cfg.DB, is)
+// adoptPlan compares the plan with the one that wrote the store's states, whose last commit is txid. It logs and stores
+// a compatible change and refuses any other. It returns the schemas that the next commit must store. A replay compares
+// nothing.
+func (e *env) adoptPlan(ctx context.Context, txid batch.Txid) ([]state.Schema, error) {
+	db, is := e.db(), DefinitionOf(e.plan)
+	was, stored, err := StoredDefinition(ctx, db, is)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if err := x.newSchemas(stored); err != nil {
-		return err
+	schemas, err := newSchemas(e.plan, stored)
+	if err != nil {
+		return nil, err
 	}
-	now := PlanFor(x.cfg.PlanSum, is)
-	have, known, err := x.cfg.DB.Plan(ctx)
+	now := PlanFor(e.cfg.PlanSum, is)
+	have, known, err := db.Plan(ctx)
 	if err != nil || known && have.Sum == now.Sum && string(have.Definition) == string(now.Definition) {
-		return err
+		return schemas, err
 	}
-	if x.cfg.Tables == nil && txid > 0 { // before the first commit there is nothing that a change could spoil
-		r, err := change.Resolve(was, is, stored, change.Decisions{})
-		if err != nil {
-			return err
-		}
-		if len(r.Open) > 0 {
-			return Refused(r.Open)
-		}
-		for i := range r.Steps {
-			s := &r.Steps[i]
-			x.log.Info("the pipeline has changed", "action", s.Action, "what", said(s), "means", s.Means, "from_txid", uint64(txid)+1)
-		}
-		if known && have.Sum != now.Sum {
-			x.log.Info("batches are made by another plan from here on", "from_txid", uint64(txid)+1, "plan", fmt.Sprintf("%016x", now.Sum), "was", fmt.Sprintf("%016x", have.Sum))
-		}
+	if e.cfg.replaying() || txid == 0 { // before the first commit, a change has nothing to invalidate
+		return schemas, db.SetPlan(ctx, now)
 	}
-	if err := x.cfg.DB.SetPlan(ctx, now); err != nil || !known || have.Sum == now.Sum || txid == 0 || x.cfg.Tables != nil {
-		return err
+	r, err := change.Resolve(was, is, stored, change.Decisions{})
+	if err != nil {
+		return nil, err
 	}
-	// Replays of what the plan is about to make begin here: they can't run what lies before.
-	if _, err := x.cfg.DB.MakeBase(ctx, x.cfg.Now()); err != nil {
-		x.log.Warn("no copy of the store could be kept where the plan changes: what comes can't be replayed before the next base is made", "error", err)
+	if len(r.Open) > 0 {
+		return nil, Refused(r.Open)
 	}
-	return nil
+	for i := range r.Steps {
+		s := &r.Steps[i]
+		e.log.Info("the pipeline has changed", "action", s.Action, "what", said(s), "means", s.Means, "from_txid", uint64(txid)+1)
+	}
+	if err := db.SetPlan(ctx, now); err != nil || !known || have.Sum == now.Sum {
+		return schemas, err
+	}
+	e.log.Info("batches are made by another plan from here on", "from_txid", uint64(txid)+1,
+		"plan", fmt.Sprintf("%016x", now.Sum), "was", fmt.Sprintf("%016x", have.Sum))
+	// The new plan cannot run earlier batches, so its replays start from this base.
+	if _, err := db.MakeBase(ctx, e.cfg.Now()); err != nil {
+		e.log.Warn("no copy of the store could be kept where the plan changes: what comes can't be replayed before the next base is made", "error", err)
+	}
+	return schemas, nil
 }
 
 // said is what a step is about, in a line.
@@ -116,24 +118,23 @@ func said(s *change.Step) string {
 
 // newSchemas finds the states that the next commit describes: new ones, and those whose descriptions have changed. The engine's
 // own states don't change.
-func (x *Executor) newSchemas(stored []state.Schema) error {
+func newSchemas(p *plan.Plan, stored []state.Schema) (changed []state.Schema, _ error) {
 	have := make(map[string]string, len(stored))
 	for _, s := range stored {
 		have[s.Name] = SchemaText(s)
 	}
-	x.schemas = nil
-	for _, s := range schemasOf(x.plan) {
+	for _, s := range SchemasOf(p) {
 		was, ok := have[s.Name]
 		now := SchemaText(s)
 		if ok && was != now && ours(s.Name) {
-			return batch.NewError(batch.Permanent, batch.CodeStoreForeign, "open",
+			return nil, batch.NewError(batch.Permanent, batch.CodeStoreForeign, "open",
 				fmt.Errorf("state %s was kept as %s, this build keeps it as %s", s.Name, was, now), "use the build that wrote it, or restore a savepoint of this one")
 		}
 		if was != now {
-			x.schemas = append(x.schemas, s)
+			changed = append(changed, s)
 		}
 	}
-	return nil
+	return changed, nil
 }
 
 // Refused is the error of a start, or a migration, that leaves differences open.

@@ -1,0 +1,140 @@
+package exec
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// marker is the position that records that a source has been opened, even if it had no partition then. Partitions
+// that appear later are read from their beginning, whatever the start policy says.
+func marker(source string) batch.Partition { return batch.Partition{Source: source} }
+
+func isMarker(p batch.Partition) bool { return p.Topic == "" }
+
+// open loads the static tables and opens the sources at their saved positions.
+func (p *planner) open(ctx context.Context, saved []txstate.SavedPosition) (err error) {
+	if p.tables, err = loadTables(ctx, p.env); err != nil {
+		return err
+	}
+	for _, s := range p.plan.Sources {
+		em, err := p.openSource(ctx, s, saved)
+		if err != nil {
+			return err
+		}
+		p.sources.add(em)
+	}
+	if !p.cfg.replaying() {
+		p.warnUnlisted(saved)
+		if err := p.beginLoading(ctx, saved); err != nil {
+			return err
+		}
+	}
+	p.sources.signal()
+	return nil
+}
+
+func (p *planner) openSource(ctx context.Context, s *plan.Source, saved []txstate.SavedPosition) (em emitter.Emitter, err error) {
+	if p.cfg.Sources != nil {
+		em, err = p.cfg.Sources(s.ID)
+	} else {
+		em, err = s.Open(plan.Env{Logger: p.log.With("source", s.ID), Buffer: p.cfg.Fetched / int64(len(p.plan.Sources))})
+	}
+	if err != nil {
+		return nil, err
+	}
+	first := true
+	var mine []batch.Position
+	for _, at := range saved {
+		if at.Source != s.ID {
+			continue
+		}
+		first = false
+		if !isMarker(at.Partition) {
+			mine = append(mine, at.Position)
+		}
+	}
+	starts, err := em.Open(ctx, mine, first)
+	if err != nil {
+		return nil, errors.Join(err, em.Close(ctx))
+	}
+	if first && (p.cfg.Mark == nil || p.cfg.Mark(s.ID)) {
+		starts = append(starts, batch.Position{Partition: marker(s.ID), LeaderEpoch: batch.NoEpoch})
+	}
+	if err := p.admit(ctx, em, starts); err != nil {
+		return nil, errors.Join(err, em.Close(ctx))
+	}
+	return em, nil
+}
+
+// admitDiscovered admits the partitions that appeared since the last batch, and reports a source that has failed.
+func (p *planner) admitDiscovered(ctx context.Context) error {
+	for i, em := range p.sources.emitters {
+		if err := em.Err(); err != nil {
+			return err
+		}
+		p.appeared[i] = append(p.appeared[i], em.Discovered()...)
+		if err := p.admit(ctx, em, p.appeared[i]); err != nil {
+			return err
+		}
+		p.appeared[i] = nil
+	}
+	return nil
+}
+
+// admit makes the start offsets of new partitions durable, then lets the emitter read them.
+func (p *planner) admit(ctx context.Context, em emitter.Emitter, starts []batch.Position) error {
+	if len(starts) == 0 {
+		return nil
+	}
+	// An earlier write may have reported failure and still be durable, in which case Reopen has loaded it.
+	fresh := slices.DeleteFunc(slices.Clone(starts), func(at batch.Position) bool {
+		saved, ok := p.line.position(at.Partition)
+		return ok && saved.Txid == 0 && saved.Position == at
+	})
+	if len(fresh) > 0 {
+		if err := p.db().Store().Admit(ctx, fresh); err != nil {
+			return err
+		}
+	}
+	p.mu.Lock()
+	for _, at := range fresh {
+		if !isMarker(at.Partition) {
+			p.line.admit(at)
+			p.cursors[at.Partition] = &cursor{next: at.Next}
+			p.joining = append(p.joining, at)
+		}
+	}
+	slices.SortFunc(p.joining, byPartition)
+	p.mu.Unlock()
+	var partitions []batch.Position
+	for _, at := range starts {
+		if !isMarker(at.Partition) {
+			p.log.Info("partition joins", "topic", at.Topic, "partition", at.Number, "offset", at.Next)
+			partitions = append(partitions, at)
+		}
+	}
+	em.Admit(partitions)
+	return nil
+}
+
+// warnUnlisted logs the saved positions that no source reads.
+func (p *planner) warnUnlisted(saved []txstate.SavedPosition) {
+	listed := map[batch.Partition]bool{}
+	for _, em := range p.sources.emitters {
+		for _, part := range em.Partitions() {
+			listed[part] = true
+		}
+	}
+	for _, at := range saved {
+		if !isMarker(at.Partition) && !listed[at.Partition] {
+			p.log.Warn("a partition with a saved position is not listed any more; its position is kept",
+				"source", at.Source, "topic", at.Topic, "partition", at.Number, "offset", at.Next)
+		}
+	}
+}

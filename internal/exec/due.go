@@ -1,0 +1,126 @@
+package exec
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// This file decides when a batch without data is needed, to emit a closing window or to fire a timer.
+
+// atOnce is a due time that has always passed.
+var atOnce = time.UnixMilli(1)
+
+// nextDue returns when to plan such a batch, or the zero time. Batches in flight may do the work, so they come first.
+func (p *planner) nextDue() time.Time {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	head, flying := p.line.state()
+	if flying > 0 {
+		return time.Time{}
+	}
+	if head.closable(p.program, head.times, txstate.NoTime) {
+		return atOnce
+	}
+	first := int64(never) // by the batch timestamp
+	for _, st := range p.windowed {
+		if st.Clock == plan.ClockBatch {
+			first = min(first, head.firstEnd(st))
+		}
+	}
+	for _, st := range p.operators {
+		wake, known := head.wakes[st.Schema.Name]
+		if !known || st.Clock == plan.ClockEvent && wake <= head.times.least(st.TimeSources) {
+			return atOnce
+		}
+		if st.Clock == plan.ClockBatch {
+			first = min(first, wake)
+		}
+	}
+	at := p.idleDue(head.carry)
+	if t := time.Unix(0, first).UTC(); first != never && (at.IsZero() || t.Before(at)) {
+		at = t
+	}
+	if at.IsZero() {
+		return at
+	}
+	return at.Add(time.Millisecond - 1).Truncate(time.Millisecond) // batch timestamps are whole milliseconds
+}
+
+// dueWithoutData reports whether batch b, which has no ranges, would close a window or fire a timer.
+func (p *planner) dueWithoutData(ctx context.Context, b *batch.Batch) (bool, error) {
+	p.mu.Lock()
+	joining := p.joining
+	head, flying := p.line.state()
+	p.mu.Unlock()
+	if flying > 0 {
+		return false, nil
+	}
+	if due, err := p.dueBy(ctx, head.times, b.Time); err != nil || due || !head.waitsForWatermark(p.program) {
+		return due, err
+	}
+	// A partition that has just become idle may have held the watermark back.
+	p.chooseIdle(b)
+	next := head.times.next(p.plan, &batch.Batch{Joined: joining, Idle: b.Idle}, nil)
+	if slices.Equal(next.marks, head.times.marks) {
+		return false, nil
+	}
+	return p.dueBy(ctx, next, b.Time)
+}
+
+// dueBy reports whether a window closes or a timer fires by the watermarks in t and the batch timestamp now. It
+// refreshes the timer hints that it has to check. No batch is in flight, and only its caller can start one.
+func (p *planner) dueBy(ctx context.Context, t *times, now time.Time) (due bool, err error) {
+	head, _ := p.line.state()
+	if head.closable(p.program, t, now.UnixNano()) {
+		return true, nil
+	}
+	wakes := map[string]int64{}
+	maps.Copy(wakes, head.wakes)
+	for _, st := range p.operators {
+		name, clock := st.Schema.Name, now.UnixNano()
+		if st.Clock == plan.ClockEvent {
+			clock = t.least(st.TimeSources)
+		}
+		if wake, known := wakes[name]; known && wake > clock {
+			continue
+		}
+		if wakes[name], err = firstTimer(ctx, p.db(), name); err != nil {
+			return false, err
+		}
+		due = due || wakes[name] <= clock
+	}
+	p.line.refineWakes(wakes)
+	return due, nil
+}
+
+// reached implements Executor.Reached. Windows and timers on batch time do not count, because that never stops.
+func (p *planner) reached(ends map[batch.Partition]int64) bool {
+	p.mu.Lock()
+	now, through := p.line.committedThrough(ends)
+	if !through || p.reachedAt == nil {
+		p.reachedAt = now
+	}
+	at := p.reachedAt
+	p.mu.Unlock()
+	head, _ := p.line.state()
+	if !through || head.closable(p.program, at, txstate.NoTime) {
+		return false
+	}
+	for _, st := range p.operators {
+		clock := at.least(st.TimeSources)
+		if wake, known := head.wakes[st.Schema.Name]; st.Clock == plan.ClockBatch || known && wake > clock {
+			continue
+		}
+		// A read error is left for the next batch to report.
+		if wake, err := firstTimer(context.Background(), p.db(), st.Schema.Name); err == nil && wake <= clock {
+			return false
+		}
+	}
+	return true
+}

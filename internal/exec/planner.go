@@ -1,0 +1,308 @@
+package exec
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// planner decides what each batch reads and when a batch without data is needed. It owns the cursors, which run ahead
+// of the committed positions by the batches in flight.
+type planner struct {
+	*env
+	line    *timeline
+	sources *sources
+	// deltaBytes is the size of the latest source stage's deltas, the estimate for the next batches.
+	deltaBytes atomic.Int64
+
+	// Only open and planBatch use these, and the runner never calls them concurrently.
+	appeared [][]batch.Position                   // by source: new partitions whose start offsets are not durable yet
+	loading  map[string]map[batch.Partition]int64 // by source that is loaded first: the offsets that others wait for
+	active   map[string]int                       // by source: how many partitions had data in the last batch
+	fills    emitter.Filling                      // the source that the next batch waits for, if any
+
+	// mu is held whenever a batch enters or leaves the timeline, so that the cursors always match the batches in
+	// flight. It is taken before timeline.mu and is never held during I/O.
+	mu      sync.Mutex
+	cursors map[batch.Partition]*cursor
+	joining []batch.Position // admitted since the last planned batch, in partition order
+	tables  tables           // as the last planned batch leaves them
+	asked   time.Time        // the batch timestamp of the latest call to planBatch
+	waiting bool             // backpressure has delayed a batch
+	// reachedAt holds the event times at which a bounded run first reached its end offsets. Later watermarks must not
+	// keep the run from finishing.
+	reachedAt *times
+}
+
+// cursor is the planned position of a partition.
+type cursor struct {
+	next  int64     // where the next range starts
+	moved time.Time // the timestamp of the last batch with a range of the partition
+}
+
+func newPlanner(e *env, line *timeline, src *sources) *planner {
+	return &planner{
+		env: e, line: line, sources: src,
+		appeared: make([][]batch.Position, len(e.plan.Sources)),
+		active:   map[string]int{},
+		cursors:  map[batch.Partition]*cursor{},
+	}
+}
+
+// planBatch chooses b's ranges, or adopts recorded ones, and puts the batch in flight.
+func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) (ok bool, err error) {
+	began := p.cfg.Now()
+	if err := p.admitDiscovered(ctx); err != nil {
+		return false, err
+	}
+	if err := p.finishLoading(ctx); err != nil {
+		return false, err
+	}
+	p.mu.Lock()
+	p.asked = b.Time
+	tables := p.tables.clone()
+	p.mu.Unlock()
+	if !recorded {
+		if ok, err := p.choose(ctx, b); err != nil || !ok {
+			return false, err
+		}
+	}
+	j, rec := &job{Batch: b, semantics: txstate.CurrentSemantics}, p.line.record(b.Txid)
+	if recorded && rec != nil {
+		j.record, j.semantics = rec, cmp.Or(rec.Semantics, j.semantics)
+	}
+	if !p.cfg.replaying() {
+		j.peeks = &peekLog{log: p.log, txid: b.Txid}
+	}
+	if err := tables.assign(ctx, p.env, j, rec); err != nil {
+		return false, err
+	}
+	f := &flight{job: j, read: make(chan struct{}), done: make(chan struct{})}
+	f.took.Plan = p.cfg.Now().Sub(began)
+	err = p.launch(f, tables, recorded)
+	return err == nil, err
+}
+
+// launch moves the cursors past a batch and adds it to the timeline.
+func (p *planner) launch(f *flight, after tables, recorded bool) error {
+	b := f.job.Batch
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, r := range b.Ranges {
+		if !p.isAt(b.Txid, r) {
+			return batch.NewError(batch.Permanent, batch.CodeUnreplayable, "plan",
+				errors.New("a recorded range of a partition that no source reads"), remedySourceGone).At(r.Partition, r.Start)
+		}
+	}
+	if recorded {
+		p.dropJoined(b.Joined)
+	} else {
+		b.Joined, p.joining = p.joining, nil
+	}
+	for _, r := range b.Ranges {
+		*p.cursors[r.Partition] = cursor{next: r.End, moved: b.Time}
+	}
+	f.undo, p.tables = p.tables, after
+	p.line.add(f)
+	return nil
+}
+
+const remedySourceGone = "put its source back into the pipeline until the batch has committed"
+
+// isAt reports whether a source reads r's partition, and panics if r does not start at its cursor. The caller holds
+// p.mu.
+func (p *planner) isAt(txid batch.Txid, r batch.Range) bool {
+	c := p.cursors[r.Partition]
+	if _, listed := p.sourceAt[r.Source]; c == nil || !listed {
+		return false
+	}
+	if c.next != r.Start {
+		panic(fmt.Sprintf("exec: txid %d: %s does not start at %d, where the batch before ended", txid, r, c.next))
+	}
+	return true
+}
+
+// dropJoined removes the partitions that a recorded batch has joined from p.joining. The caller holds p.mu.
+func (p *planner) dropJoined(joined []batch.Position) {
+	p.joining = slices.DeleteFunc(p.joining, func(a batch.Position) bool {
+		return slices.ContainsFunc(joined, func(b batch.Position) bool { return a.Partition == b.Partition })
+	})
+}
+
+func byPartition(a, b batch.Position) int { return a.Compare(b.Partition) }
+
+// retire takes a committed batch out of flight and reports whether another batch may have been waiting for that.
+func (p *planner) retire(f *flight) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.line.remove(f.job.Txid)
+	waiting := p.waiting
+	p.waiting = false
+	return waiting || p.loads
+}
+
+// abort takes batches out of flight, newest first, and rewinds the cursors. It returns their flights.
+func (p *planner) abort(bs []*batch.Batch) (dropped []*flight) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, b := range bs {
+		f := p.line.remove(b.Txid)
+		if f == nil {
+			continue
+		}
+		for _, r := range b.Ranges {
+			p.cursors[r.Partition].next = r.Start
+		}
+		p.joining = append(slices.Clone(b.Joined), p.joining...)
+		p.tables = f.undo
+		dropped = append(dropped, f)
+	}
+	slices.SortFunc(p.joining, byPartition)
+	return dropped
+}
+
+// reset sets the cursors and the timeline to what the store holds.
+func (p *planner) reset(snap *txstate.Snapshot, c carry, records map[batch.Txid]*record) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if lost := p.line.reset(snap, c, records); lost != nil {
+		p.tables = lost.undo
+	}
+	clear(p.cursors)
+	p.joining = nil
+	for _, at := range snap.Positions {
+		if isMarker(at.Partition) {
+			continue
+		}
+		p.cursors[at.Partition] = &cursor{next: at.Next, moved: at.MovedAt}
+		if _, listed := p.sourceAt[at.Source]; listed && at.Joined == 0 {
+			p.joining = append(p.joining, at.Position)
+		}
+	}
+	slices.SortFunc(p.joining, byPartition)
+}
+
+// choose fills in the ranges and idle partitions of a new batch, and reports whether the batch should run now.
+func (p *planner) choose(ctx context.Context, b *batch.Batch) (bool, error) {
+	pressed := p.cfg.Pressed != nil && p.cfg.Pressed()
+	if p.backpressure(pressed) {
+		return false, nil
+	}
+	limit, records := p.limit(pressed)
+	if p.filling(limit) {
+		return false, nil
+	}
+	p.chooseRanges(b, limit, records)
+	if len(b.Ranges) == 0 {
+		if due, err := p.dueWithoutData(ctx, b); err != nil || !due {
+			return false, err
+		}
+	}
+	if p.timed {
+		p.chooseIdle(b)
+	}
+	return true, nil
+}
+
+const (
+	// pressedShare divides the size of a batch while memory is short.
+	pressedShare = 4
+	// deltaCopies is how often a delta is in memory until it commits: as itself, as a write and in Pebble's batch.
+	deltaCopies = 3
+)
+
+// backpressure reports whether the next batch must wait for a commit or for compaction. Either signals when it ends.
+//
+// When records hardly combine, their deltas outweigh them and the store sets the pace. More than one batch committing
+// and one computing would then only occupy memory.
+func (p *planner) backpressure(pressed bool) bool {
+	behind := p.db().Behind(p.sources.signal)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	_, n := p.line.state()
+	wait := behind || pressed && n > 0 || n > 1 && int64(n+1)*deltaCopies*p.deltaBytes.Load() > p.maxBytes()
+	if wait && !p.waiting && p.cfg.OnPutOff != nil {
+		p.cfg.OnPutOff()
+	}
+	p.waiting = wait
+	return wait
+}
+
+func (p *planner) maxBytes() int64 {
+	return cmp.Or(p.cfg.MaxBytes, p.plan.Batch.MaxBytes, plan.DefaultMaxBytes)
+}
+
+// limit returns the limit of each range in the next batch, and the number of records that the whole batch may have.
+// The batch is divided evenly among the partitions that had data last time. Prefetch limits bound the others.
+func (p *planner) limit(pressed bool) (_ emitter.Limit, records int64) {
+	batches := int64(cmp.Or(max(p.plan.Batch.MaxPending, 0), plan.DefaultMaxPending))
+	if pressed {
+		batches *= pressedShare
+	}
+	var active int64
+	for _, em := range p.sources.emitters {
+		active += int64(p.active[em.ID()])
+	}
+	records = cmp.Or(p.cfg.MaxRecords, math.MaxInt64) / batches
+	share := func(all int64) int64 { return max(all/max(active, 1), 1) }
+	return emitter.Limit{
+		Records: min(cmp.Or(max(p.plan.Batch.MaxRecords, 0), plan.DefaultMaxRecords), share(records)),
+		Bytes:   share(p.maxBytes() / batches),
+	}, records
+}
+
+// filling reports whether the next batch waits for more of a backlog to be fetched. It waits for one source only, so
+// that the waits do not add up.
+func (p *planner) filling(limit emitter.Limit) bool {
+	if p.fills != nil {
+		if !p.fills.Filling(limit) {
+			p.fills = nil
+		}
+		return p.fills != nil
+	}
+	for _, em := range p.sources.emitters {
+		if f, ok := em.(emitter.Filling); ok && p.active[em.ID()] > 0 && f.Filling(limit) {
+			p.fills = f
+			return true
+		}
+	}
+	return false
+}
+
+// chooseRanges requests the next range of each partition. If more partitions have data than last time, the batch's
+// records run out early. The remaining partitions get one record each, and so a full share of the next batch.
+func (p *planner) chooseRanges(b *batch.Batch, limit emitter.Limit, records int64) {
+	for _, em := range p.sources.emitters {
+		if p.waitsForLoading(em.ID()) {
+			continue
+		}
+		n := 0
+		for _, part := range em.Partitions() {
+			p.mu.Lock()
+			from := p.cursors[part].next
+			p.mu.Unlock()
+			limit.Records = max(min(limit.Records, records), 1)
+			if r, ok := em.Plan(part, from, limit); ok {
+				if r.Start != from || r.End <= from {
+					panic(fmt.Sprintf("exec: emitter %s planned %s from offset %d", em.ID(), r, from))
+				}
+				b.Ranges = append(b.Ranges, r)
+				records -= min(r.End-r.Start, limit.Records) // offsets without records take no memory
+				n++
+			}
+		}
+		p.active[em.ID()] = n
+	}
+	slices.SortFunc(b.Ranges, func(a, b batch.Range) int { return a.Compare(b.Partition) })
+}

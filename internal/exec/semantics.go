@@ -1,0 +1,69 @@
+package exec
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// A batch is computed under the semantics version of its ledger entry, or under txstate.CurrentSemantics if it has none
+// yet. This file holds what the executor does differently for older versions.
+
+// checkSemantics refuses an entry that a later release recorded under rules that this build does not know.
+func checkSemantics(e *txstate.Entry) error {
+	if e.Semantics <= txstate.CurrentSemantics {
+		return nil
+	}
+	err := batch.NewError(batch.Permanent, batch.CodeStoreForeign, "open",
+		fmt.Errorf("it was recorded under semantics version %d, and this build knows versions up to %d",
+			e.Semantics, txstate.CurrentSemantics),
+		"use the release that wrote it, or a later one")
+	err.Txid = e.Txid
+	return err
+}
+
+// digestsText reports whether the job's digests cover the step label and the cause of rejected rows and dead letters.
+func (j *job) digestsText() bool { return j.semantics < txstate.SemanticsStableDigests }
+
+// A digest that covers text cannot be recomputed once that text has been reworded. If the batch still rejects as many
+// rows of each kind as its record says, it takes the recorded digest instead. That keeps the ledger's chain, and the
+// progress that a dead-letter target may already hold, valid.
+
+func (r *result) rejectsAsRecorded() bool {
+	if !r.job.digestsText() || r.job.record == nil {
+		return false
+	}
+	was := r.job.record.Counts
+	was.Filtered = r.counts.Filtered // not counted by every version
+	return was == r.counts
+}
+
+// adoptRejectedDigest returns the digest to use for the batch's writes to _rejected.
+func (r *result) adoptRejectedDigest(computed uint64) uint64 {
+	if !r.rejectsAsRecorded() {
+		return computed
+	}
+	states := r.job.record.States
+	i := slices.IndexFunc(states, func(s txstate.StateDigest) bool { return s.State == RejectedState })
+	if i < 0 || states[i].Digest == computed {
+		return computed
+	}
+	r.reworded = true
+	return states[i].Digest
+}
+
+// adoptLettersChain returns the chain to use for the batch's dead letters.
+func (r *result) adoptLettersChain(name string, computed uint64) uint64 {
+	if !r.rejectsAsRecorded() {
+		return computed
+	}
+	sinks := r.job.record.Sinks
+	i := slices.IndexFunc(sinks, func(s txstate.SinkDigest) bool { return s.Sink == name })
+	if i < 0 || sinks[i].Chain == computed {
+		return computed
+	}
+	r.reworded = true
+	return sinks[i].Chain
+}

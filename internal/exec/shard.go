@@ -1,0 +1,258 @@
+package exec
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/state"
+)
+
+// shardInput is what the shards of one exchange read in one batch. It is immutable while they run.
+type shardInput struct {
+	job      *job
+	exchange *plan.Exchange
+	deltas   []*plan.Deltas // of the tasks that have any, in task order
+	times    *times         // as the previous batch left them
+
+	state   *view      // the exchange's state before the batch; nil if it is not read
+	output  *view      // the operator's output state before the batch; nil if it has none
+	visible []overlays // what the next stage reads: this batch's earlier exchanges, then the batches before it
+
+	closing   [][]byte              // the encoded starts of the windows to emit
+	committed *pebblestate.Snapshot // for the rows of those windows
+
+	now int64      // the operator's clock
+	due [][][]byte // by shard: the sorted keys whose timers fire; nil if there are none
+}
+
+// shardOutput is what one shard of an exchange produced.
+type shardOutput struct {
+	shard   int // for an in-order exchange, the index in shardInput.deltas
+	writes  []state.Write
+	values  map[string][]byte // the new values, for the overlay
+	digest  digest
+	changes int64
+	timers  []timerChange
+	rows    []outputRow
+	next    task // of the next stage, with the rows that an operator rejected; zero if none ran
+	peeked  []plan.Peeked
+}
+
+// busyShards returns an empty output for each shard that has work, so that a small batch does not pay for the others.
+func (in *shardInput) busyShards(n int) (shards []shardOutput) {
+	if in.exchange.InOrder {
+		n = len(in.deltas)
+	}
+	for i := range n {
+		busy := in.exchange.InOrder || len(in.closing) > 0 || in.due != nil && len(in.due[i]) > 0
+		for t := 0; !busy && t < len(in.deltas); t++ {
+			busy = len(in.deltas[t].Shard(i)) > 0
+		}
+		if busy {
+			shards = append(shards, shardOutput{shard: i})
+		}
+	}
+	return shards
+}
+
+// sends reports whether rows may go to the next stage.
+func (in *shardInput) sends() bool {
+	e := in.exchange
+	return e.Next != nil && (e.State == nil || e.Operator != nil || e.State.Emit&plan.EmitUpdates != 0 || len(in.closing) > 0)
+}
+
+// shardWorker runs shards of one exchange in one goroutine. It holds only buffers. Its writes refer to the tasks'
+// deltas and to mem, which live until the batch has committed.
+type shardWorker struct {
+	*shardInput
+	stages *stages
+	mem    arena
+
+	sorted    gathered
+	acc, tmp  []byte
+	stage     plan.StageTask
+	read      func(string) state.Reader
+	operator  plan.Operator
+	keyDeltas [][]byte
+}
+
+// runShard applies the deltas of shard out.shard in key order and task order, and runs the next stage over the rows
+// that result.
+func (w *shardWorker) runShard(ctx context.Context, out *shardOutput) error {
+	shard := out.shard
+	if !w.exchange.InOrder {
+		w.sorted.gather(w.deltas, shard)
+	}
+	var due [][]byte
+	if w.due != nil {
+		due = w.due[shard]
+	}
+	out.digest = seedChange
+	if w.exchange.State != nil {
+		out.writes = make([]state.Write, 0, w.sorted.len())
+		if w.state != nil {
+			out.values = make(map[string][]byte, w.sorted.len())
+		}
+	}
+	var closing map[string][]byte
+	if len(w.closing) > 0 {
+		var err error
+		if closing, err = w.closingRows(ctx, shard); err != nil {
+			return err
+		}
+		if w.sorted.len() == 0 && len(closing) == 0 {
+			return nil
+		}
+	}
+	var tc *plan.TaskContext
+	if w.sends() || w.exchange.Operator != nil {
+		tc = w.stages.taskContext(w.job, w.times, shard)
+	}
+	if w.sends() {
+		if w.stage == nil {
+			w.stage, w.read = w.exchange.Next(), w.stages.readers(w.visible)
+		}
+		tc.Out, tc.State = w.stages.newDeltas(), w.read
+		defer func() { out.peeked = tc.Peeked }()
+		if err := w.stage.Begin(tc); err != nil {
+			return err
+		}
+	}
+	var err error
+	switch {
+	case w.exchange.InOrder:
+		err = handInOrder(w.stage, w.deltas[shard])
+	case w.exchange.Operator != nil:
+		err = w.operate(ctx, shard, due, tc, out)
+	default:
+		err = w.merge(ctx, shard, out)
+	}
+	if err == nil && len(w.closing) > 0 {
+		tc.Final = true
+		err = w.sendClosing(closing, out.values)
+	}
+	if err != nil {
+		return err
+	}
+	if w.sends() {
+		if err := w.stage.End(); err != nil {
+			return err
+		}
+	}
+	if tc != nil {
+		out.next = finishTask(tc, stagePartition(w.exchange.Name, shard))
+	}
+	return nil
+}
+
+// handInOrder gives a stage the deltas of one task as they were added.
+func handInOrder(stage plan.StageTask, in *plan.Deltas) error {
+	for _, d := range in.InOrder() {
+		if err := stage.Row(in.Key(&d), in.Value(&d)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// merge combines the deltas of each key, then updates the state or forwards the result.
+func (w *shardWorker) merge(ctx context.Context, shard int, out *shardOutput) error {
+	emits := w.sends() && (w.exchange.State == nil || w.exchange.State.Emit&plan.EmitUpdates != 0)
+	for i := 0; i < w.sorted.len(); {
+		key, j := w.sorted.group(i)
+		delta := w.sorted.delta(i)
+		if w.exchange.Merge == nil && j > i+1 {
+			w.acc = append(w.acc[:0], delta...)
+			for k := i + 1; k < j; k++ {
+				w.acc = append(w.acc, w.sorted.delta(k)...)
+			}
+			delta = w.acc
+		}
+		for k := i + 1; k < j && w.exchange.Merge != nil; k++ {
+			merged, err := w.exchange.Merge(w.tmp[:0], delta, w.sorted.delta(k))
+			if err != nil {
+				return w.fail("merge", key, err)
+			}
+			w.acc, w.tmp = merged, w.acc // delta may be in acc, so the next merge writes to the other buffer
+			delta = merged
+		}
+		if j > i+1 && w.exchange.State != nil {
+			delta = w.mem.copy(delta)
+		}
+		out.digest = out.digest.bytes(key).bytes(delta)
+		out.changes++
+		row := delta
+		if w.exchange.State != nil {
+			value, err := w.update(ctx, shard, key, delta, out)
+			if err != nil {
+				return err
+			}
+			row = value
+		}
+		if emits && row != nil {
+			if err := w.stage.Row(key, row); err != nil {
+				return err
+			}
+		}
+		i = j
+	}
+	return nil
+}
+
+// update writes the change of one key and returns its new value. That is nil if the key was removed, or if the
+// state is written as merge operands.
+func (w *shardWorker) update(ctx context.Context, shard int, key, delta []byte, out *shardOutput) ([]byte, error) {
+	st := w.exchange.State
+	if st.Mergeable {
+		out.writes = append(out.writes, state.Write{Op: state.Merge, Key: key, Value: delta})
+		return nil, nil
+	}
+	old, ok, err := w.state.get(ctx, shard, key)
+	if err != nil {
+		return nil, err
+	}
+	if !ok {
+		old = nil
+	}
+	value, keep, err := st.Update(w.tmp[:0], old, delta)
+	if err != nil {
+		return nil, w.fail("update", key, err)
+	}
+	if keep {
+		w.tmp = value
+	} else {
+		value = nil
+	}
+	return w.write(key, value, keep, out), nil
+}
+
+// write sets or removes a key, and returns the value as it is kept.
+func (w *shardWorker) write(key, value []byte, keep bool, out *shardOutput) []byte {
+	if !keep {
+		out.writes = append(out.writes, state.Write{Op: state.Delete, Key: key})
+		out.values[string(key)] = nil
+		return nil
+	}
+	value = w.mem.copy(value) // never nil: an empty value is a value
+	out.writes = append(out.writes, state.Write{Op: state.Set, Key: key, Value: value})
+	out.values[string(key)] = value
+	return value
+}
+
+func (w *shardWorker) fail(op string, key []byte, err error) error {
+	name := fmt.Sprintf("%x", key)
+	if w.exchange.FormatKey != nil {
+		name = w.exchange.FormatKey(key)
+	}
+	return batch.NewError(batch.Permanent, codeOf(err), op, fmt.Errorf("stream %s, key %s: %w", w.exchange.Name, name, err), "the state is as it was before this batch")
+}
+
+func codeOf(err error) batch.Code {
+	if batch.KindOf(err) == batch.Permanent {
+		return batch.CodeOf(err)
+	}
+	return batch.CodeUserError
+}

@@ -1,0 +1,72 @@
+package exec
+
+import (
+	"context"
+
+	"github.com/tridentd/tridentd/state"
+)
+
+// persistWriter is the plan.ReadWriter of a partitionPersist. Reads see the batch's own writes.
+type persistWriter struct {
+	rowWriter
+	before  *view
+	emitted []any
+}
+
+func (w *persistWriter) Get(ctx context.Context, key []byte) ([]byte, bool, error) {
+	shard := state.ShardOf(key, len(w.rowWriter))
+	if v, ok := w.rowWriter[shard][string(key)]; ok {
+		return v, v != nil, nil
+	}
+	return w.before.get(ctx, shard, key)
+}
+
+func (w *persistWriter) Emit(row any) { w.emitted = append(w.emitted, row) }
+
+// runPersist applies the rows that out.tasks have for persist i, one task after the other, and adds the writes to out.
+// It returns the tasks of the stage that follows the persist.
+func (s *stages) runPersist(ctx context.Context, j *job, prior past, i int, out *stateOutput) (tasks []task, _ error) {
+	p := s.plan.Persists[i]
+	before, err := s.viewOf(p.Schema.Name, prior.overlays)
+	if err != nil {
+		return nil, err
+	}
+	w := &persistWriter{rowWriter: newRowWriter(s.shards), before: before}
+	var emitted [][]any // by task that had rows
+	for _, t := range out.tasks {
+		if t.persist[i] == nil {
+			continue
+		}
+		w.emitted = nil
+		if err := p.Apply(ctx, j.Batch, t.Partition, t.persist[i], w); err != nil {
+			return nil, err
+		}
+		emitted = append(emitted, w.emitted)
+	}
+	out.addReadable(p.Schema.Name, w.rowWriter)
+	if p.Next == nil {
+		return nil, nil
+	}
+	states := s.readers(append([]overlays{out.overlays}, prior.overlays...))
+	for n, rows := range emitted {
+		if len(rows) == 0 {
+			continue
+		}
+		tc := s.taskContext(j, prior.times, n)
+		tc.Out, tc.State = s.newDeltas(), states
+		next := p.Next()
+		if err := next.Begin(tc); err != nil {
+			return nil, err
+		}
+		for _, row := range rows {
+			if err := next.Row(row); err != nil {
+				return nil, err
+			}
+		}
+		if err := next.End(); err != nil {
+			return nil, err
+		}
+		tasks = append(tasks, finishTask(tc, stagePartition(p.Name, n)))
+	}
+	return tasks, nil
+}

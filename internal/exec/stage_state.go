@@ -1,0 +1,252 @@
+package exec
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
+)
+
+// stateOutput is what the exchanges and persists of a batch have produced so far.
+type stateOutput struct {
+	// tasks are in task order: the source tasks as the batch's ranges, then each later stage by shard.
+	tasks []task
+	writes
+	timers rowWriter        // changes to _timers; nil if there are none
+	wakes  map[string]int64 // see carry.wakes
+}
+
+// stateStage runs the plan's exchanges and persists in order, each over the output of all tasks before it, and
+// assembles the result. The previous batch has finished its own state stage.
+func (s *stages) stateStage(ctx context.Context, j *job, prior past, read sourceOutput) (*result, error) {
+	out := &stateOutput{tasks: read.tasks, writes: writes{overlays: overlays{}}}
+	stage := 0
+	advance := func(tasks []task, err error) error {
+		if stage++; err == nil {
+			err = s.transfer(ctx, j, stage, tasks)
+		}
+		out.tasks = append(out.tasks, tasks...)
+		return err
+	}
+	seen := make([]int, len(s.plan.Persists)) // how many tasks had finished when each persist ran
+	persistsBefore := func(e *plan.Exchange) error {
+		for i, p := range s.plan.Persists {
+			if p.Before != e {
+				continue
+			}
+			seen[i] = len(out.tasks)
+			if err := advance(s.runPersist(ctx, j, prior, i, out)); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	for i, e := range s.plan.Exchanges {
+		if err := persistsBefore(e); err != nil {
+			return nil, err
+		}
+		if err := advance(s.runExchange(ctx, j, prior, i, out)); err != nil {
+			return nil, err
+		}
+	}
+	exchanged := len(out.tasks)
+	if err := persistsBefore(nil); err != nil {
+		return nil, err
+	}
+	s.checkOrder(out.tasks, seen, exchanged)
+	return s.assemble(j, prior.carry, read.times, out)
+}
+
+// checkOrder panics if a task has rows for a persist or an exchange that had already run.
+func (p *program) checkOrder(tasks []task, seen []int, exchanged int) {
+	for n, t := range tasks {
+		for i, rows := range t.persist {
+			if rows != nil && n >= seen[i] {
+				panic("exec: persist " + p.plan.Persists[i].Name + " comes before " + t.Partition.Source + ", which has rows for it")
+			}
+		}
+		for i, d := range t.Deltas {
+			if n >= exchanged && d.Len() > 0 {
+				panic("exec: exchange " + p.plan.Exchanges[i].Name + " comes before " + t.Partition.Source + ", which has deltas for it")
+			}
+		}
+	}
+}
+
+// runExchange runs exchange i over the deltas of out.tasks and adds its writes to out. It returns the tasks of the stage
+// that follows the exchange.
+func (s *stages) runExchange(ctx context.Context, j *job, prior past, i int, out *stateOutput) (_ []task, err error) {
+	e := s.plan.Exchanges[i]
+	in := &shardInput{job: j, exchange: e, times: prior.times}
+	for _, t := range out.tasks {
+		if len(t.Deltas) > 0 && t.Deltas[i].Len() > 0 {
+			in.deltas = append(in.deltas, t.Deltas[i])
+		}
+	}
+	if st := e.State; st != nil && st.Emit&plan.EmitCloses != 0 {
+		in.closing = closingWindows(st, j.clockOf(st, prior.times), prior.windows[st.Schema.Name], in.deltas)
+	}
+	if e.Operator != nil {
+		if out.wakes == nil {
+			out.wakes = map[string]int64{}
+		}
+		name := e.State.Schema.Name
+		in.now = j.clockOf(e.State, prior.times)
+		if in.due, out.wakes[name], err = s.dueTimers(ctx, prior, name, in.now); err != nil {
+			return nil, err
+		}
+	}
+	if len(in.deltas) == 0 && len(in.closing) == 0 && in.due == nil {
+		return nil, nil
+	}
+	in.visible = append([]overlays{out.overlays}, prior.overlays...)
+	if e.State != nil && !e.State.Mergeable {
+		if in.state, err = s.viewOf(e.State.Schema.Name, prior.overlays); err != nil {
+			return nil, err
+		}
+	}
+	if e.Output != nil {
+		if in.output, err = s.viewOf(e.Output.Schema.Name, prior.overlays); err != nil {
+			return nil, err
+		}
+	}
+	if len(in.closing) > 0 {
+		if in.committed, err = s.db().Snapshot(); err != nil {
+			return nil, err
+		}
+		defer in.committed.Close() //nolint:errcheck // it only reads
+	}
+	shards, err := s.runShards(ctx, in)
+	for k := range shards {
+		j.peeks.show(shards[k].peeked)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return out.collect(e, shards, s.shards), nil
+}
+
+// runShards runs the shards that have work in parallel and returns their outputs in shard order. If several fail, it
+// reports the first.
+func (s *stages) runShards(ctx context.Context, in *shardInput) ([]shardOutput, error) {
+	shards := in.busyShards(s.shards)
+	at := s.schedule(len(shards))
+	failed := newFirstFailure()
+	var next atomic.Int64
+	work := func() {
+		if err := s.shardSlots.acquire(ctx); err != nil {
+			failed.note(len(shards), err)
+			return
+		}
+		defer s.shardSlots.release()
+		w := &shardWorker{shardInput: in, stages: s}
+		// Shards are taken in order, so when one fails, all before it have been taken and run to their end.
+		for k := int(next.Add(1)) - 1; k < len(shards); k = int(next.Add(1)) - 1 {
+			i := at(k)
+			if !failed.matters(i) {
+				return
+			}
+			err := w.runShard(ctx, &shards[i])
+			if err == nil {
+				err = context.Cause(ctx)
+			}
+			if err != nil {
+				failed.note(i, err)
+				return
+			}
+		}
+	}
+	workers := min(s.procs, len(shards))
+	if limit := in.exchange.Parallel; limit > 0 {
+		workers = min(workers, limit)
+	}
+	var wg sync.WaitGroup
+	for range workers - 1 {
+		wg.Go(func() { whole(work) })
+	}
+	work()
+	wg.Wait()
+	return shards, failed.first()
+}
+
+// collect adds the outputs of an exchange's shards to the batch, in shard order, and returns their tasks.
+func (out *stateOutput) collect(e *plan.Exchange, shards []shardOutput, n int) (tasks []task) {
+	if e.State != nil {
+		out.collectState(e.State, shards, n)
+	}
+	if e.Operator != nil {
+		out.collectOperator(e, shards, n)
+	}
+	for i := range shards {
+		if shards[i].next.TaskOutput != nil {
+			tasks = append(tasks, shards[i].next)
+		}
+	}
+	return tasks
+}
+
+func (out *stateOutput) collectState(st *plan.State, shards []shardOutput, n int) {
+	set := &state.WriteSet{State: st.Schema.Name, Shards: make([][]state.Write, n)}
+	d := digest(seedChange)
+	var values []map[string][]byte
+	if !st.Mergeable {
+		values = make([]map[string][]byte, n)
+	}
+	for i := range shards {
+		s := &shards[i]
+		if s.changes == 0 {
+			continue
+		}
+		set.Shards[s.shard] = s.writes
+		set.Writes += s.changes
+		d = d.word(uint64(s.shard)).word(uint64(s.changes)).word(s.digest.sum())
+		if values != nil {
+			values[s.shard] = s.values
+		}
+	}
+	if set.Writes == 0 {
+		return // windows only closed, or an operator changed nothing
+	}
+	set.Digest = d.sum()
+	out.add(set)
+	if values != nil {
+		out.overlays[set.State] = &overlay{shards: values}
+	}
+}
+
+// collectOperator collects an operator's timers and the rows of its output state.
+func (out *stateOutput) collectOperator(e *plan.Exchange, shards []shardOutput, n int) {
+	name := e.State.Schema.Name
+	var output rowWriter
+	for i := range shards {
+		for _, t := range shards[i].timers {
+			if out.timers == nil {
+				out.timers = newRowWriter(n)
+			}
+			if t.was != plan.NoWake {
+				out.timers.Delete(timerKey(name, t.was, t.key))
+			}
+			if t.now != plan.NoWake {
+				out.timers.Set(timerKey(name, t.now, t.key), nil)
+				out.wakes[name] = min(out.wakes[name], t.now)
+			}
+		}
+		for _, row := range shards[i].rows {
+			if e.Output == nil {
+				panic("exec: " + e.Name + " writes to an output that it doesn't have")
+			}
+			if output == nil {
+				output = newRowWriter(n)
+			}
+			output.put(row.key, row.value)
+			if row.expired {
+				out.expire(e.Output.Schema.Name, row.key)
+			}
+		}
+	}
+	if output != nil {
+		out.addReadable(e.Output.Schema.Name, output)
+	}
+}

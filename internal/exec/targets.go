@@ -1,0 +1,234 @@
+package exec
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/sink"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// target is an open sink and its last known progress. After any error it counts as unclaimed, and the next claim
+// resolves a commit of unknown outcome.
+type target struct {
+	sink.Sink
+	name     string
+	progress sink.Progress // as the target holds it; valid if claimed
+	claimed  bool          // no failure since the last Claim
+}
+
+// openSinks makes the sinks and returns the highest epoch that a target holds.
+func (c *committer) openSinks(ctx context.Context) (batch.Epoch, error) {
+	if !c.cfg.Deliver {
+		return 0, nil
+	}
+	var highest batch.Epoch
+	for _, s := range c.plan.Sinks {
+		out, err := s.Open(plan.Env{Logger: c.log.With("sink", s.Name)})
+		if err != nil {
+			return 0, sinkError(s.Name, err)
+		}
+		t := &target{Sink: out, name: s.Name}
+		c.sinks = append(c.sinks, t)
+		if t.repeats() && !s.AtLeastOnce {
+			return 0, sinkError(s.Name, batch.NewError(batch.Permanent, batch.CodeConfiguration, "",
+				errors.New("it is at least once, and its target passes for exactly once"), "give the target a method AtLeastOnce() bool that returns true"))
+		}
+		p, err := out.Progress(ctx)
+		if err != nil {
+			return 0, sinkError(s.Name, err)
+		}
+		highest = max(highest, p.Epoch)
+	}
+	return highest, nil
+}
+
+// claimSinks takes all targets over and holds what they say of themselves against the store.
+func (c *committer) claimSinks(ctx context.Context, snap *txstate.Snapshot) error {
+	head, _ := c.line.state()
+	for i, t := range c.sinks {
+		t.recall(head.given[i], c.epoch)
+		if err := t.claim(ctx, c.epoch); err != nil {
+			return err
+		}
+		if c.cfg.Fresh && snap.Txid == 0 && len(snap.Recorded) == 0 && t.progress.Txid != 0 {
+			c.log.Warn("the sink's target holds output of another run of the pipeline, which is left as it is: it starts over", "sink", t.name, "txid", uint64(t.progress.Txid))
+			t.claimed = false
+			if err := t.Forget(ctx); err != nil {
+				return sinkError(t.name, err)
+			}
+			t.claimed, t.progress = true, sink.Progress{Epoch: c.epoch}
+		}
+		if err := t.agrees(head.given[i], snap); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// recall tells a sink whose target keeps no progress what the store says that it was given.
+func (t *target) recall(g given, epoch batch.Epoch) {
+	if r, ok := t.Sink.(*sink.Repeating); ok {
+		r.Recall(g.progress(epoch))
+	}
+}
+
+// repeats tells whether a crash may have the target take a batch again.
+func (t *target) repeats() bool {
+	_, ok := t.Sink.(*sink.Repeating)
+	return ok
+}
+
+func (t *target) claim(ctx context.Context, epoch batch.Epoch) error {
+	p, err := t.Claim(ctx, epoch)
+	if err != nil {
+		return sinkError(t.name, err)
+	}
+	t.progress, t.claimed = p, true
+	return nil
+}
+
+const (
+	aheadRemedy = "name the data directory that the pipeline last ran in, restore a savepoint and replay up to that txid (savepoint restore --to-txid), give the sink another name, which gets the output from now on, " +
+		"or start over in an empty directory (--fresh), which writes the output again"
+	behindRemedy = "if the target was emptied or its progress has expired, start over in an empty data directory (--fresh), which writes all output again, or give the sink another name, which gets the output from now on"
+)
+
+// agrees holds a target's progress against what the store says that the sink was given, and against the batches that were recorded
+// and have not committed.
+func (t *target) agrees(g given, snap *txstate.Snapshot) error {
+	fail := func(code batch.Code, remedy, format string, args ...any) error {
+		return sinkError(t.name, batch.NewError(batch.Permanent, code, "", fmt.Errorf(format, args...), remedy))
+	}
+	p := t.progress
+	switch {
+	case p.Txid == g.txid && p.Chain == g.chain:
+		return nil
+	case p.Txid == g.txid:
+		return fail(batch.CodeSinkDiffers, aheadRemedy, "the target holds txid %d of another history: digest %016x, the store's is %016x", p.Txid, p.Chain, g.chain)
+	case p.Txid < g.txid && p.Txid == 0:
+		return fail(batch.CodeSinkBehind, behindRemedy, "it was given the output up to txid %d, and its target knows nothing of that", g.txid)
+	case p.Txid < g.txid:
+		return fail(batch.CodeSinkBehind, behindRemedy, "it was given the output up to txid %d, and its target holds that up to txid %d", g.txid, p.Txid)
+	case slices.ContainsFunc(snap.Recorded, func(e txstate.Entry) bool { return e.Txid == p.Txid }):
+		return nil // settled when the batch comes again
+	case p.Txid > snap.Txid:
+		return fail(batch.CodeSinkAhead, aheadRemedy, "the target holds txid %d, the store ends at txid %d", p.Txid, snap.Txid)
+	}
+	return fail(batch.CodeSinkDiffers, aheadRemedy, "the target holds txid %d of another history: by the store that batch had nothing for it", p.Txid)
+}
+
+// delivery is what one target still has to take of a batch.
+type delivery struct {
+	*target
+	out  *sink.Output
+	done func(p sink.Progress) // what the target then holds; may be nil
+}
+
+// deliver sends a recorded batch to all sinks and external states. It prepares all of them, then commits them one by
+// one, and skips those that already hold the batch. chain is the ledger's chain including the batch.
+//
+// At-least-once targets commit first, because they find out only by sending whether the output is accepted. A batch
+// that one of them rejects is then in no other target and can be abandoned.
+func (c *committer) deliver(ctx context.Context, head head, res *result, chain uint64) error {
+	all, err := c.outputs(ctx, head, res)
+	if err != nil {
+		return err
+	}
+	tables, err := c.offer(ctx, head, res, chain)
+	if err != nil {
+		return err
+	}
+	all = append(all, tables...)
+	var prepared []delivery
+	undo := func(err error) error {
+		for _, d := range prepared {
+			if aerr := d.Abort(ctx); aerr != nil {
+				c.log.Debug("an abort failed", "sink", d.name, "error", aerr)
+				d.claimed = false
+			}
+		}
+		return err
+	}
+	for _, d := range all {
+		d.claimed = false // unless it succeeds
+		if err := d.Prepare(ctx, d.out); err != nil {
+			return undo(sinkError(d.name, err))
+		}
+		d.claimed = true
+		prepared = append(prepared, d)
+	}
+	slices.SortStableFunc(prepared, func(a, b delivery) int {
+		switch {
+		case a.repeats() == b.repeats():
+			return 0
+		case a.repeats():
+			return -1
+		}
+		return 1
+	})
+	for len(prepared) > 0 {
+		d := prepared[0]
+		prepared = prepared[1:]
+		d.claimed = false
+		if err := d.Commit(ctx); err != nil {
+			return undo(sinkError(d.name, err))
+		}
+		d.claimed, d.progress = true, sink.Progress{Txid: d.out.Txid, Epoch: d.out.Epoch, Chain: d.out.Chain}
+		if d.done != nil {
+			d.done(d.progress)
+		}
+	}
+	return nil
+}
+
+// outputs says which sinks a batch has something for that their targets don't hold.
+func (c *committer) outputs(ctx context.Context, head head, res *result) ([]delivery, error) {
+	var all []delivery
+	for i, t := range c.sinks {
+		out := res.outputs[i]
+		if out == nil {
+			continue
+		}
+		if !t.claimed {
+			if err := t.claim(ctx, c.epoch); err != nil {
+				return nil, err
+			}
+		}
+		out.Epoch = c.epoch
+		before := head.given[i]
+		switch p := t.progress; {
+		case p.Txid == out.Txid && p.Chain == out.Chain:
+			c.log.Info("the sink's target holds the batch already", "sink", t.name, "txid", uint64(out.Txid))
+			continue
+		case p.Txid == out.Txid:
+			return nil, sinkError(t.name, batch.NewError(batch.Permanent, batch.CodeSinkDiffers, "",
+				fmt.Errorf("the target holds txid %d with another output: digest %016x, the one at hand has %016x", p.Txid, p.Chain, out.Chain),
+				"start the pipeline as it was when that output was written (file, program, build), until the batch has committed; then change it"))
+		case p.Txid != before.txid || p.Chain != before.chain:
+			return nil, sinkError(t.name, batch.NewError(batch.Permanent, batch.CodeSinkDiffers, "",
+				fmt.Errorf("the target holds txid %d with digest %016x, where it was left at txid %d with digest %016x", p.Txid, p.Chain, before.txid, before.chain),
+				"make sure that one process runs the pipeline, and that nobody changes its progress, and start again"))
+		}
+		all = append(all, delivery{target: t, out: out})
+	}
+	return all, nil
+}
+
+// sinkError says which sink failed.
+func sinkError(name string, err error) error {
+	e, ok := errors.AsType[*batch.Error](err)
+	if !ok {
+		e = batch.NewError(batch.Transient, batch.CodeOf(err), "", err, "")
+	}
+	c := *e
+	if c.Op = name; !strings.HasPrefix(name, outsideName("")) {
+		c.Op = "sink " + name
+	}
+	return &c
+}
