@@ -5,18 +5,19 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/tridentd/tridentd/internal/run"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
 // What bounds a stop, besides the grace.
 const (
-	StopTimeout = stopTimeout
-	CloseGrace  = closeGrace
+	StopTimeout = run.StopTimeout
+	CloseGrace  = run.CloseGrace
 )
 
 // Reopen opens the store again, as is done after a write of unknown outcome.
 func (h *Handle) Reopen(ctx context.Context) error {
-	_, err := h.reopen(ctx)
+	_, err := h.run.Store().Reopen(ctx)
 	return err
 }
 

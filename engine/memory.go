@@ -32,6 +32,3 @@ func (o Options) checkMemory() error {
 
 // BytesInFlight is how many raw bytes the batches in flight may hold under a memory limit, if their own bound (0: the default) isn't lower.
 func BytesInFlight(limit, bound int64) int64 { return exec.NewBudget(limit, 0, bound).InFlight }
-
-// MemoryLimit is what bounds the memory of the run, in bytes; 0: nothing does.
-func (h *Handle) MemoryLimit() int64 { return h.memory.Limit }

@@ -61,12 +61,6 @@ type Options struct {
 // DefaultGrace is for how long a stop waits for the batches in flight.
 const DefaultGrace = 6 * time.Second
 
-// stopTimeout bounds the wait for calls that don't return once the batches have been dropped.
-const stopTimeout = 2 * time.Second
-
-// closeGrace bounds the orderly end of all that is left after the batches: sources, mirrors.
-const closeGrace = 2 * time.Second
-
 // Observer is told what happens in a run.
 type Observer interface {
 	// Resumed is told the last committed txid that the store held at the start.
@@ -78,13 +72,6 @@ type Observer interface {
 	// Committed is told each batch, in txid order, after its commit has been synced.
 	Committed(e *txstate.Entry)
 }
-
-type noObserver struct{}
-
-func (noObserver) Resumed(batch.Txid)              {}
-func (noObserver) Begun(batch.Txid, batch.Attempt) {}
-func (noObserver) Failed(error)                    {}
-func (noObserver) Committed(*txstate.Entry)        {}
 
 func (o Options) check() error {
 	if !(o.CheckDeterminism >= 0 && o.CheckDeterminism <= 1) { // NaN is none
@@ -104,9 +91,6 @@ func (o Options) withDefaults() Options {
 	}
 	if o.Grace <= 0 {
 		o.Grace = DefaultGrace
-	}
-	if o.Observer == nil {
-		o.Observer = noObserver{}
 	}
 	return o
 }

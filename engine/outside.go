@@ -1,11 +1,9 @@
 package engine
 
 import (
-	"context"
 	"slices"
 	"strings"
 
-	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/sink"
@@ -22,11 +20,6 @@ type Outside interface {
 	Expires() bool
 	// Open makes the table of one run. It contacts nobody.
 	Open(pipeline string, s state.Schema, env emitter.Env) (sink.Table, error)
-}
-
-// outsideChecker is an Outside that can be asked how it is.
-type outsideChecker interface {
-	Check(ctx context.Context, s state.Schema, env doctor.Env) []doctor.Finding
 }
 
 // WriteThrough keeps the rows of a state in a store outside, too, where they always equal the state at a committed batch: each batch's changes
@@ -57,7 +50,7 @@ func (p *Pipeline) planOutside(pl *plan.Plan) (errs []error) {
 			p.errorf("WriteThrough: there is no state %q", o.state)
 			continue
 		}
-		out, err := PlanOutside(p.name, *schema, o.to)
+		out, err := plan.NewOutside(p.name, *schema, o.to)
 		if err != nil {
 			p.errorf("WriteThrough: %w", err)
 			continue
@@ -69,18 +62,9 @@ func (p *Pipeline) planOutside(pl *plan.Plan) (errs []error) {
 	return p.errs[before:]
 }
 
-// PlanOutside makes a plan's part of a state that is written through.
+// PlanOutside binds an external store to one state of a pipeline.
+//
+// Deprecated: its signature has a type that only this module can use. Use [WriteThrough].
 func PlanOutside(pipeline string, s state.Schema, to Outside) (*plan.Outside, error) {
-	text, err := to.Describe(s)
-	if err != nil {
-		return nil, err
-	}
-	o := &plan.Outside{
-		Schema: s, Describe: text, Expires: to.Expires(),
-		Open: func(env plan.Env) (sink.Table, error) { return to.Open(pipeline, s, env) },
-	}
-	if c, ok := to.(outsideChecker); ok {
-		o.Check = func(ctx context.Context, env doctor.Env) []doctor.Finding { return c.Check(ctx, s, env) }
-	}
-	return o, nil
+	return plan.NewOutside(pipeline, s, to)
 }

@@ -161,7 +161,10 @@ func New(name string, opts ...PipelineOption) *Pipeline {
 	return p
 }
 
-// Wrap makes a Pipeline of a plan that was compiled elsewhere.
+// Wrap returns a Pipeline for a plan that was compiled elsewhere.
+//
+// Deprecated: its signature has a type that only this module can use. Build a pipeline with [New], or run a
+// pipeline file with package daemon.
 func Wrap(pl *plan.Plan) *Pipeline { return &Pipeline{name: pl.Name, compiled: pl} }
 
 // Name is the pipeline's name.
@@ -252,7 +255,7 @@ func (p *Pipeline) Plan() (*plan.Plan, error) {
 	pl.Queries = sortedQueries(p.queries)
 	pl.Lines = append(slices.Clip(pl.Lines), describeQueries(pl.Queries)...)
 	if p.keeper != nil {
-		pl.Keeper = PlanKeeper(p.name, p.keeper)
+		pl.Keeper = plan.NewKeeper(p.name, p.keeper)
 		pl.Lines = append(slices.Clip(pl.Lines), pl.Keeper.Describe)
 	}
 	for i, s := range sources {
@@ -268,7 +271,7 @@ func (p *Pipeline) Plan() (*plan.Plan, error) {
 	}
 	errs = p.planOutside(pl)
 	if p.journal != nil {
-		if err := PlanJournal(pl, p.journal, ""); err != nil {
+		if err := pl.SetJournal(p.journal, ""); err != nil {
 			errs = append(errs, err)
 		}
 	}

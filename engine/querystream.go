@@ -208,7 +208,7 @@ func (q *QueryStream[A, R]) Ask(ctx context.Context, h *Handle, args A, opts ...
 		return Answer[R]{}, err
 	}
 	a, err := q.AskSnapshot(ctx, snap, clock, args)
-	return a, h.meanwhile(err)
+	return a, h.run.Store().Explain(err)
 }
 
 // AskSnapshot answers the query with what a snapshot holds. clock is the Time of its last batch.

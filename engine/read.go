@@ -76,16 +76,6 @@ type windowedKey interface {
 	leads(s *state.Schema) bool // whether a state has such keys
 }
 
-// Snapshot returns a view of all states as of the last committed batch. The caller closes it.
-func (h *Handle) Snapshot() (*pebblestate.Snapshot, error) {
-	db, err := h.asked()
-	if err != nil {
-		return nil, err
-	}
-	snap, err := db.Snapshot()
-	return snap, h.meanwhile(err)
-}
-
 // ReadState returns all rows of a state as of the txid that it also returns. K is the type of the group's key,
 // Windowed or Spanned of it for a windowed state. V is the value of a state with one aggregate, a struct of accumulators as given to
 // agg.Fields, or what PartitionPersist keeps.

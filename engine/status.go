@@ -1,179 +1,118 @@
 package engine
 
-import (
-	"slices"
-	"time"
+import "github.com/tridentd/tridentd/internal/run"
 
-	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/txstate"
+// go doc does not show the members of an alias, so each comment lists them. TestStatusTypesDocumentEveryMember checks it.
+
+// Status is the state of a run at one moment, as [Handle.Status] returns it.
+//
+//	Pipeline     string
+//	Dir          string             the pipeline's data directory
+//	Began        time.Time          when the run was started
+//	Epoch        batch.Epoch
+//	Txid         batch.Txid         the last committed txid
+//	Last         *txstate.Entry     the last batch that this run committed; nil before the first
+//	Draining     bool               no further batch will begin
+//	Role         Role
+//	Reasons      []string           why batches cannot be processed; empty if the pipeline is ready
+//	InFlight     []InFlight
+//	Partitions   []PartitionStatus  in batch.Partition order
+//	Mirrors      []MirrorStatus     in the order of their sources
+//	Sinks        []SinkStatus       by name
+//	Left         []MirrorFailures   counted before the process last lost the lock; Mirrors then restart at zero
+//	Savepoints   *SavepointStatus   nil if no savepoints are scheduled
+//	Ledger       *LedgerStatus      nil until the run has inspected the ledger
+//	Failure      error              the last failure of this run; nil if there was none
+//	FailureSince time.Time
+//	Failing      bool               the failure persists: its batch has not committed since
+type Status = run.Status
+
+// Role is the relation of a process to the pipeline's lock.
+//
+//	String() string  "leader" or "standby"; empty for Sole
+type Role = run.Role
+
+// The roles.
+const (
+	Sole    Role = run.Sole    // the pipeline has no lock, or it has not been taken yet
+	Leader  Role = run.Leader  // the process holds the lock and runs the pipeline
+	Standby Role = run.Standby // the process waits for the lock
 )
 
-// Status is where a run stands, from memory: no server is asked.
-type Status struct {
-	Pipeline string
-	Dir      string
-	Began    time.Time
-	Epoch    batch.Epoch
-	Txid     batch.Txid // the last committed
-	Last     *txstate.Entry
-	Draining bool
-	Role     Role
-	// Reasons tell what keeps batches from being processed; none: the pipeline is ready.
-	Reasons    []string
-	InFlight   []InFlight
-	Partitions []PartitionStatus // in batch.Partition order
-	Mirrors    []MirrorStatus    // in the order of their sources
-	Sinks      []SinkStatus      // by name
-	// Left tells what went wrong with the mirrors that a process has left behind each time that it lost the lock, by name. Mirrors
-	// begin to count anew.
-	Left []MirrorFailures
-	// Savepoints tells of those made by schedule; nil if the pipeline names no place for them.
-	Savepoints *SavepointStatus
-	// Ledger is nil until a run has looked at it.
-	Ledger *LedgerStatus
-	// Failure is the last failure of this run; nil if there was none. Failing says that it stands: its batch has not
-	// committed since.
-	Failure      error
-	FailureSince time.Time
-	Failing      bool
-}
+// InFlight is a batch that has begun and has not committed.
+//
+//	Txid    batch.Txid
+//	Attempt batch.Attempt
+//	Phase   string
+type InFlight = run.InFlight
 
-// InFlight is a batch between its beginning and its commit.
-type InFlight struct {
-	Txid    batch.Txid
-	Attempt batch.Attempt
-	Phase   string
-}
+// PartitionStatus is the position of one source partition. An offset that is not known yet is -1.
+//
+//	Partition batch.Partition  embedded
+//	Committed int64            the next offset to process
+//	End       int64            the offset after the last readable record
+//	LogEnd    int64            above End while an open transaction holds the partition back
+//	Oldest    time.Time        the timestamp of the oldest record that is fetched and not yet processed
+//	Err       error            why the partition cannot be read
+//	Lag()     int64            End minus Committed, at least 0; -1 if either is unknown
+type PartitionStatus = run.PartitionStatus
 
-// PartitionStatus is where one partition stands. Offsets not known yet are -1.
-type PartitionStatus struct {
-	batch.Partition
-	Committed int64 // the next offset to be processed
-	End       int64 // the offset after the last that can be read
-	LogEnd    int64 // above End while an open transaction holds the partition back
-	Oldest    time.Time
-	Err       error
-}
+// SinkStatus is the output that committed batches have delivered to one sink.
+//
+//	Name     string
+//	Describe string      the destination, in one line
+//	Txid     batch.Txid  the last txid with output for the sink; 0 if there was none
+//	Records  int64       of all batches so far
+type SinkStatus = run.SinkStatus
 
-// SinkStatus is what one sink was given up to the last committed batch: what its target holds.
-type SinkStatus struct {
-	Name     string
-	Describe string     // the target, in one line
-	Txid     batch.Txid // the last that had something for it; 0: none had
-	Records  int64      // of all batches so far
-}
+// MirrorStatus is the state of one mirror of the committed positions.
+//
+//	Name         string
+//	MirrorStatus txstate.MirrorStatus  embedded
+type MirrorStatus = run.MirrorStatus
 
-// Lag is how many offsets lie between the committed position and the end; -1 if that isn't known. It is never negative otherwise: an
-// end that was learnt before the commit isn't behind it, only old.
-func (p *PartitionStatus) Lag() int64 {
-	if p.Committed < 0 || p.End < 0 {
-		return -1
-	}
-	return max(0, p.End-p.Committed)
-}
+// MirrorFailures counts the failures of one mirror by error code.
+//
+//	Name     string
+//	Failures map[batch.Code]int64
+type MirrorFailures = run.MirrorFailures
 
-// Status may be called at any time from any goroutine.
-func (h *Handle) Status() Status {
-	h.mu.Lock()
-	st := Status{
-		Pipeline: h.plan.Name, Dir: h.dir, Began: h.began, Last: h.last, Draining: h.drained, Epoch: h.epoch, Txid: h.txid,
-	}
-	st.Role = h.role
-	locking := h.lock != nil && h.role == Sole
-	opening, since, x, r, closed := h.opening, h.since, h.exec, h.run, h.closed
-	mirrors, holding := h.mirrors, slices.Clone(h.holding)
-	fatal, failed := h.fatal, h.failed
-	if h.cause != nil {
-		fatal, failed = h.cause, h.caused
-	}
-	st.Left = h.left
-	h.mu.Unlock()
-	st.Mirrors = mirrorStatus(mirrors)
-	st.Ledger = h.ledger.Load()
-	if h.saver != nil {
-		saves := h.saver.status()
-		st.Savepoints = &saves
-	}
-	select {
-	case <-h.done:
-		st.Reasons = append(st.Reasons, "the pipeline has ended")
-		if h.err != nil {
-			st.Failure, st.FailureSince, st.Failing, st.Reasons = h.err, h.ended, true, []string{h.err.Error()}
-		}
-		return st
-	default:
-	}
-	if x == nil || r == nil {
-		switch {
-		case fatal != nil:
-			st.Failure, st.FailureSince, st.Failing = fatal, failed, true
-			st.Reasons = append(st.Reasons, fatal.Error())
-		case st.Role == Standby && !st.Draining:
-			st.Reasons = append(st.Reasons, h.waits(opening))
-		case opening != nil:
-			st.Failure, st.FailureSince, st.Failing = opening, since, true
-			st.Reasons = append(st.Reasons, opening.Error())
-		case st.Draining || closed:
-			st.Reasons = append(st.Reasons, "stopping")
-		case locking:
-			st.Reasons = append(st.Reasons, "the lock is being taken")
-		default:
-			st.Reasons = append(st.Reasons, "the sources are being opened")
-		}
-		return st
-	}
-	rs := r.Stats()
-	st.Epoch, st.Txid = rs.Epoch, rs.Committed
-	for _, f := range rs.InFlight {
-		st.InFlight = append(st.InFlight, InFlight{Txid: f.Txid, Attempt: f.Attempt, Phase: f.Phase.String()})
-	}
-	if f := rs.LastFailure; f != nil {
-		st.Failure, st.FailureSince = f.Err, f.Since
-		if st.Failing = rs.Failing != nil; st.Failing {
-			st.Reasons = append(st.Reasons, f.Err.Error())
-		}
-	}
-	if rs.Cause != nil {
-		st.Failure, st.Failing = rs.Cause, true
-		st.Reasons = []string{rs.Cause.Error()}
-	}
-	if fatal != nil {
-		st.Failure, st.FailureSince, st.Failing, st.Reasons = fatal, failed, true, []string{fatal.Error()}
-	}
-	for _, b := range holding {
-		if why := h.heldBack(b.gate); !slices.Contains(st.Reasons, why) {
-			st.Reasons = append(st.Reasons, why)
-		}
-	}
-	if opening != nil { // the ends that a bounded run runs to can't be asked for
-		st.Reasons = append(st.Reasons, opening.Error())
-	}
-	if st.Draining {
-		st.Reasons = append(st.Reasons, "stopping")
-	}
-	committed := map[batch.Partition]int64{}
-	_, positions := x.Committed()
-	for _, p := range positions {
-		committed[p.Partition] = p.Next
-	}
-	for _, em := range x.Emitters() {
-		for _, s := range em.Status() {
-			ps := PartitionStatus{Partition: s.Partition, Committed: -1, End: s.End, LogEnd: s.LogEnd, Err: s.Err}
-			if next, ok := committed[s.Partition]; ok {
-				ps.Committed = next
-			}
-			if s.Oldest != 0 {
-				ps.Oldest = time.UnixMilli(s.Oldest).UTC()
-			}
-			if s.Err != nil {
-				st.Reasons = append(st.Reasons, s.Partition.String()+": "+s.Err.Error())
-			}
-			st.Partitions = append(st.Partitions, ps)
-		}
-	}
-	slices.SortFunc(st.Partitions, func(a, b PartitionStatus) int { return a.Compare(b.Partition) })
-	for i, g := range x.Given() {
-		st.Sinks = append(st.Sinks, SinkStatus{Name: g.Sink, Describe: h.plan.Sinks[i].Describe, Txid: g.Txid, Records: g.Records})
-	}
-	return st
+// LedgerStatus describes the ledger as of the last retention pass. There is a pass every few seconds.
+//
+//	First   batch.Txid  the first entry
+//	Base    batch.Txid  the txid after which the earliest replay can start; 0 while nothing is trimmed
+//	Bytes   int64       the size of entries and kept changes in SSTables
+//	HeldFor string      the savepoint that keeps entries beyond the retention limits; empty if there is none
+type LedgerStatus = run.LedgerStatus
+
+// SavepointStatus describes the scheduled savepoints of a run.
+//
+//	Place    string         where they are stored, without secrets
+//	Name     string         of the latest savepoint; empty if there is none yet
+//	Txid     batch.Txid     of the latest savepoint
+//	Bytes    int64          of the latest savepoint
+//	Took     time.Duration  to make it; zero if an earlier run made it
+//	Covered  time.Time      when it last contained everything committed; later commits would be lost with the disk
+//	Made     int64          savepoints made by this process
+//	Failures int64          failed attempts of this process
+//	Err      error          why a savepoint that is due is missing
+//	Since    time.Time      when that failure began
+type SavepointStatus = run.SavepointStatus
+
+// Metrics is the Prometheus collector of one pipeline. Every metric has the label pipeline. It costs a few atomic
+// additions per batch and nothing per record. Gauges such as lag and readiness are read from a [Status] at collection
+// time, and a value that is not known yet has no sample. A *Metrics is a prometheus.Collector and an [Observer]:
+//
+//	Describe(chan<- *prometheus.Desc)
+//	Collect(chan<- prometheus.Metric)
+//	Resumed(batch.Txid)
+//	Begun(batch.Txid, batch.Attempt)
+//	Failed(error)
+//	Committed(*txstate.Entry)
+type Metrics = run.Metrics
+
+// NewMetrics returns a collector that calls status at each collection. A run creates its own for Options.Registerer;
+// use this function for a pipeline that is not running.
+func NewMetrics(pipeline string, status func() Status) *Metrics {
+	return run.NewMetrics(pipeline, status)
 }

@@ -1,6 +1,6 @@
 //go:build crash
 
-package engine
+package run
 
 import (
 	"os"

@@ -1,4 +1,4 @@
-package engine
+package run
 
 import (
 	"cmp"
@@ -13,16 +13,17 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/names"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/savepoint"
 )
 
-// holdings finds what the savepoints of a store need of its ledger: the entries behind each of them, by which any later txid can be
-// gone back to. Those made before a migration need none, as nothing lies between the two.
+// holdings finds the ledger entries that a store's savepoints need: those after each savepoint, with which any later
+// txid can be restored. A savepoint made before a migration needs none.
 //
-// The places are looked at only when something is to be trimmed that a savepoint might need. A savepoint begun behind a look is of the
-// txid that had committed then, or of a later one: what lies before can be trimmed without another look. One that was being made then
-// may be of an earlier txid, and come to its place at any time later: until then it counts by its copy, and once that is gone the places
-// are looked at again.
+// Savepoint locations are listed only when entries that a savepoint might need are about to be trimmed. A savepoint
+// that starts after a listing has at least the txid that was committed then, so earlier entries can be trimmed without
+// another listing. A savepoint that was in progress during a listing may have an earlier txid and appear at any later
+// time. It is tracked by its local copy, and the locations are listed again once that copy is gone.
 type holdings struct {
 	pipeline string
 	dir      string // of the store
@@ -30,35 +31,35 @@ type holdings struct {
 	log      hclog.Logger
 
 	making []savepoint.Making // at the last call
-	looked time.Time          // zero before the first look
-	upTo   batch.Txid         // the last committed at the last look
+	looked time.Time          // of the last listing; zero before the first
+	upTo   batch.Txid         // the last committed txid at the last listing
 	found  []savepoint.Info   // the store's own, by txid
 }
 
 // holder is a savepoint that needs entries of the ledger.
 type holder struct {
 	name   string
-	txid   batch.Txid // it needs the entries behind that
+	txid   batch.Txid // it needs the entries after this txid
 	chain  string
-	making bool // it isn't in its place yet
+	making bool // it is still in progress
 }
 
-// lookAgain is for how long what holds the ledger is taken to be still there.
+// lookAgain is how long a listing stays valid.
 const lookAgain = 10 * time.Minute
 
-// newHoldings looks where savepoints of a pipeline are made unless another place is named: in the one of its own, and beside its
-// data directory.
-func newHoldings(h *Handle) *holdings {
-	s := &holdings{pipeline: h.plan.Name, dir: h.dir, log: h.log, places: []string{filepath.Join(filepath.Dir(h.dir), names.Savepoints)}}
-	if to := h.plan.Savepoints.To; to != "" {
+// newHoldings watches the default location of savepoints, next to the data directory, and that of scheduled ones.
+func newHoldings(p *plan.Plan, dir string, log hclog.Logger) *holdings {
+	s := &holdings{pipeline: p.Name, dir: dir, log: log}
+	s.places = []string{filepath.Join(filepath.Dir(dir), names.Savepoints)}
+	if to := p.Savepoints.To; to != "" {
 		s.places = append(s.places, to)
 	}
 	return s
 }
 
-// needing lists the savepoints that need something of what would be trimmed to let the ledger begin at keep, by txid.
+// needing lists, by txid, the savepoints that need an entry before keep.
 func (s *holdings) needing(v *ledgerView, keep batch.Txid) ([]holder, error) {
-	making, err := savepoint.InMaking(s.dir) // before a look: whatever leaves this list is found by that
+	making, err := savepoint.InMaking(s.dir) // first: the listing then finds any savepoint that leaves this list
 	if err != nil {
 		return nil, fmt.Errorf("the savepoints that are being made, which it must be kept for, can't be listed: %w", err)
 	}
@@ -79,7 +80,7 @@ func (s *holdings) needing(v *ledgerView, keep batch.Txid) ([]holder, error) {
 	}
 	for _, m := range making {
 		switch {
-		case m.Begun: // of what txid isn't known as yet: it may be any
+		case m.Begun: // its txid is not known yet
 			all = append(all, holder{name: "one that is being made", txid: v.first - 1, making: true})
 		case holds(m.Made):
 			all = append(all, holder{name: m.Name, txid: m.Txid, chain: m.Chain, making: true})
@@ -102,7 +103,7 @@ func (s *holdings) needing(v *ledgerView, keep batch.Txid) ([]holder, error) {
 	return needing, nil
 }
 
-// leadsOn tells whether the ledger goes on from a savepoint: it holds all that was committed behind it, in the same history.
+// leadsOn reports whether the ledger continues a savepoint: it holds every later entry, in the same history.
 func leadsOn(v *ledgerView, h *holder) (bool, error) {
 	switch {
 	case h.txid+1 < v.first || h.txid > v.last:
@@ -114,7 +115,7 @@ func leadsOn(v *ledgerView, h *holder) (bool, error) {
 	return fmt.Sprintf("%016x", e.Chain) == h.chain, err
 }
 
-// holds tells whether savepoints that were made for a reason hold the ledger.
+// holds reports whether a savepoint made for this reason keeps ledger entries.
 func holds(r savepoint.Reason) bool { return r == savepoint.ByHand || r == savepoint.BySchedule }
 
 func (s *holdings) look(v *ledgerView) error {
@@ -140,7 +141,7 @@ func (s *holdings) look(v *ledgerView) error {
 	return nil
 }
 
-// list lists a place. What can't be read there is no savepoint that could be restored.
+// list returns the savepoints in one location. It skips those that cannot be restored.
 func (s *holdings) list(ctx context.Context, where string) ([]savepoint.Info, error) {
 	place, err := savepoint.Open(ctx, where, s.pipeline)
 	if err != nil {
@@ -154,7 +155,7 @@ func (s *holdings) list(ctx context.Context, where string) ([]savepoint.Info, er
 	return all, errors.Join(err, place.Close())
 }
 
-// unusable tells whether an error of listing a place is only about savepoints that nobody could restore.
+// unusable reports whether the error of a listing concerns only savepoints that cannot be restored.
 func unusable(err error) bool {
 	if all, ok := err.(interface{ Unwrap() []error }); ok { // of errors.Join
 		return !slices.ContainsFunc(all.Unwrap(), func(err error) bool { return !unusable(err) })

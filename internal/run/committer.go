@@ -1,0 +1,83 @@
+package run
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/coordinator/runner"
+	"github.com/tridentd/tridentd/internal/exec"
+	"github.com/tridentd/tridentd/internal/invariant"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+// committer is the executor as the runner sees it. It holds batches back at the gates and marks the commits whose
+// outcome is unknown.
+//
+// Invariant: a mirror never leads the committed txid. Mirrors learn positions only through repair and Success, and
+// both assert that the store has confirmed the txid (TestAMirrorNeverLeadsTheStore).
+type committer struct {
+	*exec.Executor
+	gates   *gates
+	durable atomic.Uint64 // the last txid that the store has confirmed
+}
+
+func newCommitter(x *exec.Executor, g *gates, resumed batch.Txid) *committer {
+	c := &committer{Executor: x, gates: g}
+	c.durable.Store(uint64(resumed))
+	return c
+}
+
+// Plan begins no batch while the lease is in doubt.
+func (c *committer) Plan(ctx context.Context, b *batch.Batch, recorded bool) (bool, error) {
+	if err := c.gates.beforePlan(ctx, b.Txid); err != nil {
+		return false, err
+	}
+	return c.Executor.Plan(ctx, b, recorded)
+}
+
+// Commit commits once every gate is open.
+func (c *committer) Commit(ctx context.Context, bs []*batch.Batch) error {
+	if err := c.gates.beforeCommit(bs[0].Txid); err != nil {
+		return err
+	}
+	err := c.Executor.Commit(ctx, bs)
+	switch {
+	case err == nil:
+		c.durable.Store(uint64(bs[len(bs)-1].Txid))
+	case errors.Is(err, pebblestate.ErrUnknownOutcome):
+		return fmt.Errorf("%w: %w", runner.ErrUnknown, err)
+	}
+	return err
+}
+
+// Reopen resolves a commit of unknown outcome.
+func (c *committer) Reopen(ctx context.Context) (batch.Txid, error) {
+	txid, err := c.Executor.Reopen(ctx)
+	if err == nil {
+		c.durable.Store(uint64(txid))
+	}
+	return txid, err
+}
+
+// Success passes a committed batch to sources and mirrors.
+func (c *committer) Success(b *batch.Batch) {
+	c.assertDurable(b.Txid)
+	c.Executor.Success(b)
+}
+
+// repair passes the stored positions to the mirrors, so that they are up to date before the first batch.
+func (c *committer) repair(ms mirrors) {
+	at := c.Point()
+	c.assertDurable(at.Txid)
+	for _, m := range ms {
+		exec.Tell(m, at)
+	}
+}
+
+func (c *committer) assertDurable(txid batch.Txid) {
+	durable := batch.Txid(c.durable.Load())
+	invariant.Check(txid <= durable, "mirrors would get txid %d, but the store has committed only %d", txid, durable)
+}

@@ -1,0 +1,29 @@
+// Package run supervises one running pipeline. Package exec computes and commits batches; this package opens what they
+// need, holds the pipeline's lock, runs the background jobs and shuts everything down in the right order.
+// engine.Handle is its public facade.
+//
+// A run consists of terms. A term is the period in which the process has the store open and processes batches. Without
+// a lock there is one term. With a lock each term lasts as long as its lease, and a standby waits for the next.
+//
+// Each type owns one part of the state:
+//
+//	type        lifetime  owns
+//	Supervisor  run       the other parts, and the sequence of terms
+//	Store       run       the open database, which is reopened after a failed write
+//	progress    run       the last committed txid
+//	health      run       the role, the current term and the reason why no batch runs
+//	shutdown    run       the requests to stop
+//	trimmer     run       ledger retention
+//	saver       run       scheduled savepoints
+//	Metrics     run       the Prometheus collector
+//	term        term      the executor and the runner
+//	mirrors     term      the external copies of the committed positions
+//	gates       term      the checks that a batch passes before it commits
+//
+// # Lock order
+//
+// Store.reopening is taken before Store.mu, and is the only lock that is held during I/O: while the database is closed
+// and reopened. Readers never take it. Every other mutex (Store.mu, progress.mu, health.mu, term.mu, gates.mu and
+// saver.mu) is a leaf. While it is held no other lock is taken, and neither the executor, the runner, a mirror nor a
+// user's callback is called. These mutexes therefore have no order among themselves or with the executor's.
+package run

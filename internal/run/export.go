@@ -1,0 +1,72 @@
+package run
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// ExportRecord overwrites the record in ZooKeeper with the position of a stopped pipeline, under the pipeline's lock if
+// it has one. It returns the name of the record and the position.
+func ExportRecord(
+	ctx context.Context, p *plan.Plan, db *pebblestate.DB, env plan.Env,
+) (name string, at txstate.Point, err error) {
+	if p.Keeper == nil || p.Keeper.Record == nil {
+		return "", at, batch.NewError(batch.Permanent, batch.CodeConfiguration, "export",
+			fmt.Errorf("pipeline %s names no ZooKeeper", p.Name), "add zookeeper to the pipeline")
+	}
+	snap, err := db.Store().Load(ctx)
+	if err != nil {
+		return "", at, err
+	}
+	id, err := db.Identity(ctx)
+	if err != nil {
+		return "", at, err
+	}
+	at = txstate.Point{Txid: snap.Txid, Epoch: snap.Epoch, Time: snap.Time, Chain: snap.Chain, Positions: snap.Positions}
+	finally := func(f func(context.Context) error) {
+		err = errors.Join(err, withinGrace(context.WithoutCancel(ctx), f))
+	}
+	var lease txstate.Lease
+	if newLock := p.NewLock(); newLock != nil {
+		lock, err := newLock(env)
+		if err != nil {
+			return "", at, err
+		}
+		defer finally(lock.Close)
+		if lease, err = lock.Acquire(ctx, false); err != nil {
+			return "", at, exportRefused(p.Name, err)
+		}
+		defer finally(lease.Release)
+	}
+	m, err := p.Keeper.Record(env)
+	if err != nil {
+		return "", at, err
+	}
+	defer finally(m.Close)
+	r, ok := m.(txstate.Recorder)
+	if !ok {
+		return "", at, fmt.Errorf("%s can't be written on purpose", m.Name())
+	}
+	if l, ok := m.(txstate.Leased); ok && lease != nil {
+		l.Under(lease)
+	}
+	return m.Name(), at, r.ExportPoint(ctx, id, at)
+}
+
+// exportRefused gives the error of a lock that another process holds the remedy for an export.
+func exportRefused(pipeline string, err error) error {
+	e, ok := errors.AsType[*batch.Error](err)
+	if !ok || e.Code != batch.CodeLockHeld {
+		return err
+	}
+	c := *e
+	c.Op, c.Pipeline = "export", pipeline
+	c.Remedy = "stop the process that holds the lock, which keeps the record itself, then export"
+	return &c
+}

@@ -1,0 +1,148 @@
+package run
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// No process leads during these pauses, so they are short.
+const (
+	directoryPoll = 200 * time.Millisecond // between attempts to open a data directory that another process holds
+	journalPause  = time.Second            // between attempts to open a store from its journal
+	lockRetryMax  = 3 * time.Second        // the largest backoff while the lock's server is unreachable
+)
+
+// lossGrace bounds the wait for the lease to be confirmed or lost at the end of a term that may have been fenced.
+const lossGrace = 5 * time.Second
+
+func errNoLock(pipeline string) error {
+	e := batch.NewError(batch.Permanent, batch.CodeConfiguration, "standby",
+		errors.New("the pipeline has no lock, so that nothing says which process leads"),
+		"give it zookeeper with role: lock or a ledger in postgres, or start it without --standby")
+	e.Pipeline = pipeline
+	return e
+}
+
+// underLock runs one term for each lease on the pipeline's lock. Without Config.Standby it stops after the first.
+//
+// A leader takes the lock, then the data directory, then claims its epoch in the store and under the lock. It closes
+// the store before it releases the lock, so that the next leader finds the directory free.
+func (s *Supervisor) underLock(ctx context.Context) (err error) {
+	lock, err := s.cfg.Plan.NewLock()(plan.Env{Logger: s.log})
+	if err != nil {
+		return errors.Join(err, s.closeUnusedStore())
+	}
+	if j, ok := lock.(txstate.Journal); ok {
+		s.store.useJournal(j)
+	}
+	s.health.update(func(c *condition) { c.lock = lock })
+	defer func() {
+		s.health.setClosing(err)
+		err = errors.Join(err, s.closeUnusedStore())
+		s.release(ctx, lock.Close)
+	}()
+	for {
+		// Waiting for the lock's server loses nothing, so the pipeline's retry limits do not apply.
+		var lease txstate.Lease
+		ok, err := s.retrier(nil).do(ctx, "taking the lock", lockRetryMax, func(ctx context.Context) (err error) {
+			lease, err = lock.Acquire(ctx, s.cfg.Standby)
+			return err
+		})
+		if !ok {
+			return err
+		}
+		if ok, err = s.takeStore(ctx, lease); ok {
+			s.health.update(func(c *condition) { c.role, c.retrying = Leader, failure{} })
+			err = s.runTerm(ctx, lease)
+		}
+		s.health.setClosing(err)
+		s.release(ctx, lease.Release)
+		lost := err != nil && batch.CodeOf(err) == batch.CodeLockLost
+		if !lost || !s.cfg.Standby || isClosed(s.shutdown.draining.c) {
+			return err
+		}
+		s.observers.Failed(err)
+		s.store.standBy()
+		s.health.stepDown()
+		s.log.Warn("waiting for the lock again")
+	}
+}
+
+// takeStore opens the store under the lease, unless Start has. It waits for the previous leader to leave the data
+// directory, which a paused process does only when it resumes. It returns false and no error if the run drains first.
+func (s *Supervisor) takeStore(ctx context.Context, lease txstate.Lease) (ok bool, err error) {
+	if !s.OpensLate() {
+		return true, nil
+	}
+	ctx, cancel := s.retrier(nil).interruptible(ctx)
+	defer cancel()
+	for {
+		err := s.openStore(ctx)
+		pause := directoryPoll
+		switch {
+		case err == nil:
+			return true, nil
+		case ctx.Err() != nil:
+			return false, nil
+		case s.cfg.Plan.Journal != nil && batch.KindOf(err) == batch.Transient:
+			pause = journalPause
+			s.observers.Failed(err)
+			s.log.Error("opening the store failed; trying again",
+				"error", err, "code", string(batch.CodeOf(err)), "backoff", pause)
+		case batch.CodeOf(err) != batch.CodeStoreInUse:
+			return false, err
+		}
+		s.health.setRetrying(err)
+		select {
+		case <-time.After(pause):
+		case <-lease.Lost():
+			return false, lease.Err()
+		case <-ctx.Done():
+			return false, nil
+		}
+	}
+}
+
+// closeUnusedStore closes a store that Start opened and no term has closed.
+func (s *Supervisor) closeUnusedStore() error {
+	db := s.store.detach()
+	if db == nil {
+		return nil
+	}
+	s.beforeClose()
+	return db.Close()
+}
+
+// release releases the lease or closes the lock. A failure is only logged, because the lock expires anyway.
+func (s *Supervisor) release(ctx context.Context, f func(context.Context) error) {
+	if err := withinGrace(ctx, f); err != nil {
+		s.log.Warn("the lock couldn't be given up; it ends with its session", "error", err)
+	}
+}
+
+// lossOf returns why the lease is lost, or nil if it is not, at the end of a term that failed with err. A fenced leader
+// may see its successor's writes before its lease notices the loss, so for such errors the lock's server is queried.
+func (s *Supervisor) lossOf(lease txstate.Lease, err error) error {
+	if err == nil {
+		return lease.Err()
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), lossGrace)
+	defer cancel()
+	ctx, stop := s.retrier(nil).interruptible(ctx)
+	defer stop()
+	code := batch.CodeOf(err)
+	maybeFenced := code == batch.CodeRecordForeign || code == batch.CodeRecordAhead || code == batch.CodeDeposed ||
+		s.cfg.Plan.Journal != nil
+	if c, ok := lease.(txstate.Confirming); ok && maybeFenced {
+		_ = c.Confirm(ctx)
+	} else {
+		cancel() // Pass then only checks the lease against the clock
+		_ = lease.Pass(ctx)
+	}
+	return lease.Err()
+}

@@ -1,0 +1,166 @@
+package run
+
+import (
+	"strconv"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/tridentd/tridentd/batch"
+)
+
+// statusMetrics are the metrics that are derived from a Status.
+type statusMetrics struct {
+	all []*prometheus.Desc
+
+	run       struct{ ready, leading, epoch, inFlight, failing, lastError *prometheus.Desc }
+	partition struct{ position, end, logEnd, lag, oldest, unavailable *prometheus.Desc }
+	mirror    struct{ txid, failing, failures *prometheus.Desc }
+	sink      struct{ txid, records *prometheus.Desc }
+	ledger    struct{ first, held, base, bytes *prometheus.Desc }
+	savepoint struct{ txid, age, seconds, bytes, made, failing, failures *prometheus.Desc }
+}
+
+func newStatusMetrics(labels prometheus.Labels) *statusMetrics {
+	m := &statusMetrics{}
+	desc := func(name, help string, variable ...string) *prometheus.Desc {
+		d := prometheus.NewDesc("tridentd_"+name, help, variable, labels)
+		m.all = append(m.all, d)
+		return d
+	}
+	partition := []string{"source", "topic", "partition"}
+
+	m.run.ready = desc("ready", "1 if batches can be processed, 0 if something stands in the way (/readyz says what).")
+	m.run.leading = desc("leading",
+		"1 in the process that has the pipeline's lock, 0 in one that waits for it; none without a lock.")
+	m.run.epoch = desc("epoch", "The epoch of this run; each start takes a higher one.")
+	m.run.inFlight = desc("batches_in_flight", "Batches begun and not yet committed.")
+	m.run.failing = desc("failing", "1 while the last failure still stands: nothing has committed since.")
+	m.run.lastError = desc("last_error_timestamp_seconds",
+		"When the last failure of this process began, by kind and code.", "kind", "code")
+
+	m.partition.position = desc("partition_committed_offset", "The next offset to be processed.", partition...)
+	m.partition.end = desc("partition_end_offset", "The offset after the last record that can be read.", partition...)
+	m.partition.logEnd = desc("partition_log_end_offset",
+		"The offset after the last record, readable or held back by an open transaction.", partition...)
+	m.partition.lag = desc("lag_records", "Offsets between the committed position and the end.", partition...)
+	m.partition.oldest = desc("oldest_record_timestamp_seconds",
+		"Timestamp of the oldest record fetched and not yet processed.", partition...)
+	m.partition.unavailable = desc("partition_unavailable", "1 while the partition can't be read.", partition...)
+
+	m.mirror.txid = desc("mirror_txid",
+		"The txid up to which a mirror of the committed positions has been written.", "mirror")
+	m.mirror.failing = desc("mirror_failing", "1 while something keeps a mirror from being up to date.", "mirror")
+	m.mirror.failures = desc("mirror_failures_total",
+		"What went wrong with a mirror since the process started, by cause.", "mirror", "code")
+
+	m.sink.txid = desc("sink_txid", "The last committed txid that had output for a sink.", "sink")
+	m.sink.records = desc("sink_records_total",
+		"Records that a sink was given by committed batches, since the pipeline began.", "sink")
+
+	m.ledger.first = desc("ledger_first_txid", "The txid of the first entry that the ledger holds.")
+	m.ledger.held = desc("ledger_held", "1 while a savepoint keeps the ledger beyond its bounds.")
+	m.ledger.base = desc("ledger_base_txid",
+		"The txid behind which the earliest replay can begin; 0 while nothing is trimmed.")
+	m.ledger.bytes = desc("ledger_bytes",
+		"Bytes of the ledger and of the changes kept beside it, in tables on the disk.")
+
+	m.savepoint.txid = desc("savepoint_txid", "The txid of the last savepoint made by schedule.")
+	m.savepoint.age = desc("savepoint_age_seconds",
+		"Seconds since the last savepoint made by schedule held all that had committed.")
+	m.savepoint.seconds = desc("savepoint_duration_seconds",
+		"How long the last savepoint of this process took; batches went on meanwhile.")
+	m.savepoint.bytes = desc("savepoint_bytes", "The size of the last savepoint made by schedule.")
+	m.savepoint.made = desc("savepoints_total", "Savepoints made by schedule since the process started.")
+	m.savepoint.failing = desc("savepoint_failing", "1 while a savepoint that is due can't be made.")
+	m.savepoint.failures = desc("savepoint_failures_total",
+		"Attempts to make a savepoint by schedule that failed, since the process started.")
+	return m
+}
+
+// collect sends the samples of st. A value that is not known has no sample.
+func (m *statusMetrics) collect(out samples, st *Status) {
+	out.gauge(m.run.ready, truth(len(st.Reasons) == 0))
+	if st.Role != Sole {
+		out.gauge(m.run.leading, truth(st.Role == Leader))
+	}
+	out.gauge(m.run.epoch, float64(st.Epoch))
+	out.gauge(m.run.inFlight, float64(len(st.InFlight)))
+	out.gauge(m.run.failing, truth(st.Failing))
+	if err := st.Failure; err != nil && !st.FailureSince.IsZero() {
+		out.gauge(m.run.lastError, float64(st.FailureSince.UnixMilli())/1e3,
+			batch.KindOf(err).String(), string(batch.CodeOf(err)))
+	}
+	for i := range st.Partitions {
+		p := &st.Partitions[i]
+		labels := []string{p.Source, p.Topic, strconv.FormatInt(int64(p.Number), 10)}
+		for _, f := range [...]struct {
+			desc  *prometheus.Desc
+			value int64
+		}{
+			{m.partition.position, p.Committed}, {m.partition.end, p.End},
+			{m.partition.logEnd, p.LogEnd}, {m.partition.lag, p.Lag()},
+		} {
+			if f.value >= 0 {
+				out.gauge(f.desc, float64(f.value), labels...)
+			}
+		}
+		if !p.Oldest.IsZero() {
+			out.gauge(m.partition.oldest, float64(p.Oldest.UnixMilli())/1e3, labels...)
+		}
+		out.gauge(m.partition.unavailable, truth(p.Err != nil), labels...)
+	}
+	for i := range st.Mirrors {
+		mirror := &st.Mirrors[i]
+		out.gauge(m.mirror.txid, float64(mirror.Txid), mirror.Name)
+		out.gauge(m.mirror.failing, truth(mirror.Err != nil), mirror.Name)
+	}
+	for _, s := range st.Sinks {
+		out.gauge(m.sink.txid, float64(s.Txid), s.Name)
+		out.counter(m.sink.records, float64(s.Records), s.Name)
+	}
+	if l := st.Ledger; l != nil {
+		out.gauge(m.ledger.first, float64(l.First))
+		out.gauge(m.ledger.base, float64(l.Base))
+		out.gauge(m.ledger.held, truth(l.HeldFor != ""))
+		out.gauge(m.ledger.bytes, float64(l.Bytes))
+	}
+	if s := st.Savepoints; s != nil {
+		out.gauge(m.savepoint.failing, truth(s.Err != nil))
+		out.counter(m.savepoint.made, float64(s.Made))
+		out.counter(m.savepoint.failures, float64(s.Failures))
+		if s.Name != "" {
+			out.gauge(m.savepoint.txid, float64(s.Txid))
+			out.gauge(m.savepoint.bytes, float64(s.Bytes))
+		}
+		if !s.Covered.IsZero() {
+			out.gauge(m.savepoint.age, time.Since(s.Covered).Seconds())
+		}
+		if s.Took > 0 {
+			out.gauge(m.savepoint.seconds, s.Took.Seconds())
+		}
+	}
+	for _, mirror := range addFailures(st.Left, st.Mirrors) {
+		for code, count := range mirror.Failures { // order: the registry sorts
+			out.counter(m.mirror.failures, float64(count), mirror.Name, string(code))
+		}
+	}
+}
+
+// samples is the channel of one collection.
+type samples chan<- prometheus.Metric
+
+func (s samples) gauge(d *prometheus.Desc, v float64, labels ...string) {
+	s <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
+}
+
+func (s samples) counter(d *prometheus.Desc, v float64, labels ...string) {
+	s <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, v, labels...)
+}
+
+func truth(b bool) float64 {
+	if b {
+		return 1
+	}
+	return 0
+}

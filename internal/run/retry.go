@@ -1,0 +1,76 @@
+package run
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/cenkalti/backoff/v5"
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/coordinator"
+)
+
+// errDrained is the cause with which retrier.interruptible cancels a context.
+var errDrained = errors.New("the run was told to stop")
+
+// retrier retries the steps that precede batches, such as taking the lock and opening the sources. The coordinator
+// retries the batches themselves.
+type retrier struct {
+	draining, abandoned <-chan struct{} // either one interrupts the retrier
+	health              *health
+	observer            Observer
+	log                 hclog.Logger
+}
+
+// interruptible returns a context that also ends when the retrier is interrupted, for calls that may hang.
+func (r retrier) interruptible(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	go func() {
+		select {
+		case <-r.draining:
+		case <-r.abandoned:
+		case <-ctx.Done():
+		}
+		cancel(errDrained)
+	}()
+	return ctx, func() { cancel(nil) }
+}
+
+// do calls f until it succeeds or fails permanently. It returns false and no error if it is interrupted.
+func (r retrier) do(
+	ctx context.Context, what string, maxBackoff time.Duration, f func(context.Context) error,
+) (ok bool, err error) {
+	ctx, cancel := r.interruptible(ctx)
+	defer cancel()
+	defer func() {
+		if errors.Is(err, errDrained) {
+			err = nil
+		}
+	}()
+	wait := backoff.NewExponentialBackOff()
+	wait.InitialInterval, wait.MaxInterval = coordinator.DefaultRetryMin, maxBackoff
+	for {
+		err := f(ctx)
+		if err == nil {
+			r.health.setRetrying(nil)
+			return true, nil
+		}
+		kind := batch.KindOf(err)
+		if kind != batch.Permanent && errors.Is(context.Cause(ctx), errDrained) {
+			return false, nil // the interruption caused the failure
+		}
+		r.observer.Failed(err)
+		if kind == batch.Permanent {
+			return false, err
+		}
+		r.health.setRetrying(err)
+		d := wait.NextBackOff()
+		r.log.Error(what+" failed; trying again",
+			"error", err, "kind", kind.String(), "code", string(batch.CodeOf(err)), "backoff", d.Round(time.Millisecond))
+		if !expires(d, ctx.Done()) {
+			return false, context.Cause(ctx)
+		}
+	}
+}

@@ -1,0 +1,207 @@
+package run
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"sync"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// The errors that readers get while no database is open.
+var (
+	errStandby = batch.NewError(batch.Transient, batch.CodeUnavailable, "ask",
+		errors.New("this process is a standby, and has no data open"), "ask the process that leads")
+	errReopening = batch.NewError(batch.Transient, batch.CodeUnavailable, "ask",
+		errors.New("the store is being opened again after a failed write"), "ask again in a moment")
+	errEnded = errors.New("the pipeline has ended")
+)
+
+// Store owns the pipeline's database. It opens it for each term and reopens it after a failed write. Readers never
+// wait for either: while no database is open they get an error that says why.
+//
+// Lock order: reopening, then mu.
+type Store struct {
+	// options are set before the goroutines that read them start.
+	options pebblestate.Options
+	tune    func(*pebblestate.Options)
+
+	reopening sync.Mutex // serializes Reopen; held while the database is closed and opened
+
+	mu    sync.Mutex      // guards the fields below; a leaf, never held during I/O
+	db    *pebblestate.DB // nil unless phase is storeInUse, and then while it is being reopened
+	phase storePhase
+}
+
+type storePhase uint8
+
+const (
+	storeWaiting storePhase = iota // for the next term
+	storeInUse
+	storeClosed
+)
+
+func newStore(cfg *Config, log hclog.Logger) *Store {
+	return &Store{tune: cfg.TuneStore, options: pebblestate.Options{
+		Dir: cfg.Dir, Pipeline: cfg.Plan.Name, Shards: plan.DefaultShards, CreateIfMissing: true, Logger: log,
+		CacheBytes: cfg.Memory.Cache, MemTableBytes: cfg.Memory.MemTable, MaxSublevels: cfg.Memory.Sublevels,
+	}}
+}
+
+// Dir returns the pipeline's data directory.
+func (s *Store) Dir() string { return s.options.Dir }
+
+// useJournal makes every write go to j first. It must be called before the first term.
+func (s *Store) useJournal(j txstate.Journal) { s.options.Journal = j }
+
+func (s *Store) openDB(ctx context.Context) (*pebblestate.DB, error) {
+	if err := pebblestate.CheckAside(s.Dir()); err != nil {
+		return nil, err
+	}
+	o := s.options
+	if s.tune != nil {
+		s.tune(&o)
+	}
+	return pebblestate.Open(ctx, o)
+}
+
+// open opens the database for a term and returns what it holds.
+func (s *Store) open(ctx context.Context) (txstate.Snapshot, error) {
+	db, err := s.openDB(ctx)
+	if err != nil {
+		return txstate.Snapshot{}, err
+	}
+	snap, err := db.Store().Load(ctx)
+	if err != nil {
+		return snap, errors.Join(err, db.Close())
+	}
+	s.enter(storeInUse, db)
+	return snap, nil
+}
+
+// detach ends the use of the database and returns it for the caller to close. It returns nil if none is open.
+func (s *Store) detach() *pebblestate.DB { return s.enter(storeClosed, nil) }
+
+// standBy makes a detached store wait for the next term.
+func (s *Store) standBy() { s.enter(storeWaiting, nil) }
+
+func (s *Store) enter(phase storePhase, db *pebblestate.DB) (old *pebblestate.DB) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	old, s.db, s.phase = s.db, db, phase
+	return old
+}
+
+// Reopen closes the database and opens it again, which resolves a write of unknown outcome.
+func (s *Store) Reopen(ctx context.Context) (*pebblestate.DB, error) {
+	s.reopening.Lock()
+	defer s.reopening.Unlock()
+	if old, _ := s.replace(nil); old != nil {
+		if err := old.Close(); err != nil {
+			s.options.Logger.Warn("closing the store after a failed write", "error", err)
+		}
+	}
+	db, err := s.openDB(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if _, ok := s.replace(db); !ok { // the term has stopped waiting for this call
+		return nil, errors.Join(errEnded, db.Close())
+	}
+	return db, nil
+}
+
+// replace exchanges the database if the store is in use.
+func (s *Store) replace(db *pebblestate.DB) (old *pebblestate.DB, ok bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.phase != storeInUse {
+		return nil, false
+	}
+	old, s.db = s.db, db
+	return old, true
+}
+
+// writable returns the database, after reopening it if a write has failed.
+func (s *Store) writable(ctx context.Context) (*pebblestate.DB, error) {
+	if db, err := s.current(); err == nil && db.Err() == nil {
+		return db, nil
+	}
+	return s.Reopen(ctx)
+}
+
+// current returns the open database, or the reason why there is none. It may be closed at any time afterwards.
+func (s *Store) current() (*pebblestate.DB, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.db != nil:
+		return s.db, nil
+	case s.phase == storeClosed:
+		return nil, errEnded
+	case s.phase == storeWaiting:
+		return nil, errStandby
+	}
+	return nil, errReopening
+}
+
+// Explain replaces the error of a read from a database that was closed meanwhile with the reason why it was closed.
+// It returns other errors unchanged.
+func (s *Store) Explain(err error) error {
+	if !errors.Is(err, pebblestate.ErrClosed) {
+		return err
+	}
+	if _, err := s.current(); err != nil {
+		return err
+	}
+	return errReopening
+}
+
+// read calls f with the open database.
+func read[T any](s *Store, f func(*pebblestate.DB) (T, error)) (v T, err error) {
+	db, err := s.current()
+	if err != nil {
+		return v, err
+	}
+	v, err = f(db)
+	return v, s.Explain(err)
+}
+
+// Snapshot returns a view of all states as of the last committed batch. The caller closes it.
+func (s *Store) Snapshot() (*pebblestate.Snapshot, error) { return read(s, (*pebblestate.DB).Snapshot) }
+
+// Positions returns the committed txid and the source positions as of it.
+func (s *Store) Positions(ctx context.Context) (txstate.Snapshot, error) {
+	return read(s, func(db *pebblestate.DB) (txstate.Snapshot, error) { return db.Store().Load(ctx) })
+}
+
+// Checkpoint copies the database to dir and returns the last txid in the copy.
+func (s *Store) Checkpoint(ctx context.Context, dir string) (batch.Txid, error) {
+	return read(s, func(db *pebblestate.DB) (batch.Txid, error) { return db.Checkpoint(ctx, dir) })
+}
+
+func (s *Store) identity(ctx context.Context) (string, error) {
+	return read(s, func(db *pebblestate.DB) (string, error) { return db.Identity(ctx) })
+}
+
+// Entries iterates over the committed ledger entries with from <= txid <= to. A to of 0 means the last.
+func (s *Store) Entries(ctx context.Context, from, to batch.Txid) iter.Seq2[txstate.Entry, error] {
+	db, err := s.current()
+	return func(yield func(txstate.Entry, error) bool) {
+		if err != nil {
+			yield(txstate.Entry{}, err)
+			return
+		}
+		for e, err := range db.Store().Entries(ctx, from, to) {
+			if !yield(e, s.Explain(err)) {
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,153 @@
+package run
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tridentd/tridentd/batch"
+)
+
+// Supervisor runs one pipeline in the background. Its fields do not change after Start, and each part synchronizes
+// itself, so its methods are safe for concurrent use.
+type Supervisor struct {
+	cfg       Config
+	log       hclog.Logger
+	observers observers
+	metrics   *Metrics // nil without Config.Registerer
+
+	store    *Store
+	progress *progress
+	health   *health
+	shutdown *shutdown
+	trimmer  *trimmer
+	saver    *saver // nil if no savepoints are scheduled
+}
+
+// Start opens the store, unless OpensLate, and starts the run. Cancelling ctx has the effect of Drain.
+func Start(ctx context.Context, cfg Config) (_ *Supervisor, err error) {
+	s := &Supervisor{
+		cfg: cfg, log: cfg.Logger.With("pipeline", cfg.Plan.Name),
+		progress: newProgress(), shutdown: newShutdown(),
+	}
+	role := Sole
+	if s.OpensLate() {
+		role = Standby
+	}
+	s.health = newHealth(role)
+	s.store = newStore(&s.cfg, s.log)
+	s.trimmer = &trimmer{plan: cfg.Plan, store: s.store, log: s.log}
+	if s.saver, err = newSaver(cfg.Plan, s.store, s.log); err != nil {
+		return nil, err
+	}
+	if cfg.Registerer != nil {
+		s.metrics = NewMetrics(cfg.Plan.Name, s.Status)
+		s.metrics.ended = s.Done()
+		if err := s.metrics.register(cfg.Plan.Name, cfg.Registerer); err != nil {
+			return nil, err
+		}
+		s.observers = append(s.observers, s.metrics)
+	}
+	if cfg.Observer != nil {
+		s.observers = append(s.observers, cfg.Observer)
+	}
+	switch {
+	case cfg.Standby && cfg.Plan.NewLock() == nil:
+		err = errNoLock(cfg.Plan.Name)
+	case !s.OpensLate():
+		err = s.openStore(ctx)
+	}
+	if err != nil {
+		if s.metrics != nil {
+			cfg.Registerer.Unregister(s.metrics)
+		}
+		return nil, err
+	}
+	go func() {
+		var err error
+		defer func() { s.health.end(err) }()
+		err = s.serve(ctx)
+	}()
+	return s, nil
+}
+
+// OpensLate reports whether the store is opened only once the process holds the lock, rather than by Start.
+func (s *Supervisor) OpensLate() bool { return s.cfg.Standby || s.cfg.Plan.Journal != nil }
+
+// Store gives access to the pipeline's database.
+func (s *Supervisor) Store() *Store { return s.store }
+
+// Drain starts a graceful shutdown and returns at once.
+func (s *Supervisor) Drain() {
+	s.shutdown.requested.fire()
+	s.shutdown.draining.fire()
+}
+
+// Done is closed when the run has ended.
+func (s *Supervisor) Done() <-chan struct{} { return s.health.done }
+
+// Wait blocks until the run has ended, and returns the error that ended it, if any.
+func (s *Supervisor) Wait() error {
+	<-s.Done()
+	return s.health.get().result.err
+}
+
+// WaitFor blocks until txid has committed, the run has ended or ctx is done.
+func (s *Supervisor) WaitFor(ctx context.Context, txid batch.Txid) error {
+	for {
+		at, changed := s.progress.get()
+		if at.txid >= txid {
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-s.Done():
+			if err := s.Wait(); err != nil {
+				return err
+			}
+			return fmt.Errorf("the pipeline ended at txid %d: %w", at.txid, errEnded)
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// serve runs the pipeline, under its lock if it has one.
+func (s *Supervisor) serve(ctx context.Context) error {
+	// Cancellation must leave time for the batches in flight, so it becomes a drain and is not passed on.
+	defer context.AfterFunc(ctx, s.Drain)()
+	work, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	if s.cfg.Plan.NewLock() != nil {
+		return s.underLock(work)
+	}
+	return s.runTerm(work, nil)
+}
+
+// openStore opens the store for the next term.
+func (s *Supervisor) openStore(ctx context.Context) error {
+	snap, err := s.store.open(ctx)
+	if err != nil {
+		return err
+	}
+	s.progress.resume(&snap)
+	if s.cfg.AfterOpen != nil {
+		s.cfg.AfterOpen()
+	}
+	return nil
+}
+
+func (s *Supervisor) beforeClose() {
+	if s.cfg.BeforeClose != nil {
+		s.cfg.BeforeClose()
+	}
+}
+
+// retrier returns a retrier that gives up when the run drains or abandoned is closed. abandoned may be nil.
+func (s *Supervisor) retrier(abandoned <-chan struct{}) retrier {
+	return retrier{
+		draining: s.shutdown.draining.c, abandoned: abandoned,
+		health: s.health, observer: s.observers, log: s.log,
+	}
+}

@@ -1,0 +1,84 @@
+package run
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+// trimEvery is the time between two passes over the ledger.
+const trimEvery = 5 * time.Second
+
+// trimmer applies the ledger's retention in a goroutine of the current term. No commit does any of this work.
+type trimmer struct {
+	plan   *plan.Plan
+	store  *Store
+	log    hclog.Logger
+	status atomic.Pointer[LedgerStatus] // nil until a pass has seen an entry
+}
+
+// start begins the passes and returns the function that stops them. However short the term, one pass is made. stop
+// waits CloseGrace for it; with finish it first waits without a limit, unless hurry is closed.
+func (t *trimmer) start(ctx context.Context, hurry <-chan struct{}) (stop func(finish bool)) {
+	ctx, cancel := context.WithCancel(ctx)
+	last, ended := make(chan struct{}), make(chan struct{})
+	go func() {
+		defer close(ended)
+		t.run(ctx, last)
+	}()
+	return func(finish bool) {
+		close(last)
+		if finish {
+			select {
+			case <-ended:
+			case <-hurry:
+			}
+		}
+		expires(CloseGrace, ended)
+		cancel()
+		<-ended
+	}
+}
+
+// run makes passes until last is closed or ctx ends.
+func (t *trimmer) run(ctx context.Context, last <-chan struct{}) {
+	r := &retention{
+		limits: ledgerBounds(t.plan.Ledger), log: t.log, now: time.Now, every: baseEvery,
+		held: newHoldings(t.plan, t.store.Dir(), t.log).needing,
+	}
+	tick := time.NewTicker(trimEvery)
+	defer tick.Stop()
+	for failing := false; ; {
+		db, err := t.store.current()
+		if err == nil {
+			err = r.pass(ctx, db)
+			if seen := r.seen; seen.First > 0 {
+				t.status.Store(&seen)
+			}
+			err = errors.Join(err, db.CompactJournal(ctx))
+		}
+		switch {
+		case ctx.Err() != nil:
+			return
+		case err == nil:
+			failing = false
+		case errors.Is(err, pebblestate.ErrClosed), errors.Is(err, errReopening): // commits report a failing store
+		case !failing:
+			failing = true
+			t.log.Warn("the ledger can't be trimmed; trying again", "error", err)
+		}
+		select {
+		case <-tick.C:
+		case <-last:
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
+}
