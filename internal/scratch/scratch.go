@@ -1,5 +1,6 @@
-// Package scratch makes directories that are thrown away, and guarantees that none outlives its process for long: what a killed one
-// has left is removed by the next that makes one, and never what somebody still uses, whatever the process's number and namespace.
+// Package scratch creates temporary directories that do not outlive their process for long. What a killed process
+// leaves is removed by the next one that creates such a directory. A file lock marks a directory as in use, so this
+// does not depend on process IDs or namespaces.
 package scratch
 
 import (
@@ -9,16 +10,16 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
+
+	"github.com/tridentd/tridentd/internal/platform"
 )
 
-// LockSuffix is added to a directory's name: that file is there before the directory and goes after it, and is locked by the process
-// that uses it.
+// LockSuffix is appended to a directory's name to form that of its lock file. The file is created before the directory
+// and removed after it.
 const LockSuffix = ".lock"
 
-// Make makes an empty directory in parent, or in the system's directory for temporary files, whose name begins with prefix. It
-// first removes those of the same prefix whose process has ended without removing them. remove gives the directory up; it may have
-// been renamed, or removed, meanwhile.
+// Make creates an empty directory in parent, or in the system's temporary directory, whose name begins with prefix. It
+// first calls Sweep. remove deletes the directory, and also succeeds if that has been renamed or removed meanwhile.
 func Make(parent, prefix string) (dir string, remove func() error, err error) {
 	if parent == "" {
 		parent = os.TempDir()
@@ -29,37 +30,45 @@ func Make(parent, prefix string) (dir string, remove func() error, err error) {
 		if err != nil {
 			return "", nil, fmt.Errorf("a directory that is thrown away: %w", err)
 		}
-		if !held(lock) {
-			// Another process has taken it for one that was left behind.
+		ok, err := acquire(lock)
+		if err == nil && !ok { // another process is sweeping the new file
 			lock.Close() //nolint:errcheck // nothing was written
 			continue
 		}
 		dir = strings.TrimSuffix(lock.Name(), LockSuffix)
-		remove = func() error {
-			// The lock goes last: what it stands for is gone then.
-			return errors.Join(os.RemoveAll(dir), os.Remove(lock.Name()), lock.Close())
+		if err == nil {
+			err = os.Mkdir(dir, 0o700)
 		}
-		if err := os.Mkdir(dir, 0o700); err != nil {
-			return "", nil, errors.Join(fmt.Errorf("a directory that is thrown away: %w", err), os.Remove(lock.Name()), lock.Close())
+		if err != nil {
+			return "", nil, errors.Join(fmt.Errorf("a directory that is thrown away: %w", err), discard(lock))
 		}
-		return dir, remove, nil
+		return dir, func() error { return errors.Join(os.RemoveAll(dir), discard(lock)) }, nil
 	}
 }
 
-// held takes the lock, unless another has it or has removed the file.
-func held(lock *os.File) bool {
-	if syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) != nil {
-		return false
+// tryLock locks f until it is closed. It returns false if the file is already locked.
+func tryLock(f *os.File) (bool, error) {
+	err := platform.TryLock(f)
+	if errors.Is(err, errLocked) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// acquire takes the lock. It returns false if another process holds it or has removed the file.
+func acquire(lock *os.File) (bool, error) {
+	if ok, err := tryLock(lock); !ok {
+		return false, err
 	}
 	here, err := lock.Stat()
 	if err != nil {
-		return false
+		return false, err
 	}
 	there, err := os.Stat(lock.Name())
-	return err == nil && os.SameFile(here, there)
+	return err == nil && os.SameFile(here, there), nil
 }
 
-// locks lists the locks of a prefix, in the order of names.
+// locks lists the lock files with a prefix, sorted by name.
 func locks(parent, prefix string) ([]string, error) {
 	names, err := os.ReadDir(parent)
 	if err != nil {
@@ -74,7 +83,7 @@ func locks(parent, prefix string) ([]string, error) {
 	return paths, nil
 }
 
-// InUse lists the directories of a prefix that somebody holds the lock of, in the order of names.
+// InUse lists the directories with a prefix whose lock is held, sorted by name.
 func InUse(parent, prefix string) ([]string, error) {
 	paths, err := locks(parent, prefix)
 	if err != nil {
@@ -83,24 +92,25 @@ func InUse(parent, prefix string) ([]string, error) {
 	var dirs []string
 	for _, path := range paths {
 		lock, err := os.Open(path)
-		if errors.Is(err, fs.ErrNotExist) { // given up meanwhile
+		if errors.Is(err, fs.ErrNotExist) { // removed meanwhile
 			continue
 		}
 		if err != nil {
 			return nil, err
 		}
-		switch err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); {
-		case errors.Is(err, syscall.EWOULDBLOCK):
-			dirs = append(dirs, strings.TrimSuffix(path, LockSuffix))
-		case err != nil:
-			return nil, errors.Join(fmt.Errorf("%s: %w", path, err), lock.Close())
-		}
+		free, err := tryLock(lock)
 		lock.Close() //nolint:errcheck // nothing was written
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", path, err)
+		}
+		if !free {
+			dirs = append(dirs, strings.TrimSuffix(path, LockSuffix))
+		}
 	}
 	return dirs, nil
 }
 
-// Sweep removes directories of a prefix that nobody holds the lock of. What can't be removed is left to the next one.
+// Sweep removes the directories with a prefix whose lock is not held. It leaves what it cannot remove to a later call.
 func Sweep(parent, prefix string) {
 	paths, err := locks(parent, prefix)
 	if err != nil {
@@ -111,8 +121,9 @@ func Sweep(parent, prefix string) {
 		if err != nil {
 			continue
 		}
-		if held(lock) && os.RemoveAll(strings.TrimSuffix(path, LockSuffix)) == nil {
-			os.Remove(path) //nolint:errcheck // see above
+		if ok, _ := acquire(lock); ok && os.RemoveAll(strings.TrimSuffix(path, LockSuffix)) == nil {
+			discard(lock) //nolint:errcheck // a later call tries again
+			continue
 		}
 		lock.Close() //nolint:errcheck // nothing was written
 	}
