@@ -1,14 +1,17 @@
-// Package server shows a running pipeline to the outside: over HTTP for people, probes and Prometheus, and over a
-// unix socket in the data directory for the commands.
+// Package server exposes a running pipeline: over HTTP for people, probes and Prometheus, and over a Unix socket in the
+// data directory for the commands.
 //
-// It never waits for a server of the pipeline's: /healthz answers as long as the process lives, and everything
-// about the pipeline comes from memory or from a snapshot of the local store. What it shows of states has
-// committed and is synced. It can't change the pipeline, with one exception: who may open the socket (the
-// data directory's owner) may ask for an orderly stop.
+// This package is part of tridentd's implementation, not of its supported API (docs/reference/compatibility.md). Serve
+// a pipeline with package cli or daemon. The exception is what a client needs: the HTTP routes, [Dial], [Client] and
+// the types in its methods are supported.
 //
-// The caller implements Backend, calls Start once its data directory is locked, and Close in the end. HTTP is
-// served on loopback addresses only, and only to requests that name one as their host, so that no web page can
-// reach it through a browser by way of a name of its own.
+// The server never waits for an external system. /healthz answers as long as the process lives, and everything about
+// the pipeline comes from memory or from a snapshot of the local store. The rows that it shows are committed and
+// synced. It cannot change the pipeline, except that a user who can open the socket (the data directory's owner) can
+// request a graceful shutdown.
+//
+// The caller implements Backend, calls Start once its data directory is locked, and calls Close at the end. HTTP is
+// served only on loopback addresses, and only for requests whose Host is one, which prevents DNS rebinding.
 package server
 
 import (
@@ -20,7 +23,6 @@ import (
 	"net/netip"
 	"strconv"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -241,7 +243,7 @@ func listen(addr string) (net.Listener, error) {
 			return l, nil
 		}
 		last = err
-		if !errors.Is(err, syscall.EADDRINUSE) {
+		if !errors.Is(err, errAddressInUse) {
 			break
 		}
 	}

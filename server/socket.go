@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
@@ -136,7 +135,7 @@ func dialSocket(ctx context.Context, path string) (net.Conn, error) {
 
 // isGone tells whether a dial failed since nobody listens.
 func isGone(err error) bool {
-	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED)
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, errConnectionRefused)
 }
 
 func socketError(err error) error {
