@@ -1,17 +1,12 @@
 // Package spec reads pipelines from YAML files.
 //
-// A file that Load accepts runs: every name, type, expression and setting in it has been checked, and nothing in it
-// was passed over. A file that it doesn't accept is reported with all of its mistakes, each at its line and column.
-// Two files that differ in comments, order of sections or limits of batches only are the same plan, with the same
-// text and the same results.
+// A file that Load accepts can run: every name, type, expression and setting in it has been checked, and none is
+// ignored. For any other file, Load reports all mistakes, each with its line and column. Two files that differ only in
+// comments, in the order of their sections or in batch limits have the same plan, with the same text and results.
 //
-// The grammar is a table (grammar.go); parser, reference page and JSON Schema are derived from it. Parse goes from
-// text to nodes that fit the table (parse.go), to declarations with names resolved (model.go), to typed steps over
-// the columns of each source (check.go, rows.go). A Pipeline's Plan has one task per source (task.go): it decodes
-// the fields in use into columns, a block of records at a time, runs the steps of all streams that begin at the
-// source over selections of rows (steps.go), and combines what reaches an aggregate by key (leaf.go,
-// combine.go).
-//
-// Results depend on the records' order within a partition and on nothing else: not on how a source cuts its records
-// into chunks, nor on the size of a block, nor on which streams share a task.
+// The grammar is a table (grammar.go) from which the parser, the reference page and the JSON Schema are derived. Parse
+// turns the text into nodes that fit the grammar (parse.go), then into declarations with resolved names (model.go,
+// stream.go, resolve.go), then into a typed graph (check*.go; see internal/dataflow). Pipeline.Plan compiles that graph
+// to column operators (internal/vecop). Each kind of step has its syntax, its plan text and its check in one file
+// (step_*.go), and one entry in the list in step.go.
 package spec

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tridentd/tridentd/connect/schema"
 	"github.com/tridentd/tridentd/internal/columnar"
+	"github.com/tridentd/tridentd/internal/dataflow"
 	"github.com/tridentd/tridentd/internal/vec"
 )
 
@@ -114,13 +115,8 @@ func (b *modeler) subject(s *sinkDecl) *schema.Subject {
 	return d.registry.ProtoSubject(name, d.source, d.proto.Index(), register)
 }
 
-// rowWriter appends row i of its columns as a record.
-type rowWriter interface {
-	Write(dst []byte, i int) ([]byte, error)
-}
-
 // rowWriterOf makes a writer of rows with fields, or tells what keeps them from being written.
-func (d *encodeDecl) rowWriterOf(fields []columnar.Field, cols []*vec.Column) (rowWriter, error) {
+func (d *encodeDecl) rowWriterOf(fields []columnar.Field, cols []*vec.Column) (dataflow.RowWriter, error) {
 	if d.form == "avro" {
 		return columnar.NewAvroWriter(d.schema.avro, fields, cols)
 	}
@@ -128,7 +124,7 @@ func (d *encodeDecl) rowWriterOf(fields []columnar.Field, cols []*vec.Column) (r
 }
 
 // writer is rowWriterOf for what was checked.
-func (d *encodeDecl) writer(fields []columnar.Field, cols []*vec.Column) rowWriter {
+func (d *encodeDecl) writer(fields []columnar.Field, cols []*vec.Column) dataflow.RowWriter {
 	w, err := d.rowWriterOf(fields, cols)
 	if err != nil {
 		panic("spec: rows that fit a schema can't be written: " + err.Error())

@@ -12,7 +12,6 @@ import (
 	"github.com/tridentd/tridentd/connect/schema"
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/internal/columnar"
-	"github.com/tridentd/tridentd/internal/vec"
 )
 
 // sharedRegistry is the setting `registry` that stands for the one under `connections`.
@@ -86,13 +85,6 @@ func (d *schemaDecl) has(path string) bool {
 		return d.proto.Has(path)
 	}
 	return true
-}
-
-// data is d for records without what stands before them.
-func (d *schemaDecl) data() *schemaDecl {
-	c := *d
-	c.registry = nil
-	return &c
 }
 
 // text says what decides the values.
@@ -210,21 +202,6 @@ func (b *modeler) registry(n *node) *schema.Registry {
 		return nil
 	}
 	return r
-}
-
-// schemaType is the type that a schema's file gives a field.
-func (d *decodeDecl) schemaType(name string) (vec.Kind, bool) {
-	for _, f := range d.schema.fields() {
-		if f.Name == name {
-			return f.Type.Kind, f.Type.Kind != vec.Any
-		}
-	}
-	return vec.Null, false
-}
-
-// nests tells whether fields may lie within others.
-func (d *decodeDecl) nests() bool {
-	return d.kind == "json" || d.kind == "avro" || d.kind == "protobuf"
 }
 
 // checkRegistry adds to a source's check that of its registry.

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/dataflow"
 	"github.com/tridentd/tridentd/internal/expr"
 	"github.com/tridentd/tridentd/internal/names"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -52,18 +53,6 @@ type typeDecl struct {
 	kind vec.Kind
 }
 
-// plain tells of records whose value is a single field, for which null is a value like others.
-func (d *decodeDecl) plain() bool { return d.kind == "string" || d.kind == "bytes" }
-
-func (d *decodeDecl) typeOf(name string) (vec.Kind, bool) {
-	for _, t := range d.types {
-		if t.name == name {
-			return t.kind, true
-		}
-	}
-	return d.schemaType(name)
-}
-
 // sourceDecl is one of `sources`.
 type sourceDecl struct {
 	name      string
@@ -77,8 +66,6 @@ type sourceDecl struct {
 	// header holds the columns of a CSV file that could be looked at.
 	header []string
 	load   bool // the other sources wait until it has been read
-	// arguments tells of those of a query: a row has them, and nothing else.
-	arguments bool
 }
 
 // staticDecl is a static table of `states`.
@@ -285,7 +272,7 @@ func (b *modeler) decode(n *node, what string) decodeDecl {
 	}
 	for _, name := range types.keys {
 		t := types.values[name]
-		if strings.HasPrefix(name, "_") && isMeta(name) {
+		if dataflow.IsProperty(name) {
 			b.add(t.keyAt, "", "%s is a record's own property and has a type", name)
 			continue
 		}

@@ -6,18 +6,10 @@ import (
 	"strings"
 )
 
-// alias is the name under which a join or a lookup shows the other row; empty for other steps.
-func (st *stepDecl) alias() string {
-	if st.op != "join" && st.op != "lookup" {
-		return ""
-	}
-	return st.n.get("as").str()
-}
-
-// names lists the fields that a step names of the rows of its own stream.
-func (st *stepDecl) names() []string {
+// namedFields lists the fields of its own rows that a step names.
+func (st *stepDecl) namedFields() []string {
 	var all []string
-	for _, x := range slices.Concat(st.exprs, st.filter) {
+	for _, x := range st.exprs {
 		all = append(all, x.e.Fields()...)
 	}
 	for _, a := range st.aggs {
@@ -25,27 +17,7 @@ func (st *stepDecl) names() []string {
 			all = append(all, x.Fields()...)
 		}
 	}
-	var list *node
-	switch st.op {
-	case "group_by", "distinct", "keep", "drop":
-		list = st.n
-	case "latest":
-		list = st.n.get("fields")
-	case "sort", "limit", "repartition":
-		r := newRelay(st)
-		list = r.by
-		for _, by := range r.order {
-			all = append(all, by.field)
-		}
-	case "join":
-		for _, pair := range newJoin(st).on {
-			all = append(all, pair[0].text)
-		}
-	}
-	if list != nil {
-		all = append(all, list.texts()...)
-	}
-	return all
+	return append(all, st.fields...)
 }
 
 // names lists the fields that a sink names.
@@ -62,14 +34,14 @@ func (s *sinkDecl) names() []string {
 	return all
 }
 
-// namedBehind lists the fields of the other row of a join or a lookup that are named wherever the step's rows get to. Documents have
-// fields that nobody declares: these are the ones to bring along.
-func (m *model) namedBehind(s *streamDecl, st *stepDecl) []string {
-	if st.alias() == "" {
+// namedAfter lists the fields of a join's or lookup's other row that are named anywhere downstream of the step.
+// Documents have undeclared fields, and these are the ones that the step must provide.
+func (m *model) namedAfter(st *stepDecl) []string {
+	if st.alias == "" {
 		return nil
 	}
-	w := &nameWalk{m: m, alias: st.alias(), seen: map[string]bool{}}
-	w.steps(s, slices.Index(s.steps, st)+1)
+	w := &nameWalk{m: m, alias: st.alias, seen: map[string]bool{}}
+	w.steps(st.stream, st.index+1)
 	return w.found
 }
 
@@ -77,7 +49,7 @@ func (m *model) namedBehind(s *streamDecl, st *stepDecl) []string {
 type nameWalk struct {
 	m     *model
 	alias string
-	seen  map[string]bool // streams
+	seen  map[string]bool // streams; this also ends the walk in a cycle, which resolve reports
 	found []string
 }
 
@@ -89,47 +61,42 @@ func (w *nameWalk) note(names ...string) {
 	}
 }
 
-// steps follows rows through a stream, from a step on.
+// steps follows rows through a stream, starting at one of its steps.
 func (w *nameWalk) steps(s *streamDecl, from int) {
 	for _, st := range s.steps[from:] {
-		w.note(st.names()...)
-		if lates := st.lates(); lates != nil {
-			w.consumers(lates[0].str())
-		}
-		if st.alias() == w.alias || st.op == "aggregate" || st.op == "batch_aggregate" || st.op == "distinct" {
+		w.note(st.namedFields()...)
+		w.consumers(st.lates[0].str())
+		if st.alias == w.alias || st.role == roleState || st.role == roleBatchAggregate {
 			return
 		}
 	}
 	w.consumers(s.name)
 }
 
-// consumers follows the rows of a stream to all that take them.
+// consumers follows the rows of a stream to everything that reads them.
 func (w *nameWalk) consumers(stream string) {
 	if stream == "" || w.seen[stream] {
 		return
 	}
 	w.seen[stream] = true
-	is := func(n *node) bool { return n.str() == stream }
 	for _, s := range w.m.streams {
-		if slices.ContainsFunc(s.from, is) {
+		if slices.ContainsFunc(s.from, named(stream)) {
 			w.steps(s, 0)
 		}
 		for _, st := range s.steps {
-			if st.op != "join" || !is(st.n.get("with")) {
+			if st.with.str() != stream {
 				continue
 			}
-			for _, pair := range newJoin(st).on {
-				w.note(pair[1].text)
-			}
-			// Behind the join the row's fields stand under the join's alias. Streams that were seen end a cycle, which is reported elsewhere.
-			behind := &nameWalk{m: w.m, alias: st.alias(), seen: maps.Clone(w.seen)}
-			behind.steps(s, slices.Index(s.steps, st)+1)
-			w.note(behind.found...)
-			w.consumers(st.lates()[1].str())
+			w.note(st.withFields...)
+			// After the step, the fields of these rows are under the step's alias.
+			after := &nameWalk{m: w.m, alias: st.alias, seen: maps.Clone(w.seen)}
+			after.steps(s, st.index+1)
+			w.note(after.found...)
+			w.consumers(st.lates[1].str())
 		}
 	}
 	for _, s := range w.m.sinks {
-		if slices.ContainsFunc(s.from, is) {
+		if slices.ContainsFunc(s.from, named(stream)) {
 			w.note(s.names()...)
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/internal/vecop"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -198,7 +199,7 @@ func TestBlocksDontShow(t *testing.T) {
 	for seed := range 5 {
 		few := rapid.SliceOfN(rapid.Custom(drawRecord), 10, 10).Example(seed)
 		var a [][]byte
-		for i := range blockRows + 500 {
+		for i := range vecop.BlockRows + 500 {
 			a = append(a, few[(i*7+i/13)%len(few)])
 		}
 		recs := map[string][][]byte{"a": a}

@@ -4,6 +4,8 @@ import (
 	_ "embed"
 	"fmt"
 	"strings"
+
+	"github.com/tridentd/tridentd/internal/dataflow"
 )
 
 // referenceText is the part of the reference that isn't derived from the grammar. A line {{settings PATH}} stands
@@ -27,8 +29,8 @@ func Reference() []byte {
 			settingsTable(&b, g.at(path))
 		case "properties":
 			b.WriteString("| field | type | what it is |\n|---|---|---|\n")
-			for _, m := range meta {
-				fmt.Fprintf(&b, "| `%s` | %s | %s |\n", m.name, m.typ.Type, m.doc)
+			for _, m := range dataflow.Properties {
+				fmt.Fprintf(&b, "| `%s` | %s | %s |\n", m.Name, m.Type.Type, m.Doc)
 			}
 		default:
 			panic("spec: the reference has a directive " + line)

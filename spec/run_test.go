@@ -368,7 +368,7 @@ func TestRun(t *testing.T) {
 				}
 				offsets[in.partition] += int64(len(in.records))
 				if et := b.maxTime[in.partition]; et != txstate.NoTime {
-					return "event time " + nanoText(et) + "\n"
+					return "event time " + plan.TimeText(et) + "\n"
 				}
 				return ""
 			case "state":

@@ -21,6 +21,7 @@ import (
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/vecop"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -215,7 +216,7 @@ sinks:
 		t.Fatal(err)
 	}
 	var recs []batch.Record
-	for i := range 3 * blockRows {
+	for i := range 3 * vecop.BlockRows {
 		recs = append(recs, batch.Record{Offset: int64(i), Value: fmt.Appendf(nil, `{"user":"u%d","n":%d,"at":"2026-01-01T00:00:%02dZ"}`, i%7, i, i%60)})
 	}
 	run := func(chunk int) []sink.Record {
@@ -239,10 +240,10 @@ sinks:
 	}
 	want := run(len(recs))
 	first := want[0]
-	if len(want) != 3*blockRows*2+3*blockRows+3*blockRows/2 || string(first.Key) != "u0" || string(first.Value) != `{"user":"u0","n":0}` || first.Timestamp != time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli() {
+	if len(want) != 3*vecop.BlockRows*2+3*vecop.BlockRows+3*vecop.BlockRows/2 || string(first.Key) != "u0" || string(first.Value) != `{"user":"u0","n":0}` || first.Timestamp != time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli() {
 		t.Fatalf("%d records, the first is %s: %s at %d", len(want), first.Key, first.Value, first.Timestamp)
 	}
-	for _, chunk := range []int{1, 7, blockRows + 1} {
+	for _, chunk := range []int{1, 7, vecop.BlockRows + 1} {
 		if got := run(chunk); !reflect.DeepEqual(got, want) {
 			t.Errorf("in chunks of %d the output is another", chunk)
 		}

@@ -4,12 +4,14 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/dataflow"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/internal/vec"
 )
 
-// SinkValue is the value of a record that the pipeline has for a sink, as a JSON object, whatever form it is written in: the fields that the
-// sink's rows have.
+// SinkValue converts the value of a record that the pipeline produced for a sink into a JSON object with the fields of
+// the sink's rows, whatever the sink's encoding is.
 func (p *Pipeline) SinkValue(sink string, b []byte) ([]byte, error) {
 	i := slices.IndexFunc(p.m.sinks, func(s *sinkDecl) bool { return s.name == sink })
 	if i < 0 {
@@ -19,13 +21,17 @@ func (p *Pipeline) SinkValue(sink string, b []byte) ([]byte, error) {
 	if d.schema == nil {
 		return b, nil
 	}
-	var fields []target
+	var fields []dataflow.Target
 	for _, name := range d.names {
 		c := new(vec.Column)
 		c.Reset(vec.Type{Kind: vec.Any}, 1)
-		fields = append(fields, target{name: name, typ: c.Type, col: c})
+		fields = append(fields, dataflow.Target{Name: name, Type: c.Type, Column: c})
 	}
-	if err := newSchemaDecoder(d.schema.data(), fields, new(vec.Arena)).plain.Read(b, 0); err != nil {
+	// The sink adds the schema ID when it sends a record. An empty value is a valid message, not a null.
+	schemas := d.schema.schemas()
+	schemas.Registry = nil
+	record := &batch.Record{Value: append([]byte{}, b...)}
+	if err := schemas.NewDecoder(fields, new(vec.Arena)).Decode(record, 0); err != nil {
 		return nil, fmt.Errorf("sink %s: %w", sink, err)
 	}
 	out := []byte{'{'}
@@ -33,8 +39,8 @@ func (p *Pipeline) SinkValue(sink string, b []byte) ([]byte, error) {
 		if i > 0 {
 			out = append(out, ',')
 		}
-		out = append(value.AppendJSON(out, value.StringOf(f.name)), ':')
-		out = value.AppendJSON(out, f.col.Value(0))
+		out = append(value.AppendJSON(out, value.StringOf(f.Name)), ':')
+		out = value.AppendJSON(out, f.Column.Value(0))
 	}
 	return append(out, '}'), nil
 }

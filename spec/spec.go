@@ -11,6 +11,7 @@ import (
 	connect "github.com/tridentd/tridentd/connect/zookeeper"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/vecop"
 )
 
 // Options are what a file is read with.
@@ -147,7 +148,7 @@ func (p *Pipeline) Plan() (*plan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	pl := p.types.compile()
+	pl := vecop.Compile(p.types.graph)
 	pl.Name, pl.Batch, pl.Ledger, pl.Memory, pl.Savepoints = p.name, p.m.limits, p.m.ledger, p.m.memory, saves
 	pl.Text, pl.Definition, pl.Lines = p.text(), p.definition(), p.lines()
 	pl.Keeper, pl.Dead = p.planKeeper(), p.planDead()

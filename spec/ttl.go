@@ -1,13 +1,11 @@
 package spec
 
 import (
-	"time"
-
+	"github.com/tridentd/tridentd/internal/dataflow"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/windowop"
 )
 
-// ttlFields are the settings of what keeps rows that expire: a step's, of the operator of, or an object's, of none.
+// ttlFields returns the settings that make rows expire: as options of the given operator, or of none.
 func ttlFields(of string) []*field {
 	return []*field{
 		{name: "ttl", kind: kindDuration, of: of, min: 1, def: "none", example: "ttl: 30d", doc: "Forgets a row once so much time has passed since its last change: see [tables.md](tables.md#rows-that-expire). Rows of windows have a `retention` instead."},
@@ -15,50 +13,32 @@ func ttlFields(of string) []*field {
 	}
 }
 
-// expiry says when the rows of a state expire.
-type expiry struct {
-	ttl     time.Duration
-	byBatch bool
-}
+// ttlDecl holds the settings ttl and ttl_by. Either may be nil.
+type ttlDecl struct{ ttl, by *node }
 
-// events tells whether rows expire by their event times.
-func (x *expiry) events() bool { return x != nil && !x.byBatch }
+func ttlOf(n *node) ttlDecl { return ttlDecl{n.get("ttl"), n.get("ttl_by")} }
 
-func (x *expiry) clock() plan.Clock {
-	if x.byBatch {
-		return plan.ClockBatch
-	}
-	return plan.ClockEvent
-}
-
-func (x *expiry) text() string { return windowop.TTLText(x.ttl, x.clock()) }
-
-// expiry is what a step says of when its rows expire; nil if they don't.
-func (st *stepDecl) expiry() *expiry {
-	if st.ttl == nil {
-		return nil
-	}
-	return &expiry{ttl: st.ttl.dur, byBatch: st.ttlBy.str() == "batch"}
-}
-
-// expires checks the time to live of a state's rows on one way to it.
-func (c *typeChecker) expires(o *output, st *stepDecl, e *env) {
-	x := st.expiry()
+// get returns the TTL; nil if rows do not expire.
+func (d ttlDecl) get() *dataflow.TTL {
 	switch {
-	case x == nil && st.ttlBy != nil:
-		c.add(st.ttlBy.keyAt, "", "ttl_by says what ttl goes by, and there is no ttl")
-	case x == nil:
-	case o.window != nil:
-		c.add(st.ttl.keyAt, "set the window's retention", "the rows of windows have no ttl")
-	default:
-		if x.events() {
-			c.needsTime("ttl (without ttl_by: batch)", st, e)
-		}
-		o.ttl = x
+	case d.ttl == nil:
+		return nil
+	case d.by.str() == "batch":
+		return &dataflow.TTL{After: d.ttl.dur, Clock: plan.ClockBatch}
 	}
+	return &dataflow.TTL{After: d.ttl.dur, Clock: plan.ClockEvent}
 }
 
-// expire makes an exchange's operator forget rows of its state.
-func (o *output) expire(e *plan.Exchange) {
-	windowop.Expire(e, o.ttl.ttl, o.ttl.clock()).TimeSources = o.timeSources
+// check checks the settings of a step against one path, and returns the TTL.
+func (d ttlDecl) check(c *typeChecker, st *stepDecl, p *path) *dataflow.TTL {
+	ttl := d.get()
+	switch {
+	case ttl == nil && d.by != nil:
+		c.add(d.by.keyAt, "", "ttl_by says what ttl goes by, and there is no ttl")
+	case ttl != nil && p.window != nil:
+		c.add(d.ttl.keyAt, "set the window's retention", "the rows of windows have no ttl")
+	case ttl.ByEventTime():
+		c.needsTime("ttl (without ttl_by: batch)", st, p)
+	}
+	return ttl
 }

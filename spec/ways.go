@@ -1,118 +1,101 @@
 package spec
 
 import (
-	"strings"
-
+	"github.com/tridentd/tridentd/internal/dataflow"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// upstream lists a stream and those before it.
-func (m *model) upstream(s *streamDecl) []*streamDecl {
-	all := []*streamDecl{s}
-	for _, d := range m.dependencies(s) {
-		all = append(all, m.upstream(d.on)...)
+// stateDefinitions describes each state by its schema and by the steps that lead to it.
+func (c *typeChecker) stateDefinitions() []plan.StateDefinition {
+	var all []plan.StateDefinition
+	for _, st := range c.exchanges {
+		s := c.operators[st].Base().State
+		if s == nil {
+			continue
+		}
+		def := plan.StateDefinition{Schema: s.Schema, Ways: c.m.waysTo(st.stream, st.index+1)}
+		if st.role == roleState {
+			def.Joins, def.Tables = c.upstreamStates(st.stream)
+		}
+		all = append(all, def)
+		if s.Auxiliary.Name != "" {
+			def.Schema = s.Auxiliary
+			all = append(all, def)
+		}
 	}
 	return all
 }
 
-// ways are the chains of steps from sources to the end of a stream. The names of the streams between play no part.
-func (m *model) ways(s *streamDecl) []plan.Way {
-	return m.waysTo(s, len(s.steps))
+// upstreamStates lists the states of the joins, and the static tables, that the rows of a stream depend on.
+func (c *typeChecker) upstreamStates(s *streamDecl) (joins, tables []string) {
+	for _, st := range s.steps {
+		if j, ok := c.operators[st].(*dataflow.Join); ok && j.State != nil {
+			joins = append(joins, j.State.Name)
+		}
+		if st.looksUp != nil && c.m.looksIn(st) == nil {
+			tables = append(tables, st.looksUp.text)
+		}
+	}
+	for _, d := range c.m.dependencies(s) {
+		j, t := c.upstreamStates(d.on)
+		joins, tables = append(joins, j...), append(tables, t...)
+	}
+	return joins, tables
 }
 
-// waysTo is ways to the first n steps of a stream.
+// ways lists the chains of steps from the sources to the end of a stream. The names of streams are not part of them.
+func (m *model) ways(s *streamDecl) []plan.Way { return m.waysTo(s, len(s.steps)) }
+
+// waysTo is ways for the first n steps of a stream.
 func (m *model) waysTo(s *streamDecl, n int) []plan.Way {
 	var steps []string
 	for _, st := range s.steps[:n] {
-		steps = append(steps, st.change(s))
+		steps = append(steps, stepDefinition(st))
 	}
 	var all []plan.Way
 	for _, f := range s.from {
-		all = append(all, m.waysOn(f.text, steps)...)
+		all = append(all, extendWays(m.waysOf(f.text), steps...)...)
 	}
 	for i, st := range s.steps[:n] {
-		if with := st.n.get("with"); st.op == "join" && with != nil {
-			all = append(all, m.waysOn(with.text, steps[i:])...)
+		if st.with != nil {
+			all = append(all, extendWays(m.waysOf(st.with.text), steps[i:]...)...)
 		}
 		if of := m.looksIn(st); of != nil {
-			for _, w := range m.ways(of) {
-				all = append(all, plan.Way{Source: w.Source, Steps: append(append([]string{}, w.Steps...), steps[i:]...)})
-			}
+			all = append(all, extendWays(m.ways(of), steps[i:]...)...)
 		}
 	}
 	return all
 }
 
-// waysOn are the ways to what a name stands for, and further steps.
-func (m *model) waysOn(name string, steps []string) []plan.Way {
-	before := []plan.Way{{Source: name}}
-	if up := m.stream(name); up != nil {
-		before = m.ways(up)
-	} else if up, at, side := m.late(name); up != nil {
-		if st := up.steps[at]; st.op != "join" {
-			before = m.waysTo(up, at+1)
-		} else if before = m.waysOn(st.n.get("with").str(), nil); side == 0 {
-			before = m.waysTo(up, at)
-		}
-		for i := range before {
-			steps := before[i].Steps
-			if st := up.steps[at]; st.op == "join" {
-				steps = append(steps, st.change(up))
-			}
-			before[i].Steps = append(steps, "late")
-		}
+// waysOf returns the ways to the source, stream or late rows that a name stands for.
+func (m *model) waysOf(name string) []plan.Way {
+	if s := m.stream(name); s != nil {
+		return m.ways(s)
 	}
+	switch st, side := m.late(name); {
+	case st == nil:
+		return []plan.Way{{Source: name}}
+	case side == 0:
+		return extendWays(m.waysTo(st.stream, st.index), stepDefinition(st), "late")
+	default:
+		return extendWays(m.waysOf(st.with.text), stepDefinition(st), "late")
+	}
+}
+
+// extendWays returns copies of ways with more steps.
+func extendWays(ways []plan.Way, steps ...string) []plan.Way {
 	var all []plan.Way
-	for _, w := range before {
+	for _, w := range ways {
 		all = append(all, plan.Way{Source: w.Source, Steps: append(append([]string{}, w.Steps...), steps...)})
 	}
 	return all
 }
 
-// change is a step's text without what the state's schema says, its name, and for how long windows are kept; and without what is sent on.
-func (st *stepDecl) change(s *streamDecl) string {
-	text := st.text(s)
-	switch st.op {
-	case "aggregate":
-		if st.emit != nil {
-			text = strings.TrimSuffix(text, " emits "+st.emit.text)
-		}
-		text = strings.TrimSuffix(text, " in state "+s.state)
-	case "window":
-		text, _, _ = strings.Cut(text, " kept ")
-		text, _, _ = strings.Cut(text, " late to ")
-	case "join":
-		text, _, _ = strings.Cut(text, " late ")
+// stepDefinition is the text of a step without the settings that may change while its state is kept, such as retention
+// or where its rows go. An operator with such settings has a method definition.
+func stepDefinition(st *stepDecl) string {
+	if d, ok := st.op.(interface{ definition() string }); ok {
+		return d.definition()
 	}
-	return text
-}
-
-// stateDefinitions describes each state by its schema and the steps that lead to it.
-func (c *typeChecker) stateDefinitions() []plan.StateDefinition {
-	var all []plan.StateDefinition
-	for _, o := range c.outputs {
-		if o.join != nil && o.join.timed {
-			all = append(all, plan.StateDefinition{Schema: o.schema, Ways: c.m.waysTo(o.stream, o.step+1)})
-		}
-		if !o.kept {
-			continue
-		}
-		def := plan.StateDefinition{Schema: o.schema, Ways: c.m.ways(o.stream)}
-		for _, s := range c.m.upstream(o.stream) {
-			for i, st := range s.steps {
-				if st.op == "join" && st.n.get("within") != nil {
-					def.Joins = append(def.Joins, s.joinState(i))
-				}
-				if st.op == "lookup" && c.m.looksIn(st) == nil {
-					def.Tables = append(def.Tables, st.n.get("state").text)
-				}
-			}
-		}
-		all = append(all, def)
-		if o.window.keyed() || o.ttl != nil {
-			def.Schema = o.open
-			all = append(all, def)
-		}
-	}
-	return all
+	return st.op.text()
 }

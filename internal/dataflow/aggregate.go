@@ -1,0 +1,168 @@
+package dataflow
+
+import (
+	"slices"
+
+	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/expr"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/vec"
+	"github.com/tridentd/tridentd/internal/windowop"
+	"github.com/tridentd/tridentd/state"
+	"github.com/tridentd/tridentd/window"
+)
+
+// The fields that hold the boundaries of a result's window.
+const (
+	WindowStart = "window_start"
+	WindowEnd   = "window_end"
+)
+
+// Aggregate groups rows by Key and, if it has windows, by window. Without a State it aggregates each batch separately.
+type Aggregate struct {
+	Exchange
+	Values []Value
+	// Emit says which rows of the state go to the next stage. It must be nonzero before Graph.Add if any do.
+	Emit plan.Emit
+
+	Windows     *windowop.Windows // nil for none
+	WindowLabel string            // the step label of late rows
+	Late        *LateRows         // nil unless sessions forward their late rows
+}
+
+// Value is one aggregate function of an Aggregate.
+type Value struct {
+	Field
+	Call *expr.Aggregate
+	Text string // the call as the user wrote it, for the causes of rejected rows
+	// Arg and By are the kinds of the first and second argument: Null if there is none, Any if it varies by row.
+	Arg, By vec.Kind
+}
+
+// CheckCall returns the Value of an aggregate call. If the call is valid, it marks the columns that it reads.
+func (e *Env) CheckCall(name, text string, call *expr.Aggregate) (Value, expr.Errors) {
+	t, errs := call.Check(e.Scope)
+	if len(errs) > 0 {
+		return Value{}, errs
+	}
+	var kinds [2]vec.Kind
+	for i, x := range call.Args {
+		arg, _ := e.Check(x) // call.Check has accepted it
+		switch kinds[i] = arg.Kind; {
+		case call.Fn == "count_if":
+			kinds[i] = vec.Bool
+		case arg.Kind == vec.Null:
+			kinds[i] = vec.Any
+		}
+	}
+	return Value{Field: Field{name, t}, Call: call, Text: text, Arg: kinds[0], By: kinds[1]}, nil
+}
+
+// exact reports whether merging partial results is associative to the last bit.
+func (v *Value) exact() bool {
+	f, ok := agg.Lookup(v.Call.Fn)
+	if !ok {
+		panic("dataflow: unknown aggregate " + v.Call.Fn)
+	}
+	arg := ""
+	if f.MaxArgs > 0 {
+		arg = v.Arg.String()
+	}
+	return f.Exact(arg)
+}
+
+// Mergeable reports whether the state can be written as merge operands, without being read.
+func (a *Aggregate) Mergeable() bool {
+	inexact := slices.ContainsFunc(a.Values, func(v Value) bool { return !v.exact() })
+	return !inexact && a.Next == nil && !a.State.Shared && a.State.TTL == nil
+}
+
+// ValueColumns describes the values as the columns of a state.
+func (a *Aggregate) ValueColumns() []state.Column {
+	var all []state.Column
+	for _, v := range a.Values {
+		c := state.Column{Name: v.Name, Type: v.Type.Kind.String(), Agg: v.Call.Fn}
+		if v.Call.Param != "" {
+			c.Agg += "(" + v.Call.Param + ")"
+		}
+		all = append(all, c)
+	}
+	return all
+}
+
+// Aggregation returns the logical part of the description that the exchange of an aggregate with a State is built from.
+func (a *Aggregate) Aggregation() windowop.Aggregation {
+	return windowop.Aggregation{
+		State: a.State.Name, Key: StateColumns(a.Key), Values: a.ValueColumns(), Windows: a.Windows,
+		Emit: a.Emit, TimeSources: a.State.TimeSources, Step: a.WindowLabel,
+	}
+}
+
+// Declare creates the root columns of the next stage: the window's boundaries, the key and the values, in this order,
+// then the event time of windows that have one.
+func (a *Aggregate) Declare() {
+	if a.Windows != nil {
+		t := expr.Time
+		if a.Windows.Shape.Kind() == window.OfCount {
+			t = expr.Int
+		}
+		a.Next.addResult(WindowStart, t.NotNull())
+		a.Next.addResult(WindowEnd, t.NotNull())
+	}
+	for _, k := range a.Key {
+		a.Next.addResult(k.Name, k.Type)
+	}
+	for _, v := range a.Values {
+		a.Next.addResult(v.Name, v.Type)
+	}
+	if a.Windows.ByEventTime() {
+		a.Next.addTime()
+	}
+}
+
+func (a *Aggregate) emits() bool { return a.State == nil || a.Emit != 0 }
+
+func (a *Aggregate) finish(g *Graph) {
+	if a.Late != nil {
+		markUsed(a.Late.Next.Branches)
+		a.Late.finish(g)
+	}
+	if a.State == nil {
+		return
+	}
+	a.State.Schema, a.State.Auxiliary = a.Aggregation().Schemas()
+	if a.Windows.ByEventTime() {
+		a.State.TimeSources = g.sourcesOf(&a.Exchange)
+	}
+	g.finishTTL(&a.Exchange)
+}
+
+// Combine adds rows to the task's partial results for an Aggregate.
+type Combine struct {
+	Site
+	To   *Aggregate
+	Keys []int // the columns of To.Key
+
+	// Late rows are rejected unless one of these is set. The task finds the late rows of tumbling and sliding windows
+	// and passes them to Late. Only the operator finds those of sessions, so each row that may be late carries the
+	// columns of SendLate there, and reappears in the stage after To.Late.
+	Late     []Branch
+	SendLate *Send
+}
+
+func (c *Combine) markUsed() { markUsed(c.Late) }
+
+// LateRows forwards the late rows of an Aggregate over sessions. It shares the aggregate's exchange, so it is not in
+// Graph.Operators.
+type LateRows struct{ Shuffle }
+
+// SendLate returns the Combine.SendLate of a path to an aggregate over sessions.
+func (e *Env) SendLate(label string, a *Aggregate) *Send {
+	if a.Late == nil {
+		a.Late = &LateRows{Shuffle{Exchange: Exchange{Name: a.Name, Stream: a.Stream, Index: a.Index}}}
+		a.Late.Next = newStage(nil, a.Late)
+	}
+	return e.Send(label, a.Late, 0)
+}
+
+func (l *LateRows) finish(*Graph) { l.markSent() }

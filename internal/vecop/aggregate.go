@@ -1,0 +1,319 @@
+package vecop
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/dataflow"
+	"github.com/tridentd/tridentd/internal/expr"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/internal/vec"
+	"github.com/tridentd/tridentd/internal/windowop"
+	"github.com/tridentd/tridentd/state"
+	"github.com/tridentd/tridentd/window"
+)
+
+// combineStep finds the group of each row that reaches an aggregate on one path, and evaluates the arguments. Its
+// combiner adds the rows up at the end of the block.
+type combineStep struct {
+	site
+	to *dataflow.Aggregate
+	c  *combiner
+
+	keys      []*vec.Column
+	args, bys []argument // the first and second argument of each aggregate function
+	key       []byte
+	keyEnds   []int
+	sel       []int32 // the rows to add
+	groups    []int32 // and the group of each
+
+	times  *vec.Column   // event times of the records; nil unless windows or a TTL go by them
+	fixed  *state.Window // nil without tumbling or sliding windows
+	simple bool          // see windowop.Windows.Simple
+	layout window.Layout
+	starts []int64 // the window of each row in sel
+	all    []int64 // the windows of one row
+	kept   []int32
+	late   lateRows
+
+	lateColumns []*vec.Column // what a row that may be late carries to a session operator
+	wire        []byte
+}
+
+// argument is one argument of an aggregate function.
+type argument struct {
+	program *expr.Program // nil if column belongs to the frame
+	column  *vec.Column   // nil if the function has no such argument
+}
+
+func (t *task) newCombine(d *dataflow.Combine) *combineStep {
+	a := d.To
+	s := &combineStep{site: t.site(d.Site), to: a, fixed: a.Windows.Fixed(), simple: a.Windows.Simple()}
+	s.c = collectorOf(t, a, func() *combiner { return newCombiner(t, a) })
+	s.c.paths = append(s.c.paths, s)
+	s.keys = s.f.columns(d.Keys)
+	for _, v := range a.Values {
+		s.args = append(s.args, s.newArgument(d.Scope, v.Call, 0, v.Arg))
+		s.bys = append(s.bys, s.newArgument(d.Scope, v.Call, 1, v.By))
+	}
+	if a.Windows.ByEventTime() || s.c.expires {
+		s.times = t.times()
+	}
+	if s.fixed != nil {
+		s.layout = s.fixed.Layout()
+	}
+	s.late.branches = t.newBranches(d.Late)
+	if d.SendLate != nil {
+		s.lateColumns = s.f.carried(d.SendLate)
+	}
+	return s
+}
+
+// newArgument returns argument n of a call, as values of the given kind. A plain field of that kind is read in place.
+func (s *combineStep) newArgument(scope *expr.Scope, call *expr.Aggregate, n int, kind vec.Kind) argument {
+	if n >= len(call.Args) {
+		return argument{}
+	}
+	x := call.Args[n]
+	if name, ok := x.Name(); ok {
+		if field, ok := scope.Lookup(name); ok && field.Type.Kind == kind {
+			return argument{column: s.f.rows.Cols[field.Index]}
+		}
+	}
+	if kind == vec.Any {
+		return argument{compiled(expr.Compile(x, scope)), new(vec.Column)}
+	}
+	return argument{compiled(expr.CompileAs(x, scope, call.Fn+"()", vec.Type{Kind: kind})), new(vec.Column)}
+}
+
+func (s *combineStep) begin(tc *plan.TaskContext) {
+	s.sel = nil
+	beginAll(s.late.branches, tc)
+}
+
+func (s *combineStep) run(sel []int32) []int32 {
+	s.groups = s.groups[:0]
+	switch {
+	case s.simple:
+		sel = s.assign(sel)
+	case s.fixed != nil && s.times != nil:
+		sel = s.withoutLate(sel)
+	}
+	s.late.flush()
+	if len(sel) == 0 {
+		return nil
+	}
+	before := len(sel)
+	sel = s.evalArguments(sel)
+	switch {
+	case s.c.list != nil:
+		s.list(sel)
+	case s.fixed != nil && !s.simple:
+		sel = s.expand(sel)
+		s.group(sel)
+	default:
+		if s.simple && len(sel) != before {
+			// Realign starts with the remaining rows. None of them is late, so no row is rejected twice.
+			sel = s.assign(sel)
+		}
+		s.group(sel)
+	}
+	if s.c.expires {
+		for k, i := range sel {
+			s.c.latest.Note(int(s.groups[k]), s.times.Int[s.f.records[i]])
+		}
+	}
+	s.sel = sel
+	return nil
+}
+
+// evalArguments computes the arguments of all functions and returns the rows for which they are valid.
+func (s *combineStep) evalArguments(sel []int32) []int32 {
+	for i := range s.args {
+		for _, a := range [...]argument{s.args[i], s.bys[i]} {
+			if a.program != nil {
+				sel = s.eval(a.program, sel, a.column)
+			}
+		}
+	}
+	for i := range s.args {
+		if v := &s.to.Values[i]; v.Arg == vec.Any && takesNumbers(v.Call.Fn) {
+			sel = s.onlyNumbers(sel, s.args[i].column, v.Text)
+		}
+	}
+	return sel
+}
+
+func takesNumbers(fn string) bool {
+	switch fn {
+	case "sum", "avg", "quantile", "variance", "stddev":
+		return true
+	}
+	return false
+}
+
+// onlyNumbers rejects the rows whose value in c is neither a number nor null.
+func (s *combineStep) onlyNumbers(sel []int32, c *vec.Column, call string) []int32 {
+	for k, i := range sel {
+		if isNumber(c, int(i)) {
+			continue
+		}
+		kept := slices.Clone(sel[:k])
+		for _, i := range sel[k:] {
+			if isNumber(c, int(i)) {
+				kept = append(kept, i)
+				continue
+			}
+			s.reject(i, fmt.Sprintf("%s needs a number, here is a %s", call, c.Value(int(i)).Kind()))
+		}
+		return kept
+	}
+	return sel
+}
+
+func isNumber(c *vec.Column, i int) bool {
+	if c.IsNull(i) {
+		return true
+	}
+	switch c.Value(i).Kind() {
+	case value.Int, value.Float, value.Decimal:
+		return true
+	}
+	return false
+}
+
+// assign finds the simple window of each row, and returns the rows that are not late.
+func (s *combineStep) assign(sel []int32) []int32 {
+	w := s.fixed
+	s.starts = s.starts[:0]
+	kept := s.kept[:0]
+	for _, i := range sel {
+		start := window.Start(s.times.Int[s.f.records[i]], w.Size, w.Offset)
+		end := start + w.Size
+		if end < start {
+			end = math.MaxInt64
+		}
+		if s.c.mark.Closed(end) {
+			s.tooLate(i, start)
+			continue
+		}
+		s.starts = append(s.starts, start)
+		kept = append(kept, i)
+	}
+	s.kept = kept
+	return kept
+}
+
+// withoutLate returns the rows that lie in at least one open window.
+func (s *combineStep) withoutLate(sel []int32) []int32 {
+	kept := s.kept[:0]
+	for _, i := range sel {
+		s.all = s.layout.Starts(s.all[:0], s.times.Int[s.f.records[i]])
+		// Windows end in the order in which they start.
+		if last := s.all[len(s.all)-1]; s.c.mark.Closed(s.layout.End(last)) {
+			s.tooLate(i, last)
+			continue
+		}
+		kept = append(kept, i)
+	}
+	s.kept = kept
+	return kept
+}
+
+func (s *combineStep) tooLate(row int32, start int64) {
+	if !s.late.take(row) {
+		record := s.f.records[row]
+		s.t.reject(record, plan.RejectLate, s.to.WindowLabel, s.c.mark.ClosedCause(start, s.times.Int[record]))
+	}
+}
+
+// expand returns each row once for each open window that it lies in.
+func (s *combineStep) expand(sel []int32) []int32 {
+	s.starts = s.starts[:0]
+	var rows []int32
+	at := s.t.tc.Batch.Time.UnixNano()
+	for _, i := range sel {
+		if s.times != nil {
+			at = s.times.Int[s.f.records[i]]
+		}
+		s.all = s.layout.Starts(s.all[:0], at)
+		for _, start := range s.all {
+			if !s.c.mark.Closed(s.layout.End(start)) {
+				rows, s.starts = append(rows, i), append(s.starts, start)
+			}
+		}
+	}
+	return rows
+}
+
+// keysAtOnce is how many bytes of keys are encoded before they are looked up.
+const keysAtOnce = 2048
+
+// group finds the group of each row. It encodes many keys before it looks up the first, because a processor stalls
+// when it reads words from bytes that it has just stored.
+func (s *combineStep) group(sel []int32) {
+	keys, ends := s.key[:0], s.keyEnds[:0]
+	fixed := s.fixed
+	oneString := len(s.keys) == 1 && s.keys[0].Type.Kind == vec.String && !s.keys[0].HasNulls()
+	for n, i := range sel {
+		if fixed != nil {
+			keys = value.AppendKeyTime(keys, s.starts[n])
+			if fixed.Slide != 0 {
+				keys = value.AppendKeyTime(keys, s.layout.End(s.starts[n]))
+			}
+		}
+		if oneString {
+			keys = value.AppendKeyString(keys, s.keys[0].Str[i])
+		} else {
+			for _, c := range s.keys {
+				keys = appendKey(keys, c, int(i))
+			}
+		}
+		ends = append(ends, len(keys))
+		if len(keys) < keysAtOnce && n < len(sel)-1 {
+			continue
+		}
+		start := 0
+		for _, end := range ends {
+			s.groups = append(s.groups, s.c.groups.Number(keys[start:end]))
+			start = end
+		}
+		keys, ends = keys[:0], ends[:0]
+	}
+	s.key, s.keyEnds = keys, ends
+}
+
+// list makes each row a group of its own, for an operator that assigns rows to sessions or count windows.
+func (s *combineStep) list(sel []int32) {
+	l, shape := s.c.list, s.to.Windows.Shape
+	path := slices.Index(s.c.paths, s)
+	for _, i := range sel {
+		for _, c := range s.keys {
+			l.keys = appendKey(l.keys, c, int(i))
+		}
+		record := s.f.records[i]
+		if shape.Kind() == window.OfSession {
+			var d windowop.Delta
+			if s.times != nil {
+				d.Time = s.times.Int[record]
+			}
+			if s.c.mark.SessionEnded(d.Time, shape.Size()) {
+				// The row may be late, so the operator needs enough to reject or forward it.
+				rec := &s.t.records[record]
+				d.Origin = &windowop.Origin{
+					Partition: s.t.tc.Partition, Offset: rec.Offset, Timestamp: rec.Timestamp, Key: rec.Key, Value: rec.Value,
+				}
+				if from, row := s.t.feeder.origin(record); from != nil {
+					d.Origin = &windowop.Origin{Partition: from.Partition, Offset: from.Offset, Value: row}
+				}
+				s.wire = appendRow(s.wire[:0], s.lateColumns, int(i))
+				d.Wire = s.wire
+			}
+			l.data = windowop.AppendDelta(l.data, &d)
+		}
+		s.groups = append(s.groups, int32(len(l.rows)))
+		l.add(s.f.offsets[i], path)
+	}
+}

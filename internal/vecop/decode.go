@@ -1,0 +1,34 @@
+package vecop
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/dataflow"
+	"github.com/tridentd/tridentd/internal/vec"
+)
+
+// ErrNull is the cause of a rejected record that has no value.
+var ErrNull = errors.New("the value is null")
+
+func newDecoder(f *dataflow.Format, fields []dataflow.Target, mem *vec.Arena) dataflow.Decoder {
+	switch f.Encoding {
+	case dataflow.JSON:
+		return newJSONDecoder(fields, mem)
+	case dataflow.CSV:
+		return &csvDecoder{fields: fields, nulls: f.Nulls}
+	case dataflow.String, dataflow.Bytes:
+		return plainDecoder{}
+	case dataflow.BySchema:
+		return f.Schema.NewDecoder(fields, mem)
+	}
+	panic(fmt.Sprintf("vecop: unknown encoding %d", f.Encoding))
+}
+
+// plainDecoder is for values that are a single field, which setProperty fills.
+type plainDecoder struct{}
+
+func (plainDecoder) Header([]string) error           { return nil }
+func (plainDecoder) Reset()                          {}
+func (plainDecoder) Decode(*batch.Record, int) error { return nil }

@@ -1,0 +1,100 @@
+package vecop
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/expr"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/value"
+)
+
+// rejection is a row of the current block that a step could not process.
+type rejection struct {
+	record int32
+	kind   plan.RejectKind
+	step   string
+	cause  string
+	err    error // returned by a user's function; nil otherwise
+}
+
+func (t *task) reject(record int32, kind plan.RejectKind, step, cause string) {
+	t.rejected = append(t.rejected, rejection{record: record, kind: kind, step: step, cause: cause})
+}
+
+// evaluating prepares the expression context for a step over the rows of f. After the evaluation, the step calls
+// withoutFailed or rejectFailed.
+func (t *task) evaluating(f *frame, step string) *expr.Context {
+	t.ctx.Step, t.ctx.Offsets = step, f.offsets
+	return &t.ctx
+}
+
+// withoutFailed rejects the rows for which the last evaluation failed, and returns the other rows of sel.
+func (t *task) withoutFailed(f *frame, sel []int32) []int32 {
+	errs := t.ctx.Errs
+	if len(errs) == 0 {
+		return sel
+	}
+	kept := sel[:0:0]
+	for _, i := range sel {
+		if len(errs) > 0 && errs[0].Row == i {
+			errs = errs[1:]
+		} else {
+			kept = append(kept, i)
+		}
+	}
+	if len(errs) > 0 {
+		panic(fmt.Sprintf("vecop: %s: an error for row %d, which was not evaluated", t.ctx.Step, errs[0].Row))
+	}
+	t.rejectFailed(f)
+	return kept
+}
+
+// rejectFailed rejects the rows for which the last evaluation failed.
+func (t *task) rejectFailed(f *frame) {
+	for i := range t.ctx.Errs {
+		e := &t.ctx.Errs[i]
+		t.rejected = append(t.rejected, rejection{f.records[e.Row], plan.RejectBad, t.ctx.Step, e.Msg, e.Err})
+	}
+	t.ctx.Errs = t.ctx.Errs[:0]
+}
+
+// flushRejected reports the block's rejections in the order of their records. It returns an error for the first one
+// that fails the batch.
+func (t *task) flushRejected() error {
+	slices.SortStableFunc(t.rejected, func(a, b rejection) int { return cmp.Compare(a.record, b.record) })
+	for _, r := range t.rejected {
+		rec := &t.records[r.record]
+		key, val, at := rec.Key, rec.Value, plan.Origin{Partition: t.tc.Partition, Offset: rec.Offset}
+		from, row := t.feeder.origin(r.record)
+		if from != nil {
+			key, val, at = nil, row, *from
+		} else if t.feeder != nil && !(t.inQuery && len(key) == 0) {
+			key = []byte(value.KeyText(key))
+			r.cause = fmt.Sprintf("key %s: %s", key, r.cause)
+		}
+		policy := t.tc.Policy(r.kind, r.step)
+		switch {
+		case t.isTransient != nil && t.isTransient(r.err):
+			return batch.NewError(batch.Transient, batch.CodeUserError, r.step, errors.New(r.cause), "").At(at.Partition, at.Offset)
+		case t.inQuery:
+			return batch.NewError(batch.Permanent, batch.CodeBadRecord, r.step, errors.New(r.cause),
+				"ask with other arguments, or mend the step")
+		case r.kind == plan.RejectBad && policy == plan.Stop:
+			return batch.NewError(batch.Permanent, batch.CodeBadRecord, r.step, errors.New(r.cause),
+				"mend the record or the step, or set on_bad_record: skip or dead_letter").At(at.Partition, at.Offset)
+		}
+		var headers []batch.Header
+		if policy == plan.DeadLetter {
+			headers = batch.CloneHeaders(rec.Headers)
+		}
+		t.tc.Rejected = append(t.tc.Rejected, plan.Rejected{
+			Kind: r.kind, Offset: rec.Offset, Timestamp: rec.Timestamp, Step: r.step, Cause: r.cause,
+			Key: slices.Clone(key), Value: slices.Clone(val), Headers: headers, From: from,
+		})
+	}
+	return nil
+}

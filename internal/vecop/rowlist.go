@@ -1,0 +1,49 @@
+package vecop
+
+import (
+	"cmp"
+	"slices"
+)
+
+// rowList holds encoded rows with their keys until the end of the batch. The caller appends a row's key to keys and
+// its bytes to data, and then calls add.
+type rowList struct {
+	keys, data []byte
+	rows       []listedRow
+	order      []int
+}
+
+type listedRow struct {
+	keyEnd, dataEnd int
+	offset          int64 // of its record
+	path            int   // on which it arrived
+}
+
+func (l *rowList) reset() { l.rows, l.keys, l.data = l.rows[:0], l.keys[:0], l.data[:0] }
+
+func (l *rowList) add(offset int64, path int) {
+	l.rows = append(l.rows, listedRow{keyEnd: len(l.keys), dataEnd: len(l.data), offset: offset, path: path})
+}
+
+func (l *rowList) row(n int) (key, data []byte) {
+	var prev listedRow
+	if n > 0 {
+		prev = l.rows[n-1]
+	}
+	return l.keys[prev.keyEnd:l.rows[n].keyEnd], l.data[prev.dataEnd:l.rows[n].dataEnd]
+}
+
+// sorted returns the indices of the rows in the order of their records, and those of one record in the order of their
+// paths. Rows of a single path are in that order already.
+func (l *rowList) sorted(paths int) []int {
+	l.order = l.order[:0]
+	for n := range l.rows {
+		l.order = append(l.order, n)
+	}
+	if paths > 1 {
+		slices.SortStableFunc(l.order, func(a, b int) int {
+			return cmp.Or(cmp.Compare(l.rows[a].offset, l.rows[b].offset), cmp.Compare(l.rows[a].path, l.rows[b].path))
+		})
+	}
+	return l.order
+}

@@ -1,0 +1,183 @@
+package vecop
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/tridentd/tridentd/internal/dataflow"
+	"github.com/tridentd/tridentd/internal/expr"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/internal/vec"
+	"github.com/tridentd/tridentd/sink"
+)
+
+// sinkRecords collects one task's records for a sink. It puts those of a block in the order of their source records,
+// and those of one source record in the order of their paths, so that block boundaries do not affect the output.
+type sinkRecords struct {
+	sink  int
+	out   *sink.Buffer
+	rows  []sinkRow // of the block
+	arena []byte    // their keys and values
+}
+
+type sinkRow struct {
+	record int32
+	sink.Record
+}
+
+func (c *sinkRecords) begin(tc *plan.TaskContext) {
+	if tc.Sinks[c.sink] == nil { // the two tasks of a sessionStage share one context
+		tc.Sinks[c.sink] = &sink.Buffer{}
+	}
+	c.out = tc.Sinks[c.sink]
+}
+
+func (c *sinkRecords) endBlock() {
+	slices.SortStableFunc(c.rows, func(a, b sinkRow) int { return cmp.Compare(a.record, b.record) })
+	for i := range c.rows {
+		c.out.Add(c.rows[i].Record)
+	}
+	clear(c.rows)
+	c.rows, c.arena = c.rows[:0], c.arena[:0]
+}
+
+func (*sinkRecords) end() error { return nil }
+
+// since returns the bytes that were appended to the arena after it had length n.
+func (c *sinkRecords) since(n int) []byte { return c.arena[n:len(c.arena):len(c.arena)] }
+
+// writeStep encodes the rows of one path as records of a sink.
+type writeStep struct {
+	site
+	write *dataflow.Write
+	out   *sinkRecords
+
+	columns  []*vec.Column
+	members  [][]byte           // the name of each column as a JSON key, with its colon
+	all      []int              // the indices of all columns
+	writer   dataflow.RowWriter // nil for JSON
+	validate func([]byte) error // may be nil
+	times    *vec.Column        // event times of the records; nil if they have none
+
+	key     *expr.Program // nil for none
+	keys    vec.Column
+	remove  *expr.Program // nil for none
+	removed []int32
+
+	folderTimes *vec.Column // nil if the sink has no directories
+	hour        time.Time   // of the previous row
+	lastFolder  string      // and its directory; empty before the first
+}
+
+func (t *task) newWrite(d *dataflow.Write) *writeStep {
+	s := &writeStep{site: t.site(d.Site), write: d, times: t.times()}
+	s.out = collectorOf(t, d.Sink, func() *sinkRecords { return &sinkRecords{sink: d.Sink} })
+	s.columns = s.f.columns(d.Columns)
+	for i, name := range d.Names {
+		s.members = append(s.members, append(value.AppendJSON(nil, value.StringOf(name)), ':'))
+		s.all = append(s.all, i)
+	}
+	if d.NewWriter != nil {
+		s.writer = d.NewWriter(s.columns)
+	}
+	if d.NewValidator != nil {
+		s.validate = d.NewValidator()
+	}
+	if d.Key != nil {
+		s.key = compiled(expr.Compile(d.Key, d.Scope))
+	}
+	if d.Remove != nil {
+		s.remove = compiled(expr.CompileFilter(d.Remove, d.Scope))
+	}
+	if d.Folder != nil {
+		s.folderTimes = s.f.rows.Cols[d.FolderTime]
+	}
+	return s
+}
+
+func (s *writeStep) run(sel []int32) []int32 {
+	if s.key != nil {
+		sel = s.eval(s.key, sel, &s.keys)
+	}
+	if s.remove != nil {
+		s.removed = s.match(s.remove, sel, s.removed[:0])
+		sel = s.t.withoutFailed(s.f, sel)
+	}
+	out, removed := s.out, s.removed
+	for _, i := range sel {
+		row := sinkRow{record: s.f.records[i], Record: sink.Record{Offset: s.f.offsets[i], Timestamp: sink.NoTimestamp}}
+		if s.times != nil {
+			row.Timestamp = s.times.Int[row.record] / int64(time.Millisecond)
+		}
+		start := len(out.arena)
+		if s.key != nil && !s.keys.IsNull(int(i)) {
+			out.arena = appendKeyText(out.arena, s.keys.Value(int(i)))
+			row.Key, start = out.since(start), len(out.arena)
+		}
+		if len(removed) > 0 && removed[0] == i {
+			removed = removed[1:]
+			out.arena = s.appendObject(out.arena, int(i), s.write.RemoveKey)
+			row.Key = out.since(start)
+			out.rows = append(out.rows, row)
+			continue
+		}
+		var err error
+		if s.writer == nil {
+			out.arena = s.appendObject(out.arena, int(i), s.all)
+		} else {
+			out.arena, err = s.writer.Write(out.arena, int(i))
+		}
+		if row.Value = out.since(start); err == nil && s.validate != nil {
+			err = s.validate(row.Value)
+		}
+		if err != nil {
+			out.arena = out.arena[:start]
+			s.reject(i, err.Error())
+			continue
+		}
+		if s.folderTimes != nil {
+			row.Topic = s.folder(int(i))
+		}
+		out.rows = append(out.rows, row)
+	}
+	return nil
+}
+
+// folder returns the directory of row i. It caches the last one, which neighbouring rows mostly share.
+func (s *writeStep) folder(i int) string {
+	if s.folderTimes.IsNull(i) {
+		return s.write.Folder(time.Time{})
+	}
+	at := time.Unix(0, s.folderTimes.Int[i]).UTC()
+	if hour := at.Truncate(time.Hour); !hour.Equal(s.hour) || s.lastFolder == "" {
+		s.hour, s.lastFolder = hour, s.write.Folder(at)
+	}
+	return s.lastFolder
+}
+
+// appendObject appends the given columns of row i as a JSON object.
+func (s *writeStep) appendObject(dst []byte, i int, columns []int) []byte {
+	dst = append(dst, '{')
+	for n, k := range columns {
+		if n > 0 {
+			dst = append(dst, ',')
+		}
+		dst = append(dst, s.members[k]...)
+		if c := s.columns[k]; c.IsNull(i) {
+			dst = append(dst, "null"...)
+		} else {
+			dst = value.AppendJSON(dst, c.Value(i))
+		}
+	}
+	return append(dst, '}')
+}
+
+// appendKeyText appends a record's key as text. Strings and bytes are not quoted or escaped.
+func appendKeyText(dst []byte, v value.Value) []byte {
+	if v.Kind() == value.Bytes {
+		return append(dst, v.Bytes()...)
+	}
+	return value.AppendText(dst, v)
+}

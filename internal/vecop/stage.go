@@ -1,0 +1,192 @@
+package vecop
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/dataflow"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/internal/vec"
+)
+
+// stage feeds the results of an operator in one shard to a task, a block at a time. Each operator has a plan.StageTask
+// that embeds it and implements Row, which appends to values and times and then calls add.
+type stage struct {
+	t       *task
+	name    string
+	columns []int // the root column of each value of a row
+
+	// These hold the current block.
+	values  []value.Value  // row after row
+	times   []int64        // event times, if the rows have them
+	records []batch.Record // the key of each row, and its number as the offset
+	refs    []recordRef
+	keys    []byte
+
+	next *int64 // the number of the next row in this batch and shard
+}
+
+func (c compiler) newStage(x *dataflow.Exchange, columns []int) *stage {
+	s := &stage{t: c.newTask(x.Next), name: x.Name, columns: columns, next: new(int64)}
+	s.t.feeder = s
+	return s
+}
+
+// Begin implements plan.StageTask.
+func (s *stage) Begin(tc *plan.TaskContext) error {
+	tc.Partition = batch.Partition{Source: s.name, Number: int32(tc.Shard)}
+	*s.next = 0
+	s.clear()
+	return s.t.Begin(tc)
+}
+
+// End implements plan.StageTask.
+func (s *stage) End() error {
+	if err := s.flush(); err != nil {
+		return err
+	}
+	return s.t.End()
+}
+
+func (s *stage) clear() {
+	clear(s.values)
+	s.values, s.times, s.records, s.refs, s.keys = s.values[:0], s.times[:0], s.records[:0], s.refs[:0], s.keys[:0]
+}
+
+// add completes the row whose values have been appended.
+func (s *stage) add(key []byte, ref recordRef) error {
+	at := len(s.keys)
+	s.keys = append(s.keys, key...)
+	s.records = append(s.records, batch.Record{Offset: *s.next, Key: s.keys[at:]})
+	s.refs = append(s.refs, ref)
+	*s.next++
+	if len(s.records) == BlockRows {
+		return s.flush()
+	}
+	return nil
+}
+
+// flush moves the block into columns and runs it.
+func (s *stage) flush() error {
+	t, n := s.t, len(s.records)
+	if n == 0 {
+		return nil
+	}
+	t.startBlock(s.records)
+	bad := make([]bool, n)
+	for k, index := range s.columns {
+		d, c := t.stage.Root.Columns[index], t.root.rows.Cols[index]
+		if !d.Used {
+			continue
+		}
+		c.Reset(d.Type.Type, n)
+		for i := range n {
+			v := s.values[i*len(s.columns)+k]
+			// Only a sum of integers can exceed its column's type.
+			if err := c.SetValue(i, v); err != nil && !bad[i] {
+				bad[i] = true
+				t.reject(int32(i), plan.RejectBad, s.name, fmt.Sprintf("%s is %s, which is beyond int64", d.Name, v))
+			}
+		}
+	}
+	if c := t.times(); c != nil && t.stage.Root.Columns[t.stage.Time].Used {
+		c.Reset(vec.Type{Kind: vec.Time}, n)
+		copy(c.Int, s.times)
+	}
+	t.sel = t.sel[:0]
+	for i := range n {
+		if !bad[i] {
+			t.sel = append(t.sel, int32(i))
+		}
+	}
+	t.run(t.sel)
+	if err := t.flushRejected(); err != nil {
+		return err
+	}
+	s.clear()
+	return nil
+}
+
+// malformed returns the error for bytes of a key that do not decode. A *batch.Error is returned as it is.
+func (s *stage) malformed(key []byte, err error) error {
+	if _, ok := errors.AsType[*batch.Error](err); ok {
+		return err
+	}
+	return batch.NewError(batch.Permanent, batch.CodeInternal, s.name, fmt.Errorf("key %s: %w", value.KeyText(key), err), "")
+}
+
+// origin returns the record that a row of the block comes from, and the row's used fields as JSON. Both are nil if the
+// row comes from no single record, or if s is nil.
+func (s *stage) origin(row int32) (*plan.Origin, []byte) {
+	if s == nil || s.refs[row].partition == 0 {
+		return nil, nil
+	}
+	doc := []byte{'{'}
+	for k, index := range s.columns {
+		c := s.t.stage.Root.Columns[index]
+		if !c.Used {
+			continue
+		}
+		if len(doc) > 1 {
+			doc = append(doc, ',')
+		}
+		doc = append(value.AppendJSON(doc, value.StringOf(c.Name)), ':')
+		doc = value.AppendJSON(doc, s.values[int(row)*len(s.columns)+k])
+	}
+	ref := s.refs[row]
+	return &plan.Origin{Partition: s.t.tc.Batch.Ranges[ref.partition-1].Partition, Offset: ref.offset}, append(doc, '}')
+}
+
+// shuffleStage is the stage after a dataflow.Shuffler. It decodes the rows of a sender.
+type shuffleStage struct {
+	*stage
+	carried [2][]int      // by side: the indices in row of the fields that are shipped
+	row     []value.Value // the row being assembled
+	ref     recordRef     // and its record
+	timed   bool          // rows have an event time
+}
+
+func (c compiler) newShuffleStage(op dataflow.Shuffler) *shuffleStage {
+	sh := op.Shuffled()
+	var columns []int
+	for _, f := range sh.Fields {
+		columns = append(columns, f.Column)
+	}
+	return &shuffleStage{
+		stage: c.newStage(&sh.Exchange, columns), carried: [2][]int{sh.Carried(0), sh.Carried(1)},
+		row: make([]value.Value, len(columns)), timed: sh.Next.Time >= 0,
+	}
+}
+
+// readFields decodes the carried fields of one side into the row.
+func (s *shuffleStage) readFields(side int, b []byte) (err error) {
+	for _, i := range s.carried[side] {
+		if s.row[i], b, err = value.DecodeBinary(b); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readForwarded starts a row from one that is forwarded, and returns its event time if it has one.
+func (s *shuffleStage) readForwarded(b []byte) (at int64, err error) {
+	if b, err = s.ref.read(b); err == nil && s.timed {
+		at, b, err = readVarint(b)
+	}
+	if err != nil {
+		return 0, err
+	}
+	clear(s.row)
+	return at, s.readFields(0, b)
+}
+
+// emit adds the assembled row to the block.
+func (s *shuffleStage) emit(key []byte, at int64) error {
+	s.values = append(s.values, s.row...)
+	if s.timed {
+		s.times = append(s.times, at)
+	}
+	return s.add(key, s.ref)
+}

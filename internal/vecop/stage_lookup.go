@@ -1,0 +1,110 @@
+package vecop
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/dataflow"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/state"
+)
+
+// lookupStage adds the fields of a state's row to each row that a sender ships.
+type lookupStage struct {
+	*shuffleStage
+	lookup *dataflow.StateLookup
+	width  int   // of the state's rows
+	wanted []int // for each carried field of side 1, its index in those rows
+	latest bool  // the state holds rows, not the cells of aggregates
+
+	state   state.Reader
+	cache   map[string][]value.Value // what fields has returned in this batch, by key
+	decoded []value.Value
+}
+
+func (c compiler) newLookupStage(l *dataflow.StateLookup) *lookupStage {
+	row := l.Row()
+	s := &lookupStage{shuffleStage: c.newShuffleStage(l), lookup: l, width: len(row), cache: map[string][]value.Value{}}
+	_, s.latest = l.In.(*dataflow.Latest)
+	for _, i := range s.carried[1] {
+		s.wanted = append(s.wanted, slices.IndexFunc(row, func(f dataflow.Field) bool { return f.Name == l.Fields[i].Name }))
+	}
+	return s
+}
+
+// Begin implements plan.StageTask.
+func (s *lookupStage) Begin(tc *plan.TaskContext) error {
+	s.state = tc.State(s.lookup.In.Base().State.Name)
+	clear(s.cache)
+	return s.stage.Begin(tc)
+}
+
+// Row implements plan.StageTask.
+func (s *lookupStage) Row(key, deltas []byte) error {
+	found, err := s.fields(key)
+	if err != nil {
+		return s.malformed(key, err)
+	}
+	if found == nil && !s.lookup.Outer[0] {
+		return nil
+	}
+	for len(deltas) > 0 {
+		var row []byte
+		if _, row, deltas, err = nextDelta(deltas); err != nil {
+			return s.malformed(key, err)
+		}
+		at, err := s.readForwarded(row)
+		if err != nil {
+			return s.malformed(key, err)
+		}
+		for k, v := range found {
+			s.row[s.carried[1][k]] = v
+		}
+		if err := s.emit(key, at); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// fields returns the wanted fields of the state's row for a key; nil if there is no such row.
+func (s *lookupStage) fields(key []byte) ([]value.Value, error) {
+	fields, ok := s.cache[string(key)]
+	if ok {
+		return fields, nil
+	}
+	// The state is local, so there is no wait to cancel.
+	b, found, err := s.state.Get(context.Background(), key)
+	if err == nil && found && len(s.wanted) > 0 {
+		err = s.decode(key, b)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if found {
+		fields = make([]value.Value, len(s.wanted))
+		for k, i := range s.wanted {
+			fields[k] = s.decoded[i]
+		}
+	}
+	s.cache[string(key)] = fields
+	return fields, nil
+}
+
+func (s *lookupStage) decode(key, b []byte) (err error) {
+	if s.decoded, err = decodeKey(s.decoded[:0], key); err != nil {
+		return err
+	}
+	if s.latest {
+		s.decoded, err = decodeRow(s.decoded, b)
+	} else {
+		s.decoded, err = agg.Results(s.decoded, b)
+	}
+	if err == nil && len(s.decoded) != s.width {
+		err = fmt.Errorf("%d columns in a row of %d", len(s.decoded), s.width)
+	}
+	return err
+}

@@ -1,0 +1,131 @@
+package vecop
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/dataflow"
+	"github.com/tridentd/tridentd/internal/expr"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/vec"
+)
+
+// staticTable is the content of a static table. It is immutable.
+type staticTable struct {
+	columns []*vec.Column    // as dataflow.Table.Columns; nil for those that are not needed
+	index   map[string]int32 // rows by encoded key
+}
+
+// buildTable decodes a static table. A bad record stops the pipeline whatever the policy, because skipping it would
+// silently change the result of every row that looks it up.
+func buildTable(d *dataflow.Table, parts []plan.StaticPart) (any, error) {
+	rows := 0
+	for i := range parts {
+		rows += len(parts[i].Chunk.Records)
+	}
+	t := &staticTable{columns: make([]*vec.Column, len(d.Columns)), index: make(map[string]int32, rows)}
+	var fields []dataflow.Target
+	for i, c := range d.Columns {
+		if c.Needed() {
+			t.columns[i] = new(vec.Column)
+			t.columns[i].Reset(c.Type.Type, rows)
+			fields = append(fields, dataflow.Target{Name: c.Name, Type: c.Type.Type, Column: t.columns[i]})
+		}
+	}
+	decoder := newDecoder(&d.Format, fields, new(vec.Arena))
+	var key []byte
+	add := func(rec *batch.Record) error {
+		row, keys := len(t.index), t.columns[d.Key]
+		if err := decoder.Decode(rec, row); err != nil {
+			return err
+		}
+		if keys.IsNull(row) {
+			return fmt.Errorf("the key %s is null", d.Columns[d.Key].Name)
+		}
+		key = appendKey(key[:0], keys, row)
+		if _, twice := t.index[string(key)]; twice {
+			return fmt.Errorf("the key %s occurs twice", keys.Value(row))
+		}
+		t.index[string(key)] = int32(row)
+		return nil
+	}
+	for _, part := range parts {
+		if len(part.Chunk.Records) == 0 {
+			continue
+		}
+		if err := decoder.Header(part.Chunk.Fields); err != nil {
+			return nil, locate(err, part.Partition)
+		}
+		for i := range part.Chunk.Records {
+			rec := &part.Chunk.Records[i]
+			if err := add(rec); err != nil {
+				return nil, batch.NewError(batch.Permanent, batch.CodeBadRecord, "static table "+d.Name, err,
+					"mend the table's file").At(part.Partition, rec.Offset)
+			}
+		}
+	}
+	return t, nil
+}
+
+type tableLookupStep struct {
+	site
+	lookup *dataflow.TableLookup
+	key    *expr.Program
+	reads  []dataflow.TableRead // those that later steps use
+
+	table   *staticTable
+	keys    vec.Column
+	encoded []byte
+	hits    []int32 // for each row of the frame, the matching row of the table, or -1
+	kept    []int32
+}
+
+func (t *task) newTableLookup(d *dataflow.TableLookup) *tableLookupStep {
+	s := &tableLookupStep{site: t.site(d.Site), lookup: d, key: compiled(expr.Compile(d.Key, d.Scope))}
+	for _, r := range d.Reads {
+		if d.Frame.Columns[r.Into].Used {
+			s.reads = append(s.reads, r)
+		}
+	}
+	return s
+}
+
+func (s *tableLookupStep) begin(tc *plan.TaskContext) {
+	table, ok := tc.Statics[s.lookup.Table.Index].(*staticTable)
+	if !ok {
+		panic("vecop: the static table " + s.lookup.Table.Name + " was not built")
+	}
+	s.table = table
+}
+
+func (s *tableLookupStep) run(sel []int32) []int32 {
+	sel = s.eval(s.key, sel, &s.keys)
+	s.hits = slices.Grow(s.hits[:0], s.f.rows.N)[:s.f.rows.N]
+	for i := range s.hits {
+		s.hits[i] = -1
+	}
+	for _, r := range sel {
+		if s.keys.IsNull(int(r)) {
+			continue // null equals nothing
+		}
+		s.encoded = appendKey(s.encoded[:0], &s.keys, int(r))
+		if n, ok := s.table.index[string(s.encoded)]; ok {
+			s.hits[r] = n
+		}
+	}
+	for _, r := range s.reads {
+		s.f.rows.Cols[r.Into].Gather(s.table.columns[r.From], s.hits)
+	}
+	if !s.lookup.Inner {
+		return sel
+	}
+	s.kept = s.kept[:0]
+	for _, r := range sel {
+		if s.hits[r] >= 0 {
+			s.kept = append(s.kept, r)
+		}
+	}
+	s.t.tc.Filtered += int64(len(sel) - len(s.kept))
+	return s.kept
+}

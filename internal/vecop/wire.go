@@ -1,0 +1,106 @@
+package vecop
+
+import (
+	"encoding/binary"
+	"errors"
+
+	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/internal/vec"
+)
+
+var errTruncated = errors.New("a group of rows is cut off")
+
+// appendRow appends row i of the columns in the row encoding. A nil column is null.
+func appendRow(dst []byte, columns []*vec.Column, i int) []byte {
+	for _, c := range columns {
+		var v value.Value
+		if c != nil {
+			v = c.Value(i)
+		}
+		dst = value.AppendBinary(dst, v)
+	}
+	return dst
+}
+
+// decodeRow appends to dst all values of b, which is in the row encoding.
+func decodeRow(dst []value.Value, b []byte) ([]value.Value, error) {
+	for len(b) > 0 {
+		v, rest, err := value.DecodeBinary(b)
+		if err != nil {
+			return dst, err
+		}
+		dst, b = append(dst, v), rest
+	}
+	return dst, nil
+}
+
+// decodeKey appends to dst all values of b, which is in the key encoding.
+func decodeKey(dst []value.Value, b []byte) ([]value.Value, error) {
+	for len(b) > 0 {
+		v, rest, err := value.DecodeKey(b)
+		if err != nil {
+			return dst, err
+		}
+		dst, b = append(dst, v), rest
+	}
+	return dst, nil
+}
+
+// nextDelta splits the first delta off the concatenated deltas of a sender. b is not empty.
+func nextDelta(b []byte) (side int, row, rest []byte, err error) {
+	n, w := binary.Uvarint(b[1:])
+	if b[0] > 1 || w <= 0 || n > uint64(len(b)-1-w) {
+		return 0, nil, nil, errTruncated
+	}
+	return int(b[0]), b[1+w : 1+w+int(n)], b[1+w+int(n):], nil
+}
+
+func readVarint(b []byte) (v int64, rest []byte, err error) {
+	v, n := binary.Varint(b)
+	if n <= 0 {
+		return 0, nil, errTruncated
+	}
+	return v, b[n:], nil
+}
+
+// recordRef identifies the record that a forwarded row comes from. The zero value stands for no single record.
+type recordRef struct {
+	partition int64 // 1 + the index in the batch's ranges
+	offset    int64
+}
+
+func (r recordRef) append(dst []byte) []byte {
+	return binary.AppendVarint(binary.AppendVarint(dst, r.partition), r.offset)
+}
+
+func (r *recordRef) read(b []byte) (rest []byte, err error) {
+	if r.partition, b, err = readVarint(b); err == nil {
+		r.offset, b, err = readVarint(b)
+	}
+	return b, err
+}
+
+// appendKey appends row i of a column in the key encoding.
+func appendKey(dst []byte, c *vec.Column, i int) []byte {
+	if c.IsNull(i) {
+		return value.AppendKeyNull(dst)
+	}
+	switch c.Type.Kind {
+	case vec.Bool:
+		return value.AppendKeyBool(dst, c.Bool[i])
+	case vec.Int:
+		return value.AppendKeyInt(dst, c.Int[i])
+	case vec.Time:
+		return value.AppendKeyTime(dst, c.Int[i])
+	case vec.Float:
+		return value.AppendKeyFloat(dst, c.Float[i])
+	case vec.Decimal:
+		return value.AppendKeyDecimal(dst, c.Dec[i])
+	case vec.String:
+		return value.AppendKeyString(dst, c.Str[i])
+	case vec.Bytes:
+		return value.AppendKeyBytes(dst, c.Str[i])
+	default:
+		return value.AppendKey(dst, c.Value(i))
+	}
+}

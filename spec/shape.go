@@ -1,0 +1,43 @@
+package spec
+
+import "github.com/tridentd/tridentd/internal/dataflow"
+
+// Shape is how the records of a source, or the rows of a static table, are written.
+type Shape struct {
+	Decode  string   // json, csv, string or bytes
+	Columns []string // of csv: those of the file's header line if it could be read, else those in use
+	Exact   bool     // Columns are those of a header line
+	Nulls   []string // texts of csv that stand for null
+}
+
+// SourceShape tells how a source's records are written.
+func (p *Pipeline) SourceShape(name string) (Shape, bool) {
+	for i, s := range p.types.graph.Sources {
+		if s.Name == name {
+			return recordShape(p.m.sources[i].decode.kind, &s.Format, s.Stage.Root.Columns), true
+		}
+	}
+	return Shape{}, false
+}
+
+// TableShape tells how a static table's rows are written.
+func (p *Pipeline) TableShape(name string) (Shape, bool) {
+	for i, t := range p.types.graph.Tables {
+		if t.Name == name {
+			return recordShape(p.m.statics[i].decode.kind, &t.Format, t.Columns), true
+		}
+	}
+	return Shape{}, false
+}
+
+func recordShape(decode string, f *dataflow.Format, columns []*dataflow.Column) Shape {
+	s := Shape{Decode: decode, Columns: f.Header, Exact: f.Header != nil, Nulls: f.Nulls}
+	if !s.Exact {
+		for _, c := range columns {
+			if c.Needed() && c.Origin == dataflow.FromValue {
+				s.Columns = append(s.Columns, c.Name)
+			}
+		}
+	}
+	return s
+}

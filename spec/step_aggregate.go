@@ -1,0 +1,326 @@
+package spec
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/dataflow"
+	"github.com/tridentd/tridentd/internal/expr"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/vec"
+)
+
+// This file holds the steps that group rows: group_by, aggregate, batch_aggregate and distinct.
+
+func groupByKind() stepKind {
+	return stepKind{
+		field: &field{
+			name: "group_by", kind: kindList, item: &field{kind: kindRef}, operator: true,
+			doc: "The fields by which the following aggregate groups the rows. Null is a group of its own.",
+		},
+		role:  roleGroup,
+		parse: func(_ *modeler, st *stepDecl, _ *node) stepOp { return groupByStep{newFieldList(st)} },
+	}
+}
+
+type groupByStep struct{ fieldList }
+
+func (s groupByStep) check(c *typeChecker, p *path) {
+	p.keys = nil
+	for _, name := range c.listedFields(s.n, p.Env) {
+		if p.Scope.IsRecord(name) {
+			c.add(s.at, "set a field to it first", "%s takes fields, %s is a found row", s.name, name)
+			continue
+		}
+		f, _ := p.Use(name)
+		p.keys = append(p.keys, f.Index)
+	}
+}
+
+func aggregateKind() stepKind {
+	return stepKind{
+		field: &field{
+			name: "aggregate", kind: kindMap, keys: kindField, item: &field{kind: kindAggregate}, operator: true,
+			example: "aggregate:\n  flights: count()\n  worst: max(dep_delay)",
+			doc:     "Keeps the named aggregates of each group in a state. It is the last step of a stream.",
+		},
+		options: append([]*field{
+			{
+				name: "state", kind: kindName, of: "aggregate", def: "the stream's name",
+				doc: "The state's name.",
+			},
+			{
+				name: "emit", kind: kindEnum, of: "aggregate", enum: []string{"closed", "updates"}, def: "closed with windows, updates without",
+				doc: "Which rows the streams that begin at this stream take: `closed`, those of each window once it closes; `updates`, those that a batch changed, with their new values.",
+			},
+		}, ttlFields("aggregate")...),
+		role: roleState, fallible: true,
+		parse: func(b *modeler, st *stepDecl, step *node) stepOp {
+			s := st.stream
+			s.state = s.name
+			if n := step.get("state"); n != nil {
+				s.state, s.stateAt = n.text, n.at
+			}
+			a := b.aggregate(st)
+			a.emit, a.ttl = step.get("emit"), ttlOf(step)
+			return a
+		},
+	}
+}
+
+func batchAggregateKind() stepKind {
+	return stepKind{
+		field: &field{
+			name: "batch_aggregate", kind: kindMap, keys: kindField, item: &field{kind: kindAggregate}, operator: true,
+			example: "batch_aggregate:\n  n: count()",
+			doc:     "Makes one row for each group of what a batch brings, with the group's fields and the named aggregates; the steps behind it work on these rows. What they come to depends on where batches begin and end.",
+		},
+		role: roleBatchAggregate, fallible: true,
+		parse: func(b *modeler, st *stepDecl, _ *node) stepOp { return b.aggregate(st) },
+	}
+}
+
+// aggregateStep is an aggregate or a batch_aggregate.
+type aggregateStep struct {
+	*stepDecl
+	emit *node
+	ttl  ttlDecl
+
+	operator *dataflow.Aggregate
+	late     string // the stream that takes late rows; empty for none
+}
+
+func (b *modeler) aggregate(st *stepDecl) *aggregateStep {
+	for _, name := range st.n.keys {
+		n := st.n.values[name]
+		call, err := b.functions.ParseAggregate(n.text)
+		if err != nil {
+			b.parseError(n, err)
+			continue
+		}
+		st.aggs = append(st.aggs, aggDecl{name: name, n: n, call: call})
+	}
+	return &aggregateStep{stepDecl: st}
+}
+
+func (s *aggregateStep) definition() string {
+	var parts []string
+	for _, a := range s.aggs {
+		parts = append(parts, a.name+" = "+a.n.text)
+	}
+	if ttl := s.ttl.get(); ttl != nil {
+		parts = append(parts, ttl.String())
+	}
+	return s.name + " " + strings.Join(parts, ", ")
+}
+
+func (s *aggregateStep) text() string {
+	text := s.definition()
+	if s.role == roleState {
+		text += " in state " + s.stream.state
+	}
+	if s.emit != nil {
+		text += " emits " + s.emit.text
+	}
+	return text
+}
+
+func (s *aggregateStep) describe() string {
+	a := s.operator
+	if a.State == nil {
+		return s.describeStage(columnsText(a.ValueColumns()) + " by")
+	}
+	how := "read, changed and written"
+	switch {
+	case a.Windows.Keyed():
+		how = "open windows in " + a.State.Auxiliary.Name
+	case a.Mergeable():
+		how = "written as merge operands"
+	}
+	sent := ""
+	switch a.Emit {
+	case plan.EmitCloses:
+		sent = "; rows are sent on when their windows close"
+	case plan.EmitUpdates:
+		sent = "; rows that change are sent on"
+	}
+	return describeState(a.State, how, sent)
+}
+
+func (s *aggregateStep) describeStage(what string) string {
+	a := s.operator
+	return fmt.Sprintf("stage %s: %s %s; of each batch; %d shards", a.Name, what, fieldsText(a.Key), plan.DefaultShards)
+}
+
+// describeState returns the line that describes a state for people: how it is written, and which rows are sent on.
+func describeState(s *dataflow.State, how, sent string) string {
+	if s.TTL != nil {
+		how += "; expire: " + s.TTL.String()
+	}
+	return fmt.Sprintf("state %s: %s by %s; %s%s; %d shards",
+		s.Name, columnsText(s.Schema.Values), columnsText(s.Schema.Key), how, sent, plan.DefaultShards)
+}
+
+func (s *aggregateStep) newOperator(c *typeChecker, x dataflow.Exchange) dataflow.Operator {
+	s.operator = &dataflow.Aggregate{Exchange: x}
+	if x.State != nil && c.m.consumed(s.stream.name) {
+		s.operator.Emit = plan.EmitUpdates
+	}
+	return s.operator
+}
+
+func (s *aggregateStep) check(c *typeChecker, p *path) {
+	a := s.operator
+	combine := &dataflow.Combine{To: a, Keys: p.keys}
+	if w := p.window; w != nil {
+		a.Windows, a.WindowLabel, s.late = w.windows, w.label, w.lates[0].str()
+		switch {
+		case s.late == "":
+		case a.Windows.Keyed():
+			combine.SendLate = p.SendLate(s.label, a)
+		default:
+			combine.Late = c.consumers(s.late, p.Env, p.visiting)
+		}
+		s.checkWindowNames(c, p)
+	}
+	var args []*expr.Expr
+	for _, d := range s.aggs {
+		args = append(args, d.call.Args...)
+	}
+	combine.Site = p.Site(s.label, args...)
+	if a.State != nil {
+		a.State.TTL = s.ttl.check(c, s.stepDecl, p)
+		s.checkEmit(c)
+	}
+	first := len(a.Inputs) == 0
+	a.AddInput(p.Stage)
+	for i, k := range p.keys {
+		if col := p.Frame.Columns[k]; first {
+			a.Key = append(a.Key, dataflow.Field{Name: col.Name, Type: col.Type})
+		} else if i < len(a.Key) && !a.Key[i].Merge(col.Type) {
+			c.disagree(s.stepDecl, col.Name, a.Key[i].Type, col.Type)
+		}
+	}
+	s.checkValues(c, p, first)
+	p.end(combine)
+}
+
+// checkValues checks the aggregate functions. The first path defines their types, and the others widen them.
+func (s *aggregateStep) checkValues(c *typeChecker, p *path, first bool) {
+	a := s.operator
+	for i, d := range s.aggs {
+		v, errs := p.CheckCall(d.name, d.n.text, d.call)
+		if len(errs) > 0 {
+			c.exprError(d.n, errs)
+			continue
+		}
+		if v.Arg == vec.List {
+			c.add(d.n.place(0), "", "%s() of lists is not available", d.call.Fn)
+		}
+		if hasField(a.Key, d.name) {
+			c.add(d.n.keyAt, "", "%s is a field of the group", d.name)
+		}
+		if first {
+			a.Values = append(a.Values, v)
+			continue
+		}
+		if i >= len(a.Values) {
+			continue // a function was invalid on the first path
+		}
+		merge := func(into *vec.Kind, k vec.Kind) bool {
+			common, ok := dataflow.CommonKind(*into, k)
+			if !ok {
+				c.disagree(s.stepDecl, d.n.text, expr.Type{Type: vec.Type{Kind: *into}}, expr.Type{Type: vec.Type{Kind: k}})
+				return false
+			}
+			*into = common
+			return true
+		}
+		w := &a.Values[i]
+		if merge(&w.Arg, v.Arg) && w.Type.Type != v.Type.Type {
+			w.Type = expr.Any
+		}
+		merge(&w.By, v.By)
+	}
+}
+
+func hasField(fields []dataflow.Field, name string) bool {
+	return slices.ContainsFunc(fields, func(f dataflow.Field) bool { return f.Name == name })
+}
+
+// checkWindowNames reports keys and values that have the name of a window's boundary.
+func (s *aggregateStep) checkWindowNames(c *typeChecker, p *path) {
+	a := s.operator
+	hasEnd := a.Windows.Keyed() || a.Windows.Shape.Slide() != 0 || a.Next != nil
+	reserved := func(name string) bool { return name == dataflow.WindowStart || name == dataflow.WindowEnd && hasEnd }
+	for _, k := range p.keys {
+		if name := p.Frame.Columns[k].Name; reserved(name) {
+			c.add(s.at, "set another name", "%s is the name of the window's own column", name)
+		}
+	}
+	for _, d := range s.aggs {
+		if reserved(d.name) {
+			c.add(d.n.keyAt, "", "%s is the name of the window's own column", d.name)
+		}
+	}
+}
+
+// checkEmit decides which rows of the state go to the next stage.
+func (s *aggregateStep) checkEmit(c *typeChecker) {
+	switch a := s.operator; {
+	case s.emit.str() == "closed" && a.Windows == nil:
+		c.add(s.emit.at, "", "emit: closed needs a window")
+	case s.emit != nil && a.Next == nil:
+		c.add(s.emit.at, "", "no stream begins at %s", s.stream.name)
+	case s.emit.str() != "updates" && a.Next != nil && a.Windows != nil:
+		a.Emit = plan.EmitCloses
+	}
+}
+
+func (s *aggregateStep) checkResults(c *typeChecker) {
+	a := s.operator
+	if late := a.Late; late != nil {
+		c.keepTimes(s.stepDecl, &late.Shuffle)
+		late.Declare(nil)
+		late.Next.Branches = c.consumers(s.late, dataflow.NewEnv(late.Next), s.visiting())
+	}
+	if a.Next == nil {
+		return
+	}
+	if a.Declare(); a.State == nil {
+		c.continueAfter(s.stepDecl)
+	} else {
+		a.Next.Branches = c.consumers(s.stream.name, dataflow.NewEnv(a.Next), s.visiting())
+	}
+}
+
+func distinctKind() stepKind {
+	return stepKind{
+		field: &field{
+			name: "distinct", kind: kindList, item: &field{kind: kindRef}, operator: true,
+			example: "distinct: [user, page]",
+			doc:     "Makes one row for each combination of these fields in what a batch brings, with these fields only.",
+		},
+		role: roleBatchAggregate,
+		parse: func(_ *modeler, st *stepDecl, _ *node) stepOp {
+			st.aggs = []aggDecl{{n: st.n, call: &expr.Aggregate{Fn: "count"}}}
+			return &distinctStep{aggregateStep{stepDecl: st}, groupByStep{newFieldList(st)}}
+		},
+	}
+}
+
+// distinctStep is a group_by and a batch_aggregate whose only value, a count, has no name.
+type distinctStep struct {
+	aggregateStep
+	group groupByStep
+}
+
+func (s *distinctStep) text() string       { return s.group.text() }
+func (s *distinctStep) definition() string { return s.text() }
+func (s *distinctStep) describe() string   { return s.describeStage("distinct") }
+
+func (s *distinctStep) check(c *typeChecker, p *path) {
+	s.group.check(c, p)
+	s.aggregateStep.check(c, p)
+}

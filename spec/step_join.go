@@ -1,0 +1,172 @@
+package spec
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/dataflow"
+	"github.com/tridentd/tridentd/internal/expr"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+func joinKind() stepKind { return stepKind{field: joinField(), role: roleShuffle, parse: parseJoin} }
+
+func joinField() *field {
+	return &field{name: "join", kind: kindObject, operator: true, doc: "Brings the rows together with those of another source or stream that have equal fields: by `within` those whose event times lie at most so far apart, without it those of the same batch. The other row's fields are then `as.field`; where an outer join has none they are null.", fields: []*field{
+		{name: "with", kind: kindName, required: true, doc: "The source or stream whose rows are joined to this stream's."},
+		{name: "kind", kind: kindEnum, enum: []string{"inner", "left", "right", "full", "anti"}, def: "inner", doc: "Which rows are sent on: `inner`, pairs; `left`, also this stream's rows without a partner; `right`, also the other's; `full`, also both; `anti`, only this stream's rows without a partner."},
+		{name: "on", kind: kindMap, keys: kindRef, item: &field{kind: kindRef}, required: true, example: "on: {id: order}", doc: "The fields that must be equal: this stream's, then the other's. Null equals null."},
+		{name: "within", kind: kindDuration, def: "none: in the same batch", example: "within: 24h", doc: "How far apart the event times of two rows may lie, in either direction. Rows wait in a state until the watermark has passed their time by this; a row is late, and goes to `_rejected`, if its time lies before the watermark that the batch before left."},
+		{name: "as", kind: kindField, def: "none, with `anti`", doc: "The name under which the other row's fields are seen."},
+		{name: "late", kind: kindName, def: "none", doc: "With `within`: the name of a stream that late rows of this stream go to, instead of `_rejected`: other streams can begin at it."},
+		{name: "late_with", kind: kindName, def: "none", doc: "The same for late rows of the other stream."},
+	}}
+}
+
+// joinStep is a join. Side 0 is the stream's own rows, and side 1 those of stepDecl.with.
+type joinStep struct {
+	*stepDecl
+	kind   string
+	on     [][2]fieldRef // the pairs of fields that must be equal
+	within *node         // nil for a join within a batch
+
+	operator *dataflow.Join
+}
+
+// fieldRef is the name of a field and where it is written.
+type fieldRef struct {
+	name string
+	at   pos
+}
+
+func parseJoin(b *modeler, st *stepDecl, _ *node) stepOp {
+	n, as := st.n, st.n.get("as")
+	s := &joinStep{stepDecl: st, kind: cmp.Or(n.get("kind").str(), "inner"), within: n.get("within")}
+	st.with, st.alias, st.lates = n.get("with"), as.str(), [2]*node{n.get("late"), n.get("late_with")}
+	switch {
+	case s.kind == "anti" && as != nil:
+		b.add(as.keyAt, "leave it out", "an anti join has no fields of what it is joined with")
+	case s.kind != "anti" && !n.has("as"):
+		b.add(st.at, "as in {with: payments, on: {id: order}, as: p}",
+			"join needs as, the name under which the other row's fields are seen")
+	}
+	if as != nil {
+		b.settable(as.text, as.at)
+	}
+	if on := n.get("on"); on != nil {
+		if len(on.keys) == 0 {
+			b.add(on.keyAt, "as in on: {id: order}", "on needs a pair of fields at least")
+		}
+		for _, own := range on.keys {
+			other := on.values[own]
+			s.on = append(s.on, [2]fieldRef{{own, other.keyAt}, {other.text, other.at}})
+			st.fields, st.withFields = append(st.fields, own), append(st.withFields, other.text)
+		}
+	}
+	return s
+}
+
+func (s *joinStep) text() string {
+	var on []string
+	for _, pair := range s.on {
+		on = append(on, pair[0].name+" = "+pair[1].name)
+	}
+	text := fmt.Sprintf("join %s with %s on %s", s.kind, s.with.text, strings.Join(on, ", "))
+	if s.within != nil {
+		text += " within " + s.within.dur.String()
+	}
+	if s.alias != "" {
+		text += " as " + s.alias
+	}
+	if n := s.lates[0]; n != nil {
+		text += " late to " + n.text
+	}
+	if n := s.lates[1]; n != nil {
+		text += " late of the other to " + n.text
+	}
+	return text
+}
+
+func (s *joinStep) definition() string {
+	text, _, _ := strings.Cut(s.text(), " late ")
+	return text
+}
+
+func (s *joinStep) describe() string {
+	how := "of each batch"
+	if s.within != nil {
+		how = "rows wait in state " + s.operator.State.Name
+	}
+	return fmt.Sprintf("stage %s: %s; %s; %d shards", s.operator.Name, s.text(), how, plan.DefaultShards)
+}
+
+var outerSides = map[string][2]bool{
+	"left": {true, false}, "right": {false, true}, "full": {true, true}, "anti": {true, false},
+}
+
+func (s *joinStep) newOperator(_ *typeChecker, x dataflow.Exchange) dataflow.Operator {
+	j := &dataflow.Join{
+		Shuffle: dataflow.Shuffle{Exchange: x, Alias: s.alias, Outer: outerSides[s.kind]}, Pairs: s.kind != "anti",
+	}
+	if s.within != nil {
+		j.Within, j.State = s.within.dur, &dataflow.State{Name: s.stateName()}
+	}
+	s.operator = j
+	return j
+}
+
+// stateName returns the name of the state in which the rows of an interval join wait.
+func (s *joinStep) stateName() string {
+	n := 1
+	for _, st := range s.stream.steps[:s.index] {
+		if j, ok := st.op.(*joinStep); ok && j.within != nil {
+			n++
+		}
+	}
+	if n == 1 {
+		return s.stream.name + ".join"
+	}
+	return s.stream.name + ".join." + strconv.Itoa(n)
+}
+
+func (s *joinStep) check(c *typeChecker, p *path)       { s.checkSide(c, p, 0) }
+func (s *joinStep) checkSecond(c *typeChecker, p *path) { s.checkSide(c, p, 1) }
+
+func (s *joinStep) checkSide(c *typeChecker, p *path, side int) {
+	j := s.operator
+	if s.within != nil {
+		c.needsTime("a join within a duration", s.stepDecl, p)
+	}
+	var late []dataflow.Branch
+	if n := s.lates[side]; n != nil {
+		late = c.consumers(n.text, p.Env, p.visiting)
+	}
+	first := len(j.Inputs) == 0
+	send := p.Send(s.label, j, side)
+	send.Late = late
+	for i, pair := range s.on {
+		ref := pair[side]
+		f, ok := p.Use(ref.name)
+		if !ok {
+			where := [2]string{"the stream here", s.with.str()}[side]
+			c.add(ref.at, keyHint(ref.name, p.Env), "there is no field %s in %s", ref.name, where)
+			f.Type = expr.Any
+		}
+		send.Keys = append(send.Keys, f.Index)
+		if first {
+			j.Key = append(j.Key, dataflow.Field{Name: pair[0].name, Type: f.Type})
+		} else if !j.Key[i].Merge(f.Type) {
+			c.add(ref.at, "convert one of them by a set step, or declare them alike in types",
+				"%s is %s, and %s, which it must equal, %s",
+				ref.name, typeText(f.Type), pair[1-side].name, typeText(j.Key[i].Type))
+		}
+	}
+	p.end(send)
+}
+
+func (s *joinStep) checkResults(c *typeChecker) {
+	s.operator.Declare(c.m.namedAfter(s.stepDecl))
+	c.continueAfter(s.stepDecl)
+}

@@ -1,0 +1,184 @@
+package spec
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/dataflow"
+	"github.com/tridentd/tridentd/internal/expr"
+)
+
+// A table of latest values is declared under `states`, and modelled as a stream whose only step keeps the last row of
+// each key. Other streams cannot read its rows; they look rows up in it.
+
+func latestField() *field {
+	return &field{name: "latest", kind: kindObject, operator: true, doc: "A table of the last row of each key of a source or stream, for `lookup`. A record without a value removes the row of its key: see [tables.md](tables.md).", fields: append([]*field{
+		{name: "from", kind: kindName, required: true, doc: "The source or stream whose rows the table keeps."},
+		{name: "key", kind: kindList, item: &field{kind: kindExpr}, required: true, example: "key: string(_key)", doc: "What a row is kept by: fields, or expressions. A column takes a field's name, that of another expression is `key`, `key2`, … A row whose key is null is a bad record."},
+		{name: "fields", kind: kindList, item: &field{kind: kindRef}, def: "fields whose names are known, and those that lookups name", example: "fields: [name, country]", doc: "The fields that are kept besides the key."},
+		{name: "remove", kind: kindExpr, def: "none", example: `remove: op == "d"`, doc: "Rows for which this is true remove the row of their key."},
+	}, ttlFields("")...)}
+}
+
+// latestStep is the step of a table of latest values. Its stepDecl.exprs are the key.
+type latestStep struct {
+	*stepDecl
+	remove *exprDecl // nil for none
+	ttl    ttlDecl
+
+	operator *dataflow.Latest
+}
+
+// latest returns the stream of a table of latest values.
+func (b *modeler) latest(name string, n, settings *node) *streamDecl {
+	s := &streamDecl{name: name, at: n.keyAt, state: name, stateAt: n.keyAt, table: true}
+	if f := settings.get("from"); f != nil {
+		s.from = []*node{f}
+	}
+	st := &stepDecl{stream: s, name: "latest", role: roleState, at: settings.keyAt, n: settings, label: "latest " + name}
+	op := &latestStep{stepDecl: st, ttl: ttlOf(settings)}
+	st.op, s.steps = op, []*stepDecl{st}
+	if key := settings.get("key"); key != nil {
+		st.exprs = b.tableKey(key)
+	}
+	if r := settings.get("remove"); r != nil {
+		op.remove = &b.exprs(nil, "", r)[0]
+		st.fields = op.remove.e.Fields()
+	}
+	st.fields = slices.Concat(st.fields, settings.get("fields").texts())
+	switch {
+	case b.m.source(name) != nil:
+		b.add(n.keyAt, "", "state %s has the name of a source", name)
+	case len(s.from) == 0:
+		b.broken = append(b.broken, name)
+	}
+	return s
+}
+
+// tableKey parses the key of a table and names its columns.
+func (b *modeler) tableKey(key *node) []exprDecl {
+	if len(key.list) == 0 {
+		b.add(key.keyAt, "as in key: id", "a table has a key")
+	}
+	var all []exprDecl
+	for i, n := range key.list {
+		all = b.exprs(all, "key", n)
+		x := &all[i]
+		if field, ok := x.e.Name(); ok {
+			x.name = field
+		} else if i > 0 {
+			x.name += strconv.Itoa(i + 1)
+		}
+		if slices.ContainsFunc(all[:i], func(other exprDecl) bool { return other.name == x.name }) {
+			b.add(n.at, "", "the key has %s twice", x.name)
+		}
+	}
+	return all
+}
+
+func (s *latestStep) text() string {
+	text := "latest by " + expressionsText(s.exprs)
+	if f := s.n.get("fields"); f != nil {
+		text += "; fields " + strings.Join(f.texts(), ", ")
+	}
+	if s.remove != nil {
+		text += "; removed if " + s.remove.e.String()
+	}
+	if ttl := s.ttl.get(); ttl != nil {
+		text += "; " + ttl.String()
+	}
+	return text
+}
+
+func (s *latestStep) describe() string { return describeState(s.operator.State, "the last rows", "") }
+
+func (s *latestStep) newOperator(_ *typeChecker, x dataflow.Exchange) dataflow.Operator {
+	s.operator = &dataflow.Latest{Exchange: x, KeyExprs: expressions(s.exprs)}
+	for _, k := range s.exprs {
+		s.operator.KeyTexts = append(s.operator.KeyTexts, k.n.text)
+	}
+	if s.remove != nil {
+		s.operator.Remove = s.remove.e
+	}
+	return s.operator
+}
+
+func (s *latestStep) check(c *typeChecker, p *path) {
+	l, src := s.operator, p.Stage.Source
+	l.State.TTL = s.ttl.check(c, s.stepDecl, p)
+	u := &dataflow.Upsert{To: l, Tombstones: src != nil && c.m.source(s.stream.from[0].text) != nil, KeyWithoutValue: true}
+	first := len(l.Inputs) == 0
+	l.AddInput(p.Stage)
+	for i, x := range s.exprs {
+		if t := c.key(x, p.Env); first {
+			l.Key = append(l.Key, dataflow.Field{Name: x.name, Type: t})
+		} else {
+			c.merge(s.stepDecl, &l.Key[i], t)
+		}
+		for _, f := range x.e.Fields() {
+			if !dataflow.IsProperty(f) && (f != "key" || src == nil || !src.Format.Plain()) {
+				u.KeyWithoutValue = false
+			}
+		}
+	}
+	exprs := expressions(s.exprs)
+	if s.remove != nil {
+		c.condition(*s.remove, "remove", p.Env)
+		exprs = append(exprs, s.remove.e)
+	}
+	if first {
+		for _, name := range s.storedFields(c, p) {
+			if !hasField(l.Key, name) && !hasField(l.Values, name) {
+				l.Values = append(l.Values, dataflow.Field{Name: name, Type: expr.Any})
+			}
+		}
+	}
+	for i := range l.Values {
+		v := &l.Values[i]
+		f, ok := p.Use(v.Name)
+		switch {
+		case !ok:
+			f.Index, v.Type.Nullable = -1, true
+		case first:
+			v.Type = f.Type
+		default:
+			c.merge(s.stepDecl, v, f.Type)
+		}
+		u.Columns = append(u.Columns, f.Index)
+	}
+	u.Site = p.Site(s.label, exprs...)
+	p.end(u)
+}
+
+// storedFields returns the fields that the table lists. Without a list it returns, sorted, the known fields and those
+// that are named after lookups in the table.
+func (s *latestStep) storedFields(c *typeChecker, p *path) []string {
+	var all []string
+	if list := s.n.get("fields"); list != nil {
+		for i, f := range list.list {
+			if _, ok := p.Scope.Lookup(f.text); !ok {
+				c.add(f.at, nearestField(f.text, p.Env), "there is no field %s in %s", f.text, s.stream.from[0].text)
+			} else if !c.listedTwice(list.list, i) {
+				all = append(all, f.text)
+			}
+		}
+		return all
+	}
+	all = p.Scope.Names()
+	for _, stream := range c.m.streams {
+		for _, st := range stream.steps {
+			if c.m.looksIn(st) == s.stream {
+				all = append(all, c.m.namedAfter(st)...)
+			}
+		}
+	}
+	slices.Sort(all)
+	return slices.DeleteFunc(all, func(name string) bool {
+		_, ok := p.Scope.Lookup(name)
+		return !ok || dataflow.IsProperty(name)
+	})
+}
+
+// checkResults does nothing, because no stage follows a table.
+func (*latestStep) checkResults(*typeChecker) {}

@@ -1,0 +1,191 @@
+package spec
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/dataflow"
+	"github.com/tridentd/tridentd/internal/expr"
+)
+
+func lookupKind() stepKind {
+	return stepKind{field: lookupField(), role: roleLookup, fallible: true, parse: parseLookup}
+}
+
+func lookupField() *field {
+	return &field{name: "lookup", kind: kindObject, operator: true, doc: "Looks a row up in a static table, in one of latest values, or in the state of a stream; not in one of sessions or of windows of so many rows. Its fields are then `as.field`; without a match they are null. In what is no static table it is looked up as the batch's own records have left it.", fields: []*field{
+		{name: "state", kind: kindName, required: true, doc: "The table, or the state."},
+		{name: "key", kind: kindList, item: &field{kind: kindExpr}, def: "none, for the state of an aggregate without `group_by`", example: "key: customer", doc: "The key to look up; of a state with several key fields one expression for each, in their order. That of a state with windows begins with the window's start."},
+		{name: "as", kind: kindField, required: true, doc: "The name under which the found row's fields are seen."},
+		{name: "kind", kind: kindEnum, enum: []string{"left", "inner"}, def: "left", doc: "`left`: rows without a match go on, with nulls; `inner`: they don't."},
+	}}
+}
+
+// lookupStep is a lookup. One in a static table runs within its task. One in any other state is an operator, because
+// its rows must wait until the batch has updated that state.
+type lookupStep struct {
+	*stepDecl
+	inner bool
+
+	operator *dataflow.StateLookup // nil for a static table
+	keyTypes [][]expr.Type         // by path
+}
+
+func parseLookup(b *modeler, st *stepDecl, _ *node) stepOp {
+	st.looksUp, st.alias = st.n.get("state"), st.n.get("as").str()
+	if key := st.n.get("key"); key != nil {
+		for _, x := range key.list {
+			st.exprs = b.exprs(st.exprs, "key", x)
+		}
+	}
+	return &lookupStep{stepDecl: st, inner: st.n.get("kind").str() == "inner"}
+}
+
+func (s *lookupStep) text() string {
+	text := fmt.Sprintf("lookup %s by %s as %s", s.looksUp.text, expressionsText(s.exprs), s.alias)
+	if s.inner {
+		text += " inner"
+	}
+	return text
+}
+
+func (s *lookupStep) describe() string {
+	return fmt.Sprintf("stage %s: %s; as the batch has left the state; rows keep their order", s.operator.Name, s.text())
+}
+
+func (s *lookupStep) newOperator(_ *typeChecker, x dataflow.Exchange) dataflow.Operator {
+	s.operator = &dataflow.StateLookup{Shuffle: dataflow.Shuffle{Exchange: x, Alias: s.alias, Outer: [2]bool{!s.inner}}}
+	return s.operator
+}
+
+func (s *lookupStep) check(c *typeChecker, p *path) {
+	switch as := s.n.get("as"); {
+	case s.looksUp == nil || as == nil:
+		s.assume(c, p)
+	case s.operator == nil:
+		s.checkStatic(c, p)
+	case !c.settable(s.alias, as.at):
+		s.assume(c, p)
+	default:
+		s.checkState(c, p)
+	}
+}
+
+// assume declares every field that is named of an invalid lookup, so that those uses are not reported as well.
+func (s *lookupStep) assume(c *typeChecker, p *path) {
+	for _, f := range c.m.namedAfter(s.stepDecl) {
+		p.Define(s.alias+"."+f, expr.Any)
+	}
+}
+
+// keyAt is where a problem with the length of the key is reported.
+func (s *lookupStep) keyAt() pos {
+	if key := s.n.get("key"); key != nil {
+		return key.keyAt
+	}
+	return s.at
+}
+
+func (s *lookupStep) checkStatic(c *typeChecker, p *path) {
+	name, tables := s.looksUp.text, cmp.Or(c.outer, c).graph.Tables
+	i := slices.IndexFunc(tables, func(t *dataflow.Table) bool { return t.Name == name })
+	if i < 0 {
+		var all []string
+		for _, stream := range c.m.stateStreams() {
+			all = append(all, stream.state)
+		}
+		for _, t := range tables {
+			all = append(all, t.Name)
+		}
+		c.add(s.looksUp.at, nearest(name, all), "there is no state %s", name)
+		s.assume(c, p)
+		return
+	}
+	if len(s.exprs) != 1 {
+		c.add(s.keyAt(), "as in key: "+c.m.static(name).key.str(),
+			"the key of a static table is one value, that of the lookup has length %d", len(s.exprs))
+		s.assume(c, p)
+		return
+	}
+	t, x := tables[i], s.exprs[0]
+	if have := c.typed(x, p.Env); t.Key >= 0 {
+		s.checkKey(c, x, "the key", t.Columns[t.Key].Type, have)
+	}
+	if c.settable(s.alias, s.n.get("as").at) {
+		lookup := p.LookUp(s.label, t, x.e, s.alias, c.m.namedAfter(s.stepDecl))
+		lookup.Inner = s.inner
+		p.add(lookup)
+	}
+}
+
+func (s *lookupStep) checkKey(c *typeChecker, x exprDecl, what string, want, have expr.Type) {
+	if _, ok := dataflow.CommonKind(want.Kind, have.Kind); !ok {
+		c.add(x.n.place(0), "", "%s of %s is %s, this is %s", what, s.looksUp.text, typeText(want), typeText(have))
+	}
+}
+
+// checkState computes the key. checkResults compares it with that of the state, which is not complete yet.
+func (s *lookupStep) checkState(c *typeChecker, p *path) {
+	if p.window != nil {
+		c.add(s.at, "move the window behind it",
+			"between window and its aggregate there can be no lookup in a state that changes")
+	}
+	var keys []int
+	var types []expr.Type
+	set := &dataflow.Set{}
+	for _, x := range s.exprs {
+		t := c.typed(x, p.Env)
+		types = append(types, t)
+		if name, plain := x.e.Name(); plain {
+			if f, ok := p.Use(name); ok {
+				keys = append(keys, f.Index)
+				continue
+			}
+		}
+		column := p.Temporary(t)
+		keys, set.Exprs, set.Into = append(keys, column), append(set.Exprs, x.e), append(set.Into, column)
+	}
+	if len(set.Exprs) > 0 {
+		set.Site = p.Site(s.label, set.Exprs...)
+		p.add(set)
+	}
+	s.keyTypes = append(s.keyTypes, types)
+	send := p.Send(s.label, s.operator, 0)
+	send.Keys = keys
+	p.end(send)
+}
+
+func (s *lookupStep) checkResults(c *typeChecker) {
+	l := s.operator
+	l.In = c.keeping(s.looksUp.text)
+	in := l.In.Base()
+	if c.outer == nil { // a query reads only what has committed
+		in.State.Shared = true
+	}
+	switch key := l.LookupKey(); {
+	case len(in.Inputs) == 0: // the cause has been reported
+	case l.Windows().Keyed():
+		c.add(s.looksUp.at, "begin a stream at "+in.Stream,
+			"the rows of %s can't be looked up: where its windows begin and end is up to the rows in them", s.looksUp.text)
+	case len(key) != len(s.exprs):
+		text := fieldsText(key)
+		if len(key) == 0 {
+			text = "empty, as it has a single row"
+		}
+		c.add(s.keyAt(), "", "the key of %s is %s, that of the lookup has length %d", s.looksUp.text, text, len(s.exprs))
+	default:
+		for _, types := range s.keyTypes {
+			for i, k := range key {
+				what := "the key"
+				if k.Name == dataflow.WindowStart {
+					what = "the start of the windows"
+				}
+				s.checkKey(c, s.exprs[i], what, k.Type, types[i])
+			}
+		}
+		c.keepTimes(s.stepDecl, &l.Shuffle)
+	}
+	l.Declare(c.m.namedAfter(s.stepDecl))
+	c.continueAfter(s.stepDecl)
+}

@@ -1,0 +1,115 @@
+package spec
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/dataflow"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// A peek logs rows and must not change any result. It is therefore not a step of its stream: steps are numbered, written
+// to plan text and named in rejected rows as if it were not there.
+
+const defaultPeekRows = 10
+
+func peekKind() stepKind {
+	return stepKind{
+		field: &field{
+			name: "peek", kind: kindInt, min: 1, operator: true, example: "peek: {fields: [user, amount], rows: 5}",
+			doc: "Writes the first so many rows of each batch to the log, at level info, and hands all on as they are.",
+			enumOr: &field{kind: kindObject, fields: []*field{
+				{name: "fields", kind: kindList, item: &field{kind: kindRef}, def: "all that are there", example: "fields: [user, amount]", doc: "The fields to show."},
+				{name: "rows", kind: kindInt, min: 1, def: "10", doc: "The most rows of each batch that are shown."},
+			}},
+		},
+		parse: func(_ *modeler, st *stepDecl, _ *node) stepOp {
+			s := st.stream
+			log := &plan.Peek{Stream: s.name, N: len(s.peeks) + 1, Rows: defaultPeekRows}
+			if rows := cmp.Or(st.n.get("rows"), st.n).num; rows > 0 {
+				log.Rows = int(min(rows, 1<<20))
+			}
+			s.peeks = append(s.peeks, &peekDecl{at: st.at, before: st.index, fields: st.n.get("fields"), log: log})
+			return nil
+		},
+	}
+}
+
+// peekDecl is a peek of a stream.
+type peekDecl struct {
+	at     pos
+	before int   // the index of the step that follows it; the number of steps if none does
+	fields *node // nil for all
+	log    *plan.Peek
+}
+
+// checkPeeks reports peeks after the aggregate that ends a stream.
+func (b *modeler) checkPeeks(s *streamDecl) {
+	for _, p := range s.peeks {
+		if s.aggregates() && p.before == len(s.steps) {
+			b.add(p.at, "peek before it, or in a stream that begins at "+s.name, "there can be no peek behind an aggregate")
+		}
+	}
+}
+
+// text describes a peek for people.
+func (p *peekDecl) text() string {
+	what := "all fields"
+	if p.fields != nil {
+		what = strings.Join(p.fields.texts(), ", ")
+	}
+	return fmt.Sprintf("peek %d: %s; no more than %d of a batch go to the log", p.log.N, what, p.log.Rows)
+}
+
+// checkedPeek is a peek on one path. Its columns are chosen when the graph is finished.
+type checkedPeek struct {
+	*peekDecl
+	step     *dataflow.Peek
+	atSource bool
+}
+
+// addPeeks adds to a path the peeks that stand before a step of a stream.
+func (c *typeChecker) addPeeks(p *path, s *streamDecl, step int) {
+	for _, d := range s.peeks {
+		if d.before != step {
+			continue
+		}
+		peek := p.Peek(d.log)
+		p.add(peek)
+		c.peeks = append(c.peeks, checkedPeek{d, peek, p.Stage.Source != nil})
+		if d.fields == nil {
+			continue
+		}
+		for _, n := range d.fields.list {
+			if _, ok := p.Scope.Lookup(n.text); ok {
+				continue
+			}
+			hint, all := nearestField(n.text, p.Env), p.Scope.Names()
+			if i := slices.IndexFunc(all, func(f string) bool { return strings.HasPrefix(f, n.text+".") }); i >= 0 {
+				hint = "name its fields, as in " + all[i]
+			}
+			c.add(n.at, hint, "there is no field %s here", n.text)
+		}
+	}
+}
+
+// resolvePeeks chooses the columns that peeks show, and reports listed fields that have no values at run time.
+func (c *typeChecker) resolvePeeks() {
+	for _, p := range c.peeks {
+		if p.fields == nil {
+			p.step.ShowAll()
+			continue
+		}
+		hint := "leave it out"
+		if p.atSource {
+			hint += ", or declare its type under types"
+		}
+		for _, n := range p.fields.list {
+			if !p.step.Show(n.text) {
+				c.add(n.at, hint, "peek shows what is there without it, and no other step uses %s", n.text)
+			}
+		}
+	}
+}

@@ -1,0 +1,221 @@
+package spec
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/dataflow"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// This file holds the steps that forward the rows of a batch unchanged, in another order or in other tasks: sort, limit
+// and repartition.
+
+// forwardStep is the part that these steps share.
+type forwardStep struct {
+	*stepDecl
+	by      *node // the fields that rows are partitioned by; nil for none
+	shuffle *dataflow.Shuffle
+}
+
+func newForwardStep(st *stepDecl, by *node) forwardStep {
+	st.fields = by.texts()
+	return forwardStep{stepDecl: st, by: by}
+}
+
+func (s *forwardStep) check(c *typeChecker, p *path) { p.end(s.send(c, p)) }
+
+func (s *forwardStep) send(c *typeChecker, p *path) *dataflow.Send {
+	send := p.Send(s.label, c.operators[s.stepDecl].(dataflow.Shuffler), 0)
+	if s.by == nil {
+		return send
+	}
+	for _, n := range s.by.list {
+		f, ok := p.Use(n.text)
+		if !ok {
+			c.add(n.at, keyHint(n.text, p.Env), "there is no field %s here", n.text)
+		}
+		send.Keys = append(send.Keys, f.Index)
+	}
+	return send
+}
+
+func (s *forwardStep) checkResults(c *typeChecker) {
+	c.keepTimes(s.stepDecl, s.shuffle)
+	s.shuffle.Declare(nil)
+	c.continueAfter(s.stepDecl)
+}
+
+// describeTasks describes the step for people, with the tasks that take its rows.
+func (s *forwardStep) describeTasks(tasks string) string {
+	return fmt.Sprintf("stage %s: %s; of each batch; %s", s.shuffle.Name, s.op.text(), tasks)
+}
+
+// keepTimes gives the rows that a step forwards their event times.
+func (c *typeChecker) keepTimes(st *stepDecl, s *dataflow.Shuffle) {
+	if !s.KeepTimes() {
+		c.add(st.at, "give them a "+st.name+" each, in two streams",
+			"rows of windows, which are never late, and of records meet in one %s", st.name)
+	}
+}
+
+func sortKind() stepKind {
+	return stepKind{
+		field: &field{
+			name: "sort", kind: kindList, item: &field{kind: kindString}, operator: true, example: "sort: [amount desc, id]",
+			doc: "Brings the rows of each batch into the order of these fields, the first that differ deciding: from the least on, or with `desc` from the greatest. Null is the least, NaN the greatest of numbers; rows that are equal stay in the order in which they came.",
+		},
+		role: roleShuffle,
+		parse: func(_ *modeler, st *stepDecl, _ *node) stepOp {
+			s := &sortStep{forwardStep: newForwardStep(st, nil)}
+			for _, name := range st.n.texts() {
+				words, descending := strings.Fields(name), false
+				if len(words) == 2 && (words[1] == "desc" || words[1] == "asc") {
+					name, descending = words[0], words[1] == "desc"
+				}
+				st.fields, s.descending = append(st.fields, name), append(s.descending, descending)
+			}
+			return s
+		},
+	}
+}
+
+type sortStep struct {
+	forwardStep
+	descending []bool // as stepDecl.fields
+}
+
+func (s *sortStep) text() string {
+	by := slices.Clone(s.fields)
+	for i, descending := range s.descending {
+		if descending {
+			by[i] += " desc"
+		}
+	}
+	return "sort by " + strings.Join(by, ", ")
+}
+
+func (s *sortStep) describe() string { return s.describeTasks("one task") }
+
+func (s *sortStep) newOperator(_ *typeChecker, x dataflow.Exchange) dataflow.Operator {
+	op := &dataflow.Sort{Shuffle: dataflow.Shuffle{Exchange: x}, Descending: s.descending}
+	s.shuffle = &op.Shuffle
+	return op
+}
+
+func (s *sortStep) check(c *typeChecker, p *path) {
+	send := s.send(c, p)
+	for i, name := range s.fields {
+		f, ok := p.Use(name)
+		if !ok {
+			hint := keyHint(name, p.Env)
+			if strings.ContainsAny(name, " -()") {
+				hint = "write FIELD or FIELD desc; set a field to what else decides"
+			}
+			c.add(s.n.list[i].at, hint, "there is no field %s here", name)
+		}
+		send.Order = append(send.Order, f.Index)
+	}
+	p.end(send)
+}
+
+func limitKind() stepKind {
+	return stepKind{
+		field: &field{
+			name: "limit", kind: kindInt, min: 1, operator: true, example: "limit: {rows: 3, per: [customer]}",
+			doc: "Hands on the first so many rows of each batch and drops the others.",
+			enumOr: &field{kind: kindObject, fields: []*field{
+				{name: "rows", kind: kindInt, min: 1, required: true, doc: "How many rows of each batch are handed on."},
+				{name: "per", kind: kindList, item: &field{kind: kindRef}, def: "none: of all rows", example: "per: [customer]", doc: "So many rows are handed on for each combination of these fields. Null is a value of its own."},
+			}},
+		},
+		role: roleShuffle,
+		parse: func(_ *modeler, st *stepDecl, _ *node) stepOp {
+			return &limitStep{forwardStep: newForwardStep(st, st.n.get("per")), rows: cmp.Or(st.n.get("rows"), st.n).num}
+		},
+	}
+}
+
+type limitStep struct {
+	forwardStep
+	rows int64
+}
+
+func (s *limitStep) text() string {
+	if len(s.fields) == 0 {
+		return fmt.Sprintf("limit %d", s.rows)
+	}
+	return fmt.Sprintf("limit %d per %s", s.rows, strings.Join(s.fields, ", "))
+}
+
+func (s *limitStep) describe() string {
+	if s.by == nil {
+		return s.describeTasks("one task")
+	}
+	return s.describeTasks(fmt.Sprintf("%d shards", plan.DefaultShards))
+}
+
+func (s *limitStep) newOperator(_ *typeChecker, x dataflow.Exchange) dataflow.Operator {
+	op := &dataflow.Limit{Shuffle: dataflow.Shuffle{Exchange: x}, Rows: s.rows}
+	s.shuffle = &op.Shuffle
+	return op
+}
+
+// defaultTasks is how many tasks a repartition spreads rows over.
+const defaultTasks = 16
+
+func repartitionKind() stepKind {
+	return stepKind{
+		field: &field{
+			name: "repartition", kind: kindEnum, enum: []string{"shuffle", "global"}, operator: true, example: "repartition: {by: [user], into: 8}",
+			doc: "Hands the rows to other tasks, so that more of them, or fewer, share the work of the steps behind. `shuffle` spreads rows evenly over 16, `global` brings all to one. Nothing but the order of rows depends on it.",
+			enumOr: &field{kind: kindObject, fields: []*field{
+				{name: "by", kind: kindList, item: &field{kind: kindRef}, def: "none: `shuffle`", example: "by: [user]", doc: "Rows that are equal in these fields go to the same task."},
+				{name: "into", kind: kindInt, min: 1, def: "16", doc: "The number of tasks, at most 256."},
+			}},
+		},
+		role: roleShuffle,
+		parse: func(b *modeler, st *stepDecl, _ *node) stepOp {
+			s := &repartitionStep{forwardStep: newForwardStep(st, st.n.get("by")), tasks: defaultTasks}
+			switch into := st.n.get("into"); {
+			case into != nil && into.num > plan.DefaultShards:
+				b.add(into.at, "", "into is at most %d", plan.DefaultShards)
+			case into != nil:
+				s.tasks = int(into.num)
+			case st.n.text == "global":
+				s.tasks = 1
+			}
+			return s
+		},
+	}
+}
+
+type repartitionStep struct {
+	forwardStep
+	tasks int
+}
+
+func (s *repartitionStep) text() string {
+	switch {
+	case s.tasks == 1:
+		return "repartition global"
+	case len(s.fields) > 0:
+		return fmt.Sprintf("repartition by %s into %d", strings.Join(s.fields, ", "), s.tasks)
+	}
+	return fmt.Sprintf("repartition shuffle into %d", s.tasks)
+}
+
+func (s *repartitionStep) describe() string {
+	if s.tasks == 1 {
+		return s.describeTasks("one task")
+	}
+	return s.describeTasks(fmt.Sprintf("%d tasks", s.tasks))
+}
+
+func (s *repartitionStep) newOperator(_ *typeChecker, x dataflow.Exchange) dataflow.Operator {
+	op := &dataflow.Repartition{Shuffle: dataflow.Shuffle{Exchange: x}, Tasks: s.tasks}
+	s.shuffle = &op.Shuffle
+	return op
+}
