@@ -1,0 +1,116 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"strings"
+
+	"github.com/tridentd/tridentd/batch"
+)
+
+// Cause is the meaning of a client's error.
+type Cause int
+
+// The causes. Only Unknown is retried.
+const (
+	Unknown     Cause = iota
+	NotFound          // the object or the bucket does not exist
+	Exists            // a conditional write found an object
+	Denied            // the credentials are missing, wrong or insufficient
+	Invalid           // the client rejects the request
+	Misdirected       // the server rejects the bucket's name, region or endpoint
+	Canceled          // the caller's context was canceled
+)
+
+const (
+	remedyURL    = "mend the URL of the bucket"
+	remedyRights = "give the process credentials that may list, read, write and delete in the bucket"
+)
+
+func permanent(code batch.Code, err error, remedy string) error {
+	return batch.NewError(batch.Permanent, code, "bucket", err, remedy)
+}
+
+func transient(err error) error {
+	return batch.NewError(batch.Transient, batch.CodeUnavailable, "bucket", err, "")
+}
+
+func (b *Bucket) cause(err error) Cause {
+	if errors.Is(err, context.Canceled) {
+		return Canceled
+	}
+	return b.driver.Cause(err)
+}
+
+func (b *Bucket) describe(op, key string, err error) error {
+	return fmt.Errorf("%s %s: %w", op, strings.TrimSuffix(b.name+"/"+key, "/"), err)
+}
+
+// missing returns the error for a bucket that does not exist. err may be nil.
+func (b *Bucket) missing(err error) error {
+	what := fmt.Errorf("there is no bucket %s", b.name)
+	if err != nil {
+		what = fmt.Errorf("%w: %w", what, err)
+	}
+	return permanent(batch.CodeConfiguration, what, "make the bucket, or mend its name, region and endpoint in the URL")
+}
+
+// failed converts a driver's error to one that bucket.Bucket documents.
+func (b *Bucket) failed(op, key string, err error) error {
+	what := b.describe(op, key, err)
+	switch b.cause(err) {
+	case NotFound:
+		return fmt.Errorf("%w (%w)", fs.ErrNotExist, what)
+	case Exists:
+		return fmt.Errorf("%w (%w)", fs.ErrExist, what)
+	case Denied:
+		return permanent(batch.CodeUnauthorized, what, remedyRights)
+	case Invalid:
+		return permanent(batch.CodeConfiguration, what, remedyURL)
+	case Misdirected:
+		return permanent(batch.CodeConfiguration, what, "mend the bucket's name, region and endpoint in its URL")
+	case Canceled:
+		return what
+	default:
+		return transient(what)
+	}
+}
+
+// S3Cause classifies an error of the AWS SDK by its S3 error code, or else by the HTTP status of the response. It uses
+// interfaces in place of the SDK's types, so that this package does not link the SDK.
+func S3Cause(err error) Cause {
+	var coded interface{ ErrorCode() string }
+	if errors.As(err, &coded) {
+		switch coded.ErrorCode() {
+		case "NoSuchBucket", "NoSuchKey", "NotFound", "ObjectNotInActiveTierError":
+			return NotFound
+		case "PreconditionFailed":
+			return Exists
+		case "AccessDenied", "Forbidden", "InvalidAccessKeyId", "SignatureDoesNotMatch", "ExpiredToken", "InvalidToken",
+			"TokenRefreshRequired", "AccountProblem", "AllAccessDisabled":
+			return Denied
+		case "PermanentRedirect", "AuthorizationHeaderMalformed", "InvalidBucketName", "IllegalLocationConstraintException":
+			return Misdirected
+		}
+	}
+	var response interface{ HTTPStatusCode() int }
+	if errors.As(err, &response) {
+		switch status := response.HTTPStatusCode(); {
+		case coded == nil && (status == http.StatusNotFound || status == http.StatusMovedPermanently):
+			return NotFound
+		case status == http.StatusUnauthorized || status == http.StatusForbidden:
+			return Denied
+		case status == http.StatusRequestTimeout || status == http.StatusConflict || status == http.StatusTooManyRequests:
+			return Unknown
+		case status >= 300 && status < 500:
+			return Misdirected
+		}
+	}
+	if strings.Contains(err.Error(), "failed to refresh cached credentials") {
+		return Denied
+	}
+	return Unknown
+}
