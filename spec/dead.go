@@ -3,32 +3,23 @@ package spec
 import (
 	"context"
 
+	"github.com/tridentd/tridentd/connector"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/sink/deadletter"
 )
 
 func deadLettersField() *field {
-	table := &field{name: "table", kind: kindString, required: true, example: "table: dead_letters", doc: "The table; it is made if it isn't there. Pipelines may share it."}
 	return &field{
 		name: "dead_letters", kind: kindObject,
 		doc:     "Where records go whose source or step has `on_bad_record: dead_letter`: see [dead-letters.md](dead-letters.md).",
 		example: "dead_letters: {kafka: {topic: orders-dead}}",
-		fields: []*field{
-			{name: "kafka", kind: kindObject, operator: true, doc: "A topic of a Kafka cluster. A letter is the record as it was, key, value and headers, with headers `tridentd.…` added.", fields: kafkaTarget()},
-			{name: "file", kind: kindObject, operator: true, doc: "Files in a folder: one for each batch that has dead letters, a line of JSON for each.", fields: []*field{
-				{name: "dir", kind: kindString, required: true, example: "dir: dead", doc: "The folder; it is made if it isn't there. A relative one is relative to the pipeline's file."},
-			}},
-			{name: "postgres", kind: kindObject, operator: true, doc: "A table of PostgreSQL, with a row for each letter.", fields: append(postgresConnection(false), table)},
-			{name: "sqlite", kind: kindObject, operator: true, doc: "A table of a database of SQLite, with a row for each letter.", fields: []*field{
-				{name: "path", kind: kindString, required: true, example: "path: dead.db", doc: "The database's file; it is made if it isn't there. A relative path is relative to the pipeline's file."},
-				table,
-			}},
-			{name: "limit", kind: kindObject, def: "1,000 or 1% within 1h", doc: "How many bad records the pipeline lets pass before it stops: what is met first. Where one of `count` and `share` is given, the other sets no bound. Late rows, and those of the future, don't count.", fields: []*field{
+		fields: append(connectorFields(connector.DeadLetters),
+			&field{name: "limit", kind: kindObject, def: "1,000 or 1% within 1h", doc: "How many bad records the pipeline lets pass before it stops: what is met first. Where one of `count` and `share` is given, the other sets no bound. Late rows, and those of the future, don't count.", fields: []*field{
 				{name: "count", kind: kindInt, min: 1, def: "1,000", doc: "The most dead letters."},
 				{name: "share", kind: kindShare, def: "1%", example: "share: 0.5%", doc: "The largest share of the records read, of all sources together; 10 dead letters are never too large a share."},
 				{name: "within", kind: kindDuration, min: 1, def: "1h", doc: "How far back is counted, by the clocks of the batches."},
 			}},
-		},
+		),
 	}
 }
 
@@ -85,8 +76,9 @@ func (p *Pipeline) planDead() *plan.DeadLetters {
 	if d == nil {
 		return nil
 	}
-	return &plan.DeadLetters{Limit: d.limit, Encode: p.c.dead.encode, Read: func(ctx context.Context, env plan.Env, yield func(*deadletter.Letter) error) error {
-		env.Dir = p.dir
-		return p.c.dead.letters(ctx, env, p.name, yield)
-	}}
+	target := p.c.dead.sink.(connector.DeadLetterSink)
+	read := func(ctx context.Context, env plan.Env, yield func(*deadletter.Letter) error) error {
+		return target.ReadLetters(ctx, p.inDir(env), p.name, yield)
+	}
+	return &plan.DeadLetters{Limit: d.limit, Encode: target.Encode, Read: read}
 }

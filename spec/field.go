@@ -43,6 +43,8 @@ type field struct {
 	// operator. of names the operator that a setting is an option of; empty: of any.
 	operator bool
 	of       string
+	// registered marks an entry of a table of package connector.
+	registered bool
 
 	// enumOr gives, for an enum or a number, the object that may stand in its place.
 	enumOr *field

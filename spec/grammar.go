@@ -1,7 +1,9 @@
 package spec
 
 import (
-	"github.com/tridentd/tridentd/emitter/kafka"
+	"slices"
+
+	"github.com/tridentd/tridentd/connector"
 	"github.com/tridentd/tridentd/engine"
 )
 
@@ -16,12 +18,7 @@ func grammar() *field {
 			ledgerField(),
 			{name: "memory_limit", kind: kindSize, min: engine.MinMemoryLimit, def: "GOMEMLIMIT, or half of the cgroup's or machine's memory", doc: "What a run may keep in memory. Caches, fetched records and batches in flight get their shares of it; as long as memory is short, batches are small and wait for each other."},
 			savepointsField(),
-			{name: "connections", kind: kindObject, doc: "Servers that several sources use, written once.", fields: []*field{
-				{name: "kafka", kind: kindObject, doc: "The Kafka cluster of every source that names no brokers of its own.", fields: kafkaConnection(true)},
-				{name: "registry", kind: kindObject, doc: "The schema registry of every `avro` and `protobuf` that names neither one of its own nor a schema's file alone.", fields: registryFields()},
-				{name: "postgres", kind: kindObject, doc: "The database of PostgreSQL of every state and sink that names none of its own.", fields: postgresConnection(true)},
-				{name: "redis", kind: kindObject, doc: "The database of Redis of every state that names none of its own.", fields: redisConnection(true)},
-			}},
+			connectionsField(),
 			keeperField(),
 			onBadRecord("What happens to a record that can't be decoded or whose step fails; sources may differ."),
 			deadLettersField(),
@@ -58,51 +55,6 @@ func batchField() *field {
 	}}
 }
 
-func kafkaConnection(shared bool) []*field {
-	brokers := &field{
-		name: "brokers", kind: kindList, required: shared, item: &field{kind: kindString}, def: "those of `connections`", example: `brokers: ["${KAFKA_BROKERS}"]`,
-		doc: "Addresses (host:port) of some of the brokers. One element may hold several, separated by commas.",
-	}
-	if shared {
-		brokers.def = ""
-	}
-	return []*field{
-		brokers,
-		{name: "tls", kind: kindObject, doc: "Encrypted connections; an empty `tls: {}` trusts the system's certificate authorities.", fields: []*field{
-			{name: "enabled", kind: kindBool, def: "true", doc: "Switches TLS off where it is `false`."},
-			{name: "ca_file", kind: kindString, doc: "Certificate authorities to trust, in PEM form, instead of the system's."},
-			{name: "cert_file", kind: kindString, doc: "The client's certificate, in PEM form."},
-			{name: "key_file", kind: kindString, doc: "The key of the client's certificate, in PEM form."},
-			{name: "server_name", kind: kindString, def: "the broker's host", doc: "The name that the brokers' certificates must carry."},
-			{name: "insecure_skip_verify", kind: kindBool, def: "false", doc: "Accepts any certificate. For trials only."},
-		}},
-		{name: "sasl", kind: kindObject, doc: "How the client proves who it is.", fields: []*field{
-			{name: "mechanism", kind: kindEnum, required: true, enum: kafka.Mechanisms(), doc: "The SASL mechanism. `GSSAPI` is Kerberos, `AWS_MSK_IAM` Amazon's."},
-			{name: "user", kind: kindString, doc: "The user's name, with `PLAIN` and `SCRAM-…`."},
-			{name: "password", kind: kindString, doc: "The password; rather take it from the environment or a file.", example: "password: ${KAFKA_PASSWORD}"},
-			{name: "password_file", kind: kindString, doc: "A file that holds the password."},
-			{name: "token_file", kind: kindString, doc: "`OAUTHBEARER`: a file that holds the bearer token; it is read again when it expires."},
-			{name: "principal", kind: kindString, doc: "`GSSAPI`: who the client is, `NAME@REALM`.", example: "principal: app@EXAMPLE.COM"},
-			{name: "keytab_file", kind: kindString, doc: "`GSSAPI`: the keytab with the principal's key; a password will do instead."},
-			{name: "krb5_conf", kind: kindString, def: kafka.DefaultKRB5Conf, doc: "`GSSAPI`: the configuration of Kerberos."},
-			{name: "service", kind: kindString, def: kafka.DefaultService, doc: "`GSSAPI`: the brokers' service name; a broker is `<service>/<host>`."},
-			{name: "disable_fast", kind: kindBool, def: "false", doc: "`GSSAPI`: leaves out FAST negotiation, which some Active Directory servers need."},
-			{name: "access_key", kind: kindString, doc: "`AWS_MSK_IAM`: the access key; without keys those of the environment (`AWS_ACCESS_KEY_ID`, …) are taken."},
-			{name: "secret_key", kind: kindString, doc: "`AWS_MSK_IAM`: the secret key; rather take it from the environment or a file.", example: "secret_key: ${MSK_SECRET_KEY}"},
-			{name: "session_token", kind: kindString, doc: "`AWS_MSK_IAM`: the session token of keys that expire."},
-			{name: "credentials_file", kind: kindString, doc: "`AWS_MSK_IAM`: a file in the form of `~/.aws/credentials` instead of keys; it is read again for each connection."},
-			{name: "profile", kind: kindString, def: kafka.DefaultAWSProfile, doc: "`AWS_MSK_IAM`: the profile in `credentials_file`."},
-		}},
-	}
-}
-
-func pathsField() *field {
-	return &field{
-		name: "paths", kind: kindList, required: true, item: &field{kind: kindString}, example: "paths: [data/*.csv.gz]",
-		doc: "Files, or patterns with `*` and `?`; relative ones are relative to the pipeline's file. `.gz` and `.zst` are unpacked. Each file is a partition; its offsets are record numbers.",
-	}
-}
-
 func sourceDecode() *field {
 	f := decodeField("What a record's value is. `json`: one document; an object gives its fields, anything else the field `value`. `csv`: delimited text behind a header line. `string`: UTF-8 text, in the field `value`. `bytes`: bytes as they are, in the field `value`. `avro`, `protobuf`: the fields of a record by its schema, which a registry or a file holds.")
 	f.enum = append(f.enum, "string", "bytes", "avro", "protobuf")
@@ -133,23 +85,7 @@ func typesField() *field {
 var typeNames = []string{"string", "int", "float", "bool", "decimal", "timestamp", "bytes"}
 
 func sourceField() *field {
-	return &field{name: "source", kind: kindObject, fields: []*field{
-		{name: "kafka", kind: kindObject, operator: true, doc: "Topics of a Kafka cluster.", fields: append(kafkaConnection(false),
-			&field{name: "topics", kind: kindList, item: &field{kind: kindString}, doc: "The topics to read. Either this or `pattern`."},
-			&field{name: "pattern", kind: kindString, doc: "A regular expression that the whole name of a topic must match; topics that appear later join from their beginning."},
-			&field{name: "start", kind: kindString, def: "earliest", example: "start: committed:earliest", doc: "Where the very first run begins: `earliest`, `latest`, `timestamp:` with an RFC 3339 time, or `committed:earliest` and `committed:latest` for the group's committed offset with a fallback. Later runs go on where the last batch ended."},
-			&field{name: "mode", kind: kindEnum, enum: []string{"transactional", "opaque"}, def: "transactional", doc: "Trident's kinds of spout. Both work alike here: a second attempt reads exactly the recorded ranges once anything can have left, and is planned anew before that. See [guarantees.md](guarantees.md)."},
-			&field{name: "group", kind: kindString, def: "`tridentd-` and the pipeline's name", example: "group: off", doc: "The consumer group in which committed offsets are shown, for every tool for Kafka; `off` for none. Two sources of one topic need different groups."},
-			&field{name: "isolation", kind: kindEnum, enum: []string{"read_committed", "read_uncommitted"}, def: "read_committed", doc: "Whether records of transactions that are open or were aborted are read."},
-		)},
-		{name: "file", kind: kindObject, operator: true, doc: "Files, each of which is a partition.", fields: []*field{pathsField()}},
-		{name: "generate", kind: kindObject, operator: true, doc: "Made-up records for trials. The record at an offset depends on seed, partition and offset only.", fields: []*field{
-			{name: "kind", kind: kindString, required: true, example: "kind: events", doc: "What is made: `words` (lines of text), `users` (JSON objects with user, page, ms and n), `orders` (id, customer, amount, placed_at) or `events` (sensor, value and at, a little out of order)."},
-			{name: "seed", kind: kindInt, min: 0, def: "0", doc: "Another seed gives other records."},
-			{name: "rate", kind: kindInt, min: 0, def: "0, no bound", doc: "Records a second, over all partitions."},
-			{name: "partitions", kind: kindInt, min: 1, def: "1", doc: "The number of partitions."},
-			{name: "count", kind: kindInt, min: 0, def: "0, no end", doc: "Records in all."},
-		}},
+	return &field{name: "source", kind: kindObject, fields: slices.Concat(connectorFields(connector.Sources), []*field{
 		sourceDecode(),
 		typesField(),
 		{name: "time", kind: kindObject, doc: "Event time. Windows need it.", fields: []*field{
@@ -160,20 +96,17 @@ func sourceField() *field {
 		}},
 		onBadRecord("As the setting of the whole pipeline, for this source."),
 		{name: "load", kind: kindEnum, enum: []string{"first"}, def: "with the others", doc: "`first`: the other sources wait until this one has been read to the end that it has when the pipeline is first started, so that what is looked up in a table of it is there."},
-	}}
+	})}
 }
 
 func stateField() *field {
-	return &field{name: "state", kind: kindObject, fields: []*field{
+	return &field{name: "state", kind: kindObject, fields: slices.Concat([]*field{
 		{name: "static", kind: kindObject, operator: true, doc: "A table that is read whole when the pipeline starts, for `lookup`.", fields: []*field{
-			{name: "file", kind: kindObject, operator: true, required: true, doc: "The files that hold the table.", fields: []*field{pathsField()}},
+			{name: "file", kind: kindObject, operator: true, required: true, doc: "The files that hold the table.", fields: settingFields(fileSourceSettings())},
 			decodeField("What the rows are: JSON objects, one a line, or CSV records behind a header line."),
 			typesField(),
 			{name: "key", kind: kindRef, required: true, doc: "The field by which rows are looked up. Each of its values may occur once."},
 		}},
 		latestField(),
-		postgresState(),
-		sqliteState(),
-		redisState(),
-	}}
+	}, connectorFields(connector.States))}
 }

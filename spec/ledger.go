@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"github.com/tridentd/tridentd/connector"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate/pgjournal"
@@ -24,7 +25,7 @@ func ledgerField() *field {
 		{
 			name: "postgres", kind: kindObject,
 			doc:    "Keeps the ledger, with positions, states and the pipeline's lock, in PostgreSQL: the data directory is a copy that may be lost, and `run --standby` takes over anywhere. See [no-disk.md](no-disk.md).",
-			fields: append(postgresConnection(false), &field{name: "lease", kind: kindDuration, def: "10s", doc: "How long after the leader's last sign of life another process may take over; at least 200ms."}),
+			fields: append(settingFields(postgresConnection(false)), &field{name: "lease", kind: kindDuration, def: "10s", doc: "How long after the leader's last sign of life another process may take over; at least 200ms."}),
 		},
 	}}
 }
@@ -34,13 +35,9 @@ func (c *checker) journal(n *node) engine.JournalPlace {
 	if n == nil {
 		return nil
 	}
-	url, file, ok := c.database("postgres", n, n.keyAt, "the ledger")
+	place, ok := construct(c, connectorUse{label: "the ledger", at: n.keyAt, settings: n}, newJournal)
 	if !ok {
 		return nil
-	}
-	place := pgjournal.New(url).PasswordFile(file)
-	if lease := n.get("lease"); lease != nil {
-		place = place.Lease(lease.dur)
 	}
 	if _, err := place.Describe(); err != nil {
 		msg, hint := saying(err)
@@ -50,6 +47,15 @@ func (c *checker) journal(n *node) engine.JournalPlace {
 		c.add(role.at, "write role: record", "a ledger in postgres is the pipeline's lock already")
 	}
 	return place
+}
+
+func newJournal(c connector.Config) (engine.JournalPlace, error) {
+	url, passwordFile, err := databaseURL(c)
+	place := pgjournal.New(url).PasswordFile(passwordFile)
+	if lease := c.Get("lease"); lease.Set {
+		place = place.Lease(lease.Duration)
+	}
+	return place, err
 }
 
 // ledgerOf reads the setting ledger. Nothing in it is its default.

@@ -221,15 +221,11 @@ func (b *modeler) source(name string, n *node) *sourceDecl {
 	s.connector, s.settings = n.operator()
 	s.load = n.get("load") != nil
 	s.decode = b.decode(n, "source "+name)
-	d := n.get("decode")
-	switch {
-	case d != nil && s.decode.kind == "csv" && s.connector != "file" && s.connector != "":
+	switch d, traits := n.get("decode"), builtinTraits[s.connector]; {
+	case d != nil && s.decode.kind == "csv" && !traits.csv && s.connector != "":
 		b.add(d.at, "decode: json", "csv needs a file with a header line; %s records have none", s.connector)
-	case d == nil && s.connector == "generate":
-		s.decode.kind = "json"
-		if s.settings.get("kind").str() == "words" {
-			s.decode.kind = "string"
-		}
+	case d == nil && traits.decode != nil:
+		s.decode.kind = traits.decode(s.settings)
 	case d == nil && s.connector != "" && !n.has("decode"):
 		b.add(n.keyAt, "", "source %s needs decode: json, csv, avro, protobuf, string or bytes", name)
 	}

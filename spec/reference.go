@@ -14,9 +14,10 @@ import (
 //go:embed reference.md
 var referenceText string
 
-// Reference returns the reference page of pipeline files.
+// Reference returns the reference page of pipeline files, with the connectors that are registered.
 func Reference() []byte {
 	g := grammar()
+	shown := map[*field]bool{}
 	var b strings.Builder
 	for line := range strings.Lines(referenceText) {
 		directive, ok := strings.CutPrefix(strings.TrimSpace(line), "{{")
@@ -26,6 +27,7 @@ func Reference() []byte {
 		}
 		switch name, path, _ := strings.Cut(strings.TrimSuffix(directive, "}}"), " "); name {
 		case "settings":
+			shown[g.at(path)] = true
 			settingsTable(&b, g.at(path))
 		case "properties":
 			b.WriteString("| field | type | what it is |\n|---|---|---|\n")
@@ -36,7 +38,25 @@ func Reference() []byte {
 			panic("spec: the reference has a directive " + line)
 		}
 	}
+	for _, section := range g.fields {
+		for _, f := range section.inner().fields {
+			if f.registered && !shown[f] {
+				connectorSection(&b, section.name+"."+f.name, f)
+			}
+		}
+	}
 	return []byte(b.String())
+}
+
+// connectorSection writes the settings of a connector, or of an object among them, that reference.md does not mention.
+func connectorSection(b *strings.Builder, path string, f *field) {
+	fmt.Fprintf(b, "\n## `%s`\n\n%s\n\n", path, f.doc)
+	settingsTable(b, f.inner())
+	for _, c := range f.inner().fields {
+		if len(c.inner().fields) > 0 {
+			connectorSection(b, path+"."+c.name, c)
+		}
+	}
 }
 
 // at descends to a part of the grammar: names separated by dots, items passed through.

@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	connect "github.com/tridentd/tridentd/connect/zookeeper"
+	"github.com/tridentd/tridentd/connector"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/vecop"
@@ -96,13 +97,13 @@ func Parse(name string, src []byte, opts Options) (*Pipeline, error) {
 		p.connectors = append(p.connectors, c.connect(s))
 	}
 	for _, s := range m.statics {
-		p.tables = append(p.tables, c.connectStatic(s))
+		p.tables = append(p.tables, inputOf(newFileSource(s.paths.texts())))
 	}
 	for _, s := range m.sinks {
-		c.targets = append(c.targets, c.sinkTarget(s))
+		c.targets = append(c.targets, targetOf(c, connector.Sinks, s))
 	}
 	if m.dead != nil {
-		c.dead = c.sinkTarget(m.dead.target)
+		c.dead = targetOf(c, connector.DeadLetters, m.dead.target)
 	}
 	c.outsideStores()
 	p.keeper, p.journal = c.keeper(m.keeper), c.journal(m.journal)
@@ -126,8 +127,8 @@ type Pipeline struct {
 	m          *model
 	c          *checker
 	types      *typeChecker
-	connectors []connector         // as m.sources
-	tables     []connector         // as m.statics
+	connectors []sourceInput       // as m.sources
+	tables     []sourceInput       // as m.statics
 	keeper     *connect.Keeper     // nil: nothing keeps the record outside
 	journal    engine.JournalPlace // nil: the store lies in the data directory alone
 	notes      []string

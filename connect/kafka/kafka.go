@@ -159,6 +159,9 @@ type Source struct {
 
 var _ emitter.Source = Source{}
 
+// FromConfig returns the source for a complete configuration.
+func FromConfig(cfg kafka.Config) Source { return Source{cfg: cfg} }
+
 // Start says where partitions begin when the pipeline runs for the first time.
 func (s Source) Start(at Start) Source { s.cfg.Start = at; return s }
 

@@ -1,9 +1,13 @@
 // Command ownsink writes its output to a place that tridentd knows nothing of: a file of bbolt, an embedded key-value store. It has a
-// sink of its own (bolt.go) and a place of its own for states (table.go), both held to the conformance suites (bolt_test.go). It has
-// tridentd's operator commands; run it in this folder:
+// sink of its own (bolt.go) and a place of its own for states (table.go), both held to the conformance suites (bolt_test.go). It has all
+// of tridentd's commands; run it in this folder:
 //
 //	go run . run --until caught-up
 //	go run . entries
+//
+// yaml.go makes both available to pipeline files:
+//
+//	go run . run pipelines/stock.yaml --until caught-up
 //
 // Kill it at any moment and start it again: no entry is missing, and none is there twice.
 package main
@@ -13,8 +17,8 @@ import (
 	"os"
 
 	"github.com/tridentd/tridentd/agg"
-	"github.com/tridentd/tridentd/cli"
 	"github.com/tridentd/tridentd/codec"
+	"github.com/tridentd/tridentd/daemon"
 	"github.com/tridentd/tridentd/emitter/file"
 	"github.com/tridentd/tridentd/engine"
 )
@@ -51,5 +55,5 @@ func main() {
 		}
 		return
 	}
-	cli.Main(Stock(f))
+	daemon.Main(Stock(f)) // unlike package cli, it reads pipeline files
 }

@@ -1,0 +1,202 @@
+package spec
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/tridentd/tridentd/connector"
+	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/emitter/file"
+	"github.com/tridentd/tridentd/internal/columnar"
+	"github.com/tridentd/tridentd/internal/expr"
+	"github.com/tridentd/tridentd/internal/vec"
+	"github.com/tridentd/tridentd/sink"
+	"github.com/tridentd/tridentd/sink/deadletter"
+	"github.com/tridentd/tridentd/sink/filesink"
+)
+
+func init() {
+	connector.Sources.Register(connector.Entry[emitter.Source]{
+		Name:     "file",
+		Doc:      "Files, each of which is a partition.",
+		Settings: fileSourceSettings(),
+		New:      func(c connector.Config) (emitter.Source, error) { return newFileSource(c.Get("paths").Texts()), nil },
+	})
+	connector.Sinks.Register(connector.Entry[connector.Sink]{
+		Name: "file",
+		Doc:  "Files in a folder or a bucket: one for each batch, or with `roll` for many.",
+		Settings: []connector.Setting{
+			{Name: "dir", Kind: connector.String, Required: true, Example: "dir: archive", Doc: "The folder; it is made if it isn't there. A relative one is relative to the pipeline's file. Or a bucket and a prefix, as `s3://bucket/prefix?region=eu-west-1`."},
+			{Name: "by", Kind: connector.Object, Doc: "Folders below `dir` by a time of the rows, as `day=2026-01-31/hour=07`: a batch has one file in each that it has rows for.", Example: "by: {field: at, unit: hour}", Settings: []connector.Setting{
+				{Name: "field", Kind: connector.Field, Required: true, Doc: "A timestamp. Rows where it is null share a folder."},
+				{Name: "unit", Kind: connector.Enum, Enum: []string{string(filesink.Day), string(filesink.Hour)}, Required: true, Doc: "How long the time of a folder is, in UTC."},
+			}},
+			{Name: "roll", Kind: connector.Object, Doc: "Batches share files: rows wait, committed and hidden, until a limit is reached or the run ends.", Example: "roll: {size: 256MiB, every: 5m}", Settings: []connector.Setting{
+				{Name: "size", Kind: connector.Size, Min: 1, Default: "128MiB", Doc: "How many bytes of rows end a file: as JSON lines, not packed, of all folders together."},
+				{Name: "every", Kind: connector.Duration, Min: 1, Default: "10m", Doc: "How long the oldest rows wait, whether more come or not."},
+			}},
+			{Name: "compression", Kind: connector.Enum, Enum: []string{"none", "gzip", "zstd", "snappy"}, Default: "none, of Parquet snappy", Doc: "How files are packed. Only Parquet has snappy."},
+			{Name: "scale", Kind: connector.Int, Min: 0, Default: strconv.Itoa(filesink.DefaultScale), Doc: "How many digits behind the point decimals have in Parquet, of 38 in all. One with more is a bad record."},
+		},
+		New: newFileSink,
+	})
+	connector.DeadLetters.Register(connector.Entry[connector.DeadLetterSink]{
+		Name: "file",
+		Doc:  "Files in a folder: one for each batch that has dead letters, a line of JSON for each.",
+		Settings: []connector.Setting{
+			{Name: "dir", Kind: connector.String, Required: true, Example: "dir: dead", Doc: "The folder; it is made if it isn't there. A relative one is relative to the pipeline's file."},
+		},
+		New: newFileLetters,
+	})
+	builtinTraits["file"] = connectorTraits{csv: true, rows: (*modeler).fileRows}
+}
+
+// fileSourceSettings returns the settings of a file source, which a static table has too.
+func fileSourceSettings() []connector.Setting {
+	return []connector.Setting{{
+		Name: "paths", Kind: connector.List, Required: true, Item: &connector.Setting{Kind: connector.String}, Example: "paths: [data/*.csv.gz]",
+		Doc: "Files, or patterns with `*` and `?`; relative ones are relative to the pipeline's file. `.gz` and `.zst` are unpacked. Each file is a partition; its offsets are record numbers.",
+	}}
+}
+
+func newFileSource(paths []string) emitter.Source { return file.Paths(paths...) }
+
+// fileSink writes rows to files.
+type fileSink struct {
+	cfg  filesink.Config
+	decl *fileDecl
+}
+
+func newFileSink(c connector.Config) (connector.Sink, error) {
+	cfg := filesink.Config{Dir: c.Get("dir").Text}
+	if roll := c.Get("roll"); roll.Set {
+		cfg.Roll.Size, cfg.Roll.Every = cmp.Or(roll.Get("size").Int, filesink.DefaultRollSize), roll.Get("every").Duration
+	}
+	return &fileSink{cfg: cfg}, checkSinkDir(c.Get("dir"))
+}
+
+func checkSinkDir(dir connector.Value) error {
+	if _, err := filesink.New(filesink.Config{Dir: dir.Text}); err != nil && dir.Text != "" { // New does no I/O
+		msg, hint := saying(err)
+		return dir.Errorf(hint, "%s", msg)
+	}
+	return nil
+}
+
+func (f *fileSink) setEncoding(s *sinkDecl) { f.decl = s.file }
+
+func (*fileSink) Describe() string { return "files" }
+
+func (f *fileSink) Open(pipeline, name string, env emitter.Env) (sink.Sink, error) {
+	cfg := f.cfg
+	cfg.Pipeline, cfg.Sink, cfg.Format, cfg.Logger = pipeline, name, f.decl.format, env.Logger
+	return filesink.Open(cfg, env.Dir)
+}
+
+// fileLetters writes dead letters to files.
+type fileLetters struct {
+	filesink.Target[*deadletter.Letter]
+}
+
+func newFileLetters(c connector.Config) (connector.DeadLetterSink, error) {
+	return fileLetters{filesink.DeadLetters(c.Get("dir").Text)}, checkSinkDir(c.Get("dir"))
+}
+
+func (fileLetters) Describe() string { return "files" }
+
+// fileDecl is the format of a sink's files.
+type fileDecl struct {
+	format filesink.Format
+	scale  int   // of decimals in Parquet
+	by     *node // the field whose time names the folder; nil: no folders
+	unit   filesink.Unit
+	first  string // where the rows come from that gave the format its columns
+}
+
+// fileRows sets the format of a file sink. entry is the sink's entry under `sinks`.
+func (b *modeler) fileRows(s *sinkDecl, entry *node) {
+	n, form := s.settings, entry.get("encode")
+	d := &fileDecl{scale: filesink.DefaultScale}
+	d.format = filesink.Format{Form: filesink.FormJSON, Compression: n.get("compression").str()}
+	if text := form.str(); text == "csv" || text == "parquet" {
+		d.format.Form = filesink.Form(text)
+	}
+	if by := n.get("by"); by != nil {
+		d.by, d.unit = by.get("field"), filesink.Unit(by.get("unit").str())
+	}
+	if c := n.get("compression"); c.str() == "snappy" && d.format.Form != filesink.FormParquet {
+		b.add(c.at, "compression: zstd", "only Parquet has snappy")
+	}
+	if sc := n.get("scale"); sc != nil {
+		d.scale = int(sc.num)
+		switch {
+		case d.format.Form != filesink.FormParquet:
+			b.add(sc.keyAt, "encode: parquet", "scale is that of Parquet's decimals")
+		case sc.num > filesink.MaxScale:
+			b.add(sc.at, "", "scale is above %d", filesink.MaxScale)
+		}
+	}
+	s.file = d
+}
+
+// column returns the file column for a field. ok is false if the type has no column type.
+func (d *fileDecl) column(name string, t vec.Type) (col filesink.Column, ok bool) {
+	col = filesink.Column{Name: name, Scale: d.scale}
+	if t.Kind == vec.List {
+		elem := t.Elem
+		if elem == vec.Null {
+			elem = vec.String // of the empty list
+		}
+		col.Type = filesink.TypeList
+		col.Elem, ok = columnTypes[elem]
+		return col, ok
+	}
+	col.Type, ok = columnTypes[t.Kind]
+	return col, ok
+}
+
+var columnTypes = map[vec.Kind]filesink.Type{
+	vec.Null: filesink.TypeString, vec.Bool: filesink.TypeBool, vec.Int: filesink.TypeInt, vec.Float: filesink.TypeFloat, vec.Decimal: filesink.TypeDecimal,
+	vec.String: filesink.TypeString, vec.Bytes: filesink.TypeBytes, vec.Time: filesink.TypeTimestamp,
+}
+
+// fileColumns takes the columns of CSV and Parquet files from the first path, and compares the other paths with it.
+func (s *sinkDecl) fileColumns(r *reporter, fields []columnar.Field, from string) {
+	d := s.file
+	if d.format.Form == filesink.FormJSON {
+		return
+	}
+	columns := make([]filesink.Column, len(fields))
+	for i, f := range fields {
+		name := f.Name
+		col, ok := d.column(name, f.Type)
+		if !ok && d.format.Form == filesink.FormParquet {
+			r.add(s.at, "declare it under types, or leave it out by fields", "sink %s: a column of Parquet needs a type, %s is %s", s.name, name, typeText(expr.Type{Type: f.Type}))
+			return
+		}
+		if columns[i] = col; d.format.Form == filesink.FormCSV {
+			columns[i] = filesink.Column{Name: name} // whatever type: all are text
+		}
+	}
+	if d.format.Columns == nil {
+		d.format.Columns, d.first = columns, from
+		return
+	}
+	if !slices.Equal(d.format.Columns, columns) {
+		r.add(s.at, "name fields that all of them have, of the same types", "sink %s: %s have the columns %s, %s have %s, and a file has one list of them", s.name, from, d.text(columns), d.first, d.text(d.format.Columns))
+	}
+}
+
+// text lists the columns as files have them: those of CSV have no types.
+func (d *fileDecl) text(columns []filesink.Column) string {
+	all := make([]string, len(columns))
+	for i := range columns {
+		all[i] = columns[i].Name
+		if d.format.Form == filesink.FormParquet {
+			all[i] += " " + columns[i].Type.String()
+		}
+	}
+	return strings.Join(all, ", ")
+}
