@@ -52,6 +52,7 @@ type workspace struct {
 	manifest
 	t    *testing.T
 	root string
+	env  []string // additional variables for the program
 }
 
 // unpack extracts a fixture into a temporary directory.
@@ -100,6 +101,7 @@ func (w *workspace) command(args ...string) *exec.Cmd {
 	cmd.Dir = w.path()
 	cmd.Env = append(cmd.Environ(), programVar+"="+w.Program,
 		"TRIDENTD_DATA_DIR=", "READINGS_DIR=", "GORACE=atexit_sleep_ms=0")
+	cmd.Env = append(cmd.Env, w.env...)
 	return cmd
 }
 
