@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/admin/edit"
 	"github.com/tridentd/tridentd/internal/exec"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
@@ -51,7 +52,7 @@ func ImportInto(ctx context.Context, p *Pipeline, db *pebblestate.DB, in Import)
 	}
 	states := slices.Clone(in.States)
 	slices.SortFunc(states, func(a, b ImportedState) int { return strings.Compare(a.Schema.Name, b.Schema.Name) })
-	return exec.Reset(ctx, db, in.Moves, exec.ResetOptions{
+	return edit.Reset(ctx, db, in.Moves, edit.ResetOptions{
 		Build: Build(), PlanSum: pl.Sum(), Now: time.Now(), Imported: in.From, States: states,
 	})
 }

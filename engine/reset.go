@@ -5,13 +5,14 @@ import (
 	"errors"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/admin/edit"
 	"github.com/tridentd/tridentd/internal/exec"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
 
 // Move is one partition that is set by hand.
-type Move = exec.Move
+type Move = edit.Move
 
 // Reset sets positions of a pipeline at rest, whose store is open for writing: offsets are skipped or processed again on
 // purpose. It is a ledger entry of its own, which it returns, in one synced write with the positions; the next run goes on
@@ -21,7 +22,7 @@ func Reset(ctx context.Context, p *Pipeline, db *pebblestate.DB, moves []Move) (
 	if err != nil {
 		return txstate.Entry{}, err
 	}
-	return exec.Reset(ctx, db, moves, exec.ResetOptions{Build: Build(), PlanSum: pl.Sum(), Now: time.Now()})
+	return edit.Reset(ctx, db, moves, edit.ResetOptions{Build: Build(), PlanSum: pl.Sum(), Now: time.Now()})
 }
 
 // Abandon drops the batches of a pipeline at rest that were recorded and have not committed, such as one that a target refuses: the next

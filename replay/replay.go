@@ -337,7 +337,8 @@ func (r *run) drive(ctx context.Context, db *pebblestate.DB, first, last, from b
 	cfg := exec.Config{
 		Plan: r.plan, DB: db, Shards: db.Shards(), Logger: r.o.Logger, Procs: cmp.Or(r.o.Procs, 2*runtime.GOMAXPROCS(0)),
 		Build: engine.Build(), PlanSum: r.sum, Now: time.Now,
-		OnCommit: r.o.Committed, Sources: r.open, Mark: r.knows, Tables: r.table,
+		Hooks:     exec.Hooks{OnCommit: r.o.Committed},
+		Overrides: exec.Overrides{Sources: r.open, Mark: r.knows, Tables: r.table},
 	}
 	if r.pace != nil {
 		cfg.Watermark = r.pace.watermark

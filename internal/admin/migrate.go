@@ -12,6 +12,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/admin/edit"
 	"github.com/tridentd/tridentd/internal/change"
 	"github.com/tridentd/tridentd/internal/exec"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -194,7 +195,7 @@ type migration struct {
 func (m *migration) prepare(ctx context.Context) (Migration, error) {
 	snap, err := m.db.Store().Load(ctx)
 	if err == nil {
-		err = exec.Settled(&snap)
+		err = edit.Settled(&snap)
 	}
 	if err != nil {
 		return Migration{}, err
@@ -230,8 +231,8 @@ func (m *migration) savepoint(ctx context.Context) (savepoint.Info, error) {
 }
 
 // edits translates a resolution into changes to the store.
-func (m *migration) edits(r *change.Resolution) exec.Migration {
-	e := exec.Migration{
+func (m *migration) edits(r *change.Resolution) edit.Migration {
+	e := edit.Migration{
 		Plan: exec.PlanFor(m.Plan.Sum(), exec.DefinitionOf(m.Plan)), Schemas: r.Schemas, Retimed: r.Retimed,
 		Rename: map[string]string{}, Sources: map[string]string{}, Build: engine.Build(),
 	}
@@ -248,7 +249,7 @@ func (m *migration) edits(r *change.Resolution) exec.Migration {
 		case change.ActionAccept:
 			for _, schema := range schemas {
 				if schema.Name == s.Name && s.Difference.Order != nil {
-					e.Reorder = append(e.Reorder, exec.Reordered{Schema: schema, Order: s.Difference.Order})
+					e.Reorder = append(e.Reorder, edit.Reordered{Schema: schema, Order: s.Difference.Order})
 				}
 			}
 		case change.ActionDrop:
@@ -264,7 +265,7 @@ func (m *migration) edits(r *change.Resolution) exec.Migration {
 }
 
 // build creates a copy of the old store in dir and applies the edits to it.
-func (m *migration) build(ctx context.Context, dir string, e exec.Migration) (err error) {
+func (m *migration) build(ctx context.Context, dir string, e edit.Migration) (err error) {
 	if dir, err = filepath.Abs(dir); err != nil {
 		return err
 	}
@@ -290,7 +291,7 @@ func (m *migration) build(ctx context.Context, dir string, e exec.Migration) (er
 	if err != nil {
 		return err
 	}
-	if _, err = exec.Migrate(ctx, copied, e); err == nil {
+	if _, err = edit.Migrate(ctx, copied, e); err == nil {
 		// A migration cannot be replayed from the ledger, so later replays start at this base.
 		_, err = copied.MakeBase(ctx, e.Now)
 	}
@@ -298,7 +299,7 @@ func (m *migration) build(ctx context.Context, dir string, e exec.Migration) (er
 }
 
 // refill replays the ledger with the changed pipeline into dir, and opens the result.
-func (m *migration) refill(ctx context.Context, dir string, e *exec.Migration) (*pebblestate.DB, error) {
+func (m *migration) refill(ctx context.Context, dir string, e *edit.Migration) (*pebblestate.DB, error) {
 	o := replay.Options{Store: m.db, Dir: dir, MemoryLimit: m.MemoryLimit}
 	stop := m.o.Progress.watch(&o)
 	err := replay.Refill(ctx, m.Pipeline, o, replay.Refilling{

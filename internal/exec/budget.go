@@ -58,7 +58,7 @@ func HeapLimit(limit int64) int64 { return max(limit-limit/4-programBytes, limit
 
 // Bound has an executor keep to its share.
 func (b Budget) Bound(c *Config) {
-	c.MaxBytes, c.MaxRecords, c.Fetched = b.InFlight, b.Records, b.Fetched
+	c.Limits = Limits{MaxBytes: b.InFlight, MaxRecords: b.Records, Fetched: b.Fetched}
 	if b.Limit > 0 {
 		c.Pressed = b.pressed
 	}

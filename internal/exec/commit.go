@@ -64,7 +64,7 @@ func (c *committer) commit(ctx context.Context, batches []pending) ([]*txstate.E
 	entries, commits := make([]*txstate.Entry, len(batches)), make([]pebblestate.Commit, len(batches))
 	for i, b := range batches {
 		e := c.entryOf(b.result)
-		chain = chainOf(chain, e)
+		chain = Chain(chain, e)
 		e.Chain, e.Committed, e.Took = chain, began, b.took
 		entries[i], commits[i] = e, c.commitOf(b.result, e)
 		commits[i].Positions = c.positionsOf(e, b.carry.times, joined)

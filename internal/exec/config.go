@@ -48,6 +48,13 @@ type Config struct {
 	// Refill names the external states whose tables are overwritten with the local state at the start.
 	Refill []string
 
+	Limits
+	Hooks
+	Overrides
+}
+
+// Limits bound the memory of batches in flight. Zero values mean the defaults.
+type Limits struct {
 	// MaxBytes overrides Plan.Batch.MaxBytes.
 	MaxBytes int64
 	// MaxRecords limits the records of all batches in flight.
@@ -56,7 +63,10 @@ type Config struct {
 	Fetched int64
 	// Pressed reports that memory is short. The next batch then waits until none is in flight, and is small.
 	Pressed func() bool
+}
 
+// Hooks observe an executor. Each may be nil, and none may block.
+type Hooks struct {
 	// OnPutOff is called when backpressure delays a batch.
 	OnPutOff func()
 	// OnChecked is called for each batch that passed the determinism check.
@@ -65,7 +75,10 @@ type Config struct {
 	OnOutput func(name string, out *sink.Output)
 	// OnCommit is called with each committed entry, in txid order.
 	OnCommit func(*txstate.Entry)
+}
 
+// Overrides replace parts of the plan in replays and tests. Each may be nil.
+type Overrides struct {
 	// Sources replaces Plan.Sources[i].Open.
 	Sources func(id string) (emitter.Emitter, error)
 	// Tables replaces Plan.Statics[i].Open. It returns the version of a static table that a ledger entry names. With

@@ -60,7 +60,7 @@ func difference(got, want *txstate.Entry, before uint64) *Difference {
 	if got.Counts != want.Counts {
 		return diff("counts", fmt.Sprintf("%+v", want.Counts), fmt.Sprintf("%+v", got.Counts))
 	}
-	if chain := chainOf(before, got); chain != want.Chain {
+	if chain := Chain(before, got); chain != want.Chain {
 		return diff("chain", fmt.Sprintf("%016x", want.Chain), fmt.Sprintf("%016x", chain))
 	}
 	return nil

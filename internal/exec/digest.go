@@ -75,8 +75,8 @@ func outputDigest(before uint64, out *sink.Output) uint64 {
 	return d.sum()
 }
 
-// chainOf extends the ledger's chain by an entry.
-func chainOf(before uint64, e *txstate.Entry) uint64 {
+// Chain extends the ledger's chain by an entry.
+func Chain(before uint64, e *txstate.Entry) uint64 {
 	d := digest(seedChain).word(before).word(uint64(e.Txid)).word(uint64(e.Time.UnixMilli())).word(e.Seed)
 	for _, r := range e.Ranges {
 		d = d.text(r.Source).text(r.Topic).word(uint64(r.Number)).word(uint64(r.Start)).word(uint64(r.End)).

@@ -40,8 +40,8 @@ func ReorderImport(t *pebblestate.StaticTable, order []int) (err error) {
 	return nil
 }
 
-// addTo puts the rows into a commit, and what they are into its entry.
-func (s *ImportedState) addTo(c *pebblestate.Commit, e *txstate.Entry, shards int) {
+// AddImport adds imported rows to a commit, and their digests to its entry.
+func AddImport(c *pebblestate.Commit, e *txstate.Entry, s ImportedState, shards int) {
 	w := newRowWriter(shards)
 	for _, r := range s.Rows {
 		w.Set(r.Key, r.Value)
@@ -87,7 +87,7 @@ func (e *env) reimport(ctx context.Context, want *txstate.Entry, c *pebblestate.
 		for _, r := range t.Parts[0].Records {
 			s.Rows = append(s.Rows, ImportedRow{r.Key, r.Value})
 		}
-		s.addTo(c, entry, e.shards)
+		AddImport(c, entry, s, e.shards)
 	}
 	return nil
 }

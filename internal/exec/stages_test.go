@@ -20,6 +20,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/admin/edit"
 	"github.com/tridentd/tridentd/internal/exec"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/query"
@@ -640,7 +641,7 @@ func TestMigrationTakesTimersAlong(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = exec.Migrate(t.Context(), db, exec.Migration{
+	_, err = edit.Migrate(t.Context(), db, edit.Migration{
 		Plan: pebblestate.Plan{Definition: []byte("{}")}, Did: []string{"test"}, Rename: map[string]string{"gaps": "spans"}, Drop: []string{"quiet"}, Now: clock0,
 	})
 	if err != nil {

@@ -87,7 +87,7 @@ func TestDigestGolden(t *testing.T) {
 		States:  []txstate.StateDigest{{State: "a", Writes: 2, Digest: 11}},
 		Statics: []txstate.StaticVersion{{Name: "tab", Digest: 12}},
 	}
-	if got, want := chainOf(1, e), uint64(0x9498cb3ade676ad4); got != want {
+	if got, want := Chain(1, e), uint64(0x9498cb3ade676ad4); got != want {
 		t.Errorf("chain %#x, want %#x", got, want)
 	}
 }

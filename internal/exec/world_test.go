@@ -280,7 +280,8 @@ func (w *world) start(fs vfs.FS) (*process, error) {
 	p.Executor = exec.New(exec.Config{
 		Plan: pl, DB: db, Shards: db.Shards(), Procs: w.procs, PlanSum: pl.Sum(), Build: w.buildID, Logger: logger,
 		Now:      func() time.Time { return clock0 },
-		OnCommit: p.committed, Reopened: p.reopened, Pressed: w.pressed, MaxRecords: w.records, OnPutOff: w.putOff,
+		Reopened: p.reopened, Hooks: exec.Hooks{OnCommit: p.committed, OnPutOff: w.putOff},
+		Limits: exec.Limits{Pressed: w.pressed, MaxRecords: w.records},
 	})
 	snap, err := p.Open(ctx)
 	if err != nil {

@@ -67,19 +67,17 @@ func (in *Input) Run(ctx context.Context, pl *plan.Plan, db *pebblestate.DB, c C
 	cfg := exec.Config{
 		Plan: pl, DB: db, Shards: db.Shards(), Procs: c.Procs, PlanSum: pl.Sum(), Build: "rerun",
 		// What only informs must not differ between two runs either.
-		Now:      func() time.Time { return Clock },
-		OnCommit: c.OnCommit,
-		OnOutput: c.OnOutput,
-		Sources: func(id string) (emitter.Emitter, error) {
+		Now:   func() time.Time { return Clock },
+		Hooks: exec.Hooks{OnCommit: c.OnCommit, OnOutput: c.OnOutput},
+	}
+	if cfg.Sources = c.Open; c.Open == nil {
+		cfg.Sources = func(id string) (emitter.Emitter, error) {
 			s := in.Sources[id]
 			if s == nil {
 				return nil, fmt.Errorf("there is no input for source %q", id)
 			}
 			return s.Open(), nil
-		},
-	}
-	if c.Open != nil {
-		cfg.Sources = c.Open
+		}
 	}
 	if c.Check {
 		cfg.Check = 1

@@ -149,7 +149,7 @@ func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, 
 	s := t.s
 	cfg := exec.Config{
 		Plan: s.cfg.Plan, Logger: s.log, Procs: s.cfg.Procs, Build: s.cfg.Build, PlanSum: s.cfg.Plan.Sum(), Now: time.Now,
-		Mirrors: ms, OnCommit: t.committed, Reopened: s.store.Reopen, Check: s.cfg.CheckDeterminism,
+		Mirrors: ms, Hooks: exec.Hooks{OnCommit: t.committed}, Reopened: s.store.Reopen, Check: s.cfg.CheckDeterminism,
 		Deliver: true, Fresh: s.cfg.Fresh, Refill: s.cfg.Refill,
 	}
 	s.cfg.Memory.Bound(&cfg)

@@ -113,7 +113,7 @@ func (l Live) record(ctx context.Context, pl *plan.Plan, check bool) (_ *recordi
 	rec := &recording{plan: pl, in: &rerun.Input{Sources: map[string]*rerun.Source{}}}
 	cfg := exec.Config{
 		Plan: pl, DB: db, Shards: db.Shards(), PlanSum: pl.Sum(), Build: "replaytest", Now: func() time.Time { return rerun.Clock },
-		Sources: rec.tee,
+		Overrides: exec.Overrides{Sources: rec.tee},
 	}
 	if check {
 		cfg.Check = 1

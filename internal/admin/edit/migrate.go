@@ -1,4 +1,4 @@
-package exec
+package edit
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/exec"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -19,7 +20,7 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// A migration is a ledger entry of its own: it has a txid, and says what was done to the states, which no batch could do.
+// A migration has a txid of its own. Its ledger entry lists what it did to the states.
 
 // Migration is what Migrate does to a store.
 type Migration struct {
@@ -44,8 +45,8 @@ type Reordered struct {
 	Order  []int
 }
 
-// Migrate changes a store at rest: a copy that nobody uses before Migrate has returned, as it takes several writes if states are
-// refilled. It returns the ledger's entry.
+// Migrate applies a migration and returns its ledger entry. It may take several writes, so db must be a copy that is not
+// used until Migrate has returned.
 func Migrate(ctx context.Context, db *pebblestate.DB, m Migration) (txstate.Entry, error) {
 	store := db.Store()
 	snap, err := store.Load(ctx)
@@ -84,7 +85,7 @@ func Migrate(ctx context.Context, db *pebblestate.DB, m Migration) (txstate.Entr
 	if err := describeImport(ctx, db); err != nil {
 		return e, err
 	}
-	for _, s := range []state.Schema{WindowsSchema(), TimersSchema()} {
+	for _, s := range []state.Schema{exec.WindowsSchema(), exec.TimersSchema()} {
 		if err := m.index(ctx, db, s); err != nil {
 			return e, err
 		}
@@ -92,7 +93,7 @@ func Migrate(ctx context.Context, db *pebblestate.DB, m Migration) (txstate.Entr
 	if e.States, err = m.digests(ctx); err != nil {
 		return e, err
 	}
-	e.Chain = chainOf(snap.Chain, &e)
+	e.Chain = exec.Chain(snap.Chain, &e)
 	err = db.Migrate(ctx, pebblestate.Migration{
 		Entry: e, Plan: m.Plan, Drop: m.Drop, Rename: m.Rename, Sources: m.Sources, Schemas: m.Schemas, Positions: positions,
 	})
@@ -123,11 +124,11 @@ func describeImport(ctx context.Context, db *pebblestate.DB) error {
 		if _, known, err := db.PlanWith(ctx, e.Plan); err != nil || known {
 			return err
 		}
-		was, _, err := StoredDefinition(ctx, db, plan.Definition{})
+		was, _, err := exec.StoredDefinition(ctx, db, plan.Definition{})
 		if err != nil {
 			return err
 		}
-		return db.SetPlan(ctx, PlanFor(e.Plan, was))
+		return db.SetPlan(ctx, exec.PlanFor(e.Plan, was))
 	}
 	return nil
 }

@@ -1,0 +1,90 @@
+package exec
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// ResetPositions returns the positions that a reset entry leaves. was returns a partition's position before it.
+func ResetPositions(e *txstate.Entry, was func(batch.Partition) txstate.SavedPosition) []txstate.SavedPosition {
+	all := make([]txstate.SavedPosition, len(e.Ranges))
+	for i, r := range e.Ranges {
+		p := was(r.Partition)
+		p.Position, p.MovedAt, p.Txid = r.Position(), e.Time, e.Txid
+		if p.Joined == 0 {
+			p.Joined = e.Txid
+		}
+		all[i] = p
+	}
+	return all
+}
+
+// redo repeats a recorded reset during a replay. before is the recorded chain of the previous entry. If compare is set
+// and the chain differs, nothing is written. No batch is in flight.
+func (x *Executor) redo(ctx context.Context, want *txstate.Entry, before uint64, compare bool) (d *Difference, _ error) {
+	e := want.Clone()
+	e.States, e.Statics = nil, nil
+	var c pebblestate.Commit
+	if err := x.reimport(ctx, want, &c, &e); err != nil {
+		return nil, x.located(err, e.Txid)
+	}
+	if err := x.planner.beginReset(&e); err != nil {
+		return nil, x.located(err, e.Txid)
+	}
+	if now := Chain(before, &e); want.Chain != 0 && now != want.Chain {
+		d = &Difference{Txid: e.Txid, What: "chain", Want: fmt.Sprintf("%016x", want.Chain), Got: fmt.Sprintf("%016x", now)}
+		if compare {
+			return d, nil
+		}
+	}
+	head, _ := x.line.state()
+	e.Chain = Chain(head.chain, &e)
+	c.Entry, c.Keep = e, x.plan.Ledger.Changes
+	c.Positions = ResetPositions(&e, func(p batch.Partition) txstate.SavedPosition {
+		was, _ := x.line.position(p)
+		return was
+	})
+	if err := x.db().Commit(ctx, []pebblestate.Commit{c}); err != nil {
+		return d, x.located(err, e.Txid)
+	}
+	head.times = head.times.next(x.plan, &batch.Batch{Joined: e.Joined}, nil)
+	x.planner.finishReset(&e, head.carry, c.Positions)
+	if x.cfg.OnCommit != nil {
+		x.cfg.OnCommit(&e)
+	}
+	return d, nil
+}
+
+// beginReset admits the partitions that a recorded reset joins, and checks that its ranges start at the cursors.
+func (p *planner) beginReset(e *txstate.Entry) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, at := range e.Joined {
+		if p.cursors[at.Partition] == nil {
+			p.line.admit(at)
+			p.cursors[at.Partition] = &cursor{next: at.Next}
+		}
+	}
+	for _, r := range e.Ranges {
+		if !p.isAt(e.Txid, r.Range) {
+			return batch.NewError(batch.Permanent, batch.CodeUnreplayable, "plan",
+				fmt.Errorf("a reset of %s, which no source reads", r.Partition), remedySourceGone)
+		}
+	}
+	return nil
+}
+
+// finishReset moves the cursors and the timeline past a committed reset.
+func (p *planner) finishReset(e *txstate.Entry, c carry, moved []txstate.SavedPosition) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.dropJoined(e.Joined)
+	for _, at := range moved {
+		p.cursors[at.Partition] = &cursor{next: at.Next, moved: at.MovedAt}
+	}
+	p.line.advance(e, c, moved)
+}
