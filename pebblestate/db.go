@@ -10,6 +10,9 @@
 // ErrUnknownOutcome the handle is done for: close it, open the database again and read the txid.
 //
 // The byte layout is described in docs/internals/format.md.
+//
+// This package is part of tridentd's implementation, not of its supported API (docs/reference/compatibility.md). Only
+// the [DB] and [Snapshot] values that supported packages take and return are supported.
 package pebblestate
 
 import (

@@ -2,6 +2,8 @@
 //
 // A Spec gives the same bytes in the same order on every machine, so that figures of different programs, and of
 // different days, are about the same work. What a program says it has counted is held against Expected, key by key.
+//
+// This package is part of tridentd's implementation, not of its supported API (docs/reference/compatibility.md).
 package workload
 
 import (

@@ -1,6 +1,9 @@
 // Package coordtest tests coordinators. Script replays events from a text file and compares the actions; World is
 // a model of sources, stores and outside participants that breaks in every way it can and checks after each step
 // that no guarantee is lost.
+//
+// This package is part of tridentd's implementation, not of its supported API (docs/reference/compatibility.md). Test
+// pipelines with package engine/enginetest.
 package coordtest
 
 import (

@@ -7,6 +7,9 @@
 //
 // One goroutine, that of Run, owns the order of events; each call of the Executor that can take time runs in
 // another, which has nothing else to do meanwhile.
+//
+// This package is part of tridentd's implementation, not of its supported API (docs/reference/compatibility.md). Run
+// pipelines with package engine.
 package runner
 
 import (

@@ -14,4 +14,7 @@
 //   - storm-kafka-client's KafkaSpout, in a consumer group: Committed interprets what a commit says.
 //
 // ReadFile takes positions from wherever else they were kept.
+//
+// This package is part of tridentd's implementation, not of its supported API (docs/reference/compatibility.md). Import
+// Storm's offsets with the command `tridentd offsets import`.
 package storm

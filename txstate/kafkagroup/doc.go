@@ -2,6 +2,9 @@
 // them. It is a txstate.Mirror: the group never leads the state store, since it is told of a batch only after the
 // batch's commit has been synced, and nothing that goes wrong with the group delays a batch or changes a result.
 //
+// This package is part of tridentd's implementation, not of its supported API (docs/reference/compatibility.md).
+// Configure consumer groups with package connect/kafka.
+//
 // # What is written
 //
 // For each partition of one source: the next offset to be processed, the leader epoch of the last record below it, and

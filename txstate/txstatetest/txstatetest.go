@@ -1,5 +1,7 @@
 // Package txstatetest is the conformance suite of txstate.Store: a store that passes keeps the promises that the
 // coordinator and the executor rely on.
+//
+// This package is part of tridentd's implementation, not of its supported API (docs/reference/compatibility.md).
 package txstatetest
 
 import (

@@ -2,6 +2,9 @@
 // every partition's position, as JSON that a person can read. It is a txstate.Recorder: what it holds never leads
 // the store, since it is told of a batch only after the batch's commit has been synced, and losing it loses nothing.
 //
+// This package is part of tridentd's implementation, not of its supported API (docs/reference/compatibility.md).
+// Configure ZooKeeper with package connect/zookeeper.
+//
 // # What is written
 //
 // The node record and, for each source, pages of positions; docs/internals/zookeeper.md has every byte. A write takes
