@@ -1,5 +1,5 @@
-// Package cli gives a program with pipelines written in Go the operator commands of tridentd: run, query, migrate, replay,
-// savepoint and the others.
+// Package cli gives a program with pipelines written in Go the operator commands of tridentd: run, query, migrate,
+// replay, savepoint and the others.
 //
 //	func main() { cli.Main(Words()) }
 //
@@ -10,8 +10,8 @@
 // [github.com/tridentd/tridentd/daemon], which links every connector. Here they are usage errors that say so.
 //
 // Results go to standard output, progress and logs to standard error. The exit codes are: 0 success; 1 failure while
-// running; 2 usage or configuration error; 3 a verification found a difference; 4 run stopped with an error that a restart
-// does not fix.
+// running; 2 usage or configuration error; 3 a verification found a difference; 4 run stopped with an error that a
+// restart does not fix.
 package cli
 
 import (
@@ -28,8 +28,8 @@ func Main(pipelines ...*engine.Pipeline) {
 	os.Exit(Execute(context.Background(), os.Args[1:], os.Stdout, os.Stderr, pipelines...))
 }
 
-// Execute runs one command for a program with these pipelines and returns its exit code. args does not include the name of
-// the program. Cancelling ctx shuts a running pipeline down gracefully.
+// Execute runs one command for a program with these pipelines and returns its exit code. args does not include the name
+// of the program. Cancelling ctx shuts a running pipeline down gracefully.
 func Execute(ctx context.Context, args []string, stdout, stderr io.Writer, pipelines ...*engine.Pipeline) int {
 	return command.Program{Pipelines: pipelines}.Execute(ctx, args, stdout, stderr)
 }

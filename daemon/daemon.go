@@ -1,20 +1,21 @@
-// Package daemon is the complete command line of tridentd, for tridentd itself and for programs with their own pipelines:
+// Package daemon is the complete command line of tridentd, for tridentd itself and for programs with their own
+// pipelines:
 //
 //	func main() { daemon.Main(Words()) }
 //
-// Where a command of tridentd takes a pipeline file, such a program also accepts the name of one of its pipelines, or no
-// argument if it has only one. A [Program] can also provide Go functions for pipeline files to call:
+// Where a command of tridentd takes a pipeline file, such a program also accepts the name of one of its pipelines, or
+// no argument if it has only one. A [Program] can also provide Go functions for pipeline files to call:
 //
 //	func main() {
 //		daemon.Program{Functions: []spec.Func{spec.Function("country", country, spec.Pure)}}.Main()
 //	}
 //
-// Because a pipeline file can name any connector, this package links all of them. A program that defines its pipelines in
-// Go and needs no YAML is much smaller with package [github.com/tridentd/tridentd/cli].
+// Because a pipeline file can name any connector, this package links all of them. A program that defines its pipelines
+// in Go and needs no YAML is much smaller with package [github.com/tridentd/tridentd/cli].
 //
 // Results go to standard output, progress and logs to standard error. The exit codes are: 0 success; 1 failure while
-// running; 2 usage or configuration error; 3 a verification found a difference; 4 run stopped with an error that a restart
-// does not fix.
+// running; 2 usage or configuration error; 3 a verification found a difference; 4 run stopped with an error that a
+// restart does not fix.
 package daemon
 
 import (

@@ -12,7 +12,8 @@ import (
 type Uncommitted struct {
 	After   batch.Txid // the last committed txid
 	Batches int
-	// AtLeastOnce names the sinks that may have received the batches and cannot recognize their records in other batches.
+	// AtLeastOnce names the sinks that may have received the batches and cannot recognize their records in other
+	// batches.
 	AtLeastOnce []string
 }
 

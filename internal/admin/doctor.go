@@ -19,7 +19,8 @@ func Examine(ctx context.Context, t *Target, timeout time.Duration) []doctor.Fin
 	pl := t.Plan
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	// The checks of the sources need the store's positions, so the store comes first. A hanging disk must not use up their time.
+	// The checks of the sources need the store's positions, so the store comes first. A hanging disk must not use up
+	// their time.
 	opening, stop := context.WithTimeout(ctx, timeout/3)
 	defer stop()
 	opened := make(chan store, 1)

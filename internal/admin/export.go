@@ -21,8 +21,8 @@ type Exported struct {
 	Txid       batch.Txid
 }
 
-// ExportToGroup overwrites the offsets of a consumer group with the positions in head. An empty group means each source's
-// own group, and an empty source means all Kafka sources. It returns what was written, even if it then fails.
+// ExportToGroup overwrites the offsets of a consumer group with the positions in head. An empty group means each
+// source's own group, and an empty source means all Kafka sources. It returns what was written, even if it then fails.
 func ExportToGroup(ctx context.Context, t *Target, head *Head, group, source string) (done []Exported, err error) {
 	if source == "" && group != "" {
 		if err := oneReader(head, group); err != nil {

@@ -51,8 +51,8 @@ type Import struct {
 	origin string
 }
 
-// PlanImport reads the origin and the files of rows, and validates them against the sources and states of a pipeline that
-// has never run. It writes nothing.
+// PlanImport reads the origin and the files of rows, and validates them against the sources and states of a pipeline
+// that has never run. It writes nothing.
 func PlanImport(ctx context.Context, t *Target, o ImportOptions) (*Import, error) {
 	switch head, err := ReadHead(ctx, t); {
 	case err != nil:
@@ -77,7 +77,8 @@ func PlanImport(ctx context.Context, t *Target, o ImportOptions) (*Import, error
 	return &Import{Moves: moves, States: states, target: t, origin: o.Origin.String()}, nil
 }
 
-// Apply creates the store and writes the positions and rows as txid 1. It fails if the pipeline has run since PlanImport.
+// Apply creates the store and writes the positions and rows as txid 1. It fails if the pipeline has run since
+// PlanImport.
 func (im *Import) Apply(ctx context.Context) (txstate.Entry, error) {
 	t := im.target
 	o := pebblestate.Options{Dir: t.Dir, Pipeline: t.Plan.Name, Shards: plan.DefaultShards, CreateIfMissing: true}
@@ -129,8 +130,8 @@ type topicPartition struct {
 	partition int32
 }
 
-// match assigns the origin's positions to the partitions of the sources. If one partition of a source gets a position, all
-// of them do: a run would take the others for newly added partitions, and read them from the beginning.
+// match assigns the origin's positions to the partitions of the sources. If one partition of a source gets a position,
+// all of them do: a run would take the others for newly added partitions, and read them from the beginning.
 func (o *ImportOptions) match(positions []storm.Position, sources []surveyed) ([]ImportMove, error) {
 	found := map[topicPartition]*storm.Position{}
 	for i, p := range positions {

@@ -81,8 +81,8 @@ func PlanMigration(ctx context.Context, t *Target, o MigrateOptions) (m Migratio
 // migratedSuffix ends the name of a store that a migration replaced. The next migration removes it.
 const migratedSuffix = ".migrated"
 
-// Migrate adapts the store of a stopped pipeline to the changed pipeline. It creates a savepoint, migrates a copy of the
-// store and then replaces the store with the copy. No other process can open the store meanwhile.
+// Migrate adapts the store of a stopped pipeline to the changed pipeline. It creates a savepoint, migrates a copy of
+// the store and then replaces the store with the copy. No other process can open the store meanwhile.
 func Migrate(ctx context.Context, t *Target, o MigrateOptions) (m Migration, err error) {
 	if err := t.refuseRunning(); err != nil {
 		return m, err

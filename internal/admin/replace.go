@@ -13,7 +13,8 @@ import (
 )
 
 // replacement replaces a data directory with a store that is prepared next to it. Restore and Migrate use it. A crash
-// at any point leaves the old store, the new store, or directories that make pebblestate.CheckAside refuse a fresh start.
+// at any point leaves the old store, the new store, or directories that make pebblestate.CheckAside refuse a fresh
+// start.
 type replacement struct {
 	Target                   // Dir is not a link
 	lock   *pebblestate.Lock // on Dir; nil if Dir is empty or missing

@@ -57,8 +57,8 @@ func Verify(ctx context.Context, t *Target, o ReplayOptions) (rep replay.Report,
 	return rep, err
 }
 
-// ReplayInto is like Verify, but keeps the replayed store as the pipeline's data directory in root. Any difference is an
-// error, and leaves nothing there.
+// ReplayInto is like Verify, but keeps the replayed store as the pipeline's data directory in root. Any difference is
+// an error, and leaves nothing there.
 func ReplayInto(ctx context.Context, t *Target, root string, o ReplayOptions) (rep replay.Report, err error) {
 	into := filepath.Join(root, t.Plan.Name)
 	err = withStore(ctx, t.Dir, func(db *pebblestate.DB) (err error) {

@@ -45,7 +45,8 @@ type Restored struct {
 	Txid batch.Txid
 }
 
-// Restore makes a savepoint the data directory of a stopped pipeline. No other process can open the directory meanwhile.
+// Restore makes a savepoint the data directory of a stopped pipeline. No other process can open the directory
+// meanwhile.
 func Restore(ctx context.Context, t *Target, o RestoreOptions) (_ Restored, err error) {
 	if err := t.refuseRunning(); err != nil {
 		return Restored{}, err

@@ -3,8 +3,8 @@
 //
 // An operation is a function of a [Target] and an options value, and returns a result value. It does not parse flags,
 // prompt, print or change settings of the process. An operation that needs consent has two steps: a Plan function
-// returns what would change, and the Apply method of its result writes it. Operations that only read also work while the
-// pipeline runs, through its control socket.
+// returns what would change, and the Apply method of its result writes it. Operations that only read also work while
+// the pipeline runs, through its control socket.
 //
 // Errors that the caller must fix are marked with package usage. A replay that differs from the ledger returns a
 // *replay.Different. If the pipeline has a journal, call an operation inside [Target.Reading] or [Target.Changing].

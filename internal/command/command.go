@@ -1,6 +1,6 @@
 // Package command implements the command line that packages cli and daemon share: flags, prompts and printing. It links
-// no connector. Commands reach Kafka, ZooKeeper and databases through the interfaces in a pipeline's plan, and a Program
-// supplies the rest.
+// no connector. Commands reach Kafka, ZooKeeper and databases through the interfaces in a pipeline's plan, and a
+// Program supplies the rest.
 package command
 
 import (

@@ -147,24 +147,18 @@ func printLetters(w io.Writer, all []*deadletter.Letter, format string) error {
 	if format == FormatJSON {
 		return printLetterObjects(w, all)
 	}
-	p := newStatePrinter(format, w)
-	if err := p.Begin(0, letterColumns); err != nil {
-		return err
-	}
+	var table [][]value.Value
 	for _, l := range all {
 		at := value.NullValue()
 		if l.Timestamp != 0 {
 			at = value.StringOf(deadletter.TimeText(l.Timestamp))
 		}
-		err := p.Row([]value.Value{
+		table = append(table, []value.Value{
 			value.IntOf(int64(l.Txid)), value.StringOf(l.Kind), value.StringOf(l.Partition.Source), value.StringOf(l.Partition.Topic),
 			value.IntOf(int64(l.Partition.Number)), value.IntOf(l.Offset), at, value.StringOf(l.Step), value.StringOf(l.Cause), shown(l.Key), shown(l.Value),
 		})
-		if err != nil {
-			return err
-		}
 	}
-	return p.End()
+	return printRows(newStatePrinter(format, w), letterColumns, table)
 }
 
 // printLetterObjects prints dead letters in their file format, which includes headers.

@@ -83,20 +83,15 @@ func printFindings(w io.Writer, format string, findings []doctor.Finding) error 
 	if format == FormatTable {
 		return findingsTable(w, findings)
 	}
-	p := NewPrinter(format, w)
-	if err := p.Begin(0, findingColumns); err != nil {
-		return err
-	}
+	var table [][]value.Value
 	for _, f := range findings {
 		row := make([]value.Value, 0, len(findingColumns))
 		for _, cell := range []string{f.Level.String(), f.Subject, string(f.Code), f.Text, f.Remedy} {
 			row = append(row, value.StringOf(cell))
 		}
-		if err := p.Row(row); err != nil {
-			return err
-		}
+		table = append(table, row)
 	}
-	return p.End()
+	return printRows(NewPrinter(format, w), findingColumns, table)
 }
 
 // findingsTable prints one line per finding: level, subject, text and remedy.

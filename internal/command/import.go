@@ -173,10 +173,7 @@ var importColumns = []state.Column{
 }
 
 func printImport(c console, format string, im *admin.Import) error {
-	p := NewPrinter(format, c.out)
-	if err := p.Begin(0, importColumns); err != nil {
-		return err
-	}
+	var table [][]value.Value
 	for _, m := range im.Moves {
 		found, note := "the source's own start", ""
 		toRead, txid, topology := value.NullValue(), value.NullValue(), value.NullValue()
@@ -195,15 +192,12 @@ func printImport(c console, format string, im *admin.Import) error {
 		if m.To > m.From {
 			note = humanize.Records(m.To-m.From) + " are gone and skipped"
 		}
-		err := p.Row([]value.Value{
+		table = append(table, []value.Value{
 			value.StringOf(m.Source), value.StringOf(m.Topic), value.IntOf(int64(m.Number)), value.IntOf(m.To), toRead,
 			txid, topology, value.StringOf(found), value.StringOf(note),
 		})
-		if err != nil {
-			return err
-		}
 	}
-	if err := p.End(); err != nil {
+	if err := printRows(NewPrinter(format, c.out), importColumns, table); err != nil {
 		return err
 	}
 	for _, s := range im.States {

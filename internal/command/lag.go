@@ -59,10 +59,7 @@ var lagColumns = []state.Column{
 }
 
 func printLag(w io.Writer, head *admin.Head, lags []admin.Lag, format string, now time.Time) error {
-	p := NewPrinter(format, w)
-	if err := p.Begin(head.Txid, lagColumns); err != nil {
-		return err
-	}
+	var table [][]value.Value
 	var total, held int64
 	var oldest time.Time
 	for _, l := range lags {
@@ -75,15 +72,12 @@ func printLag(w io.Writer, head *admin.Head, lags []admin.Lag, format string, no
 				oldest = l.Oldest
 			}
 		}
-		err := p.Row([]value.Value{
+		table = append(table, []value.Value{
 			value.StringOf(l.Source), value.StringOf(l.Topic), value.IntOf(int64(l.Number)),
 			known(l.Committed), known(l.End), known(l.Lag), known(l.HeldBack), when, age, noted(l.Note),
 		})
-		if err != nil {
-			return err
-		}
 	}
-	if err := p.End(); err != nil || format != FormatTable {
+	if err := printRows(NewPrinter(format, w), lagColumns, table); err != nil || format != FormatTable {
 		return err
 	}
 	line := fmt.Sprintf("total: lag %s, held back %s", humanize.Int(total), humanize.Int(held))

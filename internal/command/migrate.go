@@ -126,12 +126,9 @@ var migrationColumns = []state.Column{
 
 // printMigration prints the steps, then the differences that no decision settles.
 func printMigration(w io.Writer, format string, r *admin.Migration) error {
-	p := NewPrinter(format, w)
-	if err := p.Begin(0, migrationColumns); err != nil {
-		return err
-	}
-	row := func(action, what, differs, was, is, means string) error {
-		return p.Row([]value.Value{noted(action), noted(what), noted(differs), noted(was), noted(is), noted(means)})
+	var table [][]value.Value
+	row := func(action, what, differs, was, is, means string) {
+		table = append(table, []value.Value{noted(action), noted(what), noted(differs), noted(was), noted(is), noted(means)})
 	}
 	for i := range r.Steps {
 		s := &r.Steps[i]
@@ -139,17 +136,13 @@ func printMigration(w io.Writer, format string, r *admin.Migration) error {
 		if s.Difference != nil {
 			d = *s.Difference
 		}
-		if err := row(s.Action, s.What, d.Aspect, cmp.Or(d.Was, s.Old), cmp.Or(d.Is, renamedTo(s)), s.Means); err != nil {
-			return err
-		}
+		row(s.Action, s.What, d.Aspect, cmp.Or(d.Was, s.Old), cmp.Or(d.Is, renamedTo(s)), s.Means)
 	}
 	for i := range r.Open {
 		d := &r.Open[i]
-		if err := row("decide", d.Kind+" "+d.Name, d.Aspect, d.Was, d.Is, cmp.Or(d.Means, "it changes what is kept in "+strings.Join(d.States, ", "))); err != nil {
-			return err
-		}
+		row("decide", d.Kind+" "+d.Name, d.Aspect, d.Was, d.Is, cmp.Or(d.Means, "it changes what is kept in "+strings.Join(d.States, ", ")))
 	}
-	return p.End()
+	return printRows(NewPrinter(format, w), migrationColumns, table)
 }
 
 func renamedTo(s *change.Step) string {

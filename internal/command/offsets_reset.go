@@ -131,22 +131,16 @@ var resetColumns = []state.Column{
 }
 
 func printReset(c console, format string, r *admin.Reset) error {
-	p := NewPrinter(format, c.out)
-	if err := p.Begin(r.Head.Txid, resetColumns); err != nil {
-		return err
-	}
+	var table [][]value.Value
 	var skipped, again int64
 	for _, m := range r.Moves {
 		skipped, again = skipped+m.Skipped, again+m.Again
-		err := p.Row([]value.Value{
+		table = append(table, []value.Value{
 			value.StringOf(m.Source), value.StringOf(m.Topic), value.IntOf(int64(m.Number)),
 			value.IntOf(m.From), value.IntOf(m.To), value.IntOf(m.Skipped), value.IntOf(m.Again), noted(m.Note),
 		})
-		if err != nil {
-			return err
-		}
 	}
-	if err := p.End(); err != nil {
+	if err := printRows(NewPrinter(format, c.out), resetColumns, table); err != nil {
 		return err
 	}
 	if skipped > 0 {

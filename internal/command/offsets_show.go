@@ -59,10 +59,7 @@ var offsetsColumns = []state.Column{
 }
 
 func printOffsets(w io.Writer, head *admin.Head, groups, keeper []txstate.Shown, format string) error {
-	p := NewPrinter(format, w)
-	if err := p.Begin(head.Txid, offsetsColumns); err != nil {
-		return err
-	}
+	var table [][]value.Value
 	ours := map[batch.Partition]txstate.SavedPosition{}
 	all := map[batch.Partition]bool{}
 	for _, pos := range head.Positions {
@@ -87,11 +84,9 @@ func printOffsets(w io.Writer, head *admin.Head, groups, keeper []txstate.Shown,
 		for _, s := range []*txstate.Shown{group[part], zk[part]} {
 			row = append(row, shownValues(s)...)
 		}
-		if err := p.Row(row); err != nil {
-			return err
-		}
+		table = append(table, row)
 	}
-	return p.End()
+	return printRows(NewPrinter(format, w), offsetsColumns, table)
 }
 
 // shownValues returns the cells for one mirror's position.

@@ -48,6 +48,19 @@ func newStatePrinter(format string, w io.Writer) Printer {
 	return p
 }
 
+// printRows prints a complete result.
+func printRows(p Printer, columns []state.Column, rows [][]value.Value) error {
+	if err := p.Begin(0, columns); err != nil {
+		return err
+	}
+	for _, row := range rows {
+		if err := p.Row(row); err != nil {
+			return err
+		}
+	}
+	return p.End()
+}
+
 // jsonPrinter prints an array of objects, fields in the order of the columns.
 type jsonPrinter struct {
 	w     *bufio.Writer

@@ -93,16 +93,11 @@ func madeFor(i *savepoint.Info) string {
 }
 
 func printSavepoints(w io.Writer, format string, all ...savepoint.Info) error {
-	p := NewPrinter(format, w)
-	if err := p.Begin(0, savepointColumns); err != nil {
-		return err
-	}
+	var table [][]value.Value
 	for i := range all {
-		if err := p.Row(savepointRow(&all[i])); err != nil {
-			return err
-		}
+		table = append(table, savepointRow(&all[i]))
 	}
-	return p.End()
+	return printRows(NewPrinter(format, w), savepointColumns, table)
 }
 
 func savepointCreate(a *app) *cobra.Command {

@@ -49,10 +49,7 @@ func printSavepoint(w io.Writer, i *savepoint.Info, place savepoint.Place, forma
 		enc.SetIndent("", "  ")
 		return enc.Encode(i)
 	}
-	p := NewPrinter(format, w)
-	if err := p.Begin(i.Txid, inspectColumns); err != nil {
-		return err
-	}
+	var table [][]value.Value
 	rows := [][2]string{
 		{"name", i.Name},
 		{"place", place.String()},
@@ -75,9 +72,7 @@ func printSavepoint(w io.Writer, i *savepoint.Info, place savepoint.Place, forma
 		rows = append(rows, [2]string{fmt.Sprintf("position %s %s-%d", at.Source, at.Topic, at.Partition), fmt.Sprint(at.Next)})
 	}
 	for _, r := range rows {
-		if err := p.Row([]value.Value{value.StringOf(r[0]), value.StringOf(r[1])}); err != nil {
-			return err
-		}
+		table = append(table, []value.Value{value.StringOf(r[0]), value.StringOf(r[1])})
 	}
-	return p.End()
+	return printRows(NewPrinter(format, w), inspectColumns, table)
 }

@@ -109,24 +109,18 @@ func printStatus(w io.Writer, st *server.Status, format string) error {
 			fmt.Fprintf(w, "  more than its bounds allow, for savepoint %s\n", l.HeldFor)
 		}
 	}
-	p := NewPrinter(format, w)
-	if err := p.Begin(st.Committed, statusColumns); err != nil {
-		return err
-	}
+	var table [][]value.Value
 	for _, s := range st.Partitions {
 		note := s.Error
 		if note == "" && s.LogEnd > s.End && s.End >= 0 {
 			note = fmt.Sprintf("held back by an open transaction: the log ends at %d", s.LogEnd)
 		}
-		err := p.Row([]value.Value{
+		table = append(table, []value.Value{
 			value.StringOf(s.Source), value.StringOf(s.Topic), value.IntOf(int64(s.Partition)),
 			known(s.Committed), known(s.End), known(s.Lag), noted(note),
 		})
-		if err != nil {
-			return err
-		}
 	}
-	return p.End()
+	return printRows(NewPrinter(format, w), statusColumns, table)
 }
 
 func printSavepointStatus(w io.Writer, s *server.SavepointStatus) {

@@ -141,10 +141,7 @@ var transactionColumns = []state.Column{
 }
 
 func printTransactions(w io.Writer, all []heldTransaction, format string) error {
-	p := newStatePrinter(format, w)
-	if err := p.Begin(0, transactionColumns); err != nil {
-		return err
-	}
+	var table [][]value.Value
 	for _, x := range all {
 		since := value.NullValue()
 		if !x.Since.IsZero() {
@@ -154,13 +151,10 @@ func printTransactions(w io.Writer, all []heldTransaction, format string) error 
 		for i, part := range x.Partitions {
 			parts[i] = fmt.Sprintf("%s-%d", part.Topic, part.Number)
 		}
-		err := p.Row([]value.Value{
+		table = append(table, []value.Value{
 			value.StringOf(x.Sink), value.StringOf(x.ID), value.StringOf(x.State), value.BoolOf(x.Open), since, value.StringOf(x.Timeout.String()),
 			value.IntOf(x.Producer), value.IntOf(int64(x.Epoch)), value.StringOf(strings.Join(parts, " ")),
 		})
-		if err != nil {
-			return err
-		}
 	}
-	return p.End()
+	return printRows(newStatePrinter(format, w), transactionColumns, table)
 }

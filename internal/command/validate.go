@@ -72,25 +72,18 @@ var explainColumns = []state.Column{{Name: "part", Type: "string"}, {Name: "what
 
 // explainRows prints a plan for programs: a row for each line.
 func explainRows(w io.Writer, pl *plan.Plan, format string) error {
-	p := NewPrinter(format, w)
-	if err := p.Begin(0, explainColumns); err != nil {
-		return err
-	}
-	row := func(part, what, says string) error {
-		return p.Row([]value.Value{value.StringOf(part), value.StringOf(what), value.StringOf(says)})
+	var table [][]value.Value
+	row := func(part, what, says string) {
+		table = append(table, []value.Value{value.StringOf(part), value.StringOf(what), value.StringOf(says)})
 	}
 	for _, l := range pl.Lines {
-		if err := row("declared", "", l); err != nil {
-			return err
-		}
+		row("declared", "", l)
 	}
 	x := pl.Explain(plan.DefaultShards)
 	for part, remarks := range [][]plan.Remark{x.Stages, x.Kept, x.Guarantees} {
 		for _, r := range remarks {
-			if err := row([]string{"stage", "kept", "guarantee"}[part], r.What, r.Says); err != nil {
-				return err
-			}
+			row([]string{"stage", "kept", "guarantee"}[part], r.What, r.Says)
 		}
 	}
-	return p.End()
+	return printRows(NewPrinter(format, w), explainColumns, table)
 }

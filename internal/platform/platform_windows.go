@@ -46,8 +46,8 @@ func IsMountPoint(dir string) (bool, error) {
 	return strings.EqualFold(filepath.Clean(windows.UTF16ToString(volume)), filepath.Clean(dir)), nil
 }
 
-// IsLink reports whether a mode from os.Lstat is that of a link that os.Readlink resolves. Junctions are irregular files
-// that, unlike other reparse points, are not directories.
+// IsLink reports whether a mode from os.Lstat is that of a link that os.Readlink resolves. Junctions are irregular
+// files that, unlike other reparse points, are not directories.
 func IsLink(mode fs.FileMode) bool {
 	return mode&fs.ModeSymlink != 0 || mode&fs.ModeIrregular != 0 && !mode.IsDir()
 }

@@ -43,8 +43,8 @@ func ReadTrident(ctx context.Context, n Nodes, root string, ids ...string) (*Lef
 // output of offsets export. Errors refer to the input as name.
 func ReadFile(name string, r io.Reader) (*Left, error) { return storm.ReadFile(name, r) }
 
-// Committed interprets a consumer group commit of storm-kafka-client's KafkaSpout. It returns the next offset to process
-// and the topology that committed it.
+// Committed interprets a consumer group commit of storm-kafka-client's KafkaSpout. It returns the next offset to
+// process and the topology that committed it.
 func Committed(offset int64, metadata string) (int64, string, error) {
 	return storm.Committed(offset, metadata)
 }
