@@ -16,6 +16,7 @@ var deterministic = []string{
 	"agg", "batch", "codec", "coordinator", "decimal", "emitter", "emitter/file", "emitter/gen", "engine",
 	"internal/csvscan", "internal/enc", "internal/exec", "internal/expr", "internal/jsonscan", "internal/names",
 	"internal/plan", "internal/query", "internal/value", "internal/vec",
+	"internal/admin/edit", "internal/dataflow", "internal/exchange", "internal/expr/ast", "internal/vecop", "internal/windowop",
 	"pebblestate", "replay", "spec", "state", "txstate", "window",
 }
 
@@ -25,6 +26,7 @@ var pure = []string{
 	"agg", "batch", "codec", "coordinator", "decimal", "emitter",
 	"internal/csvscan", "internal/enc", "internal/exec", "internal/expr", "internal/jsonscan", "internal/names",
 	"internal/plan", "internal/query", "internal/value", "internal/vec",
+	"internal/admin/edit", "internal/dataflow", "internal/exchange", "internal/expr/ast", "internal/vecop", "internal/windowop",
 	"spec", "state", "txstate", "window",
 }
 
@@ -42,7 +44,8 @@ func eachPackage(t *testing.T, names []string, rule func(*checked) []finding) {
 	for _, name := range names {
 		p := tr.all[module+"/"+name]
 		if p == nil || len(p.GoFiles) == 0 {
-			continue // a part that isn't there
+			t.Errorf("package %s does not exist", name)
+			continue
 		}
 		c, err := tr.checkPackage(p)
 		if err != nil {

@@ -1,6 +1,7 @@
 package lint
 
 import (
+	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -43,12 +44,12 @@ var table = map[string]rule{
 	// Values and interfaces.
 	"batch":       {bare: true},
 	"coordinator": {ours: []string{"batch"}, bare: true},
-	"decimal":     {clients: []string{"github.com/cockroachdb/apd/v3"}, bare: true},
-	"doctor":      {clients: []string{hclog}, bare: true, ours: []string{"batch"}},
+	"decimal":     {bare: true},
+	"doctor":      {ours: []string{"batch"}, clients: []string{hclog}, bare: true},
 	"window":      {bare: true},
 	"txstate":     {},
 	"emitter":     {clients: []string{hclog}},
-	"codec":       {ours: []string{"emitter"}},
+	"codec":       {},
 	"state":       {ours: []string{"window"}, clients: []string{xxhash}, bare: true},
 	"agg":         {ours: []string{"state"}, clients: []string{xxhash}},
 	"sink":        {},
@@ -63,94 +64,240 @@ var table = map[string]rule{
 	"internal/malloc":    {bare: true},
 	"internal/mem":       {ours: []string{"decimal"}, bare: true},
 	"internal/names":     {bare: true},
-	"internal/scratch":   {bare: true},
+	"internal/scratch":   {ours: []string{"internal/platform"}, bare: true},
 	"internal/value":     {ours: []string{"state"}},
 	"internal/vec":       {},
-	"internal/columnar":  {ours: []string{"internal/vec"}, clients: []string{"github.com/twmb/avro", "github.com/bufbuild/protocompile", "google.golang.org/protobuf"}},
-	"internal/expr":      {ours: []string{"internal/vec"}, clients: []string{"github.com/expr-lang/expr", xxhash}},
-	"internal/sim":       {ours: []string{"emitter", "txstate", "state", "sink"}},
-	"internal/redisdb":   {ours: []string{"batch"}, clients: []string{"github.com/redis/go-redis/v9"}, bare: true},
-	"internal/sqldb":     {ours: []string{"batch"}, clients: []string{"github.com/jackc/pgx/v5", "modernc.org/sqlite"}, bare: true},
-	"internal/testenv":   {clients: []string{franz, zk, "github.com/jackc/pgx/v5"}},
-	"internal/zkconn":    {clients: []string{hclog, zk}},
-	"internal/lint":      {bare: true},
+	"internal/columnar": {
+		ours:    []string{"internal/vec"},
+		clients: []string{"github.com/bufbuild/protocompile", "github.com/twmb/avro", "google.golang.org/protobuf"},
+	},
+	"internal/expr": {
+		ours:    []string{"internal/expr/ast", "internal/vec"},
+		clients: []string{xxhash, "github.com/expr-lang/expr"},
+	},
+	"internal/redisdb": {
+		ours:    []string{"batch"},
+		clients: []string{"github.com/redis/go-redis/v9"},
+		bare:    true,
+	},
+	"internal/sqldb": {
+		ours:    []string{"batch"},
+		clients: []string{"github.com/jackc/pgx/v5", "modernc.org/sqlite"},
+		bare:    true,
+	},
+	"internal/testenv":  {clients: []string{zk, "github.com/jackc/pgx/v5", franz}},
+	"internal/zkconn":   {clients: []string{zk, hclog}},
+	"internal/lint":     {bare: true},
+	"internal/compat":   {bare: true},
+	"internal/expr/ast": {clients: []string{"github.com/expr-lang/expr"}, bare: true},
+	"internal/humanize": {bare: true},
+	"internal/platform": {clients: []string{"golang.org/x/sys"}, bare: true},
+	"internal/storm":    {},
+	"internal/usage":    {},
 
 	// The machine and what drives it.
-	"coordinator/runner":    {ours: []string{"coordinator", "txstate"}, clients: []string{hclog}},
-	"coordinator/coordtest": {ours: []string{"coordinator", "coordinator/runner", "txstate"}, clients: []string{hclog, data, rapid, leak}},
+	"coordinator/runner": {ours: []string{"coordinator", "txstate"}, clients: []string{hclog}},
+	"coordinator/coordtest": {
+		ours:    []string{"coordinator", "coordinator/runner", "txstate"},
+		clients: []string{data},
+	},
 
 	// Clients.
-	"emitter/emittertest":       {ours: []string{"emitter"}, clients: []string{hclog, rapid, leak}},
-	"emitter/kafka":             {ours: []string{"emitter"}, clients: []string{hclog, franz, "github.com/jcmturner/gokrb5/v8"}},
-	"emitter/file":              {ours: []string{"emitter"}, clients: []string{hclog, lz, xxhash}},
-	"emitter/gen":               {ours: []string{"emitter"}, clients: []string{hclog}},
-	"connect/kafka":             {ours: []string{"codec", "emitter", "emitter/kafka", "txstate", "txstate/kafkagroup", "sink", "sink/deadletter", "sink/kafkasink"}, clients: []string{hclog, franz}},
-	"txstate/txstatetest":       {ours: []string{"txstate"}, clients: []string{rapid, leak}},
-	"txstate/zkstore":           {ours: []string{"txstate", "internal/zkconn"}, clients: []string{hclog, zk, "golang.org/x/sys"}},
-	"connect/schema":            {ours: []string{"internal/columnar", "codec"}, clients: []string{franz, "github.com/twmb/avro", "google.golang.org/protobuf"}},
+	"emitter/emittertest": {ours: []string{"emitter"}, clients: []string{leak, rapid}},
+	"emitter/kafka": {
+		ours:    []string{"emitter"},
+		clients: []string{hclog, "github.com/jcmturner/gokrb5/v8", franz},
+	},
+	"emitter/file": {ours: []string{"emitter"}, clients: []string{xxhash, hclog, lz}},
+	"emitter/gen":  {ours: []string{"emitter"}},
+	"connect/kafka": {
+		ours: []string{
+			"codec", "emitter", "emitter/kafka", "sink", "sink/deadletter", "sink/kafkasink", "txstate",
+			"txstate/kafkagroup",
+		},
+		clients: []string{hclog, franz},
+	},
+	"txstate/txstatetest": {ours: []string{"txstate"}, clients: []string{rapid}},
+	"txstate/zkstore":     {ours: []string{"txstate"}, clients: []string{zk, hclog, "golang.org/x/sys"}},
+	"connect/schema": {
+		ours:    []string{"codec", "internal/columnar"},
+		clients: []string{"github.com/twmb/avro", franz, "google.golang.org/protobuf"},
+	},
 	"connect/schema/schematest": {},
 	"connect/blob/s3test":       {},
-	"connect/zookeeper":         {ours: []string{"txstate", "txstate/zkstore", "internal/zkconn", "emitter", "engine"}, clients: []string{hclog}},
-	"migrate/storm":             {ours: []string{"txstate", "internal/zkconn", "state"}, clients: []string{hclog, zk}},
-	"txstate/pgjournal":         {ours: []string{"txstate", "emitter", "internal/sqldb"}},
-	"txstate/kafkagroup":        {ours: []string{"txstate"}, clients: []string{hclog, franz}},
-	"state/sqlstate":            {ours: []string{"state", "emitter", "sink", "sink/sqlsink", "internal/sqldb"}},
-	"state/redisstate":          {ours: []string{"state", "emitter", "sink", "internal/redisdb"}},
-	"sink/deadletter":           {ours: []string{"sink"}, clients: []string{rapid}},
-	"sink/sinktest":             {ours: []string{"sink", "state"}},
-	"sink/kafkasink":            {ours: []string{"sink"}, clients: []string{hclog, franz}},
-	"sink/sqlsink":              {ours: []string{"sink", "sink/deadletter", "state", "codec", "emitter", "internal/sqldb"}, clients: []string{hclog}},
-	"sink/httpsink":             {ours: []string{"sink", "codec", "emitter"}, clients: []string{hclog}},
-	"sink/filesink":             {ours: []string{"sink", "sink/deadletter", "codec", "emitter", "bucket"}, clients: []string{hclog, lz, xsync, "github.com/parquet-go/parquet-go"}},
-	"pebblestate":               {ours: []string{"state", "txstate", "agg", "internal/malloc"}, clients: []string{hclog, xxhash, lz, pebble, "github.com/cockroachdb/errors", "github.com/hashicorp/golang-lru/v2"}},
+	"connect/zookeeper": {
+		ours:    []string{"emitter", "engine", "internal/zkconn", "txstate", "txstate/zkstore"},
+		clients: []string{hclog},
+	},
+	"migrate/storm":      {ours: []string{"internal/storm", "internal/zkconn"}, clients: []string{zk}},
+	"txstate/pgjournal":  {ours: []string{"emitter", "internal/sqldb", "txstate"}},
+	"txstate/kafkagroup": {ours: []string{"txstate"}, clients: []string{hclog, franz}},
+	"state/sqlstate":     {ours: []string{"emitter", "sink", "sink/sqlsink", "state"}},
+	"state/redisstate":   {ours: []string{"emitter", "internal/redisdb", "sink", "state"}},
+	"sink/deadletter":    {ours: []string{"sink"}},
+	"sink/sinktest":      {ours: []string{"sink", "state"}},
+	"sink/kafkasink":     {ours: []string{"sink"}, clients: []string{hclog, franz}},
+	"sink/sqlsink": {
+		ours:    []string{"codec", "emitter", "internal/sqldb", "sink", "sink/deadletter", "state"},
+		clients: []string{hclog},
+	},
+	"sink/httpsink": {ours: []string{"codec", "emitter", "sink"}, clients: []string{hclog}},
+	"sink/filesink": {
+		ours:    []string{"bucket", "codec", "emitter", "sink", "sink/deadletter"},
+		clients: []string{hclog, lz, "github.com/parquet-go/parquet-go", xsync},
+	},
+	"pebblestate": {
+		ours:    []string{"agg", "internal/malloc", "state", "txstate"},
+		clients: []string{xxhash, pebble, hclog, lz},
+	},
+	"connector": {ours: []string{"emitter", "sink", "sink/deadletter", "state"}},
+	"connect/blob/azure": {
+		ours: []string{"bucket", "connect/blob/internal/store"},
+		clients: []string{
+			"github.com/Azure/azure-sdk-for-go/sdk/azcore", "github.com/Azure/azure-sdk-for-go/sdk/azidentity",
+			"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob",
+		},
+	},
+	"connect/blob/files": {ours: []string{"bucket", "connect/blob/internal/store"}},
+	"connect/blob/s3": {
+		ours:    []string{"bucket", "connect/blob/internal/store"},
+		clients: []string{"github.com/aws/aws-sdk-go-v2"},
+	},
+	"connect/blob/internal/store": {ours: []string{"bucket"}},
 
 	// The engine.
-	"internal/plan":     {ours: []string{"emitter", "txstate", "state", "sink", "sink/deadletter", "agg"}, clients: []string{xxhash}},
-	"internal/exec":     {ours: []string{"internal/plan", "internal/change", "internal/query", "emitter", "state", "sink", "sink/deadletter", "agg", "codec", "txstate", "pebblestate"}, clients: []string{hclog, xxhash, xsync}},
+	"internal/dataflow": {
+		ours: []string{
+			"agg", "internal/expr", "internal/plan", "internal/vec", "internal/windowop", "state", "window",
+		},
+	},
+	"internal/vecop": {
+		ours: []string{
+			"agg", "internal/dataflow", "internal/expr", "internal/plan", "internal/vec", "internal/windowop",
+			"sink", "state", "txstate", "window",
+		},
+		clients: []string{xxhash},
+	},
+	"internal/schemadecode": {
+		ours: []string{
+			"connect/schema", "internal/columnar", "internal/dataflow", "internal/vec", "internal/vecop",
+		},
+	},
+	"internal/exchange": {ours: []string{"internal/plan", "sink"}},
+	"internal/run": {
+		ours: []string{
+			"bucket", "coordinator", "coordinator/runner", "internal/exec", "internal/plan", "pebblestate",
+			"savepoint", "sink", "txstate",
+		},
+		clients: []string{"github.com/cenkalti/backoff/v5", xxhash, hclog, "github.com/prometheus/client_golang"},
+	},
+	"internal/admin/edit": {
+		ours: []string{"agg", "internal/exec", "internal/plan", "pebblestate", "state", "txstate"},
+	},
+	"internal/admin": {
+		ours: []string{
+			"emitter", "engine", "internal/admin/edit", "internal/change", "internal/exec", "internal/humanize",
+			"internal/plan", "internal/platform", "internal/query", "internal/scratch", "internal/storm",
+			"internal/usage", "pebblestate", "replay", "savepoint", "server", "state", "txstate",
+		},
+		clients: []string{hclog},
+	},
+	"internal/command": {
+		ours: []string{
+			"emitter", "engine", "internal/admin", "internal/change", "internal/exec", "internal/humanize",
+			"internal/plan", "internal/platform", "internal/query", "internal/storm", "internal/usage", "replay",
+			"savepoint", "server", "sink", "sink/deadletter", "state", "txstate",
+		},
+		clients: []string{
+			hclog, "github.com/mattn/go-isatty", "github.com/prometheus/client_golang", "github.com/spf13/cobra",
+			"github.com/vbauerster/mpb/v8",
+		},
+	},
+	"cli": {ours: []string{"engine", "internal/command"}},
+	"internal/plan": {
+		ours:    []string{"emitter", "sink", "sink/deadletter", "state", "txstate"},
+		clients: []string{xxhash},
+	},
+	"internal/exec": {
+		ours: []string{
+			"agg", "emitter", "internal/change", "internal/exchange", "internal/plan", "internal/query",
+			"pebblestate", "sink", "sink/deadletter", "state", "txstate",
+		},
+		clients: []string{xxhash, hclog},
+	},
 	"internal/change":   {ours: []string{"internal/plan", "state"}},
-	"internal/windowop": {ours: []string{"internal/plan", "state", "txstate"}},
-	"internal/model":    {clients: []string{xxhash, rapid, pebble + "/vfs"}, ours: []string{"agg", "codec", "emitter", "engine", "sink", "window", "txstate", "pebblestate", "internal/exec", "internal/plan", "internal/query", "internal/rerun"}},
-	"internal/query":    {ours: []string{"state", "txstate", "agg", "pebblestate"}},
+	"internal/windowop": {ours: []string{"internal/plan", "state", "txstate", "window"}},
+	"internal/model":    {clients: []string{xxhash}},
+	"internal/query":    {ours: []string{"agg", "pebblestate", "state"}},
 	"engine": {
 		ours: []string{
-			"bucket", "savepoint",
-			"coordinator", "coordinator/runner", "txstate", "emitter", "codec", "agg", "state", "window", "sink", "sink/deadletter", "pebblestate",
-			"internal/plan", "internal/exec", "internal/query", "internal/windowop",
+			"agg", "codec", "emitter", "internal/admin/edit", "internal/exec", "internal/plan", "internal/run",
+			"internal/windowop", "pebblestate", "sink", "sink/deadletter", "state", "txstate", "window",
 		},
-		clients: []string{hclog, xxhash, xsync, "github.com/cenkalti/backoff/v5", "github.com/prometheus/client_golang"},
+		clients: []string{xxhash, hclog, "github.com/prometheus/client_golang"},
 	},
 	"replay/replaytest": {
-		ours:    []string{"replay", "engine", "emitter", "txstate", "pebblestate", "internal/exec", "internal/plan", "internal/rerun"},
+		ours: []string{
+			"emitter", "engine", "internal/exec", "internal/plan", "internal/rerun", "pebblestate", "replay",
+			"txstate",
+		},
 		clients: []string{xxhash, pebble + "/vfs"},
 	},
 	"internal/rerun": {
-		ours:    []string{"internal/plan", "internal/exec", "internal/query", "emitter", "sink", "state", "txstate", "pebblestate", "replay"},
-		clients: []string{xxhash, pebble + "/vfs"},
+		ours: []string{
+			"emitter", "internal/exchange", "internal/exec", "internal/plan", "internal/query", "pebblestate",
+			"replay", "sink", "state", "txstate",
+		},
+		clients: []string{xxhash, pebble},
 	},
 	"engine/enginetest": {
-		ours:    []string{"engine", "replay", "emitter", "sink", "state", "txstate", "pebblestate", "internal/plan", "internal/exec", "internal/query", "internal/rerun", "internal/sim"},
-		clients: []string{hclog, xxhash, pebble + "/vfs"},
+		ours: []string{
+			"emitter", "engine", "internal/exec", "internal/plan", "internal/query", "internal/rerun",
+			"pebblestate", "sink", "txstate",
+		},
 	},
-	"savepoint":        {ours: []string{"bucket", "pebblestate", "internal/scratch"}, clients: []string{"github.com/klauspost/compress", "github.com/cenkalti/backoff/v5", xsync}},
-	"connect/blob":     {ours: []string{"bucket"}, clients: []string{"gocloud.dev"}},
+	"savepoint": {
+		ours:    []string{"bucket", "internal/platform", "internal/scratch", "pebblestate"},
+		clients: []string{"github.com/cenkalti/backoff/v5", lz, xsync},
+	},
+	"connect/blob": {
+		ours: []string{
+			"bucket", "connect/blob/azure", "connect/blob/files", "connect/blob/internal/store",
+			"connect/blob/s3",
+		},
+		clients: []string{"gocloud.dev"},
+	},
 	"connect/blob/gcs": {ours: []string{"bucket", "connect/blob"}, clients: []string{"gocloud.dev"}},
-	"replay":           {ours: []string{"engine", "internal/scratch", "internal/change", "internal/query", "internal/exec", "internal/plan", "emitter", "state", "txstate", "pebblestate"}, clients: []string{hclog, xxhash}},
-	"cluster":          {ours: []string{"internal/exec", "internal/plan", "coordinator", "coordinator/runner", "txstate", "state", "emitter"}, clients: []string{hclog, franz, zk}},
+	"replay": {
+		ours: []string{
+			"emitter", "engine", "internal/change", "internal/exec", "internal/plan", "internal/query",
+			"internal/scratch", "pebblestate", "state", "txstate",
+		},
+		clients: []string{xxhash, hclog},
+	},
 	"spec": {
 		ours: []string{
-			"bucket", "savepoint",
-			"engine", "internal/plan", "internal/windowop", "internal/vec", "internal/expr", "state", "txstate", "agg", "window", "codec", "emitter", "sink", "sink/deadletter",
-			"emitter/kafka", "emitter/file", "emitter/gen", "connect/kafka", "connect/schema", "internal/columnar", "connect/zookeeper", "txstate/zkstore", "txstate/pgjournal",
-			"state/sqlstate", "state/redisstate", "sink/kafkasink", "sink/sqlsink", "sink/filesink", "sink/httpsink",
+			"bucket", "connect/kafka", "connect/schema", "connect/zookeeper", "connector", "emitter",
+			"emitter/file", "emitter/gen", "emitter/kafka", "engine", "internal/columnar", "internal/dataflow",
+			"internal/expr", "internal/plan", "internal/schemadecode", "internal/vec", "internal/vecop",
+			"internal/windowop", "sink", "sink/deadletter", "sink/filesink", "sink/httpsink", "sink/kafkasink",
+			"sink/sqlsink", "state", "state/redisstate", "state/sqlstate", "txstate", "txstate/pgjournal",
+			"window",
 		},
-		clients: []string{hclog, xxhash, yaml, lz, "github.com/invopop/jsonschema"},
+		clients: []string{xxhash, yaml, lz},
 	},
 	"spec/spectest": {
-		ours: []string{"spec", "emitter", "sink", "sink/deadletter", "state", "txstate", "pebblestate", "internal/plan", "internal/exec", "internal/query", "internal/rerun", "internal/vec"},
+		ours: []string{
+			"emitter", "internal/exec", "internal/plan", "internal/query", "internal/rerun", "internal/vec",
+			"pebblestate", "sink", "sink/deadletter", "spec", "state", "txstate",
+		},
 	},
-	"server":       {ours: []string{"engine", "replay", "state", "txstate"}, clients: []string{hclog, "github.com/prometheus/client_golang"}},
+	"server": {
+		ours:    []string{"state", "txstate"},
+		clients: []string{hclog, "github.com/prometheus/client_golang"},
+	},
 	"daemon":       {any: true},
-	"cmd/tridentd": {ours: []string{"daemon", "connect/blob", "connect/blob/gcs"}},
+	"cmd/tridentd": {ours: []string{"connect/blob", "daemon"}},
 	"examples/*":   {any: true},
 	"bench/*":      {any: true},
 	"bench":        {any: true},
@@ -218,6 +365,66 @@ func TestImports(t *testing.T) {
 		for _, path := range p.Imports {
 			if msg := forbidden(r, name, path); msg != "" {
 				t.Error(msg)
+			}
+		}
+	}
+}
+
+// A row or a permission that nothing uses would hide a dependency that creeps back.
+func TestTableHasNoUnusedEntry(t *testing.T) {
+	imports := map[string][]string{}
+	for _, p := range loadTree(t).ours {
+		imports[p.name()] = p.Imports
+		for dir := path.Dir(p.name()); dir != "."; dir = path.Dir(dir) {
+			imports[dir+"/*"] = nil
+		}
+	}
+	for _, name := range helpers {
+		if _, exists := imports[name]; !exists {
+			t.Errorf("helper %s does not exist", name)
+		}
+	}
+	for name, r := range table {
+		have, exists := imports[name]
+		if !exists {
+			t.Errorf("the table has a row for %s, which does not exist", name)
+			continue
+		}
+		for _, allowed := range r.ours {
+			if !slices.Contains(have, module+"/"+allowed) {
+				t.Errorf("%s does not import %s; remove it from its row", name, allowed)
+			}
+		}
+	}
+}
+
+// reachable lists the packages and modules that the table lets name depend on, directly or not.
+func reachable(name string, seen map[string]bool) map[string]bool {
+	r, _ := lookup(name)
+	next := slices.Concat(r.ours, r.clients)
+	if !r.bare {
+		next = append(next, helpers...)
+	}
+	for _, n := range next {
+		if !seen[n] {
+			seen[n] = true
+			if _, ours := lookup(n); ours {
+				reachable(n, seen)
+			}
+		}
+	}
+	return seen
+}
+
+func TestGraphAndOperatorsAreIndependentOfYAML(t *testing.T) {
+	for _, name := range []string{"internal/dataflow", "internal/vecop"} {
+		deps := reachable(name, map[string]bool{})
+		if !deps["internal/plan"] {
+			t.Errorf("%s does not reach internal/plan: %v", name, deps)
+		}
+		for _, banned := range []string{yaml, "spec", "engine"} {
+			if deps[banned] {
+				t.Errorf("the table lets %s depend on %s", name, banned)
 			}
 		}
 	}
