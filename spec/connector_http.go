@@ -48,6 +48,9 @@ func newHTTPSink(c connector.Config) (connector.Sink, error) {
 	if c.Get("lines").Bool {
 		cfg.Body = httpsink.Lines
 	}
+	if cfg.URL == "" { // an empty variable; commands that open no sink still work, and Open rejects it
+		return httpSink{cfg}, nil
+	}
 	return httpSink{cfg}, cfg.Validate()
 }
 

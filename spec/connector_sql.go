@@ -143,7 +143,7 @@ func newTableSink(c connector.Config) (connector.Sink, error) {
 	if err != nil {
 		return nil, err
 	}
-	return tableSink{cfg}, cfg.Validate()
+	return checkedTableSink(cfg)
 }
 
 func newTableLetters(c connector.Config) (connector.DeadLetterSink, error) {
@@ -151,7 +151,13 @@ func newTableLetters(c connector.Config) (connector.DeadLetterSink, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg = cfg.ForLetters()
+	return checkedTableSink(cfg.ForLetters())
+}
+
+func checkedTableSink(cfg sqlsink.Config) (tableSink, error) {
+	if cfg.Table == "" { // an empty variable; commands that open no sink still work, and Open rejects it
+		return tableSink{cfg}, nil
+	}
 	return tableSink{cfg}, cfg.Validate()
 }
 
