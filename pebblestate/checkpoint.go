@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/platform"
 )
 
 // Checkpoint makes a database of its own in dir, which must not exist, that holds what this one does as of its last
@@ -105,8 +106,14 @@ func syncCopy(fsys vfs.FS, dir string) error {
 	if err != nil {
 		return err
 	}
+	open := fsys.Open
+	if !platform.SyncsReadOnlyFiles {
+		open = func(name string, _ ...vfs.OpenOption) (vfs.File, error) {
+			return fsys.OpenReadWrite(name, vfs.WriteCategoryUnspecified)
+		}
+	}
 	for _, name := range names {
-		f, err := fsys.Open(fsys.PathJoin(dir, name))
+		f, err := open(fsys.PathJoin(dir, name))
 		if err != nil {
 			return err
 		}
@@ -124,7 +131,7 @@ func copyPebble(p *pebble.DB, dir string) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			failed, ok := r.(error)
-			if !ok || !errors.Is(failed, syscall.ENOSPC) && !errors.Is(failed, syscall.EDQUOT) && !errors.Is(failed, syscall.EIO) && !errors.Is(failed, fs.ErrPermission) {
+			if !ok || !platform.IsDiskFull(failed) && !errors.Is(failed, syscall.EIO) && !errors.Is(failed, fs.ErrPermission) {
 				panic(r)
 			}
 			err = failed

@@ -15,6 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/platform"
 )
 
 // ErrUnknownOutcome is wrapped by the error of a write of which nobody can tell whether it will be found when the
@@ -101,7 +102,7 @@ func openError(dir string, fsys vfs.FS, err error) error {
 	switch {
 	case errors.As(err, &e):
 		return err
-	case isFull(err):
+	case platform.IsDiskFull(err):
 		return batch.NewError(batch.Permanent, batch.CodeStoreFull, "open", err, remedyFull)
 	case errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS):
 		return batch.NewError(batch.Permanent, batch.CodeConfiguration, "open", err, "give the process access to "+dir)

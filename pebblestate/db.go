@@ -28,6 +28,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/sstable"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/platform"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -138,7 +139,7 @@ func (db *DB) failedWrite(err error) error {
 		return err
 	case path != nil:
 		return batch.NewError(batch.Permanent, batch.CodeStoreFull, "commit", fmt.Errorf("no space left on the device for %s: %w", *path, err), remedyFull)
-	case isFull(err):
+	case platform.IsDiskFull(err):
 		return batch.NewError(batch.Permanent, batch.CodeStoreFull, "commit", err, remedyFull)
 	case pebble.IsCorruptionError(err):
 		return db.damagedBy("", err)

@@ -8,10 +8,11 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/tridentd/tridentd/internal/platform"
 )
 
 // errFenced is what a handle that was given up gets for every attempt to change its directory.
@@ -81,13 +82,13 @@ func (f *fence) note(name string, err error) error {
 	if f.PathDir(name) != f.dir {
 		return err
 	}
-	if isFull(err) {
+	if platform.IsDiskFull(err) {
 		f.full.CompareAndSwap(nil, &name)
 	}
 	if f.armed.Load() && f.vital(name) {
 		f.park(fmt.Errorf("%s: %w", name, err))
 	}
-	if isFull(err) {
+	if platform.IsDiskFull(err) {
 		f.fail(err)
 	}
 	return err
@@ -109,8 +110,6 @@ func (f *fence) copied(path string) bool {
 }
 
 func isMarker(name string) bool { return strings.HasPrefix(name, "marker.") }
-
-func isFull(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
 
 func (f *fence) do(name string, op func() error) error {
 	if err := f.check(name); err != nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/enc"
 	"github.com/tridentd/tridentd/internal/malloc"
+	"github.com/tridentd/tridentd/internal/platform"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -109,7 +110,7 @@ func lockDir(ctx context.Context, o *Options) (io.Closer, error) {
 			return lock, nil
 		case o.ReadOnly && (errors.Is(err, syscall.EROFS) || errors.Is(err, fs.ErrPermission)):
 			return noLock{}, nil // nobody can work there, or it is for others to do so
-		case !errors.Is(err, syscall.EAGAIN) && !strings.Contains(err.Error(), "held by current process"):
+		case !errors.Is(err, platform.ErrStoreLocked) && !strings.Contains(err.Error(), "held by current process"):
 			return nil, openError(o.Dir, o.FS, err)
 		}
 		who, owned := "another process, which reads it", false
@@ -226,7 +227,7 @@ func discard(o *Options) error {
 }
 
 func createError(o *Options, err error) error {
-	if _, named := errors.AsType[*batch.Error](err); named || isFull(err) || errors.Is(err, fs.ErrPermission) {
+	if _, named := errors.AsType[*batch.Error](err); named || platform.IsDiskFull(err) || errors.Is(err, fs.ErrPermission) {
 		return openError(o.Dir, o.FS, err)
 	}
 	return fmt.Errorf("creating the database in %s: %w", o.Dir, err)

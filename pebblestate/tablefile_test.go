@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/tridentd/tridentd/internal/platform"
 )
 
 func TestTableFile(t *testing.T) {
@@ -78,10 +80,10 @@ func TestTableFileIsClosedOnAFullDevice(t *testing.T) {
 	if _, err := f.Write([]byte("a block")); err != nil {
 		t.Fatal(err)
 	}
-	if err := f.Sync(); !isFull(err) {
+	if err := f.Sync(); !platform.IsDiskFull(err) {
 		t.Errorf("Sync: %v", err)
 	}
-	if err := f.Close(); !isFull(err) || inner.closed != 1 {
+	if err := f.Close(); !platform.IsDiskFull(err) || inner.closed != 1 {
 		t.Errorf("Close: %v, closed %d times", err, inner.closed)
 	}
 }

@@ -30,6 +30,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/platform"
 )
 
 const (
@@ -243,7 +244,7 @@ func listen(addr string) (net.Listener, error) {
 			return l, nil
 		}
 		last = err
-		if !errors.Is(err, errAddressInUse) {
+		if !errors.Is(err, platform.ErrAddressInUse) {
 			break
 		}
 	}

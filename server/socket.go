@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/platform"
 )
 
 const (
@@ -135,7 +136,7 @@ func dialSocket(ctx context.Context, path string) (net.Conn, error) {
 
 // isGone tells whether a dial failed since nobody listens.
 func isGone(err error) bool {
-	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, errConnectionRefused)
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, platform.ErrConnectionRefused)
 }
 
 func socketError(err error) error {

@@ -23,6 +23,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
+	"github.com/tridentd/tridentd/internal/platform"
 )
 
 // fault is what is wrong at one address.
@@ -240,7 +241,7 @@ func dialFault(err error) *fault {
 	switch {
 	case isDNS:
 		return &fault{code: doctor.CodeUnresolved, text: fmt.Sprintf("the name %s isn't known here: %s", dns.Name, dns.Err), remedy: "correct the host name, or this machine's name resolution"}
-	case errors.Is(err, syscall.ECONNREFUSED):
+	case errors.Is(err, platform.ErrConnectionRefused):
 		return &fault{code: doctor.CodeRefused, text: "nothing listens there", remedy: "start the broker, or correct the address"}
 	case isUnknown:
 		return &fault{code: doctor.CodeTLS, text: "its certificate isn't trusted: " + unknown.Error(), remedy: "give the certificate authority as tls.ca_file"}
@@ -310,7 +311,7 @@ func (s *SASL) who() string {
 }
 
 func closed(err error) bool {
-	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, platform.ErrConnectionReset) || errors.Is(err, syscall.EPIPE)
 }
 
 func timedOut(err error) bool {

@@ -21,6 +21,7 @@ type rule struct {
 var helpers = []string{
 	"batch", "decimal", "doctor",
 	"internal/csvscan", "internal/enc", "internal/invariant", "internal/jsonscan", "internal/keytable", "internal/mem", "internal/names", "internal/value",
+	"internal/platform",
 }
 
 // Modules that many packages use, and that are no client of anything.
@@ -197,16 +198,16 @@ var table = map[string]rule{
 	"internal/admin": {
 		ours: []string{
 			"emitter", "engine", "internal/admin/edit", "internal/change", "internal/exec", "internal/humanize",
-			"internal/plan", "internal/platform", "internal/query", "internal/scratch", "internal/storm",
-			"internal/usage", "pebblestate", "replay", "savepoint", "server", "state", "txstate",
+			"internal/plan", "internal/query", "internal/scratch", "internal/storm", "internal/usage",
+			"pebblestate", "replay", "savepoint", "server", "state", "txstate",
 		},
 		clients: []string{hclog},
 	},
 	"internal/command": {
 		ours: []string{
 			"emitter", "engine", "internal/admin", "internal/change", "internal/exec", "internal/humanize",
-			"internal/plan", "internal/platform", "internal/query", "internal/storm", "internal/usage", "replay",
-			"savepoint", "server", "sink", "sink/deadletter", "state", "txstate",
+			"internal/plan", "internal/query", "internal/storm", "internal/usage", "replay", "savepoint",
+			"server", "sink", "sink/deadletter", "state", "txstate",
 		},
 		clients: []string{
 			hclog, "github.com/mattn/go-isatty", "github.com/prometheus/client_golang", "github.com/spf13/cobra",
@@ -257,7 +258,7 @@ var table = map[string]rule{
 		},
 	},
 	"savepoint": {
-		ours:    []string{"bucket", "internal/platform", "internal/scratch", "pebblestate"},
+		ours:    []string{"bucket", "internal/scratch", "pebblestate"},
 		clients: []string{"github.com/cenkalti/backoff/v5", lz, xsync},
 	},
 	"connect/blob": {

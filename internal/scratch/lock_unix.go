@@ -5,11 +5,7 @@ package scratch
 import (
 	"errors"
 	"os"
-	"syscall"
 )
-
-// errLocked is the error of platform.TryLock for a file that is already locked.
-const errLocked = syscall.EWOULDBLOCK
 
 // discard removes and closes a locked file. It removes the file first, so that a process that takes the lock next can
 // see that the file is gone.

@@ -8,9 +8,6 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// errLocked is the error of platform.TryLock for a file that is already locked.
-const errLocked = windows.ERROR_LOCK_VIOLATION
-
 // discard closes and removes a locked file. Windows does not remove a file that is open, so it is closed first. For the
 // same reason it cannot be removed from under another process that has opened it meanwhile; a later Sweep removes it.
 func discard(f *os.File) error {

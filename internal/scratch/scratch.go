@@ -49,7 +49,7 @@ func Make(parent, prefix string) (dir string, remove func() error, err error) {
 // tryLock locks f until it is closed. It returns false if the file is already locked.
 func tryLock(f *os.File) (bool, error) {
 	err := platform.TryLock(f)
-	if errors.Is(err, errLocked) {
+	if errors.Is(err, platform.ErrLocked) {
 		return false, nil
 	}
 	return err == nil, err

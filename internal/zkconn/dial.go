@@ -12,10 +12,10 @@ import (
 	"os"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/platform"
 )
 
 // A line that ended before quickLine counts as another failure in a row, so that a server, or something before it, that
@@ -119,7 +119,7 @@ func explainDial(err error, limit time.Duration) *failure {
 		return &failure{code: batch.CodeZKUnresolved, text: "the name can't be resolved: " + plain(err)}
 	}
 	switch {
-	case errors.Is(err, syscall.ECONNREFUSED):
+	case errors.Is(err, platform.ErrConnectionRefused):
 		return &failure{code: batch.CodeZKRefused, text: "connection refused: nothing listens there"}
 	case isTimeout(err):
 		return &failure{code: batch.CodeZKCut, text: fmt.Sprintf("no connection within %v: packets get no answer", limit)}
@@ -143,7 +143,7 @@ func explainTLS(err error, limit time.Duration) *failure {
 	switch {
 	case isTimeout(err):
 		return &failure{code: batch.CodeZKNoAnswer, text: fmt.Sprintf("takes connections, and has not begun TLS within %v", limit)}
-	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET):
+	case errors.Is(err, io.EOF), errors.Is(err, platform.ErrConnectionReset):
 		return &failure{code: batch.CodeZKNotZK, text: "closes the connection when TLS begins: the port may be one without TLS"}
 	}
 	return &failure{code: batch.CodeZKNoAuth, text: "TLS fails: " + plain(err)}

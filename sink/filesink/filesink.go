@@ -22,6 +22,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/bucket"
+	"github.com/tridentd/tridentd/internal/platform"
 	"github.com/tridentd/tridentd/sink"
 )
 
@@ -116,7 +117,7 @@ func (s *Sink) failure(op string, err error) error {
 	switch {
 	case errors.Is(err, fs.ErrPermission):
 		code, remedy = batch.CodeUnauthorized, "let this user write in "+where
-	case isFull(err):
+	case platform.IsDiskFull(err):
 		code, remedy = batch.CodeStoreFull, "make room in "+where
 	}
 	return batch.NewError(batch.Transient, code, op, err, remedy)

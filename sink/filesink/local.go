@@ -9,7 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"syscall"
+
+	"github.com/tridentd/tridentd/internal/platform"
 )
 
 // local is a folder, by its path.
@@ -28,21 +29,13 @@ func (l local) makeDirs(inner string) error {
 	}
 	top := filepath.Dir(filepath.Clean(string(l)))
 	for d := inner; ; d = filepath.Dir(d) {
-		if err := syncDir(d); err != nil {
+		if err := platform.SyncDir(d); err != nil {
 			return err
 		}
 		if d == top || d == filepath.Dir(d) {
 			return nil
 		}
 	}
-}
-
-func syncDir(dir string) error {
-	f, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(f.Sync(), f.Close())
 }
 
 func (l local) names(_ context.Context, folder string) ([]string, error) {
@@ -91,7 +84,7 @@ func (l local) create(ctx context.Context, name, aside string, b []byte) error {
 	if err != nil {
 		return err
 	}
-	return syncDir(filepath.Dir(l.path(name)))
+	return platform.SyncDir(filepath.Dir(l.path(name)))
 }
 
 func (l local) write(_ context.Context, name string, content func(io.Writer) error) (err error) {
@@ -113,7 +106,7 @@ func (l local) publish(_ context.Context, moves []move) (gone []move, err error)
 		if _, err := os.Lstat(from); errors.Is(err, fs.ErrNotExist) {
 			gone = append(gone, m)
 			// Whoever renamed it may have died before that was for good.
-			if err := syncDir(filepath.Dir(to)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			if err := platform.SyncDir(filepath.Dir(to)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return nil, err
 			}
 			continue
@@ -130,7 +123,7 @@ func (l local) publish(_ context.Context, moves []move) (gone []move, err error)
 		touched[dir] = true
 	}
 	for _, dir := range slices.Sorted(maps.Keys(touched)) {
-		if err := syncDir(dir); err != nil {
+		if err := platform.SyncDir(dir); err != nil {
 			return nil, err
 		}
 	}
@@ -145,7 +138,3 @@ func (l local) remove(_ context.Context, name string) error {
 }
 
 func (l local) close() error { return nil }
-
-func isFull(err error) bool {
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
-}
