@@ -2,7 +2,9 @@
 package main
 
 import (
-	_ "github.com/tridentd/tridentd/connect/blob" // buckets for savepoints and sinks
+	_ "github.com/tridentd/tridentd/connect/blob/azure" // azblob://
+	_ "github.com/tridentd/tridentd/connect/blob/files" // file://
+	_ "github.com/tridentd/tridentd/connect/blob/s3"    // s3://
 	"github.com/tridentd/tridentd/daemon"
 )
 

@@ -26,17 +26,18 @@ var helpers = []string{
 
 // Modules that many packages use, and that are no client of anything.
 const (
-	hclog  = "github.com/hashicorp/go-hclog"
-	xxhash = "github.com/cespare/xxhash/v2"
-	xsync  = "golang.org/x/sync"
-	pebble = "github.com/cockroachdb/pebble/v2"
-	franz  = "github.com/twmb/franz-go"
-	zk     = "github.com/go-zookeeper/zk"
-	yaml   = "github.com/goccy/go-yaml"
-	lz     = "github.com/klauspost/compress"
-	rapid  = "pgregory.net/rapid"
-	data   = "github.com/cockroachdb/datadriven"
-	leak   = "go.uber.org/goleak"
+	hclog    = "github.com/hashicorp/go-hclog"
+	xxhash   = "github.com/cespare/xxhash/v2"
+	xsync    = "golang.org/x/sync"
+	pebble   = "github.com/cockroachdb/pebble/v2"
+	franz    = "github.com/twmb/franz-go"
+	zk       = "github.com/go-zookeeper/zk"
+	yaml     = "github.com/goccy/go-yaml"
+	exprLang = "github.com/expr-lang/expr"
+	lz       = "github.com/klauspost/compress"
+	rapid    = "pgregory.net/rapid"
+	data     = "github.com/cockroachdb/datadriven"
+	leak     = "go.uber.org/goleak"
 )
 
 // table is the order of the packages: each may import what stands in its row. Clients of servers stay in the packages
@@ -74,7 +75,7 @@ var table = map[string]rule{
 	},
 	"internal/expr": {
 		ours:    []string{"internal/expr/ast", "internal/vec"},
-		clients: []string{xxhash, "github.com/expr-lang/expr"},
+		clients: []string{xxhash, exprLang + "/file", exprLang + "/parser/operator"},
 	},
 	"internal/redisdb": {
 		ours:    []string{"batch"},
@@ -86,11 +87,15 @@ var table = map[string]rule{
 		clients: []string{"github.com/jackc/pgx/v5", "modernc.org/sqlite"},
 		bare:    true,
 	},
-	"internal/testenv":  {clients: []string{zk, "github.com/jackc/pgx/v5", franz}},
-	"internal/zkconn":   {clients: []string{zk, hclog}},
-	"internal/lint":     {bare: true},
-	"internal/compat":   {bare: true},
-	"internal/expr/ast": {clients: []string{"github.com/expr-lang/expr"}, bare: true},
+	"internal/testenv": {clients: []string{zk, "github.com/jackc/pgx/v5", franz}},
+	"internal/zkconn":  {clients: []string{zk, hclog}},
+	"internal/lint":    {bare: true},
+	"internal/compat":  {bare: true},
+	// expr-lang's parser and syntax tree would add 20 MB to the binary (docs/adr/0013).
+	"internal/expr/ast": {
+		clients: []string{exprLang + "/file", exprLang + "/parser/lexer", exprLang + "/parser/operator", exprLang + "/parser/utils"},
+		bare:    true,
+	},
 	"internal/humanize": {bare: true},
 	"internal/platform": {clients: []string{"golang.org/x/sys"}, bare: true},
 	"internal/storm":    {},
@@ -297,11 +302,13 @@ var table = map[string]rule{
 		ours:    []string{"state", "txstate"},
 		clients: []string{hclog, "github.com/prometheus/client_golang"},
 	},
-	"daemon":       {any: true},
-	"cmd/tridentd": {ours: []string{"connect/blob", "daemon"}},
-	"examples/*":   {any: true},
-	"bench/*":      {any: true},
-	"bench":        {any: true},
+	"daemon": {any: true},
+	"cmd/tridentd": {
+		ours: []string{"connect/blob/azure", "connect/blob/files", "connect/blob/s3", "daemon"},
+	},
+	"examples/*": {any: true},
+	"bench/*":    {any: true},
+	"bench":      {any: true},
 }
 
 func lookup(name string) (rule, bool) {
