@@ -108,18 +108,22 @@ func TestWhichAPIChangesAreIncompatible(t *testing.T) {
 		before, after sources
 		breaks        bool
 	}{
-		"added":        {sources{p: "func F()"}, sources{p: "func F(); func G()"}, false},
-		"removed":      {sources{p: "func F(); func G()"}, sources{p: "func F()"}, true},
-		"moved":        {sources{p: members + "; func F(T)"}, sources{"type T = q.T; func F(q.T)", members}, false},
-		"movedlosing":  {sources{p: members}, sources{"type T = q.T", "type T struct{ A int }"}, true},
-		"movedgeneric": {sources{p: "type T[V any] []V"}, sources{"type T[V any] = q.T[V]", "type T[V any] []V"}, false},
+		"added":       {sources{p: "func F()"}, sources{p: "func F(); func G()"}, false},
+		"removed":     {sources{p: "func F(); func G()"}, sources{p: "func F()"}, true},
+		"moved":       {sources{p: members + "; func F(T)"}, sources{"type T = q.T; func F(q.T)", members}, false},
+		"movedlosing": {sources{p: members}, sources{"type T = q.T", "type T struct{ A int }"}, true},
+		"movedgeneric": {
+			sources{p: "type T[V any] []V"},
+			sources{"type T[V any] = q.T[V]", "type T[V any] []V"},
+			false,
+		},
 
 		"exposedrenamed": {sources{exposes, "type T int"}, sources{"func F() *q.U", "type U int"}, false},
 		"exposedlosing":  {sources{exposes, members}, sources{exposes, "type T struct{}; func (T) M()"}, true},
 		"hidden":         {sources{"func F()", members}, sources{p: "func F()"}, false},
 
 		"embedded": {sources{p: "type T struct{}; func (T) M()"}, sources{"type T struct{ q.T }", members}, false},
-		"promoted": {sources{"type S struct{ q.T }", members}, sources{"type S struct{ q.T }", "type T int; func (T) M()"}, true},
+		"promoted": {sources{"type S struct{ q.T }", members}, sources{"type S struct{ q.T }", "type T int"}, true},
 		"receiver": {sources{p: "type T int; func (T) M()"}, sources{p: "type T int; func (*T) M()"}, true},
 		"compared": {sources{p: "type T struct{ a int }"}, sources{p: "type T struct{ a []int }"}, true},
 		"widened":  {sources{p: "type I interface{ K() }"}, sources{p: "type I interface{ K(); L() }"}, true},

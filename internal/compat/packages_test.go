@@ -33,7 +33,8 @@ func TestThePageClassifiesEveryPublicPackage(t *testing.T) {
 		if status[name] == "" {
 			t.Errorf("%s does not list %s", page, name)
 		} else if noted != (status[name] == "implementation") {
-			t.Errorf("%s is listed as %s: exactly the implementation packages say %q", name, status[name], implementationNote)
+			t.Errorf("%s is listed as %s: exactly the implementation packages say %q",
+				name, status[name], implementationNote)
 		}
 		delete(status, name)
 	}

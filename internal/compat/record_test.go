@@ -41,10 +41,11 @@ func TestRecordSurface(t *testing.T) {
 		facts := slices.Compact(slices.Sorted(slices.Values(probe(t))))
 		record(t, file, []byte(strings.Join(facts, "\n")+"\n"))
 	}
+	handler := regexp.MustCompile(`mux\.Handle\w*\("([A-Z]+ [^"]+)"`)
 	sources, err := filepath.Glob(rootDir + "/server/*.go")
 	check(t, err)
 	for _, file := range sources {
-		for _, m := range regexp.MustCompile(`mux\.Handle\w*\("([A-Z]+ [^"]+)"`).FindAllSubmatch(readFile(t, file), -1) {
+		for _, m := range handler.FindAllSubmatch(readFile(t, file), -1) {
 			if !slices.ContainsFunc(routes, func(r route) bool { return r.pattern == string(m[1]) }) {
 				t.Errorf("%s serves %s: add it to routes", file, m[1])
 			}
@@ -61,6 +62,7 @@ func TestRecordPlans(t *testing.T) {
 }
 
 func TestRecordFixtures(t *testing.T) {
+	ordersInput := []string{"data/orders.jsonl", "data/payments.jsonl"}
 	for name, build := range map[string]func(*recorder){
 		"operators-yaml": func(r *recorder) { r.operators("tridentd", "operators.yaml") },
 		"operators-go":   func(r *recorder) { r.operators("operators", "operators") },
@@ -76,14 +78,20 @@ func TestRecordFixtures(t *testing.T) {
 
 		"flights-yaml":  func(r *recorder) { r.example("flights", "flights.yaml", "data/flights-2013-01.csv.gz") },
 		"flights-go":    func(r *recorder) { r.example("flights", "flights", "data/flights-2013-01.csv.gz") },
-		"orders-yaml":   func(r *recorder) { r.example("orders", "orders.yaml", "data/orders.jsonl", "data/payments.jsonl") },
-		"orders-go":     func(r *recorder) { r.example("orders", "orders", "data/orders.jsonl", "data/payments.jsonl") },
-		"readings-yaml": func(r *recorder) { r.example("readings", "readings.yaml", "data/readings.jsonl"); r.also("files out") },
-		"readings-go":   func(r *recorder) { r.example("readings", "readings", "data/readings.jsonl"); r.also("files out") },
+		"orders-yaml":   func(r *recorder) { r.example("orders", "orders.yaml", ordersInput...) },
+		"orders-go":     func(r *recorder) { r.example("orders", "orders", ordersInput...) },
 		"sessions-yaml": func(r *recorder) { r.example("sessions", "sessions.yaml", "data/views.jsonl") },
 		"sessions-go":   func(r *recorder) { r.example("sessions", "sessions", "data/views.jsonl") },
 		"trending-yaml": func(r *recorder) { r.example("trending", "trending.yaml", "data/posts.jsonl") },
 		"trending-go":   func(r *recorder) { r.example("trending", "trending", "data/posts.jsonl") },
+		"readings-yaml": func(r *recorder) {
+			r.example("readings", "readings.yaml", "data/readings.jsonl")
+			r.also("files out")
+		},
+		"readings-go": func(r *recorder) {
+			r.example("readings", "readings", "data/readings.jsonl")
+			r.also("files out")
+		},
 		"functions-yaml": func(r *recorder) {
 			r.example("functions", "visits.yaml", "data/visits.jsonl")
 			r.random = "state sample"
@@ -280,7 +288,8 @@ func generate(period int) map[string][]byte {
 		add(file, `{"id":%q,"user":"u%d","kind":%q,"tags":%q,"code":%q,"amount":"%d.%02d","n":%d,"ratio":%g,`+
 			`"note":%s,"extra":%s,"at":%q}`,
 			id, random.IntN(5), pick("view", "view", "buy", "buy", "other"), pick("a", "a b", "b c"), code,
-			random.IntN(90), random.IntN(100), n, float64(random.IntN(1000))/7, pick(`null`, `1`, `"x"`), pick("1", "0.1"), at)
+			random.IntN(90), random.IntN(100), n, float64(random.IntN(1000))/7,
+			pick(`null`, `1`, `"x"`), pick("1", "0.1"), at)
 	}
 	for i := range 24 {
 		minute := 48*period + 2*i

@@ -20,7 +20,8 @@ func fixtures(t *testing.T, postgres bool) (names []string) {
 	files, err := filepath.Glob(releaseDir + "/*.tar.zst")
 	check(t, err)
 	for _, file := range files {
-		if name := strings.TrimSuffix(filepath.Base(file), ".tar.zst"); strings.HasPrefix(name, postgresPrefix) == postgres {
+		name := strings.TrimSuffix(filepath.Base(file), ".tar.zst")
+		if strings.HasPrefix(name, postgresPrefix) == postgres {
 			names = append(names, name)
 		}
 	}
