@@ -43,7 +43,7 @@ var encodings = map[string]dataflow.Encoding{
 	"avro": dataflow.BySchema, "protobuf": dataflow.BySchema,
 }
 
-// format converts the settings decode and types. It checks the declared fields against the header line, if there is one.
+// format converts the settings decode and types. It checks the declared fields against the header line, if any.
 func (c *typeChecker) format(d *decodeDecl, header []string) dataflow.Format {
 	for _, t := range d.types {
 		if header != nil && !slices.Contains(header, t.name) {

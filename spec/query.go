@@ -89,7 +89,8 @@ func (s *answerStep) check(c *typeChecker, p *path) {
 	answer := &dataflow.Answer{Frame: p.Frame}
 	for _, x := range s.exprs {
 		f, _ := p.Use(x.name)
-		answer.Columns, s.columns = append(answer.Columns, f.Index), append(s.columns, dataflow.Field{Name: x.name, Type: f.Type})
+		answer.Columns = append(answer.Columns, f.Index)
+		s.columns = append(s.columns, dataflow.Field{Name: x.name, Type: f.Type})
 	}
 	p.end(answer)
 }

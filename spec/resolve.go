@@ -40,8 +40,9 @@ func (m *model) producer(name string) *streamDecl {
 
 // consumed reports whether a stream or a sink reads the rows that a name stands for.
 func (m *model) consumed(name string) bool {
-	return slices.ContainsFunc(m.streams, func(s *streamDecl) bool { return slices.ContainsFunc(s.inputs(), named(name)) }) ||
-		slices.ContainsFunc(m.sinks, func(s *sinkDecl) bool { return slices.ContainsFunc(s.from, named(name)) })
+	in := func(list []*node) bool { return slices.ContainsFunc(list, named(name)) }
+	return slices.ContainsFunc(m.streams, func(s *streamDecl) bool { return in(s.inputs()) }) ||
+		slices.ContainsFunc(m.sinks, func(s *sinkDecl) bool { return in(s.from) })
 }
 
 // stateStreams lists the streams that keep a state. A query sees those of its pipeline.

@@ -2,7 +2,7 @@ package spec
 
 import "github.com/tridentd/tridentd/internal/dataflow"
 
-// Shape is how the records of a source, or the rows of a static table, are written.
+// Shape describes the encoding of the records of a source, or of the rows of a static table.
 type Shape struct {
 	Decode  string   // json, csv, string or bytes
 	Columns []string // of csv: those of the file's header line if it could be read, else those in use
@@ -10,7 +10,7 @@ type Shape struct {
 	Nulls   []string // texts of csv that stand for null
 }
 
-// SourceShape tells how a source's records are written.
+// SourceShape returns the encoding of a source's records, and whether the source exists.
 func (p *Pipeline) SourceShape(name string) (Shape, bool) {
 	for i, s := range p.types.graph.Sources {
 		if s.Name == name {
@@ -20,7 +20,7 @@ func (p *Pipeline) SourceShape(name string) (Shape, bool) {
 	return Shape{}, false
 }
 
-// TableShape tells how a static table's rows are written.
+// TableShape returns the encoding of a static table's rows, and whether the table exists.
 func (p *Pipeline) TableShape(name string) (Shape, bool) {
 	for i, t := range p.types.graph.Tables {
 		if t.Name == name {

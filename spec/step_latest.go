@@ -107,7 +107,8 @@ func (s *latestStep) newOperator(_ *typeChecker, x dataflow.Exchange) dataflow.O
 func (s *latestStep) check(c *typeChecker, p *path) {
 	l, src := s.operator, p.Stage.Source
 	l.State.TTL = s.ttl.check(c, s.stepDecl, p)
-	u := &dataflow.Upsert{To: l, Tombstones: src != nil && c.m.source(s.stream.from[0].text) != nil, KeyWithoutValue: true}
+	u := &dataflow.Upsert{To: l, KeyWithoutValue: true}
+	u.Tombstones = src != nil && c.m.source(s.stream.from[0].text) != nil
 	first := len(l.Inputs) == 0
 	l.AddInput(p.Stage)
 	for i, x := range s.exprs {

@@ -10,8 +10,8 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// A peek logs rows and must not change any result. It is therefore not a step of its stream: steps are numbered, written
-// to plan text and named in rejected rows as if it were not there.
+// A peek logs rows and must not change any result. It is therefore not a step of its stream: steps are numbered,
+// written to plan text and named in rejected rows as if it were not there.
 
 const defaultPeekRows = 10
 

@@ -17,7 +17,8 @@ type Latest struct {
 func (*Latest) emits() bool { return false }
 
 func (l *Latest) finish(g *Graph) {
-	l.State.Schema = state.Schema{Name: l.State.Name, Kind: "rows", Key: StateColumns(l.Key), Values: StateColumns(l.Values)}
+	s := l.State
+	s.Schema = state.Schema{Name: s.Name, Kind: "rows", Key: StateColumns(l.Key), Values: StateColumns(l.Values)}
 	g.finishTTL(&l.Exchange)
 }
 

@@ -148,8 +148,9 @@ func (s *Shuffle) column(side int, name string) (column int, ok bool) {
 	var typ expr.Type
 	found, missing := false, s.Outer[1-side]
 	if l, ok := s.Next.After.(*StateLookup); ok && side == 1 {
-		if row := l.Row(); indexOf(row, name) >= 0 {
-			typ, found = row[indexOf(row, name)].Type, true
+		row := l.Row()
+		if i := indexOf(row, name); i >= 0 {
+			typ, found = row[i].Type, true
 		}
 	}
 	columns := slices.Repeat([]int{-1}, len(s.sends))

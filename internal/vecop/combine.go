@@ -84,10 +84,10 @@ func (c *combiner) interleave() {
 		}
 		p, from := c.paths[first], c.next[first]
 		to := from + 1
+		if other < 0 {
+			to = len(p.sel)
+		}
 		for ; to < len(p.sel); to++ {
-			if other < 0 {
-				continue
-			}
 			if rec, o := p.record(to), c.paths[other].record(c.next[other]); rec > o || rec == o && other < first {
 				break
 			}

@@ -109,12 +109,13 @@ func (s *stage) flush() error {
 	return nil
 }
 
-// malformed returns the error for bytes of a key that do not decode. A *batch.Error is returned as it is.
+// malformed returns the error for a key whose rows do not decode. A *batch.Error is returned as it is.
 func (s *stage) malformed(key []byte, err error) error {
 	if _, ok := errors.AsType[*batch.Error](err); ok {
 		return err
 	}
-	return batch.NewError(batch.Permanent, batch.CodeInternal, s.name, fmt.Errorf("key %s: %w", value.KeyText(key), err), "")
+	err = fmt.Errorf("key %s: %w", value.KeyText(key), err)
+	return batch.NewError(batch.Permanent, batch.CodeInternal, s.name, err, "")
 }
 
 // origin returns the record that a row of the block comes from, and the row's used fields as JSON. Both are nil if the

@@ -20,10 +20,11 @@ type aggregateStage struct {
 }
 
 func (c compiler) newAggregateStage(a *dataflow.Aggregate) *aggregateStage {
-	columns := make([]int, len(a.Key)+len(a.Values))
+	width := len(a.Key) + len(a.Values)
 	if a.Windows != nil {
-		columns = append(columns, 0, 0)
+		width += 2
 	}
+	columns := make([]int, width)
 	for i := range columns {
 		columns[i] = i // see dataflow.Aggregate.Declare
 	}
