@@ -146,34 +146,37 @@ func (c *combiner) end() error {
 	}
 	deltas := c.t.tc.Out[c.to.Index]
 	if c.list != nil {
-		for _, n := range c.list.sorted(len(c.paths)) {
-			key, head := c.list.row(n)
-			if err := c.emit(deltas, key, append(c.cells[:0], head...), n); err != nil {
-				return err
-			}
-		}
-		return nil
+		return c.endList(deltas)
 	}
 	for n := range c.groups.Len() {
-		head := c.cells[:0]
+		cells := c.cells[:0]
 		if c.expires {
-			head = windowop.AppendTimed(head, c.latest[n])
+			cells = windowop.AppendTimed(cells, c.latest[n])
 		}
-		if err := c.emit(deltas, c.groups.Key(n), head, n); err != nil {
-			return err
+		for _, a := range c.accums {
+			cells = a.append(cells, n)
+		}
+		c.cells = cells
+		if err := deltas.Add(c.groups.Key(n), cells); err != nil {
+			return tooLarge("aggregate of stream "+c.to.Stream, err)
 		}
 	}
 	return nil
 }
 
-// emit appends the cells of a group to delta and adds the result to deltas.
-func (c *combiner) emit(deltas *plan.Deltas, key, delta []byte, group int) error {
-	for _, a := range c.accums {
-		delta = a.append(delta, group)
-	}
-	c.cells = delta
-	if err := deltas.Add(key, delta); err != nil {
-		return tooLarge("aggregate of stream "+c.to.Stream, err)
+// endList emits one delta for each row. It repeats the loop of end, because a shared function for one delta costs a
+// measurable part of a task with many groups.
+func (c *combiner) endList(deltas *plan.Deltas) error {
+	for _, n := range c.list.sorted(len(c.paths)) {
+		key, head := c.list.row(n)
+		cells := append(c.cells[:0], head...)
+		for _, a := range c.accums {
+			cells = a.append(cells, n)
+		}
+		c.cells = cells
+		if err := deltas.Add(key, cells); err != nil {
+			return tooLarge("aggregate of stream "+c.to.Stream, err)
+		}
 	}
 	return nil
 }
