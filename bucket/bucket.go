@@ -1,5 +1,5 @@
 // Package bucket defines stores of objects, S3 and its like, as savepoints and sinks need them, and finds the one that a URL names.
-// Package connect/blob has them: importing it makes their URLs known.
+// Importing a package below connect/blob, such as connect/blob/s3, registers its URL scheme.
 package bucket
 
 import (
@@ -98,7 +98,7 @@ func driverOf(where string) (Opener, *url.URL, error) {
 	known := sortedSchemes()
 	drivers.Unlock()
 	if open == nil {
-		have := "none: a program that uses buckets imports github.com/tridentd/tridentd/connect/blob"
+		have := "none: a program that uses buckets imports github.com/tridentd/tridentd/connect/blob/s3, azure, files or gcs"
 		if len(known) > 0 {
 			have = strings.Join(known, ", ")
 		}

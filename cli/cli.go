@@ -21,10 +21,12 @@ import (
 
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/command"
+	"github.com/tridentd/tridentd/internal/quiet"
 )
 
 // Main runs the command in os.Args for a program with these pipelines, and exits the process.
 func Main(pipelines ...*engine.Pipeline) {
+	quiet.Libraries()
 	os.Exit(Execute(context.Background(), os.Args[1:], os.Stdout, os.Stderr, pipelines...))
 }
 

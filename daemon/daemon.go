@@ -28,7 +28,7 @@ import (
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/admin"
 	"github.com/tridentd/tridentd/internal/command"
-	"github.com/tridentd/tridentd/internal/redisdb"
+	"github.com/tridentd/tridentd/internal/quiet"
 	"github.com/tridentd/tridentd/internal/zkconn"
 	"github.com/tridentd/tridentd/migrate/storm"
 	"github.com/tridentd/tridentd/spec"
@@ -52,7 +52,7 @@ type Program struct {
 
 // Main runs the command in os.Args and exits the process.
 func (p Program) Main() {
-	redisdb.Quiet()
+	quiet.Libraries()
 	os.Exit(p.Execute(context.Background(), os.Args[1:], os.Stdout, os.Stderr))
 }
 

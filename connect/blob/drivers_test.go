@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/url"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -127,6 +128,18 @@ func TestDriversShareKeysWithGocloud(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestFilesAreListedThroughALinkedDirectory(t *testing.T) {
+	dir := t.TempDir()
+	check(t, os.Symlink(t.TempDir(), filepath.Join(dir, "orders")))
+	ours, theirs := openBoth(t, "file://"+filepath.ToSlash(dir))
+	check(t, ours.Create(t.Context(), "orders/one/a", strings.NewReader("a")))
+	for _, b := range []bucket.Bucket{ours, theirs} {
+		if got := keysOf(t, b, "orders/one/"); !slices.Equal(got, []string{"orders/one/a"}) {
+			t.Errorf("keys are %q", got)
+		}
 	}
 }
 

@@ -18,14 +18,14 @@ import (
 // Moment selects a committed txid.
 type Moment struct {
 	Txid batch.Txid // 0 is before the first batch
-	Time time.Time  // if set, it selects the last txid that had committed by then, and Txid is ignored
+	Time *time.Time // if set, it selects the last txid that had committed by then, and Txid is ignored
 }
 
 // asOf calls f with a snapshot of the store at a moment.
 func (t *Target) asOf(ctx context.Context, at Moment, f func(*history, *pebblestate.Snapshot) error) error {
 	return t.withHistory(ctx, func(h *history) (err error) {
-		if !at.Time.IsZero() {
-			if at.Txid, err = h.txidAt(ctx, at.Time); err != nil {
+		if at.Time != nil {
+			if at.Txid, err = h.txidAt(ctx, *at.Time); err != nil {
 				return err
 			}
 		}

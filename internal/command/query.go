@@ -71,7 +71,7 @@ func (f *queryFlags) moment() (*admin.Moment, error) {
 	if err != nil {
 		return nil, usage.Errorf("--at-time %q isn't a time such as 2026-12-01T10:00:00Z", f.atTime)
 	}
-	return &admin.Moment{Time: lastMoment(f.atTime, at)}, nil
+	return &admin.Moment{Time: new(lastMoment(f.atTime, at))}, nil
 }
 
 func (f *queryFlags) query(ctx context.Context, c *catalog, args []string, w Printer) error {

@@ -78,7 +78,7 @@ var table = map[string]rule{
 		clients: []string{xxhash, exprLang + "/file", exprLang + "/parser/operator"},
 	},
 	"internal/redisdb": {
-		ours:    []string{"batch"},
+		ours:    []string{"batch", "internal/quiet"},
 		clients: []string{"github.com/redis/go-redis/v9"},
 		bare:    true,
 	},
@@ -89,6 +89,7 @@ var table = map[string]rule{
 	},
 	"internal/testenv": {clients: []string{zk, "github.com/jackc/pgx/v5", franz}},
 	"internal/zkconn":  {clients: []string{zk, hclog}},
+	"internal/quiet":   {bare: true},
 	"internal/lint":    {bare: true},
 	"internal/compat":  {bare: true},
 	// expr-lang's parser and syntax tree would add 20 MB to the binary (docs/adr/0013).
@@ -219,7 +220,7 @@ var table = map[string]rule{
 			"github.com/vbauerster/mpb/v8",
 		},
 	},
-	"cli": {ours: []string{"engine", "internal/command"}},
+	"cli": {ours: []string{"engine", "internal/command", "internal/quiet"}},
 	"internal/plan": {
 		ours:    []string{"emitter", "sink", "sink/deadletter", "state", "txstate"},
 		clients: []string{xxhash},

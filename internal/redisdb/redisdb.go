@@ -15,13 +15,14 @@ import (
 	"github.com/redis/go-redis/v9/logging"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/quiet"
 )
 
 // connectTimeout bounds the making of a connection.
 const connectTimeout = 10 * time.Second
 
-// Quiet keeps the client library from writing to standard error, in the whole process. What matters of that is returned as errors.
-func Quiet() { logging.Disable() }
+// go-redis logs to standard error. Everything of importance is also returned as an error.
+func init() { quiet.Register(logging.Disable) }
 
 // DB is a database of Redis. It is for one goroutine at a time. Close it.
 type DB struct {

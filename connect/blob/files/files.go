@@ -88,7 +88,16 @@ func (d driver) List(ctx context.Context, q store.Query) (objects []bucket.Objec
 	if q.Probe { // dial has found the directory
 		return nil, nil, ctx.Err()
 	}
-	err = fs.WalkDir(os.DirFS(d.dir), ".", func(name string, e fs.DirEntry, err error) error {
+	// Starting at the prefix's directory follows symbolic links up to there, as Open and Create do.
+	start := "."
+	if i := strings.LastIndexByte(q.Prefix, '/'); i > 0 {
+		if dir, err := d.path(q.Prefix[:i]); err == nil {
+			if rel, err := filepath.Rel(d.dir, dir); err == nil {
+				start = filepath.ToSlash(rel)
+			}
+		}
+	}
+	err = fs.WalkDir(os.DirFS(d.dir), start, func(name string, e fs.DirEntry, err error) error {
 		if err != nil || name == "." { // a directory that is deleted or unreadable holds no objects
 			return ctx.Err()
 		}
