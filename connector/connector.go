@@ -64,7 +64,10 @@ type DeadLetterSink interface {
 	ReadLetters(ctx context.Context, env emitter.Env, pipeline string, yield func(*deadletter.Letter) error) error
 }
 
-// State is an external store that holds a copy of a state's rows. It has the methods of engine.Outside.
+// State is an external store that holds a copy of a state's rows. It has the methods of engine.Outside. The command
+// doctor also calls this method, if the store has it:
+//
+//	Check(ctx context.Context, s state.Schema, env doctor.Env) []doctor.Finding
 type State interface {
 	// Describe names the location of the rows in one line, without addresses and secrets, or returns why the store
 	// cannot hold them. It does no I/O.

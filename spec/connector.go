@@ -3,6 +3,7 @@ package spec
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/tridentd/tridentd/connector"
@@ -144,7 +145,8 @@ func construct[T any](c *checker, u connectorUse, constructor func(connector.Con
 }
 
 func (c *checker) constructorError(u connectorUse, err error) {
-	if joined, ok := err.(interface{ Unwrap() []error }); ok {
+	// Only the result of errors.Join is split: fmt.Errorf with several %w has text of its own.
+	if joined, ok := err.(interface{ Unwrap() []error }); ok && err.Error() == fmt.Sprint(errors.Join(joined.Unwrap()...)) {
 		for _, err := range joined.Unwrap() {
 			c.constructorError(u, err)
 		}

@@ -7,7 +7,6 @@ import (
 
 	connect "github.com/tridentd/tridentd/connect/zookeeper"
 	"github.com/tridentd/tridentd/doctor"
-	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -113,7 +112,7 @@ func (p *Pipeline) planKeeper() *plan.Keeper {
 	if p.keeper == nil {
 		return nil
 	}
-	k := engine.PlanKeeper(p.name, p.keeper)
+	k := plan.NewKeeper(p.name, p.keeper)
 	record := k.Record
 	k.Record = func(env plan.Env) (txstate.Mirror, error) {
 		env.Dir = p.dir

@@ -6,7 +6,6 @@ import (
 
 	"github.com/tridentd/tridentd/connector"
 	"github.com/tridentd/tridentd/doctor"
-	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/state"
@@ -54,7 +53,7 @@ func (c *checker) checkOutside(schemaOf func(name string) state.Schema) {
 // planOutside adds the external states to a plan.
 func (p *Pipeline) planOutside(pl *plan.Plan) error {
 	for _, d := range p.m.outside {
-		o, err := engine.PlanOutside(p.name, *pl.Written(d.name), d.store)
+		o, err := plan.NewOutside(p.name, *pl.Written(d.name), d.store)
 		if err != nil {
 			return err
 		}
@@ -63,9 +62,11 @@ func (p *Pipeline) planOutside(pl *plan.Plan) error {
 			env.Dir = p.dir
 			return open(env)
 		}
-		o.Check = func(ctx context.Context, env doctor.Env) []doctor.Finding {
-			env.Dir = p.dir
-			return check(ctx, env)
+		if check != nil {
+			o.Check = func(ctx context.Context, env doctor.Env) []doctor.Finding {
+				env.Dir = p.dir
+				return check(ctx, env)
+			}
 		}
 		pl.Outside = append(pl.Outside, o)
 		pl.Lines = append(pl.Lines, o.Line())

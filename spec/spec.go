@@ -154,7 +154,7 @@ func (p *Pipeline) Plan() (*plan.Plan, error) {
 	pl.Text, pl.Definition, pl.Lines = p.text(), p.definition(), p.lines()
 	pl.Keeper, pl.Dead = p.planKeeper(), p.planDead()
 	if p.journal != nil {
-		if err := engine.PlanJournal(pl, p.journal, p.dir); err != nil {
+		if err := pl.SetJournal(p.journal, p.dir); err != nil {
 			return nil, err
 		}
 	}

@@ -35,6 +35,10 @@ func TestPipelineFile(t *testing.T) {
 			t.Fatalf("exit status %d\n%s", code, out)
 		}
 	}
+	var report bytes.Buffer // the store has no Check method
+	if code := daemon.Execute(t.Context(), []string{"doctor", "pipelines/stock.yaml", "--data", data}, &report, &report, Stock(f)); code != 0 {
+		t.Errorf("doctor: exit status %d\n%s", code, &report)
+	}
 	want := []string{`{"shelf":"a1","pieces":14}`, `{"shelf":"b4","pieces":8}`, `{"shelf":"c2","pieces":5}`}
 	if got, err := f.values([]byte("shelves.state.stock")); err != nil || !slices.Equal(got, want) {
 		t.Errorf("the state is %q, %v, want %q", got, err, want)

@@ -7,7 +7,7 @@
 //
 //	Source -> Stage -> Branch: Filter, Set, ... , Combine -> Operator: Aggregate -> Stage -> Branch: ... , Write
 //
-// Step and Operator are sealed: the linter reports each type switch that lacks a new kind.
+// Step and Operator are sealed: the linter reports a type switch that lacks a new kind and has no default.
 //
 // # Building a graph
 //

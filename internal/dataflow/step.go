@@ -34,7 +34,8 @@ func markUsed(branches []Branch) {
 
 // Site is the position of a step in its branch.
 type Site struct {
-	// Label names the step in errors and rejected rows. It is digested, so it must not change between releases.
+	// Label names the step in errors and rejected rows. It also seeds random numbers and may name a stage, so it must
+	// not change between releases.
 	Label string
 	Frame *Frame // of the incoming rows
 	// Scope resolves the names in the step's expressions. It adds no columns, so tasks may use it concurrently.

@@ -9,7 +9,7 @@ import (
 )
 
 // This file holds the rules for late and future rows. The causes that it returns are stored in the state _rejected and
-// in dead letters, and are digested: their text must not change.
+// in dead letters. They may be reworded (docs/adr/0014).
 
 // Watermark is the event time, in nanoseconds, against which one batch judges whether a row is late.
 type Watermark int64

@@ -9,7 +9,6 @@
 // Results depend only on the order of records within a partition. They do not depend on how an emitter splits records
 // into chunks, on the size of a block, or on which branches share a task.
 //
-// Steps, collectors and accumulators are called through interfaces once for each block, never once for each row.
-//
-// The causes and step labels of rejected rows are stored and digested. Their text must not change.
+// Steps, collectors and accumulators are called through interfaces once for each block, not for each row. The exception
+// is the accumulators of sessions and count windows, which need one delta for each row.
 package vecop
