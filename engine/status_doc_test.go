@@ -15,8 +15,16 @@ func TestStatusTypesDocumentEveryMember(t *testing.T) {
 	t.Parallel()
 	types := map[string]reflect.Type{}
 	for _, v := range []any{
-		Status{}, Sole, InFlight{}, PartitionStatus{}, SinkStatus{}, MirrorStatus{}, MirrorFailures{},
-		LedgerStatus{}, SavepointStatus{}, Metrics{},
+		Status{},
+		Sole,
+		InFlight{},
+		PartitionStatus{},
+		SinkStatus{},
+		MirrorStatus{},
+		MirrorFailures{},
+		LedgerStatus{},
+		SavepointStatus{},
+		Metrics{},
 	} {
 		types[reflect.TypeOf(v).Name()] = reflect.TypeOf(v)
 	}

@@ -185,19 +185,19 @@ func positionText(p *txstate.SavedPosition) string {
 	return text
 }
 
-// compareStates compares the rows of all states.
-func (r *run) compareStates(ctx context.Context, db *pebblestate.DB, fingerprint func() (uint64, error)) error {
+// compareStates compares the rows of all states. reworded reports that only the text of rejected rows differs.
+func (r *run) compareStates(ctx context.Context, db *pebblestate.DB, fingerprint func() (uint64, error)) (reworded bool, _ error) {
 	want, err := fingerprint()
 	if err != nil {
-		return err
+		return false, err
 	}
 	got, err := db.Fingerprint(ctx)
 	if err != nil || want == got {
-		return err
+		return false, err
 	}
 	keys, reworded, err := r.differentKeys(ctx, db)
 	if err != nil || reworded && len(keys) == 0 {
-		return err
+		return reworded, err
 	}
 	d := &Different{
 		Txid: r.last, What: "the final states", Want: fmt.Sprintf("digest %016x", want), Got: fmt.Sprintf("digest %016x", got), Keys: keys,
@@ -206,5 +206,5 @@ func (r *run) compareStates(ctx context.Context, db *pebblestate.DB, fingerprint
 	if r.before != nil {
 		d.Causes = []string{fmt.Sprintf("something before txid %d differs: from txid %d on", r.o.From, r.before.Txid)}
 	}
-	return d
+	return false, d
 }

@@ -78,8 +78,10 @@ type Report struct {
 	Kept int64
 	// Reworded counts the compared batches that were recorded under [txstate.SemanticsInitial] and whose digests of
 	// rejected rows or dead letters could not be reproduced. Those digests cover step labels and error messages, which
-	// may have been reworded since. The batches reject as many rows as recorded and are equal in everything else.
+	// may have been reworded since. Their rejected rows were compared without that text, and their dead letters by count.
 	Reworded int64
+	// TextDiffers reports that rows of the final state _rejected differ in their step label or cause, and in nothing else.
+	TextDiffers bool
 	// Before is the first batch below From that doesn't come out equal, if there is one: what From and later batches make of
 	// earlier values may then differ, too.
 	Before *Different
@@ -251,11 +253,6 @@ func (r *run) verify(ctx context.Context) (rep Report, err error) {
 	before, err := r.drive(ctx, db, r.base+1, r.o.To, r.o.From)
 	rep.Took = time.Since(began)
 	rep.Kept, rep.Reworded = r.kept.Load(), r.reworded
-	if r.reworded > 0 {
-		r.o.Logger.Warn("some batches were recorded under semantics version 1, whose digests cover the text of error messages; "+
-			"the digests of their rejected rows or dead letters differ now, so only the counts of these were compared",
-			"batches", r.reworded)
-	}
 	if before != nil {
 		r.before = r.told(ctx, before)
 		rep.Before = r.before
@@ -277,7 +274,7 @@ func (r *run) verify(ctx context.Context) (rep Report, err error) {
 	}
 	if want != nil {
 		rep.States = true
-		err = r.compareStates(ctx, db, want)
+		rep.TextDiffers, err = r.compareStates(ctx, db, want)
 	}
 	return rep, err
 }
@@ -355,6 +352,9 @@ func (r *run) drive(ctx context.Context, db *pebblestate.DB, first, last, from b
 	}
 	entries, n := r.entries(ctx, first, last), int64(last+1-first)
 	o := exec.DriveOptions{Pending: r.o.Pending, Together: together, From: from, Kept: r.changes}
+	if o.Rejected, err = r.o.Store.State(exec.RejectedState); err != nil {
+		return nil, err
+	}
 	o.Reworded = func(txid batch.Txid) {
 		if txid >= from {
 			r.reworded++

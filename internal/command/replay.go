@@ -143,5 +143,15 @@ func replayLine(rep replay.Report) string {
 		what = "input, " + changes + " and final state"
 	}
 	rate := int64(float64(rep.Records) / max(rep.Took.Seconds(), 1e-3))
-	return fmt.Sprintf("%s batches, %s records: %s equal (byte for byte), %s records/s", humanize.Int(rep.Batches), humanize.Int(rep.Records), what, humanize.Int(rate))
+	how := "byte for byte"
+	if rep.Reworded > 0 || rep.TextDiffers {
+		how = "except for the text of rejected rows"
+	}
+	line := fmt.Sprintf("%s batches, %s records: %s equal (%s), %s records/s",
+		humanize.Int(rep.Batches), humanize.Int(rep.Records), what, how, humanize.Int(rate))
+	if rep.Reworded > 0 {
+		line += fmt.Sprintf("\n%s batches were recorded under semantics version 1, whose digests include error messages that "+
+			"have changed since: any dead letters of these were compared by count only", humanize.Int(rep.Reworded))
+	}
+	return line
 }

@@ -98,8 +98,8 @@ func TestLedgersOfTheReleaseSurviveARewording(t *testing.T) {
 			t.Parallel()
 			w := unpack(t, name)
 			w.Program, w.env = "reworded", []string{rewordedVar + "=" + w.Pipeline}
-			if _, log := w.exits(0, "replay PIPELINE --verify"); !strings.Contains(log, "semantics version 1") {
-				t.Errorf("the replay does not report the older semantics:\n%s", log)
+			if out := w.do("replay PIPELINE --verify"); !strings.Contains(out, "semantics version 1") || strings.Contains(out, "byte for byte") {
+				t.Errorf("the replay does not report the older semantics:\n%s", out)
 			}
 			w.checkStored()
 			w.checkResumes()

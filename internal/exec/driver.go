@@ -30,8 +30,10 @@ func (x *Executor) Drive(ctx context.Context, entries []txstate.Entry, pending i
 type DriveOptions struct {
 	Pending int // batches in flight
 	// Reworded, if set, is called for each batch of semantics version 1 whose rejected rows or dead letters now have a
-	// different step label or cause. Their digest could not be compared, only their number.
+	// different step label or cause. Their digest could not be compared.
 	Reworded func(batch.Txid)
+	// Rejected, if set, reads RejectedState of the recorded store. The rejected rows of such a batch are compared with it.
+	Rejected state.Reader
 	// Together is how many batches may share a commit, as far as memory allows; 0: none do.
 	Together int
 	// From is the first batch whose outcome must be as recorded. That of those before is compared, too, and told; the input of
@@ -170,6 +172,12 @@ func (d *driver) compare(ctx context.Context) error {
 		return r.err
 	}
 	diff := difference(x.entryOf(r.res), r.e, d.chain(r.was))
+	if diff == nil && r.res.reworded && d.o.Rejected != nil && r.b.Txid >= d.o.From {
+		var err error
+		if diff, err = r.res.compareRejected(ctx, d.o.Rejected); err != nil {
+			return err
+		}
+	}
 	switch {
 	case diff != nil && r.kept != nil:
 		diff.Keys = r.kept.Keys

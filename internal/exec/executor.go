@@ -135,6 +135,10 @@ func (x *Executor) process(ctx context.Context, f *flight) error {
 	if err != nil {
 		return err
 	}
+	if res.reworded && !x.cfg.replaying() {
+		x.log.Warn("the batch was recorded under semantics version 1, and the text of its rejected rows has changed since; "+
+			"it keeps the recorded digests", "txid", uint64(f.job.Txid))
+	}
 	f.took.Process = x.cfg.Now().Sub(began)
 	f.finish(res)
 	if x.checks(f.job.Batch) {

@@ -101,6 +101,14 @@ func (c *committer) claimTables(ctx context.Context, snap *txstate.Snapshot) err
 			}
 			continue
 		}
+		// Digests cover the input of a fold, not its result, so they cannot show that this build computes the same rows.
+		if r := c.line.record(t.progress.Txid); r != nil && r.foreign != nil {
+			c.log.Warn("the state's table holds an uncommitted batch of another build and is rolled back", "state", name, "txid", uint64(r.Txid))
+			if err := c.refill(ctx, t, at); err != nil {
+				return err
+			}
+			continue
+		}
 		if err := c.align(ctx, t, at, t.pending(snap)); err != nil {
 			return err
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/state"
@@ -51,6 +52,21 @@ func withoutText(row []byte) []byte {
 		after[i] = rest
 	}
 	return slices.Concat(row[:len(row)-len(after[0])], after[2])
+}
+
+// rejectedBy returns the txid in a row of RejectedState, or 0 if the row is malformed.
+func rejectedBy(row []byte) batch.Txid {
+	var v value.Value
+	for range 4 { // kind, step, cause, txid
+		var err error
+		if v, row, err = value.DecodeBinary(row); err != nil {
+			return 0
+		}
+	}
+	if v.Kind() != value.Int {
+		return 0
+	}
+	return batch.Txid(v.Int())
 }
 
 // SameValue reports whether two values of a state are the same result: equal, or rejected rows that differ only in

@@ -19,6 +19,8 @@ import (
 	"github.com/tridentd/tridentd/internal/exec"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/sink/deadletter"
+	"github.com/tridentd/tridentd/sink/sinktest"
+	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -166,6 +168,97 @@ func TestAnotherBuildFinishesARecordedBatchOnlyWithTheSameResult(t *testing.T) {
 	}
 	if e := got.entries[0]; e.Seed != recorded.Seed || e.Build != "another" {
 		t.Errorf("txid 1 has seed %d and build %q; seed %d was recorded", e.Seed, e.Build, recorded.Seed)
+	}
+}
+
+// Under the initial semantics, equal counts let a batch take the recorded digest. The stored rows must catch this.
+func TestAdoptedDigestIsCheckedAgainstTheStoredRows(t *testing.T) {
+	w, fs, skip := newWorld(t), vfs.NewMem(), engine.OnBadRecord(engine.Skip)
+	w.lines.add(0, "ann", "bob")
+	w.rejecting("ann", "no", skip)
+	entries := w.once(vfs.NewMem()).entries
+	for i := range entries {
+		entries[i].Chain, entries[i].Semantics = 0, txstate.SemanticsInitial
+	}
+	if err := w.drive(fs, entries, 1, nil); err != nil {
+		t.Fatal(err)
+	}
+	ledger := w.outcomeOf(fs).entries
+	db, err := w.open(fs)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	stored, err := db.State(exec.RejectedState)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for prefix, differs := range map[string]bool{"ann": false, "bob": true} {
+		w.rejecting(prefix, "reworded", skip)
+		err := w.driven(vfs.NewMem(), nil, func(ctx context.Context, x *exec.Executor) error {
+			_, err := x.DriveWith(ctx, all(ledger), exec.DriveOptions{Pending: 1, Rejected: stored})
+			return err
+		})
+		if isDifference(err) != differs || !differs && err != nil {
+			t.Errorf("rejecting %s: %v", prefix, err)
+		}
+	}
+}
+
+// memoryTable is an external state in memory.
+type memoryTable struct{ *sinktest.MemoryTable }
+
+func (memoryTable) Describe(state.Schema) (string, error) { return "memory", nil }
+func (memoryTable) Expires() bool                         { return false }
+
+func (m memoryTable) Open(string, state.Schema, emitter.Env) (sink.Table, error) {
+	return m.MemoryTable.Open()
+}
+
+// The digests of a fold cover its input only, so another build can change its rows without changing them.
+func TestAnotherBuildRewritesTheExternalTable(t *testing.T) {
+	w, fs, table := newWorld(t), vfs.NewMem(), new(sinktest.MemoryTable)
+	w.lines.add(0, "ann", "ann")
+	run := func(build string, step int64) error {
+		w.build = func() *engine.Pipeline {
+			p := engine.New("test")
+			names := engine.GroupBy(engine.From(p, "lines", w.lines, codec.String()), func(s string) string { return s }, "name")
+			engine.Aggregate(names, "points", agg.Fold("n", func() int64 { return 0 }, func(n int64, _ string) int64 { return n + step }))
+			engine.WriteThrough(p, "points", memoryTable{table})
+			return p
+		}
+		return w.driven(fs, func(c *exec.Config) { c.Build, c.Deliver = build, true }, func(ctx context.Context, x *exec.Executor) error {
+			p := batch.Partition{Source: "lines", Topic: "lines"}
+			b := &batch.Batch{
+				Txid: 1, Attempt: batch.Attempt{Epoch: x.Epoch(), N: 1}, Time: clock0,
+				Ranges: []batch.Range{{Partition: p, End: 2, LeaderEpoch: batch.NoEpoch}},
+			}
+			if _, err := x.Plan(ctx, b, true); err != nil {
+				return err
+			}
+			defer x.Abort([]*batch.Batch{b})
+			if err := errors.Join(x.Process(ctx, b), x.Record(ctx, b)); err != nil {
+				return err
+			}
+			return x.Commit(ctx, []*batch.Batch{b})
+		})
+	}
+	died := errors.New("the process dies")
+	table.Fault = func(op string, done bool) error {
+		if op == "commit" && done {
+			return died
+		}
+		return nil
+	}
+	if err := run("old", 1); !errors.Is(err, died) || table.Held().Txid != 1 {
+		t.Fatalf("the table holds txid %d after %v", table.Held().Txid, err)
+	}
+	table.Fault = nil
+	if err := run("new", 10); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := table.Content()[`{"name":"ann"}`], `{"name":"ann","n":20}`; got != want {
+		t.Errorf("the table holds %s, want %s", got, want)
 	}
 }
 

@@ -98,8 +98,10 @@ func (m *statusMetrics) collect(out samples, st *Status) {
 			desc  *prometheus.Desc
 			value int64
 		}{
-			{m.partition.position, p.Committed}, {m.partition.end, p.End},
-			{m.partition.logEnd, p.LogEnd}, {m.partition.lag, p.Lag()},
+			{m.partition.position, p.Committed},
+			{m.partition.end, p.End},
+			{m.partition.logEnd, p.LogEnd},
+			{m.partition.lag, p.Lag()},
 		} {
 			if f.value >= 0 {
 				out.gauge(f.desc, float64(f.value), labels...)
