@@ -7,26 +7,28 @@ import (
 	"testing"
 )
 
-// The ports of Listen lie below those that Linux gives to outgoing connections and to who asks for any port, and above those that
-// scripts/servers picks.
+// The ports of Listen are below the range that Linux uses for outgoing connections and for port 0, and above the range
+// that scripts/servers picks from.
 const firstPort, lastPort = 30_100, 32_700
 
-// Listen listens on 127.0.0.1, at a port that nobody is given who doesn't ask for it: closed, it can be listened on again later.
+// Listen listens on 127.0.0.1, on a port that stays reserved until the test ends. The test can close the listener and
+// listen on the same address again.
 func Listen(tb testing.TB) net.Listener {
 	tb.Helper()
-	l, err := listen()
-	if err != nil {
-		tb.Fatalf("testenv: %v", err)
-	}
-	return l
-}
-
-func listen() (l net.Listener, err error) {
+	var err error
 	for range 100 {
-		l, err = net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", firstPort+rand.IntN(lastPort-firstPort)))
-		if err == nil {
-			return l, nil
+		addr := fmt.Sprintf("127.0.0.1:%d", firstPort+rand.IntN(lastPort-firstPort))
+		// The UDP port of the same number is the reservation, which other test processes see too.
+		var reservation net.PacketConn
+		if reservation, err = net.ListenPacket("udp", addr); err != nil {
+			continue
+		}
+		tb.Cleanup(func() { hangUp(reservation) })
+		var l net.Listener
+		if l, err = net.Listen("tcp", addr); err == nil {
+			return l
 		}
 	}
-	return nil, fmt.Errorf("no port from %d to %d is free: %w", firstPort, lastPort, err)
+	tb.Fatalf("testenv: no port from %d to %d is free: %v", firstPort, lastPort, err)
+	return nil
 }

@@ -25,6 +25,7 @@ func run(ctx context.Context, limit time.Duration, script string, args ...string
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, filepath.Join(root, "scripts", "servers", script), args...)
+	cmd.Env = append(cmd.Environ(), "TRIDENTD_QUICK_JVM=1")
 	// A server left behind by a script that was ended must not hold Wait up by the pipes it inherited.
 	cmd.WaitDelay = 5 * time.Second
 	var out, errs strings.Builder

@@ -8,7 +8,7 @@ HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 
 usage() {
   cat <<'U'
-usage: kafka.sh start|stop|status|address|kill|pause|resume|tool|classpath|clean [options] [-- tool arguments]
+usage: kafka.sh start|stop|status|address|kill|pause|resume|tool|classpath|prepare|clean [options] [-- tool arguments]
   start       start the broker(s), wait until a metadata request sees all of them
   stop        SIGTERM to the broker(s), wait until they are gone; data stay
   status      one line per broker; exit 0 if all are up, 3 if not
@@ -19,6 +19,7 @@ usage: kafka.sh start|stop|status|address|kill|pause|resume|tool|classpath|clean
               console-producer|configs|get-offsets|transactions|producer-perf|consumer-perf|features|CLASS -- ARGS
               (--bootstrap-server is added for the named ones)
   classpath   print the class path of the jars
+  prepare     fetch the jars, and record a class data archive for TRIDENTD_QUICK_JVM
   clean       stop, then remove the data directory
 options:
   --port N      first broker port (19092), or "auto" for free ones; brokers use N..N+2, controllers N+10..N+12
@@ -27,7 +28,7 @@ options:
   --node I      only broker I (start, stop, kill)
   --set K=V     a line for server.properties (at start; may be repeated)
 environment: KAFKA_HEAP (1g with one broker, 512m with three), KAFKA_JVM (more java options),
-  KAFKA_WAIT seconds to wait for readiness (60)
+  KAFKA_WAIT seconds to wait for readiness (120), TRIDENTD_QUICK_JVM=1 start quickly, at lower peak throughput
 U
 }
 
@@ -138,7 +139,7 @@ give_up() {
 }
 
 start() {
-  local i d id t0 heap=${KAFKA_HEAP:-} wait=${KAFKA_WAIT:-60} todo=() seen now
+  local i d id t0 heap=${KAFKA_HEAP:-} wait=${KAFKA_WAIT:-120} todo=() seen now
   if [[ -n $MADE && $MADE != "$BROKERS" ]]; then die "$DIR was made with $MADE broker(s); use another --dir, or clean it first"; fi
   if [[ -s $DIR/port && $(<"$DIR/port") != "$PORT" ]]; then die "$DIR was made for port $(<"$DIR/port"), not $PORT; use another --dir, or clean it first"; fi
   for i in $(nodes); do up "$i" || todo+=("$i"); done
@@ -157,11 +158,12 @@ start() {
     head -c 16 /dev/urandom | base64 | tr '+/' 'AB' | tr -d '=\n' >"$DIR/cluster.id"
   fi
   id=$(<"$DIR/cluster.id")
+  jvm_options -XX:+UseG1GC -XX:MaxGCPauseMillis=20
   for i in "${todo[@]}"; do
     d="$DIR/node-$i"
     if [[ ! -s $d/server.properties || ${#SETS[@]} -gt 0 ]]; then write_conf "$i"; fi
     if [[ ! -s $d/data/meta.properties ]]; then
-      java -Xmx128m -XX:TieredStopAtLevel=1 -Xshare:auto -Dlog4j2.configurationFile="$d/log4j2.properties" -cp "$JARS/*" \
+      java -Xmx128m "${JVM[@]}" -XX:TieredStopAtLevel=1 -Dlog4j2.configurationFile="$d/log4j2.properties" -cp "$JARS/*" \
         kafka.tools.StorageTool format -t "$id" -c "$d/server.properties" --ignore-formatted >"$d/format.log" 2>&1 ||
         { grep -m 3 -E 'Exception|rror' "$d/format.log" >&2 || tail -n 5 "$d/format.log" >&2; die "formatting $d/data failed (log: $d/format.log)"; }
     fi
@@ -169,7 +171,7 @@ start() {
   for i in "${todo[@]}"; do
     d="$DIR/node-$i"
     # shellcheck disable=SC2086
-    spawn "$(pidf "$i")" "$d/stdout.log" java -Xms256m -Xmx"$heap" -XX:+UseG1GC -XX:MaxGCPauseMillis=20 \
+    spawn "$(pidf "$i")" "$d/stdout.log" java -Xms256m -Xmx"$heap" "${JVM[@]}" \
       -XX:+ExitOnOutOfMemoryError -Djava.awt.headless=true -Dlog4j2.configurationFile="$d/log4j2.properties" \
       ${KAFKA_JVM:-} -cp "$JARS/*" kafka.Kafka "$d/server.properties"
   done
@@ -269,6 +271,7 @@ case $CMD in
   kill) [[ -d $DIR ]] || die "no $DIR"; locked crash;;
   tool) tool;;
   classpath) need_java; jars "kafka-$VERSION" "$HERE/kafka-jars/pom.xml" >&2; echo "$JARS/*";;
+  prepare) need_java; jars "kafka-$VERSION" "$HERE/kafka-jars/pom.xml"; archive_classes KAFKA_JVM;;
   clean) if [[ -d $DIR ]]; then [[ -s $DIR/cluster.id ]] || die "$DIR was not made by kafka.sh"; NODE=; locked stop; rm -rf "$DIR"; fi;;
   -h|--help|help) usage;;
   *) usage >&2; printf '%s: error: unknown command %s\n' "$PROG" "$CMD" >&2; exit 2;;

@@ -8,7 +8,7 @@ HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 
 usage() {
   cat <<'U'
-usage: zookeeper.sh start|stop|status|address|kill|pause|resume|4lw|cli|classpath|clean [options] [-- arguments]
+usage: zookeeper.sh start|stop|status|address|kill|pause|resume|4lw|cli|classpath|prepare|clean [options] [-- arguments]
   start       start the node(s); wait until each serves (with three: one leader, two followers)
   stop        SIGTERM, wait until they are gone; data stay
   status      one line per node with its mode; exit 0 if all serve, 3 if not
@@ -18,6 +18,7 @@ usage: zookeeper.sh start|stop|status|address|kill|pause|resume|4lw|cli|classpat
   4lw         send a four-letter word to the node(s): zookeeper.sh 4lw -- mntr
   cli         ZooKeeper's own client: zookeeper.sh cli -- ls /
   classpath   print the class path of the jars
+  prepare     fetch the jars, and record a class data archive for TRIDENTD_QUICK_JVM
   clean       stop, then remove the data directory
 options:
   --port N     first client port (12181), or "auto" for free ones; nodes use N..N+2, quorum N+10..N+12, election N+20..N+22
@@ -25,8 +26,8 @@ options:
   --nodes 1|3  how many (1, or what --dir was made with)
   --node I     only node I (start, stop, kill, 4lw)
   --set K=V    a line for zoo.cfg (at start; may be repeated)
-environment: ZK_HEAP (256m), ZK_JVM (more java options), ZK_WAIT seconds to wait for readiness (60),
-  ZK_SUPER the password of the digest user "super" (super)
+environment: ZK_HEAP (256m), ZK_JVM (more java options), ZK_WAIT seconds to wait for readiness (120),
+  ZK_SUPER the password of the digest user "super" (super), TRIDENTD_QUICK_JVM=1 start quickly, at lower peak throughput
 U
 }
 
@@ -120,7 +121,7 @@ give_up() {
 }
 
 start() {
-  local i d t0 m now wait=${ZK_WAIT:-60} todo=() super
+  local i d t0 m now wait=${ZK_WAIT:-120} todo=() super
   if [[ -n $MADE && $MADE != "$NODES" ]]; then die "$DIR was made with $MADE node(s); use another --dir, or clean it first"; fi
   if [[ -s $DIR/port && $(<"$DIR/port") != "$PORT" ]]; then die "$DIR was made for port $(<"$DIR/port"), not $PORT; use another --dir, or clean it first"; fi
   for i in $(nodes); do up "$i" || todo+=("$i"); done
@@ -136,11 +137,12 @@ start() {
   echo "$NODES" >"$DIR/nodes"; echo "$PORT" >"$DIR/port"
   # The digest of super:PASSWORD, as DigestAuthenticationProvider makes it: base64(sha1(user:password)).
   super="super:$(printf 'super:%s' "${ZK_SUPER:-super}" | sha1sum | cut -d' ' -f1 | sed 's/../\\x&/g' | tr -d '\n' | xargs -0 printf '%b' | base64)"
+  jvm_options
   for i in "${todo[@]}"; do
     d="$DIR/node-$i"
     if [[ ! -s $d/zoo.cfg || ${#SETS[@]} -gt 0 ]]; then write_conf "$i"; fi
     # shellcheck disable=SC2086
-    spawn "$(pidf "$i")" "$d/stdout.log" java -Xms64m -Xmx"${ZK_HEAP:-256m}" -XX:+ExitOnOutOfMemoryError -Djava.awt.headless=true \
+    spawn "$(pidf "$i")" "$d/stdout.log" java -Xms64m -Xmx"${ZK_HEAP:-256m}" "${JVM[@]}" -XX:+ExitOnOutOfMemoryError -Djava.awt.headless=true \
       -Dlogback.configurationFile="$d/logback.xml" -Dzookeeper.DigestAuthenticationProvider.superDigest="$super" \
       ${ZK_JVM:-} -cp "$JARS/*" org.apache.zookeeper.server.quorum.QuorumPeerMain "$d/zoo.cfg"
   done
@@ -220,6 +222,7 @@ case $CMD in
     exec java -Xmx128m -XX:TieredStopAtLevel=1 -Dlogback.configurationFile="$HERE/zookeeper-jars/cli-logback.xml" -cp "$JARS/*" \
       org.apache.zookeeper.ZooKeeperMain -server "$(connect)" "${ARGS[@]}";;
   classpath) need_java; jars "zookeeper-$VERSION" "$HERE/zookeeper-jars/pom.xml" >&2; echo "$JARS/*";;
+  prepare) need_java; jars "zookeeper-$VERSION" "$HERE/zookeeper-jars/pom.xml"; archive_classes ZK_JVM;;
   clean) if [[ -d $DIR ]]; then [[ -s $DIR/nodes ]] || die "$DIR was not made by zookeeper.sh"; NODE=; locked stop; rm -rf "$DIR"; fi;;
   -h|--help|help) usage;;
   *) usage >&2; printf '%s: error: unknown command %s\n' "$PROG" "$CMD" >&2; exit 2;;
