@@ -27,6 +27,7 @@ func ownKafka(t *testing.T, opts ...testenv.Option) (*testenv.KafkaServer, *brok
 
 // TestCasesOnKafka runs cases whose outcome hangs on the broker against a real one, which makes topics by itself.
 func TestCasesOnKafka(t *testing.T) {
+	t.Parallel()
 	k, _ := ownKafka(t, testenv.Set("auto.create.topics.enable", "true"))
 	for _, c := range []struct {
 		name string
@@ -57,6 +58,7 @@ func TestCasesOnKafka(t *testing.T) {
 
 // TestG36StopWithAHungBroker: connections stay open and nothing answers; a stop is over in time all the same.
 func TestG36StopWithAHungBroker(t *testing.T) {
+	t.Parallel()
 	k, b := ownKafka(t)
 	b.topic("t", 1)
 	b.produce("t", times(10, "a")...)
@@ -108,6 +110,7 @@ func TestG36StopWithAHungBroker(t *testing.T) {
 // TestG05PartitionWithoutALeader: at a restart one of three brokers is away, and with it the only replica of a partition.
 // Its position is kept, a bounded run isn't done without it, and it goes on by itself when the broker is back.
 func TestG05PartitionWithoutALeader(t *testing.T) {
+	t.Parallel()
 	k, b := ownKafka(t, testenv.Brokers(3))
 	b.assigned("t", [][]int32{{1}, {2}, {3}})
 	for p := range int32(3) {

@@ -37,6 +37,7 @@ func line(i int) string { return word(i) + " " + word(i*7) + " " + word(i*i) }
 // again. Every word must be counted once, the ledger must have neither gap nor overlap, and an undisturbed run over
 // the same ledger must give the same bytes.
 func TestKill(t *testing.T) {
+	t.Parallel()
 	lines, kills, rate := 150_000, 15, 15_000
 	if testenv.Full() {
 		lines, kills, rate = 1_000_000, 100, 12_000
@@ -44,7 +45,6 @@ func TestKill(t *testing.T) {
 	k := testenv.Kafka(t)
 	topic := k.Topic(t, "lines", 4, nil)
 	dir := t.TempDir()
-	bin := build(t, dir)
 	file := filepath.Join(dir, "words.yaml")
 	write(t, file, fmt.Sprintf(`pipeline: words
 batch:
@@ -80,7 +80,7 @@ streams:
 		// kill, whatever time a start takes.
 		round := int64(lines) * 2 / 3 / int64(kills) // the third that is left is for rounds in which all had been taken
 		allowed.Store(round*int64(i) + round/3)
-		cmd := start(t, bin, file, data)
+		cmd := start(t, file, data)
 		committed := false
 		if rng.IntN(10) > 0 {
 			committed = awaitCommit(t, store, last)
@@ -88,7 +88,7 @@ streams:
 		if i >= kills/2 && committed && !saved {
 			saved = true
 			// Under load; what is made of it is looked at in the end.
-			out, err := exec.Command(bin, "savepoint", "create", file, "--data", data, "--name", "half").CombinedOutput()
+			out, err := exec.Command("tridentd", "savepoint", "create", file, "--data", data, "--name", "half").CombinedOutput()
 			if err != nil {
 				t.Errorf("savepoint: %v\n%s", err, out)
 			}
@@ -122,7 +122,7 @@ streams:
 	if err := <-produced; err != nil {
 		t.Fatal(err)
 	}
-	out, err := exec.Command(bin, "run", file, "--data", data, "--until", "caught-up", "--listen", "off").CombinedOutput()
+	out, err := exec.Command("tridentd", "run", file, "--data", data, "--until", "caught-up", "--listen", "off").CombinedOutput()
 	if err != nil {
 		t.Fatalf("the last run: %v\n%s", err, out)
 	}
@@ -150,24 +150,24 @@ streams:
 	}
 	// An undisturbed run over the same ledger gives the same bytes, whatever the number of cores.
 	for _, procs := range []string{"1", "2", "16"} {
-		out, err := exec.Command(bin, "replay", file, "--data", data, "--verify", "--procs", procs).CombinedOutput()
+		out, err := exec.Command("tridentd", "replay", file, "--data", data, "--verify", "--procs", procs).CombinedOutput()
 		if err != nil || !strings.Contains(string(out), grouped(int64(lines))+" records: input, changes and final state equal") {
 			t.Errorf("replay with %s procs: %v\n%s", procs, err, out)
 		}
 		t.Logf("procs %s: %s", procs, bytes.TrimSpace(out))
 	}
-	fromSavepoint(t, bin, file, data, got)
+	fromSavepoint(t, file, data, got)
 	t.Logf("%d lines, %d kills (%d between two commits with data waiting), %d batches", lines, kills, between, len(entries))
 }
 
 // fromSavepoint takes the savepoint elsewhere as an archive, runs on from there, and checks that the end is the same; so it
 // is from an older txid than the savepoint's, run again from the ledger.
-func fromSavepoint(t *testing.T, bin, file, data string, want map[string]int64) {
+func fromSavepoint(t *testing.T, file, data string, want map[string]int64) {
 	t.Helper()
 	dir := t.TempDir()
 	run := func(args ...string) string {
 		t.Helper()
-		out, err := exec.Command(bin, args...).CombinedOutput()
+		out, err := exec.Command("tridentd", args...).CombinedOutput()
 		if err != nil {
 			t.Fatalf("%s: %v\n%s", strings.Join(args, " "), err, out)
 		}

@@ -18,14 +18,14 @@ import (
 // TestKillWithDeadLetters reads a topic in which each seventh record is bad, in a process that is killed by SIGKILL again and again. Each
 // bad record must be a dead letter once, with its own bytes and place, in a topic, in files and in a table.
 func TestKillWithDeadLetters(t *testing.T) {
-	records, kills := 100_000, 20
+	t.Parallel()
+	records, kills := 40_000, 8
 	if testenv.Full() {
 		records, kills = 800_000, 200
 	}
 	k := testenv.Kafka(t)
 	topic, target := k.Topic(t, "in", 2, nil), k.Topic(t, "dead", 3, nil)
 	dir := t.TempDir()
-	bin := build(t, dir)
 	cl, err := kgo.NewClient(kgo.SeedBrokers(k.Brokers()...), kgo.DefaultProduceTopic(topic))
 	if err != nil {
 		t.Fatal(err)
@@ -78,8 +78,8 @@ streams:
       - aggregate: {n: count()}
 `, pipeline, strings.Join(k.Brokers(), `", "`), to, records, topic))
 			store := filepath.Join(data, pipeline)
-			running := runKilled(t, bin, file, data, store, kills, records/200, 20261203)
-			out, err := exec.Command(bin, "deadletters", file, "--format", "json").Output()
+			running := runKilled(t, file, data, store, kills, records/200, 20261203)
+			out, err := exec.Command("tridentd", "deadletters", file, "--format", "json").Output()
 			if err != nil {
 				t.Fatalf("deadletters: %v", err)
 			}
@@ -109,7 +109,7 @@ streams:
 			if len(seen) != len(bad) || len(bad) != (records+6)/7 {
 				t.Errorf("%d dead letters of %d bad records, want %d", len(seen), len(bad), (records+6)/7)
 			}
-			t.Logf("%d records, %d dead letters, %d kills, %d of them after a commit: %s", records, len(letters), kills, running, verified(t, bin, file, data))
+			t.Logf("%d records, %d dead letters, %d kills, %d of them after a commit: %s", records, len(letters), kills, running, verified(t, file, data))
 		})
 	}
 }

@@ -35,6 +35,7 @@ tests:
 
 // TestReinject sends a record that has two letters back: once, as it was, and so that the mended pipeline counts it.
 func TestReinject(t *testing.T) {
+	t.Parallel()
 	fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.ListenFn(func(network, _ string) (net.Listener, error) { return net.Listen(network, "127.0.0.1:0") }))
 	if err != nil {
 		t.Fatal(err)

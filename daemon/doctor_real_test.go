@@ -11,6 +11,7 @@ import (
 
 // TestDoctorKafkaForZooKeeper: the brokers' address is given for ZooKeeper's.
 func TestDoctorKafkaForZooKeeper(t *testing.T) {
+	t.Parallel()
 	k := testenv.Kafka(t)
 	w := newGroupWorld(t, k.Brokers(), 3, "")
 	all := w.doctor(0)

@@ -60,6 +60,7 @@ func doctorWorld(t *testing.T) *groupWorld {
 
 // TestDoctorOverARun follows a pipeline from before its first run to a run that works.
 func TestDoctorOverARun(t *testing.T) {
+	t.Parallel()
 	w := doctorWorld(t)
 	data, group := "data "+filepath.Join(w.data, w.pipeline), "kafka group "+w.group
 	all := w.doctor(0)
@@ -120,6 +121,7 @@ func (w *groupWorld) deletedBelow(want int64) {
 
 // TestDoctorForms prints the same findings in each form, in the same order each time.
 func TestDoctorForms(t *testing.T) {
+	t.Parallel()
 	w := doctorWorld(t)
 	w.write(strings.ReplaceAll(w.read(), w.topic, "nosuch"))
 	var tables []string
@@ -159,6 +161,7 @@ func (w *groupWorld) write(text string) {
 
 // Two sources of one cluster say once what they find of its brokers.
 func TestDoctorTwoSources(t *testing.T) {
+	t.Parallel()
 	w := doctorWorld(t)
 	w.write(strings.Replace(w.read(), "streams:", `  more:
     kafka: {brokers: ["`+w.brokers[0]+`"], topics: [`+w.topic+`-other], group: more}
@@ -185,6 +188,7 @@ streams:
 
 // TestDoctorInTime: whatever takes connections and never answers, the command ends within its limit, and names it.
 func TestDoctorInTime(t *testing.T) {
+	t.Parallel()
 	w := doctorWorld(t)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -216,6 +220,7 @@ func TestDoctorInTime(t *testing.T) {
 
 // TestDoctorLocal: the data directory and files.
 func TestDoctorLocal(t *testing.T) {
+	t.Parallel()
 	w := &groupWorld{t: t, pipeline: "copy", dir: t.TempDir()}
 	w.file, w.data = filepath.Join(w.dir, "copy.yaml"), filepath.Join(w.dir, "data")
 	data := "data " + filepath.Join(w.data, "copy")

@@ -15,6 +15,7 @@ import (
 
 // TestDoctorZooKeeperForKafka: ZooKeeper's address is given for a broker's.
 func TestDoctorZooKeeperForKafka(t *testing.T) {
+	t.Parallel()
 	z := testenv.ZooKeeper(t)
 	w := &groupWorld{t: t, pipeline: "words", dir: t.TempDir()}
 	w.file, w.data = filepath.Join(w.dir, "words.yaml"), filepath.Join(w.dir, "data")
@@ -35,6 +36,7 @@ streams:
 
 // TestDoctorRecord follows what ZooKeeper's record says beside the store.
 func TestDoctorRecord(t *testing.T) {
+	t.Parallel()
 	z := testenv.ZooKeeper(t)
 	root := z.Chroot(t, "doctor")
 	w := &groupWorld{t: t, pipeline: "words", dir: t.TempDir()}
@@ -119,6 +121,7 @@ streams:
 
 // TestDoctorInTimeWithoutQuorum: two of three servers are gone, the third is paused.
 func TestDoctorInTimeWithoutQuorum(t *testing.T) {
+	t.Parallel()
 	z := testenv.OwnZooKeeper(t, testenv.Nodes(3))
 	w := &groupWorld{t: t, pipeline: "words", dir: t.TempDir()}
 	w.file, w.data = filepath.Join(w.dir, "words.yaml"), filepath.Join(w.dir, "data")

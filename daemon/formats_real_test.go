@@ -71,6 +71,7 @@ streams:
 // TestFormatsRoundTrip writes rows as Avro and as Protobuf, by two schemas of a subject, and reads them again: every value is what it was. The
 // registry is a stand-in that speaks its HTTP API.
 func TestFormatsRoundTrip(t *testing.T) {
+	t.Parallel()
 	_, b := ownKafka(t)
 	for _, name := range []string{"in", "in2", "avro", "proto"} {
 		b.topic(name, 1)

@@ -12,6 +12,7 @@ import (
 )
 
 func TestGroupOnKafka(t *testing.T) {
+	t.Parallel()
 	k := testenv.Kafka(t)
 	for name, run := range groupScenarios {
 		t.Run(name, func(t *testing.T) { t.Parallel(); run(t, k.Brokers()) })
@@ -21,6 +22,7 @@ func TestGroupOnKafka(t *testing.T) {
 // TestGroupSeenByKafka is the textbook case: three partitions at 0, a batch of twenty records of each, and Kafka's own
 // tool shows that the next offsets are 20 and nothing is left.
 func TestGroupSeenByKafka(t *testing.T) {
+	t.Parallel()
 	k := testenv.Kafka(t)
 	w := newGroupWorld(t, k.Brokers(), 3, "")
 	w.run(0)
@@ -54,6 +56,7 @@ func (w *groupWorld) described(k *testenv.KafkaServer, want ...string) {
 // TestGroupOutage: while the broker is away nothing is lost, afterwards the group is right by itself, and a broker that
 // takes connections and never answers doesn't hold up a stop.
 func TestGroupOutage(t *testing.T) {
+	t.Parallel()
 	k := testenv.OwnKafka(t)
 	w := newGroupWorld(t, k.Brokers(), 1, "")
 	w.produce(10, 0)

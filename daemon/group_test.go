@@ -337,6 +337,7 @@ var groupScenarios = map[string]func(*testing.T, []string){
 }
 
 func TestGroup(t *testing.T) {
+	t.Parallel()
 	fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.ListenFn(func(network, _ string) (net.Listener, error) { return net.Listen(network, "127.0.0.1:0") }))
 	if err != nil {
 		t.Fatal(err)

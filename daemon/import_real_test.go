@@ -10,6 +10,7 @@ import (
 
 // TestImportOnKafka runs the scenarios of offsets import against a real broker, one after the other on topics of the same name.
 func TestImportOnKafka(t *testing.T) {
+	t.Parallel()
 	k, _ := ownKafka(t)
 	for _, name := range slices.Sorted(maps.Keys(importScenarios)) {
 		t.Run(name, func(t *testing.T) {

@@ -83,6 +83,7 @@ const allCounted = "w0,14 w1,14 w2,14 w3,14 w4,14"
 // TestImportFromTrident: an opaque topology has counted [0,30) and [0,10), and was killed while txid 12 committed: its nodes
 // are written, its counts in part. The pipeline takes offsets and counts of txid 11, and in the end each record counts once.
 func TestImportFromTrident(t *testing.T) {
+	t.Parallel()
 	for name, node := range map[string]func(topic string, partition int, first, next int64) (string, string){
 		"storm-kafka 1.2.4": func(topic string, partition int, first, next int64) (string, string) {
 			return fmt.Sprintf("partition_%d", partition), fmt.Sprintf(`{"instanceId":"words-1-1700000000","partition":%d,"offset":%d,"topology":{"name":"words","id":"words-1-1700000000"},"topic":%q,"nextOffset":%d,"broker":{"host":"kafka1","port":9092}}`, partition, first, topic, next)
@@ -129,6 +130,7 @@ func TestImportFromTrident(t *testing.T) {
 
 // TestImportFromSpout: a KafkaSpout's offsets are those to be processed next.
 func TestImportFromSpout(t *testing.T) {
+	t.Parallel()
 	top := newTopology(t)
 	for p, next := range []int64{30, 10} {
 		top.node(fmt.Sprintf("/kafka/words/partition_%d", p), fmt.Sprintf(`{"topology":{"id":"f0a4\/1","name":"words"},"offset":%d,"partition":%d,"broker":{"host":"kafka1","port":9092},"topic":%q}`, next, p, top.topic))
@@ -145,6 +147,7 @@ func TestImportFromSpout(t *testing.T) {
 
 // TestImportOfGarbage: what isn't understood is named by its path, and nothing begins.
 func TestImportOfGarbage(t *testing.T) {
+	t.Parallel()
 	top := newTopology(t)
 	top.node("/transactional/words/coordinator/currtx", "12")
 	top.node("/transactional/words/user/partition_0/11", `{"offset":1`)
@@ -165,6 +168,7 @@ func TestImportOfGarbage(t *testing.T) {
 // TestImportBesideARecord: a pipeline that keeps its record in ZooKeeper shows there what was imported; an empty directory isn't
 // believed beside that record.
 func TestImportBesideARecord(t *testing.T) {
+	t.Parallel()
 	z := testenv.ZooKeeper(t)
 	chroot := z.Chroot(t, "import")
 	j := newJob(t, nil, fmt.Sprintf("pipeline: counting\nzookeeper: {servers: %q, chroot: %s}\nsources:\n  lines: {file: {paths: [lines.txt]}, decode: string}\nstreams:\n  counts:\n    from: lines\n    steps:\n      - group_by: [value]\n      - aggregate: {n: count()}\n", z.Addr, chroot))

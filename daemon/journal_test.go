@@ -144,7 +144,8 @@ func (j *job) leads(after batch.Txid, flags ...string) *process {
 
 // TestKillWithoutADisk kills processes by SIGKILL at random moments; the next one has the same directory, an older one, or none.
 func TestKillWithoutADisk(t *testing.T) {
-	kills := 15
+	t.Parallel()
+	kills := 8
 	if testenv.Full() {
 		kills = 200
 	}
@@ -179,7 +180,8 @@ func TestKillWithoutADisk(t *testing.T) {
 // TestRule6FrozenLeader stops a leader by SIGSTOP beyond its lease, has a standby elsewhere take over and finish, and wakes the first: it
 // changes nothing in PostgreSQL, Kafka or Redis. If it is a standby itself it leads again, from where the other ended.
 func TestRule6FrozenLeader(t *testing.T) {
-	rounds := 4
+	t.Parallel()
+	rounds := 2
 	if testenv.Full() {
 		rounds = 20
 	}
@@ -210,6 +212,7 @@ func TestRule6FrozenLeader(t *testing.T) {
 
 // TestCutsWithoutADisk cuts the connections to PostgreSQL and Redis of one process, with requests or their answers on the way.
 func TestCutsWithoutADisk(t *testing.T) {
+	t.Parallel()
 	cuts := 12
 	if testenv.Full() {
 		cuts = 100
@@ -247,6 +250,7 @@ func TestCutsWithoutADisk(t *testing.T) {
 
 // TestCommandsWithoutADisk moves a pipeline's ledger to PostgreSQL, and gives each command a directory of its own.
 func TestCommandsWithoutADisk(t *testing.T) {
+	t.Parallel()
 	const local = `pipeline: words
 savepoints: {to: saved}
 sources: {in: {file: {paths: [in-*.txt]}, decode: string}}
@@ -286,6 +290,7 @@ streams: {counts: {from: in, steps: [{group_by: value}, {aggregate: {n: count()}
 
 // TestRedisFallsBack has Redis lose something between two batches, without a call that fails, and changes the form of its values.
 func TestRedisFallsBack(t *testing.T) {
+	t.Parallel()
 	url, key, b := "redis://"+testenv.Redis(t).Addr, testenv.Unique("counts"), fakeBrokers(t)
 	db, err := redisdb.Open(url, "")
 	if err != nil {

@@ -8,7 +8,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -40,16 +39,6 @@ func awaitCommit(t *testing.T, dir string, after batch.Txid) bool {
 	return false
 }
 
-func build(t *testing.T, dir string) string {
-	t.Helper()
-	bin := filepath.Join(dir, "tridentd")
-	cmd := exec.Command("go", "build", "-ldflags=-s -w", "-o", bin, "github.com/tridentd/tridentd/cmd/tridentd") // most of the linking is for debuggers
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("go build: %v\n%s", err, out)
-	}
-	return bin
-}
-
 func write(t *testing.T, file, content string) {
 	t.Helper()
 	if err := os.WriteFile(file, []byte(content), 0o644); err != nil {
@@ -57,9 +46,9 @@ func write(t *testing.T, file, content string) {
 	}
 }
 
-func start(t *testing.T, bin, file, data string) *exec.Cmd {
+func start(t *testing.T, file, data string) *exec.Cmd {
 	t.Helper()
-	cmd := exec.Command(bin, "run", file, "--data", data, "--listen", "off", "--log-level", "warn")
+	cmd := exec.Command("tridentd", "run", file, "--data", data, "--listen", "off", "--log-level", "warn")
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &out
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
@@ -86,13 +75,13 @@ func openStore(t *testing.T, dir string, readOnly bool) *pebblestate.DB {
 // runKilled kills a pipeline's process by SIGKILL again and again: mostly a moment after a commit, else at any moment, the start included. Then it has
 // the rest done; some must be left by then. running counts the kills after a commit. The input makes at least so many batches:
 // processes live the shorter the quicker the machine is, so that the kills use up about half of them.
-func runKilled(t *testing.T, bin, file, data, store string, kills, batches int, seed uint64) (running int) {
+func runKilled(t *testing.T, file, data, store string, kills, batches int, seed uint64) (running int) {
 	t.Helper()
 	rng := rand.New(rand.NewPCG(seed, 7))
 	var last batch.Txid
 	life := 30 * time.Millisecond
 	for i := range kills {
-		cmd := start(t, bin, file, data)
+		cmd := start(t, file, data)
 		if rng.IntN(10) > 0 && i%4 != 3 {
 			awaitCommit(t, store, last)
 			running++
@@ -111,7 +100,7 @@ func runKilled(t *testing.T, bin, file, data, store string, kills, batches int, 
 			life = max(life/4, 2*time.Millisecond)
 		}
 	}
-	toTheEnd(t, bin, file, data)
+	toTheEnd(t, file, data)
 	if after, _ := progressOf(t, store); after == last {
 		t.Errorf("all was done before the last kill, at txid %d: the kills found too little at work", last)
 	}
@@ -119,17 +108,17 @@ func runKilled(t *testing.T, bin, file, data, store string, kills, batches int, 
 }
 
 // toTheEnd runs a pipeline until it has caught up.
-func toTheEnd(t *testing.T, bin, file, data string) {
+func toTheEnd(t *testing.T, file, data string) {
 	t.Helper()
-	if out, err := exec.Command(bin, "run", file, "--data", data, "--until", "caught-up", "--listen", "off").CombinedOutput(); err != nil {
+	if out, err := exec.Command("tridentd", "run", file, "--data", data, "--until", "caught-up", "--listen", "off").CombinedOutput(); err != nil {
 		t.Fatalf("the last run: %v\n%s", err, out)
 	}
 }
 
 // verified has replay --verify compare all, and returns what it says.
-func verified(t *testing.T, bin, file, data string) string {
+func verified(t *testing.T, file, data string) string {
 	t.Helper()
-	out, err := exec.Command(bin, "replay", file, "--data", data, "--verify").CombinedOutput()
+	out, err := exec.Command("tridentd", "replay", file, "--data", data, "--verify").CombinedOutput()
 	if err != nil {
 		t.Errorf("replay: %v\n%s", err, out)
 	}

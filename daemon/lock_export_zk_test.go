@@ -17,6 +17,7 @@ import (
 // TestExportUnderLock: while one process leads, an export from another copy of the data, as it may lie on another host, is
 // refused, and the leader doesn't notice. Once nobody leads it is written.
 func TestExportUnderLock(t *testing.T) {
+	t.Parallel()
 	z := testenv.ZooKeeper(t)
 	chroot := z.Chroot(t, "exported")
 	j := newJob(t, nil, generated(500, 0, fmt.Sprintf("servers: %q, chroot: %s, role: lock", z.Addr, chroot)))

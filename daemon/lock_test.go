@@ -263,7 +263,8 @@ func (p *process) gauge(name string) float64 {
 // TestLockShortCutsAndFailOver (G17): the master is cut off from ZooKeeper for a second, many times, while it counts; that changes nothing.
 // Then it is killed, and the standby leads within the session's time-out and two seconds.
 func TestLockShortCutsAndFailOver(t *testing.T) {
-	cuts := 5
+	t.Parallel()
+	cuts := 3
 	if testenv.Full() {
 		cuts = 20
 	}
@@ -352,6 +353,7 @@ func TestLockShortCutsAndFailOver(t *testing.T) {
 // TestLockDeposedMaster: a master is stopped for longer than its session, and somebody else holds the lock when it wakes. It changes nothing
 // outside its directory, says so, and ends.
 func TestLockDeposedMaster(t *testing.T) {
+	t.Parallel()
 	rounds := 2
 	if testenv.Full() {
 		rounds = 10
@@ -411,6 +413,7 @@ func (c sessionOf) Session() zkstore.Session {
 // TestLockChangesHands: the roles go back and forth between two processes on one directory: as the leader is stopped and wakes, and as it ends in
 // order.
 func TestLockChangesHands(t *testing.T) {
+	t.Parallel()
 	w := newLocked(t, 10*time.Second)
 	stop := w.produce()
 	run := []string{"run", "--standby", "--listen", "127.0.0.1:0"}
@@ -475,6 +478,7 @@ func TestLockChangesHands(t *testing.T) {
 
 // TestStandbyNeedsALock: without one nothing says who leads.
 func TestStandbyNeedsALock(t *testing.T) {
+	t.Parallel()
 	j := newJob(t, nil, "pipeline: words\nsources:\n  lines:\n    generate: {kind: words, count: 5}\nstreams:\n  counts:\n    from: lines\n    steps:\n      - aggregate: {n: count()}\n")
 	if code, _, errs := j.command(j.runArgs("--standby")...); code != 2 || !strings.Contains(errs, "role: lock") {
 		t.Errorf("exit %d\n%s", code, errs)

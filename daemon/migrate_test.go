@@ -90,6 +90,7 @@ func appendOrders(t *testing.T, dir string, rng *rand.Rand, n int) {
 // A state that is filled from the recorded batches, wherever in the input that happens, is in the end the state of a pipeline
 // that had it from the start.
 func TestBackfilledIsAsFromTheStart(t *testing.T) {
+	t.Parallel()
 	all := []string{"totals", "kept", "hourly", "visits", "fives", "recent", "pairs"}
 	for seed := range uint64(4) {
 		rng := rand.New(rand.NewPCG(20261201, seed))
@@ -118,6 +119,7 @@ func TestBackfilledIsAsFromTheStart(t *testing.T) {
 
 // A windowed state that has been given another name goes on with its open windows: it ends as the undisturbed one does.
 func TestRenamedWindowsGoOn(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(3) {
 		rng := rand.New(rand.NewPCG(20261202, seed))
 		dir := t.TempDir()
@@ -149,6 +151,7 @@ func TestRenamedWindowsGoOn(t *testing.T) {
 
 // A migration that is killed leaves the store as it was, or migrated; and in either case it can be done again.
 func TestMigrationKilled(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	file, data := filepath.Join(dir, "orders.yaml"), filepath.Join(dir, "data")
 	appendOrders(t, dir, rand.New(rand.NewPCG(20261201, 9)), 400)

@@ -21,6 +21,7 @@ import (
 // TestOffsetsOnKafka runs the scenarios of lag and offsets against a real broker, one after the other on topics of the same
 // name.
 func TestOffsetsOnKafka(t *testing.T) {
+	t.Parallel()
 	k, _ := ownKafka(t)
 	for _, name := range slices.Sorted(maps.Keys(offsetScenarios)) {
 		t.Run(name, func(t *testing.T) {
@@ -36,6 +37,7 @@ func TestOffsetsOnKafka(t *testing.T) {
 
 // TestLagOfDeadKafka is G33c without the page: a broker that is gone, and one that takes connections and never answers.
 func TestLagOfDeadKafka(t *testing.T) {
+	t.Parallel()
 	k, b := ownKafka(t)
 	t.Run("stopped", func(t *testing.T) {
 		b := connect(t, k.Brokers())
@@ -54,6 +56,7 @@ func TestLagOfDeadKafka(t *testing.T) {
 // TestLagOfLostLeader: with one broker of three away, the partitions of the others have their figures, and the one that can't
 // be asked has its reason.
 func TestLagOfLostLeader(t *testing.T) {
+	t.Parallel()
 	k, b := ownKafka(t, testenv.Brokers(3))
 	b.topic("t", 3)
 	for p := range int32(3) {
@@ -76,6 +79,7 @@ func TestLagOfLostLeader(t *testing.T) {
 // TestG08OnKafka cuts a log back as Kafka does: a replica that lags behind is elected, as no other is left. The pipeline stops
 // with both ends, and goes on after an explicit choice.
 func TestG08OnKafka(t *testing.T) {
+	t.Parallel()
 	k, b := ownKafka(t, testenv.Brokers(3))
 	const leader, replica = 2, 3
 	req := kmsg.NewPtrCreateTopicsRequest()

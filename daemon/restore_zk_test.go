@@ -13,6 +13,7 @@ import (
 // TestRestoreUnderARecord: after a restore ZooKeeper's record is ahead. The refusal names the step that is missing before all
 // others, and with it the pipeline goes on from what was restored.
 func TestRestoreUnderARecord(t *testing.T) {
+	t.Parallel()
 	z := testenv.ZooKeeper(t)
 	chroot := z.Chroot(t, "restored")
 	settings := fmt.Sprintf("servers: %q, chroot: %s", z.Addr, chroot)

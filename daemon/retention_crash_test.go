@@ -22,7 +22,7 @@ func TestKillWhileTrimming(t *testing.T) {
 	var first, ends, trimmed, kills int
 	for _, done := progressOf(t, s.store("data")); done < s.lines*9/10 && kills < 3*s.kills; _, done = progressOf(t, s.store("data")) {
 		kills++
-		cmd := start(t, s.bin, s.file, s.data("data"))
+		cmd := start(t, s.file, s.data("data"))
 		if !awaitCommit(t, s.store("data"), batch.Txid(ends)) {
 			t.Fatal("it doesn't start")
 		}

@@ -23,13 +23,13 @@ import (
 
 // saving is a pipeline over made-up words in processes of its own, whose savepoints are taken, moved and restored.
 type saving struct {
-	t         *testing.T
-	dir       string
-	bin, file string
-	quick     string // as file, but its input doesn't take its time
-	rng       *rand.Rand
-	kills     int
-	lines     int64
+	t     *testing.T
+	dir   string
+	file  string
+	quick string // as file, but its input doesn't take its time
+	rng   *rand.Rand
+	kills int
+	lines int64
 	// Of the run that nobody disturbs.
 	want []pebblestate.StateDigest
 }
@@ -42,7 +42,7 @@ func newSaving(t *testing.T, lines int64, rate int, more string) *saving {
 	if testenv.Full() {
 		s.lines, s.kills = 10*s.lines, 10*s.kills
 	}
-	s.bin, s.file, s.quick = build(t, s.dir), filepath.Join(s.dir, "saved.yaml"), filepath.Join(s.dir, "quick.yaml")
+	s.file, s.quick = filepath.Join(s.dir, "saved.yaml"), filepath.Join(s.dir, "quick.yaml")
 	text := fmt.Sprintf(`pipeline: saved
 batch: {max_records: 500, interval: 10ms}
 %s
@@ -78,7 +78,7 @@ func (s *saving) store(name string) string { return filepath.Join(s.dir, name, "
 // do runs a command to its end.
 func (s *saving) do(args ...string) string {
 	s.t.Helper()
-	out, err := exec.Command(s.bin, args...).CombinedOutput()
+	out, err := exec.Command("tridentd", args...).CombinedOutput()
 	if err != nil {
 		s.t.Fatalf("%s: %v\n%s", strings.Join(args, " "), err, out)
 	}
@@ -123,7 +123,7 @@ func (s *saving) same(name string) {
 // killed runs a command that is killed at a moment of its first while, and tells whether it had ended well before.
 func (s *saving) killed(while time.Duration, args ...string) (ended bool) {
 	s.t.Helper()
-	cmd := exec.Command(s.bin, args...)
+	cmd := exec.Command("tridentd", args...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Start(); err != nil {
 		s.t.Fatal(err)
@@ -155,7 +155,7 @@ func (s *saving) took(args ...string) time.Duration {
 // underLoad runs the pipeline in a directory, takes savepoints while it works, and kills it.
 func (s *saving) underLoad(name string, savepoints ...string) {
 	s.t.Helper()
-	cmd := start(s.t, s.bin, s.file, s.data(name))
+	cmd := start(s.t, s.file, s.data(name))
 	var last batch.Txid
 	for _, sp := range savepoints {
 		awaitCommit(s.t, s.store(name), last+20)
@@ -335,7 +335,7 @@ func TestSavepointUpload(t *testing.T) {
 	}
 	between := 0
 	for i := range s.kills {
-		cmd := start(t, s.bin, s.file, s.data("data"))
+		cmd := start(t, s.file, s.data("data"))
 		awaitCommit(t, s.store("data"), batch.Txid(20*i))
 		if !s.killed(200*time.Millisecond, "savepoint", "create", s.file, "--data", s.data("data"), "--name", fmt.Sprint("hand-", i)) {
 			between++

@@ -37,6 +37,7 @@ func TestMain(m *testing.M) {
 
 // TestScript runs the scripts of testdata/script: the command line as users meet it.
 func TestScript(t *testing.T) {
+	t.Parallel()
 	root, err := testenv.Root()
 	if err != nil {
 		t.Fatal(err)

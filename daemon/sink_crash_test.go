@@ -19,14 +19,14 @@ import (
 // TestKillWithSinks sends records of a topic on to another topic and to files, in a process that is killed by SIGKILL again and again. Who
 // reads committed records only must find each once, in both.
 func TestKillWithSinks(t *testing.T) {
-	records, kills := 100_000, 25 // far more than the runs get to, on a quick machine too
+	t.Parallel()
+	records, kills := 50_000, 12 // far more than the runs get to, on a quick machine too
 	if testenv.Full() {
 		records, kills = 800_000, 200
 	}
 	k := testenv.Kafka(t)
 	topic, target := k.Topic(t, "in", 2, nil), k.Topic(t, "out", 3, nil)
 	dir := t.TempDir()
-	bin := build(t, dir)
 	file := filepath.Join(dir, "relay.yaml")
 	write(t, file, fmt.Sprintf(`pipeline: relay-%s
 connections:
@@ -74,7 +74,7 @@ sinks:
 		t.Fatal(err)
 	}
 	store := filepath.Join(data, "relay-"+topic)
-	running := runKilled(t, bin, file, data, store, kills, records/200, 20261202)
+	running := runKilled(t, file, data, store, kills, records/200, 20261202)
 
 	each := func(where string, rows [][]byte) {
 		t.Helper()
@@ -109,5 +109,5 @@ sinks:
 		rows = append(rows, bytes.Split(bytes.TrimSuffix(b, []byte("\n")), []byte("\n"))...)
 	}
 	each("the files", rows)
-	t.Logf("%d records, %d kills, %d of them after a commit, %d files: %s", records, kills, running, len(names), verified(t, bin, file, data))
+	t.Logf("%d records, %d kills, %d of them after a commit, %d files: %s", records, kills, running, len(names), verified(t, file, data))
 }

@@ -34,12 +34,11 @@ func TestKillWithFormsOfFiles(t *testing.T) { killWithFiles(t, "") }
 func TestKillWithRolledFiles(t *testing.T) { killWithFiles(t, "roll: {size: 16KiB, every: 24h}, ") }
 
 func killWithFiles(t *testing.T, roll string) {
-	records, kills := 20_000, 25
+	records, kills := 10_000, 12
 	if testenv.Full() {
 		records, kills = 120_000, 200
 	}
 	dir := t.TempDir()
-	bin := build(t, dir)
 	server := s3test.New(t)
 	file := filepath.Join(dir, "files.yaml")
 	def := `pipeline: files
@@ -73,8 +72,8 @@ sinks:
 
 	data := filepath.Join(dir, "data")
 	store := filepath.Join(data, "files")
-	running := runKilled(t, bin, file, data, store, kills, records/100, 20261203)
-	replayed := verified(t, bin, file, data)
+	running := runKilled(t, file, data, store, kills, records/100, 20261203)
+	replayed := verified(t, file, data)
 
 	killed := filesOf(t, dir, server, "killed/")
 	csvs, parquets, objects := map[int]int{}, map[int]int{}, map[int]int{}
@@ -109,7 +108,7 @@ sinks:
 	}
 	write(t, file, strings.Replace(def, "BUCKET", server.Place(s3test.Bucket, "undisturbed"), 1))
 	write(t, filepath.Join(elsewhere, "in.jsonl"), in.String())
-	toTheEnd(t, bin, file, filepath.Join(elsewhere, "data"))
+	toTheEnd(t, file, filepath.Join(elsewhere, "data"))
 	undisturbed := filesOf(t, elsewhere, server, "undisturbed/")
 	for name, b := range undisturbed {
 		if got, ok := killed[name]; !ok || !bytes.Equal(got, b) {

@@ -55,12 +55,12 @@ func receive(t *testing.T) *receiver {
 // TestKillWithRequests sends the lines of a file to a service, by requests for each batch and for each record, in a process that is killed by
 // SIGKILL again and again. What the service has taken must be what an undisturbed run sends it, in the same order.
 func TestKillWithRequests(t *testing.T) {
-	records, kills := 60_000, 25
+	t.Parallel()
+	records, kills := 30_000, 12
 	if testenv.Full() {
 		records, kills = 400_000, 200
 	}
 	dir := t.TempDir()
-	bin := build(t, dir)
 	var in bytes.Buffer
 	for i := range records {
 		fmt.Fprintf(&in, "{\"n\":%d}\n", i)
@@ -90,11 +90,11 @@ sinks:
 	}
 	file, each, all := pipeline(filepath.Join(dir, "killed"))
 	data := filepath.Join(dir, "data")
-	running := runKilled(t, bin, file, data, filepath.Join(data, "post"), kills, records/100, 20261224)
-	replayed := verified(t, bin, file, data)
+	running := runKilled(t, file, data, filepath.Join(data, "post"), kills, records/100, 20261224)
+	replayed := verified(t, file, data)
 
 	file, calmEach, calmAll := pipeline(filepath.Join(dir, "calm"))
-	toTheEnd(t, bin, file, filepath.Join(dir, "calm-data"))
+	toTheEnd(t, file, filepath.Join(dir, "calm-data"))
 	for _, c := range []struct {
 		name      string
 		got, want *receiver

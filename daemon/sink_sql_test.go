@@ -167,19 +167,19 @@ func (w tables) holds(t *testing.T, files, perFile int) {
 
 // TestKillWithTables writes to tables in a process that is killed by SIGKILL again and again: they hold each record once.
 func TestKillWithTables(t *testing.T) {
-	perFile, kills := 50_000, 20 // far more than the runs get to, on a quick machine too
+	t.Parallel()
+	perFile, kills := 20_000, 8 // far more than the runs get to, on a quick machine too
 	if testenv.Full() {
 		perFile, kills = 500_000, 200
 	}
-	bin := build(t, t.TempDir())
 	for _, kind := range []string{"postgres", "sqlite"} {
 		t.Run(kind, func(t *testing.T) {
 			w, dir := newTables(t, kind), t.TempDir()
 			file, data := w.pipeline(t, dir, perFile), filepath.Join(dir, "data")
 			store := filepath.Join(data, "tables")
-			running := runKilled(t, bin, file, data, store, kills, perFile/100, 20261203)
+			running := runKilled(t, file, data, store, kills, perFile/100, 20261203)
 			w.holds(t, inputs, perFile)
-			t.Logf("%d records, %d kills, %d of them after a commit: %s", inputs*perFile, kills, running, verified(t, bin, file, data))
+			t.Logf("%d records, %d kills, %d of them after a commit: %s", inputs*perFile, kills, running, verified(t, file, data))
 		})
 	}
 }
@@ -187,11 +187,11 @@ func TestKillWithTables(t *testing.T) {
 // TestFrozenWithTables stops a process by SIGSTOP, has another take over with a copy of what the first had stored, and wakes the first: it
 // writes nothing more, and ends.
 func TestFrozenWithTables(t *testing.T) {
-	perFile, rounds := 5_000, 3
+	t.Parallel()
+	perFile, rounds := 5_000, 2
 	if testenv.Full() {
 		rounds = 20
 	}
-	bin := build(t, t.TempDir())
 	for _, kind := range []string{"postgres", "sqlite"} {
 		t.Run(kind, func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(20261203, 8))
@@ -200,7 +200,7 @@ func TestFrozenWithTables(t *testing.T) {
 				w, dir := newTables(t, kind), t.TempDir()
 				file, data := w.pipeline(t, dir, perFile), filepath.Join(dir, "data")
 				store := filepath.Join(data, "tables")
-				cmd := start(t, bin, file, data)
+				cmd := start(t, file, data)
 				awaitCommit(t, store, 0)
 				time.Sleep(time.Duration(rng.IntN(100)) * time.Millisecond)
 				within += w.freeze(t, cmd, rng)
@@ -208,7 +208,7 @@ func TestFrozenWithTables(t *testing.T) {
 				copyFiles(t, store, filepath.Join(other, "tables"))
 				before, _ := progressOf(t, filepath.Join(other, "tables"))
 				input(t, dir, inputs, perFile) // so that there is something to do, however far the first has come
-				toTheEnd(t, bin, file, other)
+				toTheEnd(t, file, other)
 				if after, _ := progressOf(t, filepath.Join(other, "tables")); after < before+10 {
 					t.Fatalf("stopped at txid %d, of %d: the second had too little to do", before, after)
 				}

@@ -30,6 +30,7 @@ sinks:
 // TestTransactions leaves transactions open under the ids of a pipeline's sinks, one that it has and one that it no longer has, and settles
 // them by command: readers go on, and the pipeline too.
 func TestTransactions(t *testing.T) {
+	t.Parallel()
 	_, b := ownKafka(t)
 	b.topic("in", 1)
 	b.topic("out", 1)

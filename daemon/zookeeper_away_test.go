@@ -40,6 +40,7 @@ func waitsFor(code string) func(server.Status) bool {
 
 // TestZooKeeperAwayAtTheStart: who needn't wait doesn't; who waits says for what, and goes on by itself.
 func TestZooKeeperAwayAtTheStart(t *testing.T) {
+	t.Parallel()
 	z := testenv.OwnZooKeeper(t)
 	text := func(n int, more string) string {
 		return generated(n, 0, fmt.Sprintf("servers: %q%s", z.Addr, more))
@@ -95,6 +96,7 @@ func TestZooKeeperAwayAtTheStart(t *testing.T) {
 
 // TestG13StopWithAHungZooKeeper: a stop doesn't wait for a server that answers nothing; afterwards everything is counted once.
 func TestG13StopWithAHungZooKeeper(t *testing.T) {
+	t.Parallel()
 	for _, policy := range []string{"continue", "stall"} {
 		t.Run(policy, func(t *testing.T) {
 			t.Parallel()
@@ -137,6 +139,7 @@ func TestG13StopWithAHungZooKeeper(t *testing.T) {
 
 // TestG14Servers: a name that isn't known doesn't keep a pipeline from the other servers, and is told.
 func TestG14Servers(t *testing.T) {
+	t.Parallel()
 	z := testenv.ZooKeeper(t)
 	chroot := z.Chroot(t, "names")
 	j := newJob(t, nil, generated(100, 50, fmt.Sprintf("servers: [\"no-such-host.invalid:2181\", %q], chroot: %s/a/b, update_interval: 0s", z.Addr, chroot)))

@@ -103,6 +103,7 @@ streams:
 // TestZooKeeperOutage: ZooKeeper goes away in the middle of a run and comes back. With policy continue no batch waits, with
 // stall none commits; in both the count is exact and ZooKeeper is right afterwards.
 func TestZooKeeperOutage(t *testing.T) {
+	t.Parallel()
 	count, lasts, outage := 100_000, 20*time.Second, 6*time.Second
 	if testenv.Full() {
 		count, lasts, outage = 1_000_000, 3*time.Minute, time.Minute
@@ -192,6 +193,7 @@ func TestZooKeeperOutage(t *testing.T) {
 
 // TestZooKeeperRecord: right after a run the record is what the store says, readable by ZooKeeper's own client.
 func TestZooKeeperRecord(t *testing.T) {
+	t.Parallel()
 	z := testenv.ZooKeeper(t)
 	chroot := z.Chroot(t, "run")
 	j := newJob(t, nil, generated(1000, 0, fmt.Sprintf("servers: %q, chroot: %s/made/here, update_interval: 0s", z.Addr, chroot)))
@@ -226,6 +228,7 @@ func TestZooKeeperRecord(t *testing.T) {
 
 // TestZooKeeperReconciled goes through what a start may find, as whole commands: none of it starts again at txid 1.
 func TestZooKeeperReconciled(t *testing.T) {
+	t.Parallel()
 	z := testenv.ZooKeeper(t)
 	by := z.Conn(t)
 	for _, policy := range []string{"continue", "stall"} {
@@ -334,6 +337,7 @@ func TestZooKeeperReconciled(t *testing.T) {
 
 // TestG18ManyPartitions: a pattern source over 2,500 topics with names of 100 characters and ten partitions each.
 func TestG18ManyPartitions(t *testing.T) {
+	t.Parallel()
 	z := testenv.ZooKeeper(t)
 	chroot := z.Chroot(t, "wide")
 	var topics []string

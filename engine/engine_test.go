@@ -18,6 +18,7 @@ import (
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/engine/enginetest"
+	"github.com/tridentd/tridentd/internal/testenv/determinism"
 	"github.com/tridentd/tridentd/window"
 )
 
@@ -113,7 +114,7 @@ func TestFields(t *testing.T) {
 	if n, ok := ann.Last.Value(); !ok || n != 3 {
 		t.Errorf("ann's last: %d, want 3", n)
 	}
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 func TestOperators(t *testing.T) {
@@ -132,7 +133,7 @@ func TestOperators(t *testing.T) {
 	want(t, r, "lengths", map[int]int64{2: 2, 3: 1})
 	want(t, r, "twice", map[string]int64{"a": 2, "bb": 4, "ccc": 2})
 	want(t, r, "both", map[string]int64{"a": 1, "bb": 4, "ccc": 2})
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 func TestMergeOfSources(t *testing.T) {
@@ -175,7 +176,7 @@ func TestOrderOfMergedSources(t *testing.T) {
 	if got := enginetest.State[string, string](r, "joined")["all"]; got != want {
 		t.Errorf("the order is %s, want %s", got, want)
 	}
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 func TestBatchAggregateChained(t *testing.T) {
@@ -188,7 +189,7 @@ func TestBatchAggregateChained(t *testing.T) {
 	in := []enginetest.Input{{"lines": {"a", "b", "a"}, "lines/1": {"c", "a"}}, {"lines": {"a", "a", "a"}}}
 	r := enginetest.Run(t, build(), in...)
 	want(t, r, "histogram", map[int64]int64{1: 2, 3: 2})
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 func TestBatchAggregateOfAFold(t *testing.T) {
@@ -236,7 +237,7 @@ func TestPartitionPersist(t *testing.T) {
 	in := []enginetest.Input{{"lines": {"a", "gone"}}, {"lines": {"b"}, "lines/1": {"a", "gone"}}, {"lines": {"a"}}}
 	r := enginetest.Run(t, build(), in...)
 	want(t, r, "seen", map[string]seen{"a": {1, 3}, "b": {2, 1}})
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 func TestReduceAndFold(t *testing.T) {
@@ -250,7 +251,7 @@ func TestReduceAndFold(t *testing.T) {
 	// Partition order, then offset order, then txid order.
 	want(t, r, "joined", map[string]string{"all": "abcd"})
 	want(t, r, "folded", map[string]string{"all": ">abcd"})
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 func TestBadRecordStops(t *testing.T) {
@@ -287,7 +288,7 @@ func TestBadRecordSkipped(t *testing.T) {
 	if y := rejected[1]; y.Offset != 3 || y.Value != "y" || y.Txid != 2 {
 		t.Errorf("rejected: %+v", y)
 	}
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 // A row that a step behind a BatchAggregate fails on is bad like a record: the policy holds for it, it is counted, and
@@ -325,7 +326,7 @@ func TestBadRowBehindABatchAggregate(t *testing.T) {
 	if all := []string{"1 bad no such word", "2 bad no such word", "2 worse panic: no word at all", "3 bad no such word"}; !slices.Equal(got, all) {
 		t.Errorf("rejected: %q, want %q", got, all)
 	}
-	enginetest.Deterministic(t, skip, in...)
+	determinism.Check(t, skip, in...)
 
 	_, err := enginetest.Try(t, build()(), in...)
 	var e *batch.Error
@@ -447,7 +448,7 @@ func TestWindows(t *testing.T) {
 	if len(rej) != 2 || rej[0].Kind != "late" || rej[0].Offset != 2 || rej[1].Kind != "future" || rej[1].Offset != 4 {
 		t.Errorf("rejected: %+v, want offset 2 late and offset 4 in the future", rej)
 	}
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 func TestWindowsAreDroppedAfterTheirRetention(t *testing.T) {
@@ -473,7 +474,7 @@ func TestWindowsAreDroppedAfterTheirRetention(t *testing.T) {
 	if got := enginetest.State[engine.Windowed[string], int64](r, "per_minute"); len(got) != 2 {
 		t.Errorf("after four batches: %v, want two rows", got)
 	}
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 func TestBatchInReach(t *testing.T) {
@@ -494,7 +495,7 @@ func TestBatchInReach(t *testing.T) {
 			t.Errorf("%q: batch 2 began a second after batch 1", k)
 		}
 	}
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 func TestMistakesAreReportedTogether(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/engine/enginetest"
+	"github.com/tridentd/tridentd/internal/testenv/determinism"
 	"github.com/tridentd/tridentd/window"
 )
 
@@ -89,7 +90,7 @@ func TestIntervalJoins(t *testing.T) {
 		if late := r.Rejected(); len(late) > 0 {
 			t.Errorf("turned away: %+v", late)
 		}
-		enginetest.Deterministic(t, build, intervalInput...)
+		determinism.Check(t, build, intervalInput...)
 	}
 }
 
@@ -216,7 +217,7 @@ func TestWindowsBehindIntervalJoins(t *testing.T) {
 	if late := r.Rejected(); len(late) > 0 {
 		t.Errorf("turned away: %+v", late)
 	}
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 // Case G27: a stream without data neither stops batches nor loses rows.
@@ -232,7 +233,7 @@ func TestIntervalJoinWithAnEmptySource(t *testing.T) {
 	wantJoined(t, r.At(3), "anti")
 	wantJoined(t, r, "inner", "k1@100 k2@105")
 	wantJoined(t, r, "anti", "l1@100", "m1@111")
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 // A function that fails on a pair is a bad row of the join, told with its key; the other rows come.

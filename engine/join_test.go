@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/engine/enginetest"
+	"github.com/tridentd/tridentd/internal/testenv/determinism"
 	"github.com/tridentd/tridentd/window"
 )
 
@@ -111,7 +112,7 @@ func TestBatchJoinSidesSwapped(t *testing.T) {
 		t.Errorf("the changes differ:\n%s\n%s", strings.Join(a, "\n"), strings.Join(b, "\n"))
 	}
 	for _, swapped := range []bool{false, true} {
-		enginetest.Deterministic(t, func() *engine.Pipeline { return joins(swapped) }, joinInput...)
+		determinism.Check(t, func() *engine.Pipeline { return joins(swapped) }, joinInput...)
 	}
 }
 
@@ -238,7 +239,7 @@ func TestMultiReduce(t *testing.T) {
 	if want := []string{"pairs pairs x 1 and 1 of it 1", "pairs pairs y panic: y 1"}; !slices.Equal(rejected, want) {
 		t.Errorf("turned away: %q, want %q", rejected, want)
 	}
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 // G27: a source without records joined with what another's aggregate has come to.
@@ -255,7 +256,7 @@ func TestJoinWithEmptySource(t *testing.T) {
 	r := enginetest.Run(t, build(), in...)
 	want(t, r, "counts", map[string]int64{"k": 11})
 	wantRows(t, r, "joined", map[string][]string{"all": {"k2 11"}})
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 // A join of a stream with itself, and of one with what is derived of it.
@@ -293,7 +294,7 @@ func TestJoinKeepsEventTimes(t *testing.T) {
 	if rej := r.Rejected(); len(rej) != 1 || rej[0].Kind != "late" || rej[0].Txid != 3 {
 		t.Errorf("turned away: %+v", rej)
 	}
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 func TestJoinRefusals(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/engine/enginetest"
+	"github.com/tridentd/tridentd/internal/testenv/determinism"
 	"github.com/tridentd/tridentd/window"
 )
 
@@ -64,7 +65,7 @@ func TestLookupInMovingTable(t *testing.T) {
 		"a1 fr": 1, "b1 -": 1, "a2 fr": 1, "a3 fr": 1, "b2 it": 1, "a4 -": 1, "b3 it": 1, "a5 -": 1, "zz -": 1,
 	})
 	want(t, r, "by_customer", map[string]customer{"b": {"b", "it"}, "zz": {"zz", "es"}})
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 // Of the values of a key in one batch the one counts that comes last: by partition, then by offset.
@@ -80,7 +81,7 @@ func TestLatestOrder(t *testing.T) {
 	}
 	r := enginetest.Run(t, build(), in...)
 	want(t, r, "last", map[string]string{"a": "a5", "b": "b2", "c": "c1"})
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 // What is looked up keeps its event time: it falls into the window of its own record, and can be late.
@@ -105,7 +106,7 @@ func TestLookupKeepsEventTime(t *testing.T) {
 	if late := r.Rejected(); len(late) != 1 || late[0].Kind != "late" {
 		t.Errorf("turned away: %+v", late)
 	}
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 // A query of an aggregate sees what the batch's own records have added.
@@ -131,7 +132,7 @@ func TestStateQuery(t *testing.T) {
 	}
 	r := enginetest.Run(t, build(), in...)
 	want(t, r, "seen", map[string]int64{"ann: none": 1, "bob: none": 2, "ann: 2, 7": 1, "ann: 3, 7": 1, "bob: 1, 3": 2})
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 func TestWindowQuery(t *testing.T) {
@@ -156,7 +157,7 @@ func TestWindowQuery(t *testing.T) {
 	}
 	r := enginetest.Run(t, build(), in...)
 	want(t, r, "seen", map[string]int64{"ann: 2": 1, "bob: none": 1})
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 // A window that slides, or one of a zone's days, is found by its start as one that tumbles is.
@@ -218,7 +219,7 @@ func TestLookupInPersist(t *testing.T) {
 	}
 	r := enginetest.Run(t, build(), in...)
 	want(t, r, "found", map[string]int64{"a? abc": 1, "b? -": 1, "b? b": 1})
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 // A function that panics is a bad record, told by the place that it came from.

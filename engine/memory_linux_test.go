@@ -117,7 +117,11 @@ func TestMemoryLimit(t *testing.T) {
 		return
 	}
 	t.Parallel()
-	for _, slow := range []string{"disk", "disk, small rows", "disk, tables", "sink"} {
+	cases := []string{"disk", "disk, small rows", "disk, tables", "sink"}
+	if testing.Short() {
+		cases = cases[:1]
+	}
+	for _, slow := range cases {
 		t.Run(slow, func(t *testing.T) { staysWithin(t, limit, slow) })
 	}
 }
@@ -128,7 +132,7 @@ func staysWithin(t *testing.T, limit int64, slow string) {
 		t.Fatal(err)
 	}
 	cmd := osexec.Command(exe, "-test.run=^TestMemoryLimit$", "-test.v", "-test.count=1")
-	cmd.Env = append(os.Environ(), slowVar+"="+slow)
+	cmd.Env = append(os.Environ(), slowVar+"="+slow, "GOGC=100")
 	out, err := cmd.CombinedOutput()
 	if err != nil || !bytes.Contains(out, []byte("--- PASS: TestMemoryLimit")) {
 		t.Fatalf("%v\n%s", err, out)

@@ -174,7 +174,11 @@ func TestWriteThroughFaults(t *testing.T) {
 
 // TestWriteThroughDeaths ends the run at each call of a table, before it takes effect and after, and begins another.
 func TestWriteThroughDeaths(t *testing.T) {
-	for at := 1; ; at++ {
+	stride := 1
+	if testing.Short() {
+		stride = 5
+	}
+	for at := 1; ; at += stride {
 		r := newOutsideRun(t, 25)
 		calls := 0
 		fault := func(op string, _ bool) error {

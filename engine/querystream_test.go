@@ -18,6 +18,7 @@ import (
 	"github.com/tridentd/tridentd/emitter/file"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/engine/enginetest"
+	"github.com/tridentd/tridentd/internal/testenv/determinism"
 )
 
 type sentence struct{ Words string }
@@ -104,7 +105,7 @@ func TestQuery(t *testing.T) {
 	if b, err := without.Plan(); err != nil || a.Text != b.Text || !reflect.DeepEqual(a.Definition, b.Definition) {
 		t.Errorf("%v: queries change the plan:\n%s\n%s", err, a.Text, b.Text)
 	}
-	enginetest.Deterministic(t, func() *engine.Pipeline { return wordCounts().p }, in...)
+	determinism.Check(t, func() *engine.Pipeline { return wordCounts().p }, in...)
 }
 
 // Calls of one query at a time don't disturb each other.

@@ -16,6 +16,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/engine/enginetest"
+	"github.com/tridentd/tridentd/internal/testenv/determinism"
 	"github.com/tridentd/tridentd/window"
 )
 
@@ -80,7 +81,7 @@ func TestRepartitionings(t *testing.T) {
 	if len(home) != 3 {
 		t.Errorf("PartitionBy: keys %v", home)
 	}
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 // G12: every record once, and in the same partition however the batches are cut.
@@ -124,7 +125,7 @@ func TestShuffle(t *testing.T) {
 			t.Fatalf("%s came %d and %d times, want %d", v, seen[v], seen[v+"'"], want)
 		}
 	}
-	enginetest.Deterministic(t, build, enginetest.Input{"in": values[:20]}, enginetest.Input{"in": values[20:30], "in/1": values[:5]})
+	determinism.Check(t, build, enginetest.Input{"in": values[:20]}, enginetest.Input{"in": values[20:30], "in/1": values[:5]})
 }
 
 // What counts by partition sees the new ones: partition aggregates, partitionPersist, a chain of repartitionings.
@@ -170,7 +171,7 @@ func TestBehindRepartitioning(t *testing.T) {
 	equal("two", map[int64][]int64{0: {4}, 1: {2, 1}})
 	equal("three", map[int64][]int64{0: {3}, 1: {2, 1}, 2: {1}})
 	want(t, r, "persisted", map[int64]string{0: " v0,v2,v4,v6", 1: " v1,v3 v7"})
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 // G27: ten records, persisted as they come and, through two operators that are merged and partitioned by key, once more.
@@ -195,7 +196,7 @@ func TestBranchMergePartition(t *testing.T) {
 	r := enginetest.Run(t, build(), in...)
 	want(t, r, "once", map[string]int64{"n": 10})
 	want(t, r, "twice", map[string]int64{"n": 20})
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 // Event times go along, and rows can be late behind a repartitioning as they can be before it.
@@ -298,7 +299,7 @@ func TestPartitionAggregate(t *testing.T) {
 	if want := []string{"sums 1 panic: less than nothing", "sums 1 panic: less than nothing"}; !slices.Equal(at, want) {
 		t.Errorf("turned away: %q, want %q", at, want)
 	}
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 // What is turned away behind a partition aggregate doesn't displace what was turned away of the same record.
@@ -339,7 +340,7 @@ func TestChainedBatchAggregates(t *testing.T) {
 	}
 	r := enginetest.Run(t, build(), in...)
 	wantRows(t, r, "rows", map[string][]string{"all": {"3 words came 2 times", "1 words came 1 times"}})
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 func TestBatchMinMax(t *testing.T) {
@@ -367,7 +368,7 @@ func TestBatchMinMax(t *testing.T) {
 	if got := enginetest.State[string, []string](r, "none"); len(got) > 0 {
 		t.Errorf("the least of nothing: %v", got)
 	}
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 // TestBatchSortAndLimit: of several partitions and batches, with values that can't pass, and a limit within a task as well as over all.
@@ -395,7 +396,7 @@ func TestBatchSortAndLimit(t *testing.T) {
 		wantRows(t, r, state, map[string][]string{"all": rows})
 	}
 	wantRows(t, r, "each", map[string][]string{"a": {"a1", "a444"}, "b": {"bb", "bbb"}, "c": {"c333", "c2"}, "x": {"x"}})
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 func TestNameAndParallelism(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/engine/enginetest"
+	"github.com/tridentd/tridentd/internal/testenv/determinism"
 	"github.com/tridentd/tridentd/window"
 )
 
@@ -38,7 +39,7 @@ func TestUpdates(t *testing.T) {
 	want(t, r, "counts", map[string]int64{"ann": 3, "bob": 2})
 	want(t, r, "news", map[string]int64{"ann 2": 1, "bob 1": 1, "ann 3": 1, "bob 2": 1})
 	want(t, r, "large", map[string]int64{"ann": 3})
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 // windows counts in windows of 5 s and adds the counts up in windows of 10 s.
@@ -77,7 +78,7 @@ func TestWindowsOverWindows(t *testing.T) {
 			t.Errorf("batches of %d: turned away: %+v", size, rejected)
 		}
 		if size == 4 {
-			enginetest.Deterministic(t, build, in...)
+			determinism.Check(t, build, in...)
 		}
 	}
 }
@@ -145,7 +146,7 @@ func TestPartitionPersistEmit(t *testing.T) {
 	if n := len(enginetest.State[string, struct{ N int64 }](r, "kept")); n != 5 {
 		t.Errorf("%d rows in the second persist's state, want 5", n)
 	}
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 func TestResultsThatCannotBe(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 	"github.com/tridentd/tridentd/emitter/file"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/engine/enginetest"
+	"github.com/tridentd/tridentd/internal/testenv/determinism"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/sink/sinktest"
@@ -199,7 +200,11 @@ func TestSinkFaults(t *testing.T) {
 // TestSinkDeaths ends the run at each call of a sink, before it takes effect and after, and begins another.
 func TestSinkDeaths(t *testing.T) {
 	died := batch.NewError(batch.Permanent, batch.CodeInternal, "test", errors.New("the process dies here"), "")
-	for at := 1; ; at++ {
+	stride := 1
+	if testing.Short() {
+		stride = 5
+	}
+	for at := 1; ; at += stride {
 		r := newSinkRun(t, 45)
 		r.targets["second"] = upper{m: &sinktest.Memory{}}
 		calls := 0
@@ -319,7 +324,7 @@ func TestSinkBadRecord(t *testing.T) {
 	if rej := r.Rejected(); len(rej) != 1 || rej[0].Step != "sink out" || rej[0].Offset != 1 {
 		t.Errorf("turned away: %+v", rej)
 	}
-	enginetest.Deterministic(t, skip, in...)
+	determinism.Check(t, skip, in...)
 }
 
 func TestSinkMistakes(t *testing.T) {

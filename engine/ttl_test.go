@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/engine/enginetest"
+	"github.com/tridentd/tridentd/internal/testenv/determinism"
 	"github.com/tridentd/tridentd/window"
 )
 
@@ -55,7 +56,7 @@ func TestTTLByEventTime(t *testing.T) {
 	if bad := r.Rejected(); len(bad) > 0 {
 		t.Errorf("turned away: %+v", bad)
 	}
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 // By the batches' clock a row lives for the TTL after the batch that last changed it.
@@ -89,7 +90,7 @@ func TestTTLByBatch(t *testing.T) {
 	}
 	want(t, r.At(3), "last", map[string]string{"a": "a1", "b": "b2", "c": "c1"})
 	want(t, r, "last", map[string]string{"b": "b3", "d": "d1"})
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 // A table's rows expire, too: a lookup doesn't find them, and a removed row leaves nothing that would wake.
@@ -112,7 +113,7 @@ func TestTTLOfTable(t *testing.T) {
 	want(t, r, "found", map[string]int64{"a1 a@90": 1, "a2 a@90": 1, "a3 a@90": 1, "a4 -": 1, "b4 b@110": 1})
 	want(t, r, "last", map[string]string{"b": "b@110"})
 	want(t, r, "by_customer", map[string]customer{})
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 func TestTTLThatCannotBe(t *testing.T) {

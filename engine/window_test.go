@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/engine/enginetest"
+	"github.com/tridentd/tridentd/internal/testenv/determinism"
 	"github.com/tridentd/tridentd/window"
 )
 
@@ -95,7 +96,7 @@ func TestSlidingWindows(t *testing.T) {
 		"the window that began at 1970-01-01T00:00:00Z had closed: event time 1970-01-01T00:00:01Z, watermark 1970-01-01T00:00:11Z" {
 		t.Errorf("turned away: %+v", rejected)
 	}
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 // Case G24: slides that don't divide the length, and times before 1970.
@@ -154,7 +155,7 @@ func TestWindowsInATimeZone(t *testing.T) {
 		row("2025-03-30T22:00:00Z", "2025-03-31T22:00:00Z", 1): 1,
 		row("2025-10-25T22:00:00Z", "2025-10-26T23:00:00Z", 2): 1, // 25 h
 	})
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 // Windows of batch time go by the batches' clocks, which are a second apart: nothing is late, and they close without event times.
@@ -176,7 +177,7 @@ func TestWindowsOfBatchTime(t *testing.T) {
 		rows[fmt.Sprintf("ann %d-%d: 1", first, first+2)], rows[fmt.Sprintf("ann %d-%d: 3", first+2, first+4)] = 1, 1
 	}
 	want(t, r, "closed", rows)
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 // Sessions grow, merge where a value comes between two, and close once the watermark has passed their ends.
@@ -214,7 +215,7 @@ func TestSessions(t *testing.T) {
 	if rejected := r.Rejected(); len(rejected) > 0 {
 		t.Errorf("turned away: %+v", rejected)
 	}
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 // A value is late for a session if the one that it would make alone has ended, and none that is open takes it in.
@@ -264,7 +265,7 @@ func TestLateForASession(t *testing.T) {
 			t.Errorf("turned away, though late values are sent on: %+v", j)
 		}
 	}
-	enginetest.Deterministic(t, build(true), in...)
+	determinism.Check(t, build(true), in...)
 }
 
 // The rows of a session go once it has been closed for its retention of event time.
@@ -280,7 +281,7 @@ func TestRetentionOfSessions(t *testing.T) {
 	equal(t, "sessions", spans(enginetest.State[spanKey, int64](r, "sessions")), map[string]int64{"ann 30-40": 1, "bob 99-109": 1})
 	r = enginetest.Run(t, build(), append(in, enginetest.Input{"clicks": {json("bob", 1, second(100))}}, enginetest.Input{})...)
 	equal(t, "sessions", spans(enginetest.State[spanKey, int64](r, "sessions")), map[string]int64{"bob 99-110": 2})
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 // Case G21: a window of five values goes on where it stood, over batches, partitions and crashes.
@@ -310,7 +311,7 @@ func TestCountWindows(t *testing.T) {
 	in = append(in, enginetest.Input{"clicks": values(13, 15)})
 	r = enginetest.Run(t, build(), in...)
 	want(t, r, "closed", map[string]int64{"ann 0-5 [1 2 3 4 5]": 1, "ann 5-10 [6 7 8 9 10]": 1, "ann 10-15 [11 12 13 14 15]": 1})
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 // Windows of values don't depend on how records are cut into batches, and each value counts in each of its windows.
@@ -336,7 +337,7 @@ func TestSlidingCountWindows(t *testing.T) {
 		})
 		want(t, r, "closed", map[string]int64{"ann": 3, "bob": 3})
 		if size == 3 {
-			enginetest.Deterministic(t, build, in...)
+			determinism.Check(t, build, in...)
 		}
 	}
 }
@@ -370,7 +371,7 @@ func TestSessionsOverWindows(t *testing.T) {
 		want(t, r, "closed", map[string]int64{"ann 4-20: 5": 1, "ann 34-40: 2": 1, "ann 104-110: 1": 1})
 		want(t, r, "hours_closed", map[string]int64{"ann 0-3600: 8": 1})
 		if size == 2 {
-			enginetest.Deterministic(t, build, in...)
+			determinism.Check(t, build, in...)
 		}
 	}
 }
@@ -445,7 +446,7 @@ func TestLateOf(t *testing.T) {
 		if rejected := r.Rejected(); len(rejected) > 0 {
 			t.Errorf("%s: turned away, too: %+v", name, rejected)
 		}
-		enginetest.Deterministic(t, build, in...)
+		determinism.Check(t, build, in...)
 	} // order: each by itself
 }
 

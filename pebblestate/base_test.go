@@ -120,7 +120,7 @@ func TestBase(t *testing.T) {
 // TestBaseCrash crashes at many points while bases are made and replaced and the ledger is trimmed up to them. What is
 // left must open at what had been promised, and its ledger must begin at txid 1 or have a whole base at an entry of its.
 func TestBaseCrash(t *testing.T) {
-	for seed := range uint64(5) {
+	for seed := range seeds(5) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()
 			mem := vfs.NewCrashableMem()

@@ -65,7 +65,7 @@ func (c *crashPoints) String() string { return "crash points" }
 // TestCrash crashes a run at many points, with part of what wasn't synced lost. Whatever is left must open, at the
 // last txid whose commit had returned or at one in flight, and hold exactly what that txid had left.
 func TestCrash(t *testing.T) {
-	for seed := range uint64(9) {
+	for seed := range seeds(9) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()
 			crashRun(t, seed)
@@ -153,7 +153,7 @@ func crashRun(t *testing.T, seed uint64) {
 
 // TestCrashedCreation crashes the creation at every operation: the next Open creates the database, or finds it.
 func TestCrashedCreation(t *testing.T) {
-	for seed := range uint64(4) {
+	for seed := range seeds(4) {
 		mem := vfs.NewCrashableMem()
 		points := &crashPoints{fs: mem, rnd: rand.New(rand.NewPCG(seed, 9)), every: 1}
 		mustClose(t, mustOpen(t, testOptions(errorfs.Wrap(mem, points))))
@@ -344,4 +344,12 @@ func TestFailedSync(t *testing.T) {
 		t.Fatalf("reopened at txid %d", got)
 	}
 	mustClose(t, db)
+}
+
+// seeds returns how many seeds a test runs: n, or a third of them with -short.
+func seeds(n uint64) uint64 {
+	if testing.Short() {
+		return n / 3
+	}
+	return n
 }

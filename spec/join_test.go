@@ -9,6 +9,7 @@ import (
 
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/engine/enginetest"
+	"github.com/tridentd/tridentd/internal/testenv/determinism"
 	"github.com/tridentd/tridentd/spec"
 )
 
@@ -136,7 +137,7 @@ func TestJoinWithin(t *testing.T) {
 	if bad := r.Rejected(); len(bad) > 0 {
 		t.Errorf("turned away: %+v", bad)
 	}
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 	r = enginetest.Run(t, joining(t, "0s", fmt.Sprintf(eachKind, ", within: 10s"))(),
 		enginetest.Input{"orders": {order("a", 1, 100)}, "payments": {payment("c", 100)}},
 		enginetest.Input{"payments": {payment("a", 99), payment("a", 100)}})
@@ -202,7 +203,7 @@ func TestLateRowsOfJoins(t *testing.T) {
 	if bad := r.Rejected(); len(bad) > 0 {
 		t.Errorf("turned away: %+v", bad)
 	}
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 func TestJoinInABatch(t *testing.T) {
@@ -217,7 +218,7 @@ func TestJoinInABatch(t *testing.T) {
 	wantRows[joinedRow](t, r, "right", "1 card a times 2", "0 card d", "0 card b")
 	wantRows[joinedRow](t, r, "full", "1 card a times 2", "2 -", "0 card d", "0 card b")
 	wantRows[joinedRow](t, r, "unpaid", "b c2")
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 // Null keys meet each other, and -0 meets 0; a number doesn't meet its text. Case G25.
@@ -285,7 +286,7 @@ func TestJoinsOneBehindTheOther(t *testing.T) {
 	at := "1970-01-01 00:01:00 +0000 UTC "
 	wantRows[key](t, r, "twice",
 		at+"{a 1 order card a 2 times 2", at+"{b -2 order card b 1", at+"{b -2 return card b 1")
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 // A stream can be joined with what it comes of; a join's own fields hide those that are called like the other row.
@@ -315,7 +316,7 @@ func TestJoinOfASourceWithItself(t *testing.T) {
 	}
 	wantRows[key](t, r, "pairs", "c1 1", "a 1")
 	wantRows[key](t, r, "same", "c1 1", "a 1", "b 1")
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 func TestJoinsThatCannotBe(t *testing.T) {

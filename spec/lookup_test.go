@@ -14,6 +14,7 @@ import (
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/engine/enginetest"
+	"github.com/tridentd/tridentd/internal/testenv/determinism"
 	"github.com/tridentd/tridentd/spec"
 )
 
@@ -96,7 +97,7 @@ streams:
 	if rows := enginetest.State[string, personRow](r, "person"); len(rows) != 1 || rows["ann"].Land != "dk" {
 		t.Errorf("person has the rows %v", rows)
 	}
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 // TestLookupWindows looks rows of windows up by their starts: tumbling and sliding ones, days of a time zone, and windows by batch time. A lookup sees
@@ -146,7 +147,7 @@ streams:
 	r := enginetest.Run(t, build(), in...)
 	wantRows[placed](t, r.At(1), "found", "ann 2/3/2/3 times 2", "bob 1/2/1/3")
 	wantRows[placed](t, r, "found", "ann 2/3/2/3 times 2", "bob 1/2/1/3", "ann 3/3/4/5", "ann 1/9/0/5")
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 type seenBy struct {
@@ -199,7 +200,7 @@ streams:
 	if bad := r.Rejected(); len(bad) != 1 || bad[0].Kind != "late" {
 		t.Errorf("turned away: %+v", bad)
 	}
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 // TestTombstones removes rows of tables by records without a value, told by the record's key; to anything else that begins at the source,
@@ -235,7 +236,7 @@ streams:
 			t.Errorf("txid %d: %s, want %s", txid, got, want)
 		}
 	}
-	enginetest.Deterministic(t, only, in...)
+	determinism.Check(t, only, in...)
 
 	shared := parsed(t, fmt.Sprintf(lookupHead, "skip")+states+`
   byID: {latest: {from: people, key: id}}

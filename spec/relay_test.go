@@ -9,6 +9,7 @@ import (
 
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/engine/enginetest"
+	"github.com/tridentd/tridentd/internal/testenv/determinism"
 )
 
 // TestSortAndLimit sorts the rows of each batch and hands on the first of them, of all and for each value of a field; rows of several
@@ -88,7 +89,7 @@ streams:
 			t.Errorf("%s has %v, want %v", who, each[who], want)
 		}
 	}
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 // TestRelayKeeps holds that rows go through sort, limit and repartitions with their event times, lateness, properties and fields that nobody declared.
@@ -177,5 +178,5 @@ streams:
 	if n := enginetest.State[string, int64](r, "together")["x"]; n != 18 {
 		t.Errorf("%d rows came to together, want 18", n)
 	}
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/engine/enginetest"
+	"github.com/tridentd/tridentd/internal/testenv/determinism"
 	"github.com/tridentd/tridentd/spec"
 )
 
@@ -115,7 +116,7 @@ streams:
 	if !maps.Equal(seen, wantSeen) {
 		t.Errorf("found %v, want %v", seen, wantSeen)
 	}
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 func TestTTLByBatch(t *testing.T) {
@@ -147,7 +148,7 @@ streams:
 			t.Errorf("txid %d: %v, want %v", txid, got, want)
 		}
 	}
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 func TestTTLMistakes(t *testing.T) {
@@ -195,5 +196,5 @@ streams:
 			t.Errorf("txid %d: %v, want %v", txid, got, want)
 		}
 	}
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }

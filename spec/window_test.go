@@ -10,6 +10,7 @@ import (
 
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/engine/enginetest"
+	"github.com/tridentd/tridentd/internal/testenv/determinism"
 	"github.com/tridentd/tridentd/spec"
 )
 
@@ -115,7 +116,7 @@ func TestSlidingWindows(t *testing.T) {
 	if got := r.Rejected(); len(got) > 0 {
 		t.Errorf("turned away: %+v", got)
 	}
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 func TestSessions(t *testing.T) {
@@ -145,7 +146,7 @@ func TestSessions(t *testing.T) {
 		!strings.HasPrefix(got[0].Cause, "row of clicks/clicks-0 at offset 8: ") {
 		t.Errorf("turned away: %+v", got)
 	}
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 // Late rows of sessions come back from the operator: with the fields that are used of them, on whichever way they went there, their event times and
@@ -228,7 +229,7 @@ sinks:
 	if want := []string{`{"user":"ann","n":4}`, `{"user":"ann","n":9}`, `{"user":"ann","n":3}`}; !slices.Equal(ann, want) {
 		t.Errorf("a sink of late rows and sessions: %v, want %v", ann, want)
 	}
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 // Two ways lead to the same windows of rows: they are counted off in the order of the records.
@@ -281,7 +282,7 @@ func TestWindowsOfRows(t *testing.T) {
 			t.Errorf("full: %+v", got)
 		}
 		if size == 4 {
-			enginetest.Deterministic(t, build, in...)
+			determinism.Check(t, build, in...)
 		}
 	}
 }
@@ -338,7 +339,7 @@ func TestStreamsOfAggregates(t *testing.T) {
 			t.Errorf("growth: %v", got)
 		}
 		if size == 4 {
-			enginetest.Deterministic(t, build, in...)
+			determinism.Check(t, build, in...)
 		}
 	}
 }
@@ -383,7 +384,7 @@ func TestOtherClocks(t *testing.T) {
 	if got := enginetest.State[string, last](r, "last")["ann"]; got.N != 3 || !got.Starts.Equal(enginetest.Clock.Truncate(time.Hour)) {
 		t.Errorf("last: %+v", got)
 	}
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
 
 func TestWindowsThatCannotBe(t *testing.T) {

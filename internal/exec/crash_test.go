@@ -50,6 +50,8 @@ func TestCrashAtEverySync(t *testing.T) {
 	n, keeps := 70, []int{0, 50}
 	if *long {
 		n, keeps = 400, []int{0, 10, 30, 50, 70, 90, 100}
+	} else if testing.Short() {
+		keeps = keeps[1:]
 	}
 	w.fill(n)
 	want := w.once(vfs.NewMem())

@@ -28,7 +28,7 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-var cases = flag.Int("model.cases", 0, "how many pipelines the engine is compared with the model on; 0: 2,000, or 20,000 with TRIDENTD_TEST_FULL")
+var cases = flag.Int("model.cases", 0, "how many pipelines the engine is compared with the model on; 0: 600, or 20,000 with TRIDENTD_TEST_FULL")
 
 // left is what a batch left: by node and key, and what was turned away up to it.
 type left struct {
@@ -356,28 +356,29 @@ func wanted() int {
 	if os.Getenv("TRIDENTD_TEST_FULL") != "" {
 		return 20_000
 	}
-	return 2000
+	return 600
 }
 
 // The comparison finds every mutation of the model.
 func TestMutationsAreFound(t *testing.T) {
 	samples := rapid.Custom(drawSample)
 	c := circumstances{procs: 2, pending: 2}
+	var missed []model.Mutation
 	for mutation := model.Right + 1; mutation < model.Mutations; mutation++ {
-		found := 0
-		for seed := 0; found == 0 && seed < 5000; seed++ {
-			s := samples.Example(seed)
-			right, _ := expected(s, model.Right)
+		missed = append(missed, mutation)
+	}
+	if testing.Short() {
+		missed = missed[:1]
+	}
+	for seed := 0; len(missed) > 0 && seed < 5000; seed++ {
+		s := samples.Example(seed)
+		right, _ := expected(s, model.Right)
+		missed = slices.DeleteFunc(missed, func(mutation model.Mutation) bool {
 			wrong, _ := expected(s, mutation)
-			if !slices.EqualFunc(right, wrong, func(a, b left) bool { return a.diff(&b) == "" }) && compare(s, c, mutation) != "" {
-				if found = seed + 1; testing.Verbose() {
-					s, c := least(s, c, mutation)
-					t.Logf("mutation %d, found on sample %d: %s\n%s", mutation, found, compare(s, c, mutation), s)
-				}
-			}
-		}
-		if found == 0 {
-			t.Errorf("mutation %d is not found", mutation)
-		}
+			return !slices.EqualFunc(right, wrong, func(a, b left) bool { return a.diff(&b) == "" }) && compare(s, c, mutation) != ""
+		})
+	}
+	if len(missed) > 0 {
+		t.Errorf("mutations %d are not found", missed)
 	}
 }

@@ -41,6 +41,7 @@ func finding(t *testing.T, all []doctor.Finding, code batch.Code) doctor.Finding
 }
 
 func TestDiagnoseASingleServer(t *testing.T) {
+	t.Parallel()
 	z := testenv.ZooKeeper(t)
 	r, all := diagnose(t, Config{}, z.Servers()...)
 	s := r.Servers[0]
@@ -124,6 +125,7 @@ func TestDiagnoseAnEnsemble(t *testing.T) {
 
 // An even number: here of four, of which one is never there.
 func TestDiagnoseAnEvenEnsemble(t *testing.T) {
+	t.Parallel()
 	z := testenv.OwnZooKeeper(t, testenv.Nodes(3), testenv.Set("server.4", "127.0.0.1:1:2"))
 	_, all := diagnose(t, Config{}, z.Servers()...)
 	var texts []string
@@ -138,6 +140,7 @@ func TestDiagnoseAnEvenEnsemble(t *testing.T) {
 }
 
 func TestDiagnoseASlowServer(t *testing.T) {
+	t.Parallel()
 	z := testenv.ZooKeeper(t)
 	p := testenv.NewProxy(t, z.Servers()[0])
 	p.Delay(slowAnswer/2 + 100*time.Millisecond)
@@ -149,6 +152,7 @@ func TestDiagnoseASlowServer(t *testing.T) {
 
 // Without permission for four-letter words a session tells.
 func TestDiagnoseWithoutWords(t *testing.T) {
+	t.Parallel()
 	z := testenv.OwnZooKeeper(t, testenv.Set("4lw.commands.whitelist", "srvr"))
 	r, _ := diagnose(t, Config{}, z.Servers()...)
 	if r.Servers[0].Err != nil || r.Servers[0].Mode != "standalone" {

@@ -83,6 +83,7 @@ func closes(t *testing.T, c *Conn) {
 }
 
 func TestQuorumLost(t *testing.T) {
+	t.Parallel()
 	z := testenv.OwnZooKeeper(t, testenv.Nodes(3))
 	c := open(t, hasty, z.Servers()...)
 	working(t, c)
@@ -104,6 +105,7 @@ func TestQuorumLost(t *testing.T) {
 }
 
 func TestNoAnswer(t *testing.T) {
+	t.Parallel()
 	z := testenv.OwnZooKeeper(t)
 	c := open(t, hasty, z.Servers()...)
 	working(t, c)
@@ -133,6 +135,7 @@ func TestNoAnswer(t *testing.T) {
 
 // A server that hangs is left for another, with the same session.
 func TestAnotherServerTakesOver(t *testing.T) {
+	t.Parallel()
 	z := testenv.OwnZooKeeper(t, testenv.Nodes(3))
 	cfg := hasty
 	cfg.SessionTimeout = 15 * time.Second
@@ -153,6 +156,7 @@ func TestAnotherServerTakesOver(t *testing.T) {
 }
 
 func TestSwallowedReplies(t *testing.T) {
+	t.Parallel()
 	z := testenv.ZooKeeper(t)
 	p := testenv.NewProxy(t, z.Servers()[0])
 	c := open(t, hasty, p.Addr)
@@ -169,6 +173,7 @@ func TestSwallowedReplies(t *testing.T) {
 }
 
 func TestCut(t *testing.T) {
+	t.Parallel()
 	z := testenv.ZooKeeper(t)
 	p := testenv.NewProxy(t, z.Servers()[0])
 	c := open(t, hasty, p.Addr)
@@ -199,6 +204,7 @@ func TestCut(t *testing.T) {
 }
 
 func TestOverloaded(t *testing.T) {
+	t.Parallel()
 	z := testenv.ZooKeeper(t)
 	p := testenv.NewProxy(t, z.Servers()[0])
 	cfg := hasty
@@ -250,6 +256,7 @@ func TestThrottled(t *testing.T) {
 
 // More connections than the server allows from one address.
 func TestTooManyConnections(t *testing.T) {
+	t.Parallel()
 	z := testenv.OwnZooKeeper(t, testenv.Set("maxClientCnxns", "3"))
 	var open_ []*Conn
 	for range 3 {
@@ -268,6 +275,7 @@ func TestTooManyConnections(t *testing.T) {
 }
 
 func TestSomethingElse(t *testing.T) {
+	t.Parallel()
 	k := testenv.Kafka(t)
 	web := httptest.NewServer(http.NotFoundHandler())
 	defer web.Close()
@@ -292,14 +300,15 @@ func TestSomethingElse(t *testing.T) {
 }
 
 func TestUnresolved(t *testing.T) {
-	z := testenv.OwnZooKeeper(t, testenv.Nodes(3))
+	t.Parallel()
+	z := testenv.ZooKeeper(t)
 	const nobody = "zookeeper.invalid:2181"
 	c := open(t, hasty, nobody)
 	failing(t, c, batch.CodeZKUnresolved, nobody)
 	limited(t, c, batch.CodeZKUnresolved)
 
 	// One of three is no hindrance, and is named.
-	c = open(t, hasty, nobody, z.Servers()[1], z.Servers()[2])
+	c = open(t, hasty, nobody, z.Servers()[0], testenv.NewProxy(t, z.Servers()[0]).Addr)
 	working(t, c)
 	until(t, "a warning", func() bool { return len(c.Warnings()) == 1 })
 	named(t, c.Warnings()[0], batch.CodeZKUnresolved, nobody)
@@ -309,6 +318,7 @@ func TestUnresolved(t *testing.T) {
 }
 
 func TestChrootThatCannotBeMade(t *testing.T) {
+	t.Parallel()
 	z := testenv.ZooKeeper(t)
 	root := z.Chroot(t, "closed")
 	if _, err := z.Conn(t).SetACL(root, zk.WorldACL(zk.PermRead), -1); err != nil {
@@ -321,6 +331,7 @@ func TestChrootThatCannotBeMade(t *testing.T) {
 }
 
 func TestNoPermission(t *testing.T) {
+	t.Parallel()
 	z := testenv.ZooKeeper(t)
 	root := z.Chroot(t, "owned")
 	ctx := t.Context()
@@ -347,6 +358,7 @@ func TestNoPermission(t *testing.T) {
 
 // Servers that want an identity, and a server that knows no digest identities.
 func TestNotAuthenticated(t *testing.T) {
+	t.Parallel()
 	z := testenv.OwnZooKeeper(t, testenv.Set("enforce.auth.enabled", "true"), testenv.Set("enforce.auth.schemes", "digest"))
 	c := open(t, hasty, z.Servers()...)
 	_, _, err := c.Get(t.Context(), "/")
@@ -370,6 +382,7 @@ func TestNotAuthenticated(t *testing.T) {
 }
 
 func TestTooLarge(t *testing.T) {
+	t.Parallel()
 	z := testenv.ZooKeeper(t)
 	root := z.Chroot(t, "large")
 	c := open(t, Config{}, z.Servers()...)

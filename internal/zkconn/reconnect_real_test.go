@@ -17,6 +17,7 @@ import (
 
 // The credentials are presented on each connection before anything else, and a cut in the middle of that is only another cut.
 func TestCredentialsOnEachConnection(t *testing.T) {
+	t.Parallel()
 	z := testenv.ZooKeeper(t)
 	root := z.Chroot(t, "again")
 	p := testenv.NewProxy(t, z.Servers()[0])
@@ -128,6 +129,7 @@ func TestReconnectsLeaveNothing(t *testing.T) {
 
 // Whatever takes sessions and drops the line at once isn't asked again without end.
 func TestNoStormOfDials(t *testing.T) {
+	t.Parallel()
 	z := testenv.ZooKeeper(t)
 	var proxies []*testenv.Proxy
 	var addrs []string

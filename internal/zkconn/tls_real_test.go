@@ -72,6 +72,7 @@ func secured(t *testing.T, server, client, clientAuth string) string {
 }
 
 func TestTLS(t *testing.T) {
+	t.Parallel()
 	server, serverFile := certificate(t, "server")
 	client, clientFile := certificate(t, "client")
 	addr := secured(t, serverFile, clientFile, "need")

@@ -85,11 +85,15 @@ func TestRollCuts(t *testing.T) {
 	cfg := Config{Roll: Roll{Size: 8, Every: never}}
 	name := func(first, last int) string { return fmt.Sprintf("out-%020d-%020d.jsonl", first, last) }
 	want := []string{name(1, 2), "1\n2\n", "f/" + name(1, 2), "x\nx\n", name(3, 3), "3\n", "f/" + name(3, 3), "x\n"}
+	stride := int64(1)
+	if testing.Short() {
+		stride = 7
+	}
 	for _, c := range []struct {
 		how string
 		at  func(*testing.T) target
 	}{{"dies", folder}, {"dies", memory}, {"fails", memory}, {"sleeps", memory}} {
-		for n := int64(1); ; n++ {
+		for n := int64(1); ; n += stride {
 			at, ctx := c.at(t), t.Context()
 			old, now := at.open(cfg), at.open(cfg)
 			var calls atomic.Int64

@@ -905,7 +905,11 @@ func TestManyPartitions(t *testing.T) {
 // TestCutInTheMiddle: whenever a write of several requests is cut off, each partition is found, not behind the record.
 func TestCutInTheMiddle(t *testing.T) {
 	all := wide(func(int) batch.Txid { return 1 })
-	for cut := 1; cut < 9; cut++ {
+	stride := 1
+	if testing.Short() {
+		stride = 4
+	}
+	for cut := 1; cut < 9; cut += stride {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFake()
 			r := open(t, f, nil)
