@@ -1,0 +1,49 @@
+package main
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestReport(t *testing.T) {
+	var in strings.Builder
+	for i, e := range [][4]string{
+		{"build-output", "", "", "a.go:1: undefined: x\n"},
+		{"run", "p", "TestGood"},
+		{"cont", "p", "TestGood"},
+		{"output", "p", "TestGood", "a log line\n"},
+		{"run", "q", "TestGood"},
+		{"pass", "p", "TestGood"},
+		{"output", "p", "", "PASS\n"},
+		{"output", "p", "", "ok  \tp\t5s\n"},
+		{"pass", "p"},
+		{"run", "q", "TestBad"},
+		{"output", "q", "TestBad/sub", "=== RUN   TestBad/sub\n"},
+		{"output", "q", "TestBad/sub", "got 1, want 2\n"},
+		{"fail", "q", "TestBad/sub"},
+		{"fail", "q", "TestBad"},
+		{"output", "q", "TestGood", "panic: test timed out\n"},
+		{"fail", "q"},
+	} {
+		err := json.NewEncoder(&in).Encode(event{Time: time.Unix(int64(i), 0), Action: e[0], Package: e[1], Test: e[2], Output: e[3]})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	in.WriteString("not JSON\n")
+
+	var out, results strings.Builder
+	if err := report(strings.NewReader(in.String()), &out, &results); err != nil {
+		t.Fatal(err)
+	}
+	want := "a.go:1: undefined: x\nok  \tp\t5s\ngot 1, want 2\n--- FAIL: TestGood (did not finish)\npanic: test timed out\nnot JSON\n"
+	if out.String() != want {
+		t.Errorf("output:\n%s\nwant:\n%s", &out, want)
+	}
+	want = "pass\t3.0\tp\tTestGood\nfail\t4.0\tq\tTestBad\nfail\t11.0\tq\tTestGood\n"
+	if results.String() != want {
+		t.Errorf("results:\n%s\nwant:\n%s", &results, want)
+	}
+}
