@@ -143,7 +143,8 @@ func (p *program) run() {
 }
 
 // operate takes the program through run, query, savepoint, replay and migrate.
-func (p *program) operate() {
+// It runs the commands of afterRestore once it has restored a savepoint.
+func (p *program) operate(afterRestore ...[]string) {
 	p.feed("a", "bb", "a")
 	p.run()
 	p.holds("a,2 bb,1", "counts")
@@ -156,6 +157,9 @@ func (p *program) operate() {
 	p.prints("5 records: input, changes and final state equal", "replay", "--verify")
 
 	p.exits(0, "savepoint", "restore", "first", "--replace")
+	for _, args := range afterRestore {
+		p.exits(0, args...)
+	}
 	p.holds("a,2 bb,1", "counts")
 	p.run()
 	p.holds("a,2 bb,2 c,1", "counts")

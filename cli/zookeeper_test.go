@@ -14,6 +14,7 @@ func TestOperatorCommandsWithZooKeeper(t *testing.T) {
 	t.Parallel()
 	z := testenv.ZooKeeper(t)
 	p := fromFiles(t, engine.KeptBy(zookeeper.New(z.Servers()...).Chroot(z.Chroot(t, "cli")).Lock()))
-	p.operate()
-	p.exits(0, "offsets", "export", "--to", "zookeeper")
+	export := []string{"offsets", "export", "--to", "zookeeper"}
+	p.operate(export) // a restore leaves ZooKeeper ahead of the store
+	p.exits(0, export...)
 }

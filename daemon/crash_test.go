@@ -68,18 +68,20 @@ streams:
 
 	var acked, allowed atomic.Int64
 	produced := make(chan error, 1)
-	go func() { produced <- produce(t.Context(), k.Brokers(), topic, lines, rate, &allowed, &acked) }()
+	var final atomic.Bool
+	go func() { produced <- produce(t.Context(), k.Brokers(), topic, rate, &final, &allowed, &acked) }()
 
 	const seed = 20261201
 	rng := rand.New(rand.NewPCG(seed, 1))
 	store := filepath.Join(data, "words")
 	var last batch.Txid
 	between, saved := 0, false
-	for i := range kills {
+	need, round := kills*8/10, int64(lines)*2/3/int64(kills)
+	// On a busy machine a kill can come too late, when the waiting lines have committed. Further rounds make up for it.
+	for i := 0; i < kills || between < need && i < 3*kills; i++ {
 		// A third of the round's lines now, the others once the process has committed: so data wait up to the last
 		// kill, whatever time a start takes.
-		round := int64(lines) * 2 / 3 / int64(kills) // the third that is left is for rounds in which all had been taken
-		allowed.Store(round*int64(i) + round/3)
+		allowed.Add(round / 3)
 		cmd := start(t, file, data)
 		committed := false
 		if rng.IntN(10) > 0 {
@@ -93,7 +95,7 @@ streams:
 				t.Errorf("savepoint: %v\n%s", err, out)
 			}
 		}
-		allowed.Store(round * int64(i+1))
+		allowed.Add(round - round/3)
 		time.Sleep(time.Duration(rng.IntN(300)) * time.Millisecond)
 		had := acked.Load()
 		if committed {
@@ -115,9 +117,11 @@ streams:
 			t.Logf("%d kills: txid %d, %d of %d lines committed", i+1, txid, done, lines)
 		}
 	}
+	lines = max(lines, int(allowed.Load()))
 	allowed.Store(int64(lines))
-	if need := kills * 8 / 10; between < need {
-		t.Errorf("only %d of %d kills came between two commits with data waiting; %d are needed", between, kills, need)
+	final.Store(true)
+	if between < need {
+		t.Errorf("only %d kills came between two commits with data waiting; %d are needed", between, need)
 	}
 	if err := <-produced; err != nil {
 		t.Fatal(err)
@@ -218,8 +222,8 @@ func awaitWaiting(t *testing.T, dir string, ahead int64, allowed, acked *atomic.
 }
 
 // produce sends the lines at a limited rate, no more than are allowed so far, and counts those that the broker has
-// acknowledged.
-func produce(ctx context.Context, brokers []string, topic string, n, rate int, allowed, acked *atomic.Int64) error {
+// acknowledged. It returns when the allowance is final and used up.
+func produce(ctx context.Context, brokers []string, topic string, rate int, final *atomic.Bool, allowed, acked *atomic.Int64) error {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(brokers...), kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(0))
 	if err != nil {
 		return err
@@ -230,7 +234,7 @@ func produce(ctx context.Context, brokers []string, topic string, n, rate int, a
 	defer tick.Stop()
 	began, held := time.Now(), time.Duration(0) // held: while no more were allowed, which the rate doesn't make up for
 	last := began
-	for i := 0; i < n; {
+	for i := 0; !final.Load() || i < int(allowed.Load()); {
 		now := time.Now()
 		due := int(float64(rate) * (now.Sub(began) - held).Seconds())
 		if limit := int(allowed.Load()); due > limit {
@@ -238,7 +242,7 @@ func produce(ctx context.Context, brokers []string, topic string, n, rate int, a
 			due = limit
 		}
 		last = now
-		for ; i < min(due, n); i++ {
+		for ; i < due; i++ {
 			cl.Produce(ctx, &kgo.Record{Value: []byte(line(i))}, func(_ *kgo.Record, err error) {
 				if err != nil {
 					failed.Store(&err)
