@@ -22,7 +22,7 @@ temp_root() {
 
 # Steps run as background jobs, each in a process group of its own, so that a signal to the script can end all of them.
 # They keep their results in $WORK.
-WORK=$(mktemp -d "$(temp_root)/tridentd-test.XXXXXX") || exit 1
+WORK=$(mktemp -d "$(temp_root)/tri.XXXXXX") || exit 1 # short: tests create Unix sockets below it
 trap 'exit 130' INT
 trap 'exit 143' TERM HUP
 

@@ -15,7 +15,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"time"
 )
 
 func main() {
@@ -35,18 +34,19 @@ func main() {
 
 // event is one line of the input; see go doc test2json.
 type event struct {
-	Time    time.Time
 	Action  string
 	Package string
 	Test    string
 	Output  string
+	Elapsed float64
 }
 
 // test is a top-level test that has not ended.
 type test struct {
-	// began is when the test started or resumed. The elapsed time that go test reports leaves out parallel subtests.
-	began  time.Time
-	output strings.Builder
+	output []event // without that of subtests that have passed
+	// parallel holds the parallel subtests, and seconds their time, which go test leaves out of their parent's.
+	parallel map[string]bool
+	seconds  float64
 }
 
 // suite is a package whose tests are running.
@@ -80,33 +80,55 @@ func report(in io.Reader, out, results io.Writer) error {
 func (s *suite) handle(e event) {
 	name, _, isSubtest := strings.Cut(e.Test, "/")
 	t := s.running[name]
-	switch {
-	case e.Action == "output" && (strings.HasPrefix(e.Output, "=== ") || e.Output == "PASS\n" || strings.HasPrefix(e.Output, "? ")):
-	case e.Action == "output" && t != nil:
-		t.output.WriteString(e.Output)
-	case e.Action == "output":
-		fmt.Fprint(s.out, e.Output)
-	case isSubtest:
-	case e.Action == "run":
-		s.running[name] = &test{began: e.Time}
-	case e.Action == "cont" && t != nil:
-		t.began = e.Time
-	case e.Action != "pass" && e.Action != "fail" && e.Action != "skip":
-	case t != nil:
-		s.end(name, e.Action, e.Time)
-	case name == "": // a panic or a timeout ends the package before its tests
-		for _, name := range slices.Sorted(maps.Keys(s.running)) {
-			fmt.Fprintf(s.out, "--- FAIL: %s (did not finish)\n", name)
-			s.end(name, "fail", e.Time)
+	switch e.Action {
+	case "run":
+		if !isSubtest {
+			s.running[name] = &test{parallel: map[string]bool{}}
+		}
+	case "pause":
+		if t != nil {
+			t.parallel[e.Test] = true
+		}
+	case "output":
+		switch {
+		case strings.HasPrefix(e.Output, "=== "), strings.HasPrefix(e.Output, "? "), e.Output == "PASS\n":
+		case t != nil:
+			t.output = append(t.output, e)
+		default:
+			fmt.Fprint(s.out, e.Output)
+		}
+	case "pass", "fail", "skip":
+		switch {
+		case name == "": // a panic or a timeout ends the package before its tests
+			for _, name := range slices.Sorted(maps.Keys(s.running)) {
+				fmt.Fprintf(s.out, "--- FAIL: %s (did not finish)\n", name)
+				s.end(event{Action: "fail", Test: name})
+			}
+		case t == nil:
+		case isSubtest:
+			t.endSubtest(e)
+		default:
+			s.end(e)
 		}
 	}
 }
 
-func (s *suite) end(name, outcome string, at time.Time) {
-	t := s.running[name]
-	delete(s.running, name)
-	if outcome != "pass" {
-		fmt.Fprint(s.out, t.output.String())
+func (t *test) endSubtest(e event) {
+	if t.parallel[e.Test] {
+		t.seconds += e.Elapsed
 	}
-	fmt.Fprintf(s.results, "%s\t%.1f\t%s\t%s\n", outcome, at.Sub(t.began).Seconds(), s.name, name)
+	if e.Action == "pass" {
+		t.output = slices.DeleteFunc(t.output, func(o event) bool { return o.Test == e.Test })
+	}
+}
+
+func (s *suite) end(e event) {
+	t := s.running[e.Test]
+	delete(s.running, e.Test)
+	if e.Action != "pass" {
+		for _, o := range t.output {
+			fmt.Fprint(s.out, o.Output)
+		}
+	}
+	fmt.Fprintf(s.results, "%s\t%.1f\t%s\t%s\n", e.Action, t.seconds+e.Elapsed, s.name, e.Test)
 }

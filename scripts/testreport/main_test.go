@@ -4,15 +4,13 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
-	"time"
 )
 
 func TestReport(t *testing.T) {
 	var in strings.Builder
-	for i, e := range [][4]string{
+	for _, e := range [][4]string{
 		{"build-output", "", "", "a.go:1: undefined: x\n"},
 		{"run", "p", "TestGood"},
-		{"cont", "p", "TestGood"},
 		{"output", "p", "TestGood", "a log line\n"},
 		{"run", "q", "TestGood"},
 		{"pass", "p", "TestGood"},
@@ -23,11 +21,14 @@ func TestReport(t *testing.T) {
 		{"output", "q", "TestBad/sub", "=== RUN   TestBad/sub\n"},
 		{"output", "q", "TestBad/sub", "got 1, want 2\n"},
 		{"fail", "q", "TestBad/sub"},
+		{"pause", "q", "TestBad/parallel"},
+		{"output", "q", "TestBad/parallel", "a log line\n"},
+		{"pass", "q", "TestBad/parallel"},
 		{"fail", "q", "TestBad"},
 		{"output", "q", "TestGood", "panic: test timed out\n"},
 		{"fail", "q"},
 	} {
-		err := json.NewEncoder(&in).Encode(event{Time: time.Unix(int64(i), 0), Action: e[0], Package: e[1], Test: e[2], Output: e[3]})
+		err := json.NewEncoder(&in).Encode(event{Action: e[0], Package: e[1], Test: e[2], Output: e[3], Elapsed: 1})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -42,7 +43,7 @@ func TestReport(t *testing.T) {
 	if out.String() != want {
 		t.Errorf("output:\n%s\nwant:\n%s", &out, want)
 	}
-	want = "pass\t3.0\tp\tTestGood\nfail\t4.0\tq\tTestBad\nfail\t11.0\tq\tTestGood\n"
+	want = "pass\t1.0\tp\tTestGood\nfail\t2.0\tq\tTestBad\nfail\t0.0\tq\tTestGood\n"
 	if results.String() != want {
 		t.Errorf("results:\n%s\nwant:\n%s", &results, want)
 	}
