@@ -149,6 +149,9 @@ linters:
         path: _test\.go$
       - linters: [errcheck, bodyclose, errorlint, nolintlint, revive]
         path: _test\.go$
+      # engine.Wrap is deprecated only for other modules, which cannot name a plan.
+      - linters: [staticcheck]
+        text: "^SA1019: .*engine\\.Wrap is deprecated"
       # Structs that tests hand to reflection have fields that nobody reads.
       - linters: [unused]
         path: _test\.go$

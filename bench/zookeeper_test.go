@@ -13,6 +13,7 @@ import (
 
 	"github.com/tridentd/tridentd/connect/zookeeper"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/testenv"
 )
 
@@ -38,7 +39,7 @@ func BenchmarkDrainWithZooKeeper(b *testing.B) {
 				}
 				pl := pipeline(b, k, dir)
 				if kept {
-					pl.Keeper = engine.PlanKeeper(pl.Name, tc.change(zookeeper.New(z.Addr).Chroot(z.Chroot(b, "bench"))))
+					pl.Keeper = plan.NewKeeper(pl.Name, tc.change(zookeeper.New(z.Addr).Chroot(z.Chroot(b, "bench"))))
 				}
 				p := engine.Wrap(pl)
 				began, before := time.Now(), processorTime(b)

@@ -135,7 +135,7 @@ func TestSettingsAreCheckedWithPositions(t *testing.T) {
 	for _, c := range []struct{ source, sink, want string }{
 		{"{}", sink, "5:5: orders needs count (for example count: 3)"},
 		{"{count: 0}", sink, "5:21: count: "},
-		{source, "{nmae: q}", `10:13: unknown field "nmae" (did you mean name?)`},
+		{source, "{namr: q}", `10:13: unknown field "namr" (did you mean name?)`},
 		{source, "{name: q, mode: heap}", `10:28: mode: "heap" is not one of fifo, lifo`},
 		{source, "{name: twice, retry: {}}", "10:26: retry needs after ()"}, // the constructor is not called
 		{source, "{name: q, key: 1 +}", "10:30: the expression ends too early"},

@@ -78,7 +78,7 @@ func load(file string, options spec.Options) (*engine.Pipeline, error) {
 	if err != nil {
 		return nil, err
 	}
-	return engine.Wrap(pl), nil //nolint:staticcheck // deprecated only for other modules, which cannot name a plan
+	return engine.Wrap(pl), nil
 }
 
 func dialZooKeeper(servers []string, user, password string) (admin.ZooKeeper, error) {

@@ -33,7 +33,7 @@ func lagCommand(a *app) *cobra.Command {
 				return err
 			}
 			lags, failed := admin.Lags(ctx, t, head)
-			if err := printLag(a.out, head, lags, format, time.Now()); err != nil {
+			if err := printLag(a.out, lags, format, time.Now()); err != nil {
 				return err
 			}
 			return failed
@@ -58,7 +58,7 @@ var lagColumns = []state.Column{
 	{Name: "note", Type: "string"},
 }
 
-func printLag(w io.Writer, head *admin.Head, lags []admin.Lag, format string, now time.Time) error {
+func printLag(w io.Writer, lags []admin.Lag, format string, now time.Time) error {
 	var table [][]value.Value
 	var total, held int64
 	var oldest time.Time

@@ -68,7 +68,7 @@ func rewordedMain() {
 			os.Args[i] = pl.Name
 		}
 	}
-	daemon.Main(engine.Wrap(pl)) //nolint:staticcheck // the test needs a modified plan
+	daemon.Main(engine.Wrap(pl))
 }
 
 type rewording struct {

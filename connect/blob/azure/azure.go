@@ -56,7 +56,7 @@ func value[T any](p *T) (v T) {
 
 func (d driver) List(ctx context.Context, q store.Query) (objects []bucket.Object, prefixes []string, err error) {
 	opts := &container.ListBlobsHierarchyOptions{
-		Prefix: to.Ptr(store.Escape(q.Prefix, reserved)), MaxResults: to.Ptr[int32](1000),
+		Prefix: new(store.Escape(q.Prefix, reserved)), MaxResults: to.Ptr[int32](1000),
 	}
 	if q.Probe {
 		*opts.MaxResults = 1

@@ -24,7 +24,7 @@ var children = map[string][]string{
 
 // dump writes a tree of either parser with its locations. A node that occurs again is written as a reference.
 func dump(b *strings.Builder, v reflect.Value, seen map[any]int) {
-	n, ok := v.Interface().(interface{ Location() file.Location })
+	n, ok := reflect.TypeAssert[interface{ Location() file.Location }](v)
 	switch {
 	case ok && seen[n] > 0:
 		fmt.Fprintf(b, "#%d ", seen[n])
