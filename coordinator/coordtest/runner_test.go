@@ -23,8 +23,9 @@ func TestMain(m *testing.M) {
 
 // TestRunnerSimulation runs the same worlds behind real runners with their goroutines, on a fake clock.
 func TestRunnerSimulation(t *testing.T) {
+	seeds := seedCount()
 	var all coordtest.WorldStats
-	for i := range *seeds {
+	for i := range seeds {
 		seed := *first + uint64(i)
 		var stats coordtest.WorldStats
 		var err error
@@ -35,8 +36,8 @@ func TestRunnerSimulation(t *testing.T) {
 		all.Add(stats)
 	}
 	t.Logf("%+v", all)
-	if *seeds >= 100 && (all.Crashes < *seeds || all.Unknown < *seeds || all.Replayed < *seeds || all.Skipped < *seeds/10) {
-		t.Errorf("too little happened in %d seeds: %+v", *seeds, all)
+	if seeds >= 100 && (all.Crashes < seeds || all.Unknown < seeds || all.Replayed < seeds || all.Skipped < seeds/10) {
+		t.Errorf("too little happened in %d seeds: %+v", seeds, all)
 	}
 }
 

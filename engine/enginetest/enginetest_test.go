@@ -16,6 +16,7 @@ import (
 	"github.com/tridentd/tridentd/emitter/file"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/engine/enginetest"
+	"github.com/tridentd/tridentd/internal/testenv/determinism"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/window"
 )
@@ -83,7 +84,7 @@ func TestAdvanceTo(t *testing.T) {
 	if got := len(r.Rejected()); got != 2 {
 		t.Errorf("%d rows rejected in all, want 2", got)
 	}
-	enginetest.Deterministic(t, views, viewsInput()...)
+	determinism.Check(t, views, viewsInput()...)
 }
 
 type user struct{ ID, Name string }
@@ -249,5 +250,5 @@ func TestOutput(t *testing.T) {
 			t.Errorf("txid %d: %q, want %q", txid, got, want)
 		}
 	}
-	enginetest.Deterministic(t, build, in...)
+	determinism.Check(t, build, in...)
 }
