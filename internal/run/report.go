@@ -82,7 +82,9 @@ func (st *Status) fail(f failure) {
 }
 
 func (st *Status) addBatches(rs runner.Stats) {
-	st.Epoch, st.Txid = rs.Epoch, rs.Committed
+	if rs.Epoch != 0 { // a runner knows its epoch and txid only once it has started
+		st.Epoch, st.Txid = rs.Epoch, rs.Committed
+	}
 	for _, f := range rs.InFlight {
 		st.InFlight = append(st.InFlight, InFlight{Txid: f.Txid, Attempt: f.Attempt, Phase: f.Phase.String()})
 	}

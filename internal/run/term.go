@@ -137,9 +137,9 @@ func (t *term) connect(ctx, leased context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	s.progress.resume(&snap) // before Status reports the term as ready
 	t.update(func(st *termState) { st.exec, st.runner, st.gates = x, r, g })
 	s.observers.Resumed(snap.Txid)
-	s.progress.resume(&snap)
 	s.log.Info("running", "txid", uint64(snap.Txid), "epoch", uint64(snap.Epoch), "data", s.cfg.Dir)
 	return t.process(leased, x, r)
 }
