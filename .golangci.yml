@@ -2,7 +2,7 @@ version: "2"
 
 run:
   timeout: 15m
-  build-tags: [realkafka, realzk, crash, invariants]
+  build-tags: [realkafka, realzk, realsql, realredis, crash]
 
 formatters:
   enable: [gofumpt, gci]

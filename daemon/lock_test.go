@@ -261,12 +261,12 @@ func (p *process) gauge(name string) float64 {
 }
 
 // TestLockShortCutsAndFailOver (G17): the master is cut off from ZooKeeper for a second, many times, while it counts; that changes nothing.
-// Then it is killed, and the standby leads within the session's time-out and two seconds.
+// Then it is killed, and the standby leads soon after the session has timed out.
 func TestLockShortCutsAndFailOver(t *testing.T) {
 	t.Parallel()
-	cuts := 3
+	cuts, takeover := 3, 5*time.Second // the default run shares its cores with many other tests
 	if testenv.Full() {
-		cuts = 20
+		cuts, takeover = 20, 2*time.Second
 	}
 	w := newLocked(t, 10*time.Second)
 	proxy := testenv.NewProxy(t, w.z.Addr)
@@ -328,7 +328,7 @@ func TestLockShortCutsAndFailOver(t *testing.T) {
 	master.signal(syscall.SIGKILL)
 	killed := time.Now()
 	after, _ := standby.becomes("the standby leads", leads)
-	if took := time.Since(killed); took > w.session+2*time.Second {
+	if took := time.Since(killed); took > w.session+takeover {
 		t.Errorf("the standby led %s after the kill", took)
 	} else {
 		t.Logf("the standby led %s after the kill, epoch %d after %d", took.Round(time.Millisecond), after.Epoch, before.Epoch)

@@ -92,7 +92,11 @@ func appendOrders(t *testing.T, dir string, rng *rand.Rand, n int) {
 func TestBackfilledIsAsFromTheStart(t *testing.T) {
 	t.Parallel()
 	all := []string{"totals", "kept", "hourly", "visits", "fives", "recent", "pairs"}
-	for seed := range uint64(4) {
+	seeds := uint64(4)
+	if testing.Short() {
+		seeds = 1
+	}
+	for seed := range seeds {
 		rng := rand.New(rand.NewPCG(20261201, seed))
 		dir := t.TempDir()
 		file := filepath.Join(dir, "orders.yaml")

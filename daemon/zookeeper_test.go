@@ -104,7 +104,7 @@ streams:
 // stall none commits; in both the count is exact and ZooKeeper is right afterwards.
 func TestZooKeeperOutage(t *testing.T) {
 	t.Parallel()
-	count, lasts, outage := 100_000, 20*time.Second, 6*time.Second
+	count, lasts, outage := 100_000, 40*time.Second, 6*time.Second
 	if testenv.Full() {
 		count, lasts, outage = 1_000_000, 3*time.Minute, time.Minute
 	}

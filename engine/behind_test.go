@@ -34,7 +34,11 @@ func (h heldCompactions) Create(name string, c vfs.DiskWriteCategory) (vfs.File,
 // the run goes on by itself once it has caught up.
 func TestCompactionFallsBehind(t *testing.T) {
 	padding := strings.Repeat("x", 1<<20) // each batch fills a memtable; the least limit has room for 64 tables
-	for _, then := range []string{"stop", "go on"} {
+	endings := []string{"go on", "stop"}
+	if testing.Short() {
+		endings = endings[:1]
+	}
+	for _, then := range endings {
 		t.Run(then, func(t *testing.T) {
 			p := engine.New("behind", engine.WithMemoryLimit(engine.MinMemoryLimit), engine.WithBatching(engine.Batching{MaxRecords: 1, MaxPending: 1}))
 			in := engine.From(p, "in", gen.New(gen.Config{Count: 2000, Partitions: 1, Make: func(_ *batch.Rand, _ int32, offset int64, rec *batch.Record) {

@@ -12,6 +12,16 @@ import (
 	"github.com/tridentd/tridentd/engine"
 )
 
+// The compatibility guard sees this metric only in the long run, because its first sample takes half a minute.
+func TestLagGrowingKeepsItsName(t *testing.T) {
+	got := newLagGrowing("p").WithLabelValues("in").Desc().String()
+	for _, want := range []string{`fqName: "tridentd_lag_growing"`, `{pipeline="p"}`, `{source}`} {
+		if !strings.Contains(got, want) {
+			t.Errorf("%s lacks %s", got, want)
+		}
+	}
+}
+
 // TestLagWatch: a lag that grows look by look is warned of once, then now and then; one that comes and goes isn't.
 func TestLagWatch(t *testing.T) {
 	var log bytes.Buffer

@@ -87,11 +87,12 @@ var table = map[string]rule{
 		clients: []string{"github.com/jackc/pgx/v5", "modernc.org/sqlite"},
 		bare:    true,
 	},
-	"internal/testenv": {clients: []string{zk, "github.com/jackc/pgx/v5", franz}},
-	"internal/zkconn":  {clients: []string{zk, hclog}},
-	"internal/quiet":   {bare: true},
-	"internal/lint":    {bare: true},
-	"internal/compat":  {bare: true},
+	"internal/testenv":             {clients: []string{zk, "github.com/jackc/pgx/v5", franz}},
+	"internal/testenv/determinism": {ours: []string{"engine", "engine/enginetest"}},
+	"internal/zkconn":              {clients: []string{zk, hclog}},
+	"internal/quiet":               {bare: true},
+	"internal/lint":                {bare: true},
+	"internal/compat":              {bare: true},
 	// expr-lang's parser and syntax tree would add 20 MB to the binary (docs/adr/0013).
 	"internal/expr/ast": {
 		clients: []string{exprLang + "/file", exprLang + "/parser/lexer", exprLang + "/parser/operator", exprLang + "/parser/utils"},
@@ -307,6 +308,7 @@ var table = map[string]rule{
 	"cmd/tridentd": {
 		ours: []string{"connect/blob/azure", "connect/blob/files", "connect/blob/s3", "daemon"},
 	},
+	"scripts/*":  {any: true},
 	"examples/*": {any: true},
 	"bench/*":    {any: true},
 	"bench":      {any: true},
