@@ -51,7 +51,7 @@ func (x *Executor) redo(ctx context.Context, want *txstate.Entry, before uint64,
 	if err := x.db().Commit(ctx, []pebblestate.Commit{c}); err != nil {
 		return d, x.located(err, e.Txid)
 	}
-	head.times = head.times.next(x.plan, &batch.Batch{Joined: e.Joined}, nil)
+	head.times = x.timesAfter(&batch.Batch{Txid: e.Txid, Joined: e.Joined}, head.times, nil)
 	x.planner.finishReset(&e, head.carry, c.Positions)
 	if x.cfg.OnCommit != nil {
 		x.cfg.OnCommit(&e)

@@ -42,16 +42,21 @@ func (s *stages) sourceStage(ctx context.Context, j *job, before *times) (source
 	for i, t := range tasks {
 		seen[i] = t.EventTime
 	}
-	after := before.next(s.plan, j.Batch, seen)
-	for i, src := range s.plan.Sources {
-		if src.Time != nil && s.cfg.Watermark != nil {
-			after.marks[i] = s.cfg.Watermark(j.Txid, src.ID, after.marks[i])
+	return sourceOutput{tasks, s.timesAfter(j.Batch, before, seen)}, nil
+}
+
+// timesAfter returns the event times that batch b leaves, whose ranges brought the event times in seen.
+func (e *env) timesAfter(b *batch.Batch, before *times, seen []int64) *times {
+	after := before.next(e.plan, b, seen)
+	for i, src := range e.plan.Sources {
+		if src.Time != nil && e.cfg.Watermark != nil {
+			after.marks[i] = e.cfg.Watermark(b.Txid, src.ID, after.marks[i])
 		}
 		if invariant.Enabled {
-			invariant.Check(after.marks[i] >= before.marks[i], "txid %d lowers the watermark of source %s", j.Txid, src.ID)
+			invariant.Check(after.marks[i] >= before.marks[i], "txid %d lowers the watermark of source %s", b.Txid, src.ID)
 		}
 	}
-	return sourceOutput{tasks, after}, nil
+	return after
 }
 
 // runSources runs the tasks of all ranges in parallel. If several fail, it reports the first in partition order.
