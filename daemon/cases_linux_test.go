@@ -20,6 +20,9 @@ const namespaceVar = "TRIDENTD_TEST_NAMESPACE"
 // The small device is a file system in memory, mounted in a mount namespace of a process that this test starts: so it
 // needs no privilege, and nothing is left behind.
 func TestG35FullDisk(t *testing.T) {
+	if testing.Short() {
+		t.Skip("writes three million keys: runs without -short")
+	}
 	if os.Getenv(namespaceVar) == "" {
 		t.Parallel()
 		exe, err := os.Executable()

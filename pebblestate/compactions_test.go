@@ -70,7 +70,11 @@ func TestOpeningWaitsForNoCompaction(t *testing.T) {
 
 // TestClosingBesideACompaction closes while one is at the first of its tables. Nothing is lost either way, and nothing is left over.
 func TestClosingBesideACompaction(t *testing.T) {
-	for _, hurried := range []bool{false, true} {
+	cases := []bool{true, false}
+	if testing.Short() {
+		cases = cases[:1]
+	}
+	for _, hurried := range cases {
 		t.Run(fmt.Sprint("in a hurry: ", hurried), func(t *testing.T) {
 			begun := make(chan struct{}, 100) // a value for each table
 			mem := vfs.NewMem()

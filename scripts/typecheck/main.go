@@ -87,10 +87,11 @@ func (c *checker) check(config string) error {
 		if p.ImportPath == "unsafe" || strings.HasSuffix(p.ImportPath, ".test") { // the latter is generated
 			continue
 		}
-		key := fmt.Sprint(platform, p.ImportPath, p.GoFiles)
+		id := fmt.Append(nil, platform, p.ImportPath, p.GoFiles)
 		for _, path := range p.Imports {
-			key += fmt.Sprintf(" %p", checked[path])
+			id = fmt.Appendf(id, " %p", checked[path])
 		}
+		key := string(id)
 		pkg := c.valid[key]
 		if pkg == nil {
 			if pkg, err = c.checkPackage(&p, goarch, checked); err == nil {
