@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -75,7 +76,8 @@ func buildTable[K comparable, V any](name string, parts []plan.StaticPart, dec c
 }
 
 func badRow(name string, p batch.Partition, offset int64, err error) error {
-	return batch.NewError(batch.Permanent, batch.CodeBadRecord, "load table "+name, err, "mend the row and start again").At(p, offset)
+	return batch.NewError(batch.Permanent, batch.CodeBadRecord, "load table "+name, err,
+		cmp.Or(batch.RemedyOf(err), "fix the row and start again")).At(p, offset)
 }
 
 // Lookup joins each value with the row of a table that has its key. The row is nil where there is none; it is shared and must

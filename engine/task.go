@@ -57,13 +57,15 @@ func (rc *rec) bad(step string, cause error) {
 			cause = fmt.Errorf("row of %s at offset %d: %w", part, offset, cause)
 		}
 		rc.reject(plan.RejectBad, step, cause.Error())
+		rc.tc.Rejected[len(rc.tc.Rejected)-1].Remedy = batch.RemedyOf(cause)
 		return
 	}
 	if rc.key != nil {
 		cause = fmt.Errorf("key %s: %w", value.KeyText(rc.key), cause)
 	}
-	rc.fail(batch.NewError(batch.Permanent, batch.CodeBadRecord, step, cause,
-		"mend the record or the function, or let bad records be skipped or become dead letters").At(part, offset))
+	remedy := cmp.Or(batch.RemedyOf(cause),
+		"fix the record or the function, or let bad records be skipped or become dead letters")
+	rc.fail(batch.NewError(batch.Permanent, batch.CodeBadRecord, step, cause, remedy).At(part, offset))
 }
 
 func (rc *rec) reject(kind plan.RejectKind, step, cause string) {
@@ -246,7 +248,8 @@ func (t *sourceTask[T]) Process(c *batch.Chunk) error {
 		t.fields, t.header = slices.Clone(c.Fields), true
 		if err := t.dec.Begin(t.fields); err != nil {
 			t.header = false
-			return batch.NewError(batch.Permanent, batch.CodeBadRecord, "decode", err, "").At(t.rc.tc.Partition, batch.NoOffset)
+			return batch.NewError(batch.Permanent, batch.CodeBadRecord, "decode", err, batch.RemedyOf(err)).
+				At(t.rc.tc.Partition, batch.NoOffset)
 		}
 	}
 	rc, f := &t.rc, t.cur.push

@@ -29,6 +29,8 @@ type TaskOutput struct {
 	Sinks    [][]sink.Record
 	Rejected []plan.Rejected
 	Filtered int64 // rows dropped by filters
+	Warnings []plan.Warning
+	Absent   []plan.AbsentField
 }
 
 // Stage identifies one stage of one attempt of a batch.

@@ -41,6 +41,8 @@ func Append(b []byte, out *TaskOutput) []byte {
 	b = enc.AppendVarint(b, out.Filtered)
 	b = appendList(b, out.Deltas, appendDeltas)
 	b = appendList(b, out.Sinks, func(b []byte, rs []sink.Record) []byte { return appendList(b, rs, appendRecord) })
+	b = appendList(b, out.Warnings, appendWarning)
+	b = appendList(b, out.Absent, appendAbsent)
 	return appendList(b, out.Rejected, appendRejected)
 }
 
@@ -65,6 +67,8 @@ func Decode(b []byte, shards int) (*TaskOutput, error) {
 		out.Deltas = append(out.Deltas, d)
 	}
 	out.Sinks = readList(r, func(r *enc.Reader) []sink.Record { return readList(r, readRecord) })
+	out.Warnings = readList(r, readWarning)
+	out.Absent = readList(r, readAbsent)
 	out.Rejected = readList(r, readRejected)
 	if err := r.Done(); err != nil {
 		return nil, err
@@ -143,7 +147,7 @@ func appendRejected(b []byte, row plan.Rejected) []byte {
 	b = enc.AppendVarint(enc.AppendVarint(enc.AppendString(b, string(row.Kind)), row.Offset), row.Timestamp)
 	b = enc.AppendNullable(enc.AppendNullable(b, row.Key), row.Value)
 	b = appendList(b, row.Headers, appendHeader)
-	b = enc.AppendString(enc.AppendString(b, row.Step), row.Cause)
+	b = enc.AppendString(enc.AppendString(enc.AppendString(b, row.Step), row.Cause), row.Remedy)
 	if b = enc.AppendBool(b, row.From != nil); row.From != nil {
 		b = enc.AppendVarint(appendPartition(b, row.From.Partition), row.From.Offset)
 	}
@@ -154,10 +158,26 @@ func readRejected(r *enc.Reader) plan.Rejected {
 	row := plan.Rejected{
 		Kind: plan.RejectKind(r.String()), Offset: r.Varint(), Timestamp: r.Varint(),
 		Key: r.Nullable(), Value: r.Nullable(), Headers: readList(r, readHeader),
-		Step: r.String(), Cause: r.String(),
+		Step: r.String(), Cause: r.String(), Remedy: r.String(),
 	}
 	if r.Bool() {
 		row.From = &plan.Origin{Partition: readPartition(r), Offset: r.Varint()}
 	}
 	return row
+}
+
+func appendWarning(b []byte, w plan.Warning) []byte {
+	return enc.AppendString(enc.AppendString(enc.AppendString(b, w.Subject), w.Text), w.Remedy)
+}
+
+func readWarning(r *enc.Reader) plan.Warning {
+	return plan.Warning{Subject: r.String(), Text: r.String(), Remedy: r.String()}
+}
+
+func appendAbsent(b []byte, f plan.AbsentField) []byte {
+	return enc.AppendString(enc.AppendString(b, f.Name), f.Similar)
+}
+
+func readAbsent(r *enc.Reader) plan.AbsentField {
+	return plan.AbsentField{Name: r.String(), Similar: r.String()}
 }

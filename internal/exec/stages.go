@@ -85,7 +85,7 @@ func finishTask(tc *plan.TaskContext, p batch.Partition) task {
 	}
 	out := &exchange.TaskOutput{
 		Partition: p, EventTime: tc.EventTime, Deltas: tc.Out, Sinks: make([][]sink.Record, len(tc.Sinks)),
-		Rejected: tc.Rejected, Filtered: tc.Filtered,
+		Rejected: tc.Rejected, Filtered: tc.Filtered, Warnings: tc.Warnings, Absent: tc.Absent,
 	}
 	for i, buf := range tc.Sinks {
 		if buf != nil {

@@ -277,6 +277,10 @@ type TaskContext struct {
 	Filtered int64
 	// Peeked are the rows that a task's peeks show, in the order in which they came to them.
 	Peeked []Peeked
+	// Warnings are those that the task has passed to Warn.
+	Warnings []Warning
+	// Absent lists the fields that no record of a source task has had so far.
+	Absent []AbsentField
 	// Trace, if not nil, asks the task to note what each step hands on. A task that can't tell leaves it empty.
 	Trace *Trace
 }
@@ -301,6 +305,7 @@ type Rejected struct {
 	Headers   []batch.Header // of a source record under the policy DeadLetter; copied
 	Step      string
 	Cause     string
+	Remedy    string // the setting that would let the row pass, if there is one; it is reported but not stored
 	// From is, in later stages, the record that the row comes from; nil where it stands for several.
 	From *Origin
 }

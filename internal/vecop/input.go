@@ -94,7 +94,7 @@ func (in *recordInput) decode(records []batch.Record) ([]int32, error) {
 			if e, ok := errors.AsType[*batch.Error](err); ok {
 				return nil, e.At(t.tc.Partition, rec.Offset)
 			}
-			t.reject(int32(i), plan.RejectBad, decodeStep, err.Error())
+			t.rejectUndecodable(i, err)
 			continue
 		}
 		sel = append(sel, int32(i))
@@ -110,12 +110,12 @@ func (in *recordInput) decode(records []batch.Record) ([]int32, error) {
 func (in *recordInput) tombstone(rec *batch.Record, i int) {
 	t := in.t
 	if err := in.setProperties(rec, i); err != nil {
-		t.reject(int32(i), plan.RejectBad, decodeStep, err.Error())
+		t.rejectUndecodable(i, err)
 		return
 	}
 	in.deleted = append(in.deleted, int32(i))
 	if len(t.branches) > len(t.tombstones) {
-		t.reject(int32(i), plan.RejectBad, decodeStep, ErrNull.Error())
+		t.rejectUndecodable(i, ErrNull)
 	}
 }
 

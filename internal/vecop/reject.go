@@ -18,11 +18,16 @@ type rejection struct {
 	kind   plan.RejectKind
 	step   string
 	cause  string
-	err    error // returned by a user's function; nil otherwise
+	err    error // returned by a decoder or a user's function; may be nil
 }
 
 func (t *task) reject(record int32, kind plan.RejectKind, step, cause string) {
 	t.rejected = append(t.rejected, rejection{record: record, kind: kind, step: step, cause: cause})
+}
+
+// rejectUndecodable rejects a record that the decoder failed on.
+func (t *task) rejectUndecodable(record int, err error) {
+	t.rejected = append(t.rejected, rejection{int32(record), plan.RejectBad, decodeStep, err.Error(), err})
 }
 
 // evaluating prepares the expression context for a step over the rows of f. After the evaluation, the step calls
@@ -76,23 +81,24 @@ func (t *task) flushRejected() error {
 			key = []byte(value.KeyText(key))
 			r.cause = fmt.Sprintf("key %s: %s", key, r.cause)
 		}
-		policy := t.tc.Policy(r.kind, r.step)
+		policy, remedy := t.tc.Policy(r.kind, r.step), batch.RemedyOf(r.err)
 		switch {
-		case t.isTransient != nil && t.isTransient(r.err):
+		case r.step != decodeStep && t.isTransient != nil && t.isTransient(r.err):
 			return batch.NewError(batch.Transient, batch.CodeUserError, r.step, errors.New(r.cause), "").At(at.Partition, at.Offset)
 		case t.inQuery:
 			return batch.NewError(batch.Permanent, batch.CodeBadRecord, r.step, errors.New(r.cause),
-				"ask with other arguments, or mend the step")
+				cmp.Or(remedy, "call the query with other arguments, or fix the step"))
 		case r.kind == plan.RejectBad && policy == plan.Stop:
 			return batch.NewError(batch.Permanent, batch.CodeBadRecord, r.step, errors.New(r.cause),
-				"mend the record or the step, or set on_bad_record: skip or dead_letter").At(at.Partition, at.Offset)
+				cmp.Or(remedy, "fix the record or the step, or set on_bad_record: skip or dead_letter")).
+				At(at.Partition, at.Offset)
 		}
 		var headers []batch.Header
 		if policy == plan.DeadLetter {
 			headers = batch.CloneHeaders(rec.Headers)
 		}
 		t.tc.Rejected = append(t.tc.Rejected, plan.Rejected{
-			Kind: r.kind, Offset: rec.Offset, Timestamp: rec.Timestamp, Step: r.step, Cause: r.cause,
+			Kind: r.kind, Offset: rec.Offset, Timestamp: rec.Timestamp, Step: r.step, Cause: r.cause, Remedy: remedy,
 			Key: slices.Clone(key), Value: slices.Clone(val), Headers: headers, From: from,
 		})
 	}

@@ -1,6 +1,7 @@
 package vecop
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -61,7 +62,7 @@ func buildTable(d *dataflow.Table, parts []plan.StaticPart) (any, error) {
 			rec := &part.Chunk.Records[i]
 			if err := add(rec); err != nil {
 				return nil, batch.NewError(batch.Permanent, batch.CodeBadRecord, "static table "+d.Name, err,
-					"mend the table's file").At(part.Partition, rec.Offset)
+					cmp.Or(batch.RemedyOf(err), "fix the table's file")).At(part.Partition, rec.Offset)
 			}
 		}
 	}
