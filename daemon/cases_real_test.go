@@ -174,4 +174,5 @@ func (b *brokers) assigned(topic string, replicas [][]int32) {
 	if err != nil {
 		b.t.Fatalf("topic %s: %v", topic, err)
 	}
+	testenv.AwaitTopic(b.t, b.cl, topic)
 }

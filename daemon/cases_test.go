@@ -21,6 +21,7 @@ import (
 
 	"github.com/tridentd/tridentd/daemon"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/testenv"
 	"github.com/tridentd/tridentd/server"
 )
 
@@ -69,6 +70,7 @@ func (b *brokers) topic(name string, partitions int32, settings ...string) {
 	if _, err := b.adm.CreateTopic(b.t.Context(), partitions, 1, configs, name); err != nil {
 		b.t.Fatalf("topic %s: %v", name, err)
 	}
+	testenv.AwaitTopic(b.t, b.cl, name)
 }
 
 // produce writes values to partition 0 of a topic.
@@ -108,11 +110,13 @@ func (b *brokers) deleteBelow(topic string, offset int64) {
 type transaction struct {
 	t  *testing.T
 	cl *kgo.Client
+	id string
 }
 
 func (b *brokers) begin(id string) *transaction {
 	b.t.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(b.addrs...), kgo.TransactionalID(id), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(b.addrs...), kgo.TransactionalID(id), kgo.TransactionTimeout(10*time.Minute),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	if err != nil {
 		b.t.Fatal(err)
 	}
@@ -120,7 +124,7 @@ func (b *brokers) begin(id string) *transaction {
 	if err := cl.BeginTransaction(); err != nil {
 		b.t.Fatal(err)
 	}
-	return &transaction{b.t, cl}
+	return &transaction{b.t, cl, id}
 }
 
 func (x *transaction) produce(topic, value string) {
@@ -135,6 +139,7 @@ func (x *transaction) end(how kgo.TransactionEndTry) {
 	if err := x.cl.EndTransaction(x.t.Context(), how); err != nil {
 		x.t.Fatal(err)
 	}
+	testenv.AwaitTransaction(x.t, x.cl, x.id)
 }
 
 // times is n times the same value.

@@ -44,6 +44,7 @@ func TestLagOfDeadKafka(t *testing.T) {
 		lagOfDeadBroker(t, b, func() { k.Stop(t) })
 	})
 	k.Start(t)
+	testenv.AwaitTopic(t, b.cl, "t")
 	b.drop("t")
 	b.forget(ownGroup)
 	t.Run("hangs", func(t *testing.T) {
@@ -99,6 +100,7 @@ func TestG08OnKafka(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	testenv.AwaitTopic(t, b.cl, "t")
 	b.produce("t", times(11, "a")...)
 	k.Kill(t, replica)
 	b.produce("t", times(2, "a")...)

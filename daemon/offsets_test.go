@@ -1,7 +1,6 @@
 package daemon_test
 
 import (
-	"context"
 	"encoding/csv"
 	"encoding/json"
 	"fmt"
@@ -21,6 +20,7 @@ import (
 	"github.com/tridentd/tridentd/connect/kafka"
 	"github.com/tridentd/tridentd/daemon"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/testenv"
 	"github.com/tridentd/tridentd/server"
 )
 
@@ -91,23 +91,7 @@ func (b *brokers) forget(groups ...string) {
 // drop deletes a topic, so that the next case begins with an empty one.
 func (b *brokers) drop(topic string) {
 	b.t.Helper()
-	resp, err := b.adm.DeleteTopics(context.Background(), topic)
-	if err == nil {
-		err = resp[topic].Err
-	}
-	if err != nil {
-		b.t.Fatalf("delete topic %s: %v", topic, err)
-	}
-	b.cl.PurgeTopicsFromClient(topic)
-	for deadline := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
-		topics, err := b.adm.ListTopics(context.Background())
-		if err == nil && !topics.Has(topic) {
-			return
-		}
-		if time.Now().After(deadline) {
-			b.t.Fatalf("topic %s is still there: %v", topic, err)
-		}
-	}
+	testenv.DeleteTopic(b.t, b.cl, topic)
 }
 
 const ownGroup = "tridentd-counting"

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tridentd/tridentd/internal/testenv"
 	"github.com/tridentd/tridentd/sink/kafkasink"
 )
 
@@ -62,12 +63,15 @@ func TestTransactions(t *testing.T) {
 		t.Errorf("before the first run: %v", all)
 	}
 	j.run(0)
+	settled := func() { testenv.AwaitTransaction(t, b.cl, kafkasink.TransactionalID("passing", "out")) }
+	settled()
 	if all := list(); len(all) != 1 || all["out"].State != "CompleteCommit" || all["out"].Open {
 		t.Errorf("after a run: %v", all)
 	}
 
 	for id, topic := range map[string]string{"passing.out": "out", "passing.former": "out", "other.out": "elsewhere"} {
-		left, err := kgo.NewClient(kgo.SeedBrokers(b.addrs...), kgo.TransactionalID("tridentd.sink."+id), kgo.DefaultProduceTopic(topic))
+		left, err := kgo.NewClient(kgo.SeedBrokers(b.addrs...), kgo.TransactionalID("tridentd.sink."+id),
+			kgo.TransactionTimeout(10*time.Minute), kgo.DefaultProduceTopic(topic))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -99,6 +103,7 @@ func TestTransactions(t *testing.T) {
 	if code := p.exit(stopLimit); code != 0 {
 		t.Fatalf("exit %d\n%s", code, p.errs.String())
 	}
+	settled()
 	all := list()
 	if all["out"].Open || !all["former"].Open {
 		t.Errorf("after another run: %v", all)

@@ -95,7 +95,7 @@ func TestRealCheckRights(t *testing.T) {
 	admin := kadm.NewClient(c.cl)
 	cfg := Config{Brokers: c.addrs, Topics: []string{"lines"}}
 	opts := CheckOptions{Group: "g", TransactionalID: "x"}
-	wantNothingWrong(t, examine(t, cfg, opts))
+	awaitAll(t, cfg, opts, nothingWrong) // a new broker is still creating the coordinators' topics
 
 	// Where a resource has an ACL, what none allows is denied.
 	allow := func() *kadm.ACLBuilder {
@@ -128,12 +128,12 @@ func TestRealCheckRights(t *testing.T) {
 			if err != nil || made[0].Err != nil {
 				t.Fatal(err, made)
 			}
-			all := await(t, cfg, opts, func(f doctor.Finding) bool { return f.Level != doctor.OK })
+			all := await(t, cfg, opts, func(f doctor.Finding) bool { return f.Subject == tc.subject && f.Code == tc.code })
 			wantFinding(t, all, tc.level, tc.subject, tc.code, tc.text)
 			if _, err := admin.DeleteACLs(c.ctx(), b); err != nil {
 				t.Fatal(err)
 			}
-			await(t, cfg, opts, func(f doctor.Finding) bool { return f.Subject == tc.subject && f.Level == doctor.OK })
+			awaitAll(t, cfg, opts, nothingWrong)
 		})
 	}
 	groups, err := admin.ListGroups(c.ctx())

@@ -78,14 +78,7 @@ func (c *cluster) create(topic string, partitions int32, configs map[string]stri
 
 func (c *cluster) remove(topic string) {
 	c.t.Helper()
-	resp, err := kadm.NewClient(c.cl).DeleteTopics(c.ctx(), topic)
-	if err == nil {
-		err = resp[topic].Err
-	}
-	if err != nil {
-		c.t.Fatalf("delete topic %s: %v", topic, err)
-	}
-	c.cl.PurgeTopicsFromClient(topic)
+	testenv.DeleteTopic(c.t, c.cl, topic)
 }
 
 func (c *cluster) grow(topic string, partitions int) {
@@ -97,7 +90,8 @@ func (c *cluster) grow(topic string, partitions int) {
 	if err != nil {
 		c.t.Fatalf("grow topic %s: %v", topic, err)
 	}
-	c.cl.ForceMetadataRefresh()
+	testenv.AwaitPartitions(c.t, c.cl, topic, partitions)
+	c.cl.PurgeTopicsFromClient(topic) // the producer learns the new partitions with its next record
 }
 
 func (c *cluster) deleteBelow(topic string, partition int32, offset int64) {
@@ -150,23 +144,6 @@ func (c *cluster) put(topic, key, value string) {
 	c.send(c.cl, &kgo.Record{Topic: topic, Key: []byte(key), Value: []byte(value)})
 }
 
-// createSoon creates a topic that was just deleted.
-func (c *cluster) createSoon(topic string) {
-	c.t.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
-		resp, err := kadm.NewClient(c.cl).CreateTopics(c.ctx(), 1, 1, nil, topic)
-		if err == nil {
-			err = resp[topic].Err
-		}
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			c.t.Fatalf("create topic %s again: %v", topic, err)
-		}
-	}
-}
-
 // compact waits until the broker has compacted a topic of which n records were written. The last batch is never
 // compacted, so another record is written behind.
 func (c *cluster) compact(topic string, n int64) {
@@ -193,11 +170,13 @@ func (c *cluster) compact(topic string, n int64) {
 type txn struct {
 	c  *cluster
 	cl *kgo.Client
+	id string
 }
 
 func (c *cluster) begin(id string) *txn {
 	c.t.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(c.addrs...), kgo.TransactionalID(id), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(c.addrs...), kgo.TransactionalID(id), kgo.TransactionTimeout(10*time.Minute),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -205,7 +184,7 @@ func (c *cluster) begin(id string) *txn {
 	if err := cl.BeginTransaction(); err != nil {
 		c.t.Fatal(err)
 	}
-	return &txn{c: c, cl: cl}
+	return &txn{c: c, cl: cl, id: id}
 }
 
 func (x *txn) produce(topic string, partition int32, values ...string) {
@@ -226,11 +205,16 @@ func (x *txn) end(commit bool) {
 	if err := x.cl.EndTransaction(x.c.ctx(), how); err != nil {
 		x.c.t.Fatalf("end transaction: %v", err)
 	}
+	testenv.AwaitTransaction(x.c.t, x.c.cl, x.id)
 }
 
-// config reads the topics with short waits.
+// config reads the topics with short waits. A real broker on a loaded machine gets more time to answer.
 func (c *cluster) config(topics ...string) Config {
-	return Config{Brokers: c.addrs, Topics: topics, DiscoverEvery: 50 * time.Millisecond, Timeout: 5 * time.Second}
+	cfg := Config{Brokers: c.addrs, Topics: topics, DiscoverEvery: 50 * time.Millisecond, Timeout: 5 * time.Second}
+	if c.fake == nil {
+		cfg.Timeout = patience
+	}
+	return cfg
 }
 
 // source is an opened emitter under test.

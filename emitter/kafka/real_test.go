@@ -6,8 +6,6 @@ import (
 	"os"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/emitter/emittertest"
 )
@@ -27,15 +25,8 @@ func realCluster(t *testing.T) *cluster {
 // clear deletes topics, and waits until the names are free again.
 func (c *cluster) clear(topics ...string) {
 	c.t.Helper()
-	adm := kadm.NewClient(c.cl)
-	there, err := adm.ListTopics(c.ctx())
-	if err != nil {
-		c.t.Fatal(err)
-	}
 	for _, name := range topics {
-		if there.Has(name) {
-			c.remove(name)
-		}
+		c.remove(name)
 	}
 }
 
@@ -50,8 +41,7 @@ func TestRealConformance(t *testing.T) {
 	emittertest.Run(t, func(t *testing.T) *emittertest.Source {
 		c := realCluster(t)
 		c.clear("conformance")
-		c.createSoon("conformance")
-		c.grow("conformance", 3)
+		c.create("conformance", 3, nil)
 		return &emittertest.Source{
 			Open:       func(t *testing.T) emitter.Emitter { return newEmitter(t, c.config("conformance")) },
 			Partitions: 3,

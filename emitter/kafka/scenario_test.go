@@ -261,7 +261,7 @@ func topicMadeAgain(t *testing.T, c *cluster) {
 		t.Fatal("the position carries no topic id")
 	}
 	c.remove("again")
-	c.createSoon("again")
+	c.create("again", 1, nil)
 	c.produce("again", 0, numbered("new", 9)...)
 
 	_, err := tryOpen(t, c.config("again"), pos)
@@ -281,7 +281,7 @@ func topicMadeAgainAndRunning(t *testing.T, c *cluster) {
 	s := open(t, c.config("again2"))
 	s.read(p, 0, 5)
 	c.remove("again2")
-	c.createSoon("again2")
+	c.create("again2", 1, nil)
 	c.produce("again2", 0, numbered("new", 9)...)
 	s.eventually("failure", func() bool {
 		if r, ok := s.Plan(p, 5, emitter.Limit{}); ok {

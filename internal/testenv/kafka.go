@@ -23,7 +23,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Environment variables that scripts/test sets.
@@ -203,24 +202,6 @@ func (k *KafkaServer) TopicNamed(tb testing.TB, name string, partitions int32, c
 		// A test may have removed it already: what counts is that it is gone, so the answer doesn't matter.
 		_, _ = kadm.NewClient(cl).DeleteTopics(ctx, name)
 	})
-}
-
-// AwaitTopic waits until a broker tells of a topic that was just made: the controller answers before the brokers have heard of it.
-func AwaitTopic(tb testing.TB, cl *kgo.Client, name string) {
-	tb.Helper()
-	ctx, cancel := context.WithTimeout(tb.Context(), callTimeout)
-	defer cancel()
-	req := kmsg.NewPtrMetadataRequest()
-	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &name}}
-	for ; ; time.Sleep(10 * time.Millisecond) {
-		resp, err := req.RequestWith(ctx, cl)
-		if err != nil {
-			tb.Fatalf("testenv: waiting for topic %s: %v", name, err)
-		}
-		if len(resp.Topics) == 1 && len(resp.Topics[0].Partitions) > 0 {
-			return
-		}
-	}
 }
 
 // Unique returns a name that no other test of this or an earlier run has: prefix and random digits. Topics and

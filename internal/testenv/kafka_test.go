@@ -55,6 +55,12 @@ func TestOwnKafkaFaults(t *testing.T) {
 
 	k.Kill(t)
 	k.Start(t)
+	cl, err := kgo.NewClient(kgo.SeedBrokers(k.Brokers()...))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	AwaitTopic(t, cl, topic)
 	out := k.Tool(t, "get-offsets", "--topic", topic)
 	// The record sent to the paused broker may have been taken after all.
 	if got := strings.TrimSpace(out); got != topic+":0:2" && got != topic+":0:3" {

@@ -232,10 +232,23 @@ func TestTransactionsThatExpire(t *testing.T) {
 	})
 	t.Run("batch", func(t *testing.T) {
 		p := newTopic(t, k, 1)
-		p.cfg.TransactionTimeout = time.Second
-		s := p.claimed(1)
-		must(t, s.Prepare(t.Context(), output(1, 1, value("a"))))
-		time.Sleep(4 * time.Second)
+		var s sink.Sink
+		// A loaded machine needs a longer timeout to get the batch prepared at all.
+		for p.cfg.TransactionTimeout = time.Second; ; p.cfg.TransactionTimeout *= 2 {
+			var err error
+			s, err = p.Open()
+			must(t, err)
+			if _, err = s.Claim(t.Context(), 1); err == nil {
+				err = s.Prepare(t.Context(), output(1, 1, value("a")))
+			}
+			if err == nil {
+				break
+			}
+			if p.cfg.TransactionTimeout > 30*time.Second {
+				t.Fatal(err)
+			}
+		}
+		testenv.AwaitTransaction(t, s.(*Sink).client, TransactionalID(p.cfg.Pipeline, p.cfg.Sink))
 		if err := s.Commit(t.Context()); err == nil || batch.KindOf(err) != batch.Transient {
 			t.Fatalf("a commit of what the broker has given up: %v", err)
 		}
@@ -262,6 +275,7 @@ func TestTwoPipelinesOfOneTopic(t *testing.T) {
 		must(t, a.Commit(t.Context()))
 		must(t, b.Commit(t.Context()))
 	}
+	testenv.AwaitTransaction(t, b.(*Sink).client, TransactionalID(q.cfg.Pipeline, q.cfg.Sink))
 	recs, err := p.Records(t.Context())
 	must(t, err)
 	if len(recs) != 10 {
@@ -333,6 +347,7 @@ func TestCheck(t *testing.T) {
 		t.Errorf("before the first run:\n%s\nwant\n%s", got, want)
 	}
 	p.deliver(p.claimed(4), output(3, 4, value("a")))
+	p.holds("a") // waits for the transaction's markers
 	if got := text(p.cfg); !strings.Contains(got, "ok kafka sink out: holds the output up to txid 3, of epoch 4") {
 		t.Errorf("after a batch:\n%s", got)
 	}

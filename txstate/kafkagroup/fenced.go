@@ -72,7 +72,7 @@ func (f *fence) claim(ctx context.Context, client *kgo.Client) error {
 	if err := f.pass(ctx); err != nil || f.settled {
 		return err
 	}
-	err := f.unsettled(ctx, func() error { return f.init(ctx, client) })
+	err := whenSettled(ctx, func() error { return f.init(ctx, client) })
 	if f.producer < 0 || !isFenced(err) {
 		return err
 	}
@@ -84,7 +84,7 @@ func (f *fence) claim(ctx context.Context, client *kgo.Client) error {
 		return cerr
 	}
 	f.producer = -1
-	return f.unsettled(ctx, func() error { return f.init(ctx, client) })
+	return whenSettled(ctx, func() error { return f.init(ctx, client) })
 }
 
 // init asks for the producer once: on condition of its epoch, or without one if none is known.
@@ -137,11 +137,12 @@ func isFenced(err error) bool {
 	return errors.Is(err, kerr.ProducerFenced) || errors.Is(err, kerr.InvalidProducerEpoch)
 }
 
-// unsettled calls send again for as long as the brokers are settling the transaction before.
-func (*fence) unsettled(ctx context.Context, send func() error) error {
+// whenSettled calls send until the brokers have finished the previous transaction. They acknowledge its end before they
+// write its markers, so meeting it is normal, and a failure only if it outlasts ctx.
+func whenSettled(ctx context.Context, send func() error) error {
 	for {
 		err := send()
-		if !errors.Is(err, kerr.ConcurrentTransactions) {
+		if !errors.Is(err, kerr.ConcurrentTransactions) && !errors.Is(err, kerr.UnstableOffsetCommit) {
 			return err
 		}
 		t := time.NewTimer(settling)
@@ -167,7 +168,7 @@ func (f *fence) transaction(ctx context.Context, client *kgo.Client, group strin
 	if err := unshared(ctx, client, group); err != nil {
 		return err
 	}
-	err = f.unsettled(ctx, func() error {
+	err = whenSettled(ctx, func() error {
 		add := kmsg.NewPtrAddOffsetsToTxnRequest()
 		add.TransactionalID, add.ProducerID, add.ProducerEpoch, add.Group = f.id, f.producer, f.epoch, group
 		resp, err := add.RequestWith(ctx, client)

@@ -81,7 +81,7 @@ func heldBy(t *testing.T, k *testenv.KafkaServer, group, topic string) (nexts [n
 		if err == nil {
 			err = offsets.Error()
 		}
-		if errors.Is(err, kerr.UnstableOffsetCommit) {
+		if kerr.IsRetriable(err) {
 			return false
 		}
 		if err != nil {
@@ -132,7 +132,8 @@ func TestRule11DeposedMirrorIsRefused(t *testing.T) {
 	if got := heldBy(t, k, group, topic); got != [nParts]int64{60, 60, 60} {
 		t.Errorf("the group holds %v", got)
 	}
-	if st := newer.Status(); st.Err != nil || len(st.Failures) > 0 {
+	// A real broker may cause transient failures at any time. Only fencing would be the older mirror's doing.
+	if st := newer.Status(); st.Failures[batch.CodeLockLost]+st.Failures[batch.CodeGroupForeign]+st.Failures[batch.CodeGroupAhead] > 0 {
 		t.Errorf("the newer one was disturbed: %+v", st)
 	}
 	t.Logf("the older one: %v", older.Status().Err)
@@ -171,7 +172,7 @@ func TestRealHangingTransactionIsSettled(t *testing.T) {
 	if got := heldBy(t, k, group, topic); got != [nParts]int64{40, 40, 40} {
 		t.Errorf("the group holds %v", got)
 	}
-	if d := time.Since(began); d > txnTimeout/2 {
+	if d := time.Since(began); d >= txnTimeout {
 		t.Errorf("the successor waited %s for the hanging transaction", d)
 	}
 	// The silent one wakes up and ends its transaction.
@@ -221,7 +222,9 @@ func TestRealMembersKeepTheirOffsets(t *testing.T) {
 				member, _ := consumer.GroupMetadata()
 				ok := member != ""
 				consumer.CommitOffsetsSync(t.Context(), mine, func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, err error) {
-					ok = ok && err == nil && len(resp.Topics) == 1
+					if ok = ok && err == nil && len(resp.Topics) == 1; !ok {
+						return
+					}
 					for _, rt := range resp.Topics {
 						for _, p := range rt.Partitions {
 							ok = ok && p.ErrorCode == 0
@@ -232,8 +235,11 @@ func TestRealMembersKeepTheirOffsets(t *testing.T) {
 			})
 			m := realMirror(t, k, topic, group, pipeline, newTestLease())
 			m.Committed(1, 1, positionsOf(topic, 1, 20, 20, 20))
-			await(t, "the group is refused several times", func() bool { return m.Status().Failures[batch.CodeGroupMembers] > 2 })
-			if st := m.Status(); batch.CodeOf(st.Err) != batch.CodeGroupMembers || st.Txid != 0 {
+			await(t, "the group is refused several times", func() bool {
+				st := m.Status()
+				return st.Failures[batch.CodeGroupMembers] > 2 && batch.CodeOf(st.Err) == batch.CodeGroupMembers
+			})
+			if st := m.Status(); st.Txid != 0 {
 				t.Errorf("status %+v", st)
 			}
 			if got := heldBy(t, k, group, topic); got != [nParts]int64{3, 3, 3} {

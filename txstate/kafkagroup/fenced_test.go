@@ -338,3 +338,29 @@ func TestFencedCarriedWithoutAClaim(t *testing.T) {
 		})
 	}
 }
+
+func TestSettlingTransactionIsNoFailure(t *testing.T) {
+	inWorld(t, func(w *world) {
+		unstable := 10
+		w.fake.ControlKey(int16(kmsg.OffsetFetch), func(req kmsg.Request) (kmsg.Response, error, bool) {
+			if unstable--; unstable < 0 {
+				return nil, nil, false
+			}
+			w.fake.KeepControl()
+			resp := req.ResponseKind().(*kmsg.OffsetFetchResponse)
+			resp.Groups = []kmsg.OffsetFetchResponseGroup{{Group: group, Topics: []kmsg.OffsetFetchResponseGroupTopic{{
+				Topic:      topic,
+				Partitions: []kmsg.OffsetFetchResponseGroupTopicPartition{{ErrorCode: kerr.UnstableOffsetCommit.Code}},
+			}}}}
+			return resp, nil, true
+		})
+		m := w.mirror()
+		m.Under(newTestLease())
+		m.Committed(3, 2, at(3, 20, 20, 20))
+		time.Sleep(time.Minute)
+		w.want("0:20@3 1:20@3 2:20@3")
+		if st := m.Status(); st.Txid != 3 || len(st.Failures) > 0 || w.log.count("[WARN]") > 0 {
+			t.Errorf("status %+v\n%s", st, w.log)
+		}
+	})
+}

@@ -318,7 +318,11 @@ func (m *Mirror) attempt(ctx context.Context, want *latest, rewind bool) (standi
 	}
 	read := !m.known || time.Since(m.readAt) >= m.cfg.Reread
 	if read {
-		if m.has, err = m.fetch(ctx); err != nil {
+		err = whenSettled(ctx, func() (err error) {
+			m.has, err = m.fetch(ctx)
+			return err
+		})
+		if err != nil {
 			return nil, err
 		}
 		m.known, m.readAt = true, time.Now()
