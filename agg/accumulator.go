@@ -72,8 +72,7 @@ func valueOf(x mem.Scalar) (value.Value, error) {
 	case k == mem.Decimal:
 		return value.DecimalOf(x.Decimal()), nil
 	case k == mem.Time:
-		n, err := value.Nanos(x.Time())
-		return value.TimeOf(n), err
+		return value.FromTime(x.Time())
 	case k == mem.String:
 		return value.StringOf(x.Text()), nil
 	}

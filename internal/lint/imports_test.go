@@ -21,7 +21,7 @@ type rule struct {
 var helpers = []string{
 	"batch", "decimal", "doctor",
 	"internal/csvscan", "internal/enc", "internal/invariant", "internal/jsonscan", "internal/keytable", "internal/mem", "internal/names", "internal/value",
-	"internal/platform",
+	"internal/platform", "internal/timefmt",
 }
 
 // Modules that many packages use, and that are no client of anything.
@@ -68,6 +68,7 @@ var table = map[string]rule{
 	"internal/names":     {bare: true},
 	"internal/scratch":   {ours: []string{"internal/platform"}, bare: true},
 	"internal/value":     {ours: []string{"state"}},
+	"internal/timefmt":   {},
 	"internal/vec":       {},
 	"internal/columnar": {
 		ours:    []string{"internal/vec"},

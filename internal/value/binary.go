@@ -23,6 +23,8 @@ const (
 	binList        // number, values
 	binJSON        // length, bytes
 	binInteger     // a decimal follows, made as an integer beyond int64
+	binObject      // number, names and values in turn
+	binTimeWide    // era in one byte, then as binTime
 )
 
 // AppendBinary appends v in a compact form that DecodeBinary reads. Equal values of a kind have equal bytes, apart
@@ -59,10 +61,17 @@ func AppendBinary(dst []byte, v Value) []byte {
 	case Bytes:
 		return append(binary.AppendUvarint(append(dst, binBytes), v.ref.Bits()), v.ref.Bytes()...)
 	case Time:
+		if v.exp != 0 {
+			return binary.AppendVarint(append(dst, binTimeWide, byte(v.exp)), int64(v.ref.Bits()))
+		}
 		return binary.AppendVarint(append(dst, binTime), int64(v.ref.Bits()))
-	case List:
-		dst = binary.AppendUvarint(append(dst, binList), uint64(len(v.ref.Slice())))
-		for _, e := range v.List() {
+	case List, Object:
+		tag := binList
+		if v.kind == Object {
+			tag = binObject
+		}
+		dst = binary.AppendUvarint(append(dst, tag), uint64(len(v.ref.Slice())))
+		for _, e := range v.ref.Slice() {
 			dst = AppendBinary(dst, e)
 		}
 		return dst
@@ -108,6 +117,16 @@ func decodeBinary(b []byte, depth int, shared bool) (v Value, rest []byte, err e
 			return IntOf(i), b, nil
 		}
 		return TimeOf(i), b, nil
+	case binTimeWide:
+		if len(b) == 0 {
+			return Value{}, nil, corrupt("a timestamp is cut off")
+		}
+		nanos, rest, err := readVarint(b[1:])
+		if err != nil {
+			return Value{}, nil, err
+		}
+		v, err = decodedTime(b[0], nanos)
+		return v, rest, err
 	case binFloat:
 		if len(b) < 8 {
 			return Value{}, nil, corrupt("a float has %d of 8 bytes", len(b))
@@ -134,7 +153,7 @@ func decodeBinary(b []byte, depth int, shared bool) (v Value, rest []byte, err e
 			v.kind, v.raw = String, tag == binJSON
 		}
 		return v, b, nil
-	case binList:
+	case binList, binObject:
 		n, w := binary.Uvarint(b)
 		if w <= 0 || n > uint64(len(b)-w) {
 			return Value{}, nil, corrupt("a list is cut off")
@@ -150,6 +169,10 @@ func decodeBinary(b []byte, depth int, shared bool) (v Value, rest []byte, err e
 				return Value{}, nil, err
 			}
 			vs = append(vs, v)
+		}
+		if tag == binObject {
+			v, err = decodedObject(vs)
+			return v, b, err
 		}
 		return ListOf(vs), b, nil
 	}

@@ -9,7 +9,6 @@ import (
 	"math"
 	"reflect"
 	"slices"
-	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/mem"
@@ -35,7 +34,7 @@ type Row[T any] struct {
 // []byte and arrays of bytes; their column is named names[0], "key" by default. A struct's columns are its exported
 // fields in snake_case or under the name of a `trident:"name"` tag ("-" leaves a field out), embedded structs
 // included; names, if given, replace them. Pointers to scalars and structs of the form {V X; Valid bool} may be null.
-// The zero time.Time is null; other times outside the years 1678 to 2261 are errors of Encode.
+// The zero time.Time is null; other times outside the years 1 to 9999 are errors of Encode.
 func KeyOf[T any](names ...string) (*Codec[T], error) {
 	l, err := layoutOf(reflect.TypeFor[T](), "key", names, false)
 	if err != nil {
@@ -343,26 +342,17 @@ func (f *field) in(v reflect.Value) reflect.Value {
 	return v
 }
 
-// nanos reads a time; null = true for the zero time of a field that has no null of its own.
-func (f *field) nanos(s mem.Scalar) (n int64, null bool, err error) {
+// time reads a time. The zero time is null in a field that has no null of its own.
+func (f *field) time(s mem.Scalar) (Value, error) {
 	t := s.Time()
 	if f.null == never && t.IsZero() {
-		return 0, true, nil
+		return Value{}, nil
 	}
-	n, err = Nanos(t)
+	v, err := FromTime(t)
 	if err != nil {
-		return 0, false, fmt.Errorf("column %s: %w", f.name, err)
+		return v, fmt.Errorf("column %s: %w", f.name, err)
 	}
-	return n, false, nil
-}
-
-// Nanos returns t in nanoseconds since 1970, or an error if an int64 doesn't hold them.
-func Nanos(t time.Time) (int64, error) {
-	const limit = math.MaxInt64 / int64(time.Second)
-	if s := t.Unix(); s < -limit || s >= limit {
-		return 0, fmt.Errorf("time %s is outside the years 1678 to 2261", t.UTC().Format(time.RFC3339))
-	}
-	return t.UnixNano(), nil
+	return v, nil
 }
 
 func (c *Codec[T]) appendKey(dst []byte, t *T) ([]byte, error) {
@@ -384,15 +374,11 @@ func (c *Codec[T]) appendKey(dst []byte, t *T) ([]byte, error) {
 		case mem.ByteSlice, mem.ByteArray:
 			dst = AppendKeyBytes(dst, s.Bytes())
 		case mem.Time:
-			n, null, err := c.fields[i].nanos(s)
+			v, err := c.fields[i].time(s)
 			if err != nil {
 				return dst, err
 			}
-			if null {
-				dst = AppendKeyNull(dst)
-			} else {
-				dst = AppendKeyTime(dst, n)
-			}
+			dst = AppendKey(dst, v)
 		case mem.Decimal:
 			dst = AppendKeyDecimal(dst, s.Decimal())
 		case kindJSON:
@@ -479,14 +465,11 @@ func (f *field) appendCell(dst []byte, s mem.Scalar) ([]byte, error) {
 	case mem.ByteSlice, mem.ByteArray:
 		return AppendBinary(dst, BytesOf(s.Bytes())), nil
 	case mem.Time:
-		n, null, err := f.nanos(s)
+		v, err := f.time(s)
 		if err != nil {
 			return dst, err
 		}
-		if null {
-			return AppendBinary(dst, NullValue()), nil
-		}
-		return AppendBinary(dst, TimeOf(n)), nil
+		return AppendBinary(dst, v), nil
 	case mem.Decimal:
 		return AppendBinary(dst, DecimalOf(s.Decimal())), nil
 	case kindJSON:
@@ -562,7 +545,7 @@ func (f *field) store(target reflect.Value, v Value) error {
 		}
 	case mem.Time:
 		if ok = v.kind == Time; ok {
-			mem.ScalarOf(target).SetTime(time.Unix(0, v.Nanos()).UTC())
+			mem.ScalarOf(target).SetTime(v.Time())
 		}
 	case mem.Decimal:
 		if ok = v.kind == Decimal && !v.raw; ok {

@@ -237,13 +237,9 @@ func TestTimesOutOfRange(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, s := range []string{"1677-01-01T00:00:00Z", "2262-12-01T00:00:00Z", "9999-12-31T00:00:00Z"} {
-		at, err := time.Parse(time.RFC3339, s)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if b, err := keys.Encode(nil, at); err == nil {
-			t.Errorf("%s gives %x", s, b)
+	for _, year := range []int{0, 10000} {
+		if b, err := keys.Encode(nil, time.Date(year, 6, 1, 0, 0, 0, 0, time.UTC)); !errors.Is(err, value.ErrTimeRange) {
+			t.Errorf("the year %d gives %x, %v", year, b, err)
 		}
 	}
 	b, err := keys.Encode(nil, time.Time{})
@@ -266,8 +262,11 @@ func TestTimesOutOfRange(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if b, err := valid.Encode(nil, null[time.Time]{Valid: true}); err == nil {
-		t.Errorf("a zero time that isn't null gives %x", b)
+	if b, err = valid.Encode(nil, null[time.Time]{Valid: true}); err != nil {
+		t.Fatal(err)
+	}
+	if at, err := valid.Decode(b); err != nil || !at.Valid || !at.V.IsZero() {
+		t.Errorf("a zero time that is not null gives %v, %v", at, err)
 	}
 }
 

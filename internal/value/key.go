@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"math/big"
+	"slices"
 	"strconv"
 
 	"github.com/tridentd/tridentd/decimal"
@@ -23,20 +24,23 @@ func corrupt(format string, args ...any) error {
 // Tags that begin a value within a key. Their order is the order of the kinds. 0 and 0xff are no tags: 0 ends a
 // list, and a string's end relies on nothing beginning with 0xff.
 const (
-	keyEnd     byte = 0x00
-	keyNull    byte = 0x02
-	keyFalse   byte = 0x04
-	keyTrue    byte = 0x05
-	keyIntLow  byte = 0x08 // below the int64s: 16 bytes
-	keyInt     byte = 0x09
-	keyIntHigh byte = 0x0a // above the int64s: 16 bytes
-	keyFloat   byte = 0x10
-	keyDecimal byte = 0x18
-	keyString  byte = 0x20
-	keyJSON    byte = 0x21
-	keyBytes   byte = 0x28
-	keyTime    byte = 0x30
-	keyList    byte = 0x38
+	keyEnd      byte = 0x00
+	keyNull     byte = 0x02
+	keyFalse    byte = 0x04
+	keyTrue     byte = 0x05
+	keyIntLow   byte = 0x08 // below the int64s: 16 bytes
+	keyInt      byte = 0x09
+	keyIntHigh  byte = 0x0a // above the int64s: 16 bytes
+	keyFloat    byte = 0x10
+	keyDecimal  byte = 0x18
+	keyString   byte = 0x20
+	keyJSON     byte = 0x21
+	keyBytes    byte = 0x28
+	keyTimeLow  byte = 0x2f // before era 0: the era in one byte, then as keyTime
+	keyTime     byte = 0x30
+	keyTimeHigh byte = 0x31 // after era 0: as keyTimeLow
+	keyList     byte = 0x38
+	keyObject   byte = 0x40 // names and values in turn, then keyEnd
 )
 
 // Within strings and bytes, 0x00 is written as 0x00 0xff; 0x00 0x01 ends them.
@@ -87,16 +91,68 @@ func AppendKey(dst []byte, v Value) []byte {
 	case Bytes:
 		return appendEscaped(append(dst, keyBytes), v.ref.Bytes())
 	case Time:
-		return AppendKeyTime(dst, int64(v.ref.Bits()))
-	case List:
-		dst = append(dst, keyList)
-		for _, e := range v.List() {
-			dst = AppendKey(dst, e)
-		}
-		return append(dst, keyEnd)
+		return AppendKeyInstant(dst, v.Instant())
+	case List, Object:
+		return appendKeyNested(dst, v, AppendKey)
 	default:
 		panic("value: unknown " + v.kind.String())
 	}
+}
+
+func appendKeyNested(dst []byte, v Value, element func([]byte, Value) []byte) []byte {
+	tag := keyList
+	if v.kind == Object {
+		tag = keyObject
+	}
+	dst = append(dst, tag)
+	for _, e := range v.ref.Slice() {
+		dst = element(dst, e)
+	}
+	return append(dst, keyEnd)
+}
+
+// AppendUntypedKey is AppendKey for a column without a declared type. It writes every whole number that fits an int64
+// as an int, at any depth, so that 2 and 2.0 are one key.
+func AppendUntypedKey(dst []byte, v Value) []byte {
+	switch v.kind {
+	case Float, Decimal:
+		v = Canonical(v)
+	case List, Object:
+		return appendKeyNested(dst, v, AppendUntypedKey)
+	}
+	return AppendKey(dst, v)
+}
+
+// Canonical returns v with every whole float or decimal that fits an int64 replaced by that int, at any depth. It
+// copies only the lists and objects that it changes.
+func Canonical(v Value) Value {
+	c, _ := canonical(v)
+	return c
+}
+
+func canonical(v Value) (_ Value, changed bool) {
+	switch v.kind {
+	case Float:
+		if f := v.Float(); f >= -1<<63 && f < 1<<63 && f == math.Trunc(f) {
+			return IntOf(int64(f)), true
+		}
+	case Decimal:
+		if i, ok := v.Decimal().Int64(); ok {
+			return IntOf(i), true
+		}
+	case List, Object:
+		for i, e := range v.ref.Slice() {
+			c, differs := canonical(e)
+			if !differs {
+				continue
+			}
+			if !changed {
+				v.ref, changed = mem.SliceRef[Value, decimal.Decimal](slices.Clone(v.ref.Slice())), true
+			}
+			v.ref.Slice()[i] = c
+		}
+	}
+	return v, changed
 }
 
 // AppendKeyNull appends null as AppendKey does; so do the following for their kinds.
@@ -127,6 +183,18 @@ func AppendKeyUint(dst []byte, u uint64) []byte {
 // AppendKeyTime appends a timestamp in nanoseconds since 1970.
 func AppendKeyTime(dst []byte, nanos int64) []byte {
 	return binary.BigEndian.AppendUint64(append(dst, keyTime), uint64(nanos)^1<<63)
+}
+
+// AppendKeyInstant appends a timestamp of any era.
+func AppendKeyInstant(dst []byte, t Instant) []byte {
+	tag := keyTimeHigh
+	switch {
+	case t.Era == 0:
+		return AppendKeyTime(dst, t.Nanos)
+	case t.Era < 0:
+		tag = keyTimeLow
+	}
+	return binary.BigEndian.AppendUint64(append(dst, tag, byte(t.Era)), uint64(t.Nanos)^1<<63)
 }
 
 // AppendKeyFloat appends a float. All NaNs are one.
@@ -269,6 +337,12 @@ func decodeKey(b []byte, depth int) (v Value, rest []byte, err error) {
 			return TimeOf(int64(u ^ 1<<63)), b[8:], nil
 		}
 		return FloatOf(fromSortableBits(u)), b[8:], nil
+	case keyTimeLow, keyTimeHigh:
+		if len(b) < 9 || (int8(b[0]) < 0) != (tag == keyTimeLow) {
+			return Value{}, nil, corrupt("a timestamp in a key is cut off or has the wrong era")
+		}
+		v, err = decodedTime(b[0], int64(binary.BigEndian.Uint64(b[1:])^1<<63))
+		return v, b[9:], err
 	case keyIntLow, keyIntHigh:
 		if len(b) < 16 {
 			return Value{}, nil, corrupt("a key has %d of 16 bytes", len(b))
@@ -287,14 +361,18 @@ func decodeKey(b []byte, depth int) (v Value, rest []byte, err error) {
 			v.kind, v.raw = String, tag == keyJSON
 		}
 		return v, rest, nil
-	case keyList:
+	case keyList, keyObject:
 		if depth == maxDepth {
 			return Value{}, nil, corrupt("lists nested deeper than %d", maxDepth)
 		}
 		var vs []Value
 		for {
 			if len(b) > 0 && b[0] == keyEnd {
-				return ListOf(vs), b[1:], nil
+				if tag == keyList {
+					return ListOf(vs), b[1:], nil
+				}
+				v, err = decodedObject(vs)
+				return v, b[1:], err
 			}
 			if v, b, err = decodeKey(b, depth+1); err != nil {
 				return Value{}, nil, err

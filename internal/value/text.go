@@ -40,7 +40,7 @@ func AppendJSON(dst []byte, v Value) []byte {
 		dst = base64.StdEncoding.AppendEncode(append(dst, '"'), v.ref.Bytes())
 		return append(dst, '"')
 	case Time:
-		return append(appendTime(append(dst, '"'), int64(v.ref.Bits())), '"')
+		return append(appendTime(append(dst, '"'), v), '"')
 	case List:
 		dst = append(dst, '[')
 		for i, e := range v.List() {
@@ -50,6 +50,15 @@ func AppendJSON(dst []byte, v Value) []byte {
 			dst = AppendJSON(dst, e)
 		}
 		return append(dst, ']')
+	case Object:
+		dst = append(dst, '{')
+		for p, i := v.Pairs(), 0; i < len(p); i += 2 {
+			if i > 0 {
+				dst = append(dst, ',')
+			}
+			dst = AppendJSON(append(appendQuoted(dst, p[i].Str()), ':'), p[i+1])
+		}
+		return append(dst, '}')
 	default:
 		panic("value: unknown " + v.kind.String())
 	}
@@ -70,7 +79,7 @@ func AppendText(dst []byte, v Value) []byte {
 	case Bytes:
 		return base64.StdEncoding.AppendEncode(dst, v.ref.Bytes())
 	case Time:
-		return appendTime(dst, int64(v.ref.Bits()))
+		return appendTime(dst, v)
 	default:
 		return AppendJSON(dst, v)
 	}
@@ -84,8 +93,8 @@ func appendPlain(dst []byte, v Value) []byte {
 	return dst
 }
 
-func appendTime(dst []byte, nanos int64) []byte {
-	return time.Unix(0, nanos).UTC().AppendFormat(dst, time.RFC3339Nano)
+func appendTime(dst []byte, v Value) []byte {
+	return v.Time().AppendFormat(dst, time.RFC3339Nano)
 }
 
 // appendFloat appends the shortest text that reads back as f, with an exponent below 1e-6 and from 1e21 on. Whole

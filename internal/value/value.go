@@ -33,9 +33,12 @@ const (
 	Bytes
 	Time
 	List
+	Object // named members: a JSON object, a record, a message or a map
 )
 
-var kindNames = [...]string{"null", "bool", "int", "float", "decimal", "string", "bytes", "timestamp", "list"}
+var kindNames = [...]string{
+	"null", "bool", "int", "float", "decimal", "string", "bytes", "timestamp", "list", "object",
+}
 
 // String returns the name that users write: "int", "timestamp", ….
 func (k Kind) String() string {
@@ -52,7 +55,7 @@ func (k Kind) String() string {
 // decimal's coefficient; or it refers to the bytes, the elements, or a wide decimal.
 type Value struct {
 	ref  mem.Ref[Value, decimal.Decimal] // forbids ==, which would compare addresses
-	exp  int32
+	exp  int32                           // of a small decimal; the era of a timestamp
 	kind Kind
 	raw  bool // the JSON form is the text itself, without quotes: an integer beyond int64, or JSON text
 }
@@ -127,11 +130,6 @@ func BytesOf(b []byte) Value {
 	return Value{kind: Bytes, ref: mem.BytesRef[Value, decimal.Decimal](b)}
 }
 
-// TimeOf returns a timestamp of so many nanoseconds since 1970-01-01T00:00:00Z.
-func TimeOf(nanos int64) Value {
-	return Value{kind: Time, ref: mem.BitsRef[Value, decimal.Decimal](uint64(nanos))}
-}
-
 // ListOf returns a list.
 func ListOf(vs []Value) Value {
 	return Value{kind: List, ref: mem.SliceRef[Value, decimal.Decimal](vs)}
@@ -186,9 +184,6 @@ func (v Value) Str() string { v.want(String); return v.ref.Text() }
 // Bytes returns the bytes. They mustn't be changed.
 func (v Value) Bytes() []byte { v.want(Bytes); return v.ref.Bytes() }
 
-// Nanos returns the timestamp in nanoseconds since 1970.
-func (v Value) Nanos() int64 { v.want(Time); return int64(v.ref.Bits()) }
-
 // List returns the elements. They mustn't be changed.
 func (v Value) List() []Value { v.want(List); return v.ref.Slice() }
 
@@ -206,9 +201,9 @@ func (v Value) Clone() Value {
 	case String, Bytes:
 		b := append([]byte(nil), v.ref.Bytes()...)
 		v.ref = mem.BytesRef[Value, decimal.Decimal](b)
-	case List:
-		vs := make([]Value, len(v.List()))
-		for i, e := range v.List() {
+	case List, Object:
+		vs := make([]Value, len(v.ref.Slice()))
+		for i, e := range v.ref.Slice() {
 			vs[i] = e.Clone()
 		}
 		v.ref = mem.SliceRef[Value, decimal.Decimal](vs)
@@ -218,7 +213,7 @@ func (v Value) Clone() Value {
 
 // Compare orders all values: -1, 0 or 1. Null comes first, then by kind. Numbers of all kinds compare by what they
 // are, exactly: 2 equals 2.0 and -0 equals 0; NaN equals itself and comes after all other numbers. Strings
-// and bytes compare byte by byte, lists element by element.
+// and bytes compare byte by byte, lists element by element, objects member by member.
 func Compare(a, b Value) int {
 	if a.kind != b.kind {
 		if a.number() && b.number() {
@@ -231,16 +226,18 @@ func Compare(a, b Value) int {
 		return 0
 	case Bool:
 		return order(a.ref.Bits(), b.ref.Bits())
-	case Int, Time:
+	case Int:
 		return order(int64(a.ref.Bits()), int64(b.ref.Bits()))
+	case Time:
+		return a.Instant().Compare(b.Instant())
 	case Float:
 		return compareFloats(a.Float(), b.Float())
 	case Decimal:
 		return a.Decimal().Cmp(b.Decimal())
 	case String, Bytes:
 		return strings.Compare(a.ref.Text(), b.ref.Text())
-	case List:
-		x, y := a.List(), b.List()
+	case List, Object:
+		x, y := a.ref.Slice(), b.ref.Slice()
 		for i := range min(len(x), len(y)) {
 			if c := Compare(x[i], y[i]); c != 0 {
 				return c

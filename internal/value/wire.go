@@ -31,7 +31,7 @@ func WireOf[T any]() (*Wire[T], error) {
 	return &Wire[T]{w}, nil
 }
 
-// Append appends the encoded *t. Only a value that can't be held is an error: a time outside the years 1678 to 2261, pointers in a
+// Append appends the encoded *t. Only a value that can't be held is an error: a time outside the years 1 to 9999, pointers in a
 // circle, one that its own marshaler refuses.
 func (c *Wire[T]) Append(dst []byte, t *T) ([]byte, error) {
 	return c.w.enc(dst, reflect.ValueOf(t).Elem(), 0)

@@ -141,9 +141,9 @@ func TestWireValuesThatCantBeHeld(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	far := time.Date(3000, 1, 1, 0, 0, 0, 0, time.UTC)
-	if _, err := w.Append(nil, &far); err == nil || !strings.Contains(err.Error(), "outside the years 1678 to 2261") {
-		t.Errorf("year 3000: %v", err)
+	far := time.Date(10000, 1, 1, 0, 0, 0, 0, time.UTC)
+	if _, err := w.Append(nil, &far); err == nil || !strings.Contains(err.Error(), "outside the years 1 to 9999") {
+		t.Errorf("year 10000: %v", err)
 	}
 	c, err := value.WireOf[*tree]()
 	if err != nil {

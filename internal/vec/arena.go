@@ -1,14 +1,19 @@
 package vec
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/value"
+)
 
 // arenaChunk is the size of the blocks that an Arena takes its memory in.
 const arenaChunk = 64 << 10
 
-// Arena hands out bytes that live until its next Reset. The zero value is ready for use.
+// Arena hands out bytes and values that live until its next Reset. The zero value is ready for use.
 type Arena struct {
 	chunks [][]byte // all of them; those before current are full
 	cur    int
+	values []value.Value // the latest block of values
 }
 
 // Reset takes all memory back.
@@ -17,6 +22,8 @@ func (a *Arena) Reset() {
 		a.chunks[i] = a.chunks[i][:0]
 	}
 	a.cur = 0
+	clear(a.values)
+	a.values = a.values[:0]
 }
 
 // Alloc returns n bytes whose content is undefined. Their capacity ends with them.
@@ -57,4 +64,16 @@ func (a *Arena) Copy(b []byte) []byte {
 	c := a.Alloc(len(b))
 	copy(c, b)
 	return c
+}
+
+// Values returns n null values, for the elements of a list or the members of an object.
+func (a *Arena) Values(n int) []value.Value {
+	if cap(a.values)-len(a.values) < n {
+		// Earlier results keep the old block alive. Blocks double until one holds all values of a chunk of rows.
+		const least, most = 256, 1 << 18
+		a.values = make([]value.Value, 0, max(n, min(2*cap(a.values), most), least))
+	}
+	start := len(a.values)
+	a.values = a.values[:start+n]
+	return slices.Clip(a.values[start:])
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/tridentd/tridentd/decimal"
 	"github.com/tridentd/tridentd/internal/mem"
+	"github.com/tridentd/tridentd/internal/timefmt"
 	"github.com/tridentd/tridentd/internal/value"
 )
 
@@ -14,7 +15,8 @@ type Span struct{ Start, Len int32 }
 // Column is one field of a chunk of rows. Only the slice that belongs to Type.Kind is in use, and has Len rows:
 //
 //	Bool                 Bool
-//	Int, Time            Int
+//	Int                  Int
+//	Time                 Int and Era, which Instant and SetInstant combine
 //	Float                Float
 //	Decimal              Dec
 //	String, Bytes        Str
@@ -35,6 +37,11 @@ type Column struct {
 	Any   []value.Value
 	List  []Span
 	Elems *Column
+	// Era holds the eras of timestamps. It is empty where all are 0, and has Len entries otherwise.
+	Era []int8
+
+	// TimeFormat says how a decoder reads the timestamps of this column; nil for the default. Reset keeps it.
+	TimeFormat *timefmt.Format
 
 	n int
 }
@@ -45,7 +52,7 @@ func (c *Column) Len() int { return c.n }
 // Reset makes c a column of n rows of undefined content, none of them null. Elems, if there are any, become empty.
 func (c *Column) Reset(t Type, n int) {
 	c.Type, c.n = t, n
-	c.Null = c.Null[:0]
+	c.Null, c.Era = c.Null[:0], c.Era[:0]
 	switch t.Kind {
 	case Bool:
 		c.Bool = resize(c.Bool, n)
@@ -118,6 +125,9 @@ func (c *Column) extend() {
 	if len(c.Null) != 0 {
 		c.Null = append(c.Null, false)
 	}
+	if len(c.Era) != 0 {
+		c.Era = append(c.Era, 0)
+	}
 }
 
 // Appended tells that n rows, not null, were appended to the slice that holds the values.
@@ -156,6 +166,30 @@ func (c *Column) AppendBool(v bool) { c.Bool = append(c.Bool, v); c.extend() }
 // AppendInt adds a row to an Int or a Time column.
 func (c *Column) AppendInt(v int64) { c.Int = append(c.Int, v); c.extend() }
 
+// Instant returns row i of a Time column.
+func (c *Column) Instant(i int) value.Instant {
+	if len(c.Era) == 0 {
+		return value.Instant{Nanos: c.Int[i]}
+	}
+	return value.Instant{Nanos: c.Int[i], Era: c.Era[i]}
+}
+
+// SetInstant stores t in row i of a Time column. It leaves Null as it is.
+func (c *Column) SetInstant(i int, t value.Instant) {
+	c.Int[i] = t.Nanos
+	if t.Era != 0 || len(c.Era) != 0 {
+		c.makeEras()
+		c.Era[i] = t.Era
+	}
+}
+
+func (c *Column) makeEras() {
+	if len(c.Era) == 0 {
+		c.Era = resize(c.Era, c.n)
+		clear(c.Era)
+	}
+}
+
 // AppendFloat adds a row to a Float column.
 func (c *Column) AppendFloat(v float64) { c.Float = append(c.Float, v); c.extend() }
 
@@ -193,6 +227,10 @@ func (c *Column) Gather(src *Column, rows []int32) {
 		missing = gather(c.Bool, src.Bool, rows)
 	case Int, Time:
 		missing = gather(c.Int, src.Int, rows)
+		if len(src.Era) != 0 {
+			c.makeEras()
+			gather(c.Era, src.Era, rows)
+		}
 	case Float:
 		missing = gather(c.Float, src.Float, rows)
 	case Decimal:
@@ -246,8 +284,11 @@ func (c *Column) AppendFrom(src *Column, i int) {
 	switch c.Type.Kind {
 	case Bool:
 		c.AppendBool(src.Bool[i])
-	case Int, Time:
+	case Int:
 		c.AppendInt(src.Int[i])
+	case Time:
+		c.AppendInt(0)
+		c.SetInstant(c.n-1, src.Instant(i))
 	case Float:
 		c.AppendFloat(src.Float[i])
 	case Decimal:
@@ -276,6 +317,11 @@ func (c *Column) CopyRows(src *Column, sel []int32) {
 		scatter(c.Bool, src.Bool, sel)
 	case Int, Time:
 		scatter(c.Int, src.Int, sel)
+		if len(src.Era) != 0 || len(c.Era) != 0 {
+			for _, r := range sel {
+				c.SetInstant(int(r), src.Instant(int(r)))
+			}
+		}
 	case Float:
 		scatter(c.Float, src.Float, sel)
 	case Decimal:
@@ -326,7 +372,7 @@ func (c *Column) Value(i int) value.Value {
 	case Int:
 		return value.IntOf(c.Int[i])
 	case Time:
-		return value.TimeOf(c.Int[i])
+		return c.Instant(i).Value()
 	case Float:
 		return value.FloatOf(c.Float[i])
 	case Decimal:
@@ -377,7 +423,7 @@ func (c *Column) SetValue(i int, v value.Value) error {
 	case Int:
 		c.Int[i] = v.Int()
 	case Time:
-		c.Int[i] = v.Nanos()
+		c.SetInstant(i, v.Instant())
 	case Float:
 		c.Float[i] = v.Float()
 	case Decimal:
@@ -401,7 +447,7 @@ func (c *Column) SetValue(i int, v value.Value) error {
 	return nil
 }
 
-// KindOf is the kind of column that holds v as it is.
+// KindOf returns the kind of v. Except for Object, it is the kind of column that holds v as it is.
 func KindOf(v value.Value) Kind {
 	switch v.Kind() {
 	case value.Bool:
@@ -420,6 +466,8 @@ func KindOf(v value.Value) Kind {
 		return Time
 	case value.List:
 		return List
+	case value.Object:
+		return Object
 	}
 	return Null
 }

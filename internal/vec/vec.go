@@ -20,13 +20,14 @@ const (
 	Decimal             //
 	String              // UTF-8
 	Bytes               //
-	Time                // nanoseconds since 1970, UTC
+	Time                // a value.Instant
 	List                // of elements of one kind
+	Object              // only as a result of KindOf: objects are held in Any columns
 )
 
 var kindNames = [...]string{
 	Null: "nil", Any: "any", Bool: "bool", Int: "int", Float: "float", Decimal: "decimal", String: "string",
-	Bytes: "bytes", Time: "timestamp", List: "list",
+	Bytes: "bytes", Time: "timestamp", List: "list", Object: "object",
 }
 
 func (k Kind) String() string { return kindNames[k] }
@@ -52,6 +53,8 @@ func (t Type) Article() string {
 	switch t.Kind {
 	case Int:
 		return "an int"
+	case Object:
+		return "an object"
 	case Bytes:
 		return "bytes"
 	}
