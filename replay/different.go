@@ -103,6 +103,12 @@ func (r *run) causes(ctx context.Context, d *exec.Difference) []string {
 		all = append(all, fmt.Sprintf("something before txid %d differs: from txid %d on", r.o.From, r.before.Txid))
 	}
 	e := r.entry(ctx, d.Txid)
+	if e != nil {
+		if names := exec.CorrectionsFor(r.plan, e); len(names) > 0 {
+			all = append(all, fmt.Sprintf("the batch was recorded under semantics version %d, and this release corrects "+
+				"results that it may have (%s: see docs/internals/format.md)", e.Semantics, strings.Join(names, ", ")))
+		}
+	}
 	if e != nil && e.Plan != r.plan.Sum() {
 		all = append(all, "the pipeline's definition has changed since")
 	}

@@ -201,7 +201,7 @@ func (r *run) translateEntry(e *txstate.Entry, name func(string) string) {
 		e.Joined[i].Source = name(e.Joined[i].Source)
 	}
 	slices.SortStableFunc(e.Joined, func(a, b batch.Position) int { return a.Compare(b.Partition) })
-	e.Watermarks = nil // made again
+	e.Watermarks, e.Semantics = nil, txstate.CurrentSemantics // recomputed, with all corrections
 	e.Statics = slices.DeleteFunc(e.Statics, func(v txstate.StaticVersion) bool {
 		return !slices.ContainsFunc(r.plan.Statics, func(s *plan.Static) bool { return s.Name == v.Name })
 	})

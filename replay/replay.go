@@ -94,6 +94,9 @@ type Report struct {
 // out equal, and any other error where that can't be told.
 func Verify(ctx context.Context, p *engine.Pipeline, o Options) (Report, error) {
 	r, err := newRun(p, o)
+	if err == nil {
+		err = r.followStore(ctx)
+	}
 	if err != nil {
 		return Report{}, err
 	}
@@ -131,6 +134,14 @@ func newRun(p *engine.Pipeline, o Options) (*run, error) {
 	}
 	own := *pl // the pipeline's may be shared
 	return &run{o: o, plan: &own, memory: exec.NewBudget(cmp.Or(pl.Memory, o.MemoryLimit), 0, pl.Batch.MaxBytes), sum: own.Sum(), same: map[uint64]bool{}}, nil
+}
+
+// followStore switches to the plan of the initial semantics if the store keeps those.
+func (r *run) followStore(ctx context.Context) (err error) {
+	if r.plan, err = exec.PlanOn(ctx, r.o.Store, r.plan, hclog.NewNullLogger()); err == nil {
+		r.sum = r.plan.Sum()
+	}
+	return err
 }
 
 // run is one replay.

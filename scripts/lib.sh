@@ -1,7 +1,8 @@
 # Shared by scripts/test and .ci/run; sourced from the root of the repository, not run.
 
-# A checkout that another user owns (a container's volume) has no version that Go could stamp.
-export GOFLAGS="${GOFLAGS:+$GOFLAGS }-buildvcs=false"
+# A checkout that another user owns (a container's volume) has no version that Go could stamp. With -trimpath, all
+# checkouts share compiled packages.
+export GOFLAGS="${GOFLAGS:+$GOFLAGS }-buildvcs=false -trimpath"
 
 # The compiler, the linter and most tests allocate heavily on small heaps. Collecting less often saves CPU time.
 export GOGC=${GOGC:-400}

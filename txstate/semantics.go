@@ -1,5 +1,11 @@
 package txstate
 
+import (
+	"context"
+
+	"github.com/tridentd/tridentd/batch"
+)
+
 // Semantics is the version of the rules by which a batch was computed and digested. A release raises it when it
 // changes what existing batches would produce. Replays, and batches that are recorded but not committed, follow the
 // version in their ledger entry.
@@ -9,9 +15,20 @@ const (
 	// SemanticsInitial is the version of the first release, and of every stored entry that names none.
 	SemanticsInitial Semantics = 1
 	// SemanticsStableDigests digests rejected rows and dead letters by their kind, location and content. The initial
-	// version also digests their step label and cause. Results are the same in both.
+	// version also digests their step label and cause. It also includes the corrections that docs/internals/format.md
+	// lists.
 	SemanticsStableDigests Semantics = 2
 
 	// CurrentSemantics is the version of new batches.
 	CurrentSemantics = SemanticsStableDigests
 )
+
+// SemanticsOf returns the version of a committed entry, or CurrentSemantics if the store does not hold that entry.
+func SemanticsOf(ctx context.Context, s Store, txid batch.Txid) (Semantics, error) {
+	if txid > 0 {
+		for e, err := range s.Entries(ctx, txid, txid) {
+			return e.Semantics, err
+		}
+	}
+	return CurrentSemantics, nil
+}

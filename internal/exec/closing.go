@@ -71,8 +71,11 @@ func (w *shardWorker) closingRows(ctx context.Context, shard int) (map[string][]
 	return rows, nil
 }
 
-// sendClosing sends the rows of closing windows to the next stage, after applying the batch's own changes.
-func (w *shardWorker) sendClosing(rows, own map[string][]byte) error {
+// closedRow is a row of a window that closes.
+type closedRow struct{ key, value []byte }
+
+// finalRows applies the batch's own changes to the rows of closing windows, and returns them in key order.
+func (w *shardWorker) finalRows(rows, own map[string][]byte) []closedRow {
 	for k, v := range own { // order: a key is there once
 		switch {
 		case v == nil:
@@ -81,10 +84,43 @@ func (w *shardWorker) sendClosing(rows, own map[string][]byte) error {
 			rows[k] = v
 		}
 	}
+	all := make([]closedRow, 0, len(rows))
 	for _, k := range slices.Sorted(maps.Keys(rows)) {
-		if err := w.stage.Row([]byte(k), rows[k]); err != nil {
+		all = append(all, closedRow{[]byte(k), rows[k]})
+	}
+	return all
+}
+
+func (w *shardWorker) sendClosed(tc *plan.TaskContext, rows []closedRow) error {
+	tc.Final = true
+	for _, r := range rows {
+		if err := w.stage.Row(r.key, r.value); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// minClosedRows is the least number of rows that is worth a task of its own.
+const minClosedRows = 64
+
+// emitClosed runs the next stage over the rows of closing windows that the shards have collected. A window's start
+// leads its keys, so the windows of one key are spread over all shards. The rows are therefore sorted and cut into
+// consecutive tasks, whose numbers follow those of the shards. Their order does not depend on batch boundaries.
+func (s *stages) emitClosed(ctx context.Context, in *shardInput, shards []shardOutput) ([]shardOutput, error) {
+	var rows []closedRow
+	for i := range shards {
+		rows = append(rows, shards[i].closed...)
+	}
+	if len(rows) == 0 {
+		return nil, nil
+	}
+	slices.SortFunc(rows, func(a, b closedRow) int { return bytes.Compare(a.key, b.key) })
+	pass := &shardInput{job: in.job, exchange: in.exchange, times: in.times, visible: in.visible}
+	pass.closed = slices.Collect(slices.Chunk(rows, max(minClosedRows, (len(rows)-1)/s.shards+1)))
+	tasks := make([]shardOutput, len(pass.closed))
+	for i := range tasks {
+		tasks[i].shard = s.shards + i
+	}
+	return tasks, s.runShards(ctx, pass, tasks)
 }

@@ -29,7 +29,7 @@ func (w *shardWorker) operate(ctx context.Context, shard int, due [][]byte, tc *
 	}
 	var key []byte
 	c := &plan.KeyContext{
-		Batch: w.job.Batch, Shard: shard, OnBad: w.stages.onBad, Now: w.now,
+		Batch: w.job.Batch, Semantics: w.job.semantics, Shard: shard, OnBad: w.stages.onBad, Now: w.now,
 		Emit: func(row []byte) error {
 			if !w.sends() {
 				panic("exec: " + w.exchange.Name + " sends rows on, and nothing takes them")

@@ -78,7 +78,7 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 			return false, err
 		}
 	}
-	j, rec := &job{Batch: b, semantics: txstate.CurrentSemantics}, p.line.record(b.Txid)
+	j, rec := &job{Batch: b, semantics: p.semantics()}, p.line.record(b.Txid)
 	if recorded && rec != nil {
 		j.record, j.semantics = rec, cmp.Or(rec.Semantics, j.semantics)
 	}

@@ -10,8 +10,20 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// A batch is computed under the semantics version of its ledger entry, or under txstate.CurrentSemantics if it has none
-// yet. This file holds what the executor does differently for older versions.
+// A batch is computed under the semantics version of its ledger entry, or under that of its plan if it has none yet.
+// This file holds what the executor does differently for older versions.
+
+// semantics is the version of new batches.
+func (p *program) semantics() txstate.Semantics {
+	if p.plan.KeepsInitial {
+		return txstate.SemanticsInitial
+	}
+	return txstate.CurrentSemantics
+}
+
+// closesByShard reports whether each shard emits its own rows of closing windows. The windows of one key then leave in
+// the order of their shards, not of time.
+func (j *job) closesByShard() bool { return j.semantics == txstate.SemanticsInitial }
 
 // checkSemantics refuses an entry that a later release recorded under rules that this build does not know.
 func checkSemantics(e *txstate.Entry) error {

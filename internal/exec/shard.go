@@ -23,6 +23,7 @@ type shardInput struct {
 
 	closing   [][]byte              // the encoded starts of the windows to emit
 	committed *pebblestate.Snapshot // for the rows of those windows
+	closed    [][]closedRow         // set for the second pass, which emits those rows: see emitClosed
 
 	now int64      // the operator's clock
 	due [][][]byte // by shard: the sorted keys whose timers fire; nil if there are none
@@ -37,7 +38,8 @@ type shardOutput struct {
 	changes int64
 	timers  []timerChange
 	rows    []outputRow
-	next    task // of the next stage, with the rows that an operator rejected; zero if none ran
+	closed  []closedRow // rows of closing windows that are still to be emitted
+	next    task        // of the next stage, with the rows that an operator rejected; zero if none ran
 	peeked  []plan.Peeked
 }
 
@@ -61,7 +63,8 @@ func (in *shardInput) busyShards(n int) (shards []shardOutput) {
 // sends reports whether rows may go to the next stage.
 func (in *shardInput) sends() bool {
 	e := in.exchange
-	return e.Next != nil && (e.State == nil || e.Operator != nil || e.State.Emit&plan.EmitUpdates != 0 || len(in.closing) > 0)
+	return e.Next != nil && (e.State == nil || e.Operator != nil || e.State.Emit&plan.EmitUpdates != 0 ||
+		in.closed != nil || len(in.closing) > 0 && in.job.closesByShard())
 }
 
 // shardWorker runs shards of one exchange in one goroutine. It holds only buffers. Its writes refer to the tasks'
@@ -83,7 +86,7 @@ type shardWorker struct {
 // that result.
 func (w *shardWorker) runShard(ctx context.Context, out *shardOutput) error {
 	shard := out.shard
-	if !w.exchange.InOrder {
+	if !w.exchange.InOrder && w.closed == nil {
 		w.sorted.gather(w.deltas, shard)
 	}
 	var due [][]byte
@@ -123,6 +126,8 @@ func (w *shardWorker) runShard(ctx context.Context, out *shardOutput) error {
 	}
 	var err error
 	switch {
+	case w.closed != nil:
+		err = w.sendClosed(tc, w.closed[shard-w.stages.shards])
 	case w.exchange.InOrder:
 		err = handInOrder(w.stage, w.deltas[shard])
 	case w.exchange.Operator != nil:
@@ -131,8 +136,9 @@ func (w *shardWorker) runShard(ctx context.Context, out *shardOutput) error {
 		err = w.merge(ctx, shard, out)
 	}
 	if err == nil && len(w.closing) > 0 {
-		tc.Final = true
-		err = w.sendClosing(closing, out.values)
+		if out.closed = w.finalRows(closing, out.values); w.job.closesByShard() {
+			err, out.closed = w.sendClosed(tc, out.closed), nil
+		}
 	}
 	if err != nil {
 		return err

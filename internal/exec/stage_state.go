@@ -118,7 +118,12 @@ func (s *stages) runExchange(ctx context.Context, j *job, prior past, i int, out
 		}
 		defer in.committed.Close() //nolint:errcheck // it only reads
 	}
-	shards, err := s.runShards(ctx, in)
+	shards := in.busyShards(s.shards)
+	if err = s.runShards(ctx, in, shards); err == nil {
+		var closed []shardOutput
+		closed, err = s.emitClosed(ctx, in, shards)
+		shards = append(shards, closed...)
+	}
 	for k := range shards {
 		j.peeks.show(shards[k].peeked)
 	}
@@ -128,10 +133,8 @@ func (s *stages) runExchange(ctx context.Context, j *job, prior past, i int, out
 	return out.collect(e, shards, s.shards), nil
 }
 
-// runShards runs the shards that have work in parallel and returns their outputs in shard order. If several fail, it
-// reports the first.
-func (s *stages) runShards(ctx context.Context, in *shardInput) ([]shardOutput, error) {
-	shards := in.busyShards(s.shards)
+// runShards runs the given shards in parallel and fills in their outputs. If several fail, it reports the first.
+func (s *stages) runShards(ctx context.Context, in *shardInput, shards []shardOutput) error {
 	at := s.schedule(len(shards))
 	failed := newFirstFailure()
 	var next atomic.Int64
@@ -168,7 +171,7 @@ func (s *stages) runShards(ctx context.Context, in *shardInput) ([]shardOutput, 
 	}
 	work()
 	wg.Wait()
-	return shards, failed.first()
+	return failed.first()
 }
 
 // collect adds the outputs of an exchange's shards to the batch, in shard order, and returns their tasks.

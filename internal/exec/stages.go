@@ -73,7 +73,8 @@ type task struct {
 // taskContext returns the context of a task, set up for a later stage. before holds the previous batch's watermarks.
 func (s *stages) taskContext(j *job, before *times, shard int) *plan.TaskContext {
 	return &plan.TaskContext{
-		Batch: j.Batch, Shard: shard, OnBad: s.onBad, Steps: s.plan.Steps, Watermarks: before.marks, Statics: j.tables,
+		Batch: j.Batch, Semantics: j.semantics, Shard: shard, OnBad: s.onBad, Steps: s.plan.Steps,
+		Watermarks: before.marks, Statics: j.tables,
 		EventTime: txstate.NoTime, Persist: make([]any, len(s.plan.Persists)), Sinks: make([]*sink.Buffer, len(s.plan.Sinks)),
 	}
 }

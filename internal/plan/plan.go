@@ -72,6 +72,13 @@ type Plan struct {
 	// Keeper is where the master keeps its record besides the store; nil: nowhere.
 	Keeper  *Keeper
 	Journal *Journal // nil: the store lies in the data directory alone
+
+	// Corrections are those that can affect the plan: see Correct.
+	Corrections []Correction
+	// Initial is nil if the initial semantics compile the pipeline to the same parts.
+	Initial *Initial
+	// KeepsInitial makes new batches follow the initial semantics: see UnderInitialSemantics.
+	KeepsInitial bool
 }
 
 // Sum is the hash of Text, by which the store and the ledger know the plan.
@@ -244,8 +251,9 @@ type RowTask interface {
 // TaskContext is a task's view of its batch.
 type TaskContext struct {
 	Batch     *batch.Batch
-	Partition batch.Partition // zero in later stages
-	Shard     int             // in later stages
+	Semantics txstate.Semantics // of the batch; zero in a query, which stands for the current version
+	Partition batch.Partition   // zero in later stages
+	Shard     int               // in later stages
 	// Final says, in later stages, that the next rows are those of windows that have just closed (EmitCloses).
 	Final bool
 	// State returns a state as the exchanges, and the persists placed between them, that stand before have left it in this
@@ -381,7 +389,7 @@ type Emit uint8
 const (
 	// EmitUpdates sends each key that a batch changed, with its new value.
 	EmitUpdates Emit = 1 << iota
-	// EmitCloses sends all rows of each window that closes, in key order, with TaskContext.Final set. Batch T closes the
+	// EmitCloses sends all rows of each window that closes, in order of time and key, with TaskContext.Final set. Batch T closes the
 	// windows whose ends the watermark left by T-1 has reached, once T's own deltas are applied. A window that a batch writes
 	// to after it closed, as a source that joined has held the watermark's sources back, closes again and is sent again.
 	EmitCloses
@@ -413,9 +421,10 @@ type Operator interface {
 
 // KeyContext is an operator's view of its batch.
 type KeyContext struct {
-	Batch *batch.Batch
-	Shard int
-	OnBad OnBad
+	Batch     *batch.Batch
+	Semantics txstate.Semantics // of the batch
+	Shard     int
+	OnBad     OnBad
 	// Now is the operator's clock: timers up to it are due. It is txstate.NoTime where there is no watermark yet.
 	Now int64
 	// Emit hands a row to Exchange.Next, with the key.

@@ -148,7 +148,7 @@ func (t *term) connect(ctx, leased context.Context) (err error) {
 func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, snap txstate.Snapshot, err error) {
 	s := t.s
 	cfg := exec.Config{
-		Plan: s.cfg.Plan, Logger: s.log, Procs: s.cfg.Procs, Build: s.cfg.Build, PlanSum: s.cfg.Plan.Sum(), Now: time.Now,
+		Logger: s.log, Procs: s.cfg.Procs, Build: s.cfg.Build, Now: time.Now,
 		Mirrors: ms, Hooks: exec.Hooks{OnCommit: t.committed}, Reopened: s.store.Reopen, Check: s.cfg.CheckDeterminism,
 		Deliver: true, Fresh: s.cfg.Fresh, Refill: s.cfg.Refill,
 	}
@@ -169,7 +169,10 @@ func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, 
 			}
 			guarded = true
 		}
-		cfg.DB, cfg.Shards = db, db.Shards()
+		if cfg.Plan, err = exec.PlanOn(ctx, db, s.cfg.Plan, s.log); err != nil {
+			return err
+		}
+		cfg.DB, cfg.Shards, cfg.PlanSum = db, db.Shards(), cfg.Plan.Sum()
 		if t.lease != nil {
 			cfg.Epoch, cfg.Claim = t.lease.Epoch(), t.lease.Claim
 		}

@@ -58,7 +58,10 @@ func Migrate(ctx context.Context, db *pebblestate.DB, m Migration) (txstate.Entr
 	}
 	e := txstate.Entry{
 		Txid: snap.Txid + 1, Attempt: batch.Attempt{Epoch: snap.Epoch + 1, N: 1}, Attempts: 1, Time: m.Now.UTC().Truncate(time.Millisecond),
-		Semantics: txstate.CurrentSemantics, Reset: true, Migrated: m.Did, Build: m.Build, Plan: m.Plan.Sum, Committed: m.Now.UTC(),
+		Reset: true, Migrated: m.Did, Build: m.Build, Plan: m.Plan.Sum, Committed: m.Now.UTC(),
+	}
+	if e.Semantics, err = txstate.SemanticsOf(ctx, store, snap.Txid); err != nil { // only a run raises the version
+		return e, err
 	}
 	if e.Time.Before(snap.Time) {
 		e.Time = snap.Time

@@ -48,7 +48,10 @@ func Reset(ctx context.Context, db *pebblestate.DB, moves []Move, o ResetOptions
 	}
 	e := txstate.Entry{
 		Txid: snap.Txid + 1, Attempt: batch.Attempt{Epoch: snap.Epoch + 1, N: 1}, Attempts: 1, Time: o.Now.UTC().Truncate(time.Millisecond),
-		Semantics: txstate.CurrentSemantics, Reset: true, Imported: o.Imported, Build: o.Build, Plan: o.PlanSum, Committed: o.Now.UTC(),
+		Reset: true, Imported: o.Imported, Build: o.Build, Plan: o.PlanSum, Committed: o.Now.UTC(),
+	}
+	if e.Semantics, err = txstate.SemanticsOf(ctx, store, snap.Txid); err != nil { // only a run raises the version
+		return e, err
 	}
 	if e.Time.Before(snap.Time) {
 		e.Time = snap.Time

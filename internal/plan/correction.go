@@ -1,0 +1,55 @@
+package plan
+
+import (
+	"iter"
+	"slices"
+
+	"github.com/tridentd/tridentd/state"
+)
+
+// Correction is a change to results that batches of txstate.SemanticsInitial predate. A plan lists the corrections that
+// can affect it, so that a replay that differs names them instead of blaming the user's functions or disk.
+type Correction struct {
+	// Name identifies the correction in messages and in docs/internals/format.md.
+	Name string
+	// Affects returns the states whose stored rows the correction invalidates. If there are any, the store keeps the
+	// initial semantics until a migration rebuilds them. It is nil if the correction leaves stored rows valid. It is
+	// called at each start on a store that has the initial semantics.
+	Affects func(Stored) (states []string, err error)
+}
+
+// Stored is the committed content of a store.
+type Stored interface {
+	// Schema returns the schema of a state in the pipeline that last ran on the store.
+	Schema(name string) (state.Schema, bool)
+	// Keys yields the encoded keys of a state. A key is valid until the next one is yielded.
+	Keys(name string) iter.Seq2[[]byte, error]
+}
+
+// Correct declares that a correction can affect the plan. Of several with the same name, the first counts.
+func (p *Plan) Correct(c Correction) {
+	if !slices.ContainsFunc(p.Corrections, func(have Correction) bool { return have.Name == c.Name }) {
+		p.Corrections = append(p.Corrections, c)
+	}
+}
+
+// Initial holds the parts of a plan that the initial semantics compile differently.
+type Initial struct {
+	Text       string
+	Definition *Definition
+	Sources    []*Source
+	Exchanges  []*Exchange
+	Queries    []*Query
+	Outside    []*Outside
+}
+
+// UnderInitialSemantics returns the plan for a store that keeps the initial semantics. It does not modify p.
+func (p *Plan) UnderInitialSemantics() *Plan {
+	old := *p
+	old.KeepsInitial = true
+	if i := p.Initial; i != nil {
+		old.Text, old.Definition, old.Queries, old.Outside = i.Text, i.Definition, i.Queries, i.Outside
+		old.Sources, old.Exchanges = i.Sources, i.Exchanges
+	}
+	return &old
+}
