@@ -29,6 +29,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/remedy"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/state"
 )
@@ -526,11 +527,11 @@ func cellError(names []string, i int, t tag, err error) error {
 }
 
 func overflow(name string, err error) *batch.Error {
-	return batch.NewError(batch.Permanent, batch.CodeOverflow, name, err, "aggregate a smaller or a wider type; the state is as it was before this batch")
+	return batch.NewError(batch.Permanent, batch.CodeOverflow, name, err, remedy.Overflow)
 }
 
 func damaged(names []string, i int, err error) *batch.Error {
-	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, cellName(names, i), err, "restore a savepoint, or rebuild by replay")
+	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, cellName(names, i), err, remedy.Restore)
 }
 
 func cellName(names []string, i int) string {

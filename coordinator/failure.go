@@ -128,7 +128,7 @@ func (m *Machine) reopened(now time.Time, txid batch.Txid) {
 	if txid < m.committed || txid > last {
 		e := batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "reopen",
 			fmt.Errorf("the store holds txid %d; it must be %d to %d: %d has committed, up to %d was being written when its outcome became unknown", txid, m.committed, last, m.committed, last),
-			"restore a savepoint, or rebuild by replay")
+			"restore a savepoint")
 		if txid > last {
 			e.Code, e.Remedy = batch.CodeStoreInUse, "find the other process that writes to this store and end one of the two"
 		}

@@ -155,7 +155,7 @@ func (m *Machine) start(ev Start) {
 			err = fmt.Errorf("recorded txid %d has a clock (%s) before that of the batch ahead (%s)", b.Txid, b.Time.Format(time.RFC3339Nano), last.Format(time.RFC3339Nano))
 		}
 		if err != nil {
-			e := batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "start", err, "restore a savepoint, or rebuild by replay")
+			e := batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "start", err, "restore a savepoint")
 			e.Txid = b.Txid
 			m.slots = nil
 			m.halt(b.Txid, e)

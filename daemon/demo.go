@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"bytes"
 	"context"
 	_ "embed"
 	"errors"
@@ -35,6 +36,8 @@ const (
 	demoTopic      = "views"
 	demoPartitions = 4
 	demoBrokersVar = "TRIDENTD_DEMO_BROKERS"
+	// demoBrokersDefault is the address in demo.yaml.
+	demoBrokersDefault = "127.0.0.1:9092"
 )
 
 func demoCommand() *cobra.Command {
@@ -83,9 +86,6 @@ func demo(ctx context.Context, dir string, rate int, r *command.Runner, s *comma
 	}
 	defer unlock()
 	file := filepath.Join(dir, "demo.yaml")
-	if err := os.WriteFile(file, demoFile, 0o644); err != nil {
-		return err
-	}
 	cluster, err := kfake.NewCluster(
 		kfake.NumBrokers(1), kfake.DataDir(filepath.Join(dir, "kafka")), kfake.SyncWrites(),
 		kfake.SeedTopics(demoPartitions, demoTopic),
@@ -96,6 +96,10 @@ func demo(ctx context.Context, dir string, rate int, r *command.Runner, s *comma
 	defer cluster.Close()
 	brokers := cluster.ListenAddrs()[0]
 
+	// The file names the broker, whose port differs in each run, so that commands in another terminal find it.
+	if err := os.WriteFile(file, bytes.Replace(demoFile, []byte(demoBrokersDefault), []byte(brokers), 1), 0o644); err != nil {
+		return err
+	}
 	p, err := load(file, spec.Options{Env: func(name string) (string, bool) {
 		if name == demoBrokersVar {
 			return brokers, true

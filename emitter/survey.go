@@ -23,6 +23,9 @@ type Survey struct {
 	// Identity goes into a position that is set to an offset of this survey; see batch.Position. It is empty where it isn't
 	// the same for every offset: such a position is believed by its number alone.
 	Identity string
+	// Invalid is why the saved position does not belong to what the source holds now, where Identity and the offsets
+	// cannot show that. It is nil otherwise.
+	Invalid error
 	// Err is why the partition couldn't be asked; the offsets are -1 then.
 	Err error
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/exec"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -30,11 +31,15 @@ type Options struct {
 	CheckDeterminism float64
 	// Grace is for how long a stop waits for batches in flight before it drops them. Default: 6 s.
 	Grace time.Duration
-	// Fresh lets a pipeline start over in an empty data directory although a mirror of its offsets (a Kafka group, ZooKeeper) says
-	// that it has run; without it that is an error. It deletes nothing, and does nothing where a batch has committed.
+	// Fresh lets a pipeline start over in an empty data directory although a mirror of its offsets (a Kafka group,
+	// ZooKeeper) or a sink shows that it has run; without it that is an error. It empties the tables of external states.
+	// It has no effect once a batch has committed.
 	Fresh bool
-	// Refill names outside states (Outside) whose tables are made equal to the local store at the start, whatever they hold.
+	// Refill names external states whose tables are overwritten with the store's rows at the start, whatever they hold.
 	Refill []string
+	// ApproveOverwrite is called before Fresh or Refill destroys rows that the store does not hold, and that may exist
+	// nowhere else. If it returns a permanent error, the run stops with it and the rows stay. nil approves.
+	ApproveOverwrite func([]Overwrite) error
 	// CacheBytes bounds the values that the store keeps in memory, and once more its table blocks. Default: 128 MiB.
 	CacheBytes int64
 	// MemoryLimit bounds what the run keeps in memory, in bytes, unless the pipeline has a limit of its own (WithMemoryLimit). It
@@ -57,6 +62,15 @@ type Options struct {
 	// store changes the options that the store is opened with, in tests; nil: it doesn't.
 	store func(*pebblestate.Options)
 }
+
+// Overwrite describes the table of an external state whose rows a start is about to destroy. Its fields are:
+//
+//	State     string     // the state's name
+//	Table     string     // where its rows are stored
+//	Rows      int64      // how many there are; -1 unless the table has a method CountRows(context.Context) (int64, error)
+//	TableTxid batch.Txid // the last batch in the table; 0 if it has no progress record
+//	StoreTxid batch.Txid // the last batch in the store, whose rows replace the table's
+type Overwrite = exec.Overwrite
 
 // DefaultGrace is for how long a stop waits for the batches in flight.
 const DefaultGrace = 6 * time.Second

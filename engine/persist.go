@@ -161,5 +161,5 @@ func persistError(err error, step string, p batch.Partition) error {
 		return t.At(p, batch.NoOffset)
 	}
 	return batch.NewError(batch.Permanent, batch.CodeUserError, step, fmt.Errorf("update function: %w", err),
-		"mend the function; nothing of this batch was applied").At(p, batch.NoOffset)
+		"fix the function; nothing of this batch was applied").At(p, batch.NoOffset)
 }

@@ -44,7 +44,7 @@ func Start(ctx context.Context, p *Pipeline, o Options) (*Handle, error) {
 	s, err := run.Start(ctx, run.Config{
 		Plan: pl, Dir: filepath.Join(o.DataDir, pl.Name), Build: Build(), Memory: memory, TuneStore: o.store,
 		Logger: o.Logger, UntilCaughtUp: o.UntilCaughtUp, Procs: o.Procs, CheckDeterminism: o.CheckDeterminism,
-		Grace: o.Grace, Fresh: o.Fresh, Refill: o.Refill, Standby: o.Standby,
+		Grace: o.Grace, Fresh: o.Fresh, Refill: o.Refill, ApproveOverwrite: o.ApproveOverwrite, Standby: o.Standby,
 		AfterOpen: o.AfterOpen, BeforeClose: o.BeforeClose, Registerer: o.Registerer, Observer: o.Observer,
 	})
 	if err != nil {

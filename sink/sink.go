@@ -90,7 +90,8 @@ type Transaction struct {
 // Deposed is the error of a claim under an epoch, or of anything else, when the place was claimed under a higher one: "topic t".
 func Deposed(place string, held, own batch.Epoch) error {
 	return batch.NewError(batch.Permanent, batch.CodeDeposed, "claim",
-		fmt.Errorf("the %s was claimed by a run with epoch %d, this one has epoch %d", place, held, own), "make sure that one process runs the pipeline; this one is no longer it")
+		fmt.Errorf("the %s was claimed by a run with epoch %d, this one has epoch %d", place, held, own),
+		"another process has taken the pipeline over: leave this one stopped, and run one process from one data directory")
 }
 
 // Output is what one batch has for one sink. It must not be changed, and may be used until Commit or Abort returns.

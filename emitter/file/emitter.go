@@ -14,6 +14,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/remedy"
 )
 
 // Emitter reads the files of one source. A few workers read ahead, always for the file that has the least waiting to
@@ -439,7 +440,8 @@ func (e *Emitter) took(f *partition, b *block, err error, final bool) {
 		}
 		if f.next < f.from {
 			f.failed = batch.NewError(batch.Permanent, batch.CodeOutOfRange, "read",
-				fmt.Errorf("the position is at record %d, the file holds %d", f.from, f.next), "reset the position of this file").At(f.id, f.from)
+				fmt.Errorf("the position is at record %d, the file holds %d", f.from, f.next),
+				"put the file back as it was, or continue at its end with "+remedy.Reset(f.id, f.next)).At(f.id, f.from)
 			f.next = f.from
 			e.surface(f)
 		}

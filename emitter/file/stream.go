@@ -14,6 +14,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/remedy"
 )
 
 // compressed tells by its name whether a file is read through a decompressor. Such a file is complete when it is
@@ -135,7 +136,8 @@ func (f *partition) located(op string, record int64, err error) error {
 	switch {
 	case errors.As(err, &ch):
 		e.Kind, e.Code = batch.Permanent, batch.CodeFileChanged
-		e.Remedy = "put the file back as it was (it may have grown at its end), give the new content another name, or start over in an empty data directory"
+		e.Remedy = "put the file back as it was (it may have grown at its end); if it now holds only new records, " +
+			"give it another name or read it from its start with " + remedy.RereadTopic(f.id)
 	case errors.As(err, &dam):
 		e.Kind, e.Code = batch.Permanent, batch.CodeFileDamaged
 		switch {
@@ -146,14 +148,14 @@ func (f *partition) located(op string, record int64, err error) error {
 		default:
 			e.Err = fmt.Errorf("damaged behind record %d: %w", record-1, err)
 		}
-		e.Remedy = "put a whole copy of the file in its place and start again; what was committed stays, and reading goes on behind it"
+		e.Remedy = "replace the file with a whole copy and start again; reading resumes after the committed records"
 	case errors.As(err, &irr):
 		e.Kind, e.Code = batch.Permanent, batch.CodeConfiguration
 		e.Remedy = "name files, or use a pattern such as dir/*.csv"
 	case errors.Is(err, fs.ErrNotExist):
 		e.Kind, e.Code = batch.Permanent, batch.CodeFileMissing
 		e.Err = fmt.Errorf("%s does not exist", f.path)
-		e.Remedy = "put the file back, or take it off the list"
+		e.Remedy = "put the file back, or remove it from the source's paths"
 		if near, ok := nearest(f.path); ok {
 			e.Remedy = fmt.Sprintf("did you mean %s?", near)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/remedy"
 )
 
 // refused lists the errors by which a broker denies access.
@@ -43,7 +44,7 @@ func (e *Emitter) unreachable(err error) *batch.Error {
 	brokers := strings.Join(e.cfg.Brokers, ", ")
 	if isRefused(err) {
 		return batch.NewError(batch.Permanent, batch.CodeUnauthorized, "open", fmt.Errorf("brokers %s: %w", brokers, err),
-			"check the user, the password and the rights on the topics")
+			"correct the user and the password, or grant the user Read and Describe on the topics")
 	}
 	if k, ok := errors.AsType[*batch.Error](err); ok && k.Op == opKerberos {
 		return batch.NewError(k.Kind, k.Code, "open", fmt.Errorf("brokers %s: %w", brokers, k.Err), k.Remedy)
@@ -52,17 +53,17 @@ func (e *Emitter) unreachable(err error) *batch.Error {
 	if errors.Is(err, context.DeadlineExceeded) {
 		code = batch.CodeTimeout
 	}
-	remedy := "check that the brokers run and can be reached from here"
+	advice := "check that the brokers run and can be reached from here"
 	if errors.Is(err, io.EOF) {
-		remedy = "check that the brokers' listener is meant for this way of connecting (TLS or not, SASL or not), and the user and the password"
+		advice = "check that the brokers' listener is meant for this way of connecting (TLS or not, SASL or not), and the user and the password"
 	}
-	return batch.NewError(batch.Transient, code, "open", fmt.Errorf("brokers %s: %w", brokers, err), remedy)
+	return batch.NewError(batch.Transient, code, "open", fmt.Errorf("brokers %s: %w", brokers, err), advice)
 }
 
 func outOfRange(p batch.Partition, next, start, end int64) *batch.Error {
 	return batch.NewError(batch.Permanent, batch.CodeOutOfRange, "read",
 		fmt.Errorf("topic %s partition %d: wanted %d, available [%d,%d), %d lost", p.Topic, p.Number, next, start, end, start-next),
-		"reset the position to the earliest available offset to go on without them, or restore the topic").At(p, next)
+		remedy.SkipLost).At(p, next)
 }
 
 // truncated reports a log that was cut back below next. epoch is that of the last record read.
@@ -70,7 +71,7 @@ func truncated(p batch.Partition, next, end int64, epoch, nowEpoch int32) *batch
 	return batch.NewError(batch.Permanent, batch.CodeLogTruncated, "read",
 		fmt.Errorf("the log of topic %s partition %d was cut back: had %d (leader epoch %s), now ends at %d (leader epoch %s)",
 			p.Topic, p.Number, next, epochText(epoch), end, epochText(nowEpoch)),
-		"records that were counted are gone from the topic, after an unclean leader election for example: reset the position, or start over from a savepoint").At(p, next)
+		resumeAfterTruncation(p, end)).At(p, next)
 }
 
 // diverged reports a log whose records below next were replaced by others.
@@ -78,7 +79,13 @@ func diverged(p batch.Partition, next, common int64, epoch, nowEpoch int32) *bat
 	return batch.NewError(batch.Permanent, batch.CodeLogTruncated, "read",
 		fmt.Errorf("the log of topic %s partition %d was cut back: had %d (leader epoch %s), only offsets below %d are still the same (leader epoch %s)",
 			p.Topic, p.Number, next, epochText(epoch), common, epochText(nowEpoch)),
-		"records that were counted were replaced by others, after an unclean leader election for example: reset the position, or start over from a savepoint").At(p, next)
+		resumeAfterTruncation(p, common)).At(p, next)
+}
+
+// resumeAfterTruncation is the remedy for a log that is intact only below the given offset.
+func resumeAfterTruncation(p batch.Partition, intact int64) string {
+	return "the topic lost records that were processed, for example in an unclean leader election: to keep their " +
+		"results and continue, run " + remedy.Reset(p, intact) + "; to drop their results, " + remedy.StartOver
 }
 
 func epochText(e int32) string {
@@ -91,28 +98,29 @@ func epochText(e int32) string {
 func topicChanged(p batch.Partition, next int64, had, has string) *batch.Error {
 	return batch.NewError(batch.Permanent, batch.CodeTopicChanged, "read",
 		fmt.Errorf("topic %s was deleted and made again: its id was %s, now it is %s; position %d of partition %d belongs to the old one", p.Topic, had, has, next, p.Number),
-		"start over with an empty data directory, or reset the position to an offset of the new topic").At(p, next)
+		"to keep the results and read the new topic from its start, run "+remedy.RereadTopic(p)+
+			"; to drop them, "+remedy.StartOver).At(p, next)
 }
 
 func (e *Emitter) topicMissing(topic, near string) *batch.Error {
-	remedy := "create the topic, or correct its name; topics are never created by reading them"
 	text := fmt.Errorf("topic %q does not exist at %s", topic, strings.Join(e.cfg.Brokers, ", "))
 	if near != "" {
 		text = fmt.Errorf("%w: did you mean %s?", text, near)
 	}
-	return batch.NewError(batch.Permanent, batch.CodeTopicMissing, "open", text, remedy).
+	return batch.NewError(batch.Permanent, batch.CodeTopicMissing, "open", text,
+		"create the topic, or correct its name; topics are never created by reading them").
 		At(batch.Partition{Source: e.id, Topic: topic}, batch.NoOffset)
 }
 
 func topicGone(p batch.Partition, next int64) *batch.Error {
 	return batch.NewError(batch.Permanent, batch.CodeTopicMissing, "read", fmt.Errorf("topic %s was deleted", p.Topic),
-		"take it off the list, or make it again and start over").At(p, next)
+		"remove it from the source's topics, or create it again and run "+remedy.RereadTopic(p)).At(p, next)
 }
 
 func unreplayable(r batch.Range, at int64, format string, args ...any) *batch.Error {
 	return batch.NewError(batch.Permanent, batch.CodeUnreplayable, "read",
 		fmt.Errorf("topic %s partition %d [%d,%d) cannot be re-read: "+format, append([]any{r.Topic, r.Number, r.Start, r.End}, args...)...),
-		"restore the topic's records, or start over from what is there").At(r.Partition, at)
+		"restore the topic's records; or, if the batch has not committed, drop it with `tridentd abandon FILE`").At(r.Partition, at)
 }
 
 func badBatch(p batch.Partition, offset int64, err error) *batch.Error {

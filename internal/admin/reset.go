@@ -38,6 +38,8 @@ type ResetOptions struct {
 	// Source, Topic and Partition restrict the reset if they are set.
 	Source, Topic string
 	Partition     *int32
+	// OutOfRange restricts it to partitions whose position is not among the offsets that the source holds.
+	OutOfRange bool
 	// Timeout bounds the queries to the sources.
 	Timeout time.Duration
 }
@@ -104,7 +106,7 @@ func PlanReset(ctx context.Context, t *Target, o ResetOptions) (*Reset, error) {
 			}
 			if m, err := o.To.move(s, head.of(s.Source, false)); err != nil {
 				errs = append(errs, err)
-			} else {
+			} else if !o.OutOfRange || m.From < s.Start || s.End >= 0 && m.From > s.LogEnd {
 				moves = append(moves, m)
 			}
 		}
@@ -112,7 +114,7 @@ func PlanReset(ctx context.Context, t *Target, o ResetOptions) (*Reset, error) {
 	if len(errs) > 0 {
 		return nil, few(errs)
 	}
-	if len(moves) == 0 {
+	if len(moves) == 0 && !o.OutOfRange {
 		return nil, usage.Errorf("no partition is meant: there is none with this --topic and --partition")
 	}
 	moves = slices.DeleteFunc(moves, func(m ResetMove) bool { return m.From == m.To && m.Note == "" })

@@ -21,6 +21,7 @@ type resetFlags struct {
 	to            string
 	source, topic string
 	partition     int32
+	outOfRange    bool
 	yes           bool
 	timeout       time.Duration
 }
@@ -55,13 +56,14 @@ func offsetsResetCommand(a *app) *cobra.Command {
 	cmd.Flags().StringVar(&f.source, "source", "", "only this source")
 	cmd.Flags().StringVar(&f.topic, "topic", "", "only this topic, or file")
 	cmd.Flags().Int32Var(&f.partition, "partition", -1, "only this partition")
+	cmd.Flags().BoolVar(&f.outOfRange, "out-of-range", false, "only partitions whose position the source no longer holds")
 	cmd.Flags().BoolVar(&f.yes, "yes", false, "don't ask")
 	return cmd
 }
 
 // options validates and converts the flags. partitioned reports whether --partition was set.
 func (f *resetFlags) options(partitioned bool) (o admin.ResetOptions, err error) {
-	o = admin.ResetOptions{Source: f.source, Topic: f.topic, Timeout: f.timeout}
+	o = admin.ResetOptions{Source: f.source, Topic: f.topic, OutOfRange: f.outOfRange, Timeout: f.timeout}
 	if err := CheckFormat(f.format); err != nil {
 		return o, err
 	}

@@ -30,6 +30,7 @@ type Runner struct {
 	twice     float64
 	fresh     bool
 	refill    []string
+	yes       bool
 	standby   bool
 }
 
@@ -62,8 +63,9 @@ func runCommand(a *app) *cobra.Command {
 
 // AddFlags declares the flags that all commands that run a pipeline share. logLevel is the default of --log-level.
 func (r *Runner) AddFlags(cmd *cobra.Command, logLevel string) {
-	cmd.Flags().BoolVar(&r.fresh, "fresh", false, "start over if the data directory is empty, although the pipeline's consumer group or ZooKeeper says that it has run; deletes nothing")
-	cmd.Flags().StringSliceVar(&r.refill, "refill", nil, "make the tables outside of these states equal to the store first, whatever they hold")
+	cmd.Flags().BoolVar(&r.fresh, "fresh", false, "start over if the data directory is empty, although the pipeline's consumer group or ZooKeeper says that it has run; empties the tables of external states")
+	cmd.Flags().StringSliceVar(&r.refill, "refill", nil, "first overwrite the external tables of these states with the store's rows")
+	cmd.Flags().BoolVar(&r.yes, "yes", false, "let --fresh and --refill destroy rows that the store does not hold")
 	cmd.Flags().StringVar(&r.listen, "listen", "", "loopback address of the HTTP interface, or off (default "+server.DefaultListen+", or the next free port)")
 	cmd.Flags().StringVar(&r.logLevel, "log-level", logLevel, "trace, debug, info, warn or error")
 	cmd.Flags().StringVar(&r.logFormat, "log-format", "text", "text or json")
@@ -116,7 +118,8 @@ func (r *Runner) Run(ctx context.Context, t *admin.Target, s *Stopper, stderr io
 	door := &access{log: log}
 	h, err := engine.Start(context.WithoutCancel(ctx), t.Pipeline, engine.Options{
 		DataDir: t.Root, Logger: log, UntilCaughtUp: r.until != "", Procs: r.procs, CheckDeterminism: r.twice,
-		Fresh: r.fresh, Refill: r.refill, Standby: r.standby, Registerer: reg, Observer: obs,
+		Fresh: r.fresh, Refill: r.refill, ApproveOverwrite: r.approveOverwrite,
+		Standby: r.standby, Registerer: reg, Observer: obs,
 		MemoryLimit: admin.DefaultMemoryLimit(),
 		AfterOpen:   door.begin, BeforeClose: door.end,
 	})
@@ -151,7 +154,10 @@ func (r *Runner) Run(ctx context.Context, t *admin.Target, s *Stopper, stderr io
 		<-s.asked
 	}
 	closeServer(ctx, serving, log)
-	fmt.Fprintln(stderr, bar.line())
+	if door.wasOpened() { // otherwise the committed txid is unknown
+		obs.Resumed(h.Status().Txid) // a refused start has not reported it
+		fmt.Fprintln(stderr, bar.line())
+	}
 	return runError(err)
 }
 

@@ -20,14 +20,22 @@ type access struct {
 	dir  string
 	late bool // the store is opened when the run begins to lead
 	open bool // the store is open
+	ever bool // it has been open
 }
 
 // begin is called after the store is opened.
 func (a *access) begin() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.open = true
+	a.open, a.ever = true, true
 	a.admit()
+}
+
+// wasOpened reports whether the run has ever had the store open.
+func (a *access) wasOpened() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.ever
 }
 
 // end is called before the store is closed. When it returns, no request is reading the store.

@@ -172,7 +172,7 @@ func (r *answering) context(shard int) *plan.TaskContext {
 func (r *answering) run(args any) (err error) {
 	defer func() {
 		if v := recover(); v != nil {
-			err = batch.NewError(batch.Permanent, batch.CodeUserError, "query", &panicked{value: v, stack: debug.Stack()}, "mend the function")
+			err = batch.NewError(batch.Permanent, batch.CodeUserError, "query", &panicked{value: v, stack: debug.Stack()}, "fix the function")
 		}
 	}()
 	tc := r.context(0)

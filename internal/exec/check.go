@@ -114,7 +114,8 @@ func failedAgain(err error) error {
 	return err
 }
 
-const notDeterministicRemedy = "mend the function: it must depend on nothing but its arguments, Batch.Time and Batch.Rand (no clock, random number, map order, nor what it keeps between calls); nothing of this batch was applied"
+const notDeterministicRemedy = "fix the function: it may depend only on its arguments, Batch.Time and Batch.Rand, " +
+	"not on a clock, random numbers, map order or earlier calls; nothing of this batch was applied"
 
 // equalResults compares two results of a batch whose input was the same.
 func equalResults(a, b *result) bool {

@@ -47,6 +47,8 @@ type Config struct {
 	Fresh bool
 	// Refill names the external states whose tables are overwritten with the local state at the start.
 	Refill []string
+	// ApproveOverwrite, if set, is called before Fresh or Refill destroys rows that the store does not hold.
+	ApproveOverwrite func([]Overwrite) error
 
 	Limits
 	Hooks

@@ -166,7 +166,8 @@ func overLimit(l plan.DeadLimit, sum counted, last *deadletter.Letter) error {
 	}
 	return batch.NewError(batch.Permanent, batch.CodeDeadLetters, last.Step,
 		fmt.Errorf("%d of %d records within %s of batch time would be dead letters, the limit is %s; the cause of the last: %s", sum.bad, sum.records, l.Within, limit, last.Cause),
-		"mend the step, or what writes such records; or raise dead_letters.limit, if they are to be let go; nothing of this batch was applied, and no letter of it was sent").
+		"fix the step or the producer, or raise dead_letters.limit to accept the loss; "+
+			"nothing of this batch was applied or sent").
 		At(last.Partition, last.Offset)
 }
 
@@ -205,7 +206,7 @@ func (p *program) addLetters(res *result, out *sink.Output) error {
 		if err := p.plan.Dead.Encode(l, &r); err != nil {
 			return batch.NewError(batch.Permanent, batch.CodeUserError, "sink "+plan.DeadLettersSink,
 				fmt.Errorf("a dead letter can't be written: %w; its cause: %s", err, l.Cause),
-				"mend the target's Encode").At(l.Partition, l.Offset)
+				"fix the sink's Encode").At(l.Partition, l.Offset)
 		}
 		if n := len(out.Parts); n == 0 || out.Parts[n-1].Partition != l.Partition {
 			out.Parts = append(out.Parts, sink.Part{Partition: l.Partition})

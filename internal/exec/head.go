@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/remedy"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -50,7 +51,7 @@ func checkHead(ctx context.Context, db *pebblestate.DB, snap *txstate.Snapshot) 
 	return nil
 }
 
-const remedyRestore = "restore a savepoint, or rebuild by replay"
+const remedyRestore = remedy.Restore
 
 func misplaced(r *batch.Range, txid batch.Txid, has string) error {
 	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "open", fmt.Errorf("by the ledger txid %d has moved it to offset %d, %s", txid, r.End, has),

@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/enc"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/remedy"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/sink"
@@ -94,7 +95,7 @@ func (c *committer) claimTables(ctx context.Context, snap *txstate.Snapshot) err
 			}
 			continue
 		}
-		if c.cfg.Fresh && snap.Txid == 0 && len(snap.Recorded) == 0 && t.progress.Txid != 0 {
+		if c.startsOver(snap) && t.progress.Txid != 0 {
 			c.log.Warn("the state's table holds rows of another run of the pipeline, which go: it starts over", "state", name, "txid", uint64(t.progress.Txid))
 			if err := c.refill(ctx, t, at); err != nil {
 				return err
@@ -158,15 +159,16 @@ type verdict struct{ refill string }
 // compare holds what a table says of itself against the ledger.
 func (t *table) compare(ctx context.Context, db *pebblestate.DB, at point, pending bool) (verdict, error) {
 	p, name := t.progress, t.of.Schema.Name
-	refill := fmt.Sprintf("run once with --refill %s, which makes the rows those of the store; or ", name)
-	fail := func(code batch.Code, remedy, format string, args ...any) (verdict, error) {
-		return verdict{}, sinkError(t.name, batch.NewError(batch.Permanent, code, "", fmt.Errorf(format, args...), remedy))
+	// A refill destroys what the table holds, so every remedy names it last.
+	refill := fmt.Sprintf("; to replace the table's rows with the store's, run `tridentd run FILE --refill %s`", remedy.Quote(name))
+	fail := func(code batch.Code, advice, format string, args ...any) (verdict, error) {
+		return verdict{}, sinkError(t.name, batch.NewError(batch.Permanent, code, "", fmt.Errorf(format, args...), advice+refill))
 	}
 	if pending && p.Txid == at.txid+1 {
 		return verdict{}, nil
 	}
 	if p.Txid > at.txid {
-		return fail(batch.CodeSinkAhead, refill+"name the data directory that the pipeline last ran in", "the table holds txid %d, the store ends at txid %d", p.Txid, at.txid)
+		return fail(batch.CodeSinkAhead, remedy.FindStore, "the table holds txid %d, the store ends at txid %d", p.Txid, at.txid)
 	}
 	empty, err := t.rows.Empty(ctx)
 	if err != nil {
@@ -174,7 +176,7 @@ func (t *table) compare(ctx context.Context, db *pebblestate.DB, at point, pendi
 	}
 	switch {
 	case p.Txid == 0 && !empty:
-		return fail(batch.CodeSinkDiffers, refill+"empty it, or name another table", "the table has rows, and nothing says that they are this state's; the store ends at txid %d", at.txid)
+		return fail(batch.CodeSinkDiffers, "name another table", "the table has rows, and nothing says that they are this state's; the store ends at txid %d", at.txid)
 	case p.Txid == 0 && at.txid == 0:
 		return verdict{}, nil
 	case p.Txid == 0:
@@ -186,7 +188,7 @@ func (t *table) compare(ctx context.Context, db *pebblestate.DB, at point, pendi
 		case err != nil:
 			return verdict{}, err
 		case rows && at.is(p): // otherwise it may have been empty at that txid
-			return fail(batch.CodeSinkBehind, refill+"restore its rows", "the table says that it holds txid %d, and is empty; the store, at txid %d, has rows of the state", p.Txid, at.txid)
+			return fail(batch.CodeSinkBehind, "restore the table from a backup", "the table says that it holds txid %d, and is empty; the store, at txid %d, has rows of the state", p.Txid, at.txid)
 		}
 	}
 	if at.is(p) {
@@ -197,7 +199,7 @@ func (t *table) compare(ctx context.Context, db *pebblestate.DB, at point, pendi
 	case err != nil:
 		return verdict{}, err
 	case p.Txid == at.txid || !same:
-		return fail(batch.CodeSinkDiffers, refill+"name the data directory of the run that wrote the table",
+		return fail(batch.CodeSinkDiffers, remedy.FindStore,
 			"the table holds txid %d of another history, or of one that the ledger no longer has; the store ends at txid %d", p.Txid, at.txid)
 	case changed:
 		return verdict{"it is behind"}, nil

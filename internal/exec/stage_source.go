@@ -129,7 +129,7 @@ func (s *stages) runSource(ctx context.Context, j *job, r batch.Range, before *t
 		}
 		if careful {
 			return t, tc.Peeked, batch.NewError(batch.Permanent, batch.CodeUserError, "process", p,
-				"mend the function; nothing of this batch was applied").At(r.Partition, batch.NoOffset)
+				"fix the function; nothing of this batch was applied").At(r.Partition, batch.NoOffset)
 		}
 	}
 }
@@ -197,7 +197,8 @@ func changedInput(txid batch.Txid, e *txstate.RangeEntry, got batch.Input) *batc
 	return batch.NewError(batch.Permanent, batch.CodeUnreplayable, "read",
 		fmt.Errorf("txid %d cannot be re-read: [%d,%d) held %d records with digest %016x, now %d records with digest %016x",
 			txid, e.Start, e.End, e.Records, e.Digest, got.Records, got.Digest),
-		"the source changed below the recorded offsets (compaction, retention, an edited file); restore it, or start over from what is there").At(e.Partition, e.Start)
+		"the source changed below the recorded offsets (compaction, retention, an edited file): restore it; or, if the "+
+			"batch has not committed, drop it with `tridentd abandon FILE`").At(e.Partition, e.Start)
 }
 
 // Reread passes the records of a committed range to yield. It fails at the end if they are not the records that the

@@ -45,6 +45,9 @@ func (x *Executor) takeOver(ctx context.Context) (txstate.Snapshot, error) {
 	if c.schemas, err = x.adoptPlan(ctx, snap.Txid); err != nil {
 		return snap, err
 	}
+	if err := c.approveOverwrites(ctx, &snap); err != nil {
+		return snap, err
+	}
 	if err := c.claimSinks(ctx, &snap); err != nil {
 		return snap, err
 	}
@@ -76,8 +79,8 @@ func (x *Executor) adoptRecord(ctx context.Context, e txstate.Entry) (*record, e
 	}
 	refusal := func(format string, args ...any) error {
 		err := batch.NewError(batch.Permanent, batch.CodeStoreForeign, "open", fmt.Errorf(format, args...),
-			"start the pipeline as it was once more, so that the batch commits, then change it; "+
-				"if the batch can never commit, give the pipeline as it was to the command abandon")
+			"run the previous version of the pipeline until the batch commits, then change it; "+
+				"if the batch can never commit, run `tridentd abandon FILE` with the previous version")
 		err.Txid = e.Txid
 		return err
 	}
@@ -142,6 +145,7 @@ func adviseAbandon(err error) error {
 		return err
 	}
 	c := *e
-	c.Remedy += "; the batch is recorded and comes again as it is: before changing the pipeline, drop it with the command abandon"
+	c.Remedy += "; the batch is recorded and is retried unchanged, so before you change the pipeline, drop it with " +
+		"`tridentd abandon FILE`"
 	return &c
 }

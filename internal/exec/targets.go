@@ -9,6 +9,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/remedy"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -56,7 +57,7 @@ func (c *committer) claimSinks(ctx context.Context, snap *txstate.Snapshot) erro
 		if err := t.claim(ctx, c.epoch); err != nil {
 			return err
 		}
-		if c.cfg.Fresh && snap.Txid == 0 && len(snap.Recorded) == 0 && t.progress.Txid != 0 {
+		if c.startsOver(snap) && t.progress.Txid != 0 {
 			c.log.Warn("the sink's target holds output of another run of the pipeline, which is left as it is: it starts over", "sink", t.name, "txid", uint64(t.progress.Txid))
 			t.claimed = false
 			if err := t.Forget(ctx); err != nil {
@@ -94,16 +95,18 @@ func (t *target) claim(ctx context.Context, epoch batch.Epoch) error {
 }
 
 const (
-	aheadRemedy = "name the data directory that the pipeline last ran in, restore a savepoint and replay up to that txid (savepoint restore --to-txid), give the sink another name, which gets the output from now on, " +
-		"or start over in an empty directory (--fresh), which writes the output again"
-	behindRemedy = "if the target was emptied or its progress has expired, start over in an empty data directory (--fresh), which writes all output again, or give the sink another name, which gets the output from now on"
+	aheadRemedy = "pass the directory in which the pipeline last ran with --data, or restore a savepoint up to that " +
+		"txid (savepoint restore --to-txid); to write all output again, move the data directory away and run " +
+		"`tridentd run FILE --fresh`; to write only what follows, give the sink another name"
+	behindRemedy = "if the target was emptied or its progress has expired, write all output again: " + remedy.StartOver +
+		"; to write only what follows, give the sink another name"
 )
 
 // agrees holds a target's progress against what the store says that the sink was given, and against the batches that were recorded
 // and have not committed.
 func (t *target) agrees(g given, snap *txstate.Snapshot) error {
-	fail := func(code batch.Code, remedy, format string, args ...any) error {
-		return sinkError(t.name, batch.NewError(batch.Permanent, code, "", fmt.Errorf(format, args...), remedy))
+	fail := func(code batch.Code, advice, format string, args ...any) error {
+		return sinkError(t.name, batch.NewError(batch.Permanent, code, "", fmt.Errorf(format, args...), advice))
 	}
 	p := t.progress
 	switch {

@@ -21,7 +21,7 @@ type rule struct {
 var helpers = []string{
 	"batch", "decimal", "doctor",
 	"internal/csvscan", "internal/enc", "internal/invariant", "internal/jsonscan", "internal/keytable", "internal/mem", "internal/names", "internal/value",
-	"internal/platform", "internal/timefmt",
+	"internal/platform", "internal/timefmt", "internal/remedy",
 }
 
 // Modules that many packages use, and that are no client of anything.
@@ -66,6 +66,7 @@ var table = map[string]rule{
 	"internal/malloc":    {bare: true},
 	"internal/mem":       {ours: []string{"decimal"}, bare: true},
 	"internal/names":     {bare: true},
+	"internal/remedy":    {},
 	"internal/scratch":   {ours: []string{"internal/platform"}, bare: true},
 	"internal/value":     {ours: []string{"state"}},
 	"internal/timefmt":   {},

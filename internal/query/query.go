@@ -14,6 +14,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/enc"
 	"github.com/tridentd/tridentd/internal/names"
+	"github.com/tridentd/tridentd/internal/remedy"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -83,7 +84,7 @@ func Decode(row []value.Value, s state.Schema, key, val []byte) ([]value.Value, 
 	}
 	if err != nil {
 		err = batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "query",
-			fmt.Errorf("state %s, key %x: %w", s.Name, key, err), "restore a savepoint, or rebuild by replay")
+			fmt.Errorf("state %s, key %x: %w", s.Name, key, err), remedy.Restore)
 	}
 	return row, err
 }

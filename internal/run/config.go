@@ -30,6 +30,7 @@ type Config struct {
 	Grace            time.Duration
 	Fresh            bool
 	Refill           []string
+	ApproveOverwrite func([]exec.Overwrite) error
 	Standby          bool
 	AfterOpen        func()
 	BeforeClose      func()

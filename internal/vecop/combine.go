@@ -7,6 +7,7 @@ import (
 	"github.com/tridentd/tridentd/internal/dataflow"
 	"github.com/tridentd/tridentd/internal/keytable"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/remedy"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/internal/windowop"
 )
@@ -125,8 +126,7 @@ func (c *combiner) add(p *combineStep, from, to int) {
 		if bad, err := a.add(p.args[i].column, p.bys[i].column, sel, groups); err != nil && c.failed == nil {
 			key := value.KeyText(c.key(int(bad)))
 			err = fmt.Errorf("stream %s, aggregate %s, key %s: %w", c.to.Stream, c.to.Values[i].Name, key, err)
-			c.failed = batch.NewError(batch.Permanent, batch.CodeOverflow, p.label, err,
-				"the state is as it was before this batch").At(c.t.tc.Partition, batch.NoOffset)
+			c.failed = batch.NewError(batch.Permanent, batch.CodeOverflow, p.label, err, remedy.Overflow).At(c.t.tc.Partition, batch.NoOffset)
 		}
 	}
 }

@@ -26,6 +26,14 @@ func (s *Sink) Empty(ctx context.Context) (empty bool, err error) {
 	return empty, s.failure("looking for rows", err)
 }
 
+// CountRows returns the number of rows in the table.
+func (s *Sink) CountRows(ctx context.Context) (n int64, err error) {
+	ctx, cancel := s.limit(ctx)
+	defer cancel()
+	err = s.db.QueryRowContext(ctx, "SELECT count(*) FROM "+sqldb.Quote(s.cfg.Table)).Scan(&n)
+	return n, s.failure("counting rows", err)
+}
+
 // Refill implements sink.Table, in one transaction. Rows that are there already are updated, so that columns that aren't the sink's stay as they
 // are. The sink needs a key.
 func (s *Sink) Refill(ctx context.Context, r sink.Refill) error {

@@ -374,6 +374,16 @@ func (t *table) Empty(ctx context.Context) (bool, error) {
 	return t.stale || replies[0] == int64(0), nil
 }
 
+// CountRows returns the number of fields in the hash.
+func (t *table) CountRows(ctx context.Context) (int64, error) {
+	replies, err := t.do(ctx, redisdb.Command{"HLEN", t.key})
+	if err != nil {
+		return 0, t.failure("counting rows", err)
+	}
+	n, _ := replies[0].(int64)
+	return n, nil
+}
+
 // Refill implements sink.Table.
 func (t *table) Refill(ctx context.Context, r sink.Refill) error {
 	if !t.claimed || t.out != nil {

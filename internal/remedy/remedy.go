@@ -1,0 +1,67 @@
+// Package remedy holds the remedies that the errors of several packages share.
+//
+// A remedy names each command in backquotes and in full, with FILE for the pipeline: `tridentd repair FILE`. The command
+// line replaces FILE with the arguments that it was given (see [Fill]), so that the command can be pasted into a shell.
+package remedy
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/tridentd/tridentd/batch"
+)
+
+const (
+	// StartOver is the last resort for a store that cannot continue.
+	StartOver = "move the data directory away and recompute from what the sources still hold with " +
+		"`tridentd run FILE --fresh`"
+	// Restore is the remedy for a corrupt store.
+	Restore = "restore a savepoint with `tridentd savepoint restore FILE NAME --replace`; without one, " + StartOver
+	// FindStore is the remedy for a data directory that is empty, or older than what the pipeline has written elsewhere.
+	FindStore = "pass the directory that holds the pipeline's data with --data, or restore a savepoint with " +
+		"`tridentd savepoint restore FILE NAME --replace`"
+	// StoreMissing is the remedy for an empty data directory of a pipeline that has run.
+	StoreMissing = FindStore + "; to recompute from what the sources still hold, run `tridentd run FILE --fresh`"
+	// SkipLost is the remedy for positions whose records the source has deleted.
+	SkipLost = "restore the records, or continue without them with " +
+		"`tridentd offsets reset FILE --to earliest --out-of-range`"
+	// Overflow is the remedy for an aggregate whose value does not fit its type.
+	Overflow = "nothing of this batch was applied: aggregate a wider type (decimal or float), then recompute the state " +
+		"with `tridentd migrate FILE --rebuild STATE`"
+)
+
+// RereadTopic returns the command that moves every partition of p's topic, or file, to its first record.
+func RereadTopic(p batch.Partition) string {
+	return fmt.Sprintf("`tridentd offsets reset FILE --to earliest --source %s --topic %s`", Quote(p.Source), Quote(p.Topic))
+}
+
+// Reset returns the command that moves p, and no other partition, to an offset.
+func Reset(p batch.Partition, offset int64) string {
+	return fmt.Sprintf("`tridentd offsets reset FILE --to %d --source %s --topic %s --partition %d`",
+		offset, Quote(p.Source), Quote(p.Topic), p.Number)
+}
+
+var (
+	plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
+	command   = regexp.MustCompile("(`tridentd(?: [a-z]+){1,2}) FILE([^`]*)`")
+)
+
+// Quote returns s as one word of a POSIX shell.
+func Quote(s string) string {
+	if plainWord.MatchString(s) {
+		return s
+	}
+	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+}
+
+// Fill completes the commands in text with the pipeline's file or name, and with --data unless data is empty.
+func Fill(text, pipeline, data string) string {
+	if data != "" {
+		data = " --data " + Quote(data)
+	}
+	return command.ReplaceAllStringFunc(text, func(found string) string {
+		m := command.FindStringSubmatch(found)
+		return m[1] + " " + Quote(pipeline) + m[2] + data + "`"
+	})
+}
