@@ -69,7 +69,7 @@ var table = map[string]rule{
 	"internal/remedy":    {},
 	"internal/scratch":   {ours: []string{"internal/platform"}, bare: true},
 	"internal/value":     {ours: []string{"state"}},
-	"internal/timefmt":   {},
+	"internal/timefmt":   {ours: []string{"window"}},
 	"internal/vec":       {},
 	"internal/columnar": {
 		ours:    []string{"internal/vec"},
