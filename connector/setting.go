@@ -38,6 +38,8 @@ type Setting struct {
 	Enum []string
 	// Item declares the elements of a List or the values of a Map.
 	Item *Setting
+	// AnyKey lets a Map have any non-empty keys. By default they are names: letters, digits, - and _.
+	AnyKey bool
 	// Settings declares the keys of an Object.
 	Settings []Setting
 

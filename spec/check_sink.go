@@ -11,7 +11,12 @@ import (
 
 // write checks what the sink with the given index in the model takes from the rows of one path.
 func (c *typeChecker) write(index int, s *sinkDecl, e *dataflow.Env) *dataflow.Write {
-	w := &dataflow.Write{Sink: c.m.sinkIndex(index), Names: c.sinkFields(s, e), NewValidator: s.newValidator}
+	w := &dataflow.Write{Sink: c.m.sinkIndex(index), NewValidator: s.newValidator}
+	if s.encode.plain() {
+		w.Names, w.Plain, w.Text = c.plainField(s, e), true, s.encode.form == "string"
+	} else {
+		w.Names = c.sinkFields(s, e)
+	}
 	e.Stage.UseTime() // as the timestamp of the sink's records
 	var fields []columnar.Field
 	for _, name := range w.Names {
@@ -35,6 +40,7 @@ func (c *typeChecker) write(index int, s *sinkDecl, e *dataflow.Env) *dataflow.W
 			}
 		}
 	}
+	exprs = append(exprs, c.record(&s.record, w, e)...)
 	if by, folder := s.folders(); by != nil {
 		w.Folder, w.FolderTime = folder, c.folderTime(by, e)
 	}

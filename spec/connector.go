@@ -61,6 +61,9 @@ func settingField(s connector.Setting) *field {
 		name: s.Name, kind: settingKinds[s.Kind], doc: s.Doc, def: s.Default, example: s.Example, required: s.Required,
 		min: s.Min, enum: s.Enum, keys: kindName, fields: settingFields(s.Settings),
 	}
+	if s.AnyKey {
+		f.keys = kindRef
+	}
 	if s.Item != nil {
 		f.item = settingField(*s.Item)
 	}

@@ -17,6 +17,7 @@ import (
 )
 
 func init() {
+	builtinTraits["kafka"] = connectorTraits{rows: (*modeler).kafkaRecord}
 	connector.Sources.Register(connector.Entry[emitter.Source]{
 		Name: "kafka",
 		Doc:  "Topics of a Kafka cluster.",
@@ -35,6 +36,10 @@ func init() {
 		Doc:  "A topic of a Kafka cluster; each batch is one transaction, unless `transactions` says otherwise.",
 		Settings: kafkaTarget(
 			connector.Setting{Name: "key", Kind: connector.Expr, Default: "none", Example: "key: id", Doc: "The records' key, as text; null leaves a record without one. Without keys, the records of a batch go to one partition."},
+			connector.Setting{Name: "headers", Kind: connector.Map, AnyKey: true, Item: &connector.Setting{Kind: connector.Expr, Doc: "The header's value, as text. Null omits the header."}, Example: "headers: {trace: _headers.trace}", Doc: "The records' headers."},
+			connector.Setting{Name: "timestamp", Kind: connector.Expr, Default: "the event time", Example: "timestamp: _timestamp", Doc: "The records' timestamp. Null selects the batch timestamp."},
+			connector.Setting{Name: "topic_by", Kind: connector.Expr, Default: "none", Doc: "The topic of each record. Null selects `topic`."},
+			connector.Setting{Name: "delete_if", Kind: connector.Expr, Default: "none", Doc: "Selects the rows that become tombstones. Needs `key`."},
 			connector.Setting{Name: "partitioner", Kind: connector.Enum, Enum: []string{"murmur2", "crc32", "fnv1a"}, Default: "murmur2", Doc: "How keys are placed in partitions: as Kafka's own clients do, as librdkafka, or as Sarama."},
 		),
 		New: func(c connector.Config) (connector.Sink, error) { return newKafkaSink(c) },
@@ -228,15 +233,17 @@ func newKafkaSink(c connector.Config) (*kafkaSink, error) {
 		Topic: c.Get("topic").Text, Compression: c.Get("compression").Text, Plain: c.Get("transactions").Text == "off",
 		Partitioner:        kafkasink.Partitioners[c.Get("partitioner").Text],
 		TransactionTimeout: c.Get("transaction_timeout").Duration, MaxRecordBytes: int32(limit.Int),
+		ExactTimestamps: c.Get("timestamp").Set,
 	}}
 	probe, err := k.Open(c.Pipeline, c.Name, emitter.Env{}) // validates the settings without I/O
 	if err != nil {
-		return nil, err
+		return nil, atKafkaSetting(err, c.Value)
 	}
 	return k, probe.Close(context.Background())
 }
 
 func (k *kafkaSink) setEncoding(s *sinkDecl) {
+	k.cfg.Keyless = s.key == nil && s.from != nil && s.record.topic == nil // dead letters keep their keys
 	if k.subject = s.encode.subject; k.subject != nil {
 		k.cfg.Head = k.subject.Head
 	}

@@ -43,7 +43,7 @@ func registerField() *field {
 // encodeDecl says what a sink's rows are written as.
 type encodeDecl struct {
 	at       pos
-	form     string // json, avro, protobuf
+	form     string // json, avro, protobuf, bytes, string
 	settings *node  // of avro and protobuf; nil: none are given
 	schema   *schemaDecl
 	names    []string        // of the fields that rows have, on any way
@@ -61,6 +61,9 @@ func encodeOf(n *node) encodeDecl {
 	return d
 }
 
+// plain reports whether a record's value is one field as it is.
+func (d *encodeDecl) plain() bool { return d.form == "bytes" || d.form == "string" }
+
 // text says what decides the bytes.
 func (d *encodeDecl) text() string {
 	if d.schema == nil {
@@ -73,9 +76,10 @@ func (d *encodeDecl) text() string {
 func (b *modeler) encodeSchema(s *sinkDecl, dir string) {
 	d := &s.encode
 	switch {
-	case d.form != "avro" && d.form != "protobuf":
+	case d.form != "avro" && d.form != "protobuf" && !d.plain():
 	case s.connector != "kafka" && s.connector != "":
 		b.add(d.at, "encode: json", "sink %s: records of %s may hold any bytes, as Kafka has them and other targets don't", s.name, d.form)
+	case d.plain():
 	case d.settings == nil:
 		b.add(d.at, "encode: {"+d.form+": {schema: order."+map[string]string{"avro": "avsc", "protobuf": "proto"}[d.form]+"}}", "sink %s: %s needs the schema to write by", s.name, d.form)
 	case d.settings.get("schema") != nil:

@@ -21,8 +21,8 @@ func sinkField() *field {
 		},
 	}, connectorFields(connector.Sinks), []*field{
 		{
-			name: "encode", kind: kindEnum, enum: []string{"json", "csv", "parquet", "avro", "protobuf"}, def: "json",
-			doc:    "The form of a record's value. `json`: an object with the row's fields. `csv` and `parquet` are forms of files. `avro`, `protobuf`: a record of a schema, which a file holds; of Kafka only.",
+			name: "encode", kind: kindEnum, enum: []string{"json", "csv", "parquet", "avro", "protobuf", "bytes", "string"}, def: "json",
+			doc:    "The form of a record's value. `json`: an object with the row's fields. `csv` and `parquet` are forms of files. For Kafka only: `avro` and `protobuf`, a record of a schema; `bytes` and `string`, the field `value` or the only field, where null is a tombstone.",
 			enumOr: &field{kind: kindObject, fields: encodeFormats()},
 		},
 		{name: "fields", kind: kindList, item: &field{kind: kindRef}, def: "all that are known", example: "fields: [id, amount]", doc: "The fields to write, in this order. Without it, those that are declared, come of a file's header line, or were made by steps; of JSON documents without declared types they must be named."},
@@ -42,6 +42,7 @@ type sinkDecl struct {
 	table     bool      // of a SQL database, which the target's text describes wholly
 	file      *fileDecl // nil: another connector
 	encode    encodeDecl
+	record    recordDecl
 }
 
 func (b *modeler) sink(name string, n *node) *sinkDecl {
@@ -93,6 +94,7 @@ func (s *sinkDecl) text(target string) string {
 	if s.remove != nil {
 		parts = append(parts, "removed if "+s.remove.e.String())
 	}
+	parts = append(parts, s.record.text()...)
 	if len(s.fields) > 0 && !s.table {
 		parts = append(parts, "fields "+strings.Join((&node{list: s.fields}).texts(), ", "))
 	}

@@ -3,6 +3,7 @@ package spec
 import (
 	"fmt"
 	"slices"
+	"unicode/utf8"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/dataflow"
@@ -18,6 +19,14 @@ func (p *Pipeline) SinkValue(sink string, b []byte) ([]byte, error) {
 		return nil, fmt.Errorf("the pipeline has no sink %s", sink)
 	}
 	d := &p.m.sinks[i].encode
+	if d.plain() {
+		v := value.BytesOf(b)
+		if utf8.Valid(b) {
+			v = value.StringOf(string(b))
+		}
+		out := append(value.AppendJSON([]byte{'{'}, value.StringOf(d.names[0])), ':')
+		return append(value.AppendJSON(out, v), '}'), nil
+	}
 	if d.schema == nil {
 		return b, nil
 	}

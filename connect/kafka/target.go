@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/emitter/kafka"
+	"github.com/tridentd/tridentd/internal/names"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/sink/kafkasink"
 )
@@ -26,10 +27,14 @@ type Target[T any] struct {
 	cfg     kafkasink.Config
 	form    string
 	err     error
+	key     func(T) ([]byte, error) // nil if records have no key, or encode sets it
 	encode  func(v T, r *sink.Record) error
 	topic   func(T) string
 	headers func(T) []batch.Header
 	head    codec.Head // nil: none
+
+	timestamp func(T) time.Time
+	deleteIf  func(T) bool
 }
 
 // JSON writes values as JSON objects with the fields that codec.JSON reads: snake_case names, or those that tags say. A value that is
@@ -59,6 +64,7 @@ func Encoded[T, K any](c *Cluster, topic string, key func(T) K, format codec.Enc
 
 // encoding gives a target its keys and values.
 func encoding[T, K any](t Target[T], key func(T) K, enc codec.Encode[T]) Target[T] {
+	t.cfg.Keyless = key == nil
 	keyed, err := codec.EncodeText[K]()
 	if key != nil && err != nil {
 		t.err = batch.NewError(batch.Permanent, batch.CodeConfiguration, "kafka", fmt.Errorf("topic %s: key: %w", t.cfg.Topic, err), "make the key a string")
@@ -66,12 +72,10 @@ func encoding[T, K any](t Target[T], key func(T) K, enc codec.Encode[T]) Target[
 	if t.err != nil {
 		return t
 	}
+	if key != nil {
+		t.key = func(v T) ([]byte, error) { return keyed(nil, key(v)) }
+	}
 	t.encode = func(v T, r *sink.Record) (err error) {
-		if key != nil {
-			if r.Key, err = keyed(nil, key(v)); err != nil {
-				return fmt.Errorf("key: %w", err)
-			}
-		}
 		r.Value, err = enc(nil, v)
 		return err
 	}
@@ -95,6 +99,23 @@ func (t Target[T]) TopicBy(f func(T) string) Target[T] { t.topic = f; return t }
 
 // Headers adds headers to each record.
 func (t Target[T]) Headers(f func(T) []batch.Header) Target[T] { t.headers = f; return t }
+
+// Timestamp sets each record's timestamp; the zero time selects the batch timestamp. It is sent as it is, so a topic
+// that refuses it stops the pipeline. By default a record has the value's event time, or the batch timestamp if there
+// is none or it is too far in the future for the topic.
+func (t Target[T]) Timestamp(f func(T) time.Time) Target[T] {
+	t.timestamp, t.cfg.ExactTimestamps = f, true
+	return t
+}
+
+// DeleteIf writes a tombstone, a record with a key and a null value, for each value that f selects.
+func (t Target[T]) DeleteIf(f func(T) bool) Target[T] {
+	if t.deleteIf = f; t.err == nil && t.cfg.Keyless {
+		t.err = batch.NewError(batch.Permanent, batch.CodeConfiguration, "kafka",
+			fmt.Errorf("topic %s: DeleteIf needs a key, because a tombstone deletes by key", t.cfg.Topic), "pass a key function")
+	}
+	return t
+}
 
 // Partitioner places a record's key in one of n partitions, from 0. It must be a pure function; kafkasink.Partitioners has those of other
 // clients. By default keys are placed as Kafka's own clients do.
@@ -126,6 +147,12 @@ func (t Target[T]) Describe() string {
 	if t.topic != nil {
 		what[0] = "kafka topics by value, else " + t.cfg.Topic
 	}
+	if t.timestamp != nil {
+		what = append(what, "timestamps by value")
+	}
+	if t.deleteIf != nil {
+		what = append(what, "tombstones")
+	}
 	if t.cfg.Plain {
 		what = append(what, PlainText)
 	}
@@ -143,11 +170,39 @@ func (t Target[T]) Encode(v T, r *sink.Record) error {
 	if t.err != nil {
 		return t.err
 	}
-	if err := t.encode(v, r); err != nil {
-		return err
+	if t.key != nil {
+		var err error
+		if r.Key, err = t.key(v); err != nil {
+			return fmt.Errorf("key: %w", err)
+		}
+	}
+	// A tombstone's value need not be encodable, but the function of Records also sets the key.
+	tombstone := t.deleteIf != nil && t.deleteIf(v)
+	if !tombstone || t.key == nil {
+		if err := t.encode(v, r); err != nil {
+			return err
+		}
+	}
+	if tombstone {
+		r.Value = nil
 	}
 	if t.topic != nil {
 		r.Topic = t.topic(v)
+	}
+	if r.Topic != "" {
+		if err := names.CheckTopic(r.Topic); err != nil {
+			return err
+		}
+	}
+	if t.timestamp != nil {
+		switch at := t.timestamp(v); {
+		case at.IsZero():
+			r.Timestamp = sink.NoTimestamp
+		case at.UnixMilli() < 0:
+			return fmt.Errorf("timestamp: %s is before 1970, which Kafka cannot store", at.UTC().Format(time.RFC3339))
+		default:
+			r.Timestamp = at.UnixMilli()
+		}
 	}
 	if t.headers != nil {
 		r.Headers = append(r.Headers, t.headers(v)...)

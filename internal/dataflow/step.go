@@ -135,6 +135,13 @@ type Write struct {
 	// is a JSON object of the fields RemoveKey, which are indices in Names.
 	Remove    *expr.Expr
 	RemoveKey []int
+	// Tombstone makes such a record keep the key that Key computes instead.
+	Tombstone bool
+
+	// Plain writes the only column as the record's value, and a null as a record without a value. With Text, the value
+	// must be UTF-8.
+	Plain, Text bool
+	Envelope    *Envelope // nil for none
 
 	// Folder names the directory of a row by the time in the column FolderTime; nil if the sink has no directories.
 	// All times of one hour share a directory. A null is passed as the zero time.
@@ -145,6 +152,18 @@ type Write struct {
 	NewWriter func(columns []*vec.Column) RowWriter
 	// NewValidator, if it is not nil, returns one task's check of encoded rows, or nil. An error rejects the row.
 	NewValidator func() func(row []byte) error
+}
+
+// Envelope computes the parts of a record other than its key and value. Nil expressions keep the defaults.
+type Envelope struct {
+	Topic, Timestamp *expr.Expr
+	Headers          []Header
+}
+
+// Header computes one header of a record. A null omits the header.
+type Header struct {
+	Name  string
+	Value *expr.Expr
 }
 
 // RowWriter encodes the rows of a fixed set of columns.

@@ -2,9 +2,11 @@ package vecop
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"time"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/dataflow"
 	"github.com/tridentd/tridentd/internal/expr"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -19,7 +21,9 @@ type sinkRecords struct {
 	sink  int
 	out   *sink.Buffer
 	rows  []sinkRow // of the block
-	arena []byte    // their keys and values
+	arena []byte    // their keys and values; never nil, so that an empty one is not taken for null
+
+	headers []batch.Header // of those rows
 }
 
 type sinkRow struct {
@@ -40,7 +44,7 @@ func (c *sinkRecords) endBlock() {
 		c.out.Add(c.rows[i].Record)
 	}
 	clear(c.rows)
-	c.rows, c.arena = c.rows[:0], c.arena[:0]
+	c.rows, c.arena, c.headers = c.rows[:0], c.arena[:0], c.headers[:0]
 }
 
 func (*sinkRecords) end() error { return nil }
@@ -66,6 +70,8 @@ type writeStep struct {
 	remove  *expr.Program // nil for none
 	removed []int32
 
+	envelope *envelope // nil for none
+
 	folderTimes *vec.Column // nil if the sink has no directories
 	hour        time.Time   // of the previous row
 	lastFolder  string      // and its directory; empty before the first
@@ -73,7 +79,7 @@ type writeStep struct {
 
 func (t *task) newWrite(d *dataflow.Write) *writeStep {
 	s := &writeStep{site: t.site(d.Site), write: d, times: t.times()}
-	s.out = collectorOf(t, d.Sink, func() *sinkRecords { return &sinkRecords{sink: d.Sink} })
+	s.out = collectorOf(t, d.Sink, func() *sinkRecords { return &sinkRecords{sink: d.Sink, arena: []byte{}} })
 	s.columns = s.f.columns(d.Columns)
 	for i, name := range d.Names {
 		s.members = append(s.members, append(value.AppendJSON(nil, value.StringOf(name)), ':'))
@@ -91,6 +97,9 @@ func (t *task) newWrite(d *dataflow.Write) *writeStep {
 	if d.Remove != nil {
 		s.remove = compiled(expr.CompileFilter(d.Remove, d.Scope))
 	}
+	if d.Envelope != nil {
+		s.envelope = newEnvelope(d.Envelope, d.Scope)
+	}
 	if d.Folder != nil {
 		s.folderTimes = s.f.rows.Cols[d.FolderTime]
 	}
@@ -100,6 +109,9 @@ func (t *task) newWrite(d *dataflow.Write) *writeStep {
 func (s *writeStep) run(sel []int32) []int32 {
 	if s.key != nil {
 		sel = s.eval(s.key, sel, &s.keys)
+	}
+	if s.envelope != nil {
+		sel = s.envelope.eval(&s.site, sel)
 	}
 	if s.remove != nil {
 		s.removed = s.match(s.remove, sel, s.removed[:0])
@@ -111,39 +123,60 @@ func (s *writeStep) run(sel []int32) []int32 {
 		if s.times != nil {
 			row.Timestamp = s.times.Int[row.record] / int64(time.Millisecond)
 		}
-		start := len(out.arena)
-		if s.key != nil && !s.keys.IsNull(int(i)) {
-			out.arena = appendKeyText(out.arena, s.keys.Value(int(i)))
-			row.Key, start = out.since(start), len(out.arena)
-		}
-		if len(removed) > 0 && removed[0] == i {
+		remove := len(removed) > 0 && removed[0] == i
+		if remove {
 			removed = removed[1:]
-			out.arena = s.appendObject(out.arena, int(i), s.write.RemoveKey)
-			row.Key = out.since(start)
-			out.rows = append(out.rows, row)
-			continue
 		}
-		var err error
-		if s.writer == nil {
-			out.arena = s.appendObject(out.arena, int(i), s.all)
-		} else {
-			out.arena, err = s.writer.Write(out.arena, int(i))
-		}
-		if row.Value = out.since(start); err == nil && s.validate != nil {
-			err = s.validate(row.Value)
-		}
-		if err != nil {
+		start := len(out.arena)
+		if err := s.encode(&row.Record, int(i), remove); err != nil {
 			out.arena = out.arena[:start]
 			s.reject(i, err.Error())
 			continue
 		}
-		if s.folderTimes != nil {
+		if s.folderTimes != nil && !remove {
 			row.Topic = s.folder(int(i))
 		}
 		out.rows = append(out.rows, row)
 	}
 	return nil
 }
+
+// encode fills in the record of row i, which deletes its key if remove is set. An error rejects the row.
+func (s *writeStep) encode(r *sink.Record, i int, remove bool) (err error) {
+	out := s.out
+	if s.envelope != nil {
+		if err := s.envelope.fill(r, i, out); err != nil {
+			return err
+		}
+	}
+	start := len(out.arena)
+	if s.key != nil && !s.keys.IsNull(i) {
+		out.arena = appendKeyText(out.arena, s.keys.Value(i))
+		r.Key, start = out.since(start), len(out.arena)
+	}
+	switch {
+	case remove && !s.write.Tombstone:
+		out.arena = s.appendObject(out.arena, i, s.write.RemoveKey)
+		r.Key = out.since(start)
+		return nil
+	case remove && r.Key == nil:
+		return errKeylessTombstone
+	case remove, s.write.Plain && s.columns[0].IsNull(i):
+		return nil
+	case s.write.Plain:
+		out.arena, err = appendPlain(out.arena, s.columns[0].Value(i), s.write.Text)
+	case s.writer == nil:
+		out.arena = s.appendObject(out.arena, i, s.all)
+	default:
+		out.arena, err = s.writer.Write(out.arena, i)
+	}
+	if r.Value = out.since(start); err == nil && s.validate != nil {
+		err = s.validate(r.Value)
+	}
+	return err
+}
+
+var errKeylessTombstone = errors.New("delete_if selects the row, and its key is null")
 
 // folder returns the directory of row i. It caches the last one, which neighbouring rows mostly share.
 func (s *writeStep) folder(i int) string {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"time"
@@ -45,7 +46,7 @@ func Check(ctx context.Context, cfg Config) []doctor.Finding {
 	if err != nil {
 		return append(all, doctor.Of(topic, s.failure("metadata", err)))
 	}
-	all = append(all, s.checkTopic(ctx, adm, topic, len(found[cfg.Topic].Partitions))...)
+	all = append(all, s.checkTopic(describeTopic(ctx, client, cfg.Topic), topic, len(found[cfg.Topic].Partitions))...)
 	if cfg.Plain {
 		return append(all, doctor.Finding{Subject: progress, Text: "sends without transactions: at least once"})
 	}
@@ -72,14 +73,26 @@ func number(rs kadm.ResourceConfigs, name string) (n int64, ok bool) {
 	return 0, false
 }
 
-func (s *Sink) checkTopic(ctx context.Context, adm *kadm.Client, subject string, partitions int) []doctor.Finding {
+// checkTopic reports the records that the topic would refuse.
+func (s *Sink) checkTopic(rules topicRules, subject string, partitions int) []doctor.Finding {
 	all := []doctor.Finding{{Subject: subject, Text: fmt.Sprintf("%d partitions, to be written to", partitions)}}
-	rs, err := adm.DescribeTopicConfigs(ctx, s.cfg.Topic)
-	if most, ok := number(rs, "max.message.bytes"); err == nil && ok && most < int64(s.cfg.MaxRecordBytes) {
-		all = append(all, doctor.Finding{
-			Level: doctor.Warn, Subject: subject, Code: batch.CodeBatchTooLarge, Text: fmt.Sprintf("takes records of %s, the sink's max_record_bytes is %s", doctor.Bytes(most), doctor.Bytes(int64(s.cfg.MaxRecordBytes))),
-			Remedy: "raise the topic's max.message.bytes, or lower max_record_bytes",
-		})
+	add := func(level doctor.Level, code batch.Code, text, remedy string) {
+		all = append(all, doctor.Finding{Level: level, Subject: subject, Code: code, Text: text, Remedy: remedy})
+	}
+	if most := int64(s.cfg.MaxRecordBytes); rules.maxBytes < most {
+		add(doctor.Warn, batch.CodeBatchTooLarge,
+			fmt.Sprintf("takes records of %s, the sink's max_record_bytes is %s", doctor.Bytes(rules.maxBytes), doctor.Bytes(most)),
+			"raise the topic's max.message.bytes, or lower max_record_bytes")
+	}
+	if rules.compacted && s.cfg.Keyless {
+		add(doctor.Error, batch.CodeBadRecord, "is compacted, and the sink's records have no key",
+			"set the sink's key, or set the topic's cleanup.policy to delete")
+	}
+	if rules.maxBehind < int64(math.MaxInt64/time.Millisecond) {
+		add(doctor.Warn, batch.CodeBadRecord,
+			fmt.Sprintf("refuses timestamps that are more than %s old, so a backlog can stop the pipeline",
+				time.Duration(rules.maxBehind)*time.Millisecond),
+			"raise the topic's message.timestamp.before.max.ms, or set its message.timestamp.type to LogAppendTime")
 	}
 	return all
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/names"
 )
 
 // Defaults of Config.
@@ -39,6 +40,11 @@ type Config struct {
 	// TransactionTimeout is after what the brokers give up a transaction whose producer is gone. It must be within their
 	// transaction.max.timeout.ms, and above what sending a batch takes.
 	TransactionTimeout time.Duration
+	// ExactTimestamps sends every timestamp as it is. By default, one that is too far in the future for the topic is
+	// replaced by the batch timestamp.
+	ExactTimestamps bool
+	// Keyless declares that no record has a key, so that Check can report a compacted topic.
+	Keyless bool
 	// MaxRecordBytes bounds a record, with its key and headers.
 	MaxRecordBytes int32
 	// Head returns what stands in front of each record's value that isn't null: the id of its schema. It is asked at each claim. It is no part of
@@ -79,6 +85,9 @@ var codecs = map[string]kgo.CompressionCodec{
 func (c *Config) validate() error {
 	if c.Topic == "" {
 		return configError("topic", "name the topic to write to", "none is given")
+	}
+	if err := names.CheckTopic(c.Topic); err != nil {
+		return configError("topic", "name one topic; "+names.TopicRule, "%w", err)
 	}
 	if _, ok := codecs[c.Compression]; !ok {
 		return configError("compression", "write none, gzip, snappy, lz4 or zstd", "%q is unknown", c.Compression)

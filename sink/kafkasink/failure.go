@@ -2,9 +2,12 @@ package kafkasink
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
+	"net"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -12,62 +15,143 @@ import (
 	"github.com/tridentd/tridentd/batch"
 )
 
-// failure names a failed step as what it is.
+const (
+	// abandonFirst begins a remedy that changes the output of a batch, which is recorded by the time it is sent.
+	abandonFirst = "discard the recorded batch (tridentd abandon) and "
+	keyRemedy    = "set the topic's cleanup.policy to delete, or " + abandonFirst + "give every record a key"
+)
+
+// diagnosis is the classification of an error.
+type diagnosis struct {
+	kind         batch.Kind
+	code         batch.Code
+	text, remedy string
+}
+
+func transient(code batch.Code, text, remedy string) diagnosis {
+	return diagnosis{batch.Transient, code, text, remedy}
+}
+
+func permanent(code batch.Code, text, remedy string) diagnosis {
+	return diagnosis{batch.Permanent, code, text, remedy}
+}
+
+// denied is a refusal of access. It is a mistake in the settings, and permanent, unless the same access has worked
+// in this run: credentials and ACLs that are being replaced come back.
+func denied(worked bool, text, remedy string) diagnosis {
+	if worked {
+		return transient(batch.CodeUnauthorized, text, remedy)
+	}
+	return permanent(batch.CodeUnauthorized, text, remedy)
+}
+
+// failure classifies the error of a step.
 func (s *Sink) failure(op string, err error) *batch.Error {
+	return s.topicFailure(op, s.cfg.Topic, err)
+}
+
+// topicFailure is failure for a step that concerns the given topic.
+func (s *Sink) topicFailure(op, topic string, err error) *batch.Error {
 	if e, ok := errors.AsType[*batch.Error](err); ok {
 		return e
 	}
-	kind, code, text, remedy := s.explain(err)
-	cause := fmt.Errorf("%s: %w", op, err)
-	if text != "" {
-		cause = fmt.Errorf("%s: %s: %w", op, text, err)
+	var d diagnosis
+	if ke, ok := errors.AsType[*kerr.Error](err); ok {
+		d = s.diagnoseBroker(ke, topic)
+	} else {
+		d = s.diagnoseClient(err)
 	}
-	return batch.NewError(kind, code, op, cause, remedy)
+	if d.text != "" {
+		err = fmt.Errorf("%s: %w", d.text, err)
+	}
+	return batch.NewError(d.kind, d.code, op, fmt.Errorf("%s: %w", op, err), d.remedy)
 }
 
-func (s *Sink) explain(err error) (kind batch.Kind, code batch.Code, text, remedy string) {
-	const transient, permanent = batch.Transient, batch.Permanent
-	var ke *kerr.Error
-	if !errors.As(err, &ke) {
-		switch {
-		case errors.Is(err, context.DeadlineExceeded), errors.Is(err, kgo.ErrRecordTimeout):
-			return transient, batch.CodeTimeout, "no answer in time", "check that the brokers run and can be reached from here"
-		case errors.Is(err, io.EOF):
-			return transient, batch.CodeUnavailable, "the connection was closed",
-				"check that the brokers' listener is meant for this way of connecting (TLS or not, SASL or not), and the user and the password"
-		}
-		return transient, batch.CodeUnavailable, "", "check that the brokers run and can be reached from here"
+const versionRemedy = "use Kafka 0.11 or newer; if the cluster has no transactions, set transactions: off"
+
+// diagnoseClient classifies an error that no broker has sent.
+func (s *Sink) diagnoseClient(err error) diagnosis {
+	const reach = "check that the brokers run and can be reached from here"
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	op, _ := errors.AsType[*net.OpError](err)
+	switch {
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, kgo.ErrRecordTimeout):
+		return transient(batch.CodeTimeout, "no answer in time", reach)
+	case untrusted:
+		return denied(s.connected.Load(), "the broker's certificate is not trusted", "check tls.ca_file and tls.server_name")
+	case op != nil && op.Op == "remote error": // a TLS alert
+		return denied(s.connected.Load(), "the broker refuses the TLS handshake", "check tls.cert_file and tls.key_file")
+	case errors.Is(err, io.EOF):
+		return transient(batch.CodeUnavailable, "the connection was closed",
+			"check that the brokers' listener is meant for this way of connecting (TLS or not, SASL or not), "+
+				"and the user and the password")
+	case strings.Contains(err.Error(), "broker is too old"): // franz-go does not export this error
+		return permanent(batch.CodeConfiguration, "", versionRemedy)
 	}
-	id := TransactionalID(s.cfg.Pipeline, s.cfg.Sink)
+	return transient(batch.CodeUnavailable, "", reach)
+}
+
+// diagnoseBroker classifies a broker's error by the protocol's table of retriable errors. That table is about sending
+// the same request again. A sink retries with a new producer and transaction, which also cures the errors that concern
+// only the old ones.
+func (s *Sink) diagnoseBroker(ke *kerr.Error, topic string) diagnosis {
+	id, group := TransactionalID(s.cfg.Pipeline, s.cfg.Sink), Group(s.cfg.Pipeline, s.cfg.Sink)
+	sent := s.sent.Load()
 	switch ke {
 	case kerr.MessageTooLarge, kerr.RecordListTooLarge:
-		return permanent, batch.CodeBatchTooLarge, "the record is larger than the topic takes", "raise the topic's max.message.bytes and the sink's max_record_bytes, or shorten the record"
-	case kerr.UnknownTopicOrPartition, kerr.UnknownTopicID:
-		return permanent, batch.CodeTopicMissing, "the topic doesn't exist", "create the topic, or correct its name; a sink creates none"
+		return permanent(batch.CodeBatchTooLarge, "the record is larger than the topic takes",
+			"raise the topic's max.message.bytes and the sink's max_record_bytes, or "+abandonFirst+"shorten the record")
+	case kerr.InvalidTimestamp:
+		return permanent(batch.CodeBadRecord, "the topic refuses the timestamp of this record or a later one",
+			"raise the topic's message.timestamp.before.max.ms or message.timestamp.after.max.ms, or "+
+				abandonFirst+"set the sink's timestamp")
+	case kerr.InvalidRecord:
+		return permanent(batch.CodeBadRecord, "the topic refuses this record or a later one",
+			"see the broker's log; if the topic is compacted, "+keyRemedy)
+	case kerr.UnknownTopicOrPartition: // retriable, but the client has already retried it
+		return permanent(batch.CodeTopicMissing, "the topic doesn't exist",
+			"create the topic, or correct its name; a sink creates none")
 	case kerr.InvalidTopicException:
-		return permanent, batch.CodeConfiguration, "the brokers don't accept the topic's name", "name another topic"
-	case kerr.TopicAuthorizationFailed:
-		return transient, batch.CodeUnauthorized, "this user may not write to the topic", "grant the user Write and Describe on the topic " + s.cfg.Topic
-	case kerr.GroupAuthorizationFailed:
-		return transient, batch.CodeUnauthorized, "this user may not keep the sink's progress", "grant the user Read on group " + Group(s.cfg.Pipeline, s.cfg.Sink)
-	case kerr.TransactionalIDAuthorizationFailed:
-		return transient, batch.CodeUnauthorized, "this user may not use the sink's transactional id", "grant the user Write and Describe on transactional id " + id
-	case kerr.ClusterAuthorizationFailed:
-		return transient, batch.CodeUnauthorized, "this user may not write idempotently", "grant the user IdempotentWrite on the cluster"
-	case kerr.SaslAuthenticationFailed, kerr.UnsupportedSaslMechanism, kerr.IllegalSaslState:
-		return transient, batch.CodeUnauthorized, "the brokers refuse these credentials", "check the user and the password"
-	case kerr.ProducerFenced, kerr.InvalidProducerEpoch, kerr.FencedMemberEpoch:
-		return transient, batch.CodeUnavailable, "the brokers have given the transaction up, or another process uses the transactional id " + id,
-			fmt.Sprintf("if it comes again and again: make sure that one process runs the pipeline, and that a batch is sent within the transaction_timeout of %s (raise it, or lower batch.max_records)", s.cfg.TransactionTimeout)
-	case kerr.InvalidProducerIDMapping, kerr.UnknownProducerID, kerr.InvalidTxnState, kerr.OutOfOrderSequenceNumber, kerr.TransactionAbortable:
-		return transient, batch.CodeUnavailable, "the brokers no longer know the transaction", ""
+		return permanent(batch.CodeConfiguration, "the brokers don't accept the topic's name", "name another topic")
+	case kerr.UnsupportedCompressionType:
+		return permanent(batch.CodeConfiguration, "", "choose another compression")
+	case kerr.UnsupportedVersion, kerr.UnsupportedForMessageFormat:
+		return permanent(batch.CodeConfiguration, "", versionRemedy)
 	case kerr.OffsetMetadataTooLarge:
-		return permanent, batch.CodeConfiguration, "the brokers' offset.metadata.max.bytes is too low", "raise it to 512 at least"
-	case kerr.GroupIDNotFound, kerr.InconsistentGroupProtocol, kerr.UnknownMemberID, kerr.IllegalGeneration, kerr.InvalidGroupID:
-		return permanent, batch.CodeGroupForeign, "the group of the sink's progress is used by consumers, or of another kind",
-			"have no consumer use group " + Group(s.cfg.Pipeline, s.cfg.Sink)
-	case kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress, kerr.NotCoordinator, kerr.ConcurrentTransactions, kerr.UnstableOffsetCommit:
-		return transient, batch.CodeUnavailable, "the brokers are still settling a transaction, or have no coordinator for it", "if it lasts, see to the brokers that hold __transaction_state and __consumer_offsets"
+		return permanent(batch.CodeConfiguration, "the brokers' offset.metadata.max.bytes is too low",
+			"raise it to 512 at least")
+	case kerr.GroupIDNotFound, kerr.InconsistentGroupProtocol, kerr.UnknownMemberID, kerr.IllegalGeneration,
+		kerr.InvalidGroupID:
+		return permanent(batch.CodeGroupForeign, "the group of the sink's progress is used by consumers, or of another kind",
+			"have no consumer use group "+group)
+
+	case kerr.TopicAuthorizationFailed:
+		return denied(sent, "this user may not write to the topic", "grant the user Write and Describe on the topic "+topic)
+	case kerr.GroupAuthorizationFailed:
+		return denied(sent, "this user may not keep the sink's progress", "grant the user Read on group "+group)
+	case kerr.TransactionalIDAuthorizationFailed:
+		return denied(sent, "this user may not use the sink's transactional id",
+			"grant the user Write and Describe on transactional id "+id)
+	case kerr.ClusterAuthorizationFailed:
+		return denied(sent, "this user may not write idempotently", "grant the user IdempotentWrite on the cluster")
+	case kerr.SaslAuthenticationFailed, kerr.UnsupportedSaslMechanism, kerr.IllegalSaslState:
+		return denied(s.connected.Load(), "the brokers refuse these credentials", "check the user and the password")
+
+	case kerr.ProducerFenced, kerr.InvalidProducerEpoch, kerr.FencedMemberEpoch:
+		return transient(batch.CodeUnavailable,
+			"the brokers have aborted the transaction, or another process uses the transactional id "+id,
+			fmt.Sprintf("if it recurs, make sure that one process runs the pipeline, and that a batch is sent within the "+
+				"transaction_timeout of %s (raise it, or lower batch.max_records)", s.cfg.TransactionTimeout))
+	case kerr.InvalidProducerIDMapping, kerr.UnknownProducerID, kerr.InvalidTxnState, kerr.OutOfOrderSequenceNumber,
+		kerr.DuplicateSequenceNumber, kerr.TransactionAbortable, kerr.OperationNotAttempted, kerr.RebootstrapRequired:
+		return transient(batch.CodeUnavailable, "the brokers no longer know the transaction", "")
+	case kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress, kerr.NotCoordinator, kerr.ConcurrentTransactions,
+		kerr.UnstableOffsetCommit, kerr.TransactionCoordinatorFenced:
+		return transient(batch.CodeUnavailable, "the brokers are still settling a transaction, or have no coordinator for it",
+			"if it lasts, check the brokers that hold __transaction_state and __consumer_offsets")
 	}
-	return transient, batch.CodeUnavailable, "", ""
+	if ke.Retriable {
+		return transient(batch.CodeUnavailable, "", "")
+	}
+	return permanent(batch.CodeConfiguration, "", "look up the cause in the broker's log, fix it and start again")
 }

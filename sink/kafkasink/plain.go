@@ -34,6 +34,8 @@ func (p *plain) Send(ctx context.Context, out *sink.Output) error {
 		s.drop()
 		return s.failure("sending the batch", err)
 	}
+	s.connected.Store(true)
+	s.sent.Store(true)
 	return nil
 }
 

@@ -27,7 +27,10 @@ type topic struct {
 
 func newTopic(t *testing.T, k *testenv.KafkaServer, partitions int32) *topic {
 	t.Helper()
-	name := k.Topic(t, "sink", partitions, nil)
+	return topicNamed(t, k, k.Topic(t, "sink", partitions, nil))
+}
+
+func topicNamed(t *testing.T, k *testenv.KafkaServer, name string) *topic {
 	return &topic{t: t, addr: k.Addr, name: name, cfg: Config{
 		Pipeline: "p-" + name, Sink: "out", Topic: name, Client: []kgo.Opt{kgo.SeedBrokers(k.Addr)}, Timeout: 20 * time.Second,
 	}}

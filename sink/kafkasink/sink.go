@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -31,6 +32,10 @@ type Sink struct {
 	head     []byte     // in front of each value
 	closing  chan struct{}
 	refresh  sync.WaitGroup
+	rules    map[string]topicRules // by topic; valid if there is a client
+
+	// What has worked in this run: a claim or a batch, and a batch. See denied.
+	connected, sent atomic.Bool
 }
 
 var _ sink.Sink = (*Sink)(nil)
@@ -107,6 +112,7 @@ func (s *Sink) claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 		}
 	}
 	s.progress = p
+	s.connected.Store(true)
 	return p, nil
 }
 
@@ -121,7 +127,7 @@ func (s *Sink) connect(ctx context.Context, opts ...kgo.Opt) error {
 	if err != nil {
 		return configError("kafka", "correct the client's options", "%w", err)
 	}
-	s.client = client
+	s.client, s.rules = client, map[string]topicRules{}
 	if s.cfg.Head != nil {
 		s.head, err = s.cfg.Head(ctx)
 	}
@@ -192,78 +198,8 @@ func (s *Sink) prepare(ctx context.Context, out *sink.Output) error {
 		return err
 	}
 	s.open = &p
+	s.sent.Store(true)
 	return nil
-}
-
-// produce sends the records of a batch, and returns when the brokers have them all. ctx ends after the transaction_timeout. (The client's own
-// limit would count from the records' timestamps.)
-func (s *Sink) produce(ctx context.Context, out *sink.Output) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	s.txid = out.Txid
-	var mu sync.Mutex
-	var failed error // of the first record that failed
-	note := func(p batch.Partition, r *sink.Record, err error) {
-		mu.Lock()
-		defer mu.Unlock()
-		if failed == nil {
-			failed = s.failure("sending", err).At(p, r.Offset)
-			cancel(failed) // the others fail with it
-		}
-	}
-	clock := out.Time
-	var headed arena
-	for p, r := range out.All() {
-		rec := &kgo.Record{Topic: r.Topic, Key: r.Key, Value: r.Value, Timestamp: clock}
-		if r.Topic == "" {
-			rec.Topic = s.cfg.Topic
-		}
-		if len(s.head) > 0 && r.Value != nil {
-			rec.Value = headed.join(s.head, r.Value)
-		}
-		if r.Timestamp != sink.NoTimestamp {
-			rec.Timestamp = time.UnixMilli(r.Timestamp)
-		}
-		for _, h := range r.Headers {
-			rec.Headers = append(rec.Headers, kgo.RecordHeader{Key: h.Key, Value: h.Value})
-		}
-		s.client.Produce(ctx, rec, func(_ *kgo.Record, err error) {
-			if err != nil {
-				note(p, r, err)
-			}
-		})
-		if ctx.Err() != nil {
-			break
-		}
-	}
-	ferr := s.client.Flush(ctx)
-	mu.Lock()
-	defer mu.Unlock()
-	if errors.Is(failed, context.DeadlineExceeded) || errors.Is(ferr, context.DeadlineExceeded) {
-		return batch.NewError(batch.Transient, batch.CodeTimeout, "sending the batch",
-			fmt.Errorf("%d records weren't sent within the transaction_timeout of %s", out.Count, s.cfg.TransactionTimeout),
-			"see to the brokers; if they are well, raise the sink's transaction_timeout, or lower batch.max_records")
-	}
-	if failed != nil {
-		return failed
-	}
-	return ferr
-}
-
-// arena is memory for values with a head.
-type arena []byte
-
-// arenaSize is the least size of a piece of an arena, in bytes.
-const arenaSize = 64 << 10
-
-// join returns a followed by b.
-func (m *arena) join(a, b []byte) []byte {
-	if n := len(a) + len(b); cap(*m)-len(*m) < n {
-		*m = make([]byte, 0, max(n, arenaSize))
-	}
-	at := len(*m)
-	*m = append(append(*m, a...), b...)
-	return (*m)[at:len(*m):len(*m)]
 }
 
 // Commit implements sink.Sink.

@@ -1,0 +1,100 @@
+package kafkasink
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/sink"
+)
+
+// produce sends the records of a batch and returns when the brokers have them all. ctx ends after the transaction
+// timeout; the client's own limit would count from the records' timestamps.
+func (s *Sink) produce(ctx context.Context, out *sink.Output) error {
+	if err := s.checkKeys(ctx, out); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	s.txid = out.Txid
+	var mu sync.Mutex
+	var failed error // of the first record that failed
+	var headed arena
+	for p, r := range out.All() {
+		rec := &kgo.Record{Topic: cmp.Or(r.Topic, s.cfg.Topic), Key: r.Key, Value: r.Value}
+		rec.Timestamp = s.timestamp(ctx, rec.Topic, r.Timestamp, out.Time)
+		if len(s.head) > 0 && r.Value != nil {
+			rec.Value = headed.join(s.head, r.Value)
+		}
+		for _, h := range r.Headers {
+			rec.Headers = append(rec.Headers, kgo.RecordHeader{Key: h.Key, Value: h.Value})
+		}
+		s.client.Produce(ctx, rec, func(rec *kgo.Record, err error) {
+			if err == nil {
+				return
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			if failed == nil {
+				failed = s.topicFailure("sending to topic "+rec.Topic, rec.Topic, err).At(p, r.Offset)
+				cancel(failed) // the others fail with it
+			}
+		})
+		if ctx.Err() != nil {
+			break
+		}
+	}
+	ferr := s.client.Flush(ctx)
+	mu.Lock()
+	defer mu.Unlock()
+	if errors.Is(failed, context.DeadlineExceeded) || errors.Is(ferr, context.DeadlineExceeded) {
+		return batch.NewError(batch.Transient, batch.CodeTimeout, "sending the batch",
+			fmt.Errorf("%d records weren't sent within the transaction_timeout of %s", out.Count, s.cfg.TransactionTimeout),
+			"check the brokers; if they are healthy, raise the sink's transaction_timeout or lower batch.max_records")
+	}
+	return cmp.Or(failed, ferr)
+}
+
+// checkKeys finds a record without a key for a compacted topic before anything is sent. A broker would refuse the
+// whole record batch without naming the record, and one older than 2.4 with an error that clients retry.
+func (s *Sink) checkKeys(ctx context.Context, out *sink.Output) error {
+	for p, r := range out.All() {
+		if topic := cmp.Or(r.Topic, s.cfg.Topic); r.Key == nil && s.rulesOf(ctx, topic).compacted {
+			return batch.NewError(batch.Permanent, batch.CodeBadRecord, "sending",
+				fmt.Errorf("topic %s is compacted, and the record has no key", topic), keyRemedy).At(p, r.Offset)
+		}
+	}
+	return nil
+}
+
+// timestamp returns the timestamp to send for a record's own. An event time that is too far ahead for the topic, such
+// as the end of a window that is still open, is replaced by the batch timestamp.
+func (s *Sink) timestamp(ctx context.Context, topic string, own int64, batchTime time.Time) time.Time {
+	now := batchTime.UnixMilli()
+	if own == sink.NoTimestamp || own > now && !s.cfg.ExactTimestamps && s.rulesOf(ctx, topic).tooFarAhead(own, now) {
+		return batchTime
+	}
+	return time.UnixMilli(own)
+}
+
+// arena is memory for values with a head.
+type arena []byte
+
+// arenaSize is the least size of a piece of an arena, in bytes.
+const arenaSize = 64 << 10
+
+// join returns a followed by b.
+func (m *arena) join(a, b []byte) []byte {
+	if n := len(a) + len(b); cap(*m)-len(*m) < n {
+		*m = make([]byte, 0, max(n, arenaSize))
+	}
+	at := len(*m)
+	*m = append(append(*m, a...), b...)
+	return (*m)[at:len(*m):len(*m)]
+}

@@ -1,0 +1,69 @@
+package kafkasink
+
+import (
+	"context"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// topicRules are the settings by which a topic refuses records.
+type topicRules struct {
+	compacted bool // records need a key
+	// maxAhead and maxBehind are how far a timestamp may be from the broker's clock, in milliseconds.
+	maxAhead, maxBehind int64
+	maxBytes            int64
+}
+
+// defaultRules are those of Kafka 4. They apply if the user may not describe the topic's configuration.
+var defaultRules = topicRules{maxAhead: time.Hour.Milliseconds(), maxBehind: math.MaxInt64, maxBytes: math.MaxInt64}
+
+// describeTopic reads the rules of a topic. It falls back on defaultRules, since the broker enforces the real ones.
+func describeTopic(ctx context.Context, client *kgo.Client, topic string) topicRules {
+	ctx, cancel := context.WithTimeout(ctx, asking)
+	defer cancel()
+	rs, err := kadm.NewClient(client).DescribeTopicConfigs(ctx, topic)
+	if err != nil || len(rs) != 1 || rs[0].Err != nil {
+		return defaultRules
+	}
+	rules := defaultRules
+	settings := map[string]string{}
+	for _, c := range rs[0].Configs {
+		settings[c.Key] = c.MaybeValue()
+	}
+	read := func(name string, into *int64) {
+		if n, err := strconv.ParseInt(settings[name], 10, 64); err == nil {
+			*into = n
+		}
+	}
+	read("message.timestamp.difference.max.ms", &rules.maxAhead) // before Kafka 3.6, one limit for both directions
+	read("message.timestamp.difference.max.ms", &rules.maxBehind)
+	read("message.timestamp.after.max.ms", &rules.maxAhead)
+	read("message.timestamp.before.max.ms", &rules.maxBehind)
+	read("max.message.bytes", &rules.maxBytes)
+	rules.compacted = strings.Contains(settings["cleanup.policy"], "compact")
+	if settings["message.timestamp.type"] == "LogAppendTime" {
+		rules.maxAhead, rules.maxBehind = math.MaxInt64, math.MaxInt64
+	}
+	return rules
+}
+
+// rulesOf returns the rules of a topic. They are cached until the next failure.
+func (s *Sink) rulesOf(ctx context.Context, topic string) topicRules {
+	rules, ok := s.rules[topic]
+	if !ok {
+		rules = describeTopic(ctx, s.client, topic)
+		s.rules[topic] = rules
+	}
+	return rules
+}
+
+// tooFarAhead reports whether the topic may refuse a timestamp in a batch with the given one. A tenth of the limit
+// allows for a broker whose clock is behind ours.
+func (r topicRules) tooFarAhead(timestamp, batchTime int64) bool {
+	return timestamp > batchTime && timestamp-batchTime > r.maxAhead-r.maxAhead/10
+}

@@ -1,0 +1,93 @@
+package spec
+
+import (
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/dataflow"
+	"github.com/tridentd/tridentd/internal/expr"
+	"github.com/tridentd/tridentd/internal/vec"
+)
+
+// recordDecl holds the expressions that compute the parts of a Kafka record other than its key and value.
+type recordDecl struct {
+	topic, timestamp, tombstone *exprDecl // nil if not set
+	headers                     []exprDecl
+}
+
+// kafkaRecord reads the settings of a Kafka sink that are expressions over its rows.
+func (b *modeler) kafkaRecord(s *sinkDecl, _ *node) {
+	optional := func(name string) *exprDecl {
+		if n := s.settings.get(name); n != nil {
+			return &b.exprs(nil, name, n)[0]
+		}
+		return nil
+	}
+	d := &s.record
+	d.topic, d.timestamp, d.tombstone = optional("topic_by"), optional("timestamp"), optional("delete_if")
+	if headers := s.settings.get("headers"); headers != nil {
+		for _, name := range headers.keys {
+			if n := headers.get(name); n != nil {
+				d.headers = b.exprs(d.headers, name, n)
+			}
+		}
+	}
+	if d.tombstone != nil && !s.settings.has("key") {
+		b.add(d.tombstone.n.at, "key: id", "sink %s: delete_if needs a key, because a tombstone deletes by key", s.name)
+	}
+}
+
+// text returns the plan text of the settings that are set.
+func (d *recordDecl) text() (parts []string) {
+	for _, x := range []*exprDecl{d.topic, d.timestamp, d.tombstone} {
+		if x != nil {
+			parts = append(parts, x.name+" "+x.e.String())
+		}
+	}
+	for _, h := range d.headers {
+		parts = append(parts, "header "+h.name+" = "+h.e.String())
+	}
+	return parts
+}
+
+// record checks the expressions of d, adds them to w and returns them.
+func (c *typeChecker) record(d *recordDecl, w *dataflow.Write, e *dataflow.Env) (exprs []*expr.Expr) {
+	typed := func(x *exprDecl, want, hint string, kinds ...vec.Kind) *expr.Expr {
+		if x == nil {
+			return nil
+		}
+		if t := c.typed(*x, e); t.Kind != vec.Any && !slices.Contains(kinds, t.Kind) {
+			c.add(x.n.place(0), hint, "%s needs %s, this is %s", x.name, want, typeText(t))
+		}
+		exprs = append(exprs, x.e)
+		return x.e
+	}
+	env := &dataflow.Envelope{
+		Topic:     typed(d.topic, "a string", "convert it with string()", vec.String, vec.Bytes),
+		Timestamp: typed(d.timestamp, "a timestamp", "convert it with timestamp()", vec.Time),
+	}
+	for _, h := range d.headers {
+		c.typed(h, e)
+		env.Headers, exprs = append(env.Headers, dataflow.Header{Name: h.name, Value: h.e}), append(exprs, h.e)
+	}
+	if len(exprs) > 0 {
+		w.Envelope = env
+	}
+	if x := d.tombstone; x != nil {
+		c.condition(*x, x.name, e)
+		w.Remove, w.Tombstone, exprs = x.e, true, append(exprs, x.e)
+	}
+	return exprs
+}
+
+// plainField returns the one field that a sink with the encoding bytes or string writes as its records' value.
+func (c *typeChecker) plainField(s *sinkDecl, e *dataflow.Env) []string {
+	if len(s.fields) == 0 && slices.Contains(e.Scope.Names(), "value") {
+		return []string{"value"}
+	}
+	all := c.sinkFields(s, e)
+	if len(all) > 1 {
+		c.add(s.encode.at, "fields: ["+all[0]+"]",
+			"sink %s: encode: %s writes one field, and there are %d", s.name, s.encode.form, len(all))
+	}
+	return all
+}
