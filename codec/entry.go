@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/schemaid"
 )
 
 // Entry is a record of a table: its key, and its value, which is null where the record removes the key.
@@ -40,9 +41,9 @@ func (d keyValue[K, V]) Err() error {
 }
 
 type keyValueDecode[K, V any] struct {
-	key Decode[K]
-	val Decode[V]
-	rec batch.Record
+	key  Decode[K]
+	val  Decode[V]
+	keys schemaid.Keys
 }
 
 func (d *keyValueDecode[K, V]) Begin(fields []string) error {
@@ -50,9 +51,7 @@ func (d *keyValueDecode[K, V]) Begin(fields []string) error {
 }
 
 func (d *keyValueDecode[K, V]) Decode(r *batch.Record, into *Entry[K, V]) error {
-	d.rec = *r
-	d.rec.Value = r.Key
-	if err := d.key.Decode(&d.rec, &into.Key); err != nil {
+	if err := d.key.Decode(d.keys.AsValue(r), &into.Key); err != nil {
 		return fmt.Errorf("key: %w", err)
 	}
 	if r.Value == nil {

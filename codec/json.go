@@ -6,9 +6,11 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/jsonscan"
+	"github.com/tridentd/tridentd/internal/schemaid"
 )
 
-// JSON reads records that are one JSON object each into T: a struct, a map with string keys, or any.
+// JSON reads records that are one JSON object each into T: a struct, a map with string keys, or any. It skips the schema
+// ID that a registry's JSON Schema serializer puts in front of the object.
 func JSON[T any]() Decoder[T] {
 	c := newCompiler()
 	t := reflect.TypeFor[T]()
@@ -62,14 +64,15 @@ func (d *jsonDecode[T]) Decode(r *batch.Record, into *T) error {
 	if r.Value == nil {
 		return errNull
 	}
+	doc, _ := schemaid.Trim(r.Value)
 	v := reflect.ValueOf(into).Elem()
 	if d.node.str != nil {
-		return d.state.object(d.node.str, v, r.Value)
+		return d.state.object(d.node.str, v, doc)
 	}
-	if err := d.check.Scan(r.Value, nil); err != nil {
+	if err := d.check.Scan(doc, nil); err != nil {
 		return err
 	}
-	return d.node.json(&d.state, v, jsonscan.Field{Raw: r.Value, Kind: jsonscan.Object})
+	return d.node.json(&d.state, v, jsonscan.Field{Raw: doc, Kind: jsonscan.Object})
 }
 
 // jsonState is what decoding needs of its goroutine's own.

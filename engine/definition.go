@@ -92,6 +92,9 @@ func (p *Pipeline) definition() *plan.Definition {
 			{Name: "decode", Value: s.decode},
 			{Name: "on_bad_record", Value: p.onBad.String(), Policy: true},
 		}}
+		if s.skipTombstones {
+			part.Settings = append(part.Settings, plan.Setting{Name: "tombstones", Value: "skip", Policy: true})
+		}
 		if p.dead != nil {
 			part.Settings = append(part.Settings, plan.Setting{Name: "dead_letters", Value: p.dead.limit.Definition(), Policy: true})
 		}

@@ -63,6 +63,8 @@ type sourceDef struct {
 	desc   string
 	decode string
 	inputs []string // as desc has them
+
+	skipTombstones bool
 }
 
 // PipelineOption is a setting of a whole pipeline.

@@ -40,6 +40,11 @@ type SourceOption func(*sourceDef)
 // Later runs don't wait.
 func LoadFirst(s *sourceDef) { s.plan.LoadFirst = true }
 
+// SkipTombstones drops the source's records that have a null value, and counts them as filtered. Without it such a
+// record goes to the decoder, and most decoders report it as a bad record. To process tombstones, use codec.Nullable or
+// codec.KeyValue instead.
+func SkipTombstones(s *sourceDef) { s.skipTombstones = true }
+
 // From begins a stream: id names the source in ledger, metrics and errors, and keeps its offsets apart from those of
 // other sources that read the same data.
 func From[T any](p *Pipeline, id string, src emitter.Source, dec codec.Decoder[T], opts ...SourceOption) Stream[T] {
@@ -61,8 +66,10 @@ func From[T any](p *Pipeline, id string, src emitter.Source, dec codec.Decoder[T
 		ID:      id,
 		Framing: framing,
 		Open:    func(env plan.Env) (emitter.Emitter, error) { return src.Open(id, framing, env) },
-		NewTask: func() plan.Task { return &sourceTask[T]{chains: chains[T]{n: n}, dec: dec.New()} },
 	}}
+	def.plan.NewTask = func() plan.Task {
+		return &sourceTask[T]{chains: chains[T]{n: n}, dec: dec.New(), skipTombstones: def.skipTombstones}
+	}
 	if l, ok := src.(emitter.Listing); ok {
 		def.inputs = l.Inputs()
 	}
@@ -94,6 +101,9 @@ func From[T any](p *Pipeline, id string, src emitter.Source, dec codec.Decoder[T
 	}
 	p.sources = append(p.sources, def)
 	p.describe("source %s: %s, decode %s", id, def.desc, def.decode)
+	if def.skipTombstones {
+		p.describe("  tombstones are skipped")
+	}
 	if def.plan.LoadFirst {
 		p.describe("  loaded before others begin")
 	}

@@ -239,6 +239,8 @@ type sourceTask[T any] struct {
 	fields []string
 	header bool // fields have been given to dec
 	v      T
+
+	skipTombstones bool
 }
 
 func (t *sourceTask[T]) Begin(tc *plan.TaskContext) error { return t.start(tc) }
@@ -256,11 +258,19 @@ func (t *sourceTask[T]) Process(c *batch.Chunk) error {
 	var zero T
 	for i := range c.Records {
 		r := &c.Records[i]
+		if r.Value == nil && t.skipTombstones {
+			rc.tc.Filtered++
+			continue
+		}
 		rc.r, rc.offset, rc.time = r, r.Offset, txstate.NoTime
 		t.v = zero
 		if err := t.dec.Decode(r, &t.v); err != nil {
 			if e, ok := errors.AsType[*batch.Error](err); ok && e.Code != batch.CodeBadRecord {
 				return e.At(rc.tc.Partition, r.Offset)
+			}
+			if r.Value == nil {
+				err = batch.WithRemedy(err, "the record is a tombstone: pass engine.SkipTombstones to engine.From, "+
+					"or decode it with codec.Nullable")
 			}
 			rc.bad("decode", err)
 		} else {

@@ -57,6 +57,11 @@ func (c *typeChecker) format(d *decodeDecl, header []string) dataflow.Format {
 			f.Schema.Fields = append(f.Schema.Fields, dataflow.Declared(sf.Name, sf.Type.Kind))
 		}
 	}
+	f.SkipTombstones = d.skipTombstones
+	if d.key != nil {
+		f.Key = new(c.format(d.key, nil))
+		f.Types, f.Key.Types = splitKeyTypes(f.Types)
+	}
 	return f
 }
 

@@ -14,6 +14,9 @@ func (p *Pipeline) definition() *plan.Definition {
 		if s.onBad == plan.DeadLetter || p.m.stepPolicies().Dead() {
 			part.Settings = append(part.Settings, plan.Setting{Name: "dead_letters", Value: p.m.dead.limit.Definition(), Policy: true})
 		}
+		if s.decode.skipTombstones {
+			part.Settings = append(part.Settings, plan.Setting{Name: "tombstones", Value: "skip", Policy: true})
+		}
 		if t := s.time; t != nil {
 			part.Settings = append(part.Settings,
 				plan.Setting{Name: "time", Value: s.timeField.text},

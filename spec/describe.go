@@ -18,6 +18,9 @@ func (p *Pipeline) text() string {
 		if t := s.time; t != nil {
 			fmt.Fprintf(&b, "; time %s lateness %s idle %s future %s", s.timeField.text, t.Lateness, orDefault(t.Idle, plan.DefaultIdle), orDefault(t.Future, plan.DefaultFuture))
 		}
+		if s.decode.skipTombstones {
+			b.WriteString("; tombstones skip")
+		}
 		if s.load {
 			b.WriteString("; load first")
 		}
@@ -56,6 +59,9 @@ func (d *decodeDecl) text() string {
 	if d.schema != nil {
 		text += d.schema.text()
 	}
+	if d.key != nil {
+		text += " key (" + d.key.text() + ")"
+	}
 	var types []string
 	for _, t := range d.types {
 		types = append(types, t.name+" "+t.kind.String())
@@ -79,6 +85,9 @@ func (p *Pipeline) lines() []string {
 		}
 		if con := p.connectors[i]; con.mirror != nil {
 			lines = append(lines, "  committed offsets are shown in consumer group "+con.kafka.Group)
+		}
+		if s.decode.skipTombstones {
+			lines = append(lines, "  tombstones are skipped")
 		}
 		if s.load {
 			lines = append(lines, "  read to its present end before other sources begin")

@@ -103,6 +103,7 @@ func (d *schemaDecl) text() string {
 func (b *modeler) readSchemas(dir string) {
 	for _, s := range b.m.sources {
 		d := &s.decode
+		b.readKeySchema(s, dir)
 		if d.kind != "avro" && d.kind != "protobuf" {
 			continue
 		}
@@ -204,10 +205,16 @@ func (b *modeler) registry(n *node) *schema.Registry {
 	return r
 }
 
-// checkRegistry adds to a source's check that of its registry.
-func checkRegistry(d *schemaDecl, check func(ctx context.Context, env doctor.Env) []doctor.Finding) func(ctx context.Context, env doctor.Env) []doctor.Finding {
-	if d == nil || d.registry == nil {
-		return check
+// sourceCheck is the doctor check of a source.
+type sourceCheck = func(ctx context.Context, env doctor.Env) []doctor.Finding
+
+// checkRegistries adds the checks of a source's registries to its own.
+func (d *decodeDecl) checkRegistries(check sourceCheck) sourceCheck {
+	var last string
+	for ; d != nil; d = d.key {
+		if s := d.schema; s != nil && s.registry != nil && s.registry.Describe() != last {
+			check, last = doctor.Then(check, s.registry), s.registry.Describe()
+		}
 	}
-	return doctor.Then(check, d.registry)
+	return check
 }

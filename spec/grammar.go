@@ -87,6 +87,8 @@ var typeNames = []string{"string", "int", "float", "bool", "decimal", "timestamp
 func sourceField() *field {
 	return &field{name: "source", kind: kindObject, fields: slices.Concat(connectorFields(connector.Sources), []*field{
 		sourceDecode(),
+		decodeKeyField(),
+		tombstonesField(),
 		typesField(),
 		{name: "time", kind: kindObject, doc: "Event time. Windows need it.", fields: []*field{
 			{name: "field", kind: kindRef, required: true, doc: "The field that holds a record's time; its declared type must be timestamp."},

@@ -253,7 +253,8 @@ streams:
 		causes = append(causes, fmt.Sprintf("%d %s: %s", bad.Offset, bad.Step, bad.Cause))
 	}
 	want := []string{
-		"1 decode: the value is null", "1 latest byID: the value is null, and the key of the row to remove is a field of it",
+		"1 decode: the value is null (a tombstone)",
+		"1 latest byID: the value is null, and the key of the row to remove is a field of it",
 		"2 latest byID: the key id is null",
 	}
 	if !slices.Equal(causes, want) {

@@ -44,6 +44,9 @@ type decodeDecl struct {
 	// Of avro and protobuf: what stands in the file, nil for nothing, and what became of it.
 	settings *node
 	schema   *schemaDecl
+
+	key            *decodeDecl // from decode_key; nil if keys are not decoded
+	skipTombstones bool
 }
 
 // typeDecl is one entry of `types`.
@@ -258,17 +261,20 @@ func (b *modeler) decode(n *node, what string) decodeDecl {
 			d.kind = v.text
 		}
 	}
+	d.skipTombstones = n.get("tombstones").str() == "skip"
+	d.key = decodeKeyOf(n.get("decode_key"))
 	types := n.get("types")
 	if types == nil {
 		return d
 	}
-	if d.kind == "string" || d.kind == "bytes" {
+	ofValue := func(name string) bool { _, inKey := dataflow.KeyPath(name); return !inKey }
+	if (d.kind == "string" || d.kind == "bytes") && slices.ContainsFunc(types.keys, ofValue) {
 		b.add(types.keyAt, "", "%s: types are for json and csv; decode: %s gives the field value", what, d.kind)
 		return d
 	}
 	for _, name := range types.keys {
 		t := types.values[name]
-		if dataflow.IsProperty(name) {
+		if dataflow.IsProperty(name) && ofValue(name) {
 			b.add(t.keyAt, "", "%s is a record's own property and has a type", name)
 			continue
 		}

@@ -66,7 +66,7 @@ func (p *Pipeline) planSources() []plan.Source {
 	for i, s := range p.m.sources {
 		src := p.planSource(s.name, p.connectors[i], s.decode.kind)
 		src.OnBad, src.Time, src.LoadFirst = s.onBad, s.time, s.load
-		src.Check = checkRegistry(s.decode.schema, src.Check)
+		src.Check = s.decode.checkRegistries(src.Check)
 		all = append(all, src)
 	}
 	return all

@@ -51,8 +51,10 @@ func (e *Env) field(column int) expr.Field {
 
 // undeclared resolves a name that Scope does not list.
 func (e *Env) undeclared(name string) (expr.Field, bool) {
-	_, header := HeaderOf(name) // headers are properties, which no step drops
-	if first, _, _ := strings.Cut(name, "."); !header && (!e.open || e.dropped[first] || e.dropped[name]) {
+	// Headers and the fields of the key are properties, which no step drops.
+	_, header := HeaderOf(name)
+	path, inKey := KeyPath(name)
+	if first, _, _ := strings.Cut(name, "."); !header && !inKey && (!e.open || e.dropped[first] || e.dropped[name]) {
 		return expr.Field{}, false
 	}
 	root, ok := 0, false
@@ -63,6 +65,10 @@ func (e *Env) undeclared(name string) (expr.Field, bool) {
 	case src == nil || src.arguments:
 	case header:
 		root, ok = src.column(name, expr.Bytes, FromRecord), true
+	case inKey:
+		if ok = src.Format.Key != nil && src.Format.Key.mayHave(path); ok {
+			root = src.keyField(path)
+		}
 	case src.Format.mayHave(name):
 		root, ok = src.field(name), true
 	}

@@ -28,6 +28,11 @@ type Format struct {
 	Header   []string // CSV: the columns of the files; nil if they are not known yet
 	Nulls    []string // CSV: the texts that stand for null
 	Schema   Schema   // BySchema
+
+	// Key says how the keys of records become the fields "_key.NAME"; nil if they are not decoded.
+	Key *Format
+	// SkipTombstones drops records with a null value, except for the tables that they delete rows of.
+	SkipTombstones bool
 }
 
 // Schema describes and decodes records of an encoding that the compiler does not know.

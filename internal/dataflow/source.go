@@ -28,6 +28,11 @@ func NewSource(name string, f Format) *Source {
 			s.column(p.Name, p.Type, FromRecord)
 		}
 	}
+	if f.Key != nil {
+		for _, t := range f.Key.Types {
+			s.Stage.Root.Columns[s.keyField(t.Name)].Checked = true
+		}
+	}
 	if f.Plain() {
 		t := expr.String
 		if f.Encoding == Bytes {
@@ -70,6 +75,11 @@ func (s *Source) declareTypes() {
 // field returns the root column of a field of the record's value.
 func (s *Source) field(name string) int { return s.column(name, s.Format.typeOf(name), FromValue) }
 
+// keyField returns the root column of a field of the record's decoded key.
+func (s *Source) keyField(path string) int {
+	return s.column(keyPrefix+path, s.Format.Key.typeOf(path), FromRecord)
+}
+
 // column returns the root column with the given name, and creates it if necessary.
 func (s *Source) column(name string, t expr.Type, from Origin) int {
 	i, ok := s.Stage.byName[name]
@@ -85,7 +95,7 @@ var Properties = []struct {
 	Field
 	Doc string // for the reference, in Markdown
 }{
-	{Field{"_key", expr.Bytes}, "the record's key; null where there is none"},
+	{Field{"_key", expr.Bytes}, "the record's key; null where there is none. With `decode_key`, its fields are `_key.NAME`"},
 	{Field{"_topic", expr.String.NotNull()}, "the topic, or the file's path as it was given"},
 	{Field{"_partition", expr.Int.NotNull()}, "the partition's number; 0 for a file"},
 	{Field{"_offset", expr.Int.NotNull()}, "the record's offset; a file's records are numbered from 0"},
@@ -97,7 +107,13 @@ var Properties = []struct {
 	},
 }
 
-const headers = "_headers"
+const (
+	headers   = "_headers"
+	keyPrefix = "_key."
+)
+
+// KeyPath returns the field of the decoded key that a property refers to.
+func KeyPath(property string) (path string, ok bool) { return strings.CutPrefix(property, keyPrefix) }
 
 // HeaderOf returns the record header that a property refers to.
 func HeaderOf(property string) (header string, ok bool) {
@@ -106,7 +122,7 @@ func HeaderOf(property string) (header string, ok bool) {
 
 // IsProperty reports whether a name is reserved for a record property.
 func IsProperty(name string) bool {
-	if _, ok := HeaderOf(name); ok || name == headers {
+	if _, ok := HeaderOf(name); ok || name == headers || strings.HasPrefix(name, keyPrefix) {
 		return true
 	}
 	for _, p := range Properties {

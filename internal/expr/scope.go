@@ -49,12 +49,16 @@ type Scope struct {
 	Unknown func(name string) (Field, bool)
 }
 
+// Key is the name of a record's key. It is a field with the key's bytes, and also a record whose fields Scope.Unknown
+// declares.
+const Key = "_key"
+
 // NewScope returns an empty scope.
 func NewScope() *Scope { return &Scope{fields: map[string]Field{}} }
 
 // Set declares a name. A former field of the name is replaced, and so is a record.
 func (s *Scope) Set(name string, f Field) {
-	if !strings.Contains(name, ".") {
+	if !strings.Contains(name, ".") && name != Key {
 		s.deleteRecord(name)
 	}
 	s.fields[name] = f
@@ -76,7 +80,7 @@ func (s *Scope) Lookup(name string) (Field, bool) {
 		return f, true
 	}
 	if s.Unknown != nil && !s.IsRecord(name) {
-		if record, _, dotted := strings.Cut(name, "."); !dotted || !s.IsRecord(record) && !s.has(record) {
+		if record, _, dotted := strings.Cut(name, "."); !dotted || record == Key || !s.IsRecord(record) && !s.has(record) {
 			if f, ok := s.Unknown(name); ok {
 				return f, true
 			}

@@ -21,7 +21,7 @@ type rule struct {
 var helpers = []string{
 	"batch", "decimal", "doctor",
 	"internal/csvscan", "internal/enc", "internal/invariant", "internal/jsonscan", "internal/keytable", "internal/mem", "internal/names", "internal/value",
-	"internal/platform", "internal/timefmt", "internal/remedy",
+	"internal/platform", "internal/timefmt", "internal/remedy", "internal/schemaid",
 }
 
 // Modules that many packages use, and that are no client of anything.
@@ -60,6 +60,7 @@ var table = map[string]rule{
 	// Helpers.
 	"internal/csvscan":   {bare: true},
 	"internal/enc":       {},
+	"internal/schemaid":  {},
 	"internal/invariant": {bare: true},
 	"internal/jsonscan":  {bare: true},
 	"internal/keytable":  {bare: true},

@@ -6,11 +6,27 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/dataflow"
+	"github.com/tridentd/tridentd/internal/schemaid"
 	"github.com/tridentd/tridentd/internal/vec"
 )
 
 // ErrNull is the cause of a rejected record that has no value.
 var ErrNull = errors.New("the value is null")
+
+// errTombstone is ErrNull for a record of a source, which has a setting for it.
+var errTombstone = batch.WithRemedy(fmt.Errorf("%w (a tombstone)", ErrNull),
+	"set tombstones: skip on the source to ignore records without a value")
+
+// decodeTagged retries a JSON record that d has refused with err, if the record starts with a schema ID. No JSON text
+// starts like an ID, so records without one pay nothing for this.
+func decodeTagged(d dataflow.Decoder, r *batch.Record, i int, err error) error {
+	j, isJSON := d.(*jsonDecoder)
+	doc, tagged := schemaid.Trim(r.Value)
+	if !isJSON || !tagged {
+		return err
+	}
+	return j.Decode(&batch.Record{Value: doc}, i)
+}
 
 func newDecoder(f *dataflow.Format, fields []dataflow.Target, mem *vec.Arena) dataflow.Decoder {
 	switch f.Encoding {

@@ -23,22 +23,27 @@ type recordInput struct {
 	mem        vec.Arena         // values that cannot point into the record
 	fields     []dataflow.Target // decoded from the value
 	properties []dataflow.Target
+	key        keyInput
 
 	columns   []string // the header that the decoder was given last
 	hasHeader bool
 
-	tombstones bool    // a record without a value deletes a row of a table
-	deleted    []int32 // those records of the block
+	tombstones     bool    // a record without a value deletes a row of a table
+	deleted        []int32 // those records of the block
+	skipTombstones bool    // other branches ignore such a record
 }
 
 // newRecordInput returns the input of a task whose branches have been created.
 func newRecordInput(t *task) *recordInput {
 	format := &t.stage.Source.Format
-	in := &recordInput{t: t, tombstones: len(t.tombstones) > 0 && !format.Plain()}
+	in := &recordInput{t: t, tombstones: len(t.tombstones) > 0 && !format.Plain(), skipTombstones: format.SkipTombstones}
 	for i, c := range t.stage.Root.Columns {
 		target := dataflow.Target{Name: c.Name, Type: c.Type.Type, Column: t.root.rows.Cols[i]}
-		switch {
+		switch path, inKey := dataflow.KeyPath(c.Name); {
 		case !c.Needed():
+		case c.Origin == dataflow.FromRecord && inKey:
+			target.Name = path
+			in.key.fields = append(in.key.fields, target)
 		case c.Origin == dataflow.FromRecord:
 			in.properties = append(in.properties, target)
 		case c.Origin == dataflow.FromValue:
@@ -46,6 +51,9 @@ func newRecordInput(t *task) *recordInput {
 		}
 	}
 	in.decoder = newDecoder(format, in.fields, &in.mem)
+	if len(in.key.fields) > 0 {
+		in.key.decoder = newDecoder(format.Key, in.key.fields, &in.mem)
+	}
 	return in
 }
 
@@ -73,7 +81,7 @@ func (in *recordInput) decode(records []batch.Record) ([]int32, error) {
 	t := in.t
 	in.mem.Reset()
 	in.decoder.Reset()
-	for _, targets := range [...][]dataflow.Target{in.properties, in.fields} {
+	for _, targets := range [...][]dataflow.Target{in.properties, in.key.fields, in.fields} {
 		for _, f := range targets {
 			f.Column.Reset(f.Type, len(records))
 		}
@@ -82,22 +90,18 @@ func (in *recordInput) decode(records []batch.Record) ([]int32, error) {
 	in.deleted = in.deleted[:0]
 	for i := range records {
 		rec := &records[i]
-		if rec.Value == nil && in.tombstones {
-			in.tombstone(rec, i)
-			continue
-		}
-		err := in.decoder.Decode(rec, i)
-		if err == nil && len(in.properties) > 0 {
-			err = in.setProperties(rec, i)
+		var err error
+		if rec.Value == nil && (in.tombstones || in.skipTombstones) {
+			err = in.tombstone(rec, i)
+		} else if err = in.record(rec, i); err == nil {
+			sel = append(sel, int32(i))
 		}
 		if err != nil {
 			if e, ok := errors.AsType[*batch.Error](err); ok {
 				return nil, e.At(t.tc.Partition, rec.Offset)
 			}
 			t.rejectUndecodable(i, err)
-			continue
 		}
-		sel = append(sel, int32(i))
 	}
 	t.sel = sel
 	if t.stage.Time >= 0 {
@@ -106,17 +110,39 @@ func (in *recordInput) decode(records []batch.Record) ([]int32, error) {
 	return sel, nil
 }
 
-// tombstone takes a record without a value. Tables delete its key; for any other branch it is a bad record.
-func (in *recordInput) tombstone(rec *batch.Record, i int) {
+// record fills row i from a record.
+func (in *recordInput) record(rec *batch.Record, i int) error {
+	if err := in.decoder.Decode(rec, i); err != nil {
+		if rec.Value == nil {
+			return errTombstone
+		}
+		if err = decodeTagged(in.decoder, rec, i, err); err != nil {
+			return err
+		}
+	}
+	if len(in.properties) == 0 && in.key.decoder == nil {
+		return nil
+	}
+	return in.setProperties(rec, i)
+}
+
+// tombstone takes a record without a value. Tables delete its key. Other branches skip it or find it a bad record.
+func (in *recordInput) tombstone(rec *batch.Record, i int) error {
 	t := in.t
-	if err := in.setProperties(rec, i); err != nil {
-		t.rejectUndecodable(i, err)
-		return
+	if in.tombstones {
+		if err := in.setProperties(rec, i); err != nil {
+			return err
+		}
+		in.deleted = append(in.deleted, int32(i))
+		if len(t.branches) == len(t.tombstones) {
+			return nil
+		}
 	}
-	in.deleted = append(in.deleted, int32(i))
-	if len(t.branches) > len(t.tombstones) {
-		t.rejectUndecodable(i, ErrNull)
+	if !in.skipTombstones {
+		return errTombstone
 	}
+	t.tc.Filtered++
+	return nil
 }
 
 // checkTimes returns the rows that have a valid event time, and raises the partition's event time.
@@ -144,6 +170,9 @@ func (in *recordInput) setProperties(rec *batch.Record, i int) error {
 		if err := setProperty(p.Name, p.Column, i, rec, &in.t.tc.Partition); err != nil {
 			return err
 		}
+	}
+	if in.key.decoder != nil {
+		return in.key.decode(rec, i)
 	}
 	return nil
 }
