@@ -1,7 +1,6 @@
 package command
 
 import (
-	"net"
 	"os"
 	"strings"
 
@@ -9,6 +8,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/admin"
 	"github.com/tridentd/tridentd/internal/usage"
+	"github.com/tridentd/tridentd/internal/zkaddr"
 )
 
 // The origins of an import.
@@ -44,7 +44,7 @@ func (o *originFlags) add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&o.path, "path", "", "file: its path")
 }
 
-// check reports missing flags, and flags that belong to another origin.
+// check reports missing flags, and flags that belong to another origin. It moves a chroot from --servers to --chroot.
 func (o *originFlags) check(withState bool) error {
 	zk := o.from == fromStormZK || o.from == fromTridentZK
 	group := o.from == fromClient || o.from == fromGroup
@@ -77,22 +77,23 @@ func (o *originFlags) check(withState bool) error {
 			return usage.Errorf("--from %s needs %s", o.from, f.name)
 		}
 	}
+	if zk {
+		servers, chroot, err := zkaddr.Parse(o.servers, o.chroot)
+		if err != nil {
+			return usage.Errorf("--servers: %w; %s", err, zkaddr.Syntax)
+		}
+		o.servers, o.chroot = servers, chroot
+	}
 	if o.chroot != "" && (!strings.HasPrefix(o.chroot, "/") || strings.HasSuffix(o.chroot, "/")) {
 		return usage.Errorf("--chroot %q: it is a path like /a/b", o.chroot)
 	}
 	if len(o.ids) > 1 && o.from == fromStormZK {
 		return usage.Errorf("--spout-id: --from storm-zk takes one")
 	}
-	for _, s := range o.servers {
-		if _, _, err := net.SplitHostPort(s); err != nil {
-			return usage.Errorf("--servers %q: it is host:port", s)
-		}
-	}
 	return nil
 }
 
-// root returns the parent path of the spouts' nodes. It includes the chroot, because connecting with a chroot would
-// create it.
+// root returns the parent path of the spouts' nodes, including the chroot.
 func (o *originFlags) root() string {
 	path := o.zkPath
 	if path == "" && o.from == fromTridentZK {

@@ -92,7 +92,7 @@ var table = map[string]rule{
 	},
 	"internal/testenv":             {clients: []string{zk, "github.com/jackc/pgx/v5", franz}},
 	"internal/testenv/determinism": {ours: []string{"engine", "engine/enginetest"}},
-	"internal/zkconn":              {clients: []string{zk, hclog}},
+	"internal/zkconn":              {ours: []string{"internal/zkaddr"}, clients: []string{zk, hclog}},
 	"internal/quiet":               {bare: true},
 	"internal/lint":                {bare: true},
 	"internal/compat":              {bare: true},
@@ -105,6 +105,7 @@ var table = map[string]rule{
 	"internal/platform": {clients: []string{"golang.org/x/sys"}, bare: true},
 	"internal/storm":    {},
 	"internal/usage":    {},
+	"internal/zkaddr":   {bare: true},
 
 	// The machine and what drives it.
 	"coordinator/runner": {ours: []string{"coordinator", "txstate"}, clients: []string{hclog}},
@@ -137,7 +138,7 @@ var table = map[string]rule{
 	"connect/schema/schematest": {},
 	"connect/blob/s3test":       {},
 	"connect/zookeeper": {
-		ours:    []string{"emitter", "engine", "internal/zkconn", "txstate", "txstate/zkstore"},
+		ours:    []string{"emitter", "engine", "internal/zkaddr", "internal/zkconn", "txstate", "txstate/zkstore"},
 		clients: []string{hclog},
 	},
 	"migrate/storm":      {ours: []string{"internal/storm", "internal/zkconn"}, clients: []string{zk}},
@@ -216,8 +217,8 @@ var table = map[string]rule{
 	"internal/command": {
 		ours: []string{
 			"emitter", "engine", "internal/admin", "internal/change", "internal/exec", "internal/humanize",
-			"internal/plan", "internal/query", "internal/storm", "internal/usage", "replay", "savepoint",
-			"server", "sink", "sink/deadletter", "state", "txstate",
+			"internal/plan", "internal/query", "internal/storm", "internal/usage", "internal/zkaddr", "replay",
+			"savepoint", "server", "sink", "sink/deadletter", "state", "txstate",
 		},
 		clients: []string{
 			hclog, "github.com/mattn/go-isatty", "github.com/prometheus/client_golang", "github.com/spf13/cobra",
