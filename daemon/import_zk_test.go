@@ -161,8 +161,10 @@ func TestImportOfGarbage(t *testing.T) {
 	if code := daemon.Execute(t.Context(), []string{"ledger", top.job.file, "--data", top.job.data}, &stdout, &stderr); code != 2 {
 		t.Errorf("the store has begun: exit %d\n%s%s", code, stdout.String(), stderr.String())
 	}
-	_, errs = top.job.offsets(1, "import", "--servers", "127.0.0.1:1", "--from", "trident-zk", "--spout-id", "words", "--yes", "--timeout", "3s")
-	top.job.tells(errs, "127.0.0.1:1", "refused")
+	closed := testenv.Listen(t)
+	closed.Close()
+	_, errs = top.job.offsets(1, "import", "--servers", closed.Addr().String(), "--from", "trident-zk", "--spout-id", "words", "--yes", "--timeout", "3s")
+	top.job.tells(errs, closed.Addr().String(), "refused")
 }
 
 // TestImportBesideARecord: a pipeline that keeps its record in ZooKeeper shows there what was imported; an empty directory isn't
@@ -187,4 +189,30 @@ func TestImportBesideARecord(t *testing.T) {
 	j.data = j.dir + "/another"
 	_, errs := j.offsets(1, "import", from...)
 	j.tells(errs, "holds txid 2 of pipeline counting", "it has run before")
+}
+
+// Two streams that read one topic are told apart by the names of the sources.
+func TestImportOfTwoStreamsOfOneTopic(t *testing.T) {
+	t.Parallel()
+	top := newTopology(t)
+	for id, last := range map[string]int{"lines": 29, "audit": 9} {
+		top.node("/transactional/"+id+"/coordinator/currtx", fmt.Sprint(last+1))
+		top.node(fmt.Sprintf("/transactional/%s/user/%s@0/%d", id, top.topic, last), fmt.Sprintf(`{"topologyId":"t","firstOffset":0,"lastOffset":%d}`, last))
+		top.node(fmt.Sprintf("/transactional/%s/user/%s@1/%d", id, top.topic, last), "null")
+	}
+	from := []string{"--from", "trident-zk", "--spout-id", "lines,audit", "--yes"}
+	_, errs := top.imports(2, from...)
+	top.job.tells(errs, "name the source that continues stream audit after it")
+
+	source := fmt.Sprintf("{kafka: {brokers: BROKERS, topics: [%s], group: off}, decode: string}", top.topic)
+	top.job.rewrite(top.kafka, fmt.Sprintf(`pipeline: %s
+sources: {lines: %s, audit: %[2]s}
+streams:
+  counts: {from: lines, steps: [{aggregate: {n: count()}}]}
+  audited: {from: audit, steps: [{aggregate: {n: count()}}]}
+`, top.job.name, source))
+	top.imports(0, from...)
+	top.job.run(0)
+	top.job.holds("counts", "40")
+	top.job.holds("audited", "60")
 }

@@ -66,11 +66,11 @@ func PlanImport(ctx context.Context, t *Target, o ImportOptions) (*Import, error
 	if err := pebblestate.CheckAside(t.Dir); err != nil {
 		return nil, err
 	}
-	left, moves, err := o.positions(ctx, t)
+	moves, err := o.positions(ctx, t)
 	if err != nil {
 		return nil, usage.IfConfiguration(err)
 	}
-	states, err := importedStates(t.Plan, o.States, o.StateFormat, left.Current)
+	states, err := importedStates(t.Plan, o.States, o.StateFormat, moves)
 	if err != nil {
 		return nil, err
 	}
@@ -95,28 +95,27 @@ func (im *Import) Apply(ctx context.Context) (txstate.Entry, error) {
 }
 
 // positions queries the origin and the sources, and determines where each partition starts.
-func (o *ImportOptions) positions(ctx context.Context, t *Target) (*storm.Left, []ImportMove, error) {
+func (o *ImportOptions) positions(ctx context.Context, t *Target) ([]ImportMove, error) {
 	ctx, cancel := WithTimeout(ctx, o.Timeout)
 	defer cancel()
 	sources, err := t.sources(o.Source)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	if err := refuseCarried(ctx, t.Plan, sources); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	left, err := o.Origin.read(ctx, t.Plan.Name, sources)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	left.Positions = slices.DeleteFunc(left.Positions, func(p storm.Position) bool {
 		return len(o.Topics) > 0 && !slices.Contains(o.Topics, p.Topic)
 	})
 	if len(left.Positions) == 0 && !o.fromStart() {
-		return nil, nil, usage.Errorf("%s knows no topic of --topic %s", o.Origin, strings.Join(o.Topics, ","))
+		return nil, usage.Errorf("%s knows no topic of --topic %s", o.Origin, strings.Join(o.Topics, ","))
 	}
-	moves, err := o.match(left.Positions, survey(ctx, sources, &Head{}, emitter.SurveyQuery{}))
-	return left, moves, err
+	return o.match(left.Positions, survey(ctx, sources, &Head{}, emitter.SurveyQuery{}))
 }
 
 func (o *ImportOptions) fromStart() bool {
@@ -133,11 +132,22 @@ type topicPartition struct {
 // match assigns the origin's positions to the partitions of the sources. If one partition of a source gets a position,
 // all of them do: a run would take the others for newly added partitions, and read them from the beginning.
 func (o *ImportOptions) match(positions []storm.Position, sources []surveyed) ([]ImportMove, error) {
-	found := map[topicPartition]*storm.Position{}
+	streams := map[topicPartition][]*storm.Position{}
 	for i, p := range positions {
-		found[topicPartition{p.Topic, p.Partition}] = &positions[i]
+		at := topicPartition{p.Topic, p.Partition}
+		streams[at] = append(streams[at], &positions[i])
 	}
-	reader := map[topicPartition]string{} // the source that takes each position
+	// If several Trident streams read a partition, a source continues the one that has its name.
+	found := func(s *emitter.Survey) *storm.Position {
+		all := streams[topicPartition{s.Topic, s.Number}]
+		for _, p := range all {
+			if len(all) == 1 || p.Stream == s.Source {
+				return p
+			}
+		}
+		return nil
+	}
+	reader := map[*storm.Position]string{} // the source that takes each position
 	var moves []ImportMove
 	var errs []error
 	for _, source := range sources {
@@ -147,8 +157,8 @@ func (o *ImportOptions) match(positions []storm.Position, sources []surveyed) ([
 		}
 		known := o.fromStart()
 		for _, s := range source.parts {
-			at := topicPartition{s.Topic, s.Number}
-			if found[at] == nil {
+			at := found(&s)
+			if at == nil {
 				continue
 			}
 			if other, ok := reader[at]; ok {
@@ -161,7 +171,7 @@ func (o *ImportOptions) match(positions []storm.Position, sources []surveyed) ([
 			continue // the first run starts this source as usual
 		}
 		for i, s := range source.parts {
-			m, err := o.move(&source.parts[i], found[topicPartition{s.Topic, s.Number}])
+			m, err := o.move(&source.parts[i], found(&s))
 			if err != nil {
 				errs = append(errs, err)
 			}
@@ -171,8 +181,13 @@ func (o *ImportOptions) match(positions []storm.Position, sources []surveyed) ([
 	if len(errs) > 0 {
 		return nil, few(errs)
 	}
-	for _, p := range positions {
-		if _, ok := reader[topicPartition{p.Topic, p.Partition}]; !ok {
+	for i, p := range positions {
+		switch _, ok := reader[&positions[i]]; {
+		case ok:
+		case len(streams[topicPartition{p.Topic, p.Partition}]) > 1:
+			errs = append(errs, usage.Errorf("several streams read %s-%d: name the source that continues stream %s after "+
+				"it, or remove %[3]s from --spout-id", p.Topic, p.Partition, p.Stream))
+		default:
 			errs = append(errs, batch.NewError(batch.Permanent, batch.CodeConfiguration, "import",
 				fmt.Errorf("%s is about %s-%d, which no source of the pipeline reads", p.From, p.Topic, p.Partition),
 				"name the pipeline's topics with --topic, if the others aren't wanted; or correct the pipeline's sources"))

@@ -21,7 +21,9 @@ import (
 )
 
 // importedStates reads the rows of each state from its file. Errors name the line.
-func importedStates(pl *plan.Plan, files map[string]string, form storm.Format, current int64) ([]engine.ImportedState, error) {
+func importedStates(
+	pl *plan.Plan, files map[string]string, form storm.Format, moves []ImportMove,
+) ([]engine.ImportedState, error) {
 	var all []engine.ImportedState
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		schema, zero, err := importable(pl, name)
@@ -31,6 +33,10 @@ func importedStates(pl *plan.Plan, files map[string]string, form storm.Format, c
 		enc, err := query.NewEncoder(schema, zero)
 		if err != nil {
 			return nil, usage.Wrap(fmt.Errorf("no rows can be imported: %w", err))
+		}
+		current, err := tridentTxid(pl, schema, moves)
+		if err != nil && form != storm.Plain {
+			return nil, err
 		}
 		f, err := os.Open(files[name])
 		if err != nil {
@@ -43,6 +49,29 @@ func importedStates(pl *plan.Plan, files map[string]string, form storm.Format, c
 		all = append(all, engine.ImportedState{Schema: schema, Rows: rows})
 	}
 	return all, nil
+}
+
+// tridentTxid returns the first uncommitted transaction of the Trident streams that feed a state, or 0 if their
+// positions do not come from Trident. Storm numbers the transactions of unconnected streams separately.
+func tridentTxid(pl *plan.Plan, schema state.Schema, moves []ImportMove) (int64, error) {
+	sources := plan.SourcesOf(pl.Define([]state.Schema{schema}).States[0].Ways) // none: any source may feed it
+	var first *storm.Position
+	for _, m := range moves {
+		switch {
+		case m.Found == nil || len(sources) > 0 && !slices.Contains(sources, m.Source):
+		case first == nil:
+			first = m.Found
+		case first.Current != m.Found.Current:
+			return 0, usage.Errorf("state %s is computed from topics %s and %s, whose Trident streams are at txids %d and "+
+				"%d, so its values cannot be matched with the offsets. Deactivate the topology, wait until no batch is in "+
+				"flight, and import the current values with --state-format plain",
+				schema.Name, first.Topic, m.Found.Topic, first.Current, m.Found.Current)
+		}
+	}
+	if first == nil {
+		return 0, nil
+	}
+	return first.Current, nil
 }
 
 // importable returns the schema of the named state, and the function that makes its zero value if it has one.

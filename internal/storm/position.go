@@ -19,15 +19,19 @@ type Position struct {
 	From string
 	// Txid is the Trident transaction that Next was taken from; 0 where there are none.
 	Txid int64
+	// Stream is the name of the Trident stream that read the partition, or empty.
+	Stream string
+	// Current is the first transaction of the partition's Trident stream that is not known to have committed. The values
+	// of that stream's states are judged by it. It is 0 where there are no transactions.
+	Current int64
 	// Topology names who wrote it, as far as that is known.
 	Topology string
 }
 
 // Left is what a topology has left behind.
 type Left struct {
-	Positions []Position // by topic and partition, each once
-	// Current is Trident's transaction that isn't known to have committed, which the values of its states are judged by; 0
-	// where there are no transactions.
+	Positions []Position // by topic and partition, each once per stream
+	// Current is the Position.Current of all streams. It is 0 if they differ, or if there are no transactions.
 	Current int64
 }
 
@@ -49,13 +53,14 @@ type findings struct {
 type at struct {
 	topic     string
 	partition int32
+	stream    string
 }
 
 func (f *findings) add(p Position) {
 	if f.seen == nil {
 		f.seen = map[at]string{}
 	}
-	key := at{p.Topic, p.Partition}
+	key := at{p.Topic, p.Partition, p.Stream}
 	if other, ok := f.seen[key]; ok {
 		f.fail(p.From, "name the one that counts by its path or id", "is about %s-%d, and so is %s", p.Topic, p.Partition, other)
 		return
@@ -82,7 +87,7 @@ func (f *findings) result(where, remedy string) (*Left, error) {
 		return nil, failure(where, remedy, "holds no position")
 	}
 	slices.SortFunc(f.left.Positions, func(a, b Position) int {
-		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Stream, b.Stream))
 	})
 	return &f.left, nil
 }

@@ -33,7 +33,7 @@ func ReadSpout(ctx context.Context, n Nodes, root, id string) (*Left, error) {
 		}
 		p, err := spoutPosition(data, topic, partition)
 		if err != nil {
-			f.fail(dir, "mend or remove the node, or take the positions from a file", "%w", err)
+			f.fail(dir, "fix or delete the node, or take the positions from a file", "%w", err)
 			return nil
 		}
 		p.From = dir

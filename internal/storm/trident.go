@@ -2,120 +2,82 @@ package storm
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 )
 
-// ReadTrident reads the nodes of Trident's Kafka spouts: <root>/<id>/coordinator/currtx and, for each partition and
-// transaction, <root>/<id>/user/<partition>/<txid>. root is Storm's transactional.zookeeper.root, an id the name that
-// newStream was given. Several ids are spouts of one topology, whose transactions they share.
+const remedyCommit = "activate the topology until it has committed a batch, deactivate it and wait until currtx stops " +
+	"changing; or take the positions from a file"
+
+// ReadTrident reads the znodes of Trident's Kafka spouts: <root>/<id>/coordinator/currtx and, for each partition and
+// transaction, <root>/<id>/user/<partition>/<txid>. root is Storm's transactional.zookeeper.root, and each id is a name
+// that was passed to newStream.
 //
-// The rules (storm-client of Storm 2.8.8; storm-core of the 1.x releases has the same):
+// The rules follow storm-client 2.8.3, and are the same in storm-core 1.x:
 //
-//   - MasterBatchCoordinator.ack writes currtx = T+1 when T has committed. So what is below currtx has committed, and currtx
-//     itself hasn't, or nobody knows that it has: Storm would run it again. Without a node it is 1 (getStoredCurrTransaction);
-//     of several spouts the largest counts.
-//   - A partition's node of T says where T ended there. TransactionalState.setData writes it as JSON, before T has committed
-//     (OpaquePartitionedTridentSpoutExecutor in its commit, PartitionedTridentSpoutExecutor already when it emits); those of
-//     earlier transactions go when T has succeeded (RotatingTransactionalState.cleanupBefore). So the position is what the
-//     newest transaction below currtx has left.
-//   - Success is told before currtx is written: a crash between the two leaves a node of currtx and none below it. Then the
-//     position is where that transaction began.
-//   - storm-kafka (class TridentKafkaEmitter) writes offset and nextOffset, the first offset of T and of what follows.
-//   - storm-kafka-client (classes KafkaTridentSpoutBatchMetadata, KafkaTridentSpoutEmitter) writes firstOffset and lastOffset,
-//     both inclusive, and goes on at lastOffset + 1. For a batch without records it writes the position less 1 as both (since
-//     2.0), or what the batch before had (before that), so that firstOffset alone doesn't tell where a batch began.
+//   - MasterBatchCoordinator.ack writes currtx = T+1 after T has committed. Transactions below currtx have committed,
+//     and Storm would run currtx again. Each group of connected streams has its own coordinator and its own txids.
+//   - A partition's znode of T says where T ended. It is written before T commits, and the znodes of earlier
+//     transactions are deleted after T has succeeded. So the position comes from the newest transaction below currtx.
+//   - Success is reported before currtx is written. A crash between the two leaves a znode of currtx and none below it.
+//     The position is then where that transaction began.
+//   - storm-kafka (TridentKafkaEmitter) writes offset and nextOffset, the first offsets of T and of the next batch.
+//   - storm-kafka-client (KafkaTridentSpoutEmitter) writes firstOffset and lastOffset, both inclusive. For a batch
+//     without records, 2.x writes the position minus 1 as both. 1.x repeats the previous znode, or writes null if the
+//     partition has had no record yet. So firstOffset alone does not say where a batch began.
+//   - A transactional spout writes null for a transaction in which it skips a partition (RotatingTransactionalState).
 func ReadTrident(ctx context.Context, n Nodes, root string, ids ...string) (*Left, error) {
-	current, err := currentTransaction(ctx, n, root, ids)
-	if err != nil {
-		return nil, err
-	}
-	f := findings{left: Left{Current: current}}
-	for _, id := range ids {
-		if err := f.readUser(ctx, n, join(root, id+"/user")); err != nil {
+	var f findings
+	streams := make([]stream, len(ids))
+	for i, id := range ids {
+		var err error
+		if streams[i], err = f.readStream(ctx, n, join(root, id)); err != nil {
 			return nil, err
 		}
 	}
-	where := join(root, ids[0])
-	switch after, err := currentTransaction(ctx, n, root, ids); {
-	case err != nil:
-		return nil, err
-	case after != current:
-		return nil, failure(where, "stop the topology, then import", "went on from txid %d to txid %d while it was read", current, after)
-	}
-	return f.result(where, "let the topology commit a batch, or give the right path and id")
-}
-
-// currentTransaction returns the first transaction that isn't known to have committed.
-func currentTransaction(ctx context.Context, n Nodes, root string, ids []string) (int64, error) {
-	current := int64(1) // class MasterBatchCoordinator, INIT_TXID
-	for _, id := range ids {
-		path := join(root, id)
-		if _, ok, err := n.Children(ctx, path); err != nil || !ok {
-			if err == nil {
-				err = failure(path, "give --zk-path Storm's transactional.zookeeper.root, --spout-id the stream's name, and --chroot if it has one", "doesn't exist")
+	for i, s := range streams {
+		current, err := s.firstUncommitted(streams)
+		if err != nil {
+			return nil, err
+		}
+		if i == 0 {
+			f.left.Current = current
+		} else if f.left.Current != current {
+			f.left.Current = 0
+		}
+		for _, p := range s.partitions {
+			if err := f.readPartition(ctx, n, ids[i], p, current); err != nil {
+				return nil, err
 			}
-			return 0, err
 		}
-		txid, err := readTxid(ctx, n, join(path, "coordinator/currtx"))
-		if err != nil {
-			return 0, err
-		}
-		current = max(current, txid)
 	}
-	return current, nil
+	for _, s := range streams {
+		switch after, err := readCurrent(ctx, n, s.path); {
+		case err != nil:
+			return nil, err
+		case after != s.current:
+			return nil, failure(s.path, "stop the topology, then import",
+				"went on from txid %d to txid %d while it was read", s.current, after)
+		}
+	}
+	return f.result(join(root, ids[0]), "let the topology commit a batch, or give the right path and id")
 }
 
-// readTxid reads a node currtx; 0 if there is none.
-func readTxid(ctx context.Context, n Nodes, path string) (int64, error) {
-	data, ok, err := n.Get(ctx, path)
-	if err != nil || !ok {
-		return 0, err
+// readPartition adds a partition's position: the end of the newest committed transaction, or else the start of the
+// first uncommitted one. It passes over transactions that left null, which read nothing. If no transaction remains,
+// the partition has no position, as in Storm.
+func (f *findings) readPartition(ctx context.Context, n Nodes, stream string, p partitionNode, current int64) error {
+	if len(p.txids) > 0 && p.txids[0] > current {
+		f.fail(p.path, remedyCommit, "begins at txid %d, and txid %d is the first that hasn't committed", p.txids[0], current)
+		return nil
 	}
-	v, err := parse(data)
-	if err != nil {
-		return 0, failure(path, "take the positions from a file", "%w", err)
-	}
-	num, _ := v.(json.Number)
-	txid, err := strconv.ParseInt(num.String(), 10, 64)
-	if err != nil || txid < 1 {
-		return 0, failure(path, "take the positions from a file", "holds %q, where a txid was expected", clip(data))
-	}
-	return txid, nil
-}
-
-// readUser reads the partitions of one spout.
-func (f *findings) readUser(ctx context.Context, n Nodes, path string) error {
-	dirs, _, err := n.Children(ctx, path)
-	if err != nil {
-		return err
-	}
-	return walk(ctx, n, path, dirs, f, func(dir, topic string, partition int32) error {
-		names, _, err := n.Children(ctx, dir)
-		if err != nil {
-			return err
-		}
-		txids := make([]int64, 0, len(names))
-		for _, name := range names {
-			txid, err := strconv.ParseInt(name, 10, 64)
-			if err != nil || txid < 1 {
-				f.fail(join(dir, name), "remove it if it is nobody's", "is named after no txid")
-				return nil
-			}
-			txids = append(txids, txid)
-		}
-		txid, committed, err := choose(txids, f.left.Current)
-		if err != nil {
-			f.fail(dir, "let the topology commit a batch, or take the positions from a file", "%w", err)
-			return nil
-		}
-		if txid == 0 {
-			return nil // no transaction has left anything: for Storm it is a new partition
-		}
-		node := join(dir, strconv.FormatInt(txid, 10))
+	candidates := slices.Clone(p.txids)
+	committed, _ := slices.BinarySearch(candidates, current)
+	slices.Reverse(candidates[:committed])
+	for _, txid := range candidates {
+		node := join(p.path, strconv.FormatInt(txid, 10))
 		data, ok, err := n.Get(ctx, node)
 		switch {
 		case err != nil:
@@ -124,36 +86,23 @@ func (f *findings) readUser(ctx context.Context, n Nodes, path string) error {
 			f.fail(node, "stop the topology, then import", "was removed while it was read")
 			return nil
 		}
-		p, err := tridentPosition(data, topic, partition, committed)
-		if err != nil {
-			f.fail(node, "let the topology commit a batch, or take the positions from a file", "%w", err)
-			return nil
+		switch pos, err := tridentPosition(data, p.topic, p.number, txid < current, txid > p.txids[0]); {
+		case errors.Is(err, errNull):
+			continue
+		case err != nil:
+			f.fail(node, remedyCommit, "%w", err)
+		default:
+			pos.From, pos.Txid, pos.Stream, pos.Current = node, txid, stream, current
+			f.add(pos)
 		}
-		p.From, p.Txid = node, txid
-		f.add(p)
-		return nil
-	})
+		break
+	}
+	return nil
 }
 
-// choose picks the transaction whose node counts: the newest that has committed, or else the current one. 0: there is none.
-func choose(txids []int64, current int64) (txid int64, committed bool, err error) {
-	if len(txids) == 0 {
-		return 0, false, nil
-	}
-	slices.Sort(txids)
-	i, _ := slices.BinarySearch(txids, current)
-	switch {
-	case i > 0:
-		return txids[i-1], true, nil
-	case txids[0] == current:
-		return current, false, nil
-	}
-	return 0, false, fmt.Errorf("begins at txid %d, and txid %d is the first that hasn't committed", txids[0], current)
-}
-
-// tridentPosition reads the JSON that a transaction left. committed tells whether it counts; otherwise the position is where
-// it began.
-func tridentPosition(data []byte, topic string, partition int32, committed bool) (p Position, err error) {
+// tridentPosition parses the znode of a transaction. It returns where the transaction ended if it has committed, and
+// otherwise where it began. afterNull says that an uncommitted transaction follows one that left null.
+func tridentPosition(data []byte, topic string, partition int32, committed, afterNull bool) (p Position, err error) {
 	o, err := parseObject(data)
 	if err != nil {
 		return p, err
@@ -166,7 +115,7 @@ func tridentPosition(data []byte, topic string, partition int32, committed bool)
 	case client && topic == "":
 		return p, errors.New("is storm-kafka-client's in a node of storm-kafka")
 	case client:
-		return o.clientPosition(topic, partition, committed)
+		return o.clientPosition(topic, partition, committed, afterNull)
 	}
 	p.Topology = o.topology()
 	if p.Topic, p.Partition, err = o.place(topic, partition); err != nil {
@@ -190,7 +139,7 @@ func tridentPosition(data []byte, topic string, partition int32, committed bool)
 
 // clientPosition reads the metadata of storm-kafka-client, which names its partition in the path and, before 2.0, in the
 // field tp.
-func (o object) clientPosition(topic string, partition int32, committed bool) (Position, error) {
+func (o object) clientPosition(topic string, partition int32, committed, afterNull bool) (Position, error) {
 	p := Position{Topic: topic, Partition: partition}
 	p.Topology, _ = o["topologyId"].(string)
 	if tp, ok := o["tp"].(map[string]any); ok {
@@ -214,6 +163,11 @@ func (o object) clientPosition(topic string, partition int32, committed bool) (P
 		return p, err
 	case first < last && p.Topology != "": // since 2.0 only a batch with records has two offsets
 		p.Next = first
+		return p, nil
+	case afterNull && p.Topology == "" && first != none: // 1.x had no earlier znode to repeat
+		p.Next = first
+		return p, nil
+	case last == none:
 		return p, nil
 	}
 	return p, errors.New("is of a transaction that hasn't committed, and doesn't tell for sure where that began")

@@ -33,6 +33,9 @@ var written = []struct {
 	{"trident-2.8.3.txt", func(t *testing.T, n Nodes, below string) (*Left, error) {
 		return ReadTrident(t.Context(), n, below+"/transactional", "words")
 	}, "my-li.nes-0=120 my-li.nes-1=40 current 12"},
+	{"two-streams/znodes.txt", func(t *testing.T, n Nodes, below string) (*Left, error) {
+		return ReadTrident(t.Context(), n, below+"/transactional", "views", "clicks")
+	}, "storm-fixture-clicks-0=20 storm-fixture-views-0=60 storm-fixture-views-1=10 storm-fixture-views-2=0 current 0"},
 	{"trident-1.2.4.txt", func(t *testing.T, n Nodes, below string) (*Left, error) {
 		return ReadTrident(t.Context(), n, below+"/transactional", "words")
 	}, "lines-0=120 lines-1=40 current 12"},

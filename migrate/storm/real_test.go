@@ -5,6 +5,7 @@ package storm
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -82,9 +83,11 @@ func TestRealRights(t *testing.T) {
 
 // TestRealAway: a server that isn't there is named, in time, as what it is.
 func TestRealAway(t *testing.T) {
-	e := connect(t, zkconn.Config{Servers: []string{"127.0.0.1:1"}, CallTimeout: time.Second})
+	closed := testenv.Listen(t)
+	closed.Close()
+	e := connect(t, zkconn.Config{Servers: []string{closed.Addr().String()}, CallTimeout: time.Second})
 	_, err := ReadTrident(t.Context(), e, "/transactional", "words")
-	if e := (*batch.Error)(nil); !errors.As(err, &e) || e.Code != batch.CodeZKRefused || e.Kind != batch.Transient {
+	if e := (*batch.Error)(nil); !errors.As(err, &e) || e.Code != batch.CodeZKRefused || e.Kind != batch.Transient || !strings.Contains(e.Remedy, "--servers") {
 		t.Errorf("%v", err)
 	}
 }

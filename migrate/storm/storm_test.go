@@ -164,19 +164,23 @@ func TestReadTrident(t *testing.T) {
 		"client in a node of the other":  {memory{currtx: "12", user + "/partition_0/11": clientNode(1, 2)}, "error: is storm-kafka-client's in a node of storm-kafka"},
 		"client 1.0, which can't either": {memory{currtx: "12", user + "/lines@0/11": "KafkaTridentSpoutBatchMetadata{topicPartition=lines-0}"}, "error: /lines@0/11 isn't JSON"},
 
-		"no such spout":        {memory{"/transactional/other/coordinator/currtx": "2"}, "error: /transactional/words doesn't exist"},
-		"nothing left":         {memory{currtx: "2"}, "error: holds no position"},
-		"currtx garbled":       {memory{currtx: "x", user + "/partition_0/1": oldNode("lines", 0, 0, 1)}, "error: " + currtx + " isn't JSON"},
-		"currtx null":          {memory{currtx: "null", user + "/partition_0/1": oldNode("lines", 0, 0, 1)}, "error: " + currtx + ` holds "null"`},
-		"currtx an object":     {memory{currtx: "{}", user + "/partition_0/1": oldNode("lines", 0, 0, 1)}, "error: " + currtx + ` holds "{}"`},
-		"a gap":                {memory{currtx: "12", user + "/partition_0/14": oldNode("lines", 0, 0, 1)}, "error: /partition_0 begins at txid 14"},
-		"null":                 {memory{currtx: "12", user + "/partition_0/11": "null"}, "error: /partition_0/11 holds null"},
-		"no txid":              {memory{currtx: "12", user + "/partition_0/x": ""}, "error: /partition_0/x is named after no txid"},
-		"foreign":              {memory{currtx: "12", user + "/partition_0/11": oldNode("lines", 0, 0, 1), user + "/a": "1"}, "error: " + user + "/a is no node of a Kafka spout"},
-		"neither":              {memory{currtx: "12", user + "/partition_0/11": `{"topic":"lines","partition":0}`}, "error: has neither nextOffset nor lastOffset"},
-		"backwards":            {memory{currtx: "12", user + "/partition_0/11": oldNode("lines", 0, 9, 5)}, "error: ends at 5, before it begins at 9"},
-		"another partition":    {memory{currtx: "12", user + "/partition_0/11": oldNode("lines", 1, 0, 1)}, "error: is about partition 1"},
-		"another spout's kind": {memory{currtx: "12", user + "/partition_0/11": `[1,2]`}, "error: where an object was expected"},
+		"no such spout":                 {memory{"/transactional/other/coordinator/currtx": "2"}, "error: /transactional/words doesn't exist"},
+		"nothing left":                  {memory{currtx: "2"}, "error: holds no position"},
+		"currtx garbled":                {memory{currtx: "x", user + "/partition_0/1": oldNode("lines", 0, 0, 1)}, "error: " + currtx + " isn't JSON"},
+		"currtx null":                   {memory{currtx: "null", user + "/partition_0/1": oldNode("lines", 0, 0, 1)}, "error: " + currtx + ` holds "null"`},
+		"currtx an object":              {memory{currtx: "{}", user + "/partition_0/1": oldNode("lines", 0, 0, 1)}, "error: " + currtx + ` holds "{}"`},
+		"a gap":                         {memory{currtx: "12", user + "/partition_0/14": oldNode("lines", 0, 0, 1)}, "error: /partition_0 begins at txid 14"},
+		"null":                          {memory{currtx: "12", user + "/partition_0/11": "null"}, "error: holds no position"},
+		"a null partition":              {memory{currtx: "12", user + "/lines@0/11": clientNode(5, 9), user + "/lines@1/11": "null", user + "/lines@1/12": "null"}, "lines-0=10 current 12"},
+		"null after records":            {memory{currtx: "12", user + "/lines@0/10": clientNode(5, 9), user + "/lines@0/11": "null", user + "/lines@0/12": clientNode(10, 10)}, "lines-0=10 current 12"},
+		"first records after null":      {memory{currtx: "12", user + "/lines@0/11": "null", user + "/lines@0/12": `{"tp":{"partition":0,"topic":"lines"},"firstOffset":7,"lastOffset":7}`}, "lines-0=7 current 12"},
+		"client, uncommitted and empty": {memory{currtx: "12", user + "/lines@0/12": clientNode(-1, -1)}, "lines-0=0 current 12"},
+		"no txid":                       {memory{currtx: "12", user + "/partition_0/x": ""}, "error: /partition_0/x is named after no txid"},
+		"foreign":                       {memory{currtx: "12", user + "/partition_0/11": oldNode("lines", 0, 0, 1), user + "/a": "1"}, "error: " + user + "/a is no node of a Kafka spout"},
+		"neither":                       {memory{currtx: "12", user + "/partition_0/11": `{"topic":"lines","partition":0}`}, "error: has neither nextOffset nor lastOffset"},
+		"backwards":                     {memory{currtx: "12", user + "/partition_0/11": oldNode("lines", 0, 9, 5)}, "error: ends at 5, before it begins at 9"},
+		"another partition":             {memory{currtx: "12", user + "/partition_0/11": oldNode("lines", 1, 0, 1)}, "error: is about partition 1"},
+		"another spout's kind":          {memory{currtx: "12", user + "/partition_0/11": `[1,2]`}, "error: where an object was expected"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			l, err := ReadTrident(t.Context(), tc.nodes, "/transactional", "words")
@@ -185,15 +189,31 @@ func TestReadTrident(t *testing.T) {
 	}
 }
 
-// TestReadTridentOfSeveralSpouts: they share their transactions, and the largest currtx counts, as a crash may have left some
-// of them behind.
-func TestReadTridentOfSeveralSpouts(t *testing.T) {
-	nodes := memory{
-		"/transactional/a/coordinator/currtx": "12", "/transactional/b/coordinator/currtx": "11",
-		"/transactional/a/user/partition_0/11": oldNode("x", 0, 0, 5), "/transactional/b/user/partition_0/11": oldNode("y", 0, 0, 6),
+func TestEachTridentStreamHasItsOwnTxids(t *testing.T) {
+	const a, b = "/transactional/a/", "/transactional/b/"
+	for name, tc := range map[string]struct {
+		nodes memory
+		want  string
+	}{
+		"far apart":        {memory{b + "coordinator/currtx": "4", b + "user/y@0/3": clientNode(0, 5), b + "user/y@0/4": clientNode(6, 9)}, "x-0=5 y-0=6 current 0"},
+		"in step":          {memory{b + "coordinator/currtx": "12", b + "user/y@0/11": clientNode(0, 5)}, "x-0=5 y-0=6 current 12"},
+		"one behind, idle": {memory{b + "coordinator/currtx": "11", b + "user/y@0/10": clientNode(0, 5)}, "x-0=5 y-0=6 current 0"},
+		"one behind, with other attempts": {memory{
+			b + "coordinator/currtx": "11", b + "coordinator/currattempts": `{"11":3}`, b + "user/y@0/10": clientNode(0, 5), b + "user/y@0/11": clientNode(6, 9),
+		}, "x-0=5 y-0=6 current 0"},
+		"one behind, and cleaned up after its commit": {memory{b + "coordinator/currtx": "11", b + "user/y@0/11": clientNode(0, 5)}, "x-0=5 y-0=6 current 12"},
+		"one behind, and perhaps connected": {memory{
+			b + "coordinator/currtx": "11", b + "coordinator/currattempts": `{"11":0}`, b + "user/y@0/10": clientNode(0, 5), b + "user/y@0/11": clientNode(6, 9),
+		}, "error: /transactional/b stopped during txid 11"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			maps.Copy(tc.nodes, memory{a + "coordinator/currtx": "12", a + "coordinator/currattempts": `{"11":0}`, a + "user/x@0/11": clientNode(0, 4)})
+			for _, ids := range [][]string{{"a", "b"}, {"b", "a"}} {
+				l, err := ReadTrident(t.Context(), tc.nodes, "/transactional", ids...)
+				expect(t, l, err, tc.want)
+			}
+		})
 	}
-	l, err := ReadTrident(t.Context(), nodes, "/transactional", "b", "a")
-	expect(t, l, err, "x-0=5 y-0=6 current 12")
 }
 
 // running is a topology that commits while it is read.

@@ -3,9 +3,11 @@ package storm
 import (
 	"context"
 	"errors"
+	"strings"
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/zkconn"
 )
 
@@ -16,8 +18,7 @@ type Ensemble struct {
 
 var _ Nodes = (*Ensemble)(nil)
 
-// Connect checks the settings and begins to connect. A chroot is better written into the paths: one that doesn't exist would be
-// made.
+// Connect validates the settings and starts to connect in the background.
 func Connect(cfg zkconn.Config) (*Ensemble, error) {
 	c, err := zkconn.New(cfg)
 	if err != nil {
@@ -32,7 +33,7 @@ func (e *Ensemble) Get(ctx context.Context, path string) (data []byte, ok bool, 
 	if errors.Is(err, zk.ErrNoNode) {
 		return nil, false, nil
 	}
-	return data, err == nil, err
+	return data, err == nil, withFlags(err)
 }
 
 // Children implements Nodes.
@@ -41,7 +42,15 @@ func (e *Ensemble) Children(ctx context.Context, path string) (names []string, o
 	if errors.Is(err, zk.ErrNoNode) {
 		return nil, false, nil
 	}
-	return names, err == nil, err
+	return names, err == nil, withFlags(err)
+}
+
+// withFlags makes a remedy name the flags of an import instead of the settings of a pipeline.
+func withFlags(err error) error {
+	if e, ok := errors.AsType[*batch.Error](err); ok {
+		e.Remedy = strings.NewReplacer("zookeeper.servers", "--servers", "zookeeper.auth", "--zk-auth-file").Replace(e.Remedy)
+	}
+	return err
 }
 
 // Close ends the session.

@@ -187,10 +187,9 @@ public class Peer {
     }
   }
 
-  public static void main(String[] args) throws Exception {
-    long n = Long.parseLong(env("N", "4000000"));
-    int parallelism = Integer.parseInt(env("PARALLELISM", "2"));
-    KafkaTridentSpoutConfig<byte[], byte[]> spout = new KafkaTridentSpoutConfig.Builder<byte[], byte[]>(env("BOOTSTRAP", "127.0.0.1:9092"), env("TOPIC", "views"))
+  /** Adds a stream that counts and sums the records of one topic by user. */
+  static void addStream(TridentTopology topology, String name, String topic, StateFactory state, int parallelism) {
+    KafkaTridentSpoutConfig<byte[], byte[]> spout = new KafkaTridentSpoutConfig.Builder<byte[], byte[]>(env("BOOTSTRAP", "127.0.0.1:9092"), topic)
         .setProp(ConsumerConfig.KEY_DESERIALIZER_CLASS_CONFIG, ByteArrayDeserializer.class.getName())
         .setProp(ConsumerConfig.VALUE_DESERIALIZER_CLASS_CONFIG, ByteArrayDeserializer.class.getName())
         .setProp(ConsumerConfig.GROUP_ID_CONFIG, "bench-storm")
@@ -199,13 +198,15 @@ public class Peer {
         .setFirstPollOffsetStrategy(FirstPollOffsetStrategy.EARLIEST)
         .setRecordTranslator(r -> new Values((Object) r.value()), new Fields("value"))
         .build();
-    TridentTopology topology = new TridentTopology();
-    topology.newStream("views", new KafkaTridentSpoutOpaque<>(spout)).parallelismHint(parallelism)
+    topology.newStream(name, new KafkaTridentSpoutOpaque<>(spout)).parallelismHint(parallelism)
         .each(new Fields("value"), new Parse(), new Fields("user", "n"))
         .project(new Fields("user", "n"))
         .groupBy(new Fields("user"))
-        .persistentAggregate(new Factory(env("WORK", ".") + "/state"), new Fields("n"), new CountSum(), new Fields("total"))
+        .persistentAggregate(state, new Fields("n"), new CountSum(), new Fields("total"))
         .parallelismHint(parallelism);
+  }
+
+  static void submit(TridentTopology topology) throws Exception {
     Config c = new Config();
     c.setNumWorkers(1);
     c.setMaxSpoutPending(Integer.parseInt(env("PENDING", "2")));
@@ -215,6 +216,13 @@ public class Peer {
     String[] zooKeeper = env("ZK", "127.0.0.1:2181").split(":");
     LocalCluster cluster = new LocalCluster(zooKeeper[0], Long.parseLong(zooKeeper[1]));
     cluster.submitTopology("bench", c, topology.build());
+  }
+
+  public static void main(String[] args) throws Exception {
+    long n = Long.parseLong(env("N", "4000000"));
+    TridentTopology topology = new TridentTopology();
+    addStream(topology, "views", env("TOPIC", "views"), new Factory(env("WORK", ".") + "/state"), Integer.parseInt(env("PARALLELISM", "2")));
+    submit(topology);
     while (counted.get() < n) {
       Thread.sleep(5);
     }
