@@ -88,6 +88,10 @@ const (
 	CodeZKVersion    Code = "zk_version"         // the server is too old, or known for a fault
 	CodeZKEnsemble   Code = "zk_ensemble"        // a single server, or an even number: a warning about what it survives
 
+	CodeZKQuota          Code = "zk_quota"           // a write would exceed a hard quota
+	CodeZKRolledBack     Code = "zk_rolled_back"     // the ensemble has lost transactions that the session has seen
+	CodeZKMixedEnsembles Code = "zk_mixed_ensembles" // the listed servers belong to more than one ensemble
+
 	CodeRecordAhead   Code = "record_ahead"   // the record is ahead of the store
 	CodeRecordGarbled Code = "record_garbled" // the record can't be read
 	CodeRecordForeign Code = "record_foreign" // the record is somebody else's, or is written by somebody else

@@ -26,7 +26,7 @@ func TestRestoreUnderARecord(t *testing.T) {
 	j.must(0, "savepoint", "restore", "s", "--replace")
 
 	log := j.refused(4, "ahead of the store")
-	if !regexp.MustCompile(`(?s)offsets export FILE --to zookeeper.*--data.*restore a savepoint`).MatchString(log) {
+	if !regexp.MustCompile(`(?s)offsets export .*--to zookeeper.*--data.*restore a savepoint`).MatchString(log) {
 		t.Errorf("the export isn't what is named first\n%s", log)
 	}
 	if got := j.committedTxid(); got != restored {

@@ -142,12 +142,12 @@ func TestG14Servers(t *testing.T) {
 	t.Parallel()
 	z := testenv.ZooKeeper(t)
 	chroot := z.Chroot(t, "names")
-	j := newJob(t, nil, generated(100, 50, fmt.Sprintf("servers: [\"no-such-host.invalid:2181\", %q], chroot: %s/a/b, update_interval: 0s", z.Addr, chroot)))
+	j := newJob(t, nil, generated(100, 50, fmt.Sprintf("servers: [\"no-such-host..invalid:2181\", %q], chroot: %s/a/b, update_interval: 0s", z.Addr, chroot)))
 	log := j.run(0)
 	if r := recordAt(t, z.Conn(t), chroot+"/a/b/trident/words"); r.total() != 100 {
 		t.Errorf("the record is %+v", r)
 	}
-	if !strings.Contains(log, "no-such-host.invalid") || !strings.Contains(log, "zk_unresolved") {
+	if !strings.Contains(log, "no-such-host..invalid") || !strings.Contains(log, "zk_unresolved") {
 		t.Errorf("no word of the unknown host\n%s", log)
 	}
 	j.put("pipeline.yaml", strings.Replace(generated(100, 0, "chroot: /x"), "servers", "", 1))

@@ -12,28 +12,28 @@ import (
 )
 
 func keeperField() *field {
-	return &field{name: "zookeeper", kind: kindObject, doc: "Keeps the record of what has committed in ZooKeeper, too, or has the pipeline run under a lock there. See [zookeeper.md](zookeeper.md).", fields: []*field{
-		{name: "servers", kind: kindList, required: true, item: &field{kind: kindString}, doc: "The ensemble's servers (host:port). One element may hold several, separated by commas.", example: `servers: ["${ZK_SERVERS}"]`},
-		{name: "chroot", kind: kindString, def: "none", doc: "The path below which everything lies."},
+	return &field{name: "zookeeper", kind: kindObject, doc: "Publishes the committed offsets in ZooKeeper, and can run the pipeline under a lock there. See [zookeeper.md](zookeeper.md).", fields: []*field{
+		{name: "servers", kind: kindList, required: true, item: &field{kind: kindString}, doc: "The ensemble's servers, as `host:port` or as a connect string: `a:2181,b:2181/chroot`.", example: `servers: ["${ZK_SERVERS}"]`},
+		{name: "chroot", kind: kindString, def: "none", doc: "The prefix of all paths."},
 		{name: "path", kind: kindString, def: "/trident", doc: "The path below the chroot (Storm's zkPath)."},
-		{name: "id", kind: kindString, def: "the pipeline's name", doc: "The name of the pipeline's node below the path (Storm's spoutId): everything lies below chroot, path and id."},
-		{name: "role", kind: kindEnum, enum: []string{"record", "lock"}, def: "record", doc: "`record`: ZooKeeper shows where the pipeline stands. `lock`: it also says which process may run it."},
-		{name: "while_away", kind: kindEnum, enum: []string{"continue", "stall"}, def: "continue", doc: "What becomes of batches while ZooKeeper can't be written: they go on and the record catches up, or none commits. With `role: lock` always `stall`."},
+		{name: "id", kind: kindString, def: "the pipeline's name", doc: "The name of the pipeline's znode below the path (Storm's spoutId)."},
+		{name: "role", kind: kindEnum, enum: []string{"record", "lock"}, def: "record", doc: "`record` publishes the offsets. `lock` also decides which process may run the pipeline."},
+		{name: "while_away", kind: kindEnum, enum: []string{"continue", "stall"}, def: "continue", doc: "Whether batches commit while ZooKeeper cannot be written. With `role: lock` always `stall`."},
 		{name: "update_interval", kind: kindDuration, def: "2s", doc: "The least time between two writes of the record; `0s` writes after each batch."},
-		{name: "session_timeout", kind: kindDuration, def: "10s", min: 1, doc: "The session's time-out. The servers have the last word."},
+		{name: "session_timeout", kind: kindDuration, def: "10s", min: 1, doc: "The session timeout to request. The servers may grant another."},
 		{name: "connect_timeout", kind: kindDuration, def: "5s", min: 1, doc: "How long a connection to a server may take."},
 		{name: "call_timeout", kind: kindDuration, def: "10s", min: 1, doc: "How long a request may take, the wait for a connection included."},
-		{name: "retry", kind: kindObject, doc: "How writing is tried again when it fails.", fields: []*field{
+		{name: "retry", kind: kindObject, doc: "How failed writes are retried.", fields: []*field{
 			{name: "min", kind: kindDuration, def: "100ms", min: 1, doc: "The first back-off; it doubles from failure to failure."},
-			{name: "max", kind: kindDuration, def: "30s", min: 1, doc: "The longest back-off. A connection that is up again isn't kept waiting."},
-			{name: "for", kind: kindDuration, def: "0s", doc: "How long a failure may last: after that a pipeline that stalls stops with the cause, one that continues goes on without the record. `0s`: for ever."},
+			{name: "max", kind: kindDuration, def: "30s", min: 1, doc: "The longest back-off. Reconnecting ends it early."},
+			{name: "for", kind: kindDuration, def: "0s", doc: "How long a failure may last before a stalled pipeline stops. `0s`: no limit."},
 		}},
 		{name: "auth", kind: kindObject, doc: "A digest identity.", fields: []*field{
 			{name: "user", kind: kindString, required: true, doc: "The user's name."},
 			{name: "password", kind: kindString, doc: "The password; rather take it from the environment or a file.", example: "password: ${ZK_PASSWORD}"},
 			{name: "password_file", kind: kindString, doc: "A file that holds the password."},
 		}},
-		{name: "acl", kind: kindList, item: &field{kind: kindString}, def: "`auth:cdrwa` with `auth`, else `world:cdrwa`", doc: "The ACL of the nodes that are created: entries `scheme:id:rights`, without the id for `world` and `auth`. Nodes that exist keep theirs.", example: `acl: ["auth:cdrwa", "world:r"]`},
+		{name: "acl", kind: kindList, item: &field{kind: kindString}, def: "`auth:cdrwa` with `auth`, else `world:cdrwa`", doc: "The ACL of new znodes: entries `scheme:id:permissions`, without the id for `world` and `auth`. Shared parents also get `world:cr`.", example: `acl: ["auth:cdrwa", "world:r"]`},
 		{name: "tls", kind: kindObject, doc: "Encrypted connections; an empty `tls: {}` trusts the system's certificate authorities.", fields: []*field{
 			{name: "enabled", kind: kindBool, def: "true", doc: "Switches TLS off where it is `false`."},
 			{name: "ca_file", kind: kindString, doc: "Certificate authorities to trust, in PEM form, instead of the system's."},

@@ -80,6 +80,8 @@ func TestKeeperMistakes(t *testing.T) {
 	}{
 		{"  chroot: /a", 2, 1, "zookeeper needs servers"},
 		{"  servers: a", 3, 12, `servers: "a" is not host:port`},
+		{"  servers: a:99999", 3, 12, "not a number from 1 to 65535"},
+		{"  servers: a:1/x\n  chroot: /y", 3, 12, "two different chroots"},
 		{"  servers: [a:1, a:1]", 3, 12, "listed twice"},
 		{"  servers: \" , \"", 3, 12, "servers: none is given"},
 		{"  servers: a:1\n  chroot: prod", 4, 11, "chroot:"},

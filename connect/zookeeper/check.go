@@ -2,6 +2,7 @@ package zookeeper
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -22,7 +23,7 @@ const (
 	checkCall    = 4 * time.Second
 )
 
-// Check implements doctor.Checker: each server is asked on its own, then a node is made and removed where the record lies.
+// Check implements doctor.Checker. It probes each server, then the permissions and limits that writes depend on.
 func (k *Keeper) Check(ctx context.Context, env doctor.Env) []doctor.Finding {
 	const subject = "zookeeper"
 	s, err := k.settings(env.Pipeline)
@@ -64,5 +65,29 @@ func (k *Keeper) Check(ctx context.Context, env doctor.Env) []doctor.Finding {
 		defer cancel()
 		conn.Close(closing) //nolint:errcheck // the session expires if it can't be ended
 	}()
-	return slices.Concat(findings, zkstore.Check(ctx, conn, s.store))
+	nodes := zkstore.Check(ctx, conn, s.store)
+	if slices.ContainsFunc(nodes, func(f doctor.Finding) bool { return f.Code == batch.CodeZKMixedEnsembles }) {
+		// What the servers say about the size of their ensembles is void.
+		findings = slices.DeleteFunc(findings, func(f doctor.Finding) bool { return f.Subject == "zookeeper ensemble" })
+	}
+	return slices.Concat(findings, nodes, checkSize(ctx, conn, s.store, env.Positions))
+}
+
+// checkSize reports a jute.maxbuffer that is too low for the pipeline's positions, or would be with more partitions.
+func checkSize(ctx context.Context, conn *zkconn.Conn, cfg zkstore.Config, positions []batch.Position) []doctor.Finding {
+	size, bound := zkstore.WriteSize(cfg, positions)
+	server, limit := conn.SizeLimit(ctx, bound)
+	if server == "" {
+		return nil
+	}
+	f := doctor.Finding{
+		Level: doctor.Warn, Subject: "zookeeper " + server, Code: batch.CodeZKTooLarge,
+		Text: fmt.Sprintf("accepts requests of at most %d bytes; a write takes at least %d now, and grows with the "+
+			"number of partitions up to %d", limit, size, bound),
+		Remedy: zkconn.Remedy(batch.CodeZKTooLarge),
+	}
+	if size > limit {
+		f.Level = doctor.Error
+	}
+	return []doctor.Finding{f}
 }

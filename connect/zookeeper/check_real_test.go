@@ -4,6 +4,7 @@ package zookeeper
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -75,8 +76,8 @@ func TestCheckRights(t *testing.T) {
 	all := examine(t, k, 15*time.Second)
 	wantFinding(t, all, doctor.OK, server, "", "serves", "version 3.9.5")
 	wantFinding(t, all, doctor.Warn, "zookeeper ensemble", batch.CodeZKEnsemble, "a single server")
-	wantFinding(t, all, doctor.Warn, "zookeeper "+root+"/missing/trident/words", batch.CodeZKNoChroot, "the chroot "+root+"/missing isn't there")
-	wantFinding(t, all, doctor.OK, "zookeeper "+root+"/missing/trident/words", "", "the first run makes it in "+root)
+	wantFinding(t, all, doctor.Warn, "zookeeper "+root+"/missing/trident/words", batch.CodeZKNoChroot, "the chroot "+root+"/missing does not exist")
+	wantFinding(t, all, doctor.OK, "zookeeper "+root+"/missing/trident/words", "", "the first run creates it in "+root)
 	wantFinding(t, all, doctor.OK, "zookeeper clock", "", "agrees")
 	if left := tree(t, conn, root); len(left) > 0 {
 		t.Errorf("the check left %v", left)
@@ -86,15 +87,17 @@ func TestCheckRights(t *testing.T) {
 	create(root+"/ro", "", readOnly)
 	k = New(z.Servers()...).Chroot(root).Path("/ro").Auth(Auth{User: "app", Password: "x"})
 	wantFinding(t, examine(t, k, 15*time.Second), doctor.Error, "zookeeper "+root+"/ro/words", batch.CodeZKNoRights,
-		"making a node", "the right create on "+root+"/ro", "digest user app", "the ACL of "+root+"/ro is world:anyone:r")
+		"the permission create on "+root+"/ro", "digest user app", "the ACL of "+root+"/ro is world:anyone:r")
 
 	create(root+"/keep", "", zk.WorldACL(zk.PermAll&^zk.PermDelete))
 	k = New(z.Servers()...).Chroot(root).Path("/keep")
-	wantFinding(t, examine(t, k, 15*time.Second), doctor.Error, "zookeeper "+root+"/keep/words", batch.CodeZKNoRights, "removing a node", "the right delete on "+root+"/keep")
+	wantFinding(t, examine(t, k, 15*time.Second), doctor.OK, "zookeeper "+root+"/keep/words", "") // nothing is deleted there
 
-	// Nodes that the pipeline itself couldn't write again.
-	k = New(z.Servers()...).Chroot(root).ACL("world:r")
-	wantFinding(t, examine(t, k, 15*time.Second), doctor.Error, "zookeeper "+root+"/trident/words", batch.CodeZKNoRights, "made with the ACL of the settings")
+	// A configured ACL that lacks one permission.
+	for permission, acl := range map[string]string{"create": "world:drwa", "delete": "world:crwa", "read": "world:cdwa", "write": "world:cdra"} {
+		wantFinding(t, examine(t, New(z.Servers()...).Chroot(root).ACL(acl), 15*time.Second), doctor.Error,
+			"zookeeper "+root+"/trident/words", batch.CodeZKNoRights, "zookeeper.acl", "the permission "+permission)
+	}
 
 	// A record that somebody else has made.
 	for _, p := range []string{"/trident", "/trident/words"} {
@@ -102,16 +105,38 @@ func TestCheckRights(t *testing.T) {
 	}
 	k = New(z.Servers()...).Chroot(root)
 	create(root+"/trident/words/record", "{}", readOnly)
-	wantFinding(t, examine(t, k, 15*time.Second), doctor.Error, "zookeeper "+root+"/trident/words", batch.CodeZKNoRights, "writing the record", "the right write on "+root+"/trident/words/record")
+	wantFinding(t, examine(t, k, 15*time.Second), doctor.Error, "zookeeper "+root+"/trident/words", batch.CodeZKNoRights,
+		"the permission write on "+root+"/trident/words/record", "the ACL of "+root+"/trident/words/record is world:anyone:r")
 	if err := conn.Delete(root+"/trident/words/record", -1); err != nil {
 		t.Fatal(err)
 	}
 	create(root+"/trident/words/record", "{}", world)
 	all = examine(t, k, 15*time.Second)
-	wantFinding(t, all, doctor.OK, "zookeeper "+root+"/trident/words", "", "nodes can be made, written and removed")
+	wantFinding(t, all, doctor.OK, "zookeeper "+root+"/trident/words", "", "can create, read, write and delete")
 	if data, stat, err := conn.Get(root + "/trident/words/record"); err != nil || string(data) != "{}" || stat.Version != 0 {
 		t.Errorf("the check changed the record: %q, %+v, %v", data, stat, err)
 	}
+
+	// Each znode that exists is checked, and the finding shows the ACL of the one at fault.
+	for _, tc := range []struct {
+		node, says string
+		lacks      int32
+	}{
+		{"sources", "drwa", zk.PermCreate},
+		{"sources/lines", "crwa", zk.PermDelete},
+		{"sources/lines/0000", "cdra", zk.PermWrite},
+		{"lock", "drwa", zk.PermCreate},
+		{"epoch", "cdwa", zk.PermRead},
+	} {
+		node := root + "/trident/words/" + tc.node
+		create(node, "", zk.WorldACL(zk.PermAll&^tc.lacks))
+		wantFinding(t, examine(t, k, 15*time.Second), doctor.Error, "zookeeper "+root+"/trident/words", batch.CodeZKNoRights,
+			"the ACL of "+node+" is world:anyone:"+tc.says)
+		if _, err := conn.SetACL(node, world, -1); err != nil {
+			t.Fatal(err)
+		}
+	}
+
 	// What may not be removed goes with the session that made it.
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
 		left := slices.DeleteFunc(tree(t, conn, root), func(p string) bool { return !strings.Contains(p, "/tridentd-doctor-") })
@@ -124,13 +149,28 @@ func TestCheckRights(t *testing.T) {
 	}
 }
 
+func TestCheckFindsTheRequestLimit(t *testing.T) {
+	z := testenv.ZooKeeper(t)
+	p := testenv.NewProxy(t, z.Servers()[0])
+	k := New(p.Addr + z.Chroot(t, "limit"))
+	for limit, level := range map[int]doctor.Level{450: doctor.Error, 5000: doctor.Warn} {
+		p.CutAfter(func(r testenv.ZooKeeperRequest) testenv.CutPoint {
+			if 8+len(r.Body) > limit {
+				return testenv.CutBefore
+			}
+			return testenv.NoCut
+		})
+		wantFinding(t, examine(t, k, time.Minute), level, "zookeeper "+p.Addr, batch.CodeZKTooLarge, fmt.Sprintf("at most %d bytes", limit))
+	}
+}
+
 func TestCheckQuorum(t *testing.T) {
 	z := testenv.OwnZooKeeper(t, testenv.Nodes(3))
 	k := New(z.Servers()...)
 	subject := func(node int) string { return "zookeeper " + z.Servers()[node-1] }
 	all := examine(t, k, 15*time.Second)
 	wantFinding(t, all, doctor.OK, "zookeeper ensemble", "", "survives the loss of 1")
-	wantFinding(t, all, doctor.OK, "zookeeper /trident/words", "", "the first run makes it in /")
+	wantFinding(t, all, doctor.OK, "zookeeper /trident/words", "", "the first run creates it in /")
 
 	follower := 1
 	if z.Leader(t) == follower {

@@ -9,7 +9,6 @@ package zookeeper
 
 import (
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -17,13 +16,14 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/zkaddr"
 	"github.com/tridentd/tridentd/internal/zkconn"
 	"github.com/tridentd/tridentd/txstate/zkstore"
 )
 
 // Config are the settings of a Keeper. The zero value of a field is its default, but for UpdateInterval; Servers has none.
 type Config struct {
-	Servers []string // host:port; an element may hold several, separated by commas
+	Servers []string // host:port, or connect strings such as "a:2181,b:2181/chroot"
 	Chroot  string   // below which everything lies
 	Path    string   // default /trident
 	ID      string   // default: the pipeline's name. Everything lies below <chroot><path>/<id>
@@ -72,7 +72,7 @@ type Keeper struct {
 
 var _ engine.Keeper = (*Keeper)(nil)
 
-// New names the servers, host:port.
+// New returns a Keeper for the given servers: host:port, or connect strings such as "a:2181,b:2181/chroot".
 func New(servers ...string) *Keeper {
 	cfg := Defaults()
 	cfg.Servers = slices.Clone(servers)
@@ -167,28 +167,9 @@ type settings struct {
 
 func (k *Keeper) settings(pipeline string) (*settings, error) {
 	c := &k.cfg
-	var servers []string
-	for _, list := range c.Servers {
-		for s := range strings.SplitSeq(list, ",") {
-			s = strings.TrimSpace(s)
-			if s == "" {
-				continue
-			}
-			if host, port, err := net.SplitHostPort(s); err != nil || host == "" || port == "" {
-				return nil, configError("servers", "write each as host:port", "%q is not host:port", s)
-			}
-			if slices.Contains(servers, s) {
-				return nil, configError("servers", "name it once", "%s is listed twice", s)
-			}
-			servers = append(servers, s)
-		}
-	}
-	if len(servers) == 0 {
-		return nil, configError("servers", "name the servers of the ensemble, host:port", "none is given")
-	}
-	chroot := c.Chroot
-	if chroot == "/" {
-		chroot = ""
+	servers, chroot, err := zkaddr.Parse(c.Servers, c.Chroot)
+	if err != nil {
+		return nil, configError("servers", zkaddr.Syntax, "%w", err)
 	}
 	if chroot != "" {
 		if err := zkstore.CheckPath(chroot); err != nil {
@@ -241,6 +222,9 @@ func (k *Keeper) settings(pipeline string) (*settings, error) {
 		}
 		if *d.value == 0 {
 			*d.value = d.def
+		}
+		if *d.value < time.Millisecond {
+			return nil, configError(d.name, "set at least 1ms", "%s is too short", *d.value)
 		}
 	}
 	if err := s.store.Validate(); err != nil {

@@ -11,14 +11,12 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/testenv"
 	"github.com/tridentd/tridentd/txstate"
 	"github.com/tridentd/tridentd/txstate/zkstore"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
-
-// nobody is an address at which nothing listens.
-const nobody = "127.0.0.1:1"
 
 func TestCopies(t *testing.T) {
 	base := New("a:1")
@@ -50,6 +48,8 @@ func TestMistakes(t *testing.T) {
 	for name, k := range map[string]*Keeper{
 		"servers":            New(),
 		"servers:":           New("a"),
+		"chroot:":            New("a:1/c/"),
+		"call_timeout":       New("a:1").Timeouts(0, 0, time.Microsecond),
 		"chroot":             New("a:1").Chroot("c"),
 		"path":               New("a:1").Path("/a/"),
 		"id":                 New("a:1").ID("a/b"),
@@ -96,7 +96,7 @@ func TestPasswordFile(t *testing.T) {
 // TestOneSession: the record and the lock of a run have one session; it ends with the last of them, and the next run has
 // another one.
 func TestOneSession(t *testing.T) {
-	k := New(nobody).Lock()
+	k := New(testenv.Listen(t).Addr().String()).Lock() // it never answers
 	m, err := k.NewRecord("words", emitter.Env{})
 	if err != nil {
 		t.Fatal(err)

@@ -53,6 +53,7 @@ type Proxy struct {
 	replies  mode // what becomes of bytes from the server
 	delay    time.Duration
 	cutAfter func(ZooKeeperRequest) CutPoint
+	failWith int32 // see FailMulti
 }
 
 // mode is what a proxy does with bytes of one direction.
@@ -168,6 +169,10 @@ func (p *Proxy) CutAfter(match func(ZooKeeperRequest) CutPoint) {
 	p.set(func() { p.cutAfter = match })
 }
 
+// FailMulti makes the proxy answer every Multi request itself, with one of ZooKeeper's error codes. 0 ends that. Call
+// it while no request is under way.
+func (p *Proxy) FailMulti(code int32) { p.set(func() { p.failWith = code }) }
+
 // Open returns how many connections there are now.
 func (p *Proxy) Open() int {
 	p.mu.Lock()
@@ -255,7 +260,7 @@ func (p *Proxy) pumpRequests(l *link) {
 // passRequests forwards chunk, which completes the given frames. It returns false where the connection is to be cut.
 func (p *Proxy) passRequests(l *link, frames []frame, chunk []byte) bool {
 	p.mu.Lock()
-	m, match := p.requests, p.cutAfter
+	m, match, code := p.requests, p.cutAfter, p.failWith
 	p.mu.Unlock()
 	if m == swallow {
 		return true
@@ -278,8 +283,29 @@ func (p *Proxy) passRequests(l *link, frames []frame, chunk []byte) bool {
 			p.mu.Unlock()
 		}
 	}
+	if code != 0 {
+		return l.failMulti(frames, code)
+	}
 	_, err := l.server.Write(chunk)
 	return err == nil
+}
+
+// failMulti answers the Multi requests among frames with an error code, and forwards the others.
+func (l *link) failMulti(frames []frame, code int32) bool {
+	const opMulti = 14
+	for _, fr := range frames {
+		to, body := l.server, fr.body
+		if fr.id != XidConnect {
+			if len(body) >= 4 && binary.BigEndian.Uint32(body) == opMulti {
+				to, body = l.client, binary.BigEndian.AppendUint32(make([]byte, 8), uint32(code)) // after the zxid
+			}
+			body = append(binary.BigEndian.AppendUint32(nil, uint32(fr.id)), body...)
+		}
+		if _, err := to.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...)); err != nil {
+			return false
+		}
+	}
+	return true
 }
 
 func (p *Proxy) pumpReplies(l *link) {

@@ -94,6 +94,43 @@ func (z *ZooKeeperServer) Kill(tb testing.TB, nodes ...int) {
 	z.control(tb, "kill", nodes)
 }
 
+// Wipe kills all nodes and deletes their data. Start then brings up an empty ensemble at the same addresses.
+func (z *ZooKeeperServer) Wipe(tb testing.TB) {
+	tb.Helper()
+	z.control(tb, "wipe", nil)
+}
+
+// Reconfigure restarts all nodes with these settings in place of the earlier ones. Their data stay.
+func (z *ZooKeeperServer) Reconfigure(tb testing.TB, opts ...Option) {
+	tb.Helper()
+	z.Kill(tb)
+	var args []string
+	for _, o := range opts {
+		o(&args)
+	}
+	if out, err := z.script(tb.Context(), startTimeout, "start", args...); err != nil {
+		tb.Fatalf("testenv: restarting ZooKeeper: %v\n%s", err, out)
+	}
+}
+
+// SetQuota sets a hard limit on the bytes below a top-level znode, as the command setquota -B does. The server needs
+// the setting enforceQuota.
+func (z *ZooKeeperServer) SetQuota(tb testing.TB, path string, bytes int) {
+	tb.Helper()
+	c, dir := z.Conn(tb), "/zookeeper/quota"+path
+	limits := fmt.Appendf(nil, "count=-1,bytes=-1=;byteHardLimit=%d;countHardLimit=-1", bytes)
+	_, err := c.Set(dir+"/zookeeper_limits", limits, -1)
+	if errors.Is(err, zk.ErrNoNode) {
+		acl := zk.WorldACL(zk.PermAll)
+		_, err = c.Multi(&zk.CreateRequest{Path: dir, Acl: acl},
+			&zk.CreateRequest{Path: dir + "/zookeeper_limits", Data: limits, Acl: acl},
+			&zk.CreateRequest{Path: dir + "/zookeeper_stats", Data: []byte("count=0,bytes=0"), Acl: acl})
+	}
+	if err != nil {
+		tb.Fatalf("testenv: setting a quota on %s: %v", path, err)
+	}
+}
+
 // Pause stops nodes with SIGSTOP: connections stay open, new ones are taken by the kernel, and nothing answers.
 func (z *ZooKeeperServer) Pause(tb testing.TB, nodes ...int) {
 	tb.Helper()

@@ -4,24 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/go-zookeeper/zk"
 
 	"github.com/tridentd/tridentd/batch"
-)
-
-// largeRequest is the size from which a cut line is held against the size of the request.
-const largeRequest = 64 << 10
-
-// Answers of servers that the client library has no names for.
-const (
-	errUnimplemented = -6
-	errQuota         = -125
-	errThrottled     = -127
 )
 
 // call is one request.
@@ -52,7 +40,7 @@ func (c *Conn) full(p string) string {
 	return c.cfg.Chroot + p
 }
 
-// do makes a call, again where it is certain that that can't do harm, until CallTimeout or ctx ends.
+// do makes a call, and repeats it where that is safe, until CallTimeout passes or ctx ends.
 func do[T any](ctx context.Context, c *Conn, op call, request func(*zk.Conn) (T, error)) (T, error) {
 	var none T
 	if err := checkPath(op.path); err != nil {
@@ -73,6 +61,7 @@ func do[T any](ctx context.Context, c *Conn, op call, request func(*zk.Conn) (T,
 		if err != nil {
 			return none, err
 		}
+		l := c.current()
 		answer := make(chan result, 1)
 		go func() {
 			defer c.leave()
@@ -87,10 +76,9 @@ func do[T any](ctx context.Context, c *Conn, op call, request func(*zk.Conn) (T,
 			return none, c.tooLate(ctx, op, op.write)
 		}
 		if r.err == nil {
-			c.sized(op, true)
 			return r.value, nil
 		}
-		again, err := c.judge(op, g, r.err)
+		again, err := c.classify(limited, op, g, l, r.err)
 		if !again || limited.Err() != nil {
 			return r.value, err
 		}
@@ -229,103 +217,4 @@ func (c *Conn) breakLine(l *line) {
 		f.code = batch.CodeZKOverloaded
 	}
 	l.end(f)
-}
-
-// judge tells whether to make a call again, and names what it has failed with.
-func (c *Conn) judge(op call, g *generation, err error) (again bool, named error) {
-	if bad, ok := errors.AsType[*culprit](err); ok {
-		op.path, op.right, err = bad.path, bad.right, bad.err
-	}
-	what := func(format string, args ...any) error {
-		return fmt.Errorf("%s %s: %w", op.name, op.path, fmt.Errorf(format, args...))
-	}
-	switch {
-	case errors.Is(err, zk.ErrNoNode), errors.Is(err, zk.ErrNodeExists), errors.Is(err, zk.ErrBadVersion), errors.Is(err, zk.ErrNotEmpty),
-		errors.Is(err, zk.ErrNoChildrenForEphemerals):
-		c.sized(op, true)
-		return false, fmt.Errorf("%s %s: %w", op.name, op.path, err)
-	case errors.Is(err, zk.ErrNoAuth):
-		return false, newError(batch.Transient, batch.CodeZKNoRights, what("%s may not: it needs the right %s: %w", c.Identity(), op.right, err))
-	case errors.Is(err, zk.ErrInvalidACL):
-		return false, newError(batch.Permanent, batch.CodeConfiguration, what("the servers don't accept the ACL for %s: %w", c.Identity(), err))
-	case errors.Is(err, zk.ErrAuthFailed):
-		return false, newError(batch.Transient, batch.CodeZKNoAuth, what("%w", err))
-	case errors.Is(err, zk.ErrSessionExpired):
-		return false, newError(batch.Transient, batch.CodeZKExpired, what("%w", err))
-	case errors.Is(err, zk.ErrNoServer), errors.Is(err, zk.ErrSessionMoved):
-		return true, c.unavailable(op, g, false) // it wasn't sent, or was ignored
-	case errors.Is(err, zk.ErrShortBuffer):
-		return false, newError(batch.Permanent, batch.CodeZKTooLarge, what("%w", err))
-	case errors.Is(err, zk.ErrInvalidPath), errors.Is(err, zk.ErrInvalidFlags), errors.Is(err, zk.ErrBadArguments):
-		return false, newError(batch.Permanent, batch.CodeConfiguration, what("%w", err))
-	}
-	switch serverCode(err) {
-	case errNeedsAuth:
-		return false, newError(batch.Transient, batch.CodeZKNoAuth, what("the server takes requests from authenticated sessions only, and this one is %s", c.Identity()))
-	case errThrottled:
-		return false, newError(batch.Transient, batch.CodeZKOverloaded, what("the server throttles requests, and has not done this one"))
-	case errQuota:
-		return false, newError(batch.Transient, batch.CodeZKTooLarge, what("a quota of the servers forbids it"))
-	case errUnimplemented:
-		return false, newError(batch.Transient, batch.CodeZKVersion, what("the server doesn't know this operation"))
-	case 0:
-	default:
-		return false, newError(batch.Transient, batch.CodeUnavailable, what("%w", err))
-	}
-	// What is left are ends of the connection: under a request, nobody knows what became of it.
-	return !op.write, c.unavailable(op, g, op.write)
-}
-
-// unavailable is the error of a call whose line has ended.
-func (c *Conn) unavailable(op call, g *generation, unknown bool) error {
-	e := c.ended(g)
-	e.Err = fmt.Errorf("%s %s: %w", op.name, op.path, e.Err)
-	if unknown {
-		if n := c.sized(op, false); n > 1 {
-			e.Code, e.Remedy = batch.CodeZKTooLarge, remedies[batch.CodeZKTooLarge]
-			e.Err = fmt.Errorf("%s %s: the line was cut %d times in a row under a request of %d bytes: that may be more than the server's jute.maxbuffer", op.name, op.path, n, op.size)
-		}
-		e.Err = fmt.Errorf("%w: %w", e.Err, ErrOutcomeUnknown)
-	}
-	return e
-}
-
-// ended says why the line of a session has ended.
-func (c *Conn) ended(g *generation) *batch.Error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	switch {
-	case c.session.State == Closed:
-		return newError(batch.Transient, batch.CodeUnavailable, ErrClosed)
-	case g != c.gen:
-		return newError(batch.Transient, batch.CodeZKExpired, errors.New("the session has expired"))
-	case c.session.State != Connected:
-		if e := c.away(); e != nil {
-			return e
-		}
-	}
-	return newError(batch.Transient, batch.CodeZKCut, errors.New("the connection was lost"))
-}
-
-// sized counts the lines in a row that ended under a large request, and returns their number.
-func (c *Conn) sized(op call, done bool) int {
-	if op.size < largeRequest {
-		return 0
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.cuts++; done {
-		c.cuts = 0
-	}
-	return c.cuts
-}
-
-// serverCode is the number of an error that the client library has no name for, 0 if err is none.
-func serverCode(err error) int {
-	if text, ok := strings.CutPrefix(err.Error(), "unknown error: "); ok {
-		if n, err := strconv.Atoi(text); err == nil {
-			return n
-		}
-	}
-	return 0
 }

@@ -1,11 +1,11 @@
-// Package zkconn is a session with a ZooKeeper ensemble in which every call ends in time, and every failure is named as
-// what it is: no quorum, refused, cut, no answer, overloaded, something else at the address, a name not known, a chroot
-// missing, not authenticated, no permission, a session expired, too large, a version known for a fault.
+// Package zkconn keeps a session with a ZooKeeper ensemble. Every call has a time limit, and every failure has a code
+// and a remedy (docs/reference/zookeeper.md).
 package zkconn
 
 import (
 	"context"
 	"crypto/tls"
+	"math"
 	"net"
 	"time"
 
@@ -24,7 +24,7 @@ const (
 // Config is how an ensemble is reached. Only Servers has no default.
 type Config struct {
 	Servers []string // host:port
-	// Chroot is the path below which everything lies; empty, or "/a/b". It is made if it is missing and may be made.
+	// Chroot is the path below which everything lies; empty, or "/a/b". MakePath creates it.
 	Chroot         string
 	SessionTimeout time.Duration // asked for; the server has the last word
 	ConnectTimeout time.Duration // of one connection, with its handshake
@@ -39,4 +39,9 @@ type Config struct {
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
 	quick time.Duration // replaces quickLine, in tests
+}
+
+// requestedTimeout is SessionTimeout as the protocol can express it, in 32 bits of milliseconds.
+func (cfg *Config) requestedTimeout() time.Duration {
+	return min(cfg.SessionTimeout, math.MaxInt32*time.Millisecond).Truncate(time.Millisecond)
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/zkaddr"
 )
 
 // maxCalls bounds the calls under way. It is below what the client library queues, so that a call never waits in the
@@ -96,13 +97,12 @@ type Conn struct {
 	line     *line // nil while not connected
 	session  Session
 	changed  chan struct{} // closed at each change of State or session
+	renewed  chan struct{} // see Renewed
 	watchers map[chan Session]struct{}
 	failures map[string]*failure // of each server since the last connection
 	aside    map[string]*failure // of servers that couldn't be used when the last connection was made, or whose name isn't known
 	loss     *failure            // why the last line ended
 	down     time.Time           // since when there has been no connection
-	rootMade bool                // the chroot is there
-	cuts     int                 // of lines in a row under a large request
 	first    int                 // the server to begin with
 	known    map[string]bool     // servers that have given us a session
 }
@@ -128,6 +128,7 @@ func New(cfg Config) (*Conn, error) {
 		now:      time.Now,
 		places:   make(chan struct{}, maxCalls),
 		changed:  make(chan struct{}),
+		renewed:  make(chan struct{}),
 		watchers: make(map[chan Session]struct{}),
 		failures: make(map[string]*failure),
 		aside:    make(map[string]*failure),
@@ -141,7 +142,9 @@ func New(cfg Config) (*Conn, error) {
 	c.session.Since = c.now()
 	c.down = c.session.Since
 	c.open()
-	c.wg.Go(c.resolve)
+	if cfg.Dial == nil {
+		c.wg.Go(c.resolve)
+	}
 	return c, nil
 }
 
@@ -182,9 +185,8 @@ func (cfg *Config) complete() error {
 		return bad("no servers are given")
 	}
 	for _, s := range cfg.Servers {
-		host, port, err := net.SplitHostPort(s)
-		if err != nil || host == "" || port == "" {
-			return bad("server %q is not host:port", s)
+		if err := zkaddr.Check(s); err != nil {
+			return bad("servers: %w", err)
 		}
 	}
 	if cfg.Chroot == "/" {
@@ -225,7 +227,7 @@ func (c *Conn) open() {
 	g.ctx, g.cancel = context.WithCancel(c.ctx)
 	c.gen = g
 	const bufferRoom = 64 << 10 // around a request of MaxBytes
-	client, events, err := zk.Connect(c.cfg.Servers, c.cfg.SessionTimeout,
+	client, events, err := zk.Connect(c.cfg.Servers, c.cfg.requestedTimeout(),
 		zk.WithHostProvider(g.hosts),
 		zk.WithDialer(func(_, server string, _ time.Duration) (net.Conn, error) { return c.dial(g, server) }),
 		zk.WithLogger(libraryLog{c.log}),
@@ -286,6 +288,14 @@ func (c *Conn) connected(l *line, id int64, timeout time.Duration) {
 		c.session.Number++
 		l.gen.number = c.session.Number
 		c.session.Confirmed = time.Time{}
+		if c.session.Number > 1 {
+			close(c.renewed)
+			c.renewed = make(chan struct{})
+		}
+	}
+	if timeout != c.session.Timeout && timeout != c.cfg.SessionTimeout.Truncate(time.Millisecond) {
+		c.log.Warn("ZooKeeper does not grant session_timeout; see its minSessionTimeout and maxSessionTimeout",
+			"server", l.server, "requested", c.cfg.SessionTimeout, "granted", timeout)
 	}
 	c.session.ID, c.session.Timeout, c.session.Server = id, timeout, l.server
 	c.session.Lines++
@@ -334,6 +344,7 @@ func (c *Conn) lost(l *line, f *failure) {
 	}
 	if l != c.line { // it never stood
 		c.failures[l.server] = f
+		c.abandonIfRolledBack(l.server, f)
 		return
 	}
 	c.line = nil
@@ -342,7 +353,7 @@ func (c *Conn) lost(l *line, f *failure) {
 	c.become(Connecting)
 }
 
-// expired replaces the client of a session that a server says has ended.
+// expired starts a new session after a server has reported that the current one has expired.
 func (c *Conn) expired(g *generation) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -350,12 +361,42 @@ func (c *Conn) expired(g *generation) {
 		return
 	}
 	c.log.Debug("the ZooKeeper session has expired", "session", fmt.Sprintf("%#x", c.session.ID), "number", g.number)
-	c.line = nil
-	clear(c.failures) // of before a server could tell
+	c.renew(&failure{code: batch.CodeZKExpired, text: fmt.Sprintf("the session %#x has expired", c.session.ID)})
+}
+
+// abandonIfRolledBack starts a new session if the ensemble has lost transactions that the current one has seen. Servers
+// refuse such a session for ever and never report it as expired. One server that is behind may only be a lagging
+// follower, so the session is kept until all are behind or it has timed out. Conn.mu is held.
+func (c *Conn) abandonIfRolledBack(server string, f *failure) {
+	if f.code != batch.CodeZKRolledBack {
+		return
+	}
+	hope := slices.ContainsFunc(c.cfg.Servers, func(s string) bool {
+		return c.failures[s] == nil || c.failures[s].code != batch.CodeZKRolledBack
+	})
+	if hope && c.now().Before(c.session.Deadline()) {
+		return
+	}
+	c.log.Warn("ZooKeeper has lost data; opening a new session", "server", server, "code", string(f.code), "error", f.text)
+	c.renew(f)
+}
+
+// renew replaces the client library's session by a new one. Conn.mu is held.
+func (c *Conn) renew(cause *failure) {
+	g := c.gen
+	c.line, c.loss = nil, cause
+	clear(c.failures)
 	c.become(Expired)
 	c.first = g.hosts.position()
 	c.open()
 	c.wg.Go(g.shut)
+}
+
+// Renewed returns a channel that is closed when the next session replaces an earlier one.
+func (c *Conn) Renewed() <-chan struct{} {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.renewed
 }
 
 // shut ends a client and waits for its goroutines.
@@ -402,12 +443,15 @@ func (c *Conn) Watch() (sessions <-chan Session, stop func()) {
 	}
 }
 
-// Identity says as whom the servers know us: "digest user app", or "nobody in particular (world)".
+// Identity returns whom the servers take this session for: "digest user app", for example.
 func (c *Conn) Identity() string {
 	if c.cfg.User != "" {
 		return "digest user " + c.cfg.User
 	}
-	return "nobody in particular (world)"
+	if c.cfg.TLS != nil && (c.cfg.TLS.GetClientCertificate != nil || len(c.cfg.TLS.Certificates) > 0) {
+		return "the subject of the client certificate"
+	}
+	return "an anonymous client"
 }
 
 // Close ends the session, so that what hangs on it goes at once, and everything that the Conn has started. If ctx ends first, the

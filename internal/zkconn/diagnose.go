@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
-	"io"
 	"net"
 	"slices"
 	"strconv"
@@ -24,6 +23,8 @@ type Report struct {
 	// Members are the voting servers of the ensemble, as the servers themselves say: host:quorum port:election port. Empty for a
 	// single server, and where nobody has told.
 	Members []string
+	// Requested is the session timeout of the settings.
+	Requested time.Duration
 }
 
 // Server is what one server answered.
@@ -34,6 +35,8 @@ type Server struct {
 	Err *batch.Error
 	// Took is how long the session and one read took.
 	Took time.Duration
+	// Granted is the session timeout that the server grants.
+	Granted time.Duration
 
 	// What the server says of itself; empty where the word srvr isn't allowed.
 	Version     string
@@ -41,6 +44,7 @@ type Server struct {
 	Latency     float64 // mean over all requests since it started, in milliseconds
 	Outstanding int64   // requests that wait
 	Connections int64
+	Zxid        int64 // of the last transaction that it has applied
 }
 
 // Limits from which a server counts as overloaded.
@@ -55,7 +59,7 @@ func Diagnose(ctx context.Context, cfg Config) (Report, error) {
 	if err := cfg.complete(); err != nil {
 		return Report{}, err
 	}
-	r := Report{Servers: make([]Server, len(cfg.Servers))}
+	r := Report{Servers: make([]Server, len(cfg.Servers)), Requested: cfg.SessionTimeout.Truncate(time.Millisecond)}
 	members := make([][]string, len(cfg.Servers))
 	var wg sync.WaitGroup
 	for i, address := range cfg.Servers {
@@ -92,7 +96,7 @@ func ask(ctx context.Context, cfg *Config, address string) (s Server, members []
 		}
 	}
 	begun := time.Now()
-	data, f := glance(ctx, cfg, address)
+	data, f := s.glance(ctx, cfg)
 	s.Took = time.Since(begun)
 	if f == nil || f.code == batch.CodeZKNoAuth || f.code == batch.CodeZKOverloaded || f.code == batch.CodeZKNoAnswer {
 		// Whoever refuses us, or keeps us waiting, may still say who it is.
@@ -109,76 +113,28 @@ func ask(ctx context.Context, cfg *Config, address string) (s Server, members []
 	return s, parseMembers(data)
 }
 
-// glance opens a session, presents the credentials, reads the ensemble's configuration and closes the session.
-func glance(ctx context.Context, cfg *Config, address string) (config []byte, f *failure) {
-	conn, f := connect(ctx, cfg, address)
+// glance opens a session and reads the ensemble's configuration, which is nil if the server does not show it.
+func (s *Server) glance(ctx context.Context, cfg *Config) (config []byte, f *failure) {
+	p, f := openProbe(ctx, cfg, s.Address)
 	if f != nil {
 		return nil, f
 	}
-	defer hangUp(conn)
-	deadline := time.Now().Add(cfg.ConnectTimeout)
-	if d, ok := ctx.Deadline(); ok && d.Before(deadline) {
-		deadline = d
-	}
-	_ = conn.SetDeadline(deadline)
-	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
-	defer stop()
-
-	g := &generation{ctx: ctx}
-	l := &line{Conn: conn, owner: &Conn{cfg: *cfg, now: time.Now}, gen: g, server: address, deadline: deadline}
-	hello := make([]byte, 4, 64)
-	hello = binary.BigEndian.AppendUint32(hello, 0)
-	hello = binary.BigEndian.AppendUint64(hello, 0)
-	hello = binary.BigEndian.AppendUint32(hello, uint32(cfg.SessionTimeout.Milliseconds()))
-	hello = binary.BigEndian.AppendUint64(hello, 0)
-	hello = binary.BigEndian.AppendUint32(hello, passwordBytes)
-	hello = append(hello, make([]byte, passwordBytes)...)
-	binary.BigEndian.PutUint32(hello, uint32(len(hello)-4))
-	if _, err := conn.Write(hello); err != nil {
-		return nil, l.explainHandshake(err, "asked for a session")
-	}
-	if _, _, f := l.greet(); f != nil {
-		return nil, f
-	}
-	defer func() { _, _ = conn.Write(request(2, opClose, nil)) }()
-	if f := l.authenticate(); f != nil {
-		return nil, f
-	}
-	const path = "/zookeeper/config"
-	body := binary.BigEndian.AppendUint32(nil, uint32(len(path)))
-	body = append(append(body, path...), 0) // no watch
-	if _, err := conn.Write(request(1, opGetData, body)); err != nil {
-		return nil, l.explainHandshake(err, "read a node")
-	}
-	var size [4]byte
-	if f := l.take(size[:], "read a node"); f != nil {
-		return nil, f
-	}
-	n := binary.BigEndian.Uint32(size[:])
-	const header, most = 16, 1 << 20
-	if n < header || n > most {
-		return nil, l.stranger(size[:])
-	}
-	answer := make([]byte, n)
-	if _, err := io.ReadFull(conn, answer); err != nil {
-		return nil, l.explainHandshake(err, "read a node")
-	}
-	switch code := int32(binary.BigEndian.Uint32(answer[12:])); code {
-	case 0:
-	case errNeedsAuth:
-		return nil, &failure{code: batch.CodeZKNoAuth, text: "takes requests from authenticated sessions only"}
-	default:
-		return nil, nil // older than the node, or not readable: it serves all the same
-	}
-	answer = answer[header:]
-	if len(answer) < 4 {
+	defer p.close()
+	s.Granted = p.session.timeout
+	code, reply, err := p.call(opGetData, readRequest("/zookeeper/config"))
+	switch {
+	case err != nil:
+		return nil, p.explainHandshake(err, "a read")
+	case code == errNeedsAuth:
+		return nil, &failure{code: batch.CodeZKNoAuth, text: needsAuth}
+	case code != 0 || len(reply) < 4:
 		return nil, nil
 	}
-	length := int(int32(binary.BigEndian.Uint32(answer)))
-	if length < 0 || length > len(answer)-4 {
+	length := int(int32(binary.BigEndian.Uint32(reply)))
+	if length < 0 || length > len(reply)-4 {
 		return nil, nil
 	}
-	return answer[4 : 4+length], nil
+	return reply[4 : 4+length], nil
 }
 
 // parseMembers lists the voters in an ensemble's configuration: "server.1=host:2888:3888:participant;2181".
@@ -215,6 +171,8 @@ func (s *Server) parse(answer string) {
 			if parts := strings.Split(value, "/"); len(parts) == 3 {
 				s.Latency, _ = strconv.ParseFloat(parts[1], 64)
 			}
+		case "Zxid":
+			s.Zxid, _ = strconv.ParseInt(value, 0, 64)
 		case "Outstanding":
 			s.Outstanding, _ = strconv.ParseInt(value, 10, 64)
 		case "Connections":
@@ -235,6 +193,13 @@ func (r Report) Findings() []doctor.Finding {
 	var out []doctor.Finding
 	for _, s := range r.Servers {
 		out = append(out, s.findings(serving > 0)...)
+		if s.Err == nil && s.Granted != r.Requested {
+			out = append(out, doctor.Finding{
+				Level: doctor.Warn, Subject: "zookeeper " + s.Address, Code: batch.CodeConfiguration,
+				Text:   fmt.Sprintf("grants a session timeout of %s instead of %s", s.Granted, r.Requested),
+				Remedy: "change zookeeper.session_timeout, or the server's minSessionTimeout or maxSessionTimeout",
+			})
+		}
 	}
 	if serving == 0 {
 		return out
@@ -289,7 +254,7 @@ func (r Report) ensemble() []doctor.Finding {
 	if n == 0 {
 		for _, s := range r.Servers {
 			if s.Mode == "standalone" {
-				return []doctor.Finding{warn("a single server: while it is away, nothing can be written, and its disk is the only copy")}
+				return []doctor.Finding{warn("a single server: nothing can be written while it is down, and its disk is the only copy")}
 			}
 		}
 		n = len(r.Servers)
@@ -298,7 +263,7 @@ func (r Report) ensemble() []doctor.Finding {
 	var out []doctor.Finding
 	switch {
 	case n == 1:
-		return []doctor.Finding{warn("a single server: while it is away, nothing can be written, and its disk is the only copy")}
+		return []doctor.Finding{warn("a single server: nothing can be written while it is down, and its disk is the only copy")}
 	case n%2 == 0:
 		out = append(out, warn("%d servers: an even number, which survives the loss of %d, as %d would", n, survives, n-1))
 	default:
@@ -306,7 +271,7 @@ func (r Report) ensemble() []doctor.Finding {
 	}
 	if len(r.Servers) < n && len(r.Members) > 0 {
 		f := warn("zookeeper.servers names %d of the ensemble's %d servers", len(r.Servers), n)
-		f.Remedy = "name all of them, so that we find those that are left when others are away"
+		f.Remedy = "list all of them, so that the pipeline can fail over to any"
 		out = append(out, f)
 	}
 	return out

@@ -125,6 +125,9 @@ func TestDiagnoseAnEnsemble(t *testing.T) {
 
 // An even number: here of four, of which one is never there.
 func TestDiagnoseAnEvenEnsemble(t *testing.T) {
+	if !testenv.Full() {
+		t.Skip("starts an ensemble; TestFindings covers the logic")
+	}
 	t.Parallel()
 	z := testenv.OwnZooKeeper(t, testenv.Nodes(3), testenv.Set("server.4", "127.0.0.1:1:2"))
 	_, all := diagnose(t, Config{}, z.Servers()...)

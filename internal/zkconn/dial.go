@@ -132,17 +132,17 @@ func explainTLS(err error, limit time.Duration) *failure {
 		return &failure{code: batch.CodeZKNotZK, text: "doesn't speak TLS there: it answers " + sample(head.RecordHeader[:])}
 	}
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
-		return &failure{code: batch.CodeZKNoAuth, text: "its certificate isn't valid for us: " + plain(err)}
+		return &failure{code: batch.CodeZKNoAuth, text: "its certificate is not trusted: " + plain(err)}
 	}
 	if _, ok := errors.AsType[x509.HostnameError](err); ok {
-		return &failure{code: batch.CodeZKNoAuth, text: "its certificate isn't valid for us: " + plain(err)}
+		return &failure{code: batch.CodeZKNoAuth, text: "its certificate is not trusted: " + plain(err)}
 	}
 	if isAlert(err) {
 		return refusedTLS(err)
 	}
 	switch {
 	case isTimeout(err):
-		return &failure{code: batch.CodeZKNoAnswer, text: fmt.Sprintf("takes connections, and has not begun TLS within %v", limit)}
+		return &failure{code: batch.CodeZKNoAnswer, text: fmt.Sprintf("accepts connections, but has not begun TLS within %v", limit)}
 	case errors.Is(err, io.EOF), errors.Is(err, platform.ErrConnectionReset):
 		return &failure{code: batch.CodeZKNotZK, text: "closes the connection when TLS begins: the port may be one without TLS"}
 	}
@@ -156,31 +156,40 @@ func isAlert(err error) bool {
 }
 
 func refusedTLS(err error) *failure {
-	return &failure{code: batch.CodeZKNoAuth, text: "refuses us in TLS: " + plain(err)}
+	return &failure{code: batch.CodeZKNoAuth, text: "rejects the TLS handshake: " + plain(err)}
 }
 
 // What a server says to a four-letter word.
 const (
 	saysNotServing = "not currently serving requests"
 	saysNotAllowed = "is not executed because it is not in the whitelist"
+	saysReadOnly   = "READ-ONLY mode"
 	saysVersion    = "Zookeeper version:"
 )
 
-// explainSilent finds out why a server closes connections without an answer. A server of ZooKeeper does that while it has
-// no quorum.
-func explainSilent(ctx context.Context, cfg *Config, server string) *failure {
+// explainSilent finds out why a server closes a connection instead of answering a session request. seen is the last
+// zxid that the session has seen.
+func explainSilent(ctx context.Context, cfg *Config, server string, seen int64) *failure {
 	answer, f := word(ctx, cfg, server, "srvr")
+	var s Server
+	s.parse(answer)
 	switch {
 	case (f != nil || answer == "") && isTLS(ctx, cfg, server):
 		return &failure{code: batch.CodeZKNotZK, text: "speaks TLS there, and TLS isn't set"}
 	case f != nil && f.code != batch.CodeZKCut:
 		return f
 	case strings.Contains(answer, saysNotServing):
-		return &failure{code: batch.CodeZKNoQuorum, text: "runs, and serves nobody: too few servers of its ensemble are up"}
+		return &failure{code: batch.CodeZKNoQuorum, text: "is not serving requests: too few servers of its ensemble are up"}
+	case strings.Contains(answer, saysReadOnly):
+		return &failure{code: batch.CodeZKNoQuorum, text: readOnly}
 	case strings.Contains(answer, saysNotAllowed):
-		return &failure{code: batch.CodeZKNoQuorum, text: "runs, and closes connections: too few servers of its ensemble may be up"}
+		return &failure{code: batch.CodeZKNoQuorum, text: "closes connections: too few servers of its ensemble may be up"}
+	case s.Mode != "" && s.Zxid < seen:
+		return &failure{code: batch.CodeZKRolledBack, text: fmt.Sprintf(
+			"is at zxid %#x and refuses the session, which has seen %#x: it was rebuilt, restored from a backup, or lags",
+			s.Zxid, seen)}
 	case strings.HasPrefix(answer, saysVersion):
-		return &failure{code: batch.CodeZKOverloaded, text: "serves others, and closes our connections: it may have as many as maxClientCnxns allows"}
+		return &failure{code: batch.CodeZKOverloaded, text: "is serving, but refuses the session: it may throttle connections"}
 	case answer != "":
 		return &failure{code: batch.CodeZKNotZK, text: "something else answers there: " + sample([]byte(answer))}
 	case isKafka(ctx, cfg, server):
@@ -206,7 +215,7 @@ func word(ctx context.Context, cfg *Config, server, word string) (string, *failu
 	const limit = 1 << 20
 	answer, err := io.ReadAll(io.LimitReader(conn, limit))
 	if len(answer) == 0 && isTimeout(err) {
-		return "", &failure{code: batch.CodeZKNoAnswer, text: fmt.Sprintf("takes connections, and does not answer %q", word)}
+		return "", &failure{code: batch.CodeZKNoAnswer, text: fmt.Sprintf("accepts connections, but does not answer %q", word)}
 	}
 	return string(answer), nil
 }

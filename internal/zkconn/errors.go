@@ -12,7 +12,7 @@ import (
 
 // ErrOutcomeUnknown says that a write may have been done or not: the connection ended, or time ran out, between the
 // request and its answer.
-var ErrOutcomeUnknown = errors.New("it may have been done or not")
+var ErrOutcomeUnknown = errors.New("the write may or may not have been applied")
 
 // ErrClosed says that the Conn has been closed.
 var ErrClosed = errors.New("the session has been closed")
@@ -20,39 +20,56 @@ var ErrClosed = errors.New("the session has been closed")
 // slowAnswer is how long an answer may take before the server counts as overloaded.
 const slowAnswer = 2 * time.Second
 
+// Causes that are found in more than one way.
+const (
+	readOnly  = "is in read-only mode: too few servers of its ensemble are up"
+	needsAuth = "the server accepts requests from authenticated sessions only"
+)
+
 // remedies says what to do about each failure.
 var remedies = map[batch.Code]string{
 	batch.CodeZKNoQuorum:   "start more than half of the ensemble's servers",
 	batch.CodeZKRefused:    "start ZooKeeper, or correct zookeeper.servers",
-	batch.CodeZKCut:        "look at the network and the firewalls between here and the servers",
-	batch.CodeZKNoAnswer:   "look at the server: it may be stopped, out of memory, or waiting for its disk",
-	batch.CodeZKOverloaded: "look at the server's disk, its outstanding requests (mntr) and its limits; take load from it",
+	batch.CodeZKCut:        "check the network and the firewalls between this host and the servers",
+	batch.CodeZKNoAnswer:   "check the server: it may be paused, out of memory, or waiting for its disk",
+	batch.CodeZKOverloaded: "reduce the server's load; check its disk, its outstanding requests (mntr) and its throttling",
 	batch.CodeZKNotZK:      "correct host and port in zookeeper.servers, or the TLS settings",
-	batch.CodeZKUnresolved: "correct the name in zookeeper.servers, or make it known to DNS",
-	batch.CodeZKNoChroot:   "make the node, or correct zookeeper.chroot",
+	batch.CodeZKUnresolved: "correct the name in zookeeper.servers, or add it to DNS",
+	batch.CodeZKNoChroot:   "create the znode, or correct zookeeper.chroot",
 	batch.CodeZKNoAuth:     "correct zookeeper.auth and zookeeper.tls, or what the servers accept",
-	batch.CodeZKNoRights:   "give the identity this right in the node's ACL, or use another one in zookeeper.auth",
-	batch.CodeZKExpired:    "wait for the new session; if it happens again, raise zookeeper.session_timeout or find out why we weren't heard",
-	batch.CodeZKTooLarge:   "make jute.maxbuffer larger at all servers, or the data smaller",
+	batch.CodeZKNoRights:   "set zookeeper.auth to a user that has the permission, or grant it with setAcl",
+	batch.CodeZKExpired:    "wait for the new session; if this recurs, raise zookeeper.session_timeout",
+	batch.CodeZKTooLarge:   "raise jute.maxbuffer on all servers, at least to its default of 1048575, and restart them",
+	batch.CodeZKQuota:      "raise or remove the quota (listquota, setquota, delquota), or delete other znodes under it",
 	batch.CodeZKVersion:    "upgrade ZooKeeper",
 	batch.CodeZKEnsemble:   "run three or five servers",
+	batch.CodeZKRolledBack: "wait for the new session; unless the ensemble was rebuilt or restored, run `tridentd doctor FILE`",
 
-	batch.CodeConfiguration: "correct the setting",
+	batch.CodeZKMixedEnsembles: "list only the servers of one ensemble in zookeeper.servers",
+	batch.CodeConfiguration:    "correct the setting",
 }
 
-// precedence orders the causes by how much they say, where servers fail in different ways.
+// remedyPassword replaces the remedy of CodeZKNoRights for a digest user. ZooKeeper never rejects a password.
+const remedyPassword = "check the password in zookeeper.auth, since ZooKeeper treats a wrong one as another user; " +
+	"if it is right, grant the permission with setAcl"
+
+// precedence orders causes from the most to the least informative, for servers that fail in different ways.
 var precedence = []batch.Code{
-	batch.CodeZKNoAuth, batch.CodeZKVersion, batch.CodeZKOverloaded, batch.CodeZKNoQuorum, batch.CodeZKNoAnswer, batch.CodeZKNotZK,
-	batch.CodeZKCut, batch.CodeZKRefused, batch.CodeZKUnresolved, batch.CodeZKExpired,
+	batch.CodeZKRolledBack, batch.CodeZKNoAuth, batch.CodeZKVersion, batch.CodeZKNoQuorum, batch.CodeZKOverloaded,
+	batch.CodeZKNoAnswer, batch.CodeZKNotZK, batch.CodeZKCut, batch.CodeZKRefused, batch.CodeZKUnresolved,
+	batch.CodeZKExpired,
 }
+
+// Remedy returns what to do about a failure with the given code.
+func Remedy(code batch.Code) string { return remedies[code] }
 
 // newError returns the error of a code, with its remedy.
 func newError(kind batch.Kind, code batch.Code, err error) *batch.Error {
 	return batch.NewError(kind, code, "zookeeper", err, remedies[code])
 }
 
-// Err returns what is wrong right now, as a *batch.Error that says since when, or nil. It asks nobody. Nil doesn't promise
-// that the next call succeeds.
+// Err returns the current failure as a *batch.Error, or nil. It does no I/O, and nil does not promise that the next
+// call succeeds.
 func (c *Conn) Err() error {
 	if err := c.wrong(); err != nil {
 		return err
@@ -73,7 +90,7 @@ func (c *Conn) wrong() *batch.Error {
 	return c.away()
 }
 
-// slow tells whether the server that we are connected with is. Conn.mu is held.
+// slow returns an error if the connected server is slow. Conn.mu is held.
 func (c *Conn) slow() *batch.Error {
 	l := c.line
 	if wait, answering := l.waiting(); wait > slowAnswer {
@@ -88,16 +105,14 @@ func (c *Conn) slow() *batch.Error {
 	return nil
 }
 
-// away tells why there is no connection, nil if the first is only being made. Conn.mu is held.
+// away returns why there is no connection, or nil during the first attempt. Conn.mu is held.
 func (c *Conn) away() *batch.Error {
 	since := c.down.UTC().Format(time.RFC3339)
-	if c.session.State == Expired && len(c.failures) == 0 {
-		return newError(batch.Transient, batch.CodeZKExpired, fmt.Errorf("the session %#x has expired; a new one is being opened (no connection since %s)", c.session.ID, since))
+	if len(c.failures) == 0 && c.loss == nil {
+		return nil
 	}
-	if len(c.failures) == 0 {
-		if c.loss == nil {
-			return nil
-		}
+	// After an oversized request the next server may be down, which is not why the write failed.
+	if len(c.failures) == 0 || c.loss != nil && c.loss.code == batch.CodeZKTooLarge && c.failures[c.session.Server] == nil {
 		return newError(batch.Transient, c.loss.code, fmt.Errorf("no connection since %s: %s: %s", since, c.session.Server, c.loss.text))
 	}
 	var texts []string
@@ -118,8 +133,7 @@ func (c *Conn) away() *batch.Error {
 	return newError(batch.Transient, code, errors.New(what))
 }
 
-// Warnings returns what doesn't keep us from working, and may one day: servers of the list that couldn't be used when they were
-// last tried, while another is. Those that nobody has tried are not among them. The order is that of the list.
+// Warnings returns the last failure of each listed server that was tried in vain, while another one is connected.
 func (c *Conn) Warnings() []*batch.Error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -123,7 +123,7 @@ func TestNoAnswer(t *testing.T) {
 	limited(t, c, batch.CodeZKNoAnswer)
 
 	other := open(t, hasty, z.Servers()...)
-	failing(t, other, batch.CodeZKNoAnswer, "takes connections")
+	failing(t, other, batch.CodeZKNoAnswer, "accepts connections")
 	closes(t, other)
 
 	z.Resume(t)
@@ -179,6 +179,7 @@ func TestCut(t *testing.T) {
 	c := open(t, hasty, p.Addr)
 	working(t, c)
 	root := z.Chroot(t, "cut")
+	done := strings.Repeat("x", 100<<10) // large, but not too large
 
 	p.CutAfter(func(r testenv.ZooKeeperRequest) testenv.CutPoint {
 		if r.Op == 5 {
@@ -186,14 +187,14 @@ func TestCut(t *testing.T) {
 		}
 		return testenv.NoCut
 	})
-	_, err := c.Set(t.Context(), root, []byte("done"), 0)
+	_, err := c.Set(t.Context(), root, []byte(done), 0)
 	named(t, err, batch.CodeZKCut, root)
 	if !errors.Is(err, ErrOutcomeUnknown) {
 		t.Errorf("write: %v", err)
 	}
 	p.CutAfter(nil)
-	if data, _, err := c.Get(t.Context(), root); err != nil || string(data) != "done" {
-		t.Errorf("afterwards %q, %v", data, err)
+	if data, _, err := c.Get(t.Context(), root); err != nil || string(data) != done {
+		t.Errorf("afterwards %d bytes, %v", len(data), err)
 	}
 
 	// What takes connections and closes them isn't taken for ZooKeeper, nor for something else.
@@ -302,7 +303,7 @@ func TestSomethingElse(t *testing.T) {
 func TestUnresolved(t *testing.T) {
 	t.Parallel()
 	z := testenv.ZooKeeper(t)
-	const nobody = "zookeeper.invalid:2181"
+	const nobody = "zookeeper..invalid:2181" // the resolver rejects it without a query
 	c := open(t, hasty, nobody)
 	failing(t, c, batch.CodeZKUnresolved, nobody)
 	limited(t, c, batch.CodeZKUnresolved)
@@ -325,7 +326,7 @@ func TestChrootThatCannotBeMade(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := open(t, Config{Chroot: root + "/a/b"}, z.Servers()...)
-	named(t, c.MakePath(t.Context(), "/x", world), batch.CodeZKNoChroot, root+"/a/b", "create on "+root, "nobody in particular")
+	named(t, c.MakePath(t.Context(), "/x", world), batch.CodeZKNoChroot, root+"/a/b", "create on "+root, "an anonymous client")
 	_, _, err := c.Get(t.Context(), "/x")
 	named(t, err, batch.CodeZKNoChroot, root+"/a/b")
 }
@@ -396,16 +397,12 @@ func TestTooLarge(t *testing.T) {
 		t.Errorf("just below the limit: %v", err)
 	}
 
-	// A server that takes less than we thought cuts the line, again and again.
+	// The server closes the connection on a request above its own limit.
 	cfg := Config{MaxBytes: 4 << 20}
 	c = open(t, cfg, z.Servers()...)
 	data = make([]byte, 2<<20)
 	_, err = c.Set(t.Context(), root, data, -1)
-	if !errors.Is(err, ErrOutcomeUnknown) {
-		t.Errorf("first: %v", err)
-	}
-	_, err = c.Set(t.Context(), root, data, -1)
-	named(t, err, batch.CodeZKTooLarge, "2 times in a row", "jute.maxbuffer")
+	named(t, err, batch.CodeZKTooLarge, "jute.maxbuffer")
 
 	// A list of children that is larger than any request is no hindrance.
 	const multis, each = 20, 100

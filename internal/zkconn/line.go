@@ -17,12 +17,11 @@ const (
 	xidEvent = -1 // a frame that answers no request
 	xidAuth  = -4
 
+	opExists  = 3
 	opGetData = 4
+	opSync    = 9
 	opAuth    = 100
 	opClose   = -11
-
-	errAuthFailed = -115
-	errNeedsAuth  = -124
 
 	passwordBytes = 16
 	// minHello and maxHello bound the server's answer to a request for a session: without and with the read-only flag, and
@@ -48,6 +47,7 @@ type line struct {
 
 	// Of the library's goroutine that connects, before it starts the two that read and write.
 	ready bool
+	seen  int64  // the last zxid that the session has seen
 	hello []byte // the server's answer, as far as the library hasn't read it
 
 	// Of the goroutine that reads: the beginning of a frame, and how much of the frame is still to come.
@@ -105,6 +105,7 @@ func (l *line) Write(b []byte) (int, error) {
 		l.sent = append(l.sent, now)
 	} else {
 		l.handing = now
+		l.seen = int64(binary.BigEndian.Uint64(b[4+4:])) // after the length and the protocol version
 	}
 	l.mu.Unlock()
 	n, err := l.Conn.Write(b)
@@ -159,6 +160,13 @@ func (l *line) end(f *failure) {
 	}
 }
 
+// wasCut reports whether the connection was closed or reset, as opposed to timing out.
+func (l *line) wasCut() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.reason != nil && l.reason.code == batch.CodeZKCut
+}
+
 // explain names the cause of a failed read or write on a line that stood.
 func (l *line) explain(err error) *failure {
 	if isTimeout(err) {
@@ -174,7 +182,8 @@ func (l *line) explain(err error) *failure {
 }
 
 // closedEarly says that the other side closed the connection instead of answering.
-const closedEarly = "takes connections, and closes them without an answer (as does a server with more connections from here than its maxClientCnxns)"
+const closedEarly = "accepts connections and closes them without an answer, as a server does when this host exceeds " +
+	"its maxClientCnxns"
 
 // handshake takes the server's answer and presents the credentials.
 func (l *line) handshake() *failure {
@@ -207,7 +216,7 @@ type granted struct {
 
 // greet takes the server's answer to the request for a session, and returns it also as it came.
 func (l *line) greet() (hello []byte, s granted, f *failure) {
-	const after = "asked for a session"
+	const after = "the session request"
 	hello = make([]byte, 4, 4+maxHello)
 	if f := l.take(hello, after); f != nil {
 		return nil, s, f
@@ -235,24 +244,21 @@ func (l *line) authenticate() *failure {
 	if cfg.User == "" {
 		return nil
 	}
-	const scheme = "digest"
-	auth := cfg.User + ":" + cfg.Password
 	body := binary.BigEndian.AppendUint32(nil, 0)
-	body = append(binary.BigEndian.AppendUint32(body, uint32(len(scheme))), scheme...)
-	body = append(binary.BigEndian.AppendUint32(body, uint32(len(auth))), auth...)
+	body = appendString(appendString(body, "digest"), cfg.User+":"+cfg.Password)
 	if _, err := l.Conn.Write(request(xidAuth, opAuth, body)); err != nil {
-		return l.explainHandshake(err, "sent credentials")
+		return l.explainHandshake(err, "the credentials")
 	}
 	// An answer is a header of xid (4 bytes), zxid (8) and error (4).
 	var head [4 + 16]byte
-	if f := l.take(head[:], "sent credentials"); f != nil {
+	if f := l.take(head[:], "the credentials"); f != nil {
 		return f
 	}
 	if xid := int32(binary.BigEndian.Uint32(head[4:])); xid != xidAuth {
 		return l.stranger(head[:])
 	}
 	if more := int(binary.BigEndian.Uint32(head[:])) - 16; more > 0 && more <= maxHello {
-		if f := l.take(make([]byte, more), "sent credentials"); f != nil {
+		if f := l.take(make([]byte, more), "the credentials"); f != nil {
 			return f
 		}
 	}
@@ -282,14 +288,14 @@ func (l *line) explainHandshake(err error, after string) *failure {
 		}
 		return &failure{
 			code: batch.CodeZKNoAnswer,
-			text: fmt.Sprintf("takes connections, and has not answered for %v when we %s", l.owner.cfg.ConnectTimeout, after),
+			text: fmt.Sprintf("accepts connections, but has not answered %s within %v", after, l.owner.cfg.ConnectTimeout),
 		}
 	case isAlert(err): // TLS 1.3 tells only now
 		return refusedTLS(err)
 	case l.gen.ctx.Err() != nil:
 		return &failure{code: batch.CodeZKCut, text: "the connection has been closed"}
 	}
-	return explainSilent(l.gen.ctx, &l.owner.cfg, l.server)
+	return explainSilent(l.gen.ctx, &l.owner.cfg, l.server, l.seen)
 }
 
 // stranger names what isn't ZooKeeper by its first bytes.

@@ -119,26 +119,30 @@ func (c *Conn) read(ctx context.Context, name, path string, get func(z *zk.Conn,
 	return n, nil
 }
 
-// Create makes a node, below the chroot, which is made if it isn't there, and returns its path, which ZooKeeper completes
-// for a sequential one.
+// Create creates a znode and returns its path, which ZooKeeper completes for a sequential one.
 func (c *Conn) Create(ctx context.Context, path string, data []byte, flags int32, acl []zk.ACL) (string, error) {
 	full := c.full(path)
 	op := call{name: "create", path: full, right: "create on " + parent(full), write: true, size: requestSize(full, data, acl)}
-	made, err := withChroot(ctx, c, acl, func() (string, error) {
-		return do(ctx, c, op, func(z *zk.Conn) (string, error) { return z.Create(full, data, flags, acl) })
-	})
-	return strings.TrimPrefix(made, c.cfg.Chroot), err
+	made, err := do(ctx, c, op, func(z *zk.Conn) (string, error) { return z.Create(full, data, flags, acl) })
+	return strings.TrimPrefix(made, c.cfg.Chroot), c.chrootMissing(ctx, err)
 }
 
-// MakePath makes a node without data, and those above it, where they aren't there.
+// MakePath creates a znode without data and its missing ancestors, including the chroot.
 func (c *Conn) MakePath(ctx context.Context, path string, acl []zk.ACL) error {
-	if err := c.ensureChroot(ctx, acl); err != nil {
-		return err
+	if c.cfg.Chroot != "" {
+		err := c.makePath(ctx, c.cfg.Chroot, acl)
+		if errors.Is(err, zk.ErrNoAuth) {
+			return newError(batch.Transient, batch.CodeZKNoChroot,
+				fmt.Errorf("the chroot %s does not exist and cannot be created: %w", c.cfg.Chroot, cause(err)))
+		}
+		if err != nil {
+			return err
+		}
 	}
 	return c.makePath(ctx, c.full(path), acl)
 }
 
-// makePath looks before it makes: to make a node that is there can be forbidden.
+// makePath checks what exists first, because creating an existing znode can fail for lack of permission.
 func (c *Conn) makePath(ctx context.Context, full string, acl []zk.ACL) error {
 	var missing []string
 	for p := full; p != "/"; p = parent(p) {
@@ -146,11 +150,11 @@ func (c *Conn) makePath(ctx context.Context, full string, acl []zk.ACL) error {
 			there, _, err := z.Exists(p)
 			return there, err
 		})
+		if there || errors.Is(err, zk.ErrNoAuth) { // only a znode that exists has an ACL
+			break
+		}
 		if err != nil {
 			return err
-		}
-		if there {
-			break
 		}
 		missing = append(missing, p)
 	}
@@ -190,7 +194,6 @@ func (c *Conn) Delete(ctx context.Context, path string, version int32) error {
 // it doesn't change) or none. Its error is that of the first operation that can't be done, and names its node.
 func (c *Conn) Multi(ctx context.Context, ops ...any) error {
 	const head = 9 // of each operation
-	acl := zk.WorldACL(zk.PermAll)
 	whole := make([]any, len(ops))
 	paths, rights := make([]string, len(ops)), make([]string, len(ops))
 	op := call{name: "multi", write: true, size: head}
@@ -201,7 +204,6 @@ func (c *Conn) Multi(ctx context.Context, ops ...any) error {
 			r.Path = c.full(o.Path)
 			whole[i], paths[i], rights[i] = &r, r.Path, "create on "+parent(r.Path)
 			op.size += head + requestSize(r.Path, r.Data, r.Acl)
-			acl = r.Acl
 		case *zk.SetDataRequest:
 			r := *o
 			r.Path = c.full(o.Path)
@@ -226,22 +228,19 @@ func (c *Conn) Multi(ctx context.Context, ops ...any) error {
 	}
 	op.path, op.right = paths[0], rights[0]
 	if len(ops) > 1 {
-		op.right = "to do all of the operations"
+		op.right = "for one of the operations"
 	}
-	_, err := withChroot(ctx, c, acl, func() (struct{}, error) {
-		_, err := do(ctx, c, op, func(z *zk.Conn) (struct{}, error) {
-			answers, err := z.Multi(whole...)
-			// Of a Multi that failed, the operations before the culprit have no error, and those behind it one that says nothing.
-			for i, a := range answers {
-				if err != nil && a.Error != nil && i < len(ops) {
-					return struct{}{}, &culprit{paths[i], rights[i], err}
-				}
+	_, err := do(ctx, c, op, func(z *zk.Conn) (struct{}, error) {
+		answers, err := z.Multi(whole...)
+		// In a failed Multi, the first operation with an error is the cause.
+		for i, a := range answers {
+			if err != nil && a.Error != nil && i < len(ops) {
+				return struct{}{}, &culprit{paths[i], rights[i], err}
 			}
-			return struct{}{}, err
-		})
+		}
 		return struct{}{}, err
 	})
-	return err
+	return c.chrootMissing(ctx, err)
 }
 
 // culprit is the operation that made a Multi fail.
@@ -264,50 +263,6 @@ func requestSize(path string, data []byte, acl []zk.ACL) int {
 	return n
 }
 
-// withChroot makes the chroot if it isn't there, before a request that needs it, and again if that finds it gone.
-func withChroot[T any](ctx context.Context, c *Conn, acl []zk.ACL, request func() (T, error)) (T, error) {
-	var none T
-	if err := c.ensureChroot(ctx, acl); err != nil {
-		return none, err
-	}
-	v, err := request()
-	if c.cfg.Chroot == "" || !errors.Is(err, zk.ErrNoNode) {
-		return v, err
-	}
-	missing := c.chrootMissing(ctx, err)
-	if batch.CodeOf(missing) != batch.CodeZKNoChroot {
-		return v, missing
-	}
-	if err := c.ensureChroot(ctx, acl); err != nil {
-		return none, err
-	}
-	return request()
-}
-
-// ensureChroot makes the chroot if it isn't known to be there.
-func (c *Conn) ensureChroot(ctx context.Context, acl []zk.ACL) error {
-	if c.cfg.Chroot == "" {
-		return nil
-	}
-	c.mu.Lock()
-	made := c.rootMade
-	c.mu.Unlock()
-	if made {
-		return nil
-	}
-	err := c.makePath(ctx, c.cfg.Chroot, acl)
-	if batch.CodeOf(err) == batch.CodeZKNoRights {
-		return newError(batch.Transient, batch.CodeZKNoChroot, fmt.Errorf("the chroot %s isn't there, and can't be made: %w", c.cfg.Chroot, cause(err)))
-	}
-	if err != nil {
-		return err
-	}
-	c.mu.Lock()
-	c.rootMade = true
-	c.mu.Unlock()
-	return nil
-}
-
 // chrootMissing says that the chroot is missing, where that is what a missing node comes from.
 func (c *Conn) chrootMissing(ctx context.Context, err error) error {
 	if c.cfg.Chroot == "" || !errors.Is(err, zk.ErrNoNode) {
@@ -320,10 +275,7 @@ func (c *Conn) chrootMissing(ctx context.Context, err error) error {
 	if asked != nil || there {
 		return err
 	}
-	c.mu.Lock()
-	c.rootMade = false
-	c.mu.Unlock()
-	return newError(batch.Transient, batch.CodeZKNoChroot, fmt.Errorf("the chroot %s isn't there: %w", c.cfg.Chroot, err))
+	return newError(batch.Transient, batch.CodeZKNoChroot, fmt.Errorf("the chroot %s does not exist: %w", c.cfg.Chroot, err))
 }
 
 // cause is what an error says without its remedy.

@@ -52,13 +52,16 @@ func TestNodes(t *testing.T) {
 	ctx := t.Context()
 	c := open(t, Config{Chroot: root + "/a/b"}, z.Servers()...)
 
-	// A missing chroot is named where something is read, and made where something is.
+	// A missing chroot is named, and MakePath creates it.
 	_, _, err := c.Get(ctx, "/x")
 	if batch.CodeOf(err) != batch.CodeZKNoChroot || !errors.Is(err, zk.ErrNoNode) {
 		t.Errorf("Get without chroot: %v", err)
 	}
 	if there, _, err := c.Exists(ctx, "/x"); err != nil || there {
 		t.Errorf("Exists without chroot: %v, %v", there, err)
+	}
+	if err := c.MakePath(ctx, "/", world); err != nil {
+		t.Fatal(err)
 	}
 	if p, err := c.Create(ctx, "/x", []byte("1"), 0, world); err != nil || p != "/x" {
 		t.Fatalf("Create: %q, %v", p, err)

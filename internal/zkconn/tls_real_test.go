@@ -88,9 +88,9 @@ func TestTLS(t *testing.T) {
 	}
 
 	cfg.TLS = &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: pool}
-	failing(t, open(t, cfg, addr), batch.CodeZKNoAuth, "refuses us in TLS")
+	failing(t, open(t, cfg, addr), batch.CodeZKNoAuth, "rejects the TLS handshake")
 	cfg.TLS = &tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{client}}
-	failing(t, open(t, cfg, addr), batch.CodeZKNoAuth, "certificate isn't valid for us")
+	failing(t, open(t, cfg, addr), batch.CodeZKNoAuth, "certificate is not trusted")
 	cfg.TLS = nil
 	failing(t, open(t, cfg, addr), batch.CodeZKNotZK, "speaks TLS there")
 }

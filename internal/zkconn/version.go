@@ -50,8 +50,8 @@ var faults = []struct {
 }{
 	{version{3, 5, 0}, version{3, 5, 10}, "ZOOKEEPER-3911", "after a crash of the leader servers can differ"},
 	{version{3, 6, 0}, version{3, 6, 3}, "ZOOKEEPER-3911", "after a crash of the leader servers can differ"},
-	{version{3, 8, 0}, version{3, 8, 4}, "ZOOKEEPER-4785", "a follower that ends while it catches up can lose acknowledged writes"},
-	{version{3, 9, 0}, version{3, 9, 2}, "ZOOKEEPER-4785", "a follower that ends while it catches up can lose acknowledged writes"},
+	{version{3, 8, 0}, version{3, 8, 5}, "ZOOKEEPER-4785", "a follower that stops while it catches up can lose acknowledged writes"},
+	{version{3, 9, 0}, version{3, 9, 2}, "ZOOKEEPER-4785", "a follower that stops while it catches up can lose acknowledged writes"},
 	{version{3, 9, 3}, version{3, 9, 4}, "ZOOKEEPER-4925", "a follower that becomes leader can pass on a history with holes"},
 }
 
@@ -65,11 +65,11 @@ func (v version) complaint() (text string, tooOld bool) {
 	}
 	for _, f := range faults {
 		if !v.before(f.from) && v.before(f.fixed) {
-			return fmt.Sprintf("version %s has a known fault (%s, mended in %s): %s", v, f.issue, f.fixed, f.text), false
+			return fmt.Sprintf("version %s has a known fault (%s, fixed in %s): %s", v, f.issue, f.fixed, f.text), false
 		}
 	}
 	if v.before(maintained) {
-		return fmt.Sprintf("version %s gets no corrections any more", v), false
+		return fmt.Sprintf("version %s is no longer maintained", v), false
 	}
 	return "", false
 }

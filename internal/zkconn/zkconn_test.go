@@ -176,16 +176,17 @@ func TestVersions(t *testing.T) {
 		tooOld bool
 	}{
 		"3.3.6-1366786, built on 07/29/2012 06:22 GMT":    {"no transactions", true},
-		"3.4.14-4c25d480e66aadd371de8bd2fd8da255ac140bcf": {"no corrections", false},
-		"3.5.9-83df9301aa5c2a5d284a9940177808c01bc35cef":  {"ZOOKEEPER-3911, mended in 3.5.10", false},
-		"3.5.10-0": {"no corrections", false},
-		"3.6.2-0":  {"ZOOKEEPER-3911, mended in 3.6.3", false},
-		"3.7.2-0":  {"no corrections", false},
-		"3.8.3-0":  {"ZOOKEEPER-4785, mended in 3.8.4", false},
-		"3.8.4-0":  {"", false},
-		"3.9.1-0":  {"ZOOKEEPER-4785, mended in 3.9.2", false},
+		"3.4.14-4c25d480e66aadd371de8bd2fd8da255ac140bcf": {"no longer maintained", false},
+		"3.5.9-83df9301aa5c2a5d284a9940177808c01bc35cef":  {"ZOOKEEPER-3911, fixed in 3.5.10", false},
+		"3.5.10-0": {"no longer maintained", false},
+		"3.6.2-0":  {"ZOOKEEPER-3911, fixed in 3.6.3", false},
+		"3.7.2-0":  {"no longer maintained", false},
+		"3.8.3-0":  {"ZOOKEEPER-4785, fixed in 3.8.5", false},
+		"3.8.4-0":  {"ZOOKEEPER-4785, fixed in 3.8.5", false},
+		"3.8.5-0":  {"", false},
+		"3.9.1-0":  {"ZOOKEEPER-4785, fixed in 3.9.2", false},
 		"3.9.2-0":  {"", false},
-		"3.9.3-0":  {"ZOOKEEPER-4925, mended in 3.9.4", false},
+		"3.9.3-0":  {"ZOOKEEPER-4925, fixed in 3.9.4", false},
 		"3.9.5-293c895a8d966a3ecb92872be4a1daf87d725da2": {"", false},
 		"4.0.0": {"", false},
 		"3.10.1-SNAPSHOT-0, built on 2027-01-01 00:00 UTC\n": {"", false},
@@ -292,7 +293,7 @@ func TestTableOfFailures(t *testing.T) {
 	}
 	section, _, _ = strings.Cut(section, "\n## ")
 	var rows []batch.Code
-	for _, m := range regexp.MustCompile("(?m)^\\|[^|]+\\| `(zk_[a-z_]+)` \\|[^|]+\\|[^|]+\\|[^|]+\\|$").FindAllStringSubmatch(section, -1) {
+	for _, m := range regexp.MustCompile("(?m)^\\| `(zk_[a-z_]+)` \\|[^|]+\\|[^|]+\\|$").FindAllStringSubmatch(section, -1) {
 		rows = append(rows, batch.Code(m[1]))
 	}
 	slices.Sort(rows)

@@ -8,7 +8,7 @@ HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 
 usage() {
   cat <<'U'
-usage: zookeeper.sh start|stop|status|address|kill|pause|resume|4lw|cli|classpath|prepare|clean [options] [-- arguments]
+usage: zookeeper.sh start|stop|status|address|kill|pause|resume|4lw|cli|classpath|prepare|wipe|clean [options] [-- arguments]
   start       start the node(s); wait until each serves (with three: one leader, two followers)
   stop        SIGTERM, wait until they are gone; data stay
   status      one line per node with its mode; exit 0 if all serve, 3 if not
@@ -19,13 +19,14 @@ usage: zookeeper.sh start|stop|status|address|kill|pause|resume|4lw|cli|classpat
   cli         ZooKeeper's own client: zookeeper.sh cli -- ls /
   classpath   print the class path of the jars
   prepare     fetch the jars, and record a class data archive for TRIDENTD_QUICK_JVM
+  wipe        kill, then delete the snapshots and logs; the ports and settings stay
   clean       stop, then remove the data directory
 options:
   --port N     first client port (12181), or "auto" for free ones; nodes use N..N+2, quorum N+10..N+12, election N+20..N+22
   --dir D      data, logs, pid files (${TMPDIR:-/tmp}/tridentd-zookeeper-PORT)
   --nodes 1|3  how many (1, or what --dir was made with)
   --node I     only node I (start, stop, kill, 4lw)
-  --set K=V    a line for zoo.cfg (at start; may be repeated)
+  --set K=V    a line for zoo.cfg (at start; may be repeated); jute.maxbuffer and readonlymode.enabled work too
 environment: ZK_HEAP (256m), ZK_JVM (more java options), ZK_WAIT seconds to wait for readiness (120),
   ZK_SUPER the password of the digest user "super" (super), TRIDENTD_QUICK_JVM=1 start quickly, at lower peak throughput
 U
@@ -73,7 +74,7 @@ flw() ( # PORT WORD; a subshell, so that a refused connection ends only this
   { exec 3<>"/dev/tcp/127.0.0.1/$1" || exit 1; printf '%s' "$2" >&3; timeout 5 cat <&3; } 2>/dev/null
 )
 # The mode of a node that serves (standalone, leader, follower); nothing while it does not.
-mode() { (flw "$(cport "$1")" srvr || true) | sed -n 's/^Mode: //p'; }
+mode() { (flw "$(cport "$1")" srvr || true) | sed -n '/^Mode: read-only/d; s/^Mode: //p'; }
 
 write_conf() {
   local i=$1 d="$DIR/node-$1" j
@@ -121,7 +122,7 @@ give_up() {
 }
 
 start() {
-  local i d t0 m now wait=${ZK_WAIT:-120} todo=() super
+  local i d t0 m now wait=${ZK_WAIT:-120} todo=() super properties
   if [[ -n $MADE && $MADE != "$NODES" ]]; then die "$DIR was made with $MADE node(s); use another --dir, or clean it first"; fi
   if [[ -s $DIR/port && $(<"$DIR/port") != "$PORT" ]]; then die "$DIR was made for port $(<"$DIR/port"), not $PORT; use another --dir, or clean it first"; fi
   for i in $(nodes); do up "$i" || todo+=("$i"); done
@@ -141,10 +142,12 @@ start() {
   for i in "${todo[@]}"; do
     d="$DIR/node-$i"
     if [[ ! -s $d/zoo.cfg || ${#SETS[@]} -gt 0 ]]; then write_conf "$i"; fi
+    # ZooKeeper reads these two only as system properties.
+    properties=$(sed -nE 's/^(jute\.maxbuffer|readonlymode\.enabled)=/-D&/p' "$d/zoo.cfg")
     # shellcheck disable=SC2086
     spawn "$(pidf "$i")" "$d/stdout.log" java -Xms64m -Xmx"${ZK_HEAP:-256m}" "${JVM[@]}" -XX:+ExitOnOutOfMemoryError -Djava.awt.headless=true \
       -Dlogback.configurationFile="$d/logback.xml" -Dzookeeper.DigestAuthenticationProvider.superDigest="$super" \
-      ${ZK_JVM:-} -cp "$JARS/*" org.apache.zookeeper.server.quorum.QuorumPeerMain "$d/zoo.cfg"
+      $properties ${ZK_JVM:-} -cp "$JARS/*" org.apache.zookeeper.server.quorum.QuorumPeerMain "$d/zoo.cfg"
   done
   t0=$SECONDS
   for i in $(nodes); do
@@ -217,6 +220,8 @@ case $CMD in
   pause) signal STOP paused;;
   resume) signal CONT resumed;;
   kill) [[ -d $DIR ]] || die "no $DIR"; locked crash;;
+  wipe) [[ -s $DIR/nodes ]] || die "$DIR was not made by zookeeper.sh"; locked crash
+    for i in $(nodes); do rm -rf "$DIR/node-$i/data/version-2"; done;;
   4lw) for i in $(nodes); do flw "$(cport "$i")" "${ARGS[0]:-ruok}" || die "node $i does not answer on 127.0.0.1:$(cport "$i")"; echo; done;;
   cli) need_java; jars "zookeeper-$VERSION" "$HERE/zookeeper-jars/pom.xml"
     exec java -Xmx128m -XX:TieredStopAtLevel=1 -Dlogback.configurationFile="$HERE/zookeeper-jars/cli-logback.xml" -cp "$JARS/*" \

@@ -106,7 +106,7 @@ func (r *Record) unreached(err error) error {
 	if refuses(e) {
 		return err
 	}
-	if lasted := now.Sub(r.status.Since); r.cfg.RetryFor > 0 && lasted >= r.cfg.RetryFor {
+	if lasted := now.Sub(r.status.Since); r.cfg.RetryFor > 0 && lasted >= r.cfg.RetryFor && !renewing(e) {
 		return r.expired(e, lasted)
 	}
 	if e.Kind == batch.Permanent {

@@ -2,9 +2,11 @@ package zkstore
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,6 +14,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
+	"github.com/tridentd/tridentd/txstate"
 )
 
 // CheckConn is a session whose paths begin at ZooKeeper's root, without a chroot: what a chroot lies in is checked too.
@@ -27,27 +30,53 @@ type CheckConn interface {
 }
 
 const (
-	// probeName begins the name of the node that a check makes and removes again. It is ephemeral: should removing it fail, it goes with
-	// the session.
+	// probeName is the prefix of the znodes that a check creates.
 	probeName = "tridentd-doctor-"
-	// clockSlack is by how much clocks may differ without a word.
+	// clockSlack is the largest difference between clocks that is not reported.
 	clockSlack = 30 * time.Second
 )
 
-// Check tries out what a record needs: that its nodes can be made, written and removed. It leaves nothing behind.
+// Check tests the permissions that a pipeline needs, on the znodes that exist and under the configured ACL. It creates
+// one ephemeral znode. All other writes are in transactions that are made to fail, so nothing changes.
 func Check(ctx context.Context, conn CheckConn, cfg Config) []doctor.Finding {
 	if err := cfg.Validate(); err != nil {
 		return []doctor.Finding{doctor.Of("zookeeper", err)}
 	}
-	c := &check{conn: conn, cfg: cfg, base: cfg.Chroot + cfg.Base()}
+	c := &check{conn: conn, cfg: cfg, base: cfg.Chroot + cfg.Base(), probe: probeName + rand.Text()}
 	c.run(ctx)
 	return c.findings
+}
+
+// WriteSize returns the approximate size of the largest request that writes these positions, and the bound for any
+// number of positions.
+func WriteSize(cfg Config, positions []batch.Position) (size, bound int) {
+	const header = 40 // of an operation, and the rest of its path
+	want, overhead := sampleContent(&cfg, positions), header+len(cfg.Chroot+cfg.Base())
+	size = overhead + len(want.record.encode())
+	for _, p := range want.pages {
+		size += overhead + len(p.data)
+	}
+	return min(size, maxRequest), maxRequest
+}
+
+// sampleContent returns znodes as large as those that hold these positions, or one position if there are none yet.
+func sampleContent(cfg *Config, positions []batch.Position) content {
+	if len(positions) == 0 {
+		positions = []batch.Position{{Partition: batch.Partition{Source: "source", Topic: "topic"}}}
+	}
+	var at txstate.Point
+	for _, p := range positions {
+		at.Positions = append(at.Positions, txstate.SavedPosition{Position: p})
+	}
+	const storeID = "0123456789abcdef0123456789abcdef"
+	return contentOf(cfg.Pipeline, storeID, &at, nil, time.Time{})
 }
 
 type check struct {
 	conn     CheckConn
 	cfg      Config
 	base     string // from the root
+	probe    string // a name that no znode has
 	findings []doctor.Finding
 }
 
@@ -61,116 +90,157 @@ func (c *check) add(f doctor.Finding) {
 func (c *check) run(ctx context.Context) {
 	at, err := c.nearest(ctx)
 	if err != nil {
-		c.add(doctor.Of("zookeeper "+c.base, err))
+		c.add(doctor.Of("", err))
 		return
 	}
 	if root := c.cfg.Chroot; root != "" && len(at) < len(root) {
 		c.add(doctor.Finding{
-			Level: doctor.Warn, Code: batch.CodeZKNoChroot, Text: fmt.Sprintf("the chroot %s isn't there: the first run makes it", root),
-			Remedy: "make it, or correct zookeeper.chroot if it should be there",
+			Level: doctor.Warn, Code: batch.CodeZKNoChroot,
+			Text:   fmt.Sprintf("the chroot %s does not exist: the first run creates it", root),
+			Remedy: "create it, or correct zookeeper.chroot if it should exist",
 		})
 	}
-	stat, sent, took, err := c.probe(ctx, at)
-	if err == nil && at == c.base {
-		err = c.mayWrite(ctx)
-	}
-	if err != nil {
-		c.add(c.explain(ctx, at, err))
+	node, sent := path.Join(at, c.probe), c.cfg.Now()
+	_, err = c.conn.Create(ctx, node, nil, zk.FlagEphemeral, zk.WorldACL(zk.PermRead))
+	took := c.cfg.Now().Sub(sent)
+	if !c.allowed(ctx, at, zk.PermCreate, err) {
 		return
 	}
-	text := fmt.Sprintf("nodes can be made, written and removed, by %s", c.conn.Identity())
+	// The pipeline needs no permission to delete here. Without it the znode goes with the session.
+	defer c.conn.Delete(ctx, node, -1) //nolint:errcheck // see above
+	if err := sameEnsemble(ctx, c.conn, node); err != nil {
+		c.add(doctor.Of("zookeeper ensemble", err))
+		return
+	}
+	if !c.configuredACL(ctx, at) || at == c.base && !c.existing(ctx, "") {
+		return
+	}
+	text := fmt.Sprintf("%s can create, read, write and delete znodes", c.conn.Identity())
 	if at != c.base {
-		text += fmt.Sprintf("; the first run makes it in %s", at)
+		text += "; the first run creates it in " + at
 	}
 	c.add(doctor.Finding{Text: text})
-	c.clock(time.UnixMilli(stat.Ctime), sent, took)
+	if _, stat, err := c.conn.Get(ctx, node); err == nil {
+		c.clock(time.UnixMilli(stat.Ctime), sent, took)
+	}
 }
 
-// nearest is the base, or else the node above it that is there.
+// nearest returns the base, or its nearest ancestor that exists.
 func (c *check) nearest(ctx context.Context) (string, error) {
-	for p := c.base; ; p = path.Dir(p) {
-		if p == "/" {
-			return p, nil
-		}
+	p := c.base
+	for ; p != "/"; p = path.Dir(p) {
 		there, _, err := c.conn.Exists(ctx, p)
+		if there || errors.Is(err, zk.ErrNoAuth) { // only a znode that exists has an ACL
+			break
+		}
 		if err != nil {
 			return "", err
 		}
-		if there {
-			return p, nil
-		}
 	}
+	return p, nil
 }
 
-// probe makes a node, writes and reads it, and removes it. It returns the node's state with the time at which it was asked for
-// and how long that took.
-func (c *check) probe(ctx context.Context, in string) (stat *zk.Stat, sent time.Time, took time.Duration, err error) {
-	name := strings.TrimSuffix(in, "/") + "/" + probeName
-	sent = c.cfg.Now()
-	made, err := c.conn.Create(ctx, name, nil, zk.FlagEphemeral|zk.FlagSequence, c.cfg.ACL)
-	took = c.cfg.Now().Sub(sent)
-	if err != nil {
-		return nil, sent, took, fmt.Errorf("making a node: %w", err)
-	}
-	defer func() {
-		// Also after the check's own time is up: nothing is to stay behind.
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
-		defer cancel()
-		if derr := c.conn.Delete(ctx, made, -1); err == nil && derr != nil {
-			err = fmt.Errorf("removing a node: %w", derr)
-		}
-	}()
-	if _, err = c.conn.Set(ctx, made, []byte("{}"), -1); err != nil {
-		return nil, sent, took, fmt.Errorf("writing a node that was made with the ACL of the settings: %w", err)
-	}
-	if _, stat, err = c.conn.Get(ctx, made); err != nil {
-		return nil, sent, took, fmt.Errorf("reading a node that was made with the ACL of the settings: %w", err)
-	}
-	return stat, sent, took, nil
-}
-
-// mayWrite asks for the right to write the record that is there, by a Multi whose second operation fails: nothing is
-// changed.
-func (c *check) mayWrite(ctx context.Context) error {
-	record := c.base + "/" + recordName
-	data, _, err := c.conn.Get(ctx, record)
+// dryRun returns the error that the operations would fail with. A last operation that always fails undoes them.
+func (c *check) dryRun(ctx context.Context, ops ...any) error {
+	err := c.conn.Multi(ctx, append(ops, &zk.CheckVersionRequest{Path: "/" + c.probe + "-absent"})...)
 	if errors.Is(err, zk.ErrNoNode) {
 		return nil
 	}
-	if err != nil {
-		return fmt.Errorf("reading the record: %w", err)
-	}
-	const nobody = "/" + probeName + "none"
-	err = c.conn.Multi(ctx, &zk.SetDataRequest{Path: record, Data: data, Version: -1}, &zk.CheckVersionRequest{Path: c.base + nobody})
-	if err == nil || errors.Is(err, zk.ErrNoNode) {
-		return nil
-	}
-	return fmt.Errorf("writing the record: %w", err)
+	return err
 }
 
-// explain names what keeps the record from being written: of a right that is missing, whose it would have to be.
-func (c *check) explain(ctx context.Context, at string, err error) doctor.Finding {
-	f := doctor.Of("zookeeper "+c.base, err)
-	f.Text = plain(err)
-	if f.Code != batch.CodeZKNoRights {
-		return f
+// configuredACL checks that the pipeline could use the znodes that it creates below dir.
+func (c *check) configuredACL(ctx context.Context, dir string) bool {
+	parent := path.Join(dir, c.probe+"-new")
+	child := parent + "/child"
+	var data []byte
+	if there, _, err := c.conn.Exists(ctx, c.base+"/"+recordName); err == nil && !there {
+		first := sampleContent(&c.cfg, nil)
+		data = first.record.encode() // a quota must have room for it
 	}
-	if acl, _, err := c.conn.ACL(ctx, at); err == nil {
-		f.Text += fmt.Sprintf("; the ACL of %s is %s", at, aclText(acl))
+	ops := []any{&zk.CreateRequest{Path: parent, Acl: c.cfg.ACL}}
+	for _, step := range []struct {
+		permission string
+		op         any
+	}{
+		{"create", &zk.CreateRequest{Path: child, Acl: c.cfg.ACL}},
+		{"read", &zk.CheckVersionRequest{Path: child, Version: -1}},
+		{"write", &zk.SetDataRequest{Path: child, Data: data, Version: -1}},
+		{"delete", &zk.DeleteRequest{Path: child, Version: -1}},
+	} {
+		ops = append(ops, step.op)
+		err := c.dryRun(ctx, ops...)
+		if err == nil {
+			continue
+		}
+		f := doctor.Of("", err)
+		if f.Code == batch.CodeZKNoRights {
+			f.Text = fmt.Sprintf("zookeeper.acl (%s) does not give %s the permission %s on the znodes that it creates",
+				aclText(c.cfg.ACL), c.conn.Identity(), step.permission)
+			f.Remedy = "grant the pipeline's identity at least cdrw in zookeeper.acl"
+		}
+		c.add(f)
+		return false
 	}
-	f.Text += "; needed are c, d, r and w"
-	f.Remedy = "give the identity these rights (setAcl), or use another one in zookeeper.auth"
-	return f
+	return true
 }
 
-// plain is what an error says without remedies and operations.
-func plain(err error) string {
-	e, ok := errors.AsType[*batch.Error](err)
-	if !ok || e.Err == nil {
-		return err.Error()
+// existing checks the permissions on those of the pipeline's znodes that are at or below name, a path below the base.
+func (c *check) existing(ctx context.Context, name string) bool {
+	node := path.Join(c.base, name)
+	source := path.Dir(name) == sourcesName
+	switch {
+	case name == "":
+		return c.children(ctx, name, []string{recordName, epochName, sourcesName, lockDirName})
+	case name == recordName || name == epochName || isPage(name):
+		data, _, err := c.conn.Get(ctx, node)
+		data = append(data, '\n') // the servers check quotas only if the size changes
+		return errors.Is(err, zk.ErrNoNode) || c.allowed(ctx, node, zk.PermRead, err) &&
+			c.allowed(ctx, node, zk.PermWrite, c.dryRun(ctx, &zk.SetDataRequest{Path: node, Data: data, Version: -1}))
+	case name != sourcesName && name != lockDirName && !source:
+		return true // the pipeline does not use it
 	}
-	lead, _, _ := strings.Cut(err.Error(), e.Error())
-	return lead + e.Err.Error()
+	children, _, err := c.conn.Children(ctx, node)
+	if errors.Is(err, zk.ErrNoNode) {
+		return true
+	}
+	create := &zk.CreateRequest{Path: node + "/" + c.probe, Acl: c.cfg.ACL}
+	remove := &zk.DeleteRequest{Path: create.Path, Version: -1}
+	return c.allowed(ctx, node, zk.PermRead, err) && c.allowed(ctx, node, zk.PermCreate, c.dryRun(ctx, create)) &&
+		(name == sourcesName || c.allowed(ctx, node, zk.PermDelete, c.dryRun(ctx, create, remove))) &&
+		c.children(ctx, name, children)
+}
+
+func (c *check) children(ctx context.Context, dir string, names []string) bool {
+	slices.Sort(names)
+	return !slices.ContainsFunc(names, func(name string) bool { return !c.existing(ctx, path.Join(dir, name)) })
+}
+
+// allowed reports whether err is nil, and adds a finding otherwise. err comes from a request that needs a permission on
+// node.
+func (c *check) allowed(ctx context.Context, node string, permission int32, err error) bool {
+	if err == nil {
+		return true
+	}
+	f := doctor.Of("", err)
+	if f.Code == batch.CodeZKNoRights {
+		if acl, _, err := c.conn.ACL(ctx, node); err == nil {
+			f.Text += fmt.Sprintf("; the ACL of %s is %s", node, aclText(acl))
+			if c.listsUser(acl, permission) {
+				f.Text += ", which names this user, so the password is wrong"
+			}
+		}
+	}
+	c.add(f)
+	return false
+}
+
+// listsUser reports whether an ACL grants a permission to a digest user with this session's name.
+func (c *check) listsUser(acl []zk.ACL, permission int32) bool {
+	return slices.ContainsFunc(acl, func(a zk.ACL) bool {
+		user, _, _ := strings.Cut(a.ID, ":")
+		return a.Scheme == "digest" && a.Perms&permission != 0 && c.conn.Identity() == "digest user "+user
+	})
 }
 
 func aclText(acl []zk.ACL) string {

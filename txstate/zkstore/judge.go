@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/remedy"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -23,7 +24,7 @@ func judge(ctx context.Context, path, pipeline string, s *txstate.Standing, foun
 	switch {
 	case found.Pipeline != pipeline:
 		return foreign(path, pipeline, fmt.Sprintf("it is the record of pipeline %s, at txid %d of epoch %d, written %s", found.Pipeline, at, found.Epoch, stamp(found.Written)),
-			"give each pipeline a node of its own (zookeeper.id, zookeeper.path); if the other is gone, remove the node")
+			remedyShared(strings.TrimSuffix(path, "/"+recordName)))
 	case at == 0:
 		return nil // nothing of it can be lost
 	case at > s.Txid && found.Store != s.Store && found.Store != "":
@@ -60,19 +61,24 @@ func judge(ctx context.Context, path, pipeline string, s *txstate.Standing, foun
 }
 
 // remedyAhead names the export before anything else is restored: the store is most often behind because a savepoint was.
-const remedyAhead = "if this store was put back on purpose, as by a restored savepoint, write its positions there first: tridentd offsets export FILE --to zookeeper; " +
-	"if it wasn't, choose the directory that holds the data (--data), or restore a savepoint that isn't older"
+const remedyAhead = "if you restored this store, overwrite the record with `tridentd offsets export FILE --to zookeeper`; " +
+	"otherwise pass the right --data, or restore a savepoint that is not older"
 
-func foreign(path, pipeline, text, remedy string) *batch.Error {
-	e := batch.NewError(batch.Permanent, batch.CodeRecordForeign, "record", fmt.Errorf("ZooKeeper's node %s is somebody else's: %s", path, text), remedy)
+// remedyShared is the remedy for two pipelines that use the same base znode.
+func remedyShared(base string) string {
+	return "set another zookeeper.id; or, if the other pipeline is retired, run in zkCli: deleteall " + base
+}
+
+func foreign(path, pipeline, text, fix string) *batch.Error {
+	e := batch.NewError(batch.Permanent, batch.CodeRecordForeign, "record", fmt.Errorf("ZooKeeper's node %s is somebody else's: %s", path, text), fix)
 	e.Pipeline = pipeline
 	return e
 }
 
 func garbled(path, pipeline string, cause error) *batch.Error {
 	e := batch.NewError(batch.Permanent, batch.CodeRecordGarbled, "record",
-		fmt.Errorf("ZooKeeper's node %s can't be read, and the data directory is empty, so that nobody knows how far the pipeline has come: %w", path, cause),
-		"choose the directory that holds the data (--data), or restore it from a savepoint or a copy; to start over on purpose, add --fresh")
+		fmt.Errorf("ZooKeeper's node %s can't be read, and the data directory is empty, so the pipeline's position is unknown: %w", path, cause),
+		remedy.StoreMissing)
 	e.Pipeline = pipeline
 	return e
 }
@@ -165,7 +171,7 @@ func (r *Record) judgeAll(ctx context.Context, s *txstate.Standing, there map[st
 			f.garbled[name] = node
 		case pipeline != r.cfg.Pipeline:
 			return f, foreign(r.full(name), r.cfg.Pipeline, "it holds positions of pipeline "+pipeline,
-				"give each pipeline a node of its own (zookeeper.id, zookeeper.path); if the other is gone, remove the node")
+				remedyShared(r.cfg.Chroot+r.base))
 		case ours:
 			f.changed = append(f.changed, name)
 		}

@@ -84,7 +84,12 @@ func (e *Lease) state() (tenancy, error) {
 	limit := e.tenure.limit()
 	e.mu.Unlock()
 	if err == nil && t == expired {
-		err = e.lose(fmt.Errorf("ZooKeeper hasn't confirmed it for %s, and after %s another process may have it", since.Round(time.Millisecond), limit.Round(time.Millisecond)))
+		err = fmt.Errorf("ZooKeeper hasn't confirmed it for %s, and after %s another process may have it",
+			since.Round(time.Millisecond), limit.Round(time.Millisecond))
+		if cause := e.lock.conn.Err(); cause != nil {
+			err = fmt.Errorf("%w: %w (%s)", err, failure(cause).Err, batch.CodeOf(cause))
+		}
+		err = e.lose(err)
 	}
 	if err != nil {
 		return expired, err
@@ -261,7 +266,7 @@ func (e *Lease) lose(cause error) error {
 	defer e.mu.Unlock()
 	if e.err == nil {
 		b := batch.NewError(batch.Permanent, batch.CodeLockLost, "lock", fmt.Errorf("%s is lost: %w", e.lock.name, cause),
-			"start again: what was not committed is done by whoever holds the lock; with --standby a process waits for it again by itself")
+			"run the pipeline again, which repeats what was not committed; with --standby it waits for the lock instead of exiting")
 		b.Pipeline = e.lock.cfg.Pipeline
 		e.err = b
 		close(e.lost)

@@ -166,7 +166,7 @@ func (l *Lock) Acquire(ctx context.Context, wait bool) (txstate.Lease, error) {
 	if leased {
 		panic("zkstore: Acquire while the lock is held")
 	}
-	if err := l.conn.MakePath(ctx, l.dir, l.cfg.ACL); err != nil {
+	if err := makePath(ctx, l.conn, &l.cfg, l.dir); err != nil {
 		return nil, err
 	}
 	for {
@@ -261,11 +261,24 @@ func (l *Lock) queue(ctx context.Context) (*queued, error) {
 	case err != nil:
 		return nil, err
 	}
+	if err := sameEnsemble(ctx, l.conn, l.dir+"/"+name); err != nil {
+		return nil, err // the znode goes with the session, or with the next attempt
+	}
 	q = &queued{name: name, session: stat.EphemeralOwner}
 	l.mu.Lock()
 	l.queued = q
 	l.mu.Unlock()
 	return q, nil
+}
+
+// sameEnsemble checks that all servers know a znode that this session has created, if the connection can do that.
+func sameEnsemble(ctx context.Context, conn Conn, node string) error {
+	if c, ok := conn.(interface {
+		SameEnsemble(ctx context.Context, node string) error
+	}); ok {
+		return c.SameEnsemble(ctx, node)
+	}
+	return nil
 }
 
 // mine lists the nodes that this process has made.
@@ -473,13 +486,13 @@ func (l *Lock) readEpoch(ctx context.Context) (batch.Epoch, int32, error) {
 	var n epochNode
 	if err := json.Unmarshal(data, &n); err != nil || n.Version < 1 || n.Epoch < 1 {
 		e := batch.NewError(batch.Permanent, batch.CodeRecordGarbled, "lock", fmt.Errorf("the node %s can't be read: %w", l.cfg.Chroot+l.epoch, readable(data, cmp.Or(err, errNoEpoch))),
-			"remove the node once no process of this pipeline runs: the epoch then goes on from the store's")
+			"stop all processes of this pipeline, then run in zkCli: delete "+l.cfg.Chroot+l.epoch)
 		e.Pipeline = l.cfg.Pipeline
 		return 0, 0, e
 	}
 	if n.Pipeline != l.cfg.Pipeline {
 		return 0, 0, foreign(l.cfg.Chroot+l.epoch, l.cfg.Pipeline, "it holds the epoch of pipeline "+n.Pipeline,
-			"give each pipeline a node of its own (zookeeper.id, zookeeper.path); if the other is gone, remove the node")
+			remedyShared(l.cfg.Chroot+l.cfg.Base()))
 	}
 	return n.Epoch, stat.Version, nil
 }

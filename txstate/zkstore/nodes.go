@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -27,6 +28,16 @@ type Conn interface {
 	Err() error
 	// Warnings tell what doesn't keep calls from succeeding, and may one day.
 	Warnings() []*batch.Error
+}
+
+// makePath creates the pipeline's znode, or one below it, and the missing ancestors. Other pipelines share the znodes
+// above the pipeline's own, so everyone may list them and create children there. Deleting stays restricted.
+func makePath(ctx context.Context, conn Conn, cfg *Config, node string) error {
+	shared := append(slices.Clone(cfg.ACL), zk.WorldACL(zk.PermRead|zk.PermCreate)...)
+	if err := conn.MakePath(ctx, path.Dir(cfg.Base()), shared); err != nil {
+		return err
+	}
+	return conn.MakePath(ctx, node, cfg.ACL)
 }
 
 // held is a node as it is in ZooKeeper, as far as known. The data of a node that only has children are nil.
@@ -234,7 +245,7 @@ func (r *Record) apply(ctx context.Context, there map[string]held, mine map[stri
 		return nil
 	}
 	if _, ok := there[recordName]; !ok {
-		if err := r.conn.MakePath(ctx, r.base, r.cfg.ACL); err != nil {
+		if err := makePath(ctx, r.conn, &r.cfg, r.base); err != nil {
 			return err
 		}
 	}
@@ -289,7 +300,7 @@ func changedOr(err error) error {
 	return err
 }
 
-// keepGarbled keeps beside each node that is about to be written over what couldn't be read of it. REQUIRES: r.work is held.
+// keepGarbled copies each unreadable znode before it is overwritten. REQUIRES: r.work is held.
 func (r *Record) keepGarbled(ctx context.Context) error {
 	if len(r.garbled) == 0 {
 		return nil
@@ -297,14 +308,17 @@ func (r *Record) keepGarbled(ctx context.Context) error {
 	for _, name := range names(r.garbled) {
 		node := r.garbled[name]
 		if len(node.data) == 0 {
+			r.log.Warn("a znode is empty and cannot be read; rewriting it",
+				"node", r.full(name), "code", string(batch.CodeRecordGarbled))
 			continue
 		}
 		beside := garbledName(name, node.mzxid)
-		err := r.conn.Multi(ctx, append(r.guard(), &zk.CreateRequest{Path: r.base + "/" + beside, Data: node.data, Acl: r.cfg.ACL})...)
+		keep := &zk.CreateRequest{Path: r.base + "/" + beside, Data: node.data[:min(len(node.data), maxRequest)], Acl: r.cfg.ACL}
+		err := r.conn.Multi(ctx, append(r.guard(), keep)...)
 		if err != nil && !errors.Is(err, zk.ErrNodeExists) { // kept before
 			return changedOr(err)
 		}
-		r.log.Warn("what a node in ZooKeeper holds can't be read; it is kept beside it, and the node is written anew",
+		r.log.Warn("a znode cannot be read; keeping a copy and rewriting it",
 			"node", r.full(name), "kept", r.full(beside), "code", string(batch.CodeRecordGarbled))
 	}
 	r.garbled = nil

@@ -105,7 +105,7 @@ func New(cfg Config, conn Conn, release func(ctx context.Context) error) (*Recor
 		warned:  map[batch.Code]time.Time{},
 	}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
-	go r.run()
+	go r.run(r.renewed())
 	return r, nil
 }
 
@@ -235,7 +235,7 @@ func (r *Record) Close(ctx context.Context) error {
 }
 
 // run does the rounds until Close, and one more then if something is outstanding.
-func (r *Record) run() {
+func (r *Record) run(renewed <-chan struct{}) {
 	defer close(r.done)
 	for {
 		var timer <-chan time.Time
@@ -253,11 +253,35 @@ func (r *Record) run() {
 			<-r.closing
 			return
 		case <-r.wake:
+		case <-renewed:
+			renewed = r.renewed()
+			r.reread()
 		case <-timer:
 			if r.due() {
 				r.do()
 			}
 		}
+	}
+}
+
+// renewed returns a channel that is closed when the connection has a new session, or nil if it does not report that.
+func (r *Record) renewed() <-chan struct{} {
+	if c, ok := r.conn.(interface{ Renewed() <-chan struct{} }); ok {
+		return c.Renewed()
+	}
+	return nil
+}
+
+// reread schedules a round that compares all znodes, so that an ensemble that has lost its data gets the record back
+// even if no batch commits. A lock ends with its session, so its next holder does this instead.
+func (r *Record) reread() {
+	r.work.Lock()
+	defer r.work.Unlock()
+	r.known = false
+	if r.cfg.Guard == nil {
+		r.mu.Lock()
+		r.want.seq++
+		r.mu.Unlock()
 	}
 }
 
@@ -310,11 +334,12 @@ func (r *Record) do() {
 	if err == nil {
 		err = r.attempt(r.ctx, &standing, p, working, rewind)
 	}
-	if err == nil {
+	switch {
+	case err == nil:
 		r.succeed(&want, began)
-		return
+	case r.ctx.Err() == nil || !errors.Is(err, context.Canceled): // Close reports a write that it interrupts
+		r.fail(err)
 	}
-	r.fail(err)
 }
 
 // away is why nothing can be written right now. A slow server is no reason: it takes what is written.
@@ -375,13 +400,13 @@ func (r *Record) look(ctx context.Context, s *txstate.Standing, rewind bool) err
 		return err
 	}
 	if len(f.lost) > 0 {
-		r.log.Warn("nodes in ZooKeeper are gone, which this run had written; they are written again", "nodes", trimmed(f.lost))
+		r.log.Warn("znodes that this run wrote are gone; rewriting them", "nodes", trimmed(f.lost))
 		for _, name := range f.lost {
 			delete(r.mine, name)
 		}
 	}
 	if len(f.changed) > 0 {
-		r.log.Warn("somebody has changed nodes in ZooKeeper; they are written again", "nodes", trimmed(f.changed), "code", string(batch.CodeRecordForeign))
+		r.log.Warn("znodes that this run wrote have changed; rewriting them", "nodes", trimmed(f.changed), "code", string(batch.CodeRecordForeign))
 		r.count(batch.CodeRecordForeign)
 	}
 	r.there, r.garbled, r.known = there, f.garbled, true
@@ -408,7 +433,7 @@ func (r *Record) succeed(want *wanted, began time.Time) {
 		warnings = append(warnings, e)
 	}
 	for _, e := range warnings {
-		if r.warnAs(e, "ZooKeeper takes what is written, but not all is well with it", now) {
+		if r.warnAs(e, "ZooKeeper accepts writes, but a server has a problem", now) {
 			r.count(e.Code)
 		}
 	}
@@ -425,8 +450,9 @@ func (r *Record) fail(err error) {
 	now := r.cfg.Now()
 	r.known, r.roundAt = false, now
 	r.backoff = min(max(2*r.backoff, r.cfg.RetryMin), r.cfg.RetryMax)
-	r.retryAt, r.wasDown = now.Add(r.backoff), r.away() != nil
 	e := failure(err)
+	// An oversized request breaks the connection itself, so reconnecting is no reason to skip the backoff.
+	r.retryAt, r.wasDown = now.Add(r.backoff), r.away() != nil && e.Code != batch.CodeZKTooLarge
 	r.mu.Lock()
 	if r.status.Err == nil {
 		r.status.Since = now.UTC()
@@ -441,7 +467,7 @@ func (r *Record) fail(err error) {
 		r.breakWith(e)
 		return
 	}
-	if r.cfg.RetryFor > 0 {
+	if r.cfg.RetryFor > 0 && !renewing(e) {
 		if !now.Before(since.Add(r.cfg.RetryFor)) {
 			r.expire(e, now.Sub(since))
 		} else if limit := since.Add(r.cfg.RetryFor); r.retryAt.After(limit) {
@@ -466,9 +492,19 @@ func (r *Record) expire(e *batch.Error, lasted time.Duration) {
 
 // expired is the end of a run that must not go on without the record.
 func (r *Record) expired(e *batch.Error, lasted time.Duration) error {
-	err := batch.NewError(batch.Permanent, e.Code, "record", fmt.Errorf("retry.for has passed: for %s no batch has committed, as %w", lasted.Round(time.Second), e.Err), e.Remedy)
+	remedy := "run the pipeline again"
+	if e.Remedy != "" {
+		remedy = e.Remedy + "; then " + remedy
+	}
+	err := batch.NewError(batch.Permanent, e.Code, "record",
+		fmt.Errorf("retry.for has passed: no batch has committed for %s: %w", lasted.Round(time.Second), e.Err), remedy)
 	err.Pipeline = r.cfg.Pipeline
 	return err
+}
+
+// renewing reports whether a failure only lasts until the connection has opened its next session. It never ends a run.
+func renewing(e *batch.Error) bool {
+	return e.Code == batch.CodeZKExpired || e.Code == batch.CodeZKRolledBack
 }
 
 // refuses tells whether an error is a judgement on what was found, which ends a run under either policy.
