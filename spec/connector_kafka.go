@@ -28,6 +28,7 @@ func init() {
 			connector.Setting{Name: "mode", Kind: connector.Enum, Enum: []string{"transactional", "opaque"}, Default: "transactional", Doc: "Trident's kinds of spout. Both work alike here: a second attempt reads exactly the recorded ranges once anything can have left, and is planned anew before that. See [guarantees.md](guarantees.md)."},
 			connector.Setting{Name: "group", Kind: connector.String, Default: "`tridentd-` and the pipeline's name", Example: "group: off", Doc: "The consumer group in which committed offsets are shown, for every tool for Kafka; `off` for none. Two sources of one topic need different groups."},
 			connector.Setting{Name: "isolation", Kind: connector.Enum, Enum: []string{"read_committed", "read_uncommitted"}, Default: "read_committed", Doc: "Whether records of transactions that are open or were aborted are read."},
+			kafkaRack,
 		),
 		New: newKafkaSource,
 	})
@@ -52,16 +53,21 @@ func init() {
 	})
 }
 
+var kafkaRack = connector.Setting{
+	Name: "rack", Kind: connector.String, Default: "none", Doc: "The client's rack: sources fetch from a replica in it.",
+}
+
 // kafkaConnection returns the settings of a cluster. shared selects those under `connections`.
 func kafkaConnection(shared bool) []connector.Setting {
 	brokers := connector.Setting{
 		Name: "brokers", Kind: connector.List, Required: shared, Item: &connector.Setting{Kind: connector.String}, Default: "those of `connections`", Example: `brokers: ["${KAFKA_BROKERS}"]`,
 		Doc: "Addresses (host:port) of some of the brokers. One element may hold several, separated by commas.",
 	}
+	var more []connector.Setting
 	if shared {
-		brokers.Default = ""
+		brokers.Default, more = "", append(more, kafkaRack)
 	}
-	return []connector.Setting{
+	return append([]connector.Setting{
 		brokers,
 		{Name: "tls", Kind: connector.Object, Doc: "Encrypted connections; an empty `tls: {}` trusts the system's certificate authorities.", Settings: []connector.Setting{
 			{Name: "enabled", Kind: connector.Bool, Default: "true", Doc: "Switches TLS off where it is `false`."},
@@ -88,7 +94,7 @@ func kafkaConnection(shared bool) []connector.Setting {
 			{Name: "credentials_file", Kind: connector.String, Doc: "`AWS_MSK_IAM`: a file in the form of `~/.aws/credentials` instead of keys; it is read again for each connection."},
 			{Name: "profile", Kind: connector.String, Default: kafka.DefaultAWSProfile, Doc: "`AWS_MSK_IAM`: the profile in `credentials_file`."},
 		}},
-	}
+	}, more...)
 }
 
 // kafkaTarget returns the settings of an output topic, with more after the topic's name.
@@ -125,6 +131,7 @@ func kafkaCluster(c connector.Config) (cfg kafka.Config, from connector.Value, e
 			InsecureSkipVerify: tls.Get("insecure_skip_verify").Bool,
 		}
 	}
+	cfg.Rack = firstSet(c.Get("rack"), from.Get("rack")).Text
 	sasl := firstSet(c.Get("sasl"), from.Get("sasl"))
 	cfg.SASL = kafka.SASL{
 		Mechanism: sasl.Get("mechanism").Text, User: sasl.Get("user").Text, Password: sasl.Get("password").Text,

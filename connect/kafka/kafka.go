@@ -57,7 +57,7 @@ func New(brokers ...string) *Cluster {
 }
 
 // FromEnv takes the settings from the environment: KAFKA_BROKERS (host:port, separated by commas), KAFKA_CLIENT_ID;
-// KAFKA_TLS (true or false), KAFKA_TLS_CA_FILE, KAFKA_TLS_CERT_FILE, KAFKA_TLS_KEY_FILE, KAFKA_TLS_SERVER_NAME;
+// KAFKA_RACK; KAFKA_TLS (true or false), KAFKA_TLS_CA_FILE, KAFKA_TLS_CERT_FILE, KAFKA_TLS_KEY_FILE, KAFKA_TLS_SERVER_NAME;
 // KAFKA_SASL_MECHANISM, KAFKA_SASL_USER, KAFKA_SASL_PASSWORD, KAFKA_SASL_PASSWORD_FILE, KAFKA_SASL_TOKEN_FILE;
 // KAFKA_SASL_PRINCIPAL, KAFKA_SASL_KEYTAB_FILE, KAFKA_SASL_KRB5_CONF, KAFKA_SASL_SERVICE. AWS_MSK_IAM takes AWS's own variables.
 //
@@ -74,6 +74,7 @@ func FromEnv() *Cluster {
 		c.err = envError("KAFKA_BROKERS", "is not set", "set it to the cluster's brokers, host:port, separated by commas")
 	}
 	c.cfg.ClientID = os.Getenv("KAFKA_CLIENT_ID")
+	c.cfg.Rack = os.Getenv("KAFKA_RACK")
 	c.cfg.TLS = TLS{
 		CAFile:     os.Getenv("KAFKA_TLS_CA_FILE"),
 		CertFile:   os.Getenv("KAFKA_TLS_CERT_FILE"),
@@ -124,6 +125,12 @@ func (c *Cluster) TLS(t TLS) *Cluster {
 // SASL authenticates at the brokers.
 func (c *Cluster) SASL(s SASL) *Cluster {
 	return c.with(func(cfg *kafka.Config) { cfg.SASL = s })
+}
+
+// Rack names the client's rack or availability zone. Brokers with a replica selector then redirect the fetches of
+// sources to a replica in it.
+func (c *Cluster) Rack(rack string) *Cluster {
+	return c.with(func(cfg *kafka.Config) { cfg.Rack = rack })
 }
 
 // Timeout bounds each request to a broker; the default is 30 s.

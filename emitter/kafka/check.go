@@ -158,7 +158,7 @@ func (c *checker) brokers(all []*address, meta *kmsg.MetadataResponse, lead map[
 		case a.fault == nil:
 			f.Text = c.wellText(a, meta)
 			if v, ok := a.versions.LookupMaxKeyVersion(kmsg.Metadata.Int16()); !ok || v < minMetadata {
-				f.Level, f.Code = doctor.Error, doctor.CodeVersion
+				f.Level, f.Code = doctor.Warn, doctor.CodeVersion
 				f.Text += "; it has no topic ids, so that a topic made again under its name isn't noticed"
 				f.Remedy = "upgrade to Kafka 2.8 or newer"
 			}

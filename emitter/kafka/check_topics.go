@@ -44,10 +44,10 @@ type topicState struct {
 
 // topics checks the topics. It also tells how many of their partitions each broker leads.
 func (c *checker) topics(ctx context.Context) ([]doctor.Finding, map[int32]int) {
-	m, err := c.e.wanted(ctx)
+	m, err := c.e.wanted(ctx, c.env.Positions)
 	// A broker may lag behind: what is missing is asked for once more.
 	if err == nil && slices.ContainsFunc(c.cfg.Topics, func(name string) bool { return m[name] == nil }) && sleep(ctx, 2*settleTime) == nil {
-		m, err = c.e.wanted(ctx)
+		m, err = c.e.wanted(ctx, c.env.Positions)
 	}
 	if err != nil {
 		f := doctor.Of("kafka topics", c.e.unreachable(err))

@@ -28,6 +28,7 @@ func (c Config) ClientOptions(log hclog.Logger) ([]kgo.Opt, error) {
 	opts := []kgo.Opt{
 		kgo.SeedBrokers(c.Brokers...),
 		kgo.ClientID(c.ClientID),
+		kgo.Rack(c.Rack),
 		kgo.DialTimeout(min(c.Timeout, maxDial)),
 		kgo.RequestTimeoutOverhead(c.Timeout),
 		kgo.RetryTimeout(c.Timeout),

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"regexp"
+	"regexp/syntax"
 	"slices"
 	"strings"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/names"
 )
 
 // Defaults of Config.
@@ -90,12 +92,15 @@ type Config struct {
 	TLS      TLS
 	SASL     SASL
 	ClientID string
+	// Rack is the client's rack or availability zone. Brokers with a replica selector then redirect fetches to a
+	// replica in it.
+	Rack string
 
 	// FetchMaxBytes bounds what one request asks for from one partition, in compressed bytes. Larger values cost
 	// memory and gain little.
 	FetchMaxBytes int32
 	// MaxBuffer bounds the record bytes that are kept over all partitions, from the fetch to the Ack, uncompressed.
-	// A partition that has nothing to plan may exceed it by one fetch, so that none is starved.
+	// Partitions that have nothing to plan may exceed it, up to twice as much, so that none is starved.
 	MaxBuffer int64
 	// Timeout bounds each request to a broker, and Open as a whole.
 	Timeout time.Duration
@@ -127,16 +132,24 @@ func (c *Config) validate() (*regexp.Regexp, error) {
 	case c.Pattern != "":
 		var err error
 		if pattern, err = regexp.Compile(`^(?:` + c.Pattern + `)$`); err != nil {
-			return nil, configError("pattern", "mend the regular expression", "%w", err)
+			return nil, configError("pattern", "fix the regular expression", "%w", err)
+		}
+		if re, err := syntax.Parse(c.Pattern, syntax.Perl); err == nil && needsInvalidChar(re) {
+			return nil, configError("pattern", "separate alternatives with |; "+names.TopicRule,
+				"%q cannot match a valid topic name", c.Pattern)
 		}
 	case len(c.Topics) == 0:
 		return nil, configError("topics", "name the topics to read, or give a pattern", "none are given")
 	}
 	seen := map[string]bool{}
 	for _, t := range c.Topics {
-		switch {
+		switch err := names.CheckTopic(t); {
 		case t == "":
 			return nil, configError("topics", "name the topic", "a name is empty")
+		case strings.Contains(t, ","):
+			return nil, configError("topics", "list each topic separately: ["+strings.ReplaceAll(t, ",", ", ")+"]", "%w", err)
+		case err != nil:
+			return nil, configError("topics", names.TopicRule+"; for a regular expression, set pattern instead", "%w", err)
 		case seen[t]:
 			return nil, configError("topics", "name each topic once", "%q is named twice", t)
 		}

@@ -19,8 +19,8 @@
 //
 // # Inside
 //
-// The kgo client is only a broker of requests. One goroutine for each leading broker (fetcher) checks positions
-// and keeps the partitions' buffers filled, with a single fetch request for all partitions that have room. Buffers
+// The kgo client is only a transport (ADR 0019). One goroutine for each broker (fetcher) checks positions and fills
+// the partitions' buffers, with one request in a fetch session for all partitions that have room (budget). Buffers
 // hold record batches, uncompressed but not decoded: records are decoded by Read, in the goroutine that processes
 // them, into memory that is used again. Ranges that are no longer buffered are fetched again over a connection of
 // their own, as a broker answers a connection's requests one after the other and a waiting fetch would hold them up.

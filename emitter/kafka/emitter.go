@@ -40,11 +40,15 @@ type Emitter struct {
 
 	buffered atomic.Int64 // the partitions' buf.total, added up
 	failure  atomic.Pointer[batch.Error]
+	served   atomic.Uint64 // counts how often a buffer has grown
+	// leadersUntil is the time until which no rack is named, because a replica has failed.
+	leadersUntil atomic.Pointer[time.Time]
 
 	mu         sync.RWMutex
 	opened     bool
 	closed     bool
 	topics     map[string]*topic
+	deleted    map[string]*deletedTopic // topics that the pattern has matched, and that no longer exist
 	partitions map[batch.Partition]*partition
 	sorted     []*partition      // all of them, in order
 	order      []batch.Partition // admitted, in order
@@ -85,6 +89,7 @@ func New(id string, cfg Config, env emitter.Env) (*Emitter, error) {
 		ready:      make(chan struct{}, 1),
 		poke:       make(chan struct{}, 1),
 		topics:     map[string]*topic{},
+		deleted:    map[string]*deletedTopic{},
 		partitions: map[batch.Partition]*partition{},
 		fetchers:   map[int32]*fetcher{},
 	}
@@ -114,16 +119,35 @@ func (e *Emitter) Err() error {
 	return nil
 }
 
-// stop keeps the first permanent failure. The caller doesn't hold p.mu.
+// stop ends the reading of a partition with a permanent failure. The caller doesn't hold p.mu.
 func (e *Emitter) stop(p *partition, err *batch.Error) {
 	p.mu.Lock()
+	defer p.mu.Unlock()
+	e.halt(p, err)
+}
+
+// halt is stop for a caller that holds p.mu.
+func (e *Emitter) halt(p *partition, err *batch.Error) {
 	p.failed = true
 	p.fail(err, e.now())
-	p.mu.Unlock()
+	e.report(err)
+}
+
+// report keeps the first permanent failure for Err.
+func (e *Emitter) report(err *batch.Error) {
 	if e.failure.CompareAndSwap(nil, err) {
-		e.log.Error("the source can't go on", "topic", p.id.Topic, "partition", p.id.Number, "error", err)
+		e.log.Error("the source cannot continue", "topic", err.Partition.Topic, "partition", err.Partition.Number, "error", err)
 	}
 	e.signal()
+}
+
+// requestFailed handles the error of a request about a partition. The caller holds p.mu.
+func (e *Emitter) requestFailed(p *partition, op string, err error) {
+	if fatal := unretriable(op, err); fatal != nil {
+		e.halt(p, fatal.At(p.id, batch.NoOffset))
+		return
+	}
+	p.fail(transient(op, err), e.now())
 }
 
 // Partitions lists the admitted partitions in order.
@@ -168,8 +192,13 @@ func (e *Emitter) Admit(starts []batch.Position) {
 }
 
 // wake makes the fetcher of a broker look for work. The caller holds e.mu.
-func (e *Emitter) wake(leader int32) {
-	if f := e.fetchers[leader]; f != nil {
+func (e *Emitter) wake(broker int32) { e.fetchers[broker].nudge() }
+
+// wakeAll makes all fetchers look for work.
+func (e *Emitter) wakeAll() {
+	e.mu.RLock()
+	defer e.mu.RUnlock()
+	for _, f := range e.fetchers {
 		f.nudge()
 	}
 }
@@ -206,11 +235,12 @@ func (e *Emitter) Plan(id batch.Partition, from int64, limit emitter.Limit) (bat
 	}
 	end, epoch := p.buf.plan(limit)
 	r := batch.Range{Partition: id, Start: from, End: end, Identity: p.topic.identity(), LeaderEpoch: epoch}
-	room, leader := p.buf.ahead < ahead, p.leader
+	room, leader, replica := p.buf.ahead < ahead, p.leader, p.replica
 	p.mu.Unlock()
 	if room || elsewhere {
 		e.mu.RLock()
 		e.wake(leader)
+		e.wake(replica)
 		e.mu.RUnlock()
 	}
 	return r, end > from
@@ -226,16 +256,12 @@ func (e *Emitter) Ack(_ batch.Txid, ranges []batch.Range) {
 		p.mu.Lock()
 		before := p.buf.total
 		p.buf.release(r.End)
-		freed, leader := before-p.buf.total, p.leader
+		freed := before - p.buf.total
 		p.mu.Unlock()
 		e.replay.forget(r.Partition, r.End)
-		if freed > 0 {
-			e.buffered.Add(-freed)
-			e.mu.RLock()
-			e.wake(leader)
-			e.mu.RUnlock()
-		}
+		e.buffered.Add(-freed)
 	}
+	e.wakeAll() // the partitions of all brokers share the room
 }
 
 // Status lists the admitted partitions in order.

@@ -2,9 +2,11 @@ package kafka
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"slices"
 	"strings"
 
@@ -22,6 +24,21 @@ var refused = []*kerr.Error{
 
 func isRefused(err error) bool {
 	return slices.ContainsFunc(refused, func(k *kerr.Error) bool { return errors.Is(err, k) })
+}
+
+// retriedAnyway lists the errors that the protocol does not call retriable, and that a source retries all the same. An
+// offset out of range is examined separately. Kafka's own consumer also retries the others.
+var retriedAnyway = []*kerr.Error{kerr.OffsetOutOfRange, kerr.UnknownServerError, kerr.RebootstrapRequired}
+
+// unretriable returns a permanent error if err is a broker's and the protocol's table says that retrying cannot cure
+// it, and otherwise nil. A refusal of access is retried once the source is open: credentials and ACLs come back.
+func unretriable(op string, err error) *batch.Error {
+	ke, ok := errors.AsType[*kerr.Error](err)
+	if !ok || ke.Retriable || isRefused(ke) || slices.Contains(retriedAnyway, ke) {
+		return nil
+	}
+	return batch.NewError(batch.Permanent, batch.CodeConfiguration, op, err,
+		"look up the cause in the broker's log, fix it and start again")
 }
 
 // transient makes a *batch.Error of a failed request: tried again by itself.
@@ -44,10 +61,18 @@ func (e *Emitter) unreachable(err error) *batch.Error {
 	brokers := strings.Join(e.cfg.Brokers, ", ")
 	if isRefused(err) {
 		return batch.NewError(batch.Permanent, batch.CodeUnauthorized, "open", fmt.Errorf("brokers %s: %w", brokers, err),
-			"correct the user and the password, or grant the user Read and Describe on the topics")
+			"correct the user and the password or token, or grant the user Read and Describe on the topics")
 	}
 	if k, ok := errors.AsType[*batch.Error](err); ok && k.Op == opKerberos {
 		return batch.NewError(k.Kind, k.Code, "open", fmt.Errorf("brokers %s: %w", brokers, k.Err), k.Remedy)
+	}
+	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		return batch.NewError(batch.Permanent, batch.CodeUnauthorized, "open", fmt.Errorf("brokers %s: %w", brokers, err),
+			"check tls.ca_file and tls.server_name")
+	}
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "remote error" { // a TLS alert
+		return batch.NewError(batch.Permanent, batch.CodeUnauthorized, "open", fmt.Errorf("brokers %s: %w", brokers, err),
+			"check tls.cert_file and tls.key_file")
 	}
 	code := batch.CodeUnavailable
 	if errors.Is(err, context.DeadlineExceeded) {

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -39,11 +40,32 @@ func fetchPartition(number int32, next int64, leaderEpoch, maxBytes int32) kmsg.
 	return rp
 }
 
+// lastFetchByName is the last version of Fetch that identifies topics by name.
+const lastFetchByName = 12
+
+// fetchByName is a fetch for a broker that may offer later versions although it reports no topic IDs.
+type fetchByName struct{ *kmsg.FetchRequest }
+
+func (fetchByName) MaxVersion() int16 { return lastFetchByName }
+
+// versioned limits a fetch to the versions that can identify all of its topics.
+func versioned(req *kmsg.FetchRequest) kmsg.Request {
+	if slices.ContainsFunc(req.Topics, func(t kmsg.FetchRequestTopic) bool { return t.TopicID == topicID{} }) {
+		return fetchByName{req}
+	}
+	return req
+}
+
 // exchange sends a fetch to a broker and waits for the answer.
 func (e *Emitter) exchange(ctx context.Context, client *kgo.Client, broker int32, req *kmsg.FetchRequest, wait time.Duration) (*kmsg.FetchResponse, error) {
+	return e.send(ctx, client.Broker(int(broker)), versioned(req), wait)
+}
+
+// send is exchange for the result of versioned.
+func (e *Emitter) send(ctx context.Context, to *kgo.Broker, req kmsg.Request, wait time.Duration) (*kmsg.FetchResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, wait+e.cfg.Timeout)
 	defer cancel()
-	kresp, err := client.Broker(int(broker)).Request(ctx, req)
+	kresp, err := to.Request(ctx, req)
 	if err != nil {
 		return nil, err
 	}

@@ -1,14 +1,14 @@
 package kafka
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/tridentd/tridentd/batch"
 )
 
 const (
@@ -19,18 +19,18 @@ const (
 	minWait = 10 * time.Millisecond
 	// maxResponse bounds one response over all its partitions.
 	maxResponse = 32 << 20
-	// scantBytes is what a partition may fetch when the buffers are full and it has nothing.
-	scantBytes = 64 << 10
 )
 
-// fetcher does the work at one broker: it settles positions and keeps the buffers of the partitions that the broker
-// leads filled. A broker that hangs holds up nothing else.
+// fetcher does the work at one broker: it settles positions and fills the buffers of the partitions that the broker
+// serves. A broker that hangs holds up nothing else.
 type fetcher struct {
-	e      *Emitter
-	broker int32
-	wakeup chan struct{}
-	turn   int           // where the next look at the partitions begins, so that each comes first in turn
-	wait   time.Duration // the next request's wait, while some partitions are left out
+	e       *Emitter
+	broker  int32
+	wakeup  chan struct{}
+	wait    time.Duration // the next request's wait, while some partitions are left out
+	session session
+	// handOver says that partitions have gone back to their leaders, whose fetchers may be resting.
+	handOver bool
 }
 
 // fetcherOf returns the fetcher of a broker, and starts it if there is none. The caller holds e.mu.
@@ -45,25 +45,36 @@ func (e *Emitter) fetcherOf(broker int32) *fetcher {
 	return f
 }
 
+// nudge makes the fetcher look for work. f may be nil.
 func (f *fetcher) nudge() {
+	if f == nil {
+		return
+	}
 	select {
 	case f.wakeup <- struct{}{}:
 	default:
 	}
 }
 
-// want is one partition in a fetch request.
+// want is a partition that can take more records, as it was when the fetcher looked.
 type want struct {
 	p          *partition
 	generation uint64
 	next       int64
 	epoch      int32
+	maxBytes   int32
+	ahead      int64
+	served     uint64
+	fetched    bool // it has records that are still compressed, and needs no fetch
+	replica    bool // it is fetched from a replica, not from the leader
 }
 
 // survey is what there is to do at a broker.
 type survey struct {
 	settle  []*partition
+	fills   []want
 	wants   []want
+	budget  budget
 	all     bool          // wants has every partition that is read from this broker, and each has been answered before
 	retryIn time.Duration // when a partition that failed may be tried again; 0: none has
 }
@@ -88,8 +99,13 @@ func (f *fetcher) run() {
 				e.mu.Unlock()
 				e.signal()
 			}
-		case len(s.wants) > 0:
+		case len(s.fills)+len(s.wants) > 0:
+			f.fill(s)
 			f.fetch(s)
+			if f.handOver {
+				f.handOver = false
+				e.wakeAll()
+			}
 		default:
 			f.rest(s.retryIn)
 		}
@@ -116,17 +132,20 @@ func (f *fetcher) survey() survey {
 	e.mu.RLock()
 	defer e.mu.RUnlock()
 	now := e.now()
-	full := e.buffered.Load() >= e.cfg.MaxBuffer
-	share := e.share()
 	s := survey{all: true}
-	var rest []want // has something already: behind those that have nothing
-	f.turn++
-	for i := range e.sorted {
-		p := e.sorted[(i+f.turn)%len(e.sorted)]
+	var ready []want
+	var ahead int64
+	for _, p := range e.sorted {
 		p.mu.Lock()
+		ahead += p.buf.ahead
 		late := p.retryAt.Sub(now)
-		switch {
-		case p.leader != f.broker || p.failed || p.state == offered:
+		switch broker := p.broker(now); {
+		case p.failed || p.state == offered:
+		case broker != f.broker:
+			if p.replica == f.broker { // the redirection has ended
+				p.replica = noReplica
+				e.fetchers[broker].nudge()
+			}
 		case late > 0:
 			if s.retryIn == 0 || late < s.retryIn {
 				s.retryIn = late
@@ -135,94 +154,120 @@ func (f *fetcher) survey() survey {
 		case p.state == unresolved || p.verify:
 			s.settle = append(s.settle, p)
 		default:
-			w := want{p: p, generation: p.generation, next: p.buf.next, epoch: p.leaderEpoch}
+			ready = append(ready, want{
+				p: p, generation: p.generation, next: p.buf.next, epoch: p.leaderEpoch,
+				maxBytes: cmp.Or(p.fetchBytes, e.cfg.FetchMaxBytes), ahead: p.buf.ahead, served: p.served,
+				fetched: !p.rest.empty(), replica: broker != p.leader,
+			})
 			s.all = s.all && p.answered // how things stand is to be known soon
-			switch {
-			case p.buf.ahead == 0:
-				s.wants = append(s.wants, w)
-			case full || p.buf.ahead >= share:
-				s.all = false
-			default:
-				rest = append(rest, w)
-			}
 		}
 		p.mu.Unlock()
 	}
-	s.wants = append(s.wants, rest...)
+	// Partitions with nothing to plan come first, then those that have waited longest.
+	slices.SortFunc(ready, func(a, b want) int {
+		return cmp.Or(cmp.Compare(min(a.ahead, 1), min(b.ahead, 1)), cmp.Compare(a.served, b.served))
+	})
+	s.budget = e.newBudget(ahead)
+	for _, w := range ready {
+		switch {
+		case s.budget.allowance(w.ahead) == 0:
+		case w.fetched:
+			s.fills = append(s.fills, w)
+		default:
+			s.wants = append(s.wants, w)
+		}
+	}
+	s.all = s.all && len(s.wants) == len(ready)
 	return s
 }
 
-// fetch asks for the next records of all partitions that want some, and takes the answer over.
+// fill decompresses records that were fetched earlier.
+func (f *fetcher) fill(s survey) {
+	for _, w := range s.fills {
+		w.p.mu.Lock()
+		moved, err := s.budget.fill(w.p)
+		f.e.parseFailed(w.p, err)
+		w.p.mu.Unlock()
+		if moved {
+			f.wait = minWait
+			f.e.signal()
+		}
+	}
+}
+
+// request returns the full fetch request for the partitions that want records.
+func (f *fetcher) request(s survey, wait time.Duration) *kmsg.FetchRequest {
+	e := f.e
+	room := e.cfg.MaxBuffer - e.buffered.Load()
+	req := fetchRequest(e.cfg.Isolation, wait, int32(min(max(room, int64(e.cfg.FetchMaxBytes)), maxResponse)))
+	req.Rack = e.rack()
+	topics := make(map[*topic]int)
+	for _, w := range s.wants {
+		i, ok := topics[w.p.topic]
+		if !ok {
+			i, topics[w.p.topic] = len(req.Topics), len(req.Topics)
+			req.Topics = append(req.Topics, fetchTopic(w.p.topic))
+		}
+		if room <= 0 {
+			w.maxBytes = min(w.maxBytes, scantBytes)
+		}
+		req.Topics[i].Partitions = append(req.Topics[i].Partitions, fetchPartition(w.p.id.Number, w.next, w.epoch, w.maxBytes))
+	}
+	return req
+}
+
+// fetch requests the next records of all partitions that want some, and applies the response.
 func (f *fetcher) fetch(s survey) {
+	if len(s.wants) == 0 {
+		return
+	}
 	e := f.e
 	wait := maxWait
 	if !s.all {
 		wait = f.wait
 	}
-	room := e.cfg.MaxBuffer - e.buffered.Load()
-	req := fetchRequest(e.cfg.Isolation, wait, int32(min(max(room, int64(e.cfg.FetchMaxBytes)), maxResponse)))
-	perPartition := e.cfg.FetchMaxBytes
-	if room <= 0 {
-		perPartition = min(perPartition, scantBytes)
+	req := f.request(s, wait)
+	names := make(map[topicID]string, len(req.Topics))
+	for _, t := range req.Topics {
+		names[t.TopicID] = t.Topic
 	}
-	byID := make(map[partitionKey]want, len(s.wants))
-	topics := make(map[*topic]int)
-	sent := e.now()
-	for _, w := range s.wants {
-		t := w.p.topic
-		ti, ok := topics[t]
-		if !ok {
-			ti = len(req.Topics)
-			topics[t] = ti
-			req.Topics = append(req.Topics, fetchTopic(t))
-		}
-		req.Topics[ti].Partitions = append(req.Topics[ti].Partitions, fetchPartition(w.p.id.Number, w.next, w.epoch, perPartition))
-		byID[partitionKey{t.name, w.p.id.Number}] = w
-		w.p.mu.Lock()
-		w.p.askedAt = sent
-		w.p.mu.Unlock()
-	}
-	resp, err := e.exchange(e.ctx, e.client, f.broker, req, wait)
-	if e.ctx.Err() != nil {
+	wire := versioned(req) // before the session leaves topics out
+	incremental := f.session.reduce(req)
+	markAsked(s.wants, e.now())
+	resp, err := e.send(e.ctx, e.client.Broker(int(f.broker)), wire, wait)
+	markAsked(s.wants, time.Time{})
+	switch {
+	case e.ctx.Err() != nil:
 		return
-	}
-	if err != nil {
+	case incremental && endsSession(err):
+		f.session = session{}
+		return
+	case err != nil:
+		f.session.reset()
 		e.askMetadata()
 		for _, w := range s.wants {
 			w.p.mu.Lock()
-			w.p.askedAt = time.Time{}
-			w.p.fail(transient("read", fmt.Errorf("broker %d: %w", f.broker, err)), e.now())
+			f.failed(w, err)
 			w.p.mu.Unlock()
 		}
 		e.signal()
 		return
 	}
-	names := make(map[topicID]string, len(topics))
-	for t := range topics {
-		if k := t.id.Load(); k != nil {
-			names[k.id] = t.name
+	f.session.advance(resp.SessionID)
+
+	answers := make(map[partitionKey]*kmsg.FetchResponseTopicPartition)
+	for _, t := range resp.Topics {
+		for i := range t.Partitions {
+			answers[partitionKey{cmp.Or(t.Topic, names[t.TopicID]), t.Partitions[i].Partition}] = &t.Partitions[i]
 		}
 	}
 	news := false
-	for i := range resp.Topics {
-		rt := &resp.Topics[i]
-		name := rt.Topic
-		if name == "" {
-			name = names[rt.TopicID]
+	for _, w := range s.wants {
+		if rp := answers[partitionKey{w.p.id.Topic, w.p.id.Number}]; rp != nil {
+			news = f.take(w, rp, s.budget) || news
+		} else if incremental {
+			news = f.unchanged(w) || news
 		}
-		for j := range rt.Partitions {
-			rp := &rt.Partitions[j]
-			key := partitionKey{name, rp.Partition}
-			if w, ok := byID[key]; ok {
-				delete(byID, key)
-				news = f.take(w, rp) || news
-			}
-		}
-	}
-	for _, w := range byID { // the answer lacks them: asked for again
-		w.p.mu.Lock()
-		w.p.askedAt = time.Time{}
-		w.p.mu.Unlock()
 	}
 	if news {
 		f.wait = minWait
@@ -232,52 +277,102 @@ func (f *fetcher) fetch(s survey) {
 	}
 }
 
-type partitionKey struct {
-	topic  string
-	number int32
+// markAsked notes when the fetch of the partitions was sent. The zero time says that it has ended.
+func markAsked(wants []want, at time.Time) {
+	for _, w := range wants {
+		w.p.mu.Lock()
+		w.p.askedAt = at
+		w.p.mu.Unlock()
+	}
 }
 
-// take takes over what a fetch brought for one partition. It returns whether the engine may see something new.
-func (f *fetcher) take(w want, rp *kmsg.FetchResponseTopicPartition) bool {
-	e, p := f.e, w.p
+// current reports whether the partition still wants what was requested. The caller holds p.mu.
+func (w want) current() bool {
+	p := w.p
+	return p.generation == w.generation && p.buf.next == w.next && p.leaderEpoch == w.epoch && !p.failed
+}
+
+// failed handles the error of a partition's fetch. The caller holds p.mu.
+func (f *fetcher) failed(w want, err error) {
+	if w.replica {
+		f.e.replicaFailed(w.p, err)
+		f.handOver = true
+		return
+	}
+	if errors.Is(err, kerr.OffsetOutOfRange) {
+		w.p.verify = true // the log's ends tell why
+	}
+	f.e.requestFailed(w.p, "read", fmt.Errorf("broker %d: %w", f.broker, err))
+}
+
+// unchanged handles a partition that an incremental response omits: it has no records, and its offsets are as last
+// reported. It returns whether the engine may see something new.
+func (f *fetcher) unchanged(w want) bool {
+	p := w.p
 	p.mu.Lock()
-	p.askedAt = time.Time{}
-	if p.generation != w.generation || p.buf.next != w.next || p.failed {
-		p.mu.Unlock()
+	defer p.mu.Unlock()
+	if p.hw < 0 { // nothing was reported yet
+		f.session.reset()
 		return false
 	}
-	if err := kerr.ErrorForCode(rp.ErrorCode); err != nil {
+	if !w.current() || p.answered && p.err == nil {
+		return false
+	}
+	p.answered = true
+	p.well()
+	return true
+}
+
+// take applies what a fetch has brought for one partition. It returns whether the engine may see something new.
+func (f *fetcher) take(w want, rp *kmsg.FetchResponseTopicPartition, b budget) bool {
+	e, p := f.e, w.p
+	err := kerr.ErrorForCode(rp.ErrorCode)
+	redirected := err == nil && !w.replica && rp.PreferredReadReplica >= 0 && rp.PreferredReadReplica != f.broker
+	if redirected {
+		defer e.redirect(rp.PreferredReadReplica)
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	news := !p.answered
+	if err == nil { // even of a response that is dropped, because a session reports each change only once
+		lso := rp.LastStableOffset
+		if lso < 0 { // the broker has no transactions
+			lso = rp.HighWatermark
+		}
+		news = news || p.hw != rp.HighWatermark || p.lso != lso
+		p.hw, p.lso, p.logStart = rp.HighWatermark, lso, rp.LogStartOffset
+	}
+	if !w.current() {
+		return false
+	}
+	if err != nil {
 		if movesLeader(err) {
 			e.askMetadata()
 		}
-		if errors.Is(err, kerr.OffsetOutOfRange) {
-			p.verify = true // the log's ends tell why
-		}
-		p.fail(transient("read", fmt.Errorf("broker %d: %w", f.broker, err)), e.now())
-		p.mu.Unlock()
+		f.failed(w, err)
 		return true
 	}
-	got, err := parse(rp, w.next, e.cfg.Isolation, e.dec)
-	if n := len(got.segments); n > 0 {
-		p.buf.add(got)
-		p.epoch = got.segments[n-1].epoch
-		e.buffered.Add(got.bytes)
+	if redirected {
+		p.replica, p.replicaUntil = rp.PreferredReadReplica, e.now().Add(replicaLease)
 	}
-	wasAtEnd := p.answered && p.hw == rp.HighWatermark && p.lso == rp.LastStableOffset
-	p.hw, p.lso, p.logStart = rp.HighWatermark, rp.LastStableOffset, rp.LogStartOffset
 	p.answered = true
-	var permanent *batch.Error
+	p.rest = newFetched(rp, e.cfg.Isolation)
+	moved, err := b.fill(p)
+	b.keep(p, len(rp.RecordBatches))
+	if err == nil {
+		p.well()
+	}
+	e.parseFailed(p, err)
+	return news || moved || err != nil
+}
+
+// parseFailed handles the error, if any, of parsing a partition's record batches. The caller holds p.mu.
+func (e *Emitter) parseFailed(p *partition, err error) {
 	switch {
 	case err == nil:
-		p.well()
 	case errors.Is(err, errChecksum):
 		p.fail(transient("read", err), e.now()) // it may have been the network
 	default:
-		permanent = badBatch(p.id, p.buf.next, err)
+		e.halt(p, badBatch(p.id, p.buf.next, err))
 	}
-	p.mu.Unlock()
-	if permanent != nil {
-		e.stop(p, permanent)
-	}
-	return len(got.segments) > 0 || !wasAtEnd || err != nil
 }

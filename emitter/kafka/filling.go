@@ -47,8 +47,3 @@ func (e *Emitter) short(limit emitter.Limit) (behind bool) {
 	}
 	return behind
 }
-
-// share is how many bytes of a partition are fetched ahead. The caller holds e.mu.
-func (e *Emitter) share() int64 {
-	return max(e.cfg.MaxBuffer/2/int64(max(len(e.order), 1)), int64(e.cfg.FetchMaxBytes))
-}

@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -83,22 +84,20 @@ func (e *Emitter) metadata(ctx context.Context, topics []string) (map[string]*km
 	return m, nil
 }
 
-// wanted asks about the topics of this source. Topics that don't exist are left out, those that can't be told are
-// in the result with their error.
-func (e *Emitter) wanted(ctx context.Context) (map[string]*kmsg.MetadataResponseTopic, error) {
-	m, err := e.metadata(ctx, e.cfg.Topics)
+// wanted returns the metadata of the source's topics. Topics that don't exist are left out, and those that cannot be
+// described come with their error. saved are the stored positions, if the emitter is not open yet.
+func (e *Emitter) wanted(ctx context.Context, saved []batch.Position) (m map[string]*kmsg.MetadataResponseTopic, err error) {
+	if e.pattern != nil {
+		m, err = e.matching(ctx, saved)
+	} else {
+		m, err = e.metadata(ctx, e.cfg.Topics)
+	}
 	if err != nil {
 		return nil, err
 	}
-	for name, t := range m {
-		err := kerr.ErrorForCode(t.ErrorCode)
-		switch {
-		case errors.Is(err, kerr.UnknownTopicOrPartition):
-			delete(m, name)
-		case e.pattern != nil && (t.IsInternal || !e.pattern.MatchString(name)):
-			delete(m, name)
-		}
-	}
+	maps.DeleteFunc(m, func(_ string, t *kmsg.MetadataResponseTopic) bool {
+		return t.ErrorCode == kerr.UnknownTopicOrPartition.Code
+	})
 	return m, nil
 }
 
@@ -128,6 +127,9 @@ func (e *Emitter) update(m map[string]*kmsg.MetadataResponseTopic) map[*partitio
 	bad := map[*partition]*batch.Error{}
 	for _, name := range sortedKeys(m) {
 		mt := m[name]
+		if d := e.deleted[name]; d != nil && (mt.ErrorCode != 0 || !e.reappeared(d, mt)) {
+			continue
+		}
 		t := e.topics[name]
 		if t == nil {
 			t = &topic{name: name}
@@ -135,7 +137,7 @@ func (e *Emitter) update(m map[string]*kmsg.MetadataResponseTopic) map[*partitio
 		}
 		t.missingSince = time.Time{}
 		if err := kerr.ErrorForCode(mt.ErrorCode); err != nil {
-			e.each(t, func(p *partition) { p.fail(transient("metadata", err), now) })
+			e.each(t, func(p *partition) { e.requestFailed(p, "metadata", err) })
 			continue
 		}
 		if known := t.id.Load(); known == nil {
@@ -161,6 +163,9 @@ func (e *Emitter) update(m map[string]*kmsg.MetadataResponseTopic) map[*partitio
 			t.missingSince = now
 		}
 		gone := now.Sub(t.missingSince) >= e.cfg.Timeout
+		if gone && e.pattern != nil {
+			delete(e.topics, name) // its partitions are retired
+		}
 		e.each(t, func(p *partition) {
 			if gone {
 				bad[p] = topicGone(p.id, p.buf.next)
@@ -228,7 +233,8 @@ func (e *Emitter) lead(p *partition, mp *kmsg.MetadataResponseTopicPartition, no
 	}
 	if mp.LeaderEpoch != p.leaderEpoch {
 		p.verify = p.state == admitted
-		p.leaderEpoch = mp.LeaderEpoch
+		p.leaderEpoch, p.replica = mp.LeaderEpoch, noReplica
+		p.rest = fetched{} // it is beyond the position that is verified
 	}
 	p.leader = mp.Leader
 	if e.opened && !e.closed {
@@ -268,7 +274,7 @@ func (e *Emitter) watch() {
 			}
 		case <-timer.C:
 		}
-		m, err := e.wanted(e.ctx)
+		m, err := e.wanted(e.ctx, nil)
 		if err != nil {
 			if e.ctx.Err() == nil && !silent {
 				e.log.Warn("no metadata from the cluster", "brokers", e.cfg.Brokers, "error", err)
@@ -293,34 +299,14 @@ func (e *Emitter) watch() {
 
 // hurry lets partitions that wait for their next try have it now.
 func (e *Emitter) hurry() {
+	defer e.wakeAll()
 	e.mu.RLock()
 	defer e.mu.RUnlock()
 	for _, p := range e.sorted {
 		p.mu.Lock()
 		p.retryAt = time.Time{}
-		leader := p.leader
 		p.mu.Unlock()
-		e.wake(leader)
 	}
-}
-
-// retire takes a deleted topic's partition out of planning where a pattern chose it: a pattern reads what there is.
-func (e *Emitter) retire(p *partition, err *batch.Error) bool {
-	if e.pattern == nil || err.Code != batch.CodeTopicMissing {
-		return false
-	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	e.log.Warn("a topic that the pattern chose was deleted; it isn't read any more", "topic", p.id.Topic, "partition", p.id.Number, "offset", p.buf.planned)
-	e.buffered.Add(-p.buf.total)
-	p.failed = true
-	delete(e.partitions, p.id)
-	delete(e.topics, p.id.Topic)
-	e.sorted = slices.DeleteFunc(e.sorted, func(q *partition) bool { return q == p })
-	e.order = slices.DeleteFunc(e.order, func(id batch.Partition) bool { return id == p.id })
-	return true
 }
 
 // troubled says whether metadata may tell more soon.

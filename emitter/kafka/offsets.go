@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/tridentd/tridentd/batch"
 )
@@ -64,6 +67,9 @@ func (e *Emitter) listOffsets(ctx context.Context, broker int32, iso Isolation, 
 		for _, p := range t.Partitions {
 			if i, ok := at[batch.Partition{Source: e.id, Topic: t.Topic, Number: p.Partition}]; ok {
 				out[i] = answer{offset: p.Offset, err: kerr.ErrorForCode(p.ErrorCode)}
+				if len(p.OldStyleOffsets) > 0 { // before Kafka 0.10.1
+					out[i].offset = p.OldStyleOffsets[0]
+				}
 			}
 		}
 	}
@@ -77,8 +83,35 @@ type epochEnd struct {
 	err    error
 }
 
-// epochEnds asks one broker where the leader epochs of qs (in ts) ended.
+// firstConsumerEpochs is the first version of OffsetForLeaderEpoch that consumers may use.
+const firstConsumerEpochs = 2
+
+// hasEpochs reports whether a broker tells consumers where leader epochs ended.
+func (e *Emitter) hasEpochs(ctx context.Context, broker int32) (bool, error) {
+	key := kmsg.OffsetForLeaderEpoch.Int16()
+	if own, _ := e.client.OptValue(kgo.MaxVersions).(*kversion.Versions); own != nil {
+		if version, _ := own.LookupMaxKeyVersion(key); version < firstConsumerEpochs {
+			return false, nil
+		}
+	}
+	req := kmsg.NewPtrApiVersionsRequest()
+	req.ClientSoftwareName, req.ClientSoftwareVersion = DefaultClientID, "unknown"
+	resp, err := req.RequestWith(ctx, e.client.Broker(int(broker)))
+	if err != nil {
+		return false, err
+	}
+	return slices.ContainsFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
+		return k.ApiKey == key && k.MaxVersion >= max(k.MinVersion, firstConsumerEpochs)
+	}), kerr.ErrorForCode(resp.ErrorCode)
+}
+
+// epochEnds asks one broker where the leader epochs of qs (in ts) ended. A broker that cannot tell knows no epoch.
 func (e *Emitter) epochEnds(ctx context.Context, broker int32, qs []query) ([]epochEnd, error) {
+	ctx, cancel := context.WithTimeout(ctx, e.cfg.Timeout)
+	defer cancel()
+	if ok, err := e.hasEpochs(ctx, broker); !ok {
+		return slices.Repeat([]epochEnd{{epoch: batch.NoEpoch, offset: -1}}, len(qs)), err
+	}
 	req := kmsg.NewPtrOffsetForLeaderEpochRequest()
 	req.ReplicaID = -1
 	at := make(map[batch.Partition]int, len(qs))
@@ -97,8 +130,6 @@ func (e *Emitter) epochEnds(ctx context.Context, broker int32, qs []query) ([]ep
 		req.Topics[ti].Partitions = append(req.Topics[ti].Partitions, p)
 		at[q.id] = i
 	}
-	ctx, cancel := context.WithTimeout(ctx, e.cfg.Timeout)
-	defer cancel()
 	kresp, err := e.client.Broker(int(broker)).Request(ctx, req)
 	if err != nil {
 		return nil, err
@@ -134,6 +165,9 @@ func (e *Emitter) Ends(ctx context.Context) (map[batch.Partition]int64, error) {
 		var err error
 		if left, err = e.endsOnce(ctx, left, ends); err == nil {
 			return ends, nil
+		}
+		if fatal := e.Err(); fatal != nil {
+			return nil, fatal
 		}
 		e.askMetadata()
 		if serr := sleep(ctx, pause); serr != nil {
@@ -188,6 +222,9 @@ func (e *Emitter) endsOnce(ctx context.Context, parts []batch.Partition, ends ma
 			left = append(left, id)
 			if err == nil {
 				err = transient("ask for the end", ferr).At(id, batch.NoOffset)
+			}
+			if fatal := unretriable("ask for the end", ferr); fatal != nil {
+				e.report(fatal.At(id, batch.NoOffset))
 			}
 		}
 	}

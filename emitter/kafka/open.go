@@ -60,6 +60,9 @@ func (e *Emitter) Open(ctx context.Context, saved []batch.Position, first bool) 
 	if e.closed {
 		return nil, batch.NewError(batch.Transient, batch.CodeUnavailable, "open", fmt.Errorf("source %s was closed", e.id), "")
 	}
+	if len(m) == 0 {
+		e.log.Warn("no topic that this user may describe matches the pattern yet", "pattern", e.cfg.Pattern)
+	}
 	e.opened = true
 	e.wg.Add(2)
 	go e.watch()
@@ -80,7 +83,7 @@ func (e *Emitter) Open(ctx context.Context, saved []batch.Position, first bool) 
 func (e *Emitter) openMetadata(ctx context.Context, saved []batch.Position) (map[string]*kmsg.MetadataResponseTopic, error) {
 	var last *batch.Error
 	for doubts, failures := 0, 0; ; {
-		m, err := e.wanted(ctx)
+		m, err := e.wanted(ctx, saved)
 		switch {
 		case err != nil:
 			if last == nil || !errors.Is(err, context.DeadlineExceeded) { // the cause says more than the end of patience
@@ -114,10 +117,17 @@ func (e *Emitter) doubt(ctx context.Context, m map[string]*kmsg.MetadataResponse
 		}
 	}
 	for _, name := range sortedKeys(m) {
-		if err := kerr.ErrorForCode(m[name].ErrorCode); err != nil && isRefused(err) {
-			e := transient("open", err).At(batch.Partition{Source: e.id, Topic: name}, batch.NoOffset)
-			e.Kind = batch.Permanent
-			return e
+		at, err := batch.Partition{Source: e.id, Topic: name}, kerr.ErrorForCode(m[name].ErrorCode)
+		if isRefused(err) {
+			denied := transient("open", err).At(at, batch.NoOffset)
+			denied.Kind = batch.Permanent
+			if e.pattern != nil {
+				denied.Remedy += ", or change the pattern to exclude it"
+			}
+			return denied
+		}
+		if fatal := unretriable("open", err); fatal != nil {
+			return fatal.At(at, batch.NoOffset)
 		}
 	}
 	for _, pos := range saved {
@@ -140,26 +150,32 @@ func (e *Emitter) restore(m map[string]*kmsg.MetadataResponseTopic, saved []batc
 		mt := m[pos.Topic]
 		switch {
 		case pos.Source != e.id:
-			continue
 		case mt == nil && e.pattern != nil && e.pattern.MatchString(pos.Topic):
 			e.log.Warn("a topic with a saved position does not exist; its position is kept", "topic", pos.Topic, "partition", pos.Number, "offset", pos.Next)
-			continue
+			e.noteDeleted(pos)
 		case mt == nil:
-			continue
+		case mt.ErrorCode != 0: // the ID is compared when the cluster reports it
+			e.resume(pos, parseID(pos.Identity))
+		default:
+			e.resume(pos, mt.TopicID)
 		}
-		t := e.topics[pos.Topic]
-		if t == nil {
-			t = &topic{name: pos.Topic}
-			t.learn(mt.TopicID)
-			e.topics[pos.Topic] = t
-		}
-		p := newPartition(pos.Partition, t, Earliest, e.log)
-		p.state, p.verify = admitted, true
-		p.rewind(pos.Next, pos.LeaderEpoch)
-		e.know(p)
-		e.order = append(e.order, p.id)
 	}
 	slices.SortFunc(e.order, batch.Partition.Compare)
+}
+
+// resume admits a partition at a durable position. The caller holds e.mu, and sorts e.order afterwards.
+func (e *Emitter) resume(pos batch.Position, id topicID) {
+	t := e.topics[pos.Topic]
+	if t == nil {
+		t = &topic{name: pos.Topic}
+		t.learn(id)
+		e.topics[pos.Topic] = t
+	}
+	p := newPartition(pos.Partition, t, Earliest, e.log)
+	p.state, p.verify = admitted, true
+	p.rewind(pos.Next, pos.LeaderEpoch)
+	e.know(p)
+	e.order = append(e.order, p.id)
 }
 
 // loadCommitted asks the group for its offsets, where the start policy needs them.

@@ -36,6 +36,9 @@ type partition struct {
 
 	leader      int32 // broker id, -1 while there is none
 	leaderEpoch int32
+	// replica is the broker that the leader has redirected fetches to, until replicaUntil.
+	replica      int32
+	replicaUntil time.Time
 
 	// verify says that the position must be held against the log before the next fetch: after opening, and
 	// whenever the leader epoch has changed.
@@ -43,6 +46,10 @@ type partition struct {
 	// epoch is the leader epoch of the last batch below buf.next.
 	epoch int32
 	buf   buffer
+	rest  fetched // what was fetched beyond buf.next and is still compressed
+	// fetchBytes lowers Config.FetchMaxBytes for a partition whose records compress too well to be buffered; 0 if not.
+	fetchBytes int32
+	served     uint64 // Emitter.served when the buffer last grew
 	// generation changes when fetching begins elsewhere: what an earlier fetch brings is dropped.
 	generation uint64
 
@@ -62,7 +69,7 @@ type partition struct {
 func newPartition(id batch.Partition, t *topic, start Start, log hclog.Logger) *partition {
 	return &partition{
 		id: id, topic: t, log: log.With("topic", id.Topic, "partition", id.Number), start: start, committed: -1,
-		leader: -1, leaderEpoch: batch.NoEpoch, epoch: batch.NoEpoch,
+		leader: -1, replica: noReplica, leaderEpoch: batch.NoEpoch, epoch: batch.NoEpoch,
 		lso: -1, hw: -1, logStart: -1,
 	}
 }
@@ -100,6 +107,7 @@ func (p *partition) well() {
 // caller holds p.mu.
 func (p *partition) rewind(next int64, epoch int32) {
 	p.buf.reset(next)
+	p.rest = fetched{}
 	p.epoch = epoch
 	p.generation++
 	p.answered = false
@@ -118,7 +126,7 @@ func (p *partition) trouble(now time.Time) error {
 		return &e
 	}
 	if p.silent(now) {
-		err := fmt.Errorf("broker %d has not answered for %v", p.leader, now.Sub(p.askedAt).Round(time.Second))
+		err := fmt.Errorf("broker %d has not answered for %v", p.broker(now), now.Sub(p.askedAt).Round(time.Second))
 		return batch.NewError(batch.Transient, batch.CodeTimeout, "read", err, "").At(p.id, p.buf.next)
 	}
 	return nil

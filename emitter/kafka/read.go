@@ -73,6 +73,28 @@ type replayer struct {
 type leftover struct {
 	identity string
 	buf      buffer
+	rest     fetched // beyond buf, still compressed
+}
+
+// reaches reports whether l may have the record at offset.
+func (l *leftover) reaches(offset int64) bool {
+	return l.buf.holds(offset, offset) && offset < l.buf.next || offset == l.buf.next && !l.rest.empty()
+}
+
+// fill replaces the buffer with the record batches after it, decompressing no more than r needs. It reports whether
+// there are any.
+func (l *leftover) fill(r batch.Range, dec kgo.Decompressor) (bool, error) {
+	next := l.buf.next
+	got, err := l.rest.parse(next, dec, func(so *parsed) bool { return so.next >= r.End })
+	if len(got.segments) == 0 {
+		if err != nil && !errors.Is(err, errChecksum) {
+			err = badBatch(r.Partition, next, err)
+		}
+		return false, err
+	}
+	l.buf.reset(next)
+	l.buf.add(got)
+	return true, nil
 }
 
 // turn waits until the reader of the range before r has fetched what it needs, if there is one. done tells the reader of the range
@@ -170,7 +192,7 @@ func (y *replayer) close() {
 func (y *replayer) forget(p batch.Partition, offset int64) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
-	if l := y.left[p]; l != nil && l.buf.next <= offset {
+	if l := y.left[p]; l != nil && l.buf.next <= offset && !l.reaches(offset) {
 		delete(y.left, p)
 	}
 }
@@ -181,7 +203,7 @@ func (y *replayer) take(r batch.Range, offset int64) *leftover {
 	defer y.mu.Unlock()
 	l := y.left[r.Partition]
 	delete(y.left, r.Partition)
-	if l == nil || !l.buf.holds(offset, offset) || offset >= l.buf.next || r.Identity != "" && l.identity != r.Identity {
+	if l == nil || !l.reaches(offset) || r.Identity != "" && l.identity != r.Identity {
 		return nil
 	}
 	return l
@@ -245,6 +267,13 @@ func (y *replayer) read(ctx context.Context, r batch.Range, dec *decoder, yield 
 			done()
 			return y.decode(r, segs, dec, yield)
 		}
+		if l != nil {
+			// An error here recurs when the batch is fetched again, unless the network caused it.
+			if more, _ := l.fill(r, y.e.dec); more {
+				continue
+			}
+			l = nil
+		}
 		if at == nil {
 			if at, err = y.locate(ctx, r, next); err == nil {
 				y.found(r.Partition, at)
@@ -262,6 +291,8 @@ func (y *replayer) read(ctx context.Context, r batch.Range, dec *decoder, yield 
 			continue
 		case errors.As(err, &e) && e.Kind == batch.Permanent:
 			return err
+		case unretriable("read", err) != nil:
+			return unretriable("read", err).At(r.Partition, next)
 		case err != nil:
 			at = nil
 			y.found(r.Partition, nil)
@@ -364,17 +395,12 @@ func (y *replayer) parse(ctx context.Context, at *place, r batch.Range, next int
 	case err != nil:
 		return nil, fmt.Errorf("broker %d: %w", at.leader, err)
 	}
-	got, err := parse(rp, next, y.e.cfg.Isolation, y.e.dec)
-	if len(got.segments) == 0 {
-		if err != nil && !errors.Is(err, errChecksum) {
-			err = badBatch(r.Partition, next, err)
-		}
+	l := &leftover{identity: at.topic.identity(), rest: newFetched(rp, y.e.cfg.Isolation)}
+	l.buf.reset(next)
+	if ok, err := l.fill(r, y.e.dec); !ok {
 		return nil, err
 	}
-	at.density.Store(int64(len(rp.RecordBatches))/(got.next-next) + 1)
-	l := &leftover{identity: at.topic.identity()}
-	l.buf.reset(next)
-	l.buf.add(got)
+	at.density.Store(int64(len(rp.RecordBatches)-len(l.rest.in))/(l.buf.next-next) + 1)
 	return l, nil
 }
 

@@ -15,7 +15,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 )
 
-// Layout of a record batch of magic 2, the only one that brokers since 4.0 hold. All numbers are big endian.
+// Layout of a record batch of magic 2, which Kafka writes since 0.11. All numbers are big endian.
 const (
 	atLength      = 8  // int32, of what follows it
 	atEpoch       = 12 // int32, partition leader epoch
@@ -86,82 +86,125 @@ type parsed struct {
 	bytes    int64 // of records, uncompressed
 }
 
-// parse cuts the record batches of a fetch response, asked for from offset next on, into segments. A batch that
-// was cut off at the response's end is left for the next fetch. With an error comes what lies before the batch that
-// it concerns.
-func parse(rp *kmsg.FetchResponseTopicPartition, next int64, iso Isolation, dec kgo.Decompressor) (parsed, error) {
-	out := parsed{next: next}
-	var aborted map[int64][]int64
+// fetched is the part of a fetch response for one partition that is not parsed yet. The zero value is empty.
+type fetched struct {
+	in      []byte
+	stable  int64             // no batch that reaches this offset is read
+	aborted map[int64][]int64 // the aborted transactions whose markers are still to come
+}
+
+func newFetched(rp *kmsg.FetchResponseTopicPartition, iso Isolation) fetched {
+	f := fetched{in: rp.RecordBatches, stable: math.MaxInt64}
 	if iso == ReadCommitted {
-		aborted = abortedTxns(rp)
+		f.aborted = abortedTxns(rp)
+		if rp.LastStableOffset >= 0 {
+			f.stable = rp.LastStableOffset
+		}
 	}
-	for in := rp.RecordBatches; len(in) > atMagic; {
+	return f
+}
+
+func (f *fetched) empty() bool { return len(f.in) == 0 }
+
+// trim keeps at most n bytes, in memory of their own so that the response can be freed. It returns how many it drops.
+func (f *fetched) trim(n int64) (dropped int64) {
+	dropped = max(int64(len(f.in))-n, 0)
+	f.in = append([]byte(nil), f.in[:int64(len(f.in))-dropped]...)
+	return dropped
+}
+
+// parse cuts record batches into segments, from offset next on. It stops before a compressed batch if enough accepts
+// what it has so far, and a later call continues there. Otherwise it leaves f empty: a batch that is cut off at the end
+// is left for the next fetch. With an error comes what precedes the batch that it concerns.
+func (f *fetched) parse(next int64, dec kgo.Decompressor, enough func(*parsed) bool) (parsed, error) {
+	out := parsed{next: next}
+	in := f.in
+	f.in = nil
+	for len(in) > atMagic {
 		first := int64(binary.BigEndian.Uint64(in))
 		size := int64(int32(binary.BigEndian.Uint32(in[atLength:]))) + atEpoch
-		if magic := in[atMagic]; magic != 2 {
-			return out, fmt.Errorf("record batch at offset %d has format %d, which Kafka wrote before 0.11", first, magic)
-		}
-		if size < batchOverhead {
+		magic := in[atMagic]
+		switch {
+		case magic > 2:
+			return out, fmt.Errorf("record batch at offset %d has the unknown format %d", first, magic)
+		case size < legacyOverhead, magic == 2 && size < batchOverhead:
 			return out, fmt.Errorf("record batch at offset %d claims %d bytes", first, size)
+		case int64(len(in)) < size:
+			return out, nil
 		}
-		if int64(len(in)) < size {
-			break
-		}
-		b := in[:size]
-		in = in[size:]
-		last := first + int64(int32(binary.BigEndian.Uint32(b[atLastDelta:])))
-		if last < out.next {
-			continue
-		}
-		if iso == ReadCommitted && rp.LastStableOffset >= 0 && last >= rp.LastStableOffset {
-			break
-		}
-		if crc := crc32.Checksum(b[atAttributes:], castagnoli); crc != binary.BigEndian.Uint32(b[atCRC:]) {
-			return out, fmt.Errorf("record batch at offset %d: %w", first, errChecksum)
-		}
-		attrs := int16(binary.BigEndian.Uint16(b[atAttributes:]))
-		seg := segment{
-			start:      out.next,
-			end:        last + 1,
-			epoch:      int32(binary.BigEndian.Uint32(b[atEpoch:])),
-			count:      int32(binary.BigEndian.Uint32(b[atCount:])),
-			base:       first,
-			firstTime:  int64(binary.BigEndian.Uint64(b[atFirstTime:])),
-			appendTime: int64(binary.BigEndian.Uint64(b[atMaxTime:])),
-			logAppend:  attrs&attrLogAppend != 0,
-		}
-		skip := attrs&attrControl != 0
-		if attrs&attrTxn != 0 && len(aborted) > 0 {
-			producer := int64(binary.BigEndian.Uint64(b[atProducer:]))
-			if begins := aborted[producer]; len(begins) > 0 && first >= begins[0] {
-				if skip && isAbortMarker(b[batchOverhead:]) {
-					aborted[producer] = begins[1:]
-				}
-				skip = true
-			}
+		b, last, attrs := in[:size], first, in[atMagic+1]
+		if magic == 2 {
+			last, attrs = first+int64(int32(binary.BigEndian.Uint32(b[atLastDelta:]))), b[atAttributes+1]
 		}
 		switch {
-		case skip || seg.count == 0:
-		case seg.count < 0:
-			return out, fmt.Errorf("record batch at offset %d claims %d records", first, seg.count)
-		default:
-			data := b[batchOverhead:]
-			if codec := kgo.CompressionCodecType(attrs & attrCodec); codec != kgo.CodecNone {
-				var err error
-				if data, err = dec.Decompress(data, codec); err != nil {
-					return out, fmt.Errorf("record batch at offset %d: %w", first, err)
-				}
-			}
-			if len(data) < int(seg.count) {
-				return out, fmt.Errorf("record batch at offset %d claims %d records in %d bytes", first, seg.count, len(data))
-			}
-			seg.data = data
-			out.bytes += int64(len(data))
+		case last < out.next:
+			in = in[size:]
+			continue
+		case last >= f.stable:
+			return out, nil
+		case attrs&attrCodec != 0 && enough(&out):
+			f.in = in
+			return out, nil
 		}
+		var seg segment
+		var err error
+		if magic == 2 {
+			seg, err = f.segment(b, out.next, dec)
+		} else {
+			seg, err = legacySegment(b, out.next, dec)
+		}
+		if err != nil {
+			return out, err
+		}
+		in = in[size:]
 		out.next = seg.end
+		out.bytes += int64(len(seg.data))
 		out.segments = appendSegment(out.segments, seg)
 	}
 	return out, nil
+}
+
+// segment converts one whole record batch to a segment that starts at next.
+func (f *fetched) segment(b []byte, next int64, dec kgo.Decompressor) (segment, error) {
+	first := int64(binary.BigEndian.Uint64(b))
+	if crc := crc32.Checksum(b[atAttributes:], castagnoli); crc != binary.BigEndian.Uint32(b[atCRC:]) {
+		return segment{}, fmt.Errorf("record batch at offset %d: %w", first, errChecksum)
+	}
+	attrs := int16(binary.BigEndian.Uint16(b[atAttributes:]))
+	seg := segment{
+		start:      next,
+		end:        first + int64(int32(binary.BigEndian.Uint32(b[atLastDelta:]))) + 1,
+		epoch:      int32(binary.BigEndian.Uint32(b[atEpoch:])),
+		count:      int32(binary.BigEndian.Uint32(b[atCount:])),
+		base:       first,
+		firstTime:  int64(binary.BigEndian.Uint64(b[atFirstTime:])),
+		appendTime: int64(binary.BigEndian.Uint64(b[atMaxTime:])),
+		logAppend:  attrs&attrLogAppend != 0,
+	}
+	skip := attrs&attrControl != 0
+	if attrs&attrTxn != 0 && len(f.aborted) > 0 {
+		producer := int64(binary.BigEndian.Uint64(b[atProducer:]))
+		if begins := f.aborted[producer]; len(begins) > 0 && first >= begins[0] {
+			if skip && isAbortMarker(b[batchOverhead:]) {
+				f.aborted[producer] = begins[1:]
+			}
+			skip = true
+		}
+	}
+	switch {
+	case skip || seg.count == 0:
+		return seg, nil
+	case seg.count < 0:
+		return seg, fmt.Errorf("record batch at offset %d claims %d records", first, seg.count)
+	}
+	var err error
+	if seg.data, err = dec.Decompress(b[batchOverhead:], kgo.CompressionCodecType(attrs&attrCodec)); err != nil {
+		return seg, fmt.Errorf("record batch at offset %d: %w", first, err)
+	}
+	if len(seg.data) < int(seg.count) {
+		return seg, fmt.Errorf("record batch at offset %d claims %d records in %d bytes", first, seg.count, len(seg.data))
+	}
+	return seg, nil
 }
 
 // appendSegment adds s behind segs; a gap behind a gap becomes one with it.

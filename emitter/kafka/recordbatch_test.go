@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+	"math"
 	"testing"
 
 	"github.com/klauspost/compress/gzip"
@@ -131,6 +132,19 @@ func genResponse(t *rapid.T) (*kmsg.FetchResponseTopicPartition, int64) {
 	return &rp, fetchFrom
 }
 
+// parse parses a whole response, and pauses before every compressed batch as a partition without room does.
+func parse(rp *kmsg.FetchResponseTopicPartition, next int64, iso Isolation, dec kgo.Decompressor) (parsed, error) {
+	all := parsed{next: next}
+	for f := newFetched(rp, iso); !f.empty(); f.trim(math.MaxInt32) {
+		got, err := f.parse(all.next, dec, func(so *parsed) bool { return len(so.segments) > 0 })
+		all = parsed{append(all.segments, got.segments...), got.next, all.bytes + got.bytes}
+		if err != nil {
+			return all, err
+		}
+	}
+	return all, nil
+}
+
 // TestParseLikeClient holds parse and decode against the client's own way with a fetch response.
 func TestParseLikeClient(t *testing.T) {
 	dec := kgo.DefaultDecompressor()
@@ -214,7 +228,7 @@ func TestParseDamage(t *testing.T) {
 		want   string
 	}{
 		"checksum": {damage: func(b []byte) { b[len(b)-1]++ }, want: "record batch at offset 8: the checksum is wrong"},
-		"format":   {damage: func(b []byte) { b[atMagic] = 1 }, want: "record batch at offset 8 has format 1, which Kafka wrote before 0.11"},
+		"format":   {damage: func(b []byte) { b[atMagic] = 3 }, want: "record batch at offset 8 has the unknown format 3"},
 		"length":   {damage: func(b []byte) { binary.BigEndian.PutUint32(b[atLength:], 9) }, want: "record batch at offset 8 claims 21 bytes"},
 		"negative": {damage: func(b []byte) { binary.BigEndian.PutUint32(b[atCount:], 1<<31) }, crc: true, want: "record batch at offset 8 claims -2147483648 records"},
 		"count":    {damage: func(b []byte) { binary.BigEndian.PutUint32(b[atCount:], 1000) }, crc: true, want: "record batch at offset 8 claims 1000 records in 30 bytes"},
@@ -266,8 +280,9 @@ func TestParseDamage(t *testing.T) {
 func FuzzParse(f *testing.F) {
 	f.Add(fakeBatch{first: 5, deltas: []int64{0, 1, 2}, lastDelta: 2, headers: 1}.encode())
 	f.Add(fakeBatch{first: 5, deltas: []int64{0}, txn: true, control: true, abort: true}.encode())
+	f.Add(legacyMessage(1, 5, 0, []byte("v")))
 	f.Fuzz(func(t *testing.T, raw []byte) {
-		if len(raw) > batchOverhead { // past the checksum, which would refuse nearly everything
+		if len(raw) > batchOverhead && raw[atMagic] == 2 { // past the checksum, which would refuse nearly everything
 			binary.BigEndian.PutUint32(raw[atLength:], uint32(len(raw)-atEpoch))
 			raw[atAttributes+1] &^= attrCodec // decompression is the client's
 			binary.BigEndian.PutUint32(raw[atCRC:], crc32.Checksum(raw[atAttributes:], castagnoli))

@@ -26,6 +26,7 @@ var scenarios = map[string]func(*testing.T, *cluster){
 	"TopicMadeAgainAndRunning": topicMadeAgainAndRunning,
 	"TopicMissing":             topicMissing,
 	"TopicUnderPattern":        topicUnderPattern,
+	"IdlePartitions":           idlePartitionsCostNoTraffic,
 	"Starts":                   starts,
 	"Unlisted":                 unlisted,
 }

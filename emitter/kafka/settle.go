@@ -71,7 +71,7 @@ func (e *Emitter) settle(ctx context.Context, leader int32, parts []*partition) 
 		if u.err != nil {
 			e.askMetadata()
 			u.p.mu.Lock()
-			u.p.fail(transient("open", fmt.Errorf("broker %d: %w", leader, u.err)), e.now())
+			e.requestFailed(u.p, "open", fmt.Errorf("broker %d: %w", leader, u.err))
 			u.p.mu.Unlock()
 			continue
 		}

@@ -97,7 +97,7 @@ func (s *surveyor) look(ctx context.Context) error {
 // find asks for the topics and their leaders.
 func (s *surveyor) find(ctx context.Context) error {
 	e := s.e
-	m, err := e.wanted(ctx)
+	m, err := e.wanted(ctx, s.q.Saved)
 	if err != nil {
 		return e.unreachable(err)
 	}

@@ -16,6 +16,7 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"fmt"
+	"net/netip"
 	"os"
 	"strings"
 	"testing"
@@ -57,6 +58,17 @@ type Option func(*[]string)
 // Brokers asks for a cluster of n brokers: 1 or 3.
 func Brokers(n int) Option {
 	return func(args *[]string) { *args = append(*args, "--brokers", fmt.Sprint(n)) }
+}
+
+// Secure adds an SSL and a SASL_SSL listener to a single broker. Set must supply their keys and mechanisms.
+func Secure() Option {
+	return func(args *[]string) { *args = append(*args, "--secure") }
+}
+
+// SecureAddrs returns the addresses of the listeners that Secure adds.
+func (k *KafkaServer) SecureAddrs() (ssl, saslSSL string) {
+	plain := netip.MustParseAddrPort(k.Addr)
+	return netip.AddrPortFrom(plain.Addr(), plain.Port()+1).String(), netip.AddrPortFrom(plain.Addr(), plain.Port()+2).String()
 }
 
 // Set adds a line to each server's configuration: a broker's properties, zoo.cfg, redis.conf, a setting of PostgreSQL.

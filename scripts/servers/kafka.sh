@@ -26,13 +26,14 @@ options:
   --dir D       data, logs, pid files (${TMPDIR:-/tmp}/tridentd-kafka-PORT)
   --brokers 1|3 how many (1, or what --dir was made with)
   --node I      only broker I (start, stop, kill)
+  --secure      one broker only: also listen with SSL on N+1 and SASL_SSL on N+2; --set supplies keys and mechanisms
   --set K=V     a line for server.properties (at start; may be repeated)
 environment: KAFKA_HEAP (1g with one broker, 512m with three), KAFKA_JVM (more java options),
   KAFKA_WAIT seconds to wait for readiness (120), TRIDENTD_QUICK_JVM=1 start quickly, at lower peak throughput
 U
 }
 
-PORT= DIR= BROKERS= NODE=
+PORT= DIR= BROKERS= NODE= SECURE=
 SETS=()
 [[ $# -ge 1 ]] || { usage >&2; exit 2; }
 CMD=$1; shift
@@ -47,6 +48,7 @@ while (($#)); do
         --port) PORT=$2;; --dir) DIR=$2;; --brokers) BROKERS=$2;; --node) NODE=$2;; --set) SETS+=("$2");;
       esac
       shift 2;;
+    --secure) SECURE=1; shift;;
     --) shift; ARGS=("$@"); break;;
     -h|--help) usage; exit 0;;
     *) usage >&2; printf '%s: error: unknown argument %s\n' "$PROG" "$1" >&2; exit 2;;
@@ -61,6 +63,7 @@ MADE=; if [[ -s $DIR/brokers ]]; then MADE=$(<"$DIR/brokers"); fi
 BROKERS=${BROKERS:-${MADE:-1}}
 [[ $BROKERS == 1 || $BROKERS == 3 ]] || die "--brokers must be 1 or 3, not '$BROKERS'"
 [[ -z $NODE || ( $NODE =~ ^[1-3]$ && $NODE -le $BROKERS ) ]] || die "--node '$NODE' is not one of the $BROKERS broker(s)"
+[[ -z $SECURE || $BROKERS == 1 ]] || die "--secure needs --brokers 1"
 case $CMD in start) mkdir -p "$DIR";; esac
 if [[ -d $DIR ]]; then DIR=$(cd "$DIR" && pwd); fi
 
@@ -86,7 +89,8 @@ brokers_seen() {
 }
 
 write_conf() {
-  local i=$1 d="$DIR/node-$1" j voters= min=1
+  local i=$1 d="$DIR/node-$1" j voters= min=1 secure=
+  [[ -z $SECURE ]] || secure=",SSL://127.0.0.1:$((PORT + 1)),SASL_SSL://127.0.0.1:$((PORT + 2))"
   [[ $BROKERS == 3 ]] && min=2
   for ((j = 1; j <= BROKERS; j++)); do voters+=",$j@127.0.0.1:$(cport "$j")"; done
   mkdir -p "$d"
@@ -94,11 +98,11 @@ write_conf() {
 process.roles=broker,controller
 node.id=$i
 controller.quorum.voters=${voters:1}
-listeners=PLAINTEXT://127.0.0.1:$(bport "$i"),CONTROLLER://127.0.0.1:$(cport "$i")
-advertised.listeners=PLAINTEXT://127.0.0.1:$(bport "$i")
+listeners=PLAINTEXT://127.0.0.1:$(bport "$i")$secure,CONTROLLER://127.0.0.1:$(cport "$i")
+advertised.listeners=PLAINTEXT://127.0.0.1:$(bport "$i")$secure
 controller.listener.names=CONTROLLER
 inter.broker.listener.name=PLAINTEXT
-listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT
+listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL,SASL_SSL:SASL_SSL
 log.dirs=$d/data
 num.partitions=4
 default.replication.factor=$BROKERS

@@ -17,7 +17,7 @@ import (
 
 const (
 	// abandonFirst begins a remedy that changes the output of a batch, which is recorded by the time it is sent.
-	abandonFirst = "discard the recorded batch (tridentd abandon) and "
+	abandonFirst = "discard the recorded batch with `tridentd abandon FILE` and "
 	keyRemedy    = "set the topic's cleanup.policy to delete, or " + abandonFirst + "give every record a key"
 )
 
@@ -135,7 +135,7 @@ func (s *Sink) diagnoseBroker(ke *kerr.Error, topic string) diagnosis {
 	case kerr.ClusterAuthorizationFailed:
 		return denied(sent, "this user may not write idempotently", "grant the user IdempotentWrite on the cluster")
 	case kerr.SaslAuthenticationFailed, kerr.UnsupportedSaslMechanism, kerr.IllegalSaslState:
-		return denied(s.connected.Load(), "the brokers refuse these credentials", "check the user and the password")
+		return denied(s.connected.Load(), "the brokers refuse these credentials", "check the user and the password or token")
 
 	case kerr.ProducerFenced, kerr.InvalidProducerEpoch, kerr.FencedMemberEpoch:
 		return transient(batch.CodeUnavailable,

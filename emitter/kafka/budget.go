@@ -1,0 +1,74 @@
+package kafka
+
+// budget divides Config.MaxBuffer among the partitions. It counts records as they are in memory, decompressed, and a
+// compressed record batch is decompressed only when there is room.
+//
+// A partition with nothing to plan may exceed MaxBuffer by one record batch, so that big partitions do not starve it.
+// With many partitions that alone could exhaust memory, so it ends when the unplanned records take overdraft times
+// MaxBuffer. Planned records do not count towards that limit: the engine bounds them, and may need more to be planned
+// before it acknowledges any.
+type budget struct {
+	e       *Emitter
+	share   int64 // how far a partition is read ahead
+	backlog int64 // how many bytes a partition may keep compressed
+	planned int64 // the part of Emitter.buffered that was planned when the budget was made
+}
+
+const (
+	overdraft = 2
+	// scantBytes is what a partition may fetch when the buffers are full and it has nothing.
+	scantBytes = 64 << 10
+	// minFetchBytes is the least that a partition asks for.
+	minFetchBytes = 1 << 10
+)
+
+// newBudget returns the budget for one round of a fetcher. ahead is the size of all unplanned records. The caller
+// holds e.mu.
+func (e *Emitter) newBudget(ahead int64) budget {
+	return budget{e: e, share: e.share(), backlog: e.evenShare(), planned: e.buffered.Load() - ahead}
+}
+
+// evenShare divides half of the buffer among the partitions. The caller holds e.mu.
+func (e *Emitter) evenShare() int64 { return e.cfg.MaxBuffer / 2 / int64(max(len(e.order), 1)) }
+
+// share is how many bytes of a partition are fetched ahead. The caller holds e.mu.
+func (e *Emitter) share() int64 { return max(e.evenShare(), int64(e.cfg.FetchMaxBytes)) }
+
+// allowance returns how many more bytes a partition with that many unplanned ones may buffer. Any positive allowance
+// admits at least one record batch.
+func (b budget) allowance(ahead int64) int64 {
+	buffered, limit := b.e.buffered.Load(), b.e.cfg.MaxBuffer
+	if room := min(b.share-ahead, limit-buffered); room > 0 {
+		return room
+	}
+	if ahead == 0 && (buffered-b.planned)/overdraft < limit {
+		return 1
+	}
+	return 0
+}
+
+// fill moves record batches from p.rest to the buffer, as far as the budget allows. It reports whether it moved any.
+// The caller holds p.mu.
+func (b budget) fill(p *partition) (bool, error) {
+	allowed := b.allowance(p.buf.ahead)
+	got, err := p.rest.parse(p.buf.next, b.e.dec, func(so *parsed) bool { return so.bytes >= allowed })
+	n := len(got.segments)
+	if n > 0 {
+		p.buf.add(got)
+		p.epoch = got.segments[n-1].epoch
+		p.served = b.e.served.Add(1)
+		b.e.buffered.Add(got.bytes)
+	}
+	return n > 0, err
+}
+
+// keep trims what is left of a response of the given size to the partition's backlog, and adapts the size of its next
+// fetch so that little is fetched twice. The caller holds p.mu.
+func (b budget) keep(p *partition, size int) {
+	most := int64(b.e.cfg.FetchMaxBytes)
+	if dropped := p.rest.trim(b.backlog); dropped > 0 {
+		p.fetchBytes = int32(min(max(int64(size)-dropped, minFetchBytes), most))
+	} else if p.fetchBytes > 0 && p.buf.next < p.lso {
+		p.fetchBytes = int32(min(2*int64(p.fetchBytes), most))
+	}
+}

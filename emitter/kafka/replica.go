@@ -1,0 +1,59 @@
+package kafka
+
+import (
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// A fetch that names the client's rack lets the leader redirect it to a replica in that rack (KIP-392). Positions are
+// still verified at the leader, and a replica serves only what the leader has committed.
+
+const (
+	noReplica = -1
+	// replicaLease is how long a redirection lasts before the leader chooses again.
+	replicaLease = 5 * time.Minute
+	// replicaPause is how long only leaders are used after a replica has failed. The leader may consider a replica
+	// healthy that this client cannot reach, and would redirect to it again at once.
+	replicaPause = time.Minute
+)
+
+// rack returns the rack to name in a fetch, if any.
+func (e *Emitter) rack() string {
+	if until := e.leadersUntil.Load(); until != nil && e.now().Before(*until) {
+		return ""
+	}
+	rack, _ := e.client.OptValue(kgo.Rack).(string)
+	return rack
+}
+
+// broker returns the broker that has the partition's next request to answer. The caller holds p.mu.
+func (p *partition) broker(now time.Time) int32 {
+	if p.replica == noReplica || p.leader < 0 || p.verify || now.After(p.replicaUntil) {
+		return p.leader
+	}
+	return p.replica
+}
+
+// redirect starts the fetcher of the replica that a leader has chosen.
+func (e *Emitter) redirect(replica int32) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if !e.closed {
+		e.fetcherOf(replica).nudge()
+	}
+}
+
+// replicaFailed handles the error of a fetch from a replica. It is not a failure of the partition, because the leader
+// can still serve it. The caller holds p.mu.
+func (e *Emitter) replicaFailed(p *partition, err error) {
+	if errors.Is(err, kerr.OffsetNotAvailable) { // the replica's high watermark trails the leader's
+		p.retryAt = e.now().Add(minBackoff)
+		return
+	}
+	p.log.Debug("a replica failed; fetching from the leader", "replica", p.replica, "error", err)
+	p.replica = noReplica
+	e.leadersUntil.Store(new(e.now().Add(replicaPause)))
+}
