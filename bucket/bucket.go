@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/secret"
 )
 
 // Bucket is a store of objects, flat but for what slashes in keys mean to people.
@@ -136,6 +137,7 @@ func IsURL(where string) bool { return Scheme(where) != "" }
 // Redacted is what names a place, without what might be secret in it.
 func Redacted(where string) string {
 	where, _, _ = strings.Cut(where, "?")
+	where = secret.MaskPasswords(where) // also where the password keeps the URL from being parsed
 	if u, err := url.Parse(where); err == nil {
 		return u.Redacted()
 	}

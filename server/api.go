@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/safetext"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -91,7 +92,7 @@ func (s *Server) readyz(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprintln(w, "not ready")
 	}
 	for _, reason := range st.Reasons {
-		fmt.Fprintln(w, reason)
+		fmt.Fprintln(w, safetext.Escape(reason))
 	}
 }
 
@@ -222,6 +223,8 @@ func (s *Server) fail(w http.ResponseWriter, err error) {
 	switch {
 	case errors.Is(err, ErrNotFound):
 		code = http.StatusNotFound
+	case errors.Is(err, errTooLarge):
+		code = http.StatusRequestEntityTooLarge
 	case batch.CodeOf(err) == batch.CodeTimeout:
 		code = http.StatusGatewayTimeout
 	case batch.CodeOf(err) == batch.CodeConfiguration:

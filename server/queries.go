@@ -145,7 +145,14 @@ func callOf(w http.ResponseWriter, r *http.Request) (c QueryCall, timeout time.D
 	if len(c.Texts) > 0 {
 		return c, 0, wrongCall("arguments stand in the body of a POST, not in its address")
 	}
-	if c.Args, err = io.ReadAll(http.MaxBytesReader(w, r.Body, maxArgs)); err != nil {
+	if r.ContentLength > maxArgs {
+		return c, 0, errTooLarge
+	}
+	c.Args, err = io.ReadAll(http.MaxBytesReader(w, r.Body, maxArgs))
+	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
+		return c, 0, errTooLarge
+	}
+	if err != nil {
 		return c, 0, wrongCall("the body can't be read: %v", err)
 	}
 	if c.Args = bytes.TrimSpace(c.Args); len(c.Args) == 0 {
@@ -156,6 +163,10 @@ func callOf(w http.ResponseWriter, r *http.Request) (c QueryCall, timeout time.D
 	}
 	return c, timeout, nil
 }
+
+// errTooLarge is answered with status 413.
+var errTooLarge error = batch.NewError(batch.Permanent, batch.CodeConfiguration, "query",
+	fmt.Errorf("the body is larger than the limit of %d MiB (%d bytes)", maxArgs>>20, maxArgs), "send smaller arguments")
 
 func wrongCall(format string, args ...any) error {
 	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "query", fmt.Errorf(format, args...), "")

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -123,5 +124,18 @@ func TestClientCall(t *testing.T) {
 	}
 	if err := c.Call(t.Context(), QueryCall{Name: "x", Args: []byte(`{}`)}, time.Second, &got); !errors.Is(err, ErrNotFound) {
 		t.Errorf("%v", err)
+	}
+}
+
+func TestAnOversizedBodyGets413AndTheLimit(t *testing.T) {
+	s := start(t, Config{Backend: answeringBackend{newBackend()}, Listen: "127.0.0.1:0"})
+	for _, length := range []int64{maxArgs + 1, -1} { // declared, and chunked
+		req := httptest.NewRequest(http.MethodPost, "/api/v1/queries/echo", strings.NewReader(strings.Repeat(" ", maxArgs+1)))
+		req.ContentLength = length
+		resp := httptest.NewRecorder()
+		s.handler(false).ServeHTTP(resp, req)
+		if resp.Code != http.StatusRequestEntityTooLarge || !strings.Contains(resp.Body.String(), "limit of 16 MiB") {
+			t.Errorf("length %d: %d %s", length, resp.Code, resp.Body)
+		}
 	}
 }

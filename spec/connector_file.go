@@ -38,6 +38,7 @@ func init() {
 				{Name: "every", Kind: connector.Duration, Min: 1, Default: "10m", Doc: "How long the oldest rows wait, whether more come or not."},
 			}},
 			{Name: "compression", Kind: connector.Enum, Enum: []string{"none", "gzip", "zstd", "snappy"}, Default: "none, of Parquet snappy", Doc: "How files are packed. Only Parquet has snappy."},
+			{Name: "escape_formulas", Kind: connector.Bool, Default: "false", Doc: "In CSV, put `'` before text that starts with `=`, `+`, `-` or `@`, which a spreadsheet would run."},
 			{Name: "scale", Kind: connector.Int, Min: 0, Default: strconv.Itoa(filesink.DefaultScale), Doc: "How many digits behind the point decimals have in Parquet, of 38 in all. One with more is a bad record."},
 		},
 		New: newFileSink,
@@ -128,6 +129,11 @@ func (b *modeler) fileRows(s *sinkDecl, entry *node) {
 	}
 	if c := n.get("compression"); c.str() == "snappy" && d.format.Form != filesink.FormParquet {
 		b.add(c.at, "compression: zstd", "only Parquet has snappy")
+	}
+	if e := n.get("escape_formulas"); e != nil {
+		if d.format.EscapeFormulas = e.yes; e.yes && d.format.Form != filesink.FormCSV {
+			b.add(e.keyAt, "encode: csv", "only CSV has formulas")
+		}
 	}
 	if sc := n.get("scale"); sc != nil {
 		d.scale = int(sc.num)

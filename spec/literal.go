@@ -82,12 +82,10 @@ func (l *Literal) AppendJSON(dst []byte) []byte {
 
 // literal reads any value.
 func (p *treeParser) literal(y ast.Node, keyAt pos) *Literal {
-	if p.nodes++; p.nodes > maxNodes {
-		if p.nodes == maxNodes+1 {
-			p.add(posOf(y), "", "the file unfolds to more than %d values", maxNodes)
-		}
+	if !p.enter(y) {
 		return nil
 	}
+	defer p.leave()
 	l := &Literal{at: posOf(y), keyAt: keyAt}
 	switch t := y.(type) {
 	case *ast.AnchorNode:

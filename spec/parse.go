@@ -10,14 +10,12 @@ import (
 
 	"github.com/goccy/go-yaml"
 	"github.com/goccy/go-yaml/ast"
+	"github.com/goccy/go-yaml/lexer"
 	"github.com/goccy/go-yaml/parser"
 	"github.com/goccy/go-yaml/token"
 
 	"github.com/tridentd/tridentd/internal/names"
 )
-
-// maxNodes bounds what a file may unfold to through aliases.
-const maxNodes = 100_000
 
 // node is a part of the file that fits its field of the grammar.
 type node struct {
@@ -107,19 +105,18 @@ func (n *node) place(offset int) pos {
 // treeParser turns YAML into nodes by a grammar.
 type treeParser struct {
 	*reporter
-	env     func(string) (string, bool)
-	anchors map[string]ast.Node
-	nodes   int
+	env       func(string) (string, bool)
+	anchors   map[string]ast.Node
+	expansion expansion
 	// swallowed tells that part of the file was taken for something else by YAML, so that what seems to be missing
 	// may be there.
 	swallowed bool
 }
 
 // parseTree parses a file. It returns nil, and has reported why, if there is nothing to go on with.
-func (p *treeParser) parseTree(src []byte, g *field) *node {
-	f, err := parseYAML(src)
-	if err != nil {
-		p.syntax(err)
+func (p *treeParser) parseTree(g *field) *node {
+	f := p.parseYAML()
+	if f == nil {
 		return nil
 	}
 	var body ast.Node
@@ -137,17 +134,29 @@ func (p *treeParser) parseTree(src []byte, g *field) *node {
 		return nil
 	}
 	p.anchors = map[string]ast.Node{}
-	return p.value(g, "the file", body, posOf(body))
+	if root := p.value(g, "the file", body, posOf(body)); !p.expansion.exceeded {
+		return root
+	}
+	return nil
 }
 
-// parseYAML keeps a panic of the YAML parser from becoming ours.
-func parseYAML(src []byte) (f *ast.File, err error) {
+// parseYAML returns the file's syntax tree, or reports why there is none. It recovers from a panic of the library.
+func (p *treeParser) parseYAML() *ast.File {
 	defer func() {
 		if v := recover(); v != nil {
-			f, err = nil, fmt.Errorf("this is not YAML: %v", v)
+			p.add(pos{}, "", "this is not YAML: %v", v)
 		}
 	}()
-	return parser.ParseBytes(src, 0, parser.AllowDuplicateMapKey())
+	tokens := lexer.Tokenize(p.text)
+	if !p.withinLimits(tokens) {
+		return nil
+	}
+	f, err := parser.Parse(tokens, 0, parser.AllowDuplicateMapKey())
+	if err != nil {
+		p.syntax(err)
+		return nil
+	}
+	return f
 }
 
 func (p *treeParser) syntax(err error) {
@@ -191,12 +200,10 @@ func posOf(n ast.Node) pos {
 
 // value parses y as a value of f. what names it in messages.
 func (p *treeParser) value(f *field, what string, y ast.Node, keyAt pos) *node {
-	if p.nodes++; p.nodes > maxNodes {
-		if p.nodes == maxNodes+1 {
-			p.add(posOf(y), "", "the file unfolds to more than %d values", maxNodes)
-		}
+	if !p.enter(y) {
 		return nil
 	}
+	defer p.leave()
 	if f.kind == kindValue {
 		l := p.literal(y, keyAt)
 		if l == nil {
@@ -270,6 +277,10 @@ func (p *treeParser) each(what string, y ast.Node, keyAt pos, visit func(key str
 	}
 	first := map[string]pos{}
 	for _, v := range values {
+		if p.expansion.exceeded {
+			return false
+		}
+		p.expansion.bytes += len(v.Key.GetToken().Value)
 		at := posOf(v.Key)
 		var key string
 		switch k := v.Key.(type) {
@@ -473,6 +484,9 @@ func (p *treeParser) sequence(n *node, what string, y ast.Node) *node {
 	}
 	whole := true
 	for i, v := range seq.Values {
+		if p.expansion.exceeded {
+			return nil
+		}
 		name := what
 		if f.item.name != "" {
 			name = fmt.Sprintf("%s %d", f.item.name, i+1)

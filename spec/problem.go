@@ -4,13 +4,14 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/names"
+	"github.com/tridentd/tridentd/internal/safetext"
+	"github.com/tridentd/tridentd/internal/secret"
 )
 
 // Problem is one mistake in a pipeline's file.
@@ -19,7 +20,7 @@ type Problem struct {
 	Line, Column int // from 1; columns count characters; both 0 where the whole file is meant
 	Msg          string
 	Hint         string // what may have been meant, or what to write instead; may be empty
-	Source       string // the line as it stands in the file, without its end and passwords in URLs
+	Source       string // the line without its end, with stars in place of secrets
 }
 
 func (p Problem) Error() string {
@@ -36,13 +37,24 @@ func (p *Problem) write(b *strings.Builder) {
 		}
 		return
 	}
-	fmt.Fprintf(b, "%s:%d:%d: %s\n", p.File, p.Line, p.Column, p.Msg)
-	fmt.Fprintf(b, "%5d | %s\n", p.Line, p.Source)
-	fmt.Fprintf(b, "      | %s^", indentTo(p.Source, p.Column))
+	source, column := excerpt(p.Source, p.Column)
+	fmt.Fprintf(b, "%s:%d:%d: %s\n", p.File, p.Line, p.Column, safetext.Escape(p.Msg))
+	fmt.Fprintf(b, "%5d | %s\n", p.Line, safetext.Escape(source))
+	fmt.Fprintf(b, "      | %s^", indentTo(source, column))
 	if p.Hint != "" {
 		b.WriteString(" " + p.Hint)
 	}
 	b.WriteByte('\n')
+}
+
+// excerpt shortens a long line to the part around a column, and returns that column's position in it.
+func excerpt(line string, column int) (string, int) {
+	rs := []rune(line)
+	if len(rs) <= maxQuoted {
+		return line, column
+	}
+	from := min(max(column-maxQuoted/2, 0), len(rs)-maxQuoted)
+	return "…" + string(rs[from:from+maxQuoted]) + "…", column - from + 1
 }
 
 // indentTo returns blanks as wide as the text before column, keeping its tabs so that the caret lines up.
@@ -96,19 +108,20 @@ func (ps Problems) asError() error {
 // pos is a place in the file; the zero value is the file as a whole.
 type pos struct{ line, column int }
 
-// reporter collects problems of one file.
+const (
+	// maxProblems is how many problems of one file are reported.
+	maxProblems = 100
+	// maxQuoted is how many characters of a line are printed.
+	maxQuoted = 400
+)
+
+// reporter collects the problems of one file.
 type reporter struct {
 	file  string
-	lines []string
+	text  string   // in UTF-8, with line feeds
+	lines []string // of text
 	list  Problems
-}
-
-func newReporter(file string, src []byte) *reporter {
-	lines := strings.Split(string(src), "\n")
-	for i, l := range lines {
-		lines[i] = strings.TrimSuffix(l, "\r")
-	}
-	return &reporter{file: file, lines: lines}
+	added int // problems, including repeated ones
 }
 
 // saying is what an error says, and the remedy if it has one.
@@ -119,33 +132,36 @@ func saying(err error) (msg, hint string) {
 	return err.Error(), ""
 }
 
-// urlPassword finds the password in a URL.
-var urlPassword = regexp.MustCompile(`(://[^\s/:@"']*:)([^\s/@"']+)(@)`)
-
-// line returns a line to show, with stars for the characters of passwords in URLs.
+// line returns line n as it is in the file; "" if there is no such line.
 func (r *reporter) line(n int) string {
 	if n < 1 || n > len(r.lines) {
 		return ""
 	}
-	return urlPassword.ReplaceAllStringFunc(r.lines[n-1], func(s string) string {
-		m := urlPassword.FindStringSubmatch(s)
-		if strings.HasPrefix(m[2], "${") {
-			return s
-		}
-		return m[1] + strings.Repeat("*", utf8.RuneCountInString(m[2])) + m[3]
-	})
+	return r.lines[n-1]
 }
 
-// add notes a problem; the same message at the same place (a step shared by two streams) counts once.
+// problem returns a problem that shows no secret.
+func (r *reporter) problem(at pos, hint, msg string) Problem {
+	source, secrets := r.redacted(at.line)
+	msg, hint = secret.MaskPasswords(secret.Remove(msg, secrets)), secret.Remove(hint, secrets)
+	return Problem{File: r.file, Line: at.line, Column: at.column, Msg: msg, Hint: hint, Source: source}
+}
+
+// add records a problem. The same message at the same position, as of a step that two streams share, counts once.
 func (r *reporter) add(at pos, hint, format string, args ...any) {
-	p := Problem{File: r.file, Line: at.line, Column: at.column, Msg: fmt.Sprintf(format, args...), Hint: hint, Source: r.line(at.line)}
-	if !slices.Contains(r.list, p) {
+	if r.added++; len(r.list) >= maxProblems || len(r.list) > 0 && r.added > 10*maxProblems {
+		return
+	}
+	if p := r.problem(at, hint, fmt.Sprintf(format, args...)); !slices.Contains(r.list, p) {
 		r.list = append(r.list, p)
 	}
 }
 
-// problems returns what was found in the order of places.
+// problems returns the problems in the order of their positions.
 func (r *reporter) problems() Problems {
+	if len(r.list) > 0 {
+		r.reportLookalikes()
+	}
 	slices.SortStableFunc(r.list, func(a, b Problem) int {
 		return cmp.Or(cmp.Compare(a.Line, b.Line), cmp.Compare(a.Column, b.Column))
 	})

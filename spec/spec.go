@@ -1,12 +1,9 @@
 package spec
 
 import (
-	"errors"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
-	"unicode/utf8"
 
 	connect "github.com/tridentd/tridentd/connect/zookeeper"
 	"github.com/tridentd/tridentd/connector"
@@ -45,32 +42,6 @@ func Load(path string, opts Options) (*Pipeline, error) {
 	return Parse(path, src, opts)
 }
 
-func readFile(path string) ([]byte, error) {
-	src, err := os.ReadFile(path)
-	if err != nil {
-		msg := err.Error()
-		if pe, ok := errors.AsType[*fs.PathError](err); ok {
-			msg = "can't be read: " + pe.Err.Error()
-		}
-		return nil, Problems{{File: path, Msg: msg}}
-	}
-	return src, nil
-}
-
-// reportOn begins to report on a file's content, which must be text.
-func reportOn(name string, src []byte) (*reporter, error) {
-	r := newReporter(name, src)
-	if !utf8.Valid(src) {
-		for i, line := range r.lines {
-			if !utf8.ValidString(line) {
-				r.add(pos{line: i + 1, column: 1}, "", "the line is not UTF-8 text")
-			}
-		}
-		return nil, r.problems().asError()
-	}
-	return r, nil
-}
-
 // Parse checks the pipeline in src. name stands for the file in messages.
 func Parse(name string, src []byte, opts Options) (*Pipeline, error) {
 	r, err := reportOn(name, src)
@@ -82,7 +53,7 @@ func Parse(name string, src []byte, opts Options) (*Pipeline, error) {
 		return nil, wrong
 	}
 	tree := &treeParser{reporter: r, env: opts.env()}
-	root := tree.parseTree(src, grammar())
+	root := tree.parseTree(grammar())
 	if root == nil || tree.swallowed {
 		return nil, r.problems().asError()
 	}

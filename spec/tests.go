@@ -61,7 +61,7 @@ func (t *Test) ProblemAt(l *Literal, hint, format string, args ...any) Problem {
 	if l != nil {
 		at = l.keyAt
 	}
-	return Problem{File: t.r.file, Line: at.line, Column: at.column, Msg: fmt.Sprintf(format, args...), Hint: hint, Source: t.r.line(at.line)}
+	return t.r.problem(at, hint, fmt.Sprintf(format, args...))
 }
 
 // PlaceOf tells file and line of a literal.
@@ -167,7 +167,7 @@ func loadTestFile(path string, opts Options) (tests []*Test, of string, err erro
 		return nil, "", err
 	}
 	tree := &treeParser{reporter: r, env: opts.env()}
-	root := tree.parseTree(src, testGrammar())
+	root := tree.parseTree(testGrammar())
 	if root == nil || tree.swallowed {
 		return nil, "", r.problems().asError()
 	}

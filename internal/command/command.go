@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/safetext"
 	"github.com/tridentd/tridentd/internal/usage"
 )
 
@@ -45,6 +46,10 @@ func orRefusal(cmd *cobra.Command, name string) *cobra.Command {
 
 // Execute runs one command and returns its exit code.
 func (p Program) Execute(ctx context.Context, args []string, stdout, stderr io.Writer) int {
+	// Messages quote keys and file names. Results stay exact unless a terminal shows them.
+	if stderr = safetext.NewWriter(stderr); isTerminal(stdout) {
+		stdout = safetext.NewWriter(stdout)
+	}
 	root := p.root(console{out: stdout, err: stderr})
 	root.SetArgs(args)
 	root.SetOut(stdout)

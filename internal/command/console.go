@@ -10,11 +10,18 @@ import (
 
 	"github.com/mattn/go-isatty"
 
+	"github.com/tridentd/tridentd/internal/safetext"
 	"github.com/tridentd/tridentd/internal/usage"
 )
 
 // console is where a command writes: results to out, and everything else to err.
 type console struct{ out, err io.Writer }
+
+// isTerminal reports whether w writes to a terminal.
+func isTerminal(w io.Writer) bool {
+	f, ok := safetext.Unwrap(w).(*os.File)
+	return ok && isatty.IsTerminal(f.Fd())
+}
 
 // errUnconfirmed is the error of a command that needs consent and has no terminal to prompt on.
 var errUnconfirmed = usage.Errorf("nothing was changed: say --yes to go on")

@@ -25,15 +25,25 @@ func timeoutFlag(cmd *cobra.Command, timeout *time.Duration) {
 	cmd.Flags().DurationVar(timeout, "timeout", admin.DefaultTimeout, "how long to wait for the servers that are asked")
 }
 
-// FormatFlag declares --format.
+// FormatFlag declares --format and --raw, which together set format.
 func FormatFlag(cmd *cobra.Command, format *string) {
 	cmd.Flags().StringVar(format, "format", FormatTable, "table, json or csv")
+	raw := cmd.Flags().Bool("raw", false, "with --format csv: do not put ' before text that starts with =, +, - or @")
+	cmd.PreRunE = func(*cobra.Command, []string) error {
+		switch {
+		case *raw && *format == FormatCSV:
+			*format = formatRawCSV
+		case *raw:
+			return usage.Errorf("--raw needs --format csv")
+		}
+		return nil
+	}
 }
 
 // CheckFormat validates the value of --format.
 func CheckFormat(format string) error {
 	switch format {
-	case FormatTable, FormatJSON, FormatCSV:
+	case FormatTable, FormatJSON, FormatCSV, formatRawCSV:
 		return nil
 	}
 	return usage.Errorf("--format %q: it is table, json or csv", format)

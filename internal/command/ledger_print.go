@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/safetext"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/state"
@@ -28,8 +29,8 @@ func newLedgerPrinter(format string, w io.Writer, wide, one bool) ledgerPrinter 
 	switch format {
 	case FormatJSON:
 		return &ledgerJSON{w: w}
-	case FormatCSV:
-		return &ledgerCSV{w: csv.NewWriter(w)}
+	case FormatCSV, formatRawCSV:
+		return &ledgerCSV{w: csv.NewWriter(w), raw: format == formatRawCSV}
 	}
 	t := NewPrinter(FormatTable, w)
 	if one {
@@ -311,6 +312,7 @@ func (l *ledgerJSON) End() error {
 // fields.
 type ledgerCSV struct {
 	w     *csv.Writer
+	raw   bool
 	begun bool
 }
 
@@ -328,6 +330,15 @@ func (l *ledgerCSV) begin() error {
 	return l.w.Write(ledgerCSVHead)
 }
 
+func (l *ledgerCSV) write(cells []string) error {
+	for i, cell := range cells {
+		if !l.raw && safetext.IsFormula([]byte(cell)) {
+			cells[i] = safetext.FormulaGuard + cell
+		}
+	}
+	return l.w.Write(cells)
+}
+
 func (l *ledgerCSV) entry(e server.LedgerEntry) error {
 	if err := l.begin(); err != nil {
 		return err
@@ -342,7 +353,7 @@ func (l *ledgerCSV) entry(e server.LedgerEntry) error {
 	write := func(place, id []string) error {
 		row := append([]string{e.Txid.String(), e.Committed.UTC().Format(time.RFC3339Nano), e.Attempt}, place...)
 		row = append(append(row, e.Chain, kindOf(&e)), id...)
-		return l.w.Write(append(row, rest...))
+		return l.write(append(row, rest...))
 	}
 	if len(e.Ranges) == 0 {
 		return write(make([]string, 7), make([]string, 3))

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/safetext"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/state"
 )
@@ -19,6 +20,8 @@ const (
 	FormatTable = "table"
 	FormatJSON  = "json"
 	FormatCSV   = "csv"
+	// formatRawCSV is CSV whose text is not protected from running as a spreadsheet formula.
+	formatRawCSV = "csv --raw"
 )
 
 // Printer prints rows in one format. It is a server.RowWriter. End completes and flushes the output.
@@ -33,8 +36,8 @@ func NewPrinter(format string, w io.Writer) Printer {
 	switch format {
 	case FormatJSON:
 		return &jsonPrinter{w: bufio.NewWriter(w)}
-	case FormatCSV:
-		return &csvPrinter{w: bufio.NewWriter(w)}
+	case FormatCSV, formatRawCSV:
+		return &csvPrinter{w: bufio.NewWriter(w), raw: format == formatRawCSV}
 	}
 	return &tablePrinter{w: bufio.NewWriter(w)}
 }
@@ -111,6 +114,7 @@ func (p *jsonPrinter) End() error {
 // csvPrinter prints a header line, then RFC 4180 records. Null is an empty field, an empty string is "".
 type csvPrinter struct {
 	w   *bufio.Writer
+	raw bool
 	buf []byte
 }
 
@@ -128,7 +132,11 @@ func (p *csvPrinter) Row(values []value.Value) error {
 		if i > 0 {
 			b = append(b, ',')
 		}
-		if s := text(v); !v.IsNull() && (s == "" || strings.ContainsAny(s, ",\"\r\n") || s[0] == ' ' || s[0] == '\t') {
+		s := text(v)
+		if kind := v.Kind(); !p.raw && (kind == value.String || kind == value.Bytes) && safetext.StartsFormula(s) {
+			s = safetext.FormulaGuard + s
+		}
+		if !v.IsNull() && (s == "" || strings.ContainsAny(s, ",\"\r\n") || s[0] == ' ' || s[0] == '\t') {
 			b = append(append(append(b, '"'), strings.ReplaceAll(s, `"`, `""`)...), '"')
 		} else {
 			b = append(b, s...)
@@ -154,7 +162,7 @@ type tablePrinter struct {
 func (p *tablePrinter) Begin(_ batch.Txid, columns []state.Column) error {
 	head := make([]string, len(columns))
 	for i, c := range columns {
-		head[i] = c.Name
+		head[i] = printable(c.Name)
 		p.right = append(p.right, c.Type == "int" || c.Type == "float" || c.Type == "decimal")
 	}
 	p.rows = append(p.rows, head)

@@ -4,18 +4,17 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/mattn/go-isatty"
 	"github.com/vbauerster/mpb/v8"
 	"github.com/vbauerster/mpb/v8/decor"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/humanize"
+	"github.com/tridentd/tridentd/internal/safetext"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -43,7 +42,7 @@ const (
 
 func newProgress(w io.Writer, name string, obs *observer) *progress {
 	p := &progress{w: w, name: name, obs: obs, began: time.Now(), stopped: make(chan struct{})}
-	if f, ok := w.(*os.File); ok && isatty.IsTerminal(f.Fd()) {
+	if isTerminal(w) {
 		p.draw()
 	}
 	return p
@@ -57,7 +56,7 @@ func (p *progress) draw() {
 
 // newBar draws a bar between a name and statistics until the bar is aborted.
 func newBar(w io.Writer, name string, figures func() string) (*mpb.Progress, *mpb.Bar) {
-	pool := mpb.New(mpb.WithOutput(w), mpb.WithAutoRefresh(), mpb.WithRefreshRate(redraw))
+	pool := mpb.New(mpb.WithOutput(safetext.Unwrap(w)), mpb.WithAutoRefresh(), mpb.WithRefreshRate(redraw))
 	return pool, pool.New(0, mpb.BarStyle().Lbound("").Filler("█").Tip("█").Padding("░").Rbound(""),
 		mpb.BarWidth(32),
 		mpb.PrependDecorators(decor.Name(name+"  ")),
@@ -66,7 +65,7 @@ func newBar(w io.Writer, name string, figures func() string) (*mpb.Progress, *mp
 }
 
 // logs returns a writer for logs that does not disturb the bar.
-func (p *progress) logs() io.Writer { return logs{p} }
+func (p *progress) logs() io.Writer { return safetext.NewWriter(logs{p}) }
 
 type logs struct{ p *progress }
 

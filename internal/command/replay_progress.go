@@ -3,12 +3,9 @@ package command
 import (
 	"fmt"
 	"io"
-	"os"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/mattn/go-isatty"
 
 	"github.com/tridentd/tridentd/internal/humanize"
 	"github.com/tridentd/tridentd/replay"
@@ -26,10 +23,7 @@ type replayProgress struct {
 
 // newReplayProgress follows the replay that is run with o.
 func newReplayProgress(w io.Writer, o *replay.Options) *replayProgress {
-	p := &replayProgress{w: w, done: make(chan struct{})}
-	if f, ok := w.(*os.File); ok {
-		p.tty = isatty.IsTerminal(f.Fd())
-	}
+	p := &replayProgress{w: w, tty: isTerminal(w), done: make(chan struct{})}
 	o.Begins = func(batches int64) {
 		if batches > 0 && p.total.Add(batches) == batches { // explaining a difference may replay more batches
 			p.shown.Go(p.follow)

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tridentd/tridentd/internal/humanize"
+	"github.com/tridentd/tridentd/internal/safetext"
 	"github.com/tridentd/tridentd/internal/usage"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/server"
@@ -72,6 +73,7 @@ func printStatus(w io.Writer, st *server.Status, format string) error {
 		return enc.Encode(st)
 	}
 	if format == FormatTable {
+		w = safetext.NewWriter(w)
 		ready := "ready"
 		if !st.Ready {
 			ready = "not ready: " + strings.Join(st.Reasons, "; ")

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/safetext"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/state"
 )
@@ -27,7 +28,7 @@ func validateCommand(a *app) *cobra.Command {
 				return err
 			}
 			if format == FormatTable {
-				return explain(a.out, t.Plan)
+				return explain(safetext.NewWriter(a.out), t.Plan)
 			}
 			return explainRows(a.out, t.Plan, format)
 		},

@@ -22,6 +22,7 @@ var helpers = []string{
 	"batch", "decimal", "doctor",
 	"internal/csvscan", "internal/enc", "internal/invariant", "internal/jsonscan", "internal/keytable", "internal/mem", "internal/names", "internal/value",
 	"internal/platform", "internal/timefmt", "internal/remedy", "internal/schemaid",
+	"internal/safetext", "internal/secret",
 }
 
 // Modules that many packages use, and that are no client of anything.
@@ -58,6 +59,8 @@ var table = map[string]rule{
 	"bucket":      {},
 
 	// Helpers.
+	"internal/safetext":  {bare: true},
+	"internal/secret":    {bare: true},
 	"internal/csvscan":   {bare: true},
 	"internal/enc":       {},
 	"internal/schemaid":  {},
@@ -81,12 +84,12 @@ var table = map[string]rule{
 		clients: []string{xxhash, exprLang + "/file", exprLang + "/parser/operator"},
 	},
 	"internal/redisdb": {
-		ours:    []string{"batch", "internal/quiet"},
+		ours:    []string{"batch", "internal/quiet", "internal/secret"},
 		clients: []string{"github.com/redis/go-redis/v9"},
 		bare:    true,
 	},
 	"internal/sqldb": {
-		ours:    []string{"batch"},
+		ours:    []string{"batch", "internal/secret"},
 		clients: []string{"github.com/jackc/pgx/v5", "modernc.org/sqlite"},
 		bare:    true,
 	},
@@ -296,7 +299,7 @@ var table = map[string]rule{
 			"sink/sqlsink", "state", "state/redisstate", "state/sqlstate", "txstate", "txstate/pgjournal",
 			"window",
 		},
-		clients: []string{xxhash, yaml, lz},
+		clients: []string{xxhash, yaml, lz, "golang.org/x/text"},
 	},
 	"spec/spectest": {
 		ours: []string{

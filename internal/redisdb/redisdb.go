@@ -16,6 +16,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/quiet"
+	"github.com/tridentd/tridentd/internal/secret"
 )
 
 // connectTimeout bounds the making of a connection.
@@ -35,6 +36,10 @@ type DB struct {
 // Open returns the database at a URL (redis://user:password@host:port/0, with TLS rediss://…). It contacts nobody. The password is the content of
 // passwordFile, which is read for each connection, so that it may change; where that is empty, the URL's.
 func Open(url, passwordFile string) (*DB, error) {
+	url, err := secret.EscapeUserinfo(url)
+	if err != nil {
+		return nil, configError(secret.AmbiguousURLRemedy, "url: %w", err)
+	}
 	u, err := redis.ParseURL(url)
 	if err != nil || u.Network != "tcp" || u.DB < 0 || strings.Contains(url, "?") {
 		// The cause quotes parts of the URL.

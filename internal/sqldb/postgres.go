@@ -17,6 +17,7 @@ import (
 	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/secret"
 )
 
 // connectTimeout bounds the making of a connection, unless the URL says otherwise.
@@ -53,6 +54,10 @@ func OpenPostgres(url, passwordFile string) (*DB, error) {
 
 // ParsePostgres reads a URL or a string of settings, without the password's file. No error quotes anything of it.
 func ParsePostgres(url, passwordFile string) (*pgx.ConnConfig, error) {
+	url, err := secret.EscapeUserinfo(url)
+	if err != nil {
+		return nil, configError(secret.AmbiguousURLRemedy, "url: %w", err)
+	}
 	cfg, err := pgx.ParseConfig(url)
 	if err != nil {
 		// The cause quotes parts of the URL.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/tridentd/tridentd/internal/jsonscan"
+	"github.com/tridentd/tridentd/internal/safetext"
 	"github.com/tridentd/tridentd/sink"
 )
 
@@ -11,15 +12,16 @@ import (
 // string is "".
 type csvRows struct {
 	*lines
-	doc  *document
-	line []byte
+	format *Format
+	doc    *document
+	line   []byte
 }
 
-func newCSVRows(out *lines, columns []Column) (*csvRows, error) {
-	c := &csvRows{lines: out, doc: newDocument(columns)}
-	for i := range columns {
+func newCSVRows(out *lines, f *Format) (*csvRows, error) {
+	c := &csvRows{lines: out, format: f, doc: newDocument(f.Columns)}
+	for i := range f.Columns {
 		c.separate(i)
-		c.field([]byte(columns[i].Name))
+		c.text(i, []byte(f.Columns[i].Name))
 	}
 	return c, c.flush()
 }
@@ -39,7 +41,7 @@ func (c *csvRows) add(r *sink.Record) error {
 			if err != nil {
 				return badRow(err, "")
 			}
-			c.field(text)
+			c.text(i, text)
 		default:
 			c.field(f.Raw)
 		}
@@ -51,6 +53,26 @@ func (c *csvRows) separate(i int) {
 	if i > 0 {
 		c.line = append(c.line, ',')
 	}
+}
+
+// text writes a string in column i.
+func (c *csvRows) text(i int, text []byte) {
+	if safetext.IsFormula(text) {
+		if c.format.EscapeFormulas {
+			text = append([]byte(safetext.FormulaGuard), text...)
+		} else if c.format.onFormula != nil {
+			c.format.onFormula(c.format.Columns[i].Name)
+		}
+	}
+	c.field(text)
+}
+
+// warnOfFormula logs the first formula that the sink writes.
+func (s *Sink) warnOfFormula(column string) {
+	s.formula.Do(func() {
+		s.log.Warn("a text starts with =, +, - or @, and a spreadsheet would run it as a formula", "column", column,
+			"remedy", "if people open these files, set escape_formulas: true on the sink (EscapeFormulas in Go)")
+	})
 }
 
 func (c *csvRows) field(text []byte) {

@@ -44,6 +44,8 @@ type Sink struct {
 	log hclog.Logger
 	run string // tells this process from others
 
+	formula sync.Once // of warnOfFormula
+
 	mu       sync.Mutex
 	place    place // nil until it is needed
 	journal  journal
@@ -324,6 +326,8 @@ func (s *Sink) next(epoch batch.Epoch, txid batch.Txid, chain string) *step {
 
 // writeFiles writes a file for each folder aside, and notes them in st.
 func (s *Sink) writeFiles(ctx context.Context, st *step, f *Format, folders map[string]feed) error {
+	f = new(*f)
+	f.onFormula = s.warnOfFormula
 	st.Entry++
 	for i, folder := range slices.Sorted(maps.Keys(folders)) {
 		name := s.fileName(folder, st, f)

@@ -34,6 +34,10 @@ type Format struct {
 	Columns []Column
 	// Compression is none, gzip or zstd, of Parquet snappy too; empty: none, of Parquet snappy.
 	Compression string
+	// EscapeFormulas puts an apostrophe before each text in CSV that a spreadsheet would run as a formula.
+	EscapeFormulas bool `json:",omitempty"`
+
+	onFormula func(column string) // called for such a text if it is not escaped; may be nil
 }
 
 // Column is one field of the rows.
@@ -86,6 +90,9 @@ func (f *Format) Check() error {
 	}
 	if !slices.Contains(packs, f.Compression) {
 		return fmt.Errorf("compression: %q is not one of %s", f.Compression, strings.Join(packs[1:], ", "))
+	}
+	if f.EscapeFormulas && f.Form != FormCSV {
+		return errors.New("escape_formulas: only CSV has formulas")
 	}
 	if f.Form != FormCSV && f.Form != FormParquet {
 		return nil
@@ -160,7 +167,7 @@ func (f *Format) begin(w io.Writer) (rows, error) {
 		out.pack = z
 	}
 	if f.Form == FormCSV {
-		return newCSVRows(out, f.Columns)
+		return newCSVRows(out, f)
 	}
 	return &jsonRows{lines: out}, nil
 }

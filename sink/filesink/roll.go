@@ -208,7 +208,8 @@ func (s *Sink) rollIfDue(ctx context.Context) error {
 		pieces += r.Pieces
 	}
 	left := s.cfg.Roll.Every - time.Since(w.Since)
-	same := w.Format.Form == f.Form && w.Format.Compression == f.Compression && slices.Equal(w.Format.Columns, f.Columns)
+	same := w.Format.Form == f.Form && w.Format.Compression == f.Compression &&
+		w.Format.EscapeFormulas == f.EscapeFormulas && slices.Equal(w.Format.Columns, f.Columns)
 	if left <= 0 || w.Bytes >= s.cfg.Roll.Size || pieces >= MaxPieces || !same {
 		return s.roll(ctx)
 	}

@@ -102,6 +102,10 @@ func typeOf(t reflect.Type) Type {
 // Compression packs the files: none (the default), gzip or zstd, and of Parquet snappy (its default).
 func (t Target[T]) Compression(name string) Target[T] { t.format.Compression = name; return t }
 
+// EscapeFormulas puts an apostrophe before each text in CSV that starts with =, +, - or @, so that a spreadsheet does
+// not run it as a formula. Numbers stay as they are. By default text is written unchanged, with one warning.
+func (t Target[T]) EscapeFormulas() Target[T] { t.format.EscapeFormulas = true; return t }
+
 // By puts values into a folder for each hour or day of the time that f returns, as day=2026-01-31/hour=07. The zero time stands for none.
 func (t Target[T]) By(unit Unit, f func(T) time.Time) Target[T] { t.unit, t.by = unit, f; return t }
 

@@ -14,6 +14,7 @@ import (
 	"unicode"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/secret"
 	"github.com/tridentd/tridentd/sink"
 )
 
@@ -141,7 +142,7 @@ func (s *sender) request(ctx context.Context, header http.Header, body []byte) *
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, s.cfg.Method, s.cfg.URL, bytes.NewReader(body))
 	if err != nil {
-		return configError("correct the settings", "%w", err)
+		return configError("correct the settings", "%s", secret.MaskAddresses(err.Error()))
 	}
 	req.Header = header.Clone()
 	resp, err := s.client.Do(req)
@@ -157,7 +158,7 @@ func (s *sender) request(ctx context.Context, header http.Header, body []byte) *
 		text = []byte("(its answer was cut off)")
 	}
 	s.notBefore = retryAfter(resp.Header.Get("Retry-After"), time.Now())
-	return s.cfg.refused(resp, text)
+	return s.cfg.refused(resp, string(text), s.cfg.secretsOf(header))
 }
 
 // retryAfter is when an answer asks to be tried again: seconds, or a date.
@@ -188,11 +189,11 @@ func (c *Config) unanswered(method string, err error) *batch.Error {
 	return batch.NewError(batch.Transient, code, method, fmt.Errorf("%s %s: %w", c.place(), what, err), "see that the service runs and can be reached from here")
 }
 
-// refused names an answer that isn't a good one.
-func (c *Config) refused(resp *http.Response, text []byte) *batch.Error {
+// refused returns the error for an unsuccessful response with the given body.
+func (c *Config) refused(resp *http.Response, body string, secrets []string) *batch.Error {
 	fail := func(kind batch.Kind, code batch.Code, remedy string) *batch.Error {
-		err := fmt.Errorf("%s answers %s", c.place(), resp.Status)
-		if shown := beginning(text); shown != "" {
+		err := fmt.Errorf("%s answers %s", c.place(), beginning(secret.Remove(resp.Status, secrets)))
+		if shown := beginning(secret.Remove(body, secrets)); shown != "" {
 			err = fmt.Errorf("%w: %s", err, shown)
 		}
 		return batch.NewError(kind, code, c.Method, err, remedy)
@@ -214,13 +215,13 @@ func (c *Config) refused(resp *http.Response, text []byte) *batch.Error {
 	return fail(batch.Permanent, batch.CodeConfiguration, "correct the address and the method, or the service")
 }
 
-// beginning is that of an answer, on one line.
-func beginning(text []byte) string {
+// beginning returns the start of a response on one line, without control characters.
+func beginning(text string) string {
 	cut := len(text) > shownBytes
 	if cut {
 		text = text[:shownBytes]
 	}
-	shown := strings.Join(strings.FieldsFunc(strings.ToValidUTF8(string(text), ""), func(r rune) bool { return unicode.IsSpace(r) || !unicode.IsPrint(r) }), " ")
+	shown := strings.Join(strings.FieldsFunc(strings.ToValidUTF8(text, ""), func(r rune) bool { return unicode.IsSpace(r) || !unicode.IsPrint(r) }), " ")
 	if cut {
 		shown += " …"
 	}

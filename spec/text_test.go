@@ -1,0 +1,140 @@
+package spec
+
+import (
+	"errors"
+	"fmt"
+	"runtime"
+	"strings"
+	"testing"
+
+	"golang.org/x/text/encoding/unicode"
+)
+
+const savedPipeline = `# Orders by city
+pipeline: p
+sources:
+  in:
+    # the export
+    file: {paths: ["in/*"]}
+    decode: json
+streams:
+  out:
+    from: in
+    steps:
+      - filter: 'city != "Zürich" && name != "no
+          one"'
+      - aggregate: {n: count()}
+`
+
+func parseText(src string) (*Pipeline, error) {
+	return Parse("p.yaml", []byte(src), Options{Env: func(string) (string, bool) { return "", false }})
+}
+
+func TestEncodingAndLineEndsChangeNeitherPlanNorPositions(t *testing.T) {
+	utf16 := func(e unicode.Endianness) func(string) string {
+		return func(s string) string {
+			out, _ := unicode.UTF16(e, unicode.UseBOM).NewEncoder().String(strings.ReplaceAll(s, "\n", "\r\n"))
+			return out
+		}
+	}
+	clean, err := parseText(savedPipeline)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, save := range map[string]func(string) string{
+		"bom":      func(s string) string { return "\ufeff" + s },
+		"crlf":     func(s string) string { return strings.ReplaceAll(s, "\n", "\r\n") },
+		"cr":       func(s string) string { return strings.ReplaceAll(s, "\n", "\r") },
+		"utf-16le": utf16(unicode.LittleEndian),
+		"utf-16be": utf16(unicode.BigEndian),
+	} {
+		if p, err := parseText(save(savedPipeline)); err != nil || p.text() != clean.text() {
+			t.Errorf("%s: another plan, or %v", name, err)
+		}
+		_, err := parseText(save(strings.Replace(savedPipeline, "count()", "cuont()", 1)))
+		if p, _ := errors.AsType[Problem](err); p.Line != 14 || p.Column != 24 {
+			t.Errorf("%s: expected a problem at 14:24, got %v", name, err)
+		}
+	}
+}
+
+func TestLookalikeCharactersAreNamed(t *testing.T) {
+	for _, c := range [][3]string{
+		{"pipeline: p", "pipeline:\u00a0p", "2:10: YAML reads a non-breaking or invisible space (U+00A0)"},
+		{"    from", "\u00a0 \u00a0 from", "10:1: YAML reads a non-breaking"},
+		{"- aggregate", "– aggregate", "typographic dash"},
+		{"decode: json", "decode: “json”", "typographic quote"},
+	} {
+		if _, err := parseText(strings.Replace(savedPipeline, c[0], c[1], 1)); !strings.Contains(fmt.Sprint(err), c[2]) {
+			t.Errorf("%q: expected %q in %v", c[1], c[2], err)
+		}
+	}
+}
+
+func TestOversizedYAMLIsRefusedInLittleMemory(t *testing.T) {
+	const n = 100_000
+	numbered := func(n int, line func(i int) string) string {
+		var b strings.Builder
+		for i := range n {
+			b.WriteString(line(i))
+		}
+		return b.String()
+	}
+	records := savedPipeline + "tests:\n  - name: t\n    batches:\n      - records:\n          in:\n"
+	const item = "            - "
+	for name, c := range map[string][2]string{
+		"lists":       {"a: " + strings.Repeat("[", n) + strings.Repeat("]", n), "limit of 100 levels"},
+		"mappings":    {strings.Repeat("{a: ", n) + strings.Repeat("}", n), "limit of 100 levels"},
+		"block lists": {strings.Repeat("- ", n) + "a", "limit of 100 levels"},
+		"indentation": {numbered(500, func(i int) string { return strings.Repeat(" ", i) + "a:\n" }), "limit of 100 levels"},
+		"anchors":     {"a: " + strings.Repeat("&a ", n) + "b", "limit of 100 levels"},
+		"long key":    {strings.Repeat("k", n) + ": [" + strings.Repeat("1,", n/2) + "]", "limit of 1024 bytes"},
+		"many keys":   {numbered(n/2, func(i int) string { return fmt.Sprintf("k%d: 1\n", i) }), "limit of 10000 keys"},
+		"large file":  {strings.Repeat("#", maxFileBytes+1), "limit of 1 MiB"},
+		"cycle":       {records + item + "&a {x: *a, y: *a}\n", "refer to itself"},
+		"aliases": {records + item + "&a0 [x]\n" + numbered(30, func(i int) string {
+			return fmt.Sprintf("%s&a%d [*a%d, *a%[3]d, *a%[3]d]\n", item, i+1, i)
+		}), "more than 100000 values"},
+		"aliased text": {records + item + "&a " + strings.Repeat("x", n) + "\n" + strings.Repeat(item+"*a\n", 1000), "16 MiB"},
+	} {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		_, err := parseText(c[0])
+		runtime.ReadMemStats(&after)
+		if text := fmt.Sprint(err); !strings.Contains(text, c[1]) || len(text) > 4096 {
+			t.Errorf("%s: expected a short error with %q, got %.500s", name, c[1], text)
+		}
+		if used := (after.TotalAlloc - before.TotalAlloc) >> 20; used > 256 {
+			t.Errorf("%s: allocated %d MiB", name, used)
+		}
+	}
+}
+
+func TestProblemsShowNoSecrets(t *testing.T) {
+	const kafka, sink = "connections:\n  kafka:\n    brokers: [b:1]\n    sasl:", "sinks:\n  s:\n    from: out\n    "
+	for _, wrong := range []string{
+		kafka + " {mechanism: PLAN, user: app, password: s3cr3t}",
+		kafka + ` {mechanism: PLAN, "password": "a, b: s3cr3t", user: app}`,
+		kafka + " {mechanism: PLAIN, user: app, password: ab,s3cr3t}",
+		kafka + "\n      pasword: two s3cr3t",
+		kafka + "\n      password: *s3cr3t",
+		kafka + "\n      password: !s3cr3t x",
+		kafka + "\n      password: \"s3cr3t",
+		kafka + "\n      password: ${s3cr3t!}",
+		kafka + "\n      password:\n        [s3cr3t]",
+		kafka + ` {mechanism: PLAN, password: "${PW:-s3cr3t}"}`,
+		sink + `http: {url: "https://h/hook/s3cr3t?key=s3cr3t", methd: PUT}`,
+		sink + `http: {url: "https://h", headers: {Authorization: Bearer s3cr3t, X-Api-Key: s3cr3t}, methd: PUT}`,
+		sink + `postgres: {url: "host=db password=s3cr3t", tabel: t}`,
+		sink + `postgres: {url: "postgres://app:a@b/s3cr3t@db/x", table: t}`,
+		sink + `file: {dir: "s4://key:s3cr3t/x@bucket/p?sig=s3cr3t"}`,
+	} {
+		if _, err := parseText(savedPipeline + wrong + "\n"); err == nil || strings.Contains(err.Error(), "s3cr3t") {
+			t.Errorf("%s\ngives %v", wrong, err)
+		}
+	}
+	_, err := parseText(savedPipeline + kafka + "\n      password: ${KAFKA_PASSWORD}\n")
+	if !strings.Contains(fmt.Sprint(err), "variable KAFKA_PASSWORD is not set") {
+		t.Errorf("the variable is not named: %v", err)
+	}
+}
