@@ -111,6 +111,15 @@ type Batch struct {
 	Idle []Partition
 	// Joined are the partitions admitted since the batch before, with their starts, ordered by Partition.Compare.
 	Joined []Position
+	// Drain lists the watermarks that the batch raises to close open windows, ordered by source. It is empty except at
+	// the end of a bounded run that drains.
+	Drain []Advance
+}
+
+// Advance raises the watermark of a source to Time, in nanoseconds since 1970, unless it is already later.
+type Advance struct {
+	Source string
+	Time   int64
 }
 
 // Rand is a source of random numbers for one step at one record. It depends on the batch's seed, the step's

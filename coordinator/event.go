@@ -50,6 +50,7 @@ type Planned struct {
 	Ranges []batch.Range
 	Idle   []batch.Partition
 	Joined []batch.Position
+	Drain  []batch.Advance
 }
 
 // Processed answers Process.

@@ -214,7 +214,7 @@ func (m *Machine) planned(ev Planned) {
 	}
 	m.attempts++
 	if !s.fixed {
-		s.batch.Ranges, s.batch.Idle, s.batch.Joined = ev.Ranges, ev.Idle, ev.Joined
+		s.batch.Ranges, s.batch.Idle, s.batch.Joined, s.batch.Drain = ev.Ranges, ev.Idle, ev.Joined, ev.Drain
 	}
 	s.phase = PhaseProcessing
 	m.ready = true // more may be left than one batch holds
@@ -385,7 +385,7 @@ func (m *Machine) begin(now time.Time, wake *time.Time) {
 	m.plan++
 	b := s.batch
 	if !s.fixed {
-		b.Ranges, b.Idle, b.Joined = nil, nil, nil
+		b.Ranges, b.Idle, b.Joined, b.Drain = nil, nil, nil, nil
 	}
 	m.emit(Begin{Batch: b, Recorded: s.fixed, Plan: m.plan})
 }

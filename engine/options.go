@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"time"
@@ -23,6 +24,10 @@ type Options struct {
 	Logger hclog.Logger
 	// UntilCaughtUp ends the run once every partition has reached the end that it had when the run began.
 	UntilCaughtUp bool
+	// Drain makes a run with UntilCaughtUp close all windows in event time before it ends, so that their results reach
+	// the sinks. A recorded batch raises the watermarks to the end of the last open window. Records that later runs read
+	// for those windows are late. Without Drain, Status.Open lists what stays open.
+	Drain bool
 	// Procs bounds how many partitions and shards are worked on at once. Default: GOMAXPROCS. No result depends on it.
 	Procs int
 	// CheckDeterminism is the share of batches, 0 to 1, that are computed a second time before they commit, on another number of procs and
@@ -90,6 +95,10 @@ type Observer interface {
 func (o Options) check() error {
 	if !(o.CheckDeterminism >= 0 && o.CheckDeterminism <= 1) { // NaN is none
 		return batch.NewError(batch.Permanent, batch.CodeConfiguration, "start", fmt.Errorf("Options.CheckDeterminism is %v", o.CheckDeterminism), "give a share between 0 and 1")
+	}
+	if o.Drain && !o.UntilCaughtUp {
+		return batch.NewError(batch.Permanent, batch.CodeConfiguration, "start",
+			errors.New("Options.Drain is set for a run that does not end"), "set Options.UntilCaughtUp too")
 	}
 	return o.checkMemory()
 }

@@ -39,16 +39,19 @@ type Pipeline struct {
 	lines  []string
 	text   []string
 	// What the plan's definition is made of.
-	defined    []plan.StateDefinition
-	flows      []plan.Flow
-	tables     []plan.Part
-	onBad      plan.OnBad
-	policies   []stepPolicy
-	policySet  bool
-	dead       *deadDef // nil: there are no dead letters
-	limits     plan.Limits
-	ledger     plan.Ledger
-	memory     int64
+	defined   []plan.StateDefinition
+	flows     []plan.Flow
+	tables    []plan.Part
+	onBad     plan.OnBad
+	policies  []stepPolicy
+	policySet bool
+	dead      *deadDef // nil: there are no dead letters
+	limits    plan.Limits
+	ledger    plan.Ledger
+	memory    int64
+
+	rejectedRetention time.Duration
+
 	savepoints plan.Savepoints
 	keeper     Keeper
 	journal    JournalPlace
@@ -296,6 +299,7 @@ func (p *Pipeline) Plan() (*plan.Plan, error) {
 	pl.Text = strings.Join(append([]string{"pipeline " + p.name, fmt.Sprintf("on_bad_record %d", p.onBad)}, p.text...), "\n")
 	pl.Definition = p.definition()
 	pl.SetStepPolicies(p.stepPolicies())
+	pl.SetRejectedRetention(p.rejectedRetention)
 	p.compiled = pl
 	return pl, nil
 }

@@ -20,7 +20,11 @@ func Run(ctx context.Context, p *Pipeline, o Options) error {
 	if err != nil {
 		return err
 	}
-	return h.Wait()
+	err = h.Wait()
+	for _, open := range h.Status().Open {
+		o.withDefaults().Logger.Warn(open.String(), "pipeline", p.name)
+	}
+	return err
 }
 
 // Handle controls and inspects a running pipeline. Its methods are safe for concurrent use.
@@ -44,7 +48,7 @@ func Start(ctx context.Context, p *Pipeline, o Options) (*Handle, error) {
 	s, err := run.Start(ctx, run.Config{
 		Plan: pl, Dir: filepath.Join(o.DataDir, pl.Name), Build: Build(), Memory: memory, TuneStore: o.store,
 		Logger: o.Logger, UntilCaughtUp: o.UntilCaughtUp, Procs: o.Procs, CheckDeterminism: o.CheckDeterminism,
-		Grace: o.Grace, Fresh: o.Fresh, Refill: o.Refill, ApproveOverwrite: o.ApproveOverwrite, Standby: o.Standby,
+		Drain: o.Drain, Grace: o.Grace, Fresh: o.Fresh, Refill: o.Refill, ApproveOverwrite: o.ApproveOverwrite, Standby: o.Standby,
 		AfterOpen: o.AfterOpen, BeforeClose: o.BeforeClose, Registerer: o.Registerer, Observer: o.Observer,
 	})
 	if err != nil {

@@ -37,8 +37,9 @@ func Static[K comparable, V any](p *Pipeline, name string, src emitter.Source, d
 	}
 	t := Table[K, V]{p: p, name: name, static: true, index: len(p.statics)}
 	st := &plan.Static{
-		Name: name,
-		Open: func(env plan.Env) (emitter.Emitter, error) { return src.Open(name, framing, env) },
+		Name:   name,
+		Fields: fieldsOf(dec),
+		Open:   func(env plan.Env) (emitter.Emitter, error) { return src.Open(name, framing, env) },
 		Build: func(parts []plan.StaticPart) (any, error) {
 			return buildTable(name, parts, dec, key)
 		},
@@ -103,6 +104,16 @@ func Lookup[T any, K comparable, V, R any](s Stream[T], t Table[K, V], key func(
 		next := out.n.build(b)
 		var table map[K]*V
 		b.begin = append(b.begin, func(rc *rec) { table, _ = rc.tc.Statics[t.index].(map[K]*V) })
+		if check := keyTypeCheck[K, V](t.name); check != nil && !b.careful {
+			return func(rc *rec, v T) {
+				k := key(v)
+				row := table[k]
+				if row == nil {
+					check(rc.tc, table, k)
+				}
+				next(rc, f(v, row))
+			}
+		}
 		if !b.careful {
 			return func(rc *rec, v T) { next(rc, f(v, table[key(v)])) }
 		}

@@ -1,6 +1,10 @@
 package engine
 
-import "github.com/tridentd/tridentd/internal/run"
+import (
+	"github.com/tridentd/tridentd/internal/exec"
+	"github.com/tridentd/tridentd/internal/notice"
+	"github.com/tridentd/tridentd/internal/run"
+)
 
 // go doc does not show the members of an alias, so each comment lists them. TestStatusTypesDocumentEveryMember checks it.
 
@@ -22,10 +26,38 @@ import "github.com/tridentd/tridentd/internal/run"
 //	Left         []MirrorFailures   counted before the process last lost the lock; Mirrors then restart at zero
 //	Savepoints   *SavepointStatus   nil if no savepoints are scheduled
 //	Ledger       *LedgerStatus      nil until the run has inspected the ledger
+//	Rejected     []Rejections       the rows that this run has rejected, the most frequent cause first
+//	Warnings     []string           signs that the pipeline misreads rows that it accepts
+//	Open         []OpenWindows      what is still open, once a run with UntilCaughtUp has caught up
 //	Failure      error              the last failure of this run; nil if there was none
 //	FailureSince time.Time
 //	Failing      bool               the failure persists: its batch has not committed since
 type Status = run.Status
+
+// Rejections counts the rows that a run has rejected for one cause.
+//
+//	Kind        string  bad, late or future
+//	Step        string
+//	Count       int64
+//	DeadLetters bool    the rows are dead letters; otherwise they are in the state _rejected
+//	Cause       string  of the first row
+//	Location    string  of the first row
+//	Remedy      string  the setting that would let such rows pass; may be empty
+type Rejections = notice.Rejections
+
+// OpenWindows describes what one state holds back at the end of a bounded run. Options.Drain releases it, unless it
+// goes by batch time.
+//
+//	State     string
+//	Kind      string           window, session, or unmatched row (of a join)
+//	Count     int64
+//	Until     time.Time        the time at which the last one closes
+//	ByBatch   bool             that is batch time, and the next three fields are zero
+//	Watermark time.Time        zero if there is none yet
+//	HeldBy    batch.Partition  whose event time decides the watermark
+//	Lateness  time.Duration    of that partition's source
+//	String()  string           all this in one line
+type OpenWindows = exec.Open
 
 // Role is the relation of a process to the pipeline's lock.
 //

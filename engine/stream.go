@@ -64,6 +64,7 @@ func From[T any](p *Pipeline, id string, src emitter.Source, dec codec.Decoder[T
 	}
 	def := &sourceDef{desc: src.Describe(), decode: dec.Describe(), plan: &plan.Source{
 		ID:      id,
+		Fields:  fieldsOf(dec),
 		Framing: framing,
 		Open:    func(env plan.Env) (emitter.Emitter, error) { return src.Open(id, framing, env) },
 	}}

@@ -283,4 +283,7 @@ func (t *sourceTask[T]) Process(c *batch.Chunk) error {
 	return nil
 }
 
-func (t *sourceTask[T]) End() error { return t.finish() }
+func (t *sourceTask[T]) End() error {
+	checkEventTime(t.rc.tc)
+	return t.finish()
+}

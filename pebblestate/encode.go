@@ -26,7 +26,7 @@ const (
 	sinkVersion = 5
 	// deadVersion adds Counts.Dead before the checksum. The first release writes it.
 	deadVersion = 6
-	// entryVersion adds Semantics before the checksum.
+	// entryVersion adds Semantics and Drain before the checksum.
 	entryVersion = 7
 
 	positionVersion = 1
@@ -125,6 +125,10 @@ func appendEntry(b []byte, e *txstate.Entry) []byte {
 	}
 	b = enc.AppendVarint(b, e.Counts.Dead)
 	b = enc.AppendUvarint(b, uint64(e.Semantics))
+	b = enc.AppendUvarint(b, uint64(len(e.Drain)))
+	for _, a := range e.Drain {
+		b = enc.AppendVarint(enc.AppendString(b, a.Source), a.Time)
+	}
 	return enc.AppendUint64(b, xxhash.Sum64(b[begin:]))
 }
 
@@ -207,6 +211,7 @@ func decodeEntry(b []byte) (txstate.Entry, error) {
 		}
 		if version >= entryVersion {
 			e.Semantics = txstate.Semantics(r.Uint32())
+			e.Drain = readSlice(r, 2, func() batch.Advance { return batch.Advance{Source: r.String(), Time: r.Varint()} })
 		}
 	}
 	return e, r.Done()

@@ -143,6 +143,7 @@ func (r *run) prepare(ctx context.Context, how *Refilling) error {
 	}
 	r.translate = func(e *txstate.Entry) {
 		r.translateEntry(e, func(source string) string { return named(e.Txid, source) })
+		e.Drain = slices.DeleteFunc(e.Drain, func(a batch.Advance) bool { return slices.Contains(how.Retimed, a.Source) })
 		e.Statics = append(e.Statics, imported[e.Txid]...)
 		if e.Txid == first {
 			e.Statics = append(e.Statics, fresh...)
@@ -202,6 +203,10 @@ func (r *run) translateEntry(e *txstate.Entry, name func(string) string) {
 	}
 	slices.SortStableFunc(e.Joined, func(a, b batch.Position) int { return a.Compare(b.Partition) })
 	e.Watermarks, e.Semantics = nil, txstate.CurrentSemantics // recomputed, with all corrections
+	for i := range e.Drain {
+		e.Drain[i].Source = name(e.Drain[i].Source)
+	}
+	e.Drain = slices.DeleteFunc(e.Drain, func(a batch.Advance) bool { return !has(a.Source) })
 	e.Statics = slices.DeleteFunc(e.Statics, func(v txstate.StaticVersion) bool {
 		return !slices.ContainsFunc(r.plan.Statics, func(s *plan.Static) bool { return s.Name == v.Name })
 	})

@@ -93,12 +93,28 @@ type Status struct {
 	// Ledger is what the ledger holds, as of a few seconds ago; absent before the first look.
 	Ledger *LedgerStatus `json:"ledger,omitempty"`
 
+	// Rejected counts the rows that this process has rejected, the most frequent cause first.
+	Rejected []RejectedStatus `json:"rejected,omitempty"`
+	// Warnings are signs that the pipeline misreads rows that it accepts.
+	Warnings []string `json:"warnings,omitempty"`
+
 	// LastError is the last failure of this process, Failing whether it still stands: nothing has committed since.
 	LastError *ErrorStatus `json:"last_error,omitempty"`
 	Failing   bool         `json:"failing"`
 
 	// BatchSeconds is how long the last committed batch took.
 	BatchSeconds PhaseSeconds `json:"batch_seconds"`
+}
+
+// RejectedStatus counts the rejected rows of one cause.
+type RejectedStatus struct {
+	Kind        string `json:"kind"` // bad, late or future
+	Step        string `json:"step"`
+	Count       int64  `json:"count"`
+	DeadLetters bool   `json:"dead_letters"` // otherwise the rows are in the state _rejected
+	Cause       string `json:"cause"`        // of the first row
+	Location    string `json:"location"`     // of the first row
+	Remedy      string `json:"remedy,omitempty"`
 }
 
 // SinkStatus is what one sink was given up to the last committed batch.

@@ -31,6 +31,7 @@ type LedgerEntry struct {
 	Joined     []LedgerPosition  `json:"joined,omitempty"`
 	Idle       []LedgerPartition `json:"idle,omitempty"`
 	Watermarks []LedgerWatermark `json:"watermarks,omitempty"` // that the batch left
+	Drain      []LedgerWatermark `json:"drain,omitempty"`      // to which it raised them to close open windows
 	Statics    []LedgerStatic    `json:"statics,omitempty"`    // contents of static tables that it was the first to use
 	States     []LedgerState     `json:"states"`
 	Sinks      []LedgerSink      `json:"sinks,omitempty"` // that the batch had records for
@@ -132,6 +133,9 @@ func LedgerEntryOf(e *txstate.Entry) LedgerEntry {
 	}
 	for _, p := range e.Idle {
 		out.Idle = append(out.Idle, ledgerPartition(p))
+	}
+	for _, a := range e.Drain {
+		out.Drain = append(out.Drain, LedgerWatermark{a.Source, eventTime(a.Time)})
 	}
 	for _, w := range e.Watermarks {
 		out.Watermarks = append(out.Watermarks, LedgerWatermark{w.Source, eventTime(w.Time)})

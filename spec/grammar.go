@@ -21,6 +21,9 @@ func grammar() *field {
 			connectionsField(),
 			keeperField(),
 			onBadRecord("What happens to a record that can't be decoded or whose step fails; sources may differ."),
+			{name: "rejected", kind: kindObject, doc: "The state `_rejected`.", fields: []*field{
+				{name: "retention", kind: kindDuration, min: 1, def: "no bound", doc: "How long a row is kept, in batch time. It stays up to a tenth longer, and until the next batch."},
+			}},
 			deadLettersField(),
 			{name: "sources", kind: kindMap, keys: kindName, required: true, doc: "Where records come from, by the names that streams refer to.", item: sourceField()},
 			{name: "states", kind: kindMap, keys: kindName, doc: "States that are not simply kept in the local database. A state that isn't declared here is.", item: stateField()},

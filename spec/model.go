@@ -19,6 +19,7 @@ type model struct {
 	limits      plan.Limits
 	ledger      plan.Ledger
 	memory      int64
+	rejected    time.Duration // the retention of _rejected
 	savepoints  plan.Savepoints
 	connections *node
 	keeper      *node
@@ -121,6 +122,9 @@ func (b *modeler) build(root *node) *model {
 	m.onBad = onBadOf(root.get("on_bad_record"), plan.Stop)
 	m.limits = b.limits(root.get("batch"))
 	m.ledger, m.journal = ledgerOf(root.get("ledger")), root.get("ledger").get("postgres")
+	if n := root.get("rejected").get("retention"); n != nil {
+		m.rejected = n.dur
+	}
 	if n := root.get("memory_limit"); n != nil {
 		m.memory = n.num
 	}
@@ -275,7 +279,8 @@ func (b *modeler) decode(n *node, what string) decodeDecl {
 	for _, name := range types.keys {
 		t := types.values[name]
 		if dataflow.IsProperty(name) && ofValue(name) {
-			b.add(t.keyAt, "", "%s is a record's own property and has a type", name)
+			b.add(t.keyAt, "write "+dataflow.DataPrefix+name+" for a field of that name in the data",
+				"%s is a record's own property and has a type", name)
 			continue
 		}
 		d.types = append(d.types, typeDecl{name: name, at: t.keyAt, kind: kindByName[t.text]})

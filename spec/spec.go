@@ -136,5 +136,6 @@ func (p *Pipeline) Plan() (*plan.Plan, error) {
 		pl.Lines = append(pl.Lines, q.Lines...)
 	}
 	pl.SetStepPolicies(p.m.stepPolicies())
+	pl.SetRejectedRetention(p.m.rejected)
 	return pl, nil
 }

@@ -59,6 +59,7 @@ func (e *Entry) Clone() Entry {
 	c.Ranges = slices.Clone(e.Ranges)
 	c.Idle = slices.Clone(e.Idle)
 	c.Joined = slices.Clone(e.Joined)
+	c.Drain = slices.Clone(e.Drain)
 	c.Watermarks = slices.Clone(e.Watermarks)
 	c.States = slices.Clone(e.States)
 	c.Statics = slices.Clone(e.Statics)

@@ -87,6 +87,8 @@ type Entry struct {
 	// Joined are the partitions admitted since the batch before, with their starts, in batch.Partition order:
 	// from this batch on they count for the watermark.
 	Joined []batch.Position
+	// Drain lists the watermarks that the batch raised to close open windows, by source name.
+	Drain []batch.Advance
 	// Watermarks holds, by source name, what this batch left for the next; sources without one are left out.
 	Watermarks []Watermark
 	// Reset marks an entry made by hand (offsets reset): its ranges were skipped or are read again, not processed.

@@ -218,7 +218,7 @@ func newTimer() *time.Timer {
 }
 
 func batchOf(e txstate.Entry) batch.Batch {
-	b := batch.Batch{Txid: e.Txid, Attempt: e.Attempt, Time: e.Time, Seed: e.Seed, Idle: e.Idle, Joined: e.Joined}
+	b := batch.Batch{Txid: e.Txid, Attempt: e.Attempt, Time: e.Time, Seed: e.Seed, Idle: e.Idle, Joined: e.Joined, Drain: e.Drain}
 	for _, re := range e.Ranges {
 		b.Ranges = append(b.Ranges, re.Range)
 	}
@@ -362,7 +362,9 @@ func (r *Runner) begin(a coordinator.Begin) {
 		if err != nil {
 			return coordinator.Failed{ID: id, Err: err}
 		}
-		return coordinator.Planned{ID: id, Plan: a.Plan, OK: ok, Ranges: b.Ranges, Idle: b.Idle, Joined: b.Joined}
+		return coordinator.Planned{
+			ID: id, Plan: a.Plan, OK: ok, Ranges: b.Ranges, Idle: b.Idle, Joined: b.Joined, Drain: b.Drain,
+		}
 	})
 }
 

@@ -37,7 +37,10 @@ func serverStatus(s engine.Status) server.Status {
 		Started: s.Began.UTC(), Uptime: time.Since(s.Began).Seconds(),
 		Ready: len(s.Reasons) == 0, Reasons: s.Reasons, Stopping: s.Draining,
 		Epoch: s.Epoch, Committed: s.Txid, InFlight: []server.InFlight{}, Partitions: []server.PartitionStatus{},
-		Failing: s.Failing, Role: s.Role.String(),
+		Failing: s.Failing, Role: s.Role.String(), Warnings: s.Warnings,
+	}
+	for _, r := range s.Rejected {
+		st.Rejected = append(st.Rejected, server.RejectedStatus(r))
 	}
 	if s.Last != nil {
 		st.CommittedAt = s.Last.Committed.UTC()

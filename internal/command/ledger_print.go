@@ -118,6 +118,9 @@ func rangesText(e *server.LedgerEntry) string {
 	if len(e.Migrated) > 0 {
 		all = append(all, "migrate: "+strings.Join(e.Migrated, "; "))
 	}
+	for _, w := range e.Drain {
+		all = append(all, "drain "+w.Source+timeText(" to ", w.Time))
+	}
 	return strings.Join(all, " ")
 }
 
@@ -246,6 +249,9 @@ func (l *ledgerSheet) entry(e server.LedgerEntry) error {
 	}
 	for _, p := range e.Idle {
 		put("idle", "%s", p)
+	}
+	for _, w := range e.Drain {
+		put("drain", "%s%s", w.Source, timeText(" to ", w.Time))
 	}
 	for _, w := range e.Watermarks {
 		put("watermark", "%s%s", w.Source, timeText(": ", w.Time))

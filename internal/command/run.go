@@ -3,7 +3,6 @@ package command
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"time"
@@ -22,6 +21,7 @@ import (
 type Runner struct {
 	data      string
 	until     string
+	drain     bool
 	listen    string
 	onStop    string
 	logLevel  string
@@ -56,6 +56,7 @@ func runCommand(a *app) *cobra.Command {
 	dataFlag(cmd, &r.data)
 	r.AddFlags(cmd, "info")
 	cmd.Flags().StringVar(&r.until, "until", "", "caught-up: end once every partition has reached its present end")
+	cmd.Flags().BoolVar(&r.drain, "drain", false, "with --until caught-up: close all windows in event time before ending; later records for them are late")
 	cmd.Flags().BoolVar(&r.standby, "standby", false, "wait for the pipeline's lock and data directory while another process has them, then take over; needs zookeeper with role: lock, or a ledger in postgres")
 	cmd.Flags().StringVar(&r.onStop, "on-stop", "exit", "after a stop that a restart won't mend: exit, or hold (stay up, /readyz names the cause)")
 	return cmd
@@ -77,6 +78,9 @@ func (r *Runner) AddFlags(cmd *cobra.Command, logLevel string) {
 func (r *Runner) Check() error {
 	if r.until != "" && r.until != "caught-up" {
 		return usage.Errorf("--until %q: the only choice is caught-up", r.until)
+	}
+	if r.drain && r.until == "" {
+		return usage.Errorf("--drain needs --until caught-up")
 	}
 	if r.onStop != "" && r.onStop != "exit" && r.onStop != "hold" {
 		return usage.Errorf("--on-stop %q: it is exit or hold", r.onStop)
@@ -120,8 +124,8 @@ func (r *Runner) Run(ctx context.Context, t *admin.Target, s *Stopper, stderr io
 		DataDir: t.Root, Logger: log, UntilCaughtUp: r.until != "", Procs: r.procs, CheckDeterminism: r.twice,
 		Fresh: r.fresh, Refill: r.refill, ApproveOverwrite: r.approveOverwrite,
 		Standby: r.standby, Registerer: reg, Observer: obs,
-		MemoryLimit: admin.DefaultMemoryLimit(),
-		AfterOpen:   door.begin, BeforeClose: door.end,
+		Drain: r.drain, MemoryLimit: admin.DefaultMemoryLimit(),
+		AfterOpen: door.begin, BeforeClose: door.end,
 	})
 	if err != nil {
 		bar.stop()
@@ -156,7 +160,7 @@ func (r *Runner) Run(ctx context.Context, t *admin.Target, s *Stopper, stderr io
 	closeServer(ctx, serving, log)
 	if door.wasOpened() { // otherwise the committed txid is unknown
 		obs.Resumed(h.Status().Txid) // a refused start has not reported it
-		fmt.Fprintln(stderr, bar.line())
+		printSummary(stderr, bar.line(), new(h.Status()))
 	}
 	return runError(err)
 }

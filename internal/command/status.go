@@ -98,6 +98,12 @@ func printStatus(w io.Writer, st *server.Status, format string) error {
 		}
 	}
 	if format == FormatTable {
+		for _, r := range st.Rejected {
+			fmt.Fprintf(w, "rejected by this run: %s\n", rejectionsText(r))
+		}
+		for _, warning := range st.Warnings {
+			fmt.Fprintf(w, "warning: %s\n", warning)
+		}
 		for _, k := range st.Sinks {
 			fmt.Fprintf(w, "sink %s: %d records up to txid %d (%s)\n", k.Name, k.Records, k.Txid, k.Target)
 		}

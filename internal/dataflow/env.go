@@ -51,6 +51,11 @@ func (e *Env) field(column int) expr.Field {
 
 // undeclared resolves a name that Scope does not list.
 func (e *Env) undeclared(name string) (expr.Field, bool) {
+	if src := e.Stage.Source; src != nil && !src.arguments && !e.dropped[name] {
+		if root, ok := src.hiddenColumn(name); ok {
+			return e.field(e.Frame.fromRoot(root)), true
+		}
+	}
 	// Headers and the fields of the key are properties, which no step drops.
 	_, header := HeaderOf(name)
 	path, inKey := KeyPath(name)

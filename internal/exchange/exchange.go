@@ -30,7 +30,6 @@ type TaskOutput struct {
 	Rejected []plan.Rejected
 	Filtered int64 // rows dropped by filters
 	Warnings []plan.Warning
-	Absent   []plan.AbsentField
 }
 
 // Stage identifies one stage of one attempt of a batch.

@@ -42,7 +42,6 @@ func Append(b []byte, out *TaskOutput) []byte {
 	b = appendList(b, out.Deltas, appendDeltas)
 	b = appendList(b, out.Sinks, func(b []byte, rs []sink.Record) []byte { return appendList(b, rs, appendRecord) })
 	b = appendList(b, out.Warnings, appendWarning)
-	b = appendList(b, out.Absent, appendAbsent)
 	return appendList(b, out.Rejected, appendRejected)
 }
 
@@ -68,7 +67,6 @@ func Decode(b []byte, shards int) (*TaskOutput, error) {
 	}
 	out.Sinks = readList(r, func(r *enc.Reader) []sink.Record { return readList(r, readRecord) })
 	out.Warnings = readList(r, readWarning)
-	out.Absent = readList(r, readAbsent)
 	out.Rejected = readList(r, readRejected)
 	if err := r.Done(); err != nil {
 		return nil, err
@@ -172,12 +170,4 @@ func appendWarning(b []byte, w plan.Warning) []byte {
 
 func readWarning(r *enc.Reader) plan.Warning {
 	return plan.Warning{Subject: r.String(), Text: r.String(), Remedy: r.String()}
-}
-
-func appendAbsent(b []byte, f plan.AbsentField) []byte {
-	return enc.AppendString(enc.AppendString(b, f.Name), f.Similar)
-}
-
-func readAbsent(r *enc.Reader) plan.AbsentField {
-	return plan.AbsentField{Name: r.String(), Similar: r.String()}
 }

@@ -37,7 +37,7 @@ func (p *program) assemble(j *job, before carry, after *times, out *stateOutput)
 			p.countRejected(&res.counts, &t.Rejected[i], t.policy)
 		}
 	}
-	p.assembleRejected(res)
+	p.assembleRejected(res, out.expiredRejected)
 	if err := p.assembleTally(res, before.tally); err != nil {
 		return nil, err
 	}
@@ -98,7 +98,7 @@ func (e *env) entryOf(res *result) *txstate.Entry {
 	j, times := res.job, res.carry.times
 	entry := &txstate.Entry{
 		Txid: j.Txid, Attempt: j.Attempt, Attempts: j.Attempt.N, Time: j.Time, Seed: j.Seed, Semantics: j.semantics,
-		Idle: j.Idle, Joined: j.Joined, Counts: res.counts, States: res.stateDigests(),
+		Idle: j.Idle, Joined: j.Joined, Drain: j.Drain, Counts: res.counts, States: res.stateDigests(),
 		Build: e.cfg.Build, Plan: e.cfg.PlanSum, Watermarks: times.watermarks(e.plan),
 	}
 	for i, r := range j.Ranges {

@@ -62,6 +62,7 @@ func (s *stages) shuffled(b *batch.Batch) *stages {
 	}
 	other := newStages(s.env, recut{s.input, b}, new(exchange.Memory), procs)
 	other.serial, other.sourceSlots = serial, make([]slots, len(s.plan.Sources))
+	other.notices = nil
 	other.order = func(n int) []int {
 		order := make([]int, n)
 		for i := range order {

@@ -50,6 +50,12 @@ type Config struct {
 	// ApproveOverwrite, if set, is called before Fresh or Refill destroys rows that the store does not hold.
 	ApproveOverwrite func([]Overwrite) error
 
+	// OnDrained, if set, makes a bounded run close its open windows. Once Reached has seen the end offsets committed, no
+	// more records are read, and OnDrained is called when nothing is left open. It must not block.
+	OnDrained func()
+	// Notices may be nil.
+	Notices Notices
+
 	Limits
 	Hooks
 	Overrides

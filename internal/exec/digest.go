@@ -97,6 +97,9 @@ func Chain(before uint64, e *txstate.Entry) uint64 {
 	if e.Imported != "" {
 		d = d.text(e.Imported)
 	}
+	for _, a := range e.Drain {
+		d = d.text(a.Source).word(uint64(a.Time))
+	}
 	for _, m := range e.Migrated {
 		d = d.text(m)
 	}

@@ -120,7 +120,7 @@ func (d *driver) run(ctx context.Context, entries iter.Seq2[txstate.Entry, error
 
 func (d *driver) begin(ctx context.Context, e *txstate.Entry, was uint64) error {
 	x := d.x
-	b := &batch.Batch{Txid: e.Txid, Attempt: e.Attempt, Time: e.Time, Seed: e.Seed, Idle: e.Idle, Joined: e.Joined}
+	b := &batch.Batch{Txid: e.Txid, Attempt: e.Attempt, Time: e.Time, Seed: e.Seed, Idle: e.Idle, Joined: e.Joined, Drain: e.Drain}
 	for _, r := range e.Ranges {
 		b.Ranges = append(b.Ranges, r.Range)
 	}

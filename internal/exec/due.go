@@ -21,10 +21,10 @@ func (p *planner) nextDue() time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	head, flying := p.line.state()
-	if flying > 0 {
+	if flying > 0 || p.drained.Load() {
 		return time.Time{}
 	}
-	if head.closable(p.program, head.times, txstate.NoTime) {
+	if p.draining.Load() || head.closable(p.program, head.times, txstate.NoTime) {
 		return atOnce
 	}
 	first := int64(never) // by the batch timestamp
@@ -101,6 +101,10 @@ func (p *planner) dueBy(ctx context.Context, t *times, now time.Time) (due bool,
 
 // reached implements Executor.Reached. Windows and timers on batch time do not count, because that never stops.
 func (p *planner) reached(ends map[batch.Partition]int64) bool {
+	if p.cfg.OnDrained != nil {
+		p.startDraining(ends)
+		return p.drained.Load()
+	}
 	p.mu.Lock()
 	now, through := p.line.committedThrough(ends)
 	if !through || p.reachedAt == nil {

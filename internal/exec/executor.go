@@ -195,6 +195,7 @@ func (x *Executor) Success(b *batch.Batch) {
 			x.cfg.OnOutput(x.plan.Sinks[i].Name, out)
 		}
 	}
+	x.notify(f.result)
 	if x.cfg.OnCommit != nil {
 		x.cfg.OnCommit(f.entry)
 	}

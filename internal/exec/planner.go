@@ -25,6 +25,8 @@ type planner struct {
 	sources *sources
 	// deltaBytes is the size of the latest source stage's deltas, the estimate for the next batches.
 	deltaBytes atomic.Int64
+	// Under Config.OnDrained, draining is set once the end offsets have committed, and drained once nothing is open.
+	draining, drained atomic.Bool
 
 	// Only open and planBatch use these, and the runner never calls them concurrently.
 	appeared [][]batch.Position                   // by source: new partitions whose start offsets are not durable yet
@@ -195,6 +197,13 @@ func (p *planner) reset(snap *txstate.Snapshot, c carry, records map[batch.Txid]
 
 // choose fills in the ranges and idle partitions of a new batch, and reports whether the batch should run now.
 func (p *planner) choose(ctx context.Context, b *batch.Batch) (bool, error) {
+	if p.draining.Load() {
+		ok, err := p.chooseDrain(ctx, b)
+		if ok && p.timed {
+			p.chooseIdle(b)
+		}
+		return ok, err
+	}
 	pressed := p.cfg.Pressed != nil && p.cfg.Pressed()
 	if p.backpressure(pressed) {
 		return false, nil

@@ -97,6 +97,9 @@ func SchemasOf(p *plan.Plan) []state.Schema {
 		all = append(all, s.Schema)
 	}
 	all = append(all, RejectedSchema())
+	if p.RejectedRetention > 0 {
+		all = append(all, rejectedAgesSchema())
+	}
 	if windowed {
 		all = append(all, WindowsSchema())
 	}

@@ -75,12 +75,15 @@ func SameValue(stateName string, a, b []byte) bool {
 	return bytes.Equal(a, b) || stateName == RejectedState && bytes.Equal(withoutText(a), withoutText(b))
 }
 
-// assembleRejected writes the batch's rejected rows to RejectedState.
-func (p *program) assembleRejected(res *result) {
-	if c := res.counts; c.Rejected+c.Late+c.Future == 0 {
+// assembleRejected deletes the expired keys from RejectedState, and writes the batch's rejected rows to it.
+func (p *program) assembleRejected(res *result, expired [][]byte) {
+	if c := res.counts; c.Rejected+c.Late+c.Future == 0 && len(expired) == 0 {
 		return
 	}
 	w, txid := newRowWriter(p.shards), int64(res.job.Txid)
+	for _, key := range expired {
+		w.Delete(key)
+	}
 	taken := map[plan.Origin]int64{}
 	for k, t := range res.tasks {
 		for i := range t.Rejected {
@@ -107,6 +110,9 @@ func (p *program) assembleRejected(res *result) {
 	if set := w.writeSet(RejectedState, digested); set != nil {
 		set.Digest = res.adoptRejectedDigest(set.Digest)
 		res.add(set)
+		if p.plan.RejectedRetention > 0 {
+			res.overlays[RejectedState] = &overlay{shards: w}
+		}
 	}
 }
 

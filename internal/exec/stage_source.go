@@ -167,6 +167,9 @@ func (s *stages) readRange(ctx context.Context, runner plan.Task, tc *plan.TaskC
 	in := newInput()
 	err = s.input.read(ctx, s.sourceAt[r.Source], r, func(c *batch.Chunk) error {
 		in.add(c.Records)
+		if s.notices != nil && !tc.Careful {
+			s.notices.Read(r.Source, c)
+		}
 		return runner.Process(c)
 	})
 	if err != nil {

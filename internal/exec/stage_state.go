@@ -16,6 +16,8 @@ type stateOutput struct {
 	writes
 	timers rowWriter        // changes to _timers; nil if there are none
 	wakes  map[string]int64 // see carry.wakes
+	// expiredRejected are the keys that the batch deletes from _rejected.
+	expiredRejected [][]byte
 }
 
 // stateStage runs the plan's exchanges and persists in order, each over the output of all tasks before it, and
@@ -56,6 +58,9 @@ func (s *stages) stateStage(ctx context.Context, j *job, prior past, read source
 		return nil, err
 	}
 	s.checkOrder(out.tasks, seen, exchanged)
+	if err := s.expireRejected(ctx, j, prior, out); err != nil {
+		return nil, err
+	}
 	return s.assemble(j, prior.carry, read.times, out)
 }
 

@@ -18,6 +18,7 @@ type stages struct {
 	*env
 	input    rangeReader
 	exchange exchange.Exchange
+	notices  Notices // nil if the records are not watched
 	procs    int
 	// A running task or shard holds a slot. They have separate slots, so that a hanging read cannot keep an earlier
 	// batch from finishing.
@@ -38,7 +39,7 @@ type rangeReader interface {
 
 func newStages(e *env, input rangeReader, ex exchange.Exchange, procs int) *stages {
 	s := &stages{
-		env: e, input: input, exchange: ex, procs: procs,
+		env: e, input: input, exchange: ex, notices: e.cfg.Notices, procs: procs,
 		taskSlots: make(slots, procs), shardSlots: make(slots, procs),
 		sourceSlots: make([]slots, len(e.plan.Sources)), tasks: make([]pool[plan.Task], len(e.plan.Sources)),
 	}
@@ -86,7 +87,7 @@ func finishTask(tc *plan.TaskContext, p batch.Partition) task {
 	}
 	out := &exchange.TaskOutput{
 		Partition: p, EventTime: tc.EventTime, Deltas: tc.Out, Sinks: make([][]sink.Record, len(tc.Sinks)),
-		Rejected: tc.Rejected, Filtered: tc.Filtered, Warnings: tc.Warnings, Absent: tc.Absent,
+		Rejected: tc.Rejected, Filtered: tc.Filtered, Warnings: tc.Warnings,
 	}
 	for i, buf := range tc.Sinks {
 		if buf != nil {

@@ -75,6 +75,9 @@ func loadTables(ctx context.Context, e *env) (tables, error) {
 		if err := c.build(s); err != nil { // report a bad row before the first batch
 			return t, err
 		}
+		if e.cfg.Notices != nil {
+			e.cfg.Notices.Table(s, partsOf(&c.table))
+		}
 	}
 	return t, nil
 }

@@ -13,7 +13,7 @@ import (
 
 // times is how far event time has come: a value, replaced and never changed once a batch has left it. It is a
 // function of the ledger alone: of the partitions that joined, the largest event time each range brought, and
-// the recorded idle flags.
+// the recorded idle flags and drains.
 type times struct {
 	// parts holds the largest event time of every joined partition of a timed source.
 	parts map[batch.Partition]int64
@@ -90,6 +90,11 @@ func (t *times) next(p *plan.Plan, b *batch.Batch, seen []int64) *times {
 		}
 		if w := et - int64(p.Sources[i].Time.Lateness); w > n.marks[i] {
 			n.marks[i] = w
+		}
+	}
+	for _, a := range b.Drain {
+		if i, ok := timed[a.Source]; ok {
+			n.marks[i] = max(n.marks[i], a.Time)
 		}
 	}
 	n.follow(p, silent)

@@ -60,6 +60,7 @@ var table = map[string]rule{
 
 	// Helpers.
 	"internal/safetext":  {bare: true},
+	"internal/notice":    {ours: []string{"internal/humanize", "internal/plan"}, clients: []string{hclog}},
 	"internal/secret":    {bare: true},
 	"internal/csvscan":   {bare: true},
 	"internal/enc":       {},
@@ -201,8 +202,8 @@ var table = map[string]rule{
 	"internal/exchange": {ours: []string{"internal/plan", "sink"}},
 	"internal/run": {
 		ours: []string{
-			"bucket", "coordinator", "coordinator/runner", "internal/exec", "internal/plan", "pebblestate",
-			"savepoint", "sink", "txstate",
+			"bucket", "coordinator", "coordinator/runner", "internal/exec", "internal/notice", "internal/plan",
+			"pebblestate", "savepoint", "sink", "txstate",
 		},
 		clients: []string{"github.com/cenkalti/backoff/v5", xxhash, hclog, "github.com/prometheus/client_golang"},
 	},
@@ -230,13 +231,13 @@ var table = map[string]rule{
 	},
 	"cli": {ours: []string{"engine", "internal/command", "internal/quiet"}},
 	"internal/plan": {
-		ours:    []string{"emitter", "sink", "sink/deadletter", "state", "txstate"},
+		ours:    []string{"emitter", "internal/humanize", "sink", "sink/deadletter", "state", "txstate"},
 		clients: []string{xxhash},
 	},
 	"internal/exec": {
 		ours: []string{
-			"agg", "emitter", "internal/change", "internal/exchange", "internal/plan", "internal/query",
-			"pebblestate", "sink", "sink/deadletter", "state", "txstate",
+			"agg", "emitter", "internal/change", "internal/exchange", "internal/humanize", "internal/plan",
+			"internal/query", "pebblestate", "sink", "sink/deadletter", "state", "txstate",
 		},
 		clients: []string{xxhash, hclog},
 	},
@@ -246,8 +247,9 @@ var table = map[string]rule{
 	"internal/query":    {ours: []string{"agg", "pebblestate", "state"}},
 	"engine": {
 		ours: []string{
-			"agg", "codec", "emitter", "internal/admin/edit", "internal/exec", "internal/plan", "internal/run",
-			"internal/windowop", "pebblestate", "sink", "sink/deadletter", "state", "txstate", "window",
+			"agg", "codec", "emitter", "internal/admin/edit", "internal/exec", "internal/notice",
+			"internal/plan", "internal/run", "internal/windowop", "pebblestate", "sink", "sink/deadletter",
+			"state", "txstate", "window",
 		},
 		clients: []string{xxhash, hclog, "github.com/prometheus/client_golang"},
 	},

@@ -59,7 +59,10 @@ type Plan struct {
 	// Steps are the policies that override those of sources and stages: see SetStepPolicies.
 	Steps StepPolicies
 	// Dead is what becomes of records under the policy DeadLetter; nil if no source or step has it.
-	Dead    *DeadLetters
+	Dead *DeadLetters
+	// RejectedRetention is how long the state _rejected keeps a row; 0: indefinitely. See SetRejectedRetention.
+	RejectedRetention time.Duration
+
 	Statics []*Static
 	Queries []*Query // by name
 
@@ -182,6 +185,7 @@ type Source struct {
 	Framing emitter.Framing
 	Open    func(env Env) (emitter.Emitter, error)
 	NewTask func() Task
+	Fields  Fields
 	OnBad   OnBad
 	// LoadFirst: other sources wait until this one has been read to the end that it has when it is first opened.
 	LoadFirst bool
@@ -287,8 +291,6 @@ type TaskContext struct {
 	Peeked []Peeked
 	// Warnings are those that the task has passed to Warn.
 	Warnings []Warning
-	// Absent lists the fields that no record of a source task has had so far.
-	Absent []AbsentField
 	// Trace, if not nil, asks the task to note what each step hands on. A task that can't tell leaves it empty.
 	Trace *Trace
 }
@@ -417,6 +419,14 @@ type Operator interface {
 	Key(c *KeyContext, key, old []byte, deltas [][]byte) (value []byte, keep bool, err error)
 	// Wake tells when a value wants to be woken, in nanoseconds; NoWake: never. It is a pure function.
 	Wake(value []byte) int64
+}
+
+// Waiting is an Operator that holds results back until its clock advances. A bounded run reports them, or drains them.
+type Waiting interface {
+	// WaitsWith names what the operator holds back, in the singular; "" if it holds nothing back.
+	WaitsWith() string
+	// Waits returns how many of those a key's value holds, and the clock that releases the last of them.
+	Waits(value []byte) (count, until int64, err error)
 }
 
 // KeyContext is an operator's view of its batch.
@@ -554,8 +564,9 @@ type ReadWriter interface {
 
 // Static is a table that is read whole when the pipeline starts and copied into the store.
 type Static struct {
-	Name string
-	Open func(env Env) (emitter.Emitter, error)
+	Name   string
+	Fields Fields
+	Open   func(env Env) (emitter.Emitter, error)
 	// Check asks the table's source how it is; nil: it can't be checked.
 	Check func(ctx context.Context, env doctor.Env) []doctor.Finding
 	// Build makes the table that tasks find in TaskContext.Statics. The records may be kept.

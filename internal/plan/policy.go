@@ -3,6 +3,7 @@ package plan
 import (
 	"slices"
 	"strings"
+	"time"
 )
 
 // StepPolicy is a step's own policy for the rows that it fails on.
@@ -41,7 +42,19 @@ func (p *Plan) SetStepPolicies(all StepPolicies) {
 		texts = append(texts, s.Step+" "+s.OnBad.String())
 	}
 	slices.Sort(texts)
-	setting := Setting{Name: "on_bad_record of steps", Value: strings.Join(texts, ", "), Policy: true}
+	p.addPolicy("on_bad_record of steps", strings.Join(texts, ", "))
+}
+
+// SetRejectedRetention sets RejectedRetention of a plan that is otherwise complete, and adds it to its text, lines and
+// definition, unless it is 0.
+func (p *Plan) SetRejectedRetention(d time.Duration) {
+	if p.RejectedRetention = d; d > 0 {
+		p.addPolicy("retention of _rejected", d.String())
+	}
+}
+
+func (p *Plan) addPolicy(name, value string) {
+	setting := Setting{Name: name, Value: value, Policy: true}
 	line := setting.Name + ": " + setting.Value
 	p.Text = strings.TrimSuffix(p.Text, "\n") + "\n" + line + "\n"
 	p.Lines = append(slices.Clip(p.Lines), line)

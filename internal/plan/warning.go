@@ -1,6 +1,12 @@
 package plan
 
-import "slices"
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/tridentd/tridentd/internal/humanize"
+)
 
 // Warning is a sign that the pipeline misreads its input although no row is rejected. No result depends on it.
 type Warning struct {
@@ -17,8 +23,32 @@ func (tc *TaskContext) Warn(w Warning) {
 	}
 }
 
-// AbsentField is a field that the pipeline reads and that none of a task's records has.
-type AbsentField struct {
-	Name    string
-	Similar string // a field of the records with a similar name; empty if there is none
+// Fields lists what a run compares with the first records of a source or static table.
+type Fields struct {
+	// JSON holds the fields that the pipeline reads from JSON objects, and takes for null if they are missing.
+	JSON   []string
+	Hidden []HiddenField
+}
+
+// HiddenField is a record property, which hides a field of that name in the data.
+type HiddenField struct {
+	Name  string
+	Alias string // by which the pipeline could read the field
+	Read  bool   // the pipeline reads the property
+}
+
+// ImplausibleTime reports whether t looks like a present-day time whose number was read with too small a unit, and
+// says so in text.
+func ImplausibleTime(t time.Time) (text string, implausible bool) {
+	const year2000, year2100 = 946_684_800, 4_102_444_800
+	if t.Unix() < 0 || t.Unix() > year2100/1000 {
+		return "", false
+	}
+	for _, nanosPerSecond := range [...]int64{1e6, 1e3, 1} {
+		if s := t.UnixNano() / nanosPerSecond; year2000 <= s && s < year2100 {
+			return fmt.Sprintf("times such as %s are implausible; with a unit %s times as large it would be %s",
+				TimeText(t.UnixNano()), humanize.Int(1e9/nanosPerSecond), TimeText(s*1e9)), true
+		}
+	}
+	return "", false
 }

@@ -92,7 +92,7 @@ func (in *Input) Run(ctx context.Context, pl *plan.Plan, db *pebblestate.DB, c C
 	var batches []txstate.Entry
 	for _, e := range in.Batches[snap.Txid:] {
 		b := txstate.Entry{Txid: e.Txid, Attempt: batch.Attempt{Epoch: x.Epoch(), N: 1}, Time: e.Time, Seed: e.Seed, Idle: e.Idle, Joined: e.Joined}
-		b.Semantics = e.Semantics
+		b.Semantics, b.Drain = e.Semantics, e.Drain
 		for _, r := range e.Ranges {
 			b.Ranges = append(b.Ranges, txstate.RangeEntry{Range: r.Range})
 		}

@@ -25,6 +25,7 @@ type Config struct {
 	// engine.Options documents the remaining fields.
 	Logger           hclog.Logger
 	UntilCaughtUp    bool
+	Drain            bool
 	Procs            int
 	CheckDeterminism float64
 	Grace            time.Duration

@@ -22,6 +22,10 @@ func (s *Supervisor) Status() Status {
 		Draining: isClosed(s.shutdown.draining.c), Role: c.role, Mirrors: t.mirrors.status(), Left: c.left,
 		Ledger: s.trimmer.status.Load(),
 	}
+	st.Rejected, st.Warnings = s.notices.Report()
+	if open := s.open.Load(); open != nil {
+		st.Open = slices.Clone(*open)
+	}
 	if s.saver != nil {
 		st.Savepoints = new(s.saver.status())
 	}

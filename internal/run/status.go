@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/exec"
+	"github.com/tridentd/tridentd/internal/notice"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -24,10 +26,13 @@ type Status struct {
 	Partitions   []PartitionStatus
 	Mirrors      []MirrorStatus
 	Sinks        []SinkStatus
-	Left         []MirrorFailures // of earlier terms
-	Savepoints   *SavepointStatus // nil if none are scheduled
-	Ledger       *LedgerStatus    // nil until the ledger has been inspected
-	Failure      error            // the last failure; nil if there was none
+	Left         []MirrorFailures    // of earlier terms
+	Savepoints   *SavepointStatus    // nil if none are scheduled
+	Ledger       *LedgerStatus       // nil until the ledger has been inspected
+	Rejected     []notice.Rejections // by this run
+	Warnings     []string
+	Open         []exec.Open // set when a bounded run has caught up
+	Failure      error       // the last failure; nil if there was none
 	FailureSince time.Time
 	Failing      bool // Failure persists
 }

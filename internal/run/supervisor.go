@@ -3,10 +3,14 @@ package run
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/exec"
+	"github.com/tridentd/tridentd/internal/notice"
 )
 
 // Supervisor runs one pipeline in the background. Its fields do not change after Start, and each part synchronizes
@@ -21,6 +25,8 @@ type Supervisor struct {
 	progress *progress
 	health   *health
 	shutdown *shutdown
+	notices  *notice.Board
+	open     atomic.Pointer[[]exec.Open] // set when a bounded run has caught up
 	trimmer  *trimmer
 	saver    *saver // nil if no savepoints are scheduled
 }
@@ -36,6 +42,7 @@ func Start(ctx context.Context, cfg Config) (_ *Supervisor, err error) {
 		role = Standby
 	}
 	s.health = newHealth(role)
+	s.notices = notice.New(notice.Config{Plan: cfg.Plan, Logger: s.log, Now: time.Now, Bounded: cfg.UntilCaughtUp})
 	s.store = newStore(&s.cfg, s.log)
 	s.trimmer = &trimmer{plan: cfg.Plan, store: s.store, log: s.log}
 	if s.saver, err = newSaver(cfg.Plan, s.store, s.log); err != nil {
@@ -67,6 +74,7 @@ func Start(ctx context.Context, cfg Config) (_ *Supervisor, err error) {
 	go func() {
 		var err error
 		defer func() { s.health.end(err) }()
+		defer s.notices.Close()
 		err = s.serve(ctx)
 	}()
 	return s, nil

@@ -152,6 +152,9 @@ func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, 
 		Mirrors: ms, Hooks: exec.Hooks{OnCommit: t.committed}, Reopened: s.store.Reopen, Check: s.cfg.CheckDeterminism,
 		Deliver: true, Fresh: s.cfg.Fresh, Refill: s.cfg.Refill, ApproveOverwrite: s.cfg.ApproveOverwrite,
 	}
+	if cfg.Notices = s.notices; s.cfg.Drain {
+		cfg.OnDrained = s.shutdown.draining.fire
+	}
 	s.cfg.Memory.Bound(&cfg)
 	if m := s.metrics; m != nil {
 		cfg.OnChecked, cfg.OnPutOff = func(batch.Txid) { m.checked.Inc() }, m.putOff.Inc
@@ -232,7 +235,12 @@ func (t *term) process(ctx context.Context, x *exec.Executor, r *runner.Runner) 
 			}
 		}()
 	}
-	return r.Run(ctx)
+	if err = r.Run(ctx); caughtUp() && !isClosed(s.shutdown.requested.c) {
+		var open []exec.Open
+		open, err = x.StillOpen(ctx)
+		s.open.Store(&open)
+	}
+	return err
 }
 
 // forwardDrain drains the runner when the run drains, and stops it if that takes longer than Config.Grace.
@@ -273,6 +281,7 @@ func (t *term) drainIfCaughtUp() {
 // committed is called for each batch, in txid order, after its commit has been synced.
 func (t *term) committed(e *txstate.Entry) {
 	t.s.observers.Committed(e)
+	t.s.notices.Committed()
 	t.s.progress.commit(e)
 	took := e.Took.Read + e.Took.Process + e.Took.Commit
 	t.s.log.Debug("committed", "txid", uint64(e.Txid), "attempt", e.Attempt.String(),

@@ -20,7 +20,7 @@ func Compile(g *dataflow.Graph) *plan.Plan {
 	for _, s := range g.Sources {
 		src := s.Connector
 		src.NewTask = func() plan.Task { return c.newTask(s.Stage) }
-		src.Parallel = s.Stage.Parallel
+		src.Parallel, src.Fields = s.Stage.Parallel, fieldsOf(&s.Format, s.Stage.Root.Columns)
 		p.Sources = append(p.Sources, &src)
 	}
 	for _, s := range g.Sinks {
@@ -28,6 +28,7 @@ func Compile(g *dataflow.Graph) *plan.Plan {
 	}
 	for _, t := range g.Tables {
 		static := t.Connector
+		static.Fields = fieldsOf(&t.Format, t.Columns)
 		static.Build = func(parts []plan.StaticPart) (any, error) { return buildTable(t, parts) }
 		p.Statics = append(p.Statics, &static)
 	}

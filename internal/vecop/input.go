@@ -38,7 +38,7 @@ func newRecordInput(t *task) *recordInput {
 	format := &t.stage.Source.Format
 	in := &recordInput{t: t, tombstones: len(t.tombstones) > 0 && !format.Plain(), skipTombstones: format.SkipTombstones}
 	for i, c := range t.stage.Root.Columns {
-		target := dataflow.Target{Name: c.Name, Type: c.Type.Type, Column: t.root.rows.Cols[i]}
+		target := dataflow.Target{Name: dataflow.DataName(c.Name), Type: c.Type.Type, Column: t.root.rows.Cols[i]}
 		switch path, inKey := dataflow.KeyPath(c.Name); {
 		case !c.Needed():
 		case c.Origin == dataflow.FromRecord && inKey:

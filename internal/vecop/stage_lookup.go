@@ -23,6 +23,7 @@ type lookupStage struct {
 	state   state.Reader
 	cache   map[string][]value.Value // what fields has returned in this batch, by key
 	decoded []value.Value
+	probes  int // of checkMiss
 }
 
 func (c compiler) newLookupStage(l *dataflow.StateLookup) *lookupStage {
@@ -89,6 +90,8 @@ func (s *lookupStage) fields(key []byte) ([]value.Value, error) {
 		for k, i := range s.wanted {
 			fields[k] = s.decoded[i]
 		}
+	} else {
+		s.checkMiss(key)
 	}
 	s.cache[string(key)] = fields
 	return fields, nil

@@ -14,8 +14,9 @@ import (
 
 // staticTable is the content of a static table. It is immutable.
 type staticTable struct {
-	columns []*vec.Column    // as dataflow.Table.Columns; nil for those that are not needed
-	index   map[string]int32 // rows by encoded key
+	columns  []*vec.Column    // as dataflow.Table.Columns; nil for those that are not needed
+	index    map[string]int32 // rows by encoded key
+	keyTypes []string
 }
 
 // buildTable decodes a static table. A bad record stops the pipeline whatever the policy, because skipping it would
@@ -66,6 +67,7 @@ func buildTable(d *dataflow.Table, parts []plan.StaticPart) (any, error) {
 			}
 		}
 	}
+	t.keyTypes = keyTypesOf(t.columns[d.Key], len(t.index))
 	return t, nil
 }
 
@@ -115,6 +117,7 @@ func (s *tableLookupStep) run(sel []int32) []int32 {
 			s.hits[r] = n
 		}
 	}
+	s.checkMiss(sel)
 	for _, r := range s.reads {
 		s.f.rows.Cols[r.Into].Gather(s.table.columns[r.From], s.hits)
 	}

@@ -134,6 +134,7 @@ func (t *task) Process(c *batch.Chunk) error {
 		if err != nil {
 			return err
 		}
+		t.input.checkUnits(sel)
 		t.run(sel)
 		if deleted := t.input.deleted; len(deleted) > 0 {
 			for _, u := range t.tombstones {

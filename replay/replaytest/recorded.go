@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -137,6 +138,8 @@ type batchLine struct {
 	Ranges []rangeLine `json:"ranges"`
 	Joined []rangeLine `json:"joined,omitempty"`
 	Idle   []rangeLine `json:"idle,omitempty"`
+	// Drain holds the raised watermarks by source, in nanoseconds since 1970.
+	Drain map[string]int64 `json:"drain,omitempty"`
 }
 
 // write makes a recording of in.
@@ -171,6 +174,10 @@ func write(dir string, in *rerun.Input) error {
 		}
 		for _, p := range e.Joined {
 			l.Joined = append(l.Joined, lineOf(p.Partition, p.Next, 0))
+		}
+		l.Drain = map[string]int64{}
+		for _, a := range e.Drain {
+			l.Drain[a.Source] = a.Time
 		}
 		for _, p := range e.Idle {
 			l.Idle = append(l.Idle, lineOf(p, 0, 0))
@@ -350,6 +357,9 @@ func parseBatches(in *rerun.Input, path string, b []byte) error {
 				return fmt.Errorf("%s is idle, and hasn't joined", l.Idle[i].partition())
 			}
 			e.Idle = append(e.Idle, l.Idle[i].partition())
+		}
+		for _, source := range slices.Sorted(maps.Keys(l.Drain)) {
+			e.Drain = append(e.Drain, batch.Advance{Source: source, Time: l.Drain[source]})
 		}
 		if !rising(l.Ranges) || !rising(l.Joined) || !rising(l.Idle) {
 			return errors.New("partitions aren't in order, each once: by source, topic and number")

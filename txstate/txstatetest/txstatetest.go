@@ -73,6 +73,7 @@ func EntryGen(txid batch.Txid, epoch batch.Epoch) *rapid.Generator[txstate.Entry
 			Idle:       rapid.SliceOfN(rapid.Custom(drawPartition), 1, 3).Draw(t, "idle"),
 			Joined:     rapid.SliceOfN(rapid.Custom(drawPosition), 1, 3).Draw(t, "joined"),
 			Watermarks: rapid.SliceOfN(rapid.Custom(drawWatermark), 1, 3).Draw(t, "watermarks"),
+			Drain:      []batch.Advance{batch.Advance(drawWatermark(t))},
 			Reset:      rapid.Bool().Draw(t, "reset"),
 			Imported:   rapid.SampledFrom([]string{"", "file positions.json"}).Draw(t, "imported"),
 			Counts: txstate.Counts{

@@ -1,0 +1,55 @@
+package engine
+
+import (
+	"fmt"
+	"reflect"
+	"time"
+
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// This file looks for signs that a pipeline misreads values that it accepts.
+
+// fieldsOf returns the fields that a decoder takes for null if a record does not have them.
+func fieldsOf(dec any) plan.Fields {
+	if d, ok := dec.(interface{ OptionalFields() []string }); ok {
+		return plan.Fields{JSON: d.OptionalFields()}
+	}
+	return plan.Fields{}
+}
+
+// checkEventTime warns if the largest event time of a source's task is implausible.
+func checkEventTime(tc *plan.TaskContext) {
+	if text, implausible := plan.ImplausibleTime(time.Unix(0, tc.EventTime)); implausible {
+		tc.Warn(plan.Warning{
+			Subject: "source " + tc.Partition.Source + ", event time", Text: text,
+			Remedy: "check the unit with which the numbers are read",
+		})
+	}
+}
+
+// keyTypeCheck returns a function that warns of a key whose dynamic type no key of the table has, or nil if K is not
+// an interface. It checks one key only.
+func keyTypeCheck[K comparable, V any](name string) func(tc *plan.TaskContext, table map[K]*V, key K) {
+	if reflect.TypeFor[K]().Kind() != reflect.Interface {
+		return nil
+	}
+	var checked bool
+	return func(tc *plan.TaskContext, table map[K]*V, key K) {
+		if checked || any(key) == nil || len(table) == 0 {
+			return
+		}
+		checked = true
+		stored := ""
+		for k := range table { // order: an existence test and a maximum
+			if reflect.TypeOf(k) == reflect.TypeOf(key) {
+				return
+			}
+			stored = max(stored, fmt.Sprintf("%T", k))
+		}
+		tc.Warn(plan.Warning{
+			Subject: "lookup in " + name, Remedy: "return the same type from both key functions",
+			Text: fmt.Sprintf("a key of type %T finds no row, because the table's keys have the type %s", key, stored),
+		})
+	}
+}

@@ -1,0 +1,36 @@
+package windowop
+
+import "math"
+
+// WaitsWith implements plan.Waiting.
+func (o *Session) WaitsWith() string { return "session" }
+
+// Waits implements plan.Waiting.
+func (o *Session) Waits(val []byte) (count, until int64, err error) {
+	until = math.MinInt64
+	err = o.load(val)
+	for _, s := range o.open {
+		count, until = count+1, max(until, s.end)
+	}
+	return count, until, err
+}
+
+// WaitsWith implements plan.Waiting. A join that emits only pairs emits nothing when its rows stop waiting.
+func (o *Join) WaitsWith() string {
+	if o.Alone == [2]bool{} {
+		return ""
+	}
+	return "unmatched row"
+}
+
+// Waits implements plan.Waiting.
+func (o *Join) Waits(val []byte) (count, until int64, err error) {
+	until = math.MinInt64
+	err = o.load(val)
+	for _, r := range o.kept {
+		if o.Alone[r.side] && !r.met {
+			count, until = count+1, max(until, plus(plus(r.time, o.Within), 1))
+		}
+	}
+	return count, until, err
+}
