@@ -267,6 +267,9 @@ func (p *Pipeline) Plan() (*plan.Plan, error) {
 		at[s] = i
 		s.plan.OnBad = p.onBad
 		pl.Sources = append(pl.Sources, s.plan)
+		if strings.Contains(s.decode, "ids of a registry") { // the stored description of a schema.Format, however wrapped
+			pl.Correct(plan.SchemaResolution)
+		}
 	}
 	p.planDead(pl)
 	slices.SortFunc(p.sinks, func(a, b *sinkDef) int { return strings.Compare(a.plan.Name, b.plan.Name) })

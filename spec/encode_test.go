@@ -97,7 +97,7 @@ func TestEncode(t *testing.T) {
 		`{"id":"d","amount":"-7","at":null,"state":"NEW","shop.city":null}`,
 	}
 	for encode, causes := range map[string][]string{
-		"{avro: {schema: sold.avsc}}":                     {"field amount: 1.505 has more than the 2 digits behind the point that decimal(20, 2) holds", "field id: null where string is due"},
+		"{avro: {schema: sold.avsc}}":                     {"field amount: 1.505 has more than the 2 digits behind the point that decimal(20, 2) holds", "field id: expected string, found null"},
 		"{protobuf: {schema: sold.proto, message: Sold}}": {`field state: enum shop.State has no value "GONE"`, `field id: null, which would be read as ""`},
 	} {
 		p, err := Parse("p.yaml", []byte(soldYAML(encode, "    fields: [id, amount, at, state, shop.city]\n")), Options{Dir: dir})
@@ -157,7 +157,7 @@ func TestEncodeMistakes(t *testing.T) {
 		}
 	}
 	wrong := strings.Replace(soldYAML("{avro: {schema: sold.avsc}}", ""), "at: timestamp", "at: int", 1)
-	if _, err := Parse("p.yaml", []byte(wrong), Options{Dir: dir}); err == nil || !strings.Contains(err.Error(), "sink out: field at: an int where null or timestamp-millis is due") {
+	if _, err := Parse("p.yaml", []byte(wrong), Options{Dir: dir}); err == nil || !strings.Contains(err.Error(), "sink out: field at: expected null or timestamp-millis, found an int") {
 		t.Errorf("an int for a timestamp: %v", err)
 	}
 	files := strings.Replace(soldYAML("{avro: {schema: sold.avsc}}", ""), `kafka: {brokers: ["b:9092"], topic: sold, key: id}`, "file: {dir: out}", 1)

@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/connect/schema"
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/internal/columnar"
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // sharedRegistry is the setting `registry` that stands for the one under `connections`.
@@ -23,6 +24,9 @@ func registryFields() []*field {
 		{name: "user", kind: kindString, doc: "The user's name."},
 		{name: "password", kind: kindString, doc: "The password; rather take it from the environment or a file.", example: "password: ${REGISTRY_PASSWORD}"},
 		{name: "password_file", kind: kindString, doc: "A file that holds the password."},
+		{name: "token", kind: kindString, doc: "A bearer token, instead of a user.", example: "token: ${REGISTRY_TOKEN}"},
+		{name: "token_file", kind: kindString, doc: "A file with the token. It is read for each request."},
+		{name: "headers", kind: kindMap, keys: kindString, item: &field{kind: kindString}, doc: "Further HTTP headers.", example: "headers: {target-sr-cluster: lsrc-123}"},
 		{name: "tls", kind: kindObject, doc: "Certificates, for an address that begins with https.", fields: []*field{
 			{name: "ca_file", kind: kindString, doc: "Certificate authorities to trust, in PEM form, instead of the system's."},
 			{name: "cert_file", kind: kindString, doc: "The client's certificate, in PEM form."},
@@ -47,7 +51,7 @@ func schemaFormats() []*field {
 			registryField(),
 		}},
 		{name: "protobuf", kind: kindObject, operator: true, doc: "Protobuf's binary form.", fields: []*field{
-			{name: "schema", kind: kindString, example: "schema: order.proto", doc: "A .proto file; what it imports lies relative to its folder. With a registry too, records are read by it, and only its form is taken from the registry."},
+			{name: "schema", kind: kindString, example: "schema: order.proto", doc: "A .proto file; what it imports lies relative to its folder. With a registry, a record of another message is a bad record."},
 			{name: "message", kind: kindString, def: "the file's only one", doc: "The message that a record is, of those in the file."},
 			registryField(),
 		}},
@@ -161,10 +165,10 @@ func (d *schemaDecl) read(path, message string) error {
 	if err != nil {
 		return fmt.Errorf("the schema can't be read: %w", err)
 	}
-	d.source = string(text)
+	d.source = columnar.PlainText(string(text))
 	if d.format == "avro" {
 		if d.avro, err = columnar.ParseAvro(string(text)); err != nil {
-			return fmt.Errorf("%s is no schema of Avro that can be used: %w", filepath.Base(path), err)
+			return fmt.Errorf("%s is not a valid Avro schema: %w", filepath.Base(path), err)
 		}
 		d.digest = xxhash.Sum64String(d.avro.String())
 		return nil
@@ -177,7 +181,7 @@ func (d *schemaDecl) read(path, message string) error {
 		return string(b), err
 	})
 	if err != nil {
-		return fmt.Errorf("%s is no schema of Protobuf that can be used: %w", filepath.Base(path), err)
+		return fmt.Errorf("%s is not a valid Protobuf schema: %w", filepath.Base(path), err)
 	}
 	m, err := file.Message(message)
 	if err != nil {
@@ -192,6 +196,12 @@ func (b *modeler) registry(n *node) *schema.Registry {
 	cfg := schema.Config{
 		URLs: n.get("url").texts(), User: n.get("user").str(), Password: n.get("password").str(), PasswordFile: n.get("password_file").str(),
 		CAFile: tls.get("ca_file").str(), CertFile: tls.get("cert_file").str(), KeyFile: tls.get("key_file").str(),
+		Token: n.get("token").str(), TokenFile: n.get("token_file").str(), Headers: map[string]string{},
+	}
+	if headers := n.get("headers"); headers != nil {
+		for _, name := range headers.keys {
+			cfg.Headers[name] = headers.values[name].text
+		}
 	}
 	if len(n.failed) > 0 {
 		return nil // reported already
@@ -203,6 +213,15 @@ func (b *modeler) registry(n *node) *schema.Registry {
 		return nil
 	}
 	return r
+}
+
+// correctSchemas declares the correction of schema resolution if a source reads records with schema IDs.
+func (p *Pipeline) correctSchemas(pl *plan.Plan) {
+	for _, s := range p.m.sources {
+		if d := s.decode.schema; d != nil && d.registry != nil {
+			pl.Correct(plan.SchemaResolution)
+		}
+	}
 }
 
 // sourceCheck is the doctor check of a source.

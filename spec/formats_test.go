@@ -125,8 +125,8 @@ func TestSchemaFileMistakes(t *testing.T) {
 	dir := writeFormats(t)
 	for _, c := range []struct{ decode, more, steps, want string }{
 		{"{avro: {schema: gone.avsc}}", "", "", "the schema can't be read"},
-		{"{avro: {schema: sale.proto}}", "", "", "sale.proto is no schema of Avro"},
-		{"{protobuf: {schema: sale.avsc}}", "", "", "sale.avsc is no schema of Protobuf"},
+		{"{avro: {schema: sale.proto}}", "", "", "sale.proto is not a valid Avro schema"},
+		{"{protobuf: {schema: sale.avsc}}", "", "", "sale.avsc is not a valid Protobuf schema"},
 		{"{protobuf: {schema: sale.proto}}", "", "", "the file has the messages shop.Shop, shop.Sale; message must say which"},
 		{"{protobuf: {schema: sale.proto, message: Sail}}", "", "", "the file has no message Sail"},
 		{"avro", "", "", "avro needs a schema or a registry"},
@@ -166,7 +166,7 @@ func TestRegistryStandIn(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	wantCities(t, b, romeAndOslo, "schema 4711: the registry doesn't know the schema", "is of PROTOBUF, not of Avro", "too few")
+	wantCities(t, b, romeAndOslo, "schema 4711: the registry doesn't know the schema", "is of type PROTOBUF, not Avro", "too few")
 	if n := reg.Asked(fmt.Sprintf("GET /schemas/ids/%d", id)); n != 1 {
 		t.Errorf("one schema was asked for %d times", n)
 	}

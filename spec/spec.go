@@ -135,6 +135,7 @@ func (p *Pipeline) Plan() (*plan.Plan, error) {
 	for _, q := range pl.Queries {
 		pl.Lines = append(pl.Lines, q.Lines...)
 	}
+	p.correctSchemas(pl)
 	pl.SetStepPolicies(p.m.stepPolicies())
 	pl.SetRejectedRetention(p.m.rejected)
 	return pl, nil

@@ -1,10 +1,7 @@
-// Package schema reads records of Avro and Protobuf by schemas from files or from a schema registry, and says under which id a registry
-// has the schema that records are written by. Pipelines in Go begin with Avro or Protobuf.
+// Package schema decodes and encodes Avro and Protobuf records, with schemas from files or from a schema registry that
+// has Confluent's HTTP API. Go pipelines start with Avro or Protobuf.
 //
-// What a record decodes to depends on its bytes and on the schemas alone. A registry never changes what an id stands for, so that what
-// it has answered once is kept and never asked again. A record whose id the registry doesn't know is a bad record; a registry that is
-// away is a transient failure of the batch; one that refuses the credentials is a permanent one.
-//
-// The registry is one that speaks the HTTP API of Confluent's; records carry the id of their schema in its form: a zero byte, the id in
-// four bytes, the most significant first, and for Protobuf the place of the message in its file.
+// A record names its schema in a prefix of its value, or in the header __value_schema_id (__key_schema_id for its key).
+// A registry never changes the schema of an ID, so each is fetched once. A record with an unknown ID is a bad record, an
+// unreachable registry is a transient failure, and refused credentials are a permanent one.
 package schema

@@ -7,15 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/doctor"
+	"github.com/tridentd/tridentd/internal/schemaid"
 )
-
-// AskTimeout bounds a question for the schema of an id, with those after the schemas that it refers to.
-const AskTimeout = 30 * time.Second
 
 // Format is how values of T are records of Avro or Protobuf. It is a codec.Decoder, and what kafka.Encoded writes by. Its methods return
 // changed copies.
@@ -28,11 +25,17 @@ type Format[T any] struct {
 	register bool
 }
 
-// form is what Avro and Protobuf do differently.
+// read decodes the data of one record.
+type read[T any] func(data []byte, into *T) error
+
+// form is what differs between Avro and Protobuf.
 type form[T any] interface {
-	decode(b []byte, into *T) error
-	// decodeOf decodes what follows the id of a schema.
-	decodeOf(r *Registry, id int, b []byte, into *T) error
+	// indexed reports whether a message index follows the schema ID.
+	indexed() bool
+	// reader decodes records without schema IDs. header is that of a container file, or nil.
+	reader(header []string) (read[T], error)
+	// readerOf decodes the records with a schema ID and message index.
+	readerOf(r *Registry, tag []byte) (read[T], error)
 	encode(dst []byte, v T) ([]byte, error)
 	subject(r *Registry, name string, register bool) (*Subject, error)
 }
@@ -71,7 +74,11 @@ func (f Format[T]) Err() error {
 }
 
 // New implements codec.Decoder. REQUIRES: Err is nil.
-func (f Format[T]) New() codec.Decode[T] { return decoder[T]{f.form, f.registry} }
+func (f Format[T]) New() codec.Decode[T] {
+	d := &decoder[T]{form: f.form, registry: f.registry, tagged: map[string]reader[T]{}}
+	d.plain.read, d.plain.err = f.form.reader(nil)
+	return d
+}
 
 // Check implements doctor.Checker: it asks the registry, if there is one.
 func (f Format[T]) Check(ctx context.Context, env doctor.Env) []doctor.Finding {
@@ -96,30 +103,48 @@ func (f Format[T]) Writer(topic string) (codec.Encode[T], codec.Head, error) {
 	return f.form.encode, s, nil
 }
 
+// reader decodes the records of one writer schema, or says why none can be decoded.
+type reader[T any] struct {
+	read read[T]
+	err  error
+}
+
 type decoder[T any] struct {
 	form     form[T]
 	registry *Registry
+	plain    reader[T]            // without a registry
+	tagged   map[string]reader[T] // with one, by schema ID and message index
 }
 
-func (decoder[T]) Begin([]string) error { return nil }
+func (d *decoder[T]) Begin(header []string) error {
+	d.plain.read, d.plain.err = d.form.reader(header)
+	return d.plain.err
+}
 
-func (d decoder[T]) Decode(r *batch.Record, into *T) error {
+func (d *decoder[T]) Decode(r *batch.Record, into *T) (err error) {
 	if r.Value == nil {
 		return errors.New("value is null")
 	}
-	if d.registry == nil {
-		return d.form.decode(r.Value, into)
+	known, data := d.plain, r.Value
+	if d.registry != nil {
+		var tag []byte
+		if tag, data, err = schemaid.Split(r, d.form.indexed()); err != nil {
+			return err
+		}
+		known = d.readerOf(tag)
 	}
-	id, rest, err := Split(r.Value)
-	if err != nil {
-		return err
+	if known.err != nil {
+		return known.err
 	}
-	return d.form.decodeOf(d.registry, id, rest, into)
+	return known.read(data, into)
 }
 
-// Lasts tells whether the answer to an id, with this error or none, may be kept. That a registry doesn't know an id may be different
-// tomorrow, as may be that it is away.
-func Lasts(err error) bool {
-	_, ours := errors.AsType[*batch.Error](err)
-	return !ours && !errors.Is(err, ErrUnknown)
+func (d *decoder[T]) readerOf(tag []byte) reader[T] {
+	known, ok := d.tagged[string(tag)]
+	if !ok {
+		if known.read, known.err = d.form.readerOf(d.registry, tag); Lasts(known.err) {
+			d.tagged[string(tag)] = known
+		}
+	}
+	return known
 }

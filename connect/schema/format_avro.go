@@ -3,81 +3,69 @@ package schema
 import (
 	"context"
 	"fmt"
-	"sync"
 
 	"github.com/twmb/avro"
 
 	"github.com/tridentd/tridentd/internal/columnar"
+	"github.com/tridentd/tridentd/internal/schemaid"
 )
 
-// Avro is the format of a schema in JSON, which go:embed takes from a file. Without a registry it is what records were written by; with one
-// they are read as it, by Avro's rules: fields meet by name or alias, and those newer than a record are their defaults.
+// Avro returns the format of an Avro schema in JSON, such as a file that go:embed has read. Without a registry it is the
+// schema that the records were written with. With one, or for the records of a container file, they are resolved to it:
+// fields match by name or alias, and those that a record lacks take their defaults.
 //
-// T is a struct as github.com/twmb/avro maps it: fields by the tag `avro:"name"`, a pointer for what may be null, time.Time for timestamps,
-// *big.Rat for decimals. To be read it needs only the fields that are wanted; one that the schema lacks stays zero.
+// T is mapped by github.com/twmb/avro: fields by the tag `avro:"name"`, a pointer for a nullable type, time.Time for
+// timestamps and *big.Rat for decimals. For decoding, T needs only the wanted fields; one that the schema lacks stays
+// zero.
 func Avro[T any](text string) Format[T] {
 	s, err := columnar.ParseAvro(text)
 	if err != nil {
-		return Format[T]{err: fmt.Errorf("no schema of Avro that can be used: %w", err)}
+		return Format[T]{err: fmt.Errorf("invalid Avro schema: %w", err)}
 	}
-	return newFormat[T](&avroForm[T]{schema: s, text: text}, "avro", s.String())
+	return newFormat[T](&avroForm[T]{schema: s, text: columnar.PlainText(text)}, "avro", s.String())
 }
 
 type avroForm[T any] struct {
 	schema *columnar.AvroSchema
 	text   string
-	known  sync.Map // resolved by writerID
 }
 
-type writerID struct {
-	registry *Registry
-	id       int
-}
+func (*avroForm[T]) indexed() bool { return false }
 
-// resolved reads the records of one id, or says why none can be read.
-type resolved struct {
-	schema *avro.Schema
-	err    error
-}
-
-func decodeAvro[T any](s *avro.Schema, b []byte, into *T) error {
-	var zero T
-	*into = zero // the library would fill the maps and slices of an earlier value
-	rest, err := s.Decode(b, into, avro.SkipUnknown())
-	if err == nil && len(rest) > 0 {
-		return fmt.Errorf("%d bytes follow the record", len(rest))
+func (a *avroForm[T]) reader(header []string) (read[T], error) {
+	if len(header) != 1 {
+		return a.resolve(a.schema)
 	}
-	return err
-}
-
-func (a *avroForm[T]) decode(b []byte, into *T) error { return decodeAvro(a.schema.Parsed(), b, into) }
-
-func (a *avroForm[T]) decodeOf(r *Registry, id int, b []byte, into *T) error {
-	kept, _ := a.known.Load(writerID{r, id})
-	known, ok := kept.(resolved)
-	if !ok {
-		if known.schema, known.err = a.resolve(r, id); Lasts(known.err) {
-			a.known.Store(writerID{r, id}, known)
-		}
-	}
-	if known.err != nil {
-		return known.err
-	}
-	return decodeAvro(known.schema, b, into)
-}
-
-func (a *avroForm[T]) resolve(r *Registry, id int) (*avro.Schema, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), AskTimeout)
-	defer cancel()
-	writer, err := r.Avro(ctx, id)
+	writer, err := columnar.ParseAvroWriter(header[0])
 	if err != nil {
 		return nil, err
 	}
-	s, err := avro.Resolve(writer.Parsed(), a.schema.Parsed())
+	return a.resolve(writer)
+}
+
+func (a *avroForm[T]) readerOf(r *Registry, tag []byte) (read[T], error) {
+	writer, err := r.AvroOf(context.Background(), tag)
 	if err != nil {
-		return nil, fmt.Errorf("schema %d can't be read as the pipeline's: %w", id, err)
+		return nil, err
 	}
-	return s, nil
+	decode, err := a.resolve(writer)
+	if err != nil {
+		id, _ := schemaid.ParseTag(tag)
+		return nil, fmt.Errorf("schema %s cannot be read as the pipeline's: %w", id, err)
+	}
+	return decode, nil
+}
+
+func (a *avroForm[T]) resolve(writer *columnar.AvroSchema) (read[T], error) {
+	r, err := columnar.ResolveAvro(writer, a.schema)
+	if err != nil {
+		return nil, err
+	}
+	opts := []avro.Opt{avro.SkipUnknown()}
+	return func(b []byte, into *T) error {
+		*into = *new(T) // the library would add to the maps of an earlier value
+		return r.Decode(b, into, opts...)
+	}, nil
 }
 
 func (a *avroForm[T]) encode(dst []byte, v T) ([]byte, error) {
@@ -86,7 +74,7 @@ func (a *avroForm[T]) encode(dst []byte, v T) ([]byte, error) {
 		return nil, err
 	}
 	if b == nil {
-		return []byte{}, nil // a record of no bytes isn't null
+		return []byte{}, nil // a record without bytes is not null
 	}
 	a.schema.SortMaps(b[len(dst):])
 	return b, nil

@@ -1,10 +1,10 @@
 package schema
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"reflect"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -13,17 +13,18 @@ import (
 	"github.com/tridentd/tridentd/internal/columnar"
 )
 
-// Protobuf is the format of a message that protoc-gen-go has generated: Protobuf[*shop.Click]. Records are read by that type whatever they were
-// written by, as field numbers never change their meaning. A nil message is written as a record without a value.
+// Protobuf returns the format of a message that protoc-gen-go has generated, as in Protobuf[*shop.Click]. Records of any
+// version of the message are decoded as that type. With a registry, a record of another message is a bad record. A nil
+// message is written as a record without a value.
 //
-// text is that of its .proto file. Only writing with a registry needs it, which knows schemas by their text; otherwise it may be empty.
+// text is the content of the .proto file. Only writing with a registry needs it; otherwise it may be empty.
 func Protobuf[M proto.Message](text string) Format[M] {
 	var none M
 	switch any(none).(type) {
 	case nil, *dynamicpb.Message:
 		return Format[M]{err: fmt.Errorf("%s doesn't tell which message it is: name a generated type", reflect.TypeFor[M]())}
 	}
-	p := protoForm[M]{typ: none.ProtoReflect().Type(), text: text}
+	p := protoForm[M]{typ: none.ProtoReflect().Type(), text: columnar.PlainText(text)}
 	return newFormat[M](p, "protobuf", p.String())
 }
 
@@ -36,23 +37,15 @@ func (p protoForm[M]) String() string { return columnar.ProtoMessageOf(p.typ.Des
 
 func (p protoForm[M]) decode(b []byte, into *M) error {
 	*into = p.typ.New().Interface().(M)
-	return steady(proto.Unmarshal(b, *into))
+	return columnar.ProtoError(proto.Unmarshal(b, *into))
 }
 
-// steady takes out of an error the space that the library varies from build to build: the cause of a bad record is a result.
-func steady(err error) error {
-	if err == nil {
-		return nil
-	}
-	return errors.New(strings.ReplaceAll(err.Error(), "\u00a0", " "))
-}
+func (protoForm[M]) indexed() bool { return true }
 
-func (p protoForm[M]) decodeOf(_ *Registry, _ int, b []byte, into *M) error {
-	_, rest, err := SplitIndex(b)
-	if err != nil {
-		return err
-	}
-	return p.decode(rest, into)
+func (p protoForm[M]) reader([]string) (read[M], error) { return p.decode, nil }
+
+func (p protoForm[M]) readerOf(r *Registry, tag []byte) (read[M], error) {
+	return p.decode, r.Expect(context.Background(), tag, columnar.ProtoMessageOf(p.typ.Descriptor()))
 }
 
 func (protoForm[M]) encode(dst []byte, v M) ([]byte, error) {
@@ -60,7 +53,7 @@ func (protoForm[M]) encode(dst []byte, v M) ([]byte, error) {
 		dst = []byte{} // a message of no bytes isn't null
 	}
 	b, err := proto.MarshalOptions{Deterministic: true}.MarshalAppend(dst, v)
-	return b, steady(err)
+	return b, columnar.ProtoError(err)
 }
 
 func (p protoForm[M]) subject(r *Registry, name string, register bool) (*Subject, error) {
@@ -77,7 +70,7 @@ func (p protoForm[M]) subject(r *Registry, name string, register bool) (*Subject
 		return nil, err
 	}
 	if m.String() != p.String() {
-		return nil, fmt.Errorf("the .proto file has %s, the Go type is %s: generate it anew", m, p)
+		return nil, fmt.Errorf("the .proto file has %s, the Go type is %s: generate it again", m, p)
 	}
 	return r.ProtoSubject(name, p.text, m.Index(), register), nil
 }

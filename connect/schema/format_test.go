@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/connect/kafka"
 	"github.com/tridentd/tridentd/connect/schema"
 	"github.com/tridentd/tridentd/connect/schema/schematest"
@@ -123,4 +124,31 @@ func TestProtobufWithARegistry(t *testing.T) {
 	if schema.Protobuf[proto.Message]("").Err() == nil {
 		t.Error("an interface is taken for a message")
 	}
+}
+
+func TestSchemaIDsInHeaders(t *testing.T) {
+	server, r := registry(t)
+	header := func(name, text string) batch.Header {
+		guid := schematest.GUID(server.Add(name, "AVRO", text))
+		return batch.Header{Key: name, Value: append([]byte{1}, guid[:]...)}
+	}
+	rec := &batch.Record{Key: []byte("\x06"), Value: []byte("\x02\x02a"), Headers: []batch.Header{
+		header("__key_schema_id", `"int"`), header("__value_schema_id", `["boolean","string"]`),
+	}}
+	dec := codec.KeyValue(schema.Avro[int64](`"long"`).Registry(r), schema.Avro[string](`"string"`).Registry(r)).New()
+	var got codec.Entry[int64, string]
+	if err := dec.Decode(rec, &got); err != nil || got.Key != 3 || got.Value.V != "a" {
+		t.Errorf("%+v, %v", got, err)
+	}
+}
+
+func TestAnotherProtobufMessageIsABadRecord(t *testing.T) {
+	server, r := registry(t)
+	id := server.Add("t-value", "PROTOBUF", `syntax = "proto3"; message Refund { int64 id = 1; } message Duration { int64 seconds = 1; }`)
+	dec := schema.Protobuf[*durationpb.Duration]("").Registry(r).New()
+	var v *durationpb.Duration
+	if err := dec.Decode(withID(id, "\x00\x08\x03"), &v); err == nil || !strings.Contains(err.Error(), "is a Refund") {
+		t.Errorf("a Refund: %v, %v", v, err)
+	}
+	must(t, dec.Decode(withID(id, "\x02\x02\x08\x03"), &v))
 }

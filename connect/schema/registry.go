@@ -1,11 +1,11 @@
 package schema
 
 import (
-	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"os"
@@ -17,19 +17,30 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/columnar"
+	"github.com/tridentd/tridentd/internal/schemaid"
 )
 
-// Config says where a registry is and who asks it.
+// Config has the address of a registry and the credentials for it.
 type Config struct {
-	URLs         []string // http or https; the next is asked where one doesn't answer
+	URLs []string // http or https; if one does not answer, the next is tried
+
+	// User and one of the passwords select basic authentication.
 	User         string
 	Password     string
-	PasswordFile string // read when the registry is first asked
-	CAFile       string // certificate authorities to trust, in PEM form, instead of the system's
-	CertFile     string // the client's certificate, in PEM form, and its key
-	KeyFile      string
-	Timeout      time.Duration // of one question; 0: 10 s
+	PasswordFile string // read at the first request
+
+	// Token or TokenFile selects bearer authentication. The file is read for each request, so the token can be rotated.
+	Token     string
+	TokenFile string
+	// Headers are added to each request. With a token, Confluent Cloud needs target-sr-cluster and
+	// Confluent-Identity-Pool-Id.
+	Headers map[string]string
+
+	CAFile   string // the certificate authorities to trust instead of the system's, in PEM form
+	CertFile string // the client's certificate, in PEM form
+	KeyFile  string // its key
+
+	Timeout time.Duration // of one request; 0 means 10 s
 }
 
 const defaultTimeout = 10 * time.Second
@@ -37,20 +48,17 @@ const defaultTimeout = 10 * time.Second
 // maxAnswer bounds what a registry's answer may hold, in bytes.
 const maxAnswer = 16 << 20
 
-// ErrUnknown tells that the registry knows no schema of an id.
-var ErrUnknown = errors.New("the registry doesn't know the schema")
-
-// Registry asks a schema registry, and remembers the answers. It is safe for use by many goroutines at once.
+// Registry is a caching client of a schema registry. It is safe for concurrent use.
 type Registry struct {
 	cfg Config
 
-	mu     sync.Mutex
-	client *sr.Client
-	avro   map[int]*columnar.AvroSchema
-	proto  map[int]*columnar.ProtoFile
+	mu      sync.Mutex
+	client  *sr.Client
+	schemas map[schemaid.ID]entry
+	unknown map[schemaid.ID]time.Time // until when each ID is not requested again
 }
 
-// New checks the settings of a registry and contacts nobody.
+// New validates the settings of a registry. It does no I/O.
 func New(cfg Config) (*Registry, error) {
 	wrong := func(remedy, format string, args ...any) error {
 		return batch.NewError(batch.Permanent, batch.CodeConfiguration, "schema registry", fmt.Errorf(format, args...), remedy)
@@ -72,14 +80,18 @@ func New(cfg Config) (*Registry, error) {
 		return nil, wrong("give one of them", "password, password_file: both are given")
 	case cfg.User == "" && (cfg.Password != "" || cfg.PasswordFile != ""):
 		return nil, wrong("give user as well", "user: a password without a user")
+	case cfg.Token != "" && cfg.TokenFile != "":
+		return nil, wrong("set one of them", "token, token_file: both are set")
+	case cfg.User != "" && (cfg.Token != "" || cfg.TokenFile != ""):
+		return nil, wrong("set a user or a token", "user, token: both are set")
 	case (cfg.CertFile == "") != (cfg.KeyFile == ""):
 		return nil, wrong("give both", "tls.cert_file, tls.key_file: one without the other")
 	}
-	cfg.URLs = slices.Clone(cfg.URLs)
+	cfg.URLs, cfg.Headers = slices.Clone(cfg.URLs), maps.Clone(cfg.Headers)
 	if cfg.Timeout == 0 {
 		cfg.Timeout = defaultTimeout
 	}
-	return &Registry{cfg: cfg, avro: map[int]*columnar.AvroSchema{}, proto: map[int]*columnar.ProtoFile{}}, nil
+	return &Registry{cfg: cfg, schemas: map[schemaid.ID]entry{}, unknown: map[schemaid.ID]time.Time{}}, nil
 }
 
 func redacted(raw string) string {
@@ -92,7 +104,7 @@ func redacted(raw string) string {
 // Describe names the registry, without secrets.
 func (r *Registry) Describe() string { return "schema registry " + strings.Join(r.cfg.URLs, ",") }
 
-// connected returns the client, which it makes when first asked. It is called with the lock held.
+// connected returns the client, which it creates on first use. The caller holds r.mu.
 func (r *Registry) connected() (*sr.Client, error) {
 	if r.client != nil {
 		return r.client, nil
@@ -120,7 +132,7 @@ func (r *Registry) connected() (*sr.Client, error) {
 		t.TLSClientConfig.Certificates = []tls.Certificate{cert}
 	}
 	opts := []sr.ClientOpt{
-		sr.URLs(r.cfg.URLs...), sr.UserAgent("tridentd"),
+		sr.URLs(r.cfg.URLs...), sr.UserAgent("tridentd"), sr.PreReq(r.authorize),
 		sr.HTTPClient(&http.Client{Timeout: r.cfg.Timeout, Transport: bounded{t}}),
 	}
 	if r.cfg.User != "" {
@@ -136,13 +148,33 @@ func (r *Registry) connected() (*sr.Client, error) {
 	}
 	client, err := sr.NewClient(opts...)
 	if err != nil {
-		return nil, wrong(err, "mend the settings")
+		return nil, wrong(err, "fix the settings")
 	}
 	r.client = client
 	return client, nil
 }
 
-// bounded cuts answers that no registry gives.
+// authorize adds the configured headers and the bearer token to a request.
+func (r *Registry) authorize(req *http.Request) error {
+	for name, text := range r.cfg.Headers { // order: a header is a map too
+		req.Header.Set(name, text)
+	}
+	token := r.cfg.Token
+	if r.cfg.TokenFile != "" {
+		b, err := os.ReadFile(r.cfg.TokenFile)
+		if err != nil {
+			return batch.NewError(batch.Permanent, batch.CodeConfiguration, "schema registry",
+				fmt.Errorf("token_file: %w", err), "name a file that can be read")
+		}
+		token = string(b)
+	}
+	if token = strings.TrimSpace(token); token != "" {
+		req.Header.Set("Authorization", "Bearer "+token)
+	}
+	return nil
+}
+
+// bounded limits the size of responses to maxAnswer.
 type bounded struct{ http.RoundTripper }
 
 func (b bounded) RoundTrip(req *http.Request) (*http.Response, error) {
@@ -153,8 +185,11 @@ func (b bounded) RoundTrip(req *http.Request) (*http.Response, error) {
 	return resp, err
 }
 
-// failure tells what an error of the client means.
+// failure classifies an error of the client.
 func (r *Registry) failure(op string, err error) error {
+	if known, ok := errors.AsType[*batch.Error](err); ok {
+		return known
+	}
 	op = "schema registry: " + op
 	where := strings.Join(r.cfg.URLs, ",")
 	e, ok := errors.AsType[*sr.ResponseError](err)
@@ -163,102 +198,12 @@ func (r *Registry) failure(op string, err error) error {
 	}
 	switch {
 	case e.StatusCode == http.StatusUnauthorized:
-		return batch.NewError(batch.Permanent, batch.CodeUnauthorized, op, err, "give the user and the password that the registry at "+where+" takes")
+		return batch.NewError(batch.Permanent, batch.CodeUnauthorized, op, err,
+			"set a user and password, or a token, that the registry at "+where+" accepts")
 	case e.StatusCode == http.StatusForbidden:
 		return batch.NewError(batch.Permanent, batch.CodeUnauthorized, op, err, "give the user the right to do this")
 	case e.StatusCode >= 500, e.StatusCode == http.StatusTooManyRequests, e.StatusCode == http.StatusRequestTimeout:
 		return batch.NewError(batch.Transient, batch.CodeUnavailable, op, err, "see what is wrong with the registry at "+where)
 	}
 	return batch.NewError(batch.Permanent, batch.CodeConfiguration, op, err, "see that the address is that of a registry")
-}
-
-// load returns the schema of an id with the texts that it refers to: by the names under which it does so, and in the order in which each
-// comes after what it uses.
-func (r *Registry) load(ctx context.Context, id int) (a answer, err error) {
-	client, err := r.connected()
-	if err != nil {
-		return a, err
-	}
-	op := fmt.Sprintf("schema %d", id)
-	if a.Schema, err = client.SchemaByID(ctx, id); err != nil {
-		if e, ok := errors.AsType[*sr.ResponseError](err); ok && e.StatusCode == http.StatusNotFound {
-			if e.ErrorCode == sr.ErrSchemaNotFound.Code || e.ErrorCode == sr.ErrSubjectNotFound.Code {
-				return a, fmt.Errorf("schema %d: %w", id, ErrUnknown)
-			}
-		}
-		return a, r.failure(op, err)
-	}
-	a.texts = map[string]string{}
-	var follow func(refs []sr.SchemaReference, depth int) error
-	follow = func(refs []sr.SchemaReference, depth int) error {
-		const deepest = 32
-		if depth > deepest {
-			return fmt.Errorf("schema %d: references more than %d deep", id, deepest)
-		}
-		for _, ref := range refs {
-			if _, ok := a.texts[ref.Name]; ok {
-				continue
-			}
-			sub, err := client.SchemaByVersion(ctx, ref.Subject, ref.Version)
-			if err != nil {
-				return r.failure(fmt.Sprintf("schema %d refers to version %d of %s", id, ref.Version, ref.Subject), err)
-			}
-			if err := follow(sub.References, depth+1); err != nil {
-				return err
-			}
-			a.texts[ref.Name] = sub.Schema.Schema
-			a.names = append(a.names, ref.Name)
-		}
-		return nil
-	}
-	return a, follow(a.References, 0)
-}
-
-// answer is what a registry says of an id: the schema, and the texts that it refers to (see load).
-type answer struct {
-	sr.Schema
-	names []string
-	texts map[string]string
-}
-
-// remembered returns what parse makes of the answer to an id, and keeps it in known.
-func remembered[T any](ctx context.Context, r *Registry, known map[int]*T, id int, typ sr.SchemaType, format string, parse func(answer) (*T, error)) (*T, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if s := known[id]; s != nil {
-		return s, nil
-	}
-	a, err := r.load(ctx, id)
-	if err != nil {
-		return nil, err
-	}
-	if a.Type != typ {
-		return nil, fmt.Errorf("schema %d is of %s, not of %s", id, a.Type, format)
-	}
-	s, err := parse(a)
-	if err != nil {
-		return nil, fmt.Errorf("schema %d: %w", id, err)
-	}
-	known[id] = s
-	return s, nil
-}
-
-// Avro returns the schema of an id. ErrUnknown and a schema that can't be used are no *batch.Error: the record is to blame.
-func (r *Registry) Avro(ctx context.Context, id int) (*columnar.AvroSchema, error) {
-	return remembered(ctx, r, r.avro, id, sr.TypeAvro, "Avro", func(a answer) (*columnar.AvroSchema, error) {
-		var refs []string
-		for _, name := range a.names {
-			refs = append(refs, a.texts[name])
-		}
-		return columnar.ParseAvro(a.Schema.Schema, refs...)
-	})
-}
-
-// Proto is Avro for a file of Protobuf.
-func (r *Registry) Proto(ctx context.Context, id int) (*columnar.ProtoFile, error) {
-	return remembered(ctx, r, r.proto, id, sr.TypeProtobuf, "Protobuf", func(a answer) (*columnar.ProtoFile, error) {
-		const root = "registry.proto"
-		a.texts[root] = a.Schema.Schema
-		return columnar.ParseProtoText(root, a.texts)
-	})
 }

@@ -2,48 +2,29 @@ package schema
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
+
+	"github.com/tridentd/tridentd/internal/schemaid"
 )
 
-// Split takes the id of its schema off a record.
+// Split splits a record into the numeric schema ID that it starts with and the rest.
 func Split(b []byte) (id int, rest []byte, err error) {
-	if len(b) < 5 {
-		return 0, nil, fmt.Errorf("%d bytes are too few for the id of a schema", len(b))
+	found, rest, err := schemaid.Cut(b)
+	if found.ByGUID {
+		return 0, nil, fmt.Errorf("the record starts with the GUID %s instead of a numeric schema ID", found)
 	}
-	if b[0] != 0 {
-		return 0, nil, fmt.Errorf("the record begins with byte %#02x, not with 0 and the id of a schema", b[0])
-	}
-	return int(binary.BigEndian.Uint32(b[1:])), b[5:], nil
+	return found.Number, rest, err
 }
 
-// SplitIndex takes the place of its message off a record of Protobuf, behind the id.
-func SplitIndex(b []byte) (index []int, rest []byte, err error) {
-	const deepest = 64
-	n, w := binary.Varint(b)
-	if w <= 0 || n < 0 || n > deepest {
-		return nil, nil, errors.New("the place of the message in its file is garbled")
-	}
-	b = b[w:]
-	if n == 0 {
-		return []int{0}, b, nil
-	}
-	for range n {
-		i, w := binary.Varint(b)
-		if w <= 0 || i < 0 || i > 1<<16 {
-			return nil, nil, errors.New("the place of the message in its file is garbled")
-		}
-		index, b = append(index, int(i)), b[w:]
-	}
-	return index, b, nil
-}
+// SplitIndex splits what follows the schema ID of a Protobuf record into the message index and the rest.
+func SplitIndex(b []byte) (index []int, rest []byte, err error) { return schemaid.CutIndex(nil, b) }
 
-// AppendID begins a record with the id of its schema.
+// AppendID appends the prefix of a record with the given schema ID.
 func AppendID(dst []byte, id int) []byte {
 	return binary.BigEndian.AppendUint32(append(dst, 0), uint32(id))
 }
 
-// AppendIndex appends the place of a message in its file.
+// AppendIndex appends a Protobuf message index.
 func AppendIndex(dst []byte, index []int) []byte {
 	if len(index) == 1 && index[0] == 0 {
 		return append(dst, 0)

@@ -4,47 +4,55 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 
 	"github.com/twmb/avro"
 
 	"github.com/tridentd/tridentd/internal/vec"
 )
 
-// AvroSchema is a schema of Avro, ready for reading and writing. It is immutable.
+// AvroSchema is a parsed Avro schema. It is immutable.
 type AvroSchema struct {
 	parsed *avro.Schema
 	root   *avroType
+	// raw returns the schema that decodes logical types as their underlying types. The library's own conversions lose
+	// information, such as the range of a timestamp or the unit of a time of day.
+	raw func() (*avro.Schema, error)
 }
 
-// ParseAvro reads a schema in JSON. refs are the schemas, in JSON too, that define names which it uses, each after those that it
-// uses itself.
-func ParseAvro(text string, refs ...string) (*AvroSchema, error) {
-	cache := new(avro.SchemaCache)
-	for _, r := range refs {
-		if _, err := cache.Parse(r); err != nil {
-			return nil, fmt.Errorf("a schema that it refers to: %w", err)
-		}
-	}
-	parsed, err := cache.Parse(text)
-	if err != nil {
-		return nil, err
-	}
+func newAvroSchema(parsed *avro.Schema) (*AvroSchema, error) {
 	b := avroBuilder{named: map[string]*avroType{}}
 	root, err := b.build(parsed.Root())
 	if err != nil {
 		return nil, err
 	}
-	if root.kind != avroRecord {
-		return nil, fmt.Errorf("the schema is a %s; a row needs a record", root)
-	}
-	return &AvroSchema{parsed: parsed, root: root}, nil
+	raw := sync.OnceValues(func() (*avro.Schema, error) {
+		opts := []avro.SchemaOpt{laxNames}
+		for _, name := range []string{
+			"decimal", "big-decimal", "uuid", "duration", "date", "time-millis", "time-micros",
+			"timestamp-millis", "timestamp-micros", "timestamp-nanos",
+			"local-timestamp-millis", "local-timestamp-micros", "local-timestamp-nanos",
+		} {
+			opts = append(opts, avro.CustomType{LogicalType: name})
+		}
+		return parsed.Root().Schema(opts...)
+	})
+	return &AvroSchema{parsed: parsed, root: root, raw: raw}, nil
 }
 
-// String is the schema in JSON.
+// String returns the schema in JSON.
 func (s *AvroSchema) String() string { return s.parsed.String() }
 
-// Parsed is the schema as the library has it.
+// Parsed returns the library's schema.
 func (s *AvroSchema) Parsed() *avro.Schema { return s.parsed }
+
+// Compatible returns nil if records written by writer can be read as s. Some records may still be refused, for a
+// union branch or an enum symbol that s lacks.
+func (s *AvroSchema) Compatible(writer *AvroSchema) error {
+	_, err := ResolveAvro(writer, s)
+	return err
+}
 
 type avroKind uint8
 
@@ -65,85 +73,102 @@ const (
 	avroRecord
 )
 
-var avroKinds = map[string]avroKind{
-	"null": avroNull, "boolean": avroBool, "int": avroInt, "long": avroLong, "float": avroFloat, "double": avroDouble,
-	"bytes": avroBytes, "string": avroString, "fixed": avroFixed, "enum": avroEnum, "array": avroArray, "map": avroMap,
-	"union": avroUnion, "record": avroRecord, "error": avroRecord,
+var avroKindNames = []string{
+	"null", "boolean", "int", "long", "float", "double", "bytes", "string", "fixed", "enum", "array", "map", "union",
+	"record",
 }
 
-// avroLogical are the logical types that change what a value is. Others, and those on a type that they don't go with, are the
-// plain type, as Avro asks.
+// avroLogical is a logical type that changes the kind of a value. Other logical types are read as their underlying
+// types, and so are those on a type that they do not apply to.
 type avroLogical uint8
 
 const (
 	plainType avroLogical = iota
 	logicalDecimal
+	logicalUUID // on a fixed
 	logicalDate
 	logicalMillis
 	logicalMicros
 	logicalNanos
-	logicalUUID
 )
 
-// avroType is one type of a schema. A type that is named may contain itself.
+// avroType is one type of a schema, with its references resolved. A named type may contain itself.
 type avroType struct {
-	name    string // as errors show it
 	kind    avroKind
+	name    string   // the full name of a record, an enum or a fixed; otherwise the name of the kind
+	aliases []string // as the schema spells them
+	empty   bool     // a value may take no bytes
+
 	logical avroLogical
-	scale   int
-	digits  int // of a decimal: how many it has at most
-	size    int // of a fixed
-	symbols []string
-	def     string // of an enum: what an unknown symbol is read as
-	hasDef  bool
+	unit    time.Duration // of a date, a timestamp or a time of day
+	scale   int           // of a decimal
+	digits  int           // the precision of a decimal
+
+	size    int      // of a fixed
+	symbols []string // of an enum
+	hasDef  bool     // an enum has a default symbol
 	fields  []avroField
-	of      *avroType   // elements, or values of a map
-	options []*avroType // of a union
-	empty   bool        // a value may take no bytes
+	of      *avroType   // the elements of an array, or the values of a map
+	options []*avroType // the branches of a union
 }
 
 type avroField struct {
 	name    string
 	aliases []string
 	typ     *avroType
-	def     any
-	hasDef  bool
+	def     func() ([]byte, error) // returns the encoded default; nil if the field has none
 }
 
-func (t *avroType) String() string { return t.name }
+func (t *avroType) named() bool {
+	return t.kind == avroRecord || t.kind == avroEnum || t.kind == avroFixed
+}
+
+func (t *avroType) String() string {
+	if t.named() {
+		return avroKindNames[t.kind] + " " + t.name
+	}
+	return t.name
+}
+
+// field returns the index of a record's field, or -1.
+func (t *avroType) field(name string) int {
+	return slices.IndexFunc(t.fields, func(f avroField) bool { return f.name == name })
+}
+
+// branches returns the branches of a union, or else t itself.
+func (t *avroType) branches() []*avroType {
+	if t.kind == avroUnion {
+		return t.options
+	}
+	return []*avroType{t}
+}
 
 type avroBuilder struct {
 	named map[string]*avroType
-	space string // the namespace that names without one are in
+	space string // the enclosing namespace
 }
 
 func (b *avroBuilder) build(n *avro.SchemaNode) (*avroType, error) {
-	kind, ok := avroKinds[n.Type]
-	if !ok {
-		t := b.named[n.Type]
-		if b.space != "" && !strings.Contains(n.Type, ".") && b.named[b.space+"."+n.Type] != nil {
-			t = b.named[b.space+"."+n.Type]
-		}
-		if t == nil {
-			return nil, fmt.Errorf("no type %s is defined", n.Type)
-		}
-		return t, nil
+	kind := slices.Index(avroKindNames, n.Type)
+	if n.Type == "error" {
+		kind = int(avroRecord)
 	}
-	t := &avroType{name: n.Type, kind: kind, size: n.Size, symbols: n.Symbols, def: n.EnumDefault, hasDef: n.HasEnumDefault}
-	if n.Name != "" && (kind == avroRecord || kind == avroEnum || kind == avroFixed) {
-		full := n.Name
-		if n.Namespace != "" && !strings.Contains(full, ".") {
-			full = n.Namespace + "." + full
+	if kind < 0 {
+		return b.reference(n.Type)
+	}
+	t := &avroType{kind: avroKind(kind), name: n.Type, size: n.Size, symbols: n.Symbols, hasDef: n.HasEnumDefault}
+	if t.named() {
+		if t.name, t.aliases = n.Name, n.Aliases; n.Namespace != "" && !strings.Contains(n.Name, ".") {
+			t.name = n.Namespace + "." + n.Name
 		}
-		b.named[full] = t
+		b.named[t.name] = t
 		defer func(outer string) { b.space = outer }(b.space)
-		b.space = full[:max(strings.LastIndexByte(full, '.'), 0)]
-		t.name = n.Type + " " + full
+		b.space = t.name[:max(strings.LastIndexByte(t.name, '.'), 0)]
 	}
 	t.setLogical(n)
-	t.empty = kind == avroNull || kind == avroFixed && n.Size == 0
+	t.empty = t.kind == avroNull || t.kind == avroRecord || t.kind == avroFixed && n.Size == 0
 	var err error
-	switch kind {
+	switch t.kind {
 	case avroArray:
 		t.of, err = b.build(n.Items)
 	case avroMap:
@@ -157,7 +182,6 @@ func (b *avroBuilder) build(n *avro.SchemaNode) (*avroType, error) {
 			t.options = append(t.options, o)
 		}
 	case avroRecord:
-		t.empty = true
 		for i := range n.Fields {
 			f := &n.Fields[i]
 			ft, err := b.build(&f.Type)
@@ -165,43 +189,67 @@ func (b *avroBuilder) build(n *avro.SchemaNode) (*avroType, error) {
 				return nil, fmt.Errorf("field %s: %w", f.Name, err)
 			}
 			t.empty = t.empty && ft.empty
-			t.fields = append(t.fields, avroField{name: f.Name, aliases: f.Aliases, typ: ft, def: f.Default, hasDef: f.HasDefault})
+			t.fields = append(t.fields, avroField{name: f.Name, aliases: f.Aliases, typ: ft, def: defaultOfField(f, ft)})
 		}
 	default:
 	}
 	return t, err
 }
 
+func (b *avroBuilder) reference(name string) (*avroType, error) {
+	if t := b.named[b.space+"."+name]; t != nil && !strings.Contains(name, ".") {
+		return t, nil
+	}
+	if t := b.named[name]; t != nil {
+		return t, nil
+	}
+	return nil, fmt.Errorf("type %s is not defined", name)
+}
+
+// defaultOfField returns a function that has the library encode the default of f, whose type is t.
+func defaultOfField(f *avro.SchemaField, t *avroType) func() ([]byte, error) {
+	if !f.HasDefault {
+		return nil
+	}
+	return sync.OnceValues(func() ([]byte, error) {
+		holder := avro.SchemaNode{Type: "record", Name: "tridentd_default", Fields: []avro.SchemaField{*f}}
+		s, err := holder.Schema(laxNames)
+		if err != nil {
+			return nil, err
+		}
+		b, err := s.Encode(map[string]any{})
+		if err == nil {
+			sortMaps(t, b, byKey)
+		}
+		return b, err
+	})
+}
+
 func (t *avroType) setLogical(n *avro.SchemaNode) {
-	switch n.LogicalType {
-	case "decimal":
-		if t.kind == avroBytes || t.kind == avroFixed {
-			t.logical, t.scale, t.digits = logicalDecimal, n.Scale, n.Precision
-		}
-	case "uuid":
-		if t.kind == avroFixed && n.Size == 16 {
-			t.logical = logicalUUID
-		}
-	case "date":
-		if t.kind == avroInt {
-			t.logical = logicalDate
-		}
-	case "timestamp-millis", "local-timestamp-millis":
-		if t.kind == avroLong {
-			t.logical = logicalMillis
-		}
-	case "timestamp-micros", "local-timestamp-micros":
-		if t.kind == avroLong {
-			t.logical = logicalMicros
-		}
-	case "timestamp-nanos", "local-timestamp-nanos":
-		if t.kind == avroLong {
-			t.logical = logicalNanos
-		}
+	switch name := strings.Replace(n.LogicalType, "local-timestamp-", "timestamp-", 1); {
+	case name == "decimal" && (t.kind == avroBytes || t.kind == avroFixed):
+		t.logical, t.scale, t.digits = logicalDecimal, n.Scale, n.Precision
+	case name == "uuid" && t.kind == avroFixed && n.Size == 16:
+		t.logical = logicalUUID
+	case name == "date" && t.kind == avroInt:
+		t.logical, t.unit = logicalDate, 24*time.Hour
+	case name == "timestamp-millis" && t.kind == avroLong:
+		t.logical, t.unit = logicalMillis, time.Millisecond
+	case name == "timestamp-micros" && t.kind == avroLong:
+		t.logical, t.unit = logicalMicros, time.Microsecond
+	case name == "timestamp-nanos" && t.kind == avroLong:
+		t.logical, t.unit = logicalNanos, time.Nanosecond
+	case name == "time-millis" && t.kind == avroInt:
+		t.unit = time.Millisecond
+	case name == "time-micros" && t.kind == avroLong:
+		t.unit = time.Microsecond
 	}
 }
 
-// optional returns what a union of null and one other type holds; any other type is itself.
+// isTime reports whether t is a date or a timestamp.
+func (t *avroType) isTime() bool { return t.logical >= logicalDate }
+
+// optional returns the other branch of a union of null and one type, or else t itself.
 func (t *avroType) optional() *avroType {
 	if t.kind == avroUnion && len(t.options) == 2 {
 		switch {
@@ -214,38 +262,40 @@ func (t *avroType) optional() *avroType {
 	return t
 }
 
-// column is the type of a column that takes every value of t.
+// column returns the type of a column that takes every value of t.
 func (t *avroType) column() vec.Type {
 	kind := vec.Any
-	switch t = t.optional(); t.logical {
-	case logicalDecimal:
+	switch t = t.optional(); {
+	case t.logical == logicalDecimal:
 		kind = vec.Decimal
-	case logicalUUID:
-		kind = vec.String
-	case logicalDate, logicalMillis, logicalMicros, logicalNanos:
+	case t.isTime():
 		kind = vec.Time
-	default:
-		switch t.kind {
-		case avroBool:
-			kind = vec.Bool
-		case avroInt, avroLong:
-			kind = vec.Int
-		case avroFloat, avroDouble:
-			kind = vec.Float
-		case avroBytes, avroFixed:
-			kind = vec.Bytes
-		case avroString, avroEnum:
-			kind = vec.String
-		default:
-		}
+	case t.logical == logicalUUID, t.kind == avroString, t.kind == avroEnum:
+		kind = vec.String
+	case t.kind == avroBool:
+		kind = vec.Bool
+	case t.kind == avroInt, t.kind == avroLong:
+		kind = vec.Int
+	case t.kind == avroFloat, t.kind == avroDouble:
+		kind = vec.Float
+	case t.kind == avroBytes, t.kind == avroFixed:
+		kind = vec.Bytes
 	}
 	return vec.Type{Kind: kind}
 }
 
-// Fields lists the fields that have a value of their own, those within records under their paths, in the order of the schema.
+// hasMembers reports whether the values of t are objects.
+func (t *avroType) hasMembers() bool { return t.kind == avroRecord || t.kind == avroMap }
+
+// Fields lists the fields that are neither records nor maps, in the order of the schema. Those of nested records
+// appear under their paths.
 func (s *AvroSchema) Fields() []Field {
+	root := s.root.optional()
+	if !slices.ContainsFunc(root.branches(), (*avroType).hasMembers) {
+		return []Field{{wholeValue, root.column()}}
+	}
 	var all []Field
-	walkAvro(s.root, "", nil, func(f Field) { all = append(all, f) })
+	walkAvro(root, "", nil, func(f Field) { all = append(all, f) })
 	return all
 }
 
@@ -264,9 +314,12 @@ func walkAvro(t *avroType, prefix string, within []*avroType, add func(Field)) {
 	}
 }
 
-// Has tells whether the path of a field may lead somewhere.
+// Has reports whether a record can have a field with the given path.
 func (s *AvroSchema) Has(path string) bool {
-	t := s.root
+	t := s.root.optional()
+	if path == wholeValue && !t.hasMembers() {
+		return true
+	}
 	for name := range strings.SplitSeq(path, ".") {
 		switch t = t.optional(); t.kind {
 		case avroMap:
@@ -274,7 +327,7 @@ func (s *AvroSchema) Has(path string) bool {
 		case avroUnion:
 			return true // one of its records may have it
 		case avroRecord:
-			i := slices.IndexFunc(t.fields, func(f avroField) bool { return f.name == name })
+			i := t.field(name)
 			if i < 0 {
 				return false
 			}
@@ -284,9 +337,4 @@ func (s *AvroSchema) Has(path string) bool {
 		}
 	}
 	return true
-}
-
-// Compatible tells what keeps records of schema writer from being read as those of s; nil if nothing does.
-func (s *AvroSchema) Compatible(writer *AvroSchema) error {
-	return avro.CheckCompatibility(writer.parsed, s.parsed)
 }

@@ -2,62 +2,57 @@ package columnar
 
 import (
 	"bytes"
-	"encoding/binary"
 	"slices"
 )
 
-// SortMaps puts the entries of a record's maps in one order, in place: the library writes them in Go's, which differs from call to call.
-// REQUIRES: the library has written b by this schema.
-func (s *AvroSchema) SortMaps(b []byte) { sortMaps(s.root, b) }
+// SortMaps sorts the entries of a record's maps in place, because the library writes them in Go's random order. The
+// library must have written b with this schema.
+func (s *AvroSchema) SortMaps(b []byte) { sortMaps(s.root, b, bytes.Compare) }
 
-// sortMaps returns what follows the value.
-func sortMaps(t *avroType, b []byte) []byte {
-	long := func() int64 {
-		n, w := binary.Varint(b)
-		b = b[w:]
+// byKey orders encoded map entries by the text of their keys.
+func byKey(a, b []byte) int {
+	x, y := newAvroInput(a), newAvroInput(b)
+	a, _ = x.bytes()
+	b, _ = y.bytes()
+	return bytes.Compare(a, b)
+}
+
+// sortMaps sorts the maps in the valid value that b starts with, and returns the rest. The order is part of the bytes
+// that sinks digest, so each caller must keep its own.
+func sortMaps(t *avroType, b []byte, order func(a, b []byte) int) []byte {
+	in := newAvroInput(b)
+	count := func() int64 {
+		n, _ := in.long()
 		return n
 	}
-	sized := func() {
-		n := long()
-		b = b[n:]
-	}
 	switch t.kind {
-	case avroNull:
-	case avroBool, avroInt, avroLong, avroEnum:
-		long()
-	case avroFloat:
-		b = b[4:]
-	case avroDouble:
-		b = b[8:]
-	case avroFixed:
-		b = b[t.size:]
-	case avroBytes, avroString:
-		sized()
 	case avroUnion:
-		branch := t.options[long()]
-		b = sortMaps(branch, b)
+		branch := t.options[count()]
+		return sortMaps(branch, in.b, order)
 	case avroRecord:
 		for i := range t.fields {
-			b = sortMaps(t.fields[i].typ, b)
+			in.b = sortMaps(t.fields[i].typ, in.b, order)
 		}
 	case avroArray:
-		for n := long(); n > 0; n = long() {
+		for n := count(); n > 0; n = count() {
 			for range n {
-				b = sortMaps(t.of, b)
+				in.b = sortMaps(t.of, in.b, order)
 			}
 		}
 	case avroMap:
-		for n := long(); n > 0; n = long() {
-			block, entries := b, make([][]byte, n)
+		for n := count(); n > 0; n = count() {
+			block, entries := in.b, make([][]byte, n)
 			for i := range entries {
-				from := b
-				sized()
-				b = sortMaps(t.of, b)
-				entries[i] = from[:len(from)-len(b)]
+				from := in.b
+				_, _ = in.bytes()
+				in.b = sortMaps(t.of, in.b, order)
+				entries[i] = from[:len(from)-len(in.b)]
 			}
-			slices.SortFunc(entries, bytes.Compare)
+			slices.SortFunc(entries, order)
 			copy(block, slices.Concat(entries...))
 		}
+	default:
+		_ = in.skip(t, 0)
 	}
-	return b
+	return in.b
 }

@@ -12,9 +12,8 @@ import (
 	"github.com/tridentd/tridentd/internal/vec"
 )
 
-var errText = errors.New("no text")
-
-func noText(*vec.Column, int, []byte) error { return errText }
+// noText is a Convert that converts nothing.
+func noText(c *vec.Column, _ int, v value.Value) error { return mismatch(article(v), c.Type.Article()) }
 
 // row reads one record and gives its columns as text: name=value.
 type reader interface{ Read(b []byte, i int) error }
@@ -166,10 +165,10 @@ func TestAvroTypedColumns(t *testing.T) {
 		kind vec.Kind
 		want string // of the error; empty: none
 	}{
-		"id": {vec.String, "an int where a string is due"}, "ratio": {vec.Float, ""}, "amount": {vec.Float, "a decimal where a float is due"},
-		"tags": {vec.String, "a list where a string is due"}, "raw": {vec.String, "bytes where a string is due"}, "state": {vec.String, ""},
-		"customer": {vec.String, "has no value of its own"}, "labels": {vec.Any, "has no value of its own"}, "ms": {vec.Time, ""}, "note": {vec.Int, ""},
-		"state.x": {vec.Any, "where a record is due"},
+		"id": {vec.String, "expected a string, found an int"}, "ratio": {vec.Float, ""}, "amount": {vec.Float, "expected a float, found a decimal"},
+		"tags": {vec.String, "expected a string, found a list"}, "raw": {vec.String, "expected a string, found bytes"}, "state": {vec.String, ""},
+		"customer": {vec.String, "found an object"}, "labels": {vec.Any, ""}, "ms": {vec.Time, ""}, "note": {vec.Int, ""},
+		"state.x": {vec.Any, "expected a record"},
 	} {
 		ts := columns(name)
 		ts[0].Col.Reset(vec.Type{Kind: c.kind}, 1)
@@ -232,47 +231,28 @@ func TestAvroIsBounded(t *testing.T) {
 	}
 }
 
+// FuzzAvro checks that the fast path and the library agree on every record that both accept.
 func FuzzAvro(f *testing.F) {
 	s := mustAvro(f, orderSchema)
 	f.Add(mustEncode(f, s, order()))
 	f.Add([]byte{})
-	ts := columns("id", "amount", "ms", "us", "day", "state", "note", "tags", "labels.zone", "customer.name", "customer.referrer.name")
-	r, err := NewAvroReader(s, s, ts, new(vec.Arena), noText)
+	ts := columns("id", "amount", "ms", "us", "day", "state", "note", "tags", "labels.zone", "customer", "customer.referrer.name")
+	fast := avroReader(f, s)(ts).(*AvroReader)
+	library := *fast
+	library.fast = nil
+	narrow := mustAvro(f, strings.NewReplacer(`"NEW",`, "", "timestamp-millis", "timestamp-micros").Replace(orderSchema))
+	adapted, err := NewAvroReader(s, narrow, ts, new(vec.Arena), noText)
 	if err != nil {
 		f.Fatal(err)
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if r.Read(b, 0) != nil {
-			return
-		}
-		for _, tg := range ts {
-			value.AppendJSON(nil, tg.Col.Value(0))
-		}
-		// What we take, the library takes too.
-		var v map[string]any
-		if _, err := s.parsed.Decode(b, &v); err != nil && !strings.Contains(err.Error(), "utf-8") {
-			t.Logf("the library refuses it: %v", err)
+		defer fast.mem.Reset()
+		defer adapted.mem.Reset()
+		want := outcome(&library, b, ts)
+		for _, r := range []reader{fast, adapted} {
+			if got := outcome(r, b, ts); got != want && got != "error" && want != "error" {
+				t.Errorf("got\n%s\nthe library:\n%s", got, want)
+			}
 		}
 	})
-}
-
-func BenchmarkAvro(b *testing.B) {
-	s := mustAvro(b, orderSchema)
-	rec := mustEncode(b, s, order())
-	ts := columns("id", "amount", "ms", "customer.name")
-	kinds := []vec.Kind{vec.Int, vec.Decimal, vec.Time, vec.String}
-	for i := range ts {
-		ts[i].Col.Reset(vec.Type{Kind: kinds[i]}, 1)
-	}
-	r, err := NewAvroReader(s, nil, ts, new(vec.Arena), noText)
-	if err != nil {
-		b.Fatal(err)
-	}
-	b.ReportAllocs()
-	b.SetBytes(int64(len(rec)))
-	for b.Loop() {
-		if err := r.Read(rec, 0); err != nil {
-			b.Fatal(err)
-		}
-	}
 }

@@ -12,14 +12,13 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/tridentd/tridentd/decimal"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/internal/vec"
 )
 
 // AvroWriter writes rows as records of one schema. It is for one goroutine.
 type AvroWriter struct {
-	root []avroOut
+	root avroOut
 	cols []*vec.Column
 }
 
@@ -30,8 +29,14 @@ func NewAvroWriter(s *AvroSchema, fields []Field, cols []*vec.Column) (*AvroWrit
 	if err != nil {
 		return nil, err
 	}
+	if !slices.ContainsFunc(s.root.branches(), (*avroType).hasMembers) {
+		if len(fields) != 1 || fields[0].Name != wholeValue {
+			return nil, fmt.Errorf("the schema is %s, so the rows must have one field, named %s", s.root.text(), wholeValue)
+		}
+		o = o.members[0]
+	}
 	var m misfits
-	root := planAvroOut(&m, s.root, o, "")
+	root := planAvroValue(&m, s.root, o, o.name)
 	if err := m.err(); err != nil {
 		return nil, err
 	}
@@ -65,8 +70,8 @@ func planAvroOut(m *misfits, record *avroType, from *origin, prefix string) []av
 		out := avroOut{path: prefix + f.name, typ: f.typ}
 		var err error
 		switch {
-		case f.hasDef:
-			if out.always, err = appendAvroDefault(nil, f.typ, f.def, 0); err != nil {
+		case f.def != nil:
+			if out.always, err = f.def(); err != nil {
 				m.add(out.path, "its default can't be written: %w", err)
 			}
 		default:
@@ -85,25 +90,25 @@ func planAvroValue(m *misfits, t *avroType, o *origin, path string) avroOut {
 	if o.at >= 0 {
 		switch {
 		case o.typ.Kind == vec.Null && out.null < 0 && t.kind != avroNull, !t.takes(o.typ):
-			m.errs = append(m.errs, fmt.Errorf("field %s: %w", path, due(typeText(o.typ), t.text())))
+			m.errs = append(m.errs, fmt.Errorf("field %s: %w", path, mismatch(typeText(o.typ), t.text())))
 		}
 		return out
 	}
-	options := []*avroType{t}
-	if t.kind == avroUnion {
-		options = t.options
+	prefix := path + "."
+	if path == "" {
+		prefix = ""
 	}
 	var first *misfits
-	for k, opt := range options {
+	for k, opt := range t.branches() {
 		var of misfits
 		var inner []avroOut
 		switch opt.kind {
 		case avroRecord:
-			inner = planAvroOut(&of, opt, o, path+".")
+			inner = planAvroOut(&of, opt, o, prefix)
 		case avroMap:
 			for _, e := range o.members {
-				entry := planAvroValue(&of, opt.of, e, path+"."+e.name)
-				entry.key = append(binary.AppendVarint(nil, int64(len(e.name))), e.name...)
+				entry := planAvroValue(&of, opt.of, e, prefix+e.name)
+				entry.key = appendAvroBytes(nil, []byte(e.name))
 				inner = append(inner, entry)
 			}
 		default:
@@ -121,7 +126,7 @@ func planAvroValue(m *misfits, t *avroType, o *origin, path string) avroOut {
 		return out
 	}
 	if first == nil {
-		m.add(path, "the rows have fields of it where %s is due", t.text())
+		m.add(path, "expected %s, but the rows have fields of it", t.text())
 		return out
 	}
 	m.errs = append(m.errs, first.errs...)
@@ -149,7 +154,7 @@ func (t *avroType) text() string {
 	case t.kind == avroArray:
 		return "an array of " + t.of.text()
 	}
-	return t.name
+	return t.String()
 }
 
 var logicalNames = map[avroLogical]string{
@@ -182,9 +187,9 @@ func (t *avroType) fits(k vec.Kind) fit {
 			own = vec.String
 		case avroArray:
 			own = vec.List
-		case avroNull:
+		case avroRecord, avroMap:
+			own = vec.Object
 		default:
-			return passes
 		}
 	}
 	switch {
@@ -202,10 +207,8 @@ func (t *avroType) takes(c vec.Type) bool {
 		return slices.ContainsFunc(t.options, func(o *avroType) bool { return o.takes(c) })
 	}
 	switch c.Kind {
-	case vec.Null:
+	case vec.Null, vec.Any:
 		return true
-	case vec.Any:
-		return t.kind != avroRecord && t.kind != avroMap
 	case vec.List:
 		return t.kind == avroArray && t.of.takes(vec.Type{Kind: c.Elem})
 	default:
@@ -214,7 +217,7 @@ func (t *avroType) takes(c vec.Type) bool {
 }
 
 // Write appends row i as a record.
-func (w *AvroWriter) Write(dst []byte, i int) ([]byte, error) { return w.fields(dst, w.root, i) }
+func (w *AvroWriter) Write(dst []byte, i int) ([]byte, error) { return w.field(dst, &w.root, i) }
 
 func (w *AvroWriter) fields(dst []byte, outs []avroOut, i int) (_ []byte, err error) {
 	for k := range outs {
@@ -279,13 +282,13 @@ func appendAvro(dst []byte, t *avroType, v value.Value) ([]byte, error) {
 	}
 	kind := vec.KindOf(v)
 	if v.IsNull() || t.fits(kind) == passes {
-		return dst, due(article(v), t.text())
+		return dst, mismatch(article(v), t.text())
 	}
 	switch t.logical {
 	case logicalDecimal:
 		return appendAvroDecimal(dst, t, v)
 	case logicalDate, logicalMillis, logicalMicros, logicalNanos:
-		return appendAvroTime(dst, t, v.Nanos())
+		return appendAvroTime(dst, t, v)
 	case logicalUUID:
 		return appendUUID(dst, v.Str())
 	default:
@@ -311,7 +314,7 @@ func appendAvro(dst []byte, t *avroType, v value.Value) ([]byte, error) {
 	case avroString:
 		return appendAvroString(dst, v)
 	case avroBytes:
-		return append(binary.AppendVarint(dst, int64(len(v.Bytes()))), v.Bytes()...), nil
+		return appendAvroBytes(dst, v.Bytes()), nil
 	case avroFixed:
 		if len(v.Bytes()) != t.size {
 			return dst, fmt.Errorf("%d bytes where %s has %d", len(v.Bytes()), t, t.size)
@@ -335,6 +338,10 @@ func appendAvro(dst []byte, t *avroType, v value.Value) ([]byte, error) {
 			}
 		}
 		return append(dst, 0), nil
+	case avroRecord:
+		return appendAvroRecord(dst, t, v)
+	case avroMap:
+		return appendAvroMap(dst, t, v)
 	default:
 		panic("columnar: a value of " + t.String())
 	}
@@ -347,7 +354,7 @@ func appendAvroOption(dst []byte, t *avroType, v value.Value) ([]byte, error) {
 		if k := t.nullOption(); k >= 0 {
 			return binary.AppendVarint(dst, int64(k)), nil
 		}
-		return dst, due("null", t.text())
+		return dst, mismatch("null", t.text())
 	}
 	var first error
 	for _, how := range []fit{asItIs, converted} {
@@ -365,7 +372,7 @@ func appendAvroOption(dst []byte, t *avroType, v value.Value) ([]byte, error) {
 		}
 	}
 	if first == nil {
-		first = due(article(v), t.text())
+		first = mismatch(article(v), t.text())
 	}
 	return dst, first
 }
@@ -409,30 +416,25 @@ func appendAvroString(dst []byte, v value.Value) ([]byte, error) {
 	return append(binary.AppendVarint(dst, int64(len(text))), text...), nil
 }
 
-// units are the nanoseconds of a logical time's unit.
-var units = map[avroLogical]int64{
-	logicalDate: 24 * int64(time.Hour), logicalMillis: int64(time.Millisecond), logicalMicros: int64(time.Microsecond), logicalNanos: 1,
-}
-
-func appendAvroTime(dst []byte, t *avroType, nanos int64) ([]byte, error) {
-	unit := units[t.logical]
-	if nanos%unit != 0 {
-		what := "a part of a unit"
-		if t.logical == logicalDate {
-			what = "a time of day"
-		}
-		return dst, fmt.Errorf("%s has %s that %s doesn't hold", value.TimeOf(nanos), what, t.text())
+func appendAvroTime(dst []byte, t *avroType, v value.Value) ([]byte, error) {
+	const day = 24 * 60 * 60
+	at := v.Time()
+	seconds, nanos := at.Unix(), int64(at.Nanosecond())
+	switch {
+	case t.logical == logicalDate && (seconds%day != 0 || nanos != 0):
+		return dst, fmt.Errorf("%s has a time of day that date doesn't hold", v)
+	case t.logical == logicalDate:
+		return binary.AppendVarint(dst, seconds/day), nil
+	case nanos%int64(t.unit) != 0:
+		return dst, fmt.Errorf("%s has a part of a unit that %s doesn't hold", v, t.text())
+	case t.logical == logicalNanos && v.Instant().Era != 0:
+		return dst, fmt.Errorf("%s is beyond the range of %s", v, t.text())
 	}
-	return binary.AppendVarint(dst, nanos/unit), nil
+	return binary.AppendVarint(dst, seconds*int64(time.Second/t.unit)+nanos/int64(t.unit)), nil
 }
 
 func appendAvroDecimal(dst []byte, t *avroType, v value.Value) ([]byte, error) {
-	var d decimal.Decimal
-	if v.Kind() == value.Int {
-		d = decimal.FromInt(v.Int())
-	} else {
-		d = v.Decimal()
-	}
+	d := decimalOf(v)
 	more := int(d.Exponent()) + t.scale
 	if more < 0 {
 		return dst, fmt.Errorf("%s has more than the %d digits behind the point that %s holds", d, t.scale, t.text())
@@ -516,104 +518,47 @@ func appendUUID(dst []byte, s string) ([]byte, error) {
 	return dst, nil
 }
 
-// appendAvroDefault appends what a schema says that a field is which nobody has set.
-func appendAvroDefault(dst []byte, t *avroType, val any, depth int) (_ []byte, err error) {
-	if depth > maxDepth {
-		return dst, errDeep
-	}
-	depth++
-	if t.kind == avroUnion {
-		for k, o := range t.options {
-			var b []byte
-			if b, err = appendAvroDefault(nil, o, val, depth); err == nil {
-				return append(binary.AppendVarint(dst, int64(k)), b...), nil
-			}
-		}
-		return dst, err
-	}
-	switch v := val.(type) {
-	case nil:
-		return appendAvro(dst, t, value.NullValue())
-	case bool:
-		return appendAvro(dst, t, value.BoolOf(v))
-	case int32:
-		return appendAvroNumber(dst, t, int64(v))
-	case int64:
-		return appendAvroNumber(dst, t, v)
-	case float32:
-		return appendAvro(dst, t, value.FloatOf(float64(v)))
-	case float64:
-		return appendAvro(dst, t, value.FloatOf(v))
-	case string:
-		if t.kind == avroBytes || t.kind == avroFixed {
-			return dst, due("a string", t.text())
-		}
-		return appendAvro(dst, t, value.StringOf(v))
-	case []byte:
-		switch {
-		case t.kind == avroFixed && len(v) == t.size:
-			return append(dst, v...), nil
-		case t.kind == avroBytes:
-			return append(binary.AppendVarint(dst, int64(len(v))), v...), nil
-		}
-	case []any:
-		if t.kind != avroArray {
-			break
-		}
-		if len(v) > 0 {
-			dst = binary.AppendVarint(dst, int64(len(v)))
-		}
-		for _, e := range v {
-			if dst, err = appendAvroDefault(dst, t.of, e, depth); err != nil {
-				return dst, err
-			}
-		}
-		return append(dst, 0), nil
-	case map[string]any:
-		return appendAvroDefaults(dst, t, v, depth)
-	}
-	return dst, due(fmt.Sprintf("%T", val), t.text())
+// appendAvroBytes appends a length and the bytes.
+func appendAvroBytes(dst, b []byte) []byte {
+	return append(binary.AppendVarint(dst, int64(len(b))), b...)
 }
 
-// appendAvroNumber appends a default that is a number of the units of t.
-func appendAvroNumber(dst []byte, t *avroType, n int64) ([]byte, error) {
-	if t.kind == avroInt || t.kind == avroLong {
-		return binary.AppendVarint(dst, n), nil
+// appendAvroRecord appends an object as a record. A field that the object lacks is its default, or else null.
+func appendAvroRecord(dst []byte, t *avroType, v value.Value) (_ []byte, err error) {
+	unplaced := len(v.Pairs()) / 2
+	for _, f := range t.fields {
+		member, ok := v.Member(f.name)
+		if ok {
+			unplaced--
+		}
+		if ok || f.def == nil {
+			dst, err = appendAvro(dst, f.typ, member)
+		} else {
+			var def []byte
+			def, err = f.def()
+			dst = append(dst, def...)
+		}
+		if err != nil {
+			return dst, fmt.Errorf("field %s: %w", f.name, err)
+		}
 	}
-	return appendAvro(dst, t, value.IntOf(n))
+	for name := range v.Members() {
+		if unplaced > 0 && t.field(name) < 0 {
+			return dst, fmt.Errorf("%s has no field %.40q", t, name)
+		}
+	}
+	return dst, nil
 }
 
-func appendAvroDefaults(dst []byte, t *avroType, v map[string]any, depth int) (_ []byte, err error) {
-	switch t.kind {
-	case avroRecord:
-		for i := range t.fields {
-			f := &t.fields[i]
-			val, ok := v[f.name]
-			if !ok && f.hasDef {
-				val = f.def
-			}
-			if dst, err = appendAvroDefault(dst, f.typ, val, depth); err != nil {
-				return dst, fmt.Errorf("field %s: %w", f.name, err)
-			}
-		}
-		return dst, nil
-	case avroMap:
-		keys := make([]string, 0, len(v))
-		for k := range v { // order: sorted next
-			keys = append(keys, k)
-		}
-		slices.Sort(keys)
-		if len(keys) > 0 {
-			dst = binary.AppendVarint(dst, int64(len(keys)))
-		}
-		for _, k := range keys {
-			dst = append(binary.AppendVarint(dst, int64(len(k))), k...)
-			if dst, err = appendAvroDefault(dst, t.of, v[k], depth); err != nil {
-				return dst, fmt.Errorf("key %s: %w", k, err)
-			}
-		}
-		return append(dst, 0), nil
-	default:
-		return dst, due("a record", t.text())
+// appendAvroMap appends an object as a map.
+func appendAvroMap(dst []byte, t *avroType, v value.Value) (_ []byte, err error) {
+	if n := len(v.Pairs()) / 2; n > 0 {
+		dst = binary.AppendVarint(dst, int64(n))
 	}
+	for name, member := range v.Members() {
+		if dst, err = appendAvro(appendAvroBytes(dst, vec.Raw(name)), t.of, member); err != nil {
+			return dst, fmt.Errorf("field %s: %w", name, err)
+		}
+	}
+	return append(dst, 0), nil
 }

@@ -1,14 +1,13 @@
-// Package columnar reads records of Avro and Protobuf into columns, and writes rows as such records.
+// Package columnar decodes Avro and Protobuf records into columns, and encodes rows as such records.
 //
-// What a record gives depends on its bytes, the schemas and the columns alone. A number is never rounded, wrapped or cut; bytes
-// that don't follow the schema are an error, never a panic, and use no more memory than a small multiple of the record's length.
-// Only the fields that columns ask for are made into values; the others are passed over.
+// github.com/twmb/avro and protobuf-go define what a record means. For the common cases, a fast path reads the wanted
+// fields straight into columns and skips the others; property tests compare it with the libraries (ADR 0018).
 //
-// What a row is written as depends on its values and the schema alone, and the readers here give those values back: what a schema can't
-// hold as it is (a longer number, a null where there is none) is an error that names the field.
+// A result depends only on the record, the schemas and the columns. Malformed input is an error, never a panic. The
+// writers never round or drop a value: what the schema cannot hold is an error that names the field.
 //
-// Fields are named by their path: `address.city` is the field city of the record address, or the entry city of a map of that name.
-// A field that the schema doesn't have is null.
+// Fields are named by their paths: "address.city" is the field city of the record address, or the entry city of a map.
+// A field that the schema lacks is null. Records, messages and maps as a whole are objects.
 package columnar
 
 import "github.com/tridentd/tridentd/internal/vec"
@@ -19,14 +18,11 @@ type Target struct {
 	Col  *vec.Column
 }
 
-// Field is a field of a schema that has a value of its own.
+// Field is the path and the type of a field.
 type Field struct {
-	Name string // its path
+	Name string
 	Type vec.Type
 }
 
-// Text puts a text into row i of a column of decimals or times.
-type Text func(c *vec.Column, i int, text []byte) error
-
-// maxDepth bounds how deep records, lists and maps lie in each other.
+// maxDepth bounds the nesting of records, lists and maps.
 const maxDepth = 200

@@ -1,60 +1,30 @@
 package columnar
 
 import (
-	"context"
-	"errors"
 	"fmt"
-	"io"
-	"maps"
 	"slices"
 	"strings"
 
-	"github.com/bufbuild/protocompile"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/tridentd/tridentd/internal/vec"
 )
 
 // ProtoFile is a compiled .proto file. It is immutable.
-type ProtoFile struct{ file protoreflect.FileDescriptor }
+type ProtoFile struct {
+	file     protoreflect.FileDescriptor
+	implicit map[protoreflect.FullName]bool // the entry messages of maps that the text does not spell out
+}
 
-// ProtoMessage is a message of one. It is immutable.
+// ProtoMessage is a message type. It is immutable.
 type ProtoMessage struct {
-	desc protoreflect.MessageDescriptor
+	desc     protoreflect.MessageDescriptor
+	implicit map[protoreflect.FullName]bool // as in its ProtoFile
 }
 
-// ProtoMessageOf is the message of a descriptor.
-func ProtoMessageOf(desc protoreflect.MessageDescriptor) *ProtoMessage { return &ProtoMessage{desc} }
-
-// ParseProto compiles the file of a name. open returns the text of it and of what it imports; the well-known files of Google's need
-// not be there.
-func ParseProto(name string, open func(name string) (string, error)) (*ProtoFile, error) {
-	c := protocompile.Compiler{MaxParallelism: 1, Resolver: protocompile.WithStandardImports(&protocompile.SourceResolver{
-		Accessor: func(name string) (io.ReadCloser, error) {
-			text, err := open(name)
-			if err != nil {
-				return nil, err
-			}
-			return io.NopCloser(strings.NewReader(text)), nil
-		},
-	})}
-	files, err := c.Compile(context.Background(), name)
-	if err != nil {
-		return nil, err
-	}
-	return &ProtoFile{files[0]}, nil
-}
-
-// ParseProtoText is ParseProto with all texts at hand, by their names.
-func ParseProtoText(name string, texts map[string]string) (*ProtoFile, error) {
-	texts = maps.Clone(texts)
-	return ParseProto(name, func(name string) (string, error) {
-		text, ok := texts[name]
-		if !ok {
-			return "", fmt.Errorf("%s isn't there", name)
-		}
-		return text, nil
-	})
+// ProtoMessageOf returns the message type of a descriptor.
+func ProtoMessageOf(desc protoreflect.MessageDescriptor) *ProtoMessage {
+	return &ProtoMessage{desc: desc}
 }
 
 // Messages lists the full names of the file's messages, those within others too.
@@ -77,7 +47,7 @@ func (f *ProtoFile) Messages() []string {
 func (f *ProtoFile) Message(name string) (*ProtoMessage, error) {
 	if name == "" {
 		if ms := f.file.Messages(); ms.Len() == 1 {
-			return &ProtoMessage{ms.Get(0)}, nil
+			return &ProtoMessage{ms.Get(0), f.implicit}, nil
 		}
 		return nil, fmt.Errorf("the file has the messages %s; message must say which", strings.Join(f.Messages(), ", "))
 	}
@@ -90,49 +60,75 @@ func (f *ProtoFile) Message(name string) (*ProtoMessage, error) {
 		}
 		at = found.Messages()
 	}
-	return &ProtoMessage{found}, nil
+	return &ProtoMessage{found, f.implicit}, nil
 }
 
-// At returns the message that lies at a place: its number among the file's, that within it, and so on.
+// At returns the message with the given message index: its position in the file, then within that message, and so on.
+//
+// A registry counts the messages that the schema's text declares. Some clients count those of the descriptor, which
+// has one more for each map field. Their index is accepted if it would otherwise name no message.
 func (f *ProtoFile) At(index []int) (*ProtoMessage, error) {
-	at := f.file.Messages()
-	var found protoreflect.MessageDescriptor
-	for _, i := range index {
-		if i < 0 || i >= at.Len() {
-			return nil, fmt.Errorf("the schema has no message %v", index)
+	for _, hidden := range []map[protoreflect.FullName]bool{f.implicit, nil} {
+		var found protoreflect.MessageDescriptor
+		among := f.file.Messages()
+		for _, i := range index {
+			all := declared(among, hidden)
+			if found = nil; i < 0 || i >= len(all) {
+				break
+			}
+			found, among = all[i], all[i].Messages()
 		}
-		found = at.Get(i)
-		at = found.Messages()
+		if found != nil && !found.IsMapEntry() {
+			return &ProtoMessage{found, f.implicit}, nil
+		}
 	}
-	if found == nil {
-		return nil, errors.New("no message is named")
-	}
-	return &ProtoMessage{found}, nil
+	return nil, fmt.Errorf("the schema has no message with the index %v", index)
 }
 
-// Imports lists what the message's file imports, but for the well-known files of Google's.
+// declared lists the messages that are not hidden.
+func declared(ms protoreflect.MessageDescriptors, hidden map[protoreflect.FullName]bool) []protoreflect.MessageDescriptor {
+	var all []protoreflect.MessageDescriptor
+	for i := range ms.Len() {
+		if m := ms.Get(i); !hidden[m.FullName()] {
+			all = append(all, m)
+		}
+	}
+	return all
+}
+
+// Imports lists the files that the message's file imports and that a registry does not have built in.
 func (m *ProtoMessage) Imports() []string {
 	var all []string
 	imports := m.desc.ParentFile().Imports()
 	for i := range imports.Len() {
-		if path := imports.Get(i).Path(); !strings.HasPrefix(path, "google/protobuf/") {
+		if path := imports.Get(i).Path(); !builtIn(path) {
 			all = append(all, path)
 		}
 	}
 	return all
 }
 
-// Index is where the message lies in its file.
+// Index returns the message index by which ProtoFile.At finds the message.
 func (m *ProtoMessage) Index() []int {
-	var at []int
-	for d := protoreflect.Descriptor(m.desc); ; d = d.Parent() {
-		if _, ok := d.(protoreflect.MessageDescriptor); !ok {
-			break
-		}
-		at = append(at, d.Index())
+	var index []int
+	for d, ok := m.desc, true; ok; d, ok = d.Parent().(protoreflect.MessageDescriptor) {
+		siblings := d.Parent().(interface {
+			Messages() protoreflect.MessageDescriptors
+		}).Messages()
+		index = append(index, slices.IndexFunc(declared(siblings, m.implicit), func(s protoreflect.MessageDescriptor) bool {
+			return s.FullName() == d.FullName()
+		}))
 	}
-	slices.Reverse(at)
-	return at
+	slices.Reverse(index)
+	return index
+}
+
+// Is reports whether m and other are versions of one message: they have the same name, apart from the package.
+func (m *ProtoMessage) Is(other *ProtoMessage) bool {
+	local := func(d protoreflect.MessageDescriptor) string {
+		return strings.TrimPrefix(string(d.FullName()), string(d.ParentFile().Package())+".")
+	}
+	return local(m.desc) == local(other.desc)
 }
 
 // Name is the message's full name.
@@ -179,7 +175,8 @@ func describeProto(b *strings.Builder, m protoreflect.MessageDescriptor, seen ma
 	b.WriteString("}")
 }
 
-// Fields lists the fields that have a value of their own, those within messages under their paths, in the order of the schema.
+// Fields lists the fields that are neither messages nor maps, in the order of the schema. Those of nested messages
+// appear under their paths.
 func (m *ProtoMessage) Fields() []Field {
 	var all []Field
 	walkProto(m.desc, "", nil, func(f Field) { all = append(all, f) })
@@ -194,16 +191,16 @@ func walkProto(m protoreflect.MessageDescriptor, prefix string, within []protore
 		name := prefix + string(f.Name())
 		switch of := f.Message(); {
 		case f.IsMap():
-		case f.IsList() || of == nil || wellKnown(of) != notKnown:
+		case f.IsList() || of == nil || wellKnown(of).scalar():
 			add(Field{name, protoColumn(f)})
-		case opaqueProto(of) || slices.Contains(within, of.FullName()):
+		case wellKnown(of).dynamic() || of.FullName() == "google.protobuf.Any" || slices.Contains(within, of.FullName()):
 		default:
 			walkProto(of, name+".", within, add)
 		}
 	}
 }
 
-// Has tells whether the path of a field leads somewhere.
+// Has reports whether a record can have a field with the given path.
 func (m *ProtoMessage) Has(path string) bool {
 	at := m.desc
 	var f protoreflect.FieldDescriptor
@@ -213,8 +210,10 @@ func (m *ProtoMessage) Has(path string) bool {
 			f = f.MapValue()
 			at = f.Message()
 			continue
-		case at == nil || f != nil && (f.IsList() || wellKnown(at) != notKnown):
+		case at == nil || f != nil && (f.IsList() || wellKnown(at).scalar()):
 			return false
+		case wellKnown(at).dynamic():
+			return true
 		}
 		if f = at.Fields().ByName(protoreflect.Name(name)); f == nil {
 			return false
@@ -224,7 +223,7 @@ func (m *ProtoMessage) Has(path string) bool {
 	return true
 }
 
-// known are the messages that stand for one value.
+// known identifies the message types that stand for another kind of value than an object of their fields.
 type known uint8
 
 const (
@@ -232,29 +231,56 @@ const (
 	knownTime
 	knownDuration
 	knownWrapper
+	knownStruct
+	knownValue
+	knownList
+	knownDecimal // Confluent's
 )
 
-func wellKnown(m protoreflect.MessageDescriptor) known {
-	switch m.FullName() {
-	case "google.protobuf.Timestamp":
-		return knownTime
-	case "google.protobuf.Duration":
-		return knownDuration
-	case "google.protobuf.DoubleValue", "google.protobuf.FloatValue", "google.protobuf.Int64Value", "google.protobuf.UInt64Value",
-		"google.protobuf.Int32Value", "google.protobuf.UInt32Value", "google.protobuf.BoolValue", "google.protobuf.StringValue",
-		"google.protobuf.BytesValue":
-		return knownWrapper
-	}
-	return notKnown
+// scalar reports whether the message is only a value, whose fields cannot be named.
+func (k known) scalar() bool { return k == knownTime || k == knownDuration || k == knownWrapper }
+
+// dynamic reports whether the message holds JSON, which no schema describes.
+func (k known) dynamic() bool { return k == knownStruct || k == knownValue || k == knownList }
+
+// knownTypes has the kinds of the fields of each such type, by number.
+var knownTypes = map[protoreflect.FullName]struct {
+	known
+	fields string
+}{
+	"google.protobuf.Timestamp":   {knownTime, "int64 int32"},
+	"google.protobuf.Duration":    {knownDuration, "int64 int32"},
+	"google.protobuf.DoubleValue": {knownWrapper, "double"},
+	"google.protobuf.FloatValue":  {knownWrapper, "float"},
+	"google.protobuf.Int64Value":  {knownWrapper, "int64"},
+	"google.protobuf.UInt64Value": {knownWrapper, "uint64"},
+	"google.protobuf.Int32Value":  {knownWrapper, "int32"},
+	"google.protobuf.UInt32Value": {knownWrapper, "uint32"},
+	"google.protobuf.BoolValue":   {knownWrapper, "bool"},
+	"google.protobuf.StringValue": {knownWrapper, "string"},
+	"google.protobuf.BytesValue":  {knownWrapper, "bytes"},
+	"google.protobuf.Struct":      {knownStruct, "message"},
+	"google.protobuf.Value":       {knownValue, "enum double string bool message message"},
+	"google.protobuf.ListValue":   {knownList, "message"},
+	"confluent.type.Decimal":      {knownDecimal, "bytes uint32 int32"},
 }
 
-// opaqueProto tells of messages whose content no schema describes.
-func opaqueProto(m protoreflect.MessageDescriptor) bool {
-	switch m.FullName() {
-	case "google.protobuf.Any", "google.protobuf.Struct", "google.protobuf.Value", "google.protobuf.ListValue":
-		return true
+// wellKnown returns notKnown for a message that has the name of a known type but not its fields.
+func wellKnown(m protoreflect.MessageDescriptor) known {
+	t, ok := knownTypes[m.FullName()]
+	if !ok {
+		return notKnown
 	}
-	return false
+	var num protoreflect.FieldNumber
+	for kind := range strings.SplitSeq(t.fields, " ") {
+		num++
+		f := m.Fields().ByNumber(num)
+		if f == nil || f.Kind().String() != kind || f.IsList() != (t.known == knownList) ||
+			(f.ContainingOneof() != nil) != (t.known == knownValue) {
+			return notKnown
+		}
+	}
+	return t.known
 }
 
 // protoColumn is the type of a column that takes every value of a field.

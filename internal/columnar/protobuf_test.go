@@ -1,6 +1,7 @@
 package columnar
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -91,7 +92,7 @@ func TestProtoValues(t *testing.T) {
 			`customer.referrer.age=null customer.referrer.referrer.age=null at=null took=null wrapped=null card=null cash=null account.name=null place.city=null nowhere=null`,
 	} {
 		ts := columns(names...)
-		r := NewProtoReader(m, ts, noText)
+		r := NewProtoReader(m, ts, new(vec.Arena), noText)
 		// The second time, what the first has left must not show.
 		b := encodeProto(t, m, json)
 		if err := r.Read(encodeProto(t, m, orderJSON), 0); err != nil {
@@ -130,7 +131,7 @@ func TestProtoWire(t *testing.T) {
 		"a message that is a list's text": {str(nil, 13, "\xff"), "unexpected EOF"},
 	} {
 		ts := columns("card", "cash", "customer.name", "customer.age", "counts", "id")
-		r := NewProtoReader(m, ts, noText)
+		r := NewProtoReader(m, ts, new(vec.Arena), noText)
 		if err := r.Read(c.b, 0); err != nil {
 			if !strings.Contains(err.Error(), c.want) {
 				t.Errorf("%s: %v, want %s", name, err, c.want)
@@ -141,14 +142,10 @@ func TestProtoWire(t *testing.T) {
 			t.Errorf("%s: got %s, want %s", name, got, c.want)
 		}
 	}
-	ts := columns("state")
-	if err := NewProtoReader(m, ts, noText).Read(num(nil, 7, 9), 0); err == nil || !strings.Contains(err.Error(), "no value of number 9") {
-		t.Errorf("an unknown enum: %v", err)
-	}
 	for _, seconds := range []int64{1 << 40, -1 << 40} {
 		ts := columns("at")
 		b := str(nil, 14, string(num(nil, 1, uint64(seconds))))
-		if err := NewProtoReader(m, ts, noText).Read(b, 0); err == nil {
+		if err := NewProtoReader(m, ts, new(vec.Arena), noText).Read(b, 0); err == nil {
 			t.Errorf("a time of %d s is taken", seconds)
 		}
 	}
@@ -159,12 +156,11 @@ func TestProtoTextOfNoValue(t *testing.T) {
 	m := protoOrder(t)
 	ts := columns("customer.name")
 	ts[0].Col.Reset(vec.Type{Kind: vec.Decimal}, 1)
-	text := func(c *vec.Column, i int, text []byte) error {
-		d, err := decimal.ParseBytes(text)
-		c.Dec[i] = d
-		return err
+	text := func(c *vec.Column, i int, v value.Value) error {
+		d, err := decimal.Parse(v.Str())
+		return errors.Join(err, c.SetValue(i, value.DecimalOf(d)))
 	}
-	r := NewProtoReader(m, ts, text)
+	r := NewProtoReader(m, ts, new(vec.Arena), text)
 	for _, c := range []struct{ json, want string }{
 		{`{"customer":{"name":"1.5"}}`, `"1.5"`}, {`{"customer":{"age":1}}`, "field name: not a decimal number"}, {`{"customer":{"name":"2"}}`, `"2"`}, {`{}`, "null"},
 	} {
@@ -200,36 +196,19 @@ func TestProtoFields(t *testing.T) {
 	}
 }
 
+// FuzzProto checks that the fast path and the library agree on every record that both accept.
 func FuzzProto(f *testing.F) {
 	m := protoOrder(f)
 	f.Add(encodeProto(f, m, orderJSON))
 	f.Add([]byte{})
 	ts := columns("id", "counts", "tags", "labels.x", "customer.name", "customer.referrer.age", "at", "took", "wrapped", "card", "cash", "state")
-	r := NewProtoReader(m, ts, noText)
+	fast := protoReader(m)(ts).(*ProtoReader)
+	library := *fast
+	library.fast = nil
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if r.Read(b, 0) != nil {
-			return
-		}
-		for _, tg := range ts {
-			value.AppendJSON(nil, tg.Col.Value(0))
+		defer fast.mem.Reset()
+		if got, want := outcome(fast, b, ts), outcome(&library, b, ts); got != want && got != "error" && want != "error" {
+			t.Errorf("the fast path:\n%s\nthe library:\n%s", got, want)
 		}
 	})
-}
-
-func BenchmarkProto(b *testing.B) {
-	m := protoOrder(b)
-	rec := encodeProto(b, m, orderJSON)
-	ts := columns("id", "at", "customer.name", "ratio")
-	kinds := []vec.Kind{vec.Int, vec.Time, vec.String, vec.Float}
-	for i := range ts {
-		ts[i].Col.Reset(vec.Type{Kind: kinds[i]}, 1)
-	}
-	r := NewProtoReader(m, ts, noText)
-	b.ReportAllocs()
-	b.SetBytes(int64(len(rec)))
-	for b.Loop() {
-		if err := r.Read(rec, 0); err != nil {
-			b.Fatal(err)
-		}
-	}
 }

@@ -59,18 +59,19 @@ type protoShape struct {
 	own     vec.Kind
 	also    []vec.Kind
 	list    bool
+	isMap   bool
 	packed  bool
 	always  bool             // it is written also where its value is what a reader finds that finds none
 	zero    string           // of an enum: the name that it is read as where it isn't there
 	numbers map[string]int32 // of an enum, by its names
 	known   known
-	wrapped *protoShape // of a message that wraps a value
+	fields  []*protoShape // of a message; see members
 }
 
 func shapeOf(f protoreflect.FieldDescriptor) *protoShape {
 	s := &protoShape{
 		desc: f, kind: f.Kind(), tag: protowire.AppendTag(nil, f.Number(), wireType(f.Kind())), list: f.IsList(), packed: f.IsPacked(),
-		always: f.HasPresence() || f.ContainingMessage().IsMapEntry(),
+		isMap: f.IsMap(), always: f.HasPresence() || f.ContainingMessage().IsMapEntry(),
 	}
 	s.own, s.also = protoKind(f)
 	if e := f.Enum(); e != nil {
@@ -79,19 +80,19 @@ func shapeOf(f protoreflect.FieldDescriptor) *protoShape {
 			v := e.Values().Get(i)
 			s.numbers[string(v.Name())] = int32(v.Number())
 		}
-		if v := e.Values().ByNumber(f.Default().Enum()); v != nil && !f.IsList() {
-			s.zero = string(v.Name())
+		if !f.IsList() {
+			s.zero = protoEnum(e, f.Default().Enum()).Str()
 		}
 	}
 	if f.Message() != nil {
-		if s.known = wellKnown(f.Message()); s.known == knownWrapper {
-			s.wrapped = shapeOf(f.Message().Fields().ByNumber(1))
-		}
+		s.known = wellKnown(f.Message())
 	}
 	return s
 }
 
-func (s *protoShape) takes(k vec.Kind) bool { return k == s.own || slices.Contains(s.also, k) }
+func (s *protoShape) takes(k vec.Kind) bool {
+	return k == s.own && k != vec.Null || s.own == vec.Any || slices.Contains(s.also, k)
+}
 
 // protoOutEntry is an entry of a map.
 type protoOutEntry struct {
@@ -138,29 +139,29 @@ func planProtoValue(m *misfits, f protoreflect.FieldDescriptor, o *origin, path 
 	switch {
 	case o.at >= 0:
 		if o.typ.Kind == vec.Null && nullable(f) != nil || !protoTakes(f, o.typ) {
-			m.errs = append(m.errs, fmt.Errorf("field %s: %w", path, due(typeText(o.typ), protoText(f))))
+			m.errs = append(m.errs, fmt.Errorf("field %s: %w", path, mismatch(typeText(o.typ), protoText(f))))
 		}
 	case f.IsMap():
 		for _, e := range o.members {
-			key, err := protoKey(f.MapKey(), e.name)
+			key, err := appendProtoKey(nil, shapeOf(f.MapKey()), e.name)
 			if err != nil {
 				m.add(path+"."+e.name, "it is no key of the map: %w", err)
 				continue
 			}
 			out.keys = append(out.keys, protoOutEntry{key, planProtoValue(m, f.MapValue(), e, path+"."+e.name, depth+1)})
 		}
-	case f.IsList() || f.Kind() != protoreflect.MessageKind || wellKnown(f.Message()) != notKnown || opaqueProto(f.Message()):
-		m.add(path, "the rows have fields of it where %s is due", protoText(f))
+	case f.IsList() || f.Kind() != protoreflect.MessageKind || wellKnown(f.Message()).scalar() || wellKnown(f.Message()).dynamic():
+		m.add(path, "expected %s, but the rows have fields of it", protoText(f))
 	default:
 		out.inner = planProtoOut(m, f.Message(), o, path+".", depth+1)
 	}
 	return out
 }
 
-// protoKey is a map's key as a field of an entry.
-func protoKey(f protoreflect.FieldDescriptor, text string) ([]byte, error) {
+// appendProtoKey appends the key field of a map entry, which text spells.
+func appendProtoKey(dst []byte, s *protoShape, text string) ([]byte, error) {
 	v := value.StringOf(text)
-	switch f.Kind() {
+	switch s.kind {
 	case protoreflect.StringKind:
 	case protoreflect.BoolKind:
 		b, err := strconv.ParseBool(text)
@@ -181,8 +182,7 @@ func protoKey(f protoreflect.FieldDescriptor, text string) ([]byte, error) {
 		}
 		v = value.IntOf(n)
 	}
-	s := shapeOf(f)
-	return appendProto(slices.Clone(s.tag), s, v)
+	return appendProto(append(dst, s.tag...), s, v)
 }
 
 // nullable is nil where a field can say that it has no value: a reader finds null.
@@ -192,19 +192,13 @@ func nullable(f protoreflect.FieldDescriptor) error {
 		return errors.New("null, and the schema requires a value")
 	case f.IsList():
 		return errors.New("null, which would be read as an empty list")
+	case f.IsMap():
+		return errors.New("null, which would be read as an empty map")
 	case !f.HasPresence() || f.HasDefault():
-		return fmt.Errorf("null, which would be read as %s: the schema doesn't say optional", value.AppendJSON(nil, defaultOf(f)))
+		zero, _ := protoScalar(f, f.Default())
+		return fmt.Errorf("null, which would be read as %s: the schema doesn't say optional", value.AppendJSON(nil, zero))
 	}
 	return nil
-}
-
-// defaultOf is what a field without presence is read as.
-func defaultOf(f protoreflect.FieldDescriptor) value.Value {
-	var cell one
-	if err := setProtoValue(f, f.Default(), cell.slot(nil)); err != nil {
-		return value.NullValue()
-	}
-	return cell.col.Value(0)
 }
 
 // protoText is a field's type as errors name it.
@@ -249,8 +243,14 @@ func protoKind(f protoreflect.FieldDescriptor) (own vec.Kind, also []vec.Kind) {
 			return vec.Int, nil
 		case knownWrapper:
 			return protoKind(f.Message().Fields().ByNumber(1))
+		case knownValue:
+			return vec.Any, nil
+		case knownList:
+			return vec.List, nil
+		case knownDecimal:
+			return vec.Decimal, []vec.Kind{vec.Int, vec.Object}
 		default:
-			return vec.Null, nil
+			return vec.Object, nil
 		}
 	default:
 		return vec.Int, nil
@@ -260,11 +260,11 @@ func protoKind(f protoreflect.FieldDescriptor) (own vec.Kind, also []vec.Kind) {
 // protoTakes tells whether a column's values may go into a field; what they are row by row may still not.
 func protoTakes(f protoreflect.FieldDescriptor, t vec.Type) bool {
 	if f.IsMap() {
-		return false
+		return t.Kind == vec.Any
 	}
 	own, also := protoKind(f)
 	takes := func(k vec.Kind) bool {
-		return k == vec.Null || k == vec.Any || k == own || slices.Contains(also, k)
+		return k == vec.Null || k == vec.Any || own == vec.Any || k == own || slices.Contains(also, k)
 	}
 	switch {
 	case own == vec.Null:
@@ -329,18 +329,20 @@ func (w *ProtoWriter) field(dst []byte, o *protoOut, i int) (_ []byte, err error
 		}
 		return endProto(dst, at), nil
 	}
-	if dst, err = w.leaf(dst, o.shape, w.cols[o.from.at], i); err != nil {
+	if dst, err = appendProtoField(dst, o.shape, w.cols[o.from.at].Value(i)); err != nil {
 		return dst, fmt.Errorf("field %s: %w", o.path, err)
 	}
 	return dst, nil
 }
 
-// leaf appends a field that a column of the rows has the values of.
-func (w *ProtoWriter) leaf(dst []byte, s *protoShape, c *vec.Column, i int) (_ []byte, err error) {
-	if c.IsNull(i) {
+// appendProtoField appends a whole field with its tags. It omits a value that a reader assumes anyway.
+func appendProtoField(dst []byte, s *protoShape, v value.Value) (_ []byte, err error) {
+	if v.IsNull() {
 		return dst, nullable(s.desc)
 	}
-	v := c.Value(i)
+	if s.isMap {
+		return appendProtoMap(dst, s, v)
+	}
 	if !s.list {
 		if !s.always && s.isZero(v) {
 			return dst, nil
@@ -348,7 +350,7 @@ func (w *ProtoWriter) leaf(dst []byte, s *protoShape, c *vec.Column, i int) (_ [
 		return appendProto(append(dst, s.tag...), s, v)
 	}
 	if v.Kind() != value.List {
-		return dst, due(article(v), protoText(s.desc))
+		return dst, mismatch(article(v), protoText(s.desc))
 	}
 	vs := v.List()
 	if len(vs) == 0 {
@@ -409,16 +411,20 @@ func (s *protoShape) isZero(v value.Value) bool {
 
 // appendProto appends a value of a field, without its tag.
 func appendProto(dst []byte, s *protoShape, v value.Value) ([]byte, error) {
-	if v.IsNull() || !s.takes(vec.KindOf(v)) {
-		return dst, due(article(v), single(s.desc))
+	if !s.takes(vec.KindOf(v)) {
+		return dst, mismatch(article(v), single(s.desc))
 	}
 	switch s.kind {
 	case protoreflect.BoolKind:
 		return protowire.AppendVarint(dst, protowire.EncodeBool(v.Bool())), nil
 	case protoreflect.EnumKind:
 		n, ok := s.numbers[v.Str()]
-		if !ok {
-			return dst, fmt.Errorf("%s has no value %.40q", single(s.desc), v.Str())
+		if !ok { // a value that the reader's schema lacked is named by its number
+			number, err := strconv.ParseInt(v.Str(), 10, 32)
+			if err != nil || s.desc.Enum().IsClosed() {
+				return dst, fmt.Errorf("%s has no value %.40q", single(s.desc), v.Str())
+			}
+			n = int32(number)
 		}
 		return protowire.AppendVarint(dst, uint64(n)), nil
 	case protoreflect.FloatKind:
@@ -432,7 +438,7 @@ func appendProto(dst []byte, s *protoShape, v value.Value) ([]byte, error) {
 	case protoreflect.BytesKind:
 		return protowire.AppendBytes(dst, v.Bytes()), nil
 	case protoreflect.MessageKind:
-		return appendKnown(dst, s, v)
+		return appendProtoMessage(dst, s, v)
 	default:
 		return appendProtoInt(dst, s.kind, v)
 	}
@@ -510,34 +516,4 @@ func unsigned(v value.Value) (uint64, bool) {
 		return 0, false
 	}
 	return n.Uint64(), true
-}
-
-// appendKnown appends a message that stands for one value, with its length.
-func appendKnown(dst []byte, s *protoShape, v value.Value) (_ []byte, err error) {
-	dst = append(dst, 0)
-	at := len(dst)
-	if w := s.wrapped; w != nil {
-		if !w.isZero(v) {
-			if dst, err = appendProto(append(dst, w.tag...), w, v); err != nil {
-				return dst, err
-			}
-		}
-		return endProto(dst, at), nil
-	}
-	const second = 1_000_000_000
-	var seconds, nanos int64
-	if s.known == knownTime {
-		seconds, nanos = v.Nanos()/second, v.Nanos()%second
-		if nanos < 0 { // the nanoseconds of a time count forward
-			seconds, nanos = seconds-1, nanos+second
-		}
-	} else {
-		seconds, nanos = v.Int()/second, v.Int()%second
-	}
-	for i, n := range []int64{seconds, nanos} {
-		if n != 0 {
-			dst = protowire.AppendVarint(protowire.AppendTag(dst, protowire.Number(i+1), protowire.VarintType), uint64(n))
-		}
-	}
-	return endProto(dst, at), nil
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/decimal"
 	"github.com/tridentd/tridentd/internal/names"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/internal/vec"
@@ -89,8 +90,16 @@ func (m *misfits) unplaced(o *origin, prefix, where string, known []string) {
 // err joins what was noted: each has its own place behind Unwrap() []error.
 func (m *misfits) err() error { return errors.Join(m.errs...) }
 
-// due says that a value or a type isn't what a schema wants. is has an article.
-func due(is, want string) error { return fmt.Errorf("%s where %s is due", is, want) }
+// mismatch is the error for a value or a type that a schema does not take.
+func mismatch(found, want string) error { return fmt.Errorf("expected %s, found %s", want, found) }
+
+// decimalOf returns an int or a decimal as a decimal.
+func decimalOf(v value.Value) decimal.Decimal {
+	if v.Kind() == value.Int {
+		return decimal.FromInt(v.Int())
+	}
+	return v.Decimal()
+}
 
 // article is what a value is, for sentences.
 func article(v value.Value) string {

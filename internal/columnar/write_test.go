@@ -185,7 +185,7 @@ func TestAvroOptions(t *testing.T) {
 			t.Errorf("%s is written as option %d, want %d", c.v, b[0]/2, c.want)
 		}
 	}
-	if _, err := avroWriter(t, s, new(row).add("v", value.BoolOf(true))).Write(nil, 0); err == nil || !strings.Contains(err.Error(), "field v: a bool where double or null or string or enum E or int or long or decimal(4, 1) or an array of null or int is due") {
+	if _, err := avroWriter(t, s, new(row).add("v", value.BoolOf(true))).Write(nil, 0); err == nil || !strings.Contains(err.Error(), "field v: expected double or null or string or enum E or int or long or decimal(4, 1) or an array of null or int, found a bool") {
 		t.Errorf("a bool: %v", err)
 	}
 }
@@ -210,7 +210,7 @@ func TestAvroRowErrors(t *testing.T) {
 		want string
 	}{
 		{"i", value.IntOf(1 << 31), "field i: 2147483648 is beyond the range of Avro's int"},
-		{"i", value.StringOf("1"), "field i: a string where null or int is due"},
+		{"i", value.StringOf("1"), "field i: expected null or int, found a string"},
 		{"f", value.FloatOf(0.1), "field f: 0.1 has more digits than a float of 32 bits holds; a double has them"},
 		{"d", value.IntOf(1<<53 + 1), "field d: 9007199254740993 has more digits than a float holds"},
 		{"x", value.BytesOf([]byte("abc")), "field x: 3 bytes where fixed F has 2"},
@@ -221,10 +221,10 @@ func TestAvroRowErrors(t *testing.T) {
 		{"day", value.TimeOf(1), "field day: 1970-01-01T00:00:00.000000001Z has a time of day that date doesn't hold"},
 		{"ms", value.TimeOf(1), "a part of a unit that timestamp-millis doesn't hold"},
 		{"u", value.StringOf("123e4567-e89b-12d3-a456-42661417400g"), "field u: it is no UUID"},
-		{"l", value.ListOf([]value.Value{value.IntOf(1), value.NullValue()}), "field l: element 1: null where int is due"},
-		{"s", value.NullValue(), "field s: null where string is due"},
+		{"l", value.ListOf([]value.Value{value.IntOf(1), value.NullValue()}), "field l: element 1: expected int, found null"},
+		{"s", value.NullValue(), "field s: expected string, found null"},
 		{"s", value.StringOf("\xff"), `field s: "\xff" is not UTF-8`},
-		{"in.b", value.IntOf(1), "field in.a: null where int is due"},
+		{"in.b", value.IntOf(1), "field in.a: expected int, found null"},
 	} {
 		r := new(row)
 		if c.name == "in.b" {
@@ -266,14 +266,14 @@ func TestMisfits(t *testing.T) {
 		want []string
 	}{
 		"avro": {func() error { _, err := NewAvroWriter(a, rows, nil); return err }, []string{
-			"field id: a string where long is due", "field paid: nothing but null where boolean is due", "field amount: the rows don't have it, and record shop.Order has no default for it",
-			"field weight: the rows don't have it", "field ratio: the rows have fields of it where double is due", "field tags: a list<int> where an array of string is due", "field labels: one value where map is due",
-			"field customer.name: an int where string is due", "field customer.nick: record shop.Customer has no such field", "field amounts: record shop.Order has no such field; did it mean amount?", "field state: an int where enum shop.State is due",
+			"field id: expected long, found a string", "field paid: expected boolean, found nothing but null", "field amount: the rows don't have it, and record shop.Order has no default for it",
+			"field weight: the rows don't have it", "field ratio: expected double, but the rows have fields of it", "field tags: expected an array of string, found a list<int>",
+			"field customer.name: expected string, found an int", "field customer.nick: record shop.Customer has no such field", "field amounts: record shop.Order has no such field; did it mean amount?", "field state: expected enum shop.State, found an int",
 		}},
 		"protobuf": {func() error { _, err := NewProtoWriter(p, rows, nil); return err }, []string{
-			"field id: a string where int64 is due", "field paid: nothing but null where bool is due", "field amounts: message shop.Order has no such field", "field tags: a list<int> where a list of string is due",
-			"field labels: one value where a map is due", "field customer.name: an int where string is due", "field customer.nick: message shop.Customer has no such field", "field ratio: the rows have fields of it where double is due",
-			"field state: an int where enum shop.Order.State is due", "field at: an int where message google.protobuf.Timestamp is due",
+			"field id: expected int64, found a string", "field paid: expected bool, found nothing but null", "field amounts: message shop.Order has no such field", "field tags: expected a list of string, found a list<int>",
+			"field customer.name: expected string, found an int", "field customer.nick: message shop.Customer has no such field", "field ratio: expected double, but the rows have fields of it",
+			"field state: expected enum shop.Order.State, found an int", "field at: expected message google.protobuf.Timestamp, found an int",
 		}},
 	} {
 		err := c.err()
@@ -307,7 +307,7 @@ func TestMisfits(t *testing.T) {
 func TestProtoWritesWhatItReads(t *testing.T) {
 	m := protoOrder(t)
 	names := []string{"place.city", "id", "delta", "big", "code", "ratio", "paid", "state", "note", "raw", "counts", "tags", "labels.x", "labels.y", "customer.name", "customer.age", "customer.referrer.age", "customer.referrer.name", "at", "took", "wrapped", "card", "cash", "account.name", "account.age"}
-	read := func(ts []Target) reader { return NewProtoReader(m, ts, noText) }
+	read := func(ts []Target) reader { return NewProtoReader(m, ts, new(vec.Arena), noText) }
 	long := strings.Repeat("long ", 200)
 	for _, json := range []string{
 		orderJSON, `{}`, `{"note":"","card":"","wrapped":""}`, `{"account":{"name":"a"},"at":"1969-12-31T23:59:59.5Z","took":"3s"}`,
@@ -356,9 +356,9 @@ enum E { A = 0; B = 1; }`})
 		{new(row).add("x", value.IntOf(-1)), "field x: -1 is beyond the range of fixed32"},
 		{new(row).add("f", value.FloatOf(0.1)), "field f: 0.1 has more digits"},
 		{new(row).add("e", value.StringOf("C")), `field e: enum x.E has no value "C"`},
-		{new(row).add("i", value.StringOf("C")), `field i: a string where int32 is due`},
-		{new(row).add("l", value.IntOf(1)), `field l: an int where a list of int32 is due`},
-		{new(row).add("l", value.ListOf([]value.Value{value.NullValue()})), `field l: element 0: null where int32 is due`},
+		{new(row).add("i", value.StringOf("C")), `field i: expected int32, found a string`},
+		{new(row).add("l", value.IntOf(1)), `field l: expected a list of int32, found an int`},
+		{new(row).add("l", value.ListOf([]value.Value{value.NullValue()})), `field l: element 0: expected int32, found null`},
 		{new(row).add("l", value.NullValue()), "field l: null, which would be read as an empty list"},
 		{new(row).add("def", value.NullValue()), "field def: null, which would be read as 3: the schema doesn't say optional"},
 		{new(row).add("a", value.StringOf("")).add("in.must", value.IntOf(1)), "fields a and in both have a value; one of o is all that a record holds"},
@@ -413,7 +413,7 @@ func FuzzWriters(f *testing.F) {
 			may   []string // what rows may say that no record of the schema does
 		}{
 			{ab, an, avroReader(t, s), func(r *row) writer { return avroWriter(t, s, r) }, []string{"more digits than decimal", "customer.referrer"}},
-			{pb, pn, func(ts []Target) reader { return NewProtoReader(m, ts, noText) }, func(r *row) writer { return protoWriter(t, m, r) }, nil},
+			{pb, pn, func(ts []Target) reader { return NewProtoReader(m, ts, new(vec.Arena), noText) }, func(r *row) writer { return protoWriter(t, m, r) }, nil},
 		} {
 			ts := columns(c.names...)
 			if c.read(ts).Read(c.b, 0) != nil {
@@ -443,32 +443,4 @@ func FuzzWriters(f *testing.F) {
 			}
 		}
 	})
-}
-
-func BenchmarkAvroWriter(b *testing.B) {
-	s := mustAvro(b, orderSchema)
-	rec := mustEncode(b, s, order())
-	r := rowOf(b, avroReader(b, s), rec, "id", "paid", "amount", "weight", "ratio", "day", "ms", "us", "state", "note", "raw", "tags", "labels.env", "customer.name", "customer.referrer.name", "customer.referrer.referrer.name")
-	benchmarkWriter(b, avroWriter(b, s, r), len(rec))
-}
-
-func BenchmarkProtoWriter(b *testing.B) {
-	m := protoOrder(b)
-	rec := encodeProto(b, m, orderJSON)
-	read := func(ts []Target) reader { return NewProtoReader(m, ts, noText) }
-	r := rowOf(b, read, rec, "id", "delta", "big", "code", "ratio", "paid", "state", "note", "raw", "counts", "tags", "labels.x", "labels.y", "customer.name", "customer.referrer.age", "at", "took", "wrapped", "cash", "place.city")
-	benchmarkWriter(b, protoWriter(b, m, r), len(rec))
-}
-
-func benchmarkWriter(b *testing.B, w writer, size int) {
-	b.Helper()
-	var dst []byte
-	b.ReportAllocs()
-	b.SetBytes(int64(size))
-	for b.Loop() {
-		var err error
-		if dst, err = w.Write(dst[:0], 0); err != nil {
-			b.Fatal(err)
-		}
-	}
 }

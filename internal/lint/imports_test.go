@@ -77,8 +77,11 @@ var table = map[string]rule{
 	"internal/timefmt":   {ours: []string{"window"}},
 	"internal/vec":       {},
 	"internal/columnar": {
-		ours:    []string{"internal/vec"},
-		clients: []string{"github.com/bufbuild/protocompile", "github.com/twmb/avro", "google.golang.org/protobuf"},
+		ours: []string{"internal/vec"},
+		clients: []string{
+			"github.com/bufbuild/protocompile", "github.com/twmb/avro", "golang.org/x/text",
+			"google.golang.org/genproto", "google.golang.org/protobuf",
+		},
 	},
 	"internal/expr": {
 		ours:    []string{"internal/expr/ast", "internal/vec"},

@@ -18,6 +18,9 @@ type Correction struct {
 	Affects func(Stored) (states []string, err error)
 }
 
+// SchemaResolution is the correction of how records with a schema ID are matched with the pipeline's own schema.
+var SchemaResolution = Correction{Name: "schema-resolution"}
+
 // Stored is the committed content of a store.
 type Stored interface {
 	// Schema returns the schema of a state in the pipeline that last ran on the store.

@@ -1,25 +1,29 @@
-// Package schemadecode decodes Avro and Protobuf records into columns, by the schema in a file or by the schemas in a
-// registry. It is separate from package vecop so that the column operators do not depend on the registry's client.
+// Package schemadecode decodes Avro and Protobuf records into columns, by the schema in a file, in a registry or in the
+// header of a container file. It is separate from package vecop so that the column operators do not depend on the
+// registry's client.
 package schemadecode
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/connect/schema"
 	"github.com/tridentd/tridentd/internal/columnar"
 	"github.com/tridentd/tridentd/internal/dataflow"
+	"github.com/tridentd/tridentd/internal/schemaid"
 	"github.com/tridentd/tridentd/internal/vec"
 	"github.com/tridentd/tridentd/internal/vecop"
 )
 
-// Schemas says where the schemas of records come from: a file, a registry or both.
+// Schemas says where the schemas of records come from.
 type Schemas struct {
-	Protobuf bool                   // otherwise Avro
-	Avro     *columnar.AvroSchema   // from a file, or nil
-	Proto    *columnar.ProtoMessage // from a file, or nil
-	Registry *schema.Registry       // nil if records do not start with a schema ID
+	Protobuf  bool                   // otherwise Avro
+	Avro      *columnar.AvroSchema   // from a file, or nil
+	Proto     *columnar.ProtoMessage // from a file, or nil
+	Registry  *schema.Registry       // nil if records have no schema ID
+	Container bool                   // the header of each chunk is the Avro schema of its records
 }
 
 // decoder implements dataflow.Decoder.
@@ -27,97 +31,115 @@ type decoder struct {
 	schemas Schemas
 	targets []columnar.Target
 	mem     *vec.Arena
-	plain   rowReader               // by the schema of the file; nil if the registry decides
-	readers map[string]schemaReader // by the record's prefix: schema ID and message index
+	current schemaReader            // without a registry
+	readers map[string]schemaReader // with one, by the record's schema ID and message index
 }
 
-// rowReader fills row i of its columns from a record.
-type rowReader interface{ Read(b []byte, i int) error }
-
-// schemaReader decodes the records that have one prefix.
+// schemaReader decodes the records of one writer schema.
 type schemaReader struct {
-	read rowReader
+	rows interface{ Read(b []byte, i int) error }
 	err  error // why no such record can be decoded, or nil
 }
 
 // NewDecoder returns a decoder of the given fields for one task.
-func (d Schemas) NewDecoder(fields []dataflow.Target, mem *vec.Arena) dataflow.Decoder {
-	s := &decoder{schemas: d, mem: mem, readers: map[string]schemaReader{}}
+func (s Schemas) NewDecoder(fields []dataflow.Target, mem *vec.Arena) dataflow.Decoder {
+	d := &decoder{schemas: s, mem: mem, readers: map[string]schemaReader{}}
 	for _, f := range fields {
-		s.targets = append(s.targets, columnar.Target{Name: f.Name, Col: f.Column})
+		d.targets = append(d.targets, columnar.Target{Name: f.Name, Col: f.Column})
 	}
 	switch {
-	case d.Proto != nil:
-		s.plain = columnar.NewProtoReader(d.Proto, s.targets, vecop.SetText)
-	case d.Registry == nil:
-		r, err := columnar.NewAvroReader(d.Avro, nil, s.targets, mem, vecop.SetText)
-		if err != nil {
-			panic("schemadecode: a schema cannot read its own records: " + err.Error())
-		}
-		s.plain = r
+	case s.Proto != nil:
+		d.current = d.proto(s.Proto)
+	case s.Avro != nil:
+		d.current = d.avro(s.Avro)
+	default:
+		d.current.err = errors.New("the record has no schema")
 	}
-	return s
+	return d
 }
 
-func (s *decoder) Header([]string) error { return nil }
+func (d *decoder) avro(writer *columnar.AvroSchema) schemaReader {
+	r, err := columnar.NewAvroReader(writer, d.schemas.Avro, d.targets, d.mem, vecop.SetValue)
+	return schemaReader{r, err}
+}
 
-func (s *decoder) Reset() {}
+func (d *decoder) proto(m *columnar.ProtoMessage) schemaReader {
+	return schemaReader{rows: columnar.NewProtoReader(m, d.targets, d.mem, vecop.SetValue)}
+}
 
-func (s *decoder) Decode(r *batch.Record, i int) error {
-	if r.Value == nil {
+func (d *decoder) Header(header []string) error {
+	if !d.schemas.Container || len(header) != 1 {
+		return nil
+	}
+	writer, err := columnar.ParseAvroWriter(header[0])
+	if err == nil {
+		d.current = d.avro(writer)
+		err = d.current.err
+	}
+	if err != nil {
+		return batch.NewError(batch.Permanent, batch.CodeConfiguration, "decode",
+			fmt.Errorf("the file's schema cannot be read as the pipeline's: %w", err),
+			"make the pipeline's schema compatible with it, or remove the setting schema")
+	}
+	return nil
+}
+
+func (d *decoder) Reset() {}
+
+func (d *decoder) Decode(r *batch.Record, i int) error {
+	switch {
+	case r.Value == nil:
 		return vecop.ErrNull
+	case d.schemas.Registry != nil:
+		return d.tagged(r, i)
+	case d.current.err != nil:
+		return d.current.err
 	}
-	if s.schemas.Registry == nil {
-		return s.plain.Read(r.Value, i)
+	err := d.current.rows.Read(r.Value, i)
+	if err != nil && !d.schemas.Container && len(r.Value) > 5 && r.Value[0] == 0 && r.Value[1] == 0 {
+		return batch.WithRemedy(err, "set registry next to schema if the records start with a schema ID, as this one may")
 	}
-	id, rest, err := schema.Split(r.Value)
+	return err
+}
+
+// tagged decodes a record that has a schema ID.
+func (d *decoder) tagged(r *batch.Record, i int) error {
+	tag, data, err := schemaid.Split(r, d.schemas.Protobuf)
 	if err != nil {
 		return err
 	}
-	var index []int
-	if s.schemas.Protobuf {
-		if index, rest, err = schema.SplitIndex(rest); err != nil {
-			return err
-		}
-		if s.plain != nil {
-			return s.plain.Read(rest, i)
-		}
-	}
-	head := r.Value[:len(r.Value)-len(rest)]
-	known, ok := s.readers[string(head)]
+	known, ok := d.readers[string(tag)]
 	if !ok {
-		if known.read, known.err = s.reader(id, index); !schema.Lasts(known.err) {
-			return known.err
+		if known = d.readerOf(tag); schema.Lasts(known.err) {
+			d.readers[string(tag)] = known
 		}
-		s.readers[string(head)] = known
 	}
 	if known.err != nil {
 		return known.err
 	}
-	return known.read.Read(rest, i)
+	return known.rows.Read(data, i)
 }
 
-func (s *decoder) reader(id int, index []int) (rowReader, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), schema.AskTimeout)
-	defer cancel()
-	if !s.schemas.Protobuf {
-		writer, err := s.schemas.Registry.Avro(ctx, id)
+func (d *decoder) readerOf(tag []byte) schemaReader {
+	ctx, registry := context.Background(), d.schemas.Registry
+	switch {
+	case d.schemas.Proto != nil:
+		return schemaReader{d.current.rows, registry.Expect(ctx, tag, d.schemas.Proto)}
+	case d.schemas.Protobuf:
+		m, err := registry.MessageOf(ctx, tag)
 		if err != nil {
-			return nil, err
+			return schemaReader{err: err}
 		}
-		r, err := columnar.NewAvroReader(writer, s.schemas.Avro, s.targets, s.mem, vecop.SetText)
-		if err != nil {
-			return nil, fmt.Errorf("schema %d can't be read as the one of the file: %w", id, err)
-		}
-		return r, nil
+		return d.proto(m)
 	}
-	file, err := s.schemas.Registry.Proto(ctx, id)
+	writer, err := registry.AvroOf(ctx, tag)
 	if err != nil {
-		return nil, err
+		return schemaReader{err: err}
 	}
-	m, err := file.At(index)
-	if err != nil {
-		return nil, fmt.Errorf("schema %d: %w", id, err)
+	r := d.avro(writer)
+	if r.err != nil {
+		id, _ := schemaid.ParseTag(tag)
+		r.err = fmt.Errorf("schema %s cannot be read as the pipeline's: %w", id, r.err)
 	}
-	return columnar.NewProtoReader(m, s.targets, vecop.SetText), nil
+	return r
 }

@@ -3,10 +3,12 @@
 package schematest
 
 import (
+	"encoding/binary"
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 )
@@ -21,6 +23,8 @@ type Registry struct {
 	fail     int // the status that everything is answered with; 0: none
 	user     string
 	password string
+	token    string
+	deleted  map[string]bool // subjects
 	asked    map[string]int
 }
 
@@ -42,10 +46,11 @@ const first = 70_001
 
 // New starts a stand-in on this machine, until the test ends.
 func New(t testing.TB) *Registry {
-	r := &Registry{subjects: map[string][]int{}, asked: map[string]int{}}
+	r := &Registry{subjects: map[string][]int{}, deleted: map[string]bool{}, asked: map[string]int{}}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /schemas/types", func(w http.ResponseWriter, _ *http.Request) { reply(w, []string{"AVRO", "PROTOBUF"}) })
 	mux.HandleFunc("GET /schemas/ids/{id}", r.byID)
+	mux.HandleFunc("GET /schemas/guids/{guid}", r.byGUID)
 	mux.HandleFunc("GET /subjects/{subject}/versions/{version}", r.byVersion)
 	mux.HandleFunc("POST /subjects/{subject}", r.lookUp)
 	mux.HandleFunc("POST /subjects/{subject}/versions", r.register)
@@ -57,7 +62,7 @@ func New(t testing.TB) *Registry {
 		switch {
 		case r.fail != 0:
 			refuse(w, r.fail, r.fail*100+1, "as the test wants it")
-		case user != r.user || password != r.password:
+		case user != r.user || password != r.password, r.token != "" && req.Header.Get("Authorization") != "Bearer "+r.token:
 			refuse(w, http.StatusUnauthorized, 401, "Unauthorized")
 		default:
 			mux.ServeHTTP(w, req)
@@ -90,6 +95,32 @@ func (r *Registry) Protect(user, password string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.user, r.password = user, password
+}
+
+// RequireToken requires a bearer token from now on.
+func (r *Registry) RequireToken(token string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.token = token
+}
+
+// Delete soft-deletes a subject: its versions are found only by requests with deleted=true.
+func (r *Registry) Delete(subject string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.deleted[subject] = true
+}
+
+// GUID returns the GUID of the schema with an ID.
+func GUID(id int) (guid [16]byte) {
+	binary.BigEndian.PutUint32(guid[12:], uint32(id))
+	return guid
+}
+
+func (r *Registry) byGUID(w http.ResponseWriter, req *http.Request) {
+	id, _ := strconv.ParseInt(strings.TrimPrefix(req.PathValue("guid"), "00000000-0000-0000-0000-"), 16, 32)
+	req.SetPathValue("id", strconv.Itoa(int(id)))
+	r.byID(w, req)
 }
 
 // Asked tells how often a question was put: a method and a path.
@@ -180,7 +211,7 @@ func (r *Registry) byVersion(w http.ResponseWriter, req *http.Request) {
 	subject := req.PathValue("subject")
 	ids := r.subjects[subject]
 	version, err := strconv.Atoi(req.PathValue("version"))
-	if err != nil || version < 1 || version > len(ids) {
+	if err != nil || version < 1 || version > len(ids) || r.deleted[subject] && req.FormValue("deleted") != "true" {
 		refuse(w, http.StatusNotFound, 40401, "Subject "+subject+" not found")
 		return
 	}

@@ -1,0 +1,67 @@
+package schema
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/connect/schema/schematest"
+	"github.com/tridentd/tridentd/internal/schemaid"
+)
+
+func TestSoftDeletedReferencesAreFollowed(t *testing.T) {
+	server := schematest.New(t)
+	server.Add("part", "AVRO", `{"type":"record","name":"my-shop.Part","fields":[{"name":"n","type":"int","default":null}]}`)
+	id := server.Add("events", "AVRO", `["null","my-shop.Part"]`, schematest.Reference{Name: "my-shop.Part", Subject: "part", Version: 1})
+	server.Delete("part")
+	if s, err := newRegistry(t, server.URL).Avro(t.Context(), id); err != nil || !s.Has("n") {
+		t.Errorf("%v, %v", s, err)
+	}
+}
+
+func TestAnUnknownIDIsRememberedForAWhile(t *testing.T) {
+	server := schematest.New(t)
+	r := newRegistry(t, server.URL)
+	const id = 70_001
+	for range 100 {
+		if _, err := r.Avro(t.Context(), id); !errors.Is(err, ErrUnknown) {
+			t.Fatal(err)
+		}
+		r.unknown[schemaid.ID{Number: id}] = r.unknown[schemaid.ID{Number: id}].Add(time.Minute) // however slow the machine is
+	}
+	if n := server.Asked("GET /schemas/ids/70001"); n != 1 {
+		t.Errorf("%d requests", n)
+	}
+	server.Add("late", "AVRO", avroText)
+	r.unknown[schemaid.ID{Number: id}] = time.Now().Add(-time.Second)
+	if _, err := r.Avro(t.Context(), id); err != nil {
+		t.Errorf("after it was registered: %v", err)
+	}
+}
+
+func TestATokenFileIsReadForEachRequest(t *testing.T) {
+	server := schematest.New(t)
+	server.RequireToken("new")
+	id, path := server.Add("s", "AVRO", avroText), filepath.Join(t.TempDir(), "token")
+	r, err := New(Config{URLs: []string{server.URL}, TokenFile: path})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		next string
+		code batch.Code
+	}{{"old\n", batch.CodeConfiguration}, {"new\n", batch.CodeUnauthorized}} {
+		if _, err := r.Avro(t.Context(), id); batch.CodeOf(err) != c.code {
+			t.Errorf("before the token is %q: %v", c.next, err)
+		}
+		if err := os.WriteFile(path, []byte(c.next), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := r.Avro(t.Context(), id); err != nil {
+		t.Error(err)
+	}
+}
