@@ -5,12 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/remedy"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -22,7 +24,8 @@ const shownPositions = 8
 // mirror shows that the pipeline has run: the data directory was then lost, or is the wrong one.
 type guard struct {
 	mirrors  mirrors
-	store    *Store
+	dir      string
+	entries  func(ctx context.Context, from, to batch.Txid) iter.Seq2[txstate.Entry, error] // of the ledger
 	pipeline string
 	fresh    bool // the user has asked to start over
 	log      hclog.Logger
@@ -44,7 +47,7 @@ func (g guard) check(ctx context.Context, db *pebblestate.DB) error {
 		}
 	case g.fresh:
 		g.log.Warn("the data directory is not empty: the pipeline goes on where it stands, nothing starts over",
-			"data", g.store.Dir(), "txid", uint64(snap.Txid))
+			"data", g.dir, "txid", uint64(snap.Txid))
 	case empty:
 		if err := g.neverRan(ctx); err != nil {
 			return err
@@ -67,7 +70,7 @@ func (g guard) check(ctx context.Context, db *pebblestate.DB) error {
 
 // chainAt returns the digest chain as of txid, if the ledger holds that entry.
 func (g guard) chainAt(ctx context.Context, txid batch.Txid) (chain uint64, ok bool, err error) {
-	for e, err := range g.store.Entries(ctx, txid, txid) {
+	for e, err := range g.entries(ctx, txid, txid) {
 		return e.Chain, err == nil, err
 	}
 	return 0, false, nil
@@ -97,7 +100,7 @@ func (g guard) unreadable(mirror string, err error) error {
 	c := *e
 	c.Op, c.Pipeline = "start", g.pipeline
 	c.Err = fmt.Errorf("the data directory %s is empty, and whether the pipeline has run before can't be told from %s: %w",
-		g.store.Dir(), mirror, e.Err)
+		g.dir, mirror, e.Err)
 	c.Remedy = strings.TrimPrefix(
 		e.Remedy+"; or, if it has never run or is to start over, begin with --fresh: that doesn't ask", "; ")
 	return &c
@@ -127,9 +130,8 @@ func (g guard) missing(mirror string, carried []txstate.Carried) error {
 	e := batch.NewError(batch.Permanent, batch.CodeStoreMissing, "start",
 		fmt.Errorf("the data directory %s is empty (txid 0, no positions), "+
 			"but %s says that the pipeline has come to txid %d (%s)",
-			g.store.Dir(), mirror, txid, cmp.Or(strings.Join(at, ", "), "without a position")),
-		"choose the directory that holds the data (--data), restore it from a copy, "+
-			"or start over on purpose with --fresh: then every record that is still there counts again")
+			g.dir, mirror, txid, cmp.Or(strings.Join(at, ", "), "without a position")),
+		remedy.StoreMissing)
 	e.Pipeline = g.pipeline
 	return e
 }

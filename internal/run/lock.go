@@ -22,8 +22,8 @@ const lossGrace = 5 * time.Second
 
 func errNoLock(pipeline string) error {
 	e := batch.NewError(batch.Permanent, batch.CodeConfiguration, "standby",
-		errors.New("the pipeline has no lock, so that nothing says which process leads"),
-		"give it zookeeper with role: lock or a ledger in postgres, or start it without --standby")
+		errors.New("the pipeline has no lock that decides which process leads"),
+		"configure zookeeper with role: lock or a ledger in postgres, or start it without --standby")
 	e.Pipeline = pipeline
 	return e
 }
@@ -47,12 +47,7 @@ func (s *Supervisor) underLock(ctx context.Context) (err error) {
 		s.release(ctx, lock.Close)
 	}()
 	for {
-		// Waiting for the lock's server loses nothing, so the pipeline's retry limits do not apply.
-		var lease txstate.Lease
-		ok, err := s.retrier(nil).do(ctx, "taking the lock", lockRetryMax, func(ctx context.Context) (err error) {
-			lease, err = lock.Acquire(ctx, s.cfg.Standby)
-			return err
-		})
+		lease, ok, err := s.acquire(ctx, lock)
 		if !ok {
 			return err
 		}
@@ -81,7 +76,7 @@ func (s *Supervisor) takeStore(ctx context.Context, lease txstate.Lease) (ok boo
 	}
 	ctx, cancel := s.retrier(nil).interruptible(ctx)
 	defer cancel()
-	for {
+	for waiting := false; ; waiting = true {
 		err := s.openStore(ctx)
 		pause := directoryPoll
 		switch {
@@ -96,6 +91,8 @@ func (s *Supervisor) takeStore(ctx context.Context, lease txstate.Lease) (ok boo
 				"error", err, "code", string(batch.CodeOf(err)), "backoff", pause)
 		case batch.CodeOf(err) != batch.CodeStoreInUse:
 			return false, err
+		case !waiting:
+			s.log.Info("holding the lock, and waiting for the data directory", "reason", err)
 		}
 		s.health.setRetrying(err)
 		select {

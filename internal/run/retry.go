@@ -58,8 +58,8 @@ func (r retrier) do(
 			return true, nil
 		}
 		kind := batch.KindOf(err)
-		if kind != batch.Permanent && errors.Is(context.Cause(ctx), errDrained) {
-			return false, nil // the interruption caused the failure
+		if kind != batch.Permanent && ctx.Err() != nil {
+			return false, context.Cause(ctx) // the cancellation caused the failure
 		}
 		r.observer.Failed(err)
 		if kind == batch.Permanent {

@@ -166,7 +166,10 @@ func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, 
 			return err
 		}
 		if !guarded {
-			g := guard{mirrors: ms, store: s.store, pipeline: s.cfg.Plan.Name, fresh: s.cfg.Fresh, log: s.log}
+			g := guard{
+				mirrors: ms, dir: s.cfg.Dir, entries: s.store.Entries,
+				pipeline: s.cfg.Plan.Name, fresh: s.cfg.Fresh, log: s.log,
+			}
 			if err := g.check(ctx, db); err != nil {
 				return err
 			}
