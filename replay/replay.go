@@ -85,6 +85,9 @@ type Report struct {
 	// Before is the first batch below From that doesn't come out equal, if there is one: what From and later batches make of
 	// earlier values may then differ, too.
 	Before *Different
+	// Skipped is a txid below From whose input is gone, so that the replay began at a later base snapshot or savepoint.
+	// It is 0 if there is none.
+	Skipped batch.Txid
 	// Since is where the plan became what it is: an earlier plan's batches were not run. Behind is where it changed again: To
 	// is the last batch before that. nil where there is no such point.
 	Since, Behind *PlanChange
@@ -117,7 +120,7 @@ func Verify(ctx context.Context, p *engine.Pipeline, o Options) (Report, error) 
 	if err := r.start(ctx, o.To != 0); err != nil {
 		return Report{}, err
 	}
-	rep, err := r.verify(ctx)
+	rep, err := r.verifyPastLostInput(ctx, o.Base)
 	return rep, r.inBase(err)
 }
 

@@ -125,9 +125,12 @@ func (t *Target) verify(ctx context.Context, o replay.Options, progress Progress
 			t.notef("%s: txids %d to %d are those of this pipeline", c, rep.From, rep.To)
 		}
 	}
-	if start != nil {
+	switch {
+	case rep.Skipped > 0:
+		t.notef("the input of txid %d is gone: the replay began at a later copy of the store", rep.Skipped)
+	case start != nil:
 		t.notef("the replay began at savepoint %s, of txid %d", start.Name, start.Txid)
-	} else if rep.Since == nil && rep.From > max(o.From, 1) {
+	case rep.Since == nil && rep.From > max(o.From, 1):
 		t.notef("the ledger has been trimmed: the replay began behind txid %d, of which there is a base", rep.From-1)
 	}
 	return rep, nil

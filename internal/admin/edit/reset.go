@@ -42,7 +42,7 @@ func Reset(ctx context.Context, db *pebblestate.DB, moves []Move, o ResetOptions
 	}
 	if n := len(snap.Recorded); n > 0 {
 		e := batch.NewError(batch.Permanent, batch.CodeConfiguration, "reset", errors.New("its ranges are recorded, and it hasn't committed yet"),
-			"run the pipeline until it has, or drop it with the command abandon; then reset")
+			"run the pipeline until it has, or drop it with `tridentd abandon FILE`; then reset")
 		e.Txid = snap.Recorded[n-1].Txid
 		return txstate.Entry{}, e
 	}
@@ -92,6 +92,12 @@ func Reset(ctx context.Context, db *pebblestate.DB, moves []Move, o ResetOptions
 		exec.AddImport(&c, &e, s, db.Shards())
 	}
 	e.Chain = exec.Chain(snap.Chain, &e)
+	// The input before a reset is often gone, so a replay of the batches after it needs a starting point.
+	if snap.Txid > 0 {
+		if _, err := db.MakeBase(ctx, o.Now); err != nil {
+			return e, err
+		}
+	}
 	if err := store.Claim(ctx, e.Attempt.Epoch); err != nil {
 		return e, err
 	}

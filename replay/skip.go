@@ -1,0 +1,85 @@
+package replay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+// A replay runs the batches before Options.From to build the state. Where their input is gone, as it usually is after
+// an offset reset, it starts at a later copy of the store instead. A reset leaves a base snapshot for that purpose.
+
+// lostInput returns the error in err's chain that says that a batch's input can no longer be read, or nil.
+func lostInput(err error) *batch.Error {
+	e, ok := errors.AsType[*batch.Error](err)
+	if !ok || e.Txid == 0 || e.Partition == (batch.Partition{}) {
+		return nil
+	}
+	switch e.Code {
+	case batch.CodeUnreplayable, batch.CodeOutOfRange, batch.CodeLogTruncated, batch.CodeTopicChanged,
+		batch.CodeTopicMissing, batch.CodeFileChanged, batch.CodeFileMissing, batch.CodeFileDamaged:
+		return e
+	}
+	return nil
+}
+
+// verifyPastLostInput is verify, which it repeats from a later starting point while input before Options.From is gone.
+// resumed says that the caller supplied the starting point, which is then kept.
+func (r *run) verifyPastLostInput(ctx context.Context, resumed bool) (Report, error) {
+	var skipped batch.Txid
+	for {
+		rep, err := r.verify(ctx)
+		rep.Skipped = skipped
+		lost := lostInput(err)
+		if lost == nil || resumed {
+			return rep, err
+		}
+		bases, berr := r.bases(r.o.To)
+		if berr != nil {
+			return rep, errors.Join(err, berr)
+		}
+		bases = slices.DeleteFunc(bases, func(b pebblestate.Base) bool { return b.Txid < lost.Txid })
+		switch ok, rerr := r.restartAfter(ctx, lost.Txid, bases); {
+		case rerr != nil:
+			return rep, errors.Join(err, rerr)
+		case !ok:
+			lost.Remedy = remedyLostInput(bases, r.o.To)
+			return rep, err
+		}
+		skipped = lost.Txid
+	}
+}
+
+// restartAfter restores a base snapshot or savepoint that includes txid and precedes Options.From, and reports whether
+// there is one. bases are those that include txid.
+func (r *run) restartAfter(ctx context.Context, txid batch.Txid, bases []pebblestate.Base) (bool, error) {
+	if txid >= r.o.From {
+		return false, nil
+	}
+	if err := os.RemoveAll(r.o.Dir); err != nil {
+		return false, err
+	}
+	r.outline, r.tables, r.before, r.begun, r.reworded = outline{}, nil, nil, 0, 0
+	r.kept.Store(0)
+	for _, b := range slices.Backward(bases) {
+		if b.Txid < r.o.From {
+			return true, r.beginAt(ctx, b)
+		}
+	}
+	return r.beginAtSavepoint(ctx, txid, r.o.From-1)
+}
+
+// remedyLostInput says which batches up to txid to can still be verified. bases are those after the lost input.
+func remedyLostInput(bases []pebblestate.Base, to batch.Txid) string {
+	const restore = "restore the input as it was"
+	if len(bases) == 0 || bases[0].Txid >= to {
+		return restore + "; or create a savepoint with `tridentd savepoint create FILE`, " +
+			"and verify the batches after it with --from"
+	}
+	return fmt.Sprintf("%s, or verify the later batches with `tridentd replay FILE --verify --from %d`", restore, bases[0].Txid+1)
+}
