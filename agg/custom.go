@@ -83,7 +83,8 @@ func guard(name string, f func()) (err error) {
 			if !ok {
 				cause = fmt.Errorf("%v", r)
 			}
-			err = batch.NewError(batch.Permanent, batch.CodeUserError, "aggregate "+name, fmt.Errorf("its function panicked: %w", cause), "mend the function, then start again: the state is as it was before this batch")
+			err = batch.NewError(batch.Permanent, batch.CodeUserError, "aggregate "+name, fmt.Errorf("its function panicked: %w", cause),
+				"fix the function; nothing of this batch was applied")
 		}
 	}()
 	f()

@@ -116,8 +116,12 @@ type Error struct {
 	Remedy    string // what to do, as an imperative sentence; may be empty
 }
 
-// NewError returns an error that concerns no partition and no record.
+// NewError returns an error that concerns no partition and no record. CodeInternal has a default remedy.
 func NewError(kind Kind, code Code, op string, err error, remedy string) *Error {
+	if code == CodeInternal && remedy == "" {
+		remedy = "this is a bug in tridentd or a connector: report it with the log; committed batches are safe, " +
+			"and a restart resumes after them"
+	}
 	return &Error{Kind: kind, Code: code, Op: op, Offset: NoOffset, Err: err, Remedy: remedy}
 }
 

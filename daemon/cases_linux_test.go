@@ -15,11 +15,11 @@ import (
 // namespaceVar is set in the process that has a mount namespace of its own.
 const namespaceVar = "TRIDENTD_TEST_NAMESPACE"
 
-// TestG35FullDisk: a full device is a clear stop, and once there is room again nothing is missing.
+// TestRemedyForStoreFull: a full device is a clear stop, and once there is room again nothing is missing.
 //
 // The small device is a file system in memory, mounted in a mount namespace of a process that this test starts: so it
 // needs no privilege, and nothing is left behind.
-func TestG35FullDisk(t *testing.T) {
+func TestRemedyForStoreFull(t *testing.T) {
 	if testing.Short() {
 		t.Skip("writes three million keys: runs without -short")
 	}
@@ -29,7 +29,7 @@ func TestG35FullDisk(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		cmd := exec.Command(exe, "-test.run=^TestG35FullDisk$", "-test.v", "-test.count=1")
+		cmd := exec.Command(exe, "-test.run=^TestRemedyForStoreFull$", "-test.v", "-test.count=1")
 		cmd.Env = append(os.Environ(), namespaceVar+"=1")
 		cmd.SysProcAttr = &syscall.SysProcAttr{
 			Cloneflags:  syscall.CLONE_NEWUSER | syscall.CLONE_NEWNS,
@@ -38,7 +38,7 @@ func TestG35FullDisk(t *testing.T) {
 			Pdeathsig:   syscall.SIGKILL,
 		}
 		out, err := cmd.CombinedOutput()
-		if err != nil || !strings.Contains(string(out), "--- PASS: TestG35FullDisk") {
+		if err != nil || !strings.Contains(string(out), "--- PASS: TestRemedyForStoreFull") {
 			t.Fatalf("%v\n%s", err, out)
 		}
 		return
@@ -98,7 +98,7 @@ streams:
 	}
 	j.rewrite(nil, orders(0))
 	fill(40 << 20) // the store leaves 16 MiB, and takes 18 MiB for each log, of which there may be two
-	j.refused(1, "bytes are free", j.store(), "free space on the device")
+	j.refused(1, "bytes are free", j.store(), "free space on the device", "[code=store_full]")
 	entries := j.ledger()
 	var done int64
 	for _, e := range entries {

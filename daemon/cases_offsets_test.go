@@ -144,7 +144,7 @@ func positionBelowTheLogStart(t *testing.T, b *brokers) {
 	if after := j.ranges(); !slices.Equal(before, after) {
 		t.Errorf("the ledger was %q and is %q", before, after)
 	}
-	j.lag(0, "10,20,5,0", "5 offsets behind the position are gone")
+	j.lag(0, "10,20,5,0", "5 offsets after the position are gone")
 	out, errs := j.offsets(0, "reset", "--to", "earliest", "--yes", "--format", "csv")
 	j.tells(out, "lines,t,0,10,15,5,0,5 of them are gone")
 	j.tells(errs, "5 records would be skipped", "reset as txid 2")

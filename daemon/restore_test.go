@@ -130,7 +130,7 @@ func TestRestoreInterrupted(t *testing.T) {
 		j.must(0, "savepoint", "restore", "s", "--replace")
 		aside := strings.TrimPrefix(j.beside()[0], j.store())
 		move(j, "", ".restored")
-		refused(j, j.store()+".restored", j.store()+aside, "move the one that the pipeline is to go on from")
+		refused(j, j.store()+".restored", j.store()+aside, "rename the directory to continue from")
 		// Going back.
 		move(j, aside, "")
 		j.run(0)

@@ -53,15 +53,15 @@ func CheckAside(dir string) error {
 	if err != nil || len(found) == 0 {
 		return err
 	}
-	remedy := "restore the savepoint again"
+	remedy := "restore the savepoint again with `tridentd savepoint restore FILE NAME --replace`"
 	for _, f := range found {
 		if !strings.HasPrefix(f, dir+SuffixRestoring) {
-			remedy = fmt.Sprintf("move the one that the pipeline is to go on from to %s, or restore a savepoint again", dir)
+			remedy = fmt.Sprintf("rename the directory to continue from to %s, or restore a savepoint again", dir)
 		}
 	}
 	return batch.NewError(batch.Permanent, batch.CodeStoreMissing, "open",
 		fmt.Errorf("%s holds no data, but a restore has left %s: it was interrupted, or the directory was removed since", dir, strings.Join(found, ", ")),
-		remedy+"; to begin anew on purpose, move what lies beside it elsewhere")
+		remedy+"; to start over, move those directories elsewhere")
 }
 
 // Lock is held on a data directory by one process at a time.

@@ -258,6 +258,10 @@ func listBase(fsys vfs.FS, dir string) ([]baseFile, error) {
 
 // RemoveBases removes the bases below a txid.
 func (db *DB) RemoveBases(below batch.Txid) error {
+	return db.removeBases(func(txid batch.Txid) bool { return txid < below })
+}
+
+func (db *DB) removeBases(unwanted func(batch.Txid) bool) error {
 	db.basing.Lock()
 	defer db.basing.Unlock()
 	o := &db.opts
@@ -267,7 +271,7 @@ func (db *DB) RemoveBases(below batch.Txid) error {
 		return err
 	}
 	for _, name := range names {
-		if txid, err := strconv.ParseUint(name, 10, 64); err != nil || batch.Txid(txid) >= below {
+		if txid, err := strconv.ParseUint(name, 10, 64); err != nil || !unwanted(batch.Txid(txid)) {
 			continue
 		}
 		if err := o.FS.Rename(db.baseDir(name), db.baseDir(name+basePartial)); err != nil {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/platform"
+	"github.com/tridentd/tridentd/internal/remedy"
 )
 
 // ErrUnknownOutcome is wrapped by the error of a write of which nobody can tell whether it will be found when the
@@ -28,13 +29,10 @@ var ErrNotExist = errors.New("there is no database")
 // ErrClosed is returned by whatever is asked of a closed database.
 var ErrClosed = errors.New("the database is closed")
 
-const (
-	remedyDamaged = "restore a savepoint, or rebuild by replay"
-	remedyFull    = "free space on the device and start again: nothing that had committed is lost"
-)
+const remedyFull = "free space on the device and start again: no committed batch is lost"
 
 func damaged(path string, err error) error {
-	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "open", fmt.Errorf("%s is damaged or missing: %w", path, oneLine{err}), remedyDamaged)
+	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "open", fmt.Errorf("%s is damaged or missing: %w", path, oneLine{err}), remedy.Restore)
 }
 
 // oneLine leaves out the details that Pebble's errors carry on further lines.
@@ -49,7 +47,7 @@ func (e oneLine) Unwrap() error { return e.error }
 
 // garbled is the error of a record that Pebble returned whole but that doesn't decode.
 func (db *DB) garbled(what string, err error) error {
-	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "read", fmt.Errorf("%s in %s: %w", what, db.pebbleDir(), err), remedyDamaged)
+	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "read", fmt.Errorf("%s in %s: %w", what, db.pebbleDir(), err), remedy.Restore)
 }
 
 func (db *DB) pebbleDir() string { return db.opts.FS.PathJoin(db.opts.Dir, dbName) }

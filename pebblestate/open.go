@@ -88,7 +88,7 @@ func open(ctx context.Context, o Options) (_ *DB, err error) {
 	}
 	db := &DB{opts: o, lock: lock, failed: make(chan struct{})}
 	if err := db.open(ctx); err != nil {
-		return nil, err
+		return nil, adviseRepair(ctx, o, err)
 	}
 	return db, nil
 }
@@ -120,7 +120,7 @@ func lockDir(ctx context.Context, o *Options) (io.Closer, error) {
 		}
 		if owned || !time.Now().Before(deadline) {
 			return nil, batch.NewError(batch.Permanent, batch.CodeStoreInUse, "open", fmt.Errorf("%s is in use by %s", o.Dir, who),
-				"stop that process first, or ask it")
+				"stop that process first")
 		}
 		select {
 		case <-ctx.Done():
@@ -266,11 +266,14 @@ func (db *DB) open(ctx context.Context) error {
 	if o.Pipeline != "" && db.format.Pipeline != o.Pipeline {
 		return batch.NewError(batch.Permanent, batch.CodeStoreForeign, "open",
 			fmt.Errorf("%s belongs to pipeline %s, not to %s", o.Dir, db.format.Pipeline, o.Pipeline),
-			"name the right data directory, or another one for this pipeline")
+			"pass this pipeline's own data directory with --data, or an empty one if it has never run")
 	}
 	mark, err := readFloor(o.FS, o.Dir)
 	if err != nil {
 		return openError(o.Dir, o.FS, err)
+	}
+	if o.ignoreFloor {
+		mark = noFloor
 	}
 	files, err := checkFiles(o.FS, db.pebbleDir(), mark)
 	if err != nil {

@@ -77,6 +77,7 @@ type Options struct {
 
 	merge        mergeFunc     // nil: agg.Merge
 	passing      bool          // it is soon closed again: no owner is named, so that others wait as for a reader
+	ignoreFloor  bool          // commits that are lost from the end are no error
 	compactBytes int64         // 0: the constant
 	ingestKeys   int64         // 0: the constant
 	patience     time.Duration // how long readers are waited for, in tests; 0: lockPatience

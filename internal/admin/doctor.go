@@ -82,6 +82,12 @@ func Examine(ctx context.Context, t *Target, timeout time.Duration) []doctor.Fin
 	for _, c := range checks {
 		findings = append(findings, c.wait(ctx)...)
 	}
+	if !s.empty || pl.Journal != nil {
+		// Without positions a source takes the store for empty, although it may be corrupt or be loaded from the journal.
+		findings = slices.DeleteFunc(findings, func(f doctor.Finding) bool {
+			return f.Code == batch.CodeStoreMissing && !slices.Contains(s.findings, f)
+		})
+	}
 	return distinct(findings)
 }
 

@@ -31,7 +31,8 @@ const (
 // store is the result of checking a data directory.
 type store struct {
 	findings  []doctor.Finding
-	positions []batch.Position // nil: there is no store
+	positions []batch.Position // nil: there is no store that can be read
+	empty     bool             // the pipeline has not run here
 	running   bool
 	standing  *txstate.Standing // to compare with ZooKeeper; nil if it is unknown or changing
 }
@@ -49,7 +50,10 @@ func checkStore(ctx context.Context, t *Target) store {
 		return runningStore(subject, &st)
 	}
 	if !pebblestate.Exists(t.Dir) {
-		return store{findings: []doctor.Finding{newStore(subject, t.Dir)}, standing: &txstate.Standing{Empty: true}}
+		if err := checkRemains(ctx, t.Dir); err != nil {
+			return store{findings: []doctor.Finding{doctor.Of(subject, err)}}
+		}
+		return store{findings: []doctor.Finding{newStore(subject, t.Dir)}, empty: true, standing: &txstate.Standing{Empty: true}}
 	}
 	if !errors.Is(err, server.ErrNotRunning) {
 		return store{findings: []doctor.Finding{doctor.Of(subject, err)}}
@@ -83,6 +87,9 @@ func offlineStore(ctx context.Context, t *Target, subject string) store {
 	}}
 	for _, p := range snap.Positions {
 		s.positions = append(s.positions, p.Position)
+	}
+	if s.empty = s.standing.Empty; s.empty { // as a refused start leaves it
+		s.positions = nil
 	}
 	f := doctor.Finding{Subject: subject, Text: fmt.Sprintf("opens, at rest, committed txid %d", snap.Txid)}
 	if err := platform.CheckWritable(t.Dir); err != nil {

@@ -7,6 +7,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/remedy"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -42,7 +43,7 @@ func checkRecord(ctx context.Context, k *plan.Keeper, standing *txstate.Standing
 		return []doctor.Finding{f}
 	case standing.Empty:
 		f.Level, f.Code, f.Text = doctor.Error, batch.CodeStoreMissing, fmt.Sprintf("says that this pipeline has run up to txid %d, and the data directory is empty", last)
-		f.Remedy = "name the right --data, or restore a savepoint; run --fresh starts over"
+		f.Remedy = remedy.StoreMissing
 		return []doctor.Finding{f}
 	}
 	if err := r.Reconcile(ctx, *standing); err != nil {

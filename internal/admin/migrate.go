@@ -87,8 +87,8 @@ func Migrate(ctx context.Context, t *Target, o MigrateOptions) (m Migration, err
 	if err := t.refuseRunning(); err != nil {
 		return m, err
 	}
-	if !pebblestate.Exists(t.Dir) {
-		return m, errNoData(t.Dir)
+	if err := requireStore(ctx, t.Dir); err != nil {
+		return m, err
 	}
 	r, err := newReplacement(t)
 	if err != nil {

@@ -131,7 +131,8 @@ func (r *restore) build(ctx context.Context, dir string) (err error) {
 }
 
 // checkIdentity refuses a savepoint of another store of the pipeline, which has counted other records. Two stores with
-// the same digest chain at the savepoint's txid, such as a store and its replay, count as one.
+// the same digest chain at the savepoint's txid, such as a store and its replay, count as one. A store without a
+// commit, which a refused start leaves, has counted nothing.
 func (r *restore) checkIdentity(ctx context.Context) error {
 	if r.o.OtherStore || r.lock == nil || r.from.Identity == "" {
 		return nil
@@ -141,7 +142,8 @@ func (r *restore) checkIdentity(ctx context.Context) error {
 		return nil // a corrupt store must not prevent a restore
 	}
 	id, err := db.Identity(ctx)
-	same := id == "" || id == r.from.Identity
+	_, last := db.Ledger()
+	same := last == 0 || id == "" || id == r.from.Identity
 	for e, err := range db.Store().Entries(ctx, r.from.Txid, r.from.Txid) {
 		same = same || err == nil && fmt.Sprintf("%016x", e.Chain) == r.from.Chain
 	}

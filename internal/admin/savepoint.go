@@ -5,11 +5,11 @@ import (
 	"context"
 	"errors"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/tridentd/tridentd/internal/names"
 	"github.com/tridentd/tridentd/internal/usage"
-	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/savepoint"
 	"github.com/tridentd/tridentd/server"
 )
@@ -28,8 +28,8 @@ func CreateSavepoint(ctx context.Context, t *Target, place savepoint.Place, name
 	if err != nil {
 		return savepoint.Info{}, err
 	}
-	if !pebblestate.Exists(t.Dir) {
-		return savepoint.Info{}, errNoData(t.Dir)
+	if err := requireStore(ctx, t.Dir); err != nil {
+		return savepoint.Info{}, err
 	}
 	info, err := place.Create(ctx, name, abs, time.Now(), t.checkpoint)
 	return info, usage.IfConfiguration(err)
@@ -52,4 +52,21 @@ func (t *Target) checkpoint(ctx context.Context, to string) error {
 	}
 	_, err = db.Checkpoint(ctx, to)
 	return errors.Join(err, db.Close())
+}
+
+// OnlyCopy returns the named savepoint if the pipeline's results would be lost with it: the data directory is missing,
+// empty or corrupt, and no other savepoint in place is as recent. Otherwise it returns nil.
+func OnlyCopy(ctx context.Context, t *Target, place savepoint.Place, name string) *savepoint.Info {
+	all, _ := place.List(ctx) // one that cannot be read is no copy
+	i := slices.IndexFunc(all, func(s savepoint.Info) bool { return s.Name == name })
+	if i < 0 || all[i].Txid == 0 || t.Plan.Journal != nil {
+		return nil
+	}
+	if slices.ContainsFunc(all, func(s savepoint.Info) bool { return s.Name != name && s.Txid >= all[i].Txid }) {
+		return nil
+	}
+	if head, err := ReadHead(ctx, t); err == nil && head.Txid > 0 {
+		return nil
+	}
+	return &all[i]
 }

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,6 +26,33 @@ const (
 
 func errNoData(dir string) error {
 	return usage.Errorf("%s holds no data: the pipeline hasn't run with this --data", dir)
+}
+
+// checkRemains returns the error with which a run refuses a directory that holds no complete store: it holds part of
+// one, or an interrupted restore has left one next to it.
+func checkRemains(ctx context.Context, dir string) error {
+	if err := pebblestate.CheckAside(dir); batch.CodeOf(err) == batch.CodeStoreMissing {
+		return err
+	}
+	if entries, err := os.ReadDir(dir); err != nil || len(entries) == 0 {
+		return nil
+	}
+	db, err := openOffline(ctx, dir)
+	if err == nil { // a run has just created it
+		return db.Close()
+	}
+	if batch.CodeOf(err) != batch.CodeStoreDamaged {
+		return nil
+	}
+	return err
+}
+
+// requireStore returns an error unless dir holds a store.
+func requireStore(ctx context.Context, dir string) error {
+	if pebblestate.Exists(dir) {
+		return nil
+	}
+	return cmp.Or(checkRemains(ctx, dir), errNoData(dir))
 }
 
 // running reports whether a process answers on the control socket of dir.

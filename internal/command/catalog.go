@@ -12,6 +12,7 @@ import (
 
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/admin"
+	"github.com/tridentd/tridentd/internal/remedy"
 	"github.com/tridentd/tridentd/internal/usage"
 )
 
@@ -21,6 +22,17 @@ type catalog struct {
 	load      func(file string) (*engine.Pipeline, error) // nil if the program cannot read pipeline files
 	loaded    map[string]*engine.Pipeline                 // by file name: a pipe can be read only once
 	notify    func(text string)                           // for the targets
+
+	// The arguments that selected the pipeline, once it is resolved: its file or name, and the value of --data.
+	named, data string
+}
+
+// complete fills the pipeline's arguments into the commands that a message names.
+func (c *catalog) complete(text string) string {
+	if c.named == "" {
+		return text
+	}
+	return remedy.Fill(text, c.named, c.data)
 }
 
 // resolve returns the pipeline that args begin with, and the remaining arguments. data is the value of --data.
@@ -34,6 +46,10 @@ func (c *catalog) resolve(args []string, data string) (*admin.Target, []string, 
 		return nil, nil, err
 	}
 	t.Notify = c.notify
+	c.named, c.data = p.Name(), data
+	if len(rest) < len(args) {
+		c.named = args[0]
+	}
 	return t, rest, nil
 }
 

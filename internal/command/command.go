@@ -50,14 +50,15 @@ func (p Program) Execute(ctx context.Context, args []string, stdout, stderr io.W
 	if stderr = safetext.NewWriter(stderr); isTerminal(stdout) {
 		stdout = safetext.NewWriter(stdout)
 	}
-	root := p.root(console{out: stdout, err: stderr})
+	a := p.newApp(console{out: stdout, err: stderr})
+	root := p.root(a)
 	root.SetArgs(args)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
 	addCompletion(root)
 	err := root.ExecuteContext(ctx)
 	if err != nil {
-		fmt.Fprintln(stderr, strings.TrimRight(err.Error(), "\n"))
+		fmt.Fprintln(stderr, a.complete(errorLine(err)))
 	}
 	return exitCode(err)
 }
@@ -69,7 +70,13 @@ type app struct {
 	dialZooKeeper ZooKeeperDialer
 }
 
-func (p Program) root(c console) *cobra.Command {
+func (p Program) newApp(c console) *app {
+	cat := &catalog{pipelines: p.Pipelines, load: p.Load, loaded: map[string]*engine.Pipeline{}}
+	cat.notify = func(text string) { fmt.Fprintln(c.err, cat.complete(text)) }
+	return &app{console: c, catalog: cat, dialZooKeeper: p.ZooKeeper}
+}
+
+func (p Program) root(a *app) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "tridentd",
 		Short:         "Exactly-once micro-batch pipelines",
@@ -87,16 +94,12 @@ func (p Program) root(c console) *cobra.Command {
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		return usage.Errorf("%w; see %s --help", err, cmd.CommandPath())
 	})
-	a := &app{console: c, dialZooKeeper: p.ZooKeeper, catalog: &catalog{
-		pipelines: p.Pipelines, load: p.Load, loaded: map[string]*engine.Pipeline{},
-		notify: func(text string) { fmt.Fprintln(c.err, text) },
-	}}
 	root.AddCommand(
 		runCommand(a), validateCommand(a), statusCommand(a), doctorCommand(a), versionCommand(a),
 		orRefusal(p.Demo, "demo"), orRefusal(p.Test, "test"),
 		a.reads(queryCommand(a)), a.reads(ledgerCommand(a)), a.reads(lagCommand(a)),
 		a.reads(replayCommand(a)), a.reads(diffCommand(a)),
-		a.changes(migrateCommand(a)), a.changes(abandonCommand(a)),
+		a.changes(migrateCommand(a)), a.changes(abandonCommand(a)), repairCommand(a),
 		savepointCommand(a), offsetsCommand(a), stateCommand(a), deadLettersCommand(a), transactionsCommand(a),
 	)
 	return root

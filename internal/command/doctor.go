@@ -42,6 +42,9 @@ func doctorCommand(a *app) *cobra.Command {
 				return err
 			}
 			findings := admin.Examine(cmd.Context(), t, timeout)
+			for i := range findings {
+				findings[i].Remedy = a.complete(findings[i].Remedy)
+			}
 			if err := printFindings(a.out, format, findings); err != nil {
 				return err
 			}

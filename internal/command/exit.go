@@ -2,6 +2,8 @@ package command
 
 import (
 	"errors"
+	"fmt"
+	"strings"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/usage"
@@ -41,6 +43,16 @@ func runError(err error) error {
 		return &exitError{exitFailed, err}
 	}
 	return &exitError{exitStop, err}
+}
+
+// errorLine formats the error that ends a command. It ends in the error's code, by which docs/troubleshooting.md is
+// indexed, if the error has one.
+func errorLine(err error) string {
+	text := strings.TrimRight(err.Error(), "\n")
+	if e, ok := errors.AsType[*batch.Error](err); ok {
+		return fmt.Sprintf("%s [code=%s]", text, e.Code)
+	}
+	return text
 }
 
 // exitCode returns the exit code for the result of a command.

@@ -33,7 +33,7 @@ func lagCommand(a *app) *cobra.Command {
 				return err
 			}
 			lags, failed := admin.Lags(ctx, t, head)
-			if err := printLag(a.out, lags, format, time.Now()); err != nil {
+			if err := printLag(a.out, lags, failed == nil, format, time.Now()); err != nil {
 				return err
 			}
 			return failed
@@ -58,12 +58,14 @@ var lagColumns = []state.Column{
 	{Name: "note", Type: "string"},
 }
 
-func printLag(w io.Writer, lags []admin.Lag, format string, now time.Time) error {
+// printLag prints the partitions and, below a table, the totals. complete says that every source has answered.
+func printLag(w io.Writer, lags []admin.Lag, complete bool, format string, now time.Time) error {
 	var table [][]value.Value
 	var total, held int64
 	var oldest time.Time
 	for _, l := range lags {
 		total += max(l.Lag, 0)
+		complete = complete && l.Lag >= 0
 		held += max(l.HeldBack, 0)
 		when, age := value.NullValue(), value.NullValue()
 		if !l.Oldest.IsZero() {
@@ -81,7 +83,12 @@ func printLag(w io.Writer, lags []admin.Lag, format string, now time.Time) error
 		return err
 	}
 	line := fmt.Sprintf("total: lag %s, held back %s", humanize.Int(total), humanize.Int(held))
-	if !oldest.IsZero() {
+	if !complete {
+		line = "total: lag unknown"
+		if total > 0 {
+			line += ", at least " + humanize.Int(total)
+		}
+	} else if !oldest.IsZero() {
 		line += fmt.Sprintf(", the oldest record is %s old", max(0, now.Sub(oldest)).Round(time.Second))
 	}
 	_, err := fmt.Fprintln(w, line)

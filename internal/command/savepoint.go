@@ -177,16 +177,25 @@ func savepointVerify(a *app) *cobra.Command {
 
 func savepointRemove(a *app) *cobra.Command {
 	var f savepointFlags
+	var yes bool
 	cmd := &cobra.Command{
 		Use:   "remove FILE NAME",
 		Short: "Delete a savepoint",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return f.with(cmd.Context(), a, args, 1, "the savepoint's name", func(_ *admin.Target, place savepoint.Place, rest []string) error {
+			return f.with(cmd.Context(), a, args, 1, "the savepoint's name", func(t *admin.Target, place savepoint.Place, rest []string) error {
+				if only := admin.OnlyCopy(cmd.Context(), t, place, rest[0]); only != nil && !yes {
+					fmt.Fprintf(a.err, "savepoint %s is the only copy of the pipeline's data as of txid %d: "+
+						"%s holds no usable store, and there is no other savepoint that recent\n", only.Name, only.Txid, t.Dir)
+					if err := a.confirm(false, "Delete it?"); err != nil {
+						return err
+					}
+				}
 				return usage.IfConfiguration(place.Remove(cmd.Context(), rest[0]))
 			})
 		},
 	}
 	f.add(cmd)
+	cmd.Flags().BoolVar(&yes, "yes", false, "don't ask if the savepoint is the only copy of the pipeline's data")
 	return cmd
 }
 

@@ -27,8 +27,8 @@ const (
 	SkipLost = "restore the records, or continue without them with " +
 		"`tridentd offsets reset FILE --to earliest --out-of-range`"
 	// Overflow is the remedy for an aggregate whose value does not fit its type.
-	Overflow = "nothing of this batch was applied: aggregate a wider type (decimal or float), then recompute the state " +
-		"with `tridentd migrate FILE --rebuild STATE`"
+	Overflow = "nothing of this batch was applied: filter out the values that are too large, then keep the state's rows " +
+		"with `tridentd migrate FILE --accept`"
 )
 
 // RereadTopic returns the command that moves every partition of p's topic, or file, to its first record.

@@ -1,0 +1,46 @@
+//go:build realzk
+
+package daemon_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/testenv"
+	"github.com/tridentd/tridentd/server"
+)
+
+func TestStandbyThatCannotTakeOverIsRefusedWhileTheLeaderRuns(t *testing.T) {
+	t.Parallel()
+	j := newJob(t, nil, countingFile(fmt.Sprintf(
+		"zookeeper: {servers: %q, chroot: /standby-%d, role: lock, session_timeout: 40s, update_interval: 100ms}",
+		testenv.ZooKeeper(t).Addr, time.Now().UnixNano())))
+	j.put("in.txt", "a\n")
+	j.run(0)
+	stale, empty := *j, *j
+	stale.data, empty.data = j.copyOfData(), t.TempDir()
+	j.appendLine("b")
+	stopLeader := j.start()
+	j.awaitNext(2)
+
+	for code, own := range map[batch.Code]*job{batch.CodeStoreMissing: &empty, batch.CodeRecordAhead: &stale} {
+		p := own.spawn(own.runArgs("--standby")...)
+		stop := own.adviceIn(code, p.exit(patience), p.errs.String())
+		stop.says("can never take over", "pass the leader's directory with --data")
+		if strings.Contains(stop.log, "committed txid") {
+			t.Errorf("a txid is reported for a store that was never opened:\n%s", stop.log)
+		}
+	}
+
+	standby := j.spawn(j.runArgs("--standby")...)
+	j.eventually(func() bool { return strings.Contains(standby.errs.String(), "standby: the lock is held: ") })
+	if exit, log := stopLeader(); exit != 0 {
+		t.Fatalf("the leader: exit %d\n%s", exit, log)
+	}
+	j.appendLine("b")
+	j.await("the takeover", func(st *server.Status) bool { return st.PID == standby.cmd.Process.Pid && committed(*st) == 3 })
+	j.holds("counts", "a,1", "b,2")
+}

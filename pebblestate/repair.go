@@ -1,0 +1,80 @@
+package pebblestate
+
+import (
+	"context"
+	"errors"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/remedy"
+)
+
+// A database that has lost the end of its write-ahead log or of its MANIFEST is usually intact as of an earlier txid,
+// and only the floor shows the loss. Open refuses it all the same, because a sink or a reader may have seen the lost
+// commits. Repair lowers the floor.
+
+// noFloor is the mark that promises nothing, not even a write-ahead log.
+var noFloor = floorMark{phase: opening}
+
+const remedyRepair = "the earlier commits are intact: run `tridentd repair FILE`, and the next run processes the lost " +
+	"batches again; or restore a savepoint"
+
+// adviseRepair names Repair in an error of Open if that would help.
+func adviseRepair(ctx context.Context, o Options, err error) error {
+	e, ok := errors.AsType[*batch.Error](err)
+	if !ok || e.Remedy != remedy.Restore || o.ignoreFloor {
+		return err
+	}
+	if db, oerr := openIntact(ctx, o); oerr == nil && db.Close() == nil {
+		e.Remedy = remedyRepair
+	}
+	return err
+}
+
+// openIntact opens a database read-only, whatever its floor says. REQUIRES: the directory's lock is held.
+func openIntact(ctx context.Context, o Options) (*DB, error) {
+	o.ReadOnly, o.ignoreFloor, o.Lock = true, true, &Lock{noLock{}}
+	return open(ctx, o)
+}
+
+// Repair makes a database that has lost its last commits usable again, as of the last commit that it still holds. It
+// reads every row, then calls approve with the database, read-only, and the last txid that had committed. It changes
+// nothing if approve fails or the database has other damage, and reports whether there was something to repair.
+func Repair(ctx context.Context, o Options, approve func(intact *DB, committed batch.Txid) error) (repaired bool, err error) {
+	if o, err = o.withDefaults(); err != nil {
+		return false, err
+	}
+	if _, err := o.FS.Stat(o.Dir); err != nil {
+		return false, notExist(&o)
+	}
+	lock, err := lockDir(ctx, &o)
+	if err != nil {
+		return false, err
+	}
+	defer func() { err = also(err, lock.Close()) }()
+	o.ReadOnly, o.Lock = true, &Lock{lock}
+	db, err := open(ctx, o)
+	damaged := batch.CodeOf(err) == batch.CodeStoreDamaged
+	if damaged {
+		db, err = openIntact(ctx, o)
+	}
+	if err != nil {
+		return false, err
+	}
+	defer func() { err = also(err, db.Close()) }()
+	if _, err := db.Fingerprint(ctx); err != nil || !damaged {
+		return false, err
+	}
+	mark, err := readFloor(o.FS, o.Dir)
+	if err != nil {
+		return false, err
+	}
+	last := db.rec.committed.txid
+	if err := approve(db, max(mark.txid, last)); err != nil {
+		return false, err
+	}
+	// The lost txids are used again, for other ranges.
+	if err := db.removeBases(func(txid batch.Txid) bool { return txid > last }); err != nil {
+		return false, err
+	}
+	return true, writeFile(o.FS, o.Dir, floorName, floorMark{txid: last, phase: opening}.encode())
+}
