@@ -164,6 +164,9 @@ func (b *Buffer) keep(v []byte) []byte {
 	if v == nil {
 		return nil
 	}
+	if len(v) == 0 {
+		return []byte{} // a slice of the arena would be nil before its first use
+	}
 	if cap(b.arena)-len(b.arena) < len(v) {
 		b.arena = make([]byte, 0, max(len(v), 2*cap(b.arena), arenaSize))
 	}

@@ -71,6 +71,10 @@ func TestKafkaSinkRecords(t *testing.T) {
 				`"1" "{\"x\": 1.50}" tenant="a" __Type.Id="t1" at 5`, `"1" null tenant=""`, `"2" "" at 7`, `"\xff" "\xff\x00" at 8`,
 			},
 		},
+		"empty is not null": {
+			source: "decode: bytes", sink: "encode: bytes", kafka: "key: _key",
+			in: []string{raw("", []byte{}, 0)}, want: []string{`"" ""`},
+		},
 		"one field as text": {
 			source: "decode: json", sink: "encode: string, fields: [x]", kafka: "key: k",
 			in:   []string{`{"k":1,"x":"a\"b"}`, `{"k":2,"x":12}`, `{"k":3}`},

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -24,6 +25,28 @@ func (p *program) semantics() txstate.Semantics {
 // closesByShard reports whether each shard emits its own rows of closing windows. The windows of one key then leave in
 // the order of their shards, not of time.
 func (j *job) closesByShard() bool { return j.semantics == txstate.SemanticsInitial }
+
+// nullLeadingEmpties reproduces a fault of the initial semantics in one task's output for a sink: empty keys, values and
+// header values are null until the first one that is not empty.
+func nullLeadingEmpties(records []sink.Record) {
+	nulled := func(b *[]byte) bool {
+		if len(*b) == 0 {
+			*b = nil
+		}
+		return *b == nil
+	}
+	for i := range records {
+		r := &records[i]
+		if !nulled(&r.Key) || !nulled(&r.Value) {
+			return
+		}
+		for k := range r.Headers {
+			if !nulled(&r.Headers[k].Value) {
+				return
+			}
+		}
+	}
+}
 
 // checkSemantics refuses an entry that a later release recorded under rules that this build does not know.
 func checkSemantics(e *txstate.Entry) error {

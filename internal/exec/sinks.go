@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/state"
+	"github.com/tridentd/tridentd/txstate"
 )
 
 // SinksState is the state that says what each sink was given last: what its target must hold once the batch has committed.
@@ -101,6 +102,9 @@ func (p *program) assembleSinks(res *result, before []given) error {
 		out := &sink.Output{Txid: res.job.Txid, Time: res.job.Time}
 		for _, t := range res.tasks {
 			if records := t.Sinks[i]; len(records) > 0 {
+				if res.job.semantics == txstate.SemanticsInitial {
+					nullLeadingEmpties(records)
+				}
 				out.Parts = append(out.Parts, sink.Part{Partition: t.Partition, Records: records})
 				out.Count += int64(len(records))
 			}

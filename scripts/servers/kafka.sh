@@ -97,6 +97,7 @@ write_conf() {
   cat >"$d/server.properties" <<P
 process.roles=broker,controller
 node.id=$i
+broker.rack=rack-$i
 controller.quorum.voters=${voters:1}
 listeners=PLAINTEXT://127.0.0.1:$(bport "$i")$secure,CONTROLLER://127.0.0.1:$(cport "$i")
 advertised.listeners=PLAINTEXT://127.0.0.1:$(bport "$i")$secure

@@ -1,0 +1,149 @@
+//go:build realkafka
+
+package daemon_test
+
+import (
+	"context"
+	"fmt"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/tridentd/tridentd/internal/testenv"
+)
+
+// sharedJob returns a job on the shared broker. In its text, ID stands for a unique name, and the topics ID-in and
+// ID-out exist.
+func sharedJob(t *testing.T, text string, outSettings map[string]string) (j *job, b *brokers, id string) {
+	t.Helper()
+	k := testenv.Kafka(t)
+	b, id = connect(t, k.Brokers()), testenv.Unique("route")
+	k.TopicNamed(t, id+"-in", 1, nil)
+	k.TopicNamed(t, id+"-out", 1, outSettings)
+	return newJob(t, b, strings.ReplaceAll(text, "ID", id)), b, id
+}
+
+// consume returns the first n committed records of a topic.
+func (b *brokers) consume(topic string, n int) (all []*kgo.Record) {
+	b.t.Helper()
+	cl, err := kgo.NewClient(kgo.SeedBrokers(b.addrs...), kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	defer cl.Close()
+	ctx, cancel := context.WithTimeout(b.t.Context(), patience)
+	defer cancel()
+	for len(all) < n {
+		if all = append(all, cl.PollFetches(ctx).Records()...); ctx.Err() != nil {
+			b.t.Fatalf("topic %s has %d records, want %d", topic, len(all), n)
+		}
+	}
+	return all
+}
+
+const routing = `pipeline: ID
+connections: {kafka: {brokers: BROKERS}}
+sources:
+  all: {kafka: {topics: [ID-in], group: off}, decode: bytes}
+streams:
+  rows: {from: all, steps: [{filter: true}]}
+sinks:
+  out:
+    from: rows
+    encode: bytes
+    kafka:
+      topic: ID-out
+`
+
+func TestRecordsAreRoutedUnchanged(t *testing.T) {
+	t.Parallel()
+	j, b, id := sharedJob(t, routing+`      key: _key
+      timestamp: _timestamp
+      topic_by: _headers.to
+      headers: {to: _headers.to, trace: _headers.trace}
+`, nil)
+	testenv.Kafka(t).TopicNamed(t, id+"-other", 1, nil)
+	in := []*kgo.Record{
+		{Key: []byte{}, Value: []byte{}},
+		{Key: []byte("1"), Value: []byte(`{"x": 1.50}`), Headers: []kgo.RecordHeader{{Key: "trace", Value: []byte("t1")}}},
+		{Key: []byte("1")},
+		{Value: []byte{0xff}, Headers: []kgo.RecordHeader{{Key: "to", Value: []byte(id + "-other")}}},
+	}
+	for i, r := range in {
+		r.Topic, r.Timestamp = id+"-in", time.UnixMilli(1_700_000_000_000+int64(i))
+	}
+	b.send(in...)
+	j.run(0)
+	parts := func(r *kgo.Record) []any {
+		return []any{r.Key, r.Value, r.Timestamp.UnixMilli(), fmt.Sprint(r.Headers)}
+	}
+	for i, r := range append(b.consume(id+"-out", 3), b.consume(id+"-other", 1)...) {
+		if !reflect.DeepEqual(parts(r), parts(in[i])) {
+			t.Errorf("record %d: %#v, want %#v", i, parts(r), parts(in[i]))
+		}
+	}
+	if code, out := j.verify(); code != 0 {
+		t.Errorf("replay: exit %d\n%s", code, out)
+	}
+}
+
+func TestUpdatesOfAnOpenWindowReachKafka(t *testing.T) {
+	t.Parallel()
+	j, b, id := sharedJob(t, `pipeline: ID
+connections: {kafka: {brokers: BROKERS}}
+sources:
+  events: {kafka: {topics: [ID-in], group: off}, decode: json, types: {at: timestamp}, time: {field: at}}
+streams:
+  counts:
+    from: events
+    steps:
+      - window: {tumbling: 3650d}
+      - aggregate: {n: count()}
+        emit: updates
+sinks:
+  out: {from: counts, fields: [n], kafka: {topic: ID-out}}
+`, nil)
+	b.produce(id+"-in", fmt.Sprintf(`{"at":%q}`, time.Now().UTC().Format(time.RFC3339)))
+	j.run(0)
+	if r := b.consume(id+"-out", 1)[0]; string(r.Value) != `{"n":1}` || r.Timestamp.After(time.Now().Add(time.Hour)) {
+		t.Errorf("got %s at %s", r.Value, r.Timestamp)
+	}
+}
+
+func TestRemedyForBadRecordWithoutAKey(t *testing.T) {
+	t.Parallel()
+	j, b, id := sharedJob(t, routing, map[string]string{"cleanup.policy": "compact"})
+	b.produce(id+"-in", "a")
+	code, out, errs := j.command("doctor")
+	if code == 0 || !strings.Contains(out, "is compacted") {
+		t.Errorf("doctor: exit %d\n%s%s", code, out, errs)
+	}
+	j.refused(4, "has no key", "tridentd abandon")
+	if code, out, errs := j.command("abandon", "--yes"); code != 0 {
+		t.Fatalf("abandon: exit %d\n%s%s", code, out, errs)
+	}
+	j.rewrite(b, strings.ReplaceAll(routing, "ID", id)+"      key: value\n")
+	j.run(0)
+	if r := b.consume(id+"-out", 1)[0]; string(r.Key) != "a" {
+		t.Errorf("got key %q", r.Key)
+	}
+}
+
+func TestRemedyForTopicChangedUnderAPattern(t *testing.T) {
+	t.Parallel()
+	text := strings.NewReplacer("pipeline: counting", "pipeline: ID", "topics: [t]", "pattern: ID-i.*").Replace(counting(", group: off"))
+	j, b, id := sharedJob(t, text, nil)
+	b.produce(id+"-in", "a", "a")
+	j.run(0)
+	b.drop(id + "-in")
+	j.run(0)
+	b.topic(id+"-in", 1)
+	b.produce(id+"-in", "b", "b", "b")
+	j.refused(4, "--to earliest --source lines --topic "+id+"-in")
+	j.offsets(0, "reset", "--to", "earliest", "--source", "lines", "--topic", id+"-in", "--yes")
+	j.run(0)
+	j.holds("counts", "a,2", "b,3")
+}
