@@ -16,7 +16,7 @@
 //	bool                   true, false                       true, false, 1, 0
 //	int…, uint…            an integer's digits, in range     the same
 //	float32, float64       a number, in range                the same, and NaN, Inf, +Inf, -Inf
-//	time.Time              string, RFC 3339; becomes UTC     the same text
+//	time.Time              see Times; becomes UTC            the same text
 //	time.Duration          string as in Go: "1m30s"          the same text
 //	[]byte                 string, base64                    the text's bytes
 //	TextUnmarshaler        string, or a number's text        the text
@@ -29,6 +29,17 @@
 // decimal.Decimal, gets the number's own digits. A null, or a missing JSON field, for anything but Null and any is an
 // error: a zero would look like a value. A wanted field that occurs twice is one too. In CSV every wanted column must
 // be in the header line. Pointers are refused when the pipeline is built: Null says the same without sharing memory.
+//
+// # Times
+//
+// A time.Time is read from RFC 3339 and from the unambiguous spellings of SQL databases, Python, Java and spreadsheets.
+// Struct tags decide the rest, also for a Null, a slice or a map of times:
+//
+//	Sent time.Time `trident_unit:"s"`                // a number since 1970, in s, ms, us or ns
+//	Due  time.Time `trident_layout:"%d/%m/%Y %H:%M"` // the only spelling, in the notation of strftime
+//	Seen time.Time `trident_zone:"Europe/Paris"`     // the zone of times that name none, instead of UTC
+//
+// # Memory
 //
 // Short strings share their allocations. Who keeps one for long, in a map of one's own for instance, keeps some KiB with
 // it, unless it is a copy by strings.Clone.

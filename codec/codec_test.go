@@ -160,7 +160,7 @@ func TestJSONRefuses(t *testing.T) {
 		{"l", `null`, "field l: null, which only a codec.Null takes"},
 		{"m", `{"x":1,"\u0078":2}`, "field m: key x occurs twice"},
 		{"m", `{"x":null}`, "field m: key x: null, which only a codec.Null takes"},
-		{"t", `"2026-01-01"`, `field t: "2026-01-01" is not a time as RFC 3339 writes it (2006-01-02T15:04:05Z)`},
+		{"t", `"03/04/2026"`, `field t: "03/04/2026" is ambiguous: the day or the month may come first`},
 		{"d", `1`, "field d: an integer where a string is due"},
 		{"f", `1e39`, `field f: "1e39" is beyond the range of float32`},
 		{"u", `-1`, `field u: "-1" is beyond the range of uint`},

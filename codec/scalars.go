@@ -152,16 +152,6 @@ func setFloatText(t *texts, v reflect.Value, text []byte) error {
 	return nil
 }
 
-func setTime(_ *texts, v reflect.Value, text []byte) error {
-	t, err := time.Parse(time.RFC3339Nano, string(text))
-	if err != nil {
-		return fmt.Errorf("%s is not a time as RFC 3339 writes it (2006-01-02T15:04:05Z)", clip(text))
-	}
-	// time.Parse takes the machine's own zone where the offset fits it.
-	*v.Addr().Interface().(*time.Time) = t.UTC()
-	return nil
-}
-
 func setDuration(_ *texts, v reflect.Value, text []byte) error {
 	d, err := time.ParseDuration(string(text))
 	if err != nil {

@@ -69,7 +69,7 @@ func (c *compiler) compile(t reflect.Type, path string) (*node, error) {
 	case t.Kind() == reflect.Pointer:
 		return nil, fmt.Errorf("%s: a pointer (%s) isn't supported; use codec.Null[%s]", path, t, t.Elem())
 	case t == timeType:
-		n.fromText(setTime)
+		n.fromTime(nil)
 	case t == durationType:
 		n.fromText(setDuration)
 	case isNull(t):
@@ -217,7 +217,7 @@ func (c *compiler) collect(s *structure, t reflect.Type, at []int, path string) 
 				return fmt.Errorf("%s.%s: field %d has the name %s already; set another by a tag", path, sf.Name, j+1, name)
 			}
 		}
-		of, err := c.compile(sf.Type, path+"."+sf.Name)
+		of, err := c.compileField(sf, path+"."+sf.Name)
 		if err != nil {
 			return err
 		}

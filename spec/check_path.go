@@ -36,12 +36,15 @@ func (c *typeChecker) consumers(name string, e *dataflow.Env, visiting map[strin
 	}
 	for i, s := range c.m.sinks {
 		if slices.ContainsFunc(s.from, named(name)) {
-			all = append(all, dataflow.Branch{c.write(i, s, e.Clone())})
+			p := &path{Env: e.Clone()}
+			p.defineMembers(s.label(), s.listed())
+			all = append(all, append(p.steps, c.write(i, s, p.Env)))
 		}
 	}
 	for _, st := range c.exchanges {
 		if st.with.str() == name {
 			p := &path{Env: e.Clone(), visiting: visiting}
+			p.defineMembers(st.label, st.withFields)
 			st.op.(twoInputOp).checkSecond(c, p)
 			all = append(all, p.steps)
 		}
@@ -61,6 +64,9 @@ func (c *typeChecker) branch(s *streamDecl, from int, e *dataflow.Env, visiting 
 	p := &path{Env: e, visiting: visiting}
 	for _, st := range s.steps[from:] {
 		c.addPeeks(p, s, st.index)
+		if st.name != "drop" {
+			p.defineMembers(st.label, st.fields)
+		}
 		if st.op.check(c, p); p.ended {
 			return p.steps
 		}

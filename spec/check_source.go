@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/dataflow"
+	"github.com/tridentd/tridentd/internal/expr"
 	"github.com/tridentd/tridentd/internal/schemadecode"
 	"github.com/tridentd/tridentd/internal/vec"
 )
@@ -13,6 +14,10 @@ func (c *typeChecker) newSource(d *sourceDecl) *dataflow.Source {
 	s := dataflow.NewSource(d.name, c.format(&d.decode, d.header))
 	n := d.timeField
 	if n == nil {
+		return s
+	}
+	if d.timeExpr != nil {
+		c.computeTime(s, *d.timeExpr)
 		return s
 	}
 	switch f, ok := dataflow.NewEnv(s.Stage).Use(n.text); {
@@ -57,20 +62,14 @@ func (c *typeChecker) format(d *decodeDecl, header []string) dataflow.Format {
 			f.Schema.Fields = append(f.Schema.Fields, dataflow.Declared(sf.Name, sf.Type.Kind))
 		}
 	}
+	f.Times = timeFormats(d.types, "")
 	f.SkipTombstones = d.skipTombstones
 	if d.key != nil {
 		f.Key = new(c.format(d.key, nil))
 		f.Types, f.Key.Types = splitKeyTypes(f.Types)
+		f.Key.Times = timeFormats(d.types, expr.Key+".")
 	}
 	return f
-}
-
-func declaredFields(types []typeDecl) []dataflow.Field {
-	var all []dataflow.Field
-	for _, t := range types {
-		all = append(all, dataflow.Declared(t.name, t.kind))
-	}
-	return all
 }
 
 func (d *schemaDecl) schemas() schemadecode.Schemas {

@@ -64,7 +64,7 @@ func (d *decodeDecl) text() string {
 	}
 	var types []string
 	for _, t := range d.types {
-		types = append(types, t.name+" "+t.kind.String())
+		types = append(types, t.name+" "+t.text())
 	}
 	if len(types) > 0 {
 		slices.Sort(types)

@@ -75,6 +75,11 @@ func (m *model) customs() []*expr.Custom {
 			}
 		}
 	}
+	for _, s := range m.sources {
+		if s.timeExpr != nil {
+			add(s.timeExpr.e)
+		}
+	}
 	for _, s := range m.sinks {
 		if s.key != nil {
 			add(s.key.e)

@@ -76,17 +76,6 @@ func decodeField(doc string) *field {
 	}
 }
 
-func typesField() *field {
-	return &field{
-		name: "types", kind: kindMap, keys: kindRef, example: "types: {amount: decimal, placed_at: timestamp}",
-		doc:  "Types of fields. A declared type is checked on every record. CSV columns are strings otherwise, JSON fields what the JSON says.",
-		item: &field{kind: kindEnum, enum: typeNames, doc: "The field's type."},
-	}
-}
-
-// typeNames are the types that `types` may declare.
-var typeNames = []string{"string", "int", "float", "bool", "decimal", "timestamp", "bytes"}
-
 func sourceField() *field {
 	return &field{name: "source", kind: kindObject, fields: slices.Concat(connectorFields(connector.Sources), []*field{
 		sourceDecode(),
@@ -94,7 +83,8 @@ func sourceField() *field {
 		tombstonesField(),
 		typesField(),
 		{name: "time", kind: kindObject, doc: "Event time. Windows need it.", fields: []*field{
-			{name: "field", kind: kindRef, required: true, doc: "The field that holds a record's time; its declared type must be timestamp."},
+			{name: "field", kind: kindRef, doc: "The field that holds a record's time; its declared type must be a timestamp."},
+			{name: "expr", kind: kindExpr, doc: "Instead of `field`: an expression that gives the time, such as `timestamp(day + \" \" + clock)`."},
 			{name: "lateness", kind: kindDuration, def: "0s", doc: "How far the watermark stays behind the largest time seen: how late a record may come."},
 			{name: "idle", kind: kindDuration, def: "1m", doc: "After this time at its log's end a partition no longer holds the watermark back."},
 			{name: "future", kind: kindDuration, def: "1h", doc: "A row whose time is further than this ahead of the batch's clock goes to `_rejected`, or to the dead letters where `on_bad_record` says so."},

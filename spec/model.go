@@ -9,7 +9,6 @@ import (
 	"github.com/tridentd/tridentd/internal/expr"
 	"github.com/tridentd/tridentd/internal/names"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/vec"
 )
 
 // model is the file's content with names resolved and expressions parsed; types are not known yet.
@@ -50,13 +49,6 @@ type decodeDecl struct {
 	skipTombstones bool
 }
 
-// typeDecl is one entry of `types`.
-type typeDecl struct {
-	name string
-	at   pos
-	kind vec.Kind
-}
-
 // sourceDecl is one of `sources`.
 type sourceDecl struct {
 	name      string
@@ -66,7 +58,8 @@ type sourceDecl struct {
 	decode    decodeDecl
 	onBad     plan.OnBad
 	time      *plan.EventTime
-	timeField *node
+	timeField *node     // time.field or time.expr
+	timeExpr  *exprDecl // nil with time.field
 	// header holds the columns of a CSV file that could be looked at.
 	header []string
 	load   bool // the other sources wait until it has been read
@@ -236,8 +229,7 @@ func (b *modeler) source(name string, n *node) *sourceDecl {
 	case d == nil && s.connector != "" && !n.has("decode"):
 		b.add(n.keyAt, "", "source %s needs decode: json, csv, avro, protobuf, string or bytes", name)
 	}
-	if t := n.get("time"); t != nil && t.get("field") != nil {
-		s.timeField = t.get("field")
+	if t := n.get("time"); t != nil && b.eventTime(s, t) {
 		s.time = &plan.EventTime{}
 		for _, o := range []struct {
 			name string
@@ -283,15 +275,9 @@ func (b *modeler) decode(n *node, what string) decodeDecl {
 				"%s is a record's own property and has a type", name)
 			continue
 		}
-		d.types = append(d.types, typeDecl{name: name, at: t.keyAt, kind: kindByName[t.text]})
+		d.types = append(d.types, b.declaredType(name, t, d.kind))
 	}
 	return d
-}
-
-// kindByName maps typeNames to kinds of columns.
-var kindByName = map[string]vec.Kind{
-	"string": vec.String, "int": vec.Int, "float": vec.Float, "bool": vec.Bool, "decimal": vec.Decimal,
-	"timestamp": vec.Time, "bytes": vec.Bytes,
 }
 
 func (b *modeler) static(name string, n *node) *staticDecl {

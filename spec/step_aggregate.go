@@ -29,7 +29,7 @@ type groupByStep struct{ fieldList }
 func (s groupByStep) check(c *typeChecker, p *path) {
 	p.keys = nil
 	for _, name := range c.listedFields(s.n, p.Env) {
-		if p.Scope.IsRecord(name) {
+		if !p.has(name) {
 			c.add(s.at, "set a field to it first", "%s takes fields, %s is a found row", s.name, name)
 			continue
 		}

@@ -120,8 +120,14 @@ func dropKind() stepKind {
 type dropStep struct{ fieldList }
 
 func (s dropStep) check(c *typeChecker, p *path) {
+	for _, name := range s.fields {
+		if _, _, isMember := p.owner(name); isMember && !p.has(name) {
+			p.DefineObject(name) // never computed, because it is dropped below
+		}
+	}
 	for _, name := range c.listedFields(s.n, p.Env) {
 		if !dataflow.IsProperty(name) {
+			c.dropMember(p, s.label, name)
 			p.Drop(name)
 		}
 	}
@@ -132,7 +138,8 @@ func flatMapKind() stepKind {
 		field: &field{
 			name: "flat_map", kind: kindMap, keys: kindField, item: &field{kind: kindExpr}, operator: true,
 			example: "flat_map:\n  word: split(lower(value), \" \")",
-			doc:     "Makes one row for each element of a list; the element is in the named field, the other fields stay. An empty list gives no row.",
+			doc: "Makes one row for each element of a list, or for each member of an object as `{key, value}`. The element " +
+				"is in the named field; the other fields stay. Null gives no row.",
 		},
 		fallible: true,
 		parse: func(b *modeler, st *stepDecl, _ *node) stepOp {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/expr"
+	"github.com/tridentd/tridentd/internal/vec"
 )
 
 // Env is the set of fields at one point of a branch. It maps their names to the columns of a frame.
@@ -20,6 +21,7 @@ type Env struct {
 
 	open    bool
 	dropped map[string]bool // names that must not come back as undeclared fields
+	kept    []string        // the objects whose undeclared members remain after Keep
 }
 
 // NewEnv returns the environment at the start of a stage.
@@ -46,7 +48,31 @@ func (e *Env) Clone() *Env {
 func (e *Env) Open() bool { return e.open }
 
 func (e *Env) field(column int) expr.Field {
-	return expr.Field{Type: e.Frame.Columns[column].Type, Index: column}
+	src := e.Stage.Source
+	bySchema := src != nil && src.Format.Schema.Has != nil && e.Frame.origin(column) == FromValue
+	return expr.Field{Type: e.Frame.Columns[column].Type, Index: column, Closed: bySchema && e.open}
+}
+
+// reachable reports whether a name still refers to a field of the stage's input: no step has dropped or replaced the
+// field, an object around it or a member within it.
+func (e *Env) reachable(name string) bool {
+	open := e.open
+	for i := range len(name) + 1 {
+		if i < len(name) && name[i] != '.' {
+			continue
+		}
+		f, declared := e.Scope.Declared(name[:i])
+		if e.dropped[name[:i]] || declared && (f.Type.Kind != vec.Any || e.Frame.origin(f.Index) != FromValue) {
+			return false
+		}
+		open = open || slices.Contains(e.kept, name[:i])
+	}
+	for dropped := range e.dropped { // order: one is enough
+		if strings.HasPrefix(dropped, name+".") {
+			return false
+		}
+	}
+	return open
 }
 
 // undeclared resolves a name that Scope does not list.
@@ -59,7 +85,7 @@ func (e *Env) undeclared(name string) (expr.Field, bool) {
 	// Headers and the fields of the key are properties, which no step drops.
 	_, header := HeaderOf(name)
 	path, inKey := KeyPath(name)
-	if first, _, _ := strings.Cut(name, "."); !header && !inKey && (!e.open || e.dropped[first] || e.dropped[name]) {
+	if !header && !inKey && !e.reachable(name) {
 		return expr.Field{}, false
 	}
 	root, ok := 0, false
@@ -96,7 +122,7 @@ func (e *Env) Use(name string) (expr.Field, bool) {
 func (e *Env) Check(x *expr.Expr) (expr.Type, expr.Errors) {
 	t, errs := x.Check(e.Scope)
 	if len(errs) == 0 {
-		for _, name := range x.Fields() {
+		for _, name := range x.Reads(e.Scope) {
 			e.Use(name)
 		}
 	}
@@ -108,9 +134,9 @@ func (e *Env) Site(label string, exprs ...*expr.Expr) Site {
 	s := e.Scope.Clone()
 	s.Unknown = nil
 	for _, x := range exprs {
-		for _, name := range x.Fields() {
+		for _, name := range x.Reads(e.Scope) {
 			if f, ok := e.Scope.Lookup(name); ok {
-				s.Set(name, f)
+				s.Add(name, f)
 			}
 		}
 	}
@@ -119,6 +145,13 @@ func (e *Env) Site(label string, exprs ...*expr.Expr) Site {
 
 // Define adds a field that a step computes, and returns its column. It replaces any field of that name.
 func (e *Env) Define(name string, t expr.Type) int { return e.declare(name, t, FromStep) }
+
+// DefineObject is Define for an untyped field. It keeps the fields that are members of the one that it replaces.
+func (e *Env) DefineObject(name string) int {
+	i := e.Frame.add(&Column{Name: name, Type: expr.Any, Origin: FromStep})
+	e.Scope.Add(name, e.field(i))
+	return i
+}
 
 // Temporary adds a column without a name for a step to compute, and marks it as read.
 func (e *Env) Temporary(t expr.Type) int {
@@ -140,9 +173,17 @@ func (e *Env) Drop(name string) {
 
 // Keep removes all but the named fields and records, and the properties. It needs no step at run time.
 func (e *Env) Keep(names []string) {
+	var kept []string
 	for _, name := range names {
-		if !e.Scope.IsRecord(name) && !IsProperty(name) {
+		switch {
+		case IsProperty(name):
+		case e.Scope.IsRecord(name):
+			if e.reachable(name) {
+				kept = append(kept, name)
+			}
+		default:
 			if f, ok := e.Scope.Lookup(name); ok {
+				f.Closed = false
 				e.Scope.Set(name, f)
 			}
 		}
@@ -153,5 +194,5 @@ func (e *Env) Keep(names []string) {
 			e.Scope.Delete(n)
 		}
 	}
-	e.open = false
+	e.open, e.kept = false, kept
 }

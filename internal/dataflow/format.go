@@ -6,6 +6,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/expr"
+	"github.com/tridentd/tridentd/internal/timefmt"
 	"github.com/tridentd/tridentd/internal/vec"
 )
 
@@ -27,7 +28,9 @@ type Format struct {
 	Types    []Field  // the declared fields, which are validated in every record
 	Header   []string // CSV: the columns of the files; nil if they are not known yet
 	Nulls    []string // CSV: the texts that stand for null
-	Schema   Schema   // BySchema
+	// Times has the formats of the declared timestamps that have a unit, a layout or a zone.
+	Times  map[string]*timefmt.Format
+	Schema Schema // BySchema
 
 	// Key says how the keys of records become the fields "_key.NAME"; nil if they are not decoded.
 	Key *Format

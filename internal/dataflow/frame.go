@@ -99,6 +99,14 @@ func (f *Frame) inherit(i int) int {
 	return j
 }
 
+// origin returns where the values of column i first come from, before any FlatMap.
+func (f *Frame) origin(i int) Origin {
+	if c := f.Columns[i]; c.Origin != FromParent {
+		return c.Origin
+	}
+	return f.parent.origin(f.Columns[i].Parent)
+}
+
 // fromRoot returns the column that holds column i of the stage's root frame.
 func (f *Frame) fromRoot(i int) int {
 	if f.parent == nil {

@@ -12,6 +12,8 @@ type Source struct {
 	Name   string
 	Format Format
 	Stage  *Stage
+	// Time computes the column Stage.Time; nil if that is a field or there is none.
+	Time *Set
 	// Connector has the source's policies and opens its emitter. The compiler sets NewTask and Parallel.
 	Connector plan.Source
 

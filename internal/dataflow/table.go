@@ -81,9 +81,13 @@ type TableRead struct{ From, Into int }
 // LookUp returns a lookup in t, and declares the fields of the matching row as "alias.field". named lists the fields
 // of that row which later steps refer to; a table without a header line gets a column for each.
 func (e *Env) LookUp(label string, t *Table, key *expr.Expr, alias string, named []string) *TableLookup {
+	named = slices.Clip(named)
 	for _, name := range named {
-		if t.open() && !strings.Contains(name, ".") {
-			t.column(name)
+		// A dotted name is a declared column, or else a member of the object in a column.
+		first, _, dotted := strings.Cut(name, ".")
+		if t.open() && (!dotted || t.Format.Encoding != CSV && indexOf(t.Format.Types, name) < 0) {
+			t.column(first)
+			named = append(named, first)
 		}
 	}
 	l := &TableLookup{Site: e.Site(label, key), Table: t, Key: key}

@@ -82,6 +82,9 @@ func (a *Answers) Ask(ctx context.Context, q *plan.Query, args any, snap *pebble
 		b:       &batch.Batch{Txid: snap.Txid(), Time: clock},
 		readers: map[string]state.Reader{}, snap: snap,
 	}
+	if a.plan.KeepsInitial {
+		r.semantics = txstate.SemanticsInitial
+	}
 	if r.tables, err = a.tablesOf(ctx, q, snap); err != nil {
 		return nil, err
 	}
@@ -143,6 +146,8 @@ type answering struct {
 	out     []*plan.Deltas // by exchange
 	readers map[string]state.Reader
 	answer  *Answer
+
+	semantics txstate.Semantics // by which the keys of the states are encoded; zero for the current version
 }
 
 // snapshotReader reads one state of a snapshot.
@@ -166,6 +171,7 @@ func (r *answering) context(shard int) *plan.TaskContext {
 	return &plan.TaskContext{
 		Batch: r.b, Partition: batch.Partition{Source: r.q.Name}, Shard: shard, OnBad: plan.Stop, Careful: true,
 		Statics: r.tables, EventTime: txstate.NoTime, Out: r.out, Persist: make([]any, 1), State: r.state,
+		Semantics: r.semantics,
 	}
 }
 

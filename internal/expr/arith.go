@@ -144,7 +144,11 @@ func divFloats(_ *callKernel, _ *machine, args []*vec.Column, sel []int32, out *
 func joinStrings(_ *callKernel, m *machine, args []*vec.Column, sel []int32, out *vec.Column) {
 	a, b, o := args[0].Str, args[1].Str, out.Str
 	for _, r := range sel {
-		s := m.arena.Alloc(len(a[r]) + len(b[r]))
+		size := len(a[r]) + len(b[r])
+		if !m.charge(r, size, out) {
+			continue
+		}
+		s := m.arena.Alloc(size)
 		copy(s[copy(s, a[r]):], b[r])
 		o[r] = s
 	}

@@ -20,7 +20,7 @@ func benchRows() (*Scope, *vec.Rows) {
 		for i := range n {
 			fill(c, i)
 		}
-		s.Set(name, Field{t, len(in.Cols)})
+		s.Set(name, Field{Type: t, Index: len(in.Cols)})
 		in.Cols = append(in.Cols, c)
 	}
 	state := uint64(1)

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/expr/ast"
+	"github.com/tridentd/tridentd/internal/timefmt"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/internal/vec"
 )
@@ -28,7 +29,10 @@ type function struct {
 	impure    bool // depends on more than its arguments
 	custom    bool // a user's: it is called when there are rows, not before
 	nullable  bool // gives null by itself
+	extra     bool // see registerExtra
 	overloads []overload
+	// untyped, if it is set, computes the function for a single argument of unknown type, without converting it.
+	untyped loop
 }
 
 // overload is a function for one list of argument types. A function's overloads are tried in order: first for an
@@ -36,6 +40,7 @@ type function struct {
 type overload struct {
 	params   []vec.Type
 	variadic bool // the last parameter may be repeated
+	zoned    bool // the last parameter names a time zone
 	result   vec.Type
 	run      loop
 	// prepare makes the loop from an argument that has to be a constant, the one with index constant.
@@ -57,6 +62,20 @@ func register(fs ...*function) {
 		}
 		functions[f.name] = f
 	}
+}
+
+// registerExtra registers functions whose names are not reserved. A program may have a function of its own with such a
+// name, which takes precedence, so adding one breaks no program.
+func registerExtra(fs ...*function) {
+	for _, f := range fs {
+		f.extra = true
+	}
+	register(fs...)
+}
+
+// extra returns a function that gives nil for a nil argument.
+func extra(name string, overloads ...overload) *function {
+	return &function{name: name, nulls: nullPasses, overloads: overloads}
 }
 
 func (o *overload) param(i int) vec.Type { return o.params[min(i, len(o.params)-1)] }
@@ -132,6 +151,9 @@ func (o *overload) cost(args []vec.Type) int {
 // call compiles a call of a function.
 func (c *compiler) call(x *ast.CallNode) operand {
 	name := x.Callee.(*ast.IdentifierNode).Value
+	if ast.TakesLambda(name) && c.e.functions[name] == nil {
+		return c.overList(x, name)
+	}
 	args, ok := c.exprs(x.Arguments)
 	switch {
 	case name == "coalesce":
@@ -218,8 +240,13 @@ func (c *compiler) apply(n ast.Node, f *function, args ...operand) operand {
 		k.site = c.site(n)
 	}
 	var t vec.Type
-	if len(candidates) == 1 {
+	if f.untyped != nil && types[0].Kind == vec.Any {
+		k.run, t = f.untyped, candidates[0].result
+	} else if len(candidates) == 1 {
 		o := candidates[0]
+		if o.zoned && !c.knownZone(args[len(args)-1]) {
+			return operand{node: n}
+		}
 		for i := range args {
 			if args[i].bad() {
 				return operand{node: n}
@@ -260,6 +287,18 @@ func (c *compiler) apply(n ast.Node, f *function, args ...operand) operand {
 		k.names = append(k.names, nameOf(a.node))
 	}
 	return c.made(n, Type{t, nullable || f.nullable || t.Kind == vec.Any}, k, !f.impure && !f.custom, args...)
+}
+
+// knownZone reports a constant that is not the name of a time zone.
+func (c *compiler) knownZone(o operand) bool {
+	if !o.constant || o.val.Kind() != value.String {
+		return true
+	}
+	_, err := timefmt.LoadZone(o.val.Str())
+	if err != nil {
+		c.errorf(o.node, "", "%s", err)
+	}
+	return err == nil
 }
 
 // site numbers the calls of impure functions. A chained comparison compiles its middle twice, as one call.
@@ -515,16 +554,21 @@ func (d *dynamicCall) alikes(c *callKernel, m *machine, args []*vec.Column, out 
 		if t.Kind == vec.Any || t.Kind == vec.List && t.Elem == vec.Any {
 			t = d.types[i]
 		}
-		if a.Type == t {
+		if a.Type == t || t.Kind == vec.Object {
 			d.cols[i] = a
 			continue
 		}
 		d.cols[i] = &d.bufs[i]
 		d.bufs[i].Reset(t, m.n)
 		c.out = out
-		convertRows(&d.bufs[i], a, d.same, func(r int32) { c.fail(r, d.mismatch(c, args, int(r))) })
+		convertRows(&d.bufs[i], a, m.affordLists(&d.bufs[i], a, d.same), func(r int32) { c.fail(r, d.mismatch(c, args, int(r))) })
 		if d.bufs[i].HasNulls() { // rows that failed to be converted
-			d.same = slices.DeleteFunc(d.same, func(r int32) bool { return d.bufs[i].Null[r] })
+			d.same = slices.DeleteFunc(d.same, func(r int32) bool {
+				if d.bufs[i].Null[r] {
+					out.SetNull(int(r))
+				}
+				return d.bufs[i].Null[r]
+			})
 		}
 	}
 	d.result.Reset(o.result, m.n)

@@ -266,7 +266,7 @@ func (k *compareAny) eval(m *machine, sel []int32, out *vec.Column) *vec.Column 
 			continue
 		}
 		o, ok := compareValues(x, y)
-		if kind := x.Kind(); !ok || kind == value.Bool || kind == value.List {
+		if kind := x.Kind(); !ok || kind == value.Bool || x.IsNested() {
 			m.fail(r, func() string {
 				return fmt.Sprintf("%s: %s and %s have no order", k.text, articleOf(x), articleOf(y))
 			})
@@ -295,7 +295,12 @@ type compareKernel struct {
 }
 
 func (k *compareKernel) eval(m *machine, sel []int32, out *vec.Column) *vec.Column {
-	a, b := k.l.eval(m, sel, &k.bufL), k.r.eval(m, sel, &k.bufR)
+	return k.compare(m, k.l.eval(m, sel, &k.bufL), sel, out)
+}
+
+// compare evaluates the right side and compares a with it.
+func (k *compareKernel) compare(m *machine, a *vec.Column, sel []int32, out *vec.Column) *vec.Column {
+	b := k.r.eval(m, sel, &k.bufR)
 	out.Reset(tBool, m.n)
 	o := out.Bool
 	if a.HasNulls() || b.HasNulls() {
@@ -318,6 +323,10 @@ func (k *compareKernel) eval(m *machine, sel []int32, out *vec.Column) *vec.Colu
 		flipped := k.op.flip()
 		for _, r := range sel {
 			o[r] = compareIntFloat(b.Int[r], a.Float[r])&flipped != 0
+		}
+	case len(a.Era) != 0 || len(b.Era) != 0:
+		for _, r := range sel {
+			o[r] = outcomeOf(a.Instant(int(r)).Compare(b.Instant(int(r))))&k.op != 0
 		}
 	case lk == vec.Int || lk == vec.Time:
 		compareInto(o, a.Int, b.Int, sel, k.op)
@@ -391,7 +400,7 @@ func (k *compareKernel) filter(m *machine, sel, dst []int32) []int32 {
 	a := k.l.eval(m, sel, &k.bufL)
 	if a.HasNulls() {
 		if k.op == notEqual { // which is true for null
-			return truths(k.eval(m, sel, &k.result), sel, dst)
+			return truths(k.compare(m, a, sel, &k.result), sel, dst)
 		}
 		start := len(dst)
 		dst = filterNulls(dst, a.Null, sel, false)
@@ -401,13 +410,15 @@ func (k *compareKernel) filter(m *machine, sel, dst []int32) []int32 {
 	case vec.Int:
 		return filterConst(dst, a.Int, k.val.Int(), sel, k.op)
 	case vec.Time:
-		return filterConst(dst, a.Int, k.val.Nanos(), sel, k.op)
+		if t := k.val.Instant(); t.Era == 0 && len(a.Era) == 0 {
+			return filterConst(dst, a.Int, t.Nanos, sel, k.op)
+		}
 	case vec.Float:
 		return filterConst(dst, a.Float, k.val.Float(), sel, k.op)
 	case vec.String:
 		return filterString(dst, a.Str, k.val.Str(), sel, k.op)
 	}
-	return truths(k.eval(m, sel, &k.result), sel, dst)
+	return truths(k.compare(m, a, sel, &k.result), sel, dst)
 }
 
 // filterConst appends the rows whose value compares to b as wanted. It writes each row and counts it if it is one:

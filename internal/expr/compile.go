@@ -1,6 +1,7 @@
 package expr
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 
@@ -17,7 +18,9 @@ type compiler struct {
 	s    *Scope
 	errs Errors
 
-	sites []ast.Node // calls of impure functions
+	sites     []ast.Node   // calls of impure functions
+	lambda    *lambdaScope // the innermost one around the node that is being compiled; nil for none
+	constants int          // bytes built for constants so far
 }
 
 // operand is a compiled subexpression.
@@ -54,7 +57,7 @@ func (c *compiler) errorAt(offset int, n ast.Node, hint, format string, args ...
 func describe(o operand) string { return nameOf(o.node) + " is " + article(o.t.Type) }
 
 func (c *compiler) expr(n ast.Node) operand {
-	if path, ok := pathOf(n); ok {
+	if path, ok := pathOf(n); ok && !c.withinValue(n) {
 		return c.field(n, path)
 	}
 	switch x := n.(type) {
@@ -71,9 +74,16 @@ func (c *compiler) expr(n ast.Node) operand {
 	case *ast.BytesNode:
 		return constant(n, vec.Type{Kind: vec.Bytes}, value.BytesOf(x.Value))
 	case *ast.ChainNode:
+		if member, ok := x.Node.(*ast.MemberNode); ok {
+			return c.member(member, true)
+		}
 		return c.expr(x.Node)
 	case *ast.MemberNode:
-		return c.member(x)
+		return c.member(x, false)
+	case *ast.MapNode:
+		return c.object(x)
+	case *ast.LambdaNode: // an ordinary argument of a user's function that is named like filter or map
+		return c.expr(x.Body)
 	case *ast.UnaryNode:
 		return c.unary(x)
 	case *ast.BinaryNode:
@@ -114,43 +124,34 @@ func (c *compiler) made(n ast.Node, t Type, k kernel, pure bool, args ...operand
 			return o
 		}
 	}
+	if c.constants > maxConstants { // which has been reported
+		return operand{node: n}
+	}
 	p := Program{root: k, typ: t}
 	var ctx Context
 	var out vec.Column
 	p.Eval(&ctx, &vec.Rows{N: 1}, nil, &out)
-	if len(ctx.Errs) > 0 {
+	switch c.constants += p.budget.total; {
+	case c.constants > maxConstants, len(ctx.Errs) > 0 && errors.Is(ctx.Errs[0].Err, ErrTooLarge):
+		return c.errorOp(n, "", "the constants of the expression take more than %d MiB", maxConstants>>20)
+	case len(ctx.Errs) > 0:
 		return c.errorOp(n, "", "%s", ctx.Errs[0].Msg)
 	}
-	return constant(n, t.Type, own(out.Value(0)))
-}
-
-// own returns v with strings that are its own.
-func own(v value.Value) value.Value {
-	switch v.Kind() {
-	case value.String:
-		return value.StringOf(strings.Clone(v.Str()))
-	case value.Bytes:
-		return value.BytesOf(append([]byte{}, v.Bytes()...))
-	case value.List:
-		vs := make([]value.Value, len(v.List()))
-		for i, e := range v.List() {
-			vs[i] = own(e)
-		}
-		return value.ListOf(vs)
-	}
-	return v
+	return constant(n, t.Type, out.Value(0).Clone())
 }
 
 func (c *compiler) field(n ast.Node, name string) operand {
-	if f, ok := c.s.Lookup(name); ok {
+	if f, ok := c.lookup(c.lambda, name); ok {
 		return operand{node: n, t: f.Type, k: &fieldKernel{index: f.Index, t: f.Type.Type, name: name}}
 	}
 	record, member, dotted := strings.Cut(name, ".")
-	switch f, isField := c.s.Lookup(record); {
+	switch f, isField := c.lookup(c.lambda, record); {
 	case c.s.IsRecord(name):
 		return c.errorf(n, c.s.nearest(name+"."), "%s is a record: name one of its fields", name)
 	case dotted && c.s.IsRecord(record):
 		return c.errorf(n, c.s.nearest(name), "unknown field %s of %s", member, record)
+	case dotted && isField && f.Closed:
+		return c.errorf(n, "", "unknown field %s of %s", member, record)
 	case dotted && isField:
 		return c.errorf(n, "", "%s is %s and has no fields", record, article(f.Type.Type))
 	case dotted:
@@ -158,39 +159,10 @@ func (c *compiler) field(n ast.Node, name string) operand {
 	case name == envName:
 		return c.errorf(n, `write $env["name"]`, "$env stands for all fields of the row")
 	}
-	if _, isFunction := functions[name]; isFunction {
+	if f := functions[name]; f != nil && !f.extra {
 		return c.errorf(n, "write "+name+"(…)", "%s is a function", name)
 	}
 	return c.errorf(n, c.s.nearest(name), "unknown field %s", name)
-}
-
-// member compiles what isn't a name: an index, or a field of something computed.
-func (c *compiler) member(x *ast.MemberNode) operand {
-	base, index := c.expr(x.Node), c.expr(x.Property)
-	if base.bad() || index.bad() {
-		return operand{node: x}
-	}
-	if index.t.Kind == vec.String {
-		return c.errorf(x, "", "%s and has no fields", describe(base))
-	}
-	elem := vec.Any
-	switch base.t.Kind {
-	case vec.List:
-		elem = base.t.Elem
-	case vec.Any:
-	case vec.Null:
-		return constant(x, base.t.Type, base.val)
-	case vec.String:
-		return c.errorf(x, "substr(s, 0, 1) is the first character", "a string has no [ ]")
-	default:
-		return c.errorf(x, "", "%s and has no [ ]", describe(base))
-	}
-	index = c.coerce(index, vec.Type{Kind: vec.Int}, "[ ]", "an int")
-	if index.bad() {
-		return index
-	}
-	k := &indexKernel{list: base.k, index: index.k, t: vec.Type{Kind: elem}, text: textOf(x)}
-	return c.made(x, Type{k.t, true}, k, true, base, index)
 }
 
 func (c *compiler) unary(x *ast.UnaryNode) operand {

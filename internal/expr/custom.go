@@ -117,7 +117,7 @@ func (c *compiler) function(name string) (*function, bool) {
 
 // functionNames are the names that a call may be of.
 func (c *compiler) functionNames() []string {
-	return slices.Concat(slices.Sorted(maps.Keys(functions)), []string{"coalesce"}, slices.Sorted(maps.Keys(c.e.functions)))
+	return slices.Concat(slices.Sorted(maps.Keys(functions)), []string{"coalesce", "filter", "map", "any", "all"}, slices.Sorted(maps.Keys(c.e.functions)))
 }
 
 var customName = regexp.MustCompile(`^[a-zA-Z][a-zA-Z0-9_]*$`)
@@ -151,7 +151,7 @@ func NewCustom(name string, f any, purity Purity) (*Custom, error) {
 	switch {
 	case !customName.MatchString(name):
 		return bad("a name is made of letters, digits and _, and begins with a letter")
-	case functions[name] != nil, isAggregate(name), name == "coalesce", slices.Contains(words, name):
+	case functions[name] != nil && !functions[name].extra, isAggregate(name), name == "coalesce", slices.Contains(words, name):
 		return bad("expressions mean something else by that name")
 	case purity > Outside:
 		return bad("there is no purity %d", purity)
@@ -406,7 +406,7 @@ func setScalar(v reflect.Value, c *vec.Column, r int) {
 	case vec.Decimal:
 		v.Set(reflect.ValueOf(c.Dec[r]))
 	case vec.Time:
-		v.Set(reflect.ValueOf(time.Unix(0, c.Int[r]).UTC()))
+		v.Set(reflect.ValueOf(c.Instant(r).Time()))
 	default:
 		panic("expr: no argument of " + c.Type.String())
 	}
@@ -464,12 +464,7 @@ func scalarOf(v reflect.Value, k vec.Kind) (value.Value, error) {
 	case vec.Decimal:
 		return value.DecimalOf(v.Interface().(decimal.Decimal)), nil
 	case vec.Time:
-		t := v.Interface().(time.Time)
-		ns := t.UnixNano()
-		if !time.Unix(0, ns).Equal(t) {
-			return value.Value{}, errTime
-		}
-		return value.TimeOf(ns), nil
+		return value.FromTime(v.Interface().(time.Time))
 	}
 	panic("expr: no result of " + k.String())
 }

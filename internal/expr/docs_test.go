@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tridentd/tridentd/internal/expr/ast"
 	"github.com/tridentd/tridentd/internal/vec"
 )
 
@@ -18,8 +19,8 @@ func TestReference(t *testing.T) {
 	}
 	page := strings.ReplaceAll(string(content), `\|`, "|")
 	documented := map[string]bool{}
-	row := regexp.MustCompile("(?m)^\\| (`[a-zA-Z_]+\\(.*?\\)`(?:, `[a-zA-Z_]+\\(.*?\\)`)*) \\|")
-	call := regexp.MustCompile("`([a-zA-Z_]+)\\(")
+	row := regexp.MustCompile("(?m)^\\| (`[a-zA-Z0-9_]+\\(.*?\\)`(?:, `[a-zA-Z0-9_]+\\(.*?\\)`)*) \\|")
+	call := regexp.MustCompile("`([a-zA-Z0-9_]+)\\(")
 	for _, m := range row.FindAllStringSubmatch(page, -1) {
 		for _, c := range call.FindAllStringSubmatch(m[1], -1) {
 			documented[c[1]] = true
@@ -31,7 +32,7 @@ func TestReference(t *testing.T) {
 		}
 	}
 	for name := range documented {
-		if functions[name] == nil && name != "coalesce" {
+		if functions[name] == nil && name != "coalesce" && !ast.TakesLambda(name) {
 			t.Errorf("%s() is documented and doesn't exist", name)
 		}
 	}

@@ -195,12 +195,12 @@ func TestCompileAs(t *testing.T) {
 
 func TestScope(t *testing.T) {
 	s := NewScope()
-	s.Set("x", Field{Int, 0})
-	s.Set("al.name", Field{String, 1})
+	s.Set("x", Field{Type: Int, Index: 0})
+	s.Set("al.name", Field{Type: String, Index: 1})
 	asked := []string{}
 	s.Unknown = func(name string) (Field, bool) {
 		asked = append(asked, name)
-		return Field{Any, 7}, !strings.HasPrefix(name, "_")
+		return Field{Type: Any, Index: 7}, !strings.HasPrefix(name, "_")
 	}
 	for _, tc := range []struct {
 		name  string
@@ -209,24 +209,22 @@ func TestScope(t *testing.T) {
 	}{
 		{"x", true, 0},
 		{"al.name", true, 1},
-		{"al.nam", false, 0},
-		{"al", false, 0},
-		{"x.y", false, 0},
+		{"al", true, 7},
 		{"y", true, 7},
 		{"user.name", true, 7},
 		{"_y", false, 0},
 	} {
 		f, ok := s.Lookup(tc.name)
-		if ok != tc.ok || f.Index != tc.index {
+		if ok != tc.ok || ok && f.Index != tc.index {
 			t.Errorf("%s: %v, %v", tc.name, f, ok)
 		}
 	}
-	if want := []string{"y", "user.name", "_y"}; !slices.Equal(asked, want) {
+	if want := []string{"al", "y", "user.name", "_y"}; !slices.Equal(asked, want) {
 		t.Errorf("asked for %v, want %v", asked, want)
 	}
 	c := s.Clone()
-	c.Set("al", Field{Int, 3})
-	if _, ok := c.Lookup("al.name"); ok || c.IsRecord("al") {
+	c.Set("al", Field{Type: Int, Index: 3})
+	if _, ok := c.Declared("al.name"); ok || c.IsRecord("al") {
 		t.Error("a field took the place of a record, and its fields are still there")
 	}
 	if !s.IsRecord("al") {

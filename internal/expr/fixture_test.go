@@ -9,6 +9,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/timefmt"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/internal/vec"
 )
@@ -55,11 +56,11 @@ func dec(s string) value.Value {
 }
 
 func at(s string) value.Value {
-	ns, err := ParseTime([]byte(s))
+	t, err := new(timefmt.Format).Parse([]byte(s))
 	if err != nil {
 		panic(err)
 	}
-	return value.TimeOf(ns)
+	return t.Value()
 }
 
 // fixtureRows returns the fixture, each field of it as Any if dynamic.
@@ -77,7 +78,7 @@ func fixtureRows(dynamic bool) (*Scope, *vec.Rows) {
 				panic(err)
 			}
 		}
-		s.Set(f.name, Field{t, len(in.Cols)})
+		s.Set(f.name, Field{Type: t, Index: len(in.Cols)})
 		in.Cols = append(in.Cols, c)
 	}
 	return s, in

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"strconv"
-	"time"
 	"unicode/utf8"
 
 	"github.com/tridentd/tridentd/decimal"
@@ -41,17 +40,6 @@ func init() {
 			{params: params(tString), result: tString, run: map1(strs, strs, same[[]byte])},
 			{params: params(tBytes), result: tString, run: map1(strs, strs, stringOfBytes)},
 			{params: params(tAny), result: tString, run: stringOfAny},
-		}},
-		&function{name: "timestamp", overloads: []overload{
-			{params: params(tTime), result: tTime, run: map1(ints, ints, same[int64])},
-			{params: params(tString), result: tTime, run: map1(strs, ints, ParseTime)},
-			{params: params(tInt), result: tTime, run: map1(ints, ints, func(ms int64) (int64, error) {
-				ns, ok := mulInt(ms, int64(time.Millisecond))
-				if !ok {
-					return 0, errTime
-				}
-				return ns, nil
-			})},
 		}},
 		&function{name: "type", nulls: nullIsGiven, overloads: []overload{{params: params(tAny), result: tString, run: typeNames}}},
 	)
@@ -141,7 +129,10 @@ func stringOfAny(c *callKernel, m *machine, args []*vec.Column, sel []int32, out
 			}
 			out.Str[r] = s
 		default:
-			out.Str[r] = m.arena.Take(appendText(m.arena.Tail(32), v))
+			if m.charge(r, 0, out) {
+				m.text = appendText(m.text[:0], v)
+				m.keepText(r, out)
+			}
 		}
 	}
 }

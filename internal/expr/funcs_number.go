@@ -127,11 +127,13 @@ func extreme(name string, want outcome) *function {
 			}
 			return b, nil
 		})},
-		{params: params(tTime, tTime), result: tTime, run: map2(ints, ints, ints, func(a, b int64) (int64, error) {
-			if (a < b) == (want == less) {
-				return a, nil
+		{params: params(tTime, tTime), result: tTime, run: eachRow(func(_ *machine, args []*vec.Column, r int32, out *vec.Column) error {
+			a, b := args[0].Instant(int(r)), args[1].Instant(int(r))
+			if outcomeOf(a.Compare(b)) != want {
+				a = b
 			}
-			return b, nil
+			out.SetInstant(int(r), a)
+			return nil
 		})},
 	}}
 }

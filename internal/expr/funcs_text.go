@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"regexp"
 	"unicode"
 	"unicode/utf8"
 
@@ -24,7 +23,7 @@ func textOperator(name string, f func(s, t []byte) (bool, error)) *function {
 }
 
 func prepareMatches(v value.Value) (loop, error) {
-	re, err := regexp.Compile(v.Str())
+	re, err := compileRegex(v.Str())
 	if err != nil {
 		return nil, err
 	}
@@ -65,7 +64,7 @@ func init() {
 			})},
 			{params: params(tString, tInt, tInt), result: tString, run: map3(strs, ints, ints, strs, substr)},
 		}},
-		&function{name: "len", overloads: []overload{
+		&function{name: "len", untyped: untypedLen, overloads: []overload{
 			{params: params(tString), result: tInt, run: map1(strs, ints, func(s []byte) (int64, error) { return int64(utf8.RuneCount(s)), nil })},
 			{params: params(tBytes), result: tInt, run: map1(strs, ints, func(s []byte) (int64, error) { return int64(len(s)), nil })},
 			{params: params(tList), result: tInt, run: listLen},
@@ -109,6 +108,9 @@ func mapCase(first byte, full func(rune) rune) loop {
 		for _, r := range sel {
 			s := in[r]
 			switch ascii, found := caseOf(s, first); {
+			case ascii && !found:
+				out.Str[r] = s
+			case !m.charge(r, len(s), out):
 			case !ascii:
 				t := m.arena.Tail(len(s) + utf8.UTFMax)
 				for len(s) > 0 {
@@ -117,8 +119,6 @@ func mapCase(first byte, full func(rune) rune) loop {
 					s = s[size:]
 				}
 				out.Str[r] = m.arena.Take(t)
-			case !found:
-				out.Str[r] = s
 			default:
 				t := m.arena.Alloc(len(s))
 				i := 0
@@ -174,11 +174,14 @@ func characters(s []byte, n int64) int {
 }
 
 // split cuts at every separator. The parts refer to the string; an empty separator cuts between characters.
-func split(_ *callKernel, _ *machine, args []*vec.Column, sel []int32, out *vec.Column) {
+func split(_ *callKernel, m *machine, args []*vec.Column, sel []int32, out *vec.Column) {
 	strings, seps := args[0].Str, args[1].Str
 	parts := out.Elems.Str
 	for _, r := range sel {
 		s, sep := strings[r], seps[r]
+		if !m.charge(r, (bytes.Count(s, sep)+1)*value.Size, out) {
+			continue
+		}
 		start := len(parts)
 		switch len(sep) {
 		case 0:
@@ -229,6 +232,9 @@ rows:
 			}
 			size += len(elems.Str[i])
 		}
+		if !m.charge(r, size, out) {
+			continue
+		}
 		s := m.arena.Alloc(size)
 		n := 0
 		for i := list.Start; i < list.Start+list.Len; i++ {
@@ -249,7 +255,11 @@ func replace(_ *callKernel, m *machine, args []*vec.Column, sel []int32, out *ve
 			continue
 		}
 		n := bytes.Count(s, old)
-		t := m.arena.Alloc(len(s) + n*(len(repl)-len(old)))
+		size := len(s) + n*(len(repl)-len(old))
+		if !m.charge(r, size, out) {
+			continue
+		}
+		t := m.arena.Alloc(size)
 		w := 0
 		for range n {
 			i := bytes.Index(s, old)
@@ -265,5 +275,24 @@ func replace(_ *callKernel, m *machine, args []*vec.Column, sel []int32, out *ve
 func listLen(_ *callKernel, _ *machine, args []*vec.Column, sel []int32, out *vec.Column) {
 	for _, r := range sel {
 		out.Int[r] = int64(args[0].List[r].Len)
+	}
+}
+
+func untypedLen(c *callKernel, _ *machine, args []*vec.Column, sel []int32, out *vec.Column) {
+	for _, r := range sel {
+		var n int
+		switch v := args[0].Any[r]; v.Kind() {
+		case value.String:
+			n = utf8.RuneCountInString(v.Str())
+		case value.Bytes:
+			n = len(v.Bytes())
+		case value.List:
+			n = len(v.List())
+		case value.Object:
+			n = len(v.Pairs()) / 2
+		default:
+			c.fail(r, fmt.Errorf("%s, %s is %s", c.f.needs(0, 1), c.names[0], articleOf(v)))
+		}
+		out.Int[r] = int64(n)
 	}
 }

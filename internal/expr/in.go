@@ -8,7 +8,7 @@ import (
 	"github.com/tridentd/tridentd/internal/vec"
 )
 
-// inKernel is x in list. nil is in a list that holds nil; in a list that is nil is nothing.
+// inKernel is x in list, or whether an object has a member named x. nil is in a list that holds nil; in a list that is nil is nothing.
 type inKernel struct {
 	x, list    kernel
 	bufX, bufL vec.Column
@@ -25,7 +25,7 @@ const mostFew = 8
 
 // prepare makes a set of a constant list of strings, ints or times, for an operand of kind x.
 func (k *inKernel) prepare(x vec.Kind, list value.Value) {
-	if list.IsNull() {
+	if list.Kind() != value.List {
 		return
 	}
 	strings, ints := map[string]struct{}{}, map[int64]struct{}{}
@@ -41,7 +41,7 @@ func (k *inKernel) prepare(x vec.Kind, list value.Value) {
 			strings[e.Str()] = struct{}{}
 		case kind == vec.Int:
 			ints[e.Int()] = struct{}{}
-		case kind == vec.Time:
+		case kind == vec.Time && e.Instant().Era == 0:
 			ints[e.Nanos()] = struct{}{}
 		default:
 			return
@@ -84,7 +84,7 @@ func (k *inKernel) eval(m *machine, sel []int32, out *vec.Column) *vec.Column {
 			_, out.Bool[r] = k.strings[string(x.Str[r])]
 		}
 		return out
-	case k.ints != nil:
+	case k.ints != nil && len(x.Era) == 0:
 		for _, r := range sel {
 			if x.IsNull(int(r)) {
 				out.Bool[r] = k.hasNull
@@ -109,6 +109,12 @@ func (k *inKernel) eval(m *machine, sel []int32, out *vec.Column) *vec.Column {
 			}
 		case vec.Any:
 			l := list.Any[r]
+			if l.Kind() == value.Object {
+				if v.Kind() == value.String {
+					_, out.Bool[r] = l.Member(v.Str())
+				}
+				continue
+			}
 			if l.Kind() != value.List {
 				m.fail(r, func() string { return "in needs a list, the right side is " + articleOf(l) })
 				out.SetNull(int(r))

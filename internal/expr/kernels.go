@@ -51,6 +51,7 @@ func (k *constKernel) eval(m *machine, _ []int32, _ *vec.Column) *vec.Column {
 		repeat(c.Bool)
 	case vec.Int, vec.Time:
 		repeat(c.Int)
+		repeat(c.Era)
 	case vec.Float:
 		repeat(c.Float)
 	case vec.Decimal:
@@ -162,10 +163,10 @@ func (k *conditionalKernel) eval(m *machine, sel []int32, out *vec.Column) *vec.
 	}
 	out.Reset(k.t, m.n)
 	if len(k.selYes) > 0 {
-		out.CopyRows(k.yes.eval(m, k.selYes, &k.bufYes), k.selYes)
+		m.copyRows(out, k.yes.eval(m, k.selYes, &k.bufYes), k.selYes)
 	}
 	if len(k.selNo) > 0 {
-		out.CopyRows(k.no.eval(m, k.selNo, &k.bufN), k.selNo)
+		m.copyRows(out, k.no.eval(m, k.selNo, &k.bufN), k.selNo)
 	}
 	return out
 }
@@ -195,8 +196,8 @@ func (k *orElseKernel) eval(m *machine, sel []int32, out *vec.Column) *vec.Colum
 	}
 	right := k.r.eval(m, k.open, &k.bufR)
 	out.Reset(k.t, m.n)
-	out.CopyRows(l, k.rest)
-	out.CopyRows(right, k.open)
+	m.copyRows(out, l, k.rest)
+	m.copyRows(out, right, k.open)
 	return out
 }
 
@@ -213,87 +214,17 @@ func (k *listKernel) eval(m *machine, sel []int32, out *vec.Column) *vec.Column 
 		k.cols[i] = e.eval(m, sel, &k.bufs[i])
 	}
 	out.Reset(k.t, m.n)
+rows:
 	for _, r := range sel {
 		out.List[r] = vec.Span{Start: int32(out.Elems.Len()), Len: int32(len(k.cols))}
 		for _, c := range k.cols {
+			if !m.chargeNested(r, c.Value(int(r)), out) {
+				continue rows
+			}
 			out.Elems.AppendFrom(c, int(r))
 		}
 	}
 	return out
-}
-
-// indexKernel is list[index], counted from 0, from the end if negative. It is null where list or index is; an index
-// beyond the list fails.
-type indexKernel struct {
-	list, index kernel
-	t           vec.Type
-	text        string
-	bufL, bufI  vec.Column
-}
-
-func (k *indexKernel) eval(m *machine, sel []int32, out *vec.Column) *vec.Column {
-	list, index := k.list.eval(m, sel, &k.bufL), k.index.eval(m, sel, &k.bufI)
-	out.Reset(k.t, m.n)
-	out.MakeNulls()
-	for _, r := range sel {
-		if list.IsNull(int(r)) || index.IsNull(int(r)) {
-			out.Null[r] = true
-			continue
-		}
-		i := index.Int[r]
-		var vs []value.Value
-		n := int64(0)
-		if list.Type.Kind == vec.List {
-			n = int64(list.List[r].Len)
-		} else {
-			v := list.Any[r]
-			if v.Kind() != value.List {
-				m.fail(r, func() string { return fmt.Sprintf("%s: there is no list but %s", k.text, articleOf(v)) })
-				out.Null[r] = true
-				continue
-			}
-			vs = v.List()
-			n = int64(len(vs))
-		}
-		if i < 0 {
-			i += n
-		}
-		if i < 0 || i >= n {
-			m.fail(r, func() string {
-				return fmt.Sprintf("%s: the list has %d elements, none with index %d", k.text, n, index.Int[r])
-			})
-			out.Null[r] = true
-			continue
-		}
-		if list.Type.Kind != vec.List {
-			out.Any[r], out.Null[r] = vs[i], vs[i].IsNull()
-			continue
-		}
-		k.copyElem(out, r, list.Elems, int(list.List[r].Start)+int(i))
-	}
-	return out
-}
-
-// copyElem copies element i to row r of out, which has the elements' type.
-func (k *indexKernel) copyElem(out *vec.Column, r int32, elems *vec.Column, i int) {
-	if elems.IsNull(i) {
-		out.Null[r] = true
-		return
-	}
-	switch k.t.Kind {
-	case vec.Bool:
-		out.Bool[r] = elems.Bool[i]
-	case vec.Int, vec.Time:
-		out.Int[r] = elems.Int[i]
-	case vec.Float:
-		out.Float[r] = elems.Float[i]
-	case vec.Decimal:
-		out.Dec[r] = elems.Dec[i]
-	case vec.String, vec.Bytes:
-		out.Str[r] = elems.Str[i]
-	case vec.Any:
-		out.Any[r] = elems.Any[i]
-	}
 }
 
 // convertKernel converts to another type: nil to any, int to float and decimal, anything to any, and any to what it
@@ -313,7 +244,7 @@ func (k *convertKernel) eval(m *machine, sel []int32, out *vec.Column) *vec.Colu
 		out.AllNull()
 		return out
 	}
-	convertRows(out, x, sel, func(r int32) {
+	convertRows(out, x, m.affordLists(out, x, sel), func(r int32) {
 		m.fail(r, func() string { return fmt.Sprintf("%s, %s is %s", k.need, k.name, articleOf(x.Value(int(r)))) })
 	})
 	return out
@@ -351,17 +282,19 @@ func convertRows(dst, src *vec.Column, sel []int32, failed func(r int32)) {
 
 // articleOf describes a value that isn't what it should be: an int (5).
 func articleOf(v value.Value) string {
-	if v.Kind() == value.List {
+	switch v.Kind() {
+	case value.List:
 		return "a list of other values"
+	case value.Object:
+		return "an object"
 	}
 	return fmt.Sprintf("%s (%s)", article(vec.Type{Kind: vec.KindOf(v)}), quote(v))
 }
 
 // quote writes a value for a message, cut to a readable length.
 func quote(v value.Value) string {
-	s := string(value.AppendText(nil, v))
 	if v.Kind() == value.String {
-		s = fmt.Sprintf("%q", v.Str())
+		return cut(fmt.Sprintf("%.*q", longestText, v.Str()))
 	}
-	return cut(s)
+	return cut(string(value.AppendText(nil, v)))
 }

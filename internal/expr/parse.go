@@ -3,7 +3,6 @@ package expr
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -126,7 +125,11 @@ func (e *Expr) syntaxError(err error) *Error {
 	msg := fe.Message
 	switch {
 	case strings.HasPrefix(msg, "unexpected token EOF"):
-		return &Error{Offset: len(e.src), Msg: "the expression ends too early", Hint: unbalanced(e.src)}
+		hint := unbalanced(e.src)
+		if strings.HasSuffix(strings.TrimSpace(e.src), ",") {
+			hint += "; YAML reads # as a comment unless the expression is in quotes"
+		}
+		return &Error{Offset: len(e.src), Msg: "the expression ends too early", Hint: hint}
 	case strings.HasPrefix(msg, "unexpected token "):
 		tok := e.src[off:]
 		for i, r := range tok {
@@ -144,7 +147,7 @@ func (e *Expr) syntaxError(err error) *Error {
 		case "if":
 			out.Hint = "write condition ? a : b"
 		case "#":
-			out.Hint = "functions take values, not conditions over a list's elements"
+			out.Hint = "# is the element of a list, in filter, map, any and all"
 		default:
 			out.Hint = unbalanced(e.src)
 		}
@@ -238,9 +241,6 @@ func (v *validator) node(n ast.Node) {
 		if _, ok := x.Callee.(*ast.IdentifierNode); !ok {
 			v.notAFunction(x)
 		}
-	case *ast.MapNode:
-		no("there are no maps", "give each value a field of its own")
-		return
 	case *ast.VariableDeclaratorNode:
 		no("there are no variables", "set a field in a step before")
 		return
@@ -279,6 +279,13 @@ func children(n ast.Node, f func(ast.Node)) {
 		f(x.Exp2)
 	case *ast.ArrayNode:
 		all(x.Nodes)
+	case *ast.MapNode:
+		for i, key := range x.Keys {
+			f(key)
+			f(x.Values[i])
+		}
+	case *ast.LambdaNode:
+		f(x.Body)
 	}
 }
 
@@ -320,26 +327,6 @@ func (v *validator) notAFunction(x *ast.CallNode) {
 	v.errs.add(err)
 }
 
-// Fields lists the names that e refers to, in order, a field of a record as "record.field".
-func (e *Expr) Fields() []string {
-	seen := map[string]bool{}
-	var walk func(n ast.Node)
-	walk = func(n ast.Node) {
-		if path, ok := pathOf(n); ok {
-			seen[path] = true
-			return
-		}
-		children(n, walk)
-	}
-	walk(e.node)
-	fields := make([]string, 0, len(seen))
-	for f := range seen {
-		fields = append(fields, f)
-	}
-	slices.Sort(fields)
-	return fields
-}
-
 // calls passes the name of each function that e calls to each, in the order of the source.
 func (e *Expr) calls(each func(name string)) {
 	var walk func(n ast.Node)
@@ -352,34 +339,4 @@ func (e *Expr) calls(each func(name string)) {
 		children(n, walk)
 	}
 	walk(e.node)
-}
-
-// Name returns the name that e is, if it is nothing else.
-func (e *Expr) Name() (name string, ok bool) { return pathOf(e.node) }
-
-// envName is the record of all fields, for names that are no identifiers: $env["user-id"].
-const envName = "$env"
-
-// pathOf returns the name that n refers to, if n is a name: a, a.b, a["b"], $env["a"].
-func pathOf(n ast.Node) (string, bool) {
-	switch x := n.(type) {
-	case *ast.IdentifierNode:
-		return x.Value, true
-	case *ast.ChainNode:
-		return pathOf(x.Node)
-	case *ast.MemberNode:
-		p, ok := x.Property.(*ast.StringNode)
-		if !ok {
-			return "", false
-		}
-		record, ok := pathOf(x.Node)
-		if !ok {
-			return "", false
-		}
-		if record == envName {
-			return p.Value, true
-		}
-		return record + "." + p.Value, true
-	}
-	return "", false
 }

@@ -2,8 +2,10 @@ package expr
 
 import (
 	"slices"
+	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/jsonvalue"
 	"github.com/tridentd/tridentd/internal/vec"
 )
 
@@ -15,6 +17,8 @@ type Context struct {
 	Step string
 	// Offsets are the offsets of the rows' records, for rand(). Rows that came from one record draw one number.
 	Offsets []int64
+	// Records numbers the record of each row from 0, for MaxMemory. If it is nil, each row is a record.
+	Records []int32
 
 	// Errs receives what went wrong, at most one failure for a row and evaluation, in the order of the rows.
 	Errs []RowError
@@ -24,16 +28,17 @@ type Context struct {
 type RowError struct {
 	Row int32
 	Msg string
-	Err error // of a function that failed; nil elsewhere
+	Err error // returned by a user's function, or ErrTooLarge; nil otherwise
 }
 
 // Program is a compiled expression with its scratch memory. It isn't for concurrent use.
 type Program struct {
-	root kernel
-	typ  Type
-	m    machine
-	sel  []int32
-	buf  vec.Column
+	root   kernel
+	typ    Type
+	m      machine
+	budget budget
+	sel    []int32
+	buf    vec.Column
 }
 
 // Compile compiles e. The error is of type Errors and has all mistakes.
@@ -93,7 +98,7 @@ func (p *Program) Eval(ctx *Context, in *vec.Rows, sel []int32, out *vec.Column)
 	res := p.root.eval(&p.m, sel, out)
 	if res != out {
 		out.Reset(res.Type, in.N)
-		out.CopyRows(res, sel)
+		p.m.copyRows(out, res, sel)
 	}
 	for _, e := range p.end(ctx) {
 		out.SetNull(int(e.Row))
@@ -117,7 +122,8 @@ func (p *Program) Filter(ctx *Context, in *vec.Rows, sel, dst []int32) []int32 {
 }
 
 func (p *Program) begin(ctx *Context, in *vec.Rows, sel []int32) []int32 {
-	p.m.begin(ctx, in)
+	p.budget.reset()
+	p.m.begin(ctx, in, &p.budget)
 	if sel == nil {
 		p.sel = vec.Iota(p.sel, in.N)
 		sel = p.sel
@@ -143,10 +149,16 @@ type machine struct {
 	text     []byte    // scratch
 	firstErr int       // of this evaluation, in ctx.Errs
 	failed   []bool    // by row; empty while none has failed
+	budget   *budget   // shared with the machines of lambdas
+
+	afforded []int32 // the result of affordLists
+	json     jsonvalue.Decoder
+	zone     *time.Location // the one that was used last
+	zoneName []byte
 }
 
-func (m *machine) begin(ctx *Context, in *vec.Rows) {
-	m.ctx, m.in, m.n = ctx, in, in.N
+func (m *machine) begin(ctx *Context, in *vec.Rows, b *budget) {
+	m.ctx, m.in, m.n, m.budget = ctx, in, in.N, b
 	m.arena.Reset()
 	m.firstErr = len(ctx.Errs)
 	m.failed = m.failed[:0]

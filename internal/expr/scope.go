@@ -37,6 +37,8 @@ func (t Type) NotNull() Type {
 type Field struct {
 	Type  Type
 	Index int // in vec.Rows.Cols
+	// Closed is set if a schema describes the value. Its members are then fields themselves, and no others exist.
+	Closed bool
 }
 
 // Scope is the set of names that an expression may use. The fields of a record, such as the row that a lookup
@@ -49,8 +51,7 @@ type Scope struct {
 	Unknown func(name string) (Field, bool)
 }
 
-// Key is the name of a record's key. It is a field with the key's bytes, and also a record whose fields Scope.Unknown
-// declares.
+// Key is the name of a record's key. It is a field with the key's bytes, and also a record with the key's fields.
 const Key = "_key"
 
 // NewScope returns an empty scope.
@@ -64,6 +65,9 @@ func (s *Scope) Set(name string, f Field) {
 	s.fields[name] = f
 }
 
+// Add declares a name, and keeps the fields "name.…", which are then members of its value.
+func (s *Scope) Add(name string, f Field) { s.fields[name] = f }
+
 // Delete takes a name away: a field, or a record with all its fields.
 func (s *Scope) Delete(name string) {
 	delete(s.fields, name)
@@ -76,22 +80,16 @@ func (s *Scope) deleteRecord(name string) {
 
 // Lookup returns what a name stands for.
 func (s *Scope) Lookup(name string) (Field, bool) {
-	if f, ok := s.fields[name]; ok {
-		return f, true
+	if f, ok := s.fields[name]; ok || s.Unknown == nil {
+		return f, ok
 	}
-	if s.Unknown != nil && !s.IsRecord(name) {
-		if record, _, dotted := strings.Cut(name, "."); !dotted || record == Key || !s.IsRecord(record) && !s.has(record) {
-			if f, ok := s.Unknown(name); ok {
-				return f, true
-			}
-		}
-	}
-	return Field{}, false
+	return s.Unknown(name)
 }
 
-func (s *Scope) has(name string) bool {
-	_, ok := s.fields[name]
-	return ok
+// Declared is Lookup without Unknown.
+func (s *Scope) Declared(name string) (Field, bool) {
+	f, ok := s.fields[name]
+	return f, ok
 }
 
 // IsRecord tells whether there are fields "name.…".

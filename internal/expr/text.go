@@ -114,6 +114,22 @@ func (w *textWriter) node(n ast.Node, least int) {
 		w.add("[")
 		w.nodes(x.Nodes)
 		w.add("]")
+	case *ast.MapNode:
+		w.add("{")
+		for i := 0; i < len(x.Keys) && !w.full(); i++ {
+			if i > 0 {
+				w.add(", ")
+			}
+			w.node(x.Keys[i], postfix)
+			w.add(": ")
+			w.node(x.Values[i], 0)
+		}
+		w.add("}")
+	case *ast.LambdaNode:
+		if x.Param != ast.Element {
+			w.add(x.Param + " -> ")
+		}
+		w.node(x.Body, 0)
 	}
 }
 

@@ -173,6 +173,23 @@ func ParseFloat(raw []byte) (f float64, ok bool) {
 	return f, err == nil && !math.IsInf(f, 0) && !math.IsNaN(f)
 }
 
+// Value validates a document that is any one JSON value, and returns it. The error is an *Error.
+func Value(doc []byte) (Field, error) {
+	start := skipSpace(doc, 0)
+	end, kind, escaped, why := value(doc, start, 0)
+	if why != ok {
+		return Field{}, fail(doc, end, why)
+	}
+	return fieldOf(doc[start:end:end], kind, escaped), trailing(doc, end)
+}
+
+func fieldOf(text []byte, kind Kind, escaped bool) Field {
+	if kind == String {
+		text = text[1 : len(text)-1 : len(text)-1]
+	}
+	return Field{Raw: text, Kind: kind, Escaped: escaped}
+}
+
 // Elements passes the elements of an array to yield, in order, until it returns false. raw is the Raw of Kind Array
 // of an accepted document; anything else panics.
 func Elements(raw []byte, yield func(Field) bool) {
@@ -223,8 +240,5 @@ func accepted(raw []byte, i int) (Field, int) {
 	if why != ok {
 		panic("jsonscan: a document that was not accepted: " + fail(raw, end, why).Error())
 	}
-	if kind == String {
-		return Field{Raw: raw[i+1 : end-1 : end-1], Kind: kind, Escaped: escaped}, end
-	}
-	return Field{Raw: raw[i:end:end], Kind: kind}, end
+	return fieldOf(raw[i:end:end], kind, escaped), end
 }

@@ -74,6 +74,7 @@ var table = map[string]rule{
 	"internal/remedy":    {},
 	"internal/scratch":   {ours: []string{"internal/platform"}, bare: true},
 	"internal/value":     {ours: []string{"state"}},
+	"internal/jsonvalue": {ours: []string{"internal/vec"}},
 	"internal/timefmt":   {ours: []string{"window"}},
 	"internal/vec":       {},
 	"internal/columnar": {
@@ -84,7 +85,7 @@ var table = map[string]rule{
 		},
 	},
 	"internal/expr": {
-		ours:    []string{"internal/expr/ast", "internal/vec"},
+		ours:    []string{"internal/expr/ast", "internal/jsonvalue", "internal/vec"},
 		clients: []string{xxhash, exprLang + "/file", exprLang + "/parser/operator"},
 	},
 	"internal/redisdb": {
@@ -192,8 +193,8 @@ var table = map[string]rule{
 	},
 	"internal/vecop": {
 		ours: []string{
-			"agg", "internal/dataflow", "internal/expr", "internal/plan", "internal/vec", "internal/windowop",
-			"sink", "state", "txstate", "window",
+			"agg", "internal/dataflow", "internal/expr", "internal/jsonvalue", "internal/plan", "internal/vec",
+			"internal/windowop", "sink", "state", "txstate", "window",
 		},
 		clients: []string{xxhash},
 	},
@@ -247,7 +248,7 @@ var table = map[string]rule{
 	"internal/change":   {ours: []string{"internal/plan", "state"}},
 	"internal/windowop": {ours: []string{"internal/plan", "state", "txstate", "window"}},
 	"internal/model":    {clients: []string{xxhash}},
-	"internal/query":    {ours: []string{"agg", "pebblestate", "state"}},
+	"internal/query":    {ours: []string{"agg", "internal/jsonvalue", "internal/vec", "pebblestate", "state"}},
 	"engine": {
 		ours: []string{
 			"agg", "codec", "emitter", "internal/admin/edit", "internal/exec", "internal/notice",

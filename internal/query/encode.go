@@ -13,7 +13,9 @@ import (
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/jsonvalue"
 	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/internal/vec"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -61,6 +63,9 @@ func (e *Encoder) Row(fields map[string]json.RawMessage) (key, val []byte, err e
 		v, err := e.field(fields, c)
 		if err != nil {
 			return nil, nil, err
+		}
+		if c.Type == "any" {
+			v = value.Canonical(v)
 		}
 		key = value.AppendKey(key, v)
 	}
@@ -184,10 +189,7 @@ func FromJSON(typ string, raw json.RawMessage) (value.Value, error) {
 		if err != nil || !quoted {
 			return wrong()
 		}
-		if t.Year() < 1678 || t.Year() > 2261 { // what nanoseconds in 64 bits reach
-			return value.Value{}, fmt.Errorf("%s is out of the range of timestamps", raw)
-		}
-		return value.TimeOf(t.UnixNano()), nil
+		return value.FromTime(t)
 	case "bytes":
 		b, err := base64.StdEncoding.DecodeString(text)
 		if err != nil || !quoted {
@@ -231,10 +233,11 @@ func anyJSON(raw json.RawMessage, text string, quoted bool) (value.Value, error)
 	case len(raw) > 0 && raw[0] == '[':
 		return FromJSON("list", raw)
 	case len(raw) > 0 && raw[0] == '{':
-		if !json.Valid(raw) {
-			return value.Value{}, fmt.Errorf("%s is not JSON", raw)
+		v, err := new(jsonvalue.Decoder).Parse(raw, new(vec.Arena))
+		if err != nil {
+			return v, fmt.Errorf("%s is not JSON: %w", raw, err)
 		}
-		return value.JSONOf(string(raw)), nil
+		return v.Clone(), nil
 	case strings.ContainsAny(string(raw), ".eE"):
 		return FromJSON("float", raw)
 	}

@@ -67,7 +67,7 @@ func TestFromJSONForms(t *testing.T) {
 		{"bytes", `"%"`, "is not a bytes"},
 		{"timestamp", `"2026-01-31"`, "is not a timestamp"},
 		{"timestamp", `"2026-01-31T01:00:00+01:00"`, "2026-01-31T00:00:00Z"},
-		{"timestamp", `"3000-01-01T00:00:00Z"`, "out of the range"},
+		{"timestamp", `"0000-01-01T00:00:00Z"`, "outside the years 1 to 9999"},
 		{"list", `[1, "a", [true], null]`, `[1,"a",[true],null]`},
 		{"list", `{}`, "is not a list"},
 		{"any", "12", "12"},

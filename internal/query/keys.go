@@ -87,7 +87,7 @@ func parseAs(typ, text string) (value.Value, error) {
 		if err != nil {
 			return value.Value{}, fmt.Errorf("%q is not a time like 2006-01-02T15:04:05Z", text)
 		}
-		return value.TimeOf(t.UnixNano()), nil
+		return value.FromTime(t)
 	case "bytes":
 		v, err := base64.StdEncoding.DecodeString(text)
 		if err != nil {
@@ -115,17 +115,20 @@ func shownAs(text string) []value.Value {
 	}
 	for _, typ := range []string{"int", "float", "decimal", "timestamp", "bytes"} {
 		if v, err := parseAs(typ, text); err == nil {
-			all = append(all, v)
+			all = append(all, v, value.Canonical(v))
 		}
 	}
 	if len(raw) > 0 && json.Valid(raw) {
 		switch raw[0] {
 		case '[':
 			if v, err := FromJSON("list", raw); err == nil {
-				all = append(all, v)
+				all = append(all, v, value.Canonical(v))
 			}
 			all = append(all, value.JSONOf(text))
 		case '{':
+			if v, err := FromJSON("any", raw); err == nil {
+				all = append(all, v, value.Canonical(v))
+			}
 			all = append(all, value.JSONOf(text))
 		}
 	}

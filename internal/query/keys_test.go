@@ -59,7 +59,7 @@ func TestPrefixesOfUndeclared(t *testing.T) {
 		{"1", []value.Value{one, value.FloatOf(1), value.StringOf("1")}, []value.Value{two}},
 		{`"1"`, []value.Value{value.StringOf("1")}, []value.Value{one, value.StringOf(`"1"`)}},
 		{`"\"1\""`, []value.Value{value.StringOf(`"1"`)}, nil},
-		{"2.0", []value.Value{two, value.StringOf("2.0")}, []value.Value{value.IntOf(2)}},
+		{"2.0", []value.Value{two, value.IntOf(2), value.StringOf("2.0")}, []value.Value{value.StringOf("2")}},
 		{"null", []value.Value{value.NullValue(), value.StringOf("null")}, nil},
 		{"", []value.Value{value.StringOf("")}, []value.Value{value.NullValue()}},
 		{"[1]", []value.Value{list, value.JSONOf("[1]"), value.StringOf("[1]")}, nil},

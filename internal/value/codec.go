@@ -552,6 +552,9 @@ func (f *field) store(target reflect.Value, v Value) error {
 			mem.ScalarOf(target).SetDecimal(v.Decimal())
 		}
 	case kindJSON:
+		if v.IsNested() { // an imported row
+			v = JSONOf(mem.Text(AppendJSON(nil, v)))
+		}
 		if ok = v.IsJSON(); ok {
 			if err := json.Unmarshal(v.ref.Bytes(), target.Addr().Interface()); err != nil {
 				return fmt.Errorf("%w: %w", ErrCorrupt, err)

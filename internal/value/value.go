@@ -96,6 +96,16 @@ func WideIntOf(hi int64, lo uint64) Value {
 	return v
 }
 
+// WholeOf returns the whole number d as WideIntOf does if it fits 128 bits, and as a decimal otherwise.
+func WholeOf(d decimal.Decimal) Value {
+	if i, ok := d.Int64(); ok {
+		return IntOf(i)
+	}
+	v := DecimalOf(d)
+	_, v.raw = biased128(d)
+	return v
+}
+
 // FloatOf returns a float.
 func FloatOf(f float64) Value {
 	return Value{kind: Float, ref: mem.BitsRef[Value, decimal.Decimal](math.Float64bits(f))}

@@ -18,6 +18,8 @@ type Arena struct {
 
 // Reset takes all memory back.
 func (a *Arena) Reset() {
+	// Huge blocks rarely fit a later request, so they would pile up.
+	a.chunks = slices.DeleteFunc(a.chunks, func(c []byte) bool { return cap(c) > 16*arenaChunk })
 	for i := range a.chunks {
 		a.chunks[i] = a.chunks[i][:0]
 	}

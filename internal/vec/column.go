@@ -214,6 +214,27 @@ func (c *Column) AppendSpan(start int) {
 	c.extend()
 }
 
+// EndList makes row i of a List column the elements from start to the present end of Elems.
+func (c *Column) EndList(i, start int) {
+	c.List[i] = Span{Start: int32(start), Len: int32(c.Elems.n - start)}
+}
+
+// Share is Gather, except that lists refer to the elements of src instead of copying them for each row. A column that
+// Share has filled must be filled in no other way.
+func (c *Column) Share(src *Column, rows []int32) {
+	if src.Type.Kind != List {
+		c.Gather(src, rows)
+		return
+	}
+	c.Null = c.Null[:0]
+	c.Type, c.n, c.List, c.Elems = src.Type, len(rows), resize(c.List, len(rows)), src.Elems
+	gather(c.List, src.List, rows)
+	if src.HasNulls() {
+		c.MakeNulls()
+		gather(c.Null, src.Null, rows)
+	}
+}
+
 // Gather makes c the rows of src whose numbers are in rows, in that order; a negative number gives a null row.
 // Lists share nothing with src but the memory that src itself refers to.
 func (c *Column) Gather(src *Column, rows []int32) {
@@ -442,7 +463,7 @@ func (c *Column) SetValue(i int, v value.Value) error {
 				return err
 			}
 		}
-		c.List[i] = Span{Start: int32(start), Len: int32(c.Elems.n - start)}
+		c.EndList(i, start)
 	}
 	return nil
 }

@@ -60,8 +60,10 @@ func newSum(mean bool, arg vec.Kind) accumulator {
 
 func newExtreme(max bool, arg vec.Kind) accumulator {
 	switch arg {
-	case vec.Int, vec.Time:
-		return &intExtremeAcc{max: max, time: arg == vec.Time}
+	case vec.Int:
+		return &intExtremeAcc{max: max}
+	case vec.Time:
+		return &timeExtremeAcc{max: max}
 	case vec.String, vec.Bytes:
 		return &textExtremeAcc{max: max, bytes: arg == vec.Bytes}
 	default:
@@ -256,11 +258,11 @@ func (a *numberSumAcc) append(dst []byte, g int) []byte {
 	return agg.AppendSumNumber(dst, &a.s[g])
 }
 
-// intExtremeAcc is the minimum or maximum of ints or times.
+// intExtremeAcc is the minimum or maximum of ints.
 type intExtremeAcc struct {
-	max, time bool
-	best      []int64
-	has       []bool
+	max  bool
+	best []int64
+	has  []bool
 }
 
 func (a *intExtremeAcc) reset() { a.best, a.has = a.best[:0], a.has[:0] }
@@ -283,12 +285,39 @@ func (a *intExtremeAcc) add(c, _ *vec.Column, sel, groups []int32) (int32, error
 
 func (a *intExtremeAcc) append(dst []byte, g int) []byte {
 	v := value.NullValue()
-	switch {
-	case !a.has[g]:
-	case a.time:
-		v = value.TimeOf(a.best[g])
-	default:
+	if a.has[g] {
 		v = value.IntOf(a.best[g])
+	}
+	return agg.AppendMinMax(dst, a.max, v)
+}
+
+// timeExtremeAcc is the minimum or maximum of timestamps.
+type timeExtremeAcc struct {
+	max  bool
+	best []value.Instant
+	has  []bool
+}
+
+func (a *timeExtremeAcc) reset() { a.best, a.has = a.best[:0], a.has[:0] }
+
+func (a *timeExtremeAcc) grow(n int) { a.best, a.has = extend(a.best, n), extend(a.has, n) }
+
+func (a *timeExtremeAcc) add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
+	for k, i := range sel {
+		if c.IsNull(int(i)) {
+			continue
+		}
+		if g, t := groups[k], c.Instant(int(i)); !a.has[g] || (t.Compare(a.best[g]) > 0) == a.max {
+			a.best[g], a.has[g] = t, true
+		}
+	}
+	return 0, nil
+}
+
+func (a *timeExtremeAcc) append(dst []byte, g int) []byte {
+	v := value.NullValue()
+	if a.has[g] {
+		v = a.best[g].Value()
 	}
 	return agg.AppendMinMax(dst, a.max, v)
 }
@@ -420,6 +449,8 @@ func (a *collectAcc) append(dst []byte, g int) []byte { return agg.AppendCollect
 type feedAcc struct {
 	v     *dataflow.Value
 	feeds []agg.Feed
+	// canonical makes 2 and 2.0 one value.
+	canonical bool
 }
 
 func (a *feedAcc) reset() {
@@ -443,7 +474,11 @@ func (a *feedAcc) add(c, by *vec.Column, sel, groups []int32) (int32, error) {
 		if by != nil {
 			second = by.Value(int(i))
 		}
-		if err := a.feeds[groups[k]].Add(c.Value(int(i)), second); err != nil {
+		v := c.Value(int(i))
+		if a.canonical {
+			v = value.Canonical(v)
+		}
+		if err := a.feeds[groups[k]].Add(v, second); err != nil {
 			return groups[k], err
 		}
 	}

@@ -267,8 +267,8 @@ func (s *combineStep) group(sel []int32) {
 		if oneString {
 			keys = value.AppendKeyString(keys, s.keys[0].Str[i])
 		} else {
-			for _, c := range s.keys {
-				keys = appendKey(keys, c, int(i))
+			for k, c := range s.keys {
+				keys = s.t.appendKeyAs(keys, c, int(i), s.to.Key[k].Type.Type)
 			}
 		}
 		ends = append(ends, len(keys))
@@ -290,8 +290,8 @@ func (s *combineStep) list(sel []int32) {
 	l, shape := s.c.list, s.to.Windows.Shape
 	path := slices.Index(s.c.paths, s)
 	for _, i := range sel {
-		for _, c := range s.keys {
-			l.keys = appendKey(l.keys, c, int(i))
+		for k, c := range s.keys {
+			l.keys = s.t.appendKeyAs(l.keys, c, int(i), s.to.Key[k].Type.Type)
 		}
 		record := s.f.records[i]
 		if shape.Kind() == window.OfSession {

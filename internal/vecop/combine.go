@@ -47,6 +47,9 @@ func (c *combiner) begin(*plan.TaskContext) {
 	c.latest, c.failed = c.latest[:0], nil
 	for _, a := range c.accums {
 		a.reset()
+		if f, ok := a.(*feedAcc); ok {
+			f.canonical = isUntypedDistinct(f.v) && c.t.mergesNumbers()
+		}
 	}
 	if c.list != nil {
 		c.list.reset()

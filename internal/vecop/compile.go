@@ -35,6 +35,9 @@ func Compile(g *dataflow.Graph) *plan.Plan {
 	for _, q := range g.Queries {
 		p.Queries = append(p.Queries, compiler{isTransient: g.IsTransient, inQuery: true}.query(q))
 	}
+	if correction, applies := numberKeys(g); applies {
+		p.Correct(correction)
+	}
 	slices.SortFunc(p.Queries, func(a, b *plan.Query) int { return strings.Compare(a.Name, b.Name) })
 	return p
 }

@@ -29,6 +29,9 @@ func decodeTagged(d dataflow.Decoder, r *batch.Record, i int, err error) error {
 }
 
 func newDecoder(f *dataflow.Format, fields []dataflow.Target, mem *vec.Arena) dataflow.Decoder {
+	for _, field := range fields {
+		field.Column.TimeFormat = f.Times[field.Name]
+	}
 	switch f.Encoding {
 	case dataflow.JSON:
 		return newJSONDecoder(fields, mem)

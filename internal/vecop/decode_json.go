@@ -18,7 +18,7 @@ import (
 type jsonDecoder struct {
 	object jsonObject
 	value  int // the index of the field "value"; -1 if it is not needed
-	mem    *vec.Arena
+	mem    jsonMemory
 	fields []dataflow.Target
 }
 
@@ -40,7 +40,7 @@ type flatMember struct {
 }
 
 func newJSONDecoder(fields []dataflow.Target, mem *vec.Arena) *jsonDecoder {
-	d := &jsonDecoder{value: -1, mem: mem, fields: fields}
+	d := &jsonDecoder{value: -1, mem: jsonMemory{Arena: mem}, fields: fields}
 	for i, f := range fields {
 		d.object.want(strings.Split(f.Name, "."), f.Column)
 		if f.Name == "value" {
@@ -87,10 +87,10 @@ func (d *jsonDecoder) Decode(r *batch.Record, i int) error {
 	if err := d.object.scan.Scan(r.Value, d.object.found); err != nil {
 		return d.other(r.Value, i, err)
 	}
-	return d.object.set(i, d.mem)
+	return d.object.set(i, &d.mem)
 }
 
-func (o *jsonObject) set(i int, mem *vec.Arena) error {
+func (o *jsonObject) set(i int, mem *jsonMemory) error {
 	for k := range o.found {
 		f := &o.found[k]
 		if c := o.cols[k]; c != nil {
@@ -128,7 +128,7 @@ func (o *jsonObject) hasFlat(k int) bool {
 }
 
 // setFlat decodes the flat members.
-func (o *jsonObject) setFlat(i int, mem *vec.Arena) error {
+func (o *jsonObject) setFlat(i int, mem *jsonMemory) error {
 	for _, m := range o.flat {
 		f := &o.found[m.at]
 		if f.Kind == jsonscan.Missing || f.Kind == jsonscan.Null {
@@ -176,16 +176,15 @@ func (d *jsonDecoder) other(doc []byte, i int, refused error) error {
 	if null {
 		return nil
 	}
-	var element jsonscan.Field
-	jsonscan.Elements(slices.Concat([]byte{'['}, doc, []byte{']'}), func(f jsonscan.Field) bool {
-		element = f
-		return false
-	})
+	element, err := jsonscan.Value(doc)
+	if err != nil {
+		return err
+	}
 	c := d.fields[d.value].Column
 	if c.HasNulls() {
 		c.Null[i] = false
 	}
-	if err := setJSON(c, i, &element, d.mem); err != nil {
+	if err := setJSON(c, i, &element, &d.mem); err != nil {
 		return fmt.Errorf("field value: %w", err)
 	}
 	return nil

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 	"unicode/utf8"
 
 	"github.com/tridentd/tridentd/batch"
@@ -116,7 +115,7 @@ func recordTime(v value.Value) (int64, error) {
 	case v.Nanos() < 0:
 		return 0, fmt.Errorf("%s is before 1970, which Kafka cannot store", value.AppendText(nil, v))
 	}
-	return v.Nanos() / int64(time.Millisecond), nil
+	return v.Time().UnixMilli(), nil
 }
 
 var errNotUTF8 = errors.New("the value is not UTF-8: use encode: bytes")

@@ -24,6 +24,7 @@ type recordInput struct {
 	fields     []dataflow.Target // decoded from the value
 	properties []dataflow.Target
 	key        keyInput
+	time       *setStep // computes the event time; nil if that is a field
 
 	columns   []string // the header that the decoder was given last
 	hasHeader bool
@@ -53,6 +54,9 @@ func newRecordInput(t *task) *recordInput {
 	in.decoder = newDecoder(format, in.fields, &in.mem)
 	if len(in.key.fields) > 0 {
 		in.key.decoder = newDecoder(format.Key, in.key.fields, &in.mem)
+	}
+	if d := t.stage.Source.Time; d != nil {
+		in.time = t.newSet(d)
 	}
 	return in
 }
@@ -148,12 +152,19 @@ func (in *recordInput) tombstone(rec *batch.Record, i int) error {
 // checkTimes returns the rows that have a valid event time, and raises the partition's event time.
 func (in *recordInput) checkTimes(sel []int32) []int32 {
 	t := in.t
+	if in.time != nil && len(sel) > 0 {
+		sel = in.time.run(sel)
+	}
 	c, limit := t.times(), t.tc.FutureLimit()
 	kept := sel[:0]
 	for _, i := range sel {
 		switch ns := c.Int[i]; {
 		case c.IsNull(int(i)):
-			t.reject(i, plan.RejectBad, plan.EventTimeStep, "field "+t.stage.Root.Columns[t.stage.Time].Name+" is null")
+			t.reject(i, plan.RejectBad, plan.EventTimeStep, in.timeName()+" is null")
+		case !isEventTime(c.Instant(int(i))):
+			cause := fmt.Sprintf("%s is %s, and event time must be within the years %d to %d",
+				in.timeName(), c.Value(int(i)), firstYear, lastYear)
+			t.reject(i, plan.RejectBad, plan.EventTimeStep, cause)
 		case ns > limit:
 			t.reject(i, plan.RejectFuture, plan.EventTimeStep, t.tc.FutureCause(ns))
 		default:
@@ -162,6 +173,13 @@ func (in *recordInput) checkTimes(sel []int32) []int32 {
 		}
 	}
 	return kept
+}
+
+func (in *recordInput) timeName() string {
+	if in.time != nil {
+		return "the value of time.expr"
+	}
+	return "field " + in.t.stage.Root.Columns[in.t.stage.Time].Name
 }
 
 func (in *recordInput) setProperties(rec *batch.Record, i int) error {

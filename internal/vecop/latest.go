@@ -144,7 +144,7 @@ func (s *upsertStep) withKeys(sel []int32) []int32 {
 func (s *upsertStep) put(i int32, remove bool, at int64) {
 	s.key = s.key[:0]
 	for k := range s.keys {
-		s.key = appendKey(s.key, &s.keys[k], int(i))
+		s.key = s.t.appendKeyAs(s.key, &s.keys[k], int(i), s.upsert.To.Key[k].Type.Type)
 	}
 	s.delta = append(s.delta[:0], plan.TableRemoves)
 	if !remove {

@@ -33,7 +33,7 @@ func (t *task) rejectUndecodable(record int, err error) {
 // evaluating prepares the expression context for a step over the rows of f. After the evaluation, the step calls
 // withoutFailed or rejectFailed.
 func (t *task) evaluating(f *frame, step string) *expr.Context {
-	t.ctx.Step, t.ctx.Offsets = step, f.offsets
+	t.ctx.Step, t.ctx.Offsets, t.ctx.Records = step, f.offsets, f.records
 	return &t.ctx
 }
 
@@ -54,17 +54,31 @@ func (t *task) withoutFailed(f *frame, sel []int32) []int32 {
 	if len(errs) > 0 {
 		panic(fmt.Sprintf("vecop: %s: an error for row %d, which was not evaluated", t.ctx.Step, errs[0].Row))
 	}
-	t.rejectFailed(f)
-	return kept
+	return t.rejectFailed(f, kept)
 }
 
-// rejectFailed rejects the rows for which the last evaluation failed.
-func (t *task) rejectFailed(f *frame) {
+// rejectFailed rejects the rows for which the last evaluation failed. A record that has exceeded the memory limit is
+// rejected once and as a whole, so rejectFailed removes its other rows from kept, and returns the rest.
+func (t *task) rejectFailed(f *frame, kept []int32) []int32 {
+	var tooLarge []int32 // records, in order
 	for i := range t.ctx.Errs {
 		e := &t.ctx.Errs[i]
+		if errors.Is(e.Err, expr.ErrTooLarge) {
+			if n := len(tooLarge); n > 0 && tooLarge[n-1] == f.records[e.Row] {
+				continue
+			}
+			tooLarge = append(tooLarge, f.records[e.Row])
+		}
 		t.rejected = append(t.rejected, rejection{f.records[e.Row], plan.RejectBad, t.ctx.Step, e.Msg, e.Err})
 	}
 	t.ctx.Errs = t.ctx.Errs[:0]
+	if tooLarge == nil {
+		return kept
+	}
+	return slices.DeleteFunc(kept, func(row int32) bool {
+		_, found := slices.BinarySearch(tooLarge, f.records[row])
+		return found
+	})
 }
 
 // flushRejected reports the block's rejections in the order of their records. It returns an error for the first one

@@ -120,6 +120,7 @@ type sendStep struct {
 	times               *vec.Column // event times of the records; nil if the results have none
 	late                lateRows
 	wire                []byte
+	key                 []dataflow.Field // that the keys must match; nil if the operator declares none
 }
 
 func (t *task) newSend(d *dataflow.Send) *sendStep {
@@ -130,6 +131,7 @@ func (t *task) newSend(d *dataflow.Send) *sendStep {
 	if out.to.Next.Time >= 0 {
 		s.times = t.times()
 	}
+	s.key = matchedKey(d.To)
 	s.late.branches = t.newBranches(d.Late)
 	return s
 }
@@ -163,7 +165,7 @@ func (s *sendStep) run(sel []int32) []int32 {
 			l.keys = value.AppendKeyInt(l.keys, out.spread.task(s, int(i)))
 		} else {
 			for n, c := range s.keys {
-				l.keys = appendKey(l.keys, c, int(i))
+				l.keys = s.t.appendKeyAs(l.keys, c, int(i), keyColumnType(s.key, n, c))
 				if out.sliding != nil && n == 0 {
 					l.keys = appendWindowEnd(l.keys, out.sliding, c, int(i))
 				}
@@ -223,7 +225,7 @@ func (p *spreader) task(s *sendStep, row int) int64 {
 	}
 	p.hash = p.hash[:0]
 	for _, c := range s.keys {
-		p.hash = appendKey(p.hash, c, row)
+		p.hash = s.t.appendKeyAs(p.hash, c, row, c.Type)
 	}
 	if len(s.keys) == 0 {
 		// The location of the record and the row's number within it do not depend on batch boundaries.

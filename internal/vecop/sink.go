@@ -183,7 +183,7 @@ func (s *writeStep) folder(i int) string {
 	if s.folderTimes.IsNull(i) {
 		return s.write.Folder(time.Time{})
 	}
-	at := time.Unix(0, s.folderTimes.Int[i]).UTC()
+	at := s.folderTimes.Instant(i).Time()
 	if hour := at.Truncate(time.Hour); !hour.Equal(s.hour) || s.lastFolder == "" {
 		s.hour, s.lastFolder = hour, s.write.Folder(at)
 	}

@@ -19,6 +19,7 @@ type stage struct {
 	columns []int // the root column of each value of a row
 
 	// These hold the current block.
+	memory  int            // estimated by task.costs
 	values  []value.Value  // row after row
 	times   []int64        // event times, if the rows have them
 	records []batch.Record // the key of each row, and its number as the offset
@@ -51,6 +52,7 @@ func (s *stage) End() error {
 }
 
 func (s *stage) clear() {
+	s.memory = 0
 	clear(s.values)
 	s.values, s.times, s.records, s.refs, s.keys = s.values[:0], s.times[:0], s.records[:0], s.refs[:0], s.keys[:0]
 }
@@ -62,7 +64,8 @@ func (s *stage) add(key []byte, ref recordRef) error {
 	s.records = append(s.records, batch.Record{Offset: *s.next, Key: s.keys[at:]})
 	s.refs = append(s.refs, ref)
 	*s.next++
-	if len(s.records) == BlockRows {
+	s.memory += s.t.costs.ofRow(s.values[len(s.values)-len(s.columns):])
+	if len(s.records) == BlockRows || s.memory >= blockMemory {
 		return s.flush()
 	}
 	return nil

@@ -141,7 +141,7 @@ type filterStep struct {
 func (s *filterStep) run(sel []int32) []int32 {
 	s.kept = s.match(s.condition, sel, s.kept[:0])
 	s.t.tc.Filtered += int64(len(sel) - len(s.kept) - len(s.t.ctx.Errs))
-	s.t.rejectFailed(s.f)
+	s.kept = s.t.rejectFailed(s.f, s.kept)
 	return s.kept
 }
 

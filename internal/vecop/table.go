@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/internal/dataflow"
 	"github.com/tridentd/tridentd/internal/expr"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/internal/vec"
 )
 
@@ -17,6 +18,10 @@ type staticTable struct {
 	columns  []*vec.Column    // as dataflow.Table.Columns; nil for those that are not needed
 	index    map[string]int32 // rows by encoded key
 	keyTypes []string
+	// whole has the rows whose untyped key holds a whole float or decimal, by the key that has an int in its place.
+	whole map[string]int32
+	// conflict is the error for two such keys that are equal, which the initial semantics allow.
+	conflict error
 }
 
 // buildTable decodes a static table. A bad record stops the pipeline whatever the policy, because skipping it would
@@ -68,7 +73,35 @@ func buildTable(d *dataflow.Table, parts []plan.StaticPart) (any, error) {
 		}
 	}
 	t.keyTypes = keyTypesOf(t.columns[d.Key], len(t.index))
+	t.indexWholeNumbers(d)
 	return t, nil
+}
+
+func (t *staticTable) indexWholeNumbers(d *dataflow.Table) {
+	keys := t.columns[d.Key]
+	if keys.Type.Kind != vec.Any {
+		return
+	}
+	t.whole = map[string]int32{}
+	var key []byte
+	for row := range int32(len(t.index)) {
+		v := keys.Any[row]
+		key = value.AppendUntypedKey(key[:0], v)
+		switch other, found := t.find(key); {
+		case !found:
+			t.whole[string(key)] = row
+		case other != row && t.conflict == nil:
+			err := fmt.Errorf("the key %s occurs twice, with and without a fraction", v)
+			t.conflict = batch.NewError(batch.Permanent, batch.CodeBadRecord, "static table "+d.Name, err, "fix the table's file")
+		}
+	}
+}
+
+func (t *staticTable) find(key []byte) (row int32, found bool) {
+	if row, found = t.index[string(key)]; !found {
+		row, found = t.whole[string(key)]
+	}
+	return row, found
 }
 
 type tableLookupStep struct {
@@ -100,6 +133,13 @@ func (s *tableLookupStep) begin(tc *plan.TaskContext) {
 		panic("vecop: the static table " + s.lookup.Table.Name + " was not built")
 	}
 	s.table = table
+	switch {
+	case !s.t.mergesNumbers():
+		initial := *table
+		initial.whole, s.table = nil, &initial
+	case table.conflict != nil:
+		s.t.unusable = table.conflict
+	}
 }
 
 func (s *tableLookupStep) run(sel []int32) []int32 {
@@ -108,12 +148,13 @@ func (s *tableLookupStep) run(sel []int32) []int32 {
 	for i := range s.hits {
 		s.hits[i] = -1
 	}
+	as := s.table.columns[s.lookup.Table.Key].Type
 	for _, r := range sel {
 		if s.keys.IsNull(int(r)) {
 			continue // null equals nothing
 		}
-		s.encoded = appendKey(s.encoded[:0], &s.keys, int(r))
-		if n, ok := s.table.index[string(s.encoded)]; ok {
+		s.encoded = s.t.appendKeyAs(s.encoded[:0], &s.keys, int(r), as)
+		if n, ok := s.table.find(s.encoded); ok {
 			s.hits[r] = n
 		}
 	}

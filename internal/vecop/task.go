@@ -1,8 +1,6 @@
 package vecop
 
 import (
-	"slices"
-
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/dataflow"
 	"github.com/tridentd/tridentd/internal/expr"
@@ -10,7 +8,7 @@ import (
 	"github.com/tridentd/tridentd/internal/vec"
 )
 
-// BlockRows is how many rows are processed at once: few enough for the columns to stay in the processor's cache. No
+// BlockRows is the most rows that are processed at once: few enough for the columns to stay in the processor's cache. No
 // result depends on it.
 const BlockRows = 2048
 
@@ -18,6 +16,7 @@ const BlockRows = 2048
 type task struct {
 	compiler
 	stage  *dataflow.Stage
+	costs  recordCosts
 	input  *recordInput // of a source stage; nil otherwise
 	feeder *stage       // of a later stage; nil otherwise
 
@@ -28,8 +27,9 @@ type task struct {
 	byTarget   map[any]collector
 	tombstones []*upsertStep // the steps that take records without a value
 
-	tc  *plan.TaskContext
-	ctx expr.Context
+	tc       *plan.TaskContext
+	ctx      expr.Context
+	unusable error // set by the begin of a step that cannot run in this batch
 
 	// These describe the current block. In a later stage a record stands for one row, with its key and its number.
 	records  []batch.Record
@@ -76,7 +76,7 @@ func (f *frame) columns(indices []int) []*vec.Column {
 
 func (c compiler) newTask(s *dataflow.Stage) *task {
 	t := &task{compiler: c, stage: s, frames: map[*dataflow.Frame]*frame{}, byTarget: map[any]collector{}}
-	t.root = t.frame(s.Root)
+	t.root, t.costs = t.frame(s.Root), newRecordCosts(s)
 	t.branches = t.newBranches(s.Branches)
 	if s.Source != nil {
 		t.input = newRecordInput(t)
@@ -114,13 +114,13 @@ func (t *task) watermark(of *dataflow.State) plan.Watermark {
 
 // Begin implements plan.Task.
 func (t *task) Begin(tc *plan.TaskContext) error {
-	t.tc = tc
+	t.tc, t.unusable = tc, nil
 	t.ctx = expr.Context{Batch: tc.Batch, Partition: tc.Partition, Errs: t.ctx.Errs[:0]}
 	beginAll(t.branches, tc)
 	for _, c := range t.collectors {
 		c.begin(tc)
 	}
-	return nil
+	return t.unusable
 }
 
 // Process implements plan.Task.
@@ -128,7 +128,9 @@ func (t *task) Process(c *batch.Chunk) error {
 	if err := t.input.header(c.Fields); err != nil {
 		return err
 	}
-	for records := range slices.Chunk(c.Records, BlockRows) {
+	for rest := c.Records; len(rest) > 0; {
+		records := rest[:t.costs.block(rest)]
+		rest = rest[len(records):]
 		t.startBlock(records)
 		sel, err := t.input.decode(records)
 		if err != nil {

@@ -79,28 +79,3 @@ func (r *recordRef) read(b []byte) (rest []byte, err error) {
 	}
 	return b, err
 }
-
-// appendKey appends row i of a column in the key encoding.
-func appendKey(dst []byte, c *vec.Column, i int) []byte {
-	if c.IsNull(i) {
-		return value.AppendKeyNull(dst)
-	}
-	switch c.Type.Kind {
-	case vec.Bool:
-		return value.AppendKeyBool(dst, c.Bool[i])
-	case vec.Int:
-		return value.AppendKeyInt(dst, c.Int[i])
-	case vec.Time:
-		return value.AppendKeyTime(dst, c.Int[i])
-	case vec.Float:
-		return value.AppendKeyFloat(dst, c.Float[i])
-	case vec.Decimal:
-		return value.AppendKeyDecimal(dst, c.Dec[i])
-	case vec.String:
-		return value.AppendKeyString(dst, c.Str[i])
-	case vec.Bytes:
-		return value.AppendKeyBytes(dst, c.Str[i])
-	default:
-		return value.AppendKey(dst, c.Value(i))
-	}
-}

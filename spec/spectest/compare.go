@@ -254,7 +254,7 @@ func equal(v value.Value, l *spec.Literal, typ string) bool {
 	switch {
 	case v.IsNull() || l.Kind == spec.LiteralNull:
 		return v.IsNull() && l.Kind == spec.LiteralNull
-	case v.Kind() == value.List || v.IsJSON() || l.Kind == spec.LiteralList || l.Kind == spec.LiteralMap:
+	case v.IsNested() || v.IsJSON() || l.Kind == spec.LiteralList || l.Kind == spec.LiteralMap:
 		return equalJSON(value.AppendJSON(nil, v), l.AppendJSON(nil))
 	}
 	if written := l.Kind == spec.LiteralText; typ == vec.Any.String() && written != (v.Kind() == value.String) {
@@ -272,7 +272,7 @@ func equal(v value.Value, l *spec.Literal, typ string) bool {
 		return equalNumbers(text, l.Text)
 	case value.Time:
 		at, err := time.Parse(time.RFC3339Nano, l.Text)
-		return err == nil && at.UnixNano() == v.Nanos()
+		return err == nil && at.Equal(v.Time())
 	case value.Bytes:
 		return text == l.Text || string(v.Bytes()) == l.Text
 	}

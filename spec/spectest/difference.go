@@ -51,7 +51,7 @@ func (d *difference) got(row []value.Value) {
 		switch {
 		case v.IsNull():
 			line = append(line, "null")
-		case v.Kind() == value.List:
+		case v.IsNested():
 			line = append(line, cell(string(value.AppendJSON(nil, v))))
 		default:
 			line = append(line, cell(string(value.AppendText(nil, v))))

@@ -104,14 +104,34 @@ type (
 		located
 		Nodes []Node
 	}
+
+	// MapNode is an object literal. A key that is written as a name or a number is a StringNode.
+	MapNode struct {
+		located
+		Keys, Values []Node
+	}
+
+	// LambdaNode is the second argument of a function for which TakesLambda is true. Param is the name before "->", or
+	// Element if there is none.
+	LambdaNode struct {
+		located
+		Param string
+		Body  Node
+	}
 )
+
+// Element is the name of the current element in a lambda without a parameter. ".a" is short for "#.a".
+const Element = "#"
+
+// TakesLambda reports whether the second argument of a function is evaluated for each element of the first.
+func TakesLambda(function string) bool {
+	return function == "filter" || function == "map" || function == "any" || function == "all"
+}
 
 // The language does not have the following constructs. They are parsed so that an error can name them.
 type (
 	// SliceNode is "a[from:to]".
 	SliceNode struct{ located }
-	// MapNode is "{key: value}".
-	MapNode struct{ located }
 	// VariableDeclaratorNode is "let name = a; b".
 	VariableDeclaratorNode struct{ located }
 	// SequenceNode is "a; b".

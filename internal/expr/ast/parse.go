@@ -3,6 +3,7 @@ package ast
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -39,10 +40,11 @@ func Parse(src string) (n Node, err error) {
 
 // parser is a precedence-climbing parser. Its methods panic with the *file.Error that Parse returns.
 type parser struct {
-	lexer  *lexer.Lexer
-	tok    lexer.Token
-	unread *lexer.Token // follows tok, if the lexer has already returned it
-	nodes  int
+	lexer   *lexer.Lexer
+	tok     lexer.Token
+	unread  []lexer.Token // those after tok that the lexer has already returned
+	nodes   int
+	lambdas int // how many enclose tok
 }
 
 func (p *parser) fail(at lexer.Token, format string, args ...any) {
@@ -54,19 +56,23 @@ func (p *parser) unexpected() { p.fail(p.tok, "unexpected token %v", p.tok) }
 // next advances by one token and returns the token that was current.
 func (p *parser) next() lexer.Token {
 	was := p.tok
-	if p.unread != nil {
-		p.tok, p.unread = *p.unread, nil
-		return was
+	if len(p.unread) > 0 {
+		p.tok, p.unread = p.unread[0], p.unread[1:]
+	} else {
+		p.tok = p.read()
 	}
+	return was
+}
+
+func (p *parser) read() lexer.Token {
 	tok, err := p.lexer.Next()
 	if e, ok := errors.AsType[*file.Error](err); ok {
 		panic(e)
 	}
 	if err != nil {
-		p.fail(was, "unexpected end of expression")
+		p.fail(p.tok, "unexpected end of expression")
 	}
-	p.tok = tok
-	return was
+	return tok
 }
 
 // is reports whether the current token is the operator or bracket s.
@@ -168,7 +174,7 @@ func (p *parser) binary(least int) Node {
 		op, ok := operator.Binary[tok.Value]
 		if !ok || op.Precedence < least {
 			if negated {
-				p.tok, p.unread = first, &tok
+				p.tok, p.unread = first, slices.Insert(p.unread, 0, tok)
 			}
 			break
 		}
@@ -235,8 +241,9 @@ func (p *parser) unary() Node {
 	case p.accept("["):
 		n = &ArrayNode{Nodes: p.list("]", p.expression)}
 	case p.accept("{"):
-		p.list("}", p.pair)
-		n = &MapNode{}
+		n = p.object()
+	case p.lambdas > 0 && p.accept(Element), p.lambdas > 0 && p.is("."):
+		n = &IdentifierNode{Value: Element}
 	case p.accept("("):
 		n = p.sequence()
 		p.expect(")")
@@ -276,26 +283,72 @@ func (p *parser) number(text string) Node {
 	return &IntegerNode{Value: int(i)}
 }
 
-// pair parses an entry of a map and returns its value.
-func (p *parser) pair() Node {
+// object parses the rest of an object literal.
+func (p *parser) object() *MapNode {
+	m := &MapNode{}
+	m.Values = p.list("}", func() Node {
+		m.Keys = append(m.Keys, p.key())
+		p.expect(":")
+		return p.expression()
+	})
+	return m
+}
+
+func (p *parser) key() (key Node) {
 	switch {
 	case p.tok.Is(lexer.Number), p.tok.Is(lexer.String), p.tok.Is(lexer.Identifier):
-		p.next()
+		tok := p.next()
+		key = &StringNode{Value: tok.Value}
+		key.setLocation(tok.Location)
 	case p.is("("):
-		p.expression()
+		key = p.expression()
 	default:
 		p.fail(p.tok, "a map key must be a quoted string, a number, a identifier, or an expression enclosed in "+
 			"parentheses (unexpected token %v)", p.tok)
 	}
-	p.expect(":")
-	return p.expression()
+	return key
 }
 
 // call parses the arguments after a function's name. piped is the left operand of "|", if there is one.
 func (p *parser) call(name lexer.Token, piped ...Node) Node {
 	callee := p.node(&IdentifierNode{Value: name.Value}, name.Location)
 	p.expect("(")
-	return p.node(&CallNode{Callee: callee, Arguments: append(piped, p.list(")", p.expression)...)}, name.Location)
+	n := len(piped)
+	arguments := p.list(")", func() Node {
+		if n++; n == 2 && TakesLambda(name.Value) {
+			return p.lambda()
+		}
+		return p.expression()
+	})
+	return p.node(&CallNode{Callee: callee, Arguments: append(piped, arguments...)}, name.Location)
+}
+
+// lambda parses "x -> body", or a body that refers to Element, which may be in braces.
+func (p *parser) lambda() Node {
+	l, at, braces := &LambdaNode{Param: Element}, p.tok.Location, false
+	switch {
+	case p.tok.Is(lexer.Identifier) && p.ahead(1, "-") && p.ahead(2, ">"):
+		l.Param = p.next().Value
+		p.next()
+		p.next()
+	case p.is("{") && (p.ahead(1, ".") || p.ahead(1, Element)):
+		braces = p.accept("{")
+	}
+	p.lambdas++
+	l.Body = p.expression()
+	p.lambdas--
+	if braces {
+		p.expect("}")
+	}
+	return p.node(l, at)
+}
+
+// ahead reports whether the nth token after the current one is the operator s. The tokens before it are not the end.
+func (p *parser) ahead(n int, s string) bool {
+	for len(p.unread) < n {
+		p.unread = append(p.unread, p.read())
+	}
+	return p.unread[n-1].Is(lexer.Operator, s)
 }
 
 func (p *parser) postfix(n Node) Node {
