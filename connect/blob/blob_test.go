@@ -254,6 +254,8 @@ func TestRefused(t *testing.T) {
 		{http.StatusBadRequest, "ExpiredToken", batch.CodeUnauthorized, batch.Permanent},
 		{http.StatusMovedPermanently, "PermanentRedirect", batch.CodeConfiguration, batch.Permanent},
 		{http.StatusBadRequest, "AuthorizationHeaderMalformed", batch.CodeConfiguration, batch.Permanent},
+		{http.StatusNotImplemented, "NotImplemented", batch.CodeConfiguration, batch.Permanent},
+		{http.StatusBadRequest, "RequestTimeout", batch.CodeUnavailable, batch.Transient},
 		{http.StatusServiceUnavailable, "SlowDown", batch.CodeUnavailable, batch.Transient},
 		{http.StatusInternalServerError, "InternalError", batch.CodeUnavailable, batch.Transient},
 	} {

@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"io/fs"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/bucket"
 )
 
 // Cause is the meaning of a client's error.
@@ -79,6 +81,22 @@ func (b *Bucket) failed(op, key string, err error) error {
 	}
 }
 
+// failedOn is failed for a request about an existing object. S3 can answer "access denied" instead of "not found" to a
+// user who may list only a part of the bucket, so a listing decides which it is.
+func (b *Bucket) failedOn(ctx context.Context, op, key string, err error) error {
+	if b.cause(err) != Denied {
+		return b.failed(op, key, err)
+	}
+	objects, _, listErr := b.driver.List(ctx, Query{Prefix: b.root + key})
+	switch {
+	case listErr != nil && b.cause(listErr) == Unknown:
+		return b.failed(op, key, listErr)
+	case listErr == nil && !slices.ContainsFunc(objects, func(o bucket.Object) bool { return o.Key == b.root+key }):
+		return b.describe(op, key, fs.ErrNotExist)
+	}
+	return b.failed(op, key, err)
+}
+
 // S3Cause classifies an error of the AWS SDK by its S3 error code, or else by the HTTP status of the response. It uses
 // interfaces in place of the SDK's types, so that this package does not link the SDK.
 func S3Cause(err error) Cause {
@@ -94,6 +112,16 @@ func S3Cause(err error) Cause {
 			return Denied
 		case "PermanentRedirect", "AuthorizationHeaderMalformed", "InvalidBucketName", "IllegalLocationConstraintException":
 			return Misdirected
+		case "NotImplemented":
+			return Invalid
+		// Another attempt can succeed after these, although their status is 4xx.
+		case "RequestTimeout", "RequestTimeoutException", "IncompleteBody", "BadDigest", "ClientDisconnected",
+			"NoSuchUpload", "RequestTimeTooSkewed", "RequestExpired", "PriorRequestNotComplete", "IDPCommunicationError",
+			"SlowDown", "Throttling", "ThrottlingException", "ThrottledException", "KMS.ThrottlingException",
+			"RequestThrottled", "RequestThrottledException", "RequestLimitExceeded", "TooManyRequestsException",
+			"BandwidthLimitExceeded", "LimitExceededException", "ProvisionedThroughputExceededException",
+			"EC2ThrottledException", "TransactionInProgressException":
+			return Unknown
 		}
 	}
 	var response interface{ HTTPStatusCode() int }

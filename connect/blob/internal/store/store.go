@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/url"
 	"slices"
 	"strings"
@@ -53,6 +54,7 @@ type Bucket struct {
 	driver Driver
 	name   string
 	root   string // precedes every key
+	home   string // the prefix below root that the caller uses; the credentials may be limited to it
 }
 
 var _ bucket.Copier = (*Bucket)(nil)
@@ -67,13 +69,18 @@ type Dialer func(ctx context.Context, u *url.URL) (Driver, error)
 func (dial Dialer) Open(ctx context.Context, u *url.URL) (bucket.Bucket, string, error) {
 	at := *u
 	at.Path, at.RawPath = "", ""
-	b, err := dial.OpenAs(ctx, &at, u.Scheme+"://"+u.Host)
-	return b, strings.Trim(u.Path, "/"), err
+	prefix := strings.Trim(u.Path, "/")
+	b, err := dial.open(ctx, &at, u.Scheme+"://"+u.Host, strings.TrimPrefix(prefix+"/", "/"))
+	return b, prefix, err
 }
 
 // OpenAs opens the bucket at u and checks that it is accessible. Messages call it name. The query parameter "prefix"
 // precedes every key.
 func (dial Dialer) OpenAs(ctx context.Context, u *url.URL, name string) (bucket.Bucket, error) {
+	return dial.open(ctx, u, name, "")
+}
+
+func (dial Dialer) open(ctx context.Context, u *url.URL, name, home string) (bucket.Bucket, error) {
 	at, q := *u, u.Query()
 	root := q.Get("prefix")
 	q.Del("prefix")
@@ -82,19 +89,19 @@ func (dial Dialer) OpenAs(ctx context.Context, u *url.URL, name string) (bucket.
 	if err != nil {
 		return nil, permanent(batch.CodeConfiguration, fmt.Errorf("%s: %w", name, err), remedyURL)
 	}
-	b := &Bucket{driver: d, name: name, root: root}
+	b := &Bucket{driver: d, name: name, root: root, home: home}
 	switch err := b.probe(ctx); {
 	case err == nil:
 		return b, nil
 	case b.cause(err) == NotFound:
 		return nil, errors.Join(b.missing(nil), b.Close())
 	default:
-		return nil, errors.Join(b.failed("open", "", err), b.Close())
+		return nil, errors.Join(b.failed("open", home, err), b.Close())
 	}
 }
 
 func (b *Bucket) probe(ctx context.Context) error {
-	_, _, err := b.driver.List(ctx, Query{Prefix: b.root, Probe: true})
+	_, _, err := b.driver.List(ctx, Query{Prefix: b.root + b.home, Probe: true})
 	return err
 }
 
@@ -153,7 +160,7 @@ func (b *Bucket) Open(ctx context.Context, key string) (io.ReadCloser, error) {
 	}
 	r, err := b.driver.Open(ctx, b.root+key)
 	if err != nil {
-		return nil, b.failed("read", key, err)
+		return nil, b.failedOn(ctx, "read", key, err)
 	}
 	return &reader{r, b, key}, nil
 }
@@ -215,7 +222,7 @@ func (b *Bucket) Copy(ctx context.Context, to, from string) error {
 		return err
 	}
 	if err := b.driver.Copy(ctx, b.root+to, b.root+from); err != nil {
-		return b.failed("copy", from, err)
+		return b.failedOn(ctx, "copy", from, err)
 	}
 	return nil
 }
@@ -225,8 +232,10 @@ func (b *Bucket) Delete(ctx context.Context, key string) error {
 	if err := b.checkKeys("delete", key); err != nil {
 		return err
 	}
-	if err := b.driver.Delete(ctx, b.root+key); err != nil && b.cause(err) != NotFound {
-		return b.failed("delete", key, err)
+	if err := b.driver.Delete(ctx, b.root+key); err != nil {
+		if err = b.failedOn(ctx, "delete", key, err); !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
 	}
 	return nil
 }
