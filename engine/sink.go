@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -63,6 +64,12 @@ func To[T any](s Stream[T], name string, target Target[T]) {
 			r.Offset = rc.offset
 			if rc.from != nil {
 				r.Offset = rc.from.offset
+			}
+			if rc.tc.Refused != nil {
+				if cause, refused := rc.tc.Refused(def.index, &r); refused {
+					rc.bad(step, errors.New(cause))
+					return
+				}
 			}
 			buf.Add(r)
 		}

@@ -26,7 +26,7 @@ const (
 	sinkVersion = 5
 	// deadVersion adds Counts.Dead before the checksum. The first release writes it.
 	deadVersion = 6
-	// entryVersion adds Semantics and Drain before the checksum.
+	// entryVersion adds Semantics, Drain and Refusals before the checksum.
 	entryVersion = 7
 
 	positionVersion = 1
@@ -129,7 +129,25 @@ func appendEntry(b []byte, e *txstate.Entry) []byte {
 	for _, a := range e.Drain {
 		b = enc.AppendVarint(enc.AppendString(b, a.Source), a.Time)
 	}
+	b = enc.AppendUvarint(b, uint64(len(e.Refusals)))
+	for i := range e.Refusals {
+		b = appendRefusal(b, &e.Refusals[i])
+	}
 	return enc.AppendUint64(b, xxhash.Sum64(b[begin:]))
+}
+
+func appendRefusal(b []byte, f *txstate.Refusal) []byte {
+	b = enc.AppendString(enc.AppendString(enc.AppendString(b, f.Sink), f.State), f.Cause)
+	b = enc.AppendUint64(enc.AppendVarint(appendPartition(b, f.Task), f.Index), f.Digest)
+	return enc.AppendString(enc.AppendString(b, f.Key), f.Value)
+}
+
+func readRefusal(r *enc.Reader) txstate.Refusal {
+	return txstate.Refusal{
+		Sink: r.String(), State: r.String(), Cause: r.String(),
+		Task: readPartition(r), Index: r.Varint(), Digest: r.Uint64(),
+		Key: r.String(), Value: r.String(),
+	}
 }
 
 // checksumSize is the length of the checksum that an entry ends in. The chain covers what a batch was and did; the checksum all
@@ -212,6 +230,7 @@ func decodeEntry(b []byte) (txstate.Entry, error) {
 		if version >= entryVersion {
 			e.Semantics = txstate.Semantics(r.Uint32())
 			e.Drain = readSlice(r, 2, func() batch.Advance { return batch.Advance{Source: r.String(), Time: r.Varint()} })
+			e.Refusals = readSlice(r, 17, func() txstate.Refusal { return readRefusal(r) })
 		}
 	}
 	return e, r.Done()

@@ -102,6 +102,10 @@ func TestGolden(t *testing.T) {
 	whole.Counts.Filtered = 40
 	whole.Sinks = []txstate.SinkDigest{{Sink: "out", Records: 70, Chain: 0x8182838485868788}}
 	whole.Counts.Dead, whole.Semantics = 4, txstate.SemanticsStableDigests
+	whole.Refusals = []txstate.Refusal{
+		{Sink: "out", Cause: "too long", Task: goldenPartition, Index: 3, Digest: 0x9192939495969798},
+		{State: "by_word", Cause: "null key", Key: `{"word":null}`, Value: `{"word":null,"n":1}`},
+	}
 	golden(t, "entry", appendEntry(nil, &whole))
 	golden(t, "position", appendPosition(nil, &goldenPosition))
 	golden(t, "position_key", positionKey(goldenPartition))

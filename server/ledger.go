@@ -34,7 +34,8 @@ type LedgerEntry struct {
 	Drain      []LedgerWatermark `json:"drain,omitempty"`      // to which it raised them to close open windows
 	Statics    []LedgerStatic    `json:"statics,omitempty"`    // contents of static tables that it was the first to use
 	States     []LedgerState     `json:"states"`
-	Sinks      []LedgerSink      `json:"sinks,omitempty"` // that the batch had records for
+	Sinks      []LedgerSink      `json:"sinks,omitempty"`    // that the batch had records for
+	Refusals   []LedgerRefusal   `json:"refusals,omitempty"` // rows that a database did not accept
 	Chain      string            `json:"chain"`
 	Reset      bool              `json:"reset,omitempty"`    // made by offsets reset or import
 	Imported   string            `json:"imported,omitempty"` // where from, by offsets import
@@ -107,6 +108,14 @@ type LedgerSink struct {
 	Digest  string `json:"digest"`
 }
 
+// LedgerRefusal is a row that the database of a sink or of an external state did not accept.
+type LedgerRefusal struct {
+	Sink  string `json:"sink,omitempty"`
+	State string `json:"state,omitempty"`
+	Key   string `json:"key,omitempty"` // of a state's row, as JSON
+	Cause string `json:"cause"`
+}
+
 // LedgerEntryOf converts an entry.
 func LedgerEntryOf(e *txstate.Entry) LedgerEntry {
 	out := LedgerEntry{
@@ -145,6 +154,9 @@ func LedgerEntryOf(e *txstate.Entry) LedgerEntry {
 	}
 	for _, s := range e.Sinks {
 		out.Sinks = append(out.Sinks, LedgerSink{s.Sink, s.Records, hex(s.Chain)})
+	}
+	for _, r := range e.Refusals {
+		out.Refusals = append(out.Refusals, LedgerRefusal{Sink: r.Sink, State: r.State, Key: r.Key, Cause: r.Cause})
 	}
 	for i, s := range e.States {
 		out.States[i] = LedgerState{State: s.State, Writes: s.Writes, Digest: hex(s.Digest)}

@@ -28,4 +28,7 @@ type Refill struct {
 	// Keep says which of the rows that the table has, and Rows hasn't, stay: those of windows that began before this time, in nanoseconds since
 	// 1970, of a whole second; NoTimestamp: none. The window's start is the column window_start.
 	Keep int64
+	// Refused, if set, is called with the key of each row that the table does not accept. The table then has no row with
+	// that key. If it is nil, such a row fails the refill.
+	Refused func(key []byte, cause string)
 }

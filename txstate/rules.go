@@ -65,5 +65,6 @@ func (e *Entry) Clone() Entry {
 	c.Statics = slices.Clone(e.Statics)
 	c.Sinks = slices.Clone(e.Sinks)
 	c.Migrated = slices.Clone(e.Migrated)
+	c.Refusals = slices.Clone(e.Refusals)
 	return c
 }

@@ -112,6 +112,8 @@ type Entry struct {
 	// Semantics is the version of the rules that produced the entry. In an entry that no engine has produced yet, zero
 	// stands for CurrentSemantics.
 	Semantics Semantics
+	// Refusals are the rows that databases did not accept, by destination. Counts and digests include their effect.
+	Refusals []Refusal
 }
 
 // Snapshot is the state of the record at a start.

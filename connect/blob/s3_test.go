@@ -35,6 +35,25 @@ func TestErrorsThatTheSDKRetriesAreTransient(t *testing.T) {
 	}
 }
 
+// A sink that recovers repeats copies whose source it has already removed.
+func TestCopyOfAMissingObjectIsNotAConfigurationError(t *testing.T) {
+	s := s3test.New(t)
+	s.Refuse = func(r *http.Request) (int, string) {
+		if r.Header.Get("X-Amz-Copy-Source") != "" {
+			return http.StatusBadRequest, "InvalidArgument"
+		}
+		return 0, ""
+	}
+	b, _, err := bucket.Open(t.Context(), s.Place(s3test.Bucket, ""))
+	check(t, err)
+	defer b.Close()
+	if err := b.(bucket.Copier).Copy(t.Context(), "to", "from"); !errors.Is(err, fs.ErrNotExist) {
+		t.Error(err)
+	}
+	check(t, b.Create(t.Context(), "from", strings.NewReader("x")))
+	code(t, b.(bucket.Copier).Copy(t.Context(), "to", "from"), batch.CodeConfiguration)
+}
+
 // The policy allows listings and requests below one prefix, and hides whether other objects exist.
 func TestPolicyLimitedToAPrefix(t *testing.T) {
 	s := s3test.New(t)

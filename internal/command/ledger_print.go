@@ -265,6 +265,13 @@ func (l *ledgerSheet) entry(e server.LedgerEntry) error {
 	for _, s := range e.Sinks {
 		put("sink", "%s: %d records, digest %s (of these and all before)", s.Sink, s.Records, s.Digest)
 	}
+	for _, r := range e.Refusals {
+		if r.State != "" {
+			put("refused", "state %s, key %s: %s", r.State, r.Key, r.Cause)
+		} else {
+			put("refused", "sink %s: %s", r.Sink, r.Cause)
+		}
+	}
 	return err
 }
 

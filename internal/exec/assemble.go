@@ -99,7 +99,7 @@ func (e *env) entryOf(res *result) *txstate.Entry {
 	entry := &txstate.Entry{
 		Txid: j.Txid, Attempt: j.Attempt, Attempts: j.Attempt.N, Time: j.Time, Seed: j.Seed, Semantics: j.semantics,
 		Idle: j.Idle, Joined: j.Joined, Drain: j.Drain, Counts: res.counts, States: res.stateDigests(),
-		Build: e.cfg.Build, Plan: e.cfg.PlanSum, Watermarks: times.watermarks(e.plan),
+		Build: e.cfg.Build, Plan: e.cfg.PlanSum, Watermarks: times.watermarks(e.plan), Refusals: j.refusals(),
 	}
 	for i, r := range j.Ranges {
 		entry.Ranges = append(entry.Ranges,

@@ -22,6 +22,9 @@ type carry struct {
 	// wakes holds, by operator state, a time before which no timer is set. A hint that is missing or too early costs a
 	// scan of the timers, and one that is too late would lose a timer (assertWakes).
 	wakes map[string]int64
+	// amendments counts those that the carry reflects. It is not stored. A batch in flight whose count differs from the
+	// committed one was computed from an outdated result (committer.rebase).
+	amendments int
 }
 
 func (c carry) String() string { return fmt.Sprint(*c.times, c.windows, c.given, c.tally, c.wakes) }

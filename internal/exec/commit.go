@@ -30,6 +30,9 @@ type pending struct {
 	took txstate.Durations
 }
 
+// delivers reports whether batches go to external targets.
+func (c *committer) delivers() bool { return len(c.sinks)+len(c.outside) > 0 }
+
 // record writes a batch's entry ahead of its commit.
 func (c *committer) record(ctx context.Context, res *result, took txstate.Durations) error {
 	e := c.entryOf(res)
@@ -70,13 +73,12 @@ func (c *committer) commit(ctx context.Context, batches []pending) ([]*txstate.E
 		commits[i].Positions = c.positionsOf(e, b.carry.times, joined)
 	}
 	commits[0].Schemas = c.schemas
-	if len(c.sinks)+len(c.outside) > 0 {
-		invariant.Check(len(batches) == 1, "%d batches with external targets share a commit", len(batches))
+	if c.delivers() {
 		if invariant.Enabled {
 			invariant.Check(c.line.record(head.txid+1) != nil, "txid %d is delivered before it is recorded", head.txid+1)
 		}
 		if err := c.deliver(ctx, head, batches[0].result, chain); err != nil {
-			return entries, adviseAbandon(err)
+			return entries, err
 		}
 	}
 	if err := c.db().Commit(ctx, commits); err != nil {

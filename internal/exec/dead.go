@@ -118,7 +118,7 @@ func parseCounted(key, row []byte) (c counted, err error) {
 }
 
 // assembleTally counts the batch's dead letters in DeadState and enforces their limit. A recorded batch has already
-// passed the limit that applied then.
+// passed the limit that applied then, unless refusals are being added to it.
 func (p *program) assembleTally(res *result, before tally) error {
 	if p.plan.Dead == nil {
 		return nil
@@ -131,7 +131,7 @@ func (p *program) assembleTally(res *result, before tally) error {
 		}
 	}
 	after, sum := before.add(p.plan.Dead.Limit, res.job.Time, bad, res.counts.Read)
-	if bad > 0 && res.job.record == nil {
+	if bad > 0 && (res.job.record == nil || res.job.amending) {
 		if err := overLimit(p.plan.Dead.Limit, sum, last); err != nil {
 			return err
 		}

@@ -130,7 +130,7 @@ func (d *driver) begin(ctx context.Context, e *txstate.Entry, was uint64) error 
 	if e.Chain != 0 || d.o.AnyInput {
 		rec := &record{Entry: *e}
 		if d.o.AnyInput {
-			rec.Ranges = nil
+			rec.Ranges, rec.Refusals = nil, nil
 		}
 		x.line.setRecord(rec)
 	}

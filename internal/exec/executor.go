@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/exchange"
+	"github.com/tridentd/tridentd/internal/invariant"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -129,11 +130,11 @@ func (x *Executor) process(ctx context.Context, f *flight) error {
 	if err == nil && x.cfg.Deliver {
 		res.changes, err = x.externalChanges(res)
 	}
-	if err == nil {
-		err = f.job.checkAgainstRecord(res)
-	}
 	if err != nil {
 		return err
+	}
+	if r := f.job.record; r != nil && r.foreign != nil && !x.committer.matchesRecord(res) {
+		return r.foreign // a target may already hold the recorded output
 	}
 	if res.reworded && !x.cfg.replaying() {
 		x.log.Warn("the batch was recorded under semantics version 1, and the text of its rejected rows has changed since; "+
@@ -164,17 +165,28 @@ func (x *Executor) Record(ctx context.Context, b *batch.Batch) error {
 
 // Commit makes consecutive batches durable in one synced write.
 func (x *Executor) Commit(ctx context.Context, bs []*batch.Batch) error {
-	flights, all := make([]*flight, len(bs)), make([]pending, len(bs))
+	flights := make([]*flight, len(bs))
 	for i, b := range bs {
 		flights[i] = x.line.flight(b)
 		flights[i].assertCarryUnchanged()
-		all[i] = pending{flights[i].result, flights[i].took}
+	}
+	if !x.committer.delivers() {
+		return x.located(x.commit(ctx, flights), bs[0].Txid)
+	}
+	invariant.Check(len(bs) == 1, "%d batches with external targets share a commit", len(bs))
+	return x.located(x.commitDelivered(ctx, flights[0]), bs[0].Txid)
+}
+
+func (x *Executor) commit(ctx context.Context, flights []*flight) error {
+	all := make([]pending, len(flights))
+	for i, f := range flights {
+		all[i] = pending{f.result, f.took}
 	}
 	entries, err := x.committer.commit(ctx, all)
 	for i, e := range entries {
 		flights[i].entry = e
 	}
-	return x.located(err, bs[0].Txid)
+	return err
 }
 
 // Success notifies sources, mirrors and observers that b has committed, and frees its memory.

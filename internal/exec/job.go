@@ -1,7 +1,7 @@
 package exec
 
 import (
-	"slices"
+	"sync"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -16,6 +16,7 @@ type job struct {
 	tables    []any      // the static tables, as Plan.Statics
 	contents  []*content // the table versions that this batch is the first to use
 	peeks     *peekLog   // nil if peeks are not shown
+	amending  bool       // record has refusals that are not durable yet
 }
 
 // record is the ledger entry of a batch that has been computed before.
@@ -24,18 +25,9 @@ type record struct {
 	// foreign is set if another build or plan text recorded the batch. It is the error to report if the batch now
 	// produces a different result.
 	foreign error
-}
 
-// checkAgainstRecord lets a batch from another build or plan text commit only with the digests that were recorded,
-// because a target may already hold its output.
-func (j *job) checkAgainstRecord(res *result) error {
-	if j.record == nil || j.record.foreign == nil {
-		return nil
-	}
-	if !slices.Equal(j.record.States, res.stateDigests()) || j.record.Counts != res.counts {
-		return j.record.foreign
-	}
-	return nil
+	group   sync.Once
+	grouped map[outlet][]txstate.Refusal // see outlets
 }
 
 // clockOf is the clock of an operator's timers or of a state's windows. before holds the previous batch's watermarks.

@@ -188,6 +188,9 @@ func (t *table) compare(ctx context.Context, db *pebblestate.DB, at point, pendi
 		case err != nil:
 			return verdict{}, err
 		case rows && at.is(p): // otherwise it may have been empty at that txid
+			if refused, err := hasRefusals(ctx, db, name); err != nil || refused {
+				return verdict{"it is empty, and has refused rows before"}, err
+			}
 			return fail(batch.CodeSinkBehind, "restore the table from a backup", "the table says that it holds txid %d, and is empty; the store, at txid %d, has rows of the state", p.Txid, at.txid)
 		}
 	}
@@ -227,6 +230,16 @@ func since(ctx context.Context, db *pebblestate.DB, p sink.Progress, at point, n
 	return same, false, nil
 }
 
+// hasRefusals reports whether the ledger shows that a state's table has refused a row.
+func hasRefusals(ctx context.Context, db *pebblestate.DB, name string) (bool, error) {
+	for e, err := range db.Store().Entries(ctx, 1, 0) {
+		if err != nil || slices.ContainsFunc(e.Refusals, func(r txstate.Refusal) bool { return r.State == name }) {
+			return err == nil, err
+		}
+	}
+	return false, nil
+}
+
 func hasRows(ctx context.Context, db *pebblestate.DB, name string) (bool, error) {
 	snap, err := db.Snapshot()
 	if err != nil {
@@ -254,6 +267,12 @@ func (c *committer) refill(ctx context.Context, t *table, at point) error {
 		return c.located(err, at.txid)
 	}
 	r.Rows = tableRows(ctx, snap, t.of.Schema)
+	if c.onBad != plan.Stop {
+		r.Refused = func(key []byte, cause string) {
+			c.log.Warn("the table refuses a row of the state and is filled without it",
+				"state", t.of.Schema.Name, "key", string(key), "cause", cause)
+		}
+	}
 	t.claimed = false
 	if err := t.rows.Refill(ctx, r); err != nil {
 		return sinkError(t.name, err)
@@ -377,7 +396,7 @@ func (c *committer) offer(ctx context.Context, head head, res *result, chain uin
 		if err := c.drops(ctx, res, t.of, &out); err != nil {
 			return nil, err
 		}
-		all = append(all, delivery{&t.target, &out, func(p sink.Progress) { t.stands = p }})
+		all = append(all, delivery{&t.target, withoutRefused(&out, t.of.Schema.Name, res.job.refusals()), t})
 	}
 	return all, nil
 }

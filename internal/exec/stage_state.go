@@ -58,6 +58,11 @@ func (s *stages) stateStage(ctx context.Context, j *job, prior past, read source
 		return nil, err
 	}
 	s.checkOrder(out.tasks, seen, exchanged)
+	refused, err := s.refusedStateRows(j)
+	if err != nil {
+		return nil, err
+	}
+	out.tasks = append(out.tasks, refused...)
 	if err := s.expireRejected(ctx, j, prior, out); err != nil {
 		return nil, err
 	}

@@ -73,11 +73,13 @@ type task struct {
 
 // taskContext returns the context of a task, set up for a later stage. before holds the previous batch's watermarks.
 func (s *stages) taskContext(j *job, before *times, shard int) *plan.TaskContext {
-	return &plan.TaskContext{
+	tc := &plan.TaskContext{
 		Batch: j.Batch, Semantics: j.semantics, Shard: shard, OnBad: s.onBad, Steps: s.plan.Steps,
 		Watermarks: before.marks, Statics: j.tables,
 		EventTime: txstate.NoTime, Persist: make([]any, len(s.plan.Persists)), Sinks: make([]*sink.Buffer, len(s.plan.Sinks)),
 	}
+	tc.Refused = s.refusedIn(j, tc)
+	return tc
 }
 
 // finishTask collects what a task left in its context.

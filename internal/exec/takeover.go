@@ -138,14 +138,22 @@ func (c *committer) rollBack(ctx context.Context, to point) error {
 	return nil
 }
 
-// adviseAbandon extends the remedy of a target's permanent refusal of a recorded batch.
-func adviseAbandon(err error) error {
+// adviseAbandon extends the remedy of a target's permanent refusal of a recorded batch. It names the command abandon
+// only if that would succeed.
+func (c *committer) adviseAbandon(err error, txid batch.Txid) error {
 	e, ok := errors.AsType[*batch.Error](err)
-	if !ok || e.Kind != batch.Permanent || e.Code != batch.CodeBadRecord && e.Code != batch.CodeBatchTooLarge {
+	if !ok || e.Kind != batch.Permanent ||
+		e.Code != batch.CodeBadRecord && e.Code != batch.CodeBatchTooLarge && e.Code != batch.CodeDeadLetters {
 		return err
 	}
-	c := *e
-	c.Remedy += "; the batch is recorded and is retried unchanged, so before you change the pipeline, drop it with " +
+	advised := *e
+	for _, t := range c.sinks {
+		if t.progress.Txid == txid && !t.repeats() {
+			advised.Remedy += "; sink " + t.name + " already holds the batch, so the pipeline cannot change until it has committed"
+			return &advised
+		}
+	}
+	advised.Remedy += "; the batch is recorded and is retried unchanged, so before you change the pipeline, drop it with " +
 		"`tridentd abandon FILE`"
-	return &c
+	return &advised
 }

@@ -129,15 +129,28 @@ func (t *target) agrees(g given, snap *txstate.Snapshot) error {
 // delivery is what one target still has to take of a batch.
 type delivery struct {
 	*target
-	out  *sink.Output
-	done func(p sink.Progress) // what the target then holds; may be nil
+	out   *sink.Output
+	table *table // nil for a sink
+}
+
+// rank orders the deliveries of a batch.
+//
+// At-least-once targets come first, because they find out only by sending whether the output is accepted. A batch that
+// one of them rejects is then in no other target and can be abandoned. Dead letters come last, because any other target
+// can add to them until it has committed.
+func (d delivery) rank() int {
+	switch {
+	case d.repeats():
+		return 0
+	case d.name == plan.DeadLettersSink:
+		return 2
+	}
+	return 1
 }
 
 // deliver sends a recorded batch to all sinks and external states. It prepares all of them, then commits them one by
 // one, and skips those that already hold the batch. chain is the ledger's chain including the batch.
-//
-// At-least-once targets commit first, because they find out only by sending whether the output is accepted. A batch
-// that one of them rejects is then in no other target and can be abandoned.
+// If a target refuses rows, it commits nothing and returns a *refusedRows.
 func (c *committer) deliver(ctx context.Context, head head, res *result, chain uint64) error {
 	all, err := c.outputs(ctx, head, res)
 	if err != nil {
@@ -148,6 +161,7 @@ func (c *committer) deliver(ctx context.Context, head head, res *result, chain u
 		return err
 	}
 	all = append(all, tables...)
+	slices.SortStableFunc(all, func(a, b delivery) int { return a.rank() - b.rank() })
 	var prepared []delivery
 	undo := func(err error) error {
 		for _, d := range prepared {
@@ -159,22 +173,11 @@ func (c *committer) deliver(ctx context.Context, head head, res *result, chain u
 		return err
 	}
 	for _, d := range all {
-		d.claimed = false // unless it succeeds
-		if err := d.Prepare(ctx, d.out); err != nil {
-			return undo(sinkError(d.name, err))
+		if err := c.prepare(ctx, d, res.job); err != nil {
+			return undo(err)
 		}
-		d.claimed = true
 		prepared = append(prepared, d)
 	}
-	slices.SortStableFunc(prepared, func(a, b delivery) int {
-		switch {
-		case a.repeats() == b.repeats():
-			return 0
-		case a.repeats():
-			return -1
-		}
-		return 1
-	})
 	for len(prepared) > 0 {
 		d := prepared[0]
 		prepared = prepared[1:]
@@ -183,8 +186,8 @@ func (c *committer) deliver(ctx context.Context, head head, res *result, chain u
 			return undo(sinkError(d.name, err))
 		}
 		d.claimed, d.progress = true, sink.Progress{Txid: d.out.Txid, Epoch: d.out.Epoch, Chain: d.out.Chain}
-		if d.done != nil {
-			d.done(d.progress)
+		if d.table != nil {
+			d.table.stands = d.progress
 		}
 	}
 	return nil

@@ -283,6 +283,9 @@ type TaskContext struct {
 	Persist []any
 	// Sinks[i] receives the output for Plan.Sinks[i]; nil for none.
 	Sinks []*sink.Buffer
+	// Refused is nil unless a database has refused rows of the batch. The task then passes it each record for
+	// Plan.Sinks[i], in order, and rejects a refused one as a bad record instead of adding it to Sinks[i].
+	Refused func(i int, r *sink.Record) (cause string, refused bool)
 	// Rejected are the rows turned away, in the order of their offsets.
 	Rejected []Rejected
 	// Filtered counts the rows that filters dropped. The task adds to it.

@@ -66,6 +66,8 @@ func ParsePostgres(url, passwordFile string) (*pgx.ConnConfig, error) {
 	if passwordFile != "" && hasPassword(url) {
 		return nil, configError("keep one of them", "password_file: the URL has a password, too")
 	}
+	// Go's strings are UTF-8. Without this the server takes their bytes for text in the database's own encoding.
+	cfg.RuntimeParams["client_encoding"] = "UTF8"
 	return cfg, nil
 }
 
@@ -99,6 +101,9 @@ func configError(remedy, format string, args ...any) *batch.Error {
 	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "postgres", fmt.Errorf(format, args...), remedy)
 }
 
+// PostgresError is an error that the server has reported.
+type PostgresError = pgconn.PgError
+
 // Postgres is the dialect of PostgreSQL 12 and later.
 type Postgres struct{}
 
@@ -121,13 +126,13 @@ FROM pg_attribute WHERE attrelid = to_regclass($1) AND attnum > 0 AND NOT attisd
 
 // Unique implements Dialect.
 func (Postgres) Unique(ctx context.Context, q Queryer, table string) ([][]string, error) {
-	indexes, err := texts(q.QueryContext(ctx, `SELECT indexrelid::text FROM pg_index
+	indexes, err := Texts(q.QueryContext(ctx, `SELECT indexrelid::text FROM pg_index
 WHERE indrelid = to_regclass($1) AND indisunique AND indisvalid AND indimmediate AND indpred IS NULL AND indexprs IS NULL ORDER BY indexrelid`, table))
 	if err != nil {
 		return nil, err
 	}
 	return sets(indexes, func(index string) ([]string, error) {
-		return texts(q.QueryContext(ctx, `SELECT a.attname FROM pg_index i CROSS JOIN LATERAL unnest(i.indkey::int2[]) WITH ORDINALITY AS k(num, ord)
+		return Texts(q.QueryContext(ctx, `SELECT a.attname FROM pg_index i CROSS JOIN LATERAL unnest(i.indkey::int2[]) WITH ORDINALITY AS k(num, ord)
 JOIN pg_attribute a ON a.attrelid = i.indrelid AND a.attnum = k.num WHERE i.indexrelid = $1::oid AND k.ord <= i.indnkeyatts ORDER BY k.ord`, index))
 	})
 }
@@ -147,6 +152,12 @@ func (Postgres) Failure(op string, err error) *batch.Error {
 
 func explainPostgres(pe *pgconn.PgError) (kind batch.Kind, code batch.Code, remedy string) {
 	const transient, permanent = batch.Transient, batch.Permanent
+	const remedyTrigger = "correct the value, or the trigger that refuses it"
+	class := pe.Code[:min(len(pe.Code), 2)]
+	// A trigger can raise any code. Only those that ask for another attempt get one.
+	if pe.Routine == "exec_stmt_raise" && !slices.Contains([]string{"08", "40", "53", "55", "57", "58"}, class) {
+		return permanent, batch.CodeBadRecord, remedyTrigger
+	}
 	switch pe.Code {
 	case "42501":
 		return transient, batch.CodeUnauthorized, "grant this user what the message names"
@@ -163,18 +174,16 @@ func explainPostgres(pe *pgconn.PgError) (kind batch.Kind, code batch.Code, reme
 	case "55000", "25006":
 		return transient, batch.CodeUnavailable, "connect to the primary server: this one takes no writes"
 	}
-	class := pe.Code
-	if len(class) > 2 {
-		class = class[:2]
-	}
 	switch class {
 	case "08", "40", "53", "57", "25", "58":
 		return transient, batch.CodeUnavailable, "see the server's log if it lasts"
 	case "28":
 		return transient, batch.CodeUnauthorized, "check the user and the password, and the server's pg_hba.conf"
-	case "21", "22", "23":
+	case "21", "22", "23", "44":
 		return permanent, batch.CodeBadRecord, "correct the value, or the type or constraint of the column"
-	case "42", "0A", "44":
+	case "P0", "09", "20", "27", "2F", "38", "39": // errors of functions and triggers
+		return permanent, batch.CodeBadRecord, remedyTrigger
+	case "42", "0A", "2D":
 		return permanent, batch.CodeConfiguration, "correct the table or the sink's settings"
 	case "54":
 		return permanent, batch.CodeBatchTooLarge, "lower batch.max_records"

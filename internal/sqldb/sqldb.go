@@ -70,9 +70,19 @@ func columns(rows *sql.Rows, err error) ([]Column, error) {
 	return collect(rows, err, func(c *Column) []any { return []any{&c.Name, &c.Type, &c.NotNull, &c.Required, &c.Computed} })
 }
 
-// texts reads a result of one column of text.
-func texts(rows *sql.Rows, err error) ([]string, error) {
+// Texts reads a result of one column of text.
+func Texts(rows *sql.Rows, err error) ([]string, error) {
 	return collect(rows, err, func(s *string) []any { return []any{s} })
+}
+
+// Pairs reads a result of two columns of text as a map from the first to the second.
+func Pairs(rows *sql.Rows, err error) (map[string]string, error) {
+	all, err := collect(rows, err, func(p *[2]string) []any { return []any{&p[0], &p[1]} })
+	pairs := make(map[string]string, len(all))
+	for _, p := range all {
+		pairs[p[0]] = p[1]
+	}
+	return pairs, err
 }
 
 // collect reads a result whose rows are scanned into what into names.

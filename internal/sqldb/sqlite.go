@@ -59,16 +59,16 @@ func (SQLite) Columns(ctx context.Context, q Queryer, table string) ([]Column, e
 // Unique implements Dialect.
 func (SQLite) Unique(ctx context.Context, q Queryer, table string) ([][]string, error) {
 	name := Literal(unquote(table))
-	key, err := texts(q.QueryContext(ctx, "SELECT name FROM pragma_table_info("+name+") WHERE pk > 0 ORDER BY pk"))
+	key, err := Texts(q.QueryContext(ctx, "SELECT name FROM pragma_table_info("+name+") WHERE pk > 0 ORDER BY pk"))
 	if err != nil {
 		return nil, err
 	}
-	indexes, err := texts(q.QueryContext(ctx, `SELECT name FROM pragma_index_list(`+name+`) WHERE "unique" = 1 AND partial = 0 AND origin <> 'pk' ORDER BY name`))
+	indexes, err := Texts(q.QueryContext(ctx, `SELECT name FROM pragma_index_list(`+name+`) WHERE "unique" = 1 AND partial = 0 AND origin <> 'pk' ORDER BY name`))
 	if err != nil {
 		return nil, err
 	}
 	all, err := sets(indexes, func(index string) ([]string, error) {
-		return texts(q.QueryContext(ctx, "SELECT coalesce(name, '') FROM pragma_index_info("+Literal(index)+") ORDER BY seqno"))
+		return Texts(q.QueryContext(ctx, "SELECT coalesce(name, '') FROM pragma_index_info("+Literal(index)+") ORDER BY seqno"))
 	})
 	if err == nil && len(key) > 0 {
 		all = append([][]string{key}, all...)

@@ -18,6 +18,8 @@ import (
 // sinkRecords collects one task's records for a sink. It puts those of a block in the order of their source records,
 // and those of one source record in the order of their paths, so that block boundaries do not affect the output.
 type sinkRecords struct {
+	t     *task
+	label string // of the step, in rejections
 	sink  int
 	out   *sink.Buffer
 	rows  []sinkRow // of the block
@@ -41,7 +43,14 @@ func (c *sinkRecords) begin(tc *plan.TaskContext) {
 func (c *sinkRecords) endBlock() {
 	slices.SortStableFunc(c.rows, func(a, b sinkRow) int { return cmp.Compare(a.record, b.record) })
 	for i := range c.rows {
-		c.out.Add(c.rows[i].Record)
+		row := &c.rows[i]
+		if refused := c.t.tc.Refused; refused != nil {
+			if cause, ok := refused(c.sink, &row.Record); ok {
+				c.t.reject(row.record, plan.RejectBad, c.label, cause)
+				continue
+			}
+		}
+		c.out.Add(row.Record)
 	}
 	clear(c.rows)
 	c.rows, c.arena, c.headers = c.rows[:0], c.arena[:0], c.headers[:0]
@@ -79,7 +88,9 @@ type writeStep struct {
 
 func (t *task) newWrite(d *dataflow.Write) *writeStep {
 	s := &writeStep{site: t.site(d.Site), write: d, times: t.times()}
-	s.out = collectorOf(t, d.Sink, func() *sinkRecords { return &sinkRecords{sink: d.Sink, arena: []byte{}} })
+	s.out = collectorOf(t, d.Sink, func() *sinkRecords {
+		return &sinkRecords{t: t, label: s.label, sink: d.Sink, arena: []byte{}}
+	})
 	s.columns = s.f.columns(d.Columns)
 	for i, name := range d.Names {
 		s.members = append(s.members, append(value.AppendJSON(nil, value.StringOf(name)), ':'))

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/jsonscan"
 	"github.com/tridentd/tridentd/internal/sqldb"
 	"github.com/tridentd/tridentd/state"
 )
@@ -84,12 +83,6 @@ const Deleted = "tridentd deleted"
 
 // Quote writes a table's name, or a schema's and a table's with a dot between them, in double quotes.
 func Quote(table string) string { return sqldb.Quote(table) }
-
-// rounding is a Dialect whose database can't be made to refuse all that it would change.
-type rounding interface {
-	// unfit says why a column can't hold a value as it is; empty: it can.
-	unfit(column Column, v jsonscan.Field) string
-}
 
 // guarded is a Dialect that can tell of rights without writing.
 type guarded interface {

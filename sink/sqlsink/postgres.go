@@ -74,17 +74,22 @@ func postgresType(c state.Column) (typ string, takes []string) {
 // position is the name of a record's number in the array, from 1. No column can have it.
 const position = `"tridentd order"`
 
+// postgresField returns how a column is declared when it is read from JSON, and the expression for its value.
+func postgresField(c Column) (typed, value string) {
+	name := sqldb.QuoteColumn(c.Name)
+	if c.Type == "bytea" { // bytes are base64 in JSON
+		return name + " text", "decode(" + name + ", 'base64') AS " + name
+	}
+	return name + " " + c.Type, name
+}
+
 // Statements: of several records with a key the last counts, as the key's type compares: no statement may touch a row twice.
 func (postgres) Statements(cfg *Config, columns []sqldb.Column) Statements {
 	table, names := sqldb.Quote(cfg.Table), list(cfg.Columns, sqldb.QuoteColumn)
 	var typed, values []string
 	for _, c := range columns {
-		name, kind := sqldb.QuoteColumn(c.Name), c.Type
-		value := name
-		if kind == "bytea" { // bytes are base64 in JSON
-			value, kind = "decode("+name+", 'base64') AS "+name, "text"
-		}
-		typed, values = append(typed, name+" "+kind), append(values, value)
+		t, v := postgresField(c)
+		typed, values = append(typed, t), append(values, v)
 	}
 	from := func(typed []string, named string) string {
 		return " FROM ROWS FROM (json_to_recordset($1::json) AS (" + strings.Join(typed, ", ") + ")) WITH ORDINALITY AS r (" + named + ")"

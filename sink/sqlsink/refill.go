@@ -3,6 +3,7 @@ package sqlsink
 import (
 	"context"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
@@ -68,47 +69,19 @@ func (s *Sink) refill(ctx context.Context, tx *transaction, r sink.Refill) error
 	keys := s.cfg
 	keys.Table, keys.Columns, keys.Key = kept, s.cfg.Key, nil
 	var types []sqldb.Column
-	for _, name := range keys.Columns {
-		for _, c := range s.columns {
-			if c.Name == name {
-				types = append(types, c)
-			}
-		}
+	for _, i := range s.shape.key {
+		types = append(types, s.shape.columns[i])
 	}
-	note := s.dialect.Statements(&keys, types).Write
-
-	var part sink.Part
-	var names []byte
-	size := 0
-	flush := func() error {
-		if len(part.Records) == 0 {
-			return nil
-		}
-		if err := s.write(ctx, tx, &sink.Output{Parts: []sink.Part{part}}); err != nil {
-			return err
-		}
-		err := exec(note, string(append(names, ']')), len(part.Records))
-		part.Records, names, size = part.Records[:0], names[:0], 0
-		return err
-	}
-	part.Partition = batch.Partition{Source: s.cfg.Sink}
+	f := filler{Sink: s, tx: tx, note: s.dialect.Statements(&keys, types).Write, refused: r.Refused}
 	for rec, err := range r.Rows {
+		if err == nil {
+			err = f.add(ctx, rec)
+		}
 		if err != nil {
 			return err
 		}
-		sep := byte(',')
-		if len(names) == 0 {
-			sep = '['
-		}
-		names = append(append(names, sep), rec.Key...)
-		part.Records = append(part.Records, *rec)
-		if size += len(rec.Key) + len(rec.Value); size > chunkBytes {
-			if err := flush(); err != nil {
-				return err
-			}
-		}
 	}
-	if err := flush(); err != nil {
+	if err := f.flush(ctx); err != nil {
 		return err
 	}
 	gone := "DELETE FROM " + sqldb.Quote(s.cfg.Table) + " AS t WHERE NOT EXISTS (SELECT 1 FROM " + sqldb.Quote(kept) + " AS r WHERE " + same(&s.cfg) + ")"
@@ -118,11 +91,82 @@ func (s *Sink) refill(ctx context.Context, tx *transaction, r sink.Refill) error
 	} else {
 		err = exec(gone+" AND t."+sqldb.QuoteColumn(windowStart)+" >= "+s.dialect.Instant(1), time.Unix(0, r.Keep).UTC().Format("2006-01-02T15:04:05"))
 	}
-	if err == nil {
-		err = exec(drop)
-	}
 	if err != nil {
-		return fmt.Errorf("removing rows that the state hasn't: %w", err)
+		return fmt.Errorf("removing rows that the state does not have: %w", err)
+	}
+	if err := f.retry(ctx); err != nil {
+		return err
+	}
+	if err := exec(drop); err != nil {
+		return err
 	}
 	return s.advance(ctx, tx, r.Progress)
+}
+
+// filler writes the rows of a refill in chunks and notes their keys.
+type filler struct {
+	*Sink
+	tx      *transaction
+	note    string // the statement that notes keys
+	refused func(key []byte, cause string)
+
+	rows  []sink.Record // of the next chunk
+	bytes int
+	// aside holds the refused rows. They may only conflict with rows that the refill deletes, so they are tried again.
+	aside []sink.Record
+	final bool // this is that second try
+}
+
+// mostAside is how many refusals a refill that must write every row collects before it gives up.
+const mostAside = 1024
+
+func (f *filler) add(ctx context.Context, r *sink.Record) error {
+	f.rows = append(f.rows, *r)
+	if f.bytes += len(r.Key) + len(r.Value); f.bytes > chunkBytes {
+		return f.flush(ctx)
+	}
+	return nil
+}
+
+func (f *filler) flush(ctx context.Context) error {
+	rows := f.rows
+	if f.rows, f.bytes = rows[:0], 0; len(rows) == 0 {
+		return nil
+	}
+	limit := math.MaxInt
+	if f.refused == nil {
+		limit = mostAside - len(f.aside)
+	}
+	refusals, err := f.write(ctx, f.tx, &sink.Output{Parts: []sink.Part{{Records: rows}}}, limit)
+	if err != nil {
+		return err
+	}
+	if f.refused == nil && len(refusals) > 0 && (f.final || len(refusals) >= limit) {
+		return batch.NewError(batch.Permanent, batch.CodeBadRecord, "refill",
+			fmt.Errorf("key %s: %s", rows[refusals[0].Index].Key, refusals[0].Cause),
+			"change the table so that it accepts the row, or set on_bad_record: skip or dead_letter")
+	}
+	var keys chunk
+	for i, r := range rows {
+		switch {
+		case len(refusals) == 0 || refusals[0].Index != i:
+			keys.add(r.Key, false)
+			continue
+		case f.final:
+			f.refused(r.Key, refusals[0].Cause)
+		default:
+			f.aside = append(f.aside, r)
+		}
+		refusals = refusals[1:]
+	}
+	if err := f.tx.exec(ctx, "RELEASE SAVEPOINT "+beforeWrite); err != nil {
+		return err
+	}
+	return f.tx.exec(ctx, f.note, keys.text(), keys.rows)
+}
+
+// retry writes the rows that were set aside, and reports those that are still refused.
+func (f *filler) retry(ctx context.Context) error {
+	f.rows, f.aside, f.final = f.aside, nil, true
+	return f.flush(ctx)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/jsonscan"
 	"github.com/tridentd/tridentd/internal/sqldb"
+	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/sink"
 )
 
@@ -23,17 +24,17 @@ type Sink struct {
 	dialect Dialect
 	scan    *jsonscan.Scanner // for the columns and Deleted
 	found   []jsonscan.Field  // room for what it finds
+	names   [][]byte          // of these fields, as JSON strings
 
 	mu       sync.Mutex
 	claimed  bool
-	progress sink.Progress  // as the database holds it; valid if claimed
-	columns  []sqldb.Column // those written; valid if claimed
-	stmts    Statements     // valid if claimed
-	tx       *transaction   // of what is prepared; nil where the dialect holds none
-	out      *sink.Output   // what is prepared
+	progress sink.Progress // as the database holds it; valid if claimed
+	shape    shape         // valid if claimed
+	tx       *transaction  // of what is prepared; nil where the dialect holds none
+	out      *sink.Output  // what is prepared
 }
 
-var _ sink.Sink = (*Sink)(nil)
+var _ sink.Screener = (*Sink)(nil)
 
 // New returns a sink. It contacts nobody.
 func New(cfg Config) (*Sink, error) {
@@ -45,7 +46,11 @@ func New(cfg Config) (*Sink, error) {
 		return nil, err
 	}
 	fields := append(slices.Clone(cfg.Columns), Deleted)
-	return &Sink{cfg: cfg, db: db, dialect: cfg.dialect(), scan: jsonscan.New(fields), found: make([]jsonscan.Field, len(fields))}, nil
+	s := &Sink{cfg: cfg, db: db, dialect: cfg.dialect(), scan: jsonscan.New(fields), found: make([]jsonscan.Field, len(fields))}
+	for _, name := range fields {
+		s.names = append(s.names, value.AppendJSON(nil, value.StringOf(name)))
+	}
+	return s, nil
 }
 
 // transaction is one that outlives the call that began it. No end of it takes longer than the sink's time limit.
@@ -53,6 +58,16 @@ type transaction struct {
 	*sql.Tx
 	limit time.Duration
 	stop  context.CancelFunc
+	// unchecked is set if a deferred constraint can still fail the commit.
+	unchecked bool
+}
+
+// exec runs a statement within the sink's time limit.
+func (t *transaction) exec(ctx context.Context, statement string, args ...any) error {
+	ctx, cancel := context.WithTimeout(ctx, t.limit)
+	defer cancel()
+	_, err := t.ExecContext(ctx, statement, args...)
+	return err
 }
 
 func (s *Sink) begin(ctx context.Context) (*transaction, error) {
@@ -162,9 +177,9 @@ func (s *Sink) Claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 	if err := s.makeProgress(ctx); err != nil {
 		return sink.Progress{}, err
 	}
-	columns, err := inspect(ctx, &s.cfg, s.db, s.db)
+	shape, err := s.loadShape(ctx, s.db)
 	if err != nil {
-		return sink.Progress{}, err
+		return sink.Progress{}, s.failure("reading the table's definition", err)
 	}
 	held, err := s.read(ctx, s.db)
 	if err != nil {
@@ -192,7 +207,7 @@ func (s *Sink) Claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 	if err != nil {
 		return sink.Progress{}, s.failure("claim", err)
 	}
-	s.claimed, s.progress, s.columns, s.stmts = true, p, columns, s.dialect.Statements(&s.cfg, columns)
+	s.claimed, s.progress, s.shape = true, p, shape
 	return p, nil
 }
 
@@ -216,9 +231,10 @@ func (s *Sink) raise(ctx context.Context, tx *transaction, epoch batch.Epoch) er
 }
 
 // lockName identifies the sink's transactions among all of the database's.
-func (s *Sink) lockName() string {
-	return s.cfg.progressName() + "." + s.cfg.Pipeline + "." + s.cfg.Sink
-}
+func (s *Sink) lockName() string { return s.cfg.lockPrefix() + s.cfg.Sink }
+
+// lockPrefix starts the lock names of all sinks of the pipeline.
+func (c *Config) lockPrefix() string { return c.progressName() + "." + c.Pipeline + "." }
 
 func (s *Sink) deposed(held, epoch batch.Epoch) error {
 	return sink.Deposed("table "+s.cfg.Table, held, epoch)
@@ -234,45 +250,56 @@ func (s *Sink) drop() {
 
 var errUnclaimed = errors.New("the sink isn't claimed, or has nothing prepared")
 
-// Prepare implements sink.Sink.
+// Prepare implements sink.Sink. It fails with batch.CodeBadRecord if the table refuses a record.
 func (s *Sink) Prepare(ctx context.Context, out *sink.Output) error {
+	refused, err := s.Screen(ctx, out, 1)
+	if len(refused) > 0 {
+		return refusedError(out, refused[0])
+	}
+	return err
+}
+
+// Screen implements sink.Screener.
+func (s *Sink) Screen(ctx context.Context, out *sink.Output, limit int) ([]sink.Refusal, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.claimed || s.out != nil {
-		return s.failure("prepare", errUnclaimed)
+		return nil, s.failure("prepare", errUnclaimed)
 	}
-	if err := s.prepare(ctx, out); err != nil {
+	refused, err := s.prepare(ctx, out, max(limit, 1))
+	if err != nil {
 		s.drop()
-		return s.failure("writing the batch", err)
+		return nil, s.failure("writing the batch", err)
 	}
-	s.out = out
-	return nil
+	if len(refused) == 0 {
+		s.out = out
+	}
+	return refused, nil
 }
 
-func (s *Sink) prepare(ctx context.Context, out *sink.Output) error {
+func (s *Sink) prepare(ctx context.Context, out *sink.Output, limit int) ([]sink.Refusal, error) {
 	tx, err := s.begin(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	s.tx = tx
 	if err := s.dialect.Lock(ctx, tx, s.lockName(), s.cfg.Timeout*2/3); err != nil {
-		return err
+		return nil, err
 	}
 	p, err := s.read(ctx, tx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if p != s.progress {
-		return fmt.Errorf("the sink was claimed by somebody else: its progress is txid %d of epoch %d, and was txid %d of epoch %d", p.Txid, p.Epoch, s.progress.Txid, s.progress.Epoch)
+		return nil, fmt.Errorf("another process has claimed the sink: its progress is txid %d of epoch %d, and was txid %d of epoch %d",
+			p.Txid, p.Epoch, s.progress.Txid, s.progress.Epoch)
 	}
-	if err := s.write(ctx, tx, out); err != nil {
-		return err
-	}
-	if s.dialect.Holds() {
-		return nil
+	refused, err := s.write(ctx, tx, out, limit)
+	if err != nil || len(refused) == 0 && s.dialect.Holds() {
+		return nil, err
 	}
 	s.tx = nil
-	return tx.rollback()
+	return refused, tx.rollback()
 }
 
 // Commit implements sink.Sink.
@@ -301,14 +328,29 @@ func (s *Sink) commit(ctx context.Context, next sink.Progress) error {
 			return err
 		}
 		s.tx = tx
-		if err := s.write(ctx, tx, s.out); err != nil {
+		refused, err := s.write(ctx, tx, s.out, 1)
+		if err != nil {
 			return err
+		}
+		if len(refused) > 0 {
+			return refusedLate(errors.New(refused[0].Cause))
 		}
 	}
 	if err := s.advance(ctx, s.tx, next); err != nil {
 		return err
 	}
-	return s.tx.commit()
+	err := s.tx.commit()
+	if s.tx.unchecked && s.refuses(err) {
+		return refusedLate(err)
+	}
+	return err
+}
+
+// refusedLate is the error for a row that was accepted when the batch was prepared and is refused at its commit. It is
+// transient, because the next attempt finds the row while it prepares.
+func refusedLate(err error) error {
+	return batch.NewError(batch.Transient, batch.CodeBadRecord, "commit",
+		fmt.Errorf("the table refuses a row at commit, so the batch is prepared again: %w", err), "")
 }
 
 // advance writes the progress where it is still what this process knows.

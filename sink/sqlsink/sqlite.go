@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/jsonscan"
@@ -21,8 +23,9 @@ import (
 type sqlite struct{ sqldb.SQLite }
 
 var (
-	_ guarded  = sqlite{}
-	_ rounding = sqlite{}
+	_ guarded    = sqlite{}
+	_ rounding   = sqlite{}
+	_ explaining = sqlite{}
 )
 
 func (sqlite) Name() string { return "sqlite" }
@@ -51,7 +54,7 @@ func (c *Config) present() error {
 	return nil
 }
 
-// Mend: a column takes what it is given, and unfit refuses what would be rounded.
+// Mend: a column takes what it is given, and checks refuses what would be rounded.
 func (sqlite) Mend(state.Column, bool, Column) (wrong, alter []string) { return nil, nil }
 
 // Type: decimals are texts, as SQLite would round them.
@@ -131,62 +134,43 @@ func affinityOf(declared string) affinity {
 	return numeric
 }
 
-// safeDigits is how many digits any number may have to be kept as a float that is read as the same.
-const safeDigits = 15
-
-// unfit: SQLite takes a number that is no integer of 64 bits for a float, and so do columns that are no text with the text of one.
-func (sqlite) unfit(column sqldb.Column, v jsonscan.Field) string {
-	kind := affinityOf(column.Type)
-	switch v.Kind {
-	case jsonscan.Number, jsonscan.Float:
-	case jsonscan.String:
-		if kind == text || kind == none || v.Escaped {
-			return ""
-		}
-	default:
-		return ""
-	}
-	number := strings.TrimSpace(string(v.Raw))
-	if len(number) <= safeDigits && !strings.ContainsAny(number, "eE") {
-		return ""
-	}
-	digits, exponent, ok := significant(number)
-	if !ok {
-		return "" // a text
-	}
-	if _, err := strconv.ParseInt(number, 10, 64); err == nil && kind != real {
-		return ""
-	}
-	if f, err := strconv.ParseFloat(number, 64); err == nil {
-		if d, e, _ := significant(strconv.FormatFloat(f, 'e', -1, 64)); d == digits && e == exponent {
-			return ""
+// checks refuses the numbers that SQLite would round. It stores a number that is not a 64-bit integer as a float, and a
+// numeric column does the same with the text of a number.
+func (sqlite) checks(_ context.Context, _ Queryer, _ *Config, columns []Column) ([]valueCheck, error) {
+	all := make([]valueCheck, len(columns))
+	for i, c := range columns {
+		kind := affinityOf(c.Type)
+		all[i] = func(v jsonscan.Field) string {
+			converted := v.Kind == jsonscan.Number || v.Kind == jsonscan.Float ||
+				v.Kind == jsonscan.String && kind != text && kind != none && !v.Escaped
+			if !converted || survivesFloat(v.Raw, 64) {
+				return ""
+			}
+			number := strings.TrimSpace(string(v.Raw))
+			if _, err := strconv.ParseInt(number, 10, 64); err == nil && kind != real {
+				return ""
+			}
+			return "SQLite would keep " + number + " as a float and round it; declare the column TEXT, and write the number as text"
 		}
 	}
-	return fmt.Sprintf("SQLite would keep %s as a float and round it; declare the column TEXT, and write the number as text", number)
+	return all, nil
 }
 
-// significant returns a number's digits without zeros at either end, and the power of ten that the last of them stands for.
-func significant(number string) (digits string, exponent int, ok bool) {
-	mantissa, power, scientific := strings.Cut(strings.ToLower(strings.TrimLeft(number, "+-")), "e")
-	if scientific {
-		var err error
-		if exponent, err = strconv.Atoi(power); err != nil {
-			return "", 0, false
+// explain takes the columns from SQLite's message, which names them as table.column or quotes a check's expression.
+func (sqlite) explain(_ context.Context, s *search, r *row) (columns []string, message string, _ error) {
+	message = strings.TrimPrefix(r.err.Error(), "constraint failed: ")
+	_, check, _ := strings.Cut(message, "CHECK constraint failed: ")
+	words := strings.FieldsFunc(check, func(r rune) bool { return r != '_' && !unicode.IsLetter(r) && !unicode.IsDigit(r) })
+	for _, c := range s.shape.columns {
+		name := s.cfg.Table + "." + c.Name
+		// Only an INTEGER PRIMARY KEY gives a mismatch. It is never null, yet needs no value.
+		rowID := strings.EqualFold(c.Type, "integer") && c.NotNull && !c.Required
+		if strings.Contains(message, name+" ") || strings.Contains(message, name+",") || slices.Contains(words, c.Name) ||
+			rowID && strings.HasPrefix(message, "datatype mismatch") {
+			columns = append(columns, c.Name)
 		}
 	}
-	whole, fraction, _ := strings.Cut(mantissa, ".")
-	digits = whole + fraction
-	if digits == "" || strings.Trim(digits, "0123456789") != "" {
-		return "", 0, false
-	}
-	exponent -= len(fraction)
-	digits = strings.TrimLeft(digits, "0")
-	n := len(digits)
-	digits = strings.TrimRight(digits, "0")
-	if digits == "" {
-		return "", 0, true
-	}
-	return digits, exponent + n - len(digits), true
+	return columns, message, nil
 }
 
 func (sqlite) Version(ctx context.Context, q sqldb.Queryer) (string, error) {

@@ -2,169 +2,149 @@ package sqlsink
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
-	"slices"
-	"sort"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/jsonscan"
 	"github.com/tridentd/tridentd/sink"
 )
 
-// chunkBytes is how much is sent with one statement.
+// chunkBytes limits the size of one statement's parameter.
 const chunkBytes = 4 << 20
 
-// placed is a record and where it comes from.
-type placed struct {
-	batch.Partition
-	*sink.Record
+// beforeWrite is the savepoint that write sets before its first row.
+const beforeWrite = "tridentd"
+
+// errSearch says that write must take the slow path, although the database has refused nothing.
+var errSearch = errors.New("the rows need to be checked individually")
+
+// write writes the records that the table accepts and returns the others. Once it has found limit of those, it may stop
+// with only a part written. It leaves the savepoint beforeWrite in place.
+func (s *Sink) write(ctx context.Context, tx *transaction, out *sink.Output, limit int) ([]sink.Refusal, error) {
+	if err := tx.exec(ctx, "SAVEPOINT "+beforeWrite); err != nil {
+		return nil, err
+	}
+	err := s.writeAll(ctx, tx, out)
+	if !errors.Is(err, errSearch) && !s.refuses(err) {
+		return nil, err
+	}
+	if err := s.undo(ctx, tx, beforeWrite, err); err != nil {
+		return nil, err
+	}
+	// The table may have been altered, and no row must be refused for a column's former type.
+	if s.shape, err = s.loadShape(ctx, tx); err != nil {
+		return nil, err
+	}
+	return (&search{Sink: s, tx: tx, most: limit}).run(ctx, out)
 }
 
-// write sends the records of a batch, many with each statement.
-func (s *Sink) write(ctx context.Context, tx *transaction, out *sink.Output) error {
-	var array []byte
-	var records []placed
-	var ends []int // in array, of each record
-	deletes := false
-	flush := func() error {
-		if len(records) == 0 {
-			return nil
+// writeAll is the fast path. It sends many records with each statement and gives up at the first problem.
+func (s *Sink) writeAll(ctx context.Context, tx *transaction, out *sink.Output) error {
+	var c chunk
+	for _, r := range out.All() {
+		object, err := s.object(r)
+		if err != nil {
+			return errSearch
 		}
-		err := s.send(ctx, tx, array, records, ends, deletes)
-		array, records, ends, deletes = array[:0], records[:0], ends[:0], false
-		return err
-	}
-	for p, r := range out.All() {
-		if len(array) > 0 && len(array)+len(r.Key)+len(r.Value) > chunkBytes {
-			if err := flush(); err != nil {
+		if !c.hasRoom(object) {
+			if err := s.send(ctx, tx, &c, c.rows); err != nil {
 				return err
 			}
+			c.reset()
 		}
-		open := byte(',')
-		if len(array) == 0 {
-			open = '['
-		}
-		var err error
-		if array, err = s.appendObject(append(array, open), r); err != nil {
-			return badRecord(placed{p, r}, err, "write an object with the columns' values; to delete a row write null, with its key")
-		}
-		records, ends, deletes = append(records, placed{p, r}), append(ends, len(array)), deletes || r.Value == nil
+		c.add(object, r.Value == nil)
 	}
-	return flush()
-}
-
-func badRecord(r placed, err error, remedy string) error {
-	return batch.NewError(batch.Permanent, batch.CodeBadRecord, "write", err, remedy).At(r.Partition, r.Offset)
-}
-
-// appendObject appends what the statements take of a record.
-func (s *Sink) appendObject(dst []byte, r *sink.Record) ([]byte, error) {
-	if r.Value != nil {
-		return append(dst, r.Value...), s.fits(r.Value)
+	if c.rows == 0 {
+		return nil
 	}
-	if len(s.cfg.Key) == 0 {
-		return dst, errors.New("the value is null, which deletes the row with the record's key, and the sink has no key")
-	}
-	fields := map[string]json.RawMessage{}
-	if len(r.Key) > 0 && r.Key[0] == '{' && json.Unmarshal(r.Key, &fields) == nil {
-		for _, k := range s.cfg.Key {
-			if v, ok := fields[k]; !ok || string(v) == "null" {
-				return dst, fmt.Errorf("the value is null, and the key has no %s", k)
-			}
-		}
-	} else {
-		if len(s.cfg.Key) > 1 || r.Key == nil {
-			return dst, errors.New("the value is null, and the key is no JSON object with the key's columns")
-		}
-		text, err := json.Marshal(string(r.Key))
-		if err != nil {
-			return dst, err
-		}
-		fields = map[string]json.RawMessage{s.cfg.Key[0]: text}
-	}
-	fields[Deleted] = json.RawMessage("true")
-	object, err := json.Marshal(fields) // it sorts the names
-	return append(dst, object...), err
-}
-
-// fits looks through a value: whether it is an object, has its key, and is kept as it is.
-func (s *Sink) fits(value []byte) error {
-	found := s.found
-	if err := s.scan.Scan(value, found); err != nil {
-		return fmt.Errorf("the value is no JSON object that a row can be made of: %w", err)
-	}
-	if found[len(s.cfg.Columns)].Kind != jsonscan.Missing {
-		return fmt.Errorf("the value has a field %q", Deleted)
-	}
-	r, rounds := s.dialect.(rounding)
-	for i, name := range s.cfg.Columns {
-		if slices.Contains(s.cfg.Key, name) && (found[i].Kind == jsonscan.Missing || found[i].Kind == jsonscan.Null) {
-			return fmt.Errorf("%s is in the sink's key, and is null", name)
-		}
-		if !rounds {
-			continue
-		}
-		if why := r.unfit(s.columns[i], found[i]); why != "" {
-			return fmt.Errorf("column %s: %s", name, why)
-		}
-	}
-	return nil
-}
-
-// send writes the records of an array, which lacks its closing bracket. Where the database refuses a value it is found which record's.
-func (s *Sink) send(ctx context.Context, tx *transaction, array []byte, records []placed, ends []int, deletes bool) error {
-	const before = "tridentd"
-	if _, err := tx.ExecContext(ctx, "SAVEPOINT "+before); err != nil {
+	if err := s.send(ctx, tx, &c, c.rows); err != nil {
 		return err
 	}
-	// try reads the first n records, and writes the first m of them.
-	try := func(n, m int) error {
+	if d, ok := s.dialect.(cataloged); ok {
 		ctx, cancel := s.limit(ctx)
 		defer cancel()
-		text := string(array[:ends[n-1]]) + "]"
-		if deletes {
-			if _, err := tx.ExecContext(ctx, s.stmts.Remove, text, m); err != nil {
-				return err
-			}
-		}
-		_, err := tx.ExecContext(ctx, s.stmts.Write, text, m)
-		return err
-	}
-	all := len(records)
-	err := try(all, all)
-	if err == nil {
-		_, err = tx.ExecContext(ctx, "RELEASE SAVEPOINT "+before)
-		return err
-	}
-	refused := func(err error) bool { return err != nil && s.db.Failure("write", err).Code == batch.CodeBadRecord }
-	again := func(n, m int) error {
-		if _, err := tx.ExecContext(ctx, "ROLLBACK TO SAVEPOINT "+before); err != nil {
+		now, err := d.layout(ctx, tx, &s.cfg)
+		if err != nil {
 			return err
 		}
-		return try(n, m)
-	}
-	if !refused(err) {
-		return err
-	}
-	// A value that can't be read as its column's type is refused wherever it stands, one that breaks a rule of the table only if it is
-	// written, which a later record of its key prevents. So the shortest beginning that can't be read ends with the record; where all
-	// can be, the shortest that can't be written while the rest is there.
-	at := func(n int) error { return again(all, n) }
-	if refused(again(all, 0)) {
-		at = func(n int) error { return again(n, 0) }
-	}
-	n := 1 + sort.Search(all-1, func(i int) bool {
-		tried := at(i + 1)
-		if tried != nil {
-			err = tried
+		if now != s.shape.layout {
+			return errSearch
 		}
-		return tried != nil
-	})
-	failed := s.db.Failure("write", err)
-	if failed.Code != batch.CodeBadRecord {
-		return failed
 	}
-	return failed.At(records[n-1].Partition, records[n-1].Offset)
+	return s.checkDeferred(ctx, tx)
+}
+
+// checkDeferred checks deferred constraints now, so that they cannot fail the commit after another sink has published
+// the batch. Later statements of the transaction check them at once.
+func (s *Sink) checkDeferred(ctx context.Context, tx *transaction) (err error) {
+	if d, ok := s.dialect.(cataloged); ok {
+		ctx, cancel := s.limit(ctx)
+		defer cancel()
+		tx.unchecked, err = d.checkDeferred(ctx, tx, &s.cfg, &s.shape)
+	}
+	return err
+}
+
+// chunk is a JSON array of records under construction.
+type chunk struct {
+	array   []byte // without brackets
+	rows    int
+	deletes bool
+}
+
+func (c *chunk) hasRoom(object []byte) bool {
+	return c.rows == 0 || len(c.array)+len(object) <= chunkBytes
+}
+
+func (c *chunk) add(object []byte, deletes bool) {
+	if c.rows > 0 {
+		c.array = append(c.array, ',')
+	}
+	c.array, c.rows, c.deletes = append(c.array, object...), c.rows+1, c.deletes || deletes
+}
+
+func (c *chunk) reset() { *c = chunk{array: c.array[:0]} }
+
+func (c *chunk) text() string { return "[" + string(c.array) + "]" }
+
+// send has the database parse all records of a chunk and apply the first n.
+func (s *Sink) send(ctx context.Context, tx *transaction, c *chunk, n int) error {
+	text := c.text()
+	if c.deletes {
+		if err := tx.exec(ctx, s.shape.statements.Remove, text, n); err != nil {
+			return err
+		}
+	}
+	return tx.exec(ctx, s.shape.statements.Write, text, n)
+}
+
+// refuses reports whether an error can be caused by the content of a row.
+func (s *Sink) refuses(err error) bool {
+	if err == nil {
+		return false
+	}
+	code := s.db.Failure("write", err).Code
+	return code == batch.CodeBadRecord || code == batch.CodeBatchTooLarge
+}
+
+// undo rolls back to a savepoint after the refusal cause.
+func (s *Sink) undo(ctx context.Context, tx *transaction, savepoint string, cause error) error {
+	err := tx.exec(ctx, "ROLLBACK TO SAVEPOINT "+savepoint)
+	if err != nil && batch.KindOf(s.failure("write", err)) == batch.Permanent {
+		return configError("let the table's triggers and constraints use ABORT instead of ROLLBACK",
+			"table %s ends the whole transaction when it refuses a row: %w", s.cfg.Table, cause)
+	}
+	return err
+}
+
+// refusedError is the error for a refusal that the caller cannot handle.
+func refusedError(out *sink.Output, r sink.Refusal) error {
+	e := batch.NewError(batch.Permanent, batch.CodeBadRecord, "write", errors.New(r.Cause),
+		"correct the value, or the type or constraint of the column")
+	for _, part := range out.Parts {
+		if r.Index < len(part.Records) {
+			return e.At(part.Partition, part.Records[r.Index].Offset)
+		}
+		r.Index -= len(part.Records)
+	}
+	return e
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/tridentd/tridentd/internal/testenv"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/sink/sinktest"
+	"github.com/tridentd/tridentd/state"
 )
 
 // place is a key of a server as the suite sees it.
@@ -212,5 +213,37 @@ func TestCheck(t *testing.T) {
 	found = Redis("redis://:hidden@"+l.Addr().String()).Check(t.Context(), sinktest.TableSchema(), doctor.Env{Pipeline: "p"})
 	if found[0].Level != doctor.Error || strings.Contains(found[0].Text, "hidden") {
 		t.Errorf("%+v", found)
+	}
+}
+
+func TestRowWithoutKeyIsRefused(t *testing.T) {
+	p := newPlace(t, Plain)
+	schema := state.Schema{Name: "s", Key: []state.Column{{Name: "k", Type: "string"}}, Values: []state.Column{{Name: "n", Type: "int"}}}
+	table, err := p.store.Open("p", schema, emitter.Env{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx := t.Context()
+	defer table.Close(ctx)
+	if _, err := table.Claim(ctx, 1); err != nil {
+		t.Fatal(err)
+	}
+	records := []sink.Record{
+		{Key: []byte(`{"k":"a"}`), Value: []byte(`{"k":"a","n":1}`)},
+		{Key: []byte(`{"k":null}`), Value: []byte(`{"k":null,"n":2}`)},
+	}
+	out := &sink.Output{Txid: 1, Epoch: 1, Parts: []sink.Part{{Records: records}}}
+	if refused, err := table.(sink.Screener).Screen(ctx, out, 10); err != nil || len(refused) != 1 || refused[0].Index != 1 {
+		t.Fatal(refused, err)
+	}
+	records[1].Value = nil // the engine deletes a refused row
+	if refused, err := table.(sink.Screener).Screen(ctx, out, 10); err != nil || len(refused) > 0 {
+		t.Fatal(refused, err)
+	}
+	if err := table.Commit(ctx); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := p.values(ctx); err != nil || !maps.Equal(got, map[string]string{"a": "1"}) {
+		t.Error(got, err)
 	}
 }

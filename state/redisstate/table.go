@@ -205,6 +205,28 @@ func (t *table) Prepare(ctx context.Context, out *sink.Output) error {
 	return nil
 }
 
+var _ sink.Screener = (*table)(nil)
+
+// Screen implements sink.Screener. Redis accepts any value, so only a row without a key is refused.
+func (t *table) Screen(ctx context.Context, out *sink.Output, limit int) (refused []sink.Refusal, _ error) {
+	err := t.Prepare(ctx, out)
+	if batch.CodeOf(err) != batch.CodeBadRecord {
+		return nil, err
+	}
+	index := 0
+	for _, r := range out.All() {
+		if _, _, err := t.fieldOf(r); err != nil && r.Value != nil && len(refused) < max(limit, 1) {
+			refused = append(refused, sink.Refusal{Index: index, Cause: err.Error()})
+		}
+		index++
+	}
+	if len(refused) == 0 {
+		return nil, err
+	}
+	t.claimed = true // the next batch replaces what was sent ahead
+	return refused, nil
+}
+
 // send keeps a batch's changes aside, and returns how long their list is.
 func (t *table) send(ctx context.Context, out *sink.Output) (n int, err error) {
 	list := t.aside("batch")
@@ -229,6 +251,9 @@ func (t *table) send(ctx context.Context, out *sink.Output) (n int, err error) {
 	}
 	for from, r := range out.All() {
 		field, value, err := t.fieldOf(r)
+		if err != nil && r.Value == nil {
+			continue // the hash cannot have the row that is to be deleted
+		}
 		if err != nil {
 			return 0, batch.NewError(batch.Permanent, batch.CodeBadRecord, "write", err, "give the state's key a value").At(from, r.Offset)
 		}
@@ -414,6 +439,10 @@ func (t *table) refill(ctx context.Context, r sink.Refill) error {
 			return err
 		}
 		field, value, err := t.fieldOf(rec)
+		if err != nil && r.Refused != nil {
+			r.Refused(rec.Key, err.Error())
+			continue
+		}
 		if err != nil {
 			return batch.NewError(batch.Permanent, batch.CodeBadRecord, "write", err, "give the state's key a value")
 		}

@@ -83,6 +83,7 @@ func EntryGen(txid batch.Txid, epoch batch.Epoch) *rapid.Generator[txstate.Entry
 			States:    rapid.SliceOfN(rapid.Custom(drawStateDigest), 1, 3).Draw(t, "states"),
 			Statics:   rapid.SliceOfN(rapid.Custom(drawStatic), 1, 3).Draw(t, "statics"),
 			Sinks:     rapid.SliceOfN(rapid.Custom(drawSink), 1, 3).Draw(t, "sinks"),
+			Refusals:  rapid.SliceOfN(rapid.Custom(drawRefusal), 1, 3).Draw(t, "refusals"),
 			Chain:     rapid.Uint64().Draw(t, "chain"),
 			Build:     rapid.String().Draw(t, "build"),
 			Plan:      rapid.Uint64().Draw(t, "plan"),
@@ -157,6 +158,15 @@ func drawStateDigest(t *rapid.T) txstate.StateDigest {
 
 func drawStatic(t *rapid.T) txstate.StaticVersion {
 	return txstate.StaticVersion{Name: rapid.String().Draw(t, "name"), Rows: rapid.Int64().Draw(t, "rows"), Digest: rapid.Uint64().Draw(t, "digest")}
+}
+
+func drawRefusal(t *rapid.T) txstate.Refusal {
+	text := func(name string) string { return rapid.String().Draw(t, name) }
+	return txstate.Refusal{
+		Sink: text("sink"), State: text("state"), Cause: text("cause"), Key: text("key"), Value: text("value"),
+		Task:  batch.Partition{Source: text("source"), Topic: text("topic"), Number: rapid.Int32().Draw(t, "number")},
+		Index: rapid.Int64().Draw(t, "index"), Digest: rapid.Uint64().Draw(t, "digest"),
+	}
 }
 
 func drawSink(t *rapid.T) txstate.SinkDigest {

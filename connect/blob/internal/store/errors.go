@@ -82,9 +82,10 @@ func (b *Bucket) failed(op, key string, err error) error {
 }
 
 // failedOn is failed for a request about an existing object. S3 can answer "access denied" instead of "not found" to a
-// user who may list only a part of the bucket, so a listing decides which it is.
+// user who may list only a part of the bucket, and SeaweedFS calls the missing source of a copy an invalid argument. A
+// listing decides which it is.
 func (b *Bucket) failedOn(ctx context.Context, op, key string, err error) error {
-	if b.cause(err) != Denied {
+	if cause := b.cause(err); cause != Denied && cause != Misdirected {
 		return b.failed(op, key, err)
 	}
 	objects, _, listErr := b.driver.List(ctx, Query{Prefix: b.root + key})

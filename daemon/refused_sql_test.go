@@ -1,0 +1,160 @@
+//go:build realsql
+
+package daemon_test
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/tridentd/tridentd/internal/sqldb"
+	"github.com/tridentd/tridentd/internal/testenv"
+)
+
+// refusingDB is a new PostgreSQL database.
+type refusingDB struct {
+	*sqldb.DB
+	t   *testing.T
+	url string
+}
+
+func newRefusingDB(t *testing.T, schema string) refusingDB {
+	url := testenv.Postgres(t).Database(t)
+	db, err := sqldb.OpenPostgres(url, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { db.Close() })
+	d := refusingDB{db, t, url}
+	d.exec(schema)
+	return d
+}
+
+func (d refusingDB) exec(statement string) {
+	d.t.Helper()
+	if _, err := d.ExecContext(d.t.Context(), statement); err != nil {
+		d.t.Fatal(err)
+	}
+}
+
+func (d refusingDB) expect(query string, want ...string) {
+	d.t.Helper()
+	got, err := sqldb.Texts(d.QueryContext(d.t.Context(), query))
+	if err != nil || strings.Join(got, "\n") != strings.Join(want, "\n") {
+		d.t.Errorf("%s: %q, %v, want %q", query, got, err, want)
+	}
+}
+
+func TestRefusedRowsBecomeDeadLetters(t *testing.T) {
+	t.Parallel()
+	db := newRefusingDB(t, "CREATE TABLE users (id int PRIMARY KEY, name varchar(5), age smallint)")
+	j := newJob(t, nil, `pipeline: refused
+connections: {postgres: {url: "`+db.url+`"}}
+on_bad_record: dead_letter
+dead_letters: {postgres: {table: dead}}
+sources: {users: {file: {paths: [users.jsonl]}, decode: json, types: {id: int, name: string, age: int}}}
+streams: {names: {from: users, steps: [{group_by: name}, {aggregate: {n: count()}}]}}
+states: {names: {postgres: {}}}
+sinks: {table: {from: users, postgres: {table: users, columns: [id, name, age], key: id}}}
+`)
+	users := []string{
+		`{"id":1,"name":"a","age":1}`, `{"id":2,"name":"b\u0000c","age":1}`, `{"id":3,"name":"much too long","age":1}`,
+		`{"id":4,"name":"d","age":70000}`, `{"id":5,"name":"e","age":1}`,
+	}
+	j.put("users.jsonl", lines(users...))
+	j.run(0)
+	db.expect("SELECT id || name FROM users ORDER BY id", "1a", "5e")
+	db.expect("SELECT name FROM names ORDER BY name", "a", "d", "e", "much too long")
+	db.expect(`SELECT concat_ws(' ', source, "offset", substring(cause FROM 'column \w+'), convert_from(value, 'UTF8')) FROM dead ORDER BY 1`,
+		`state names 0 column name {"name":"b\u0000c","n":1}`,
+		"users 1 column name "+users[1], "users 2 column name "+users[2], "users 3 column age "+users[3])
+}
+
+func TestDeferredConstraintFailsBeforeAnySinkPublishes(t *testing.T) {
+	t.Parallel()
+	db := newRefusingDB(t, "CREATE TABLE parent (id int PRIMARY KEY); CREATE TABLE child (id int REFERENCES parent INITIALLY DEFERRED)")
+	j := newJob(t, nil, `pipeline: deferred
+sources: {in: {file: {paths: [in.jsonl]}, decode: json, types: {id: int}}}
+streams: {rows: {from: in, steps: [{filter: id > 0}]}}
+sinks:
+  archive: {from: rows, file: {dir: archive}}
+  table: {from: rows, postgres: {url: "`+db.url+`", table: child, columns: [id]}}
+`)
+	j.put("in.jsonl", lines(`{"id":7}`))
+	j.refused(4, "offset 0", "column id", "abandon")
+	if published, _ := filepath.Glob(filepath.Join(j.dir, "archive", "*.jsonl")); len(published) > 0 {
+		t.Errorf("published: %s", published)
+	}
+	if code, _, errs := j.command("abandon"); code != 0 {
+		t.Fatal(errs)
+	}
+	db.exec("INSERT INTO parent VALUES (7)")
+	j.run(0)
+	db.expect("SELECT id::text FROM child", "7")
+}
+
+// Batches in flight have read the expiry bookkeeping of a batch from before its rows were refused.
+func TestRefusedRowsExpireAsAReplayExpects(t *testing.T) {
+	t.Parallel()
+	db := newRefusingDB(t, "CREATE TABLE a (n int CHECK (n % 7 <> 0))")
+	j := newJob(t, nil, `pipeline: expiring
+batch: {max_records: 2}
+on_bad_record: skip
+rejected: {retention: 1ms}
+sources: {in: {file: {paths: [in.jsonl]}, decode: json, types: {n: int}}}
+streams: {rows: {from: in, steps: [{filter: n > 0}]}}
+sinks: {a: {from: rows, postgres: {url: "`+db.url+`", table: a, columns: [n]}}}
+`)
+	var in []string
+	for n := range 50 {
+		in = append(in, fmt.Sprintf(`{"n":%d}`, n))
+	}
+	j.put("in.jsonl", lines(in...))
+	j.run(0)
+	db.expect("SELECT count(*)::text FROM a", "42")
+	verified(t, j.file, j.data)
+}
+
+// TestKillWithRefusedRows kills a process again and again while two tables refuse rows of most batches.
+func TestKillWithRefusedRows(t *testing.T) {
+	t.Parallel()
+	records, kills := 1500, 6
+	if testenv.Full() {
+		records, kills = 15_000, 60
+	}
+	db := newRefusingDB(t, `CREATE TABLE a (n int CHECK (n % 37 <> 0));
+CREATE TABLE b (n int);
+CREATE FUNCTION no() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN IF NEW.n % 41 = 0 THEN RAISE 'no'; END IF; RETURN NULL; END $$;
+CREATE CONSTRAINT TRIGGER no AFTER INSERT ON b INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION no()`)
+	j := newJob(t, nil, `pipeline: killed
+batch: {max_records: 20}
+connections: {postgres: {url: "`+db.url+`"}}
+on_bad_record: dead_letter
+dead_letters: {postgres: {table: dead}, limit: {count: 100000}}
+sources: {in: {file: {paths: [in.jsonl]}, decode: json, types: {n: int}}}
+streams: {total: {from: in, steps: [{set: {k: n % 3}}, {group_by: k}, {aggregate: {n: count()}}]}}
+states: {total: {postgres: {}}}
+sinks:
+  a: {from: in, postgres: {table: a, columns: [n]}}
+  b: {from: in, postgres: {table: b, columns: [n]}}
+`)
+	var in strings.Builder
+	for n := range records {
+		fmt.Fprintf(&in, "{\"n\":%d}\n", n)
+	}
+	j.put("in.jsonl", in.String())
+	runKilled(t, j.file, j.data, j.store(), kills, records/20, 22)
+	for table, divisor := range map[string]int{"a": 37, "b": 41} {
+		all := fmt.Sprintf("SELECT n FROM generate_series(0, %d) n WHERE n %% %d", records-1, divisor)
+		for got, want := range map[string]string{
+			"SELECT n FROM " + table: all + " <> 0",
+			`SELECT "offset" FROM dead WHERE step = 'sink ` + table + "'": all + " = 0",
+		} {
+			db.expect(fmt.Sprintf("SELECT n::text FROM ((%s EXCEPT ALL %s) UNION ALL (%[2]s EXCEPT ALL %[1]s)) AS differs (n)", got, want))
+		}
+	}
+	db.expect("SELECT sum(n)::text FROM total", fmt.Sprint(records))
+	db.exec("DROP TABLE a, b, dead, total, tridentd_sinks")
+	verified(t, j.file, j.data)
+}

@@ -1,0 +1,126 @@
+package sqlsink
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/sqldb"
+)
+
+var (
+	_ cataloged  = postgres{}
+	_ explaining = postgres{}
+)
+
+func (postgres) layout(ctx context.Context, q Queryer, cfg *Config) (layout string, err error) {
+	err = q.QueryRowContext(ctx, `SELECT coalesce(string_agg(atttypid || ':' || atttypmod, ' ' ORDER BY attnum), '')
+FROM pg_attribute WHERE attrelid = to_regclass($1) AND attnum > 0`, sqldb.Quote(cfg.Table)).Scan(&layout)
+	return layout, err
+}
+
+func (postgres) constraints(ctx context.Context, q Queryer, cfg *Config, of *shape) error {
+	return q.QueryRowContext(ctx, `SELECT
+	coalesce(bool_or(CASE contype WHEN 'f' THEN conrelid = confrelid ELSE condeferrable OR contype = 't' END), false),
+	coalesce(bool_or(contype = 'f' AND condeferred AND conrelid <> confrelid), false)
+FROM pg_constraint WHERE to_regclass($1) IN (conrelid, confrelid)`, sqldb.Quote(cfg.Table)).
+		Scan(&of.interdependent, &of.linked)
+}
+
+// checkDeferred leaves out a foreign key to or from a table that another sink of the pipeline has prepared rows for.
+// This transaction sees those rows only after that sink has committed.
+func (postgres) checkDeferred(ctx context.Context, tx Queryer, cfg *Config, of *shape) (unchecked bool, err error) {
+	names := "ALL"
+	if of.linked {
+		var others string
+		err := tx.QueryRowContext(ctx, `WITH prepared AS (
+	SELECT w.relation FROM pg_locks w JOIN pg_locks a USING (pid)
+	JOIN `+cfg.progressName()+` s ON s.pipeline = $2 AND a.objid::bigint = hashtext($3::text || s.sink)::bigint & 4294967295
+	WHERE a.locktype = 'advisory' AND a.granted AND w.mode = 'RowExclusiveLock' AND pid <> pg_backend_pid()
+	AND w.database = (SELECT oid FROM pg_database WHERE datname = current_database()))
+SELECT coalesce(bool_or(waits), false), coalesce(string_agg(name, ', ') FILTER (WHERE NOT waits), '') FROM (
+	SELECT connamespace::regnamespace || '.' || quote_ident(conname) AS name,
+		contype = 'f' AND EXISTS (SELECT FROM prepared WHERE relation IN (conrelid, confrelid)) AS waits
+	FROM pg_constraint WHERE condeferred AND to_regclass($1) IN (conrelid, confrelid)) c`,
+			sqldb.Quote(cfg.Table), cfg.Pipeline, cfg.lockPrefix()).Scan(&unchecked, &others)
+		if err != nil || unchecked && others == "" {
+			return unchecked, err
+		}
+		if unchecked {
+			names = others
+		}
+	}
+	_, err = tx.ExecContext(ctx, "SET CONSTRAINTS "+names+" IMMEDIATE")
+	return unchecked, err
+}
+
+// explain takes the columns from the error or from the violated constraint. An error in the conversion of a value names
+// neither, so each value is then converted alone.
+func (d postgres) explain(ctx context.Context, s *search, r *row) (columns []string, message string, err error) {
+	e, ok := errors.AsType[*sqldb.PostgresError](r.err)
+	switch {
+	case !ok:
+		return nil, r.err.Error(), nil
+	case e.ColumnName != "":
+		columns = []string{e.ColumnName}
+	case e.ConstraintName != "" && e.TableName != "":
+		columns, err = d.constraintColumns(ctx, s, e)
+	case strings.HasPrefix(e.Code, "22") || e.DataTypeName != "":
+		return d.unconvertible(ctx, s, r, e)
+	}
+	return columns, postgresMessage(e), err
+}
+
+// postgresMessage leaves out the detail of a violated constraint, which can quote columns that the sink does not write.
+func postgresMessage(e *sqldb.PostgresError) string {
+	message := e.Message
+	if e.Detail != "" && strings.HasPrefix(e.Code, "22") {
+		message += ": " + strings.TrimSuffix(e.Detail, ".")
+	}
+	return message + " (SQLSTATE " + e.Code + ")"
+}
+
+// constraintColumns returns the columns of the constraint or the index that an error names.
+func (postgres) constraintColumns(ctx context.Context, s *search, e *sqldb.PostgresError) ([]string, error) {
+	table := sqldb.QuoteColumn(e.SchemaName) + "." + sqldb.QuoteColumn(e.TableName)
+	if columns, known := s.named[table+e.ConstraintName]; known {
+		return columns, nil
+	}
+	ctx, cancel := s.limit(ctx)
+	defer cancel()
+	// The table is looked up by name: a cast would need the right to use its schema, which may not be the sink's.
+	columns, err := sqldb.Texts(s.tx.QueryContext(ctx, `SELECT attname FROM pg_attribute
+JOIN pg_class t ON t.oid = attrelid JOIN pg_namespace n ON n.oid = t.relnamespace
+WHERE n.nspname = $1 AND t.relname = $2 AND (
+	EXISTS (SELECT FROM pg_constraint WHERE conrelid = t.oid AND conname = $3 AND attnum = ANY (conkey)) OR
+	EXISTS (SELECT FROM pg_index JOIN pg_class i ON i.oid = indexrelid
+		WHERE indrelid = t.oid AND i.relname = $3 AND attnum = ANY (indkey)))
+ORDER BY attnum`, e.SchemaName, e.TableName, e.ConstraintName))
+	if s.named == nil {
+		s.named = map[string][]string{}
+	}
+	s.named[table+e.ConstraintName] = columns
+	return columns, err
+}
+
+// unconvertible finds a column whose value the database cannot convert. It starts with the last one that it found.
+func (postgres) unconvertible(ctx context.Context, s *search, r *row, e *sqldb.PostgresError) ([]string, string, error) {
+	if err := s.scan.Scan(r.object, s.found); err != nil {
+		return nil, "", err
+	}
+	columns := s.shape.columns
+	for n := range columns {
+		i := (s.blamed + n) % len(columns)
+		typed, value := postgresField(columns[i])
+		object := s.appendFound(nil, func(field int) bool { return field == i })
+		err := s.tx.exec(ctx, "SELECT "+value+" FROM json_to_record($1::json) AS r ("+typed+")", string(object))
+		if alone, ok := errors.AsType[*sqldb.PostgresError](err); ok && s.refuses(err) {
+			s.blamed = i
+			return []string{columns[i].Name}, postgresMessage(alone), s.undo(ctx, s.tx, beforePiece, err)
+		}
+		if err != nil {
+			return nil, "", err
+		}
+	}
+	return nil, postgresMessage(e), nil
+}

@@ -1,0 +1,86 @@
+package sqlsink
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"github.com/tridentd/tridentd/internal/jsonscan"
+	"github.com/tridentd/tridentd/sink"
+)
+
+// object returns the JSON object that the statements take for a record, and leaves its fields in s.found. The error says
+// why the record cannot become a row.
+func (s *Sink) object(r *sink.Record) (object []byte, err error) {
+	if object = r.Value; object == nil {
+		if object, err = s.deletion(r.Key); err != nil {
+			return nil, err
+		}
+	}
+	if err := s.scan.Scan(object, s.found); err != nil {
+		return nil, fmt.Errorf("the value is not a JSON object: %w", err)
+	}
+	if r.Value != nil && s.found[len(s.cfg.Columns)].Kind != jsonscan.Missing {
+		return nil, fmt.Errorf("the value has a field %q", Deleted)
+	}
+	for _, i := range s.shape.key {
+		if kind := s.found[i].Kind; kind == jsonscan.Missing || kind == jsonscan.Null {
+			return nil, fmt.Errorf("column %s is in the sink's key, and is null", s.cfg.Columns[i])
+		}
+	}
+	for i, check := range s.shape.checks {
+		if check == nil {
+			continue
+		}
+		if why := check(s.found[i]); why != "" {
+			return nil, fmt.Errorf("column %s: %s", s.cfg.Columns[i], why)
+		}
+	}
+	return object, nil
+}
+
+// deletion returns the object that deletes the row with a key. The key is a JSON object with the key's columns, or the
+// text of the only one.
+func (s *Sink) deletion(key []byte) ([]byte, error) {
+	if len(s.cfg.Key) == 0 {
+		return nil, errors.New("the value is null, which deletes the row with the record's key, and the sink has no key")
+	}
+	fields := map[string]json.RawMessage{}
+	if len(key) == 0 || key[0] != '{' || json.Unmarshal(key, &fields) != nil {
+		if len(s.cfg.Key) > 1 || key == nil {
+			return nil, errors.New("the value is null, and the key is not a JSON object with the key's columns")
+		}
+		text, err := json.Marshal(string(key))
+		if err != nil {
+			return nil, err
+		}
+		fields = map[string]json.RawMessage{s.cfg.Key[0]: text}
+	}
+	fields[Deleted] = json.RawMessage("true")
+	return json.Marshal(fields) // it sorts the names
+}
+
+// appendFound appends an object with those of s.found that keep selects. A database parses every field that it is sent,
+// and must not refuse a row for one that is not written.
+func (s *Sink) appendFound(dst []byte, keep func(field int) bool) []byte {
+	dst = append(dst, '{')
+	empty := len(dst)
+	for i, f := range s.found {
+		if f.Kind == jsonscan.Missing || !keep(i) {
+			continue
+		}
+		if len(dst) > empty {
+			dst = append(dst, ',')
+		}
+		dst = appendField(append(append(dst, s.names[i]...), ':'), f)
+	}
+	return append(dst, '}')
+}
+
+// appendField appends a field's value as JSON.
+func appendField(dst []byte, f jsonscan.Field) []byte {
+	if f.Kind == jsonscan.String {
+		return append(append(append(dst, '"'), f.Raw...), '"')
+	}
+	return append(dst, f.Raw...)
+}

@@ -1,0 +1,284 @@
+package sqlsink
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/sink"
+)
+
+// search is the slow path of a write. It finds the records that the table refuses by writing ever smaller pieces of the
+// batch under savepoints, and keeps the pieces that succeed.
+type search struct {
+	*Sink
+	tx   *transaction
+	most int // how many refusals end the search
+
+	refused []sink.Refusal
+	chunk   chunk
+	blamed  int                 // the column of the last value that could not be converted
+	named   map[string][]string // the columns of constraints, by name
+}
+
+// beforePiece is the savepoint after the last piece that succeeded.
+const beforePiece = "tridentd_piece"
+
+// row is a record during a search.
+type row struct {
+	index   int   // in Output.All
+	offset  int64 // rows with equal offsets come from one source record
+	object  []byte
+	key     string // equal keys name the same row; empty if the sink has no key
+	deletes bool
+	hides   *row  // the previous record with this key, which is written only if this one is refused
+	err     error // why the last attempt to write this row alone failed
+	out     bool  // it is refused, or there is nothing to do for it
+}
+
+func (s *search) run(ctx context.Context, out *sink.Output) ([]sink.Refusal, error) {
+	if err := s.send(ctx, s.tx, &chunk{}, 0); s.refuses(err) {
+		return nil, configError("fix or remove the table's statement-level trigger",
+			"table %s refuses a statement without rows: %w", s.cfg.Table, err)
+	} else if err != nil {
+		return nil, err
+	}
+	rows := s.encode(out)
+	err := s.fromStart(ctx, func() error { return s.parse(ctx, rows) })
+	if err == nil {
+		err = s.fromStart(ctx, func() error { return s.apply(ctx, rows) })
+	}
+	if err == nil && !s.full() {
+		err = s.checkDeferred(ctx, s.tx)
+		if s.refuses(err) { // apply the rest again, with each statement checking the deferred constraints
+			err = s.fromStart(ctx, func() error {
+				if err := s.checkDeferred(ctx, s.tx); err != nil {
+					return err
+				}
+				if err := s.keep(ctx); err != nil {
+					return err
+				}
+				return s.apply(ctx, rows)
+			})
+		}
+	}
+	slices.SortFunc(s.refused, func(a, b sink.Refusal) int { return cmp.Compare(a.Index, b.Index) })
+	return s.refused, err
+}
+
+func (s *search) full() bool { return len(s.refused) >= s.most }
+
+// fromStart undoes all that the search has written and runs one of its phases.
+func (s *search) fromStart(ctx context.Context, phase func() error) error {
+	if err := s.tx.exec(ctx, "ROLLBACK TO SAVEPOINT "+beforeWrite); err != nil {
+		return err
+	}
+	if err := s.tx.exec(ctx, "SAVEPOINT "+beforePiece); err != nil {
+		return err
+	}
+	return phase()
+}
+
+// keep moves the savepoint beforePiece past what has been written.
+func (s *search) keep(ctx context.Context) error {
+	if err := s.tx.exec(ctx, "RELEASE SAVEPOINT "+beforePiece); err != nil {
+		return err
+	}
+	return s.tx.exec(ctx, "SAVEPOINT "+beforePiece)
+}
+
+// encode returns the records that pass the checks of this process, and refuses the others.
+func (s *search) encode(out *sink.Output) (rows []*row) {
+	index := -1
+	for _, r := range out.All() {
+		if index++; s.full() {
+			break
+		}
+		next := &row{index: index, offset: r.Offset, deletes: r.Value == nil}
+		if _, err := s.object(r); err != nil {
+			if !s.deletesNothing(next) {
+				s.refuse(next, err.Error())
+			}
+			continue
+		}
+		next.object = s.appendFound(nil, func(int) bool { return true })
+		if len(s.shape.key) > 0 {
+			next.key = string(s.appendFound(nil, func(i int) bool { return slices.Contains(s.shape.key, i) }))
+		}
+		rows = append(rows, next)
+	}
+	return rows
+}
+
+// deletesNothing reports whether a record with an invalid key can be ignored. A state's table cannot have such a row, and
+// its refusal was reported when the state first wrote it.
+func (s *search) deletesNothing(r *row) bool { return r.deletes && s.cfg.Make != nil }
+
+func (s *search) refuse(r *row, cause string) {
+	r.out, s.refused = true, append(s.refused, sink.Refusal{Index: r.index, Cause: cause})
+}
+
+// parse refuses the rows with a value that the database cannot convert to its column's type. Such a value fails a
+// statement even if a later record replaces its row.
+func (s *search) parse(ctx context.Context, rows []*row) error {
+	return s.sift(ctx, rows, false, func(r *row) error {
+		if r.out = s.deletesNothing(r); r.out {
+			return nil
+		}
+		return s.refuseFailed(ctx, r)
+	})
+}
+
+// apply writes the last record of each key. If that is refused, the one before it takes its place.
+func (s *search) apply(ctx context.Context, all []*row) error {
+	for rows := lastOfKeys(all); len(rows) > 0 && !s.full(); {
+		if err := s.applyDistinct(ctx, rows); err != nil {
+			return err
+		}
+		var hidden []*row
+		for _, r := range rows {
+			if r.out && r.hides != nil {
+				hidden = append(hidden, r.hides)
+			}
+		}
+		rows = hidden
+	}
+	return nil
+}
+
+// lastOfKeys returns the remaining rows that no later one replaces, in order, and links each to the one that it replaces.
+func lastOfKeys(all []*row) []*row {
+	rows := slices.DeleteFunc(slices.Clone(all), func(r *row) bool { return r.out })
+	last := map[string]*row{}
+	for _, r := range rows {
+		if r.key != "" {
+			r.hides, last[r.key] = last[r.key], r
+		}
+	}
+	return slices.DeleteFunc(rows, func(r *row) bool { return r.key != "" && last[r.key] != r })
+}
+
+// applyDistinct writes rows with different keys. Where one row can satisfy the constraint of another, a row is refused
+// only after all that can be written has been.
+func (s *search) applyDistinct(ctx context.Context, rows []*row) error {
+	if !s.shape.interdependent {
+		return s.sift(ctx, rows, true, func(r *row) error { return s.refuseFailed(ctx, r) })
+	}
+	for {
+		var failed []*row
+		err := s.sift(ctx, rows, true, func(r *row) error {
+			failed = append(failed, r)
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+		if len(failed) == len(rows) {
+			break
+		}
+		slices.Reverse(failed) // a chain of forward references resolves in one pass
+		rows = failed
+	}
+	for _, r := range rows {
+		if err := s.refuseFailed(ctx, r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// sift sends rows in pieces and calls failed for each row that fails alone. It halves a piece that fails and doubles the
+// size after one that succeeds, so k failures among n rows cost about 2k·log(n/k) statements. Unless write is set, the
+// database only parses the rows.
+func (s *search) sift(ctx context.Context, rows []*row, write bool, failed func(*row) error) error {
+	size := len(rows)
+	suspect := 0 // a failure is known to be among this many of the next rows
+	for len(rows) > 0 && !s.full() {
+		n, refusal, err := s.try(ctx, rows[:min(size, len(rows))], write)
+		if refusal != nil && n == 1 && write && s.shape.interdependent && err == nil {
+			n, refusal, err = s.tryWithNeighbors(ctx, rows, refusal)
+		}
+		switch {
+		case err != nil:
+			return err
+		case refusal == nil:
+			rows, suspect, size = rows[n:], suspect-n, 2*n
+		case n > 1:
+			suspect = n
+		default:
+			rows[0].err = refusal
+			if err := failed(rows[0]); err != nil {
+				return err
+			}
+			rows, suspect, size = rows[1:], 0, 1
+		}
+		if suspect > 0 {
+			size = max(suspect/2, 1)
+		}
+	}
+	return nil
+}
+
+// neighbors is the size up to which a row that fails alone is tried together with the rows after it.
+const neighbors = 8
+
+// tryWithNeighbors looks for a group that starts with the first row and is valid only as a whole, such as the two sides of
+// a booking. It also tries all rows of the same source record. If there is none, it returns the refusal alone.
+func (s *search) tryWithNeighbors(ctx context.Context, rows []*row, alone error) (n int, refusal, err error) {
+	for size := 2; size <= len(rows); size++ {
+		if size > neighbors {
+			if rows[size-1].offset != rows[0].offset {
+				break
+			}
+			if size < len(rows) && rows[size].offset == rows[0].offset {
+				continue
+			}
+		}
+		if n, refusal, err = s.try(ctx, rows[:size], true); refusal == nil || err != nil {
+			return n, refusal, err
+		}
+	}
+	return 1, alone, nil
+}
+
+// try sends the first n rows, as many as fit into a statement. It undoes the statement if the database refuses it.
+func (s *search) try(ctx context.Context, rows []*row, write bool) (n int, refusal, err error) {
+	s.chunk.reset()
+	for ; n < len(rows) && s.chunk.hasRoom(rows[n].object); n++ {
+		s.chunk.add(rows[n].object, rows[n].deletes)
+	}
+	applied := 0
+	if write {
+		applied = n
+	}
+	switch err := s.send(ctx, s.tx, &s.chunk, applied); {
+	case s.refuses(err):
+		return n, err, s.undo(ctx, s.tx, beforePiece, err)
+	case err == nil && write:
+		return n, nil, s.keep(ctx)
+	default:
+		return n, nil, err
+	}
+}
+
+// refuseFailed refuses a row that has failed alone, with a cause that names the column if the database can tell.
+func (s *search) refuseFailed(ctx context.Context, r *row) error {
+	d, ok := s.dialect.(explaining)
+	if !ok {
+		s.refuse(r, r.err.Error())
+		return nil
+	}
+	columns, message, err := d.explain(ctx, s, r)
+	if err != nil {
+		return err
+	}
+	switch {
+	case len(columns) == 1:
+		message = "column " + columns[0] + ": " + message
+	case len(columns) > 1:
+		message = "columns " + strings.Join(columns, ", ") + ": " + message
+	}
+	s.refuse(r, message)
+	return nil
+}

@@ -1,0 +1,75 @@
+package sqlsink
+
+import (
+	"context"
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/jsonscan"
+)
+
+// shape is what a sink knows about its table's definition.
+type shape struct {
+	columns    []Column // as Config.Columns
+	key        []int    // the indices of Config.Key in columns
+	statements Statements
+	checks     []valueCheck // as columns; nil for a column that changes no value
+
+	// A cataloged dialect sets the rest.
+
+	layout string
+	// interdependent is set if a row can need another row of the same batch to satisfy a constraint.
+	interdependent bool
+	// linked is set if a deferred foreign key connects the table with another one.
+	linked bool
+}
+
+// valueCheck says why a column would not store a value unchanged. It returns "" if it would.
+type valueCheck func(v jsonscan.Field) string
+
+// rounding is a Dialect whose database changes some values instead of refusing them.
+type rounding interface {
+	// checks returns the check for each of columns.
+	checks(ctx context.Context, q Queryer, cfg *Config, columns []Column) ([]valueCheck, error)
+}
+
+// cataloged is a Dialect with deferred constraints, and with columns whose types can change while the sink runs.
+type cataloged interface {
+	// layout returns a text that changes with the type of any column.
+	layout(ctx context.Context, q Queryer, cfg *Config) (string, error)
+	// constraints sets the fields interdependent and linked.
+	constraints(ctx context.Context, q Queryer, cfg *Config, of *shape) error
+	// checkDeferred makes the deferred constraints immediate. unchecked reports that some must wait for the commit.
+	checkDeferred(ctx context.Context, tx Queryer, cfg *Config, of *shape) (unchecked bool, err error)
+}
+
+// explaining is a Dialect that can tell which columns a refusal is about.
+type explaining interface {
+	// explain returns those columns, if any, and the database's message for a row that has failed alone.
+	explain(ctx context.Context, s *search, r *row) (columns []string, message string, err error)
+}
+
+// loadShape reads the table's definition and validates the settings against it.
+func (s *Sink) loadShape(ctx context.Context, q Queryer) (t shape, err error) {
+	ctx, cancel := s.limit(ctx)
+	defer cancel()
+	if d, ok := s.dialect.(cataloged); ok {
+		// The layout is read first, so that a concurrent change makes it outdated rather than the columns.
+		if t.layout, err = d.layout(ctx, q, &s.cfg); err != nil {
+			return t, err
+		}
+		if err := d.constraints(ctx, q, &s.cfg, &t); err != nil {
+			return t, err
+		}
+	}
+	if t.columns, err = inspect(ctx, &s.cfg, s.db, q); err != nil {
+		return t, err
+	}
+	for _, name := range s.cfg.Key {
+		t.key = append(t.key, slices.Index(s.cfg.Columns, name))
+	}
+	t.statements = s.dialect.Statements(&s.cfg, t.columns)
+	if d, ok := s.dialect.(rounding); ok {
+		t.checks, err = d.checks(ctx, q, &s.cfg, t.columns)
+	}
+	return t, err
+}
