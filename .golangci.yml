@@ -144,7 +144,7 @@ linters:
     rules:
       # Clocks and random numbers are forbidden where a result is computed, and there alone.
       - linters: [forbidigo]
-        path-except: ^(agg|batch|codec|coordinator|decimal|emitter|spec|state|txstate|window)/[^/]+\.go$|^internal/(csvscan|dataflow|enc|exchange|exec|expr|jsonscan|names|plan|query|value|vec|vecop|windowop)/
+        path-except: ^(agg|batch|codec|coordinator|decimal|emitter|spec|state|txstate|window)/[^/]+\.go$|^internal/(btree|changelog|csvscan|dataflow|enc|exchange|exec|expr|jsonscan|names|plan|query|value|vec|vecop|windowop)/
       - linters: [forbidigo]
         path: _test\.go$
       - linters: [errcheck, bodyclose, errorlint, nolintlint, revive]

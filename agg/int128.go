@@ -109,3 +109,12 @@ func addCount(a, b int64) (int64, bool) {
 	}
 	return a + b, true
 }
+
+// int128Of converts an integer that fits.
+func int128Of(b *big.Int) Int128 {
+	if b.IsInt64() {
+		return Int128{Hi: b.Int64() >> 63, Lo: uint64(b.Int64())}
+	}
+	lo := new(big.Int).And(b, new(big.Int).SetUint64(math.MaxUint64))
+	return Int128{Hi: new(big.Int).Rsh(b, 64).Int64(), Lo: lo.Uint64()}
+}

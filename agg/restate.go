@@ -3,8 +3,6 @@ package agg
 import (
 	"errors"
 	"fmt"
-	"math"
-	"math/big"
 
 	"github.com/tridentd/tridentd/decimal"
 	"github.com/tridentd/tridentd/internal/value"
@@ -252,6 +250,5 @@ func wideInt(v value.Value) (Int128, bool) {
 	if !ok || b.BitLen() > 127 {
 		return Int128{}, false
 	}
-	lo := new(big.Int).And(b, new(big.Int).SetUint64(math.MaxUint64))
-	return Int128{Hi: new(big.Int).Rsh(b, 64).Int64(), Lo: lo.Uint64()}, true
+	return int128Of(b), true
 }

@@ -18,11 +18,17 @@ type typeChecker struct {
 	exchanges []*stepDecl                     // the step of each of graph.Operators
 	operators map[*stepDecl]dataflow.Operator // and the reverse
 	peeks     []checkedPeek
+
+	initial  bool            // compile as the initial semantics do: no aggregate takes retractions
+	updating map[string]bool // the streams whose rows are updating
+	warnings []string
 }
 
 // checkTypes checks the streams and queries of a model.
-func checkTypes(r *reporter, m *model) *typeChecker {
-	c := &typeChecker{reporter: r, m: m, graph: &dataflow.Graph{IsTransient: engine.IsTransient}}
+func checkTypes(r *reporter, m *model, initial bool) *typeChecker {
+	c := &typeChecker{
+		reporter: r, m: m, graph: &dataflow.Graph{IsTransient: engine.IsTransient}, initial: initial, updating: map[string]bool{},
+	}
 	c.addOperators()
 	for _, d := range m.statics {
 		c.addTable(d)

@@ -46,6 +46,12 @@ func (c *typeChecker) lines() []string {
 	for _, st := range c.exchanges {
 		lines = append(lines, st.op.(exchangeOp).describe())
 	}
+	if line := c.updatingLine(); line != "" {
+		lines = append(lines, line)
+	}
+	for _, w := range c.warnings {
+		lines = append(lines, "warning: "+w)
+	}
 	return lines
 }
 

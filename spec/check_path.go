@@ -26,6 +26,7 @@ func (p *path) end(s dataflow.Step) { p.steps, p.ended = append(p.steps, s), tru
 // consumers checks every stream, sink and join that reads the rows with the given name, and returns their branches.
 // It does not modify e.
 func (c *typeChecker) consumers(name string, e *dataflow.Env, visiting map[string]bool) []dataflow.Branch {
+	c.noteUpdating(name, e)
 	var all []dataflow.Branch
 	for _, s := range c.m.streams {
 		if !visiting[s.name] && slices.ContainsFunc(s.from, named(name)) {
@@ -36,6 +37,7 @@ func (c *typeChecker) consumers(name string, e *dataflow.Env, visiting map[strin
 	}
 	for i, s := range c.m.sinks {
 		if slices.ContainsFunc(s.from, named(name)) {
+			c.warnOfDeletes(s, e)
 			p := &path{Env: e.Clone()}
 			p.defineMembers(s.label(), s.listed())
 			all = append(all, append(p.steps, c.write(i, s, p.Env)))
@@ -109,7 +111,13 @@ func (c *typeChecker) needsTime(what string, st *stepDecl, p *path) {
 			c.add(st.at, "", "%s needs event time, and the rows of %s have none: its windows don't go by it", what, x.Stream)
 		}
 	case *dataflow.Join:
-		c.add(st.at, "give it a within", "%s needs event time, and the rows of a join within a batch have none", what)
+		kind := "a join within a batch"
+		if op.Unbounded {
+			kind = "an unbounded join"
+		}
+		c.add(st.at, "give it a within", "%s needs event time, and the rows of %s have none", what, kind)
+	case *dataflow.Latest, *dataflow.TopN, *dataflow.Events:
+		c.add(st.at, "", "%s needs event time, and the rows of %s have none", what, before)
 	default:
 		c.add(st.at, "", "%s needs event time, and not all rows of the %s before it have one", what, before)
 	}

@@ -150,6 +150,7 @@ streams:
   together:
     from: spread
     steps:
+      - to_events: new_values
       - repartition: {by: [what], into: 4}
       - set: {all: '"x"'}
       - group_by: [all]

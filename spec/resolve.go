@@ -108,8 +108,6 @@ func (b *modeler) resolve() {
 	for _, n := range inputs {
 		switch up := b.m.producer(n.text); {
 		case b.m.source(n.text) != nil:
-		case up != nil && up.table && len(up.from) > 0:
-			b.add(n.at, "look rows up in it, or begin at "+up.from[0].text, "%s is a table", n.text)
 		case up == nil && !slices.Contains(b.broken, n.text):
 			b.add(n.at, nearest(n.text, all), "there is no source or stream %s", n.text)
 		}

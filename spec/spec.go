@@ -44,6 +44,16 @@ func Load(path string, opts Options) (*Pipeline, error) {
 
 // Parse checks the pipeline in src. name stands for the file in messages.
 func Parse(name string, src []byte, opts Options) (*Pipeline, error) {
+	p, err := parse(name, src, opts, false)
+	if err == nil {
+		src = slices.Clone(src)
+		p.initial = func() (*Pipeline, error) { return parse(name, src, opts, true) }
+	}
+	return p, err
+}
+
+// parse is Parse under the current or the initial semantics.
+func parse(name string, src []byte, opts Options, initial bool) (*Pipeline, error) {
 	r, err := reportOn(name, src)
 	if err != nil {
 		return nil, err
@@ -61,7 +71,7 @@ func Parse(name string, src []byte, opts Options) (*Pipeline, error) {
 	m := b.build(root)
 	b.readSchemas(opts.Dir)
 	m.readHeaders(opts.Dir)
-	types := checkTypes(r, m)
+	types := checkTypes(r, m, initial)
 	c := &checker{reporter: r, m: m, mirrored: map[string]string{}}
 	p := &Pipeline{name: m.name, dir: opts.Dir, m: m, c: c, types: types}
 	for _, s := range m.sources {
@@ -103,6 +113,7 @@ type Pipeline struct {
 	keeper     *connect.Keeper     // nil: nothing keeps the record outside
 	journal    engine.JournalPlace // nil: the store lies in the data directory alone
 	notes      []string
+	initial    func() (*Pipeline, error) // parses the file again under the initial semantics
 }
 
 // Name is the pipeline's name.
@@ -136,6 +147,7 @@ func (p *Pipeline) Plan() (*plan.Plan, error) {
 		pl.Lines = append(pl.Lines, q.Lines...)
 	}
 	p.correctSchemas(pl)
+	p.planRetraction(pl)
 	pl.SetStepPolicies(p.m.stepPolicies())
 	pl.SetRejectedRetention(p.m.rejected)
 	return pl, nil

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/changelog"
 	"github.com/tridentd/tridentd/internal/dataflow"
 	"github.com/tridentd/tridentd/internal/expr"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -52,7 +53,7 @@ func aggregateKind() stepKind {
 			},
 			{
 				name: "emit", kind: kindEnum, of: "aggregate", enum: []string{"closed", "updates"}, def: "closed with windows, updates without",
-				doc: "Which rows the streams that begin at this stream take: `closed`, those of each window once it closes; `updates`, those that a batch changed, with their new values.",
+				doc: "Which rows the streams that begin at this stream take: `closed`, those of each window once it closes; `updates`, those that a batch changed, as an [updating stream](../guide/updating-streams.md).",
 			},
 		}, ttlFields("aggregate")...),
 		role: roleState, fallible: true,
@@ -135,6 +136,8 @@ func (s *aggregateStep) describe() string {
 	switch {
 	case a.Windows.Keyed():
 		how = "open windows in " + a.State.Auxiliary.Name
+	case a.Retracts():
+		how = "can take rows back; accumulators in " + a.State.Auxiliary.Name
 	case a.Mergeable():
 		how = "written as merge operands"
 	}
@@ -173,6 +176,12 @@ func (s *aggregateStep) newOperator(c *typeChecker, x dataflow.Exchange) dataflo
 func (s *aggregateStep) check(c *typeChecker, p *path) {
 	a := s.operator
 	combine := &dataflow.Combine{To: a, Keys: p.keys}
+	switch {
+	case a.State == nil || p.window != nil:
+		c.takeAsEvents(s.stepDecl, p)
+	case !c.initial:
+		combine.Updating = p.Retract(&a.Exchange, a.State.Name)
+	}
 	if w := p.window; w != nil {
 		a.Windows, a.WindowLabel, s.late = w.windows, w.label, w.lates[0].str()
 		switch {
@@ -218,6 +227,7 @@ func (s *aggregateStep) checkValues(c *typeChecker, p *path, first bool) {
 		if v.Arg == vec.List {
 			c.add(d.n.place(0), "", "%s() of lists is not available", d.call.Fn)
 		}
+		s.checkRetraction(c, p, d)
 		if hasField(a.Key, d.name) {
 			c.add(d.n.keyAt, "", "%s is a field of the group", d.name)
 		}
@@ -242,6 +252,18 @@ func (s *aggregateStep) checkValues(c *typeChecker, p *path, first bool) {
 			w.Type = expr.Any
 		}
 		merge(&w.By, v.By)
+	}
+}
+
+// checkRetraction checks one function against the kind of aggregate and of stream.
+func (s *aggregateStep) checkRetraction(c *typeChecker, p *path, d aggDecl) {
+	switch a := s.operator; {
+	case d.call.Fn == "count_distinct" && (a.State == nil || p.window != nil):
+		c.add(d.n.place(0), "use distinct(), which estimates, or group by a truncated time instead of a window",
+			"count_distinct() needs an aggregate without windows")
+	case a.Retractor != nil && !changelog.Retracts(d.call.Fn):
+		c.warn("%s: %s cannot take rows back, so it also covers the rows of %s that have been replaced or deleted",
+			s.label, d.n.text, producerNames(a.Retractor.Producers))
 	}
 }
 

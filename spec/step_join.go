@@ -3,7 +3,6 @@ package spec
 import (
 	"cmp"
 	"fmt"
-	"strconv"
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/dataflow"
@@ -14,12 +13,13 @@ import (
 func joinKind() stepKind { return stepKind{field: joinField(), role: roleShuffle, parse: parseJoin} }
 
 func joinField() *field {
-	return &field{name: "join", kind: kindObject, operator: true, doc: "Brings the rows together with those of another source or stream that have equal fields: by `within` those whose event times lie at most so far apart, without it those of the same batch. The other row's fields are then `as.field`; where an outer join has none they are null.", fields: []*field{
+	return &field{name: "join", kind: kindObject, operator: true, doc: "Joins the rows with those of another source, stream or table that have equal fields: all of them with `unbounded`, those close in event time with `within`, and otherwise those of the same batch. The other row's fields are `as.field`; they are null where an outer join has no match.", fields: []*field{
 		{name: "with", kind: kindName, required: true, doc: "The source or stream whose rows are joined to this stream's."},
-		{name: "kind", kind: kindEnum, enum: []string{"inner", "left", "right", "full", "anti"}, def: "inner", doc: "Which rows are sent on: `inner`, pairs; `left`, also this stream's rows without a partner; `right`, also the other's; `full`, also both; `anti`, only this stream's rows without a partner."},
+		{name: "kind", kind: kindEnum, enum: []string{"inner", "left", "right", "full", "anti", "semi"}, def: "inner", doc: "Which rows are emitted: `inner`, pairs; `left`, also this stream's rows without a match; `right`, also the other's; `full`, also both; `anti`, only this stream's rows without a match; `semi` (with `unbounded`), only those with one."},
 		{name: "on", kind: kindMap, keys: kindRef, item: &field{kind: kindRef}, required: true, example: "on: {id: order}", doc: "The fields that must be equal: this stream's, then the other's. Null equals null."},
 		{name: "within", kind: kindDuration, def: "none: in the same batch", example: "within: 24h", doc: "How far apart the event times of two rows may lie, in either direction. Rows wait in a state until the watermark has passed their time by this; a row is late, and goes to `_rejected`, if its time lies before the watermark that the batch before left."},
-		{name: "as", kind: kindField, def: "none, with `anti`", doc: "The name under which the other row's fields are seen."},
+		{name: "unbounded", kind: kindBool, def: "false", doc: "Keeps all rows of both sides until they are retracted, as a join in SQL does. Both inputs may be updating."},
+		{name: "as", kind: kindField, def: "none, with `anti` and `semi`", doc: "The name under which the other row's fields are seen."},
 		{name: "late", kind: kindName, def: "none", doc: "With `within`: the name of a stream that late rows of this stream go to, instead of `_rejected`: other streams can begin at it."},
 		{name: "late_with", kind: kindName, def: "none", doc: "The same for late rows of the other stream."},
 	}}
@@ -28,9 +28,10 @@ func joinField() *field {
 // joinStep is a join. Side 0 is the stream's own rows, and side 1 those of stepDecl.with.
 type joinStep struct {
 	*stepDecl
-	kind   string
-	on     [][2]fieldRef // the pairs of fields that must be equal
-	within *node         // nil for a join within a batch
+	kind      string
+	on        [][2]fieldRef // the pairs of fields that must be equal
+	within    *node         // nil unless this is an interval join
+	unbounded bool
 
 	operator *dataflow.Join
 }
@@ -45,10 +46,17 @@ func parseJoin(b *modeler, st *stepDecl, _ *node) stepOp {
 	n, as := st.n, st.n.get("as")
 	s := &joinStep{stepDecl: st, kind: cmp.Or(n.get("kind").str(), "inner"), within: n.get("within")}
 	st.with, st.alias, st.lates = n.get("with"), as.str(), [2]*node{n.get("late"), n.get("late_with")}
+	s.unbounded = n.get("unbounded").str() == "true"
 	switch {
+	case s.unbounded && s.within != nil:
+		b.add(s.within.keyAt, "remove one of them", "a join is either unbounded or within a duration")
+	case s.kind == "semi" && !s.unbounded:
+		b.add(n.get("kind").at, "add unbounded: true", "a semi join must be unbounded")
 	case s.kind == "anti" && as != nil:
 		b.add(as.keyAt, "leave it out", "an anti join has no fields of what it is joined with")
-	case s.kind != "anti" && !n.has("as"):
+	case s.kind == "semi" && as != nil:
+		b.add(as.keyAt, "leave it out", "a semi join has no fields of what it is joined with")
+	case s.pairs() && !n.has("as"):
 		b.add(st.at, "as in {with: payments, on: {id: order}, as: p}",
 			"join needs as, the name under which the other row's fields are seen")
 	}
@@ -68,6 +76,11 @@ func parseJoin(b *modeler, st *stepDecl, _ *node) stepOp {
 	return s
 }
 
+func (s *joinStep) pairs() bool { return s.kind != "anti" && s.kind != "semi" }
+
+// keepsRows reports whether the join has a state.
+func (s *joinStep) keepsRows() bool { return s.within != nil || s.unbounded }
+
 func (s *joinStep) text() string {
 	var on []string
 	for _, pair := range s.on {
@@ -76,6 +89,9 @@ func (s *joinStep) text() string {
 	text := fmt.Sprintf("join %s with %s on %s", s.kind, s.with.text, strings.Join(on, ", "))
 	if s.within != nil {
 		text += " within " + s.within.dur.String()
+	}
+	if s.unbounded {
+		text += " unbounded"
 	}
 	if s.alias != "" {
 		text += " as " + s.alias
@@ -96,7 +112,7 @@ func (s *joinStep) definition() string {
 
 func (s *joinStep) describe() string {
 	how := "of each batch"
-	if s.within != nil {
+	if s.keepsRows() {
 		how = "rows wait in state " + s.operator.State.Name
 	}
 	return fmt.Sprintf("stage %s: %s; %s; %d shards", s.operator.Name, s.text(), how, plan.DefaultShards)
@@ -108,27 +124,17 @@ var outerSides = map[string][2]bool{
 
 func (s *joinStep) newOperator(_ *typeChecker, x dataflow.Exchange) dataflow.Operator {
 	j := &dataflow.Join{
-		Shuffle: dataflow.Shuffle{Exchange: x, Alias: s.alias, Outer: outerSides[s.kind]}, Pairs: s.kind != "anti",
+		Shuffle: dataflow.Shuffle{Exchange: x, Alias: s.alias, Outer: outerSides[s.kind]},
+		Pairs:   s.pairs(), Semi: s.kind == "semi", Unbounded: s.unbounded,
 	}
 	if s.within != nil {
-		j.Within, j.State = s.within.dur, &dataflow.State{Name: s.stateName()}
+		j.Within = s.within.dur
+	}
+	if s.keepsRows() {
+		j.State = &dataflow.State{Name: s.ownState("join", func(st *stepDecl) bool { return st.op.(*joinStep).keepsRows() })}
 	}
 	s.operator = j
 	return j
-}
-
-// stateName returns the name of the state in which the rows of an interval join wait.
-func (s *joinStep) stateName() string {
-	n := 1
-	for _, st := range s.stream.steps[:s.index] {
-		if j, ok := st.op.(*joinStep); ok && j.within != nil {
-			n++
-		}
-	}
-	if n == 1 {
-		return s.stream.name + ".join"
-	}
-	return s.stream.name + ".join." + strconv.Itoa(n)
 }
 
 func (s *joinStep) check(c *typeChecker, p *path)       { s.checkSide(c, p, 0) }
@@ -139,13 +145,18 @@ func (s *joinStep) checkSide(c *typeChecker, p *path, side int) {
 	if s.within != nil {
 		c.needsTime("a join within a duration", s.stepDecl, p)
 	}
+	if !s.unbounded {
+		c.takeAsEvents(s.stepDecl, p)
+	} else if c.outer != nil {
+		c.add(s.at, "use a lookup", "a query keeps no state, so it can have no unbounded join")
+	}
 	var late []dataflow.Branch
 	if n := s.lates[side]; n != nil {
 		late = c.consumers(n.text, p.Env, p.visiting)
 	}
 	first := len(j.Inputs) == 0
 	send := p.Send(s.label, j, side)
-	send.Late = late
+	send.Late, send.Updating = late, s.unbounded && p.Retract(&j.Exchange, j.State.Name)
 	for i, pair := range s.on {
 		ref := pair[side]
 		f, ok := p.Use(ref.name)

@@ -10,13 +10,14 @@ import (
 )
 
 // A table of latest values is declared under `states`, and modelled as a stream whose only step keeps the last row of
-// each key. Other streams cannot read its rows; they look rows up in it.
+// each key. Other streams look rows up in it, or read it as an updating stream.
 
 func latestField() *field {
-	return &field{name: "latest", kind: kindObject, operator: true, doc: "A table of the last row of each key of a source or stream, for `lookup`. A record without a value removes the row of its key: see [tables.md](tables.md).", fields: append([]*field{
+	return &field{name: "latest", kind: kindObject, operator: true, doc: "A table of the last row of each key of a source or stream, for `lookup` and as an updating stream. A record without a value removes the row of its key: see [tables.md](tables.md).", fields: append([]*field{
 		{name: "from", kind: kindName, required: true, doc: "The source or stream whose rows the table keeps."},
 		{name: "key", kind: kindList, item: &field{kind: kindExpr}, required: true, example: "key: string(_key)", doc: "What a row is kept by: fields, or expressions. A column takes a field's name, that of another expression is `key`, `key2`, … A row whose key is null is a bad record."},
 		{name: "fields", kind: kindList, item: &field{kind: kindRef}, def: "fields whose names are known, and those that lookups name", example: "fields: [name, country]", doc: "The fields that are kept besides the key."},
+		{name: "history", kind: kindDuration, min: 1, def: "none", example: "history: 30d", doc: "For how long of event time replaced rows are kept, for a `lookup` with `as_of`."},
 		{name: "remove", kind: kindExpr, def: "none", example: `remove: op == "d"`, doc: "Rows for which this is true remove the row of their key."},
 	}, ttlFields("")...)}
 }
@@ -85,6 +86,9 @@ func (s *latestStep) text() string {
 	if s.remove != nil {
 		text += "; removed if " + s.remove.e.String()
 	}
+	if h := s.n.get("history"); h != nil {
+		text += "; history " + h.dur.String()
+	}
 	if ttl := s.ttl.get(); ttl != nil {
 		text += "; " + ttl.String()
 	}
@@ -93,8 +97,9 @@ func (s *latestStep) text() string {
 
 func (s *latestStep) describe() string { return describeState(s.operator.State, "the last rows", "") }
 
-func (s *latestStep) newOperator(_ *typeChecker, x dataflow.Exchange) dataflow.Operator {
+func (s *latestStep) newOperator(c *typeChecker, x dataflow.Exchange) dataflow.Operator {
 	s.operator = &dataflow.Latest{Exchange: x, KeyExprs: expressions(s.exprs)}
+	s.operator.Streamed = c.m.consumed(s.stream.name) && c.m.source(s.stream.name) == nil // such a clash has been reported
 	for _, k := range s.exprs {
 		s.operator.KeyTexts = append(s.operator.KeyTexts, k.n.text)
 	}
@@ -106,7 +111,14 @@ func (s *latestStep) newOperator(_ *typeChecker, x dataflow.Exchange) dataflow.O
 
 func (s *latestStep) check(c *typeChecker, p *path) {
 	l, src := s.operator, p.Stage.Source
+	c.takeAsEvents(s.stepDecl, p)
 	l.State.TTL = s.ttl.check(c, s.stepDecl, p)
+	if h := s.n.get("history"); h != nil {
+		if l.History = h.dur; l.State.TTL != nil {
+			c.add(h.keyAt, "remove one of them", "a table has either a history or a ttl")
+		}
+		c.needsTime("history", s.stepDecl, p)
+	}
 	u := &dataflow.Upsert{To: l, KeyWithoutValue: true}
 	u.Tombstones = src != nil && c.m.source(s.stream.from[0].text) != nil
 	first := len(l.Inputs) == 0
@@ -181,5 +193,9 @@ func (s *latestStep) storedFields(c *typeChecker, p *path) []string {
 	})
 }
 
-// checkResults does nothing, because no stage follows a table.
-func (*latestStep) checkResults(*typeChecker) {}
+func (s *latestStep) checkResults(c *typeChecker) {
+	if l := s.operator; l.Next != nil {
+		l.Declare()
+		l.Next.Branches = c.consumers(s.stream.name, dataflow.NewEnv(l.Next), s.visiting())
+	}
+}

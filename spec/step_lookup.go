@@ -7,6 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/dataflow"
 	"github.com/tridentd/tridentd/internal/expr"
+	"github.com/tridentd/tridentd/internal/vec"
 )
 
 func lookupKind() stepKind {
@@ -18,6 +19,7 @@ func lookupField() *field {
 		{name: "state", kind: kindName, required: true, doc: "The table, or the state."},
 		{name: "key", kind: kindList, item: &field{kind: kindExpr}, def: "none, for the state of an aggregate without `group_by`", example: "key: customer", doc: "The key to look up; of a state with several key fields one expression for each, in their order. That of a state with windows begins with the window's start."},
 		{name: "as", kind: kindField, required: true, doc: "The name under which the found row's fields are seen."},
+		{name: "as_of", kind: kindRef, def: "none: the current row", example: "as_of: at", doc: "A timestamp field. Looks up the row that a table with `history` had at that time. The row waits until the table's watermark has passed it."},
 		{name: "kind", kind: kindEnum, enum: []string{"left", "inner"}, def: "left", doc: "`left`: rows without a match go on, with nulls; `inner`: they don't."},
 	}}
 }
@@ -27,9 +29,11 @@ func lookupField() *field {
 type lookupStep struct {
 	*stepDecl
 	inner bool
+	asOf  *node // nil for a lookup of the current row
 
-	operator *dataflow.StateLookup // nil for a static table
-	keyTypes [][]expr.Type         // by path
+	operator  *dataflow.StateLookup // nil for a static table
+	keyTypes  [][]expr.Type         // by path
+	otherTime bool                  // on some path, as_of is not the event time
 }
 
 func parseLookup(b *modeler, st *stepDecl, _ *node) stepOp {
@@ -39,7 +43,11 @@ func parseLookup(b *modeler, st *stepDecl, _ *node) stepOp {
 			st.exprs = b.exprs(st.exprs, "key", x)
 		}
 	}
-	return &lookupStep{stepDecl: st, inner: st.n.get("kind").str() == "inner"}
+	s := &lookupStep{stepDecl: st, inner: st.n.get("kind").str() == "inner", asOf: st.n.get("as_of")}
+	if s.asOf != nil {
+		st.fields = []string{s.asOf.text}
+	}
+	return s
 }
 
 func (s *lookupStep) text() string {
@@ -47,14 +55,23 @@ func (s *lookupStep) text() string {
 	if s.inner {
 		text += " inner"
 	}
+	if s.asOf != nil {
+		text += " as of " + s.asOf.text
+	}
 	return text
 }
 
 func (s *lookupStep) describe() string {
+	if s.asOf != nil {
+		return fmt.Sprintf("stage %s: %s; rows wait in state %s", s.operator.Name, s.text(), s.operator.State.Name)
+	}
 	return fmt.Sprintf("stage %s: %s; as the batch has left the state; rows keep their order", s.operator.Name, s.text())
 }
 
 func (s *lookupStep) newOperator(_ *typeChecker, x dataflow.Exchange) dataflow.Operator {
+	if s.asOf != nil {
+		x.State = &dataflow.State{Name: s.ownState("lookup", func(st *stepDecl) bool { return st.n.has("as_of") })}
+	}
 	s.operator = &dataflow.StateLookup{Shuffle: dataflow.Shuffle{Exchange: x, Alias: s.alias, Outer: [2]bool{!s.inner}}}
 	return s.operator
 }
@@ -62,6 +79,9 @@ func (s *lookupStep) newOperator(_ *typeChecker, x dataflow.Exchange) dataflow.O
 func (s *lookupStep) check(c *typeChecker, p *path) {
 	switch as := s.n.get("as"); {
 	case s.looksUp == nil || as == nil:
+		s.assume(c, p)
+	case s.asOf != nil && !s.hasHistory(c):
+		c.add(s.asOf.keyAt, "as in latest: {from: rates, key: id, history: 30d}", "as_of needs a table with a history, in a stream")
 		s.assume(c, p)
 	case s.operator == nil:
 		s.checkStatic(c, p)
@@ -151,9 +171,34 @@ func (s *lookupStep) checkState(c *typeChecker, p *path) {
 		p.add(set)
 	}
 	s.keyTypes = append(s.keyTypes, types)
+	order := s.checkAsOf(c, p)
 	send := p.Send(s.label, s.operator, 0)
-	send.Keys = keys
+	send.Keys, send.Order = keys, order
+	send.Forward()
 	p.end(send)
+}
+
+func (s *lookupStep) hasHistory(c *typeChecker) bool {
+	table := c.m.looksIn(s.stepDecl)
+	return c.outer == nil && table != nil && table.table && table.steps[0].n.has("history")
+}
+
+// checkAsOf returns the column of as_of, if there is one.
+func (s *lookupStep) checkAsOf(c *typeChecker, p *path) []int {
+	if s.asOf == nil {
+		return nil
+	}
+	c.takeAsEvents(s.stepDecl, p)
+	f, ok := p.Use(s.asOf.text)
+	switch {
+	case !ok:
+		c.add(s.asOf.at, keyHint(s.asOf.text, p.Env), "there is no field %s here", s.asOf.text)
+		return nil
+	case f.Type.Kind != vec.Time:
+		c.add(s.asOf.at, "declare it under types", "as_of needs a timestamp, %s is %s", s.asOf.text, typeText(f.Type))
+	}
+	s.otherTime = s.otherTime || !p.IsEventTime(f.Index)
+	return []int{f.Index}
 }
 
 func (s *lookupStep) checkResults(c *typeChecker) {
@@ -184,7 +229,11 @@ func (s *lookupStep) checkResults(c *typeChecker) {
 				s.checkKey(c, s.exprs[i], what, k.Type, types[i])
 			}
 		}
-		c.keepTimes(s.stepDecl, &l.Shuffle)
+		if s.asOf == nil {
+			c.keepTimes(s.stepDecl, &l.Shuffle)
+		} else if !s.otherTime {
+			l.KeepAsOfTime()
+		}
 	}
 	l.Declare(c.m.namedAfter(s.stepDecl))
 	c.continueAfter(s.stepDecl)

@@ -25,8 +25,6 @@ func newForwardStep(st *stepDecl, by *node) forwardStep {
 	return forwardStep{stepDecl: st, by: by}
 }
 
-func (s *forwardStep) check(c *typeChecker, p *path) { p.end(s.send(c, p)) }
-
 func (s *forwardStep) send(c *typeChecker, p *path) *dataflow.Send {
 	send := p.Send(s.label, c.operators[s.stepDecl].(dataflow.Shuffler), 0)
 	if s.by == nil {
@@ -69,55 +67,77 @@ func sortKind() stepKind {
 		},
 		role: roleShuffle,
 		parse: func(_ *modeler, st *stepDecl, _ *node) stepOp {
-			s := &sortStep{forwardStep: newForwardStep(st, nil)}
-			for _, name := range st.n.texts() {
-				words, descending := strings.Fields(name), false
-				if len(words) == 2 && (words[1] == "desc" || words[1] == "asc") {
-					name, descending = words[0], words[1] == "desc"
-				}
-				st.fields, s.descending = append(st.fields, name), append(s.descending, descending)
-			}
-			return s
+			return &sortStep{forwardStep: newForwardStep(st, nil), order: orderOf(st, st.n)}
 		},
 	}
 }
 
-type sortStep struct {
-	forwardStep
-	descending []bool // as stepDecl.fields
+// ordering is a list of fields, each with its direction.
+type ordering struct {
+	n          *node
+	fields     []string
+	descending []bool
 }
 
-func (s *sortStep) text() string {
-	by := slices.Clone(s.fields)
-	for i, descending := range s.descending {
+// orderOf parses a list of "FIELD" and "FIELD desc", and adds the fields to those that the step names.
+func orderOf(st *stepDecl, n *node) ordering {
+	o := ordering{n: n}
+	for _, name := range n.texts() {
+		words, descending := strings.Fields(name), false
+		if len(words) == 2 && (words[1] == "desc" || words[1] == "asc") {
+			name, descending = words[0], words[1] == "desc"
+		}
+		o.fields, o.descending = append(o.fields, name), append(o.descending, descending)
+	}
+	st.fields = append(st.fields, o.fields...)
+	return o
+}
+
+func (o ordering) String() string {
+	by := slices.Clone(o.fields)
+	for i, descending := range o.descending {
 		if descending {
 			by[i] += " desc"
 		}
 	}
-	return "sort by " + strings.Join(by, ", ")
+	return strings.Join(by, ", ")
 }
 
-func (s *sortStep) describe() string { return s.describeTasks("one task") }
-
-func (s *sortStep) newOperator(_ *typeChecker, x dataflow.Exchange) dataflow.Operator {
-	op := &dataflow.Sort{Shuffle: dataflow.Shuffle{Exchange: x}, Descending: s.descending}
-	s.shuffle = &op.Shuffle
-	return op
-}
-
-func (s *sortStep) check(c *typeChecker, p *path) {
-	send := s.send(c, p)
-	for i, name := range s.fields {
+// columns resolves the fields on one path.
+func (o ordering) columns(c *typeChecker, p *path) (all []int) {
+	for i, name := range o.fields {
 		f, ok := p.Use(name)
 		if !ok {
 			hint := keyHint(name, p.Env)
 			if strings.ContainsAny(name, " -()") {
 				hint = "write FIELD or FIELD desc; set a field to what else decides"
 			}
-			c.add(s.n.list[i].at, hint, "there is no field %s here", name)
+			c.add(o.n.list[i].at, hint, "there is no field %s here", name)
 		}
-		send.Order = append(send.Order, f.Index)
+		all = append(all, f.Index)
 	}
+	return all
+}
+
+type sortStep struct {
+	forwardStep
+	order ordering
+}
+
+func (s *sortStep) text() string { return "sort by " + s.order.String() }
+
+func (s *sortStep) describe() string { return s.describeTasks("one task") }
+
+func (s *sortStep) newOperator(_ *typeChecker, x dataflow.Exchange) dataflow.Operator {
+	op := &dataflow.Sort{Shuffle: dataflow.Shuffle{Exchange: x}, Descending: s.order.descending}
+	s.shuffle = &op.Shuffle
+	return op
+}
+
+func (s *sortStep) check(c *typeChecker, p *path) {
+	c.takeAsEvents(s.stepDecl, p)
+	send := s.send(c, p)
+	send.Order = s.order.columns(c, p)
 	p.end(send)
 }
 
@@ -155,6 +175,11 @@ func (s *limitStep) describe() string {
 		return s.describeTasks("one task")
 	}
 	return s.describeTasks(fmt.Sprintf("%d shards", plan.DefaultShards))
+}
+
+func (s *limitStep) check(c *typeChecker, p *path) {
+	c.takeAsEvents(s.stepDecl, p)
+	p.end(s.send(c, p))
 }
 
 func (s *limitStep) newOperator(_ *typeChecker, x dataflow.Exchange) dataflow.Operator {
@@ -212,6 +237,12 @@ func (s *repartitionStep) describe() string {
 		return s.describeTasks("one task")
 	}
 	return s.describeTasks(fmt.Sprintf("%d tasks", s.tasks))
+}
+
+func (s *repartitionStep) check(c *typeChecker, p *path) {
+	send := s.send(c, p)
+	send.Forward()
+	p.end(send)
 }
 
 func (s *repartitionStep) newOperator(_ *typeChecker, x dataflow.Exchange) dataflow.Operator {

@@ -49,6 +49,7 @@ streams:
   totals:
     from: sums
     steps:
+      - to_events: new_values
       - group_by: [k, total]
       - aggregate: {times: count()}
   found:

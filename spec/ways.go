@@ -1,6 +1,8 @@
 package spec
 
 import (
+	"slices"
+
 	"github.com/tridentd/tridentd/internal/dataflow"
 	"github.com/tridentd/tridentd/internal/plan"
 )
@@ -9,28 +11,24 @@ import (
 func (c *typeChecker) stateDefinitions() []plan.StateDefinition {
 	var all []plan.StateDefinition
 	for _, st := range c.exchanges {
-		s := c.operators[st].Base().State
-		if s == nil {
-			continue
-		}
-		def := plan.StateDefinition{Schema: s.Schema, Ways: c.m.waysTo(st.stream, st.index+1)}
+		def := plan.StateDefinition{Ways: c.m.waysTo(st.stream, st.index+1)}
 		if st.role == roleState {
 			def.Joins, def.Tables = c.upstreamStates(st.stream)
 		}
-		all = append(all, def)
-		if s.Auxiliary.Name != "" {
-			def.Schema = s.Auxiliary
+		for _, def.Schema = range c.operators[st].Base().Schemas() {
 			all = append(all, def)
 		}
 	}
 	return all
 }
 
-// upstreamStates lists the states of the joins, and the static tables, that the rows of a stream depend on.
+// upstreamStates lists the states of joins and other steps, and the static tables, that the rows of a stream depend on.
 func (c *typeChecker) upstreamStates(s *streamDecl) (joins, tables []string) {
 	for _, st := range s.steps {
-		if j, ok := c.operators[st].(*dataflow.Join); ok && j.State != nil {
-			joins = append(joins, j.State.Name)
+		if op, ok := c.operators[st].(dataflow.Shuffler); ok {
+			for _, schema := range op.Base().Schemas() {
+				joins = append(joins, schema.Name)
+			}
 		}
 		if st.looksUp != nil && c.m.looksIn(st) == nil {
 			tables = append(tables, st.looksUp.text)
@@ -82,11 +80,12 @@ func (m *model) waysOf(name string) []plan.Way {
 	}
 }
 
-// extendWays returns copies of ways with more steps.
+// extendWays returns copies of ways with more steps. A step whose definition is empty is left out.
 func extendWays(ways []plan.Way, steps ...string) []plan.Way {
 	var all []plan.Way
 	for _, w := range ways {
-		all = append(all, plan.Way{Source: w.Source, Steps: append(append([]string{}, w.Steps...), steps...)})
+		longer := slices.DeleteFunc(append(append([]string{}, w.Steps...), steps...), func(s string) bool { return s == "" })
+		all = append(all, plan.Way{Source: w.Source, Steps: longer})
 	}
 	return all
 }

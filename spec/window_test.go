@@ -311,6 +311,7 @@ func TestStreamsOfAggregates(t *testing.T) {
   growth:
     from: total
     steps:
+      - to_events: new_values
       - filter: n % 10 == 0
       - group_by: [user, n]
       - aggregate: {times: count()}

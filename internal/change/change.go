@@ -176,8 +176,25 @@ func (c *comparison) states() {
 			c.add(Difference{Kind: State, Name: name, Aspect: "removed", Was: schemaText(&w.Schema), States: []string{name}, Means: "its rows are kept, and nothing changes them any more"})
 		default:
 			c.schema(w, i)
+			c.retraction(name)
 			c.ways(w, i)
 		}
+	}
+}
+
+// retraction reports an aggregate that starts or stops taking retractions. Its results alone cannot be continued.
+func (c *comparison) retraction(name string) {
+	text := func(d *plan.Definition) string {
+		if stateOf(d.States, name+plan.GroupsSuffix) != nil {
+			return "the current rows"
+		}
+		return "all rows and updates"
+	}
+	if was, is := text(&c.was), text(&c.is); was != is {
+		c.add(Difference{
+			Kind: State, Name: name, Aspect: "what it aggregates", Was: was, Is: is, States: []string{name}, Need: Rebuild,
+			Means: "its results cannot be continued",
+		})
 	}
 }
 

@@ -14,10 +14,13 @@ import (
 
 // companions are the names of the states that a state may have beside it.
 func companions(name string) []string {
-	return []string{name + plan.OpenSuffix, name + plan.TTLSuffix}
+	return []string{
+		name + plan.OpenSuffix, name + plan.TTLSuffix, name + plan.GroupsSuffix, name + plan.IndexSuffix, name + plan.InputsSuffix,
+		name + plan.HistorySuffix,
+	}
 }
 
-// Owner is the state whose open windows or times of expiry a state holds; of any other state, itself.
+// Owner returns the state that a companion belongs to. Any other state is its own owner.
 func Owner(name string) string {
 	for _, suffix := range companions("") {
 		if owner, ok := strings.CutSuffix(name, suffix); ok {

@@ -71,7 +71,7 @@ func plans(t *testing.T) map[string][]byte {
 			}
 			p, err := spec.Load(file, options)
 			check(t, err)
-			pl, err := p.Plan()
+			pl, err := releasedPlan(p)
 			check(t, err)
 			all[filepath.Base(file)] = fmt.Appendf(nil, "%016x\n%s\n", pl.Sum(), pl.Text)
 		}

@@ -21,7 +21,9 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/rogpeppe/go-internal/txtar"
 
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/spec"
 )
 
 // record writes a file of testdata/release in the tree from which regenerate was called.
@@ -72,6 +74,7 @@ func TestRecordFixtures(t *testing.T) {
 		"delivered-yaml": func(r *recorder) { r.letters("tridentd", "letters.yaml"); r.leaveRecorded(true) },
 		"delivered-go":   func(r *recorder) { r.letters("operators", "letters"); r.leaveRecorded(true) },
 
+		"chained":  (*recorder).chained,
 		"imported": (*recorder).imported,
 		"migrated": (*recorder).migrated,
 		"trimmed":  (*recorder).trimmed,
@@ -443,3 +446,12 @@ func (r *recorder) trimmed() {
 	}
 	r.also("sqlite dead")
 }
+
+// chained has an aggregate of an aggregate, which the release computes from all updates instead of the current rows.
+func (r *recorder) chained() {
+	r.start("tridentd", "history.yaml", eventsA)
+	r.grow(r.Pipeline, []byte("  all:\n    from: by_user\n    steps:\n      - aggregate: {users: count(), rows: sum(rows)}\n"))
+	r.do(runLine)
+}
+
+func releasedPlan(p *spec.Pipeline) (*plan.Plan, error) { return p.Plan() }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/changelog"
 	"github.com/tridentd/tridentd/internal/expr"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/vec"
@@ -74,7 +75,25 @@ func (v *Value) exact() bool {
 // Mergeable reports whether the state can be written as merge operands, without being read.
 func (a *Aggregate) Mergeable() bool {
 	inexact := slices.ContainsFunc(a.Values, func(v Value) bool { return !v.exact() })
-	return !inexact && a.Next == nil && !a.State.Shared && a.State.TTL == nil
+	return !inexact && !a.Retracts() && a.Next == nil && !a.State.Shared && a.State.TTL == nil
+}
+
+// Retracts reports whether the aggregate keeps what it needs to take rows back. count_distinct needs the same.
+func (a *Aggregate) Retracts() bool {
+	return a.Retractor != nil || slices.ContainsFunc(a.Values, func(v Value) bool { return v.Call.Fn == "count_distinct" })
+}
+
+// Retraction describes an aggregate that Retracts.
+func (a *Aggregate) Retraction() changelog.Aggregation {
+	d := changelog.Aggregation{Emit: a.Emits(a.Emit)}
+	for _, v := range a.Values {
+		f := changelog.Function{Name: v.Call.Fn, Type: v.Arg.String(), Param: v.Call.Param, Args: len(v.Call.Args)}
+		d.Functions = append(d.Functions, f)
+	}
+	if ttl := a.State.TTL; ttl != nil {
+		d.TTL, d.Clock = int64(ttl.After), ttl.Clock
+	}
+	return d
 }
 
 // ValueColumns describes the values as the columns of a state.
@@ -94,7 +113,7 @@ func (a *Aggregate) ValueColumns() []state.Column {
 func (a *Aggregate) Aggregation() windowop.Aggregation {
 	return windowop.Aggregation{
 		State: a.State.Name, Key: StateColumns(a.Key), Values: a.ValueColumns(), Windows: a.Windows,
-		Emit: a.Emit, TimeSources: a.State.TimeSources, Step: a.WindowLabel,
+		Emit: a.Emits(a.Emit), TimeSources: a.State.TimeSources, Step: a.WindowLabel,
 	}
 }
 
@@ -118,6 +137,9 @@ func (a *Aggregate) Declare() {
 	if a.Windows.ByEventTime() {
 		a.Next.addTime()
 	}
+	if a.State != nil && a.Emit == plan.EmitUpdates {
+		a.produce()
+	}
 }
 
 func (a *Aggregate) emits() bool { return a.State == nil || a.Emit != 0 }
@@ -134,7 +156,12 @@ func (a *Aggregate) finish(g *Graph) {
 	if a.Windows.ByEventTime() {
 		a.State.TimeSources = g.sourcesOf(&a.Exchange)
 	}
-	g.finishTTL(&a.Exchange)
+	if g.finishTTL(&a.Exchange); !a.Retracts() {
+		return
+	}
+	s := a.State
+	s.Auxiliary, s.Index = a.Retraction().Schemas(s.Schema)
+	a.finishRetractor(s.Auxiliary.Values)
 }
 
 // Combine adds rows to the task's partial results for an Aggregate.
@@ -142,6 +169,8 @@ type Combine struct {
 	Site
 	To   *Aggregate
 	Keys []int // the columns of To.Key
+	// Updating is true if the rows pass through To.Retractor.
+	Updating bool
 
 	// Late rows are rejected unless one of these is set. The task finds the late rows of tumbling and sliding windows
 	// and passes them to Late. Only the operator finds those of sessions, so each row that may be late carries the

@@ -18,6 +18,8 @@ type Env struct {
 	Stage *Stage
 	Frame *Frame
 	Scope *expr.Scope
+	// Producers are those of the stage, or none from where its updates count as plain events.
+	Producers []*Exchange
 
 	open    bool
 	dropped map[string]bool // names that must not come back as undeclared fields
@@ -26,7 +28,7 @@ type Env struct {
 
 // NewEnv returns the environment at the start of a stage.
 func NewEnv(s *Stage) *Env {
-	e := &Env{Stage: s, Frame: s.Root, Scope: expr.NewScope(), open: s.open, dropped: map[string]bool{}}
+	e := &Env{Stage: s, Frame: s.Root, Scope: expr.NewScope(), Producers: s.Producers, open: s.open, dropped: map[string]bool{}}
 	for i, c := range s.Root.Columns {
 		if c.Name != "" {
 			e.Scope.Set(c.Name, e.field(i))
@@ -116,6 +118,15 @@ func (e *Env) Use(name string) (expr.Field, bool) {
 		e.Frame.Columns[f.Index].Used = true
 	}
 	return f, ok
+}
+
+// IsEventTime reports whether a column of the frame holds the event time of the stage's records.
+func (e *Env) IsEventTime(column int) bool {
+	f := e.Frame
+	for ; f.Columns[column].Origin == FromParent; f = f.parent {
+		column = f.Columns[column].Parent
+	}
+	return f == e.Stage.Root && column == e.Stage.Time
 }
 
 // Check returns the type of an expression. If the expression is valid, it marks the columns that it reads.

@@ -61,11 +61,31 @@ func (g *Graph) Finish() {
 	for _, s := range g.Sources {
 		markUsed(s.Stage.Branches)
 	}
+	slot := 0
+	for _, op := range g.Operators {
+		x := op.Base()
+		if x.Retractor != nil {
+			x.Retractor.Slot = slot
+			slot++
+		}
+		x.Slot = slot
+		if slot++; isDedup(op) {
+			slot++
+		}
+	}
+}
+
+func isDedup(op Operator) bool {
+	_, ok := op.(*Dedup)
+	return ok
 }
 
 // sourcesOf returns the indices of the sources whose records reach an exchange.
 func (g *Graph) sourcesOf(x *Exchange) []int {
 	var all []int
+	if l, ok := g.Operators[x.Index].(*StateLookup); ok && l.AsOf() { // its rows leave when the table's watermark lets them
+		all = g.sourcesOf(l.In.Base())
+	}
 	for _, in := range x.Inputs {
 		if in.After != nil {
 			all = append(all, g.sourcesOf(in.After.Base())...)
@@ -89,6 +109,8 @@ type Stage struct {
 	CanBeLate bool
 	// Parallel limits how many tasks of the stage run at once; 0 means no limit.
 	Parallel int
+	// Producers are the operators whose updating results the stage starts with; none if its rows are append-only.
+	Producers []*Exchange
 
 	Branches []Branch
 

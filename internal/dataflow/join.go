@@ -1,34 +1,44 @@
 package dataflow
 
 import (
-	"slices"
 	"time"
 
 	"github.com/tridentd/tridentd/internal/expr"
 	"github.com/tridentd/tridentd/internal/windowop"
 )
 
-// Join matches the rows of two sides that have equal keys. With a State it is an interval join: rows match if their
-// event times are at most Within apart, and wait in the state. Without one, rows match within a batch.
+// Join matches the rows of two sides that have equal keys. Without a State, rows match within a batch. With one, they
+// wait in it: until their event times are more than Within apart or, if the join is Unbounded, until they are retracted.
 type Join struct {
 	Shuffle
-	Within time.Duration
-	Pairs  bool // emit the matches; false for an anti join
+	Within    time.Duration
+	Unbounded bool
+	Pairs     bool // emit the matches; false for a semi or anti join
+	Semi      bool // emit the rows of side 0 that have a match; only if Unbounded
+}
+
+// Interval reports whether this is an interval join.
+func (j *Join) Interval() bool { return j.State != nil && !j.Unbounded }
+
+// Declare creates the root columns of the next stage: see Shuffle.Declare.
+func (j *Join) Declare(named []string) {
+	j.Shuffle.Declare(named)
+	if j.Unbounded && (j.Retractor != nil || j.Outer != [2]bool{}) {
+		j.produce()
+	}
 }
 
 func (j *Join) finish(g *Graph) {
 	j.markSent()
-	if j.State == nil {
-		return
+	switch {
+	case j.Unbounded:
+		j.finishRows()
+	case j.State != nil:
+		// A waiting row holds its time and the fields that later steps read.
+		waiting := append(StateColumns([]Field{{"time", expr.Time}}), j.carriedColumns()...)
+		j.State.Schema = windowop.JoinSchema(j.State.Name, StateColumns(j.Key), waiting)
+		j.State.TimeSources = g.sourcesOf(&j.Exchange)
 	}
-	// A waiting row holds its time and the fields that later steps read.
-	waiting := []Field{{"time", expr.Time}}
-	for _, i := range slices.Concat(j.Carried(0), j.Carried(1)) {
-		c := j.Next.Root.Columns[j.Fields[i].Column]
-		waiting = append(waiting, Field{c.Name, c.Type})
-	}
-	j.State.Schema = windowop.JoinSchema(j.State.Name, StateColumns(j.Key), StateColumns(waiting))
-	j.State.TimeSources = g.sourcesOf(&j.Exchange)
 }
 
 // StateLookup adds to each row the fields of the matching row of a state, as the current batch leaves it. Rows keep
@@ -37,7 +47,16 @@ type StateLookup struct {
 	Shuffle
 	// In is a Latest, or an Aggregate with a State and without keyed windows.
 	In Operator
+	// AllTimeSources are those of the rows and of the table, for a lookup AsOf. Graph.Finish sets them.
+	AllTimeSources []int
 }
+
+// AsOf reports whether each row looks up the version that held at the time in its Send.Order. In is then a Latest with
+// a History. The rows wait in the lookup's State, and do not keep their order.
+func (l *StateLookup) AsOf() bool { return l.State != nil }
+
+// KeepAsOfTime makes that time the event time of the results. It is called before Declare.
+func (l *StateLookup) KeepAsOfTime() { l.Next.addTime() }
 
 // Windows returns the windows of the state; nil if it has none.
 func (l *StateLookup) Windows() *windowop.Windows {
@@ -73,4 +92,10 @@ func (l *StateLookup) Row() []Field {
 	return all
 }
 
-func (l *StateLookup) finish(*Graph) { l.markSent() }
+func (l *StateLookup) finish(g *Graph) {
+	if l.markSent(); l.AsOf() {
+		l.Key = l.In.Base().Key
+		l.finishRows()
+		l.State.TimeSources, l.AllTimeSources = g.sourcesOf(l.In.Base()), g.sourcesOf(&l.Exchange)
+	}
+}

@@ -9,7 +9,8 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// Operator brings together rows from all tasks of its input stages. Each becomes one exchange of the plan.
+// Operator brings together rows from all tasks of its input stages. Each becomes one exchange of the plan, after
+// that of its Retractor if it has one. A Dedup becomes two.
 //
 // Aggregate and Latest receive partial results by key. The other operators receive whole rows: see Shuffler.
 //
@@ -28,11 +29,27 @@ type Exchange struct {
 	Name   string // unique in the graph; it names the partitions of the next stage and is digested
 	Stream string // names the operator in errors
 	Index  int    // in Graph.Operators
+	Slot   int    // the index of the plan's exchange that takes its input; Graph.Finish sets it
 
 	Inputs []*Stage // the stages that feed it
 	Key    []Field  // of an aggregate, a table or a join; without the columns of a window
 	State  *State   // nil if the operator works within each batch
 	Next   *Stage   // nil if nothing reads the results
+
+	Retractor *Retractor   // nil unless the operator takes retractions
+	Followers []*Retractor // those that track the operator's results
+}
+
+// Schemas lists the states of the operator. It is valid after Graph.Finish.
+func (x *Exchange) Schemas() []state.Schema {
+	var all []state.Schema
+	if s := x.State; s != nil {
+		all = append(all, s.Schema, s.Auxiliary, s.Index)
+	}
+	if x.Retractor != nil {
+		all = append(all, x.Retractor.Schema)
+	}
+	return slices.DeleteFunc(all, func(s state.Schema) bool { return s.Name == "" })
 }
 
 // Base implements Operator.
@@ -55,9 +72,9 @@ type State struct {
 	// Graph.Finish sets the following fields.
 
 	Schema state.Schema
-	// Auxiliary is the schema of a second state, which holds open windows or expiry times. Its name is empty if there
-	// is none.
-	Auxiliary state.Schema
+	// Auxiliary is the schema of a second state, which holds open windows, expiry times or accumulators. Index is that
+	// of the operator's tree nodes. The name is empty if there is no such state.
+	Auxiliary, Index state.Schema
 	// TimeSources are the indices of the sources whose watermarks close windows, expire rows and make rows late.
 	TimeSources []int
 }

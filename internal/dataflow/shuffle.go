@@ -24,6 +24,7 @@ type Shuffle struct {
 	Outer [2]bool // the sides whose rows are also emitted without a match
 
 	Fields []ShuffledField // of the results
+	Added  []int           // the root columns of the next stage that the operator computes
 	sends  []*Send
 }
 
@@ -40,10 +41,16 @@ func (s *Shuffle) Shuffled() *Shuffle { return s }
 func (*Shuffle) emits() bool { return true }
 
 // Forwards reports whether each result is one input row, which keeps its properties, its event time and the record
-// that it comes from. This is true of all shufflers but Join.
+// that it comes from. This is not true of rows that are joined or stored.
 func (s *Shuffle) Forwards() bool {
-	_, join := s.Next.After.(*Join)
-	return !join
+	switch op := s.Next.After.(type) {
+	case *Join, *TopN, *Events:
+		return false
+	case *StateLookup:
+		return !op.AsOf()
+	default:
+		return true
+	}
 }
 
 // Send ships rows to one side of a Shuffler.
@@ -52,9 +59,11 @@ type Send struct {
 	To      Shuffler
 	Side    int
 	Keys    []int    // the columns that the rows are partitioned by
-	Order   []int    // the columns that a Sort compares
+	Order   []int    // the columns that a Sort or a TopN compares, or the time of a lookup
 	Columns []int    // of Shuffle.Fields; -1 for a field that this path lacks
 	Late    []Branch // take the rows that are late for a Join; without any, those rows are rejected
+	// Updating ships the identity of each row: see Env.Retract and Forward.
+	Updating bool
 
 	env *Env
 }
@@ -99,7 +108,7 @@ func (s *Shuffle) KeepTimes() bool {
 // Declare creates the root columns of the next stage, once all Send steps exist. named lists the fields of side 1 that
 // later steps refer to, which need not be declared on that side.
 func (s *Shuffle) Declare(named []string) {
-	if j, ok := s.Next.After.(*Join); ok && j.State != nil {
+	if j, ok := s.Next.After.(*Join); ok && j.Interval() {
 		s.Next.addTime()
 	}
 	for _, send := range s.sends {

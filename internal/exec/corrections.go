@@ -31,7 +31,7 @@ func PlanOn(ctx context.Context, db *pebblestate.DB, p *plan.Plan, log hclog.Log
 	log.Warn("this release corrects results that the store holds; the pipeline keeps computing them the old way until it is migrated",
 		"corrections", strings.Join(names, ", "), "states", strings.Join(states, ", "),
 		"remedy", "stop the pipeline and run tridentd migrate with --rebuild "+strings.Join(states, " --rebuild "))
-	return p.UnderInitialSemantics(), nil
+	return p.UnderInitialSemantics()
 }
 
 // hasInitialSemantics reports whether the newest ledger entry, committed or only recorded, has the initial semantics.

@@ -45,6 +45,10 @@ func (w *shardWorker) operate(ctx context.Context, shard int, due [][]byte, tc *
 		},
 		Delete: func(k []byte) { out.rows = append(out.rows, outputRow{key: bytes.Clone(k)}) },
 		Expire: func(k []byte) { out.rows = append(out.rows, outputRow{key: bytes.Clone(k), expired: true}) },
+		Node:   func(k []byte) ([]byte, bool, error) { return w.index.Get(ctx, k) },
+		PutNode: func(k, v []byte) {
+			out.nodes = append(out.nodes, outputRow{key: bytes.Clone(k), value: bytes.Clone(v)})
+		},
 	}
 	for i := 0; i < w.sorted.len() || len(due) > 0; {
 		w.keyDeltas = w.keyDeltas[:0]

@@ -50,7 +50,7 @@ func newProgram(pl *plan.Plan, shards int) *program {
 
 // statesOf lists the states that an exchange writes.
 func statesOf(e *plan.Exchange) []*plan.State {
-	return slices.DeleteFunc([]*plan.State{e.State, e.Output}, func(st *plan.State) bool { return st == nil })
+	return slices.DeleteFunc([]*plan.State{e.State, e.Output, e.Index}, func(st *plan.State) bool { return st == nil })
 }
 
 // readable reports whether later stages can read a state, that is, whether batches in flight keep an overlay of it.

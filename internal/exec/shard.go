@@ -19,6 +19,7 @@ type shardInput struct {
 
 	state   *view      // the exchange's state before the batch; nil if it is not read
 	output  *view      // the operator's output state before the batch; nil if it has none
+	index   *view      // the same for its index
 	visible []overlays // what the next stage reads: this batch's earlier exchanges, then the batches before it
 
 	closing   [][]byte              // the encoded starts of the windows to emit
@@ -38,6 +39,7 @@ type shardOutput struct {
 	changes int64
 	timers  []timerChange
 	rows    []outputRow
+	nodes   []outputRow // for the index
 	closed  []closedRow // rows of closing windows that are still to be emitted
 	next    task        // of the next stage, with the rows that an operator rejected; zero if none ran
 	peeked  []plan.Peeked
@@ -167,6 +169,7 @@ func handInOrder(stage plan.StageTask, in *plan.Deltas) error {
 // merge combines the deltas of each key, then updates the state or forwards the result.
 func (w *shardWorker) merge(ctx context.Context, shard int, out *shardOutput) error {
 	emits := w.sends() && (w.exchange.State == nil || w.exchange.State.Emit&plan.EmitUpdates != 0)
+	deletes := emits && w.exchange.State != nil && w.exchange.State.Emit&plan.EmitDeletes != 0
 	for i := 0; i < w.sorted.len(); {
 		key, j := w.sorted.group(i)
 		delta := w.sorted.delta(i)
@@ -198,7 +201,7 @@ func (w *shardWorker) merge(ctx context.Context, shard int, out *shardOutput) er
 			}
 			row = value
 		}
-		if emits && row != nil {
+		if emits && row != nil || deletes {
 			if err := w.stage.Row(key, row); err != nil {
 				return err
 			}

@@ -122,6 +122,11 @@ func (s *stages) runExchange(ctx context.Context, j *job, prior past, i int, out
 			return nil, err
 		}
 	}
+	if e.Index != nil {
+		if in.index, err = s.viewOf(e.Index.Schema.Name, prior.overlays); err != nil {
+			return nil, err
+		}
+	}
 	if len(in.closing) > 0 {
 		if in.committed, err = s.db().Snapshot(); err != nil {
 			return nil, err
@@ -229,7 +234,7 @@ func (out *stateOutput) collectState(st *plan.State, shards []shardOutput, n int
 	}
 }
 
-// collectOperator collects an operator's timers and the rows of its output state.
+// collectOperator collects an operator's timers and the rows of its output and index states.
 func (out *stateOutput) collectOperator(e *plan.Exchange, shards []shardOutput, n int) {
 	name := e.State.Schema.Name
 	var output rowWriter
@@ -261,5 +266,14 @@ func (out *stateOutput) collectOperator(e *plan.Exchange, shards []shardOutput, 
 	}
 	if output != nil {
 		out.addReadable(e.Output.Schema.Name, output)
+	}
+	if e.Index != nil {
+		index := newRowWriter(n)
+		for i := range shards {
+			for _, node := range shards[i].nodes {
+				index.put(node.key, node.value)
+			}
+		}
+		out.addReadable(e.Index.Schema.Name, index)
 	}
 }

@@ -12,24 +12,25 @@ import (
 
 // aggregates are the functions over the rows of a group.
 var aggregates = map[string]aggregateForm{
-	"count":    {},
-	"count_if": {least: 1, most: 1},
-	"sum":      {least: 1, most: 1},
-	"min":      {least: 1, most: 1},
-	"max":      {least: 1, most: 1},
-	"avg":      {least: 1, most: 1},
-	"first":    {least: 1, most: 1},
-	"last":     {least: 1, most: 1},
-	"collect":  {least: 1, most: 1},
-	"first_n":  {least: 2, most: 2, constant: "n"},
-	"last_n":   {least: 2, most: 2, constant: "n"},
-	"top":      {least: 2, most: 3, constant: "k"},
-	"min_by":   {least: 2, most: 2},
-	"max_by":   {least: 2, most: 2},
-	"distinct": {least: 1, most: 1},
-	"quantile": {least: 2, most: 2, constant: "p"},
-	"variance": {least: 1, most: 1},
-	"stddev":   {least: 1, most: 1},
+	"count":          {},
+	"count_if":       {least: 1, most: 1},
+	"sum":            {least: 1, most: 1},
+	"min":            {least: 1, most: 1},
+	"max":            {least: 1, most: 1},
+	"avg":            {least: 1, most: 1},
+	"first":          {least: 1, most: 1},
+	"last":           {least: 1, most: 1},
+	"collect":        {least: 1, most: 1},
+	"first_n":        {least: 2, most: 2, constant: "n"},
+	"last_n":         {least: 2, most: 2, constant: "n"},
+	"top":            {least: 2, most: 3, constant: "k"},
+	"min_by":         {least: 2, most: 2},
+	"max_by":         {least: 2, most: 2},
+	"distinct":       {least: 1, most: 1},
+	"count_distinct": {least: 1, most: 1},
+	"quantile":       {least: 2, most: 2, constant: "p"},
+	"variance":       {least: 1, most: 1},
+	"stddev":         {least: 1, most: 1},
 }
 
 // aggregateForm is how an aggregate is called.
@@ -156,7 +157,7 @@ func (a *Aggregate) Check(s *Scope) (Type, Errors) {
 		if !ordered(k) {
 			need = sortable
 		}
-	case "distinct":
+	case "distinct", "count_distinct":
 		t = Int.NotNull()
 	case "top":
 		if !ordered(k) {

@@ -17,6 +17,7 @@ var deterministic = []string{
 	"internal/csvscan", "internal/enc", "internal/exec", "internal/expr", "internal/jsonscan", "internal/names",
 	"internal/plan", "internal/query", "internal/value", "internal/vec",
 	"internal/admin/edit", "internal/dataflow", "internal/exchange", "internal/expr/ast", "internal/vecop", "internal/windowop",
+	"internal/btree", "internal/changelog",
 	"pebblestate", "replay", "spec", "state", "txstate", "window",
 }
 
@@ -27,6 +28,7 @@ var pure = []string{
 	"internal/csvscan", "internal/enc", "internal/exec", "internal/expr", "internal/jsonscan", "internal/names",
 	"internal/plan", "internal/query", "internal/value", "internal/vec",
 	"internal/admin/edit", "internal/dataflow", "internal/exchange", "internal/expr/ast", "internal/vecop", "internal/windowop",
+	"internal/btree", "internal/changelog",
 	"spec", "state", "txstate", "window",
 }
 

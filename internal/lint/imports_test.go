@@ -188,13 +188,14 @@ var table = map[string]rule{
 	// The engine.
 	"internal/dataflow": {
 		ours: []string{
-			"agg", "internal/expr", "internal/plan", "internal/vec", "internal/windowop", "state", "window",
+			"agg", "internal/changelog", "internal/expr", "internal/plan", "internal/vec", "internal/windowop",
+			"state", "window",
 		},
 	},
 	"internal/vecop": {
 		ours: []string{
-			"agg", "internal/dataflow", "internal/expr", "internal/jsonvalue", "internal/plan", "internal/vec",
-			"internal/windowop", "sink", "state", "txstate", "window",
+			"agg", "internal/changelog", "internal/dataflow", "internal/expr", "internal/jsonvalue",
+			"internal/plan", "internal/vec", "internal/windowop", "sink", "state", "txstate", "window",
 		},
 		clients: []string{xxhash},
 	},
@@ -245,10 +246,13 @@ var table = map[string]rule{
 		},
 		clients: []string{xxhash, hclog},
 	},
-	"internal/change":   {ours: []string{"internal/plan", "state"}},
-	"internal/windowop": {ours: []string{"internal/plan", "state", "txstate", "window"}},
-	"internal/model":    {clients: []string{xxhash}},
-	"internal/query":    {ours: []string{"agg", "internal/jsonvalue", "internal/vec", "pebblestate", "state"}},
+	"internal/change":       {ours: []string{"internal/plan", "state"}},
+	"internal/btree":        {},
+	"internal/changelog":    {ours: []string{"agg", "internal/btree", "internal/plan", "state", "txstate"}},
+	"internal/differential": {},
+	"internal/windowop":     {ours: []string{"internal/plan", "state", "txstate", "window"}},
+	"internal/model":        {clients: []string{xxhash}},
+	"internal/query":        {ours: []string{"agg", "internal/jsonvalue", "internal/vec", "pebblestate", "state"}},
 	"engine": {
 		ours: []string{
 			"agg", "codec", "emitter", "internal/admin/edit", "internal/exec", "internal/notice",
@@ -299,11 +303,11 @@ var table = map[string]rule{
 	"spec": {
 		ours: []string{
 			"bucket", "connect/kafka", "connect/schema", "connect/zookeeper", "connector", "emitter",
-			"emitter/file", "emitter/gen", "emitter/kafka", "engine", "internal/columnar", "internal/dataflow",
-			"internal/expr", "internal/plan", "internal/schemadecode", "internal/vec", "internal/vecop",
-			"internal/windowop", "sink", "sink/deadletter", "sink/filesink", "sink/httpsink", "sink/kafkasink",
-			"sink/sqlsink", "state", "state/redisstate", "state/sqlstate", "txstate", "txstate/pgjournal",
-			"window",
+			"emitter/file", "emitter/gen", "emitter/kafka", "engine", "internal/changelog", "internal/columnar",
+			"internal/dataflow", "internal/expr", "internal/plan", "internal/schemadecode", "internal/vec",
+			"internal/vecop", "internal/windowop", "sink", "sink/deadletter", "sink/filesink", "sink/httpsink",
+			"sink/kafkasink", "sink/sqlsink", "state", "state/redisstate", "state/sqlstate", "txstate",
+			"txstate/pgjournal", "window",
 		},
 		clients: []string{xxhash, yaml, lz, "golang.org/x/text"},
 	},

@@ -13,9 +13,10 @@ import (
 
 // apart are the functions of package engine on streams that no drawn pipeline has, with the reason.
 var apart = map[string]string{
-	"engine.FutureBound": "it is a setting of a source; the default takes part",
-	"engine.IdleAfter":   "batches have their idle partitions given",
-	"engine.LoadFirst":   "batches have their ranges given",
+	"engine.FutureBound":    "it is a setting of a source; the default takes part",
+	"engine.IdleAfter":      "batches have their idle partitions given",
+	"engine.SkipTombstones": "it is a setting of a source's decoding; generated records have values",
+	"engine.LoadFirst":      "batches have their ranges given",
 }
 
 // takesPart are those types of which a function that takes or returns one is an operator, or a setting of one.

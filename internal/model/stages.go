@@ -355,12 +355,19 @@ func (m *Machine) totals(i int, deltas []delta) {
 			}
 			m.hand(t, i, update, e.key, e.start, e.end, e.rows)
 		}
-		for _, key := range sortedKeys(c.rows) {
-			if e := c.rows[key]; n.Window.ByTime() && closing[e.start] && shardOf(key) == shard {
-				m.hand(t, i, final, e.key, e.start, e.end, e.rows)
-			}
+		m.end(t, m.edgesBehind(i))
+	}
+	// The rows of closing windows follow in order of time and key, in tasks of their own.
+	closed := slices.DeleteFunc(sortedKeys(c.rows), func(key string) bool { return !closing[c.rows[key].start] })
+	part := int64(shards)
+	for keys := range slices.Chunk(closed, max(64, (len(closed)-1)/shards+1)) {
+		t := m.task(Name(i), part)
+		for _, key := range keys {
+			e := c.rows[key]
+			m.hand(t, i, final, e.key, e.start, e.end, e.rows)
 		}
 		m.end(t, m.edgesBehind(i))
+		part++
 	}
 }
 

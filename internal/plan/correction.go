@@ -36,23 +36,22 @@ func (p *Plan) Correct(c Correction) {
 	}
 }
 
-// Initial holds the parts of a plan that the initial semantics compile differently.
-type Initial struct {
-	Text       string
-	Definition *Definition
-	Sources    []*Source
-	Exchanges  []*Exchange
-	Queries    []*Query
-	Outside    []*Outside
-}
-
-// UnderInitialSemantics returns the plan for a store that keeps the initial semantics. It does not modify p.
-func (p *Plan) UnderInitialSemantics() *Plan {
+// UnderInitialSemantics returns the plan for a store that keeps the initial semantics. It has the connectors and the
+// settings of p, which it does not modify.
+func (p *Plan) UnderInitialSemantics() (*Plan, error) {
 	old := *p
-	old.KeepsInitial = true
-	if i := p.Initial; i != nil {
-		old.Text, old.Definition, old.Queries, old.Outside = i.Text, i.Definition, i.Queries, i.Outside
-		old.Sources, old.Exchanges = i.Sources, i.Exchanges
+	if old.KeepsInitial = true; p.Initial == nil {
+		return &old, nil
 	}
-	return &old
+	i, err := p.Initial()
+	if err != nil {
+		return nil, err
+	}
+	old.Text, old.Definition, old.Exchanges, old.Sources = i.Text, i.Definition, i.Exchanges, nil
+	for n, s := range p.Sources {
+		src := *s
+		src.NewTask = i.Sources[n].NewTask
+		old.Sources = append(old.Sources, &src)
+	}
+	return &old, nil
 }

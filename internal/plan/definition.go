@@ -50,10 +50,14 @@ type StateDefinition struct {
 	Joins []string `json:"joins,omitempty"`
 }
 
-// Behind a state's name, these name the states that hold its open windows and its times of expiry.
+// After a state's name, these name its companions: the states that are valid only together with it.
 const (
-	OpenSuffix = ".open"
-	TTLSuffix  = ".ttl"
+	OpenSuffix    = ".open"    // open windows
+	TTLSuffix     = ".ttl"     // expiry times
+	GroupsSuffix  = ".groups"  // the accumulators of an aggregate that retracts
+	HistorySuffix = ".history" // earlier versions of a table's rows
+	IndexSuffix   = ".index"   // tree nodes
+	InputsSuffix  = ".inputs"  // the rows received from updating streams
 )
 
 // Way is one chain of steps from a source to a state.

@@ -101,7 +101,7 @@ func (e *Exchange) explain(shards int) string {
 	if e.Next != nil {
 		what := "its rows"
 		if st != nil && e.Operator == nil {
-			switch st.Emit {
+			switch st.Emit &^ EmitDeletes {
 			case EmitUpdates:
 				what = "the new values"
 			case EmitCloses:
@@ -130,6 +130,9 @@ func (p *Plan) explainStates(x *Explanation) {
 		}
 		if e.Output != nil {
 			x.keep("state "+e.Output.Schema.Name, keptText(&e.Output.Schema, output))
+		}
+		if e.Index != nil {
+			x.keep("state "+e.Index.Schema.Name, waiting)
 		}
 	}
 	for _, q := range p.Persists {

@@ -78,8 +78,8 @@ type Plan struct {
 
 	// Corrections are those that can affect the plan: see Correct.
 	Corrections []Correction
-	// Initial is nil if the initial semantics compile the pipeline to the same parts.
-	Initial *Initial
+	// Initial compiles the pipeline as the initial semantics do. It is nil if that gives the same plan.
+	Initial func() (*Plan, error)
 	// KeepsInitial makes new batches follow the initial semantics: see UnderInitialSemantics.
 	KeepsInitial bool
 }
@@ -356,6 +356,8 @@ type Exchange struct {
 	Operator func() Operator
 	// Output is a state that the operator writes rows to; nil: none. Its Update isn't used.
 	Output *State
+	// Index is a state for the operator's own use, whose keys need not be the exchange's; nil: none.
+	Index *State
 	// Next makes the tasks of the stage behind the exchange; nil if there is none.
 	Next func() StageTask
 	// InOrder brings nothing together: each task that has deltas is followed by one of the stage behind, whose Shard is its number
@@ -398,6 +400,8 @@ const (
 	// windows whose ends the watermark left by T-1 has reached, once T's own deltas are applied. A window that a batch writes
 	// to after it closed, as a source that joined has held the watermark's sources back, closes again and is sent again.
 	EmitCloses
+	// EmitDeletes sends each key that a batch removed, with a nil value. It needs EmitUpdates.
+	EmitDeletes
 )
 
 // Clock is what an operator's timers, or windows, go by.
@@ -451,6 +455,9 @@ type KeyContext struct {
 	Delete func(key []byte)
 	// Expire is Delete for the row of a session whose retention has ended: outside it may stay.
 	Expire func(key []byte)
+	// Node reads a row of Exchange.Index as the batches before have left it. PutNode copies and writes one; nil deletes it.
+	Node    func(key []byte) (row []byte, ok bool, err error)
+	PutNode func(key, value []byte)
 }
 
 // Persist is a partitionPersist: rows kept per task and applied to a state one task after the other, in

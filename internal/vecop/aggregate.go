@@ -48,16 +48,23 @@ type argument struct {
 	column  *vec.Column   // nil if the function has no such argument
 }
 
-func (t *task) newCombine(d *dataflow.Combine) *combineStep {
+// newArguments returns a step that has only what it takes to evaluate the key and the arguments.
+func (t *task) newArguments(d *dataflow.Combine) *combineStep {
 	a := d.To
-	s := &combineStep{site: t.site(d.Site), to: a, fixed: a.Windows.Fixed(), simple: a.Windows.Simple()}
-	s.c = collectorOf(t, a, func() *combiner { return newCombiner(t, a) })
-	s.c.paths = append(s.c.paths, s)
+	s := &combineStep{site: t.site(d.Site), to: a}
 	s.keys = s.f.columns(d.Keys)
 	for _, v := range a.Values {
 		s.args = append(s.args, s.newArgument(d.Scope, v.Call, 0, v.Arg))
 		s.bys = append(s.bys, s.newArgument(d.Scope, v.Call, 1, v.By))
 	}
+	return s
+}
+
+func (t *task) newCombine(d *dataflow.Combine) *combineStep {
+	a, s := d.To, t.newArguments(d)
+	s.fixed, s.simple = a.Windows.Fixed(), a.Windows.Simple()
+	s.c = collectorOf(t, a, func() *combiner { return newCombiner(t, a) })
+	s.c.paths = append(s.c.paths, s)
 	if a.Windows.ByEventTime() || s.c.expires {
 		s.times = t.times()
 	}

@@ -147,7 +147,7 @@ func (c *combiner) end() error {
 	if c.failed != nil {
 		return c.failed
 	}
-	deltas := c.t.tc.Out[c.to.Index]
+	deltas := c.t.tc.Out[c.to.Slot]
 	if c.list != nil {
 		return c.endList(deltas)
 	}

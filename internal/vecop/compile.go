@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/changelog"
 	"github.com/tridentd/tridentd/internal/dataflow"
 	"github.com/tridentd/tridentd/internal/expr"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -51,35 +52,56 @@ type compiler struct {
 func (c compiler) exchanges(g *dataflow.Graph) []*plan.Exchange {
 	var all []*plan.Exchange
 	for _, op := range g.Operators {
-		e, x := c.exchange(op), op.Base()
-		if x.State != nil && x.State.TTL != nil {
-			windowop.Expire(e, x.State.TTL.After, x.State.TTL.Clock).TimeSources = x.State.TimeSources
+		x := op.Base()
+		if r := x.Retractor; r != nil {
+			all = append(all, changelog.NewRetractor(x.Name+plan.InputsSuffix, r.Schema, x.Slot))
 		}
+		all = append(all, c.exchangesOf(op)...)
+		e := all[len(all)-1]
 		if x.Next != nil && x.Next.Parallel > 0 && (e.Parallel == 0 || x.Next.Parallel < e.Parallel) {
 			e.Parallel = x.Next.Parallel
 		}
-		all = append(all, e)
 	}
 	return all
 }
 
-// exchange builds the exchange of an operator, with the tasks of the stage after it.
-func (c compiler) exchange(op dataflow.Operator) *plan.Exchange {
+// exchangesOf builds the exchanges of an operator, with the tasks of the stage after it.
+func (c compiler) exchangesOf(op dataflow.Operator) []*plan.Exchange {
 	e := plan.NewExchange(op.Base().Name, nil)
 	switch op := op.(type) {
 	case *dataflow.Aggregate:
-		return c.aggregateExchange(op)
+		e = c.aggregateExchange(op)
 	case *dataflow.Latest:
-		return plan.Table(op.Name, op.State.Schema)
+		if e = plan.Table(op.Name, op.State.Schema); op.Next != nil {
+			e.State.Emit = op.Emits(plan.EmitUpdates)
+			e.Next = func() plan.StageTask {
+				return latestStage{c.newStage(&op.Exchange, firstColumns(len(op.Key)+len(op.Values)))}
+			}
+		}
+		if expire(e, op.State); op.History > 0 {
+			history(e, op)
+		}
 	case *dataflow.Join:
-		if op.State == nil {
-			e.Next = func() plan.StageTask { return &batchJoinStage{shuffleStage: c.newShuffleStage(op), join: op} }
+		c.join(e, op)
+	case *dataflow.TopN:
+		e.State, e.Index = &plan.State{Schema: op.State.Schema}, &plan.State{Schema: op.State.Index}
+		e.Operator = func() plan.Operator {
+			return &changelog.TopN{N: op.Rows, Descending: op.Descending, AppendOnly: op.Retractor == nil}
+		}
+		e.Next = func() plan.StageTask {
+			return &topStage{shuffleStage: c.newShuffleStage(op), sortValues: len(op.Descending)}
+		}
+	case *dataflow.Dedup:
+		return c.dedupExchanges(op)
+	case *dataflow.Events:
+		e.Next = func() plan.StageTask {
+			return &eventsStage{shuffleStage: c.newShuffleStage(op), keyed: len(op.Key) > 0}
+		}
+	case *dataflow.StateLookup:
+		if op.AsOf() {
+			c.asOf(e, op)
 			break
 		}
-		join := windowop.Join{Within: int64(op.Within), Pairs: op.Pairs, Alone: op.Outer}
-		windowop.JoinWithin(e, join, op.State.Schema).TimeSources = op.State.TimeSources
-		e.Next = func() plan.StageTask { return &intervalJoinStage{c.newShuffleStage(op)} }
-	case *dataflow.StateLookup:
 		e.InOrder = true
 		e.Next = func() plan.StageTask { return c.newLookupStage(op) }
 	case *dataflow.Sort:
@@ -93,7 +115,29 @@ func (c compiler) exchange(op dataflow.Operator) *plan.Exchange {
 	case *dataflow.LateRows:
 		panic("vecop: the late rows of " + op.Name + " have no exchange of their own")
 	}
-	return e
+	return []*plan.Exchange{e}
+}
+
+// expire makes the rows of an exchange expire if their state has a TTL.
+func expire(e *plan.Exchange, s *dataflow.State) {
+	if s.TTL != nil {
+		windowop.Expire(e, s.TTL.After, s.TTL.Clock).TimeSources = s.TimeSources
+	}
+}
+
+func (c compiler) join(e *plan.Exchange, j *dataflow.Join) {
+	switch {
+	case j.Unbounded:
+		e.State, e.Index = &plan.State{Schema: j.State.Schema}, &plan.State{Schema: j.State.Index}
+		e.Operator = func() plan.Operator { return &changelog.Join{Pairs: j.Pairs, Outer: j.Outer, Semi: j.Semi} }
+		e.Next = func() plan.StageTask { return &unboundedJoinStage{shuffleStage: c.newShuffleStage(j)} }
+	case j.Interval():
+		join := windowop.Join{Within: int64(j.Within), Pairs: j.Pairs, Alone: j.Outer}
+		windowop.JoinWithin(e, join, j.State.Schema).TimeSources = j.State.TimeSources
+		e.Next = func() plan.StageTask { return &intervalJoinStage{c.newShuffleStage(j)} }
+	default:
+		e.Next = func() plan.StageTask { return &batchJoinStage{shuffleStage: c.newShuffleStage(j), join: j} }
+	}
 }
 
 func (c compiler) aggregateExchange(a *dataflow.Aggregate) *plan.Exchange {
@@ -102,11 +146,17 @@ func (c compiler) aggregateExchange(a *dataflow.Aggregate) *plan.Exchange {
 	if a.State != nil {
 		d := a.Aggregation()
 		d.Merge, d.Mergeable = merge, a.Mergeable()
-		d.Zero = func() []byte { return zeroCells(a.Values) }
+		if !a.Retracts() { // results that are imported could not be continued
+			d.Zero = func() []byte { return zeroCells(a.Values) }
+		}
 		if a.Late != nil {
 			d.Late = func() windowop.LateRows { return windowop.ForwardLate }
 		}
-		e = d.Exchange(a.Name)
+		if e = d.Exchange(a.Name); a.Retracts() {
+			a.Retraction().Install(e).TimeSources = a.State.TimeSources
+		} else {
+			expire(e, a.State)
+		}
 	}
 	switch {
 	case a.Late != nil:

@@ -21,6 +21,8 @@ type latestRows struct {
 	rows   []lastRow            // by slot
 	latest windowop.LatestTimes // by slot, if expires is set
 	delta  []byte
+	// versions holds all rows instead, if the table has a history.
+	versions rowList
 }
 
 // lastRow is the row of a key with the highest offset and, among those of one record, from the last path.
@@ -32,12 +34,18 @@ type lastRow struct {
 
 func (l *latestRows) begin(tc *plan.TaskContext) {
 	l.slots.Reset()
-	l.rows, l.latest, l.deltas = l.rows[:0], l.latest[:0], tc.Out[l.to.Index]
+	l.versions.reset()
+	l.rows, l.latest, l.deltas = l.rows[:0], l.latest[:0], tc.Out[l.to.Slot]
 }
 
 func (*latestRows) endBlock() {}
 
 func (l *latestRows) end() error {
+	for _, n := range l.versions.sorted(l.paths) {
+		if err := l.deltas.Add(l.versions.row(n)); err != nil {
+			return tooLarge("table "+l.to.Name, err)
+		}
+	}
 	for n := range l.rows {
 		delta := l.rows[n].delta
 		if l.expires {
@@ -62,7 +70,7 @@ type upsertStep struct {
 	keys        []vec.Column
 	remove      *expr.Program // nil for none
 	values      []*vec.Column
-	times       *vec.Column // event times of the records; nil unless rows expire by them
+	times       *vec.Column // event times of the records; nil unless a TTL or a history goes by them
 
 	removed    []int32
 	key, delta []byte
@@ -80,7 +88,7 @@ func (t *task) newUpsert(d *dataflow.Upsert) *upsertStep {
 	if to.Remove != nil {
 		s.remove = compiled(expr.CompileFilter(to.Remove, d.Scope))
 	}
-	if out.expires {
+	if out.expires || to.History > 0 {
 		s.times = t.times()
 	}
 	if d.Tombstones {
@@ -152,6 +160,11 @@ func (s *upsertStep) put(i int32, remove bool, at int64) {
 		s.delta = appendRow(s.delta, s.values, int(i))
 	}
 	out, offset := s.out, s.f.offsets[i]
+	if l := &out.versions; out.to.History > 0 {
+		l.keys, l.data = append(l.keys, s.key...), append(windowop.AppendTimed(l.data, at), s.delta...)
+		l.add(offset, s.path)
+		return
+	}
 	slot := int(out.slots.Number(s.key))
 	if out.expires {
 		out.latest.Note(slot, at)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/dataflow"
+	"github.com/tridentd/tridentd/internal/enc"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/internal/vec"
@@ -21,28 +22,31 @@ import (
 //
 // An interval join takes deltas in the format of windowop.AppendJoinDelta. For all other shufflers a delta is the side
 // in one byte, the length of the row as a uvarint, and the row. A row is its sort values; if the operator forwards
-// rows, its recordRef and its event time, if any; and its carried fields.
+// rows, its recordRef, its event time and its identity, if any; and its carried fields.
 type sender struct {
-	t        *task
-	to       *dataflow.Shuffle
-	kind     string // names the operator in errors
-	paths    int
-	forwards bool
-	interval bool          // of an interval join
-	sliding  *state.Window // of a lookup in sliding windows, whose keys include the window's end
-	limit    *plan.Limiter // of a limit
-	spread   *spreader     // of a repartition
+	t          *task
+	to         *dataflow.Shuffle
+	kind       string // names the operator in errors
+	paths      int
+	forwards   bool
+	identified bool          // forwarded rows carry their identity
+	interval   bool          // of an interval join
+	dedup      bool          // of a dedup
+	sliding    *state.Window // of a lookup in sliding windows, whose keys include the window's end
+	limit      *plan.Limiter // of a limit
+	spread     *spreader     // of a repartition
 
 	rows      rowList
+	delta     []byte
 	mark      plan.Watermark
 	partition int64 // in a source stage: recordRef.partition of the task
 }
 
 func newSender(t *task, to dataflow.Shuffler) *sender {
-	s := &sender{t: t, to: to.Shuffled(), forwards: to.Shuffled().Forwards()}
+	s := &sender{t: t, to: to.Shuffled(), forwards: to.Shuffled().Forwards(), identified: forwardsIdentity(to.Shuffled())}
 	switch to := to.(type) {
 	case *dataflow.Join:
-		s.kind, s.interval = "join", to.State != nil
+		s.kind, s.interval = "join", to.Interval()
 	case *dataflow.StateLookup:
 		s.kind = "lookup"
 		if w := to.Windows().Fixed(); w != nil && w.Slide != 0 {
@@ -54,8 +58,10 @@ func newSender(t *task, to dataflow.Shuffler) *sender {
 		s.kind, s.limit = "limit", &plan.Limiter{Rows: to.Rows}
 	case *dataflow.Repartition:
 		s.kind, s.spread = "repartition", &spreader{tasks: uint64(to.Tasks)}
-	case *dataflow.LateRows:
-		panic("vecop: the late rows of " + to.Name + " are sent by its Combine steps")
+	case *dataflow.Dedup:
+		s.kind, s.dedup = "dedup", true
+	case *dataflow.LateRows, *dataflow.TopN, *dataflow.Events:
+		panic("vecop: the rows for " + to.Base().Name + " are sent by other steps")
 	}
 	return s
 }
@@ -81,13 +87,16 @@ func (s *sender) begin(tc *plan.TaskContext) {
 func (*sender) endBlock() {}
 
 func (s *sender) end() error {
-	deltas := s.t.tc.Out[s.to.Index]
-	for _, n := range s.rows.sorted(s.paths) {
+	deltas := s.t.tc.Out[s.to.Slot]
+	for nth, n := range s.rows.sorted(s.paths) {
 		key, delta := s.rows.row(n)
 		// With several paths, the first rows are known only once all are in order.
 		if s.limit != nil && s.paths > 1 && !s.limit.Take(key) {
 			s.t.tc.Filtered++
 			continue
+		}
+		if s.dedup {
+			delta = s.dedupDelta(nth, delta)
 		}
 		var err error
 		if s.spread != nil {
@@ -100,6 +109,11 @@ func (s *sender) end() error {
 		}
 	}
 	return nil
+}
+
+// forwardsIdentity reports whether a shuffler forwards the updating rows of other producers.
+func forwardsIdentity(s *dataflow.Shuffle) bool {
+	return len(s.Next.Producers) > 0 && s.Next.Producers[0] != &s.Exchange
 }
 
 // ref identifies a record of the task's block.
@@ -115,6 +129,7 @@ type sendStep struct {
 	site
 	out        *sender
 	side, path int
+	updating   bool
 
 	keys, order, fields []*vec.Column
 	times               *vec.Column // event times of the records; nil if the results have none
@@ -125,7 +140,7 @@ type sendStep struct {
 
 func (t *task) newSend(d *dataflow.Send) *sendStep {
 	out := collectorOf(t, d.To, func() *sender { return newSender(t, d.To) })
-	s := &sendStep{site: t.site(d.Site), out: out, side: d.Side, path: out.paths}
+	s := &sendStep{site: t.site(d.Site), out: out, side: d.Side, path: out.paths, updating: d.Updating}
 	out.paths++
 	s.keys, s.order, s.fields = s.f.columns(d.Keys), s.f.columns(d.Order), s.f.carried(d)
 	if out.to.Next.Time >= 0 {
@@ -181,6 +196,9 @@ func (s *sendStep) run(sel []int32) []int32 {
 			s.wire = out.ref(record).append(s.wire)
 			if s.times != nil {
 				s.wire = binary.AppendVarint(s.wire, at)
+			}
+			if out.identified {
+				s.wire = enc.AppendBytes(s.wire, s.t.identity(s.updating, record))
 			}
 		}
 		s.wire = appendRow(s.wire, s.fields, int(i))

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/dataflow"
+	"github.com/tridentd/tridentd/internal/enc"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/internal/vec"
@@ -14,30 +15,41 @@ import (
 // stage feeds the results of an operator in one shard to a task, a block at a time. Each operator has a plan.StageTask
 // that embeds it and implements Row, which appends to values and times and then calls add.
 type stage struct {
-	t       *task
-	name    string
-	columns []int // the root column of each value of a row
+	t        *task
+	exchange *dataflow.Exchange
+	columns  []int // the root column of each value of a row
 
 	// These hold the current block.
-	memory  int            // estimated by task.costs
-	values  []value.Value  // row after row
-	times   []int64        // event times, if the rows have them
-	records []batch.Record // the key of each row, and its number as the offset
-	refs    []recordRef
-	keys    []byte
+	memory     int            // estimated by task.costs
+	values     []value.Value  // row after row
+	times      []int64        // event times, if the rows have them
+	records    []batch.Record // the key of each row, and its number as the offset
+	refs       []recordRef
+	identities [][]byte // see changes.go
+	keys       []byte   // the memory of keys and identities
 
-	next *int64 // the number of the next row in this batch and shard
+	identity, tracked []byte
+	next              *int64 // the number of the next row in this batch and shard
+}
+
+// firstColumns lists the root columns 0 to n-1.
+func firstColumns(n int) []int {
+	columns := make([]int, n)
+	for i := range columns {
+		columns[i] = i
+	}
+	return columns
 }
 
 func (c compiler) newStage(x *dataflow.Exchange, columns []int) *stage {
-	s := &stage{t: c.newTask(x.Next), name: x.Name, columns: columns, next: new(int64)}
+	s := &stage{t: c.newTask(x.Next), exchange: x, columns: columns, next: new(int64)}
 	s.t.feeder = s
 	return s
 }
 
 // Begin implements plan.StageTask.
 func (s *stage) Begin(tc *plan.TaskContext) error {
-	tc.Partition = batch.Partition{Source: s.name, Number: int32(tc.Shard)}
+	tc.Partition = batch.Partition{Source: s.exchange.Name, Number: int32(tc.Shard)}
 	*s.next = 0
 	s.clear()
 	return s.t.Begin(tc)
@@ -54,12 +66,15 @@ func (s *stage) End() error {
 func (s *stage) clear() {
 	s.memory = 0
 	clear(s.values)
+	s.identities = s.identities[:0]
 	s.values, s.times, s.records, s.refs, s.keys = s.values[:0], s.times[:0], s.records[:0], s.refs[:0], s.keys[:0]
 }
 
 // add completes the row whose values have been appended.
-func (s *stage) add(key []byte, ref recordRef) error {
+func (s *stage) add(key []byte, ref recordRef, identity []byte) error {
+	s.keys = append(s.keys, identity...)
 	at := len(s.keys)
+	s.identities = append(s.identities, s.keys[at-len(identity):at:at])
 	s.keys = append(s.keys, key...)
 	s.records = append(s.records, batch.Record{Offset: *s.next, Key: s.keys[at:]})
 	s.refs = append(s.refs, ref)
@@ -90,7 +105,7 @@ func (s *stage) flush() error {
 			// Only a sum of integers can exceed its column's type.
 			if err := c.SetValue(i, v); err != nil && !bad[i] {
 				bad[i] = true
-				t.reject(int32(i), plan.RejectBad, s.name, fmt.Sprintf("%s is %s, which is beyond int64", d.Name, v))
+				t.reject(int32(i), plan.RejectBad, s.exchange.Name, fmt.Sprintf("%s is %s, which is beyond int64", d.Name, v))
 			}
 		}
 	}
@@ -118,7 +133,7 @@ func (s *stage) malformed(key []byte, err error) error {
 		return err
 	}
 	err = fmt.Errorf("key %s: %w", value.KeyText(key), err)
-	return batch.NewError(batch.Permanent, batch.CodeInternal, s.name, err, "")
+	return batch.NewError(batch.Permanent, batch.CodeInternal, s.exchange.Name, err, "")
 }
 
 // origin returns the record that a row of the block comes from, and the row's used fields as JSON. Both are nil if the
@@ -146,10 +161,12 @@ func (s *stage) origin(row int32) (*plan.Origin, []byte) {
 // shuffleStage is the stage after a dataflow.Shuffler. It decodes the rows of a sender.
 type shuffleStage struct {
 	*stage
-	carried [2][]int      // by side: the indices in row of the fields that are shipped
-	row     []value.Value // the row being assembled
-	ref     recordRef     // and its record
-	timed   bool          // rows have an event time
+	carried     [2][]int      // by side: the indices in row of the fields that are shipped
+	row         []value.Value // the row being assembled
+	ref         recordRef     // and its record
+	rowIdentity []byte        // and its identity
+	timed       bool          // rows have an event time
+	identified  bool          // forwarded rows carry their identity
 }
 
 func (c compiler) newShuffleStage(op dataflow.Shuffler) *shuffleStage {
@@ -158,9 +175,10 @@ func (c compiler) newShuffleStage(op dataflow.Shuffler) *shuffleStage {
 	for _, f := range sh.Fields {
 		columns = append(columns, f.Column)
 	}
+	columns = append(columns, sh.Added...)
 	return &shuffleStage{
 		stage: c.newStage(&sh.Exchange, columns), carried: [2][]int{sh.Carried(0), sh.Carried(1)},
-		row: make([]value.Value, len(columns)), timed: sh.Next.Time >= 0,
+		row: make([]value.Value, len(columns)), timed: sh.Next.Time >= 0, identified: forwardsIdentity(sh),
 	}
 }
 
@@ -179,6 +197,11 @@ func (s *shuffleStage) readForwarded(b []byte) (at int64, err error) {
 	if b, err = s.ref.read(b); err == nil && s.timed {
 		at, b, err = readVarint(b)
 	}
+	if err == nil && s.identified {
+		r := enc.NewReader(b)
+		s.rowIdentity = r.Bytes()
+		b, err = r.Rest(), r.Err()
+	}
 	if err != nil {
 		return 0, err
 	}
@@ -192,5 +215,5 @@ func (s *shuffleStage) emit(key []byte, at int64) error {
 	if s.timed {
 		s.times = append(s.times, at)
 	}
-	return s.add(key, s.ref)
+	return s.add(key, s.ref, s.rowIdentity)
 }

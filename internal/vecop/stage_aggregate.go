@@ -17,6 +17,7 @@ type aggregateStage struct {
 	*stage
 	of    *dataflow.Aggregate
 	fixed *state.Window // nil without tumbling or sliding windows
+	key   []byte        // of a row of keyed windows, with its boundaries
 }
 
 func (c compiler) newAggregateStage(a *dataflow.Aggregate) *aggregateStage {
@@ -24,19 +25,29 @@ func (c compiler) newAggregateStage(a *dataflow.Aggregate) *aggregateStage {
 	if a.Windows != nil {
 		width += 2
 	}
-	columns := make([]int, width)
-	for i := range columns {
-		columns[i] = i // see dataflow.Aggregate.Declare
-	}
-	return &aggregateStage{stage: c.newStage(&a.Exchange, columns), of: a, fixed: a.Windows.Fixed()}
+	// The columns are those of dataflow.Aggregate.Declare.
+	return &aggregateStage{stage: c.newStage(&a.Exchange, firstColumns(width)), of: a, fixed: a.Windows.Fixed()}
 }
 
 // Row implements plan.StageTask.
 func (s *aggregateStage) Row(key, cells []byte) error {
+	own, deleted := key, cells == nil
+	if s.of.Windows.Keyed() && len(s.of.Followers) > 0 {
+		row, err := windowop.ReadRow(cells)
+		if err != nil {
+			return s.malformed(key, err)
+		}
+		s.key = value.AppendKeyInt(value.AppendKeyInt(append(s.key[:0], key...), row.Start), row.End)
+		own, deleted = s.key, row.Kind == windowop.Merged
+	}
+	identity, err := s.changed(own)
+	if err != nil || deleted {
+		return err
+	}
 	if err := s.decode(key, cells); err != nil {
 		return s.malformed(key, err)
 	}
-	return s.add(key, recordRef{})
+	return s.add(key, recordRef{}, identity)
 }
 
 func (s *aggregateStage) decode(key, cells []byte) (err error) {

@@ -33,10 +33,16 @@ func (t *task) newStep(s dataflow.Step) step {
 	case *dataflow.Fork:
 		return forkStep(t.newBranches(s.Branches))
 	case *dataflow.Combine:
+		if s.To.Retracts() {
+			return t.newRetracting(s)
+		}
 		return t.newCombine(s)
 	case *dataflow.Upsert:
 		return t.newUpsert(s)
 	case *dataflow.Send:
+		if takesChanges(s.To) {
+			return t.newChange(s)
+		}
 		return t.newSend(s)
 	case *dataflow.Write:
 		return t.newWrite(s)

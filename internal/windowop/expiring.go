@@ -90,8 +90,7 @@ func (o *Expiring) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]
 		if until > c.Now {
 			return old, true, nil
 		}
-		c.Delete(key)
-		return nil, false, nil
+		return nil, false, o.delete(c, key)
 	}
 	row, there, err := c.Row(key)
 	if err != nil {
@@ -128,9 +127,9 @@ func (o *Expiring) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]
 	}
 	if !has {
 		if there {
-			c.Delete(key)
+			err = o.delete(c, key)
 		}
-		return nil, false, nil
+		return nil, false, err
 	}
 	c.Put(key, row)
 	if o.Emit&plan.EmitUpdates != 0 {
@@ -140,6 +139,13 @@ func (o *Expiring) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]
 	}
 	o.val = binary.AppendVarint(o.val[:0], until)
 	return o.val, true, nil
+}
+
+func (o *Expiring) delete(c *plan.KeyContext, key []byte) error {
+	if c.Delete(key); o.Emit&plan.EmitDeletes != 0 {
+		return c.Emit(nil)
+	}
+	return nil
 }
 
 // Wake is part of plan.Operator.

@@ -33,6 +33,7 @@ const (
 	Update RowKind = iota + 1 // the window has changed in this batch
 	Final                     // it has closed
 	Late                      // no window takes it in
+	Merged                    // the session has become part of another; it has no cells
 )
 
 // Row is what an operator hands on. Start and End are the window's: nanoseconds since 1970, or numbers of values. Cells are the

@@ -160,6 +160,12 @@ func (o *Session) write(c *plan.KeyContext, key []byte) error {
 		if !slices.ContainsFunc(o.open, func(s session) bool { return s.start == w.start && s.end == w.end }) {
 			o.key = sessionKey(o.key[:0], w.start, w.end, key)
 			c.Delete(o.key)
+			if o.Emit&plan.EmitDeletes != 0 {
+				o.row = appendRow(o.row[:0], Row{Kind: Merged, Start: w.start, End: w.end})
+				if err := c.Emit(o.row); err != nil {
+					return err
+				}
+			}
 		}
 	}
 	for i := range o.open {

@@ -542,11 +542,11 @@ func (p *pipeline) aggregate(t *rapid.T, s *stream) {
 		return all
 	}})
 
-	// What begins at the state: rows of windows that close, or new values.
+	// What begins at the state: rows of windows that close, or new values. internal/differential covers retractions.
 	if w.text == "" && !s.batched || !rapid.Bool().Draw(t, "goes on") {
 		return
 	}
-	p.text += fmt.Sprintf("  %s_on:\n    from: %s\n    steps:\n      - set: {k: s, n: c, s: '\"on\"'}\n", name, name)
+	p.text += fmt.Sprintf("  %s_on:\n    from: %s\n    steps:\n      - to_events: new_values\n      - set: {k: s, n: c, s: '\"on\"'}\n", name, name)
 	on := &stream{name: name + "_on", timed: w.text != "", batched: w.text == "", byBatch: s.byBatch || w.text == "", joined: s.joined, made: true, sources: s.sources}
 	on.rows = func(in []row) (all []row) {
 		for k, rows := range rowsOf(s.rows(in)) {

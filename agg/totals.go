@@ -1,0 +1,257 @@
+package agg
+
+import (
+	"encoding/binary"
+	"math"
+	"math/big"
+
+	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/enc"
+	"github.com/tridentd/tridentd/internal/value"
+)
+
+// Totals computes sum, avg, variance or stddev over numbers that can also be taken back. It is exact for floats too, so
+// its result depends only on the numbers that it holds: it does not drift, and it recovers when a NaN or an infinity is
+// taken back.
+type Totals struct {
+	tag     tag
+	squared bool // the function needs the sum of the squares
+
+	ints     exactSums // count, sum and sum of squares
+	floats   exactSums // of the finite ones
+	decimals decimalMoments
+	special  [3]int64 // how many NaNs, +Infs and -Infs there are
+}
+
+// NewTotals returns empty Totals for a function and the type of its argument, as state.Column names it.
+func NewTotals(fn, typ string) Totals {
+	t := momentsTag(typ, fn == "stddev")
+	switch fn {
+	case "sum":
+		return Totals{tag: t - tagVarInt + tagSumInt}
+	case "avg":
+		return Totals{tag: t - tagVarInt + tagAvgInt}
+	}
+	return Totals{tag: t, squared: true}
+}
+
+// Add adds a number or, with retract, takes back one that was added. It ignores null.
+func (t *Totals) Add(x value.Value, retract bool) error {
+	sign := int64(1)
+	if retract {
+		sign = -1
+	}
+	switch x.Kind() {
+	case value.Null:
+	case value.Int:
+		t.ints.add(x.Int(), 0, sign, t.squared)
+	case value.Float:
+		t.addFloat(x.Float(), sign)
+	case value.Decimal:
+		return t.addDecimal(x.Decimal(), sign)
+	default:
+		return errNoNumber
+	}
+	return nil
+}
+
+func (t *Totals) addFloat(f float64, sign int64) {
+	switch {
+	case math.IsNaN(f):
+		t.special[0] += sign
+	case math.IsInf(f, 1):
+		t.special[1] += sign
+	case math.IsInf(f, -1):
+		t.special[2] += sign
+	default:
+		fraction, exp := math.Frexp(f)
+		t.floats.add(int64(math.Ldexp(fraction, 53)), exp-53, sign, t.squared)
+	}
+}
+
+func (t *Totals) addDecimal(d decimal.Decimal, sign int64) (err error) {
+	m, signed := &t.decimals, d
+	if sign < 0 {
+		signed = d.Neg()
+	}
+	m.n += sign
+	if m.sum, err = AddDecimal(m.sum, signed); err != nil || !t.squared {
+		return err
+	}
+	square, err := d.Mul(signed)
+	if err == nil {
+		m.squares, err = AddDecimal(m.squares, square)
+	}
+	return err
+}
+
+// AppendCell appends the cell that the function has for the numbers.
+func (t *Totals) AppendCell(dst []byte) []byte {
+	ints := intSum{t.ints.n, int128Of(t.ints.sum.integer())}
+	floats := t.floats.n + t.special[0] + t.special[1] + t.special[2]
+	if t.squared {
+		m := moments{t: t.tag, ints: intMoments{n: ints.n, sum: ints.sum}, decimals: t.decimals}
+		var squares [24]byte
+		t.ints.squares.integer().FillBytes(squares[:])
+		for i := range m.ints.squares {
+			m.ints.squares[i] = binary.BigEndian.Uint64(squares[16-8*i:])
+		}
+		if m.floats = t.floats.moments(); floats > t.floats.n {
+			m.floats = floatMoments{floats, math.NaN(), math.NaN()}
+		}
+		return m.Append(dst)
+	}
+	s := NumberSum{ints, floatSum{floats, t.floatSum()}, decimalSum{t.decimals.n, t.decimals.sum}}
+	switch dst = append(dst, byte(t.tag)); t.tag {
+	case tagSumInt, tagAvgInt:
+		return s.ints.append(dst)
+	case tagSumFloat, tagAvgFloat:
+		return s.floats.append(dst)
+	case tagSumDecimal, tagAvgDecimal:
+		return s.decimals.append(dst)
+	default:
+		return s.append(dst)
+	}
+}
+
+func (t *Totals) floatSum() float64 {
+	switch nan, plus, minus := t.special[0] > 0, t.special[1] > 0, t.special[2] > 0; {
+	case nan || plus && minus:
+		return math.NaN()
+	case plus:
+		return math.Inf(1)
+	case minus:
+		return math.Inf(-1)
+	}
+	f, _ := t.floats.sum.float().Float64()
+	return f
+}
+
+// Save appends the state: a byte that says which of integers, floats and decimals follow, and those parts.
+func (t *Totals) Save(dst []byte) []byte {
+	at := len(dst)
+	dst = append(dst, 0)
+	if t.ints.n != 0 {
+		dst[at] |= hasInts
+		dst = t.ints.append(dst)
+	}
+	if t.floats.n != 0 || t.special != [3]int64{} {
+		dst[at] |= hasFloats
+		dst = t.floats.append(dst)
+		for _, n := range t.special {
+			dst = enc.AppendVarint(dst, n)
+		}
+	}
+	if t.decimals.n != 0 {
+		dst[at] |= hasDecimals
+		dst = decimalSum{t.decimals.n, t.decimals.sum}.append(dst)
+		dst = value.AppendBinary(dst, value.DecimalOf(t.decimals.squares))
+	}
+	return dst
+}
+
+// Load reads into empty Totals what Save has appended. An empty b leaves them empty.
+func (t *Totals) Load(b []byte) error {
+	if len(b) == 0 {
+		return nil
+	}
+	r := enc.NewReader(b[1:])
+	if b[0]&hasInts != 0 {
+		t.ints.read(r)
+	}
+	if b[0]&hasFloats != 0 {
+		t.floats.read(r)
+		t.special = [3]int64{r.Varint(), r.Varint(), r.Varint()}
+	}
+	if b[0]&hasDecimals == 0 || r.Err() != nil {
+		return r.Done()
+	}
+	s, rest, err := readDecimalSum(r.Rest())
+	if err == nil {
+		t.decimals.n, t.decimals.sum = s.n, s.sum
+		t.decimals.squares, _, err = readDecimal(rest)
+	}
+	return err
+}
+
+// exactSums are the count, the sum and the sum of the squares of binary fractions.
+type exactSums struct {
+	n            int64
+	sum, squares dyadic
+}
+
+// add adds mantissa * 2^exp, or subtracts it if sign is -1.
+func (s *exactSums) add(mantissa int64, exp int, sign int64, squared bool) {
+	var m, signed big.Int
+	m.SetInt64(mantissa)
+	if signed.Set(&m); sign < 0 {
+		signed.Neg(&m)
+	}
+	if s.n += sign; squared {
+		s.squares.add(m.Mul(&m, &signed), 2*exp)
+	}
+	s.sum.add(&signed, exp)
+}
+
+// moments rounds the mean and the sum of the squared deviations.
+func (s *exactSums) moments() floatMoments {
+	m := floatMoments{n: s.n}
+	if s.n > 0 {
+		sum, _ := s.sum.float().Rat(nil)
+		squares, _ := s.squares.float().Rat(nil)
+		mean := new(big.Rat).Quo(sum, big.NewRat(s.n, 1))
+		m.mean, _ = mean.Float64()
+		m.m2, _ = squares.Sub(squares, sum.Mul(sum, mean)).Float64()
+	}
+	return m
+}
+
+func (s *exactSums) append(dst []byte) []byte {
+	return s.squares.append(s.sum.append(enc.AppendVarint(dst, s.n)))
+}
+
+func (s *exactSums) read(r *enc.Reader) {
+	s.n = r.Varint()
+	s.sum.read(r)
+	s.squares.read(r)
+}
+
+// dyadic is the number mantissa * 2^exp. The mantissa is odd or, with an exponent of 0, zero.
+type dyadic struct {
+	mantissa big.Int
+	exp      int
+}
+
+// add adds m * 2^exp. It changes m.
+func (d *dyadic) add(m *big.Int, exp int) {
+	if exp < d.exp {
+		d.mantissa.Lsh(&d.mantissa, uint(d.exp-exp))
+		d.exp = exp
+	}
+	if d.mantissa.Add(&d.mantissa, m.Lsh(m, uint(exp-d.exp))); d.mantissa.Sign() == 0 {
+		d.exp = 0
+	}
+	zeros := d.mantissa.TrailingZeroBits()
+	d.mantissa.Rsh(&d.mantissa, zeros)
+	d.exp += int(zeros)
+}
+
+// integer returns a sum of integers, whose exponent is never negative.
+func (d *dyadic) integer() *big.Int { return new(big.Int).Lsh(&d.mantissa, uint(d.exp)) }
+
+// float returns the number without rounding it.
+func (d *dyadic) float() *big.Float {
+	f := new(big.Float).SetInt(&d.mantissa)
+	return f.SetMantExp(f, d.exp)
+}
+
+func (d *dyadic) append(dst []byte) []byte {
+	return enc.AppendBytes(enc.AppendBool(enc.AppendVarint(dst, int64(d.exp)), d.mantissa.Sign() < 0), d.mantissa.Bytes())
+}
+
+func (d *dyadic) read(r *enc.Reader) {
+	exp, negative := r.Int32(), r.Bool()
+	if d.exp = int(exp); d.mantissa.SetBytes(r.Bytes()).Sign() != 0 && negative {
+		d.mantissa.Neg(&d.mantissa)
+	}
+}

@@ -1,0 +1,202 @@
+package changelog
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"iter"
+
+	"github.com/tridentd/tridentd/internal/btree"
+	"github.com/tridentd/tridentd/internal/enc"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// Join matches the rows of two sides by key, without a time bound.
+//
+// A row is its side in one byte, followed by its fields. Each stored row has a number, and the identity of a result is
+// the key and the numbers of its rows.
+type Join struct {
+	noTimers
+	Pairs bool    // emit matching rows together
+	Outer [2]bool // the sides whose rows are emitted alone while the other side has none
+	Semi  bool    // emit the rows of side 0 alone while the other side has any
+
+	index    index
+	changes  []Change
+	val, out []byte
+}
+
+// Joined is a result of a Join. A side whose number is 0 is absent.
+type Joined struct {
+	Deleted bool
+	Numbers [2]uint64
+	Rows    [2][]byte
+}
+
+// ReadJoined decodes what a Join emits.
+func ReadJoined(b []byte) (Joined, error) {
+	r := enc.NewReader(b)
+	return Joined{r.Bool(), [2]uint64{r.Uvarint(), r.Uvarint()}, [2][]byte{r.Bytes(), r.Bytes()}}, r.Done()
+}
+
+// storedRow is a key in the tree of a side: the fields with their length, then the row's number in 8 bytes.
+type storedRow []byte
+
+func (r storedRow) number() uint64 { return binary.BigEndian.Uint64(r[len(r)-8:]) }
+func (r storedRow) fields() []byte { return enc.NewReader(r).Bytes() }
+
+// joinSide is one side of the current key.
+type joinSide struct {
+	rows                *btree.Tree // between the retractions and the inserts, those that stay
+	retracted, inserted []storedRow
+	hadRows             bool
+}
+
+func (s *joinSide) hasRows() bool { return !s.rows.Empty() || len(s.inserted) > 0 }
+
+func (s *joinSide) staying(yield func(storedRow) bool) {
+	for row := range s.rows.All() {
+		if !yield(row) {
+			return
+		}
+	}
+}
+
+// Key implements plan.Operator. The value is the highest node number, the highest row number and the two roots.
+func (o *Join) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []byte, keep bool, err error) {
+	var lastID, lastRow uint64
+	var roots [2][]byte
+	if old != nil {
+		r := enc.NewReader(old)
+		if lastID, lastRow, roots = r.Uvarint(), r.Uvarint(), [2][]byte{r.Bytes(), r.Bytes()}; r.Done() != nil {
+			return nil, false, r.Err()
+		}
+	}
+	o.index.begin(c, key, lastID)
+	var sides [2]joinSide
+	for i := range sides {
+		sides[i] = joinSide{rows: o.index.Open(roots[i], bytes.Compare), hadRows: len(roots[i]) > 0}
+	}
+	if o.changes, err = ReadChanges(o.changes[:0], deltas...); err != nil {
+		return nil, false, err
+	}
+	for _, change := range o.changes {
+		s, fields := &sides[change.Row[0]], enc.AppendBytes(nil, change.Row[1:])
+		if !change.Retract {
+			lastRow++
+			s.inserted = append(s.inserted, enc.AppendUint64(fields, lastRow))
+		} else if !s.retract(fields) {
+			return nil, false, cmp.Or[error](o.index.Err, errNotInserted)
+		}
+	}
+	for j := range o.results(&sides) {
+		o.out = enc.AppendUvarint(enc.AppendUvarint(enc.AppendBool(o.out[:0], j.Deleted), j.Numbers[0]), j.Numbers[1])
+		o.out = enc.AppendBytes(enc.AppendBytes(o.out, j.Rows[0]), j.Rows[1])
+		if err := c.Emit(o.out); err != nil {
+			return nil, false, err
+		}
+	}
+	for i, s := range sides {
+		for _, row := range s.inserted {
+			s.rows.Set(row, nil)
+		}
+		roots[i] = s.rows.Save()
+	}
+	o.val = enc.AppendUvarint(enc.AppendUvarint(o.val[:0], o.index.LastID), lastRow)
+	o.val = enc.AppendBytes(enc.AppendBytes(o.val, roots[0]), roots[1])
+	return o.val, len(roots[0])+len(roots[1]) > 0, o.index.Err
+}
+
+// retract removes the oldest row with the given fields, and reports whether there is one.
+func (s *joinSide) retract(fields []byte) bool {
+	var first storedRow
+	for first = range s.rows.From(fields) {
+		break
+	}
+	if !bytes.HasPrefix(first, fields) {
+		return false
+	}
+	s.rows.Delete(first)
+	s.retracted = append(s.retracted, first)
+	return true
+}
+
+// results yields what the batch changes in the results of a key, all deletes first.
+func (o *Join) results(sides *[2]joinSide) iter.Seq[Joined] {
+	return func(yield func(Joined) bool) {
+		for _, deleted := range [...]bool{true, false} {
+			emit := func(side int, row, other storedRow) bool {
+				j := Joined{Deleted: deleted}
+				if j.Numbers[side], j.Rows[side] = row.number(), row.fields(); other != nil {
+					j.Numbers[1-side], j.Rows[1-side] = other.number(), other.fields()
+				}
+				return yield(j)
+			}
+			if o.Pairs && !pairs(sides, deleted, emit) || !o.alone(sides, 0, deleted, emit) || !o.alone(sides, 1, deleted, emit) {
+				return
+			}
+		}
+	}
+}
+
+// changed returns the rows that the batch retracts, or those that it inserts.
+func (s *joinSide) changed(deleted bool) []storedRow {
+	if deleted {
+		return s.retracted
+	}
+	return s.inserted
+}
+
+// pairs emits each pair of which at least one row has changed.
+func pairs(sides *[2]joinSide, deleted bool, emit func(side int, row, other storedRow) bool) bool {
+	for side := range sides {
+		for _, row := range sides[side].changed(deleted) {
+			for other := range sides[1-side].staying {
+				if !emit(side, row, other) {
+					return false
+				}
+			}
+		}
+	}
+	for _, left := range sides[0].changed(deleted) {
+		for _, right := range sides[1].changed(deleted) {
+			if !emit(0, left, right) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// alone emits the results that consist of a row of one side only.
+func (o *Join) alone(sides *[2]joinSide, side int, deleted bool, emit func(side int, row, other storedRow) bool) bool {
+	s, other := &sides[side], &sides[1-side]
+	shown := func(otherHasRows bool) bool {
+		return o.Outer[side] && !otherHasRows || o.Semi && side == 0 && otherHasRows
+	}
+	now, then := shown(other.hasRows()), shown(other.hadRows)
+	if deleted {
+		now, then = then, now
+	}
+	if !now {
+		return true
+	}
+	for _, row := range s.changed(deleted) {
+		if !emit(side, row, nil) {
+			return false
+		}
+	}
+	if !then {
+		for row := range s.staying {
+			if !emit(side, row, nil) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// Keeps implements plan.Keeping.
+func (*Join) Keeps() (waiting, output string) {
+	return "all rows of both sides, until they are retracted", ""
+}

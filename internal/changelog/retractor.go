@@ -1,0 +1,107 @@
+package changelog
+
+import (
+	"bytes"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/enc"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
+)
+
+// Retractor remembers the rows that one operator has received for each identity of its updating inputs.
+//
+// Its key is the identity. An empty delta says that the identity has changed, and any other is a row that it now has
+// (AppendKeyed). Its value is the concatenation of those rows.
+type Retractor struct {
+	noTimers
+	before, after []keyedRow
+	val, out      []byte
+}
+
+type keyedRow struct{ key, row []byte }
+
+// AppendKeyed appends a delta of a Retractor: a row, and the key under which the operator takes it.
+func AppendKeyed(dst, key, row []byte) []byte { return enc.AppendBytes(enc.AppendBytes(dst, key), row) }
+
+func readKeyed(dst []keyedRow, b []byte) ([]keyedRow, error) {
+	r := enc.NewReader(b)
+	for len(r.Rest()) > 0 {
+		dst = append(dst, keyedRow{r.Bytes(), r.Bytes()})
+	}
+	return dst, r.Err()
+}
+
+// NewRetractor returns the exchange of a Retractor that feeds the exchange with index to.
+func NewRetractor(name string, schema state.Schema, to int) *plan.Exchange {
+	e := plan.NewExchange(name, nil)
+	e.State, e.FormatKey = &plan.State{Schema: schema}, nil
+	e.Operator = func() plan.Operator { return new(Retractor) }
+	e.Next = func() plan.StageTask { return &forwarder{name: name, to: to} }
+	return e
+}
+
+// Key implements plan.Operator. Rows that stay at the start and at the end of the identity's rows cause no change.
+func (o *Retractor) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ []byte, keep bool, err error) {
+	o.val = o.val[:0]
+	for _, d := range deltas {
+		o.val = append(o.val, d...)
+	}
+	if o.before, err = readKeyed(o.before[:0], old); err != nil {
+		return nil, false, err
+	}
+	if o.after, err = readKeyed(o.after[:0], o.val); err != nil {
+		return nil, false, err
+	}
+	before, after := o.before, o.after
+	for len(before) > 0 && len(after) > 0 && before[0].equal(after[0]) {
+		before, after = before[1:], after[1:]
+	}
+	for len(before) > 0 && len(after) > 0 && before[len(before)-1].equal(after[len(after)-1]) {
+		before, after = before[:len(before)-1], after[:len(after)-1]
+	}
+	if err := o.emit(c, before, true); err != nil {
+		return nil, false, err
+	}
+	return o.val, len(o.val) > 0, o.emit(c, after, false)
+}
+
+func (r keyedRow) equal(o keyedRow) bool {
+	return bytes.Equal(r.key, o.key) && bytes.Equal(r.row, o.row)
+}
+
+func (o *Retractor) emit(c *plan.KeyContext, rows []keyedRow, retract bool) error {
+	for _, r := range rows {
+		o.out = Change{retract, r.row}.Append(enc.AppendBytes(o.out[:0], r.key))
+		if err := c.Emit(o.out); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Keeps implements plan.Keeping.
+func (*Retractor) Keeps() (waiting, output string) { return "as long as the upstream row exists", "" }
+
+// forwarder is the stage after a Retractor. It passes the changes to the operator's exchange.
+type forwarder struct {
+	name string
+	to   int
+	out  *plan.Deltas
+}
+
+func (f *forwarder) Begin(tc *plan.TaskContext) error {
+	f.out = tc.Out[f.to]
+	return nil
+}
+
+func (f *forwarder) Row(_, b []byte) error {
+	r := enc.NewReader(b)
+	key := r.Bytes()
+	if err := f.out.Add(key, r.Rest()); err != nil {
+		return batch.NewError(batch.Permanent, batch.CodeBatchTooLarge, f.name, err, "lower batch.max_records")
+	}
+	return nil
+}
+
+func (*forwarder) End() error { return nil }

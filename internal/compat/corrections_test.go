@@ -1,0 +1,51 @@
+//go:build !record
+
+package compat
+
+import (
+	"encoding/json"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/spec"
+)
+
+// releasedPlan returns the plan with which a store of the release continues.
+func releasedPlan(p *spec.Pipeline) (*plan.Plan, error) {
+	pl, err := p.Plan()
+	if err != nil {
+		return nil, err
+	}
+	return pl.UnderInitialSemantics()
+}
+
+// TestDataDirectoriesOfTheRelease shows that the same store keeps the release's results until it is migrated.
+func TestTheWarningOfAChainedAggregateNamesAMigrationThatCorrectsIt(t *testing.T) {
+	t.Parallel()
+	const remedy = "tridentd migrate with --rebuild all"
+	w := unpack(t, "chained")
+	if _, log := w.exits(0, runLine); !strings.Contains(log, remedy) {
+		t.Fatalf("no warning with %q:\n%s", remedy, log)
+	}
+	if _, text := w.exits(2, "migrate PIPELINE --accept"); !strings.Contains(text, "--rebuild all") {
+		t.Errorf("--accept is not refused with the remedy:\n%s", text)
+	}
+	w.do("migrate PIPELINE --rebuild all")
+	w.resume()
+	if _, log := w.exits(0, runLine); strings.Contains(log, remedy) {
+		t.Errorf("the warning remains:\n%s", log)
+	}
+	users, rows := w.read("state by_user"), 0
+	for _, user := range users {
+		n, err := strconv.Atoi(string(user["rows"]))
+		check(t, err)
+		rows += n
+	}
+	want := []row{{"users": json.RawMessage(strconv.Itoa(len(users))), "rows": json.RawMessage(strconv.Itoa(rows))}}
+	if d := difference(w.read("state all"), want, nil); d != "" {
+		t.Error(d)
+	}
+	w.verify()
+}

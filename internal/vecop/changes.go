@@ -1,0 +1,190 @@
+package vecop
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/changelog"
+	"github.com/tridentd/tridentd/internal/dataflow"
+	"github.com/tridentd/tridentd/internal/enc"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/internal/vec"
+)
+
+// A row of an updating stream has an identity: the Index of its producer as a uvarint, followed by the producer's key of
+// the row. Rows of append-only streams have an empty one.
+
+// changed tells the followers of a producer that the row with the given key has been replaced or deleted. It returns
+// the row's identity, which is valid until the next call.
+func (s *stage) changed(key []byte) ([]byte, error) {
+	x := s.exchange
+	if len(x.Followers) == 0 {
+		return nil, nil
+	}
+	s.identity = append(binary.AppendUvarint(s.identity[:0], uint64(x.Index)), key...)
+	for _, r := range x.Followers {
+		s.tracked = appendTracked(s.tracked[:0], r, s.identity)
+		if err := s.t.tc.Out[r.Slot].Add(s.tracked, nil); err != nil {
+			return nil, tooLarge("stream "+x.Stream, err)
+		}
+	}
+	return s.identity, nil
+}
+
+// appendTracked appends the key under which a retractor stores an identity. Unlike the Index of the producer, it does
+// not change when other streams are added to the pipeline.
+func appendTracked(dst []byte, r *dataflow.Retractor, identity []byte) []byte {
+	index, n := binary.Uvarint(identity)
+	position := slices.IndexFunc(r.Producers, func(p *dataflow.Exchange) bool { return p.Index == int(index) })
+	var buf [64]byte
+	return value.AppendKeyBytes(dst, append(binary.AppendUvarint(buf[:0], uint64(position)), identity[n:]...))
+}
+
+// identity returns that of a record of the block, if the path is updating.
+func (t *task) identity(updating bool, record int32) []byte {
+	if !updating {
+		return nil
+	}
+	return t.feeder.identities[record]
+}
+
+// changeSender ships one task's rows to an operator of package changelog: through its retractor if they have an
+// identity, and otherwise as inserts.
+type changeSender struct {
+	t     *task
+	to    *dataflow.Exchange
+	paths int
+	rows  rowList // the data of a row is its identity with its length, followed by the row
+	// byIdentity makes the identity of a row its key.
+	byIdentity bool
+
+	tracked, delta []byte
+}
+
+// newPath returns the task's sender to an operator, and the number of a new path to it.
+func (t *task) newPath(to *dataflow.Exchange) (_ *changeSender, path int) {
+	s := collectorOf(t, to, func() *changeSender { return &changeSender{t: t, to: to} })
+	s.paths++
+	return s, s.paths - 1
+}
+
+func (s *changeSender) begin(*plan.TaskContext) { s.rows.reset() }
+func (*changeSender) endBlock()                 {}
+
+func (s *changeSender) end() (err error) {
+	out := s.t.tc.Out
+	for _, n := range s.rows.sorted(s.paths) {
+		key, data := s.rows.row(n)
+		r := enc.NewReader(data)
+		if identity := r.Bytes(); len(identity) == 0 {
+			s.delta = changelog.Change{Row: r.Rest()}.Append(s.delta[:0])
+			err = out[s.to.Slot].Add(key, s.delta)
+		} else {
+			s.tracked = appendTracked(s.tracked[:0], s.to.Retractor, identity)
+			if s.byIdentity {
+				key = s.tracked
+			}
+			s.delta = changelog.AppendKeyed(s.delta[:0], key, r.Rest())
+			err = out[s.to.Retractor.Slot].Add(s.tracked, s.delta)
+		}
+		if err != nil {
+			return tooLarge("stream "+s.to.Stream, err)
+		}
+	}
+	return nil
+}
+
+// retractingStep sends the arguments of each row on one path to an aggregate that retracts.
+type retractingStep struct {
+	*combineStep
+	out               *changeSender
+	path              int
+	updating, stamped bool
+	columns           []*vec.Column // of all arguments
+}
+
+func (t *task) newRetracting(d *dataflow.Combine) *retractingStep {
+	s := &retractingStep{combineStep: t.newArguments(d), updating: d.Updating, stamped: d.To.Retraction().Stamped()}
+	s.out, s.path = t.newPath(&d.To.Exchange)
+	for i, v := range d.To.Values {
+		s.columns = append(s.columns, []*vec.Column{s.args[i].column, s.bys[i].column}[:len(v.Call.Args)]...)
+	}
+	if d.To.State.TTL.ByEventTime() {
+		s.times = t.times()
+	}
+	return s
+}
+
+func (s *retractingStep) run(sel []int32) []int32 {
+	l := &s.out.rows
+	for _, i := range s.evalArguments(sel) {
+		record := s.f.records[i]
+		l.keys = s.out.appendKey(l.keys, s.keys, int(i))
+		l.data = enc.AppendBytes(l.data, s.t.identity(s.updating, record))
+		if s.stamped {
+			var at int64
+			if s.times != nil {
+				at = s.times.Int[record]
+			}
+			l.data = changelog.AppendStamp(l.data, s.t.tc.Batch, at)
+		}
+		l.data = appendRow(l.data, s.columns, int(i))
+		l.add(s.f.offsets[i], s.path)
+	}
+	return nil
+}
+
+// changeStep sends the rows of one path to an operator that stores rows, or to an Events operator. A row is its side, for a
+// join, followed by its sort values and its carried fields.
+type changeStep struct {
+	site
+	send          *dataflow.Send
+	out           *changeSender
+	path          int
+	side          []byte
+	keys, columns []*vec.Column
+}
+
+// takesChanges reports whether a shuffler is fed by changeSteps.
+func takesChanges(op dataflow.Shuffler) bool {
+	if j, ok := op.(*dataflow.Join); ok {
+		return j.Unbounded
+	}
+	return !op.Shuffled().Forwards()
+}
+
+func (t *task) newChange(d *dataflow.Send) step {
+	s := &changeStep{site: t.site(d.Site), send: d}
+	s.out, s.path = t.newPath(d.To.Base())
+	s.keys, s.columns = s.f.columns(d.Keys), append(s.f.columns(d.Order), s.f.carried(d)...)
+	switch to := d.To.(type) {
+	case *dataflow.StateLookup:
+		return &asOfStep{changeStep: s, lookup: to}
+	case *dataflow.Join:
+		s.side = []byte{byte(d.Side)}
+	case *dataflow.Events:
+		s.out.byIdentity = len(d.Keys) == 0
+	default:
+	}
+	return s
+}
+
+func (s *changeStep) run(sel []int32) []int32 {
+	l := &s.out.rows
+	for _, i := range sel {
+		l.keys = s.out.appendKey(l.keys, s.keys, int(i))
+		l.data = enc.AppendBytes(l.data, s.t.identity(s.send.Updating, s.f.records[i]))
+		l.data = appendRow(append(l.data, s.side...), s.columns, int(i))
+		l.add(s.f.offsets[i], s.path)
+	}
+	return nil
+}
+
+// appendKey appends row i of the columns as a key of the operator.
+func (s *changeSender) appendKey(dst []byte, columns []*vec.Column, i int) []byte {
+	for n, c := range columns {
+		dst = s.t.appendKeyAs(dst, c, i, keyColumnType(s.to.Key, n, c))
+	}
+	return dst
+}

@@ -1,0 +1,39 @@
+pipeline: as_of
+sources:
+  payments: {file: {paths: [payments]}, decode: json, types: {at: timestamp, cur: string, amount: int}, time: {field: at}}
+  changes: {file: {paths: [rates]}, decode: json, types: {at: timestamp, cur: string, rate: int}, time: {field: at}}
+states:
+  rates: {latest: {from: changes, key: cur, history: 10d, remove: rate == nil}}
+streams:
+  total:
+    from: payments
+    steps:
+      - lookup: {state: rates, key: cur, as: r, as_of: at}
+      - aggregate: {rates: "collect(r.rate ?? 0)"}
+tests:
+  - name: a row waits for the table's watermark and takes the version of its time
+    batches:
+      - records:
+          payments:
+            - {cur: X, at: "2025-01-01T00:00:00Z"}
+            - {cur: X, at: "2025-01-02T00:00:00Z"}
+            - {cur: X, at: "2025-01-04T00:00:00Z"}
+            - {cur: X, at: "2025-01-06T00:00:00Z"}
+          changes: [{cur: X, rate: 2, at: "2025-01-02T00:00:00Z"}]
+        expect:
+          states: {total: []}
+      - records:
+          changes:
+            - {cur: X, at: "2025-01-05T00:00:00Z"}
+            - {cur: X, rate: 3, at: "2025-01-03T00:00:00Z"}
+            - {cur: X, rate: 4, at: "2025-06-01T00:00:00Z"}
+        expect:
+          states: {total: [{rates: [0]}]}
+      - records: # the watermark has jumped by more than the history, and the key is written again
+          changes: [{cur: X, rate: 5, at: "2025-06-02T00:00:00Z"}]
+        expect:
+          states: {total: [{rates: [0, 2, 3, 0]}], rates: [{cur: X, rate: 5}]}
+      - records:
+          payments: [{cur: X, at: "2025-02-01T00:00:00Z"}]
+        expect:
+          rejected: [{kind: late, cause: "the table's history starts at 2025-05-23"}]

@@ -1,0 +1,66 @@
+package spec
+
+import (
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/dataflow"
+)
+
+func dedupKind() stepKind {
+	return stepKind{
+		field: &field{
+			name: "dedup", kind: kindObject, operator: true, example: "dedup: {by: [id], ttl: 24h}",
+			doc: "Keeps one row for each key, across batches. Rows keep their order.",
+			fields: append([]*field{
+				{name: "by", kind: kindList, item: &field{kind: kindRef}, required: true, doc: "The fields of the key. Null is a value of its own."},
+				{
+					name: "keep", kind: kindEnum, enum: []string{"first", "last"}, def: "first",
+					doc: "`first` drops later rows. With `last`, each row replaces the previous one, so the stream is updating.",
+				},
+			}, ttlFields("")...),
+		},
+		role: roleShuffle,
+		parse: func(_ *modeler, st *stepDecl, _ *node) stepOp {
+			return &dedupStep{forwardStep: newForwardStep(st, st.n.get("by")), last: st.n.get("keep").str() == "last", ttl: ttlOf(st.n)}
+		},
+	}
+}
+
+type dedupStep struct {
+	forwardStep
+	last     bool
+	ttl      ttlDecl
+	operator *dataflow.Dedup
+}
+
+func (s *dedupStep) text() string {
+	text := "dedup by " + strings.Join(s.fields, ", ")
+	if s.last {
+		text += " keep last"
+	}
+	if ttl := s.ttl.get(); ttl != nil {
+		text += "; " + ttl.String()
+	}
+	return text
+}
+
+func (s *dedupStep) describe() string { return s.describeState() }
+
+func (s *dedupStep) newOperator(_ *typeChecker, x dataflow.Exchange) dataflow.Operator {
+	x.State = &dataflow.State{Name: s.ownState("dedup", nil)}
+	s.operator = &dataflow.Dedup{Shuffle: dataflow.Shuffle{Exchange: x}, Last: s.last}
+	s.shuffle = &s.operator.Shuffle
+	return s.operator
+}
+
+func (s *dedupStep) check(c *typeChecker, p *path) {
+	c.takeAsEvents(s.stepDecl, p)
+	s.operator.State.TTL = s.ttl.check(c, s.stepDecl, p)
+	p.end(s.keyedSend(c, p))
+}
+
+func (s *dedupStep) checkResults(c *typeChecker) {
+	c.keepTimes(s.stepDecl, s.shuffle)
+	s.operator.Declare()
+	c.continueAfter(s.stepDecl)
+}

@@ -1,0 +1,151 @@
+package spec
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/dataflow"
+	"github.com/tridentd/tridentd/internal/expr"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// This file holds what the steps share about updating streams (docs/guide/updating-streams.md).
+
+// warn adds a warning that validate and run show, once.
+func (c *typeChecker) warn(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); !slices.Contains(c.warnings, text) {
+		c.warnings = append(c.warnings, text)
+	}
+}
+
+// takeAsEvents is called by a step that cannot take retractions. From there on, the updates of a path are plain rows.
+func (c *typeChecker) takeAsEvents(st *stepDecl, p *path) {
+	if len(p.Producers) > 0 {
+		c.warn("%s takes each update of %s as a new row, so its result depends on batch boundaries; "+
+			"put to_events: new_values before it if that is intended", st.label, producerNames(p.Producers))
+	}
+	p.Producers = nil
+}
+
+// warnOfDeletes warns if a sink receives a stream whose rows can be deleted.
+func (c *typeChecker) warnOfDeletes(s *sinkDecl, e *dataflow.Env) {
+	deleting := slices.DeleteFunc(slices.Clone(e.Producers), func(x *dataflow.Exchange) bool {
+		a, ok := c.graph.Operators[x.Index].(*dataflow.Aggregate)
+		return ok && a.Retractor == nil && a.State.TTL == nil && !a.Windows.Keyed()
+	})
+	if len(deleting) > 0 {
+		c.warn("%s receives the new rows of %s but not their deletes; to get those, end its stream with to_events: {op: op}",
+			s.label(), producerNames(deleting))
+	}
+}
+
+func producerNames(all []*dataflow.Exchange) string {
+	var names []string
+	for _, x := range all {
+		names = append(names, x.Stream)
+	}
+	return strings.Join(slices.Compact(names), ", ")
+}
+
+// noteUpdating records whether the rows at the end of a stream are updating.
+func (c *typeChecker) noteUpdating(stream string, e *dataflow.Env) {
+	if len(e.Producers) > 0 {
+		c.updating[stream] = true
+	}
+}
+
+// updatingLine tells people which streams are updating. It is empty if none is.
+func (c *typeChecker) updatingLine() string {
+	var updating, others []string
+	for _, s := range c.m.streams {
+		switch {
+		case c.updating[s.name]:
+			updating = append(updating, s.name)
+		case c.m.consumed(s.name):
+			others = append(others, s.name)
+		}
+	}
+	switch {
+	case len(updating) == 0:
+		return ""
+	case len(others) == 0:
+		return "updating streams: " + strings.Join(updating, ", ")
+	}
+	return "updating streams: " + strings.Join(updating, ", ") + "; append-only: " + strings.Join(others, ", ")
+}
+
+// retracting lists the states of the aggregates that take retractions.
+func (c *typeChecker) retracting() (states []string) {
+	for _, op := range c.graph.Operators {
+		if a, ok := op.(*dataflow.Aggregate); ok && a.Retractor != nil {
+			states = append(states, a.State.Name)
+		}
+	}
+	return states
+}
+
+// planRetraction declares the correction that makes aggregates take retractions, if the pipeline has such an aggregate.
+func (p *Pipeline) planRetraction(pl *plan.Plan) {
+	states := p.types.retracting()
+	if len(states) == 0 {
+		return
+	}
+	pl.Text += "retracting " + strings.Join(states, ", ") + "\n"
+	pl.Initial = func() (*plan.Plan, error) {
+		old, err := p.initial()
+		if err != nil {
+			return nil, err
+		}
+		return old.Plan()
+	}
+	pl.Correct(plan.Correction{Name: "retractions", Affects: func(store plan.Stored) ([]string, error) {
+		return slices.DeleteFunc(slices.Clone(states), func(name string) bool {
+			_, stored := store.Schema(name)
+			_, retracts := store.Schema(name + plan.GroupsSuffix)
+			return !stored || retracts
+		}), nil
+	}})
+}
+
+// ownState returns the name of the state of a step in the middle of a stream. Steps that are alike are numbered.
+func (st *stepDecl) ownState(kind string, alike func(*stepDecl) bool) string {
+	n := 1
+	for _, before := range st.stream.steps[:st.index] {
+		if before.name == st.name && (alike == nil || alike(before)) {
+			n++
+		}
+	}
+	if n == 1 {
+		return st.stream.name + "." + kind
+	}
+	return st.stream.name + "." + kind + "." + strconv.Itoa(n)
+}
+
+// keyedSend ships the rows of a path to an operator that keeps them by the fields in forwardStep.by.
+func (s *forwardStep) keyedSend(c *typeChecker, p *path) *dataflow.Send {
+	if c.outer != nil {
+		c.add(s.at, "", "a query keeps no state, so it can have no %s", s.name)
+	}
+	x := &s.shuffle.Exchange
+	first := len(x.Inputs) == 0
+	send := s.send(c, p)
+	for i, name := range s.by.texts() {
+		f, ok := p.Scope.Lookup(name)
+		if !ok { // reported by send
+			f.Type = expr.Any
+		}
+		if first {
+			x.Key = append(x.Key, dataflow.Field{Name: name, Type: f.Type})
+		} else if !x.Key[i].Merge(f.Type) {
+			c.disagree(s.stepDecl, name, x.Key[i].Type, f.Type)
+		}
+	}
+	return send
+}
+
+// describeState describes a step that keeps rows in a state of its own.
+func (s *forwardStep) describeState() string {
+	return fmt.Sprintf("stage %s: %s; in state %s; %d shards", s.shuffle.Name, s.op.text(), s.shuffle.State.Name, plan.DefaultShards)
+}
