@@ -55,9 +55,13 @@ func init() { programs["reworded"] = rewordedMain }
 // rewordedMain is a later release, in which the plan's text and the cause of every rejected record are reworded.
 func rewordedMain() {
 	pl, err := planOf(os.Getenv(rewordedVar))
+	if err == nil && pl.Initial != nil { // the store continues with that plan
+		pl, err = pl.UnderInitialSemantics()
+	}
 	if err != nil {
 		panic(err)
 	}
+	pl.Initial = nil
 	pl.Text = newWording + pl.Text
 	for _, s := range pl.Sources {
 		newTask := s.NewTask

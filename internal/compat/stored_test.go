@@ -1,6 +1,7 @@
 package compat
 
 import (
+	"bytes"
 	"maps"
 	"os"
 	"path/filepath"
@@ -91,7 +92,12 @@ func (w *workspace) checkResumes() {
 	for _, table := range slices.Sorted(maps.Keys(w.Resumed)) {
 		// The cause of a rejected row is prose, which may be reworded.
 		ignored := append([]string{"cause"}, w.Volatile[table]...)
-		if d := difference(w.lasting(table, w.read(table)), w.lasting(table, w.Resumed[table]), ignored); d != "" {
+		got, want := w.lasting(table, w.read(table)), w.lasting(table, w.Resumed[table])
+		if table == "files out/closed" { // the correction window-order changes the order of these rows
+			byText := func(a, b row) int { return bytes.Compare(toJSON(w.t, a), toJSON(w.t, b)) }
+			got, want = slices.SortedFunc(slices.Values(got), byText), slices.SortedFunc(slices.Values(want), byText)
+		}
+		if d := difference(got, want, ignored); d != "" {
 			w.t.Errorf("after resuming, %s: %s", table, d)
 		}
 	}
