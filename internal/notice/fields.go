@@ -15,6 +15,7 @@ import (
 	"github.com/tridentd/tridentd/internal/humanize"
 	"github.com/tridentd/tridentd/internal/names"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/schemaid"
 )
 
 const (
@@ -120,10 +121,7 @@ func (w *watch) report() {
 
 // objectIn returns the JSON object that a value seems to be, after any schema registry prefix; otherwise nil.
 func objectIn(value []byte) []byte {
-	const registryPrefix = 5
-	if len(value) > registryPrefix && value[0] == 0 {
-		value = value[registryPrefix:]
-	}
+	value, _ = schemaid.Trim(value)
 	if value = bytes.TrimLeft(value, " \t\r\n"); len(value) == 0 || value[0] != '{' {
 		return nil
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/tridentd/tridentd/internal/dataflow"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -45,14 +46,22 @@ func (in *recordInput) checkUnits(sel []int32) {
 			continue
 		}
 		row := int(sel[at])
-		text, implausible := plan.ImplausibleTime(col.Value(row).Time())
-		if implausible && !bytes.Contains(t.records[row].Value, []byte("1970-")) {
+		when := col.Value(row).Time()
+		if text, implausible := plan.ImplausibleTime(when); implausible && in.isNumberIn(row, when) {
 			t.tc.Warn(plan.Warning{
 				Subject: fmt.Sprintf("source %s, times of %s", t.tc.Partition.Source, cmp.Or(c.Name, "events")), Text: text,
 				Remedy: "declare the unit of the numbers under types: timestamp_s, timestamp_ms, timestamp_us or timestamp_ns",
 			})
 		}
 	}
+}
+
+// isNumberIn reports whether a record seems to spell an implausible time as a number, rather than as a date.
+func (in *recordInput) isNumberIn(record int, t time.Time) bool {
+	const secondsDigits = 9 // that the number has in any unit
+	digits := strconv.AppendInt(nil, t.UnixNano(), 10)[:secondsDigits]
+	binary := in.t.stage.Source.Format.Encoding == dataflow.BySchema
+	return binary || bytes.Contains(in.t.records[record].Value, digits)
 }
 
 // keyType names the types of key that can be equal to v.
