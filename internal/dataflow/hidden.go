@@ -1,6 +1,10 @@
 package dataflow
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/timefmt"
+)
 
 // DataPrefix leads the name by which a pipeline reads a field that a record property hides, as in "_value._offset".
 const DataPrefix = "_value."
@@ -11,6 +15,14 @@ func DataName(field string) string {
 		return name
 	}
 	return field
+}
+
+// TimeFormat returns the declared format of a timestamp by its name in the data, or nil.
+func (f *Format) TimeFormat(inData string) *timefmt.Format {
+	if IsProperty(inData) {
+		return f.Times[DataPrefix+inData]
+	}
+	return f.Times[inData]
 }
 
 // hiddenColumn returns the root column of a hidden field, if name is one that the source's records can have.

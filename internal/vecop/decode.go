@@ -30,7 +30,7 @@ func decodeTagged(d dataflow.Decoder, r *batch.Record, i int, err error) error {
 
 func newDecoder(f *dataflow.Format, fields []dataflow.Target, mem *vec.Arena) dataflow.Decoder {
 	for _, field := range fields {
-		field.Column.TimeFormat = f.Times[field.Name]
+		field.Column.TimeFormat = f.TimeFormat(field.Name)
 	}
 	switch f.Encoding {
 	case dataflow.JSON:
