@@ -14,12 +14,18 @@ import (
 
 // AvroSchema is a parsed Avro schema. It is immutable.
 type AvroSchema struct {
-	parsed *avro.Schema
-	root   *avroType
-	// raw returns the schema that decodes logical types as their underlying types. The library's own conversions lose
-	// information, such as the range of a timestamp or the unit of a time of day.
-	raw func() (*avro.Schema, error)
+	parsed    *avro.Schema
+	root      *avroType
+	rawSchema *rawSchema
 }
+
+// rawSchema decodes logical types as their underlying types, because the library's own conversions lose information
+// such as the unit of a time of day. It is parsed on first use.
+type rawSchema struct {
+	get func() (*avro.Schema, error)
+}
+
+func (s *AvroSchema) raw() (*avro.Schema, error) { return s.rawSchema.get() }
 
 func newAvroSchema(parsed *avro.Schema) (*AvroSchema, error) {
 	b := avroBuilder{named: map[string]*avroType{}}
@@ -38,7 +44,7 @@ func newAvroSchema(parsed *avro.Schema) (*AvroSchema, error) {
 		}
 		return parsed.Root().Schema(opts...)
 	})
-	return &AvroSchema{parsed: parsed, root: root, raw: raw}, nil
+	return &AvroSchema{parsed: parsed, root: root, rawSchema: &rawSchema{raw}}, nil
 }
 
 // String returns the schema in JSON.

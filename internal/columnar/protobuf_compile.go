@@ -79,12 +79,12 @@ func builtIn(path string) bool {
 // ParseProto compiles the .proto file with the given name. open returns the text of that file and of its imports; the
 // files that a registry has built in need not exist.
 func ParseProto(name string, open func(name string) (string, error)) (*ProtoFile, error) {
-	f := &ProtoFile{implicit: map[protoreflect.FullName]bool{}}
+	f := &ProtoFile{implicit: &nameSet{}}
 	resolve := func(path string) (protocompile.SearchResult, error) {
 		text, err := open(path)
 		switch {
 		case err == nil && path == name:
-			return parseProto(path, text, f.implicit)
+			return parseProto(path, text, *f.implicit)
 		case err == nil:
 		case googleType(path) != nil:
 			return protocompile.SearchResult{Desc: googleType(path)}, nil
@@ -93,7 +93,7 @@ func ParseProto(name string, open func(name string) (string, error)) (*ProtoFile
 		default:
 			return protocompile.SearchResult{}, err
 		}
-		return parseProto(path, text, map[protoreflect.FullName]bool{})
+		return parseProto(path, text, nameSet{})
 	}
 	c := protocompile.Compiler{
 		MaxParallelism: 1, Resolver: protocompile.WithStandardImports(protocompile.ResolverFunc(resolve)),
@@ -119,7 +119,7 @@ func ParseProtoText(name string, texts map[string]string) (*ProtoFile, error) {
 
 // parseProto parses one file, in any form that a registry returns. It adds the entry messages that its map fields
 // imply to implicit.
-func parseProto(path, text string, implicit map[protoreflect.FullName]bool) (protocompile.SearchResult, error) {
+func parseProto(path, text string, implicit nameSet) (protocompile.SearchResult, error) {
 	if b, err := base64.StdEncoding.DecodeString(text); err == nil && len(b) > 0 {
 		if file := new(descriptorpb.FileDescriptorProto); proto.Unmarshal(b, file) == nil {
 			file.Name = &path
@@ -150,7 +150,7 @@ func parseProto(path, text string, implicit map[protoreflect.FullName]bool) (pro
 // markMapEntries interprets "option map_entry = true", which is how a registry renders the maps of a schema that was
 // registered as a descriptor, and reports whether it occurs. It adds the other map entries to implicit.
 func markMapEntries(
-	messages []*descriptorpb.DescriptorProto, parent protoreflect.FullName, implicit map[protoreflect.FullName]bool,
+	messages []*descriptorpb.DescriptorProto, parent protoreflect.FullName, implicit nameSet,
 ) (found bool) {
 	isMapEntry := func(o *descriptorpb.UninterpretedOption) bool {
 		return o.GetName()[0].GetNamePart() == "map_entry" && o.GetIdentifierValue() == "true"

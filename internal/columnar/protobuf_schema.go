@@ -13,14 +13,17 @@ import (
 // ProtoFile is a compiled .proto file. It is immutable.
 type ProtoFile struct {
 	file     protoreflect.FileDescriptor
-	implicit map[protoreflect.FullName]bool // the entry messages of maps that the text does not spell out
+	implicit *nameSet // the entry messages of maps that the text does not spell out
 }
 
 // ProtoMessage is a message type. It is immutable.
 type ProtoMessage struct {
 	desc     protoreflect.MessageDescriptor
-	implicit map[protoreflect.FullName]bool // as in its ProtoFile
+	implicit *nameSet // as in its ProtoFile
 }
+
+// nameSet is a set of message names. The types above hold it by pointer, so that they stay comparable.
+type nameSet = map[protoreflect.FullName]bool
 
 // ProtoMessageOf returns the message type of a descriptor.
 func ProtoMessageOf(desc protoreflect.MessageDescriptor) *ProtoMessage {
@@ -68,7 +71,7 @@ func (f *ProtoFile) Message(name string) (*ProtoMessage, error) {
 // A registry counts the messages that the schema's text declares. Some clients count those of the descriptor, which
 // has one more for each map field. Their index is accepted if it would otherwise name no message.
 func (f *ProtoFile) At(index []int) (*ProtoMessage, error) {
-	for _, hidden := range []map[protoreflect.FullName]bool{f.implicit, nil} {
+	for _, hidden := range []*nameSet{f.implicit, nil} {
 		var found protoreflect.MessageDescriptor
 		among := f.file.Messages()
 		for _, i := range index {
@@ -86,10 +89,10 @@ func (f *ProtoFile) At(index []int) (*ProtoMessage, error) {
 }
 
 // declared lists the messages that are not hidden.
-func declared(ms protoreflect.MessageDescriptors, hidden map[protoreflect.FullName]bool) []protoreflect.MessageDescriptor {
+func declared(ms protoreflect.MessageDescriptors, hidden *nameSet) []protoreflect.MessageDescriptor {
 	var all []protoreflect.MessageDescriptor
 	for i := range ms.Len() {
-		if m := ms.Get(i); !hidden[m.FullName()] {
+		if m := ms.Get(i); hidden == nil || !(*hidden)[m.FullName()] {
 			all = append(all, m)
 		}
 	}
