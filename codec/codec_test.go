@@ -116,10 +116,10 @@ func TestJSONRefuses(t *testing.T) {
 		{`{"sku":"x","count":1.0}`, `field count: "1.0" is written with a fraction or an exponent, int8 takes integers only`},
 		{`{"sku":"x","count":128}`, `field count: "128" is beyond the range of int8`},
 		{`{"sku":"x","count":99999999999999999999}`, `field count: "99999999999999999999" is beyond the range of int8`},
-		{`{"sku":"\ud800","count":1}`, "field sku: offset 0: an escape for half of a surrogate pair stands for no character"},
-		{`{"sku":"x","count":1,"sku":"y"}`, "offset 27: field sku occurs twice"},
-		{`{"sku":"x","count":1,"other":tru}`, "offset 32: invalid character '}' in a word: only true, false and null are words"},
-		{`[1]`, "offset 0: invalid character '[' where an object must begin"},
+		{`{"sku":"\ud800","count":1}`, "field sku: an escape for half of a surrogate pair stands for no character, at byte 1 of a string"},
+		{`{"sku":"x","count":1,"sku":"y"}`, "field sku occurs twice, at byte 28"},
+		{`{"sku":"x","count":1,"other":tru}`, "invalid character '}' in a word: only true, false and null are words, at byte 33"},
+		{`[1]`, "invalid character '[' where an object must begin, at byte 1"},
 	} {
 		_, err := decode(t, codec.JSON[Item](), nil, c.doc)
 		if err == nil || err.Error() != c.want {

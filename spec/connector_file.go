@@ -10,7 +10,6 @@ import (
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/emitter/file"
 	"github.com/tridentd/tridentd/internal/columnar"
-	"github.com/tridentd/tridentd/internal/expr"
 	"github.com/tridentd/tridentd/internal/vec"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/sink/deadletter"
@@ -39,6 +38,10 @@ func init() {
 			}},
 			{Name: "compression", Kind: connector.Enum, Enum: []string{"none", "gzip", "zstd", "snappy"}, Default: "none, of Parquet snappy", Doc: "How files are packed. Only Parquet has snappy."},
 			{Name: "escape_formulas", Kind: connector.Bool, Default: "false", Doc: "In CSV, put `'` before text that starts with `=`, `+`, `-` or `@`, which a spreadsheet would run."},
+			{
+				Name: "time_unit", Kind: connector.Enum, Enum: []string{"ns", "us"}, Default: "ns",
+				Doc: "The unit of timestamps in Parquet. Only `us` reaches beyond the years 1678 to 2261.",
+			},
 			{Name: "scale", Kind: connector.Int, Min: 0, Default: strconv.Itoa(filesink.DefaultScale), Doc: "How many digits behind the point decimals have in Parquet, of 38 in all. One with more is a bad record."},
 		},
 		New: newFileSink,
@@ -110,6 +113,7 @@ func (fileLetters) Describe() string { return "files" }
 // fileDecl is the format of a sink's files.
 type fileDecl struct {
 	format filesink.Format
+	micros bool  // timestamps in Parquet are microseconds
 	scale  int   // of decimals in Parquet
 	by     *node // the field whose time names the folder; nil: no folders
 	unit   filesink.Unit
@@ -135,6 +139,11 @@ func (b *modeler) fileRows(s *sinkDecl, entry *node) {
 			b.add(e.keyAt, "encode: csv", "only CSV has formulas")
 		}
 	}
+	if u := n.get("time_unit"); u != nil {
+		if d.micros = u.text == "us"; d.format.Form != filesink.FormParquet {
+			b.add(u.keyAt, "encode: parquet", "time_unit is the unit of Parquet's timestamps")
+		}
+	}
 	if sc := n.get("scale"); sc != nil {
 		d.scale = int(sc.num)
 		switch {
@@ -147,25 +156,25 @@ func (b *modeler) fileRows(s *sinkDecl, entry *node) {
 	s.file = d
 }
 
-// column returns the file column for a field. ok is false if the type has no column type.
-func (d *fileDecl) column(name string, t vec.Type) (col filesink.Column, ok bool) {
-	col = filesink.Column{Name: name, Scale: d.scale}
-	if t.Kind == vec.List {
-		elem := t.Elem
-		if elem == vec.Null {
-			elem = vec.String // of the empty list
-		}
-		col.Type = filesink.TypeList
-		col.Elem, ok = columnTypes[elem]
-		return col, ok
+// column returns the file column for a field.
+func (d *fileDecl) column(name string, t vec.Type) filesink.Column {
+	if d.format.Form == filesink.FormCSV {
+		return filesink.Column{Name: name} // all are text
 	}
-	col.Type, ok = columnTypes[t.Kind]
-	return col, ok
+	col := filesink.Column{Name: name, Scale: d.scale, Type: columnTypes[t.Kind]}
+	if t.Kind == vec.List {
+		col.Elem = columnTypes[t.Elem]
+	}
+	if d.micros {
+		return col.InMicroseconds()
+	}
+	return col
 }
 
 var columnTypes = map[vec.Kind]filesink.Type{
 	vec.Null: filesink.TypeString, vec.Bool: filesink.TypeBool, vec.Int: filesink.TypeInt, vec.Float: filesink.TypeFloat, vec.Decimal: filesink.TypeDecimal,
 	vec.String: filesink.TypeString, vec.Bytes: filesink.TypeBytes, vec.Time: filesink.TypeTimestamp,
+	vec.Any: filesink.TypeJSON, vec.List: filesink.TypeList,
 }
 
 // fileColumns takes the columns of CSV and Parquet files from the first path, and compares the other paths with it.
@@ -176,15 +185,7 @@ func (s *sinkDecl) fileColumns(r *reporter, fields []columnar.Field, from string
 	}
 	columns := make([]filesink.Column, len(fields))
 	for i, f := range fields {
-		name := f.Name
-		col, ok := d.column(name, f.Type)
-		if !ok && d.format.Form == filesink.FormParquet {
-			r.add(s.at, "declare it under types, or leave it out by fields", "sink %s: a column of Parquet needs a type, %s is %s", s.name, name, typeText(expr.Type{Type: f.Type}))
-			return
-		}
-		if columns[i] = col; d.format.Form == filesink.FormCSV {
-			columns[i] = filesink.Column{Name: name} // whatever type: all are text
-		}
+		columns[i] = d.column(f.Name, f.Type)
 	}
 	if d.format.Columns == nil {
 		d.format.Columns, d.first = columns, from

@@ -82,6 +82,9 @@ func (s *sinkDecl) text(target string) string {
 	switch {
 	case s.file != nil:
 		parts = append(parts, string(s.file.format.Form))
+		if s.file.micros {
+			parts = append(parts, "time_unit us")
+		}
 		if s.file.by != nil {
 			parts = append(parts, fmt.Sprintf("by %s of %s", s.file.unit, s.file.by.text))
 		}

@@ -179,8 +179,14 @@ func split(_ *callKernel, m *machine, args []*vec.Column, sel []int32, out *vec.
 	parts := out.Elems.Str
 	for _, r := range sel {
 		s, sep := strings[r], seps[r]
-		if !m.charge(r, (bytes.Count(s, sep)+1)*value.Size, out) {
+		n := bytes.Count(s, sep) + 1
+		if !m.charge(r, n*value.Size, out) {
 			continue
+		}
+		if cap(parts)-len(parts) < n {
+			out.Elems.Str = parts
+			out.Elems.Reserve(n)
+			parts = out.Elems.Str
 		}
 		start := len(parts)
 		switch len(sep) {

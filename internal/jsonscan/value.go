@@ -16,7 +16,7 @@ type Error struct {
 	Msg    string
 }
 
-func (e *Error) Error() string { return fmt.Sprintf("offset %d: %s", e.Offset, e.Msg) }
+func (e *Error) Error() string { return fmt.Sprintf("%s, at byte %d", e.Msg, e.Offset+1) }
 
 // reason is why a document is refused.
 type reason uint8
@@ -110,7 +110,7 @@ func Unescape(dst, raw []byte) ([]byte, error) {
 					low = hex4(raw[i+2:])
 				}
 				if r = utf16.DecodeRune(r, low); r == utf8.RuneError {
-					return dst, fmt.Errorf("offset %d: %w", i-6, errSurrogate)
+					return dst, fmt.Errorf("%w, at byte %d of a string", errSurrogate, i-5)
 				}
 				i += 6
 			}

@@ -91,6 +91,24 @@ func grow[T any](s []T) []T {
 	return append(s, zero)
 }
 
+// Reserve makes room for n more rows of strings or untyped values. It doubles the capacity: append grows a long slice
+// by a quarter, which leaves four times its size as garbage.
+func (c *Column) Reserve(n int) {
+	switch c.Type.Kind {
+	case String, Bytes:
+		c.Str = reserve(c.Str, n)
+	case Any:
+		c.Any = reserve(c.Any, n)
+	}
+}
+
+func reserve[T any](s []T, n int) []T {
+	if cap(s)-len(s) >= n {
+		return s
+	}
+	return append(make([]T, 0, max(len(s)+n, 2*cap(s))), s...)
+}
+
 // IsNull tells whether row i is null.
 func (c *Column) IsNull(i int) bool { return len(c.Null) != 0 && c.Null[i] }
 
@@ -358,6 +376,7 @@ func (c *Column) CopyRows(src *Column, sel []int32) {
 			}
 			from := src.List[r]
 			c.List[r] = Span{Start: int32(c.Elems.n), Len: from.Len}
+			c.Elems.Reserve(int(from.Len))
 			for j := range from.Len {
 				c.Elems.AppendFrom(src.Elems, int(from.Start+j))
 			}
@@ -457,6 +476,7 @@ func (c *Column) SetValue(i int, v value.Value) error {
 		c.Any[i] = v
 	case List:
 		start := c.Elems.n
+		c.Elems.Reserve(len(v.List()))
 		for _, e := range v.List() {
 			if err := c.Elems.AppendValue(e); err != nil {
 				c.SetNull(i)

@@ -3,6 +3,7 @@ package vecop
 import (
 	"maps"
 	"math/bits"
+	"slices"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/dataflow"
@@ -35,6 +36,14 @@ func newRecordCosts(s *dataflow.Stage) recordCosts {
 		return nil
 	}
 	return costs
+}
+
+// expands reports whether a stage of g can make much more of a record than it is, and so can meet the limits.
+func expands(g *dataflow.Graph) bool {
+	return slices.ContainsFunc(g.Sources, func(s *dataflow.Source) bool { return newRecordCosts(s.Stage) != nil }) ||
+		slices.ContainsFunc(g.Operators, func(op dataflow.Operator) bool {
+			return op.Base().Next != nil && newRecordCosts(op.Base().Next) != nil
+		})
 }
 
 func (c recordCosts) of(size int) int { return c[min(bits.Len(uint(size)), len(c)-1)] }

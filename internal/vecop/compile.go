@@ -39,6 +39,9 @@ func Compile(g *dataflow.Graph) *plan.Plan {
 	if correction, applies := numberKeys(g); applies {
 		p.Correct(correction)
 	}
+	if expands(g) {
+		p.Correct(plan.Correction{Name: "record-limits"})
+	}
 	slices.SortFunc(p.Queries, func(a, b *plan.Query) int { return strings.Compare(a.Name, b.Name) })
 	return p
 }

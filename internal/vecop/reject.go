@@ -85,6 +85,7 @@ func (t *task) rejectFailed(f *frame, kept []int32) []int32 {
 // that fails the batch.
 func (t *task) flushRejected() error {
 	slices.SortStableFunc(t.rejected, func(a, b rejection) int { return cmp.Compare(a.record, b.record) })
+	record, copied := int32(-1), 0
 	for _, r := range t.rejected {
 		rec := &t.records[r.record]
 		key, val, at := rec.Key, rec.Value, plan.Origin{Partition: t.tc.Partition, Offset: rec.Offset}
@@ -107,6 +108,13 @@ func (t *task) flushRejected() error {
 				cmp.Or(remedy, "fix the record or the step, or set on_bad_record: skip or dead_letter")).
 				At(at.Partition, at.Offset)
 		}
+		if r.record != record {
+			record, copied = r.record, 0
+		}
+		if copied > maxRecordOutput { // each failed row of a flat_map holds a copy of the record
+			continue
+		}
+		copied += len(key) + len(val) + len(r.cause)
 		var headers []batch.Header
 		if policy == plan.DeadLetter {
 			headers = batch.CloneHeaders(rec.Headers)

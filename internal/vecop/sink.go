@@ -61,6 +61,10 @@ func (*sinkRecords) end() error { return nil }
 // since returns the bytes that were appended to the arena after it had length n.
 func (c *sinkRecords) since(n int) []byte { return c.arena[n:len(c.arena):len(c.arena)] }
 
+// maxRecordOutput is how many bytes the rows of one record may take in a sink. Each row that a flat_map makes repeats the
+// record's other fields, so the output can grow with the square of its size.
+const maxRecordOutput = 64 << 20
+
 // writeStep encodes the rows of one path as records of a sink.
 type writeStep struct {
 	site
@@ -129,6 +133,7 @@ func (s *writeStep) run(sel []int32) []int32 {
 		sel = s.t.withoutFailed(s.f, sel)
 	}
 	out, removed := s.out, s.removed
+	record, firstRow, firstByte, dropped := int32(-1), 0, 0, false // the output of the current record
 	for _, i := range sel {
 		row := sinkRow{record: s.f.records[i], Record: sink.Record{Offset: s.f.offsets[i], Timestamp: sink.NoTimestamp}}
 		if s.times != nil {
@@ -139,6 +144,15 @@ func (s *writeStep) run(sel []int32) []int32 {
 			removed = removed[1:]
 		}
 		start := len(out.arena)
+		if row.record != record {
+			record, firstRow, firstByte, dropped = row.record, len(out.rows), start, false
+		} else if start-firstByte > maxRecordOutput {
+			out.rows, out.arena, dropped = out.rows[:firstRow], out.arena[:firstByte], true
+			s.reject(i, "the rows that flat_map makes of one record take more than 64 MiB in the sink")
+		}
+		if dropped {
+			continue
+		}
 		if err := s.encode(&row.Record, int(i), remove); err != nil {
 			out.arena = out.arena[:start]
 			s.reject(i, err.Error())

@@ -49,6 +49,17 @@ type Column struct {
 	Scale int
 }
 
+// InMicroseconds returns c with TypeTimestampMicros in place of TypeTimestamp.
+func (c Column) InMicroseconds() Column {
+	if c.Type == TypeTimestamp {
+		c.Type = TypeTimestampMicros
+	}
+	if c.Elem == TypeTimestamp {
+		c.Elem = TypeTimestampMicros
+	}
+	return c
+}
+
 // Type is what a column of Parquet holds. Null may stand in each.
 type Type uint8
 
@@ -64,9 +75,13 @@ const (
 	TypeTimestamp      // RFC 3339
 	TypeJSON           // any value: its text
 	TypeList           // an array of Elem, which is none
+	// TypeTimestampMicros is TypeTimestamp in microseconds, which reach all years from 1 to 9999.
+	TypeTimestampMicros
 )
 
-var typeNames = [...]string{"bool", "int", "uint", "float", "decimal", "string", "bytes", "timestamp", "json", "list"}
+var typeNames = [...]string{
+	"bool", "int", "uint", "float", "decimal", "string", "bytes", "timestamp", "json", "list", "timestamp_us",
+}
 
 func (t Type) String() string { return typeNames[t] }
 
@@ -228,7 +243,7 @@ func (f *Format) Fits() func(row []byte) error {
 		if t == TypeList {
 			t = c.Elem
 		}
-		if t == TypeDecimal || t == TypeTimestamp {
+		if t == TypeDecimal || t == TypeTimestamp || t == TypeTimestampMicros {
 			doubtful = append(doubtful, c)
 		}
 	}

@@ -444,6 +444,24 @@ func TestWhatParquetCantHold(t *testing.T) {
 	}
 }
 
+func TestMicrosecondsHoldTheLastYear(t *testing.T) {
+	type row struct{ At time.Time }
+	target, last := Parquet[row]("").Microseconds(), time.Date(9999, 12, 31, 23, 59, 59, 999_999_000, time.UTC)
+	var r sink.Record
+	if err := target.Encode(row{last.Add(1)}, &r); err == nil {
+		t.Error("a nanosecond is dropped")
+	}
+	must(t, target.Encode(row{last}, &r))
+	var file bytes.Buffer
+	w, err := newParquetRows(&file, &target.format)
+	must(t, err)
+	must(t, w.add(&r))
+	must(t, w.end())
+	if got := parquetRowsOf(t, file.Bytes())[0][0].Int64(); got != 253402300799999999 {
+		t.Errorf("got %d", got)
+	}
+}
+
 func TestWrongFormats(t *testing.T) {
 	one := []Column{{Name: "a"}}
 	for want, f := range map[string]Format{

@@ -53,6 +53,8 @@ func node(c *Column, t Type) parquet.Node {
 		return parquet.Leaf(parquet.ByteArrayType)
 	case TypeTimestamp:
 		return parquet.Timestamp(parquet.Nanosecond)
+	case TypeTimestampMicros:
+		return parquet.Timestamp(parquet.Microsecond)
 	case TypeJSON:
 		return parquet.JSON()
 	case TypeList:
@@ -149,7 +151,7 @@ func leaf(v value.Value, t Type, level, at int) parquet.Value {
 	switch t {
 	case TypeBool:
 		x = parquet.BooleanValue(v.Bool())
-	case TypeInt, TypeUint:
+	case TypeInt, TypeUint, TypeTimestamp, TypeTimestampMicros:
 		x = parquet.Int64Value(v.Int())
 	case TypeFloat:
 		x = parquet.DoubleValue(v.Float())
@@ -157,8 +159,6 @@ func leaf(v value.Value, t Type, level, at int) parquet.Value {
 		x = parquet.FixedLenByteArrayValue(v.Bytes())
 	case TypeBytes:
 		x = parquet.ByteArrayValue(v.Bytes())
-	case TypeTimestamp:
-		x = parquet.Int64Value(v.Nanos())
 	default:
 		x = parquet.ByteArrayValue([]byte(v.Str()))
 	}

@@ -136,7 +136,7 @@ func (d *document) valueOf(f jsonscan.Field, c *Column, t Type) (value.Value, er
 			b, err := unscaled(n, c.Scale)
 			return value.BytesOf(b), err
 		}
-	case TypeString, TypeBytes, TypeTimestamp:
+	case TypeString, TypeBytes, TypeTimestamp, TypeTimestampMicros:
 		if f.Kind == jsonscan.String {
 			text, err := d.str(f)
 			if err != nil {
@@ -153,13 +153,22 @@ func ofText(text []byte, t Type) (value.Value, error) {
 		b, err := base64.StdEncoding.AppendDecode(nil, text)
 		return value.BytesOf(b), err
 	}
-	if t == TypeTimestamp {
+	if t == TypeTimestamp || t == TypeTimestampMicros {
 		at, err := time.Parse(time.RFC3339Nano, string(text))
 		if err != nil {
 			return value.Value{}, fmt.Errorf("%q is no time of RFC 3339", text)
 		}
+		if t == TypeTimestampMicros {
+			if at.Nanosecond()%1000 != 0 {
+				return value.Value{}, fmt.Errorf("time %s has a fraction of a microsecond", text)
+			}
+			return value.IntOf(at.UnixMicro()), nil
+		}
 		nanos, err := value.Nanos(at)
-		return value.TimeOf(nanos), err
+		if err != nil {
+			err = fmt.Errorf("%w of a nanosecond column; set time_unit: us (in Go, Microseconds)", err)
+		}
+		return value.IntOf(nanos), err
 	}
 	return value.StringOf(string(text)), nil
 }

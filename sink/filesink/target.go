@@ -112,6 +112,18 @@ func (t Target[T]) By(unit Unit, f func(T) time.Time) Target[T] { t.unit, t.by =
 // Roll has batches share files, which end by size or time.
 func (t Target[T]) Roll(r Roll) Target[T] { t.roll = r; return t }
 
+// Microseconds writes Parquet's timestamps in microseconds, which reach the years 1 to 9999, instead of nanoseconds,
+// which reach 1678 to 2261. A time with a fraction of a microsecond is then a bad record.
+func (t Target[T]) Microseconds() Target[T] {
+	columns := make([]Column, len(t.format.Columns))
+	for i, c := range t.format.Columns {
+		columns[i] = c.InMicroseconds()
+	}
+	t.format.Columns = columns
+	t.fits = t.format.Fits()
+	return t
+}
+
 // Scale is how many digits behind the point Parquet's decimals have, of 38 digits in all; the default is 9. A decimal with more of them
 // is a bad record.
 func (t Target[T]) Scale(digits int) Target[T] {
