@@ -23,8 +23,7 @@ type call struct {
 
 type sessionKey struct{}
 
-// InSession returns a context whose calls are made in the session of this number, or fail with CodeZKExpired. A call is
-// never made in a later one, even if it waits for a connection when the session ends.
+// InSession returns a context whose calls run in the session with this number, or fail with CodeZKExpired.
 func InSession(ctx context.Context, number uint64) context.Context {
 	return context.WithValue(ctx, sessionKey{}, number)
 }
@@ -85,8 +84,8 @@ func do[T any](ctx context.Context, c *Conn, op call, request func(*zk.Conn) (T,
 	}
 }
 
-// connection waits for a connection and a place, and returns the client of the connection's session. The place is given
-// back by leave, when the library has answered, which may be after the caller has gone.
+// connection waits for a connection and a free slot, and returns the client of the session. leave frees the slot when
+// the library has answered, which may be after the caller has returned.
 func (c *Conn) connection(limited, ctx context.Context, op call) (*generation, error) {
 	select {
 	case c.places <- struct{}{}:
@@ -111,7 +110,7 @@ func (c *Conn) connection(limited, ctx context.Context, op call) (*generation, e
 	}
 }
 
-// enter returns the client of the session that is connected, or what closes when that may have changed.
+// enter returns the connected client, or else a channel that is closed when the state changes.
 func (c *Conn) enter(ctx context.Context, op call) (*generation, <-chan struct{}, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -134,7 +133,7 @@ func (c *Conn) leave() {
 	c.wg.Done()
 }
 
-// tooLate is the error of a call whose time has run out. sent tells whether a write may have been done.
+// tooLate returns the error of a call that has timed out. sent says that a write may have been applied.
 func (c *Conn) tooLate(ctx context.Context, op call, sent bool) error {
 	unknown := func(format string, args ...any) error {
 		err := fmt.Errorf(format, args...)
@@ -161,7 +160,7 @@ func (c *Conn) tooLate(ctx context.Context, op call, sent bool) error {
 	return newError(batch.Transient, code, unknown("%s %s: no answer within %s", op.name, op.path, limit))
 }
 
-// answering tells whether the server that we are connected with answers requests, if not all.
+// answering reports whether the connected server has answered anything since the oldest pending request.
 func (c *Conn) answering() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -172,8 +171,8 @@ func (c *Conn) answering() bool {
 	return answering
 }
 
-// watch has the line of a request broken when that has had no answer for CallTimeout, so that the library gives it up, too. It
-// returns what ends the watch. A request that the library has carried over to another line gets the time anew.
+// watch closes the connection if a request has no reply within CallTimeout, so that the library abandons it too. The
+// time restarts if the library moves the request to another connection.
 func (c *Conn) watch() (stop func()) {
 	var (
 		mu   sync.Mutex

@@ -20,21 +20,20 @@ import (
 	"github.com/tridentd/tridentd/internal/zkaddr"
 )
 
-// maxCalls bounds the calls under way. It is below what the client library queues, so that a call never waits in the
-// library for room.
+// maxCalls bounds the calls in flight. It is below the client library's queue size, so a call never blocks there.
 const maxCalls = 12
 
 // maxAnswer bounds an answer: a list of children can exceed what a request may have.
 const maxAnswer = 64 << 20
 
-// State is what a session is in.
+// State is the state of a session.
 type State uint8
 
 const (
-	// Connecting: there is no connection. The session may live on at the servers.
+	// Connecting means that there is no connection. The session may still exist on the servers.
 	Connecting State = iota
 	Connected
-	// Expired: a server has said that the session has ended. What hung on it is gone. A new one follows.
+	// Expired means that the session has ended, with its ephemeral znodes and watches. A new one follows.
 	Expired
 	Closed
 )
@@ -52,7 +51,7 @@ func (s State) String() string {
 	return "closed"
 }
 
-// Session is what is known of the session at a moment.
+// Session is a snapshot of the session.
 type Session struct {
 	// Number counts the sessions of a Conn: 0 before the first, then rising by one with each.
 	Number  uint64
@@ -63,15 +62,14 @@ type Session struct {
 	Timeout time.Duration
 	// LastHeard is when anything last came from a server.
 	LastHeard time.Time
-	// Confirmed is when the youngest request that has been answered was sent. The servers have counted the session's time-out
-	// from no earlier moment.
+	// Confirmed is when the latest answered request was sent. The servers count the session timeout from no earlier
+	// time.
 	Confirmed time.Time
 	// Lines counts the connections that the Conn has had.
 	Lines uint64
 }
 
-// Deadline is the moment up to which the servers certainly keep the session, if they count time as we do. Zero before the
-// first session.
+// Deadline returns the time until which the servers are sure to keep the session. It is zero before the first session.
 func (s Session) Deadline() time.Time {
 	if s.Number == 0 {
 		return time.Time{}
@@ -79,10 +77,10 @@ func (s Session) Deadline() time.Time {
 	return s.Confirmed.Add(s.Timeout)
 }
 
-// Conn is a session with an ensemble, and a new one after each that has expired. It is safe for use by several goroutines.
+// Conn is a session with an ensemble, which is replaced when it expires. It is safe for concurrent use.
 //
-// One client of the library is one session: the library alone would go on with another session after an expiry, and send
-// in it what was meant for the old one. Here it is closed instead, and another is opened.
+// Each session has its own client of the library. A client that is left alone opens a new session after an expiry, and
+// sends requests in it that were meant for the old one.
 type Conn struct {
 	cfg    Config
 	log    hclog.Logger
@@ -117,7 +115,7 @@ type generation struct {
 	done   chan struct{} // closed when the library's goroutines have ended
 }
 
-// New checks the settings and begins to connect. It waits for nobody.
+// New validates the settings and starts to connect in the background.
 func New(cfg Config) (*Conn, error) {
 	if err := cfg.complete(); err != nil {
 		return nil, err
@@ -148,7 +146,7 @@ func New(cfg Config) (*Conn, error) {
 	return c, nil
 }
 
-// resolve looks all names up once, so that one that isn't known is noticed even if another server takes us.
+// resolve looks up all names once, so that an unknown one is reported even if another server connects.
 func (c *Conn) resolve() {
 	ctx, cancel := context.WithTimeout(c.ctx, c.cfg.ConnectTimeout)
 	defer cancel()
@@ -262,7 +260,7 @@ func (c *Conn) dial(g *generation, server string) (net.Conn, error) {
 	return l, nil
 }
 
-// failed notes why a server can't be reached.
+// failed records why a server cannot be reached.
 func (c *Conn) failed(g *generation, server string, f *failure) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -311,7 +309,7 @@ func (c *Conn) connected(l *line, id int64, timeout time.Duration) {
 	c.log.Debug("connected with ZooKeeper", "server", l.server, "session", fmt.Sprintf("%#x", id), "number", l.gen.number, "timeout", timeout)
 }
 
-// knows tells whether a server has ever given us a session.
+// knows reports whether a server has ever granted a session.
 func (c *Conn) knows(server string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -324,7 +322,7 @@ func (c *Conn) confirm(t time.Time) {
 	}
 }
 
-// heard notes that a server has sent something, and when the youngest request that it answered was sent.
+// heard records that a server has sent data, and when the latest request that it answered was sent.
 func (c *Conn) heard(l *line, now, confirmed time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -407,7 +405,7 @@ func (g *generation) shut() {
 	<-g.done
 }
 
-// become changes the state and tells everybody. Conn.mu is held.
+// become changes the state and notifies the watchers. Conn.mu is held.
 func (c *Conn) become(s State) {
 	c.session.State, c.session.Since = s, c.now()
 	close(c.changed)
@@ -428,8 +426,8 @@ func (c *Conn) Session() Session {
 	return c.session
 }
 
-// Watch returns a channel of what the session becomes, beginning with what it is. A reader that is slow misses what lies
-// between: the newest wins. stop ends it. The channel isn't closed.
+// Watch returns a channel with the current session and each change. A slow reader gets only the latest. The channel is
+// never closed; stop unsubscribes.
 func (c *Conn) Watch() (sessions <-chan Session, stop func()) {
 	w := make(chan Session, 1)
 	c.mu.Lock()
@@ -454,8 +452,8 @@ func (c *Conn) Identity() string {
 	return "an anonymous client"
 }
 
-// Close ends the session, so that what hangs on it goes at once, and everything that the Conn has started. If ctx ends first, the
-// connection is cut, and the session expires at the servers. It takes no more than a moment longer than ctx.
+// Close ends the session, which deletes its ephemeral znodes, and stops all goroutines. If ctx ends first, it closes
+// the connection and lets the session expire.
 func (c *Conn) Close(ctx context.Context) error {
 	c.mu.Lock()
 	if c.session.State == Closed {
@@ -509,7 +507,7 @@ func (h *hosts) position() int {
 	return h.next % len(h.servers)
 }
 
-// libraryLog takes what the client library says. All that matters of it is said here, in other words.
+// libraryLog passes the client library's log to the trace level. Conn reports the same events itself.
 type libraryLog struct{ log hclog.Logger }
 
 func (l libraryLog) Printf(format string, args ...any) {

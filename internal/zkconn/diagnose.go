@@ -16,12 +16,12 @@ import (
 	"github.com/tridentd/tridentd/doctor"
 )
 
-// Report is what the servers of a list answered, each asked on its own.
+// Report is the result of probing each listed server.
 type Report struct {
 	// Servers are in the order of the list.
 	Servers []Server
-	// Members are the voting servers of the ensemble, as the servers themselves say: host:quorum port:election port. Empty for a
-	// single server, and where nobody has told.
+	// Members are the ensemble's voting servers as host:quorum port:election port. It is empty for a standalone server,
+	// or if no server shows its configuration.
 	Members []string
 	// Requested is the session timeout of the settings.
 	Requested time.Duration
@@ -31,7 +31,7 @@ type Report struct {
 type Server struct {
 	Address  string   // host:port, as in the settings
 	Resolved []string // of the host's name
-	// Err is why it can't be used: nil if it has given us a session, with our credentials.
+	// Err is why the server did not grant an authenticated session, or nil.
 	Err *batch.Error
 	// Took is how long the session and one read took.
 	Took time.Duration
@@ -53,8 +53,7 @@ const (
 	longLatency     = 100.0 // milliseconds
 )
 
-// Diagnose asks each server of the list who it is and how it is, all at once, and opens a session with each for a moment. It ends
-// with ctx. Nothing is changed.
+// Diagnose probes all listed servers concurrently, with a short session and the word srvr. It changes nothing.
 func Diagnose(ctx context.Context, cfg Config) (Report, error) {
 	if err := cfg.complete(); err != nil {
 		return Report{}, err
@@ -99,7 +98,7 @@ func ask(ctx context.Context, cfg *Config, address string) (s Server, members []
 	data, f := s.glance(ctx, cfg)
 	s.Took = time.Since(begun)
 	if f == nil || f.code == batch.CodeZKNoAuth || f.code == batch.CodeZKOverloaded || f.code == batch.CodeZKNoAnswer {
-		// Whoever refuses us, or keeps us waiting, may still say who it is.
+		// A server that refuses or delays the session may still answer srvr.
 		if answer, f := word(ctx, cfg, address, "srvr"); f == nil {
 			s.parse(answer)
 		}
@@ -181,8 +180,7 @@ func (s *Server) parse(answer string) {
 	}
 }
 
-// Findings says what is right and wrong with the servers and their ensemble: one finding for each server, in the order of the
-// list, then those about the ensemble.
+// Findings returns the findings about each server, in list order, and then those about the ensemble.
 func (r Report) Findings() []doctor.Finding {
 	serving := 0
 	for _, s := range r.Servers {

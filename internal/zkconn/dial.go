@@ -18,15 +18,15 @@ import (
 	"github.com/tridentd/tridentd/internal/platform"
 )
 
-// A line that ended before quickLine counts as another failure in a row, so that a server, or something before it, that
-// takes connections and drops them isn't asked again at once for ever.
+// A connection that ends within quickLine counts as a failure, so that a server or proxy that drops connections is not
+// redialled in a tight loop.
 const quickLine = time.Second
 
-// probeLimit bounds each question by which a server that isn't understood is recognised.
+// probeLimit bounds each attempt to identify a server that does not complete the handshake.
 const probeLimit = time.Second
 
-// hosts tells the client library which server is next. Names stay names: each is looked up when it is dialled, so that one
-// that isn't known keeps nobody from the others.
+// hosts chooses the next server for the client library. Names are resolved at each dial, so an unknown one does not
+// block the others.
 type hosts struct {
 	servers []string
 	now     func() time.Time
@@ -111,7 +111,7 @@ func connect(ctx context.Context, cfg *Config, server string) (net.Conn, *failur
 	return secured, nil
 }
 
-// hangUp closes a connection. What that says matters to nobody: a request counts only once it has been answered.
+// hangUp closes a connection. The error is irrelevant, because a request only counts once it is answered.
 func hangUp(conn net.Conn) { _ = conn.Close() }
 
 func explainDial(err error, limit time.Duration) *failure {
@@ -149,7 +149,7 @@ func explainTLS(err error, limit time.Duration) *failure {
 	return &failure{code: batch.CodeZKNoAuth, text: "TLS fails: " + plain(err)}
 }
 
-// isAlert tells whether the other side has ended TLS with a reason: it wants a certificate, or another one.
+// isAlert reports whether the peer ended the TLS handshake with an alert, as for a missing certificate.
 func isAlert(err error) bool {
 	op, ok := errors.AsType[*net.OpError](err)
 	return ok && op.Op == "remote error"
@@ -242,7 +242,7 @@ func isKafka(ctx context.Context, cfg *Config, server string) bool {
 	return err == nil && binary.BigEndian.Uint32(head[4:]) == correlation
 }
 
-// isTLS tries whether a server that we have spoken to in plain text wants TLS.
+// isTLS reports whether a server expects TLS although the settings have none.
 func isTLS(ctx context.Context, cfg *Config, server string) bool {
 	if cfg.TLS != nil {
 		return false
@@ -258,7 +258,7 @@ func isTLS(ctx context.Context, cfg *Config, server string) bool {
 	return err == nil || isAlert(err)
 }
 
-// isWeb asks for a page. A server of ZooKeeper takes that for a frame that is too large.
+// isWeb reports whether a server answers an HTTP request. ZooKeeper rejects it as an oversized frame.
 func isWeb(ctx context.Context, cfg *Config, server string) bool {
 	ctx, cancel := context.WithTimeout(ctx, probeLimit)
 	defer cancel()
@@ -285,7 +285,7 @@ func isTimeout(err error) bool {
 	return ok && n.Timeout()
 }
 
-// plain is an error's innermost text: what the operating system said, without the addresses that the message has anyway.
+// plain returns the text of a network error without the addresses, which the message already has.
 func plain(err error) string {
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Err != nil {
 		return op.Err.Error()

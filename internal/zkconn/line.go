@@ -30,14 +30,13 @@ const (
 	maxHello = 256
 )
 
-// line is one connection with one server. The client library reads and writes it as a net.Conn.
+// line is one connection with one server. The client library uses it as a net.Conn.
 //
-// The library limits its handshake by many times the session's time-out, sends credentials behind it while requests may be
-// under way, and keeps what it learns to itself. So the line does the handshake: with the library's first Read it takes the
-// server's answer, presents the credentials, and only then hands the answer on, all before one deadline. What the library
-// gets is a line that is authenticated, or none.
+// The library allows its handshake many times the session timeout, sends credentials concurrently with requests, and
+// hides why a handshake fails. So line performs the handshake: in the library's first Read it receives the server's
+// reply and authenticates, under one deadline, and only then returns the reply.
 //
-// It also measures: the server answers in the order of the requests, so that each answer tells when its request was sent.
+// It also times requests. The server answers in order, so each reply identifies when its request was sent.
 type line struct {
 	net.Conn
 	owner    *Conn
@@ -66,7 +65,7 @@ type line struct {
 	handing time.Time     // when the session was asked for
 }
 
-// failure is a cause with its code, of one server or one line.
+// failure is why a server or a connection failed.
 type failure struct {
 	code batch.Code
 	text string // begins in lower case, names no server
@@ -144,7 +143,7 @@ func (l *line) SetWriteDeadline(t time.Time) error {
 	return l.Conn.SetWriteDeadline(t)
 }
 
-// end closes the line, once; the first cause stays.
+// end closes the connection. Only the first cause is kept.
 func (l *line) end(f *failure) {
 	l.mu.Lock()
 	first := l.reason == nil
@@ -167,7 +166,7 @@ func (l *line) wasCut() bool {
 	return l.reason != nil && l.reason.code == batch.CodeZKCut
 }
 
-// explain names the cause of a failed read or write on a line that stood.
+// explain names the cause of a failed read or write on an established connection.
 func (l *line) explain(err error) *failure {
 	if isTimeout(err) {
 		l.mu.Lock()
@@ -185,7 +184,7 @@ func (l *line) explain(err error) *failure {
 const closedEarly = "accepts connections and closes them without an answer, as a server does when this host exceeds " +
 	"its maxClientCnxns"
 
-// handshake takes the server's answer and presents the credentials.
+// handshake receives the server's reply to the session request, and authenticates.
 func (l *line) handshake() *failure {
 	_ = l.Conn.SetDeadline(l.deadline)
 	hello, s, f := l.greet()
@@ -214,7 +213,7 @@ type granted struct {
 	timeout time.Duration
 }
 
-// greet takes the server's answer to the request for a session, and returns it also as it came.
+// greet receives and parses the server's reply to the session request.
 func (l *line) greet() (hello []byte, s granted, f *failure) {
 	const after = "the session request"
 	hello = make([]byte, 4, 4+maxHello)
@@ -298,12 +297,12 @@ func (l *line) explainHandshake(err error, after string) *failure {
 	return explainSilent(l.gen.ctx, &l.owner.cfg, l.server, l.seen)
 }
 
-// stranger names what isn't ZooKeeper by its first bytes.
+// stranger describes a server that is not ZooKeeper by its first bytes.
 func (*line) stranger(first []byte) *failure {
 	return &failure{code: batch.CodeZKNotZK, text: "something else answers there: " + sample(first)}
 }
 
-// scan follows the frames in what comes from the server.
+// scan tracks the frames in the bytes from the server.
 func (l *line) scan(b []byte) {
 	now := l.owner.now()
 	var confirmed time.Time

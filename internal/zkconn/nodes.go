@@ -63,8 +63,8 @@ func (c *Conn) Get(ctx context.Context, path string) ([]byte, *zk.Stat, error) {
 	return n.data, n.stat, err
 }
 
-// GetW is Get with a watch: an event comes when the node changes, when the session ends (zk.EventNotWatching), or when the Conn is
-// closed; then the channel is closed. The event's path is the whole one.
+// GetW is Get with a watch. The channel receives one event when the znode changes or the session ends, and is then
+// closed. The event's path includes the chroot.
 func (c *Conn) GetW(ctx context.Context, path string) ([]byte, *zk.Stat, <-chan zk.Event, error) {
 	n, err := c.read(ctx, "get", path, func(z *zk.Conn, full string) (n node, err error) {
 		n.data, n.stat, n.events, err = z.GetW(full)
@@ -190,8 +190,8 @@ func (c *Conn) Delete(ctx context.Context, path string, version int32) error {
 	return nil
 }
 
-// Multi does all of the operations (*zk.CreateRequest, *zk.SetDataRequest, *zk.DeleteRequest, *zk.CheckVersionRequest, which
-// it doesn't change) or none. Its error is that of the first operation that can't be done, and names its node.
+// Multi applies all operations or none. They are *zk.CreateRequest, *zk.SetDataRequest, *zk.DeleteRequest or
+// *zk.CheckVersionRequest, and are not modified. The error names the first one that fails.
 func (c *Conn) Multi(ctx context.Context, ops ...any) error {
 	const head = 9 // of each operation
 	whole := make([]any, len(ops))
@@ -253,7 +253,7 @@ func (e *culprit) Error() string { return e.path + ": " + e.err.Error() }
 
 func (e *culprit) Unwrap() error { return e.err }
 
-// requestSize is about what a request takes on the wire, rather more than less.
+// requestSize returns an upper bound of a request's size on the wire.
 func requestSize(path string, data []byte, acl []zk.ACL) int {
 	const head = 32
 	n := head + len(path) + len(data)
@@ -263,7 +263,8 @@ func requestSize(path string, data []byte, acl []zk.ACL) int {
 	return n
 }
 
-// chrootMissing says that the chroot is missing, where that is what a missing node comes from.
+// chrootMissing adds CodeZKNoChroot to a zk.ErrNoNode if the chroot itself is missing. It returns other errors, and
+// nil, unchanged.
 func (c *Conn) chrootMissing(ctx context.Context, err error) error {
 	if c.cfg.Chroot == "" || !errors.Is(err, zk.ErrNoNode) {
 		return err

@@ -1,27 +1,14 @@
-// Package zkstore keeps the master's record in ZooKeeper, below <path>/<id>: where the store stands, the batch at work and
-// every partition's position, as JSON that a person can read. It is a txstate.Recorder: what it holds never leads
-// the store, since it is told of a batch only after the batch's commit has been synced, and losing it loses nothing.
+// Package zkstore keeps a pipeline's record and lock in ZooKeeper, below <path>/<id>. The record holds the committed
+// txid and every partition's position as JSON. It is a txstate.Recorder, which is called only after a commit has been
+// synced, so it never leads the store. docs/internals/zookeeper.md describes the znodes and the order of writes.
 //
 // This package is part of tridentd's implementation, not of its supported API (docs/reference/compatibility.md).
 // Configure ZooKeeper with package connect/zookeeper.
 //
-// # What is written
+// A write contains only what has changed, and is conditional on the version of each znode. All znodes are read and
+// judged before the first write, in each new session, and after a conflict or a write of unknown outcome. Missing, older
+// or unreadable znodes are rewritten. Those of a later run, another history or another pipeline stop the run.
 //
-// The node record and, for each source, pages of positions; docs/internals/zookeeper.md has every byte. A write takes
-// along only what has changed, conditional on the version of each node that it touches. No node grows with the number of
-// partitions: a page has at most maxPage bytes. What fits into one request is written in one, all or nothing;
-// otherwise pages go first, the last page leading, and the record follows: whoever reads the record finds positions that are
-// at least as far, and finds each partition in some page at any time.
-//
-// # Who may have written it
-//
-// Before the first write, and again whenever a write didn't find the versions that it expected or ended with an unknown outcome, all is
-// read and judged: our own content is recognised as what was written; a missing, older or hand-made node is written anew (what
-// can't be read is kept beside it); what a later master, another history of this pipeline or another pipeline has
-// written is left alone, and ends the run. See judge.
-//
-// # Inside
-//
-// One goroutine does all requests of a run, in rounds: read if need be, judge, write what differs. Advance and Begun only leave
-// word for it. Record.work is held over a round; Record.mu for moments, never over a request.
+// One goroutine makes all requests of a run, in rounds: read if necessary, judge, write the difference. Advance and
+// Begun only wake it. Record.work is held for a whole round, and Record.mu never during a request.
 package zkstore

@@ -13,12 +13,11 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// judge decides whether a record that somebody has written may be written over by the store s of the given pipeline: nil if
-// it is an earlier one of this store's history. held are the positions beside the record.
+// judge returns nil if the store s may overwrite a record, because that is an earlier point of the store's history.
+// held are the positions stored with the record.
 //
-// What counts is the history, told by the chain of digests, not the store: a store that was computed again, or restored,
-// has another identity or none, and goes on from the same batches. Only where the ledger doesn't reach back to the
-// record's txid does the identity decide.
+// The digest chain decides, since a restored or recomputed store has another identity and the same history. The
+// identity decides only if the ledger no longer has the record's txid.
 func judge(ctx context.Context, path, pipeline string, s *txstate.Standing, found *recordNode, held []txstate.Carried) error {
 	at := found.Committed.Txid
 	switch {
@@ -56,11 +55,11 @@ func judge(ctx context.Context, path, pipeline string, s *txstate.Standing, foun
 		return foreign(path, pipeline, fmt.Sprintf("another store of this pipeline, %s, has written it at txid %d, and the ledger of this store, %s, doesn't reach back there",
 			found.Store, at, s.Store), remedyAhead)
 	}
-	return foreign(path, pipeline, fmt.Sprintf("it tells another history: at txid %d its chain is %s, that of this store is %s; store %s has written it at %s",
+	return foreign(path, pipeline, fmt.Sprintf("it has another history: at txid %d its chain is %s, that of this store is %s; store %s has written it at %s",
 		at, found.Committed.Chain, chainText(chain), found.Store, stamp(found.Written)), remedyAhead)
 }
 
-// remedyAhead names the export before anything else is restored: the store is most often behind because a savepoint was.
+// remedyAhead names the export first, because the usual cause is a restored savepoint.
 const remedyAhead = "if you restored this store, overwrite the record with `tridentd offsets export FILE --to zookeeper`; " +
 	"otherwise pass the right --data, or restore a savepoint that is not older"
 
@@ -70,7 +69,7 @@ func remedyShared(base string) string {
 }
 
 func foreign(path, pipeline, text, fix string) *batch.Error {
-	e := batch.NewError(batch.Permanent, batch.CodeRecordForeign, "record", fmt.Errorf("ZooKeeper's node %s is somebody else's: %s", path, text), fix)
+	e := batch.NewError(batch.Permanent, batch.CodeRecordForeign, "record", fmt.Errorf("ZooKeeper's node %s was not written by this store: %s", path, text), fix)
 	e.Pipeline = pipeline
 	return e
 }
@@ -117,14 +116,14 @@ func list(n int, at func(i int) (batch.Partition, int64)) string {
 	return " (" + strings.Join(parts, ", ") + ")"
 }
 
-// findings are what a look at all nodes tells besides that they may be written over.
+// findings are the anomalies among znodes that may be overwritten.
 type findings struct {
 	garbled map[string]held // nodes whose content can't be read, by path below the base
 	lost    []string        // nodes that this run had written and that are gone
 	changed []string        // nodes that somebody else has written since, and that are taken for ours
 }
 
-// judgeAll looks at everything that is there. mine is what this run has written or tried to write.
+// judgeAll judges every znode. mine is what this run has written or tried to write.
 func (r *Record) judgeAll(ctx context.Context, s *txstate.Standing, there map[string]held, mine map[string]mark, rewind bool) (f findings, err error) {
 	f.garbled = map[string]held{}
 	// Where the record can be read it says how far the pipeline has come, whatever a page holds.
@@ -179,7 +178,7 @@ func (r *Record) judgeAll(ctx context.Context, s *txstate.Standing, there map[st
 	return f, nil
 }
 
-// readable says what is wrong with content that can't be read, and how it begins.
+// readable describes unreadable content: the parse error and the first bytes.
 func readable(data []byte, err error) error {
 	if len(data) == 0 {
 		return errors.New("it is empty")

@@ -326,7 +326,7 @@ func (l *Lock) ask(ctx context.Context, first string) (string, error) {
 	if err != nil && !errors.Is(err, zk.ErrNoNode) {
 		return "", err
 	}
-	holder := "somebody (node " + first + ")"
+	holder := "an unknown process (znode " + first + ")"
 	var h holderNode
 	if err == nil && json.Unmarshal(data, &h) == nil && h.Version >= 1 {
 		holder = h.String()

@@ -15,15 +15,15 @@ import (
 )
 
 const (
-	// quiet is for how long a cause that comes and goes isn't warned of again.
+	// quiet is how long a recurring cause is not logged again.
 	quiet = 5 * time.Minute
-	// slack is how much later than UpdateInterval a write may end before batches that must not get ahead are kept back.
+	// slack is how far a write may exceed UpdateInterval before a stalling pipeline waits.
 	slack = time.Second
-	// recheck is the time between two looks at the connection while something waits for it.
+	// recheck is how often a waiting goroutine polls the connection.
 	recheck = 100 * time.Millisecond
 	// startLimit bounds, under Continue, how long a start waits for the servers.
 	startLimit = 5 * time.Second
-	// conflicts is how often in a row a write may find that somebody else has written before it counts as a failure.
+	// conflicts is how many consecutive version conflicts count as a failure.
 	conflicts = 3
 )
 
@@ -70,7 +70,7 @@ type Record struct {
 	overdue bool // a failure has lasted for RetryFor, and that was told
 }
 
-// wanted is what was last asked to be written. seq numbers the askings.
+// wanted is the latest position to write. seq counts the requests.
 type wanted struct {
 	seq   uint64
 	told  bool // point is set
@@ -84,8 +84,7 @@ var (
 	_ txstate.Exporting = (*Record)(nil)
 )
 
-// New returns a record that is kept through conn. It asks nobody before it is told something. release is called at the end, to
-// give the connection up; it may be nil.
+// New returns a record that is written through conn. It does no I/O. Close calls release, which may be nil.
 func New(cfg Config, conn Conn, release func(ctx context.Context) error) (*Record, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -119,8 +118,7 @@ func (r *Record) Rewind() {
 	r.rewind = true
 }
 
-// Committed implements txstate.Mirror, for whoever knows no more than the positions. The record says nothing of the batch's
-// time and digests then.
+// Committed implements txstate.Mirror. Unlike Advance, it writes no batch time and no digest chain.
 func (r *Record) Committed(txid batch.Txid, epoch batch.Epoch, positions []txstate.SavedPosition) {
 	r.Advance(txstate.Point{Txid: txid, Epoch: epoch, Positions: positions})
 }
@@ -138,8 +136,8 @@ func (r *Record) Advance(p txstate.Point) {
 	r.poke()
 }
 
-// Begun implements txstate.Observing. First beginnings show with the next write; that a batch is tried again is written for
-// itself, as there may be no other for long.
+// Begun implements txstate.Observing. A first attempt appears with the next write. A retry triggers a write, because no
+// commit may follow for a long time.
 func (r *Record) Begun(txid batch.Txid, attempt batch.Attempt) {
 	r.mu.Lock()
 	r.begun[txid] = attempt
@@ -153,7 +151,7 @@ func (r *Record) Begun(txid batch.Txid, attempt batch.Attempt) {
 	}
 }
 
-// urge has a round begin now, whether or not anything is to be written: what holds a batch back is told, and lasts, from then on.
+// urge starts a round even if there is nothing to write, so that what blocks a batch is logged and timed.
 func (r *Record) urge() {
 	r.mu.Lock()
 	due := r.want.told && r.status.Err == nil && !r.urgent
@@ -171,8 +169,7 @@ func (r *Record) poke() {
 	}
 }
 
-// Status implements txstate.Mirror. While something waits to be written, a connection that is down counts as a failure before the next
-// write has met it.
+// Status implements txstate.Mirror. While a write is pending, a lost connection counts as a failure.
 func (r *Record) Status() txstate.MirrorStatus {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -209,7 +206,7 @@ func (r *Record) breakWith(err error) {
 	}
 }
 
-// Close implements txstate.Mirror. It tells what couldn't be written.
+// Close implements txstate.Mirror. It returns an error if committed positions remain unwritten.
 func (r *Record) Close(ctx context.Context) error {
 	r.once.Do(func() { close(r.closing) })
 	select {
@@ -285,7 +282,7 @@ func (r *Record) reread() {
 	}
 }
 
-// next tells how long to wait for the next round, or for the next look whether one is due.
+// next returns the time until the next round, or until the next check whether one is due.
 func (r *Record) next() (wait time.Duration, ok bool) {
 	r.mu.Lock()
 	want, urgent := r.want, r.urgent
@@ -308,14 +305,14 @@ func (r *Record) next() (wait time.Duration, ok bool) {
 	return 0, false
 }
 
-// due tells whether to begin a round now: a failure whose connection is up again isn't waited for.
+// due reports whether to start a round now. Reconnecting ends a backoff early.
 func (r *Record) due() bool {
 	r.work.Lock()
 	defer r.work.Unlock()
 	return r.retryAt.IsZero() || !r.cfg.Now().Before(r.retryAt) || r.wasDown && r.away() == nil
 }
 
-// do does a round and takes note of its outcome.
+// do runs a round and records its outcome.
 func (r *Record) do() {
 	r.work.Lock()
 	defer r.work.Unlock()
@@ -329,7 +326,7 @@ func (r *Record) do() {
 	}
 	p := &want.point
 	standing.Txid, standing.Chain, standing.Epoch, standing.Positions = p.Txid, p.Chain, p.Epoch, p.Positions
-	// A call would wait for a connection. That there is none is told at once, and looked at again soon.
+	// Fail at once without a connection, instead of letting a call wait for one.
 	err := r.away()
 	if err == nil {
 		err = r.attempt(r.ctx, &standing, p, working, rewind)
@@ -342,7 +339,7 @@ func (r *Record) do() {
 	}
 }
 
-// away is why nothing can be written right now. A slow server is no reason: it takes what is written.
+// away returns why nothing can be written now. A slow server still accepts writes.
 func (r *Record) away() error {
 	if err := r.conn.Err(); err != nil && batch.CodeOf(err) != batch.CodeZKOverloaded {
 		return err
@@ -361,7 +358,7 @@ func (r *Record) working(committed batch.Txid) *workingPart {
 	return first
 }
 
-// attempt brings ZooKeeper to where the store stands. REQUIRES: r.work is held.
+// attempt writes the store's position. REQUIRES: r.work is held.
 func (r *Record) attempt(ctx context.Context, s *txstate.Standing, p *txstate.Point, working *workingPart, rewind bool) error {
 	want := contentOf(r.cfg.Pipeline, s.Store, p, working, r.cfg.Now())
 	for try := 1; ; try++ {
@@ -386,7 +383,7 @@ func (r *Record) attempt(ctx context.Context, s *txstate.Standing, p *txstate.Po
 	}
 }
 
-// look reads and judges what is there, unless that is known. It writes nothing. REQUIRES: r.work is held.
+// look reads and judges the znodes, unless they are known. It writes nothing. REQUIRES: r.work is held.
 func (r *Record) look(ctx context.Context, s *txstate.Standing, rewind bool) error {
 	if r.known {
 		return nil
@@ -477,7 +474,7 @@ func (r *Record) fail(err error) {
 	r.warn(e, now)
 }
 
-// expire does what is due when a failure has lasted for RetryFor.
+// expire handles a failure that has lasted for RetryFor.
 func (r *Record) expire(e *batch.Error, lasted time.Duration) {
 	if r.cfg.WhileAway == Stall {
 		r.breakWith(r.expired(e, lasted))
@@ -485,12 +482,12 @@ func (r *Record) expire(e *batch.Error, lasted time.Duration) {
 	}
 	if !r.overdue {
 		r.overdue = true
-		r.log.Error("the record in ZooKeeper can't be written for longer than retry.for; batches go on without it", "error", e, "code", string(e.Code),
+		r.log.Error("the record in ZooKeeper can't be written for longer than retry.for; batches continue without it", "error", e, "code", string(e.Code),
 			"for", lasted.Round(time.Second))
 	}
 }
 
-// expired is the end of a run that must not go on without the record.
+// expired returns the error that stops a run after RetryFor.
 func (r *Record) expired(e *batch.Error, lasted time.Duration) error {
 	remedy := "run the pipeline again"
 	if e.Remedy != "" {
@@ -507,12 +504,12 @@ func renewing(e *batch.Error) bool {
 	return e.Code == batch.CodeZKExpired || e.Code == batch.CodeZKRolledBack
 }
 
-// refuses tells whether an error is a judgement on what was found, which ends a run under either policy.
+// refuses reports whether an error rejects the content of the znodes, which stops a run under either policy.
 func refuses(e *batch.Error) bool {
 	return e.Kind == batch.Permanent && (e.Code == batch.CodeRecordAhead || e.Code == batch.CodeRecordForeign || e.Code == batch.CodeRecordGarbled)
 }
 
-// failure completes what the connection says.
+// failure converts any error to a *batch.Error.
 func failure(err error) *batch.Error {
 	if e, ok := errors.AsType[*batch.Error](err); ok {
 		return e
@@ -528,15 +525,14 @@ func (r *Record) count(code batch.Code) {
 
 // warn tells that the record can't be written. REQUIRES: r.work is held.
 func (r *Record) warn(e *batch.Error, now time.Time) {
-	what := "the record in ZooKeeper is not up to date; trying again, batches go on"
+	what := "the record in ZooKeeper is not up to date; retrying, and batches continue"
 	if r.cfg.WhileAway == Stall {
-		what = "the record in ZooKeeper can't be written; trying again, no batch commits until it can"
+		what = "the record in ZooKeeper can't be written; retrying, and no batch commits until it can"
 	}
 	r.warnAs(e, what, now)
 }
 
-// warnAs logs a cause, as an error if no retry mends it, unless it was logged shortly before, and tells whether it did.
-// REQUIRES: r.work is held.
+// warnAs logs a failure unless its code was logged recently, and reports whether it did. REQUIRES: r.work is held.
 func (r *Record) warnAs(e *batch.Error, what string, now time.Time) bool {
 	args := []any{"error", e, "code", string(e.Code)}
 	last, ok := r.warned[e.Code]
