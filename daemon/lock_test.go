@@ -389,7 +389,7 @@ func TestLockDeposedMaster(t *testing.T) {
 		if code != 1 {
 			t.Errorf("exit %d, want 1\n%s", code, p.errs.String())
 		}
-		w.tells(p.errs.String(), "is lost", "start again")
+		w.tells(p.errs.String(), "is lost", "run the pipeline again")
 		if after := w.outside(); len(differing(before, after)) > 0 {
 			t.Errorf("the deposed master has changed %v\nbefore: %v\nafter: %v", differing(before, after), before, after)
 		}
