@@ -153,16 +153,16 @@ func TestRemedyForGroupForeign(t *testing.T) {
 	reader.resumesWith(`"{""value"":""a""}",2`)
 }
 
-// receiver is the service of an HTTP sink.
-type receiver struct {
+// sinkService is the service of an HTTP sink.
+type sinkService struct {
 	mu     sync.Mutex
 	status func(r *http.Request, records int) int // nil accepts everything
 	values []string
 }
 
 // receiving returns a job that counts the lines "a", "a" and "b", and sends them to a service that answers with status.
-func receiving(t *testing.T, settings string, status func(r *http.Request, records int) int) (*job, *receiver) {
-	s := &receiver{status: status}
+func receiving(t *testing.T, settings string, status func(r *http.Request, records int) int) (*job, *sinkService) {
+	s := &sinkService{status: status}
 	srv := httptest.NewServer(s)
 	t.Cleanup(srv.Close)
 	j := newJob(t, nil, countingFile(fmt.Sprintf(
@@ -172,7 +172,7 @@ func receiving(t *testing.T, settings string, status func(r *http.Request, recor
 	return j, s
 }
 
-func (s *receiver) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (s *sinkService) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var records []struct{ Value string }
 	if err := json.NewDecoder(r.Body).Decode(&records); err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
@@ -192,14 +192,14 @@ func (s *receiver) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // recover makes the service accept everything.
-func (s *receiver) recover() {
+func (s *sinkService) recover() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.status = nil
 }
 
 // getsEverything runs the job, and checks its totals and what the service has accepted.
-func (s *receiver) getsEverything(j *job) {
+func (s *sinkService) getsEverything(j *job) {
 	j.t.Helper()
 	j.resumesWith("a,2", "b,1")
 	s.mu.Lock()

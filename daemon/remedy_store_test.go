@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/daemon"
 	"github.com/tridentd/tridentd/server"
 )
 
@@ -83,6 +84,9 @@ func TestRemedyForStoreDamagedBeyondRepair(t *testing.T) {
 			j.run(0)
 			j.removes(storeFile(t, j.store(), lost))
 			j.failsWith(batch.CodeStoreDamaged, "repair", "--yes")
+			var log lockedBuffer
+			exit := daemon.Execute(t.Context(), []string{"query", "--data", j.data, "counts"}, &log, &log)
+			j.adviceIn(batch.CodeStoreDamaged, exit, log.String())
 			exit, out, _ := j.command("doctor", "--format", "csv")
 			if exit != 1 || !strings.Contains(out, ",store_damaged,") || strings.Contains(out, "is empty") {
 				t.Errorf("doctor: exit %d\n%s", exit, out)

@@ -218,6 +218,7 @@ func TestDamage(t *testing.T) {
 				o := build(t, kill)
 				c.damage(t, o.Dir)
 				before := content(t, o.Dir)
+				advised := false
 				for _, ro := range []bool{true, false} {
 					o.ReadOnly = ro
 					db, err := Open(t.Context(), o)
@@ -226,7 +227,8 @@ func TestDamage(t *testing.T) {
 						mustClose(t, db)
 						return
 					}
-					wantCode(t, err, batch.CodeStoreDamaged, "savepoint", "replay")
+					wantCode(t, err, batch.CodeStoreDamaged, "savepoint")
+					advised = strings.Contains(err.Error(), "tridentd repair")
 					if !regexp.MustCompile(c.names).MatchString(err.Error()) {
 						t.Errorf("%q doesn't name %s", err, c.names)
 					}
@@ -243,8 +245,38 @@ func TestDamage(t *testing.T) {
 						t.Errorf("%d files became %d", len(before), len(after))
 					}
 				}
+				checkRepair(t, o, advised)
 			})
 		}
+	}
+}
+
+// checkRepair checks that Repair succeeds exactly where it was advised, and that committing the lost txids again gives
+// the rows of the undamaged database.
+func checkRepair(t *testing.T, o Options, advised bool) {
+	t.Helper()
+	repaired, err := Repair(t.Context(), o, func(_ *DB, committed batch.Txid) error {
+		if committed != 100 {
+			t.Errorf("txid %d had committed, want 100", committed)
+		}
+		return nil
+	})
+	if repaired != advised || (err == nil) != advised {
+		t.Fatalf("Repair returned %v, %v; advised: %v", repaired, err, advised)
+	}
+	if !repaired {
+		return
+	}
+	db, intact := mustOpen(t, o), mustOpen(t, build(t, false))
+	defer mustClose(t, db)
+	defer mustClose(t, intact)
+	for txid := txidOf(t, db) + 1; txid <= 100; txid++ {
+		mustCommit(t, db, commitOf(txid, setOf("s", 4, add("a", 1), set(fmt.Sprint(txid), "x"))))
+	}
+	got, err := db.Fingerprint(t.Context())
+	want, werr := intact.Fingerprint(t.Context())
+	if err != nil || werr != nil || got != want {
+		t.Errorf("the rows have the fingerprint %x (%v), want %x (%v)", got, err, want, werr)
 	}
 }
 

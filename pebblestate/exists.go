@@ -3,10 +3,25 @@ package pebblestate
 import (
 	"os"
 	"path/filepath"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/tridentd/tridentd/batch"
 )
 
 // Exists tells whether dir holds a database that was created whole.
 func Exists(dir string) bool {
 	info, err := os.Stat(filepath.Join(dir, formatName))
 	return err == nil && info.Mode().IsRegular()
+}
+
+// Present reports whether dir holds a database, or what is left of one. Open tells which.
+func Present(dir string) bool {
+	exists, err := find(&Options{Dir: dir, FS: vfs.Default})
+	return exists || batch.CodeOf(err) == batch.CodeStoreDamaged && isDir(dir)
+}
+
+func isDir(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.IsDir()
 }

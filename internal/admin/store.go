@@ -34,15 +34,12 @@ func checkRemains(ctx context.Context, dir string) error {
 	if err := pebblestate.CheckAside(dir); batch.CodeOf(err) == batch.CodeStoreMissing {
 		return err
 	}
-	if entries, err := os.ReadDir(dir); err != nil || len(entries) == 0 {
+	if !pebblestate.Present(dir) {
 		return nil
 	}
 	db, err := openOffline(ctx, dir)
 	if err == nil { // a run has just created it
 		return db.Close()
-	}
-	if batch.CodeOf(err) != batch.CodeStoreDamaged {
-		return nil
 	}
 	return err
 }

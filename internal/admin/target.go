@@ -89,7 +89,7 @@ func quiet() plan.Env { return plan.Env{Logger: hclog.NewNullLogger()} }
 
 // FindDir returns data if it is a data directory, or else the only data directory in it.
 func FindDir(data string) (string, error) {
-	if pebblestate.Exists(data) {
+	if pebblestate.Present(data) {
 		return data, nil
 	}
 	entries, err := os.ReadDir(data)
@@ -99,7 +99,7 @@ func FindDir(data string) (string, error) {
 	var found []string
 	for _, e := range entries {
 		// Pipeline names contain no dot, so a directory with one is a copy that was moved aside.
-		if dir := filepath.Join(data, e.Name()); e.IsDir() && !strings.ContainsRune(e.Name(), '.') && pebblestate.Exists(dir) {
+		if dir := filepath.Join(data, e.Name()); e.IsDir() && !strings.ContainsRune(e.Name(), '.') && pebblestate.Present(dir) {
 			found = append(found, dir)
 		}
 	}

@@ -256,7 +256,8 @@ func (w *shardWorker) fail(op string, key []byte, err error) error {
 	if w.exchange.FormatKey != nil {
 		name = w.exchange.FormatKey(key)
 	}
-	return batch.NewError(batch.Permanent, codeOf(err), op, fmt.Errorf("stream %s, key %s: %w", w.exchange.Name, name, err), "the state is as it was before this batch")
+	return batch.NewError(batch.Permanent, codeOf(err), op, fmt.Errorf("stream %s, key %s: %w", w.exchange.Name, name, err),
+		"fix the function or the values of this key; nothing of this batch was applied")
 }
 
 func codeOf(err error) batch.Code {
