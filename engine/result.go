@@ -54,11 +54,14 @@ type stateRow struct {
 	from  int64 // of a late value: its time
 }
 
-// Updates sends on the new value of each key that a batch changed: once per batch and key, in the order of shards and keys. In
-// Trident's words it is the stream of new values of a persistentAggregate. R is the aggregate's value (int64 for a count), or the
-// struct of accumulators given to agg.Fields. Where the state has windows of event time, a result's is the last nanosecond of its
-// window. The span of a session grows: a result replaces the earlier ones of its key whose spans it covers, and nothing takes
-// these back. For a target that keeps a row for each session use Closed, or WriteThrough.
+// Updates emits the new value of each key that a batch changed, once per batch and key, in the order of shards and
+// keys. It is Trident's newValuesStream. R is the aggregate's value (int64 for a count), or the struct of accumulators
+// given to agg.Fields. With event-time windows, a result's event time is the last nanosecond of its window.
+//
+// Nothing is retracted: an aggregate downstream counts every update as a new value, so its result depends on batch
+// boundaries. YAML pipelines have updating streams for that (docs/guide/updating-streams.md). Likewise, a session that
+// grows replaces the earlier results that it covers without taking them back. For a sink that keeps a row for each
+// session, use Closed or WriteThrough.
 func Updates[R any, K comparable](s *State[K]) Stream[Result[K, R]] {
 	return results[R](s, "updates of", plan.EmitUpdates)
 }
@@ -67,7 +70,7 @@ func Updates[R any, K comparable](s *State[K]) Stream[Result[K, R]] {
 // the batch begins that sends them even if there are no records; a window of so many values, in the batch that has the last of
 // them. A result's event time is the last nanosecond of its window, and it is never late: windows over windows lose nothing. A
 // tumbling or sliding window that a batch writes to after it has closed, as a source that joined holds the watermark back,
-// closes again, and its rows are sent again.
+// closes again, and its rows are sent again. The windows of a key are emitted in order of time.
 func Closed[R any, K comparable](s *State[K]) Stream[Result[K, R]] {
 	if s.exchange != nil && s.keyed == nil && s.exchange.State.Schema.Window == nil {
 		s.p.errorf("Closed: state %s has no windows; use Updates", s.name)
