@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 )
 
@@ -112,6 +113,8 @@ type Error struct {
 	Txid      Txid
 	Partition Partition
 	Offset    int64
+	File      string // the file that holds the partition, if it is one
+	Line      int64  // the line of File, from 1
 	Err       error  // the cause
 	Remedy    string // what to do, as an imperative sentence; may be empty
 }
@@ -140,7 +143,9 @@ func (e *Error) Error() string {
 	if e.Txid != 0 {
 		fmt.Fprintf(&b, "txid %d: ", e.Txid)
 	}
-	if e.Partition != (Partition{}) {
+	if e.File != "" {
+		b.WriteString(e.inFile())
+	} else if e.Partition != (Partition{}) {
 		fmt.Fprintf(&b, "%s", e.Partition)
 		if e.Offset >= 0 {
 			fmt.Fprintf(&b, " offset %d", e.Offset)
@@ -159,6 +164,24 @@ func (e *Error) Error() string {
 		fmt.Fprintf(&b, " (%s)", e.Remedy)
 	}
 	return b.String()
+}
+
+// inFile spells the location of an error in a file: "in/a.csv line 4 (source orders, offset 2): ".
+func (e *Error) inFile() string {
+	at := e.File
+	if quoted := strconv.Quote(at); len(quoted) > len(at)+2 {
+		at = quoted
+	}
+	if e.Line > 0 {
+		at += fmt.Sprintf(" line %d", e.Line)
+	}
+	switch {
+	case e.Partition.Source == "":
+		return at + ": "
+	case e.Offset < 0:
+		return fmt.Sprintf("%s (source %s): ", at, e.Partition.Source)
+	}
+	return fmt.Sprintf("%s (source %s, offset %d): ", at, e.Partition.Source, e.Offset)
 }
 
 func (e *Error) Unwrap() error { return e.Err }

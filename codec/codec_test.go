@@ -290,12 +290,12 @@ func TestCSV(t *testing.T) {
 		{"2013-01-01T05:00:00Z,UA,,5,1400,1", "6 fields where the header line has 7"},
 		{"2013-01-01T05:00:00Z,UA,,5,NA,1,true", "field distance: null, which only a codec.Null takes"},
 		{"2013-01-01T05:00:00Z,NA,,5,1,1,true", "field carrier: null, which only a codec.Null takes"},
-		{"2013-01-01T05:00:00Z,UA,,5.0,1,1,true", `field dep_delay: "5.0" is not an integer`},
+		{"2013-01-01T05:00:00Z,UA,,5.5,1,1,true", `field dep_delay: "5.5" is not an integer`},
 		{"2013-01-01T05:00:00Z,UA,,9223372036854775808,1,1,true", `field dep_delay: "9223372036854775808" is beyond the range of int64`},
 		{"2013-01-01T05:00:00Z,UA,,1,1,0x1p2,true", `field factor: "0x1p2" is not a number`},
 		{"2013-01-01T05:00:00Z,UA,,1,1,1e999,true", `field factor: "1e999" is beyond the range of float64`},
 		{"2013-01-01T05:00:00Z,UA,,1,1,1,yes", `field late: "yes" is neither true nor false`},
-		{`2013-01-01T05:00:00Z,U"A,,1,1,1,true`, "offset 22: a quote inside a field that doesn't begin with one"},
+		{`2013-01-01T05:00:00Z,U"A,,1,1,1,true`, "a quote inside a field that doesn't begin with one, at byte 23 of the record"},
 	} {
 		if err := dec.Decode(record(c.raw), &into); err == nil || err.Error() != c.want {
 			t.Errorf("%s\n got %v\nwant %s", c.raw, err, c.want)

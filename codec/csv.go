@@ -1,19 +1,23 @@
 package codec
 
 import (
+	"bytes"
 	"fmt"
 	"reflect"
 	"slices"
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/decimal"
 	"github.com/tridentd/tridentd/internal/csvscan"
 	"github.com/tridentd/tridentd/internal/names"
 )
 
-// CSV reads records of CSV text behind a header line into the struct T, by the columns' names. A field whose text is
-// one of nulls, quoted or not, is null; without them no field is, and an empty one is the empty string. A record with
-// more or fewer fields than the header line is a bad record.
+// CSV reads records of CSV text with a header line into the struct T, by the columns' names. A name that the header
+// line lacks matches a column that differs only in case or spacing. A cell whose text is one of nulls, quoted or not,
+// is null, and so is an empty cell for a number, a bool or a time. Those may have spaces around them, and numbers may
+// have thousands separators and a decimal comma. A record with more or fewer fields than the header line is a bad
+// record.
 func CSV[T any](nulls ...string) Decoder[T] {
 	d := &csvDecoder[T]{nulls: slices.Clone(nulls)}
 	slices.Sort(d.nulls)
@@ -33,12 +37,35 @@ func CSV[T any](nulls ...string) Decoder[T] {
 				break
 			}
 			d.text = append(d.text, n.str.names[i]+" "+f.node.name)
+			d.kinds = append(d.kinds, cellKind(t.FieldByIndex(f.path).Type))
 		}
 	}
 	return d
 }
 
+func cellKind(t reflect.Type) csvscan.Kind {
+	zero := reflect.Zero(t)
+	switch {
+	case isNull(t):
+		return cellKind(t.Field(0).Type)
+	case t == timeType || t == durationType:
+		return csvscan.Scalar
+	case t == reflect.TypeFor[decimal.Decimal]():
+		return csvscan.Real
+	case reflect.PointerTo(t).Implements(textUnmarshalerType):
+		return csvscan.Text
+	case zero.CanInt() || zero.CanUint():
+		return csvscan.Integer
+	case zero.CanFloat():
+		return csvscan.Real
+	case t.Kind() == reflect.Bool:
+		return csvscan.Bool
+	}
+	return csvscan.Text
+}
+
 type csvDecoder[T any] struct {
+	kinds []csvscan.Kind // as str.fields
 	str   *structure
 	nulls []string
 	text  []string
@@ -59,10 +86,11 @@ func (d *csvDecoder[T]) New() Decode[T] {
 	if d.err != nil {
 		panic("codec: New of a decoder that can't be: " + d.err.Error())
 	}
-	return &csvDecode[T]{str: d.str, nulls: d.nulls}
+	return &csvDecode[T]{str: d.str, kinds: d.kinds, nulls: d.nulls}
 }
 
 type csvDecode[T any] struct {
+	kinds   []csvscan.Kind
 	str     *structure
 	nulls   []string
 	columns int   // of the header line
@@ -70,6 +98,7 @@ type csvDecode[T any] struct {
 	fields  [][]byte
 	texts   texts
 	scratch []byte
+	clean   []byte
 }
 
 func (d *csvDecode[T]) Begin(columns []string) error {
@@ -78,17 +107,18 @@ func (d *csvDecode[T]) Begin(columns []string) error {
 			"use a source with a header line for CSV, or another decoder")
 	}
 	d.columns, d.at = len(columns), d.at[:0]
+	header := csvscan.NewHeader(columns)
 	for _, name := range d.str.names {
-		i := slices.Index(columns, name)
-		if i < 0 {
+		i := header.Find(name)
+		if i == csvscan.Missing {
 			remedy := "add the column, or give the field another name by a trident tag"
 			if near, ok := names.Nearest(name, columns); ok {
 				remedy = fmt.Sprintf("did you mean %s? Set it by a trident tag", near)
 			}
 			return batch.NewError(batch.Permanent, batch.CodeConfiguration, "decode",
-				fmt.Errorf("the header line has no column %s: %s", name, strings.Join(columns, ",")), remedy)
+				fmt.Errorf("the header line has no column %s: %s", name, csvscan.List(columns)), remedy)
 		}
-		if slices.Contains(columns[i+1:], name) {
+		if i == csvscan.Twice {
 			return batch.NewError(batch.Permanent, batch.CodeConfiguration, "decode",
 				fmt.Errorf("the header line has the column %s twice", name), "name each column once")
 		}
@@ -104,8 +134,9 @@ func (d *csvDecode[T]) Decode(r *batch.Record, into *T) error {
 	if d.at == nil {
 		panic("codec: Decode before Begin")
 	}
+	dialect := csvscan.DialectOf(r)
 	var err error
-	if d.fields, d.scratch, err = csvscan.Split(r.Value, d.fields[:0], d.scratch[:0]); err != nil {
+	if d.fields, d.scratch, err = dialect.Split(r.Value, d.fields[:0], d.scratch[:0]); err != nil {
 		return err
 	}
 	if err := csvscan.Count(d.fields, d.columns); err != nil {
@@ -113,18 +144,35 @@ func (d *csvDecode[T]) Decode(r *batch.Record, into *T) error {
 	}
 	v := reflect.ValueOf(into).Elem()
 	for i := range d.str.fields {
-		f, text := &d.str.fields[i], d.fields[d.at[i]]
-		if d.isNull(text) {
-			if !f.node.null {
-				return fmt.Errorf("field %s: %w", d.str.names[i], errNullField)
-			}
-			f.in(v).SetZero()
-			continue
-		}
-		if err := f.node.text(&d.texts, f.in(v), text); err != nil {
-			return fmt.Errorf("field %s: %w", d.str.names[i], err)
+		f, cell := &d.str.fields[i], d.fields[d.at[i]]
+		if err := d.set(f.node, d.kinds[i], f.in(v), cell, dialect); err != nil {
+			return csvscan.FieldError(d.str.names[i], cell, err)
 		}
 	}
+	return nil
+}
+
+// set stores a cell in v. A cell that does not parse as it is written is cleaned first.
+func (d *csvDecode[T]) set(n *node, kind csvscan.Kind, v reflect.Value, cell []byte, dialect csvscan.Dialect) error {
+	switch {
+	case d.isNull(cell):
+	case kind == csvscan.Text:
+		return n.text(&d.texts, v, cell)
+	case len(cell) > 0 && dialect.Literal(kind) && n.text(&d.texts, v, cell) == nil:
+		return nil
+	default:
+		plain, err := dialect.Clean(kind, cell, &d.clean)
+		if err != nil {
+			return err
+		}
+		if len(plain) > 0 && !d.isNull(bytes.TrimSpace(cell)) {
+			return n.text(&d.texts, v, plain)
+		}
+	}
+	if !n.null {
+		return errNullField
+	}
+	v.SetZero()
 	return nil
 }
 

@@ -39,6 +39,9 @@ type Status struct {
 	Oldest int64
 	// Err is what keeps the partition from being read at the moment; nil if it is well.
 	Err error
+	// Dormant says that the partition is part of a sequence and is not its current one: it has been read to its end, or
+	// waits for its turn. It does not hold the watermark back.
+	Dormant bool
 }
 
 // Emitter is one source of a pipeline.
@@ -101,4 +104,19 @@ type Filling interface {
 	// Filling tells whether the next batch should wait, as records that the source has are on their way and would fit within the
 	// limit, both of whose bounds are set. It says so for a fraction of a second at most; Ready receives a value when it may no longer.
 	Filling(limit Limit) bool
+}
+
+// Resuming is an Emitter that decides by inspection how to read a partition, and keeps the decision in the identity of
+// its ranges.
+type Resuming interface {
+	// Recorded is called before Open with the ranges of the batches that are recorded and not committed, in txid
+	// order. The emitter must continue after them with the same decisions.
+	Recorded([]batch.Range)
+}
+
+// Locator is an Emitter whose records come from files.
+type Locator interface {
+	// Locate returns the file and the line, from 1, of the record at an offset of r. The line is 0 if it is not known,
+	// as for batch.NoOffset. It may have to read the file.
+	Locate(ctx context.Context, r batch.Range, offset int64) (file string, line int64)
 }

@@ -25,3 +25,17 @@ type Source interface {
 	Describe() string
 	Open(id string, framing Framing, env Env) (Emitter, error)
 }
+
+// Content describes what a pipeline expects of a source's records.
+type Content struct {
+	JSON    bool     // each record is a JSON value
+	Columns []string // CSV: columns that the header line must have; there may be more
+	Numbers []string // CSV: those of Columns that hold numbers
+}
+
+// Detecting is a Source that detects how its input is written.
+type Detecting interface {
+	Source
+	// Expect returns the source for records of the given content.
+	Expect(Content) Source
+}

@@ -26,6 +26,9 @@ type Survey struct {
 	// Invalid is why the saved position does not belong to what the source holds now, where Identity and the offsets
 	// cannot show that. It is nil otherwise.
 	Invalid error
+	// Numbering is the identity of a position that is set to an offset of this survey if Identity is empty. It keeps the
+	// way in which the partition's records were numbered so far.
+	Numbering string
 	// Err is why the partition couldn't be asked; the offsets are -1 then.
 	Err error
 }

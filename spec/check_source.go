@@ -56,6 +56,7 @@ func (c *typeChecker) format(d *decodeDecl, header []string) dataflow.Format {
 		}
 	}
 	f := dataflow.Format{Encoding: encodings[d.kind], Types: declaredFields(d.types), Header: header, Nulls: d.nulls}
+	f.Optional, f.WholeTo = d.optional, d.wholeTo
 	if s := d.schema; s != nil {
 		f.Schema = dataflow.Schema{Has: s.has, NewDecoder: s.schemas().NewDecoder}
 		for _, sf := range s.fields() {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/tridentd/tridentd/connector"
 	"github.com/tridentd/tridentd/emitter"
-	"github.com/tridentd/tridentd/emitter/file"
 	"github.com/tridentd/tridentd/internal/columnar"
 	"github.com/tridentd/tridentd/internal/vec"
 	"github.com/tridentd/tridentd/sink"
@@ -20,8 +19,8 @@ func init() {
 	connector.Sources.Register(connector.Entry[emitter.Source]{
 		Name:     "file",
 		Doc:      "Files, each of which is a partition.",
-		Settings: fileSourceSettings(),
-		New:      func(c connector.Config) (emitter.Source, error) { return newFileSource(c.Get("paths").Texts()), nil },
+		Settings: slices.Concat(fileSourceSettings(), fileSequenceSettings()),
+		New:      func(c connector.Config) (emitter.Source, error) { return newFileSource(c.Value) },
 	})
 	connector.Sinks.Register(connector.Entry[connector.Sink]{
 		Name: "file",
@@ -56,16 +55,6 @@ func init() {
 	})
 	builtinTraits["file"] = connectorTraits{csv: true, rows: (*modeler).fileRows}
 }
-
-// fileSourceSettings returns the settings of a file source, which a static table has too.
-func fileSourceSettings() []connector.Setting {
-	return []connector.Setting{{
-		Name: "paths", Kind: connector.List, Required: true, Item: &connector.Setting{Kind: connector.String}, Example: "paths: [data/*.csv.gz]",
-		Doc: "Files, or patterns with `*` and `?`; relative ones are relative to the pipeline's file. `.gz` and `.zst` are unpacked. Each file is a partition; its offsets are record numbers.",
-	}}
-}
-
-func newFileSource(paths []string) emitter.Source { return file.Paths(paths...) }
 
 // fileSink writes rows to files.
 type fileSink struct {

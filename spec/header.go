@@ -1,137 +1,255 @@
 package spec
 
 import (
-	"bufio"
-	"compress/gzip"
+	"cmp"
 	"errors"
 	"fmt"
-	"io"
-	"os"
-	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
-	"github.com/klauspost/compress/zstd"
-
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/emitter/file"
 	"github.com/tridentd/tridentd/internal/csvscan"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/vec"
 )
 
-// maxHeader bounds the header line of a CSV file, in bytes.
-const maxHeader = 1 << 20
+// fileInput is a source or a static table that reads CSV or JSON files.
+type fileInput struct {
+	what     string // for messages
+	settings *node
+	decode   *decodeDecl
+	key      *node     // of a static table
+	header   *[]string // receives the columns
+}
 
-// readHeaders looks at the header lines of CSV files, so that a misspelt column is a mistake of the pipeline's file
-// and not of its run. What can't be looked at now (a file that is yet to come, or that is damaged) is left to the
-// run, which tells what is wrong with it.
-func (m *model) readHeaders(dir string) {
+// columnSpelling is about the columns that a pipeline file spells in another case or spacing than their header line.
+type columnSpelling struct {
+	asPipeline bool // they take the pipeline's spelling
+	differs    bool // there is such a column
+}
+
+// readHeaders samples the files of sources and static tables. A misspelt column is then an error in the pipeline file
+// and not of its run, and the notes say what was detected. A file that cannot be read now is left to the run.
+// src is the pipeline file.
+func (m *model) readHeaders(dir string, src []byte, spelling *columnSpelling) {
+	var inputs []fileInput
 	for _, s := range m.sources {
-		if s.connector == "file" && s.decode.kind == "csv" {
-			s.header = m.headerOf("source "+s.name, dir, s.settings.get("paths").texts())
+		if s.connector == "file" {
+			inputs = append(inputs, fileInput{"source " + s.name, s.settings, &s.decode, nil, &s.header})
 		}
 	}
 	for _, s := range m.statics {
-		if s.decode.kind == "csv" {
-			s.header = m.headerOf("state "+s.name, dir, s.paths.texts())
-		}
+		inputs = append(inputs, fileInput{"state " + s.name, s.file, &s.decode, s.key, &s.header})
 	}
-}
-
-// headerOf returns the columns that all of the files have; nil if there is no file yet.
-func (m *model) headerOf(what, dir string, patterns []string) []string {
-	var common []string
-	for _, p := range patterns {
-		if !filepath.IsAbs(p) {
-			p = filepath.Join(dir, p)
-		}
-		paths, err := filepath.Glob(p)
-		if err != nil {
+	var words []string
+	for _, in := range inputs {
+		if in.decode.kind != "csv" && in.decode.kind != "json" {
 			continue
 		}
-		for _, path := range paths {
-			h, err := headerLine(path)
-			if err != nil {
-				m.notes = append(m.notes, fmt.Sprintf("%s: the header line of %s can't be read yet: %v", what, path, err))
-				continue
+		in.decode.content = in.content()
+		in.decode.optional = in.settings.get("optional_columns").texts()
+		samples := m.sample(in, dir)
+		if in.decode.kind != "csv" {
+			continue
+		}
+		*in.header = m.headerOf(in, samples)
+		if words == nil {
+			words = wordsOf(src)
+		}
+		if renamed := spellAs(*in.header, words); !slices.Equal(renamed, *in.header) {
+			if spelling.differs = true; spelling.asPipeline {
+				*in.header = renamed
 			}
-			if common == nil {
-				common = h
-				continue
-			}
-			common = slices.DeleteFunc(common, func(c string) bool { return !slices.Contains(h, c) })
 		}
 	}
-	if common == nil {
-		m.notes = append(m.notes, what+": no file could be looked at: its columns are checked when it runs")
+	for _, s := range m.sinks {
+		if len(s.fields) == 0 {
+			m.markWhole(s.name, s.from, map[*streamDecl]bool{})
+		}
 	}
-	return common
 }
 
-func headerLine(path string) (columns []string, err error) {
-	f, err := os.Open(path)
+// content returns what the pipeline declares about the records.
+func (in fileInput) content() emitter.Content {
+	if in.decode.kind == "json" {
+		return emitter.Content{JSON: true}
+	}
+	var c emitter.Content
+	optional := in.settings.get("optional_columns").texts()
+	for _, t := range in.decode.types {
+		if !slices.Contains(optional, t.name) {
+			c.Columns = append(c.Columns, t.name)
+		}
+		if t.kind == vec.Int || t.kind == vec.Float || t.kind == vec.Decimal {
+			c.Numbers = append(c.Numbers, t.name)
+		}
+	}
+	if in.key != nil && !slices.Contains(c.Columns, in.key.text) {
+		c.Columns = append(c.Columns, in.key.text)
+	}
+	return c
+}
+
+// expecting tells a source that detects how its input is written what the pipeline declares about it.
+func (d *decodeDecl) expecting(src emitter.Source) emitter.Source {
+	if s, ok := src.(emitter.Detecting); ok {
+		return s.Expect(d.content)
+	}
+	return src
+}
+
+// sample returns the samples of the files that can be read, and notes what was found in them.
+func (m *model) sample(in fileInput, dir string) []file.Sample {
+	src, err := newFileSource(in.settings.settingValue("file"))
 	if err != nil {
-		return nil, err
+		return nil // reported when the source is constructed
 	}
-	defer f.Close() //nolint:errcheck // nothing was written
-	var r io.Reader = f
-	switch {
-	case strings.HasSuffix(path, ".gz"):
-		z, err := gzip.NewReader(f)
-		if err != nil {
-			return nil, err
-		}
-		r = z
-	case strings.HasSuffix(path, ".zst"):
-		z, err := zstd.NewReader(f, zstd.WithDecoderConcurrency(1))
-		if err != nil {
-			return nil, err
-		}
-		defer z.Close()
-		r = z
+	framing := emitter.Lines
+	if in.decode.kind == "csv" {
+		framing = emitter.CSV
 	}
-	return firstRecord(bufio.NewReader(io.LimitReader(r, maxHeader)))
-}
-
-// firstRecord reads the first CSV record of r, behind a byte order mark and empty lines.
-func firstRecord(r *bufio.Reader) ([]string, error) {
-	var text []byte
-	for first := true; ; first = false {
-		line, err := r.ReadBytes('\n')
-		if first {
-			line = trimMark(line)
-		}
-		text = append(text, line...)
-		rec, size := csvscan.Cut(text)
-		if err != nil {
-			if !errors.Is(err, io.EOF) {
-				return nil, err
-			}
-			rec, size = csvscan.Rest(text), len(text)
-			if size == 0 {
-				return nil, errors.New("it is empty")
-			}
-		}
-		if size == 0 {
+	samples, _ := src.Expect(in.decode.content).(file.Source).Samples(dir, framing) // the run reports a bad pattern
+	var formats []string
+	files := map[string][]string{}
+	for _, s := range samples {
+		found := "read as " + s.String()
+		switch {
+		case batch.CodeOf(s.Err) == batch.CodeFileMissing:
+			continue
+		case s.Err != nil:
+			found = fmt.Sprintf("can't be read yet: %v", cmp.Or(errors.Unwrap(s.Err), s.Err))
+		case s.Format == file.Format{}:
 			continue
 		}
-		if len(rec) == 0 {
-			text = text[:0]
+		if files[found] == nil {
+			formats = append(formats, found)
+		}
+		files[found] = append(files[found], s.Name)
+	}
+	const mostNotes = 10
+	for _, found := range formats[:min(len(formats), mostNotes)] {
+		which := csvscan.List(files[found][:1])
+		if n := len(files[found]) - 1; n > 0 {
+			which += fmt.Sprintf(" and %d more", n)
+		}
+		m.notes = append(m.notes, fmt.Sprintf("%s: %s: %s", in.what, which, found))
+	}
+	return slices.DeleteFunc(samples, func(s file.Sample) bool { return s.Columns == nil })
+}
+
+// headerOf returns the columns that all files have, and the declared and optional ones that any has. It returns nil if
+// there is no file yet. A declared column that only some files have is left to the run, which names the file.
+func (m *model) headerOf(in fileInput, samples []file.Sample) []string {
+	if len(samples) == 0 {
+		m.notes = append(m.notes, in.what+": no file could be looked at: its columns are checked when it runs")
+		return nil
+	}
+	var all, last []string
+	files := map[string]int{} // by folded name: how many of the distinct headers have it
+	headers := 0
+	for _, s := range samples {
+		if slices.Equal(s.Columns, last) {
 			continue
 		}
-		fields, _, err := csvscan.Split(rec, nil, nil)
-		if err != nil {
-			return nil, err
+		last = s.Columns
+		headers++
+		here := map[string]bool{}
+		for _, name := range s.Columns {
+			folded := csvscan.Fold(name)
+			if files[folded] == 0 || headers == 1 {
+				all = append(all, name)
+			}
+			if !here[folded] {
+				here[folded] = true
+				files[folded]++
+			}
 		}
-		var columns []string
-		for _, f := range fields {
-			columns = append(columns, string(f))
+	}
+	declared := slices.Concat(in.decode.content.Columns, in.decode.optional)
+	index := csvscan.NewHeader(all)
+	exact := map[int]bool{}
+	for _, name := range declared {
+		if i := index.Find(name); i >= 0 && !exact[i] {
+			exact[i], all[i] = all[i] == name, name
+		} else if i == csvscan.Missing && slices.Contains(in.decode.optional, name) {
+			all = append(all, name)
 		}
-		return columns, nil
+	}
+	header, partial := []string{}, []string(nil)
+	for _, name := range all {
+		trimmed := strings.TrimSpace(name)
+		switch {
+		case slices.Contains(declared, name):
+			header = append(header, name)
+		case files[csvscan.Fold(name)] < headers:
+			partial = append(partial, trimmed)
+		case index.Find(trimmed) == index.Find(name):
+			in.decode.renamed = in.decode.renamed || trimmed != name
+			header = append(header, trimmed)
+		default:
+			header = append(header, name) // another column has the trimmed name
+		}
+	}
+	if partial = slices.DeleteFunc(partial, func(name string) bool { return name == "" }); len(partial) > 0 {
+		m.notes = append(m.notes, fmt.Sprintf("%s: only some files have the columns %s; to read them, list them under optional_columns",
+			in.what, csvscan.List(partial)))
+	}
+	return header
+}
+
+var word = regexp.MustCompile(`[\pL_][\pL\pN_]*`)
+
+// wordsOf returns the distinct words of a pipeline file, without those of comment lines.
+func wordsOf(src []byte) (words []string) {
+	for line := range strings.Lines(string(src)) {
+		if !strings.HasPrefix(strings.TrimSpace(line), "#") {
+			words = append(words, word.FindAllString(line, -1)...)
+		}
+	}
+	slices.Sort(words)
+	return slices.Compact(words)
+}
+
+// spellAs returns the columns, each renamed to the word that differs from it only in case or spacing, unless a word
+// has its exact name.
+func spellAs(columns, words []string) []string {
+	index, renamed := csvscan.NewHeader(columns), slices.Clone(columns)
+	for _, w := range words {
+		if i := index.Find(w); i >= 0 {
+			if _, exact := slices.BinarySearch(words, columns[i]); !exact {
+				renamed[i] = w
+			}
+		}
+	}
+	return renamed
+}
+
+// markWhole notes the CSV sources whose rows reach a sink without a list of fields with all their columns.
+func (m *model) markWhole(sink string, from []*node, visited map[*streamDecl]bool) {
+	narrows := func(st *stepDecl) bool {
+		return st.name == "keep" || st.role == roleState || st.role == roleBatchAggregate
+	}
+	for _, f := range from {
+		if s := m.stream(f.text); s != nil && !visited[s] && !slices.ContainsFunc(s.steps, narrows) {
+			visited[s] = true
+			m.markWhole(sink, s.from, visited)
+		}
+		for _, s := range m.sources {
+			if s.name == f.text && s.decode.kind == "csv" {
+				s.decode.wholeTo = sink
+			}
+		}
 	}
 }
 
-func trimMark(line []byte) []byte {
-	const mark = "\xef\xbb\xbf"
-	if strings.HasPrefix(string(line), mark) {
-		return line[len(mark):]
+// correctColumnNames declares the correction for sinks that write the names of a header line without their spaces.
+func (m *model) correctColumnNames(p *plan.Plan) {
+	for _, s := range m.sources {
+		if s.decode.renamed && s.decode.wholeTo != "" {
+			p.Correct(plan.Correction{Name: "column-names"})
+		}
 	}
-	return line
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/dataflow"
 	"github.com/tridentd/tridentd/internal/expr"
 	"github.com/tridentd/tridentd/internal/names"
@@ -41,6 +42,11 @@ type decodeDecl struct {
 	kind  string // json, csv, string, bytes, avro, protobuf
 	nulls []string
 	types []typeDecl
+	// Of files: what detection may rely on, and dataflow.Format's Optional and WholeTo.
+	content  emitter.Content
+	optional []string
+	wholeTo  string
+	renamed  bool // a column of the header line has lost its spaces
 	// Of avro and protobuf: what stands in the file, nil for nothing, and what became of it.
 	settings *node
 	schema   *schemaDecl
@@ -69,7 +75,7 @@ type sourceDecl struct {
 type staticDecl struct {
 	name   string
 	at     pos
-	paths  *node
+	file   *node
 	decode decodeDecl
 	key    *node
 	header []string
@@ -285,7 +291,7 @@ func (b *modeler) static(name string, n *node) *staticDecl {
 	if op != "static" {
 		return nil
 	}
-	s := &staticDecl{name: name, at: n.keyAt, key: settings.get("key"), paths: settings.get("file").get("paths")}
+	s := &staticDecl{name: name, at: n.keyAt, key: settings.get("key"), file: settings.get("file")}
 	s.decode = b.decode(settings, "state "+name)
 	if !settings.has("decode") {
 		b.add(settings.keyAt, "", "state %s needs decode: csv or json", name)

@@ -36,7 +36,7 @@ func (c *checker) connect(d *sourceDecl) sourceInput {
 	if !ok {
 		return sourceInput{}
 	}
-	in := inputOf(src)
+	in := inputOf(d.decode.expecting(src))
 	if m, ok := src.(engine.MirroredSource); ok {
 		in.mirrored = m.Mirrored(c.m.name)
 		c.unshared(d, in.mirrored)

@@ -44,16 +44,22 @@ func Load(path string, opts Options) (*Pipeline, error) {
 
 // Parse checks the pipeline in src. name stands for the file in messages.
 func Parse(name string, src []byte, opts Options) (*Pipeline, error) {
-	p, err := parse(name, src, opts, false)
+	spelling := new(columnSpelling)
+	p, err := parse(name, src, opts, spelling, false)
+	if err != nil && spelling.differs {
+		// The names of a header line are tried as written first, so that a valid pipeline keeps its meaning.
+		spelling.asPipeline = true
+		p, err = parse(name, src, opts, spelling, false)
+	}
 	if err == nil {
 		src = slices.Clone(src)
-		p.initial = func() (*Pipeline, error) { return parse(name, src, opts, true) }
+		p.initial = func() (*Pipeline, error) { return parse(name, src, opts, new(*spelling), true) }
 	}
 	return p, err
 }
 
 // parse is Parse under the current or the initial semantics.
-func parse(name string, src []byte, opts Options, initial bool) (*Pipeline, error) {
+func parse(name string, src []byte, opts Options, spelling *columnSpelling, initial bool) (*Pipeline, error) {
 	r, err := reportOn(name, src)
 	if err != nil {
 		return nil, err
@@ -70,7 +76,7 @@ func parse(name string, src []byte, opts Options, initial bool) (*Pipeline, erro
 	b := &modeler{reporter: r, functions: functions}
 	m := b.build(root)
 	b.readSchemas(opts.Dir)
-	m.readHeaders(opts.Dir)
+	m.readHeaders(opts.Dir, src, spelling)
 	types := checkTypes(r, m, initial)
 	c := &checker{reporter: r, m: m, mirrored: map[string]string{}}
 	p := &Pipeline{name: m.name, dir: opts.Dir, m: m, c: c, types: types}
@@ -78,7 +84,7 @@ func parse(name string, src []byte, opts Options, initial bool) (*Pipeline, erro
 		p.connectors = append(p.connectors, c.connect(s))
 	}
 	for _, s := range m.statics {
-		p.tables = append(p.tables, inputOf(newFileSource(s.paths.texts())))
+		p.tables = append(p.tables, c.connectTable(s))
 	}
 	for _, s := range m.sinks {
 		c.targets = append(c.targets, targetOf(c, connector.Sinks, s))
@@ -132,6 +138,7 @@ func (p *Pipeline) Plan() (*plan.Plan, error) {
 		return nil, err
 	}
 	pl := vecop.Compile(p.types.graph)
+	p.m.correctColumnNames(pl)
 	pl.Name, pl.Batch, pl.Ledger, pl.Memory, pl.Savepoints = p.name, p.m.limits, p.m.ledger, p.m.memory, saves
 	pl.Text, pl.Definition, pl.Lines = p.text(), p.definition(), p.lines()
 	pl.Keeper, pl.Dead = p.planKeeper(), p.planDead()

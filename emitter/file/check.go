@@ -60,7 +60,7 @@ func checkGlob(dir, glob string) doctor.Finding {
 		}
 		f.Level = doctor.Error
 		if len(files) > 1 || strings.ContainsAny(glob, meta) {
-			f.Text = file.topic + " " + f.Text
+			f.Text = file.name + " " + f.Text
 		}
 		return f
 	}

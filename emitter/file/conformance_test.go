@@ -18,7 +18,7 @@ import (
 )
 
 // quick are figures at which blocks, read-ahead and polls all come into play.
-var quick = tuning{poll: 5 * time.Millisecond, block: 64, record: 1 << 20, ahead: 4096, open: 2, workers: 2}
+var quick = tuning{poll: 5 * time.Millisecond, block: 64, record: 1 << 20, ahead: 4096, files: 2, workers: 2}
 
 func open(t *testing.T, dir string, framing emitter.Framing, globs ...string) *Emitter {
 	t.Helper()

@@ -1,136 +1,124 @@
 package file
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"strconv"
-	"strings"
+	"slices"
 
 	"github.com/cespare/xxhash/v2"
-
-	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/emitter"
-	"github.com/tridentd/tridentd/internal/csvscan"
 )
 
-// block is a run of records of one file with the bytes that hold them.
-type block struct {
-	base    int64 // number of the first record
-	records []span
-	raw     []byte
-	fields  []string // the header line's columns; nil for lines
-	values  int64    // bytes of all records' values
-
-	pos int64         // raw bytes of the file before raw
-	sum xxhash.Digest // of them
-}
-
-// span is one record within a block's raw bytes.
-type span struct {
-	start, end uint32 // its value
-	next       uint32 // behind its line end, if it has one
-}
-
-func (b *block) next() int64 { return b.base + int64(len(b.records)) }
-
-// identity is the file's fingerprint at record n, which is behind the block's first and at most next.
-func (b *block) identity(n int64) string {
-	to := b.records[n-b.base-1].next
-	return b.fingerprint(to).String()
-}
-
-func (b *block) fingerprint(to uint32) fingerprint {
-	sum := b.sum
-	_, _ = sum.Write(b.raw[:to]) // never fails
-	return fingerprint{bytes: b.pos + int64(to), sum: sum.Sum64()}
-}
-
-// append appends the records [from, to) to rs.
-func (b *block) append(rs []batch.Record, from, to int64) []batch.Record {
-	for i := from; i < to; i++ {
-		s := b.records[i-b.base]
-		rs = append(rs, batch.Record{Offset: i, Value: b.raw[s.start:s.end:s.end]})
-	}
-	return rs
-}
-
-// fingerprint identifies the beginning of a file: the xxHash64 of its first bytes, decompressed.
-type fingerprint struct {
-	bytes int64
-	sum   uint64
-}
-
-func (f fingerprint) String() string { return fmt.Sprintf("%d:%016x", f.bytes, f.sum) }
-
-func parseFingerprint(s string) (fingerprint, error) {
-	n, sum, ok := strings.Cut(s, ":")
-	var f fingerprint
-	var err, err2 error
-	f.bytes, err = strconv.ParseInt(n, 10, 64)
-	f.sum, err2 = strconv.ParseUint(sum, 16, 64)
-	if !ok || err != nil || err2 != nil || f.bytes < 0 || f.String() != s {
-		return fingerprint{}, fmt.Errorf("%q is no fingerprint of a file", s)
-	}
-	return f, nil
-}
-
 // cutter reads a file from its beginning and cuts it into records. Between two calls it may be detached from the file
-// and attached again: what it has consumed doesn't change.
+// and attached again, also under another path. What it has consumed must then still be there.
 type cutter struct {
-	path    string
-	framing emitter.Framing
-	size    int // of a block's buffer, in bytes
-	most    int // bytes of a record
+	*reading
+	path string
 
-	s    *stream
-	info os.FileInfo // of the file that pos and sum come from
-	buf  []byte
-	have []byte // read and not consumed: a part of buf
+	form  identity // how the file is read; without a fingerprint
+	fixed bool     // form is final: it was recorded, or has given a record
+	known bool     // form is fixed, or was detected from what the file holds so far
 
-	pos    int64         // raw bytes consumed
-	sum    xxhash.Digest // of them
-	next   int64         // number of the next record
-	header []string
-	tail   bool // the last record ended with the file: what comes next must be its line end
+	s        *stream
+	info     os.FileInfo // of the file that was attached last
+	complete bool        // as stream.complete, of that file
+	seen     landmarks
+	buf      []byte
+	have     []byte // read and not consumed: a part of buf
+
+	progress       // what was consumed
+	next     int64 // the offset of the next record
+	header   []string
+	tail     bool // the last record ended with the file, so its line end must come next
+	waits    wait // for what the bytes in have wait, after the end of the file was reached
 }
 
-var byteOrderMark = []byte("\ufeff")
+// wait says what an incomplete record at the end of a file lacks.
+type wait uint8
 
-func newCutter(path string, framing emitter.Framing, size, most int) *cutter {
-	c := &cutter{path: path, framing: framing, size: size, most: most}
-	c.sum.Reset()
+const (
+	forNothing wait = iota
+	forEnd
+	forQuote
+)
+
+// ending says what to do about an incomplete record at the end of a file.
+type ending uint8
+
+const (
+	growing ending = iota // wait for the rest
+	overdue               // wait, but give up an open quote that complete rows follow
+	final                 // the file is complete
+)
+
+// newCutter returns a cutter that reads a file as form says, or detects its dialect if form is nil.
+func (r *reading) newCutter(path string, form *identity) *cutter {
+	c := &cutter{reading: r, path: path, progress: newProgress()}
+	if form != nil {
+		c.form, c.fixed, c.known = *form, true, true
+		c.form.at, c.form.quotes = fingerprint{}, slices.Clip(form.quotes)
+	}
 	return c
 }
 
-// attach opens the file where the cutter stands. It may be another file by now (a rotated log): then everything
-// consumed must stand in it too.
+// verifyWhole is the size up to which all consumed bytes are compared whenever a file is attached.
+const verifyWhole = 256 << 10
+
+// attach opens the file at the cutter's position, and fails with *changed if it lacks what was consumed.
 func (c *cutter) attach(ctx context.Context) error {
 	if c.s != nil {
 		return nil
 	}
-	s, err := openStream(c.path)
+	if !c.fixed { // the file may have grown since, and now show another dialect
+		c.progress, c.header, c.known = newProgress(), nil, !c.detects()
+	}
+	return c.attachAt(ctx, c.fingerprint())
+}
+
+// attachAt opens the file after the bytes that fp covers.
+func (c *cutter) attachAt(ctx context.Context, fp fingerprint) error {
+	s, err := c.open(c.path)
 	if err != nil {
 		return err
 	}
-	c.have = nil
-	same := c.info != nil && os.SameFile(c.info, s.info) && !compressed(c.path)
-	switch {
-	case same && s.info.Size() < c.pos:
-		err = &changed{at: fingerprint{c.pos, c.sum.Sum64()}, now: fingerprint{bytes: s.info.Size()}}
-	case same:
+	if !c.fixed {
+		c.form.dialect = dialect{}
+		if c.detects() {
+			c.form.encoding = detectEncoding(s.head)
+		}
+		c.form.dialect = c.form.with(c.format)
+	}
+	s.decode(c.form.encoding)
+	if c.hasOnlyGrown(s) {
 		_, err = s.f.Seek(c.pos, io.SeekStart)
-	default:
-		err = skip(ctx, s, fingerprint{c.pos, c.sum.Sum64()}, nil)
+	} else {
+		var p progress
+		if p, err = skip(ctx, s, fp, c.form.cr); err == nil {
+			c.progress, c.seen = p, landmarks{}
+			err = c.seen.set(s, c.pos)
+		}
 	}
 	if err != nil {
 		return errors.Join(err, s.close())
 	}
-	c.s, c.info = s, s.info
+	c.s, c.info, c.complete, c.have = s, s.info, s.complete, nil
 	return nil
+}
+
+// hasOnlyGrown reports whether s is the large file that was attached before, with nothing but its end changed.
+func (c *cutter) hasOnlyGrown(s *stream) bool {
+	if c.pos <= verifyWhole || !s.seekable || c.complete || !os.SameFile(c.info, s.info) {
+		return false
+	}
+	return (s.info.Size() > c.info.Size() || unchanged(c.info, s.info)) && c.seen.hold(s.f)
+}
+
+// unchanged reports whether two descriptions are of the same file, which was not written in between.
+func unchanged(a, b os.FileInfo) bool {
+	return a != nil && b != nil && os.SameFile(a, b) && a.Size() == b.Size() && a.ModTime().Equal(b.ModTime())
 }
 
 // detach closes the file.
@@ -143,253 +131,209 @@ func (c *cutter) detach() error {
 	return err
 }
 
-// changed says that a file's beginning isn't what it was.
-type changed struct {
-	at, now fingerprint // now has fewer bytes if the file is shorter
-	tail    bool        // the last line was taken as a record and goes on now
+// skip reads the bytes that fp covers, and fails with *changed if they differ.
+func skip(ctx context.Context, r io.Reader, fp fingerprint, cr bool) (progress, error) {
+	p := newProgress()
+	err := p.readTo(ctx, r, fp.bytes, cr, make([]byte, min(fp.bytes, 256<<10)))
+	if err == nil && fp.bytes > 0 && p.fingerprint() != fp {
+		err = &changed{at: fp, now: p.fingerprint()}
+	}
+	return p, err
 }
 
-func (c *changed) Error() string {
-	switch {
-	case c.tail:
-		return fmt.Sprintf("the last line was read as a record at byte %d, and the file now goes on within that line", c.at.bytes)
-	case c.now.bytes < c.at.bytes:
-		return fmt.Sprintf("%d bytes were read before, now the file holds %d", c.at.bytes, c.now.bytes)
-	}
-	return fmt.Sprintf("the first %d bytes differ from what was read before: their fingerprint was %016x, now it is %016x", c.at.bytes, c.at.sum, c.now.sum)
-}
-
-// skip reads the bytes that fp covers and compares. sum, unless nil, is left at fp's end.
-func skip(ctx context.Context, r io.Reader, fp fingerprint, sum *xxhash.Digest) error {
-	if sum == nil {
-		sum = xxhash.New()
-	}
-	sum.Reset()
-	buf := make([]byte, min(fp.bytes, 256<<10))
-	for n := int64(0); n < fp.bytes; {
+// readTo consumes r up to byte end of the file, or to the end of the file if that comes first.
+func (p *progress) readTo(ctx context.Context, r io.Reader, end int64, cr bool, buf []byte) error {
+	for p.pos < end {
 		if err := context.Cause(ctx); err != nil {
 			return err
 		}
-		m, err := r.Read(buf[:min(fp.bytes-n, int64(len(buf)))])
-		_, _ = sum.Write(buf[:m])
-		n += int64(m)
-		switch {
-		case err == io.EOF && n < fp.bytes:
-			return &changed{at: fp, now: fingerprint{n, sum.Sum64()}}
-		case err != nil && err != io.EOF:
+		n, err := r.Read(buf[:min(end-p.pos, int64(len(buf)))])
+		p.add(buf[:n], cr)
+		if err == io.EOF || p.pos == end {
+			break
+		} else if err != nil {
 			return err
 		}
-	}
-	if got := sum.Sum64(); got != fp.sum {
-		return &changed{at: fp, now: fingerprint{fp.bytes, got}}
 	}
 	return nil
 }
 
-// resume puts a new cutter behind the record next-1, to which fp belongs, after comparing all that lies before.
-func (c *cutter) resume(ctx context.Context, next int64, fp fingerprint) error {
-	if c.framing == emitter.CSV {
-		// The header line lies below. A reading of its own keeps the other one free of framing.
-		h := newCutter(c.path, c.framing, min(c.size, 64<<10), c.most)
-		err := h.attach(ctx)
-		if err == nil {
-			_, err = h.cut(ctx, true)
+// landmarks are the hashes of the first and of the latest bytes that were read from a plain file. Comparing them shows
+// cheaply that the file was truncated, even if it has been refilled since.
+type landmarks [2]struct {
+	at, size int64
+	sum      uint64
+}
+
+const landmarkSize = 2 << 10
+
+// set takes the landmarks of a file that was read up to end.
+func (l *landmarks) set(s *stream, end int64) error {
+	if !s.seekable || end == 0 {
+		return nil
+	}
+	buf := make([]byte, min(end, landmarkSize))
+	for _, at := range [...]int64{0, end - int64(len(buf))} {
+		if _, err := s.f.ReadAt(buf, at); err == io.EOF {
+			return &changed{at: fingerprint{bytes: end}}
+		} else if err != nil {
+			return err
 		}
-		if err := errors.Join(err, h.detach()); h.header == nil && err != nil && !errors.Is(err, io.EOF) {
+		l.note(at, buf)
+	}
+	return nil
+}
+
+// note records that data was read at a position.
+func (l *landmarks) note(at int64, data []byte) {
+	n := min(len(data), landmarkSize)
+	if at == 0 {
+		l[0].size, l[0].sum = int64(n), xxhash.Sum64(data[:n])
+	}
+	l[1].at, l[1].size, l[1].sum = at+int64(len(data)-n), int64(n), xxhash.Sum64(data[len(data)-n:])
+}
+
+// hold reports whether a file still has the landmarks.
+func (l *landmarks) hold(f *os.File) bool {
+	var buf [landmarkSize]byte
+	for _, m := range l {
+		if m.size == 0 {
+			continue
+		}
+		if _, err := f.ReadAt(buf[:m.size], m.at); err != nil || xxhash.Sum64(buf[:m.size]) != m.sum {
+			return false
+		}
+	}
+	return true
+}
+
+// resume puts a new cutter at offset next, whose fingerprint is fp, after comparing everything before it.
+func (c *cutter) resume(ctx context.Context, next int64, fp fingerprint) error {
+	if err := c.attachAt(ctx, fp); err != nil {
+		return err
+	}
+	c.next = next
+	if c.csv {
+		h := c.newCutter(c.path, &c.form)
+		_, err := h.cut(ctx, final)
+		if err := errors.Join(err, h.detach()); h.header == nil {
 			return err
 		}
 		c.header = h.header
 	}
-	s, err := openStream(c.path)
-	if err != nil {
+	endsLine := c.last == '\n' || c.last == '\r' && c.form.cr
+	if c.tail = c.form.byLine() && c.container == nil && !endsLine; c.tail {
+		if err := c.fill(ctx); err != nil && err != io.EOF {
+			return err
+		}
+		_, _, err := c.endTail(c.have)
 		return err
 	}
-	last := &lastByte{r: s}
-	if err := skip(ctx, last, fp, &c.sum); err != nil {
-		return errors.Join(err, s.close())
-	}
-	c.s, c.info, c.pos, c.next = s, s.info, fp.bytes, next
-	if c.tail = last.b != '\n'; c.tail {
-		if err := c.fill(); err != nil && !errors.Is(err, io.EOF) {
-			return err
-		}
-		if _, _, err := c.endTail(c.have); err != nil {
-			return err
-		}
-	}
 	return nil
 }
 
-// lastByte remembers the last byte that went through it.
-type lastByte struct {
-	r io.Reader
-	b byte
-}
-
-func (l *lastByte) Read(p []byte) (int, error) {
-	n, err := l.r.Read(p)
-	if n > 0 {
-		l.b = p[n-1]
-	}
-	return n, err
-}
-
-// fill reads until the buffer is full or the file ends, which is io.EOF: a file that grows may go on later.
-func (c *cutter) fill() error {
-	if len(c.buf) == 0 {
-		c.buf = make([]byte, c.size)
-		c.have = c.buf[:copy(c.buf, c.have)]
-	}
-	for len(c.have) < len(c.buf) {
-		n, err := c.s.Read(c.buf[len(c.have):])
-		c.have = c.buf[:len(c.have)+n]
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// cut returns the next records, at least one, or io.EOF if there is none. final says that the file is complete: a last
-// line without a line end is a record then. On any other error the records before it have been returned already.
-func (c *cutter) cut(ctx context.Context, final bool) (*block, error) {
+// fill reads until the buffer is full or the file ends, which is io.EOF. A file that grows may continue later.
+func (c *cutter) fill(ctx context.Context) (err error) {
 	for {
 		if err := context.Cause(ctx); err != nil {
-			return nil, err
+			return err
 		}
-		err := c.fill()
-		if err != nil && !errors.Is(err, io.EOF) {
-			// What was read before the fault is whole, and counts.
-			if b, cutErr := c.take(false); b != nil || cutErr != nil {
-				return b, cutErr
+		if err := c.attach(ctx); err != nil {
+			return err
+		}
+		if len(c.buf) == 0 {
+			c.resize(max(c.bufferSize(), 2*len(c.have), int(c.form.head.bytes-c.pos)))
+		}
+		had := len(c.have)
+		for err = nil; len(c.have) < len(c.buf) && err == nil; {
+			var n int
+			n, err = c.s.Read(c.buf[len(c.have):])
+			c.have = c.buf[:len(c.have)+n]
+		}
+		if !c.s.seekable || c.seen.hold(c.s.f) {
+			if len(c.have) > had {
+				c.seen.note(c.pos, c.have)
 			}
-			return nil, err
-		}
-		ended := err != nil
-		b, cutErr := c.take(ended && final)
-		switch {
-		case b != nil || cutErr != nil:
-			return b, cutErr
-		case ended:
-			return nil, io.EOF
-		case len(c.have) == len(c.buf): // a record that is larger than the buffer
-			if len(c.buf) > c.most {
-				return nil, c.tooLong()
+			if err == nil || err == io.EOF {
+				return cmp.Or(c.checkHead(), err)
 			}
-			c.grow()
+			return err
+		}
+		// The file was rewritten while it was open. Attaching it again compares all that was consumed.
+		if err := c.detach(); err != nil {
+			return err
 		}
 	}
 }
 
-func (c *cutter) tooLong() error {
-	e := batch.NewError(batch.Permanent, batch.CodeBadRecord, "read", fmt.Errorf("a record of more than %d bytes at byte %d of the file", c.most, c.pos),
-		"check where the file's lines end")
-	if c.framing == emitter.CSV {
-		e.Remedy = "check the file for a quote that is opened and not closed"
+// checkHead fails if the file does not start as the generation of a log does. Its path may hold another one by now.
+func (c *cutter) checkHead() error {
+	if c.pos >= c.form.head.bytes {
+		return nil
 	}
-	return e
-}
-
-func (c *cutter) grow() {
-	buf := make([]byte, min(2*len(c.buf), c.most+1))
-	c.have = buf[:copy(buf, c.have)]
-	c.buf = buf
-}
-
-// take cuts what was read. It returns nil if that holds no complete record.
-func (c *cutter) take(final bool) (*block, error) {
-	data := c.have
-	at := 0 // consumed of data
-	if c.pos == 0 && bytes.HasPrefix(data, byteOrderMark) {
-		at = len(byteOrderMark)
-	}
-	if c.tail {
-		n, ended, err := c.endTail(data)
-		if err != nil || !ended {
-			return nil, err
-		}
-		at, c.tail = n, false
-	}
-	b := &block{base: c.next}
-	for at < len(data) {
-		rec, size := c.record(data[at:])
-		whole := size > 0
-		if !whole {
-			if !final {
-				break
-			}
-			rec, size = csvscan.Rest(data[at:]), len(data)-at
-		}
-		start := at
-		at += size
-		if c.framing == emitter.CSV {
-			if len(rec) == 0 {
-				continue // an empty line is no record
-			}
-			if c.header == nil {
-				if err := c.readHeader(rec); err != nil {
-					return nil, err
-				}
-				continue
-			}
-		}
-		b.records = append(b.records, span{start: uint32(start), end: uint32(start + len(rec)), next: uint32(at)})
-		b.values += int64(len(rec))
-		c.tail = !whole
-	}
-	b.raw, b.pos, b.sum, b.fields = data[:at:at], c.pos, c.sum, c.header
-	c.pos += int64(at)
-	_, _ = c.sum.Write(b.raw)
-	c.next = b.next()
-	rest := data[at:]
-	switch {
-	case len(b.records) == 0:
-		c.have = c.buf[:copy(c.buf, rest)]
-		return nil, nil
-	case at < len(c.buf)/2: // a block holds no more memory than twice its bytes
-		b.raw = bytes.Clone(b.raw)
-		c.have = c.buf[:copy(c.buf, rest)]
-	default:
-		c.buf, c.have = nil, rest
-	}
-	return b, nil
-}
-
-// endTail finds the line end of a record that ended with the file when it was read. ended is false if it isn't there
-// yet.
-func (c *cutter) endTail(data []byte) (n int, ended bool, err error) {
-	switch {
-	case len(data) == 0:
-		return 0, false, nil
-	case data[0] == '\n':
-		return 1, true, nil
-	case data[0] == '\r' && len(data) == 1:
-		return 0, false, nil
-	case data[0] == '\r' && data[1] == '\n':
-		return 2, true, nil
-	}
-	return 0, false, &changed{at: fingerprint{c.pos, c.sum.Sum64()}, tail: true}
-}
-
-func (c *cutter) record(data []byte) (rec []byte, size int) {
-	if c.framing == emitter.CSV {
-		return csvscan.Cut(data)
-	}
-	lf := bytes.IndexByte(data, '\n')
-	if lf < 0 {
-		return nil, 0
-	}
-	return csvscan.Rest(data[:lf]), lf + 1
-}
-
-func (c *cutter) readHeader(rec []byte) error {
-	fields, _, err := csvscan.Split(rec, nil, nil)
-	if err != nil {
-		return batch.NewError(batch.Permanent, batch.CodeBadRecord, "read", fmt.Errorf("header line: %w", err), "correct the file's first line")
-	}
-	c.header = make([]string, len(fields))
-	for i, f := range fields {
-		c.header[i] = string(f)
+	p := c.progress
+	p.add(c.have[:min(int64(len(c.have)), c.form.head.bytes-c.pos)], false)
+	if now := p.fingerprint(); now != c.form.head {
+		return &changed{at: c.form.head, now: now}
 	}
 	return nil
+}
+
+// bufferSize returns the size of the next block, which is small for a small file.
+func (c *cutter) bufferSize() int {
+	left := c.s.info.Size() - c.pos
+	if !c.s.seekable {
+		left = 8 * c.s.info.Size()
+	}
+	if left < 0 || !c.s.seekable && c.pos > 0 {
+		return c.block
+	}
+	return int(min(left+512, int64(c.block)))
+}
+
+func (c *cutter) resize(size int) {
+	buf := make([]byte, max(min(size, c.record+1), len(c.have)))
+	c.buf, c.have = buf, buf[:copy(buf, c.have)]
+}
+
+// cut returns the next records, at least one, or io.EOF if there is none. It returns any other error only after the
+// records before it.
+func (c *cutter) cut(ctx context.Context, end ending) (*block, error) {
+	for {
+		readErr := c.fill(ctx)
+		if c.s == nil || displaced(readErr) || context.Cause(ctx) != nil {
+			return nil, cmp.Or(context.Cause(ctx), readErr)
+		}
+		now := growing
+		if readErr == io.EOF {
+			if now = end; c.complete {
+				now = final
+			}
+			if now == final && c.s.text != nil && c.s.text.partial {
+				now, readErr = growing, errPartialCharacter
+			}
+		}
+		full := len(c.have) > c.record
+		if !c.known && (readErr != nil || full || sampled(c.have)) {
+			if err := c.detect(readErr == io.EOF); err != nil {
+				return nil, err
+			}
+		}
+		before := c.pos
+		if c.known {
+			if b, err := c.take(now, full); b != nil || err != nil {
+				return b, err
+			}
+		}
+		switch {
+		case readErr != nil:
+			return nil, readErr
+		case c.pos > before:
+		case full:
+			return nil, malformed(c.lines+1, fmt.Errorf("a record of more than %d bytes at byte %d of the file", c.record, c.pos),
+				"check the file's line ends, and the settings line_end and layout")
+		default:
+			c.resize(2 * len(c.buf))
+		}
+	}
 }

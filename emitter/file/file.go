@@ -1,57 +1,67 @@
-// Package file reads batches from files: plain lines, JSON lines, or CSV behind a header line; plain, .gz (all
-// members) or .zst.
+// Package file reads batches from files: lines of text, JSON, or CSV with a header line, compressed or not.
 //
-// Every file is a partition, and a record's offset is its number in the file, from 0; the header line of CSV is no
-// record. A position carries a fingerprint of all bytes below it, so that a file which isn't what it was when its
-// records were processed is an error and never a different answer. What was once read as a record stays that record:
-// a file may grow at its end, nothing else.
+// Every file is a partition, and a record's offset is its number in the file, from 0. A position carries a fingerprint
+// of all bytes below it, so that a file that differs from what was processed is an error and never a different answer.
+// A file may grow at its end, and must not change in any other way. With Source.Rotate it may also be renamed, copied
+// and truncated, or compressed.
 //
-// # Where a record ends
+// # Detection
 //
-// A line ends with LF or CRLF; neither belongs to the record. CSV records may hold line ends within quotes, and empty
-// lines between them are passed over. A byte order mark at the beginning of a file is passed over too.
+// For CSV and JSON, what Format leaves open is detected from the beginning of each file. The result is part of the
+// identity of the file's ranges, so a restart and a replay read the file the same way.
 //
-// A last line without a line end is a record in a compressed file, which is complete when it is there, and in any
-// file once Ends has been asked, as a bounded run does: the file then counts as it is. Otherwise the line may still be
-// in the writing, and waits for its end. If a line that was taken as a record goes on later, that is an error.
+// # The last line
 //
-// # What may happen to a file
+// A last line without a line end is a record in a compressed file, and in any file once Ends has been called, as a
+// bounded run does. Otherwise the writer may not have finished it, and it waits for its line end. If a line that was
+// read as a record becomes longer, that is an error.
 //
-// While it is open a plain file is looked at every second: it goes on where it has grown; one that has become shorter,
-// or that was replaced by another with other content, is an error. Compressed files are read once, to their end;
-// what was appended (another gzip member) is found at the next start. Files that begin to match a pattern become
-// partitions at their beginning; a compressed one does when it has stopped growing. Move files into place rather than
-// write them there.
+// # Changes and damage
 //
-// A damaged file (cut off, garbled) stops the pipeline when all records before the damage have committed. With the
-// file repaired, the next start goes on behind them.
+// Files and patterns are polled every second. A new file becomes a partition; a compressed one does so when it has
+// stopped growing. A damaged file stops the pipeline after all records before the damage have committed. Once the file
+// is repaired, the next start resumes there.
 package file
 
 import (
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
 )
 
 // Source reads files.
 type Source struct {
-	globs []string
+	globs     []string
+	format    Format
+	content   emitter.Content
+	container Container
+	ordered   bool
+	rotation  rotation
 	tuning
 }
 
-// tuning are the figures that tests set otherwise.
+// rotation says what a source does about rotated files.
+type rotation uint8
+
+const (
+	refuseRotation rotation = iota // stop at a file that looks like a rotated one
+	followRotation
+	ignoreRotation // every new name is new content
+)
+
+// tuning holds the sizes that tests make smaller.
 type tuning struct {
-	poll    time.Duration // between two looks at files and patterns
+	poll    time.Duration // between two checks of files and patterns
 	block   int           // bytes read at once
 	record  int           // bytes of the largest record
 	ahead   int64         // bytes read and not planned yet, of all files
-	open    int           // files open at a time
+	files   int           // files open at a time
 	workers int           // goroutines that read
 }
 
@@ -60,16 +70,64 @@ var defaults = tuning{
 	block:   256 << 10,
 	record:  16 << 20,
 	ahead:   64 << 20,
-	open:    4,
+	files:   4,
 	workers: 2,
 }
 
-// Paths returns a source of the named files. A name with *, ? or [ is a pattern as filepath.Match knows it; it may
-// match files that come later, or none. Relative names are relative to the pipeline's directory. The source's
-// partitions are named after the files, as they were given.
+// Paths returns a source of the named files. A name with *, ? or [ is a pattern as in filepath.Match; it may match
+// files that come later, or none. Relative names are relative to the pipeline's directory. The source's partitions are
+// named after the files, as they were given.
 func Paths(globs ...string) Source { return Source{globs: slices.Clone(globs), tuning: defaults} }
 
-// Describe names the files.
+// WithFormat returns the source with explicit settings in place of detection. A file that was partly read keeps its
+// dialect if the settings would change the records read so far.
+func (s Source) WithFormat(f Format) Source {
+	s.format = f
+	return s
+}
+
+// OrderByName returns a source that reads its files as one sequence, in the byte order of their names. Order-dependent
+// functions then follow the names, and only the current file holds the watermark back. By default, files are read
+// side by side. Records that arrive for an earlier name are read when they arrive.
+func (s Source) OrderByName() Source {
+	s.ordered = true
+	return s
+}
+
+// Rotate returns a source that follows log rotation, or one that takes every new file name for new content.
+//
+// If follow is true, files are recognized by their content, whatever their names have become, and each line is read
+// once. Rotated files next to a log (app.log.1, app.log-20260131.gz) are found even if the paths do not match them.
+// Each generation of a log is a partition with the log's name and the next number.
+//
+// By default, a new file that starts with what was read from a file that is gone, or whose rotated name it has, stops
+// the pipeline.
+func (s Source) Rotate(follow bool) Source {
+	if s.rotation = ignoreRotation; follow {
+		s.rotation = followRotation
+	}
+	return s
+}
+
+// Container opens a binary file that holds records. header becomes batch.Chunk.Fields. next returns the following
+// record, which is valid until the next call, or io.EOF. An error other than an *fs.PathError means that the file is
+// damaged. The same file must always give the same header and records.
+type Container func(r io.ReaderAt, size int64) (header []string, next func() ([]byte, error), err error)
+
+// WithContainer returns a source whose files are read by c instead of being cut into lines. Like compressed files,
+// they count as complete.
+func (s Source) WithContainer(c Container) Source {
+	s.container = c
+	return s
+}
+
+// Expect implements emitter.Detecting.
+func (s Source) Expect(c emitter.Content) emitter.Source {
+	s.content = c
+	return s
+}
+
+// Describe names the files. It omits the other settings, because the ledger records how each range was read.
 func (s Source) Describe() string { return "files " + strings.Join(s.globs, ", ") }
 
 // Inputs lists the files.
@@ -85,15 +143,26 @@ func (s Source) Open(id string, framing emitter.Framing, env emitter.Env) (emitt
 			return nil, err
 		}
 	}
+	if err := s.format.Validate(); err != nil {
+		return nil, configuration(fmt.Errorf("source %s: %w", id, err), "correct the setting")
+	}
 	if env.Logger == nil {
 		env.Logger = hclog.NewNullLogger()
 	}
-	if s.poll == 0 {
-		s.tuning = defaults
-	}
-	return newEmitter(id, s, framing, env), nil
+	return newEmitter(id, s.reading(framing), env), nil
 }
 
-func configuration(err error, remedy string) error {
-	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "open", err, remedy)
+// reading is a source together with the framing of its records. It is immutable.
+type reading struct {
+	Source
+	csv   bool
+	sniff bool // compression is recognized by content
 }
+
+func (s Source) reading(framing emitter.Framing) *reading {
+	r := &reading{Source: s, csv: framing == emitter.CSV && s.container == nil}
+	r.sniff = r.detects() || s.rotation == followRotation
+	return r
+}
+
+func (r *reading) detects() bool { return r.container == nil && (r.csv || r.content.JSON) }

@@ -212,7 +212,7 @@ func TestTakenLineGoesOn(t *testing.T) {
 	r.idle(p)
 	appendFile(t, path, "c\n")
 	r.until("error", func() bool { return r.em.Err() != nil })
-	wantError(t, r.em.Err(), batch.CodeFileChanged, "src/log-0 offset 2", "goes on within that line", "put the file back")
+	wantError(t, r.em.Err(), batch.CodeFileChanged, "log (source src, offset 2)", "goes on within that line", "put the file back")
 	saved := maps.Clone(r.at)
 	r.close()
 	_, err := begin(t, open(t, dir, emitter.Lines, "log"), saved)
@@ -242,7 +242,7 @@ func TestChangedFiles(t *testing.T) {
 
 			write(t, path, "one\nTwo\nthree\nfour\n")
 			_, err := begin(t, open(t, dir, emitter.Lines, name), saved)
-			wantError(t, err, batch.CodeFileChanged, "src/"+name+"-0 offset 2", "the first 8 bytes differ", "another name")
+			wantError(t, err, batch.CodeFileChanged, name+" (source src, offset 2)", "the first 8 bytes differ", "another name")
 
 			write(t, path, "one\n")
 			_, err = begin(t, open(t, dir, emitter.Lines, name), saved)
@@ -345,7 +345,7 @@ func TestJoinedAndCutGzip(t *testing.T) {
 		t.Fatalf("stopped before what is whole has committed: %v", err)
 	}
 	r.take(p, readable-2)
-	wantError(t, r.em.Err(), batch.CodeFileDamaged, fmt.Sprintf("src/f.gz-0 offset %d", readable), fmt.Sprintf("damaged behind record %d", readable-1), "cut off", "whole copy")
+	wantError(t, r.em.Err(), batch.CodeFileDamaged, fmt.Sprintf("f.gz (source src, offset %d)", readable), fmt.Sprintf("damaged after record %d", readable-1), "cut off", "whole copy")
 	saved := maps.Clone(r.at)
 	r.close()
 
@@ -360,7 +360,7 @@ func TestJoinedAndCutGzip(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = begin(t, open(t, dir, emitter.Lines, "f.gz"), saved)
-	wantError(t, err, batch.CodeFileDamaged, fmt.Sprintf("damaged before record %d, where reading was to go on", readable))
+	wantError(t, err, batch.CodeFileDamaged, fmt.Sprintf("damaged before record %d, where reading was to resume", readable))
 
 	if err := os.WriteFile(path, whole, 0o644); err != nil {
 		t.Fatal(err)
@@ -383,7 +383,7 @@ func TestGarbledFiles(t *testing.T) {
 		}
 		r := mustBegin(t, open(t, dir, emitter.Lines, name), nil)
 		r.until("error", func() bool { return r.em.Err() != nil })
-		wantError(t, r.em.Err(), batch.CodeFileDamaged, "src/"+name+"-0 offset 0", "before its first record")
+		wantError(t, r.em.Err(), batch.CodeFileDamaged, name+" (source src, offset 0)", "before its first record")
 		ends, err := r.em.Ends(context.Background())
 		if err != nil || ends[part(name)] != 1 {
 			t.Errorf("%s: Ends %v, %v", name, ends, err)
@@ -405,7 +405,7 @@ func TestGarbledFiles(t *testing.T) {
 	r := mustBegin(t, open(t, dir, emitter.Lines, "f.gz"), nil)
 	r.take(part("f.gz"), 100)
 	r.until("error", func() bool { return r.em.Err() != nil })
-	wantError(t, r.em.Err(), batch.CodeFileDamaged, "offset 100", "garbled")
+	wantError(t, r.em.Err(), batch.CodeFileDamaged, "offset 100", "corrupt")
 	r.close()
 }
 
@@ -456,9 +456,8 @@ func TestFaultyText(t *testing.T) {
 		whole      int
 		want       []string
 	}{
-		{"unclosed", "a\n1\n\"2\n" + strings.Repeat("3\n", 800), emitter.CSV, 1, []string{"offset 1", "a record of more than 1000 bytes at byte 4 of the file", "quote"}},
 		{"long", "ok\nok\n" + strings.Repeat("x", 1200) + "\n", emitter.Lines, 2, []string{"offset 2", "more than 1000 bytes", "line"}},
-		{"header", "a\"b\n1\n", emitter.CSV, 0, []string{"header line: offset 1: a quote", "first line"}},
+		{"header", "a\"b\n1\n", emitter.CSV, 0, []string{"f line 1", "header line: a quote", "header_line"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -564,7 +563,7 @@ func TestPositionWithoutFingerprint(t *testing.T) {
 	wantError(t, r.em.Err(), batch.CodeOutOfRange, "the position is at record 4, the file holds 3")
 	r.close()
 	_, err := begin(t, open(t, dir, emitter.Lines, "f"), at(2, "nonsense"))
-	wantError(t, err, batch.CodeConfiguration, `"nonsense" is no fingerprint`)
+	wantError(t, err, batch.CodeConfiguration, `"nonsense" is not the identity of a file`)
 }
 
 func TestReadAgainNotices(t *testing.T) {
@@ -620,8 +619,8 @@ func TestReadAheadIsBounded(t *testing.T) {
 		for _, f := range r.em.order {
 			sum += f.ahead
 		}
-		if sum != r.em.ahead || r.em.open > quick.open || sum > quick.ahead+int64(quick.workers*quick.block) {
-			t.Fatalf("%d bytes ahead (%d counted), %d files open", sum, r.em.ahead, r.em.open)
+		if sum != r.em.ahead || len(r.em.opened) > quick.files || sum > quick.ahead+int64(quick.workers*quick.block) {
+			t.Fatalf("%d bytes ahead (%d counted), %d files open", sum, r.em.ahead, len(r.em.opened))
 		}
 	}
 	time.Sleep(10 * time.Millisecond)

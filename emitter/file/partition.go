@@ -1,6 +1,7 @@
 package file
 
 import (
+	"cmp"
 	"os"
 	"sort"
 
@@ -8,33 +9,53 @@ import (
 	"github.com/tridentd/tridentd/emitter"
 )
 
-// partition is one file. Its fields belong to Emitter.mu, but for cut, which belongs to the worker while busy is set.
+// partition is one file, or one generation of a rotated log. Emitter.mu guards its fields, except that cut belongs to
+// a worker while busy is set.
 type partition struct {
-	id   batch.Partition
-	path string
+	id batch.Partition
+	location
 
 	admitted bool
-	acked    int64 // records below have committed
+	acked    int64 // the records below have committed
 	planned  int64 // where the last range ended
-	counted  int64 // records that the last count found; -1 if there was none
+	counted  int64 // the number of records at the last count, or -1
 
-	// blocks hold the records from the oldest that hasn't committed up to next, without a gap.
+	// blocks hold the records from the oldest that has not committed up to next, without a gap.
 	blocks []*block
-	next   int64 // the first record that hasn't been read yet
-	from   int64 // records below are read over after going back
-	ahead  int64 // bytes of blocks behind planned
+	next   int64 // the first record that has not been read yet
+	from   int64 // the records below are skipped, after going back
+	ahead  int64 // the bytes of blocks after planned
 
-	cut   *cutter
-	busy  bool
-	open  bool  // counts as an open file
-	ended bool  // at its last look the worker found the file's end
-	size  int64 // of the file then, as far as it was read
-	pos   int64 // of it, what was consumed
-	info  os.FileInfo
+	form *identity   // how the file is read; nil until that is final
+	mark fingerprint // of the file up to its last record that was read; zero if there is none
 
-	failed  error // a permanent fault behind next
-	trouble error // a transient one, looked at again with the next poll
-	missed  bool  // that the file is gone has been logged
+	cut    *cutter
+	busy   bool
+	open   bool // it is in Emitter.opened
+	queued bool // it is in Emitter.queue
+
+	// What the last worker found at the end of the file.
+	ended    bool
+	drained  bool        // it has read no record since
+	info     os.FileInfo // of the file that it opened
+	complete bool        // as stream.complete
+	writing  os.FileInfo // of a complete file that changed since, at the last poll
+	waits    wait
+	end      ending // what to do about an incomplete record
+	waited   int    // polls since the last record
+	quiet    int    // polls since the last change
+
+	failed  error       // a permanent error at next
+	trouble error       // a transient error; reading is retried after the next poll
+	stalled error       // an open quote has kept further records back for some time
+	gone    bool        // the file does not exist any more
+	lost    bool        // the content of a rotated log is no longer at path
+	found   os.FileInfo // of the file in which the poller found the content of a rotated log
+
+	// The links of a sequence, in which a file is planned only after those before it.
+	prev    *partition
+	leads   bool // a later file waits for this one
+	through bool // this file and those before it are planned to their ends
 }
 
 // low is the first record that can be planned without going back.
@@ -45,18 +66,28 @@ func (f *partition) low() int64 {
 	return max(f.next, f.from)
 }
 
-// at returns the index of the block that holds record n, len(f.blocks) if none does.
+// readable reports whether a worker may find records in the file.
+func (f *partition) readable() bool {
+	return f.admitted && !f.ended && !f.lost && f.failed == nil && f.trouble == nil
+}
+
+// exhausted reports whether everything in the file has been planned.
+func (f *partition) exhausted() bool {
+	return f.ended && f.failed == nil && f.waits == forNothing && f.planned >= f.next
+}
+
+// at returns the index of the block that holds record n, or len(f.blocks).
 func (f *partition) at(n int64) int {
 	return sort.Search(len(f.blocks), func(i int) bool { return f.blocks[i].next() > n })
 }
 
-// measure sets ahead, and returns by how much it changed.
+// measure updates ahead, and returns by how much it changed.
 func (f *partition) measure() int64 {
 	before := f.ahead
 	f.ahead = 0
 	if i := f.at(f.planned); i < len(f.blocks) {
 		b, last := f.blocks[i], f.blocks[len(f.blocks)-1]
-		f.ahead = last.pos + int64(len(last.raw)) - b.pos
+		f.ahead = last.before.pos + int64(len(last.raw)) - b.before.pos
 		if n := f.planned - b.base; n > 0 {
 			f.ahead -= int64(b.records[n-1].next)
 		}
@@ -64,7 +95,7 @@ func (f *partition) measure() int64 {
 	return f.ahead - before
 }
 
-// plan returns the range from a record on, within limit.
+// plan returns the range that starts at a record, within limit.
 func (f *partition) plan(from int64, limit emitter.Limit) (batch.Range, bool) {
 	n, bytes := from, int64(0)
 	fits := func(records, size int64) bool {
@@ -92,10 +123,10 @@ func (f *partition) plan(from int64, limit emitter.Limit) (batch.Range, bool) {
 	if n == from {
 		return batch.Range{}, false
 	}
-	return batch.Range{Partition: f.id, Start: from, End: n, Identity: last.identity(n), LeaderEpoch: batch.NoEpoch}, true
+	return batch.Range{Partition: f.id, Start: from, End: n, Identity: last.identity(n).String(), LeaderEpoch: batch.NoEpoch}, true
 }
 
-// held returns the blocks that hold [start, end), nil if they are not all there.
+// held returns the blocks that hold [start, end), or nil if they are not all there.
 func (f *partition) held(start, end int64) []*block {
 	i, j := f.at(start), f.at(end-1)
 	if j == len(f.blocks) || f.blocks[i].base > start {
@@ -104,7 +135,7 @@ func (f *partition) held(start, end int64) []*block {
 	return f.blocks[i : j+1 : j+1]
 }
 
-// ack forgets the records below n.
+// ack releases the records below n.
 func (f *partition) ack(n int64) {
 	if n <= f.acked {
 		return
@@ -116,10 +147,10 @@ func (f *partition) ack(n int64) {
 }
 
 func (f *partition) status() emitter.Status {
-	s := emitter.Status{Partition: f.id, End: -1, LogEnd: -1, Start: 0, Err: f.failed}
+	s := emitter.Status{Partition: f.id, End: -1, LogEnd: -1, Start: 0, Err: cmp.Or(f.failed, f.trouble, f.stalled)}
 	switch {
-	case f.failed != nil:
-		s.End = max(f.next+1, f.counted) // the record at the fault is there, though it can't be read
+	case f.failed != nil || f.stalled != nil:
+		s.End = max(f.next+1, f.counted) // the record at the error exists, although it cannot be read
 	case f.ended:
 		s.End = f.next
 		s.AtEnd = f.planned >= f.next
@@ -127,8 +158,5 @@ func (f *partition) status() emitter.Status {
 		s.End = max(f.counted, f.next)
 	}
 	s.LogEnd = s.End
-	if f.trouble != nil {
-		s.Err = f.trouble
-	}
 	return s
 }

@@ -12,11 +12,18 @@ import (
 	"github.com/tridentd/tridentd/internal/names"
 )
 
-// found is a file that a source reads.
+// location says where a file is.
+type location struct {
+	name string // as the source's paths spell it, with slashes
+	path string // where to open it
+}
+
+// found is a file that a source's paths name.
 type found struct {
-	topic string // the name in partitions
-	path  string // where to open it
-	named bool   // given by its name, so that it must be there
+	location
+	named bool        // by its name and not by a pattern, so that it must exist
+	info  os.FileInfo // nil if it does not exist
+	kin   kinship
 }
 
 const meta = "*?["
@@ -47,7 +54,8 @@ func expand(dir string, globs []string) ([]found, error) {
 	for _, g := range globs {
 		path := resolve(dir, g)
 		if _, err := os.Lstat(path); err == nil || !strings.ContainsAny(g, meta) {
-			add(found{topic: filepath.ToSlash(filepath.Clean(g)), path: path, named: true})
+			info, _ := os.Stat(path) // check reports the error
+			add(found{location{filepath.ToSlash(filepath.Clean(g)), path}, true, info, byPaths})
 			continue
 		}
 		pattern := filepath.Clean(g)
@@ -62,7 +70,8 @@ func expand(dir string, globs []string) ([]found, error) {
 			if hidden(m) && !hidden(g) {
 				continue
 			}
-			if info, err := os.Stat(m); err != nil || !info.Mode().IsRegular() {
+			info, err := os.Stat(m)
+			if err != nil || !info.Mode().IsRegular() {
 				continue
 			}
 			topic := m
@@ -71,10 +80,10 @@ func expand(dir string, globs []string) ([]found, error) {
 					return nil, err
 				}
 			}
-			add(found{topic: filepath.ToSlash(topic), path: m})
+			add(found{location{filepath.ToSlash(topic), m}, false, info, byPaths})
 		}
 	}
-	slices.SortFunc(all, func(a, b found) int { return strings.Compare(a.topic, b.topic) })
+	slices.SortFunc(all, func(a, b found) int { return strings.Compare(a.name, b.name) })
 	return all, nil
 }
 
@@ -99,7 +108,7 @@ func quote(dir string) string {
 	return b.String()
 }
 
-// check tells whether a file that was found can be read at all.
+// check reports why a file cannot be opened.
 func check(path string) error {
 	info, err := os.Stat(path)
 	if err != nil {

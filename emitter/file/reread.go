@@ -1,108 +1,141 @@
 package file
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"slices"
 	"sync"
 
 	"github.com/tridentd/tridentd/batch"
 )
 
-// chunkRecords is the most records of a chunk: its headers stay in the cache while the pipeline goes over them.
-const chunkRecords = 2048
-
-var chunks = sync.Pool{New: func() any { return &batch.Chunk{Records: make([]batch.Record, 0, chunkRecords)} }}
-
-// Read passes the records of r on, from what has been read ahead or from the file once more.
+// Read passes on the records of r, from what has been read ahead or else from the file.
 func (e *Emitter) Read(ctx context.Context, r batch.Range, yield func(*batch.Chunk) error) error {
-	e.mu.Lock()
-	f := e.parts[r.Partition]
+	_, err := e.visit(ctx, r, r.End, func(b *block) error { return b.yield(ctx, r, yield) })
+	return err
+}
+
+// Locate implements emitter.Locator.
+func (e *Emitter) Locate(ctx context.Context, r batch.Range, offset int64) (file string, line int64) {
+	if offset < r.Start || offset >= r.End {
+		offset = batch.NoOffset
+	}
+	at, _ := e.visit(ctx, r, offset+1, func(b *block) error { // an error leaves the line unknown
+		if b.base <= offset && offset < b.next() && e.source.container == nil {
+			line = b.line(offset)
+		}
+		return nil
+	})
+	return at.name, line
+}
+
+// visit calls f with the blocks that hold the records of r below end, and returns where the file is.
+func (e *Emitter) visit(ctx context.Context, r batch.Range, end int64, f func(*block) error) (location, error) {
+	id, err := parseIdentity(r.Identity)
+	if err != nil {
+		return location{}, unreplayable(err, "restore the store from a savepoint").At(r.Partition, r.Start)
+	}
+	var at location
 	var blocks []*block
-	if f != nil {
-		blocks = f.held(r.Start, r.End)
+	form := &id
+	e.mu.Lock()
+	if p := e.parts[r.Partition]; p != nil && (!p.gone || p.admitted) {
+		if at, blocks = p.location, p.held(r.Start, r.End); r.Identity == "" {
+			form = p.form
+		}
 	}
 	e.mu.Unlock()
-	if f == nil {
-		return unreplayable(fmt.Errorf("the source doesn't read this file"), "put the file back on the list").At(r.Partition, r.Start)
+	if end <= r.Start {
+		return at, nil
 	}
-	if blocks == nil {
-		return e.readAgain(ctx, f, r, yield)
+	if blocks == nil || r.Identity != "" && !blocks[len(blocks)-1].cutsLike(id) {
+		return e.readAgain(ctx, at, form, r, end, f)
 	}
 	for _, b := range blocks {
-		if err := b.yield(ctx, r, yield); err != nil {
-			return err
+		if err := f(b); err != nil {
+			return at, err
 		}
+	}
+	return at, nil
+}
+
+// cutsLike reports whether the records up to the block's end were cut as the identity of a range says.
+func (b *block) cutsLike(id identity) bool {
+	below, _ := slices.BinarySearch(b.form.quotes, id.at.bytes)
+	return b.form.dialect == id.dialect && slices.Equal(b.form.quotes[:below], id.quotes)
+}
+
+// verify compares the file up to offset n, which ends a record of the block, with a fingerprint.
+func (b *block) verify(n int64, want fingerprint) error {
+	// A record that had no line end when it was read may have one by now.
+	s := b.records[n-b.base-1]
+	to := s.next
+	if at := want.bytes - b.before.pos; int64(s.end) <= at && at < int64(s.next) {
+		to = uint32(at)
+	}
+	if now := b.upTo(to).fingerprint(); now != want {
+		return &changed{at: want, now: now}
 	}
 	return nil
 }
 
-// yield passes on the block's part of r.
-func (b *block) yield(ctx context.Context, r batch.Range, yield func(*batch.Chunk) error) error {
-	from, end := max(r.Start, b.base), min(r.End, b.next())
-	c := chunks.Get().(*batch.Chunk)
-	used := min(end-from, chunkRecords)
-	defer func() {
-		clear(c.Records[:used]) // the pool must not keep blocks alive
-		chunks.Put(c)
-	}()
-	c.Fields = b.fields
-	for from < end {
-		if err := context.Cause(ctx); err != nil {
-			return err
-		}
-		to := min(from+chunkRecords, end)
-		c.Records = b.append(c.Records[:0], from, to)
-		if err := yield(c); err != nil {
-			return err
-		}
-		from = to
-	}
-	return nil
-}
-
-// cursor reads a file in ranges that follow each other, as a replay does.
+// cursor reads a file in consecutive ranges, as a replay does.
 type cursor struct {
+	p batch.Partition
+	location
 	cut *cutter
-	b   *block // the last one cut; nil at the beginning
+	b   *block // the last one that was cut; nil at the beginning
 }
 
-// cursors keeps a few of them between two ranges.
+// serves reports whether the cursor can continue with a range.
+func (c *cursor) serves(r batch.Range, form *identity) bool {
+	if c.b.base > r.Start || form != nil && (c.cut.form.dialect != form.dialect || !c.knows(form)) {
+		return false
+	}
+	// What the cursor made of the end of the file may be out of date.
+	info, _ := os.Stat(c.path)
+	return unchanged(info, c.cut.info) || !c.cut.tail && !c.cut.complete && len(c.cut.form.quotes) == 0
+}
+
+// knows reports whether the cursor gives up all the quotes that form lists.
+func (c *cursor) knows(form *identity) bool {
+	have := c.cut.form.quotes
+	return len(have) >= len(form.quotes) && slices.Equal(have[:len(form.quotes)], form.quotes)
+}
+
+// cursors keeps a few cursors between two ranges.
 type cursors struct {
 	most int
 	mu   sync.Mutex
-	kept []*keptCursor // the longest unused first
-}
-
-type keptCursor struct {
-	p batch.Partition
-	c *cursor
+	kept []*cursor // the longest unused first
 }
 
 // take removes the cursor of p, if there is one.
 func (cs *cursors) take(p batch.Partition) *cursor {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	for i, k := range cs.kept {
-		if k.p == p {
-			cs.kept = append(cs.kept[:i], cs.kept[i+1:]...)
-			return k.c
+	for i, c := range cs.kept {
+		if c.p == p {
+			cs.kept = slices.Delete(cs.kept, i, i+1)
+			return c
 		}
 	}
 	return nil
 }
 
-// put keeps a cursor in place of the longest unused one.
-func (cs *cursors) put(p batch.Partition, c *cursor) error {
+// put keeps a cursor, if necessary in place of the longest unused one.
+func (cs *cursors) put(c *cursor) (err error) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	var err error
 	if len(cs.kept) >= cs.most {
-		err = cs.kept[0].c.cut.detach()
-		cs.kept = cs.kept[1:]
+		err = cs.kept[0].cut.detach()
+		cs.kept = slices.Delete(cs.kept, 0, 1)
 	}
-	cs.kept = append(cs.kept, &keptCursor{p, c})
+	cs.kept = append(cs.kept, c)
 	return err
 }
 
@@ -110,86 +143,84 @@ func (cs *cursors) close() error {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	var errs []error
-	for _, k := range cs.kept {
-		errs = append(errs, k.c.cut.detach())
+	for _, c := range cs.kept {
+		errs = append(errs, c.cut.detach())
 	}
 	cs.kept = nil
 	return errors.Join(errs...)
 }
 
-// readAgain reads r from the file, from its beginning or from where the range before ended.
-func (e *Emitter) readAgain(ctx context.Context, f *partition, r batch.Range, yield func(*batch.Chunk) error) error {
-	c := e.cursors.take(f.id)
-	if c != nil && c.b != nil && c.b.base > r.Start {
+// readAgain reads the records of r below end from the file, starting at its beginning or where the last range ended.
+func (e *Emitter) readAgain(ctx context.Context, at location, form *identity, r batch.Range, end int64, f func(*block) error) (location, error) {
+	c := e.cursors.take(r.Partition)
+	if c != nil && (!c.serves(r, form) || e.rotates() && !c.continues(form)) {
 		e.closeCutter(c.cut)
 		c = nil
 	}
 	if c == nil {
-		c = &cursor{cut: e.newCutter(f.path)}
+		remedy := "put the file back on the list"
+		if e.rotates() && form != nil && (form.at.bytes > 0 || form.head.bytes > 0) {
+			at, remedy = e.locateContent(ctx, r.Partition, form), "put the rotated file next to the log"
+		}
+		if at.path == "" {
+			return at, cmp.Or(context.Cause(ctx), error(unreplayable(errors.New("the source doesn't read this file"), remedy).At(r.Partition, r.Start)))
+		}
+		c = &cursor{p: r.Partition, location: at, cut: e.source.newCutter(at.path, form)}
 	}
-	if err := c.read(ctx, f, r, yield); err != nil {
+	if err := c.read(ctx, form, r, end, f); err != nil {
 		e.closeCutter(c.cut)
-		return err
+		return c.location, err
 	}
-	return e.cursors.put(f.id, c)
+	return c.location, e.cursors.put(c)
 }
 
-func (c *cursor) read(ctx context.Context, f *partition, r batch.Range, yield func(*batch.Chunk) error) error {
-	if err := c.cut.attach(ctx); err != nil {
-		return f.located("read", r.Start, err)
-	}
-	for c.b == nil || c.b.next() <= r.Start {
-		if err := c.advance(ctx, f, r); err != nil {
-			return err
+// continues reports whether the cursor of a rotated log can be used for a later range. Its file may be a short copy, or
+// another generation that starts with the same lines, so a cursor that is still near the beginning is not trusted.
+func (c *cursor) continues(form *identity) bool {
+	return form == nil || c.b.before.pos > 0 && (c.cut.complete || c.cut.form.encoding != "" || c.cut.info.Size() >= form.at.bytes)
+}
+
+// locateContent returns the file of a rotated log that has the content of an identity, or the zero location.
+func (e *Emitter) locateContent(ctx context.Context, p batch.Partition, id *identity) location {
+	g := []*generation{{id: p, encoding: id.encoding, head: id.head, mark: id.at}}
+	files, _ := expand(e.dir, e.source.globs) // Open has checked the patterns
+	for _, file := range e.withRotated(files) {
+		if same, _ := e.source.startsWith(ctx, file.path, g, (*generation).beginning); len(same) == 0 {
+			continue
+		}
+		if same, _ := e.source.startsWith(ctx, file.path, g, (*generation).position); len(same) > 0 {
+			return file.location
 		}
 	}
+	return location{}
+}
+
+func (c *cursor) read(ctx context.Context, form *identity, r batch.Range, end int64, f func(*block) error) error {
 	for {
-		if err := c.b.yield(ctx, r, yield); err != nil {
-			return err
+		if c.b != nil && c.b.next() > r.Start {
+			if err := f(c.b); err != nil {
+				return err
+			}
+			if c.b.next() >= end {
+				break
+			}
 		}
-		if r.End <= c.b.next() {
-			return compare(c.b, r)
+		b, err := c.cut.cut(ctx, final)
+		if errors.Is(err, io.EOF) {
+			err = unreplayable(fmt.Errorf("[%d,%d) is to be read again, the file holds %d records", r.Start, r.End, c.cut.next),
+				"put the file back as it was")
+			return c.located("read", c.p, r.Start, err)
+		} else if err != nil {
+			return c.located("read", c.p, c.cut.next, err)
 		}
-		if err := c.advance(ctx, f, r); err != nil {
-			return err
-		}
+		c.b = b
 	}
-}
-
-func (c *cursor) advance(ctx context.Context, f *partition, r batch.Range) error {
-	b, err := c.cut.cut(ctx, true)
-	switch {
-	case errors.Is(err, io.EOF):
-		return unreplayable(fmt.Errorf("[%d,%d) is to be read again, the file holds %d records", r.Start, r.End, c.cut.next),
-			"put the file back as it was").At(f.id, r.Start)
-	case err != nil:
-		return f.located("read", c.cut.next, err)
+	if form == nil || form.at.bytes == 0 || r.Identity == "" || end < r.End {
+		return nil
 	}
-	c.b = b
+	if err := c.b.verify(r.End, form.at); err != nil {
+		return c.located("read", c.p, r.Start, unreplayable(fmt.Errorf("[%d,%d) cannot be read again: %w", r.Start, r.End, err),
+			"put the file back as it was (it may have grown at its end)"))
+	}
 	return nil
-}
-
-// compare holds the block in which r ends against the fingerprint that r carries.
-func compare(b *block, r batch.Range) error {
-	if r.Identity == "" {
-		return nil
-	}
-	want, err := parseFingerprint(r.Identity)
-	if err != nil {
-		return unreplayable(err, "restore the store from a savepoint").At(r.Partition, r.Start)
-	}
-	// A record that had no line end when it was read may have one by now: the fingerprint says how far it went.
-	now := fingerprint{bytes: b.pos + int64(b.records[r.End-b.base-1].next)}
-	if at := want.bytes - b.pos; at >= 0 && at <= int64(len(b.raw)) {
-		now = b.fingerprint(uint32(at))
-	}
-	if now == want {
-		return nil
-	}
-	return unreplayable(fmt.Errorf("[%d,%d) cannot be read again: %w", r.Start, r.End, &changed{at: want, now: now}),
-		"put the file back as it was (it may have grown at its end)").At(r.Partition, r.Start)
-}
-
-func unreplayable(err error, remedy string) *batch.Error {
-	return batch.NewError(batch.Permanent, batch.CodeUnreplayable, "read", err, remedy)
 }

@@ -2,49 +2,53 @@ package file
 
 import (
 	"bufio"
-	"context"
+	"bytes"
+	"compress/bzip2"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
-
-	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/remedy"
+	"github.com/pierrec/lz4/v4"
 )
 
-// compressed tells by its name whether a file is read through a decompressor. Such a file is complete when it is
-// there; a plain one may grow.
-func compressed(path string) bool {
-	return strings.HasSuffix(path, ".gz") || strings.HasSuffix(path, ".zst")
-}
+// headSize is the number of bytes by which compression and encoding are recognized.
+const headSize = 16
 
-// stream is an opened file, decompressed.
+// stream is an open file, decompressed.
 type stream struct {
-	io.Reader
-	f    *os.File
-	zr   *zstd.Decoder
-	info os.FileInfo
+	r      io.Reader
+	f      *os.File
+	info   os.FileInfo // as of opening
+	head   []byte      // the first bytes, decompressed
+	fields []string    // the header of a Container
+
+	compression string // "" for none
+	complete    bool   // the file is written as a whole, and does not grow line by line
+	seekable    bool   // r delivers the bytes of f
+	zr          *zstd.Decoder
+	text        *growingText // set by decode
 }
 
-// damage marks an error of a decompressor: the file's content is at fault, not the reading of it. It doesn't unwrap,
-// as an io.EOF inside means anything but a good end.
-type damage struct{ err error }
+func (s *stream) Read(p []byte) (int, error) { return s.r.Read(p) }
 
-func (d *damage) Error() string {
-	if errors.Is(d.err, io.ErrUnexpectedEOF) || errors.Is(d.err, io.EOF) {
-		return "the file is cut off in the middle of its compressed data"
+func (s *stream) close() error {
+	if s.zr != nil {
+		s.zr.Close()
 	}
-	return "the compressed data is garbled: " + d.err.Error()
+	return s.f.Close()
 }
 
-// openStream opens a regular file at its beginning.
-func openStream(path string) (s *stream, err error) {
-	// A pipe would block in Open for as long as nobody writes to it.
+// open opens a regular file at its beginning.
+func (r *reading) open(path string) (_ *stream, err error) {
+	// Opening a pipe would block until it has a writer.
 	if info, err := os.Stat(path); err != nil {
 		return nil, err
 	} else if !info.Mode().IsRegular() {
@@ -54,114 +58,141 @@ func openStream(path string) (s *stream, err error) {
 	if err != nil {
 		return nil, err
 	}
+	s := &stream{r: f, f: f, seekable: true}
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, f.Close())
+			err = errors.Join(err, s.close())
 		}
 	}()
-	s = &stream{Reader: f, f: f}
 	if s.info, err = f.Stat(); err != nil {
 		return nil, err
 	}
+	if r.container != nil {
+		header, next, err := r.container(f, s.info.Size())
+		records := &containerReader{next: next}
+		records.frame(fmt.Appendf(nil, "%q", header))
+		s.r, s.fields, s.seekable, s.complete = records, header, false, true
+		return s, corrupt("", err)
+	}
+	s.head = make([]byte, headSize)
+	n, err := f.ReadAt(s.head, 0)
+	if s.head = s.head[:n]; err != nil && !errors.Is(err, io.EOF) {
+		return nil, err
+	}
+	return s, s.decompress(r.compressionOf(path, s.head))
+}
+
+// compressionOf returns the compression of a file with the given first bytes, or "".
+func (r *reading) compressionOf(path string, head []byte) string {
+	ext := filepath.Ext(path)
 	switch {
-	case strings.HasSuffix(path, ".gz"):
-		zr, err := gzip.NewReader(bufio.NewReaderSize(f, 64<<10))
-		if err != nil {
-			return nil, decompressing(err)
-		}
-		s.Reader = reader(zr.Read)
-	case strings.HasSuffix(path, ".zst"):
-		// Several goroutines for one file would only take cores from other files and from the pipeline.
-		if s.zr, err = zstd.NewReader(f, zstd.WithDecoderConcurrency(1)); err != nil {
-			return nil, err
-		}
-		s.Reader = reader(s.zr.Read)
+	case r.format.Compression == "none":
+		return ""
+	case r.format.Compression != "":
+		return r.format.Compression
+	case !r.sniff && (ext == ".gz" || ext == ".zst"):
+		return compressionByExtension[ext]
+	case !r.sniff:
+		return ""
 	}
-	return s, nil
-}
-
-// reader makes the errors of a decompressor known as such.
-type reader func(p []byte) (int, error)
-
-func (r reader) Read(p []byte) (int, error) {
-	n, err := r(p)
-	if err != nil && !errors.Is(err, io.EOF) {
-		err = decompressing(err)
-	}
-	return n, err
-}
-
-func decompressing(err error) error {
-	if _, ok := errors.AsType[*fs.PathError](err); ok {
-		return err
-	}
-	return &damage{err}
-}
-
-func (s *stream) close() error {
-	if s.zr != nil {
-		s.zr.Close()
-	}
-	return s.f.Close()
-}
-
-// irregular is the error for what is no file.
-type irregular struct {
-	path string
-	mode fs.FileMode
-}
-
-func (e *irregular) Error() string {
-	if e.mode.IsDir() {
-		return e.path + " is a directory"
-	}
-	return fmt.Sprintf("%s is no regular file (%s)", e.path, e.mode.Type())
-}
-
-// located makes err an error of one file at a record. What is known about it already stays.
-func (f *partition) located(op string, record int64, err error) error {
-	var known *batch.Error
+	starts := func(magic string) bool { return bytes.HasPrefix(head, []byte(magic)) }
 	switch {
-	case err == nil:
+	case starts("\x1f\x8b"):
+		return "gzip"
+	case starts("\x28\xb5\x2f\xfd"), len(head) >= 4 && head[0]&0xf0 == 0x50 && string(head[1:4]) == "\x2a\x4d\x18":
+		return "zstd" // the second form is a skippable frame
+	case starts("\x04\x22\x4d\x18"):
+		return "lz4"
+	case starts("BZh") && len(head) >= 10 && (string(head[4:10]) == "1AY&SY" || string(head[4:7]) == "\x17rE"):
+		return "bzip2"
+	case len(head) >= 4 && utf8.Valid(head[:4]) && bytes.IndexByte(head, 0) < 0:
+		return "" // text, as a browser saves a download that it has decompressed
+	}
+	return compressionByExtension[strings.ToLower(ext)]
+}
+
+var compressionByExtension = map[string]string{".gz": "gzip", ".zst": "zstd", ".bz2": "bzip2", ".lz4": "lz4"}
+
+func (s *stream) decompress(compression string) (err error) {
+	if compression == "" {
 		return nil
-	case errors.As(err, &known) && known.Partition == batch.Partition{}:
-		return known.At(f.id, record)
-	case known != nil, errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
+	}
+	var r io.Reader = bufio.NewReaderSize(s.f, int(min(s.info.Size(), 64<<10)))
+	switch compression {
+	case "gzip":
+		r, err = gzip.NewReader(r)
+	case "zstd":
+		// More goroutines for one file would only take cores from other files and from the pipeline.
+		s.zr, err = zstd.NewReader(r, zstd.WithDecoderConcurrency(1))
+		r = s.zr
+	case "bzip2":
+		r = bzip2.NewReader(r)
+	case "lz4":
+		r = lz4.NewReader(r)
+	}
+	if err != nil {
+		return corrupt("compressed ", err)
+	}
+	s.compression, s.complete, s.seekable = compression, true, false
+	d := &decompressor{r: r}
+	n, _ := io.ReadFull(d, s.head[:headSize]) // d returns an error again
+	s.head = s.head[:n]
+	s.r = io.MultiReader(bytes.NewReader(s.head), d)
+	return nil
+}
+
+// decompressor reports the errors of a decompressing reader as damage, and repeats the first error.
+type decompressor struct {
+	r   io.Reader
+	err error
+}
+
+func (d *decompressor) Read(p []byte) (n int, _ error) {
+	if d.err == nil {
+		if n, d.err = d.r.Read(p); d.err != io.EOF {
+			d.err = corrupt("compressed ", d.err)
+		}
+	}
+	return n, d.err
+}
+
+// corrupt turns the error of a parser of binary data into damage, unless it is an I/O error.
+func corrupt(kind string, err error) error {
+	if _, ok := errors.AsType[*fs.PathError](err); ok || err == nil {
 		return err
 	}
-	e := batch.NewError(batch.Transient, batch.CodeUnavailable, op, err, "")
-	var dam *damage
-	var irr *irregular
-	var ch *changed
-	switch {
-	case errors.As(err, &ch):
-		e.Kind, e.Code = batch.Permanent, batch.CodeFileChanged
-		e.Remedy = "put the file back as it was (it may have grown at its end); if it now holds only new records, " +
-			"give it another name or read it from its start with " + remedy.RereadTopic(f.id)
-	case errors.As(err, &dam):
-		e.Kind, e.Code = batch.Permanent, batch.CodeFileDamaged
-		switch {
-		case op == "open":
-			e.Err = fmt.Errorf("damaged before record %d, where reading was to go on: %w", record, err)
-		case record == 0:
-			e.Err = fmt.Errorf("damaged before its first record: %w", err)
-		default:
-			e.Err = fmt.Errorf("damaged behind record %d: %w", record-1, err)
-		}
-		e.Remedy = "replace the file with a whole copy and start again; reading resumes after the committed records"
-	case errors.As(err, &irr):
-		e.Kind, e.Code = batch.Permanent, batch.CodeConfiguration
-		e.Remedy = "name files, or use a pattern such as dir/*.csv"
-	case errors.Is(err, fs.ErrNotExist):
-		e.Kind, e.Code = batch.Permanent, batch.CodeFileMissing
-		e.Err = fmt.Errorf("%s does not exist", f.path)
-		e.Remedy = "put the file back, or remove it from the source's paths"
-		if near, ok := nearest(f.path); ok {
-			e.Remedy = fmt.Sprintf("did you mean %s?", near)
-		}
-	case errors.Is(err, fs.ErrPermission):
-		e.Kind, e.Code = batch.Permanent, batch.CodeUnauthorized
-		e.Remedy = "give this process the right to read it"
+	if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) {
+		return &damage{fmt.Sprintf("the file is cut off in the middle of its %sdata", kind)}
 	}
-	return e.At(f.id, record)
+	return &damage{fmt.Sprintf("the %sdata is corrupt: %v", kind, err)}
+}
+
+// containerReader delivers the header and the records of a Container, each after its length as a big-endian uint32.
+type containerReader struct {
+	next func() ([]byte, error)
+	buf  bytes.Buffer
+	err  error
+}
+
+const lengthSize = 4
+
+func (c *containerReader) frame(b []byte) {
+	c.buf.Write(binary.BigEndian.AppendUint32(c.buf.AvailableBuffer(), uint32(len(b))))
+	c.buf.Write(b)
+}
+
+func (c *containerReader) Read(p []byte) (int, error) {
+	for c.buf.Len() < len(p) && c.err == nil {
+		var rec []byte
+		if rec, c.err = c.next(); c.err == nil {
+			c.frame(rec)
+		}
+	}
+	switch {
+	case c.buf.Len() > 0:
+		return c.buf.Read(p)
+	case c.err == io.EOF:
+		return 0, io.EOF
+	}
+	return 0, corrupt("", c.err)
 }

@@ -2,6 +2,7 @@ package file
 
 import (
 	"context"
+	"slices"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
@@ -9,47 +10,56 @@ import (
 
 var _ emitter.Surveyed = Source{}
 
-// Survey counts the records of the files that there are now, which takes reading them. As for Ends, a last line without
-// a line end counts. Files that were read and are gone don't show; records have no time.
+// Survey counts the records of the files that exist now, which takes reading them. As for Ends, a last line without a
+// line end counts. Files that were read and are gone are not listed. Records have no time.
 func (s Source) Survey(ctx context.Context, id string, framing emitter.Framing, env emitter.Env, q emitter.SurveyQuery) ([]emitter.Survey, error) {
 	em, err := s.Open(id, framing, env)
 	if err != nil {
 		return nil, err
 	}
 	e := em.(*Emitter)
-	defer e.Close(context.WithoutCancel(ctx)) //nolint:errcheck // nothing of it has been started
-	files, err := expand(e.dir, e.source.globs)
-	if err != nil {
-		return nil, configuration(err, "correct the pattern")
-	}
-	saved := map[batch.Partition]batch.Position{}
+	defer e.Close(context.WithoutCancel(ctx)) //nolint:errcheck // nothing has been started
 	for _, p := range q.Saved {
-		saved[p.Partition] = p
+		if p.Topic != "" {
+			_ = e.restore(p) // a position with a corrupt identity can still be reset
+		}
 	}
-	all := make([]emitter.Survey, 0, len(files))
-	for _, file := range files {
-		f := e.newPartition(file)
-		n, err := int64(0), check(file.path)
-		if err != nil {
-			err = f.located("survey", batch.NoOffset, err)
-		} else {
-			n, err = e.count(ctx, f)
-		}
-		if err != nil {
-			all = append(all, emitter.Unasked(f.id, err))
-			continue
-		}
-		all = append(all, emitter.Survey{Partition: f.id, End: n, LogEnd: n, At: -1, Invalid: e.changedBelow(ctx, file, saved[f.id])})
+	if e.rotates() {
+		err = e.followAtStart(ctx, len(q.Saved) == 0)
+	} else {
+		var files []found
+		files, err = e.expand()
+		e.bind(files)
+	}
+	if err != nil {
+		return nil, err
+	}
+	var all []emitter.Survey
+	for _, g := range slices.DeleteFunc(e.generations(), func(g *generation) bool { return g.gone }) {
+		all = append(all, e.survey(ctx, g.f))
 	}
 	return all, nil
 }
 
-// changedBelow returns the error with which Open would refuse a file whose content before p has changed, or nil.
-func (e *Emitter) changedBelow(ctx context.Context, file found, p batch.Position) error {
-	f := e.newPartition(file)
-	defer f.cut.detach() //nolint:errcheck // it was only read
-	if err := e.restore(ctx, f, p); batch.CodeOf(err) == batch.CodeFileChanged {
-		return err
+func (e *Emitter) survey(ctx context.Context, f *partition) emitter.Survey {
+	if err := check(f.path); err != nil {
+		return emitter.Unasked(f.id, f.located("survey", f.id, batch.NoOffset, err))
 	}
-	return nil
+	invalid := e.resume(ctx, f)
+	if batch.CodeOf(invalid) == batch.CodeFileChanged {
+		f.form = nil // the file has other content now
+	} else {
+		invalid = nil // count reports any other error
+	}
+	n, err := e.count(ctx, f)
+	if err != nil {
+		return emitter.Unasked(f.id, err)
+	}
+	s := emitter.Survey{Partition: f.id, End: n, LogEnd: n, At: -1, Invalid: invalid}
+	if f.form != nil {
+		form := *f.form
+		form.at = fingerprint{}
+		s.Numbering = form.String()
+	}
+	return s
 }

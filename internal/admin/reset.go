@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -146,7 +147,7 @@ func (r *Reset) Apply(ctx context.Context) (e txstate.Entry, err error) {
 
 // move determines the new position of one partition.
 func (to ResetTo) move(s *emitter.Survey, saved []txstate.SavedPosition) (ResetMove, error) {
-	m := ResetMove{Move: Move{Partition: s.Partition, identity: s.Identity, From: s.Begin}}
+	m := ResetMove{Move: Move{Partition: s.Partition, identity: cmp.Or(s.Identity, s.Numbering), From: s.Begin}}
 	if s.Err != nil {
 		return m, s.Err
 	}

@@ -1,36 +1,107 @@
-// Package csvscan cuts CSV text (RFC 4180) into records and records into fields.
+// Package csvscan cuts CSV text (RFC 4180) into records and records into fields, and reads cells and column names the
+// way people write them.
 //
-// Where a record ends depends on its text alone, and is defined for faulty records too: Cut never fails, so that one
-// bad record doesn't shift the numbers of those behind it. Split then says what is wrong with it. Together they take
-// what encoding/csv takes with its defaults, except that a carriage return within quotes stays as it was written.
-//
-// The separator is the comma. Fields are bytes; nothing is trimmed, and whether an empty field is a null is the
-// caller's affair.
+// Where a record ends is defined for malformed records too: Cut never fails, so that one bad record does not shift the
+// offsets of the following ones. Split then reports what is wrong with it. With the zero Dialect they accept what
+// encoding/csv accepts by default, except that a carriage return within quotes is preserved.
 package csvscan
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 )
 
-// Cut finds the first record of data. rec is its text without the line end (LF or CRLF), size the bytes that it takes
-// with it. A size of 0 says that data ends before the record does; at the end of the input the rest is then the last
-// record: see Rest. A line without a character in it is a record with empty text; readers of files pass over it.
-func Cut(data []byte) (rec []byte, size int) {
-	lf := bytes.IndexByte(data, '\n')
-	if lf < 0 {
-		return nil, 0
-	}
-	// Without a quote in its first line a record is that line.
-	if q := bytes.IndexByte(data[:lf], '"'); q >= 0 {
-		if lf = lineEnd(data); lf < 0 {
-			return nil, 0
-		}
-	}
-	return Rest(data[:lf]), lf + 1
+// Dialect says how a file writes its fields. The zero value is RFC 4180.
+type Dialect struct {
+	Separator byte // 0: the comma
+	Decimal   byte // the decimal mark, '.' or ','; 0 if it is not known
+	Trim      bool // spaces around a field are not part of it
 }
 
-// Rest takes the carriage return off the last record of an input that doesn't end with a line feed.
+// DialectHeader is the key of the record header that carries a Dialect from the source to the decoder. Records of the
+// zero Dialect have no such header.
+const DialectHeader = "csv-dialect"
+
+// Encode returns the value of DialectHeader: the separator, the decimal mark or '?', and 't' for Trim or '-'.
+func (d Dialect) Encode() []byte {
+	trim := byte('-')
+	if d.Trim {
+		trim = 't'
+	}
+	return []byte{d.Sep(), cmp.Or(d.Decimal, '?'), trim}
+}
+
+// DecodeDialect is the inverse of Encode. It returns the zero Dialect for a value of another form.
+func DecodeDialect(b []byte) Dialect {
+	if len(b) != 3 {
+		return Dialect{}
+	}
+	d := Dialect{Separator: b[0], Trim: b[2] == 't'}
+	if b[1] != '?' {
+		d.Decimal = b[1]
+	}
+	return d
+}
+
+// Sep returns the separator.
+func (d Dialect) Sep() byte {
+	if d.Separator == 0 {
+		return ','
+	}
+	return d.Separator
+}
+
+// Cutter finds the ends of records.
+type Cutter struct {
+	Dialect
+	// CR makes a carriage return end a line, as LF and CRLF always do.
+	CR bool
+	// Recover ends a record with its first line if a quoted field runs over several lines and is followed by text. Its
+	// quote was left open, and what seems to close it belongs to another record.
+	Recover bool
+}
+
+// Cut finds the first record of data. rec is its text without the line end, and size the number of bytes with it. A
+// size of 0 means that data ends before the record does. An empty line is a record with empty text.
+func (c Cutter) Cut(data []byte) (rec []byte, size int) {
+	line, lineSize := Line(data, c.CR)
+	if lineSize == 0 || bytes.IndexByte(line, '"') < 0 {
+		return line, lineSize
+	}
+	switch end, broken := c.recordEnd(data, len(line)); {
+	case broken || end >= 0 && end < lineSize:
+		return line, lineSize
+	case end < 0:
+		return nil, 0
+	default:
+		_, n := Line(data[end:], c.CR)
+		return Rest(data[:end]), end + n
+	}
+}
+
+// Line returns the first line of data without its line end, and the size with it, which is 0 if the line is not
+// complete. LF and CRLF end a line, and so does CR if cr is set.
+func Line(data []byte, cr bool) (line []byte, size int) {
+	if !cr {
+		lf := bytes.IndexByte(data, '\n')
+		if lf < 0 {
+			return nil, 0
+		}
+		return Rest(data[:lf]), lf + 1
+	}
+	for i, b := range data {
+		switch {
+		case b == '\r' && i+1 < len(data) && data[i+1] == '\n':
+			return data[:i], i + 2
+		case b == '\r' || b == '\n':
+			return data[:i], i + 1
+		}
+	}
+	return nil, 0
+}
+
+// Rest removes a trailing carriage return, as from the last record of an input that does not end with a line feed.
 func Rest(data []byte) []byte {
 	if n := len(data); n > 0 && data[n-1] == '\r' {
 		return data[:n-1]
@@ -38,89 +109,108 @@ func Rest(data []byte) []byte {
 	return data
 }
 
-// lineEnd returns the offset of the first line feed outside quotes, -1 if there is none. Quotes open at a field's
-// beginning only.
-func lineEnd(data []byte) int {
-	for i := 0; ; {
-		if i < len(data) && data[i] == '"' {
+// recordEnd returns the offset of the first line end outside quotes, or -1. Quotes open only at the start of a field.
+// broken reports that Recover applies; firstLine is the length of the first line.
+func (c Cutter) recordEnd(data []byte, firstLine int) (end int, broken bool) {
+	sep := c.Sep()
+	for i := 0; ; i++ {
+		if i = c.skipSpaces(data, i); i < len(data) && data[i] == '"' {
 			for i++; ; i += 2 {
 				n := bytes.IndexByte(data[i:], '"')
 				if n < 0 || i+n+1 == len(data) {
-					return -1 // a closing quote at the very end may turn out to be the first of two
+					return -1, false // a quote at the very end may be the first of two
 				}
 				if i += n; data[i+1] != '"' {
 					break
 				}
 			}
-			i++
+			i = c.skipSpaces(data, i+1)
+			if c.Recover && i > firstLine && i < len(data) && data[i] != sep && data[i] != '\n' && data[i] != '\r' {
+				return 0, true
+			}
 		}
-		for ; ; i++ {
-			if i == len(data) {
-				return -1
+		for ; i < len(data) && data[i] != sep; i++ {
+			if data[i] == '\n' || data[i] == '\r' && c.CR {
+				return i, false
 			}
-			if data[i] == '\n' {
-				return i
-			}
-			if data[i] == ',' {
-				i++
-				break
-			}
+		}
+		if i == len(data) {
+			return -1, false
 		}
 	}
 }
 
-// Error is a fault of a record.
+func (d Dialect) skipSpaces(data []byte, i int) int {
+	for d.Trim && i < len(data) && data[i] == ' ' && d.Separator != ' ' {
+		i++
+	}
+	return i
+}
+
+// Blank reports whether a record holds nothing but separators and white space.
+func (d Dialect) Blank(rec []byte) bool {
+	sep := d.Sep()
+	for _, b := range rec {
+		if b != sep && b != ' ' && b != '\t' {
+			return false
+		}
+	}
+	return true
+}
+
+// Error is a syntax error in a record.
 type Error struct {
-	Offset int // bytes of the record before the fault
+	Offset int // the number of bytes of the record before the error
 	Msg    string
 }
 
-func (e *Error) Error() string { return fmt.Sprintf("offset %d: %s", e.Offset, e.Msg) }
+func (e *Error) Error() string { return fmt.Sprintf("%s, at byte %d of the record", e.Msg, e.Offset+1) }
 
 // Split appends the fields of a record, as Cut returned it, to dst. Fields point into raw, or into scratch if they
-// hold doubled quotes; both are handed back, grown if need be, for the next call. It doesn't know how many fields are
-// due: see Count.
-func Split(raw []byte, dst [][]byte, scratch []byte) (fields [][]byte, newScratch []byte, err error) {
-	for i := 0; ; {
-		if i < len(raw) && raw[i] == '"' {
-			var field []byte
+// hold doubled quotes. Both slices are returned for the next call. Count checks the number of fields.
+func (d Dialect) Split(raw []byte, dst [][]byte, scratch []byte) (fields [][]byte, newScratch []byte, err error) {
+	sep := d.Sep()
+	for i := 0; ; i++ {
+		var field []byte
+		if i = d.skipSpaces(raw, i); i < len(raw) && raw[i] == '"' {
 			if field, scratch, i, err = quoted(raw, i, scratch); err != nil {
 				return dst, scratch, err
 			}
-			dst = append(dst, field)
-			if i == len(raw) {
-				return dst, scratch, nil
+			if i = d.skipSpaces(raw, i); i < len(raw) && raw[i] != sep {
+				return dst, scratch, &Error{Offset: i, Msg: "text between a closing quote and the separator"}
 			}
-			i++ // the comma
-			continue
+		} else {
+			start := i
+			for ; i < len(raw) && raw[i] != sep; i++ {
+				if raw[i] == '"' {
+					return dst, scratch, &Error{Offset: i, Msg: "a quote inside a field that doesn't begin with one"}
+				}
+				if raw[i] == '\n' {
+					return dst, scratch, &Error{Offset: i, Msg: "a line feed outside quotes"}
+				}
+			}
+			end := i
+			for d.Trim && end > start && raw[end-1] == ' ' {
+				end--
+			}
+			field = raw[start:end:end]
 		}
-		start := i
-		for i < len(raw) && raw[i] != ',' {
-			if raw[i] == '"' {
-				return dst, scratch, &Error{Offset: i, Msg: "a quote inside a field that doesn't begin with one"}
-			}
-			if raw[i] == '\n' {
-				return dst, scratch, &Error{Offset: i, Msg: "a line feed outside quotes"}
-			}
-			i++
-		}
-		dst = append(dst, raw[start:i:i])
+		dst = append(dst, field)
 		if i == len(raw) {
 			return dst, scratch, nil
 		}
-		i++
 	}
 }
 
-// quoted reads the field whose opening quote is at i, and returns where the comma behind it or the end is.
+// quoted reads the field whose opening quote is at i, and returns the offset after its closing quote.
 func quoted(raw []byte, i int, scratch []byte) (field, newScratch []byte, end int, err error) {
 	open := i
 	start := i + 1
-	held := len(scratch) // what scratch holds of this field begins here
+	held := len(scratch) // where this field starts in scratch
 	for i = start; ; {
 		n := bytes.IndexByte(raw[i:], '"')
 		if n < 0 {
-			return nil, scratch, 0, &Error{Offset: open, Msg: "this quote is never closed"}
+			return nil, scratch, 0, &Error{Offset: open, Msg: "a quote is never closed"}
 		}
 		i += n
 		if i+1 < len(raw) && raw[i+1] == '"' {
@@ -134,14 +224,11 @@ func quoted(raw []byte, i int, scratch []byte) (field, newScratch []byte, end in
 			scratch = append(scratch, field...)
 			field = scratch[held:len(scratch):len(scratch)]
 		}
-		if i++; i < len(raw) && raw[i] != ',' {
-			return nil, scratch, 0, &Error{Offset: i, Msg: "text between a closing quote and the comma"}
-		}
-		return field, scratch, i, nil
+		return field, scratch, i + 1, nil
 	}
 }
 
-// Count holds the number of a record's fields against that of the header line.
+// Count compares the number of a record's fields with that of the header line.
 func Count(fields [][]byte, columns int) error {
 	if len(fields) == columns {
 		return nil

@@ -17,7 +17,7 @@ func records(data string) []string {
 	var out []string
 	rest := []byte(data)
 	for len(rest) > 0 {
-		rec, size := Cut(rest)
+		rec, size := (Cutter{}).Cut(rest)
 		if size == 0 {
 			rec, size = Rest(rest), len(rest)
 		}
@@ -63,14 +63,14 @@ func TestSplit(t *testing.T) {
 		{raw: `"a,b","c""d","""",e`, want: []string{"a,b", `c"d`, `"`, "e"}},
 		{raw: "\"a\nb\r\nc\"", want: []string{"a\nb\r\nc"}},
 		{raw: " a , b", want: []string{" a ", " b"}},
-		{raw: `a"b`, err: "offset 1: a quote inside a field that doesn't begin with one"},
-		{raw: `x, "b"`, err: "offset 3: a quote inside a field that doesn't begin with one"},
-		{raw: `x,"b`, err: "offset 2: this quote is never closed"},
-		{raw: `x,"b""`, err: "offset 2: this quote is never closed"},
-		{raw: `"a"b,c`, err: "offset 3: text between a closing quote and the comma"},
-		{raw: "a\nb", err: "offset 1: a line feed outside quotes"},
+		{raw: `a"b`, err: "a quote inside a field that doesn't begin with one, at byte 2 of the record"},
+		{raw: `x, "b"`, err: "a quote inside a field that doesn't begin with one, at byte 4 of the record"},
+		{raw: `x,"b`, err: "a quote is never closed, at byte 3 of the record"},
+		{raw: `x,"b""`, err: "a quote is never closed, at byte 3 of the record"},
+		{raw: `"a"b,c`, err: "text between a closing quote and the separator, at byte 4 of the record"},
+		{raw: "a\nb", err: "a line feed outside quotes, at byte 2 of the record"},
 	} {
-		fields, _, err := Split([]byte(c.raw), nil, nil)
+		fields, _, err := (Dialect{}).Split([]byte(c.raw), nil, nil)
 		if c.err != "" {
 			var e *Error
 			if !errors.As(err, &e) || err.Error() != c.err {
@@ -111,7 +111,7 @@ func split(data string) ([][]string, error) {
 			continue
 		}
 		var err error
-		if fields, scratch, err = Split([]byte(rec), fields[:0], scratch[:0]); err != nil {
+		if fields, scratch, err = (Dialect{}).Split([]byte(rec), fields[:0], scratch[:0]); err != nil {
 			return out, err
 		}
 		out = append(out, texts(fields))
@@ -170,8 +170,8 @@ func TestRoundTrip(t *testing.T) {
 		}
 		// A piece that ends early never yields another first record.
 		n := rapid.IntRange(0, b.Len()).Draw(t, "piece")
-		whole, _ := Cut(b.Bytes())
-		if part, size := Cut(b.Bytes()[:n]); size > 0 && !bytes.Equal(part, whole) {
+		whole, _ := (Cutter{}).Cut(b.Bytes())
+		if part, size := (Cutter{}).Cut(b.Bytes()[:n]); size > 0 && !bytes.Equal(part, whole) {
 			t.Fatalf("%q of %d bytes, %q of all", part, n, whole)
 		}
 	})
@@ -180,7 +180,7 @@ func TestRoundTrip(t *testing.T) {
 func FuzzSplit(f *testing.F) {
 	f.Add([]byte("a,\"b\"\"c\",d"))
 	f.Fuzz(func(t *testing.T, raw []byte) {
-		fields, _, err := Split(raw, nil, nil)
+		fields, _, err := (Dialect{}).Split(raw, nil, nil)
 		if err == nil && len(fields) == 0 {
 			t.Fatalf("%q: no field and no error", raw)
 		}
@@ -194,7 +194,7 @@ func BenchmarkSplit(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		var err error
-		if fields, _, err = Split(raw, fields[:0], nil); err != nil {
+		if fields, _, err = (Dialect{}).Split(raw, fields[:0], nil); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -29,9 +29,15 @@ type Env struct {
 // NewEnv returns the environment at the start of a stage.
 func NewEnv(s *Stage) *Env {
 	e := &Env{Stage: s, Frame: s.Root, Scope: expr.NewScope(), Producers: s.Producers, open: s.open, dropped: map[string]bool{}}
+	records := map[string]bool{} // Set searches all names for a record to replace, which is slow for a wide file
 	for i, c := range s.Root.Columns {
-		if c.Name != "" {
+		if record, _, dotted := strings.Cut(c.Name, "."); dotted {
+			records[record] = true
+		}
+		if records[c.Name] {
 			e.Scope.Set(c.Name, e.field(i))
+		} else if c.Name != "" {
+			e.Scope.Add(c.Name, e.field(i))
 		}
 	}
 	e.Scope.Unknown = e.undeclared

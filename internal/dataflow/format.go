@@ -28,6 +28,8 @@ type Format struct {
 	Types    []Field  // the declared fields, which are validated in every record
 	Header   []string // CSV: the columns of the files; nil if they are not known yet
 	Nulls    []string // CSV: the texts that stand for null
+	Optional []string // CSV: the columns that are null in a file that lacks them
+	WholeTo  string   // CSV: a sink that writes all columns, so that a file must not have unknown ones
 	// Times has the formats of the declared timestamps that have a unit, a layout or a zone.
 	Times  map[string]*timefmt.Format
 	Schema Schema // BySchema

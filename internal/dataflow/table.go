@@ -17,12 +17,14 @@ type Table struct {
 	Key     int // in Columns; -1 until SetKey succeeds
 	// Connector opens the table's emitter. The compiler sets Build.
 	Connector plan.Static
+
+	byName map[string]int // in Columns
 }
 
 // AddTable appends a static table with the columns that its format declares. Without a header line, other fields
 // become columns when a lookup names them.
 func (g *Graph) AddTable(name string, f Format) *Table {
-	t := &Table{Name: name, Index: len(g.Tables), Format: f, Key: -1}
+	t := &Table{Name: name, Index: len(g.Tables), Format: f, Key: -1, byName: map[string]int{}}
 	for _, d := range f.Types {
 		i := t.column(d.Name)
 		t.Columns[i].Checked = true
@@ -50,9 +52,10 @@ func (t *Table) open() bool { return t.Format.Header == nil }
 
 // column returns the index of a column, and creates it if necessary.
 func (t *Table) column(name string) int {
-	if i := slices.Index(Names(t.Columns), name); i >= 0 {
+	if i, ok := t.byName[name]; ok {
 		return i
 	}
+	t.byName[name] = len(t.Columns)
 	t.Columns = append(t.Columns, &Column{Name: name, Type: t.Format.typeOf(name), Origin: FromValue})
 	return len(t.Columns) - 1
 }

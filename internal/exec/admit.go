@@ -59,6 +59,9 @@ func (p *planner) openSource(ctx context.Context, s *plan.Source, saved []txstat
 			mine = append(mine, at.Position)
 		}
 	}
+	if r, ok := em.(emitter.Resuming); ok {
+		r.Recorded(p.line.recordedRanges(s.ID))
+	}
 	starts, err := em.Open(ctx, mine, first)
 	if err != nil {
 		return nil, errors.Join(err, em.Close(ctx))

@@ -98,7 +98,7 @@ func (x *Executor) Plan(ctx context.Context, b *batch.Batch, recorded bool) (ok 
 // from its predecessor.
 func (x *Executor) Process(ctx context.Context, b *batch.Batch) (err error) {
 	whole(func() { err = x.process(ctx, x.line.flight(b)) })
-	return x.located(err, b.Txid)
+	return x.located(x.sources.locate(ctx, b, err), b.Txid)
 }
 
 func (x *Executor) process(ctx context.Context, f *flight) error {
@@ -195,6 +195,7 @@ func (x *Executor) Success(b *batch.Batch) {
 	if x.planner.retire(f) {
 		defer x.sources.signal()
 	}
+	x.notify(f.result) // while the sources still hold the records, so that Locate need not read them again
 	x.sources.ack(b)
 	if len(x.cfg.Mirrors) > 0 {
 		at := x.Point()
@@ -207,7 +208,6 @@ func (x *Executor) Success(b *batch.Batch) {
 			x.cfg.OnOutput(x.plan.Sinks[i].Name, out)
 		}
 	}
-	x.notify(f.result)
 	if x.cfg.OnCommit != nil {
 		x.cfg.OnCommit(f.entry)
 	}

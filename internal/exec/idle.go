@@ -13,7 +13,7 @@ import (
 )
 
 // chooseIdle lists the partitions that do not hold the watermark back in batch b: those that have been at their end
-// for the idle timeout, in batch time, and those that have a saved position but are not read any more.
+// for the idle timeout, in batch time, the dormant ones, and those that have a saved position but are not read any more.
 func (p *planner) chooseIdle(b *batch.Batch) {
 	moves := make(map[batch.Partition]bool, len(b.Ranges))
 	for _, r := range b.Ranges {
@@ -29,7 +29,10 @@ func (p *planner) chooseIdle(b *batch.Batch) {
 		}
 		b.Idle = append(b.Idle, p.unread(em)...)
 		for _, st := range em.Status() {
-			if moves[st.Partition] || !st.AtEnd {
+			if st.Dormant {
+				b.Idle = append(b.Idle, st.Partition)
+			}
+			if st.Dormant || moves[st.Partition] || !st.AtEnd {
 				continue
 			}
 			c := p.cursors[st.Partition]
@@ -85,6 +88,10 @@ func (p *planner) idleDue(c carry) time.Time {
 			all = append(all, quiet{i, part, time.Time{}})
 		}
 		for _, st := range em.Status() {
+			if st.Dormant {
+				all = append(all, quiet{i, st.Partition, time.Time{}})
+				continue
+			}
 			cur := p.cursors[st.Partition]
 			if cur == nil || !st.AtEnd || cur.moved.IsZero() {
 				if t := p.asked.Add(limit); again.IsZero() || t.Before(again) {

@@ -73,7 +73,7 @@ func loadTables(ctx context.Context, e *env) (tables, error) {
 			}
 		}
 		if err := c.build(s); err != nil { // report a bad row before the first batch
-			return t, err
+			return t, locateInTable(ctx, s, err)
 		}
 		if e.cfg.Notices != nil {
 			e.cfg.Notices.Table(s, partsOf(&c.table))

@@ -62,7 +62,7 @@ var table = map[string]rule{
 	"internal/safetext":  {bare: true},
 	"internal/notice":    {ours: []string{"internal/humanize", "internal/plan"}, clients: []string{hclog}},
 	"internal/secret":    {bare: true},
-	"internal/csvscan":   {bare: true},
+	"internal/csvscan":   {ours: []string{"batch"}, bare: true},
 	"internal/enc":       {},
 	"internal/schemaid":  {},
 	"internal/invariant": {bare: true},
@@ -128,8 +128,11 @@ var table = map[string]rule{
 		ours:    []string{"emitter"},
 		clients: []string{hclog, "github.com/jcmturner/gokrb5/v8", franz},
 	},
-	"emitter/file": {ours: []string{"emitter"}, clients: []string{xxhash, hclog, lz}},
-	"emitter/gen":  {ours: []string{"emitter"}},
+	"emitter/file": {
+		ours:    []string{"emitter"},
+		clients: []string{xxhash, hclog, lz, "github.com/pierrec/lz4/v4", "golang.org/x/text"},
+	},
+	"emitter/gen": {ours: []string{"emitter"}},
 	"connect/kafka": {
 		ours: []string{
 			"codec", "emitter", "emitter/kafka", "sink", "sink/deadletter", "sink/kafkasink", "txstate",

@@ -1,6 +1,7 @@
 package run
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -60,6 +61,14 @@ func (s *Supervisor) Status() Status {
 		st.Reasons = []string{"the sources are being opened"}
 	}
 	return st
+}
+
+// locate names the file and the line of a record of the batch that has just committed, if it has them.
+func (s *Supervisor) locate(at plan.Origin) string {
+	if x := s.health.get().term.get().exec; x != nil {
+		return x.Locate(context.Background(), at)
+	}
+	return ""
 }
 
 func (s *Supervisor) storeClosed() bool {

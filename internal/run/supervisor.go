@@ -42,7 +42,9 @@ func Start(ctx context.Context, cfg Config) (_ *Supervisor, err error) {
 		role = Standby
 	}
 	s.health = newHealth(role)
-	s.notices = notice.New(notice.Config{Plan: cfg.Plan, Logger: s.log, Now: time.Now, Bounded: cfg.UntilCaughtUp})
+	s.notices = notice.New(notice.Config{
+		Plan: cfg.Plan, Logger: s.log, Now: time.Now, Bounded: cfg.UntilCaughtUp, Locate: s.locate,
+	})
 	s.store = newStore(&s.cfg, s.log)
 	s.trimmer = &trimmer{plan: cfg.Plan, store: s.store, log: s.log}
 	if s.saver, err = newSaver(cfg.Plan, s.store, s.log); err != nil {

@@ -36,7 +36,7 @@ func newDecoder(f *dataflow.Format, fields []dataflow.Target, mem *vec.Arena) da
 	case dataflow.JSON:
 		return newJSONDecoder(fields, mem)
 	case dataflow.CSV:
-		return &csvDecoder{fields: fields, nulls: f.Nulls}
+		return &csvDecoder{format: f, fields: fields}
 	case dataflow.String, dataflow.Bytes:
 		return plainDecoder{}
 	case dataflow.BySchema:

@@ -58,6 +58,9 @@ func newRecordInput(t *task) *recordInput {
 	if d := t.stage.Source.Time; d != nil {
 		in.time = t.newSet(d)
 	}
+	if csv, ok := in.decoder.(*csvDecoder); ok {
+		csv.task = t
+	}
 	return in
 }
 

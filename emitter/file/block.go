@@ -1,0 +1,124 @@
+package file
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/csvscan"
+)
+
+// block is a run of records of one file with the bytes that hold them. It is immutable.
+type block struct {
+	base    int64 // the offset of the first record
+	records []span
+	raw     []byte
+	fields  []string // the columns of the header line; nil for other records than CSV
+	values  int64    // the total size of the records' values
+	form    identity // how the file is read; without a fingerprint
+
+	before progress // the file up to raw
+}
+
+// span is one record within the raw bytes of a block. If start equals next, the offset has no record.
+type span struct {
+	start, end uint32 // its value
+	next       uint32 // after its line end, if it has one
+}
+
+// progress summarizes the first bytes of a file.
+type progress struct {
+	pos   int64
+	sum   xxhash.Digest
+	lines int64 // the number of line ends
+	last  byte
+}
+
+func newProgress() progress {
+	var p progress
+	p.sum.Reset()
+	return p
+}
+
+// add consumes b. cr says whether a carriage return ends a line.
+func (p *progress) add(b []byte, cr bool) {
+	if len(b) == 0 {
+		return
+	}
+	p.pos += int64(len(b))
+	_, _ = p.sum.Write(b) // never fails
+	p.lines += int64(bytes.Count(b, []byte("\n")))
+	if cr {
+		p.lines += int64(bytes.Count(b, []byte("\r")) - bytes.Count(b, []byte("\r\n")))
+		if p.last == '\r' && b[0] == '\n' {
+			p.lines--
+		}
+	}
+	p.last = b[len(b)-1]
+}
+
+func (p *progress) fingerprint() fingerprint { return fingerprint{p.pos, p.sum.Sum64()} }
+
+func (b *block) next() int64 { return b.base + int64(len(b.records)) }
+
+// upTo summarizes the file up to a byte of raw.
+func (b *block) upTo(at uint32) *progress {
+	p := b.before
+	p.add(b.raw[:at], b.form.cr)
+	return &p
+}
+
+// identity returns the identity of the position at offset n, which is after the block's first record and at most next.
+func (b *block) identity(n int64) identity {
+	id := b.form
+	id.at = b.upTo(b.records[n-b.base-1].next).fingerprint()
+	below, _ := slices.BinarySearch(id.quotes, id.at.bytes)
+	id.quotes = id.quotes[:below]
+	return id
+}
+
+// line returns the line, from 1, on which the record at offset n starts.
+func (b *block) line(n int64) int64 { return b.upTo(b.records[n-b.base].start).lines + 1 }
+
+// chunkRecords is the most records of a chunk, so that they stay in the CPU cache while the pipeline works on them.
+const chunkRecords = 2048
+
+var chunks = sync.Pool{New: func() any { return &batch.Chunk{Records: make([]batch.Record, 0, chunkRecords)} }}
+
+// yield passes on the block's part of r.
+func (b *block) yield(ctx context.Context, r batch.Range, yield func(*batch.Chunk) error) error {
+	from, end := max(r.Start, b.base), min(r.End, b.next())
+	c := chunks.Get().(*batch.Chunk)
+	used := min(end-from, chunkRecords)
+	defer func() {
+		clear(c.Records[:used]) // the pool must not keep blocks alive
+		chunks.Put(c)
+	}()
+	c.Fields = b.fields
+	var headers []batch.Header
+	if b.form.csv != (csvscan.Dialect{}) {
+		headers = []batch.Header{{Key: csvscan.DialectHeader, Value: b.form.csv.Encode()}}
+	}
+	for from < end {
+		if err := context.Cause(ctx); err != nil {
+			return err
+		}
+		c.Records = c.Records[:0]
+		for to := min(from+chunkRecords, end); from < to; from++ {
+			if s := b.records[from-b.base]; s.start != s.next {
+				c.Records = append(c.Records, batch.Record{Offset: from, Value: b.raw[s.start:s.end:s.end], Headers: headers})
+			}
+		}
+		if len(c.Records) == 0 {
+			continue
+		}
+		if err := yield(c); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,131 @@
+package file
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"maps"
+	"os"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+)
+
+// generation is what identifies the content of a partition, as of one moment.
+type generation struct {
+	f  *partition
+	id batch.Partition
+	location
+	info       os.FileInfo // of the file in which it was seen last
+	encoding   string
+	head, mark fingerprint // of its first records, and of all that were read; either may be zero
+	gone, lost bool
+}
+
+// generations returns a snapshot of all partitions, in partition order.
+func (e *Emitter) generations() []*generation {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	all := make([]*generation, 0, len(e.parts))
+	for _, id := range slices.SortedFunc(maps.Keys(e.parts), batch.Partition.Compare) {
+		f := e.parts[id]
+		g := &generation{f: f, id: id, location: f.location, info: cmp.Or(f.found, f.info), mark: f.mark, gone: f.gone, lost: f.lost}
+		if f.form != nil {
+			g.encoding, g.head = f.form.encoding, f.form.head
+			if f.form.at.bytes > g.mark.bytes { // a recorded range that has not been read again yet
+				g.mark = f.form.at
+			}
+		}
+		all = append(all, g)
+	}
+	return all
+}
+
+// beginning returns the shortest known fingerprint.
+func (g *generation) beginning() fingerprint { return cmp.Or(g.head, g.mark) }
+
+// position returns the longest known fingerprint.
+func (g *generation) position() fingerprint {
+	if g.head.bytes > g.mark.bytes {
+		return g.head
+	}
+	return g.mark
+}
+
+// startsWith returns the generations whose fingerprint, as of selects it, is that of the beginning of a file. size is
+// the size of the file's content, or at least that of the longest fingerprint.
+func (r *reading) startsWith(ctx context.Context, path string, gs []*generation, of func(*generation) fingerprint) (same []*generation, size int64) {
+	byEncoding := map[string][]fingerprint{}
+	for _, g := range gs {
+		byEncoding[g.encoding] = append(byEncoding[g.encoding], of(g))
+	}
+	found := map[string]map[fingerprint]bool{}
+	for encoding, fps := range byEncoding { // order: a map and a maximum are made
+		var n int64
+		found[encoding], n = r.prefixes(ctx, path, encoding, fps)
+		size = max(size, n)
+	}
+	for _, g := range gs {
+		if found[g.encoding][of(g)] {
+			same = append(same, g)
+		}
+	}
+	return same, size
+}
+
+// prefixes reads a file once, and returns those of the fingerprints that its beginning has, and how many bytes it read.
+// A file that cannot be read to its end counts as far as it can.
+func (r *reading) prefixes(ctx context.Context, path, encoding string, fps []fingerprint) (found map[fingerprint]bool, size int64) {
+	s, err := r.openAny(path)
+	if err != nil {
+		return nil, 0
+	}
+	defer s.close() //nolint:errcheck // nothing was written
+	s.decode(encoding)
+	slices.SortFunc(fps, func(a, b fingerprint) int { return cmp.Compare(a.bytes, b.bytes) })
+	found = map[fingerprint]bool{}
+	p, buf := newProgress(), make([]byte, min(fps[len(fps)-1].bytes, 64<<10))
+	for _, fp := range fps {
+		if err := p.readTo(ctx, s, fp.bytes, false, buf); err != nil || p.pos < fp.bytes {
+			break
+		}
+		if fp.bytes > 0 && p.fingerprint() == fp {
+			found[fp] = true
+		}
+	}
+	return found, p.pos
+}
+
+// openAny opens a file whose compression is recognized by its content, whatever the records are.
+func (r *reading) openAny(path string) (*stream, error) {
+	sniffing := *r
+	sniffing.sniff = true
+	return sniffing.open(path)
+}
+
+// isPrefix reports whether the content of the file at long starts with all that can be read of the file at short.
+func (r *reading) isPrefix(ctx context.Context, short, long string) bool {
+	a, err := r.open(short)
+	if err != nil {
+		return isDamage(err)
+	}
+	defer a.close() //nolint:errcheck // nothing was written
+	b, err := r.open(long)
+	if err != nil {
+		return false
+	}
+	defer b.close() //nolint:errcheck // nothing was written
+	bufA, bufB := make([]byte, 16<<10), make([]byte, 16<<10)
+	for ctx.Err() == nil {
+		n, err := a.Read(bufA)
+		if _, err := io.ReadFull(b, bufB[:n]); err != nil || !bytes.Equal(bufA[:n], bufB[:n]) {
+			return false
+		}
+		if err != nil {
+			return isDamage(err) || errors.Is(err, io.EOF)
+		}
+	}
+	return false
+}

@@ -1,0 +1,168 @@
+package file
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/csvscan"
+)
+
+// syntax is the rule by which a file is cut into records. Its values are stored in identities.
+type syntax string
+
+const (
+	// plain detects nothing: every line is a record, or for emitter.CSV every RFC 4180 record that is not an empty
+	// line. It is the only syntax of the first release.
+	plain      syntax = ""
+	csvRows    syntax = "csv"
+	jsonLines  syntax = "lines"
+	jsonArray  syntax = "array"
+	jsonValues syntax = "values"
+)
+
+// dialect is everything that decides which records a file's bytes give. It is fixed by the file's first batch.
+type dialect struct {
+	syntax   syntax
+	encoding string // "" for UTF-8
+	cr       bool   // a carriage return ends a line
+	csv      csvscan.Dialect
+	skip     int  // the number of lines above the header
+	blanks   bool // blank CSV rows are records
+	// upgraded is the byte up to which a file was read with the plain syntax, if it was. Such a file keeps that
+	// numbering: its blank lines take offsets, although from here on they give no records.
+	upgraded int64
+}
+
+// with returns the dialect with the fields that f sets.
+func (d dialect) with(f Format) dialect {
+	if f.Encoding != "" {
+		d.encoding = canonicalEncoding(f.Encoding, d.encoding)
+	}
+	if f.LineEnd != "" {
+		d.cr = f.LineEnd == "cr"
+	}
+	switch d.syntax {
+	case plain:
+	case csvRows:
+		if f.Separator != "" {
+			d.setSeparator(f.separator())
+		}
+		if f.HeaderLine > 0 {
+			d.skip = f.HeaderLine - 1
+		}
+		if f.Decimal != "" {
+			d.csv.Decimal = f.Decimal[0]
+		}
+		if f.Spaces != "" {
+			d.csv.Trim = f.Spaces == "trim"
+		}
+		if f.BlankRows != "" {
+			d.blanks = f.BlankRows == "keep"
+		}
+	default:
+		if f.Layout != "" {
+			d.syntax = syntax(f.Layout)
+		}
+	}
+	return d
+}
+
+func (d *dialect) setSeparator(sep byte) {
+	if d.csv.Separator = sep; sep == ',' {
+		d.csv.Separator = 0
+	}
+}
+
+// byLine reports whether records end with a line end.
+func (d dialect) byLine() bool { return d.syntax != jsonArray && d.syntax != jsonValues }
+
+// fingerprint identifies the beginning of a file: the xxHash64 of its first bytes, decompressed and in UTF-8.
+type fingerprint struct {
+	bytes int64
+	sum   uint64
+}
+
+func (f fingerprint) String() string { return fmt.Sprintf("%d:%016x", f.bytes, f.sum) }
+
+func parseFingerprint(s string) (f fingerprint, ok bool) {
+	n, sum, _ := strings.Cut(s, ":")
+	f.bytes, _ = strconv.ParseInt(n, 10, 64)
+	f.sum, _ = strconv.ParseUint(sum, 16, 64)
+	return f, f.bytes > 0 && f.String() == s
+}
+
+// identity is the content of batch.Position.Identity: which bytes lie below a position, and how they were read.
+// docs/internals/format.md describes its text.
+type identity struct {
+	at fingerprint // zero for a position that is known by its offset alone
+	dialect
+	quotes []int64     // the starts of the CSV records whose open quote was given up, ascending
+	head   fingerprint // of the first records of a rotated log; zero for other files
+}
+
+func (id identity) String() string {
+	var b strings.Builder
+	if id.at.bytes > 0 {
+		b.WriteString(id.at.String())
+	}
+	add := func(set bool, format string, args ...any) {
+		if set {
+			b.WriteByte(';')
+			fmt.Fprintf(&b, format, args...)
+		}
+	}
+	add(id.syntax != plain, "%s", id.syntax)
+	add(id.encoding != "", "encoding=%s", id.encoding)
+	add(id.cr, "cr")
+	add(id.csv.Separator != 0, "separator=%d", id.csv.Separator)
+	add(id.csv.Decimal != 0, "decimal=%d", id.csv.Decimal)
+	add(id.csv.Trim, "trim")
+	add(id.skip > 0, "skip=%d", id.skip)
+	add(id.blanks, "blanks")
+	add(id.upgraded > 0, "upgraded=%d", id.upgraded)
+	for _, at := range id.quotes {
+		add(true, "quote=%d", at)
+	}
+	add(id.head.bytes > 0, "head=%s", id.head)
+	return b.String()
+}
+
+// parseIdentity accepts exactly the texts that String returns.
+func parseIdentity(s string) (identity, error) {
+	var id identity
+	items := strings.Split(s, ";")
+	id.at, _ = parseFingerprint(items[0])
+	for _, item := range items[1:] {
+		key, value, _ := strings.Cut(item, "=")
+		n, _ := strconv.ParseInt(value, 10, 64)
+		switch key {
+		case string(csvRows), string(jsonLines), string(jsonArray), string(jsonValues):
+			id.syntax = syntax(key)
+		case "encoding":
+			id.encoding = value
+		case "cr":
+			id.cr = true
+		case "separator":
+			id.csv.Separator = byte(n)
+		case "decimal":
+			id.csv.Decimal = byte(n)
+		case "trim":
+			id.csv.Trim = true
+		case "skip":
+			id.skip = int(n)
+		case "blanks":
+			id.blanks = true
+		case "upgraded":
+			id.upgraded = n
+		case "quote":
+			id.quotes = append(id.quotes, n)
+		case "head":
+			id.head, _ = parseFingerprint(value)
+		}
+	}
+	if _, known := encodingNamed(id.encoding); !known || id.String() != s {
+		return identity{}, fmt.Errorf("%q is not the identity of a file", s)
+	}
+	return id, nil
+}

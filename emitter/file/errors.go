@@ -1,0 +1,128 @@
+package file
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/remedy"
+)
+
+// damage reports that a file's content is corrupt, as opposed to a failure to read it.
+type damage struct{ what string }
+
+func (d *damage) Error() string { return d.what }
+
+func isDamage(err error) bool {
+	_, ok := errors.AsType[*damage](err)
+	return ok
+}
+
+// changed reports that the beginning of a file is not what was read before.
+type changed struct {
+	at, now fingerprint // now has fewer bytes if the file is shorter
+	tail    bool        // the last line was read as a record and has become longer
+}
+
+func (c *changed) Error() string {
+	switch {
+	case c.tail:
+		return fmt.Sprintf("the last line was read as a record at byte %d, and the file now goes on within that line", c.at.bytes)
+	case c.now.bytes < c.at.bytes:
+		return fmt.Sprintf("%d bytes were read before, now the file holds %d", c.at.bytes, c.now.bytes)
+	}
+	return fmt.Sprintf("the first %d bytes differ from what was read before: their fingerprint was %016x, now it is %016x",
+		c.at.bytes, c.at.sum, c.now.sum)
+}
+
+// displaced reports whether an error means that a path no longer holds the content that was read from it.
+func displaced(err error) bool {
+	ch, ok := errors.AsType[*changed](err)
+	return ok && !ch.tail || errors.Is(err, fs.ErrNotExist)
+}
+
+// irregular is the error for a path that is not a regular file.
+type irregular struct {
+	path string
+	mode fs.FileMode
+}
+
+func (e *irregular) Error() string {
+	if e.mode.IsDir() {
+		return e.path + " is a directory"
+	}
+	return fmt.Sprintf("%s is not a regular file (%s)", e.path, e.mode.Type())
+}
+
+func configuration(err error, advice string) error {
+	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "open", err, advice)
+}
+
+func unreplayable(err error, advice string) *batch.Error {
+	return batch.NewError(batch.Permanent, batch.CodeUnreplayable, "read", err, advice)
+}
+
+// malformed is the error for text at a line, from 1, after which no further record can be found.
+func malformed(line int64, err error, advice string) *batch.Error {
+	e := batch.NewError(batch.Permanent, batch.CodeBadRecord, "read", err, advice)
+	e.Line = line
+	return e
+}
+
+// located classifies an error of reading a partition's file, and adds the location.
+func (l location) located(op string, p batch.Partition, record int64, err error) error {
+	e, known := errors.AsType[*batch.Error](err)
+	switch {
+	case err == nil, known && e.Partition != batch.Partition{}:
+		return err
+	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
+		return err
+	case !known:
+		e = l.classify(op, p, record, err)
+	}
+	e = e.At(p, record)
+	e.File = l.name
+	return e
+}
+
+func (l location) classify(op string, p batch.Partition, record int64, err error) *batch.Error {
+	permanent := func(code batch.Code, err error, advice string) *batch.Error {
+		return batch.NewError(batch.Permanent, code, op, err, advice)
+	}
+	if ch, ok := errors.AsType[*changed](err); ok {
+		advice := "put the file back as it was (it may have grown at its end); if it now holds only new records, " +
+			"give it another name or read it from its start with " + remedy.RereadTopic(p)
+		if !ch.tail {
+			advice = "if it is a rotated log, set rotate: true; otherwise " + advice
+		}
+		return permanent(batch.CodeFileChanged, err, advice)
+	}
+	if isDamage(err) {
+		switch {
+		case op == "open" && record > 0:
+			err = fmt.Errorf("damaged before record %d, where reading was to resume: %w", record, err)
+		case record <= 0:
+			err = fmt.Errorf("damaged before its first record: %w", err)
+		default:
+			err = fmt.Errorf("damaged after record %d: %w", record-1, err)
+		}
+		return permanent(batch.CodeFileDamaged, err,
+			"replace the file with a whole copy and start again; reading resumes after the committed records")
+	}
+	if _, ok := errors.AsType[*irregular](err); ok {
+		return permanent(batch.CodeConfiguration, err, "name files, or use a pattern such as dir/*.csv")
+	}
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		advice := "put the file back, or remove it from the source's paths"
+		if near, ok := nearest(l.path); ok {
+			advice = fmt.Sprintf("did you mean %s?", near)
+		}
+		return permanent(batch.CodeFileMissing, fmt.Errorf("%s does not exist", l.path), advice)
+	case errors.Is(err, fs.ErrPermission):
+		return permanent(batch.CodeUnauthorized, err, "give this process permission to read it")
+	}
+	return batch.NewError(batch.Transient, batch.CodeUnavailable, op, err, "")
+}

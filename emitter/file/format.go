@@ -1,0 +1,76 @@
+package file
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Format says how the files of a source are written. A field that is left empty is detected for each CSV or JSON
+// file. For other records nothing is detected: they are lines of UTF-8, compressed if the name ends in .gz or .zst.
+type Format struct {
+	Compression string // none, gzip, zstd, bzip2 or lz4
+	Encoding    string // an IANA or WHATWG name, such as utf-16le, windows-1252 or shift_jis
+	LineEnd     string // lf for LF and CRLF; cr for CR as well
+
+	Separator  string // CSV: one ASCII character, or "tab"
+	HeaderLine int    // CSV: the line with the column names, from 1
+	Decimal    string // CSV: the decimal mark, "." or ","
+	Spaces     string // CSV: trim or keep the spaces around text
+	BlankRows  string // CSV: skip or keep rows of nothing but separators and spaces
+
+	Layout string // JSON: lines for one value per line, array for the elements of an array, values for any spacing
+}
+
+// SettingError reports an invalid field of a Format.
+type SettingError struct {
+	Setting string // as a pipeline file spells it
+	Value   string
+	Want    string
+}
+
+func (e *SettingError) Error() string {
+	return fmt.Sprintf("%s is %q, expected %s", e.Setting, e.Value, e.Want)
+}
+
+// Validate returns a *SettingError for the first invalid field.
+func (f Format) Validate() error {
+	for _, s := range []struct {
+		name, value string
+		allowed     []string
+	}{
+		{"compression", f.Compression, []string{"none", "gzip", "zstd", "bzip2", "lz4"}},
+		{"line_end", f.LineEnd, []string{"lf", "cr"}},
+		{"decimal", f.Decimal, []string{".", ","}},
+		{"spaces", f.Spaces, []string{"trim", "keep"}},
+		{"blank_rows", f.BlankRows, []string{"skip", "keep"}},
+		{"layout", f.Layout, []string{"lines", "array", "values"}},
+	} {
+		if s.value != "" && !slices.Contains(s.allowed, s.value) {
+			return &SettingError{s.name, s.value, `"` + strings.Join(s.allowed, `" or "`) + `"`}
+		}
+	}
+	if _, ok := encodingNamed(f.Encoding); !ok {
+		return &SettingError{"encoding", f.Encoding, "a name such as utf-8, utf-16le, windows-1252 or shift_jis"}
+	}
+	if f.Separator != "" && !validSeparator(f.separator()) {
+		return &SettingError{"separator", f.Separator, `one ASCII character other than a quote or a line end, or "tab"`}
+	}
+	if f.HeaderLine < 0 {
+		return &SettingError{"header_line", fmt.Sprint(f.HeaderLine), "a line number from 1"}
+	}
+	return nil
+}
+
+// separator returns the separator, or 0 if it is not set or not a single byte.
+func (f Format) separator() byte {
+	switch {
+	case f.Separator == "tab" || f.Separator == `\t`:
+		return '\t'
+	case len(f.Separator) == 1:
+		return f.Separator[0]
+	}
+	return 0
+}
+
+func validSeparator(b byte) bool { return b > 0 && b < 0x80 && b != '"' && b != '\r' && b != '\n' }

@@ -1,0 +1,113 @@
+package file
+
+import (
+	"cmp"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// logName is the name of a file, taken apart as log rotation composes it.
+type logName struct {
+	log        string // the name of the log that is being written
+	suffix     string // the number or date of a rotated file
+	compressed bool
+}
+
+var (
+	rotationSuffix = regexp.MustCompile(`^(.*?[^/])([._-])(\d[\d._T:-]*)$`)
+	rotationInfix  = regexp.MustCompile(`^(.*?[^/])[._-]\d[\d._T:-]*(\.[A-Za-z]+)$`)
+)
+
+func parseLogName(name string) logName {
+	n := logName{log: name}
+	if ext := path.Ext(name); compressionByExtension[strings.ToLower(ext)] != "" {
+		n.log, n.compressed = strings.TrimSuffix(name, ext), true
+	}
+	// app.log-1, syslog.1 and messages-20260131 are rotated files, and part-0001 is not.
+	m := rotationSuffix.FindStringSubmatch(n.log)
+	if m != nil && (m[2] == "." || path.Ext(m[1]) != "" || len(m[3]) >= len("20060102")) {
+		n.log, n.suffix = m[1], m[3]
+	}
+	return n
+}
+
+func (n logName) rotated() bool { return n.suffix != "" || n.compressed }
+
+// compareAge orders the files of one log from the oldest to the one that is being written.
+func (n logName) compareAge(m logName) int {
+	rank := func(n logName) (class, index int) {
+		switch i, err := strconv.Atoi(n.suffix); {
+		case n.suffix == "":
+			return 2, 0
+		case err == nil && len(n.suffix) <= 3 && (n.suffix[0] != '0' || i == 0):
+			return 1, -i // each rotation raises the numbers
+		}
+		return 0, 0
+	}
+	nClass, nIndex := rank(n)
+	mClass, mIndex := rank(m)
+	plain := func(n logName) int {
+		if n.compressed {
+			return 0
+		}
+		return 1
+	}
+	return cmp.Or(nClass-mClass, nIndex-mIndex, strings.Compare(n.suffix, m.suffix), plain(n)-plain(m))
+}
+
+// withRotated adds to the files that the paths name those next to them whose names are rotated forms of theirs.
+func (e *Emitter) withRotated(files []found) []found {
+	logs, listed := map[string]bool{}, map[string]bool{}
+	for _, file := range files {
+		logs[parseLogName(file.name).log], listed[file.name] = true, true
+	}
+	for _, g := range e.generations() {
+		matches := func(glob string) bool {
+			ok, _ := filepath.Match(filepath.Clean(glob), filepath.FromSlash(g.id.Topic))
+			return ok
+		}
+		if !listed[g.id.Topic] && slices.ContainsFunc(e.source.globs, matches) {
+			logs[g.id.Topic] = true
+		}
+	}
+	files = slices.DeleteFunc(slices.Clone(files), func(file found) bool { return file.info == nil })
+	dirs := map[string]bool{}
+	for log := range logs { // order: a set is made
+		dirs[path.Dir(log)] = true
+	}
+	for dir := range dirs { // order: the result is sorted
+		entries, _ := os.ReadDir(resolve(e.dir, dir)) // a directory that cannot be listed has no rotated files
+		for _, entry := range entries {
+			name := path.Join(dir, entry.Name())
+			if listed[name] {
+				continue
+			}
+			kin := rotatedSibling
+			if log := parseLogName(name).log; !logs[log] {
+				if kin = similarName; !logs[rotationInfix.ReplaceAllString(log, "$1$2")] && !logs[strings.TrimSuffix(log, path.Ext(log))] {
+					continue
+				}
+			}
+			at := location{name, resolve(e.dir, name)}
+			if info, err := os.Stat(at.path); err == nil && info.Mode().IsRegular() {
+				files = append(files, found{location: at, info: info, kin: kin})
+			}
+		}
+	}
+	slices.SortFunc(files, func(a, b found) int { return strings.Compare(a.name, b.name) })
+	return files
+}
+
+// kinship says why a file is considered by a source that follows rotation.
+type kinship uint8
+
+const (
+	byPaths        kinship = iota // the paths name it
+	rotatedSibling                // it has the rotated name of a log, as app.log.1 has
+	similarName                   // as app-1.log and app.log.old: it may be another log, so it only continues a generation
+)

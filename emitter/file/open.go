@@ -1,0 +1,224 @@
+package file
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+
+	"github.com/tridentd/tridentd/batch"
+)
+
+// Recorded implements emitter.Resuming.
+func (e *Emitter) Recorded(ranges []batch.Range) {
+	for _, r := range ranges {
+		e.recorded[r.Partition] = r.Identity
+	}
+}
+
+// Open finds the files, and compares those that have a saved position with its fingerprint.
+func (e *Emitter) Open(ctx context.Context, saved []batch.Position, first bool) ([]batch.Position, error) {
+	if err := e.find(ctx, saved, first); err != nil {
+		return nil, err
+	}
+	var resumed []*partition
+	for _, p := range saved {
+		f := e.parts[p.Partition]
+		if f.gone {
+			continue
+		}
+		if err := e.resume(ctx, f); err != nil {
+			return nil, err
+		}
+		f.admitted, resumed = true, append(resumed, f)
+	}
+	starts := e.fresh
+	e.fresh = nil
+	e.list(resumed)
+	for range e.source.workers {
+		e.wg.Go(e.read)
+	}
+	e.wg.Go(e.poll)
+	return starts, nil
+}
+
+// find creates a partition for each saved position and each new file, and leaves the starts of the new ones in e.fresh.
+// A saved partition whose file is not found is gone.
+func (e *Emitter) find(ctx context.Context, saved []batch.Position, first bool) error {
+	for _, p := range saved {
+		if err := e.restore(p); err != nil {
+			return err
+		}
+	}
+	files, err := e.expand()
+	if err != nil {
+		return err
+	}
+	if len(files) == 0 {
+		e.log.Warn("no file matches", "paths", e.source.globs, "dir", e.dir)
+	}
+	for _, file := range files {
+		// A log does not exist for a moment while it is rotated.
+		if err := check(file.path); err != nil && (first || !e.rotates() || !displaced(err)) {
+			return file.located("open", e.partitionOf(file.name), batch.NoOffset, err)
+		}
+	}
+	if e.rotates() {
+		return e.followAtStart(ctx, first)
+	}
+	e.bind(files)
+	return e.refuseRotated(ctx, e.fresh)
+}
+
+func (e *Emitter) expand() ([]found, error) {
+	files, err := expand(e.dir, e.source.globs)
+	if err != nil {
+		return nil, configuration(err, "correct the pattern")
+	}
+	return files, nil
+}
+
+// bind assigns each file to the partition with its name.
+func (e *Emitter) bind(files []found) {
+	for _, file := range files {
+		id := e.partitionOf(file.name)
+		if f := e.parts[id]; f != nil {
+			f.location, f.gone = file.location, false
+		} else {
+			e.add(id, file.location, nil)
+		}
+	}
+}
+
+func (e *Emitter) partitionOf(name string) batch.Partition {
+	return batch.Partition{Source: e.id, Topic: name}
+}
+
+func (e *Emitter) newPartition(id batch.Partition, at location, form *identity) *partition {
+	f := &partition{id: id, location: at, counted: -1, form: form, cut: e.source.newCutter(at.path, form)}
+	e.parts[id] = f
+	return f
+}
+
+// add creates the partition of a new file, and announces its start.
+func (e *Emitter) add(id batch.Partition, at location, form *identity) *partition {
+	start := batch.Position{Partition: id, LeaderEpoch: batch.NoEpoch}
+	if form != nil {
+		start.Identity = form.String()
+	}
+	e.fresh = append(e.fresh, start)
+	return e.newPartition(id, at, form)
+}
+
+// restore creates the partition of a saved position.
+func (e *Emitter) restore(p batch.Position) error {
+	at := location{p.Topic, resolve(e.dir, p.Topic)}
+	saved, err := parseIdentity(p.Identity)
+	var latest identity
+	if err == nil {
+		latest, err = parseIdentity(cmp.Or(e.recorded[p.Partition], p.Identity))
+	}
+	if err != nil {
+		return at.located("open", p.Partition, p.Next, configuration(err, "reset the position of this file"))
+	}
+	var form *identity
+	if latest.at.bytes > 0 || latest.head.bytes > 0 || p.Next > 0 && p.Identity != "" {
+		form = e.source.upgrade(latest)
+	}
+	f := e.newPartition(p.Partition, at, form)
+	f.acked, f.planned, f.from, f.gone = p.Next, p.Next, p.Next, true
+	if p.Next > 0 {
+		f.mark = saved.at
+	}
+	return nil
+}
+
+// upgrade returns how to continue reading a file. One that was read with the plain syntax gets today's rules for blank
+// lines and open quotes from its position on.
+func (r *reading) upgrade(id identity) *identity {
+	if id.syntax == plain && r.detects() && id.at.bytes > 0 {
+		if id.syntax, id.upgraded = jsonLines, id.at.bytes; r.csv {
+			id.syntax = csvRows
+		}
+	}
+	return &id
+}
+
+// resume puts the cutter of a restored partition at its position. No worker has the partition yet.
+func (e *Emitter) resume(ctx context.Context, f *partition) error {
+	e.applySettings(ctx, f)
+	f.cut = e.source.newCutter(f.path, f.form)
+	if f.mark.bytes == 0 { // the position is known by its offset alone
+		return nil
+	}
+	if err := errors.Join(f.cut.resume(ctx, f.acked, f.mark), f.cut.detach()); err != nil {
+		return f.located("open", f.id, f.acked, err)
+	}
+	f.next, f.info, f.complete = f.acked, f.cut.info, f.cut.complete
+	return nil
+}
+
+// applySettings lets the source's settings override the recorded dialect of a file, unless that changes the records
+// that were read.
+func (e *Emitter) applySettings(ctx context.Context, f *partition) {
+	if f.form == nil {
+		return
+	}
+	want := *f.form
+	want.dialect = want.with(e.source.format)
+	switch {
+	case f.acked == 0 && want.at.bytes == 0: // nothing depends on the dialect yet
+		if form, _, err := e.source.begin(ctx, f.path); err == nil && form != nil {
+			want.dialect = form.dialect
+			if want.encoding != f.form.encoding {
+				want.head = form.head
+			}
+		}
+	case want.dialect == f.form.dialect:
+	case want.at != f.mark || f.mark.bytes > 0 && !e.source.reaches(ctx, f.path, &want, f.acked):
+		e.log.Warn("a file keeps the format with which it was read so far; the settings would change those records",
+			"path", f.name, "format", f.form.format().String())
+		return
+	}
+	f.form = &want
+}
+
+// reaches reports whether reading a file as id says gives n records within the bytes of its fingerprint.
+func (r *reading) reaches(ctx context.Context, path string, id *identity, n int64) bool {
+	c := r.newCutter(path, id)
+	defer c.detach() //nolint:errcheck // nothing was written
+	for {
+		b, err := c.cut(ctx, final)
+		if err != nil {
+			return false
+		}
+		if b.next() >= n {
+			return b.verify(n, id.at) == nil
+		}
+	}
+}
+
+// headBytes bounds the records whose fingerprint identifies a generation of a log, unless the first is longer.
+const headBytes = 1 << 10
+
+// begin detects the dialect of a log and takes the fingerprint of its first records. form is nil if the file has no
+// record yet; waits then reports that it has an incomplete one.
+func (r *reading) begin(ctx context.Context, path string) (form *identity, waits bool, err error) {
+	c := r.newCutter(path, nil)
+	defer c.detach() //nolint:errcheck // nothing was written
+	b, err := c.cut(ctx, growing)
+	if waits = errors.Is(err, io.EOF) && c.waits != forNothing; waits {
+		b, err = c.cut(ctx, final)
+	}
+	if err != nil {
+		if errors.Is(err, io.EOF) {
+			err = nil
+		}
+		return nil, waits, err
+	}
+	n := 1
+	for n < len(b.records) && b.before.pos+int64(b.records[n].next) <= headBytes {
+		n++
+	}
+	return &identity{dialect: b.form.dialect, head: b.identity(int64(n)).at}, waits, nil
+}

@@ -1,0 +1,218 @@
+package file
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+)
+
+// patience is the number of polls for which an incomplete record may hold back what follows it.
+const patience = 5
+
+// poll looks for files that have grown, been replaced or appeared.
+func (e *Emitter) poll() {
+	tick := time.NewTicker(e.source.poll)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+		case <-e.ctx.Done():
+			return
+		}
+		files, err := expand(e.dir, e.source.globs)
+		switch {
+		case err != nil:
+		case e.rotates():
+			files = e.withRotated(files)
+			_, err = e.follow(e.ctx, files, whileRunning)
+		default:
+			err = e.discover(files)
+		}
+		e.checkFiles(files)
+		switch {
+		case err == nil || e.ctx.Err() != nil:
+		case batch.KindOf(err) == batch.Permanent:
+			e.mu.Lock()
+			e.err = cmp.Or(e.err, err)
+			e.mu.Unlock()
+			e.signal()
+		default:
+			e.log.Warn("looking for files failed", "error", err)
+		}
+	}
+}
+
+// checkFiles wakes the files that have changed since they were read to their end, and those that have waited too long.
+func (e *Emitter) checkFiles(files []found) {
+	infos := make(map[string]os.FileInfo, len(files))
+	for _, file := range files {
+		infos[file.path] = file.info
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, f := range e.order {
+		if f.trouble != nil {
+			f.trouble = nil
+			e.wake(f)
+		}
+		if f.ended && f.failed == nil && !(f.gone && e.rotates()) {
+			e.checkFile(f, infos[f.path])
+		}
+	}
+}
+
+func (e *Emitter) checkFile(f *partition, info os.FileInfo) {
+	if info == nil {
+		if !f.gone && !e.rotates() {
+			e.vanished(f)
+		}
+		return
+	}
+	f.gone = false
+	f.waited++
+	overdueQuote := f.waits == forQuote && f.waited >= patience && f.end == growing
+	if overdueQuote {
+		f.end = overdue
+	}
+	switch {
+	case f.complete && !unchanged(info, f.info) && !unchanged(info, f.writing):
+		f.writing = info // a compressed file is read once it has stopped changing
+	case !unchanged(info, f.info):
+		f.quiet = 0
+		e.wake(f)
+	case f.waits != forNothing && f.leads && f.quiet >= patience:
+		f.end = final // its writer has moved on to the next file
+		e.wake(f)
+	case overdueQuote:
+		e.wake(f)
+	default:
+		f.quiet++
+	}
+}
+
+// vanished handles a file that is gone after it was read to its end.
+func (e *Emitter) vanished(f *partition) {
+	f.gone = true
+	if f.waits == forNothing {
+		e.log.Warn("a file is gone; all that it held at the last poll has been read", "path", f.path, "records", f.next)
+		return
+	}
+	e.log.Warn("a file is gone; its last record was incomplete and has not been read", "path", f.path, "records", f.next)
+	f.waits, f.stalled = forNothing, nil
+	e.signal()
+}
+
+// discover adds the files that have appeared.
+func (e *Emitter) discover(files []found) error {
+	e.mu.Lock()
+	files = slices.DeleteFunc(slices.Clone(files), func(file found) bool {
+		f := e.parts[e.partitionOf(file.name)]
+		return file.info == nil || f != nil && (f.admitted || !f.gone)
+	})
+	e.mu.Unlock()
+	seen := e.seen
+	e.seen = map[string]os.FileInfo{}
+	var starts []batch.Position
+	for _, file := range files {
+		if !unchanged(file.info, seen[file.path]) && e.source.writtenWhole(file.path) {
+			e.seen[file.path] = file.info
+			if e.source.ordered {
+				break
+			}
+			continue
+		}
+		e.mu.Lock()
+		f := e.parts[e.partitionOf(file.name)]
+		e.mu.Unlock()
+		if f == nil {
+			starts = append(starts, batch.Position{Partition: e.partitionOf(file.name)})
+		} else if err := e.revive(e.ctx, f); err != nil {
+			return err
+		}
+	}
+	if err := e.refuseRotated(e.ctx, starts); err != nil || len(starts) == 0 {
+		return err
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, p := range starts {
+		if n := len(e.order); e.source.ordered && n > 0 && e.order[n-1].planned > 0 && p.Topic < e.order[n-1].id.Topic {
+			e.log.Warn("a file is read out of order: a later name has been read already", "path", p.Topic)
+		}
+		e.add(p.Partition, location{p.Topic, resolve(e.dir, p.Topic)}, nil)
+	}
+	e.signal()
+	return nil
+}
+
+// revive resumes a saved partition whose file was missing at the start.
+func (e *Emitter) revive(ctx context.Context, f *partition) error {
+	e.mu.Lock()
+	resumed := *f
+	e.mu.Unlock()
+	if err := e.resume(ctx, &resumed); err != nil {
+		return err
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	f.form, f.cut, f.next, f.info, f.admitted, f.gone = resumed.form, resumed.cut, resumed.next, resumed.info, true, false
+	e.list([]*partition{f})
+	return nil
+}
+
+// writtenWhole reports whether a file is of a kind that cannot be read while it is written.
+func (r *reading) writtenWhole(path string) bool {
+	if r.container != nil {
+		return true
+	}
+	s, err := r.open(path)
+	if err != nil {
+		return true
+	}
+	_ = s.close() // nothing was written
+	return s.complete
+}
+
+// refuseRotated fails if a new file starts with the records that were read from a file of which it may be the rotated
+// form: one that is gone or was replaced, or whose name it extends.
+func (e *Emitter) refuseRotated(ctx context.Context, starts []batch.Position) error {
+	if len(starts) == 0 || e.source.rotation != refuseRotation {
+		return nil
+	}
+	read := map[string]*generation{}
+	var replaced []*generation
+	for _, g := range e.generations() {
+		if g.mark.bytes == 0 {
+			continue
+		}
+		read[g.id.Topic] = g
+		info, err := os.Stat(g.path)
+		if err != nil || g.info != nil && (!os.SameFile(info, g.info) || info.Size() < g.info.Size()) {
+			replaced = append(replaced, g)
+		}
+	}
+	for _, p := range starts {
+		at, suspects := location{p.Topic, resolve(e.dir, p.Topic)}, slices.Clip(replaced)
+		for name := p.Topic; len(read) > 0 && path.Ext(name) != ""; {
+			name = name[:len(name)-len(path.Ext(name))]
+			if g := read[name]; g != nil {
+				suspects = append(suspects, g)
+			}
+		}
+		if g := read[parseLogName(p.Topic).log]; g != nil {
+			suspects = append(suspects, g)
+		}
+		if same, _ := e.source.startsWith(ctx, at.path, suspects, (*generation).position); len(same) > 0 {
+			return at.located("open", p.Partition, batch.NoOffset, batch.NewError(batch.Permanent, batch.CodeFileChanged, "open",
+				fmt.Errorf("this new file starts with the records that were read from %q, which would be counted twice", same[0].id.Topic),
+				"set rotate: true to follow rotated files, or move the file away; set rotate: false if its records are new"))
+		}
+	}
+	return context.Cause(ctx)
+}

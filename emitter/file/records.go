@@ -1,0 +1,310 @@
+package file
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/csvscan"
+)
+
+const (
+	// maxColumns bounds the header line of a CSV file.
+	maxColumns = 1 << 16
+	// maxOpenQuotes bounds the quotes of a file that are given up, because its position lists them all.
+	maxOpenQuotes = 32
+)
+
+var byteOrderMark = []byte("\ufeff")
+
+// take cuts the bytes that were read, and returns nil if they hold no complete record. full says that they are more
+// than a record may have.
+func (c *cutter) take(end ending, full bool) (*block, error) {
+	data := c.have
+	at := 0
+	if c.pos == 0 && c.container == nil && bytes.HasPrefix(data, byteOrderMark) {
+		at = len(byteOrderMark)
+	}
+	c.waits = forNothing
+	if c.tail {
+		n, ended, err := c.endTail(data)
+		if err != nil || !ended {
+			return nil, err
+		}
+		at, c.tail = n, false
+	}
+	b := &block{base: c.next, before: c.progress}
+	var err error
+	switch {
+	case c.container != nil:
+		at, c.header = cutContainer(b, data), c.s.fields
+	case c.csv:
+		at, err = c.cutCSV(b, at, end, full)
+	case c.form.byLine():
+		at = c.cutLines(b, at, end)
+	default:
+		at, err = c.cutJSON(b, at, end)
+	}
+	b.raw, b.fields, b.form = data[:at:at], c.header, c.form
+	c.add(b.raw, c.form.cr)
+	c.next = b.next()
+	rest := data[at:]
+	switch {
+	case len(b.records) == 0:
+		c.have = c.buf[:copy(c.buf, rest)]
+		return nil, err
+	case at < len(c.buf)/2: // a block holds no more memory than twice its bytes
+		b.raw = bytes.Clone(b.raw)
+		c.have = c.buf[:copy(c.buf, rest)]
+	default:
+		c.buf, c.have = nil, rest
+	}
+	c.fixed = true
+	return b, nil // the next call finds err again
+}
+
+func (b *block) addRecord(start, size, next int) {
+	b.records = append(b.records, span{uint32(start), uint32(start + size), uint32(next)})
+	b.values += int64(size)
+}
+
+// addBlank handles a blank line, which has an offset only in a file that was first read with the plain syntax.
+func (c *cutter) addBlank(b *block, start, size, next int) {
+	switch {
+	case c.pos+int64(start) < c.form.upgraded:
+		b.addRecord(start, size, next)
+	case c.form.upgraded > 0:
+		b.addRecord(next, 0, next)
+	}
+}
+
+// lineAt returns the line, from 1, of a byte that was read and not consumed.
+func (c *cutter) lineAt(at int) int64 {
+	p := c.progress
+	p.add(c.have[:at], c.form.cr)
+	return p.lines + 1
+}
+
+// endTail finds the line end of a record that ended with the file when it was read. ended is false if it is not there
+// yet.
+func (c *cutter) endTail(data []byte) (n int, ended bool, err error) {
+	if line, n := csvscan.Line(data, c.form.cr); n > 0 && len(line) == 0 {
+		return n, true, nil
+	}
+	if len(csvscan.Rest(data)) == 0 {
+		return 0, false, nil
+	}
+	return 0, false, &changed{at: c.fingerprint(), tail: true}
+}
+
+// cutContainer adds the records of a containerReader to b, and returns the number of bytes consumed.
+func cutContainer(b *block, data []byte) (at int) {
+	for len(data)-at >= lengthSize {
+		size := int(binary.BigEndian.Uint32(data[at:]))
+		if size > len(data)-at-lengthSize {
+			break
+		}
+		at += lengthSize + size
+		switch {
+		case b.before.pos == 0 && at == lengthSize+size: // the header
+		case size == 0:
+			b.addRecord(at-1, 0, at) // a span that starts at its end would be an offset without a record
+		default:
+			b.addRecord(at-size, size, at)
+		}
+	}
+	return at
+}
+
+// cutLines adds the lines from byte at of c.have to b, and returns the number of bytes consumed.
+func (c *cutter) cutLines(b *block, at int, end ending) int {
+	data, skipBlank := c.have, c.form.syntax != plain
+	if c.form.cr && !skipBlank && c.last == '\r' && bytes.HasPrefix(data[at:], []byte("\n")) {
+		at++ // the second half of a CRLF
+	}
+	for at < len(data) {
+		line, size := csvscan.Line(data[at:], c.form.cr)
+		whole := size > 0
+		if !whole {
+			line, size = csvscan.Rest(data[at:]), len(data)-at
+		}
+		blank := skipBlank && (len(line) == 0 || line[0] <= ' ' && skipSpace(line, 0) == len(line))
+		switch {
+		case !whole && blank && c.pos+int64(at) >= c.form.upgraded:
+			return at
+		case !whole && end != final:
+			c.waits = forEnd
+			return at
+		case blank:
+			c.addBlank(b, at, len(line), at+size)
+		default:
+			b.addRecord(at, len(line), at+size)
+		}
+		at, c.tail = at+size, !whole
+	}
+	return at
+}
+
+// cutCSV adds the CSV records from byte at of c.have to b, and returns the number of bytes consumed.
+func (c *cutter) cutCSV(b *block, at int, end ending, full bool) (int, error) {
+	data, form := c.have, &c.form
+	if c.header == nil {
+		for line := c.lineAt(at); line <= int64(form.skip); line++ {
+			_, size := csvscan.Line(data[at:], form.cr)
+			if size == 0 {
+				return at, c.headerMissing(end)
+			}
+			at += size
+		}
+	}
+	scan := csvscan.Cutter{Dialect: form.csv, CR: form.cr}
+	skipBlank := form.syntax != plain && !form.blanks
+	for at < len(data) {
+		pos := c.pos + int64(at)
+		scan.Recover = form.syntax != plain && pos >= form.upgraded
+		rec, size := scan.Cut(data[at:])
+		if size == 0 || len(form.quotes) > 0 && slices.Contains(form.quotes, pos) {
+			var err error
+			if rec, size, err = c.cutOpen(scan, at, end, full && at == 0); err != nil {
+				return at, err
+			}
+		}
+		whole := size > 0
+		if !whole {
+			rec, size = csvscan.Rest(data[at:]), len(data)-at
+		}
+		blank := len(rec) == 0 || skipBlank && form.csv.Blank(rec)
+		switch {
+		case !whole && blank && pos >= form.upgraded:
+			return at, nil
+		case !whole && end != final:
+			c.waits = max(c.waits, forEnd)
+			return at, nil
+		case len(rec) == 0:
+		case c.header == nil && (!blank || pos < form.upgraded):
+			if err := c.readHeader(rec, at); err != nil {
+				return at, err
+			}
+		case blank:
+			c.addBlank(b, at, len(rec), at+size)
+		default:
+			b.addRecord(at, len(rec), at+size)
+		}
+		at, c.tail = at+size, !whole && c.next+int64(len(b.records)) > 0
+	}
+	return at, nil
+}
+
+func (c *cutter) headerMissing(end ending) error {
+	if end != final || c.pos == 0 && len(c.have) == 0 {
+		return nil
+	}
+	return malformed(0, fmt.Errorf("the file ends before line %d, its header line", c.form.skip+1), "correct the setting header_line")
+}
+
+// cutOpen decides about the record at byte at of c.have, which is incomplete or was given up before. If a quote in its
+// first line is never closed, that line alone becomes the record, and the decoder rejects it. The file may still close
+// the quote later, so the decision is recorded. A size of 0 means that the record is not cut.
+func (c *cutter) cutOpen(scan csvscan.Cutter, at int, end ending, full bool) (line []byte, size int, err error) {
+	data, pos := c.have[at:], c.pos+int64(at)
+	line, size = csvscan.Line(data, scan.CR)
+	if size == 0 || slices.Contains(c.form.quotes, pos) {
+		return line, size, nil
+	}
+	if !scan.Recover {
+		return nil, 0, nil
+	}
+	if end == final {
+		if _, _, err := scan.Split(csvscan.Rest(data), nil, nil); err == nil {
+			return nil, 0, nil // the last record, which only lacks its line end
+		}
+	}
+	if end != final && !full && (end != overdue || !c.rowsFollow(scan, data[size:])) {
+		c.waits = forQuote
+		return nil, 0, nil
+	}
+	if len(c.form.quotes) >= maxOpenQuotes {
+		return nil, 0, malformed(c.lineAt(at), fmt.Errorf("more than %d quotes in this file are never closed", maxOpenQuotes),
+			"close the quote, and correct the program that writes the file")
+	}
+	c.form.quotes = append(slices.Clip(c.form.quotes), pos)
+	slices.Sort(c.form.quotes)
+	return line, size, nil
+}
+
+// rowsFollow reports whether data starts with rows of the file, rather than with more text of a quoted field.
+func (c *cutter) rowsFollow(scan csvscan.Cutter, data []byte) bool {
+	const enough = 3
+	rows := 0
+	for rows < enough {
+		line, size := csvscan.Line(data, scan.CR)
+		if size == 0 {
+			break
+		}
+		if data = data[size:]; scan.Blank(line) {
+			continue
+		}
+		if fields, _, err := scan.Split(line, nil, nil); err != nil || len(fields) != len(c.header) {
+			return false
+		}
+		rows++
+	}
+	return rows > 0 && len(c.header) > 1
+}
+
+// readHeader takes the column names from the record at byte at of c.have.
+func (c *cutter) readHeader(rec []byte, at int) error {
+	d := c.form.csv
+	if n := bytes.Count(rec, []byte{d.Sep()}); n >= maxColumns {
+		return malformed(c.lineAt(at), fmt.Errorf("the header line has more than %d columns", maxColumns),
+			"check the file's line ends, and the settings separator and line_end")
+	}
+	fields, _, err := d.Split(rec, nil, nil)
+	if err != nil && c.form.syntax != plain {
+		d.Trim = true // spaces around quoted names
+		fields, _, err = d.Split(rec, nil, nil)
+	}
+	if err != nil {
+		return malformed(c.lineAt(at), fmt.Errorf("header line: %w", err), "correct the line, or set header_line or separator")
+	}
+	c.header = make([]string, len(fields))
+	for i, f := range fields {
+		c.header[i] = string(f)
+	}
+	return nil
+}
+
+// cutJSON adds the values or array elements from byte at of c.have to b, and returns the number of bytes consumed. It
+// consumes nothing after the last record, so that a writer may replace an array's closing bracket to add elements.
+func (c *cutter) cutJSON(b *block, at int, end ending) (int, error) {
+	data := c.have
+	for {
+		start, open := skipSpace(data, at), false
+		if c.form.syntax == jsonArray {
+			var ok bool
+			if start, open, ok = skipArrayPunctuation(data, at, b.next() > 0); !ok {
+				return at, malformed(c.lineAt(start), fmt.Errorf("unexpected %q in or after the JSON array", data[start:start+1]),
+					"correct the file, or set layout: lines or layout: values")
+			}
+		}
+		size := 0
+		if start < len(data) {
+			if size = valueSize(data[start:], indentation(data, start)); size == 0 && end == final && !open {
+				size = len(data) - start
+			}
+		}
+		if size > 0 {
+			at = start + size
+			b.addRecord(start, size, at)
+			continue
+		}
+		if open && end == final {
+			return at, &damage{fmt.Sprintf("the file ends at line %d before its JSON array is closed", c.lineAt(len(data)))}
+		}
+		if open || start < len(data) {
+			c.waits = forEnd
+		}
+		return at, nil
+	}
+}

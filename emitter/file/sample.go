@@ -1,0 +1,189 @@
+package file
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/csvscan"
+)
+
+// Sample is what the beginning of a file shows.
+type Sample struct {
+	Name    string   // the file, as the source's paths spell it
+	Decode  string   // csv, json, string, parquet or avro
+	Format  Format   // the settings that would read the file as it was detected; defaults are left empty
+	Columns []string // of the header line of CSV, as written; nil if the file has none yet
+	// Records are the first records. Only Detect sets them.
+	Records []batch.Record
+	// Err is why the file could not be read. Only Source.Samples sets it.
+	Err error
+
+	dialect dialect
+}
+
+// sampleRecords is the most records of a Sample.
+const sampleRecords = 200
+
+// Detect reads the beginning of a file, and guesses what its records are and how they are written.
+func Detect(path string) (Sample, error) {
+	at := location{path, path}
+	fail := func(err error) (Sample, error) {
+		return Sample{Name: path}, at.located("detect", batch.Partition{}, batch.NoOffset, err)
+	}
+	s, err := Paths(path).reading(emitter.CSV).open(path)
+	if err != nil {
+		return fail(err)
+	}
+	defer s.close() //nolint:errcheck // nothing was written
+	if what, _ := foreignFormat(s.head); what == "Parquet" || what == "Avro" {
+		return Sample{Name: path, Decode: strings.ToLower(what)}, nil
+	}
+	s.decode(detectEncoding(s.head))
+	head, _ := io.ReadAll(io.LimitReader(s, 1<<10)) // sample reports an error
+	if looksLikeJSON(bytes.TrimPrefix(head, byteOrderMark)) {
+		r := Paths(path).Expect(emitter.Content{JSON: true}).(Source).reading(emitter.Lines)
+		return r.sample(at, sampleRecords)
+	}
+	sample, err := Paths(path).reading(emitter.CSV).sample(at, sampleRecords)
+	named := strings.Contains(strings.ToLower(path), ".csv") || strings.Contains(strings.ToLower(path), ".tsv")
+	if batch.CodeOf(err) == batch.CodeConfiguration || named || err == nil && sample.isTable() {
+		return sample, err
+	}
+	return Paths(path).reading(emitter.Lines).sample(at, sampleRecords)
+}
+
+// looksLikeJSON tells JSON from lines of a log that start with a bracket.
+func looksLikeJSON(head []byte) bool {
+	i := skipSpace(head, 0)
+	if i < len(head) && head[i] == '[' {
+		if i = skipSpace(head, i+1); i == len(head) || head[i] == ']' {
+			return true
+		}
+	}
+	return i < len(head) && head[i] == '{'
+}
+
+// isTable reports whether most records have the several columns of the header line.
+func (s Sample) isTable() bool { return len(s.Columns) > 1 && 2*len(s.Rows()) >= len(s.Records) }
+
+// Samples returns what detection finds in each file that the paths match now, relative to dir.
+func (s Source) Samples(dir string, framing emitter.Framing) ([]Sample, error) {
+	files, err := expand(dir, s.globs)
+	r := s.reading(framing)
+	samples := make([]Sample, len(files))
+	for i, file := range files {
+		sample, err := r.sample(file.location, 0)
+		samples[i], samples[i].Err = sample, err
+	}
+	return samples, err
+}
+
+func (r *reading) sample(at location, records int) (Sample, error) {
+	small := *r
+	small.block = sampleSize
+	c := small.newCutter(at.path, nil)
+	defer c.detach() //nolint:errcheck // nothing was written
+	s := Sample{Name: at.name, Decode: "string"}
+	b, err := c.cut(context.Background(), final)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return s, at.located("detect", batch.Partition{}, batch.NoOffset, err)
+	}
+	switch {
+	case r.csv:
+		s.Decode = "csv"
+	case r.content.JSON:
+		s.Decode = "json"
+	}
+	s.dialect, s.Columns, s.Format = c.form.dialect, c.header, c.form.format()
+	s.Format.Compression = c.s.compression
+	if b != nil && records > 0 {
+		err = b.yield(context.Background(), batch.Range{End: int64(records)}, func(c *batch.Chunk) error {
+			s.Records = slices.Clone(c.Records)
+			return nil
+		})
+		return s, err
+	}
+	return s, nil
+}
+
+// Rows returns the cells of the CSV records that are well-formed.
+func (s Sample) Rows() (rows [][]string) {
+	for _, r := range s.Records {
+		cells, _, err := s.dialect.csv.Split(r.Value, nil, nil)
+		if err != nil || csvscan.Count(cells, len(s.Columns)) != nil {
+			continue
+		}
+		row := make([]string, len(cells))
+		for i, cell := range cells {
+			row[i] = string(cell)
+		}
+		rows = append(rows, row)
+	}
+	return rows
+}
+
+// String says what was found, in the words of a pipeline file: `csv, separator: ";", header_line: 3`.
+func (s Sample) String() string {
+	if settings := s.Format.String(); settings != "" {
+		return s.Decode + ", " + settings
+	}
+	return s.Decode
+}
+
+// format returns the settings that give the dialect, without those that are the default.
+func (d dialect) format() Format {
+	f := Format{Encoding: d.encoding}
+	if d.cr {
+		f.LineEnd = "cr"
+	}
+	if f.Separator = strings.Trim(string(d.csv.Separator), "\x00"); f.Separator == "\t" {
+		f.Separator = "tab"
+	}
+	if d.skip > 0 {
+		f.HeaderLine = d.skip + 1
+	}
+	f.Decimal = strings.Trim(string(d.csv.Decimal), "\x00")
+	if d.csv.Trim {
+		f.Spaces = "trim"
+	}
+	if d.blanks {
+		f.BlankRows = "keep"
+	}
+	if !d.byLine() {
+		f.Layout = string(d.syntax)
+	}
+	return f
+}
+
+// String lists the fields that are set, as a pipeline file spells them.
+func (f Format) String() string {
+	var all []string
+	add := func(name, value string) {
+		switch len(value) {
+		case 0:
+		case 1:
+			all = append(all, fmt.Sprintf("%s: %q", name, value))
+		default:
+			all = append(all, name+": "+value)
+		}
+	}
+	add("compression", f.Compression)
+	add("encoding", f.Encoding)
+	add("line_end", f.LineEnd)
+	add("separator", f.Separator)
+	if f.HeaderLine > 0 {
+		all = append(all, fmt.Sprint("header_line: ", f.HeaderLine))
+	}
+	add("decimal", f.Decimal)
+	add("spaces", f.Spaces)
+	add("blank_rows", f.BlankRows)
+	add("layout", f.Layout)
+	return strings.Join(all, ", ")
+}

@@ -1,0 +1,148 @@
+package file
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/remedy"
+)
+
+// wake has a file read. The caller holds e.mu, as in all of this file except read.
+func (e *Emitter) wake(f *partition) {
+	f.ended, f.through = false, false
+	if !f.open && !f.queued {
+		f.queued, e.queue = true, append(e.queue, f)
+	}
+	e.work.Broadcast()
+}
+
+// hold counts a file as open.
+func (e *Emitter) hold(f *partition) { f.open, e.opened = true, append(e.opened, f) }
+
+// release counts a file as closed.
+func (e *Emitter) release(f *partition) {
+	f.open, e.opened = false, slices.DeleteFunc(e.opened, func(g *partition) bool { return g == f })
+}
+
+// read is one worker.
+func (e *Emitter) read() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for !e.closed {
+		f := e.pick()
+		if f == nil {
+			e.work.Wait()
+			continue
+		}
+		c, end := f.cut, f.end
+		if e.bounded {
+			end = final
+		}
+		f.busy, c.path = true, f.path
+		e.mu.Unlock()
+		b, err := c.cut(e.ctx, end)
+		e.mu.Lock()
+		f.busy = false
+		switch {
+		case f.cut != c: // Plan went back meanwhile
+			e.closeCutter(c)
+		case b != nil:
+			e.took(f, b)
+		case context.Cause(e.ctx) == nil:
+			e.stopped(f, err, end)
+		}
+	}
+}
+
+// pick returns the file to read next: of the open ones, the one with the least read ahead, so that none starves.
+func (e *Emitter) pick() *partition {
+	for len(e.queue) > 0 && len(e.opened) < e.source.files {
+		f := e.queue[0]
+		if f.queued, e.queue = false, e.queue[1:]; f.readable() && !f.open {
+			e.hold(f)
+		}
+	}
+	var best *partition
+	for _, f := range e.opened {
+		// The files that wait for this one may have used up the budget.
+		needed := f.ahead == 0 && (f.prev != nil && f.prev.through || f.prev == nil && f.leads)
+		switch {
+		case f.busy, f.ahead >= e.source.ahead/int64(e.source.files), e.ahead >= e.source.ahead && !needed:
+		case best == nil || f.ahead < best.ahead:
+			best = f
+		}
+	}
+	return best
+}
+
+// took accepts the records that a worker has read.
+func (e *Emitter) took(f *partition, b *block) {
+	form := b.form // a pointer into the block would keep it alive
+	f.next, f.form, f.info, f.complete = b.next(), &form, f.cut.info, f.cut.complete
+	f.waited, f.stalled, f.drained = 0, nil, false
+	if f.end == overdue {
+		f.end = growing
+	}
+	if at := f.cut.fingerprint(); at.bytes > f.mark.bytes {
+		f.mark = at
+	}
+	if b.next() > f.from {
+		f.blocks = append(f.blocks, b)
+		e.ahead += f.measure()
+		e.signal()
+	}
+}
+
+// stopped handles the end of a file, or the error, that a worker has found.
+func (e *Emitter) stopped(f *partition, err error, end ending) {
+	c := f.cut
+	e.closeCutter(c)
+	e.release(f)
+	e.work.Broadcast() // another file may be opened
+	e.signal()
+	switch {
+	case errors.Is(err, io.EOF):
+		f.ended, f.drained, f.info, f.complete, f.waits = true, true, c.info, c.complete, c.waits
+		e.reachedEnd(f, end)
+	case e.rotates() && displaced(err) && c.path != f.path:
+		e.wake(f) // the poller has found it meanwhile
+	case e.rotates() && displaced(err):
+		f.lost = true
+	default:
+		if err = f.located("read", f.id, f.next, err); batch.KindOf(err) == batch.Permanent {
+			f.failed = err
+			e.surface(f)
+		} else {
+			f.trouble = err
+			e.log.Warn("reading a file failed, retrying", "path", f.path, "error", err)
+		}
+	}
+}
+
+func (e *Emitter) reachedEnd(f *partition, end ending) {
+	switch {
+	case f.waits != forNothing && e.bounded && end != final: // Ends was called while the worker read
+		e.wake(f)
+	case f.next < f.from && f.waits != forNothing && end != final: // a bounded run took the last line
+		f.end = final
+		e.wake(f)
+	case f.next < f.from:
+		f.failed = f.located("read", f.id, f.from, batch.NewError(batch.Permanent, batch.CodeOutOfRange, "read",
+			fmt.Errorf("the position is at record %d, the file holds %d", f.from, f.next),
+			"put the file back as it was, or continue at its end with "+remedy.Reset(f.id, f.next)))
+		f.next = f.from
+		e.surface(f)
+	case f.waits == forQuote && end == overdue && f.stalled == nil:
+		stalled := batch.NewError(batch.Transient, batch.CodeBadRecord, "read",
+			errors.New("a quote is still open, so the lines after it are not read"), "close the quote").At(f.id, f.next)
+		stalled.File, stalled.Line = f.name, f.cut.lines+1
+		f.stalled = stalled
+		e.log.Warn("a file is stalled", "error", stalled)
+	case f.waits == forNothing:
+		f.end, f.stalled = growing, nil
+	}
+}

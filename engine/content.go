@@ -1,0 +1,17 @@
+package engine
+
+import "github.com/tridentd/tridentd/emitter"
+
+// expecting tells a source that detects how its input is written what the decoder expects of it.
+func expecting(src emitter.Source, decoder any) emitter.Source {
+	s, detects := src.(emitter.Detecting)
+	dec, describes := decoder.(interface {
+		Content() (json bool, columns, numbers []string)
+	})
+	if !detects || !describes {
+		return src
+	}
+	var c emitter.Content
+	c.JSON, c.Columns, c.Numbers = dec.Content()
+	return s.Expect(c)
+}
