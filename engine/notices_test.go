@@ -63,7 +63,7 @@ func TestStatusHasRejectedRowsAndWarnings(t *testing.T) {
 	type call struct {
 		At     int64
 		Code   any
-		Contry *string
+		Contry codec.Null[string]
 	}
 	p := engine.New("p", engine.OnBadRecord(engine.Skip))
 	codes := engine.Static(p, "codes", fileOf(t, "41\n"), codec.String(), func(s string) any { return s })

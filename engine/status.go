@@ -57,7 +57,7 @@ type Rejections = notice.Rejections
 //	HeldBy    batch.Partition  whose event time decides the watermark
 //	Lateness  time.Duration    of that partition's source
 //	String()  string           all this in one line
-type OpenWindows = exec.Open
+type OpenWindows = exec.OpenWindows
 
 // Role is the relation of a process to the pipeline's lock.
 //

@@ -25,6 +25,8 @@ func TestStatusTypesDocumentEveryMember(t *testing.T) {
 		LedgerStatus{},
 		SavepointStatus{},
 		Metrics{},
+		Rejections{},
+		OpenWindows{},
 	} {
 		types[reflect.TypeOf(v).Name()] = reflect.TypeOf(v)
 	}
@@ -61,7 +63,7 @@ func members(t reflect.Type) []string {
 	if t.Kind() == reflect.Struct {
 		for f := range t.Fields() {
 			if f.IsExported() {
-				all = append(all, f.Name+" "+strings.ReplaceAll(f.Type.String(), "run.", ""))
+				all = append(all, f.Name+" "+strings.NewReplacer("run.", "", "notice.", "", "exec.", "").Replace(f.Type.String()))
 			}
 			if f.Anonymous {
 				for m := range reflect.PointerTo(f.Type).Methods() {

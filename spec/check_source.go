@@ -51,7 +51,7 @@ var encodings = map[string]dataflow.Encoding{
 // format converts the settings decode and types. It checks the declared fields against the header line, if any.
 func (c *typeChecker) format(d *decodeDecl, header []string) dataflow.Format {
 	for _, t := range d.types {
-		if header != nil && !slices.Contains(header, t.name) {
+		if header != nil && !slices.Contains(header, dataflow.DataName(t.name)) {
 			c.add(t.at, nearest(t.name, header), "the file has no column %s", t.name)
 		}
 	}

@@ -15,8 +15,8 @@ import (
 
 // This file finds the windows that are still open, and closes them at the end of a bounded run (docs/adr/0017).
 
-// Open describes what one state has not emitted or finished yet. engine.OpenWindows documents its fields.
-type Open struct {
+// OpenWindows describes what one state has not emitted or finished yet. engine.OpenWindows documents its fields.
+type OpenWindows struct {
 	State     string
 	Kind      string
 	Count     int64
@@ -136,7 +136,7 @@ func (p *planner) chooseDrain(ctx context.Context, b *batch.Batch) (bool, error)
 }
 
 // StillOpen lists what the last committed batch has left open, and what holds it. No batch may be in flight.
-func (x *Executor) StillOpen(ctx context.Context) ([]Open, error) {
+func (x *Executor) StillOpen(ctx context.Context) ([]OpenWindows, error) {
 	head, _ := x.line.state()
 	states, err := x.openStates(ctx, head)
 	if err != nil || len(states) == 0 {
@@ -149,10 +149,10 @@ func (x *Executor) StillOpen(ctx context.Context) ([]Open, error) {
 		}
 		idle = e.Idle
 	}
-	all := make([]Open, len(states))
+	all := make([]OpenWindows, len(states))
 	for i, s := range states {
 		o := &all[i]
-		*o = Open{State: s.name, Kind: s.kind, Count: s.count, Until: time.Unix(0, s.until).UTC()}
+		*o = OpenWindows{State: s.name, Kind: s.kind, Count: s.count, Until: time.Unix(0, s.until).UTC()}
 		if o.ByBatch = s.Clock == plan.ClockBatch; o.ByBatch {
 			continue
 		}

@@ -8,7 +8,7 @@ import (
 )
 
 // String says in one line what is open and why.
-func (o Open) String() string {
+func (o OpenWindows) String() string {
 	text := fmt.Sprintf("%s: %s still open, until %s", o.State,
 		humanize.Count(o.Count, o.Kind+" is", o.Kind+"s are"), o.Until.Format(time.RFC3339Nano))
 	switch {

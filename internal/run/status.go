@@ -31,8 +31,8 @@ type Status struct {
 	Ledger       *LedgerStatus       // nil until the ledger has been inspected
 	Rejected     []notice.Rejections // by this run
 	Warnings     []string
-	Open         []exec.Open // set when a bounded run has caught up
-	Failure      error       // the last failure; nil if there was none
+	Open         []exec.OpenWindows // set when a bounded run has caught up
+	Failure      error              // the last failure; nil if there was none
 	FailureSince time.Time
 	Failing      bool // Failure persists
 }

@@ -26,7 +26,7 @@ type Supervisor struct {
 	health   *health
 	shutdown *shutdown
 	notices  *notice.Board
-	open     atomic.Pointer[[]exec.Open] // set when a bounded run has caught up
+	open     atomic.Pointer[[]exec.OpenWindows] // set when a bounded run has caught up
 	trimmer  *trimmer
 	saver    *saver // nil if no savepoints are scheduled
 }

@@ -239,7 +239,7 @@ func (t *term) process(ctx context.Context, x *exec.Executor, r *runner.Runner) 
 		}()
 	}
 	if err = r.Run(ctx); caughtUp() && !isClosed(s.shutdown.requested.c) {
-		var open []exec.Open
+		var open []exec.OpenWindows
 		open, err = x.StillOpen(ctx)
 		s.open.Store(&open)
 	}
