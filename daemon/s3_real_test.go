@@ -39,7 +39,10 @@ func TestRealS3(t *testing.T) {
 	ctx, server := t.Context(), testenv.OwnS3(t)
 	cfg, err := config.LoadDefaultConfig(ctx, config.WithRegion("us-east-1"), config.WithBaseEndpoint(server.Endpoint))
 	check(err)
-	admin, shared := s3.NewFromConfig(cfg, func(o *s3.Options) { o.UsePathStyle = true }), aws.String("shared")
+	admin := s3.NewFromConfig(cfg, func(o *s3.Options) {
+		o.UsePathStyle, o.DisableLogOutputChecksumValidationSkipped = true, true
+	})
+	shared := aws.String("shared")
 	_, err = admin.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: shared})
 	check(err)
 

@@ -159,7 +159,7 @@ func (x *Executor) amend(ctx context.Context, f *flight, head head, refused *ref
 	if err := x.committer.record(ctx, res, f.took); err != nil {
 		return err
 	}
-	x.log.Warn("rows were refused and follow the policy for bad records", "txid", uint64(j.Txid),
+	x.log.Debug("the batch is amended, because rows were refused", "txid", uint64(j.Txid),
 		"destination", refused.target, "rows", len(refused.rows), "first", refused.rows[0].Cause)
 	x.stages.recycle(was.tasks)
 	res.carry.amendments++
