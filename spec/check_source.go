@@ -45,7 +45,7 @@ func (c *typeChecker) addTable(d *staticDecl) {
 
 var encodings = map[string]dataflow.Encoding{
 	"json": dataflow.JSON, "csv": dataflow.CSV, "string": dataflow.String, "bytes": dataflow.Bytes,
-	"avro": dataflow.BySchema, "protobuf": dataflow.BySchema,
+	"avro": dataflow.BySchema, "protobuf": dataflow.BySchema, "parquet": dataflow.BySchema,
 }
 
 // format converts the settings decode and types. It checks the declared fields against the header line, if any.
@@ -74,5 +74,7 @@ func (c *typeChecker) format(d *decodeDecl, header []string) dataflow.Format {
 }
 
 func (d *schemaDecl) schemas() schemadecode.Schemas {
-	return schemadecode.Schemas{Protobuf: d.format == "protobuf", Avro: d.avro, Proto: d.proto, Registry: d.registry}
+	return schemadecode.Schemas{
+		Protobuf: d.format == "protobuf", Avro: d.avro, Proto: d.proto, Registry: d.registry, Container: d.container,
+	}
 }

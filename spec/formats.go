@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/connect/schema"
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/internal/columnar"
+	"github.com/tridentd/tridentd/internal/dataflow"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -46,8 +47,8 @@ func registryField() *field {
 // schemaFormats are the forms of records that follow a schema, as decode takes them.
 func schemaFormats() []*field {
 	return []*field{
-		{name: "avro", kind: kindObject, operator: true, doc: "Avro's binary form.", fields: []*field{
-			{name: "schema", kind: kindString, example: "schema: order.avsc", doc: "A file with the schema, in JSON. Without a registry it is what records were written by. With one it is what they are read as: fields that are newer than a record are their defaults."},
+		{name: "avro", kind: kindObject, operator: true, doc: "Avro's binary encoding, or Avro container files.", fields: []*field{
+			{name: "schema", kind: kindString, example: "schema: order.avsc", doc: "A file with the schema, in JSON. With a registry or container files, records are resolved to it. Otherwise they were written with it."},
 			registryField(),
 		}},
 		{name: "protobuf", kind: kindObject, operator: true, doc: "Protobuf's binary form.", fields: []*field{
@@ -66,6 +67,8 @@ type schemaDecl struct {
 	registry *schema.Registry       // nil: none
 	digest   uint64                 // of the file's schema
 	source   string                 // the file's text
+
+	container bool // the records come from Avro or Parquet files, which hold their schemas
 }
 
 func (d *schemaDecl) fields() []columnar.Field {
@@ -108,14 +111,22 @@ func (b *modeler) readSchemas(dir string) {
 	for _, s := range b.m.sources {
 		d := &s.decode
 		b.readKeySchema(s, dir)
-		if d.kind != "avro" && d.kind != "protobuf" {
-			continue
+		switch what := "source " + s.name; {
+		case encodings[d.kind] != dataflow.BySchema || s.connector == "":
+		case s.connector == "file" && d.kind != "protobuf":
+			b.readContainerSchema(d, dir, what)
+		case d.kind == "parquet":
+			b.add(d.at, "decode: json", "parquet needs files, which a %s source does not read", s.connector)
+		case s.connector != "kafka":
+			b.add(d.at, "decode: json", "%s needs binary records, which a %s source does not have", d.kind, s.connector)
+		default:
+			d.schema = b.schema(d.kind, d.settings, d.at, dir, what)
 		}
-		if s.connector != "kafka" && s.connector != "" {
-			b.add(d.at, "decode: json", "%s needs records that may hold any bytes, as Kafka has them; a %s source cuts its input at lines", d.kind, s.connector)
-			continue
+	}
+	for _, s := range b.m.statics {
+		if encodings[s.decode.kind] == dataflow.BySchema {
+			b.readContainerSchema(&s.decode, dir, "state "+s.name)
 		}
-		d.schema = b.schema(d.kind, d.settings, d.at, dir, "source "+s.name)
 	}
 	for _, s := range b.m.sinks {
 		b.encodeSchema(s, dir)

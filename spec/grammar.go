@@ -59,8 +59,8 @@ func batchField() *field {
 }
 
 func sourceDecode() *field {
-	f := decodeField("What a record's value is. `json`: one document; an object gives its fields, anything else the field `value`. `csv`: delimited text behind a header line. `string`: UTF-8 text, in the field `value`. `bytes`: bytes as they are, in the field `value`. `avro`, `protobuf`: the fields of a record by its schema, which a registry or a file holds.")
-	f.enum = append(f.enum, "string", "bytes", "avro", "protobuf")
+	f := decodeField("What a record's value is. `json`: one document; an object gives its fields, anything else the field `value`. `csv`: delimited text behind a header line. `string`: UTF-8 text, in the field `value`. `bytes`: bytes as they are, in the field `value`. `avro`, `protobuf`: the fields of a record by its schema, which a registry or a file holds. `parquet`: the rows of Parquet files.")
+	f.enum = append(f.enum, "string", "bytes", "avro", "protobuf", "parquet")
 	f.enumOr.fields = append(f.enumOr.fields, schemaFormats()...)
 	return f
 }
@@ -98,7 +98,7 @@ func stateField() *field {
 	return &field{name: "state", kind: kindObject, fields: slices.Concat([]*field{
 		{name: "static", kind: kindObject, operator: true, doc: "A table that is read whole when the pipeline starts, for `lookup`.", fields: []*field{
 			{name: "file", kind: kindObject, operator: true, required: true, doc: "The files that hold the table.", fields: settingFields(fileSourceSettings())},
-			decodeField("What the rows are: JSON objects, one a line, or CSV records behind a header line."),
+			tableDecode(),
 			typesField(),
 			{name: "key", kind: kindRef, required: true, doc: "The field by which rows are looked up. Each of its values may occur once."},
 		}},

@@ -95,7 +95,7 @@ func (in fileInput) content() emitter.Content {
 
 // expecting tells a source that detects how its input is written what the pipeline declares about it.
 func (d *decodeDecl) expecting(src emitter.Source) emitter.Source {
-	if s, ok := src.(emitter.Detecting); ok {
+	if s, ok := d.withContainer(src).(emitter.Detecting); ok {
 		return s.Expect(d.content)
 	}
 	return src

@@ -142,6 +142,10 @@ var table = map[string]rule{
 	},
 	"txstate/txstatetest": {ours: []string{"txstate"}, clients: []string{rapid}},
 	"txstate/zkstore":     {ours: []string{"txstate"}, clients: []string{zk, hclog, "golang.org/x/sys"}},
+	"emitter/file/container": {
+		ours:    []string{"codec", "emitter/file", "internal/columnar"},
+		clients: []string{lz, "github.com/parquet-go/parquet-go", "github.com/twmb/avro"},
+	},
 	"connect/schema": {
 		ours:    []string{"codec", "internal/columnar"},
 		clients: []string{"github.com/twmb/avro", franz, "google.golang.org/protobuf"},

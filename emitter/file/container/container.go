@@ -1,0 +1,77 @@
+// Package container reads Parquet files and Avro object container files as a source.
+//
+// Each row is a record in Avro's binary encoding, and the file's schema reaches the decoder as its header. Decode the
+// records with Rows, or with schema.Avro to resolve them to a schema of your own:
+//
+//	orders := engine.From(p, "orders", container.Paths("orders/*.parquet"), container.Rows[Order]())
+//
+// The positions of a source include a fingerprint of these records, so their encoding is a stored format.
+package container
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"reflect"
+
+	"github.com/twmb/avro"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/codec"
+	"github.com/tridentd/tridentd/emitter/file"
+	"github.com/tridentd/tridentd/internal/columnar"
+)
+
+// Paths returns a source of the Parquet and Avro files that match the patterns, as file.Paths does for text files. A
+// file must be complete when it appears.
+func Paths(globs ...string) file.Source { return file.Paths(globs...).WithContainer(Open) }
+
+// Open is the file.Container of both formats, which it recognizes by their first bytes.
+func Open(r io.ReaderAt, size int64) (header []string, next func() ([]byte, error), err error) {
+	var magic [4]byte
+	if _, err := r.ReadAt(magic[:], 0); err != nil && !errors.Is(err, io.EOF) {
+		return nil, nil, err
+	}
+	switch string(magic[:]) {
+	case "Obj\x01":
+		return openAvro(io.NewSectionReader(r, int64(len(magic)), size-int64(len(magic))))
+	case "PAR1":
+		return openParquet(r, size)
+	case "PARE":
+		return nil, nil, errors.New("encrypted Parquet files are not supported")
+	}
+	return nil, nil, fmt.Errorf("the file starts with %q, so it is neither Parquet nor an Avro container", magic[:min(size, 4)])
+}
+
+// Rows decodes the rows of each file by the file's own schema. T is mapped by github.com/twmb/avro: fields by the tag
+// `avro:"name"`, a pointer for a nullable column, time.Time for dates and timestamps, and *big.Rat for decimals. It
+// needs only the wanted columns; a field that a file lacks stays zero.
+func Rows[T any]() codec.Decoder[T] { return rows[T]{} }
+
+type rows[T any] struct{}
+
+func (rows[T]) Describe() string     { return "container rows as " + reflect.TypeFor[T]().String() }
+func (rows[T]) CSV() bool            { return false }
+func (rows[T]) Err() error           { return nil }
+func (rows[T]) New() codec.Decode[T] { return &rowDecoder[T]{opts: []avro.Opt{avro.SkipUnknown()}} }
+
+type rowDecoder[T any] struct {
+	schema *columnar.AvroResolution
+	opts   []avro.Opt
+}
+
+func (d *rowDecoder[T]) Begin(header []string) error {
+	if len(header) != 1 {
+		return errors.New("container.Rows needs a source of container.Paths")
+	}
+	s, err := columnar.ParseAvroWriter(header[0])
+	if err == nil {
+		d.schema, err = columnar.ResolveAvro(s, s)
+	}
+	return err
+}
+
+func (d *rowDecoder[T]) Decode(r *batch.Record, into *T) error {
+	*into = *new(T) // the library would add to the maps of an earlier value
+	return d.schema.Decode(r.Value, into, d.opts...)
+}
