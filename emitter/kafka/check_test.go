@@ -217,7 +217,7 @@ func TestCheckVersions(t *testing.T) {
 	t.Parallel()
 	old := fakeCluster(t, kfake.SeedTopics(1, "lines"), kfake.MaxVersions(kversion.V2_7_0()))
 	all := examine(t, Config{Brokers: old.addrs, Topics: []string{"lines"}}, CheckOptions{Group: "g"})
-	wantFinding(t, all, doctor.Error, "kafka "+old.addrs[0], doctor.CodeVersion, "no topic ids")
+	wantFinding(t, all, doctor.Warn, "kafka "+old.addrs[0], doctor.CodeVersion, "no topic ids")
 	least := fakeCluster(t, kfake.SeedTopics(1, "lines"), kfake.MaxVersions(kversion.V2_8_0()))
 	wantNothingWrong(t, examine(t, Config{Brokers: least.addrs, Topics: []string{"lines"}}, CheckOptions{Group: "g"}))
 }
