@@ -63,6 +63,7 @@ func (p Program) Execute(ctx context.Context, args []string, stdout, stderr io.W
 		Pipelines: p.Pipelines,
 		Load:      func(file string) (*engine.Pipeline, error) { return load(file, options) },
 		ZooKeeper: dialZooKeeper,
+		Init:      initCommand(),
 		Demo:      demoCommand(),
 		Test:      testCommand(options),
 	}.Execute(ctx, args, stdout, stderr)

@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/emitter/file"
 	"github.com/tridentd/tridentd/internal/csvscan"
+	"github.com/tridentd/tridentd/internal/dataflow"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/vec"
 )
@@ -80,11 +81,12 @@ func (in fileInput) content() emitter.Content {
 	var c emitter.Content
 	optional := in.settings.get("optional_columns").texts()
 	for _, t := range in.decode.types {
-		if !slices.Contains(optional, t.name) {
-			c.Columns = append(c.Columns, t.name)
+		name := dataflow.DataName(t.name)
+		if !slices.Contains(optional, name) {
+			c.Columns = append(c.Columns, name)
 		}
 		if t.kind == vec.Int || t.kind == vec.Float || t.kind == vec.Decimal {
-			c.Numbers = append(c.Numbers, t.name)
+			c.Numbers = append(c.Numbers, name)
 		}
 	}
 	if in.key != nil && !slices.Contains(c.Columns, in.key.text) {

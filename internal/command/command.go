@@ -23,8 +23,8 @@ type Program struct {
 	Load func(file string) (*engine.Pipeline, error)
 	// ZooKeeper connects to the ensemble of a Storm topology. If it is nil, imports from ZooKeeper are refused.
 	ZooKeeper ZooKeeperDialer
-	// Demo and Test are the commands of these names. One that is nil is hidden and refused.
-	Demo, Test *cobra.Command
+	// Init, Demo and Test are the commands of these names. One that is nil is hidden and refused.
+	Init, Demo, Test *cobra.Command
 }
 
 // errNeedsDaemon is the error for a feature that the Program lacks.
@@ -96,7 +96,7 @@ func (p Program) root(a *app) *cobra.Command {
 	})
 	root.AddCommand(
 		runCommand(a), validateCommand(a), statusCommand(a), doctorCommand(a), versionCommand(a),
-		orRefusal(p.Demo, "demo"), orRefusal(p.Test, "test"),
+		orRefusal(p.Init, "init"), orRefusal(p.Demo, "demo"), orRefusal(p.Test, "test"),
 		a.reads(queryCommand(a)), a.reads(ledgerCommand(a)), a.reads(lagCommand(a)),
 		a.reads(replayCommand(a)), a.reads(diffCommand(a)),
 		a.changes(migrateCommand(a)), a.changes(abandonCommand(a)), repairCommand(a),

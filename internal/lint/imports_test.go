@@ -60,6 +60,7 @@ var table = map[string]rule{
 
 	// Helpers.
 	"internal/safetext":  {bare: true},
+	"internal/starter":   {ours: []string{"internal/dataflow", "internal/humanize"}},
 	"internal/notice":    {ours: []string{"internal/humanize", "internal/plan"}, clients: []string{hclog}},
 	"internal/secret":    {bare: true},
 	"internal/csvscan":   {ours: []string{"batch"}, bare: true},
@@ -316,7 +317,7 @@ var table = map[string]rule{
 			"sink/kafkasink", "sink/sqlsink", "state", "state/redisstate", "state/sqlstate", "txstate",
 			"txstate/pgjournal", "window",
 		},
-		clients: []string{xxhash, yaml, lz, "golang.org/x/text"},
+		clients: []string{xxhash, yaml, "golang.org/x/text"},
 	},
 	"spec/spectest": {
 		ours: []string{

@@ -1,0 +1,139 @@
+package daemon
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/emitter/file"
+	"github.com/tridentd/tridentd/internal/csvscan"
+	"github.com/tridentd/tridentd/internal/starter"
+	"github.com/tridentd/tridentd/internal/usage"
+)
+
+// maxSampledFiles is how many files init looks at.
+const maxSampledFiles = 20
+
+// sampleFiles completes p for files, directories and patterns.
+func sampleFiles(paths []string, p *starter.Pipeline) error {
+	var patterns, files []string
+	for _, path := range paths {
+		if info, err := os.Stat(path); err == nil && info.IsDir() {
+			path = filepath.Join(path, "*")
+		}
+		matches, _ := filepath.Glob(path) // a malformed pattern matches nothing
+		if _, err := os.Stat(path); err == nil {
+			matches = []string{path}
+		}
+		matches = slices.DeleteFunc(matches, func(match string) bool {
+			info, err := os.Stat(match)
+			return err == nil && info.IsDir()
+		})
+		if len(matches) == 0 {
+			return usage.Errorf("%s: no such file", path)
+		}
+		patterns, files = append(patterns, starter.Quote(relativeTo(p.File, path))), append(files, matches...)
+	}
+	p.Connector = "file: {paths: [" + strings.Join(patterns, ", ") + "]}"
+	var samples []file.Sample
+	for _, path := range files[:min(len(files), maxSampledFiles)] {
+		s, err := file.Detect(path)
+		switch {
+		case err != nil:
+			return err
+		case len(s.Records) == 0 && s.Columns == nil && (s.Decode == "csv" || s.Decode == "string"): // it is empty
+		case len(samples) > 0 && s.Decode != samples[0].Decode:
+			return usage.Errorf("%s is %s, but %s is %s; name files of one format",
+				samples[0].Name, samples[0].Decode, path, s.Decode)
+		default:
+			samples = append(samples, s)
+		}
+	}
+	if len(samples) == 0 {
+		return usage.Errorf("%s is empty, so there is nothing to sample", files[0])
+	}
+	describeFiles(samples, p)
+	return nil
+}
+
+// relativeTo returns a path as the pipeline file has to spell it.
+func relativeTo(pipelineFile, path string) string {
+	dir, dirErr := filepath.Abs(filepath.Dir(pipelineFile))
+	abs, err := filepath.Abs(path)
+	if !filepath.IsAbs(path) && dirErr == nil && err == nil {
+		if path, err = filepath.Rel(dir, abs); err != nil {
+			path = abs
+		}
+	}
+	return filepath.ToSlash(path)
+}
+
+// describeFiles sets the format and the fields of p from samples of one format.
+func describeFiles(samples []file.Sample, p *starter.Pipeline) {
+	first := samples[0]
+	p.Decode, p.Found = first.Decode, first.Format.String()
+	switch first.Decode {
+	case "json":
+		var docs [][]byte
+		for _, s := range samples {
+			for _, r := range s.Records {
+				docs = append(docs, r.Value)
+			}
+		}
+		p.Records, p.Fields = len(docs), starter.FromJSON(docs)
+	case "csv":
+		columns := slices.Clone(first.Columns)
+		for _, s := range samples[1:] { // a declared column has to be in every file
+			at := columnsOf(s)
+			columns = slices.DeleteFunc(columns, func(name string) bool { _, ok := at[columnKey(name)]; return !ok })
+		}
+		var rows [][]string
+		var dialect csvscan.Dialect
+		for _, s := range samples {
+			if s.Format.Decimal != first.Format.Decimal && s.Format.Decimal != "" && dialect.Decimal != 0 {
+				continue // its numbers are written differently
+			}
+			if s.Format.Decimal != "" {
+				dialect.Decimal = s.Format.Decimal[0]
+			}
+			rows = append(rows, cellsOf(s, columns)...)
+		}
+		var nulls []string
+		p.Records = len(rows)
+		if p.Fields, nulls = starter.FromCSV(columns, rows, dialect.Number); len(nulls) > 0 {
+			for i, text := range nulls {
+				nulls[i] = starter.Quote(text)
+			}
+			p.Decode = "{csv: {null_values: [" + strings.Join(nulls, ", ") + "]}} # in every column"
+		}
+	}
+}
+
+// columnKey is what the spellings of one column in several files have in common.
+func columnKey(name string) string { return strings.ToLower(strings.TrimSpace(name)) }
+
+// columnsOf returns the positions of a sample's columns by columnKey.
+func columnsOf(s file.Sample) map[string]int {
+	at := map[string]int{}
+	for i, name := range s.Columns {
+		at[columnKey(name)] = i
+	}
+	return at
+}
+
+// cellsOf returns the given columns of a sample's rows.
+func cellsOf(s file.Sample, columns []string) [][]string {
+	at, rows := columnsOf(s), s.Rows()
+	for i, row := range rows {
+		rows[i] = make([]string, len(columns))
+		for k, name := range columns {
+			from := at[columnKey(name)]
+			if k < len(row) && s.Columns[k] == name { // two names may differ only in case
+				from = k
+			}
+			rows[i][k] = row[from]
+		}
+	}
+	return rows
+}

@@ -1,0 +1,156 @@
+package daemon
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/connect/kafka"
+	"github.com/tridentd/tridentd/connect/schema"
+	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/schemaid"
+	"github.com/tridentd/tridentd/internal/starter"
+	"github.com/tridentd/tridentd/internal/usage"
+)
+
+// sampledOffsets is how many offsets of a topic init reads, divided among its partitions.
+const sampledOffsets = 1000
+
+// sampleTopic completes p for a Kafka topic.
+func (f *initFlags) sampleTopic(ctx context.Context, p *starter.Pipeline) error {
+	cluster, connection := kafka.New(f.brokers...), "brokers: ["+starter.Quote(strings.Join(f.brokers, ","))+"]"
+	if len(f.brokers) == 0 {
+		if os.Getenv("KAFKA_BROKERS") == "" {
+			return usage.Errorf("name the brokers with --brokers, or set KAFKA_BROKERS")
+		}
+		cluster, connection = kafka.FromEnv(), connectionFromEnv()
+	}
+	p.Connector = "kafka: {topics: [" + starter.Quote(f.topic) + "], " + connection + "}"
+	ctx, cancel := context.WithTimeout(ctx, f.timeout)
+	defer cancel()
+	values, err := firstValues(ctx, cluster.Topics(f.topic).NoMirror())
+	if err != nil {
+		return fmt.Errorf("sampling topic %s: %w", f.topic, err)
+	}
+	all := len(values)
+	if values = slices.DeleteFunc(values, func(v []byte) bool { return v == nil }); len(values) == 0 {
+		return usage.Errorf("topic %s has no record with a value to sample", f.topic)
+	}
+	if p.Records = len(values); p.Records < all {
+		p.Settings = append(p.Settings, "tombstones: skip # some records have no value")
+	}
+	var docs [][]byte
+	tagged, text := 0, 0
+	for _, v := range values {
+		doc, hasID := schemaid.Trim(v)
+		if !hasID {
+			doc = v
+		} else {
+			tagged++
+		}
+		if utf8.Valid(v) {
+			text++
+		}
+		if bytes.HasPrefix(bytes.TrimSpace(doc), []byte("{")) && json.Valid(doc) {
+			docs = append(docs, doc)
+		}
+	}
+	switch {
+	case 2*len(docs) > len(values):
+		p.Decode, p.Fields = "json", starter.FromJSON(docs)
+	case tagged == len(values):
+		p.Decode, err = f.registryFormat(ctx, values[0])
+	case text == len(values):
+		p.Decode = "string"
+	default:
+		p.Decode = "bytes"
+	}
+	return err
+}
+
+// connectionFromEnv returns the settings that refer to those variables of kafka.FromEnv that are set.
+func connectionFromEnv() string {
+	settings := []string{`brokers: ["${KAFKA_BROKERS}"]`}
+	for _, group := range [][]string{
+		{"tls", "", "ca_file", "cert_file", "key_file", "server_name"},
+		{"sasl", "mechanism", "user", "password", "password_file", "token_file", "principal", "keytab_file", "krb5_conf", "service"},
+	} {
+		var set []string
+		for _, key := range group[1:] {
+			if name := strings.ToUpper(strings.TrimSuffix("kafka_"+group[0]+"_"+key, "_")); os.Getenv(name) != "" {
+				set = append(set, fmt.Sprintf(`%s: "${%s}"`, cmp.Or(key, "enabled"), name))
+			}
+		}
+		if len(set) > 0 {
+			settings = append(settings, group[0]+": {"+strings.Join(set, ", ")+"}")
+		}
+	}
+	return strings.Join(settings, ", ")
+}
+
+// firstValues reads the values at the beginning of each partition.
+func firstValues(ctx context.Context, src emitter.Source) (values [][]byte, err error) {
+	em, err := src.Open("input", emitter.Lines, emitter.Env{Logger: hclog.NewNullLogger()})
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, em.Close(ctx)) }()
+	starts, err := em.Open(ctx, nil, true)
+	if err != nil {
+		return nil, err
+	}
+	em.Admit(starts)
+	ends, err := em.Ends(ctx)
+	if err != nil {
+		return nil, err
+	}
+	starts = slices.DeleteFunc(starts, func(at batch.Position) bool { return ends[at.Partition] <= at.Next })
+	starts = starts[:min(len(starts), sampledOffsets/10)]
+	for _, at := range starts {
+		r := batch.Range{Partition: at.Partition, Start: at.Next, Identity: at.Identity, LeaderEpoch: batch.NoEpoch}
+		r.End = min(ends[at.Partition], at.Next+int64(sampledOffsets/len(starts)))
+		if err := em.Read(ctx, r, func(c *batch.Chunk) error {
+			for i := range c.Records {
+				values = append(values, bytes.Clone(c.Records[i].Value))
+			}
+			return nil
+		}); err != nil {
+			return nil, err
+		}
+	}
+	return values, nil
+}
+
+// registryFormat returns the value of decode for a record that begins with a schema ID.
+func (f *initFlags) registryFormat(ctx context.Context, value []byte) (string, error) {
+	id, rest, err := schemaid.Cut(value)
+	if err != nil {
+		return "", err
+	}
+	if f.registry == "" {
+		return "", usage.Errorf("the records of topic %s begin with the schema ID %s; name the registry with --registry",
+			f.topic, id)
+	}
+	registry, err := schema.New(schema.Config{URLs: []string{f.registry}})
+	if err != nil {
+		return "", err
+	}
+	format := "avro"
+	if _, err := registry.AvroOf(ctx, value[:len(value)-len(rest)]); err != nil {
+		if _, protoErr := registry.Proto(ctx, id.Number); protoErr != nil {
+			return "", err
+		}
+		format = "protobuf"
+	}
+	return "{" + format + ": {registry: {url: " + starter.Quote(f.registry) + "}}}", nil
+}

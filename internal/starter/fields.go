@@ -1,0 +1,145 @@
+// Package starter infers the fields of sampled records, and writes a first pipeline file for them.
+package starter
+
+import (
+	"bytes"
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// maxNesting is how many levels of JSON objects are listed field by field.
+const maxNesting = 3
+
+// Field is what a sample shows of one field.
+type Field struct {
+	Name    string
+	Type    string // as in a pipeline file; empty if the field is left undeclared
+	Layout  string // of a timestamp that needs one
+	Note    string // what the user has to decide
+	Example string
+
+	values   []sampled
+	distinct int
+}
+
+// sampled is a value that is not null.
+type sampled struct {
+	text string
+	form form
+}
+
+// form is how a value is written.
+type form uint8
+
+const (
+	cell form = iota // of CSV
+	jsonString
+	jsonLiteral // a number, true or false
+	jsonNested
+)
+
+// nullTexts are the spellings of null that exports use in columns of numbers and times.
+var nullTexts = []string{"NA", "N/A", "n/a", "#N/A", "NULL", "null", "None", `\N`, "-"}
+
+// Numbers rewrites a number of a CSV file with a decimal point and without separators. It returns other text unchanged,
+// and an error if the number is ambiguous.
+type Numbers func(dst, cell []byte) ([]byte, error)
+
+// FromCSV returns the fields of CSV rows, and the texts that stand for null in them.
+func FromCSV(columns []string, rows [][]string, plain Numbers) (fields []*Field, nulls []string) {
+	count := map[string]int{}
+	for _, name := range columns {
+		count[strings.TrimSpace(name)]++
+	}
+	for i, name := range columns {
+		if name = strings.TrimSpace(name); name == "" || count[name] > 1 {
+			continue // a pipeline cannot name it
+		}
+		f := &Field{Name: name}
+		var seen []string
+		for _, row := range rows {
+			switch text := strings.TrimSpace(row[i]); {
+			case slices.Contains(nullTexts, text):
+				seen = append(seen, text)
+			case text != "":
+				f.values = append(f.values, sampled{text, cell})
+			}
+		}
+		if f.infer(plain); f.Type != "string" {
+			nulls = append(nulls, seen...)
+		}
+		fields = append(fields, f)
+	}
+	slices.Sort(nulls)
+	return fields, slices.Compact(nulls)
+}
+
+// FromJSON returns the fields of JSON objects, in the order of their first occurrence. It ignores other documents.
+func FromJSON(docs [][]byte) []*Field {
+	c := collector{byName: map[string]*Field{}, objects: map[string]bool{}}
+	for _, doc := range docs {
+		c.object("", doc, 1)
+	}
+	// A field that is an object in some records and something else in others cannot be declared field by field.
+	mixed := slices.DeleteFunc(slices.Sorted(maps.Keys(c.objects)), func(name string) bool {
+		return len(c.byName[name].values) == 0
+	})
+	fields := slices.DeleteFunc(c.fields, func(f *Field) bool {
+		return c.objects[f.Name] && len(f.values) == 0 ||
+			slices.ContainsFunc(mixed, func(outer string) bool { return strings.HasPrefix(f.Name, outer+".") })
+	})
+	for _, f := range fields {
+		if c.objects[f.Name] {
+			f.values = append(f.values, sampled{"{…}", jsonNested})
+		}
+		f.infer(nil)
+	}
+	return fields
+}
+
+type collector struct {
+	fields  []*Field
+	byName  map[string]*Field
+	objects map[string]bool // the fields whose members are listed
+}
+
+func (c *collector) object(prefix string, doc []byte, depth int) {
+	dec := json.NewDecoder(bytes.NewReader(doc))
+	if start, err := dec.Token(); err != nil || start != json.Delim('{') {
+		return
+	}
+	for dec.More() {
+		key, err := dec.Token()
+		var raw json.RawMessage
+		if err != nil || dec.Decode(&raw) != nil {
+			return
+		}
+		if name, _ := key.(string); name != "" && !slices.Contains(strings.Split(name, "."), "") {
+			c.member(prefix+name, raw, depth)
+		}
+	}
+}
+
+func (c *collector) member(name string, raw []byte, depth int) {
+	f := c.byName[name]
+	if f == nil {
+		f = &Field{Name: name}
+		c.fields, c.byName[name] = append(c.fields, f), f
+	}
+	switch first := raw[0]; {
+	case first == 'n':
+	case first == '{' && depth < maxNesting:
+		c.objects[name] = true
+		c.object(name+".", raw, depth+1)
+	case first == '{' || first == '[':
+		f.values = append(f.values, sampled{string(raw), jsonNested})
+	case first == '"':
+		var text string
+		_ = json.Unmarshal(raw, &text) // the decoder has validated it
+		f.values = append(f.values, sampled{text, jsonString})
+	default:
+		f.values = append(f.values, sampled{string(raw), jsonLiteral})
+	}
+}

@@ -1,0 +1,50 @@
+package starter
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/tridentd/tridentd/spec"
+)
+
+func TestAColumnGetsTheNarrowestTypeThatLosesNothing(t *testing.T) {
+	for _, c := range [][3]string{
+		{"n", "1|-2|", "int"},
+		{"n", "1|2.50", "decimal"},
+		{"n", "1|2e-3", "float"},
+		{"zip", "01067|20095", "string"},
+		{"phone", "+4144|+4145", "string"},
+		{"id", "123456789012345678901234", "string"},
+		{"paid", "true|false", "bool"},
+		{"at", "2026-01-31 10:00:00|2026-02-01", "timestamp"},
+		{"day", "13/01/2026|01/02/2026", "timestamp%d/%m/%Y"},
+		{"day", "01/13/2026 10:00|01/02/2026 11:30", "timestamp%m/%d/%Y %H:%M"},
+		{"day", "03/04/2026", "string"},
+		{"createdAt", "1735689600000", "timestamp_ms"},
+		{"bytes", "1735689600", "int"},
+		{"n", "|", ""},
+	} {
+		var rows [][]string
+		for text := range strings.SplitSeq(c[1], "|") {
+			rows = append(rows, []string{text})
+		}
+		fields, _ := FromCSV([]string{c[0]}, rows, func(_, cell []byte) ([]byte, error) { return cell, nil })
+		if got := fields[0].Type + fields[0].Layout; got != c[2] {
+			t.Errorf("%s of %s: %q, want %q", c[0], c[1], got, c[2])
+		}
+	}
+}
+
+func FuzzThePipelineForAnyJSONIsValid(f *testing.F) {
+	f.Add(`{"a":1,"b":{"c":"x"},"in":2.5,"_offset":3}`, `{"b":1,"a b":"\n# ${X}"}`)
+	f.Add(`{"_key":1.5,"null":"a","at":"2026-01-01"}`, `{"null":"a","x.y":1,"_headers":{"h":1}}`)
+	f.Add(`{"a\"b":1.5,"k":"v"}`, `{"k":"v","l":[{}]}`)
+	f.Add(`[]`, `{"a":null}`)
+	f.Fuzz(func(t *testing.T, a, b string) {
+		p := Pipeline{Name: "p", File: "p.yaml", Connector: "file: {paths: [a.jsonl]}", Decode: "json"}
+		p.Fields = FromJSON([][]byte{[]byte(a), []byte(b)})
+		if _, err := spec.Parse("p.yaml", p.Text(), spec.Options{}); err != nil {
+			t.Fatalf("%v\n%s", err, p.Text())
+		}
+	})
+}
