@@ -19,15 +19,16 @@ type typeChecker struct {
 	operators map[*stepDecl]dataflow.Operator // and the reverse
 	peeks     []checkedPeek
 
-	initial  bool            // compile as the initial semantics do: no aggregate takes retractions
-	updating map[string]bool // the streams whose rows are updating
-	warnings []string
+	uncorrected []string        // the states of aggregates that take no retractions, as under the initial semantics
+	updating    map[string]bool // the streams whose rows are updating
+	warnings    []string
 }
 
 // checkTypes checks the streams and queries of a model.
-func checkTypes(r *reporter, m *model, initial bool) *typeChecker {
+func checkTypes(r *reporter, m *model, uncorrected []string) *typeChecker {
 	c := &typeChecker{
-		reporter: r, m: m, graph: &dataflow.Graph{IsTransient: engine.IsTransient}, initial: initial, updating: map[string]bool{},
+		reporter: r, m: m, graph: &dataflow.Graph{IsTransient: engine.IsTransient},
+		uncorrected: uncorrected, updating: map[string]bool{},
 	}
 	c.addOperators()
 	for _, d := range m.statics {

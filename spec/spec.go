@@ -45,21 +45,23 @@ func Load(path string, opts Options) (*Pipeline, error) {
 // Parse checks the pipeline in src. name stands for the file in messages.
 func Parse(name string, src []byte, opts Options) (*Pipeline, error) {
 	spelling := new(columnSpelling)
-	p, err := parse(name, src, opts, spelling, false)
+	p, err := parse(name, src, opts, spelling, nil)
 	if err != nil && spelling.differs {
 		// The names of a header line are tried as written first, so that a valid pipeline keeps its meaning.
 		spelling.asPipeline = true
-		p, err = parse(name, src, opts, spelling, false)
+		p, err = parse(name, src, opts, spelling, nil)
 	}
 	if err == nil {
 		src = slices.Clone(src)
-		p.initial = func() (*Pipeline, error) { return parse(name, src, opts, new(*spelling), true) }
+		p.reparse = func(uncorrected []string) (*Pipeline, error) {
+			return parse(name, src, opts, new(*spelling), uncorrected)
+		}
 	}
 	return p, err
 }
 
-// parse is Parse under the current or the initial semantics.
-func parse(name string, src []byte, opts Options, spelling *columnSpelling, initial bool) (*Pipeline, error) {
+// parse is Parse, except that the aggregates with the uncorrected states take no retractions.
+func parse(name string, src []byte, opts Options, spelling *columnSpelling, uncorrected []string) (*Pipeline, error) {
 	r, err := reportOn(name, src)
 	if err != nil {
 		return nil, err
@@ -77,7 +79,7 @@ func parse(name string, src []byte, opts Options, spelling *columnSpelling, init
 	m := b.build(root)
 	b.readSchemas(opts.Dir)
 	m.readHeaders(opts.Dir, src, spelling)
-	types := checkTypes(r, m, initial)
+	types := checkTypes(r, m, uncorrected)
 	c := &checker{reporter: r, m: m, mirrored: map[string]string{}}
 	p := &Pipeline{name: m.name, dir: opts.Dir, m: m, c: c, types: types}
 	for _, s := range m.sources {
@@ -119,7 +121,7 @@ type Pipeline struct {
 	keeper     *connect.Keeper     // nil: nothing keeps the record outside
 	journal    engine.JournalPlace // nil: the store lies in the data directory alone
 	notes      []string
-	initial    func() (*Pipeline, error) // parses the file again under the initial semantics
+	reparse    func(uncorrected []string) (*Pipeline, error) // see parse
 }
 
 // Name is the pipeline's name.

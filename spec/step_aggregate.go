@@ -179,8 +179,8 @@ func (s *aggregateStep) check(c *typeChecker, p *path) {
 	switch {
 	case a.State == nil || p.window != nil:
 		c.takeAsEvents(s.stepDecl, p)
-	case !c.initial:
-		combine.Updating = p.Retract(&a.Exchange, a.State.Name)
+	case !slices.Contains(c.uncorrected, a.State.Name):
+		combine.Updating = p.Retract(&a.Exchange, a.State.Name+plan.InputsSuffix)
 	}
 	if w := p.window; w != nil {
 		a.Windows, a.WindowLabel, s.late = w.windows, w.label, w.lates[0].str()

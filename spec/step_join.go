@@ -156,7 +156,7 @@ func (s *joinStep) checkSide(c *typeChecker, p *path, side int) {
 	}
 	first := len(j.Inputs) == 0
 	send := p.Send(s.label, j, side)
-	send.Late, send.Updating = late, s.unbounded && p.Retract(&j.Exchange, j.State.Name)
+	send.Late, send.Updating = late, s.unbounded && p.Retract(&j.Exchange, j.State.Name+plan.InputsSuffix)
 	for i, pair := range s.on {
 		ref := pair[side]
 		f, ok := p.Use(ref.name)

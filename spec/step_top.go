@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/dataflow"
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // maxTopRows bounds the rows of a top_n, all of which are read when one changes.
@@ -73,7 +74,7 @@ func (s *topStep) newOperator(_ *typeChecker, x dataflow.Exchange) dataflow.Oper
 
 func (s *topStep) check(c *typeChecker, p *path) {
 	send := s.keyedSend(c, p)
-	send.Order, send.Updating = s.order.columns(c, p), p.Retract(&s.operator.Exchange, s.operator.State.Name)
+	send.Order, send.Updating = s.order.columns(c, p), p.Retract(&s.operator.Exchange, s.operator.State.Name+plan.InputsSuffix)
 	p.end(send)
 }
 

@@ -93,20 +93,22 @@ func (p *Pipeline) planRetraction(pl *plan.Plan) {
 		return
 	}
 	pl.Text += "retracting " + strings.Join(states, ", ") + "\n"
-	pl.Initial = func() (*plan.Plan, error) {
-		old, err := p.initial()
-		if err != nil {
-			return nil, err
-		}
-		return old.Plan()
-	}
-	pl.Correct(plan.Correction{Name: "retractions", Affects: func(store plan.Stored) ([]string, error) {
+	stale := func(store plan.Stored) ([]string, error) {
 		return slices.DeleteFunc(slices.Clone(states), func(name string) bool {
 			_, stored := store.Schema(name)
 			_, retracts := store.Schema(name + plan.GroupsSuffix)
 			return !stored || retracts
 		}), nil
-	}})
+	}
+	pl.Correct(plan.Correction{Name: "retractions", Affects: stale})
+	pl.Initial = func(store plan.Stored) (*plan.Plan, error) {
+		uncorrected, _ := stale(store)
+		old, err := p.reparse(uncorrected)
+		if err != nil {
+			return nil, err
+		}
+		return old.Plan()
+	}
 }
 
 // ownState returns the name of the state of a step in the middle of a stream. Steps that are alike are numbered.

@@ -18,8 +18,8 @@ import (
 // A lookup "as of" a time takes two operators: History keeps the versions of a table's rows, and Wait holds the rows
 // that look into it until the table's watermark has passed their time.
 
-// History is the operator of a table that keeps earlier versions. A delta is an event time as a varint (txstate.NoTime
-// for a tombstone) followed by a delta of plan.Table. The table's rows are the operator's output.
+// History is the operator of a table that keeps earlier versions. A delta is an event time as a varint, followed
+// by a delta of plan.Table. A tombstone has its record's timestamp instead, and no table delta. The table's rows are the operator's output.
 type History struct {
 	noTimers
 	Keep int64 // for how long of event time a replaced version is kept
@@ -61,14 +61,13 @@ func (o *History) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ [
 	var last []byte
 	for _, d := range deltas {
 		at, n := binary.Varint(d)
-		if at == txstate.NoTime { // a tombstone takes effect right after what is known
-			at = c.Now
+		if last = d[n:]; len(last) == 0 { // a tombstone removes the newest version, whatever its timestamp
+			last = []byte{plan.TableRemoves}
 			for newest := range tree.All() {
 				at = max(at, plus(timeOf(newest), 1))
 				break
 			}
 		}
-		last = d[n:]
 		tree.Set(timeKey(at), last)
 	}
 	// Rows that Wait releases in this batch may be older than its clock allows for, but not than an earlier one's.

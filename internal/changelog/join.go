@@ -3,18 +3,20 @@ package changelog
 import (
 	"bytes"
 	"cmp"
+	"crypto/sha256"
 	"encoding/binary"
 	"iter"
 
 	"github.com/tridentd/tridentd/internal/btree"
 	"github.com/tridentd/tridentd/internal/enc"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/value"
 )
 
 // Join matches the rows of two sides by key, without a time bound.
 //
-// A row is its side in one byte, followed by its fields. Each stored row has a number, and the identity of a result is
-// the key and the numbers of its rows.
+// A row is its side in one byte, followed by its fields. Rows of a side that are equal are numbered from 1. The identity
+// of a result is made of its key, its rows and their numbers, so it does not depend on the history of the join.
 type Join struct {
 	noTimers
 	Pairs bool    // emit matching rows together
@@ -33,16 +35,27 @@ type Joined struct {
 	Rows    [2][]byte
 }
 
+// AppendIdentity appends, in the key encoding, what distinguishes a result from the others of its key.
+func (j *Joined) AppendIdentity(dst []byte) []byte {
+	at := len(dst)
+	for side, row := range j.Rows {
+		dst = enc.AppendBytes(enc.AppendUvarint(dst, j.Numbers[side]), row)
+	}
+	sum := sha256.Sum256(dst[at:])
+	return value.AppendKeyBytes(dst[:at], sum[:16])
+}
+
 // ReadJoined decodes what a Join emits.
 func ReadJoined(b []byte) (Joined, error) {
 	r := enc.NewReader(b)
 	return Joined{r.Bool(), [2]uint64{r.Uvarint(), r.Uvarint()}, [2][]byte{r.Bytes(), r.Bytes()}}, r.Done()
 }
 
-// storedRow is a key in the tree of a side: the fields with their length, then the row's number in 8 bytes.
+// storedRow is a key in the tree of a side: the fields with their length, then the complement of the row's
+// number in 8 bytes, so that the highest comes first.
 type storedRow []byte
 
-func (r storedRow) number() uint64 { return binary.BigEndian.Uint64(r[len(r)-8:]) }
+func (r storedRow) number() uint64 { return ^binary.BigEndian.Uint64(r[len(r)-8:]) }
 func (r storedRow) fields() []byte { return enc.NewReader(r).Bytes() }
 
 // joinSide is one side of the current key.
@@ -62,13 +75,13 @@ func (s *joinSide) staying(yield func(storedRow) bool) {
 	}
 }
 
-// Key implements plan.Operator. The value is the highest node number, the highest row number and the two roots.
+// Key implements plan.Operator. The value is the highest node number and the two roots.
 func (o *Join) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []byte, keep bool, err error) {
-	var lastID, lastRow uint64
+	var lastID uint64
 	var roots [2][]byte
 	if old != nil {
 		r := enc.NewReader(old)
-		if lastID, lastRow, roots = r.Uvarint(), r.Uvarint(), [2][]byte{r.Bytes(), r.Bytes()}; r.Done() != nil {
+		if lastID, roots = r.Uvarint(), [2][]byte{r.Bytes(), r.Bytes()}; r.Done() != nil {
 			return nil, false, r.Err()
 		}
 	}
@@ -81,12 +94,14 @@ func (o *Join) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []by
 		return nil, false, err
 	}
 	for _, change := range o.changes {
-		s, fields := &sides[change.Row[0]], enc.AppendBytes(nil, change.Row[1:])
-		if !change.Retract {
-			lastRow++
-			s.inserted = append(s.inserted, enc.AppendUint64(fields, lastRow))
-		} else if !s.retract(fields) {
+		if change.Retract && !sides[change.Row[0]].retract(change.Row[1:]) {
 			return nil, false, cmp.Or[error](o.index.Err, errNotInserted)
+		}
+	}
+	numbers := map[string]uint64{} // the highest that this batch has given to a row
+	for _, change := range o.changes {
+		if !change.Retract {
+			numbers[string(change.Row)] = sides[change.Row[0]].insert(change.Row[1:], numbers[string(change.Row)])
 		}
 	}
 	for j := range o.results(&sides) {
@@ -102,23 +117,42 @@ func (o *Join) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []by
 		}
 		roots[i] = s.rows.Save()
 	}
-	o.val = enc.AppendUvarint(enc.AppendUvarint(o.val[:0], o.index.LastID), lastRow)
+	o.val = enc.AppendUvarint(o.val[:0], o.index.LastID)
 	o.val = enc.AppendBytes(enc.AppendBytes(o.val, roots[0]), roots[1])
 	return o.val, len(roots[0])+len(roots[1]) > 0, o.index.Err
 }
 
-// retract removes the oldest row with the given fields, and reports whether there is one.
-func (s *joinSide) retract(fields []byte) bool {
-	var first storedRow
-	for first = range s.rows.From(fields) {
+// highest returns the stored row with the given fields that has the highest number; nil if there is none.
+func (s *joinSide) highest(fields []byte) storedRow {
+	prefix := enc.AppendBytes(nil, fields)
+	for row := range s.rows.From(prefix) {
+		if bytes.HasPrefix(row, prefix) {
+			return row
+		}
 		break
 	}
-	if !bytes.HasPrefix(first, fields) {
-		return false
+	return nil
+}
+
+// retract removes a row with the given fields, and reports whether there is one.
+func (s *joinSide) retract(fields []byte) bool {
+	row := s.highest(fields)
+	if row != nil {
+		s.rows.Delete(row)
+		s.retracted = append(s.retracted, row)
 	}
-	s.rows.Delete(first)
-	s.retracted = append(s.retracted, first)
-	return true
+	return row != nil
+}
+
+// insert adds a row and returns its number. last is that of the previous equal row in this batch, or 0.
+func (s *joinSide) insert(fields []byte, last uint64) uint64 {
+	if last == 0 {
+		if row := s.highest(fields); row != nil {
+			last = row.number()
+		}
+	}
+	s.inserted = append(s.inserted, enc.AppendUint64(enc.AppendBytes(nil, fields), ^(last+1)))
+	return last + 1
 }
 
 // results yields what the batch changes in the results of a key, all deletes first.

@@ -6,6 +6,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/enc"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -32,12 +33,13 @@ func readKeyed(dst []keyedRow, b []byte) ([]keyedRow, error) {
 	return dst, r.Err()
 }
 
-// NewRetractor returns the exchange of a Retractor that feeds the exchange with index to.
-func NewRetractor(name string, schema state.Schema, to int) *plan.Exchange {
+// NewRetractor returns the exchange of a Retractor that feeds the exchange with index to. With
+// retractionsFirst, that exchange has no state, and its stages see all retractions of a batch before any insert.
+func NewRetractor(name string, schema state.Schema, to int, retractionsFirst bool) *plan.Exchange {
 	e := plan.NewExchange(name, nil)
 	e.State, e.FormatKey = &plan.State{Schema: schema}, nil
 	e.Operator = func() plan.Operator { return new(Retractor) }
-	e.Next = func() plan.StageTask { return &forwarder{name: name, to: to} }
+	e.Next = func() plan.StageTask { return &forwarder{name: name, to: to, retractionsFirst: retractionsFirst} }
 	return e
 }
 
@@ -81,24 +83,40 @@ func (o *Retractor) emit(c *plan.KeyContext, rows []keyedRow, retract bool) erro
 }
 
 // Keeps implements plan.Keeping.
-func (*Retractor) Keeps() (waiting, output string) { return "as long as the upstream row exists", "" }
+func (*Retractor) Keeps() (waiting, output string) {
+	return "until the upstream row is deleted; the rows of windows indefinitely", ""
+}
 
 // forwarder is the stage after a Retractor. It passes the changes to the operator's exchange.
 type forwarder struct {
-	name string
-	to   int
-	out  *plan.Deltas
+	name             string
+	to               int
+	retractionsFirst bool
+
+	out   *plan.Deltas
+	shard int
+	key   []byte
 }
 
 func (f *forwarder) Begin(tc *plan.TaskContext) error {
-	f.out = tc.Out[f.to]
+	f.out, f.shard = tc.Out[f.to], tc.Shard
 	return nil
 }
 
-func (f *forwarder) Row(_, b []byte) error {
+func (f *forwarder) Row(_, b []byte) (err error) {
 	r := enc.NewReader(b)
-	key := r.Bytes()
-	if err := f.out.Add(key, r.Rest()); err != nil {
+	if key, change := r.Bytes(), r.Rest(); f.retractionsFirst {
+		// Stages run in the order of shards and keys. Retractions take the lower half of the shards, and the lesser key.
+		shard, insert := f.shard, !r.Bool()
+		if insert {
+			shard += f.out.Shards()
+		}
+		f.key = value.AppendKeyBool(f.key[:0], insert)
+		err = f.out.AddAt(shard/2, f.key, change)
+	} else {
+		err = f.out.Add(key, change)
+	}
+	if err != nil {
 		return batch.NewError(batch.Permanent, batch.CodeBatchTooLarge, f.name, err, "lower batch.max_records")
 	}
 	return nil

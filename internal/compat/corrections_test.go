@@ -10,6 +10,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/spec"
+	"github.com/tridentd/tridentd/state"
 )
 
 // releasedPlan returns the plan with which a store of the release continues.
@@ -18,7 +19,25 @@ func releasedPlan(p *spec.Pipeline) (*plan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	return pl.UnderInitialSemantics()
+	return pl.UnderInitialSemantics(releasedStore{})
+}
+
+// releasedStore has every state that the release can have.
+type releasedStore struct{ plan.Stored }
+
+func (releasedStore) Schema(name string) (state.Schema, bool) {
+	return state.Schema{Name: name}, !strings.HasSuffix(name, plan.GroupsSuffix)
+}
+
+func TestAnAggregateThatIsAddedToAnUncorrectedStoreRetracts(t *testing.T) {
+	t.Parallel()
+	w := unpack(t, "chained")
+	w.grow(w.Pipeline, []byte("  users:\n    from: by_user\n    steps:\n      - aggregate: {n: count()}\n"))
+	w.resume()
+	want := []row{{"n": json.RawMessage(strconv.Itoa(len(w.read("state by_user"))))}}
+	if d := difference(w.read("state users"), want, nil); d != "" {
+		t.Error(d)
+	}
 }
 
 // TestDataDirectoriesOfTheRelease shows that the same store keeps the release's results until it is migrated.

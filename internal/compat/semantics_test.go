@@ -56,7 +56,7 @@ func init() { programs["reworded"] = rewordedMain }
 func rewordedMain() {
 	pl, err := planOf(os.Getenv(rewordedVar))
 	if err == nil && pl.Initial != nil { // the store continues with that plan
-		pl, err = pl.UnderInitialSemantics()
+		pl, err = pl.UnderInitialSemantics(releasedStore{})
 	}
 	if err != nil {
 		panic(err)

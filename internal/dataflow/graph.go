@@ -65,6 +65,7 @@ func (g *Graph) Finish() {
 	for _, op := range g.Operators {
 		x := op.Base()
 		if x.Retractor != nil {
+			x.Retractor.describeIdentities()
 			x.Retractor.Slot = slot
 			slot++
 		}

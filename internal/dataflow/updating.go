@@ -25,12 +25,12 @@ type Retractor struct {
 	Schema state.Schema
 }
 
-// Retract makes an operator take retractions of the rows at this point, and reports whether they are updating. owner
-// is the name of the operator's state.
-func (e *Env) Retract(x *Exchange, owner string) bool {
+// Retract makes an operator take retractions of the rows at this point, and reports whether they are updating. name
+// is that of the retractor's state.
+func (e *Env) Retract(x *Exchange, name string) bool {
 	for _, p := range e.Producers {
 		if x.Retractor == nil {
-			x.Retractor = &Retractor{Name: owner + plan.InputsSuffix}
+			x.Retractor = &Retractor{Name: name}
 		}
 		r := x.Retractor
 		if r.Producers = withProducer(r.Producers, p); !slices.Contains(p.Followers, r) {
@@ -75,9 +75,20 @@ func (x *Exchange) finishRetractor(rows []state.Column) {
 	}
 	r.Schema = state.Schema{Name: r.Name, Kind: "opaque", Key: []state.Column{{Name: "row", Type: "bytes"}}}
 	r.Schema.Values = slices.Concat(StateColumns(x.Key), rows)
-	if len(r.Producers) > 1 { // their positions are part of the key
-		for _, p := range r.Producers {
+}
+
+// describeIdentities adds to the schema what the retractor's keys are made of, so that a change to that needs a rebuild.
+// The producers are finished.
+func (r *Retractor) describeIdentities() {
+	for _, p := range r.Producers {
+		if len(r.Producers) > 1 { // their positions are part of the key
 			r.Schema.Values = append(r.Schema.Values, state.Column{Name: "from " + p.Name})
+		}
+		for _, k := range p.Key {
+			r.Schema.Values = append(r.Schema.Values, state.Column{Name: "by", Type: k.Type.Kind.String()})
+		}
+		if j, ok := p.Next.After.(*Join); ok {
+			r.Schema.Values = append(r.Schema.Values, j.carriedColumns()...)
 		}
 	}
 }
@@ -150,7 +161,7 @@ func (d *Dedup) finish(g *Graph) {
 }
 
 // Events turns the changes of a stream into an append-only stream with a field that names the operation. Without a Key,
-// each row's "delete" precedes the "insert" that replaces it. With one, each key has one "upsert" or "delete" in a batch.
+// all "delete"s of a batch precede its "insert"s. With one, each key has one "upsert" or "delete" in a batch.
 type Events struct{ Shuffle }
 
 // Declare creates the root columns of the next stage. op names the field of the operation.

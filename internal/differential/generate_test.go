@@ -196,7 +196,11 @@ func (p *pipeline) checkFunctions(in relation) {
 
 // checkEvents applies the inserts and deletes of a stream.
 func (p *pipeline) checkEvents(in relation) {
-	p.stream("applied", in.name, "to_events: {op: op}", "group_by: [id, g, v]", `aggregate: {n: 'sum(op == "insert" ? 1 : -1)'}`)
+	p.stream("changes", in.name, "to_events: {op: op}")
+	p.stream("applied", "changes", "group_by: [id, g, v]", `aggregate: {n: 'sum(op == "insert" ? 1 : -1)'}`)
+	p.stream("misordered", "changes", "batch_aggregate: {ops: collect(op)}", `filter: 'join(ops, " ") contains "insert delete"'`,
+		"aggregate: {batches: count()}")
+	p.checks = append(p.checks, check{"misordered", "SELECT 1 WHERE false"})
 	p.stream("events", "applied", "filter: n != 0", "group_by: [id, g, v]", "aggregate: {n: sum(n)}")
 	p.checks = append(p.checks, check{"events", "SELECT id, g, v, count(*) FROM " + in.name + " GROUP BY id, g, v"})
 }

@@ -24,14 +24,24 @@ func PlanOn(ctx context.Context, db *pebblestate.DB, p *plan.Plan, log hclog.Log
 	if initial, err := hasInitialSemantics(ctx, db); err != nil || !initial {
 		return p, err
 	}
-	names, states, err := affected(ctx, db, p)
+	was, _, err := StoredDefinition(ctx, db, DefinitionOf(p))
+	if err != nil {
+		return nil, err
+	}
+	snap, err := db.Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close() //nolint:errcheck // it only reads
+	store := stored{was, func(name string) iter.Seq2[pebblestate.Row, error] { return snap.Scan(ctx, name, nil, nil) }}
+	names, states, err := affected(store, p)
 	if err != nil || len(states) == 0 {
 		return p, err
 	}
 	log.Warn("this release corrects results that the store holds; the pipeline keeps computing them the old way until it is migrated",
 		"corrections", strings.Join(names, ", "), "states", strings.Join(states, ", "),
 		"remedy", "stop the pipeline and run tridentd migrate with --rebuild "+strings.Join(states, " --rebuild "))
-	return p.UnderInitialSemantics()
+	return p.UnderInitialSemantics(store)
 }
 
 // hasInitialSemantics reports whether the newest ledger entry, committed or only recorded, has the initial semantics.
@@ -48,17 +58,7 @@ func hasInitialSemantics(ctx context.Context, db *pebblestate.DB) (bool, error) 
 }
 
 // affected returns the corrections that invalidate stored rows, and the states of those rows, sorted.
-func affected(ctx context.Context, db *pebblestate.DB, p *plan.Plan) (names, states []string, err error) {
-	was, _, err := StoredDefinition(ctx, db, DefinitionOf(p))
-	if err != nil {
-		return nil, nil, err
-	}
-	snap, err := db.Snapshot()
-	if err != nil {
-		return nil, nil, err
-	}
-	defer snap.Close() //nolint:errcheck // it only reads
-	store := stored{was, func(name string) iter.Seq2[pebblestate.Row, error] { return snap.Scan(ctx, name, nil, nil) }}
+func affected(store plan.Stored, p *plan.Plan) (names, states []string, err error) {
 	for _, c := range p.Corrections {
 		if c.Affects == nil {
 			continue

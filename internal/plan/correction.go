@@ -38,12 +38,12 @@ func (p *Plan) Correct(c Correction) {
 
 // UnderInitialSemantics returns the plan for a store that keeps the initial semantics. It has the connectors and the
 // settings of p, which it does not modify.
-func (p *Plan) UnderInitialSemantics() (*Plan, error) {
+func (p *Plan) UnderInitialSemantics(store Stored) (*Plan, error) {
 	old := *p
 	if old.KeepsInitial = true; p.Initial == nil {
 		return &old, nil
 	}
-	i, err := p.Initial()
+	i, err := p.Initial(store)
 	if err != nil {
 		return nil, err
 	}

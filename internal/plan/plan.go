@@ -78,8 +78,8 @@ type Plan struct {
 
 	// Corrections are those that can affect the plan: see Correct.
 	Corrections []Correction
-	// Initial compiles the pipeline as the initial semantics do. It is nil if that gives the same plan.
-	Initial func() (*Plan, error)
+	// Initial compiles the pipeline for a store that keeps the initial semantics. It is nil if that gives the same plan.
+	Initial func(Stored) (*Plan, error)
 	// KeepsInitial makes new batches follow the initial semantics: see UnderInitialSemantics.
 	KeepsInitial bool
 }

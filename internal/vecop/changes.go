@@ -56,8 +56,6 @@ type changeSender struct {
 	to    *dataflow.Exchange
 	paths int
 	rows  rowList // the data of a row is its identity with its length, followed by the row
-	// byIdentity makes the identity of a row its key.
-	byIdentity bool
 
 	tracked, delta []byte
 }
@@ -79,12 +77,9 @@ func (s *changeSender) end() (err error) {
 		r := enc.NewReader(data)
 		if identity := r.Bytes(); len(identity) == 0 {
 			s.delta = changelog.Change{Row: r.Rest()}.Append(s.delta[:0])
-			err = out[s.to.Slot].Add(key, s.delta)
+			err = s.insert(out[s.to.Slot], key)
 		} else {
 			s.tracked = appendTracked(s.tracked[:0], s.to.Retractor, identity)
-			if s.byIdentity {
-				key = s.tracked
-			}
 			s.delta = changelog.AppendKeyed(s.delta[:0], key, r.Rest())
 			err = out[s.to.Retractor.Slot].Add(s.tracked, s.delta)
 		}
@@ -93,6 +88,23 @@ func (s *changeSender) end() (err error) {
 		}
 	}
 	return nil
+}
+
+// insert adds s.delta. If the operator wants retractions first, it goes where changelog.NewRetractor puts inserts.
+func (s *changeSender) insert(out *plan.Deltas, key []byte) error {
+	if retractionsFirst(s.to) {
+		return out.AddAt(out.Shards()-1, value.AppendKeyBool(nil, true), s.delta)
+	}
+	return out.Add(key, s.delta)
+}
+
+// retractionsFirst reports whether an operator turns changes into events without consolidating them by a key.
+func retractionsFirst(x *dataflow.Exchange) bool {
+	if x.Next == nil {
+		return false
+	}
+	_, events := x.Next.After.(*dataflow.Events)
+	return events && len(x.Key) == 0
 }
 
 // retractingStep sends the arguments of each row on one path to an aggregate that retracts.
@@ -163,8 +175,6 @@ func (t *task) newChange(d *dataflow.Send) step {
 		return &asOfStep{changeStep: s, lookup: to}
 	case *dataflow.Join:
 		s.side = []byte{byte(d.Side)}
-	case *dataflow.Events:
-		s.out.byIdentity = len(d.Keys) == 0
 	default:
 	}
 	return s

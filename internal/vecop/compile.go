@@ -57,7 +57,7 @@ func (c compiler) exchanges(g *dataflow.Graph) []*plan.Exchange {
 	for _, op := range g.Operators {
 		x := op.Base()
 		if r := x.Retractor; r != nil {
-			all = append(all, changelog.NewRetractor(x.Name+plan.InputsSuffix, r.Schema, x.Slot))
+			all = append(all, changelog.NewRetractor(x.Name+plan.InputsSuffix, r.Schema, x.Slot, retractionsFirst(x)))
 		}
 		all = append(all, c.exchangesOf(op)...)
 		e := all[len(all)-1]

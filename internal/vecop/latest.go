@@ -1,6 +1,9 @@
 package vecop
 
 import (
+	"math"
+	"time"
+
 	"github.com/tridentd/tridentd/internal/dataflow"
 	"github.com/tridentd/tridentd/internal/expr"
 	"github.com/tridentd/tridentd/internal/keytable"
@@ -161,6 +164,9 @@ func (s *upsertStep) put(i int32, remove bool, at int64) {
 	}
 	out, offset := s.out, s.f.offsets[i]
 	if l := &out.versions; out.to.History > 0 {
+		if rec := &s.t.records[s.f.records[i]]; at == txstate.NoTime { // a tombstone
+			at, s.delta = min(max(rec.Timestamp, 0), math.MaxInt64/int64(time.Millisecond))*int64(time.Millisecond), s.delta[:0]
+		}
 		l.keys, l.data = append(l.keys, s.key...), append(windowop.AppendTimed(l.data, at), s.delta...)
 		l.add(offset, s.path)
 		return

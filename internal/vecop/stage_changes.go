@@ -72,7 +72,7 @@ func (s *unboundedJoinStage) Row(key, b []byte) error {
 	if err != nil {
 		return s.malformed(key, err)
 	}
-	s.key = value.AppendKeyUint(value.AppendKeyUint(append(s.key[:0], key...), j.Numbers[0]), j.Numbers[1])
+	s.key = j.AppendIdentity(append(s.key[:0], key...))
 	if s.rowIdentity, err = s.changed(s.key); err != nil || j.Deleted {
 		return err
 	}
