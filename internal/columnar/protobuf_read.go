@@ -35,8 +35,20 @@ func NewProtoReader(m *ProtoMessage, targets []Target, mem *vec.Arena, convert C
 	return r
 }
 
-// unmarshal does not check required fields, which are null if they are missing, and it knows no extensions.
-var unmarshal = proto.UnmarshalOptions{AllowPartial: true, RecursionLimit: maxDepth, Resolver: new(protoregistry.Types)}
+// unmarshalOptions do not check required fields, which are null if they are missing, and know no extensions.
+var unmarshalOptions = proto.UnmarshalOptions{
+	AllowPartial: true, RecursionLimit: maxDepth, Resolver: new(protoregistry.Types),
+}
+
+// unmarshal decodes b into m. The library panics on a map entry whose key repeats with another wire type.
+func unmarshal(b []byte, m proto.Message) (err error) {
+	defer func() {
+		if v := recover(); v != nil {
+			err = fmt.Errorf("the record is malformed: %v", v)
+		}
+	}()
+	return ProtoError(unmarshalOptions.Unmarshal(b, m))
+}
 
 // Read fills row i from a record.
 func (r *ProtoReader) Read(b []byte, i int) error {
@@ -46,8 +58,8 @@ func (r *ProtoReader) Read(b []byte, i int) error {
 		}
 	}
 	m := dynamicpb.NewMessage(r.desc)
-	if err := unmarshal.Unmarshal(b, m); err != nil {
-		return ProtoError(err)
+	if err := unmarshal(b, m); err != nil {
+		return err
 	}
 	return r.fillMembers(r.want, m, i)
 }

@@ -201,6 +201,7 @@ func FuzzProto(f *testing.F) {
 	m := protoOrder(f)
 	f.Add(encodeProto(f, m, orderJSON))
 	f.Add([]byte{})
+	f.Add([]byte("\x62\x05\x0a\x01k\x08\x01")) // the key of a map entry twice, with different wire types
 	ts := columns("id", "counts", "tags", "labels.x", "customer.name", "customer.referrer.age", "at", "took", "wrapped", "card", "cash", "state")
 	fast := protoReader(m)(ts).(*ProtoReader)
 	library := *fast
