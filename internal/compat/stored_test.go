@@ -66,6 +66,9 @@ func TestSavepointsOfTheRelease(t *testing.T) {
 					delete(entry, column)
 				}
 			}
+			for _, rejected := range w.Stored["state _rejected"] { // and has worded their causes in its own way
+				delete(rejected, "cause")
+			}
 			w.checkStored()
 			w.checkResumes()
 		})
