@@ -13,7 +13,7 @@ import (
 )
 
 // maxSampledFiles is how many files init looks at.
-const maxSampledFiles = 20
+const maxSampledFiles = 8
 
 // sampleFiles completes p for files, directories and patterns.
 func sampleFiles(paths []string, p *starter.Pipeline) error {

@@ -24,7 +24,7 @@ import (
 )
 
 // sampledOffsets is how many offsets of a topic init reads, divided among its partitions.
-const sampledOffsets = 1000
+const sampledOffsets = 5000
 
 // sampleTopic completes p for a Kafka topic.
 func (f *initFlags) sampleTopic(ctx context.Context, p *starter.Pipeline) error {
@@ -115,7 +115,7 @@ func firstValues(ctx context.Context, src emitter.Source) (values [][]byte, err 
 		return nil, err
 	}
 	starts = slices.DeleteFunc(starts, func(at batch.Position) bool { return ends[at.Partition] <= at.Next })
-	starts = starts[:min(len(starts), sampledOffsets/10)]
+	starts = starts[:min(len(starts), sampledOffsets/50)]
 	for _, at := range starts {
 		r := batch.Range{Partition: at.Partition, Start: at.Next, Identity: at.Identity, LeaderEpoch: batch.NoEpoch}
 		r.End = min(ends[at.Partition], at.Next+int64(sampledOffsets/len(starts)))

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
@@ -28,8 +27,11 @@ type Sample struct {
 	dialect dialect
 }
 
-// sampleRecords is the most records of a Sample.
-const sampleRecords = 200
+// A Sample ends after so many records, or with the block that reaches so many bytes.
+const (
+	sampleRecords = 50_000
+	sampleBytes   = 4 << 20
+)
 
 // Detect reads the beginning of a file, and guesses what its records are and how they are written.
 func Detect(path string) (Sample, error) {
@@ -103,12 +105,18 @@ func (r *reading) sample(at location, records int) (Sample, error) {
 	}
 	s.dialect, s.Columns, s.Format = c.form.dialect, c.header, c.form.format()
 	s.Format.Compression = c.s.compression
-	if b != nil && records > 0 {
-		err = b.yield(context.Background(), batch.Range{End: int64(records)}, func(c *batch.Chunk) error {
-			s.Records = slices.Clone(c.Records)
+	for size := 0; b != nil && len(s.Records) < records && size < sampleBytes; {
+		err := b.yield(context.Background(), batch.Range{End: int64(records)}, func(c *batch.Chunk) error {
+			for _, r := range c.Records {
+				r.Value = bytes.Clone(r.Value)
+				s.Records, size = append(s.Records, r), size+len(r.Value)
+			}
 			return nil
 		})
-		return s, err
+		if err != nil || b.next() >= int64(records) {
+			return s, err
+		}
+		b, _ = c.cut(context.Background(), final) // a fault further on only ends the sample; a run reports it
 	}
 	return s, nil
 }

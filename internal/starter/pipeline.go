@@ -36,7 +36,7 @@ type Pipeline struct {
 var (
 	identifier = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_]*$`)
 	// notAQuantity matches the names of numbers whose sum means nothing.
-	notAQuantity = regexp.MustCompile(`(?i:(^|[_. -])(id|no|nr|code|zip|year|month|day|hour|status|lat|lon|lng)$)|[a-z]I[dD]$`)
+	notAQuantity = regexp.MustCompile(`(?i:(^|[_. -])(id|no|nr|code|zip|year|month|day|hour|minute|time|status|lat|lon|lng)$)|[a-z]I[dD]$`)
 	// reserved are the names that YAML or an expression takes for something other than a field, and those of the results.
 	reserved = strings.Fields("and or not in nil null true false matches contains startswith endswith let if else " +
 		"records total window_start window_end")
