@@ -36,7 +36,10 @@ func Abandon(ctx context.Context, p *Pipeline, db *pebblestate.DB) error {
 	if err != nil {
 		return err
 	}
-	x := exec.New(exec.Config{Plan: pl, DB: db, Shards: db.Shards(), Build: Build(), PlanSum: pl.Sum(), Now: time.Now, Deliver: true})
+	x := exec.New(exec.Config{
+		Plan: pl, DB: db, Shards: db.Shards(), Build: Build(), PlanSum: pl.Sum(), Now: time.Now,
+		Delivery: exec.Delivery{Deliver: true},
+	})
 	return errors.Join(x.Abandon(ctx), x.Close(ctx))
 }
 

@@ -40,6 +40,20 @@ type Config struct {
 	// are a permanent failure with batch.CodeNotDeterministic.
 	Check float64
 
+	// OnDrained, if set, makes a bounded run close its open windows. Once Reached has seen the end offsets committed, no
+	// more records are read, and OnDrained is called when nothing is left open. It must not block.
+	OnDrained func()
+	// Notices may be nil.
+	Notices Notices
+
+	Delivery
+	Limits
+	Hooks
+	Overrides
+}
+
+// Delivery says how a run treats sinks and external states.
+type Delivery struct {
 	// Deliver opens the plan's sinks and external states and delivers each batch to them before it commits. Each batch
 	// must then be recorded and committed individually. Without Deliver, output is only digested.
 	Deliver bool
@@ -49,16 +63,6 @@ type Config struct {
 	Refill []string
 	// ApproveOverwrite, if set, is called before Fresh or Refill destroys rows that the store does not hold.
 	ApproveOverwrite func([]Overwrite) error
-
-	// OnDrained, if set, makes a bounded run close its open windows. Once Reached has seen the end offsets committed, no
-	// more records are read, and OnDrained is called when nothing is left open. It must not block.
-	OnDrained func()
-	// Notices may be nil.
-	Notices Notices
-
-	Limits
-	Hooks
-	Overrides
 }
 
 // Limits bound the memory of batches in flight. Zero values mean the defaults.

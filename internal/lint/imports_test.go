@@ -311,11 +311,11 @@ var table = map[string]rule{
 	"spec": {
 		ours: []string{
 			"bucket", "connect/kafka", "connect/schema", "connect/zookeeper", "connector", "emitter",
-			"emitter/file", "emitter/gen", "emitter/kafka", "engine", "internal/changelog", "internal/columnar",
-			"internal/dataflow", "internal/expr", "internal/plan", "internal/schemadecode", "internal/vec",
-			"internal/vecop", "internal/windowop", "sink", "sink/deadletter", "sink/filesink", "sink/httpsink",
-			"sink/kafkasink", "sink/sqlsink", "state", "state/redisstate", "state/sqlstate", "txstate",
-			"txstate/pgjournal", "window",
+			"emitter/file", "emitter/file/container", "emitter/gen", "emitter/kafka", "engine",
+			"internal/changelog", "internal/columnar", "internal/dataflow", "internal/expr", "internal/plan",
+			"internal/schemadecode", "internal/vec", "internal/vecop", "internal/windowop", "sink",
+			"sink/deadletter", "sink/filesink", "sink/httpsink", "sink/kafkasink", "sink/sqlsink", "state",
+			"state/redisstate", "state/sqlstate", "txstate", "txstate/pgjournal", "window",
 		},
 		clients: []string{xxhash, yaml, "golang.org/x/text"},
 	},

@@ -26,15 +26,21 @@ type Status struct {
 	Partitions   []PartitionStatus
 	Mirrors      []MirrorStatus
 	Sinks        []SinkStatus
-	Left         []MirrorFailures    // of earlier terms
-	Savepoints   *SavepointStatus    // nil if none are scheduled
-	Ledger       *LedgerStatus       // nil until the ledger has been inspected
-	Rejected     []notice.Rejections // by this run
-	Warnings     []string
-	Open         []exec.OpenWindows // set when a bounded run has caught up
-	Failure      error              // the last failure; nil if there was none
+	Left         []MirrorFailures // of earlier terms
+	Savepoints   *SavepointStatus // nil if none are scheduled
+	Ledger       *LedgerStatus    // nil until the ledger has been inspected
+	Failure      error            // the last failure; nil if there was none
 	FailureSince time.Time
 	Failing      bool // Failure persists
+
+	Findings
+}
+
+// Findings is what a run has noticed about its input.
+type Findings struct {
+	Rejected []notice.Rejections // by this run
+	Warnings []string
+	Open     []exec.OpenWindows // set when a bounded run has caught up
 }
 
 // Role is the relation of a process to the pipeline's lock.

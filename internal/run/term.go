@@ -150,7 +150,7 @@ func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, 
 	cfg := exec.Config{
 		Logger: s.log, Procs: s.cfg.Procs, Build: s.cfg.Build, Now: time.Now,
 		Mirrors: ms, Hooks: exec.Hooks{OnCommit: t.committed}, Reopened: s.store.Reopen, Check: s.cfg.CheckDeterminism,
-		Deliver: true, Fresh: s.cfg.Fresh, Refill: s.cfg.Refill, ApproveOverwrite: s.cfg.ApproveOverwrite,
+		Delivery: exec.Delivery{Deliver: true, Fresh: s.cfg.Fresh, Refill: s.cfg.Refill, ApproveOverwrite: s.cfg.ApproveOverwrite},
 	}
 	if cfg.Notices = s.notices; s.cfg.Drain {
 		cfg.OnDrained = s.shutdown.draining.fire
