@@ -108,7 +108,8 @@ func (p *program) refusedStateRows(j *job) (tasks []task, _ error) {
 }
 
 // withoutRefused returns the changes of an external state as its table receives them. A row that the table has refused
-// is deleted instead, so that readers never see an outdated value. A refused deletion is left out.
+// is deleted instead, so that readers never see an outdated value. A refused deletion is left out. A table that
+// would lose other data with the row fails instead of refusing it.
 func withoutRefused(out *sink.Output, state string, all []txstate.Refusal) *sink.Output {
 	type change struct {
 		key     string

@@ -26,6 +26,7 @@ func (x *Executor) takeOver(ctx context.Context) (txstate.Snapshot, error) {
 	if err != nil {
 		return snap, err
 	}
+	c.announceOrder()
 	c.epoch = max(snap.Epoch, x.cfg.Epoch, ofSinks, ofTables) + 1
 	if err := store.Claim(ctx, c.epoch); err != nil {
 		return snap, err

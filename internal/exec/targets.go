@@ -49,6 +49,29 @@ func (c *committer) openSinks(ctx context.Context) (batch.Epoch, error) {
 	return highest, nil
 }
 
+// ordered is a sink whose destination can have constraints that involve the destinations of other sinks.
+type ordered interface {
+	CommitsBetween(earlier, later []sink.Sink)
+}
+
+// announceOrder tells the sinks and external states in which order deliver commits them. Dead letters are left out.
+func (c *committer) announceOrder() {
+	var all []sink.Sink
+	for _, t := range c.sinks {
+		if t.name != plan.DeadLettersSink {
+			all = append(all, t.Sink)
+		}
+	}
+	for _, t := range c.outside {
+		all = append(all, t.Sink)
+	}
+	for i, s := range all {
+		if o, ok := s.(ordered); ok {
+			o.CommitsBetween(all[:i:i], all[i+1:])
+		}
+	}
+}
+
 // claimSinks takes all targets over and holds what they say of themselves against the store.
 func (c *committer) claimSinks(ctx context.Context, snap *txstate.Snapshot) error {
 	head, _ := c.line.state()

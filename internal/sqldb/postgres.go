@@ -155,8 +155,13 @@ func explainPostgres(pe *pgconn.PgError) (kind batch.Kind, code batch.Code, reme
 	const remedyTrigger = "correct the value, or the trigger that refuses it"
 	class := pe.Code[:min(len(pe.Code), 2)]
 	// A trigger can raise any code. Only those that ask for another attempt get one.
-	if pe.Routine == "exec_stmt_raise" && !slices.Contains([]string{"08", "40", "53", "55", "57", "58"}, class) {
+	retry := pe.Code == "55P03" || slices.Contains([]string{"08", "40", "53", "57", "58"}, class)
+	if pe.Routine == "exec_stmt_raise" && !retry {
 		return permanent, batch.CodeBadRecord, remedyTrigger
+	}
+	// Row-level security shares its code with a missing privilege.
+	if pe.Code == "42501" && pe.Routine == "ExecWithCheckOptions" {
+		return permanent, batch.CodeBadRecord, "correct the value, or the table's row-level security policy"
 	}
 	switch pe.Code {
 	case "42501":

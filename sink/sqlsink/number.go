@@ -35,6 +35,12 @@ func survivesFloat(text []byte, bits int) bool {
 	return d == digits && e == exponent
 }
 
+// wholeFloat reports whether an integer is the text of a float64, with the fewest digits or with all of them.
+func wholeFloat(integer []byte) bool {
+	f, err := strconv.ParseFloat(string(integer), 64)
+	return err == nil && (survivesFloat(integer, 64) || strconv.FormatFloat(f, 'f', 0, 64) == string(integer))
+}
+
 // ornaments removes what PostgreSQL ignores in a number or an amount of money.
 var ornaments = strings.NewReplacer("_", "", ",", "", "$", "")
 

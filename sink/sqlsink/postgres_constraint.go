@@ -22,27 +22,27 @@ FROM pg_attribute WHERE attrelid = to_regclass($1) AND attnum > 0`, sqldb.Quote(
 func (postgres) constraints(ctx context.Context, q Queryer, cfg *Config, of *shape) error {
 	return q.QueryRowContext(ctx, `SELECT
 	coalesce(bool_or(CASE contype WHEN 'f' THEN conrelid = confrelid ELSE condeferrable OR contype = 't' END), false),
-	coalesce(bool_or(contype = 'f' AND condeferred AND conrelid <> confrelid), false)
-FROM pg_constraint WHERE to_regclass($1) IN (conrelid, confrelid)`, sqldb.Quote(cfg.Table)).
-		Scan(&of.interdependent, &of.linked)
+	coalesce(bool_or(contype = 'f' AND condeferred AND conrelid <> confrelid), false),
+	coalesce(bool_or(contype = 't' AND condeferred), false),
+	$2::boolean AND (SELECT count(*) > 1 FROM pg_index WHERE indrelid = to_regclass($1) AND (indisunique OR indisexclusion)),
+	coalesce(`+tableIdentity("to_regclass($1)")+`, '')
+FROM pg_constraint WHERE to_regclass($1) IN (conrelid, confrelid)`, sqldb.Quote(cfg.Table), len(cfg.Key) > 0).
+		Scan(&of.interdependent, &of.linked, &of.triggered, &of.competing, &of.identity)
 }
 
-// checkDeferred leaves out a foreign key to or from a table that another sink of the pipeline has prepared rows for.
-// This transaction sees those rows only after that sink has committed.
-func (postgres) checkDeferred(ctx context.Context, tx Queryer, cfg *Config, of *shape) (unchecked bool, err error) {
+// checkDeferred leaves out the constraints that need rows which another sink of the pipeline has prepared: a foreign key
+// to or from its table, and triggers that read it. This transaction sees those rows only after that sink has committed.
+func (postgres) checkDeferred(ctx context.Context, tx Queryer, s *Sink) (unchecked bool, err error) {
 	names := "ALL"
-	if of.linked {
+	if s.shape.linked || s.readsOthers {
 		var others string
-		err := tx.QueryRowContext(ctx, `WITH prepared AS (
-	SELECT w.relation FROM pg_locks w JOIN pg_locks a USING (pid)
-	JOIN `+cfg.progressName()+` s ON s.pipeline = $2 AND a.objid::bigint = hashtext($3::text || s.sink)::bigint & 4294967295
-	WHERE a.locktype = 'advisory' AND a.granted AND w.mode = 'RowExclusiveLock' AND pid <> pg_backend_pid()
-	AND w.database = (SELECT oid FROM pg_database WHERE datname = current_database()))
+		with, args := preparedTables(s)
+		err := tx.QueryRowContext(ctx, with+`
 SELECT coalesce(bool_or(waits), false), coalesce(string_agg(name, ', ') FILTER (WHERE NOT waits), '') FROM (
 	SELECT connamespace::regnamespace || '.' || quote_ident(conname) AS name,
-		contype = 'f' AND EXISTS (SELECT FROM prepared WHERE relation IN (conrelid, confrelid)) AS waits
-	FROM pg_constraint WHERE condeferred AND to_regclass($1) IN (conrelid, confrelid)) c`,
-			sqldb.Quote(cfg.Table), cfg.Pipeline, cfg.lockPrefix()).Scan(&unchecked, &others)
+		EXISTS (SELECT FROM prepared WHERE contype = 'f' AND relation IN (conrelid, confrelid) OR contype = 't' AND $5::boolean) AS waits
+	FROM pg_constraint WHERE condeferred AND to_regclass($4) IN (conrelid, confrelid)) c`,
+			append(args, sqldb.Quote(s.cfg.Table), s.readsOthers)...).Scan(&unchecked, &others)
 		if err != nil || unchecked && others == "" {
 			return unchecked, err
 		}
@@ -54,10 +54,27 @@ SELECT coalesce(bool_or(waits), false), coalesce(string_agg(name, ', ') FILTER (
 	return unchecked, err
 }
 
+// deferAgain is needed because a rollback does not undo a SET CONSTRAINTS whose inner savepoint has been released.
+func (postgres) deferAgain(ctx context.Context, tx *transaction, cfg *Config) error {
+	ctx, cancel := context.WithTimeout(ctx, cfg.Timeout)
+	defer cancel()
+	names, err := sqldb.Texts(tx.QueryContext(ctx, `SELECT connamespace::regnamespace || '.' || quote_ident(conname)
+FROM pg_constraint WHERE condeferred AND to_regclass($1) IN (conrelid, confrelid)`, sqldb.Quote(cfg.Table)))
+	if err != nil || len(names) == 0 {
+		return err
+	}
+	return tx.exec(ctx, "SET CONSTRAINTS "+strings.Join(names, ", ")+" DEFERRED")
+}
+
 // explain takes the columns from the error or from the violated constraint. An error in the conversion of a value names
 // neither, so each value is then converted alone.
 func (d postgres) explain(ctx context.Context, s *search, r *row) (columns []string, message string, err error) {
 	e, ok := errors.AsType[*sqldb.PostgresError](r.err)
+	if ok && e.Code == foreignKeyViolation {
+		if err := keyBetweenSinks(ctx, s, e); err != nil {
+			return nil, "", err
+		}
+	}
 	switch {
 	case !ok:
 		return nil, r.err.Error(), nil

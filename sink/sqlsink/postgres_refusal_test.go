@@ -5,6 +5,7 @@ package sqlsink
 import (
 	"crypto/rand"
 	"fmt"
+	"net/url"
 	"strings"
 	"testing"
 
@@ -14,6 +15,48 @@ import (
 
 func TestScreenMatchesSingleStatementsPostgres(t *testing.T) { matchesSingleStatements(t, server(t)) }
 func TestRefillWithoutRefusedRowsPostgres(t *testing.T)      { refillsWithoutRefusedRows(t, server(t)) }
+
+func TestUniqueValuesChangeHandsPostgres(t *testing.T) {
+	uniqueValuesChangeHands(t, server(t), "UNIQUE (mail)")
+}
+func TestExcludedValuesChangeHands(t *testing.T) {
+	uniqueValuesChangeHands(t, server(t), "EXCLUDE (mail WITH =)")
+}
+func TestRefusedUpdateKeepsForeignDataPostgres(t *testing.T) {
+	refusedUpdateKeepsForeignData(t, server)
+}
+
+func TestFloatsAreRoundedToTheColumn(t *testing.T) {
+	p := server(t)
+	p.exec(t, "CREATE TABLE t (n numeric(12,2), a numeric(12,2)[], m money, r real, f double precision)")
+	expectRefusals(t, claimed(t, p, "t", nil, "n", "a", "m", "r", "f"),
+		offer{`{"n":0.30000000000000004,"a":[1e-7,0.3333333333333333],"m":1.006,"r":16777217,"f":1152921504606846976}`, ""})
+	p.expect(t, "SELECT concat_ws(' ', n, a, m::numeric, r::bigint, f::bigint) FROM t", "0.30 {0.00,0.33} 1.01 16777216 1152921504606846976")
+}
+
+func TestRowLevelSecurityRefusesRows(t *testing.T) {
+	p := server(t)
+	role := strings.ReplaceAll(testenv.Unique("role"), "-", "_")
+	admin := p.db(t)
+	p.exec(t, "CREATE ROLE "+role+" LOGIN PASSWORD 'hidden'")
+	t.Cleanup(func() {
+		_, err := admin.Exec("DROP OWNED BY " + role + " CASCADE; DROP ROLE " + role)
+		must(t, err)
+	})
+	p.exec(t, `CREATE TABLE t (id integer PRIMARY KEY, tenant text); INSERT INTO t VALUES (3, 'other');
+ALTER TABLE t ENABLE ROW LEVEL SECURITY; CREATE POLICY own ON t USING (tenant = 'own');
+GRANT ALL ON t TO `+role+"; GRANT CREATE ON SCHEMA public TO "+role)
+	u, err := url.Parse(p.url)
+	must(t, err)
+	u.User = url.UserPassword(role, "hidden")
+	s := claimed(t, place{url: u.String()}, "t", []string{"id"}, "id", "tenant")
+	const cause = "new row violates row-level security"
+	expectRefusals(t, s, offer{`{"id":1,"tenant":"own"}`, ""}, offer{`{"id":2,"tenant":"other"}`, cause}, offer{`{"id":3,"tenant":"own"}`, cause})
+	p.exec(t, "REVOKE INSERT ON t FROM "+role)
+	if _, err := s.Screen(t.Context(), output(2, `{"id":4,"tenant":"own"}`), 1); batch.CodeOf(err) != batch.CodeUnauthorized {
+		t.Errorf("a missing privilege: %v", err)
+	}
+}
 
 func TestRefusalsNameTheColumnPostgres(t *testing.T) {
 	p := server(t)
@@ -50,15 +93,14 @@ CREATE TABLE t (n numeric(12,2), w numeric(5), d cents, a cents[], m money, r re
 	s := claimed(t, p, "t", nil, "n", "w", "d", "a", "m", "r", "f", "free")
 	expectRefusals(t, s,
 		offer{`{"n":"1.005"}`, "column n: the type numeric(12,2) would round 1.005"},
-		offer{`{"n":1.005}`, "column n: "},
-		offer{`{"n":1e-7}`, "column n: "},
+		offer{`{"n":"1e-7"}`, "column n: "},
 		offer{`{"n":"12345678901"}`, "column n: numeric field overflow"},
 		offer{`{"w":"0.5"}`, "column w: "},
 		offer{`{"d":"1.005"}`, "column d: "},
 		offer{`{"a":["1.00",["1.005"]]}`, "column a: "},
 		offer{`{"a":"{1.00,1.005}"}`, "column a: "},
 		offer{`{"m":"1.005"}`, "column m: "},
-		offer{`{"r":16777217}`, "column r: "},
+		offer{`{"r":"16777217"}`, "column r: "},
 		offer{`{"r":"1234567.89"}`, "column r: "},
 		offer{`{"f":9007199254740993}`, "column f: "},
 		offer{`{"f":"0.12345678901234567890"}`, "column f: "},
@@ -159,7 +201,7 @@ CREATE FUNCTION no() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 CREATE TRIGGER no BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION no()`)
 	s := claimed(t, p, "t", nil, "code")
 	expectRefusals(t, s, offer{`{"code":""}`, ""}, offer{`{"code":"P0001"}`, "raised"}, offer{`{"code":"U0007"}`, "raised"},
-		offer{`{"code":"42501"}`, "raised"}, offer{`{"code":"assert"}`, "asserted"})
+		offer{`{"code":"42501"}`, "raised"}, offer{`{"code":"55000"}`, "raised"}, offer{`{"code":"assert"}`, "asserted"})
 	if _, err := s.Screen(t.Context(), output(2, `{"code":"40001"}`), 1); err == nil || batch.KindOf(err) != batch.Transient {
 		t.Errorf("a serialization failure: %v", err)
 	}

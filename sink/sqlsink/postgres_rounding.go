@@ -23,7 +23,8 @@ SELECT DISTINCT ON (name) name,
 	CASE WHEN type = 'money'::regtype THEN 'numeric(19,' || scale(0::money::numeric) || ')' ELSE format_type(type, modifier) END
 FROM t ORDER BY name, depth DESC`
 
-// checks refuses the numbers that PostgreSQL would round: it does so without an error.
+// checks refuses the exact numbers that PostgreSQL would round: it does so without an error. Floats are approximate, so
+// they may be rounded.
 func (postgres) checks(ctx context.Context, q Queryer, cfg *Config, columns []Column) ([]valueCheck, error) {
 	types, err := sqldb.Pairs(q.QueryContext(ctx, scalarTypes, sqldb.Quote(cfg.Table)))
 	if err != nil {
@@ -38,9 +39,8 @@ func (postgres) checks(ctx context.Context, q Queryer, cfg *Config, columns []Co
 			if typ == "real" {
 				bits = 32
 			}
-			// A JSON number with a fraction is a float already. Integers and decimals are exact.
 			all[i] = numberCheck(c.Type, "use the type numeric, or convert the value to a float",
-				func(v jsonscan.Field) bool { return v.Kind == jsonscan.Float || survivesFloat(v.Raw, bits) })
+				func(v jsonscan.Field) bool { return survivesFloat(v.Raw, bits) })
 		case strings.HasPrefix(typ, "numeric("):
 			if _, err := fmt.Sscanf(typ, "numeric(%d,%d)", &precision, &scale); err != nil {
 				return nil, fmt.Errorf("column %s has the type %s: %w", c.Name, typ, err)
@@ -52,7 +52,8 @@ func (postgres) checks(ctx context.Context, q Queryer, cfg *Config, columns []Co
 	return all, nil
 }
 
-// numberCheck applies exact to a value, or to each element of an array.
+// numberCheck applies exact to a value, or to each element of an array, unless it can be a float. Decimals are JSON
+// strings, and a float without a fraction looks like an integer.
 func numberCheck(typ, remedy string, exact func(jsonscan.Field) bool) valueCheck {
 	var check valueCheck
 	first := func(array []byte) (why string) {
@@ -79,7 +80,7 @@ func numberCheck(typ, remedy string, exact func(jsonscan.Field) bool) valueCheck
 					return why
 				}
 			}
-		case (v.Kind == jsonscan.String || v.Kind == jsonscan.Number || v.Kind == jsonscan.Float) && !exact(v):
+		case v.Kind == jsonscan.String && !exact(v), v.Kind == jsonscan.Number && !exact(v) && !wholeFloat(v.Raw):
 			return fmt.Sprintf("the type %s would round %s; %s", typ, v.Raw, remedy)
 		}
 		return ""

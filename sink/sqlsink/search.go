@@ -131,7 +131,12 @@ func (s *search) parse(ctx context.Context, rows []*row) error {
 }
 
 // apply writes the last record of each key. If that is refused, the one before it takes its place.
-func (s *search) apply(ctx context.Context, all []*row) error {
+func (s *search) apply(ctx context.Context, all []*row) (err error) {
+	if s.shape.competing {
+		if all, err = s.applyInOrder(ctx, all); err != nil {
+			return err
+		}
+	}
 	for rows := lastOfKeys(all); len(rows) > 0 && !s.full(); {
 		if err := s.applyDistinct(ctx, rows); err != nil {
 			return err
@@ -145,6 +150,24 @@ func (s *search) apply(ctx context.Context, all []*row) error {
 		rows = hidden
 	}
 	return nil
+}
+
+// applyInOrder writes the rows in order, also those that a later one replaces, since they can free a unique value. It
+// returns the rows that fail and that no written row replaces.
+func (s *search) applyInOrder(ctx context.Context, all []*row) ([]*row, error) {
+	rows := slices.DeleteFunc(slices.Clone(all), func(r *row) bool { return r.out })
+	failed := map[*row]bool{}
+	err := s.sift(ctx, rows, true, func(r *row) error {
+		failed[r] = true
+		return nil
+	})
+	written := map[string]int{} // by key: the index of the last row that was written
+	for _, r := range rows {
+		if !failed[r] {
+			written[r.key] = r.index
+		}
+	}
+	return slices.DeleteFunc(rows, func(r *row) bool { return !failed[r] || r.index < written[r.key] }), err
 }
 
 // lastOfKeys returns the remaining rows that no later one replaces, in order, and links each to the one that it replaces.
@@ -162,7 +185,7 @@ func lastOfKeys(all []*row) []*row {
 // applyDistinct writes rows with different keys. Where one row can satisfy the constraint of another, a row is refused
 // only after all that can be written has been.
 func (s *search) applyDistinct(ctx context.Context, rows []*row) error {
-	if !s.shape.interdependent {
+	if !s.shape.interdependent && !s.shape.competing {
 		return s.sift(ctx, rows, true, func(r *row) error { return s.refuseFailed(ctx, r) })
 	}
 	for {

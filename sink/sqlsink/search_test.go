@@ -186,6 +186,73 @@ func refillsWithoutRefusedRows(t *testing.T, p place) {
 
 func TestRefillWithoutRefusedRowsSQLite(t *testing.T) { refillsWithoutRefusedRows(t, sqliteFile(t)) }
 
+// uniqueValuesChangeHands has batches that are valid in order, and invalid if only the last row of each key is written.
+func uniqueValuesChangeHands(t *testing.T, p place, constraint string) {
+	p.exec(t, "CREATE TABLE t (id integer NOT NULL PRIMARY KEY, mail text, "+constraint+")")
+	p.exec(t, "INSERT INTO t VALUES (1, 'a')")
+	s := claimed(t, p, "t", []string{"id"}, "id", "mail")
+	set := func(id int, mail, cause string) offer {
+		return offer{fmt.Sprintf(`{"id":%d,"mail":%q}`, id, mail), cause}
+	}
+	const all = "SELECT id || mail FROM t ORDER BY id"
+	expectRefusals(t, s, set(1, "b", ""), set(2, "a", ""), set(1, "c", ""))
+	p.expect(t, all, "1c 2a")
+	expectRefusals(t, s, set(1, "spare", ""), set(2, "c", ""), set(3, "c", "column mail: "), set(1, "a", ""))
+	p.expect(t, all, "1a 2c")
+	// A row that fails at first must not overwrite a later row of its key.
+	expectRefusals(t, s, set(2, "a", ""), set(4, "c", ""), set(2, "d", ""), set(1, "e", ""))
+	p.expect(t, all, "1e 2d 4c")
+}
+
+func TestUniqueValuesChangeHandsSQLite(t *testing.T) {
+	uniqueValuesChangeHands(t, sqliteFile(t), "UNIQUE (mail)")
+}
+
+func refusedUpdateKeepsForeignData(t *testing.T, open func(*testing.T) place) {
+	for lost, change := range map[string]string{
+		"column note": "ALTER TABLE t ADD COLUMN note text",
+		"table notes": "CREATE TABLE notes (k text REFERENCES t ON DELETE CASCADE)",
+		"":            "CREATE TABLE notes (k text REFERENCES t)",
+	} {
+		p := open(t)
+		p.exec(t, "CREATE TABLE t (k text NOT NULL PRIMARY KEY, n bigint CHECK (n < 100)); INSERT INTO t VALUES ('old', 1);"+change)
+		s, err := New(Config{
+			Pipeline: "p", Sink: "s", URL: p.url, Path: p.path, Table: "t", Columns: []string{"k", "n"}, Key: []string{"k"},
+			Make: []state.Column{{Name: "k", Type: "string"}, {Name: "n", Type: "int"}},
+		})
+		must(t, err)
+		update := func(key string) *sink.Record {
+			return &sink.Record{Key: []byte(`{"k":` + key + "}"), Value: []byte(`{"k":` + key + `,"n":100}`)}
+		}
+		for key, stops := range map[string]bool{`"new"`: false, `null`: false, `"\u0000"`: false, `"old"`: lost != ""} {
+			_, err = s.Claim(t.Context(), 1)
+			must(t, err)
+			out := output(1, "")
+			out.Parts[0].Records[0] = *update(key)
+			refused, err := s.Screen(t.Context(), out, 10)
+			if stops && (err == nil || batch.KindOf(err) != batch.Permanent || !strings.Contains(err.Error(), lost)) ||
+				!stops && (err != nil || len(refused) != 1) {
+				t.Errorf("%s, key %s: %v, %v", change, key, refused, err)
+			}
+		}
+		p.expect(t, "SELECT k || n FROM t", "old1")
+		_, err = s.Claim(t.Context(), 1)
+		must(t, err)
+		err = s.Refill(t.Context(), sink.Refill{
+			Progress: sink.Progress{Txid: 1, Epoch: 1}, Keep: sink.NoTimestamp, Refused: func([]byte, string) {},
+			Rows: func(yield func(*sink.Record, error) bool) { yield(update(`"old"`), nil) },
+		})
+		if kept := p.rows(t, "SELECT k FROM t") == "old"; (err != nil) != kept || kept != (lost != "") {
+			t.Errorf("%s: the refill keeps the row: %v, %v", change, kept, err)
+		}
+		must(t, s.Close(t.Context()))
+	}
+}
+
+func TestRefusedUpdateKeepsForeignDataSQLite(t *testing.T) {
+	refusedUpdateKeepsForeignData(t, sqliteFile)
+}
+
 // FuzzFitsScale compares with exact arithmetic.
 func FuzzFitsScale(f *testing.F) {
 	for _, seed := range []string{"1.005", "1.500", "-12e-3", "1200", "0.000", "1E2", ".5", "1."} {

@@ -13,6 +13,9 @@ type shape struct {
 	key        []int    // the indices of Config.Key in columns
 	statements Statements
 	checks     []valueCheck // as columns; nil for a column that changes no value
+	// competing is set if a row can free a value that another row needs: the sink has a key, and the table has another
+	// unique index or an exclusion constraint.
+	competing bool
 
 	// A cataloged dialect sets the rest.
 
@@ -21,6 +24,10 @@ type shape struct {
 	interdependent bool
 	// linked is set if a deferred foreign key connects the table with another one.
 	linked bool
+	// triggered is set if the table has a deferred constraint trigger.
+	triggered bool
+	// identity tells the table from all others, whichever connection names it.
+	identity string
 }
 
 // valueCheck says why a column would not store a value unchanged. It returns "" if it would.
@@ -36,10 +43,14 @@ type rounding interface {
 type cataloged interface {
 	// layout returns a text that changes with the type of any column.
 	layout(ctx context.Context, q Queryer, cfg *Config) (string, error)
-	// constraints sets the fields interdependent and linked.
+	// constraints sets the fields from competing on, except layout.
 	constraints(ctx context.Context, q Queryer, cfg *Config, of *shape) error
 	// checkDeferred makes the deferred constraints immediate. unchecked reports that some must wait for the commit.
-	checkDeferred(ctx context.Context, tx Queryer, cfg *Config, of *shape) (unchecked bool, err error)
+	checkDeferred(ctx context.Context, tx Queryer, s *Sink) (unchecked bool, err error)
+	// deferAgain undoes checkDeferred.
+	deferAgain(ctx context.Context, tx *transaction, cfg *Config) error
+	// staleReads returns a count that grows when the transaction reads a table that another sink has prepared rows for.
+	staleReads(ctx context.Context, tx Queryer, s *Sink) (int64, error)
 }
 
 // explaining is a Dialect that can tell which columns a refusal is about.
@@ -60,6 +71,13 @@ func (s *Sink) loadShape(ctx context.Context, q Queryer) (t shape, err error) {
 		if err := d.constraints(ctx, q, &s.cfg, &t); err != nil {
 			return t, err
 		}
+		s.identity.Store(new(t.identity))
+	} else if len(s.cfg.Key) > 0 {
+		unique, err := s.db.Unique(ctx, q, Quote(s.cfg.Table))
+		if err != nil {
+			return t, err
+		}
+		t.competing = len(unique) > 1
 	}
 	if t.columns, err = inspect(ctx, &s.cfg, s.db, q); err != nil {
 		return t, err

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
@@ -26,12 +27,18 @@ type Sink struct {
 	found   []jsonscan.Field  // room for what it finds
 	names   [][]byte          // of these fields, as JSON strings
 
+	identity atomic.Pointer[string] // the last shape.identity, for other sinks to read
+
 	mu       sync.Mutex
 	claimed  bool
 	progress sink.Progress // as the database holds it; valid if claimed
 	shape    shape         // valid if claimed
 	tx       *transaction  // of what is prepared; nil where the dialect holds none
 	out      *sink.Output  // what is prepared
+
+	earlier, later []*Sink // the pipeline's other SQL sinks, by whether they commit before this one
+	// readsOthers is set once the table's deferred triggers may have read a table with another sink's prepared rows.
+	readsOthers bool
 }
 
 var _ sink.Screener = (*Sink)(nil)
@@ -51,6 +58,23 @@ func New(cfg Config) (*Sink, error) {
 		s.names = append(s.names, value.AppendJSON(nil, value.StringOf(name)))
 	}
 	return s, nil
+}
+
+// CommitsBetween tells the sink which other sinks of its pipeline commit a batch before it, and which after it. The
+// engine calls it, so that the sink does not refuse a row merely because it cannot see their uncommitted rows.
+func (s *Sink) CommitsBetween(earlier, later []sink.Sink) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.earlier, s.later = sqlSinks(earlier), sqlSinks(later)
+}
+
+func sqlSinks(all []sink.Sink) (found []*Sink) {
+	for _, other := range all {
+		if s, ok := other.(*Sink); ok {
+			found = append(found, s)
+		}
+	}
+	return found
 }
 
 // transaction is one that outlives the call that began it. No end of it takes longer than the sink's time limit.

@@ -23,6 +23,47 @@ func (s *Sink) write(ctx context.Context, tx *transaction, out *sink.Output, lim
 	if err := tx.exec(ctx, "SAVEPOINT "+beforeWrite); err != nil {
 		return nil, err
 	}
+	before, err := s.staleReads(ctx, tx)
+	if err != nil {
+		return nil, err
+	}
+	refused, err := s.attempt(ctx, tx, out, limit)
+	if err != nil {
+		return nil, err
+	}
+	after, err := s.staleReads(ctx, tx)
+	if err != nil {
+		return nil, err
+	}
+	if d, ok := s.dialect.(cataloged); ok && after > before {
+		// The deferred triggers have judged without the other sink's rows, and must wait for the commit.
+		s.readsOthers = true
+		if err := tx.exec(ctx, "ROLLBACK TO SAVEPOINT "+beforeWrite); err != nil {
+			return nil, err
+		}
+		if err := d.deferAgain(ctx, tx, &s.cfg); err != nil {
+			return nil, err
+		}
+		if refused, err = s.attempt(ctx, tx, out, limit); err != nil {
+			return nil, err
+		}
+	}
+	return refused, s.protectRows(ctx, tx, out, refused)
+}
+
+// staleReads is cataloged.staleReads while it is unknown whether deferred triggers read another sink's table, else 0.
+func (s *Sink) staleReads(ctx context.Context, tx *transaction) (int64, error) {
+	d, ok := s.dialect.(cataloged)
+	if !ok || !s.shape.triggered || s.readsOthers {
+		return 0, nil
+	}
+	ctx, cancel := s.limit(ctx)
+	defer cancel()
+	return d.staleReads(ctx, tx, s)
+}
+
+// attempt takes the fast path, and searches for the refused records if that fails. It starts at the savepoint beforeWrite.
+func (s *Sink) attempt(ctx context.Context, tx *transaction, out *sink.Output, limit int) ([]sink.Refusal, error) {
 	err := s.writeAll(ctx, tx, out)
 	if !errors.Is(err, errSearch) && !s.refuses(err) {
 		return nil, err
@@ -31,9 +72,11 @@ func (s *Sink) write(ctx context.Context, tx *transaction, out *sink.Output, lim
 		return nil, err
 	}
 	// The table may have been altered, and no row must be refused for a column's former type.
-	if s.shape, err = s.loadShape(ctx, tx); err != nil {
+	now, err := s.loadShape(ctx, tx)
+	if err != nil {
 		return nil, err
 	}
+	s.shape = now
 	return (&search{Sink: s, tx: tx, most: limit}).run(ctx, out)
 }
 
@@ -79,7 +122,7 @@ func (s *Sink) checkDeferred(ctx context.Context, tx *transaction) (err error) {
 	if d, ok := s.dialect.(cataloged); ok {
 		ctx, cancel := s.limit(ctx)
 		defer cancel()
-		tx.unchecked, err = d.checkDeferred(ctx, tx, &s.cfg, &s.shape)
+		tx.unchecked, err = d.checkDeferred(ctx, tx, s)
 	}
 	return err
 }
