@@ -165,7 +165,9 @@ func (s *sinkDecl) checkFields(r *reporter, fields []columnar.Field, from string
 func (p *Pipeline) planSinks() []plan.Sink {
 	var all []plan.Sink
 	for i, s := range p.m.sinks {
-		all = append(all, p.planSink(s.name, s.text(p.c.targets[i].describe), p.c.targets[i].sink))
+		out := p.planSink(s.name, s.text(p.c.targets[i].describe), p.c.targets[i].sink)
+		out.KeepsEmpty = s.encode.plain()
+		all = append(all, out)
 	}
 	if p.m.dead != nil {
 		all = append(all, p.planSink(plan.DeadLettersSink, p.c.dead.describe+", dead letters", p.c.dead.sink))

@@ -34,8 +34,8 @@ type form[T any] interface {
 	indexed() bool
 	// reader decodes records without schema IDs. header is that of a container file, or nil.
 	reader(header []string) (read[T], error)
-	// readerOf decodes the records with a schema ID and message index.
-	readerOf(r *Registry, tag []byte) (read[T], error)
+	// readerOf decodes the records with a schema ID and message index. lasts reports whether the result can be kept.
+	readerOf(r *Registry, tag []byte) (_ reader[T], lasts bool)
 	encode(dst []byte, v T) ([]byte, error)
 	subject(r *Registry, name string, register bool) (*Subject, error)
 }
@@ -142,7 +142,8 @@ func (d *decoder[T]) Decode(r *batch.Record, into *T) (err error) {
 func (d *decoder[T]) readerOf(tag []byte) reader[T] {
 	known, ok := d.tagged[string(tag)]
 	if !ok {
-		if known.read, known.err = d.form.readerOf(d.registry, tag); Lasts(known.err) {
+		var lasts bool
+		if known, lasts = d.form.readerOf(d.registry, tag); lasts {
 			d.tagged[string(tag)] = known
 		}
 	}

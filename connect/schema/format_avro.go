@@ -3,6 +3,7 @@ package schema
 import (
 	"context"
 	"fmt"
+	"reflect"
 
 	"github.com/twmb/avro"
 
@@ -43,21 +44,21 @@ func (a *avroForm[T]) reader(header []string) (read[T], error) {
 	return a.resolve(writer)
 }
 
-func (a *avroForm[T]) readerOf(r *Registry, tag []byte) (read[T], error) {
+func (a *avroForm[T]) readerOf(r *Registry, tag []byte) (_ reader[T], lasts bool) {
 	writer, err := r.AvroOf(context.Background(), tag)
 	if err != nil {
-		return nil, err
+		return reader[T]{err: err}, Lasts(err)
 	}
 	decode, err := a.resolve(writer)
 	if err != nil {
 		id, _ := schemaid.ParseTag(tag)
-		return nil, fmt.Errorf("schema %s cannot be read as the pipeline's: %w", id, err)
+		err = fmt.Errorf("schema %s cannot be read as the pipeline's: %w", id, err)
 	}
-	return decode, nil
+	return reader[T]{decode, err}, true
 }
 
 func (a *avroForm[T]) resolve(writer *columnar.AvroSchema) (read[T], error) {
-	r, err := columnar.ResolveAvro(writer, a.schema)
+	r, err := columnar.ResolveAvroInto(writer, a.schema, reflect.TypeFor[T]())
 	if err != nil {
 		return nil, err
 	}

@@ -44,8 +44,9 @@ func (protoForm[M]) indexed() bool { return true }
 
 func (p protoForm[M]) reader([]string) (read[M], error) { return p.decode, nil }
 
-func (p protoForm[M]) readerOf(r *Registry, tag []byte) (read[M], error) {
-	return p.decode, r.Expect(context.Background(), tag, columnar.ProtoMessageOf(p.typ.Descriptor()))
+func (p protoForm[M]) readerOf(r *Registry, tag []byte) (_ reader[M], lasts bool) {
+	lasts, err := r.Expect(context.Background(), tag, columnar.ProtoMessageOf(p.typ.Descriptor()))
+	return reader[M]{p.decode, err}, lasts
 }
 
 func (protoForm[M]) encode(dst []byte, v M) ([]byte, error) {

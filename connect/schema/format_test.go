@@ -152,3 +152,38 @@ func TestAnotherProtobufMessageIsABadRecord(t *testing.T) {
 	}
 	must(t, dec.Decode(withID(id, "\x02\x02\x08\x03"), &v))
 }
+
+func TestARenamedProtobufMessageIsRead(t *testing.T) {
+	server, r := registry(t)
+	dec := schema.Protobuf[*durationpb.Duration]("").Registry(r).New()
+	for text, want := range map[string]bool{
+		`message Span { int64 seconds = 1; int32 nanos = 2; }`:    true,
+		`message Span { int64 seconds = 1; string note = 3; }`:    true,
+		`message Span { int64 seconds = 1; } message Duration {}`: false,
+		`message Span { int64 seconds = 1; int32 cents = 2; }`:    false,
+		`message Span { int64 seconds = 1; int32 nanos = 3; }`:    false,
+		`message Span { sint64 seconds = 1; }`:                    false,
+		`message Span { repeated int64 seconds = 1; }`:            false,
+		`message Span { string note = 3; }`:                       false,
+	} {
+		var v *durationpb.Duration
+		err := dec.Decode(withID(server.Add("t-value", "PROTOBUF", `syntax = "proto3"; `+text), "\x00\x08\x03"), &v)
+		if want && (err != nil || v.GetSeconds() != 3) ||
+			!want && (err == nil || !strings.Contains(err.Error(), "is a Span")) {
+			t.Errorf("%s: %v, %v", text, v, err)
+		}
+	}
+}
+
+func TestAvroFieldsThatATypeLacksAreNotConverted(t *testing.T) {
+	const text = `{"type":"record","name":"R","fields":[
+{"name":"updated","type":{"type":"long","logicalType":"timestamp-millis"}},{"name":"Amount","type":"long"}]}`
+	server, r := registry(t)
+	id := server.Add("t-value", "AVRO", strings.Replace(text, "millis", "micros", 1))
+	type sale struct{ Amount int64 }
+	var got sale
+	dec := schema.Avro[sale](text).Registry(r).New()
+	if err := dec.Decode(withID(id, "\x02\x06"), &got); err != nil || got.Amount != 3 {
+		t.Errorf("%v, %v", got, err)
+	}
+}

@@ -65,17 +65,20 @@ func (r *Registry) MessageOf(ctx context.Context, tag []byte) (*columnar.ProtoMe
 }
 
 // Expect returns an error if the records with a tag are not a version of the Protobuf message want. The encoding does
-// not reveal that: a Refund decodes as an Order. If the registry does not know the ID, the message index decides.
-func (r *Registry) Expect(ctx context.Context, tag []byte, want *columnar.ProtoMessage) error {
+// not reveal that: a Refund decodes as an Order. lasts reports whether the result can be kept indefinitely.
+//
+// While the registry does not know the ID, the message index decides, so that records outlive a deleted schema. That
+// result does not last, because the registry may only lag.
+func (r *Registry) Expect(ctx context.Context, tag []byte, want *columnar.ProtoMessage) (lasts bool, err error) {
 	m, err := r.MessageOf(ctx, tag)
 	_, index := schemaid.ParseTag(tag)
 	switch {
 	case errors.Is(err, ErrUnknown) && slices.Equal(index, want.Index()):
-		return nil
+		return false, nil
 	case err != nil || m.Is(want):
-		return err
+		return Lasts(err), err
 	}
-	return batch.WithRemedy(fmt.Errorf("the record is a %s, not a %s", m.Name(), want.Name()),
+	return true, batch.WithRemedy(fmt.Errorf("the record is a %s, not a %s", m.Name(), want.Name()),
 		"skip bad records if the topic has several message types, or decode by the registry alone to read them all")
 }
 

@@ -4,8 +4,11 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
+
+	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/connect/schema/schematest"
@@ -38,6 +41,22 @@ func TestAnUnknownIDIsRememberedForAWhile(t *testing.T) {
 	server.Add("late", "AVRO", avroText)
 	r.unknown[schemaid.ID{Number: id}] = time.Now().Add(-time.Second)
 	if _, err := r.Avro(t.Context(), id); err != nil {
+		t.Errorf("after it was registered: %v", err)
+	}
+}
+
+func TestAMessageIsCheckedOnceItsIDIsKnown(t *testing.T) {
+	server := schematest.New(t)
+	r := newRegistry(t, server.URL)
+	dec := Protobuf[*emptypb.Empty]("").Registry(r).New()
+	record := &batch.Record{Value: AppendIndex(AppendID(nil, 70_001), []int{0})}
+	var v *emptypb.Empty
+	if err := dec.Decode(record, &v); err != nil {
+		t.Fatal(err)
+	}
+	server.Add("late", "PROTOBUF", `syntax = "proto3"; message Refund {}`)
+	clear(r.unknown)
+	if err := dec.Decode(record, &v); err == nil || !strings.Contains(err.Error(), "is a Refund") {
 		t.Errorf("after it was registered: %v", err)
 	}
 }

@@ -34,10 +34,10 @@ func NewAvroReader(writer, reader *AvroSchema, targets []Target, mem *vec.Arena,
 	}
 	flat := func(path string) bool { return reader.root.field(path) >= 0 }
 	r := &AvroReader{root: reader.root, want: tree(targets, convert, flat), mem: mem}
-	if r.resolution, err = resolveAvro(writer, reader, raw); err != nil {
+	if r.resolution, err = resolveAvro(writer, reader, raw, useOfColumns(r.want)); err != nil {
 		return nil, err
 	}
-	if r.resolution.adapter == nil {
+	if a := r.resolution.adapter; a == nil || len(a.removed) == 0 {
 		r.fast = planAvroFast(writer.root, reader.root, r.want, mem)
 	}
 	return r, nil

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/big"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -16,16 +17,23 @@ import (
 type AvroResolution struct {
 	resolved *avro.Schema
 	adapter  *avroAdapter // nil if the library reads the records as they are
+	use      *avroUse
 }
 
 // ResolveAvro returns the resolution for Go values, with the library's types for logical types.
 func ResolveAvro(writer, reader *AvroSchema) (*AvroResolution, error) {
-	return resolveAvro(writer, reader, reader.parsed)
+	return resolveAvro(writer, reader, reader.parsed, wholeUse)
 }
 
-// resolveAvro resolves to target, which is one of the reader's parsed schemas.
-func resolveAvro(writer, reader *AvroSchema, target *avro.Schema) (_ *AvroResolution, err error) {
-	r := &AvroResolution{resolved: target}
+// ResolveAvroInto is like ResolveAvro for values of type t only. Fields that t lacks are not converted.
+func ResolveAvroInto(writer, reader *AvroSchema, t reflect.Type) (*AvroResolution, error) {
+	return resolveAvro(writer, reader, reader.parsed, goUses{}.of(t))
+}
+
+// resolveAvro resolves to target, which is one of the reader's parsed schemas. Values outside use decode to
+// arbitrary values of their types.
+func resolveAvro(writer, reader *AvroSchema, target *avro.Schema, use *avroUse) (_ *AvroResolution, err error) {
+	r := &AvroResolution{resolved: target, use: use}
 	if writer == reader {
 		return r, nil
 	}
@@ -49,7 +57,7 @@ func resolveAvro(writer, reader *AvroSchema, target *avro.Schema) (_ *AvroResolu
 func (r *AvroResolution) Decode(b []byte, into any, opts ...avro.Opt) error {
 	if a := r.adapter; a != nil {
 		in := newAvroInput(b)
-		adapted, err := a.rewrite(make([]byte, 0, len(b)), &in, a.root, 0)
+		adapted, err := a.rewrite(make([]byte, 0, len(b)), &in, a.root, r.use, 0)
 		if err != nil {
 			return err
 		}
@@ -75,11 +83,14 @@ func checkConsumed(rest []byte) error {
 //     only the records that use it. The adapter removes those from the schema and renumbers the others in each record.
 //   - The library ignores units, so that milliseconds read as microseconds land in 1970, and it refuses decimals of
 //     another precision or scale. The adapter converts such numbers to the reader's type, exactly or not at all.
+//
+// A value that the pipeline does not use never rejects a record for either reason.
 type avroAdapter struct {
 	root    *avroType
 	visited map[[2]*avroType]bool   // whether a writer type can be read as a reader type
 	removed map[*avroType][]int     // the unreadable branches of a union, or symbols of an enum
 	readAs  map[*avroType]*avroType // the reader's type of a decimal or a time
+	names   map[*avroField][]string // the reader's names of a writer's field
 	needed  bool
 	err     error
 }
@@ -88,6 +99,7 @@ type avroAdapter struct {
 func adaptAvro(writer, reader *avroType) (*avroAdapter, error) {
 	a := &avroAdapter{
 		root: writer, visited: map[[2]*avroType]bool{}, removed: map[*avroType][]int{}, readAs: map[*avroType]*avroType{},
+		names: map[*avroField][]string{},
 	}
 	if !a.visit(writer, reader) || !a.needed {
 		return nil, nil
@@ -118,6 +130,7 @@ func (a *avroAdapter) match(w, r *avroType) bool {
 	case avroRecord:
 		for i := range r.fields {
 			f := &r.fields[i]
+			a.noteName(w, f)
 			if k := w.fieldFor(f); k < 0 && f.def == nil || k >= 0 && !a.visit(w.fields[k].typ, f.typ) {
 				return false
 			}
@@ -130,6 +143,16 @@ func (a *avroAdapter) match(w, r *avroType) bool {
 		a.convert(w, r)
 	}
 	return true
+}
+
+// noteName adds the name of the reader's field f to each field of w that it may be read from.
+func (a *avroAdapter) noteName(w *avroType, f *avroField) {
+	for k := range w.fields {
+		from := &w.fields[k]
+		if (from.name == f.name || slices.Contains(f.aliases, from.name)) && !slices.Contains(a.names[from], f.name) {
+			a.names[from] = append(a.names[from], f.name)
+		}
+	}
 }
 
 // keep removes the unreadable ones of the n branches or symbols of w. It returns false if none is readable.
@@ -220,10 +243,8 @@ func (a *avroAdapter) node(t *avroType, defined map[*avroType]bool) avro.SchemaN
 			n.Symbols = append(n.Symbols, s)
 		}
 	}
-	for i, o := range t.options {
-		if !slices.Contains(a.removed[t], i) {
-			n.Branches = append(n.Branches, a.node(o, defined))
-		}
+	for _, o := range a.keptOptions(t) {
+		n.Branches = append(n.Branches, a.node(o, defined))
 	}
 	for _, f := range t.fields {
 		n.Fields = append(n.Fields, avro.SchemaField{Name: f.name, Type: a.node(f.typ, defined)})
@@ -239,25 +260,26 @@ func (a *avroAdapter) node(t *avroType, defined map[*avroType]bool) avro.SchemaN
 }
 
 // rewrite copies one value of type t from in to dst, adapted to the schema that node returns.
-func (a *avroAdapter) rewrite(dst []byte, in *avroInput, t *avroType, depth int) (_ []byte, err error) {
+func (a *avroAdapter) rewrite(dst []byte, in *avroInput, t *avroType, use *avroUse, depth int) (_ []byte, err error) {
 	if depth > maxDepth {
 		return nil, errDeep
 	}
 	switch t.kind {
 	case avroRecord:
-		for _, f := range t.fields {
-			if dst, err = a.rewrite(dst, in, f.typ, depth+1); err != nil {
+		for k := range t.fields {
+			f := &t.fields[k]
+			if dst, err = a.rewrite(dst, in, f.typ, use.field(a.names[f]), depth+1); err != nil {
 				return nil, fmt.Errorf("field %s: %w", f.name, err)
 			}
 		}
 		return dst, nil
 	case avroUnion, avroEnum:
-		return a.renumber(dst, in, t, depth)
+		return a.renumber(dst, in, t, use, depth)
 	case avroArray, avroMap:
-		return a.rewriteBlocks(dst, in, t, depth)
+		return a.rewriteBlocks(dst, in, t, use, depth)
 	default:
 	}
-	if r := a.readAs[t]; r != nil && !sameLogical(t, r) {
+	if r := a.readAs[t]; use != nil && r != nil && !sameLogical(t, r) {
 		return rescale(dst, in, t, r)
 	}
 	start := in.b
@@ -268,12 +290,20 @@ func (a *avroAdapter) rewrite(dst []byte, in *avroInput, t *avroType, depth int)
 }
 
 // renumber rewrites a value of a union or an enum.
-func (a *avroAdapter) renumber(dst []byte, in *avroInput, t *avroType, depth int) ([]byte, error) {
+func (a *avroAdapter) renumber(dst []byte, in *avroInput, t *avroType, use *avroUse, depth int) ([]byte, error) {
 	i, err := in.index(t)
 	if err != nil {
 		return nil, err
 	}
 	below, removed := slices.BinarySearch(a.removed[t], i)
+	if removed && use == nil {
+		if t.kind == avroUnion {
+			if err := in.skip(t.options[i], depth+1); err != nil {
+				return nil, err
+			}
+		}
+		return a.appendFiller(dst, t, depth)
+	}
 	switch dst = binary.AppendVarint(dst, int64(i-below)); {
 	case removed && t.kind == avroEnum:
 		return nil, fmt.Errorf("the pipeline's schema has no symbol %s in %s, and no default", t.symbols[i], t)
@@ -282,24 +312,70 @@ func (a *avroAdapter) renumber(dst []byte, in *avroInput, t *avroType, depth int
 	case t.kind == avroEnum:
 		return dst, nil
 	}
-	return a.rewrite(dst, in, t.options[i], depth+1)
+	return a.rewrite(dst, in, t.options[i], use, depth+1)
 }
 
-func (a *avroAdapter) rewriteBlocks(dst []byte, in *avroInput, t *avroType, depth int) ([]byte, error) {
+// appendFiller appends a value of the schema that node returns for t, in place of an unused and unreadable one.
+func (a *avroAdapter) appendFiller(dst []byte, t *avroType, depth int) (_ []byte, err error) {
+	if depth > maxDepth {
+		return nil, errDeep
+	}
+	size := 1 // false, zero, the first symbol and an empty value are all one zero byte
+	switch t.kind {
+	case avroRecord:
+		for _, f := range t.fields {
+			if dst, err = a.appendFiller(dst, f.typ, depth+1); err != nil {
+				return nil, err
+			}
+		}
+		return dst, nil
+	case avroUnion:
+		kept := a.keptOptions(t)
+		if len(kept) == 0 {
+			return nil, errors.New("a union has no branch")
+		}
+		i := max(0, slices.IndexFunc(kept, func(o *avroType) bool { return o.kind != avroRecord })) // ends a recursion
+		return a.appendFiller(binary.AppendVarint(dst, int64(i)), kept[i], depth+1)
+	case avroNull:
+		size = 0
+	case avroFloat:
+		size = 4
+	case avroDouble:
+		size = 8
+	case avroFixed:
+		size = t.size
+	default:
+	}
+	return append(dst, make([]byte, size)...), nil
+}
+
+// keptOptions returns the readable branches of a union.
+func (a *avroAdapter) keptOptions(t *avroType) []*avroType {
+	var kept []*avroType
+	for i, o := range t.options {
+		if !slices.Contains(a.removed[t], i) {
+			kept = append(kept, o)
+		}
+	}
+	return kept
+}
+
+func (a *avroAdapter) rewriteBlocks(dst []byte, in *avroInput, t *avroType, use *avroUse, depth int) ([]byte, error) {
 	for {
 		n, _, err := in.block(t)
 		if dst = binary.AppendVarint(dst, n); err != nil || n == 0 {
 			return dst, err
 		}
 		for range n {
+			inner := use.elements()
 			if t.kind == avroMap {
 				key, err := in.bytes()
 				if err != nil {
 					return nil, err
 				}
-				dst = appendAvroBytes(dst, key)
+				dst, inner = appendAvroBytes(dst, key), use.member(string(key))
 			}
-			if dst, err = a.rewrite(dst, in, t.of, depth+1); err != nil {
+			if dst, err = a.rewrite(dst, in, t.of, inner, depth+1); err != nil {
 				return nil, err
 			}
 		}

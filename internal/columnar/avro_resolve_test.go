@@ -2,9 +2,12 @@ package columnar
 
 import (
 	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/twmb/avro"
 
 	"github.com/tridentd/tridentd/internal/vec"
 )
@@ -55,6 +58,12 @@ func TestAvroResolution(t *testing.T) {
 		`{"name":"z","type":["string","null"]}`)
 	renamed := record("V", `{"name":"now","aliases":["was"],"type":"int"},{"name":"more","type":"int","default":9}`)
 	events := "[" + one(`"int"`) + "," + refunds + "]"
+	two := func(typ string) string { return record("R", `{"name":"f","type":`+typ+`},{"name":"n","type":"int"}`) }
+	twice := func(typ string) string {
+		return record("R", `{"name":"a","type":`+record("T", `{"name":"f","type":`+typ+`}`)+`},{"name":"b","type":"T"}`)
+	}
+	aliased := record("R", `{"name":"g","aliases":["f"],"type":`+millis+`}`)
+	filled := record("P", `{"name":"x","type":"double"},{"name":"y","type":["string","null"]}`)
 	for _, c := range []struct{ name, writer, reader, record, paths, want string }{
 		{
 			"a record's default", record("R", ""), record("R", `{"name":"f","type":`+inner+`,"default":{"b":7,"z":"x"}}`),
@@ -81,6 +90,14 @@ func TestAvroResolution(t *testing.T) {
 		{"a finer unit", one(millis), one(micros), "d00f", "f", `f="1970-01-01T00:00:01Z"`},
 		{"a coarser unit", one(micros), one(millis), "d00f", "f", `f="1970-01-01T00:00:00.001Z"`},
 		{"one that is too coarse", one(micros), one(millis), "02", "f", "cannot be read exactly"},
+		{"an unused time", two(micros), two(millis), "0206", "n", "n=3"},
+		{"an unused decimal", two(cents), two(tenths), "027906", "n", "n=3"},
+		{"an unused symbol", two(abc), two(ac), "0206", "n", "n=3"},
+		{"an unused branch", two(`["string",` + filled + `]`), two(filled), "00027806", "n", "n=3"},
+		{"a type used in one place", twice(micros), twice(millis), "02d00f", "b.f", `b.f="1970-01-01T00:00:00.001Z"`},
+		{"its other place", twice(micros), twice(millis), "02d00f", "a.f", "cannot be read exactly"},
+		{"an unused entry", one(mapOf(micros)), one(mapOf(millis)), "04026102026bd00f00", "f.k", `00:00:00.001Z"`},
+		{"a time under an alias", one(micros), aliased, "d00f", "g", `g="1970-01-01T00:00:00.001Z"`},
 		{"a date as a timestamp", one(`{"type":"int","logicalType":"date"}`), one(millis), "02", "f", `f="1970-01-02T00:00:00Z"`},
 		{"the last day", one(`{"type":"int","logicalType":"date"}`), "", "c082e602", "f", `f="9999-12-31T00:00:00Z"`},
 		{"another scale", one(cents), one(tenths), "0278", "f", `f="1.2"`},
@@ -117,6 +134,26 @@ func TestGoValuesGetTheWritersUnit(t *testing.T) {
 	}
 	var got struct{ At time.Time }
 	if err := r.Decode([]byte{0xd0, 0x0f}, &got); err != nil || got.At.UnixMilli() != 1000 {
+		t.Errorf("%v, %v", got, err)
+	}
+}
+
+func TestGoValuesConvertOnlyTheirFields(t *testing.T) {
+	const schema = `{"type":"record","name":"R","fields":[{"name":"Items","type":{"type":"array","items":
+{"type":"record","name":"Item","fields":[{"name":"updated","type":%[1]s},{"name":"at","type":%[1]s}]}}}]}`
+	in := func(unit string) *AvroSchema {
+		return mustAvro(t, fmt.Sprintf(schema, `{"type":"long","logicalType":"timestamp-`+unit+`"}`))
+	}
+	type stamp struct {
+		At time.Time `avro:"at"`
+	}
+	var got struct{ Items []*struct{ stamp } }
+	r, err := ResolveAvroInto(in("micros"), in("millis"), reflect.TypeOf(got))
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = r.Decode([]byte{2, 2, 0xd0, 0x0f, 0}, &got, avro.SkipUnknown())
+	if err != nil || got.Items[0].At.UnixMilli() != 1 {
 		t.Errorf("%v, %v", got, err)
 	}
 }

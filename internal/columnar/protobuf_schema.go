@@ -126,12 +126,52 @@ func (m *ProtoMessage) Index() []int {
 	return index
 }
 
-// Is reports whether m and other are versions of one message: they have the same name, apart from the package.
-func (m *ProtoMessage) Is(other *ProtoMessage) bool {
+// Is reports whether the writer's message m is a version of want. It is if both have the same name, apart from the
+// package. It is also if m was renamed: its file has no message of the wanted name, and the two share at least one
+// field and agree in all that they share.
+func (m *ProtoMessage) Is(want *ProtoMessage) bool {
 	local := func(d protoreflect.MessageDescriptor) string {
 		return strings.TrimPrefix(string(d.FullName()), string(d.ParentFile().Package())+".")
 	}
-	return local(m.desc) == local(other.desc)
+	if local(m.desc) == local(want.desc) {
+		return true
+	}
+	if _, err := (&ProtoFile{file: m.desc.ParentFile()}).Message(local(want.desc)); err == nil {
+		return false
+	}
+	shared, agree := compareFields(m.desc, want.desc, messagePairs{})
+	return agree && shared > 0
+}
+
+// messagePairs is a set of pairs of message names.
+type messagePairs map[[2]protoreflect.FullName]bool
+
+// compareFields counts the fields of a whose number or name b has too, and reports whether they all agree in number,
+// name and type. Nested messages are compared by their fields, since they may be renamed as well.
+func compareFields(a, b protoreflect.MessageDescriptor, seen messagePairs) (shared int, agree bool) {
+	pair := [2]protoreflect.FullName{a.FullName(), b.FullName()}
+	if seen[pair] {
+		return 0, true
+	}
+	seen[pair] = true
+	for i := range a.Fields().Len() {
+		f := a.Fields().Get(i)
+		g := b.Fields().ByNumber(f.Number())
+		if g == nil && b.Fields().ByName(f.Name()) == nil {
+			continue
+		}
+		if g == nil || f.Name() != g.Name() || f.Kind() != g.Kind() ||
+			f.IsList() != g.IsList() || f.IsMap() != g.IsMap() {
+			return 0, false
+		}
+		if x, y := f.Message(), g.Message(); x != nil {
+			if _, ok := compareFields(x, y, seen); !ok || wellKnown(x) != wellKnown(y) {
+				return 0, false
+			}
+		}
+		shared++
+	}
+	return shared, true
 }
 
 // Name is the message's full name.

@@ -102,7 +102,7 @@ func (p *program) assembleSinks(res *result, before []given) error {
 		out := &sink.Output{Txid: res.job.Txid, Time: res.job.Time}
 		for _, t := range res.tasks {
 			if records := t.Sinks[i]; len(records) > 0 {
-				if res.job.semantics == txstate.SemanticsInitial {
+				if res.job.semantics == txstate.SemanticsInitial && !s.KeepsEmpty {
 					nullLeadingEmpties(records)
 				}
 				out.Parts = append(out.Parts, sink.Part{Partition: t.Partition, Records: records})

@@ -481,6 +481,9 @@ type Sink struct {
 	Describe string
 	// AtLeastOnce says that Open makes a sink.Repeating.
 	AtLeastOnce bool
+	// KeepsEmpty exempts the sink from the initial semantics' fault of writing empty values as null. It is set for
+	// encodings that no batch of that version has used.
+	KeepsEmpty bool
 	// Open makes the sink of one run. It contacts nobody.
 	Open func(env Env) (sink.Sink, error)
 	// Check asks the target how it is; nil: it can't be checked.

@@ -110,7 +110,8 @@ func (d *decoder) tagged(r *batch.Record, i int) error {
 	}
 	known, ok := d.readers[string(tag)]
 	if !ok {
-		if known = d.readerOf(tag); schema.Lasts(known.err) {
+		var lasts bool
+		if known, lasts = d.readerOf(tag); lasts {
 			d.readers[string(tag)] = known
 		}
 	}
@@ -120,26 +121,28 @@ func (d *decoder) tagged(r *batch.Record, i int) error {
 	return known.rows.Read(data, i)
 }
 
-func (d *decoder) readerOf(tag []byte) schemaReader {
+// readerOf returns the reader of the records with a tag, and whether it can be kept.
+func (d *decoder) readerOf(tag []byte) (_ schemaReader, lasts bool) {
 	ctx, registry := context.Background(), d.schemas.Registry
 	switch {
 	case d.schemas.Proto != nil:
-		return schemaReader{d.current.rows, registry.Expect(ctx, tag, d.schemas.Proto)}
+		lasts, err := registry.Expect(ctx, tag, d.schemas.Proto)
+		return schemaReader{d.current.rows, err}, lasts
 	case d.schemas.Protobuf:
 		m, err := registry.MessageOf(ctx, tag)
 		if err != nil {
-			return schemaReader{err: err}
+			return schemaReader{err: err}, schema.Lasts(err)
 		}
-		return d.proto(m)
+		return d.proto(m), true
 	}
 	writer, err := registry.AvroOf(ctx, tag)
 	if err != nil {
-		return schemaReader{err: err}
+		return schemaReader{err: err}, schema.Lasts(err)
 	}
 	r := d.avro(writer)
 	if r.err != nil {
 		id, _ := schemaid.ParseTag(tag)
 		r.err = fmt.Errorf("schema %s cannot be read as the pipeline's: %w", id, r.err)
 	}
-	return r
+	return r, true
 }
