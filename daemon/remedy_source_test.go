@@ -116,10 +116,39 @@ func TestRemedyForLogTruncated(t *testing.T) {
 	disk.dir = replica
 	b = disk.open()
 
-	j.lag(1, "4,2,, 3,3,0,0", "truncated")
+	j.lag(1, "4,2,, 3,3,0,0", "cut back")
 	j.haltsWith(batch.CodeLogTruncated).follow("offsets reset")
 	b.produceTo(0, 1, "b")
 	j.resumesWith("a,4", "b,1", "healthy,3")
+}
+
+// The remedy for records lost to retention must not rewind a partition that was truncated.
+func TestRemedyForOutOfRangeLeavesATruncatedPartition(t *testing.T) {
+	t.Parallel()
+	disk := &diskBrokers{t: t, dir: filepath.Join(t.TempDir(), "kafka"), addrs: map[string]string{}}
+	b := disk.open()
+	b.topic("t", 2)
+	b.produceTo(0, 1, "a")
+	b.produceTo(1, 3, "cut")
+	b.fake.Close()
+	replica := filepath.Join(t.TempDir(), "replica")
+	if err := os.CopyFS(replica, os.DirFS(disk.dir)); err != nil {
+		t.Fatal(err)
+	}
+	b = disk.open()
+	b.produceTo(1, 1, "cut")
+	j := newJob(t, b, counting(", group: off"))
+	j.run(0)
+	b.fake.Close()
+	disk.dir = replica
+	b = disk.open()
+	b.produceTo(0, 1, "lost")
+	b.produceTo(0, 1, "b")
+	b.deleteBelow("t", 2)
+
+	j.offsets(0, "reset", "--to", "earliest", "--out-of-range", "--yes")
+	j.haltsWith(batch.CodeLogTruncated).follow("offsets reset")
+	j.resumesWith("a,1", "b,1", "cut,4")
 }
 
 func TestRemedyForFileChanged(t *testing.T) {

@@ -413,10 +413,10 @@ func (c *checker) positions(t *topicState) []doctor.Finding {
 			continue
 		}
 		switch s := &t.surveys[i]; {
+		case s.Invalid != nil:
+			rows = append(rows, doctor.Of("", s.Invalid))
 		case p.Next < s.Start:
 			rows = append(rows, doctor.Of("", outOfRange(p.Partition, p.Next, s.Start, s.LogEnd)))
-		case p.Next > s.LogEnd:
-			rows = append(rows, doctor.Of("", truncated(p.Partition, p.Next, s.LogEnd, p.LeaderEpoch, batch.NoEpoch)))
 		}
 	}
 	return rows

@@ -91,26 +91,30 @@ func outOfRange(p batch.Partition, next, start, end int64) *batch.Error {
 		remedy.SkipLost).At(p, next)
 }
 
-// truncated reports a log that was cut back below next. epoch is that of the last record read.
-func truncated(p batch.Partition, next, end int64, epoch, nowEpoch int32) *batch.Error {
-	return batch.NewError(batch.Permanent, batch.CodeLogTruncated, "read",
-		fmt.Errorf("the log of topic %s partition %d was cut back: had %d (leader epoch %s), now ends at %d (leader epoch %s)",
-			p.Topic, p.Number, next, epochText(epoch), end, epochText(nowEpoch)),
-		resumeAfterTruncation(p, end)).At(p, next)
+// truncation describes a log that has lost or replaced records below a position.
+type truncation struct {
+	next            int64 // the position
+	start, end      int64 // of the log as it is now
+	epoch, nowEpoch int32 // of the last record read, and of the leader
+	cut             int64 // the highest offset at which the log can have been cut
+	exact           bool  // the log is unchanged below cut
 }
 
-// diverged reports a log whose records below next were replaced by others.
-func diverged(p batch.Partition, next, common int64, epoch, nowEpoch int32) *batch.Error {
+// report returns the error for partition p. Its remedy resumes at the cut, so that records written since are read.
+func (t truncation) report(p batch.Partition) *batch.Error {
+	var now []string
+	if t.end < t.next {
+		now = append(now, fmt.Sprintf("now ends at %d", t.end))
+	}
+	if t.exact {
+		now = append(now, fmt.Sprintf("only offsets below %d are still the same", t.cut))
+	} else {
+		now = append(now, fmt.Sprintf("the cut is at offset %d or earlier", t.cut))
+	}
 	return batch.NewError(batch.Permanent, batch.CodeLogTruncated, "read",
-		fmt.Errorf("the log of topic %s partition %d was cut back: had %d (leader epoch %s), only offsets below %d are still the same (leader epoch %s)",
-			p.Topic, p.Number, next, epochText(epoch), common, epochText(nowEpoch)),
-		resumeAfterTruncation(p, common)).At(p, next)
-}
-
-// resumeAfterTruncation is the remedy for a log that is intact only below the given offset.
-func resumeAfterTruncation(p batch.Partition, intact int64) string {
-	return "the topic lost records that were processed, for example in an unclean leader election: to keep their " +
-		"results and continue, run " + remedy.Reset(p, intact) + "; to drop their results, " + remedy.StartOver
+		fmt.Errorf("the log of topic %s partition %d was cut back: had %d (leader epoch %s), %s (leader epoch %s)",
+			p.Topic, p.Number, t.next, epochText(t.epoch), strings.Join(now, ", "), epochText(t.nowEpoch)),
+		remedy.Truncated(p, max(t.cut, t.start), t.exact || t.cut <= t.start)).At(p, t.next)
 }
 
 func epochText(e int32) string {

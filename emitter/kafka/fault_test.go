@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/testenv"
 )
@@ -287,6 +288,28 @@ func TestLogCutBack(t *testing.T) {
 	t.Run("rewritten", func(t *testing.T) {
 		_, err := tryOpen(t, c.config("t"), pos)
 		permanent(t, err, batch.CodeLogTruncated, p, "was cut back", "had 13", "leader epoch 1", "below 11")
+	})
+	t.Run("refilled below the position", func(t *testing.T) {
+		far := pos
+		far.Next = 20
+		_, err := tryOpen(t, c.config("t"), far)
+		permanent(t, err, batch.CodeLogTruncated, p, "ends at 15", "below 11", "--to 11 ")
+		if strings.Contains(err.Error(), "skips") {
+			t.Errorf("the cut is known: %v", err)
+		}
+		survey := surveyOf(t, c.config("t"), emitter.SurveyQuery{Saved: []batch.Position{far}})
+		permanent(t, survey[0].Invalid, batch.CodeLogTruncated, p, "--to 11 ")
+		far.Source = "s" // as examine names it
+		rows := examine(t, c.config("t"), CheckOptions{}, far)
+		wantFinding(t, rows, doctor.Error, "kafka topic t", batch.CodeLogTruncated, "below 11")
+	})
+	t.Run("cut at an unknown offset", func(t *testing.T) {
+		for _, epoch := range []int32{batch.NoEpoch, 2, 7} { // none, the current one, one of another history
+			far := pos
+			far.Next, far.LeaderEpoch = 20, epoch
+			_, err := tryOpen(t, c.config("t"), far)
+			permanent(t, err, batch.CodeLogTruncated, p, "--to 15 ", "skips any new records")
+		}
 	})
 	t.Run("foreign", func(t *testing.T) {
 		strange := pos

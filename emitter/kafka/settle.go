@@ -159,27 +159,37 @@ func (u *unsettled) check() *batch.Error {
 		}
 		return nil
 	}
+	if t, ok := u.truncation(); ok {
+		return t.report(u.p.id)
+	}
+	if u.next < u.logStart {
+		return outOfRange(u.p.id, u.next, u.logStart, u.logEnd)
+	}
+	return nil
+}
+
+// truncation reports whether the log has lost or replaced records below the position, and what is known of the cut.
+func (u *unsettled) truncation() (truncation, bool) {
+	t := truncation{
+		next: u.next, start: u.logStart, end: u.logEnd, epoch: u.epoch, nowEpoch: u.leaderEpoch,
+		cut: min(u.next, u.logEnd),
+	}
 	if u.needsEpoch {
 		ee := u.epochEnd
 		unknown := ee.epoch == batch.NoEpoch || ee.offset < 0
 		switch {
 		case unknown && u.leaderEpoch != batch.NoEpoch && u.leaderEpoch < u.epoch:
-			// The leader has never heard of the epoch: the log is of another history.
-			return truncated(u.p.id, u.next, u.logEnd, u.epoch, u.leaderEpoch)
+			return t, true // the leader has never heard of the epoch: the log is of another history
 		case unknown:
-		case ee.offset < u.next && u.logEnd < u.next:
-			return truncated(u.p.id, u.next, u.logEnd, u.epoch, u.leaderEpoch)
 		case ee.offset < u.next || ee.epoch < u.epoch:
-			return diverged(u.p.id, u.next, min(ee.offset, u.next-1), u.epoch, u.leaderEpoch)
+			// The end of an epoch is only an upper bound if the epoch is still current, since it grows with each new
+			// record, or if it is an earlier one, which may have ended sooner in the log that was read.
+			t.cut = min(ee.offset, u.next-1, u.logEnd)
+			t.exact = ee.epoch == u.epoch && ee.epoch < u.leaderEpoch
+			return t, true
 		}
 	}
-	switch {
-	case u.next < u.logStart:
-		return outOfRange(u.p.id, u.next, u.logStart, u.logEnd)
-	case u.next > u.logEnd:
-		return truncated(u.p.id, u.next, u.logEnd, u.epoch, u.leaderEpoch)
-	}
-	return nil
+	return t, u.next > u.logEnd
 }
 
 // apply takes the answers over into the partition. It returns the start of one that had none.

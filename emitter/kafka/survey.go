@@ -191,8 +191,39 @@ func (s *surveyor) ask(ctx context.Context, leader int32, parts []*surveyed) {
 	if len(timed) > 0 {
 		s.list(ctx, leader, timed, iso, s.e.cfg.Start.at.UnixMilli(), func(u *surveyed, o int64) { u.Begin = orEnd(o, u) })
 	}
+	s.findTruncations(ctx, leader, parts)
 	if s.q.Oldest {
 		s.readOldest(ctx, leader, parts)
+	}
+}
+
+// findTruncations sets Invalid for the partitions whose log was cut below the saved position, as a run would find it.
+func (s *surveyor) findTruncations(ctx context.Context, leader int32, parts []*surveyed) {
+	checks := map[*surveyed]*unsettled{}
+	var qs []query
+	var asked []*unsettled
+	for _, u := range parts {
+		p, ok := s.saved[u.Partition]
+		if !ok || u.Err != nil || p.Identity != "" && u.Identity != "" && p.Identity != u.Identity {
+			continue
+		}
+		c := &unsettled{next: p.Next, epoch: p.LeaderEpoch, leaderEpoch: u.leaderEpoch, logStart: u.Start, logEnd: u.LogEnd}
+		checks[u] = c
+		if p.LeaderEpoch != batch.NoEpoch {
+			qs = append(qs, query{id: u.Partition, epoch: u.leaderEpoch, ts: int64(p.LeaderEpoch)})
+			asked = append(asked, c)
+		}
+	}
+	if len(qs) > 0 {
+		ends, _ := s.e.epochEnds(ctx, leader, qs) // without an answer, only the offsets are compared
+		for i, end := range ends {
+			asked[i].epochEnd, asked[i].needsEpoch = end, end.err == nil
+		}
+	}
+	for u, c := range checks { // order: each sets its own partition
+		if t, ok := c.truncation(); ok {
+			u.Invalid = t.report(u.Partition)
+		}
 	}
 }
 

@@ -58,7 +58,7 @@ func checkPosition(s *emitter.Survey, p batch.Position) error {
 	case s.End >= 0 && p.Next > s.LogEnd:
 		return batch.NewError(batch.Permanent, batch.CodeLogTruncated, "lag",
 			fmt.Errorf("the partition was truncated: it ends at offset %d, before the position", s.LogEnd),
-			"continue at its end with "+remedy.Reset(s.Partition, s.LogEnd)).At(s.Partition, p.Next)
+			remedy.Truncated(s.Partition, s.LogEnd, false)).At(s.Partition, p.Next)
 	}
 	return nil
 }

@@ -39,7 +39,8 @@ type ResetOptions struct {
 	// Source, Topic and Partition restrict the reset if they are set.
 	Source, Topic string
 	Partition     *int32
-	// OutOfRange restricts it to partitions whose position is not among the offsets that the source holds.
+	// OutOfRange restricts it to partitions whose position is not among the offsets that the source holds. With
+	// Earliest, that means only positions before the first offset.
 	OutOfRange bool
 	// Timeout bounds the queries to the sources.
 	Timeout time.Duration
@@ -107,7 +108,7 @@ func PlanReset(ctx context.Context, t *Target, o ResetOptions) (*Reset, error) {
 			}
 			if m, err := o.To.move(s, head.of(s.Source, false)); err != nil {
 				errs = append(errs, err)
-			} else if !o.OutOfRange || m.From < s.Start || s.End >= 0 && m.From > s.LogEnd {
+			} else if !o.OutOfRange || o.To.repairs(s, m.From) {
 				moves = append(moves, m)
 			}
 		}
@@ -143,6 +144,12 @@ func (r *Reset) Apply(ctx context.Context) (e txstate.Entry, err error) {
 		moves[i] = r.Moves[i].forEngine()
 	}
 	return engine.Reset(ctx, t.Pipeline, db, moves)
+}
+
+// repairs reports whether a position is out of range in a way that this reset is meant for. Earliest leaves a position
+// beyond the end alone, because it would count the whole partition again.
+func (to ResetTo) repairs(s *emitter.Survey, position int64) bool {
+	return position < s.Start || to.Kind != Earliest && s.End >= 0 && position > s.LogEnd
 }
 
 // move determines the new position of one partition.

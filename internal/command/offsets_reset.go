@@ -56,7 +56,8 @@ func offsetsResetCommand(a *app) *cobra.Command {
 	cmd.Flags().StringVar(&f.source, "source", "", "only this source")
 	cmd.Flags().StringVar(&f.topic, "topic", "", "only this topic, or file")
 	cmd.Flags().Int32Var(&f.partition, "partition", -1, "only this partition")
-	cmd.Flags().BoolVar(&f.outOfRange, "out-of-range", false, "only partitions whose position the source no longer holds")
+	cmd.Flags().BoolVar(&f.outOfRange, "out-of-range", false,
+		"only partitions whose position the source no longer holds (with earliest: is before its start)")
 	cmd.Flags().BoolVar(&f.yes, "yes", false, "don't ask")
 	return cmd
 }

@@ -42,6 +42,18 @@ func Reset(p batch.Partition, offset int64) string {
 		offset, Quote(p.Source), Quote(p.Topic), p.Number)
 }
 
+// Truncated is the remedy for a partition that lost processed records. It advises to continue at offset. exact says
+// that the partition is known to be unchanged below it.
+func Truncated(p batch.Partition, offset int64, exact bool) string {
+	text := "the topic lost records that were processed, for example in an unclean leader election: to keep their " +
+		"results and continue, run " + Reset(p, offset)
+	if !exact && offset > 0 {
+		text += fmt.Sprintf("; the cut may lie before offset %d, and this skips any new records between the two, "+
+			"so pass the offset of the cut to --to if you know it", offset)
+	}
+	return text + "; to drop their results, " + StartOver
+}
+
 var (
 	plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
 	command   = regexp.MustCompile("(`tridentd(?: [a-z]+){1,2}) FILE([^`]*)`")
