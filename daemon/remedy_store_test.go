@@ -178,3 +178,27 @@ func TestRemovingTheOnlyCopyNeedsConsent(t *testing.T) {
 	j.must(0, "savepoint", "remove", "second", "--yes")
 	j.must(2, "savepoint", "verify", "second")
 }
+
+func TestAFreshStoreIsNoCopyOfAnOldSavepoint(t *testing.T) {
+	t.Parallel()
+	j := newJob(t, nil, countingFile(""))
+	grow := func(lines string, flags ...string) {
+		j.put("in.txt", lines)
+		j.run(0, flags...)
+	}
+	grow("a\n")
+	grow("a\na\n")
+	j.must(0, "savepoint", "create", "--name", "old")
+	j.removes(j.store())
+	for i := 1; i <= 3; i++ { // before, at and after the savepoint's txid
+		if i == 1 {
+			grow("b\n", "--fresh")
+		} else {
+			grow(strings.Repeat("b\n", i))
+		}
+		j.tells(j.must(2, "savepoint", "remove", "old"), "only copy", "--yes")
+	}
+	j.must(0, "savepoint", "create", "--name", "new")
+	j.tells(j.must(2, "savepoint", "remove", "old"), "only copy")
+	j.must(0, "savepoint", "remove", "new")
+}

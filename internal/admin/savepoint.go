@@ -8,8 +8,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/names"
 	"github.com/tridentd/tridentd/internal/usage"
+	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/savepoint"
 	"github.com/tridentd/tridentd/server"
 )
@@ -54,19 +56,49 @@ func (t *Target) checkpoint(ctx context.Context, to string) error {
 	return errors.Join(err, db.Close())
 }
 
-// OnlyCopy returns the named savepoint if the pipeline's results would be lost with it: the data directory is missing,
-// empty or corrupt, and no other savepoint in place is as recent. Otherwise it returns nil.
+// OnlyCopy returns the named savepoint if its results would be lost with it: neither the store nor another savepoint in
+// place has reached its txid in the same history. Otherwise it returns nil.
 func OnlyCopy(ctx context.Context, t *Target, place savepoint.Place, name string) *savepoint.Info {
 	all, _ := place.List(ctx) // one that cannot be read is no copy
 	i := slices.IndexFunc(all, func(s savepoint.Info) bool { return s.Name == name })
-	if i < 0 || all[i].Txid == 0 || t.Plan.Journal != nil {
+	if i < 0 || all[i].Txid == 0 {
 		return nil
 	}
-	if slices.ContainsFunc(all, func(s savepoint.Info) bool { return s.Name != name && s.Txid >= all[i].Txid }) {
+	it := &all[i]
+	inStore := map[string]bool{}
+	var last batch.Txid
+	_ = withStore(ctx, t.Dir, func(db *pebblestate.DB) error { // a store that cannot be read is no copy either
+		snap, err := db.Store().Load(ctx)
+		if err != nil {
+			return err
+		}
+		last = snap.Txid
+		for j := range all {
+			inStore[all[j].Name] = all[j].Txid <= last && hasPassed(ctx, db, &all[j])
+		}
+		return nil
+	})
+	if inStore[name] || last == 0 && t.Plan.Journal != nil { // the journal rebuilds a missing store
 		return nil
 	}
-	if head, err := ReadHead(ctx, t); err == nil && head.Txid > 0 {
+	if slices.ContainsFunc(all, func(s savepoint.Info) bool {
+		twin := s.Txid == it.Txid && s.Chain == it.Chain
+		// One that is in the store's history does not descend from one that is not.
+		later := s.Txid > it.Txid && s.Identity == it.Identity && !inStore[s.Name]
+		return s.Name != name && (twin || later)
+	}) {
 		return nil
 	}
-	return &all[i]
+	return it
+}
+
+// hasPassed reports whether a savepoint is in the history of db. If the ledger has been trimmed beyond the savepoint's
+// txid, the store's identity decides.
+func hasPassed(ctx context.Context, db *pebblestate.DB, info *savepoint.Info) bool {
+	if first, _ := db.Ledger(); info.Txid < first {
+		id, err := db.Identity(ctx)
+		return err == nil && id == info.Identity
+	}
+	ours, _ := inHistory(ctx, db, info) // false on an error
+	return ours
 }

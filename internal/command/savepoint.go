@@ -185,7 +185,8 @@ func savepointRemove(a *app) *cobra.Command {
 			return f.with(cmd.Context(), a, args, 1, "the savepoint's name", func(t *admin.Target, place savepoint.Place, rest []string) error {
 				if only := admin.OnlyCopy(cmd.Context(), t, place, rest[0]); only != nil && !yes {
 					fmt.Fprintf(a.err, "savepoint %s is the only copy of the pipeline's data as of txid %d: "+
-						"%s holds no usable store, and there is no other savepoint that recent\n", only.Name, only.Txid, t.Dir)
+						"neither %s nor another savepoint has reached that txid in the same history\n",
+						only.Name, only.Txid, t.Dir)
 					if err := a.confirm(false, "Delete it?"); err != nil {
 						return err
 					}
