@@ -33,6 +33,9 @@ const giveUp = "while_away: stall, retry: {for: 1s}"
 // shortCalls is for failures in which a call waits for a connection until it times out.
 const shortCalls = "call_timeout: 3s"
 
+// patient is for tests whose outcome depends on a probe being answered, however busy the machine is.
+const patient = "connect_timeout: 1m, call_timeout: 2m, session_timeout: 1m"
+
 func newKeptJob(t *testing.T, z *testenv.ZooKeeperServer) *keptJob {
 	t.Helper()
 	k := &keptJob{job: newJob(t, nil, linesFile), z: z, chroot: z.Chroot(t, "remedy")}
@@ -94,7 +97,7 @@ func (k *keptJob) recovers(flags ...string) {
 // doctorSays runs doctor, which must report an error with these texts.
 func (k *keptJob) doctorSays(texts ...string) string {
 	k.t.Helper()
-	code, out, errs := k.command("doctor", "--format", "json")
+	code, out, errs := k.command("doctor", "--format", "json", "--timeout", "4m")
 	if code != 1 {
 		k.t.Errorf("doctor: exit %d\n%s%s", code, out, errs)
 	}
@@ -312,7 +315,7 @@ func TestRemedyForZKNoQuorum(t *testing.T) {
 }
 
 func TestRemedyForZKTooLarge(t *testing.T) {
-	remedyBehindProxy(t, batch.CodeZKTooLarge, "raise jute.maxbuffer", cuttingFrom(300))
+	remedyBehindProxy(t, batch.CodeZKTooLarge, "raise jute.maxbuffer", cuttingFrom(300), patient)
 }
 
 // remedyOfAddress starts with a wrong address, and corrects it.
@@ -389,7 +392,7 @@ func TestRemedyForZKQuota(t *testing.T) {
 func TestRemedyForZKMixedEnsembles(t *testing.T) {
 	t.Parallel()
 	k := newKeptJob(t, testenv.ZooKeeper(t))
-	k.configure(k.z.Addr+","+testenv.OwnZooKeeper(t).Addr, "role: lock")
+	k.configure(k.z.Addr+","+testenv.OwnZooKeeper(t).Addr, "role: lock", patient)
 	k.stops(batch.CodeZKMixedEnsembles, "list only the servers of one ensemble")
 	if out := k.doctorSays("zk_mixed_ensembles"); strings.Contains(out, "zk_ensemble") {
 		t.Errorf("doctor judges the size of an ensemble that does not exist\n%s", out)
@@ -411,7 +414,7 @@ func TestRemediesOnReconfiguredServers(t *testing.T) {
 	z := testenv.OwnZooKeeper(t, testenv.Set("jute.maxbuffer", "400"))
 	t.Run("jute.maxbuffer", func(t *testing.T) {
 		k := newKeptJob(t, z)
-		k.configure(z.Addr, giveUp)
+		k.configure(z.Addr, giveUp, patient)
 		k.stops(batch.CodeZKTooLarge, "its default of 1048575")
 		k.doctorSays("at most 400 bytes")
 		z.Reconfigure(t, testenv.Set("jute.maxbuffer", "1048575"))
@@ -476,4 +479,59 @@ func TestPipelinesOfDifferentUsersShareAParent(t *testing.T) {
 	if acl, _, err := z.Conn(t).GetACL(chroot + "/trident/p0"); err != nil || len(acl) != 1 || acl[0].Scheme != "digest" {
 		t.Errorf("the pipeline's own znode has the ACL %v, %v", acl, err)
 	}
+}
+
+func TestWideningTheDefaultACLIsLoggedOnce(t *testing.T) {
+	t.Parallel()
+	k := newKeptJob(t, testenv.ZooKeeper(t))
+	k.configure(k.z.Addr, "auth: {user: a, password: x}, role: lock")
+	for _, want := range []int{1, 0} {
+		p := k.spawn("run", "--listen", "127.0.0.1:0")
+		p.becomes("it leads", leads)
+		k.shutDown(p)
+		if log := p.errs.String(); strings.Count(log, "world:cr") != want {
+			t.Errorf("want %d warnings in\n%s", want, log)
+		}
+	}
+}
+
+func TestExplicitACLIsNotWidened(t *testing.T) {
+	t.Parallel()
+	k := newKeptJob(t, testenv.ZooKeeper(t))
+	k.chroot += "/prod"
+	k.configure(k.z.Addr, `auth: {user: a, password: x}, acl: ["auth:cdrwa"], id: first`)
+	k.run(0)
+	owner, parent := k.z.Conn(t), k.chroot+"/trident"
+	if err := owner.AddAuth("digest", []byte("a:x")); err != nil {
+		t.Fatal(err)
+	}
+	for _, node := range []string{k.chroot, parent} {
+		if acl, _, err := owner.GetACL(node); err != nil || len(acl) != 1 || acl[0].Scheme != "digest" {
+			t.Errorf("%s has the ACL %v, %v", node, acl, err)
+		}
+		t.Cleanup(func() { _, _ = owner.SetACL(node, zk.WorldACL(zk.PermAll), -1) }) // lets the chroot be removed
+	}
+
+	k.data = t.TempDir()
+	k.configure(k.z.Addr, giveUp, patient, "auth: {user: b, password: y}")
+	k.stops(batch.CodeZKNoRights, "create on "+parent, "have its owner grant this client create")
+	k.doctorSays("create on "+parent, "have its owner grant this client create")
+	both := append(zk.DigestACL(zk.PermAll, "a", "x"), zk.DigestACL(zk.PermCreate, "b", "y")...)
+	if _, err := owner.SetACL(parent, both, -1); err != nil {
+		t.Fatal(err)
+	}
+	k.run(0)
+	k.holds("counts", "a,10")
+}
+
+func TestLockWarnsOfAServerThatItCannotCheck(t *testing.T) {
+	t.Parallel()
+	k := newKeptJob(t, testenv.ZooKeeper(t))
+	down := testenv.NewProxy(t, k.z.Servers()[0])
+	down.Refuse()
+	k.configure(k.z.Addr+","+down.Addr, "role: lock", patient)
+	p := k.spawn("run", "--listen", "127.0.0.1:0")
+	p.becomes("it leads", leads)
+	k.shutDown(p)
+	k.tells(p.errs.String(), "could not check that "+down.Addr)
 }

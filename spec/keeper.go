@@ -33,7 +33,7 @@ func keeperField() *field {
 			{name: "password", kind: kindString, doc: "The password; rather take it from the environment or a file.", example: "password: ${ZK_PASSWORD}"},
 			{name: "password_file", kind: kindString, doc: "A file that holds the password."},
 		}},
-		{name: "acl", kind: kindList, item: &field{kind: kindString}, def: "`auth:cdrwa` with `auth`, else `world:cdrwa`", doc: "The ACL of new znodes: entries `scheme:id:permissions`, without the id for `world` and `auth`. Shared parents also get `world:cr`.", example: `acl: ["auth:cdrwa", "world:r"]`},
+		{name: "acl", kind: kindList, item: &field{kind: kindString}, def: "`auth:cdrwa` with `auth`, else `world:cdrwa`", doc: "The ACL of new znodes: entries `scheme:id:permissions`, without the id for `world` and `auth`. Only the default adds `world:cr` on new parents.", example: `acl: ["auth:cdrwa", "world:r"]`},
 		{name: "tls", kind: kindObject, doc: "Encrypted connections; an empty `tls: {}` trusts the system's certificate authorities.", fields: []*field{
 			{name: "enabled", kind: kindBool, def: "true", doc: "Switches TLS off where it is `false`."},
 			{name: "ca_file", kind: kindString, doc: "Certificate authorities to trust, in PEM form, instead of the system's."},

@@ -17,7 +17,7 @@ import (
 
 var _ doctor.Checker = (*Keeper)(nil)
 
-// Limits of a check's steps, so that one ends while somebody waits for it.
+// Limits of a check's steps, so that one ends while somebody waits for it. They grow with a later deadline.
 const (
 	checkConnect = 3 * time.Second
 	checkCall    = 4 * time.Second
@@ -34,7 +34,12 @@ func (k *Keeper) Check(ctx context.Context, env doctor.Env) []doctor.Finding {
 	if err != nil {
 		return []doctor.Finding{doctor.Of(subject, err)}
 	}
-	cfg.ConnectTimeout, cfg.CallTimeout = min(cfg.ConnectTimeout, checkConnect), min(cfg.CallTimeout, checkCall)
+	var left time.Duration
+	if deadline, ok := ctx.Deadline(); ok {
+		left = time.Until(deadline)
+	}
+	cfg.ConnectTimeout = min(cfg.ConnectTimeout, max(checkConnect, left/5))
+	cfg.CallTimeout = min(cfg.CallTimeout, max(checkCall, left/4))
 	cfg.Chroot = "" // it is checked whether it is there
 	report, err := zkconn.Diagnose(ctx, cfg)
 	if err != nil {

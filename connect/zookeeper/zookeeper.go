@@ -198,7 +198,7 @@ func (k *Keeper) settings(pipeline string) (*settings, error) {
 	s := &settings{
 		store: zkstore.Config{
 			Pipeline: pipeline, Chroot: chroot, Path: c.Path, ID: c.ID, WhileAway: policy, UpdateInterval: c.UpdateInterval,
-			RetryMin: c.RetryMin, RetryMax: c.RetryMax, RetryFor: c.RetryFor, ACL: acl,
+			RetryMin: c.RetryMin, RetryMax: c.RetryMax, RetryFor: c.RetryFor, ACL: acl, ShareParents: len(c.ACL) == 0,
 		},
 		conn: zkconn.Config{
 			Servers: servers, Chroot: chroot, SessionTimeout: c.SessionTimeout, ConnectTimeout: c.ConnectTimeout, CallTimeout: c.CallTimeout,

@@ -19,6 +19,7 @@ const (
 	errOperationTimeout = -7
 	errUnknownSession   = -12
 	errNoNode           = -101
+	errNoPermission     = -102
 	errAuthFailed       = -115
 	errNotReadOnly      = -119
 	errLocalSession     = -120

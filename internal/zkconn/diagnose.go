@@ -79,7 +79,7 @@ func (c *Conn) Diagnose(ctx context.Context) (Report, error) { return Diagnose(c
 
 func ask(ctx context.Context, cfg *Config, address string) (s Server, members []string) {
 	s.Address = address
-	ctx, cancel := context.WithTimeout(ctx, 2*cfg.ConnectTimeout)
+	ctx, cancel := context.WithTimeout(ctx, cfg.probeTimeout())
 	defer cancel()
 	fail := func(f *failure) (Server, []string) {
 		s.Err = newError(batch.Transient, f.code, fmt.Errorf("%s %s", address, f.text))

@@ -3,7 +3,9 @@
 package zkconn
 
 import (
+	"context"
 	"errors"
+	"net"
 	"strings"
 	"testing"
 	"time"
@@ -19,7 +21,7 @@ func TestPrivateServer(t *testing.T) {
 	t.Parallel()
 	const maxBuffer = 2000
 	z := testenv.OwnZooKeeper(t, testenv.Set("jute.maxbuffer", "2000"), testenv.Set("enforceQuota", "true"))
-	c := open(t, Config{CallTimeout: patience}, z.Servers()...)
+	c := open(t, Config{ConnectTimeout: patience, CallTimeout: patience}, z.Servers()...)
 	ctx := t.Context()
 
 	t.Run("a write above a small jute.maxbuffer is too large", func(t *testing.T) {
@@ -46,15 +48,15 @@ func TestPrivateServer(t *testing.T) {
 	t.Run("two ensembles differ, two addresses of one do not", func(t *testing.T) {
 		shared := testenv.ZooKeeper(t)
 		for other, mixed := range map[string]bool{shared.Servers()[0]: true, testenv.NewProxy(t, z.Addr).Addr: false} {
-			both := open(t, Config{}, z.Addr, other)
+			both := open(t, Config{ConnectTimeout: patience, CallTimeout: patience}, z.Addr, other)
 			node := "/" + testenv.Unique("marker")
 			if _, err := both.Create(ctx, node, nil, zk.FlagEphemeral, world); err != nil {
 				t.Fatal(err)
 			}
-			if err := both.SameEnsemble(ctx, node); mixed {
+			if unchecked, err := both.SameEnsemble(ctx, node); mixed {
 				named(t, err, batch.CodeZKMixedEnsembles, z.Addr, other)
-			} else if err != nil {
-				t.Error(err)
+			} else if err != nil || len(unchecked) > 0 {
+				t.Error(unchecked, err)
 			}
 		}
 	})
@@ -74,6 +76,22 @@ func TestPrivateServer(t *testing.T) {
 			t.Errorf("session %+v, before %+v", s, before)
 		}
 	})
+}
+
+func TestProbeWaitsAsLongAsTheConnectTimeoutAllows(t *testing.T) {
+	t.Parallel()
+	begun, deadline := time.Now(), time.Time{}
+	cfg := Config{ConnectTimeout: time.Hour, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
+		deadline, _ = ctx.Deadline()
+		return nil, errors.New("no route")
+	}}
+	if _, answered := lacksNode(t.Context(), &cfg, "127.0.0.1:1", "/a"); answered || deadline.Sub(begun) < time.Hour {
+		t.Errorf("the check of the ensemble: answered %v, limit %s", answered, deadline.Sub(begun))
+	}
+	deadline = time.Time{}
+	if rejectsSize(t.Context(), &cfg, "127.0.0.1:1", 300) || deadline.Sub(begun) < time.Hour {
+		t.Errorf("the check of the size: limit %s", deadline.Sub(begun))
+	}
 }
 
 func TestQuorumLostWithReadOnlyMode(t *testing.T) {

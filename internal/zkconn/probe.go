@@ -14,8 +14,8 @@ import (
 	"github.com/tridentd/tridentd/batch"
 )
 
-// probeTimeout bounds a probe that a pipeline waits for.
-const probeTimeout = 3 * time.Second
+// probeTimeout bounds a probe: one connect timeout for the connection, and one for the session and its requests.
+func (cfg *Config) probeTimeout() time.Duration { return 2 * cfg.ConnectTimeout }
 
 // probe is a short session with one particular server. It bypasses the client library, which chooses servers itself
 // and reconnects.
@@ -89,7 +89,7 @@ func appendString(b []byte, s string) []byte {
 // rejectsSize reports whether a server answers a small request and closes the connection on one of size bytes. That is
 // all that a client sees of jute.maxbuffer. The large request is a read with padding, which the server ignores.
 func rejectsSize(ctx context.Context, cfg *Config, server string, size int) bool {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, cfg.probeTimeout())
 	defer cancel()
 	p, f := openProbe(ctx, cfg, server)
 	if f != nil {
@@ -127,45 +127,51 @@ func (c *Conn) SizeLimit(ctx context.Context, most int) (server string, limit in
 }
 
 // SameEnsemble returns a permanent error with CodeZKMixedEnsembles if a listed server does not know a znode that this
-// session has created. The znode's name must be unique. Servers that cannot be reached are not checked.
+// session has created. The znode's name must be unique. It also returns the servers that it could not check.
 //
 // Comparing the servers' configurations would not do: members of one ensemble may name each other differently, and
 // separate ensembles may use the same names.
-func (c *Conn) SameEnsemble(ctx context.Context, path string) error {
+func (c *Conn) SameEnsemble(ctx context.Context, path string) (unchecked []string, err error) {
 	home, full := c.Session().Server, c.full(path)
 	others := slices.DeleteFunc(slices.Clone(c.cfg.Servers), func(s string) bool { return s == home })
+	lacks, answered := make([]bool, len(others)), make([]bool, len(others))
 	var wg sync.WaitGroup
 	for i, server := range others {
-		wg.Go(func() {
-			if !lacksNode(ctx, &c.cfg, server, full) {
-				others[i] = ""
-			}
-		})
+		wg.Go(func() { lacks[i], answered[i] = lacksNode(ctx, &c.cfg, server, full) })
 	}
 	wg.Wait()
-	if others = slices.DeleteFunc(others, func(s string) bool { return s == "" }); len(others) == 0 {
-		return nil
+	var foreign []string
+	for i, server := range others {
+		if !answered[i] {
+			unchecked = append(unchecked, server)
+		} else if lacks[i] {
+			foreign = append(foreign, server)
+		}
+	}
+	if len(foreign) == 0 {
+		return unchecked, nil
 	}
 	if there, _, err := c.Exists(ctx, path); err != nil || !there {
-		return err // the znode is gone, which proves nothing
+		return append(unchecked, foreign...), err // the znode is gone, which proves nothing
 	}
-	return newError(batch.Permanent, batch.CodeZKMixedEnsembles, fmt.Errorf(
+	return unchecked, newError(batch.Permanent, batch.CodeZKMixedEnsembles, fmt.Errorf(
 		"the servers belong to different ensembles, so two processes could hold the lock: a znode created through %s "+
-			"does not exist on %s", home, strings.Join(others, ", ")))
+			"does not exist on %s", home, strings.Join(foreign, ", ")))
 }
 
-// lacksNode reports whether a server that has caught up with its leader says that a znode does not exist.
-func lacksNode(ctx context.Context, cfg *Config, server, path string) bool {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+// lacksNode reports whether a server that has caught up with its leader lacks a znode, and whether it answered that.
+func lacksNode(ctx context.Context, cfg *Config, server, path string) (lacks, answered bool) {
+	ctx, cancel := context.WithTimeout(ctx, cfg.probeTimeout())
 	defer cancel()
 	p, f := openProbe(ctx, cfg, server)
 	if f != nil {
-		return false
+		return false, false
 	}
 	defer p.close()
 	if code, _, err := p.call(opSync, appendString(nil, "/")); err != nil || code != 0 {
-		return false
+		return false, false
 	}
 	code, _, err := p.call(opExists, readRequest(path))
-	return err == nil && code == errNoNode
+	// Only a znode that exists has an ACL that can deny the request.
+	return code == errNoNode, err == nil && (code == 0 || code == errNoNode || code == errNoPermission)
 }

@@ -104,13 +104,23 @@ func (c *check) run(ctx context.Context) {
 	_, err = c.conn.Create(ctx, node, nil, zk.FlagEphemeral, zk.WorldACL(zk.PermRead))
 	took := c.cfg.Now().Sub(sent)
 	if !c.allowed(ctx, at, zk.PermCreate, err) {
+		if f := &c.findings[len(c.findings)-1]; at != c.base && f.Code == batch.CodeZKNoRights {
+			f.Remedy = remedyParent
+		}
 		return
 	}
 	// The pipeline needs no permission to delete here. Without it the znode goes with the session.
 	defer c.conn.Delete(ctx, node, -1) //nolint:errcheck // see above
-	if err := sameEnsemble(ctx, c.conn, node); err != nil {
+	warning, err := sameEnsemble(ctx, c.conn, node)
+	if err != nil {
 		c.add(doctor.Of("zookeeper ensemble", err))
 		return
+	}
+	if warning != "" {
+		c.add(doctor.Finding{
+			Level: doctor.Warn, Subject: "zookeeper ensemble", Code: batch.CodeZKEnsemble,
+			Text: warning, Remedy: remedyUnchecked,
+		})
 	}
 	if !c.configuredACL(ctx, at) || at == c.base && !c.existing(ctx, "") {
 		return

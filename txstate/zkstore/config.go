@@ -63,7 +63,11 @@ type Config struct {
 	// RetryFor bounds for how long a failure may last; 0: for ever. After that a run that stalls ends; one that continues goes on.
 	RetryFor time.Duration
 	// ACL is that of the nodes that are created. Default: everybody may do everything.
-	ACL    []zk.ACL
+	ACL []zk.ACL
+	// ShareParents adds world:cr to the ACL of the znodes above Base that are created, so that other users' pipelines
+	// can use them. Leave it unset for an ACL that the user chose.
+	ShareParents bool
+
 	Logger hclog.Logger
 	// Guard returns the checks that each write is to be conditional on, for example on a lock's epoch. May be nil.
 	Guard func() []any

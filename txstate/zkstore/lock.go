@@ -261,8 +261,12 @@ func (l *Lock) queue(ctx context.Context) (*queued, error) {
 	case err != nil:
 		return nil, err
 	}
-	if err := sameEnsemble(ctx, l.conn, l.dir+"/"+name); err != nil {
+	warning, err := sameEnsemble(ctx, l.conn, l.dir+"/"+name)
+	if err != nil {
 		return nil, err // the znode goes with the session, or with the next attempt
+	}
+	if warning != "" {
+		l.log.Warn(warning, "remedy", remedyUnchecked, "code", string(batch.CodeZKEnsemble))
 	}
 	q = &queued{name: name, session: stat.EphemeralOwner}
 	l.mu.Lock()
@@ -271,14 +275,23 @@ func (l *Lock) queue(ctx context.Context) (*queued, error) {
 	return q, nil
 }
 
-// sameEnsemble checks that all servers know a znode that this session has created, if the connection can do that.
-func sameEnsemble(ctx context.Context, conn Conn, node string) error {
-	if c, ok := conn.(interface {
-		SameEnsemble(ctx context.Context, node string) error
-	}); ok {
-		return c.SameEnsemble(ctx, node)
+// remedyUnchecked is the remedy for the warning of sameEnsemble.
+const remedyUnchecked = "run doctor when all servers answer; if they are slow, raise zookeeper.connect_timeout"
+
+// sameEnsemble checks that all servers know a znode that this session has created, if the connection can do that. The
+// warning names the servers that could not be checked.
+func sameEnsemble(ctx context.Context, conn Conn, node string) (warning string, err error) {
+	c, ok := conn.(interface {
+		SameEnsemble(ctx context.Context, node string) (unchecked []string, err error)
+	})
+	if !ok {
+		return "", nil
 	}
-	return nil
+	unchecked, err := c.SameEnsemble(ctx, node)
+	if err != nil || len(unchecked) == 0 {
+		return "", err
+	}
+	return "could not check that " + strings.Join(unchecked, ", ") + " and the other servers are of one ensemble", nil
 }
 
 // mine lists the nodes that this process has made.

@@ -30,14 +30,48 @@ type Conn interface {
 	Warnings() []*batch.Error
 }
 
-// makePath creates the pipeline's znode, or one below it, and the missing ancestors. Other pipelines share the znodes
-// above the pipeline's own, so everyone may list them and create children there. Deleting stays restricted.
+// remedyParent is the remedy for a pipeline that may not create its znode in a parent.
+const remedyParent = "the parent may carry another pipeline's zookeeper.acl: have its owner grant this client create " +
+	"on it with setAcl, or choose another zookeeper.chroot; if this user is the owner, check the password in zookeeper.auth"
+
+// makePath creates the pipeline's znode, or one below it, and the missing ancestors.
 func makePath(ctx context.Context, conn Conn, cfg *Config, node string) error {
-	shared := append(slices.Clone(cfg.ACL), zk.WorldACL(zk.PermRead|zk.PermCreate)...)
-	if err := conn.MakePath(ctx, path.Dir(cfg.Base()), shared); err != nil {
+	err := makeSharedParents(ctx, conn, cfg)
+	if err == nil {
+		err = conn.MakePath(ctx, cfg.Base(), cfg.ACL)
+	}
+	if e, ok := errors.AsType[*batch.Error](err); ok && e.Code == batch.CodeZKNoRights {
+		lockedOut := *e // its text names the parent
+		lockedOut.Remedy = remedyParent
+		return &lockedOut
+	}
+	if err != nil || node == cfg.Base() {
 		return err
 	}
 	return conn.MakePath(ctx, node, cfg.ACL)
+}
+
+// makeSharedParents creates the missing znodes above the pipeline's own if they need a wider ACL than that. Everyone may
+// list them and create children there. Deleting stays restricted.
+func makeSharedParents(ctx context.Context, conn Conn, cfg *Config) error {
+	const shared = zk.PermRead | zk.PermCreate
+	open := func(a zk.ACL) bool { return a.Scheme == "world" && a.Perms&shared == shared }
+	if !cfg.ShareParents || slices.ContainsFunc(cfg.ACL, open) {
+		return nil
+	}
+	parent := path.Dir(cfg.Base())
+	switch _, _, err := conn.Get(ctx, parent); {
+	case err == nil, errors.Is(err, zk.ErrNoAuth): // only a znode that exists has an ACL
+		return nil
+	case !errors.Is(err, zk.ErrNoNode):
+		return err
+	}
+	if err := conn.MakePath(ctx, parent, slices.Concat(cfg.ACL, zk.WorldACL(shared))); err != nil {
+		return err
+	}
+	cfg.Logger.Warn("created the parent znodes with world:cr, so any client can create znodes in them; "+
+		"restrict them with setAcl, or set zookeeper.acl before the first run", "node", path.Join(cfg.Chroot, parent))
+	return nil
 }
 
 // held is a node as it is in ZooKeeper, as far as known. The data of a node that only has children are nil.
