@@ -221,7 +221,7 @@ func TestSavepointElsewhere(t *testing.T) {
 	between := 0
 	for range s.kills {
 		if s.killed(while, imports...) || s.wholeOrNone("new") > 0 {
-			s.do("savepoint", "remove", s.file, "half", "--data", s.data("new"))
+			s.do("savepoint", "remove", s.file, "half", "--data", s.data("new"), "--yes")
 			continue
 		}
 		between++
