@@ -27,7 +27,7 @@ type typeChecker struct {
 // checkTypes checks the streams and queries of a model.
 func checkTypes(r *reporter, m *model, uncorrected []string) *typeChecker {
 	c := &typeChecker{
-		reporter: r, m: m, graph: &dataflow.Graph{IsTransient: engine.IsTransient},
+		reporter: r, m: m, graph: &dataflow.Graph{IsTransient: engine.IsTransient, MemoryLimit: m.memory},
 		uncorrected: uncorrected, updating: map[string]bool{},
 	}
 	c.addOperators()

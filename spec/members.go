@@ -19,11 +19,11 @@ func (p *path) has(name string) bool {
 }
 
 // owner splits a dotted name into the innermost field that exists and the path within it. ok is false unless that field
-// can hold an object.
+// can hold objects.
 func (p *path) owner(name string) (field, within string, ok bool) {
 	for i := strings.LastIndexByte(name, '.'); i > 0; i = strings.LastIndexByte(name[:i], '.') {
 		if f, found := p.Scope.Lookup(name[:i]); found {
-			return name[:i], name[i+1:], f.Type.Kind == vec.Any && !f.Closed
+			return name[:i], name[i+1:], holdsObjects(f) && !f.Closed
 		}
 	}
 	return "", "", false
@@ -56,10 +56,15 @@ func (c *typeChecker) dropMember(p *path, label, name string) {
 		if _, declared := p.Scope.Declared(field); !declared && !c.m.names(field) {
 			continue
 		}
-		if f, ok := p.Scope.Lookup(field); ok && f.Type.Kind == vec.Any {
+		if f, ok := p.Scope.Lookup(field); ok && holdsObjects(f) {
 			p.compute(label, field, "omit("+fieldText(field)+", "+strconv.Quote(name[i+1:])+")")
 		}
 	}
+}
+
+// holdsObjects reports whether a field can be an object or a list of objects.
+func holdsObjects(f expr.Field) bool {
+	return f.Type.Kind == vec.Any || f.Type.Kind == vec.List && f.Type.Elem == vec.Any
 }
 
 // names reports whether any step or sink names a field, with or without the alias of a join or a lookup.

@@ -42,16 +42,19 @@ func TestExpandingRecordsStayWithinAMemoryCap(t *testing.T) {
 		size, records int
 		cause         string // empty if the records are within the limits
 	}{
-		"replace":         {[]string{grow, grow}, 1000, 1, tooLarge},
-		"many replaces":   {[]string{grow}, 1000, 300, ""},
-		"doubled string":  {slices.Repeat([]string{"set: {k: k + k}"}, 40), 1000, 1, tooLarge},
-		"doubled list":    {slices.Repeat([]string{"set: {k: '[k, k]'}"}, 40), 1000, 1, tooLarge},
-		"join":            {[]string{letters, "set: {k: 'join(l, k)'}"}, 10_000, 1, tooLarge},
-		"regex_replace":   {[]string{`set: {k: 'regex_replace(k, "", k)'}`}, 100_000, 1, tooLarge},
-		"nested map":      {[]string{letters, "set: {k: 'map(l, map(l, map(l, 1)))'}"}, 3000, 1, tooLarge},
-		"two splits":      {[]string{`flat_map: {a: 'split(k, "")'}`, `flat_map: {b: 'split(k, "")'}`}, 1100, 1, "1,000,000 rows"},
-		"two long lists":  {[]string{letters, "flat_map: {a: l}", "flat_map: {b: l}"}, 3000, 1, tooLarge},
-		"text of the row": {[]string{`flat_map: {a: 'split(k, "")'}`, "set: {b: upper(k)}"}, 20_000, 1, tooLarge},
+		"replace":               {[]string{grow, grow}, 1000, 1, tooLarge},
+		"many replaces":         {[]string{grow}, 1000, 300, ""},
+		"doubled string":        {slices.Repeat([]string{"set: {k: k + k}"}, 40), 1000, 1, tooLarge},
+		"doubled list":          {slices.Repeat([]string{"set: {k: '[k, k]'}"}, 40), 1000, 1, tooLarge},
+		"join":                  {[]string{letters, "set: {k: 'join(l, k)'}"}, 10_000, 1, tooLarge},
+		"regex_replace":         {[]string{`set: {k: 'regex_replace(k, "", k)'}`}, 100_000, 1, tooLarge},
+		"nested map":            {[]string{letters, "set: {k: 'map(l, map(l, map(l, 1)))'}"}, 3000, 1, tooLarge},
+		"two splits":            {[]string{`flat_map: {a: 'split(k, "")'}`, `flat_map: {b: 'split(k, "")'}`}, 1100, 1, "1,000,000 rows"},
+		"two long lists":        {[]string{letters, "flat_map: {a: l}", "flat_map: {b: l}"}, 3000, 1, tooLarge},
+		"many steps":            {slices.Repeat([]string{`set: {k: 'replace(value, "a", value)'}`}, 120), 3000, 1, "64 MiB in all"},
+		"repeated key":          {[]string{`flat_map: {a: 'split(k, "")'}`, "group_by: [k]"}, 20_000, 1, "32 MiB in this step"},
+		"repeated in a shuffle": {[]string{`flat_map: {a: 'split(k, "")'}`, "repartition: shuffle", "filter: k != a"}, 20_000, 1, "32 MiB in this step"},
+		"text of the row":       {[]string{`flat_map: {a: 'split(k, "")'}`, "set: {b: upper(k)}"}, 20_000, 1, tooLarge},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p, err := parseSteps(c.steps...)

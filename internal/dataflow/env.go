@@ -206,9 +206,14 @@ func (e *Env) Keep(names []string) {
 		}
 	}
 	for _, n := range e.Scope.Names() {
-		first, _, _ := strings.Cut(n, ".")
-		if !slices.Contains(names, n) && !slices.Contains(names, first) && !IsProperty(n) {
-			e.Scope.Delete(n)
+		covers := func(name string) bool { return n == name || strings.HasPrefix(n, name+".") }
+		first, _, dotted := strings.Cut(n, ".")
+		switch {
+		case IsProperty(n):
+		case !slices.ContainsFunc(names, covers):
+			e.Scope.DeleteField(n)
+		case dotted && !slices.Contains(names, first):
+			e.Stage.KeepsMembers = true
 		}
 	}
 	e.open, e.kept = false, kept

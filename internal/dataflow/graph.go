@@ -18,6 +18,8 @@ type Graph struct {
 	// IsTransient reports whether the error of a user's function fails the attempt instead of the record. If it is nil,
 	// no error does.
 	IsTransient func(error) bool
+	// MemoryLimit is the pipeline's own limit in bytes; 0 if it has none.
+	MemoryLimit int64
 }
 
 // Query is a graph that runs on request against committed states. Its only source is the arguments of the call, and
@@ -112,6 +114,8 @@ type Stage struct {
 	Parallel int
 	// Producers are the operators whose updating results the stage starts with; none if its rows are append-only.
 	Producers []*Exchange
+	// KeepsMembers is true if a keep step retains a member of an object without the object.
+	KeepsMembers bool
 
 	Branches []Branch
 

@@ -86,8 +86,16 @@ func omit(_ *callKernel, m *machine, args []*vec.Column, sel []int32, out *vec.C
 	}
 }
 
-// without returns v without the member at a dotted path. Any value that lacks the member is returned as it is.
+// without returns v without the member at a dotted path. The path applies to each element of a list. Any value that
+// lacks the member is returned as it is.
 func without(m *machine, r int32, v value.Value, path string, out *vec.Column) value.Value {
+	if v.Kind() == value.List && m.charge(r, len(v.List())*value.Size, out) {
+		elements := m.arena.Values(len(v.List()))
+		for i, e := range v.List() {
+			elements[i] = without(m, r, e, path, out)
+		}
+		return value.ListOf(elements)
+	}
 	if v.Kind() != value.Object || !m.charge(r, len(v.Pairs())*value.Size, out) {
 		return v
 	}

@@ -13,12 +13,14 @@ const (
 	// intermediate results. It applies to a record and not to a chunk of rows, so that no result depends on how records
 	// are grouped.
 	MaxMemory = 32 << 20
+	// maxTotalMemory is the same for all expressions that share Context.Built.
+	maxTotalMemory = 64 << 20
 	// maxConstants is how many bytes the constant parts of one expression may build when it is compiled.
 	maxConstants = 16 << 20
 )
 
-// ErrTooLarge is the RowError.Err of a row whose record has exceeded MaxMemory.
-var ErrTooLarge = errors.New("the expression builds more than 32 MiB of values for one record")
+// ErrTooLarge is the RowError.Err of a row whose record has exceeded MaxMemory or maxTotalMemory.
+var ErrTooLarge = errors.New("the values built for one record take more than 32 MiB in one expression, or 64 MiB in all")
 
 var errTooDeep = fmt.Errorf("lists and objects are nested more than %d deep", value.MaxNesting)
 
@@ -26,9 +28,22 @@ var errTooDeep = fmt.Errorf("lists and objects are nested more than %d deep", va
 type budget struct {
 	spent []int // by record
 	total int
+	built []int // see Context.Built
 }
 
-func (b *budget) reset() { b.spent, b.total = b.spent[:0], 0 }
+func (b *budget) reset(built []int) { b.spent, b.total, b.built = b.spent[:0], 0, built }
+
+// remaining returns how many bytes a record may still build.
+func (b *budget) remaining(record int) int {
+	n := MaxMemory
+	if record < len(b.spent) {
+		n -= b.spent[record]
+	}
+	if record < len(b.built) {
+		n = min(n, maxTotalMemory-b.built[record])
+	}
+	return n
+}
 
 func (m *machine) record(row int32) int32 {
 	if m.ctx.Records == nil {
@@ -44,8 +59,10 @@ func (m *machine) charge(row int32, n int, out *vec.Column) bool {
 	for len(b.spent) <= record {
 		b.spent = append(b.spent, 0)
 	}
-	if n <= MaxMemory-b.spent[record] {
-		b.spent[record] += n
+	if n <= b.remaining(record) {
+		if b.spent[record] += n; record < len(b.built) {
+			b.built[record] += n
+		}
 		b.total += n
 		return true
 	}
@@ -68,12 +85,7 @@ func (m *machine) chargeNested(row int32, v value.Value, out *vec.Column) bool {
 }
 
 // remaining returns how many bytes the record of a row may still build.
-func (m *machine) remaining(row int32) int {
-	if record := int(m.record(row)); record < len(m.budget.spent) {
-		return MaxMemory - m.budget.spent[record]
-	}
-	return MaxMemory
-}
+func (m *machine) remaining(row int32) int { return m.budget.remaining(int(m.record(row))) }
 
 // copyRows is out.CopyRows, and accounts for the elements of lists.
 func (m *machine) copyRows(out, src *vec.Column, sel []int32) {

@@ -19,6 +19,9 @@ type Context struct {
 	Offsets []int64
 	// Records numbers the record of each row from 0, for MaxMemory. If it is nil, each row is a record.
 	Records []int32
+	// Built counts, by record, the bytes that all evaluations with this context have built, and limits them. The caller
+	// clears it for new records. If it is nil, only MaxMemory applies.
+	Built []int
 
 	// Errs receives what went wrong, at most one failure for a row and evaluation, in the order of the rows.
 	Errs []RowError
@@ -122,7 +125,7 @@ func (p *Program) Filter(ctx *Context, in *vec.Rows, sel, dst []int32) []int32 {
 }
 
 func (p *Program) begin(ctx *Context, in *vec.Rows, sel []int32) []int32 {
-	p.budget.reset()
+	p.budget.reset(ctx.Built)
 	p.m.begin(ctx, in, &p.budget)
 	if sel == nil {
 		p.sel = vec.Iota(p.sel, in.N)

@@ -74,6 +74,9 @@ func (s *Scope) Delete(name string) {
 	s.deleteRecord(name)
 }
 
+// DeleteField takes a field away, and keeps the fields "name.…".
+func (s *Scope) DeleteField(name string) { delete(s.fields, name) }
+
 func (s *Scope) deleteRecord(name string) {
 	maps.DeleteFunc(s.fields, func(n string, _ Field) bool { return strings.HasPrefix(n, name+".") })
 }

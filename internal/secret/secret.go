@@ -17,7 +17,8 @@ var (
 		regexp.MustCompile(`://[^\s/:]*:(\S+)@`), // up to the last @, because a password may contain one
 		regexp.MustCompile(`://[^\s/:]*:([^\s/@\d$][^/@]*)@`),
 		regexp.MustCompile(`://[^\s?"']*\?([^\s"']*[^\s"',}\]])`),
-		regexp.MustCompile(`(?i)\b(?:password|passwd|pwd|secret|token)\s*=\s*('[^']*'|[^\s&"'=][^\s&"]*)`),
+		regexp.MustCompile(`(?i)(?:pass(?:word|wd|phrase)|pwd|secret|token|(?:api|access|account|secret)[_.-]?key)\s*=\s*` +
+			`('+(?:[^'\\]|\\.)*'*|"(?:[^"\\]|\\.)*"?|\\".*?\\"|[^\s"'=](?:\S*[^\s"',}\]])?)`),
 	}
 	inSettings = []*regexp.Regexp{
 		regexp.MustCompile(`://([^\s/:@]+)@`),

@@ -4,6 +4,7 @@ package starter
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -21,6 +22,7 @@ type Field struct {
 	Example string
 
 	values   []sampled
+	nulls    []string // the nullTexts among the cells of a CSV column
 	distinct int
 }
 
@@ -47,7 +49,8 @@ var nullTexts = []string{"NA", "N/A", "n/a", "#N/A", "NULL", "null", "None", `\N
 // and an error if the number is ambiguous.
 type Numbers func(dst, cell []byte) ([]byte, error)
 
-// FromCSV returns the fields of CSV rows, and the texts that stand for null in them.
+// FromCSV returns the fields of CSV rows, and the texts that stand for null in them. Those apply to every column, so a
+// spelling that occurs in a column of text, such as NA among country codes, is not one of them.
 func FromCSV(columns []string, rows [][]string, plain Numbers) (fields []*Field, nulls []string) {
 	count := map[string]int{}
 	for _, name := range columns {
@@ -58,22 +61,49 @@ func FromCSV(columns []string, rows [][]string, plain Numbers) (fields []*Field,
 			continue // a pipeline cannot name it
 		}
 		f := &Field{Name: name}
-		var seen []string
 		for _, row := range rows {
 			switch text := strings.TrimSpace(row[i]); {
 			case slices.Contains(nullTexts, text):
-				seen = append(seen, text)
+				if !slices.Contains(f.nulls, text) {
+					f.nulls = append(f.nulls, text)
+				}
 			case text != "":
 				f.values = append(f.values, sampled{text, cell})
 			}
 		}
-		if f.infer(plain); f.Type != "string" {
-			nulls = append(nulls, seen...)
+		if f.infer(plain); f.Type == "" && len(f.nulls) > 0 {
+			f.Type, f.Example, f.Note = "string", f.nulls[0], ""
 		}
 		fields = append(fields, f)
 	}
+	keepAsText(fields)
+	for _, f := range fields {
+		if f.Type != "string" {
+			nulls = append(nulls, f.nulls...)
+		}
+	}
 	slices.Sort(nulls)
 	return fields, slices.Compact(nulls)
+}
+
+// keepAsText makes a string of each field whose type needs a spelling of null that a column of text holds.
+func keepAsText(fields []*Field) {
+	holders := map[string]string{} // by spelling, the first column of text with it
+	for changed := true; changed; {
+		changed = false
+		for _, f := range fields {
+			for _, text := range f.nulls {
+				switch holder, held := holders[text]; {
+				case f.Type == "string" && !held:
+					holders[text], changed = f.Name, true
+				case f.Type != "string" && held:
+					f.Note = fmt.Sprintf("%s with decode: {csv: {null_values: [%q]}}, which also makes it null in %q",
+						f.Type, text, holder)
+					f.Type, f.Layout, changed = "string", "", true
+				}
+			}
+		}
+	}
 }
 
 // FromJSON returns the fields of JSON objects, in the order of their first occurrence. It ignores other documents.

@@ -103,6 +103,11 @@ func (p *Pipeline) first(fits func(f *Field) bool) *Field {
 	return nil
 }
 
+// isHidden reports whether an expression could take f for a member of another field, as with the columns a.b and a.
+func (p *Pipeline) isHidden(f *Field) bool {
+	return slices.ContainsFunc(p.Fields, func(outer *Field) bool { return strings.HasPrefix(f.Name, outer.Name+".") })
+}
+
 func (p *Pipeline) listed() []*Field { return p.Fields[:min(len(p.Fields), maxFields)] }
 
 // text accumulates the lines of a file.
@@ -167,7 +172,9 @@ func (p *Pipeline) streams(t *text, clock *Field) {
 		return f.Type == "string" && f.Note == "" && isPlain(f.Name) && f.distinct < len(f.values) && f.distinct <= maxGroups
 	})
 	quantity := func(types ...string) *Field {
-		return p.first(func(f *Field) bool { return slices.Contains(types, f.Type) && !notAQuantity.MatchString(f.Name) })
+		return p.first(func(f *Field) bool {
+			return slices.Contains(types, f.Type) && !notAQuantity.MatchString(f.Name) && !p.isHidden(f)
+		})
 	}
 	t.line("\nstreams:\n  # A stream that ends in aggregate keeps a state of its name.\n  %s:\n    from: input\n    steps:", State)
 	if group != nil {

@@ -28,10 +28,35 @@ func TestAColumnGetsTheNarrowestTypeThatLosesNothing(t *testing.T) {
 		for text := range strings.SplitSeq(c[1], "|") {
 			rows = append(rows, []string{text})
 		}
-		fields, _ := FromCSV([]string{c[0]}, rows, func(_, cell []byte) ([]byte, error) { return cell, nil })
+		fields, _ := FromCSV([]string{c[0]}, rows, asWritten)
 		if got := fields[0].Type + fields[0].Layout; got != c[2] {
 			t.Errorf("%s of %s: %q, want %q", c[0], c[1], got, c[2])
 		}
+	}
+}
+
+func asWritten(_, cell []byte) ([]byte, error) { return cell, nil }
+
+func TestASpellingThatTextHoldsDoesNotBecomeNull(t *testing.T) {
+	rows := [][]string{{"NA", "1", "-", "1", "NULL"}, {"US", "NA", "1", "-", "2"}, {"US", "1", "NA", "2", "3"}}
+	fields, nulls := FromCSV([]string{"country", "amount", "both", "dash", "n"}, rows, asWritten)
+	var types []string
+	for _, f := range fields {
+		types = append(types, f.Type)
+	}
+	if got := strings.Join(append(types, nulls...), " "); got != "string string string string int NULL" {
+		t.Errorf("the types and nulls are %s", got)
+	}
+	if note := fields[1].Note; !strings.Contains(note, `null_values: ["NA"]`) || !strings.Contains(note, "country") {
+		t.Errorf("the note is %q", note)
+	}
+}
+
+func TestThePipelineIsValidWhenAColumnIsNamedLikeAMemberOfAnother(t *testing.T) {
+	p := Pipeline{Name: "p", File: "p.yaml", Connector: "file: {paths: [a.csv]}", Decode: "csv"}
+	p.Fields, _ = FromCSV([]string{"a.b", "a"}, [][]string{{"1", "2"}}, asWritten)
+	if _, err := spec.Parse("p.yaml", p.Text(), spec.Options{}); err != nil {
+		t.Fatalf("%v\n%s", err, p.Text())
 	}
 }
 

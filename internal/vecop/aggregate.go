@@ -23,7 +23,8 @@ type combineStep struct {
 	c  *combiner
 
 	keys      []*vec.Column
-	args, bys []argument // the first and second argument of each aggregate function
+	args, bys []argument    // the first and second argument of each aggregate function
+	stored    []*vec.Column // the keys, and the arguments that the aggregate may copy
 	key       []byte
 	keyEnds   []int
 	sel       []int32 // the rows to add
@@ -53,9 +54,13 @@ func (t *task) newArguments(d *dataflow.Combine) *combineStep {
 	a := d.To
 	s := &combineStep{site: t.site(d.Site), to: a}
 	s.keys = s.f.columns(d.Keys)
-	for _, v := range a.Values {
+	s.stored = slices.Clone(s.keys)
+	for i, v := range a.Values {
 		s.args = append(s.args, s.newArgument(d.Scope, v.Call, 0, v.Arg))
 		s.bys = append(s.bys, s.newArgument(d.Scope, v.Call, 1, v.By))
+		if v.Call.Fn != "count" && v.Call.Fn != "distinct" {
+			s.stored = append(s.stored, s.args[i].column, s.bys[i].column)
+		}
 	}
 	return s
 }
@@ -150,7 +155,7 @@ func (s *combineStep) evalArguments(sel []int32) []int32 {
 			sel = s.onlyNumbers(sel, s.args[i].column, v.Text)
 		}
 	}
-	return sel
+	return s.withinRowLimit(sel, s.stored)
 }
 
 func takesNumbers(fn string) bool {

@@ -3,7 +3,6 @@ package vecop
 import (
 	"maps"
 	"math/bits"
-	"slices"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/dataflow"
@@ -38,13 +37,8 @@ func newRecordCosts(s *dataflow.Stage) recordCosts {
 	return costs
 }
 
-// expands reports whether a stage of g can make much more of a record than it is, and so can meet the limits.
-func expands(g *dataflow.Graph) bool {
-	return slices.ContainsFunc(g.Sources, func(s *dataflow.Source) bool { return newRecordCosts(s.Stage) != nil }) ||
-		slices.ContainsFunc(g.Operators, func(op dataflow.Operator) bool {
-			return op.Base().Next != nil && newRecordCosts(op.Base().Next) != nil
-		})
-}
+// expands reports whether a stage can make much more of a record than it is, and so can meet the limits.
+func expands(s *dataflow.Stage) bool { return newRecordCosts(s) != nil }
 
 func (c recordCosts) of(size int) int { return c[min(bits.Len(uint(size)), len(c)-1)] }
 

@@ -16,7 +16,7 @@ import (
 // Compile returns a new plan with the sources, exchanges, sinks, static tables and queries of a finished graph. The
 // front end adds the name, the text, the definition and the settings.
 func Compile(g *dataflow.Graph) *plan.Plan {
-	c := compiler{isTransient: g.IsTransient}
+	c := compiler{isTransient: g.IsTransient, memoryLimit: g.MemoryLimit}
 	p := &plan.Plan{Exchanges: c.exchanges(g)}
 	for _, s := range g.Sources {
 		src := s.Connector
@@ -39,17 +39,29 @@ func Compile(g *dataflow.Graph) *plan.Plan {
 	if correction, applies := numberKeys(g); applies {
 		p.Correct(correction)
 	}
-	if expands(g) {
+	if anyStage(g, expands) {
 		p.Correct(plan.Correction{Name: "record-limits"})
+	}
+	if anyStage(g, func(s *dataflow.Stage) bool { return s.KeepsMembers }) {
+		p.Correct(plan.Correction{Name: "kept-members"})
 	}
 	slices.SortFunc(p.Queries, func(a, b *plan.Query) int { return strings.Compare(a.Name, b.Name) })
 	return p
+}
+
+// anyStage reports whether f is true for a stage of g.
+func anyStage(g *dataflow.Graph, f func(*dataflow.Stage) bool) bool {
+	return slices.ContainsFunc(g.Sources, func(s *dataflow.Source) bool { return f(s.Stage) }) ||
+		slices.ContainsFunc(g.Operators, func(op dataflow.Operator) bool {
+			return op.Base().Next != nil && f(op.Base().Next)
+		})
 }
 
 // compiler holds what all tasks of a pipeline, or of a query, share.
 type compiler struct {
 	isTransient func(error) bool // may be nil
 	inQuery     bool
+	memoryLimit int64 // 0 for none
 }
 
 func (c compiler) exchanges(g *dataflow.Graph) []*plan.Exchange {

@@ -2,6 +2,7 @@ package vecop
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"github.com/tridentd/tridentd/internal/dataflow"
@@ -77,6 +78,7 @@ type upsertStep struct {
 
 	removed    []int32
 	key, delta []byte
+	stored     []*vec.Column // the keys and the values
 }
 
 func (t *task) newUpsert(d *dataflow.Upsert) *upsertStep {
@@ -85,7 +87,9 @@ func (t *task) newUpsert(d *dataflow.Upsert) *upsertStep {
 	s := &upsertStep{site: t.site(d.Site), upsert: d, out: out, path: out.paths, keys: make([]vec.Column, len(to.Key))}
 	out.paths++
 	s.values = s.f.columns(d.Columns)
-	for _, x := range to.KeyExprs {
+	s.stored = slices.Clone(s.values)
+	for k, x := range to.KeyExprs {
+		s.stored = append(s.stored, &s.keys[k])
 		s.keyPrograms = append(s.keyPrograms, compiled(expr.Compile(x, d.Scope)))
 	}
 	if to.Remove != nil {
@@ -106,7 +110,7 @@ func (s *upsertStep) run(sel []int32) []int32 {
 		sel = s.t.withoutFailed(s.f, sel)
 	}
 	removed := s.removed
-	for _, i := range s.withKeys(sel) {
+	for _, i := range s.withinRowLimit(s.withKeys(sel), s.stored) {
 		for len(removed) > 0 && removed[0] < i { // rejected for its key
 			removed = removed[1:]
 		}

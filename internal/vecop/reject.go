@@ -82,7 +82,7 @@ func (t *task) rejectFailed(f *frame, kept []int32) []int32 {
 }
 
 // flushRejected reports the block's rejections in the order of their records. It returns an error for the first one
-// that fails the batch.
+// that fails the batch, or else the error of a step that cannot go on.
 func (t *task) flushRejected() error {
 	slices.SortStableFunc(t.rejected, func(a, b rejection) int { return cmp.Compare(a.record, b.record) })
 	record, copied := int32(-1), 0
@@ -124,5 +124,5 @@ func (t *task) flushRejected() error {
 			Key: slices.Clone(key), Value: slices.Clone(val), Headers: headers, From: from,
 		})
 	}
-	return nil
+	return t.unusable
 }

@@ -41,6 +41,10 @@ func (c *sinkRecords) begin(tc *plan.TaskContext) {
 }
 
 func (c *sinkRecords) endBlock() {
+	if c.t.unusable != nil { // the batch fails, so its rows need not be copied
+		clear(c.rows)
+		c.rows = c.rows[:0]
+	}
 	slices.SortStableFunc(c.rows, func(a, b sinkRow) int { return cmp.Compare(a.record, b.record) })
 	for i := range c.rows {
 		row := &c.rows[i]
@@ -145,6 +149,9 @@ func (s *writeStep) run(sel []int32) []int32 {
 		}
 		start := len(out.arena)
 		if row.record != record {
+			if s.wrote(record, start-firstByte); s.t.unusable != nil {
+				return nil
+			}
 			record, firstRow, firstByte, dropped = row.record, len(out.rows), start, false
 		} else if start-firstByte > maxRecordOutput {
 			out.rows, out.arena, dropped = out.rows[:firstRow], out.arena[:firstByte], true
@@ -163,6 +170,7 @@ func (s *writeStep) run(sel []int32) []int32 {
 		}
 		out.rows = append(out.rows, row)
 	}
+	s.wrote(record, len(out.arena)-firstByte)
 	return nil
 }
 
@@ -210,7 +218,8 @@ func (s *writeStep) folder(i int) string {
 	}
 	at := s.folderTimes.Instant(i).Time()
 	if hour := at.Truncate(time.Hour); !hour.Equal(s.hour) || s.lastFolder == "" {
-		s.hour, s.lastFolder = hour, s.write.Folder(at)
+		// The first instant of the year 1 is the zero time, which stands for null, so a later one names the hour.
+		s.hour, s.lastFolder = hour, s.write.Folder(hour.Add(time.Minute))
 	}
 	return s.lastFolder
 }

@@ -59,6 +59,9 @@ func (t *task) newBranches(branches []dataflow.Branch) []branch {
 	all := make([]branch, len(branches))
 	for i, b := range branches {
 		for _, s := range b {
+			if send, ok := s.(*dataflow.Send); ok && send.Frame != t.stage.Root {
+				all[i] = append(all[i], t.newRowLimit(send))
+			}
 			all[i] = append(all[i], t.newStep(s))
 		}
 	}

@@ -29,7 +29,8 @@ type task struct {
 
 	tc       *plan.TaskContext
 	ctx      expr.Context
-	unusable error // set by the begin of a step that cannot run in this batch
+	unusable error // set by a step that cannot run, or cannot go on, in this batch
+	growth   outputGrowth
 
 	// These describe the current block. In a later stage a record stands for one row, with its key and its number.
 	records  []batch.Record
@@ -115,7 +116,8 @@ func (t *task) watermark(of *dataflow.State) plan.Watermark {
 // Begin implements plan.Task.
 func (t *task) Begin(tc *plan.TaskContext) error {
 	t.tc, t.unusable = tc, nil
-	t.ctx = expr.Context{Batch: tc.Batch, Partition: tc.Partition, Errs: t.ctx.Errs[:0]}
+	t.ctx = expr.Context{Batch: tc.Batch, Partition: tc.Partition, Errs: t.ctx.Errs[:0], Built: t.ctx.Built}
+	t.growth = outputGrowth{}
 	beginAll(t.branches, tc)
 	for _, c := range t.collectors {
 		c.begin(tc)
@@ -153,6 +155,7 @@ func (t *task) Process(c *batch.Chunk) error {
 // startBlock gives the root frame one row for each record. The caller fills its columns.
 func (t *task) startBlock(records []batch.Record) {
 	t.records, t.rejected = records, t.rejected[:0]
+	t.ctx.Built = extend(t.ctx.Built[:0], len(records))
 	r := t.root
 	r.rows.N = len(records)
 	r.records, r.offsets = vec.Iota(r.records, len(records)), r.offsets[:0]
@@ -183,7 +186,7 @@ func (t *task) End() error {
 	return nil
 }
 
-// tooLarge is the error for deltas that exceed the capacity of plan.Deltas.
+// tooLarge is the error for a batch whose output exceeds a limit, such as the capacity of plan.Deltas.
 func tooLarge(what string, err error) error {
 	return batch.NewError(batch.Permanent, batch.CodeBatchTooLarge, what, err, "lower batch.max_records")
 }
