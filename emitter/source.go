@@ -31,6 +31,7 @@ type Content struct {
 	JSON    bool     // each record is a JSON value
 	Columns []string // CSV: columns that the header line must have; there may be more
 	Numbers []string // CSV: those of Columns that hold numbers
+	Used    []string // CSV: other names that the pipeline reads; they help to find the header line
 }
 
 // Detecting is a Source that detects how its input is written.

@@ -24,6 +24,7 @@ type fileInput struct {
 	decode   *decodeDecl
 	key      *node     // of a static table
 	header   *[]string // receives the columns
+	used     []string  // the fields that steps and sinks name
 }
 
 // columnSpelling is about the columns that a pipeline file spells in another case or spacing than their header line.
@@ -39,11 +40,11 @@ func (m *model) readHeaders(dir string, src []byte, spelling *columnSpelling) {
 	var inputs []fileInput
 	for _, s := range m.sources {
 		if s.connector == "file" {
-			inputs = append(inputs, fileInput{"source " + s.name, s.settings, &s.decode, nil, &s.header})
+			inputs = append(inputs, fileInput{"source " + s.name, s.settings, &s.decode, nil, &s.header, m.namedOfSource(s.name)})
 		}
 	}
 	for _, s := range m.statics {
-		inputs = append(inputs, fileInput{"state " + s.name, s.file, &s.decode, s.key, &s.header})
+		inputs = append(inputs, fileInput{"state " + s.name, s.file, &s.decode, s.key, &s.header, m.namedOfTable(s.name)})
 	}
 	var words []string
 	for _, in := range inputs {
@@ -92,6 +93,13 @@ func (in fileInput) content() emitter.Content {
 	if in.key != nil && !slices.Contains(c.Columns, in.key.text) {
 		c.Columns = append(c.Columns, in.key.text)
 	}
+	for _, name := range in.used {
+		if column := dataflow.DataName(name); !dataflow.IsProperty(name) && !slices.Contains(optional, column) {
+			c.Used = append(c.Used, column)
+		}
+	}
+	slices.Sort(c.Used)
+	c.Used = slices.Compact(c.Used)
 	return c
 }
 
@@ -123,6 +131,8 @@ func (m *model) sample(in fileInput, dir string) []file.Sample {
 			continue
 		case s.Err != nil:
 			found = fmt.Sprintf("can't be read yet: %v", cmp.Or(errors.Unwrap(s.Err), s.Err))
+		case s.OtherHeaderLine > 0:
+			found += fmt.Sprintf("; if line %d is the header, set header_line: %[1]d", s.OtherHeaderLine)
 		case s.Format == file.Format{}:
 			continue
 		}

@@ -45,6 +45,67 @@ func (m *model) namedAfter(st *stepDecl) []string {
 	return w.found
 }
 
+// namedOfTable lists the columns of a static table that are named after its lookups.
+func (m *model) namedOfTable(table string) (all []string) {
+	for _, s := range m.streams {
+		for _, st := range s.steps {
+			if st.looksUp.str() == table {
+				all = append(all, m.namedAfter(st)...)
+			}
+		}
+	}
+	return all
+}
+
+// namedOfSource lists the fields of a source that steps and sinks name, without those that an earlier step sets.
+func (m *model) namedOfSource(source string) (all []string) {
+	note := func(names, set []string) {
+		for _, name := range names {
+			if !slices.Contains(set, name) {
+				all = append(all, name)
+			}
+		}
+	}
+	seen := map[string]bool{}
+	var follow func(from string, set []string)
+	through := func(s *streamDecl, set []string) {
+		for _, st := range s.steps {
+			note(st.namedFields(), set)
+			if st.role == roleState || st.role == roleBatchAggregate {
+				return
+			}
+			set = append(set, st.alias)
+			for _, x := range st.exprs {
+				set = append(set, x.name)
+			}
+		}
+		follow(s.name, set)
+	}
+	follow = func(from string, set []string) {
+		if seen[from] {
+			return
+		}
+		seen[from] = true
+		for _, s := range m.streams {
+			if slices.ContainsFunc(s.from, named(from)) {
+				through(s, slices.Clone(set))
+			}
+			for _, st := range s.steps {
+				if st.with.str() == from {
+					note(slices.Concat(st.withFields, m.namedAfter(st)), set)
+				}
+			}
+		}
+		for _, s := range m.sinks {
+			if slices.ContainsFunc(s.from, named(from)) {
+				note(s.names(), set)
+			}
+		}
+	}
+	follow(source, nil)
+	return all
+}
+
 // nameWalk follows rows downstream for as long as an alias stands for the same row.
 type nameWalk struct {
 	m     *model

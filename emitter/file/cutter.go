@@ -22,6 +22,8 @@ type cutter struct {
 	fixed bool     // form is final: it was recorded, or has given a record
 	known bool     // form is fixed, or was detected from what the file holds so far
 
+	otherHeader int // as Sample.OtherHeaderLine
+
 	s        *stream
 	info     os.FileInfo // of the file that was attached last
 	complete bool        // as stream.complete, of that file

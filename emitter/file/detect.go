@@ -2,7 +2,7 @@ package file
 
 import (
 	"bytes"
-	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -50,10 +50,12 @@ func (c *cutter) detect(whole bool) error {
 	sample = bytes.TrimPrefix(sample, byteOrderMark)
 	var d dialect
 	if c.csv {
-		var err error
-		if d, err = detectCSV(sample, whole, c.format, c.content); err != nil {
+		known := clues{Format: c.format, Content: c.content, guess: c.guess}
+		t, err := detectCSV(sample, whole, known)
+		if err != nil {
 			return err
 		}
+		d, c.otherHeader = t.dialect(known), t.otherHeader
 	} else {
 		d = detectJSON(sample, whole)
 	}
@@ -79,29 +81,44 @@ func foreignFormat(head []byte) (what, remedy string) {
 	return "", ""
 }
 
-// detectCSV returns the dialect of a CSV file that starts with sample. whole says that the file ends there.
-func detectCSV(sample []byte, whole bool, f Format, want emitter.Content) (dialect, error) {
-	best, err := bestTable(sample, whole, f.LineEnd == "cr", f, want)
+// clues are what is known about a CSV file before it is read.
+type clues struct {
+	Format
+	emitter.Content
+	guess bool // as reading.guess
+}
+
+// names returns the names of all columns that the pipeline reads.
+func (c clues) names() []string { return slices.Concat(c.Columns, c.Used) }
+
+// detectCSV parses the beginning of a CSV file in the way that fits best. whole says that the file ends after sample.
+func detectCSV(sample []byte, whole bool, f clues) (*table, error) {
+	best, err := bestTable(sample, whole, f.LineEnd == "cr", f)
 	if f.LineEnd == "" && bytes.Count(csvscan.Rest(sample), []byte("\r")) > bytes.Count(sample, []byte("\r\n")) {
 		// A carriage return without a line feed is data, unless the rows are more regular if it ends them.
-		t, crErr := bestTable(sample, whole, true, f, want)
+		t, crErr := bestTable(sample, whole, true, f)
 		if t.agree > best.agree && t.disagree() <= best.disagree() || best.agree <= 1 && len(t.rows) > len(best.rows) {
 			best, err = t, crErr
 		}
 	}
-	d := dialect{syntax: csvRows, cr: best.scan.CR, skip: best.above}
-	d.setSeparator(best.scan.Sep())
-	if best.header < len(best.rows) {
-		if best.header > 0 {
-			d.skip = best.rows[best.header].line
+	return best, err
+}
+
+// dialect returns the dialect that reads a file as the table does.
+func (t *table) dialect(c clues) dialect {
+	d := dialect{syntax: csvRows, cr: t.scan.CR, skip: t.above}
+	d.setSeparator(t.scan.Sep())
+	if t.header < len(t.rows) {
+		if t.header > 0 {
+			d.skip = t.rows[t.header].line
 		}
-		d.csv.Trim, d.csv.Decimal = best.padded(), best.decimalMark(want)
+		d.csv.Trim, d.csv.Decimal = t.padded() && !t.readsAsWritten(c.names()), t.decimalMark(c.Content)
 	}
-	return d, err
+	return d
 }
 
 // bestTable parses the sample with each possible separator, and returns the most regular result.
-func bestTable(sample []byte, whole, cr bool, f Format, want emitter.Content) (*table, error) {
+func bestTable(sample []byte, whole, cr bool, f clues) (*table, error) {
 	separators, above := []byte(",;\t|"), 0
 	first, size := csvscan.Line(sample, cr)
 	if sep, ok := separatorLine(first); ok {
@@ -121,7 +138,7 @@ func bestTable(sample []byte, whole, cr bool, f Format, want emitter.Content) (*
 	for i, sep := range separators {
 		if i == 0 || bytes.IndexByte(sample, sep) >= 0 {
 			t := parseTable(sample, whole, csvscan.Cutter{Dialect: csvscan.Dialect{Separator: sep, Trim: true}, CR: cr, Recover: true}, above)
-			t.findHeader(want.Columns, f.HeaderLine > 0)
+			t.findHeader(f)
 			tables = append(tables, t)
 		}
 	}
@@ -130,12 +147,20 @@ func bestTable(sample []byte, whole, cr bool, f Format, want emitter.Content) (*
 	best := tables[0]
 	switch {
 	case best == standard:
-	case !best.named && best.header > 0 && standard.isList():
+	case best.named == standard.named && standard.regular() && standard.width() > 1:
+		return standard, nil
+	case best.named == standard.named && standard.regular() && best.hasNarrowTitle() && (!f.guess || best.unsure):
+		standard.otherHeader = best.rows[best.header].line + 1 // a single column whose values contain the separator
 		return standard, nil
 	case best.compare(tables[1]) == 0:
 		return best, malformed(int64(best.rows[best.header].line+1),
 			fmt.Errorf("the separator is ambiguous: %q and %q both give %d columns", best.scan.Sep(), tables[1].scan.Sep(), best.width()),
 			"set separator under file")
+	}
+	if best.unsure {
+		line := best.rows[best.header].line + 1
+		return best, malformed(int64(line), errors.New("the header is ambiguous: it may be this line or the first one"),
+			fmt.Sprintf("set header_line: %d under file if the lines above are titles, or else header_line: 1", line))
 	}
 	return best, nil
 }
@@ -159,8 +184,11 @@ type table struct {
 	rest  []byte
 
 	header int  // the index of the header in rows
-	named  bool // the header has all the columns that the pipeline declares
+	named  int  // the number of the pipeline's names that the header has
 	agree  int  // the number of rows from the header on that have as many cells as it has
+	unsure bool // only their shape suggests that the rows above the header are titles
+
+	otherHeader int // as Sample.OtherHeaderLine
 }
 
 type row struct {
@@ -214,106 +242,16 @@ func (t *table) width() int {
 
 func (t *table) disagree() int { return len(t.rows) - t.header - t.agree }
 
+// regular reports whether the first row is the header, and all rows are as wide.
+func (t *table) regular() bool { return t.header == 0 && t.agree == len(t.rows) }
+
+// hasNarrowTitle reports whether the first row has no separator and is not the header.
+func (t *table) hasNarrowTitle() bool { return t.header > 0 && len(t.rows[0].cells) == 1 }
+
 // compare orders tables by how likely their separator is the right one.
 func (t *table) compare(u *table) int {
-	rank := func(t *table) []int {
-		r := []int{0, min(t.width(), 2), t.agree, t.width()}
-		if t.named {
-			r[0] = 1
-		}
-		return r
-	}
+	rank := func(t *table) []int { return []int{t.named, min(t.width(), 2), t.agree, t.width()} }
 	return slices.Compare(rank(t), rank(u))
-}
-
-// isList reports whether the table is a single column under a one-word name.
-func (t *table) isList() bool {
-	return t.width() == 1 && t.agree == len(t.rows) && !bytes.ContainsAny(t.rows[0].text, " \t;|") &&
-		(len(t.rows) == 1 || !t.rows[1].gap)
-}
-
-// findHeader chooses the header: the first row that has the declared columns, or else the first row that looks like a
-// header, if the rows above it look like titles. first says that it is the first row in any case.
-func (t *table) findHeader(declared []string, first bool) {
-	if len(t.rows) == 0 {
-		return
-	}
-	top := t.rows[:min(len(t.rows), maxTitleRows+1)]
-	if first {
-		top = top[:1]
-	}
-	t.header = t.headerByShape(top)
-	if t.named = top[t.header].has(declared); !t.named {
-		if i := slices.IndexFunc(top, func(r row) bool { return r.has(declared) }); i >= 0 {
-			t.header, t.named = i, true
-		}
-	} else if r := &top[0]; len(r.cells) == t.width() && r.has(declared) {
-		t.header = 0
-	}
-	for _, r := range t.rows[t.header:] {
-		if r.cells != nil && len(r.cells) == t.width() {
-			t.agree++
-		}
-	}
-}
-
-func (t *table) headerByShape(top []row) int {
-	counts, width, most := map[int]int{}, 0, 0
-	for _, r := range t.rows {
-		n := len(r.cells)
-		if counts[n]++; n > 1 && cmp.Or(counts[n]-counts[width], n-width) > 0 || width == 0 && n > 1 {
-			width = n
-		}
-	}
-	for _, r := range t.rows {
-		if len(r.cells) == width {
-			most = max(most, r.filled)
-		}
-	}
-	at := slices.IndexFunc(top, func(r row) bool { return len(r.cells) == width && 2*r.filled > most && r.isNames() })
-	if at <= 0 || counts[width] < len(t.rows)-at-counts[width] {
-		return 0
-	}
-	for _, r := range top[:at] {
-		if !r.isTitleOf(&top[at]) {
-			return 0
-		}
-	}
-	return at
-}
-
-// has reports whether a row has a cell for each of the names, of which there is at least one.
-func (r *row) has(names []string) bool {
-	if len(names) == 0 || len(names) > len(r.cells) {
-		return false
-	}
-	folded := make(map[string]bool, len(r.cells))
-	for _, cell := range r.cells {
-		folded[csvscan.Fold(string(cell))] = true
-	}
-	return !slices.ContainsFunc(names, func(name string) bool { return !folded[csvscan.Fold(name)] })
-}
-
-// isNames reports whether no cell of a row is a number or a date, other than a year.
-func (r *row) isNames() bool {
-	return !slices.ContainsFunc(r.cells, func(cell []byte) bool {
-		year := len(cell) == 4 && (bytes.HasPrefix(cell, []byte("19")) || bytes.HasPrefix(cell, []byte("20")))
-		return bytes.ContainsAny(cell, "0123456789") && len(bytes.Trim(cell, "0123456789+-.,:/ TZ")) == 0 && !year
-	})
-}
-
-// isTitleOf reports whether a row above a header is more likely a title or a note than the real header.
-func (r *row) isTitleOf(header *row) bool {
-	otherWidth := len(r.cells) != len(header.cells)
-	switch {
-	case r.cells == nil:
-		return header.gap
-	case 2*r.filled < header.filled, 2*r.filled == header.filled && len(r.cells[0]) > 0:
-		return true
-	case otherWidth && (header.gap || r.text[0] == '#'):
-		return true
-	}
-	return !r.isNames() && (r.filled < header.filled || header.gap)
 }
 
 // padded reports whether the header and all rows have a space after each separator, or at their end.
@@ -327,11 +265,33 @@ func (t *table) padded() bool {
 	return t.scan.Sep() != ' ' && len(t.rows) > t.header+1 && (afterSeparator && t.rows[t.header].filled > 1 || atEnd)
 }
 
+// readsAsWritten reports whether the table is valid RFC 4180 whose header spells the names exactly as the pipeline
+// does. Its spaces are then data.
+func (t *table) readsAsWritten(names []string) bool {
+	if t.scan.Sep() != ',' || t.header > 0 || t.above > 0 || t.named == 0 {
+		return false
+	}
+	var header [][]byte
+	for _, r := range slices.Backward(t.rows) {
+		var err error
+		if header, _, err = (csvscan.Dialect{}).Split(r.text, nil, nil); err != nil && r.cells != nil {
+			return false
+		}
+	}
+	exact := 0
+	for _, name := range names {
+		if slices.ContainsFunc(header, func(cell []byte) bool { return string(cell) == name }) {
+			exact++
+		}
+	}
+	return exact == t.named
+}
+
 // decimalMark returns the decimal mark that the numbers of the sample agree on. It returns 0 if they do not, and for
 // the decimal point where no number needs it stated.
 func (t *table) decimalMark(want emitter.Content) byte {
 	columns := t.numberColumns(want)
-	var point, comma, doubt bool
+	var point, comma, doubt, mayBePoint bool
 	vote := func(cells [][]byte) {
 		if len(cells) != t.width() {
 			return
@@ -339,6 +299,7 @@ func (t *table) decimalMark(want emitter.Content) byte {
 		for _, i := range columns {
 			mark, ambiguous := csvscan.DecimalMark(cells[i])
 			point, comma = point || mark == '.', comma || mark == ','
+			mayBePoint = mayBePoint || ambiguous && bytes.IndexByte(cells[i], '.') >= 0
 			doubt = doubt || (ambiguous || mark == '.') && bytes.IndexByte(cells[i], ',') >= 0
 		}
 	}
@@ -356,6 +317,7 @@ func (t *table) decimalMark(want emitter.Content) byte {
 		rest = rest[size:]
 	}
 	switch {
+	case comma && mayBePoint && t.scan.Sep() == ',': // one stray "3,5" must not turn 1.250 into 1250
 	case comma && !point:
 		return ','
 	case point && !comma && (doubt || t.scan.Sep() != ','):

@@ -171,7 +171,8 @@ func TestCSVAsItIsSavedGivesTheSameRows(t *testing.T) {
 			continue
 		}
 		for _, format := range []Format{{}, s.Format} {
-			r := mustBegin(t, openSource(t, dir, Paths("f").WithFormat(format), emitter.CSV), nil)
+			source := Paths("f").WithFormat(format).Expect(emitter.Content{Used: []string{"price"}}).(Source)
+			r := mustBegin(t, openSource(t, dir, source, emitter.CSV), nil)
 			_, records := r.drain()
 			var got []string
 			for _, rec := range records {
@@ -198,23 +199,53 @@ func TestCleanCSVIsNotTakenForAnotherDialect(t *testing.T) {
 		"a,b\n1, x\n2, y\n",
 		"a,b\n1,x\ry\n2,z\n",
 		"a,b,,\n1,2,,\n",
+		"name,\nAl,x\nBo,y\nCy,z\n",
+		"name,\n\nAl,x\nBo,y\n",
+		"name,\nAl,x\nbad\nBo,y\nCy,z\n",
+		",0,1\nx,a,b\ny,c,d\n",
+		"full name\nSmith; John\nDoe; Jane\n",
+		"id,a|b|c\n1,x|y|z\n",
+		"id,v\n1,1.250\n2,2.125\n3,\"3,5\"\n",
 	} {
-		if d, err := detectCSV([]byte(text), true, Format{}, emitter.Content{}); err != nil || d != (dialect{syntax: csvRows}) {
+		if d, err := dialectOf(text, emitter.Content{}); err != nil || d != (dialect{syntax: csvRows}) {
 			t.Errorf("%q is detected as %q, %v", text, d.format(), err)
 		}
 	}
 }
 
-func TestDeclaredColumnsFindTheHeader(t *testing.T) {
-	text := []byte("Author,Ann\nTeam,Sales\nName,Qty\nnut,3\n")
-	if d, err := detectCSV(text, true, Format{}, emitter.Content{Columns: []string{"qty"}}); err != nil || d.skip != 2 {
-		t.Errorf("%q, %v", d.format(), err)
+func dialectOf(text string, want emitter.Content) (dialect, error) {
+	found, err := detectCSV([]byte(text), true, clues{Content: want})
+	return found.dialect(clues{Content: want}), err
+}
+
+func TestColumnsOfThePipelineDecideTheDialect(t *testing.T) {
+	for _, c := range []struct{ text, names, want string }{
+		{"Author,Ann\nTeam,Sales\nName,Qty\nnut,3\n", "qty", "header_line: 3"},
+		{"Report,Sales\nCreated,Monday\n\nname,city\nAl,x\nBo,y\n", "city", "header_line: 4"},
+		{"City,Bern\nname,city\nAl,x\n", "city,name,typo", "header_line: 2"},
+		{"Sales\ncity,sales\nBern,3\n", "sales", "header_line: 2"},
+		{"People\nname;city\nAl;x\n", "city", `separator: ";", header_line: 2`},
+		{"name,\nAl,x\nname,y\n", "name", ""},
+		{"full name\nSmith; John\nDoe; Jane\n", "full_name", ""},
+		{"k,v \nb ,1 \n", "k", ""},
+		{"v,k \n1,b \n", "k ", ""},
+		{"k, v\nb , 1\n", "k", ""},
+		{"k, v\nb, 1\n", "k,v", "spaces: trim"},
+		{"k, v\nb, \"1\"\n", "k", "spaces: trim"},
+	} {
+		names := strings.Split(c.names, ",")
+		for _, want := range []emitter.Content{{Columns: names}, {Used: names}} {
+			if d, err := dialectOf(c.text, want); err != nil || d.format().String() != c.want {
+				t.Errorf("%q with %+v is detected as %q, %v; want %q", c.text, want, d.format(), err, c.want)
+			}
+		}
 	}
 }
 
 func TestUnreadableFilesNameTheRemedy(t *testing.T) {
 	for text, want := range map[string][]string{
 		"a;b|c\n1;2|3\n":                    {"f line 1", "ambiguous", "set separator"},
+		"Title\na,b\nx,y\nz,w\n":            {"f line 2", "ambiguous", "header_line: 2"},
 		"PK\x03\x04rest":                    {"Excel", "save"},
 		inUTF16("\ufeffa\n1", false) + "x":  {"middle of a character"},
 		strings.Repeat("a,", 1<<16) + "a\n": {"f line 1", "65536 columns"},
@@ -338,9 +369,12 @@ func TestPositionOfTheFirstReleaseKeepsItsOffsets(t *testing.T) {
 
 func TestOpenQuoteCostsOneLine(t *testing.T) {
 	for text, want := range map[string][]string{
-		"a,b\n1,\"x\n2,y\n3,z":       {`1,"x`, "2,y", "3,z"},
-		"a,b\n1,\"x\n2,y\n3,\"z\"\n": {`1,"x`, "2,y", `3,"z"`},
-		"a,b\n1,\"x\n2,y\"":          {"1,\"x\n2,y\""},
+		"a,b\n1,\"x\n2,y\n3,z":              {`1,"x`, "2,y", "3,z"},
+		"a,b\n1,\"x\n2,y\n3,\"z\"\n":        {`1,"x`, "2,y", `3,"z"`},
+		"a,t,u\n1,\"x,u\n2,y,v\n4,y,12\"\n": {`1,"x,u`, "2,y,v", `4,y,12"`},
+		"a,t,u\n1,\"x,u\n2,y,v\n4,y,12\"":   {`1,"x,u`, "2,y,v", `4,y,12"`},
+		"a,t,u\n1,\"x\n2,y,v\nz\",u\n":      {"1,\"x\n2,y,v\nz\",u"},
+		"a,b\n1,\"x\n2,y\"":                 {"1,\"x\n2,y\""},
 	} {
 		dir := t.TempDir()
 		put(t, filepath.Join(dir, "f"), text)
@@ -389,7 +423,7 @@ func TestOpenQuoteInALiveFile(t *testing.T) {
 func TestLocateFindsTheLine(t *testing.T) {
 	for _, end := range []string{"\n", "\r\n", "\r"} {
 		dir := t.TempDir()
-		put(t, filepath.Join(dir, "f"), strings.ReplaceAll("Title,,\na,b,c\n1,\"x\ny\",2\n\n3,z,4\n", "\n", end))
+		put(t, filepath.Join(dir, "f"), strings.ReplaceAll("# Title\na,b,c\n1,\"x\ny\",2\n\n3,z,4\n", "\n", end))
 		r := mustBegin(t, open(t, dir, emitter.CSV, "f"), nil)
 		ranges, _ := r.drain()
 		if name, line := r.em.Locate(t.Context(), ranges[len(ranges)-1], 1); name != "f" || line != 6 {

@@ -100,8 +100,8 @@ func (s Source) OrderByName() Source {
 // once. Rotated files next to a log (app.log.1, app.log-20260131.gz) are found even if the paths do not match them.
 // Each generation of a log is a partition with the log's name and the next number.
 //
-// By default, a new file that starts with what was read from a file that is gone, or whose rotated name it has, stops
-// the pipeline.
+// By default, a new file stops the pipeline if it repeats the records of a file that is gone, or of one with a related
+// name.
 func (s Source) Rotate(follow bool) Source {
 	if s.rotation = ignoreRotation; follow {
 		s.rotation = followRotation
@@ -157,6 +157,7 @@ type reading struct {
 	Source
 	csv   bool
 	sniff bool // compression is recognized by content
+	guess bool // there is no pipeline yet, so the shape of the rows decides about titles
 }
 
 func (s Source) reading(framing emitter.Framing) *reading {

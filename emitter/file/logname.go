@@ -21,13 +21,46 @@ type logName struct {
 var (
 	rotationSuffix = regexp.MustCompile(`^(.*?[^/])([._-])(\d[\d._T:-]*)$`)
 	rotationInfix  = regexp.MustCompile(`^(.*?[^/])[._-]\d[\d._T:-]*(\.[A-Za-z]+)$`)
+	datedInfix     = regexp.MustCompile(`[._-]\d{4}[._-]?\d\d[._-]?\d\d[\d._T:-]*\.[A-Za-z]+$`)
 )
 
-func parseLogName(name string) logName {
-	n := logName{log: name}
-	if ext := path.Ext(name); compressionByExtension[strings.ToLower(ext)] != "" {
-		n.log, n.compressed = strings.TrimSuffix(name, ext), true
+// isForeignCompression reports whether an extension is that of a compression for which there is no reader.
+func isForeignCompression(ext string) bool {
+	return ext == ".Z" || slices.Contains([]string{".xz", ".lzma", ".lz", ".lzo", ".zip", ".7z"}, strings.ToLower(ext))
+}
+
+// uncompressed returns a name without the extension of its compression.
+func uncompressed(name string) string {
+	if ext := path.Ext(name); compressionByExtension[strings.ToLower(ext)] != "" || isForeignCompression(ext) {
+		return strings.TrimSuffix(name, ext)
 	}
+	return name
+}
+
+// stem returns what a.json, a.gz and a.json.gz have in common. A number, as in a.1, is not an extension.
+func stem(name string) string {
+	name = uncompressed(name)
+	if ext := path.Ext(name); !strings.ContainsAny(ext, "0123456789") {
+		return strings.TrimSuffix(name, ext)
+	}
+	return name
+}
+
+// originalStems returns the stems of the names of which a name may be the rotated or compressed form.
+func originalStems(name string) []string {
+	log := parseLogName(name).log
+	stems := []string{stem(name), stem(log), stem(rotationInfix.ReplaceAllString(log, "$1$2"))}
+	for path.Ext(name) != "" {
+		name = strings.TrimSuffix(name, path.Ext(name))
+		stems = append(stems, stem(name))
+	}
+	slices.Sort(stems)
+	return slices.Compact(stems)
+}
+
+func parseLogName(name string) logName {
+	n := logName{log: uncompressed(name)}
+	n.compressed = n.log != name
 	// app.log-1, syslog.1 and messages-20260131 are rotated files, and part-0001 is not.
 	m := rotationSuffix.FindStringSubmatch(n.log)
 	if m != nil && (m[2] == "." || path.Ext(m[1]) != "" || len(m[3]) >= len("20060102")) {
@@ -87,15 +120,18 @@ func (e *Emitter) withRotated(files []found) []found {
 			if listed[name] {
 				continue
 			}
-			kin := rotatedSibling
-			if log := parseLogName(name).log; !logs[log] {
-				if kin = similarName; !logs[rotationInfix.ReplaceAllString(log, "$1$2")] && !logs[strings.TrimSuffix(log, path.Ext(log))] {
-					continue
+			kin, like := rotatedSibling, parseLogName(name).log
+			if log := like; !logs[log] {
+				if kin, like = similarName, rotationInfix.ReplaceAllString(log, "$1$2"); !logs[like] {
+					like = strings.TrimSuffix(log, path.Ext(log))
 				}
+			}
+			if !logs[like] {
+				continue
 			}
 			at := location{name, resolve(e.dir, name)}
 			if info, err := os.Stat(at.path); err == nil && info.Mode().IsRegular() {
-				files = append(files, found{location: at, info: info, kin: kin})
+				files = append(files, found{location: at, info: info, kin: kin, like: like})
 			}
 		}
 	}

@@ -64,10 +64,18 @@ func (e *Emitter) find(ctx context.Context, saved []batch.Position, first bool) 
 		}
 	}
 	if e.rotates() {
-		return e.followAtStart(ctx, first)
+		err = e.followAtStart(ctx, first)
+	} else {
+		e.bind(files)
+		err = e.refuseRotated(ctx, e.fresh)
 	}
-	e.bind(files)
-	return e.refuseRotated(ctx, e.fresh)
+	if err != nil && len(saved) == 0 && !first && batch.KindOf(err) == batch.Permanent {
+		// A replay opens the source like this. It reads only recorded ranges, so a refused file must not stop it.
+		e.err, e.fresh = err, nil
+		e.signal()
+		return nil
+	}
+	return err
 }
 
 func (e *Emitter) expand() ([]found, error) {

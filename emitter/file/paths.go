@@ -24,6 +24,7 @@ type found struct {
 	named bool        // by its name and not by a pattern, so that it must exist
 	info  os.FileInfo // nil if it does not exist
 	kin   kinship
+	like  string // the log that its name resembles, if the paths do not name it
 }
 
 const meta = "*?["
@@ -55,7 +56,7 @@ func expand(dir string, globs []string) ([]found, error) {
 		path := resolve(dir, g)
 		if _, err := os.Lstat(path); err == nil || !strings.ContainsAny(g, meta) {
 			info, _ := os.Stat(path) // check reports the error
-			add(found{location{filepath.ToSlash(filepath.Clean(g)), path}, true, info, byPaths})
+			add(found{location: location{filepath.ToSlash(filepath.Clean(g)), path}, named: true, info: info})
 			continue
 		}
 		pattern := filepath.Clean(g)
@@ -80,7 +81,7 @@ func expand(dir string, globs []string) ([]found, error) {
 					return nil, err
 				}
 			}
-			add(found{location{filepath.ToSlash(topic), m}, false, info, byPaths})
+			add(found{location: location{filepath.ToSlash(topic), m}, info: info})
 		}
 	}
 	slices.SortFunc(all, func(a, b found) int { return strings.Compare(a.name, b.name) })

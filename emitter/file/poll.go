@@ -3,9 +3,7 @@ package file
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"os"
-	"path"
 	"slices"
 	"time"
 
@@ -177,42 +175,4 @@ func (r *reading) writtenWhole(path string) bool {
 	}
 	_ = s.close() // nothing was written
 	return s.complete
-}
-
-// refuseRotated fails if a new file starts with the records that were read from a file of which it may be the rotated
-// form: one that is gone or was replaced, or whose name it extends.
-func (e *Emitter) refuseRotated(ctx context.Context, starts []batch.Position) error {
-	if len(starts) == 0 || e.source.rotation != refuseRotation {
-		return nil
-	}
-	read := map[string]*generation{}
-	var replaced []*generation
-	for _, g := range e.generations() {
-		if g.mark.bytes == 0 {
-			continue
-		}
-		read[g.id.Topic] = g
-		info, err := os.Stat(g.path)
-		if err != nil || g.info != nil && (!os.SameFile(info, g.info) || info.Size() < g.info.Size()) {
-			replaced = append(replaced, g)
-		}
-	}
-	for _, p := range starts {
-		at, suspects := location{p.Topic, resolve(e.dir, p.Topic)}, slices.Clip(replaced)
-		for name := p.Topic; len(read) > 0 && path.Ext(name) != ""; {
-			name = name[:len(name)-len(path.Ext(name))]
-			if g := read[name]; g != nil {
-				suspects = append(suspects, g)
-			}
-		}
-		if g := read[parseLogName(p.Topic).log]; g != nil {
-			suspects = append(suspects, g)
-		}
-		if same, _ := e.source.startsWith(ctx, at.path, suspects, (*generation).position); len(same) > 0 {
-			return at.located("open", p.Partition, batch.NoOffset, batch.NewError(batch.Permanent, batch.CodeFileChanged, "open",
-				fmt.Errorf("this new file starts with the records that were read from %q, which would be counted twice", same[0].id.Topic),
-				"set rotate: true to follow rotated files, or move the file away; set rotate: false if its records are new"))
-		}
-	}
-	return context.Cause(ctx)
 }

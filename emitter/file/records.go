@@ -162,7 +162,7 @@ func (c *cutter) cutCSV(b *block, at int, end ending, full bool) (int, error) {
 	skipBlank := form.syntax != plain && !form.blanks
 	for at < len(data) {
 		pos := c.pos + int64(at)
-		scan.Recover = form.syntax != plain && pos >= form.upgraded
+		scan.Recover, scan.Columns = form.syntax != plain && pos >= form.upgraded, len(c.header)
 		rec, size := scan.Cut(data[at:])
 		if size == 0 || len(form.quotes) > 0 && slices.Contains(form.quotes, pos) {
 			var err error
@@ -216,11 +216,12 @@ func (c *cutter) cutOpen(scan csvscan.Cutter, at int, end ending, full bool) (li
 		return nil, 0, nil
 	}
 	if end == final {
-		if _, _, err := scan.Split(csvscan.Rest(data), nil, nil); err == nil {
+		rec := csvscan.Rest(data)
+		if _, _, err := scan.Split(rec, nil, nil); err == nil && !scan.Swallows(rec) {
 			return nil, 0, nil // the last record, which only lacks its line end
 		}
 	}
-	if end != final && !full && (end != overdue || !c.rowsFollow(scan, data[size:])) {
+	if end != final && !full && (end != overdue || !scan.RowsFollow(data[size:])) {
 		c.waits = forQuote
 		return nil, 0, nil
 	}
@@ -231,26 +232,6 @@ func (c *cutter) cutOpen(scan csvscan.Cutter, at int, end ending, full bool) (li
 	c.form.quotes = append(slices.Clip(c.form.quotes), pos)
 	slices.Sort(c.form.quotes)
 	return line, size, nil
-}
-
-// rowsFollow reports whether data starts with rows of the file, rather than with more text of a quoted field.
-func (c *cutter) rowsFollow(scan csvscan.Cutter, data []byte) bool {
-	const enough = 3
-	rows := 0
-	for rows < enough {
-		line, size := csvscan.Line(data, scan.CR)
-		if size == 0 {
-			break
-		}
-		if data = data[size:]; scan.Blank(line) {
-			continue
-		}
-		if fields, _, err := scan.Split(line, nil, nil); err != nil || len(fields) != len(c.header) {
-			return false
-		}
-		rows++
-	}
-	return rows > 0 && len(c.header) > 1
 }
 
 // readHeader takes the column names from the record at byte at of c.have.

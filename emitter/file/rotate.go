@@ -228,7 +228,19 @@ func (s *search) findBirths(ctx context.Context) error {
 		}
 		s.ignored[file.path] = file.info
 		others := byLog[file.log]
-		if file.info.Size() == 0 || file.kin == similarName || s.isHistory(file, others, known[file.log]) || s.isCopy(ctx, file, others) {
+		if file.info.Size() == 0 || s.isHistory(file, others, known[file.log]) {
+			continue
+		}
+		if file.kin == similarName {
+			if err := s.refuseSkipped(ctx, file, byLog[file.like]); err != nil {
+				return file.located("open", batch.Partition{Source: s.source, Topic: file.like}, batch.NoOffset, err)
+			}
+			continue
+		}
+		if err := s.checkCompression(file.name); err != nil {
+			return file.located("open", batch.Partition{Source: s.source, Topic: file.log}, batch.NoOffset, err)
+		}
+		if s.isCopy(ctx, file, others) {
 			continue
 		}
 		form, waits, err := s.begin(ctx, file.path)

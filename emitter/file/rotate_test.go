@@ -41,7 +41,8 @@ func (d logDir) copy(from, to string) {
 	if strings.HasSuffix(to, ".gz") {
 		data = []byte(compress("gzip", string(data)))
 	}
-	d.must(os.WriteFile(d.path(to), data, 0o644))
+	d.must(os.WriteFile(d.path(".copy"), data, 0o644)) // a poll must not find it empty
+	d.rename(".copy", to)
 }
 
 func (d logDir) gzip(name string) {
@@ -95,6 +96,8 @@ func TestRotatedFileIsNotCountedTwice(t *testing.T) {
 		"compressed":          func(d logDir) { d.gzip("app.log") },
 		"compressed and kept": func(d logDir) { d.copy("app.log", "app.log.gz") },
 		"copied":              func(d logDir) { d.copy("app.log", "app.log-20260131") },
+		"same stem":           func(d logDir) { d.copy("app.log", "app.gz") },
+		"date in the name":    func(d logDir) { d.copy("app.log", "app-20260131.log") },
 		"renamed":             func(d logDir) { d.rename("app.log", "app-old.log") },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -121,6 +124,69 @@ func TestRotatedFileIsNotCountedTwice(t *testing.T) {
 			r.expect("a", "b")
 			r.close()
 		})
+	}
+}
+
+func TestCopyAtTheFirstStartIsNotCountedTwice(t *testing.T) {
+	for _, name := range []string{"app.log.gz", "app.gz", "app-20260131.log", "app.log.1"} {
+		d := logDir{t, t.TempDir()}
+		d.log("a")
+		d.copy("app.log", name)
+		d.log("b")
+		_, err := begin(t, open(t, d.dir, emitter.Lines, "app*"), nil)
+		wantError(t, err, batch.CodeFileChanged, name, "counted twice")
+
+		replay := open(t, d.dir, emitter.Lines, "app*")
+		if starts, err := replay.Open(t.Context(), nil, false); err != nil || len(starts) > 0 {
+			t.Errorf("opening for a replay gives %v, %v", starts, err)
+		}
+		wantError(t, replay.Err(), batch.CodeFileChanged, name)
+		d.must(replay.Close(t.Context()))
+	}
+}
+
+func TestRelatedFileWithoutRecordsIsNoCopy(t *testing.T) {
+	d := logDir{t, t.TempDir()}
+	put(t, d.path("a.csv"), "n\n1\n")
+	put(t, d.path("a-1.csv"), "n\n")
+	r := mustBegin(t, open(t, d.dir, emitter.CSV, "a*"), nil)
+	defer r.close()
+	r.expect("1")
+}
+
+func TestRotatedFileInAnUnknownCompressionStopsTheRun(t *testing.T) {
+	for _, source := range []Source{Paths("app*"), Paths("app*").Rotate(true), Paths("app.log").Rotate(true)} {
+		d := logDir{t, t.TempDir()}
+		d.log("a")
+		r := mustBegin(t, openSource(t, d.dir, source, emitter.Lines), nil)
+		r.expect("a")
+		r.close()
+		d.must(os.Remove(d.path("app.log")))
+		put(t, d.path("app.log.1.xz"), "\xfd7zXZ\x00\n")
+		_, err := begin(t, openSource(t, d.dir, source, emitter.Lines), r.at)
+		wantError(t, err, batch.CodeConfiguration, "app.log.1.xz", "gzip")
+	}
+}
+
+func TestGenerationUnderASimilarNameIsNotSkipped(t *testing.T) {
+	d := logDir{t, t.TempDir()}
+	put(t, d.path("app-2025-12-31.log"), "history\n")
+	d.log("a")
+	source := Paths("app.log").Rotate(true)
+	r := mustBegin(t, openSource(t, d.dir, source, emitter.Lines), nil)
+	r.expect("a")
+	r.close()
+	d.rename("app.log", "app-2026-01-01.log")
+	d.log("b")
+	d.rename("app.log", "app-2026-01-02.log")
+	d.log("c")
+	_, err := begin(t, openSource(t, d.dir, source, emitter.Lines), r.at)
+	wantError(t, err, batch.CodeFileChanged, "app-2026-01-02.log", "add the file to paths")
+
+	r = mustBegin(t, openSource(t, d.dir, Paths("app.log", "app-2026*").Rotate(true), emitter.Lines), r.at)
+	defer r.close()
+	if _, got := r.drain(); !slices.Equal(slices.Sorted(slices.Values(values(got))), []string{"b", "c"}) {
+		t.Errorf("records %q", values(got))
 	}
 }
 

@@ -19,6 +19,8 @@ type Sample struct {
 	Decode  string   // csv, json, string, parquet or avro
 	Format  Format   // the settings that would read the file as it was detected; defaults are left empty
 	Columns []string // of the header line of CSV, as written; nil if the file has none yet
+	// OtherHeaderLine is a later line, from 1, that could be the header of CSV as well; 0 if there is none.
+	OtherHeaderLine int
 	// Records are the first records. Only Detect sets them.
 	Records []batch.Record
 	// Err is why the file could not be read. Only Source.Samples sets it.
@@ -53,7 +55,9 @@ func Detect(path string) (Sample, error) {
 		r := Paths(path).Expect(emitter.Content{JSON: true}).(Source).reading(emitter.Lines)
 		return r.sample(at, sampleRecords)
 	}
-	sample, err := Paths(path).reading(emitter.CSV).sample(at, sampleRecords)
+	csv := Paths(path).reading(emitter.CSV)
+	csv.guess = true
+	sample, err := csv.sample(at, sampleRecords)
 	named := strings.Contains(strings.ToLower(path), ".csv") || strings.Contains(strings.ToLower(path), ".tsv")
 	if batch.CodeOf(err) == batch.CodeConfiguration || named || err == nil && sample.isTable() {
 		return sample, err
@@ -104,7 +108,7 @@ func (r *reading) sample(at location, records int) (Sample, error) {
 		s.Decode = "json"
 	}
 	s.dialect, s.Columns, s.Format = c.form.dialect, c.header, c.form.format()
-	s.Format.Compression = c.s.compression
+	s.Format.Compression, s.OtherHeaderLine = c.s.compression, c.otherHeader
 	for size := 0; b != nil && len(s.Records) < records && size < sampleBytes; {
 		err := b.yield(context.Background(), batch.Range{End: int64(records)}, func(c *batch.Chunk) error {
 			for _, r := range c.Records {

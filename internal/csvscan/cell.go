@@ -21,7 +21,18 @@ const (
 // Literal reports whether a cell that parses as it is written has that value. If not, it must go through Clean first,
 // because 1.250 may mean 1250.
 func (d Dialect) Literal(k Kind) bool {
-	return k != Real || d.Decimal == '.' || d.Decimal == 0 && d.Separator != ';'
+	return k != Real || d.mark() == '.'
+}
+
+// mark returns the decimal mark, or the usual one for the separator if it is not known.
+func (d Dialect) mark() byte {
+	switch {
+	case d.Decimal != 0:
+		return d.Decimal
+	case d.Separator == ';':
+		return ','
+	}
+	return '.'
 }
 
 // Clean returns the plain spelling of a cell of a kind other than Text. An empty result stands for null. The result
@@ -67,7 +78,8 @@ func (e *MarkError) Error() string {
 }
 
 // Number appends a number to dst with a decimal point and without thousands separators. It appends a cell that is
-// not a number unchanged. The error is a *MarkError.
+// not a number unchanged. If the decimal mark is not known, the number must have the usual one for the separator and
+// be unambiguous, so that a column never mixes both marks. The error is a *MarkError.
 func (d Dialect) Number(dst, cell []byte) ([]byte, error) {
 	point, isPoint := appendNumber(dst, cell, '.')
 	if isPoint && (d.Decimal == '.' || !bytes.ContainsAny(cell, ".,")) {
@@ -77,13 +89,15 @@ func (d Dialect) Number(dst, cell []byte) ([]byte, error) {
 	switch {
 	case !isPoint && !isComma:
 		return append(dst, cell...), nil
-	case isComma && (d.Decimal == ',' || d.Decimal == 0 && !isPoint):
+	case isPoint && isComma && d.Decimal == 0:
+		return dst, &MarkError{Cell: string(cell)}
+	case isComma && d.mark() == ',':
 		return comma, nil
-	case d.Decimal == 0 && !isComma:
+	case isPoint && d.mark() == '.':
 		point, _ = appendNumber(dst, cell, '.') // the second attempt has overwritten it
 		return point, nil
 	}
-	return dst, &MarkError{Cell: string(cell), Decimal: d.Decimal}
+	return dst, &MarkError{Cell: string(cell), Decimal: d.mark()}
 }
 
 // DecimalMark returns the only decimal mark with which a cell is a number, or 0 if there is none or both fit.

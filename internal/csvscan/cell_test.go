@@ -14,16 +14,16 @@ func TestCleanSpellsNumbersPlainly(t *testing.T) {
 		cell                  string
 		unknown, point, comma string // by the dialect's decimal mark
 	}{
-		{Real, " 19,90 ", "19.90", doubt, "19.90"},
+		{Real, " 19,90 ", doubt, doubt, "19.90"},
 		{Real, "19.90", "19.90", "19.90", doubt},
 		{Real, "1,250", doubt, "1250", "1.250"},
 		{Real, "1.250", doubt, "1.250", "1250"},
-		{Real, "0,750", "0.750", doubt, "0.750"},
+		{Real, "0,750", doubt, doubt, "0.750"},
 		{Real, "1,250.5", "1250.5", "1250.5", doubt},
-		{Real, "\u22121.234.567,5", "-1234567.5", doubt, "-1234567.5"},
-		{Real, "1\u00a0250,5", "1250.5", doubt, "1250.5"},
+		{Real, "\u22121.234.567,5", doubt, doubt, "-1234567.5"},
+		{Real, "1\u00a0250,5", doubt, doubt, "1250.5"},
 		{Real, "12,34,567", "1234567", "1234567", doubt},
-		{Real, "1,5E+03", "1.5E+03", doubt, "1.5E+03"},
+		{Real, "1,5E+03", doubt, doubt, "1.5E+03"},
 		{Real, "1,2,3", "1,2,3", "1,2,3", "1,2,3"},
 		{Real, "  ", "", "", ""},
 		{Integer, "+1'000", "1000", "1000", "1000"},
@@ -39,6 +39,19 @@ func TestCleanSpellsNumbersPlainly(t *testing.T) {
 			if string(plain) != want {
 				t.Errorf("%q with the mark %q gives %q, want %q", c.cell, mark, plain, want)
 			}
+		}
+	}
+}
+
+func TestUnknownMarkIsTheUsualOneOfTheSeparator(t *testing.T) {
+	for sep, cells := range map[byte][2]string{0: {"3.5", "3,5"}, '\t': {"3.5", "1.250,50"}, ';': {"3,5", "3.5"}} {
+		d := Dialect{Separator: sep}
+		if plain, err := d.Number(nil, []byte(cells[0])); err != nil || string(plain) != "3.5" {
+			t.Errorf("separator %q: %q gives %q, %v", sep, cells[0], plain, err)
+		}
+		plain, err := d.Number(nil, []byte(cells[1]))
+		if _, ok := errors.AsType[*MarkError](err); !ok {
+			t.Errorf("separator %q: %q gives %q, %v", sep, cells[1], plain, err)
 		}
 	}
 }

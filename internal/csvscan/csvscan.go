@@ -60,6 +60,8 @@ type Cutter struct {
 	// Recover ends a record with its first line if a quoted field runs over several lines and is followed by text. Its
 	// quote was left open, and what seems to close it belongs to another record.
 	Recover bool
+	// Columns is the number of fields of the header line, or 0. With it, Recover also applies if Swallows does.
+	Columns int
 }
 
 // Cut finds the first record of data. rec is its text without the line end, and size the number of bytes with it. A
@@ -75,9 +77,48 @@ func (c Cutter) Cut(data []byte) (rec []byte, size int) {
 	case end < 0:
 		return nil, 0
 	default:
+		if rec = Rest(data[:end]); c.Recover && c.Swallows(rec) {
+			return line, lineSize
+		}
 		_, n := Line(data[end:], c.CR)
-		return Rest(data[:end]), end + n
+		return rec, end + n
 	}
+}
+
+// Swallows reports whether a record is not a row of the file, and has such rows after its first line. A stray quote
+// then seems to close the one that the first line left open.
+func (c Cutter) Swallows(rec []byte) bool {
+	_, size := Line(rec, c.CR)
+	return size > 0 && c.RowsFollow(rec[size:]) && !c.isRow(rec)
+}
+
+// RowsFollow reports whether data starts with rows of the file, rather than with more text of a quoted field.
+func (c Cutter) RowsFollow(data []byte) bool {
+	const enough = 3
+	rows := 0
+	for rows < enough && c.Columns > 1 {
+		line, size := Line(data, c.CR)
+		if size == 0 {
+			break
+		}
+		if data = data[size:]; c.Blank(line) {
+			continue
+		}
+		if !c.isRow(line) {
+			return false
+		}
+		rows++
+	}
+	return rows > 0
+}
+
+// isRow reports whether a record is well-formed and has the fields of the header line.
+func (c Cutter) isRow(rec []byte) bool {
+	if bytes.IndexByte(rec, '"') < 0 {
+		return bytes.Count(rec, []byte{c.Sep()})+1 == c.Columns
+	}
+	fields, _, err := c.Split(rec, nil, nil)
+	return err == nil && len(fields) == c.Columns
 }
 
 // Line returns the first line of data without its line end, and the size with it, which is 0 if the line is not

@@ -1,0 +1,123 @@
+package file
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/batch"
+)
+
+// refuseRotated fails if a new file repeats the records of a file of which it may be the rotated form: one that is
+// gone or was replaced, or that has a related name. It also fails if a new file cannot be decompressed.
+func (e *Emitter) refuseRotated(ctx context.Context, starts []batch.Position) error {
+	if len(starts) == 0 || e.source.rotation != refuseRotation {
+		return nil
+	}
+	byStem, listed := map[string][]*generation{}, map[batch.Partition]bool{}
+	var replaced []*generation
+	for _, g := range e.generations() {
+		byStem[stem(g.id.Topic)], listed[g.id] = append(byStem[stem(g.id.Topic)], g), true
+		if g.mark.bytes == 0 {
+			continue
+		}
+		info, err := os.Stat(g.path)
+		if err != nil || g.info != nil && (!os.SameFile(info, g.info) || info.Size() < g.info.Size()) {
+			replaced = append(replaced, g)
+		}
+	}
+	for _, p := range starts {
+		if !listed[p.Partition] {
+			g := &generation{id: p.Partition, location: location{p.Topic, resolve(e.dir, p.Topic)}}
+			byStem[stem(p.Topic)] = append(byStem[stem(p.Topic)], g)
+		}
+	}
+	for _, p := range slices.Backward(starts) { // of two equal files, the error is about the one with the longer name
+		var related []*generation
+		for _, s := range originalStems(p.Topic) {
+			related = append(related, byStem[s]...)
+		}
+		related = slices.DeleteFunc(related, func(g *generation) bool { return g.id == p.Partition })
+		at := location{p.Topic, resolve(e.dir, p.Topic)}
+		err := e.source.checkCompression(p.Topic)
+		if g := e.source.repeated(ctx, at, replaced, related); g != nil {
+			err = batch.NewError(batch.Permanent, batch.CodeFileChanged, "open",
+				fmt.Errorf("this new file starts with the records of %q, which would be counted twice", g.id.Topic),
+				"set rotate: true to follow rotated files, or move the file away; set rotate: false if its records are new")
+		}
+		if err != nil {
+			return at.located("open", p.Partition, batch.NoOffset, err)
+		}
+	}
+	return context.Cause(ctx)
+}
+
+// repeated returns the generation whose records a new file repeats, or nil. The file either starts with all that was
+// read of it, or is a copy of the beginning of a related file.
+func (r *reading) repeated(ctx context.Context, at location, replaced, related []*generation) *generation {
+	read := slices.DeleteFunc(slices.Concat(replaced, related), func(g *generation) bool { return g.mark.bytes == 0 })
+	if same, _ := r.startsWith(ctx, at.path, read, (*generation).position); len(same) > 0 {
+		return same[0]
+	}
+	sniffing := *r
+	sniffing.sniff = true
+	for _, g := range related {
+		peer := uncompressed(at.name) == at.name && stem(at.name) == stem(g.id.Topic) // as part.aa and part.ab
+		if !peer && sniffing.isPrefix(ctx, at.path, g.path) {
+			if form, _, _ := sniffing.begin(ctx, at.path); form != nil { // a file without records repeats none
+				return g
+			}
+		}
+	}
+	return nil
+}
+
+// checkCompression fails if the name of a file says that it is compressed in a way that the source does not read.
+func (r *reading) checkCompression(name string) error {
+	ext := path.Ext(name)
+	known := compressionByExtension[strings.ToLower(ext)]
+	switch {
+	case r.container != nil || r.format.Compression != "":
+	case isForeignCompression(ext):
+		return configuration(fmt.Errorf("%s files cannot be decompressed", ext),
+			"decompress the file or move it away, and compress rotated files with gzip or zstd")
+	case known != "" && !r.sniff && r.compressionOf(name, nil) == "":
+		return configuration(fmt.Errorf("%s files are not decompressed for this decoder", ext),
+			"set compression: "+known+", or rotate: true if it is a rotated log")
+	}
+	return nil
+}
+
+// refuseSkipped fails if a file that only has a name like that of a log may hold a generation that was never read: the
+// log has been rotated, and the file is newer than the last generation. others hold the generations of the log.
+func (s *search) refuseSkipped(ctx context.Context, file *logFile, others []*logFile) error {
+	var last *generation
+	for _, g := range s.all {
+		if g.id.Topic == file.like {
+			last = g
+		}
+	}
+	if last == nil {
+		return nil
+	}
+	var newer bool
+	switch home := s.home[last]; {
+	case home == nil:
+		newer = last.info == nil || file.info.ModTime().After(last.info.ModTime())
+	case home.name == file.like: // it has not been rotated
+	case datedInfix.MatchString(home.log) && datedInfix.MatchString(file.log):
+		newer = file.log > home.log // compression may have changed the times
+	default:
+		newer = file.info.ModTime().After(home.info.ModTime())
+	}
+	if !newer || s.isCopy(ctx, file, others) {
+		return nil
+	}
+	return batch.NewError(batch.Permanent, batch.CodeFileChanged, "open",
+		errors.New("the log was rotated, and this newer file may hold lines of it that have not been read"),
+		"add the file to paths if it is a rotated log, as with a pattern such as app*.log; otherwise move it away")
+}
