@@ -46,6 +46,11 @@ type Emitter struct {
 	err     error
 	closed  bool
 
+	// refused is the permanent error of looking for files. A replay reads only recorded ranges, and does not get it.
+	refused error
+	// replaying says that the emitter was opened as a replay opens it, and has not been asked for new files since.
+	replaying bool
+
 	cursors cursors
 }
 
@@ -85,6 +90,10 @@ func (e *Emitter) rotates() bool { return e.source.rotation == followRotation }
 func (e *Emitter) Discovered() []batch.Position {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	if e.replaying && e.refused != nil {
+		e.signal()
+	}
+	e.replaying = false
 	fresh := e.fresh
 	e.fresh = nil
 	return fresh
@@ -206,7 +215,10 @@ func (e *Emitter) surface(f *partition) {
 func (e *Emitter) Err() error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.err
+	if e.err != nil || e.replaying {
+		return e.err
+	}
+	return e.refused
 }
 
 // Status lists the admitted files.
@@ -233,6 +245,10 @@ func (e *Emitter) Status() []emitter.Status {
 // record at which a damaged file ends counts, so that the run ends with the error and not as if it had caught up.
 func (e *Emitter) Ends(ctx context.Context) (map[batch.Partition]int64, error) {
 	e.mu.Lock()
+	if err := e.refused; err != nil {
+		e.mu.Unlock()
+		return nil, err
+	}
 	e.bounded = true
 	order := slices.Clone(e.order)
 	for _, f := range order {

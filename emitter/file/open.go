@@ -69,10 +69,8 @@ func (e *Emitter) find(ctx context.Context, saved []batch.Position, first bool) 
 		e.bind(files)
 		err = e.refuseRotated(ctx, e.fresh)
 	}
-	if err != nil && len(saved) == 0 && !first && batch.KindOf(err) == batch.Permanent {
-		// A replay opens the source like this. It reads only recorded ranges, so a refused file must not stop it.
-		e.err, e.fresh = err, nil
-		e.signal()
+	if e.replaying = len(saved) == 0 && !first; err != nil && e.replaying && batch.KindOf(err) == batch.Permanent {
+		e.refused, e.fresh = err, nil
 		return nil
 	}
 	return err

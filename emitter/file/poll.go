@@ -37,7 +37,7 @@ func (e *Emitter) poll() {
 		case err == nil || e.ctx.Err() != nil:
 		case batch.KindOf(err) == batch.Permanent:
 			e.mu.Lock()
-			e.err = cmp.Or(e.err, err)
+			e.refused = cmp.Or(e.refused, err)
 			e.mu.Unlock()
 			e.signal()
 		default:

@@ -137,9 +137,10 @@ func TestCopyAtTheFirstStartIsNotCountedTwice(t *testing.T) {
 		wantError(t, err, batch.CodeFileChanged, name, "counted twice")
 
 		replay := open(t, d.dir, emitter.Lines, "app*")
-		if starts, err := replay.Open(t.Context(), nil, false); err != nil || len(starts) > 0 {
+		if starts, err := replay.Open(t.Context(), nil, false); err != nil || len(starts) > 0 || replay.Err() != nil {
 			t.Errorf("opening for a replay gives %v, %v", starts, err)
 		}
+		replay.Discovered() // only a run asks
 		wantError(t, replay.Err(), batch.CodeFileChanged, name)
 		d.must(replay.Close(t.Context()))
 	}
