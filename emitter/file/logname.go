@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"os"
 	"path"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -100,11 +99,7 @@ func (e *Emitter) withRotated(files []found) []found {
 		logs[parseLogName(file.name).log], listed[file.name] = true, true
 	}
 	for _, g := range e.generations() {
-		matches := func(glob string) bool {
-			ok, _ := filepath.Match(filepath.Clean(glob), filepath.FromSlash(g.id.Topic))
-			return ok
-		}
-		if !listed[g.id.Topic] && slices.ContainsFunc(e.source.globs, matches) {
+		if !listed[g.id.Topic] && e.source.matches(g.id.Topic) {
 			logs[g.id.Topic] = true
 		}
 	}

@@ -88,6 +88,15 @@ func expand(dir string, globs []string) ([]found, error) {
 	return all, nil
 }
 
+// matches reports whether the source's paths name a file, which need not exist.
+func (s Source) matches(name string) bool {
+	return slices.ContainsFunc(s.globs, func(glob string) bool {
+		glob, name := filepath.Clean(glob), filepath.FromSlash(name)
+		ok, _ := filepath.Match(glob, name) // Open has checked the patterns
+		return ok || glob == name
+	})
+}
+
 func hidden(path string) bool { return strings.HasPrefix(filepath.Base(path), ".") }
 
 func resolve(dir, path string) string {

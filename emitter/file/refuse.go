@@ -21,6 +21,9 @@ func (e *Emitter) refuseRotated(ctx context.Context, starts []batch.Position) er
 	byStem, listed := map[string][]*generation{}, map[batch.Partition]bool{}
 	var replaced []*generation
 	for _, g := range e.generations() {
+		if g.gone && !e.source.matches(g.id.Topic) {
+			continue // it was taken off the paths
+		}
 		byStem[stem(g.id.Topic)], listed[g.id] = append(byStem[stem(g.id.Topic)], g), true
 		if g.mark.bytes == 0 {
 			continue

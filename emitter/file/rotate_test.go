@@ -191,6 +191,18 @@ func TestGenerationUnderASimilarNameIsNotSkipped(t *testing.T) {
 	}
 }
 
+func TestFileTakenOffThePathsIsNotAnOriginal(t *testing.T) {
+	d := logDir{t, t.TempDir()}
+	d.log("a")
+	r := mustBegin(t, open(t, d.dir, emitter.Lines, "app.log"), nil)
+	r.expect("a")
+	r.close()
+	d.rename("app.log", "copy.log")
+	r = mustBegin(t, open(t, d.dir, emitter.Lines, "copy.log"), r.at)
+	defer r.close()
+	r.expect("a")
+}
+
 func TestEqualFilesAreBothRead(t *testing.T) {
 	d := logDir{t, t.TempDir()}
 	put(t, d.path("jan"), "a\n")
