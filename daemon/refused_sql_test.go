@@ -94,6 +94,29 @@ sinks:
 	db.expect("SELECT id::text FROM child", "7")
 }
 
+func TestForeignKeyBetweenSinksDropsNoValidRow(t *testing.T) {
+	t.Parallel()
+	db := newRefusingDB(t, "CREATE TABLE orders (id int PRIMARY KEY); CREATE TABLE payments (id int REFERENCES orders)")
+	j := newJob(t, nil, `pipeline: linked
+connections: {postgres: {url: "`+db.url+`"}}
+on_bad_record: skip
+sources: {in: {file: {paths: [in.jsonl]}, decode: json, types: {id: int}}}
+streams: {rows: {from: in, steps: [{filter: id > 0}]}}
+sinks:
+  orders: {from: rows, postgres: {table: orders, columns: [id]}}
+  payments: {from: rows, postgres: {table: payments, columns: [id]}}
+`)
+	j.put("in.jsonl", lines(`{"id":7}`))
+	const remedy = `ALTER TABLE "public"."payments" ALTER CONSTRAINT "payments_id_fkey" DEFERRABLE INITIALLY DEFERRED`
+	code, _, errs := j.command(j.runArgs("--until", "caught-up")...)
+	if code == 0 || !strings.Contains(errs, remedy) {
+		t.Fatalf("exit code %d: %s", code, errs)
+	}
+	db.exec(remedy)
+	j.run(0)
+	db.expect("SELECT id::text FROM payments", "7")
+}
+
 // Batches in flight have read the expiry bookkeeping of a batch from before its rows were refused.
 func TestRefusedRowsExpireAsAReplayExpects(t *testing.T) {
 	t.Parallel()
