@@ -142,6 +142,9 @@ linters:
   exclusions:
     generated: strict
     rules:
+      # These functions read the rows and check their error.
+      - linters: [rowserrcheck]
+        source: sqldb\.(Texts|Pairs)\(
       # Clocks and random numbers are forbidden where a result is computed, and there alone.
       - linters: [forbidigo]
         path-except: ^(agg|batch|codec|coordinator|decimal|emitter|spec|state|txstate|window)/[^/]+\.go$|^internal/(btree|changelog|csvscan|dataflow|enc|exchange|exec|expr|jsonscan|names|plan|query|value|vec|vecop|windowop)/

@@ -33,7 +33,7 @@ import (
 var (
 	// Sources are the connectors under "sources". A source may also implement emitter.Listing, emitter.Surveyed,
 	// emitter.Resending, doctor.Checker, engine.MirroredSource and engine.ExportedSource.
-	Sources = &Table[emitter.Source]{reserved: []string{"decode", "types", "time", "on_bad_record", "load"}}
+	Sources = &Table[emitter.Source]{reserved: []string{"decode", "decode_key", "tombstones", "types", "time", "on_bad_record", "load"}}
 	// Sinks are the connectors under "sinks".
 	Sinks = &Table[Sink]{reserved: []string{"from", "encode", "fields"}}
 	// States are the connectors under "states".

@@ -36,11 +36,11 @@ func (p *path) defineMembers(label string, names []string) {
 			continue
 		}
 		if field, within, ok := p.owner(name); ok {
-			src := fieldText(field)
-			for member := range strings.SplitSeq(within, ".") {
-				src += "[" + strconv.Quote(member) + "]"
+			members := strings.Split(within, ".")
+			for i, member := range members {
+				members[i] = strconv.Quote(member)
 			}
-			p.compute(label, name, src)
+			p.compute(label, name, fieldText(field)+"["+strings.Join(members, "][")+"]")
 		}
 	}
 }

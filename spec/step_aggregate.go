@@ -147,6 +147,7 @@ func (s *aggregateStep) describe() string {
 		sent = "; rows are sent on when their windows close"
 	case plan.EmitUpdates:
 		sent = "; rows that change are sent on"
+	default:
 	}
 	return describeState(a.State, how, sent)
 }

@@ -151,7 +151,7 @@ func (p *progress) readTo(ctx context.Context, r io.Reader, end int64, cr bool, 
 		}
 		n, err := r.Read(buf[:min(end-p.pos, int64(len(buf)))])
 		p.add(buf[:n], cr)
-		if err == io.EOF || p.pos == end {
+		if errors.Is(err, io.EOF) || p.pos == end {
 			break
 		} else if err != nil {
 			return err
@@ -176,7 +176,7 @@ func (l *landmarks) set(s *stream, end int64) error {
 	}
 	buf := make([]byte, min(end, landmarkSize))
 	for _, at := range [...]int64{0, end - int64(len(buf))} {
-		if _, err := s.f.ReadAt(buf, at); err == io.EOF {
+		if _, err := s.f.ReadAt(buf, at); errors.Is(err, io.EOF) {
 			return &changed{at: fingerprint{bytes: end}}
 		} else if err != nil {
 			return err
@@ -225,7 +225,7 @@ func (c *cutter) resume(ctx context.Context, next int64, fp fingerprint) error {
 	}
 	endsLine := c.last == '\n' || c.last == '\r' && c.form.cr
 	if c.tail = c.form.byLine() && c.container == nil && !endsLine; c.tail {
-		if err := c.fill(ctx); err != nil && err != io.EOF {
+		if err := c.fill(ctx); err != nil && !errors.Is(err, io.EOF) {
 			return err
 		}
 		_, _, err := c.endTail(c.have)
@@ -256,7 +256,7 @@ func (c *cutter) fill(ctx context.Context) (err error) {
 			if len(c.have) > had {
 				c.seen.note(c.pos, c.have)
 			}
-			if err == nil || err == io.EOF {
+			if err == nil || errors.Is(err, io.EOF) {
 				return cmp.Or(c.checkHead(), err)
 			}
 			return err
@@ -307,7 +307,7 @@ func (c *cutter) cut(ctx context.Context, end ending) (*block, error) {
 			return nil, cmp.Or(context.Cause(ctx), readErr)
 		}
 		now := growing
-		if readErr == io.EOF {
+		if errors.Is(readErr, io.EOF) {
 			if now = end; c.complete {
 				now = final
 			}
@@ -317,7 +317,7 @@ func (c *cutter) cut(ctx context.Context, end ending) (*block, error) {
 		}
 		full := len(c.have) > c.record
 		if !c.known && (readErr != nil || full || sampled(c.have)) {
-			if err := c.detect(readErr == io.EOF); err != nil {
+			if err := c.detect(errors.Is(readErr, io.EOF)); err != nil {
 				return nil, err
 			}
 		}

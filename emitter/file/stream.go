@@ -149,7 +149,7 @@ type decompressor struct {
 
 func (d *decompressor) Read(p []byte) (n int, _ error) {
 	if d.err == nil {
-		if n, d.err = d.r.Read(p); d.err != io.EOF {
+		if n, d.err = d.r.Read(p); !errors.Is(d.err, io.EOF) {
 			d.err = corrupt("compressed ", d.err)
 		}
 	}
@@ -191,7 +191,7 @@ func (c *containerReader) Read(p []byte) (int, error) {
 	switch {
 	case c.buf.Len() > 0:
 		return c.buf.Read(p)
-	case c.err == io.EOF:
+	case errors.Is(c.err, io.EOF):
 		return 0, io.EOF
 	}
 	return 0, corrupt("", c.err)

@@ -25,8 +25,8 @@ func (m *meter) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, 
 	return out, err
 }
 
+// Compressing the records takes seconds, so the test does not run in parallel with those that have timeouts.
 func TestCompressedRecordsStayWithinTheBuffer(t *testing.T) {
-	t.Parallel()
 	const size, total, maxBuffer = 100 << 10, 400, 1 << 20
 	for _, partitions := range []int32{1, 100} {
 		t.Run(fmt.Sprint(partitions, " partitions"), func(t *testing.T) {

@@ -108,6 +108,7 @@ func (e *Exchange) explain(shards int) string {
 				what = "the rows of windows that close"
 			case EmitUpdates | EmitCloses:
 				what = "the new values, and the rows of windows that close"
+			default:
 			}
 		}
 		parts = append(parts, "then a task for each shard takes "+what+" on")
