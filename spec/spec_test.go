@@ -19,7 +19,7 @@ pipeline: p
 # ${NOPE}
 sources:
   s:
-    kafka: {brokers: ["localhost:9092"], topics: ["${T}"], sasl: {mechanism: PLAIN, user: u, password: "${PW}"}}
+    kafka: {brokers: ["localhost:9092"], topics: [t], sasl: {mechanism: PLAIN, user: "${T}", password: "${PW}"}}
     decode: string
 streams:
   x: {from: s, steps: [{aggregate: {n: count()}}]}
@@ -34,8 +34,8 @@ streams:
 	if k.SASL.Password != secret {
 		t.Errorf("the password arrives as %q", k.SASL.Password)
 	}
-	if k.Topics[0] != "${PW}" {
-		t.Errorf("a variable's content is read again: %q", k.Topics[0])
+	if k.SASL.User != "${PW}" {
+		t.Errorf("a variable's content is read again: %q", k.SASL.User)
 	}
 	if k.Group != "tridentd-p" {
 		t.Errorf("group %q", k.Group)

@@ -31,7 +31,7 @@ func sample(t testing.TB, task int) *exchange.TaskOutput {
 	headers := []batch.Header{{Key: "null"}, {Key: "empty", Value: []byte{}}}
 	return &exchange.TaskOutput{
 		Task: task, Partition: p, Input: batch.Input{Records: 4, Bytes: 40, Digest: 1 << 63}, EventTime: -5, Filtered: 2,
-		Deltas: []*plan.Deltas{d},
+		Deltas: []*plan.Deltas{d}, Warnings: []plan.Warning{{Subject: "field", Text: "absent", Remedy: "rename it"}},
 		Sinks: [][]sink.Record{
 			{{Offset: 3, Topic: "out", Timestamp: sink.NoTimestamp, Key: []byte("k"), Value: []byte{}, Headers: headers}, {}},
 			nil,
@@ -39,7 +39,7 @@ func sample(t testing.TB, task int) *exchange.TaskOutput {
 		Rejected: []plan.Rejected{
 			{
 				Kind: plan.RejectLate, Offset: 9, Timestamp: 8, Key: []byte{}, Value: []byte("v"), Headers: headers,
-				Step: "window", Cause: "late", From: &plan.Origin{Partition: p, Offset: 6},
+				Step: "window", Cause: "late", Remedy: "wait", From: &plan.Origin{Partition: p, Offset: 6},
 			},
 			{Kind: plan.RejectBad},
 		},
@@ -49,7 +49,7 @@ func sample(t testing.TB, task int) *exchange.TaskOutput {
 // A field that is added to one of these types must be added to the sample, and so to the wire format.
 func TestSampleSetsEveryField(t *testing.T) {
 	out := sample(t, 1)
-	for _, v := range []any{*out, out.Input, out.Partition, out.Sinks[0][0], out.Rejected[0], *out.Rejected[0].From} {
+	for _, v := range []any{*out, out.Input, out.Partition, out.Sinks[0][0], out.Rejected[0], *out.Rejected[0].From, out.Warnings[0]} {
 		for field, value := range reflect.ValueOf(v).Fields() {
 			if value.IsZero() {
 				t.Errorf("%T.%s is not set", v, field.Name)
