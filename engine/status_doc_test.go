@@ -62,7 +62,9 @@ func members(t reflect.Type) []string {
 	promoted := map[string]bool{}
 	if t.Kind() == reflect.Struct {
 		for f := range t.Fields() {
-			if f.IsExported() {
+			if f.Anonymous && f.Name == "Findings" { // it has no alias, so Status lists its fields
+				all = append(all, members(f.Type)...)
+			} else if f.IsExported() {
 				all = append(all, f.Name+" "+strings.NewReplacer("run.", "", "notice.", "", "exec.", "").Replace(f.Type.String()))
 			}
 			if f.Anonymous {

@@ -136,8 +136,12 @@ func (p *pipeline) dedup(in relation) {
 
 // functions are those that give an integer, in YAML and in SQL.
 var functions = [][2]string{
-	{"count()", "count(*)"}, {"sum(v)", "sum(v)"}, {"min(v)", "min(v)"}, {"max(v)", "max(v)"},
-	{"count_if((v ?? 0) > 2)", "count(*) FILTER (WHERE v > 2)"}, {"count_distinct(v)", "count(DISTINCT v)"},
+	{"count()", "count(*)"},
+	{"sum(v)", "sum(v)"},
+	{"min(v)", "min(v)"},
+	{"max(v)", "max(v)"},
+	{"count_if((v ?? 0) > 2)", "count(*) FILTER (WHERE v > 2)"},
+	{"count_distinct(v)", "count(DISTINCT v)"},
 }
 
 func (p *pipeline) aggregate(in relation) {

@@ -14,14 +14,17 @@ import (
 )
 
 func TestScreenMatchesSingleStatementsPostgres(t *testing.T) { matchesSingleStatements(t, server(t)) }
-func TestRefillWithoutRefusedRowsPostgres(t *testing.T)      { refillsWithoutRefusedRows(t, server(t)) }
+
+func TestRefillWithoutRefusedRowsPostgres(t *testing.T) { refillsWithoutRefusedRows(t, server(t)) }
 
 func TestUniqueValuesChangeHandsPostgres(t *testing.T) {
 	uniqueValuesChangeHands(t, server(t), "UNIQUE (mail)")
 }
+
 func TestExcludedValuesChangeHands(t *testing.T) {
 	uniqueValuesChangeHands(t, server(t), "EXCLUDE (mail WITH =)")
 }
+
 func TestRefusedUpdateKeepsForeignDataPostgres(t *testing.T) {
 	refusedUpdateKeepsForeignData(t, server)
 }

@@ -210,13 +210,16 @@ tests:
           states:
             byk: ROWS
 `
-	const one = "{k: 1, cause: broken glass, n: 1}, {k: 1.5, cause: broken glass, n: 1}, "
+	const (
+		one   = "{k: 1, cause: broken glass, n: 4}, " // 1 and 1.0 are one key
+		other = "{k: 1.5, cause: broken glass, n: 1}, "
+	)
 	for rows, want := range map[string]string{
-		one + `{k: 1.0, cause: broken glass, n: 3}, {k: "1", cause: broken glass, n: 2}, {k: true, cause: broken glass, n: 1}`: "",
-		one + `{k: "1", cause: broken glass, n: 2}, {k: true, cause: broken glass, n: 1}`:                                      "+ 1",
-		one + `{k: 1.0, cause: broken glass, n: 3}, {k: true, cause: broken glass, n: 1}`:                                      "+ 1",
-		one + `{k: 1.0, cause: broken glass, n: 3}, {k: "1", cause: glass, n: 2}, {k: true, cause: broken glass, n: 1}`:        "- 1  glass ",
-		one + `{k: 1.0, cause: broken glass, n: 3}, {k: "1", cause: broken glass, n: 2}, {k: "true", cause: broken glass}`:     "- true",
+		one + other + `{k: "1", cause: broken glass, n: 2}, {k: true, cause: broken glass, n: 1}`: "",
+		other + `{k: "1", cause: broken glass, n: 2}, {k: true, cause: broken glass, n: 1}`:       "+ 1",
+		one + other + `{k: true, cause: broken glass, n: 1}`:                                      "+ 1",
+		one + other + `{k: "1", cause: glass, n: 2}, {k: true, cause: broken glass, n: 1}`:        "- 1  glass ",
+		one + other + `{k: "1", cause: broken glass, n: 2}, {k: "true", cause: broken glass}`:     "- true",
 	} {
 		p, tests, err := load(t, "p.yaml", map[string]string{"p.yaml": strings.Replace(pipeline, "ROWS", "["+rows+"]", 1)})
 		if err != nil {

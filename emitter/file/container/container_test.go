@@ -47,8 +47,12 @@ type order struct {
 
 var orders = []order{
 	{
-		1, true, new("n"), "Rome", -1250, 1<<64 - 1, 1, 1_000_001, deprecated.Int96{1000, 0, 5_373_484},
-		[]line{{"a", []int32{1, 2}}, {"b", nil}, {"c", []int32{3}}}, map[int32]string{7: "x"}, []float64{0.5, 1.5}, &line{SKU: "m"},
+		1, true, new("n"), "Rome", -1250, 1<<64 - 1, 1, 1_000_001,
+		deprecated.Int96{1000, 0, 5_373_484},
+		[]line{{"a", []int32{1, 2}}, {"b", nil}, {"c", []int32{3}}},
+		map[int32]string{7: "x"},
+		[]float64{0.5, 1.5},
+		&line{SKU: "m"},
 	},
 	{ID: 2, Legacy: deprecated.Int96{0, 0, 2_440_588}},
 }
