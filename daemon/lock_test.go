@@ -399,7 +399,13 @@ func TestLockDeposedMaster(t *testing.T) {
 		cancel()
 	}
 	stop()
-	w.run(0)
+	// The mirror must first abort the deposed leader's transaction. On a busy broker that outlasts the grace period of a
+	// run this short, which then says that the next run writes the offsets.
+	for deadline := time.Now().Add(patience); strings.Contains(w.run(0), "the next run writes it"); {
+		if time.Now().After(deadline) {
+			t.Fatal("no run has written the offsets")
+		}
+	}
 	w.exact()
 }
 
