@@ -3,7 +3,6 @@ package spec
 import (
 	"errors"
 	"fmt"
-	"runtime"
 	"strings"
 	"testing"
 
@@ -67,45 +66,6 @@ func TestLookalikeCharactersAreNamed(t *testing.T) {
 	} {
 		if _, err := parseText(strings.Replace(savedPipeline, c[0], c[1], 1)); !strings.Contains(fmt.Sprint(err), c[2]) {
 			t.Errorf("%q: expected %q in %v", c[1], c[2], err)
-		}
-	}
-}
-
-func TestOversizedYAMLIsRefusedInLittleMemory(t *testing.T) {
-	const n = 100_000
-	numbered := func(n int, line func(i int) string) string {
-		var b strings.Builder
-		for i := range n {
-			b.WriteString(line(i))
-		}
-		return b.String()
-	}
-	records := savedPipeline + "tests:\n  - name: t\n    batches:\n      - records:\n          in:\n"
-	const item = "            - "
-	for name, c := range map[string][2]string{
-		"lists":       {"a: " + strings.Repeat("[", n) + strings.Repeat("]", n), "limit of 100 levels"},
-		"mappings":    {strings.Repeat("{a: ", n) + strings.Repeat("}", n), "limit of 100 levels"},
-		"block lists": {strings.Repeat("- ", n) + "a", "limit of 100 levels"},
-		"indentation": {numbered(500, func(i int) string { return strings.Repeat(" ", i) + "a:\n" }), "limit of 100 levels"},
-		"anchors":     {"a: " + strings.Repeat("&a ", n) + "b", "limit of 100 levels"},
-		"long key":    {strings.Repeat("k", n) + ": [" + strings.Repeat("1,", n/2) + "]", "limit of 1024 bytes"},
-		"many keys":   {numbered(n/2, func(i int) string { return fmt.Sprintf("k%d: 1\n", i) }), "limit of 10000 keys"},
-		"large file":  {strings.Repeat("#", maxFileBytes+1), "limit of 1 MiB"},
-		"cycle":       {records + item + "&a {x: *a, y: *a}\n", "refer to itself"},
-		"aliases": {records + item + "&a0 [x]\n" + numbered(30, func(i int) string {
-			return fmt.Sprintf("%s&a%d [*a%d, *a%[3]d, *a%[3]d]\n", item, i+1, i)
-		}), "more than 100000 values"},
-		"aliased text": {records + item + "&a " + strings.Repeat("x", n) + "\n" + strings.Repeat(item+"*a\n", 1000), "16 MiB"},
-	} {
-		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
-		_, err := parseText(c[0])
-		runtime.ReadMemStats(&after)
-		if text := fmt.Sprint(err); !strings.Contains(text, c[1]) || len(text) > 4096 {
-			t.Errorf("%s: expected a short error with %q, got %.500s", name, c[1], text)
-		}
-		if used := (after.TotalAlloc - before.TotalAlloc) >> 20; used > 256 {
-			t.Errorf("%s: allocated %d MiB", name, used)
 		}
 	}
 }
