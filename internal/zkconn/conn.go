@@ -255,7 +255,10 @@ func (c *Conn) dial(g *generation, server string) (net.Conn, error) {
 		return nil, errors.New(f.text)
 	}
 	l := &line{Conn: conn, owner: c, gen: g, server: server, deadline: deadline}
-	// A close of the Conn ends a handshake; the line that stands is ended by Close itself, behind the session.
+	// Closing the Conn interrupts a handshake. Close itself ends an established line, after its session. If the context
+	// has already ended, end starts at once, and the lock makes it wait until forget is set.
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	l.forget = context.AfterFunc(g.ctx, func() { l.end(&failure{code: batch.CodeZKCut, text: "the connection has been closed"}) })
 	return l, nil
 }

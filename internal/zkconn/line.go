@@ -54,7 +54,7 @@ type line struct {
 	have int
 	skip int
 
-	// forget ends the watch over the generation's context. Set before the line is used.
+	// forget stops watching the generation's context. It is set once, under mu, before the line is used.
 	forget func() bool
 
 	mu      sync.Mutex    // may be taken under Conn.mu, not the other way round
