@@ -151,6 +151,8 @@ func JoinSchema(name string, key, values []state.Column) state.Schema {
 // which rows wait; the caller sets its TimeSources.
 func JoinWithin(e *plan.Exchange, op Join, waiting state.Schema) *plan.State {
 	e.State = &plan.State{Schema: waiting}
-	e.Operator = func() plan.Operator { return &Join{Within: op.Within, Pairs: op.Pairs, Alone: op.Alone} }
+	e.Operator = func() plan.Operator {
+		return &Join{Within: op.Within, Between: op.Between, Window: op.Window, Pairs: op.Pairs, Alone: op.Alone}
+	}
 	return e.State
 }

@@ -9,19 +9,25 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/window"
 )
 
-// Join is the operator of joins of two sides in event time: two rows of a key meet if their times lie no more than Within apart. A row
-// waits until the watermark has passed its time by more than Within: whatever comes then for the other side is either late, and
-// nobody sends it here, or lies too far away. So which rows meet doesn't depend on the batches that they come in.
+// Join is the operator of interval joins and window joins. Two rows of a key match if their event times satisfy Window,
+// or else Between, or else Within. A row waits until the watermark has passed the last time that could match it: any
+// match that arrives after that is late and is not sent here. So the matches do not depend on batch boundaries.
 //
-// Pairs are handed on in the batch that brings the later of their rows, by that row; rows without a partner when they have
-// waited. Rows are in the order of time, then of what they are made of: it doesn't show which side is which, nor how rows arrived.
+// A pair is emitted in the batch that brings the second of its rows, and an unmatched row when it stops waiting. Rows
+// are processed in order of time and then of content, so the order of their arrival within a batch has no effect.
 type Join struct {
-	Within int64 // nanoseconds
-	// Pairs hands on each two rows that meet; without it only Alone does.
+	// Within is the largest distance between matching times, in nanoseconds.
+	Within int64
+	// Between, if not nil, bounds the time of side 1 minus the time of side 0.
+	Between *Bounds
+	// Window, if not nil, matches rows in the same window. The windows must tumble in event time.
+	Window *window.Windows
+	// Pairs emits the matching pairs.
 	Pairs bool
-	// Alone hands on the rows of a side that have met none.
+	// Alone emits, by side, the rows that have no match.
 	Alone [2]bool
 
 	kept  []joinRow // that waited before the batch
@@ -102,38 +108,38 @@ func (o *Join) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) ([]byte, 
 		}
 	}
 	o.merge()
-	n := 0
-	for ; n < len(o.kept) && plus(o.kept[n].time, o.Within) < c.Now; n++ {
-		r := &o.kept[n]
-		if !o.Alone[r.side] || r.met {
-			continue
-		}
-		j := Joined{Time: plus(r.time, o.Within)}
-		j.Has[r.side], j.Rows[r.side] = true, r.wire
-		if err := o.send(c, &j); err != nil {
-			return nil, false, err
+	waiting := o.kept[:0]
+	for _, r := range o.kept {
+		j := Joined{Time: o.deadline(r.side, r.time)}
+		if j.Time >= c.Now {
+			waiting = append(waiting, r)
+		} else if o.Alone[r.side] && !r.met {
+			j.Has[r.side], j.Rows[r.side] = true, r.wire
+			if err := o.send(c, &j); err != nil {
+				return nil, false, err
+			}
 		}
 	}
-	if n == len(o.kept) {
+	if len(waiting) == 0 {
 		return nil, false, nil
 	}
-	o.val = o.store(o.val[:0], o.kept[n:])
+	o.val = o.store(o.val[:0], waiting)
 	return o.val, true, nil
 }
 
 // meet brings a fresh row together with all that are there before it.
 func (o *Join) meet(c *plan.KeyContext, at int) error {
 	r := &o.fresh[at]
+	first, last := o.reach(r.side, r.time)
 	from := func(rows []joinRow) int {
-		i, _ := slices.BinarySearchFunc(rows, r.time, func(s joinRow, t int64) int {
-			if plus(s.time, o.Within) < t {
+		i, _ := slices.BinarySearchFunc(rows, first, func(s joinRow, t int64) int {
+			if s.time < t {
 				return -1
 			}
 			return 1
 		})
 		return i
 	}
-	last := plus(r.time, o.Within)
 	kept, fresh := o.kept[from(o.kept):], o.fresh[:at]
 	fresh = fresh[from(fresh):]
 	for {
@@ -192,8 +198,16 @@ func (o *Join) merge() {
 // Wake is part of plan.Operator.
 func (o *Join) Wake(val []byte) int64 {
 	r := reader{b: val}
-	r.byte()
-	end := plus(plus(r.varint(), o.Within), 1) // of the row that has waited longest
+	end := int64(math.MaxInt64)
+	for len(r.b) > 0 {
+		side, t := int(r.byte()&1), r.varint()
+		if r.sized(); t >= end {
+			break
+		}
+		if end = min(end, plus(o.deadline(side, t), 1)); o.Between == nil {
+			break // both sides wait equally long
+		}
+	}
 	if r.err != nil || end == math.MaxInt64 {
 		return plan.NoWake
 	}

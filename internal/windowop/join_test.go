@@ -6,11 +6,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"pgregory.net/rapid"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/window"
 )
 
 // joinWorld runs a Join on one key.
@@ -55,24 +57,48 @@ func TestJoinAgainstModel(t *testing.T) {
 			Within: rapid.Int64Range(0, 6).Draw(t, "within"), Pairs: rapid.Bool().Draw(t, "pairs"),
 			Alone: [2]bool{rapid.Bool().Draw(t, "alone 0"), rapid.Bool().Draw(t, "alone 1")},
 		}}
+		// matches takes the times of sides 0 and 1.
+		matches := func(a, b int64) bool { return max(a-b, b-a) <= w.op.Within }
+		switch rapid.IntRange(0, 2).Draw(t, "mode") {
+		case 1:
+			lower := rapid.Int64Range(-6, 6).Draw(t, "lower")
+			upper := rapid.Int64Range(lower, 6).Draw(t, "upper")
+			w.op.Between = &Bounds{lower, upper}
+			matches = func(a, b int64) bool { return a+lower <= b && b <= a+upper }
+		case 2:
+			size := rapid.Int64Range(1, 7).Draw(t, "size")
+			offset := rapid.Int64Range(0, size-1).Draw(t, "offset")
+			w.op.Window = new(window.Tumbling(time.Duration(size)).Offset(time.Duration(offset)))
+			matches = func(a, b int64) bool { return (a+size-offset)/size == (b+size-offset)/size }
+		}
 		type row struct {
 			side int
 			time int64
 			text string
 		}
+		meets := func(r row, at int64) bool {
+			return r.side == 0 && matches(r.time, at) || r.side == 1 && matches(at, r.time)
+		}
+		deadline := func(r row) int64 {
+			at := r.time + 7
+			for at > r.time && !meets(r, at) {
+				at--
+			}
+			return at
+		}
 		var rows []row
 		now := int64(math.MinInt64)
 		alone := func(before int64) (all []string) {
 			for _, r := range rows {
-				if !w.op.Alone[r.side] || r.time+w.op.Within >= before {
+				if !w.op.Alone[r.side] || deadline(r) >= before {
 					continue
 				}
-				if slices.ContainsFunc(rows, func(s row) bool { return s.side != r.side && max(s.time-r.time, r.time-s.time) <= w.op.Within }) {
+				if slices.ContainsFunc(rows, func(s row) bool { return s.side != r.side && meets(r, s.time) }) {
 					continue
 				}
 				texts := [2]string{}
 				texts[r.side] = r.text
-				all = append(all, fmt.Sprintf("%q %q at %d", texts[0], texts[1], r.time+w.op.Within))
+				all = append(all, fmt.Sprintf("%q %q at %d", texts[0], texts[1], deadline(r)))
 			}
 			return all
 		}
@@ -106,7 +132,7 @@ func TestJoinAgainstModel(t *testing.T) {
 		want := alone(1000)
 		for _, r := range rows {
 			for _, s := range rows {
-				if w.op.Pairs && r.side == 0 && s.side == 1 && max(s.time-r.time, r.time-s.time) <= w.op.Within {
+				if w.op.Pairs && r.side == 0 && s.side == 1 && matches(r.time, s.time) {
 					want = append(want, fmt.Sprintf("%q %q at %d", r.text, s.text, max(r.time, s.time)))
 				}
 			}

@@ -24,5 +24,9 @@ func (o *Count) Keeps() (waiting, output string) {
 
 // Keeps is part of plan.Keeping.
 func (o *Join) Keeps() (waiting, output string) {
-	return plan.Duration(time.Duration(o.Within)) + " of event time, until no other row can meet it any more", ""
+	if o.Window != nil {
+		return "until its window closes", ""
+	}
+	longest := max(o.deadline(0, 0), o.deadline(1, 0))
+	return plan.Duration(time.Duration(longest)) + " of event time, until no other row can meet it any more", ""
 }

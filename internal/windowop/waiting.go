@@ -29,7 +29,7 @@ func (o *Join) Waits(val []byte) (count, until int64, err error) {
 	err = o.load(val)
 	for _, r := range o.kept {
 		if o.Alone[r.side] && !r.met {
-			count, until = count+1, max(until, plus(plus(r.time, o.Within), 1))
+			count, until = count+1, max(until, plus(o.deadline(r.side, r.time), 1))
 		}
 	}
 	return count, until, err
