@@ -1,0 +1,946 @@
+openapi: 3.1.0
+info:
+  title: tridentd
+  version: "1"
+  description: |
+    The HTTP API of one running pipeline. Everything that it returns has committed.
+
+    `x-role` is the role that an operation needs: public, reader, operator, or socket (the data directory's socket
+    only). Without a configured token, loopback clients are readers. Later versions may add fields.
+
+    Times are RFC 3339 in UTC. Cells of rows are JSON values: integers have all their digits (they can exceed 2^53),
+    decimals are strings, bytes are base64, and NaN and infinities are the strings "NaN", "+Inf" and "-Inf".
+
+    An event stream is text/event-stream. `x-events` maps each event name to the schema of its JSON data.
+security: [{token: []}, {session: []}, {}]
+paths:
+  /:
+    get:
+      summary: The console if the request accepts text/html, otherwise a list of routes
+      x-role: public
+      responses:
+        "200": {description: OK, content: {text/html: {}, text/plain: {}}}
+  /healthz:
+    get:
+      summary: Liveness probe
+      x-role: public
+      responses:
+        "200": {description: The process is alive, content: {text/plain: {}}}
+  /readyz:
+    get:
+      summary: Readiness probe. A paused pipeline is ready.
+      x-role: public
+      responses:
+        "200": {description: Batches can be processed, content: {text/plain: {}}}
+        "503": {description: One reason per line. Callers without a role get only "not ready"., content: {text/plain: {}}}
+  /metrics:
+    get:
+      summary: Prometheus metrics. Public on --metrics-listen.
+      x-role: reader
+      responses:
+        "200": {description: OK, content: {text/plain: {}}}
+        default: {$ref: "#/components/responses/Error"}
+  /debug/pprof/{profile}:
+    get:
+      summary: A Go profile, such as heap, goroutine, profile (CPU) or trace. Needs --pprof.
+      x-role: operator
+      parameters:
+        - {name: profile, in: path, required: true, schema: {type: string}}
+        - {name: seconds, in: query, description: For profile and trace, schema: {type: integer, default: 30, maximum: 300}}
+        - {name: debug, in: query, description: 1 or 2 for text, schema: {type: integer}}
+      responses:
+        "200": {description: OK, content: {application/octet-stream: {}, text/plain: {}}}
+        default: {$ref: "#/components/responses/Error"}
+  /api/v1/openapi.yaml:
+    get:
+      summary: This document
+      x-role: public
+      responses:
+        "200": {description: OK, content: {application/yaml: {}}}
+  /api/v1/session:
+    get:
+      summary: The caller's role. A missing or wrong token gives the role "none".
+      x-role: public
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Session"}}}}
+    post:
+      summary: Exchange the bearer token for a cookie, for EventSource and download links
+      description: The cookie authorizes only a reader's GET requests. It ends after 12 hours, or with its token.
+      x-role: reader
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Session"}}}}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      summary: Remove the cookie
+      x-role: public
+      responses:
+        "204": {description: Removed}
+  /api/v1/status:
+    get:
+      summary: The pipeline's status, from memory
+      x-role: reader
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Status"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /api/v1/events:
+    get:
+      summary: The status at once and then every second, and each new sample
+      x-role: reader
+      x-events: {status: {$ref: "#/components/schemas/Status"}, sample: {$ref: "#/components/schemas/Sample"}}
+      parameters:
+        - {name: partitions, in: query, description: With false the list of partitions is empty, schema: {type: boolean, default: true}}
+      responses:
+        "200": {description: OK, content: {text/event-stream: {}}}
+        default: {$ref: "#/components/responses/Error"}
+  /api/v1/history:
+    get:
+      summary: One sample per second for the last 15 minutes of this process, oldest first
+      x-role: reader
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/History"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /api/v1/graph:
+    get:
+      summary: The physical plan as a graph, with rates, time per operator and state sizes
+      x-role: reader
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Graph"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /api/v1/positions:
+    get:
+      summary: The committed positions, from the store
+      x-role: reader
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Positions"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /api/v1/offsets:
+    get:
+      summary: Each partition's committed offset next to the consumer group's, ZooKeeper's and the log end
+      description: Waits up to 3 s for the servers. Those that fail are listed in `errors`, and the rest is returned.
+      x-role: reader
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Offsets"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /api/v1/doctor:
+    get:
+      summary: The findings of `tridentd doctor`. Takes up to 15 s.
+      x-role: reader
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Finding"}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /api/v1/ledger:
+    get:
+      summary: Whole ledger entries in txid order, streamed
+      x-role: reader
+      parameters:
+        - {name: from, in: query, schema: {type: integer}}
+        - {name: to, in: query, description: Inclusive; 0 is the last, schema: {type: integer}}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/LedgerEntry"}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /api/v1/batches:
+    get:
+      summary: A page of batch summaries, newest first
+      x-role: reader
+      parameters:
+        - {name: to, in: query, description: The newest txid of the page; by default the last, schema: {type: integer}}
+        - {$ref: "#/components/parameters/limit"}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Batches"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /api/v1/batches/find:
+    get:
+      summary: The batch that read an offset, or the last one that had committed at a time; 404 if there is none
+      x-role: reader
+      parameters:
+        - {name: time, in: query, schema: {type: string, format: date-time}}
+        - {name: offset, in: query, schema: {type: integer}}
+        - {name: source, in: query, description: "Source, topic and partition must select one partition", schema: {type: string}}
+        - {name: topic, in: query, schema: {type: string}}
+        - {name: partition, in: query, schema: {type: integer}}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/LedgerEntry"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /api/v1/batches/{txid}:
+    get:
+      summary: One ledger entry
+      x-role: reader
+      parameters: [{$ref: "#/components/parameters/txid"}]
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/LedgerEntry"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /api/v1/batches/{txid}/records:
+    get:
+      summary: A batch's input records, reread from the source and checked against the ledger's digest
+      x-role: reader
+      parameters:
+        - {$ref: "#/components/parameters/txid"}
+        - {name: source, in: query, schema: {type: string}}
+        - {name: topic, in: query, schema: {type: string}}
+        - {name: partition, in: query, schema: {type: integer}}
+        - {name: offset, in: query, description: Skip the records before this offset, schema: {type: integer}}
+        - {$ref: "#/components/parameters/limit"}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Records"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /api/v1/states:
+    get:
+      summary: The schemas of the states, by name. Names with a leading _ or a dot belong to the engine.
+      x-role: reader
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/StateSchema"}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /api/v1/states/{name}:
+    get:
+      summary: All selected rows as objects, streamed in key order. The header Tridentd-Txid has their txid.
+      x-role: reader
+      parameters: [{$ref: "#/components/parameters/name"}, {$ref: "#/components/parameters/key"}]
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {type: array, items: {type: object}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /api/v1/states/{name}/rows:
+    get:
+      summary: A page of rows in key order
+      description: |
+        Each page is of the latest txid. With `match` or `contains`, a request examines at most 200,000 rows, so a page
+        can be short or empty and still have a `next`.
+      x-role: reader
+      parameters:
+        - {$ref: "#/components/parameters/name"}
+        - {$ref: "#/components/parameters/key"}
+        - {$ref: "#/components/parameters/prefix"}
+        - {$ref: "#/components/parameters/from"}
+        - {$ref: "#/components/parameters/to"}
+        - {$ref: "#/components/parameters/match"}
+        - {$ref: "#/components/parameters/contains"}
+        - {$ref: "#/components/parameters/cursor"}
+        - {$ref: "#/components/parameters/until"}
+        - {$ref: "#/components/parameters/limit"}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /api/v1/states/{name}/download:
+    get:
+      summary: All selected rows of one txid, as an attachment
+      x-role: reader
+      parameters:
+        - {$ref: "#/components/parameters/name"}
+        - {$ref: "#/components/parameters/key"}
+        - {$ref: "#/components/parameters/prefix"}
+        - {$ref: "#/components/parameters/from"}
+        - {$ref: "#/components/parameters/to"}
+        - {$ref: "#/components/parameters/match"}
+        - {$ref: "#/components/parameters/contains"}
+        - {name: format, in: query, schema: {enum: [csv, json], default: csv}}
+      responses:
+        "200": {description: OK, content: {text/csv: {}, application/json: {schema: {type: array, items: {type: object}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /api/v1/states/{name}/changes:
+    get:
+      summary: The committed changes to the selected rows
+      description: |
+        The first event has `reset`: read the rows then, and apply later events whose txid is above the page's. An
+        event covers all batches since the previous one, and at most four are sent per second. If more than `limit`
+        rows changed, it has `reset` and no rows. The event `failure` ends the stream.
+      x-role: reader
+      x-events: {changes: {$ref: "#/components/schemas/Changes"}, failure: {$ref: "#/components/schemas/Error"}}
+      parameters:
+        - {$ref: "#/components/parameters/name"}
+        - {$ref: "#/components/parameters/key"}
+        - {$ref: "#/components/parameters/prefix"}
+        - {$ref: "#/components/parameters/from"}
+        - {$ref: "#/components/parameters/to"}
+        - {$ref: "#/components/parameters/match"}
+        - {$ref: "#/components/parameters/contains"}
+        - {$ref: "#/components/parameters/cursor"}
+        - {$ref: "#/components/parameters/until"}
+        - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 10000, default: 1000}}
+      responses:
+        "200": {description: OK, content: {text/event-stream: {}}}
+        default: {$ref: "#/components/responses/Error"}
+  /api/v1/states/{name}/diff:
+    get:
+      summary: The rows that differ between two txids
+      description: |
+        Earlier txids are rebuilt by replay, for up to 5 minutes. The columns are `change` (added, changed or removed),
+        the key, `was_` and each value column, and `now_` and each value column.
+      x-role: reader
+      parameters:
+        - {$ref: "#/components/parameters/name"}
+        - {name: from, in: query, required: true, description: 0 is before the first batch, schema: {type: integer}}
+        - {name: to, in: query, description: By default the last txid, schema: {type: integer}}
+        - {$ref: "#/components/parameters/limit"}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Diff"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /api/v1/states/{name}/explain:
+    get:
+      summary: The batches that changed one row, newest first, with its values before and after
+      description: Pass `key` once for every key column, or `id`.
+      x-role: reader
+      parameters:
+        - {$ref: "#/components/parameters/name"}
+        - {$ref: "#/components/parameters/key"}
+        - {name: id, in: query, description: A row's id, schema: {type: string}}
+        - {name: from, in: query, description: The first txid of interest; by default 1000 before the last, schema: {type: integer}}
+        - {name: timeout, in: query, description: When to return what was found; at most 5m, schema: {type: string, default: 30s}}
+        - {$ref: "#/components/parameters/limit"}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Explanation"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /api/v1/queries:
+    get:
+      summary: The queries that the pipeline declares
+      x-role: reader
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Query"}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /api/v1/queries/{name}:
+    parameters:
+      - {$ref: "#/components/parameters/name"}
+      - {name: _at_least, in: query, description: Wait for this txid; also the header Tridentd-At-Least, schema: {type: integer}}
+      - {name: _timeout, in: query, description: At most 10m; also the header Tridentd-Timeout, schema: {type: string, default: 10s}}
+    get:
+      summary: Call a query. The other parameters are its arguments.
+      x-role: reader
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {type: array, items: {type: object}}}}}
+        default: {$ref: "#/components/responses/Error"}
+    post:
+      summary: Call a query with its arguments in a JSON object of at most 16 MiB
+      x-role: reader
+      requestBody: {content: {application/json: {schema: {type: object}}}}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {type: array, items: {type: object}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /api/v1/rejected:
+    get:
+      summary: A page of the state _rejected, by source, topic, partition and offset
+      x-role: reader
+      parameters:
+        - {$ref: "#/components/parameters/kind"}
+        - {$ref: "#/components/parameters/cursor"}
+        - {$ref: "#/components/parameters/limit"}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/RejectedRows"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /api/v1/dead-letters:
+    get:
+      summary: The newest dead letters, newest first. Empty if the pipeline has no dead-letter queue.
+      x-role: reader
+      parameters: [{$ref: "#/components/parameters/kind"}, {$ref: "#/components/parameters/limit"}]
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/DeadLetters"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /api/v1/savepoints:
+    get:
+      summary: The savepoints in the pipeline's savepoint location, newest first
+      x-role: reader
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Savepoints"}}}}
+        default: {$ref: "#/components/responses/Error"}
+    post:
+      summary: Create a savepoint there, and return when it is complete
+      x-role: operator
+      parameters: [{name: name, in: query, description: By default txid-N, schema: {type: string}}]
+      responses:
+        "201": {description: Created, content: {application/json: {schema: {$ref: "#/components/schemas/Savepoint"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /api/v1/verify:
+    get:
+      summary: The progress or result of the latest verification
+      x-role: reader
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Verification"}}}}
+        default: {$ref: "#/components/responses/Error"}
+    post:
+      summary: Start `replay --verify` in the background, unless it is running. It changes nothing.
+      x-role: reader
+      responses:
+        "202": {description: Running, content: {application/json: {schema: {$ref: "#/components/schemas/Verification"}}}}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      summary: Cancel the verification
+      x-role: reader
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Verification"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /api/v1/pause:
+    post:
+      summary: Begin no further batch. Those in flight still commit. A restart ends the pause.
+      x-role: operator
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Status"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /api/v1/resume:
+    post:
+      summary: End a pause
+      x-role: operator
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Status"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /api/v1/stop:
+    post:
+      summary: Start a graceful shutdown
+      x-role: operator
+      responses:
+        "202": {description: Shutting down}
+        default: {$ref: "#/components/responses/Error"}
+  /api/v1/checkpoint:
+    post:
+      summary: Copy the store to a new directory
+      x-role: socket
+      parameters: [{name: dir, in: query, required: true, description: An absolute path, schema: {type: string}}]
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {type: object, required: [txid], properties: {txid: {type: integer}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+components:
+  securitySchemes:
+    token: {type: http, scheme: bearer}
+    session: {type: apiKey, in: cookie, name: tridentd_session, description: The name ends in a hash of the host and port.}
+  parameters:
+    name: {name: name, in: path, required: true, schema: {type: string}}
+    txid: {name: txid, in: path, required: true, schema: {type: integer}}
+    limit: {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 10000, default: 100}}
+    kind: {name: kind, in: query, schema: {enum: [bad, late, future]}}
+    key: {name: key, in: query, description: The values of the leading key columns in order, schema: {type: array, items: {type: string}}}
+    prefix: {name: prefix, in: query, description: The next key column (a string) starts with this text, schema: {type: string}}
+    from: {name: from, in: query, description: The next key column is at least this value, schema: {type: string}}
+    to: {name: to, in: query, description: The next key column is less than this value, schema: {type: string}}
+    match: {name: match, in: query, description: COLUMN=TEXT for any key column, schema: {type: array, items: {type: string}}}
+    contains: {name: contains, in: query, description: Some key column contains this text in any case, schema: {type: string}}
+    cursor: {name: cursor, in: query, description: Start at this row id or `next`, schema: {type: string}}
+    until: {name: until, in: query, description: End before this row id or `next`, schema: {type: string}}
+  responses:
+    Error:
+      description: |
+        400 bad request, 401 missing or wrong token, 403 role, Host or Origin not allowed, 404 not found, 413 body too
+        large, 429 too many expensive requests at once, 500 permanent failure, 503 transient failure, 504 timeout.
+      content: {application/json: {schema: {type: object, required: [error], properties: {error: {$ref: "#/components/schemas/Error"}}}}}
+  schemas:
+    Error:
+      type: object
+      required: [kind, code, message]
+      properties:
+        kind: {enum: [transient, permanent]}
+        code: {type: string}
+        message: {type: string}
+        remedy: {type: string}
+        txid: {type: integer}
+        since: {type: string, format: date-time}
+    Session:
+      type: object
+      required: [role, token_required]
+      properties:
+        role: {enum: [none, reader, operator]}
+        token_required: {type: boolean}
+    Phases:
+      description: Seconds per phase of a batch
+      type: object
+      required: [plan, read, process, commit]
+      properties: {plan: {type: number}, read: {type: number}, process: {type: number}, commit: {type: number}}
+    Status:
+      type: object
+      required: [pipeline, version, pid, data, started, uptime_seconds, ready, stopping, paused, epoch, committed_txid,
+        in_flight, partitions, failing, batch_seconds]
+      properties:
+        pipeline: {type: string}
+        version: {type: string}
+        pid: {type: integer}
+        data: {type: string}
+        listen: {type: string}
+        started: {type: string, format: date-time}
+        uptime_seconds: {type: number}
+        role: {enum: [leader, standby], description: Absent without a lock}
+        ready: {type: boolean}
+        reasons: {type: array, items: {type: string}, description: Why it is not ready}
+        stopping: {type: boolean}
+        paused: {type: boolean, description: The pause is complete once in_flight is empty}
+        epoch: {type: integer}
+        committed_txid: {type: integer}
+        committed_at: {type: string, format: date-time}
+        in_flight:
+          type: array
+          items:
+            type: object
+            required: [txid, attempt, phase]
+            properties: {txid: {type: integer}, attempt: {type: string}, phase: {type: string}}
+        partitions:
+          type: array
+          items:
+            description: An unknown offset or lag is -1
+            type: object
+            required: [source, topic, partition, committed, end, log_end, lag]
+            properties:
+              source: {type: string}
+              topic: {type: string}
+              partition: {type: integer}
+              committed: {type: integer}
+              end: {type: integer}
+              log_end: {type: integer, description: Above end while an open transaction holds the partition back}
+              lag: {type: integer}
+              oldest: {type: string, format: date-time}
+              error: {type: string}
+        mirrors:
+          type: array
+          items:
+            type: object
+            required: [name, txid, pending]
+            properties:
+              name: {type: string}
+              txid: {type: integer}
+              pending: {type: boolean}
+              written: {type: string, format: date-time}
+              error: {$ref: "#/components/schemas/Error"}
+              failures: {type: object, additionalProperties: {type: integer}}
+        sinks:
+          type: array
+          items:
+            type: object
+            required: [name, target, txid, records]
+            properties: {name: {type: string}, target: {type: string}, txid: {type: integer}, records: {type: integer}}
+        savepoints:
+          description: The scheduled savepoints
+          type: object
+          required: [place, txid, bytes, made, failures]
+          properties:
+            place: {type: string}
+            name: {type: string}
+            txid: {type: integer}
+            bytes: {type: integer}
+            seconds: {type: number}
+            covered: {type: string, format: date-time}
+            made: {type: integer}
+            failures: {type: integer}
+            error: {$ref: "#/components/schemas/Error"}
+        ledger:
+          type: object
+          required: [first_txid, base_txid, bytes]
+          properties: {first_txid: {type: integer}, base_txid: {type: integer}, bytes: {type: integer}, held_for: {type: string}}
+        rejected:
+          description: The rows that this process has rejected, the most frequent cause first
+          type: array
+          items:
+            type: object
+            required: [kind, step, count, dead_letters, cause, location]
+            properties:
+              kind: {enum: [bad, late, future]}
+              step: {type: string}
+              count: {type: integer}
+              dead_letters: {type: boolean}
+              cause: {type: string}
+              location: {type: string}
+              remedy: {type: string}
+        warnings: {type: array, items: {type: string}}
+        last_error: {$ref: "#/components/schemas/Error"}
+        failing: {type: boolean, description: last_error persists}
+        batch_seconds: {$ref: "#/components/schemas/Phases"}
+    Sample:
+      description: The interval that ends at `time`
+      type: object
+      required: [time, txid, batches, records_per_second, bytes_per_second, rejected_per_second, batch_seconds, lag,
+        watermark_delay_seconds, memory_bytes, heap_bytes]
+      properties:
+        time: {type: string, format: date-time}
+        txid: {type: integer}
+        batches: {type: integer}
+        records_per_second: {type: number}
+        bytes_per_second: {type: number}
+        rejected_per_second: {type: number}
+        batch_seconds: {oneOf: [{$ref: "#/components/schemas/Phases"}, {type: "null"}], description: The mean; null without a batch}
+        lag: {type: [integer, "null"], description: The sum over the partitions whose lag is known}
+        watermark_delay_seconds: {type: [number, "null"], description: The time since the earliest source's watermark}
+        memory_bytes: {type: integer, description: Resident memory where the system reports it; otherwise the Go runtime's}
+        heap_bytes: {type: integer}
+    History:
+      type: object
+      required: [interval_seconds, memory_limit_bytes, samples]
+      properties:
+        interval_seconds: {type: number}
+        memory_limit_bytes: {type: integer, description: 0 if there is none}
+        samples: {type: array, items: {$ref: "#/components/schemas/Sample"}}
+    Graph:
+      description: Totals count from the start of this process, and rates cover the last 10 s.
+      type: object
+      required: [nodes, edges]
+      properties:
+        nodes:
+          type: array
+          items:
+            type: object
+            required: [id, kind, name, detail, rows, rows_per_second, seconds, busy]
+            properties:
+              id: {type: string}
+              kind:
+                enum: [source, operator, state, sink, table]
+                description: A source or operator includes the stateless steps that follow it
+              name: {type: string}
+              detail: {type: string}
+              rows: {type: integer, description: "Records read, deltas received, keys written or records delivered"}
+              rows_per_second: {type: number}
+              seconds: {type: number, description: Elapsed time in this source or operator; 0 for the other kinds}
+              busy: {type: number, description: Those seconds per second. The bottleneck has the highest value.}
+              bytes: {type: integer, description: A state's estimated size on disk without recent writes}
+        edges:
+          type: array
+          items:
+            type: object
+            required: [from, to, rows, rows_per_second]
+            properties: {from: {type: string}, to: {type: string}, rows: {type: integer}, rows_per_second: {type: number}}
+    Positions:
+      type: object
+      required: [pipeline, txid, epoch, positions]
+      properties:
+        pipeline: {type: string}
+        txid: {type: integer}
+        epoch: {type: integer}
+        positions:
+          type: array
+          items:
+            description: One with an empty topic only marks its source as opened
+            type: object
+            required: [source, topic, partition, next, txid, leader_epoch]
+            properties:
+              source: {type: string}
+              topic: {type: string}
+              partition: {type: integer}
+              next: {type: integer}
+              txid: {type: integer}
+              identity: {type: string}
+              leader_epoch: {type: integer}
+    MirroredOffset:
+      type: object
+      required: [next, txid]
+      properties:
+        next: {type: integer}
+        txid: {type: integer}
+        by: {type: string, description: Who wrote it if this pipeline did not}
+    Offsets:
+      type: object
+      required: [txid, partitions, errors]
+      properties:
+        txid: {type: integer}
+        partitions:
+          type: array
+          items:
+            description: An unknown offset or lag is -1
+            type: object
+            required: [source, topic, partition, committed, txid, end, log_end, lag]
+            properties:
+              source: {type: string}
+              topic: {type: string}
+              partition: {type: integer}
+              committed: {type: integer}
+              txid: {type: integer, description: The batch that moved it last}
+              end: {type: integer}
+              log_end: {type: integer}
+              lag: {type: integer}
+              group: {$ref: "#/components/schemas/MirroredOffset"}
+              zookeeper: {$ref: "#/components/schemas/MirroredOffset"}
+              error: {type: string}
+        errors: {type: array, items: {$ref: "#/components/schemas/Error"}}
+    Finding:
+      type: object
+      required: [level, subject, text]
+      properties:
+        level: {enum: [ok, warn, error]}
+        subject: {type: string}
+        code: {type: string}
+        text: {type: string}
+        remedy: {type: string}
+    Partition:
+      type: object
+      required: [source, topic, partition]
+      properties: {source: {type: string}, topic: {type: string}, partition: {type: integer}}
+    Range:
+      type: object
+      required: [source, topic, topic_id, partition, start, end, records, bytes, digest, event_time]
+      properties:
+        source: {type: string}
+        topic: {type: string}
+        topic_id: {type: string}
+        partition: {type: integer}
+        start: {type: integer}
+        end: {type: integer, description: Exclusive}
+        records: {type: integer}
+        bytes: {type: integer}
+        digest: {type: string}
+        event_time: {type: [string, "null"], format: date-time}
+    Watermark:
+      type: object
+      required: [source, time]
+      properties: {source: {type: string}, time: {type: [string, "null"], format: date-time}}
+    LedgerEntry:
+      type: object
+      required: [txid, attempt, epoch, attempts, time, committed, seed, records, bytes, filtered, rejected, late, future,
+        dead, ranges, states, chain, semantics, build, arch, plan, took_seconds]
+      properties:
+        txid: {type: integer}
+        attempt: {type: string, description: epoch.n}
+        epoch: {type: integer}
+        attempts: {type: integer}
+        time: {type: string, format: date-time, description: The batch timestamp}
+        committed: {type: string, format: date-time}
+        seed: {type: string}
+        records: {type: integer}
+        bytes: {type: integer}
+        filtered: {type: [integer, "null"]}
+        rejected: {type: integer}
+        late: {type: integer}
+        future: {type: integer}
+        dead: {type: integer}
+        ranges: {type: array, items: {$ref: "#/components/schemas/Range"}}
+        joined:
+          type: array
+          items:
+            type: object
+            required: [source, topic, partition, topic_id, next]
+            properties:
+              {source: {type: string}, topic: {type: string}, partition: {type: integer}, topic_id: {type: string}, next: {type: integer}}
+        idle: {type: array, items: {$ref: "#/components/schemas/Partition"}}
+        watermarks: {type: array, items: {$ref: "#/components/schemas/Watermark"}}
+        drain: {type: array, items: {$ref: "#/components/schemas/Watermark"}}
+        statics:
+          type: array
+          items:
+            type: object
+            required: [name, rows, digest]
+            properties: {name: {type: string}, rows: {type: integer}, digest: {type: string}}
+        states:
+          type: array
+          items:
+            type: object
+            required: [state, writes, digest]
+            properties: {state: {type: string}, writes: {type: integer}, digest: {type: string}}
+        sinks:
+          type: array
+          items:
+            type: object
+            required: [sink, records, digest]
+            properties: {sink: {type: string}, records: {type: integer}, digest: {type: string}}
+        refusals:
+          type: array
+          items:
+            type: object
+            required: [cause]
+            properties: {sink: {type: string}, state: {type: string}, key: {type: string}, cause: {type: string}}
+        chain: {type: string}
+        reset: {type: boolean}
+        imported: {type: string}
+        migrated: {type: array, items: {type: string}}
+        semantics: {type: integer}
+        build: {type: string}
+        arch: {type: string}
+        plan: {type: string}
+        took_seconds: {$ref: "#/components/schemas/Phases"}
+    Batches:
+      type: object
+      required: [first_txid, last_txid, batches]
+      properties:
+        first_txid: {type: integer, description: Of the whole ledger; 0 if it is empty}
+        last_txid: {type: integer}
+        batches:
+          type: array
+          items:
+            type: object
+            required: [txid, committed, attempts, partitions, records, bytes, rejected, writes, reset, took_seconds]
+            properties:
+              txid: {type: integer}
+              committed: {type: string, format: date-time}
+              attempts: {type: integer}
+              partitions: {type: integer}
+              records: {type: integer}
+              bytes: {type: integer}
+              rejected: {type: integer, description: "Bad, late and future rows"}
+              writes: {type: integer}
+              reset: {type: boolean, description: "A reset, import or migration"}
+              took_seconds: {$ref: "#/components/schemas/Phases"}
+    Payload:
+      description: A record's key or value, cut to 16 KiB. It is null if the record has none.
+      type: [object, "null"]
+      required: [text, encoding, bytes]
+      properties:
+        text: {type: string}
+        encoding: {enum: [utf-8, base64]}
+        bytes: {type: integer, description: The full length}
+        truncated: {type: boolean}
+    Records:
+      type: object
+      required: [txid, records, more]
+      properties:
+        txid: {type: integer}
+        more: {type: boolean}
+        records:
+          type: array
+          items:
+            type: object
+            required: [source, topic, partition, offset, key, value]
+            properties:
+              source: {type: string}
+              topic: {type: string}
+              partition: {type: integer}
+              offset: {type: integer}
+              timestamp: {type: string, format: date-time}
+              key: {$ref: "#/components/schemas/Payload"}
+              value: {$ref: "#/components/schemas/Payload"}
+              headers:
+                type: array
+                items:
+                  type: object
+                  required: [key, value]
+                  properties: {key: {type: string}, value: {$ref: "#/components/schemas/Payload"}}
+    Column:
+      type: object
+      required: [name, type]
+      properties:
+        name: {type: string}
+        type: {type: string, description: "string, int, float, decimal, bool, timestamp, bytes, list or any"}
+        agg: {type: string}
+    Columns: {type: [array, "null"], items: {$ref: "#/components/schemas/Column"}}
+    StateSchema:
+      type: object
+      required: [name, kind, key, values]
+      properties:
+        name: {type: string}
+        kind: {enum: [aggregate, rows, opaque]}
+        key: {$ref: "#/components/schemas/Columns"}
+        values: {$ref: "#/components/schemas/Columns"}
+        window:
+          description: In nanoseconds. The key starts with window_start, and with a slide also window_end.
+          type: object
+          required: [size, offset, retention]
+          properties:
+            size: {type: integer}
+            offset: {type: integer}
+            retention: {type: integer}
+            slide: {type: integer}
+            zone: {type: string}
+            by_batch: {type: boolean}
+    Row:
+      type: object
+      required: [id, cells]
+      properties:
+        id: {type: string, description: The encoded key in hexadecimal. Ids sort as the keys do.}
+        cells: {type: array, description: In the order of the columns}
+    Page:
+      type: object
+      required: [txid, columns, key_columns, rows]
+      properties:
+        txid: {type: integer}
+        columns: {$ref: "#/components/schemas/Columns"}
+        key_columns: {type: integer, description: How many of the columns form the key}
+        rows: {type: array, items: {$ref: "#/components/schemas/Row"}}
+        next: {type: string, description: The cursor of the next page; absent on the last}
+    Changes:
+      type: object
+      required: [txid, reset, rows, deleted, dropped]
+      properties:
+        txid: {type: integer}
+        reset: {type: boolean}
+        dropped: {type: array, items: {type: string}, description: Expired windows. First remove the rows whose id starts with one.}
+        deleted: {type: array, items: {type: string}, description: Row ids}
+        rows: {type: array, items: {$ref: "#/components/schemas/Row"}, description: The written rows with their new values}
+    Diff:
+      type: object
+      required: [from_txid, to_txid, columns, rows, more]
+      properties:
+        from_txid: {type: integer}
+        to_txid: {type: integer}
+        columns: {$ref: "#/components/schemas/Columns"}
+        rows: {type: array, items: {type: array}}
+        more: {type: boolean}
+    Explanation:
+      type: object
+      required: [state, key_columns, key, columns, txid, current, method, from_txid, to_txid, total, changes]
+      properties:
+        state: {type: string}
+        key_columns: {$ref: "#/components/schemas/Columns"}
+        key: {type: array}
+        columns: {$ref: "#/components/schemas/Columns", description: The value columns}
+        txid: {type: integer, description: The last committed}
+        current: {type: [array, "null"], description: The values at txid; null if there is no row}
+        method: {enum: [changes, replay], description: Read from kept changes or recomputed from the input}
+        from_txid: {type: integer, description: The first batch examined}
+        to_txid: {type: integer, description: The last batch examined; below txid if the timeout ended the search}
+        total: {type: integer, description: How many of these batches changed the row}
+        changes:
+          type: array
+          items:
+            type: object
+            required: [txid, committed, op, before, after, ranges]
+            properties:
+              txid: {type: integer}
+              committed: {type: string, format: date-time}
+              op: {enum: [insert, update, delete, expire]}
+              before: {type: [array, "null"]}
+              after: {type: [array, "null"]}
+              ranges: {type: array, items: {$ref: "#/components/schemas/Range"}}
+    Query:
+      type: object
+      required: [name, params, columns, states]
+      properties:
+        name: {type: string}
+        params: {$ref: "#/components/schemas/Columns"}
+        columns: {$ref: "#/components/schemas/Columns"}
+        states: {type: array, items: {type: string}}
+    RejectedRow:
+      description: For a row of a later stage the topic is empty, the source is the stage and the partition is the shard.
+      type: object
+      required: [txid, kind, step, cause, source, topic, partition, offset, key, value]
+      properties:
+        txid: {type: integer}
+        kind: {enum: [bad, late, future]}
+        step: {type: string}
+        cause: {type: string}
+        source: {type: string}
+        topic: {type: string}
+        partition: {type: integer}
+        offset: {type: integer}
+        timestamp: {type: string, format: date-time}
+        key: {$ref: "#/components/schemas/Payload"}
+        value: {$ref: "#/components/schemas/Payload"}
+    RejectedRows:
+      type: object
+      required: [txid, rows]
+      properties:
+        txid: {type: integer}
+        rows: {type: array, items: {$ref: "#/components/schemas/RejectedRow"}}
+        next: {type: string}
+    DeadLetters:
+      type: object
+      required: [configured, total, rows]
+      properties:
+        configured: {type: boolean}
+        total: {type: integer}
+        rows: {type: array, items: {$ref: "#/components/schemas/RejectedRow"}}
+    Savepoint:
+      type: object
+      required: [name, txid, created, bytes, reason]
+      properties:
+        name: {type: string}
+        txid: {type: integer}
+        created: {type: string, format: date-time}
+        bytes: {type: integer}
+        reason: {enum: [manual, schedule, migration]}
+    Savepoints:
+      type: object
+      required: [location, savepoints]
+      properties:
+        location: {type: string}
+        savepoints: {type: array, items: {$ref: "#/components/schemas/Savepoint"}}
+        error: {$ref: "#/components/schemas/Error", description: Why the list is incomplete}
+    Verification:
+      type: object
+      required: [state, batches, total_batches, records]
+      properties:
+        state: {enum: [idle, running, passed, different, failed, canceled]}
+        started: {type: string, format: date-time}
+        ended: {type: string, format: date-time}
+        batches: {type: integer, description: Replayed so far}
+        total_batches: {type: integer, description: 0 until it is known}
+        records: {type: integer}
+        from_txid: {type: integer, description: Set once it has passed}
+        to_txid: {type: integer}
+        notes: {type: array, items: {type: string}}
+        difference: {type: string, description: Several lines}
+        error: {$ref: "#/components/schemas/Error"}
