@@ -224,7 +224,7 @@ func TestJSONMapAndAny(t *testing.T) {
 
 func TestRefusedTypes(t *testing.T) {
 	for want, err := range map[string]error{
-		"codec_test.T1.P: a pointer (*int) isn't supported; use codec.Null[int]":                         codec.JSON[T1]().Err(),
+		"codec_test.T1.P: pointer type *int is not supported; use codec.Null[int], or the StdJSON codecs":                         codec.JSON[T1]().Err(),
 		"codec_test.T2.C: values of type chan int can't be read from records":                            codec.JSON[T2]().Err(),
 		"codec_test.T3.B: field 1 has the name a already; set another by a tag":                          codec.CSV[T3]().Err(),
 		"codec_test.T4.L: a CSV field can't become a []int":                                              codec.CSV[T4]().Err(),
@@ -234,7 +234,7 @@ func TestRefusedTypes(t *testing.T) {
 		"codec_test.T8.a: the tag is on an unexported field":                                             codec.JSON[T8]().Err(),
 		"int: a record is a JSON object, which becomes a struct, a map with string keys, or any":         codec.JSON[int]().Err(),
 		"string: a CSV record becomes a struct":                                                          codec.CSV[string]().Err(),
-		"codec_test.T9.L[].P: a pointer (*codec_test.T9) isn't supported; use codec.Null[codec_test.T9]": codec.JSON[T9]().Err(),
+		"codec_test.T9.L[].P: pointer type *codec_test.T9 is not supported; use codec.Null[codec_test.T9], or the StdJSON codecs": codec.JSON[T9]().Err(),
 	} {
 		if err == nil || err.Error() != want {
 			t.Errorf("\n got %v\nwant %s", err, want)

@@ -23,7 +23,9 @@ func CSV[T any](nulls ...string) Decoder[T] {
 	slices.Sort(d.nulls)
 	d.nulls = slices.Compact(d.nulls)
 	t := reflect.TypeFor[T]()
-	n, err := newCompiler().compile(t, t.String())
+	c := newCompiler()
+	c.csv = true
+	n, err := c.compile(t, t.String())
 	switch {
 	case err != nil:
 		d.err = err

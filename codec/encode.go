@@ -33,7 +33,7 @@ type Head interface {
 // EncodeJSON returns what writes a type as JSON, with the names that JSON reads: what JSON makes of the bytes is the value. The fields of
 // a struct come in their order, the keys of a map sorted. A float that JSON has no number for is an error.
 func EncodeJSON[T any]() (Encode[T], error) {
-	e := &encoder{compiler: newCompiler(), made: map[reflect.Type]*appender{}}
+	e := &encoder{compiler: newWritingCompiler(), made: map[reflect.Type]*appender{}}
 	t := reflect.TypeFor[T]()
 	a, err := e.of(t, t.String())
 	if err != nil {
@@ -55,7 +55,7 @@ func Fields[T any]() ([]Field, error) {
 		return nil, fmt.Errorf("%s is no struct with fields", t)
 	}
 	s := &structure{}
-	if err := newCompiler().collect(s, t, nil, t.String()); err != nil {
+	if err := newWritingCompiler().collect(s, t, nil, t.String()); err != nil {
 		return nil, err
 	}
 	fields := make([]Field, len(s.fields))
@@ -272,7 +272,7 @@ func EncodeText[T any]() (Encode[T], error) {
 			return nil, fmt.Errorf("%s is not one value", t)
 		}
 	}
-	e := &encoder{compiler: newCompiler(), made: map[reflect.Type]*appender{}}
+	e := &encoder{compiler: newWritingCompiler(), made: map[reflect.Type]*appender{}}
 	a, err := e.of(one, t.String())
 	if err != nil {
 		return nil, err

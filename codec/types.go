@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/internal/jsonscan"
+	"github.com/tridentd/tridentd/internal/jsontag"
 	"github.com/tridentd/tridentd/internal/names"
 )
 
@@ -53,9 +54,17 @@ var (
 type compiler struct {
 	nodes      map[reflect.Type]*node // types may contain themselves
 	structures []*structure
+	csv        bool // json tags do not apply
+	writing    bool // values are only encoded
 }
 
 func newCompiler() *compiler { return &compiler{nodes: map[reflect.Type]*node{}} }
+
+func newWritingCompiler() *compiler {
+	c := newCompiler()
+	c.writing = true
+	return c
+}
 
 // compile returns the node of t. path names the place in errors.
 func (c *compiler) compile(t reflect.Type, path string) (*node, error) {
@@ -67,7 +76,7 @@ func (c *compiler) compile(t reflect.Type, path string) (*node, error) {
 	var err error
 	switch {
 	case t.Kind() == reflect.Pointer:
-		return nil, fmt.Errorf("%s: a pointer (%s) isn't supported; use codec.Null[%s]", path, t, t.Elem())
+		return nil, fmt.Errorf("%s: pointer type %s is not supported; use codec.Null[%s], or the StdJSON codecs", path, t, t.Elem())
 	case t == timeType:
 		n.fromTime(nil)
 	case t == durationType:
@@ -90,6 +99,7 @@ func (c *compiler) compile(t reflect.Type, path string) (*node, error) {
 			v.SetZero() // an unmarshaler may reuse the memory of the value before, which somebody may hold
 			return v.Addr().Interface().(json.Unmarshaler).UnmarshalJSON(document(f))
 		}
+	case c.writing && t.Implements(jsonMarshalerType):
 	default:
 		err = c.compileKind(n, t, path)
 	}
@@ -189,7 +199,7 @@ func (c *compiler) collect(s *structure, t reflect.Type, at []int, path string) 
 	for i := range t.NumField() {
 		sf := t.Field(i)
 		tag, tagged := sf.Tag.Lookup("trident")
-		if tag == "-" {
+		if tag == "-" || !c.csv && jsontag.Hidden(sf) {
 			continue
 		}
 		in := append(slices.Clip(at), i)

@@ -14,6 +14,7 @@ import (
 	"encoding/binary"
 	"math/bits"
 	"slices"
+	"strings"
 	"unicode/utf8"
 )
 
@@ -57,6 +58,8 @@ type Scanner struct {
 	index  map[string]int32
 	key    []byte // an unescaped name
 
+	anyCase bool // see NewAnyCase
+
 	// shape holds what stood before the values of the last document's members, in their order. Most documents of a
 	// source have the same members in the same order, and comparing that text to the one expected is much cheaper
 	// than reading it and looking the name up. It speeds up, it never decides.
@@ -86,6 +89,13 @@ func New(fields []string) *Scanner {
 		}
 		s.index[f] = int32(i)
 	}
+	return s
+}
+
+// NewAnyCase is like New, but a name that equals no field matches the first that differs from it only in case.
+func NewAnyCase(fields []string) *Scanner {
+	s := New(fields)
+	s.anyCase = true
 	return s
 }
 
@@ -258,10 +268,16 @@ func (s *Scanner) find(name []byte) int32 {
 				return int32(i)
 			}
 		}
-		return -1
-	}
-	if i, ok := s.index[string(name)]; ok {
+	} else if i, ok := s.index[string(name)]; ok {
 		return i
+	}
+	if s.anyCase {
+		text := string(name)
+		for i, f := range s.fields {
+			if strings.EqualFold(f, text) {
+				return int32(i)
+			}
+		}
 	}
 	return -1
 }

@@ -70,7 +70,7 @@ func (b *Board) Table(s *plan.Static, parts []plan.StaticPart) {
 		})
 		return
 	}
-	w := newWatch(subject, plan.Fields{JSON: s.Fields.JSON}, true, b.Warn)
+	w := newWatch(subject, plan.Fields{JSON: s.Fields.JSON, AnyCase: s.Fields.AnyCase}, true, b.Warn)
 	for i := range parts {
 		w.read(&parts[i].Chunk)
 	}

@@ -31,6 +31,7 @@ type watch struct {
 	subject string
 	hidden  map[string]plan.HiddenField
 	bounded bool
+	anyCase bool
 	warn    func(plan.Warning)
 	done    atomic.Bool
 
@@ -43,7 +44,7 @@ type watch struct {
 }
 
 func newWatch(subject string, f plan.Fields, bounded bool, warn func(plan.Warning)) *watch {
-	w := &watch{subject: subject, hidden: map[string]plan.HiddenField{}, bounded: bounded, warn: warn}
+	w := &watch{subject: subject, hidden: map[string]plan.HiddenField{}, bounded: bounded, anyCase: f.AnyCase, warn: warn}
 	w.unseen = slices.Clone(f.JSON)
 	for _, h := range f.Hidden {
 		w.hidden[h.Name] = h
@@ -65,7 +66,15 @@ func (w *watch) read(c *batch.Chunk) {
 			if w.records++; w.first == nil {
 				w.first = bytes.Clone(doc)
 			}
-			w.unseen = slices.DeleteFunc(w.unseen, func(path string) bool { return mayHave(doc, path) && has(doc, path) })
+			if w.anyCase {
+				doc = bytes.ToLower(doc)
+			}
+			w.unseen = slices.DeleteFunc(w.unseen, func(path string) bool {
+				if w.anyCase {
+					path = strings.ToLower(path)
+				}
+				return mayHave(doc, path) && has(doc, path)
+			})
 		}
 	}
 	if len(w.unseen) == 0 || w.records == maxWatched {

@@ -26,8 +26,10 @@ func (tc *TaskContext) Warn(w Warning) {
 // Fields lists what a run compares with the first records of a source or static table.
 type Fields struct {
 	// JSON holds the fields that the pipeline reads from JSON objects, and takes for null if they are missing.
-	JSON   []string
-	Hidden []HiddenField
+	JSON []string
+	// AnyCase is set if the decoder matches those names case-insensitively.
+	AnyCase bool
+	Hidden  []HiddenField
 }
 
 // HiddenField is a record property, which hides a field of that name in the data.

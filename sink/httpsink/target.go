@@ -4,11 +4,13 @@ import (
 	"context"
 	"maps"
 	"net/http"
+	"reflect"
 	"time"
 
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/jsontag"
 	"github.com/tridentd/tridentd/sink"
 )
 
@@ -17,10 +19,29 @@ import (
 type Target[T any] struct {
 	cfg    Config
 	encode codec.Encode[T]
+	std    bool // encode follows encoding/json
 	err    error
 }
 
-// JSON sends values as JSON, with the fields that codec.JSON reads: those of a batch as an array in one request, or see PerRecord and Lines.
+// StdJSON sends values as encoding/json marshals them: one request for each batch, whose body is an array. PerRecord
+// and Lines change that.
+func StdJSON[T any](url string) Target[T] {
+	enc, err := codec.EncodeStdJSON[T]()
+	if err != nil {
+		err = configError("", "%w", err)
+	}
+	return Target[T]{cfg: Config{URL: url}, encode: enc, std: true, err: err}
+}
+
+// Warnings lists the json tags that a target from [JSON] does not follow. The engine logs them at the start.
+func (t Target[T]) Warnings() []string {
+	if t.std {
+		return nil
+	}
+	return jsontag.Disagreements(reflect.TypeFor[T]())
+}
+
+// JSON is like [StdJSON], but writes the format of codec.JSON: fields have snake_case names or those of trident tags.
 func JSON[T any](url string) Target[T] {
 	enc, err := codec.EncodeJSON[T]()
 	if err != nil {
@@ -70,7 +91,12 @@ func (t Target[T]) Timeout(d time.Duration) Target[T] { t.cfg.Timeout = d; retur
 func (t Target[T]) Client(c *http.Client) Target[T] { t.cfg.Client = c; return t }
 
 // Describe says what is sent, and not where to.
-func (t Target[T]) Describe() string { return t.cfg.Describe() + ", json" }
+func (t Target[T]) Describe() string {
+	if t.std {
+		return t.cfg.Describe() + ", encoding/json"
+	}
+	return t.cfg.Describe() + ", json"
+}
 
 // AtLeastOnce is true: a service keeps no progress.
 func (Target[T]) AtLeastOnce() bool { return true }

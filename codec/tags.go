@@ -1,0 +1,22 @@
+package codec
+
+import (
+	"reflect"
+
+	"github.com/tridentd/tridentd/internal/jsontag"
+)
+
+// warningsOf returns the warnings of a decoder that has any. The engine logs them when the pipeline starts.
+func warningsOf(decoder any) []string {
+	if w, ok := decoder.(interface{ Warnings() []string }); ok {
+		return w.Warnings()
+	}
+	return nil
+}
+
+// Warnings lists the json tags that the decoder does not follow.
+func (d *jsonDecoder[T]) Warnings() []string { return jsontag.Disagreements(reflect.TypeFor[T]()) }
+
+func (n nullable[T]) Warnings() []string { return warningsOf(n.of) }
+
+func (d keyValue[K, V]) Warnings() []string { return append(warningsOf(d.key), warningsOf(d.val)...) }
