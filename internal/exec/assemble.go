@@ -17,6 +17,7 @@ import (
 type result struct {
 	job     *job
 	tasks   []task // in task order
+	spans   []span // as Plan.Exchanges, then Plan.Persists
 	writes         // with the write sets sorted by state
 	counts  txstate.Counts
 	outputs []*sink.Output // as Plan.Sinks; nil where the batch has nothing
@@ -28,7 +29,7 @@ type result struct {
 
 // assemble combines the output of all stages with the previous batch's carry. It does no I/O.
 func (p *program) assemble(j *job, before carry, after *times, out *stateOutput) (*result, error) {
-	res := &result{job: j, tasks: out.tasks, writes: out.writes, carry: before}
+	res := &result{job: j, tasks: out.tasks, spans: out.spans, writes: out.writes, carry: before}
 	res.carry.times, res.carry.wakes = after, out.wakes
 	for _, t := range res.tasks {
 		res.counts.Read += t.Input.Records

@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/sink"
+	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -85,6 +86,8 @@ type Hooks struct {
 	OnChecked func(batch.Txid)
 	// OnOutput is called with each sink's output of a committed batch, before OnCommit. It must not retain out.
 	OnOutput func(name string, out *sink.Output)
+	// OnWrites is called with the write sets of each committed entry, before OnCommit. It must not retain them.
+	OnWrites func(batch.Txid, []*state.WriteSet)
 	// OnCommit is called with each committed entry, in txid order.
 	OnCommit func(*txstate.Entry)
 }

@@ -26,6 +26,7 @@ type Executor struct {
 	planner   *planner
 	stages    *stages
 	committer *committer
+	profiler  *profiler
 }
 
 // env is what all parts of an executor need. Only the database changes, when Reopen replaces it.
@@ -67,6 +68,7 @@ func New(cfg Config) *Executor {
 		planner:   newPlanner(e, line, sources),
 		stages:    newStages(e, sources, cfg.Exchange, cfg.Procs),
 		committer: &committer{env: e, line: line},
+		profiler:  &profiler{total: NewProfile(cfg.Plan)},
 	}
 }
 
@@ -208,6 +210,10 @@ func (x *Executor) Success(b *batch.Batch) {
 			x.cfg.OnOutput(x.plan.Sinks[i].Name, out)
 		}
 	}
+	x.profiler.add(x.program, f.result, f.entry)
+	if x.cfg.OnWrites != nil {
+		x.cfg.OnWrites(b.Txid, f.result.sets)
+	}
 	if x.cfg.OnCommit != nil {
 		x.cfg.OnCommit(f.entry)
 	}
@@ -268,6 +274,9 @@ func (x *Executor) revive(ctx context.Context) error {
 
 // Ready receives a value when Plan may find something.
 func (x *Executor) Ready() <-chan struct{} { return x.sources.ready }
+
+// Wake makes Ready receive a value.
+func (x *Executor) Wake() { x.sources.signal() }
 
 // Due returns the time at which the pipeline needs a batch even without data, or the zero time.
 func (x *Executor) Due() time.Time { return x.planner.nextDue() }

@@ -53,6 +53,9 @@ func (x *Executor) redo(ctx context.Context, want *txstate.Entry, before uint64,
 	}
 	head.times = x.timesAfter(&batch.Batch{Txid: e.Txid, Joined: e.Joined}, head.times, nil)
 	x.planner.finishReset(&e, head.carry, c.Positions)
+	if x.cfg.OnWrites != nil {
+		x.cfg.OnWrites(e.Txid, c.Sets)
+	}
 	if x.cfg.OnCommit != nil {
 		x.cfg.OnCommit(&e)
 	}

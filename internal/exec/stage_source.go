@@ -78,7 +78,9 @@ func (s *stages) runSources(ctx context.Context, j *job, before *times) ([]task,
 			}
 			defer limit.release()
 		}
+		began := s.cfg.Now()
 		tasks[i], peeked[i], err = s.runSource(ctxs[i], j, j.Ranges[i], before)
+		tasks[i].took = s.cfg.Now().Sub(began)
 		return err
 	}
 	work := func(i int) {

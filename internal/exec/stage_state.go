@@ -18,17 +18,21 @@ type stateOutput struct {
 	wakes  map[string]int64 // see carry.wakes
 	// expiredRejected are the keys that the batch deletes from _rejected.
 	expiredRejected [][]byte
+	spans           []span // as Plan.Exchanges, then Plan.Persists
 }
 
 // stateStage runs the plan's exchanges and persists in order, each over the output of all tasks before it, and
 // assembles the result. The previous batch has finished its own state stage.
 func (s *stages) stateStage(ctx context.Context, j *job, prior past, read sourceOutput) (*result, error) {
 	out := &stateOutput{tasks: read.tasks, writes: writes{overlays: overlays{}}}
-	stage := 0
-	advance := func(tasks []task, err error) error {
+	out.spans = make([]span, len(s.plan.Exchanges)+len(s.plan.Persists))
+	stage, began := 0, s.cfg.Now()
+	advance := func(sp *span, tasks []task, err error) error {
 		if stage++; err == nil {
 			err = s.transfer(ctx, j, stage, tasks)
 		}
+		now := s.cfg.Now()
+		*sp, began = span{first: len(out.tasks), tasks: len(tasks), took: now.Sub(began)}, now
 		out.tasks = append(out.tasks, tasks...)
 		return err
 	}
@@ -39,7 +43,8 @@ func (s *stages) stateStage(ctx context.Context, j *job, prior past, read source
 				continue
 			}
 			seen[i] = len(out.tasks)
-			if err := advance(s.runPersist(ctx, j, prior, i, out)); err != nil {
+			tasks, err := s.runPersist(ctx, j, prior, i, out)
+			if err := advance(&out.spans[len(s.plan.Exchanges)+i], tasks, err); err != nil {
 				return err
 			}
 		}
@@ -49,7 +54,8 @@ func (s *stages) stateStage(ctx context.Context, j *job, prior past, read source
 		if err := persistsBefore(e); err != nil {
 			return nil, err
 		}
-		if err := advance(s.runExchange(ctx, j, prior, i, out)); err != nil {
+		tasks, err := s.runExchange(ctx, j, prior, i, out)
+		if err := advance(&out.spans[i], tasks, err); err != nil {
 			return nil, err
 		}
 	}

@@ -3,6 +3,7 @@ package exec
 import (
 	"context"
 	"sync"
+	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/exchange"
@@ -69,6 +70,7 @@ type task struct {
 	// buffers are the deltas as the task wrote them. Write sets may refer to their memory, so they belong to the batch
 	// until it has committed or has been aborted.
 	buffers []*plan.Deltas
+	took    time.Duration // of a source task
 }
 
 // taskContext returns the context of a task, set up for a later stage. before holds the previous batch's watermarks.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/coordinator/runner"
@@ -21,17 +22,30 @@ import (
 type committer struct {
 	*exec.Executor
 	gates   *gates
+	paused  *atomic.Bool
 	durable atomic.Uint64 // the last txid that the store has confirmed
 }
 
-func newCommitter(x *exec.Executor, g *gates, resumed batch.Txid) *committer {
-	c := &committer{Executor: x, gates: g}
+func newCommitter(x *exec.Executor, g *gates, paused *atomic.Bool, resumed batch.Txid) *committer {
+	c := &committer{Executor: x, gates: g, paused: paused}
 	c.durable.Store(uint64(resumed))
 	return c
 }
 
-// Plan begins no batch while the lease is in doubt.
+// Due reports no time during a pause. The runner asks again after the planning that Resume causes.
+func (c *committer) Due() time.Time {
+	if c.paused.Load() {
+		return time.Time{}
+	}
+	return c.Executor.Due()
+}
+
+// Plan begins no batch while the lease is in doubt. During a pause it begins only recorded ones, because a sink may
+// already hold them.
 func (c *committer) Plan(ctx context.Context, b *batch.Batch, recorded bool) (bool, error) {
+	if c.paused.Load() && !recorded {
+		return false, nil
+	}
 	if err := c.gates.beforePlan(ctx, b.Txid); err != nil {
 		return false, err
 	}

@@ -17,5 +17,5 @@ func TestAMirrorNeverLeadsTheStore(t *testing.T) {
 			t.Errorf("panic %q, want %q", got, want)
 		}
 	}()
-	newCommitter(nil, nil, 7).Success(&batch.Batch{Txid: 8})
+	newCommitter(nil, nil, nil, 7).Success(&batch.Batch{Txid: 8})
 }

@@ -13,6 +13,8 @@
 //	progress    run       the last committed txid
 //	health      run       the role, the current term and the reason why no batch runs
 //	shutdown    run       the requests to stop
+//	feed        run       the watchers of committed changes
+//	readers     run       those who are notified when the store opens and closes
 //	trimmer     run       ledger retention
 //	saver       run       scheduled savepoints
 //	Metrics     run       the Prometheus collector
@@ -23,7 +25,7 @@
 // # Lock order
 //
 // Store.reopening is taken before Store.mu, and is the only lock that is held during I/O: while the database is closed
-// and reopened. Readers never take it. Every other mutex (Store.mu, progress.mu, health.mu, term.mu, gates.mu and
-// saver.mu) is a leaf. While it is held no other lock is taken, and neither the executor, the runner, a mirror nor a
-// user's callback is called. These mutexes therefore have no order among themselves or with the executor's.
+// and reopened. Readers never take it. Every other mutex is a leaf. While it is held no other lock is taken, and
+// neither the executor, the runner, a mirror nor a user's callback is called.
+// These mutexes therefore have no order among themselves or with the executor's.
 package run

@@ -13,7 +13,7 @@ import (
 type statusMetrics struct {
 	all []*prometheus.Desc
 
-	run       struct{ ready, leading, epoch, inFlight, failing, lastError *prometheus.Desc }
+	run       struct{ ready, paused, leading, epoch, inFlight, failing, lastError *prometheus.Desc }
 	partition struct{ position, end, logEnd, lag, oldest, unavailable *prometheus.Desc }
 	mirror    struct{ txid, failing, failures *prometheus.Desc }
 	sink      struct{ txid, records *prometheus.Desc }
@@ -31,6 +31,7 @@ func newStatusMetrics(labels prometheus.Labels) *statusMetrics {
 	partition := []string{"source", "topic", "partition"}
 
 	m.run.ready = desc("ready", "1 if batches can be processed, 0 if something stands in the way (/readyz says what).")
+	m.run.paused = desc("paused", "1 while an operator has paused the pipeline.")
 	m.run.leading = desc("leading",
 		"1 in the process that has the pipeline's lock, 0 in one that waits for it; none without a lock.")
 	m.run.epoch = desc("epoch", "The epoch of this run; each start takes a higher one.")
@@ -81,6 +82,7 @@ func newStatusMetrics(labels prometheus.Labels) *statusMetrics {
 // collect sends the samples of st. A value that is not known has no sample.
 func (m *statusMetrics) collect(out samples, st *Status) {
 	out.gauge(m.run.ready, truth(len(st.Reasons) == 0))
+	out.gauge(m.run.paused, truth(st.Paused))
 	if st.Role != Sole {
 		out.gauge(m.run.leading, truth(st.Role == Leader))
 	}

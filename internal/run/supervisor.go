@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/exec"
 	"github.com/tridentd/tridentd/internal/notice"
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // Supervisor runs one pipeline in the background. Its fields do not change after Start, and each part synchronizes
@@ -27,6 +28,9 @@ type Supervisor struct {
 	shutdown *shutdown
 	notices  *notice.Board
 	open     atomic.Pointer[[]exec.OpenWindows] // set when a bounded run has caught up
+	paused   atomic.Bool
+	feed     feed
+	readers  readers
 	trimmer  *trimmer
 	saver    *saver // nil if no savepoints are scheduled
 }
@@ -94,6 +98,35 @@ func (s *Supervisor) Drain() {
 	s.shutdown.draining.fire()
 }
 
+// Pause keeps new batches from beginning, also in later terms. Batches in flight still commit.
+func (s *Supervisor) Pause() {
+	if !s.paused.Swap(true) {
+		s.log.Info("paused")
+	}
+}
+
+// Resume ends a pause.
+func (s *Supervisor) Resume() {
+	if !s.paused.Swap(false) {
+		return
+	}
+	s.log.Info("resumed")
+	if x := s.health.get().term.get().exec; x != nil {
+		x.Wake()
+	}
+}
+
+// Plan returns the plan that the run was started with.
+func (s *Supervisor) Plan() *plan.Plan { return s.cfg.Plan }
+
+// Profile returns the totals of the batches that the current term has committed.
+func (s *Supervisor) Profile() exec.Profile {
+	if x := s.health.get().term.get().exec; x != nil {
+		return x.Profile()
+	}
+	return exec.NewProfile(s.cfg.Plan)
+}
+
 // Done is closed when the run has ended.
 func (s *Supervisor) Done() <-chan struct{} { return s.health.done }
 
@@ -142,6 +175,7 @@ func (s *Supervisor) openStore(ctx context.Context) error {
 		return err
 	}
 	s.progress.resume(&snap)
+	s.readers.notify(Reader.BeginReads)
 	if s.cfg.AfterOpen != nil {
 		s.cfg.AfterOpen()
 	}
@@ -149,6 +183,8 @@ func (s *Supervisor) openStore(ctx context.Context) error {
 }
 
 func (s *Supervisor) beforeClose() {
+	s.readers.notify(Reader.EndReads)
+	s.feed.end()
 	if s.cfg.BeforeClose != nil {
 		s.cfg.BeforeClose()
 	}

@@ -128,7 +128,7 @@ func (t *term) connect(ctx, leased context.Context) (err error) {
 	if x == nil {
 		return err
 	}
-	c := newCommitter(x, g, snap.Txid)
+	c := newCommitter(x, g, &s.paused, snap.Txid)
 	c.repair(ms)
 	r, err := runner.New(runner.Config{
 		Coordinator: coordination(s.cfg.Plan), Snapshot: snap, Executor: c,
@@ -149,7 +149,8 @@ func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, 
 	s := t.s
 	cfg := exec.Config{
 		Logger: s.log, Procs: s.cfg.Procs, Build: s.cfg.Build, Now: time.Now,
-		Mirrors: ms, Hooks: exec.Hooks{OnCommit: t.committed}, Reopened: s.store.Reopen, Check: s.cfg.CheckDeterminism,
+		Mirrors: ms, Reopened: s.store.Reopen, Check: s.cfg.CheckDeterminism,
+		Hooks:    exec.Hooks{OnWrites: s.feed.publish, OnCommit: t.committed},
 		Delivery: exec.Delivery{Deliver: true, Fresh: s.cfg.Fresh, Refill: s.cfg.Refill, ApproveOverwrite: s.cfg.ApproveOverwrite},
 	}
 	if cfg.Notices = s.notices; s.cfg.Drain {

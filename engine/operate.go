@@ -1,0 +1,13 @@
+package engine
+
+import "github.com/tridentd/tridentd/internal/run"
+
+// Pause keeps new batches from beginning, and returns at once. The batches in flight still commit: the pause is complete
+// when Status lists none. The run keeps its lock and answers reads. A restart ends the pause.
+func (h *Handle) Pause() { h.run.Pause() }
+
+// Resume ends a pause.
+func (h *Handle) Resume() { h.run.Resume() }
+
+// Supervisor is for tridentd's own packages. Its result is not part of the supported API.
+func (h *Handle) Supervisor() *run.Supervisor { return h.run }

@@ -1,0 +1,220 @@
+package run
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/state"
+)
+
+// DefaultWatchBytes is the default of WatchOptions.MaxBytes.
+const DefaultWatchBytes = 64 << 20
+
+// WatchOptions selects the changes that a Watcher reports.
+type WatchOptions struct {
+	State    string
+	From, To []byte // encoded keys with From <= key < To; nil is no bound
+	// MaxBytes limits the memory for changes that have not been taken. Beyond it, the next Update is a Reset.
+	MaxBytes int
+}
+
+// Update is what has changed between the previous Update's snapshot and this one's. It may cover several batches.
+type Update struct {
+	// Snapshot has the new values. The Watcher closes it at the next call of Next or Close.
+	Snapshot *pebblestate.Snapshot
+	// Reset means that any row may have changed. It is set in the first Update.
+	Reset bool
+	// Dropped are the key prefixes of expired windows. A row that was written there afterwards is among Keys.
+	Dropped [][]byte
+	// Keys were written or deleted. They are sorted and distinct.
+	Keys [][]byte
+}
+
+// Watcher follows the committed changes of one state. Commits never wait for it. It is for one goroutine at a time.
+//
+// A commit only notes the keys that it wrote. The values come from a snapshot, because a write may be a merge operand.
+type Watcher struct {
+	o     WatchOptions
+	feed  *feed
+	store *Store
+	wake  chan struct{}         // receives after each commit, and when the store closes
+	held  *pebblestate.Snapshot // of the last Update
+
+	// feed.mu guards the remaining fields.
+	at      batch.Txid // of the last Update
+	seen    batch.Txid // the last that was published
+	pending []written  // after at, in txid order
+	bytes   int        // of pending
+	lost    bool       // pending is incomplete
+	ended   bool
+}
+
+// written is what one batch changed in a Watcher's range.
+type written struct {
+	txid          batch.Txid
+	dropped, keys [][]byte
+	bytes         int
+}
+
+// feed passes committed writes to the watchers.
+type feed struct {
+	mu       sync.Mutex // guards watchers and their progress; a leaf
+	watchers []*Watcher
+}
+
+// Watch starts to follow a state. It fails if the store is not open. A state that does not exist yet is empty.
+func (s *Supervisor) Watch(o WatchOptions) (*Watcher, error) {
+	o.MaxBytes = cmp.Or(o.MaxBytes, DefaultWatchBytes)
+	w := &Watcher{o: o, feed: &s.feed, store: s.store, wake: make(chan struct{}, 1), lost: true}
+	s.feed.mu.Lock()
+	s.feed.watchers = append(s.feed.watchers, w)
+	s.feed.mu.Unlock()
+	if _, err := s.store.current(); err != nil {
+		w.Close()
+		return nil, err
+	}
+	return w, nil
+}
+
+// publish is called for each batch, in txid order, after its commit.
+func (f *feed) publish(txid batch.Txid, sets []*state.WriteSet) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, w := range f.watchers {
+		w.seen = txid
+		i := slices.IndexFunc(sets, func(s *state.WriteSet) bool { return s.State == w.o.State })
+		if i >= 0 && txid > w.at && !w.lost {
+			w.note(txid, sets[i])
+		}
+		w.signal()
+	}
+}
+
+// end fails all watchers, because the store is closing.
+func (f *feed) end() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, w := range f.watchers {
+		w.ended = true
+		w.signal()
+	}
+	f.watchers = nil
+}
+
+func (w *Watcher) signal() {
+	select {
+	case w.wake <- struct{}{}:
+	default:
+	}
+}
+
+// note copies the keys of a write set that are in range. The caller holds feed.mu.
+func (w *Watcher) note(txid batch.Txid, set *state.WriteSet) {
+	const perKey = 24 // a slice header
+	c := written{txid: txid}
+	for _, start := range set.DropWindows {
+		c.dropped, c.bytes = append(c.dropped, bytes.Clone(start)), c.bytes+len(start)+perKey
+	}
+	compare := func(w state.Write, key []byte) int { return bytes.Compare(w.Key, key) }
+	for _, writes := range set.Shards {
+		first, _ := slices.BinarySearchFunc(writes, w.o.From, compare)
+		for _, write := range writes[first:] {
+			if w.o.To != nil && compare(write, w.o.To) >= 0 {
+				break
+			}
+			c.keys, c.bytes = append(c.keys, bytes.Clone(write.Key)), c.bytes+len(write.Key)+perKey
+			if w.bytes+c.bytes > w.o.MaxBytes {
+				w.pending, w.bytes, w.lost = nil, 0, true
+				return
+			}
+		}
+	}
+	if c.bytes > 0 {
+		w.pending, w.bytes = append(w.pending, c), w.bytes+c.bytes
+	}
+}
+
+// Next waits until something has changed. It fails when ctx ends, or the store closes at the end of the run or of a
+// term. Changes that have not been taken by then are not reported.
+func (w *Watcher) Next(ctx context.Context) (*Update, error) {
+	w.release()
+	if err := w.await(ctx, func() bool { return w.lost || len(w.pending) > 0 }); err != nil {
+		return nil, err
+	}
+	// Noting resumes before the snapshot is taken, so that no later batch is missed.
+	w.feed.mu.Lock()
+	reset := w.lost
+	w.lost = false
+	w.feed.mu.Unlock()
+	snap, err := w.store.Snapshot()
+	if err == nil && !reset {
+		w.held = snap
+		// The store holds a batch slightly before it is published.
+		err = w.await(ctx, func() bool { return w.seen >= snap.Txid() })
+	}
+	w.feed.mu.Lock()
+	if err != nil {
+		w.lost = w.lost || reset
+		w.feed.mu.Unlock()
+		return nil, err
+	}
+	u := &Update{Snapshot: snap, Reset: reset || w.lost}
+	w.held, w.at = snap, snap.Txid()
+	n := 0
+	for ; n < len(w.pending) && w.pending[n].txid <= w.at; n++ {
+		w.bytes -= w.pending[n].bytes
+	}
+	taken := w.pending[:n]
+	w.pending = slices.Clone(w.pending[n:])
+	w.feed.mu.Unlock()
+	if u.Reset {
+		return u, nil
+	}
+	for _, c := range taken {
+		u.Dropped, u.Keys = append(u.Dropped, c.dropped...), append(u.Keys, c.keys...)
+	}
+	slices.SortFunc(u.Keys, bytes.Compare)
+	u.Keys = slices.CompactFunc(u.Keys, bytes.Equal)
+	return u, nil
+}
+
+// await waits until ready, which it calls with feed.mu held, returns true.
+func (w *Watcher) await(ctx context.Context, ready func() bool) error {
+	for {
+		w.feed.mu.Lock()
+		ok, ended := ready(), w.ended
+		w.feed.mu.Unlock()
+		switch {
+		case ended:
+			_, err := w.store.current()
+			return cmp.Or[error](err, errReopening)
+		case ok:
+			return nil
+		}
+		select {
+		case <-w.wake:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}
+
+func (w *Watcher) release() {
+	if w.held != nil {
+		w.held.Close() //nolint:errcheck // it only reads
+		w.held = nil
+	}
+}
+
+// Close stops following the state.
+func (w *Watcher) Close() {
+	w.release()
+	w.feed.mu.Lock()
+	defer w.feed.mu.Unlock()
+	w.feed.watchers = slices.DeleteFunc(w.feed.watchers, func(other *Watcher) bool { return other == w })
+}

@@ -1,0 +1,69 @@
+package pebblestate
+
+import (
+	"bytes"
+	"context"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/tridentd/tridentd/internal/enc"
+)
+
+// LastKey returns the greatest key of a state, or nil if the state is empty.
+func (s *Snapshot) LastKey(ctx context.Context, name string) (last []byte, err error) {
+	t := s.v.states[name]
+	if t == nil {
+		return nil, nil
+	}
+	it, err := s.v.snap.NewIterWithContext(ctx, &pebble.IterOptions{LowerBound: t.prefix, UpperBound: enc.PrefixEnd(t.prefix)})
+	if err != nil {
+		return nil, s.db.failedRead(err)
+	}
+	lead := len(appendShard(slices.Clone(t.prefix), 0))
+	for ok := it.Last(); ok; ok = it.SeekLT(slices.Clone(it.Key()[:lead])) {
+		if key := it.Key()[lead:]; bytes.Compare(key, last) > 0 {
+			last = slices.Clone(key)
+		}
+	}
+	return last, s.db.closed(it, s.db.failedRead(it.Error()))
+}
+
+// Size is the approximate size of a state.
+type Size struct {
+	Keys  int64 // -1 if the state is too large to sample
+	Bytes int64 // of keys and values; if Keys is -1, of the state's SSTables
+}
+
+// A sample ends with the shard in which it reaches enoughRows, and is given up at tooManyRows.
+const enoughRows, tooManyRows = 2 << 10, 64 << 10
+
+// Size estimates the size of a state from its first shards. It is exact for a small state.
+func (s *Snapshot) Size(ctx context.Context, name string) (size Size, err error) {
+	shards, read := int64(s.db.format.Shards), int64(0)
+	for ; read < shards && size.Keys < enoughRows; read++ {
+		for row, err := range s.ScanShard(ctx, name, int(read), nil, nil) {
+			if err != nil {
+				return size, err
+			}
+			size.Bytes += int64(len(row.Key) + len(row.Value))
+			if size.Keys++; size.Keys == tooManyRows {
+				return s.sizeOnDisk(s.v.states[name].prefix)
+			}
+		}
+	}
+	return Size{Keys: size.Keys * shards / read, Bytes: size.Bytes * shards / read}, nil
+}
+
+func (s *Snapshot) sizeOnDisk(prefix []byte) (Size, error) {
+	found := make(chan uint64, 1) // background may return before its function does
+	err := s.db.background(func() error {
+		n, err := s.db.pebble.EstimateDiskUsage(prefix, enc.PrefixEnd(prefix))
+		found <- n
+		return err
+	})
+	if err != nil {
+		return Size{}, err
+	}
+	return Size{Keys: -1, Bytes: int64(<-found)}, nil
+}
