@@ -34,13 +34,20 @@ func (c *typeChecker) write(index int, s *sinkDecl, e *dataflow.Env) *dataflow.W
 	if s.remove != nil {
 		c.condition(*s.remove, "delete_if", e)
 		w.Remove, exprs = s.remove.e, append(exprs, s.remove.e)
+	}
+	exprs = append(exprs, c.record(&s.record, w, e)...)
+	if s.deletes != nil {
+		if _, errs := e.Check(s.deletes); len(errs) == 0 { // otherwise delete_if has been reported
+			w.Remove, w.Tombstone, exprs = s.deletes, !s.table, append(exprs, s.deletes)
+		}
+	}
+	if s.table && w.Remove != nil {
 		for _, k := range s.removalKey() {
 			if i := slices.Index(w.Names, k); i >= 0 {
 				w.RemoveKey = append(w.RemoveKey, i)
 			}
 		}
 	}
-	exprs = append(exprs, c.record(&s.record, w, e)...)
 	if by, folder := s.folders(); by != nil {
 		w.Folder, w.FolderTime = folder, c.folderTime(by, e)
 	}
@@ -71,7 +78,8 @@ func (c *typeChecker) sinkFields(s *sinkDecl, e *dataflow.Env) []string {
 	case e.Open() && src != nil && len(src.Format.Types) == 0:
 		c.add(s.at, "fields: [a, b]", "sink %s: nothing says which fields the documents of %s have", s.name, src.Name)
 	default:
-		if all = slices.DeleteFunc(e.Scope.Names(), dataflow.IsProperty); len(all) == 0 {
+		all = slices.DeleteFunc(slices.DeleteFunc(e.Scope.Names(), dataflow.IsProperty), s.hides)
+		if len(all) == 0 {
 			c.add(s.at, "fields: [_offset]", "sink %s: the rows have no fields", s.name)
 		}
 	}

@@ -16,6 +16,25 @@ func init() {
 		),
 		New: newRedisState,
 	})
+	fields := &connector.Setting{Kind: connector.Field}
+	connector.Sinks.Register(connector.Entry[connector.Sink]{
+		Name: "redis",
+		Doc:  "A Redis hash with one entry for each key; each batch is applied atomically.",
+		Settings: append(redisConnection(false),
+			connector.Setting{Name: "hash", Kind: connector.String, Required: true, Doc: "The name of the hash."},
+			connector.Setting{
+				Name: "columns", Kind: connector.List, Required: true, Item: fields, Doc: "The fields to write, with the key.",
+			},
+			connector.Setting{
+				Name: "key", Kind: connector.List, Required: true, Item: fields, Doc: "The columns that name an entry.",
+			},
+			connector.Setting{
+				Name: "delete_if", Kind: connector.Expr, Default: "none", Doc: "Selects the rows that delete their entry.",
+			},
+		),
+		New: newRedisSink,
+	})
+	builtinTraits["redis"] = connectorTraits{rows: (*modeler).tableRows}
 }
 
 // redisConnection returns the settings of a database. shared selects those under `connections`.
@@ -46,4 +65,16 @@ func newRedisState(c connector.Config) (connector.State, error) {
 		s = s.DeleteExpired()
 	}
 	return s, nil
+}
+
+func newRedisSink(c connector.Config) (connector.Sink, error) {
+	url, passwordFile, err := databaseURL(c)
+	if err != nil {
+		return nil, err
+	}
+	h := redisstate.Hash{
+		Store:   redisstate.Redis(url).PasswordFile(passwordFile).Key(c.Get("hash").Text),
+		Columns: c.Get("columns").Texts(), Key: c.Get("key").Texts(),
+	}
+	return h, h.Validate()
 }

@@ -27,7 +27,7 @@ func grammar() *field {
 			deadLettersField(),
 			{name: "sources", kind: kindMap, keys: kindName, required: true, doc: "Where records come from, by the names that streams refer to.", item: sourceField()},
 			{name: "states", kind: kindMap, keys: kindName, doc: "States that are not simply kept in the local database. A state that isn't declared here is.", item: stateField()},
-			{name: "streams", kind: kindMap, keys: kindName, required: true, doc: "What is done with the records, by the names of the streams.", item: streamField()},
+			{name: "streams", kind: kindMap, keys: kindName, doc: "What is done with the records, by the names of the streams.", item: streamField()},
 			{name: "sinks", kind: kindMap, keys: kindName, doc: "Where rows go outside, each batch's whole and once, by the names that the targets know them by.", item: sinkField()},
 			{name: "queries", kind: kindMap, keys: kindName, doc: "Questions that the pipeline answers, by their names: see [query-streams.md](query-streams.md).", item: queryField()},
 			testsField(),

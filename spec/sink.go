@@ -8,6 +8,7 @@ import (
 
 	"github.com/tridentd/tridentd/connector"
 	"github.com/tridentd/tridentd/internal/columnar"
+	"github.com/tridentd/tridentd/internal/expr"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/sink/filesink"
@@ -25,6 +26,7 @@ func sinkField() *field {
 			doc:    "The form of a record's value. `json`: an object with the row's fields. `csv` and `parquet` are forms of files. For Kafka only: `avro` and `protobuf`, a record of a schema; `bytes` and `string`, the field `value` or the only field, where null is a tombstone.",
 			enumOr: &field{kind: kindObject, fields: encodeFormats()},
 		},
+		changesField(),
 		{name: "fields", kind: kindList, item: &field{kind: kindRef}, def: "all that are known", example: "fields: [id, amount]", doc: "The fields to write, in this order. Without it, those that are declared, come of a file's header line, or were made by steps; of JSON documents without declared types they must be named."},
 	})}
 }
@@ -37,9 +39,10 @@ type sinkDecl struct {
 	connector string
 	settings  *node
 	key       *exprDecl
-	remove    *exprDecl // of a table: which rows remove that of their key; nil: none
+	remove    *exprDecl  // of a table: which rows remove that of their key; nil: none
+	deletes   *expr.Expr // with changes: upsert, the rows that delete their key; otherwise nil
 	fields    []*node
-	table     bool      // of a SQL database, which the target's text describes wholly
+	table     bool      // of a database, which the target's text describes wholly
 	file      *fileDecl // nil: another connector
 	encode    encodeDecl
 	record    recordDecl
@@ -66,12 +69,14 @@ func (b *modeler) sink(name string, n *node) *sinkDecl {
 	if s.file == nil && (form.str() == "csv" || form.str() == "parquet") {
 		b.add(form.at, "encode: json", "%s is a form of files", form.text)
 	}
-	if s.table {
-		return s
+	if !s.table {
+		s.encode = encodeOf(form)
+		if k := s.settings.get("key"); k != nil && k.field.kind == kindExpr {
+			s.key = &b.exprs(nil, "key", k)[0]
+		}
 	}
-	s.encode = encodeOf(form)
-	if k := s.settings.get("key"); k != nil && k.field.kind == kindExpr {
-		s.key = &b.exprs(nil, "key", k)[0]
+	if changes := n.get("changes"); changes != nil {
+		b.changesStream(s, changes)
 	}
 	return s
 }

@@ -59,6 +59,9 @@ func (s *eventsStep) text() string {
 }
 
 func (s *eventsStep) describe() string {
+	if s.operator.State != nil {
+		return s.describeState()
+	}
 	return s.describeTasks(fmt.Sprintf("%d shards", plan.DefaultShards))
 }
 
@@ -69,8 +72,14 @@ func (s *eventsStep) newOperator(_ *typeChecker, x dataflow.Exchange) dataflow.O
 }
 
 func (s *eventsStep) check(c *typeChecker, p *path) {
+	if _, taken := p.Scope.Declared(s.field); taken {
+		c.add(s.at, "choose another name for op", "the rows already have a field %s", s.field)
+	}
 	send := s.keyedSend(c, p)
 	name := s.ownState("events", func(st *stepDecl) bool { return st.role == roleShuffle })
+	if s.by != nil && len(p.Producers) > 0 {
+		s.operator.State, name = &dataflow.State{Name: name}, name+plan.InputsSuffix
+	}
 	send.Updating = p.Retract(&s.operator.Exchange, name)
 	p.end(send)
 }

@@ -36,8 +36,8 @@ func (c *typeChecker) warnOfDeletes(s *sinkDecl, e *dataflow.Env) {
 		return ok && a.Retractor == nil && a.State.TTL == nil && !a.Windows.Keyed()
 	})
 	if len(deleting) > 0 {
-		c.warn("%s receives the new rows of %s but not their deletes; to get those, end its stream with to_events: {op: op}",
-			s.label(), producerNames(deleting))
+		c.warn("%s receives the new rows of %s but not their deletes; to get those, set changes: %s",
+			s.label(), producerNames(deleting), s.suggestedChanges())
 	}
 }
 

@@ -117,6 +117,16 @@ func (t Target[T]) DeleteIf(f func(T) bool) Target[T] {
 	return t
 }
 
+// DeleteEncoder returns the function that makes a value's tombstone, for engine.UpsertTo. It fails if the target's
+// records have no key.
+func (t Target[T]) DeleteEncoder() (func(v T, r *sink.Record) error, error) {
+	if t.err == nil && t.cfg.Keyless {
+		return nil, batch.NewError(batch.Permanent, batch.CodeConfiguration, "kafka",
+			fmt.Errorf("topic %s: a tombstone needs a key", t.cfg.Topic), "pass a key function")
+	}
+	return t.DeleteIf(func(T) bool { return true }).Encode, t.err
+}
+
 // Partitioner places a record's key in one of n partitions, from 0. It must be a pure function; kafkasink.Partitioners has those of other
 // clients. By default keys are placed as Kafka's own clients do.
 func (t Target[T]) Partitioner(f func(key []byte, n int) int) Target[T] {

@@ -161,7 +161,8 @@ func (d *Dedup) finish(g *Graph) {
 }
 
 // Events turns the changes of a stream into an append-only stream with a field that names the operation. Without a Key,
-// all "delete"s of a batch precede its "insert"s. With one, each key has one "upsert" or "delete" in a batch.
+// all "delete"s of a batch precede its "insert"s. With one, each key has one "upsert" or "delete" in a batch, and
+// the rows of an updating input are kept in a State: see changelog.Upsert.
 type Events struct{ Shuffle }
 
 // Declare creates the root columns of the next stage. op names the field of the operation.
@@ -171,6 +172,9 @@ func (e *Events) Declare(op string) {
 }
 
 func (e *Events) finish(*Graph) {
-	e.markSent()
-	e.finishRetractor(e.carriedColumns())
+	if e.markSent(); e.State != nil {
+		e.finishRows()
+	} else {
+		e.finishRetractor(e.carriedColumns())
+	}
 }

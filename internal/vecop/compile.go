@@ -109,6 +109,10 @@ func (c compiler) exchangesOf(op dataflow.Operator) []*plan.Exchange {
 	case *dataflow.Dedup:
 		return c.dedupExchanges(op)
 	case *dataflow.Events:
+		if op.State != nil {
+			e.State, e.Index = &plan.State{Schema: op.State.Schema}, &plan.State{Schema: op.State.Index}
+			e.Operator = func() plan.Operator { return new(changelog.Upsert) }
+		}
 		e.Next = func() plan.StageTask {
 			return &eventsStage{shuffleStage: c.newShuffleStage(op), keyed: len(op.Key) > 0}
 		}

@@ -209,7 +209,7 @@ func (s *writeStep) encode(r *sink.Record, i int, remove bool) (err error) {
 	return err
 }
 
-var errKeylessTombstone = errors.New("delete_if selects the row, and its key is null")
+var errKeylessTombstone = errors.New("the row needs a tombstone, and its key is null")
 
 // folder returns the directory of row i. It caches the last one, which neighbouring rows mostly share.
 func (s *writeStep) folder(i int) string {

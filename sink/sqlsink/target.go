@@ -91,6 +91,15 @@ func (t Target[T]) Encode(v T, r *sink.Record) (err error) {
 	return err
 }
 
+// DeleteEncoder returns the function that makes the record which deletes a value's row, for engine.UpsertTo. It fails
+// if the target has no Key.
+func (t Target[T]) DeleteEncoder() (func(v T, r *sink.Record) error, error) {
+	if t.err == nil && len(t.cfg.Key) == 0 {
+		return nil, configError("name the key's columns with Key", "table %s: deleting rows needs a key", t.cfg.Table)
+	}
+	return t.Remove(func(T) bool { return true }).Encode, t.err
+}
+
 // keyOf makes an object of the key's fields of a value.
 func keyOf(value []byte, key []string) ([]byte, error) {
 	found := make([]jsonscan.Field, len(key))

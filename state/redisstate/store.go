@@ -93,7 +93,11 @@ func (s Store) open(pipeline string, schema state.Schema, dir string) (*table, e
 
 // Check asks the server how it is, and what it loses.
 func (s Store) Check(ctx context.Context, schema state.Schema, env doctor.Env) []doctor.Finding {
-	subject := "state " + schema.Name
+	return s.check(ctx, "state "+schema.Name, "the next start of the pipeline fills it again", schema, env)
+}
+
+// check is Check for a state or a sink. afterLoss says what follows a loss of data.
+func (s Store) check(ctx context.Context, subject, afterLoss string, schema state.Schema, env doctor.Env) []doctor.Finding {
 	t, err := s.open(env.Pipeline, schema, env.Dir)
 	if err != nil {
 		return []doctor.Finding{doctor.Of(subject, err)}
@@ -110,7 +114,7 @@ func (s Store) Check(ctx context.Context, schema state.Schema, env doctor.Env) [
 	all := []doctor.Finding{{Subject: server, Text: "Redis " + info["redis_version"]}}
 	if info["aof_enabled"] != "1" {
 		all = append(all, doctor.Finding{
-			Level: doctor.Warn, Subject: server, Code: batch.CodeConfiguration, Text: "a crash of the server loses what it took since its last snapshot; the next start of the pipeline fills it again",
+			Level: doctor.Warn, Subject: server, Code: batch.CodeConfiguration, Text: "a crash of the server loses what it took since its last snapshot; " + afterLoss,
 			Remedy: "set appendonly yes",
 		})
 	}

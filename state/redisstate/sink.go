@@ -1,0 +1,209 @@
+package redisstate
+
+import (
+	"context"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/codec"
+	"github.com/tridentd/tridentd/doctor"
+	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/sink"
+	"github.com/tridentd/tridentd/state"
+)
+
+// Hash is a sink that keeps the last row of each key in a hash, in the layout of a state. A record's value is a JSON
+// object with the columns. A record without a value deletes the entry whose key columns are in its key, also as an
+// object. Go pipelines use it through [Rows].
+type Hash struct {
+	Store   Store    // its Key names the hash
+	Columns []string // those that are not in Key form an entry's value
+	Key     []string // the columns that form an entry's field
+}
+
+func configError(remedy, format string, args ...any) error {
+	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "redis", fmt.Errorf(format, args...), remedy)
+}
+
+// Validate checks the settings without I/O.
+func (h Hash) Validate() error {
+	if len(h.Key) == 0 {
+		return configError("name the columns that identify a row", "a Redis sink needs a key")
+	}
+	for _, k := range h.Key {
+		if !slices.Contains(h.Columns, k) {
+			return configError("add it to the columns", "the key %s is not a column", k)
+		}
+	}
+	if h.Store.form != Plain {
+		return configError("remove Values", "a Redis sink writes only plain values")
+	}
+	return nil
+}
+
+// Describe names the hash and its columns.
+func (h Hash) Describe() string {
+	return fmt.Sprintf("redis hash %s (%s) by %s", h.Store.key, strings.Join(h.Columns, ", "), strings.Join(h.Key, ", "))
+}
+
+func (h Hash) schema(name string) state.Schema {
+	s := state.Schema{Name: name}
+	for _, k := range h.Key {
+		s.Key = append(s.Key, state.Column{Name: k})
+	}
+	for _, c := range h.Columns {
+		if !slices.Contains(h.Key, c) {
+			s.Values = append(s.Values, state.Column{Name: c})
+		}
+	}
+	return s
+}
+
+// Open returns the sink of one run. It does no I/O.
+func (h Hash) Open(pipeline, name string, env emitter.Env) (sink.Sink, error) {
+	if err := h.Validate(); err != nil {
+		return nil, err
+	}
+	t, err := h.Store.open(pipeline, h.schema(name), env.Dir)
+	if err != nil {
+		return nil, err
+	}
+	t.ours = true // entries that are there before the first batch stay, like the rows of a table
+	return hashSink{t, t}, nil
+}
+
+// Check implements doctor.Checker.
+func (h Hash) Check(ctx context.Context, env doctor.Env) []doctor.Finding {
+	return h.Store.check(ctx, "sink "+env.Sink, "the pipeline then stops with sink_behind", h.schema(env.Sink), env)
+}
+
+// hashSink adapts a table to the output of a stream, in which a key can occur more than once.
+type hashSink struct {
+	sink.Sink
+	t *table
+}
+
+// Claim implements sink.Sink. A sink cannot be refilled: if entries were lost, its progress is zero, which stops a run
+// that is not fresh.
+func (s hashSink) Claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, error) {
+	p, err := s.t.Claim(ctx, epoch)
+	s.t.stale = false
+	return p, err
+}
+
+// Prepare implements sink.Sink.
+func (s hashSink) Prepare(ctx context.Context, out *sink.Output) error {
+	last, _ := s.lastOfEachKey(out)
+	return s.t.Prepare(ctx, last)
+}
+
+// Screen implements sink.Screener. It refuses the rows whose key is null.
+func (s hashSink) Screen(ctx context.Context, out *sink.Output, _ int) ([]sink.Refusal, error) {
+	last, refused := s.lastOfEachKey(out)
+	if len(refused) > 0 {
+		return refused, nil
+	}
+	return nil, s.t.Prepare(ctx, last)
+}
+
+// lastOfEachKey returns out as a table takes it. The records that have no valid key stay in it, and are also listed.
+func (s hashSink) lastOfEachKey(out *sink.Output) (_ *sink.Output, refused []sink.Refusal) {
+	type place struct{ part, record int }
+	places := map[string]place{}
+	last, index := *out, 0
+	last.Parts = make([]sink.Part, len(out.Parts))
+	for i, part := range out.Parts {
+		kept := &last.Parts[i]
+		kept.Partition = part.Partition
+		for _, r := range part.Records {
+			if r.Value != nil {
+				r.Key = r.Value
+			}
+			field, _, err := s.t.fieldOf(&sink.Record{Key: r.Key})
+			switch at, seen := places[field]; {
+			case err != nil:
+				if kept.Records = append(kept.Records, r); r.Value != nil {
+					refused = append(refused, sink.Refusal{Index: index, Cause: err.Error()})
+				}
+			case seen:
+				last.Parts[at.part].Records[at.record] = r
+			default:
+				places[field], kept.Records = place{i, len(kept.Records)}, append(kept.Records, r)
+			}
+			index++
+		}
+	}
+	return &last, refused
+}
+
+// Target is an engine.Target that keeps the last value of each key in a hash.
+type Target[T any] struct {
+	hash   Hash
+	encode codec.Encode[T]
+	err    error
+}
+
+// Rows returns a target for the hash that the store's Key names. T is a struct, and key names the fields that identify
+// a row, as codec.JSON spells them. With engine.UpsertTo, a row that is deleted is removed from the hash.
+func Rows[T any](s Store, key ...string) Target[T] {
+	t := Target[T]{hash: Hash{Store: s, Key: slices.Clone(key)}}
+	fields, err := codec.Fields[T]()
+	if err == nil {
+		t.encode, err = codec.EncodeJSON[T]()
+	}
+	for _, f := range fields {
+		t.hash.Columns = append(t.hash.Columns, f.Name)
+	}
+	if t.err = t.hash.Validate(); err != nil {
+		t.err = configError("use a struct whose fields JSON can hold", "%s: %w", reflect.TypeFor[T](), err)
+	}
+	return t
+}
+
+// Describe names the hash and its columns.
+func (t Target[T]) Describe() string { return t.hash.Describe() }
+
+// Encode makes the record that sets a value's entry.
+func (t Target[T]) Encode(v T, r *sink.Record) (err error) {
+	if t.err != nil {
+		return t.err
+	}
+	r.Value, err = t.encode(nil, v)
+	return err
+}
+
+// DeleteEncoder returns the function that makes the record which deletes a value's entry, for engine.UpsertTo.
+func (t Target[T]) DeleteEncoder() (func(v T, r *sink.Record) error, error) {
+	columns := t.hash.schema("").Key
+	return func(v T, r *sink.Record) error {
+		row, err := t.encode(nil, v)
+		if err != nil {
+			return err
+		}
+		k := newReader(columns)
+		if err := k.scan.Scan(row, k.found); err != nil {
+			return err
+		}
+		r.Key, err = k.object()
+		return err
+	}, t.err
+}
+
+// Open returns the sink of one run. It does no I/O.
+func (t Target[T]) Open(pipeline, name string, env emitter.Env) (sink.Sink, error) {
+	if t.err != nil {
+		return nil, t.err
+	}
+	return t.hash.Open(pipeline, name, env)
+}
+
+// Check implements doctor.Checker.
+func (t Target[T]) Check(ctx context.Context, env doctor.Env) []doctor.Finding {
+	if t.err != nil {
+		return []doctor.Finding{doctor.Of("sink "+env.Sink, t.err)}
+	}
+	return t.hash.Check(ctx, env)
+}
