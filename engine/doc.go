@@ -10,6 +10,9 @@
 //	engine.Aggregate(engine.GroupBy(words, func(w string) string { return w }, "word"), "counts", agg.Count[string]("n"))
 //	err := engine.Run(ctx, p, engine.Options{})
 //
+// A [Stream] is append-only. To compute over rows that change, such as those of a table or of another aggregate, use an
+// [Updating] stream.
+//
 // # The caller's duties
 //
 // A function given to a pipeline must be a function of its arguments: no clock, no random source, no order of a

@@ -1,32 +1,32 @@
 package engine
 
 import (
+	"cmp"
+	"fmt"
+	"math"
 	"strings"
 	"time"
 
-	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/internal/windowop"
+	"github.com/tridentd/tridentd/window"
 )
 
-// Joins of this file bring values together that have equal keys and event times no more than a duration apart, in either direction, in
-// whichever batches they come. Both streams need event times. Null keys are equal to each other, as in GroupBy.
+// Join joins the values of a and b that have equal keys and event times at most within apart, in whichever batches they
+// arrive: an inner interval join. Both streams need event times. Null keys are equal to each other, as in [GroupBy].
 //
-// A value waits, in a state of the join's own, until the watermark of both streams has passed its time by that duration. Pairs are sent
-// in the batch that brings the later of their values; a value that an outer join has without a partner, once it has waited, by
-// which a batch begins even if there are no records. Which values meet doesn't depend on where batches begin and end, nor on which
-// stream is written first. A value is late, and goes to the state _rejected, if its time lies before the watermark that the batch
-// before left; results of windows never are.
+// A value waits in the join's state until the watermark of both streams has passed the last time at which a match could
+// come. A pair is emitted in the batch that brings its later value. An outer join emits an unmatched value when it
+// stops waiting, which starts a batch even if there are no records. The result depends neither on batch boundaries nor
+// on which stream is written first. A value is late, and goes to the state _rejected, if its time is before the
+// watermark that the previous batch left. Results of windows are never late.
 //
-// A pair's event time is the later one of its values'; that of a value without a partner is the latest at which one could have come. Neither
-// is late in a window behind. Within a batch, the rows of a key come in the order of their values' times.
+// A pair has the later event time of its values. An unmatched value has the last time at which a match could have come.
+// Neither is late for a window downstream. Within a batch, the results of a key are in the order of their values' times.
 //
-// The values go from task to task: their types must be of exported fields throughout. All that waits for one key is read and
-// written together, so that keys shouldn't have many thousands of values within the duration. The state is called after the
-// operator: a join that Stream.Name calls "paid" keeps it in paid.join.
-
-// Join joins the values of a and b that have equal keys and lie at most within apart: an inner join.
+// The types of the values must have only exported fields. The state is named after the operator: a join that
+// [Stream.Name] calls "paid" has the state paid.join.
 func Join[K comparable, A, B, R any](a Stream[A], b Stream[B], within time.Duration, keyA func(A) K, keyB func(B) K, f func(a A, b B) R) Stream[R] {
 	j := intervalJoin[A, B, R]{kind: "join", op: windowop.Join{Pairs: true}, f: func(a *A, b *B) R { return f(*a, *b) }}
 	return joinWithin(j, a, b, within, keyA, keyB)
@@ -57,16 +57,71 @@ func AntiJoin[K comparable, A, B any](a Stream[A], b Stream[B], within time.Dura
 	return joinWithin(j, a, b, within, keyA, keyB)
 }
 
-// intervalJoin is what tells the joins apart.
-type intervalJoin[A, B, R any] struct {
-	kind string
-	op   windowop.Join
-	f    func(a *A, b *B) R
+// JoinBetween is [Join] with separate bounds: values match if the event time of b's minus that of a's is between lower
+// and upper, inclusive. Either bound may be negative. f receives nil for an [Outer] side that has no match, so a left
+// join is JoinBetween(Inner(GroupBy(a, keyA)), Outer(GroupBy(b, keyB)), ...).
+func JoinBetween[K comparable, A, B, R any](
+	a *Side[K, A], b *Side[K, B], lower, upper time.Duration, f func(a *A, b *B) R,
+) Stream[R] {
+	j := intervalJoin[A, B, R]{match: fmt.Sprintf("between %s and %s", lower, upper), f: f}
+	j.op.Between = &windowop.Bounds{Lower: max(int64(lower), math.MinInt64+1), Upper: max(int64(upper), math.MinInt64+1)}
+	if lower > upper {
+		a.g.s.p.errorf("JoinBetween: the lower bound %s is above the upper bound %s", lower, upper)
+	}
+	return joinSides(j, a, b)
 }
 
-func joinWithin[K comparable, A, B, R any](j intervalJoin[A, B, R], a Stream[A], b Stream[B], within time.Duration, keyA func(A) K, keyB func(B) K) Stream[R] {
+// JoinWindows is [JoinBetween] for values that match if they are in the same window. The windows must tumble in event
+// time. A result's event time is inside its window.
+func JoinWindows[K comparable, A, B, R any](
+	a *Side[K, A], b *Side[K, B], w window.Windows, f func(a *A, b *B) R,
+) Stream[R] {
+	if err := w.Validate(); err != nil {
+		a.g.s.p.errorf("JoinWindows: %w", err)
+	} else if w.Kind() != window.OfTime || w.Slide() != 0 || w.BatchTime() {
+		a.g.s.p.errorf("JoinWindows: the windows (%s) do not tumble in event time; use window.Tumbling", w)
+	}
+	return joinSides(intervalJoin[A, B, R]{match: "in window " + w.String(), op: windowop.Join{Window: &w}, f: f}, a, b)
+}
+
+func joinSides[K comparable, A, B, R any](j intervalJoin[A, B, R], a *Side[K, A], b *Side[K, B]) Stream[R] {
+	j.op.Pairs, j.op.Alone = true, [2]bool{b.outer, a.outer}
+	switch {
+	case a.outer && b.outer:
+		j.kind = "full_join"
+	case a.outer:
+		j.kind = "right_join"
+	case b.outer:
+		j.kind = "left_join"
+	default:
+		j.kind = "join"
+	}
+	if a.g.windows != nil || b.g.windows != nil {
+		a.g.s.p.errorf("%s: a side is grouped by window; use GroupBy", j.kind)
+	}
+	return joinInTime(j, a.g.s, b.g.s, a.g.key, b.g.key)
+}
+
+// intervalJoin is what tells the joins apart.
+type intervalJoin[A, B, R any] struct {
+	kind  string
+	match string // which times match; it is part of the plan
+	op    windowop.Join
+	f     func(a *A, b *B) R
+}
+
+func joinWithin[K comparable, A, B, R any](
+	j intervalJoin[A, B, R], a Stream[A], b Stream[B], within time.Duration, keyA func(A) K, keyB func(B) K,
+) Stream[R] {
+	j.match, j.op.Within = "within "+within.String(), int64(within)
+	return joinInTime(j, a, b, keyA, keyB)
+}
+
+func joinInTime[K comparable, A, B, R any](
+	j intervalJoin[A, B, R], a Stream[A], b Stream[B], keyA func(A) K, keyB func(B) K,
+) Stream[R] {
 	p := a.p
-	out, e, index := rowsStage[R](p, j.kind, " within "+within.String())
+	out, e, index := rowsStage[R](p, j.kind, " "+j.match)
 	after(&out, a)
 	after(&out, b)
 	keys, err := value.KeyOf[K]()
@@ -83,8 +138,8 @@ func joinWithin[K comparable, A, B, R any](j intervalJoin[A, B, R], a Stream[A],
 	case !a.timed || !b.timed:
 		p.errorf("%s: a stream has no event time; give each source EventTime, or join within a batch: BatchJoin and its like", j.kind)
 		return out
-	case within < 0:
-		p.errorf("%s: within %s is negative", j.kind, within)
+	case j.op.Within < 0:
+		p.errorf("%s: %s is negative", j.kind, j.match)
 		return out
 	case errA != nil:
 		p.errorf("%s: %w", j.kind, errA)
@@ -93,11 +148,9 @@ func joinWithin[K comparable, A, B, R any](j intervalJoin[A, B, R], a Stream[A],
 		p.errorf("%s: %w", j.kind, errB)
 		return out
 	}
-	op := j.op
-	op.Within = int64(within)
-	p.timed[windowop.JoinWithin(e, op, windowop.JoinSchema("", keys.Columns(), nil))] = out.sources
+	p.timed[windowop.JoinWithin(e, j.op, windowop.JoinSchema("", keys.Columns(), nil))] = out.sources
 	defined := len(p.defined)
-	p.define(out.trail, "", "within "+within.String())
+	p.define(out.trail, "", j.match)
 	p.defined[defined].Joins = nil // a join owns none of those before it
 	out.trail.join = &e.State.Schema
 	out.n.renamed = func() {
@@ -111,13 +164,23 @@ func joinWithin[K comparable, A, B, R any](j intervalJoin[A, B, R], a Stream[A],
 	}
 	out.n.renamed()
 	sendTimed(a, e, index, 0, &out.n.stepName, wireA, keyed(keys, keyA))
-	if !op.Pairs {
+	if !j.op.Pairs {
 		wireB = nil // these are only met
 	}
 	sendTimed(b, e, index, 1, &out.n.stepName, wireB, keyed(keys, keyB))
-	e.Next = func() plan.StageTask {
-		return &joinTask[A, B, R]{chains: chains[R]{n: out.n}, stage: e, wireA: wireA, wireB: wireB, f: j.f}
-	}
+	stageOf(e, out, func(t *operatorTask[R], _, encoded []byte) error {
+		joined, err := windowop.ReadJoined(encoded)
+		if err != nil {
+			return err
+		}
+		left, errLeft := decodeSide(wireA, joined.Has[0], joined.Rows[0])
+		right, errRight := decodeSide(wireB, joined.Has[1], joined.Rows[1])
+		var r R
+		if err = cmp.Or(errLeft, errRight); err == nil && t.call(func() { r = j.f(left, right) }) {
+			t.send(r, joined.Time, false)
+		}
+		return err
+	})
 	return out
 }
 
@@ -156,52 +219,8 @@ func sendTimed[T any](s Stream[T], e *plan.Exchange, index, side int, at *stepNa
 			}
 			delta = windowop.AppendJoinDelta(delta[:0], side, rc.time, wireBuf)
 			if err := rc.tc.Out[index].Add(keyBuf, delta); err != nil {
-				rc.fail(batch.NewError(batch.Permanent, batch.CodeBatchTooLarge, step, err, "lower the batch's MaxRecords"))
+				rc.fail(tooLarge(step, err))
 			}
 		}
 	})
 }
-
-// joinTask makes the rows of a join, in one shard.
-type joinTask[A, B, R any] struct {
-	chains[R]
-	stage *plan.Exchange
-	wireA *value.Wire[A]
-	wireB *value.Wire[B]
-	f     func(a *A, b *B) R
-	sent  int64
-}
-
-func (t *joinTask[A, B, R]) Begin(tc *plan.TaskContext) error {
-	tc.Careful = true // a panic can't be blamed on a record here, but on its step and key
-	tc.Partition = batch.Partition{Source: t.stage.Name, Number: int32(tc.Shard)}
-	t.sent = 0
-	return t.start(tc)
-}
-
-func (t *joinTask[A, B, R]) Row(key, b []byte) error {
-	rc := &t.rc
-	j, err := windowop.ReadJoined(b)
-	var left *A
-	var right *B
-	if err == nil && j.Has[0] {
-		left = new(A)
-		_, err = t.wireA.DecodeInto(j.Rows[0], left)
-	}
-	if err == nil && j.Has[1] {
-		right = new(B)
-		_, err = t.wireB.DecodeInto(j.Rows[1], right)
-	}
-	if err != nil {
-		return internalError(t.stage.Name, key, err)
-	}
-	rc.key, rc.offset, rc.time = key, t.sent, j.Time
-	t.sent++
-	var r R
-	if rc.guard(t.stage.Name, func() { r = t.f(left, right) }) {
-		t.cur.push(rc, r)
-	}
-	return rc.err
-}
-
-func (t *joinTask[A, B, R]) End() error { return t.finish() }

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/value"
@@ -13,7 +12,8 @@ import (
 // sources by id, topic, partition and offset; for a key whose values lie in one partition, as they should, that is the order in
 // which they were written. The value's type is kept as PartitionPersist keeps it: a struct's fields are the columns of the rows.
 //
-// The table can be looked up: Lookup, StateQuery. See LatestEntries for a table from which keys are removed.
+// [Lookup] reads the table, and [FromTable] follows its changes. See [LatestEntries] for a table from which keys are
+// removed.
 func Latest[K comparable, V any](s Stream[V], name string, key func(V) K, keyName ...string) Table[K, V] {
 	return latestOf(s, name, key, func(v *V) *V { return v }, keyName)
 }
@@ -33,7 +33,7 @@ func LatestEntries[K comparable, V any](s Stream[codec.Entry[K, V]], name string
 // latestOf keeps what pick finds in the last value of each key; nil removes the key.
 func latestOf[K comparable, V, T any](s Stream[T], name string, key func(T) K, pick func(*T) *V, keyName []string) Table[K, V] {
 	p := s.p
-	t := Table[K, V]{p: p, name: name, of: tableOf{s.sources, s.timed}}
+	t := Table[K, V]{p: p, name: name}
 	p.addState(name)
 	keys, err := value.KeyOf[K](keyName...)
 	if err != nil {
@@ -47,18 +47,26 @@ func latestOf[K comparable, V, T any](s Stream[T], name string, key func(T) K, p
 	}
 	x := plan.Table(name, state.Schema{Name: name, Kind: "rows", Key: keys.Columns(), Values: rows.Columns()})
 	t.moving = x.State
+	t.rows = &stateRows{p: p, name: name, exchange: x, sources: s.sources, timed: s.timed, trail: s.trail}
 	index := len(p.exchanges)
 	p.exchanges = append(p.exchanges, x)
 	p.define(s.trail, name, "latest")
 	p.describe("  table %s: the latest row by %s", name, columnNames(keys.Columns()))
 	s.to(func(b *builder) push[T] {
 		l := &lastRows[K, V, T]{step: "latest " + name, index: index, keys: keys, rows: rows, key: key, pick: pick, careful: b.careful, timed: timedDeltas(x)}
-		l.slots = map[string]int{}
+		l.slots, l.everyVersion = map[string]int{}, t.rows.history > 0
 		b.begin = append(b.begin, func(*rec) { l.reset() })
 		b.end = append(b.end, l.flush)
 		return l.add
 	})
 	return t
+}
+
+// needsLatest reports a table that is not one of latest rows, unless its declaration has failed.
+func (t Table[K, V]) needsLatest(what string) {
+	if t.static || t.moving != nil {
+		t.p.errorf("%s: table %s isn't one that Latest keeps", what, t.name)
+	}
 }
 
 // lastRows are the last rows by key that one task has seen in its batch.
@@ -71,12 +79,15 @@ type lastRows[K comparable, V, T any] struct {
 	pick    func(*T) *V
 	careful bool
 
+	everyVersion bool // the table has a history, so rows are sent one by one
+
 	timed    bool                 // deltas begin with times
 	latest   windowop.LatestTimes // by slot, if they do
 	slots    map[string]int
 	names    [][]byte // by slot: the encoded key
 	deltas   [][]byte // by slot
 	kbuf, db []byte
+	version  []byte
 }
 
 func (l *lastRows[K, V, T]) reset() {
@@ -104,6 +115,13 @@ func (l *lastRows[K, V, T]) add(rc *rec, v T) {
 			return
 		}
 	}
+	if l.everyVersion {
+		l.version = append(windowop.AppendTimed(l.version[:0], rc.time), l.db...)
+		if err := rc.tc.Out[l.index].Add(l.kbuf, l.version); err != nil {
+			rc.fail(tooLarge(l.step, err))
+		}
+		return
+	}
 	slot, ok := l.slots[string(l.kbuf)]
 	if !ok {
 		slot = len(l.names)
@@ -130,7 +148,7 @@ func (l *lastRows[K, V, T]) flush(rc *rec) {
 			delta = l.db
 		}
 		if err := out.Add(key, delta); err != nil {
-			rc.fail(batch.NewError(batch.Permanent, batch.CodeBatchTooLarge, l.step, err, "lower the batch's MaxRecords"))
+			rc.fail(tooLarge(l.step, err))
 			return
 		}
 	}

@@ -29,6 +29,8 @@ type stateRows struct {
 	rows     *node[stateRow] // what the stage behind the state takes; nil as long as nobody asks
 	timed    bool            // the stream that it is kept of has event times
 	keyed    *window.Windows // the shape of sessions or count windows; nil for other states
+	expires  func(Expiry)    // sets the TTL of AggregateRows; nil for other states
+	history  time.Duration   // how long a table keeps replaced rows
 }
 
 // Span is a window: from Start to less than End, both UTC; or the values of a key from the one numbered First to less than Limit, from
@@ -59,9 +61,8 @@ type stateRow struct {
 // given to agg.Fields. With event-time windows, a result's event time is the last nanosecond of its window.
 //
 // Nothing is retracted: an aggregate downstream counts every update as a new value, so its result depends on batch
-// boundaries. YAML pipelines have updating streams for that (docs/guide/updating-streams.md). Likewise, a session that
-// grows replaces the earlier results that it covers without taking them back. For a sink that keeps a row for each
-// session, use Closed or WriteThrough.
+// boundaries. Likewise, a session that grows replaces the earlier results that it covers without taking them back. For
+// a stream that retracts, use [FromState].
 func Updates[R any, K comparable](s *State[K]) Stream[Result[K, R]] {
 	return results[R](s, "updates of", plan.EmitUpdates)
 }
@@ -111,7 +112,7 @@ func results[R any, K comparable](s *State[K], what string, kind plan.Emit) Stre
 			panic(err) // it was tried above
 		}
 		return func(rc *rec, row stateRow) {
-			if row.kind != rowKind {
+			if row.kind != rowKind || row.cells == nil { // deletes are for FromState
 				return
 			}
 			r := Result[K, R]{Window: row.span}

@@ -32,7 +32,10 @@ type Target[T any] interface {
 //
 // As soon as a pipeline has a sink, the ranges of each batch are made durable before any of its output leaves, and batches
 // commit one by one: the target has the output of each batch once, whatever happens between the two worlds.
-func To[T any](s Stream[T], name string, target Target[T]) {
+func To[T any](s Stream[T], name string, target Target[T]) { sendTo(s, name, target, target.Encode) }
+
+// sendTo is To with an encoding of the caller's choice.
+func sendTo[T, R any](s Stream[T], name string, target Target[R], encodeValue func(T, *sink.Record) error) {
 	p := s.p
 	p.checkName("sink", name)
 	for _, d := range p.sinks {
@@ -52,7 +55,7 @@ func To[T any](s Stream[T], name string, target Target[T]) {
 		})
 		var r sink.Record
 		var v T
-		encode := func() error { return target.Encode(v, &r) }
+		encode := func() error { return encodeValue(v, &r) }
 		return func(rc *rec, in T) {
 			v, r = in, sink.Record{Timestamp: sink.NoTimestamp, Headers: r.Headers[:0]}
 			if rc.time != txstate.NoTime {

@@ -20,7 +20,7 @@ type Table[K comparable, V any] struct {
 	index int // of a static table
 
 	static bool
-	of     tableOf
+	rows   *stateRows  // of a table of latest rows; nil for others
 	moving *plan.State // of a table that changes while the pipeline runs; nil for a static one, and after a failure
 }
 

@@ -30,6 +30,9 @@ func (s *State[K]) expire(ttl time.Duration, clock plan.Clock) {
 	switch {
 	case s.exchange == nil:
 		return // Aggregate has said why
+	case s.expires != nil:
+		s.expires(Expiry{ttl, clock})
+		return
 	case s.keyed != nil || s.exchange.State.Schema.Window != nil:
 		s.p.errorf("TTL: state %s has windows, whose rows are kept for their retention", s.name)
 		return
@@ -50,19 +53,14 @@ func (t Table[K, V]) TTLByBatch(ttl time.Duration) Table[K, V] {
 }
 
 func (t Table[K, V]) expire(ttl time.Duration, clock plan.Clock) {
-	at := slices.IndexFunc(t.p.exchanges, func(e *plan.Exchange) bool { return t.moving != nil && (e.State == t.moving || e.Output == t.moving) })
-	switch {
-	case at >= 0:
-		t.p.expire(t.p.exchanges[at], ttl, clock, t.of.sources, t.of.timed)
-	case t.static || t.moving != nil:
-		t.p.errorf("TTL: table %s isn't one that Latest keeps", t.name)
+	switch s := t.rows; {
+	case s == nil:
+		t.needsLatest("TTL")
+	case s.history > 0:
+		t.p.errorf("TTL: table %s has a history, which excludes a TTL", t.name)
+	default:
+		t.p.expire(s.exchange, ttl, clock, s.sources, s.timed)
 	}
-}
-
-// tableOf is what a table is kept of.
-type tableOf struct {
-	sources []*sourceDef
-	timed   bool
 }
 
 // expire puts an operator before the state of an exchange, which makes its rows expire.

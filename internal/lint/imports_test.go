@@ -263,7 +263,7 @@ var table = map[string]rule{
 	"internal/query":        {ours: []string{"agg", "internal/jsonvalue", "internal/vec", "pebblestate", "state"}},
 	"engine": {
 		ours: []string{
-			"agg", "codec", "emitter", "internal/admin/edit", "internal/exec", "internal/notice",
+			"agg", "codec", "emitter", "internal/admin/edit", "internal/changelog", "internal/exec", "internal/notice",
 			"internal/plan", "internal/run", "internal/windowop", "pebblestate", "sink", "sink/deadletter",
 			"state", "txstate", "window",
 		},

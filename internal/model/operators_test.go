@@ -13,10 +13,25 @@ import (
 
 // apart are the functions of package engine on streams that no drawn pipeline has, with the reason.
 var apart = map[string]string{
-	"engine.FutureBound":    "it is a setting of a source; the default takes part",
-	"engine.IdleAfter":      "batches have their idle partitions given",
-	"engine.SkipTombstones": "it is a setting of a source's decoding; generated records have values",
-	"engine.LoadFirst":      "batches have their ranges given",
+	"engine.FutureBound":      "it is a setting of a source; the default takes part",
+	"engine.IdleAfter":        "batches have their idle partitions given",
+	"engine.SkipTombstones":   "it is a setting of a source's decoding; generated records have values",
+	"engine.LoadFirst":        "batches have their ranges given",
+	"engine.Changes":          "it has an example in package engine",
+	"engine.Dedup":            "it has an example in package engine",
+	"engine.DedupLast":        "it has an example in package engine",
+	"engine.FromState":        "it has an example in package engine",
+	"engine.FromTable":        "it has an example in package engine",
+	"engine.FromTableEntries": "it has an example in package engine",
+	"History":                 "it has an example in package engine",
+	"engine.Inserts":          "it has an example in package engine",
+	"engine.JoinBetween":      "it has an example in package engine",
+	"engine.JoinWindows":      "it has an example in package engine",
+	"engine.LookupAsOf":       "it has an example in package engine",
+	"engine.LookupRows":       "it has an example in package engine",
+	"engine.NewValues":        "it has an example in package engine",
+	"engine.Upserts":          "it has an example in package engine",
+	"engine.AggregateRows":    "it has an example in package engine",
 }
 
 // takesPart are those types of which a function that takes or returns one is an operator, or a setting of one.

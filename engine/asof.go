@@ -1,0 +1,161 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/tridentd/tridentd/internal/changelog"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/state"
+)
+
+// History makes a table of latest rows keep each replaced or removed version for keep of event time, so that
+// [LookupAsOf] can find it. A version holds from the event time of the value that wrote it. The table's stream must
+// have event times, and the table cannot also have a TTL. The versions are stored in the state NAME.history.
+func (t Table[K, V]) History(keep time.Duration) Table[K, V] {
+	s := t.rows
+	switch {
+	case s == nil:
+		t.needsLatest("History")
+		return t
+	case s.exchange.Operator != nil:
+		t.p.errorf("History: table %s already has a history or a TTL", t.name)
+		return t
+	case keep <= 0:
+		t.p.errorf("History: table %s: the duration is %s; it must be positive", t.name, keep)
+		return t
+	case !s.timed:
+		t.p.errorf("History: table %s: its stream has no event time; call EventTime on each source", t.name)
+		return t
+	}
+	e, rows := s.exchange, s.exchange.State
+	versions := state.Schema{Name: t.name + plan.HistorySuffix, Kind: "opaque", Key: rows.Schema.Key, Values: rows.Schema.Values}
+	e.Merge, e.Output = nil, rows
+	e.State, e.Index = &plan.State{Schema: versions}, &plan.State{Schema: changelog.IndexSchema(t.name, versions.Key)}
+	e.Operator = func() plan.Operator { return &changelog.History{Keep: int64(keep), Emit: rows.Emit} }
+	s.history, t.p.timed[e.State] = keep, s.sources
+	for _, name := range []string{versions.Name, e.Index.Schema.Name} {
+		t.p.define(s.trail, name, "latest")
+	}
+	t.p.describe("  table %s keeps a history of %s", t.name, keep)
+	return t
+}
+
+// LookupAsOf joins each value with the row that its key had in a table at the value's event time: a temporal join. The
+// row is nil if the key had none. The table needs a [Table.History].
+//
+// Each value waits in a state called name until the table's watermark has passed its time, so the result does not
+// depend on which stream arrives first. Values keep their event times, but not their order. A table that rarely changes
+// needs a short [IdleAfter]. A value is rejected as late if its time is before the watermark of both streams, or before
+// the start of the history. The type of the values must have only exported fields.
+func LookupAsOf[T any, K comparable, V, R any](
+	s Stream[T], t Table[K, V], name string, key func(T) K, f func(v T, row *V) R,
+) Stream[R] {
+	table := t.rows
+	if table == nil {
+		t.needsLatest("LookupAsOf")
+		return derive[R](s)
+	}
+	o := newOperator(name, inputOf(s), input{table.p, table.sources, table.trail, table.timed})
+	keys, errKeys := value.KeyOf[K]()
+	rows, errRows := value.RowOf[V]()
+	wire, errWire := value.WireOf[T]()
+	switch err := cmp.Or(errKeys, errRows, errWire); {
+	case err != nil:
+		o.p.errorf("LookupAsOf %s: %w", name, err)
+		return derive[R](s)
+	case table.history == 0:
+		o.p.errorf("LookupAsOf %s: table %s keeps no earlier versions; call History on it first", name, t.name)
+		return derive[R](s)
+	case !s.timed:
+		o.p.errorf("LookupAsOf %s: the stream has no event time; call EventTime on each source", name)
+		return derive[R](s)
+	}
+	o.keepRows(keys.Columns(), storedColumns[T]("row"))
+	o.e.Operator = func() plan.Operator { return new(changelog.Wait) }
+	o.p.timed[o.e.State] = table.sources
+	o.add("lookup in " + t.name + " as of the event time")
+	o.defineStates()
+	sendAsOf(s, o, table.history, keyEncoder(keys, key), wire)
+
+	out := outputOf[R](o)
+	out.timed = true
+	history, nodes := table.exchange.State.Schema.Name, table.exchange.Index.Schema.Name
+	stageOf(o.e, out, func(t *operatorTask[R], key, b []byte) error {
+		at, b, err := value.DecodeBinary(b)
+		if err != nil {
+			return err
+		}
+		v, carried, err := readCarried(wire, b)
+		if err != nil {
+			return err
+		}
+		// The states are local, so there is no wait to cancel.
+		version, err := changelog.VersionAt(context.Background(), t.rc.tc.State(history), t.rc.tc.State(nodes), key, at.Nanos())
+		if err != nil {
+			t.rc.fail(err)
+			return nil
+		}
+		var found *V
+		if version != nil {
+			found = new(V)
+			if err := rows.DecodeInto(version, found); err != nil {
+				return err
+			}
+		}
+		var r R
+		carried.mayBeLate = false // it was on time when it began to wait
+		t.rc.from, t.rc.wire = carried.from, carried.wire
+		if t.call(func() { r = f(v, found) }) {
+			t.pass(r, &carried)
+		}
+		t.rc.from, t.rc.wire = nil, nil
+		return nil
+	})
+	return out
+}
+
+// sendAsOf rejects the values whose version cannot be determined, and sends the others to a changelog.Wait.
+func sendAsOf[T any](s Stream[T], o *operator, history time.Duration, key encoder[T], wire *value.Wire[T]) {
+	all := &plan.State{} // only its TimeSources are used
+	o.p.timed[all] = slices.Clone(o.sources)
+	s.to(func(b *builder) push[T] {
+		carrier := newCarrier(wire)
+		var mark plan.Watermark // values before it would be late for the windows downstream
+		var oldest int64        // the earliest time whose versions are still kept
+		var keyBuf, row, delta []byte
+		b.begin = append(b.begin, func(rc *rec) {
+			mark = rc.tc.Watermark(all.TimeSources)
+			oldest = max(int64(rc.tc.Watermark(o.e.State.TimeSources)), math.MinInt64+int64(history)) - int64(history)
+		})
+		return func(rc *rec, v T) {
+			switch {
+			case mark.Passed(rc.time) && rc.canBeLate():
+				rc.reject(plan.RejectLate, o.name, mark.PassedCause(rc.time))
+				return
+			case rc.time < oldest:
+				rc.reject(plan.RejectLate, o.name,
+					fmt.Sprintf("the event time is %s, and the table's history starts at %s", plan.TimeText(rc.time), plan.TimeText(oldest)))
+				return
+			}
+			encoded := rc.try(b, o.name, func() (err error) {
+				if keyBuf, err = key(rc, keyBuf[:0], v); err == nil {
+					row, err = carrier.append(rc, value.AppendBinary(row[:0], value.TimeOf(rc.time)), v)
+				}
+				return err
+			})
+			if !encoded {
+				return
+			}
+			delta = changelog.Change{Row: row}.Append(delta[:0])
+			if err := rc.tc.Out[o.index].Add(keyBuf, delta); err != nil {
+				rc.fail(tooLarge(o.name, err))
+			}
+		}
+	})
+}

@@ -1,0 +1,149 @@
+package engine
+
+import (
+	"cmp"
+	"encoding/binary"
+
+	"github.com/tridentd/tridentd/internal/changelog"
+	"github.com/tridentd/tridentd/internal/enc"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/state"
+)
+
+// Dedup keeps the first value of each key and drops the later ones, in whichever batch they arrive. Values keep their
+// event times and their order within a partition.
+//
+// The keys are stored in a state called name: indefinitely or, with a ttl, for that long after their first value. The
+// type of the values must have only exported fields.
+func Dedup[K comparable, T any](s Stream[T], name string, key func(T) K, ttl ...Expiry) Stream[T] {
+	o := newOperator(name, inputOf(s))
+	o.e.Name = name + ".keys"
+	wire := deduplicate(s, o, false, key, ttl)
+	if wire == nil {
+		return outputOf[T](o)
+	}
+
+	// The operator emits values in the order of their keys. A second exchange restores the order of their positions.
+	ordered := len(o.p.exchanges)
+	o.e.Next = func() plan.StageTask { return &reorderTask{name: name, to: ordered} }
+	o.e = plan.NewExchange(name, nil)
+	o.p.exchanges = append(o.p.exchanges, o.e)
+	out := outputOf[T](o)
+	out.timed = s.timed
+	stageOf(o.e, out, func(t *operatorTask[T], _, b []byte) error {
+		v, r, err := readCarried(wire, b)
+		if err == nil {
+			t.rc.key = nil // a rejected value is identified by its record
+			t.pass(v, &r)
+		}
+		return err
+	})
+	return out
+}
+
+// DedupLast returns the last value of each key as an updating stream. With a ttl, a row is retracted that long after
+// its key's last value. Unlike [Latest], it keeps no table that could be looked up or queried. Otherwise see [Dedup].
+func DedupLast[K comparable, T any](s Stream[T], name string, key func(T) K, ttl ...Expiry) Updating[T] {
+	o := newOperator(name, inputOf(s))
+	wire := deduplicate(s, o, true, key, ttl)
+	out := outputOf[identified[T]](o)
+	if out.timed = s.timed; wire == nil {
+		return updatingOf(out)
+	}
+	from := newProducer(o.e, o.index, o.e.State.Schema.Key)
+	stageOf(o.e, out, func(t *operatorTask[identified[T]], key, b []byte) error {
+		id := from.changed(&t.rc, key, &t.buf)
+		if b == nil { // the key has expired
+			return nil
+		}
+		v, r, err := readCarried(wire, b)
+		if err == nil {
+			t.pass(identified[T]{id, v}, &r)
+		}
+		return err
+	})
+	return updatingOf(out, from)
+}
+
+// deduplicate adds a changelog.Dedup and sends it the values. Unless last is set, each is preceded by its position. It
+// returns nil after an error.
+func deduplicate[K comparable, T any](s Stream[T], o *operator, last bool, key func(T) K, ttl []Expiry) *value.Wire[T] {
+	keys, errKeys := value.KeyOf[K]()
+	wire, errWire := value.WireOf[T]()
+	if err := cmp.Or(errKeys, errWire); err != nil {
+		o.p.errorf("dedup %s: %w", o.name, err)
+		return nil
+	}
+	x, e, step := o.expiry(ttl), o.e, "first by "
+	if last {
+		step = "last by "
+	}
+	e.State = &plan.State{Schema: state.Schema{Name: o.name, Kind: "opaque", Key: keys.Columns()}}
+	e.Operator = func() plan.Operator { return &changelog.Dedup{Last: last, TTL: int64(x.after), Clock: x.clock} }
+	o.setClock(x)
+	o.add(step + columnNames(keys.Columns()) + x.text())
+	o.defineStates()
+	s.to(func(b *builder) push[T] {
+		carrier := newCarrier(wire)
+		var sent int64
+		var keyBuf, position, delta []byte
+		b.begin = append(b.begin, func(*rec) { sent = 0 })
+		return func(rc *rec, v T) {
+			if delta = binary.AppendVarint(delta[:0], x.timeOf(rc)); !last {
+				position = appendPosition(position[:0], rc, sent)
+				delta = enc.AppendBytes(enc.AppendUvarint(delta, uint64(rc.tc.Partition.Number)), position)
+				sent++
+			}
+			encoded := rc.try(b, o.name, func() (err error) {
+				if keyBuf, err = keys.Encode(keyBuf[:0], key(v)); err == nil {
+					delta, err = carrier.append(rc, delta, v)
+				}
+				return err
+			})
+			if !encoded {
+				return
+			}
+			if err := rc.tc.Out[o.index].Add(keyBuf, delta); err != nil {
+				rc.fail(tooLarge(o.name, err))
+			}
+		}
+	})
+	return wire
+}
+
+// appendPosition appends a key that orders the nth value of a task among those of all tasks.
+func appendPosition(dst []byte, rc *rec, n int64) []byte {
+	p := rc.tc.Partition
+	dst = value.AppendKey(value.AppendKey(dst, value.StringOf(p.Source)), value.StringOf(p.Topic))
+	return value.AppendKeyInt(value.AppendKeyInt(dst, int64(p.Number)), n)
+}
+
+// reorderTask sends each value that passes a Dedup to the shard of its partition, with its position as the key.
+type reorderTask struct {
+	name string
+	to   int // the index of the second exchange
+	out  *plan.Deltas
+}
+
+// Begin implements plan.StageTask.
+func (t *reorderTask) Begin(tc *plan.TaskContext) error {
+	t.out = tc.Out[t.to]
+	return nil
+}
+
+// Row implements plan.StageTask.
+func (t *reorderTask) Row(key, b []byte) error {
+	r := enc.NewReader(b)
+	partition, position := r.Uvarint(), r.Bytes()
+	if r.Err() != nil {
+		return internalError(t.name, key, r.Err())
+	}
+	if err := t.out.AddAt(int(min(partition, uint64(t.out.Shards()-1))), position, r.Rest()); err != nil {
+		return tooLarge(t.name, err)
+	}
+	return nil
+}
+
+// End implements plan.StageTask.
+func (*reorderTask) End() error { return nil }

@@ -1,0 +1,129 @@
+package engine
+
+import (
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/changelog"
+	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/sink"
+	"github.com/tridentd/tridentd/state"
+)
+
+// Op says what a [Change] does.
+type Op string
+
+// The operations of a [Change].
+const (
+	OpInsert Op = "insert" // adds a row
+	OpUpsert Op = "upsert" // adds a row, or replaces the one with the same key
+	OpDelete Op = "delete" // removes a row; the change holds its last version
+)
+
+// Change is a change to an updating stream, as a plain value.
+type Change[T any] struct {
+	Op  Op `json:"op"`
+	Row T  `json:"row"`
+}
+
+// Changes returns the changelog of u: an [OpInsert] for each row that a batch adds and an [OpDelete] for each that it
+// retracts, so an update is one of each. All deletes of a batch precede its inserts. It suits sinks that only append,
+// such as files and HTTP. The current rows are stored in the state name.inputs.
+func Changes[T any](u Updating[T], name string) Stream[Change[T]] {
+	o := newOperator(name, inputOf(u.s))
+	o.retractionsFirst = true
+	return changesOf(u, o, nil, func(_ *rec, dst []byte, _ T) ([]byte, error) { return dst, nil })
+}
+
+// Upserts returns one change for each key whose row a batch has changed: an [OpUpsert] with the new row, or an
+// [OpDelete] if the key no longer has one. No two current rows of u may have the same key. The current rows are stored
+// in the state name.inputs.
+func Upserts[K comparable, T any](u Updating[T], name string, key func(T) K) Stream[Change[T]] {
+	o := newOperator(name, inputOf(u.s))
+	keys, err := value.KeyOf[K]()
+	if err != nil {
+		o.p.errorf("Upserts %s: %w", name, err)
+		return outputOf[Change[T]](o)
+	}
+	return changesOf(u, o, keys.Columns(), keyEncoder(keys, key))
+}
+
+// changesOf builds Changes if there are no key columns, and Upserts otherwise.
+func changesOf[T any](u Updating[T], o *operator, columns []state.Column, key encoder[T]) Stream[Change[T]] {
+	wire, err := value.WireOf[T]()
+	if err != nil {
+		o.p.errorf("%s: %w", o.name, err)
+		return outputOf[Change[T]](o)
+	}
+	step, insert := "changes", OpInsert
+	if len(columns) > 0 {
+		step, insert = "upserts by "+columnNames(columns), OpUpsert
+	}
+	o.retract(u.producers, slices.Concat(columns, storedColumns[T]("row")))
+	o.add(step)
+	o.defineStates()
+	sendChanges(u, o, key, wireEncoder(wire))
+	out := outputOf[Change[T]](o)
+	stageOf(o.e, out, func(t *operatorTask[Change[T]], _, deltas []byte) error {
+		changes, err := changelog.ReadChanges(nil, deltas)
+		if err != nil {
+			return err
+		}
+		if insert == OpUpsert {
+			changes = []changelog.Change{deciding(changes)}
+		}
+		for _, c := range changes {
+			change := Change[T]{Op: insert}
+			if c.Retract {
+				change.Op = OpDelete
+			}
+			if change.Row, err = decodeWire(wire, c.Row); err != nil || t.rc.err != nil {
+				break
+			}
+			t.emit(change)
+		}
+		return err
+	})
+	return out
+}
+
+// deciding returns the last insert of a key or, if there is none, its last retraction.
+func deciding(changes []changelog.Change) changelog.Change {
+	for _, c := range slices.Backward(changes) {
+		if !c.Retract {
+			return c
+		}
+	}
+	return changes[len(changes)-1]
+}
+
+// UpsertTarget is a [Target] that keeps one row for each key and can delete it, such as an SQL table with a key or a
+// Kafka topic with keyed records.
+type UpsertTarget[T any] interface {
+	Target[T]
+	// DeleteEncoder returns the function that makes the record which deletes a row. That record's Topic and Key must
+	// identify the row. The function follows the rules of Encode. The error says why the target cannot delete.
+	DeleteEncoder() (func(row T, r *sink.Record) error, error)
+}
+
+// UpsertTo keeps a target equal to the current rows of u. Each batch sends one record for each of the target's keys
+// whose row has changed: the new row, or a delete (a tombstone in Kafka). No two current rows of u may have the same
+// key. Delivery is as in [To]. The current rows are stored in the state name.sink.inputs.
+func UpsertTo[T any](u Updating[T], name string, target UpsertTarget[T]) {
+	encodeDelete, err := target.DeleteEncoder()
+	if err != nil {
+		u.s.p.errorf("sink %s: %w", name, err)
+	}
+	key := func(_ *rec, dst []byte, row T) ([]byte, error) {
+		r := sink.Record{Timestamp: sink.NoTimestamp}
+		err := encodeDelete(row, &r)
+		return value.AppendKey(value.AppendKey(dst, value.StringOf(r.Topic)), value.StringOf(string(r.Key))), err
+	}
+	columns := []state.Column{{Name: "topic", Type: "string"}, {Name: "key", Type: "string"}}
+	changes := changesOf(u, uncheckedOperator(name+".sink", inputOf(u.s)), columns, key)
+	sendTo(changes, name, target, func(c Change[T], r *sink.Record) error {
+		if c.Op == OpDelete {
+			return encodeDelete(c.Row, r)
+		}
+		return target.Encode(c.Row, r)
+	})
+}

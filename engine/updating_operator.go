@@ -1,0 +1,378 @@
+package engine
+
+import (
+	"encoding/binary"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/changelog"
+	"github.com/tridentd/tridentd/internal/mem"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/internal/windowop"
+	"github.com/tridentd/tridentd/state"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// This file connects streams to the operators of package changelog, which describes how retractions come about.
+
+// producer is a point at which updating rows get their identities.
+type producer struct {
+	name      string
+	id        int            // the index of its exchange, plus 1
+	key       []state.Column // what an identity is made of
+	followers []*retractor
+}
+
+func newProducer(e *plan.Exchange, index int, key []state.Column) *producer {
+	return &producer{name: e.Name, id: index + 1, key: key}
+}
+
+// changed notifies the followers that the row with the given key has been replaced or deleted, and returns the row's
+// identity. buf is the task's scratch space.
+func (p *producer) changed(rc *rec, key []byte, buf *[]byte) identity {
+	id := identity{p.id, key}
+	for _, r := range p.followers {
+		*buf = r.appendKey((*buf)[:0], id)
+		if err := rc.tc.Out[r.index].Add(*buf, nil); err != nil {
+			rc.fail(tooLarge(p.name, err))
+		}
+	}
+	return id
+}
+
+// unionOf returns the producers of a and b. Two of them have the same id if they start at the same state.
+func unionOf(a, b []*producer) []*producer {
+	all := slices.Concat(a, b)
+	slices.SortStableFunc(all, func(x, y *producer) int { return strings.Compare(x.name, y.name) })
+	return slices.CompactFunc(all, func(x, y *producer) bool { return x.id == y.id })
+}
+
+func tooLarge(step string, err error) error {
+	return batch.NewError(batch.Permanent, batch.CodeBatchTooLarge, step, err, "lower the batch's MaxRecords")
+}
+
+// retractor is the exchange that stores the updating rows that an operator has received.
+type retractor struct {
+	index     int         // of the exchange
+	producers []*producer // sorted by name
+}
+
+// appendKey appends the key under which an identity is stored. Unlike the producer's id, it does not change when other
+// operators are added to the pipeline.
+func (r *retractor) appendKey(dst []byte, id identity) []byte {
+	position := slices.IndexFunc(r.producers, func(p *producer) bool { return p.id == id.Producer })
+	var buf [64]byte
+	return value.AppendKeyBytes(dst, append(binary.AppendUvarint(buf[:0], uint64(position)), id.Key...))
+}
+
+// operator is an operator with a name of its own, under construction.
+type operator struct {
+	p         *Pipeline
+	name      string
+	e         *plan.Exchange
+	index     int        // of e
+	retractor *retractor // nil if its input is append-only
+	// retractionsFirst is true if it has no key, and takes all retractions of a batch before any insert.
+	retractionsFirst bool
+
+	// These describe its inputs.
+	sources []*sourceDef
+	trail   *trail
+	timed   bool
+}
+
+// input is what an operator needs to know of a stream that it reads.
+type input struct {
+	p       *Pipeline
+	sources []*sourceDef
+	trail   *trail
+	timed   bool
+}
+
+func inputOf[T any](s Stream[T]) input { return input{s.p, s.sources, s.trail, s.timed} }
+
+// newOperator reserves a name. The caller then calls retract, if it takes retractions, and add.
+func newOperator(name string, inputs ...input) *operator {
+	p := inputs[0].p
+	if p.addState(name); p.hasStage(name) || p.names[name] {
+		p.errorf("two operators are named %q", name)
+	}
+	return uncheckedOperator(name, inputs...)
+}
+
+// uncheckedOperator is newOperator for a name that the caller has checked.
+func uncheckedOperator(name string, inputs ...input) *operator {
+	o := &operator{p: inputs[0].p, name: name, e: plan.NewExchange(name, nil), trail: &trail{}, timed: true}
+	for _, in := range inputs {
+		if in.p != o.p {
+			o.p.strange(name, in.p)
+		}
+		o.trail.from, o.timed = append(o.trail.from, in.trail), o.timed && in.timed
+		for _, s := range in.sources {
+			if !slices.Contains(o.sources, s) {
+				o.sources = append(o.sources, s)
+			}
+		}
+	}
+	return o
+}
+
+// retract puts a retractor in front of the operator if any of its rows can be retracted. rows describes what the
+// operator receives. It is part of the schema, so that a change to it requires a rebuild.
+func (o *operator) retract(producers []*producer, rows []state.Column) {
+	if len(producers) == 0 {
+		return
+	}
+	o.retractor = &retractor{index: len(o.p.exchanges), producers: producers}
+	schema := state.Schema{
+		Name: o.name + plan.InputsSuffix, Kind: "opaque",
+		Key: []state.Column{{Name: "row", Type: "bytes"}}, Values: slices.Clone(rows),
+	}
+	for _, p := range producers {
+		if p.followers = append(p.followers, o.retractor); len(producers) > 1 { // their positions are part of the key
+			schema.Values = append(schema.Values, state.Column{Name: "from " + p.name})
+		}
+		for _, c := range p.key {
+			schema.Values = append(schema.Values, state.Column{Name: "by", Type: c.Type})
+		}
+	}
+	o.p.exchanges = append(o.p.exchanges,
+		changelog.NewRetractor(schema.Name, schema, o.retractor.index+1, o.retractionsFirst))
+}
+
+// add adds the operator's exchange to the pipeline. step describes what decides the contents of its states.
+func (o *operator) add(step string) {
+	o.index = len(o.p.exchanges)
+	o.p.exchanges = append(o.p.exchanges, o.e)
+	o.trail.step = &step
+	o.p.describe("  %s: %s", o.name, step)
+}
+
+// defineStates adds the operator's states to the plan's definition. They belong to the states downstream: a migration
+// rebuilds, renames and drops them together.
+func (o *operator) defineStates() {
+	var all []*plan.State
+	if o.retractor != nil {
+		all = append(all, o.p.exchanges[o.retractor.index].State)
+	}
+	ways, _ := o.trail.ways()
+	for _, s := range append(all, o.e.State, o.e.Index) {
+		if s != nil {
+			o.p.defined = append(o.p.defined, plan.StateDefinition{Schema: state.Schema{Name: s.Schema.Name}, Ways: ways})
+			o.trail = &trail{from: []*trail{o.trail}, join: &s.Schema}
+		}
+	}
+}
+
+// keepRows gives the operator a state of trees with the given key.
+func (o *operator) keepRows(key, rows []state.Column) {
+	if o.retractor != nil {
+		rows = append(slices.Clip(rows), state.Column{Name: "updating"})
+	}
+	o.e.State = &plan.State{Schema: state.Schema{Name: o.name, Kind: "opaque", Key: key, Values: rows}}
+	o.e.Index = &plan.State{Schema: changelog.IndexSchema(o.name, key)}
+}
+
+// outputOf returns the stream after an operator, which has no event time.
+func outputOf[R any](o *operator) Stream[R] {
+	n := &node[R]{stepName: stepName{step: o.name, kind: "operator"}}
+	return Stream[R]{p: o.p, n: n, sources: o.sources, trail: o.trail, at: []*int{&o.e.Parallel}}
+}
+
+// encoder appends the encoding of a value, or of a part of it. It calls the user's functions.
+type encoder[T any] func(rc *rec, dst []byte, v T) ([]byte, error)
+
+func keyEncoder[K comparable, T any](codec *value.Codec[K], key func(T) K) encoder[T] {
+	return func(_ *rec, dst []byte, v T) ([]byte, error) { return codec.Encode(dst, key(v)) }
+}
+
+func wireEncoder[T any](wire *value.Wire[T]) encoder[T] {
+	return func(_ *rec, dst []byte, v T) ([]byte, error) { return wire.Append(dst, &v) }
+}
+
+// sendChanges sends the rows of u to an operator: through its retractor if they have an identity, and otherwise as
+// inserts. A row that cannot be encoded is a bad record.
+func sendChanges[T any](u Updating[T], o *operator, key, row encoder[T]) {
+	u.s.to(func(b *builder) push[identified[T]] {
+		var keyBuf, rowBuf, tracked, delta []byte
+		return func(rc *rec, r identified[T]) {
+			encoded := rc.try(b, o.name, func() (err error) {
+				if keyBuf, err = key(rc, keyBuf[:0], r.Row); err == nil {
+					rowBuf, err = row(rc, rowBuf[:0], r.Row)
+				}
+				return err
+			})
+			if !encoded {
+				return
+			}
+			var err error
+			switch out := rc.tc.Out[o.index]; {
+			case r.ID.Producer != 0:
+				tracked, delta = o.retractor.appendKey(tracked[:0], r.ID), changelog.AppendKeyed(delta[:0], keyBuf, rowBuf)
+				err = rc.tc.Out[o.retractor.index].Add(tracked, delta)
+			case o.retractionsFirst: // where changelog.NewRetractor puts inserts
+				keyBuf, delta = value.AppendKeyBool(keyBuf[:0], true), changelog.Change{Row: rowBuf}.Append(delta[:0])
+				err = out.AddAt(out.Shards()-1, keyBuf, delta)
+			default:
+				delta = changelog.Change{Row: rowBuf}.Append(delta[:0])
+				err = out.Add(keyBuf, delta)
+			}
+			if err != nil {
+				rc.fail(tooLarge(o.name, err))
+			}
+		}
+	})
+}
+
+// operatorTask is the stage after an operator, in one shard.
+type operatorTask[R any] struct {
+	rowsTask[R]
+	// row takes what the operator emitted for a key. An error means that it is malformed.
+	row func(t *operatorTask[R], key, b []byte) error
+
+	identity, buf []byte // scratch space
+}
+
+// stageOf makes row feed out with what an exchange emits.
+func stageOf[R any](e *plan.Exchange, out Stream[R], row func(t *operatorTask[R], key, b []byte) error) {
+	e.Next = func() plan.StageTask {
+		return &operatorTask[R]{rowsTask: rowsTask[R]{chains: chains[R]{n: out.n}, stage: e}, row: row}
+	}
+}
+
+// Row implements plan.StageTask.
+func (t *operatorTask[R]) Row(key, b []byte) error {
+	t.rc.key = key
+	if err := t.row(t, key, b); err != nil {
+		return internalError(t.stage.Name, key, err)
+	}
+	return t.rc.err
+}
+
+// emit pushes a row that has no event time.
+func (t *operatorTask[R]) emit(r R) { t.send(r, txstate.NoTime, false) }
+
+// call runs a function of the user that makes the next row. If it panics, the row is rejected.
+func (t *operatorTask[R]) call(f func()) bool {
+	t.rc.offset = t.sent
+	ok := t.rc.guard(t.stage.Name, f)
+	if !ok {
+		t.sent++ // rejected rows are identified by their numbers
+	}
+	return ok
+}
+
+// decodeWire decodes a value that takes up all of b.
+func decodeWire[T any](wire *value.Wire[T], b []byte) (v T, err error) {
+	if b, err = wire.DecodeInto(b, &v); err == nil && len(b) > 0 {
+		err = fmt.Errorf("%d bytes after a %T", len(b), v)
+	}
+	return v, err
+}
+
+// storedColumns describes how value.Wire lays out a T, so that stored rows are never read as another type.
+func storedColumns[T any](name string) []state.Column {
+	return appendColumns(nil, name, reflect.TypeFor[T](), nil)
+}
+
+func appendColumns(dst []state.Column, name string, t reflect.Type, outer []reflect.Type) []state.Column {
+	if mem.KindOf(t) != mem.None || slices.Contains(outer, t) {
+		return append(dst, state.Column{Name: name, Type: scalarName(t)})
+	}
+	switch outer = append(outer, t); t.Kind() {
+	case reflect.Struct:
+		for f := range t.Fields() {
+			if f.Tag.Get("trident") != "-" && (f.IsExported() || f.Anonymous) {
+				dst = appendColumns(dst, name+"."+f.Name, f.Type, outer)
+			}
+		}
+		return dst
+	case reflect.Map:
+		return appendColumns(appendColumns(dst, name+"{key}", t.Key(), outer), name+"{}", t.Elem(), outer)
+	case reflect.Slice, reflect.Array:
+		return appendColumns(dst, name+"[]", t.Elem(), outer)
+	case reflect.Pointer:
+		return appendColumns(dst, name, t.Elem(), outer)
+	default:
+		return append(dst, state.Column{Name: name, Type: "any"})
+	}
+}
+
+// scalarName returns the column type of a Go type.
+func scalarName(t reflect.Type) string {
+	switch k := mem.KindOf(t); {
+	case k.Signed() || k.Unsigned():
+		return "int"
+	case k.Float():
+		return "float"
+	case k == mem.Bool:
+		return "bool"
+	case k == mem.String:
+		return "string"
+	case k == mem.ByteSlice || k == mem.ByteArray:
+		return "bytes"
+	case k == mem.Time:
+		return "timestamp"
+	case k == mem.Decimal:
+		return "decimal"
+	}
+	return "any"
+}
+
+// Expiry bounds how long an operator keeps what it has received: see [TTL] and [TTLByBatch].
+type Expiry struct {
+	after time.Duration
+	clock plan.Clock
+}
+
+// TTL is an [Expiry] in event time, measured by the watermark. The operator's input must have event times.
+func TTL(d time.Duration) Expiry { return Expiry{d, plan.ClockEvent} }
+
+// TTLByBatch is an [Expiry] in processing time, measured by the batch timestamps.
+func TTLByBatch(d time.Duration) Expiry { return Expiry{d, plan.ClockBatch} }
+
+// expiry checks an optional argument. It returns the zero Expiry if there is none.
+func (o *operator) expiry(given []Expiry) Expiry {
+	switch {
+	case len(given) == 0:
+	case len(given) > 1:
+		o.p.errorf("%s: %d TTLs are given; pass one at most", o.name, len(given))
+	case given[0].after <= 0:
+		o.p.errorf("%s: the TTL is %s; it must be positive", o.name, given[0].after)
+	case given[0].clock == plan.ClockEvent && !o.timed:
+		o.p.errorf("%s: its input has no event time; call EventTime on each source, or use TTLByBatch", o.name)
+	default:
+		return given[0]
+	}
+	return Expiry{}
+}
+
+func (x Expiry) byEventTime() bool { return x.after > 0 && x.clock == plan.ClockEvent }
+
+// timeOf returns the time from which a row's TTL counts, if that is not the batch timestamp.
+func (x Expiry) timeOf(rc *rec) int64 {
+	if x.byEventTime() {
+		return rc.time
+	}
+	return 0
+}
+
+// setClock makes the timers of the operator's state follow an expiry.
+func (o *operator) setClock(x Expiry) {
+	if o.e.State.Clock = x.clock; x.byEventTime() {
+		o.p.timed[o.e.State] = o.sources
+	}
+}
+
+// text describes an expiry as the last part of a step.
+func (x Expiry) text() string {
+	if x.after == 0 {
+		return ""
+	}
+	return ", " + windowop.TTLText(x.after, x.clock)
+}
