@@ -2,8 +2,6 @@ package platform
 
 import (
 	"os"
-	"strconv"
-	"strings"
 
 	"golang.org/x/sys/unix"
 )
@@ -21,11 +19,5 @@ func TotalMemory() int64 {
 	if unix.Sysinfo(&info) == nil {
 		total = int64(uint64(info.Totalram) * uint64(info.Unit))
 	}
-	if b, err := os.ReadFile("/sys/fs/cgroup/memory.max"); err == nil {
-		n, err := strconv.ParseInt(strings.TrimSpace(string(b)), 10, 64)
-		if err == nil && n > 0 && (total == 0 || n < total) {
-			total = n
-		}
-	}
-	return total
+	return lowerLimit(total, cgroupMemory(os.DirFS("/")))
 }
