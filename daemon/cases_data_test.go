@@ -21,8 +21,8 @@ import (
 	"github.com/tridentd/tridentd/engine"
 )
 
-// TestG25FloatKeys: zeros are one group, so are NaNs, null is one of its own, and each is found again.
-func TestG25FloatKeys(t *testing.T) {
+// TestFloatKeysGroupZerosAndNaNs: zeros are one group, so are NaNs, null is one of its own, and each is found again.
+func TestFloatKeysGroupZerosAndNaNs(t *testing.T) {
 	t.Parallel()
 	j := newJob(t, nil, `pipeline: floats
 sources:
@@ -56,8 +56,8 @@ streams:
 	}
 }
 
-// TestG26IntegerSums: a sum beyond int64 is exact, however its numbers are split into batches.
-func TestG26IntegerSums(t *testing.T) {
+// TestIntegerSumsBeyondInt64AreExact: a sum beyond int64 is exact, however its numbers are split into batches.
+func TestIntegerSumsBeyondInt64AreExact(t *testing.T) {
 	t.Parallel()
 	for _, batching := range []string{"{}", "{max_records: 1}"} {
 		t.Run("batch "+batching, func(t *testing.T) {
@@ -99,8 +99,8 @@ func (b *brokers) nulls(quote string) {
 		&kgo.Record{Topic: "t", Value: []byte(quote + "b" + quote)})
 }
 
-// TestG29NullValues: a record without a value is neither an empty text nor the word null, and no reason to panic.
-func TestG29NullValues(t *testing.T) {
+// TestTombstonesAreNotEmptyValues: a record without a value is neither an empty text nor the word null, and no reason to panic.
+func TestTombstonesAreNotEmptyValues(t *testing.T) {
 	t.Parallel()
 	const text = `pipeline: words
 on_bad_record: POLICY
@@ -188,8 +188,8 @@ streams:
 	})
 }
 
-// TestG30LargeIntegers: identities above 2^53 keep their last digit.
-func TestG30LargeIntegers(t *testing.T) {
+// TestLargeIntegersKeepEveryDigit: identities above 2^53 keep their last digit.
+func TestLargeIntegersKeepEveryDigit(t *testing.T) {
 	t.Parallel()
 	for _, types := range []string{"", "\n    types: {id: int}"} {
 		t.Run("types"+types, func(t *testing.T) {
@@ -237,8 +237,8 @@ func zipped(t *testing.T, text string) []byte {
 	return b.Bytes()
 }
 
-// TestG30JoinedGzip: every member of a joined file is read, and a file that was cut is no shorter file.
-func TestG30JoinedGzip(t *testing.T) {
+// TestConcatenatedGzipIsReadWhole: every member of a joined file is read, and a file that was cut is no shorter file.
+func TestConcatenatedGzipIsReadWhole(t *testing.T) {
 	t.Parallel()
 	whole := append(zipped(t, lines("a", "b", "c")), zipped(t, lines("d", "e", "f"))...)
 	const text = `pipeline: joined
@@ -279,9 +279,9 @@ streams:
 	})
 }
 
-// TestG32Mistakes: what is wrong in a pipeline's file is told with its place by validate and run alike, before
+// TestMistakesAreReportedBeforeTheStart: what is wrong in a pipeline's file is told with its place by validate and run alike, before
 // anything starts.
-func TestG32Mistakes(t *testing.T) {
+func TestMistakesAreReportedBeforeTheStart(t *testing.T) {
 	t.Parallel()
 	valid := strings.Replace(counting(""), "[value]", "[value, tag]", 1)
 	valid = strings.Replace(valid, "      - group_by", "      - set:\n          tag: '\"x\"'\n      - group_by", 1)
@@ -313,8 +313,8 @@ func TestG32Mistakes(t *testing.T) {
 	}
 }
 
-// TestG32Environment: comments need no variables, and a variable's value is a value, whatever it looks like.
-func TestG32Environment(t *testing.T) {
+// TestVariablesAreSubstitutedAsValues: comments need no variables, and a variable's value is a value, whatever it looks like.
+func TestVariablesAreSubstitutedAsValues(t *testing.T) {
 	const odd = `a: b #c "d"`
 	t.Setenv("TRIDENTD_TEST_ODD", odd)
 	text := `pipeline: odd
@@ -349,8 +349,8 @@ streams:
 	}
 }
 
-// TestG32MissingTopic: a misspelt topic is an error, and isn't made by asking for it.
-func TestG32MissingTopic(t *testing.T) {
+// TestMissingTopicIsNotCreated: a misspelt topic is an error, and isn't made by asking for it.
+func TestMissingTopicIsNotCreated(t *testing.T) {
 	t.Parallel()
 	missingTopic(t, fakeBrokers(t, kfake.SeedTopics(1, "lines"), kfake.AllowAutoTopicCreation()))
 }
@@ -373,8 +373,8 @@ func missingTopic(t *testing.T, b *brokers) {
 	}
 }
 
-// TestG38SmallPartitionsAreInTheFirstBatch: a big partition neither fills a batch nor starves the small ones.
-func TestG38SmallPartitionsAreInTheFirstBatch(t *testing.T) {
+// TestSmallPartitionsAreInTheFirstBatch: a big partition neither fills a batch nor starves the small ones.
+func TestSmallPartitionsAreInTheFirstBatch(t *testing.T) {
 	t.Parallel()
 	b := fakeBrokers(t, kfake.SeedTopics(3, "t"))
 	for p, n := range []int{100_000, 10, 1} {

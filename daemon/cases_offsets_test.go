@@ -68,8 +68,8 @@ func (j *job) checkRanges(first, last int64) {
 	}
 }
 
-// TestG01StartPolicyCountsOnce: where the first run begins decides nothing later.
-func TestG01StartPolicyCountsOnce(t *testing.T) {
+// TestStartPolicyCountsOnce: where the first run begins decides nothing later.
+func TestStartPolicyCountsOnce(t *testing.T) {
 	t.Parallel()
 	t.Run("twice from the earliest", func(t *testing.T) {
 		t.Parallel()
@@ -122,8 +122,8 @@ func TestG01StartPolicyCountsOnce(t *testing.T) {
 	})
 }
 
-// TestG02PositionBelowTheLogStart: what retention has taken is told, and never skipped or read from elsewhere.
-func TestG02PositionBelowTheLogStart(t *testing.T) {
+// TestPositionBelowTheLogStart: what retention has taken is told, and never skipped or read from elsewhere.
+func TestPositionBelowTheLogStart(t *testing.T) {
 	t.Parallel()
 	positionBelowTheLogStart(t, fakeBrokers(t))
 }
@@ -161,8 +161,8 @@ func positionBelowTheLogStart(t *testing.T, b *brokers) {
 	j.tells(out, "reset lines/t-0 10→15", "lines/t-0 [15,20)")
 }
 
-// TestG06OpenTransaction: a transaction that is open holds the records behind it back, and the status says so.
-func TestG06OpenTransaction(t *testing.T) {
+// TestOpenTransactionHoldsRecordsBack: a transaction that is open holds the records behind it back, and the status says so.
+func TestOpenTransactionHoldsRecordsBack(t *testing.T) {
 	t.Parallel()
 	for name, how := range map[string]kgo.TransactionEndTry{"aborted": kgo.TryAbort, "committed": kgo.TryCommit} {
 		t.Run(name, func(t *testing.T) {
@@ -214,9 +214,9 @@ func (b *brokers) put(key string) {
 
 const limitTwo = "\nbatch: {max_records: 2}"
 
-// TestG07CompactionGaps: offsets that compaction has taken neither stop progress nor count as loss, nor do they count
+// TestCompactionGapsAreNotLoss: offsets that compaction has taken neither stop progress nor count as loss, nor do they count
 // as records.
-func TestG07CompactionGaps(t *testing.T) {
+func TestCompactionGapsAreNotLoss(t *testing.T) {
 	t.Parallel()
 	gaps := strings.Replace(counting(""), "\n", limitTwo+"\n", 1)
 	t.Run("from the beginning", func(t *testing.T) {
@@ -292,8 +292,8 @@ func (d *diskBrokers) open() *brokers {
 	return b
 }
 
-// TestG08LogCutBack: a log that was cut back and written anew is noticed before anything of it is read.
-func TestG08LogCutBack(t *testing.T) {
+// TestTruncatedLogIsDetected: a log that was cut back and written anew is noticed before anything of it is read.
+func TestTruncatedLogIsDetected(t *testing.T) {
 	t.Parallel()
 	for _, running := range []bool{false, true} {
 		t.Run(fmt.Sprintf("running %v", running), func(t *testing.T) {
@@ -358,9 +358,9 @@ func TestG08LogCutBack(t *testing.T) {
 	}
 }
 
-// TestG11AttemptsWithManyInFlight: a batch that fails while others are in flight behind it keeps its txid, and theirs
+// TestAttemptsWithManyInFlight: a batch that fails while others are in flight behind it keeps its txid, and theirs
 // follow without a gap.
-func TestG11AttemptsWithManyInFlight(t *testing.T) {
+func TestAttemptsWithManyInFlight(t *testing.T) {
 	t.Parallel()
 	b := fakeBrokers(t, kfake.SeedTopics(1, "t"))
 	values, sum := make([]string, 1000), 0
@@ -405,8 +405,8 @@ func TestG11AttemptsWithManyInFlight(t *testing.T) {
 	}
 }
 
-// TestG31TopicTakenOffTheList: a topic that is no longer listed is not read, keeps its position and is named.
-func TestG31TopicTakenOffTheList(t *testing.T) {
+// TestTopicTakenOffTheList: a topic that is no longer listed is not read, keeps its position and is named.
+func TestTopicTakenOffTheList(t *testing.T) {
 	t.Parallel()
 	b := fakeBrokers(t, kfake.SeedTopics(1, "a", "b"))
 	text := func(topics string) string { return strings.Replace(counting(""), "[t]", topics, 1) }

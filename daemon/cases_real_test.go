@@ -33,12 +33,12 @@ func TestCasesOnKafka(t *testing.T) {
 		name string
 		run  func(*testing.T, *brokers)
 	}{
-		{"G02", positionBelowTheLogStart},
-		{"G03", retriedRecordsAreDeleted},
+		{"position below the log start", positionBelowTheLogStart},
+		{"retried records are deleted", retriedRecordsAreDeleted},
 		{"replay of deleted records", deletedRecords},
 		{"compacted table", compactedTable},
-		{"G06 aborted", func(t *testing.T, b *brokers) { openTransaction(t, b, kgo.TryAbort) }},
-		{"G06 committed", func(t *testing.T, b *brokers) { openTransaction(t, b, kgo.TryCommit) }},
+		{"aborted transaction", func(t *testing.T, b *brokers) { openTransaction(t, b, kgo.TryAbort) }},
+		{"committed transaction", func(t *testing.T, b *brokers) { openTransaction(t, b, kgo.TryCommit) }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			b := connect(t, k.Brokers())
@@ -49,15 +49,15 @@ func TestCasesOnKafka(t *testing.T) {
 			}
 		})
 	}
-	t.Run("G32", func(t *testing.T) {
+	t.Run("missing topic", func(t *testing.T) {
 		b := connect(t, k.Brokers())
 		b.topic("lines", 1)
 		missingTopic(t, b)
 	})
 }
 
-// TestG36StopWithAHungBroker: connections stay open and nothing answers; a stop is over in time all the same.
-func TestG36StopWithAHungBroker(t *testing.T) {
+// TestStopWithAHungBroker: connections stay open and nothing answers; a stop is over in time all the same.
+func TestStopWithAHungBroker(t *testing.T) {
 	t.Parallel()
 	k, b := ownKafka(t)
 	b.topic("t", 1)
@@ -107,9 +107,9 @@ func TestG36StopWithAHungBroker(t *testing.T) {
 	j.checkRanges(0, 25)
 }
 
-// TestG05PartitionWithoutALeader: at a restart one of three brokers is away, and with it the only replica of a partition.
+// TestPartitionWithoutALeader: at a restart one of three brokers is away, and with it the only replica of a partition.
 // Its position is kept, a bounded run isn't done without it, and it goes on by itself when the broker is back.
-func TestG05PartitionWithoutALeader(t *testing.T) {
+func TestPartitionWithoutALeader(t *testing.T) {
 	t.Parallel()
 	k, b := ownKafka(t, testenv.Brokers(3))
 	b.assigned("t", [][]int32{{1}, {2}, {3}})

@@ -39,9 +39,9 @@ func (j *job) query(state string) string {
 	return out
 }
 
-// TestG07cCompactionInsideARange: what compaction took out of a recorded range can't be verified any more; that is no
+// TestCompactionInsideARange: what compaction took out of a recorded range can't be verified any more; that is no
 // difference in the results.
-func TestG07cCompactionInsideARange(t *testing.T) {
+func TestCompactionInsideARange(t *testing.T) {
 	t.Parallel()
 	b := fakeBrokers(t)
 	b.topic("t", 1, "cleanup.policy", "compact")

@@ -84,8 +84,8 @@ func retriedRecordsAreDeleted(t *testing.T, b *brokers) {
 	})
 }
 
-// TestG03RetriedRecordsAreDeleted runs the case on the embedded Kafka; TestCasesOnKafka does on a real one.
-func TestG03RetriedRecordsAreDeleted(t *testing.T) {
+// TestRetriedRecordsAreDeleted runs the case on the embedded Kafka; TestCasesOnKafka does on a real one.
+func TestRetriedRecordsAreDeleted(t *testing.T) {
 	t.Parallel()
 	retriedRecordsAreDeleted(t, fakeBrokers(t))
 }

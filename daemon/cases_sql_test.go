@@ -70,8 +70,8 @@ func cutCommits(t *testing.T, database string, commits *atomic.Int64) string {
 	return u.String()
 }
 
-// TestG20CommitOfUnknownOutcome: ten batches of ten rows go to a state in PostgreSQL, from a source of either mode, while COMMITs are cut off.
-func TestG20CommitOfUnknownOutcome(t *testing.T) {
+// TestCommitOfUnknownOutcome: ten batches of ten rows go to a state in PostgreSQL, from a source of either mode, while COMMITs are cut off.
+func TestCommitOfUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	for _, mode := range []string{"transactional", "opaque"} {
 		t.Run(mode, func(t *testing.T) {

@@ -21,8 +21,8 @@ import (
 // stopLimit is for how long a stop may take, whatever is down: what docs/operating.md promises.
 const stopLimit = 20 * time.Second
 
-// TestG36StopWithoutABroker: a stop is over in time although the broker is gone, and nothing is counted twice or lost.
-func TestG36StopWithoutABroker(t *testing.T) {
+// TestStopWithoutABroker: a stop is over in time although the broker is gone, and nothing is counted twice or lost.
+func TestStopWithoutABroker(t *testing.T) {
 	t.Parallel()
 	d := &diskBrokers{t: t, dir: filepath.Join(t.TempDir(), "kafka"), addrs: map[string]string{}}
 	b := d.open()
@@ -83,8 +83,8 @@ func slowJob(t *testing.T, b *brokers, batching engine.Batching, took time.Durat
 
 var backoffs = regexp.MustCompile(`retry_in=(\S+)`)
 
-// TestG36BatchTimeout: a step that is slower than the batch's time-out shows as such, and is not tried ever faster.
-func TestG36BatchTimeout(t *testing.T) {
+// TestBatchTimeoutBacksOff: a step that is slower than the batch's time-out shows as such, and is not tried ever faster.
+func TestBatchTimeoutBacksOff(t *testing.T) {
 	t.Parallel()
 	batching := engine.Batching{Timeout: 100 * time.Millisecond, RetryMin: 40 * time.Millisecond}
 	t.Run("for a while", func(t *testing.T) {

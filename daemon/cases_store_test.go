@@ -48,8 +48,8 @@ func currentManifest(t *testing.T, dir string) string {
 	return filepath.Join(dir, "db", "MANIFEST-"+name)
 }
 
-// TestG19DamagedStore: a store with a damaged or missing file is neither an empty nor an older one.
-func TestG19DamagedStore(t *testing.T) {
+// TestCorruptStoreIsRefused: a store with a damaged or missing file is neither an empty nor an older one.
+func TestCorruptStoreIsRefused(t *testing.T) {
 	t.Parallel()
 	const text = `pipeline: counting
 sources:
@@ -142,8 +142,8 @@ streams:
 	}
 }
 
-// TestG34TwoProcesses: one directory has one process; the others are told, or are answered by it.
-func TestG34TwoProcesses(t *testing.T) {
+// TestOneProcessPerDirectory: one directory has one process; the others are told, or are answered by it.
+func TestOneProcessPerDirectory(t *testing.T) {
 	t.Parallel()
 	b := fakeBrokers(t, kfake.SeedTopics(1, "t"))
 	b.produce("t", times(10, "a")...)
@@ -175,8 +175,8 @@ func TestG34TwoProcesses(t *testing.T) {
 	j.checkRanges(0, 25)
 }
 
-// TestG35BatchesAreCutByBytes: a batch is cut by bytes before it begins, whatever the number of its records.
-func TestG35BatchesAreCutByBytes(t *testing.T) {
+// TestBatchesAreCutByBytes: a batch is cut by bytes before it begins, whatever the number of its records.
+func TestBatchesAreCutByBytes(t *testing.T) {
 	t.Parallel()
 	b := fakeBrokers(t, kfake.SeedTopics(1, "t"))
 	for i := range 50 {
@@ -195,9 +195,9 @@ func TestG35BatchesAreCutByBytes(t *testing.T) {
 	}
 }
 
-// TestG35BatchAboveTheStoresLimit: a batch that one write can't take is an error that names a way out, and nothing of
+// TestBatchAboveTheStoresLimit: a batch that one write can't take is an error that names a way out, and nothing of
 // it is applied.
-func TestG35BatchAboveTheStoresLimit(t *testing.T) {
+func TestBatchAboveTheStoresLimit(t *testing.T) {
 	t.Parallel()
 	b := fakeBrokers(t, kfake.SeedTopics(1, "t"))
 	for i := range 100 {

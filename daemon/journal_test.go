@@ -177,9 +177,9 @@ func TestKillWithoutADisk(t *testing.T) {
 	t.Logf("%d records, %d kills, %d batches", e.files*recordsPerFile, kills, e.txid())
 }
 
-// TestRule6FrozenLeader stops a leader by SIGSTOP beyond its lease, has a standby elsewhere take over and finish, and wakes the first: it
+// TestPausedLeaderIsFenced stops a leader by SIGSTOP beyond its lease, has a standby elsewhere take over and finish, and wakes the first: it
 // changes nothing in PostgreSQL, Kafka or Redis. If it is a standby itself it leads again, from where the other ended.
-func TestRule6FrozenLeader(t *testing.T) {
+func TestPausedLeaderIsFenced(t *testing.T) {
 	t.Parallel()
 	rounds := 2
 	if testenv.Full() {

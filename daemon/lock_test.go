@@ -260,7 +260,7 @@ func (p *process) gauge(name string) float64 {
 	return 0
 }
 
-// TestLockShortCutsAndFailOver (G17): the master is cut off from ZooKeeper for a second, many times, while it counts; that changes nothing.
+// TestLockShortCutsAndFailOver: the master is cut off from ZooKeeper for a second, many times, while it counts; that changes nothing.
 // Then it is killed, and the standby leads soon after the session has timed out.
 func TestLockShortCutsAndFailOver(t *testing.T) {
 	t.Parallel()

@@ -35,7 +35,7 @@ func TestOffsetsOnKafka(t *testing.T) {
 	}
 }
 
-// TestLagOfDeadKafka is G33c without the page: a broker that is gone, and one that takes connections and never answers.
+// TestLagOfDeadKafka covers a broker that is gone, and one that takes connections and never answers.
 func TestLagOfDeadKafka(t *testing.T) {
 	t.Parallel()
 	k, b := ownKafka(t)
@@ -77,9 +77,9 @@ func TestLagOfLostLeader(t *testing.T) {
 	}
 }
 
-// TestG08OnKafka cuts a log back as Kafka does: a replica that lags behind is elected, as no other is left. The pipeline stops
+// TestUncleanElectionStopsThePipeline cuts a log back as Kafka does: a replica that lags behind is elected, as no other is left. The pipeline stops
 // with both ends, and goes on after an explicit choice.
-func TestG08OnKafka(t *testing.T) {
+func TestUncleanElectionStopsThePipeline(t *testing.T) {
 	t.Parallel()
 	k, b := ownKafka(t, testenv.Brokers(3))
 	const leader, replica = 2, 3

@@ -98,8 +98,8 @@ const ownGroup = "tridentd-counting"
 
 // offsetScenarios run on kfake and on a real broker.
 var offsetScenarios = map[string]func(*testing.T, *brokers){
-	"G33a": lagOfWhatExists, "G33b": lagWhileRunning, "lag of an open transaction": lagOfOpenTransaction, "G36b": resetAtRest,
-	"G04": offsetsOfForeignGroup, "reset to a time": resetToTime, "reset of one partition": resetOfOnePartition,
+	"lag of what exists": lagOfWhatExists, "lag while running": lagWhileRunning, "lag of an open transaction": lagOfOpenTransaction, "reset while stopped": resetAtRest,
+	"foreign group": offsetsOfForeignGroup, "reset to a time": resetToTime, "reset of one partition": resetOfOnePartition,
 	"a topic made again": resetOfNewTopic, "export": exportToGroup, "moving from a consumer": movedFromConsumer,
 	"two pipelines": twoPipelines, "two sources": twoSources, "started twice": startedTwice,
 }

@@ -8,9 +8,9 @@ import (
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
-// TestRule4RestoreBehindASink: behind a restore every txid up to the highest that a sink's target holds is run again with its recorded
+// TestRestoreBehindASink: behind a restore every txid up to the highest that a sink's target holds is run again with its recorded
 // ranges, or the start is refused. The restored store has an epoch above the one that it replaces.
-func TestRule4RestoreBehindASink(t *testing.T) {
+func TestRestoreBehindASink(t *testing.T) {
 	t.Parallel()
 	j := newJob(t, nil, `pipeline: sent
 batch: {max_records: 2}

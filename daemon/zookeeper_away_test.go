@@ -94,8 +94,8 @@ func TestZooKeeperAwayAtTheStart(t *testing.T) {
 	}
 }
 
-// TestG13StopWithAHungZooKeeper: a stop doesn't wait for a server that answers nothing; afterwards everything is counted once.
-func TestG13StopWithAHungZooKeeper(t *testing.T) {
+// TestStopWithAHungZooKeeper: a stop doesn't wait for a server that answers nothing; afterwards everything is counted once.
+func TestStopWithAHungZooKeeper(t *testing.T) {
 	t.Parallel()
 	for _, policy := range []string{"continue", "stall"} {
 		t.Run(policy, func(t *testing.T) {
@@ -137,8 +137,8 @@ func TestG13StopWithAHungZooKeeper(t *testing.T) {
 	}
 }
 
-// TestG14Servers: a name that isn't known doesn't keep a pipeline from the other servers, and is told.
-func TestG14Servers(t *testing.T) {
+// TestUnresolvedZooKeeperServerIsSkipped: a name that isn't known doesn't keep a pipeline from the other servers, and is told.
+func TestUnresolvedZooKeeperServerIsSkipped(t *testing.T) {
 	t.Parallel()
 	z := testenv.ZooKeeper(t)
 	chroot := z.Chroot(t, "names")

@@ -14,9 +14,9 @@ import (
 	"github.com/tridentd/tridentd/server"
 )
 
-// TestG13Ensemble: of three servers two are stopped, then two hang. The failure is named, the record's metric counts it, records
+// TestZooKeeperQuorumLossIsReported: of three servers two are stopped, then two hang. The failure is named, the record's metric counts it, records
 // are counted all the same, a stop is over in time, and after the servers are back everything has been counted once.
-func TestG13Ensemble(t *testing.T) {
+func TestZooKeeperQuorumLossIsReported(t *testing.T) {
 	t.Parallel()
 	z := testenv.OwnZooKeeper(t, testenv.Nodes(3))
 	j := newJob(t, nil, strings.Replace(linesFile, "\n", fmt.Sprintf("\nzookeeper: {servers: %q, update_interval: 0s, session_timeout: 4s, call_timeout: 3s, connect_timeout: 2s}\n", z.Addr), 1))

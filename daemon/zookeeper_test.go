@@ -335,8 +335,8 @@ func TestZooKeeperReconciled(t *testing.T) {
 	}
 }
 
-// TestG18ManyPartitions: a pattern source over 2,500 topics with names of 100 characters and ten partitions each.
-func TestG18ManyPartitions(t *testing.T) {
+// TestZooKeeperRecordOfManyPartitions: a pattern source over 2,500 topics with names of 100 characters and ten partitions each.
+func TestZooKeeperRecordOfManyPartitions(t *testing.T) {
 	t.Parallel()
 	z := testenv.ZooKeeper(t)
 	chroot := z.Chroot(t, "wide")

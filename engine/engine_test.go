@@ -145,7 +145,7 @@ func TestMergeOfSources(t *testing.T) {
 	want(t, r, "counts", map[string]int64{"x": 2, "y": 2})
 }
 
-// Case G12: sources are merged in one order, whatever their records' times and however many cores there are. Reducer and batch aggregate
+// Sources are merged in one order, whatever their records' times and however many cores there are. Reducer and batch aggregate
 // depend on it.
 func TestOrderOfMergedSources(t *testing.T) {
 	build := func() *engine.Pipeline {

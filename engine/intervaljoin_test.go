@@ -95,7 +95,7 @@ func TestIntervalJoins(t *testing.T) {
 }
 
 // Which rows a join gives is a matter of what its streams hold, whatever batches they come in and in which order within their
-// lateness. Case G12: values of equal times, too.
+// lateness. Values of equal times, too.
 func TestIntervalJoinsAgainstModel(t *testing.T) {
 	const within, lateness = 5, 60
 	for seed := range uint64(6) {
@@ -220,7 +220,7 @@ func TestWindowsBehindIntervalJoins(t *testing.T) {
 	determinism.Check(t, build, in...)
 }
 
-// Case G27: a stream without data neither stops batches nor loses rows.
+// A stream without data neither stops batches nor loses rows.
 func TestIntervalJoinWithAnEmptySource(t *testing.T) {
 	build := func() *engine.Pipeline { return intervalJoins(10*time.Second, 0, false) }
 	in := []enginetest.Input{

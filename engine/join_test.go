@@ -97,7 +97,7 @@ func TestBatchJoins(t *testing.T) {
 	outer("full", append([]string{"-m1", "-l2", "l1-", "m2-", "n1-"}, matched...)...)
 }
 
-// G12: whichever side is written first, the same rows come in the same order; on any number of cores; after any crash.
+// Whichever side is written first, the same rows come in the same order; on any number of cores; after any crash.
 func TestBatchJoinSidesSwapped(t *testing.T) {
 	chains := func(r *enginetest.Result) (all []string) {
 		for _, e := range r.Entries {
@@ -242,7 +242,7 @@ func TestMultiReduce(t *testing.T) {
 	determinism.Check(t, build, in...)
 }
 
-// G27: a source without records joined with what another's aggregate has come to.
+// A source without records joined with what another's aggregate has come to.
 func TestJoinWithEmptySource(t *testing.T) {
 	build := func() *engine.Pipeline {
 		p := engine.New("test")

@@ -352,9 +352,9 @@ func must(t *testing.T, err error, want string) {
 	}
 }
 
-// TestRule3ReadsAreLocal looks rows up in a state that lies outside, too. A run that dies after the tables took a batch computes it again from what
+// TestExternalStateIsReadLocally looks rows up in a state that lies outside, too. A run that dies after the tables took a batch computes it again from what
 // the store holds, not from its own writes: it comes to the same, so that the tables are passed over.
-func TestRule3ReadsAreLocal(t *testing.T) {
+func TestExternalStateIsReadLocally(t *testing.T) {
 	r := newOutsideRun(t, 40)
 	commits, again := 0, ""
 	for _, m := range []*sinktest.MemoryTable{r.counted, r.last} {
@@ -386,9 +386,9 @@ func TestRule3ReadsAreLocal(t *testing.T) {
 	}
 }
 
-// TestRule10WhatOnlyAFirstAttemptWrote lets a run die after the tables took a batch that the store hasn't committed, and changes what the batch comes to: keys
+// TestRowsOfAnUncommittedAttemptAreRemoved lets a run die after the tables took a batch that the store hasn't committed, and changes what the batch comes to: keys
 // that only the first attempt had are as they were before.
-func TestRule10WhatOnlyAFirstAttemptWrote(t *testing.T) {
+func TestRowsOfAnUncommittedAttemptAreRemoved(t *testing.T) {
 	r := newOutsideRun(t, 40)
 	kept := 0 // lines of the batches that have committed
 	r.last.Fault = func(op string, done bool) error {

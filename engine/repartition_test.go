@@ -84,7 +84,7 @@ func TestRepartitionings(t *testing.T) {
 	determinism.Check(t, build, in...)
 }
 
-// G12: every record once, and in the same partition however the batches are cut.
+// Every record once, and in the same partition however the batches are cut.
 func TestShuffle(t *testing.T) {
 	build := func() *engine.Pipeline {
 		p := engine.New("test")
@@ -174,7 +174,7 @@ func TestBehindRepartitioning(t *testing.T) {
 	determinism.Check(t, build, in...)
 }
 
-// G27: ten records, persisted as they come and, through two operators that are merged and partitioned by key, once more.
+// Ten records, persisted as they come and, through two operators that are merged and partitioned by key, once more.
 func TestBranchMergePartition(t *testing.T) {
 	build := func() *engine.Pipeline {
 		p := engine.New("test")

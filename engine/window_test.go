@@ -99,7 +99,7 @@ func TestSlidingWindows(t *testing.T) {
 	determinism.Check(t, build, in...)
 }
 
-// Case G24: slides that don't divide the length, and times before 1970.
+// Slides that don't divide the length, and times before 1970.
 func TestSlidingWindowBorders(t *testing.T) {
 	p := engine.New("test")
 	g := engine.GroupByWindow(timedClicks(p, 0), window.Sliding(1500*time.Millisecond, 400*time.Millisecond), userOf, "user")
@@ -128,7 +128,7 @@ func timedClicksOf(p *engine.Pipeline, source string) engine.Stream[click] {
 	return engine.From(p, source, nowhere{}, codec.JSON[click]()).EventTime(func(c click) time.Time { return c.At }, 0)
 }
 
-// Case G24: days by the clocks of a zone, of 23, 24 and 25 hours.
+// Days by the clocks of a zone, of 23, 24 and 25 hours.
 func TestWindowsInATimeZone(t *testing.T) {
 	build := func() *engine.Pipeline {
 		p := engine.New("test")
@@ -284,7 +284,7 @@ func TestRetentionOfSessions(t *testing.T) {
 	determinism.Check(t, build, in...)
 }
 
-// Case G21: a window of five values goes on where it stood, over batches, partitions and crashes.
+// A window of five values goes on where it stood, over batches, partitions and crashes.
 func TestCountWindows(t *testing.T) {
 	build := func() *engine.Pipeline {
 		p := engine.New("test")
@@ -342,7 +342,7 @@ func TestSlidingCountWindows(t *testing.T) {
 	}
 }
 
-// Case G22, with sessions over windows: results are never late.
+// Sessions over windows: results are never late.
 func TestSessionsOverWindows(t *testing.T) {
 	build := func() *engine.Pipeline {
 		p := engine.New("test")
@@ -376,7 +376,7 @@ func TestSessionsOverWindows(t *testing.T) {
 	}
 }
 
-// Case G23: one time far in the future closes nothing, and is listed with its place.
+// One time far in the future closes nothing, and is listed with its place.
 func TestATimeFarInTheFuture(t *testing.T) {
 	run := func(opts ...engine.TimeOption) *enginetest.Result {
 		p := engine.New("test", engine.OnBadRecord(engine.Skip))

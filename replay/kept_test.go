@@ -211,9 +211,9 @@ func TestKeptImpureStep(t *testing.T) {
 	}
 }
 
-// TestRule9WhatADifferenceNames: with kept changes key and both values of the batch; without them its txid and state, and keys only
+// TestWhatADifferenceNames: with kept changes key and both values of the batch; without them its txid and state, and keys only
 // where the final states differ, which a ledger that went on doesn't tell of an earlier txid.
-func TestRule9WhatADifferenceNames(t *testing.T) {
+func TestWhatADifferenceNames(t *testing.T) {
 	for _, keep := range []bool{true, false} {
 		t.Run(fmt.Sprintf("keep %t", keep), func(t *testing.T) {
 			w := newWorld(t)

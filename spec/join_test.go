@@ -221,7 +221,7 @@ func TestJoinInABatch(t *testing.T) {
 	determinism.Check(t, build, in...)
 }
 
-// Null keys meet each other, and -0 meets 0; a number doesn't meet its text. Case G25.
+// Null keys meet each other, and -0 meets 0; a number doesn't meet its text.
 func TestJoinKeys(t *testing.T) {
 	build := joining(t, "0s", `
   pairs:

@@ -137,7 +137,7 @@ func three(t *testing.T, topic string) (*cluster, *network) {
 	return c, n
 }
 
-// TestBrokerAway is case G05: a partition whose broker is away at a restart keeps its position, and joins when the
+// TestBrokerAway: a partition whose broker is away at a restart keeps its position, and joins when the
 // broker is back.
 func TestBrokerAway(t *testing.T) {
 	t.Parallel()
@@ -261,7 +261,6 @@ func TestNobodyThere(t *testing.T) {
 	}
 }
 
-// TestLogCutBack is case G08.
 func TestLogCutBack(t *testing.T) {
 	c := fakeCluster(t, kfake.NumBrokers(2), kfake.SeedTopics(1, "t"))
 	if err := c.fake.MoveTopicPartition("t", 0, 0); err != nil { // epoch 1

@@ -29,7 +29,7 @@ func (c *cluster) fill(topic string, partition int32, n, size int) {
 	}
 }
 
-// TestSmallPartitionsComeFirst is the second part of case G38: what is small is in the first batch, beside what is big.
+// TestSmallPartitionsComeFirst: what is small is in the first batch, beside what is big.
 func TestSmallPartitionsComeFirst(t *testing.T) {
 	c := fakeCluster(t, kfake.SeedTopics(3, "t"))
 	c.fill("t", 0, 20_000, 20)
@@ -45,7 +45,7 @@ func TestSmallPartitionsComeFirst(t *testing.T) {
 	}
 }
 
-// TestIdlePartitionsCostNothing is the first part of case G38, in requests: a hundred partitions of which one has
+// TestIdlePartitionsCostNothing counts requests: a hundred partitions of which one has
 // data are read with about as many as one partition.
 func TestIdlePartitionsCostNothing(t *testing.T) {
 	requests := func(partitions int32) int {
@@ -261,6 +261,6 @@ func benchmarkRead(b *testing.B, partitions int32, busy ...int32) {
 
 func BenchmarkRead(b *testing.B) { benchmarkRead(b, 4, 0, 1, 2, 3) }
 
-// BenchmarkReadOne and BenchmarkReadOneOfHundred are case G38: the second takes less than twice as long.
+// BenchmarkReadOne and BenchmarkReadOneOfHundred: the second should take less than twice as long.
 func BenchmarkReadOne(b *testing.B)          { benchmarkRead(b, 1, 0) }
 func BenchmarkReadOneOfHundred(b *testing.B) { benchmarkRead(b, 100, 99) }

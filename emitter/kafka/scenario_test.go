@@ -48,7 +48,7 @@ func permanent(t *testing.T, err error, code batch.Code, p batch.Partition, text
 	}
 }
 
-// deletedRecords is case G02.
+// deletedRecords checks that records deleted before they were read are reported.
 func deletedRecords(t *testing.T, c *cluster) {
 	c.create("g02", 1, nil)
 	p := part("g02", 0)
@@ -92,7 +92,7 @@ func deletedWhileRunning(t *testing.T, c *cluster) {
 	permanent(t, s.Err(), batch.CodeOutOfRange, p, "wanted 10, available [15,20), 5 lost")
 }
 
-// openTransaction is case G06.
+// openTransaction checks that an open transaction holds later records back.
 func openTransaction(t *testing.T, c *cluster) {
 	c.create("g06", 1, nil)
 	p := part("g06", 0)
@@ -171,7 +171,7 @@ func abortedTransactions(t *testing.T, c *cluster) {
 	equalValues(t, "read_uncommitted", values, all)
 }
 
-// compactionGaps is case G07.
+// compactionGaps checks that compacted offsets are neither records nor loss.
 func compactionGaps(t *testing.T, c *cluster) {
 	c.create("g07", 1, map[string]string{
 		"cleanup.policy": "compact", "segment.ms": "100", "min.cleanable.dirty.ratio": "0.001", "min.compaction.lag.ms": "0",
@@ -374,7 +374,7 @@ func starts(t *testing.T, c *cluster) {
 	permanent(t, err, batch.CodeOutOfRange, part("starts", 0), "committed offset 99", "[0,10)")
 }
 
-// unlisted: saved positions of topics that aren't wanted any more, and of other sources, don't matter (case G31).
+// unlisted: saved positions of topics that aren't wanted any more, and of other sources, don't matter.
 func unlisted(t *testing.T, c *cluster) {
 	c.create("kept", 1, nil)
 	c.produce("kept", 0, "a", "b")

@@ -48,7 +48,7 @@ func (w *world) rowsOf(fs vfs.FS, name string) map[string]int64 {
 	return rows
 }
 
-// Case G28: a partition without data holds windows and sessions back until it has been idle for its limit, restarts included;
+// A partition without data holds windows and sessions back until it has been idle for its limit, restarts included;
 // what it brings for a window that has closed meanwhile is listed as late.
 func TestSilentPartition(t *testing.T) {
 	w := newWorld(t)

@@ -87,7 +87,7 @@ func TestFailingCalls(t *testing.T) {
 	}
 }
 
-// Case G37: what looks a state up sees what its own batch has made of it, in a second attempt as in the first. A row that a batch removes is
+// What looks a state up sees what its own batch has made of it, in a second attempt as in the first. A row that a batch removes is
 // there until that batch commits, and then gone.
 func TestLookupInARetriedBatch(t *testing.T) {
 	w := newWorld(t)

@@ -176,7 +176,7 @@ func TestRecordedBatchOfNoSource(t *testing.T) {
 }
 
 // A recorded batch is settled by the plan that recorded it, before another starts.
-func TestRule4RecordedBatchOfAnotherPlan(t *testing.T) {
+func TestRecordedBatchOfAnotherPlan(t *testing.T) {
 	w := newWorld(t)
 	w.fill(12)
 	fs := vfs.NewMem()
@@ -426,7 +426,7 @@ func (w *world) mean(fs vfs.FS, user string) float64 {
 
 // A static table that changes between two runs is a new version from the first batch of the second run on, in the ledger
 // and in the store; a replay uses for each batch what it used.
-func TestRule8StaticTableChanges(t *testing.T) {
+func TestStaticTableChanges(t *testing.T) {
 	w := newWorld(t)
 	w.fill(60)
 	fs := vfs.NewMem()
@@ -480,7 +480,7 @@ func TestRule8StaticTableChanges(t *testing.T) {
 }
 
 // A recorded batch uses the static tables as they were when it was recorded.
-func TestRule8RecordedBatchUsesItsTables(t *testing.T) {
+func TestRecordedBatchUsesItsTables(t *testing.T) {
 	w := newWorld(t)
 	w.fill(40)
 	fs := vfs.NewMem()

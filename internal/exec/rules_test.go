@@ -23,7 +23,7 @@ import (
 // The scenarios of this file are the rules for crashes and races that concern one machine.
 
 // A start takes an epoch above every one before and writes it, synced, before it asks a source for anything.
-func TestRule1EpochIsClaimedFirst(t *testing.T) {
+func TestEpochIsClaimedFirst(t *testing.T) {
 	w := newWorld(t)
 	w.fill(40)
 	w.batch.MaxPending = 1
@@ -62,7 +62,7 @@ func TestRule1EpochIsClaimedFirst(t *testing.T) {
 }
 
 // Time(T) = max(now, Time(T-1)), also where the clock of the machine has gone back between two processes.
-func TestRule1ClockDoesNotFall(t *testing.T) {
+func TestClockDoesNotFall(t *testing.T) {
 	w := newWorld(t)
 	w.fill(40)
 	fs := vfs.NewMem()
@@ -83,7 +83,7 @@ func TestRule1ClockDoesNotFall(t *testing.T) {
 }
 
 // User functions see neither attempt nor epoch, and Rand is of the record.
-func TestRule1AttemptDoesNotShow(t *testing.T) {
+func TestAttemptDoesNotShow(t *testing.T) {
 	w := newWorld(t)
 	w.fill(40)
 	first := vfs.NewMem()
@@ -103,7 +103,7 @@ func TestRule1AttemptDoesNotShow(t *testing.T) {
 }
 
 // Queries, reads and Success see a batch only when its sync has returned.
-func TestRule2NothingIsSeenBeforeItsSync(t *testing.T) {
+func TestNothingIsSeenBeforeItsSync(t *testing.T) {
 	w := newWorld(t)
 	w.batch.MaxRecords = 0 // all in one batch
 	w.fill(30)
@@ -186,7 +186,7 @@ func TestRule2NothingIsSeenBeforeItsSync(t *testing.T) {
 
 // Merge operands are written only for what is exactly associative; where that form is allowed it is never asked for the
 // new values. (TestSameBytes: which form it is doesn't show.)
-func TestRule5WhatIsWrittenAsMergeOperands(t *testing.T) {
+func TestWhatIsWrittenAsMergeOperands(t *testing.T) {
 	w := newWorld(t)
 	for _, e := range w.pipeline().Exchanges {
 		want := false
@@ -214,7 +214,7 @@ func TestRule5WhatIsWrittenAsMergeOperands(t *testing.T) {
 }
 
 // An integer sum has room for what is added: it doesn't wrap round where nobody reads it.
-func TestRule5SumsAreWide(t *testing.T) {
+func TestSumsAreWide(t *testing.T) {
 	w := newWorld(t)
 	const most = 1<<63 - 1
 	for range 9 {
@@ -246,7 +246,7 @@ func TestRule5SumsAreWide(t *testing.T) {
 }
 
 // Ledger entries list the partitions that moved, no others.
-func TestRule9EntriesListWhatMoved(t *testing.T) {
+func TestEntriesListWhatMoved(t *testing.T) {
 	w := newWorld(t)
 	for n := range int32(40) {
 		w.events.add(n, record("ann", 1, 0))

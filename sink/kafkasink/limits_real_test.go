@@ -178,7 +178,7 @@ func TestCuts(t *testing.T) {
 	}
 }
 
-// TestRecordTooLarge: G09, what can't be written isn't dropped.
+// TestRecordTooLarge: what can't be written isn't dropped.
 func TestRecordTooLarge(t *testing.T) {
 	k := testenv.Kafka(t)
 	p := newTopic(t, k, 1)
@@ -197,7 +197,7 @@ func TestRecordTooLarge(t *testing.T) {
 	p.holds("a")
 }
 
-// TestTransactionTimeout: G10 (a), a time limit above the brokers'.
+// TestTransactionTimeout: a time limit above the brokers'.
 func TestTransactionTimeout(t *testing.T) {
 	k := testenv.Kafka(t)
 	p := newTopic(t, k, 1)
@@ -215,7 +215,7 @@ func TestTransactionTimeout(t *testing.T) {
 	}
 }
 
-// TestTransactionsThatExpire: G10 (b) and (d), ids that the broker forgets, and batches that take longer than it allows.
+// TestTransactionsThatExpire: ids that the broker forgets, and batches that take longer than it allows.
 func TestTransactionsThatExpire(t *testing.T) {
 	k := testenv.OwnKafka(t,
 		testenv.Set("transactional.id.expiration.ms", "3000"), testenv.Set("transaction.remove.expired.transaction.cleanup.interval.ms", "1000"),
@@ -262,7 +262,7 @@ func TestTransactionsThatExpire(t *testing.T) {
 	})
 }
 
-// TestTwoPipelinesOfOneTopic: G10 (c), neither fences the other.
+// TestTwoPipelinesOfOneTopic: neither fences the other.
 func TestTwoPipelinesOfOneTopic(t *testing.T) {
 	k := testenv.Kafka(t)
 	p := newTopic(t, k, 1)
@@ -392,8 +392,8 @@ func TestHead(t *testing.T) {
 	}
 }
 
-// TestRule7ProgressIsRefreshed: the progress lies in a group of its own, and is written again while no batch comes, also after that has failed once.
-func TestRule7ProgressIsRefreshed(t *testing.T) {
+// TestProgressIsRefreshed: the progress lies in a group of its own, and is written again while no batch comes, also after that has failed once.
+func TestProgressIsRefreshed(t *testing.T) {
 	p := newTopic(t, testenv.Kafka(t), 1)
 	s := p.claimed(1).(*Sink)
 	p.deliver(s, output(1, 1, value("a")))

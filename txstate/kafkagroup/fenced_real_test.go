@@ -101,7 +101,7 @@ func heldBy(t *testing.T, k *testenv.KafkaServer, group, topic string) (nexts [n
 
 // Two masters, neither of which knows of the other: what the older one still sends is refused by the broker, it ends, and nothing
 // moves back.
-func TestRule11DeposedMirrorIsRefused(t *testing.T) {
+func TestDeposedMirrorIsRefused(t *testing.T) {
 	k := testenv.Kafka(t)
 	topic, group, pipeline := k.Topic(t, "fenced", nParts, nil), testenv.Unique("fenced"), testenv.Unique("words")
 	older := realMirror(t, k, topic, group, pipeline, staleLease())
