@@ -28,7 +28,7 @@ func Follow(ctx context.Context, t *Target, o ReplayOptions) (total replay.Repor
 	defer func() { err = errors.Join(err, remove()) }()
 	for round := 0; ; round++ {
 		live := committedLive(ctx, t.Dir)
-		err := withStore(ctx, t.Dir, func(db *pebblestate.DB) error {
+		err := t.withStore(ctx, func(db *pebblestate.DB) error {
 			ro := o.of(t, db)
 			ro.Dir, ro.Scratch, ro.Base, ro.SkipStates = filepath.Join(tmp, "store"), true, round > 0, live != nil
 			rep, err := t.verify(ctx, ro, o.Progress)

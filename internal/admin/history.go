@@ -29,7 +29,7 @@ type history struct {
 
 // withHistory calls f with the history of the target's store, and then removes what was rebuilt.
 func (t *Target) withHistory(ctx context.Context, f func(*history) error) error {
-	return withStore(ctx, t.Dir, func(db *pebblestate.DB) (err error) {
+	return t.withStore(ctx, func(db *pebblestate.DB) (err error) {
 		snap, err := db.Store().Load(ctx)
 		if err != nil {
 			return err

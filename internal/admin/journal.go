@@ -21,7 +21,7 @@ func (t *Target) Changing(ctx context.Context, f func() error) error {
 }
 
 func (t *Target) journaled(ctx context.Context, write bool, f func() error) (err error) {
-	if t.Plan.Journal == nil || running(t.Dir) {
+	if t.Plan.Journal == nil || t.Live != nil || running(t.Dir) {
 		return f()
 	}
 	j, err := t.Plan.Journal.Open(quiet())

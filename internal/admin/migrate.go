@@ -68,7 +68,7 @@ func (m *Migration) Undecided() error {
 
 // PlanMigration compares the pipeline with the one that wrote the store, and returns what Migrate would do.
 func PlanMigration(ctx context.Context, t *Target, o MigrateOptions) (m Migration, err error) {
-	err = withStore(ctx, t.Dir, func(db *pebblestate.DB) error {
+	err = t.withStore(ctx, func(db *pebblestate.DB) error {
 		r, err := o.resolve(ctx, t.Plan, db)
 		if err == nil {
 			m = Migration{Steps: r.Steps, Open: r.Open, Dir: t.Dir}

@@ -47,7 +47,7 @@ func (o *ReplayOptions) of(t *Target, db *pebblestate.DB) replay.Options {
 // Verify replays the ledger in a temporary store and compares the results with the recorded ones. A difference before
 // o.From is not an error: it is in the report.
 func Verify(ctx context.Context, t *Target, o ReplayOptions) (rep replay.Report, err error) {
-	err = withStore(ctx, t.Dir, func(db *pebblestate.DB) (err error) {
+	err = t.withStore(ctx, func(db *pebblestate.DB) (err error) {
 		rep, err = t.verify(ctx, o.of(t, db), o.Progress)
 		if err == nil && rep.Before != nil {
 			t.notef("something before txid %d differs: %s", rep.From, rep.Before)
@@ -61,7 +61,7 @@ func Verify(ctx context.Context, t *Target, o ReplayOptions) (rep replay.Report,
 // an error, and leaves nothing there.
 func ReplayInto(ctx context.Context, t *Target, root string, o ReplayOptions) (rep replay.Report, err error) {
 	into := filepath.Join(root, t.Plan.Name)
-	err = withStore(ctx, t.Dir, func(db *pebblestate.DB) (err error) {
+	err = t.withStore(ctx, func(db *pebblestate.DB) (err error) {
 		if err := makeDir(root); err != nil {
 			return usage.Wrap(err)
 		}

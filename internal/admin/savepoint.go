@@ -39,10 +39,10 @@ func CreateSavepoint(ctx context.Context, t *Target, place savepoint.Place, name
 
 // checkpoint copies the store to a new directory, through the running process if there is one.
 func (t *Target) checkpoint(ctx context.Context, to string) error {
-	client, err := server.Dial(t.Dir)
+	live, release, err := t.live()
 	if err == nil {
-		defer client.Close()
-		if _, err := client.Checkpoint(ctx, to); !holdsNoStore(err) {
+		defer release()
+		if _, err := live.Checkpoint(ctx, to); !holdsNoStore(err) {
 			return err
 		}
 	} else if !errors.Is(err, server.ErrNotRunning) {
@@ -67,7 +67,7 @@ func OnlyCopy(ctx context.Context, t *Target, place savepoint.Place, name string
 	it := &all[i]
 	inStore := map[string]bool{}
 	var last batch.Txid
-	_ = withStore(ctx, t.Dir, func(db *pebblestate.DB) error { // a store that cannot be read is no copy either
+	_ = t.withStore(ctx, func(db *pebblestate.DB) error { // a store that cannot be read is no copy either
 		snap, err := db.Store().Load(ctx)
 		if err != nil {
 			return err

@@ -127,15 +127,28 @@ func withSnapshot(db *pebblestate.DB, f func(*pebblestate.Snapshot) error) error
 	return f(snap)
 }
 
-// withStore calls f with the store in dir, read-only. If the pipeline is running, f gets a temporary checkpoint of it.
-func withStore(ctx context.Context, dir string, f func(db *pebblestate.DB) error) (err error) {
-	client, err := server.Dial(dir)
+// live returns the running pipeline, in this process or in another, or else server.ErrNotRunning.
+func (t *Target) live() (_ Checkpointer, release func(), err error) {
+	if t.Live != nil {
+		return t.Live, func() {}, nil
+	}
+	client, err := server.Dial(t.Dir)
+	if err != nil {
+		return nil, nil, err
+	}
+	return client, func() { client.Close() }, nil
+}
+
+// withStore calls f with the target's store, read-only. If the pipeline is running, f gets a temporary checkpoint.
+func (t *Target) withStore(ctx context.Context, f func(db *pebblestate.DB) error) (err error) {
+	dir := t.Dir
+	live, release, err := t.live()
 	switch {
 	case errors.Is(err, server.ErrNotRunning):
 	case err != nil:
 		return err
 	default:
-		defer client.Close()
+		defer release()
 		whole, aerr := filepath.Abs(dir) // err is the result, which the deferred removal adds to
 		if aerr != nil {
 			return aerr
@@ -147,7 +160,7 @@ func withStore(ctx context.Context, dir string, f func(db *pebblestate.DB) error
 		}
 		defer func() { err = errors.Join(err, remove()) }()
 		copied := filepath.Join(tmp, "store")
-		switch _, cerr := client.Checkpoint(ctx, copied); {
+		switch _, cerr := live.Checkpoint(ctx, copied); {
 		case cerr == nil:
 			if err := linkBases(ctx, whole, copied); err != nil {
 				return err

@@ -22,6 +22,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/platform"
@@ -36,10 +37,19 @@ type Target struct {
 	Root     string // holds the data directories of pipelines
 	Dir      string // this pipeline's data directory
 
+	// Live is the pipeline's run in this process, or nil. Operations that need a copy of the running store use it instead
+	// of the control socket.
+	Live Checkpointer
+
 	// MemoryLimit bounds replays, in bytes. Zero means no limit.
 	MemoryLimit int64
 	// Notify receives warnings and intermediate steps as they happen, one sentence at a time. It may be nil.
 	Notify func(text string)
+}
+
+// Checkpointer copies the store of a running pipeline to a new directory, as engine.Handle does.
+type Checkpointer interface {
+	Checkpoint(ctx context.Context, dir string) (batch.Txid, error)
 }
 
 // NewTarget compiles p, whose data directory is in root.
