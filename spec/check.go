@@ -5,6 +5,7 @@ import (
 
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/dataflow"
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // typeChecker checks the fields and types in the streams of a model, and builds the dataflow graph as it goes. It
@@ -19,16 +20,16 @@ type typeChecker struct {
 	operators map[*stepDecl]dataflow.Operator // and the reverse
 	peeks     []checkedPeek
 
-	uncorrected []string        // the states of aggregates that take no retractions, as under the initial semantics
-	updating    map[string]bool // the streams whose rows are updating
-	warnings    []string
+	uncorrected []string                        // the states of aggregates that take no retractions, as under the initial semantics
+	producers   map[string][]*dataflow.Exchange // of the rows at the end of each stream that is read
+	report      plan.Report
 }
 
 // checkTypes checks the streams and queries of a model.
 func checkTypes(r *reporter, m *model, uncorrected []string) *typeChecker {
 	c := &typeChecker{
 		reporter: r, m: m, graph: &dataflow.Graph{IsTransient: engine.IsTransient, MemoryLimit: m.memory},
-		uncorrected: uncorrected, updating: map[string]bool{},
+		uncorrected: uncorrected, producers: map[string][]*dataflow.Exchange{},
 	}
 	c.addOperators()
 	for _, d := range m.statics {

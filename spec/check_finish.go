@@ -16,6 +16,7 @@ func (c *typeChecker) finish() {
 	}
 	c.graph.Finish()
 	c.resolvePeeks()
+	c.finishReport()
 	for i, q := range c.graph.Queries {
 		q.Lines = c.m.queries[i].lines(q)
 	}
@@ -45,12 +46,6 @@ func (c *typeChecker) lines() []string {
 	}
 	for _, st := range c.exchanges {
 		lines = append(lines, st.op.(exchangeOp).describe())
-	}
-	if line := c.updatingLine(); line != "" {
-		lines = append(lines, line)
-	}
-	for _, w := range c.warnings {
-		lines = append(lines, "warning: "+w)
 	}
 	return lines
 }

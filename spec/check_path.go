@@ -26,7 +26,7 @@ func (p *path) end(s dataflow.Step) { p.steps, p.ended = append(p.steps, s), tru
 // consumers checks every stream, sink and join that reads the rows with the given name, and returns their branches.
 // It does not modify e.
 func (c *typeChecker) consumers(name string, e *dataflow.Env, visiting map[string]bool) []dataflow.Branch {
-	c.noteUpdating(name, e)
+	c.producers[name] = append(c.producers[name], e.Producers...)
 	var all []dataflow.Branch
 	for _, s := range c.m.streams {
 		if !visiting[s.name] && slices.ContainsFunc(s.from, named(name)) {
@@ -116,7 +116,7 @@ func (c *typeChecker) needsTime(what string, st *stepDecl, p *path) {
 			kind = "an unbounded join"
 		}
 		c.add(st.at, "give it a within", "%s needs event time, and the rows of %s have none", what, kind)
-	case *dataflow.Latest, *dataflow.TopN, *dataflow.Events:
+	case *dataflow.Latest, *dataflow.TopN, *dataflow.Over, *dataflow.Events:
 		c.add(st.at, "", "%s needs event time, and the rows of %s have none", what, before)
 	default:
 		c.add(st.at, "", "%s needs event time, and not all rows of the %s before it have one", what, before)

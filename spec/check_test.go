@@ -46,7 +46,11 @@ func TestCheck(t *testing.T) {
 				if err != nil {
 					return err.Error() + "\n"
 				}
-				return strings.Join(pl.Lines, "\n") + "\n"
+				text := strings.Join(pl.Lines, "\n") + "\n"
+				for _, w := range pl.Report.Warnings {
+					text += "warning: " + w + "\n"
+				}
+				return text
 			case "text":
 				pl, err := p.Plan()
 				if err != nil {

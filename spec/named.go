@@ -78,6 +78,9 @@ func (m *model) namedOfSource(source string) (all []string) {
 			for _, x := range st.exprs {
 				set = append(set, x.name)
 			}
+			for _, a := range st.aggs {
+				set = append(set, a.name)
+			}
 		}
 		follow(s.name, set)
 	}

@@ -101,7 +101,7 @@ func (c *typeChecker) addQuery(d *queryDecl) {
 	q := &dataflow.Query{Name: name}
 	c.graph.Queries = append(c.graph.Queries, q)
 	m := &model{outer: c.m, streams: []*streamDecl{d.stream}, sources: []*sourceDecl{{name: name, at: d.at}}}
-	qc := &typeChecker{reporter: c.reporter, m: m, graph: &q.Graph, outer: c, updating: map[string]bool{}}
+	qc := &typeChecker{reporter: c.reporter, m: m, graph: &q.Graph, outer: c, producers: map[string][]*dataflow.Exchange{}}
 	qc.addOperators()
 	qc.addSource(dataflow.NewArguments(name, declaredFields(d.args)))
 	qc.checkLaterStages()

@@ -142,7 +142,9 @@ func (b *modeler) lateNames(s *streamDecl) []string {
 			}
 			join, _ := st.op.(*joinStep)
 			switch first, firstSide := b.m.late(n.text); {
-			case join != nil && join.within == nil:
+			case join != nil && join.unbounded:
+				b.add(n.keyAt, "leave it out", "nothing is late in an unbounded join")
+			case join != nil && join.interval == nil:
 				b.add(n.keyAt, "give the join a within, or leave it out", "nothing is late in a join within a batch")
 			case b.m.source(n.text) != nil:
 				b.add(n.at, "", "the stream of late rows has the name of source %s", n.text)

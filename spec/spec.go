@@ -143,7 +143,7 @@ func (p *Pipeline) Plan() (*plan.Plan, error) {
 	p.m.correctColumnNames(pl)
 	pl.Name, pl.Batch, pl.Ledger, pl.Memory, pl.Savepoints = p.name, p.m.limits, p.m.ledger, p.m.memory, saves
 	pl.Text, pl.Definition, pl.Lines = p.text(), p.definition(), p.lines()
-	pl.Keeper, pl.Dead = p.planKeeper(), p.planDead()
+	pl.Keeper, pl.Dead, pl.Report = p.planKeeper(), p.planDead(), p.types.report
 	if p.journal != nil {
 		if err := pl.SetJournal(p.journal, p.dir); err != nil {
 			return nil, err

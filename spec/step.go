@@ -15,8 +15,8 @@ import (
 func stepKinds() []stepKind {
 	return []stepKind{
 		filterKind(), setKind(), keepKind(), dropKind(), flatMapKind(), lookupKind(), windowKind(), groupByKind(),
-		aggregateKind(), batchAggregateKind(), distinctKind(), dedupKind(), topKind(), joinKind(), eventsKind(), sortKind(),
-		limitKind(), peekKind(), repartitionKind(),
+		aggregateKind(), batchAggregateKind(), distinctKind(), dedupKind(), topKind(), overKind(), joinKind(),
+		eventsKind(), sortKind(), limitKind(), peekKind(), repartitionKind(),
 	}
 }
 

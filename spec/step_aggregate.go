@@ -93,16 +93,30 @@ type aggregateStep struct {
 }
 
 func (b *modeler) aggregate(st *stepDecl) *aggregateStep {
-	for _, name := range st.n.keys {
-		n := st.n.values[name]
-		call, err := b.functions.ParseAggregate(n.text)
+	b.calls(st, st.n, b.functions.ParseAggregate)
+	return &aggregateStep{stepDecl: st}
+}
+
+// calls parses a map from names to calls of aggregate functions, and adds them to the step.
+func (b *modeler) calls(st *stepDecl, calls *node, parse func(string) (*expr.Aggregate, error)) {
+	for _, name := range calls.keys {
+		n := calls.values[name]
+		call, err := parse(n.text)
 		if err != nil {
 			b.parseError(n, err)
 			continue
 		}
 		st.aggs = append(st.aggs, aggDecl{name: name, n: n, call: call})
 	}
-	return &aggregateStep{stepDecl: st}
+}
+
+// arguments lists those of the step's aggregate functions.
+func (st *stepDecl) arguments() []*expr.Expr {
+	var all []*expr.Expr
+	for _, d := range st.aggs {
+		all = append(all, d.call.Args...)
+	}
+	return all
 }
 
 func (s *aggregateStep) definition() string {
@@ -136,6 +150,8 @@ func (s *aggregateStep) describe() string {
 	switch {
 	case a.Windows.Keyed():
 		how = "open windows in " + a.State.Auxiliary.Name
+	case a.FiltersDistinct():
+		how = "distinct values in " + a.State.Auxiliary.Name
 	case a.Retracts():
 		how = "can take rows back; accumulators in " + a.State.Auxiliary.Name
 	case a.Mergeable():
@@ -194,11 +210,7 @@ func (s *aggregateStep) check(c *typeChecker, p *path) {
 		}
 		s.checkWindowNames(c, p)
 	}
-	var args []*expr.Expr
-	for _, d := range s.aggs {
-		args = append(args, d.call.Args...)
-	}
-	combine.Site = p.Site(s.label, args...)
+	combine.Site = p.Site(s.label, s.arguments()...)
 	if a.State != nil {
 		a.State.TTL = s.ttl.check(c, s.stepDecl, p)
 		s.checkEmit(c)
@@ -212,14 +224,18 @@ func (s *aggregateStep) check(c *typeChecker, p *path) {
 			c.disagree(s.stepDecl, col.Name, a.Key[i].Type, col.Type)
 		}
 	}
-	s.checkValues(c, p, first)
+	a.Values = s.checkValues(c, p, a.Values, first)
+	for _, d := range s.aggs {
+		if s.checkRetraction(c, p, d); hasField(a.Key, d.name) {
+			c.add(d.n.keyAt, "", "%s is a field of the group", d.name)
+		}
+	}
 	p.end(combine)
 }
 
 // checkValues checks the aggregate functions. The first path defines their types, and the others widen them.
-func (s *aggregateStep) checkValues(c *typeChecker, p *path, first bool) {
-	a := s.operator
-	for i, d := range s.aggs {
+func (st *stepDecl) checkValues(c *typeChecker, p *path, values []dataflow.Value, first bool) []dataflow.Value {
+	for i, d := range st.aggs {
 		v, errs := p.CheckCall(d.name, d.n.text, d.call)
 		if len(errs) > 0 {
 			c.exprError(d.n, errs)
@@ -228,40 +244,37 @@ func (s *aggregateStep) checkValues(c *typeChecker, p *path, first bool) {
 		if v.Arg == vec.List {
 			c.add(d.n.place(0), "", "%s() of lists is not available", d.call.Fn)
 		}
-		s.checkRetraction(c, p, d)
-		if hasField(a.Key, d.name) {
-			c.add(d.n.keyAt, "", "%s is a field of the group", d.name)
-		}
 		if first {
-			a.Values = append(a.Values, v)
+			values = append(values, v)
 			continue
 		}
-		if i >= len(a.Values) {
+		if i >= len(values) {
 			continue // a function was invalid on the first path
 		}
 		merge := func(into *vec.Kind, k vec.Kind) bool {
 			common, ok := dataflow.CommonKind(*into, k)
 			if !ok {
-				c.disagree(s.stepDecl, d.n.text, expr.Type{Type: vec.Type{Kind: *into}}, expr.Type{Type: vec.Type{Kind: k}})
+				c.disagree(st, d.n.text, expr.Type{Type: vec.Type{Kind: *into}}, expr.Type{Type: vec.Type{Kind: k}})
 				return false
 			}
 			*into = common
 			return true
 		}
-		w := &a.Values[i]
+		w := &values[i]
 		if merge(&w.Arg, v.Arg) && w.Type.Type != v.Type.Type {
 			w.Type = expr.Any
 		}
 		merge(&w.By, v.By)
 	}
+	return values
 }
 
 // checkRetraction checks one function against the kind of aggregate and of stream.
 func (s *aggregateStep) checkRetraction(c *typeChecker, p *path, d aggDecl) {
 	switch a := s.operator; {
-	case d.call.Fn == "count_distinct" && (a.State == nil || p.window != nil):
-		c.add(d.n.place(0), "use distinct(), which estimates, or group by a truncated time instead of a window",
-			"count_distinct() needs an aggregate without windows")
+	case d.call.Fn == "count_distinct" && a.Windows.Keyed():
+		c.add(d.n.place(0), "use distinct(), which is exact up to 128 values and estimates beyond that",
+			"count_distinct() is not available in sessions and count windows")
 	case a.Retractor != nil && !changelog.Retracts(d.call.Fn):
 		c.warn("%s: %s cannot take rows back, so it also covers the rows of %s that have been replaced or deleted",
 			s.label, d.n.text, producerNames(a.Retractor.Producers))

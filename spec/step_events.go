@@ -25,7 +25,7 @@ func eventsKind() stepKind {
 		parse: func(b *modeler, st *stepDecl, _ *node) stepOp {
 			if st.n.text == "new_values" {
 				st.role = roleRow
-				return newValuesStep{}
+				return newValuesStep{st}
 			}
 			s := &eventsStep{forwardStep: newForwardStep(st, st.n.get("key"))}
 			if n := st.n.get("op"); n != nil && b.settable(n.text, n.at) {
@@ -36,14 +36,19 @@ func eventsKind() stepKind {
 	}
 }
 
-type newValuesStep struct{}
+type newValuesStep struct{ step *stepDecl }
 
 func (newValuesStep) text() string { return "to_events new_values" }
 
 // definition is empty, so that a store of the initial semantics keeps its states when the step is added.
 func (newValuesStep) definition() string { return "" }
 
-func (newValuesStep) check(_ *typeChecker, p *path) { p.Producers = nil }
+func (s newValuesStep) check(c *typeChecker, p *path) {
+	if len(p.Producers) > 0 {
+		c.dependsOnBatches(s.step, perBatchEvents)
+	}
+	p.Producers = nil
+}
 
 type eventsStep struct {
 	forwardStep

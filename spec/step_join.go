@@ -3,26 +3,42 @@ package spec
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/tridentd/tridentd/internal/dataflow"
 	"github.com/tridentd/tridentd/internal/expr"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/windowop"
+	"github.com/tridentd/tridentd/window"
 )
 
 func joinKind() stepKind { return stepKind{field: joinField(), role: roleShuffle, parse: parseJoin} }
 
 func joinField() *field {
-	return &field{name: "join", kind: kindObject, operator: true, doc: "Joins the rows with those of another source, stream or table that have equal fields: all of them with `unbounded`, those close in event time with `within`, and otherwise those of the same batch. The other row's fields are `as.field`; they are null where an outer join has no match.", fields: []*field{
+	return &field{name: "join", kind: kindObject, operator: true, doc: "Joins the rows with those of another source, stream or table that have equal fields: all of them with `unbounded`, those close in event time with `within`, `between` or `window`, and otherwise those of the same batch. The other row's fields are `as.field`; they are null where an outer join has no match.", fields: append([]*field{
 		{name: "with", kind: kindName, required: true, doc: "The source or stream whose rows are joined to this stream's."},
 		{name: "kind", kind: kindEnum, enum: []string{"inner", "left", "right", "full", "anti", "semi"}, def: "inner", doc: "Which rows are emitted: `inner`, pairs; `left`, also this stream's rows without a match; `right`, also the other's; `full`, also both; `anti`, only this stream's rows without a match; `semi` (with `unbounded`), only those with one."},
 		{name: "on", kind: kindMap, keys: kindRef, item: &field{kind: kindRef}, required: true, example: "on: {id: order}", doc: "The fields that must be equal: this stream's, then the other's. Null equals null."},
-		{name: "within", kind: kindDuration, def: "none: in the same batch", example: "within: 24h", doc: "How far apart the event times of two rows may lie, in either direction. Rows wait in a state until the watermark has passed their time by this; a row is late, and goes to `_rejected`, if its time lies before the watermark that the batch before left."},
+		{name: "within", kind: kindDuration, def: "none: in the same batch", example: "within: 24h", doc: "How far apart the event times of two rows may be, in either direction. Rows wait in a state until the watermark rules out a match. A row that is older than the watermark is late."},
+		{name: "between", kind: kindList, item: &field{kind: kindString}, def: "none", example: "between: [-5m, 24h]", doc: "Like `within`, with a lower and an upper bound for the other row's event time minus this row's. Both are inclusive."},
+		joinWindowField(),
 		{name: "unbounded", kind: kindBool, def: "false", doc: "Keeps all rows of both sides until they are retracted, as a join in SQL does. Both inputs may be updating."},
 		{name: "as", kind: kindField, def: "none, with `anti` and `semi`", doc: "The name under which the other row's fields are seen."},
-		{name: "late", kind: kindName, def: "none", doc: "With `within`: the name of a stream that late rows of this stream go to, instead of `_rejected`: other streams can begin at it."},
+		{name: "late", kind: kindName, def: "none", doc: "The name of a stream that takes the late rows of this stream, instead of `_rejected`."},
 		{name: "late_with", kind: kindName, def: "none", doc: "The same for late rows of the other stream."},
-	}}
+	}, ttlFields("")...)}
+}
+
+func joinWindowField() *field {
+	f := windowField()
+	f.operator, f.def, f.example = false, "none", "window: {tumbling: 1h}"
+	f.doc = "Like `within`, but rows match if their event times are in the same window."
+	f.fields = slices.DeleteFunc(f.fields, func(f *field) bool {
+		return f.name != "tumbling" && f.name != "offset" && f.name != "zone"
+	})
+	return f
 }
 
 // joinStep is a join. Side 0 is the stream's own rows, and side 1 those of stepDecl.with.
@@ -30,8 +46,12 @@ type joinStep struct {
 	*stepDecl
 	kind      string
 	on        [][2]fieldRef // the pairs of fields that must be equal
-	within    *node         // nil unless this is an interval join
 	unbounded bool
+	ttl       ttlDecl
+
+	interval *node // the setting within, between or window; nil unless this is an interval join
+	between  *windowop.Bounds
+	window   *window.Windows
 
 	operator *dataflow.Join
 }
@@ -44,12 +64,15 @@ type fieldRef struct {
 
 func parseJoin(b *modeler, st *stepDecl, _ *node) stepOp {
 	n, as := st.n, st.n.get("as")
-	s := &joinStep{stepDecl: st, kind: cmp.Or(n.get("kind").str(), "inner"), within: n.get("within")}
+	s := &joinStep{stepDecl: st, kind: cmp.Or(n.get("kind").str(), "inner"), ttl: ttlOf(n)}
 	st.with, st.alias, st.lates = n.get("with"), as.str(), [2]*node{n.get("late"), n.get("late_with")}
 	s.unbounded = n.get("unbounded").str() == "true"
+	s.parseInterval(b)
 	switch {
-	case s.unbounded && s.within != nil:
-		b.add(s.within.keyAt, "remove one of them", "a join is either unbounded or within a duration")
+	case s.unbounded && s.interval != nil:
+		b.add(s.interval.keyAt, "remove one of them", "a join is either unbounded or within a duration")
+	case s.ttl.ttl != nil && !s.unbounded:
+		b.add(s.ttl.ttl.keyAt, "add unbounded: true, or leave it out", "only an unbounded join has a ttl")
 	case s.kind == "semi" && !s.unbounded:
 		b.add(n.get("kind").at, "add unbounded: true", "a semi join must be unbounded")
 	case s.kind == "anti" && as != nil:
@@ -76,10 +99,58 @@ func parseJoin(b *modeler, st *stepDecl, _ *node) stepOp {
 	return s
 }
 
+// parseInterval reads the setting that says which event times match.
+func (s *joinStep) parseInterval(b *modeler) {
+	for _, name := range []string{"within", "between", "window"} {
+		switch n := s.n.get(name); {
+		case n == nil:
+		case s.interval != nil:
+			b.add(n.keyAt, "remove one of them", "a join has either %s or %s", s.interval.field.name, name)
+		default:
+			s.interval = n
+		}
+	}
+	if n := s.n.get("between"); n != nil {
+		s.between = b.bounds(n)
+	}
+	if n := s.n.get("window"); n != nil {
+		w := &windowStep{stepDecl: &stepDecl{n: n}}
+		if shape, ok := w.shape(b.reporter); ok {
+			shape, _ = w.applyOptions(b.reporter, shape)
+			s.window = &shape
+		}
+	}
+}
+
+// bounds parses a list of two durations, which may be negative.
+func (b *modeler) bounds(n *node) *windowop.Bounds {
+	const example = "as in between: [-5m, 24h]"
+	if len(n.list) != 2 {
+		b.add(n.keyAt, example, "between takes a lower and an upper bound")
+		return nil
+	}
+	var bounds [2]int64
+	for i, item := range n.list {
+		text, negative := strings.CutPrefix(item.text, "-")
+		d, err := parseDuration(text)
+		if err != nil || d < 0 {
+			b.add(item.at, example, "%s is not a duration", item.text)
+			return nil
+		}
+		if bounds[i] = int64(d); negative {
+			bounds[i] = -bounds[i]
+		}
+	}
+	if bounds[0] > bounds[1] {
+		b.add(n.list[0].at, "swap them", "the lower bound %s is above the upper bound %s", n.list[0].text, n.list[1].text)
+	}
+	return &windowop.Bounds{Lower: bounds[0], Upper: bounds[1]}
+}
+
 func (s *joinStep) pairs() bool { return s.kind != "anti" && s.kind != "semi" }
 
 // keepsRows reports whether the join has a state.
-func (s *joinStep) keepsRows() bool { return s.within != nil || s.unbounded }
+func (s *joinStep) keepsRows() bool { return s.interval != nil || s.unbounded }
 
 func (s *joinStep) text() string {
 	var on []string
@@ -87,11 +158,18 @@ func (s *joinStep) text() string {
 		on = append(on, pair[0].name+" = "+pair[1].name)
 	}
 	text := fmt.Sprintf("join %s with %s on %s", s.kind, s.with.text, strings.Join(on, ", "))
-	if s.within != nil {
-		text += " within " + s.within.dur.String()
-	}
-	if s.unbounded {
+	switch {
+	case s.between != nil:
+		text += fmt.Sprintf(" between %s and %s", time.Duration(s.between.Lower), time.Duration(s.between.Upper))
+	case s.window != nil:
+		text += " in " + (&windowStep{stepDecl: &stepDecl{n: s.interval}}).text()
+	case s.interval != nil:
+		text += " within " + s.interval.dur.String()
+	case s.unbounded:
 		text += " unbounded"
+	}
+	if ttl := s.ttl.get(); ttl != nil {
+		text += " " + ttl.String()
 	}
 	if s.alias != "" {
 		text += " as " + s.alias
@@ -125,10 +203,10 @@ var outerSides = map[string][2]bool{
 func (s *joinStep) newOperator(_ *typeChecker, x dataflow.Exchange) dataflow.Operator {
 	j := &dataflow.Join{
 		Shuffle: dataflow.Shuffle{Exchange: x, Alias: s.alias, Outer: outerSides[s.kind]},
-		Pairs:   s.pairs(), Semi: s.kind == "semi", Unbounded: s.unbounded,
+		Pairs:   s.pairs(), Semi: s.kind == "semi", Unbounded: s.unbounded, Between: s.between, Window: s.window,
 	}
-	if s.within != nil {
-		j.Within = s.within.dur
+	if n := s.n.get("within"); n != nil {
+		j.Within = n.dur
 	}
 	if s.keepsRows() {
 		j.State = &dataflow.State{Name: s.ownState("join", func(st *stepDecl) bool { return st.op.(*joinStep).keepsRows() })}
@@ -142,8 +220,11 @@ func (s *joinStep) checkSecond(c *typeChecker, p *path) { s.checkSide(c, p, 1) }
 
 func (s *joinStep) checkSide(c *typeChecker, p *path, side int) {
 	j := s.operator
-	if s.within != nil {
+	if s.interval != nil {
 		c.needsTime("a join within a duration", s.stepDecl, p)
+	}
+	if ttl := s.ttl.check(c, s.stepDecl, p); s.unbounded {
+		j.State.TTL = ttl
 	}
 	if !s.unbounded {
 		c.takeAsEvents(s.stepDecl, p)

@@ -13,10 +13,10 @@ import (
 
 // This file holds what the steps share about updating streams (docs/guide/updating-streams.md).
 
-// warn adds a warning that validate and run show, once.
+// warn adds a warning that validate shows, once.
 func (c *typeChecker) warn(format string, args ...any) {
-	if text := fmt.Sprintf(format, args...); !slices.Contains(c.warnings, text) {
-		c.warnings = append(c.warnings, text)
+	if text := fmt.Sprintf(format, args...); !slices.Contains(c.report.Warnings, text) {
+		c.report.Warnings = append(c.report.Warnings, text)
 	}
 }
 
@@ -25,6 +25,7 @@ func (c *typeChecker) takeAsEvents(st *stepDecl, p *path) {
 	if len(p.Producers) > 0 {
 		c.warn("%s takes each update of %s as a new row, so its result depends on batch boundaries; "+
 			"put to_events: new_values before it if that is intended", st.label, producerNames(p.Producers))
+		c.dependsOnBatches(st, "takes each update as a new row")
 	}
 	p.Producers = nil
 }
@@ -47,33 +48,6 @@ func producerNames(all []*dataflow.Exchange) string {
 		names = append(names, x.Stream)
 	}
 	return strings.Join(slices.Compact(names), ", ")
-}
-
-// noteUpdating records whether the rows at the end of a stream are updating.
-func (c *typeChecker) noteUpdating(stream string, e *dataflow.Env) {
-	if len(e.Producers) > 0 {
-		c.updating[stream] = true
-	}
-}
-
-// updatingLine tells people which streams are updating. It is empty if none is.
-func (c *typeChecker) updatingLine() string {
-	var updating, others []string
-	for _, s := range c.m.streams {
-		switch {
-		case c.updating[s.name]:
-			updating = append(updating, s.name)
-		case c.m.consumed(s.name):
-			others = append(others, s.name)
-		}
-	}
-	switch {
-	case len(updating) == 0:
-		return ""
-	case len(others) == 0:
-		return "updating streams: " + strings.Join(updating, ", ")
-	}
-	return "updating streams: " + strings.Join(updating, ", ") + "; append-only: " + strings.Join(others, ", ")
 }
 
 // retracting lists the states of the aggregates that take retractions.

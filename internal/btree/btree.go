@@ -230,6 +230,31 @@ func (t *Tree) walk(n *node, start []byte, yield func(key, value []byte) bool) b
 	return true
 }
 
+// Before yields, in descending order, the keys that are less than end, with their values.
+func (t *Tree) Before(end []byte) iter.Seq2[[]byte, []byte] {
+	return func(yield func(key, value []byte) bool) { t.walkBack(t.root, end, yield) }
+}
+
+// walkBack takes a nil end to be greater than any key.
+func (t *Tree) walkBack(n *node, end []byte, yield func(key, value []byte) bool) bool {
+	i := len(n.entries) - 1
+	if end != nil {
+		if i, _ = t.find(n, end); n.children == nil {
+			i--
+		}
+	}
+	for ; i >= 0; i, end = i-1, nil {
+		if n.children == nil {
+			if !yield(n.entries[i].key, n.entries[i].value) {
+				return false
+			}
+		} else if !t.walkBack(t.forest.load(n.children[i]), end, yield) {
+			return false
+		}
+	}
+	return true
+}
+
 // Save writes the changed nodes and returns the encoded root, which is empty for an empty tree.
 func (t *Tree) Save() []byte {
 	if t.Empty() {

@@ -72,6 +72,12 @@ func TestTreeAgreesWithASortedMap(t *testing.T) {
 				if !slices.Equal(got, keys) {
 					t.Fatalf("seed %d: from %s: got %v, want %v", seed, from, got, keys)
 				}
+				for k := range tree.Before([]byte(from)) {
+					got = slices.Insert(got, 0, string(k))
+				}
+				if keys = slices.Sorted(maps.Keys(want)); !slices.Equal(got, keys) {
+					t.Fatalf("seed %d: before %s: got %v, want %v", seed, from, got, keys)
+				}
 			})
 		}
 		s.update(t, func(tree *btree.Tree) {

@@ -3,7 +3,6 @@ package changelog
 import (
 	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -11,7 +10,6 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/enc"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/remedy"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/state"
 )
@@ -114,7 +112,7 @@ func (o *aggregate) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_
 	}
 	for _, change := range o.changes {
 		if err := o.apply(c, change); err != nil {
-			return nil, false, cmp.Or(o.index.Err, err)
+			return nil, false, o.index.failure("aggregate", err)
 		}
 	}
 	if o.group.rows == 0 {
@@ -124,7 +122,7 @@ func (o *aggregate) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_
 	o.cells = o.cells[:0]
 	for i, a := range o.accumulators {
 		if o.cells, err = a.result(o.cells); err != nil {
-			return nil, false, cmp.Or(o.index.Err, o.overflow(i, key, err))
+			return nil, false, o.index.failure("aggregate", overflow(o.Functions[i], err))
 		}
 	}
 	o.save()
@@ -200,7 +198,7 @@ func (o *aggregate) apply(c *plan.KeyContext, change Change) (err error) {
 			}
 		}
 		if err := a.add(args[0], args[1], change.Retract); err != nil {
-			return o.overflow(i, o.index.key, err)
+			return overflow(o.Functions[i], err)
 		}
 	}
 	return nil
@@ -234,14 +232,6 @@ func (o *aggregate) publish(c *plan.KeyContext, key, cells []byte) error {
 		return nil
 	}
 	return c.Emit(cells)
-}
-
-func (o *aggregate) overflow(i int, key []byte, err error) error {
-	if _, ok := errors.AsType[*batch.Error](err); ok {
-		return err
-	}
-	return batch.NewError(batch.Permanent, batch.CodeOverflow, "aggregate",
-		fmt.Errorf("%s(), key %s: %w", o.Functions[i].Name, value.KeyText(key), err), remedy.Overflow)
 }
 
 // Wake implements plan.Operator.

@@ -47,6 +47,8 @@ func readVersions(b []byte) (versions, error) {
 // newestFirst orders timeKeys.
 func newestFirst(a, b []byte) int { return bytes.Compare(b, a) }
 
+const timeKeySize = 8
+
 func timeKey(at int64) []byte { return enc.AppendUint64(nil, uint64(at)^1<<63) }
 func timeOf(key []byte) int64 { return int64(binary.BigEndian.Uint64(key) ^ 1<<63) }
 

@@ -44,6 +44,14 @@ type noTimers struct{}
 // Wake implements plan.Operator.
 func (noTimers) Wake([]byte) int64 { return plan.NoWake }
 
+// wakeAt returns the timer for a time. A time that has saturated never comes.
+func wakeAt(t int64) int64 {
+	if t == math.MaxInt64 {
+		return plan.NoWake
+	}
+	return t
+}
+
 // plus adds a positive duration to a time, and saturates.
 func plus(t, d int64) int64 {
 	if t > math.MaxInt64-d {

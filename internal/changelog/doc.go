@@ -9,7 +9,7 @@
 // therefore always what was inserted, whatever the steps in between depend on, and a row that was rejected or that
 // predates the operator is never retracted. Rows of append-only streams bypass it.
 //
-//	producer -> steps -> Retractor (by identity) -> Aggregate, TopN or Join (by key) -> steps -> ...
+//	producer -> steps -> Retractor (by identity) -> Aggregate, TopN, Over or Join (by key) -> steps -> ...
 //
 // Operators keep the rows of a key in trees (package btree), so their cost follows the size of a change, not of the key.
 package changelog

@@ -6,6 +6,8 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"iter"
+	"math"
+	"time"
 
 	"github.com/tridentd/tridentd/internal/btree"
 	"github.com/tridentd/tridentd/internal/enc"
@@ -17,11 +19,16 @@ import (
 //
 // A row is its side in one byte, followed by its fields. Rows of a side that are equal are numbered from 1. The identity
 // of a result is made of its key, its rows and their numbers, so it does not depend on the history of the join.
+//
+// With a TTL, the fields begin with a stamp (AppendJoinStamp). A row is retracted when the clock of the state is TTL
+// past its stamp, and a later retraction of it is ignored.
 type Join struct {
-	noTimers
 	Pairs bool    // emit matching rows together
 	Outer [2]bool // the sides whose rows are emitted alone while the other side has none
 	Semi  bool    // emit the rows of side 0 alone while the other side has any
+	TTL   int64   // in nanoseconds; 0 means that rows do not expire
+	// AppendOnly says that nothing takes the deletes of results, so they are not computed.
+	AppendOnly bool
 
 	index    index
 	changes  []Change
@@ -45,6 +52,16 @@ func (j *Joined) AppendIdentity(dst []byte) []byte {
 	return value.AppendKeyBytes(dst[:at], sum[:16])
 }
 
+// AppendJoinStamp appends the stamp of a row for a Join with a TTL. at must not be earlier than the join's clock.
+func AppendJoinStamp(dst []byte, at int64) []byte { return append(dst, timeKey(at)...) }
+
+// DropStamps removes the stamps from the rows of a Join with a TTL. The identity must be taken first.
+func (j *Joined) DropStamps() {
+	for side, row := range j.Rows {
+		j.Rows[side] = row[min(len(row), timeKeySize):]
+	}
+}
+
 // ReadJoined decodes what a Join emits.
 func ReadJoined(b []byte) (Joined, error) {
 	r := enc.NewReader(b)
@@ -57,6 +74,15 @@ type storedRow []byte
 
 func (r storedRow) number() uint64 { return ^binary.BigEndian.Uint64(r[len(r)-8:]) }
 func (r storedRow) fields() []byte { return enc.NewReader(r).Bytes() }
+
+// byFields orders storedRows by their fields, and so by their stamps if they have any.
+func byFields(a, b []byte) int {
+	x, y := enc.NewReader(a), enc.NewReader(b)
+	if c := bytes.Compare(x.Bytes(), y.Bytes()); c != 0 {
+		return c
+	}
+	return bytes.Compare(x.Rest(), y.Rest())
+}
 
 // joinSide is one side of the current key.
 type joinSide struct {
@@ -75,26 +101,35 @@ func (s *joinSide) staying(yield func(storedRow) bool) {
 	}
 }
 
-// Key implements plan.Operator. The value is the highest node number and the two roots.
+// Key implements plan.Operator. The value is the next expiry, if there is a TTL, the highest node number and the two
+// roots.
 func (o *Join) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []byte, keep bool, err error) {
 	var lastID uint64
 	var roots [2][]byte
 	if old != nil {
 		r := enc.NewReader(old)
+		if o.TTL > 0 {
+			r.Varint()
+		}
 		if lastID, roots = r.Uvarint(), [2][]byte{r.Bytes(), r.Bytes()}; r.Done() != nil {
 			return nil, false, r.Err()
 		}
 	}
 	o.index.begin(c, key, lastID)
 	var sides [2]joinSide
+	order := bytes.Compare
+	if o.TTL > 0 {
+		order = byFields
+	}
 	for i := range sides {
-		sides[i] = joinSide{rows: o.index.Open(roots[i], bytes.Compare), hadRows: len(roots[i]) > 0}
+		sides[i] = joinSide{rows: o.index.Open(roots[i], order), hadRows: len(roots[i]) > 0}
+		o.expire(&sides[i], c.Now)
 	}
 	if o.changes, err = ReadChanges(o.changes[:0], deltas...); err != nil {
 		return nil, false, err
 	}
 	for _, change := range o.changes {
-		if change.Retract && !sides[change.Row[0]].retract(change.Row[1:]) {
+		if change.Retract && !sides[change.Row[0]].retract(change.Row[1:]) && o.TTL == 0 {
 			return nil, false, cmp.Or[error](o.index.Err, errNotInserted)
 		}
 	}
@@ -117,9 +152,43 @@ func (o *Join) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []by
 		}
 		roots[i] = s.rows.Save()
 	}
-	o.val = enc.AppendUvarint(o.val[:0], o.index.LastID)
+	if o.val = o.val[:0]; o.TTL > 0 {
+		o.val = enc.AppendVarint(o.val, min(o.nextExpiry(&sides[0]), o.nextExpiry(&sides[1])))
+	}
+	o.val = enc.AppendUvarint(o.val, o.index.LastID)
 	o.val = enc.AppendBytes(enc.AppendBytes(o.val, roots[0]), roots[1])
 	return o.val, len(roots[0])+len(roots[1]) > 0, o.index.Err
+}
+
+// expire retracts the rows whose TTL has ended.
+func (o *Join) expire(s *joinSide, now int64) {
+	if o.TTL == 0 {
+		return
+	}
+	for row := range s.staying {
+		if plus(timeOf(row.fields()), o.TTL) > now {
+			break
+		}
+		s.retracted = append(s.retracted, row)
+	}
+	for _, row := range s.retracted {
+		s.rows.Delete(row)
+	}
+}
+
+func (o *Join) nextExpiry(s *joinSide) int64 {
+	for row := range s.staying {
+		return plus(timeOf(row.fields()), o.TTL)
+	}
+	return math.MaxInt64
+}
+
+// Wake implements plan.Operator.
+func (o *Join) Wake(val []byte) int64 {
+	if o.TTL == 0 {
+		return plan.NoWake
+	}
+	return wakeAt(enc.NewReader(val).Varint())
 }
 
 // highest returns the stored row with the given fields that has the highest number; nil if there is none.
@@ -159,6 +228,9 @@ func (s *joinSide) insert(fields []byte, last uint64) uint64 {
 func (o *Join) results(sides *[2]joinSide) iter.Seq[Joined] {
 	return func(yield func(Joined) bool) {
 		for _, deleted := range [...]bool{true, false} {
+			if deleted && o.AppendOnly {
+				continue
+			}
 			emit := func(side int, row, other storedRow) bool {
 				j := Joined{Deleted: deleted}
 				if j.Numbers[side], j.Rows[side] = row.number(), row.fields(); other != nil {
@@ -231,6 +303,9 @@ func (o *Join) alone(sides *[2]joinSide, side int, deleted bool, emit func(side 
 }
 
 // Keeps implements plan.Keeping.
-func (*Join) Keeps() (waiting, output string) {
+func (o *Join) Keeps() (waiting, output string) {
+	if o.TTL > 0 {
+		return "each row until it is retracted, and at most for " + plan.Duration(time.Duration(o.TTL)), ""
+	}
 	return "all rows of both sides, until they are retracted", ""
 }

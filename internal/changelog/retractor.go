@@ -12,22 +12,45 @@ import (
 
 // Retractor remembers the rows that one operator has received for each identity of its updating inputs.
 //
-// Its key is the identity. An empty delta says that the identity has changed, and any other is a row that it now has
-// (AppendKeyed). Its value is the concatenation of those rows.
+// Its key is the identity. An empty delta says that the identity has changed. Any other is a row that it now has
+// (AppendKeyed), or says that it is final (AppendFinal). Its value is the concatenation of those, the latter first.
 type Retractor struct {
-	noTimers
-	before, after []keyedRow
-	val, out      []byte
+	before, after  []keyedRow
+	rows, val, out []byte
 }
 
 type keyedRow struct{ key, row []byte }
 
+// The first byte of a delta of a Retractor.
+const (
+	keyedDelta byte = iota
+	finalDelta
+)
+
+// AppendFinal appends a delta of a Retractor that says that an identity is not expected to change again, because its
+// window has closed. Its rows are forgotten at the given batch time, without being retracted.
+func AppendFinal(dst []byte, forgetAt int64) []byte {
+	return enc.AppendVarint(append(dst, finalDelta), forgetAt)
+}
+
+// splitFinal returns the time of the AppendFinal that b begins with, or plan.NoWake, and the rest of b.
+func splitFinal(b []byte) (forgetAt int64, rest []byte) {
+	if len(b) == 0 || b[0] != finalDelta {
+		return plan.NoWake, b
+	}
+	r := enc.NewReader(b[1:])
+	return r.Varint(), r.Rest()
+}
+
 // AppendKeyed appends a delta of a Retractor: a row, and the key under which the operator takes it.
-func AppendKeyed(dst, key, row []byte) []byte { return enc.AppendBytes(enc.AppendBytes(dst, key), row) }
+func AppendKeyed(dst, key, row []byte) []byte {
+	return enc.AppendBytes(enc.AppendBytes(append(dst, keyedDelta), key), row)
+}
 
 func readKeyed(dst []keyedRow, b []byte) ([]keyedRow, error) {
 	r := enc.NewReader(b)
 	for len(r.Rest()) > 0 {
+		r.Byte()
 		dst = append(dst, keyedRow{r.Bytes(), r.Bytes()})
 	}
 	return dst, r.Err()
@@ -37,23 +60,53 @@ func readKeyed(dst []keyedRow, b []byte) ([]keyedRow, error) {
 // retractionsFirst, that exchange has no state, and its stages see all retractions of a batch before any insert.
 func NewRetractor(name string, schema state.Schema, to int, retractionsFirst bool) *plan.Exchange {
 	e := plan.NewExchange(name, nil)
-	e.State, e.FormatKey = &plan.State{Schema: schema}, nil
+	e.State, e.FormatKey = &plan.State{Schema: schema, Clock: plan.ClockBatch}, nil
 	e.Operator = func() plan.Operator { return new(Retractor) }
 	e.Next = func() plan.StageTask { return &forwarder{name: name, to: to, retractionsFirst: retractionsFirst} }
 	return e
 }
 
-// Key implements plan.Operator. Rows that stay at the start and at the end of the identity's rows cause no change.
+// Key implements plan.Operator.
 func (o *Retractor) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ []byte, keep bool, err error) {
-	o.val = o.val[:0]
+	forgetAt, rows := splitFinal(old)
+	final, changed := int64(plan.NoWake), false
+	o.rows = o.rows[:0]
 	for _, d := range deltas {
-		o.val = append(o.val, d...)
+		if at, _ := splitFinal(d); at != plan.NoWake {
+			final = at
+		} else {
+			o.rows, changed = append(o.rows, d...), true
+		}
 	}
-	if o.before, err = readKeyed(o.before[:0], old); err != nil {
-		return nil, false, err
+	if changed {
+		err, rows = o.replace(c, rows, o.rows), o.rows
 	}
-	if o.after, err = readKeyed(o.after[:0], o.val); err != nil {
+	if len(deltas) > 0 {
+		forgetAt = final
+	}
+	switch {
+	case err != nil || len(rows) == 0 || forgetAt != plan.NoWake && forgetAt <= c.Now:
 		return nil, false, err
+	case forgetAt != plan.NoWake:
+		o.val = append(AppendFinal(o.val[:0], forgetAt), rows...)
+		return o.val, true, nil
+	}
+	return rows, true, nil
+}
+
+// Wake implements plan.Operator.
+func (*Retractor) Wake(val []byte) int64 {
+	forgetAt, _ := splitFinal(val)
+	return wakeAt(forgetAt)
+}
+
+// replace emits the changes from one list of rows to another. Rows that stay at the start and at the end cause none.
+func (o *Retractor) replace(c *plan.KeyContext, from, to []byte) (err error) {
+	if o.before, err = readKeyed(o.before[:0], from); err != nil {
+		return err
+	}
+	if o.after, err = readKeyed(o.after[:0], to); err != nil {
+		return err
 	}
 	before, after := o.before, o.after
 	for len(before) > 0 && len(after) > 0 && before[0].equal(after[0]) {
@@ -63,9 +116,9 @@ func (o *Retractor) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ [
 		before, after = before[:len(before)-1], after[:len(after)-1]
 	}
 	if err := o.emit(c, before, true); err != nil {
-		return nil, false, err
+		return err
 	}
-	return o.val, len(o.val) > 0, o.emit(c, after, false)
+	return o.emit(c, after, false)
 }
 
 func (r keyedRow) equal(o keyedRow) bool {
@@ -84,7 +137,7 @@ func (o *Retractor) emit(c *plan.KeyContext, rows []keyedRow, retract bool) erro
 
 // Keeps implements plan.Keeping.
 func (*Retractor) Keeps() (waiting, output string) {
-	return "until the upstream row is deleted; the rows of windows indefinitely", ""
+	return "as long as the upstream row", ""
 }
 
 // forwarder is the stage after a Retractor. It passes the changes to the operator's exchange.

@@ -3,6 +3,7 @@ package command
 import (
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -37,35 +38,50 @@ func validateCommand(a *app) *cobra.Command {
 	return cmd
 }
 
+// section is one part of what validate prints.
+type section struct {
+	part, title string // in rows, and in text
+	remarks     []plan.Remark
+}
+
+func sections(pl *plan.Plan) []section {
+	x := pl.Explain(plan.DefaultShards)
+	return []section{
+		{"stream", "streams", pl.Report.Streams},
+		{"stage", "how it runs", x.Stages},
+		{"kept", "what is kept", x.Kept},
+		{"unbounded", "state that can grow without bound", x.Unbounded},
+		{"batch_dependent", "results that depend on batch boundaries or timing", pl.Report.BatchDependent},
+		{"guarantee", "what is guaranteed outside", x.Guarantees},
+	}
+}
+
 // explain prints a plan for people.
 func explain(w io.Writer, pl *plan.Plan) error {
-	var err error
-	print := func(format string, args ...any) {
-		if err == nil {
-			_, err = fmt.Fprintf(w, format+"\n", args...)
-		}
-	}
-	print("pipeline %s", pl.Name)
+	var b strings.Builder
+	fmt.Fprintln(&b, "pipeline", pl.Name)
 	for _, l := range pl.Lines {
-		print("%s", l)
+		fmt.Fprintln(&b, l)
 	}
-	x := pl.Explain(plan.DefaultShards)
-	for _, part := range []struct {
-		title   string
-		remarks []plan.Remark
-	}{{"how it runs", x.Stages}, {"what is kept", x.Kept}, {"what is guaranteed outside", x.Guarantees}} {
-		if len(part.remarks) == 0 {
-			continue
+	for _, s := range sections(pl) {
+		if len(s.remarks) > 0 {
+			fmt.Fprintf(&b, "\n%s\n", s.title)
 		}
 		width := 0
-		for _, r := range part.remarks {
+		for _, r := range s.remarks {
 			width = max(width, len(r.What))
 		}
-		print("\n%s", part.title)
-		for _, r := range part.remarks {
-			print("  %-*s  %s", width, r.What, r.Says)
+		for _, r := range s.remarks {
+			fmt.Fprintf(&b, "  %-*s  %s\n", width, r.What, r.Says)
 		}
 	}
+	if len(pl.Report.Warnings) > 0 {
+		fmt.Fprintln(&b)
+	}
+	for _, text := range pl.Report.Warnings {
+		fmt.Fprintln(&b, "warning:", text)
+	}
+	_, err := io.WriteString(w, b.String())
 	return err
 }
 
@@ -80,11 +96,13 @@ func explainRows(w io.Writer, pl *plan.Plan, format string) error {
 	for _, l := range pl.Lines {
 		row("declared", "", l)
 	}
-	x := pl.Explain(plan.DefaultShards)
-	for part, remarks := range [][]plan.Remark{x.Stages, x.Kept, x.Guarantees} {
-		for _, r := range remarks {
-			row([]string{"stage", "kept", "guarantee"}[part], r.What, r.Says)
+	for _, s := range sections(pl) {
+		for _, r := range s.remarks {
+			row(s.part, r.What, r.Says)
 		}
+	}
+	for _, text := range pl.Report.Warnings {
+		row("warning", "", text)
 	}
 	return printRows(NewPrinter(format, w), explainColumns, table)
 }

@@ -60,7 +60,7 @@ func (e *Env) CheckCall(name, text string, call *expr.Aggregate) (Value, expr.Er
 }
 
 // exact reports whether merging partial results is associative to the last bit.
-func (v *Value) exact() bool {
+func (v Value) exact() bool {
 	f, ok := agg.Lookup(v.Call.Fn)
 	if !ok {
 		panic("dataflow: unknown aggregate " + v.Call.Fn)
@@ -78,22 +78,36 @@ func (a *Aggregate) Mergeable() bool {
 	return !inexact && !a.Retracts() && a.Next == nil && !a.State.Shared && a.State.TTL == nil
 }
 
-// Retracts reports whether the aggregate keeps what it needs to take rows back. count_distinct needs the same.
+// Retracts reports whether the aggregate keeps what it needs to take rows back. Without windows, count_distinct needs
+// the same.
 func (a *Aggregate) Retracts() bool {
-	return a.Retractor != nil || slices.ContainsFunc(a.Values, func(v Value) bool { return v.Call.Fn == "count_distinct" })
+	return a.Retractor != nil || a.State != nil && a.Windows == nil && slices.ContainsFunc(a.Values, Value.CountsDistinct)
+}
+
+// CountsDistinct reports whether the function is count_distinct.
+func (v Value) CountsDistinct() bool { return v.Call.Fn == "count_distinct" }
+
+// FiltersDistinct reports whether the values of count_distinct pass through an exchange of their own, just before that
+// of the aggregate. It turns the first occurrence of a value in a window, or in a batch, into a count of one.
+func (a *Aggregate) FiltersDistinct() bool {
+	return !a.Retracts() && slices.ContainsFunc(a.Values, Value.CountsDistinct)
 }
 
 // Retraction describes an aggregate that Retracts.
 func (a *Aggregate) Retraction() changelog.Aggregation {
-	d := changelog.Aggregation{Emit: a.Emits(a.Emit)}
-	for _, v := range a.Values {
-		f := changelog.Function{Name: v.Call.Fn, Type: v.Arg.String(), Param: v.Call.Param, Args: len(v.Call.Args)}
-		d.Functions = append(d.Functions, f)
-	}
+	d := changelog.Aggregation{Functions: functionsOf(a.Values), Emit: a.Emits(a.Emit)}
 	if ttl := a.State.TTL; ttl != nil {
 		d.TTL, d.Clock = int64(ttl.After), ttl.Clock
 	}
 	return d
+}
+
+func functionsOf(values []Value) []changelog.Function {
+	var all []changelog.Function
+	for _, v := range values {
+		all = append(all, changelog.Function{Name: v.Call.Fn, Type: v.Arg.String(), Param: v.Call.Param, Args: len(v.Call.Args)})
+	}
+	return all
 }
 
 // ValueColumns describes the values as the columns of a state.
@@ -111,9 +125,13 @@ func (a *Aggregate) ValueColumns() []state.Column {
 
 // Aggregation returns the logical part of the description that the exchange of an aggregate with a State is built from.
 func (a *Aggregate) Aggregation() windowop.Aggregation {
+	emit := a.Emits(a.Emit)
+	if a.Windows != nil && len(a.Followers) > 0 { // they forget the rows of closed windows
+		emit |= plan.EmitCloses
+	}
 	return windowop.Aggregation{
 		State: a.State.Name, Key: StateColumns(a.Key), Values: a.ValueColumns(), Windows: a.Windows,
-		Emit: a.Emits(a.Emit), TimeSources: a.State.TimeSources, Step: a.WindowLabel,
+		Emit: emit, TimeSources: a.State.TimeSources, Step: a.WindowLabel,
 	}
 }
 
@@ -155,6 +173,9 @@ func (a *Aggregate) finish(g *Graph) {
 	a.State.Schema, a.State.Auxiliary = a.Aggregation().Schemas()
 	if a.Windows.ByEventTime() {
 		a.State.TimeSources = g.sourcesOf(&a.Exchange)
+	}
+	if a.FiltersDistinct() {
+		a.State.Auxiliary = changelog.SeenSchema(a.State.Schema)
 	}
 	if g.finishTTL(&a.Exchange); !a.Retracts() {
 		return

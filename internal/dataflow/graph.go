@@ -71,6 +71,9 @@ func (g *Graph) Finish() {
 			x.Retractor.Slot = slot
 			slot++
 		}
+		if a, ok := op.(*Aggregate); ok && a.FiltersDistinct() {
+			slot++
+		}
 		x.Slot = slot
 		if slot++; isDedup(op) {
 			slot++

@@ -5,13 +5,18 @@ import (
 
 	"github.com/tridentd/tridentd/internal/expr"
 	"github.com/tridentd/tridentd/internal/windowop"
+	"github.com/tridentd/tridentd/window"
 )
 
 // Join matches the rows of two sides that have equal keys. Without a State, rows match within a batch. With one, they
-// wait in it: until their event times are more than Within apart or, if the join is Unbounded, until they are retracted.
+// wait in it: until no row can match their event times or, if the join is Unbounded, until they are retracted or expire.
 type Join struct {
 	Shuffle
-	Within    time.Duration
+	// One of these says which event times match in an interval join: see windowop.Join.
+	Within  time.Duration
+	Between *windowop.Bounds
+	Window  *window.Windows
+
 	Unbounded bool
 	Pairs     bool // emit the matches; false for a semi or anti join
 	Semi      bool // emit the rows of side 0 that have a match; only if Unbounded
@@ -23,14 +28,24 @@ func (j *Join) Interval() bool { return j.State != nil && !j.Unbounded }
 // Declare creates the root columns of the next stage: see Shuffle.Declare.
 func (j *Join) Declare(named []string) {
 	j.Shuffle.Declare(named)
-	if j.Unbounded && (j.Retractor != nil || j.Outer != [2]bool{}) {
+	if j.Updating() {
 		j.produce()
 	}
+}
+
+// Updating reports whether results can be taken back. The pairs of an inner join of append-only streams stay when their
+// rows expire.
+func (j *Join) Updating() bool {
+	return j.Unbounded && (j.Retractor != nil || j.Outer != [2]bool{} || j.Semi && j.State.TTL != nil)
 }
 
 func (j *Join) finish(g *Graph) {
 	j.markSent()
 	switch {
+	case j.Unbounded && j.State.TTL != nil:
+		if j.finishRows("expiring"); j.State.TTL.ByEventTime() {
+			j.State.TimeSources = g.sourcesOf(&j.Exchange)
+		}
 	case j.Unbounded:
 		j.finishRows()
 	case j.State != nil:

@@ -10,7 +10,7 @@ import (
 )
 
 // Operator brings together rows from all tasks of its input stages. Each becomes one exchange of the plan, after
-// that of its Retractor if it has one. A Dedup becomes two.
+// that of its Retractor if it has one. A Dedup becomes two, and so does an Aggregate that FiltersDistinct.
 //
 // Aggregate and Latest receive partial results by key. The other operators receive whole rows: see Shuffler.
 //
@@ -72,8 +72,8 @@ type State struct {
 	// Graph.Finish sets the following fields.
 
 	Schema state.Schema
-	// Auxiliary is the schema of a second state, which holds open windows, expiry times or accumulators. Index is that
-	// of the operator's tree nodes. The name is empty if there is no such state.
+	// Auxiliary is the schema of a second state, which holds open windows, expiry times, distinct values or accumulators.
+	// Index is that of the operator's tree nodes. The name is empty if there is no such state.
 	Auxiliary, Index state.Schema
 	// TimeSources are the indices of the sources whose watermarks close windows, expire rows and make rows late.
 	TimeSources []int

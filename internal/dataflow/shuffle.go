@@ -44,7 +44,7 @@ func (*Shuffle) emits() bool { return true }
 // that it comes from. This is not true of rows that are joined or stored.
 func (s *Shuffle) Forwards() bool {
 	switch op := s.Next.After.(type) {
-	case *Join, *TopN, *Events:
+	case *Join, *TopN, *Over, *Events:
 		return false
 	case *StateLookup:
 		return !op.AsOf()

@@ -87,8 +87,12 @@ func (r *Retractor) describeIdentities() {
 		for _, k := range p.Key {
 			r.Schema.Values = append(r.Schema.Values, state.Column{Name: "by", Type: k.Type.Kind.String()})
 		}
-		if j, ok := p.Next.After.(*Join); ok {
-			r.Schema.Values = append(r.Schema.Values, j.carriedColumns()...)
+		switch op := p.Next.After.(type) {
+		case *Join:
+			r.Schema.Values = append(r.Schema.Values, op.carriedColumns()...)
+		case *Over:
+			r.Schema.Values = append(r.Schema.Values, op.State.Schema.Values...)
+		default:
 		}
 	}
 }
@@ -107,13 +111,13 @@ func (s *Shuffle) carriedColumns() []state.Column {
 // rows it has kept.
 func (s *Shuffle) finishRows(settings ...string) {
 	rows := s.carriedColumns()
-	s.finishRetractor(rows)
 	if s.Retractor != nil {
 		settings = append(settings, "updating")
 	}
 	for _, text := range settings {
 		rows = append(rows, state.Column{Name: text})
 	}
+	s.finishRetractor(rows)
 	s.State.Schema = state.Schema{Name: s.State.Name, Kind: "opaque", Key: StateColumns(s.Key), Values: rows}
 	s.State.Index = changelog.IndexSchema(s.State.Name, s.State.Schema.Key)
 }

@@ -33,6 +33,13 @@ var aggregates = map[string]aggregateForm{
 	"stddev":         {least: 1, most: 1},
 }
 
+// overFunctions are the functions of an OVER window.
+var overFunctions = func() map[string]aggregateForm {
+	all := maps.Clone(aggregates)
+	all["lag"] = aggregateForm{least: 1, most: 2, constant: "n"}
+	return all
+}()
+
 // aggregateForm is how an aggregate is called.
 type aggregateForm struct {
 	least, most int    // number of arguments
@@ -54,7 +61,9 @@ type Aggregate struct {
 
 // ParseAggregate parses a call of an aggregate: count(), count_if(dep_delay > 15), sum(distance), top(page, 10, views).
 // The error is of type Errors.
-func ParseAggregate(src string) (*Aggregate, error) {
+func ParseAggregate(src string) (*Aggregate, error) { return parseCall(src, aggregates) }
+
+func parseCall(src string, forms map[string]aggregateForm) (*Aggregate, error) {
 	e, err := Parse(src)
 	if err != nil {
 		return nil, err
@@ -69,11 +78,11 @@ func ParseAggregate(src string) (*Aggregate, error) {
 		return nil, errs
 	}
 	a := &Aggregate{Fn: call.Callee.(*ast.IdentifierNode).Value}
-	form, ok := aggregates[a.Fn]
+	form, ok := forms[a.Fn]
 	if !ok {
 		errs.add(&Error{
 			Offset: e.at(call), Msg: a.Fn + "() is no aggregate",
-			Hint: didYouMean(a.Fn, slices.Sorted(maps.Keys(aggregates))),
+			Hint: didYouMean(a.Fn, slices.Sorted(maps.Keys(forms))),
 		})
 		return nil, errs
 	}
@@ -172,7 +181,7 @@ func (a *Aggregate) Check(s *Scope) (Type, Errors) {
 			elem = vec.Any
 		}
 		t = Type{Type: vec.ListOf(elem)}
-	case "min_by", "max_by":
+	case "min_by", "max_by", "lag":
 		t.Nullable = true
 	}
 	if need != "" {

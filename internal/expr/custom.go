@@ -86,7 +86,16 @@ func (fs *Functions) Parse(src string) (*Expr, error) {
 
 // ParseAggregate is the function ParseAggregate for arguments that may call these functions.
 func (fs *Functions) ParseAggregate(src string) (*Aggregate, error) {
-	a, err := ParseAggregate(src)
+	return fs.parseCall(src, aggregates)
+}
+
+// ParseOver is ParseAggregate for a function of an OVER window, which may also be lag(x) or lag(x, n).
+func (fs *Functions) ParseOver(src string) (*Aggregate, error) {
+	return fs.parseCall(src, overFunctions)
+}
+
+func (fs *Functions) parseCall(src string, forms map[string]aggregateForm) (*Aggregate, error) {
+	a, err := parseCall(src, forms)
 	if err == nil && fs != nil {
 		for _, e := range a.Args {
 			e.functions = fs.byName

@@ -16,6 +16,16 @@ func init() {
 	)
 }
 
+// BatchFunctions lists the built-in functions that e calls whose results depend on the batch.
+func (e *Expr) BatchFunctions() (names []string) {
+	e.calls(func(name string) {
+		if f := functions[name]; f != nil && f.impure {
+			names = append(names, name)
+		}
+	})
+	return names
+}
+
 // now is the batch's clock: the same at every row and in every replay.
 func now(_ *callKernel, m *machine, _ []*vec.Column, sel []int32, out *vec.Column) {
 	ns := m.ctx.Batch.Time.UnixNano()

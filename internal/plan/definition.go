@@ -58,6 +58,7 @@ const (
 	HistorySuffix = ".history" // earlier versions of a table's rows
 	IndexSuffix   = ".index"   // tree nodes
 	InputsSuffix  = ".inputs"  // the rows received from updating streams
+	SeenSuffix    = ".seen"    // the distinct values of open windows
 )
 
 // Way is one chain of steps from a source to a state.

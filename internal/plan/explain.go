@@ -1,7 +1,9 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,9 +16,33 @@ type Keeping interface {
 	Keeps() (waiting, output string)
 }
 
-// Explanation tells people how a plan runs, in the order in which it does, what is kept for how long, and what each target outside
-// is guaranteed.
-type Explanation struct{ Stages, Kept, Guarantees []Remark }
+// Growing is an Operator whose state can grow without bound.
+type Growing interface {
+	// Grows says what the state grows with; "" if it is bounded. keyed is false if the state has only one key.
+	Grows(keyed bool) string
+}
+
+// GrowsWithKeys is what Growing.Grows returns for a state that has a bounded entry for each key and never drops it.
+func GrowsWithKeys(keyed bool) string {
+	if keyed {
+		return "grows with the number of keys"
+	}
+	return ""
+}
+
+// Report is what a front end knows about the meaning of a plan's results. No result depends on it.
+type Report struct {
+	// Streams says of each stream whether it is append-only or updating, and what identifies its rows.
+	Streams []Remark
+	// BatchDependent lists the steps whose results depend on more than the records, and why.
+	BatchDependent []Remark
+	// Warnings describe what is valid but probably not intended, and what to do about it.
+	Warnings []string
+}
+
+// Explanation describes a plan for people: its stages in order, what is kept for how long, which states can grow
+// without bound, and what each external system is guaranteed.
+type Explanation struct{ Stages, Kept, Unbounded, Guarantees []Remark }
 
 // Remark is one line of an explanation: what it is about, and what is said of it.
 type Remark struct{ What, Says string }
@@ -51,7 +77,7 @@ func (p *Plan) Explain(shards int) Explanation {
 	for _, s := range p.Sinks {
 		what := "rows"
 		if s.Name == DeadLettersSink {
-			what = "records turned away"
+			what = "rejected records"
 		}
 		x.stage("sink "+s.Name, s.Describe+": the batch's "+what+", sent when it commits")
 		says := "exactly once (transactional): the txid is written with the output"
@@ -65,6 +91,7 @@ func (p *Plan) Explain(shards int) Explanation {
 		x.Guarantees = append(x.Guarantees, Remark{"state " + o.Schema.Name, "exactly once (transactional): its rows are those of a whole batch"})
 	}
 	p.explainStates(&x)
+	p.explainGrowth(&x)
 	p.explainRest(&x)
 	return x
 }
@@ -142,7 +169,40 @@ func (p *Plan) explainStates(x *Explanation) {
 	for _, t := range p.Statics {
 		x.keep("table "+t.Name, "a copy of each version that a batch in the ledger has used")
 	}
-	x.keep("state _rejected", "for good: the rows that were turned away")
+	rejected := "indefinitely"
+	if p.RejectedRetention > 0 {
+		rejected = Duration(p.RejectedRetention)
+	}
+	x.keep("state _rejected", rejected)
+}
+
+// explainGrowth lists the states that no window, TTL or retention bounds.
+func (p *Plan) explainGrowth(x *Explanation) {
+	grows := func(s *state.Schema, how string) {
+		if how != "" {
+			x.Unbounded = append(x.Unbounded, Remark{"state " + s.Name, how})
+		}
+	}
+	for _, e := range p.Exchanges {
+		if e.State == nil {
+			continue
+		}
+		s := &cmp.Or(e.Output, e.State).Schema
+		switch collects := slices.ContainsFunc(s.Values, func(c state.Column) bool { return c.Agg == "collect" }); {
+		case e.Operator != nil:
+			if g, ok := e.Operator().(Growing); ok {
+				grows(s, g.Grows(len(e.State.Schema.Key) > 0))
+			}
+		case s.Window != nil:
+		case collects:
+			grows(s, "grows with the number of rows, because collect() keeps every value")
+		default:
+			grows(s, GrowsWithKeys(len(s.Key) > 0))
+		}
+	}
+	for _, q := range p.Persists {
+		grows(&q.Schema, "grows unless its function deletes rows")
+	}
 }
 
 func keptText(s *state.Schema, says string) string {
@@ -153,7 +213,7 @@ func keptText(s *state.Schema, says string) string {
 	case s.Window != nil:
 		says = Duration(time.Duration(s.Window.Retention)) + " of batch time after the window has closed"
 	default:
-		says = "for good"
+		says = "indefinitely"
 	}
 	return says
 }
@@ -178,7 +238,7 @@ func (p *Plan) explainRest(x *Explanation) {
 	if l.MaxBatches > 0 {
 		bounds = append(bounds, fmt.Sprintf("%d batches", l.MaxBatches))
 	}
-	says := "for good"
+	says := "indefinitely"
 	switch len(bounds) {
 	case 0:
 	case 1:

@@ -22,7 +22,7 @@ func TestExplain(t *testing.T) {
 	p := &Plan{
 		Sources: []*Source{{ID: "in", Parallel: 2}},
 		Exchanges: []*Exchange{
-			{Name: "counts", Merge: sum, State: &State{Schema: state.Schema{Name: "counts"}, Mergeable: true}},
+			{Name: "counts", Merge: sum, State: &State{Schema: state.Schema{Name: "counts", Key: []state.Column{{Name: "k"}}}, Mergeable: true}},
 			hourly,
 			{Name: "sessions", State: &State{Schema: state.Schema{Name: "sessions.open"}}, Output: &State{Schema: state.Schema{Name: "sessions"}}, Operator: func() Operator { return waits{} }},
 			{Name: "other", State: &State{Schema: state.Schema{Name: "other"}}, Operator: func() Operator { return nil }},
@@ -41,6 +41,9 @@ func TestExplain(t *testing.T) {
 	if want := []string{"source in", "exchange counts", "persist first", "exchange hourly", "exchange sessions", "exchange other", "exchange totals", "persist last", "sink out"}; !slices.Equal(stages, want) {
 		t.Errorf("stages %q, want %q", stages, want)
 	}
+	if got, want := fmt.Sprint(x.Unbounded), "[{state counts grows with the number of keys} {state first"; !strings.HasPrefix(got, want) {
+		t.Errorf("unbounded states %s, want %s", got, want)
+	}
 	said := map[string]string{}
 	for _, r := range append(x.Stages, x.Kept...) {
 		said[r.What] = r.Says
@@ -52,7 +55,7 @@ func TestExplain(t *testing.T) {
 		"exchange sessions": "an operator with timers, which waits in state sessions.open and writes to state sessions",
 		"exchange totals":   "16 shards by key, at most 3 at once; totals of the batch; then a task for each shard takes its rows on",
 
-		"state counts":        "for good",
+		"state counts":        "indefinitely",
 		"state hourly":        "1d12h of batch time after the window has closed",
 		"state sessions.open": "a while",
 		"state sessions":      "longer",

@@ -49,7 +49,8 @@ type Plan struct {
 	// Definition is the same by its parts; nil if the author of the plan doesn't tell. See Define.
 	Definition *Definition
 	// Lines describe the plan for people: one line per source, step, exchange and state (validate prints them).
-	Lines []string
+	Lines  []string
+	Report Report
 
 	Sources   []*Source   // by ID
 	Exchanges []*Exchange // an exchange is fed by sources and by exchanges before it only

@@ -41,6 +41,8 @@ func newAccumulator(v *dataflow.Value) accumulator {
 		return &lastAcc{}
 	case "collect":
 		return &collectAcc{}
+	case "count_distinct":
+		return &distinctAcc{}
 	}
 	return &feedAcc{v: v}
 }

@@ -1,12 +1,10 @@
 package vecop
 
 import (
-	"fmt"
 	"math"
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/dataflow"
-	"github.com/tridentd/tridentd/internal/expr"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/internal/vec"
@@ -18,17 +16,14 @@ import (
 // combineStep finds the group of each row that reaches an aggregate on one path, and evaluates the arguments. Its
 // combiner adds the rows up at the end of the block.
 type combineStep struct {
-	site
+	arguments
 	to *dataflow.Aggregate
 	c  *combiner
 
-	keys      []*vec.Column
-	args, bys []argument    // the first and second argument of each aggregate function
-	stored    []*vec.Column // the keys, and the arguments that the aggregate may copy
-	key       []byte
-	keyEnds   []int
-	sel       []int32 // the rows to add
-	groups    []int32 // and the group of each
+	key     []byte
+	keyEnds []int
+	sel     []int32 // the rows to add
+	groups  []int32 // and the group of each
 
 	times  *vec.Column   // event times of the records; nil unless windows or a TTL go by them
 	fixed  *state.Window // nil without tumbling or sliding windows
@@ -43,30 +38,9 @@ type combineStep struct {
 	wire        []byte
 }
 
-// argument is one argument of an aggregate function.
-type argument struct {
-	program *expr.Program // nil if column belongs to the frame
-	column  *vec.Column   // nil if the function has no such argument
-}
-
-// newArguments returns a step that has only what it takes to evaluate the key and the arguments.
-func (t *task) newArguments(d *dataflow.Combine) *combineStep {
-	a := d.To
-	s := &combineStep{site: t.site(d.Site), to: a}
-	s.keys = s.f.columns(d.Keys)
-	s.stored = slices.Clone(s.keys)
-	for i, v := range a.Values {
-		s.args = append(s.args, s.newArgument(d.Scope, v.Call, 0, v.Arg))
-		s.bys = append(s.bys, s.newArgument(d.Scope, v.Call, 1, v.By))
-		if v.Call.Fn != "count" && v.Call.Fn != "distinct" {
-			s.stored = append(s.stored, s.args[i].column, s.bys[i].column)
-		}
-	}
-	return s
-}
-
 func (t *task) newCombine(d *dataflow.Combine) *combineStep {
-	a, s := d.To, t.newArguments(d)
+	a := d.To
+	s := &combineStep{arguments: t.newArguments(d.Site, d.Keys, a.Values), to: a}
 	s.fixed, s.simple = a.Windows.Fixed(), a.Windows.Simple()
 	s.c = collectorOf(t, a, func() *combiner { return newCombiner(t, a) })
 	s.c.paths = append(s.c.paths, s)
@@ -81,23 +55,6 @@ func (t *task) newCombine(d *dataflow.Combine) *combineStep {
 		s.lateColumns = s.f.carried(d.SendLate)
 	}
 	return s
-}
-
-// newArgument returns argument n of a call, as values of the given kind. A plain field of that kind is read in place.
-func (s *combineStep) newArgument(scope *expr.Scope, call *expr.Aggregate, n int, kind vec.Kind) argument {
-	if n >= len(call.Args) {
-		return argument{}
-	}
-	x := call.Args[n]
-	if name, ok := x.Name(); ok {
-		if field, ok := scope.Lookup(name); ok && field.Type.Kind == kind {
-			return argument{column: s.f.rows.Cols[field.Index]}
-		}
-	}
-	if kind == vec.Any {
-		return argument{compiled(expr.Compile(x, scope)), new(vec.Column)}
-	}
-	return argument{compiled(expr.CompileAs(x, scope, call.Fn+"()", vec.Type{Kind: kind})), new(vec.Column)}
 }
 
 func (s *combineStep) begin(tc *plan.TaskContext) {
@@ -139,61 +96,6 @@ func (s *combineStep) run(sel []int32) []int32 {
 	}
 	s.sel = sel
 	return nil
-}
-
-// evalArguments computes the arguments of all functions and returns the rows for which they are valid.
-func (s *combineStep) evalArguments(sel []int32) []int32 {
-	for i := range s.args {
-		for _, a := range [...]argument{s.args[i], s.bys[i]} {
-			if a.program != nil {
-				sel = s.eval(a.program, sel, a.column)
-			}
-		}
-	}
-	for i := range s.args {
-		if v := &s.to.Values[i]; v.Arg == vec.Any && takesNumbers(v.Call.Fn) {
-			sel = s.onlyNumbers(sel, s.args[i].column, v.Text)
-		}
-	}
-	return s.withinRowLimit(sel, s.stored)
-}
-
-func takesNumbers(fn string) bool {
-	switch fn {
-	case "sum", "avg", "quantile", "variance", "stddev":
-		return true
-	}
-	return false
-}
-
-// onlyNumbers rejects the rows whose value in c is neither a number nor null.
-func (s *combineStep) onlyNumbers(sel []int32, c *vec.Column, call string) []int32 {
-	for k, i := range sel {
-		if isNumber(c, int(i)) {
-			continue
-		}
-		kept := slices.Clone(sel[:k])
-		for _, i := range sel[k:] {
-			if isNumber(c, int(i)) {
-				kept = append(kept, i)
-				continue
-			}
-			s.reject(i, fmt.Sprintf("%s needs a number, here is a %s", call, c.Value(int(i)).Kind()))
-		}
-		return kept
-	}
-	return sel
-}
-
-func isNumber(c *vec.Column, i int) bool {
-	if c.IsNull(i) {
-		return true
-	}
-	switch c.Value(i).Kind() {
-	case value.Int, value.Float, value.Decimal:
-		return true
-	}
-	return false
 }
 
 // assign finds the simple window of each row, and returns the rows that are not late.

@@ -17,7 +17,10 @@ import (
 
 // changed tells the followers of a producer that the row with the given key has been replaced or deleted. It returns
 // the row's identity, which is valid until the next call.
-func (s *stage) changed(key []byte) ([]byte, error) {
+func (s *stage) changed(key []byte) ([]byte, error) { return s.notify(key, nil) }
+
+// notify sends a delta for the row with the given key to the retractors that follow a producer.
+func (s *stage) notify(key, delta []byte) ([]byte, error) {
 	x := s.exchange
 	if len(x.Followers) == 0 {
 		return nil, nil
@@ -25,7 +28,7 @@ func (s *stage) changed(key []byte) ([]byte, error) {
 	s.identity = append(binary.AppendUvarint(s.identity[:0], uint64(x.Index)), key...)
 	for _, r := range x.Followers {
 		s.tracked = appendTracked(s.tracked[:0], r, s.identity)
-		if err := s.t.tc.Out[r.Slot].Add(s.tracked, nil); err != nil {
+		if err := s.t.tc.Out[r.Slot].Add(s.tracked, delta); err != nil {
 			return nil, tooLarge("stream "+x.Stream, err)
 		}
 	}
@@ -109,19 +112,18 @@ func retractionsFirst(x *dataflow.Exchange) bool {
 
 // retractingStep sends the arguments of each row on one path to an aggregate that retracts.
 type retractingStep struct {
-	*combineStep
+	arguments
 	out               *changeSender
 	path              int
 	updating, stamped bool
 	columns           []*vec.Column // of all arguments
+	times             *vec.Column   // nil unless a TTL goes by event time
 }
 
 func (t *task) newRetracting(d *dataflow.Combine) *retractingStep {
-	s := &retractingStep{combineStep: t.newArguments(d), updating: d.Updating, stamped: d.To.Retraction().Stamped()}
+	s := &retractingStep{arguments: t.newArguments(d.Site, d.Keys, d.To.Values), updating: d.Updating}
 	s.out, s.path = t.newPath(&d.To.Exchange)
-	for i, v := range d.To.Values {
-		s.columns = append(s.columns, []*vec.Column{s.args[i].column, s.bys[i].column}[:len(v.Call.Args)]...)
-	}
+	s.columns, s.stamped = s.argumentColumns(), d.To.Retraction().Stamped()
 	if d.To.State.TTL.ByEventTime() {
 		s.times = t.times()
 	}
@@ -147,15 +149,16 @@ func (s *retractingStep) run(sel []int32) []int32 {
 	return nil
 }
 
-// changeStep sends the rows of one path to an operator that stores rows, or to an Events operator. A row is its side, for a
-// join, followed by its sort values and its carried fields.
+// changeStep sends the rows of one path to an operator that stores rows, or to an Events operator. A row is its
+// head, followed by its sort values and its carried fields.
 type changeStep struct {
 	site
 	send          *dataflow.Send
 	out           *changeSender
 	path          int
-	side          []byte
 	keys, columns []*vec.Column
+	// head appends what precedes the columns of a row, given its record; nil for nothing.
+	head func(dst []byte, record int32) []byte
 }
 
 // takesChanges reports whether a shuffler is fed by changeSteps.
@@ -174,10 +177,29 @@ func (t *task) newChange(d *dataflow.Send) step {
 	case *dataflow.StateLookup:
 		return &asOfStep{changeStep: s, lookup: to}
 	case *dataflow.Join:
-		s.side = []byte{byte(d.Side)}
+		s.head = t.joinHead(to, byte(d.Side))
+	case *dataflow.Over:
+		return t.newOver(s, to)
 	default:
 	}
 	return s
+}
+
+// joinHead returns the changeStep.head of a join: the side and, with a TTL, the stamp. A row that is older than the
+// watermark counts as of the watermark.
+func (t *task) joinHead(j *dataflow.Join, side byte) func([]byte, int32) []byte {
+	switch ttl := j.State.TTL; {
+	case ttl == nil:
+		return func(dst []byte, _ int32) []byte { return append(dst, side) }
+	case ttl.ByEventTime():
+		return func(dst []byte, record int32) []byte {
+			at := max(t.times().Int[record], int64(t.tc.Watermark(j.State.TimeSources)))
+			return changelog.AppendJoinStamp(append(dst, side), at)
+		}
+	}
+	return func(dst []byte, _ int32) []byte {
+		return changelog.AppendJoinStamp(append(dst, side), t.tc.Batch.Time.UnixNano())
+	}
 }
 
 func (s *changeStep) run(sel []int32) []int32 {
@@ -185,7 +207,10 @@ func (s *changeStep) run(sel []int32) []int32 {
 	for _, i := range sel {
 		l.keys = s.out.appendKey(l.keys, s.keys, int(i))
 		l.data = enc.AppendBytes(l.data, s.t.identity(s.send.Updating, s.f.records[i]))
-		l.data = appendRow(append(l.data, s.side...), s.columns, int(i))
+		if s.head != nil {
+			l.data = s.head(l.data, s.f.records[i])
+		}
+		l.data = appendRow(l.data, s.columns, int(i))
 		l.add(s.f.offsets[i], s.path)
 	}
 	return nil

@@ -38,6 +38,9 @@ func newCombiner(t *task, a *dataflow.Aggregate) *combiner {
 	}
 	for i := range a.Values {
 		c.accums = append(c.accums, newAccumulator(&a.Values[i]))
+		if d, ok := c.accums[i].(*distinctAcc); ok {
+			d.t = t
+		}
 	}
 	return c
 }
@@ -164,7 +167,7 @@ func (c *combiner) end() error {
 			return tooLarge("aggregate of stream "+c.to.Stream, err)
 		}
 	}
-	return nil
+	return c.sendDistinct()
 }
 
 // endList emits one delta for each row. It repeats the loop of end, because a shared function for one delta costs a

@@ -85,7 +85,9 @@ func (c compiler) exchangesOf(op dataflow.Operator) []*plan.Exchange {
 	e := plan.NewExchange(op.Base().Name, nil)
 	switch op := op.(type) {
 	case *dataflow.Aggregate:
-		e = c.aggregateExchange(op)
+		if e = c.aggregateExchange(op); op.FiltersDistinct() {
+			return []*plan.Exchange{distinctExchange(op), e}
+		}
 	case *dataflow.Latest:
 		if e = plan.Table(op.Name, op.State.Schema); op.Next != nil {
 			e.State.Emit = op.Emits(plan.EmitUpdates)
@@ -106,6 +108,8 @@ func (c compiler) exchangesOf(op dataflow.Operator) []*plan.Exchange {
 		e.Next = func() plan.StageTask {
 			return &topStage{shuffleStage: c.newShuffleStage(op), sortValues: len(op.Descending)}
 		}
+	case *dataflow.Over:
+		c.over(e, op)
 	case *dataflow.Dedup:
 		return c.dedupExchanges(op)
 	case *dataflow.Events:
@@ -147,11 +151,16 @@ func expire(e *plan.Exchange, s *dataflow.State) {
 func (c compiler) join(e *plan.Exchange, j *dataflow.Join) {
 	switch {
 	case j.Unbounded:
-		e.State, e.Index = &plan.State{Schema: j.State.Schema}, &plan.State{Schema: j.State.Index}
-		e.Operator = func() plan.Operator { return &changelog.Join{Pairs: j.Pairs, Outer: j.Outer, Semi: j.Semi} }
+		e.State = &plan.State{Schema: j.State.Schema, TimeSources: j.State.TimeSources}
+		e.Index = &plan.State{Schema: j.State.Index}
+		join := changelog.Join{Pairs: j.Pairs, Outer: j.Outer, Semi: j.Semi, AppendOnly: len(j.Followers) == 0}
+		if ttl := j.State.TTL; ttl != nil {
+			join.TTL, e.State.Clock = int64(ttl.After), ttl.Clock
+		}
+		e.Operator = func() plan.Operator { return new(join) }
 		e.Next = func() plan.StageTask { return &unboundedJoinStage{shuffleStage: c.newShuffleStage(j)} }
 	case j.Interval():
-		join := windowop.Join{Within: int64(j.Within), Pairs: j.Pairs, Alone: j.Outer}
+		join := windowop.Join{Within: int64(j.Within), Between: j.Between, Window: j.Window, Pairs: j.Pairs, Alone: j.Outer}
 		windowop.JoinWithin(e, join, j.State.Schema).TimeSources = j.State.TimeSources
 		e.Next = func() plan.StageTask { return &intervalJoinStage{c.newShuffleStage(j)} }
 	default:
@@ -165,7 +174,7 @@ func (c compiler) aggregateExchange(a *dataflow.Aggregate) *plan.Exchange {
 	if a.State != nil {
 		d := a.Aggregation()
 		d.Merge, d.Mergeable = merge, a.Mergeable()
-		if !a.Retracts() { // results that are imported could not be continued
+		if !a.Retracts() && !a.FiltersDistinct() { // results that are imported could not be continued
 			d.Zero = func() []byte { return zeroCells(a.Values) }
 		}
 		if a.Late != nil {

@@ -60,7 +60,7 @@ func newSender(t *task, to dataflow.Shuffler) *sender {
 		s.kind, s.spread = "repartition", &spreader{tasks: uint64(to.Tasks)}
 	case *dataflow.Dedup:
 		s.kind, s.dedup = "dedup", true
-	case *dataflow.LateRows, *dataflow.TopN, *dataflow.Events:
+	case *dataflow.LateRows, *dataflow.TopN, *dataflow.Over, *dataflow.Events:
 		panic("vecop: the rows for " + to.Base().Name + " are sent by other steps")
 	}
 	return s

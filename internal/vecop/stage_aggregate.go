@@ -2,8 +2,10 @@ package vecop
 
 import (
 	"fmt"
+	"math"
 
 	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/changelog"
 	"github.com/tridentd/tridentd/internal/dataflow"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/value"
@@ -31,14 +33,17 @@ func (c compiler) newAggregateStage(a *dataflow.Aggregate) *aggregateStage {
 
 // Row implements plan.StageTask.
 func (s *aggregateStage) Row(key, cells []byte) error {
-	own, deleted := key, cells == nil
+	own, deleted, final := key, cells == nil, s.t.tc.Final
 	if s.of.Windows.Keyed() && len(s.of.Followers) > 0 {
 		row, err := windowop.ReadRow(cells)
 		if err != nil {
 			return s.malformed(key, err)
 		}
 		s.key = value.AppendKeyInt(value.AppendKeyInt(append(s.key[:0], key...), row.Start), row.End)
-		own, deleted = s.key, row.Kind == windowop.Merged
+		own, deleted, final = s.key, row.Kind == windowop.Merged, row.Kind == windowop.Final
+	}
+	if final && s.of.Emit == plan.EmitUpdates {
+		return s.closed(own)
 	}
 	identity, err := s.changed(own)
 	if err != nil || deleted {
@@ -48,6 +53,18 @@ func (s *aggregateStage) Row(key, cells []byte) error {
 		return s.malformed(key, err)
 	}
 	return s.add(key, recordRef{}, identity)
+}
+
+// closed lets the followers forget a row whose window has closed. A tumbling or sliding window in event time can reopen
+// when a source is added, so they remember its rows for as long as the aggregate does.
+func (s *aggregateStage) closed(key []byte) error {
+	forgetAt := s.t.tc.Batch.Time.UnixNano()
+	if s.fixed != nil && !s.fixed.ByBatch {
+		forgetAt += min(s.fixed.Retention, math.MaxInt64-max(forgetAt, 0))
+	}
+	var buf [16]byte
+	_, err := s.notify(key, changelog.AppendFinal(buf[:0], forgetAt))
+	return err
 }
 
 func (s *aggregateStage) decode(key, cells []byte) (err error) {

@@ -76,6 +76,9 @@ func (s *unboundedJoinStage) Row(key, b []byte) error {
 	if s.rowIdentity, err = s.changed(s.key); err != nil || j.Deleted {
 		return err
 	}
+	if s.exchange.State.TTL != nil {
+		j.DropStamps()
+	}
 	return s.emitJoined(key, &windowop.Joined{Has: [2]bool{j.Numbers[0] > 0, j.Numbers[1] > 0}, Rows: j.Rows})
 }
 

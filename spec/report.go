@@ -1,0 +1,166 @@
+package spec
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/dataflow"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/vec"
+	"github.com/tridentd/tridentd/window"
+)
+
+// This file holds what validate reports about the meaning of results: see plan.Report.
+
+// finishReport describes the streams, and the steps whose results can differ from those of SQL over the same records.
+func (c *typeChecker) finishReport() {
+	for _, s := range c.m.streams {
+		c.report.Streams = append(c.report.Streams, plan.Remark{What: s.name, Says: c.streamKind(s)})
+		for _, st := range s.steps {
+			for _, cause := range slices.Concat(batchFunctions(st), c.operatorCauses(st)) {
+				c.dependsOnBatches(st, cause)
+			}
+		}
+	}
+}
+
+// dependsOnBatches records a reason why the results of a step depend on more than the records.
+func (c *typeChecker) dependsOnBatches(st *stepDecl, cause string) {
+	if r := (plan.Remark{What: st.label, Says: cause}); !slices.Contains(c.report.BatchDependent, r) {
+		c.report.BatchDependent = append(c.report.BatchDependent, r)
+	}
+}
+
+// streamKind says whether the rows at the end of a stream are append-only or updating, and what identifies them.
+func (c *typeChecker) streamKind(s *streamDecl) string {
+	producers, read := c.producers[s.name]
+	if !read && s.aggregates() {
+		return "updating, " + rowKey(c.keeping(s.state)) + "; no stream reads it"
+	}
+	var keys []string
+	for _, x := range producers {
+		key := rowKey(c.graph.Operators[x.Index])
+		if x.Stream != s.name {
+			key += " of " + x.Stream
+		}
+		if !slices.Contains(keys, key) {
+			keys = append(keys, key)
+		}
+	}
+	if len(keys) == 0 {
+		return "append-only"
+	}
+	return "updating, " + strings.Join(keys, " and ")
+}
+
+// rowKey says what identifies the rows of a producer.
+func rowKey(op dataflow.Operator) string {
+	var names []string
+	for _, f := range op.Base().Key {
+		names = append(names, f.Name)
+	}
+	switch op := op.(type) {
+	case *dataflow.Join:
+		return "keyed by the joined rows"
+	case *dataflow.Over:
+		return "keyed by the whole row"
+	case *dataflow.TopN:
+		names = append(names, "rank")
+	case *dataflow.Aggregate:
+		if op.Windows != nil {
+			names = slices.Insert(names, 0, "window")
+		}
+	default:
+	}
+	if len(names) == 0 {
+		return "a single row"
+	}
+	return "keyed by (" + strings.Join(names, ", ") + ")"
+}
+
+// Causes that several steps share.
+const (
+	perBatch       = "works on each batch separately"
+	perBatchEvents = "makes one event of all changes to a row in a batch"
+	lateByBatches  = "which rows are late depends on when the watermark advances"
+	arrivalOrder   = "depends on the order in which rows of different partitions arrive"
+)
+
+func batchFunctions(st *stepDecl) (causes []string) {
+	all := st.arguments()
+	for _, x := range st.exprs {
+		all = append(all, x.e)
+	}
+	for _, e := range all {
+		for _, name := range e.BatchFunctions() {
+			causes = append(causes, name+"() depends on the batch")
+		}
+	}
+	return causes
+}
+
+// operatorCauses lists why the results of a step's operator depend on more than the records.
+func (c *typeChecker) operatorCauses(st *stepDecl) (causes []string) {
+	add := func(applies bool, cause string) {
+		if applies {
+			causes = append(causes, cause)
+		}
+	}
+	op := c.operators[st]
+	if op == nil {
+		add(st.looksUp != nil, "finds the version of the table that was loaded when the batch ran")
+		return causes
+	}
+	x := op.Base()
+	add(x.State != nil && x.State.TTL != nil, "rows expire between batches (ttl)")
+	canBeLate := slices.ContainsFunc(x.Inputs, func(s *dataflow.Stage) bool { return s.CanBeLate })
+	switch op := op.(type) {
+	case *dataflow.Aggregate:
+		w := op.Windows
+		add(op.State == nil, perBatch)
+		add(w.ByEventTime() && canBeLate, lateByBatches)
+		add(w != nil && w.Shape.BatchTime(), "the windows go by batch time")
+		add(w != nil && w.Shape.Kind() == window.OfCount, arrivalOrder)
+		add(w != nil, "rows are dropped when the window's retention ends")
+		for _, v := range op.Values {
+			causes = append(causes, functionCauses(v, op.Retracts())...)
+		}
+	case *dataflow.Join:
+		add(op.State == nil, perBatch)
+		add(op.Interval() && canBeLate, lateByBatches)
+	case *dataflow.Over:
+		add(op.ByEventTime() && canBeLate, lateByBatches)
+		add(op.ByEventTime() && (op.Range == 0 || slices.ContainsFunc(op.Values, isLag)), "among rows with the same time, "+arrivalOrder)
+	case *dataflow.StateLookup:
+		add(op.AsOf(), lateByBatches)
+		add(!op.AsOf(), "finds the row of "+st.looksUp.text+" as the current batch leaves it")
+	case *dataflow.Latest, *dataflow.Dedup:
+		add(true, "which row of a key is kept "+arrivalOrder)
+	case *dataflow.Sort, *dataflow.Limit:
+		add(true, perBatch)
+	case *dataflow.Events:
+		add(op.Retractor != nil || len(op.Key) > 0, perBatchEvents)
+	case *dataflow.TopN, *dataflow.Repartition, *dataflow.LateRows:
+	}
+	return causes
+}
+
+func isLag(v dataflow.Value) bool { return v.Call.Fn == "lag" }
+
+// functionCauses is operatorCauses for one function. An aggregate that retracts sums floats exactly, and breaks ties by
+// value.
+func functionCauses(v dataflow.Value, retracts bool) []string {
+	switch v.Call.Fn {
+	case "first", "last", "first_n", "last_n", "collect":
+		return []string{v.Text + " " + arrivalOrder}
+	case "min_by", "max_by":
+		if !retracts {
+			return []string{"among rows that tie, " + v.Text + " " + arrivalOrder}
+		}
+	case "sum", "avg", "variance", "stddev":
+		if !retracts && (v.Arg == vec.Float || v.Arg == vec.Any) {
+			return []string{"the rounding of floats in " + v.Text + " depends on the order of the additions"}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,145 @@
+package spec
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/changelog"
+	"github.com/tridentd/tridentd/internal/dataflow"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/vec"
+)
+
+func overKind() stepKind {
+	return stepKind{
+		field: &field{
+			name: "over", kind: kindObject, operator: true,
+			example: "over: {per: [card], range: 1h, set: {spent: sum(amount), previous: lag(amount)}}",
+			doc:     "Adds to each row aggregates over its *frame*: the row and those before it, as `OVER` does in SQL. See [windows.md](windows.md#over-windows).",
+			fields: []*field{
+				{
+					name: "set", kind: kindMap, keys: kindField, item: &field{kind: kindAggregate}, required: true,
+					doc: "The new fields: aggregates, or `lag(x)` and `lag(x, n)`, the value of the nth row before.",
+				},
+				{name: "per", kind: kindList, item: &field{kind: kindRef}, def: "none: one group", doc: "The fields of the group."},
+				{
+					name: "by", kind: kindList, item: &field{kind: kindString}, def: "event time",
+					doc: "The order, as for `top_n`. With it, rows do not wait for the watermark, and the stream is updating.",
+				},
+				{name: "rows", kind: kindInt, min: 1, def: "all", doc: "The size of the frame, including the row itself."},
+				{name: "range", kind: kindDuration, min: 1, def: "none", doc: "How far back in time the frame reaches, instead of `rows`."},
+				{name: "late", kind: kindName, def: "none", doc: "The name of a stream that takes late rows, instead of `_rejected`."},
+			},
+		},
+		role: roleShuffle, fallible: true, parse: parseOver,
+	}
+}
+
+type overStep struct {
+	forwardStep
+	order      ordering // without fields for event time
+	rows, span *node
+	operator   *dataflow.Over
+}
+
+func parseOver(b *modeler, st *stepDecl, _ *node) stepOp {
+	n := st.n
+	s := &overStep{forwardStep: newForwardStep(st, n.get("per")), rows: n.get("rows"), span: n.get("range")}
+	s.order, st.lates[0] = orderOf(st, n.get("by")), n.get("late")
+	if set := n.get("set"); set != nil {
+		b.calls(st, set, b.functions.ParseOver)
+	}
+	updating := len(s.order.fields) > 0
+	switch {
+	case s.rows != nil && s.span != nil:
+		b.add(s.span.keyAt, "remove one of them", "a frame has either rows or a range")
+	case updating && st.lates[0] != nil:
+		b.add(st.lates[0].keyAt, "remove by to go by event time", "nothing is late in an over with by")
+	case updating && s.span != nil && s.order.descending[0]:
+		b.add(s.order.n.list[0].at, "remove desc", "a range needs an ascending order")
+	}
+	for _, d := range st.aggs {
+		b.settable(d.name, d.n.keyAt)
+		if fn := d.call.Fn; fn != changelog.Lag && !changelog.Retracts(fn) && (updating || s.rows != nil || s.span != nil) {
+			b.add(d.n.place(0), "use lag(), min_by(), max_by() or count_distinct(), or remove by, rows and range",
+				"%s() cannot take rows back, so it cannot follow a frame that moves or changes", fn)
+		}
+	}
+	return s
+}
+
+func (s *overStep) definition() string {
+	var values []string
+	for _, a := range s.aggs {
+		values = append(values, a.name+" = "+a.n.text)
+	}
+	text := "over"
+	switch {
+	case s.rows != nil:
+		text += fmt.Sprintf(" %d rows", s.rows.num)
+	case s.span != nil:
+		text += " " + s.span.dur.String()
+	}
+	text += " by " + s.orderText()
+	if s.by != nil {
+		text += " per " + strings.Join(s.by.texts(), ", ")
+	}
+	return text + ": " + strings.Join(values, ", ")
+}
+
+func (s *overStep) orderText() string {
+	if len(s.order.fields) == 0 {
+		return "event time"
+	}
+	return s.order.String()
+}
+
+func (s *overStep) text() string {
+	if n := s.lates[0]; n != nil {
+		return s.definition() + " late to " + n.text
+	}
+	return s.definition()
+}
+
+func (s *overStep) describe() string { return s.describeState() }
+
+func (s *overStep) newOperator(_ *typeChecker, x dataflow.Exchange) dataflow.Operator {
+	x.State = &dataflow.State{Name: s.ownState("over", nil)}
+	o := &dataflow.Over{Shuffle: dataflow.Shuffle{Exchange: x}, Descending: s.order.descending, Order: s.orderText()}
+	if s.rows != nil {
+		o.Rows = s.rows.num
+	}
+	if s.span != nil {
+		o.Range = s.span.dur
+	}
+	s.operator, s.shuffle = o, &o.Shuffle
+	return o
+}
+
+func (s *overStep) check(c *typeChecker, p *path) {
+	o := s.operator
+	var late []dataflow.Branch
+	if o.ByEventTime() {
+		c.needsTime("over (without by)", s.stepDecl, p)
+		c.takeAsEvents(s.stepDecl, p)
+		if n := s.lates[0]; n != nil {
+			late = c.consumers(n.text, p.Env, p.visiting)
+		}
+	}
+	o.Values = s.checkValues(c, p, o.Values, len(o.Inputs) == 0)
+	send := s.keyedSend(c, p)
+	send.Site, send.Late, send.Order = p.Site(s.label, s.arguments()...), late, s.order.columns(c, p)
+	send.Updating = p.Retract(&o.Exchange, o.State.Name+plan.InputsSuffix)
+	if s.span != nil && !o.ByEventTime() {
+		if f, ok := p.Scope.Lookup(s.order.fields[0]); ok && f.Type.Kind != vec.Time {
+			c.add(s.order.n.list[0].at, "declare it under types, or use rows",
+				"a range needs a timestamp, %s is %s", s.order.fields[0], typeText(f.Type))
+		}
+	}
+	p.end(send)
+}
+
+func (s *overStep) checkResults(c *typeChecker) {
+	s.operator.Declare()
+	c.continueAfter(s.stepDecl)
+}
