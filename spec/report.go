@@ -15,7 +15,9 @@ import (
 // finishReport describes the streams, and the steps whose results can differ from those of SQL over the same records.
 func (c *typeChecker) finishReport() {
 	for _, s := range c.m.streams {
-		c.report.Streams = append(c.report.Streams, plan.Remark{What: s.name, Says: c.streamKind(s)})
+		if !strings.Contains(s.name, ".") { // otherwise it belongs to a sink
+			c.report.Streams = append(c.report.Streams, plan.Remark{What: s.name, Says: c.streamKind(s)})
+		}
 		for _, st := range s.steps {
 			for _, cause := range slices.Concat(batchFunctions(st), c.operatorCauses(st)) {
 				c.dependsOnBatches(st, cause)
@@ -139,7 +141,8 @@ func (c *typeChecker) operatorCauses(st *stepDecl) (causes []string) {
 	case *dataflow.Sort, *dataflow.Limit:
 		add(true, perBatch)
 	case *dataflow.Events:
-		add(op.Retractor != nil || len(op.Key) > 0, perBatchEvents)
+		upserts := st.op.(*eventsStep).field == hiddenOp // the sink ends up with the same rows anyway
+		add(!upserts && (op.Retractor != nil || len(op.Key) > 0), perBatchEvents)
 	case *dataflow.TopN, *dataflow.Repartition, *dataflow.LateRows:
 	}
 	return causes
