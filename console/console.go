@@ -14,8 +14,8 @@ import (
 //go:embed dist
 var embedded embed.FS
 
-// Files returns index.html and the directory assets. The page refers to its assets and to the API by relative URLs,
-// and has no inline script or style.
+// Files returns index.html and the directory assets. The page uses only relative URLs, and has no inline
+// script or style.
 func Files() fs.FS {
 	files, err := fs.Sub(embedded, "dist")
 	if err != nil {

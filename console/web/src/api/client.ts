@@ -1,0 +1,89 @@
+import { type Params, queryString } from "../lib/query";
+import { Store } from "../lib/store";
+import { parseExact } from "../lib/value";
+
+const TOKEN_KEY = "tridentd.token";
+
+/** A failed request. The status is 0 if the daemon did not answer. */
+export class ApiError extends Error {
+  constructor(
+    readonly status: number,
+    message: string,
+    readonly remedy?: string,
+  ) {
+    super(message);
+  }
+}
+
+export const asApiError = (error: unknown): ApiError =>
+  error instanceof ApiError
+    ? error
+    : new ApiError(0, "the daemon did not answer", "check that it is running and that this browser can reach it");
+
+/** The bearer token, which is kept until the tab is closed. `refused` is set when the daemon wants another one. */
+export const credentials = new Store({ token: sessionStorage.getItem(TOKEN_KEY) ?? "", refused: false });
+
+export function setToken(token: string): void {
+  if (token) sessionStorage.setItem(TOKEN_KEY, token);
+  else sessionStorage.removeItem(TOKEN_KEY);
+  credentials.set({ token, refused: false });
+}
+
+export const apiURL = (path: string, params: Params = {}): string => `api/v1/${path}${queryString(params)}`;
+
+async function request(url: string, init: RequestInit): Promise<Response> {
+  const { token } = credentials.value;
+  const headers = new Headers(init.headers);
+  if (token) headers.set("Authorization", `Bearer ${token}`);
+  const response = await fetch(url, { ...init, headers });
+  if (response.ok) return response;
+  if (response.status === 401 && token === credentials.value.token) credentials.set({ token, refused: true });
+  const body: { error?: { message: string; remedy?: string } } = await response.json().catch(() => ({}));
+  const message = body.error?.message ?? `the server answered with HTTP status ${response.status}`;
+  throw new ApiError(response.status, message, body.error?.remedy);
+}
+
+/** A GET request whose answer has type T. */
+export interface Query<T> {
+  url: string;
+  /** The answer holds rows, whose numbers must not be rounded. */
+  exact?: boolean;
+  /** Never set: it only carries the type. */
+  answer?: T;
+}
+
+export async function get<T>({ url, exact }: Query<T>, signal?: AbortSignal): Promise<T> {
+  const text = await (await request(url, { signal })).text();
+  return (exact ? parseExact(text) : JSON.parse(text)) as T;
+}
+
+export async function send(method: "POST" | "DELETE", url: string): Promise<void> {
+  await (await request(url, { method })).text();
+}
+
+/** Lets the browser stream an answer to disk. A link cannot carry the token, so it is first exchanged for a cookie. */
+export async function download(url: string): Promise<void> {
+  if (credentials.value.token) await send("POST", apiURL("session"));
+  Object.assign(document.createElement("a"), { href: url, download: "" }).click();
+}
+
+/** Reads server-sent events until the stream ends. It does not use EventSource, which cannot send a token. */
+export async function readEvents(
+  url: string,
+  signal: AbortSignal,
+  onEvent: (name: string, data: string) => void,
+): Promise<void> {
+  const { body } = await request(url, { signal, headers: { Accept: "text/event-stream" } });
+  const reader = body?.pipeThrough(new TextDecoderStream()).getReader();
+  let pending = "";
+  for (let chunk = await reader?.read(); chunk && !chunk.done; chunk = await reader?.read()) {
+    const events = (pending + chunk.value).split("\n\n");
+    pending = events.pop() ?? "";
+    for (const event of events) {
+      const lines = event.split("\n");
+      const field = (name: string) => lines.filter((l) => l.startsWith(name)).map((l) => l.slice(name.length).trim());
+      const data = field("data:");
+      if (data.length > 0) onEvent(field("event:")[0] ?? "message", data.join("\n"));
+    }
+  }
+}

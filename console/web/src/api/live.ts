@@ -1,0 +1,75 @@
+import { epochSeconds } from "../lib/format";
+import { Store, visible } from "../lib/store";
+import { type ApiError, apiURL, asApiError, get, readEvents } from "./client";
+import { api } from "./routes";
+import type { Sample, Status } from "./schema";
+
+const HISTORY_SECONDS = 900;
+const RECONNECT_MS = 2000;
+/** The daemon sends an event every second, so a stream that is silent for this long is dead. */
+const SILENCE_MS = 20_000;
+
+export interface Live {
+  /** The last status received. Its list of partitions is empty. */
+  status?: Status;
+  /** Oldest first. */
+  samples: Sample[];
+  memoryLimit: number;
+  /** Why the stream ended. It is set until the next status arrives. */
+  lost?: ApiError;
+}
+
+export const live = new Store<Live>({ samples: [], memoryLimit: 0 });
+
+const update = (change: Partial<Live>) => live.set({ ...live.value, ...change });
+
+/** Appends the samples that are newer than all of `older`, and drops those that have become too old. */
+function joined(older: Sample[], newer: Sample[]): Sample[] {
+  const last = older.at(-1);
+  const all = older.concat(newer.filter((s) => !last || epochSeconds(s.time) > epochSeconds(last.time)));
+  const cutoff = epochSeconds(all.at(-1)?.time ?? "") - HISTORY_SECONDS;
+  return all.slice(all.findIndex((s) => epochSeconds(s.time) >= cutoff));
+}
+
+async function readStream(stopped: AbortSignal): Promise<void> {
+  const silent = new AbortController();
+  const signal = AbortSignal.any([stopped, silent.signal]);
+  let watchdog = setTimeout(() => silent.abort(), SILENCE_MS);
+  try {
+    const history = await get(api.history(), signal);
+    update({ samples: history.samples, memoryLimit: history.memory_limit_bytes });
+    await readEvents(apiURL("events", { partitions: "false" }), signal, (name, data) => {
+      clearTimeout(watchdog);
+      watchdog = setTimeout(() => silent.abort(), SILENCE_MS);
+      if (name === "status") update({ status: JSON.parse(data), lost: undefined });
+      if (name === "sample") update({ samples: joined(live.value.samples, [JSON.parse(data)]) });
+    });
+  } finally {
+    clearTimeout(watchdog);
+  }
+}
+
+async function follow(stopped: AbortSignal): Promise<void> {
+  while (!stopped.aborted) {
+    const cause = await readStream(stopped).catch((error: unknown) => error);
+    if (stopped.aborted) return;
+    update({ lost: asApiError(cause) });
+    await new Promise((resolve) => setTimeout(resolve, RECONNECT_MS));
+  }
+}
+
+/** Keeps `live` current while the page is visible, until the returned function is called. */
+export function followStatus(): () => void {
+  let current: AbortController | undefined;
+  function restart(shown: boolean) {
+    current?.abort();
+    current = new AbortController();
+    if (shown) void follow(current.signal);
+  }
+  restart(visible.value);
+  const unsubscribe = visible.subscribe(restart);
+  return () => {
+    unsubscribe();
+    restart(false);
+  };
+}

@@ -1,0 +1,120 @@
+import type { Phases, Sample, Status } from "../api/schema";
+import { duration, epochSeconds, integer, percent, plural, rate, sentence, sum } from "./format";
+
+export const PHASES = ["plan", "read", "process", "commit"] as const;
+
+export const totalSeconds = (phases: Phases): number => sum(PHASES, (phase) => phases[phase]);
+
+/** The answer to "is it healthy, is it keeping up, and if not, why?". */
+export interface Health {
+  tone: "ok" | "warn" | "error" | "info";
+  /** One or two words. */
+  label: string;
+  title: string;
+  detail: string;
+  remedy?: string;
+  /** The view that shows more. */
+  see?: "pipeline" | "offsets";
+}
+
+/** A lag of less than this much work counts as keeping up. */
+const BEHIND_SECONDS = 5;
+/** The trend of the lag is taken over this many samples. */
+const TREND_SAMPLES = 10;
+const STALLED_SECONDS = 60;
+
+const slowPhaseAdvice: Record<keyof Phases, string> = {
+  plan: "check how quickly the brokers answer, and whether batch.interval holds batches back",
+  read: "check the brokers and the network, and give the process more cores if decoding is the limit",
+  process: "find the busiest operator in the pipeline graph, or give the process more cores",
+  commit: "check the disk and the sinks, or raise batch.max_records so that fewer commits are needed",
+};
+
+export function healthOf(status: Status, samples: Sample[]): Health {
+  const error = status.failing ? status.last_error : undefined;
+  const reasons = (status.reasons ?? []).map(sentence).join("\n");
+  if (error) {
+    const stopped = error.kind === "permanent";
+    const since = error.since ? epochSeconds(status.started) + status.uptime_seconds - epochSeconds(error.since) : 0;
+    const retrying = since >= 1 ? `Failing for ${duration(Math.round(since))}, and retrying` : "Failing, and retrying";
+    return {
+      tone: "error",
+      label: stopped ? "Stopped" : "Failing",
+      title: `${stopped ? "Stopped by a permanent error" : retrying} (${error.code})`,
+      detail: sentence(error.message),
+      remedy: error.remedy,
+    };
+  }
+  if (status.stopping) {
+    return { tone: "info", label: "Stopping", title: "Shutting down", detail: "The batches in flight still commit." };
+  }
+  if (status.role === "standby") {
+    const detail = "This process takes over when the leader releases the lock.";
+    return { tone: "info", label: "Standby", title: "Waiting as a standby", detail };
+  }
+  if (status.paused) {
+    const done = status.in_flight.length === 0;
+    return {
+      tone: "info",
+      label: done ? "Paused" : "Pausing",
+      title: done ? `Paused after txid ${status.committed_txid}` : "Pausing once the batches in flight have committed",
+      detail: "No batch begins until the pipeline is resumed or restarted.",
+    };
+  }
+  if (!status.ready) return { tone: "warn", label: "Not ready", title: "Not ready", detail: reasons, see: "offsets" };
+  return stall(status, samples) ?? pace(samples);
+}
+
+function stall(status: Status, samples: Sample[]): Health | undefined {
+  const [oldest] = status.in_flight;
+  const waited = samples.length - 1 - samples.findLastIndex((s) => s.batches > 0 || !s.lag);
+  if (!oldest || waited < STALLED_SECONDS) return undefined;
+  return {
+    tone: "warn",
+    label: "Waiting",
+    title: `Records are waiting, but no batch has committed for ${duration(waited)}`,
+    detail: `Batch ${oldest.txid} is in the phase "${oldest.phase}", in attempt ${oldest.attempt}.`,
+    see: "pipeline",
+  };
+}
+
+/** Judges the lag only in samples with a commit, because it rises between the batches of a healthy pipeline too. */
+function pace(samples: Sample[]): Health {
+  const healthy = (title: string, detail: string): Health => ({ tone: "ok", label: "Healthy", title, detail });
+  const lag = samples.at(-1)?.lag ?? null;
+  if (lag === null) return healthy("Healthy", "The lag is not known yet.");
+  if (lag === 0) return healthy("Healthy and keeping up", "Every available record has been processed.");
+
+  const commits = samples.filter((s) => s.batches > 0 && s.lag !== null).slice(-TREND_SAMPLES);
+  const [first, last] = [commits[0], commits.at(-1)];
+  if (!first || !last || commits.length < 3) return healthy("Healthy", `The lag is ${plural(lag, "record")}.`);
+
+  const span = samples.slice(samples.indexOf(first) + 1, samples.indexOf(last) + 1);
+  const throughput = sum(span, (s) => s.records_per_second) / span.length;
+  const lowest = Math.min(...commits.slice(-3).map((s) => s.lag ?? 0));
+  if (lowest <= BEHIND_SECONDS * throughput) {
+    return healthy("Healthy and keeping up", "Records are processed as fast as they arrive.");
+  }
+
+  const growth = ((last.lag ?? 0) - (first.lag ?? 0)) / (epochSeconds(last.time) - epochSeconds(first.time));
+  const spent = (phase: keyof Phases) => sum(commits, (s) => (s.batch_seconds?.[phase] ?? 0) * s.batches);
+  const slowest = PHASES.reduce((a, b) => (spent(b) > spent(a) ? b : a));
+  const why = `The ${slowest} phase takes ${percent(spent(slowest) / sum(PHASES, spent) || 0)} of the batch time.`;
+  if (growth < 0) {
+    return {
+      tone: "info",
+      label: "Catching up",
+      title: `Catching up, with about ${duration(Math.ceil(lag / -growth))} to go`,
+      detail: `The lag of ${integer(lag)} records shrinks by ${rate(-growth)}. ${why}`,
+      see: "pipeline",
+    };
+  }
+  return {
+    tone: "warn",
+    label: "Falling behind",
+    title: "Falling behind",
+    detail: `The lag of ${integer(lag)} records grows by ${rate(growth)}. ${why}`,
+    remedy: slowPhaseAdvice[slowest],
+    see: "pipeline",
+  };
+}

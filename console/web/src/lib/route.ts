@@ -1,0 +1,31 @@
+import { type Params, queryString } from "./query";
+import { Store } from "./store";
+
+/** A location in the console. It is kept in the URL's fragment, so it works under any path prefix of a proxy. */
+export interface Route {
+  path: string[];
+  params: URLSearchParams;
+}
+
+function current(): Route {
+  const [, path = "", query] = /^#\/([^?]*)\??(.*)$/.exec(location.hash) ?? [];
+  return { path: path.split("/").filter(Boolean).map(decode), params: new URLSearchParams(query) };
+}
+
+function decode(segment: string): string {
+  try {
+    return decodeURIComponent(segment);
+  } catch {
+    return segment;
+  }
+}
+
+export const route = new Store(current());
+addEventListener("hashchange", () => route.set(current()));
+
+export const href = (path: readonly (string | number)[], params: Params = {}): string =>
+  `#/${path.map(encodeURIComponent).join("/")}${queryString(params)}`;
+
+export function navigate(path: readonly (string | number)[], params: Params = {}): void {
+  location.hash = href(path, params);
+}

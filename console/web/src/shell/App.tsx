@@ -1,0 +1,54 @@
+import { useState } from "preact/hooks";
+import { credentials, setToken } from "../api/client";
+import { useQuery } from "../api/hooks";
+import { actions, api } from "../api/routes";
+import { SessionContext } from "../api/session";
+import { useStore } from "../lib/store";
+import { Button, Field, Form } from "../ui/controls";
+import { Failure, Notice } from "../ui/feedback";
+import { Brand, Shell } from "./Shell";
+
+/** Starts from scratch whenever the user signs in or out. */
+export function App() {
+  const [attempt, setAttempt] = useState(0);
+  function signIn(token: string) {
+    setToken(token);
+    setAttempt(attempt + 1);
+  }
+  return <Gate key={attempt} signIn={signIn} />;
+}
+
+function Gate({ signIn }: { signIn: (token: string) => void }) {
+  const { token, refused } = useStore(credentials);
+  const { data: session, error, reload } = useQuery(api.session());
+  if (!session && !error) return null;
+  if (session && session.role !== "none" && !refused) {
+    return (
+      <SessionContext.Provider value={session}>
+        <Shell signOut={() => actions.endSession().finally(() => signIn(""))} />
+      </SessionContext.Provider>
+    );
+  }
+  return (
+    <main class="gate">
+      <div class="card">
+        <Brand />
+        <Failure error={error} retry={reload} />
+        {session && (
+          <>
+            <p>
+              Enter the token from the daemon's <code>--token-file</code> or <code>--read-token-file</code>. It is kept
+              until you close this tab.
+            </p>
+            {token && <Notice tone="error" title="The daemon does not accept this token." />}
+            {/* A header cannot hold other characters, and no token has them. */}
+            <Form onSubmit={(values) => signIn((values("token")[0] ?? "").trim().replace(/[^ -~]/g, "?"))}>
+              <Field label="Token" name="token" secret required />
+              <Button kind="primary">Sign in</Button>
+            </Form>
+          </>
+        )}
+      </div>
+    </main>
+  );
+}

@@ -1,0 +1,93 @@
+import type { ComponentChildren } from "preact";
+import type { ApiError } from "../api/client";
+import type { Resource } from "../api/hooks";
+import { sentence } from "../lib/format";
+import { Button } from "./controls";
+import { Icon, type IconName } from "./Icon";
+
+export type Tone = "ok" | "warn" | "error" | "info";
+
+export function Badge({ tone, children }: { tone?: Tone; children: ComponentChildren }) {
+  return <span class={`badge ${tone ?? ""}`}>{children}</span>;
+}
+
+interface NoticeProps {
+  tone: Tone;
+  title: ComponentChildren;
+  remedy?: string;
+  action?: ComponentChildren;
+  children?: ComponentChildren;
+}
+
+export function Notice({ tone, title, remedy, action, children }: NoticeProps) {
+  return (
+    <div class={`notice ${tone}`} role={tone === "error" ? "alert" : undefined}>
+      <Icon name={tone} />
+      <div class="notice-text">
+        <strong>{title}</strong>
+        {children && <p>{children}</p>}
+        {remedy && (
+          <p>
+            <b>What to do:</b> {sentence(remedy)}
+          </p>
+        )}
+      </div>
+      {action}
+    </div>
+  );
+}
+
+export function Failure({ error, retry }: { error?: ApiError; retry?: () => void }) {
+  if (!error) return null;
+  const action = retry && <Button onClick={retry}>Retry</Button>;
+  return <Notice tone="error" title={sentence(error.message)} remedy={error.remedy} action={action} />;
+}
+
+export function Empty(props: { title: string; icon?: IconName; children?: ComponentChildren }) {
+  return (
+    <div class="empty">
+      <Icon name={props.icon ?? "empty"} />
+      <strong>{props.title}</strong>
+      {props.children && <p>{props.children}</p>}
+    </div>
+  );
+}
+
+export function Loading({ text }: { text?: string }) {
+  return (
+    <div class="loading" role="status" aria-label="Loading">
+      {text && <p class="faint">{text}…</p>}
+      <i />
+      <i />
+      <i />
+    </div>
+  );
+}
+
+interface LoadedProps<T> {
+  from: Resource<T>;
+  /** What the daemon is doing, for a request that can take long. */
+  waiting?: string;
+  children: (data: T) => ComponentChildren;
+}
+
+/** Shows a resource's data, its error, or a placeholder until there is one of them. */
+export function Loaded<T>({ from, waiting, children }: LoadedProps<T>) {
+  // The shell reports a lost connection, so data that is already shown needs no second notice.
+  const stale = from.data !== undefined && from.error?.status === 0;
+  return (
+    <>
+      {!stale && <Failure error={from.error} retry={from.reload} />}
+      {from.data !== undefined ? children(from.data) : !from.error && <Loading text={waiting} />}
+    </>
+  );
+}
+
+/** A horizontal bar that repeats a number next to it. */
+export function Meter({ fraction, tone }: { fraction: number; tone?: Tone }) {
+  return (
+    <span class={`meter ${tone ?? ""}`} aria-hidden="true">
+      <i style={{ width: `${100 * Math.min(1, Math.max(0, fraction || 0))}%` }} />
+    </span>
+  );
+}

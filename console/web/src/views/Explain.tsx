@@ -1,0 +1,203 @@
+import { useMemo } from "preact/hooks";
+import { useQuery } from "../api/hooks";
+import { api } from "../api/routes";
+import type { Explanation, StateSchema } from "../api/schema";
+import { compact, epochSeconds, integer, plural, preciseTime } from "../lib/format";
+import { href, navigate } from "../lib/route";
+import { keyText } from "../lib/selection";
+import { isNumeric, valueNumber, valueText } from "../lib/value";
+import type { ViewProps } from "../shell/sections";
+import { Chart } from "../ui/Chart";
+import { Button, Field, Form, Select } from "../ui/controls";
+import { Cell, Change, heading, Ranges, TxidLink } from "../ui/data";
+import { Badge, Empty, Loaded, Notice } from "../ui/feedback";
+import { Card, Page, Stat, Stats } from "../ui/layout";
+import { Table } from "../ui/Table";
+import { isInternal } from "./States";
+
+type RowChange = Explanation["changes"][number];
+
+const MAX_CHANGES = 100;
+const MAX_CHARTS = 3;
+const tones = { insert: "ok", update: undefined, delete: "error", expire: "warn" } as const;
+
+export function Explain({ route: { params } }: ViewProps) {
+  return (
+    <Page
+      title="Explain a row"
+      note="Which batches changed it, from what to what, and which input they read. Times are in UTC."
+    >
+      <Loaded from={useQuery(api.states())}>
+        {(all) => {
+          const wanted = params.get("state");
+          const states = all.filter((s) => !isInternal(s) || s.name === wanted);
+          const state = states.find((s) => s.name === wanted) ?? states[0];
+          if (!state)
+            return (
+              <Card>
+                <Empty icon="states" title="This pipeline keeps no results in a state" />
+              </Card>
+            );
+          const asked = state.name === wanted && (params.has("id") || params.has("key") || !state.key?.length);
+          const props = { states, state, params };
+          return asked ? <Answer {...props} /> : <Prompt {...props} />;
+        }}
+      </Loaded>
+    </Page>
+  );
+}
+
+interface Props {
+  states: StateSchema[];
+  state: StateSchema;
+  params: URLSearchParams;
+}
+
+function Question({ states, state, params, texts }: Props & { texts: string[] }) {
+  return (
+    <Form
+      key={state.name}
+      onSubmit={(values) => navigate(["explain"], { state: state.name, key: values("key"), from: values("from")[0] })}
+    >
+      <Select
+        label="State"
+        value={state.name}
+        options={states.map((s) => [s.name, s.name])}
+        onChange={(name) => navigate(["explain"], { state: name })}
+      />
+      {state.key?.map((column, i) => (
+        <Field
+          key={column.name}
+          name="key"
+          label={column.name}
+          placeholder={column.type === "timestamp" ? "YYYY-MM-DD hh:mm:ss" : column.type}
+          initial={texts[i]}
+        />
+      ))}
+      <Field label="Since txid" name="from" placeholder="last 1,000" initial={params.get("from") ?? ""} whole />
+      <Button kind="primary">Explain</Button>
+    </Form>
+  );
+}
+
+function Prompt(props: Props) {
+  const { name } = props.state;
+  return (
+    <Card>
+      <Question {...props} texts={[]} />
+      <Empty icon="explain" title="Enter the key of a row">
+        Or <a href={href(["states", name])}>browse {name}</a> and select Explain next to a row.
+      </Empty>
+    </Card>
+  );
+}
+
+function Answer(props: Props) {
+  const { state, params } = props;
+  const texts = params.getAll("key");
+  const id = params.get("id") ?? undefined;
+  const key = id ? [] : (state.key ?? []).map((column, i) => keyText(column, texts[i] ?? ""));
+  const answer = useQuery(
+    api.explain(state.name, { id, key, from: params.get("from") ?? undefined, limit: MAX_CHANGES }),
+  );
+  const history = useMemo(() => answer.data && <History row={answer.data} />, [answer.data]);
+  return (
+    <>
+      <Card>
+        <Question {...props} texts={id ? (answer.data?.key.map(valueText) ?? []) : texts} />
+      </Card>
+      <Loaded from={answer} waiting="Tracing the row through the ledger">
+        {() => history}
+      </Loaded>
+    </>
+  );
+}
+
+function History({ row }: { row: Explanation }) {
+  const { current, changes } = row;
+  const columns = row.columns ?? [];
+  const method = row.method === "changes" ? "from the kept changes" : "recomputed by a replay";
+  const shown = changes.length < row.total ? ` The newest ${integer(changes.length)} are shown.` : "";
+  return (
+    <>
+      {row.to_txid < row.txid && (
+        <Notice
+          tone="warn"
+          title={`The search timed out at txid ${row.to_txid}`}
+          remedy="run tridentd explain with a longer timeout"
+        >
+          Later batches may have changed the row too.
+        </Notice>
+      )}
+      {current ? (
+        <Stats>
+          {columns.map(({ name, type }, i) => (
+            <Stat
+              key={name}
+              label={name}
+              value={<Cell value={current[i]} type={type} />}
+              note={`as of txid ${row.txid}`}
+            />
+          ))}
+        </Stats>
+      ) : (
+        <Notice tone="info" title={`There is no row with this key at txid ${row.txid}`} />
+      )}
+      <Trends row={row} />
+      <Card
+        title={plural(row.total, "change")}
+        note={`In txids ${row.from_txid} to ${row.to_txid}, ${method}.${shown}`}
+      >
+        {changes.length === 0 ? (
+          <Empty icon="explain" title="None of these batches changed the row">
+            {row.from_txid > 1 && "Enter an earlier txid to look further back."}
+          </Empty>
+        ) : (
+          <Table
+            label="Changes"
+            rows={changes}
+            pageSize={25}
+            columns={[
+              { name: "Txid", kind: "key", cell: (c) => <TxidLink txid={c.txid} /> },
+              { name: "Committed", cell: (c) => preciseTime(c.committed) },
+              { name: "Change", cell: (c) => <Badge tone={tones[c.op]}>{c.op}</Badge> },
+              ...columns.map((column, i) => ({
+                ...heading(column, false),
+                cell: (c: RowChange) => <Change before={c.before?.[i]} after={c.after?.[i]} type={column.type} />,
+              })),
+              { name: "Input of the batch", cell: (c) => <Ranges key={c.txid} txid={c.txid} ranges={c.ranges} /> },
+            ]}
+          />
+        )}
+      </Card>
+    </>
+  );
+}
+
+/** The first numeric columns over the commit times of the changes. */
+function Trends({ row }: { row: Explanation }) {
+  // Batches that commit together have the same time. The map keeps the last of them.
+  const byTime = new Map(row.changes.toReversed().map((c) => [epochSeconds(c.committed), c.after]));
+  const times = [...byTime.keys()].sort((a, b) => a - b);
+  const numeric = [...(row.columns ?? []).entries()].filter(([, c]) => isNumeric(c.type)).slice(0, MAX_CHARTS);
+  if (times.length < 3 || numeric.length === 0) return null;
+  return (
+    <div class="columns small">
+      {numeric.map(([i, { name }], n) => {
+        const values = times.map((time) => valueNumber(byTime.get(time)?.[i] ?? null));
+        return (
+          <Card key={name} title={name}>
+            <Chart
+              label={`${name} after each change`}
+              times={times}
+              series={[{ name, values, color: n + 1 }]}
+              format={compact}
+              height={120}
+              group="explain"
+            />
+          </Card>
+        );
+      })}
+    </div>
+  );
+}

@@ -1,0 +1,202 @@
+import { useMemo, useState } from "preact/hooks";
+import { useQuery } from "../api/hooks";
+import { api } from "../api/routes";
+import type { Finding, MirroredOffset, Offsets as OffsetsAnswer } from "../api/schema";
+import { integer, NONE, partitionName, plural, sentence, sum } from "../lib/format";
+import { Button, Filter } from "../ui/controls";
+import { TxidLink } from "../ui/data";
+import { Badge, Empty, Loaded, Meter, Notice } from "../ui/feedback";
+import { Icon } from "../ui/Icon";
+import { Card, Page, Stat, Stats } from "../ui/layout";
+import { Table } from "../ui/Table";
+
+type Partition = OffsetsAnswer["partitions"][number];
+
+const PAGE_SIZE = 25;
+
+export function Offsets() {
+  const offsets = useQuery(api.offsets(), 5000);
+  const partitions = useMemo(() => offsets.data && <Partitions offsets={offsets.data} />, [offsets.data]);
+  return (
+    <Page
+      title="Offsets"
+      note="The committed offsets decide. The consumer group and ZooKeeper mirror them, and may lag."
+    >
+      <Loaded from={offsets}>{() => partitions}</Loaded>
+      <Doctor />
+    </Page>
+  );
+}
+
+function Partitions({ offsets: { txid, partitions, errors } }: { offsets: OffsetsAnswer }) {
+  const [filter, setFilter] = useState("");
+  const known = partitions.filter((p) => p.lag >= 0);
+  const worst = known.reduce<Partition | undefined>((a, b) => (a && a.lag >= b.lag ? a : b), undefined);
+  const maxLag = worst?.lag ?? 0;
+  const failing = partitions.filter((p) => p.error).length;
+  const exact = partitions.filter((p) => partitionName(p) === filter);
+  const rows = exact.length > 0 ? exact : partitions.filter((p) => partitionName(p).includes(filter));
+  const mirror = (name: string, field: "group" | "zookeeper") =>
+    partitions.some((p) => p[field]) &&
+    ({ name, kind: "number", cell: (p: Partition) => <Mirrored offset={p[field]} committed={p.committed} /> } as const);
+
+  return (
+    <>
+      {errors.map((error) => (
+        <Notice key={error.message} tone="warn" title="Some offsets could not be read" remedy={error.remedy}>
+          {sentence(error.message)}
+        </Notice>
+      ))}
+      <Stats>
+        <Stat
+          label="Partitions"
+          value={integer(partitions.length)}
+          note={failing > 0 ? `${integer(failing)} failing` : "none failing"}
+        />
+        <Stat
+          label="Total lag"
+          value={worst ? integer(sum(known, (p) => p.lag)) : NONE}
+          note={
+            known.length < partitions.length
+              ? `unknown for ${plural(partitions.length - known.length, "partition")}`
+              : "records"
+          }
+        />
+        <Stat
+          label="Largest lag"
+          value={worst ? integer(maxLag) : NONE}
+          note={worst && maxLag > 0 && partitionName(worst)}
+        />
+        <Stat label="As of txid" value={txid} />
+      </Stats>
+      <Card title="Partitions" actions={<Filter label="Filter partitions" value={filter} onChange={setFilter} />}>
+        {partitions.length > PAGE_SIZE && <Heatmap partitions={partitions} maxLag={maxLag} onPick={setFilter} />}
+        {rows.length === 0 ? (
+          <Empty title={filter ? "No partition matches the filter" : "No partition has been opened yet"} />
+        ) : (
+          <Table
+            label="Partitions"
+            rows={rows}
+            pageSize={PAGE_SIZE}
+            columns={[
+              { name: "Partition", kind: "key", cell: partitionName },
+              { name: "Committed", kind: "number", cell: (p) => <Offset value={p.committed} /> },
+              mirror("Kafka group", "group"),
+              mirror("ZooKeeper", "zookeeper"),
+              {
+                name: "Log end",
+                kind: "number",
+                cell: (p) => (
+                  <>
+                    <Offset value={Math.max(p.end, p.log_end)} />
+                    {p.end >= 0 && p.log_end > p.end && <small>open transaction at {p.end}</small>}
+                  </>
+                ),
+              },
+              {
+                name: "Lag",
+                kind: "number",
+                cell: (p) => (
+                  <>
+                    {p.lag < 0 ? <Offset value={p.lag} /> : integer(p.lag)}
+                    <Meter fraction={p.lag / maxLag} />
+                  </>
+                ),
+                rank: (p) => p.lag,
+              },
+              { name: "Last batch", kind: "number", cell: (p) => <TxidLink txid={p.txid} /> },
+              failing > 0 && {
+                name: "Error",
+                kind: "text",
+                cell: (p) => <span class="toned error">{p.error}</span>,
+                rank: (p) => (p.error ? 1 : 0),
+              },
+            ]}
+          />
+        )}
+      </Card>
+    </>
+  );
+}
+
+function Offset({ value }: { value: number }) {
+  return value < 0 ? <span class="faint">unknown</span> : <span>{value}</span>;
+}
+
+function Mirrored({ offset, committed }: { offset?: MirroredOffset; committed: number }) {
+  if (!offset) return <span class="faint">{NONE}</span>;
+  return (
+    <>
+      {offset.by && <Badge tone="warn">written by {offset.by}</Badge>}
+      {offset.next < committed && <span class="faint">({integer(committed - offset.next)} behind)</span>} {offset.next}
+    </>
+  );
+}
+
+/** One square for each partition, so that a few slow ones stand out among a thousand. The table has the same data. */
+function Heatmap(props: { partitions: Partition[]; maxLag: number; onPick: (name: string) => void }) {
+  return (
+    <>
+      <div class="heatmap" aria-hidden="true">
+        {props.partitions.map((p) => (
+          <button
+            key={partitionName(p)}
+            type="button"
+            tabIndex={-1}
+            class={p.error ? "error" : undefined}
+            style={{ "--heat": `${p.error ? 100 : (100 * Math.max(0, p.lag)) / props.maxLag || 0}%` }}
+            title={`${partitionName(p)}: ${p.error ?? `lag ${p.lag < 0 ? "unknown" : integer(p.lag)}`}`}
+            onClick={() => props.onPick(partitionName(p))}
+          />
+        ))}
+      </div>
+      <p class="legend">One square for each partition. The stronger its color, the larger its lag.</p>
+    </>
+  );
+}
+
+function Doctor() {
+  const [round, setRound] = useState(0);
+  return (
+    <Card
+      title="Doctor"
+      note="Checks of the servers that the pipeline uses."
+      actions={
+        <Button icon="refresh" onClick={() => setRound(round + 1)}>
+          Check again
+        </Button>
+      }
+    >
+      <Findings key={round} />
+    </Card>
+  );
+}
+
+const severity = { error: 0, warn: 1, ok: 2 };
+
+function Findings() {
+  const bySeverity = (a: Finding, b: Finding) => severity[a.level] - severity[b.level];
+  return (
+    <Loaded from={useQuery(api.doctor())} waiting="Checking the servers">
+      {(findings) =>
+        findings.length === 0 ? (
+          <Empty icon="ok" title="There is nothing to check" />
+        ) : (
+          <ul class="findings">
+            {findings.toSorted(bySeverity).map((f, i) => (
+              <li key={i} class={f.level}>
+                <span role="img" aria-label={f.level}>
+                  <Icon name={f.level} />
+                </span>
+                <div>
+                  <b>{f.subject}</b> <span>{f.text}</span>
+                  {f.remedy && <p>What to do: {sentence(f.remedy)}</p>}
+                </div>
+              </li>
+            ))}
+          </ul>
+        )
+      }
+    </Loaded>
+  );
+}

@@ -1,0 +1,242 @@
+import { useMemo, useState } from "preact/hooks";
+import { live } from "../api/live";
+import type { Sample, Status } from "../api/schema";
+import {
+  bytes,
+  compact,
+  dateTime,
+  duration,
+  epochSeconds,
+  integer,
+  NONE,
+  plural,
+  rate,
+  sentence,
+  sum,
+} from "../lib/format";
+import { type Health, PHASES, totalSeconds } from "../lib/health";
+import { href } from "../lib/route";
+import { useStore } from "../lib/store";
+import type { ViewProps } from "../shell/sections";
+import { Chart } from "../ui/Chart";
+import { Segments } from "../ui/controls";
+import { phaseColors, TxidLink } from "../ui/data";
+import { Badge, Empty, Notice } from "../ui/feedback";
+import { Card, Facts, Page, Stat, Stats } from "../ui/layout";
+import { Table } from "../ui/Table";
+
+const SPANS = [
+  ["60", "1 min"],
+  ["300", "5 min"],
+  ["900", "15 min"],
+] as const;
+/** The figures above the charts are means over this many samples. */
+const RECENT = 5;
+
+export function HealthNotice({ health: { tone, title, detail, remedy, see } }: { health: Health }) {
+  const action = see && (
+    <a class="button" href={href([see])}>
+      Show {see}
+    </a>
+  );
+  return (
+    <Notice tone={tone} title={title} remedy={remedy} action={action}>
+      {detail}
+    </Notice>
+  );
+}
+
+export function Overview({ status }: ViewProps) {
+  const { samples, memoryLimit } = useStore(live);
+  const [span, setSpan] = useState<(typeof SPANS)[number][0]>("300");
+  const charts = useMemo(() => <Charts samples={samples.slice(-Number(span))} />, [samples, span]);
+  return (
+    <>
+      <Problems status={status} />
+      <Page title="Overview" actions={<Segments label="Time span" value={span} options={SPANS} onChange={setSpan} />}>
+        <Figures status={status} samples={samples} memoryLimit={memoryLimit} />
+        {charts}
+        <div class="columns">
+          <Process status={status} />
+          <Outputs status={status} />
+        </div>
+      </Page>
+    </>
+  );
+}
+
+/** Problems that do not keep batches from committing. */
+function Problems({ status }: { status: Status }) {
+  const failures = [
+    ...(status.mirrors ?? []).map((m) => ({ title: `Offsets are not reaching ${m.name}`, error: m.error })),
+    { title: "The scheduled savepoint failed", error: status.savepoints?.error },
+  ];
+  return (
+    <>
+      {failures.map(
+        ({ title, error }) =>
+          error && (
+            <Notice key={title} tone="warn" title={title} remedy={error.remedy}>
+              {sentence(error.message)}
+            </Notice>
+          ),
+      )}
+      {status.warnings?.map((warning) => (
+        <Notice key={warning} tone="warn" title="Records may be misread">
+          {sentence(warning)}
+        </Notice>
+      ))}
+    </>
+  );
+}
+
+function Figures({ status, samples, memoryLimit }: { status: Status; samples: Sample[]; memoryLimit: number }) {
+  const recent = samples.slice(-RECENT);
+  const mean = (of: (sample: Sample) => number) => sum(recent, of) / recent.length || 0;
+  const { lag = null, watermark_delay_seconds: delay = null, memory_bytes: memory } = samples.at(-1) ?? {};
+  const throughput = mean((s) => s.records_per_second);
+  const now = epochSeconds(status.started) + status.uptime_seconds;
+  const age = status.committed_at ? now - epochSeconds(status.committed_at) : undefined;
+  return (
+    <Stats>
+      <Stat
+        label="Committed txid"
+        value={status.committed_txid}
+        note={
+          age === undefined ? "no commit since the start" : age < 2 ? "just now" : `${duration(Math.round(age))} ago`
+        }
+      />
+      <Stat label="Throughput" value={rate(throughput)} note={`records, ${bytes(mean((s) => s.bytes_per_second))}/s`} />
+      <Stat
+        label="Lag"
+        value={lag === null ? NONE : integer(lag)}
+        note={lag && throughput ? `records, ${duration(lag / throughput)} of work` : "records"}
+      />
+      <Stat
+        label="Batch time"
+        value={duration(totalSeconds(status.batch_seconds))}
+        note={`${compact(mean((s) => s.batches))} batches/s`}
+      />
+      <Stat
+        label="Watermark delay"
+        value={delay === null ? NONE : duration(delay)}
+        note={delay === null ? "no watermark" : "behind the clock"}
+      />
+      <Stat
+        label="Memory"
+        value={memory === undefined ? NONE : bytes(memory)}
+        note={memoryLimit > 0 ? `limit ${bytes(memoryLimit)}` : "no limit"}
+      />
+    </Stats>
+  );
+}
+
+function Charts({ samples }: { samples: Sample[] }) {
+  if (samples.length < 2) {
+    return (
+      <Card>
+        <Empty icon="overview" title="Collecting samples">
+          The daemon takes one every second.
+        </Empty>
+      </Card>
+    );
+  }
+  const shared = { times: samples.map((s) => epochSeconds(s.time)), group: "overview" };
+  const series = (name: string, color: number, of: (s: Sample) => number | null) => ({
+    name,
+    color,
+    values: samples.map(of),
+  });
+  const throughput = [
+    series("read", 1, (s) => s.records_per_second),
+    series("rejected", 4, (s) => s.rejected_per_second),
+  ];
+  const phases = PHASES.map((phase) => series(phase, phaseColors[phase], (s) => s.batch_seconds?.[phase] ?? null));
+  const delay = series("earliest source", 6, (s) => s.watermark_delay_seconds);
+  const memory = [series("process", 5, (s) => s.memory_bytes), series("Go heap", 8, (s) => s.heap_bytes)];
+  return (
+    <div class="charts">
+      <Card title="Throughput" note="records per second">
+        <Chart {...shared} label="Throughput" series={throughput} format={compact} />
+      </Card>
+      <Card title="Lag" note="records not yet committed">
+        <Chart
+          {...shared}
+          label="Lag"
+          series={[series("all partitions", 3, (s) => s.lag)]}
+          format={compact}
+          unit="count"
+        />
+      </Card>
+      <Card title="Batch time" note="mean, by phase">
+        <Chart {...shared} label="Batch time by phase" series={phases} format={duration} unit="seconds" stacked />
+      </Card>
+      {delay.values.some((value) => value !== null) && (
+        <Card title="Watermark delay">
+          <Chart {...shared} label="Watermark delay" series={[delay]} format={duration} unit="seconds" />
+        </Card>
+      )}
+      <Card title="Memory">
+        <Chart {...shared} label="Memory" series={memory} format={bytes} unit="bytes" />
+      </Card>
+    </div>
+  );
+}
+
+function Process({ status }: { status: Status }) {
+  const { last_error: error, ledger } = status;
+  return (
+    <Card title="Process">
+      <Facts
+        items={{
+          Uptime: `${duration(Math.round(status.uptime_seconds))}, since ${dateTime(status.started)} UTC`,
+          Role: status.role,
+          Epoch: status.epoch,
+          "In flight": status.in_flight.map((b) => `${b.txid} (${b.phase})`).join(", ") || "no batch",
+          Ledger: ledger && `${bytes(ledger.bytes)} on disk, from txid ${ledger.first_txid}`,
+          "Data directory": <code>{status.data}</code>,
+          "Last error": error && !status.failing && (
+            <>
+              <Badge tone="ok">resolved</Badge> {error.message}
+            </>
+          ),
+        }}
+      />
+    </Card>
+  );
+}
+
+function Outputs({ status: { sinks = [], mirrors = [] } }: { status: Status }) {
+  if (sinks.length + mirrors.length === 0) return null;
+  const rows = [
+    ...sinks.map((s) => ({ ...s, note: s.target, state: plural(s.records, "record") })),
+    ...mirrors.map((m) => ({
+      ...m,
+      note: "mirror of the offsets",
+      state: <Badge tone={m.error ? "warn" : "ok"}>{m.error ? "failing" : "working"}</Badge>,
+    })),
+  ];
+  return (
+    <Card title="Sinks and mirrors">
+      <Table
+        label="Sinks and mirrors"
+        rows={rows}
+        pageSize={8}
+        columns={[
+          {
+            name: "Name",
+            kind: "text",
+            cell: (r) => (
+              <>
+                {r.name}
+                <small>{r.note}</small>
+              </>
+            ),
+          },
+          { name: "Last txid", kind: "number", cell: (r) => <TxidLink txid={r.txid} /> },
+          { name: "Status", kind: "number", cell: (r) => r.state },
+        ]}
+      />
+    </Card>
+  );
+}

@@ -1,0 +1,143 @@
+import { useEffect, useMemo, useRef, useState } from "preact/hooks";
+import { useAction, useQuery } from "../api/hooks";
+import { actions, api } from "../api/routes";
+import type { Page } from "../api/schema";
+import { plural } from "../lib/format";
+import type { Params } from "../lib/query";
+import { href, navigate } from "../lib/route";
+import { isLowerBound, selectionOf } from "../lib/selection";
+import { Button, Field, Form, Pager, Select } from "../ui/controls";
+import { Cell, heading, TxidLink } from "../ui/data";
+import { Empty, Failure, Loaded } from "../ui/feedback";
+import { Card } from "../ui/layout";
+import { useCursor } from "../ui/paging";
+import { Table } from "../ui/Table";
+import type { StateProps } from "./States";
+
+const PAGE_SIZE = 50;
+const WINDOWS = [
+  ["2", "Last 2"],
+  ["10", "Last 10"],
+  ["100", "Last 100"],
+  ["all", "All"],
+] as const;
+
+export function StateRows({ state, params }: StateProps) {
+  const key = state.key ?? [];
+  const texts = params.getAll("key");
+  const contains = params.get("contains") ?? "";
+  // A windowed state opens at its newest windows, which are the last in key order.
+  const windows = WINDOWS.find(([value]) => value === params.get("windows"))?.[0] ?? "2";
+  const selection = { ...selectionOf(key, texts), contains, windows: state.window && windows !== "all" && windows };
+  const searching = contains !== "" || texts.some(Boolean);
+
+  const [following, setFollowing] = useState(params.has("follow"));
+  const { cursor, page, pager } = useCursor();
+  const rows = useQuery(api.rows(state.name, { ...selection, cursor, limit: PAGE_SIZE }), following ? 1000 : undefined);
+  const action = useAction();
+
+  const search = (change: Params) =>
+    navigate(["states", state.name, "rows"], {
+      key: texts,
+      contains,
+      windows: state.window && windows,
+      follow: following,
+      ...change,
+    });
+  const submit = (key: string[], contains?: string) =>
+    search({ key, contains, ...(state.window && key[0] && { windows: "all" }) });
+  const download = (format: string) => () =>
+    action.run(() => actions.downloadState(state.name, { ...selection, format }));
+
+  return (
+    <Card>
+      <Form onSubmit={(values) => submit(values("key"), values("contains")[0])}>
+        {state.window && (
+          <Select label="Windows" value={windows} options={WINDOWS} onChange={(w) => search({ windows: w })} />
+        )}
+        {key.map((column, i) => (
+          <Field
+            key={column.name}
+            name="key"
+            label={isLowerBound(column, i) ? `${column.name} from` : column.name}
+            placeholder={
+              column.type === "timestamp"
+                ? "YYYY-MM-DD hh:mm:ss"
+                : i === 0 && column.type === "string"
+                  ? "value, or prefix*"
+                  : "value"
+            }
+            initial={texts[i]}
+          />
+        ))}
+        {key.length > 0 && (
+          <>
+            <Field name="contains" label="Key contains" placeholder="text" initial={contains} />
+            <Button icon="search">Search</Button>
+          </>
+        )}
+        <div class="controls">
+          <Button icon="overview" pressed={following} onClick={() => setFollowing(!following)}>
+            Follow live
+          </Button>
+          <Button icon="download" title="Download all selected rows" onClick={download("csv")}>
+            CSV
+          </Button>
+          <Button icon="download" title="Download all selected rows" onClick={download("json")}>
+            JSON
+          </Button>
+        </div>
+      </Form>
+      <Failure error={action.error} />
+      <Loaded from={rows}>
+        {(data) => (
+          <>
+            {data.rows.length > 0 ? (
+              <Rows key={cursor} state={state.name} page={data} />
+            ) : (
+              <NoRows more={data.next !== undefined} searching={searching} />
+            )}
+            <Pager {...pager(data.next)}>
+              Page {page}, {plural(data.rows.length, "row")}, as of txid <TxidLink txid={data.txid} />
+            </Pager>
+          </>
+        )}
+      </Loaded>
+    </Card>
+  );
+}
+
+function NoRows({ more, searching }: { more: boolean; searching: boolean }) {
+  if (more)
+    return (
+      <Empty icon="search" title="No match in this part of the state">
+        Select Next to search on.
+      </Empty>
+    );
+  return searching ? <Empty icon="search" title="No row matches" /> : <Empty title="There are no rows" />;
+}
+
+/** Marks the rows that differ from those of the previous refresh. */
+function Rows({ state, page }: { state: string; page: Page }) {
+  const previous = useRef<Map<string, string> | null>(null);
+  const current = useMemo(() => new Map(page.rows.map((row) => [row.id, JSON.stringify(row.cells)])), [page]);
+  const before = useMemo(() => previous.current ?? current, [current]);
+  useEffect(() => {
+    previous.current = current;
+  }, [current]);
+
+  return (
+    <Table
+      label="Rows"
+      rows={page.rows}
+      rowClass={({ id }) => (before.get(id) === current.get(id) ? undefined : "changed")}
+      columns={[
+        ...(page.columns ?? []).map((column, i) => ({
+          ...heading(column, i < page.key_columns),
+          cell: (row: Page["rows"][number]) => <Cell value={row.cells[i]} type={column.type} />,
+        })),
+        { name: "", kind: "number", cell: ({ id }) => <a href={href(["explain"], { state, id })}>Explain</a> },
+      ]}
+    />
+  );
+}

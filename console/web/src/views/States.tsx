@@ -1,0 +1,130 @@
+import { useState } from "preact/hooks";
+import { useQuery } from "../api/hooks";
+import { api } from "../api/routes";
+import type { Columns, StateSchema } from "../api/schema";
+import { bytes, duration, NONE, rate } from "../lib/format";
+import { href } from "../lib/route";
+import type { ViewProps } from "../shell/sections";
+import { Filter } from "../ui/controls";
+import { Badge, Empty, Loaded } from "../ui/feedback";
+import { Card, Page, Tabs } from "../ui/layout";
+import { Table } from "../ui/Table";
+import { StateCompare } from "./StateCompare";
+import { isPlottable, StatePlot } from "./StatePlot";
+import { StateRows } from "./StateRows";
+
+export interface StateProps {
+  state: StateSchema;
+  params: URLSearchParams;
+  /** The last committed. */
+  txid: number;
+}
+
+export const isInternal = ({ name }: StateSchema): boolean => name.startsWith("_") || name.includes(".");
+
+export const columnNames = (columns: Columns): string => (columns ?? []).map((c) => c.name).join(", ");
+
+function windowText({ window }: StateSchema): string | undefined {
+  if (!window) return undefined;
+  return `${duration(window.size / 1e9)} windows${window.slide ? ` every ${duration(window.slide / 1e9)}` : ""}`;
+}
+
+export function States({ route: { path, params }, status }: ViewProps) {
+  const [name, tab] = path;
+  return (
+    <Loaded from={useQuery(api.states())}>
+      {(states) => {
+        if (name === undefined) return <StateList states={states} />;
+        const state = states.find((s) => s.name === name);
+        if (state) return <State state={state} tab={tab} params={params} txid={status.committed_txid} />;
+        return (
+          <Card>
+            <Empty title={`There is no state named ${name}`}>
+              <a href={href(["states"])}>Show all states</a>
+            </Empty>
+          </Card>
+        );
+      }}
+    </Loaded>
+  );
+}
+
+function StateList({ states }: { states: StateSchema[] }) {
+  const [filter, setFilter] = useState("");
+  const nodes = useQuery(api.graph(), 5000).data?.nodes ?? [];
+  const node = (s: StateSchema) => nodes.find((n) => n.kind === "state" && n.name === s.name);
+  const known = (n: number | undefined, format: (n: number) => string) => (n === undefined ? NONE : format(n));
+  const matching = states.filter((s) => s.name.toLowerCase().includes(filter.toLowerCase()));
+  const [own, internal] = [matching.filter((s) => !isInternal(s)), matching.filter(isInternal)];
+  const table = (label: string, rows: StateSchema[]) => (
+    <Table
+      label={label}
+      rows={rows}
+      columns={[
+        {
+          name: "Name",
+          kind: "key",
+          cell: (s) => (
+            <>
+              <a href={href(["states", s.name])}>{s.name}</a> {s.window && <Badge>{windowText(s)}</Badge>}
+            </>
+          ),
+        },
+        { name: "Key", kind: "text", cell: (s) => columnNames(s.key) || NONE },
+        { name: "Values", kind: "text", cell: (s) => columnNames(s.values) || NONE },
+        { name: "Writes", kind: "number", cell: (s) => known(node(s)?.rows_per_second, rate) },
+        { name: "On disk", kind: "number", cell: (s) => known(node(s)?.bytes, bytes) },
+      ]}
+    />
+  );
+  return (
+    <Page
+      title="States"
+      note="The pipeline's committed results."
+      actions={<Filter label="Filter states" value={filter} onChange={setFilter} />}
+    >
+      <Card>
+        {own.length > 0 ? (
+          table("States", own)
+        ) : (
+          <Empty
+            icon="states"
+            title={filter ? "No result matches the filter" : "This pipeline keeps no results in a state"}
+          />
+        )}
+      </Card>
+      {internal.length > 0 && (
+        <Card title="Internal states" note="What the engine keeps for joins, windows and rejected rows.">
+          {table("Internal states", internal)}
+        </Card>
+      )}
+    </Page>
+  );
+}
+
+function State({ tab = "rows", ...props }: StateProps & { tab?: string }) {
+  const { state, params } = props;
+  const tabs = [
+    { id: "rows", name: "Rows", View: StateRows },
+    ...(isPlottable(state) ? [{ id: "plot", name: "Plot", View: StatePlot }] : []),
+    { id: "compare", name: "Compare", View: StateCompare },
+  ];
+  const View = tabs.find((t) => t.id === tab)?.View ?? StateRows;
+  const key = state.key?.length ? `Keyed by ${columnNames(state.key)}` : "A single row";
+  return (
+    <Page
+      title={
+        <>
+          <a href={href(["states"])}>States</a> <span class="faint">/</span> {state.name}
+        </>
+      }
+      note={state.window ? `${key}, in ${windowText(state)}. Times are in UTC.` : `${key}.`}
+    >
+      <Tabs
+        label="State"
+        tabs={tabs.map((t) => ({ name: t.name, href: href(["states", state.name, t.id]), current: t.View === View }))}
+      />
+      <View key={params.toString()} {...props} />
+    </Page>
+  );
+}

@@ -1,0 +1,3 @@
+import "./health.test";
+import "./values.test";
+import "./browser.test";

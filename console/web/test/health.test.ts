@@ -1,0 +1,93 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { Sample, Status } from "../src/api/schema";
+import { isoTime } from "../src/lib/format";
+import { healthOf } from "../src/lib/health";
+
+const phases = { plan: 0, read: 0.1, process: 0.1, commit: 0.8 };
+
+const running: Status = {
+  pipeline: "p",
+  version: "v",
+  pid: 1,
+  data: "d",
+  started: isoTime(0),
+  uptime_seconds: 200,
+  ready: true,
+  stopping: false,
+  paused: false,
+  epoch: 1,
+  committed_txid: 7,
+  in_flight: [{ txid: 8, attempt: "1.1", phase: "commit" }],
+  partitions: [],
+  failing: false,
+  batch_seconds: phases,
+};
+
+/** 100 seconds in which the pipeline reads 1,000 records per second, unless `at` says otherwise. */
+const history = (at: (second: number) => Partial<Sample>): Sample[] =>
+  Array.from({ length: 100 }, (_, second) => ({
+    time: isoTime(second),
+    txid: second,
+    batches: 1,
+    records_per_second: 1000,
+    bytes_per_second: 0,
+    rejected_per_second: 0,
+    batch_seconds: phases,
+    lag: 0,
+    watermark_delay_seconds: null,
+    memory_bytes: 0,
+    heap_bytes: 0,
+    ...at(second),
+  }));
+
+test("a small lag is healthy", () => {
+  assert.equal(
+    healthOf(
+      running,
+      history(() => ({ lag: 900 })),
+    ).title,
+    "Healthy and keeping up",
+  );
+});
+
+test("a lag that rises only between rare batches is healthy", () => {
+  const everyHalfMinute = history((second) =>
+    second % 30 === 0
+      ? { records_per_second: 30_000 }
+      : { batches: 0, records_per_second: 0, lag: 1000 * (second % 30) },
+  );
+  assert.equal(healthOf(running, everyHalfMinute).title, "Healthy and keeping up");
+});
+
+test("a growing lag names the slowest phase", () => {
+  const health = healthOf(
+    running,
+    history((second) => ({ lag: 500 * second })),
+  );
+  assert.equal(health.label, "Falling behind");
+  assert.equal(
+    health.detail,
+    "The lag of 49,500 records grows by 500/s. The commit phase takes 80% of the batch time.",
+  );
+});
+
+test("a shrinking lag has an estimated end", () => {
+  const health = healthOf(
+    running,
+    history((second) => ({ lag: 159_000 - 1000 * second })),
+  );
+  assert.equal(health.title, "Catching up, with about 1 min to go");
+});
+
+test("waiting records without a commit are not healthy", () => {
+  const stuck = history((second) => (second < 10 ? {} : { batches: 0, records_per_second: 0, lag: 50 }));
+  assert.equal(healthOf(running, stuck).title, "Records are waiting, but no batch has committed for 1 min 30 s");
+});
+
+test("an error counts only while it persists", () => {
+  const last_error = { kind: "transient", code: "unavailable", message: "m", remedy: "r", since: isoTime(80) } as const;
+  assert.equal(healthOf({ ...running, last_error }, []).tone, "ok");
+  const health = healthOf({ ...running, last_error, failing: true }, []);
+  assert.deepEqual([health.title, health.remedy], ["Failing for 2 min, and retrying (unavailable)", "r"]);
+});
