@@ -42,8 +42,8 @@ func (o *Dedup) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ []byt
 		if row = r.Rest(); r.Err() != nil {
 			return nil, false, r.Err()
 		}
-		if o.Clock == plan.ClockBatch || !known { // a key that a late row creates counts as of the clock
-			at = max(at, c.Now)
+		if o.Clock == plan.ClockBatch || !known && at < c.Now { // a key that a late row creates counts as of the clock
+			at = c.Now
 		}
 		expires = max(expires, plus(at, o.TTL))
 	}

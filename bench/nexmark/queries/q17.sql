@@ -1,0 +1,10 @@
+SELECT auction, strftime(ts, '%Y-%m-%d') AS day,
+  count(*) AS bids,
+  count(*) FILTER (price < 10000) AS low_bids,
+  count(*) FILTER (price >= 10000 AND price < 1000000) AS mid_bids,
+  count(*) FILTER (price >= 1000000) AS high_bids,
+  min(price) AS lowest,
+  max(price) AS highest,
+  avg(price) AS average,
+  sum(price) AS total
+FROM bids GROUP BY ALL
