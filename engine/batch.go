@@ -83,10 +83,10 @@ func asTransient(err error, step string) *batch.Error {
 	return batch.NewError(batch.Transient, batch.CodeUserError, step, err, "")
 }
 
-// panicError is the cause of a bad record whose function panicked.
+// panicError is the cause of a bad record whose function panicked. Call it in the deferred function that recovers.
 func panicError(v any) error {
 	if err, ok := v.(error); ok {
-		return fmt.Errorf("panic: %w", err)
+		return fmt.Errorf("panic: %w%s", err, panicSite())
 	}
-	return fmt.Errorf("panic: %v", v)
+	return fmt.Errorf("panic: %v%s", v, panicSite())
 }

@@ -320,7 +320,7 @@ func TestBadRowBehindABatchAggregate(t *testing.T) {
 		if x.Source != "per_batch" || x.Offset != int64(x.Txid) || x.Kind != "bad" || x.Step != "map 1" || x.Value != "" {
 			t.Errorf("rejected: %+v", x)
 		}
-		got = append(got, fmt.Sprintf("%d %s %s", x.Txid, x.Key, x.Cause))
+		got = append(got, fmt.Sprintf("%d %s %s", x.Txid, x.Key, withoutSite(x.Cause)))
 	}
 	slices.Sort(got)
 	if all := []string{"1 bad no such word", "2 bad no such word", "2 worse panic: no word at all", "3 bad no such word"}; !slices.Equal(got, all) {

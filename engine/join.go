@@ -6,14 +6,15 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Joins of this file are Trident's: rows meet that have equal keys and lie in one batch. Which rows these are is up to the borders of
-// the batches, which are recorded, and so comes out the same in a replay. Null keys are equal to each other, as in GroupBy. The values
-// go from task to task: their types must be of exported fields throughout.
+// BatchJoin is an inner join of the values of a and b that have equal keys and are in the same batch, as in Trident.
+// These rules also apply to the other batch joins and to [MultiJoin]:
 //
-// The rows of a key come in the order of the later of the values that they are made of, then of the earlier one; values are ordered by
-// source id, topic, partition and offset. So a join gives the same rows in the same order whichever side is written first.
-
-// BatchJoin joins the values of a and b that have equal keys and lie in one batch: an inner join.
+//   - Values in different batches never match, so the result depends on batch boundaries. Those are recorded, so a
+//     replay gives the same result. To match by event time instead, use [Join].
+//   - Null keys are equal to each other, as in [GroupBy].
+//   - Values are serialized between tasks, so all fields of their types must be exported.
+//   - Values are ordered by source id, topic, partition and offset. The rows of a key are ordered by the later of their
+//     values, then by the earlier one, so swapping the sides changes neither the rows nor their order.
 func BatchJoin[K comparable, A, B, R any](a Stream[A], b Stream[B], keyA func(A) K, keyB func(B) K, f func(a A, b B) R) Stream[R] {
 	l, r := Inner(GroupBy(a, keyA)), Inner(GroupBy(b, keyB))
 	return join("join", []AnySide[K]{l, r}, func(j *Joined[K]) R { return f(*l.Row(j), *r.Row(j)) })

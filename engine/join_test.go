@@ -233,7 +233,7 @@ func TestMultiReduce(t *testing.T) {
 	}
 	var rejected []string
 	for _, rej := range r.Rejected() {
-		rejected = append(rejected, fmt.Sprintf("%s %s %s %s %d", rej.Source, rej.Step, rej.Key, rej.Cause, rej.Txid))
+		rejected = append(rejected, fmt.Sprintf("%s %s %s %s %d", rej.Source, rej.Step, rej.Key, withoutSite(rej.Cause), rej.Txid))
 	}
 	slices.Sort(rejected)
 	if want := []string{"pairs pairs x 1 and 1 of it 1", "pairs pairs y panic: y 1"}; !slices.Equal(rejected, want) {

@@ -171,7 +171,7 @@ func TestEmptyStoreIsDoubted(t *testing.T) {
 	err := r.run(refuses)
 	var e *batch.Error
 	if !errors.As(err, &e) || e.Kind != batch.Permanent || e.Code != batch.CodeStoreMissing || e.Pipeline != "test" ||
-		!strings.Contains(e.Error(), "txid 12 (t-0 at 20, t-2 at 7)") || !strings.Contains(e.Remedy, "--fresh") {
+		!strings.Contains(e.Error(), "txid 12 (t-0 at 20, t-2 at 7)") || !strings.Contains(e.Remedy, "Options.Fresh") {
 		t.Fatalf("started over what ran: %v", err)
 	}
 	r.told(refuses)
@@ -241,7 +241,7 @@ func TestDenied(t *testing.T) {
 	var e *batch.Error
 	eventually(t, "the refusal", func() bool { return errors.As(h.Status().Failure, &e) })
 	if !errors.Is(e, denied.Err) || e.Code != batch.CodeUnauthorized || e.Pipeline != "test" || !strings.Contains(e.Error(), "is empty, and whether the pipeline has run before") ||
-		!strings.HasPrefix(e.Remedy, "grant it; or, ") || !strings.Contains(e.Remedy, "--fresh") {
+		!strings.HasPrefix(e.Remedy, "grant it; or, ") || !strings.Contains(e.Remedy, "Options.Fresh") {
 		t.Errorf("refused with %v; %s", e, e.Remedy)
 	}
 	h.Drain()

@@ -3,13 +3,13 @@ package engine
 import (
 	"errors"
 	"fmt"
-	"os"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/embedded"
 	"github.com/tridentd/tridentd/internal/exec"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
@@ -104,11 +104,7 @@ func (o Options) check() error {
 }
 
 func (o Options) withDefaults() Options {
-	if o.DataDir == "" {
-		if o.DataDir = os.Getenv("TRIDENTD_DATA_DIR"); o.DataDir == "" {
-			o.DataDir = "tridentd-data"
-		}
-	}
+	o.DataDir = embedded.DataDir(o.DataDir)
 	if o.Logger == nil {
 		o.Logger = hclog.NewNullLogger()
 	}

@@ -236,7 +236,7 @@ func (r *outsideRun) refused(code batch.Code, parts ...string) {
 	if batch.CodeOf(err) != code || batch.KindOf(err) != batch.Permanent {
 		r.t.Fatalf("%v, want %s", err, code)
 	}
-	for _, part := range append(parts, "--refill counts", "state counts") {
+	for _, part := range append(parts, "Options.Refill counts", "state counts") {
 		if !strings.Contains(err.Error(), part) {
 			r.t.Errorf("the error doesn't say %q: %v", part, err)
 		}

@@ -57,6 +57,8 @@ type Pipeline struct {
 	journal    JournalPlace
 	steps      int
 
+	tags
+
 	compiled *plan.Plan
 }
 
@@ -176,7 +178,8 @@ func Wrap(pl *plan.Plan) *Pipeline { return &Pipeline{name: pl.Name, compiled: p
 func (p *Pipeline) Name() string { return p.name }
 
 func (p *Pipeline) errorf(format string, args ...any) {
-	p.errs = append(p.errs, batch.NewError(batch.Permanent, batch.CodeConfiguration, "", fmt.Errorf(format, args...), ""))
+	err := fmt.Errorf("%w%s", fmt.Errorf(format, args...), callSite())
+	p.errs = append(p.errs, batch.NewError(batch.Permanent, batch.CodeConfiguration, "", err, ""))
 }
 
 // strange refuses a stream of another pipeline.
@@ -229,7 +232,21 @@ func (p *Pipeline) step(kind string) string {
 	return fmt.Sprintf("%s %d", kind, p.steps)
 }
 
-// Plan compiles the pipeline, or reports everything that is wrong with it.
+// Validate compiles the pipeline and reports every mistake in its definition, such as a wrong type argument of
+// [Updates], with the file and line of the call. It does no I/O, so it suits a unit test. Call it when the pipeline is
+// complete: what is added after a successful call has no effect.
+func (p *Pipeline) Validate() error {
+	_, err := p.Plan()
+	return err
+}
+
+// Plan is like [Pipeline.Validate], and also returns the compiled plan, which is for this module's own use. Other
+// programs may read these members of it:
+//
+//	Name  string    the pipeline's name
+//	Lines []string  a description for people, which the command validate prints
+//	Text  string    a canonical description of everything that determines the results
+//	Sum() uint64    the hash of Text, which the ledger records
 func (p *Pipeline) Plan() (*plan.Plan, error) {
 	if p.compiled != nil {
 		return p.compiled, nil
@@ -271,6 +288,7 @@ func (p *Pipeline) Plan() (*plan.Plan, error) {
 			pl.Correct(plan.SchemaResolution)
 		}
 	}
+	p.tags.apply(pl)
 	p.planDead(pl)
 	slices.SortFunc(p.sinks, func(a, b *sinkDef) int { return strings.Compare(a.plan.Name, b.plan.Name) })
 	for i, s := range p.sinks {

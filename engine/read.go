@@ -4,16 +4,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/names"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 )
 
-// Windowed is the key of a state with tumbling windows.
+// Windowed is the key of a state with tumbling windows, for [ReadState].
 type Windowed[K comparable] struct {
 	Start time.Time // UTC
 	Key   K
@@ -33,40 +36,45 @@ func (w *Windowed[K]) decode(key []byte) error {
 	return err
 }
 
-// Spanned is the key of a state with windows that overlap, sessions, or windows of so many values: one whose rows show where a window
-// ends.
+// Spanned is the key of a state with sliding, session or count windows, for [ReadState].
 type Spanned[K comparable] struct {
 	Window Span
 	Key    K
 }
 
-func (s *Spanned[K]) decode(key []byte) error {
+func (s *Spanned[K]) decode(key []byte) (err error) {
+	if s.Window, key, err = decodeSpan(key); err != nil {
+		return err
+	}
+	codec, err := value.KeyOf[K]()
+	if err == nil {
+		s.Key, err = codec.Decode(key)
+	}
+	return err
+}
+
+// decodeSpan reads the start and the end of a window from the beginning of a key.
+func decodeSpan(key []byte) (_ Span, rest []byte, err error) {
 	start, rest, err := value.DecodeKey(key)
 	if err != nil {
-		return err
+		return Span{}, nil, err
 	}
 	end, rest, err := value.DecodeKey(rest)
 	switch {
 	case err != nil:
-		return err
+		return Span{}, nil, err
 	case start.Kind() == value.Time && end.Kind() == value.Time:
-		s.Window = timeSpan(start.Nanos(), end.Nanos())
+		return timeSpan(start.Nanos(), end.Nanos()), rest, nil
 	case start.Kind() == value.Int && end.Kind() == value.Int:
-		s.Window = Span{First: start.Int(), Limit: end.Int()}
-	default:
-		return errors.New("it begins with no window")
+		return Span{First: start.Int(), Limit: end.Int()}, rest, nil
 	}
-	codec, err := value.KeyOf[K]()
-	if err == nil {
-		s.Key, err = codec.Decode(rest)
-	}
-	return err
+	return Span{}, nil, errors.New("it does not begin with a window")
 }
 
 func (w *Windowed[K]) leads(s *state.Schema) bool { return s.Window != nil && s.Window.Slide == 0 }
 func (s *Spanned[K]) leads(of *state.Schema) bool { return spanned(of) }
 
-// spanned tells of a state whose rows show where a window begins and ends.
+// spanned reports whether a state's keys begin with the start and the end of a window.
 func spanned(s *state.Schema) bool {
 	return len(s.Key) > 1 && s.Key[0].Name == "window_start" && s.Key[1].Name == "window_end"
 }
@@ -76,32 +84,47 @@ type windowedKey interface {
 	leads(s *state.Schema) bool // whether a state has such keys
 }
 
-// ReadState returns all rows of a state as of the txid that it also returns. K is the type of the group's key,
-// Windowed or Spanned of it for a windowed state. V is the value of a state with one aggregate, a struct of accumulators as given to
-// agg.Fields, or what PartitionPersist keeps.
+// ReadState loads all rows of a state into a map, and returns the txid that they are from. To read part of a state, use
+// a [Reader]. K is the type of the group's key, within [Windowed] or [Spanned] if the state has windows. V is as for
+// [NewReader]. Before the first commit the map is empty.
 func ReadState[K comparable, V any](ctx context.Context, h *Handle, name string) (map[K]V, batch.Txid, error) {
 	snap, err := h.Snapshot()
 	if err != nil {
 		return nil, 0, err
 	}
 	defer snap.Close() //nolint:errcheck // it only reads
-	rows, err := ReadSnapshot[K, V](ctx, snap, name)
+	rows, err := readAll[K, V](ctx, snap, name, h.schemas)
 	return rows, snap.Txid(), err
 }
 
-// ReadSnapshot is ReadState on a snapshot.
+// ReadSnapshot is like [ReadState], but reads from a snapshot. A snapshot from before the first commit does not know
+// the pipeline's states, so every name gives an empty map.
 func ReadSnapshot[K comparable, V any](ctx context.Context, snap *pebblestate.Snapshot, name string) (map[K]V, error) {
-	schema, err := schemaOf(snap, name)
+	if snap.Txid() == 0 {
+		return map[K]V{}, nil
+	}
+	return readAll[K, V](ctx, snap, name, nil)
+}
+
+// readAll reads a state that is in the snapshot, or planned and not yet written.
+func readAll[K comparable, V any](
+	ctx context.Context, snap *pebblestate.Snapshot, name string, planned []state.Schema,
+) (map[K]V, error) {
+	stored, err := snap.Schemas()
+	if err != nil {
+		return nil, err
+	}
+	schema, err := findSchema(append(stored, planned...), name)
 	if err != nil {
 		return nil, err
 	}
 	decodeValue, err := valueDecoder[V](schema)
 	if err != nil {
-		return nil, fmt.Errorf("state %s: %w", name, err)
+		return nil, readError(name, err)
 	}
 	decodeKey, err := keyDecoder[K](schema)
 	if err != nil {
-		return nil, fmt.Errorf("state %s: %w", name, err)
+		return nil, readError(name, err)
 	}
 	rows := map[K]V{}
 	for row, err := range snap.Scan(ctx, name, nil, nil) {
@@ -110,28 +133,32 @@ func ReadSnapshot[K comparable, V any](ctx context.Context, snap *pebblestate.Sn
 		}
 		k, err := decodeKey(row.Key)
 		if err != nil {
-			return nil, fmt.Errorf("state %s: key %x: %w", name, row.Key, err)
+			return nil, readError(name, fmt.Errorf("key %x: %w", row.Key, err))
 		}
 		var v V
 		if err := decodeValue(row.Value, &v); err != nil {
-			return nil, fmt.Errorf("state %s: value of %v: %w", name, k, err)
+			return nil, readError(name, fmt.Errorf("value of %v: %w", k, err))
 		}
 		rows[k] = v
 	}
 	return rows, nil
 }
 
-func schemaOf(snap *pebblestate.Snapshot, name string) (state.Schema, error) {
-	schemas, err := snap.Schemas()
-	if err != nil {
-		return state.Schema{}, err
-	}
+// findSchema returns the first schema with the given name.
+func findSchema(schemas []state.Schema, name string) (state.Schema, error) {
+	var have []string
 	for _, s := range schemas {
 		if s.Name == name {
 			return s, nil
 		}
+		have = append(have, s.Name)
 	}
-	return state.Schema{}, fmt.Errorf("no state %q has been written yet", name)
+	slices.Sort(have)
+	remedy := "the states are " + strings.Join(slices.Compact(have), ", ")
+	if near, ok := names.Nearest(name, have); ok {
+		remedy = "did you mean " + near + "?"
+	}
+	return state.Schema{}, batch.NewError(batch.Permanent, batch.CodeConfiguration, "", fmt.Errorf("no state %q", name), remedy)
 }
 
 func keyDecoder[K comparable](schema state.Schema) (func([]byte) (K, error), error) {
@@ -143,9 +170,9 @@ func keyDecoder[K comparable](schema state.Schema) (func([]byte) (K, error), err
 	case !windowed && schema.Window != nil:
 		return nil, errors.New("it has windows; read its keys as engine.Windowed")
 	case windowed && !key.leads(&schema) && spanned(&schema):
-		return nil, errors.New("its windows show their ends; read its keys as engine.Spanned")
+		return nil, errors.New("it has sliding, session or count windows; read its keys as engine.Spanned")
 	case windowed && !key.leads(&schema) && schema.Window != nil:
-		return nil, errors.New("its windows tumble; read its keys as engine.Windowed")
+		return nil, errors.New("it has tumbling windows; read its keys as engine.Windowed")
 	case windowed && !key.leads(&schema):
 		return nil, errors.New("it has no windows; its key is neither Windowed nor Spanned")
 	case windowed:

@@ -294,7 +294,7 @@ func TestPartitionAggregate(t *testing.T) {
 	}
 	var at []string
 	for _, rej := range r.Rejected() {
-		at = append(at, fmt.Sprintf("%s %d %s", rej.Step, rej.Offset, rej.Cause))
+		at = append(at, fmt.Sprintf("%s %d %s", rej.Step, rej.Offset, withoutSite(rej.Cause)))
 	}
 	if want := []string{"sums 1 panic: less than nothing", "sums 1 panic: less than nothing"}; !slices.Equal(at, want) {
 		t.Errorf("turned away: %q, want %q", at, want)

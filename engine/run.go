@@ -5,16 +5,19 @@ import (
 	"context"
 	"iter"
 	"path/filepath"
+	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/embedded"
 	"github.com/tridentd/tridentd/internal/exec"
 	"github.com/tridentd/tridentd/internal/run"
 	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Run runs a pipeline until ctx is cancelled (it then finishes the batches in flight and returns nil), until it
-// has caught up if o asks for that, or until a permanent failure, which it returns.
+// Run runs a pipeline until ctx is cancelled, until it has caught up if o.UntilCaughtUp is set, or until a permanent
+// failure, which it returns. After cancellation it finishes the batches in flight and returns nil.
 func Run(ctx context.Context, p *Pipeline, o Options) error {
 	h, err := Start(ctx, p, o)
 	if err != nil {
@@ -31,10 +34,13 @@ func Run(ctx context.Context, p *Pipeline, o Options) error {
 type Handle struct {
 	run         *run.Supervisor
 	memoryLimit int64
+	schemas     []state.Schema
+	embedded    bool // remedies must name Go functions and fields, not commands and flags
 }
 
-// Start opens the store and runs the pipeline in the background. It returns errors in the pipeline's definition and
-// those of opening the store, unless the store is opened late (Handle.OpensLate). Wait returns all other errors.
+// Start opens the store and runs the pipeline in the background. It returns errors in the pipeline's definition, errors
+// of opening the store, and batch.CodePlanChanged if the pipeline has changed in a way that needs admin.Migrate. If
+// the store is opened late ([Handle.OpensLate]), [Handle.Wait] returns the last two kinds, as it does all other errors.
 func Start(ctx context.Context, p *Pipeline, o Options) (*Handle, error) {
 	pl, err := p.Plan()
 	if err != nil {
@@ -45,33 +51,60 @@ func Start(ctx context.Context, p *Pipeline, o Options) (*Handle, error) {
 	}
 	o = o.withDefaults()
 	memory := exec.NewBudget(cmp.Or(pl.Memory, o.MemoryLimit), o.CacheBytes, pl.Batch.MaxBytes)
-	s, err := run.Start(ctx, run.Config{
+	h := &Handle{memoryLimit: memory.Limit, schemas: exec.SchemasOf(pl), embedded: embedded.Is(ctx)}
+	for _, w := range p.warnings {
+		o.Logger.Warn(w.Subject+": "+w.Text, "pipeline", pl.Name, "remedy", w.Remedy)
+	}
+	cfg := run.Config{
 		Plan: pl, Dir: filepath.Join(o.DataDir, pl.Name), Build: Build(), Memory: memory, TuneStore: o.store,
 		Logger: o.Logger, UntilCaughtUp: o.UntilCaughtUp, Procs: o.Procs, CheckDeterminism: o.CheckDeterminism,
-		Drain: o.Drain, Grace: o.Grace, Fresh: o.Fresh, Refill: o.Refill, ApproveOverwrite: o.ApproveOverwrite, Standby: o.Standby,
+		Drain: o.Drain, Grace: o.Grace, Standby: o.Standby,
+		Fresh: o.Fresh, Refill: o.Refill, ApproveOverwrite: o.ApproveOverwrite,
 		AfterOpen: o.AfterOpen, BeforeClose: o.BeforeClose, Registerer: o.Registerer, Observer: o.Observer,
-	})
-	if err != nil {
-		return nil, err
 	}
-	return &Handle{run: s, memoryLimit: memory.Limit}, nil
+	if h.embedded { // a command serves the status of a run that is refused
+		cfg.Check = func(ctx context.Context, db *pebblestate.DB) error { return checkUnchanged(ctx, db, pl) }
+	}
+	if h.run, err = run.Start(ctx, cfg); err != nil {
+		return nil, h.adapt(err)
+	}
+	return h, nil
+}
+
+// adapt rewrites the remedies in err for a program that has no command line.
+func (h *Handle) adapt(err error) error {
+	if h.embedded {
+		return embedded.Remedies(err)
+	}
+	return err
 }
 
 // Wait blocks until the run has ended. It returns nil after a drain, and otherwise the error that ended the run.
-func (h *Handle) Wait() error { return h.run.Wait() }
+func (h *Handle) Wait() error { return h.adapt(h.run.Wait()) }
 
 // Done returns a channel that is closed when the run has ended.
 func (h *Handle) Done() <-chan struct{} { return h.run.Done() }
 
 // WaitFor blocks until txid has committed. It returns an error if the run or ctx ends first.
-func (h *Handle) WaitFor(ctx context.Context, txid batch.Txid) error { return h.run.WaitFor(ctx, txid) }
+func (h *Handle) WaitFor(ctx context.Context, txid batch.Txid) error {
+	return h.adapt(h.run.WaitFor(ctx, txid))
+}
 
 // Drain starts a graceful shutdown: the batches in flight finish and no other begins. Batches that do not finish
 // within Options.Grace are dropped, and the next run repeats them.
 func (h *Handle) Drain() { h.run.Drain() }
 
 // Status reports the state of the run from memory, without querying any server.
-func (h *Handle) Status() Status { return h.run.Status() }
+func (h *Handle) Status() Status {
+	s := h.run.Status()
+	if h.embedded {
+		s.Failure, s.Reasons = embedded.Remedies(s.Failure), slices.Clone(s.Reasons)
+		for i, reason := range s.Reasons {
+			s.Reasons[i] = embedded.Text(reason)
+		}
+	}
+	return s
+}
 
 // Dir returns the pipeline's data directory.
 func (h *Handle) Dir() string { return h.run.Store().Dir() }

@@ -3,6 +3,7 @@ package engine
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"strings"
 	"time"
 
@@ -96,6 +97,7 @@ func addSink[T any](p *Pipeline, name string, target Target[T]) *sinkDef {
 		Name: name, Describe: target.Describe(),
 		Open: func(env plan.Env) (sink.Sink, error) { return target.Open(p.name, name, env) },
 	}}
+	p.noteSink(name, target, reflect.TypeFor[T]())
 	if ch, ok := target.(doctor.Checker); ok {
 		def.plan.Check = ch.Check
 	}

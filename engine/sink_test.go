@@ -252,7 +252,7 @@ func TestSinkAheadOfTheStore(t *testing.T) {
 	if batch.CodeOf(err) != batch.CodeSinkAhead || batch.KindOf(err) != batch.Permanent {
 		t.Fatalf("an empty store behind a sink's target: %v", err)
 	}
-	for _, part := range []string{"pipeline test", "sink out", fmt.Sprintf("txid %d", held.Txid), "txid 0", "--fresh"} {
+	for _, part := range []string{"pipeline test", "sink out", fmt.Sprintf("txid %d", held.Txid), "txid 0", "Options.Fresh"} {
 		if !strings.Contains(err.Error(), part) {
 			t.Errorf("the error doesn't say %q: %v", part, err)
 		}

@@ -5,12 +5,15 @@ import (
 	"io"
 	"log" //nolint:depguard // hclog.Logger asks for it
 	"log/slog"
+	"runtime"
 	"slices"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 )
 
-// SlogLogger makes an Options.Logger that writes to l. Levels are l's handler's business; trace is four below debug.
+// SlogLogger returns an Options.Logger that writes to l. The handler of l decides which levels are enabled. The trace
+// level is slog.LevelDebug-4.
 func SlogLogger(l *slog.Logger) hclog.Logger { return &slogLogger{l: l} }
 
 type slogLogger struct {
@@ -25,17 +28,26 @@ var slogLevels = map[hclog.Level]slog.Level{
 	hclog.Trace: slogTrace, hclog.Debug: slog.LevelDebug, hclog.Info: slog.LevelInfo, hclog.Warn: slog.LevelWarn, hclog.Error: slog.LevelError,
 }
 
-func (s *slogLogger) Log(level hclog.Level, msg string, args ...any) {
-	if to, ok := slogLevels[level]; ok {
-		s.l.Log(context.Background(), to, msg, args...)
+// log must be called directly by an exported method, so that the record names that method's caller as its source.
+func (s *slogLogger) log(level hclog.Level, msg string, args []any) {
+	to, ok := slogLevels[level]
+	if !ok || !s.enabled(level) {
+		return
 	}
+	var pc [1]uintptr
+	runtime.Callers(3, pc[:])
+	r := slog.NewRecord(time.Now(), to, msg, pc[0])
+	r.Add(args...)
+	_ = s.l.Handler().Handle(context.Background(), r) // slog.Logger discards this error too
 }
 
-func (s *slogLogger) Trace(msg string, args ...any) { s.Log(hclog.Trace, msg, args...) }
-func (s *slogLogger) Debug(msg string, args ...any) { s.Log(hclog.Debug, msg, args...) }
-func (s *slogLogger) Info(msg string, args ...any)  { s.Log(hclog.Info, msg, args...) }
-func (s *slogLogger) Warn(msg string, args ...any)  { s.Log(hclog.Warn, msg, args...) }
-func (s *slogLogger) Error(msg string, args ...any) { s.Log(hclog.Error, msg, args...) }
+func (s *slogLogger) Log(level hclog.Level, msg string, args ...any) { s.log(level, msg, args) }
+
+func (s *slogLogger) Trace(msg string, args ...any) { s.log(hclog.Trace, msg, args) }
+func (s *slogLogger) Debug(msg string, args ...any) { s.log(hclog.Debug, msg, args) }
+func (s *slogLogger) Info(msg string, args ...any)  { s.log(hclog.Info, msg, args) }
+func (s *slogLogger) Warn(msg string, args ...any)  { s.log(hclog.Warn, msg, args) }
+func (s *slogLogger) Error(msg string, args ...any) { s.log(hclog.Error, msg, args) }
 
 func (s *slogLogger) enabled(l hclog.Level) bool {
 	return s.l.Enabled(context.Background(), slogLevels[l])

@@ -31,6 +31,7 @@ func Static[K comparable, V any](p *Pipeline, name string, src emitter.Source, d
 	if err := dec.Err(); err != nil {
 		p.errorf("static table %s: %w", name, err)
 	}
+	p.noteCodec("static table "+name, dec)
 	src = expecting(src, dec)
 	framing := emitter.Lines
 	if dec.CSV() {

@@ -57,6 +57,7 @@ func From[T any](p *Pipeline, id string, src emitter.Source, dec codec.Decoder[T
 	if err := dec.Err(); err != nil {
 		p.errorf("source %s: %w", id, err)
 	}
+	p.noteCodec("source "+id, dec)
 	src = expecting(src, dec)
 	n := &node[T]{stepName: stepName{step: "decode"}}
 	framing := emitter.Lines

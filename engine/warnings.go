@@ -3,8 +3,10 @@ package engine
 import (
 	"fmt"
 	"reflect"
+	"slices"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/jsontag"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -15,7 +17,43 @@ func fieldsOf(dec any) plan.Fields {
 	if d, ok := dec.(interface{ OptionalFields() []string }); ok {
 		return plan.Fields{JSON: d.OptionalFields()}
 	}
+	if d, ok := dec.(interface{ ExpectedFields() []string }); ok {
+		return plan.Fields{JSON: d.ExpectedFields(), AnyCase: true}
+	}
 	return plan.Fields{}
+}
+
+// tags holds what the json tags of a pipeline's types imply.
+type tags struct {
+	warnings []plan.Warning
+	hidden   bool // a sink's type has a field tagged "-"
+}
+
+// noteCodec records the json tags that a decoder or a target does not follow.
+func (t *tags) noteCodec(subject string, codec any) {
+	if c, ok := codec.(interface{ Warnings() []string }); ok {
+		for _, text := range c.Warnings() {
+			t.warnings = append(t.warnings, plan.Warning{
+				Subject: subject, Text: text,
+				Remedy: "use StdJSON instead of JSON to follow json tags, or add a trident tag to keep the name",
+			})
+		}
+	}
+}
+
+// noteSink is like noteCodec for a sink of values of type of.
+func (t *tags) noteSink(name string, target any, of reflect.Type) {
+	t.noteCodec("sink "+name, target)
+	t.hidden = t.hidden || jsontag.Hides(of)
+}
+
+func (t *tags) apply(pl *plan.Plan) {
+	for _, w := range t.warnings {
+		pl.Lines = append(slices.Clip(pl.Lines), fmt.Sprintf("warning: %s: %s (%s)", w.Subject, w.Text, w.Remedy))
+	}
+	if t.hidden {
+		pl.Correct(plan.Correction{Name: "hidden-fields"})
+	}
 }
 
 // checkEventTime warns if the largest event time of a source's task is implausible.

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/embedded"
 	"github.com/tridentd/tridentd/internal/safetext"
 	"github.com/tridentd/tridentd/internal/usage"
 )
@@ -56,7 +57,7 @@ func (p Program) Execute(ctx context.Context, args []string, stdout, stderr io.W
 	root.SetOut(stdout)
 	root.SetErr(stderr)
 	addCompletion(root)
-	err := root.ExecuteContext(ctx)
+	err := root.ExecuteContext(embedded.WithCommandLine(ctx))
 	if err != nil {
 		fmt.Fprintln(stderr, a.complete(errorLine(err)))
 	}

@@ -1,6 +1,7 @@
 package run
 
 import (
+	"context"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -19,6 +20,8 @@ type Config struct {
 	Dir    string // the pipeline's own data directory
 	Build  string // recorded in each ledger entry
 	Memory exec.Budget
+	// Check, if not nil, can reject a store that Start has opened, before anything runs.
+	Check func(context.Context, *pebblestate.DB) error
 	// TuneStore changes the options with which the store is opened. Only tests set it.
 	TuneStore func(*pebblestate.Options)
 

@@ -77,7 +77,7 @@ func (s *Supervisor) takeStore(ctx context.Context, lease txstate.Lease) (ok boo
 	ctx, cancel := s.retrier(nil).interruptible(ctx)
 	defer cancel()
 	for waiting := false; ; waiting = true {
-		err := s.openStore(ctx)
+		err := s.openStore(ctx, nil)
 		pause := directoryPoll
 		switch {
 		case err == nil:

@@ -2,6 +2,7 @@ package run
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/internal/exec"
 	"github.com/tridentd/tridentd/internal/notice"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/pebblestate"
 )
 
 // Supervisor runs one pipeline in the background. Its fields do not change after Start, and each part synchronizes
@@ -69,7 +71,7 @@ func Start(ctx context.Context, cfg Config) (_ *Supervisor, err error) {
 	case cfg.Standby && cfg.Plan.NewLock() == nil:
 		err = errNoLock(cfg.Plan.Name)
 	case !s.OpensLate():
-		err = s.openStore(ctx)
+		err = s.openStore(ctx, cfg.Check)
 	}
 	if err != nil {
 		if s.metrics != nil {
@@ -168,11 +170,16 @@ func (s *Supervisor) serve(ctx context.Context) error {
 	return s.runTerm(work, nil)
 }
 
-// openStore opens the store for the next term.
-func (s *Supervisor) openStore(ctx context.Context) error {
+// openStore opens the store for the next term. If check is not nil and fails, the store is closed again.
+func (s *Supervisor) openStore(ctx context.Context, check func(context.Context, *pebblestate.DB) error) error {
 	snap, err := s.store.open(ctx)
 	if err != nil {
 		return err
+	}
+	if check != nil {
+		if _, err := read(s.store, func(db *pebblestate.DB) (any, error) { return nil, check(ctx, db) }); err != nil {
+			return errors.Join(err, s.store.detach().Close())
+		}
 	}
 	s.progress.resume(&snap)
 	s.readers.notify(Reader.BeginReads)

@@ -1,0 +1,90 @@
+package admin
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/batch"
+	ops "github.com/tridentd/tridentd/internal/admin"
+	"github.com/tridentd/tridentd/internal/change"
+	"github.com/tridentd/tridentd/internal/usage"
+)
+
+// MigrateOptions holds the decisions that a change of the pipeline needs.
+type MigrateOptions struct {
+	// Accept keeps the rows of states although the steps that feed them have changed, and treats what looks renamed as
+	// new.
+	Accept bool
+	// Rename maps the stored name of a state or source to its new name. If a state and a source both have the stored
+	// name, prefix it with "state:" or "source:".
+	Rename map[string]string
+	// Rebuild names existing states to recompute from the recorded batches. RebuildAll recomputes every state.
+	Rebuild    []string
+	RebuildAll bool
+	// Backfill names new states to compute from the recorded batches. Otherwise they start empty.
+	Backfill []string
+	// FromInput rebuilds and backfills from what the sources still hold, for when the ledger has been trimmed or the
+	// recorded input is gone.
+	FromInput bool
+	// Drop names states to remove, with their rows.
+	Drop []string
+	// DryRun only reports what would be done. It also works while the pipeline runs.
+	DryRun bool
+}
+
+// Migration is the result of [Migrate].
+type Migration struct {
+	// Steps describes what is done, one line each. It includes the compatible changes, which need no migration.
+	Steps []string
+	// Txid is that of the migration's ledger entry. It is 0 if nothing was written.
+	Txid batch.Txid
+}
+
+// Migrate adapts the store of a stopped pipeline to its changed definition. It first creates a savepoint, and a crash
+// leaves the store either unchanged or migrated. If a change still needs a decision, the error has the code
+// batch.CodePlanChanged and names the options that would settle it.
+func Migrate(ctx context.Context, t Target, o MigrateOptions) (Migration, error) {
+	var m ops.Migration
+	a, migrate := changes, ops.Migrate
+	if o.DryRun {
+		a, migrate = reads, ops.PlanMigration
+	}
+	err := t.do(ctx, a, func(target *ops.Target) error {
+		decisions, err := o.decisions()
+		if err != nil {
+			return err
+		}
+		if m, err = migrate(ctx, target, decisions); err != nil {
+			return err
+		}
+		return m.Undecided()
+	})
+	var result Migration
+	for i := range m.Steps {
+		result.Steps = append(result.Steps, m.Steps[i].String())
+	}
+	if err == nil {
+		result.Txid = m.Txid
+	}
+	return result, err
+}
+
+func (o *MigrateOptions) decisions() (ops.MigrateOptions, error) {
+	d := ops.MigrateOptions{
+		Accept: o.Accept, Rebuild: o.Rebuild, RebuildAll: o.RebuildAll, Backfill: o.Backfill, FromInput: o.FromInput,
+		Drop: o.Drop,
+	}
+	if o.FromInput && !o.RebuildAll && len(o.Rebuild)+len(o.Backfill) == 0 {
+		return d, usage.Errorf("MigrateOptions.FromInput needs Rebuild, RebuildAll or Backfill")
+	}
+	for _, old := range slices.Sorted(maps.Keys(o.Rename)) {
+		r := ops.Rename{Old: old, New: o.Rename[old]}
+		if kind, name, ok := strings.Cut(old, ":"); ok && (kind == change.State || kind == change.Source) {
+			r.Kind, r.Old = kind, name
+		}
+		d.Rename = append(d.Rename, r)
+	}
+	return d, nil
+}
