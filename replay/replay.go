@@ -166,11 +166,13 @@ type run struct {
 	input   *input // nil: the ledger alone says what is read
 	// translate puts an entry into the names of the run's plan; nil: as it was recorded.
 	translate func(e *txstate.Entry)
-	epoch     batch.Epoch      // of the store in question
-	stands    txstate.Snapshot // of the store in question
-	before    *Different       // the first below o.From
-	kept      atomic.Int64     // batches whose kept changes were compared
-	reworded  int64            // see Report.Reworded
+	// wrote, if set, is called with the write sets of each batch that has been run.
+	wrote    func(batch.Txid, []*state.WriteSet)
+	epoch    batch.Epoch      // of the store in question
+	stands   txstate.Snapshot // of the store in question
+	before   *Different       // the first below o.From
+	kept     atomic.Int64     // batches whose kept changes were compared
+	reworded int64            // see Report.Reworded
 }
 
 // choose settles what is to be run.
@@ -348,7 +350,7 @@ func (r *run) drive(ctx context.Context, db *pebblestate.DB, first, last, from b
 	cfg := exec.Config{
 		Plan: r.plan, DB: db, Shards: db.Shards(), Logger: r.o.Logger, Procs: cmp.Or(r.o.Procs, 2*runtime.GOMAXPROCS(0)),
 		Build: engine.Build(), PlanSum: r.sum, Now: time.Now,
-		Hooks:     exec.Hooks{OnCommit: r.o.Committed},
+		Hooks:     exec.Hooks{OnWrites: r.wrote, OnCommit: r.o.Committed},
 		Overrides: exec.Overrides{Sources: r.open, Mark: r.knows, Tables: r.table},
 	}
 	if r.pace != nil {

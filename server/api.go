@@ -10,8 +10,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus/promhttp"
-
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/safetext"
 	"github.com/tridentd/tridentd/state"
@@ -26,61 +24,17 @@ const (
 	textType = "text/plain; charset=utf-8"
 )
 
-// handler routes requests; over the socket also those that act.
-func (s *Server) handler(socket bool) http.Handler {
-	mux := http.NewServeMux()
-	mux.HandleFunc("GET /{$}", s.index)
-	mux.HandleFunc("GET /healthz", s.healthz)
-	mux.HandleFunc("GET /readyz", s.readyz)
-	mux.Handle("GET /metrics", promhttp.HandlerFor(s.metrics, promhttp.HandlerOpts{
-		ErrorLog: s.log.StandardLogger(nil), MaxRequestsInFlight: 4, Timeout: readTimeout,
-	}))
-	mux.HandleFunc("GET /api/v1/status", s.status)
-	mux.HandleFunc("GET /api/v1/states", s.states)
-	mux.HandleFunc("GET /api/v1/states/{name}", s.query)
-	mux.HandleFunc("GET /api/v1/ledger", s.ledger)
-	mux.HandleFunc("GET /api/v1/positions", s.positions)
-	if b, ok := s.backend.(Answering); ok {
-		mux.HandleFunc("GET /api/v1/queries", s.queries(b))
-		mux.HandleFunc("GET /api/v1/queries/{name}", s.call(b))
-		mux.HandleFunc("POST /api/v1/queries/{name}", s.call(b))
-	}
-	if socket {
-		mux.HandleFunc("POST /api/v1/stop", s.stop)
-		if c, ok := s.backend.(Checkpointer); ok {
-			mux.HandleFunc("POST /api/v1/checkpoint", s.checkpoint(c))
-		}
-	}
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Cache-Control", "no-store")
-		w.Header().Set("X-Content-Type-Options", "nosniff")
-		mux.ServeHTTP(w, r)
-	})
-}
-
-func (s *Server) index(w http.ResponseWriter, _ *http.Request) {
-	w.Header().Set("Content-Type", textType)
-	fmt.Fprint(w, `tridentd
-
-/healthz               the process lives
-/readyz                batches can be processed, or what stands in the way
-/metrics               for Prometheus
-/api/v1/status         the pipeline as it stands
-/api/v1/states         its states
-/api/v1/states/NAME    the rows of a state; ?key=… selects by the key's leading fields
-/api/v1/queries        the queries that it answers
-/api/v1/queries/NAME   the answer to one; ?ARGUMENT=VALUE&…
-/api/v1/ledger         committed batches; ?from=N&to=M
-/api/v1/positions      where the pipeline stands: what has committed
-`)
-}
-
-func (s *Server) healthz(w http.ResponseWriter, _ *http.Request) {
+func healthz(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", textType)
 	fmt.Fprintln(w, "ok")
 }
 
 func (s *Server) readyz(w http.ResponseWriter, r *http.Request) {
+	s.readiness(w, r, s.role(r) >= RoleReader)
+}
+
+// readiness answers a probe. Only a reader gets the reasons, because they can quote records and name servers.
+func (s *Server) readiness(w http.ResponseWriter, r *http.Request, reader bool) {
 	st := s.backend.Status(r.Context())
 	w.Header().Set("Content-Type", textType)
 	if st.Ready {
@@ -88,16 +42,28 @@ func (s *Server) readyz(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.WriteHeader(http.StatusServiceUnavailable)
-	if len(st.Reasons) == 0 {
+	switch {
+	case reader && len(st.Reasons) > 0:
+		for _, reason := range st.Reasons {
+			fmt.Fprintln(w, safetext.Escape(reason))
+		}
+	case st.Failing && st.LastError != nil:
+		fmt.Fprintln(w, "not ready:", st.LastError.Code)
+	case st.Stopping:
+		fmt.Fprintln(w, "not ready: stopping")
+	case st.Role == "standby":
+		fmt.Fprintln(w, "not ready: standby")
+	default:
 		fmt.Fprintln(w, "not ready")
-	}
-	for _, reason := range st.Reasons {
-		fmt.Fprintln(w, safetext.Escape(reason))
 	}
 }
 
 func (s *Server) status(w http.ResponseWriter, r *http.Request) {
-	st := s.backend.Status(r.Context())
+	s.writeJSON(w, http.StatusOK, s.currentStatus(r.Context()))
+}
+
+func (s *Server) currentStatus(ctx context.Context) Status {
+	st := s.backend.Status(ctx)
 	st.Listen = s.addr
 	if st.InFlight == nil {
 		st.InFlight = []InFlight{}
@@ -105,7 +71,7 @@ func (s *Server) status(w http.ResponseWriter, r *http.Request) {
 	if st.Partitions == nil {
 		st.Partitions = []PartitionStatus{}
 	}
-	s.writeJSON(w, http.StatusOK, st)
+	return st
 }
 
 func (s *Server) states(w http.ResponseWriter, r *http.Request) {
@@ -121,28 +87,42 @@ func (s *Server) states(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *Server) query(w http.ResponseWriter, r *http.Request) {
-	name := r.PathValue("name")
-	keys := r.URL.Query()["key"]
+	s.streamRows(w, r, acceptedRows(r), func(ctx context.Context, rows RowWriter) error {
+		return s.backend.Query(ctx, r.PathValue("name"), r.URL.Query()["key"], rows)
+	})
+}
+
+// acceptedRows returns the constructor of the encoding that a request accepts.
+func acceptedRows(r *http.Request) func(*stream) rowEncoder {
+	return func(out *stream) rowEncoder {
+		if r.Header.Get("Accept") == rowsType {
+			return &binaryRows{stream: out}
+		}
+		return &jsonRows{stream: out}
+	}
+}
+
+// streamRows sends the rows that write reads from the store.
+func (s *Server) streamRows(w http.ResponseWriter, r *http.Request, encode func(*stream) rowEncoder,
+	write func(context.Context, RowWriter) error,
+) {
 	if reads := s.untilClosed(); reads.Err() != nil {
 		s.fail(w, context.Cause(reads))
 		return
 	}
 	out, ctx, done := s.reading(w, r)
 	defer done()
-	var rows rowEncoder = &jsonRows{stream: out}
-	if r.Header.Get("Accept") == rowsType {
-		rows = &binaryRows{stream: out}
-	}
-	err := s.backend.Query(ctx, name, keys, rows)
-	switch {
+	rows := encode(out)
+	switch err := write(ctx, rows); {
 	case err == nil && !out.begun:
-		panic("server: Backend.Query returned without Begin")
+		panic("server: the backend returned without calling Begin")
 	case err == nil:
 		rows.end()
 	case !out.sent:
+		w.Header().Del("Content-Disposition")
 		s.fail(w, err)
 	default:
-		s.log.Debug("query failed under way", "state", name, "error", err)
+		s.log.Debug("a response failed after its first rows", "route", r.Pattern, "error", err)
 		rows.fail(err)
 	}
 }
@@ -183,12 +163,6 @@ func (s *Server) ledger(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (s *Server) stop(w http.ResponseWriter, _ *http.Request) {
-	s.log.Info("asked to stop through the socket")
-	s.backend.Stop()
-	w.WriteHeader(http.StatusAccepted)
-}
-
 func txidParam(r *http.Request, name string) (batch.Txid, error) {
 	text := r.URL.Query().Get(name)
 	if text == "" {
@@ -220,11 +194,14 @@ type failure struct {
 
 func (s *Server) fail(w http.ResponseWriter, err error) {
 	code := http.StatusInternalServerError
-	switch {
+	switch with, ok := errors.AsType[*statusError](err); {
+	case ok:
+		code, err = with.status, with.err
 	case errors.Is(err, ErrNotFound):
 		code = http.StatusNotFound
-	case errors.Is(err, errTooLarge):
-		code = http.StatusRequestEntityTooLarge
+		if marked, ok := err.(*notFoundError); ok { //nolint:errorlint // ErrorStatusOf needs the bare error
+			err = marked.error
+		}
 	case batch.CodeOf(err) == batch.CodeTimeout:
 		code = http.StatusGatewayTimeout
 	case batch.CodeOf(err) == batch.CodeConfiguration:

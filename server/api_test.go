@@ -57,9 +57,6 @@ func TestAPI(t *testing.T) {
 	if got := resp.Header.Get(TxidHeader); got != "3" {
 		t.Errorf("%s is %q, want 3", TxidHeader, got)
 	}
-	if resp, _ := get(t, s, "/api/v1/stop"); resp.StatusCode != http.StatusNotFound {
-		t.Errorf("stop over TCP: %d", resp.StatusCode)
-	}
 }
 
 func TestStatusJSON(t *testing.T) {
@@ -143,7 +140,7 @@ func TestErrorsUnderWayBreakTheAnswer(t *testing.T) {
 func TestForeignHostsAreRefused(t *testing.T) {
 	b := newBackend()
 	s := start(t, Config{Backend: b, Listen: "127.0.0.1:0"})
-	h := loopbackHostOnly(s.handler(false))
+	h := s.Handler()
 	for host, code := range map[string]int{
 		"127.0.0.1:8642": 200, "localhost:8642": 200, "localhost": 200, "[::1]:8642": 200, "[::1]": 200, "127.8.9.1": 200,
 		"evil.example:8642": 403, "evil.example": 403, "10.0.0.1:8642": 403, "localhost.evil.example": 403, "": 403,

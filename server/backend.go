@@ -75,6 +75,8 @@ type Status struct {
 	Reasons []string `json:"reasons,omitempty"`
 	// Stopping says that no batch is begun any more.
 	Stopping bool `json:"stopping"`
+	// Paused means that an operator keeps new batches from beginning.
+	Paused bool `json:"paused"`
 
 	Epoch       batch.Epoch `json:"epoch"`
 	Committed   batch.Txid  `json:"committed_txid"`

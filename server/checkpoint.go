@@ -23,21 +23,20 @@ type checkpointed struct {
 	Txid batch.Txid `json:"txid"`
 }
 
-func (s *Server) checkpoint(c Checkpointer) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		dir := r.URL.Query().Get("dir")
-		if !filepath.IsAbs(dir) {
-			s.fail(w, batch.NewError(batch.Permanent, batch.CodeConfiguration, "checkpoint", errors.New("dir isn't an absolute path"), "name the directory to be made by its whole path"))
-			return
-		}
-		txid, err := c.Checkpoint(r.Context(), dir)
-		if err != nil {
-			s.fail(w, err)
-			return
-		}
-		s.log.Info("copied the store", "dir", dir, "txid", uint64(txid))
-		s.writeJSON(w, http.StatusOK, checkpointed{txid})
+func (s *Server) checkpoint(c Checkpointer, w http.ResponseWriter, r *http.Request) {
+	dir := r.URL.Query().Get("dir")
+	if !filepath.IsAbs(dir) {
+		s.fail(w, batch.NewError(batch.Permanent, batch.CodeConfiguration, "checkpoint",
+			errors.New("dir isn't an absolute path"), "pass the full path of the directory to create"))
+		return
 	}
+	txid, err := c.Checkpoint(r.Context(), dir)
+	if err != nil {
+		s.fail(w, err)
+		return
+	}
+	s.log.Info("copied the store", "dir", dir, "txid", uint64(txid))
+	s.writeJSON(w, http.StatusOK, checkpointed{txid})
 }
 
 // Checkpoint asks the daemon for a copy of its store in dir, an absolute path that must not exist, and returns the txid

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
@@ -20,9 +22,13 @@ import (
 // ErrNotRunning says that no daemon works in a data directory.
 var ErrNotRunning = errors.New("no running pipeline")
 
-// Client talks to the daemon of a data directory. It may be used by many goroutines at once.
+// Client talks to a daemon, through the socket of its data directory or over HTTP. It is safe for concurrent use.
 type Client struct {
-	path string
+	path  string // of the socket; empty for a remote daemon
+	base  string // the URL before the routes
+	token string
+	// http limits the wait for a response's headers, and slow does not.
+	slow *http.Client
 	http *http.Client
 }
 
@@ -48,18 +54,51 @@ func Dial(dir string) (*Client, error) {
 }
 
 func newClient(path string) *Client {
-	return &Client{path: path, http: &http.Client{Transport: &http.Transport{
-		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return dialSocket(ctx, path)
-		},
-		ResponseHeaderTimeout: writeTimeout,
-		MaxIdleConns:          1,
-		IdleConnTimeout:       idleTimeout,
-	}}}
+	c := &Client{path: path, base: "http://localhost"}
+	c.use(&http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return dialSocket(ctx, path)
+	}})
+	return c
+}
+
+// Connect returns a client of the daemon at an http or https URL. It does no I/O. token may be empty, and config nil.
+func Connect(address, token string, config *tls.Config) (*Client, error) {
+	u, err := url.Parse(address)
+	switch {
+	case err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || u.RawQuery != "":
+		return nil, invalid(errors.New("the server's address is not a URL with only a scheme, a host and a path"),
+			"pass one such as https://orders.example.com:8642 or http://"+DefaultListen)
+	case token != "" && u.Scheme == "http" && !isLoopback(u.Hostname()):
+		return nil, invalid(fmt.Errorf("%s would receive the token unencrypted", u.Host), "use https, or forward a local port")
+	}
+	c := &Client{base: u.Scheme + "://" + u.Host + strings.TrimSuffix(u.EscapedPath(), "/"), token: token}
+	c.use(&http.Transport{
+		Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: dialTimeout}).DialContext,
+		TLSClientConfig: config, TLSHandshakeTimeout: readTimeout,
+	})
+	return c, nil
+}
+
+func (c *Client) use(t *http.Transport) {
+	t.MaxIdleConns, t.IdleConnTimeout = 1, idleTimeout
+	noRedirect := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	c.slow = &http.Client{Transport: t.Clone(), CheckRedirect: noRedirect}
+	t.ResponseHeaderTimeout = writeTimeout
+	c.http = &http.Client{Transport: t, CheckRedirect: noRedirect}
+}
+
+// patient returns c for an operation whose time the daemon limits.
+func (c *Client) patient() *Client {
+	p := *c
+	p.http = c.slow
+	return &p
 }
 
 // Close releases connections.
-func (c *Client) Close() { c.http.CloseIdleConnections() }
+func (c *Client) Close() {
+	c.http.CloseIdleConnections()
+	c.slow.CloseIdleConnections()
+}
 
 // Status returns the pipeline as it stands.
 func (c *Client) Status(ctx context.Context) (Status, error) {
@@ -131,11 +170,7 @@ func (c *Client) Wait(ctx context.Context) error {
 	tick := time.NewTicker(every)
 	defer tick.Stop()
 	for {
-		conn, err := dialSocket(ctx, c.path)
-		switch {
-		case err == nil:
-			conn.Close() //nolint:errcheck // it was a question only
-		case isGone(err):
+		if isGone(c.ping(ctx)) {
 			return nil
 		}
 		select {
@@ -146,8 +181,27 @@ func (c *Client) Wait(ctx context.Context) error {
 	}
 }
 
+func (c *Client) ping(ctx context.Context) error {
+	if c.path != "" {
+		conn, err := dialSocket(ctx, c.path)
+		if err != nil {
+			return err
+		}
+		return conn.Close()
+	}
+	resp, err := c.do(ctx, http.MethodGet, "/healthz", "")
+	if err != nil {
+		return err
+	}
+	return resp.Body.Close()
+}
+
 func (c *Client) getJSON(ctx context.Context, path string, out any) error {
-	resp, err := c.do(ctx, http.MethodGet, path, jsonType)
+	return c.callJSON(ctx, http.MethodGet, path, out)
+}
+
+func (c *Client) callJSON(ctx context.Context, method, path string, out any) error {
+	resp, err := c.do(ctx, method, path, jsonType)
 	if err != nil {
 		return err
 	}
@@ -159,7 +213,7 @@ func (c *Client) getJSON(ctx context.Context, path string, out any) error {
 }
 
 func (c *Client) do(ctx context.Context, method, path, accept string) (*http.Response, error) {
-	req, err := http.NewRequestWithContext(ctx, method, "http://localhost"+path, http.NoBody)
+	req, err := http.NewRequestWithContext(ctx, method, c.base+path, http.NoBody)
 	if err != nil {
 		return nil, fmt.Errorf("server: %w", err)
 	}
@@ -170,8 +224,13 @@ func (c *Client) do(ctx context.Context, method, path, accept string) (*http.Res
 }
 
 func (c *Client) send(req *http.Request) (*http.Response, error) {
+	if c.token != "" {
+		req.Header.Set("Authorization", "Bearer "+c.token)
+	}
 	resp, err := c.http.Do(req)
 	switch {
+	case err != nil && isGone(err) && c.path == "":
+		return nil, fmt.Errorf("%w at %s: %w", ErrNotRunning, c.base, errors.Unwrap(err))
 	case err != nil && isGone(err):
 		return nil, fmt.Errorf("%w any more: %w", ErrNotRunning, err)
 	case err != nil:

@@ -120,10 +120,10 @@ type LedgerRefusal struct {
 func LedgerEntryOf(e *txstate.Entry) LedgerEntry {
 	out := LedgerEntry{
 		Txid: e.Txid, Attempt: e.Attempt.String(), Epoch: e.Attempt.Epoch, Attempts: e.Attempts,
-		Time: e.Time.UTC(), Committed: e.Committed.UTC(), Seed: hex(e.Seed),
+		Time: e.Time.UTC(), Committed: e.Committed.UTC(), Seed: digestText(e.Seed),
 		Records: e.Counts.Read, Rejected: e.Counts.Rejected, Late: e.Counts.Late, Future: e.Counts.Future, Dead: e.Counts.Dead,
 		Ranges: make([]LedgerRange, len(e.Ranges)), States: make([]LedgerState, len(e.States)),
-		Chain: hex(e.Chain), Reset: e.Reset, Imported: e.Imported, Migrated: e.Migrated, Build: e.Build, Arch: archOf(e.Build), Plan: hex(e.Plan),
+		Chain: digestText(e.Chain), Reset: e.Reset, Imported: e.Imported, Migrated: e.Migrated, Build: e.Build, Arch: archOf(e.Build), Plan: digestText(e.Plan),
 		Semantics: e.Semantics,
 		Took:      PhaseSecondsOf(e.Took),
 	}
@@ -133,7 +133,7 @@ func LedgerEntryOf(e *txstate.Entry) LedgerEntry {
 	for i, r := range e.Ranges {
 		out.Ranges[i] = LedgerRange{
 			Source: r.Source, Topic: r.Topic, TopicID: r.Identity, Partition: r.Number, Start: r.Start, End: r.End,
-			Records: r.Records, Bytes: r.Bytes, Digest: hex(r.Digest), EventTime: eventTime(r.EventTime),
+			Records: r.Records, Bytes: r.Bytes, Digest: digestText(r.Digest), EventTime: eventTime(r.EventTime),
 		}
 		out.Bytes += r.Bytes
 	}
@@ -150,16 +150,16 @@ func LedgerEntryOf(e *txstate.Entry) LedgerEntry {
 		out.Watermarks = append(out.Watermarks, LedgerWatermark{w.Source, eventTime(w.Time)})
 	}
 	for _, s := range e.Statics {
-		out.Statics = append(out.Statics, LedgerStatic{s.Name, s.Rows, hex(s.Digest)})
+		out.Statics = append(out.Statics, LedgerStatic{s.Name, s.Rows, digestText(s.Digest)})
 	}
 	for _, s := range e.Sinks {
-		out.Sinks = append(out.Sinks, LedgerSink{s.Sink, s.Records, hex(s.Chain)})
+		out.Sinks = append(out.Sinks, LedgerSink{s.Sink, s.Records, digestText(s.Chain)})
 	}
 	for _, r := range e.Refusals {
 		out.Refusals = append(out.Refusals, LedgerRefusal{Sink: r.Sink, State: r.State, Key: r.Key, Cause: r.Cause})
 	}
 	for i, s := range e.States {
-		out.States[i] = LedgerState{State: s.State, Writes: s.Writes, Digest: hex(s.Digest)}
+		out.States[i] = LedgerState{State: s.State, Writes: s.Writes, Digest: digestText(s.Digest)}
 	}
 	return out
 }
@@ -187,4 +187,4 @@ func archOf(build string) string {
 	return arch
 }
 
-func hex(v uint64) string { return fmt.Sprintf("%016x", v) }
+func digestText(v uint64) string { return fmt.Sprintf("%016x", v) }

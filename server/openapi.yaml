@@ -20,6 +20,14 @@ paths:
       x-role: public
       responses:
         "200": {description: OK, content: {text/html: {}, text/plain: {}}}
+  /assets/{file}:
+    get:
+      summary: A file of the console
+      x-role: public
+      parameters: [{name: file, in: path, required: true, schema: {type: string}}]
+      responses:
+        "200": {description: OK, content: {"*/*": {}}}
+        "404": {description: There is no such file, content: {text/plain: {}}}
   /healthz:
     get:
       summary: Liveness probe
@@ -32,7 +40,7 @@ paths:
       x-role: public
       responses:
         "200": {description: Batches can be processed, content: {text/plain: {}}}
-        "503": {description: One reason per line. Callers without a role get only "not ready"., content: {text/plain: {}}}
+        "503": {description: One reason per line. Callers without a role get only a code., content: {text/plain: {}}}
   /metrics:
     get:
       summary: Prometheus metrics. Public on --metrics-listen.
@@ -86,7 +94,10 @@ paths:
     get:
       summary: The status at once and then every second, and each new sample
       x-role: reader
-      x-events: {status: {$ref: "#/components/schemas/Status"}, sample: {$ref: "#/components/schemas/Sample"}}
+      x-events:
+        status: {$ref: "#/components/schemas/Status"}
+        sample: {$ref: "#/components/schemas/Sample"}
+        failure: {$ref: "#/components/schemas/Error"}
       parameters:
         - {name: partitions, in: query, description: With false the list of partitions is empty, schema: {type: boolean, default: true}}
       responses:
@@ -213,6 +224,7 @@ paths:
         - {$ref: "#/components/parameters/to"}
         - {$ref: "#/components/parameters/match"}
         - {$ref: "#/components/parameters/contains"}
+        - {$ref: "#/components/parameters/windows"}
         - {$ref: "#/components/parameters/cursor"}
         - {$ref: "#/components/parameters/until"}
         - {$ref: "#/components/parameters/limit"}
@@ -231,6 +243,7 @@ paths:
         - {$ref: "#/components/parameters/to"}
         - {$ref: "#/components/parameters/match"}
         - {$ref: "#/components/parameters/contains"}
+        - {$ref: "#/components/parameters/windows"}
         - {name: format, in: query, schema: {enum: [csv, json], default: csv}}
       responses:
         "200": {description: OK, content: {text/csv: {}, application/json: {schema: {type: array, items: {type: object}}}}}
@@ -252,6 +265,7 @@ paths:
         - {$ref: "#/components/parameters/to"}
         - {$ref: "#/components/parameters/match"}
         - {$ref: "#/components/parameters/contains"}
+        - {$ref: "#/components/parameters/windows"}
         - {$ref: "#/components/parameters/cursor"}
         - {$ref: "#/components/parameters/until"}
         - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 10000, default: 1000}}
@@ -409,6 +423,7 @@ components:
     to: {name: to, in: query, description: The next key column is less than this value, schema: {type: string}}
     match: {name: match, in: query, description: COLUMN=TEXT for any key column, schema: {type: array, items: {type: string}}}
     contains: {name: contains, in: query, description: Some key column contains this text in any case, schema: {type: string}}
+    windows: {name: windows, in: query, description: Only this many of the newest windows, schema: {type: integer}}
     cursor: {name: cursor, in: query, description: Start at this row id or `next`, schema: {type: string}}
     until: {name: until, in: query, description: End before this row id or `next`, schema: {type: string}}
   responses:
@@ -435,7 +450,7 @@ components:
         role: {enum: [none, reader, operator]}
         token_required: {type: boolean}
     Phases:
-      description: Seconds per phase of a batch
+      description: Seconds per phase of a batch. In the ledger, commit is 0, because an entry is part of its own commit.
       type: object
       required: [plan, read, process, commit]
       properties: {plan: {type: number}, read: {type: number}, process: {type: number}, commit: {type: number}}
@@ -560,7 +575,7 @@ components:
         memory_limit_bytes: {type: integer, description: 0 if there is none}
         samples: {type: array, items: {$ref: "#/components/schemas/Sample"}}
     Graph:
-      description: Totals count from the start of this process, and rates cover the last 10 s.
+      description: Totals count from when this process began to run batches, and rates cover the last 10 s.
       type: object
       required: [nodes, edges]
       properties:
@@ -580,7 +595,8 @@ components:
               rows_per_second: {type: number}
               seconds: {type: number, description: Elapsed time in this source or operator; 0 for the other kinds}
               busy: {type: number, description: Those seconds per second. The bottleneck has the highest value.}
-              bytes: {type: integer, description: A state's estimated size on disk without recent writes}
+              keys: {type: integer, description: A state's estimated number of rows; absent above about 16 million}
+              bytes: {type: integer, description: A state's estimated size}
         edges:
           type: array
           items:
@@ -783,12 +799,13 @@ components:
               timestamp: {type: string, format: date-time}
               key: {$ref: "#/components/schemas/Payload"}
               value: {$ref: "#/components/schemas/Payload"}
-              headers:
-                type: array
-                items:
-                  type: object
-                  required: [key, value]
-                  properties: {key: {type: string}, value: {$ref: "#/components/schemas/Payload"}}
+              headers: {$ref: "#/components/schemas/Headers"}
+    Headers:
+      type: array
+      items:
+        type: object
+        required: [key, value]
+        properties: {key: {type: string}, value: {$ref: "#/components/schemas/Payload"}}
     Column:
       type: object
       required: [name, type]
@@ -899,6 +916,7 @@ components:
         timestamp: {type: string, format: date-time}
         key: {$ref: "#/components/schemas/Payload"}
         value: {$ref: "#/components/schemas/Payload"}
+        headers: {$ref: "#/components/schemas/Headers"}
     RejectedRows:
       type: object
       required: [txid, rows]
@@ -915,12 +933,13 @@ components:
         rows: {type: array, items: {$ref: "#/components/schemas/RejectedRow"}}
     Savepoint:
       type: object
-      required: [name, txid, created, bytes, reason]
+      required: [name, txid, created, bytes, chain, reason]
       properties:
         name: {type: string}
         txid: {type: integer}
         created: {type: string, format: date-time}
         bytes: {type: integer}
+        chain: {type: string}
         reason: {enum: [manual, schedule, migration]}
     Savepoints:
       type: object

@@ -62,52 +62,26 @@ const (
 	maxArgs            = 16 << 20
 )
 
-func (s *Server) queries(b Answering) http.HandlerFunc {
-	return func(w http.ResponseWriter, _ *http.Request) {
-		all := b.Queries()
-		if all == nil {
-			all = []QueryInfo{}
-		}
-		s.writeJSON(w, http.StatusOK, all)
-	}
+func (s *Server) queries(b Answering, w http.ResponseWriter, _ *http.Request) {
+	s.writeJSON(w, http.StatusOK, append([]QueryInfo{}, b.Queries()...))
 }
 
-func (s *Server) call(b Answering) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		c, timeout, err := callOf(w, r)
-		if err != nil {
-			s.fail(w, err)
-			return
-		}
-		if reads := s.untilClosed(); reads.Err() != nil {
-			s.fail(w, context.Cause(reads))
-			return
-		}
-		out, ctx, done := s.reading(w, r)
-		defer done()
+func (s *Server) call(b Answering, w http.ResponseWriter, r *http.Request) {
+	c, timeout, err := callOf(w, r)
+	if err != nil {
+		s.fail(w, err)
+		return
+	}
+	s.streamRows(w, r, acceptedRows(r), func(ctx context.Context, rows RowWriter) error {
 		ctx, cancel := context.WithTimeoutCause(ctx, timeout, errLate(c.Name, timeout))
 		defer cancel()
-		_ = out.ctl.SetWriteDeadline(time.Now().Add(timeout + writeTimeout)) // as in progressWriter
-		var rows rowEncoder = &jsonRows{stream: out}
-		if r.Header.Get("Accept") == rowsType {
-			rows = &binaryRows{stream: out}
-		}
-		err = b.Call(ctx, c, rows)
+		extendWriteDeadline(w, timeout)
+		err := b.Call(ctx, c, rows)
 		if errors.Is(err, context.DeadlineExceeded) {
-			err = context.Cause(ctx)
+			return context.Cause(ctx)
 		}
-		switch {
-		case err == nil && !out.begun:
-			panic("server: Answering.Call returned without Begin")
-		case err == nil:
-			rows.end()
-		case !out.sent:
-			s.fail(w, err)
-		default:
-			s.log.Debug("query failed under way", "query", c.Name, "error", err)
-			rows.fail(err)
-		}
-	}
+		return err
+	})
 }
 
 func errLate(name string, limit time.Duration) error {
@@ -164,9 +138,9 @@ func callOf(w http.ResponseWriter, r *http.Request) (c QueryCall, timeout time.D
 	return c, timeout, nil
 }
 
-// errTooLarge is answered with status 413.
-var errTooLarge error = batch.NewError(batch.Permanent, batch.CodeConfiguration, "query",
-	fmt.Errorf("the body is larger than the limit of %d MiB (%d bytes)", maxArgs>>20, maxArgs), "send smaller arguments")
+var errTooLarge error = &statusError{http.StatusRequestEntityTooLarge, batch.NewError(
+	batch.Permanent, batch.CodeConfiguration, "query",
+	fmt.Errorf("the body is larger than the limit of %d MiB (%d bytes)", maxArgs>>20, maxArgs), "send smaller arguments")}
 
 func wrongCall(format string, args ...any) error {
 	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "query", fmt.Errorf(format, args...), "")
@@ -181,7 +155,7 @@ func (c *Client) Queries(ctx context.Context) ([]QueryInfo, error) {
 
 // Call hands the rows of a query's answer to w: see Answering.Call. Args must be given.
 func (c *Client) Call(ctx context.Context, call QueryCall, timeout time.Duration, w RowWriter) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://localhost/api/v1/queries/"+url.PathEscape(call.Name), bytes.NewReader(call.Args))
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.base+"/api/v1/queries/"+url.PathEscape(call.Name), bytes.NewReader(call.Args))
 	if err != nil {
 		return fmt.Errorf("server: %w", err)
 	}

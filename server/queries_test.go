@@ -133,7 +133,8 @@ func TestAnOversizedBodyGets413AndTheLimit(t *testing.T) {
 		req := httptest.NewRequest(http.MethodPost, "/api/v1/queries/echo", strings.NewReader(strings.Repeat(" ", maxArgs+1)))
 		req.ContentLength = length
 		resp := httptest.NewRecorder()
-		s.handler(false).ServeHTTP(resp, req)
+		req.Host, req.RemoteAddr = "localhost", "127.0.0.1:1"
+		s.Handler().ServeHTTP(resp, req)
 		if resp.Code != http.StatusRequestEntityTooLarge || !strings.Contains(resp.Body.String(), "limit of 16 MiB") {
 			t.Errorf("length %d: %d %s", length, resp.Code, resp.Body)
 		}

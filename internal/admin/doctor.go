@@ -11,11 +11,21 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/server"
 )
 
 // Examine checks the data directory, the machine and every server that the pipeline uses. The checks run concurrently,
 // and the findings are in the plan's order.
 func Examine(ctx context.Context, t *Target, timeout time.Duration) []doctor.Finding {
+	return examine(ctx, t, timeout, checkStore)
+}
+
+// ExamineRunning is Examine within the process that runs the pipeline and has the given status.
+func ExamineRunning(ctx context.Context, t *Target, st *server.Status, timeout time.Duration) []doctor.Finding {
+	return examine(ctx, t, timeout, func(context.Context, *Target) store { return runningStore("data "+t.Dir, st) })
+}
+
+func examine(ctx context.Context, t *Target, timeout time.Duration, checkData func(context.Context, *Target) store) []doctor.Finding {
 	pl := t.Plan
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -25,7 +35,7 @@ func Examine(ctx context.Context, t *Target, timeout time.Duration) []doctor.Fin
 	defer stop()
 	opened := make(chan store, 1)
 	findings := begin(opening, "data "+t.Dir, func(ctx context.Context) []doctor.Finding {
-		s := checkStore(ctx, t)
+		s := checkData(ctx, t)
 		opened <- s
 		return s.findings
 	}).wait(opening)

@@ -79,11 +79,12 @@ func (p Program) newApp(c console) *app {
 
 func (p Program) root(a *app) *cobra.Command {
 	root := &cobra.Command{
-		Use:           "tridentd",
-		Short:         "Exactly-once micro-batch pipelines",
-		Long:          "tridentd runs pipelines in batches with strictly ordered transaction ids: every record counts exactly once,\nwhatever fails, and every result can be recomputed from the offsets that made it.",
-		SilenceUsage:  true,
-		SilenceErrors: true,
+		Use:               "tridentd",
+		Short:             "Exactly-once micro-batch pipelines",
+		Long:              "tridentd runs pipelines in batches with strictly ordered transaction ids: every record counts exactly once,\nwhatever fails, and every result can be recomputed from the offsets that made it.",
+		SilenceUsage:      true,
+		SilenceErrors:     true,
+		PersistentPreRunE: readVariables,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 0 {
 				return usage.Errorf("unknown command %q; tridentd --help lists them", args[0])

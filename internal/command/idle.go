@@ -7,6 +7,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/admin"
+	"github.com/tridentd/tridentd/internal/api"
 	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -22,7 +23,7 @@ type idle struct {
 
 var _ server.Backend = (*idle)(nil)
 
-func (b *idle) Status(context.Context) server.Status { return serverStatus(b.status()) }
+func (b *idle) Status(context.Context) server.Status { return api.StatusOf(b.status()) }
 
 func (b *idle) status() engine.Status {
 	return engine.Status{

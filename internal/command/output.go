@@ -10,8 +10,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/safetext"
 	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -127,22 +127,7 @@ func (p *csvPrinter) Begin(_ batch.Txid, columns []state.Column) error {
 }
 
 func (p *csvPrinter) Row(values []value.Value) error {
-	b := p.buf[:0]
-	for i, v := range values {
-		if i > 0 {
-			b = append(b, ',')
-		}
-		s := text(v)
-		if kind := v.Kind(); !p.raw && (kind == value.String || kind == value.Bytes) && safetext.StartsFormula(s) {
-			s = safetext.FormulaGuard + s
-		}
-		if !v.IsNull() && (s == "" || strings.ContainsAny(s, ",\"\r\n") || s[0] == ' ' || s[0] == '\t') {
-			b = append(append(append(b, '"'), strings.ReplaceAll(s, `"`, `""`)...), '"')
-		} else {
-			b = append(b, s...)
-		}
-	}
-	p.buf = append(b, '\n')
+	p.buf = server.AppendCSV(p.buf[:0], values, p.raw)
 	_, err := p.w.Write(p.buf)
 	return err
 }

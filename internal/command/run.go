@@ -13,16 +13,20 @@ import (
 
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/admin"
+	"github.com/tridentd/tridentd/internal/api"
 	"github.com/tridentd/tridentd/internal/usage"
 	"github.com/tridentd/tridentd/server"
 )
 
 // Runner runs a pipeline with its HTTP interface, progress display and signal handling. Flags set its fields.
 type Runner struct {
+	// Listening, if set, is called with the URL of the API and the console once they are served.
+	Listening func(url string)
+
 	data      string
 	until     string
 	drain     bool
-	listen    string
+	listen    listenFlags
 	onStop    string
 	logLevel  string
 	logFormat string
@@ -39,9 +43,11 @@ func runCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run FILE",
 		Short: "Run a pipeline",
-		Long: "run processes batches until it is told to stop. Ctrl-C or SIGTERM: the batches in flight are finished, then it ends,\n" +
-			"within 20 seconds whatever hangs; what wasn't committed is done by the next run. A second signal ends it at once.\n" +
-			"With --until caught-up it ends by itself once every partition has reached the end that it had at the start.",
+		Long: "run processes batches until it is stopped. On Ctrl-C or SIGTERM it finishes the batches in flight and exits within\n" +
+			"20 seconds; the next run repeats whatever did not commit. A second signal ends it at once. With --until caught-up\n" +
+			"it exits once every partition has reached the end that it had at the start.\n\n" +
+			"Each flag can be set by a variable, such as TRIDENTD_TOKEN_FILE for --token-file. The exceptions are --data\n" +
+			"(TRIDENTD_DATA_DIR), and --fresh, --refill and --yes, which must not be repeated by a restart.",
 		Example: "  tridentd run flights.yaml --until caught-up",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, end := r.Listen(cmd.Context(), a.err)
@@ -55,10 +61,16 @@ func runCommand(a *app) *cobra.Command {
 	}
 	dataFlag(cmd, &r.data)
 	r.AddFlags(cmd, "info")
-	cmd.Flags().StringVar(&r.until, "until", "", "caught-up: end once every partition has reached its present end")
-	cmd.Flags().BoolVar(&r.drain, "drain", false, "with --until caught-up: close all windows in event time before ending; later records for them are late")
-	cmd.Flags().BoolVar(&r.standby, "standby", false, "wait for the pipeline's lock and data directory while another process has them, then take over; needs zookeeper with role: lock, or a ledger in postgres")
-	cmd.Flags().StringVar(&r.onStop, "on-stop", "exit", "after a stop that a restart won't mend: exit, or hold (stay up, /readyz names the cause)")
+	withVariables(cmd, func() {
+		flags := cmd.Flags()
+		flags.StringVar(&r.until, "until", "", "caught-up: exit once every partition has reached its present end")
+		flags.BoolVar(&r.drain, "drain", false,
+			"with --until caught-up: close all event-time windows before exiting; later records for them are late")
+		flags.BoolVar(&r.standby, "standby", false, "wait while another process holds the pipeline's lock and data "+
+			"directory, then take over; needs zookeeper with role: lock, or a ledger in postgres")
+		flags.StringVar(&r.onStop, "on-stop", "exit",
+			"after a failure that a restart does not fix: exit, or hold (stay up, and report the cause)")
+	})
 	return cmd
 }
 
@@ -67,11 +79,16 @@ func (r *Runner) AddFlags(cmd *cobra.Command, logLevel string) {
 	cmd.Flags().BoolVar(&r.fresh, "fresh", false, "start over if the data directory is empty, although the pipeline's consumer group or ZooKeeper says that it has run; empties the tables of external states")
 	cmd.Flags().StringSliceVar(&r.refill, "refill", nil, "first overwrite the external tables of these states with the store's rows")
 	cmd.Flags().BoolVar(&r.yes, "yes", false, "let --fresh and --refill destroy rows that the store does not hold")
-	cmd.Flags().StringVar(&r.listen, "listen", "", "loopback address of the HTTP interface, or off (default "+server.DefaultListen+", or the next free port)")
-	cmd.Flags().StringVar(&r.logLevel, "log-level", logLevel, "trace, debug, info, warn or error")
-	cmd.Flags().StringVar(&r.logFormat, "log-format", "text", "text or json")
-	cmd.Flags().Float64Var(&r.twice, "check-determinism", 0, "compute this share of the batches, 0 to 1, twice before they commit, and stop at the first that comes out otherwise")
-	cmd.Flags().IntVar(&r.procs, "procs", 0, "how many partitions and shards are worked on at once (default: GOMAXPROCS); no result depends on it")
+	withVariables(cmd, func() {
+		r.listen.add(cmd)
+		flags := cmd.Flags()
+		flags.StringVar(&r.logLevel, "log-level", logLevel, "trace, debug, info, warn or error")
+		flags.StringVar(&r.logFormat, "log-format", "text", "text or json")
+		flags.Float64Var(&r.twice, "check-determinism", 0,
+			"compute this fraction of the batches (0 to 1) twice before they commit, and stop if the results differ")
+		flags.IntVar(&r.procs, "procs", 0,
+			"how many partitions and shards are processed at once (default: GOMAXPROCS); no result depends on it")
+	})
 }
 
 // Check validates the flags.
@@ -97,7 +114,7 @@ func (r *Runner) Check() error {
 	if !(r.twice >= 0 && r.twice <= 1) {
 		return usage.Errorf("--check-determinism %v: it is a share of the batches, between 0 and 1", r.twice)
 	}
-	return usage.Wrap(server.CheckListen(r.listen))
+	return usage.Wrap(r.listen.config().Check())
 }
 
 func (r *Runner) logger(w io.Writer) hclog.Logger {
@@ -133,21 +150,19 @@ func (r *Runner) Run(ctx context.Context, t *admin.Target, s *Stopper, stderr io
 	}
 	boundHeap(h.MemoryLimit())
 	s.passOn(h)
-	b := &backend{h: h, queries: admin.NewQueries(t.Plan), stop: s.Stop}
-	cfg := server.Config{Backend: b, Metrics: reg, Listen: r.listen, Dir: h.Dir(), Logger: log}
+	b, socketDir := api.New(h, s.Stop), h.Dir()
+	defer b.Close()
 	if h.OpensLate() {
-		cfg.Dir = "" // the socket there is the leader's
+		socketDir = "" // the socket there is the leader's
 	}
-	serving, err := server.Start(cfg)
+	serving, err := r.serve(b, reg, socketDir, log)
 	if err != nil {
 		h.Drain()
 		bar.stop()
 		return runError(errors.Join(err, h.Wait()))
 	}
 	door.serve(serving, h.Dir(), h.OpensLate())
-	if addr := serving.Addr(); addr != "" {
-		log.Info("listening", "url", "http://"+addr)
-	}
+	defer notifySystemd(h.Status, s.asked, log)()
 
 	go bar.follow(h)
 	go watchLag(h, growing, log)
@@ -178,15 +193,16 @@ func (r *Runner) hold(ctx context.Context, t *admin.Target, s *Stopper, log hclo
 	b := &idle{target: t, began: time.Now(), why: err, stop: s.Stop}
 	reg := prometheus.NewRegistry()
 	reg.MustRegister(engine.NewMetrics(t.Pipeline.Name(), b.status))
-	cfg := server.Config{Backend: b, Metrics: reg, Listen: r.listen, Logger: log}
+	socketDir := ""
 	if info, serr := os.Stat(t.Dir); serr == nil && info.IsDir() {
-		cfg.Dir = t.Dir // for the socket
+		socketDir = t.Dir
 	}
-	srv, serr := server.Start(cfg)
+	srv, serr := r.serve(b, reg, socketDir, log)
 	if serr != nil {
 		return errors.Join(err, serr)
 	}
-	log.Error("not started, for good; staying up until told to end", "error", err, "url", "http://"+srv.Addr())
+	log.Error("not started, for good; staying up until told to end", "error", err, "url", srv.URL())
+	defer notifySystemd(b.status, s.asked, log)()
 	<-s.asked
 	closeServer(ctx, srv, log)
 	return err

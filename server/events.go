@@ -1,0 +1,141 @@
+package server
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+)
+
+const (
+	statusEvery  = time.Second
+	changesEvery = 250 * time.Millisecond
+	// heartbeat keeps proxies from closing a quiet stream.
+	heartbeat = 15 * time.Second
+)
+
+// eventStream sends server-sent events.
+type eventStream struct {
+	s     *Server
+	w     http.ResponseWriter
+	r     *http.Request
+	begun bool
+}
+
+// streamEvents calls f, whose context also ends with until. An error of f is the response if f has sent nothing, and
+// otherwise the last event.
+func (s *Server) streamEvents(until context.Context, w http.ResponseWriter, r *http.Request,
+	f func(context.Context, *eventStream) error,
+) {
+	release, err := acquire(s.costs.streams)
+	if err != nil {
+		s.fail(w, err)
+		return
+	}
+	defer release()
+	ctx, cancel := endingWith(r.Context(), until)
+	defer cancel()
+	out := &eventStream{s: s, w: w, r: r}
+	if err = f(ctx, out); out.begun {
+		_ = out.write(event("failure", ErrorStatusOf(err, time.Time{}))) // the client may have gone
+	} else {
+		s.fail(w, err)
+	}
+}
+
+func event(name string, data any) string {
+	text, err := json.Marshal(data)
+	if err != nil {
+		panic(fmt.Sprintf("server: %T as JSON: %v", data, err))
+	}
+	return fmt.Sprintf("event: %s\ndata: %s\n\n", name, text)
+}
+
+// send writes text if the client is still authorized, so that removing a token ends its streams.
+func (e *eventStream) send(text string) error {
+	if role := e.s.role(e.r); role < RoleReader {
+		return e.s.guard.refusal(role, RoleReader)
+	}
+	return e.write(text)
+}
+
+func (e *eventStream) write(text string) error {
+	if !e.begun {
+		e.begun = true
+		e.w.Header().Set("Content-Type", "text/event-stream")
+		e.w.Header().Set("X-Accel-Buffering", "no") // for nginx
+	}
+	extendWriteDeadline(e.w, heartbeat)
+	if _, err := e.w.Write([]byte(text)); err != nil {
+		return err
+	}
+	return http.NewResponseController(e.w).Flush()
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+func (s *Server) events(w http.ResponseWriter, r *http.Request) {
+	s.streamEvents(s.closing, w, r, func(ctx context.Context, out *eventStream) error {
+		p := paramsOf(r)
+		partitions := p.choice("partitions", "true", "false") != "false"
+		monitor, _ := s.backend.(Monitor)
+		sampled, err := time.Now(), p.err
+		for err == nil {
+			st := s.currentStatus(ctx)
+			if !partitions {
+				st.Partitions = []PartitionStatus{}
+			}
+			text := event("status", st)
+			if monitor != nil {
+				for _, sample := range monitor.History(sampled).Samples {
+					text, sampled = text+event("sample", sample), sample.Time
+				}
+			}
+			if err = out.send(text); err == nil {
+				err = sleep(ctx, statusEvery)
+			}
+		}
+		return err
+	})
+}
+
+func (s *Server) changes(b Browser, w http.ResponseWriter, r *http.Request) {
+	s.streamEvents(s.untilClosed(), w, r, func(ctx context.Context, out *eventStream) error {
+		p := paramsOf(r)
+		sel, limit := p.selection(), int(p.number("limit", 1000, 1, MaxLimit))
+		if p.err != nil {
+			return p.err
+		}
+		feed, err := b.Watch(ctx, sel, limit)
+		if err != nil {
+			return err
+		}
+		defer feed.Close()
+		for {
+			waiting, cancel := context.WithTimeout(ctx, heartbeat)
+			changes, err := feed.Next(waiting)
+			cancel()
+			switch {
+			case err == nil:
+				err = out.send(event("changes", changes))
+			case errors.Is(err, context.DeadlineExceeded):
+				err = out.send(":\n\n")
+			}
+			if err == nil {
+				err = sleep(ctx, changesEvery)
+			}
+			if err != nil {
+				return err
+			}
+		}
+	})
+}
