@@ -94,7 +94,7 @@ func TestQueries(t *testing.T) {
 		}
 	}
 	plain := start(t, Config{Backend: newBackend(), Listen: "127.0.0.1:0"})
-	if resp, _ := get(t, plain, "/api/v1/queries"); resp.StatusCode != http.StatusNotFound {
+	if resp, _ := get(t, plain, "/api/v1/queries"); resp.StatusCode != http.StatusServiceUnavailable {
 		t.Errorf("a backend that answers none: %s", resp.Status)
 	}
 }
