@@ -156,3 +156,40 @@ func ExampleJoinWindows() {
 	// Output:
 	// 1: a@20 a@29
 }
+
+// Each login with the number of logins in the last ten seconds, and the one before it.
+func ExampleOver() {
+	type Recent struct {
+		N        int64
+		Previous *string
+	}
+	show(func(p *engine.Pipeline) engine.Stream[string] {
+		byUser := engine.GroupBy(timedWords(p, "logins", 0), initial)
+		recent := engine.Over[Recent](byUser, "recent", engine.Frame{Range: 10 * time.Second},
+			engine.Count[string]("n"), engine.Lag("previous", 1, func(login string) string { return login }))
+		return engine.Map(recent, func(r engine.Framed[string, Recent]) string {
+			if r.Value.Previous == nil {
+				return r.Row + " is the first"
+			}
+			return fmt.Sprintf("%s after %s, %d recently", r.Row, *r.Value.Previous, r.Value.N)
+		})
+	}, feed{"logins": {"a@5", "a@1", "a@30", "a@40"}}, feed{"logins": {"a@50"}})
+	// Output:
+	// 2: a@1 is the first
+	// 2: a@5 after a@1, 2 recently
+	// 2: a@30 after a@5, 1 recently
+}
+
+// A running total for each customer. Changing the first order corrects the total of the second.
+func ExampleOverRows() {
+	show(func(p *engine.Pipeline) engine.Stream[engine.Framed[Order, int64]] {
+		byID := engine.Ascending(func(o Order) string { return o.ID })
+		return engine.NewValues(engine.OverRows[int64](engine.GroupRows(currentOrders(p), customerOf), "running",
+			byID, engine.Frame{}, engine.Sum("total", amountOf)))
+	}, feed{"orders": {"o1 ann 30", "o2 ann 20"}}, feed{"orders": {"o1 ann 5"}})
+	// Output:
+	// 1: {Row:{ID:o1 Customer:ann Amount:30} Value:30}
+	// 1: {Row:{ID:o2 Customer:ann Amount:20} Value:50}
+	// 2: {Row:{ID:o1 Customer:ann Amount:5} Value:5}
+	// 2: {Row:{ID:o2 Customer:ann Amount:20} Value:25}
+}

@@ -1,11 +1,14 @@
 package engine
 
 import (
+	"math"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/changelog"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/internal/windowop"
+	"github.com/tridentd/tridentd/state"
 )
 
 // Updating is a stream whose rows can be replaced and deleted, like those of a table or an aggregate. An operator that
@@ -101,17 +104,24 @@ func follow[R any](s *stateRows, decode func(stateRow) (R, error)) Updating[R] {
 	}
 	rows := s.exchange.Rows()
 	rows.Emit, rows.Mergeable = rows.Emit|plan.EmitUpdates|plan.EmitDeletes, false
+	if s.keyed != nil || rows.Schema.Window != nil {
+		rows.Emit |= plan.EmitCloses
+	}
 	s.stage(step)
 	from := newProducer(s.exchange, slices.Index(s.p.exchanges, s.exchange), rows.Schema.Key)
 	s.rows.outs = append(s.rows.outs, func(b *builder) push[stateRow] {
 		next := out.n.build(b)
 		var key, buf []byte
 		return func(rc *rec, row stateRow) {
-			if row.kind != windowop.Update && row.kind != windowop.Merged {
+			if row.kind == windowop.Late {
 				return
 			}
 			if key = append(key[:0], rc.key...); s.keyed != nil { // the exchange's key lacks the window
 				key = row.span.appendKey(key)
+			}
+			if row.kind == windowop.Final {
+				from.notify(rc, key, changelog.AppendFinal(nil, forgetAt(rc, rows.Schema.Window)), &buf)
+				return
 			}
 			id := from.changed(rc, key, &buf)
 			if row.kind == windowop.Merged || row.cells == nil {
@@ -126,6 +136,17 @@ func follow[R any](s *stateRows, decode func(stateRow) (R, error)) Updating[R] {
 	})
 	s.p.describe("  %s", step)
 	return updatingOf(out, from)
+}
+
+// forgetAt returns the batch time at which the operators downstream may forget a row of a window that has just closed.
+// A tumbling or sliding window in event time can reopen when a source is added, so its rows are remembered for as long
+// as the aggregate keeps them. w is nil for sessions and count windows.
+func forgetAt(rc *rec, w *state.Window) int64 {
+	now := rc.tc.Batch.Time.UnixNano()
+	if w == nil || w.ByBatch {
+		return now
+	}
+	return now + min(w.Retention, math.MaxInt64-max(now, 0))
 }
 
 // appendKey appends the bounds of a session or a count window.

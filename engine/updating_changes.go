@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/changelog"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/state"
@@ -35,8 +36,8 @@ func Changes[T any](u Updating[T], name string) Stream[Change[T]] {
 }
 
 // Upserts returns one change for each key whose row a batch has changed: an [OpUpsert] with the new row, or an
-// [OpDelete] if the key no longer has one. No two current rows of u may have the same key. The current rows are stored
-// in the state name.inputs.
+// [OpDelete] if the key no longer has one. While several rows have the same key, the newest counts. The current rows are
+// stored in a state called name.
 func Upserts[K comparable, T any](u Updating[T], name string, key func(T) K) Stream[Change[T]] {
 	o := newOperator(name, inputOf(u.s))
 	keys, err := value.KeyOf[K]()
@@ -54,11 +55,13 @@ func changesOf[T any](u Updating[T], o *operator, columns []state.Column, key en
 		o.p.errorf("%s: %w", o.name, err)
 		return outputOf[Change[T]](o)
 	}
-	step, insert := "changes", OpInsert
+	step, insert, rows := "changes", OpInsert, storedColumns[T]("row")
+	o.retract(u.producers, slices.Concat(columns, rows))
 	if len(columns) > 0 {
 		step, insert = "upserts by "+columnNames(columns), OpUpsert
+		o.keepRows(columns, rows)
+		o.e.Operator = func() plan.Operator { return new(changelog.Upsert) }
 	}
-	o.retract(u.producers, slices.Concat(columns, storedColumns[T]("row")))
 	o.add(step)
 	o.defineStates()
 	sendChanges(u, o, key, wireEncoder(wire))
@@ -67,9 +70,6 @@ func changesOf[T any](u Updating[T], o *operator, columns []state.Column, key en
 		changes, err := changelog.ReadChanges(nil, deltas)
 		if err != nil {
 			return err
-		}
-		if insert == OpUpsert {
-			changes = []changelog.Change{deciding(changes)}
 		}
 		for _, c := range changes {
 			change := Change[T]{Op: insert}
@@ -86,16 +86,6 @@ func changesOf[T any](u Updating[T], o *operator, columns []state.Column, key en
 	return out
 }
 
-// deciding returns the last insert of a key or, if there is none, its last retraction.
-func deciding(changes []changelog.Change) changelog.Change {
-	for _, c := range slices.Backward(changes) {
-		if !c.Retract {
-			return c
-		}
-	}
-	return changes[len(changes)-1]
-}
-
 // UpsertTarget is a [Target] that keeps one row for each key and can delete it, such as an SQL table with a key or a
 // Kafka topic with keyed records.
 type UpsertTarget[T any] interface {
@@ -106,8 +96,8 @@ type UpsertTarget[T any] interface {
 }
 
 // UpsertTo keeps a target equal to the current rows of u. Each batch sends one record for each of the target's keys
-// whose row has changed: the new row, or a delete (a tombstone in Kafka). No two current rows of u may have the same
-// key. Delivery is as in [To]. The current rows are stored in the state name.sink.inputs.
+// whose row has changed: the new row, or a delete (a tombstone in Kafka). While several rows have the same key, the
+// newest counts. Delivery is as in [To]. The current rows are stored in the state name.sink.
 func UpsertTo[T any](u Updating[T], name string, target UpsertTarget[T]) {
 	encodeDelete, err := target.DeleteEncoder()
 	if err != nil {

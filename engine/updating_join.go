@@ -7,59 +7,62 @@ import (
 	"github.com/tridentd/tridentd/internal/changelog"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/state"
 )
 
 // JoinRows returns f of each pair of current rows of a and b that have equal keys: an inner join without a time bound.
 // A change on either side updates the result. Null keys are equal to each other, as in [GroupBy].
 //
 // The operator's state is called name. It holds each row until it is retracted, so it grows without bound if a side is
-// append-only. The interval joins ([Join]) keep rows only for a time.
+// append-only. With a ttl, a row is kept at most that long after its last change. Expiry retracts the row's results,
+// except in an inner join of append-only streams, whose pairs stay.
 func JoinRows[K comparable, A, B, R any](
-	a Updating[A], b Updating[B], name string, keyA func(A) K, keyB func(B) K, f func(a A, b B) R,
+	a Updating[A], b Updating[B], name string, keyA func(A) K, keyB func(B) K, f func(a A, b B) R, ttl ...Expiry,
 ) Updating[R] {
 	j := rowJoin[A, B, R]{kind: "inner", pairs: true, f: func(a *A, b *B) R { return f(*a, *b) }}
-	return joinRows(j, a, b, name, keyA, keyB)
+	return joinRows(j, a, b, name, keyA, keyB, ttl)
 }
 
 // LeftJoinRows is [JoinRows] that also keeps each row of a while b has no match for it. f then receives nil.
 func LeftJoinRows[K comparable, A, B, R any](
-	a Updating[A], b Updating[B], name string, keyA func(A) K, keyB func(B) K, f func(a A, b *B) R,
+	a Updating[A], b Updating[B], name string, keyA func(A) K, keyB func(B) K, f func(a A, b *B) R, ttl ...Expiry,
 ) Updating[R] {
 	j := rowJoin[A, B, R]{kind: "left", pairs: true, outer: [2]bool{true, false}}
 	j.f = func(a *A, b *B) R { return f(*a, b) }
-	return joinRows(j, a, b, name, keyA, keyB)
+	return joinRows(j, a, b, name, keyA, keyB, ttl)
 }
 
 // RightJoinRows is [JoinRows] that also keeps each row of b while a has no match for it. f then receives nil.
 func RightJoinRows[K comparable, A, B, R any](
-	a Updating[A], b Updating[B], name string, keyA func(A) K, keyB func(B) K, f func(a *A, b B) R,
+	a Updating[A], b Updating[B], name string, keyA func(A) K, keyB func(B) K, f func(a *A, b B) R, ttl ...Expiry,
 ) Updating[R] {
 	j := rowJoin[A, B, R]{kind: "right", pairs: true, outer: [2]bool{false, true}}
 	j.f = func(a *A, b *B) R { return f(a, *b) }
-	return joinRows(j, a, b, name, keyA, keyB)
+	return joinRows(j, a, b, name, keyA, keyB, ttl)
 }
 
 // FullJoinRows is [JoinRows] that also keeps the rows of both sides that have no match. f receives nil for the other.
 func FullJoinRows[K comparable, A, B, R any](
-	a Updating[A], b Updating[B], name string, keyA func(A) K, keyB func(B) K, f func(a *A, b *B) R,
+	a Updating[A], b Updating[B], name string, keyA func(A) K, keyB func(B) K, f func(a *A, b *B) R, ttl ...Expiry,
 ) Updating[R] {
-	return joinRows(rowJoin[A, B, R]{kind: "full", pairs: true, outer: [2]bool{true, true}, f: f}, a, b, name, keyA, keyB)
+	j := rowJoin[A, B, R]{kind: "full", pairs: true, outer: [2]bool{true, true}, f: f}
+	return joinRows(j, a, b, name, keyA, keyB, ttl)
 }
 
 // SemiJoinRows keeps each row of a while b has a row with the same key, like EXISTS in SQL. See [JoinRows].
 func SemiJoinRows[K comparable, A, B any](
-	a Updating[A], b Updating[B], name string, keyA func(A) K, keyB func(B) K,
+	a Updating[A], b Updating[B], name string, keyA func(A) K, keyB func(B) K, ttl ...Expiry,
 ) Updating[A] {
 	j := rowJoin[A, B, A]{kind: "semi", semi: true, f: func(a *A, _ *B) A { return *a }}
-	return joinRows(j, a, b, name, keyA, keyB)
+	return joinRows(j, a, b, name, keyA, keyB, ttl)
 }
 
 // AntiJoinRows keeps each row of a while b has no row with the same key, like NOT EXISTS in SQL. See [JoinRows].
 func AntiJoinRows[K comparable, A, B any](
-	a Updating[A], b Updating[B], name string, keyA func(A) K, keyB func(B) K,
+	a Updating[A], b Updating[B], name string, keyA func(A) K, keyB func(B) K, ttl ...Expiry,
 ) Updating[A] {
 	j := rowJoin[A, B, A]{kind: "anti", outer: [2]bool{true, false}, f: func(a *A, _ *B) A { return *a }}
-	return joinRows(j, a, b, name, keyA, keyB)
+	return joinRows(j, a, b, name, keyA, keyB, ttl)
 }
 
 // rowJoin is a kind of join. pairs, outer and semi are as in changelog.Join.
@@ -71,7 +74,7 @@ type rowJoin[A, B, R any] struct {
 }
 
 func joinRows[K comparable, A, B, R any](
-	j rowJoin[A, B, R], a Updating[A], b Updating[B], name string, keyA func(A) K, keyB func(B) K,
+	j rowJoin[A, B, R], a Updating[A], b Updating[B], name string, keyA func(A) K, keyB func(B) K, ttl []Expiry,
 ) Updating[R] {
 	o := newOperator(name, inputOf(a.s), inputOf(b.s))
 	keys, errKeys := value.KeyOf[K]()
@@ -87,17 +90,26 @@ func joinRows[K comparable, A, B, R any](
 		o.p.errorf("join %s: %w", name, err)
 		return updatingOf(outputOf[identified[R]](o))
 	}
+	x := o.expiry(ttl)
+	if x.after > 0 {
+		rows = append(rows, state.Column{Name: "expiring"})
+	}
 	o.retract(unionOf(a.producers, b.producers), slices.Concat(keys.Columns(), rows))
 	o.keepRows(keys.Columns(), rows)
-	o.e.Operator = func() plan.Operator { return &changelog.Join{Pairs: j.pairs, Outer: j.outer, Semi: j.semi} }
-	o.add(j.kind + " join on " + columnNames(keys.Columns()))
+	o.setClock(x)
+	o.add(j.kind + " join on " + columnNames(keys.Columns()) + x.text())
 	o.defineStates()
-	sendChanges(a, o, keyEncoder(keys, keyA), sideEncoder(0, wireA))
-	sendChanges(b, o, keyEncoder(keys, keyB), sideEncoder(1, wireB))
+	sendChanges(a, o, keyEncoder(keys, keyA), sideEncoder(o, x, 0, wireA))
+	sendChanges(b, o, keyEncoder(keys, keyB), sideEncoder(o, x, 1, wireB))
 
-	out := updatingOf(outputOf[identified[R]](o))
-	if o.retractor != nil || j.outer != [2]bool{} {
-		out.producers = []*producer{newProducer(o.e, o.index, slices.Concat(keys.Columns(), rows))}
+	out, from := updatingOf(outputOf[identified[R]](o)), newProducer(o.e, o.index, slices.Concat(keys.Columns(), rows))
+	if o.retractor != nil || j.outer != [2]bool{} || j.semi && x.after > 0 {
+		out.producers = []*producer{from}
+	}
+	o.e.Operator = func() plan.Operator {
+		return &changelog.Join{
+			Pairs: j.pairs, Outer: j.outer, Semi: j.semi, TTL: int64(x.after), AppendOnly: len(from.followers) == 0,
+		}
 	}
 	stageOf(o.e, out.s, func(t *operatorTask[identified[R]], key, encoded []byte) error {
 		joined, err := changelog.ReadJoined(encoded)
@@ -105,12 +117,15 @@ func joinRows[K comparable, A, B, R any](
 			return err
 		}
 		var r identified[R]
-		for _, from := range out.producers {
+		if len(from.followers) > 0 {
 			t.identity = joined.AppendIdentity(append(t.identity[:0], key...))
 			r.ID = from.changed(&t.rc, t.identity, &t.buf)
 		}
 		if joined.Deleted {
 			return nil
+		}
+		if x.after > 0 {
+			joined.DropStamps()
 		}
 		left, errLeft := decodeSide(wireA, joined.Numbers[0] > 0, joined.Rows[0])
 		right, errRight := decodeSide(wireB, joined.Numbers[1] > 0, joined.Rows[1])
@@ -123,9 +138,15 @@ func joinRows[K comparable, A, B, R any](
 }
 
 // sideEncoder encodes a row of changelog.Join. Without a wire the row has no fields.
-func sideEncoder[T any](side byte, wire *value.Wire[T]) encoder[T] {
-	return func(_ *rec, dst []byte, row T) ([]byte, error) {
-		if dst = append(dst, side); wire == nil {
+func sideEncoder[T any](o *operator, x Expiry, side byte, wire *value.Wire[T]) encoder[T] {
+	return func(rc *rec, dst []byte, row T) ([]byte, error) {
+		switch dst = append(dst, side); {
+		case x.byEventTime(): // a late row counts as of the watermark
+			dst = changelog.AppendJoinStamp(dst, max(rc.time, int64(rc.tc.Watermark(o.e.State.TimeSources))))
+		case x.after > 0:
+			dst = changelog.AppendJoinStamp(dst, rc.tc.Batch.Time.UnixNano())
+		}
+		if wire == nil {
 			return dst, nil
 		}
 		return wire.Append(dst, &row)

@@ -35,14 +35,18 @@ func newProducer(e *plan.Exchange, index int, key []state.Column) *producer {
 // changed notifies the followers that the row with the given key has been replaced or deleted, and returns the row's
 // identity. buf is the task's scratch space.
 func (p *producer) changed(rc *rec, key []byte, buf *[]byte) identity {
-	id := identity{p.id, key}
+	p.notify(rc, key, nil, buf)
+	return identity{p.id, key}
+}
+
+// notify sends a delta of changelog.Retractor for a row to the followers.
+func (p *producer) notify(rc *rec, key, delta []byte, buf *[]byte) {
 	for _, r := range p.followers {
-		*buf = r.appendKey((*buf)[:0], id)
-		if err := rc.tc.Out[r.index].Add(*buf, nil); err != nil {
+		*buf = r.appendKey((*buf)[:0], identity{p.id, key})
+		if err := rc.tc.Out[r.index].Add(*buf, delta); err != nil {
 			rc.fail(tooLarge(p.name, err))
 		}
 	}
-	return id
 }
 
 // unionOf returns the producers of a and b. Two of them have the same id if they start at the same state.
@@ -273,6 +277,14 @@ func decodeWire[T any](wire *value.Wire[T], b []byte) (v T, err error) {
 		err = fmt.Errorf("%d bytes after a %T", len(b), v)
 	}
 	return v, err
+}
+
+// skipValues returns what follows the first n values of a row.
+func skipValues(row []byte, n int) (_ []byte, err error) {
+	for ; n > 0 && err == nil; n-- {
+		_, row, err = value.ViewBinary(row)
+	}
+	return row, err
 }
 
 // storedColumns describes how value.Wire lays out a T, so that stored rows are never read as another type.

@@ -1,47 +1,15 @@
 package engine
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/tridentd/tridentd/internal/changelog"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/state"
 )
-
-// Order is one sort key of [TopN]: see [Ascending] and [Descending].
-type Order[T any] struct {
-	descending bool
-	columns    []state.Column
-	encode     func(dst []byte, row T) ([]byte, error)
-	err        error
-}
-
-// Ascending puts the rows with the least value of f first. V is a type that [GroupBy] accepts as a key. Null is less
-// than any other value, and a struct is compared field by field.
-func Ascending[T any, V comparable](f func(T) V) Order[T] {
-	if _, err := value.KeyOf[V](); err != nil { // a row could also hold JSON text, which has no useful order
-		return Order[T]{err: err}
-	}
-	codec, err := value.RowOf[V]()
-	if err != nil {
-		return Order[T]{err: err}
-	}
-	return Order[T]{
-		columns: codec.Columns(),
-		encode:  func(dst []byte, row T) ([]byte, error) { return codec.Encode(dst, f(row)) },
-	}
-}
-
-// Descending is the reverse of [Ascending].
-func Descending[T any, V comparable](f func(T) V) Order[T] {
-	o := Ascending(f)
-	o.descending = true
-	return o
-}
 
 // Ranked is a result of [TopN].
 type Ranked[T any] struct {
@@ -54,11 +22,11 @@ type Ranked[T any] struct {
 // on the order of arrival.
 //
 // The operator's state is called name. It holds all current rows, or only n for each group if the input is append-only.
-func TopN[K comparable, T any](g GroupedRows[K, T], name string, n int, order ...Order[T]) Updating[Ranked[T]] {
+func TopN[K comparable, T any](g GroupedRows[K, T], name string, n int, order Order[T]) Updating[Ranked[T]] {
 	o := newOperator(name, inputOf(g.u.s))
 	wire, err := value.WireOf[T]()
-	if err == nil {
-		err = checkOrder(n, order)
+	if err = cmp.Or(err, order.check()); n < 1 {
+		err = fmt.Errorf("n is %d; it must be at least 1", n)
 	}
 	if err != nil {
 		o.p.errorf("TopN %s: %w", name, err)
@@ -66,30 +34,18 @@ func TopN[K comparable, T any](g GroupedRows[K, T], name string, n int, order ..
 	if err != nil || g.codec == nil {
 		return updatingOf(outputOf[identified[Ranked[T]]](o))
 	}
-	var descending []bool
-	var texts []string
-	for _, by := range order {
-		for _, c := range by.columns {
-			if by.descending {
-				c.Type += " desc"
-			}
-			descending, texts = append(descending, by.descending), append(texts, c.Type)
-		}
-	}
-	key, step := g.codec.Columns(), fmt.Sprintf("first %d by %s", n, strings.Join(texts, ", "))
+	key, step := g.codec.Columns(), fmt.Sprintf("first %d by %s", n, order.text())
 	rows := append(storedColumns[T]("row"), state.Column{Name: step})
 	o.retract(g.u.producers, slices.Concat(key, rows))
 	o.keepRows(key, rows)
 	o.e.Operator = func() plan.Operator {
-		return &changelog.TopN{N: n, Descending: descending, AppendOnly: o.retractor == nil}
+		return &changelog.TopN{N: n, Descending: order.descending, AppendOnly: o.retractor == nil}
 	}
 	o.add(step + " per " + columnNames(key))
 	o.defineStates()
 	sendChanges(g.u, o, keyEncoder(g.codec, g.key), func(_ *rec, dst []byte, row T) (_ []byte, err error) {
-		for _, by := range order {
-			if dst, err = by.encode(dst, row); err != nil {
-				return dst, err
-			}
+		if dst, err = order.encode(dst, row); err != nil {
+			return dst, err
 		}
 		return wire.Append(dst, &row)
 	})
@@ -105,10 +61,8 @@ func TopN[K comparable, T any](g GroupedRows[K, T], name string, n int, order ..
 		if r.Row == nil {
 			return nil
 		}
-		for range descending {
-			if _, r.Row, err = value.ViewBinary(r.Row); err != nil {
-				return err
-			}
+		if r.Row, err = skipValues(r.Row, len(order.types)); err != nil {
+			return err
 		}
 		row, err := decodeWire(wire, r.Row)
 		if err == nil {
@@ -117,19 +71,4 @@ func TopN[K comparable, T any](g GroupedRows[K, T], name string, n int, order ..
 		return err
 	})
 	return updatingOf(out, from)
-}
-
-func checkOrder[T any](n int, order []Order[T]) error {
-	if n < 1 {
-		return fmt.Errorf("n is %d; it must be at least 1", n)
-	}
-	for _, by := range order {
-		if by.err != nil {
-			return by.err
-		}
-	}
-	if len(order) == 0 || slices.ContainsFunc(order, func(by Order[T]) bool { return by.encode == nil }) {
-		return errors.New("it has no order; pass engine.Ascending or engine.Descending")
-	}
-	return nil
 }

@@ -1,0 +1,191 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/changelog"
+	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/state"
+)
+
+// Measure is an aggregate function that can retract a row, for [AggregateRows], [Over] and [OverRows]. The name that it
+// is given is that of its column. The aggregations of package agg cannot retract, so they are a different type.
+type Measure[T any] struct {
+	column    state.Column
+	function  changelog.Function
+	arguments []func(dst []byte, row T) ([]byte, error)
+	where     func(T) bool // nil for all rows
+	err       error
+}
+
+// Where restricts the measure to the rows for which f is true, like FILTER (WHERE ...) in SQL. The measure's own
+// functions are not called for the others, so f can guard a nil pointer.
+func (m Measure[T]) Where(f func(T) bool) Measure[T] {
+	if m.function.Name == "count" {
+		m.function = changelog.Function{Name: "count_if", Type: "bool", Args: 1}
+		m.arguments = append(m.arguments, func(dst []byte, _ T) ([]byte, error) {
+			return value.AppendBinary(dst, value.BoolOf(true)), nil
+		})
+	}
+	earlier := m.where
+	if m.where = f; earlier != nil {
+		m.where = func(row T) bool { return earlier(row) && f(row) }
+	}
+	return m
+}
+
+func checkMeasures[T any](measures []Measure[T]) error {
+	if len(measures) == 0 {
+		return errors.New("it has no measure; pass one such as engine.Count")
+	}
+	for i, m := range measures {
+		switch {
+		case m.err != nil:
+			return m.err
+		case m.function.Name == "":
+			return errors.New("a measure is the zero value; make it with a function such as engine.Count")
+		case slices.ContainsFunc(measures[:i], func(o Measure[T]) bool { return o.column.Name == m.column.Name }):
+			return fmt.Errorf("two measures are named %q", m.column.Name)
+		}
+	}
+	return nil
+}
+
+func describeMeasures[T any](measures []Measure[T]) (functions []changelog.Function, columns []state.Column) {
+	for _, m := range measures {
+		functions, columns = append(functions, m.function), append(columns, m.column)
+	}
+	return functions, columns
+}
+
+// appendArguments appends the arguments that a row has for each measure.
+func appendArguments[T any](dst []byte, measures []Measure[T], row T) (_ []byte, err error) {
+	for i := range measures {
+		m := &measures[i]
+		skip := m.where != nil && !m.where(row)
+		for _, argument := range m.arguments {
+			if skip {
+				dst = value.AppendBinary(dst, value.NullValue())
+			} else if dst, err = argument(dst, row); err != nil {
+				return dst, fmt.Errorf("%s: %w", m.column.Name, err)
+			}
+		}
+	}
+	return dst, nil
+}
+
+// measureLike returns a measure, as yet without arguments, that has the column and the cells of a.
+func measureLike[T any](function string, a agg.Aggregation[T]) Measure[T] {
+	m := Measure[T]{function: changelog.Function{Name: function}, err: a.Err()}
+	if m.err == nil {
+		m.column = a.Columns()[0]
+	}
+	return m
+}
+
+// withArgument adds an argument to a measure.
+func withArgument[T, V any](m Measure[T], f func(T) V) Measure[T] {
+	cell, err := value.CellOf[V]()
+	if err != nil {
+		m.err = fmt.Errorf("measure %s: %w", m.column.Name, err)
+		return m
+	}
+	if m.function.Args++; m.function.Args == 1 {
+		m.function.Type = cell.Columns()[0].Type
+	}
+	m.arguments = append(m.arguments, func(dst []byte, row T) ([]byte, error) { return cell.Encode(dst, f(row)) })
+	return m
+}
+
+// withAddend is withArgument for a number that is summed. The sums hold integers of up to 64 bits with a sign.
+func withAddend[T any, N agg.Number](m Measure[T], f func(T) N) Measure[T] {
+	if m = withArgument(m, f); m.function.Type != "int" {
+		return m
+	}
+	encode := m.arguments[0]
+	m.arguments[0] = func(dst []byte, row T) ([]byte, error) {
+		out, err := encode(dst, row)
+		if err != nil {
+			return dst, err
+		}
+		v, _, err := value.ViewBinary(out[len(dst):])
+		if err == nil && v.Kind() != value.Int {
+			err = fmt.Errorf("%s does not fit an int64; use a decimal.Decimal", v)
+		}
+		return out, err
+	}
+	return m
+}
+
+// Count counts the rows. With [Measure.Where] it counts those that meet a condition.
+func Count[T any](name string) Measure[T] { return measureLike("count", agg.Count[T](name)) }
+
+// CountDistinct counts the distinct values of f exactly, and ignores null. It stores each of them; [agg.DistinctOf]
+// estimates the number in constant space, but cannot retract.
+func CountDistinct[T, V any](name string, f func(T) V) Measure[T] {
+	return withArgument(measureLike("count_distinct", agg.Count[T](name)), f)
+}
+
+// Sum adds up f. A sum of floats is exact and rounded once, so it does not drift, and it recovers when a NaN or an
+// infinity is retracted.
+func Sum[T any, N agg.Number](name string, f func(T) N) Measure[T] {
+	return withAddend(measureLike("sum", agg.SumOf(name, f)), f)
+}
+
+// Mean is the arithmetic mean of f.
+func Mean[T any, N agg.Number](name string, f func(T) N) Measure[T] {
+	return withAddend(measureLike("avg", agg.MeanOf(name, f)), f)
+}
+
+// Variance is the sample variance of f. It is null for fewer than two values.
+func Variance[T any, N agg.Number](name string, f func(T) N) Measure[T] {
+	return withAddend(measureLike("variance", agg.VarianceOf(name, f)), f)
+}
+
+// StdDev is the sample standard deviation of f. It is null for fewer than two values.
+func StdDev[T any, N agg.Number](name string, f func(T) N) Measure[T] {
+	return withAddend(measureLike("stddev", agg.StdDevOf(name, f)), f)
+}
+
+// Min is the least value of f.
+func Min[T any, V agg.Ordered](name string, f func(T) V) Measure[T] {
+	return withArgument(measureLike("min", agg.MinOf(name, f)), f)
+}
+
+// Max is the greatest value of f.
+func Max[T any, V agg.Ordered](name string, f func(T) V) Measure[T] {
+	return withArgument(measureLike("max", agg.MaxOf(name, f)), f)
+}
+
+// MinBy is the value of f in the row with the least by. Of rows that tie, it is the least value of f.
+func MinBy[T, V any, W agg.Ordered](name string, f func(T) V, by func(T) W) Measure[T] {
+	return withArgument(withArgument(measureLike("min_by", agg.MinByOf(name, f, by)), f), by)
+}
+
+// MaxBy is the value of f in the row with the greatest by. Of rows that tie, it is the least value of f.
+func MaxBy[T, V any, W agg.Ordered](name string, f func(T) V, by func(T) W) Measure[T] {
+	return withArgument(withArgument(measureLike("max_by", agg.MaxByOf(name, f, by)), f), by)
+}
+
+// Top is the list of the k greatest distinct values of f. For whole rows, use [TopN].
+func Top[T any, V agg.Ordered](name string, k int, f func(T) V) Measure[T] {
+	m := measureLike("top", agg.TopOf(name, k, f))
+	m.function.Param = strconv.Itoa(k)
+	return withArgument(m, f)
+}
+
+// Lag is the value of f in the row n before the current one, whatever the frame. It is null if there is no such row.
+// It is only for [Over] and [OverRows].
+func Lag[T, V any](name string, n int, f func(T) V) Measure[T] {
+	m := measureLike(changelog.Lag, agg.FirstOf(name, f))
+	if m.function.Param = strconv.Itoa(n); n < 1 {
+		m.err = fmt.Errorf("measure %s: Lag looks back %d rows; it must be at least 1", name, n)
+	}
+	return withArgument(m, f)
+}
+
+func (m Measure[T]) isLag() bool { return m.function.Name == changelog.Lag }

@@ -1,0 +1,69 @@
+package engine
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/value"
+)
+
+// Order is an order of rows, for [TopN] and [OverRows]. [Ascending] and [Descending] make one.
+type Order[T any] struct {
+	types      []string // of the sort values
+	descending []bool   // for each sort value
+	encode     func(dst []byte, row T) ([]byte, error)
+	err        error
+}
+
+// Ascending puts the rows with the least value of f first. V is a type that [GroupBy] accepts as a key. Null is less
+// than any other value, and a struct is compared field by field.
+func Ascending[T any, V comparable](f func(T) V) Order[T] { return orderBy(f, false) }
+
+// Descending is the reverse of [Ascending].
+func Descending[T any, V comparable](f func(T) V) Order[T] { return orderBy(f, true) }
+
+func orderBy[T any, V comparable](f func(T) V, descending bool) Order[T] {
+	_, errKey := value.KeyOf[V]() // a row could also hold JSON text, which has no useful order
+	codec, errRow := value.RowOf[V]()
+	o := Order[T]{err: cmp.Or(errKey, errRow)}
+	if o.err == nil {
+		o.encode = func(dst []byte, row T) ([]byte, error) { return codec.Encode(dst, f(row)) }
+		for _, c := range codec.Columns() {
+			o.types, o.descending = append(o.types, c.Type), append(o.descending, descending)
+		}
+	}
+	return o
+}
+
+// Then returns the order in which next breaks the ties of o.
+func (o Order[T]) Then(next Order[T]) Order[T] {
+	return Order[T]{
+		types: slices.Concat(o.types, next.types), descending: slices.Concat(o.descending, next.descending),
+		encode: func(dst []byte, row T) (_ []byte, err error) {
+			if dst, err = o.encode(dst, row); err != nil {
+				return dst, err
+			}
+			return next.encode(dst, row)
+		},
+		err: cmp.Or(o.check(), next.check()),
+	}
+}
+
+func (o Order[T]) check() error {
+	if o.err == nil && o.encode == nil {
+		return errors.New("the order is the zero value; make it with engine.Ascending or engine.Descending")
+	}
+	return o.err
+}
+
+func (o Order[T]) text() string {
+	texts := slices.Clone(o.types)
+	for i, descending := range o.descending {
+		if descending {
+			texts[i] += " desc"
+		}
+	}
+	return strings.Join(texts, ", ")
+}

@@ -1,0 +1,207 @@
+package engine
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/tridentd/tridentd/internal/changelog"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/state"
+)
+
+// Frame selects the rows of its group that the measures of a row cover, in [Over] and [OverRows]. At most one field is
+// set. The zero Frame is all rows up to the current one: ROWS UNBOUNDED PRECEDING in SQL.
+type Frame struct {
+	// Rows is the number of rows, including the current one. 10 is ROWS 9 PRECEDING.
+	Rows int
+	// Range selects the rows whose time is at most this much before the current one's. As in SQL, that includes later
+	// rows with the same time.
+	Range time.Duration
+}
+
+// Framed is a row with the measures of its frame. R is a struct with a field for each measure or, for one measure, a
+// plain value. A measure that has no values is null, which needs a pointer.
+type Framed[T, R any] struct {
+	Row   T
+	Value R
+}
+
+// Over emits each value with measures of the values of its group that precede it in event time, like an OVER window in
+// SQL. Values with the same time keep the order of their arrival.
+//
+// A value waits in a state called name until the watermark has passed its time. It is then emitted once, with its event
+// time. A value whose time is before the watermark is rejected as late. Only the last frame of each group is kept, and
+// the cost of a value does not depend on the size of its frame. The type of the values must have only exported fields.
+func Over[R any, K comparable, T any](
+	g Grouped[K, T], name string, frame Frame, measures ...Measure[T],
+) Stream[Framed[T, R]] {
+	o := newOperator(name, inputOf(g.s))
+	w, err := newOverWindow[R](frame, measures)
+	switch {
+	case g.windows != nil:
+		err = errors.New("the stream is grouped by window; use GroupBy")
+	case !g.s.timed:
+		err = errors.New("the stream has no event time; call EventTime on each source, or use OverRows")
+	}
+	if err != nil {
+		o.p.errorf("Over %s: %w", name, err)
+	}
+	if err != nil || g.codec == nil {
+		return outputOf[Framed[T, R]](o)
+	}
+	step := w.text("event time")
+	o.keepRows(g.codec.Columns(), append(storedColumns[T]("row"), state.Column{Name: step}))
+	o.e.Operator = func() plan.Operator { return changelog.NewTimeOver(w.frame) }
+	o.p.timed[o.e.State] = o.sources
+	o.add(step + " per " + columnNames(g.codec.Columns()))
+	o.defineStates()
+	sendChanges(Inserts(onTime(g.s, o)), o, keyEncoder(g.codec, g.key), func(rc *rec, dst []byte, v T) ([]byte, error) {
+		return w.encode(value.AppendBinary(dst, value.TimeOf(rc.time)), v)
+	})
+
+	out := outputOf[Framed[T, R]](o)
+	out.timed = true
+	stageOf(o.e, out, func(t *operatorTask[Framed[T, R]], _, b []byte) error {
+		f, err := changelog.ReadFramed(b)
+		if err != nil {
+			return err
+		}
+		at, _, errTime := value.ViewBinary(f.Row)
+		r, errRow := w.decode(&f, 1)
+		if err = cmp.Or(errTime, errRow); err == nil {
+			t.send(r, at.Nanos(), false)
+		}
+		return err
+	})
+	return out
+}
+
+// onTime rejects the values that are late by the clock of an operator.
+func onTime[T any](s Stream[T], o *operator) Stream[T] {
+	out := derive[T](s)
+	s.to(func(b *builder) push[T] {
+		next := out.n.build(b)
+		var mark plan.Watermark
+		b.begin = append(b.begin, func(rc *rec) { mark = rc.tc.Watermark(o.e.State.TimeSources) })
+		return func(rc *rec, v T) {
+			if mark.Passed(rc.time) && rc.canBeLate() {
+				rc.reject(plan.RejectLate, o.name, mark.PassedCause(rc.time))
+			} else {
+				next(rc, v)
+			}
+		}
+	})
+	return out
+}
+
+// OverRows is [Over] for an updating stream, in any order. Results are emitted at once, and a row that is added or
+// retracted corrects those whose frames contain it. Rows that tie are ordered by their values. A [Frame] with a Range
+// needs an order that begins with an ascending time.
+//
+// The state called name holds all current rows. The cost of a change is proportional to the size of a frame.
+func OverRows[R any, K comparable, T any](
+	g GroupedRows[K, T], name string, order Order[T], frame Frame, measures ...Measure[T],
+) Updating[Framed[T, R]] {
+	o := newOperator(name, inputOf(g.u.s))
+	w, err := newOverWindow[R](frame, measures)
+	if err = cmp.Or(err, order.check()); err == nil && frame.Range > 0 && (order.types[0] != "timestamp" || order.descending[0]) {
+		err = errors.New("a frame with a Range needs an order that begins with Ascending of a time.Time")
+	}
+	if err != nil {
+		o.p.errorf("OverRows %s: %w", name, err)
+	}
+	if err != nil || g.codec == nil {
+		return updatingOf(outputOf[identified[Framed[T, R]]](o))
+	}
+	key, step := g.codec.Columns(), w.text(order.text())
+	rows := append(storedColumns[T]("row"), state.Column{Name: step})
+	o.retract(g.u.producers, slices.Concat(key, rows))
+	o.keepRows(key, rows)
+	o.e.Operator = func() plan.Operator { return changelog.NewOver(w.frame, order.descending) }
+	o.add(step + " per " + columnNames(key))
+	o.defineStates()
+	sendChanges(g.u, o, keyEncoder(g.codec, g.key), func(_ *rec, dst []byte, row T) (_ []byte, err error) {
+		if dst, err = order.encode(dst, row); err != nil {
+			return dst, err
+		}
+		return w.encode(dst, row)
+	})
+
+	out, from := outputOf[identified[Framed[T, R]]](o), newProducer(o.e, o.index, slices.Concat(key, rows))
+	stageOf(o.e, out, func(t *operatorTask[identified[Framed[T, R]]], key, b []byte) error {
+		f, err := changelog.ReadFramed(b)
+		if err != nil {
+			return err
+		}
+		t.identity = f.AppendIdentity(append(t.identity[:0], key...))
+		id := from.changed(&t.rc, t.identity, &t.buf)
+		if f.Deleted {
+			return nil
+		}
+		r, err := w.decode(&f, len(order.types))
+		if err == nil {
+			t.emit(identified[Framed[T, R]]{id, r})
+		}
+		return err
+	})
+	return updatingOf(out, from)
+}
+
+// overWindow encodes the rows of an OVER window after their sort values, and decodes its results.
+type overWindow[T, R any] struct {
+	frame       changelog.Frame
+	measures    []Measure[T]
+	arguments   int // of all measures
+	wire        *value.Wire[T]
+	decodeCells func(cells []byte, dst *R) error
+}
+
+func newOverWindow[R, T any](f Frame, measures []Measure[T]) (_ *overWindow[T, R], err error) {
+	if f.Rows < 0 || f.Range < 0 || f.Rows > 0 && f.Range > 0 {
+		return nil, fmt.Errorf("the frame is %+v; set at most one of its fields, to a positive value", f)
+	}
+	if err := checkMeasures(measures); err != nil {
+		return nil, err
+	}
+	functions, columns := describeMeasures(measures)
+	w := &overWindow[T, R]{
+		frame: changelog.Frame{Functions: functions, Rows: int64(f.Rows), Range: int64(f.Range)}, measures: measures,
+	}
+	for _, fn := range functions {
+		w.arguments += fn.Args
+	}
+	if w.wire, err = value.WireOf[T](); err == nil {
+		w.decodeCells, err = decoderOf[R](columns)
+	}
+	return w, err
+}
+
+func (w *overWindow[T, R]) text(order string) string {
+	text := fmt.Sprintf("over %d rows, %s by %s:", w.frame.Rows, time.Duration(w.frame.Range), order)
+	for _, f := range w.frame.Functions {
+		text += fmt.Sprintf(" %s(%s %s)/%d", f.Name, f.Type, f.Param, f.Args)
+	}
+	return text
+}
+
+func (w *overWindow[T, R]) encode(dst []byte, row T) (_ []byte, err error) {
+	if dst, err = appendArguments(dst, w.measures, row); err != nil {
+		return dst, err
+	}
+	return w.wire.Append(dst, &row)
+}
+
+func (w *overWindow[T, R]) decode(f *changelog.Framed, sortValues int) (r Framed[T, R], err error) {
+	fields, err := skipValues(f.Row, sortValues+w.arguments)
+	if err == nil {
+		r.Row, err = decodeWire(w.wire, fields)
+	}
+	if err == nil {
+		err = w.decodeCells(f.Cells, &r.Value)
+	}
+	return r, err
+}
