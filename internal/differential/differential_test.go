@@ -1,21 +1,18 @@
 package differential
 
 import (
-	"database/sql"
-	"encoding/json"
 	"flag"
 	"fmt"
 	"math"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
-	_ "modernc.org/sqlite"
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/rerun"
 	"github.com/tridentd/tridentd/internal/testenv"
 	"github.com/tridentd/tridentd/internal/value"
@@ -24,7 +21,10 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-var seeds = flag.Uint64("seeds", 0, "how many cases to run (default: 200, or 20,000 in a full run)")
+var (
+	seeds = flag.Uint64("seeds", 0, "how many cases to run (default: 200, or 20,000 in a full run)")
+	first = flag.Uint64("first", 0, "the seed of the first case")
+)
 
 func TestEveryCommitEqualsSQL(t *testing.T) {
 	n := uint64(200)
@@ -36,27 +36,16 @@ func TestEveryCommitEqualsSQL(t *testing.T) {
 	case testing.Short():
 		n = 10
 	}
-	for seed := range n {
-		if !runCase(t, seed) {
-			return
+	withRows := map[string]int{}
+	for seed := *first; seed < *first+n && !t.Failed(); seed++ {
+		runCase(t, seed, withRows)
+	}
+	t.Log("how often each operator had results:", withRows)
+	for _, op := range operators {
+		if n >= 200 && !t.Failed() && withRows[op.name] == 0 {
+			t.Errorf("no case has results of %s", op.name)
 		}
 	}
-}
-
-type row struct {
-	ID int  `json:"id"`
-	G  *int `json:"g"`
-	V  *int `json:"v"`
-}
-
-func randomRow(r *rand.Rand, ids int) row {
-	nullable := func(n int) *int {
-		if r.IntN(8) == 0 {
-			return nil
-		}
-		return new(r.IntN(n) - 1)
-	}
-	return row{r.IntN(ids), nullable(3), nullable(9)}
 }
 
 func must[T any](v T, err error) T {
@@ -66,76 +55,84 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// runCase runs one pipeline. Its executor is restarted once, and some cases are also crashed at sync points.
-func runCase(t *testing.T, seed uint64) bool {
-	r := rand.New(rand.NewPCG(seed, 1))
-	p := generate(r)
+// runCase runs one pipeline through both front ends. It counts the operators that have results in withRows.
+func runCase(t *testing.T, seed uint64, withRows map[string]int) {
+	p := generate(rand.New(rand.NewPCG(seed, 1)))
+	var in *input
+	done := false
 	defer func() {
-		if t.Failed() {
-			t.Logf("seed %d:\n%s\n%s", seed, p.yaml(), strings.Join(p.views, "\n"))
+		if t.Failed() || !done {
+			t.Logf("seed %d:\n%s\n%s\n%s", seed, p.yaml(), p.sql(), in)
 		}
 	}()
+	in = p.input(t)
+	for i, rel := range p.relations {
+		if slices.ContainsFunc(in.want, func(checks [][]string) bool { return len(checks[i]) > 0 }) {
+			withRows[rel.operator]++
+		}
+	}
 	parsed, err := spec.Parse("generated.yaml", []byte(p.yaml()), spec.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	steps, want := p.input(t)
-	pl := must(parsed.Plan())
-	in := must(rerun.NewScript(pl, "differential", nil, steps)).Input()
-	db := must(pebblestate.Open(t.Context(), pebblestate.Options{
-		Dir: "data", FS: vfs.NewMem(), Pipeline: pl.Name, Shards: 3, CreateIfMissing: true,
-	}))
-	defer db.Close()
-
-	c := rerun.Circumstances{Procs: 2, Pending: 1 + r.IntN(3), Wire: r.IntN(2) == 0, OnCommit: func(e *txstate.Entry) {
-		for i, c := range p.checks {
-			if got, want := stateRows(t, db, c.state), want[e.Txid-1][i]; !slices.Equal(got, want) && !t.Failed() {
-				t.Errorf("txid %d, state %s:\n got %v\nwant %v", e.Txid, c.state, got, want)
+	for _, front := range []frontEnd{{"YAML", parsed.Plan}, {"Go", p.golang.Plan}} {
+		all := front.run(t, p, in)
+		if seed%200 == 199 { // other schedules, and crashes at any sync, must leave the same bytes
+			if differences := must(all.Verify(t.Context(), front.plan, rerun.Options{Crashes: 3})); len(differences) > 0 {
+				t.Error(front.name, differences)
 			}
 		}
-	}}
-	first := rerun.Input{Sources: in.Sources, Batches: in.Batches[:r.IntN(len(steps))]}
-	for _, part := range []*rerun.Input{&first, in} {
-		if err := part.Run(t.Context(), pl, db, c); err != nil {
-			t.Fatal(err)
-		}
 	}
-	if got := must(db.Store().Load(t.Context())).Txid; int(got) != len(steps) {
-		t.Errorf("%d of %d batches have committed", got, len(steps))
-	}
-	if seed%100 == 99 {
-		if differences := must(in.Verify(t.Context(), parsed.Plan, rerun.Options{Crashes: 3})); len(differences) > 0 {
-			t.Error(differences)
-		}
-	}
-	return !t.Failed()
+	done = true
 }
 
-// input returns random batches, and for each of them what SQLite computes for the checks.
-func (p *pipeline) input(t *testing.T) (steps []rerun.Step, want [][][]string) {
-	db := must(sql.Open("sqlite", ":memory:"))
-	defer db.Close()
-	db.SetMaxOpenConns(1)
-	for _, s := range sources {
-		must(db.ExecContext(t.Context(), "CREATE TABLE "+s+" (seq INTEGER PRIMARY KEY, id, g, v)"))
+type frontEnd struct {
+	name    string
+	compile func() (*plan.Plan, error)
+}
+
+func (f frontEnd) plan() (*plan.Plan, error) {
+	pl, err := f.compile()
+	if err == nil && len(pl.Statics) > 0 {
+		pl.Statics[0].Open = rerun.OpenTable(staticTable, nil, staticRecords())
 	}
-	must(db.ExecContext(t.Context(), strings.Join(p.views, ";")))
-	ids, size := pick(p.r, 2, 5, 12), pick(p.r, 1, 3, 6)
-	for range 2 + p.r.IntN(6) {
-		step := rerun.Step{Records: map[batch.Partition][]batch.Record{}}
-		for range 1 + p.r.IntN(size*2) {
-			source, row := pick(p.r, sources...), randomRow(p.r, ids)
-			part := batch.Partition{Source: source, Topic: source}
-			step.Records[part] = append(step.Records[part], batch.Record{Value: must(json.Marshal(row))})
-			must(db.ExecContext(t.Context(), "INSERT INTO "+source+" (id, g, v) VALUES (?, ?, ?)", row.ID, row.G, row.V))
-		}
-		var results [][]string
-		for _, c := range p.checks {
-			results = append(results, queryRows(t, db, c.query))
-		}
-		steps, want = append(steps, step), append(want, results)
+	return pl, err
+}
+
+// run compares the states with SQL after every commit. The machine crashes after a random one, while later batches are
+// in flight, and the run continues with what the disk holds then.
+func (f frontEnd) run(t *testing.T, p *pipeline, in *input) *rerun.Input {
+	pl, err := f.plan()
+	if err != nil {
+		t.Fatal(err)
 	}
-	return steps, want
+	all := must(rerun.NewScript(pl, "differential", nil, in.steps)).Input()
+	disk, crashAt := vfs.NewCrashableMem(), batch.Txid(1+p.r.IntN(len(in.steps)))
+	c := rerun.Circumstances{Procs: 2, Pending: 1 + p.r.IntN(3), Wire: p.r.IntN(2) == 0}
+	crash := vfs.CrashCloneCfg{UnsyncedDataPercent: pick(p.r, 0, 50), RNG: rand.New(rand.NewPCG(p.r.Uint64(), 0))}
+	beforeCrash := min(int(crashAt)+c.Pending-1, len(in.steps))
+	for _, batches := range []int{beforeCrash, len(in.steps)} {
+		db := must(pebblestate.Open(t.Context(), pebblestate.Options{
+			Dir: "data", FS: disk, Pipeline: pl.Name, Shards: 3, CreateIfMissing: true,
+		}))
+		c.OnCommit = func(e *txstate.Entry) {
+			for i, check := range p.checks {
+				if got, want := stateRows(t, db, check.state), in.want[e.Txid-1][i]; !slices.Equal(got, want) && !t.Failed() {
+					t.Errorf("%s, txid %d, state %s:\n got %q\nwant %q", f.name, e.Txid, check.state, got, want)
+				}
+			}
+			if e.Txid == crashAt {
+				disk = disk.CrashClone(crash)
+			}
+		}
+		part := rerun.Input{Sources: all.Sources, Batches: all.Batches[:batches]}
+		err := part.Run(t.Context(), pl, db, c)
+		committed := must(db.Store().Load(t.Context())).Txid
+		if closeErr := db.Close(); err != nil || closeErr != nil || int(committed) != batches {
+			t.Fatalf("%s: %d of %d batches have committed: %v, %v", f.name, committed, batches, err, closeErr)
+		}
+	}
+	return all
 }
 
 // text prints a row. Floats are rounded, at a scale at which small fractions are never halfway.
@@ -149,30 +146,6 @@ func text(row []any) string {
 		}
 	}
 	return fmt.Sprintln(row...)
-}
-
-func queryRows(t *testing.T, db *sql.DB, query string) (all []string) {
-	rows, err := db.QueryContext(t.Context(), query)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer rows.Close()
-	for rows.Next() {
-		row := make([]any, len(must(rows.Columns())))
-		into := make([]any, len(row))
-		for i := range row {
-			into[i] = &row[i]
-		}
-		if err := rows.Scan(into...); err != nil {
-			t.Fatal(err)
-		}
-		all = append(all, text(row))
-	}
-	if err := rows.Err(); err != nil {
-		t.Fatal(err)
-	}
-	slices.Sort(all)
-	return all
 }
 
 func stateRows(t *testing.T, db *pebblestate.DB, name string) (all []string) {

@@ -13,37 +13,29 @@ import (
 
 // apart are the functions of package engine on streams that no drawn pipeline has, with the reason.
 var apart = map[string]string{
-	"engine.FutureBound":      "it is a setting of a source; the default takes part",
-	"engine.IdleAfter":        "batches have their idle partitions given",
-	"engine.SkipTombstones":   "it is a setting of a source's decoding; generated records have values",
-	"engine.LoadFirst":        "batches have their ranges given",
-	"engine.Changes":          "it has an example in package engine",
-	"engine.Dedup":            "it has an example in package engine",
-	"engine.DedupLast":        "it has an example in package engine",
-	"engine.FromState":        "it has an example in package engine",
-	"engine.FromTable":        "it has an example in package engine",
-	"engine.FromTableEntries": "it has an example in package engine",
-	"History":                 "it has an example in package engine",
-	"engine.Inserts":          "it has an example in package engine",
-	"engine.JoinBetween":      "it has an example in package engine",
-	"engine.JoinWindows":      "it has an example in package engine",
-	"engine.LookupAsOf":       "it has an example in package engine",
-	"engine.LookupRows":       "it has an example in package engine",
-	"engine.NewValues":        "it has an example in package engine",
-	"engine.Upserts":          "it has an example in package engine",
-	"engine.AggregateRows":    "it has an example in package engine",
+	"engine.FutureBound":    "it is a setting of a source; the default takes part",
+	"engine.IdleAfter":      "batches have their idle partitions given",
+	"engine.SkipTombstones": "it is a setting of a source's decoding; generated records have values",
+	"engine.LoadFirst":      "batches have their ranges given",
+	"engine.UpsertTo":       "it is Upserts with a sink, and is tested with a database in package engine",
 }
 
 // takesPart are those types of which a function that takes or returns one is an operator, or a setting of one.
 var takesPart = []string{
 	"Stream", "Grouped", "State", "Table", "Side", "AnySide", "QueryStream", "sourceDef", "TimeOption", "WindowOption", "KV", "Windowed",
+	"Updating", "GroupedRows", "Measure", "Order", "Expiry",
 }
 
 // TestOperatorsTakePart: whatever package engine has for streams is used by the pipelines that are drawn, or stands in apart: a new operator needs a
 // model, or a reason.
 func TestOperatorsTakePart(t *testing.T) {
 	used := map[string]bool{} // functions behind the package's name, methods without
-	for _, name := range []string{"build_test.go", "model_test.go"} {
+	// The pipelines of package differential count too. Their oracle is SQLite.
+	generators, err := filepath.Glob(filepath.Join("..", "differential", "*_test.go"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range append(generators, "build_test.go", "model_test.go") {
 		f, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.SkipObjectResolution)
 		if err != nil {
 			t.Fatal(err)

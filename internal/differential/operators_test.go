@@ -1,0 +1,221 @@
+package differential
+
+import (
+	"fmt"
+
+	"github.com/tridentd/tridentd/codec"
+	"github.com/tridentd/tridentd/engine"
+)
+
+// This file holds the operators that need neither event time nor a second input.
+
+// Lists of SQL columns.
+const (
+	hidden      = "seq, batch, t, late"
+	allColumns  = "(" + hidden + ", id, g, v) "
+	ownColumns  = "(id, g, v) "
+	withBatch   = "(batch, id, g, v) "
+	withTime    = "(batch, t, id, g, v) "
+	selectAllOf = allColumns + "SELECT " + hidden + ", id, g, v FROM "
+)
+
+func (p *pipeline) filter(in relation) {
+	n := p.r.Int64N(4)
+	p.add(in.traits, in.rows.Filter(func(r row) bool { return coalesce(r.V, 0) >= n }),
+		fmt.Sprintf("%s%s WHERE coalesce(v, 0) >= %d", selectAllOf, in.name, n),
+		in.name, fmt.Sprintf("filter: (v ?? 0) >= %d", n))
+}
+
+func (p *pipeline) set(in relation) {
+	rows := engine.MapRows(in.rows, func(r row) row {
+		return row{r.ID, apply(r.V, absMod3), apply(r.V, func(v int64) int64 { return v + r.ID })}
+	})
+	p.add(in.traits, rows, allColumns+"SELECT "+hidden+", id, abs(v) % 3, v + id FROM "+in.name,
+		in.name, `set: {g: "v == nil ? nil : abs(v) % 3", v: "v == nil ? nil : v + id"}`)
+}
+
+func (p *pipeline) flatMap(in relation) {
+	both := func(r row) []row { return []row{{r.ID, r.G, new(int64(1))}, {r.ID, r.G, new(coalesce(r.V, 1))}} }
+	rows := engine.FlatMapRows(in.rows, both)
+	if p.r.IntN(2) == 0 {
+		rows = engine.ProcessRows(in.rows, func(_ *engine.Batch, r row, emit func(row)) error {
+			emit(both(r)[0])
+			emit(both(r)[1])
+			return nil
+		})
+	}
+	query := "SELECT %s, id, g, 1 FROM %s UNION ALL SELECT %[1]s, id, g, coalesce(v, 1) FROM %[2]s"
+	p.add(in.unordered(), rows, allColumns+fmt.Sprintf(query, hidden, in.name),
+		in.name, `flat_map: {e: "[1, v ?? 1]"}`, "set: {v: e}", keep)
+}
+
+func (p *pipeline) repartition(in relation) {
+	rows := in.rows // Go cannot repartition an updating stream
+	if in.appendOnly {
+		rows = engine.Inserts(in.stream().Shuffle(3))
+	}
+	p.add(in.unordered(), rows, selectAllOf+in.name, in.name, "repartition: "+pick(p.r, "shuffle", "{by: [g]}"))
+}
+
+// firstBy selects the first row of each key in the given order.
+func firstBy(from, key, order string) string {
+	return fmt.Sprintf("(SELECT * FROM (SELECT *, row_number() OVER (PARTITION BY %s ORDER BY %s) AS n FROM %s) WHERE n = 1)",
+		key, order, from)
+}
+
+// batchTTL returns a TTL in batch time in seconds, or 0. With it come the YAML settings and the SQL condition that a row
+// has not expired.
+func (p *pipeline) batchTTL() (ttl int, settings, alive string) {
+	if p.r.IntN(3) > 0 {
+		return 0, "", "true"
+	}
+	ttl = 1 + p.r.IntN(3)
+	return ttl, fmt.Sprintf(", ttl: %ds, ttl_by: batch", ttl), fmt.Sprintf("batch + %d > %s", ttl, lastBatch)
+}
+
+// notRemoved is true for the rows that do not remove their key from a table.
+const notRemoved = "coalesce(v, 0) <= 5"
+
+// latest adds a table of the last row of each id to YAML and to Go.
+func (p *pipeline) latest(in relation, settings string) (name string, _ engine.Table[int64, row]) {
+	name = p.name("_table")
+	fmt.Fprintf(&p.states, "  %s: {latest: {from: %s, key: id, fields: [g, v], remove: (v ?? 0) > 5%s}}\n", name, in.name, settings)
+	entries := engine.Map(in.stream(), func(r row) codec.Entry[int64, row] {
+		return codec.Entry[int64, row]{Key: r.ID, Value: codec.Null[row]{V: r, Valid: coalesce(r.V, 0) <= 5}}
+	})
+	return name, engine.LatestEntries(entries, name)
+}
+
+func (p *pipeline) table(in relation) {
+	if !in.ordered {
+		return
+	}
+	ttl, settings, alive := p.batchTTL()
+	name, table := p.latest(in, settings)
+	rows := engine.FromTable(table)
+	if ttl > 0 {
+		rows = engine.MapRows(engine.FromTableEntries(table.TTLByBatch(seconds(ttl))),
+			func(r engine.Result[int64, row]) row { return row{r.Key, r.Value.G, r.Value.V} })
+	}
+	p.add(in.updating(), rows,
+		ownColumns+"SELECT id, g, v FROM "+firstBy(in.name, "id", "seq DESC")+" WHERE "+notRemoved+" AND "+alive, name, keep)
+}
+
+func (p *pipeline) dedup(in relation) {
+	key := pick(p.r, byID, byV)
+	switch {
+	case !in.ordered:
+	case p.r.IntN(2) == 0:
+		p.add(in.traits, engine.Inserts(engine.Dedup(in.stream(), p.name(""), key.of)),
+			selectAllOf+firstBy(in.name, key.name, "seq"), in.name, "dedup: {by: ["+key.name+"]}", keep)
+	default:
+		var expiry []engine.Expiry
+		ttl, settings, alive := p.batchTTL()
+		if ttl > 0 {
+			expiry = append(expiry, engine.TTLByBatch(seconds(ttl)))
+		}
+		p.add(in.updating(), engine.DedupLast(in.stream(), p.name(""), key.of, expiry...),
+			ownColumns+"SELECT id, g, v FROM "+firstBy(in.name, key.name, "seq DESC")+" WHERE "+alive,
+			in.name, "dedup: {by: ["+key.name+"], keep: last"+settings+"}", keep)
+	}
+}
+
+// summary makes a row of a group's key and the results of two functions.
+type summary struct {
+	key  field
+	x, y function
+}
+
+func (p *pipeline) summary() summary {
+	return summary{pick(p.r, byID, byG), pick(p.r, functions...), pick(p.r, functions...)}
+}
+
+func (s summary) functions() string { return fmt.Sprintf("{x: %q, y: %q}", s.x.yaml, s.y.yaml) }
+
+func (s summary) step() string {
+	return fmt.Sprintf(`set: {id: "%s ?? -1", g: "x == nil ? nil : abs(x) %% 3", v: y}`, s.key.name)
+}
+
+func (s summary) columns() string {
+	return fmt.Sprintf("coalesce(%s, -1), abs(%s) %% 3, %s", s.key.name, s.x.sql, s.y.sql)
+}
+
+func (s summary) row(key *int64, a *accumulators) row {
+	return row{coalesce(key, -1), apply(s.x.result(a), absMod3), s.y.result(a)}
+}
+
+func (p *pipeline) aggregate(in relation) {
+	name, s := p.name("_groups"), p.summary()
+	p.stream(name, in.name, "group_by: ["+s.key.name+"]", "aggregate: "+s.functions())
+	var rows engine.Updating[row]
+	if in.appendOnly && p.r.IntN(2) == 0 {
+		state := engine.Aggregate(engine.GroupBy(in.stream(), s.key.of), name, allFunctions)
+		rows = engine.MapRows(engine.FromState[accumulators](state), func(r group) row { return s.row(r.Key, &r.Value) })
+	} else {
+		state := engine.AggregateRows(engine.GroupRows(in.rows, s.key.of), name, s.x.measure("x"), s.y.measure("y"))
+		rows = engine.MapRows(engine.FromState[pair](state), func(r engine.Result[*int64, pair]) row {
+			return row{coalesce(r.Key, -1), apply(r.Value.X, absMod3), r.Value.Y}
+		})
+	}
+	p.add(in.updating(), rows, fmt.Sprintf("%sSELECT %s FROM %s GROUP BY %s", ownColumns, s.columns(), in.name, s.key.name),
+		name, s.step(), keep)
+}
+
+func (p *pipeline) batchAggregate(in relation) {
+	if !in.appendOnly {
+		return
+	}
+	s := p.summary()
+	totals := engine.BatchAggregate[accumulators](engine.GroupBy(in.stream(), s.key.of), p.name(""), allFunctions)
+	rows := engine.Map(totals, func(t engine.Total[*int64, accumulators]) row { return s.row(t.Key, &t.Value) })
+	p.add(in.untimed(), engine.Inserts(rows),
+		fmt.Sprintf("%sSELECT batch, %s FROM %s GROUP BY batch, %s", withBatch, s.columns(), in.name, s.key.name),
+		in.name, "group_by: ["+s.key.name+"]", "batch_aggregate: "+s.functions(), s.step(), keep)
+}
+
+// order returns an order in which only equal rows tie. Its text is the same in YAML and in SQL.
+func (p *pipeline) order() (string, engine.Order[row]) {
+	if p.r.IntN(2) == 0 {
+		return "v desc, id, g", engine.Descending(byV.of).Then(engine.Ascending(byID.of)).Then(engine.Ascending(byG.of))
+	}
+	return "id, v desc, g desc",
+		engine.Ascending(byID.of).Then(engine.Descending(func(r row) pair { return pair{r.V, r.G} }))
+}
+
+func (p *pipeline) topN(in relation) {
+	n, per, partition := 1+p.r.IntN(3), "", ""
+	text, order := p.order()
+	var top engine.Updating[engine.Ranked[row]]
+	if p.r.IntN(3) > 0 {
+		per, partition = ", per: [g]", "PARTITION BY g"
+		top = engine.TopN(engine.GroupRows(in.rows, byG.of), p.name(""), n, order)
+	} else {
+		top = engine.TopN(engine.AllRows(in.rows), p.name(""), n, order)
+	}
+	rows := engine.MapRows(top, func(r engine.Ranked[row]) row { return row{r.Row.ID*4 + int64(r.Rank), r.Row.G, r.Row.V} })
+	query := "SELECT id * 4 + n, g, v FROM (SELECT *, row_number() OVER (%s ORDER BY %s) AS n FROM %s) WHERE n <= %d"
+	p.add(in.updating(), rows, ownColumns+fmt.Sprintf(query, partition, text, in.name, n),
+		in.name, fmt.Sprintf("top_n: {rows: %d, by: [%s], rank: n%s}", n, text, per), "set: {id: id * 4 + n}", keep)
+}
+
+// rowFrame returns a frame of some rows or of all, with its YAML setting and its SQL.
+func (p *pipeline) rowFrame() (_ engine.Frame, setting, sql string) {
+	if n := p.r.IntN(4); n > 0 {
+		return engine.Frame{Rows: n}, fmt.Sprintf(", rows: %d", n), fmt.Sprintf("ROWS %d PRECEDING", n-1)
+	}
+	return engine.Frame{}, "", "ROWS UNBOUNDED PRECEDING"
+}
+
+func fromFramed(r engine.Framed[row, pair]) row { return row{r.Row.ID, r.Value.X, r.Value.Y} }
+
+func (p *pipeline) overRows(in relation) {
+	f, lag := pick(p.r, withoutDistinct...), 1+p.r.IntN(2)
+	text, order := p.order()
+	frame, setting, frameSQL := p.rowFrame()
+	rows := engine.OverRows[pair](engine.GroupRows(in.rows, byG.of), p.name(""), order, frame,
+		engine.Lag("x", lag, byV.of), f.measure("y"))
+	query := "SELECT id, lag(v, %d) OVER w, %s OVER w FROM %s WINDOW w AS (PARTITION BY g ORDER BY %s %s)"
+	p.add(in.updating(), engine.MapRows(rows, fromFramed), ownColumns+fmt.Sprintf(query, lag, f.sql, in.name, text, frameSQL),
+		in.name, fmt.Sprintf(`over: {per: [g], by: [%s]%s, set: {x: "lag(v, %d)", y: %q}}`, text, setting, lag, f.yaml),
+		"set: {g: x, v: y}", keep)
+}
