@@ -12,6 +12,7 @@ import (
 // newSource returns the graph's source for a declaration, with its event time.
 func (c *typeChecker) newSource(d *sourceDecl) *dataflow.Source {
 	s := dataflow.NewSource(d.name, c.format(&d.decode, d.header))
+	c.warnOfEvents(d)
 	n := d.timeField
 	if n == nil {
 		return s
@@ -45,7 +46,7 @@ func (c *typeChecker) addTable(d *staticDecl) {
 
 var encodings = map[string]dataflow.Encoding{
 	"json": dataflow.JSON, "csv": dataflow.CSV, "string": dataflow.String, "bytes": dataflow.Bytes,
-	"avro": dataflow.BySchema, "protobuf": dataflow.BySchema, "parquet": dataflow.BySchema,
+	"avro": dataflow.BySchema, "protobuf": dataflow.BySchema, "parquet": dataflow.BySchema, "debezium": dataflow.BySchema,
 }
 
 // format converts the settings decode and types. It checks the declared fields against the header line, if any.
@@ -57,7 +58,9 @@ func (c *typeChecker) format(d *decodeDecl, header []string) dataflow.Format {
 	}
 	f := dataflow.Format{Encoding: encodings[d.kind], Types: declaredFields(d.types), Header: header, Nulls: d.nulls}
 	f.Optional, f.WholeTo = d.optional, d.wholeTo
-	if s := d.schema; s != nil {
+	if d.changes != nil {
+		d.changeFormat(&f)
+	} else if s := d.schema; s != nil {
 		f.Schema = dataflow.Schema{Has: s.has, NewDecoder: s.schemas().NewDecoder}
 		for _, sf := range s.fields() {
 			f.Schema.Fields = append(f.Schema.Fields, dataflow.Declared(sf.Name, sf.Type.Kind))

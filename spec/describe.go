@@ -59,6 +59,9 @@ func (d *decodeDecl) text() string {
 	if d.schema != nil {
 		text += d.schema.text()
 	}
+	if d.changes != nil {
+		text += d.changes.Describe()
+	}
 	if d.key != nil {
 		text += " key (" + d.key.text() + ")"
 	}

@@ -112,6 +112,8 @@ func (b *modeler) readSchemas(dir string) {
 		d := &s.decode
 		b.readKeySchema(s, dir)
 		switch what := "source " + s.name; {
+		case d.kind == "debezium":
+			b.readDebezium(s, dir)
 		case encodings[d.kind] != dataflow.BySchema || s.connector == "":
 		case s.connector == "file" && d.kind != "protobuf":
 			b.readContainerSchema(d, dir, what)

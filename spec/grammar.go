@@ -59,9 +59,9 @@ func batchField() *field {
 }
 
 func sourceDecode() *field {
-	f := decodeField("What a record's value is. `json`: one document; an object gives its fields, anything else the field `value`. `csv`: delimited text behind a header line. `string`: UTF-8 text, in the field `value`. `bytes`: bytes as they are, in the field `value`. `avro`, `protobuf`: the fields of a record by its schema, which a registry or a file holds. `parquet`: the rows of Parquet files.")
-	f.enum = append(f.enum, "string", "bytes", "avro", "protobuf", "parquet")
-	f.enumOr.fields = append(f.enumOr.fields, schemaFormats()...)
+	f := decodeField("What a record's value is. `json`: one document; an object gives its fields, anything else the field `value`. `csv`: delimited text behind a header line. `string`: UTF-8 text, in the field `value`. `bytes`: bytes as they are, in the field `value`. `avro`, `protobuf`: the fields of a record by its schema, which a registry or a file holds. `parquet`: the rows of Parquet files. `debezium`: [change events](formats.md#change-data-capture).")
+	f.enum = append(f.enum, "string", "bytes", "avro", "protobuf", "parquet", "debezium")
+	f.enumOr.fields = append(append(f.enumOr.fields, schemaFormats()...), debeziumField())
 	return f
 }
 

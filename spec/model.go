@@ -7,6 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/dataflow"
+	"github.com/tridentd/tridentd/internal/debezium"
 	"github.com/tridentd/tridentd/internal/expr"
 	"github.com/tridentd/tridentd/internal/names"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -50,6 +51,7 @@ type decodeDecl struct {
 	// Of avro and protobuf: what stands in the file, nil for nothing, and what became of it.
 	settings *node
 	schema   *schemaDecl
+	changes  *debezium.Options // nil unless the kind is debezium
 
 	key            *decodeDecl // from decode_key; nil if keys are not decoded
 	skipTombstones bool

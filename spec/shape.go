@@ -31,6 +31,9 @@ func (p *Pipeline) TableShape(name string) (Shape, bool) {
 }
 
 func recordShape(decode string, f *dataflow.Format, columns []*dataflow.Column) Shape {
+	if f.Changes != nil {
+		decode = "json" // the envelope of a change event
+	}
 	s := Shape{Decode: decode, Columns: f.Header, Exact: f.Header != nil, Nulls: f.Nulls}
 	if !s.Exact {
 		for _, c := range columns {

@@ -121,6 +121,9 @@ func (s *latestStep) check(c *typeChecker, p *path) {
 	}
 	u := &dataflow.Upsert{To: l, KeyWithoutValue: true}
 	u.Tombstones = src != nil && c.m.source(s.stream.from[0].text) != nil
+	if l.Captured = u.Tombstones && p.Captures(); l.Captured {
+		s.checkCapture(c)
+	}
 	first := len(l.Inputs) == 0
 	l.AddInput(p.Stage)
 	for i, x := range s.exprs {
@@ -189,7 +192,7 @@ func (s *latestStep) storedFields(c *typeChecker, p *path) []string {
 	slices.Sort(all)
 	return slices.DeleteFunc(all, func(name string) bool {
 		_, ok := p.Scope.Lookup(name)
-		return !ok || dataflow.IsProperty(name)
+		return !ok || dataflow.IsProperty(name) || s.operator.Captured && name == dataflow.OpField
 	})
 }
 

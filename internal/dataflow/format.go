@@ -34,6 +34,9 @@ type Format struct {
 	Times  map[string]*timefmt.Format
 	Schema Schema // BySchema
 
+	// Changes decodes the records instead if they are the change events of a database. The encoding is BySchema.
+	Changes NewChangeDecoder
+
 	// Key says how the keys of records become the fields "_key.NAME"; nil if they are not decoded.
 	Key *Format
 	// SkipTombstones drops records with a null value, except for the tables that they delete rows of.

@@ -98,6 +98,9 @@ func (c compiler) exchangesOf(op dataflow.Operator) []*plan.Exchange {
 		if expire(e, op.State); op.History > 0 {
 			history(e, op)
 		}
+		if op.Captured {
+			capture(e)
+		}
 	case *dataflow.Join:
 		c.join(e, op)
 	case *dataflow.TopN:

@@ -32,6 +32,9 @@ func newDecoder(f *dataflow.Format, fields []dataflow.Target, mem *vec.Arena) da
 	for _, field := range fields {
 		field.Column.TimeFormat = f.TimeFormat(field.Name)
 	}
+	if f.Changes != nil {
+		return newChangeDecoder(f, fields, mem)
+	}
 	switch f.Encoding {
 	case dataflow.JSON:
 		return newJSONDecoder(fields, mem)

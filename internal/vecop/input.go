@@ -93,6 +93,9 @@ func (in *recordInput) decode(records []batch.Record) ([]int32, error) {
 			f.Column.Reset(f.Type, len(records))
 		}
 	}
+	if d, ok := in.decoder.(*changeDecoder); ok {
+		return in.decodeChanges(d, records)
+	}
 	sel := t.sel[:0]
 	in.deleted = in.deleted[:0]
 	for i := range records {

@@ -38,6 +38,9 @@ func (t *task) newStep(s dataflow.Step) step {
 		}
 		return t.newCombine(s)
 	case *dataflow.Upsert:
+		if s.To.Captured {
+			return t.newCapture(s)
+		}
 		return t.newUpsert(s)
 	case *dataflow.Send:
 		if takesChanges(s.To) {

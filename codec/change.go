@@ -1,0 +1,39 @@
+package codec
+
+import "time"
+
+// ChangeEvent is a change of one row of a database table, or a truncate of the table. Package connect/debezium decodes
+// such events, and engine.Capture applies them to a table.
+type ChangeEvent[V any] struct {
+	Op ChangeOp
+	// Before is the old row of an update, a delete or a tombstone. Databases often send only its key, or nothing.
+	Before RowImage[V]
+	// After is the new row of a snapshot, an insert or an update. Large values that have not changed may be missing.
+	After RowImage[V]
+	// KeyChange marks the delete and the insert that stand for an update of the primary key.
+	KeyChange bool
+
+	LSN        int64     // PostgreSQL's log sequence number; 0 if it is unknown
+	CommitTime time.Time // zero if it is unknown
+}
+
+// RowImage is a row, or a part of one. The zero value stands for no row.
+type RowImage[V any] struct {
+	Valid bool
+	Row   V
+	// Missing names the columns that the event lacks. Their fields are zero.
+	Missing []string
+}
+
+// ChangeOp is the operation of a ChangeEvent.
+type ChangeOp string
+
+// The operations.
+const (
+	OpSnapshot  ChangeOp = "snapshot" // a row as a snapshot has read it
+	OpInsert    ChangeOp = "insert"
+	OpUpdate    ChangeOp = "update"
+	OpDelete    ChangeOp = "delete"
+	OpTombstone ChangeOp = "tombstone" // follows a delete, and outlasts it in a compacted topic
+	OpTruncate  ChangeOp = "truncate"
+)

@@ -1,0 +1,222 @@
+// Package debezium decodes the change events that Debezium writes to Kafka, for engine.Capture:
+//
+//	events := engine.From(p, "order_events", cluster.Topics("shop.public.orders"), debezium.JSON[Order]())
+//	orders := engine.Capture(events, "orders", func(o Order) int64 { return o.ID }, "id")
+//
+// The row type is a struct with the wanted columns, as for codec.JSON: codec.Null for those that can be null,
+// decimal.Decimal for decimals, and time.Time for dates and timestamps.
+package debezium
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/codec"
+	"github.com/tridentd/tridentd/connect/schema"
+	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/doctor"
+	"github.com/tridentd/tridentd/internal/changelog"
+	"github.com/tridentd/tridentd/internal/debezium"
+	"github.com/tridentd/tridentd/internal/debezium/debeziumavro"
+	"github.com/tridentd/tridentd/internal/jsonscan"
+	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/internal/vec"
+)
+
+// Format is a codec.Decoder of the change events of a table with rows of type V. Its methods return changed copies.
+type Format[V any] struct {
+	name      string
+	newReader func(columns []debezium.Column, mem *vec.Arena) debezium.Reader
+	registry  *schema.Registry // nil for JSON
+	options   debezium.Options
+
+	columns []debezium.Column
+	zeros   [][]byte // the JSON of each column's zero value
+	err     error
+}
+
+// JSON decodes the events of Kafka Connect's JsonConverter, with or without schemas. Without them, a time.Time that
+// is sent as a number needs the tag trident_unit or [Format.Dates], and a decimal in base64 needs [Format.Scale].
+func JSON[V any]() Format[V] {
+	return newFormat[V]("json", func(columns []debezium.Column, mem *vec.Arena) debezium.Reader {
+		return debezium.NewJSON(columns, mem)
+	})
+}
+
+// Avro decodes the events of an Avro converter that uses the given registry.
+func Avro[V any](registry *schema.Registry) Format[V] {
+	f := newFormat[V]("avro", func(columns []debezium.Column, mem *vec.Arena) debezium.Reader {
+		return debeziumavro.NewReader(registry, columns, mem)
+	})
+	if f.registry = registry; registry == nil {
+		f.err = errors.New("debezium.Avro: the registry is nil")
+	}
+	return f
+}
+
+func newFormat[V any](name string, newReader func([]debezium.Column, *vec.Arena) debezium.Reader) Format[V] {
+	f := Format[V]{name: name, newReader: newReader}
+	fields, err := codec.Fields[V]()
+	for _, field := range fields {
+		f.columns = append(f.columns, debezium.Column{Name: field.Name, Kind: kindOf(field.Type), HasUnit: true})
+	}
+	if err == nil {
+		f.zeros, err = zeroValues[V](debezium.Names(f.columns))
+	}
+	if err != nil {
+		f.err = fmt.Errorf("debezium: %s is not a row type: %w", reflect.TypeFor[V](), err)
+	}
+	return f
+}
+
+// kindOf returns the kind of value that a field takes.
+func kindOf(t reflect.Type) vec.Kind {
+	switch kind := t.Kind(); {
+	case t == reflect.TypeFor[decimal.Decimal]():
+		return vec.Decimal
+	case kind == reflect.Struct && t.PkgPath() == reflect.TypeFor[codec.Null[int]]().PkgPath() && t.NumField() == 2:
+		return kindOf(t.Field(0).Type)
+	case kind == reflect.String:
+		return vec.String
+	case kind == reflect.Float32 || kind == reflect.Float64:
+		return vec.Float
+	case kind >= reflect.Int && kind <= reflect.Uint64:
+		return vec.Int
+	}
+	return vec.Any
+}
+
+func zeroValues[V any](names []string) ([][]byte, error) {
+	encode, err := codec.EncodeJSON[V]()
+	if err != nil {
+		return nil, err
+	}
+	doc, err := encode(nil, *new(V))
+	if err != nil {
+		return nil, err
+	}
+	found, zeros := make([]jsonscan.Field, len(names)), make([][]byte, len(names))
+	if err := jsonscan.New(names).Scan(doc, found); err != nil {
+		return nil, err
+	}
+	for i, f := range found {
+		if zeros[i] = f.Raw; f.Kind == jsonscan.String {
+			zeros[i] = fmt.Appendf(nil, `"%s"`, f.Raw)
+		}
+	}
+	return zeros, nil
+}
+
+// Scale says that a column of events without a schema is a decimal in base64, with so many digits after the point.
+func (f Format[V]) Scale(column string, scale int) Format[V] {
+	scales := map[string]int{}
+	maps.Copy(scales, f.options.Scales)
+	scales[column], f.options.Scales = scale, scales
+	return f
+}
+
+// Dates says which columns of events without a schema count days since 1970.
+func (f Format[V]) Dates(columns ...string) Format[V] {
+	f.options.Dates = slices.Clone(columns)
+	return f
+}
+
+// Placeholder is the connector's unavailable.value.placeholder, if that is not the default.
+func (f Format[V]) Placeholder(text string) Format[V] { f.options.Placeholder = text; return f }
+
+// Describe implements codec.Decoder.
+func (f Format[V]) Describe() string {
+	return "debezium " + f.name + f.options.Describe() + " as " + codec.JSON[V]().Describe()
+}
+
+// CSV implements codec.Decoder.
+func (Format[V]) CSV() bool { return false }
+
+// Err implements codec.Decoder.
+func (f Format[V]) Err() error {
+	for _, name := range slices.Concat(slices.Sorted(maps.Keys(f.options.Scales)), f.options.Dates) {
+		if f.err == nil && !slices.Contains(debezium.Names(f.columns), name) {
+			return fmt.Errorf("debezium: %s has no field for the column %s", reflect.TypeFor[V](), name)
+		}
+	}
+	return errors.Join(f.err, codec.JSON[V]().Err())
+}
+
+// Check implements doctor.Checker.
+func (f Format[V]) Check(ctx context.Context, env doctor.Env) []doctor.Finding {
+	if f.registry == nil {
+		return nil
+	}
+	return f.registry.Check(ctx, env)
+}
+
+// New implements codec.Decoder.
+func (f Format[V]) New() codec.Decode[codec.ChangeEvent[V]] {
+	d := &decoder[V]{rows: codec.JSON[V]().New(), names: debezium.Names(f.columns), zeros: f.zeros}
+	d.events = debezium.NewDecoder(f.options, f.columns, f.newReader(f.columns, &d.mem), &d.mem)
+	return d
+}
+
+// decoder passes each row through JSON, so that the fields of V follow the rules of codec.JSON.
+type decoder[V any] struct {
+	events *debezium.Decoder
+	rows   codec.Decode[V]
+	names  []string
+	zeros  [][]byte
+	mem    vec.Arena
+	doc    batch.Record
+}
+
+func (d *decoder[V]) Begin(fields []string) error { return d.rows.Begin(fields) }
+
+func (d *decoder[V]) Decode(r *batch.Record, into *codec.ChangeEvent[V]) error {
+	d.mem.Reset()
+	e, err := d.events.Decode(r)
+	if err != nil {
+		return err
+	}
+	*into = codec.ChangeEvent[V]{Op: codec.ChangeOp(e.Op.String()), KeyChange: e.KeyChange, LSN: e.Position.LSN}
+	if e.Position.Time != 0 {
+		into.CommitTime = time.UnixMilli(e.Position.Time).UTC()
+	}
+	old := e.Row
+	if e.Op.Sets() {
+		if err := d.image(e.Row, func(i int) bool { return slices.Contains(e.Unchanged, i) }, &into.After); err != nil {
+			return err
+		}
+		old = e.Before
+	}
+	if !slices.ContainsFunc(old, func(v value.Value) bool { return !v.IsNull() }) {
+		return nil
+	}
+	// A null in the old row may also be a column that the database has not logged.
+	if err = d.image(old, func(i int) bool { return old[i].IsNull() }, &into.Before); e.Op == changelog.OpDelete {
+		return err
+	} else if err != nil {
+		into.Before = codec.RowImage[V]{}
+	}
+	return nil
+}
+
+func (d *decoder[V]) image(row []value.Value, missing func(column int) bool, into *codec.RowImage[V]) error {
+	doc := append(d.doc.Value[:0], '{')
+	into.Valid = true
+	for i, v := range row {
+		if i > 0 {
+			doc = append(doc, ',')
+		}
+		if doc = append(value.AppendJSON(doc, value.StringOf(d.names[i])), ':'); missing(i) {
+			doc, into.Missing = append(doc, d.zeros[i]...), append(into.Missing, d.names[i])
+		} else {
+			doc = value.AppendJSON(doc, v)
+		}
+	}
+	d.doc.Value = append(doc, '}')
+	return d.rows.Decode(&d.doc, &into.Row)
+}

@@ -1,0 +1,143 @@
+package engine
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/tridentd/tridentd/codec"
+	"github.com/tridentd/tridentd/internal/changelog"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/state"
+)
+
+// Capture keeps a copy of a database table, from its change events, in a state called name. [Lookup] reads the table,
+// and [FromTable] follows its changes. It takes no TTL and no history.
+//
+// Unlike [Latest], it applies deletes and truncates, keeps the values that an update has not sent again, and ignores
+// the events that a restarted connector repeats. key returns the primary key. keyName names the column that it reads,
+// unless K is a struct, whose fields are then named like those columns.
+func Capture[K comparable, V any](
+	s Stream[codec.ChangeEvent[V]], name string, key func(V) K, keyName ...string,
+) Table[K, V] {
+	p := s.p
+	t := Table[K, V]{p: p, name: name}
+	p.addState(name)
+	keys, err := value.KeyOf[K](keyName...)
+	if err != nil {
+		p.errorf("state %s: key: %w", name, err)
+		return t
+	}
+	rows, err := value.RowOf[V]()
+	if err != nil {
+		p.errorf("state %s: value: %w", name, err)
+		return t
+	}
+	schema := state.Schema{Name: name, Kind: "rows", Key: keys.Columns(), Values: rows.Columns()}
+	for _, k := range schema.Key {
+		if !slices.ContainsFunc(schema.Values, func(c state.Column) bool { return c.Name == k.Name }) {
+			p.errorf("Capture %s: the rows have no column %s; name the key after the columns that it reads", name, k.Name)
+			return t
+		}
+	}
+	x, index, step := plan.Table(name, schema), len(p.exchanges), "capture "+name
+	changelog.InstallCapture(x)
+	t.moving, t.rows = x.Output, &stateRows{p: p, name: name, exchange: x, sources: s.sources, trail: s.trail}
+	t.rows.stage(step)
+	next := x.Next
+	x.Next = func() plan.StageTask { return changelog.CapturedRows(next()) }
+	p.exchanges = append(p.exchanges, x)
+	for _, kept := range []*plan.State{x.Output, x.State, x.Index} {
+		p.define(s.trail, kept.Schema.Name, "capture")
+	}
+	p.describe("  table %s: follows change events by %s", name, columnNames(schema.Key))
+	s.to(func(b *builder) push[codec.ChangeEvent[V]] {
+		return (&capturer[K, V]{b: b, step: step, index: index, schema: schema, keys: keys, rows: rows, key: key}).add
+	})
+	return t
+}
+
+var captureOps = map[codec.ChangeOp]changelog.Op{
+	codec.OpSnapshot: changelog.OpSnapshot, codec.OpInsert: changelog.OpInsert, codec.OpUpdate: changelog.OpUpdate,
+	codec.OpDelete: changelog.OpDelete, codec.OpTombstone: changelog.OpTombstone, codec.OpTruncate: changelog.OpTruncate,
+}
+
+// capturer sends one task's events to a changelog.Capture.
+type capturer[K comparable, V any] struct {
+	b      *builder
+	step   string
+	index  int // of the exchange
+	schema state.Schema
+	keys   *value.Codec[K]
+	rows   *value.Row[V]
+	key    func(V) K
+
+	oldKey, newKey, row, buf []byte
+}
+
+func (c *capturer[K, V]) add(rc *rec, from codec.ChangeEvent[V]) {
+	e := changelog.Event{Op: captureOps[from.Op], Position: changelog.Position{LSN: from.LSN}, KeyChange: from.KeyChange}
+	if !from.CommitTime.IsZero() {
+		e.Position.Time = from.CommitTime.UnixMilli()
+	}
+	if !rc.try(c.b, c.step, func() error { return c.encode(&from, &e) }) {
+		return
+	}
+	switch {
+	case e.Op == changelog.OpTombstone && len(e.Key) == 0: // the record's key is not the table's
+		return
+	case e.Op == changelog.OpUpdate && len(c.oldKey) > 0 && !slices.Equal(c.oldKey, e.Key):
+		e.KeyChange = true
+		c.send(rc, &changelog.Event{Op: changelog.OpDelete, Position: e.Position, KeyChange: true, Key: c.oldKey})
+	}
+	e.Origin = plan.Origin{Partition: rc.tc.Partition, Offset: rc.offset}
+	c.send(rc, &e)
+}
+
+// encode sets c.oldKey, and the key and the row of e.
+func (c *capturer[K, V]) encode(from *codec.ChangeEvent[V], e *changelog.Event) (err error) {
+	switch e.Op {
+	case 0:
+		return fmt.Errorf("%q is not the operation of a change event", from.Op)
+	case changelog.OpTruncate:
+		return nil
+	default:
+	}
+	if c.oldKey, err = c.appendKey(c.oldKey[:0], &from.Before); err != nil {
+		return err
+	}
+	if e.Key = c.oldKey; e.Op.Sets() {
+		if c.newKey, err = c.appendKey(c.newKey[:0], &from.After); err != nil {
+			return err
+		}
+		if c.row, err = c.rows.Encode(c.row[:0], from.After.Row); err != nil {
+			return err
+		}
+		e.Key, e.Row = c.newKey, c.row
+		for i, column := range c.schema.Values {
+			if slices.Contains(from.After.Missing, column.Name) {
+				e.Unchanged = append(e.Unchanged, i)
+			}
+		}
+	}
+	if len(e.Key) == 0 && e.Op != changelog.OpTombstone {
+		return fmt.Errorf("the event lacks the key %s", columnNames(c.schema.Key))
+	}
+	return nil
+}
+
+// appendKey appends nothing if the image lacks the key.
+func (c *capturer[K, V]) appendKey(dst []byte, image *codec.RowImage[V]) ([]byte, error) {
+	missing := func(k state.Column) bool { return slices.Contains(image.Missing, k.Name) }
+	if !image.Valid || slices.ContainsFunc(c.schema.Key, missing) {
+		return dst, nil
+	}
+	return c.keys.Encode(dst, c.key(image.Row))
+}
+
+func (c *capturer[K, V]) send(rc *rec, e *changelog.Event) {
+	var err error
+	if c.buf, err = e.AddTo(rc.tc.Out[c.index], c.buf); err != nil {
+		rc.fail(tooLarge(c.step, err))
+	}
+}
