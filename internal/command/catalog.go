@@ -14,6 +14,7 @@ import (
 	"github.com/tridentd/tridentd/internal/admin"
 	"github.com/tridentd/tridentd/internal/remedy"
 	"github.com/tridentd/tridentd/internal/usage"
+	"github.com/tridentd/tridentd/server"
 )
 
 // catalog finds the pipeline and the data directory that a command's arguments name.
@@ -22,6 +23,7 @@ type catalog struct {
 	load      func(file string) (*engine.Pipeline, error) // nil if the program cannot read pipeline files
 	loaded    map[string]*engine.Pipeline                 // by file name: a pipe can be read only once
 	notify    func(text string)                           // for the targets
+	client    *server.Client                              // of the daemon that --server names; nil without it
 
 	// The arguments that selected the pipeline, once it is resolved: its file or name, and the value of --data.
 	named, data string
@@ -174,6 +176,9 @@ func (c *catalog) journaled(cmd *cobra.Command, changes bool) *cobra.Command {
 	plain := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		run := func() error { return plain(cmd, args) }
+		if c.client != nil {
+			return run()
+		}
 		t, _, err := c.resolve(args, cmd.Flag("data").Value.String())
 		if err != nil {
 			return run() // it reports the error, unless it needs no pipeline

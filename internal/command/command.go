@@ -97,10 +97,13 @@ func (p Program) root(a *app) *cobra.Command {
 		return usage.Errorf("%w; see %s --help", err, cmd.CommandPath())
 	})
 	root.AddCommand(
-		runCommand(a), validateCommand(a), statusCommand(a), doctorCommand(a), versionCommand(a),
+		runCommand(a), validateCommand(a), versionCommand(a),
+		a.remote(statusCommand(a)), a.remote(pauseCommand(a)), a.remote(resumeCommand(a)),
+		a.remote(doctorCommand(a), "timeout"),
 		orRefusal(p.Init, "init"), orRefusal(p.Demo, "demo"), orRefusal(p.Test, "test"),
-		a.reads(queryCommand(a)), a.reads(ledgerCommand(a)), a.reads(lagCommand(a)),
-		a.reads(replayCommand(a)), a.reads(diffCommand(a)),
+		a.remote(a.reads(queryCommand(a)), "at-txid", "at-time"), a.remote(a.reads(ledgerCommand(a))),
+		a.remote(a.reads(lagCommand(a))), a.remote(a.reads(explainCommand(a))),
+		a.reads(replayCommand(a)), a.remote(a.reads(diffCommand(a))),
 		a.changes(migrateCommand(a)), a.changes(abandonCommand(a)), repairCommand(a),
 		savepointCommand(a), offsetsCommand(a), stateCommand(a), deadLettersCommand(a), transactionsCommand(a),
 	)

@@ -22,9 +22,13 @@ func diffCommand(a *app) *cobra.Command {
 			if err := CheckFormat(format); err != nil {
 				return err
 			}
-			t, rest, err := a.resolve(args, data)
-			if err != nil {
-				return err
+			var t *admin.Target // nil with --server
+			var err error
+			rest := args
+			if a.client == nil {
+				if t, rest, err = a.resolve(args, data); err != nil {
+					return err
+				}
 			}
 			if len(rest) < 2 || len(rest) > 3 {
 				return usage.Errorf("name a state and one or two txids")
@@ -41,9 +45,14 @@ func diffCommand(a *app) *cobra.Command {
 			if len(txids) > 1 {
 				o.To = &txids[1]
 			}
-			limitMemory(t)
 			p := newStatePrinter(format, a.out)
-			if err := admin.Diff(cmd.Context(), t, o, p); err != nil {
+			if t == nil {
+				err = a.client.Diff(cmd.Context(), o.State, o.From, o.To, p)
+			} else {
+				limitMemory(t)
+				err = admin.Diff(cmd.Context(), t, o, p)
+			}
+			if err != nil {
 				return err
 			}
 			return p.End()

@@ -65,7 +65,7 @@ func TestFreshIsDocumented(t *testing.T) {
 		t.Fatal(err)
 	}
 	for where, text := range map[string]string{"help": help.String(), "commands.md": string(page)} {
-		line := regexp.MustCompile(`(?m)^.*--fresh.*$`).FindString(text)
+		line := regexp.MustCompile("(?m)^[ |`]+--fresh.*$").FindString(text)
 		for _, want := range []string{"consumer group", "ZooKeeper"} {
 			if !strings.Contains(line, want) {
 				t.Errorf("%s says nothing of %s: %q", where, want, line)

@@ -2,6 +2,7 @@ package command
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -37,13 +38,9 @@ func doctorCommand(a *app) *cobra.Command {
 			if timeout <= 0 {
 				return usage.Errorf("--timeout %s: it must be positive", timeout)
 			}
-			t, err := a.target(args, data)
+			findings, err := a.findings(cmd.Context(), args, data, timeout)
 			if err != nil {
 				return err
-			}
-			findings := admin.Examine(cmd.Context(), t, timeout)
-			for i := range findings {
-				findings[i].Remedy = a.complete(findings[i].Remedy)
 			}
 			if err := printFindings(a.out, format, findings); err != nil {
 				return err
@@ -55,6 +52,30 @@ func doctorCommand(a *app) *cobra.Command {
 	FormatFlag(cmd, &format)
 	cmd.Flags().DurationVar(&timeout, "timeout", defaultDoctorTimeout, "for all checks together; what hasn't answered by then is named")
 	return cmd
+}
+
+// findings runs the checks here, or in the daemon that --server names.
+func (c *catalog) findings(ctx context.Context, args []string, data string, timeout time.Duration) (all []doctor.Finding, _ error) {
+	if c.client == nil {
+		t, err := c.target(args, data)
+		if err != nil {
+			return nil, err
+		}
+		all = admin.Examine(ctx, t, timeout)
+		for i := range all {
+			all[i].Remedy = c.complete(all[i].Remedy)
+		}
+		return all, nil
+	}
+	if err := noArguments(args); err != nil {
+		return nil, err
+	}
+	found, err := c.client.Findings(ctx)
+	levels := map[string]doctor.Level{doctor.Warn.String(): doctor.Warn, doctor.Error.String(): doctor.Error}
+	for _, f := range found {
+		all = append(all, doctor.Finding{Level: levels[f.Level], Subject: f.Subject, Code: f.Code, Text: f.Text, Remedy: f.Remedy})
+	}
+	return all, err
 }
 
 // verdict returns an error if any finding is one.

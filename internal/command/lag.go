@@ -1,15 +1,19 @@
 package command
 
 import (
+	"context"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/admin"
 	"github.com/tridentd/tridentd/internal/humanize"
 	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -28,6 +32,9 @@ func lagCommand(a *app) *cobra.Command {
 			}
 			ctx, cancel := admin.WithTimeout(cmd.Context(), timeout)
 			defer cancel()
+			if a.client != nil {
+				return a.withDaemon(args, data, func(client *server.Client) error { return remoteLag(ctx, a.out, client, format) })
+			}
 			t, head, err := a.head(ctx, args, data)
 			if err != nil {
 				return err
@@ -43,6 +50,29 @@ func lagCommand(a *app) *cobra.Command {
 	FormatFlag(cmd, &format)
 	timeoutFlag(cmd, &timeout)
 	return cmd
+}
+
+// remoteLag prints the lag as the daemon last saw it.
+func remoteLag(ctx context.Context, w io.Writer, client *server.Client, format string) error {
+	st, err := client.Status(ctx)
+	if err != nil {
+		return err
+	}
+	if len(st.Partitions) == 0 && !st.Ready {
+		return fmt.Errorf("the daemon does not know the lag: %s", strings.Join(st.Reasons, "; "))
+	}
+	var lags []admin.Lag
+	for _, p := range st.Partitions {
+		l := admin.Lag{
+			Partition: batch.Partition{Source: p.Source, Topic: p.Topic, Number: p.Partition},
+			Committed: p.Committed, End: p.End, Lag: p.Lag, HeldBack: -1, Oldest: p.Oldest, Note: p.Error,
+		}
+		if p.End >= 0 {
+			l.HeldBack = max(0, p.LogEnd-p.End)
+		}
+		lags = append(lags, l)
+	}
+	return printLag(w, lags, true, format, time.Now())
 }
 
 var lagColumns = []state.Column{

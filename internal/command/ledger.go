@@ -50,12 +50,9 @@ func ledgerCommand(a *app) *cobra.Command {
 			if follow && to != 0 {
 				return usage.Errorf("--follow has no end: leave --to out")
 			}
-			dir, rest, err := a.dataDir(args, data)
+			src, err := a.ledgerSource(args, data)
 			if err != nil {
 				return err
-			}
-			if len(rest) > 0 {
-				return usage.Errorf("unexpected argument %q", rest[0])
 			}
 			p := newLedgerPrinter(format, a.out, wide, one)
 			first, shown := batch.Txid(0), false
@@ -72,15 +69,15 @@ func ledgerCommand(a *app) *cobra.Command {
 				return p.entry(e)
 			}
 			if follow {
-				err = followLedger(cmd.Context(), dir, last, emit, p.flush)
+				err = src.follow(cmd.Context(), last, emit, p.flush)
 			} else {
-				err = admin.Ledger(cmd.Context(), dir, batch.Txid(from), batch.Txid(to), emit)
+				err = src.entries(cmd.Context(), batch.Txid(from), batch.Txid(to), emit)
 			}
 			if err != nil {
 				return usage.IfConfiguration(err)
 			}
 			if one && !shown {
-				return noEntry(cmd.Context(), dir, batch.Txid(txid))
+				return src.noEntry(cmd.Context(), batch.Txid(txid))
 			}
 			if whole := !cmd.Flags().Changed("from") && to == 0 && filter.since == "" && filter.until == ""; filter.offset != "" && !shown && whole && !follow {
 				if err := filter.noBatch(first); err != nil {
@@ -107,11 +104,33 @@ func ledgerCommand(a *app) *cobra.Command {
 	return cmd
 }
 
+// ledgerSource is a remote daemon, or else a data directory.
+type ledgerSource struct {
+	client *server.Client
+	dir    string
+}
+
+func (c *catalog) ledgerSource(args []string, data string) (s ledgerSource, err error) {
+	if s.client = c.client; s.client == nil {
+		if s.dir, args, err = c.dataDir(args, data); err != nil {
+			return s, err
+		}
+	}
+	return s, noArguments(args)
+}
+
+func (s ledgerSource) entries(ctx context.Context, from, to batch.Txid, emit func(server.LedgerEntry) error) error {
+	if s.client != nil {
+		return s.client.Ledger(ctx, from, to, emit)
+	}
+	return admin.Ledger(ctx, s.dir, from, to, emit)
+}
+
 // noEntry returns the error for a txid that the ledger does not contain.
-func noEntry(ctx context.Context, dir string, txid batch.Txid) error {
+func (s ledgerSource) noEntry(ctx context.Context, txid batch.Txid) error {
 	var first batch.Txid
 	found := errors.New("found")
-	err := admin.Ledger(ctx, dir, 1, 0, func(e server.LedgerEntry) error {
+	err := s.entries(ctx, 1, 0, func(e server.LedgerEntry) error {
 		first = e.Txid
 		return found
 	})

@@ -136,11 +136,13 @@ func (f *ledgerFilter) noBatch(first batch.Txid) error {
 // followEvery is the polling interval of ledger --follow.
 const followEvery = 250 * time.Millisecond
 
-// followLedger emits the entries that a running pipeline adds, until ctx ends or the process exits.
-func followLedger(ctx context.Context, dir string, after batch.Txid, emit func(server.LedgerEntry) error, flush func() error) error {
-	client, err := server.Dial(dir)
-	if errors.Is(err, server.ErrNotRunning) {
-		return usage.Errorf("%s: no daemon is running there: nothing is added to the ledger", dir)
+// follow emits the entries that a running pipeline adds, until ctx ends or the process exits.
+func (s ledgerSource) follow(ctx context.Context, after batch.Txid, emit func(server.LedgerEntry) error, flush func() error) (err error) {
+	client := s.client
+	if client != nil {
+		_, err = client.Status(ctx)
+	} else if client, err = server.Dial(s.dir); errors.Is(err, server.ErrNotRunning) {
+		return usage.Errorf("%s: no daemon is running there: nothing is added to the ledger", s.dir)
 	}
 	if err != nil {
 		return err

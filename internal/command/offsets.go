@@ -21,7 +21,7 @@ func offsetsCommand(a *app) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	cmd.AddCommand(
-		a.reads(offsetsShowCommand(a)), a.changes(offsetsResetCommand(a)),
+		a.remote(a.reads(offsetsShowCommand(a))), a.changes(offsetsResetCommand(a)),
 		a.reads(offsetsExportCommand(a)), a.changes(offsetsImportCommand(a)),
 	)
 	return cmd

@@ -3,17 +3,16 @@ package command
 import (
 	"errors"
 	"io"
-	"maps"
 	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/admin"
+	"github.com/tridentd/tridentd/internal/api"
 	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/state"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 func offsetsShowCommand(a *app) *cobra.Command {
@@ -30,12 +29,21 @@ func offsetsShowCommand(a *app) *cobra.Command {
 			}
 			ctx, cancel := admin.WithTimeout(cmd.Context(), timeout)
 			defer cancel()
+			if a.client != nil {
+				return a.withDaemon(args, data, func(client *server.Client) error {
+					o, err := client.Offsets(ctx)
+					if err != nil {
+						return err
+					}
+					return printOffsets(a.out, o, format)
+				})
+			}
 			t, head, err := a.head(ctx, args, data)
 			if err != nil {
 				return err
 			}
 			groups, keeper, err := admin.Mirrored(ctx, t)
-			return errors.Join(printOffsets(a.out, head, groups, keeper, format), err)
+			return errors.Join(printOffsets(a.out, api.OffsetsOf(head.Positions, groups, keeper, nil), format), err)
 		},
 	}
 	dataFlag(cmd, &data)
@@ -58,45 +66,31 @@ var offsetsColumns = []state.Column{
 	{Name: "zookeeper_by", Type: "string"},
 }
 
-func printOffsets(w io.Writer, head *admin.Head, groups, keeper []txstate.Shown, format string) error {
+// printOffsets prints the partitions, and returns the failures of the mirrors.
+func printOffsets(w io.Writer, o server.Offsets, format string) error {
 	var table [][]value.Value
-	ours := map[batch.Partition]txstate.SavedPosition{}
-	all := map[batch.Partition]bool{}
-	for _, pos := range head.Positions {
-		if pos.Topic != "" {
-			ours[pos.Partition], all[pos.Partition] = pos, true
+	for _, p := range o.Partitions {
+		txid := value.NullValue()
+		if p.Committed >= 0 {
+			txid = value.IntOf(int64(p.Txid))
 		}
+		row := []value.Value{value.StringOf(p.Source), value.StringOf(p.Topic), value.IntOf(int64(p.Partition)), known(p.Committed), txid}
+		table = append(table, slices.Concat(row, mirroredValues(p.Group), mirroredValues(p.ZooKeeper)))
 	}
-	index := func(shown []txstate.Shown) map[batch.Partition]*txstate.Shown {
-		by := map[batch.Partition]*txstate.Shown{}
-		for i := range shown {
-			by[shown[i].Partition], all[shown[i].Partition] = &shown[i], true
-		}
-		return by
+	err := printRows(NewPrinter(format, w), offsetsColumns, table)
+	for _, e := range o.Errors {
+		err = errors.Join(err, e.Err())
 	}
-	group, zk := index(groups), index(keeper)
-	for _, part := range slices.SortedFunc(maps.Keys(all), batch.Partition.Compare) {
-		next, txid := value.NullValue(), value.NullValue()
-		if pos, ok := ours[part]; ok {
-			next, txid = value.IntOf(pos.Next), value.IntOf(int64(pos.Txid))
-		}
-		row := []value.Value{value.StringOf(part.Source), value.StringOf(part.Topic), value.IntOf(int64(part.Number)), next, txid}
-		for _, s := range []*txstate.Shown{group[part], zk[part]} {
-			row = append(row, shownValues(s)...)
-		}
-		table = append(table, row)
-	}
-	return printRows(NewPrinter(format, w), offsetsColumns, table)
+	return err
 }
 
-// shownValues returns the cells for one mirror's position.
-func shownValues(s *txstate.Shown) []value.Value {
-	if s == nil {
-		return []value.Value{value.NullValue(), value.NullValue(), value.NullValue()}
+// mirroredValues returns the cells for one mirror's position.
+func mirroredValues(m *server.MirroredOffset) []value.Value {
+	switch {
+	case m == nil:
+		return nulls(3)
+	case m.By != "":
+		return []value.Value{value.IntOf(m.Next), value.NullValue(), value.StringOf(m.By)}
 	}
-	txid, by := value.IntOf(int64(s.Txid)), value.NullValue()
-	if s.By != "" {
-		txid, by = value.NullValue(), value.StringOf(s.By)
-	}
-	return []value.Value{value.IntOf(s.Next), txid, by}
+	return []value.Value{value.IntOf(m.Next), value.IntOf(int64(m.Txid)), value.NullValue()}
 }

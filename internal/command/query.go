@@ -3,6 +3,7 @@ package command
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,6 +14,7 @@ import (
 	"github.com/tridentd/tridentd/internal/query"
 	"github.com/tridentd/tridentd/internal/usage"
 	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/state"
 )
 
 // queryFlags are the settings of query.
@@ -83,6 +85,14 @@ func (f *queryFlags) query(ctx context.Context, c *catalog, args []string, w Pri
 		return err
 	}
 	errNoState := usage.Errorf("name the state to print")
+	switch {
+	case c.client != nil && f.call != "":
+		return f.callRemote(ctx, c.client, args, w)
+	case c.client != nil && len(args) == 0:
+		return errNoState
+	case c.client != nil:
+		return c.client.Query(ctx, args[0], args[1:], w)
+	}
 	if f.call == "" && at == nil {
 		dir, rest, err := c.dataDir(args, f.data)
 		if err != nil || len(rest) == 0 {
@@ -106,18 +116,38 @@ func (f *queryFlags) query(ctx context.Context, c *catalog, args []string, w Pri
 	return admin.QueryAsOf(ctx, t, *at, rest[0], rest[1:], w)
 }
 
+// request builds the call of a query with the given parameters.
+func (f *queryFlags) request(params []state.Column, args []string) (server.QueryCall, error) {
+	request := server.QueryCall{Name: f.call, AtLeast: batch.Txid(f.atLeast)}
+	given, err := query.ParseArgs(params, args)
+	if err == nil {
+		request.Args, err = query.ArgsJSON(params, given)
+	}
+	return request, err
+}
+
+func (f *queryFlags) callRemote(ctx context.Context, client *server.Client, args []string, w Printer) error {
+	all, err := client.Queries(ctx)
+	if err != nil {
+		return err
+	}
+	request := server.QueryCall{Name: f.call} // for an unknown query, the daemon names those that it has
+	if i := slices.IndexFunc(all, func(q server.QueryInfo) bool { return q.Name == f.call }); i >= 0 {
+		if request, err = f.request(all[i].Params, args); err != nil {
+			return err
+		}
+	}
+	return client.Call(ctx, request, f.timeout, w)
+}
+
 // answer calls a query that the pipeline declares.
 func (f *queryFlags) answer(ctx context.Context, t *admin.Target, at *admin.Moment, args []string, w Printer) error {
 	q, err := exec.QueryNamed(t.Plan, f.call)
 	if err != nil {
 		return err
 	}
-	given, err := query.ParseArgs(q.Params, args)
+	request, err := f.request(q.Params, args)
 	if err != nil {
-		return err
-	}
-	request := server.QueryCall{Name: f.call, AtLeast: batch.Txid(f.atLeast)}
-	if request.Args, err = query.ArgsJSON(q.Params, given); err != nil {
 		return err
 	}
 	call, err := admin.NewQueries(t.Plan).Prepare(request)

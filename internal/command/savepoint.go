@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,6 +18,7 @@ import (
 	"github.com/tridentd/tridentd/internal/usage"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/savepoint"
+	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -34,7 +36,8 @@ func savepointCommand(a *app) *cobra.Command {
 		},
 	}
 	cmd.AddCommand(
-		a.reads(savepointCreate(a)), savepointList(a), savepointInspect(a), savepointVerify(a),
+		a.remote(a.reads(savepointCreate(a)), "place"), a.remote(savepointList(a), "place"),
+		savepointInspect(a), savepointVerify(a),
 		a.changes(savepointRestore(a)), savepointRemove(a), savepointExport(a), savepointImport(a),
 	)
 	return cmd
@@ -111,6 +114,15 @@ func savepointCreate(a *app) *cobra.Command {
 			if err := CheckFormat(format); err != nil {
 				return err
 			}
+			if a.client != nil {
+				return a.withDaemon(args, "", func(client *server.Client) error {
+					made, err := client.CreateSavepoint(cmd.Context(), name)
+					if err != nil {
+						return err
+					}
+					return printSavepoints(a.out, format, savepointInfo(made))
+				})
+			}
 			return f.with(cmd.Context(), a, args, 0, "no further argument; --name names the savepoint", func(t *admin.Target, place savepoint.Place, _ []string) error {
 				info, err := admin.CreateSavepoint(cmd.Context(), t, place, name)
 				if err != nil {
@@ -144,6 +156,9 @@ func savepointList(a *app) *cobra.Command {
 			if err := CheckFormat(format); err != nil {
 				return err
 			}
+			if a.client != nil {
+				return a.withDaemon(args, "", func(client *server.Client) error { return listRemote(cmd.Context(), a.out, client, format) })
+			}
 			return f.with(cmd.Context(), a, args, 0, "no further argument", func(_ *admin.Target, place savepoint.Place, _ []string) error {
 				all, err := place.List(cmd.Context())
 				return errors.Join(printSavepoints(a.out, format, all...), usage.IfConfiguration(err))
@@ -153,6 +168,30 @@ func savepointList(a *app) *cobra.Command {
 	f.add(cmd)
 	FormatFlag(cmd, &format)
 	return cmd
+}
+
+func listRemote(ctx context.Context, w io.Writer, client *server.Client, format string) error {
+	list, err := client.Savepoints(ctx)
+	if err != nil {
+		return err
+	}
+	var all []savepoint.Info
+	for _, s := range slices.Backward(list.Savepoints) {
+		all = append(all, savepointInfo(s))
+	}
+	if list.Error != nil {
+		err = list.Error.Err()
+	}
+	return errors.Join(printSavepoints(w, format, all...), err)
+}
+
+// savepointInfo converts what a daemon reports of a savepoint.
+func savepointInfo(s server.Savepoint) savepoint.Info {
+	info := savepoint.Info{Name: s.Name, Txid: s.Txid, Created: s.Created, Bytes: s.Bytes, Chain: s.Chain}
+	if s.Reason != "manual" {
+		info.Made = savepoint.Reason(s.Reason)
+	}
+	return info
 }
 
 func savepointVerify(a *app) *cobra.Command {

@@ -2,7 +2,6 @@ package command
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"runtime"
@@ -14,7 +13,6 @@ import (
 	"github.com/tridentd/tridentd/internal/api"
 	"github.com/tridentd/tridentd/internal/humanize"
 	"github.com/tridentd/tridentd/internal/safetext"
-	"github.com/tridentd/tridentd/internal/usage"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/state"
@@ -24,31 +22,18 @@ func statusCommand(a *app) *cobra.Command {
 	var data, format string
 	cmd := &cobra.Command{
 		Use:   "status FILE",
-		Short: "Show where a running pipeline stands",
+		Short: "Show the status of a running pipeline",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := CheckFormat(format); err != nil {
 				return err
 			}
-			dir, rest, err := a.dataDir(args, data)
-			if err != nil {
-				return err
-			}
-			if len(rest) > 0 {
-				return usage.Errorf("unexpected argument %q", rest[0])
-			}
-			client, err := server.Dial(dir)
-			if errors.Is(err, server.ErrNotRunning) {
-				return fmt.Errorf("%s: no daemon is running there; tridentd ledger and query read it at rest", dir)
-			}
-			if err != nil {
-				return err
-			}
-			defer client.Close()
-			st, err := client.Status(cmd.Context())
-			if err != nil {
-				return err
-			}
-			return printStatus(a.out, &st, format)
+			return a.withDaemon(args, data, func(client *server.Client) error {
+				st, err := client.Status(cmd.Context())
+				if err != nil {
+					return err
+				}
+				return printStatus(a.out, &st, format)
+			})
 		},
 	}
 	dataFlag(cmd, &data)
@@ -77,6 +62,9 @@ func printStatus(w io.Writer, st *server.Status, format string) error {
 		ready := "ready"
 		if !st.Ready {
 			ready = "not ready: " + strings.Join(st.Reasons, "; ")
+		}
+		if st.Paused {
+			ready += "; paused until tridentd resume"
 		}
 		fmt.Fprintf(w, "pipeline %s  pid %d  up %s  epoch %d  committed txid %d  in flight %d\n%s\n",
 			st.Pipeline, st.PID, time.Duration(st.Uptime*float64(time.Second)).Round(time.Second), st.Epoch, st.Committed, len(st.InFlight), ready)
