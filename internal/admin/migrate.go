@@ -151,6 +151,13 @@ func (o *MigrateOptions) resolve(ctx context.Context, pl *plan.Plan, db *pebbles
 			}
 		}
 	}
+	if o.derivation(pl, r) != nil {
+		for i, s := range r.Steps {
+			if s.Action == change.ActionRebuild || s.Action == change.ActionBackfill {
+				r.Steps[i].Means = "computed from the stored states upstream"
+			}
+		}
+	}
 	return r, nil
 }
 
@@ -214,7 +221,7 @@ func (m *migration) prepare(ctx context.Context) (Migration, error) {
 	}
 	m.notef("savepoint %s holds the pipeline as it was, txid %d", info.Name, info.Txid)
 	result.Txid = snap.Txid + 1
-	return result, m.stage(func(dir string) error { return m.build(ctx, dir, edits) })
+	return result, m.stage(func(dir string) error { return m.build(ctx, dir, edits, m.o.derivation(m.Plan, r)) })
 }
 
 func (m *migration) savepoint(ctx context.Context) (savepoint.Info, error) {
@@ -264,8 +271,8 @@ func (m *migration) edits(r *change.Resolution) edit.Migration {
 	return e
 }
 
-// build creates a copy of the old store in dir and applies the edits to it.
-func (m *migration) build(ctx context.Context, dir string, e edit.Migration) (err error) {
+// build creates a copy of the old store in dir and applies the edits to it. derivation may be nil.
+func (m *migration) build(ctx context.Context, dir string, e edit.Migration, derivation *plan.Plan) (err error) {
 	if dir, err = filepath.Abs(dir); err != nil {
 		return err
 	}
@@ -276,7 +283,12 @@ func (m *migration) build(ctx context.Context, dir string, e edit.Migration) (er
 			return serr
 		}
 		defer func() { err = errors.Join(err, remove()) }()
-		if e.From, err = m.refill(ctx, filepath.Join(tmp, "store"), &e); err != nil {
+		if store := filepath.Join(tmp, "store"); derivation != nil {
+			e.From, err = m.derive(ctx, derivation, store)
+		} else {
+			e.From, err = m.refill(ctx, store, &e)
+		}
+		if err != nil {
 			return err
 		}
 		defer func() { err = errors.Join(err, e.From.Close()) }()

@@ -226,7 +226,7 @@ var table = map[string]rule{
 	"internal/admin": {
 		ours: []string{
 			"emitter", "engine", "internal/admin/edit", "internal/change", "internal/exec", "internal/humanize",
-			"internal/plan", "internal/query", "internal/scratch", "internal/storm", "internal/usage",
+			"internal/plan", "internal/query", "internal/rerun", "internal/scratch", "internal/storm", "internal/usage",
 			"pebblestate", "replay", "savepoint", "server", "state", "txstate",
 		},
 		clients: []string{hclog},

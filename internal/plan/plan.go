@@ -81,6 +81,9 @@ type Plan struct {
 	Corrections []Correction
 	// Initial compiles the pipeline for a store that keeps the initial semantics. It is nil if that gives the same plan.
 	Initial func(Stored) (*Plan, error)
+	// Derive returns a plan that computes the given states from other states, or nil if they need the sources. Each
+	// source of that plan is named after a state, and its records are that state's stored keys and values. It may be nil.
+	Derive func(states []string) *Plan
 	// KeepsInitial makes new batches follow the initial semantics: see UnderInitialSemantics.
 	KeepsInitial bool
 }

@@ -18,6 +18,7 @@ import (
 func Compile(g *dataflow.Graph) *plan.Plan {
 	c := compiler{isTransient: g.IsTransient, memoryLimit: g.MemoryLimit}
 	p := &plan.Plan{Exchanges: c.exchanges(g)}
+	p.Derive = func(states []string) *plan.Plan { return c.derive(g, states) }
 	for _, s := range g.Sources {
 		src := s.Connector
 		src.NewTask = func() plan.Task { return c.newTask(s.Stage) }
@@ -61,7 +62,8 @@ func anyStage(g *dataflow.Graph, f func(*dataflow.Stage) bool) bool {
 type compiler struct {
 	isTransient func(error) bool // may be nil
 	inQuery     bool
-	memoryLimit int64 // 0 for none
+	memoryLimit int64                      // 0 for none
+	needs       func(dataflow.Branch) bool // selects the branches that run; nil for all
 }
 
 func (c compiler) exchanges(g *dataflow.Graph) []*plan.Exchange {

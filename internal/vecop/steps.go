@@ -61,6 +61,9 @@ type branch []step
 func (t *task) newBranches(branches []dataflow.Branch) []branch {
 	all := make([]branch, len(branches))
 	for i, b := range branches {
+		if t.needs != nil && !t.needs(b) {
+			continue
+		}
 		for _, s := range b {
 			if send, ok := s.(*dataflow.Send); ok && send.Frame != t.stage.Root {
 				all[i] = append(all[i], t.newRowLimit(send))
