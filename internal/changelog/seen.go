@@ -22,7 +22,7 @@ type Seen struct {
 
 // SeenSchema returns the schema of a Seen, given that of the aggregate.
 func SeenSchema(results state.Schema) state.Schema {
-	key := append(slices.Clone(results.Key), state.Column{Name: "function", Type: "int"}, state.Column{Name: "value", Type: "any"})
+	key := append(slices.Clone(results.Key), state.Column{Name: "function", Type: "int"}, state.Column{Name: "counted", Type: "any"})
 	s := state.Schema{Name: results.Name + plan.SeenSuffix, Kind: "opaque", Key: key}
 	for i, c := range results.Values {
 		if c.Agg == "count_distinct" {
