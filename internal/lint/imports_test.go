@@ -258,7 +258,7 @@ var table = map[string]rule{
 	"internal/btree":        {},
 	"internal/changelog":    {ours: []string{"agg", "internal/btree", "internal/plan", "state", "txstate"}},
 	"internal/differential": {},
-	"internal/windowop":     {ours: []string{"internal/plan", "state", "txstate", "window"}},
+	"internal/windowop":     {ours: []string{"agg", "internal/btree", "internal/plan", "state", "txstate", "window"}},
 	"internal/model":        {clients: []string{xxhash}},
 	"internal/query":        {ours: []string{"agg", "internal/jsonvalue", "internal/vec", "pebblestate", "state"}},
 	"engine": {
