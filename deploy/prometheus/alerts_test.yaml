@@ -1,0 +1,189 @@
+# promtool test rules alerts_test.yaml. Each expectation lists all alerts that fire at that time.
+rule_files: [alerts.yaml]
+evaluation_interval: 1m
+
+tests:
+  - name: a healthy leader with a standby, and a failover, raise nothing
+    interval: 1m
+    input_series:
+      - {series: 'tridentd_ready{pipeline="p", instance="a"}', values: 1x20 0x20}
+      - {series: 'tridentd_ready{pipeline="p", instance="b"}', values: 0x21 1x19}
+      - {series: 'tridentd_failing{pipeline="p", instance="a"}', values: 0x41}
+      - {series: 'tridentd_epoch{pipeline="p", instance="a"}', values: 1x41}
+      - {series: 'tridentd_epoch{pipeline="p", instance="b"}', values: 0x21 2x19}
+      - {series: 'tridentd_lag_records{pipeline="p", instance="a"}', values: 50x20 stale}
+      - {series: 'tridentd_lag_records{pipeline="p", instance="b"}', values: _x22 50x19}
+      - {series: 'tridentd_batches_total{pipeline="p", instance="a"}', values: 0+9x20 180x20}
+      - {series: 'tridentd_batches_total{pipeline="p", instance="b"}', values: 0x21 0+9x19}
+      - {series: 'tridentd_rows_rejected_total{pipeline="p", instance="a", reason="bad"}', values: 7x41}
+    promql_expr_test:
+      - expr: &firing sum without (alertstate, severity) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples: []
+      - {expr: *firing, eval_time: 23m, exp_samples: []}
+      - {expr: *firing, eval_time: 40m, exp_samples: []}
+
+  - name: an idle pipeline is not stalled
+    interval: 1m
+    input_series:
+      - {series: 'tridentd_ready{pipeline="p", instance="a"}', values: 1x30}
+      - {series: 'tridentd_lag_records{pipeline="p", instance="a"}', values: 0x30}
+      - {series: 'tridentd_batches_total{pipeline="p", instance="a"}', values: 5x30}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 30m, exp_samples: []}
+
+  - name: down when the last replica has gone
+    interval: 1m
+    input_series:
+      - {series: 'tridentd_ready{pipeline="p", instance="a"}', values: 1x5 stale}
+      - {series: 'tridentd_ready{pipeline="p", instance="b"}', values: 0x5 1x14 stale}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: []}
+      - {expr: *firing, eval_time: 24m, exp_samples: []}
+      - expr: *firing
+        eval_time: 27m
+        exp_samples:
+          - {labels: '{alertname="TridentdDown", pipeline="p"}', value: 1}
+
+  - name: a failure alerts once, and only if it lasts
+    interval: 1m
+    input_series:
+      - {series: 'tridentd_ready{pipeline="p", instance="a"}', values: 1 0 0 1x6 0x20}
+      - {series: 'tridentd_failing{pipeline="p", instance="a"}', values: 0 1 1 0x6 1x20}
+      - {series: 'tridentd_lag_records{pipeline="p", instance="a"}', values: 9x30}
+      - {series: 'tridentd_batches_total{pipeline="p", instance="a"}', values: 0+1x9 9x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 2m, exp_samples: []}
+      - {expr: *firing, eval_time: 14m, exp_samples: []}
+      - expr: *firing
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="TridentdFailing", pipeline="p"}', value: 1}
+
+  - name: only standbys
+    interval: 1m
+    input_series:
+      - {series: 'tridentd_ready{pipeline="p", instance="a"}', values: 0x15}
+      - {series: 'tridentd_ready{pipeline="p", instance="b"}', values: 0x15}
+      - {series: 'tridentd_failing{pipeline="p", instance="a"}', values: 0x15}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 9m, exp_samples: []}
+      - expr: *firing
+        eval_time: 11m
+        exp_samples:
+          - {labels: '{alertname="TridentdNotReady", pipeline="p"}', value: 1}
+
+  - name: stalled
+    interval: 1m
+    input_series:
+      - {series: 'tridentd_ready{pipeline="p", instance="a"}', values: 1x30}
+      - {series: 'tridentd_paused{pipeline="p", instance="a"}', values: 0x30}
+      - {series: 'tridentd_lag_records{pipeline="p", instance="a"}', values: 9x30}
+      - {series: 'tridentd_batches_total{pipeline="p", instance="a"}', values: 0+1x10 10x19}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: []}
+      - expr: *firing
+        eval_time: 26m
+        exp_samples:
+          - {labels: '{alertname="TridentdStalled", pipeline="p"}', value: 1}
+    alert_rule_test:
+      - alertname: TridentdStalled
+        eval_time: 26m
+        exp_alerts:
+          - exp_labels: {pipeline: p, severity: critical}
+            exp_annotations:
+              summary: Pipeline p has a lag of 9 and commits nothing.
+              runbook: runbook.md#tridentdstalled
+
+  - name: a pause is neither a stall nor growing lag
+    interval: 1m
+    input_series:
+      - {series: 'tridentd_ready{pipeline="p", instance="a"}', values: 1x70}
+      - {series: 'tridentd_paused{pipeline="p", instance="a"}', values: 1x70}
+      - {series: 'tridentd_lag_records{pipeline="p", instance="a"}', values: 9+9x70}
+      - {series: 'tridentd_lag_growing{pipeline="p", instance="a", source="s"}', values: 1x70}
+      - {series: 'tridentd_batches_total{pipeline="p", instance="a"}', values: 5x70}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 59m, exp_samples: []}
+      - expr: *firing
+        eval_time: 61m
+        exp_samples:
+          - {labels: '{alertname="TridentdPaused", pipeline="p"}', value: 1}
+
+  - name: restarts
+    interval: 1m
+    input_series:
+      - {series: 'tridentd_epoch{pipeline="p", instance="a"}', values: 1 1 2 2 3 3 4 4 5x40}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 7m, exp_samples: []}
+      - expr: *firing
+        eval_time: 9m
+        exp_samples:
+          - {labels: '{alertname="TridentdRestarting", pipeline="p"}', value: 1}
+      - {expr: *firing, eval_time: 45m, exp_samples: []}
+
+  - name: growing lag
+    interval: 1m
+    input_series:
+      - {series: 'tridentd_paused{pipeline="p", instance="a"}', values: 0x20}
+      - {series: 'tridentd_lag_growing{pipeline="p", instance="a", source="s"}', values: 1x20}
+      - {series: 'tridentd_lag_growing{pipeline="p", instance="a", source="t"}', values: 0x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 14m, exp_samples: []}
+      - expr: *firing
+        eval_time: 16m
+        exp_samples:
+          - {labels: '{alertname="TridentdLagGrowing", pipeline="p", source="s"}', value: 1}
+
+  - name: rejected rows
+    interval: 1m
+    input_series:
+      - {series: 'tridentd_rows_rejected_total{pipeline="p", instance="a", reason="late"}', values: 0x5 3x30}
+      - {series: 'tridentd_rows_rejected_total{pipeline="p", instance="a", reason="bad"}', values: 0x36}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 5m, exp_samples: []}
+      - expr: *firing
+        eval_time: 7m
+        exp_samples:
+          - {labels: '{alertname="TridentdRowsRejected", pipeline="p", reason="late"}', value: 1}
+      - {expr: *firing, eval_time: 25m, exp_samples: []}
+
+  - name: a failing mirror
+    interval: 1m
+    input_series:
+      - {series: 'tridentd_mirror_failing{pipeline="p", instance="a", mirror="m"}', values: 1x20}
+      - {series: 'tridentd_mirror_failing{pipeline="p", instance="a", mirror="n"}', values: 0x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 14m, exp_samples: []}
+      - expr: *firing
+        eval_time: 16m
+        exp_samples:
+          - {labels: '{alertname="TridentdMirrorFailing", pipeline="p", mirror="m"}', value: 1}
+
+  - name: savepoints
+    interval: 1m
+    input_series:
+      - {series: 'tridentd_savepoint_failing{pipeline="p", instance="a"}', values: 1x80}
+      - {series: 'tridentd_savepoint_age_seconds{pipeline="p", instance="a"}', values: 90000+60x80}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 29m, exp_samples: []}
+      - expr: *firing
+        eval_time: 60m
+        exp_samples:
+          - {labels: '{alertname="TridentdSavepointFailing", pipeline="p"}', value: 1}
+      - expr: *firing
+        eval_time: 75m
+        exp_samples:
+          - {labels: '{alertname="TridentdSavepointFailing", pipeline="p"}', value: 1}
+          - {labels: '{alertname="TridentdSavepointOld", pipeline="p"}', value: 1}
+
+  - name: a held ledger
+    interval: 1m
+    input_series:
+      - {series: 'tridentd_ledger_held{pipeline="p", instance="a"}', values: 1x370}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 359m, exp_samples: []}
+      - expr: *firing
+        eval_time: 361m
+        exp_samples:
+          - {labels: '{alertname="TridentdLedgerHeld", pipeline="p"}', value: 1}
