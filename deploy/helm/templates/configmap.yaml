@@ -1,0 +1,7 @@
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ include "tridentd.name" . }}-pipeline
+  labels: {{- include "tridentd.labels" . | nindent 4 }}
+{{- /* JSON keeps every byte. A block scalar at the end of a manifest would lose its trailing line breaks. */}}
+data: {{ merge (dict "pipeline.yaml" .Values.pipeline) .Values.files | toJson }}
