@@ -1,0 +1,125 @@
+# shellcheck shell=bash
+# The part of deploy/check that installs the chart. The cluster has no nodes, so run_pod stands in for the kubelet.
+
+TOKEN=token-of-the-deployment-check
+
+start_cluster() {
+  local etcd=http://127.0.0.1:$((PORT + 1)) peer=http://127.0.0.1:$((PORT + 2))
+  openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=check \
+    -addext subjectAltName=IP:127.0.0.1 -keyout "$TMP/tls.key" -out "$TMP/tls.crt" 2>/dev/null
+  local admin
+  admin=$(openssl rand -hex 16)
+  echo "$admin,admin,1,system:masters" >"$TMP/users.csv"
+  start etcd etcd --data-dir "$TMP/etcd" --listen-client-urls "$etcd" --advertise-client-urls "$etcd" \
+    --listen-peer-urls "$peer" --initial-advertise-peer-urls "$peer" --initial-cluster "default=$peer"
+  eventually get "$etcd/health"
+  start apiserver kube-apiserver --etcd-servers "$etcd" --bind-address 127.0.0.1 --secure-port "$PORT" \
+    --advertise-address 127.0.0.1 --endpoint-reconciler-type none --service-cluster-ip-range 10.0.0.0/24 \
+    --tls-cert-file "$TMP/tls.crt" --tls-private-key-file "$TMP/tls.key" \
+    --token-auth-file "$TMP/users.csv" --authorization-mode RBAC --disable-admission-plugins ServiceAccount \
+    --service-account-issuer check --service-account-key-file "$TMP/tls.crt" \
+    --service-account-signing-key-file "$TMP/tls.key"
+  export KUBECONFIG=$TMP/kubeconfig KUBECACHEDIR=$TMP/cache HELM_CACHE_HOME=$TMP/cache HELM_CONFIG_HOME=$TMP/helm
+  {
+    kubectl config set-cluster check --server "https://127.0.0.1:$PORT" --certificate-authority "$TMP/tls.crt"
+    kubectl config set-credentials admin --token "$admin"
+    kubectl config set-context check --cluster check --user admin
+    kubectl config use-context check
+  } >/dev/null
+  eventually kubectl get --raw /readyz
+  eventually kubectl label namespace default pod-security.kubernetes.io/enforce=restricted
+  kubectl create -f deploy/checks/servicemonitor-crd.yaml
+  eventually kubectl get servicemonitors
+}
+
+# install_chart NAME WORKLOAD ARGUMENT...: installs a release, and creates a pod from its template as a controller would.
+install_chart() {
+  helm lint --strict --quiet "$CHART" "${IMAGE[@]}" "${@:3}"
+  helm template "$1" "$CHART" "${IMAGE[@]}" "${@:3}" | kubectl create --dry-run=server --validate=strict -f -
+  helm install "$1" "$CHART" "${IMAGE[@]}" "${@:3}" >/dev/null
+  kubectl get "$2" "$1" -o json | jq --arg name "$1" '
+    [.spec.volumeClaimTemplates[]?.metadata.name | {name: ., persistentVolumeClaim: {claimName: .}}] as $claims
+    | .spec.template | .apiVersion = "v1" | .kind = "Pod" | .metadata.name = $name | .spec.volumes += $claims' | kubectl create -f -
+}
+
+# data_of KIND NAME: prints KEY and base64 of the value for each entry of a ConfigMap or Secret.
+data_of() {
+  kubectl get "$1" "$2" -o json |
+    jq -r '.kind as $k | .data | to_entries[] | "\(.key) \(if $k == "Secret" then .value else .value | @base64 end)"'
+}
+
+# run_pod NAME PORT: runs the pod's command with its volumes in a directory, metrics on PORT and the API on PORT + 1.
+run_pod() {
+  local root=$TMP/$1-$2 pod path kind name key value args environment
+  pod=$(kubectl get pod "$1" -o json)
+  while read -r path kind name; do
+    mkdir -p "$root$path"
+    [[ -n $name ]] || continue
+    while read -r key value; do base64 -d <<<"$value" >"$root$path/$key"; done < <(data_of "$kind" "$name")
+  done < <(jq -r '.spec | .containers[0].volumeMounts[] as $m | .volumes[] | select(.name == $m.name)
+    | "\($m.mountPath) \(if .secret then "secret" else "configmap" end) \(.secret.secretName // .configMap.name // "")"' <<<"$pod")
+  local relocate="s#(^|=)/#\\1$root/#; s#=:9642#=127.0.0.1:$2#; s#=:8642#=127.0.0.1:$(($2 + 1))#"
+  mapfile -t args < <(jq -r '.spec.containers[0].args[]' <<<"$pod" | sed -E "$relocate")
+  mapfile -t environment < <(jq -r '.spec.containers[0].env[] | "\(.name)=\(.value)"' <<<"$pod" | sed -E "$relocate")
+  for name in $(jq -r '.spec.containers[0].envFrom[]?.secretRef.name' <<<"$pod"); do
+    while read -r key value; do environment+=("$key=$(base64 -d <<<"$value")"); done < <(data_of secret "$name")
+  done
+  start "$1-$2" env -i "${environment[@]}" "$ARCHIVE/tridentd" "${args[@]}"
+  for path in $(jq -r '.spec.containers[0] | (.startupProbe, .livenessProbe, .readinessProbe).httpGet.path' <<<"$pod"); do
+    eventually get -H 'Host: pod.example:9642' "http://127.0.0.1:$2$path"
+  done
+}
+
+check_chart() {
+  local leader volume=(--set-file "pipeline=deploy/checks/visits.yaml") postgres=(--set-file "pipeline=$TMP/postgres.yaml")
+  need_release
+  CHART=$(echo "$DIST"/tridentd-*.tgz) IMAGE=(--set image.repository=tridentd)
+  # shellcheck disable=SC2016 # tridentd expands the variable
+  { sed "s/^pipeline: .*/pipeline: check_${RANDOM}_$$/" deploy/checks/visits.yaml
+    echo 'ledger: {postgres: {url: "${DATABASE_URL}"}}'; } >"$TMP/postgres.yaml"
+  if [[ -z ${TRIDENTD_TEST_POSTGRES:-} ]]; then
+    server postgres
+    TRIDENTD_TEST_POSTGRES=$(scripts/servers/postgres.sh address --dir "$TMP/postgres")
+  fi
+  reserve_ports
+  start_cluster
+
+  local render=(helm template x "$CHART" "${IMAGE[@]}")
+  refuses image.repository helm template x "$CHART" "${volume[@]}"
+  refuses --set-file "${render[@]}"
+  refuses --set-file "${render[@]}" --set pipeline=visits.yaml
+  refuses twice "${render[@]}" "${volume[@]}" --set replicas=2
+  refuses ledger.postgres "${render[@]}" "${volume[@]}" --set storage.mode=postgres
+  refuses api.tokenSecret "${render[@]}" "${volume[@]}" --set api.enabled=true,api.tlsAtProxy=true
+  refuses api.tlsSecret "${render[@]}" "${volume[@]}" --set api.enabled=true,api.tokenSecret=t
+  refuses replicaCount "${render[@]}" "${volume[@]}" --set replicaCount=2
+
+  kubectl create secret generic tokens --from-literal "token=$TOKEN" --from-literal "read=read-$TOKEN"
+  kubectl create secret generic database --from-literal "DATABASE_URL=$TRIDENTD_TEST_POSTGRES"
+  kubectl create secret tls tls --cert "$TMP/tls.crt" --key "$TMP/tls.key"
+
+  install_chart plain statefulset "${volume[@]}"
+  helm upgrade plain "$CHART" --reuse-values --set image.tag=next >/dev/null
+  refuses 'lose the state' helm upgrade plain "$CHART" --reuse-values "${postgres[@]}" --set storage.mode=postgres
+  helm upgrade plain "$CHART" --reuse-values "${postgres[@]}" >/dev/null
+  helm upgrade plain "$CHART" --reuse-values --set storage.mode=postgres >/dev/null
+  refuses 'lose the state' helm upgrade plain "$CHART" --reuse-values "${volume[@]}" --set storage.mode=volume
+
+  install_chart secure statefulset "${volume[@]}" -f deploy/checks/values.yaml
+  run_pod secure $((PORT + 3))
+  local status=(get --cacert "$TMP/tls.crt" "https://127.0.0.1:$((PORT + 4))/api/v1/status")
+  refuses 401 "${status[@]}"
+  "${status[@]}" -H "Authorization: Bearer read-$TOKEN" | jq -e .ready
+
+  install_chart replicated deployment "${postgres[@]}" --set 'storage.mode=postgres,replicas=2,secrets.env={database}' \
+    --set api.enabled=true,api.tokenSecret=tokens,api.tlsAtProxy=true
+  kubectl get poddisruptionbudget replicated
+  run_pod replicated $((PORT + 5))
+  leader=$!
+  eventually get "http://127.0.0.1:$((PORT + 5))/readyz"
+  run_pod replicated $((PORT + 7))
+  refuses 503 get "http://127.0.0.1:$((PORT + 7))/readyz"
+  kill -TERM "$leader"
+  wait "$leader"
+  eventually get "http://127.0.0.1:$((PORT + 7))/readyz"
+}
