@@ -184,7 +184,7 @@ func TestRemediesNameFieldsThatExist(t *testing.T) {
 	types := map[string]reflect.Type{}
 	for _, v := range []any{
 		engine.Options{}, admin.Target{}, admin.MigrateOptions{}, admin.VerifyOptions{}, admin.SavepointOptions{},
-		admin.RestoreOptions{}, admin.ResetOptions{},
+		admin.RestoreOptions{}, admin.ResetOptions{}, admin.HandlerOptions{},
 	} {
 		types[reflect.TypeOf(v).Name()] = reflect.TypeOf(v)
 	}

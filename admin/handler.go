@@ -1,0 +1,68 @@
+package admin
+
+import (
+	"net/http"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/api"
+	"github.com/tridentd/tridentd/server"
+)
+
+// Role is what a caller of the HTTP API may do.
+type Role uint8
+
+// The roles. Each includes those before it.
+const (
+	RoleNone     = Role(server.RoleNone)     // health checks and the console's static files
+	RoleReader   = Role(server.RoleReader)   // every request that changes nothing, including all rows and records
+	RoleOperator = Role(server.RoleOperator) // also pause, resume, stop and savepoints
+)
+
+// HandlerOptions configures [NewHandler]. With the zero value, only clients on a loopback address are served, as
+// readers. A reverse proxy on the same machine is such a client, so set Authorize or tokens if you have one.
+type HandlerOptions struct {
+	// Authorize returns the role of a request, for a program that has its own authentication. If it is set, the token
+	// files and AllowHosts are not used.
+	Authorize func(*http.Request) Role
+	// TokenFile holds the bearer tokens of operators and ReadTokenFile those of readers, one per line. They are reread
+	// when they change. Serve the handler over TLS if you use them on a network.
+	TokenFile, ReadTokenFile string
+	// AllowHosts are the host names that clients with a token may use, besides localhost and IP addresses.
+	AllowHosts []string
+	// Metrics, if not nil, is served at /metrics: pass the registry of engine.Options.Registerer. The handler adds the
+	// metrics of the Go runtime and the process, so it cannot be prometheus.DefaultGatherer, which has them too.
+	Metrics prometheus.Gatherer
+	// Logger receives the handler's errors. Default: none.
+	Logger hclog.Logger
+}
+
+// Handler serves the HTTP API (docs/reference/http.md) and the web console of a running pipeline.
+type Handler struct {
+	next  http.Handler
+	close func()
+}
+
+// NewHandler returns the handler of a run. The caller closes it. To mount it below a path, strip the prefix:
+//
+//	mux.Handle("/pipeline/", http.StripPrefix("/pipeline", handler))
+func NewHandler(h *engine.Handle, o HandlerOptions) (*Handler, error) {
+	access := &server.Access{TokenFile: o.TokenFile, ReadTokenFile: o.ReadTokenFile, AllowHosts: o.AllowHosts}
+	if o.Authorize != nil {
+		access.Authorize = func(r *http.Request) server.Role { return server.Role(o.Authorize(r)) }
+	}
+	next, closeHandler, err := api.NewHandler(h, server.Config{Access: access, Metrics: o.Metrics, Logger: o.Logger})
+	if err != nil {
+		return nil, adapt(err)
+	}
+	return &Handler{next: next, close: closeHandler}, nil
+}
+
+// ServeHTTP implements [http.Handler].
+func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) { h.next.ServeHTTP(w, r) }
+
+// Close ends the handler's event streams and background work, but not the run. Call it before http.Server.Shutdown,
+// which would otherwise wait for those streams.
+func (h *Handler) Close() { h.close() }
