@@ -19,15 +19,18 @@ import (
 
 // Order is one line of data/orders.jsonl.
 type Order struct {
-	ID, Customer string
-	Amount       decimal.Decimal
-	PlacedAt     time.Time
+	ID       string          `json:"id"`
+	Customer string          `json:"customer"`
+	Amount   decimal.Decimal `json:"amount"`
+	PlacedAt time.Time       `json:"placed_at"`
 }
 
 // Customer is one line of data/customers.jsonl: what there is to know of a customer from then on.
 type Customer struct {
-	ID, Name, Country string
-	Closed            codec.Null[bool] // true: the account is no more
+	ID      string `json:"id"`
+	Name    string `json:"name"`
+	Country string `json:"country"`
+	Closed  bool   `json:"closed,omitempty"` // the account has been closed
 }
 
 // Details is a row of the table by_customer.
@@ -35,8 +38,8 @@ type Details struct{ Country, Name string }
 
 // Payment is one line of data/payments.jsonl.
 type Payment struct {
-	Order  string
-	PaidAt time.Time
+	Order  string    `json:"order"`
+	PaidAt time.Time `json:"paid_at"`
 }
 
 // Sale is an order with its payment.
@@ -81,9 +84,9 @@ func orderOf(p Payment) string { return p.Order }
 // Orders finds which orders weren't paid within a day, by customer, sums up those that were, by day, and both by the customers' countries.
 func Orders() *engine.Pipeline {
 	p := engine.New("orders")
-	orders := engine.From(p, "orders", file.Paths("data/orders.jsonl"), codec.JSON[Order]()).
+	orders := engine.From(p, "orders", file.Paths("data/orders.jsonl"), codec.StdJSON[Order]()).
 		EventTime(func(o Order) time.Time { return o.PlacedAt }, 10*time.Minute)
-	payments := engine.From(p, "payments", file.Paths("data/payments.jsonl"), codec.JSON[Payment]()).
+	payments := engine.From(p, "payments", file.Paths("data/payments.jsonl"), codec.StdJSON[Payment]()).
 		EventTime(func(x Payment) time.Time { return x.PaidAt }, 10*time.Minute)
 
 	unpaid := engine.AntiJoin(orders, payments, day, orderID, orderOf).Name("not_paid")
@@ -103,10 +106,10 @@ func Orders() *engine.Pipeline {
 			d.Slowest.Add(s.Seconds)
 		}))
 
-	customers := engine.From(p, "customers", file.Paths("data/customers.jsonl"), codec.JSON[Customer](), engine.LoadFirst)
+	customers := engine.From(p, "customers", file.Paths("data/customers.jsonl"), codec.StdJSON[Customer](), engine.LoadFirst)
 	details := engine.LatestEntries(engine.Map(customers, func(c Customer) codec.Entry[string, Details] {
 		e := codec.Entry[string, Details]{Key: c.ID}
-		if !c.Closed.Or(false) {
+		if !c.Closed {
 			e.Value = codec.Of(Details{Country: c.Country, Name: c.Name})
 		}
 		return e

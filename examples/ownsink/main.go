@@ -25,14 +25,14 @@ import (
 
 // Movement is one line of the data: so many pieces came to a shelf, or left it.
 type Movement struct {
-	Shelf  string
-	Pieces int64
+	Shelf  string `json:"shelf"`
+	Pieces int64  `json:"pieces"`
 }
 
 // Stock keeps how many pieces lie on each shelf, in a file too, and enters each change of it there.
 func Stock(f *File) *engine.Pipeline {
 	p := engine.New("stock", engine.WithBatching(engine.Batching{MaxRecords: 4}))
-	movements := engine.From(p, "movements", file.Paths("data/movements.jsonl"), codec.JSON[Movement]())
+	movements := engine.From(p, "movements", file.Paths("data/movements.jsonl"), codec.StdJSON[Movement]())
 	stock := engine.Aggregate(engine.GroupBy(movements, func(m Movement) string { return m.Shelf }, "shelf"), "stock",
 		agg.SumOf("pieces", func(m Movement) int64 { return m.Pieces }), f.States())
 	lines := engine.Map(engine.Updates[int64](stock), func(r engine.Result[string, int64]) string {

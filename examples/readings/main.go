@@ -27,6 +27,7 @@ type Reading struct {
 // Readings writes what the sensors say, but for that in the shed, which is being repaired, to files in dir.
 func Readings(dir string) *engine.Pipeline {
 	p := engine.New("readings", engine.WithBatching(engine.Batching{MaxRecords: 50}))
+	// Unlike StdJSON, JSON reads a codec.Null, which Parquet needs for a column with nulls.
 	readings := engine.From(p, "readings", file.Paths("data/readings.jsonl"), codec.JSON[Reading]())
 	known := readings.Filter(func(r Reading) bool { return r.Sensor != "shed" })
 	engine.To(known, "hours", filesink.Parquet[Reading](dir).

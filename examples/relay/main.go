@@ -17,9 +17,9 @@ import (
 
 // Payment is a record of both topics.
 type Payment struct {
-	Account string
-	Amount  decimal.Decimal
-	ID      string
+	Account string          `json:"account"`
+	Amount  decimal.Decimal `json:"amount"`
+	ID      string          `json:"id"`
 }
 
 var limit = decimal.FromInt(1000)
@@ -27,9 +27,9 @@ var limit = decimal.FromInt(1000)
 // Relay sends payments of at least 1000 from the topic "payments" to "large-payments", by account.
 func Relay(c *kafka.Cluster) *engine.Pipeline {
 	p := engine.New("relay")
-	payments := engine.From(p, "payments", c.Topics("payments"), codec.JSON[Payment]())
+	payments := engine.From(p, "payments", c.Topics("payments"), codec.StdJSON[Payment]())
 	large := payments.Filter(func(x Payment) bool { return x.Amount.Cmp(limit) >= 0 })
-	engine.To(large, "large", kafka.JSON(c, "large-payments", func(x Payment) string { return x.Account }))
+	engine.To(large, "large", kafka.StdJSON(c, "large-payments", func(x Payment) string { return x.Account }))
 	return p
 }
 

@@ -18,8 +18,9 @@ import (
 
 // View is one line of the data.
 type View struct {
-	At         time.Time
-	User, Page string
+	At   time.Time `json:"at"`
+	User string    `json:"user"`
+	Page string    `json:"page"`
 }
 
 // Visit is what a state keeps of a visit.
@@ -44,7 +45,7 @@ const gap = 30 * time.Minute
 // Sessions keeps the visits to a web site, views of one user less than half an hour apart, and the figures of each day.
 func Sessions() *engine.Pipeline {
 	p := engine.New("sessions")
-	views := engine.From(p, "views", file.Paths("data/views.jsonl"), codec.JSON[View]()).
+	views := engine.From(p, "views", file.Paths("data/views.jsonl"), codec.StdJSON[View]()).
 		EventTime(func(v View) time.Time { return v.At }, 5*time.Minute)
 	byUser := engine.GroupByWindow(views, window.Session(gap), func(v View) string { return v.User }, "user")
 	visits := engine.Aggregate(byUser, "visits", agg.Fields(func(a *Visit, v View) {

@@ -18,8 +18,8 @@ import (
 
 // Order is one line of the orders.
 type Order struct {
-	Customer string
-	Amount   decimal.Decimal
+	Customer string          `json:"customer"`
+	Amount   decimal.Decimal `json:"amount"`
 }
 
 // Sums is a row of the state totals.
@@ -38,7 +38,7 @@ type Row struct {
 // Totals keeps each customer's totals in the table totals of the database at a URL.
 func Totals(url string) *engine.Pipeline {
 	p := engine.New("totals", engine.WithBatching(engine.Batching{MaxRecords: 50})) // so that the few orders of the example make several batches
-	orders := engine.From(p, "orders", file.Paths("../orders/data/orders.jsonl"), codec.JSON[Order]())
+	orders := engine.From(p, "orders", file.Paths("../orders/data/orders.jsonl"), codec.StdJSON[Order]())
 	totals := engine.Aggregate(engine.GroupBy(orders, func(o Order) string { return o.Customer }, "customer"), "totals",
 		agg.Fields(func(s *Sums, o Order) {
 			s.Orders.Inc()

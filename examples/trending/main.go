@@ -18,8 +18,8 @@ import (
 
 // Post is one line of the data.
 type Post struct {
-	At  time.Time
-	Tag string
+	At  time.Time `json:"at"`
+	Tag string    `json:"tag"`
 }
 
 // Count is how many posts a tag has in a window.
@@ -35,7 +35,7 @@ type Best struct {
 // Trending keeps, for each five minutes, the three tags with the most posts of the last ten.
 func Trending() *engine.Pipeline {
 	p := engine.New("trending")
-	posts := engine.From(p, "posts", file.Paths("data/posts.jsonl"), codec.JSON[Post]()).
+	posts := engine.From(p, "posts", file.Paths("data/posts.jsonl"), codec.StdJSON[Post]()).
 		EventTime(func(p Post) time.Time { return p.At }, time.Minute)
 	byTag := engine.GroupByWindow(posts, window.Sliding(10*time.Minute, 5*time.Minute), func(p Post) string { return p.Tag }, "tag")
 	counts := engine.Aggregate(byTag, "counts", agg.Count[Post]("n"))
