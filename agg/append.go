@@ -55,7 +55,8 @@ func AppendAvgNumber(dst []byte, s *NumberSum) []byte {
 	return s.append(append(dst, byte(tagAvgNumber)))
 }
 
-// AppendMinMax appends a minimum or a maximum, null if there was no value. Better tells which of two values to keep.
+// AppendMinMax appends the cell of a minimum or a maximum, which is null if there was no value. It is for this module's
+// own use.
 func AppendMinMax(dst []byte, max bool, v value.Value) []byte {
 	t := tagMin
 	if max {
@@ -67,9 +68,8 @@ func AppendMinMax(dst []byte, max bool, v value.Value) []byte {
 	return value.AppendBinary(append(dst, byte(t)), v)
 }
 
-// Better tells whether v takes the place of the minimum or maximum best, which came before it: nulls never do, and
-// equals don't. The order is value.Compare's: NaN is above all numbers, so that it is a maximum and never a
-// minimum as long as there is a number.
+// Better reports whether v replaces best, the minimum or maximum so far. A null or an equal value does not. NaN is
+// greater than all numbers. It is for this module's own use.
 func Better(max bool, best, v value.Value) bool {
 	if max {
 		return takesLater(tagMax, best, v)
@@ -77,17 +77,17 @@ func Better(max bool, best, v value.Value) bool {
 	return takesLater(tagMin, best, v)
 }
 
-// AppendFirst appends a first value that wasn't null, or null.
+// AppendFirst appends the cell of the first non-null value, or of null. It is for this module's own use.
 func AppendFirst(dst []byte, v value.Value) []byte {
 	return value.AppendBinary(append(dst, byte(tagFirst)), v)
 }
 
-// AppendLast appends a last value that wasn't null, or null.
+// AppendLast appends the cell of the last non-null value, or of null. It is for this module's own use.
 func AppendLast(dst []byte, v value.Value) []byte {
 	return value.AppendBinary(append(dst, byte(tagLast)), v)
 }
 
-// AppendCollect appends the values that weren't null, in their order.
+// AppendCollect appends the cell of the non-null values, in order. It is for this module's own use.
 func AppendCollect(dst []byte, vs []value.Value) []byte {
 	dst = binary.AppendUvarint(append(dst, byte(tagCollect)), uint64(len(vs)))
 	for _, v := range vs {

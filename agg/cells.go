@@ -385,9 +385,11 @@ func skip(t tag, b []byte) (rest []byte, err error) {
 	return rest, err
 }
 
-// Results appends what the cells come to, as queries show it: of nothing but nulls, null, except for counts and distinct (0)
-// and lists (empty). Sums of integers beyond int64 are values that print with all their digits. A user's
-// aggregate gives as many values as it has columns.
+// Results appends the results of the cells, as queries show them. Without a non-null input the result is null, except
+// for counts and distinct (0) and lists (empty). Integer sums beyond int64 keep all their digits. A custom aggregate
+// yields one value for each of its columns.
+//
+// It is for this module's own use: other programs use [Decoder] or [Scalar].
 func Results(dst []value.Value, cells []byte) ([]value.Value, error) {
 	for i := 0; len(cells) > 0; i++ {
 		t := tag(cells[0])

@@ -6,8 +6,8 @@ import (
 	"github.com/tridentd/tridentd/internal/value"
 )
 
-// Feed takes the values of one aggregate of one key, of whatever kinds they are: what declared pipelines use for the
-// aggregates that are more than a number or a value.
+// Feed accumulates dynamically typed values for one aggregate of one key. YAML pipelines use it for aggregates whose
+// state is more than one value. It is for this module's own use.
 type Feed interface {
 	// Add takes x into account; by is the second value of those that take two. What it keeps is its own. An error
 	// tells of an x that the aggregate can't take, or of a bound that was left.

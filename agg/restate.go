@@ -9,13 +9,13 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// Parts are what a mean is made of.
+// Parts are the sum and the count of a mean. The type is for this module's own use.
 type Parts struct {
 	Sum   value.Value
 	Count int64
 }
 
-// Shown is what one column of aggregates is known to come to.
+// Shown is the known result of one aggregate column. It is for this module's own use.
 type Shown struct {
 	Value value.Value
 	Parts *Parts // instead of Value, for a mean

@@ -219,7 +219,7 @@ func (s *NumberSum) AddDecimal(d decimal.Decimal) error {
 	return nil
 }
 
-// Add adds a number of any kind and passes over null. Anything else is an error.
+// Add adds a number of any kind and ignores null. Anything else is an error. It is for this module's own use.
 func (s *NumberSum) Add(v value.Value) error {
 	switch v.Kind() {
 	case value.Null:

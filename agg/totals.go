@@ -35,7 +35,7 @@ func NewTotals(fn, typ string) Totals {
 	return Totals{tag: t, squared: true}
 }
 
-// Add adds a number or, with retract, takes back one that was added. It ignores null.
+// Add adds a number or, with retract, takes back one that was added. It ignores null. It is for this module's own use.
 func (t *Totals) Add(x value.Value, retract bool) error {
 	sign := int64(1)
 	if retract {

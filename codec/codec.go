@@ -1,15 +1,19 @@
-// Package codec turns the records of a source into Go values.
+// Package codec decodes the records of a source into Go values, and encodes Go values for sinks.
 //
-// A decoder gives the value that the record's bytes stand for, or an error: a number is never rounded, wrapped or
-// cut, text never becomes a number by itself, and a null never becomes a zero. What decodes depends on the record and
-// the type alone, never on the machine's time zone or on the records before it. An error of Decode makes the record a
-// bad record; what then happens is the pipeline's rule for those.
+// For JSON, use [StdJSON], which behaves like encoding/json and follows json tags. [JSON] is a stricter alternative
+// with its own naming: it rejects missing fields and nulls, and reads more time formats. A decoding error makes the
+// record a bad record, which the pipeline's policy then handles.
+//
+// The rest of this comment describes [JSON] and [CSV]. They never round, wrap or truncate a number, never convert text
+// to a number implicitly, and never turn a null into a zero. Their result depends only on the record and the type, not
+// on the machine's time zone or on earlier records.
 //
 // # Structs
 //
-// JSON and CSV fill a struct's exported fields by name: snake_case of the Go name (DepDelay reads dep_delay), or the
-// tag `trident:"name"`; `trident:"-"` leaves a field alone. The fields of an embedded struct count as the outer one's.
-// Fields of the record that the struct doesn't have are passed over; JSON checks their syntax all the same.
+// Exported fields are filled by name: the Go name in snake_case (DepDelay reads dep_delay), or the name in the tag
+// `trident:"name"`. A field tagged `trident:"-"` is skipped. JSON also skips a field tagged `json:"-"` that has no
+// trident tag. It ignores other json tags, and the pipeline logs a warning if one disagrees. The fields of an embedded
+// struct are promoted. Fields of the record that the struct lacks are ignored, but JSON still checks their syntax.
 //
 //	Go type                JSON                              CSV
 //	string                 string                            the text
@@ -21,28 +25,28 @@
 //	[]byte                 string, base64                    the text's bytes
 //	TextUnmarshaler        string, or a number's text        the text
 //	Null[X]                as X, or null, or no such field   as X, or one of the null values
-//	struct, slice, array,  as their fields and elements      none
+//	struct, slice, array,  as their fields and elements      not supported
 //	map with string keys
-//	any                    what it is; numbers: json.Number  none
+//	any                    any value; numbers: json.Number   not supported
 //
-// 1.0 is not an integer, and a number beyond a type's range is an error. A type with UnmarshalText, such as
-// decimal.Decimal, gets the number's own digits. A null, or a missing JSON field, for anything but Null and any is an
-// error: a zero would look like a value. A wanted field that occurs twice is one too. In CSV every wanted column must
-// be in the header line. Pointers are refused when the pipeline is built: Null says the same without sharing memory.
+// 1.0 is not an integer. A type with UnmarshalText, such as decimal.Decimal, receives a number's exact digits. A null
+// or a missing JSON field is an error for every type but Null and any, because a zero would look like a value. So is a
+// struct's field that occurs twice. In CSV, the header line must have a column for every field. Pointers are rejected
+// when the pipeline is built: use [Null].
 //
 // # Times
 //
-// A time.Time is read from RFC 3339 and from the unambiguous spellings of SQL databases, Python, Java and spreadsheets.
-// Struct tags decide the rest, also for a Null, a slice or a map of times:
+// A time.Time is read from RFC 3339 and from the unambiguous formats of SQL databases, Python, Java and spreadsheets.
+// Struct tags cover other formats, also for a Null, a slice or a map of times:
 //
 //	Sent time.Time `trident_unit:"s"`                // a number since 1970, in s, ms, us or ns
-//	Due  time.Time `trident_layout:"%d/%m/%Y %H:%M"` // the only spelling, in the notation of strftime
+//	Due  time.Time `trident_layout:"%d/%m/%Y %H:%M"` // the only format, in the notation of strftime
 //	Seen time.Time `trident_zone:"Europe/Paris"`     // the zone of times that name none, instead of UTC
 //
 // # Memory
 //
-// Short strings share their allocations. Who keeps one for long, in a map of one's own for instance, keeps some KiB with
-// it, unless it is a copy by strings.Clone.
+// With every decoder, short strings share their allocations, so keeping one keeps a few KiB alive. Call strings.Clone
+// before you store one for long.
 package codec
 
 import (
@@ -54,27 +58,27 @@ import (
 
 // Decoder describes how records become values of T. It is immutable.
 type Decoder[T any] interface {
-	// Describe names form and fields in one line. Decoders with equal descriptions give equal values.
+	// Describe returns the format and the fields in one line. Decoders with equal descriptions give equal values.
 	Describe() string
-	// CSV tells that a byte source must be cut into CSV records behind a header line.
+	// CSV reports whether a file source must be split into CSV records after a header line.
 	CSV() bool
-	// New returns a decoder of one goroutine.
+	// New returns a decoder for use by one goroutine.
 	New() Decode[T]
-	// Err is what is wrong with T; it is reported when the pipeline is built.
+	// Err reports why T cannot be decoded, or nil. The engine calls it when the pipeline is built.
 	Err() error
 }
 
-// Decode decodes for one goroutine.
+// Decode decodes records. It is not safe for concurrent use.
 type Decode[T any] interface {
-	// Begin tells the columns of the records to come, nil for sources that have none. It is called before the first
-	// record and whenever they change. An error is no single record's fault and stops the pipeline.
+	// Begin receives the column names of the following records, or nil if the source has none. It is called before the
+	// first record and whenever they change. An error stops the pipeline.
 	Begin(fields []string) error
-	// Decode sets *into, which may hold an earlier value. What it sets shares no memory with r. A *batch.Error whose code isn't
-	// batch.CodeBadRecord is no fault of the record's, and fails the batch.
+	// Decode overwrites *into, which may hold an earlier value. The result must not share memory with r. An error makes
+	// r a bad record, except that a *batch.Error with a code other than batch.CodeBadRecord fails the batch.
 	Decode(r *batch.Record, into *T) error
 }
 
-// errNull is the fault of a record whose value is null.
+// errNull is the error for a record whose value is null.
 var errNull = errors.New("value is null")
 
 // Null is a value of T or null. Its zero value is null.
@@ -107,7 +111,7 @@ func (p plain[T]) Err() error                            { return nil }
 func (p plain[T]) Begin([]string) error                  { return nil }
 func (p plain[T]) Decode(r *batch.Record, into *T) error { return p.f(r, into) }
 
-// String takes the value as it is. A null value is a bad record: see NullString.
+// String returns the record's value unchanged. A null value is a bad record: see [NullString].
 func String() Decoder[string] { return stringDecoder{} }
 
 type stringDecoder struct{}
@@ -129,10 +133,10 @@ func (d *stringDecode) Decode(r *batch.Record, into *string) error {
 	return nil
 }
 
-// NullString takes the value as it is, null included.
+// NullString is like [String], but accepts a null value.
 func NullString() Decoder[Null[string]] { return Nullable(String()) }
 
-// Bytes takes a copy of the value. A null value gives nil, an empty one an empty slice.
+// Bytes returns a copy of the record's value: nil for a null value, and an empty slice for an empty one.
 func Bytes() Decoder[[]byte] {
 	return plain[[]byte]{"bytes", func(r *batch.Record, into *[]byte) error {
 		*into = bytes.Clone(r.Value)
@@ -140,7 +144,7 @@ func Bytes() Decoder[[]byte] {
 	}}
 }
 
-// Record takes a copy of the whole record: offset, timestamp, key, value and headers.
+// Record returns a copy of the whole record: offset, timestamp, key, value and headers.
 func Record() Decoder[batch.Record] {
 	return plain[batch.Record]{"record", func(r *batch.Record, into *batch.Record) error {
 		c := *r
@@ -150,7 +154,7 @@ func Record() Decoder[batch.Record] {
 	}}
 }
 
-// Nullable gives null for a record whose value is null (a tombstone), and otherwise what d gives.
+// Nullable decodes a record whose value is null (a tombstone) as null, and any other with d.
 func Nullable[T any](d Decoder[T]) Decoder[Null[T]] { return nullable[T]{d} }
 
 type nullable[T any] struct{ of Decoder[T] }

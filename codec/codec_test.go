@@ -225,15 +225,15 @@ func TestJSONMapAndAny(t *testing.T) {
 func TestRefusedTypes(t *testing.T) {
 	for want, err := range map[string]error{
 		"codec_test.T1.P: pointer type *int is not supported; use codec.Null[int], or the StdJSON codecs":                         codec.JSON[T1]().Err(),
-		"codec_test.T2.C: values of type chan int can't be read from records":                            codec.JSON[T2]().Err(),
-		"codec_test.T3.B: field 1 has the name a already; set another by a tag":                          codec.CSV[T3]().Err(),
-		"codec_test.T4.L: a CSV field can't become a []int":                                              codec.CSV[T4]().Err(),
-		"codec_test.T5: codec_test.T5 has no exported field":                                             codec.CSV[T5]().Err(),
-		"codec_test.T6.M: a map's keys must be strings, those of map[int]string aren't":                  codec.JSON[T6]().Err(),
-		"codec_test.T7.R: the interface io.Reader doesn't say which type to make; use a concrete type":   codec.JSON[T7]().Err(),
-		"codec_test.T8.a: the tag is on an unexported field":                                             codec.JSON[T8]().Err(),
-		"int: a record is a JSON object, which becomes a struct, a map with string keys, or any":         codec.JSON[int]().Err(),
-		"string: a CSV record becomes a struct":                                                          codec.CSV[string]().Err(),
+		"codec_test.T2.C: values of type chan int can't be read from records":                                                     codec.JSON[T2]().Err(),
+		"codec_test.T3.B: field 1 already has the name a; rename one with a trident tag":                                          codec.CSV[T3]().Err(),
+		"codec_test.T4.L: a CSV field cannot be decoded into []int":                                                               codec.CSV[T4]().Err(),
+		"codec_test.T5: codec_test.T5 has no exported field":                                                                      codec.CSV[T5]().Err(),
+		"codec_test.T6.M: the keys of map[int]string are not strings":                                                             codec.JSON[T6]().Err(),
+		"codec_test.T7.R: the interface io.Reader does not determine a type to decode into; use a concrete type":                  codec.JSON[T7]().Err(),
+		"codec_test.T8.a: the tag is on an unexported field":                                                                      codec.JSON[T8]().Err(),
+		"int: expected a struct, a map with string keys, or any, because a record is a JSON object":                               codec.JSON[int]().Err(),
+		"string: a CSV record can only be decoded into a struct":                                                                  codec.CSV[string]().Err(),
 		"codec_test.T9.L[].P: pointer type *codec_test.T9 is not supported; use codec.Null[codec_test.T9], or the StdJSON codecs": codec.JSON[T9]().Err(),
 	} {
 		if err == nil || err.Error() != want {
@@ -328,8 +328,8 @@ func TestCSVHeader(t *testing.T) {
 		want    string
 	}{
 		{nil, "decode: the source has no columns (use a source with a header line for CSV, or another decoder)"},
-		{[]string{"skv", "count"}, "decode: the header line has no column sku: skv,count (did you mean skv? Set it by a trident tag)"},
-		{[]string{"count"}, "decode: the header line has no column sku: count (add the column, or give the field another name by a trident tag)"},
+		{[]string{"skv", "count"}, "decode: the header line has no column sku: skv,count (did you mean skv? Set it with a trident tag)"},
+		{[]string{"count"}, "decode: the header line has no column sku: count (add the column, or rename the field with a trident tag)"},
 		{[]string{"sku", "count", "sku"}, "decode: the header line has the column sku twice (name each column once)"},
 	} {
 		err := codec.CSV[Item]().New().Begin(c.columns)

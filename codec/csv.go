@@ -30,12 +30,12 @@ func CSV[T any](nulls ...string) Decoder[T] {
 	case err != nil:
 		d.err = err
 	case n.str == nil:
-		d.err = fmt.Errorf("%s: a CSV record becomes a struct", t)
+		d.err = fmt.Errorf("%s: a CSV record can only be decoded into a struct", t)
 	default:
 		d.str = n.str
 		for i, f := range n.str.fields {
 			if f.node.text == nil {
-				d.err = fmt.Errorf("%s: a CSV field can't become a %s", t.String()+"."+t.FieldByIndex(f.path).Name, f.node.name)
+				d.err = fmt.Errorf("%s: a CSV field cannot be decoded into %s", t.String()+"."+t.FieldByIndex(f.path).Name, f.node.name)
 				break
 			}
 			d.text = append(d.text, n.str.names[i]+" "+f.node.name)
@@ -86,7 +86,7 @@ func (d *csvDecoder[T]) Describe() string {
 
 func (d *csvDecoder[T]) New() Decode[T] {
 	if d.err != nil {
-		panic("codec: New of a decoder that can't be: " + d.err.Error())
+		panic("codec: New called on an invalid decoder: " + d.err.Error())
 	}
 	return &csvDecode[T]{str: d.str, kinds: d.kinds, nulls: d.nulls}
 }
@@ -113,9 +113,9 @@ func (d *csvDecode[T]) Begin(columns []string) error {
 	for _, name := range d.str.names {
 		i := header.Find(name)
 		if i == csvscan.Missing {
-			remedy := "add the column, or give the field another name by a trident tag"
+			remedy := "add the column, or rename the field with a trident tag"
 			if near, ok := names.Nearest(name, columns); ok {
-				remedy = fmt.Sprintf("did you mean %s? Set it by a trident tag", near)
+				remedy = fmt.Sprintf("did you mean %s? Set it with a trident tag", near)
 			}
 			return batch.NewError(batch.Permanent, batch.CodeConfiguration, "decode",
 				fmt.Errorf("the header line has no column %s: %s", name, csvscan.List(columns)), remedy)

@@ -14,24 +14,27 @@ import (
 	"github.com/tridentd/tridentd/internal/value"
 )
 
-// Encode appends a value's bytes to dst. Like the decoders it depends on the value alone. nil stands for null.
+// Encode appends the encoding of v to dst. The result depends only on v, and nil stands for null.
 type Encode[T any] func(dst []byte, v T) ([]byte, error)
 
-// Encoder describes how values of T become records that follow a schema. Package connect/schema has those of Avro and Protobuf.
+// Encoder describes how values of T become records with a schema. Package connect/schema has encoders for Avro and
+// Protobuf.
 type Encoder[T any] interface {
-	// Describe names form and schema in one line. Encoders with equal descriptions give equal bytes.
+	// Describe returns the format and the schema in one line. Encoders with equal descriptions give equal bytes.
 	Describe() string
-	// Writer returns what writes the values of a topic, and their Head, which may be nil. It contacts nobody.
+	// Writer returns the encoding function for a topic's values, and their Head, which may be nil. It does no I/O.
 	Writer(topic string) (Encode[T], Head, error)
 }
 
-// Head tells what stands in front of each value that isn't null: the id of its schema. A sink asks when it is claimed.
+// Head supplies the prefix of each non-null value, which is its schema's ID. A sink requests it when the sink is
+// claimed.
 type Head interface {
 	Head(ctx context.Context) ([]byte, error)
 }
 
-// EncodeJSON returns what writes a type as JSON, with the names that JSON reads: what JSON makes of the bytes is the value. The fields of
-// a struct come in their order, the keys of a map sorted. A float that JSON has no number for is an error.
+// EncodeJSON returns a function that writes the format that [JSON] reads, so that a value survives the round trip.
+// Struct fields are written in order and map keys sorted. NaN and infinities are errors. [EncodeStdJSON] follows json
+// tags instead.
 func EncodeJSON[T any]() (Encode[T], error) {
 	e := &encoder{compiler: newWritingCompiler(), made: map[reflect.Type]*appender{}}
 	t := reflect.TypeFor[T]()
@@ -42,17 +45,17 @@ func EncodeJSON[T any]() (Encode[T], error) {
 	return func(dst []byte, v T) ([]byte, error) { return a.f(dst, reflect.ValueOf(&v).Elem()) }, nil
 }
 
-// Field is a field of a struct as EncodeJSON writes it. Type is that of its values: X for a Null[X].
+// Field is a struct field as EncodeJSON writes it. For a Null[X], Type is X.
 type Field struct {
 	Name string
 	Type reflect.Type
 }
 
-// Fields lists the fields that EncodeJSON writes of a struct, in their order. Any other type is an error.
+// Fields lists the fields that EncodeJSON writes for the struct T, in order. Any other type is an error.
 func Fields[T any]() ([]Field, error) {
 	t := reflect.TypeFor[T]()
 	if t.Kind() != reflect.Struct || t == timeType || isNull(t) || reflect.PointerTo(t).Implements(textMarshalerType) || reflect.PointerTo(t).Implements(jsonMarshalerType) {
-		return nil, fmt.Errorf("%s is no struct with fields", t)
+		return nil, fmt.Errorf("%s is not a struct with fields", t)
 	}
 	s := &structure{}
 	if err := newWritingCompiler().collect(s, t, nil, t.String()); err != nil {
@@ -230,7 +233,7 @@ func (e *encoder) ofList(a *appender, t reflect.Type, path string) error {
 
 func (e *encoder) ofMap(a *appender, t reflect.Type, path string) error {
 	if t.Key().Kind() != reflect.String {
-		return fmt.Errorf("%s: the keys of %s are no strings", path, t)
+		return fmt.Errorf("%s: the keys of %s are not strings", path, t)
 	}
 	of, err := e.of(t.Elem(), path+"[]")
 	if err != nil {
@@ -256,8 +259,9 @@ func (e *encoder) ofMap(a *appender, t reflect.Type, path string) error {
 	return nil
 }
 
-// EncodeText returns what writes a type of one value as text: a string or bytes as they are, numbers and booleans in digits and words,
-// times in RFC 3339, what marshals itself to text as that. A null, or a nil []byte, has no bytes: nil.
+// EncodeText returns a function that writes a scalar as text: a string or bytes unchanged, numbers and booleans
+// formatted, times in RFC 3339, and the result of MarshalText for a type that has it. It returns nil for a null or a
+// nil []byte.
 func EncodeText[T any]() (Encode[T], error) {
 	t := reflect.TypeFor[T]()
 	one := t
@@ -269,7 +273,7 @@ func EncodeText[T any]() (Encode[T], error) {
 	switch one.Kind() {
 	case reflect.Struct, reflect.Slice, reflect.Array, reflect.Map, reflect.Interface, reflect.Pointer, reflect.Func, reflect.Chan, reflect.Complex64, reflect.Complex128:
 		if one != timeType && !text && !isBytes {
-			return nil, fmt.Errorf("%s is not one value", t)
+			return nil, fmt.Errorf("%s is not a scalar", t)
 		}
 	}
 	e := &encoder{compiler: newWritingCompiler(), made: map[reflect.Type]*appender{}}

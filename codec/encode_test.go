@@ -133,7 +133,7 @@ func TestFields(t *testing.T) {
 		t.Errorf("%q, want %q", got, want)
 	}
 	for _, err := range []error{second(codec.Fields[string]()), second(codec.Fields[time.Time]()), second(codec.Fields[codec.Null[row]]())} {
-		if err == nil || !strings.Contains(err.Error(), "is no struct with fields") {
+		if err == nil || !strings.Contains(err.Error(), "is not a struct with fields") {
 			t.Errorf("%v", err)
 		}
 	}

@@ -8,14 +8,14 @@ import (
 	"github.com/tridentd/tridentd/internal/schemaid"
 )
 
-// Entry is a record of a table: its key, and its value, which is null where the record removes the key.
+// Entry is a record of a changelog topic: a key, and a value that is null if the record deletes the key.
 type Entry[K, V any] struct {
 	Key   K
 	Value Null[V]
 }
 
-// KeyValue takes a record as an entry of a table: key decodes the record's key, val its value. A record without a value, a
-// tombstone, is an entry whose value is null. Columns of CSV are no keys.
+// KeyValue decodes a record's key with key and its value with val. A tombstone gives an entry whose value is null.
+// Neither decoder can be CSV.
 func KeyValue[K, V any](key Decoder[K], val Decoder[V]) Decoder[Entry[K, V]] {
 	return keyValue[K, V]{key, val}
 }
@@ -35,7 +35,7 @@ func (d keyValue[K, V]) New() Decode[Entry[K, V]] {
 
 func (d keyValue[K, V]) Err() error {
 	if d.key.CSV() || d.val.CSV() {
-		return errors.New("codec.KeyValue: records of CSV have no keys")
+		return errors.New("codec.KeyValue: CSV records have no keys")
 	}
 	return errors.Join(d.key.Err(), d.val.Err())
 }

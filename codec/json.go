@@ -9,14 +9,15 @@ import (
 	"github.com/tridentd/tridentd/internal/schemaid"
 )
 
-// JSON reads records that are one JSON object each into T: a struct, a map with string keys, or any. It skips the schema
-// ID that a registry's JSON Schema serializer puts in front of the object.
+// JSON decodes records that are one JSON object each into a struct, a map with string keys, or any. It follows the
+// strict rules in the package comment, not json tags: see [StdJSON] for those. It skips the schema ID that a registry's
+// JSON Schema serializer puts in front of the object.
 func JSON[T any]() Decoder[T] {
 	c := newCompiler()
 	t := reflect.TypeFor[T]()
 	d := &jsonDecoder[T]{}
 	if d.node, d.err = c.compile(t, t.String()); d.err == nil && d.node.str == nil && t.Kind() != reflect.Map && t.Kind() != reflect.Interface {
-		d.err = fmt.Errorf("%s: a record is a JSON object, which becomes a struct, a map with string keys, or any", t)
+		d.err = fmt.Errorf("%s: expected a struct, a map with string keys, or any, because a record is a JSON object", t)
 	}
 	d.structures = c.structures
 	return d
@@ -40,7 +41,7 @@ func (d *jsonDecoder[T]) Describe() string {
 
 func (d *jsonDecoder[T]) New() Decode[T] {
 	if d.err != nil {
-		panic("codec: New of a decoder that can't be: " + d.err.Error())
+		panic("codec: New called on an invalid decoder: " + d.err.Error())
 	}
 	s := &jsonDecode[T]{node: d.node}
 	if d.node.str == nil {
@@ -75,7 +76,7 @@ func (d *jsonDecode[T]) Decode(r *batch.Record, into *T) error {
 	return d.node.json(&d.state, v, jsonscan.Field{Raw: doc, Kind: jsonscan.Object})
 }
 
-// jsonState is what decoding needs of its goroutine's own.
+// jsonState is the scratch space of one decoder.
 type jsonState struct {
 	scanners []*jsonscan.Scanner // by structure.id
 	fields   []jsonscan.Field    // a stack: structs within structs, of the same type too
@@ -103,7 +104,7 @@ func (d *jsonState) object(s *structure, v reflect.Value, doc []byte) error {
 	return nil
 }
 
-// set holds back nulls from types that don't take them.
+// set decodes a field. It rejects null for types that are not nullable.
 func (d *jsonState) set(n *node, v reflect.Value, f jsonscan.Field) error {
 	if !n.null {
 		switch f.Kind {
@@ -116,7 +117,7 @@ func (d *jsonState) set(n *node, v reflect.Value, f jsonscan.Field) error {
 	return n.json(d, v, f)
 }
 
-// withText calls set with what a string stands for.
+// withText calls set with a string's unescaped content.
 func (d *jsonState) withText(f jsonscan.Field, v reflect.Value, set setter) error {
 	if !f.Escaped {
 		return set(&d.texts, v, f.Raw)

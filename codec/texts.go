@@ -3,13 +3,13 @@ package codec
 import "strings"
 
 const (
-	// textChunk is what is allocated at once for the strings of records, in bytes.
+	// textChunk is the size of one allocation for the strings of records, in bytes.
 	textChunk = 4096
-	// longText is from where on a string gets memory of its own: the end of a chunk that it doesn't fit into is lost.
+	// longText is the length from which a string is allocated separately, so that little of a chunk is wasted.
 	longText = textChunk / 16
 )
 
-// texts makes the strings of one goroutine's records, many from one allocation. Who keeps one of them keeps its chunk.
+// texts allocates the strings of one decoder in chunks. Keeping a string keeps its chunk alive.
 type texts struct{ chunk strings.Builder }
 
 func (t *texts) of(text []byte) string {

@@ -136,7 +136,7 @@ func (c *compiler) compileKind(n *node, t reflect.Type, path string) error {
 		return c.compileMap(n, t, path)
 	case reflect.Interface:
 		if t.NumMethod() > 0 {
-			return fmt.Errorf("%s: the interface %s doesn't say which type to make; use a concrete type", path, t)
+			return fmt.Errorf("%s: the interface %s does not determine a type to decode into; use a concrete type", path, t)
 		}
 		n.null, n.json = true, jsonAny
 	default:
@@ -219,12 +219,12 @@ func (c *compiler) collect(s *structure, t reflect.Type, at []int, path string) 
 		name := names.Snake(sf.Name)
 		if tagged {
 			if name = tag; name == "" {
-				return fmt.Errorf("%s.%s: the tag holds no name", path, sf.Name)
+				return fmt.Errorf("%s.%s: the trident tag is empty", path, sf.Name)
 			}
 		}
 		for j, other := range s.names {
 			if other == name {
-				return fmt.Errorf("%s.%s: field %d has the name %s already; set another by a tag", path, sf.Name, j+1, name)
+				return fmt.Errorf("%s.%s: field %d already has the name %s; rename one with a trident tag", path, sf.Name, j+1, name)
 			}
 		}
 		of, err := c.compileField(sf, path+"."+sf.Name)
@@ -296,7 +296,7 @@ func (c *compiler) compileList(n *node, t reflect.Type, path string) error {
 
 func (c *compiler) compileMap(n *node, t reflect.Type, path string) error {
 	if t.Key().Kind() != reflect.String {
-		return fmt.Errorf("%s: a map's keys must be strings, those of %s aren't", path, t)
+		return fmt.Errorf("%s: the keys of %s are not strings", path, t)
 	}
 	of, err := c.compile(t.Elem(), path+"[]")
 	if err != nil {

@@ -8,8 +8,8 @@ import (
 	"github.com/tridentd/tridentd/batch"
 )
 
-// Batch is what a function may know of the batch that it runs in: all of it is recorded, and the same whenever
-// the batch is run again. It may be used until the function returns.
+// Batch gives a function access to the batch that it runs in. Everything in it is recorded, and is the same when the
+// batch is rerun. It is valid until the function returns.
 type Batch struct {
 	rc   *rec
 	b    *batch.Batch // where there is no record: in PartitionPersist
@@ -24,14 +24,14 @@ func (b *Batch) values() *batch.Batch {
 	return b.b
 }
 
-// Txid is the batch's transaction id.
+// Txid returns the batch's transaction id.
 func (b *Batch) Txid() batch.Txid { return b.values().Txid }
 
-// Time is the batch's clock, UTC, in whole milliseconds. It never falls from one txid to the next.
+// Time returns the batch timestamp, in UTC and whole milliseconds. It never decreases from one txid to the next.
 func (b *Batch) Time() time.Time { return b.values().Time }
 
-// Partition is the source partition that is worked on; behind a BatchAggregate, its name and the shard; behind a lookup in a
-// state, its name and the number of the task.
+// Partition returns the source partition that is being processed. After a BatchAggregate it holds the aggregate's name
+// and the shard. After a lookup in a state it holds the lookup's name and the task's number.
 func (b *Batch) Partition() batch.Partition {
 	if b.rc != nil {
 		return b.rc.tc.Partition
@@ -39,8 +39,8 @@ func (b *Batch) Partition() batch.Partition {
 	return b.part
 }
 
-// Offset is the record's offset in its partition; behind a BatchAggregate, the row's number in its shard; -1 in
-// PartitionPersist.
+// Offset returns the record's offset in its partition. After a BatchAggregate it is the row's number in its shard. In
+// PartitionPersist it is -1.
 func (b *Batch) Offset() int64 {
 	if b.rc != nil {
 		return b.rc.offset
@@ -48,20 +48,21 @@ func (b *Batch) Offset() int64 {
 	return batch.NoOffset
 }
 
-// Rand is a source of random numbers for this step at this record. Each call begins the same sequence again, also for each of
-// the values that a FlatMap has made of one record: to give them different numbers, draw these in the Each that makes them.
+// Rand returns random numbers for this step and record. Each call restarts the same sequence, so all values that a
+// FlatMap made from one record get the same numbers. To give them different ones, draw the numbers in the [Each] that
+// makes the values.
 func (b *Batch) Rand() *batch.Rand {
 	return b.values().Rand(b.step, b.Partition(), b.Offset())
 }
 
-// transient is an error that its author holds to be worth another attempt.
+// transient marks an error for which the batch is retried.
 type transient struct{ err error }
 
 func (t *transient) Error() string { return t.err.Error() }
 func (t *transient) Unwrap() error { return t.err }
 
-// Transient marks an error of a function as passing: the whole batch is begun again after a back-off, instead
-// of the record being bad. Transient(nil) is nil.
+// Transient marks a function's error as temporary: the whole batch is retried with backoff, and the record is not a bad
+// record. Transient(nil) is nil.
 func Transient(err error) error {
 	if err == nil {
 		return nil
@@ -69,7 +70,7 @@ func Transient(err error) error {
 	return &transient{err}
 }
 
-// IsTransient tells whether an error was marked by Transient.
+// IsTransient reports whether err was marked by [Transient].
 func IsTransient(err error) bool {
 	_, ok := errors.AsType[*transient](err)
 	return ok

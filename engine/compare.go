@@ -7,30 +7,30 @@ import (
 	"github.com/tridentd/tridentd/internal/value"
 )
 
-// BatchMin keeps the least value of each batch, by compare, which is as in slices.SortFunc: of equals the first, by source id, topic,
-// partition and offset. A batch without values has none. The type must be of exported fields throughout. Where compare panics the
-// later value is a bad record; the first is compared with itself.
+// BatchMin emits the least value of each batch that has any. compare is as for slices.SortFunc. Of equal values it
+// emits the first by source id, topic, partition and offset. All fields of T must be exported. If compare panics, the
+// later value is a bad record; the first value is compared with itself.
 func (s Stream[T]) BatchMin(compare func(a, b T) int) Stream[T] {
 	return extreme(s, "batch_min", func(a, b T) bool { return compare(b, a) < 0 })
 }
 
-// BatchMax keeps the greatest value of each batch, by compare: of equals the first.
+// BatchMax is like [Stream.BatchMin] for the greatest value.
 func (s Stream[T]) BatchMax(compare func(a, b T) int) Stream[T] {
 	return extreme(s, "batch_max", func(a, b T) bool { return compare(b, a) > 0 })
 }
 
-// BatchMinBy keeps the value of each batch for which by is the least: of equals the first. NaN is less than any number.
+// BatchMinBy emits the first value of each batch for which by is least. NaN is less than any number.
 func BatchMinBy[N cmp.Ordered, T any](s Stream[T], by func(T) N) Stream[T] {
 	return s.BatchMin(func(a, b T) int { return cmp.Compare(by(a), by(b)) })
 }
 
-// BatchMaxBy keeps the value of each batch for which by is the greatest: of equals the first.
+// BatchMaxBy emits the first value of each batch for which by is greatest.
 func BatchMaxBy[N cmp.Ordered, T any](s Stream[T], by func(T) N) Stream[T] {
 	return s.BatchMax(func(a, b T) int { return cmp.Compare(by(a), by(b)) })
 }
 
-// extreme keeps one value per batch: each task sends the one that it is left with, and the stage behind chooses among these. better
-// tells whether b is to replace a, which comes before it.
+// extreme emits one value per batch: each task sends its best, and the next stage chooses among them. better reports
+// whether b replaces the earlier value a.
 func extreme[T any](s Stream[T], kind string, better func(a, b T) bool) Stream[T] {
 	p := s.p
 	out, e, index := rowsStage[T](p, kind, "")

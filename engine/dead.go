@@ -13,18 +13,18 @@ import (
 	"github.com/tridentd/tridentd/sink/deadletter"
 )
 
-// DeadTarget is where dead letters go: kafka.Cluster's DeadLetters, filesink.DeadLetters, sqlsink.PostgresDeadLetters and
-// SQLiteDeadLetters, or a target of one's own.
+// DeadTarget is a dead-letter queue: kafka.Cluster.DeadLetters, filesink.DeadLetters, sqlsink.PostgresDeadLetters,
+// sqlsink.SQLiteDeadLetters, or your own [Target].
 type DeadTarget = Target[*deadletter.Letter]
 
-// LettersReader is a DeadTarget whose letters can be read again: the command deadletters lists them.
+// LettersReader is a DeadTarget that can be read back, which the command deadletters needs.
 type LettersReader interface {
 	ReadLetters(ctx context.Context, env emitter.Env, pipeline string, yield func(*deadletter.Letter) error) error
 }
 
-// DeadLetters sends bad records to a target, with their own bytes, where they came from, and why: once each, in the same way as To
-// sends its output. So it does with those that are late or too far in the future, which otherwise go to the state _rejected. The
-// pipeline stops when there are more than DeadLimit lets pass.
+// DeadLetters sends each bad record to a dead-letter queue with its original bytes, its location and the cause, with
+// the same guarantee as [To]. Late records and those too far in the future go there too, instead of to the state
+// _rejected. The pipeline stops when bad records exceed its [DeadLimit].
 func DeadLetters(target DeadTarget) PipelineOption {
 	return func(p *Pipeline) {
 		if p.dead == nil {
@@ -34,14 +34,15 @@ func DeadLetters(target DeadTarget) PipelineOption {
 	}
 }
 
-// DeadLimit is how many bad records may become dead letters before the pipeline stops; what is met first counts. Late records, and those of
-// the future, don't count.
+// DeadLimit bounds how many bad records may become dead letters before the pipeline stops. Late and future records do
+// not count.
 type DeadLimit struct {
-	// Count is the most within Within, and Share the largest part of the records read within it, above 0 and at most 1; 10 are never too large a
-	// share. The defaults are 1,000 and 0.01. Where one of them is given, the other sets no bound.
+	// Count is the maximum number of bad records in the period Within. Share is their maximum fraction of the records
+	// read in that period, above 0 and at most 1; up to 10 records never exceed it. The defaults are 1,000 and 0.01,
+	// and exceeding either stops the pipeline. If only one is set, the other does not apply.
 	Count int64
 	Share float64
-	// Within is how far back of the batch's clock is counted; the default is an hour.
+	// Within is the period, in batch time. Default: one hour.
 	Within time.Duration
 }
 
@@ -49,7 +50,7 @@ type DeadLimit struct {
 func WithDeadLimit(l DeadLimit) PipelineOption {
 	return func(p *Pipeline) {
 		if l.Count < 0 || l.Within < 0 || !(l.Share >= 0 && l.Share <= 1) {
-			p.errorf("DeadLimit: a value out of range in %+v", l)
+			p.errorf("DeadLimit: a value is out of range in %+v", l)
 		}
 		if p.dead == nil {
 			p.dead = &deadDef{}
@@ -58,17 +59,18 @@ func WithDeadLimit(l DeadLimit) PipelineOption {
 	}
 }
 
-// OnBadRecord sets the policy for the values that the operator which s comes from fails on, instead of the pipeline's. It stands where
-// Name may. To have dead letters of some operators only, give the pipeline the option OnBadRecord beside DeadLetters.
+// OnBadRecord overrides the pipeline's bad-record policy for the operator that produced s. It is allowed wherever
+// [Stream.Name] is. To get dead letters from some operators only, pass both the options [OnBadRecord] and [DeadLetters]
+// to the pipeline.
 func (s Stream[T]) OnBadRecord(policy Policy) Stream[T] {
 	p, step := s.p, &s.n.step
 	switch {
 	case p.outer != nil:
-		p.errorf("OnBadRecord: a query turns nothing away: a call fails where one of its steps does")
+		p.errorf("OnBadRecord: a query has no bad-record policy: a call fails if any of its steps fails")
 	case s.n.kind == "":
-		p.errorf("OnBadRecord(%s): it belongs directly behind an operator that Name can name; others go by the pipeline's policy", policy)
+		p.errorf("OnBadRecord(%s): it must directly follow an operator that Name can name; others use the pipeline's policy", policy)
 	case slices.ContainsFunc(p.policies, func(o stepPolicy) bool { return o.step == step }):
-		p.errorf("OnBadRecord(%s): %s has a policy already", policy, *step)
+		p.errorf("OnBadRecord(%s): %s already has a policy", policy, *step)
 	default:
 		p.policies = append(p.policies, stepPolicy{step, policy})
 	}
@@ -88,14 +90,14 @@ func (p *Pipeline) stepPolicies() (all plan.StepPolicies) {
 	return all
 }
 
-// deadDef is what the options say of dead letters.
+// deadDef holds the dead-letter options.
 type deadDef struct {
 	target DeadTarget // nil: only a limit was set
 	limit  plan.DeadLimit
 	sink   *sinkDef
 }
 
-// checkDead completes the policy, and reports options that don't go together.
+// checkDead completes the policy, and reports conflicting options.
 func (p *Pipeline) checkDead() []error {
 	wrong := func(remedy, format string, args ...any) []error {
 		return []error{batch.NewError(batch.Permanent, batch.CodeConfiguration, "", fmt.Errorf(format, args...), remedy)}
@@ -103,24 +105,24 @@ func (p *Pipeline) checkDead() []error {
 	steps := p.stepPolicies()
 	for _, s := range steps {
 		if s.Step == "decode" || s.Step == "peek" {
-			return wrong("give it another name", "OnBadRecord: the operator named %q can't be told from the other steps that are called so", s.Step)
+			return wrong("give it another name", "OnBadRecord: the operator named %q has the same name as a built-in step", s.Step)
 		}
 	}
 	if p.dead == nil {
 		if p.onBad == plan.DeadLetter || steps.Dead() {
-			return wrong("add engine.DeadLetters", "OnBadRecord(DeadLetter): no option says where dead letters go")
+			return wrong("add engine.DeadLetters", "OnBadRecord(DeadLetter): no dead-letter target is set")
 		}
 		return nil
 	}
 	switch {
 	case p.dead.target == nil:
-		return wrong("add engine.DeadLetters", "WithDeadLimit: no option says where dead letters go")
+		return wrong("add engine.DeadLetters", "WithDeadLimit: no dead-letter target is set")
 	case p.policySet && p.onBad != plan.DeadLetter && !steps.Dead():
-		return wrong("leave one of the options out", "DeadLetters: by OnBadRecord(%s) nothing would go there", p.onBad)
+		return wrong("remove one of the options", "DeadLetters: with OnBadRecord(%s) no record would become a dead letter", p.onBad)
 	}
 	for _, d := range p.sinks {
 		if d.plan.Name == plan.DeadLettersSink && d != p.dead.sink {
-			return wrong("give it another name", "a sink named %q takes the dead letters", d.plan.Name)
+			return wrong("give it another name", "the sink name %q is reserved for dead letters", d.plan.Name)
 		}
 	}
 	if !p.policySet {

@@ -82,11 +82,11 @@ func TestDeadLetters(t *testing.T) {
 func TestDeadLetterOptions(t *testing.T) {
 	target := filesink.DeadLetters("dead")
 	for want, opts := range map[string][]engine.PipelineOption{
-		"no option says where dead letters go":                  {engine.OnBadRecord(engine.DeadLetter)},
-		"WithDeadLimit: no option says where dead letters go":   {engine.WithDeadLimit(engine.DeadLimit{Count: 3})},
-		"by OnBadRecord(skip) nothing would go there":           {engine.DeadLetters(target), engine.OnBadRecord(engine.Skip)},
-		"DeadLimit: a value out of range in {Count:-1":          {engine.DeadLetters(target), engine.WithDeadLimit(engine.DeadLimit{Count: -1})},
-		"DeadLimit: a value out of range in {Count:0 Share:1.5": {engine.DeadLetters(target), engine.WithDeadLimit(engine.DeadLimit{Share: 1.5})},
+		"no dead-letter target is set":                                {engine.OnBadRecord(engine.DeadLetter)},
+		"WithDeadLimit: no dead-letter target is set":                 {engine.WithDeadLimit(engine.DeadLimit{Count: 3})},
+		"with OnBadRecord(skip) no record would become a dead letter": {engine.DeadLetters(target), engine.OnBadRecord(engine.Skip)},
+		"DeadLimit: a value is out of range in {Count:-1":             {engine.DeadLetters(target), engine.WithDeadLimit(engine.DeadLimit{Count: -1})},
+		"DeadLimit: a value is out of range in {Count:0 Share:1.5":    {engine.DeadLetters(target), engine.WithDeadLimit(engine.DeadLimit{Share: 1.5})},
 	} {
 		if _, err := numerals("", opts...).Plan(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
@@ -122,7 +122,7 @@ func TestStepPolicies(t *testing.T) {
 		engine.Aggregate(engine.GroupBy(s, strings.ToUpper, "line"), "counts", agg.Count[string]("n"))
 		return engine.Run(t.Context(), p, engine.Options{DataDir: filepath.Join(dir, "data"), UntilCaughtUp: true})
 	}
-	if err := run(engine.Skip); err == nil || !strings.Contains(err.Error(), "no option says where dead letters go") {
+	if err := run(engine.Skip); err == nil || !strings.Contains(err.Error(), "no dead-letter target is set") {
 		t.Errorf("without a target: %v", err)
 	}
 	if err := run(engine.Stop, engine.DeadLetters(target)); batch.CodeOf(err) != batch.CodeBadRecord || !strings.Contains(err.Error(), "refused c") {
@@ -143,7 +143,7 @@ func TestStepPolicies(t *testing.T) {
 	p := engine.New("test")
 	refuse(engine.From(p, "lines", file.Paths("x"), codec.String()).OnBadRecord(engine.Skip), "").OnBadRecord(engine.Skip).OnBadRecord(engine.Stop).Name("decode")
 	_, err = p.Plan()
-	for _, want := range []string{"directly behind an operator", "has a policy already", "can't be told from"} {
+	for _, want := range []string{"directly follow an operator", "already has a policy", "the same name as a built-in step"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}

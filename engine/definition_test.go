@@ -51,7 +51,7 @@ func TestDefinitionFollowsEachStateToItsSources(t *testing.T) {
 // TestReservedName: what the pipelines' savepoints lie in can't be a pipeline's own directory.
 func TestReservedName(t *testing.T) {
 	for _, name := range []string{"savepoints", "Savepoints"} {
-		if _, err := engine.New(name).Plan(); err == nil || !strings.Contains(err.Error(), "holds the pipelines' savepoints") {
+		if _, err := engine.New(name).Plan(); err == nil || !strings.Contains(err.Error(), "reserved for the directory of savepoints") {
 			t.Errorf("a pipeline named %s: %v", name, err)
 		}
 	}

@@ -15,24 +15,29 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Import is where a pipeline that has never run begins: not with nothing, but where something else has come to.
+// Import holds the initial positions and rows of a pipeline that takes over from another system.
 type Import struct {
-	// From says, for people, where the positions were found. It becomes part of the ledger.
+	// From describes where the positions were found. It is recorded in the ledger.
 	From string
-	// Moves are the positions. Each partition begins at its Move's From and goes on at Next: the two differ only where what
-	// lies between is gone and is skipped on purpose.
+	// Moves are the positions. Each partition joins at its From and continues at its Next. The two differ only if the
+	// records between them are gone and are skipped explicitly.
 	Moves  []Move
 	States []ImportedState
 }
 
-// ImportedState are the rows that a state begins with.
+// ImportedState holds the initial rows of a state:
+//
+//	Schema state.Schema
+//	Rows   []ImportedRow  each key once, in any order
 type ImportedState = exec.ImportedState
 
-// ImportedRow is one of them, encoded as the state keeps it.
+// ImportedRow is a row in the store's encoding (docs/internals/values.md), as a pebblestate.Snapshot returns it:
+//
+//	Key, Value []byte
 type ImportedRow = exec.ImportedRow
 
-// ImportInto begins a pipeline's ledger with an import: positions and rows are in one synced write, as txid 1. The store must be
-// empty, and open for writing; nothing is changed otherwise.
+// ImportInto writes initial positions and rows as txid 1, in one synced write. The store must be empty and open for
+// writing; otherwise nothing changes.
 func ImportInto(ctx context.Context, p *Pipeline, db *pebblestate.DB, in Import) (txstate.Entry, error) {
 	pl, err := p.Plan()
 	if err != nil {
@@ -44,11 +49,11 @@ func ImportInto(ctx context.Context, p *Pipeline, db *pebblestate.DB, in Import)
 	}
 	if snap.Txid > 0 || len(snap.Positions) > 0 || len(snap.Recorded) > 0 {
 		return txstate.Entry{}, batch.NewError(batch.Permanent, batch.CodeConfiguration, "import",
-			fmt.Errorf("the store has begun: it is at txid %d", snap.Txid),
-			"import into another --data; or set its positions by offsets reset; or remove the data directory, if what it holds isn't wanted")
+			fmt.Errorf("the store is not empty: it is at txid %d", snap.Txid),
+			"import into another data directory, reset the offsets instead, or remove the data directory if its data is not needed")
 	}
 	if in.From == "" || len(in.Moves) == 0 {
-		return txstate.Entry{}, batch.NewError(batch.Permanent, batch.CodeConfiguration, "import", errors.New("there is no position to begin at"), "name positions, and where they come from")
+		return txstate.Entry{}, batch.NewError(batch.Permanent, batch.CodeConfiguration, "import", errors.New("the import has no positions or no origin"), "set Import.Moves and Import.From")
 	}
 	states := slices.Clone(in.States)
 	slices.SortFunc(states, func(a, b ImportedState) int { return strings.Compare(a.Schema.Name, b.Schema.Name) })

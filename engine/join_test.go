@@ -318,7 +318,7 @@ func TestJoinRefusals(t *testing.T) {
 	timed := clicks(p).EventTime(func(c click) time.Time { return c.At }, 0)
 	side := engine.Inner(engine.GroupByWindow(timed, window.Tumbling(time.Hour), userOf, "user"))
 	engine.MultiJoin(func(*engine.Joined[string]) string { return "" }, side)
-	refused(p, "can't be windowed")
+	refused(p, "cannot be windowed")
 
 	p = engine.New("test")
 	twice := engine.Inner(engine.GroupBy(words(p, "a"), initial))
@@ -332,7 +332,7 @@ func TestSideOfAnotherJoin(t *testing.T) {
 	a, b := engine.Inner(engine.GroupBy(words(p, "a"), initial)), engine.Inner(engine.GroupBy(words(p, "b"), initial))
 	collect(engine.MultiJoin(func(*engine.Joined[string]) string { return "" }, b), "empty", all)
 	collect(engine.MultiJoin(func(j *engine.Joined[string]) string { return *b.Row(j) }, a), "rows", all)
-	if _, err := enginetest.Try(t, p, enginetest.Input{"a": {"k1"}}); err == nil || !strings.Contains(err.Error(), "wasn't given to") {
+	if _, err := enginetest.Try(t, p, enginetest.Input{"a": {"k1"}}); err == nil || !strings.Contains(err.Error(), "was not passed to") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -7,12 +7,14 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// JournalPlace is a server that keeps the stores and the locks of pipelines: pgjournal.New. See txstate.Journal for what it must do.
+// JournalPlace is a server that holds the stores and locks of pipelines, such as the one from pgjournal.New.
+// txstate.Journal states its contract.
 type JournalPlace interface {
 	doctor.Checker
-	// Describe names the place in one line, without addresses and secrets, or says what is wrong with its settings. It contacts nobody.
+	// Describe returns a one-line description without addresses or secrets, or an error in the settings. It does no
+	// I/O.
 	Describe() (string, error)
-	// Open makes the journal of a pipeline. It contacts nobody.
+	// Open returns the journal of a pipeline. It does no I/O.
 	Open(pipeline string, env emitter.Env) (txstate.Journal, error)
 }
 

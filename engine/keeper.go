@@ -10,20 +10,20 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Keeper is a server outside that is told what the master does, and may say who is the master: ZooKeeper. One that can be checked
-// implements doctor.Checker.
+// Keeper is a coordination service, such as ZooKeeper, that records the leader's progress and may elect the leader. It
+// can also implement doctor.Checker.
 type Keeper interface {
-	// Describe says in one line what is kept where, without secrets.
+	// Describe returns a one-line description of what is stored where, without secrets.
 	Describe(pipeline string) string
-	// NewRecord makes the mirror that keeps the record. It contacts nobody. If what it returns is a txstate.Gate, no batch
-	// commits while that doesn't let it pass.
+	// NewRecord returns the mirror that maintains the progress record. It does no I/O. If the mirror is a txstate.Gate,
+	// batches commit only while the gate is open.
 	NewRecord(pipeline string, env emitter.Env) (txstate.Mirror, error)
-	// Locks tells whether there is a lock; NewLock makes it, and contacts nobody.
+	// Locks reports whether there is a lock. NewLock returns that lock, and does no I/O.
 	Locks() bool
 	NewLock(pipeline string, env emitter.Env) (txstate.Lock, error)
 }
 
-// KeptBy shows the master's record elsewhere, too, or has the pipeline run under a lock.
+// KeptBy records the pipeline's progress in a coordination service, and runs the pipeline under its lock if it has one.
 func KeptBy(k Keeper) PipelineOption {
 	return func(p *Pipeline) {
 		if p.keeper != nil {

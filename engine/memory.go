@@ -7,12 +7,12 @@ import (
 	"github.com/tridentd/tridentd/internal/exec"
 )
 
-// MinMemoryLimit is the least that a run can do with, in bytes.
+// MinMemoryLimit is the smallest memory limit of a run, in bytes.
 const MinMemoryLimit = 64 << 20
 
-// WithMemoryLimit bounds, in bytes, what a run keeps in memory: the store's caches and write buffers, what sources have fetched and
-// batches in flight get a share each. Where states or functions of the pipeline's own take more than that leaves, batches become small and wait for
-// each other. At least MinMemoryLimit; by default Options.MemoryLimit counts. No result depends on it.
+// WithMemoryLimit bounds a run's memory, in bytes. The store's caches and write buffers, fetched records and batches in
+// flight each get a fraction of it. If the pipeline's states or functions use more than the rest, batches shrink and
+// run one at a time. It must be at least [MinMemoryLimit], and overrides Options.MemoryLimit. No result depends on it.
 func WithMemoryLimit(bytes int64) PipelineOption {
 	return func(p *Pipeline) {
 		if bytes < MinMemoryLimit {
@@ -25,10 +25,11 @@ func WithMemoryLimit(bytes int64) PipelineOption {
 func (o Options) checkMemory() error {
 	if o.MemoryLimit != 0 && o.MemoryLimit < MinMemoryLimit {
 		return batch.NewError(batch.Permanent, batch.CodeConfiguration, "start", fmt.Errorf("Options.MemoryLimit is %d bytes", o.MemoryLimit),
-			fmt.Sprintf("give at least %d MiB, or 0 for no limit", MinMemoryLimit>>20))
+			fmt.Sprintf("set at least %d MiB, or 0 for no limit", MinMemoryLimit>>20))
 	}
 	return nil
 }
 
-// BytesInFlight is how many raw bytes the batches in flight may hold under a memory limit, if their own bound (0: the default) isn't lower.
+// BytesInFlight returns how many bytes of input the batches in flight may hold under a memory limit, given their own
+// bound (0 for the default).
 func BytesInFlight(limit, bound int64) int64 { return exec.NewBudget(limit, 0, bound).InFlight }

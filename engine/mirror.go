@@ -8,20 +8,20 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// MirroredSource is a source whose committed positions are shown elsewhere, too: in a Kafka group.
+// MirroredSource is a source whose committed positions are also published elsewhere, such as in a Kafka consumer group.
 type MirroredSource interface {
 	emitter.Source
-	// Mirror makes the mirror of one run; nil if there is to be none. It contacts nobody.
+	// Mirror returns the mirror for one run, or nil if there is none. It does no I/O.
 	Mirror(pipeline, id string, env emitter.Env) (txstate.Mirror, error)
-	// Mirrored names what the mirror writes, in words for people. Two sources of a pipeline can't write the same.
+	// Mirrored describes what the mirror writes to. No two sources of a pipeline may write to the same thing.
 	Mirrored(pipeline string) []string
 }
 
-// ExportedSource is a source whose committed positions can be written elsewhere on purpose.
+// ExportedSource is a source whose committed positions can be exported on request.
 type ExportedSource interface {
 	emitter.Source
-	// Exporter makes what writes them to the named place (a Kafka group), or to the source's own if there is no name. It is a
-	// txstate.Exporting, and contacts nobody yet.
+	// Exporter returns a txstate.Exporting that writes to place, such as a Kafka group, or to the source's own if place
+	// is empty. It does no I/O.
 	Exporter(pipeline, id, place string, env emitter.Env) (txstate.Mirror, error)
 }
 

@@ -2,7 +2,7 @@ package engine
 
 import "github.com/tridentd/tridentd/internal/plan"
 
-// stepName is how an operator is called in errors, rows turned away and the plan.
+// stepName is an operator's name in errors, rejected rows and the plan.
 type stepName struct {
 	step string
 	// What Name needs to change it; line is 0 where it can't.
@@ -20,19 +20,20 @@ func (n *stepName) named(p *Pipeline, kind, suffix string) {
 	n.line = len(p.lines)
 }
 
-// Name gives a name to the operator that s comes from: "map 3" is then called by it in errors, in the rows that are turned away and in
-// the plan, whatever is added to the pipeline before it. The sequences of Batch.Rand go by it. Sources, states and batch aggregates have their names already.
+// Name names the operator that produced s. Errors, rejected rows and the plan then use the name instead of a label such
+// as "map 3", which changes when an operator is added before it. The name also seeds [Batch.Rand]. Sources, states and
+// batch aggregates already have names.
 func (s Stream[T]) Name(name string) Stream[T] {
 	p, n := s.p, s.n
 	p.checkName("operator", name)
 	switch {
 	case n.line == 0:
-		p.errorf("Name(%q): it belongs directly behind an operator that has no name of its own", name)
+		p.errorf("Name(%q): it must directly follow an operator that has no name yet", name)
 		return s
 	case p.names[name]:
 		p.errorf("two operators are named %q", name)
 	case n.stage != nil && p.hasStage(name):
-		p.errorf("Name(%q): a batch aggregate, or a state whose rows are sent on, has the same name", name)
+		p.errorf("Name(%q): a batch aggregate, or a state that feeds a stream, has the same name", name)
 	}
 	p.names[name] = true
 	if t := s.trail; t.step == &n.step { // how states come about goes on to be told by kinds
@@ -53,16 +54,17 @@ func (s Stream[T]) Name(name string) Stream[T] {
 	return s
 }
 
-// Parallelism bounds how many of the tasks that s lies in work at once: partitions of its sources, or partitions of the stage behind
-// a repartitioning, a join or an aggregate. It spares memory, or a server that a function asks; no result depends on it, and
-// without it all cores are used. The least of several bounds counts. Behind PartitionPersistEmit tasks work one after the other anyway.
-// The streams of a query can't be bounded: each call has one task, and callers decide how many there are.
+// Parallelism limits how many tasks of the stage that s is in run at once. The tasks are the partitions of its sources,
+// or those after a repartitioning, join or aggregate. Use it to save memory, or to protect a server that a function
+// calls. No result depends on it, and by default all cores are used. Of several limits the lowest applies. After
+// PartitionPersistEmit, tasks always run one at a time. It cannot limit the concurrent calls of a [Query], each of
+// which has one task.
 func (s Stream[T]) Parallelism(n int) Stream[T] {
 	switch {
 	case n < 1:
-		s.p.errorf("Parallelism(%d): at least one task must work", n)
+		s.p.errorf("Parallelism(%d): it must be at least 1", n)
 	case s.p.outer != nil && len(s.at) == 0:
-		s.p.errorf("Parallelism: it can't bound how many calls of a query are answered at once")
+		s.p.errorf("Parallelism: it cannot limit the concurrent calls of a query")
 	}
 	for _, bound := range s.at {
 		if *bound == 0 || n < *bound {
@@ -72,8 +74,8 @@ func (s Stream[T]) Parallelism(n int) Stream[T] {
 	return s
 }
 
-// Apply hands s to a reusable piece of pipeline and returns what that makes of it: Trident's applyAssembly.
+// Apply returns assembly(s), to chain a reusable piece of a pipeline. It is Trident's applyAssembly.
 func (s Stream[T]) Apply(assembly func(Stream[T]) Stream[T]) Stream[T] { return assembly(s) }
 
-// Apply is Stream.Apply for a piece whose result is of another type.
+// Apply is like [Stream.Apply] for a piece that changes the type.
 func Apply[T, U any](s Stream[T], assembly func(Stream[T]) Stream[U]) Stream[U] { return assembly(s) }

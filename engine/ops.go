@@ -1,6 +1,6 @@
 package engine
 
-// Map replaces each value.
+// Map replaces each value with the result of f.
 func Map[T, U any](s Stream[T], f func(T) U) Stream[U] {
 	out := derive[U](s)
 	out.n.named(s.p, "map", "")
@@ -20,7 +20,7 @@ func Map[T, U any](s Stream[T], f func(T) U) Stream[U] {
 	return out
 }
 
-// TryMap is Map for a function that needs the batch, or can fail.
+// TryMap is like [Map] for a function that needs the batch or can fail.
 func TryMap[T, U any](s Stream[T], f func(b *Batch, v T) (U, error)) Stream[U] {
 	out := derive[U](s)
 	out.n.named(s.p, "map", "")
@@ -43,7 +43,7 @@ func TryMap[T, U any](s Stream[T], f func(b *Batch, v T) (U, error)) Stream[U] {
 	return out
 }
 
-// FlatMap replaces each value by any number of values.
+// FlatMap replaces each value with any number of values.
 func FlatMap[T, U any](s Stream[T], f func(T) []U) Stream[U] {
 	out := derive[U](s)
 	out.n.named(s.p, "flat_map", "")
@@ -65,7 +65,7 @@ func FlatMap[T, U any](s Stream[T], f func(T) []U) Stream[U] {
 	return out
 }
 
-// Each calls f, which may emit any number of values for each value: Trident's each with a function.
+// Each calls f for each value, and f may emit any number of values. It is Trident's each with a function.
 func Each[T, U any](s Stream[T], f func(b *Batch, v T, emit func(U))) Stream[U] {
 	return process(s, "each", func(b *Batch, v T, emit func(U)) error {
 		f(b, v, emit)
@@ -73,7 +73,7 @@ func Each[T, U any](s Stream[T], f func(b *Batch, v T, emit func(U))) Stream[U] 
 	})
 }
 
-// Process is Each for a function that can fail. What it emitted before it failed is dropped.
+// Process is like [Each] for a function that can fail. What a call emitted before it failed is dropped.
 func Process[T, U any](s Stream[T], f func(b *Batch, v T, emit func(U)) error) Stream[U] {
 	return process(s, "process", f)
 }
@@ -133,7 +133,7 @@ func (s Stream[T]) Filter(f func(T) bool) Stream[T] {
 	return out
 }
 
-// TryFilter is Filter for a function that needs the batch, or can fail.
+// TryFilter is like [Stream.Filter] for a function that needs the batch or can fail.
 func (s Stream[T]) TryFilter(f func(b *Batch, v T) (bool, error)) Stream[T] {
 	out := derive[T](s)
 	out.n.named(s.p, "filter", "")
@@ -159,8 +159,8 @@ func (s Stream[T]) TryFilter(f func(b *Batch, v T) (bool, error)) Stream[T] {
 	return out
 }
 
-// Peek shows each value to f and passes it on. f is called again whenever a batch is run again, so that it suits
-// debugging, not effects.
+// Peek calls f with each value and forwards the value. f is called again when a batch is rerun, so use it for debugging
+// and not for side effects.
 func (s Stream[T]) Peek(f func(b *Batch, v T)) Stream[T] {
 	out := derive[T](s)
 	const step = "peek" // without a number: it must not rename the steps behind it

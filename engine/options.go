@@ -15,12 +15,12 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Options are the settings of one run. The zero value runs with every default.
+// Options are the settings of one run. The zero value uses all defaults.
 type Options struct {
-	// DataDir is the directory that holds the data directories of pipelines: this one's is DataDir/<pipeline>.
-	// Default: TRIDENTD_DATA_DIR, or "tridentd-data".
+	// DataDir is the parent of the pipeline's data directory, which is DataDir/<pipeline>. Default: $TRIDENTD_DATA_DIR,
+	// or "tridentd-data".
 	DataDir string
-	// Logger receives what happens. Default: none.
+	// Logger receives the run's log. [SlogLogger] adapts a *slog.Logger. Default: none.
 	Logger hclog.Logger
 	// UntilCaughtUp ends the run once every partition has reached the end that it had when the run began.
 	UntilCaughtUp bool
@@ -28,43 +28,43 @@ type Options struct {
 	// the sinks. A recorded batch raises the watermarks to the end of the last open window. Records that later runs read
 	// for those windows are late. Without Drain, Status.Open lists what stays open.
 	Drain bool
-	// Procs bounds how many partitions and shards are worked on at once. Default: GOMAXPROCS. No result depends on it.
+	// Procs limits how many partitions and shards are processed at once. No result depends on it. Default: GOMAXPROCS.
 	Procs int
-	// CheckDeterminism is the share of batches, 0 to 1, that are computed a second time before they commit, on another number of procs and
-	// in another order. If one comes out otherwise, the run stops for good, and nothing of the batch is applied. Which batches these are
-	// follows from their seeds. A checked batch costs about twice the work. Default: 0, none.
+	// CheckDeterminism is the fraction of batches, from 0 to 1, that are computed a second time before they commit,
+	// with different parallelism and order. If the results differ, the run stops permanently and the batch is not
+	// applied. A batch's seed decides whether it is checked, which about doubles its cost. Default: 0.
 	CheckDeterminism float64
-	// Grace is for how long a stop waits for batches in flight before it drops them. Default: 6 s.
+	// Grace is how long a shutdown waits for the batches in flight before it drops them. Default: [DefaultGrace].
 	Grace time.Duration
-	// Fresh lets a pipeline start over in an empty data directory although a mirror of its offsets (a Kafka group,
-	// ZooKeeper) or a sink shows that it has run; without it that is an error. It empties the tables of external states.
-	// It has no effect once a batch has committed.
+	// Fresh lets a pipeline start over in an empty data directory although a Kafka group, ZooKeeper or a sink shows
+	// that it has run, which is otherwise an error. It empties the tables of external states. It has no effect once a
+	// batch has committed.
 	Fresh bool
-	// Refill names external states whose tables are overwritten with the store's rows at the start, whatever they hold.
+	// Refill names external states whose tables are overwritten with the store's rows at the start.
 	Refill []string
 	// ApproveOverwrite is called before Fresh or Refill destroys rows that the store does not hold, and that may exist
 	// nowhere else. If it returns a permanent error, the run stops with it and the rows stay. nil approves.
 	ApproveOverwrite func([]Overwrite) error
-	// CacheBytes bounds the values that the store keeps in memory, and once more its table blocks. Default: 128 MiB.
+	// CacheBytes is the size of the store's value cache, and also of its block cache. Default: 128 MiB.
 	CacheBytes int64
-	// MemoryLimit bounds what the run keeps in memory, in bytes, unless the pipeline has a limit of its own (WithMemoryLimit). It
-	// goes by the heap of the whole process, but doesn't set Go's limit for it (debug.SetMemoryLimit). Default: none.
+	// MemoryLimit bounds the run's memory, in bytes, unless the pipeline has [WithMemoryLimit]. It is compared with the
+	// heap of the whole process, but does not call debug.SetMemoryLimit. Default: none.
 	MemoryLimit int64
-	// Standby has the run wait for as long as another process holds the pipeline's lock or its data directory, and again when it
-	// has lost the lock; without it both are errors. The pipeline must have a lock.
+	// Standby makes the run wait while another process holds the pipeline's lock or data directory, and wait again
+	// after it loses the lock. Without Standby both are errors. The pipeline must have a lock.
 	Standby bool
-	// AfterOpen is called when the store has been opened: at the start, and under Standby each time that the run begins to lead. May
-	// be nil.
+	// AfterOpen, if not nil, is called when the store has been opened: at the start or, with Standby, each time the run
+	// becomes the leader.
 	AfterOpen func()
-	// BeforeClose is called when the run has ended, or has lost its lock, before the store is closed: whoever still reads a Snapshot must give it up
-	// then, as closing waits for that, and fails in the end. May be nil.
+	// BeforeClose, if not nil, is called before the store is closed, when the run ends or loses its lock. Close all
+	// snapshots then: closing the store waits up to ten seconds for them, and then fails.
 	BeforeClose func()
-	// Registerer receives the metrics of the run (docs/operating.md lists them). They stay registered when the run has ended, so that its end is
-	// seen, until the pipeline's next run takes their place. May be nil: none are kept.
+	// Registerer, if not nil, receives the run's metrics (docs/operating.md). They stay registered after the run ends,
+	// so that its last values are scraped, until the pipeline's next run replaces them.
 	Registerer prometheus.Registerer
-	// Observer is told what happens. It must not block. May be nil.
+	// Observer, if not nil, is notified of the run's events. It must not block.
 	Observer Observer
-	// store changes the options that the store is opened with, in tests; nil: it doesn't.
+	// store, if not nil, changes the store's options. Only tests set it.
 	store func(*pebblestate.Options)
 }
 
@@ -77,24 +77,24 @@ type Options struct {
 //	StoreTxid batch.Txid // the last batch in the store, whose rows replace the table's
 type Overwrite = exec.Overwrite
 
-// DefaultGrace is for how long a stop waits for the batches in flight.
+// DefaultGrace is the default of Options.Grace.
 const DefaultGrace = 6 * time.Second
 
-// Observer is told what happens in a run.
+// Observer is notified of the events of a run.
 type Observer interface {
-	// Resumed is told the last committed txid that the store held at the start.
+	// Resumed is called at the start with the last committed txid.
 	Resumed(txid batch.Txid)
-	// Begun is told each beginning of a batch, first ones and repeated ones.
+	// Begun is called for each attempt at a batch.
 	Begun(txid batch.Txid, attempt batch.Attempt)
-	// Failed is told each failure, of a batch or of the start.
+	// Failed is called for each failure of a batch or of the start.
 	Failed(err error)
-	// Committed is told each batch, in txid order, after its commit has been synced.
+	// Committed is called for each batch, in txid order, after its commit has been synced.
 	Committed(e *txstate.Entry)
 }
 
 func (o Options) check() error {
 	if !(o.CheckDeterminism >= 0 && o.CheckDeterminism <= 1) { // NaN is none
-		return batch.NewError(batch.Permanent, batch.CodeConfiguration, "start", fmt.Errorf("Options.CheckDeterminism is %v", o.CheckDeterminism), "give a share between 0 and 1")
+		return batch.NewError(batch.Permanent, batch.CodeConfiguration, "start", fmt.Errorf("Options.CheckDeterminism is %v", o.CheckDeterminism), "set a fraction between 0 and 1")
 	}
 	if o.Drain && !o.UntilCaughtUp {
 		return batch.NewError(batch.Permanent, batch.CodeConfiguration, "start",

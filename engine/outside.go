@@ -10,26 +10,26 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// Outside is a store in which the rows of a state lie for other programs to read, besides the pipeline's own: sqlstate.Postgres, say. See
-// sink.Table for what it must do.
+// Outside is an external store, such as sqlstate.Postgres, that holds a copy of a state's rows for other programs to
+// read. sink.Table states its contract.
 type Outside interface {
-	// Describe names the place of a state's rows in one line, without addresses and secrets. The error says why they can't lie there. It contacts
-	// nobody.
+	// Describe returns a one-line description of where the state's rows go, without addresses or secrets, or an error
+	// if the store cannot hold them. It does no I/O.
 	Describe(s state.Schema) (string, error)
-	// Expires tells whether rows of windows whose retention has ended go there, too. Otherwise they stay.
+	// Expires reports whether rows are deleted from the external store when their window's retention ends.
 	Expires() bool
-	// Open makes the table of one run. It contacts nobody.
+	// Open returns the table for one run. It does no I/O.
 	Open(pipeline string, s state.Schema, env emitter.Env) (sink.Table, error)
 }
 
-// WriteThrough keeps the rows of a state in a store outside, too, where they always equal the state at a committed batch: each batch's changes
-// are there, whole and once, before it commits. The pipeline and its queries go on reading the local rows. The state is one that Aggregate, Latest or
-// PartitionPersist keeps.
+// WriteThrough copies the rows of a state to an external store. Each batch's changes are written there atomically and
+// exactly once, before the batch commits locally. The pipeline and its queries still read the local rows. The state
+// must be one of Aggregate, Latest or PartitionPersist.
 //
-// As soon as a pipeline has such a state, batches are recorded first and commit one by one, as with To.
+// As with [To], the pipeline then records each batch first and commits batches one by one.
 func WriteThrough(p *Pipeline, name string, to Outside) {
 	if slices.ContainsFunc(p.outside, func(o outsideDef) bool { return o.state == name }) {
-		p.errorf("state %s: it lies in two stores outside", name)
+		p.errorf("state %s: it has two external stores", name)
 		return
 	}
 	p.outside = append(p.outside, outsideDef{name, to})
@@ -41,7 +41,7 @@ type outsideDef struct {
 	to    Outside
 }
 
-// planOutside completes the plan by the states that are written through.
+// planOutside adds the external states to the plan.
 func (p *Pipeline) planOutside(pl *plan.Plan) (errs []error) {
 	before := len(p.errs)
 	for _, o := range p.outside {

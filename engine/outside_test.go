@@ -500,7 +500,7 @@ func TestWriteThroughMistakes(t *testing.T) {
 	s := engine.From(p, "lines", nowhere{}, codec.String())
 	engine.Aggregate(engine.GroupBy(s, strings.ToLower, "w"), "counts", agg.Count[string]("n"), inMemory{}, inMemory{})
 	_, err := p.Plan()
-	must(t, err, "state counts: it lies in two stores outside")
+	must(t, err, "state counts: it has two external stores")
 	p = engine.New("test")
 	engine.Aggregate(engine.GroupBy(engine.From(p, "lines", nowhere{}, codec.String()), strings.ToLower, "w"), "counts", agg.Count[string]("n"))
 	engine.WriteThrough(p, "count", inMemory{})

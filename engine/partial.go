@@ -10,10 +10,10 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// PartitionAggregate sends on, for each partition and batch, what the partition's values in the batch come to: Trident's
-// partitionAggregate. Partitions are those of the sources or of the repartitioning, join or aggregate that s comes of; one
-// without values in a batch sends nothing. R is as in BatchAggregate. A result that a step behind it fails on is a bad record, told
-// by the offset of the last record that the partition had.
+// PartitionAggregate emits one aggregate for each partition that has values in a batch. It is Trident's
+// partitionAggregate. The partitions are those of the sources, or of the repartitioning, join or aggregate upstream. R
+// is as for [BatchAggregate]. If a downstream step fails on a result, that is a bad record at the offset of the
+// partition's last record.
 func PartitionAggregate[R, T any](s Stream[T], a agg.Aggregation[T]) Stream[R] {
 	out := derive[R](s)
 	out.timed = false
@@ -87,16 +87,16 @@ func aggregateError(step string, err error) *batch.Error {
 	if batch.KindOf(err) == batch.Permanent {
 		code = batch.CodeOf(err)
 	}
-	return batch.NewError(batch.Permanent, code, step, err, "the states are as they were before this batch; use a wider type")
+	return batch.NewError(batch.Permanent, code, step, err, "nothing of this batch was applied; use a wider type")
 }
 
-// AggregateAll keeps what all values of a stream come to, in a state called name that has one row: Trident's persistentAggregate of a
-// stream that isn't grouped, whose state is a Snapshottable. StateQuery finds the row by the key true.
+// AggregateAll aggregates all values of a stream into a state with one row, whose key is true. It is Trident's
+// persistentAggregate on an ungrouped stream.
 func AggregateAll[T any](s Stream[T], name string, a agg.Aggregation[T]) *State[bool] {
 	return Aggregate(all(s), name, a)
 }
 
-// all brings all values together, by a key that they share.
+// all puts all values into one group.
 func all[T any](s Stream[T]) Grouped[bool, T] {
 	key, err := value.KeyOf[bool]("all")
 	if err != nil {
@@ -105,8 +105,8 @@ func all[T any](s Stream[T]) Grouped[bool, T] {
 	return Grouped[bool, T]{s: s, key: func(T) bool { return true }, codec: key}
 }
 
-// BatchAggregateAll sends on what all values of a batch come to, one result per batch that has any: Trident's aggregate of a stream
-// that isn't grouped. R and name are as in BatchAggregate.
+// BatchAggregateAll emits one aggregate for each batch that has values. It is Trident's aggregate on an ungrouped
+// stream. R and name are as for [BatchAggregate].
 func BatchAggregateAll[R, T any](s Stream[T], name string, a agg.Aggregation[T]) Stream[R] {
 	totals := BatchAggregate[R](all(s), name, a)
 	out := derive[R](totals)

@@ -11,7 +11,7 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// KV is a state under change by one batch. Reads see what the batch has written.
+// KV is a state as one batch modifies it. Reads see the batch's writes.
 type KV[K comparable, V any] struct {
 	ctx  context.Context
 	st   plan.ReadWriter
@@ -34,7 +34,7 @@ func (s *KV[K, V]) Get(key K) (v V, ok bool, err error) {
 	return v, err == nil, err
 }
 
-// Set gives key a value.
+// Set stores the value of key.
 func (s *KV[K, V]) Set(key K, v V) (err error) {
 	if s.kbuf, err = s.key.Encode(s.kbuf[:0], key); err != nil {
 		return err
@@ -55,22 +55,22 @@ func (s *KV[K, V]) Delete(key K) (err error) {
 	return nil
 }
 
-// PartitionPersist hands the values of each source partition, in offset order, to update, which changes the
-// state called name as it likes: Trident's partitionPersist. Partitions come one after the other, in order; each
-// sees what the ones before it have written. An error stops the pipeline unless it is Transient: nothing of the
-// batch is applied then. The state's key columns are named as in GroupBy.
+// PartitionPersist calls update with each partition's values in a batch, in offset order, and update modifies the named
+// state freely. It is Trident's partitionPersist. Partitions are processed one at a time, in order, and each sees the
+// writes of the earlier ones. If update fails, nothing of the batch is applied, and the pipeline stops unless the error
+// is [Transient]. The key columns are named as for [GroupBy].
 func PartitionPersist[K comparable, V, T any](s Stream[T], name string, update func(b *Batch, values []T, st *KV[K, V]) error, keyName ...string) {
 	persist(s, name, func(b *Batch, values []T, st *KV[K, V], _ plan.ReadWriter) error { return update(b, values, st) }, keyName)
 }
 
-// PartitionPersistEmit is PartitionPersist with a stream behind it: that of what update emits, in order. In Trident's words it is
-// the stream of new values of a partitionPersist. What is emitted mustn't be changed any more.
+// PartitionPersistEmit is like [PartitionPersist], and returns the stream of what update emits, in order. It is
+// Trident's newValuesStream of a partitionPersist. A value must not be modified after it is emitted.
 func PartitionPersistEmit[U any, K comparable, V, T any](s Stream[T], name string, update func(b *Batch, values []T, st *KV[K, V], emit func(U)) error, keyName ...string) Stream[U] {
 	p := s.p
 	step := "persist " + name
 	out := Stream[U]{p: p, n: &node[U]{}, sources: s.sources, trail: s.trail.behind(&step)}
 	if p.hasStage(name) {
-		p.errorf("state %s: a batch aggregate, or a state whose rows are sent on, has the same name", name)
+		p.errorf("state %s: a batch aggregate, or a state that feeds a stream, has the same name", name)
 	}
 	def := persist(s, name, func(b *Batch, values []T, st *KV[K, V], rw plan.ReadWriter) error {
 		return update(b, values, st, func(v U) { rw.Emit(v) })
@@ -82,7 +82,7 @@ func PartitionPersistEmit[U any, K comparable, V, T any](s Stream[T], name strin
 	return out
 }
 
-// persistTask pushes on what a persist emitted for one task.
+// persistTask forwards what a persist emitted for one task.
 type persistTask[U any] struct {
 	chains[U]
 	name string

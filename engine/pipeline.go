@@ -13,8 +13,8 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// Pipeline is a set of streams from sources to states. It is built by one goroutine; once it runs it isn't
-// changed.
+// Pipeline is a graph of streams from sources to states and sinks. Build it in one goroutine, and do not change it once
+// it has been validated or started.
 type Pipeline struct {
 	name    string
 	errs    []error
@@ -75,37 +75,38 @@ type sourceDef struct {
 // PipelineOption is a setting of a whole pipeline.
 type PipelineOption func(*Pipeline)
 
-// Policy is what happens to a record that can't be decoded or whose function fails.
+// Policy says what happens to a record that cannot be decoded or whose function fails. Its method String returns its
+// name.
 type Policy = plan.OnBad
 
 // The policies for bad records.
 const (
-	Stop Policy = plan.Stop // the pipeline stops with the record's place and the cause; the default
+	Stop Policy = plan.Stop // the pipeline stops with the record's location and the cause; the default
 	Skip Policy = plan.Skip // the record goes to the state _rejected, in the same commit
-	// DeadLetter sends the record to the target that the option DeadLetters names.
+	// DeadLetter sends the record to the target of the option [DeadLetters].
 	DeadLetter Policy = plan.DeadLetter
 )
 
-// OnBadRecord sets the policy for bad records, and for bad rows behind a BatchAggregate. The default is Stop, or DeadLetter with the
-// option DeadLetters. Stream.OnBadRecord overrides it for one operator.
+// OnBadRecord sets the policy for bad records, and for bad rows after a BatchAggregate. The default is Stop, or
+// DeadLetter with the option [DeadLetters]. [Stream.OnBadRecord] overrides it for one operator.
 func OnBadRecord(policy Policy) PipelineOption {
 	return func(p *Pipeline) { p.onBad, p.policySet = policy, true }
 }
 
-// Batching bounds batches. Zero fields keep their defaults.
+// Batching holds the limits and the retry policy of batches. Zero fields keep their defaults.
 type Batching struct {
 	MaxRecords int64         // per source partition and batch; default adaptive, at most 200,000
-	MaxBytes   int64         // raw bytes of everything that is in flight; default 64 MiB
-	MaxPending int           // batches in flight, down to two where their changes outweigh MaxBytes; default 4
-	Interval   time.Duration // the least time between two beginnings; default 0: data starts a batch at once
+	MaxBytes   int64         // input bytes of all batches in flight; default 64 MiB
+	MaxPending int           // batches in flight; as few as two if their writes exceed MaxBytes; default 4
+	Interval   time.Duration // minimum time between batch starts; default 0: data starts a batch at once
 	Timeout    time.Duration // of one attempt; default none
-	RetryMin   time.Duration // first back-off after a transient failure; default 100 ms
-	RetryMax   time.Duration // largest back-off; default 30 s
+	RetryMin   time.Duration // first backoff after a transient failure; default 100 ms
+	RetryMax   time.Duration // largest backoff; default 30 s
 	Attempts   int           // per batch before the pipeline stops; default: no limit
 	RetryFor   time.Duration // per batch since its first failure; default: no limit
 }
 
-// WithBatching sets the bounds of batches.
+// WithBatching sets the limits and the retry policy of batches.
 func WithBatching(b Batching) PipelineOption {
 	return func(p *Pipeline) {
 		switch {
@@ -122,25 +123,27 @@ func WithBatching(b Batching) PipelineOption {
 	}
 }
 
-// Ledger says what is kept of batches that have committed. Zero fields keep their defaults.
+// Ledger configures where the history of committed batches is stored and how long it is retained. Zero fields keep
+// their defaults.
 type Ledger struct {
-	// In keeps the ledger, with positions, states and the pipeline's lock, outside the machine: the data directory is then a copy that
-	// may be lost, and a process with Options.Standby can take over anywhere. By default the data directory is all there is.
+	// In stores the ledger, positions, states and the pipeline's lock on a server. The data directory is then a
+	// disposable copy, and a process with Options.Standby can take over on any machine. By default the data directory
+	// is the only copy.
 	In JournalPlace
-	// KeepChanges keeps what each batch changed beside its ledger entry, so that a replay that comes out otherwise names
-	// key and both values. It costs the disk what the batches write; by default only a digest is kept.
+	// KeepChanges stores each batch's writes with its ledger entry, so that a replay that differs can name the key and
+	// both values. It needs as much disk space as the batches write. By default only a digest is stored.
 	KeepChanges bool
-	// The bound that is met first counts. What a replay needs to begin at is never trimmed.
-	MaxAge     time.Duration // since the commit; default 7 days, negative: for ever
-	MaxBytes   int64         // of ledger and kept changes on disk; default 2 GiB, negative: any size
-	MaxBatches int64         // default: no bound
-	// What savepoints need is kept beyond those bounds, up to these. One that would need more can be restored, but no txid behind it
-	// can be gone back to any more.
-	HeldAge   time.Duration // since the commit; default: for ever
-	HeldBytes int64         // of ledger and kept changes on disk; default: any size
+	// Entries are trimmed when any of these limits is exceeded, except those that a replay needs to start.
+	MaxAge     time.Duration // since the commit; default 7 days, negative: no limit
+	MaxBytes   int64         // of ledger and kept changes on disk; default 2 GiB, negative: no limit
+	MaxBatches int64         // default: no limit
+	// Entries that savepoints need are retained longer, up to these limits. Beyond them a savepoint can still be
+	// restored, but not rolled forward to a later txid.
+	HeldAge   time.Duration // since the commit; default: no limit
+	HeldBytes int64         // of ledger and kept changes on disk; default: no limit
 }
 
-// WithLedger sets what is kept of batches that have committed. No result depends on it.
+// WithLedger configures the ledger. No result depends on it.
 func WithLedger(l Ledger) PipelineOption {
 	return func(p *Pipeline) {
 		if l.MaxBatches < 0 {
@@ -154,13 +157,13 @@ func WithLedger(l Ledger) PipelineOption {
 	}
 }
 
-// New begins a pipeline. Its name is part of where its data lie: letters, digits, "-" and "_", beginning with a
-// letter, at most 64.
+// New returns an empty pipeline. Its name is also that of its data directory: a letter followed by letters, digits, "-"
+// and "_", at most 64 characters in all.
 func New(name string, opts ...PipelineOption) *Pipeline {
 	p := &Pipeline{name: name, states: map[string]bool{}, names: map[string]bool{}, timed: map[*plan.State][]*sourceDef{}, placed: map[*plan.Persist]int{}}
 	p.checkName("pipeline", name)
 	if names.Reserved(name) {
-		p.errorf("pipeline name %q: a directory of that name holds the pipelines' savepoints", name)
+		p.errorf("pipeline name %q: it is reserved for the directory of savepoints", name)
 	}
 	for _, o := range opts {
 		o(p)
@@ -174,15 +177,16 @@ func New(name string, opts ...PipelineOption) *Pipeline {
 // pipeline file with package daemon.
 func Wrap(pl *plan.Plan) *Pipeline { return &Pipeline{name: pl.Name, compiled: pl} }
 
-// Name is the pipeline's name.
+// Name returns the pipeline's name.
 func (p *Pipeline) Name() string { return p.name }
 
+// errorf records a mistake in the definition, with the position of the user's call.
 func (p *Pipeline) errorf(format string, args ...any) {
 	err := fmt.Errorf("%w%s", fmt.Errorf(format, args...), callSite())
 	p.errs = append(p.errs, batch.NewError(batch.Permanent, batch.CodeConfiguration, "", err, ""))
 }
 
-// strange refuses a stream of another pipeline.
+// strange reports a stream that belongs to another pipeline.
 func (p *Pipeline) strange(what string, other *Pipeline) {
 	if p.outer == nil && other.outer == nil {
 		p.errorf("%s: streams of two pipelines, %s and %s", what, p.name, other.name)
@@ -193,7 +197,7 @@ func (p *Pipeline) strange(what string, other *Pipeline) {
 		err = fmt.Errorf("%s: a query's stream and one of its pipeline", what)
 	}
 	p.errs = append(p.errs, batch.NewError(batch.Permanent, batch.CodeConfiguration, "", err,
-		"a call reads what is kept: keep the other stream in a state, and read that by StateQuery or Lookup"))
+		"a query can only read states: store the other stream in a state, and read it with StateQuery or Lookup"))
 }
 
 var namePattern = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_-]{0,63}$`)
@@ -204,7 +208,7 @@ func (p *Pipeline) checkName(what, name string) {
 	}
 }
 
-// addState notes a state's name; two of one name would write over each other.
+// addState reserves a state's name.
 func (p *Pipeline) addState(name string) {
 	p.checkName("state", name)
 	if p.states[name] {
@@ -213,7 +217,7 @@ func (p *Pipeline) addState(name string) {
 	p.states[name] = true
 }
 
-// hasStage tells whether a stage stands behind an exchange, or a persist, of that name: two could not be told apart.
+// hasStage reports whether an exchange or a persist with this name feeds a stage. Stage names must be unique.
 func (p *Pipeline) hasStage(name string) bool {
 	return slices.ContainsFunc(p.exchanges, func(e *plan.Exchange) bool { return e.Next != nil && e.Name == name }) ||
 		slices.ContainsFunc(p.persists, func(q *plan.Persist) bool { return q.Next != nil && q.Name == name })
@@ -256,7 +260,7 @@ func (p *Pipeline) Plan() (*plan.Plan, error) {
 		errs = append(errs, batch.NewError(batch.Permanent, batch.CodeConfiguration, "", errors.New("the pipeline has no source"), "begin with engine.From"))
 	}
 	if len(p.exchanges) == 0 && len(p.persists) == 0 && len(p.sinks) == 0 {
-		errs = append(errs, batch.NewError(batch.Permanent, batch.CodeConfiguration, "", errors.New("the pipeline keeps nothing and sends nothing on"), "end a stream in Aggregate, PartitionPersist or To"))
+		errs = append(errs, batch.NewError(batch.Permanent, batch.CodeConfiguration, "", errors.New("the pipeline has no state and no sink"), "end a stream in Aggregate, PartitionPersist or To"))
 	}
 	errs = append(errs, p.checkDead()...)
 	if err := checkMirrored(p.sources); err != nil {
@@ -272,7 +276,8 @@ func (p *Pipeline) Plan() (*plan.Plan, error) {
 	slices.SortFunc(sources, func(a, b *sourceDef) int { return strings.Compare(a.plan.ID, b.plan.ID) })
 	at := map[*sourceDef]int{}
 	pl := &plan.Plan{
-		Name: p.name, Lines: p.lines, Exchanges: p.exchanges, Persists: p.persists, Statics: p.statics, Batch: p.limits, Ledger: p.ledger, Memory: p.memory, Savepoints: p.savepoints,
+		Name: p.name, Lines: p.lines, Exchanges: p.exchanges, Persists: p.persists, Statics: p.statics,
+		Batch: p.limits, Ledger: p.ledger, Memory: p.memory, Savepoints: p.savepoints,
 	}
 	pl.Queries = sortedQueries(p.queries)
 	pl.Lines = append(slices.Clip(pl.Lines), describeQueries(pl.Queries)...)

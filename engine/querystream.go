@@ -17,20 +17,22 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// QueryStream is a query that a pipeline answers: see Query.
+// QueryStream is a query that [Query] has declared.
 type QueryStream[A, R any] struct {
 	name    string
 	plan    *plan.Query
 	answers func() (*exec.Answers, error)
 }
 
-// Query declares a query called name: what Trident did with a DRPC stream. f makes the stream of answers of the stream of arguments; it may use
-// Lookup and StateQuery over what p keeps, any operator within a batch, and nothing that keeps a state of its own. Each call is a batch of its
-// own, of one value, over the states as one committed txid has left them: it never sees a part of a batch, nor one in flight, and the
-// same arguments at the same txid have the same answer. Batch.Txid and Batch.Time are those of that txid.
+// Query declares a named query, like a DRPC stream in Trident. f builds the stream of answers from the stream of
+// arguments. It may use [Lookup] and [StateQuery] on the states of p, which must already be declared, and any operator
+// that works within a batch. It cannot keep state.
 //
-// A is a struct whose fields are the names of the arguments, as codec.JSON has them. R is kept as PartitionPersist keeps its rows. The
-// states that f reads must be declared before. A program asks by QueryStream.Ask; others by the command query --call and over HTTP.
+// Each call runs as a batch of one value over the states as of one committed txid, so the same arguments at the same
+// txid give the same answer. [Batch.Txid] and [Batch.Time] are those of that txid.
+//
+// A is a struct whose fields are the arguments, named as by codec.JSON. R follows the rules for the rows of
+// [PartitionPersist]. Call the query with [QueryStream.Ask], with the command query --call, or over HTTP.
 func Query[A, R any](p *Pipeline, name string, f func(args Stream[A]) Stream[R]) *QueryStream[A, R] {
 	q := &QueryStream[A, R]{name: name, answers: sync.OnceValues(func() (*exec.Answers, error) {
 		pl, err := p.Plan()
@@ -63,7 +65,7 @@ func Query[A, R any](p *Pipeline, name string, f func(args Stream[A]) Stream[R])
 	n := &node[A]{stepName: stepName{step: "arguments"}}
 	answers := f(Stream[A]{p: inner, n: n, trail: &trail{}})
 	if answers.p != inner {
-		p.errorf("query %s: its answers don't come of its arguments", name)
+		p.errorf("query %s: the returned stream is not derived from the arguments", name)
 		return q
 	}
 	answers.to(func(b *builder) push[R] {
@@ -134,7 +136,7 @@ func (q *queryDef) finish() []error {
 	}
 	keeps := func(name string) {
 		errs = append(errs, batch.NewError(batch.Permanent, batch.CodeConfiguration, "",
-			fmt.Errorf("query %s: it keeps a state, %s", q.plan.Name, name), "a query changes nothing: use BatchAggregate, which is of each call"))
+			fmt.Errorf("query %s: it keeps a state, %s", q.plan.Name, name), "a query cannot write: use BatchAggregate, which aggregates within one call"))
 	}
 	for _, e := range q.inner.exchanges {
 		if e.State != nil {
@@ -173,10 +175,10 @@ func (t *argumentsTask[A]) End() error {
 	return t.finish()
 }
 
-// Answer is what a query came to.
+// Answer is the result of a query.
 type Answer[R any] struct {
-	Txid batch.Txid // that the states were at
-	Rows []R        // in the order in which they came to the query's end
+	Txid batch.Txid // the commit that the query saw
+	Rows []R        // in the order in which they were emitted
 }
 
 // AskOption is a setting of one call of a query.
@@ -184,12 +186,12 @@ type AskOption func(*asking)
 
 type asking struct{ atLeast batch.Txid }
 
-// AtLeast makes a call wait until txid has committed, so that it sees what that batch wrote: reading one's own writes. How long is
-// up to the call's context.
+// AtLeast makes a call wait until txid has committed, so that a caller can read its own writes. The call's context
+// limits the wait.
 func AtLeast(txid batch.Txid) AskOption { return func(a *asking) { a.atLeast = txid } }
 
-// Ask answers the query with what the running pipeline has committed. The context's end is a time limit: a function of
-// the query that runs on is waited for.
+// Ask runs the query on what the running pipeline has committed. Cancelling ctx ends the call, but does not interrupt a
+// function of the query that is running.
 func (q *QueryStream[A, R]) Ask(ctx context.Context, h *Handle, args A, opts ...AskOption) (Answer[R], error) {
 	var o asking
 	for _, f := range opts {
@@ -211,7 +213,7 @@ func (q *QueryStream[A, R]) Ask(ctx context.Context, h *Handle, args A, opts ...
 	return a, h.run.Store().Explain(err)
 }
 
-// AskSnapshot answers the query with what a snapshot holds. clock is the Time of its last batch.
+// AskSnapshot runs the query on a snapshot. clock is the timestamp of the snapshot's last batch.
 func (q *QueryStream[A, R]) AskSnapshot(ctx context.Context, snap *pebblestate.Snapshot, clock time.Time, args A) (Answer[R], error) {
 	answers, err := q.answers()
 	if err != nil {
@@ -239,7 +241,7 @@ func (h *Handle) clockOf(ctx context.Context, txid batch.Txid) (time.Time, error
 	return time.Time{}, nil
 }
 
-// describeQueries are the lines of the plan that tell of queries.
+// describeQueries returns the plan's lines about queries.
 func describeQueries(queries []*plan.Query) []string {
 	var lines []string
 	for _, q := range queries {

@@ -179,7 +179,7 @@ func TestQueryErrors(t *testing.T) {
 		}, "query q: it keeps a state, mine"},
 		{"elsewhere", func(p *engine.Pipeline) {
 			engine.Query(p, "q", func(engine.Stream[args]) engine.Stream[string] { return words(p, "other") })
-		}, "query q: its answers don't come of its arguments"},
+		}, "query q: the returned stream is not derived from the arguments"},
 		{"scalars", func(p *engine.Pipeline) {
 			engine.Query(p, "q", func(q engine.Stream[chan int]) engine.Stream[string] {
 				return engine.Map(q, func(chan int) string { return "" })

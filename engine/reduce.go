@@ -9,7 +9,7 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Side is one of the grouped streams that come together in a MultiReduce or a MultiJoin. It belongs to one of these.
+// Side is one grouped input of a [MultiReduce], [MultiJoin] or [JoinBetween]. It can be used only once.
 type Side[K comparable, T any] struct {
 	g     Grouped[K, T]
 	outer bool
@@ -17,30 +17,31 @@ type Side[K comparable, T any] struct {
 	index int
 }
 
-// AnySide is a Side of any type of values.
+// AnySide is a [Side] with any value type.
 type AnySide[K comparable] interface {
 	attach(r *reduction, index int)
 	required() bool
 	pipeline() *Pipeline
 }
 
-// Inner makes a side of g that must have values of a key: Trident's JoinType.INNER.
+// Inner returns a side that must have values for a key. It is Trident's JoinType.INNER.
 func Inner[K comparable, T any](g Grouped[K, T]) *Side[K, T] { return &Side[K, T]{g: g} }
 
-// Outer makes a side of g that may be without values of a key: Trident's JoinType.OUTER.
+// Outer returns a side that may have no values for a key. It is Trident's JoinType.OUTER.
 func Outer[K comparable, T any](g Grouped[K, T]) *Side[K, T] { return &Side[K, T]{g: g, outer: true} }
 
-// Group is what the sides have of one key in one batch. It may be used until the function that is given it returns.
+// Group holds the values of all sides for one key in one batch. It is valid until the function that receives it
+// returns.
 type Group[K comparable] struct {
 	Key   K
 	of    *reduction
 	sides []side
 }
 
-// Rows returns the side's values, in order: sources by id, topic, partition and offset. They may be kept.
+// Rows returns the side's values, ordered by source id, topic, partition and offset. The caller may keep them.
 func (s *Side[K, T]) Rows(g *Group[K]) []T { return rowsOf[T](s.of, s.index, g.of, g.sides) }
 
-// Row returns the side's value in a row of a MultiJoin; nil where an outer side has none. It may be kept.
+// Row returns the side's value in a row of a MultiJoin, or nil if an outer side has none. The caller may keep it.
 func (s *Side[K, T]) Row(j *Joined[K]) *T {
 	vals := rowsOf[T](s.of, s.index, j.of, j.sides)
 	if at := j.at[s.index]; at >= 0 {
@@ -51,12 +52,12 @@ func (s *Side[K, T]) Row(j *Joined[K]) *T {
 
 func rowsOf[T any](mine *reduction, index int, of *reduction, sides []side) []T {
 	if mine == nil || mine != of {
-		panic("engine: a Side is asked for rows of a MultiReduce or MultiJoin that it wasn't given to")
+		panic("engine: a Side is read in a MultiReduce or MultiJoin that it was not passed to")
 	}
 	return sides[index].(*sideOf[T]).vals
 }
 
-// Joined is one row of a MultiJoin. It may be used until the function that is given it returns.
+// Joined is one row of a MultiJoin. It is valid until the function that receives it returns.
 type Joined[K comparable] struct {
 	Key   K
 	of    *reduction
@@ -80,7 +81,7 @@ func (s *Side[K, T]) pipeline() *Pipeline { return s.g.s.p }
 func (s *Side[K, T]) attach(r *reduction, index int) {
 	p := r.p
 	if s.of != nil {
-		p.errorf("%s: a Side is used twice; make one of its own by Inner or Outer", r.what)
+		p.errorf("%s: a Side is used twice; call Inner or Outer again for each use", r.what)
 		return
 	}
 	s.of, s.index = r, index
@@ -91,7 +92,7 @@ func (s *Side[K, T]) attach(r *reduction, index int) {
 		p.strange(r.what, s.g.s.p)
 		return
 	case s.g.windows != nil:
-		p.errorf("%s: its streams come together within a batch, and can't be windowed", r.what)
+		p.errorf("%s: it matches values within a batch, so its streams cannot be windowed", r.what)
 		return
 	case s.g.codec == nil:
 		return // GroupBy has said why
@@ -103,7 +104,7 @@ func (s *Side[K, T]) attach(r *reduction, index int) {
 	sendRows(s.g.s, r.e, r.index, index, 0, wire, byKey(s.g))
 }
 
-// taker does with a group what an operator is there for.
+// taker applies an operator to one group.
 type taker[K comparable, R any] func(t *rowsTask[R], key K, rows []row)
 
 // reduce brings sides together. begin makes what takes the groups in one task; groups that lack a required side are left out.
@@ -149,10 +150,11 @@ func reduce[K comparable, R any](kind string, sides []AnySide[K], begin func(r *
 	return out
 }
 
-// MultiReduce brings grouped streams together by key, within each batch, and hands each key's values to f, which may emit any number
-// of values: Trident's multiReduce. Keys come in the order of shards and keys. An error of f, or a panic, is a bad row of the key: what it
-// emitted before is dropped. A key that an Inner side has no values of is left out. If all streams have event times, a result's is
-// the latest of its key's. The values go from task to task: their types must be of exported fields throughout.
+// MultiReduce calls f with each key's values from several grouped streams, within each batch, and f may emit any number
+// of values. It is Trident's multiReduce. Keys are processed by shard and then in key order, and a key is skipped if an
+// [Inner] side has no values for it. If f fails or panics, the key is a bad row and what the call emitted is dropped.
+// If all streams have event times, a result has the latest of its key's values. All fields of the value types must be
+// exported.
 func MultiReduce[K comparable, R any](f func(b *Batch, g *Group[K], emit func(R)) error, first AnySide[K], others ...AnySide[K]) Stream[R] {
 	return reduce("multi_reduce", append([]AnySide[K]{first}, others...), func(r *reduction, step string) taker[K, R] {
 		view := &Batch{step: step}

@@ -11,17 +11,11 @@ import (
 	"github.com/tridentd/tridentd/internal/value"
 )
 
-// A repartitioning hands the values of a stream to n partitions of its own, which the operators behind it see in place of those of
-// the sources: PartitionAggregate, PartitionPersist, Batch.Partition, the order in which things come. Which partition a value goes to
-// follows from the value and the record that it comes from, never from the machine; n is part of the pipeline, as results may depend
-// on it. Within a partition values come in the order of the partitions that they come from (sources by id, topic, partition) and of
-// offsets. They keep their event times. Their types must be of exported fields throughout.
-
 // maxPartitions is how many partitions a repartitioning may have: each is a shard of a store with the default number of shards.
 const maxPartitions = plan.DefaultShards
 
-// Shuffle spreads the values over n partitions: each as the place of its record hashes, so that a record goes the same way however
-// batches are cut.
+// Shuffle spreads the values over n partitions by a hash of their record's location, so the result does not depend on
+// batch boundaries. See [PartitionBy] for the rules of repartitioning.
 func (s Stream[T]) Shuffle(n int) Stream[T] {
 	return repartition(s, "shuffle", n, func(b *builder, _ *stepName) placer[T] {
 		keys := partKeys(n)
@@ -43,7 +37,12 @@ func (s Stream[T]) Shuffle(n int) Stream[T] {
 	})
 }
 
-// PartitionBy brings values with equal keys to the same of n partitions. Keys are as in GroupBy.
+// PartitionBy sends values with equal keys to the same one of n partitions. Keys are as for [GroupBy].
+//
+// After any repartitioning, [PartitionAggregate], [PartitionPersist] and [Batch.Partition] see the new partitions
+// instead of the sources'. A value's partition never depends on the machine. n is between 1 and 256, and is part of the
+// pipeline's definition because results can depend on it. Within a partition, values are ordered by their original
+// source id, topic, partition and offset. They keep their event times. All fields of T must be exported.
 func PartitionBy[K comparable, T any](s Stream[T], key func(T) K, n int) Stream[T] {
 	codec, err := value.KeyOf[K]()
 	if err != nil {
@@ -70,8 +69,8 @@ func PartitionBy[K comparable, T any](s Stream[T], key func(T) K, n int) Stream[
 	})
 }
 
-// Partition hands each value to the partition that f says, from 0 to n-1: Trident's partition with a grouping of one's own. Another number
-// is a bad record.
+// Partition sends each value to the partition that f returns. A result outside 0 to n-1 is a bad record. It is
+// Trident's partition with a custom grouping. See [PartitionBy] for the rules of repartitioning.
 func (s Stream[T]) Partition(n int, f func(T) int) Stream[T] {
 	return repartition(s, "partition", n, func(b *builder, at *stepName) placer[T] {
 		keys := partKeys(n)
@@ -91,7 +90,7 @@ func (s Stream[T]) Partition(n int, f func(T) int) Stream[T] {
 	})
 }
 
-// Broadcast hands each value to every one of n partitions.
+// Broadcast sends each value to all n partitions. See [PartitionBy] for the rules of repartitioning.
 func (s Stream[T]) Broadcast(n int) Stream[T] {
 	return repartition(s, "broadcast", n, func(*builder, *stepName) placer[T] {
 		keys := partKeys(n)
@@ -105,7 +104,7 @@ func (s Stream[T]) Broadcast(n int) Stream[T] {
 	})
 }
 
-// Global hands all values to one partition.
+// Global sends all values to one partition. See [PartitionBy] for the rules of repartitioning.
 func (s Stream[T]) Global() Stream[T] {
 	return repartition(s, "global", 1, func(*builder, *stepName) placer[T] {
 		keys := partKeys(1)
@@ -113,7 +112,8 @@ func (s Stream[T]) Global() Stream[T] {
 	})
 }
 
-// BatchGlobal hands all values of a batch to one of n partitions, which takes turns from txid to txid.
+// BatchGlobal sends all values of a batch to one of n partitions, which rotates with the txid. See [PartitionBy] for
+// the rules of repartitioning.
 func (s Stream[T]) BatchGlobal(n int) Stream[T] {
 	return repartition(s, "batch_global", n, func(*builder, *stepName) placer[T] {
 		keys := partKeys(n)
@@ -123,7 +123,7 @@ func (s Stream[T]) BatchGlobal(n int) Stream[T] {
 	})
 }
 
-// IdentityPartition leaves the values where they are. It is there for those who look for Trident's identityPartition.
+// IdentityPartition returns s. It exists to match Trident's identityPartition.
 func (s Stream[T]) IdentityPartition() Stream[T] { return s }
 
 func repartition[T any](s Stream[T], kind string, n int, place func(b *builder, at *stepName) placer[T]) Stream[T] {
@@ -140,7 +140,7 @@ func repartition[T any](s Stream[T], kind string, n int, place func(b *builder, 
 		p.errorf("%s: %w", kind, err)
 		return out
 	case n < 1 || n > maxPartitions:
-		p.errorf("%s: %d partitions; 1 to %d are possible", kind, n, maxPartitions)
+		p.errorf("%s: %d partitions; expected 1 to %d", kind, n, maxPartitions)
 		return out
 	}
 	// Each partition is a shard: its task is the partition's own, with its rows as the only group.
@@ -149,7 +149,7 @@ func repartition[T any](s Stream[T], kind string, n int, place func(b *builder, 
 		vals := &sideOf[T]{wire: wire}
 		t := &rowsTask[T]{chains: chains[T]{n: out.n}, stage: e, sides: []side{vals}}
 		t.take = func(t *rowsTask[T], _ []byte, rows []row) error {
-			t.rc.key = nil // a row turned away is told by its own place
+			t.rc.key = nil // a rejected row is identified by its own location
 			for i := range rows {
 				if t.pass(vals.vals[rows[i].at], &rows[i]); t.rc.err != nil {
 					break

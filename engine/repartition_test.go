@@ -446,10 +446,10 @@ func TestNameAndParallelism(t *testing.T) {
 		return p
 	}
 	for words, p := range map[string]*engine.Pipeline{
-		"has no name of its own":      refused(func(s engine.Stream[string]) { s.Name("x") }),
+		"has no name yet":             refused(func(s engine.Stream[string]) { s.Name("x") }),
 		`two operators are named "x"`: refused(func(s engine.Stream[string]) { s.Shuffle(2).Name("x").Shuffle(2).Name("x") }),
-		"at least one task":           refused(func(s engine.Stream[string]) { s.Parallelism(0) }),
-		"1 to 256 are possible":       refused(func(s engine.Stream[string]) { s.Shuffle(257) }),
+		"must be at least 1":          refused(func(s engine.Stream[string]) { s.Parallelism(0) }),
+		"expected 1 to 256":           refused(func(s engine.Stream[string]) { s.Shuffle(257) }),
 		"shuffle: 0 partitions":       refused(func(s engine.Stream[string]) { s.Shuffle(0) }),
 		"a interface {} can't be":     refused(func(s engine.Stream[string]) { engine.Map(s, func(string) any { return 1 }).Global() }),
 	} {
@@ -459,7 +459,7 @@ func TestNameAndParallelism(t *testing.T) {
 	}
 	asked := engine.New("test")
 	engine.Query(asked, "q", func(args engine.Stream[sentence]) engine.Stream[sentence] { return args.Parallelism(1) })
-	if _, err := asked.Plan(); err == nil || !strings.Contains(err.Error(), "it can't bound how many calls of a query") {
+	if _, err := asked.Plan(); err == nil || !strings.Contains(err.Error(), "it cannot limit the concurrent calls of a query") {
 		t.Error(err)
 	}
 	behind := engine.New("test")

@@ -14,12 +14,15 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Move is one partition that is set by hand.
+// Move sets the position of one partition:
+//
+//	Position batch.Position  embedded; its Next is the new offset
+//	From     int64           where a partition that the store does not know would have started
 type Move = edit.Move
 
-// Reset sets positions of a pipeline at rest, whose store is open for writing: offsets are skipped or processed again on
-// purpose. It is a ledger entry of its own, which it returns, in one synced write with the positions; the next run goes on
-// from there.
+// Reset changes source positions of a stopped pipeline, whose store db is open for writing, so that the next run skips
+// or rereads records. It writes the positions and a ledger entry in one synced write, and returns the entry.
+// admin.ResetOffsets is easier to use: it opens the store and finds the offsets.
 func Reset(ctx context.Context, p *Pipeline, db *pebblestate.DB, moves []Move) (txstate.Entry, error) {
 	pl, err := p.planOn(ctx, db)
 	if err != nil {
@@ -28,9 +31,10 @@ func Reset(ctx context.Context, p *Pipeline, db *pebblestate.DB, moves []Move) (
 	return edit.Reset(ctx, db, moves, edit.ResetOptions{Build: Build(), PlanSum: pl.Sum(), Now: time.Now()})
 }
 
-// Abandon drops the batches of a pipeline at rest that were recorded and have not committed, such as one that a target refuses: the next
-// run plans their records anew, and the pipeline may be changed before. p is the pipeline that recorded them. It is refused where a sink
-// holds one of them; a sink that is at least once may be sent their records again in other batches.
+// Abandon discards the batches of a stopped pipeline that are recorded but not committed, such as one that a sink
+// rejects. The next run plans their records again, and the pipeline may change before it. p must be the pipeline that
+// recorded them. Abandon fails if a sink holds one of them. An at-least-once sink may receive their records twice.
+// admin.Abandon also opens the store.
 func Abandon(ctx context.Context, p *Pipeline, db *pebblestate.DB) error {
 	pl, err := p.planOn(ctx, db)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/tridentd/tridentd/window"
 )
 
-// State is a state that an Aggregate keeps, by whose rows further streams can begin: Updates and Closed.
+// State is the state of an [Aggregate]. [Updates] and [Closed] turn its rows into streams.
 type State[K comparable] struct {
 	stateRows
 	key *value.Codec[K]
@@ -33,8 +33,8 @@ type stateRows struct {
 	history  time.Duration   // how long a table keeps replaced rows
 }
 
-// Span is a window: from Start to less than End, both UTC; or the values of a key from the one numbered First to less than Limit, from
-// 0. It is zero where a state has no windows.
+// Span is a window. A time window is [Start, End), in UTC. A count window holds the values [First, Limit) of its key,
+// which are numbered from 0. The Span of a row without a window is zero.
 type Span struct {
 	Start, End   time.Time
 	First, Limit int64
@@ -67,11 +67,13 @@ func Updates[R any, K comparable](s *State[K]) Stream[Result[K, R]] {
 	return results[R](s, "updates of", plan.EmitUpdates)
 }
 
-// Closed sends on the rows of each window when it closes: once the watermark, or the batches' clock, has passed its end, by which
-// the batch begins that sends them even if there are no records; a window of so many values, in the batch that has the last of
-// them. A result's event time is the last nanosecond of its window, and it is never late: windows over windows lose nothing. A
-// tumbling or sliding window that a batch writes to after it has closed, as a source that joined holds the watermark back,
-// closes again, and its rows are sent again. The windows of a key are emitted in order of time.
+// Closed emits the rows of each window when it closes. A time window closes once the watermark, or the batch timestamp,
+// has passed its end, which starts a batch even if there are no records. A count window closes in the batch that has
+// its last value. The windows of a key are emitted in order of time.
+//
+// A result's event time is the last nanosecond of its window and is never late, so windows downstream lose nothing. If
+// a new source holds the watermark back and a batch writes to a closed tumbling or sliding window, that window closes
+// again and its rows are emitted again.
 func Closed[R any, K comparable](s *State[K]) Stream[Result[K, R]] {
 	if s.exchange != nil && s.keyed == nil && s.exchange.State.Schema.Window == nil {
 		s.p.errorf("Closed: state %s has no windows; use Updates", s.name)
@@ -134,7 +136,7 @@ func internalError(step string, key []byte, err error) *batch.Error {
 	return batch.NewError(batch.Permanent, batch.CodeInternal, step, fmt.Errorf("key %s: %w", value.KeyText(key), err), "")
 }
 
-// stage makes the stage behind the state, if there is none yet.
+// stage creates the stage downstream of the state, if there is none yet.
 func (s *stateRows) stage(step string) {
 	if s.rows != nil {
 		return
@@ -169,7 +171,7 @@ func (s *stateRows) lateRows(f func(b *builder) push[stateRow]) {
 	})
 }
 
-// resultTask pushes the rows of one shard of a state on.
+// resultTask forwards the rows of one shard of a state.
 type resultTask struct {
 	chains[stateRow]
 	name   string
@@ -204,7 +206,7 @@ func timedRow(w *state.Window) func(tc *plan.TaskContext, key, b []byte) (stateR
 	}
 }
 
-// keyedRow decodes the rows that an operator hands on.
+// keyedRow decodes the rows that an operator emits.
 func keyedRow(w *window.Windows) func(tc *plan.TaskContext, key, b []byte) (stateRow, int64, error) {
 	return func(_ *plan.TaskContext, key, b []byte) (stateRow, int64, error) {
 		r, err := windowop.ReadRow(b)

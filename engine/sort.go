@@ -9,10 +9,11 @@ import (
 	"github.com/tridentd/tridentd/internal/value"
 )
 
-// BatchSort brings the values of each batch into the order of compare, which is as in slices.SortFunc: equal ones stay as they came, by source id,
-// topic, partition and offset. One task takes all of them; they keep their event times. A value that compare panics on when it is compared
-// with itself is a bad record. If it panics only on two different ones, there is no order: none of the batch's values are
-// handed on, and they count as one bad row. The type must be of exported fields throughout.
+// BatchSort sorts the values of each batch in one task. compare is as for slices.SortFunc. Equal values stay ordered by
+// source id, topic, partition and offset, and all keep their event times. All fields of T must be exported.
+//
+// If compare panics when a value is compared with itself, that value is a bad record. If it panics only for two
+// different values, none of the batch's values are emitted, and together they count as one bad row.
 func (s Stream[T]) BatchSort(compare func(a, b T) int) Stream[T] {
 	return arrange(s, "batch_sort", 0, func(t *rowsTask[T], vals []T, rows []row) []row {
 		sorted := make([]row, 0, len(rows))
@@ -32,24 +33,24 @@ func (s Stream[T]) BatchSort(compare func(a, b T) int) Stream[T] {
 	})
 }
 
-// BatchSortBy brings the values of each batch into the order of by, the least first: of equals the first stays first. NaN is less than any
-// number.
+// BatchSortBy sorts the values of each batch by a key, stably and in ascending order. NaN is less than any number.
 func BatchSortBy[N cmp.Ordered, T any](s Stream[T], by func(T) N) Stream[T] {
 	return s.BatchSort(func(a, b T) int { return cmp.Compare(by(a), by(b)) })
 }
 
-// BatchLimit hands on the first n values of each batch and drops the others. Behind a BatchSort these are the least n, else the first by
-// source id, topic, partition and offset. The type must be of exported fields throughout.
+// BatchLimit emits the first n values of each batch and drops the rest. After a BatchSort these are the n least, and
+// otherwise the first by source id, topic, partition and offset. All fields of T must be exported.
 func (s Stream[T]) BatchLimit(n int) Stream[T] {
 	kind := fmt.Sprintf("batch_limit of %d", n)
 	if n < 1 {
-		s.p.errorf("%s: one value at least must pass", kind)
+		s.p.errorf("%s: the limit must be at least 1", kind)
 		return s
 	}
 	return arrange(s, kind, n, func(t *rowsTask[T], _ []T, rows []row) []row { return first(t, rows, n) })
 }
 
-// BatchLimitBy hands on the first n values of each group of each batch and drops the others. Groups come in the order of shards and keys.
+// BatchLimitBy emits the first n values of each group in each batch and drops the rest. Groups are emitted by shard and
+// then in key order.
 func BatchLimitBy[K comparable, T any](g Grouped[K, T], n int) Stream[T] {
 	p := g.s.p
 	out, e, index := rowsStage[T](p, fmt.Sprintf("batch_limit of %d", n), " by key")
@@ -57,10 +58,10 @@ func BatchLimitBy[K comparable, T any](g Grouped[K, T], n int) Stream[T] {
 	wire, err := value.WireOf[T]()
 	switch {
 	case n < 1:
-		p.errorf("batch_limit of %d: one value at least must pass", n)
+		p.errorf("batch_limit of %d: the limit must be at least 1", n)
 		return out
 	case g.windows != nil:
-		p.errorf("batch_limit of %d: it counts within a batch, and its stream can't be windowed", n)
+		p.errorf("batch_limit of %d: it counts within a batch, so its stream cannot be windowed", n)
 		return out
 	case g.codec == nil:
 		return out // GroupBy has said why
@@ -82,7 +83,8 @@ func BatchLimitBy[K comparable, T any](g Grouped[K, T], n int) Stream[T] {
 	return out
 }
 
-// arrange hands all values of a batch to one task, which hands on what order returns of them. With a limit, which isn't 0, a task sends no more than can pass.
+// arrange sends all values of a batch to one task, which emits what order returns. If limit is not 0, each upstream
+// task sends at most that many.
 func arrange[T any](s Stream[T], kind string, limit int, order func(t *rowsTask[T], vals []T, rows []row) []row) Stream[T] {
 	p := s.p
 	out, e, index := rowsStage[T](p, kind, "")
@@ -104,7 +106,7 @@ func arrange[T any](s Stream[T], kind string, limit int, order func(t *rowsTask[
 		vals := &sideOf[T]{wire: wire}
 		t := &rowsTask[T]{chains: chains[T]{n: out.n}, stage: e, sides: []side{vals}}
 		t.take = func(t *rowsTask[T], _ []byte, rows []row) error {
-			t.rc.key = nil // a row turned away is told by its own place
+			t.rc.key = nil // a rejected row is identified by its own location
 			return passAll(t, vals.vals, order(t, vals.vals, rows))
 		}
 		return t
@@ -112,7 +114,8 @@ func arrange[T any](s Stream[T], kind string, limit int, order func(t *rowsTask[
 	return out
 }
 
-// limited places, of each key, only so many values of a task: more can't pass the stage behind. One that can't be sent doesn't count.
+// limited sends at most n values of each key from one task, as no more can pass the next stage. A value that cannot be
+// sent does not count.
 func limited[T any](b *builder, n int, place placer[T]) placer[T] {
 	l := &plan.Limiter{Rows: int64(n)}
 	b.begin = append(b.begin, func(*rec) { l.Reset() })
@@ -144,7 +147,7 @@ func first[T any](t *rowsTask[T], rows []row, n int) []row {
 	return rows
 }
 
-// passAll hands rows on as they are.
+// passAll forwards rows unchanged.
 func passAll[T any](t *rowsTask[T], vals []T, rows []row) error {
 	for i := range rows {
 		if t.pass(vals[rows[i].at], &rows[i]); t.rc.err != nil {

@@ -12,16 +12,12 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// A query of a state, be it a Lookup in a table that moves or a StateQuery, has the values of a stream wait for
-// the state. Within a batch it sees the state as the batch's own updates have left it. Which
-// updates these are is up to the borders of batches; they are recorded, so that a replay gives the same.
+// StateQuery calls f with each value and the state's row for its key, or nil if there is none. It is Trident's
+// stateQuery with MapGet. The row is shared and must not be modified. V is the aggregate's value (int64 for a count),
+// or the struct of accumulators given to agg.Fields. For a state with windows, use [WindowQuery].
 //
-// The values keep their order and their event times.
-// Their types must be of exported fields throughout, as they go from task to task.
-
-// StateQuery hands each value to f with the row that a state has for its key; nil if there is none. It is Trident's stateQuery
-// with MapGet. The row is shared and must not be changed. V is the aggregate's value (int64 for a count), or the struct of
-// accumulators given to agg.Fields. A windowed state is asked by WindowQuery.
+// The state includes the updates of the current batch, so the result depends on batch boundaries. Those are recorded,
+// so a replay gives the same result. The values keep their order and event times. All fields of T must be exported.
 func StateQuery[V, R, T any, K comparable](s Stream[T], st *State[K], key func(T) K, f func(v T, row *V) R) Stream[R] {
 	if st.exchange != nil && st.exchange.Rows().Schema.Window != nil {
 		s.p.errorf("StateQuery: state %s has windows; use WindowQuery", st.name)
@@ -30,7 +26,7 @@ func StateQuery[V, R, T any, K comparable](s Stream[T], st *State[K], key func(T
 	return queryAggregate(s, st, f, func(dst []byte, v T) ([]byte, error) { return st.key.Encode(dst, key(v)) })
 }
 
-// WindowQuery is StateQuery for a state that has windows: the key names the window by its start, too.
+// WindowQuery is like [StateQuery] for a state with tumbling or sliding windows. The key includes the window's start.
 func WindowQuery[V, R, T any, K comparable](s Stream[T], st *State[K], key func(T) Windowed[K], f func(v T, row *V) R) Stream[R] {
 	if st.exchange != nil && st.keyed == nil && st.exchange.Rows().Schema.Window == nil {
 		s.p.errorf("WindowQuery: state %s has no windows; use StateQuery", st.name)
@@ -55,7 +51,7 @@ func queryAggregate[V, R, T any, K comparable](s Stream[T], st *State[K], f func
 		return derive[R](s) // Aggregate has said why
 	}
 	if st.keyed != nil {
-		s.p.errorf("query of state %s: where its windows (%s) begin and end is up to the values in them, so no key names one; use Updates or Closed", st.name, st.keyed)
+		s.p.errorf("query of state %s: the bounds of its windows (%s) depend on the data, so no key identifies one; use Updates or Closed", st.name, st.keyed)
 		return derive[R](s)
 	}
 	cols := st.exchange.Rows().Schema.Values
@@ -75,8 +71,7 @@ func queryAggregate[V, R, T any, K comparable](s Stream[T], st *State[K], f func
 	})
 }
 
-// RowsOf returns the rows that a PartitionPersist keeps in the state called name, which must be declared before, as a table that can be
-// looked up.
+// RowsOf returns the named state of a [PartitionPersist], which must already be declared, as a table for [Lookup].
 func RowsOf[K comparable, V any](p *Pipeline, name string) Table[K, V] {
 	t := Table[K, V]{p: p, name: name}
 	at := slices.IndexFunc(p.persists, func(q *plan.Persist) bool { return q.Name == name })
@@ -210,8 +205,8 @@ func queryRows[T, V, R any](
 	return out
 }
 
-// sees tells whether streams of p may read what q keeps.
+// sees reports whether streams of p may read the states of q.
 func (p *Pipeline) sees(q *Pipeline) bool { return p == q || p.outer != nil && p.outer == q }
 
-// At is the key of a window's row.
+// At returns the key of a window's row, for [WindowQuery].
 func At[K comparable](start time.Time, key K) Windowed[K] { return Windowed[K]{Start: start, Key: key} }

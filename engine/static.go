@@ -12,8 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// Table is rows by key that the values of streams can be looked up in: a static one, declared by Static, or one that a stream
-// keeps, Latest.
+// Table holds rows by key for [Lookup]. It is either static ([Static]) or maintained from a stream ([Latest]).
 type Table[K comparable, V any] struct {
 	p     *Pipeline
 	name  string
@@ -24,8 +23,9 @@ type Table[K comparable, V any] struct {
 	moving *plan.State // of a table that changes while the pipeline runs; nil for a static one, and after a failure
 }
 
-// Static declares a table that is read whole when the pipeline starts and copied into the store, so that a replay finds the
-// content that the batch used. A changed file is a new version, used from a recorded txid on. Two rows of one key are an error.
+// Static declares a table that is read in full when the pipeline starts. It is copied into the store, so that a replay
+// sees the content that each batch used. A changed file is a new version, which applies from a recorded txid. Two rows
+// with the same key are an error.
 func Static[K comparable, V any](p *Pipeline, name string, src emitter.Source, dec codec.Decoder[V], key func(V) K) Table[K, V] {
 	p.addState(name)
 	if err := dec.Err(); err != nil {
@@ -83,9 +83,9 @@ func badRow(name string, p batch.Partition, offset int64, err error) error {
 		cmp.Or(batch.RemedyOf(err), "fix the row and start again")).At(p, offset)
 }
 
-// Lookup joins each value with the row of a table that has its key. The row is nil where there is none; it is shared and must
-// not be changed. In a static table it is found on the spot. In one that a stream keeps the lookup is a query of the table's state,
-// which sees what the batch's own records have made of it.
+// Lookup calls f with each value and the table's row for its key, or nil if there is none. The row is shared and must
+// not be modified. A static table is read in place. For any other table the rules of [StateQuery] apply: the lookup
+// sees the updates of the current batch.
 func Lookup[T any, K comparable, V, R any](s Stream[T], t Table[K, V], key func(T) K, f func(v T, row *V) R) Stream[R] {
 	if t.moving != nil {
 		return lookupMoving(s, t, key, f)

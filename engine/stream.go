@@ -113,7 +113,8 @@ func From[T any](p *Pipeline, id string, src emitter.Source, dec codec.Decoder[T
 	return Stream[T]{p: p, n: n, sources: []*sourceDef{def}, root: def, trail: &trail{source: def}, at: []*int{&def.plan.Parallel}}
 }
 
-// TimeOption is a setting of a source's event time.
+// TimeOption is a setting of a source's event time: [IdleAfter] or [FutureBound]. Its parameter is for this module's
+// own use.
 type TimeOption func(*plan.EventTime)
 
 // IdleAfter sets for how long of batch time a partition without data holds the watermark back. The default is a

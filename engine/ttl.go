@@ -8,19 +8,19 @@ import (
 	"github.com/tridentd/tridentd/internal/windowop"
 )
 
-// TTL makes the state forget a row once so much event time has passed since the latest of its values: once the watermark that the batch
-// before left is ttl past that. TTLByBatch goes by the batches' clock instead. A row is forgotten at the beginning of a batch, before the batch's own
-// values are taken, and a batch begins for it even if there are no records. What comes later for its key begins a new row; a value that is late
-// and begins one counts as of the watermark that it finds, so that nothing is turned away. Updates doesn't tell of rows that are forgotten. The stream must
-// have event times, and the state no windows, which have a retention instead.
+// TTL deletes a row once the watermark that the previous batch left is ttl past the row's latest event time. The stream
+// must have event times, and the state must not have windows, which have a [Retention] instead.
 //
-// When each row expires is kept in a second state, called as the first with ".ttl" behind it.
+// A row expires at the start of a batch, before that batch's values apply, and a batch starts for it even if there are
+// no records. A later value for its key starts a new row. A late value that starts a row counts as of the current
+// watermark, so nothing is rejected. [Updates] does not report expired rows. The expiry times are stored in a second
+// state, whose name ends in ".ttl".
 func (s *State[K]) TTL(ttl time.Duration) *State[K] {
 	s.expire(ttl, plan.ClockEvent)
 	return s
 }
 
-// TTLByBatch is TTL by the batches' clock, since the batch that last changed the row.
+// TTLByBatch is like [State.TTL], but measures batch time since the batch that last changed the row.
 func (s *State[K]) TTLByBatch(ttl time.Duration) *State[K] {
 	s.expire(ttl, plan.ClockBatch)
 	return s
@@ -34,19 +34,19 @@ func (s *State[K]) expire(ttl time.Duration, clock plan.Clock) {
 		s.expires(Expiry{ttl, clock})
 		return
 	case s.keyed != nil || s.exchange.State.Schema.Window != nil:
-		s.p.errorf("TTL: state %s has windows, whose rows are kept for their retention", s.name)
+		s.p.errorf("TTL: state %s has windows; use Retention instead", s.name)
 		return
 	}
 	s.p.expire(s.exchange, ttl, clock, s.sources, s.timed)
 }
 
-// TTL is State.TTL for a table of latest rows.
+// TTL is like [State.TTL] for a table of [Latest].
 func (t Table[K, V]) TTL(ttl time.Duration) Table[K, V] {
 	t.expire(ttl, plan.ClockEvent)
 	return t
 }
 
-// TTLByBatch is State.TTLByBatch for a table of latest rows.
+// TTLByBatch is like [State.TTLByBatch] for a table of [Latest].
 func (t Table[K, V]) TTLByBatch(ttl time.Duration) Table[K, V] {
 	t.expire(ttl, plan.ClockBatch)
 	return t
@@ -69,10 +69,10 @@ func (p *Pipeline) expire(e *plan.Exchange, ttl time.Duration, clock plan.Clock,
 	name := rows.Schema.Name
 	switch {
 	case e.Operator != nil:
-		p.errorf("TTL: state %s has one already", e.Output.Schema.Name)
+		p.errorf("TTL: state %s already has a TTL", e.Output.Schema.Name)
 		return
 	case ttl <= 0:
-		p.errorf("TTL: state %s: %s isn't above 0", name, ttl)
+		p.errorf("TTL: state %s: %s is not positive", name, ttl)
 		return
 	case clock == plan.ClockEvent && !timed:
 		p.errorf("TTL: state %s: its stream has no event time; give each source EventTime, or use TTLByBatch", name)
@@ -93,7 +93,7 @@ func (p *Pipeline) expire(e *plan.Exchange, ttl time.Duration, clock plan.Clock,
 	p.describe("  rows of state %s expire: %s", name, text)
 }
 
-// timedDeltas tells whether the deltas of an exchange begin with the times of their values.
+// timedDeltas reports whether the deltas of an exchange begin with the times of their values.
 func timedDeltas(e *plan.Exchange) bool {
 	return e.Operator != nil && e.Output != nil && e.State.Clock == plan.ClockEvent
 }

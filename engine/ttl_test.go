@@ -125,7 +125,7 @@ func TestTTLThatCannotBe(t *testing.T) {
 		{"TTL: state n: its stream has no event time", func(p *engine.Pipeline) {
 			engine.Aggregate(byInitial(words(p, "in")), "n", agg.Count[string]("n")).TTL(time.Hour)
 		}},
-		{"TTL: state n: 0s isn't above 0", func(p *engine.Pipeline) {
+		{"TTL: state n: 0s is not positive", func(p *engine.Pipeline) {
 			engine.Aggregate(byInitial(words(p, "in")), "n", agg.Count[string]("n")).TTLByBatch(0)
 		}},
 		{"TTL: state n has windows", func(p *engine.Pipeline) {
@@ -134,7 +134,7 @@ func TestTTLThatCannotBe(t *testing.T) {
 		{"TTL: state n has windows", func(p *engine.Pipeline) {
 			engine.Aggregate(engine.GroupByWindow(timedWords(p, "in", 0), window.Session(time.Hour), initial, "k"), "n", agg.Count[string]("n")).TTL(time.Hour)
 		}},
-		{"TTL: state n has one already", func(p *engine.Pipeline) {
+		{"TTL: state n already has a TTL", func(p *engine.Pipeline) {
 			engine.Aggregate(byInitial(words(p, "in")), "n", agg.Count[string]("n")).TTLByBatch(time.Hour).TTLByBatch(time.Hour)
 		}},
 		{"TTL: table kept isn't one that Latest keeps", func(p *engine.Pipeline) {

@@ -77,7 +77,7 @@ func (a *retractingAggregate) define() {
 func (a *retractingAggregate) expire(x Expiry) {
 	p := a.o.p
 	if a.TTL > 0 {
-		p.errorf("TTL: state %s has one already", a.o.name)
+		p.errorf("TTL: state %s already has a TTL", a.o.name)
 		return
 	}
 	if a.expiry = a.o.expiry([]Expiry{x}); a.expiry.after == 0 {

@@ -48,15 +48,18 @@ type WindowOption func(*windowSettings)
 
 type windowSettings struct{ retention time.Duration }
 
-// DefaultRetention is for how long a window's rows are kept after it has closed.
+// DefaultRetention is the default of [Retention].
 const DefaultRetention = plan.DefaultRetention
 
-// Retention sets for how long a window's rows are kept after it has closed: of batch time, for sessions of the time that they go by.
+// Retention sets how long a window's rows are kept after it has closed. That is batch time, except for sessions, which
+// use their own notion of time.
 func Retention(d time.Duration) WindowOption { return func(w *windowSettings) { w.retention = d } }
 
-// GroupByWindow brings values together by window and by key. Tumbling and sliding windows and sessions go by event time, unless
-// their shape says ByBatchTime; windows of so many values need no time. The rows of the state behind it are led by
-// window_start, and by window_end unless windows tumble; in windows of values these are the numbers of values of the key.
+// GroupByWindow groups values by window and key. Tumbling, sliding and session windows use event time unless w has
+// ByBatchTime. Count windows need no time. name is the key's column name, as for [GroupBy], and may be empty.
+//
+// The state's key begins with the column window_start, followed by window_end unless the windows tumble. For count
+// windows these hold the numbers of the key's values.
 func GroupByWindow[K comparable, T any](s Stream[T], w window.Windows, key func(T) K, name string, opts ...WindowOption) Grouped[K, T] {
 	var names []string
 	if name != "" {
@@ -69,7 +72,7 @@ func GroupByWindow[K comparable, T any](s Stream[T], w window.Windows, key func(
 	}
 	g.windows = &windows[T]{Windows: windowop.Windows{Shape: w, Retention: set.retention}}
 	if !s.timed && g.windows.ByEventTime() {
-		s.p.errorf("GroupByWindow: the stream has no event time; give each of its sources one with EventTime, and group before a BatchAggregate")
+		s.p.errorf("GroupByWindow: the stream has no event time; call EventTime on each of its sources, and group before any BatchAggregate")
 	}
 	if set.retention < 0 {
 		s.p.errorf("GroupByWindow: negative retention")
@@ -88,25 +91,26 @@ func GroupByWindow[K comparable, T any](s Stream[T], w window.Windows, key func(
 	return g
 }
 
-// LateOf is the stream of the values that come too late for the windows of g; without it they go to the state _rejected. A value is late
-// if all windows that it lies in have closed: if the watermark that the batch before left has reached their ends; a session, if
-// that has reached the end of the one that the value would make alone, and no open one takes it in. It stands behind the
-// aggregate of g, the first if there are several. Late values keep their event times. Those of sessions go from task to task:
-// their type must be of exported fields throughout.
+// LateOf returns the values that are too late for the windows of g, which otherwise go to the state _rejected. Call it
+// after the Aggregate of g; with several aggregates, the first one emits the late values. They keep their event times.
+//
+// A value is late if the watermark that the previous batch left has reached the end of all its windows. For sessions,
+// it is late if that watermark has reached the end of the session that the value would form alone, and no open session
+// includes it. All fields of T must then be exported.
 func LateOf[K comparable, T any](g Grouped[K, T]) Stream[T] {
 	p := g.s.p
 	out := derive[T](g.s)
 	w := g.windows
 	switch {
 	case !w.settings().ByEventTime():
-		p.errorf("LateOf: nothing is late where no windows of event time are")
+		p.errorf("LateOf: the group has no event-time windows")
 		return out
 	case w.late.n != nil:
-		p.errorf("LateOf: it is asked for twice; merge, or attach several operators to the one stream")
+		p.errorf("LateOf: it is called twice for one group; attach several operators to the first result instead")
 		return out
 	case w.late.from == nil:
 		if g.codec != nil {
-			p.errorf("LateOf: it belongs behind the Aggregate of the group")
+			p.errorf("LateOf: call it after the group's Aggregate")
 		}
 		return out
 	}
@@ -138,7 +142,7 @@ func LateOf[K comparable, T any](g Grouped[K, T]) Stream[T] {
 	return out
 }
 
-// tooLate turns a value away that no window takes in, or hands it on.
+// tooLate rejects or forwards a value whose windows have all closed.
 func (c *combine[K, T]) tooLate(rc *rec, v T, start int64) {
 	if c.late != nil {
 		c.late(rc, v)

@@ -465,15 +465,15 @@ func TestWindowsThatCannotBe(t *testing.T) {
 		"the stream has no event time": func(p *engine.Pipeline) {
 			engine.Aggregate(grouped(p, clicks(p), window.Session(time.Second)), "counts", count)
 		},
-		"nothing is late where no windows of event time are": func(p *engine.Pipeline) {
+		"the group has no event-time windows": func(p *engine.Pipeline) {
 			g := grouped(p, clicks(p), window.Count(3))
 			engine.Aggregate(g, "counts", count)
 			engine.LateOf(g)
 		},
-		"it belongs behind the Aggregate of the group": func(p *engine.Pipeline) {
+		"call it after the group's Aggregate": func(p *engine.Pipeline) {
 			engine.LateOf(grouped(p, timedClicks(p, 0), window.Session(time.Second)))
 		},
-		"it is asked for twice": func(p *engine.Pipeline) {
+		"it is called twice": func(p *engine.Pipeline) {
 			g := grouped(p, timedClicks(p, 0), window.Session(time.Second))
 			engine.Aggregate(g, "counts", count)
 			engine.LateOf(g)

@@ -106,12 +106,12 @@ func oneBatch(ctx context.Context, p *engine.Pipeline, o Options) (*run, *txstat
 // Write is what a batch did to one key of a state.
 type Write struct {
 	Schema state.Schema
-	Key    []value.Value // as many columns as could be decoded: of a dropped window its start
+	Key    []Value // as many columns as could be decoded: of a dropped window its start
 	// Op is "set", "add" (Change is merged into what is there), "delete", or "drop window" (all rows whose key begins with Key).
 	Op     string
-	Change []value.Value // what is added
+	Change []Value // what is added
 	// Old and New are the values before and behind the batch; nil where there is no row. Known says which are known at all.
-	Old, New           []value.Value
+	Old, New           []Value
 	KnownOld, KnownNew bool
 }
 

@@ -7,8 +7,8 @@ import (
 	"github.com/tridentd/tridentd/internal/expr"
 )
 
-// Purity says what the result of a function of Go depends on. It is the word of whoever registers the function: the check of
-// determinism finds one that isn't kept.
+// Purity declares what the result of a Go function depends on. The engine trusts it; the determinism check finds a
+// function that breaks it. Its method String returns its name.
 type Purity = expr.Purity
 
 // The purities.
@@ -22,7 +22,10 @@ const (
 	Outside = expr.Outside
 )
 
-// Call is the first parameter of a function OfBatch: what it may know of the row that it is called for.
+// Call is the first parameter of a function whose purity is OfBatch. A *Call has these methods:
+//
+//	Time() time.Time    the batch timestamp, in UTC
+//	Rand() *batch.Rand  random numbers for this call and record; each call of Rand restarts the sequence
 type Call = expr.Call
 
 // Func is a function of Go that the expressions of a pipeline's file call by its name.

@@ -133,7 +133,8 @@ func (p *Pipeline) Dir() string { return p.dir }
 // Notes tell what is worth knowing and no mistake.
 func (p *Pipeline) Notes() []string { return slices.Clone(p.notes) }
 
-// Plan compiles the pipeline. Each call gives a plan of its own.
+// Plan compiles the pipeline into a new plan, which is for this module's own use. engine.Pipeline.Plan lists the
+// members that other programs may read.
 func (p *Pipeline) Plan() (*plan.Plan, error) {
 	saves, err := p.planSavepoints()
 	if err != nil {

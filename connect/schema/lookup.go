@@ -34,23 +34,26 @@ func Lasts(err error) bool {
 	return !failed && !errors.Is(err, ErrUnknown)
 }
 
-// Avro returns the Avro schema with an ID. An error that is not a *batch.Error makes the record a bad record.
+// Avro returns the Avro schema with an ID. An error that is not a *batch.Error makes the record a bad record. It is for
+// this module's own use.
 func (r *Registry) Avro(ctx context.Context, id int) (*columnar.AvroSchema, error) {
 	return r.avroByID(ctx, schemaid.ID{Number: id})
 }
 
-// Proto is like Avro for a .proto file.
+// Proto is like Avro for a .proto file. It is for this module's own use.
 func (r *Registry) Proto(ctx context.Context, id int) (*columnar.ProtoFile, error) {
 	return r.protoByID(ctx, schemaid.ID{Number: id})
 }
 
-// AvroOf is like Avro for the tag of a record: its schema ID as it is encoded in the prefix or the header.
+// AvroOf is like Avro for the tag of a record: its schema ID as it is encoded in the prefix or the header. It is for
+// this module's own use.
 func (r *Registry) AvroOf(ctx context.Context, tag []byte) (*columnar.AvroSchema, error) {
 	id, _ := schemaid.ParseTag(tag)
 	return r.avroByID(ctx, id)
 }
 
-// MessageOf returns the Protobuf message to decode a record as. tag is the record's encoded schema ID and message index.
+// MessageOf returns the Protobuf message to decode a record as. tag is the record's encoded schema ID and message
+// index. It is for this module's own use.
 func (r *Registry) MessageOf(ctx context.Context, tag []byte) (*columnar.ProtoMessage, error) {
 	id, index := schemaid.ParseTag(tag)
 	file, err := r.protoByID(ctx, id)
@@ -69,6 +72,8 @@ func (r *Registry) MessageOf(ctx context.Context, tag []byte) (*columnar.ProtoMe
 //
 // While the registry does not know the ID, the message index decides, so that records outlive a deleted schema. That
 // result does not last, because the registry may only lag.
+//
+// Expect is for this module's own use.
 func (r *Registry) Expect(ctx context.Context, tag []byte, want *columnar.ProtoMessage) (lasts bool, err error) {
 	m, err := r.MessageOf(ctx, tag)
 	_, index := schemaid.ParseTag(tag)

@@ -476,7 +476,7 @@ func TestWrongFormats(t *testing.T) {
 			t.Errorf("%v, want %s", err, want)
 		}
 	}
-	if _, err := CSV[string]("x").Open("p", "s", emitter.Env{}); err == nil || batch.CodeOf(err) != batch.CodeConfiguration || !strings.Contains(err.Error(), "string is no struct with fields") {
+	if _, err := CSV[string]("x").Open("p", "s", emitter.Env{}); err == nil || batch.CodeOf(err) != batch.CodeConfiguration || !strings.Contains(err.Error(), "string is not a struct with fields") {
 		t.Errorf("a string as CSV: %v", err)
 	}
 	if _, err := JSON[Reading]("x").By("week", func(r Reading) time.Time { return r.At }).Open("p", "s", emitter.Env{}); err == nil || !strings.Contains(err.Error(), `by: "week" is neither day nor hour`) {
