@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
@@ -66,6 +67,12 @@ func Diff(ctx context.Context, t *Target, o DiffOptions, w server.RowWriter) err
 		to := *cmp.Or(o.To, &h.last)
 		if to < o.From {
 			return usage.Errorf("txid %d lies behind txid %d", o.From, to)
+		}
+		err := h.withKept(ctx, o.State, o.From, to, func(was, now *pebblestate.Snapshot) error {
+			return writeChanges(ctx, was, now, o.State, w)
+		})
+		if !errors.Is(err, errNotKept) {
+			return err
 		}
 		return h.at(ctx, o.From, func(was *pebblestate.Snapshot) error {
 			write := func(now *pebblestate.Snapshot) error { return writeChanges(ctx, was, now, o.State, w) }

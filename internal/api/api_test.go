@@ -81,7 +81,7 @@ func TestPagesOfASelection(t *testing.T) {
 	}
 }
 
-func TestExplain(t *testing.T) {
+func TestExplainAndDiff(t *testing.T) {
 	t.Parallel()
 	for method, keep := range map[string]bool{"replay": false, "changes": true} {
 		w := newWorld(t, 0, 10*time.Millisecond, engine.WithLedger(engine.Ledger{KeepChanges: keep}))
@@ -132,12 +132,41 @@ func TestExplain(t *testing.T) {
 		w.equal("an expired row", []any{x.Changes[0].Op, text(x.Current), x.Changes[len(x.Changes)-1].Op}, "[expire none insert]")
 		w.equal("before it expired", listed(x.Changes[1:]), history(1, func(s sale) bool { return s.User == "cy" && s.Second < 60 }))
 
+		for _, txids := range [][2]batch.Txid{{0, 2}, {saved + 1, last - 1}, {last - 1, last}} {
+			w.checkDiff(ledger, txids[0], txids[1])
+		}
+
 		// Kept changes do not depend on the code. A replay that differs must not be presented as history.
 		w.bias.Store(1)
-		if status, body := w.call("GET states/totals/explain?key=cy"); (status == http.StatusOK) != keep {
-			t.Errorf("%s with a changed function: %d %s", method, status, body)
+		for _, request := range []string{"GET states/totals/explain?key=cy", "GET states/totals/diff?from=1"} {
+			if status, body := w.call(request); (status == http.StatusOK) != keep {
+				t.Errorf("%s, %s with a changed function: %d %s", request, method, status, body)
+			}
 		}
 	}
+}
+
+// checkDiff compares the diff of the state totals with the sums of the ledger's records.
+func (w *world) checkDiff(ledger []server.LedgerEntry, from, to batch.Txid) {
+	w.Helper()
+	sums := [2]map[string]float64{{}, {}}
+	for i, txid := range []batch.Txid{from, to} {
+		for s := range sales(ledger[:txid]...) {
+			sums[i][s.User] += float64(s.Amount)
+		}
+	}
+	var got, want []string
+	for _, user := range users {
+		if was, now := sums[0][user], sums[1][user]; was == 0 && now > 0 {
+			want = append(want, fmt.Sprint("added ", user, " <nil> ", now))
+		} else if was != now {
+			want = append(want, fmt.Sprint("changed ", user, " ", was, " ", now))
+		}
+	}
+	for _, row := range get[struct{ Rows []server.Cells }](w, "states/totals/diff?from=%d&to=%d", from, to).Rows {
+		got = append(got, text(row))
+	}
+	w.equal(fmt.Sprint("the diff of txids ", from, " and ", to), got, want)
 }
 
 // A client that applies the events to the rows that it read must have the state's rows at every event.

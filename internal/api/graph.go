@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -144,8 +145,12 @@ func (g *grapher) add(kind, name, subject string, flow server.Flow) string {
 	return id
 }
 
+// stepOfStream matches the name of the exchange of a YAML step that has no state of its own name.
+var stepOfStream = regexp.MustCompile(`^([^.]+)\.(\d+)$`)
+
 func (g *grapher) addOperator(name, kind string) string {
 	id := g.add("operator", name, kind+" "+name, server.Flow{})
+	g.node(id).Name = stepOfStream.ReplaceAllString(name, "$1 step $2")
 	g.stages = append(g.stages, id)
 	return id
 }

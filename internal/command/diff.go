@@ -16,7 +16,7 @@ func diffCommand(a *app) *cobra.Command {
 		Use:   "diff FILE STATE TXID [TXID]",
 		Short: "Show the keys of a state that changed between two txids",
 		Long: "diff prints the rows of a state that differ between two committed txids, the second of which is the last committed unless\n" +
-			"it is given. Earlier states are rebuilt by replay from the ledger.",
+			"it is given. Earlier states are rebuilt from the ledger's kept changes, or else by replay.",
 		Example: "  tridentd diff orders.yaml revenue 1200 1234",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := CheckFormat(format); err != nil {
