@@ -21,7 +21,6 @@ export const SHARDS = 30;
 const pipeline = `
 pipeline: shop
 ledger: {changes: keep}
-savepoints: {to: savepoints}
 dead_letters: {file: {dir: dead}}
 sources:
   orders:

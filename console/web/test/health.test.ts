@@ -91,3 +91,8 @@ test("an error counts only while it persists", () => {
   const health = healthOf({ ...running, last_error, failing: true }, []);
   assert.deepEqual([health.title, health.remedy], ["Failing for 2 min, and retrying (unavailable)", "r"]);
 });
+
+test("a thousand reasons are summarized", () => {
+  const reasons = Array.from({ length: 1000 }, (_, i) => `p${i}`);
+  assert.equal(healthOf({ ...running, ready: false, reasons }, []).detail, "p0.\np1.\np2.\nAnd 997 more.");
+});

@@ -3,6 +3,8 @@ import { useStore, visible } from "../lib/store";
 import { type ApiError, asApiError, get, type Query } from "./client";
 
 const RETRY_MS = 5000;
+/** No answer, too many requests, and a transient failure. */
+const RETRIED_STATUSES = [0, 429, 503];
 
 export interface Resource<T> {
   /** The latest answer. It stays while a refresh fails. */
@@ -37,7 +39,7 @@ export function useQuery<T>({ url, exact }: Query<T>, refreshMs?: number): Resou
         if (abort.signal.aborted) return;
         const error = asApiError(cause);
         setState((old) => ({ url, error, data: old.url === url ? old.data : undefined }));
-        if (error.status === 0 || error.status === 503) wait = RETRY_MS;
+        if (RETRIED_STATUSES.includes(error.status)) wait = RETRY_MS;
       }
       if (wait !== undefined) timer = window.setTimeout(load, wait);
     }

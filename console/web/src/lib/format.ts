@@ -3,12 +3,16 @@ export const NONE = "–";
 
 const grouped = new Intl.NumberFormat("en-US", { maximumFractionDigits: 0 });
 const short = new Intl.NumberFormat("en-US", { notation: "compact", maximumSignificantDigits: 3 });
+const longer = new Intl.NumberFormat("en-US", { notation: "compact", maximumSignificantDigits: 5 });
 const significant = new Intl.NumberFormat("en-US", { maximumSignificantDigits: 3 });
 
 export const integer = (n: number): string => grouped.format(n);
 
 /** Three significant digits, as in 12.3K. */
 export const compact = (n: number): string => short.format(n);
+
+/** Five significant digits, as in 12.345K. */
+export const precise = (n: number): string => longer.format(n);
 
 export const rate = (perSecond: number): string => `${compact(perSecond)}/s`;
 
@@ -53,7 +57,7 @@ export const isoTime = (seconds: number): string => new Date(seconds * 1000).toI
 
 /** Capitalizes a message of the daemon and ends it with a full stop. */
 export function sentence(text: string): string {
-  const capital = /^(?!tridentd)[a-z]+ /.test(text) ? text.charAt(0).toUpperCase() + text.slice(1) : text;
+  const capital = /^(?!tridentd)[a-z]+,? /.test(text) ? text.charAt(0).toUpperCase() + text.slice(1) : text;
   return /[.!?]$/.test(capital) ? capital : `${capital}.`;
 }
 

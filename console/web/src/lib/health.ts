@@ -22,6 +22,8 @@ const BEHIND_SECONDS = 5;
 /** The trend of the lag is taken over this many samples. */
 const TREND_SAMPLES = 10;
 const STALLED_SECONDS = 60;
+/** There can be a reason for each partition. */
+const MAX_REASONS = 3;
 
 const slowPhaseAdvice: Record<keyof Phases, string> = {
   plan: "check how quickly the brokers answer, and whether batch.interval holds batches back",
@@ -32,7 +34,6 @@ const slowPhaseAdvice: Record<keyof Phases, string> = {
 
 export function healthOf(status: Status, samples: Sample[]): Health {
   const error = status.failing ? status.last_error : undefined;
-  const reasons = (status.reasons ?? []).map(sentence).join("\n");
   if (error) {
     const stopped = error.kind === "permanent";
     const since = error.since ? epochSeconds(status.started) + status.uptime_seconds - epochSeconds(error.since) : 0;
@@ -61,7 +62,12 @@ export function healthOf(status: Status, samples: Sample[]): Health {
       detail: "No batch begins until the pipeline is resumed or restarted.",
     };
   }
-  if (!status.ready) return { tone: "warn", label: "Not ready", title: "Not ready", detail: reasons, see: "offsets" };
+  if (!status.ready) {
+    const reasons = status.reasons ?? [];
+    const lines = reasons.slice(0, MAX_REASONS).map(sentence);
+    if (reasons.length > MAX_REASONS) lines.push(`And ${integer(reasons.length - MAX_REASONS)} more.`);
+    return { tone: "warn", label: "Not ready", title: "Not ready", detail: lines.join("\n"), see: "offsets" };
+  }
   return stall(status, samples) ?? pace(samples);
 }
 

@@ -22,6 +22,8 @@ interface Props {
   /** Selects the ticks of the value axis. */
   unit?: keyof typeof tickSteps;
   stacked?: boolean;
+  /** The value axis covers only the values, and need not include zero. */
+  zoomed?: boolean;
   height?: number;
   /** Charts of one group share their cursor. */
   group?: string;
@@ -64,11 +66,11 @@ function plotData({ times, series, stacked }: Props): uPlot.AlignedData {
 }
 
 function plotOptions(props: Props, element: HTMLElement, onCursor: (index?: number) => void): uPlot.Options {
-  const { series, stacked, format, unit = "number", height = 150, group } = props;
+  const { series, stacked, zoomed, format, unit = "number", height = 150, group } = props;
   const style = getComputedStyle(element);
   const token = (name: string) => style.getPropertyValue(name).trim();
   const axis = { stroke: token("--text-faint"), font: `11px ${style.fontFamily}`, ticks: { show: false } };
-  const opacity = stacked ? "8c" : series.length <= 2 ? "1f" : "00";
+  const opacity = stacked ? "8c" : series.length <= 2 && !zoomed ? "1f" : "00";
   return {
     width: element.clientWidth,
     height,
@@ -77,13 +79,13 @@ function plotOptions(props: Props, element: HTMLElement, onCursor: (index?: numb
     tzDate: (seconds) => uPlot.tzDate(new Date(seconds * 1000), "UTC"),
     cursor: { y: false, drag: { x: false, y: false }, points: { size: 7 }, sync: group ? { key: group } : undefined },
     hooks: { setCursor: [(plot) => onCursor(plot.cursor.idx ?? undefined)] },
-    scales: { y: { range: (_plot, min, max) => [Math.min(0, min * 1.1), max > 0 ? max * 1.15 : 1] } },
+    scales: zoomed ? {} : { y: { range: (_plot, min, max) => [Math.min(0, min * 1.1), max > 0 ? max * 1.15 : 1] } },
     axes: [
-      { ...axis, size: 26, space: 72, incrs: timeSteps, grid: { show: false }, values: timeLabels },
+      { ...axis, size: 28, gap: 8, space: 72, incrs: timeSteps, grid: { show: false }, values: timeLabels },
       {
         ...axis,
         size: 66,
-        space: 28,
+        space: Math.max(24, height / 8),
         incrs: tickSteps[unit],
         grid: { stroke: token("--line-soft"), width: 1 },
         values: (_plot, ticks) => ticks.map((tick) => (tick === 0 ? "0" : format(tick))),

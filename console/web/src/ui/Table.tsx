@@ -41,7 +41,7 @@ export function Table<T>({ label, columns, rows, pageSize = 100, rowClass }: Pro
 
   return (
     <>
-      <div class="table">
+      <div class={`table ${shown.some((column) => column.kind === "text") ? "stacks" : ""}`}>
         <table aria-label={label}>
           <thead>
             <tr>
@@ -63,7 +63,7 @@ export function Table<T>({ label, columns, rows, pageSize = 100, rowClass }: Pro
             {sorted.slice(first, first + pageSize).map((row, i) => (
               <tr key={i} class={rowClass?.(row)}>
                 {shown.map(({ name, kind, cell }) => (
-                  <td key={name} class={kind}>
+                  <td key={name} class={kind} data-label={name}>
                     {cell(row)}
                   </td>
                 ))}

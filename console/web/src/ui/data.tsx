@@ -85,14 +85,17 @@ export function Time({ at }: { at?: string | null }) {
 /** The --series-N color of each phase. */
 export const phaseColors = { plan: 8, read: 1, process: 2, commit: 3 };
 
+/** A ledger entry is written by its commit, so it cannot hold the time of that phase. */
+const LEDGER_PHASES = PHASES.filter((phase) => phase !== "commit");
+
 /** A bar that is split by phase. It has its full width at `longest` seconds. */
 export function PhaseBar({ phases, longest }: { phases: Phases; longest?: number }) {
   const total = totalSeconds(phases);
-  const text = PHASES.map((phase) => `${phase} ${duration(phases[phase])}`).join(", ");
+  const text = LEDGER_PHASES.map((phase) => `${phase} ${duration(phases[phase])}`).join(", ");
   const width = `${(100 * total) / (longest ?? total) || 0}%`;
   return (
     <div class="phases" role="img" aria-label={text} title={text} style={{ width }}>
-      {PHASES.map((phase) => (
+      {LEDGER_PHASES.map((phase) => (
         <i key={phase} class={`series-${phaseColors[phase]}`} style={{ flexGrow: phases[phase] / total || 0 }} />
       ))}
     </div>
@@ -102,7 +105,7 @@ export function PhaseBar({ phases, longest }: { phases: Phases; longest?: number
 export function PhaseLegend({ phases }: { phases?: Phases }) {
   return (
     <div class="legend">
-      {PHASES.map((phase) => (
+      {LEDGER_PHASES.map((phase) => (
         <span key={phase}>
           <i class={`swatch series-${phaseColors[phase]}`} />
           {phase} {phases && <b>{duration(phases[phase])}</b>}
@@ -122,12 +125,13 @@ export function Ranges({ txid, ranges }: { txid: number; ranges: Range[] }) {
   if (ranges.length === 0) return <span class="faint">no input</span>;
   return (
     <details class="ranges" onToggle={(event) => setOpen(event.currentTarget.open)}>
-      <summary>
-        {plural(
+      <summary
+        title={plural(
           sum(ranges, (r) => r.records),
           "record",
-        )}{" "}
-        in {plural(ranges.length, "range")}
+        )}
+      >
+        {plural(ranges.length, "range")}
       </summary>
       {open && (
         <ul>

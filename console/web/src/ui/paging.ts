@@ -1,4 +1,12 @@
-import { useState } from "preact/hooks";
+import { useRef, useState } from "preact/hooks";
+import type { Resource } from "../api/hooks";
+
+/** Keeps the last page while the next one loads, so that the scroll position and the keyboard focus stay. */
+export function useKept<T>(page: Resource<T>): Resource<T> {
+  const last = useRef(page.data);
+  if (page.data !== undefined || page.error) last.current = page.data;
+  return { ...page, data: last.current };
+}
 
 /** Pages through a list that has only forward cursors, by remembering the cursors of the earlier pages. */
 export function useCursor() {
@@ -9,7 +17,7 @@ export function useCursor() {
     /** The properties of a Pager, given the cursor of the next page. */
     pager: (next?: string) => ({
       previous: cursors.length > 0 ? () => setCursors(cursors.slice(0, -1)) : undefined,
-      next: next ? () => setCursors([...cursors, next]) : undefined,
+      next: next ? () => setCursors([...cursors.filter((c) => c !== next), next]) : undefined,
     }),
   };
 }

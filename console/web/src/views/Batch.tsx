@@ -69,7 +69,7 @@ function Summary({ entry: e }: { entry: LedgerEntry }) {
           note={`${integer(e.rejected)} bad, ${integer(e.late)} late, ${integer(e.future)} future`}
         />
         <Stat label="Attempts" value={e.attempts} note={`committed as attempt ${e.attempt}`} />
-        <Stat label="Batch time" value={duration(totalSeconds(e.took_seconds))} />
+        <Stat label="Batch time" value={duration(totalSeconds(e.took_seconds))} note="without the commit" />
       </Stats>
       <Card title="Time by phase">
         <div class="card-body">
@@ -196,7 +196,7 @@ function Input({ entry: { txid, ranges }, params }: { entry: LedgerEntry; params
           options={ranges.map((r) => [recordsHref(txid, r), `${partitionName(r)} (${integer(r.records)})`])}
           onChange={(to) => location.assign(to)}
         />
-        <p class="controls faint">Reread from the source, and checked against the ledger's digest.</p>
+        <p class="controls hint">Reread from the source, and checked against the ledger's digest.</p>
       </div>
       <RangeRecords txid={txid} range={range} offset={offset} />
     </Card>
@@ -208,7 +208,7 @@ function RangeRecords({ txid, range, offset }: { txid: number; range: LedgerEntr
   const records = useQuery(api.records(txid, { source, topic, partition, offset, limit: RECORDS_PER_PAGE }));
   const goTo = (to: number) => () => location.assign(recordsHref(txid, range, to));
   return (
-    <Loaded from={records}>
+    <Loaded from={records} waiting="Rereading the records from the source">
       {({ records, more }) => (
         <>
           {records.length === 0 ? (

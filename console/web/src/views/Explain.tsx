@@ -2,7 +2,7 @@ import { useMemo } from "preact/hooks";
 import { useQuery } from "../api/hooks";
 import { api } from "../api/routes";
 import type { Explanation, StateSchema } from "../api/schema";
-import { compact, epochSeconds, integer, plural, preciseTime } from "../lib/format";
+import { epochSeconds, integer, plural, precise, preciseTime } from "../lib/format";
 import { href, navigate } from "../lib/route";
 import { keyText } from "../lib/selection";
 import { isNumeric, valueNumber, valueText } from "../lib/value";
@@ -165,7 +165,7 @@ function History({ row }: { row: Explanation }) {
                 ...heading(column, false),
                 cell: (c: RowChange) => <Change before={c.before?.[i]} after={c.after?.[i]} type={column.type} />,
               })),
-              { name: "Input of the batch", cell: (c) => <Ranges key={c.txid} txid={c.txid} ranges={c.ranges} /> },
+              { name: "Input", cell: (c) => <Ranges key={c.txid} txid={c.txid} ranges={c.ranges} /> },
             ]}
           />
         )}
@@ -191,8 +191,9 @@ function Trends({ row }: { row: Explanation }) {
               label={`${name} after each change`}
               times={times}
               series={[{ name, values, color: n + 1 }]}
-              format={compact}
+              format={precise}
               height={120}
+              zoomed
               group="explain"
             />
           </Card>

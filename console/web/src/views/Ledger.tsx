@@ -11,6 +11,7 @@ import { Button, Field, Form, Pager, Segments } from "../ui/controls";
 import { PhaseBar, PhaseLegend, recordsHref, TxidLink } from "../ui/data";
 import { Badge, Empty, Failure, Loaded } from "../ui/feedback";
 import { Card, Page } from "../ui/layout";
+import { useKept } from "../ui/paging";
 import { Table } from "../ui/Table";
 import { Batch } from "./Batch";
 
@@ -31,7 +32,7 @@ export function Ledger(props: ViewProps) {
 function BatchList({ to }: { to?: string }) {
   const [following, setFollowing] = useState(false);
   const follows = following && to === undefined;
-  const batches = useQuery(api.batches({ to, limit: PAGE_SIZE }), follows ? 1000 : undefined);
+  const batches = useKept(useQuery(api.batches({ to, limit: PAGE_SIZE }), follows ? 1000 : undefined));
   function toggle() {
     setFollowing(!follows);
     navigate(["ledger"]);

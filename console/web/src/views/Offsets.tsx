@@ -28,7 +28,10 @@ export function Offsets() {
   );
 }
 
-function Partitions({ offsets: { txid, partitions, errors } }: { offsets: OffsetsAnswer }) {
+function Partitions({ offsets }: { offsets: OffsetsAnswer }) {
+  const { txid, errors } = offsets;
+  // The end of a partition that cannot be read is out of date, so its lag is unknown.
+  const partitions = offsets.partitions.map((p) => (p.error ? { ...p, lag: -1 } : p));
   const [filter, setFilter] = useState("");
   const known = partitions.filter((p) => p.lag >= 0);
   const worst = known.reduce<Partition | undefined>((a, b) => (a && a.lag >= b.lag ? a : b), undefined);
@@ -80,6 +83,17 @@ function Partitions({ offsets: { txid, partitions, errors } }: { offsets: Offset
             pageSize={PAGE_SIZE}
             columns={[
               { name: "Partition", kind: "key", cell: partitionName },
+              {
+                name: "Lag",
+                kind: "number",
+                cell: (p) => (
+                  <>
+                    {p.lag < 0 ? <Offset value={p.lag} /> : integer(p.lag)}
+                    <Meter fraction={p.lag / maxLag} />
+                  </>
+                ),
+                rank: (p) => p.lag,
+              },
               { name: "Committed", kind: "number", cell: (p) => <Offset value={p.committed} /> },
               mirror("Kafka group", "group"),
               mirror("ZooKeeper", "zookeeper"),
@@ -92,17 +106,6 @@ function Partitions({ offsets: { txid, partitions, errors } }: { offsets: Offset
                     {p.end >= 0 && p.log_end > p.end && <small>open transaction at {p.end}</small>}
                   </>
                 ),
-              },
-              {
-                name: "Lag",
-                kind: "number",
-                cell: (p) => (
-                  <>
-                    {p.lag < 0 ? <Offset value={p.lag} /> : integer(p.lag)}
-                    <Meter fraction={p.lag / maxLag} />
-                  </>
-                ),
-                rank: (p) => p.lag,
               },
               { name: "Last batch", kind: "number", cell: (p) => <TxidLink txid={p.txid} /> },
               failing > 0 && {
@@ -189,7 +192,7 @@ function Findings() {
                   <Icon name={f.level} />
                 </span>
                 <div>
-                  <b>{f.subject}</b> <span>{f.text}</span>
+                  <b>{f.subject}:</b> <span>{f.text}</span>
                   {f.remedy && <p>What to do: {sentence(f.remedy)}</p>}
                 </div>
               </li>

@@ -32,6 +32,8 @@ const SPANS = [
 ] as const;
 /** The figures above the charts are means over this many samples. */
 const RECENT = 5;
+/** A chart with more samples than this shows means of neighboring ones. */
+const MAX_POINTS = 75;
 
 export function HealthNotice({ health: { tone, title, detail, remedy, see } }: { health: Health }) {
   const action = see && (
@@ -110,7 +112,13 @@ function Figures({ status, samples, memoryLimit }: { status: Status; samples: Sa
       <Stat
         label="Lag"
         value={lag === null ? NONE : integer(lag)}
-        note={lag && throughput ? `records, ${duration(lag / throughput)} of work` : "records"}
+        note={
+          !status.ready
+            ? "records, when last known"
+            : lag && throughput
+              ? `records, ${duration(lag / throughput)} of work`
+              : "records"
+        }
       />
       <Stat
         label="Batch time"
@@ -131,6 +139,18 @@ function Figures({ status, samples, memoryLimit }: { status: Status; samples: Sa
   );
 }
 
+/** Groups samples into the points of a chart. The groups follow the clock, so a point does not change once it is full. */
+function grouped(samples: Sample[]): Sample[][] {
+  const seconds = Math.ceil(samples.length / MAX_POINTS);
+  if (seconds === 1) return samples.map((sample) => [sample]);
+  const groups = new Map<number, Sample[]>();
+  for (const sample of samples) {
+    const group = Math.floor(epochSeconds(sample.time) / seconds);
+    groups.set(group, [...(groups.get(group) ?? []), sample]);
+  }
+  return [...groups.values()];
+}
+
 function Charts({ samples }: { samples: Sample[] }) {
   if (samples.length < 2) {
     return (
@@ -141,12 +161,16 @@ function Charts({ samples }: { samples: Sample[] }) {
       </Card>
     );
   }
-  const shared = { times: samples.map((s) => epochSeconds(s.time)), group: "overview" };
-  const series = (name: string, color: number, of: (s: Sample) => number | null) => ({
-    name,
-    color,
-    values: samples.map(of),
-  });
+  const points = grouped(samples);
+  const shared = { times: points.map((group) => epochSeconds(group.at(-1)?.time ?? "")), group: "overview" };
+  function series(name: string, color: number, of: (s: Sample) => number | null) {
+    const known = points.map((group) => group.flatMap((sample) => of(sample) ?? []));
+    return {
+      name,
+      color,
+      values: known.map((values) => (values.length > 0 ? sum(values, Number) / values.length : null)),
+    };
+  }
   const throughput = [
     series("read", 1, (s) => s.records_per_second),
     series("rejected", 4, (s) => s.rejected_per_second),

@@ -2,7 +2,7 @@ import { useState } from "preact/hooks";
 import { useQuery } from "../api/hooks";
 import { api } from "../api/routes";
 import type { Graph } from "../api/schema";
-import { bytes, duration, integer, NONE, percent, rate, sum } from "../lib/format";
+import { bytes, compact, duration, integer, NONE, percent, rate, sum } from "../lib/format";
 import { href } from "../lib/route";
 import { Badge, Empty, Loaded, Meter } from "../ui/feedback";
 import { Card, Page } from "../ui/layout";
@@ -57,7 +57,13 @@ function Operators({ graph }: { graph: Graph }) {
             { name: "Rate", kind: "number", cell: (n) => rate(n.rows_per_second), rank: (n) => n.rows_per_second },
             { name: "Total rows", kind: "number", cell: (n) => integer(n.rows), rank: (n) => n.rows },
             {
-              name: "On disk",
+              name: "Keys",
+              kind: "number",
+              cell: (n) => (n.keys === undefined ? none : `~${compact(n.keys)}`),
+              rank: (n) => n.keys ?? -1,
+            },
+            {
+              name: "Size",
               kind: "number",
               cell: (n) => (n.bytes === undefined ? none : bytes(n.bytes)),
               rank: (n) => n.bytes ?? -1,

@@ -1,7 +1,7 @@
 import { Graph as Dagre, layout, type Point } from "@dagrejs/dagre";
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { Graph } from "../api/schema";
-import { bytes, duration, percent, rate } from "../lib/format";
+import { bytes, duration, percent, rate, sentence } from "../lib/format";
 import { href } from "../lib/route";
 import { Button } from "../ui/controls";
 import { Card, Facts } from "../ui/layout";
@@ -168,7 +168,7 @@ function NodeFacts({ node, graph }: { node: GraphNode; graph: Graph }) {
     <Facts
       items={{
         Name: node.kind === "state" ? <a href={href(["states", node.name])}>{node.name}</a> : node.name,
-        Definition: node.detail && <code class="payload">{node.detail}</code>,
+        Details: node.detail && sentence(node.detail),
         Inputs: flows("to", "from"),
         Outputs: flows("from", "to"),
         Busy: isTimed(node) && `${duration(node.busy)} per second`,

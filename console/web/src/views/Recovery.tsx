@@ -58,19 +58,13 @@ function Outcome({ v }: { v: Verification }) {
   switch (v.state) {
     case "idle":
       return (
-        <p class="card-body faint">
-          No verification has run since the process started. It shares the pipeline's cores.
-        </p>
+        <p class="card-body hint">No verification has run since the process started. It shares the pipeline's cores.</p>
       );
     case "running":
       return (
         <div class="card-body">
-          {v.total_batches > 0 ? (
-            <progress aria-label="Verification" max={v.total_batches} value={v.batches} />
-          ) : (
-            <progress aria-label="Verification" />
-          )}
-          <p class="faint">
+          <progress aria-label="Verification" max={Math.max(1, v.total_batches)} value={v.batches} />
+          <p class="hint">
             {v.total_batches > 0
               ? `Replayed ${work}, of ${integer(v.total_batches)} batches.`
               : "Preparing the replay…"}

@@ -8,7 +8,7 @@ import { Button, Pager, Segments } from "../ui/controls";
 import { PayloadText, recordsHref, TxidLink } from "../ui/data";
 import { Badge, Empty, Loaded } from "../ui/feedback";
 import { Card, Page, Tabs } from "../ui/layout";
-import { useCursor } from "../ui/paging";
+import { useCursor, useKept } from "../ui/paging";
 import { Table } from "../ui/Table";
 
 const PAGE_SIZE = 50;
@@ -85,7 +85,7 @@ function Causes({ causes }: { causes: NonNullable<Status["rejected"]> }) {
 
 function KeptRows({ kind }: { kind: string }) {
   const { cursor, page, pager } = useCursor();
-  const answer = useQuery(api.rejected({ kind, cursor, limit: PAGE_SIZE }));
+  const answer = useKept(useQuery(api.rejected({ kind, cursor, limit: PAGE_SIZE })));
   return (
     <Card
       title="Rows"

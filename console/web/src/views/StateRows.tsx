@@ -10,7 +10,7 @@ import { Button, Field, Form, Pager, Select } from "../ui/controls";
 import { Cell, heading, TxidLink } from "../ui/data";
 import { Empty, Failure, Loaded } from "../ui/feedback";
 import { Card } from "../ui/layout";
-import { useCursor } from "../ui/paging";
+import { useCursor, useKept } from "../ui/paging";
 import { Table } from "../ui/Table";
 import type { StateProps } from "./States";
 
@@ -33,7 +33,9 @@ export function StateRows({ state, params }: StateProps) {
 
   const [following, setFollowing] = useState(params.has("follow"));
   const { cursor, page, pager } = useCursor();
-  const rows = useQuery(api.rows(state.name, { ...selection, cursor, limit: PAGE_SIZE }), following ? 1000 : undefined);
+  const rows = useKept(
+    useQuery(api.rows(state.name, { ...selection, cursor, limit: PAGE_SIZE }), following ? 1000 : undefined),
+  );
   const action = useAction();
 
   const search = (change: Params) =>
@@ -62,7 +64,7 @@ export function StateRows({ state, params }: StateProps) {
             label={isLowerBound(column, i) ? `${column.name} from` : column.name}
             placeholder={
               column.type === "timestamp"
-                ? "YYYY-MM-DD hh:mm:ss"
+                ? "YYYY-MM-DD hh:mm"
                 : i === 0 && column.type === "string"
                   ? "value, or prefix*"
                   : "value"
@@ -93,7 +95,7 @@ export function StateRows({ state, params }: StateProps) {
         {(data) => (
           <>
             {data.rows.length > 0 ? (
-              <Rows key={cursor} state={state.name} page={data} />
+              <Rows state={state.name} page={data} following={following} />
             ) : (
               <NoRows more={data.next !== undefined} searching={searching} />
             )}
@@ -118,7 +120,7 @@ function NoRows({ more, searching }: { more: boolean; searching: boolean }) {
 }
 
 /** Marks the rows that differ from those of the previous refresh. */
-function Rows({ state, page }: { state: string; page: Page }) {
+function Rows({ state, page, following }: { state: string; page: Page; following: boolean }) {
   const previous = useRef<Map<string, string> | null>(null);
   const current = useMemo(() => new Map(page.rows.map((row) => [row.id, JSON.stringify(row.cells)])), [page]);
   const before = useMemo(() => previous.current ?? current, [current]);
@@ -130,7 +132,7 @@ function Rows({ state, page }: { state: string; page: Page }) {
     <Table
       label="Rows"
       rows={page.rows}
-      rowClass={({ id }) => (before.get(id) === current.get(id) ? undefined : "changed")}
+      rowClass={({ id }) => (following && before.get(id) !== current.get(id) ? "changed" : undefined)}
       columns={[
         ...(page.columns ?? []).map((column, i) => ({
           ...heading(column, i < page.key_columns),

@@ -2,7 +2,7 @@ import { useState } from "preact/hooks";
 import { useQuery } from "../api/hooks";
 import { api } from "../api/routes";
 import type { Columns, StateSchema } from "../api/schema";
-import { bytes, duration, NONE, rate } from "../lib/format";
+import { bytes, compact, duration, NONE, rate } from "../lib/format";
 import { href } from "../lib/route";
 import type { ViewProps } from "../shell/sections";
 import { Filter } from "../ui/controls";
@@ -73,7 +73,8 @@ function StateList({ states }: { states: StateSchema[] }) {
         { name: "Key", kind: "text", cell: (s) => columnNames(s.key) || NONE },
         { name: "Values", kind: "text", cell: (s) => columnNames(s.values) || NONE },
         { name: "Writes", kind: "number", cell: (s) => known(node(s)?.rows_per_second, rate) },
-        { name: "On disk", kind: "number", cell: (s) => known(node(s)?.bytes, bytes) },
+        { name: "Rows", note: "estimated", kind: "number", cell: (s) => known(node(s)?.keys, compact) },
+        { name: "Size", note: "estimated", kind: "number", cell: (s) => known(node(s)?.bytes, bytes) },
       ]}
     />
   );
