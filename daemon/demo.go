@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -40,6 +41,18 @@ const (
 	demoBrokersDefault = "127.0.0.1:9092"
 )
 
+const demoGreeting = `An embedded Kafka on %s receives %s page views a second, and orders and payments.
+The pipeline is %[3]s. In another terminal, try:
+
+    tridentd query %[3]s by_page
+    tridentd query %[3]s revenue
+    tridentd status %[3]s
+    tridentd ledger %[3]s
+
+Ctrl-C stops it, and the next start resumes.
+
+`
+
 func demoCommand() *cobra.Command {
 	var r command.Runner
 	var dir string
@@ -48,8 +61,9 @@ func demoCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "demo",
 		Short: "A complete pipeline on an embedded Kafka; nothing to install",
-		Long: "demo starts an embedded Kafka and a producer of page views, and counts them by user and by page, exactly once. Ctrl-C ends\n" +
-			"it, kill -9 crashes it; start it again and it goes on. While it runs, or afterwards, ask it from another terminal.",
+		Long: "demo starts an embedded Kafka with the page views, orders and payments of a shop. It counts the views, and\n" +
+			"joins orders with payments to sum the revenue in windows. Watch it in the web console, or query it from\n" +
+			"another terminal. Stop it with Ctrl-C or crash it with kill -9: the next start resumes exactly once.",
 		Args: command.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if rate < 1 {
@@ -88,13 +102,17 @@ func demo(ctx context.Context, dir string, rate int, r *command.Runner, s *comma
 	file := filepath.Join(dir, "demo.yaml")
 	cluster, err := kfake.NewCluster(
 		kfake.NumBrokers(1), kfake.DataDir(filepath.Join(dir, "kafka")), kfake.SyncWrites(),
-		kfake.SeedTopics(demoPartitions, demoTopic),
 		kfake.ListenFn(func(network, _ string) (net.Listener, error) { return net.Listen(network, "127.0.0.1:0") }))
 	if err != nil {
 		return fmt.Errorf("the embedded Kafka: %w", err)
 	}
 	defer cluster.Close()
 	brokers := cluster.ListenAddrs()[0]
+	producer, err := demoProducer(ctx, brokers)
+	if err != nil {
+		return fmt.Errorf("the embedded Kafka: %w", err)
+	}
+	defer producer.Close()
 
 	// The file names the broker, whose port differs in each run, so that commands in another terminal find it.
 	if err := os.WriteFile(file, bytes.Replace(demoFile, []byte(demoBrokersDefault), []byte(brokers), 1), 0o644); err != nil {
@@ -115,14 +133,14 @@ func demo(ctx context.Context, dir string, rate int, r *command.Runner, s *comma
 		return err
 	}
 
-	fmt.Fprintf(stderr, "An embedded Kafka on %s takes %s page views a second; their pipeline is %s.\n", brokers, humanize.Int(int64(rate)), file)
-	fmt.Fprintf(stderr, "In another terminal:\n\n    tridentd query %s by_page\n    tridentd status %s\n    tridentd ledger %s\n\nCtrl-C ends it; started again, it goes on.\n\n", file, file, file)
+	fmt.Fprintf(stderr, demoGreeting, brokers, humanize.Int(int64(rate)), file)
+	r.Listening = func(url string) { fmt.Fprintf(stderr, "The console is at %s\n\n", url) }
 
 	producing, stopProducing := context.WithCancel(ctx)
 	defer stopProducing()
 	failed := make(chan error, 1)
 	go func() {
-		err := produceViews(producing, brokers, rate)
+		err := produceDemo(producing, producer, rate)
 		if err != nil && producing.Err() == nil {
 			s.Stop()
 		} else {
@@ -133,7 +151,7 @@ func demo(ctx context.Context, dir string, rate int, r *command.Runner, s *comma
 	err = r.Run(ctx, t, s, stderr)
 	stopProducing()
 	if perr := <-failed; perr != nil {
-		err = errors.Join(err, fmt.Errorf("producing page views: %w", perr))
+		err = errors.Join(err, fmt.Errorf("producing records: %w", perr))
 	}
 	if err != nil {
 		return err
@@ -155,14 +173,27 @@ func lockDemo(dir string) (unlock func(), err error) {
 	return func() { f.Close() }, nil //nolint:errcheck // nothing was written
 }
 
-// produceViews appends generated page views to the topic at a rate. The view at an offset is always the same.
-func produceViews(ctx context.Context, brokers string, rate int) error {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(brokers), kgo.DefaultProduceTopic(demoTopic), kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.ProducerLinger(0))
+// demoProducer connects to the embedded Kafka, and creates the topics that its directory does not have yet.
+func demoProducer(ctx context.Context, brokers string) (*kgo.Client, error) {
+	cl, err := kgo.NewClient(kgo.SeedBrokers(brokers), kgo.DefaultProduceTopic(demoTopic),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))
 	if err != nil {
-		return err
+		return nil, err
 	}
-	defer cl.Close()
+	for _, topic := range []string{demoTopic, demoOrdersTopic, demoPaymentsTopic} {
+		// A short --for may have ended ctx already, which is not an error.
+		_, err := kadm.NewClient(cl).CreateTopic(context.WithoutCancel(ctx), demoPartitions, 1, nil, topic)
+		if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
+			cl.Close()
+			return nil, fmt.Errorf("creating topic %s: %w", topic, err)
+		}
+	}
+	return cl, nil
+}
+
+// produceDemo appends page views at a rate, and the shop's orders and payments. The view at an offset is always the
+// same.
+func produceDemo(ctx context.Context, cl *kgo.Client, rate int) error {
 	ends, err := kadm.NewClient(cl).ListEndOffsets(ctx, demoTopic)
 	if err != nil {
 		return err
@@ -191,9 +222,15 @@ func produceViews(ctx context.Context, brokers string, rate int) error {
 		}
 	})
 	var failure atomic.Pointer[error]
+	produced := func(_ *kgo.Record, err error) {
+		if err != nil {
+			failure.Store(&err)
+		}
+	}
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
 	began := time.Now()
+	orders := newShop(began, rate)
 	for sent := int64(0); ; {
 		select {
 		case <-ctx.Done():
@@ -213,11 +250,7 @@ func produceViews(ctx context.Context, brokers string, rate int) error {
 			err := views.Read(ctx, r, func(c *batch.Chunk) error {
 				for j := range c.Records {
 					rec := &kgo.Record{Partition: int32(i), Value: append([]byte(nil), c.Records[j].Value...)}
-					cl.Produce(ctx, rec, func(_ *kgo.Record, err error) {
-						if err != nil {
-							failure.Store(&err)
-						}
-					})
+					cl.Produce(ctx, rec, produced)
 				}
 				return nil
 			})
@@ -227,6 +260,9 @@ func produceViews(ctx context.Context, brokers string, rate int) error {
 			next[i] += n
 		}
 		sent += due
+		for _, rec := range orders.until(time.Now()) {
+			cl.Produce(ctx, rec, produced)
+		}
 		if err := failure.Load(); err != nil {
 			return *err
 		}

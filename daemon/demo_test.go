@@ -2,31 +2,50 @@ package daemon_test
 
 import (
 	"context"
+	"io"
+	"net/http"
+	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tridentd/tridentd/daemon"
 	"github.com/tridentd/tridentd/server"
 )
 
-func TestLagFindsTheDemosBroker(t *testing.T) {
-	t.Parallel()
+func demoJob(t *testing.T) *job {
 	dir := t.TempDir()
-	ctx, cancel := context.WithCancel(t.Context())
+	return &job{t: t, name: "demo", dir: dir, file: filepath.Join(dir, "demo.yaml"), data: filepath.Join(dir, "tridentd-data")}
+}
+
+// startDemo runs the demo in the job's directory until the test ends, and returns its output.
+func startDemo(j *job, listen string) *lockedBuffer {
+	var log lockedBuffer
+	ctx, cancel := context.WithCancel(context.WithoutCancel(j.t.Context()))
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		var log lockedBuffer
-		if exit := daemon.Execute(ctx, []string{"demo", "--dir", dir, "--rate", "100", "--listen", "off"}, &log, &log); exit != 0 {
-			t.Errorf("demo: exit %d\n%s", exit, log.String())
+		args := []string{"demo", "--dir", j.dir, "--rate", "100", "--listen", listen}
+		if exit := daemon.Execute(ctx, args, &log, &log); exit != 0 {
+			j.t.Errorf("demo: exit %d\n%s", exit, log.String())
 		}
 	}()
-	defer func() {
+	j.t.Cleanup(func() {
 		cancel()
 		<-done
-	}()
-	j := &job{t: t, name: "demo", file: filepath.Join(dir, "demo.yaml"), data: filepath.Join(dir, "tridentd-data")}
+	})
+	return &log
+}
+
+func TestLagFindsTheDemosBroker(t *testing.T) {
+	t.Parallel()
+	j := demoJob(t)
+	startDemo(j, "off")
 	j.await("a commit", func(st *server.Status) bool { return st.Committed > 0 })
 	if text := files(t, j.file)[""]; strings.Contains(text, ":9092") { // lag must not dial a broker that is not the test's
 		t.Fatalf("the file names the default broker:\n%s", text)
@@ -34,4 +53,68 @@ func TestLagFindsTheDemosBroker(t *testing.T) {
 	if exit, out, errs := j.command("lag"); exit != 0 || strings.Contains(out, "unknown") {
 		t.Errorf("lag: exit %d\n%s%s", exit, out, errs)
 	}
+}
+
+func TestDemoPrintsTheConsolesAddress(t *testing.T) {
+	t.Parallel()
+	j := demoJob(t)
+	log := startDemo(j, "127.0.0.1:0")
+	var printed []string
+	address := regexp.MustCompile(`The console is at (\S+)\n`)
+	j.await("the address", func(*server.Status) bool {
+		printed = address.FindStringSubmatch(log.String())
+		return printed != nil
+	})
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, printed[1], nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	req.Header.Set("Accept", "text/html")
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	if page, err := io.ReadAll(resp.Body); err != nil || !strings.Contains(string(page), "assets/app.js") {
+		t.Errorf("%s is not the console: %v\n%s", printed[1], err, page)
+	}
+}
+
+func TestDemoResumesADirectoryWithOnlyPageViews(t *testing.T) {
+	t.Parallel()
+	j := demoJob(t)
+	runViewsDemo(j, `{"user":"earlier","page":"/","ms":1,"n":7}`)
+
+	startDemo(j, "off")
+	j.await("revenue and a rejected order", func(st *server.Status) bool {
+		return len(st.Rejected) > 0 && len(j.rows("revenue")) > 0
+	})
+	if got := j.rows("by_user", "earlier"); !slices.Equal(got, []string{"earlier,1,7"}) {
+		t.Errorf("the earlier view is counted as %q", got)
+	}
+}
+
+// runViewsDemo leaves what the demo left when it had only the topic views: one record, which has been committed.
+func runViewsDemo(j *job, view string) {
+	t := j.t
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.DataDir(filepath.Join(j.dir, "kafka")),
+		kfake.SeedTopics(4, "views"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cluster.Close()
+	cl, err := kgo.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	if err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: "views", Value: []byte(view)}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	text, err := os.ReadFile(filepath.Join("testdata", "demo_views.yaml"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	j.put("demo.yaml", strings.Replace(string(text), "${TRIDENTD_DEMO_BROKERS:-127.0.0.1:9092}", cluster.ListenAddrs()[0], 1))
+	j.run(0)
 }
