@@ -44,6 +44,7 @@ func Aggregate[K comparable, T any](g Grouped[K, T], name string, a agg.Aggregat
 		Step: name, Late: func() windowop.LateRows { return g.windows.late.handling(&s.stateRows) },
 	}.Exchange(name)
 	s.exchange = e
+	p.report.aggregate(name, g.s.trail, windows, a.Columns())
 	if windows.ByEventTime() {
 		p.timed[e.State] = g.s.sources
 	}
@@ -321,6 +322,7 @@ func BatchAggregate[R any, K comparable, T any](g Grouped[K, T], name string, a 
 	g.exchange(name, a, e)
 	step = "batch aggregate " + aggregateNames(a.Columns()) + " by " + columnNames(g.codec.Columns())
 	p.describe("  batch aggregate %s: %s", name, aggregateNames(a.Columns()))
+	p.report.dependsOnBatches(&name, perBatch)
 	return out
 }
 

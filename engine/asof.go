@@ -24,7 +24,7 @@ func (t Table[K, V]) History(keep time.Duration) Table[K, V] {
 		t.needsLatest("History")
 		return t
 	case s.exchange.Operator != nil:
-		t.p.errorf("History: table %s already has a history or a TTL", t.name)
+		t.p.errorf("History: table %s already has a history or a TTL, or is kept by Capture", t.name)
 		return t
 	case keep <= 0:
 		t.p.errorf("History: table %s: the duration is %s; it must be positive", t.name, keep)
@@ -34,7 +34,8 @@ func (t Table[K, V]) History(keep time.Duration) Table[K, V] {
 		return t
 	}
 	e, rows := s.exchange, s.exchange.State
-	versions := state.Schema{Name: t.name + plan.HistorySuffix, Kind: "opaque", Key: rows.Schema.Key, Values: rows.Schema.Values}
+	versions := state.Schema{Name: t.name + plan.HistorySuffix, Kind: "opaque", Key: rows.Schema.Key,
+		Values: rows.Schema.Values}
 	e.Merge, e.Output = nil, rows
 	e.State, e.Index = &plan.State{Schema: versions}, &plan.State{Schema: changelog.IndexSchema(t.name, versions.Key)}
 	e.Operator = func() plan.Operator { return &changelog.History{Keep: int64(keep), Emit: rows.Emit} }
@@ -81,6 +82,7 @@ func LookupAsOf[T any, K comparable, V, R any](
 	o.p.timed[o.e.State] = table.sources
 	o.add("lookup in " + t.name + " as of the event time")
 	o.defineStates()
+	o.p.report.dependsOnBatches(&name, lateByBatches)
 	sendAsOf(s, o, table.history, keyEncoder(keys, key), wire)
 
 	out := outputOf[R](o)
@@ -96,7 +98,8 @@ func LookupAsOf[T any, K comparable, V, R any](
 			return err
 		}
 		// The states are local, so there is no wait to cancel.
-		version, err := changelog.VersionAt(context.Background(), t.rc.tc.State(history), t.rc.tc.State(nodes), key, at.Nanos())
+		version, err := changelog.VersionAt(context.Background(), t.rc.tc.State(history), t.rc.tc.State(nodes), key,
+			at.Nanos())
 		if err != nil {
 			t.rc.fail(err)
 			return nil
@@ -140,7 +143,8 @@ func sendAsOf[T any](s Stream[T], o *operator, history time.Duration, key encode
 				return
 			case rc.time < oldest:
 				rc.reject(plan.RejectLate, o.name,
-					fmt.Sprintf("the event time is %s, and the table's history starts at %s", plan.TimeText(rc.time), plan.TimeText(oldest)))
+					fmt.Sprintf("the event time is %s, and the table's history starts at %s", plan.TimeText(rc.time),
+						plan.TimeText(oldest)))
 				return
 			}
 			encoded := rc.try(b, o.name, func() (err error) {

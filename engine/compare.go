@@ -34,6 +34,7 @@ func BatchMaxBy[N cmp.Ordered, T any](s Stream[T], by func(T) N) Stream[T] {
 func extreme[T any](s Stream[T], kind string, better func(a, b T) bool) Stream[T] {
 	p := s.p
 	out, e, index := rowsStage[T](p, kind, "")
+	p.report.dependsOnBatches(&out.n.step, perBatch)
 	after(&out, s)
 	wire, err := value.WireOf[T]()
 	if err != nil {

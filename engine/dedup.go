@@ -52,6 +52,7 @@ func DedupLast[K comparable, T any](s Stream[T], name string, key func(T) K, ttl
 		return updatingOf(out)
 	}
 	from := newProducer(o.e, o.index, o.e.State.Schema.Key)
+	o.p.report.updating(name, columnNames(from.key))
 	stageOf(o.e, out, func(t *operatorTask[identified[T]], key, b []byte) error {
 		id := from.changed(&t.rc, key, &t.buf)
 		if b == nil { // the key has expired
@@ -84,6 +85,7 @@ func deduplicate[K comparable, T any](s Stream[T], o *operator, last bool, key f
 	o.setClock(x)
 	o.add(step + columnNames(keys.Columns()) + x.text())
 	o.defineStates()
+	o.p.report.dependsOnBatches(&o.name, keptByArrival)
 	s.to(func(b *builder) push[T] {
 		carrier := newCarrier(wire)
 		var sent int64

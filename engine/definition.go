@@ -16,6 +16,8 @@ type trail struct {
 	step   *string       // of the operator, which may be named later
 	table  string        // that the operator looks up
 	join   *state.Schema // of the state in which the operator has values wait
+
+	updatesOf string // the state whose Updates start here
 }
 
 // behind is the trail of an operator's stream.

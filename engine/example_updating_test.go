@@ -19,8 +19,10 @@ type Order struct {
 }
 
 // currentOrders reads lines such as "o1 ann 30". A later line replaces the order, and "o1" alone cancels it.
-func currentOrders(p *engine.Pipeline) engine.Updating[Order] {
-	entries := engine.Map(source(p, "orders"), func(line string) (e codec.Entry[string, Order]) {
+func currentOrders(p *engine.Pipeline) engine.Updating[Order] { return ordersOf(source(p, "orders")) }
+
+func ordersOf(lines engine.Stream[string]) engine.Updating[Order] {
+	entries := engine.Map(lines, func(line string) (e codec.Entry[string, Order]) {
 		words := strings.Fields(line)
 		if e.Key = words[0]; len(words) == 3 {
 			amount, _ := strconv.ParseInt(words[2], 10, 64)
@@ -40,7 +42,8 @@ func ExampleUpdating() {
 	show(func(p *engine.Pipeline) engine.Stream[string] {
 		byCustomer := engine.GroupRows(currentOrders(p), customerOf, "customer")
 		totals := engine.FromState[int64](engine.AggregateRows(byCustomer, "totals", engine.Sum("total", amountOf)))
-		best := engine.TopN(engine.AllRows(totals), "best", 2, engine.Descending(func(t Total) int64 { return t.Value }))
+		best := engine.TopN(engine.AllRows(totals), "best", 2,
+			engine.Descending(func(t Total) int64 { return t.Value }))
 		board := engine.Upserts(best, "board", func(r engine.Ranked[Total]) int { return r.Rank })
 		return engine.Map(board, func(c engine.Change[engine.Ranked[Total]]) string {
 			return fmt.Sprintf("%s rank %d: %s %d", c.Op, c.Row.Rank, c.Row.Row.Key, c.Row.Row.Value)

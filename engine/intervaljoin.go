@@ -23,37 +23,51 @@ import (
 // watermark that the previous batch left. Results of windows are never late.
 //
 // A pair has the later event time of its values. An unmatched value has the last time at which a match could have come.
-// Neither is late for a window downstream. Within a batch, the results of a key are in the order of their values' times.
+// Neither is late for a window downstream. Within a batch, the results of a key are in the order of their values'
+// times.
 //
 // The types of the values must have only exported fields. The state is named after the operator: a join that
 // [Stream.Name] calls "paid" has the state paid.join.
-func Join[K comparable, A, B, R any](a Stream[A], b Stream[B], within time.Duration, keyA func(A) K, keyB func(B) K, f func(a A, b B) R) Stream[R] {
+func Join[K comparable, A, B, R any](
+	a Stream[A], b Stream[B], within time.Duration, keyA func(A) K, keyB func(B) K, f func(a A, b B) R,
+) Stream[R] {
 	j := intervalJoin[A, B, R]{kind: "join", op: windowop.Join{Pairs: true}, f: func(a *A, b *B) R { return f(*a, *b) }}
 	return joinWithin(j, a, b, within, keyA, keyB)
 }
 
 // LeftJoin is Join with each value of a, also where b has none for it: f is given nil then.
-func LeftJoin[K comparable, A, B, R any](a Stream[A], b Stream[B], within time.Duration, keyA func(A) K, keyB func(B) K, f func(a A, b *B) R) Stream[R] {
-	j := intervalJoin[A, B, R]{kind: "left_join", op: windowop.Join{Pairs: true, Alone: [2]bool{true, false}}, f: func(a *A, b *B) R { return f(*a, b) }}
+func LeftJoin[K comparable, A, B, R any](
+	a Stream[A], b Stream[B], within time.Duration, keyA func(A) K, keyB func(B) K, f func(a A, b *B) R,
+) Stream[R] {
+	j := intervalJoin[A, B, R]{kind: "left_join", op: windowop.Join{Pairs: true, Alone: [2]bool{true, false}},
+		f: func(a *A, b *B) R { return f(*a, b) }}
 	return joinWithin(j, a, b, within, keyA, keyB)
 }
 
 // RightJoin is Join with each value of b, also where a has none for it: f is given nil then.
-func RightJoin[K comparable, A, B, R any](a Stream[A], b Stream[B], within time.Duration, keyA func(A) K, keyB func(B) K, f func(a *A, b B) R) Stream[R] {
-	j := intervalJoin[A, B, R]{kind: "right_join", op: windowop.Join{Pairs: true, Alone: [2]bool{false, true}}, f: func(a *A, b *B) R { return f(a, *b) }}
+func RightJoin[K comparable, A, B, R any](
+	a Stream[A], b Stream[B], within time.Duration, keyA func(A) K, keyB func(B) K, f func(a *A, b B) R,
+) Stream[R] {
+	j := intervalJoin[A, B, R]{kind: "right_join", op: windowop.Join{Pairs: true, Alone: [2]bool{false, true}},
+		f: func(a *A, b *B) R { return f(a, *b) }}
 	return joinWithin(j, a, b, within, keyA, keyB)
 }
 
 // FullJoin is Join with each value of both streams: f is given nil where the other has none for it.
-func FullJoin[K comparable, A, B, R any](a Stream[A], b Stream[B], within time.Duration, keyA func(A) K, keyB func(B) K, f func(a *A, b *B) R) Stream[R] {
+func FullJoin[K comparable, A, B, R any](
+	a Stream[A], b Stream[B], within time.Duration, keyA func(A) K, keyB func(B) K, f func(a *A, b *B) R,
+) Stream[R] {
 	j := intervalJoin[A, B, R]{kind: "full_join", op: windowop.Join{Pairs: true, Alone: [2]bool{true, true}}, f: f}
 	return joinWithin(j, a, b, within, keyA, keyB)
 }
 
-// AntiJoin keeps the values of a for which b has none with the same key at most within apart. They are sent when it is certain that
-// none comes.
-func AntiJoin[K comparable, A, B any](a Stream[A], b Stream[B], within time.Duration, keyA func(A) K, keyB func(B) K) Stream[A] {
-	j := intervalJoin[A, B, A]{kind: "anti_join", op: windowop.Join{Alone: [2]bool{true, false}}, f: func(a *A, _ *B) A { return *a }}
+// AntiJoin keeps the values of a for which b has none with the same key at most within apart. They are sent when it is
+// certain that none comes.
+func AntiJoin[K comparable, A, B any](
+	a Stream[A], b Stream[B], within time.Duration, keyA func(A) K, keyB func(B) K,
+) Stream[A] {
+	j := intervalJoin[A, B, A]{kind: "anti_join", op: windowop.Join{Alone: [2]bool{true, false}},
+		f: func(a *A, _ *B) A { return *a }}
 	return joinWithin(j, a, b, within, keyA, keyB)
 }
 
@@ -64,7 +78,8 @@ func JoinBetween[K comparable, A, B, R any](
 	a *Side[K, A], b *Side[K, B], lower, upper time.Duration, f func(a *A, b *B) R,
 ) Stream[R] {
 	j := intervalJoin[A, B, R]{match: fmt.Sprintf("between %s and %s", lower, upper), f: f}
-	j.op.Between = &windowop.Bounds{Lower: max(int64(lower), math.MinInt64+1), Upper: max(int64(upper), math.MinInt64+1)}
+	j.op.Between = &windowop.Bounds{Lower: max(int64(lower), math.MinInt64+1),
+		Upper: max(int64(upper), math.MinInt64+1)}
 	if lower > upper {
 		a.g.s.p.errorf("JoinBetween: the lower bound %s is above the upper bound %s", lower, upper)
 	}
@@ -122,6 +137,7 @@ func joinInTime[K comparable, A, B, R any](
 ) Stream[R] {
 	p := a.p
 	out, e, index := rowsStage[R](p, j.kind, " "+j.match)
+	p.report.dependsOnBatches(&out.n.step, lateByBatches)
 	after(&out, a)
 	after(&out, b)
 	keys, err := value.KeyOf[K]()
@@ -136,7 +152,8 @@ func joinInTime[K comparable, A, B, R any](
 		p.strange(j.kind, b.p)
 		return out
 	case !a.timed || !b.timed:
-		p.errorf("%s: a stream has no event time; give each source EventTime, or join within a batch: BatchJoin and its like", j.kind)
+		p.errorf("%s: a stream has no event time; give each source EventTime, "+
+			"or join within a batch: BatchJoin and its like", j.kind)
 		return out
 	case j.op.Within < 0:
 		p.errorf("%s: %s is negative", j.kind, j.match)
@@ -193,7 +210,10 @@ func keyed[K comparable, T any](keys *value.Codec[K], key func(T) K) func(dst []
 }
 
 // sendTimed sends the values of s, which aren't late, to a join; without a wire only their times.
-func sendTimed[T any](s Stream[T], e *plan.Exchange, index, side int, at *stepName, wire *value.Wire[T], key func(dst []byte, v T) ([]byte, error)) {
+func sendTimed[T any](
+	s Stream[T], e *plan.Exchange, index, side int, at *stepName, wire *value.Wire[T],
+	key func(dst []byte, v T) ([]byte, error),
+) {
 	s.to(func(b *builder) push[T] {
 		step := at.step
 		var mark plan.Watermark

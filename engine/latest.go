@@ -51,6 +51,7 @@ func latestOf[K comparable, V, T any](s Stream[T], name string, key func(T) K, p
 	index := len(p.exchanges)
 	p.exchanges = append(p.exchanges, x)
 	p.define(s.trail, name, "latest")
+	p.report.dependsOnBatches(&name, keptByArrival)
 	p.describe("  table %s: the latest row by %s", name, columnNames(keys.Columns()))
 	s.to(func(b *builder) push[T] {
 		l := &lastRows[K, V, T]{step: "latest " + name, index: index, keys: keys, rows: rows, key: key, pick: pick, careful: b.careful, timed: timedDeltas(x)}

@@ -57,6 +57,10 @@ func Over[R any, K comparable, T any](
 	o.keepRows(g.codec.Columns(), append(storedColumns[T]("row"), state.Column{Name: step}))
 	o.e.Operator = func() plan.Operator { return changelog.NewTimeOver(w.frame) }
 	o.p.timed[o.e.State] = o.sources
+	o.p.report.dependsOnBatches(&name, lateByBatches)
+	if frame.Range == 0 || slices.ContainsFunc(measures, Measure[T].isLag) {
+		o.p.report.dependsOnBatches(&name, "among rows with the same time, "+arrivalOrder)
+	}
 	o.add(step + " per " + columnNames(g.codec.Columns()))
 	o.defineStates()
 	sendChanges(Inserts(onTime(g.s, o)), o, keyEncoder(g.codec, g.key), func(rc *rec, dst []byte, v T) ([]byte, error) {
@@ -108,7 +112,8 @@ func OverRows[R any, K comparable, T any](
 ) Updating[Framed[T, R]] {
 	o := newOperator(name, inputOf(g.u.s))
 	w, err := newOverWindow[R](frame, measures)
-	if err = cmp.Or(err, order.check()); err == nil && frame.Range > 0 && (order.types[0] != "timestamp" || order.descending[0]) {
+	err = cmp.Or(err, order.check())
+	if err == nil && frame.Range > 0 && (order.types[0] != "timestamp" || order.descending[0]) {
 		err = errors.New("a frame with a Range needs an order that begins with Ascending of a time.Time")
 	}
 	if err != nil {
@@ -120,6 +125,7 @@ func OverRows[R any, K comparable, T any](
 	key, step := g.codec.Columns(), w.text(order.text())
 	rows := append(storedColumns[T]("row"), state.Column{Name: step})
 	o.retract(g.u.producers, slices.Concat(key, rows))
+	o.p.report.updating(name, "the whole row")
 	o.keepRows(key, rows)
 	o.e.Operator = func() plan.Operator { return changelog.NewOver(w.frame, order.descending) }
 	o.add(step + " per " + columnNames(key))

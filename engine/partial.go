@@ -18,6 +18,7 @@ func PartitionAggregate[R, T any](s Stream[T], a agg.Aggregation[T]) Stream[R] {
 	out := derive[R](s)
 	out.timed = false
 	out.n.named(s.p, "partition_aggregate", ": "+aggregateNames(a.Columns()))
+	s.p.report.dependsOnBatches(&out.n.step, perBatch)
 	if err := a.Err(); err != nil {
 		s.p.errorf("PartitionAggregate: %w", err)
 		return out

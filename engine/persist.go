@@ -139,6 +139,7 @@ func persist[K comparable, V, T any](
 	}
 	p.persists = append(p.persists, def)
 	p.define(s.trail, name, "persist")
+	p.report.dependsOnBatches(&name, perBatch)
 	p.describe("  state %s: rows by %s, kept by partition", name, columnNames(key.Columns()))
 	s.to(func(b *builder) push[T] {
 		var rows []T

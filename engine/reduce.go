@@ -115,6 +115,7 @@ func reduce[K comparable, R any](kind string, sides []AnySide[K], begin func(r *
 		suffix = fmt.Sprintf(" of %d streams", len(sides))
 	}
 	out, e, index := rowsStage[R](p, kind, suffix)
+	p.report.dependsOnBatches(&out.n.step, perBatch)
 	r := &reduction{p: p, e: e, index: index, what: kind}
 	r.after = func(t *trail, sources []*sourceDef, timed bool) {
 		after(&out, Stream[R]{trail: t, sources: sources, timed: timed})

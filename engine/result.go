@@ -106,6 +106,9 @@ func results[R any, K comparable](s *State[K], what string, kind plan.Emit) Stre
 	rowKind := windowop.Update
 	if kind == plan.EmitCloses {
 		rowKind = windowop.Final
+	} else {
+		out.trail.updatesOf = s.name
+		p.report.dependsOnBatches(&step, perBatchEvents)
 	}
 	s.rows.outs = append(s.rows.outs, func(b *builder) push[stateRow] {
 		next := out.n.build(b)

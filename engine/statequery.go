@@ -135,6 +135,7 @@ func queryRows[T, V, R any](
 ) Stream[R] {
 	p := s.p
 	out, e, index := rowsStage[R](p, kind, " in "+name)
+	p.report.dependsOnBatches(&out.n.step, "finds the row of "+name+" as the current batch leaves it")
 	e.InOrder = true
 	after(&out, s)
 	step := kind + " in " + name

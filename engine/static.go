@@ -101,6 +101,7 @@ func Lookup[T any, K comparable, V, R any](s Stream[T], t Table[K, V], key func(
 	s.p.tablesRead = append(s.p.tablesRead, t.name)
 	out.trail.table = t.name
 	out.n.named(s.p, "lookup", " in "+out.trail.table)
+	s.p.report.dependsOnBatches(&out.n.step, "finds the version of the table that was loaded when the batch ran")
 	s.to(func(b *builder) push[T] {
 		step := out.n.step
 		next := out.n.build(b)

@@ -58,6 +58,8 @@ func (t Table[K, V]) expire(ttl time.Duration, clock plan.Clock) {
 		t.needsLatest("TTL")
 	case s.history > 0:
 		t.p.errorf("TTL: table %s has a history, which excludes a TTL", t.name)
+	case s.exchange.Index != nil:
+		t.p.errorf("TTL: table %s is kept by Capture, which excludes a TTL", t.name)
 	default:
 		t.p.expire(s.exchange, ttl, clock, s.sources, s.timed)
 	}
@@ -91,6 +93,7 @@ func (p *Pipeline) expire(e *plan.Exchange, ttl time.Duration, clock plan.Clock,
 	of.Schema.Name = kept.Schema.Name
 	p.defined = append(p.defined, of)
 	p.describe("  rows of state %s expire: %s", name, text)
+	p.report.dependsOnBatches(&name, expiresByBatch)
 }
 
 // timedDeltas reports whether the deltas of an exchange begin with the times of their values.

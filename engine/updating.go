@@ -109,6 +109,7 @@ func follow[R any](s *stateRows, decode func(stateRow) (R, error)) Updating[R] {
 	}
 	s.stage(step)
 	from := newProducer(s.exchange, slices.Index(s.p.exchanges, s.exchange), rows.Schema.Key)
+	s.p.report.updating(s.name, columnNames(rows.Schema.Key))
 	s.rows.outs = append(s.rows.outs, func(b *builder) push[stateRow] {
 		next := out.n.build(b)
 		var key, buf []byte
@@ -166,6 +167,9 @@ func Inserts[T any](s Stream[T]) Updating[T] {
 // NewValues returns each new or changed row of u as a plain value, and drops the retractions. An aggregate downstream
 // counts every version of a row. Nothing is lost if u is append-only, as an inner join of two [Inserts] is.
 func NewValues[T any](u Updating[T]) Stream[T] {
+	for _, from := range u.producers {
+		u.s.p.report.dependsOnBatches(new("new values of "+from.name), perBatchEvents)
+	}
 	return convert(u.s, func(r identified[T]) T { return r.Row })
 }
 

@@ -19,7 +19,8 @@ import (
 func AggregateRows[K comparable, T any](g GroupedRows[K, T], name string, measures ...Measure[T]) *State[K] {
 	o := newOperator(name, inputOf(g.u.s))
 	p := o.p
-	s := &State[K]{key: g.codec, stateRows: stateRows{p: p, name: name, sources: o.sources, timed: o.timed, trail: o.trail}}
+	s := &State[K]{key: g.codec, stateRows: stateRows{p: p, name: name, sources: o.sources, timed: o.timed,
+		trail: o.trail}}
 	err := checkMeasures(measures)
 	if slices.ContainsFunc(measures, Measure[T].isLag) {
 		err = errors.New("a group has no earlier rows for Lag; use Over or OverRows")
@@ -41,6 +42,7 @@ func AggregateRows[K comparable, T any](g GroupedRows[K, T], name string, measur
 	s.stage("state " + name)
 	o.add("aggregate " + aggregateNames(a.results.Schema.Values) + " by " + columnNames(g.codec.Columns()))
 	a.define()
+	p.report.countsUpdates(name, o.trail)
 	sendChanges(g.u, o, keyEncoder(g.codec, g.key), func(rc *rec, dst []byte, row T) ([]byte, error) {
 		if a.TTL > 0 {
 			dst = changelog.AppendStamp(dst, rc.tc.Batch, a.expiry.timeOf(rc))

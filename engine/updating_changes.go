@@ -32,12 +32,15 @@ type Change[T any] struct {
 func Changes[T any](u Updating[T], name string) Stream[Change[T]] {
 	o := newOperator(name, inputOf(u.s))
 	o.retractionsFirst = true
+	if len(u.producers) > 0 {
+		o.p.report.dependsOnBatches(&name, perBatchEvents)
+	}
 	return changesOf(u, o, nil, func(_ *rec, dst []byte, _ T) ([]byte, error) { return dst, nil })
 }
 
 // Upserts returns one change for each key whose row a batch has changed: an [OpUpsert] with the new row, or an
-// [OpDelete] if the key no longer has one. While several rows have the same key, the newest counts. The current rows are
-// stored in a state called name.
+// [OpDelete] if the key no longer has one. While several rows have the same key, the newest counts. The current rows
+// are stored in a state called name.
 func Upserts[K comparable, T any](u Updating[T], name string, key func(T) K) Stream[Change[T]] {
 	o := newOperator(name, inputOf(u.s))
 	keys, err := value.KeyOf[K]()
@@ -45,6 +48,7 @@ func Upserts[K comparable, T any](u Updating[T], name string, key func(T) K) Str
 		o.p.errorf("Upserts %s: %w", name, err)
 		return outputOf[Change[T]](o)
 	}
+	o.p.report.dependsOnBatches(&name, perBatchEvents)
 	return changesOf(u, o, keys.Columns(), keyEncoder(keys, key))
 }
 

@@ -105,6 +105,7 @@ func joinRows[K comparable, A, B, R any](
 	out, from := updatingOf(outputOf[identified[R]](o)), newProducer(o.e, o.index, slices.Concat(keys.Columns(), rows))
 	if o.retractor != nil || j.outer != [2]bool{} || j.semi && x.after > 0 {
 		out.producers = []*producer{from}
+		o.p.report.updating(name, "the joined rows")
 	}
 	o.e.Operator = func() plan.Operator {
 		return &changelog.Join{

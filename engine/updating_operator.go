@@ -167,7 +167,8 @@ func (o *operator) defineStates() {
 	ways, _ := o.trail.ways()
 	for _, s := range append(all, o.e.State, o.e.Index) {
 		if s != nil {
-			o.p.defined = append(o.p.defined, plan.StateDefinition{Schema: state.Schema{Name: s.Schema.Name}, Ways: ways})
+			o.p.defined = append(o.p.defined, plan.StateDefinition{Schema: state.Schema{Name: s.Schema.Name},
+				Ways: ways})
 			o.trail = &trail{from: []*trail{o.trail}, join: &s.Schema}
 		}
 	}
@@ -217,7 +218,8 @@ func sendChanges[T any](u Updating[T], o *operator, key, row encoder[T]) {
 			var err error
 			switch out := rc.tc.Out[o.index]; {
 			case r.ID.Producer != 0:
-				tracked, delta = o.retractor.appendKey(tracked[:0], r.ID), changelog.AppendKeyed(delta[:0], keyBuf, rowBuf)
+				tracked, delta = o.retractor.appendKey(tracked[:0], r.ID),
+					changelog.AppendKeyed(delta[:0], keyBuf, rowBuf)
 				err = rc.tc.Out[o.retractor.index].Add(tracked, delta)
 			case o.retractionsFirst: // where changelog.NewRetractor puts inserts
 				keyBuf, delta = value.AppendKeyBool(keyBuf[:0], true), changelog.Change{Row: rowBuf}.Append(delta[:0])
@@ -359,6 +361,7 @@ func (o *operator) expiry(given []Expiry) Expiry {
 	case given[0].clock == plan.ClockEvent && !o.timed:
 		o.p.errorf("%s: its input has no event time; call EventTime on each source, or use TTLByBatch", o.name)
 	default:
+		o.p.report.dependsOnBatches(&o.name, expiresByBatch)
 		return given[0]
 	}
 	return Expiry{}

@@ -43,6 +43,7 @@ func TopN[K comparable, T any](g GroupedRows[K, T], name string, n int, order Or
 	}
 	o.add(step + " per " + columnNames(key))
 	o.defineStates()
+	o.p.report.updating(name, columnNames(key)+" and the rank")
 	sendChanges(g.u, o, keyEncoder(g.codec, g.key), func(_ *rec, dst []byte, row T) (_ []byte, err error) {
 		if dst, err = order.encode(dst, row); err != nil {
 			return dst, err
