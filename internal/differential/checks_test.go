@@ -24,7 +24,8 @@ func timesOf(c counted) int64 { return c.Value }
 func (p *pipeline) addChecks() {
 	var rows *engine.State[row]
 	for _, in := range p.relations {
-		p.check(in.name+"_rows", in.name, fmt.Sprintf(countRows, in.name), "group_by: [id, g, v]", "aggregate: {n: count()}")
+		p.check(in.name+"_rows", in.name, fmt.Sprintf(countRows, in.name), "group_by: [id, g, v]",
+			"aggregate: {n: count()}")
 		rows = engine.AggregateRows(engine.GroupRows(in.rows, wholeRow), in.name+"_rows", engine.Count[row]("n"))
 	}
 	switch last := p.relations[len(p.relations)-1]; p.r.IntN(3) {
@@ -48,10 +49,12 @@ func (p *pipeline) checkFunctions(in relation) {
 	p.check("functions", in.name, fmt.Sprintf(`SELECT g, avg(v), sum(v * 0.1), %[2]s, sqrt(%[2]s),
 		(SELECT id FROM %[1]s i WHERE i.g IS o.g AND v NOT NULL ORDER BY v, id LIMIT 1),
 		(SELECT id FROM %[1]s i WHERE i.g IS o.g AND v NOT NULL ORDER BY v DESC, id DESC LIMIT 1),
-		(SELECT json_group_array(v) FROM (SELECT DISTINCT v FROM %[1]s i WHERE i.g IS o.g AND v NOT NULL ORDER BY v DESC LIMIT 2))
+		(SELECT json_group_array(v) FROM
+			(SELECT DISTINCT v FROM %[1]s i WHERE i.g IS o.g AND v NOT NULL ORDER BY v DESC LIMIT 2))
 		FROM %[1]s o GROUP BY g`, in.name, variance),
 		`set: {f: "v == nil ? nil : v * 0.1", w: "v == nil ? nil : v * 100000 + id"}`, "group_by: [g]",
-		`aggregate: {a: avg(v), s: sum(f), d: variance(v), e: stddev(v), lo: "min_by(id, w)", hi: "max_by(id, w)", t: "top(v, 2)"}`)
+		`aggregate: {a: avg(v), s: sum(f), d: variance(v), e: stddev(v), `+
+			`lo: "min_by(id, w)", hi: "max_by(id, w)", t: "top(v, 2)"}`)
 	weight := func(r row) int64 { return *r.V*100000 + r.ID }
 	measures := []engine.Measure[row]{
 		engine.Mean("a", valueV), engine.Sum("s", func(r row) float64 { return float64(*r.V) * 0.1 }),
@@ -68,14 +71,17 @@ func (p *pipeline) checkFunctions(in relation) {
 func (p *pipeline) checkChanges(in relation) {
 	p.stream("changes", in.name, "to_events: {op: op}")
 	p.stream("applied", "changes", "group_by: [id, g, v]", `aggregate: {n: 'sum(op == "insert" ? 1 : -1)'}`)
-	p.check("events", "applied", fmt.Sprintf(countRows, in.name), "filter: n != 0", "group_by: [id, g, v]", "aggregate: {n: sum(n)}")
+	p.check("events", "applied", fmt.Sprintf(countRows, in.name), "filter: n != 0", "group_by: [id, g, v]",
+		"aggregate: {n: sum(n)}")
 	p.check("misordered", "changes", "SELECT 1 WHERE false",
-		"batch_aggregate: {ops: collect(op)}", `filter: 'join(ops, " ") contains "insert delete"'`, "aggregate: {batches: count()}")
+		"batch_aggregate: {ops: collect(op)}", `filter: 'join(ops, " ") contains "insert delete"'`,
+		"aggregate: {batches: count()}")
 
 	type change = engine.Change[row]
 	changes := engine.Changes(in.rows, "changes")
 	sign := func(c change) int64 { return map[engine.Op]int64{engine.OpInsert: 1, engine.OpDelete: -1}[c.Op] }
-	applied := engine.Aggregate(engine.GroupBy(changes, func(c change) row { return c.Row }), "applied", agg.SumOf("n", sign))
+	applied := engine.Aggregate(engine.GroupBy(changes, func(c change) row { return c.Row }), "applied",
+		agg.SumOf("n", sign))
 	present := engine.FromState[int64](applied).Filter(func(c counted) bool { return c.Value != 0 })
 	engine.AggregateRows(engine.GroupRows(present, rowOf), "events", engine.Sum("n", timesOf))
 	signs := engine.BatchAggregateAll[agg.Collect[int64]](changes, "signs", agg.CollectOf("signs", sign))
@@ -93,5 +99,6 @@ func (p *pipeline) checkUpserts(in relation, rows engine.Updating[counted]) {
 	key := func(c change) row { return c.Row.Key }
 	present := engine.DedupLast(engine.Upserts(rows, "upserts", rowOf), "last", key).
 		Filter(func(c change) bool { return c.Op == engine.OpUpsert })
-	engine.AggregateRows(engine.GroupRows(present, key), "upserted", engine.Sum("n", func(c change) int64 { return c.Row.Value }))
+	engine.AggregateRows(engine.GroupRows(present, key), "upserted",
+		engine.Sum("n", func(c change) int64 { return c.Row.Value }))
 }

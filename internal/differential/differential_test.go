@@ -78,7 +78,8 @@ func runCase(t *testing.T, seed uint64, withRows map[string]int) {
 	for _, front := range []frontEnd{{"YAML", parsed.Plan}, {"Go", p.golang.Plan}} {
 		all := front.run(t, p, in)
 		if seed%200 == 199 { // other schedules, and crashes at any sync, must leave the same bytes
-			if differences := must(all.Verify(t.Context(), front.plan, rerun.Options{Crashes: 3})); len(differences) > 0 {
+			differences := must(all.Verify(t.Context(), front.plan, rerun.Options{Crashes: 3}))
+			if len(differences) > 0 {
 				t.Error(front.name, differences)
 			}
 		}
@@ -117,7 +118,8 @@ func (f frontEnd) run(t *testing.T, p *pipeline, in *input) *rerun.Input {
 		}))
 		c.OnCommit = func(e *txstate.Entry) {
 			for i, check := range p.checks {
-				if got, want := stateRows(t, db, check.state), in.want[e.Txid-1][i]; !slices.Equal(got, want) && !t.Failed() {
+				got, want := stateRows(t, db, check.state), in.want[e.Txid-1][i]
+				if !slices.Equal(got, want) && !t.Failed() {
 					t.Errorf("%s, txid %d, state %s:\n got %q\nwant %q", f.name, e.Txid, check.state, got, want)
 				}
 			}

@@ -53,7 +53,8 @@ var functions = []function{
 	},
 }
 
-// withoutDistinct is for sessions and count windows, where YAML has no count_distinct, and for OVER, where SQLite has none.
+// withoutDistinct is for sessions and count windows, where YAML has no count_distinct, and for OVER, where SQLite has
+// none.
 var withoutDistinct = functions[:len(functions)-1]
 
 // accumulators compute all functions for the operators that do not retract.

@@ -32,8 +32,8 @@ var partitions = []batch.Partition{
 	{Source: "a", Topic: "a"}, {Source: "b", Topic: "b"}, {Source: "b", Topic: "b", Number: 1},
 }
 
-// schema has the SQL tables besides those of the relations. batches has, for each txid, the watermarks that the previous
-// batch left (see clock). ints has the integers that a window can start at.
+// schema has the SQL tables besides those of the relations. batches has, for each txid, the watermarks that the
+// previous batch left (see clock). ints has the integers that a window can start at.
 const schema = `
 CREATE TABLE a (seq INTEGER PRIMARY KEY, batch, t, id, g, v);
 CREATE TABLE b (seq INTEGER PRIMARY KEY, batch, t, id, g, v);

@@ -15,6 +15,7 @@ import (
 // both returns the traits of a relation that has the rows of a and b.
 func both(a, b relation) traits {
 	t := traits{appendOnly: a.appendOnly && b.appendOnly, joins: max(a.joins, b.joins)}
+	t.records, t.results = a.records || b.records, a.results || b.results
 	if a.clock != 0 && b.clock != 0 {
 		t.clock = a.clock | b.clock
 	}
@@ -56,11 +57,14 @@ func (j joining) query(columns, left, right, on string) string {
 	on = fmt.Sprintf("l.%s IS r.%[1]s AND %s", j.key.name, on)
 	switch j.kind {
 	case "semi":
-		return fmt.Sprintf("SELECT %s id, g, v FROM %s l WHERE EXISTS (SELECT 1 FROM %s r WHERE %s)", columns, left, right, on)
+		return fmt.Sprintf("SELECT %s id, g, v FROM %s l WHERE EXISTS (SELECT 1 FROM %s r WHERE %s)", columns, left,
+			right, on)
 	case "anti":
-		return fmt.Sprintf("SELECT %s l.id, l.g, l.v FROM %s l LEFT JOIN %s r ON %s WHERE r.id IS NULL", columns, left, right, on)
+		return fmt.Sprintf("SELECT %s l.id, l.g, l.v FROM %s l LEFT JOIN %s r ON %s WHERE r.id IS NULL", columns, left,
+			right, on)
 	}
-	return fmt.Sprintf("SELECT %s coalesce(l.id, r.id), r.g, l.v FROM %s l %s JOIN %s r ON %s", columns, left, j.kind, right, on)
+	return fmt.Sprintf("SELECT %s coalesce(l.id, r.id), r.g, l.v FROM %s l %s JOIN %s r ON %s", columns, left, j.kind,
+		right, on)
 }
 
 func (j joining) steps(settings string) []string {
@@ -186,7 +190,8 @@ func (p *pipeline) intervalJoin(in relation) {
 	columns := fmt.Sprintf("coalesce(max(l.batch, r.batch), %s) AS emitted, coalesce(max(l.t, r.t), %s),",
 		j.clock.reaches(deadline+" + 1", "coalesce(l.batch, r.batch)"), deadline)
 	query := j.query(columns, j.clock.onTime(j.left), j.clock.onTime(j.right), on)
-	p.add(j.traits, engine.Inserts(s), withTime+"SELECT * FROM ("+query+") WHERE emitted NOT NULL", in.name, j.steps(settings)...)
+	p.add(j.ofResults(), engine.Inserts(s), withTime+"SELECT * FROM ("+query+") WHERE emitted NOT NULL", in.name,
+		j.steps(settings)...)
 }
 
 func (j joining) within(d time.Duration) engine.Stream[row] {
@@ -230,7 +235,8 @@ func lookupSteps(table, settings string) []string {
 
 func (p *pipeline) staticLookup(in relation) {
 	if p.static == nil {
-		fmt.Fprintf(&p.states, "  %s: {static: {file: {paths: [%[1]s]}, decode: json, types: {id: int, v: int}, key: id}}\n", staticTable)
+		fmt.Fprintf(&p.states, "  %s: {static: {file: {paths: [%[1]s]}, decode: json, "+
+			"types: {id: int, v: int}, key: id}}\n", staticTable)
 		p.static = new(engine.Static(p.golang, staticTable, file.Paths(staticTable), codec.StdJSON[record](),
 			func(r record) int64 { return r.ID }))
 	}
@@ -240,7 +246,8 @@ func (p *pipeline) staticLookup(in relation) {
 		}
 		return withFound(r, &row{V: found.V})
 	})
-	query := fmt.Sprintf("SELECT %s, id, iif(id >= 0 AND id < %d, 7 - id, NULL), v FROM %s", hidden, staticRows, in.name)
+	query := fmt.Sprintf("SELECT %s, id, iif(id >= 0 AND id < %d, 7 - id, NULL), v FROM %s", hidden, staticRows,
+		in.name)
 	p.add(in.traits, rows, allColumns+query, in.name, lookupSteps(staticTable, "")...)
 }
 
@@ -253,6 +260,9 @@ func version(table relation, where, order string) string {
 // tableLookup sees a table as the row's batch has left it. For an updating input that is not a function of the current
 // rows, so the result is then ignored: the rows must only keep their identities.
 func (p *pipeline) tableLookup(in relation) {
+	if in.mixed() {
+		return
+	}
 	from := p.other(func(r relation) bool { return r.ordered })
 	name, table := p.latest(from, "")
 	if !in.appendOnly {
@@ -260,8 +270,10 @@ func (p *pipeline) tableLookup(in relation) {
 			selectAllOf+in.name, in.name, lookupSteps(name, "")[0], keep)
 		return
 	}
-	query := fmt.Sprintf("SELECT %s, id, %s, v FROM %s l", hidden, version(from, "batch <= l.batch", "seq DESC"), in.name)
-	p.add(in.traits, engine.LookupRows(in.rows, table, idOf, withFound), allColumns+query, in.name, lookupSteps(name, "")...)
+	query := fmt.Sprintf("SELECT %s, id, %s, v FROM %s l", hidden, version(from, "batch <= l.batch", "seq DESC"),
+		in.name)
+	p.add(in.traits, engine.LookupRows(in.rows, table, idOf, withFound), allColumns+query, in.name,
+		lookupSteps(name, "")...)
 }
 
 // asOfLookup finds the version at a row's time, among those that have arrived when the row stops waiting.
@@ -272,8 +284,9 @@ func (p *pipeline) asOfLookup(in relation) {
 	from := p.other(func(r relation) bool { return r.ordered })
 	name, table := p.latest(from, ", history: 1h")
 	rows := engine.LookupAsOf(in.stream(), table.History(time.Hour), p.name(""), idOf, withFound)
-	out := both(in, from)
+	out := both(in, from).ofResults()
 	query := fmt.Sprintf("SELECT emitted, t, id, %s, v FROM (SELECT *, %s AS emitted FROM %s) l WHERE emitted NOT NULL",
-		version(from, "t <= l.t AND batch <= emitted", "t DESC, seq DESC"), from.clock.reaches("t + 1", "batch"), out.clock.onTime(in))
+		version(from, "t <= l.t AND batch <= emitted", "t DESC, seq DESC"), from.clock.reaches("t + 1", "batch"),
+		out.clock.onTime(in))
 	p.add(out, engine.Inserts(rows), withTime+query, in.name, lookupSteps(name, ", as_of: at")...)
 }

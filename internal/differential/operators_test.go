@@ -50,6 +50,9 @@ func (p *pipeline) flatMap(in relation) {
 }
 
 func (p *pipeline) repartition(in relation) {
+	if in.mixed() {
+		return
+	}
 	rows := in.rows // Go cannot repartition an updating stream
 	if in.appendOnly {
 		rows = engine.Inserts(in.stream().Shuffle(3))
@@ -59,12 +62,13 @@ func (p *pipeline) repartition(in relation) {
 
 // firstBy selects the first row of each key in the given order.
 func firstBy(from, key, order string) string {
-	return fmt.Sprintf("(SELECT * FROM (SELECT *, row_number() OVER (PARTITION BY %s ORDER BY %s) AS n FROM %s) WHERE n = 1)",
+	return fmt.Sprintf(
+		"(SELECT * FROM (SELECT *, row_number() OVER (PARTITION BY %s ORDER BY %s) AS n FROM %s) WHERE n = 1)",
 		key, order, from)
 }
 
-// batchTTL returns a TTL in batch time in seconds, or 0. With it come the YAML settings and the SQL condition that a row
-// has not expired.
+// batchTTL returns a TTL in batch time in seconds, or 0. With it come the YAML settings and the SQL condition that a
+// row has not expired.
 func (p *pipeline) batchTTL() (ttl int, settings, alive string) {
 	if p.r.IntN(3) > 0 {
 		return 0, "", "true"
@@ -79,7 +83,8 @@ const notRemoved = "coalesce(v, 0) <= 5"
 // latest adds a table of the last row of each id to YAML and to Go.
 func (p *pipeline) latest(in relation, settings string) (name string, _ engine.Table[int64, row]) {
 	name = p.name("_table")
-	fmt.Fprintf(&p.states, "  %s: {latest: {from: %s, key: id, fields: [g, v], remove: (v ?? 0) > 5%s}}\n", name, in.name, settings)
+	fmt.Fprintf(&p.states, "  %s: {latest: {from: %s, key: id, fields: [g, v], remove: (v ?? 0) > 5%s}}\n", name,
+		in.name, settings)
 	entries := engine.Map(in.stream(), func(r row) codec.Entry[int64, row] {
 		return codec.Entry[int64, row]{Key: r.ID, Value: codec.Null[row]{V: r, Valid: coalesce(r.V, 0) <= 5}}
 	})
@@ -98,7 +103,8 @@ func (p *pipeline) table(in relation) {
 			func(r engine.Result[int64, row]) row { return row{r.Key, r.Value.G, r.Value.V} })
 	}
 	p.add(in.updating(), rows,
-		ownColumns+"SELECT id, g, v FROM "+firstBy(in.name, "id", "seq DESC")+" WHERE "+notRemoved+" AND "+alive, name, keep)
+		ownColumns+"SELECT id, g, v FROM "+firstBy(in.name, "id", "seq DESC")+" WHERE "+notRemoved+" AND "+alive, name,
+		keep)
 }
 
 func (p *pipeline) dedup(in relation) {
@@ -150,14 +156,16 @@ func (p *pipeline) aggregate(in relation) {
 	var rows engine.Updating[row]
 	if in.appendOnly && p.r.IntN(2) == 0 {
 		state := engine.Aggregate(engine.GroupBy(in.stream(), s.key.of), name, allFunctions)
-		rows = engine.MapRows(engine.FromState[accumulators](state), func(r group) row { return s.row(r.Key, &r.Value) })
+		rows = engine.MapRows(engine.FromState[accumulators](state),
+			func(r group) row { return s.row(r.Key, &r.Value) })
 	} else {
 		state := engine.AggregateRows(engine.GroupRows(in.rows, s.key.of), name, s.x.measure("x"), s.y.measure("y"))
 		rows = engine.MapRows(engine.FromState[pair](state), func(r engine.Result[*int64, pair]) row {
 			return row{coalesce(r.Key, -1), apply(r.Value.X, absMod3), r.Value.Y}
 		})
 	}
-	p.add(in.updating(), rows, fmt.Sprintf("%sSELECT %s FROM %s GROUP BY %s", ownColumns, s.columns(), in.name, s.key.name),
+	p.add(in.updating(), rows, fmt.Sprintf("%sSELECT %s FROM %s GROUP BY %s", ownColumns, s.columns(), in.name,
+		s.key.name),
 		name, s.step(), keep)
 }
 
@@ -192,7 +200,10 @@ func (p *pipeline) topN(in relation) {
 	} else {
 		top = engine.TopN(engine.AllRows(in.rows), p.name(""), n, order)
 	}
-	rows := engine.MapRows(top, func(r engine.Ranked[row]) row { return row{r.Row.ID*4 + int64(r.Rank), r.Row.G, r.Row.V} })
+	rows := engine.MapRows(top, func(r engine.Ranked[row]) row {
+		return row{r.Row.ID*4 + int64(r.Rank), r.Row.G,
+			r.Row.V}
+	})
 	query := "SELECT id * 4 + n, g, v FROM (SELECT *, row_number() OVER (%s ORDER BY %s) AS n FROM %s) WHERE n <= %d"
 	p.add(in.updating(), rows, ownColumns+fmt.Sprintf(query, partition, text, in.name, n),
 		in.name, fmt.Sprintf("top_n: {rows: %d, by: [%s], rank: n%s}", n, text, per), "set: {id: id * 4 + n}", keep)
@@ -215,7 +226,8 @@ func (p *pipeline) overRows(in relation) {
 	rows := engine.OverRows[pair](engine.GroupRows(in.rows, byG.of), p.name(""), order, frame,
 		engine.Lag("x", lag, byV.of), f.measure("y"))
 	query := "SELECT id, lag(v, %d) OVER w, %s OVER w FROM %s WINDOW w AS (PARTITION BY g ORDER BY %s %s)"
-	p.add(in.updating(), engine.MapRows(rows, fromFramed), ownColumns+fmt.Sprintf(query, lag, f.sql, in.name, text, frameSQL),
+	p.add(in.updating(), engine.MapRows(rows, fromFramed),
+		ownColumns+fmt.Sprintf(query, lag, f.sql, in.name, text, frameSQL),
 		in.name, fmt.Sprintf(`over: {per: [g], by: [%s]%s, set: {x: "lag(v, %d)", y: %q}}`, text, setting, lag, f.yaml),
 		"set: {g: x, v: y}", keep)
 }

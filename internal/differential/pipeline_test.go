@@ -34,7 +34,9 @@ type traits struct {
 	// A clock makes t valid, the event time in milliseconds, and late: whether the row can be late. One millisecond
 	// stands for the nanosecond by which the result of a window precedes its end.
 	clock clock
-	joins int // bounds the size of the results
+	// These say whether event times can be those of records, which can be late, and those of results, which cannot.
+	records, results bool
+	joins            int // bounds the size of the results
 }
 
 // stream returns an append-only relation.
@@ -45,8 +47,24 @@ func (t traits) unordered() traits {
 	return t
 }
 
-func (t traits) updating() traits { return traits{joins: t.joins} }
-func (t traits) untimed() traits  { return traits{appendOnly: t.appendOnly, joins: t.joins} }
+func (t traits) untimed() traits {
+	t.ordered, t.clock = false, 0
+	return t
+}
+
+func (t traits) updating() traits {
+	t.appendOnly = false
+	return t.untimed()
+}
+
+// ofResults returns the traits of the results of an operator that goes by event time.
+func (t traits) ofResults() traits {
+	t.records, t.results = false, true
+	return t.unordered()
+}
+
+// mixed reports whether YAML refuses to forward the rows through an exchange, which could not tell which can be late.
+func (t traits) mixed() bool { return t.records && t.results }
 
 // clock is a set of sources, as bits, and stands for the least of their watermarks. It is 0 without event time.
 type clock int
@@ -122,8 +140,9 @@ func generate(r *rand.Rand) *pipeline {
 		records := engine.From(p.golang, name, file.Paths(name), codec.StdJSON[record]()).
 			EventTime(func(r record) time.Time { return time.Unix(r.At, 0) }, lateness*time.Second)
 		rows := engine.Map(records, func(r record) row { return row{r.ID, r.G, r.V} })
-		p.add(traits{appendOnly: true, ordered: true, clock: 1 << i}, engine.Inserts(rows),
-			"(seq, batch, t, late, id, g, v) SELECT seq, batch, t, true, id, g, v FROM "+name, name, "keep: [id, g, v, at]")
+		p.add(traits{appendOnly: true, ordered: true, records: true, clock: 1 << i}, engine.Inserts(rows),
+			"(seq, batch, t, late, id, g, v) SELECT seq, batch, t, true, id, g, v FROM "+name, name,
+			"keep: [id, g, v, at]")
 	}
 	var choices []int
 	for i, op := range operators {
@@ -143,8 +162,8 @@ func generate(r *rand.Rand) *pipeline {
 func (p *pipeline) yaml() string {
 	text := "pipeline: differential\nsources:\n"
 	for _, s := range sources {
-		text += fmt.Sprintf("  %s: {file: {paths: [%[1]s]}, decode: json, types: {id: int, g: int, v: int, at: timestamp_s},"+
-			" time: {field: at, lateness: %ds}}\n", s, lateness)
+		text += fmt.Sprintf("  %s: {file: {paths: [%[1]s]}, decode: json, "+
+			"types: {id: int, g: int, v: int, at: timestamp_s}, time: {field: at, lateness: %ds}}\n", s, lateness)
 	}
 	if p.states.Len() > 0 {
 		text += "states:\n" + p.states.String()
@@ -166,7 +185,8 @@ func (p *pipeline) name(suffix string) string { return fmt.Sprintf("r%d%s", len(
 
 // stream adds a stream to the YAML file.
 func (p *pipeline) stream(name, from string, steps ...string) {
-	fmt.Fprintf(&p.streams, "  %s:\n    from: %s\n    steps:\n      - %s\n", name, from, strings.Join(steps, "\n      - "))
+	fmt.Fprintf(&p.streams, "  %s:\n    from: %s\n    steps:\n      - %s\n", name, from,
+		strings.Join(steps, "\n      - "))
 }
 
 // keep is the last step of most relations.

@@ -32,15 +32,15 @@ func (p *pipeline) aggregateWindows(in relation, key field, w windows) {
 	}
 	query := fmt.Sprintf("SELECT %s AS batch, stop - 1, %s, %s, %s FROM (%s) GROUP BY start, stop, %[3]s",
 		w.closes, startSQL, key.name, f.sql, w.members)
-	aggregate, out := fmt.Sprintf("aggregate: {x: %q}", f.yaml), in.unordered()
+	aggregate, out := fmt.Sprintf("aggregate: {x: %q}", f.yaml), in.ofResults()
 	var rows engine.Updating[row]
 	if p.r.IntN(3) == 0 {
-		aggregate, out = aggregate+"\n        emit: updates", in.updating()
+		aggregate, out = aggregate+"\n        emit: updates", out.updating()
 		rows = engine.MapRows(engine.FromState[accumulators](state), result)
 	} else {
 		query = "SELECT * FROM (" + query + ") WHERE batch NOT NULL"
 		if rows = engine.Inserts(engine.Map(engine.Closed[accumulators](state), result)); !timed {
-			out = in.untimed()
+			out = out.untimed()
 		}
 	}
 	p.stream(name, in.name, "window: "+w.yaml, "group_by: ["+key.name+"]", aggregate)
@@ -58,7 +58,8 @@ func (p *pipeline) fixedWindow(in relation) {
 	slide, w := size, windows{shape: window.Tumbling(seconds(size)), yaml: fmt.Sprintf("{tumbling: %ds", size)}
 	if size > 2 && p.r.IntN(2) == 0 {
 		slide = 2 + p.r.IntN(size-2)
-		w.shape, w.yaml = window.Sliding(seconds(size), seconds(slide)), fmt.Sprintf("{sliding: %ds, every: %ds", size, slide)
+		w.shape, w.yaml = window.Sliding(seconds(size), seconds(slide)),
+			fmt.Sprintf("{sliding: %ds, every: %ds", size, slide)
 	}
 	offset := p.r.IntN(2)
 	w.shape, w.yaml = w.shape.Offset(seconds(offset)), fmt.Sprintf("%s, offset: %ds}", w.yaml, offset)
@@ -93,7 +94,8 @@ func (p *pipeline) countWindow(in relation) {
 	every, w := size, windows{shape: window.Count(int64(size)), yaml: fmt.Sprintf("{count: %d}", size)}
 	if p.r.IntN(2) == 0 {
 		every = 1 + p.r.IntN(size-1)
-		w.shape, w.yaml = window.SlidingCount(int64(size), int64(every)), fmt.Sprintf("{count: %d, every: %d}", size, every)
+		w.shape, w.yaml = window.SlidingCount(int64(size), int64(every)),
+			fmt.Sprintf("{count: %d, every: %d}", size, every)
 	}
 	w.members = fmt.Sprintf(`SELECT *, n AS start, n + %[1]d AS stop
 		FROM (SELECT *, row_number() OVER (PARTITION BY %[2]s ORDER BY seq) - 1 AS i FROM %[3]s)
@@ -121,6 +123,7 @@ func (p *pipeline) over(in relation) {
 	query := fmt.Sprintf(`SELECT * FROM (SELECT %s AS emitted, t, id, %s OVER w, %s OVER w FROM %s
 		WINDOW w AS (PARTITION BY g ORDER BY %s)) WHERE emitted NOT NULL`,
 		in.clock.reaches("t + 1", "batch"), x.sql, y.sql, in.clock.onTime(in), frameSQL)
-	p.add(in.unordered(), engine.Inserts(engine.Map(rows, fromFramed)), withTime+query,
-		in.name, fmt.Sprintf("over: {per: [g]%s, set: {x: %q, y: %q}}", setting, x.yaml, y.yaml), "set: {g: x, v: y}", keep)
+	p.add(in.ofResults(), engine.Inserts(engine.Map(rows, fromFramed)), withTime+query,
+		in.name, fmt.Sprintf("over: {per: [g]%s, set: {x: %q, y: %q}}", setting, x.yaml, y.yaml), "set: {g: x, v: y}",
+		keep)
 }
