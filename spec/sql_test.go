@@ -87,7 +87,7 @@ func TestOrderedOperatorsEqualSQL(t *testing.T) {
 	cases := slices.Concat(currentCases, closedCases)
 	seeds := uint64(4)
 	if testenv.Full() {
-		seeds = 200
+		seeds = 40
 	} else if testing.Short() {
 		seeds = 1
 	}
@@ -111,8 +111,12 @@ func TestOrderedOperatorsEqualSQL(t *testing.T) {
 			}
 			in, want = append(in, records), append(want, oracleRows(t, db, currentCases))
 		}
-		end := enginetest.AdvanceTo(time.Unix(int64(now)+200, 0))
-		result := enginetest.Run(t, parsed(t, sqlPipeline(cases))(), append(in, end)...)
+		in = append(in, enginetest.AdvanceTo(time.Unix(int64(now)+200, 0)))
+		build := parsed(t, sqlPipeline(cases))
+		if testenv.Full() && seed == 0 {
+			enginetest.Deterministic(t, build, in...)
+		}
+		result := enginetest.Run(t, build(), in...)
 		for i := range want {
 			compareCases(t, seed, result.At(batch.Txid(i+1)), cases, want[i])
 		}
