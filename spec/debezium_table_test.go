@@ -249,7 +249,8 @@ func TestChangeEventCases(t *testing.T) {
 		},
 		"but not indefinitely": {
 			[]enginetest.Input{
-				{"events": {changeEvent("d", 2, 1, nil, nil, "")}}, enginetest.Input{}.At(tomorrow), {"events": {set("c", 1, 1, "a")}},
+				{"events": {changeEvent("d", 2, 1, nil, nil, "")}}, enginetest.Input{}.At(tomorrow),
+				{"events": {set("c", 1, 1, "a")}},
 			},
 			"map[1:a]",
 		},

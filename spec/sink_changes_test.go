@@ -89,7 +89,7 @@ func TestSinksTakeChanges(t *testing.T) {
 	}
 }
 
-// writeUsers writes random changes to in.jsonl and returns the final name of each user. Names are unique only at the end.
+// writeUsers writes random changes to in.jsonl and returns the users by name. Names are unique only at the end.
 func writeUsers(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	rnd := rand.New(rand.NewPCG(1, 2))
@@ -118,7 +118,8 @@ func runUsers(t *testing.T, dir, sink string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := engine.Run(t.Context(), p, engine.Options{DataDir: filepath.Join(dir, "data"), UntilCaughtUp: true}); err != nil {
+	options := engine.Options{DataDir: filepath.Join(dir, "data"), UntilCaughtUp: true}
+	if err := engine.Run(t.Context(), p, options); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -95,7 +95,7 @@ func (s capturedRows) Row(_, b []byte) error {
 	return s.StageTask.Row(key, row)
 }
 
-// Key implements plan.Operator. The value is the next expiry, the latest truncate, the highest node number and the root.
+// Key implements plan.Operator. The value is the next expiry, the latest truncate and the tree.
 func (o *Capture) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []byte, keep bool, err error) {
 	var lastID uint64
 	r := enc.NewReader(old)
@@ -238,7 +238,7 @@ func (o *Capture) reject(e *Event) error {
 	return nil
 }
 
-// handOver leaves the old row of a key change for its insert, and resumes that if it waits. row is nil if it is unknown.
+// handOver leaves the old row of a key change for its insert, and resumes that if it waits. A nil row is unknown.
 func (o *Capture) handOver(e *Event, row []byte) error {
 	if e.Op != OpDelete || !e.KeyChange || e.Position.LSN == 0 {
 		return nil

@@ -120,7 +120,8 @@ func (j *JSON) unwrap(doc []byte, known *knownSchema, p *Parts) ([]byte, error) 
 	if p.Null = payload.Kind == jsonscan.Null; p.Null || schema.Kind == jsonscan.Null {
 		return payload.Raw, nil
 	}
-	if prefix := slices.Concat([]byte(`{"schema":`), schema.Raw, []byte(`,"payload":`)); !bytes.Equal(prefix, known.prefix) {
+	prefix := slices.Concat([]byte(`{"schema":`), schema.Raw, []byte(`,"payload":`))
+	if !bytes.Equal(prefix, known.prefix) {
 		types, err := j.typesIn(schema.Raw, known == &j.ofEvent)
 		if err != nil {
 			return nil, err
@@ -191,7 +192,7 @@ func (j *JSON) readRow(doc []byte, types []Type, into []value.Value) error {
 	return nil
 }
 
-// field converts a column. Under decimal.format=numeric a decimal is a JSON number, which must not pass through a float.
+// field converts a column. Under decimal.format=numeric a decimal is a JSON number, which no float may round.
 func (j *JSON) field(f *jsonscan.Field, exact bool) (value.Value, error) {
 	if exact && (f.Kind == jsonscan.Float || f.Kind == jsonscan.Number) {
 		d, err := decimal.ParseBytes(f.Raw)

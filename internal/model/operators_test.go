@@ -17,6 +17,7 @@ var apart = map[string]string{
 	"engine.IdleAfter":      "batches have their idle partitions given",
 	"engine.SkipTombstones": "it is a setting of a source's decoding; generated records have values",
 	"engine.LoadFirst":      "batches have their ranges given",
+	"engine.Capture":        "package spec compares it with a simulated database",
 	"engine.UpsertTo":       "it is Upserts with a sink, and is tested with a database in package engine",
 }
 

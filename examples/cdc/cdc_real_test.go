@@ -1,0 +1,225 @@
+//go:build realkafka && realsql
+
+package main
+
+import (
+	"database/sql"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	_ "github.com/jackc/pgx/v5/stdlib"
+
+	"github.com/tridentd/tridentd/daemon"
+	"github.com/tridentd/tridentd/internal/testenv"
+)
+
+// frontEndVar makes the test binary act as tridentd ("yaml") or as this program ("go").
+const frontEndVar = "CDC_FRONT_END"
+
+func TestMain(m *testing.M) {
+	switch os.Getenv(frontEndVar) {
+	case "yaml":
+		daemon.Main()
+	case "go":
+		main()
+	}
+	os.Exit(m.Run())
+}
+
+// process is a command that the test kills and restarts.
+type process struct {
+	t    *testing.T
+	name string
+	args []string
+	env  []string
+	log  string
+
+	cmd    *exec.Cmd
+	exited chan struct{}
+}
+
+func start(t *testing.T, name string, env []string, args ...string) *process {
+	p := &process{t: t, name: name, args: args, env: env, log: filepath.Join(t.TempDir(), "log")}
+	p.restart()
+	t.Cleanup(p.kill)
+	return p
+}
+
+func (p *process) kill() {
+	if p.cmd != nil {
+		p.cmd.Process.Kill()
+		<-p.exited
+	}
+}
+
+func (p *process) restart() {
+	p.check()
+	p.kill()
+	log, err := os.Create(p.log)
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	defer log.Close()
+	cmd, exited := exec.Command(p.args[0], p.args[1:]...), make(chan struct{})
+	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), p.env...), log, log
+	if err := cmd.Start(); err != nil {
+		p.t.Fatal(err)
+	}
+	go func() { cmd.Wait(); close(exited) }()
+	p.cmd, p.exited = cmd, exited
+}
+
+// check fails the test if the process has exited without being killed.
+func (p *process) check() {
+	select {
+	case <-p.exited:
+		log, _ := os.ReadFile(p.log)
+		p.t.Fatalf("%s has exited:\n%s", p.name, log[max(0, len(log)-4000):])
+	default:
+	}
+}
+
+type database struct {
+	*sql.DB
+	t   *testing.T
+	url string
+}
+
+func newDatabase(t *testing.T, server *testenv.PostgresServer) database {
+	schema, err := os.ReadFile("schema.sql")
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := database{t: t, url: server.Database(t)}
+	if d.DB, err = sql.Open("pgx", d.url); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { d.Close() })
+	d.exec(string(schema))
+	return d
+}
+
+func (d database) exec(statement string) {
+	d.t.Helper()
+	if _, err := d.ExecContext(d.t.Context(), statement); err != nil {
+		d.t.Fatalf("%s: %v", statement, err)
+	}
+}
+
+func (d database) text(query string) (text string) {
+	d.t.Helper()
+	if err := d.QueryRowContext(d.t.Context(), query).Scan(&text); err != nil {
+		d.t.Fatalf("%s: %v", query, err)
+	}
+	return text
+}
+
+func (d database) rows(table string) string {
+	return d.text("SELECT coalesce(string_agg(r::text, E'\\n' ORDER BY country), '') FROM " + table + " r")
+}
+
+// randomChange returns a statement. Long notes are stored out of line, so updates that keep them do not log them.
+func randomChange(r *rand.Rand) string {
+	order, other, customer, country := r.IntN(60), r.IntN(60), r.IntN(12), fmt.Sprint("C", r.IntN(6))
+	amount, note := fmt.Sprintf("%d / 100.0", r.IntN(20000)-5000), fmt.Sprintf("repeat('x', %d)", 3000+r.IntN(999))
+	switch n := r.IntN(100); {
+	case n < 30:
+		return fmt.Sprintf("INSERT INTO orders VALUES (%d, %d, %s, clock_timestamp(), %s) ON CONFLICT DO NOTHING",
+			order, customer, amount, []string{note, note, "'short'", "NULL"}[n%4])
+	case n < 45:
+		return fmt.Sprintf("UPDATE orders SET amount = %s, customer_id = %d WHERE id %% 20 = %d", amount, customer, order%20)
+	case n < 50:
+		return fmt.Sprintf("UPDATE orders SET note = %s WHERE id = %d", note, order)
+	case n < 70:
+		return fmt.Sprintf("UPDATE orders SET id = %d WHERE id = %d AND NOT EXISTS (SELECT FROM orders WHERE id = %[1]d)",
+			other, order)
+	case n < 78:
+		return fmt.Sprintf("DELETE FROM orders WHERE id = %d", order)
+	case n < 95:
+		return fmt.Sprintf("INSERT INTO customers VALUES (%d, '%s') ON CONFLICT (id) DO UPDATE SET country = '%[2]s'",
+			customer, country)
+	default:
+		return fmt.Sprintf("DELETE FROM customers WHERE id = %d", customer)
+	}
+}
+
+func TestRevenueFollowsTheDatabase(t *testing.T) {
+	if !testenv.Full() {
+		t.Skipf("it starts Debezium; set %s=1", testenv.FullVar)
+	}
+	seed := rand.Uint64()
+	t.Log("seed", seed)
+	r := rand.New(rand.NewPCG(seed, 0))
+	kafka, postgres := testenv.Kafka(t), testenv.OwnPostgres(t, testenv.Set("wal_level", "logical"))
+	prefix := testenv.Unique("shop")
+	for _, table := range []string{"customers", "orders"} {
+		kafka.TopicNamed(t, prefix+".public."+table, 3, nil)
+	}
+	source := newDatabase(t, postgres)
+	source.exec("ALTER TABLE orders ALTER note SET STORAGE EXTERNAL")
+	change := func(transactions int) {
+		for range transactions {
+			source.exec(randomChange(r) + ";" + randomChange(r) + ";" + randomChange(r))
+		}
+	}
+	change(30) // for the snapshot
+
+	_, port, _ := strings.Cut(postgres.Addr(t), ":")
+	debezium := start(t, "Debezium", []string{"TRIDENTD_QUICK_JVM=1"},
+		"../../scripts/servers/debezium.sh", "run", "--dir", t.TempDir(), "--kafka", kafka.Addr,
+		"--set", "database.port="+port, "--set", "database.dbname="+source.text("SELECT current_database()"),
+		"--set", "topic.prefix="+prefix, "debezium.properties")
+	processes, targets := []*process{debezium}, map[string]database{}
+	for name, args := range map[string][]string{"yaml": {"revenue.yaml"}, "go": nil} {
+		targets[name] = newDatabase(t, postgres)
+		env := []string{
+			frontEndVar + "=" + name, "KAFKA_BROKERS=" + kafka.Addr, "TOPIC_PREFIX=" + prefix,
+			"DATABASE_URL=" + targets[name].url,
+		}
+		args = append([]string{os.Args[0], "run", "--data", t.TempDir(), "--listen", "off"}, args...)
+		processes = append(processes, start(t, name, env, args...))
+	}
+	awaitEqual := func() {
+		t.Helper()
+		want := source.rows("revenue_query")
+		for name, target := range targets {
+			for deadline := time.Now().Add(5 * time.Minute); target.rows("revenue") != want; time.Sleep(20 * time.Millisecond) {
+				for _, p := range processes {
+					p.check()
+				}
+				if time.Now().After(deadline) {
+					t.Fatalf("%s: the table holds\n%s\nand the query gives\n%s", name, target.rows("revenue"), want)
+				}
+			}
+		}
+	}
+
+	awaitEqual()
+	for round := range 24 {
+		change(20)
+		if round%5 == 2 {
+			source.exec("TRUNCATE " + []string{"orders", "customers"}[round%2] + ";" + randomChange(r))
+		}
+		for _, p := range processes[1:] {
+			time.Sleep(time.Duration(r.IntN(400)) * time.Millisecond) // varies the moment of the crash
+			p.restart()
+			change(10)
+		}
+		if round%4 == 3 {
+			awaitEqual()
+		}
+		if round%8 == 3 { // it repeats the events since it last stored its offsets
+			debezium.restart()
+		}
+	}
+	// A row that only the last transaction creates shows that all earlier events have been sent.
+	source.exec("INSERT INTO customers VALUES (99, 'last'); INSERT INTO orders VALUES (99, 99, 1)")
+	awaitEqual()
+	t.Logf("the final table:\n%s", source.rows("revenue_query"))
+}
