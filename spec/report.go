@@ -136,7 +136,9 @@ func (c *typeChecker) operatorCauses(st *stepDecl) (causes []string) {
 	case *dataflow.StateLookup:
 		add(op.AsOf(), lateByBatches)
 		add(!op.AsOf(), "finds the row of "+st.looksUp.text+" as the current batch leaves it")
-	case *dataflow.Latest, *dataflow.Dedup:
+	case *dataflow.Latest: // change events carry their log positions
+		add(!op.Captured, "which row of a key is kept "+arrivalOrder)
+	case *dataflow.Dedup:
 		add(true, "which row of a key is kept "+arrivalOrder)
 	case *dataflow.Sort, *dataflow.Limit:
 		add(true, perBatch)
