@@ -4,7 +4,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// This file implements plan.Growing. A Retractor is left out, because it grows only as its producers do.
+// This file implements plan.Growing. Retractor and Upsert are left out, because they grow only as their producers do.
 
 const growsWithRows = "grows with the number of input rows"
 
@@ -58,3 +58,6 @@ func (o *TimeOver) Grows(keyed bool) string {
 	}
 	return plan.GrowsWithKeys(keyed && !o.forgets())
 }
+
+// Grows implements plan.Growing.
+func (*Capture) Grows(keyed bool) string { return plan.GrowsWithKeys(keyed) }
