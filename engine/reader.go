@@ -2,10 +2,12 @@ package engine
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
@@ -28,6 +30,7 @@ type Reader[K comparable, V any] struct {
 	snap  *pebblestate.Snapshot // nil: the latest commit
 	keys  keyRange              // of the key within its window
 	whole keyRange              // of the stored key, which begins with the window
+	exact []byte                // the argument of Key, encoded; nil if it was not called
 	limit int                   // negative: none
 	err   error
 }
@@ -51,7 +54,9 @@ func NewReader[K comparable, V any](h *Handle, name string) (*Reader[K, V], erro
 // Key selects the row of one key or, in a state with windows, its row in each window.
 func (r *Reader[K, V]) Key(key K) *Reader[K, V] {
 	b, err := r.key.Encode(nil, key)
-	return r.narrow(withPrefix(b), keyRange{}, err)
+	c := r.narrow(withPrefix(b), keyRange{}, err)
+	c.exact = b
+	return c
 }
 
 // Prefix selects the keys whose leading columns, the first fields of a struct key, equal the given values. nil stands
@@ -224,11 +229,38 @@ func (r *Reader[K, V]) scan(ctx context.Context, snap *pebblestate.Snapshot) ite
 				if rest.from = enc.PrefixEnd(window); bytes.Compare(key, r.keys.from) < 0 {
 					rest.from = append(bytes.Clone(window), r.keys.from...)
 				}
+				if !r.probe(ctx, snap, window, &rest, yield) {
+					return
+				}
 				continue seek
 			}
 			return
 		}
 	}
+}
+
+// probesPerSeek is how many point reads take about as long as a seek.
+const probesPerSeek = 64
+
+// probe reads a single selected key from a window and its successors with point reads, which touch one shard each, and
+// removes those windows from rest. It stops after probesPerSeek misses in a row, and does nothing if the successors are
+// not predictable. It returns false if the iteration is over.
+func (r *Reader[K, V]) probe(
+	ctx context.Context, snap *pebblestate.Snapshot, window []byte, rest *keyRange,
+	yield func(pebblestate.Row, error) bool,
+) bool {
+	for misses := 0; r.exact != nil && window != nil && misses < probesPerSeek && !rest.empty(); misses++ {
+		if key := slices.Concat(window, r.exact); rest.has(key) {
+			stored, found, err := snap.Get(ctx, r.schema.Name, key)
+			if err = cmp.Or(err, ctx.Err()); err != nil || found {
+				if misses = 0; !yield(pebblestate.Row{Key: key, Value: stored}, err) || err != nil {
+					return false
+				}
+			}
+		}
+		rest.from, window = enc.PrefixEnd(window), r.nextWindow(window)
+	}
+	return true
 }
 
 // keyRange holds the encoded keys with from <= key < to. A nil bound is open.

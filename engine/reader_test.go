@@ -123,10 +123,10 @@ func TestReaderSelectsWhatAFilterOverAllRowsSelects(t *testing.T) {
 		t.Fatalf("before the first record: %v", rows)
 	}
 
-	// Hours 0 and 2 have enough rows for a scan to seek.
+	// Three hours have enough rows for a scan to seek. The last is further away than point reads reach.
 	shops := []string{"a", "ab", "b"}
 	var sales []shopSale
-	for hour, items := range []int{300, 2, 300} {
+	for hour, items := range []int{300, 2, 300, 99: 300} {
 		for _, name := range shops {
 			for item := range items {
 				sales = append(sales, shopSale{shopItem: shopItem{name, item}, Hour: hour})
@@ -139,11 +139,11 @@ func TestReaderSelectsWhatAFilterOverAllRowsSelects(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if len(d.Rows) == 1 && d.Rows[0].Value == 2 {
+		if len(d.Rows) == 1 && d.Rows[0].Value == 3 {
 			break
 		}
 	}
-	if n, ok, err := plain.Get(t.Context(), shopItem{"ab", 1}); n != 3 || !ok || err != nil {
+	if n, ok, err := plain.Get(t.Context(), shopItem{"ab", 1}); n != 4 || !ok || err != nil {
 		t.Errorf("Get: %d, %t, %v", n, ok, err)
 	}
 	if n, ok, err := plain.Prefix("a").Get(t.Context(), shopItem{"ab", 1}); ok || err != nil {

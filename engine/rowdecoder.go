@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"reflect"
@@ -131,6 +132,20 @@ func (d *rowDecoder[K, V]) encodeWindow(w Span) (key []byte) {
 		key = value.AppendKey(key, v)
 	}
 	return key
+}
+
+// nextWindow returns the encoded window that follows the given one, or nil if that depends on the data or a time zone.
+func (d *rowDecoder[K, V]) nextWindow(window []byte) []byte {
+	w := d.schema.Window
+	start, _, err := value.DecodeKey(window)
+	if w == nil || w.Zone != "" || err != nil {
+		return nil
+	}
+	next := start.Nanos() + cmp.Or(w.Slide, w.Size)
+	if next <= start.Nanos() { // overflow
+		return nil
+	}
+	return d.encodeWindow(timeSpan(next, w.End(next)))
 }
 
 // keyValueOf converts one column of a key, and returns the name of its column type.
