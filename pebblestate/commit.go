@@ -359,24 +359,9 @@ func (db *DB) updateCaches(states map[string]*table, commits []Commit) {
 		for _, set := range commits[i].Sets {
 			c := states[set.State].cache
 			for shard, writes := range set.Shards {
-				if len(writes) == 0 && len(set.DropWindows) == 0 {
-					continue
+				if len(writes) > 0 || len(set.DropWindows) > 0 {
+					c.commit(shard, set.DropWindows, writes)
 				}
-				c.commit(shard, func(s *cacheShard) {
-					if len(set.DropWindows) > 0 {
-						c.dropPrefixes(s, set.DropWindows)
-					}
-					for i := range writes {
-						switch wr := &writes[i]; wr.Op {
-						case state.Set:
-							c.put(s, wr.Key, append(make([]byte, 0, len(wr.Value)), wr.Value...))
-						case state.Merge:
-							c.drop(s, wr.Key)
-						case state.Delete:
-							c.put(s, wr.Key, nil)
-						}
-					}
-				})
 			}
 		}
 	}

@@ -80,7 +80,7 @@ func TestClosingBesideACompaction(t *testing.T) {
 			mem := vfs.NewMem()
 			fs := &heldCompactions{FS: mem, begun: func() { begun <- struct{}{} }, let: make(chan struct{})}
 			o := testOptions(fs)
-			o.ingestKeys = 1
+			o.ingestKeys, o.MaxSublevels = 1, minSublevels
 			db, m := mustOpen(t, o), model{}
 			random, value := rand.NewChaCha8([32]byte{}), make([]byte, 6<<20)
 			for txid := range batch.Txid(8) {

@@ -318,11 +318,10 @@ type reader struct {
 }
 
 func (r *reader) Get(_ context.Context, key []byte) ([]byte, bool, error) {
-	v, err := r.db.acquire()
-	if err != nil {
-		return nil, false, err
+	v := r.db.current.Load() // only its states are used, so it needs no reference
+	if v == nil {
+		return nil, false, ErrClosed
 	}
-	defer r.db.release(v)
 	t := v.states[r.name]
 	if t == nil {
 		return nil, false, nil
@@ -342,7 +341,16 @@ func (r *reader) Get(_ context.Context, key []byte) ([]byte, bool, error) {
 	if err != nil {
 		return nil, false, err
 	}
-	t.cache.fill(shard, key, value, at, func() bool { return r.db.current.Load() == now })
+	current := func() bool { return r.db.current.Load() == now }
+	if limit := t.cache.fill(shard, key, value, at, current); limit > 0 {
+		hashes, complete, err := r.db.keyHashes(now, t, shard, limit)
+		if err != nil {
+			return nil, false, err
+		}
+		if complete {
+			t.cache.fillKeys(shard, hashes, at, current)
+		}
+	}
 	return value, ok, nil
 }
 

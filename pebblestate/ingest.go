@@ -21,6 +21,8 @@ const (
 	// ingestKeys fill half a memtable of the default size, whatever they hold, and Pebble flushes such a write by itself. Smaller ones
 	// are better off in the memtable, where they share a flush.
 	ingestKeys = 40 << 10
+	// minIngestBytes is the least size at which a write with fewer keys, but of half a memtable, is a table too.
+	minIngestBytes = 2 << 20
 	// stagedName is the table in Pebble's directory until Pebble has given it a number.
 	stagedName = "staged.sst"
 )
@@ -28,7 +30,8 @@ const (
 // store makes a batch durable, through the log or as a table. Pebble may show it before it is synced; the version that readers have doesn't.
 func (db *DB) store(b *pebble.Batch) error {
 	// Pebble holds back only writes to the log when level 0 is too deep.
-	if int64(b.Count()) >= db.opts.ingestKeys && int64(db.pebble.Metrics().Levels[0].Sublevels) < db.opts.MaxSublevels+spareSublevels {
+	large := int64(b.Count()) >= db.opts.ingestKeys || int64(b.Len()) >= max(db.opts.MemTableBytes/2, minIngestBytes)
+	if large && int64(db.pebble.Metrics().Levels[0].Sublevels) < db.opts.MaxSublevels+spareSublevels {
 		if rest, ok := besideRows(b.Reader()); ok {
 			return db.ingest(rest, b.Reader())
 		}

@@ -134,8 +134,8 @@ func (o Options) withDefaults() (Options, error) {
 		return refuse("Options.CacheBytes is %d", o.CacheBytes)
 	case o.MemTableBytes < 64<<10 || o.MemTableBytes > 1<<30:
 		return refuse("Options.MemTableBytes is %d, possible are 64 KiB to 1 GiB", o.MemTableBytes)
-	case o.MaxSublevels < l0Threshold:
-		return refuse("Options.MaxSublevels is %d, at least %d are needed", o.MaxSublevels, l0Threshold)
+	case o.MaxSublevels < minSublevels:
+		return refuse("Options.MaxSublevels is %d, at least %d are needed", o.MaxSublevels, minSublevels)
 	case o.MaxBatchBytes < 1 || o.MaxBatchBytes > maxBatchBytes:
 		return refuse("Options.MaxBatchBytes is %d, possible are 1 to %d", o.MaxBatchBytes, int64(maxBatchBytes))
 	}
@@ -146,8 +146,11 @@ func (o Options) withDefaults() (Options, error) {
 // of the library doesn't change what older builds can open.
 const pebbleFormat = pebble.FormatValueSeparation
 
-// l0Threshold is twice the depth of level 0 from which it is compacted.
-const l0Threshold = 8
+// l0Threshold is twice the depth of level 0 from which it is compacted, unless Options.MaxSublevels is lower.
+const l0Threshold = 24
+
+// minSublevels is the least Options.MaxSublevels.
+const minSublevels = 8
 
 // spareSublevels take what is in flight and in memtables when the database falls behind. Beyond them Pebble holds writes and flushes back, and
 // nothing can cut that wait short.
@@ -157,7 +160,7 @@ const spareSublevels = 32
 //
 //   - Memtables of 16 MiB (4 MiB): a batch of 100,000 keys fits. Larger ones take more memory and are no faster: inserting takes longer.
 //     Up to MemTables of them (2) may wait for their flush before a commit waits.
-//   - Level 0 is compacted from 4 sublevels on (2; the threshold is twice that): each flush covers all shards, so each such compaction
+//   - Level 0 is compacted from 12 sublevels on (2; the threshold is twice that): each flush covers all shards, so each such compaction
 //     writes the whole level below anew.
 //   - Level 0 stops writes a little above Options.MaxSublevels (12): in a backlog, the more are compacted at once, the less often the level below is written.
 //   - Blocks of 16 KiB (4 KiB), half the index, and ten bits of bloom filter per key (none): states are read by
@@ -177,7 +180,7 @@ func (o *Options) pebbleOptions(fs vfs.FS, logger pebble.Logger, listener *pebbl
 		CacheSize:                   max(o.CacheBytes, 8<<20),
 		MemTableSize:                uint64(o.MemTableBytes),
 		MemTableStopWritesThreshold: MemTables,
-		L0CompactionThreshold:       l0Threshold,
+		L0CompactionThreshold:       int(min(l0Threshold, o.MaxSublevels)),
 		L0StopWritesThreshold:       int(o.MaxSublevels + spareSublevels),
 		LBaseMaxBytes:               64 << 20,
 		CompactionConcurrencyRange:  func() (lower, upper int) { return 1, max(1, runtime.GOMAXPROCS(0)/2) },

@@ -1,0 +1,82 @@
+package pebblestate
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"strconv"
+	"testing"
+
+	"github.com/cespare/xxhash/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/state"
+)
+
+func TestValueLogHoldsTheLatestValueOrNone(t *testing.T) {
+	for _, limit := range []int64{1, 300, 4000, 1 << 20} {
+		b, rng := &budget{limit: limit}, rand.New(rand.NewPCG(1, uint64(limit)))
+		var l valueLog
+		want := map[string][]byte{}
+		var returned, copies [][]byte
+		for i := range 5000 {
+			key := strconv.AppendInt(nil, rng.Int64N(200), 10)
+			switch hash := xxhash.Sum64(key); rng.IntN(20) {
+			case 0:
+				l.drop(hash, key)
+				delete(want, string(key))
+			case 1:
+				l.put(b, hash, key, nil)
+				want[string(key)] = nil
+			case 2, 3, 4, 5, 6, 7:
+				want[string(key)] = bytes.Repeat([]byte{byte(i)}, rng.IntN(100))
+				l.put(b, hash, key, want[string(key)])
+			default:
+				w, known := want[string(key)]
+				got, found := l.get(b, hash, key)
+				if found && (!known || !bytes.Equal(got, w) || (got == nil) != (w == nil)) || !found && known && limit == 1<<20 {
+					t.Fatalf("limit %d, step %d: key %s is %x (%t), want %x (%t)", limit, i, key, got, found, w, known)
+				}
+				returned, copies = append(returned, got), append(copies, bytes.Clone(got))
+			}
+			if size := int64(cap(l.log) + slotBytes*len(l.slots)); size != b.used.Load() || size > limit {
+				t.Fatalf("limit %d: the log takes %d bytes, and the budget counts %d", limit, size, b.used.Load())
+			}
+		}
+		for i := range returned {
+			if !bytes.Equal(returned[i], copies[i]) {
+				t.Fatalf("limit %d: a value changed after it was returned", limit)
+			}
+		}
+	}
+}
+
+// The filter is built by reads, extended by commits, outgrown, and built again.
+func TestKeyFilterHidesNoKey(t *testing.T) {
+	o := testOptions(vfs.NewMem())
+	o.Shards = 1
+	db := mustOpen(t, o)
+	defer mustClose(t, db)
+	r, err := db.State("s")
+	if err != nil {
+		t.Fatal(err)
+	}
+	const txids, keys = 12, 200
+	sizes := map[int]bool{} // of the filter
+	for txid := range txids {
+		var writes []state.Write
+		for i := range keys {
+			writes = append(writes, add(strconv.Itoa(txid*keys+i), 1)) // a merge leaves no value in the cache
+		}
+		mustCommit(t, db, commitOf(batch.Txid(txid+1), setOf("s", 1, writes...)))
+		for i := txid * keys; i < (txid+2)*keys; i++ {
+			if _, ok, err := r.Get(t.Context(), []byte(strconv.Itoa(i))); err != nil || ok != (i < (txid+1)*keys) {
+				t.Fatalf("after txid %d, key %d: found %t, %v", txid+1, i, ok, err)
+			}
+		}
+		sizes[len(db.current.Load().states["s"].cache.shards[0].keys.words)] = true
+	}
+	if delete(sizes, 0); len(sizes) < 2 {
+		t.Errorf("the filter had the sizes %v, want at least two", sizes)
+	}
+}
