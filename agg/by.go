@@ -33,6 +33,13 @@ func (y *by) Add(x, v value.Value) error {
 	return nil
 }
 
+// Reset makes y empty, and keeps its memory unless that is large.
+func (y *by) Reset() {
+	if *y = (by{max: y.max, cell: y.cell[:0]}); cap(y.cell) > 256 {
+		y.cell = nil
+	}
+}
+
 func (y *by) takes(v value.Value) bool { return Better(y.max, y.best, v) }
 
 // Append appends the cell.

@@ -14,6 +14,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
@@ -154,11 +155,17 @@ func (b *Buffer) Add(r Record) {
 		}
 		r.Headers = hs
 	}
+	if len(b.Records) == cap(b.Records) { // append grows a long slice by a quarter, and so copies it five times
+		b.Records = slices.Grow(b.Records, len(b.Records))
+	}
 	b.Records = append(b.Records, r)
 }
 
-// arenaSize is the least size of a piece of memory that values are copied to, in bytes.
-const arenaSize = 4 << 10
+// The least and the usual largest size of a piece of memory that values are copied to, in bytes.
+const (
+	minArena = 4 << 10
+	maxArena = 256 << 10
+)
 
 func (b *Buffer) keep(v []byte) []byte {
 	if v == nil {
@@ -168,7 +175,7 @@ func (b *Buffer) keep(v []byte) []byte {
 		return []byte{} // a slice of the arena would be nil before its first use
 	}
 	if cap(b.arena)-len(b.arena) < len(v) {
-		b.arena = make([]byte, 0, max(len(v), 2*cap(b.arena), arenaSize))
+		b.arena = make([]byte, 0, max(len(v), min(2*cap(b.arena), maxArena), minArena))
 	}
 	n := len(b.arena)
 	b.arena = append(b.arena, v...)

@@ -29,6 +29,8 @@ type cutter struct {
 	complete bool        // as stream.complete, of that file
 	seen     landmarks
 	buf      []byte
+	counts   bool   // the caller only counts records, so blocks may share memory
+	spans    []span // the memory in which records are cut
 	have     []byte // read and not consumed: a part of buf
 
 	progress       // what was consumed
@@ -129,7 +131,7 @@ func (c *cutter) detach() error {
 		return nil
 	}
 	err := c.s.close()
-	c.s, c.have, c.buf = nil, nil, nil
+	c.s, c.have, c.buf, c.spans = nil, nil, nil, nil
 	return err
 }
 

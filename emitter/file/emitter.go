@@ -292,6 +292,7 @@ func (e *Emitter) end(ctx context.Context, f *partition) (int64, error) {
 func (e *Emitter) count(ctx context.Context, f *partition) (int64, error) {
 	c := e.source.newCutter(f.path, f.form)
 	defer e.closeCutter(c)
+	c.counts = true
 	var err error
 	for err == nil {
 		_, err = c.cut(ctx, final)

@@ -34,7 +34,7 @@ func (c *cutter) take(end ending, full bool) (*block, error) {
 		}
 		at, c.tail = n, false
 	}
-	b := &block{base: c.next, before: c.progress}
+	b := &block{base: c.next, before: c.progress, records: c.spans[:0]}
 	var err error
 	switch {
 	case c.container != nil:
@@ -54,11 +54,16 @@ func (c *cutter) take(end ending, full bool) (*block, error) {
 	case len(b.records) == 0:
 		c.have = c.buf[:copy(c.buf, rest)]
 		return nil, err
+	case c.counts:
+		c.have = c.buf[:copy(c.buf, rest)]
 	case at < len(c.buf)/2: // a block holds no more memory than twice its bytes
 		b.raw = bytes.Clone(b.raw)
 		c.have = c.buf[:copy(c.buf, rest)]
 	default:
 		c.buf, c.have = nil, rest
+	}
+	if c.spans = b.records; !c.counts {
+		b.records = slices.Clone(b.records)
 	}
 	c.fixed = true
 	return b, nil // the next call finds err again

@@ -37,6 +37,9 @@ func (d *Deltas) Reset(shards int) {
 	if invariant.Enabled {
 		clear(d.arena) // a write set that still refers to the arena now produces a visibly wrong result
 	}
+	if len(d.entries) == 0 && len(d.starts) == shards+1 { // most tasks feed few of the exchanges
+		return
+	}
 	d.arena = d.arena[:0]
 	d.entries = d.entries[:0]
 	d.sorted = d.sorted[:0]
@@ -61,6 +64,9 @@ func (d *Deltas) AddAt(shard int, key, value []byte) error {
 	if off+len(key)+len(value) > math.MaxUint32 {
 		return fmt.Errorf("more than 4 GiB of changes in one batch and partition; lower batch.max_records")
 	}
+	if size := len(key) + len(value); cap(d.arena)-off < size { // append would grow it by a quarter at a time
+		d.arena = slices.Grow(d.arena, max(size, off))
+	}
 	d.arena = append(append(d.arena, key...), value...)
 	d.starts[shard]++
 	d.entries = append(d.entries, Delta{
@@ -72,6 +78,9 @@ func (d *Deltas) AddAt(shard int, key, value []byte) error {
 
 // Finish groups the entries by shard. Nothing may be added afterwards.
 func (d *Deltas) Finish() {
+	if len(d.entries) == 0 {
+		return
+	}
 	if len(d.arena) > cachedBytes {
 		d.cluster()
 	}

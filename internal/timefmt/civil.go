@@ -62,9 +62,15 @@ func (c *civil) instant(zone *time.Location) (value.Instant, error) {
 	return t, nil
 }
 
-// readUTC is the fast path for the most common spelling, 2006-01-02T15:04:05Z.
+// fractionUnits are the nanoseconds that each digit of a fraction stands for.
+var fractionUnits = [...]int{1e8, 1e7, 1e6, 1e5, 1e4, 1e3, 1e2, 1e1, 1}
+
+// readUTC is the fast path for the most common spelling, 2006-01-02T15:04:05Z, with up to nine digits of a fraction.
 func (c *civil) readUTC(s string) bool {
-	if len(s) != 20 || s[4] != '-' || s[7] != '-' || s[10] != 'T' || s[13] != ':' || s[16] != ':' || s[19] != 'Z' {
+	if len(s) < 20 || s[4] != '-' || s[7] != '-' || s[10] != 'T' || s[13] != ':' || s[16] != ':' || s[len(s)-1] != 'Z' {
+		return false
+	}
+	if len(s) > 20 && (s[19] != '.' || len(s) == 21 || len(s) > 30) {
 		return false
 	}
 	ok := true
@@ -75,6 +81,10 @@ func (c *civil) readUTC(s string) bool {
 	}
 	c.year, c.month, c.day = two(0)*100+two(2), two(5), two(8)
 	c.hour, c.minute, c.second = two(11), two(14), two(17)
+	for i := 20; i < len(s)-1; i++ {
+		ok = ok && s[i]-'0' <= 9
+		c.nano += int(s[i]-'0') * fractionUnits[i-20]
+	}
 	return ok
 }
 

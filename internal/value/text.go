@@ -2,11 +2,14 @@ package value
 
 import (
 	"encoding/base64"
+	"encoding/binary"
 	"fmt"
 	"math"
 	"strconv"
 	"time"
 	"unicode/utf8"
+
+	"github.com/tridentd/tridentd/internal/mem"
 )
 
 // AppendJSON appends v as JSON: ints with all their digits, floats as the shortest text that reads back as the
@@ -93,8 +96,29 @@ func appendPlain(dst []byte, v Value) []byte {
 	return dst
 }
 
+// appendTime appends a timestamp in the layout time.RFC3339Nano.
 func appendTime(dst []byte, v Value) []byte {
-	return v.Time().AppendFormat(dst, time.RFC3339Nano)
+	t := v.Time()
+	year, month, day := t.Date()
+	if year < 0 || year > 9999 {
+		return t.AppendFormat(dst, time.RFC3339Nano)
+	}
+	hour, minute, second := t.Clock()
+	text := [len("2006-01-02T15:04:05.999999999Z")]byte{4: '-', 7: '-', 10: 'T', 13: ':', 16: ':', 19: '.'}
+	two := func(at int, n uint32) { text[at], text[at+1] = '0'+byte(n/10), '0'+byte(n%10) }
+	two(0, uint32(year)/100)
+	two(2, uint32(year)%100)
+	two(5, uint32(month))
+	two(8, uint32(day))
+	two(11, uint32(hour))
+	two(14, uint32(minute))
+	two(17, uint32(second))
+	end := 19
+	for at, rest := 20, uint32(t.Nanosecond()); rest > 0; at, rest = at+1, rest%1e8*10 {
+		text[at], end = '0'+byte(rest/1e8), at+1
+	}
+	text[end] = 'Z'
+	return append(dst, text[:end+1]...)
 }
 
 // appendFloat appends the shortest text that reads back as f, with an exponent below 1e-6 and from 1e21 on. Whole
@@ -125,7 +149,7 @@ const hex = "0123456789abcdef"
 func appendQuoted(dst []byte, s string) []byte {
 	dst = append(dst, '"')
 	start := 0
-	for i := 0; i < len(s); {
+	for i := plainPrefix(s); i < len(s); {
 		c := s[i]
 		if c >= utf8.RuneSelf {
 			r, size := utf8.DecodeRuneInString(s[i:])
@@ -157,6 +181,18 @@ func appendQuoted(dst []byte, s string) []byte {
 		start = i
 	}
 	return append(append(dst, s[start:]...), '"')
+}
+
+// plainPrefix returns the length of a prefix of s that is ASCII and needs no escapes. It tests eight bytes at a time.
+func plainPrefix(s string) (n int) {
+	const ones, highs = 0x0101010101010101, 0x8080808080808080
+	for b := mem.Bytes(s); len(b)-n >= 8; n += 8 {
+		x := binary.LittleEndian.Uint64(b[n:])
+		if (((x^ones*'"')-ones)|((x^ones*'\\')-ones)|(x-ones*' ')|x)&highs != 0 {
+			break
+		}
+	}
+	return n
 }
 
 // KeyText writes an encoded key for people: its columns' values, separated by commas.

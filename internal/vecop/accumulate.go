@@ -455,13 +455,24 @@ type feedAcc struct {
 	canonical bool
 }
 
+// reset keeps the feeds that can be reused in the capacity of a.feeds.
 func (a *feedAcc) reset() {
-	clear(a.feeds)
+	for i, f := range a.feeds {
+		if r, ok := f.(interface{ Reset() }); ok {
+			r.Reset()
+		} else {
+			a.feeds[i] = nil
+		}
+	}
 	a.feeds = a.feeds[:0]
 }
 
 func (a *feedAcc) grow(n int) {
 	for len(a.feeds) < n {
+		if next := len(a.feeds); next < cap(a.feeds) && a.feeds[:next+1][next] != nil {
+			a.feeds = a.feeds[:next+1]
+			continue
+		}
 		f, err := agg.NewFeed(a.v.Call.Fn, a.v.Arg.String(), a.v.Call.Param, a.v.Call.Fn == "top" && a.v.By != vec.Null)
 		if err != nil {
 			panic(fmt.Sprintf("vecop: %s(%s): %v", a.v.Call.Fn, a.v.Call.Param, err))

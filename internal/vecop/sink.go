@@ -22,6 +22,7 @@ type sinkRecords struct {
 	label string // of the step, in rejections
 	sink  int
 	out   *sink.Buffer
+	last  int       // the number of records of the task's previous run, as an estimate
 	rows  []sinkRow // of the block
 	arena []byte    // their keys and values; never nil, so that an empty one is not taken for null
 
@@ -45,7 +46,15 @@ func (c *sinkRecords) endBlock() {
 		clear(c.rows)
 		c.rows = c.rows[:0]
 	}
-	slices.SortStableFunc(c.rows, func(a, b sinkRow) int { return cmp.Compare(a.record, b.record) })
+	for i := 1; i < len(c.rows); i++ {
+		if c.rows[i-1].record > c.rows[i].record { // the rows of a single path are in order
+			slices.SortStableFunc(c.rows, func(a, b sinkRow) int { return cmp.Compare(a.record, b.record) })
+			break
+		}
+	}
+	if c.out.Records == nil && len(c.rows) > 0 {
+		c.out.Records = make([]sink.Record, 0, max(len(c.rows), c.last+c.last/16))
+	}
 	for i := range c.rows {
 		row := &c.rows[i]
 		if refused := c.t.tc.Refused; refused != nil {
@@ -60,7 +69,10 @@ func (c *sinkRecords) endBlock() {
 	c.rows, c.arena, c.headers = c.rows[:0], c.arena[:0], c.headers[:0]
 }
 
-func (*sinkRecords) end() error { return nil }
+func (c *sinkRecords) end() error {
+	c.last, c.out = len(c.out.Records), nil // an idle task must not keep its output alive
+	return nil
+}
 
 // since returns the bytes that were appended to the arena after it had length n.
 func (c *sinkRecords) since(n int) []byte { return c.arena[n:len(c.arena):len(c.arena)] }

@@ -167,7 +167,11 @@ type shuffleStage struct {
 	rowIdentity []byte        // and its identity
 	timed       bool          // rows have an event time
 	identified  bool          // forwarded rows carry their identity
+	fields      []byte        // the memory of the latest rows' strings; it is replaced, never overwritten
 }
+
+// maxFieldsBytes is the usual size of shuffleStage.fields.
+const maxFieldsBytes = 32 << 10
 
 func (c compiler) newShuffleStage(op dataflow.Shuffler) *shuffleStage {
 	sh := op.Shuffled()
@@ -184,8 +188,13 @@ func (c compiler) newShuffleStage(op dataflow.Shuffler) *shuffleStage {
 
 // readFields decodes the carried fields of one side into the row.
 func (s *shuffleStage) readFields(side int, b []byte) (err error) {
+	if cap(s.fields)-len(s.fields) < len(b) {
+		s.fields = make([]byte, 0, max(len(b), min(4*cap(s.fields), maxFieldsBytes)))
+	}
+	s.fields = append(s.fields, b...)
+	b = s.fields[len(s.fields)-len(b):]
 	for _, i := range s.carried[side] {
-		if s.row[i], b, err = value.DecodeBinary(b); err != nil {
+		if s.row[i], b, err = value.ViewBinary(b); err != nil {
 			return err
 		}
 	}

@@ -377,12 +377,25 @@ type placed struct {
 // byFolder sorts a batch's records by the folder that each goes to, which its topic names.
 func byFolder(out *sink.Output) (map[string][]placed, error) {
 	all := map[string][]placed{}
+	// The records of the latest folder are kept out of the map, as most batches have only one.
+	folder, records := "", []placed(nil)
 	for p, r := range out.All() {
-		if r.Topic != "" && all[r.Topic] == nil && !isFolder(r.Topic) {
-			return nil, batch.NewError(batch.Permanent, batch.CodeBadRecord, "write", fmt.Errorf("%q names no folder below the sink's", r.Topic), "name folders by words with slashes between, none of which begins with a dot").
-				At(p, r.Offset)
+		if records == nil || r.Topic != folder {
+			if r.Topic != "" && all[r.Topic] == nil && !isFolder(r.Topic) {
+				return nil, batch.NewError(batch.Permanent, batch.CodeBadRecord, "write", fmt.Errorf("%q names no folder below the sink's", r.Topic),
+					"name folders by words with slashes between, none of which begins with a dot").At(p, r.Offset)
+			}
+			if records == nil {
+				records = make([]placed, 0, out.Count)
+			} else {
+				all[folder], records = records, all[r.Topic]
+			}
+			folder = r.Topic
 		}
-		all[r.Topic] = append(all[r.Topic], placed{p, r})
+		records = append(records, placed{p, r})
+	}
+	if records != nil {
+		all[folder] = records
 	}
 	return all, nil
 }

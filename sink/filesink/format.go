@@ -2,6 +2,7 @@ package filesink
 
 import (
 	"bufio"
+	"bytes"
 	"compress/gzip"
 	"errors"
 	"fmt"
@@ -220,7 +221,7 @@ func (j *jsonRows) add(r *sink.Record) error {
 	if r.Value == nil {
 		j.line = append(j.line, "null"...)
 	}
-	if slices.Contains(j.line, '\n') {
+	if bytes.IndexByte(j.line, '\n') >= 0 {
 		return badRow(errors.New("the value holds a line break, which ends a record in the file"), "write it as JSON")
 	}
 	_, err := j.Write(append(j.line, '\n'))

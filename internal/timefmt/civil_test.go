@@ -1,0 +1,24 @@
+package timefmt
+
+import (
+	"testing"
+
+	"pgregory.net/rapid"
+)
+
+func TestTheFastPathAgreesWithTheGeneralOne(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		s := rapid.StringMatching(`2026-01-31T10:[0-5]0:0[0-9x]([.,:][0-9]{0,11}x?)?Z`).Draw(t, "text")
+		var fast civil
+		if !fast.readUTC(s) {
+			return
+		}
+		general, err := readCommon(s)
+		if err != nil || fast.wall() != general.wall() || fast.nano != general.nano {
+			t.Fatalf("%s is %+v, want %+v, %v", s, fast, general, err)
+		}
+	})
+	if !new(civil).readUTC("2026-01-31T10:00:00.123Z") {
+		t.Error("milliseconds do not take the fast path")
+	}
+}
