@@ -48,7 +48,7 @@ func (p *program) assemble(j *job, before carry, after *times, out *stateOutput)
 	if len(p.windowed) > 0 {
 		p.assembleWindows(res, before)
 	}
-	res.addReadable(TimersState, out.timers)
+	res.addReadable(out.timers.writeSet(TimersState))
 	slices.SortFunc(res.sets, func(a, b *state.WriteSet) int { return strings.Compare(a.State, b.State) })
 	if invariant.Enabled {
 		p.assertSorted(res.sets)

@@ -26,6 +26,7 @@ type Budget struct {
 }
 
 const (
+	defaultCache  = 64 << 20  // holds about a million small values
 	rowBytes      = 512       // of a record in flight, beyond its own bytes and their copies
 	sublevelBytes = 128 << 10 // of a compaction's buffers, and of the index of level 0
 )
@@ -33,7 +34,7 @@ const (
 // NewBudget shares a limit out. Cache and bytes in flight are what was asked for, 0 for the defaults.
 func NewBudget(limit, cache, inFlight int64) Budget {
 	b := Budget{
-		Limit: limit, Cache: cmp.Or(cache, pebblestate.DefaultCacheBytes), MemTable: pebblestate.DefaultMemTableBytes,
+		Limit: limit, Cache: cmp.Or(cache, defaultCache), MemTable: pebblestate.DefaultMemTableBytes,
 		Sublevels: pebblestate.DefaultMaxSublevels, InFlight: cmp.Or(inFlight, plan.DefaultMaxBytes),
 	}
 	if limit == 0 {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/enc"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
 )
 
 // closingWindows lists the encoded starts of the windows that end at or before mark, earliest first. It considers the
@@ -44,57 +45,66 @@ func startsIn(name string, in []*plan.Deltas) map[string]struct{} {
 	return starts
 }
 
-// closingRows collects the rows of closing windows in one shard as they were before the batch.
-func (w *shardWorker) closingRows(ctx context.Context, shard int) (map[string][]byte, error) {
-	rows := map[string][]byte{}
-	for _, start := range w.closing {
-		for row, err := range w.committed.ScanShard(ctx, w.exchange.State.Schema.Name, shard, start, enc.PrefixEnd(start)) {
+// closingRows returns the rows of closing windows in one shard as they were before the batch, in key order.
+func (w *shardWorker) closingRows(ctx context.Context, shard int) (rows []state.Write, _ error) {
+	for _, span := range w.closingSpans {
+		for row, err := range w.committed.ScanShard(ctx, w.exchange.State.Schema.Name, shard, span.from, span.to) {
 			if err != nil {
 				return nil, err
 			}
-			rows[string(row.Key)] = row.Value
+			rows = append(rows, state.Write{Op: state.Set, Key: row.Key, Value: row.Value})
 		}
 	}
 	for _, o := range slices.Backward(w.state.overlays) { // the oldest first
-		for _, start := range o.dropped {
-			maps.DeleteFunc(rows, func(k string, _ []byte) bool { return bytes.HasPrefix([]byte(k), start) })
+		if len(o.dropped) > 0 {
+			rows = slices.DeleteFunc(rows, func(r state.Write) bool { return hasAnyPrefix(r.Key, o.dropped) })
 		}
-		for k, v := range o.shards[shard] { // order: a key is there once
-			switch {
-			case v == nil:
-				delete(rows, k)
-			case hasAnyPrefix([]byte(k), w.closing):
-				rows[k] = v
-			}
-		}
+		rows = w.applyToClosing(rows, o.shards[shard])
 	}
 	return rows, nil
 }
 
-// closedRow is a row of a window that closes.
-type closedRow struct{ key, value []byte }
+// keySpan holds the keys with from <= key < to.
+type keySpan struct{ from, to []byte }
 
-// finalRows applies the batch's own changes to the rows of closing windows, and returns them in key order.
-func (w *shardWorker) finalRows(rows, own map[string][]byte) []closedRow {
-	for k, v := range own { // order: a key is there once
-		switch {
-		case v == nil:
-			delete(rows, k)
-		case hasAnyPrefix([]byte(k), w.closing):
-			rows[k] = v
+// closingSpans returns the keys of the closing windows in order, as few spans as possible. known holds all windows that
+// have rows.
+func closingSpans(closing [][]byte, known map[string]int64) (spans []keySpan) {
+	if len(closing) == 0 {
+		return nil
+	}
+	var others []string        // between the first and the last
+	for start := range known { // order: sorted below
+		if start > string(closing[0]) && start < string(closing[len(closing)-1]) {
+			others = append(others, start)
 		}
 	}
-	all := make([]closedRow, 0, len(rows))
-	for _, k := range slices.Sorted(maps.Keys(rows)) {
-		all = append(all, closedRow{[]byte(k), rows[k]})
+	slices.Sort(others)
+	for i, start := range closing {
+		apart := i == 0
+		for ; len(others) > 0 && others[0] <= string(start); others = others[1:] {
+			apart = apart || others[0] != string(start)
+		}
+		if apart {
+			spans = append(spans, keySpan{from: start})
+		}
+		spans[len(spans)-1].to = enc.PrefixEnd(start)
 	}
-	return all
+	return spans
 }
 
-func (w *shardWorker) sendClosed(tc *plan.TaskContext, rows []closedRow) error {
+// applyToClosing applies those of the writes that belong to closing windows to the rows of these windows.
+func (w *shardWorker) applyToClosing(rows, writes []state.Write) []state.Write {
+	for _, span := range w.closingSpans {
+		rows = applyWrites(rows, between(writes, span.from, span.to))
+	}
+	return rows
+}
+
+func (w *shardWorker) sendClosed(tc *plan.TaskContext, rows []state.Write) error {
 	tc.Final = true
 	for _, r := range rows {
-		if err := w.stage.Row(r.key, r.value); err != nil {
+		if err := w.stage.Row(r.Key, r.Value); err != nil {
 			return err
 		}
 	}
@@ -108,14 +118,10 @@ const minClosedRows = 64
 // leads its keys, so the windows of one key are spread over all shards. The rows are therefore sorted and cut into
 // consecutive tasks, whose numbers follow those of the shards. Their order does not depend on batch boundaries.
 func (s *stages) emitClosed(ctx context.Context, in *shardInput, shards []shardOutput) ([]shardOutput, error) {
-	var rows []closedRow
-	for i := range shards {
-		rows = append(rows, shards[i].closed...)
-	}
+	rows := mergeClosed(shards)
 	if len(rows) == 0 {
 		return nil, nil
 	}
-	slices.SortFunc(rows, func(a, b closedRow) int { return bytes.Compare(a.key, b.key) })
 	pass := &shardInput{job: in.job, exchange: in.exchange, times: in.times, visible: in.visible}
 	pass.closed = slices.Collect(slices.Chunk(rows, max(minClosedRows, (len(rows)-1)/s.shards+1)))
 	tasks := make([]shardOutput, len(pass.closed))
@@ -123,4 +129,18 @@ func (s *stages) emitClosed(ctx context.Context, in *shardInput, shards []shardO
 		tasks[i].shard = s.shards + i
 	}
 	return tasks, s.runShards(ctx, pass, tasks)
+}
+
+// mergeClosed returns the closed rows of all shards in key order.
+func mergeClosed(shards []shardOutput) []state.Write {
+	n := 0
+	for i := range shards {
+		n += len(shards[i].closed)
+	}
+	rows := make([]state.Write, 0, n)
+	for i := range shards {
+		rows = append(rows, shards[i].closed...)
+	}
+	slices.SortFunc(rows, byKey)
+	return rows
 }

@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"math"
@@ -69,7 +70,7 @@ func (e *env) openStates(ctx context.Context, h head) ([]openState, error) {
 		if x.Output != nil {
 			o.name = x.Output.Schema.Name
 		}
-		if err := o.scan(ctx, e.db(), op); err != nil {
+		if err := o.scan(ctx, e.db(), op, e.directories[x.State]); err != nil {
 			return nil, err
 		}
 		all = append(all, o)
@@ -77,23 +78,33 @@ func (e *env) openStates(ctx context.Context, h head) ([]openState, error) {
 	return slices.DeleteFunc(all, func(o openState) bool { return o.count == 0 }), nil
 }
 
-func (o *openState) scan(ctx context.Context, db *pebblestate.DB, op plan.Waiting) error {
+// scan adds what the values of the state's keys wait with. directories are those of its packed keys, if it can have any.
+func (o *openState) scan(ctx context.Context, db *pebblestate.DB, op plan.Waiting, directories [][]byte) error {
 	snap, err := db.Snapshot()
 	if err != nil {
 		return err
 	}
 	defer snap.Close() //nolint:errcheck // it only reads
+	var malformed error
+	add := func(value []byte) {
+		count, until, err := op.Waits(value)
+		o.add(count, until)
+		malformed = cmp.Or(malformed, err)
+	}
+	runs := runPrefix(&o.Schema)
 	for row, err := range snap.Scan(ctx, o.Schema.Name, nil, nil) {
 		if err != nil {
 			return err
 		}
-		count, until, err := op.Waits(row.Value)
-		if err != nil {
-			return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "state "+o.Schema.Name, err, remedyRestore)
+		if directories == nil || !bytes.HasPrefix(row.Key, runs) {
+			add(row.Value)
 		}
-		o.add(count, until)
 	}
-	return nil
+	get := func(ctx context.Context, key []byte) ([]byte, bool, error) { return snap.Get(ctx, o.Schema.Name, key) }
+	if err := eachPacked(ctx, get, directories, add); err != nil || malformed == nil {
+		return err
+	}
+	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "state "+o.Schema.Name, malformed, remedyRestore)
 }
 
 // startDraining makes the planner stop reading once every partition has committed up to its offset in ends.

@@ -48,10 +48,16 @@ func (g *gathered) gather(from []*plan.Deltas, shard int) {
 		for g.alike(i, j) {
 			j++
 		}
-		if j > i+1 {
+		if j > i+1 && !g.sameKey(g.order[i:j]) {
 			slices.SortFunc(g.order[i:j], func(a, b uint64) int { return cmp.Or(bytes.Compare(g.keyOf(a), g.keyOf(b)), cmp.Compare(a, b)) })
 		}
 	}
+}
+
+// sameKey reports whether the given words of order all have one key.
+func (g *gathered) sameKey(words []uint64) bool {
+	first := g.keyOf(words[0])
+	return !slices.ContainsFunc(words[1:], func(w uint64) bool { return !bytes.Equal(g.keyOf(w), first) })
 }
 
 // alike tells whether there is a delta j, and order doesn't tell its key from that of i.
@@ -63,6 +69,16 @@ func (g *gathered) keyOf(word uint64) []byte {
 }
 
 func (g *gathered) len() int { return len(g.order) }
+
+// keys estimates the number of distinct keys. It may be too low.
+func (g *gathered) keys() (n int) {
+	for i := range g.order {
+		if !g.alike(i, i+1) {
+			n++
+		}
+	}
+	return n
+}
 
 func (g *gathered) key(i int) []byte { return g.keyOf(g.order[i]) }
 

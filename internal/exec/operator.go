@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -41,52 +42,79 @@ func (w *shardWorker) operate(ctx context.Context, shard int, due [][]byte, tc *
 			return w.output.Get(ctx, k)
 		},
 		Put: func(k, v []byte) {
-			out.rows = append(out.rows, outputRow{key: bytes.Clone(k), value: append(make([]byte, 0, len(v)), v...)})
+			out.rows = append(out.rows, outputRow{key: w.mem.copy(k), value: w.mem.copy(v)})
 		},
-		Delete: func(k []byte) { out.rows = append(out.rows, outputRow{key: bytes.Clone(k)}) },
-		Expire: func(k []byte) { out.rows = append(out.rows, outputRow{key: bytes.Clone(k), expired: true}) },
+		Delete: func(k []byte) { out.rows = append(out.rows, outputRow{key: w.mem.copy(k)}) },
+		Expire: func(k []byte) { out.rows = append(out.rows, outputRow{key: w.mem.copy(k), expired: true}) },
 		Node:   func(k []byte) ([]byte, bool, error) { return w.index.Get(ctx, k) },
 		PutNode: func(k, v []byte) {
-			out.nodes = append(out.nodes, outputRow{key: bytes.Clone(k), value: bytes.Clone(v)})
+			out.nodes = append(out.nodes, outputRow{key: w.mem.copy(k), value: bytes.Clone(v)})
 		},
 	}
-	for i := 0; i < w.sorted.len() || len(due) > 0; {
-		w.keyDeltas = w.keyDeltas[:0]
-		order := 1 // of the first due key to that of delta i
-		if i == w.sorted.len() {
-			order = -1
-		} else if len(due) > 0 {
-			order = bytes.Compare(due[0], w.sorted.key(i))
+	directories := w.stages.directories[w.exchange.State]
+	if directories == nil {
+		return w.eachKey(ctx, c, &key, due, out)
+	}
+	if err := w.runs.load(ctx, w.state.Get, directories[shard]); err != nil {
+		return err
+	}
+	if err := w.runs.take(ctx, w.state.Get, &w.sorted, w.now); err != nil {
+		return err
+	}
+	w.packs = w.sorted.keys() >= minRunKeys
+	due = slices.DeleteFunc(slices.Clone(due), func(k []byte) bool { return bytes.Equal(k, w.runs.key) })
+	if err := w.eachKey(ctx, c, &key, due, out); err != nil {
+		return err
+	}
+	w.runs.save(out)
+	return nil
+}
+
+// eachKey works on the keys that have deltas, are due or have left their runs. It keeps the current one in key.
+func (w *shardWorker) eachKey(ctx context.Context, c *plan.KeyContext, key *[]byte, due [][]byte, out *shardOutput) error {
+	taken := w.runs.taken
+	for i := 0; i < w.sorted.len() || len(due) > 0 || len(taken) > 0; {
+		fromDeltas := i < w.sorted.len()
+		found := fromDeltas
+		if found {
+			*key = w.sorted.key(i)
 		}
-		if order >= 0 {
-			var j int
-			for key, j = w.sorted.group(i); i < j; i++ {
+		if len(due) > 0 && (!found || bytes.Compare(due[0], *key) < 0) {
+			*key, found, fromDeltas = due[0], true, false
+		}
+		if len(taken) > 0 && (!found || bytes.Compare(taken[0].key, *key) < 0) {
+			*key, fromDeltas = taken[0].key, false
+		}
+		if w.keyDeltas = w.keyDeltas[:0]; fromDeltas {
+			for _, end := w.sorted.group(i); i < end; i++ {
 				w.keyDeltas = append(w.keyDeltas, w.sorted.delta(i))
 			}
-		} else {
-			key = due[0]
 		}
-		if order <= 0 {
+		if len(due) > 0 && bytes.Equal(due[0], *key) {
 			due = due[1:]
 		}
-		if err := w.work(ctx, c, key, out); err != nil {
+		var from *packed
+		if len(taken) > 0 && bytes.Equal(taken[0].key, *key) {
+			from, taken = &taken[0], taken[1:]
+		}
+		if err := w.work(ctx, c, *key, from, out); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// work gives the operator one key with w.keyDeltas.
-func (w *shardWorker) work(ctx context.Context, c *plan.KeyContext, key []byte, out *shardOutput) error {
-	old, ok, err := w.state.get(ctx, c.Shard, key)
-	if err != nil {
+// work gives the operator one key with w.keyDeltas. from is nil unless the key has left a run.
+func (w *shardWorker) work(ctx context.Context, c *plan.KeyContext, key []byte, from *packed, out *shardOutput) (err error) {
+	var old []byte
+	hasRow, was := false, int64(plan.NoWake)
+	if from != nil {
+		old = from.value
+	} else if old, hasRow, err = w.state.get(ctx, c.Shard, key); err != nil {
 		return err
 	}
-	was := int64(plan.NoWake)
-	if ok {
+	if hasRow {
 		was = w.operator.Wake(old)
-	} else {
-		old = nil
 	}
 	val, keep, err := w.operator.Key(c, key, old, w.keyDeltas)
 	if err != nil {
@@ -101,13 +129,18 @@ func (w *shardWorker) work(ctx context.Context, c *plan.KeyContext, key []byte, 
 			panic(fmt.Sprintf("exec: %s: key %x wants to be woken at %d, though its clock has reached %d: a batch would follow on the other for ever", w.exchange.Name, key, wake, w.now))
 		}
 	}
+	shortLived := wake != plan.NoWake && wake <= w.horizon && (from == nil || !from.aged)
+	if w.packs && shortLived && !hasRow && len(val) <= maxRunValue {
+		w.runs.added = append(w.runs.added, packed{key: key, value: w.mem.copy(val), wake: wake})
+		return nil
+	}
 	if wake != was {
 		out.timers = append(out.timers, timerChange{key, was, wake})
 	}
 	switch {
-	case keep && (!ok || !bytes.Equal(old, val)):
+	case keep && (!hasRow || !bytes.Equal(old, val)):
 		val = w.write(key, val, true, out)
-	case !keep && ok:
+	case !keep && hasRow:
 		val = w.write(key, nil, false, out)
 	default:
 		return nil // it stays as it is

@@ -3,15 +3,16 @@ package exec
 import (
 	"bytes"
 	"context"
-	"maps"
 	"slices"
+	"sort"
 
 	"github.com/tridentd/tridentd/state"
 )
 
-// overlay holds the values that an uncommitted batch has written to one state, by shard. A nil value is a deletion.
+// overlay holds the values that an uncommitted batch has written to one state. Later batches may read it after that
+// batch has committed, so it must not refer to the batch's deltas.
 type overlay struct {
-	shards []map[string][]byte
+	shards [][]state.Write // in key order; the value of a deletion is nil
 	// dropped are the encoded starts of the windows whose rows the batch removes, except for those in shards.
 	dropped [][]byte
 }
@@ -21,10 +22,42 @@ type overlays map[string]*overlay
 
 // get returns the value that the batch leaves for a key. known is false if the batch does not change the key.
 func (o *overlay) get(shard int, key []byte) (val []byte, known bool) {
-	if val, known = o.shards[shard][string(key)]; known {
-		return val, true
+	writes := o.shards[shard]
+	if i := firstFrom(writes, key); i < len(writes) && bytes.Equal(writes[i].Key, key) {
+		return writes[i].Value, true
 	}
 	return nil, hasAnyPrefix(key, o.dropped)
+}
+
+// firstFrom returns the index of the first of the sorted writes whose key is not less than key.
+func firstFrom(writes []state.Write, key []byte) int {
+	return sort.Search(len(writes), func(i int) bool { return bytes.Compare(writes[i].Key, key) >= 0 })
+}
+
+// between returns the sorted writes with from <= key < to.
+func between(writes []state.Write, from, to []byte) []state.Write {
+	return writes[firstFrom(writes, from):firstFrom(writes, to)]
+}
+
+// applyWrites returns what the rows are after the writes. All three are in key order. The result may be rows itself.
+func applyWrites(rows, writes []state.Write) []state.Write {
+	if len(writes) == 0 {
+		return rows
+	}
+	after := make([]state.Write, 0, len(rows)+len(writes))
+	for _, w := range writes {
+		for ; len(rows) > 0; rows = rows[1:] {
+			if order := bytes.Compare(rows[0].Key, w.Key); order < 0 {
+				after = append(after, rows[0])
+			} else if order > 0 {
+				break
+			}
+		}
+		if w.Op != state.Delete {
+			after = append(after, w)
+		}
+	}
+	return append(after, rows...)
 }
 
 func hasAnyPrefix(key []byte, prefixes [][]byte) bool {
@@ -110,36 +143,95 @@ func (w rowWriter) put(key, val []byte) {
 	w[s][string(key)] = val
 }
 
-// writeSet sorts and digests the writes. It returns nil if there are none. digested, if not nil, selects the part of a
-// value that enters the digest.
+// writeSet sorts and digests the writes: see writeSetOf.
 func (w rowWriter) writeSet(name string, digested func(val []byte) []byte) *state.WriteSet {
-	var set *state.WriteSet
-	d := digest(seedChange)
+	if !slices.ContainsFunc(w, func(m map[string][]byte) bool { return len(m) > 0 }) {
+		return nil
+	}
+	shards := make([][]state.Write, len(w))
 	for i, m := range w {
-		if len(m) == 0 {
+		for k, v := range m { // order: sorted below
+			shards[i] = append(shards[i], writeOf([]byte(k), v))
+		}
+		slices.SortFunc(shards[i], byKey)
+	}
+	return writeSetOf(name, shards, digested)
+}
+
+// writeOf returns the write that sets a key, or deletes it if val is nil.
+func writeOf(key, val []byte) state.Write {
+	if val == nil {
+		return state.Write{Op: state.Delete, Key: key}
+	}
+	return state.Write{Op: state.Set, Key: key, Value: val}
+}
+
+func byKey(a, b state.Write) int { return bytes.Compare(a.Key, b.Key) }
+
+// rowLog collects writes to one state by shard, where nothing reads them before they are complete. The zero value is
+// empty.
+type rowLog [][]state.Write
+
+// put keeps key and val. A nil val is a deletion.
+func (l *rowLog) put(shards int, key, val []byte) {
+	if *l == nil {
+		*l = make(rowLog, shards)
+	}
+	s := &(*l)[state.ShardOf(key, shards)]
+	*s = append(*s, writeOf(key, val))
+}
+
+// writeSet keeps the last write of each key, and sorts and digests these: see writeSetOf.
+func (l rowLog) writeSet(name string) *state.WriteSet {
+	var order []int32
+	for shard, writes := range l {
+		if len(writes) < 2 {
 			continue
 		}
-		if set == nil {
-			set = &state.WriteSet{State: name, Shards: make([][]state.Write, len(w))}
+		order = order[:0]
+		for i := range writes {
+			order = append(order, int32(i))
+		}
+		slices.SortFunc(order, func(a, b int32) int {
+			if c := bytes.Compare(writes[a].Key, writes[b].Key); c != 0 {
+				return c
+			}
+			return int(b - a)
+		})
+		last := make([]state.Write, 0, len(writes))
+		for n, i := range order {
+			if n == 0 || !bytes.Equal(writes[i].Key, last[len(last)-1].Key) {
+				last = append(last, writes[i])
+			}
+		}
+		l[shard] = last
+	}
+	return writeSetOf(name, l, nil)
+}
+
+// writeSetOf digests writes that are sorted by key. It returns nil if there are none. digested, if not nil, selects the
+// part of a value that enters the digest.
+func writeSetOf(name string, shards [][]state.Write, digested func(val []byte) []byte) *state.WriteSet {
+	set := &state.WriteSet{State: name, Shards: shards}
+	d := digest(seedChange)
+	for i, writes := range shards {
+		if len(writes) == 0 {
+			continue
 		}
 		shard := digest(seedChange)
-		for _, k := range slices.Sorted(maps.Keys(m)) {
-			write := state.Write{Op: state.Set, Key: []byte(k), Value: m[k]}
-			val := write.Value
-			if val == nil {
-				write.Op = state.Delete
-			} else if digested != nil {
-				val = digested(val)
+		for _, w := range writes {
+			if w.Value != nil && digested != nil {
+				w.Value = digested(w.Value)
 			}
-			set.Shards[i] = append(set.Shards[i], write)
-			shard = shard.bytes(write.Key).nullable(val)
+			shard = shard.bytes(w.Key).nullable(w.Value)
 		}
-		set.Writes += int64(len(m))
-		d = d.word(uint64(i)).word(uint64(len(m))).word(shard.sum())
+		set.Writes += int64(len(writes))
+		d = d.word(uint64(i)).word(uint64(len(writes))).word(shard.sum())
 	}
-	if set != nil {
-		set.Digest = d.sum()
+	if set.Writes == 0 {
+		return nil
 	}
+	set.Digest = d.sum()
 	return set
 }
 
@@ -158,12 +250,29 @@ func (w *writes) add(set *state.WriteSet) {
 	}
 }
 
-// addReadable adds the writes to a state that later stages and batches read.
-func (w *writes) addReadable(name string, rows rowWriter) {
-	if set := rows.writeSet(name, nil); set != nil {
+// addReadable is add for a state that later stages and batches read.
+func (w *writes) addReadable(set *state.WriteSet) {
+	if set != nil {
 		w.add(set)
-		w.overlays[name] = &overlay{shards: rows}
+		w.overlays[set.State] = &overlay{shards: set.Shards}
 	}
+}
+
+// include adds writes to a readable state that may have a write set already. No key is in both.
+func (w *writes) include(more *state.WriteSet) {
+	set := w.setOf(more.State)
+	if set == nil {
+		w.addReadable(more)
+		return
+	}
+	for shard, writes := range more.Shards {
+		if len(writes) > 0 {
+			set.Shards[shard] = append(set.Shards[shard], writes...)
+			slices.SortFunc(set.Shards[shard], byKey)
+		}
+	}
+	set.Writes += more.Writes
+	set.Digest = digest(set.Digest).word(more.Digest).sum()
 }
 
 // setOf returns the write set of a state, or nil.

@@ -11,13 +11,14 @@ import (
 
 // program is a validated plan and the facts derived from it. It is immutable.
 type program struct {
-	plan      *plan.Plan
-	shards    int
-	sourceAt  map[string]int // index in Sources, by id
-	windowed  []*plan.State  // the states with windows
-	operators []*plan.State  // the states that operators keep
-	timed     bool           // a source has event time
-	loads     bool           // a source is loaded first
+	plan        *plan.Plan
+	shards      int
+	sourceAt    map[string]int           // index in Sources, by id
+	windowed    []*plan.State            // the states with windows
+	operators   []*plan.State            // the states that operators keep
+	directories map[*plan.State][][]byte // of the states whose keys may be packed: see directoryKeys
+	timed       bool                     // a source has event time
+	loads       bool                     // a source is loaded first
 	// onBad is the policy of later stages, whose rows may come from several sources. It is Stop if any source stops,
 	// otherwise DeadLetter if any source uses that, otherwise Skip.
 	onBad plan.OnBad
@@ -28,6 +29,7 @@ func newProgram(pl *plan.Plan, shards int) *program {
 	checkStages(pl)
 	checkTargets(pl)
 	p := &program{plan: pl, shards: shards, sourceAt: map[string]int{}, onBad: plan.Skip}
+	p.directories = map[*plan.State][][]byte{}
 	for i, s := range pl.Sources {
 		p.sourceAt[s.ID] = i
 		p.timed, p.loads = p.timed || s.Time != nil, p.loads || s.LoadFirst
@@ -43,6 +45,9 @@ func newProgram(pl *plan.Plan, shards int) *program {
 		}
 		if e.Operator != nil {
 			p.operators = append(p.operators, e.State)
+			if _, ok := e.Operator().(plan.Packable); ok {
+				p.directories[e.State] = directoryKeys(&e.State.Schema, shards)
+			}
 		}
 	}
 	return p

@@ -111,7 +111,7 @@ func (p *program) assembleRejected(res *result, expired [][]byte) {
 		set.Digest = res.adoptRejectedDigest(set.Digest)
 		res.add(set)
 		if p.plan.RejectedRetention > 0 {
-			res.overlays[RejectedState] = &overlay{shards: w}
+			res.overlays[RejectedState] = &overlay{shards: set.Shards}
 		}
 	}
 }

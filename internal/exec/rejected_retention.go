@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
@@ -99,7 +98,7 @@ func (e *env) expireRejected(ctx context.Context, j *job, prior past, out *state
 	if !slices.Equal(ages, before) {
 		w := newRowWriter(e.shards)
 		w.Set(key, appendAges(nil, ages))
-		out.addReadable(rejectedAgesState, w)
+		out.addReadable(w.writeSet(rejectedAgesState, nil))
 	}
 	return nil
 }
@@ -111,7 +110,9 @@ func (e *env) rejectedThrough(ctx context.Context, txid batch.Txid, prior past) 
 	for _, b := range slices.Backward(prior.overlays) { // the oldest first
 		if o := b[RejectedState]; o != nil {
 			for _, rows := range o.shards {
-				maps.Copy(pending, rows)
+				for _, w := range rows {
+					pending[string(w.Key)] = w.Value
+				}
 			}
 		}
 	}

@@ -22,26 +22,27 @@ type shardInput struct {
 	index   *view      // the same for its index
 	visible []overlays // what the next stage reads: this batch's earlier exchanges, then the batches before it
 
-	closing   [][]byte              // the encoded starts of the windows to emit
-	committed *pebblestate.Snapshot // for the rows of those windows
-	closed    [][]closedRow         // set for the second pass, which emits those rows: see emitClosed
+	closing      [][]byte              // the encoded starts of the windows to emit
+	closingSpans []keySpan             // their keys
+	committed    *pebblestate.Snapshot // for the rows of those windows
+	closed       [][]state.Write       // set for the second pass, which emits those rows: see emitClosed
 
-	now int64      // the operator's clock
-	due [][][]byte // by shard: the sorted keys whose timers fire; nil if there are none
+	now     int64      // the operator's clock
+	horizon int64      // see runHorizon
+	due     [][][]byte // by shard: the sorted keys whose timers fire; nil if there are none
 }
 
 // shardOutput is what one shard of an exchange produced.
 type shardOutput struct {
 	shard   int // for an in-order exchange, the index in shardInput.deltas
 	writes  []state.Write
-	values  map[string][]byte // the new values, for the overlay
 	digest  digest
 	changes int64
 	timers  []timerChange
 	rows    []outputRow
-	nodes   []outputRow // for the index
-	closed  []closedRow // rows of closing windows that are still to be emitted
-	next    task        // of the next stage, with the rows that an operator rejected; zero if none ran
+	nodes   []outputRow   // for the index
+	closed  []state.Write // rows of closing windows that are still to be emitted
+	next    task          // of the next stage, with the rows that an operator rejected; zero if none ran
 	peeked  []plan.Peeked
 }
 
@@ -82,6 +83,8 @@ type shardWorker struct {
 	read      func(string) state.Reader
 	operator  plan.Operator
 	keyDeltas [][]byte
+	runs      directory
+	packs     bool // the current shard gets a new run
 }
 
 // runShard applies the deltas of shard out.shard in key order and task order, and runs the next stage over the rows
@@ -97,12 +100,9 @@ func (w *shardWorker) runShard(ctx context.Context, out *shardOutput) error {
 	}
 	out.digest = seedChange
 	if w.exchange.State != nil {
-		out.writes = make([]state.Write, 0, w.sorted.len())
-		if w.state != nil {
-			out.values = make(map[string][]byte, w.sorted.len())
-		}
+		out.writes = make([]state.Write, 0, w.sorted.keys())
 	}
-	var closing map[string][]byte
+	var closing []state.Write
 	if len(w.closing) > 0 {
 		var err error
 		if closing, err = w.closingRows(ctx, shard); err != nil {
@@ -120,7 +120,7 @@ func (w *shardWorker) runShard(ctx context.Context, out *shardOutput) error {
 		if w.stage == nil {
 			w.stage, w.read = w.exchange.Next(), w.stages.readers(w.visible)
 		}
-		tc.Out, tc.State = w.stages.newDeltas(), w.read
+		tc.Out, tc.State = w.stages.newDeltas(w.exchange.Name), w.read
 		defer func() { out.peeked = tc.Peeked }()
 		if err := w.stage.Begin(tc); err != nil {
 			return err
@@ -138,7 +138,7 @@ func (w *shardWorker) runShard(ctx context.Context, out *shardOutput) error {
 		err = w.merge(ctx, shard, out)
 	}
 	if err == nil && len(w.closing) > 0 {
-		if out.closed = w.finalRows(closing, out.values); w.job.closesByShard() {
+		if out.closed = w.applyToClosing(closing, out.writes); w.job.closesByShard() {
 			err, out.closed = w.sendClosed(tc, out.closed), nil
 		}
 	}
@@ -188,7 +188,7 @@ func (w *shardWorker) merge(ctx context.Context, shard int, out *shardOutput) er
 			w.acc, w.tmp = merged, w.acc // delta may be in acc, so the next merge writes to the other buffer
 			delta = merged
 		}
-		if j > i+1 && w.exchange.State != nil {
+		if j > i+1 && w.exchange.State != nil && w.exchange.State.Mergeable {
 			delta = w.mem.copy(delta)
 		}
 		out.digest = out.digest.bytes(key).bytes(delta)
@@ -240,14 +240,12 @@ func (w *shardWorker) update(ctx context.Context, shard int, key, delta []byte, 
 
 // write sets or removes a key, and returns the value as it is kept.
 func (w *shardWorker) write(key, value []byte, keep bool, out *shardOutput) []byte {
-	if !keep {
-		out.writes = append(out.writes, state.Write{Op: state.Delete, Key: key})
-		out.values[string(key)] = nil
-		return nil
+	if keep {
+		value = w.mem.copy(value) // never nil: an empty value is a value
+	} else {
+		value = nil
 	}
-	value = w.mem.copy(value) // never nil: an empty value is a value
-	out.writes = append(out.writes, state.Write{Op: state.Set, Key: key, Value: value})
-	out.values[string(key)] = value
+	out.writes = append(out.writes, writeOf(w.mem.copy(key), value))
 	return value
 }
 

@@ -43,7 +43,7 @@ func (s *stages) runPersist(ctx context.Context, j *job, prior past, i int, out 
 		}
 		emitted = append(emitted, w.emitted)
 	}
-	out.addReadable(p.Schema.Name, w.rowWriter)
+	out.addReadable(w.writeSet(p.Schema.Name, nil))
 	if p.Next == nil {
 		return nil, nil
 	}
@@ -53,7 +53,7 @@ func (s *stages) runPersist(ctx context.Context, j *job, prior past, i int, out 
 			continue
 		}
 		tc := s.taskContext(j, prior.times, n)
-		tc.Out, tc.State = s.newDeltas(), states
+		tc.Out, tc.State = s.newDeltas(p.Name), states
 		next := p.Next()
 		if err := next.Begin(tc); err != nil {
 			return nil, err

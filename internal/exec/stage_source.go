@@ -139,7 +139,7 @@ func (s *stages) runSource(ctx context.Context, j *job, r batch.Range, before *t
 func (s *stages) sourceContext(j *job, r batch.Range, before *times) *plan.TaskContext {
 	src := s.plan.Sources[s.sourceAt[r.Source]]
 	tc := s.taskContext(j, before, 0)
-	tc.Partition, tc.OnBad, tc.Out = r.Partition, src.OnBad, s.newDeltas()
+	tc.Partition, tc.OnBad, tc.Out = r.Partition, src.OnBad, s.newDeltas(r.Source)
 	if src.Time != nil {
 		if tc.Future = src.Time.Future; tc.Future == 0 {
 			tc.Future = plan.DefaultFuture

@@ -13,8 +13,9 @@ import (
 type stateOutput struct {
 	// tasks are in task order: the source tasks as the batch's ranges, then each later stage by shard.
 	tasks []task
+	times *times // as the batch leaves them
 	writes
-	timers rowWriter        // changes to _timers; nil if there are none
+	timers rowLog           // changes to _timers
 	wakes  map[string]int64 // see carry.wakes
 	// expiredRejected are the keys that the batch deletes from _rejected.
 	expiredRejected [][]byte
@@ -24,7 +25,7 @@ type stateOutput struct {
 // stateStage runs the plan's exchanges and persists in order, each over the output of all tasks before it, and
 // assembles the result. The previous batch has finished its own state stage.
 func (s *stages) stateStage(ctx context.Context, j *job, prior past, read sourceOutput) (*result, error) {
-	out := &stateOutput{tasks: read.tasks, writes: writes{overlays: overlays{}}}
+	out := &stateOutput{tasks: read.tasks, times: read.times, writes: writes{overlays: overlays{}}}
 	out.spans = make([]span, len(s.plan.Exchanges)+len(s.plan.Persists))
 	stage, began := 0, s.cfg.Now()
 	advance := func(sp *span, tasks []task, err error) error {
@@ -103,6 +104,7 @@ func (s *stages) runExchange(ctx context.Context, j *job, prior past, i int, out
 	}
 	if st := e.State; st != nil && st.Emit&plan.EmitCloses != 0 {
 		in.closing = closingWindows(st, j.clockOf(st, prior.times), prior.windows[st.Schema.Name], in.deltas)
+		in.closingSpans = closingSpans(in.closing, prior.windows[st.Schema.Name])
 	}
 	if e.Operator != nil {
 		if out.wakes == nil {
@@ -110,6 +112,7 @@ func (s *stages) runExchange(ctx context.Context, j *job, prior past, i int, out
 		}
 		name := e.State.Schema.Name
 		in.now = j.clockOf(e.State, prior.times)
+		in.horizon = runHorizon(j, in.now, j.clockOf(e.State, out.times))
 		if in.due, out.wakes[name], err = s.dueTimers(ctx, prior, name, in.now); err != nil {
 			return nil, err
 		}
@@ -128,7 +131,7 @@ func (s *stages) runExchange(ctx context.Context, j *job, prior past, i int, out
 			return nil, err
 		}
 	}
-	if e.Index != nil {
+	if in.index = in.state; e.Index != nil {
 		if in.index, err = s.viewOf(e.Index.Schema.Name, prior.overlays); err != nil {
 			return nil, err
 		}
@@ -214,10 +217,6 @@ func (out *stateOutput) collect(e *plan.Exchange, shards []shardOutput, n int) (
 func (out *stateOutput) collectState(st *plan.State, shards []shardOutput, n int) {
 	set := &state.WriteSet{State: st.Schema.Name, Shards: make([][]state.Write, n)}
 	d := digest(seedChange)
-	var values []map[string][]byte
-	if !st.Mergeable {
-		values = make([]map[string][]byte, n)
-	}
 	for i := range shards {
 		s := &shards[i]
 		if s.changes == 0 {
@@ -226,60 +225,65 @@ func (out *stateOutput) collectState(st *plan.State, shards []shardOutput, n int
 		set.Shards[s.shard] = s.writes
 		set.Writes += s.changes
 		d = d.word(uint64(s.shard)).word(uint64(s.changes)).word(s.digest.sum())
-		if values != nil {
-			values[s.shard] = s.values
-		}
 	}
 	if set.Writes == 0 {
 		return // windows only closed, or an operator changed nothing
 	}
 	set.Digest = d.sum()
-	out.add(set)
-	if values != nil {
-		out.overlays[set.State] = &overlay{shards: values}
+	if st.Mergeable {
+		out.add(set)
+	} else {
+		out.addReadable(set)
 	}
 }
 
 // collectOperator collects an operator's timers and the rows of its output and index states.
 func (out *stateOutput) collectOperator(e *plan.Exchange, shards []shardOutput, n int) {
-	name := e.State.Schema.Name
-	var output rowWriter
+	out.collectTimers(e.State.Schema.Name, shards, n)
+	var output, index rowLog
 	for i := range shards {
-		for _, t := range shards[i].timers {
-			if out.timers == nil {
-				out.timers = newRowWriter(n)
-			}
-			if t.was != plan.NoWake {
-				out.timers.Delete(timerKey(name, t.was, t.key))
-			}
-			if t.now != plan.NoWake {
-				out.timers.Set(timerKey(name, t.now, t.key), nil)
-				out.wakes[name] = min(out.wakes[name], t.now)
-			}
-		}
 		for _, row := range shards[i].rows {
 			if e.Output == nil {
 				panic("exec: " + e.Name + " writes to an output that it doesn't have")
 			}
-			if output == nil {
-				output = newRowWriter(n)
-			}
-			output.put(row.key, row.value)
-			if row.expired {
+			if output.put(n, row.key, row.value); row.expired {
 				out.expire(e.Output.Schema.Name, row.key)
 			}
 		}
+		for _, node := range shards[i].nodes {
+			index.put(n, node.key, node.value)
+		}
 	}
 	if output != nil {
-		out.addReadable(e.Output.Schema.Name, output)
+		out.addReadable(output.writeSet(e.Output.Schema.Name))
 	}
-	if e.Index != nil {
-		index := newRowWriter(n)
-		for i := range shards {
-			for _, node := range shards[i].nodes {
-				index.put(node.key, node.value)
+	switch {
+	case index == nil:
+	case e.Index != nil:
+		out.addReadable(index.writeSet(e.Index.Schema.Name))
+	default:
+		out.include(index.writeSet(e.State.Schema.Name))
+	}
+}
+
+func (out *stateOutput) collectTimers(name string, shards []shardOutput, n int) {
+	var mem arena
+	lead, first := timersOf(name), out.wakes[name]
+	key := lead
+	put := func(wake int64, of, val []byte) {
+		key = appendTimer(key[:len(lead)], wake, of)
+		out.timers.put(n, mem.copy(key), val)
+	}
+	for i := range shards {
+		for _, t := range shards[i].timers {
+			if t.was != plan.NoWake {
+				put(t.was, t.key, nil)
+			}
+			if t.now != plan.NoWake {
+				put(t.now, t.key, []byte{})
+				first = min(first, t.now)
 			}
 		}
-		out.addReadable(e.Index.Schema.Name, index)
 	}
+	out.wakes[name] = first
 }

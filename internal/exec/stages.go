@@ -26,7 +26,8 @@ type stages struct {
 	taskSlots, shardSlots slots
 	sourceSlots           []slots // by source; nil unless the source limits its parallelism
 	tasks                 []pool[plan.Task]
-	deltas                pool[[]*plan.Deltas]
+	// deltas has a pool for each source and stage, by name. In a shared one, each buffer would grow to the needs of all.
+	deltas map[string]*pool[[]*plan.Deltas]
 
 	// The determinism check changes the schedule with these.
 	order  func(n int) []int // the order in which n ranges or shards start; nil is ascending
@@ -43,8 +44,16 @@ func newStages(e *env, input rangeReader, ex exchange.Exchange, procs int) *stag
 		env: e, input: input, exchange: ex, notices: e.cfg.Notices, procs: procs,
 		taskSlots: make(slots, procs), shardSlots: make(slots, procs),
 		sourceSlots: make([]slots, len(e.plan.Sources)), tasks: make([]pool[plan.Task], len(e.plan.Sources)),
+		deltas: map[string]*pool[[]*plan.Deltas]{},
+	}
+	for _, x := range e.plan.Exchanges {
+		s.deltas[x.Name] = new(pool[[]*plan.Deltas])
+	}
+	for _, p := range e.plan.Persists {
+		s.deltas[p.Name] = new(pool[[]*plan.Deltas])
 	}
 	for i, src := range e.plan.Sources {
+		s.deltas[src.ID] = new(pool[[]*plan.Deltas])
 		if src.Parallel > 0 {
 			s.sourceSlots[i] = make(slots, src.Parallel)
 		}
@@ -130,9 +139,9 @@ func (s *stages) transfer(ctx context.Context, j *job, n int, tasks []task) (err
 	return err
 }
 
-// newDeltas returns an empty Deltas for each exchange.
-func (s *stages) newDeltas() []*plan.Deltas {
-	all, ok := s.deltas.get()
+// newDeltas returns an empty Deltas for each exchange, for a task of the named source or stage.
+func (s *stages) newDeltas(producer string) []*plan.Deltas {
+	all, ok := s.deltas[producer].get()
 	if !ok {
 		all = make([]*plan.Deltas, len(s.plan.Exchanges))
 		for i := range all {
@@ -154,7 +163,7 @@ func (s *stages) recycle(tasks []task) {
 			}
 		}
 		if t.buffers != nil {
-			s.deltas.put(t.buffers)
+			s.deltas[t.Partition.Source].put(t.buffers)
 		}
 	}
 }

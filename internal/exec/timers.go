@@ -32,8 +32,9 @@ const never = math.MaxInt64
 
 func timersOf(name string) []byte { return value.AppendKeyString(nil, name) }
 
-func timerKey(name string, wake int64, key []byte) []byte {
-	return value.AppendKeyBytes(value.AppendKeyTime(timersOf(name), wake), key)
+// appendTimer appends what follows timersOf in the key of a timer's row.
+func appendTimer(dst []byte, wake int64, key []byte) []byte {
+	return value.AppendKeyBytes(value.AppendKeyTime(dst, wake), key)
 }
 
 // decodeTimer reads what follows timersOf in a row's key.
@@ -49,77 +50,78 @@ func decodeTimer(b []byte) (wake int64, key []byte, err error) {
 		fmt.Errorf("state %s, key %x: it is no timer", TimersState, b), remedyRestore)
 }
 
-// timerOf reads a key that this process has made, or that dueTimers has read already.
-func timerOf(b []byte) (wake int64, key []byte) {
-	wake, key, err := decodeTimer(b)
-	if err != nil {
-		panic("exec: " + err.Error())
-	}
-	return wake, key
-}
-
 // dueTimers returns, by shard, the sorted keys of an operator's state whose timers fire at time now, and a hint for the
 // next timer after those.
 func (e *env) dueTimers(ctx context.Context, prior past, name string, now int64) (byShard [][][]byte, next int64, _ error) {
+	lead := timersOf(name)
+	from, end := lead, enc.PrefixEnd(lead)
 	if first, known := prior.wakes[name]; known && first > now {
 		return nil, first, nil
+	} else if known { // the scan need not step over the tombstones of earlier timers
+		from = value.AppendKeyTime(slices.Clone(lead), first)
 	}
-	due := map[string]struct{}{}
-	lead := timersOf(name)
-	next = never
+	later := enc.PrefixEnd(value.AppendKeyTime(slices.Clone(lead), now))
 	snap, err := e.db().Snapshot()
 	if err != nil {
 		return nil, 0, err
 	}
 	defer snap.Close() //nolint:errcheck // it only reads
-	for row, err := range snap.Scan(ctx, TimersState, lead, enc.PrefixEnd(lead)) {
+
+	due := make([][]state.Write, e.shards) // by the shard of the timer's row
+	var first []byte                       // the earliest timer after now, which may have been deleted since
+	for row, err := range snap.Scan(ctx, TimersState, from, end) {
 		if err != nil {
 			return nil, 0, err
 		}
-		wake, _, err := decodeTimer(row.Key[len(lead):])
-		if err != nil {
-			return nil, 0, err
-		}
-		if wake > now {
-			next = wake
+		if bytes.Compare(row.Key, later) >= 0 {
+			first = row.Key
 			break
 		}
-		due[string(row.Key)] = struct{}{}
+		shard := state.ShardOf(row.Key, e.shards)
+		due[shard] = append(due[shard], state.Write{Op: state.Set, Key: row.Key})
 	}
 	for _, b := range slices.Backward(prior.overlays) { // the oldest first
-		o := b[TimersState]
-		if o == nil {
+		if b[TimersState] == nil {
 			continue
 		}
-		for _, m := range o.shards {
-			for k, v := range m { // order: a key is there once
-				if !bytes.HasPrefix([]byte(k), lead) {
-					continue
-				}
-				switch wake, _ := timerOf([]byte(k)[len(lead):]); {
-				case v == nil:
-					delete(due, k)
-				case wake > now:
-					next = min(next, wake)
-				default:
-					due[k] = struct{}{}
-				}
+		for shard, writes := range b[TimersState].shards {
+			due[shard] = applyWrites(due[shard], between(writes, from, later))
+			writes = between(writes, later, end)
+			i := slices.IndexFunc(writes, func(w state.Write) bool { return w.Op == state.Set })
+			if i >= 0 && (first == nil || bytes.Compare(writes[i].Key, first) < 0) {
+				first = writes[i].Key
 			}
 		}
 	}
-	if len(due) == 0 {
-		return nil, next, nil
+	if next = never; first != nil {
+		if next, _, err = decodeTimer(first[len(lead):]); err != nil {
+			return nil, 0, err
+		}
 	}
-	byShard = make([][][]byte, e.shards)
-	for k := range due { // order: sorted below
-		_, key := timerOf([]byte(k)[len(lead):])
-		shard := state.ShardOf(key, e.shards)
-		byShard[shard] = append(byShard[shard], key)
+	byShard, err = keysOfTimers(due, len(lead))
+	return byShard, next, err
+}
+
+// keysOfTimers returns the sorted keys that the rows of timers name, by shard; nil if there are none. lead is the length
+// of timersOf.
+func keysOfTimers(timers [][]state.Write, lead int) (byShard [][][]byte, _ error) {
+	for _, rows := range timers {
+		for _, row := range rows {
+			_, key, err := decodeTimer(row.Key[lead:])
+			if err != nil {
+				return nil, err
+			}
+			if byShard == nil {
+				byShard = make([][][]byte, len(timers))
+			}
+			shard := state.ShardOf(key, len(timers))
+			byShard[shard] = append(byShard[shard], key)
+		}
 	}
 	for _, keys := range byShard {
 		slices.SortFunc(keys, bytes.Compare)
 	}
-	return byShard, next, nil
+	return byShard, nil
 }
 
 // firstTimer is the earliest committed timer of an operator's state.

@@ -124,7 +124,7 @@ func (p *program) assembleWindows(res *result, before carry) {
 			set.DropWindows = drop
 			if !st.Mergeable {
 				if res.overlays[name] == nil {
-					res.overlays[name] = &overlay{shards: make([]map[string][]byte, p.shards)}
+					res.overlays[name] = &overlay{shards: make([][]state.Write, p.shards)}
 				}
 				res.overlays[name].dropped = drop
 			}

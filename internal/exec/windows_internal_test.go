@@ -26,7 +26,7 @@ func FuzzWindow(f *testing.F) {
 
 // FuzzTimer: a key that is taken for a timer is the one that is written for it.
 func FuzzTimer(f *testing.F) {
-	f.Add(timerKey("s", 60e9, []byte("k"))[len(timersOf("s")):])
+	f.Add(appendTimer(nil, 60e9, []byte("k")))
 	f.Add(value.AppendKey(nil, value.IntOf(1)))
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -34,7 +34,7 @@ func FuzzTimer(f *testing.F) {
 		if err != nil {
 			return
 		}
-		again, k, err := decodeTimer(timerKey("s", wake, key)[len(timersOf("s")):])
+		again, k, err := decodeTimer(appendTimer(nil, wake, key))
 		if err != nil || again != wake || !bytes.Equal(k, key) {
 			t.Errorf("%x came back as %d, %x, %v", b, again, k, err)
 		}

@@ -30,22 +30,62 @@ type Join struct {
 	// Alone emits, by side, the rows that have no match.
 	Alone [2]bool
 
-	kept  []joinRow // that waited before the batch
-	fresh []joinRow // of the batch
-	val   []byte
-	row   []byte
+	kept   []joinRow // that waited before the batch
+	fresh  []joinRow // of the batch
+	merged []joinRow
+	// waited and arrived point into kept and fresh, by side. arrived has only the rows that have been processed.
+	waited, arrived [2]partners
+	nodes           nodes
+	val, row        []byte
 }
+
+// Packable implements plan.Packable.
+func (*Join) Packable() {}
 
 // joinRow is a row of one side.
 type joinRow struct {
 	time int64
 	wire []byte
 	side int
-	met  bool // it has met a partner; noted for sides of which the others are handed on
+	met  bool // it has a match; noted only for sides whose unmatched rows are emitted
+
+	storedMet bool   // as the tree has it
+	stored    []byte // its key in the tree of its side; nil if it is in none
+}
+
+// unmatched reports whether a row will be emitted alone unless a match arrives.
+func (o *Join) unmatched(r *joinRow) bool { return o.Alone[r.side] && !r.met }
+
+// partners are rows of one side, in order.
+type partners struct {
+	rows []*joinRow
+	// The fresh rows of the other side have passed the rows before first. Those before marked are noted as matched.
+	first, marked int
+}
+
+func (p *partners) reset() { *p = partners{rows: p.rows[:0]} }
+
+// within returns the rows with from <= time <= to. Neither bound may be lower than in the previous call. If all is
+// false, it leaves out the rows that an earlier call has returned. found reports whether there is any.
+func (p *partners) within(from, to int64, all bool) (rows []*joinRow, found bool) {
+	for p.first < len(p.rows) && p.rows[p.first].time < from {
+		p.first++
+	}
+	start := max(p.first, p.marked)
+	for p.marked = start; p.marked < len(p.rows) && p.rows[p.marked].time <= to; {
+		p.marked++
+	}
+	if all {
+		start = p.first
+	}
+	return p.rows[start:p.marked], p.first < p.marked
 }
 
 func (r *joinRow) compare(s *joinRow) int {
-	return cmp.Or(cmp.Compare(r.time, s.time), bytes.Compare(r.wire, s.wire), cmp.Compare(r.side, s.side))
+	if r.time != s.time {
+		return cmp.Compare(r.time, s.time)
+	}
+	return cmp.Or(bytes.Compare(r.wire, s.wire), cmp.Compare(r.side, s.side))
 }
 
 // AppendJoinDelta appends a row of a side, 0 or 1, as Join takes it.
@@ -87,11 +127,11 @@ func ReadJoined(b []byte) (j Joined, err error) {
 	return j, r.err
 }
 
+// corrupt is the error for a stored value that does not decode.
+func corrupt(err error) error { return fmt.Errorf("what is kept of it: %w", err) }
+
 // Key is part of plan.Operator.
-func (o *Join) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) ([]byte, bool, error) {
-	if err := o.load(old); err != nil {
-		return nil, false, fmt.Errorf("what is kept of it: %w", err)
-	}
+func (o *Join) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]byte, bool, error) {
 	o.fresh = o.fresh[:0]
 	for _, b := range deltas {
 		r := reader{b: b}
@@ -102,70 +142,89 @@ func (o *Join) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) ([]byte, 
 		o.fresh = append(o.fresh, f)
 	}
 	slices.SortFunc(o.fresh, func(a, b joinRow) int { return a.compare(&b) })
-	for i := range o.fresh {
-		if err := o.meet(c, i); err != nil {
-			return nil, false, err
-		}
+	if inTrees(old) || len(old) > maxJoinValue && mayUseTrees(c) {
+		return o.keyInTrees(c, key, old)
 	}
-	o.merge()
-	waiting := o.kept[:0]
-	for _, r := range o.kept {
-		j := Joined{Time: o.deadline(r.side, r.time)}
-		if j.Time >= c.Now {
-			waiting = append(waiting, r)
-		} else if o.Alone[r.side] && !r.met {
-			j.Has[r.side], j.Rows[r.side] = true, r.wire
-			if err := o.send(c, &j); err != nil {
-				return nil, false, err
-			}
-		}
+	if err := o.load(old); err != nil {
+		return nil, false, corrupt(err)
 	}
-	if len(waiting) == 0 {
-		return nil, false, nil
+	waiting, err := o.process(c, func(*joinRow) {})
+	if err != nil || len(waiting) == 0 {
+		return nil, false, err
 	}
 	o.val = o.store(o.val[:0], waiting)
 	return o.val, true, nil
 }
 
-// meet brings a fresh row together with all that are there before it.
-func (o *Join) meet(c *plan.KeyContext, at int) error {
-	r := &o.fresh[at]
-	first, last := o.reach(r.side, r.time)
-	from := func(rows []joinRow) int {
-		i, _ := slices.BinarySearchFunc(rows, first, func(s joinRow, t int64) int {
-			if s.time < t {
-				return -1
+// process matches the fresh rows and emits the results. It returns the rows that still wait, in order, and calls drop
+// with the others.
+func (o *Join) process(c *plan.KeyContext, drop func(*joinRow)) (waiting []joinRow, _ error) {
+	if err := o.match(c); err != nil {
+		return nil, err
+	}
+	all := o.merge()
+	waiting = all[:0]
+	lastSide, lastTime := -1, int64(0)
+	for i := range all {
+		r := &all[i]
+		// Without pairs, a matched row is needed only as a match for the other side, and then one for each time suffices.
+		repeats := r.side == lastSide && r.time == lastTime
+		needless := !o.Pairs && (r.met && !o.Alone[1-r.side] || !o.Alone[r.side] && repeats)
+		lastSide, lastTime = r.side, r.time
+		deadline := o.deadline(r.side, r.time)
+		if !needless && deadline >= c.Now {
+			waiting = append(waiting, *r)
+			continue
+		}
+		if drop(r); o.unmatched(r) {
+			j := Joined{Time: deadline}
+			j.Has[r.side], j.Rows[r.side] = true, r.wire
+			if err := o.send(c, &j); err != nil {
+				return nil, err
 			}
-			return 1
-		})
-		return i
-	}
-	kept, fresh := o.kept[from(o.kept):], o.fresh[:at]
-	fresh = fresh[from(fresh):]
-	for {
-		var s *joinRow
-		switch {
-		case len(kept) > 0 && (len(fresh) == 0 || kept[0].compare(&fresh[0]) <= 0):
-			s, kept = &kept[0], kept[1:]
-		case len(fresh) > 0:
-			s, fresh = &fresh[0], fresh[1:]
-		}
-		if s == nil || s.time > last {
-			return nil
-		}
-		if s.side == r.side {
-			continue
-		}
-		r.met, s.met = r.met || o.Alone[r.side], s.met || o.Alone[s.side]
-		if !o.Pairs {
-			continue
-		}
-		j := Joined{Has: [2]bool{true, true}, Time: max(r.time, s.time)}
-		j.Rows[r.side], j.Rows[s.side] = r.wire, s.wire
-		if err := o.send(c, &j); err != nil {
-			return err
 		}
 	}
+	return waiting, nil
+}
+
+// match brings each fresh row together with the kept rows and the fresh ones before it.
+func (o *Join) match(c *plan.KeyContext) error {
+	if len(o.fresh) == 0 {
+		return nil
+	}
+	for side := range o.waited {
+		o.waited[side].reset()
+		o.arrived[side].reset()
+	}
+	for i := range o.kept {
+		p := &o.waited[o.kept[i].side]
+		p.rows = append(p.rows, &o.kept[i])
+	}
+	for i := range o.fresh {
+		r := &o.fresh[i]
+		from, to := o.reach(r.side, r.time)
+		kept, anyKept := o.waited[1-r.side].within(from, to, o.Pairs)
+		fresh, anyFresh := o.arrived[1-r.side].within(from, to, o.Pairs)
+		r.met = o.Alone[r.side] && (anyKept || anyFresh)
+		o.arrived[r.side].rows = append(o.arrived[r.side].rows, r)
+		for len(kept)+len(fresh) > 0 {
+			var s *joinRow
+			if len(fresh) == 0 || len(kept) > 0 && kept[0].compare(fresh[0]) <= 0 {
+				s, kept = kept[0], kept[1:]
+			} else {
+				s, fresh = fresh[0], fresh[1:]
+			}
+			if s.met = s.met || o.Alone[s.side]; !o.Pairs {
+				continue
+			}
+			j := Joined{Has: [2]bool{true, true}, Time: max(r.time, s.time)}
+			j.Rows[r.side], j.Rows[s.side] = r.wire, s.wire
+			if err := o.send(c, &j); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 func (o *Join) send(c *plan.KeyContext, j *Joined) error {
@@ -173,30 +232,32 @@ func (o *Join) send(c *plan.KeyContext, j *Joined) error {
 	return c.Emit(o.row)
 }
 
-// merge makes the fresh rows kept ones. Without pairs two kinds aren't needed any more: rows that have met another, unless rows of the
-// other side may be handed on, too; and all but one of those of one time that can only be met.
-func (o *Join) merge() {
-	o.kept = append(o.kept, o.fresh...)
-	slices.SortStableFunc(o.kept, func(a, b joinRow) int { return a.compare(&b) })
-	if o.Pairs {
-		return
+// merge returns the kept and the fresh rows in order.
+func (o *Join) merge() []joinRow {
+	kept, fresh := o.kept, o.fresh
+	if len(kept) == 0 {
+		return fresh
 	}
-	n := 0
-	for i, r := range o.kept {
-		if r.met && !o.Alone[1-r.side] {
-			continue
+	o.merged = o.merged[:0]
+	for len(kept) > 0 && len(fresh) > 0 {
+		if kept[0].compare(&fresh[0]) <= 0 {
+			o.merged, kept = append(o.merged, kept[0]), kept[1:]
+		} else {
+			o.merged, fresh = append(o.merged, fresh[0]), fresh[1:]
 		}
-		if !o.Alone[r.side] && i > 0 && o.kept[i-1].side == r.side && o.kept[i-1].time == r.time {
-			continue
-		}
-		o.kept[n] = r
-		n++
 	}
-	o.kept = o.kept[:n]
+	o.merged = append(append(o.merged, kept...), fresh...)
+	return o.merged
 }
 
 // Wake is part of plan.Operator.
 func (o *Join) Wake(val []byte) int64 {
+	if inTrees(val) {
+		if h, err := readTreeHead(val); err == nil && h.wake != math.MaxInt64 {
+			return h.wake
+		}
+		return plan.NoWake
+	}
 	r := reader{b: val}
 	end := int64(math.MaxInt64)
 	for len(r.b) > 0 {
@@ -217,14 +278,17 @@ func (o *Join) Wake(val []byte) int64 {
 // A key's value is its rows, in order: the side, and joinMet if it has met another, as a byte; the time (varint); the rest with its length.
 const joinMet = 2
 
+func (r *joinRow) flags() byte {
+	if r.met {
+		return byte(r.side) | joinMet
+	}
+	return byte(r.side)
+}
+
 func (o *Join) store(dst []byte, rows []joinRow) []byte {
 	for i := range rows {
 		r := &rows[i]
-		flags := byte(r.side)
-		if r.met {
-			flags |= joinMet
-		}
-		dst = appendSized(binary.AppendVarint(append(dst, flags), r.time), r.wire)
+		dst = appendSized(binary.AppendVarint(append(dst, r.flags()), r.time), r.wire)
 	}
 	return dst
 }

@@ -1,12 +1,13 @@
 package windowop
 
 import (
-	"cmp"
 	"encoding/binary"
 	"fmt"
 	"math"
 	"slices"
+	"sort"
 
+	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -28,6 +29,9 @@ type Session struct {
 
 	open   []session
 	closed []span
+	root   []byte // of the tree of further closed sessions; nil if there is none
+	lastID uint64 // of its nodes
+	nodes  nodes
 	was    []session // the open ones before the batch
 	late   []Delta
 	val    []byte
@@ -38,9 +42,11 @@ type Session struct {
 
 // session is an open session.
 type session struct {
-	start, end int64
-	delta      []byte // its values' deltas, merged
-	changed    bool
+	span
+	delta []byte // its values' deltas, merged
+	// parts, if not nil, stand for delta: they are merged at once, so that a list is not copied for each value.
+	parts   [][]byte
+	changed bool
 }
 
 type span struct{ start, end int64 }
@@ -58,7 +64,7 @@ func plus(a, b int64) int64 {
 // Key is part of plan.Operator.
 func (o *Session) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]byte, bool, error) {
 	if err := o.load(old); err != nil {
-		return nil, false, fmt.Errorf("what is kept of it: %w", err)
+		return nil, false, corrupt(err)
 	}
 	o.was = append(o.was[:0], o.open...)
 	o.late = o.late[:0]
@@ -100,9 +106,7 @@ func (o *Session) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]b
 
 // touched returns which open sessions a value at t would become part of.
 func (o *Session) touched(t int64) (from, to int) {
-	for from < len(o.open) && o.open[from].end <= t {
-		from++
-	}
+	from = sort.Search(len(o.open), func(i int) bool { return o.open[i].end > t })
 	to = from
 	for to < len(o.open) && o.open[to].start < o.alone(t) {
 		to++
@@ -113,25 +117,31 @@ func (o *Session) touched(t int64) (from, to int) {
 // take makes a value part of a session.
 func (o *Session) take(d *Delta) error {
 	from, to := o.touched(d.Time)
-	s := session{start: d.Time, end: o.alone(d.Time), delta: d.Cells, changed: true}
+	s := session{span: span{d.Time, o.alone(d.Time)}, delta: d.Cells, changed: true}
 	if from < to {
 		s.start, s.end = min(s.start, o.open[from].start), max(s.end, o.open[to-1].end)
-		all := o.open[from].delta
+		if s.parts = o.open[from].parts; s.parts == nil {
+			s.parts = append(make([][]byte, 0, 4), o.open[from].delta)
+		}
 		for i := from + 1; i < to; i++ {
-			merged, err := o.Merge(nil, all, o.open[i].delta)
-			if err != nil {
+			if err := o.settle(&o.open[i]); err != nil {
 				return err
 			}
-			all = merged
+			s.parts = append(s.parts, o.open[i].delta)
 		}
-		merged, err := o.Merge(nil, all, d.Cells)
-		if err != nil {
-			return err
-		}
-		s.delta = merged
+		s.parts = append(s.parts, d.Cells)
 	}
 	o.open = slices.Replace(o.open, from, to, s)
 	return nil
+}
+
+// settle merges the parts of a session into its delta.
+func (o *Session) settle(s *session) (err error) {
+	if s.parts != nil {
+		s.delta, err = agg.MergeAll(o.Merge, s.parts)
+		s.parts = nil
+	}
+	return err
 }
 
 func (o *Session) turnAway(c *plan.KeyContext, d *Delta) error {
@@ -157,7 +167,7 @@ func (o *Session) turnAway(c *plan.KeyContext, d *Delta) error {
 // write brings the output in line with the sessions, hands rows on, and closes and forgets sessions.
 func (o *Session) write(c *plan.KeyContext, key []byte) error {
 	for _, w := range o.was {
-		if !slices.ContainsFunc(o.open, func(s session) bool { return s.start == w.start && s.end == w.end }) {
+		if i, _ := o.touched(w.start); i == len(o.open) || o.open[i].span != w.span {
 			o.key = sessionKey(o.key[:0], w.start, w.end, key)
 			c.Delete(o.key)
 			if o.Emit&plan.EmitDeletes != 0 {
@@ -195,24 +205,17 @@ func (o *Session) write(c *plan.KeyContext, key []byte) error {
 		if err := o.send(c, Final, plan.EmitCloses, s); err != nil {
 			return err
 		}
-		o.closed = append(o.closed, span{s.start, s.end})
+		o.closed = append(o.closed, s.span)
 	}
 	o.open = open
-	slices.SortFunc(o.closed, func(a, b span) int {
-		return cmp.Or(cmp.Compare(a.end, b.end), cmp.Compare(a.start, b.start))
-	})
-	n := 0
-	for n < len(o.closed) && plus(o.closed[n].end, o.Retention) <= c.Now {
-		o.key = sessionKey(o.key[:0], o.closed[n].start, o.closed[n].end, key)
-		c.Expire(o.key)
-		n++
-	}
-	o.closed = slices.Compact(o.closed[n:])
-	return nil
+	return o.expire(c, key)
 }
 
 // total puts the session's value into o.cells.
 func (o *Session) total(s *session) (err error) {
+	if err := o.settle(s); err != nil {
+		return err
+	}
 	o.cells, err = o.Update(o.cells[:0], nil, s.delta)
 	return err
 }
@@ -245,7 +248,8 @@ func (o *Session) Wake(val []byte) int64 {
 }
 
 // A key's value: the number of open sessions, of each its start and end (varints) and its delta with its length; the
-// number of closed ones, of each start and end, by end.
+// number of closed ones, of each start and end, by end. If there is a tree of further closed ones, its highest node
+// number and its root follow.
 
 func (o *Session) store(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(o.open)))
@@ -258,20 +262,26 @@ func (o *Session) store(dst []byte) []byte {
 	for _, s := range o.closed {
 		dst = binary.AppendVarint(binary.AppendVarint(dst, s.start), s.end)
 	}
+	if o.root != nil {
+		dst = appendSized(binary.AppendUvarint(dst, o.lastID), o.root)
+	}
 	return dst
 }
 
 func (o *Session) load(b []byte) error {
-	o.open, o.closed = o.open[:0], o.closed[:0]
+	o.open, o.closed, o.root, o.lastID = o.open[:0], o.closed[:0], nil, 0
 	if b == nil {
 		return nil
 	}
 	r := reader{b: b}
 	for range r.count() {
-		o.open = append(o.open, session{start: r.varint(), end: r.varint(), delta: r.sized()})
+		o.open = append(o.open, session{span: span{r.varint(), r.varint()}, delta: r.sized()})
 	}
 	for range r.count() {
 		o.closed = append(o.closed, span{r.varint(), r.varint()})
+	}
+	if len(r.b) > 0 && len(o.closed) == 1 {
+		o.lastID, o.root = r.uvarint(), r.sized()
 	}
 	if len(r.b) > 0 && r.err == nil {
 		return fmt.Errorf("%d bytes follow it", len(r.b))

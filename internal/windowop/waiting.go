@@ -7,7 +7,9 @@ func (o *Session) WaitsWith() string { return "session" }
 
 // Waits implements plan.Waiting.
 func (o *Session) Waits(val []byte) (count, until int64, err error) {
-	until = math.MinInt64
+	if until = math.MinInt64; isNode(val) {
+		return 0, until, nil
+	}
 	err = o.load(val)
 	for _, s := range o.open {
 		count, until = count+1, max(until, s.end)
@@ -25,10 +27,16 @@ func (o *Join) WaitsWith() string {
 
 // Waits implements plan.Waiting.
 func (o *Join) Waits(val []byte) (count, until int64, err error) {
-	until = math.MinInt64
+	switch until = math.MinInt64; {
+	case isNode(val):
+		return 0, until, nil
+	case inTrees(val):
+		h, err := readTreeHead(val)
+		return h.unmatched, h.until, err
+	}
 	err = o.load(val)
 	for _, r := range o.kept {
-		if o.Alone[r.side] && !r.met {
+		if o.unmatched(&r) {
 			count, until = count+1, max(until, plus(o.deadline(r.side, r.time), 1))
 		}
 	}

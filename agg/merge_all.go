@@ -1,0 +1,94 @@
+package agg
+
+import (
+	"encoding/binary"
+	"slices"
+)
+
+// mergeRows appends what Merge makes of the rows from first to last. It copies the values of collect once, not once for
+// each row. ok is false if the rows have no such cell or if Merge would fail; dst is worth nothing then.
+func mergeRows(dst []byte, rows [][]byte) (_ []byte, ok bool) {
+	if len(rows) == 0 || !hasCollect(rows[0]) {
+		return dst, false
+	}
+	rows = slices.Clone(rows)
+	for len(rows[0]) > 0 {
+		t := tag(rows[0][0])
+		for i, row := range rows {
+			if len(row) == 0 || tag(row[0]) != t {
+				return dst, false
+			}
+			rows[i] = row[1:]
+		}
+		var err error
+		if dst = append(dst, byte(t)); t == tagCollect {
+			dst, err = concatenate(dst, rows)
+		} else {
+			dst, err = foldCell(dst, t, rows)
+		}
+		if err != nil {
+			return dst, false
+		}
+	}
+	return dst, !slices.ContainsFunc(rows, func(rest []byte) bool { return len(rest) > 0 })
+}
+
+func hasCollect(cells []byte) bool {
+	for len(cells) > 0 && tag(cells[0]) != tagCollect {
+		var err error
+		if cells, err = skip(tag(cells[0]), cells[1:]); err != nil {
+			return false
+		}
+	}
+	return len(cells) > 0
+}
+
+// concatenate appends the combination of the lists that lead the rows, and removes these from the rows.
+func concatenate(dst []byte, rows [][]byte) ([]byte, error) {
+	var count uint64
+	var all []byte
+	for i := range rows {
+		n, items, rest, err := readList(tagCollect, rows[i])
+		if err != nil {
+			return dst, err
+		}
+		count, all, rows[i] = count+uint64(n), append(all, items...), rest
+	}
+	return append(binary.AppendUvarint(dst, count), all...), nil
+}
+
+// foldCell is concatenate for any other kind of cell.
+func foldCell(dst []byte, t tag, rows [][]byte) ([]byte, error) {
+	rest, err := skip(t, rows[0])
+	if err != nil {
+		return dst, err
+	}
+	acc, spare := slices.Clone(rows[0][:len(rows[0])-len(rest)]), []byte(nil)
+	rows[0] = rest
+	for i := 1; i < len(rows); i++ {
+		if spare, _, rows[i], err = mergeCell(spare[:0], t, acc, rows[i]); err != nil {
+			return dst, err
+		}
+		acc, spare = spare, acc
+	}
+	return append(dst, acc...), nil
+}
+
+// MergeAll returns the combination of one or more rows of cells, from first to last, by merge, which is Merge or the
+// Merge of the rows' Aggregation. Its cost follows the size of the rows, even with collect. It may return rows[0].
+func MergeAll(merge func(dst, a, b []byte) ([]byte, error), rows [][]byte) (_ []byte, err error) {
+	if len(rows) > 2 {
+		if all, ok := mergeRows(nil, rows); ok {
+			return all, nil
+		}
+	}
+	all := rows[0]
+	var buffers [2][]byte
+	for i, row := range rows[1:] {
+		if all, err = merge(buffers[i%2][:0], all, row); err != nil {
+			return nil, err
+		}
+		buffers[i%2] = all
+	}
+	return all, nil
+}
