@@ -10,6 +10,7 @@ import (
 
 // boundHeap sets the garbage collector's limit for a memory limit in bytes, unless GOMEMLIMIT sets it.
 func boundHeap(limit int64) {
+	limitHeadroom()
 	if limit > 0 && os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(exec.HeapLimit(limit))
 	}
