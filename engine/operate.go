@@ -2,8 +2,8 @@ package engine
 
 import "github.com/tridentd/tridentd/internal/run"
 
-// Pause keeps new batches from beginning, and returns at once. The batches in flight still commit: the pause is complete
-// when Status lists none. The run keeps its lock and answers reads. A restart ends the pause.
+// Pause keeps new batches from beginning, and returns at once. The batches in flight still commit: the pause is
+// complete when Status lists none. The run keeps its lock and answers reads. A restart ends the pause.
 func (h *Handle) Pause() { h.run.Pause() }
 
 // Resume ends a pause.

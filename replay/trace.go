@@ -30,11 +30,13 @@ type Traced struct {
 
 // Trace calls yield, in txid order, for each batch up to o.To that changed the row with an encoded key.
 //
-// It reads the kept changes if the ledger has them, and otherwise replays from the last copy of the store before o.From.
-// It may therefore begin before o.From. It begins later if the ledger was trimmed, or the pipeline changed, after
-// o.From. o.Savepoint should restore the newest savepoint in its range. After an error the result says how far Trace
-// came.
-func Trace(ctx context.Context, p *engine.Pipeline, o Options, name string, key []byte, yield func(RowStep)) (_ Traced, err error) {
+// It reads the kept changes if the ledger has them, and otherwise replays from the last copy of the store before
+// o.From. It may therefore begin before o.From. It begins later if the ledger was trimmed, or the pipeline changed,
+// after o.From. o.Savepoint should restore the newest savepoint in its range. After an error the result says how far
+// Trace came.
+func Trace(
+	ctx context.Context, p *engine.Pipeline, o Options, name string, key []byte, yield func(RowStep),
+) (_ Traced, err error) {
 	r, err := newRun(p, o)
 	if err == nil {
 		err = r.followStore(ctx)
@@ -100,6 +102,9 @@ func (t *tracer) trace(ctx context.Context) (err error) {
 		return err
 	}
 	t.From, t.To = t.base+1, t.base
+	if t.base == t.o.To {
+		return nil
+	}
 	if t.Kept, err = t.readKept(ctx); t.Kept || err != nil {
 		return err
 	}
@@ -117,7 +122,7 @@ func (t *tracer) trace(ctx context.Context) (err error) {
 }
 
 // beginNear restores the last base snapshot or savepoint before Options.From. If the replay can start neither there nor
-// at the first batch, it restores the first base snapshot after that.
+// at the first batch, it restores a later one.
 func (t *tracer) beginNear(ctx context.Context) error {
 	s, err := t.stretch(ctx, t.o.To, true)
 	if err != nil {
@@ -143,6 +148,9 @@ func (t *tracer) beginNear(ctx context.Context) error {
 		return nil
 	case len(bases) > 0:
 		return t.beginAt(ctx, bases[0])
+	}
+	if ok, err := t.beginAtSavepoint(ctx, t.o.From, t.o.To); ok || err != nil {
+		return err
 	}
 	return t.noBeginning()
 }

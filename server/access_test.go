@@ -380,3 +380,18 @@ func TestConnectRefusesUnsafeAddresses(t *testing.T) {
 		}
 	}
 }
+
+// unpausable fails if it is paused.
+type unpausable struct {
+	*fakeBackend
+	Operator
+}
+
+func TestAStandbyRefusesToPause(t *testing.T) {
+	b := unpausable{fakeBackend: newBackend()}
+	b.status.Store(&Status{Role: "standby"})
+	s := start(t, Config{Backend: b, Listen: ListenOff, Access: withTokens(t)})
+	if w := ask(s, "POST /api/v1/pause", token(operatorToken)...); !strings.Contains(w.Body.String(), "pause the leader") {
+		t.Errorf("%d %s", w.Code, w.Body)
+	}
+}

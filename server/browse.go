@@ -175,8 +175,8 @@ func (c *csvRows) Row(values []value.Value) error {
 
 func (c *csvRows) fail(error) { c.abort() }
 
-// AppendCSV appends an RFC 4180 record. Null is an empty field, and an empty string is "". Unless raw is set, text that a
-// spreadsheet would run as a formula gets a leading apostrophe.
+// AppendCSV appends an RFC 4180 record. Null is an empty field, and an empty string is "". Unless raw is set, text that
+// a spreadsheet would run as a formula gets a leading apostrophe.
 func AppendCSV(b []byte, values []value.Value, raw bool) []byte {
 	for i, v := range values {
 		if i > 0 {

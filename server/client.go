@@ -69,7 +69,8 @@ func Connect(address, token string, config *tls.Config) (*Client, error) {
 		return nil, invalid(errors.New("the server's address is not a URL with only a scheme, a host and a path"),
 			"pass one such as https://orders.example.com:8642 or http://"+DefaultListen)
 	case token != "" && u.Scheme == "http" && !isLoopback(u.Hostname()):
-		return nil, invalid(fmt.Errorf("%s would receive the token unencrypted", u.Host), "use https, or forward a local port")
+		return nil, invalid(fmt.Errorf("%s would receive the token unencrypted", u.Host),
+			"use https, or forward a local port")
 	}
 	c := &Client{base: u.Scheme + "://" + u.Host + strings.TrimSuffix(u.EscapedPath(), "/"), token: token}
 	c.use(&http.Transport{
@@ -243,7 +244,11 @@ func (c *Client) send(req *http.Request) (*http.Response, error) {
 	body, err := io.ReadAll(io.LimitReader(resp.Body, most))
 	var f failure
 	if err != nil || json.Unmarshal(body, &f) != nil || f.Error == nil {
-		return nil, fmt.Errorf("server: %s %s: %s", req.Method, req.URL.RequestURI(), resp.Status)
+		status := resp.Status
+		if strings.Contains(string(body), "to an HTTPS server") { // the reply of package net/http
+			status += " (the server expects https)"
+		}
+		return nil, fmt.Errorf("server: %s %s: %s", req.Method, req.URL.RequestURI(), status)
 	}
 	if resp.StatusCode == http.StatusNotFound {
 		return nil, NotFound(f.Error.Err())

@@ -27,8 +27,8 @@ const (
 	defaultPortTries = 100
 )
 
-// Limits of a listener and its connections. A client that reads nothing for writeTimeout is cut off, because it may hold
-// a snapshot.
+// Limits of a listener and its connections. A client that reads nothing for writeTimeout is cut off, because it may
+// hold a snapshot.
 const (
 	headerTimeout = 5 * time.Second
 	readTimeout   = 10 * time.Second

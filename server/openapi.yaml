@@ -381,7 +381,7 @@ paths:
         default: {$ref: "#/components/responses/Error"}
   /api/v1/pause:
     post:
-      summary: Begin no further batch. Those in flight still commit. A restart ends the pause.
+      summary: Begin no further batch. Those in flight still commit. A restart ends the pause. A standby refuses.
       x-role: operator
       responses:
         "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Status"}}}}
@@ -877,7 +877,7 @@ components:
         txid: {type: integer, description: The last committed}
         current: {type: [array, "null"], description: The values at txid; null if there is no row}
         method: {enum: [changes, replay], description: Read from kept changes or recomputed from the input}
-        from_txid: {type: integer, description: The first batch examined}
+        from_txid: {type: integer, description: The first batch examined; above to_txid if there was none}
         to_txid: {type: integer, description: The last batch examined; below txid if the timeout ended the search}
         total: {type: integer, description: How many of these batches changed the row}
         changes:

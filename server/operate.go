@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"net/url"
 	"time"
@@ -61,6 +62,11 @@ type Verification struct {
 }
 
 func (s *Server) pause(o Operator, w http.ResponseWriter, r *http.Request) {
+	if s.backend.Status(r.Context()).Role == "standby" {
+		s.fail(w, batch.NewError(batch.Transient, batch.CodeUnavailable, "pause",
+			errors.New("this process is a standby"), "pause the leader"))
+		return
+	}
 	o.Pause()
 	s.status(w, r)
 }

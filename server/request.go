@@ -124,8 +124,8 @@ func endingWith(ctx, other context.Context) (context.Context, context.CancelFunc
 	}
 }
 
-// needs adapts a handler that needs a backend of type B. A process whose pipeline has failed to start has only the plain
-// Backend. Its answer has batch.CodeUnavailable, on which the commands read the data directory themselves.
+// needs adapts a handler that needs a backend of type B. A process whose pipeline has failed to start has only the
+// plain Backend. Its answer has batch.CodeUnavailable, on which the commands read the data directory themselves.
 func needs[B any](s *Server, handle func(B, http.ResponseWriter, *http.Request)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if b, ok := s.backend.(B); ok {

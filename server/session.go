@@ -11,9 +11,9 @@ import (
 	"time"
 )
 
-// A browser cannot add a header to a download link or an EventSource, so it exchanges its token for a cookie. The cookie
-// is an expiry time, signed with the token. It therefore needs no storage, works on every replica, and ends when the
-// token is removed. It authorizes only a reader's GET requests, which makes it useless for request forgery.
+// A browser cannot add a header to a download link or an EventSource, so it exchanges its token for a cookie. The
+// cookie is an expiry time, signed with the token. It therefore needs no storage, works on every replica, and ends when
+// the token is removed. It authorizes only a reader's GET requests, which makes it useless for request forgery.
 
 const sessionLifetime = 12 * time.Hour
 

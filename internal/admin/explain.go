@@ -31,10 +31,15 @@ func Explain(ctx context.Context, t *Target, q server.ExplainQuery) (x server.Ex
 	return x, err
 }
 
-func (h *history) explain(ctx context.Context, snap *pebblestate.Snapshot, q server.ExplainQuery) (x server.Explanation, _ error) {
+func (h *history) explain(
+	ctx context.Context, snap *pebblestate.Snapshot, q server.ExplainQuery,
+) (x server.Explanation, _ error) {
 	schema, err := query.Schema(snap, q.State)
 	if err != nil {
 		return x, server.NotFound(err)
+	}
+	if q.From > h.last {
+		return x, usage.Errorf("txid %d is not committed: the last is %d", q.From, h.last)
 	}
 	key, current, err := findRow(ctx, snap, schema, q)
 	if err != nil {
@@ -93,7 +98,9 @@ func (h *history) explain(ctx context.Context, snap *pebblestate.Snapshot, q ser
 
 // findRow returns the encoded key that q selects, and its value or nil. In a column of type any, a text can stand for
 // several values; the one that has a row is preferred.
-func findRow(ctx context.Context, snap *pebblestate.Snapshot, s state.Schema, q server.ExplainQuery) (key, value []byte, err error) {
+func findRow(
+	ctx context.Context, snap *pebblestate.Snapshot, s state.Schema, q server.ExplainQuery,
+) (key, value []byte, err error) {
 	keys := [][]byte{q.ID}
 	switch {
 	case len(q.ID) > 0 && len(q.Keys) > 0:
@@ -130,7 +137,9 @@ func valueCells(s state.Schema, key, value []byte) (server.Cells, error) {
 	return server.CellsOf(row[len(s.Key):]), nil
 }
 
-func (h *history) rowChange(ctx context.Context, schema state.Schema, key []byte, s replay.RowStep) (server.RowChange, error) {
+func (h *history) rowChange(
+	ctx context.Context, schema state.Schema, key []byte, s replay.RowStep,
+) (server.RowChange, error) {
 	c := server.RowChange{Txid: s.Txid, Op: "update"}
 	switch {
 	case s.Expired:

@@ -32,7 +32,9 @@ type keptState struct {
 
 // withKept calls f with snapshots in which one state is as of two txids, from <= to. It returns errNotKept without
 // calling f if that needs a replay.
-func (h *history) withKept(ctx context.Context, name string, from, to batch.Txid, f func(was, now *pebblestate.Snapshot) error) (err error) {
+func (h *history) withKept(
+	ctx context.Context, name string, from, to batch.Txid, f func(was, now *pebblestate.Snapshot) error,
+) (err error) {
 	current, ok, err := h.db.Plan(ctx)
 	if err != nil {
 		return err
@@ -50,7 +52,9 @@ func (h *history) withKept(ctx context.Context, name string, from, to batch.Txid
 	if k.at, err = h.base(ctx, from, dir); err != nil {
 		return err
 	}
-	k.db, err = pebblestate.Open(ctx, pebblestate.Options{Dir: dir, Pipeline: h.Plan.Name, Shards: h.db.Shards(), CreateIfMissing: true})
+	k.db, err = pebblestate.Open(ctx, pebblestate.Options{
+		Dir: dir, Pipeline: h.Plan.Name, Shards: h.db.Shards(), CreateIfMissing: true,
+	})
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"path/filepath"
+	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/console"
@@ -68,10 +69,12 @@ type ownStore struct{ h *engine.Handle }
 
 func (s ownStore) Checkpoint(ctx context.Context, dir string) (batch.Txid, error) {
 	txid, err := s.h.Checkpoint(ctx, dir)
-	if err != nil && batch.CodeOf(err) == batch.CodeUnavailable {
-		err = batch.NewError(batch.Transient, batch.CodeStoreInUse, "", errors.New(err.Error()), "")
+	if err == nil || batch.CodeOf(err) != batch.CodeUnavailable {
+		return txid, err
 	}
-	return txid, err
+	why := server.ErrorStatusOf(err, time.Time{})
+	why.Code = batch.CodeStoreInUse
+	return 0, why.Err()
 }
 
 // Close stops the backend's goroutines.

@@ -91,7 +91,8 @@ func graphOf(before, now reading) server.Graph {
 		g.details[r.What] = "retention: " + r.Says
 	}
 	for i, s := range p.Sources {
-		g.stages = append(g.stages, g.add("source", s.ID, "source "+s.ID, g.flow(now.Stages[i].Records, g.was.Stages[i].Records)))
+		records := g.flow(now.Stages[i].Records, g.was.Stages[i].Records)
+		g.stages = append(g.stages, g.add("source", s.ID, "source "+s.ID, records))
 	}
 	for _, e := range p.Exchanges {
 		id := g.addOperator(e.Name, "exchange")

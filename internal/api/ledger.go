@@ -25,7 +25,9 @@ func (b *Backend) extent(ctx context.Context) (first, last batch.Txid, _ error) 
 }
 
 // firstEntry returns the first entry in [from, to] that matches, or nil. A to of 0 means the last.
-func (b *Backend) firstEntry(ctx context.Context, from, to batch.Txid, matches func(*txstate.Entry) bool) (*txstate.Entry, error) {
+func (b *Backend) firstEntry(
+	ctx context.Context, from, to batch.Txid, matches func(*txstate.Entry) bool,
+) (*txstate.Entry, error) {
 	for e, err := range b.h.Entries(ctx, from, to) {
 		if err != nil {
 			return nil, err
@@ -127,7 +129,8 @@ func (b *Backend) EntryWith(ctx context.Context, in server.PartitionFilter, offs
 	if e, err := b.firstEntry(ctx, 1, at.Txid, holds); e != nil || err != nil {
 		return e, err
 	}
-	return nil, notFound("no batch in the ledger read offset %d of %s, whose next offset is %d", offset, at.Partition, at.Next)
+	return nil, notFound("no batch in the ledger read offset %d of %s, whose next offset is %d",
+		offset, at.Partition, at.Next)
 }
 
 // position returns the committed position of the only partition that a filter selects.

@@ -39,7 +39,9 @@ func (b *Backend) Offsets(ctx context.Context) server.Offsets {
 }
 
 // OffsetsOf joins the committed positions with those of the mirrors and the ends of the partitions.
-func OffsetsOf(ours []txstate.SavedPosition, groups, keeper []txstate.Shown, ends []server.PartitionStatus) server.Offsets {
+func OffsetsOf(
+	ours []txstate.SavedPosition, groups, keeper []txstate.Shown, ends []server.PartitionStatus,
+) server.Offsets {
 	all := map[batch.Partition]*server.PartitionOffsets{}
 	row := func(p batch.Partition) *server.PartitionOffsets {
 		if all[p] == nil {

@@ -21,16 +21,22 @@ import (
 
 const (
 	rereadBuffer = 4 << 20
-	closeTimeout = 5 * time.Second
+	// rereadTimeout ends before the request does, so that the source can say what it was waiting for.
+	rereadTimeout = 20 * time.Second
+	closeTimeout  = 5 * time.Second
 )
 
 // Records implements server.Auditor. It reads each range that it shows to its end, to compare its digest.
-func (b *Backend) Records(ctx context.Context, txid batch.Txid, in server.PartitionFilter, offset int64, limit int) (server.Records, error) {
+func (b *Backend) Records(
+	ctx context.Context, txid batch.Txid, in server.PartitionFilter, offset int64, limit int,
+) (server.Records, error) {
 	out := server.Records{Txid: txid, Records: []server.Record{}}
 	e, err := b.Entry(ctx, txid)
 	if err != nil || e.Reset {
 		return out, err
 	}
+	ctx, cancel := context.WithTimeout(ctx, rereadTimeout)
+	defer cancel()
 	sources := openSources{plan: b.target.Plan, open: map[string]emitter.Emitter{}}
 	defer sources.close(ctx)
 	bytes := 0
@@ -95,7 +101,9 @@ func (s openSources) close(ctx context.Context) {
 }
 
 // Rejected implements server.Auditor.
-func (b *Backend) Rejected(ctx context.Context, kind string, cursor server.RowID, limit int) (server.RejectedRows, error) {
+func (b *Backend) Rejected(
+	ctx context.Context, kind string, cursor server.RowID, limit int,
+) (server.RejectedRows, error) {
 	out := server.RejectedRows{Rows: []server.RejectedRow{}}
 	sel := server.Selection{State: exec.RejectedState, Cursor: cursor}
 	err := b.withView(ctx, sel, func(snap *pebblestate.Snapshot, v view) (err error) {
@@ -129,7 +137,8 @@ func rejectedRow(row []value.Value) server.RejectedRow {
 	}
 	p := batch.Partition{Source: source.Str(), Topic: topic.Str(), Number: int32(partition.Int())}
 	return server.RejectedRow{
-		Txid: batch.Txid(txid.Int()), Kind: kind.Str(), Step: step.Str(), Cause: cause.Str(), Record: server.RecordOf(p, &record),
+		Txid: batch.Txid(txid.Int()), Kind: kind.Str(), Step: step.Str(), Cause: cause.Str(),
+		Record: server.RecordOf(p, &record),
 	}
 }
 
@@ -144,6 +153,8 @@ func (b *Backend) DeadLetters(ctx context.Context, kind string, limit int) (serv
 		return out, batch.NewError(batch.Permanent, batch.CodeConfiguration, "",
 			errors.New("the destination of the dead letters cannot be read back"), "read it with its own tools")
 	}
+	ctx, cancel := context.WithTimeout(ctx, rereadTimeout)
+	defer cancel()
 	bytes := 0
 	keepNewest := func() {
 		slices.SortStableFunc(out.Rows, func(a, b server.RejectedRow) int {
@@ -160,7 +171,9 @@ func (b *Backend) DeadLetters(ctx context.Context, kind string, limit int) (serv
 			return ctx.Err()
 		}
 		record := batch.Record{Offset: l.Offset, Timestamp: l.Timestamp, Key: l.Key, Value: l.Value, Headers: l.Headers}
-		r := server.RejectedRow{Txid: l.Txid, Kind: l.Kind, Step: l.Step, Cause: l.Cause, Record: server.RecordOf(l.Partition, &record)}
+		r := server.RejectedRow{
+			Txid: l.Txid, Kind: l.Kind, Step: l.Step, Cause: l.Cause, Record: server.RecordOf(l.Partition, &record),
+		}
 		out.Total, out.Rows, bytes = out.Total+1, append(out.Rows, r), bytes+len(r.Cause)+r.Size()
 		if len(out.Rows) > 2*limit || bytes > 2*server.MaxResultBytes {
 			keepNewest()

@@ -49,7 +49,8 @@ func (r reading) baseline(later reading) exec.Profile {
 func startSampler(h *engine.Handle) *sampler {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	s := &sampler{readings: []reading{read(h)}, stop: func() {
+	start := reading{h.Status().Began, exec.NewProfile(h.Supervisor().Plan())}
+	s := &sampler{readings: []reading{start}, stop: func() {
 		cancel()
 		running.Wait()
 	}}

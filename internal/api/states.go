@@ -97,7 +97,9 @@ func (v view) page(ctx context.Context, snap *pebblestate.Snapshot, limit int,
 // Page implements server.Browser.
 func (b *Backend) Page(ctx context.Context, sel server.Selection, limit int) (p server.Page, err error) {
 	err = b.withView(ctx, sel, func(snap *pebblestate.Snapshot, v view) (err error) {
-		p = server.Page{Txid: snap.Txid(), Columns: query.Columns(v.schema), KeyColumns: len(v.schema.Key), Rows: []server.Row{}}
+		p = server.Page{
+			Txid: snap.Txid(), Columns: query.Columns(v.schema), KeyColumns: len(v.schema.Key), Rows: []server.Row{},
+		}
 		p.Next, err = v.page(ctx, snap, limit, func(key []byte, row []value.Value) int {
 			cells := server.CellsOf(row)
 			p.Rows = append(p.Rows, server.Row{ID: key, Cells: cells})
@@ -158,7 +160,10 @@ func (f *changeFeed) Next(ctx context.Context) (server.Changes, error) {
 	if err != nil {
 		return server.Changes{}, err
 	}
-	c := server.Changes{Txid: u.Snapshot.Txid(), Dropped: []server.RowID{}, Deleted: []server.RowID{}, Rows: []server.Row{}}
+	defer u.Snapshot.Close() //nolint:errcheck // nothing was written; it is closed early because the client may be slow
+	c := server.Changes{
+		Txid: u.Snapshot.Txid(), Dropped: []server.RowID{}, Deleted: []server.RowID{}, Rows: []server.Row{},
+	}
 	reset := c
 	reset.Reset = true
 	keys := slices.DeleteFunc(u.Keys, func(key []byte) bool { return !f.view.Has(key) })
@@ -183,7 +188,8 @@ func (f *changeFeed) Next(ctx context.Context) (server.Changes, error) {
 			return c, err
 		}
 		cells := server.CellsOf(row)
-		if c.Rows, bytes = append(c.Rows, server.Row{ID: key, Cells: cells}), bytes+cells.Size(); bytes > server.MaxResultBytes {
+		c.Rows = append(c.Rows, server.Row{ID: key, Cells: cells})
+		if bytes += cells.Size(); bytes > server.MaxResultBytes {
 			return reset, nil
 		}
 	}
@@ -193,7 +199,8 @@ func (f *changeFeed) Next(ctx context.Context) (server.Changes, error) {
 // Diff implements server.Historian.
 func (b *Backend) Diff(ctx context.Context, name string, from batch.Txid, to *batch.Txid, w server.RowWriter) error {
 	// An unknown state is reported before anything is replayed.
-	if err := b.withView(ctx, server.Selection{State: name}, func(*pebblestate.Snapshot, view) error { return nil }); err != nil {
+	err := b.withView(ctx, server.Selection{State: name}, func(*pebblestate.Snapshot, view) error { return nil })
+	if err != nil {
 		return err
 	}
 	return forClient(admin.Diff(ctx, b.replays, admin.DiffOptions{State: name, From: from, To: to}, w))

@@ -50,7 +50,8 @@ func StatusOf(s engine.Status) server.Status {
 	}
 	if p := s.Savepoints; p != nil {
 		st.Savepoints = &server.SavepointStatus{
-			Place: p.Place, Name: p.Name, Txid: p.Txid, Bytes: p.Bytes, Seconds: p.Took.Seconds(), Covered: p.Covered.UTC(), Made: p.Made, Failures: p.Failures,
+			Place: p.Place, Name: p.Name, Txid: p.Txid, Bytes: p.Bytes, Seconds: p.Took.Seconds(),
+			Covered: p.Covered.UTC(), Made: p.Made, Failures: p.Failures,
 		}
 		if p.Err != nil {
 			st.Savepoints.Error = server.ErrorStatusOf(p.Err, p.Since)

@@ -24,10 +24,11 @@ func explainCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "explain FILE STATE KEY...",
 		Short: "Show the batches that changed one row",
-		Long: "explain lists the batches that changed one row of a state, newest first, with the row before and after each and the\n" +
-			"offset ranges that it read. Pass one KEY for each key column. It reads the ledger's kept changes if there are any, and\n" +
-			"otherwise replays the batches since the nearest savepoint or base snapshot.",
-		Example: "  tridentd explain flights.yaml by_carrier UA\n  tridentd explain --server https://orders:8642 revenue DE --limit 5",
+		Long: "explain lists the batches that changed one row of a state, newest first, with the row before and after each\n" +
+			"and the offset ranges that it read. Pass one KEY for each key column. It reads the ledger's kept changes if\n" +
+			"there are any, and otherwise replays the batches since the nearest savepoint or base snapshot.",
+		Example: "  tridentd explain flights.yaml by_carrier UA\n" +
+			"  tridentd explain --server https://orders:8642 revenue DE --limit 5",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch err := CheckFormat(format); {
 			case err != nil:
@@ -49,11 +50,14 @@ func explainCommand(a *app) *cobra.Command {
 	FormatFlag(cmd, &format)
 	cmd.Flags().Uint64Var(&from, "from", 0, "first txid to examine (default: at least the last 1,000 batches)")
 	cmd.Flags().IntVar(&q.Limit, "limit", 20, "how many of the newest changes to show")
-	cmd.Flags().DurationVar(&q.Timeout, "timeout", server.DefaultExplainTimeout, "stop the replay after this time, and show what it found")
+	cmd.Flags().DurationVar(&q.Timeout, "timeout", server.DefaultExplainTimeout,
+		"stop the replay after this time, and show what it found")
 	return cmd
 }
 
-func (c *catalog) explain(ctx context.Context, args []string, data string, q server.ExplainQuery) (x server.Explanation, err error) {
+func (c *catalog) explain(
+	ctx context.Context, args []string, data string, q server.ExplainQuery,
+) (x server.Explanation, err error) {
 	var t *admin.Target
 	if c.client == nil {
 		if t, args, err = c.resolve(args, data); err != nil {
@@ -98,7 +102,8 @@ func (c console) printExplanation(x *server.Explanation, format string) error {
 		}
 		table = append(table, []value.Value{
 			value.IntOf(int64(change.Txid)), value.TimeOf(change.Committed.UnixMilli() * 1e6), value.StringOf(change.Op),
-			noted(cellsText(x.Columns, change.Before)), noted(cellsText(x.Columns, change.After)), noted(strings.Join(ranges, ", ")),
+			noted(cellsText(x.Columns, change.Before)), noted(cellsText(x.Columns, change.After)),
+			noted(strings.Join(ranges, ", ")),
 		})
 	}
 	if err := printRows(NewPrinter(format, c.out), rowChangeColumns, table); err != nil {
@@ -110,6 +115,11 @@ func (c console) printExplanation(x *server.Explanation, format string) error {
 	}
 	if x.Method == "changes" {
 		how = "kept changes"
+	}
+	if x.From > x.To {
+		fmt.Fprintf(c.err, "no batch has committed since the ledger was last trimmed or the pipeline changed; at txid %d: %s\n",
+			x.Txid, now)
+		return nil
 	}
 	fmt.Fprintf(c.err, "%s in txids %d to %d (%s); at txid %d: %s\n",
 		humanize.Count(int64(x.Total), "change", "changes"), x.From, x.To, how, x.Txid, now)

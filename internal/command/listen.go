@@ -17,9 +17,10 @@ type listenFlags struct {
 
 func (f *listenFlags) add(cmd *cobra.Command) {
 	flags, a := cmd.Flags(), &f.access
-	flags.StringVar(&f.api, "listen", "", "address of the API and the console, or off; other than loopback it needs a token "+
-		"and TLS (default "+server.DefaultListen+", or the next free port)")
-	flags.StringVar(&f.metrics, "metrics-listen", "", "address that serves only /healthz, /readyz and /metrics, without a token")
+	flags.StringVar(&f.api, "listen", "", "address of the API and the console, or off; other than loopback it needs "+
+		"a token and TLS (default "+server.DefaultListen+", or the next free port)")
+	flags.StringVar(&f.metrics, "metrics-listen", "",
+		"address that serves only /healthz, /readyz and /metrics, without a token")
 	flags.StringVar(&a.TokenFile, "token-file", "", "file with the tokens of operators, one per line")
 	flags.StringVar(&a.ReadTokenFile, "read-token-file", "", "file with the tokens of readers, one per line")
 	flags.StringVar(&a.CertFile, "tls-cert", "", "PEM file with the certificate chain for --listen")
@@ -36,7 +37,9 @@ func (f *listenFlags) config() server.Config {
 }
 
 // serve starts the server of a run. dir is the directory of the socket, or empty.
-func (r *Runner) serve(b server.Backend, metrics prometheus.Gatherer, dir string, log hclog.Logger) (*server.Server, error) {
+func (r *Runner) serve(
+	b server.Backend, metrics prometheus.Gatherer, dir string, log hclog.Logger,
+) (*server.Server, error) {
 	cfg := r.listen.config()
 	cfg.Backend, cfg.Metrics, cfg.Dir, cfg.Logger = b, metrics, dir, log
 	srv, err := server.Start(cfg)

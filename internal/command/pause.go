@@ -3,6 +3,7 @@ package command
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,13 +19,13 @@ func pauseCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "pause FILE",
 		Short: "Hold a running pipeline at a batch boundary",
-		Long: "pause keeps the daemon from beginning new batches, and waits until those in flight have committed. The daemon keeps\n" +
-			"its lock, stays ready and answers queries. resume, a restart or a failover ends the pause.",
+		Long: "pause keeps the daemon from beginning new batches, and waits until those in flight have committed.\n" +
+			"The daemon keeps its lock, stays ready and answers queries. resume, a restart or a failover ends the pause.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.withDaemon(args, data, func(client *server.Client) error {
 				st, err := pause(cmd.Context(), client, timeout)
 				if err == nil {
-					_, err = fmt.Fprintf(a.out, "pipeline %s is paused at txid %d\n", st.Pipeline, st.Committed)
+					_, err = fmt.Fprintf(a.out, "pipeline %s is paused at txid %d%s\n", st.Pipeline, st.Committed, notReady(&st))
 				}
 				return err
 			})
@@ -33,6 +34,14 @@ func pauseCommand(a *app) *cobra.Command {
 	dataFlag(cmd, &data)
 	cmd.Flags().DurationVar(&timeout, "timeout", time.Minute, "how long to wait for the batches in flight")
 	return cmd
+}
+
+// notReady returns the end of a sentence about a pipeline that cannot process batches anyway, or "".
+func notReady(st *server.Status) string {
+	if st.Ready {
+		return ""
+	}
+	return ", and is not ready: " + strings.Join(st.Reasons, "; ")
 }
 
 // pause returns the first status in which the pause is complete.
@@ -46,7 +55,7 @@ func pause(ctx context.Context, client *server.Client, timeout time.Duration) (s
 		case len(st.InFlight) == 0:
 			return st, nil
 		case time.Now().After(deadline):
-			return st, fmt.Errorf("txid %d is still in flight after %s; no further batch begins, and tridentd status shows why it is slow",
+			return st, fmt.Errorf("txid %d is still in flight after %s; no further batch begins",
 				st.InFlight[0].Txid, timeout)
 		}
 		time.Sleep(pausePoll)
@@ -63,7 +72,7 @@ func resumeCommand(a *app) *cobra.Command {
 			return a.withDaemon(args, data, func(client *server.Client) error {
 				st, err := client.Resume(cmd.Context())
 				if err == nil {
-					_, err = fmt.Fprintf(a.out, "pipeline %s is running\n", st.Pipeline)
+					_, err = fmt.Fprintf(a.out, "pipeline %s has resumed%s\n", st.Pipeline, notReady(&st))
 				}
 				return err
 			})
