@@ -32,14 +32,15 @@ start_cluster() {
   eventually kubectl get servicemonitors
 }
 
-# install_chart NAME WORKLOAD ARGUMENT...: installs a release, and creates a pod from its template as a controller would.
+# install_chart NAME WORKLOAD ARGUMENT...: installs a release, and creates its pod as a controller would.
 install_chart() {
   helm lint --strict --quiet "$CHART" "${IMAGE[@]}" "${@:3}"
   helm template "$1" "$CHART" "${IMAGE[@]}" "${@:3}" | kubectl create --dry-run=server --validate=strict -f -
   helm install "$1" "$CHART" "${IMAGE[@]}" "${@:3}" >/dev/null
   kubectl get "$2" "$1" -o json | jq --arg name "$1" '
     [.spec.volumeClaimTemplates[]?.metadata.name | {name: ., persistentVolumeClaim: {claimName: .}}] as $claims
-    | .spec.template | .apiVersion = "v1" | .kind = "Pod" | .metadata.name = $name | .spec.volumes += $claims' | kubectl create -f -
+    | .spec.template | .apiVersion = "v1" | .kind = "Pod" | .metadata.name = $name | .spec.volumes += $claims' |
+    kubectl create -f -
 }
 
 # data_of KIND NAME: prints KEY and base64 of the value for each entry of a ConfigMap or Secret.
@@ -57,7 +58,8 @@ run_pod() {
     [[ -n $name ]] || continue
     while read -r key value; do base64 -d <<<"$value" >"$root$path/$key"; done < <(data_of "$kind" "$name")
   done < <(jq -r '.spec | .containers[0].volumeMounts[] as $m | .volumes[] | select(.name == $m.name)
-    | "\($m.mountPath) \(if .secret then "secret" else "configmap" end) \(.secret.secretName // .configMap.name // "")"' <<<"$pod")
+    | [$m.mountPath, if .secret then "secret" else "configmap" end, .secret.secretName // .configMap.name // ""]
+    | join(" ")' <<<"$pod")
   local relocate="s#(^|=)/#\\1$root/#; s#=:9642#=127.0.0.1:$2#; s#=:8642#=127.0.0.1:$(($2 + 1))#"
   mapfile -t args < <(jq -r '.spec.containers[0].args[]' <<<"$pod" | sed -E "$relocate")
   mapfile -t environment < <(jq -r '.spec.containers[0].env[] | "\(.name)=\(.value)"' <<<"$pod" | sed -E "$relocate")
@@ -65,13 +67,15 @@ run_pod() {
     while read -r key value; do environment+=("$key=$(base64 -d <<<"$value")"); done < <(data_of secret "$name")
   done
   start "$1-$2" env -i "${environment[@]}" "$ARCHIVE/tridentd" "${args[@]}"
-  for path in $(jq -r '.spec.containers[0] | (.startupProbe, .livenessProbe, .readinessProbe).httpGet.path' <<<"$pod"); do
+  for key in startupProbe livenessProbe readinessProbe; do
+    path=$(jq -er ".spec.containers[0].$key.httpGet.path" <<<"$pod")
     eventually get -H 'Host: pod.example:9642' "http://127.0.0.1:$2$path"
   done
 }
 
 check_chart() {
-  local leader volume=(--set-file "pipeline=deploy/checks/visits.yaml") postgres=(--set-file "pipeline=$TMP/postgres.yaml")
+  local leader volume=(--set-file "pipeline=deploy/checks/visits.yaml")
+  local postgres=(--set-file "pipeline=$TMP/postgres.yaml")
   need_release
   CHART=$(echo "$DIST"/tridentd-*.tgz) IMAGE=(--set image.repository=tridentd)
   # shellcheck disable=SC2016 # tridentd expands the variable

@@ -25,9 +25,11 @@ savepoints: {to: savepoints, every: 5s}
 zookeeper: {servers: ["$TRIDENTD_TEST_ZOOKEEPER"], id: check_${RANDOM}_$$}
 U
   echo 'not JSON' >"$TMP/broken.json"
-  sed 's/^pipeline: .*/pipeline: broken/; s/generate: .*/file: {paths: [broken.json]}/' deploy/checks/visits.yaml >"$TMP/broken.yaml"
+  sed 's/^pipeline: .*/pipeline: broken/; s/generate: .*/file: {paths: [broken.json]}/' \
+    deploy/checks/visits.yaml >"$TMP/broken.yaml"
   start visits "$ARCHIVE/tridentd" run "$TMP/visits.yaml" --listen off --metrics-listen "127.0.0.1:$((PORT + 1))"
-  start broken "$ARCHIVE/tridentd" run "$TMP/broken.yaml" --listen off --metrics-listen "127.0.0.1:$((PORT + 2))" --on-stop hold
+  start broken "$ARCHIVE/tridentd" run "$TMP/broken.yaml" --listen off --metrics-listen "127.0.0.1:$((PORT + 2))" \
+    --on-stop hold
 }
 
 check_dashboard() {

@@ -56,7 +56,8 @@ check_rpm() {
   rpmkeys --dbpath "$TMP/db" --checksig --nosignature "$DIST"/*.rpm
   rpm --dbpath "$TMP/db" --query --package --scripts "$DIST"/*.rpm | grep useradd
   rpm2archive - <"$(echo "$DIST"/*.rpm)" | tar -C "$TMP" -xz
-  flights "$TMP/usr/share/tridentd/examples/flights/flights.yaml" env "TRIDENTD_DATA_DIR=$TMP/data" "$TMP/usr/bin/tridentd"
+  flights "$TMP/usr/share/tridentd/examples/flights/flights.yaml" \
+    env "TRIDENTD_DATA_DIR=$TMP/data" "$TMP/usr/bin/tridentd"
 }
 
 check_systemd() {
@@ -79,7 +80,7 @@ check_systemd() {
   eventually grep 'STATUS=running, committed txid [1-9]' "$TMP/socket.log"
   kill -ABRT "$pid" # as the watchdog does
   wait "$pid" || status=$?
-  ((status == 128 + 6)) || die "exit status $status after SIGABRT; the unit restarts the service only if it dies of the signal"
+  ((status == 128 + 6)) || die "exit status $status after SIGABRT; the unit's restart needs death by the signal"
 
   start service "${service[@]}"
   pid=$!

@@ -21,8 +21,8 @@ const (
 // notifySystemd reports to systemd, as sd_notify(3) describes, until end is called. It does nothing in a process that
 // systemd has not started as a Type=notify service.
 //
-// The service is ready as soon as the process answers requests, and the watchdog is fed as long as status returns. Neither
-// depends on whether batches can be processed: a standby is a healthy service, and a restart does not bring Kafka back.
+// The service is ready as soon as the process answers requests, and the watchdog is fed as long as status returns.
+// Neither depends on whether batches can be processed: a standby is healthy, and a restart does not bring Kafka back.
 func notifySystemd(status func() engine.Status, stopping <-chan struct{}, log hclog.Logger) (end func()) {
 	socket := os.Getenv("NOTIFY_SOCKET")
 	if socket == "" {

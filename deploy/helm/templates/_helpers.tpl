@@ -29,7 +29,7 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{/* Refuses values that would lose state or fail only in the pod. */}}
 {{- define "tridentd.check" -}}
 {{- $pipeline := required "set the pipeline with --set-file pipeline=FILE" .Values.pipeline | fromYaml -}}
-{{- with $pipeline.Error }}{{ fail (print "pipeline is not the text of a pipeline file; use --set-file: " .) }}{{ end -}}
+{{- with $pipeline.Error }}{{ fail (print "pipeline is not a YAML mapping; use --set-file: " .) }}{{ end -}}
 {{- if hasKey .Values.files "pipeline.yaml" }}{{ fail "files: the name pipeline.yaml is reserved" }}{{ end -}}
 {{- if eq .Values.storage.mode "postgres" -}}
   {{- if not (include "tridentd.usesPostgres" .Values.pipeline) -}}
@@ -40,10 +40,12 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end -}}
 {{- /* The pods of the other mode start with empty directories, so only PostgreSQL can carry the state over. */ -}}
 {{- $name := include "tridentd.name" . -}}
-{{- if lookup "apps/v1" (ternary "Deployment" "StatefulSet" (eq .Values.storage.mode "volume")) .Release.Namespace $name -}}
-  {{- $before := lookup "v1" "ConfigMap" .Release.Namespace (print $name "-pipeline") | dig "data" "pipeline.yaml" "" -}}
+{{- $other := ternary "Deployment" "StatefulSet" (eq .Values.storage.mode "volume") -}}
+{{- if lookup "apps/v1" $other .Release.Namespace $name -}}
+  {{- $installed := lookup "v1" "ConfigMap" .Release.Namespace (print $name "-pipeline") -}}
+  {{- $before := dig "data" "pipeline.yaml" "" $installed -}}
   {{- if not (and (include "tridentd.usesPostgres" $before) (include "tridentd.usesPostgres" .Values.pipeline)) -}}
-    {{- fail "changing storage.mode would lose the state; the pipeline must run with ledger.postgres before and after" -}}
+    {{- fail "changing storage.mode would lose the state; the pipeline needs ledger.postgres before and after" -}}
   {{- end -}}
 {{- end -}}
 {{- with .Values.api }}{{ if .enabled -}}

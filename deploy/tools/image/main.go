@@ -1,5 +1,5 @@
-// Command image packs static Linux builds of tridentd into an OCI image layout. It needs no container engine and no base
-// image, and the same arguments always give the same bytes.
+// Command image packs static Linux builds of tridentd into an OCI image layout. It needs no container engine and no
+// base image, and the same arguments always give the same bytes.
 //
 //	image -license FILE -out DIR -version VERSION -time SECONDS ARCH=BINARY...
 //

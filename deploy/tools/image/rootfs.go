@@ -74,8 +74,8 @@ func (r release) rootfs(binary string) ([]byte, error) {
 	return archive.Bytes(), nil
 }
 
-// rootCertificates returns Mozilla's root certificates in the version that go.mod pins. Those of the build machine would
-// differ between builds and could include private ones.
+// rootCertificates returns Mozilla's root certificates in the version that go.mod pins. Those of the build machine
+// would differ between builds and could include private ones.
 func rootCertificates() []byte {
 	var out []byte
 	for root := range bundle.Roots() {
