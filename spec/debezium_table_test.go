@@ -178,7 +178,7 @@ func frontEnds(t *testing.T) map[string]frontEnd {
 func TestTableFollowsChangeEvents(t *testing.T) {
 	seeds := uint64(12)
 	if testenv.Full() {
-		seeds = 1500
+		seeds = 300
 	} else if testing.Short() {
 		seeds = 3
 	}

@@ -53,8 +53,8 @@ sinks:
 
 // withSchema is an update whose column c has the given Kafka Connect schema and value.
 func withSchema(column, value string) string {
-	return fmt.Sprintf(`{"schema":{"type":"struct","fields":[{"type":"struct","field":"after","fields":[{%s,"field":"c"}]}]},`+
-		`"payload":%s}`, column, withoutSchema(value))
+	return fmt.Sprintf(`{"schema":{"type":"struct","fields":[{"type":"struct","field":"after",`+
+		`"fields":[{%s,"field":"c"}]}]},"payload":%s}`, column, withoutSchema(value))
 }
 
 func withoutSchema(value string) string {

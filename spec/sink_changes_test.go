@@ -148,7 +148,7 @@ func TestSinkThatDropsDeletesWarns(t *testing.T) {
 		"kafka: {topic: t, key: id}": "set changes: upsert",
 		"file: {dir: out}":           "set changes: {op: op}",
 	} {
-		if _, warnings, err := usersTo("", sink); err != nil || len(warnings) != 1 || !strings.HasSuffix(warnings[0], want) {
+		if _, warnings, err := usersTo("", sink); err != nil || len(warnings) != 1 || !strings.Contains(warnings[0], want) {
 			t.Errorf("%s: %v, warnings %q", sink, err, warnings)
 		}
 	}

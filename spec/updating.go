@@ -37,8 +37,9 @@ func (c *typeChecker) warnOfDeletes(s *sinkDecl, e *dataflow.Env) {
 		return ok && a.Retractor == nil && a.State.TTL == nil && !a.Windows.Keyed()
 	})
 	if len(deleting) > 0 {
-		c.warn("%s receives the new rows of %s but not their deletes; to get those, set changes: %s",
-			s.label(), producerNames(deleting), s.suggestedChanges())
+		c.warn("%s receives the new rows of %s but not their deletes; to get those, set changes: %s, "+
+			"and if the pipeline has run before, then run tridentd migrate --backfill %s.changes.events",
+			s.label(), producerNames(deleting), s.suggestedChanges(), s.name)
 	}
 }
 
