@@ -171,9 +171,9 @@ describe("the console in Chromium", () => {
       () => ["15"],
     );
 
-    await page.locator("main").getByRole("link", { name: "Explain" }).first().click();
     const { changes } = await daemon.get<S.Explanation>("states/by_user/explain?key=user-110");
     const [update = 0, insert] = changes.map((c) => c.txid);
+    await page.locator("main").getByRole("link", { name: "Explain" }).first().click();
     await same(
       () => cells("Changes", "Txid", "Change", "total"),
       () => [

@@ -15,7 +15,7 @@ export interface Resource<T> {
 
 /**
  * Loads a query, and again `refreshMs` after each answer while the page is visible. A query that is refreshed slows
- * down when the daemon takes long, so that it keeps the daemon busy for at most a tenth of the time.
+ * down when the daemon takes long, so that it keeps the daemon busy for about 4% of the time at most.
  */
 export function useQuery<T>({ url, exact }: Query<T>, refreshMs?: number): Resource<T> {
   const [state, setState] = useState<{ url: string; data?: T; error?: ApiError }>({ url });
@@ -34,7 +34,7 @@ export function useQuery<T>({ url, exact }: Query<T>, refreshMs?: number): Resou
         const data = await get<T>({ url, exact }, abort.signal);
         if (abort.signal.aborted) return;
         setState({ url, data });
-        wait &&= Math.max(wait, Math.min(30_000, 9 * (performance.now() - began)));
+        wait &&= Math.max(wait, Math.min(30_000, 24 * (performance.now() - began)));
       } catch (cause) {
         if (abort.signal.aborted) return;
         const error = asApiError(cause);

@@ -32,7 +32,7 @@ export function Ledger(props: ViewProps) {
 function BatchList({ to }: { to?: string }) {
   const [following, setFollowing] = useState(false);
   const follows = following && to === undefined;
-  const batches = useKept(useQuery(api.batches({ to, limit: PAGE_SIZE }), follows ? 1000 : undefined));
+  const batches = useKept(useQuery(api.batches({ to, limit: PAGE_SIZE }), follows ? 2000 : undefined));
   function toggle() {
     setFollowing(!follows);
     navigate(["ledger"]);
