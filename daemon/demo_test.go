@@ -20,7 +20,10 @@ import (
 
 func demoJob(t *testing.T) *job {
 	dir := t.TempDir()
-	return &job{t: t, name: "demo", dir: dir, file: filepath.Join(dir, "demo.yaml"), data: filepath.Join(dir, "tridentd-data")}
+	return &job{
+		t: t, name: "demo", dir: dir,
+		file: filepath.Join(dir, "demo.yaml"), data: filepath.Join(dir, "tridentd-data"),
+	}
 }
 
 // startDemo runs the demo in the job's directory until the test ends, and returns its output.
@@ -115,6 +118,7 @@ func runViewsDemo(j *job, view string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	j.put("demo.yaml", strings.Replace(string(text), "${TRIDENTD_DEMO_BROKERS:-127.0.0.1:9092}", cluster.ListenAddrs()[0], 1))
+	const brokers = "${TRIDENTD_DEMO_BROKERS:-127.0.0.1:9092}"
+	j.put("demo.yaml", strings.Replace(string(text), brokers, cluster.ListenAddrs()[0], 1))
 	j.run(0)
 }

@@ -1,4 +1,4 @@
-// Writes the schemas of the OpenAPI document as TypeScript types, so that the type checker holds the console to the API.
+// Writes the schemas of the OpenAPI document as TypeScript types, so that tsc checks the console against the API.
 import { readFile, writeFile } from "node:fs/promises";
 import { parse } from "yaml";
 

@@ -36,8 +36,9 @@ async function readStream(stopped: AbortSignal): Promise<void> {
   const signal = AbortSignal.any([stopped, silent.signal]);
   let watchdog = setTimeout(() => silent.abort(), SILENCE_MS);
   try {
-    const history = await get(api.history(), signal);
-    update({ samples: history.samples, memoryLimit: history.memory_limit_bytes });
+    // A pipeline that failed to start has no history, but its status says why. The stream reports any other failure.
+    const history = await get(api.history(), signal).catch(() => undefined);
+    if (history) update({ samples: history.samples, memoryLimit: history.memory_limit_bytes });
     await readEvents(apiURL("events", { partitions: "false" }), signal, (name, data) => {
       clearTimeout(watchdog);
       watchdog = setTimeout(() => silent.abort(), SILENCE_MS);

@@ -37,8 +37,7 @@ function Gate({ signIn }: { signIn: (token: string) => void }) {
         {session && (
           <>
             <p>
-              Enter the token from the daemon's <code>--token-file</code> or <code>--read-token-file</code>. It is kept
-              until you close this tab.
+              Enter the token from the daemon's <code>--token-file</code> or <code>--read-token-file</code>.
             </p>
             {token && <Notice tone="error" title="The daemon does not accept this token." />}
             {/* A header cannot hold other characters, and no token has them. */}

@@ -139,7 +139,7 @@ function Figures({ status, samples, memoryLimit }: { status: Status; samples: Sa
   );
 }
 
-/** Groups samples into the points of a chart. The groups follow the clock, so a point does not change once it is full. */
+/** Groups samples into the points of a chart, by the clock, so that full points do not change. */
 function grouped(samples: Sample[]): Sample[][] {
   const seconds = Math.ceil(samples.length / MAX_POINTS);
   if (seconds === 1) return samples.map((sample) => [sample]);
@@ -155,8 +155,8 @@ function Charts({ samples }: { samples: Sample[] }) {
   if (samples.length < 2) {
     return (
       <Card>
-        <Empty icon="overview" title="Collecting samples">
-          The daemon takes one every second.
+        <Empty icon="overview" title="No samples yet">
+          A running pipeline takes one every second.
         </Empty>
       </Card>
     );
