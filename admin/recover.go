@@ -76,8 +76,8 @@ type Move struct {
 	From, To  int64 // the next offset to process, before and after
 }
 
-// ResetOffsets changes the source positions of a stopped pipeline, in a ledger entry of its own. States keep their rows,
-// so records that are reread count twice and records that are skipped never count.
+// ResetOffsets changes the source positions of a stopped pipeline, in a ledger entry of its own. States keep their
+// rows, so records that are reread count twice and records that are skipped never count.
 func ResetOffsets(ctx context.Context, t Target, o ResetOptions) (moves []Move, err error) {
 	err = t.do(ctx, changes, func(target *ops.Target) error {
 		if !o.To.valid {

@@ -162,7 +162,7 @@ func setDuration(_ *texts, v reflect.Value, text []byte) error {
 }
 
 func setUnmarshaler(_ *texts, v reflect.Value, text []byte) error {
-	v.SetZero() // an unmarshaler may reuse the memory of the value before, which somebody may hold
+	v.SetZero() // an unmarshaler may reuse the memory of the previous value, which may still be in use
 	return v.Addr().Interface().(encoding.TextUnmarshaler).UnmarshalText(text)
 }
 

@@ -66,8 +66,7 @@ func checkStd(t reflect.Type, path string, seen map[reflect.Type]bool) error {
 			path := path + "." + f.Struct.Name
 			for _, tag := range []string{unitTag, layoutTag, zoneTag} {
 				if _, ok := f.Struct.Tag.Lookup(tag); ok {
-					return fmt.Errorf("%s: encoding/json ignores the tag %s; use codec.JSON, or a type with UnmarshalJSON",
-						path, tag)
+					return fmt.Errorf("%s: encoding/json ignores the tag %s; use codec.JSON instead", path, tag)
 				}
 			}
 			if err := checkStd(f.Struct.Type, path, seen); err != nil {

@@ -17,7 +17,7 @@ import (
 // node says how one Go type is read. It is compiled once, when the pipeline is built, and shared by goroutines.
 type node struct {
 	name string // in descriptions and errors
-	// null tells that the type takes null and a missing field; json then gets Kind Null or Missing too.
+	// null is set if the type accepts null and a missing field; json then gets Kind Null or Missing too.
 	null bool
 	json func(d *jsonState, v reflect.Value, f jsonscan.Field) error
 	text setter     // nil: no form in CSV
@@ -96,7 +96,7 @@ func (c *compiler) compile(t reflect.Type, path string) (*node, error) {
 		}
 	case reflect.PointerTo(t).Implements(jsonUnmarshalerType):
 		n.json = func(_ *jsonState, v reflect.Value, f jsonscan.Field) error {
-			v.SetZero() // an unmarshaler may reuse the memory of the value before, which somebody may hold
+			v.SetZero() // an unmarshaler may reuse the memory of the previous value, which may still be in use
 			return v.Addr().Interface().(json.Unmarshaler).UnmarshalJSON(document(f))
 		}
 	case c.writing && t.Implements(jsonMarshalerType):
@@ -145,7 +145,7 @@ func (c *compiler) compileKind(n *node, t reflect.Type, path string) error {
 	return nil
 }
 
-// isNull tells whether t is a Null, or has its shape as sql.Null does.
+// isNull reports whether t is a Null, or has its shape as sql.Null does.
 func isNull(t reflect.Type) bool {
 	return t.Kind() == reflect.Struct && t.NumField() == 2 && t.Field(0).Name == "V" &&
 		t.Field(1).Name == "Valid" && t.Field(1).Type.Kind() == reflect.Bool
@@ -194,7 +194,7 @@ func (c *compiler) compileStruct(n *node, t reflect.Type, path string) error {
 	return nil
 }
 
-// collect adds the fields of t, which lies at index path at within the struct.
+// collect adds the fields of t, which is embedded at the index path at.
 func (c *compiler) collect(s *structure, t reflect.Type, at []int, path string) error {
 	for i := range t.NumField() {
 		sf := t.Field(i)

@@ -34,8 +34,8 @@ func checkUnchanged(ctx context.Context, db *pebblestate.DB, pl *plan.Plan) erro
 	err = exec.Refused(r.Open)
 	if e, ok := errors.AsType[*batch.Error](err); ok {
 		if e.Pipeline = pl.Name; len(head.Recorded) > 0 {
-			e.Remedy += "; a batch is recorded but not committed, so first run the previous version until it commits, " +
-				"or drop it with `tridentd abandon FILE`"
+			e.Remedy += "; a batch is recorded but not committed, so first run the previous version " +
+				"until it commits, or drop it with `tridentd abandon FILE`"
 		}
 	}
 	return err

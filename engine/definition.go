@@ -9,9 +9,9 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// trail is how a stream has come about, for the plan's definition: its operators' kinds, as their functions are opaque.
+// trail is a stream's lineage, for the plan's definition. It holds the kinds of operators, as functions are opaque.
 type trail struct {
-	source *sourceDef // where it begins; nil behind an operator
+	source *sourceDef // nil after an operator
 	from   []*trail
 	step   *string       // of the operator, which may be named later
 	table  string        // that the operator looks up
@@ -20,10 +20,10 @@ type trail struct {
 	updatesOf string // the state whose Updates start here
 }
 
-// behind is the trail of an operator's stream.
+// behind returns the trail of a stream that an operator derives from t.
 func (t *trail) behind(step *string) *trail { return &trail{from: []*trail{t}, step: step} }
 
-// stepNumber is what tells operators of one kind apart in errors: an operator added elsewhere changes it.
+// stepNumber distinguishes operators of one kind in errors. Adding an operator elsewhere changes it.
 var stepNumber = regexp.MustCompile(` \d+$`)
 
 // ways are the chains of operators from sources to the end of the trail, and the tables on them. Some operators don't show: a peek
@@ -76,7 +76,7 @@ func (p *Pipeline) defineFlow(t *trail, name, text string) {
 	p.flows = append(p.flows, plan.Flow{Name: name, Text: text, Sources: plan.SourcesOf(ways)})
 }
 
-// define notes how a state comes about.
+// define records a state's lineage.
 func (p *Pipeline) define(t *trail, name string, last ...string) {
 	ways, tables := t.ways()
 	for i := range ways {

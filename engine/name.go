@@ -36,7 +36,7 @@ func (s Stream[T]) Name(name string) Stream[T] {
 		p.errorf("Name(%q): a batch aggregate, or a state that feeds a stream, has the same name", name)
 	}
 	p.names[name] = true
-	if t := s.trail; t.step == &n.step { // how states come about goes on to be told by kinds
+	if t := s.trail; t.step == &n.step { // the lineage of states still uses the kind
 		kind := n.kind
 		t.step = &kind
 	}

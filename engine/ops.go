@@ -163,7 +163,7 @@ func (s Stream[T]) TryFilter(f func(b *Batch, v T) (bool, error)) Stream[T] {
 // and not for side effects.
 func (s Stream[T]) Peek(f func(b *Batch, v T)) Stream[T] {
 	out := derive[T](s)
-	const step = "peek" // without a number: it must not rename the steps behind it
+	const step = "peek" // without a number: it must not rename the steps after it
 	out.n.step = step
 	s.to(func(b *builder) push[T] {
 		next := out.n.build(b)

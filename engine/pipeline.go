@@ -32,7 +32,7 @@ type Pipeline struct {
 	statics   []*plan.Static
 	// timed[i] completes exchanges[i].State.TimeSources, which need the final order of sources.
 	timed map[*plan.State][]*sourceDef
-	// placed holds how many exchanges there were when a persist with a stream behind it was added: it goes before the next.
+	// placed holds the number of exchanges when a persist that feeds a stream was added. It runs before the next one.
 	placed map[*plan.Persist]int
 	states map[string]bool
 	names  map[string]bool // of operators

@@ -158,7 +158,8 @@ func findSchema(schemas []state.Schema, name string) (state.Schema, error) {
 	if near, ok := names.Nearest(name, have); ok {
 		remedy = "did you mean " + near + "?"
 	}
-	return state.Schema{}, batch.NewError(batch.Permanent, batch.CodeConfiguration, "", fmt.Errorf("no state %q", name), remedy)
+	err := fmt.Errorf("no state %q", name)
+	return state.Schema{}, batch.NewError(batch.Permanent, batch.CodeConfiguration, "", err, remedy)
 }
 
 func keyDecoder[K comparable](schema state.Schema) (func([]byte) (K, error), error) {

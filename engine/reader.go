@@ -128,7 +128,7 @@ func (r *Reader[K, V]) narrow(keys, whole keyRange, err error) *Reader[K, V] {
 // Key and All instead.
 func (r *Reader[K, V]) Get(ctx context.Context, key K) (v V, ok bool, err error) {
 	if r.windowColumns > 0 {
-		return v, false, readError(r.schema.Name, errors.New("it has a row for each window; read them with Key and All"))
+		return v, false, readError(r.schema.Name, errors.New("it has windows; use Key and All instead of Get"))
 	}
 	b, err := r.key.Encode(nil, key)
 	if err != nil {

@@ -26,7 +26,7 @@ type stateRows struct {
 	exchange *plan.Exchange // nil after a failure
 	sources  []*sourceDef
 	trail    *trail
-	rows     *node[stateRow] // what the stage behind the state takes; nil as long as nobody asks
+	rows     *node[stateRow] // the input of the downstream stage; nil if there is none
 	timed    bool            // the stream that it is kept of has event times
 	keyed    *window.Windows // the shape of sessions or count windows; nil for other states
 	expires  func(Expiry)    // sets the TTL of AggregateRows; nil for other states
@@ -47,9 +47,9 @@ type Result[K comparable, R any] struct {
 	Value  R
 }
 
-// stateRow is a row as the stage behind the state takes it.
+// stateRow is a row as the downstream stage receives it.
 type stateRow struct {
-	key   []byte // behind the window
+	key   []byte // without the window
 	cells []byte
 	span  Span
 	kind  windowop.RowKind

@@ -12,9 +12,9 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Rows that go from task to task as they are, by key, are put one behind the other: a group is the rows of a key in a batch, in the
-// order of tasks (sources by id, topic, partition; then stages in the order of the pipeline and of their shards) and, within a
-// task, as they were sent. A group is made of one block per task:
+// Rows that pass between tasks unaggregated are concatenated by key. A group holds the rows of one key in one batch, in
+// task order (sources by id, topic and partition, then stages in pipeline and shard order) and then in the order of
+// sending. It has one block per task:
 //
 //	block  source, topic (each its length, its bytes), partition (varint), length of the rows, rows
 //	row    flags, side (uvarint), offset (varint), partition (as of a block; if flagPassed), event time (varint; if flagTimed), value.Wire
@@ -145,7 +145,7 @@ type row struct {
 	wire      []byte
 }
 
-// side is one of the streams whose rows come to an exchange, in one task.
+// side is one input of an exchange, in one task.
 type side interface {
 	// reset forgets the rows. Those that it gave away stay as they are.
 	reset()
@@ -253,7 +253,7 @@ func sized(b []byte) (s, rest []byte, err error) {
 	return b[w:end], b[end:], nil
 }
 
-// rowsTask is the task behind an exchange of rows: take does with each group what the operator is there for.
+// rowsTask is the task after an exchange of rows. take applies the operator to each group.
 type rowsTask[R any] struct {
 	chains[R]
 	stage *plan.Exchange
@@ -261,7 +261,7 @@ type rowsTask[R any] struct {
 	take  func(t *rowsTask[R], key []byte, rows []row) error
 	begin func() // of a task; may be nil
 	rows  []row
-	sent  int64 // rows handed on
+	sent  int64 // rows emitted
 }
 
 func (t *rowsTask[R]) Begin(tc *plan.TaskContext) error {
@@ -291,21 +291,21 @@ func (t *rowsTask[R]) Row(key, group []byte) (err error) {
 
 func (t *rowsTask[R]) End() error { return t.finish() }
 
-// send hands on a row that stands for others: its event time is the latest of theirs.
+// send emits a row that is derived from others, with the latest of their event times.
 func (t *rowsTask[R]) send(v R, time int64, mayBeLate bool) {
 	t.rc.offset, t.rc.time, t.rc.mayBeLate = t.sent, time, mayBeLate
 	t.sent++
 	t.cur.push(&t.rc, v)
 }
 
-// pass hands on a row that is what it was in another task.
+// pass forwards a row from another task, with its origin.
 func (t *rowsTask[R]) pass(v R, r *row) {
 	t.rc.from, t.rc.wire = r.from, r.wire
 	t.send(v, r.time, r.mayBeLate)
 	t.rc.from, t.rc.wire = nil, nil
 }
 
-// rowsStage begins the stream behind an exchange of rows.
+// rowsStage returns the stream after a new exchange of rows.
 func rowsStage[R any](p *Pipeline, kind, suffix string) (out Stream[R], e *plan.Exchange, index int) {
 	out = Stream[R]{p: p, n: &node[R]{}}
 	out.n.named(p, kind, suffix)
@@ -329,7 +329,7 @@ func after[R, T any](out *Stream[R], s Stream[T]) {
 	}
 }
 
-// placer tells the keys that a value is sent to. put returns false where the value can't be sent.
+// placer calls put with each key to which a value is sent. put returns false if the value cannot be sent.
 type placer[T any] func(rc *rec, v T, put func(key []byte) bool)
 
 // sendRows sends the values of s to an exchange of rows.

@@ -25,7 +25,8 @@ type slogLogger struct {
 const slogTrace = slog.LevelDebug - 4
 
 var slogLevels = map[hclog.Level]slog.Level{
-	hclog.Trace: slogTrace, hclog.Debug: slog.LevelDebug, hclog.Info: slog.LevelInfo, hclog.Warn: slog.LevelWarn, hclog.Error: slog.LevelError,
+	hclog.Trace: slogTrace, hclog.Debug: slog.LevelDebug, hclog.Info: slog.LevelInfo,
+	hclog.Warn: slog.LevelWarn, hclog.Error: slog.LevelError,
 }
 
 // log must be called directly by an exported method, so that the record names that method's caller as its source.

@@ -68,7 +68,8 @@ func (r *Reader[K, V]) subscribe(ctx context.Context, yield func(Delta[K, V]) bo
 	}
 }
 
-// delta reads the selected part of an update. It closes the snapshot, so that a slow subscriber cannot delay a shutdown.
+// delta reads the selected part of an update. It closes the snapshot, so that a slow subscriber cannot delay a
+// shutdown.
 func (r *Reader[K, V]) delta(ctx context.Context, u *run.Update) (Delta[K, V], error) {
 	defer u.Snapshot.Close() //nolint:errcheck // it only reads
 	d := Delta[K, V]{Txid: u.Snapshot.Txid(), Reset: u.Reset}

@@ -9,7 +9,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// tracer wraps the functions of a chain that is being built so that what each step hands on is noted.
+// tracer wraps the functions of a chain that is being built to record what each step emits.
 type tracer struct {
 	out *plan.Trace
 	ids map[any]int // by node
@@ -58,7 +58,7 @@ func describe(v any) (digest uint64, text string) {
 
 const (
 	textLimit = 80
-	deepest   = 16 // levels of a value that count: beyond lies a cycle, or what nobody reads
+	deepest   = 16 // levels of a value that count; the limit also ends cycles
 )
 
 type describer struct {

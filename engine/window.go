@@ -149,7 +149,7 @@ func (c *combine[K, T]) tooLate(rc *rec, v T, start int64) {
 		return
 	}
 	if c.g.windows.late.n != nil {
-		return // the group's first aggregate hands it on
+		return // the group's first aggregate forwards it
 	}
 	rc.reject(plan.RejectLate, c.name, c.mark.ClosedCause(start, rc.time))
 }

@@ -21,8 +21,8 @@ func (g Grouped[K, T]) sendEach(name string, a agg.Aggregation[T], e *plan.Excha
 	})
 }
 
-// valueSender sends the values of one task to an operator of windows, each with what it comes to alone: it is for the operator to
-// say which belong together.
+// valueSender sends each value of a task to a window operator as an aggregate of its own. The operator decides which
+// values belong together.
 type valueSender[K comparable, T any] struct {
 	g       Grouped[K, T]
 	name    string
@@ -71,7 +71,7 @@ func (s *valueSender[K, T]) send(rc *rec, v T) {
 	}
 }
 
-// lift puts what v comes to alone into the table's only slot.
+// lift aggregates v alone into the table's only slot.
 func (s *valueSender[K, T]) lift(rc *rec, v T) bool {
 	s.table.Reset()
 	slot := s.table.New()

@@ -69,7 +69,8 @@ var Fields = map[string]string{
 
 // mention matches a command in backquotes, the command migrate without them, or a flag. The groups are the verb before
 // a command, its name and its arguments.
-var mention = regexp.MustCompile("(\\b(?:run|with) )?(?:`tridentd ([a-z]+(?: [a-z]+)?) FILE([^`]*)`|tridentd migrate\\b)" +
+var mention = regexp.MustCompile("(\\b(?:run|with) )?" +
+	"(?:`tridentd ([a-z]+(?: [a-z]+)?) FILE([^`]*)`|tridentd migrate\\b)" +
 	`|\B--[a-z]+(?:-[a-z]+)*`)
 
 // Text rewrites the commands and flags in a message.
@@ -115,7 +116,7 @@ func eachRemedy(err error, f func(string)) {
 	if e, ok := err.(*batch.Error); ok && e.Remedy != "" { //nolint:errorlint // this is the traversal
 		f(e.Remedy)
 	}
-	if joined, ok := err.(interface{ Unwrap() []error }); ok { //nolint:errorlint // as above
+	if joined, ok := err.(interface{ Unwrap() []error }); ok {
 		for _, e := range joined.Unwrap() {
 			eachRemedy(e, f)
 		}
@@ -131,7 +132,8 @@ func withText(err error, text string) error {
 	r := &rewritten{err: err, text: text}
 	if e, ok := errors.AsType[*batch.Error](err); ok {
 		r.typed = new(*e)
-		if r.typed.Remedy = Text(e.Remedy); err == error(e) && r.typed.Error() == text { //nolint:errorlint // not wrapped
+		r.typed.Remedy = Text(e.Remedy)
+		if err == error(e) && r.typed.Error() == text { //nolint:errorlint // not wrapped
 			return r.typed
 		}
 	}

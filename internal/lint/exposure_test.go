@@ -91,7 +91,8 @@ func (e *exposures) check(internal map[string]string, name *ast.Ident, doc strin
 		return
 	}
 	report := func(format string, args ...any) {
-		e.findings = append(e.findings, fmt.Sprintf("%s: %s ", e.fset.Position(name.Pos()), name)+fmt.Sprintf(format, args...))
+		at := fmt.Sprintf("%s: %s ", e.fset.Position(name.Pos()), name)
+		e.findings = append(e.findings, at+fmt.Sprintf(format, args...))
 	}
 	var visit func(ast.Node) bool
 	visit = func(n ast.Node) bool {
