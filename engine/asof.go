@@ -34,8 +34,9 @@ func (t Table[K, V]) History(keep time.Duration) Table[K, V] {
 		return t
 	}
 	e, rows := s.exchange, s.exchange.State
-	versions := state.Schema{Name: t.name + plan.HistorySuffix, Kind: "opaque", Key: rows.Schema.Key,
-		Values: rows.Schema.Values}
+	versions := state.Schema{
+		Name: t.name + plan.HistorySuffix, Kind: "opaque", Key: rows.Schema.Key, Values: rows.Schema.Values,
+	}
 	e.Merge, e.Output = nil, rows
 	e.State, e.Index = &plan.State{Schema: versions}, &plan.State{Schema: changelog.IndexSchema(t.name, versions.Key)}
 	e.Operator = func() plan.Operator { return &changelog.History{Keep: int64(keep), Emit: rows.Emit} }

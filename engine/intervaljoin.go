@@ -39,8 +39,8 @@ func Join[K comparable, A, B, R any](
 func LeftJoin[K comparable, A, B, R any](
 	a Stream[A], b Stream[B], within time.Duration, keyA func(A) K, keyB func(B) K, f func(a A, b *B) R,
 ) Stream[R] {
-	j := intervalJoin[A, B, R]{kind: "left_join", op: windowop.Join{Pairs: true, Alone: [2]bool{true, false}},
-		f: func(a *A, b *B) R { return f(*a, b) }}
+	j := intervalJoin[A, B, R]{kind: "left_join", op: windowop.Join{Pairs: true, Alone: [2]bool{true, false}}}
+	j.f = func(a *A, b *B) R { return f(*a, b) }
 	return joinWithin(j, a, b, within, keyA, keyB)
 }
 
@@ -48,8 +48,8 @@ func LeftJoin[K comparable, A, B, R any](
 func RightJoin[K comparable, A, B, R any](
 	a Stream[A], b Stream[B], within time.Duration, keyA func(A) K, keyB func(B) K, f func(a *A, b B) R,
 ) Stream[R] {
-	j := intervalJoin[A, B, R]{kind: "right_join", op: windowop.Join{Pairs: true, Alone: [2]bool{false, true}},
-		f: func(a *A, b *B) R { return f(a, *b) }}
+	j := intervalJoin[A, B, R]{kind: "right_join", op: windowop.Join{Pairs: true, Alone: [2]bool{false, true}}}
+	j.f = func(a *A, b *B) R { return f(a, *b) }
 	return joinWithin(j, a, b, within, keyA, keyB)
 }
 
@@ -66,8 +66,8 @@ func FullJoin[K comparable, A, B, R any](
 func AntiJoin[K comparable, A, B any](
 	a Stream[A], b Stream[B], within time.Duration, keyA func(A) K, keyB func(B) K,
 ) Stream[A] {
-	j := intervalJoin[A, B, A]{kind: "anti_join", op: windowop.Join{Alone: [2]bool{true, false}},
-		f: func(a *A, _ *B) A { return *a }}
+	j := intervalJoin[A, B, A]{kind: "anti_join", op: windowop.Join{Alone: [2]bool{true, false}}}
+	j.f = func(a *A, _ *B) A { return *a }
 	return joinWithin(j, a, b, within, keyA, keyB)
 }
 
@@ -78,8 +78,9 @@ func JoinBetween[K comparable, A, B, R any](
 	a *Side[K, A], b *Side[K, B], lower, upper time.Duration, f func(a *A, b *B) R,
 ) Stream[R] {
 	j := intervalJoin[A, B, R]{match: fmt.Sprintf("between %s and %s", lower, upper), f: f}
-	j.op.Between = &windowop.Bounds{Lower: max(int64(lower), math.MinInt64+1),
-		Upper: max(int64(upper), math.MinInt64+1)}
+	j.op.Between = &windowop.Bounds{
+		Lower: max(int64(lower), math.MinInt64+1), Upper: max(int64(upper), math.MinInt64+1),
+	}
 	if lower > upper {
 		a.g.s.p.errorf("JoinBetween: the lower bound %s is above the upper bound %s", lower, upper)
 	}

@@ -19,8 +19,8 @@ import (
 func AggregateRows[K comparable, T any](g GroupedRows[K, T], name string, measures ...Measure[T]) *State[K] {
 	o := newOperator(name, inputOf(g.u.s))
 	p := o.p
-	s := &State[K]{key: g.codec, stateRows: stateRows{p: p, name: name, sources: o.sources, timed: o.timed,
-		trail: o.trail}}
+	s := &State[K]{key: g.codec}
+	s.stateRows = stateRows{p: p, name: name, sources: o.sources, timed: o.timed, trail: o.trail}
 	err := checkMeasures(measures)
 	if slices.ContainsFunc(measures, Measure[T].isLag) {
 		err = errors.New("a group has no earlier rows for Lag; use Over or OverRows")

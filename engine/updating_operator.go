@@ -167,8 +167,8 @@ func (o *operator) defineStates() {
 	ways, _ := o.trail.ways()
 	for _, s := range append(all, o.e.State, o.e.Index) {
 		if s != nil {
-			o.p.defined = append(o.p.defined, plan.StateDefinition{Schema: state.Schema{Name: s.Schema.Name},
-				Ways: ways})
+			d := plan.StateDefinition{Schema: state.Schema{Name: s.Schema.Name}, Ways: ways}
+			o.p.defined = append(o.p.defined, d)
 			o.trail = &trail{from: []*trail{o.trail}, join: &s.Schema}
 		}
 	}

@@ -151,8 +151,8 @@ func storedRows(t *testing.T, p *engine.Pipeline, state string, in []feed) (n in
 		for _, line := range lines["in"] {
 			records = append(records, batch.Record{Value: []byte(line)})
 		}
-		steps = append(steps, rerun.Step{Records: map[batch.Partition][]batch.Record{{Source: "in",
-			Topic: "in"}: records}})
+		part := batch.Partition{Source: "in", Topic: "in"}
+		steps = append(steps, rerun.Step{Records: map[batch.Partition][]batch.Record{part: records}})
 	}
 	check := func(err error) {
 		if t.Helper(); err != nil {
@@ -183,8 +183,7 @@ func TestOverRowsByRange(t *testing.T) {
 	recent := engine.OverRows[int64](engine.AllRows(currentOrders(p)), "recent", byTime,
 		engine.Frame{Range: 10 * time.Second}, engine.Count[Order]("n"))
 	totalOf(engine.MapRows(recent, func(r engine.Framed[Order, int64]) Order {
-		return Order{Customer: r.Row.ID,
-			Amount: r.Value}
+		return Order{Customer: r.Row.ID, Amount: r.Value}
 	}))
 	r := enginetest.Run(t, p, feed{"orders": {"o1 ann 1", "o2 ann 11", "o3 ann 22"}}, feed{"orders": {"o1 ann 22"}})
 	wantTotals(t, r.At(1), map[string]int64{"o1": 1, "o2": 2, "o3": 1})

@@ -201,8 +201,7 @@ func (p *pipeline) topN(in relation) {
 		top = engine.TopN(engine.AllRows(in.rows), p.name(""), n, order)
 	}
 	rows := engine.MapRows(top, func(r engine.Ranked[row]) row {
-		return row{r.Row.ID*4 + int64(r.Rank), r.Row.G,
-			r.Row.V}
+		return row{r.Row.ID*4 + int64(r.Rank), r.Row.G, r.Row.V}
 	})
 	query := "SELECT id * 4 + n, g, v FROM (SELECT *, row_number() OVER (%s ORDER BY %s) AS n FROM %s) WHERE n <= %d"
 	p.add(in.updating(), rows, ownColumns+fmt.Sprintf(query, partition, text, in.name, n),
