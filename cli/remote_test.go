@@ -84,6 +84,7 @@ func TestCommandsWithServer(t *testing.T) {
 		{1, "status --token-file " + tokenFile("unknown-0123456789"), "missing or wrong"},
 		{0, "pause", "words is paused at txid 2"},
 		{0, "status --token-file " + reader, "ready; paused"},
+		{0, "status --format json", `"paused": true`},
 		{0, "resume", "words has resumed"},
 		{0, "savepoint create --name one", "one"},
 		{2, "savepoint create --name one", "one"},

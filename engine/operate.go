@@ -6,6 +6,9 @@ import "github.com/tridentd/tridentd/internal/run"
 // complete when Status lists none. The run keeps its lock and answers reads. A restart ends the pause.
 func (h *Handle) Pause() { h.run.Pause() }
 
+// Paused reports whether Pause is in effect.
+func (h *Handle) Paused() bool { return h.run.Paused() }
+
 // Resume ends a pause.
 func (h *Handle) Resume() { h.run.Resume() }
 

@@ -17,7 +17,6 @@ import (
 //	Txid         batch.Txid         the last committed txid
 //	Last         *txstate.Entry     the last batch that this run committed; nil before the first
 //	Draining     bool               no further batch will begin
-//	Paused       bool               Handle.Pause is in effect
 //	Role         Role
 //	Reasons      []string           why batches cannot be processed; empty if the pipeline is ready
 //	InFlight     []InFlight

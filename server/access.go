@@ -134,10 +134,14 @@ func isSafe(r *http.Request) bool { return r.Method == http.MethodGet || r.Metho
 
 // refusal is the error for a caller whose role is below the one that a route needs.
 func (g *guard) refusal(has, needs Role) error {
-	open := !g.hasTokens() && g.Authorize == nil
+	open := !g.hasTokens()
 	switch {
 	case needs == roleSocket:
 		return refuse(http.StatusNotFound, "this operation is served only on the data directory's socket", "")
+	case g.Authorize != nil && has == RoleNone:
+		return refuse(http.StatusUnauthorized, "the request is not authenticated", "")
+	case g.Authorize != nil:
+		return refuse(http.StatusForbidden, "this operation needs the operator role", "")
 	case open && has == RoleNone:
 		return refuse(http.StatusForbidden, "without a token, only loopback clients are served", "configure a token file")
 	case open: // the release answers 404 here

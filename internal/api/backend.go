@@ -115,7 +115,12 @@ func notFound(format string, args ...any) error {
 }
 
 // Status implements server.Backend.
-func (b *Backend) Status(context.Context) server.Status { return StatusOf(b.h.Status()) }
+func (b *Backend) Status(context.Context) server.Status {
+	paused := b.h.Paused() // first, so that every batch that began before the pause is listed or has ended
+	st := StatusOf(b.h.Status())
+	st.Paused = paused
+	return st
+}
 
 // States implements server.Backend.
 func (b *Backend) States(context.Context) ([]state.Schema, error) {

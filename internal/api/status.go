@@ -14,7 +14,7 @@ func StatusOf(s engine.Status) server.Status {
 	st := server.Status{
 		Pipeline: s.Pipeline, Version: Version(), PID: os.Getpid(), Data: s.Dir,
 		Started: s.Began.UTC(), Uptime: time.Since(s.Began).Seconds(),
-		Ready: len(s.Reasons) == 0, Reasons: s.Reasons, Stopping: s.Draining, Paused: s.Paused,
+		Ready: len(s.Reasons) == 0, Reasons: s.Reasons, Stopping: s.Draining,
 		Epoch: s.Epoch, Committed: s.Txid, InFlight: []server.InFlight{}, Partitions: []server.PartitionStatus{},
 		Failing: s.Failing, Role: s.Role.String(), Warnings: s.Warnings,
 	}

@@ -27,10 +27,10 @@ func doctorCommand(a *app) *cobra.Command {
 	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use:   "doctor FILE",
-		Short: "Check every server that a pipeline needs, and say what to do",
-		Long: "doctor asks every server that the pipeline names, and looks at the data directory and the files: each fault is a line with\n" +
-			"what to do about it. Nothing is changed, but for a probe node in ZooKeeper that it removes again. It works beside a running\n" +
-			"pipeline. The exit code is 1 if something must be mended (error); what only threatens (warn) doesn't count.",
+		Short: "Check every server that a pipeline uses, and suggest fixes",
+		Long: "doctor checks every server that the pipeline names, its data directory and its files, and prints each finding\n" +
+			"with a remedy. It changes nothing, except for a temporary probe node in ZooKeeper, and works while the\n" +
+			"pipeline runs. It exits with status 1 if a finding is an error; warnings do not count.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := CheckFormat(format); err != nil {
 				return err

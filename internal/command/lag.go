@@ -22,10 +22,10 @@ func lagCommand(a *app) *cobra.Command {
 	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use:   "lag FILE",
-		Short: "Show what each partition still has to be processed",
-		Long: "lag asks the sources how far their partitions go, and compares that with what has committed. It works while the pipeline\n" +
-			"runs and at rest. What a source doesn't hold any more isn't counted, nor is what an open transaction holds back: that\n" +
-			"has a column of its own.",
+		Short: "Show the lag of each partition",
+		Long: "lag compares the end offset of each partition with its committed offset, whether or not the pipeline is\n" +
+			"running. Deleted records are not counted, and those behind an open transaction have their own column.\n" +
+			"With --server it shows the offsets that the daemon last saw.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := CheckFormat(format); err != nil {
 				return err

@@ -20,9 +20,9 @@ func offsetsShowCommand(a *app) *cobra.Command {
 	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use:   "show FILE",
-		Short: "Show what has committed beside what the consumer group and ZooKeeper hold",
-		Long: "show prints, for each partition, the next offset and the txid that moved it last: ours, which is the truth, the consumer\n" +
-			"group's and ZooKeeper's. Where somebody else wrote one of those, it says who.",
+		Short: "Compare the committed offsets with the consumer group's and ZooKeeper's",
+		Long: "show prints each partition's next offset and the txid that last moved it: from the store, which is\n" +
+			"authoritative, from the consumer group and from ZooKeeper. It names any other client that wrote them.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := CheckFormat(format); err != nil {
 				return err

@@ -32,6 +32,7 @@ type Metrics struct {
 
 	sampled *statusMetrics
 	status  func() Status
+	paused  func() bool     // nil without a run
 	ended   <-chan struct{} // closed when the run has ended; nil without a run
 }
 
@@ -142,6 +143,7 @@ func (m *Metrics) Collect(ch chan<- prometheus.Metric) {
 	}
 	st := m.status()
 	m.sampled.collect(ch, &st)
+	samples(ch).gauge(m.sampled.run.paused, truth(m.paused != nil && m.paused()))
 }
 
 // register registers the metrics of a new run. It replaces those of an earlier run of the pipeline that has ended.

@@ -82,7 +82,6 @@ func newStatusMetrics(labels prometheus.Labels) *statusMetrics {
 // collect sends the samples of st. A value that is not known has no sample.
 func (m *statusMetrics) collect(out samples, st *Status) {
 	out.gauge(m.run.ready, truth(len(st.Reasons) == 0))
-	out.gauge(m.run.paused, truth(st.Paused))
 	if st.Role != Sole {
 		out.gauge(m.run.leading, truth(st.Role == Leader))
 	}

@@ -21,7 +21,7 @@ func (s *Supervisor) Status() Status {
 	st := Status{
 		Pipeline: s.cfg.Plan.Name, Dir: s.cfg.Dir, Began: s.health.began, Epoch: at.epoch, Txid: at.txid, Last: at.last,
 		Draining: isClosed(s.shutdown.draining.c), Role: c.role, Mirrors: t.mirrors.status(), Left: c.left,
-		Ledger: s.trimmer.status.Load(), Paused: s.paused.Load(),
+		Ledger: s.trimmer.status.Load(),
 	}
 	st.Rejected, st.Warnings = s.notices.Report()
 	if open := s.open.Load(); open != nil {

@@ -20,7 +20,6 @@ type Status struct {
 	Txid         batch.Txid     // the last committed
 	Last         *txstate.Entry // nil until this run has committed a batch
 	Draining     bool
-	Paused       bool
 	Role         Role
 	Reasons      []string // why batches cannot be processed; empty if the pipeline is ready
 	InFlight     []InFlight

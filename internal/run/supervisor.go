@@ -58,7 +58,7 @@ func Start(ctx context.Context, cfg Config) (_ *Supervisor, err error) {
 	}
 	if cfg.Registerer != nil {
 		s.metrics = NewMetrics(cfg.Plan.Name, s.Status)
-		s.metrics.ended = s.Done()
+		s.metrics.paused, s.metrics.ended = s.Paused, s.Done()
 		if err := s.metrics.register(cfg.Plan.Name, cfg.Registerer); err != nil {
 			return nil, err
 		}
@@ -106,6 +106,9 @@ func (s *Supervisor) Pause() {
 		s.log.Info("paused")
 	}
 }
+
+// Paused reports whether Pause is in effect.
+func (s *Supervisor) Paused() bool { return s.paused.Load() }
 
 // Resume ends a pause.
 func (s *Supervisor) Resume() {
