@@ -22,7 +22,7 @@ var helpers = []string{
 	"batch", "decimal", "doctor",
 	"internal/csvscan", "internal/enc", "internal/invariant", "internal/jsonscan", "internal/keytable", "internal/mem", "internal/names", "internal/value",
 	"internal/platform", "internal/timefmt", "internal/remedy", "internal/schemaid",
-	"internal/safetext", "internal/secret",
+	"internal/embedded", "internal/jsontag", "internal/safetext", "internal/secret",
 }
 
 // Modules that many packages use, and that are no client of anything.
@@ -63,6 +63,8 @@ var table = map[string]rule{
 	"internal/starter":   {ours: []string{"internal/dataflow", "internal/humanize"}},
 	"internal/notice":    {ours: []string{"internal/humanize", "internal/plan"}, clients: []string{hclog}},
 	"internal/secret":    {bare: true},
+	"internal/embedded":  {},
+	"internal/jsontag":   {},
 	"internal/csvscan":   {ours: []string{"batch"}, bare: true},
 	"internal/enc":       {},
 	"internal/schemaid":  {},
@@ -161,7 +163,7 @@ var table = map[string]rule{
 	"txstate/pgjournal":  {ours: []string{"emitter", "internal/sqldb", "txstate"}},
 	"txstate/kafkagroup": {ours: []string{"txstate"}, clients: []string{hclog, franz}},
 	"state/sqlstate":     {ours: []string{"emitter", "sink", "sink/sqlsink", "state"}},
-	"state/redisstate":   {ours: []string{"emitter", "internal/redisdb", "sink", "state"}},
+	"state/redisstate":   {ours: []string{"codec", "emitter", "internal/redisdb", "sink", "state"}},
 	"sink/deadletter":    {ours: []string{"sink"}},
 	"sink/sinktest":      {ours: []string{"sink", "state"}},
 	"sink/kafkasink":     {ours: []string{"sink"}, clients: []string{hclog, franz}},
@@ -194,16 +196,28 @@ var table = map[string]rule{
 	"connect/blob/internal/store": {ours: []string{"bucket"}},
 
 	// The engine.
+	"internal/debezium": {ours: []string{"internal/changelog", "internal/jsonvalue", "internal/vec"}},
+	"internal/debezium/debeziumavro": {
+		ours:    []string{"connect/schema", "internal/columnar", "internal/debezium", "internal/vec"},
+		clients: []string{"github.com/twmb/avro"},
+	},
+	"connect/debezium": {
+		ours: []string{
+			"codec", "connect/schema", "internal/changelog", "internal/debezium", "internal/debezium/debeziumavro",
+			"internal/vec",
+		},
+	},
 	"internal/dataflow": {
 		ours: []string{
-			"agg", "internal/changelog", "internal/expr", "internal/plan", "internal/vec", "internal/windowop",
-			"state", "window",
+			"agg", "internal/changelog", "internal/debezium", "internal/expr", "internal/plan", "internal/vec",
+			"internal/windowop", "state", "window",
 		},
 	},
 	"internal/vecop": {
 		ours: []string{
-			"agg", "internal/changelog", "internal/dataflow", "internal/expr", "internal/jsonvalue",
-			"internal/plan", "internal/vec", "internal/windowop", "sink", "state", "txstate", "window",
+			"agg", "internal/changelog", "internal/dataflow", "internal/debezium", "internal/expr",
+			"internal/jsonvalue", "internal/plan", "internal/vec", "internal/windowop", "sink", "state", "txstate",
+			"window",
 		},
 		clients: []string{xxhash},
 	},
@@ -216,7 +230,7 @@ var table = map[string]rule{
 	"internal/run": {
 		ours: []string{
 			"bucket", "coordinator", "coordinator/runner", "internal/exec", "internal/notice", "internal/plan",
-			"pebblestate", "savepoint", "sink", "txstate",
+			"pebblestate", "savepoint", "sink", "state", "txstate",
 		},
 		clients: []string{"github.com/cenkalti/backoff/v5", xxhash, hclog, "github.com/prometheus/client_golang"},
 	},
@@ -233,12 +247,12 @@ var table = map[string]rule{
 	},
 	"internal/command": {
 		ours: []string{
-			"emitter", "engine", "internal/admin", "internal/change", "internal/exec", "internal/humanize",
-			"internal/plan", "internal/query", "internal/storm", "internal/usage", "internal/zkaddr", "replay",
-			"savepoint", "server", "sink", "sink/deadletter", "state", "txstate",
+			"console", "emitter", "engine", "internal/admin", "internal/api", "internal/change", "internal/exec",
+			"internal/humanize", "internal/plan", "internal/query", "internal/storm", "internal/usage",
+			"internal/zkaddr", "replay", "savepoint", "server", "sink", "sink/deadletter", "state", "txstate",
 		},
 		clients: []string{
-			hclog, "github.com/mattn/go-isatty", "github.com/prometheus/client_golang", "github.com/spf13/cobra",
+			hclog, "github.com/mattn/go-isatty", "github.com/prometheus/client_golang", "github.com/spf13/cobra", "github.com/spf13/pflag",
 			"github.com/vbauerster/mpb/v8",
 		},
 	},
@@ -263,9 +277,9 @@ var table = map[string]rule{
 	"internal/query":        {ours: []string{"agg", "internal/jsonvalue", "internal/vec", "pebblestate", "state"}},
 	"engine": {
 		ours: []string{
-			"agg", "codec", "emitter", "internal/admin/edit", "internal/changelog", "internal/exec", "internal/notice",
-			"internal/plan", "internal/run", "internal/windowop", "pebblestate", "sink", "sink/deadletter",
-			"state", "txstate", "window",
+			"agg", "codec", "emitter", "internal/admin/edit", "internal/change", "internal/changelog",
+			"internal/exec", "internal/notice", "internal/plan", "internal/run", "internal/windowop", "pebblestate",
+			"sink", "sink/deadletter", "state", "txstate", "window",
 		},
 		clients: []string{xxhash, hclog, "github.com/prometheus/client_golang"},
 	},
@@ -303,19 +317,19 @@ var table = map[string]rule{
 	"connect/blob/gcs": {ours: []string{"bucket", "connect/blob"}, clients: []string{"gocloud.dev"}},
 	"replay": {
 		ours: []string{
-			"emitter", "engine", "internal/change", "internal/exec", "internal/plan", "internal/query",
+			"agg", "emitter", "engine", "internal/change", "internal/exec", "internal/plan", "internal/query",
 			"internal/scratch", "pebblestate", "state", "txstate",
 		},
 		clients: []string{xxhash, hclog},
 	},
 	"spec": {
 		ours: []string{
-			"bucket", "connect/kafka", "connect/schema", "connect/zookeeper", "connector", "emitter",
-			"emitter/file", "emitter/file/container", "emitter/gen", "emitter/kafka", "engine",
-			"internal/changelog", "internal/columnar", "internal/dataflow", "internal/expr", "internal/plan",
-			"internal/schemadecode", "internal/vec", "internal/vecop", "internal/windowop", "sink",
-			"sink/deadletter", "sink/filesink", "sink/httpsink", "sink/kafkasink", "sink/sqlsink", "state",
-			"state/redisstate", "state/sqlstate", "txstate", "txstate/pgjournal", "window",
+			"bucket", "connect/kafka", "connect/schema", "connect/zookeeper", "connector", "emitter", "emitter/file",
+			"emitter/file/container", "emitter/gen", "emitter/kafka", "engine", "internal/changelog",
+			"internal/columnar", "internal/dataflow", "internal/debezium", "internal/debezium/debeziumavro",
+			"internal/expr", "internal/plan", "internal/schemadecode", "internal/vec", "internal/vecop",
+			"internal/windowop", "sink", "sink/deadletter", "sink/filesink", "sink/httpsink", "sink/kafkasink",
+			"sink/sqlsink", "state", "state/redisstate", "state/sqlstate", "txstate", "txstate/pgjournal", "window",
 		},
 		clients: []string{xxhash, yaml, "golang.org/x/text"},
 	},
@@ -327,6 +341,22 @@ var table = map[string]rule{
 	},
 	"server": {
 		ours:    []string{"state", "txstate"},
+		clients: []string{hclog, "github.com/prometheus/client_golang"},
+	},
+	"console": {bare: true},
+	"internal/api": {
+		ours: []string{
+			"console", "emitter", "engine", "internal/admin", "internal/exec", "internal/plan", "internal/query",
+			"internal/run", "internal/usage", "pebblestate", "replay", "savepoint", "server", "sink/deadletter",
+			"state", "txstate",
+		},
+		clients: []string{hclog},
+	},
+	"admin": {
+		ours: []string{
+			"engine", "internal/admin", "internal/api", "internal/change", "internal/usage", "replay", "savepoint",
+			"server",
+		},
 		clients: []string{hclog, "github.com/prometheus/client_golang"},
 	},
 	"daemon": {any: true},
