@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"strings"
 	"testing"
 	"time"
 
@@ -75,15 +76,23 @@ func TestRunsChangeNoResult(t *testing.T) {
 		events, batch int
 		step          time.Duration
 		packs         bool
+		hot           bool // one key gets so many rows that they move into trees
 	}{
-		{400, 50, 20 * time.Millisecond, true},
-		{210, 3, time.Millisecond, false}, // few rows expire
-		{300, 60, 30 * time.Millisecond, true},
-		{20, 2, time.Second, false},
+		{400, 50, 20 * time.Millisecond, true, false},
+		{210, 3, time.Millisecond, false, false}, // few rows expire
+		{300, 60, 30 * time.Millisecond, true, false},
+		{20, 2, time.Second, false, false},
+		{200, 20, 20 * time.Millisecond, false, true},
 	} {
 		for range phase.events {
 			at += phase.step
 			e := event{User: fmt.Sprint("u", rng.IntN(150)), N: int64(len(events)), At: clock0.Add(at)}
+			if phase.hot {
+				e.User = strings.Repeat("hot", 100)
+				if e.N *= 2; len(events)%50 == 0 {
+					e.N++
+				}
+			}
 			events = append(events, e)
 			w.events.add(0, record(e.User, e.N, at))
 		}
@@ -95,14 +104,18 @@ func TestRunsChangeNoResult(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		results, runs := w.joinState(fs)
+		results, runs, nodes := w.joinState(fs)
 		want, waiting := joinOf(events)
-		if !maps.Equal(results, want) || (runs > 0) != phase.packs {
-			t.Fatalf("phase %d: %d results, want %d; %d rows of runs", i, len(results), len(want), runs)
+		if !maps.Equal(results, want) || (runs > 0) != phase.packs || (nodes > 0) != phase.hot {
+			t.Fatalf("phase %d: %d results, want %d; %d rows of runs, %d nodes", i, len(results), len(want), runs, nodes)
 		}
 		err = w.driven(fs, nil, func(ctx context.Context, x *exec.Executor) error {
 			open, err := x.StillOpen(ctx)
-			if len(open) != 1 || open[0].Count != waiting {
+			var count int64
+			for _, o := range open {
+				count += o.Count
+			}
+			if count != waiting {
 				t.Errorf("phase %d: %+v is open, want %d unmatched rows", i, open, waiting)
 			}
 			return err
@@ -121,8 +134,8 @@ func TestRunsChangeNoResult(t *testing.T) {
 	}
 }
 
-// joinState returns the counts of joinedEvents, and the number of rows that hold runs and their directories.
-func (w *world) joinState(fs vfs.FS) (results map[string]int64, runs int) {
+// joinState returns the counts of joinedEvents, and the number of rows that hold runs or directories, and tree nodes.
+func (w *world) joinState(fs vfs.FS) (results map[string]int64, runs, nodes int) {
 	db, err := w.open(fs)
 	if err != nil {
 		w.t.Fatal(err)
@@ -139,14 +152,16 @@ func (w *world) joinState(fs vfs.FS) (results map[string]int64, runs int) {
 			if err != nil {
 				w.t.Fatal(err)
 			}
-			key, _, _ := value.DecodeKey(row.Key)
+			key, rest, _ := value.DecodeKey(row.Key)
 			if name == "results" {
 				n, _ := agg.Results(nil, row.Value)
 				results[key.Str()] = n[0].Int()
 			} else if key.IsNull() {
 				runs++
+			} else if len(rest) > 0 {
+				nodes++
 			}
 		}
 	}
-	return results, runs
+	return results, runs, nodes
 }
