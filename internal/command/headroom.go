@@ -11,8 +11,8 @@ import (
 // By default Go lets the heap grow to twice its live size between collections. A large heap here is mostly buffers without
 // pointers, which cost a collection little, so it gets less room.
 const (
-	heapHeadroom = 96 << 20
-	minGCPercent = 33
+	heapHeadroom = 64 << 20
+	minGCPercent = 25
 )
 
 // gcPercent returns the GOGC that gives a heap of the given live size its headroom.

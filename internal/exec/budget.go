@@ -26,7 +26,7 @@ type Budget struct {
 }
 
 const (
-	defaultCache  = 64 << 20  // holds about a million small values
+	defaultCache  = 48 << 20  // holds about half a million small values
 	rowBytes      = 512       // of a record in flight, beyond its own bytes and their copies
 	sublevelBytes = 128 << 10 // of a compaction's buffers, and of the index of level 0
 )

@@ -18,7 +18,10 @@ type Deltas struct {
 	arena   []byte
 	entries []Delta
 	sorted  []Delta
-	starts  []int32 // by shard: its number of entries; after Finish where they begin in sorted
+	// starts holds each shard's number of entries, and after Finish where they begin in sorted. It is empty until the first
+	// entry, because most tasks feed few of the exchanges.
+	starts []int32
+	shards int
 }
 
 // Delta refers to one key and its delta in the arena of its Deltas.
@@ -37,26 +40,16 @@ func (d *Deltas) Reset(shards int) {
 	if invariant.Enabled {
 		clear(d.arena) // a write set that still refers to the arena now produces a visibly wrong result
 	}
-	if len(d.entries) == 0 && len(d.starts) == shards+1 { // most tasks feed few of the exchanges
-		return
-	}
-	d.arena = d.arena[:0]
-	d.entries = d.entries[:0]
-	d.sorted = d.sorted[:0]
-	if cap(d.starts) < shards+1 {
-		d.starts = make([]int32, shards+1)
-	}
-	d.starts = d.starts[:shards+1]
-	clear(d.starts)
+	d.arena, d.entries, d.sorted, d.starts, d.shards = d.arena[:0], d.entries[:0], d.sorted[:0], d.starts[:0], shards
 }
 
 // Add appends a key with its delta. Both are copied.
 func (d *Deltas) Add(key, value []byte) error {
-	return d.AddAt(state.ShardOf(key, len(d.starts)-1), key, value)
+	return d.AddAt(state.ShardOf(key, d.shards), key, value)
 }
 
 // Shards is the number of shards.
-func (d *Deltas) Shards() int { return len(d.starts) - 1 }
+func (d *Deltas) Shards() int { return d.shards }
 
 // AddAt is Add with the shard chosen by the caller: for exchanges without a state, whose keys no one looks up.
 func (d *Deltas) AddAt(shard int, key, value []byte) error {
@@ -64,8 +57,8 @@ func (d *Deltas) AddAt(shard int, key, value []byte) error {
 	if off+len(key)+len(value) > math.MaxUint32 {
 		return fmt.Errorf("more than 4 GiB of changes in one batch and partition; lower batch.max_records")
 	}
-	if size := len(key) + len(value); cap(d.arena)-off < size { // append would grow it by a quarter at a time
-		d.arena = slices.Grow(d.arena, max(size, off))
+	if len(d.starts) == 0 {
+		d.starts = append(d.starts, make([]int32, d.shards+1)...)
 	}
 	d.arena = append(append(d.arena, key...), value...)
 	d.starts[shard]++
@@ -148,7 +141,12 @@ func (d *Deltas) Keys() iter.Seq[[]byte] {
 }
 
 // Shard returns the entries of one shard, in the order in which they were added.
-func (d *Deltas) Shard(i int) []Delta { return d.sorted[d.starts[i]:d.starts[i+1]] }
+func (d *Deltas) Shard(i int) []Delta {
+	if len(d.starts) == 0 {
+		return nil
+	}
+	return d.sorted[d.starts[i]:d.starts[i+1]]
+}
 
 // Key returns the key of an entry of d.
 func (d *Deltas) Key(e *Delta) []byte { return d.arena[e.key : e.key+e.keyLen : e.key+e.keyLen] }
