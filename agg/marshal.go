@@ -2,6 +2,8 @@ package agg
 
 import (
 	"encoding/json"
+	"math"
+	"reflect"
 
 	"github.com/tridentd/tridentd/internal/value"
 )
@@ -23,14 +25,24 @@ func marshalValue[V any](v V, ok bool) ([]byte, error) {
 	if x, isFloat := any(v).(float64); isFloat {
 		return marshalFloat(x, true)
 	}
-	return json.Marshal(&v)
+	return json.Marshal(marshalable(&v))
+}
+
+// marshalable returns v, or its string form if it is NaN or an infinity, which encoding/json rejects.
+func marshalable[V any](v *V) any {
+	x := reflect.ValueOf(*v)
+	if x.CanFloat() && (math.IsNaN(x.Float()) || math.IsInf(x.Float(), 0)) {
+		return json.RawMessage(value.AppendJSON(nil, value.FloatOf(x.Float())))
+	}
+	return v
 }
 
 func marshalList[V any](vs []V) ([]byte, error) {
-	if vs == nil {
-		vs = []V{}
+	list := make([]any, len(vs))
+	for i := range vs {
+		list[i] = marshalable(&vs[i])
 	}
-	return json.Marshal(vs)
+	return json.Marshal(list)
 }
 
 // MarshalJSON encodes the count as a number.
@@ -85,4 +97,11 @@ func (l LastN[V]) MarshalJSON() ([]byte, error) { return marshalList(l.Values())
 func (t Top[V]) MarshalJSON() ([]byte, error) { return marshalList(t.Values()) }
 
 // MarshalJSON encodes the result of Values as an array.
-func (t TopBy[V, W]) MarshalJSON() ([]byte, error) { return marshalList(t.Values()) }
+func (t TopBy[V, W]) MarshalJSON() ([]byte, error) {
+	ranked := t.Values()
+	list := make([]Ranked[any, any], len(ranked))
+	for i := range ranked {
+		list[i] = Ranked[any, any]{marshalable(&ranked[i].Value), marshalable(&ranked[i].Weight)}
+	}
+	return json.Marshal(list)
+}

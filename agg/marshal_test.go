@@ -80,3 +80,36 @@ func TestAccumulatorsMarshalTheirResults(t *testing.T) {
 		`"First":"a","Last":[2],"Distinct":3,"Quantile":0,"Variance":4,"StdDev":2,` +
 		`"Collect":[0,1,2],"FirstN":[0,1,2],"LastN":[0,1,2],"Top":[2,1,0],"TopBy":[{"Value":"x","Weight":2}]}`)
 }
+
+func TestAccumulatorsMarshalNonFiniteFloatsAsStrings(t *testing.T) {
+	type all struct {
+		Max     agg.Max[float32]
+		Collect agg.Collect[float64]
+		FirstN  agg.FirstN[float32]        `trident:",n=1"`
+		LastN   agg.LastN[float64]         `trident:",n=1"`
+		Top     agg.Top[float64]           `trident:",k=1"`
+		TopBy   agg.TopBy[string, float64] `trident:",k=1"`
+	}
+	table := agg.Fields(func(a *all, inf float64) {
+		a.Max.Add(float32(inf))
+		a.Collect.Add(1.5)
+		a.Collect.Add(math.NaN())
+		a.FirstN.Add(float32(inf))
+		a.LastN.Add(-inf)
+		a.Top.Add(inf)
+		a.TopBy.Add("x", inf)
+	}).NewTable()
+	slot := table.New()
+	if err := table.Add(slot, math.Inf(1)); err != nil {
+		t.Fatal(err)
+	}
+	var a all
+	if err := agg.DecodeInto(table.Append(nil, slot), &a); err != nil {
+		t.Fatal(err)
+	}
+	const want = `{"Max":"+Inf","Collect":[1.5,"NaN"],"FirstN":["+Inf"],"LastN":["-Inf"],"Top":["+Inf"],` +
+		`"TopBy":[{"Value":"x","Weight":"+Inf"}]}`
+	if got, err := json.Marshal(a); err != nil || string(got) != want {
+		t.Errorf("got  %s, %v\nwant %s", got, err, want)
+	}
+}
