@@ -134,7 +134,7 @@ func (r *Reader[K, V]) Get(ctx context.Context, key K) (v V, ok bool, err error)
 	if err != nil {
 		return v, false, readError(r.schema.Name, err)
 	}
-	err = r.withSnapshot(func(snap *pebblestate.Snapshot) error {
+	err = r.withSnapshot(ctx, func(snap *pebblestate.Snapshot) error {
 		if !r.keys.has(b) || !r.whole.has(b) {
 			return nil
 		}
@@ -152,7 +152,7 @@ func (r *Reader[K, V]) Get(ctx context.Context, key K) (v V, ok bool, err error)
 // a shutdown waits up to ten seconds.
 func (r *Reader[K, V]) All(ctx context.Context) iter.Seq2[Result[K, V], error] {
 	return func(yield func(Result[K, V], error) bool) {
-		err := r.withSnapshot(func(snap *pebblestate.Snapshot) error {
+		err := r.withSnapshot(ctx, func(snap *pebblestate.Snapshot) error {
 			left := r.limit
 			if left == 0 {
 				return nil
@@ -174,10 +174,12 @@ func (r *Reader[K, V]) All(ctx context.Context) iter.Seq2[Result[K, V], error] {
 	}
 }
 
-func (r *Reader[K, V]) withSnapshot(f func(*pebblestate.Snapshot) error) error {
+func (r *Reader[K, V]) withSnapshot(ctx context.Context, f func(*pebblestate.Snapshot) error) error {
 	switch {
 	case r.err != nil:
 		return r.err
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
 	case r.snap != nil:
 		return f(r.snap)
 	}

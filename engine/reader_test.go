@@ -1,6 +1,8 @@
 package engine_test
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"maps"
@@ -78,6 +80,13 @@ func (s *shop) add(sales ...shopSale) {
 	}
 }
 
+// subscriptionContext ends a subscription whose awaited change never comes.
+func subscriptionContext(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	t.Cleanup(cancel)
+	return ctx
+}
+
 func itemOf(v shopSale) shopItem { return v.shopItem }
 
 func readerOf[K comparable, V any](s *shop, name string) *engine.Reader[K, V] {
@@ -135,7 +144,7 @@ func TestReaderSelectsWhatAFilterOverAllRowsSelects(t *testing.T) {
 	}
 	s.add(sales...)
 	last := sales[len(sales)-1].shopItem
-	for d, err := range plain.Key(last).Subscribe(t.Context()) {
+	for d, err := range plain.Key(last).Subscribe(subscriptionContext(t)) {
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -227,10 +236,34 @@ func TestReaderRejectsWhatDoesNotFitTheState(t *testing.T) {
 		"the prefix has 3 values":        get(plain.Prefix("a", 1, 2)),
 		"no time windows":                get(plain.Since(hourOf(0))),
 		"is negative":                    get(plain.Limit(-1)),
-		"a row for each window":          get(readerOf[shopItem, int64](s, "hourly")),
+		"use Key and All":                get(readerOf[shopItem, int64](s, "hourly")),
 	} {
 		if batch.CodeOf(err) != batch.CodeConfiguration || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
+
+func TestReadsFailWithACancelledContext(t *testing.T) {
+	t.Parallel()
+	s := startShop(t, func(sales engine.Stream[shopSale]) {
+		engine.Aggregate(engine.GroupBy(sales, itemOf), "plain", agg.Count[shopSale]("n"))
+	})
+	plain := readerOf[shopItem, int64](s, "plain")
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	errs := map[string]error{"All": nil, "Subscribe": nil}
+	_, _, errs["Get"] = plain.Get(ctx, shopItem{})
+	for _, err := range plain.All(ctx) {
+		errs["All"] = err
+	}
+	for _, err := range plain.Subscribe(ctx) {
+		errs["Subscribe"] = err
+		break
+	}
+	for read, err := range errs {
+		if !errors.Is(err, context.Canceled) {
+			t.Errorf("%s: %v", read, err)
 		}
 	}
 }
@@ -243,12 +276,12 @@ type rowMirror struct {
 }
 
 func mirrorOf(t *testing.T, r *engine.Reader[shopItem, int64]) *rowMirror {
-	next, stop := iter.Pull2(r.Subscribe(t.Context()))
+	next, stop := iter.Pull2(r.Subscribe(subscriptionContext(t)))
 	t.Cleanup(stop)
 	return &rowMirror{t: t, next: next}
 }
 
-// reach consumes deltas until the copy equals want. The test's deadline ends it if that never happens.
+// reach consumes deltas until the copy equals want. The subscription's deadline ends it if that never happens.
 func (m *rowMirror) reach(want map[string]int64) {
 	m.until(func() bool { return m.rows != nil && maps.Equal(m.rows, want) })
 }

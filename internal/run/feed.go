@@ -190,6 +190,8 @@ func (w *Watcher) await(ctx context.Context, ready func() bool) error {
 		ok, ended := ready(), w.ended
 		w.feed.mu.Unlock()
 		switch {
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
 		case ended:
 			_, err := w.store.current()
 			return cmp.Or[error](err, errReopening)
