@@ -52,6 +52,9 @@ func Start(ctx context.Context, p *Pipeline, o Options) (*Handle, error) {
 	o = o.withDefaults()
 	memory := exec.NewBudget(cmp.Or(pl.Memory, o.MemoryLimit), o.CacheBytes, pl.Batch.MaxBytes)
 	h := &Handle{memoryLimit: memory.Limit, schemas: exec.SchemasOf(pl), embedded: embedded.Is(ctx)}
+	if h.embedded {
+		o.Logger = embeddedLogger{o.Logger}
+	}
 	for _, w := range p.warnings {
 		o.Logger.Warn(w.Subject+": "+w.Text, "pipeline", pl.Name, "remedy", w.Remedy)
 	}
