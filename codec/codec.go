@@ -11,9 +11,10 @@
 // # Structs
 //
 // Exported fields are filled by name: the Go name in snake_case (DepDelay reads dep_delay), or the name in the tag
-// `trident:"name"`. A field tagged `trident:"-"` is skipped. JSON also skips a field tagged `json:"-"` that has no
-// trident tag. It ignores other json tags, and the pipeline logs a warning if one disagrees. The fields of an embedded
-// struct are promoted. Fields of the record that the struct lacks are ignored, but JSON still checks their syntax.
+// `trident:"name"`. A field tagged `trident:"-"` is skipped. A field tagged `json:"-"` that has no trident tag is
+// omitted by [EncodeJSON]; JSON reads it if the record has it, and leaves it zero otherwise. Other json tags are
+// ignored, and the pipeline logs a warning if one disagrees. The fields of an embedded struct are promoted. Fields of
+// the record that the struct lacks are ignored, but JSON still checks their syntax.
 //
 //	Go type                JSON                              CSV
 //	string                 string                            the text

@@ -24,7 +24,6 @@ func CSV[T any](nulls ...string) Decoder[T] {
 	d.nulls = slices.Compact(d.nulls)
 	t := reflect.TypeFor[T]()
 	c := newCompiler()
-	c.csv = true
 	n, err := c.compile(t, t.String())
 	switch {
 	case err != nil:

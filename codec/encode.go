@@ -33,10 +33,19 @@ type Head interface {
 }
 
 // EncodeJSON returns a function that writes the format that [JSON] reads, so that a value survives the round trip.
-// Struct fields are written in order and map keys sorted. NaN and infinities are errors. [EncodeStdJSON] follows json
-// tags instead.
+// Struct fields are written in order and map keys sorted. NaN and infinities are errors. Fields tagged json:"-" are
+// omitted; [EncodeStdJSON] follows the other json tags too.
 func EncodeJSON[T any]() (Encode[T], error) {
-	e := &encoder{compiler: newWritingCompiler(), made: map[reflect.Type]*appender{}}
+	c := newWritingCompiler()
+	c.omitHidden = true
+	return encodeWith[T](c)
+}
+
+// EncodeRow is like [EncodeJSON], but ignores json tags altogether. It is for targets that convert the JSON to columns.
+func EncodeRow[T any]() (Encode[T], error) { return encodeWith[T](newWritingCompiler()) }
+
+func encodeWith[T any](c *compiler) (Encode[T], error) {
+	e := &encoder{compiler: c, made: map[reflect.Type]*appender{}}
 	t := reflect.TypeFor[T]()
 	a, err := e.of(t, t.String())
 	if err != nil {
@@ -45,13 +54,13 @@ func EncodeJSON[T any]() (Encode[T], error) {
 	return func(dst []byte, v T) ([]byte, error) { return a.f(dst, reflect.ValueOf(&v).Elem()) }, nil
 }
 
-// Field is a struct field as EncodeJSON writes it. For a Null[X], Type is X.
+// Field is a struct field as EncodeRow writes it. For a Null[X], Type is X.
 type Field struct {
 	Name string
 	Type reflect.Type
 }
 
-// Fields lists the fields that EncodeJSON writes for the struct T, in order. Any other type is an error.
+// Fields lists the fields that [EncodeRow] writes for the struct T, in order. Any other type is an error.
 func Fields[T any]() ([]Field, error) {
 	t := reflect.TypeFor[T]()
 	if t.Kind() != reflect.Struct || t == timeType || isNull(t) || reflect.PointerTo(t).Implements(textMarshalerType) || reflect.PointerTo(t).Implements(jsonMarshalerType) {
@@ -183,7 +192,7 @@ func (e *encoder) ofStruct(a *appender, t reflect.Type, path string) error {
 	if err := e.compiler.collect(s, t, nil, path); err != nil {
 		return err
 	}
-	if len(s.fields) == 0 {
+	if len(s.fields) == 0 && !s.omits {
 		return fmt.Errorf("%s: %s has no exported field", path, t)
 	}
 	fields := make([]*appender, len(s.fields))
@@ -196,12 +205,12 @@ func (e *encoder) ofStruct(a *appender, t reflect.Type, path string) error {
 		fields[i], names[i] = of, string(appendText(nil, s.names[i]))+":"
 	}
 	a.f = func(dst []byte, v reflect.Value) (_ []byte, err error) {
+		dst = append(dst, '{')
 		for i := range s.fields {
-			sep := byte(',')
-			if i == 0 {
-				sep = '{'
+			if i > 0 {
+				dst = append(dst, ',')
 			}
-			dst = append(append(dst, sep), names[i]...)
+			dst = append(dst, names[i]...)
 			if dst, err = fields[i].f(dst, s.fields[i].in(v)); err != nil {
 				return dst, fmt.Errorf("field %s: %w", s.names[i], err)
 			}

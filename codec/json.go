@@ -97,6 +97,10 @@ func (d *jsonState) object(s *structure, v reflect.Value, doc []byte) error {
 	}
 	for i := range s.fields {
 		f := &s.fields[i]
+		if f.hidden && out[i].Kind == jsonscan.Missing { // EncodeJSON omits it
+			f.in(v).SetZero()
+			continue
+		}
 		if err := d.set(f.node, f.in(v), out[i]); err != nil {
 			return fmt.Errorf("field %s: %w", s.names[i], err)
 		}

@@ -6,7 +6,7 @@ func (d *jsonDecoder[T]) OptionalFields() (names []string) {
 		return nil
 	}
 	for i, f := range d.node.str.fields {
-		if f.node.null {
+		if f.node.null && !f.hidden {
 			names = append(names, d.node.str.names[i])
 		}
 	}

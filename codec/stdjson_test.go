@@ -255,16 +255,80 @@ func TestSnakeCaseJSONHonoursDashAndWarnsOfOtherTags(t *testing.T) {
 	}
 	var v tagged
 	err = codec.JSON[tagged]().New().Decode(record(`{"token":"t",`+doc[1:]), &v)
-	if err != nil || v != (tagged{1, "u", "", "v"}) {
+	if err != nil || v != (tagged{1, "u", "t", "v"}) {
 		t.Errorf("decoded as %+v, %v", v, err)
 	}
 	if csv := codec.CSV[tagged]().Describe(); !strings.Contains(csv, "token") {
 		t.Errorf("a json tag affects CSV: %s", csv)
 	}
 	wrapped := codec.KeyValue(codec.String(), codec.Nullable(codec.JSON[tagged]()))
-	want := []string{`field Amount of codec_test.tagged is tagged json:"amount_cents", but the name "amount" is used`}
+	want := []string{
+		`field Amount of codec_test.tagged is tagged json:"amount_cents", but the name "amount" is used`,
+		`field Token of codec_test.tagged is tagged json:"-", but is read if a record has it`,
+	}
 	if got := wrapped.(interface{ Warnings() []string }).Warnings(); !slices.Equal(got, want) {
 		t.Errorf("warnings: %q", got)
+	}
+}
+
+func TestSnakeCaseJSONReadsHiddenFieldsIfPresent(t *testing.T) {
+	type audit struct{ By string }
+	type secrets struct {
+		Token string `json:"-"`
+	}
+	type row struct {
+		audit `json:"-"`
+		Cost  int64 `json:"-"`
+		Inner secrets
+	}
+	dec := codec.JSON[row]()
+	if got, want := dec.Describe(), "json {by string, cost int64, inner {token string}}"; got != want {
+		t.Errorf("got %q, but stores hold %q", got, want)
+	}
+	full, v := row{audit{"me"}, 3, secrets{"t"}}, row{}
+	for _, c := range []struct {
+		encoder func() (codec.Encode[row], error)
+		doc     string
+		want    row
+	}{
+		{codec.EncodeRow[row], `{"by":"me","cost":3,"inner":{"token":"t"}}`, full},
+		{codec.EncodeJSON[row], `{"inner":{}}`, row{}}, // nothing of the previous record remains
+	} {
+		encode, err := c.encoder()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if text, err := encode(nil, full); err != nil || string(text) != c.doc {
+			t.Errorf("encoded as %s, %v; want %s", text, err, c.doc)
+		}
+		if err := dec.New().Decode(record(c.doc), &v); err != nil || v != c.want {
+			t.Errorf("%s decoded as %+v, %v", c.doc, v, err)
+		}
+	}
+}
+
+func TestStdJSONAgreesOnDiamondEmbedding(t *testing.T) {
+	type (
+		D struct{ X int }
+		C struct {
+			D
+			Y int
+		}
+		A struct{ C }
+		B struct{ C }
+		S struct {
+			A
+			B
+			Z int
+		}
+	)
+	const doc = `{"X":1,"Y":2,"Z":3}`
+	var got, want S
+	if err := json.Unmarshal([]byte(doc), &want); err != nil {
+		t.Fatal(err)
+	}
+	if err := codec.StdJSON[S]().New().Decode(record(doc), &got); err != nil || got != want {
+		t.Errorf("got %+v, %v; want %+v", got, err, want)
 	}
 }
 

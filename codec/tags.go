@@ -15,7 +15,10 @@ func warningsOf(decoder any) []string {
 }
 
 // Warnings lists the json tags that the decoder does not follow.
-func (d *jsonDecoder[T]) Warnings() []string { return jsontag.Disagreements(reflect.TypeFor[T]()) }
+func (d *jsonDecoder[T]) Warnings() []string {
+	t := reflect.TypeFor[T]()
+	return append(jsontag.Disagreements(t), jsontag.HiddenButRead(t)...)
+}
 
 func (n nullable[T]) Warnings() []string { return warningsOf(n.of) }
 

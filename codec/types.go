@@ -28,12 +28,14 @@ type node struct {
 type structure struct {
 	fields []structField
 	names  []string
-	id     int // index of its scanner in a jsonState
+	id     int  // index of its scanner in a jsonState
+	omits  bool // the compiler has left out a hidden field
 }
 
 type structField struct {
-	path []int
-	node *node
+	path   []int
+	node   *node
+	hidden bool // it, or a struct that it is promoted from, is tagged json:"-"
 }
 
 func (f *structField) in(v reflect.Value) reflect.Value {
@@ -54,7 +56,7 @@ var (
 type compiler struct {
 	nodes      map[reflect.Type]*node // types may contain themselves
 	structures []*structure
-	csv        bool // json tags do not apply
+	omitHidden bool // fields tagged json:"-" are left out
 	writing    bool // values are only encoded
 }
 
@@ -181,7 +183,7 @@ func (c *compiler) compileStruct(n *node, t reflect.Type, path string) error {
 	if err := c.collect(s, t, nil, path); err != nil {
 		return err
 	}
-	if len(s.fields) == 0 {
+	if len(s.fields) == 0 && !s.omits {
 		return fmt.Errorf("%s: %s has no exported field", path, t)
 	}
 	n.name = describe(s)
@@ -199,14 +201,23 @@ func (c *compiler) collect(s *structure, t reflect.Type, at []int, path string) 
 	for i := range t.NumField() {
 		sf := t.Field(i)
 		tag, tagged := sf.Tag.Lookup("trident")
-		if tag == "-" || !c.csv && jsontag.Hidden(sf) {
+		if tag == "-" {
+			continue
+		}
+		hidden := jsontag.Hidden(sf)
+		if hidden && c.omitHidden {
+			s.omits = true
 			continue
 		}
 		in := append(slices.Clip(at), i)
 		if sf.Anonymous && !tagged && sf.Type.Kind() == reflect.Struct && !isNull(sf.Type) && sf.Type != timeType &&
 			!reflect.PointerTo(sf.Type).Implements(textUnmarshalerType) {
+			first := len(s.fields)
 			if err := c.collect(s, sf.Type, in, path); err != nil {
 				return err
+			}
+			for j := first; hidden && j < len(s.fields); j++ {
+				s.fields[j].hidden = true
 			}
 			continue
 		}
@@ -232,7 +243,7 @@ func (c *compiler) collect(s *structure, t reflect.Type, at []int, path string) 
 			return err
 		}
 		s.names = append(s.names, name)
-		s.fields = append(s.fields, structField{path: in, node: of})
+		s.fields = append(s.fields, structField{path: in, node: of, hidden: hidden})
 	}
 	return nil
 }

@@ -3,7 +3,6 @@ package engine
 import (
 	"errors"
 	"fmt"
-	"reflect"
 	"strings"
 	"time"
 
@@ -48,15 +47,23 @@ func sendTo[T, R any](s Stream[T], name string, target Target[R], encodeValue fu
 	p.defineFlow(s.trail, "sink "+name, target.Describe()+" from "+s.way())
 	p.describe("sink %s: %s, from %s", name, def.plan.Describe, s.way())
 	step := "sink " + name
+	encodeInitial := encodeValue
+	if t, ok := target.(initialEncoder[T]); ok {
+		encodeInitial = t.InitialEncoder()
+	}
 	s.to(func(b *builder) push[T] {
 		var buf *sink.Buffer
+		var encodeBatch func(T, *sink.Record) error
 		b.begin = append(b.begin, func(rc *rec) {
+			if encodeBatch = encodeValue; rc.tc.Semantics == txstate.SemanticsInitial {
+				encodeBatch = encodeInitial
+			}
 			buf = &sink.Buffer{} // that of the batch before is still to be delivered
 			rc.tc.Sinks[def.index] = buf
 		})
 		var r sink.Record
 		var v T
-		encode := func() error { return encodeValue(v, &r) }
+		encode := func() error { return encodeBatch(v, &r) }
 		return func(rc *rec, in T) {
 			v, r = in, sink.Record{Timestamp: sink.NoTimestamp, Headers: r.Headers[:0]}
 			if rc.time != txstate.NoTime {
@@ -80,6 +87,12 @@ func sendTo[T, R any](s Stream[T], name string, target Target[R], encodeValue fu
 	})
 }
 
+// initialEncoder is a target whose records were different under txstate.SemanticsInitial. A batch recorded then
+// must produce the same records again, because the target may already hold them.
+type initialEncoder[T any] interface {
+	InitialEncoder() func(T, *sink.Record) error
+}
+
 // transactor is a target whose servers hold transactions for its sinks.
 type transactor interface {
 	Transactions(pipeline, name string) (sink.Transactions, error)
@@ -97,7 +110,7 @@ func addSink[T any](p *Pipeline, name string, target Target[T]) *sinkDef {
 		Name: name, Describe: target.Describe(),
 		Open: func(env plan.Env) (sink.Sink, error) { return target.Open(p.name, name, env) },
 	}}
-	p.noteSink(name, target, reflect.TypeFor[T]())
+	p.noteCodec("sink "+name, target)
 	if ch, ok := target.(doctor.Checker); ok {
 		def.plan.Check = ch.Check
 	}

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tridentd/tridentd/internal/jsontag"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -26,7 +25,6 @@ func fieldsOf(dec any) plan.Fields {
 // tags holds what the json tags of a pipeline's types imply.
 type tags struct {
 	warnings []plan.Warning
-	hidden   bool // a sink's type has a field tagged "-"
 }
 
 // noteCodec records the json tags that a decoder or a target does not follow.
@@ -41,18 +39,9 @@ func (t *tags) noteCodec(subject string, codec any) {
 	}
 }
 
-// noteSink is like noteCodec for a sink of values of type of.
-func (t *tags) noteSink(name string, target any, of reflect.Type) {
-	t.noteCodec("sink "+name, target)
-	t.hidden = t.hidden || jsontag.Hides(of)
-}
-
 func (t *tags) apply(pl *plan.Plan) {
 	for _, w := range t.warnings {
 		pl.Lines = append(slices.Clip(pl.Lines), fmt.Sprintf("warning: %s: %s (%s)", w.Subject, w.Text, w.Remedy))
-	}
-	if t.hidden {
-		pl.Correct(plan.Correction{Name: "hidden-fields"})
 	}
 }
 

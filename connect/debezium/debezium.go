@@ -93,7 +93,7 @@ func kindOf(t reflect.Type) vec.Kind {
 }
 
 func zeroValues[V any](names []string) ([][]byte, error) {
-	encode, err := codec.EncodeJSON[V]()
+	encode, err := codec.EncodeRow[V]()
 	if err != nil {
 		return nil, err
 	}

@@ -10,16 +10,21 @@ import (
 	"github.com/tridentd/tridentd/internal/names"
 )
 
-// Hidden reports whether the snake_case codecs omit a field because it is tagged json:"-". A trident tag overrides it.
+// Hidden reports whether codec.EncodeJSON omits a field because it is tagged json:"-". A trident tag overrides that.
 func Hidden(sf reflect.StructField) bool {
 	_, named := sf.Tag.Lookup("trident")
 	return !named && sf.Tag.Get("json") == "-"
 }
 
-// Hides reports whether t contains a Hidden field at any depth.
-func Hides(t reflect.Type) (found bool) {
-	walk(t, map[reflect.Type]bool{}, func(_ reflect.Type, sf reflect.StructField) { found = found || Hidden(sf) })
-	return found
+// HiddenButRead describes each Hidden field within t, which the snake_case decoder reads in spite of its tag.
+func HiddenButRead(t reflect.Type) (all []string) {
+	walk(t, map[reflect.Type]bool{}, func(in reflect.Type, sf reflect.StructField) {
+		if Hidden(sf) {
+			const format = `field %s of %s is tagged json:"-", but is read if a record has it`
+			all = append(all, fmt.Sprintf(format, sf.Name, in))
+		}
+	})
+	return all
 }
 
 // Disagreements describes each json tag within t that the snake_case codecs do not follow.

@@ -17,12 +17,14 @@ type Field struct {
 	Tagged   bool // the name comes from the tag
 	Quoted   bool // the option string applies
 	Optional bool // the tag has the option omitempty or omitzero
+
+	ambiguous bool // its struct is embedded more than once at one depth
 }
 
 // Fields returns the fields of a struct in declaration order, including those promoted from embedded structs. Of the
 // fields with one name the shallowest wins, then a tagged one. If that leaves several, none is used.
 func Fields(t reflect.Type) []Field {
-	all := candidates(t, nil, nil)
+	all := candidates(t)
 	rank := func(f Field) int {
 		if f.Tagged {
 			return 2 * len(f.Index)
@@ -31,17 +33,41 @@ func Fields(t reflect.Type) []Field {
 	}
 	return slices.DeleteFunc(slices.Clone(all), func(f Field) bool {
 		return slices.ContainsFunc(all, func(o Field) bool {
-			return o.Name == f.Name && rank(o) <= rank(f) && !slices.Equal(o.Index, f.Index)
+			return o.Name == f.Name && rank(o) <= rank(f) && (o.ambiguous || !slices.Equal(o.Index, f.Index))
 		})
 	})
 }
 
-// candidates lists the fields of t, which is embedded at index within the outer structs, before conflicts are resolved.
-func candidates(t reflect.Type, index []int, outer []reflect.Type) (all []Field) {
-	if slices.Contains(outer, t) {
-		return nil
+// embedding is a struct whose fields are promoted.
+type embedding struct {
+	of    reflect.Type
+	index []int
+}
+
+// candidates lists the fields of t before conflicts are resolved. Like encoding/json it goes breadth first and visits
+// each struct type once. So a struct that is embedded twice loses its own fields, but not those that it embeds in turn.
+func candidates(t reflect.Type) (all []Field) {
+	visited := map[reflect.Type]bool{}
+	for level := []embedding{{of: t}}; len(level) > 0; {
+		var next []embedding
+		for i, e := range level {
+			if visited[e.of] {
+				continue
+			}
+			visited[e.of] = true
+			twice := slices.ContainsFunc(level[i+1:], func(o embedding) bool { return o.of == e.of })
+			fields, embedded := e.members(twice)
+			all, next = append(all, fields...), append(next, embedded...)
+		}
+		level = next
 	}
-	for sf := range t.Fields() {
+	slices.SortFunc(all, func(a, b Field) int { return slices.Compare(a.Index, b.Index) })
+	return all
+}
+
+// members returns the struct's own fields and the structs that it embeds.
+func (e embedding) members(ambiguous bool) (fields []Field, structs []embedding) {
+	for sf := range e.of.Fields() {
 		of := sf.Type
 		if of.Kind() == reflect.Pointer && of.Name() == "" {
 			of = of.Elem()
@@ -51,20 +77,20 @@ func candidates(t reflect.Type, index []int, outer []reflect.Type) (all []Field)
 			continue
 		}
 		name, options := parse(sf)
-		at := slices.Concat(index, sf.Index)
+		at := slices.Concat(e.index, sf.Index)
 		if embedded && name == "" {
-			all = append(all, candidates(of, at, append(slices.Clip(outer), t))...)
+			structs = append(structs, embedding{of, at})
 			continue
 		}
 		kind := of.Kind()
 		scalar := kind == reflect.String || reflect.Bool <= kind && kind <= reflect.Float64
-		all = append(all, Field{
-			Name: cmp.Or(name, sf.Name), Index: at, Struct: sf, Tagged: name != "",
+		fields = append(fields, Field{
+			Name: cmp.Or(name, sf.Name), Index: at, Struct: sf, Tagged: name != "", ambiguous: ambiguous,
 			Quoted:   scalar && slices.Contains(options, "string"),
 			Optional: slices.Contains(options, "omitempty") || slices.Contains(options, "omitzero"),
 		})
 	}
-	return all
+	return fields, structs
 }
 
 // parse splits a field's json tag. The name is empty if the tag has none, or one that encoding/json ignores.

@@ -45,8 +45,8 @@ func CSV[T any](dir string) Target[T] { return columns[T](dir, FormCSV) }
 func Parquet[T any](dir string) Target[T] { return columns[T](dir, FormParquet).Scale(DefaultScale) }
 
 func columns[T any](dir string, form Form) Target[T] {
-	t := JSON[T](dir)
-	t.format.Form = form
+	t := Target[T]{dir: dir, format: Format{Form: form}}
+	t.encode, t.err = codec.EncodeRow[T]()
 	if t.err != nil {
 		return t
 	}
@@ -67,7 +67,7 @@ func columns[T any](dir string, form Form) Target[T] {
 	return t
 }
 
-// typeOf is the type of what codec.EncodeJSON writes of values of t.
+// typeOf is the type of what codec.EncodeRow writes of values of t.
 func typeOf(t reflect.Type) Type {
 	p := reflect.PointerTo(t)
 	switch {

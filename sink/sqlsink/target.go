@@ -43,7 +43,7 @@ func Database[T any](d Dialect, table string, columns ...string) Target[T] {
 
 func newTarget[T any](cfg Config) Target[T] {
 	cfg.Columns = slices.Clone(cfg.Columns)
-	enc, err := codec.EncodeJSON[T]()
+	enc, err := codec.EncodeRow[T]()
 	if err != nil {
 		err = configError("give the type fields that JSON can hold", "table %s: %w", cfg.Table, err)
 	} else {

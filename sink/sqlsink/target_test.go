@@ -73,3 +73,14 @@ func TestTargetMistakes(t *testing.T) {
 		}
 	}
 }
+
+func TestJSONTagsDoNotRemoveColumns(t *testing.T) {
+	type user struct {
+		Hash string `json:"-"`
+	}
+	var r sink.Record
+	must(t, SQLite[user]("users.db", "users", "hash").Encode(user{"h"}, &r))
+	if got, want := string(r.Value), `{"hash":"h"}`; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}

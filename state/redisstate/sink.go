@@ -152,7 +152,7 @@ func Rows[T any](s Store, key ...string) Target[T] {
 	t := Target[T]{hash: Hash{Store: s, Key: slices.Clone(key)}}
 	fields, err := codec.Fields[T]()
 	if err == nil {
-		t.encode, err = codec.EncodeJSON[T]()
+		t.encode, err = codec.EncodeRow[T]()
 	}
 	for _, f := range fields {
 		t.hash.Columns = append(t.hash.Columns, f.Name)
