@@ -1,5 +1,5 @@
-// Package bucket defines stores of objects, S3 and its like, as savepoints and sinks need them, and finds the one that a URL names.
-// Importing a package below connect/blob, such as connect/blob/s3, registers its URL scheme.
+// Package bucket defines the interface to object stores such as S3 that savepoints and sinks use, and opens a store by
+// its URL. Importing a package below connect/blob, such as connect/blob/s3, registers its URL scheme.
 package bucket
 
 import (
@@ -17,40 +17,42 @@ import (
 	"github.com/tridentd/tridentd/internal/secret"
 )
 
-// Bucket is a store of objects, flat but for what slashes in keys mean to people.
+// Bucket is an object store. Its key space is flat: slashes in keys are only a convention.
 //
-// An error is a *batch.Error that says whether trying again can help, or one of io/fs's. Methods may be called at once.
+// An error is either a *batch.Error, which says whether a retry can help, or an error of io/fs. Methods may be called
+// concurrently.
 type Bucket interface {
 	// Objects lists the objects whose keys begin with prefix, in the order of keys.
 	Objects(ctx context.Context, prefix string) ([]Object, error)
-	// Folders lists what stands in keys between prefix and the next slash, in order.
+	// Folders lists the key segments between prefix and the next slash, in order.
 	Folders(ctx context.Context, prefix string) ([]string, error)
-	// Open reads an object; fs.ErrNotExist if there is none.
+	// Open reads an object. It returns fs.ErrNotExist if the object does not exist.
 	Open(ctx context.Context, key string) (io.ReadCloser, error)
-	// Create writes an object, all of it or nothing; fs.ErrExist if there is one, where the bucket can tell.
+	// Create writes an object atomically. It returns fs.ErrExist if the object exists and the bucket can detect that.
 	Create(ctx context.Context, key string, r io.Reader) error
-	// Delete removes an object; none of that key is fine.
+	// Delete removes an object. A missing object is not an error.
 	Delete(ctx context.Context, key string) error
-	// String names the bucket for people, as the URL up to its keys, without a slash in the end.
+	// String returns the bucket's URL for messages, without a key or a trailing slash.
 	String() string
 	Close() error
 }
 
-// Copier is a bucket that makes an object of another one by itself.
+// Copier is a bucket that can copy an object itself.
 type Copier interface {
 	Bucket
-	// Copy makes all of the object or nothing, in the place of what is there; fs.ErrNotExist if there is none to copy.
+	// Copy copies an object atomically, replacing the destination. It returns fs.ErrNotExist if the source does not
+	// exist.
 	Copy(ctx context.Context, to, from string) error
 }
 
-// Object is one of a bucket's.
+// Object describes an object in a bucket.
 type Object struct {
 	Key     string
 	Size    int64
 	Written time.Time
 }
 
-// Opener opens the bucket that a URL names, and tells what part of the URL's path is a prefix of keys.
+// Opener opens the bucket at a URL, and returns the part of the URL's path that is a key prefix.
 type Opener func(ctx context.Context, u *url.URL) (b Bucket, prefix string, err error)
 
 var drivers struct {
@@ -58,7 +60,7 @@ var drivers struct {
 	open map[string]Opener
 }
 
-// Register has URLs of a scheme opened by open. A scheme has one driver: registering it again panics.
+// Register makes open the driver for URLs of a scheme. It panics if the scheme is already registered.
 func Register(scheme string, open Opener) {
 	drivers.Lock()
 	defer drivers.Unlock()
@@ -71,7 +73,7 @@ func Register(scheme string, open Opener) {
 	drivers.open[scheme] = open
 }
 
-// Open opens the bucket that a URL names. One that isn't there, or refuses us, is an error. REQUIRES: IsURL(where).
+// Open opens the bucket at a URL. It fails if the bucket does not exist or denies access. REQUIRES: IsURL(where).
 func Open(ctx context.Context, where string) (b Bucket, prefix string, err error) {
 	open, u, err := driverOf(where)
 	if err != nil {
@@ -80,7 +82,7 @@ func Open(ctx context.Context, where string) (b Bucket, prefix string, err error
 	return open(ctx, u)
 }
 
-// Check tells whether where can name a place, a folder or a bucket, without asking anybody.
+// Check validates where as a directory path or a bucket URL. It does no I/O.
 func Check(where string) error {
 	if !IsURL(where) {
 		return nil
@@ -103,7 +105,7 @@ func driverOf(where string) (Opener, *url.URL, error) {
 		if len(known) > 0 {
 			have = strings.Join(known, ", ")
 		}
-		return nil, nil, refuse("name a folder, or a bucket by a URL whose kind is known", "%s: buckets of kind %s:// aren't known (known: %s)", Redacted(where), scheme, have)
+		return nil, nil, refuse("specify a directory, or a bucket URL with a supported scheme", "%s: buckets of kind %s:// aren't known (known: %s)", Redacted(where), scheme, have)
 	}
 	u, err := url.Parse(where)
 	if err != nil {
@@ -122,7 +124,7 @@ func sortedSchemes() []string {
 	return all
 }
 
-// Scheme is that of a bucket's URL; empty for the path of a folder.
+// Scheme returns the scheme of a bucket URL, or "" for a directory path.
 func Scheme(where string) string {
 	scheme, _, ok := strings.Cut(where, "://")
 	if !ok || strings.ContainsAny(scheme, `/\.`) {
@@ -131,10 +133,10 @@ func Scheme(where string) string {
 	return scheme
 }
 
-// IsURL tells a bucket's URL from the path of a folder.
+// IsURL reports whether a location is a bucket URL rather than a directory path.
 func IsURL(where string) bool { return Scheme(where) != "" }
 
-// Redacted is what names a place, without what might be secret in it.
+// Redacted returns a location without the parts that may hold secrets.
 func Redacted(where string) string {
 	where, _, _ = strings.Cut(where, "?")
 	where = secret.MaskPasswords(where) // also where the password keeps the URL from being parsed

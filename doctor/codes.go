@@ -2,23 +2,23 @@ package doctor
 
 import "github.com/tridentd/tridentd/batch"
 
-// Codes that only checks give. A fault that also stops a run has the run's code. docs/reference/doctor.md lists all that a
-// check may give.
+// Codes that only checks report. A fault that also stops a run has the same code as in the run.
+// docs/reference/doctor.md lists all codes that a check can report.
 const (
 	CodeRefused     batch.Code = "refused"          // nothing listens at the address
-	CodeUnresolved  batch.Code = "unresolved"       // a host name isn't known
+	CodeUnresolved  batch.Code = "unresolved"       // a host name does not resolve
 	CodeNotKafka    batch.Code = "not_kafka"        // something else answers at a broker's address
-	CodeTLS         batch.Code = "tls"              // the two ends don't agree about TLS, or one distrusts the other
+	CodeTLS         batch.Code = "tls"              // the TLS settings do not match, or a certificate is not trusted
 	CodeVersion     batch.Code = "broker_version"   // a broker is too old
-	CodeNoLeader    batch.Code = "no_leader"        // a partition can't be read, as no broker leads it
+	CodeNoLeader    batch.Code = "no_leader"        // a partition has no leader
 	CodeReplicas    batch.Code = "under_replicated" // a partition has fewer replicas in sync than it should
-	CodeCompacted   batch.Code = "compacted"        // compaction may take what a replay needs
+	CodeCompacted   batch.Code = "compacted"        // compaction may remove records that a replay needs
 	CodeRetention   batch.Code = "retention"        // records may be deleted before they are processed
 	CodeClock       batch.Code = "clock"            // two clocks differ
 	CodeNoMatch     batch.Code = "no_match"         // a pattern matches nothing
-	CodeNotSeen     batch.Code = "not_seen"         // it can't be checked, as a right to look is missing
-	CodeNotChecked  batch.Code = "not_checked"      // it had not answered when the time was up
-	CodeSpace       batch.Code = "disk_space"       // little room is left on the device
-	CodeMemory      batch.Code = "memory"           // little memory for what the pipeline may hold
-	CodeNotWritable batch.Code = "not_writable"     // a directory can't be made or written to
+	CodeNotSeen     batch.Code = "not_seen"         // a permission needed for the check is missing
+	CodeNotChecked  batch.Code = "not_checked"      // no response before the timeout
+	CodeSpace       batch.Code = "disk_space"       // the device is low on space
+	CodeMemory      batch.Code = "memory"           // memory is low for what the pipeline may use
+	CodeNotWritable batch.Code = "not_writable"     // a directory cannot be created or written to
 )

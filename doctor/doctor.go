@@ -1,7 +1,7 @@
-// Package doctor holds what a check of the servers around a pipeline finds: one Finding per fact, with what to do about it.
+// Package doctor defines the results of checking the servers that a pipeline uses: one Finding per fact, with a remedy.
 //
-// A source or a store of the master's record that can be checked implements Checker. Checks change nothing, but for probe
-// nodes that they remove again, and end with their context.
+// Sources and stores of the leader's record that support checks implement Checker. A check changes nothing, except for
+// probe nodes that it removes afterwards. It stops when its context is done.
 package doctor
 
 import (
@@ -13,13 +13,13 @@ import (
 	"github.com/tridentd/tridentd/batch"
 )
 
-// Level says how much a finding matters.
+// Level is the severity of a finding.
 type Level uint8
 
 const (
-	OK    Level = iota // as it should be
+	OK    Level = iota // no problem
 	Warn               // works now, and may not later
-	Error              // must be mended
+	Error              // must be fixed
 )
 
 func (l Level) String() string {
@@ -39,30 +39,30 @@ type Finding struct {
 	Level   Level
 	Subject string     // what it is about: "kafka 127.0.0.1:9092", "kafka topic lines", "zookeeper 127.0.0.1:2181/trident"
 	Code    batch.Code // empty for OK
-	Text    string     // what is so
+	Text    string     // what the check found
 	Remedy  string     // an imperative sentence; empty for OK
 }
 
-// Env is what a check is given.
+// Env is the input of a check.
 type Env struct {
 	Pipeline string
 	Source   string // the source's id; empty for what isn't a source
 	Sink     string // the sink's name; empty for what isn't a sink
-	Dir      string // what relative paths are relative to; empty: the working directory
-	Locked   bool   // the pipeline runs under a lock, so that its offsets go through transactions
-	Running  bool   // a process runs the pipeline at the moment, so that positions move
+	Dir      string // base of relative paths; empty: the working directory
+	Locked   bool   // the pipeline runs under a lock, so its offsets are committed in transactions
+	Running  bool   // the pipeline is running, so positions may change
 	Logger   hclog.Logger
-	// Positions are those that the store holds of the source; nil if there is no store yet.
+	// Positions are the source's positions in the store, or nil if there is no store yet.
 	Positions []batch.Position
 }
 
-// Checker can be checked. The order of its findings is always the same; within ctx it reports what it could find out, and
-// what hung.
+// Checker is a component that can be checked. It returns its findings in a fixed order. Before ctx expires, it reports
+// what it has found and what did not respond.
 type Checker interface {
 	Check(ctx context.Context, env Env) []Finding
 }
 
-// Of makes a finding of an error that stands in the way: at the level Error, with its cause and remedy.
+// Of converts an error to a finding of level Error, with the error's cause and remedy.
 func Of(subject string, err error) Finding {
 	f := Finding{Level: Error, Subject: subject, Code: batch.CodeOf(err), Text: err.Error()}
 	if e, ok := errors.AsType[*batch.Error](err); ok {
@@ -72,7 +72,7 @@ func Of(subject string, err error) Finding {
 		}
 	}
 	if f.Remedy == "" {
-		f.Remedy = "look into the cause, and try again"
+		f.Remedy = "investigate the cause and try again"
 	}
 	return f
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Duration is a duration in its two largest units, for people.
+// Duration formats a duration in its two largest units.
 func Duration(d time.Duration) string {
 	units := []struct {
 		name string
@@ -28,7 +28,7 @@ func Duration(d time.Duration) string {
 	return d.String()
 }
 
-// Bytes is a number of bytes in its largest unit, for people.
+// Bytes formats a number of bytes in its largest unit.
 func Bytes(n int64) string {
 	units := []string{"B", "KiB", "MiB", "GiB", "TiB", "PiB"}
 	f, i := float64(n), 0

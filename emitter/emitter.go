@@ -1,12 +1,12 @@
-// Package emitter defines where batches come from.
+// Package emitter defines the sources of batches.
 //
-// An emitter owns the partitions of one source. It plans offset ranges from what it has already fetched, and
-// reads any recorded range again exactly: the same records in the same order, or an error with
-// batch.CodeUnreplayable that names partition and range. It never skips, and never goes on from another offset
-// than the one it is given.
+// An emitter owns the partitions of one source. It plans offset ranges from data that it has already fetched. It
+// rereads any recorded range exactly, with the same records in the same order, or fails with batch.CodeUnreplayable and
+// names the partition and range. It never skips records, and never resumes from an offset other than the requested one.
 //
-// The engine calls Open once, then Plan for one batch at a time, and meanwhile Read from as many goroutines as it
-// likes: several ranges of one partition may be read at once, and while a later one is planned. Clients live in the folders below; emittertest is the conformance suite that each of them passes.
+// The engine calls Open once, then Plan for one batch at a time. Meanwhile it calls Read from any number of goroutines:
+// several ranges of one partition may be read concurrently, also while a later one is planned. The subdirectories hold
+// the implementations, and each passes the conformance suite in emittertest.
 package emitter
 
 import (
@@ -21,23 +21,23 @@ type Limit struct {
 	Bytes   int64 // raw bytes of keys, values and headers; a single larger record still makes a range
 }
 
-// Status is what an emitter knows about one partition without asking anybody.
+// Status is an emitter's cached view of one partition.
 type Status struct {
 	Partition batch.Partition
 	// End is the offset after the last record that can be read (Kafka: the last stable offset); -1 if not
 	// known yet.
 	End int64
-	// LogEnd is the offset after the last record, readable or not. It is above End while an open transaction
-	// holds the partition back; -1 if not known yet.
+	// LogEnd is the offset after the last record, readable or not. It is above End while an open transaction blocks the
+	// partition; -1 if not known yet.
 	LogEnd int64
 	// Start is the lowest offset that the source still holds; -1 if not known yet.
 	Start int64
-	// AtEnd says that the source answered, and that nothing lay beyond the emitter's read position then.
+	// AtEnd is true if the source responded and had nothing beyond the emitter's read position at that time.
 	AtEnd bool
 	// Oldest is the timestamp, in milliseconds since 1970, of the oldest record fetched and not yet planned; 0
 	// if there is none.
 	Oldest int64
-	// Err is what keeps the partition from being read at the moment; nil if it is well.
+	// Err is the reason why the partition cannot be read at the moment, or nil.
 	Err error
 	// Dormant says that the partition is part of a sequence and is not its current one: it has been read to its end, or
 	// waits for its turn. It does not hold the watermark back.
@@ -49,60 +49,61 @@ type Emitter interface {
 	// ID is the source's name in the pipeline.
 	ID() string
 
-	// Open begins reading. saved holds the committed position of every partition of this source that the store
-	// knows; Open checks them (a topic made again under its name, a log that was cut back or whose start moved
-	// beyond the position, a changed file) and fails with a permanent *batch.Error that has the figures.
-	// Partitions that are saved but not wanted any more (a topic taken off the list) are left alone.
+	// Open starts reading. saved holds the committed position of each partition of this source in the store. Open
+	// validates them, and fails with a permanent *batch.Error with the details if a topic was recreated, a log was
+	// truncated or now starts beyond the position, or a file has changed. It ignores saved partitions that are no
+	// longer wanted, such as those of a topic removed from the list.
 	//
-	// It returns the positions of partitions that have none yet, resolved by the start policy. They take part in
-	// planning only after Admit. first tells that the source has never been opened before: a partition that is
-	// added later begins at its beginning whatever the policy.
+	// Open returns initial positions, chosen by the start policy, for the partitions that have none. These partitions
+	// are planned only after Admit. first is true if the source has never been opened before. A partition that is added
+	// later starts at its earliest offset, regardless of the policy.
 	Open(ctx context.Context, saved []batch.Position, first bool) ([]batch.Position, error)
 
 	// Discovered returns positions of partitions that appeared since the last call, or nil. It doesn't block.
 	Discovered() []batch.Position
 
-	// Admit lets partitions take part in planning. The caller has made their positions durable.
+	// Admit enables planning for partitions. The caller must have made their positions durable.
 	Admit([]batch.Position)
 
-	// Ready receives a value after Plan, Discovered or Err may have something new. The channel has room for one;
-	// it is never closed.
+	// Ready receives a value when Plan, Discovered or Err may have a new result. The channel has capacity 1 and is
+	// never closed.
 	Ready() <-chan struct{}
 
 	// Partitions lists the admitted partitions in batch.Partition order.
 	Partitions() []batch.Partition
 
-	// Plan returns a range that starts at from and is not empty, from what has been fetched. It neither blocks
-	// nor asks a server. ok is false if nothing is there. A range may advance over offsets without records.
-	// Planning again from an earlier offset, after a batch was dropped, is allowed: the emitter goes back.
+	// Plan returns a non-empty range of fetched data that starts at from. It neither blocks nor contacts a server. ok
+	// is false if no data is available. A range may span offsets without records. After a batch is dropped, the caller
+	// may plan again from an earlier offset, and the emitter rewinds.
 	Plan(p batch.Partition, from int64, limit Limit) (r batch.Range, ok bool)
 
-	// Read passes the records of r to yield, in offset order and complete, or fails. It may be called again for the same
-	// range, and for any range in the past. An error of yield is returned as it is.
+	// Read passes all records of r to yield in offset order, or fails. It may be called repeatedly for the same range,
+	// and for any past range. It returns an error from yield unchanged.
 	Read(ctx context.Context, r batch.Range, yield func(*batch.Chunk) error) error
 
-	// Ack tells that txid has committed: what lies below the ranges' ends won't be planned again.
+	// Ack notifies the emitter that txid has committed. Offsets below the ends of its ranges are not planned again.
 	Ack(txid batch.Txid, ranges []batch.Range)
 
-	// Status lists the admitted partitions, in batch.Partition order, without asking anybody.
+	// Status lists the admitted partitions in batch.Partition order. It does not query the source.
 	Status() []Status
 
-	// Ends asks the source, now, for the end of every admitted partition: what "caught up" is measured against.
-	// A partition that can't answer makes it an error.
+	// Ends queries the source for the current end of every admitted partition. These ends define "caught up". It fails
+	// if any partition cannot be queried.
 	Ends(ctx context.Context) (map[batch.Partition]int64, error)
 
-	// Err returns a failure that was noticed in the background and can't mend itself, or nil.
+	// Err returns an unrecoverable failure that was detected in the background, or nil.
 	Err() error
 
-	// Close ends all background work and returns when it has ended, or when ctx is done.
+	// Close stops all background work. It returns when that work has stopped or ctx is done.
 	Close(ctx context.Context) error
 }
 
-// Filling is an Emitter that knows when it is behind. A batch of a backlog that takes only what happens to be fetched is small, and
-// each key's write is paid for once per batch.
+// Filling is an Emitter that knows when it lags. During a backlog, batches that took only the data already fetched
+// would be small, and each batch pays for one write per key.
 type Filling interface {
-	// Filling tells whether the next batch should wait, as records that the source has are on their way and would fit within the
-	// limit, both of whose bounds are set. It says so for a fraction of a second at most; Ready receives a value when it may no longer.
+	// Filling reports whether the next batch should wait, because records that fit within the limit are being fetched.
+	// Both bounds of the limit are set. It returns true for a fraction of a second at most. Ready receives a value when
+	// the result may have changed.
 	Filling(limit Limit) bool
 }
 

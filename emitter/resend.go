@@ -6,10 +6,10 @@ import (
 	"github.com/tridentd/tridentd/batch"
 )
 
-// Resent is a record that is to be sent to where a source reads.
+// Resent is a record to be sent back to a source's input.
 type Resent struct {
 	Topic string
-	// Partition is where it goes; negative: where its key says.
+	// Partition is the destination partition. If it is negative, the key selects the partition.
 	Partition int32
 	// Record's Offset is of no concern; a Timestamp of 0 stands for now.
 	batch.Record
@@ -18,7 +18,7 @@ type Resent struct {
 // Resending is a Source to whose topics records can be sent.
 type Resending interface {
 	Source
-	// Resend sends records, in their order for each partition, and returns how many the servers have taken. If that are not all, err says why;
-	// of the others it isn't known.
+	// Resend sends records, preserving their order within each partition, and returns how many the servers
+	// acknowledged. If that is not all of them, err gives the reason, and the outcome of the others is unknown.
 	Resend(ctx context.Context, env Env, records []Resent) (sent int, err error)
 }

@@ -2,21 +2,21 @@ package emitter
 
 import "github.com/hashicorp/go-hclog"
 
-// Framing says how a byte stream is cut into records. Sources with records of their own (Kafka) ignore it.
+// Framing selects how a byte stream is split into records. Sources that delimit their own records (Kafka) ignore it.
 type Framing uint8
 
 const (
 	Lines Framing = iota // one record per line
-	CSV                  // RFC 4180 records behind a header line
+	CSV                  // RFC 4180 records after a header line
 )
 
-// Env is what a source is opened with.
+// Env holds the parameters for opening a source.
 type Env struct {
 	Logger hclog.Logger
-	// Buffer bounds what the source fetches before batches take it, in bytes; 0: the source's own default. A source that is told of a
-	// lower bound keeps that.
+	// Buffer limits the bytes that the source prefetches. 0 selects the source's default. A source that is configured
+	// with a lower limit keeps it.
 	Buffer int64
-	Dir    string // what relative paths are relative to; empty: the working directory
+	Dir    string // base of relative paths; empty: the working directory
 }
 
 // Source describes where a pipeline reads; each run of the pipeline opens an emitter of its own from it.

@@ -7,49 +7,53 @@ import (
 	"github.com/tridentd/tridentd/batch"
 )
 
-// Journal keeps a whole store (txid, epoch, ranges, ledger and states) outside the machine: an image of it, and every write since. A
-// write counts once the journal has it, so that the data directory is only a copy, which any process can make again.
+// Journal stores a whole store (txid, epoch, ranges, ledger and states) off the machine, as an image plus every later
+// write. A write takes effect once the journal has it, so the data directory is only a copy that any process can
+// rebuild.
 //
-// It is the pipeline's lock, too. Unlike with other locks the check is atomic with each write: Fence, Append and Replace fail with
-// batch.CodeLockLost, and change nothing, unless the lease that Acquire returned is still held.
+// A Journal is also the pipeline's lock. Unlike with other locks, the check is atomic with each write: Fence, Append
+// and Replace fail with batch.CodeLockLost and change nothing unless the lease from Acquire is still held.
 //
-// What records hold is the store's business. Methods may be called at once.
+// Records are opaque to the journal. Methods may be called concurrently.
 type Journal interface {
 	Lock
-	// Read calls f with what the journal holds at one moment, whatever is written meanwhile. It needs no lease.
+	// Read calls f with a consistent snapshot of the journal, unaffected by concurrent writes. It needs no lease.
 	Read(ctx context.Context, f func(JournalView) error) error
-	// Fence settles writes of unknown outcome: one that was begun before has been made when it returns, or never will be.
+	// Fence resolves writes of unknown outcome. When it returns, each earlier write has either been applied or never
+	// will be.
 	Fence(ctx context.Context) error
-	// Append adds a record, durably, if the journal ends at after. It then ends at to. If it fails, the outcome is unknown.
+	// Append durably adds a record if the journal ends at after. The journal then ends at to. If Append fails, the
+	// outcome is unknown.
 	Append(ctx context.Context, after, to Mark, record []byte) error
-	// Replace makes records the image, as of a mark, in one step once all are there, and drops the writes up to it. If the mark lies
-	// behind the journal's end, it becomes the end.
+	// Replace makes records the image as of a mark, and drops the writes up to that mark. The switch is atomic and
+	// happens once all records are stored. If the mark is beyond the journal's end, it becomes the end.
 	Replace(ctx context.Context, at Mark, records iter.Seq2[[]byte, error]) error
 }
 
-// Mark is a point in a journal. The zero value is none.
+// Mark is a position in a journal. The zero value means no position.
 type Mark struct {
-	Journal uint64 // random; tells a journal from one that took its place
-	Offset  int64  // rises with each write, by about its bytes
+	Journal uint64 // random; distinguishes a journal from one that replaced it
+	Offset  int64  // grows with each write, by about its size in bytes
 	Stamp   uint64 // digest of all writes up to here
 	Txid    batch.Txid
 }
 
-// JournalHead says what a journal holds.
+// JournalHead summarizes a journal's content.
 type JournalHead struct {
 	End        Mark
-	Image      int64 // the offset that the image is of
+	Image      int64 // the offset at which the image was taken
 	ImageBytes int64
 }
 
-// Empty tells whether it has no image yet. End.Txid is then that of an image that was begun, and cut off.
+// Empty reports whether the journal has no image yet. End.Txid is then the txid of an interrupted image.
 func (h JournalHead) Empty() bool { return h.End.Offset == 0 }
 
-// JournalView is a journal at one moment. One iteration ends before the next begins; a record is valid until the next is asked for.
+// JournalView is a snapshot of a journal. Each iteration must end before the next begins. A record is valid until the
+// next one is requested.
 type JournalView interface {
 	Head() JournalHead
 	// Image yields the records of the image, in order.
 	Image() iter.Seq2[[]byte, error]
-	// Writes yields the records that were appended behind an offset, in order.
+	// Writes yields the records that were appended after an offset, in order.
 	Writes(after int64) iter.Seq2[[]byte, error]
 }

@@ -10,8 +10,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 )
 
-// Memory is a Store that lives as long as the process: for tests, and for runs that are thrown away. It obeys
-// every rule of Store but durability.
+// Memory is an in-memory Store for tests and disposable runs. It follows every rule of Store except durability.
 type Memory struct {
 	mu        sync.Mutex
 	epoch     batch.Epoch
@@ -86,7 +85,7 @@ func (m *Memory) Commit(e Entry, positions []SavedPosition) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if want := batch.Txid(len(m.entries) + 1); e.Txid != want {
-		panic(fmt.Sprintf("txstate: commit of txid %d where %d is due", e.Txid, want))
+		panic(fmt.Sprintf("txstate: commit of txid %d, expected %d", e.Txid, want))
 	}
 	m.entries = append(m.entries, e.Clone())
 	for _, p := range positions {

@@ -7,18 +7,18 @@ import (
 	"github.com/tridentd/tridentd/batch"
 )
 
-// Point is where a store stands after a batch.
+// Point is the position of a store after a batch.
 type Point struct {
 	Txid      batch.Txid
-	Epoch     batch.Epoch // of the master that tells it
-	Time      time.Time   // the clock of batch Txid; zero before the first
+	Epoch     batch.Epoch // of the leader that reports it
+	Time      time.Time   // the timestamp of batch Txid; zero before the first
 	Chain     uint64      // as Entry.Chain
 	Positions []SavedPosition
 }
 
-// Standing is the store that a record is held against.
+// Standing describes the store that a status record is compared with.
 type Standing struct {
-	// Store tells the store apart from any other, of the same pipeline too; copies of it have the same.
+	// Store distinguishes the store from all others, including those of the same pipeline. Copies of a store share it.
 	Store string
 	Empty bool // no batch has ever committed, and nothing is recorded or admitted
 	Txid  batch.Txid
@@ -26,26 +26,28 @@ type Standing struct {
 	Epoch batch.Epoch // the highest claimed
 	// Positions holds every partition that was ever admitted, in batch.Partition order.
 	Positions []SavedPosition
-	// ChainAt returns the chain of a committed batch; ok is false if the ledger doesn't reach back to it.
+	// ChainAt returns the chain of a committed batch. ok is false if the ledger no longer retains it.
 	ChainAt func(ctx context.Context, txid batch.Txid) (chain uint64, ok bool, err error)
 }
 
-// Recorder is a Mirror that keeps the master's whole record: where the store stands and the batch at work. It is told
-// Points in place of what Committed is told.
+// Recorder is a Mirror that stores the leader's whole status record: the store's position and the batch in progress. It
+// receives Points through Advance instead of calls to Committed.
 type Recorder interface {
 	Observing
-	// Reconcile holds what is kept against the store, before anything else is told. A permanent error means that the run
-	// must not go on: what is kept is newer than the store, or somebody else's, and is left as it is. A transient one, that it
-	// can't be told yet and the run must wait. nil: it may go on; if the server couldn't be asked, that is made up for later,
-	// and Broken tells what is found then. It writes nothing.
+	// Reconcile compares the status record with the store, before the recorder receives any update. It writes nothing.
+	//
+	// A permanent error means that the run must stop: the record is newer than the store or belongs to another, and is
+	// left unchanged. A transient error means that the result is not known yet and the run must wait. nil means that
+	// the run may continue. If the server could not be queried, the comparison happens later, and Broken signals a
+	// conflict.
 	Reconcile(ctx context.Context, s Standing) error
-	// Advance hands over where the store stands: at the start, then after each batch. It doesn't block; the latest
-	// wins. The recorder may keep the positions and must not change them.
+	// Advance passes the store's position to the recorder, at startup and after each batch. It doesn't block, and the
+	// latest call wins. The recorder may retain the positions but must not modify them.
 	Advance(p Point)
-	// ExportPoint writes where the given store stands over whatever is held, also backwards and over what others wrote, and
-	// returns once that has been acknowledged. It is called on a recorder that is told nothing else.
+	// ExportPoint overwrites the record with the given store's position, even if the record is newer or has another
+	// writer. It returns once the write is acknowledged. It is called on a recorder that receives no other updates.
 	ExportPoint(ctx context.Context, store string, p Point) error
-	// Broken is closed once the run must end, as Err says.
+	// Broken is closed once the run must stop. Err returns the reason.
 	Broken() <-chan struct{}
 	// Err is the permanent error that Broken was closed for; nil before that.
 	Err() error

@@ -9,7 +9,7 @@ import (
 
 // The rules that every Store applies to what it is asked to write.
 
-// CheckClaim tells whether epoch may follow held.
+// CheckClaim returns an error unless epoch may follow held.
 func CheckClaim(held, epoch batch.Epoch) error {
 	if epoch > held {
 		return nil
@@ -19,9 +19,9 @@ func CheckClaim(held, epoch batch.Epoch) error {
 		"make sure that one process runs the pipeline, and start again")
 }
 
-// CheckRecord tells whether e may be recorded over what has been committed and recorded: its master must not be
-// deposed, its txid not be committed and leave no gap, and its attempt not be older than a recorded one of the
-// same txid.
+// CheckRecord returns an error unless e may be recorded after the committed and recorded entries. Its leader must not
+// be fenced, its txid must be uncommitted and leave no gap, and its attempt must not be older than a recorded one of
+// the same txid.
 func CheckRecord(held batch.Epoch, committed batch.Txid, recorded []Entry, e *Entry) error {
 	last := committed + batch.Txid(len(recorded))
 	fail := func(code batch.Code, format string, args ...any) error {

@@ -6,30 +6,31 @@ import (
 	"github.com/tridentd/tridentd/batch"
 )
 
-// Shown is what a mirror's server holds of one partition, whoever wrote it.
+// Shown is the position that a mirror's server holds for one partition, regardless of the writer.
 type Shown struct {
 	batch.Partition
 	Next  int64
-	Txid  batch.Txid  // the batch that had moved it; 0 if that is unknown, or none had
-	Epoch batch.Epoch // of the master that wrote it; 0 if that is unknown
-	// By says who wrote it where that wasn't this source of this pipeline: "somebody else", "pipeline other". It is
-	// empty for the pipeline's own.
+	Txid  batch.Txid  // the batch that last advanced it; 0 if unknown or none
+	Epoch batch.Epoch // of the leader that wrote it; 0 if unknown
+	// By names the writer if it was not this source of this pipeline, for example "somebody else" or "pipeline other".
+	// It is empty for the pipeline's own positions.
 	By string
-	// Metadata is what else was written with it, as it stands there; empty where there is no such thing.
+	// Metadata is the raw metadata that was stored with the position, if any.
 	Metadata string
 }
 
-// Showing is a Mirror whose server can be asked for everything that it holds, also what others wrote.
+// Showing is a Mirror that can list all positions on its server, including those of other writers.
 type Showing interface {
 	Mirror
-	// Shown lists what is held for the source's partitions, in batch.Partition order. It changes nothing.
+	// Shown lists the stored positions of the source's partitions, in batch.Partition order. It changes nothing.
 	Shown(ctx context.Context) ([]Shown, error)
 }
 
-// Exporting is a Mirror that can be set on purpose to what the store holds.
+// Exporting is a Mirror that can be explicitly overwritten with the store's positions.
 type Exporting interface {
 	Mirror
-	// Export writes the positions after txid over whatever is held, also backwards and over what others wrote, and returns
-	// once that has been acknowledged. It is called on a mirror that is told nothing else, while the pipeline is at rest.
+	// Export overwrites the mirror with the positions after txid, even if its content is newer or has another writer.
+	// It returns once the write is acknowledged. It is called while the pipeline is stopped, on a mirror that receives
+	// no other updates.
 	Export(ctx context.Context, txid batch.Txid, epoch batch.Epoch, positions []SavedPosition) error
 }

@@ -1,8 +1,9 @@
-// Package txstate defines the master's durable record: which batch is current, what its ranges are, how far each
-// partition has come, and which epoch runs the pipeline.
+// Package txstate defines the leader's durable record: the current batch and its ranges, the position of each
+// partition, and the epoch that runs the pipeline.
 //
-// The truth lives where the states' writes live, so that offsets and results move in one atomic write: the local
-// store of package pebblestate is a Store. Mirrors are told afterwards and may lag behind; they never lead.
+// The source of truth is stored with the states, so that offsets and results commit in one atomic write: the local
+// store of package pebblestate is a Store. Mirrors are updated afterwards. They may lag behind the store, but are never
+// ahead of it.
 package txstate
 
 import (
@@ -25,19 +26,19 @@ type RangeEntry struct {
 // NoTime stands for "no event time seen".
 const NoTime int64 = -1 << 63
 
-// StateDigest is what one batch did to one state.
+// StateDigest summarizes one batch's changes to one state.
 type StateDigest struct {
 	State  string
 	Writes int64
 	Digest uint64 // over the logical change: (key, combined delta) in shard and key order
 }
 
-// SinkDigest is what one batch had for one sink.
+// SinkDigest summarizes one batch's output to one sink.
 type SinkDigest struct {
 	Sink    string
 	Records int64
-	// Chain is the digest of the records and of all that the sink was given before: what its target holds once it has committed
-	// the batch.
+	// Chain is the digest of the records and of all earlier output to the sink. The destination holds it once it has
+	// committed the batch.
 	Chain uint64
 }
 
@@ -48,12 +49,12 @@ type StaticVersion struct {
 	Digest uint64
 }
 
-// Counts says what became of a batch's records.
+// Counts holds the number of a batch's records by outcome.
 type Counts struct {
 	Read     int64
 	Filtered int64 // rows that a filter dropped; Uncounted in entries of builds that didn't count them
-	Rejected int64 // bad records turned away by policy skip or dead_letter
-	Late     int64 // rows behind the watermark
+	Rejected int64 // bad records rejected by policy skip or dead_letter
+	Late     int64 // rows older than the watermark
 	Future   int64 // rows with a time too far ahead
 	Dead     int64 // of Rejected, Late and Future: those that became dead letters
 }
@@ -61,25 +62,26 @@ type Counts struct {
 // Uncounted stands for a count that isn't known.
 const Uncounted int64 = -1
 
-// Watermark is how far event time has come in one source, in nanoseconds since 1970.
+// Watermark is the event-time progress of one source, in nanoseconds since 1970.
 type Watermark struct {
 	Source string
 	Time   int64
 }
 
-// Durations of a batch's phases on the machine that committed it. They inform; no result depends on them.
+// Durations holds the times of a batch's phases on the machine that committed it. They are informational: no result
+// depends on them.
 type Durations struct {
 	Plan, Read, Process, Commit time.Duration
 }
 
-// Entry is the ledger's record of one batch. With outside participants it is recorded before anything of the
-// batch is applied; it is committed in the same atomic write as the batch's results.
+// Entry is the ledger's record of one batch. If external systems take part, it is recorded before any of the batch is
+// applied. It is committed in the same atomic write as the batch's results.
 type Entry struct {
 	Txid    batch.Txid
 	Attempt batch.Attempt
-	// Attempts counts the beginnings of this txid within the epoch that committed it.
+	// Attempts counts how often this txid was started within the epoch that committed it.
 	Attempts uint32
-	Time     time.Time // the batch's clock
+	Time     time.Time // the batch timestamp (processing time)
 	Seed     uint64
 	// Ranges holds the partitions that moved, in batch.Partition order.
 	Ranges []RangeEntry
@@ -91,18 +93,19 @@ type Entry struct {
 	Drain []batch.Advance
 	// Watermarks holds, by source name, what this batch left for the next; sources without one are left out.
 	Watermarks []Watermark
-	// Reset marks an entry made by hand (offsets reset): its ranges were skipped or are read again, not processed.
+	// Reset marks a manual entry (offsets reset). Its ranges were not processed: they were skipped or will be reread.
 	Reset bool
-	// Imported says where an entry's positions, and States if it has any, were brought from (offsets import); empty for
-	// all others. Such an entry is a Reset.
+	// Imported names the origin of the entry's positions and States, if any (offsets import). It is empty for all other
+	// entries. Such an entry is a Reset.
 	Imported string
-	// Migrated lists, in the grammar of the command migrate, what a change of the pipeline did to the store; empty for all
-	// other entries. Such an entry is a Reset without ranges: nothing before it tells what the states hold after it.
+	// Migrated lists what a pipeline change did to the store, in the syntax of the migrate command. It is empty for all
+	// other entries. Such an entry is a Reset without ranges: the states after it cannot be derived from earlier
+	// entries.
 	Migrated []string
 	Counts   Counts
 	States   []StateDigest // by name; states without a write are left out
 	Statics  []StaticVersion
-	Sinks    []SinkDigest // by name; those that the batch had nothing for are left out
+	Sinks    []SinkDigest // by name; sinks without output are left out
 	// Chain is the digest of this batch's digests and the chain of the batch before.
 	Chain     uint64
 	Build     string // build id, GOARCH and its level: "… amd64 v1"
@@ -116,7 +119,7 @@ type Entry struct {
 	Refusals []Refusal
 }
 
-// Snapshot is the state of the record at a start.
+// Snapshot is the content of the record at startup.
 type Snapshot struct {
 	Txid  batch.Txid // the last committed; 0 if none
 	Epoch batch.Epoch
@@ -128,7 +131,7 @@ type Snapshot struct {
 	Recorded []Entry
 }
 
-// SavedPosition is a position and what goes with it.
+// SavedPosition is a position with its metadata.
 type SavedPosition struct {
 	batch.Position
 	EventTime int64      // as RangeEntry.EventTime
@@ -139,35 +142,34 @@ type SavedPosition struct {
 
 // Store is the durable record. All writing methods return after their write has been synced.
 type Store interface {
-	// Load returns the record as it stands.
+	// Load returns the current record.
 	Load(ctx context.Context) (Snapshot, error)
 	// Claim makes epoch the record's epoch. It fails if the record holds an equal or higher one.
 	Claim(ctx context.Context, epoch batch.Epoch) error
-	// Admit writes the resolved starts of new partitions. No txid is spent on it.
+	// Admit writes the resolved start positions of new partitions. It does not use up a txid.
 	Admit(ctx context.Context, positions []batch.Position) error
-	// Record makes a batch's entry durable before anything of it is applied outside.
+	// Record makes a batch's entry durable before any of the batch is applied to an external system.
 	Record(ctx context.Context, e Entry) error
 	// Entries iterates over committed entries with from <= txid <= to, in order; to = 0 means to the last.
 	Entries(ctx context.Context, from, to batch.Txid) iter.Seq2[Entry, error]
 }
 
-// Mirror is told what has committed: a Kafka group, ZooKeeper. What it holds is a record of the truth, never the
-// truth: it may lag behind, it never leads, and losing it loses no data.
+// Mirror publishes committed positions, for example to a Kafka consumer group or ZooKeeper. It is a copy, never the
+// source of truth: it may lag behind the store, is never ahead of it, and can be lost without losing data.
 type Mirror interface {
-	// Name says what and where, for logs and metrics.
+	// Name identifies the mirror and its location, for logs and metrics.
 	Name() string
-	// Carried asks the mirror's server what it holds of this pipeline: only what the pipeline wrote itself, in
-	// batch.Partition order.
+	// Carried queries the mirror's server for the positions that this pipeline wrote, in batch.Partition order.
 	Carried(ctx context.Context) ([]Carried, error)
-	// Rewind lets the mirror go back behind what it holds: the pipeline starts over on purpose. It is called before
+	// Rewind allows the mirror to move backwards, because the pipeline is explicitly starting over. It is called before
 	// the first Committed, if at all.
 	Rewind()
-	// Committed hands over the positions after txid: at the start those that the store holds, then those of each
-	// batch. It doesn't block; the latest wins. The mirror may keep positions and must not change them.
+	// Committed passes the positions after txid to the mirror: the store's positions at startup, then those of each
+	// batch. It doesn't block, and the latest call wins. The mirror may retain positions but must not modify them.
 	Committed(txid batch.Txid, epoch batch.Epoch, positions []SavedPosition)
-	// Status tells how the mirror fares, without asking anybody. It may be called from any goroutine.
+	// Status returns the mirror's health without doing I/O. It may be called from any goroutine.
 	Status() MirrorStatus
-	// Close writes what is outstanding, within ctx.
+	// Close flushes pending writes until ctx is done.
 	Close(ctx context.Context) error
 }
 
@@ -175,16 +177,16 @@ type Mirror interface {
 type Carried struct {
 	batch.Partition
 	Next  int64
-	Txid  batch.Txid // the batch that had moved it
+	Txid  batch.Txid // the batch that last advanced it
 	Epoch batch.Epoch
 }
 
-// MirrorStatus is how a mirror fares.
+// MirrorStatus is the health of a mirror.
 type MirrorStatus struct {
 	Txid    batch.Txid // everything up to it has been written
-	Pending bool       // something later waits to be written
+	Pending bool       // a later write is pending
 	Written time.Time  // when the last write succeeded; zero before the first
-	// Err is what keeps the mirror from being right, and Since when that began; nil if it is well.
+	// Err is the reason why the mirror is out of date, or nil if it is healthy. Since is when the failure began.
 	Err      error
 	Since    time.Time
 	Failures map[batch.Code]int64 // since the start, by cause

@@ -113,7 +113,7 @@ func zeroValues[V any](names []string) ([][]byte, error) {
 	return zeros, nil
 }
 
-// Scale says that a column of events without a schema is a decimal in base64, with so many digits after the point.
+// Scale declares that a column of schemaless events is a base64 decimal with the given number of fractional digits.
 func (f Format[V]) Scale(column string, scale int) Format[V] {
 	scales := map[string]int{}
 	maps.Copy(scales, f.options.Scales)

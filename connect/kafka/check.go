@@ -15,7 +15,8 @@ import (
 
 var _ doctor.Checker = Source{}
 
-// Check implements doctor.Checker: brokers, topics, and, unless it is a table's, the group that shows the offsets.
+// Check implements doctor.Checker. It checks the brokers, the topics and, unless the source feeds a table, the consumer
+// group that mirrors the offsets.
 func (s Source) Check(ctx context.Context, env doctor.Env) []doctor.Finding {
 	if s.err != nil {
 		return []doctor.Finding{doctor.Of("kafka", s.err)}
@@ -23,7 +24,7 @@ func (s Source) Check(ctx context.Context, env doctor.Env) []doctor.Finding {
 	return Check(ctx, s.cfg, !s.unmirrored && env.Source != "", env)
 }
 
-// Check asks the cluster of a source how it is, and, if the source's offsets are mirrored, the group that shows them.
+// Check checks a source's cluster and, if the source's offsets are mirrored, their consumer group.
 func Check(ctx context.Context, cfg kafka.Config, mirrored bool, env doctor.Env) []doctor.Finding {
 	var opts kafka.CheckOptions
 	if mirrored {
@@ -46,8 +47,8 @@ func Check(ctx context.Context, cfg kafka.Config, mirrored bool, env doctor.Env)
 
 func groupSubject(group string) string { return "kafka group " + group }
 
-// checkShown compares what the group shows with what the store holds. Differences that the next run mends by itself are
-// passed over.
+// checkShown compares the group's offsets with the store's. It ignores differences that the next run fixes
+// automatically.
 func checkShown(ctx context.Context, cfg kafka.Config, group string, env doctor.Env) []doctor.Finding {
 	m, err := NewMirror(cfg, env.Pipeline, env.Source, emitter.Env{})
 	if err != nil {
@@ -85,7 +86,7 @@ func checkShown(ctx context.Context, cfg kafka.Config, group string, env doctor.
 				"shows that this pipeline has run up to txid %d, and the data directory is empty", s.Txid)
 		case stored && s.Next > has && !env.Running:
 			add(doctor.Warn, batch.CodeGroupAhead, "make sure that the pipeline doesn't run from another data directory too",
-				"holds %d for %s, written at txid %d; the store stands at %d", s.Next, where, s.Txid, has)
+				"holds %d for %s, written at txid %d; the store is at %d", s.Next, where, s.Txid, has)
 		}
 	}
 	return findings

@@ -4,8 +4,8 @@
 //	lines := engine.From(p, "lines", c.Topics("lines"), codec.String())
 //
 // Records are read exactly once, in the sense of the engine's guarantees: each batch covers recorded offset ranges,
-// which are committed together with its results. Nothing is contacted before the pipeline runs; mistakes in the
-// settings are reported then, at the field that is wrong.
+// which are committed together with its results. No broker is contacted before the pipeline runs. Invalid settings are
+// reported then, with the name of the field.
 package kafka
 
 import (
@@ -23,17 +23,17 @@ import (
 	"github.com/tridentd/tridentd/emitter/kafka"
 )
 
-// TLS are the settings of encrypted connections.
+// TLS holds the settings of encrypted connections.
 type TLS = kafka.TLS
 
-// SASL are the settings of authentication.
+// SASL holds the authentication settings.
 type SASL = kafka.SASL
 
-// Start says where partitions begin when a pipeline runs for the first time. Partitions that appear later begin at
-// their beginning.
+// Start selects the initial offsets when a pipeline runs for the first time. Partitions that appear later are read from
+// their earliest offset.
 type Start = kafka.Start
 
-// Starts; the default is Earliest.
+// Start positions. The default is Earliest.
 var (
 	Earliest = kafka.Earliest
 	Latest   = kafka.Latest
@@ -42,27 +42,30 @@ var (
 // At starts at the first record with this timestamp or a later one.
 func At(t time.Time) Start { return kafka.StartAt(t) }
 
-// Committed starts where the source's Group has committed, and at fallback, Earliest or Latest, where it has not.
+// Committed starts at the committed offsets of the source's Group. Partitions without one start at fallback, which is
+// Earliest or Latest.
 func Committed(fallback Start) Start { return kafka.StartCommitted(fallback) }
 
-// Cluster is a Kafka cluster. Its methods return changed copies, so that one may be the base of others.
+// Cluster is a Kafka cluster. Its methods return modified copies, so one Cluster can be the base of others.
 type Cluster struct {
 	cfg kafka.Config
 	err error // found while the settings were gathered; reported when a source is opened
 }
 
-// New names a cluster by some of its brokers, host:port. There is no default: a guess would read the wrong cluster.
+// New returns the cluster with the given bootstrap brokers, each as host:port. There is no default, because a guess
+// could read the wrong cluster.
 func New(brokers ...string) *Cluster {
 	return &Cluster{cfg: kafka.Config{Brokers: slices.Clone(brokers)}}
 }
 
-// FromEnv takes the settings from the environment: KAFKA_BROKERS (host:port, separated by commas), KAFKA_CLIENT_ID;
-// KAFKA_RACK; KAFKA_TLS (true or false), KAFKA_TLS_CA_FILE, KAFKA_TLS_CERT_FILE, KAFKA_TLS_KEY_FILE, KAFKA_TLS_SERVER_NAME;
-// KAFKA_SASL_MECHANISM, KAFKA_SASL_USER, KAFKA_SASL_PASSWORD, KAFKA_SASL_PASSWORD_FILE, KAFKA_SASL_TOKEN_FILE;
-// KAFKA_SASL_PRINCIPAL, KAFKA_SASL_KEYTAB_FILE, KAFKA_SASL_KRB5_CONF, KAFKA_SASL_SERVICE. AWS_MSK_IAM takes AWS's own variables.
+// FromEnv reads the settings from the environment: KAFKA_BROKERS (host:port, separated by commas), KAFKA_CLIENT_ID;
+// KAFKA_RACK; KAFKA_TLS (true or false), KAFKA_TLS_CA_FILE, KAFKA_TLS_CERT_FILE, KAFKA_TLS_KEY_FILE,
+// KAFKA_TLS_SERVER_NAME; KAFKA_SASL_MECHANISM, KAFKA_SASL_USER, KAFKA_SASL_PASSWORD, KAFKA_SASL_PASSWORD_FILE,
+// KAFKA_SASL_TOKEN_FILE; KAFKA_SASL_PRINCIPAL, KAFKA_SASL_KEYTAB_FILE, KAFKA_SASL_KRB5_CONF, KAFKA_SASL_SERVICE.
+// AWS_MSK_IAM uses the standard AWS variables.
 //
-// What is missing or wrong is an error of the sources that are opened, so that a pipeline can be built, and tested
-// with records of its own, where no cluster is.
+// A missing or invalid setting is reported only when a source is opened, so a pipeline can be built and tested with its
+// own records without a cluster.
 func FromEnv() *Cluster {
 	c := New()
 	for b := range strings.SplitSeq(os.Getenv("KAFKA_BROKERS"), ",") {
@@ -122,7 +125,7 @@ func (c *Cluster) TLS(t TLS) *Cluster {
 	return c.with(func(cfg *kafka.Config) { cfg.TLS = t })
 }
 
-// SASL authenticates at the brokers.
+// SASL sets how the client authenticates to the brokers.
 func (c *Cluster) SASL(s SASL) *Cluster {
 	return c.with(func(cfg *kafka.Config) { cfg.SASL = s })
 }
@@ -138,7 +141,7 @@ func (c *Cluster) Timeout(d time.Duration) *Cluster {
 	return c.with(func(cfg *kafka.Config) { cfg.Timeout = d })
 }
 
-// Options adds options of the client, which have the last word.
+// Options adds client options, which override all other settings.
 func (c *Cluster) Options(opts ...kgo.Opt) *Cluster {
 	return c.with(func(cfg *kafka.Config) { cfg.Opts = append(slices.Clone(cfg.Opts), opts...) })
 }
@@ -150,7 +153,7 @@ func (c *Cluster) Topics(names ...string) Source {
 	return Source{cfg: cfg, err: c.err}
 }
 
-// Pattern reads the topics whose whole name matches a regular expression, those that are made later included.
+// Pattern reads the topics whose whole name matches a regular expression, including topics created later.
 func (c *Cluster) Pattern(re string) Source {
 	cfg := c.cfg
 	cfg.Pattern = re
@@ -169,24 +172,24 @@ var _ emitter.Source = Source{}
 // FromConfig returns the source for a complete configuration.
 func FromConfig(cfg kafka.Config) Source { return Source{cfg: cfg} }
 
-// Start says where partitions begin when the pipeline runs for the first time.
+// Start sets the initial offsets for the pipeline's first run.
 func (s Source) Start(at Start) Source { s.cfg.Start = at; return s }
 
-// Group names the consumer group in which the committed offsets are shown, and to which Committed refers. The default
-// is tridentd-<pipeline>.
+// Group sets the consumer group that mirrors the committed offsets and that Committed refers to. The default is
+// tridentd-<pipeline>.
 func (s Source) Group(name string) Source { s.cfg.Group = name; return s }
 
-// NoMirror keeps the committed offsets out of any consumer group. Committed needs a Group nevertheless.
+// NoMirror disables writing the committed offsets to a consumer group. Committed still requires a Group.
 func (s Source) NoMirror() Source { s.unmirrored = true; return s }
 
-// Opaque names Trident's opaque spout. It changes nothing: any source's batch is planned anew until something of it can have left, and
-// reads its recorded ranges from then on.
+// Opaque corresponds to Trident's opaque spout, and has no effect. With any source, a batch is replanned as long as
+// none of its output can have left the process, and reads its recorded ranges after that.
 func (s Source) Opaque() Source { s.cfg.Mode = kafka.Opaque; return s }
 
-// ReadUncommitted reads records of transactions that are open or were aborted, too.
+// ReadUncommitted also reads the records of open and aborted transactions (isolation.level=read_uncommitted).
 func (s Source) ReadUncommitted() Source { s.cfg.Isolation = kafka.ReadUncommitted; return s }
 
-// DiscoverEvery is the time between two looks for new partitions and topics; the default is 10 s.
+// DiscoverEvery sets the interval between checks for new partitions and topics. The default is 10 s.
 func (s Source) DiscoverEvery(d time.Duration) Source { s.cfg.DiscoverEvery = d; return s }
 
 // Describe names the source in one line, without addresses and secrets.
@@ -195,7 +198,7 @@ func (s Source) Describe() string { return s.cfg.Describe() }
 // Inputs lists the topics.
 func (s Source) Inputs() []string { return s.cfg.Inputs() }
 
-// Open returns an emitter for one run of a pipeline. Framing is of no concern: Kafka has records of its own.
+// Open returns an emitter for one run of a pipeline. It ignores the framing, because Kafka delimits its own records.
 func (s Source) Open(id string, _ emitter.Framing, env emitter.Env) (emitter.Emitter, error) {
 	if s.err != nil {
 		return nil, s.err

@@ -18,21 +18,21 @@ import (
 	"github.com/tridentd/tridentd/sink/deadletter"
 )
 
-// DeadLetters writes dead letters to a topic, for engine.DeadLetters: each is the record as it was, with headers added. The topic must
-// exist.
+// DeadLetters returns a dead-letter queue topic for engine.DeadLetters. Each dead letter is the original record with
+// added headers. The topic must exist.
 func (c *Cluster) DeadLetters(topic string) Target[*deadletter.Letter] {
 	t := newTarget[*deadletter.Letter](c, topic, "dead letters")
 	t.encode = EncodeLetter
 	return t
 }
 
-// EncodeLetter makes r the record that a topic has of a letter.
+// EncodeLetter encodes a dead letter into the Kafka record r.
 func EncodeLetter(l *deadletter.Letter, r *sink.Record) error {
 	l.Record(r)
 	return nil
 }
 
-// ReadLetters passes on the dead letters that the target's topic holds of a pipeline.
+// ReadLetters reads a pipeline's dead letters from the target's topic.
 func (t Target[T]) ReadLetters(ctx context.Context, env emitter.Env, pipeline string, yield func(*deadletter.Letter) error) error {
 	if t.err != nil {
 		return t.err
@@ -40,8 +40,8 @@ func (t Target[T]) ReadLetters(ctx context.Context, env emitter.Env, pipeline st
 	return ReadLetters(ctx, t.cluster.cfg, t.cfg.Topic, env, pipeline, yield)
 }
 
-// ReadLetters passes on the dead letters that a topic holds of a pipeline, partition by partition, up to the end that each has when it is
-// called. Letters of transactions that are open or were aborted aren't there, nor are records that are no letters.
+// ReadLetters reads a pipeline's dead letters from a topic, partition by partition, up to the end offsets at the time
+// of the call. It skips open and aborted transactions, and records that are not dead letters.
 func ReadLetters(ctx context.Context, cluster kafka.Config, topic string, env emitter.Env, pipeline string, yield func(*deadletter.Letter) error) error {
 	cl, err := client(cluster, env.Logger, kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
 	if err != nil {
@@ -89,7 +89,7 @@ func readLetters(ctx context.Context, cl *kgo.Client, end int64, pipeline string
 			if cause := context.Cause(ctx); cause != nil {
 				err = cause
 			}
-			return batch.NewError(batch.Transient, batch.CodeOf(err), "reading dead letters", err, "see to the cluster and try again")
+			return batch.NewError(batch.Transient, batch.CodeOf(err), "reading dead letters", err, "check the cluster and try again")
 		}
 		for it := fs.RecordIter(); !it.Done(); {
 			r := it.Next()
@@ -115,7 +115,7 @@ func letterOf(r *kgo.Record, pipeline string, yield func(*deadletter.Letter) err
 	case errors.Is(err, deadletter.ErrNoLetter):
 		return nil // others may write there, too
 	case err != nil:
-		return batch.NewError(batch.Permanent, batch.CodeBadRecord, "reading dead letters", err, "find out who changes the records").At(batch.Partition{Topic: r.Topic, Number: r.Partition}, r.Offset)
+		return batch.NewError(batch.Permanent, batch.CodeBadRecord, "reading dead letters", err, "find out which client modifies the records").At(batch.Partition{Topic: r.Topic, Number: r.Partition}, r.Offset)
 	case l.Pipeline != pipeline:
 		return nil
 	}
@@ -151,7 +151,7 @@ func (s Source) Resend(ctx context.Context, env emitter.Env, records []emitter.R
 	return Resend(ctx, s.cfg, env, records)
 }
 
-// Resend sends records to topics of a cluster, which must exist, in no transaction: see emitter.Resending.
+// Resend produces records to existing topics of a cluster, without a transaction. See emitter.Resending.
 func Resend(ctx context.Context, cluster kafka.Config, env emitter.Env, records []emitter.Resent) (int, error) {
 	byKey := kgo.StickyKeyPartitioner(nil)
 	cl, err := client(cluster, env.Logger, kgo.RequiredAcks(kgo.AllISRAcks()), kgo.RecordPartitioner(kgo.BasicConsistentPartitioner(func(topic string) func(*kgo.Record, int) int {
@@ -187,7 +187,7 @@ func Resend(ctx context.Context, cluster kafka.Config, env emitter.Env, records 
 		}
 	}
 	if err != nil {
-		err = batch.NewError(batch.Transient, batch.CodeOf(err), "sending", err, "see to the cluster, and to the rights on the topic")
+		err = batch.NewError(batch.Transient, batch.CodeOf(err), "sending", err, "check the cluster and the topic's ACLs")
 	}
 	return sent, err
 }

@@ -13,11 +13,11 @@ import (
 	"github.com/tridentd/tridentd/txstate/kafkagroup"
 )
 
-// DefaultGroup is the group of a pipeline's sources that name none.
+// DefaultGroup returns the consumer group of a pipeline's sources that do not set one.
 func DefaultGroup(pipeline string) string { return kafkagroup.DefaultGroup(pipeline) }
 
-// NewMirror makes what shows the committed offsets of a source in its group, the pipeline's default group if it has
-// none.
+// NewMirror returns a mirror that writes a source's committed offsets to its consumer group, or to the pipeline's
+// default group if it has none.
 func NewMirror(cfg kafka.Config, pipeline, id string, env emitter.Env) (txstate.Mirror, error) {
 	opts, err := cfg.ClientOptions(env.Logger)
 	if err != nil {
@@ -27,7 +27,7 @@ func NewMirror(cfg kafka.Config, pipeline, id string, env emitter.Env) (txstate.
 	if cfg.Pattern != "" {
 		pattern, err := regexp.Compile(`^(?:` + cfg.Pattern + `)$`)
 		if err != nil {
-			return nil, batch.NewError(batch.Permanent, batch.CodeConfiguration, "kafka source", fmt.Errorf("pattern: %w", err), "mend the regular expression")
+			return nil, batch.NewError(batch.Permanent, batch.CodeConfiguration, "kafka source", fmt.Errorf("pattern: %w", err), "fix the regular expression")
 		}
 		reads = pattern.MatchString
 	}
@@ -40,7 +40,7 @@ func NewMirror(cfg kafka.Config, pipeline, id string, env emitter.Env) (txstate.
 	return m, nil
 }
 
-// Mirrored names what the mirror of a source writes.
+// Mirrored describes the offsets that the mirror of a source writes.
 func Mirrored(cfg kafka.Config, pipeline string) []string {
 	brokers := slices.Sorted(slices.Values(cfg.Brokers))
 	group := fmt.Sprintf("consumer group %s at %s", groupOf(cfg, pipeline), strings.Join(brokers, ", "))

@@ -18,8 +18,8 @@ func (s Source) Survey(ctx context.Context, id string, _ emitter.Framing, env em
 	return kafka.Survey(ctx, s.cfg, id, env, q)
 }
 
-// Exporter makes what writes the source's offsets to a group on purpose: the named one, or else the source's own. It is a
-// txstate.Exporting.
+// Exporter returns a txstate.Exporting that explicitly writes the source's offsets to the named group, or else to the
+// source's own.
 func (s Source) Exporter(pipeline, id, group string, env emitter.Env) (txstate.Mirror, error) {
 	if s.err != nil {
 		return nil, s.err
@@ -27,7 +27,8 @@ func (s Source) Exporter(pipeline, id, group string, env emitter.Env) (txstate.M
 	return NewExporter(s.cfg, pipeline, id, group, env)
 }
 
-// NewExporter makes what writes the offsets of a source to a group on purpose: the named one, or else the source's own.
+// NewExporter returns an exporter that explicitly writes a source's offsets to the named group, or else to the source's
+// own.
 func NewExporter(cfg kafka.Config, pipeline, id, group string, env emitter.Env) (txstate.Mirror, error) {
 	if group != "" {
 		cfg.Group = group

@@ -18,10 +18,11 @@ import (
 	"github.com/tridentd/tridentd/sink/kafkasink"
 )
 
-// Target writes a stream's values to a topic, those of each batch in one transaction: an engine.Target. Readers with
-// isolation.level=read_committed find each batch whole and once. Its methods return changed copies.
+// Target is an engine.Target that writes a stream's values to a topic, in one transaction per batch. Consumers with
+// isolation.level=read_committed see each batch atomically and exactly once. Its methods return modified copies.
 //
-// Values with a key go to the partition that Kafka's own clients would choose; of those without, a batch's go to one partition.
+// Values with a key go to the partition that Kafka's own clients would choose. All keyless values of a batch go to one
+// partition.
 type Target[T any] struct {
 	cluster *Cluster
 	cfg     kafkasink.Config
@@ -37,14 +38,15 @@ type Target[T any] struct {
 	deleteIf  func(T) bool
 }
 
-// JSON writes values as JSON objects with the fields that codec.JSON reads: snake_case names, or those that tags say. A value that is
-// no struct is an array, a string or whatever it is in JSON. The record's key is text: a string or []byte as it is, what marshals
-// itself to text, numbers and booleans in digits and words. key nil leaves records without one. A sink creates no topics.
+// JSON writes values as JSON objects with the fields that codec.JSON reads: snake_case names, or the names in tags. A
+// value that is not a struct is written as the corresponding JSON value, such as an array or a string. The record's key
+// is text: a string or []byte unchanged, the result of MarshalText, or a formatted number or boolean. If key is nil,
+// records have no key. The topic must exist.
 func JSON[T, K any](c *Cluster, topic string, key func(T) K) Target[T] {
 	t := newTarget[T](c, topic, "json")
 	enc, err := codec.EncodeJSON[T]()
 	if err != nil {
-		t.err = batch.NewError(batch.Permanent, batch.CodeConfiguration, "kafka", fmt.Errorf("topic %s: value: %w", topic, err), "give the type fields that JSON can hold")
+		t.err = batch.NewError(batch.Permanent, batch.CodeConfiguration, "kafka", fmt.Errorf("topic %s: value: %w", topic, err), "use a type whose fields can be encoded as JSON")
 	}
 	return encoding(t, key, enc)
 }
@@ -54,7 +56,7 @@ func Encoded[T, K any](c *Cluster, topic string, key func(T) K, format codec.Enc
 	t := newTarget[T](c, topic, format.Describe())
 	enc, head, err := format.Writer(topic)
 	if err != nil {
-		t.err = batch.NewError(batch.Permanent, batch.CodeConfiguration, "kafka", fmt.Errorf("topic %s: value: %w", topic, err), "mend the format or its schema")
+		t.err = batch.NewError(batch.Permanent, batch.CodeConfiguration, "kafka", fmt.Errorf("topic %s: value: %w", topic, err), "fix the format or its schema")
 	}
 	if head != nil {
 		t.head, t.cfg.Head = head, head.Head
@@ -82,7 +84,7 @@ func encoding[T, K any](t Target[T], key func(T) K, enc codec.Encode[T]) Target[
 	return t
 }
 
-// Records writes the records that encode makes of values. Key and Value are null unless it sets them.
+// Records writes the record that encode builds for each value. Key and Value are null unless encode sets them.
 func Records[T any](c *Cluster, topic string, encode func(v T, r *sink.Record) error) Target[T] {
 	t := newTarget[T](c, topic, "records")
 	t.encode = encode
@@ -93,8 +95,8 @@ func newTarget[T any](c *Cluster, topic, form string) Target[T] {
 	return Target[T]{cluster: c, cfg: kafkasink.Config{Topic: topic}, form: form, err: c.err}
 }
 
-// TopicBy writes each value to the topic that f names; the target's own where that is "". The sink's progress stays with the target's
-// own topic, which must exist.
+// TopicBy writes each value to the topic that f returns, or to the target's own topic if f returns "". The sink's
+// progress is still tracked on the target's own topic, which must exist.
 func (t Target[T]) TopicBy(f func(T) string) Target[T] { t.topic = f; return t }
 
 // Headers adds headers to each record.
@@ -127,28 +129,28 @@ func (t Target[T]) DeleteEncoder() (func(v T, r *sink.Record) error, error) {
 	return t.DeleteIf(func(T) bool { return true }).Encode, t.err
 }
 
-// Partitioner places a record's key in one of n partitions, from 0. It must be a pure function; kafkasink.Partitioners has those of other
-// clients. By default keys are placed as Kafka's own clients do.
+// Partitioner sets the function that maps a record's key to one of n partitions, numbered from 0. It must be pure.
+// kafkasink.Partitioners has the partitioners of other clients. The default matches Kafka's own clients.
 func (t Target[T]) Partitioner(f func(key []byte, n int) int) Target[T] {
 	t.cfg.Partitioner = f
 	return t
 }
 
-// Compression of the records: none (the default), gzip, snappy, lz4, zstd.
+// Compression sets the compression codec: none (the default), gzip, snappy, lz4 or zstd.
 func (t Target[T]) Compression(name string) Target[T] { t.cfg.Compression = name; return t }
 
-// TransactionTimeout is after what the brokers give up a batch's transaction whose producer is gone, and within which a batch must be
-// sent; the default is a minute.
+// TransactionTimeout sets transaction.timeout.ms. Brokers abort a transaction that stays open longer, so each batch
+// must be produced within this time. The default is one minute.
 func (t Target[T]) TransactionTimeout(d time.Duration) Target[T] {
 	t.cfg.TransactionTimeout = d
 	return t
 }
 
-// NoTransactions is for clusters that have no transactions, or forbid them: records are sent at least once. Of a batch whose process dies before
-// the pipeline's store has committed it, they are there again.
+// NoTransactions produces records at least once, for clusters that lack or forbid transactions. If the process dies
+// before the pipeline's store has committed a batch, the batch's records are duplicated.
 func (t Target[T]) NoTransactions() Target[T] { t.cfg.Plain = true; return t }
 
-// MaxRecordBytes bounds a record. The default is what brokers take by default, about a million.
+// MaxRecordBytes limits the size of a record. The default is the brokers' default limit, about 1 MB.
 func (t Target[T]) MaxRecordBytes(n int32) Target[T] { t.cfg.MaxRecordBytes = n; return t }
 
 // Describe names the topic and the form of the records.
@@ -169,13 +171,13 @@ func (t Target[T]) Describe() string {
 	return strings.Join(what, ", ")
 }
 
-// AtLeastOnce tells whether it sends without transactions.
+// AtLeastOnce reports whether the target produces without transactions.
 func (t Target[T]) AtLeastOnce() bool { return t.cfg.Plain }
 
-// PlainText says in a sink's description that it has no transactions.
+// PlainText is the part of a sink's description that marks it as non-transactional.
 const PlainText = "without transactions (at least once)"
 
-// Encode makes a record of a value.
+// Encode encodes a value as a record.
 func (t Target[T]) Encode(v T, r *sink.Record) error {
 	if t.err != nil {
 		return t.err
@@ -220,7 +222,7 @@ func (t Target[T]) Encode(v T, r *sink.Record) error {
 	return nil
 }
 
-// Open returns the sink of one run. It contacts nobody.
+// Open returns the sink for one run. It does no network I/O.
 func (t Target[T]) Open(pipeline, name string, env emitter.Env) (sink.Sink, error) {
 	if t.err != nil {
 		return nil, t.err
@@ -240,7 +242,8 @@ func (t Target[T]) Check(ctx context.Context, env doctor.Env) []doctor.Finding {
 	return found
 }
 
-// Transactions returns those that the cluster holds for the pipeline's sinks, nil for a target without them. It contacts nobody.
+// Transactions gives access to the cluster's transactions for the pipeline's sinks. It returns nil for a
+// non-transactional target. It does no network I/O.
 func (t Target[T]) Transactions(pipeline, name string) (sink.Transactions, error) {
 	if t.cfg.Plain {
 		return nil, nil //nolint:nilnil // there are none
@@ -251,7 +254,7 @@ func (t Target[T]) Transactions(pipeline, name string) (sink.Transactions, error
 	return SinkTransactions(t.cluster.cfg, t.cfg, pipeline, name)
 }
 
-// SinkTransactions are those of the cluster of a pipeline's sink.
+// SinkTransactions gives access to the transactions in the cluster of a pipeline's sink.
 func SinkTransactions(cluster kafka.Config, cfg kafkasink.Config, pipeline, name string) (sink.Transactions, error) {
 	cfg, err := sinkConfig(cluster, cfg, pipeline, name, hclog.NewNullLogger())
 	if err != nil {
@@ -276,7 +279,7 @@ func sinkConfig(cluster kafka.Config, cfg kafkasink.Config, pipeline, name strin
 	return cfg, nil
 }
 
-// CheckSink asks the cluster of a sink whether the sink can be written.
+// CheckSink checks that a sink can write to its cluster.
 func CheckSink(ctx context.Context, cluster kafka.Config, cfg kafkasink.Config, pipeline, name string) []doctor.Finding {
 	cfg, err := sinkConfig(cluster, cfg, pipeline, name, hclog.NewNullLogger())
 	if err != nil {
@@ -285,7 +288,7 @@ func CheckSink(ctx context.Context, cluster kafka.Config, cfg kafkasink.Config, 
 	return kafkasink.Check(ctx, cfg)
 }
 
-// NewSink makes the sink name of a pipeline, which writes to a cluster.
+// NewSink returns the named sink of a pipeline, which writes to a cluster.
 func NewSink(cluster kafka.Config, cfg kafkasink.Config, pipeline, name string, env emitter.Env) (sink.Sink, error) {
 	cfg, err := sinkConfig(cluster, cfg, pipeline, name, env.Logger)
 	if err != nil {

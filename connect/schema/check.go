@@ -6,14 +6,14 @@ import (
 	"github.com/tridentd/tridentd/doctor"
 )
 
-// Check implements doctor.Checker: it asks whether the registry answers.
+// Check implements doctor.Checker. It checks that the registry responds.
 func (r *Registry) Check(ctx context.Context, _ doctor.Env) []doctor.Finding {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	client, err := r.connected()
 	if err == nil {
 		if _, err = client.SupportedTypes(ctx); err != nil {
-			err = r.failure("its types of schemas", err)
+			err = r.failure("its supported schema types", err)
 		}
 	}
 	if err != nil {

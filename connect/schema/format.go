@@ -14,8 +14,8 @@ import (
 	"github.com/tridentd/tridentd/internal/schemaid"
 )
 
-// Format is how values of T are records of Avro or Protobuf. It is a codec.Decoder, and what kafka.Encoded writes by. Its methods return
-// changed copies.
+// Format maps values of T to Avro or Protobuf records. It is a codec.Decoder, and kafka.Encoded uses it to encode. Its
+// methods return modified copies.
 type Format[T any] struct {
 	form     form[T]
 	text     string
@@ -45,13 +45,14 @@ func newFormat[T any](f form[T], name, schema string) Format[T] {
 	return Format[T]{form: f, text: fmt.Sprintf("%s schema %x as %s", name, sum[:8], reflect.TypeFor[T]())}
 }
 
-// Registry has records begin with the id that their schema has in r.
+// Registry sets the schema registry. Records then begin with their schema's ID in r.
 func (f Format[T]) Registry(r *Registry) Format[T] { f.registry = r; return f }
 
-// Subject names the subject of the registry that has the schema to write by; the default is the topic's name and "-value".
+// Subject sets the registry subject of the writer schema. The default is the topic's name followed by "-value".
 func (f Format[T]) Subject(name string) Format[T] { f.subject = name; return f }
 
-// Register has a sink's start register the schema where the subject doesn't have it. Otherwise it must be there.
+// Register makes a sink register the schema at startup if the subject lacks it. By default the schema must already be
+// registered.
 func (f Format[T]) Register() Format[T] { f.register = true; return f }
 
 // Describe implements codec.Decoder.
@@ -68,7 +69,7 @@ func (Format[T]) CSV() bool { return false }
 // Err implements codec.Decoder.
 func (f Format[T]) Err() error {
 	if f.err == nil && f.registry == nil && (f.subject != "" || f.register) {
-		return errors.New("a subject is one of a registry: name that by Registry")
+		return errors.New("a subject requires a schema registry: set one with Registry")
 	}
 	return f.err
 }
@@ -80,7 +81,7 @@ func (f Format[T]) New() codec.Decode[T] {
 	return d
 }
 
-// Check implements doctor.Checker: it asks the registry, if there is one.
+// Check implements doctor.Checker. It checks the registry, if there is one.
 func (f Format[T]) Check(ctx context.Context, env doctor.Env) []doctor.Finding {
 	if f.registry == nil {
 		return nil
@@ -88,7 +89,8 @@ func (f Format[T]) Check(ctx context.Context, env doctor.Env) []doctor.Finding {
 	return f.registry.Check(ctx, env)
 }
 
-// Writer returns what writes the values of a topic, and what tells the id in front of them: nil without a registry. It contacts nobody.
+// Writer returns the encoder for a topic's values, and the provider of their schema ID prefix, which is nil without a
+// registry. It does no network I/O.
 func (f Format[T]) Writer(topic string) (codec.Encode[T], codec.Head, error) {
 	if err := f.Err(); err != nil {
 		return nil, nil, err

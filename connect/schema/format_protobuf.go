@@ -22,7 +22,7 @@ func Protobuf[M proto.Message](text string) Format[M] {
 	var none M
 	switch any(none).(type) {
 	case nil, *dynamicpb.Message:
-		return Format[M]{err: fmt.Errorf("%s doesn't tell which message it is: name a generated type", reflect.TypeFor[M]())}
+		return Format[M]{err: fmt.Errorf("%s does not identify a message: use a generated type", reflect.TypeFor[M]())}
 	}
 	p := protoForm[M]{typ: none.ProtoReflect().Type(), text: columnar.PlainText(text)}
 	return newFormat[M](p, "protobuf", p.String())
@@ -59,12 +59,12 @@ func (protoForm[M]) encode(dst []byte, v M) ([]byte, error) {
 
 func (p protoForm[M]) subject(r *Registry, name string, register bool) (*Subject, error) {
 	if p.text == "" {
-		return nil, errors.New("a registry knows a schema by its text: give that of the .proto file to schema.Protobuf")
+		return nil, errors.New("a registry identifies a schema by its text: pass the content of the .proto file to schema.Protobuf")
 	}
 	const root = "schema.proto"
 	file, err := columnar.ParseProtoText(root, map[string]string{root: p.text})
 	if err != nil {
-		return nil, fmt.Errorf("no schema of Protobuf that stands by itself: %w", err)
+		return nil, fmt.Errorf("not a self-contained Protobuf schema: %w", err)
 	}
 	m, err := file.Message(string(p.typ.Descriptor().FullName()))
 	if err != nil {

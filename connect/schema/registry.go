@@ -69,7 +69,7 @@ func New(cfg Config) (*Registry, error) {
 	for _, u := range cfg.URLs {
 		p, err := url.Parse(u)
 		if err != nil || p.Host == "" || p.Scheme != "http" && p.Scheme != "https" {
-			return nil, wrong("write it as http://host:port or https://host:port", "url: %q is no address of a registry", redacted(u))
+			return nil, wrong("write it as http://host:port or https://host:port", "url: %q is not a valid registry URL", redacted(u))
 		}
 		if p.User != nil {
 			return nil, wrong("give user and password", "url: %s holds credentials, which would be shown", redacted(u))
@@ -194,16 +194,16 @@ func (r *Registry) failure(op string, err error) error {
 	where := strings.Join(r.cfg.URLs, ",")
 	e, ok := errors.AsType[*sr.ResponseError](err)
 	if !ok {
-		return batch.NewError(batch.Transient, batch.CodeUnavailable, op, err, "see that the registry at "+where+" runs and can be reached")
+		return batch.NewError(batch.Transient, batch.CodeUnavailable, op, err, "check that the registry at "+where+" is running and reachable")
 	}
 	switch {
 	case e.StatusCode == http.StatusUnauthorized:
 		return batch.NewError(batch.Permanent, batch.CodeUnauthorized, op, err,
 			"set a user and password, or a token, that the registry at "+where+" accepts")
 	case e.StatusCode == http.StatusForbidden:
-		return batch.NewError(batch.Permanent, batch.CodeUnauthorized, op, err, "give the user the right to do this")
+		return batch.NewError(batch.Permanent, batch.CodeUnauthorized, op, err, "grant the user permission for this operation")
 	case e.StatusCode >= 500, e.StatusCode == http.StatusTooManyRequests, e.StatusCode == http.StatusRequestTimeout:
-		return batch.NewError(batch.Transient, batch.CodeUnavailable, op, err, "see what is wrong with the registry at "+where)
+		return batch.NewError(batch.Transient, batch.CodeUnavailable, op, err, "check the registry at "+where)
 	}
-	return batch.NewError(batch.Permanent, batch.CodeConfiguration, op, err, "see that the address is that of a registry")
+	return batch.NewError(batch.Permanent, batch.CodeConfiguration, op, err, "check that the URL points to a schema registry")
 }

@@ -13,33 +13,34 @@ import (
 	"github.com/tridentd/tridentd/doctor"
 )
 
-// Subject is a schema that records are written by, under a name in a registry. Its id stands in front of each record.
+// Subject is a writer schema under a name in a registry. Its ID is the prefix of each record.
 //
-// The id is no part of what a pipeline's digests are over: a registry that was set up anew may give another one, and a batch that is made again is
-// the same batch all the same.
+// A pipeline's digests do not cover the ID: a rebuilt registry may assign a different one, and a recomputed batch must
+// still count as the same batch.
 type Subject struct {
 	registry *Registry
 	name     string
 	schema   sr.Schema
-	index    []int // of Protobuf: where the message lies in the schema
+	index    []int // Protobuf: the message's index in the schema
 	register bool
 
 	mu   sync.Mutex
 	head []byte // nil: not known yet
 }
 
-// AvroSubject returns the schema in text under a name. With register it is added to the subject if it isn't there; otherwise it must be.
+// AvroSubject returns the subject with the given name for the schema in text. If register is true, a missing schema is
+// added to the subject. Otherwise it must already be registered.
 func (r *Registry) AvroSubject(name, text string, register bool) *Subject {
 	return &Subject{registry: r, name: name, schema: sr.Schema{Schema: text, Type: sr.TypeAvro}, register: register}
 }
 
-// ProtoSubject is AvroSubject for a .proto file. index is where the message lies in it.
+// ProtoSubject is like AvroSubject for a .proto file. index is the message's index in the file.
 func (r *Registry) ProtoSubject(name, text string, index []int, register bool) *Subject {
 	return &Subject{registry: r, name: name, schema: sr.Schema{Schema: text, Type: sr.TypeProtobuf}, index: index, register: register}
 }
 
-// Head is what stands in front of each record. The registry is asked, and the schema registered, when Head is first called; once it has
-// answered it isn't asked again.
+// Head returns the prefix of each record. The first call queries the registry and registers the schema. The registry's
+// answer is then cached.
 func (s *Subject) Head(ctx context.Context) ([]byte, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -91,14 +92,14 @@ func (s *Subject) failure(err error) error {
 	case ok && (e.ErrorCode == sr.ErrSubjectNotFound.Code || e.ErrorCode == sr.ErrSchemaNotFound.Code):
 		return wrong(fmt.Errorf("it doesn't hold the schema of the file: %w", err), "register the schema, name the subject that holds it, or let the sink do it: register: true")
 	case ok && e.StatusCode == http.StatusConflict:
-		return wrong(fmt.Errorf("the schema of the file doesn't go with those that it holds: %w", err), "change the file so that it is compatible with them, or write to another subject")
+		return wrong(fmt.Errorf("the file's schema is incompatible with the registered versions: %w", err), "change the file so that it is compatible with them, or write to another subject")
 	case ok && e.StatusCode == http.StatusUnprocessableEntity:
-		return wrong(fmt.Errorf("the registry doesn't take the schema of the file: %w", err), "see what it says, and mend the file")
+		return wrong(fmt.Errorf("the registry rejects the file's schema: %w", err), "fix the problem that the registry reports in the file")
 	}
 	return s.registry.failure(s.op(), err)
 }
 
-// Check implements doctor.Checker: it asks for the schema's id, and registers nothing.
+// Check implements doctor.Checker. It looks up the schema's ID and registers nothing.
 func (s *Subject) Check(ctx context.Context, _ doctor.Env) []doctor.Finding {
 	subject := s.registry.Describe() + ", " + s.op()
 	id, err := s.id(ctx, false)

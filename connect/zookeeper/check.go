@@ -17,7 +17,7 @@ import (
 
 var _ doctor.Checker = (*Keeper)(nil)
 
-// Limits of a check's steps, so that one ends while somebody waits for it. They grow with a later deadline.
+// Time limits of a check's steps, short enough for interactive use. They grow with a later deadline.
 const (
 	checkConnect = 3 * time.Second
 	checkCall    = 4 * time.Second
@@ -48,7 +48,7 @@ func (k *Keeper) Check(ctx context.Context, env doctor.Env) []doctor.Finding {
 	findings := report.Findings()
 	for i := range findings {
 		if findings[i].Code == batch.CodeZKNoAuth {
-			findings[i].Remedy += "; servers that ask for Kerberos (SASL) can't be used: ZooKeeper's client for Go has none"
+			findings[i].Remedy += "; servers that require Kerberos (SASL) are not supported by the Go ZooKeeper client"
 		}
 	}
 	var serving []string

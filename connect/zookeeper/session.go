@@ -46,7 +46,7 @@ func (k *Keeper) acquire(s *settings, env emitter.Env) (conn *zkconn.Conn, relea
 	}, nil
 }
 
-// connConfig completes the settings with what lies in files.
+// connConfig completes the settings with the contents of the files that they name.
 func (k *Keeper) connConfig(s *settings, env emitter.Env) (zkconn.Config, error) {
 	cfg := s.conn
 	cfg.Logger = env.Logger

@@ -1,10 +1,10 @@
-// Package zookeeper keeps a pipeline's record in ZooKeeper, or has it run under a lock there, for pipelines in Go:
+// Package zookeeper stores a Go pipeline's status record in ZooKeeper, and can run the pipeline under a ZooKeeper lock:
 //
 //	zk := zookeeper.New("zk-1:2181", "zk-2:2181", "zk-3:2181").Chroot("/prod")
 //	p := engine.New("words", engine.KeptBy(zk))
 //
-// It guarantees that what ZooKeeper holds never leads the pipeline's store, and that losing it loses nothing: see package
-// txstate/zkstore. What is written where: docs/internals/zookeeper.md.
+// The record in ZooKeeper is never ahead of the pipeline's store, and losing it loses no data: see package
+// txstate/zkstore. docs/internals/zookeeper.md describes the znodes.
 package zookeeper
 
 import (
@@ -21,41 +21,42 @@ import (
 	"github.com/tridentd/tridentd/txstate/zkstore"
 )
 
-// Config are the settings of a Keeper. The zero value of a field is its default, but for UpdateInterval; Servers has none.
+// Config holds the settings of a Keeper. The zero value of a field selects its default, except for UpdateInterval.
+// Servers is required.
 type Config struct {
 	Servers []string // host:port, or connect strings such as "a:2181,b:2181/chroot"
-	Chroot  string   // below which everything lies
+	Chroot  string   // prefix of all znode paths
 	Path    string   // default /trident
-	ID      string   // default: the pipeline's name. Everything lies below <chroot><path>/<id>
+	ID      string   // default: the pipeline's name. All znodes are under <chroot><path>/<id>
 
-	Lock      bool   // ZooKeeper also says who may run
-	WhileAway string // continue or stall: what becomes of batches while it is away. Default continue; with Lock always stall
-	// UpdateInterval is the least time between two writes of the record; 0: after each batch. See Defaults.
+	Lock      bool   // also use ZooKeeper for leader election
+	WhileAway string // continue (default) or stall batches while ZooKeeper is down; always stall with Lock
+	// UpdateInterval is the minimum time between two writes of the record. 0 writes after each batch. See Defaults.
 	UpdateInterval time.Duration
-	SessionTimeout time.Duration // default 10 s; the server has the last word
+	SessionTimeout time.Duration // default 10 s; the server may grant another value
 	ConnectTimeout time.Duration // default 5 s
 	CallTimeout    time.Duration // default 10 s
 
-	RetryMin time.Duration // the first back-off after a failure; default 100 ms
-	RetryMax time.Duration // the largest; default 30 s
-	RetryFor time.Duration // for how long a failure may last before a run that stalls ends; default: for ever
+	RetryMin time.Duration // the initial backoff after a failure; default 100 ms
+	RetryMax time.Duration // the maximum backoff; default 30 s
+	RetryFor time.Duration // how long a failure may last before a stalled run fails; default: no limit
 
 	Auth Auth
-	ACL  []string // of the nodes that are created: scheme:id:rights. Default: auth:cdrwa with Auth, else world:cdrwa
+	ACL  []string // of new znodes: scheme:id:permissions. Default: auth:cdrwa with Auth, else world:cdrwa
 	TLS  TLS
 }
 
-// Defaults is the Config that New begins with.
+// Defaults returns the Config that New starts from.
 func Defaults() Config { return Config{UpdateInterval: zkstore.DefaultUpdateInterval} }
 
 // Auth is a digest identity.
 type Auth struct {
 	User         string
 	Password     string
-	PasswordFile string // instead of Password; line ends at the end are cut off
+	PasswordFile string // instead of Password; trailing newlines are removed
 }
 
-// TLS are the settings of an encrypted connection.
+// TLS holds the settings of an encrypted connection.
 type TLS struct {
 	Enabled            bool
 	CAFile             string // PEM; empty: the system's roots
@@ -64,7 +65,7 @@ type TLS struct {
 	InsecureSkipVerify bool
 }
 
-// Keeper keeps the record of pipelines. Its methods that set something return changed copies.
+// Keeper stores the status records of pipelines in ZooKeeper. Its setters return modified copies.
 type Keeper struct {
 	cfg    Config
 	shared *shared
@@ -88,7 +89,7 @@ func (k *Keeper) with(change func(*Config)) *Keeper {
 	return FromConfig(cfg)
 }
 
-// Chroot sets the path below which everything lies.
+// Chroot sets the prefix of all znode paths.
 func (k *Keeper) Chroot(path string) *Keeper { return k.with(func(c *Config) { c.Chroot = path }) }
 
 // Path sets the path below the chroot; the default is /trident. It is what Storm calls zkPath.
@@ -97,26 +98,26 @@ func (k *Keeper) Path(path string) *Keeper { return k.with(func(c *Config) { c.P
 // ID sets the name of the pipeline's node; the default is the pipeline's name. It is what Storm calls spoutId.
 func (k *Keeper) ID(id string) *Keeper { return k.with(func(c *Config) { c.ID = id }) }
 
-// Lock has the pipeline run only while it holds a lock in ZooKeeper.
+// Lock makes the pipeline run only while it holds a lock in ZooKeeper.
 func (k *Keeper) Lock() *Keeper { return k.with(func(c *Config) { c.Lock = true }) }
 
-// Stall lets no batch commit while ZooKeeper is away.
+// Stall blocks commits while ZooKeeper is unavailable.
 func (k *Keeper) Stall() *Keeper {
 	return k.with(func(c *Config) { c.WhileAway = zkstore.Stall.String() })
 }
 
-// UpdateInterval sets the least time between two writes of the record; 0: after each batch. The default is 2 s.
+// UpdateInterval sets the minimum time between two writes of the record. 0 writes after each batch. The default is 2 s.
 func (k *Keeper) UpdateInterval(d time.Duration) *Keeper {
 	return k.with(func(c *Config) { c.UpdateInterval = d })
 }
 
-// Timeouts sets the session's time-out, that of a connection and that of a call; 0 keeps the default.
+// Timeouts sets the session, connection and request timeouts. 0 keeps the default.
 func (k *Keeper) Timeouts(session, connect, call time.Duration) *Keeper {
 	return k.with(func(c *Config) { c.SessionTimeout, c.ConnectTimeout, c.CallTimeout = session, connect, call })
 }
 
-// Retry sets the first and the largest back-off after a failure, and for how long one may last before a run that stalls ends;
-// 0 keeps the default.
+// Retry sets the initial and maximum backoff after a failure, and how long a failure may last before a stalled run
+// fails. 0 keeps the default.
 func (k *Keeper) Retry(first, largest, lasting time.Duration) *Keeper {
 	return k.with(func(c *Config) { c.RetryMin, c.RetryMax, c.RetryFor = first, largest, lasting })
 }
@@ -124,7 +125,7 @@ func (k *Keeper) Retry(first, largest, lasting time.Duration) *Keeper {
 // Auth sets a digest identity.
 func (k *Keeper) Auth(a Auth) *Keeper { return k.with(func(c *Config) { c.Auth = a }) }
 
-// ACL sets that of the nodes that are created: entries scheme:id:rights, such as auth:cdrwa and world:r.
+// ACL sets the ACL of new znodes. Entries have the form scheme:id:permissions, such as auth:cdrwa and world:r.
 func (k *Keeper) ACL(entries ...string) *Keeper {
 	return k.with(func(c *Config) { c.ACL = slices.Clone(entries) })
 }
@@ -139,7 +140,7 @@ func (k *Keeper) TLS(t TLS) *Keeper {
 func (k *Keeper) Describe(pipeline string) string {
 	s, err := k.settings(pipeline)
 	if err != nil {
-		return "zookeeper: settings that can't be used"
+		return "zookeeper: invalid settings"
 	}
 	role := "record"
 	if k.cfg.Lock {
@@ -152,8 +153,8 @@ func (k *Keeper) Describe(pipeline string) string {
 	return fmt.Sprintf("zookeeper: %s at %s%s, written %s; while it is away: %s", role, s.store.Chroot, s.store.Base(), every, s.store.WhileAway)
 }
 
-// Validate checks the settings, for a pipeline of the given name. It contacts nobody and reads no file. The errors' texts
-// begin with the setting's name.
+// Validate checks the settings for the named pipeline. It does no I/O. Each error message begins with the setting's
+// name.
 func (k *Keeper) Validate(pipeline string) error {
 	_, err := k.settings(pipeline)
 	return err
@@ -189,7 +190,7 @@ func (k *Keeper) settings(pipeline string) (*settings, error) {
 		}
 	}
 	if t := c.TLS; t.Enabled && (t.CertFile == "") != (t.KeyFile == "") {
-		return nil, configError("tls.cert_file", "give both, or neither", "cert_file and key_file belong together")
+		return nil, configError("tls.cert_file", "give both, or neither", "cert_file and key_file must be set together")
 	}
 	acl, err := zkstore.ParseACL(c.ACL, c.Auth.User != "" || c.TLS.Enabled && c.TLS.CertFile != "")
 	if err != nil {

@@ -1,9 +1,8 @@
-// Package emittertest is the conformance suite of emitter.Emitter. A source that passes it plans ranges that
-// follow each other without a gap, reads each of them again exactly, before and after its batch has committed and
-// after a restart, several of one partition at once and while a later one is planned, and leaves nothing running once
-// it is closed.
+// Package emittertest is the conformance suite for emitter.Emitter. A source that passes it plans contiguous ranges and
+// rereads each one exactly: before and after its batch commits, after a restart, concurrently within one partition, and
+// while a later range is planned. It leaves no goroutine running after Close.
 //
-// A client's test describes its source by a Source and calls Run.
+// An implementation's test describes its source with a Source and calls Run.
 package emittertest
 
 import (
@@ -37,10 +36,10 @@ type Source struct {
 	Append  func(t *testing.T, partition int, values []string)
 	Records int
 
-	// AddPartition adds an empty partition behind the others; nil if the source can't grow.
+	// AddPartition adds an empty partition after the others; nil if the source can't grow.
 	AddPartition func(t *testing.T)
 
-	// Ignore names goroutines that belong to the server behind the source, not to the emitter.
+	// Ignore names goroutines that belong to the source's server, not to the emitter.
 	Ignore []goleak.Option
 }
 

@@ -474,9 +474,9 @@ func testOverlap(t *testing.T, s *Source) {
 	for i, r := range ranges {
 		for j, got := range reads[i] {
 			if got.err != nil {
-				t.Fatalf("read %d of %v, at once with others: %v", j+1, r, got.err)
+				t.Fatalf("read %d of %v, concurrently with others: %v", j+1, r, got.err)
 			}
-			b.same(fmt.Sprintf("%v read by itself, and at once with others", r), b.read(r), got.recs)
+			b.same(fmt.Sprintf("%v read alone, and concurrently with others", r), b.read(r), got.recs)
 		}
 		for _, rec := range reads[i][0].recs {
 			all = append(all, string(rec.Value))

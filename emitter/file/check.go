@@ -13,7 +13,7 @@ import (
 
 var _ doctor.Checker = Source{}
 
-// Check looks whether the files are there and can be read. Of their content nothing is read.
+// Check checks that the files exist and are readable. It does not read their content.
 func (s Source) Check(ctx context.Context, env doctor.Env) []doctor.Finding {
 	var findings []doctor.Finding
 	for _, g := range s.globs {
@@ -52,11 +52,11 @@ func checkGlob(dir, glob string) doctor.Finding {
 				f.Text += ": did you mean " + near + "?"
 			}
 		case errors.Is(err, fs.ErrPermission):
-			f.Code, f.Text, f.Remedy = batch.CodeUnauthorized, "may not be read", "give this user the right to read it"
+			f.Code, f.Text, f.Remedy = batch.CodeUnauthorized, "may not be read", "grant this user permission to read it"
 		case errors.As(err, &odd):
 			f.Code, f.Text, f.Remedy = batch.CodeConfiguration, "isn't a file that can be read: "+odd.mode.Type().String(), "name a regular file, or a pattern for the files in a directory"
 		default:
-			f.Code, f.Text, f.Remedy = batch.CodeUnavailable, cause(err), "see to the disk that it lies on"
+			f.Code, f.Text, f.Remedy = batch.CodeUnavailable, cause(err), "check the disk that it is stored on"
 		}
 		f.Level = doctor.Error
 		if len(files) > 1 || strings.ContainsAny(glob, meta) {

@@ -99,7 +99,7 @@ func (e *Emitter) Discovered() []batch.Position {
 	return fresh
 }
 
-// Admit lets files be planned.
+// Admit enables planning for files.
 func (e *Emitter) Admit(ps []batch.Position) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -188,7 +188,7 @@ func (e *Emitter) closeCutter(c *cutter) {
 	}
 }
 
-// Ack releases what has committed.
+// Ack releases the committed ranges.
 func (e *Emitter) Ack(_ batch.Txid, ranges []batch.Range) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -241,8 +241,9 @@ func (e *Emitter) Status() []emitter.Status {
 	return st
 }
 
-// Ends counts the records that every file has now. From then on, a last line without a line end is a record. The
-// record at which a damaged file ends counts, so that the run ends with the error and not as if it had caught up.
+// Ends returns the current number of records in each file. From then on, a last line without a line end is a record.
+// The record at which a corrupt file fails is counted, so that the run fails with the error instead of appearing to
+// have caught up.
 func (e *Emitter) Ends(ctx context.Context) (map[batch.Partition]int64, error) {
 	e.mu.Lock()
 	if err := e.refused; err != nil {

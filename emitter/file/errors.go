@@ -29,7 +29,7 @@ type changed struct {
 func (c *changed) Error() string {
 	switch {
 	case c.tail:
-		return fmt.Sprintf("the last line was read as a record at byte %d, and the file now goes on within that line", c.at.bytes)
+		return fmt.Sprintf("the last line was read as a record at byte %d, but that line has since been extended", c.at.bytes)
 	case c.now.bytes < c.at.bytes:
 		return fmt.Sprintf("%d bytes were read before, now the file holds %d", c.at.bytes, c.now.bytes)
 	}
@@ -102,14 +102,14 @@ func (l location) classify(op string, p batch.Partition, record int64, err error
 	if isDamage(err) {
 		switch {
 		case op == "open" && record > 0:
-			err = fmt.Errorf("damaged before record %d, where reading was to resume: %w", record, err)
+			err = fmt.Errorf("corrupt before record %d, where reading was to resume: %w", record, err)
 		case record <= 0:
-			err = fmt.Errorf("damaged before its first record: %w", err)
+			err = fmt.Errorf("corrupt before its first record: %w", err)
 		default:
-			err = fmt.Errorf("damaged after record %d: %w", record-1, err)
+			err = fmt.Errorf("corrupt after record %d: %w", record-1, err)
 		}
 		return permanent(batch.CodeFileDamaged, err,
-			"replace the file with a whole copy and start again; reading resumes after the committed records")
+			"replace the file with an intact copy and start again; reading resumes after the committed records")
 	}
 	if _, ok := errors.AsType[*irregular](err); ok {
 		return permanent(batch.CodeConfiguration, err, "name files, or use a pattern such as dir/*.csv")

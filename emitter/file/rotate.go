@@ -72,7 +72,7 @@ func (e *Emitter) followAtStart(ctx context.Context, first bool) error {
 			return err
 		}
 	}
-	return errors.New("the files are being rotated all the time")
+	return errors.New("the files keep being rotated")
 }
 
 // follow assigns files to generations. done is false if the files changed meanwhile, so that nothing was assigned.

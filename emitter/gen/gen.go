@@ -1,7 +1,7 @@
-// Package gen makes records up: for demonstrations, tests and benchmarks.
+// Package gen generates synthetic records for demonstrations, tests and benchmarks.
 //
-// The record at an offset is a pure function of the seed, the partition and the offset. Any range can be read again,
-// on any machine, and gives the same bytes; the rate says only when an offset comes into being, never what it holds.
+// The record at an offset is a pure function of the seed, the partition and the offset. Rereading a range gives the
+// same bytes on any machine. The rate only determines when an offset becomes available, never its content.
 package gen
 
 import (
@@ -16,23 +16,23 @@ import (
 	"github.com/tridentd/tridentd/emitter"
 )
 
-// Maker makes the record at an offset. It draws from rng alone and keeps nothing between calls; it is called from
-// several goroutines. Key and value are appended to the slices of rec, which come empty; a Key that stays nil is no
-// key. The timestamp is in milliseconds since 1970.
+// Maker generates the record at an offset. It must use only rng for randomness and keep no state between calls, and it
+// is called from several goroutines. It appends the key and value to the slices of rec, which are initially empty. A
+// nil Key means no key. The timestamp is in milliseconds since 1970.
 type Maker func(rng *batch.Rand, partition int32, offset int64, rec *batch.Record)
 
-// Config is what a generator makes.
+// Config holds the settings of a generator.
 type Config struct {
-	Name string // of the kind of records: the topic of the partitions; default "records"
+	Name string // the kind of records, used as the partitions' topic; default "records"
 	Make Maker
-	// MaxBytes is the most bytes that Make gives a record, which lets ranges be planned without making them. 0: not
-	// known.
+	// MaxBytes is the maximum size of a record from Make. It allows planning ranges without generating them. 0 means
+	// unknown.
 	MaxBytes int64
 
 	Seed       uint64
 	Partitions int     // default 1
-	Rate       float64 // records a second, of all partitions together; 0: no limit
-	Count      int64   // records, of all partitions together; 0: endless
+	Rate       float64 // records per second, across all partitions; 0: no limit
+	Count      int64   // records across all partitions; 0: unbounded
 
 	// Now is the clock of the rate. Default time.Now.
 	Now func() time.Time
@@ -55,8 +55,8 @@ func New(cfg Config) Source {
 // Source generates records.
 type Source struct{ cfg Config }
 
-// Describe names what decides the records. Count and Rate don't: they are how many there are by when, as the length of a
-// file that grows.
+// Describe lists the settings that determine the records. It omits Count and Rate, which only determine how many
+// records exist at a given time, like the length of a growing file.
 func (s Source) Describe() string {
 	c := s.cfg
 	return fmt.Sprintf("generated %s, seed %d, partitions %d", c.Name, c.Seed, c.Partitions)
@@ -133,7 +133,7 @@ func (e *Emitter) lookup(p batch.Partition) *partition {
 	return &e.parts[p.Number]
 }
 
-// Open starts the clock of the rate. Positions that another seed or kind of records left are refused.
+// Open starts the rate's clock. It rejects positions that were saved with another seed or kind of records.
 func (e *Emitter) Open(_ context.Context, saved []batch.Position, _ bool) ([]batch.Position, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -190,7 +190,7 @@ func (e *Emitter) signal() {
 // Discovered returns nothing: the partitions are fixed.
 func (e *Emitter) Discovered() []batch.Position { return nil }
 
-// Admit lets partitions be planned.
+// Admit enables planning for partitions.
 func (e *Emitter) Admit(ps []batch.Position) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -202,7 +202,7 @@ func (e *Emitter) Admit(ps []batch.Position) {
 	e.signal()
 }
 
-// Ready receives a value when offsets may have come into being.
+// Ready receives a value when new offsets may be available.
 func (e *Emitter) Ready() <-chan struct{} { return e.ready }
 
 // Partitions lists the admitted partitions.
@@ -243,7 +243,7 @@ func (e *Emitter) end(i int) int64 {
 	return max(min(e.parts[i].first+int64(min(made, 1<<62)), e.most(i)), min(e.parts[i].first, e.most(i)))
 }
 
-// Plan returns a range of the offsets that have come into being.
+// Plan returns a range of the available offsets.
 func (e *Emitter) Plan(p batch.Partition, from int64, limit emitter.Limit) (batch.Range, bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -336,7 +336,7 @@ func (m *maker) keep(b []byte) []byte {
 	return m.bytes[n:len(m.bytes):len(m.bytes)]
 }
 
-// Read makes the records of r.
+// Read generates the records of r.
 func (e *Emitter) Read(ctx context.Context, r batch.Range, yield func(*batch.Chunk) error) error {
 	if e.lookup(r.Partition) == nil {
 		return unreplayable(r, fmt.Errorf("the generator has %d partitions of %s", len(e.parts), e.cfg.Name))
@@ -345,7 +345,7 @@ func (e *Emitter) Read(ctx context.Context, r batch.Range, yield func(*batch.Chu
 		return unreplayable(r, fmt.Errorf("the range was generated as %s, now it would be %s", r.Identity, e.identity))
 	}
 	if most := e.most(int(r.Number)); r.End > most {
-		return unreplayable(r, fmt.Errorf("[%d,%d) lies beyond the %d records of the partition", r.Start, r.End, most))
+		return unreplayable(r, fmt.Errorf("[%d,%d) is beyond the %d records of the partition", r.Start, r.End, most))
 	}
 	m := e.maker(r.Partition)
 	defer e.makers.Put(m)
@@ -368,7 +368,7 @@ func unreplayable(r batch.Range, err error) error {
 	return batch.NewError(batch.Permanent, batch.CodeUnreplayable, "read", err, "set the generator back to what it was").At(r.Partition, r.Start)
 }
 
-// Ack needs nothing: every record can be made again.
+// Ack does nothing, because every record can be regenerated.
 func (e *Emitter) Ack(batch.Txid, []batch.Range) {}
 
 // Status lists the admitted partitions.
@@ -391,8 +391,8 @@ func (e *Emitter) Status() []emitter.Status {
 	return st
 }
 
-// Ends is the whole count where there is one, and what has come into being otherwise. What is endless and has no
-// rate has no end to catch up with.
+// Ends is based on the count if there is one, and on the offsets available so far otherwise. A generator with neither a
+// count nor a rate has no end to catch up with.
 func (e *Emitter) Ends(context.Context) (map[batch.Partition]int64, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -405,7 +405,7 @@ func (e *Emitter) Ends(context.Context) (map[batch.Partition]int64, error) {
 		if e.cfg.Count == 0 {
 			if e.cfg.Rate == 0 {
 				return nil, batch.NewError(batch.Permanent, batch.CodeConfiguration, "ends",
-					fmt.Errorf("an endless generator never ends"), "set a count for a run that is to end").At(e.partition(i), batch.NoOffset)
+					fmt.Errorf("an endless generator never ends"), "set a count for a bounded run").At(e.partition(i), batch.NoOffset)
 			}
 			n = e.end(i)
 		}
@@ -414,7 +414,7 @@ func (e *Emitter) Ends(context.Context) (map[batch.Partition]int64, error) {
 	return ends, nil
 }
 
-// Err is nil: there is nothing that could fail.
+// Err always returns nil.
 func (e *Emitter) Err() error { return nil }
 
 // Close stops the clock.

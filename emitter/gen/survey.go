@@ -9,8 +9,8 @@ import (
 
 var _ emitter.Surveyed = Source{}
 
-// Survey tells how many records each partition has in all. Without a count the end is unknown, or, where the rate says
-// when records come into being, the position: none come while nobody reads.
+// Survey returns the total number of records in each partition. Without a count the end is unknown, unless there is a
+// rate. The end is then the position, because no records are generated while the source is not read.
 func (s Source) Survey(_ context.Context, id string, framing emitter.Framing, env emitter.Env, q emitter.SurveyQuery) ([]emitter.Survey, error) {
 	em, err := s.Open(id, framing, env)
 	if err != nil {

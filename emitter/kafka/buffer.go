@@ -40,7 +40,7 @@ func (b *buffer) add(p parsed) {
 	b.total += p.bytes
 }
 
-// holds says whether [start, end) lies in the buffer.
+// holds reports whether the buffer contains [start, end).
 func (b *buffer) holds(start, end int64) bool {
 	return len(b.segs) > 0 && b.segs[0].start <= start && end <= b.next
 }
@@ -67,8 +67,8 @@ func (b *buffer) seek(offset int64) bool {
 	return true
 }
 
-// plan takes the next range within limit, from the planned position on. end == planned means that there is none.
-// Behind the last record that fits the range goes on over gaps. epoch is that of the last batch below end.
+// plan takes the next range within limit, starting at the planned position. end == planned means that there is none.
+// The range extends over gaps after the last record that fits. epoch is the leader epoch of the last batch below end.
 func (b *buffer) plan(limit emitter.Limit) (end int64, epoch int32) {
 	end, epoch = b.planned, batch.NoEpoch
 	var records, size int64
@@ -88,7 +88,7 @@ func (b *buffer) plan(limit emitter.Limit) (end int64, epoch int32) {
 			end, epoch = s.end, s.epoch
 			continue
 		}
-		// Record by record. A garbled batch is taken whole: reading it says what is wrong.
+		// Record by record. A corrupt batch is planned whole, so that reading it reports the error.
 		r := reader{in: s.data, pos: c.pos}
 		whole := true
 		for j := c.index; j < s.count; j++ {

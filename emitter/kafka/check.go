@@ -22,17 +22,17 @@ import (
 	"github.com/tridentd/tridentd/emitter"
 )
 
-// checkTimeout bounds each step of a check: so little that a check with a broker that hangs ends while somebody waits for it.
+// checkTimeout bounds each step of a check. It is short enough for interactive use even if a broker hangs.
 const checkTimeout = 4 * time.Second
 
-// CheckOptions say what is checked besides the brokers and the topics.
+// CheckOptions selects what to check in addition to the brokers and the topics.
 type CheckOptions struct {
-	Group           string // the consumer group that shows the offsets; empty: none
-	TransactionalID string // by which they are written to it; empty: without transactions
+	Group           string // the consumer group that mirrors the offsets; empty: none
+	TransactionalID string // used to commit the offsets; empty: no transactions
 }
 
-// Check asks every broker, and the cluster about the topics of cfg: whether they are there, led, readable and in sync, and
-// whether anything threatens records that aren't processed yet. It changes nothing.
+// Check probes every broker and the topics of cfg. It checks that the topics exist, have leaders, are readable and are
+// in sync, and whether unprocessed records are at risk. It changes nothing.
 func Check(ctx context.Context, cfg Config, opts CheckOptions, env doctor.Env) []doctor.Finding {
 	if cfg.Timeout == 0 || cfg.Timeout > checkTimeout {
 		cfg.Timeout = checkTimeout
@@ -65,7 +65,7 @@ type address struct {
 	fault *fault
 }
 
-// open makes the client of a check anew, for these addresses.
+// open recreates the check's client for these addresses.
 func (c *checker) open(brokers []string) error {
 	cfg := c.cfg
 	cfg.Brokers = brokers
@@ -159,7 +159,7 @@ func (c *checker) brokers(all []*address, meta *kmsg.MetadataResponse, lead map[
 			f.Text = c.wellText(a, meta)
 			if v, ok := a.versions.LookupMaxKeyVersion(kmsg.Metadata.Int16()); !ok || v < minMetadata {
 				f.Level, f.Code = doctor.Warn, doctor.CodeVersion
-				f.Text += "; it has no topic ids, so that a topic made again under its name isn't noticed"
+				f.Text += "; it has no topic ids, so a deleted and recreated topic is not detected"
 				f.Remedy = "upgrade to Kafka 2.8 or newer"
 			}
 		default:
@@ -171,7 +171,7 @@ func (c *checker) brokers(all []*address, meta *kmsg.MetadataResponse, lead map[
 				f.Text += fmt.Sprintf("; %s to be read", leads(n))
 			}
 			if a.node >= 0 && !a.seed {
-				f.Text = fmt.Sprintf("broker %d is told to be at this address: ", a.node) + f.Text
+				f.Text = fmt.Sprintf("broker %d is advertised at this address: ", a.node) + f.Text
 				f.Remedy += "; the broker's advertised.listeners must name an address that can be reached from here"
 			}
 		}
@@ -229,8 +229,8 @@ func (c *checker) group(ctx context.Context) []doctor.Finding {
 		f = c.groupFault(f.Subject, err)
 	case len(members) > 0:
 		f.Level, f.Code = doctor.Warn, batch.CodeGroupMembers
-		f.Text = fmt.Sprintf("has %s (%s): the brokers take offsets from members only, so that ours are refused", count(len(members), "member"), strings.Join(members, ", "))
-		f.Remedy = "end the consumers in the group, or give the pipeline a group of its own (group: NAME); batches go on meanwhile"
+		f.Text = fmt.Sprintf("has %s (%s): the brokers accept offset commits only from members, so the pipeline's commits are rejected", count(len(members), "member"), strings.Join(members, ", "))
+		f.Remedy = "stop the consumers in the group, or give the pipeline a group of its own (group: NAME); batches continue meanwhile"
 	}
 	findings := []doctor.Finding{f}
 	if c.opts.TransactionalID != "" {
@@ -253,11 +253,11 @@ func patiently(ctx context.Context, ask func() error) error {
 	}
 }
 
-// groupFault says why a group can't be used. What a run can't write it tries again, so that it is a warning, but a right
-// that is missing must be mended.
+// groupFault explains why a group can't be used. A run retries failed commits, so most faults are warnings, but a
+// missing permission must be fixed.
 func (c *checker) groupFault(subject string, err error) doctor.Finding {
-	f := doctor.Finding{Level: doctor.Warn, Subject: subject, Code: batch.CodeGroupCoordinator, Text: "can't be asked: " + plainText(err)}
-	f.Remedy = "see to the brokers that hold the topic __consumer_offsets"
+	f := doctor.Finding{Level: doctor.Warn, Subject: subject, Code: batch.CodeGroupCoordinator, Text: "cannot be queried: " + plainText(err)}
+	f.Remedy = "check the brokers that host the topic __consumer_offsets"
 	switch {
 	case errors.Is(err, kerr.GroupAuthorizationFailed):
 		f.Level, f.Code, f.Text = doctor.Error, batch.CodeUnauthorized, "this user may not read and write the group's offsets"
@@ -361,10 +361,10 @@ func (c *checker) transactions(ctx context.Context) doctor.Finding {
 		f.Remedy = "grant the user Write and Describe on the transactional id " + c.opts.TransactionalID
 	case timedOut(err):
 		f.Level, f.Code, f.Text = doctor.Warn, batch.CodeTimeout, fmt.Sprintf("its coordinator doesn't answer within %s", checkTimeout)
-		f.Remedy = "see to the brokers that hold the topic __transaction_state"
+		f.Remedy = "check the brokers that host the topic __transaction_state"
 	case errors.Is(err, kerr.CoordinatorNotAvailable), errors.Is(err, kerr.CoordinatorLoadInProgress), err != nil && !isKafka(err):
-		f.Level, f.Code, f.Text = doctor.Warn, batch.CodeUnavailable, "can't be asked: "+plainText(err)
-		f.Remedy = "see to the brokers that hold the topic __transaction_state"
+		f.Level, f.Code, f.Text = doctor.Warn, batch.CodeUnavailable, "cannot be queried: "+plainText(err)
+		f.Remedy = "check the brokers that host the topic __transaction_state"
 	}
 	return f
 }

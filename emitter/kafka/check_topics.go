@@ -51,7 +51,7 @@ func (c *checker) topics(ctx context.Context) ([]doctor.Finding, map[int32]int) 
 	}
 	if err != nil {
 		f := doctor.Of("kafka topics", c.e.unreachable(err))
-		f.Text = "the cluster doesn't tell its topics: " + f.Text
+		f.Text = "cannot list the cluster's topics: " + f.Text
 		return []doctor.Finding{f}, nil
 	}
 	var findings []doctor.Finding
@@ -285,9 +285,9 @@ func (c *checker) patternRows(topics []*topicState) []doctor.Finding {
 	if named == 0 {
 		sum.Text += ", all led"
 	} else {
-		sum.Text += fmt.Sprintf("; something is to be said of %s", count(named, "topic"))
+		sum.Text += fmt.Sprintf("; findings for %s", count(named, "topic"))
 		if named > maxRows {
-			sum.Text += fmt.Sprintf(", of which %d are named", maxRows)
+			sum.Text += fmt.Sprintf(", of which %d are listed", maxRows)
 		}
 	}
 	return append([]doctor.Finding{sum}, rows...)
@@ -302,9 +302,9 @@ func (c *checker) access(t *topicState) []doctor.Finding {
 	}
 	if t.askErr != nil {
 		f := doctor.Of("", t.askErr)
-		f.Level, f.Code, f.Text = doctor.Warn, doctor.CodeNotChecked, "its offsets can't be asked for: "+f.Text
+		f.Level, f.Code, f.Text = doctor.Warn, doctor.CodeNotChecked, "its offsets cannot be queried: "+f.Text
 		if f.Remedy == "" {
-			f.Remedy = "see what is said of the brokers"
+			f.Remedy = "see the findings for the brokers"
 		}
 		rows = append(rows, f)
 	}
@@ -345,8 +345,8 @@ func (c *checker) leaders(t *topicState) []doctor.Finding {
 	}
 	for _, cause := range sortedKeys(failed) {
 		rows = append(rows, doctor.Finding{
-			Level: doctor.Error, Code: batch.CodeUnavailable, Text: fmt.Sprintf("%s can't be asked: %s", partitionsText(failed[cause]), cause),
-			Remedy: "see to the broker, and what is said of it above",
+			Level: doctor.Error, Code: batch.CodeUnavailable, Text: fmt.Sprintf("%s cannot be queried: %s", partitionsText(failed[cause]), cause),
+			Remedy: "check the broker; see its findings above",
 		})
 	}
 	return rows
@@ -384,7 +384,7 @@ func (c *checker) replicas(t *topicState) []doctor.Finding {
 	if len(below) > 0 {
 		rows = append(rows, doctor.Finding{
 			Level: doctor.Warn, Code: doctor.CodeReplicas,
-			Text:   fmt.Sprintf("%s: fewer replicas in sync than min.insync.replicas (%d): producers that ask for all acknowledgements are refused", partitionsText(below), least),
+			Text:   fmt.Sprintf("%s: fewer replicas in sync than min.insync.replicas (%d): producers with acks=all are rejected", partitionsText(below), least),
 			Remedy: "start the brokers that hold the other replicas",
 		})
 	}
@@ -427,8 +427,8 @@ func (c *checker) cleanup(t *topicState) []doctor.Finding {
 		return nil
 	}
 	return []doctor.Finding{{
-		Level: doctor.Warn, Code: doctor.CodeCompacted, Text: "is compacted: batches can't be replayed once compaction has taken some of their records",
-		Remedy: "leave it so if replays aren't needed, or set cleanup.policy=delete",
+		Level: doctor.Warn, Code: doctor.CodeCompacted, Text: "is compacted: batches can't be replayed once compaction has removed some of their records",
+		Remedy: "ignore this if replays aren't needed, or set cleanup.policy=delete",
 	}}
 }
 
@@ -529,7 +529,7 @@ func (c *checker) clock(topics []*topicState) (doctor.Finding, bool) {
 	if worst == nil {
 		return doctor.Finding{}, false
 	}
-	f := doctor.Finding{Subject: "kafka clock", Text: "no record is stamped ahead of this machine's clock (brokers don't tell their own)"}
+	f := doctor.Finding{Subject: "kafka clock", Text: "no record is stamped ahead of this machine's clock (brokers do not report their own time)"}
 	ahead := worst.newest.Sub(c.now)
 	if ahead <= clockSlack {
 		return f, true
@@ -541,6 +541,6 @@ func (c *checker) clock(topics []*topicState) (doctor.Finding, bool) {
 	} else {
 		f.Text += "a producer's clock is ahead, or this one behind"
 	}
-	f.Remedy = "set the clocks by NTP"
+	f.Remedy = "synchronize the clocks with NTP"
 	return f, true
 }

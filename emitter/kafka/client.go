@@ -16,8 +16,8 @@ import (
 // maxDial bounds the time to reach a broker, so that the next one is tried well within Config.Timeout.
 const maxDial = 10 * time.Second
 
-// ClientOptions returns the kgo options for the connection alone: brokers, TLS, SASL, time-outs and log. Other
-// Kafka clients of a pipeline (sinks, the offset mirror) use them too.
+// ClientOptions returns only the kgo connection options: brokers, TLS, SASL, timeouts and logging. A pipeline's other
+// Kafka clients (sinks, the offset mirror) use them too.
 func (c Config) ClientOptions(log hclog.Logger) ([]kgo.Opt, error) {
 	if c.Timeout == 0 {
 		c.Timeout = DefaultTimeout
@@ -92,7 +92,7 @@ func readSecret(field, path string) (string, error) {
 	}
 	secret := strings.TrimRight(string(b), "\r\n")
 	if secret == "" {
-		return "", configError(field, "write what is meant into the file", "%s is empty", path)
+		return "", configError(field, "write the secret into the file", "%s is empty", path)
 	}
 	return secret, nil
 }

@@ -25,8 +25,8 @@ const (
 	DefaultDiscoverEvery = 10 * time.Second
 )
 
-// Mode is one of Trident's kinds of spout. The engine gives both the same: recorded ranges are served again, and a batch that nothing
-// can have left of is planned anew (docs/adr/0010).
+// Mode is one of Trident's spout types. The engine treats both alike: it rereads recorded ranges, and replans a batch
+// if none of its output can have left the process (docs/adr/0010).
 type Mode uint8
 
 const (
@@ -41,7 +41,7 @@ func (m Mode) String() string {
 	return "transactional"
 }
 
-// Isolation says whether records of transactions that are open or were aborted are read.
+// Isolation selects whether the records of open and aborted transactions are read (isolation.level).
 type Isolation uint8
 
 const (
@@ -64,7 +64,7 @@ func (i Isolation) wire() int8 {
 	return 1
 }
 
-// TLS are the settings of an encrypted connection.
+// TLS holds the settings of an encrypted connection.
 type TLS struct {
 	Enabled            bool   // implied by any of the others
 	CAFile             string // PEM; empty: the system's roots
@@ -75,8 +75,8 @@ type TLS struct {
 
 func (t TLS) enabled() bool { return t != TLS{} }
 
-// Config says what to read. The zero value of a field is its default; Brokers and one of Topics and Pattern have
-// none.
+// Config selects what to read. The zero value of a field selects its default. Brokers and one of Topics and Pattern are
+// required.
 type Config struct {
 	Brokers []string // host:port
 	Topics  []string
@@ -96,15 +96,15 @@ type Config struct {
 	// replica in it.
 	Rack string
 
-	// FetchMaxBytes bounds what one request asks for from one partition, in compressed bytes. Larger values cost
-	// memory and gain little.
+	// FetchMaxBytes limits the compressed bytes that one request fetches from one partition. Larger values cost memory
+	// and gain little.
 	FetchMaxBytes int32
-	// MaxBuffer bounds the record bytes that are kept over all partitions, from the fetch to the Ack, uncompressed.
-	// Partitions that have nothing to plan may exceed it, up to twice as much, so that none is starved.
+	// MaxBuffer limits the uncompressed record bytes that are buffered across all partitions between fetch and Ack. To
+	// avoid starvation, partitions with nothing to plan may exceed it, up to twice the limit.
 	MaxBuffer int64
 	// Timeout bounds each request to a broker, and Open as a whole.
 	Timeout time.Duration
-	// DiscoverEvery is the time between two looks for new partitions and topics.
+	// DiscoverEvery is the interval between checks for new partitions and topics.
 	DiscoverEvery time.Duration
 
 	Opts []kgo.Opt // applied last
@@ -159,7 +159,7 @@ func (c *Config) validate() (*regexp.Regexp, error) {
 		return nil, configError("start", `write earliest, latest, timestamp:TIME or committed:FALLBACK`, "%w", err)
 	}
 	if c.Start.kind == startCommitted && c.Group == "" {
-		return nil, configError("group", "name the consumer group whose offsets count", "none is given, and start is committed")
+		return nil, configError("group", "name the consumer group whose offsets to start from", "none is given, and start is committed")
 	}
 	if c.Mode > Opaque {
 		return nil, configError("mode", "write transactional or opaque", "unknown value %d", c.Mode)
@@ -215,8 +215,8 @@ func checkAddr(addr string) error {
 	return nil
 }
 
-// Describe names the topics, in one line, without what may change from one start to the next and still give the
-// same records: addresses, secrets, where new partitions begin.
+// Describe names the topics in one line. It omits settings that can change between runs without changing the records:
+// addresses, secrets and the start policy.
 func (c Config) Describe() string {
 	what := "topics " + strings.Join(c.Topics, ", ")
 	if c.Pattern != "" {

@@ -1,29 +1,29 @@
-// Package kafka reads Kafka topics as an emitter.Emitter: every offset range that it has planned can be read again
-// exactly, or the reading fails with the figures of what is missing. It never moves to another offset by itself,
-// not at the start, not after an error, and not when a topic was made again under its name.
+// Package kafka reads Kafka topics as an emitter.Emitter. Every planned offset range can be reread exactly, or the read
+// fails and reports the missing offsets. The emitter never resets an offset automatically: not at startup, not after an
+// error, and not when a topic was deleted and recreated.
 //
 // # Positions
 //
-// A consumer's last record doesn't tell where it stands: transaction markers, aborted records and what compaction
-// removed are invisible. Ranges are therefore cut by offsets of record batches, as the broker sends them, and may
-// advance over offsets without records. No range goes beyond the last stable offset (read_committed).
+// A consumer's last record does not determine its position, because transaction markers, aborted records and compacted
+// records are invisible. Ranges are therefore based on the offsets of the record batches that the broker sends, and may
+// span offsets without records. No range goes beyond the last stable offset (read_committed).
 //
-// A position carries the topic id and the leader epoch of the last record below it. Both are checked when the
-// emitter opens, and the epoch again whenever the partition gets another leader: each fetch names the leader epoch
-// that the position was checked against, and the broker refuses any other.
+// A position carries the topic id and the leader epoch of the last record below it. Both are validated when the emitter
+// opens, and the epoch again whenever the partition's leader changes: each fetch names the leader epoch that the
+// position was validated against, and the broker rejects any other.
 //
 // # Duties of the caller
 //
-// The contract of emitter.Emitter. In short: what Open and Discovered return is made durable before Admit; Plan and
-// Read are called by one goroutine at a time for each partition; Ack releases memory.
+// The contract of emitter.Emitter applies. In short: the caller makes the results of Open and Discovered durable before
+// Admit; Plan and Read are called by one goroutine at a time for each partition; Ack releases memory.
 //
-// # Inside
+// # Implementation
 //
-// The kgo client is only a transport (ADR 0019). One goroutine for each broker (fetcher) checks positions and fills
-// the partitions' buffers, with one request in a fetch session for all partitions that have room (budget). Buffers
-// hold record batches, uncompressed but not decoded: records are decoded by Read, in the goroutine that processes
-// them, into memory that is used again. Ranges that are no longer buffered are fetched again over a connection of
-// their own, as a broker answers a connection's requests one after the other and a waiting fetch would hold them up.
+// The kgo client is only a transport (ADR 0019). One goroutine per broker (fetcher) validates positions and fills the
+// partitions' buffers, with one request in a fetch session for all partitions that have room (budget). Buffers hold
+// record batches, decompressed but not decoded. Read decodes the records into reused memory, in the goroutine that
+// processes them. Ranges that are no longer buffered are refetched over a separate connection, because a broker answers
+// a connection's requests in order and a waiting fetch would delay them.
 //
 // Lock order: Emitter.mu, then partition.mu. Neither is held during a request.
 package kafka

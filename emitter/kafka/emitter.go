@@ -18,7 +18,8 @@ import (
 
 // Emitter reads the partitions of the topics of one source. It implements emitter.Emitter.
 type Emitter struct {
-	// fillingSince is since when a batch waits for more records; zero: none does. It belongs to whoever plans.
+	// fillingSince is when a batch began to wait for more records, or zero if none is waiting. The planning goroutine
+	// owns it.
 	fillingSince time.Time
 
 	id      string
@@ -59,8 +60,7 @@ type Emitter struct {
 
 var _ emitter.Emitter = (*Emitter)(nil)
 
-// New returns an emitter that isn't opened yet. It checks cfg, contacts nobody and holds nothing that would have to
-// be closed.
+// New validates cfg and returns an unopened emitter. It contacts no broker and holds nothing that needs closing.
 func New(id string, cfg Config, env emitter.Env) (*Emitter, error) {
 	cfg.Brokers, cfg.Topics, cfg.Opts = slices.Clone(cfg.Brokers), slices.Clone(cfg.Topics), slices.Clone(cfg.Opts)
 	pattern, err := cfg.validate()
@@ -101,7 +101,7 @@ func New(id string, cfg Config, env emitter.Env) (*Emitter, error) {
 // ID is the source's name in the pipeline.
 func (e *Emitter) ID() string { return e.id }
 
-// Ready receives a value after Plan, Discovered or Err may have something new.
+// Ready receives a value when Plan, Discovered or Err may have a new result.
 func (e *Emitter) Ready() <-chan struct{} { return e.ready }
 
 func (e *Emitter) signal() {
@@ -111,7 +111,7 @@ func (e *Emitter) signal() {
 	}
 }
 
-// Err returns a failure that was noticed in the background and can't mend itself, or nil.
+// Err returns an unrecoverable failure that was detected in the background, or nil.
 func (e *Emitter) Err() error {
 	if err := e.failure.Load(); err != nil {
 		return err
@@ -166,7 +166,7 @@ func (e *Emitter) Discovered() []batch.Position {
 	return d
 }
 
-// Admit lets partitions take part in planning, from the positions that Open or Discovered gave.
+// Admit enables planning for partitions, from the positions that Open or Discovered returned.
 func (e *Emitter) Admit(starts []batch.Position) {
 	if len(starts) == 0 {
 		return
@@ -246,7 +246,7 @@ func (e *Emitter) Plan(id batch.Partition, from int64, limit emitter.Limit) (bat
 	return r, end > from
 }
 
-// Ack tells that a batch has committed, and frees what its ranges held.
+// Ack notifies the emitter that a batch has committed, and frees the buffers of its ranges.
 func (e *Emitter) Ack(_ batch.Txid, ranges []batch.Range) {
 	for _, r := range ranges {
 		p := e.partition(r.Partition)
@@ -289,7 +289,7 @@ func (e *Emitter) Status() []emitter.Status {
 	return out
 }
 
-// Close ends all background work.
+// Close stops all background work.
 func (e *Emitter) Close(ctx context.Context) error {
 	e.mu.Lock()
 	e.closed = true

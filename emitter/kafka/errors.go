@@ -41,14 +41,14 @@ func unretriable(op string, err error) *batch.Error {
 		"look up the cause in the broker's log, fix it and start again")
 }
 
-// transient makes a *batch.Error of a failed request: tried again by itself.
+// transient wraps a failed request in a *batch.Error that is retried automatically.
 func transient(op string, err error) *batch.Error {
 	if e, ok := errors.AsType[*batch.Error](err); ok {
 		return e
 	}
 	switch {
 	case isRefused(err):
-		return batch.NewError(batch.Transient, batch.CodeUnauthorized, op, err, "grant this user the right to read and describe the topic")
+		return batch.NewError(batch.Transient, batch.CodeUnauthorized, op, err, "grant this user permission to read and describe the topic")
 	case errors.Is(err, context.DeadlineExceeded):
 		return batch.NewError(batch.Transient, batch.CodeTimeout, op, err, "")
 	default:
@@ -56,7 +56,7 @@ func transient(op string, err error) *batch.Error {
 	}
 }
 
-// unreachable is the failure of Open to learn anything from the cluster. Wrong credentials don't mend by trying again.
+// unreachable is Open's error when it gets no metadata from the cluster. Retrying does not fix wrong credentials.
 func (e *Emitter) unreachable(err error) *batch.Error {
 	brokers := strings.Join(e.cfg.Brokers, ", ")
 	if isRefused(err) {
@@ -80,7 +80,7 @@ func (e *Emitter) unreachable(err error) *batch.Error {
 	}
 	advice := "check that the brokers run and can be reached from here"
 	if errors.Is(err, io.EOF) {
-		advice = "check that the brokers' listener is meant for this way of connecting (TLS or not, SASL or not), and the user and the password"
+		advice = "check that the TLS and SASL settings match the brokers' listener, and check the user and the password"
 	}
 	return batch.NewError(batch.Transient, code, "open", fmt.Errorf("brokers %s: %w", brokers, err), advice)
 }
@@ -109,10 +109,10 @@ func (t truncation) report(p batch.Partition) *batch.Error {
 	if t.exact {
 		now = append(now, fmt.Sprintf("only offsets below %d are still the same", t.cut))
 	} else {
-		now = append(now, fmt.Sprintf("the cut is at offset %d or earlier", t.cut))
+		now = append(now, fmt.Sprintf("the truncation point is at offset %d or earlier", t.cut))
 	}
 	return batch.NewError(batch.Permanent, batch.CodeLogTruncated, "read",
-		fmt.Errorf("the log of topic %s partition %d was cut back: had %d (leader epoch %s), %s (leader epoch %s)",
+		fmt.Errorf("the log of topic %s partition %d was truncated: had %d (leader epoch %s), %s (leader epoch %s)",
 			p.Topic, p.Number, t.next, epochText(t.epoch), strings.Join(now, ", "), epochText(t.nowEpoch)),
 		remedy.Truncated(p, max(t.cut, t.start), t.exact || t.cut <= t.start)).At(p, t.next)
 }
@@ -126,7 +126,7 @@ func epochText(e int32) string {
 
 func topicChanged(p batch.Partition, next int64, had, has string) *batch.Error {
 	return batch.NewError(batch.Permanent, batch.CodeTopicChanged, "read",
-		fmt.Errorf("topic %s was deleted and made again: its id was %s, now it is %s; position %d of partition %d belongs to the old one", p.Topic, had, has, next, p.Number),
+		fmt.Errorf("topic %s was deleted and recreated: its id was %s, now it is %s; position %d of partition %d belongs to the old one", p.Topic, had, has, next, p.Number),
 		"to keep the results and read the new topic from its start, run "+remedy.RereadTopic(p)+
 			"; to drop them, "+remedy.StartOver).At(p, next)
 }

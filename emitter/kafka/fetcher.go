@@ -76,7 +76,7 @@ type survey struct {
 	wants   []want
 	budget  budget
 	all     bool          // wants has every partition that is read from this broker, and each has been answered before
-	retryIn time.Duration // when a partition that failed may be tried again; 0: none has
+	retryIn time.Duration // when a failed partition may be retried; 0: none has failed
 }
 
 func (f *fetcher) run() {

@@ -5,8 +5,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// NewLogger passes the client's log on to an hclog.Logger, one level lower: what a client calls an error here, a
-// lost connection, is the normal business of an emitter, which reports what matters itself.
+// NewLogger forwards the client's log to an hclog.Logger, one level lower. The client's errors, such as a lost
+// connection, are routine for an emitter, which logs significant failures itself.
 func NewLogger(log hclog.Logger) kgo.Logger {
 	if log == nil {
 		log = hclog.NewNullLogger()

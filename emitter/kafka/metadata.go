@@ -285,7 +285,7 @@ func (e *Emitter) watch() {
 		bad := e.update(m)
 		if silent {
 			silent = false
-			e.log.Info("the cluster answers again", "brokers", e.cfg.Brokers)
+			e.log.Info("the cluster is reachable again", "brokers", e.cfg.Brokers)
 			e.hurry()
 		}
 		for _, p := range sortedParts(bad) {

@@ -15,7 +15,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 )
 
-// Timestamps with a meaning of their own in ListOffsets.
+// Special timestamps of ListOffsets.
 const (
 	tsLatest   = -1
 	tsEarliest = -2
@@ -148,9 +148,9 @@ func (e *Emitter) epochEnds(ctx context.Context, broker int32, qs []query) ([]ep
 	return out, nil
 }
 
-// Ends asks the leaders, now, for the end of every partition: the last stable offset, or the high watermark under
-// read_uncommitted. Partitions that are known and not admitted yet are among them, so that a run that is to catch up
-// doesn't pass over one whose leader was away when it began.
+// Ends queries the leaders for the current end of every partition: the last stable offset, or the high watermark under
+// read_uncommitted. It includes known partitions that are not admitted yet, so that a run that must catch up does not
+// skip one whose leader was unavailable at startup.
 func (e *Emitter) Ends(ctx context.Context) (map[batch.Partition]int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, e.cfg.Timeout)
 	defer cancel()
@@ -221,9 +221,9 @@ func (e *Emitter) endsOnce(ctx context.Context, parts []batch.Partition, ends ma
 		if ferr := failures[id]; ferr != nil {
 			left = append(left, id)
 			if err == nil {
-				err = transient("ask for the end", ferr).At(id, batch.NoOffset)
+				err = transient("list end offsets", ferr).At(id, batch.NoOffset)
 			}
-			if fatal := unretriable("ask for the end", ferr); fatal != nil {
+			if fatal := unretriable("list end offsets", ferr); fatal != nil {
 				e.report(fatal.At(id, batch.NoOffset))
 			}
 		}

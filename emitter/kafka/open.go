@@ -22,9 +22,9 @@ import (
 // settled in the background when they come back.
 const openPatience = 10 * time.Second
 
-// Open begins reading. A cluster that can't be reached, or doesn't answer within Config.Timeout, is a transient
-// error; partitions without a leader, or whose leader is away, don't hold Open up: they show in Status and join when
-// they can.
+// Open starts reading. It returns a transient error if the cluster is unreachable or does not respond within
+// Config.Timeout. Partitions without an available leader do not block Open: they appear in Status and join when they
+// can.
 func (e *Emitter) Open(ctx context.Context, saved []batch.Position, first bool) ([]batch.Position, error) {
 	ctx, cancel := context.WithTimeout(ctx, e.cfg.Timeout)
 	defer cancel()
@@ -235,7 +235,7 @@ func (e *Emitter) warnCompacted(topics []string) {
 	for _, c := range configs {
 		for _, v := range c.Configs {
 			if v.Key == "cleanup.policy" && strings.Contains(v.MaybeValue(), "compact") {
-				e.log.Warn("the topic is compacted: its batches can't be replayed once compaction has taken some of their records", "topic", c.Name)
+				e.log.Warn("the topic is compacted: its batches can't be replayed once compaction has removed some of their records", "topic", c.Name)
 			}
 		}
 	}

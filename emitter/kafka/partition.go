@@ -40,7 +40,7 @@ type partition struct {
 	replica      int32
 	replicaUntil time.Time
 
-	// verify says that the position must be held against the log before the next fetch: after opening, and
+	// verify is true if the position must be validated against the log before the next fetch: after opening, and
 	// whenever the leader epoch has changed.
 	verify bool
 	// epoch is the leader epoch of the last batch below buf.next.
@@ -74,7 +74,7 @@ func newPartition(id batch.Partition, t *topic, start Start, log hclog.Logger) *
 	}
 }
 
-// Back-off of a partition whose requests fail.
+// Backoff of a partition whose requests fail.
 const (
 	minBackoff = 100 * time.Millisecond
 	maxBackoff = 2 * time.Second

@@ -60,7 +60,7 @@ func (e *Emitter) retire(p *partition, err *batch.Error) bool {
 	defer e.mu.Unlock()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	e.log.Warn("a topic that the pattern chose was deleted; it isn't read any more",
+	e.log.Warn("a topic that matched the pattern was deleted; it is no longer read",
 		"topic", p.id.Topic, "partition", p.id.Number, "offset", p.buf.planned)
 	if p.state != unresolved { // the store has its position, or is about to
 		pos := p.position()

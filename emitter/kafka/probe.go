@@ -111,11 +111,11 @@ func (c *checker) connect(ctx context.Context, addr string) *fault {
 	case err == nil:
 		return newFault(doctor.CodeNotKafka, fmt.Sprintf("nothing that speaks Kafka there: something answers %q", start(reply)), "correct the address or the port")
 	case timedOut(err):
-		return newFault(batch.CodeTimeout, "takes connections, and doesn't answer"+limit(ctx), "see what holds the broker up, or correct the address")
+		return newFault(batch.CodeTimeout, "takes connections, and doesn't answer"+limit(ctx), "check whether the broker is hung or overloaded, or correct the address")
 	default:
 		return newFault(
 			doctor.CodeNotKafka, "closes the connection at the first request: "+plainText(err),
-			"check that a broker's listener is there, and meant for this way of connecting (TLS or not)",
+			"check that this is a broker's listener and that the TLS setting matches it",
 		)
 	}
 }
@@ -246,7 +246,7 @@ func dialFault(err error) *fault {
 	case isUnknown:
 		return &fault{code: doctor.CodeTLS, text: "its certificate isn't trusted: " + unknown.Error(), remedy: "give the certificate authority as tls.ca_file"}
 	case isHost:
-		return &fault{code: doctor.CodeTLS, text: "its certificate is for another name: " + host.Error(), remedy: "dial it by a name that the certificate has, or set tls.server_name"}
+		return &fault{code: doctor.CodeTLS, text: "its certificate is for another name: " + host.Error(), remedy: "connect with a host name that the certificate lists, or set tls.server_name"}
 	case isInvalid:
 		return &fault{code: doctor.CodeTLS, text: "its certificate isn't valid: " + invalid.Error(), remedy: "renew the broker's certificate, or set this machine's clock right"}
 	case isRecord:
@@ -285,16 +285,16 @@ func (c *checker) refusal(err error) *fault {
 	case batch.CodeOf(err) == batch.CodeConfiguration:
 		return newFault(batch.CodeConfiguration, err.Error(), "correct the settings of sasl")
 	case timedOut(err):
-		return newFault(batch.CodeTimeout, fmt.Sprintf("speaks Kafka, and doesn't answer a request within %s", checkTimeout), "see what holds the broker up")
+		return newFault(batch.CodeTimeout, fmt.Sprintf("speaks Kafka, and doesn't answer a request within %s", checkTimeout), "check whether the broker is hung or overloaded")
 	case sasl.Mechanism == "" && closed(err):
-		return newFault(batch.CodeUnauthorized, "closes the connection at the first request that isn't an authentication", "set sasl, or name a listener that asks for none")
+		return newFault(batch.CodeUnauthorized, "closes the connection at the first request that requires authentication", "set sasl, or use a listener that does not require it")
 	case closed(err):
 		return newFault(
 			batch.CodeUnauthorized, fmt.Sprintf("closes the connection when %s is to be authenticated (%s)", who, sasl.Mechanism),
 			"check the mechanism, the user and the password, and that the listener is meant for SASL",
 		)
 	case isRefused(err):
-		return newFault(batch.CodeUnauthorized, "refuses the request: "+plainText(err), "check the user's rights")
+		return newFault(batch.CodeUnauthorized, "refuses the request: "+plainText(err), "check the user's ACLs")
 	}
 	return newFault(batch.CodeUnavailable, plainText(err), "see the broker's log")
 }
@@ -341,5 +341,5 @@ func versionText(v *kversion.Versions) string {
 	if least, ok := strings.CutPrefix(guess, "at least v"); ok {
 		return "version " + least + " or newer"
 	}
-	return "speaks Kafka, in no version of Apache's"
+	return "speaks Kafka, but matches no Apache Kafka version"
 }

@@ -297,7 +297,7 @@ func (y *replayer) read(ctx context.Context, r batch.Range, dec *decoder, yield 
 			at = nil
 			y.found(r.Partition, nil)
 		}
-		// No answer, or nothing to be read at next although the range goes on: the broker may be behind.
+		// No response, or nothing to read at next although the range continues: the broker may lag.
 		if y.e.now().After(deadline) {
 			if err == nil {
 				err = fmt.Errorf("the broker returns nothing at offset %d for %v", next, y.e.cfg.Timeout)
@@ -344,7 +344,7 @@ func (y *replayer) locate(ctx context.Context, r batch.Range, next int64) (*plac
 		return nil, err
 	}
 	if id := formatID(mt.TopicID); r.Identity != "" && id != "" && id != r.Identity {
-		return nil, unreplayable(r, next, "the topic was deleted and made again, its id was %s and is %s now", r.Identity, id)
+		return nil, unreplayable(r, next, "the topic was deleted and recreated, its id was %s and is %s now", r.Identity, id)
 	}
 	for _, mp := range mt.Partitions {
 		if mp.Partition != r.Number {
@@ -421,7 +421,7 @@ func (y *replayer) shortened(ctx context.Context, at *place, r batch.Range) erro
 		gone := min(start, r.End)
 		return unreplayable(r, r.Start, "wanted [%d,%d), available [%d,%d): [%d,%d) gone", r.Start, r.End, start, end, r.Start, gone)
 	case end < r.End:
-		return unreplayable(r, r.Start, "wanted [%d,%d), available [%d,%d): the log was cut back", r.Start, r.End, start, end)
+		return unreplayable(r, r.Start, "wanted [%d,%d), available [%d,%d): the log was truncated", r.Start, r.End, start, end)
 	}
 	return nil
 }

@@ -240,7 +240,7 @@ func isAbortMarker(data []byte) bool {
 	return !r.bad && len(r.key) >= 4 && r.key[2] == 0 && r.key[3] == 0
 }
 
-// reader walks over the records of a batch. bad says that they are garbled.
+// reader iterates over the records of a batch. bad is true if they are corrupt.
 type reader struct {
 	in  []byte
 	pos int
@@ -255,7 +255,8 @@ type reader struct {
 	end         int
 }
 
-// garbled is the position behind what can't be read. Nothing can be read there either, so it is enough to look at the last of a row.
+// The reader moves to this position after corrupt data. Reads at it fail too, so it is enough to check the last of a
+// series of reads.
 const garbled = math.MaxInt
 
 // varint reads a zigzag number at pos and returns the position behind it. It is small enough to be inlined.
@@ -371,7 +372,7 @@ func (d *decoder) decode(p batch.Partition, s *segment, start, end int64, yield 
 		r.record()
 		offset := s.base + r.offsetDelta
 		if r.bad || offset <= last || offset >= s.end {
-			return badBatch(p, s.base, fmt.Errorf("record %d of %d in the batch at offset %d is garbled", i+1, s.count, s.base))
+			return badBatch(p, s.base, fmt.Errorf("record %d of %d in the batch at offset %d is corrupt", i+1, s.count, s.base))
 		}
 		last = offset
 		if offset < start || offset < s.start {
@@ -393,7 +394,7 @@ func (d *decoder) decode(p batch.Partition, s *segment, start, end int64, yield 
 		rec.Headers = nil
 		if r.headers > 0 {
 			if nh = d.readHeaders(&r, nh, rec); r.bad {
-				return badBatch(p, offset, errors.New("the headers are garbled"))
+				return badBatch(p, offset, errors.New("the headers are corrupt"))
 			}
 		}
 		n++

@@ -44,21 +44,21 @@ func Mechanisms() []string {
 	return []string{mechanismPlain, mechanismSHA256, mechanismSHA512, mechanismToken, mechanismKRB5, mechanismIAM}
 }
 
-// SASL are the settings of authentication. Files are read at each authentication, so that secrets can be renewed
-// while the emitter runs.
+// SASL holds the authentication settings. Files are read at each authentication, so secrets can be rotated while the
+// emitter runs.
 type SASL struct {
 	Mechanism    string // PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER, GSSAPI or AWS_MSK_IAM; empty: none
 	User         string
 	Password     string
-	PasswordFile string // instead of Password; line ends at the end are cut off
+	PasswordFile string // instead of Password; trailing newlines are removed
 	TokenFile    string // OAUTHBEARER: the file with the token
 
-	// GSSAPI is Kerberos. Each connection gets a ticket of its own: with the key in KeytabFile, or Password or PasswordFile.
+	// GSSAPI is Kerberos. Each connection gets its own ticket, using KeytabFile, Password or PasswordFile.
 	Principal  string // app@EXAMPLE.COM, or app/host@EXAMPLE.COM
 	KeytabFile string
 	KRB5Conf   string // default DefaultKRB5Conf
-	Service    string // the brokers' name: they are <Service>/<host>; default DefaultService
-	// DisableFAST leaves out an extension of Kerberos that Active Directory doesn't answer to as asked.
+	Service    string // the brokers' principals are <Service>/<host>; default DefaultService
+	// DisableFAST disables a Kerberos extension that Active Directory does not answer as expected.
 	DisableFAST bool
 
 	// AWS_MSK_IAM takes the keys given here, or those of a profile in CredentialsFile (the form of ~/.aws/credentials), or else
@@ -169,8 +169,8 @@ func (s *SASL) validateIAM() error {
 	return nil
 }
 
-// mechanism makes the client's side of s, which is valid. It reads all files once, so that what is wrong with them is told at
-// once and at their setting.
+// mechanism returns the client mechanism for s, which must be valid. It reads all files once, so that a problem is
+// reported immediately, with the name of its setting.
 func (s SASL) mechanism() (sasl.Mechanism, error) {
 	switch s.Mechanism {
 	case mechanismPlain:
@@ -280,9 +280,9 @@ func (s *SASL) login(c *client.Client) error {
 			"check the realm's kdc in krb5.conf, and that it can be reached from here")
 	case krberror.DecryptingError, krberror.ChksumError:
 		return batch.NewError(batch.Permanent, batch.CodeUnauthorized, opKerberos, fmt.Errorf("the key is not that of %s", s.Principal),
-			"give its password, or a keytab made since that was changed")
+			"set its password, or use a keytab created after the last password change")
 	}
-	return batch.NewError(batch.Permanent, batch.CodeUnauthorized, opKerberos, fmt.Errorf("the KDC of realm %s doesn't let %s in: %s", realm, s.Principal, text),
+	return batch.NewError(batch.Permanent, batch.CodeUnauthorized, opKerberos, fmt.Errorf("the KDC of realm %s rejects %s: %s", realm, s.Principal, text),
 		"check the principal, its key, and this machine's clock")
 }
 

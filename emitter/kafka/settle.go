@@ -152,7 +152,7 @@ func (u *unsettled) check() *batch.Error {
 	if u.state == unresolved {
 		if u.committed < u.logStart || u.committed > u.logEnd {
 			err := outOfRange(u.p.id, u.committed, u.logStart, u.logEnd)
-			err.Err = fmt.Errorf("topic %s partition %d: the group's committed offset %d lies outside of what is available, [%d,%d)",
+			err.Err = fmt.Errorf("topic %s partition %d: the group's committed offset %d is outside the available range [%d,%d)",
 				u.p.id.Topic, u.p.id.Number, u.committed, u.logStart, u.logEnd)
 			err.Remedy = "choose another start, or reset the group's offset"
 			return err

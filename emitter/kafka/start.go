@@ -16,28 +16,28 @@ const (
 	startCommitted
 )
 
-// Start says where partitions without a saved position begin, when the source is opened for the first time. Later
-// additions begin at their beginning, whatever Start says. The zero value is Earliest.
+// Start selects the initial offsets of partitions without a saved position when the source is first opened. Partitions
+// added later always start at their earliest offset. The zero value is Earliest.
 type Start struct {
 	kind     startKind
 	at       time.Time
 	fallback startKind // of startCommitted: startEarliest or startLatest
 }
 
-// Starts.
+// Start positions.
 var (
 	// Earliest is the oldest record that the partition still holds.
 	Earliest = Start{}
-	// Latest is the end at the moment of the first opening. Records of a transaction that is open then come once
-	// it commits.
+	// Latest is the end offset when the source is first opened. Records of a transaction that is open then are read
+	// once it commits.
 	Latest = Start{kind: startLatest}
 )
 
 // StartAt is the first record with this timestamp or a later one; the end if there is none.
 func StartAt(t time.Time) Start { return Start{kind: startTimestamp, at: t} }
 
-// StartCommitted is what the group has committed; fallback, Earliest or Latest, counts for partitions without a
-// committed offset.
+// StartCommitted starts at the group's committed offsets. Partitions without one start at fallback, which is Earliest
+// or Latest.
 func StartCommitted(fallback Start) Start {
 	return Start{kind: startCommitted, at: fallback.at, fallback: fallback.kind}
 }

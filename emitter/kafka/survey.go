@@ -29,7 +29,8 @@ const (
 	surveyReads = 8
 )
 
-// Survey asks the cluster what it holds of the topics of cfg; see emitter.Surveyed. It opens nothing and changes nothing.
+// Survey queries the cluster for the offsets of the topics of cfg; see emitter.Surveyed. It opens no emitter and
+// changes nothing.
 func Survey(ctx context.Context, cfg Config, id string, env emitter.Env, q emitter.SurveyQuery) ([]emitter.Survey, error) {
 	if cfg.Timeout == 0 || cfg.Timeout > surveyTimeout {
 		cfg.Timeout = surveyTimeout
@@ -138,7 +139,7 @@ func (s *surveyor) find(ctx context.Context) error {
 		wanted := slices.Contains(e.cfg.Topics, id.Topic) || e.pattern != nil && e.pattern.MatchString(id.Topic)
 		if !seen[id] && wanted {
 			err := batch.NewError(batch.Permanent, batch.CodeTopicMissing, "survey", errors.New("the cluster doesn't have this partition any more"),
-				"make the topic again with as many partitions as it had, or take it off the list").At(id, p.Next)
+				"recreate the topic with as many partitions as it had, or remove it from the source's topics").At(id, p.Next)
 			s.parts = append(s.parts, &surveyed{Survey: emitter.Unasked(id, err), leader: -1})
 		}
 	}

@@ -7,13 +7,13 @@ import (
 	"strings"
 )
 
-// Committed returns the offset that storm-kafka-client's KafkaSpout goes on with, of what it committed to a consumer group,
-// and the topology that did.
+// Committed interprets a consumer group commit of storm-kafka-client's KafkaSpout. It returns the offset at which the
+// spout would resume, and the topology that committed it.
 //
-// The rule: from 1.1.2, and 1.0.6, on (class OffsetManager, findNextCommitOffset) the committed offset is the one to be read
-// next, and the metadata is JSON that names the topology (class CommitMetadata). Releases before that committed the last offset
-// that had been acknowledged, and went on one behind it (class KafkaSpout, doSeek; STORM-2666); their metadata is the text of a
-// KafkaSpoutMessageId, which is no JSON. Metadata of any other form isn't the spout's.
+// Since 1.1.2 and 1.0.6 (class OffsetManager, findNextCommitOffset), the committed offset is the next one to read, and
+// the metadata is JSON that names the topology (class CommitMetadata). Earlier releases committed the last acknowledged
+// offset and resumed one after it (class KafkaSpout, doSeek; STORM-2666). Their metadata is the text of a
+// KafkaSpoutMessageId, which is not JSON. Metadata in any other form was not written by the spout.
 func Committed(offset int64, metadata string) (int64, string, error) {
 	if offset < 0 {
 		return 0, "", fmt.Errorf("offset %d is negative", offset)

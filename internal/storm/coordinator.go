@@ -54,7 +54,7 @@ func (f *findings) readStream(ctx context.Context, n Nodes, path string) (s stre
 		for _, name := range names {
 			txid, err := strconv.ParseInt(name, 10, 64)
 			if err != nil || txid < 1 {
-				f.fail(join(dir, name), "delete it if Storm did not write it", "is named after no txid")
+				f.fail(join(dir, name), "delete it if Storm did not write it", "is not named after a txid")
 				return nil
 			}
 			p.txids = append(p.txids, txid)

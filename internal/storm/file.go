@@ -101,7 +101,7 @@ func (f *findings) readJSON(name string, r io.Reader, array bool) error {
 		}
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return failure(name, jsonRemedy, "has something behind its positions")
+		return failure(name, jsonRemedy, "has trailing data after its positions")
 	}
 	return nil
 }

@@ -22,7 +22,7 @@ func parse(data []byte) (any, error) {
 		return nil, fmt.Errorf("isn't JSON (%q): %w", clip(data), err)
 	}
 	if len(bytes.TrimSpace(data[d.InputOffset():])) > 0 {
-		return nil, fmt.Errorf("has something behind its JSON (%q)", clip(data))
+		return nil, fmt.Errorf("has trailing data after its JSON (%q)", clip(data))
 	}
 	return v, nil
 }
@@ -95,7 +95,7 @@ func (o object) topology() string {
 // next is one past an inclusive offset.
 func next(last int64) (int64, error) {
 	if last == math.MaxInt64 {
-		return 0, errors.New("ends at the largest offset there is")
+		return 0, errors.New("ends at the largest possible offset")
 	}
 	return last + 1, nil
 }

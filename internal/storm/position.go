@@ -43,7 +43,7 @@ type Nodes interface {
 	Children(ctx context.Context, path string) (names []string, ok bool, err error)
 }
 
-// findings gathers positions and what is wrong, so that everything is told at once.
+// findings collects positions and errors, so that all are reported together.
 type findings struct {
 	left Left
 	errs []error
@@ -62,7 +62,7 @@ func (f *findings) add(p Position) {
 	}
 	key := at{p.Topic, p.Partition, p.Stream}
 	if other, ok := f.seen[key]; ok {
-		f.fail(p.From, "name the one that counts by its path or id", "is about %s-%d, and so is %s", p.Topic, p.Partition, other)
+		f.fail(p.From, "select one of them by its path or id", "is about %s-%d, and so is %s", p.Topic, p.Partition, other)
 		return
 	}
 	f.seen[key] = p.From

@@ -50,7 +50,7 @@ func ReadSpout(ctx context.Context, n Nodes, root, id string) (*Left, error) {
 // doesn't have it.
 func walk(ctx context.Context, n Nodes, path string, dirs []string, f *findings, partition func(dir, topic string, number int32) error) error {
 	foreign := func(dir string) {
-		f.fail(dir, "remove it if it is nobody's, or give the right path and id", "is no node of a Kafka spout")
+		f.fail(dir, "remove it if nothing uses it, or specify the right path and id", "is not a Kafka spout's node")
 	}
 	for _, name := range dirs {
 		dir := join(path, name)

@@ -59,7 +59,7 @@ func ReadTrident(ctx context.Context, n Nodes, root string, ids ...string) (*Lef
 			return nil, err
 		case after != s.current:
 			return nil, failure(s.path, "stop the topology, then import",
-				"went on from txid %d to txid %d while it was read", s.current, after)
+				"advanced from txid %d to txid %d while it was read", s.current, after)
 		}
 	}
 	return f.result(join(root, ids[0]), "let the topology commit a batch, or give the right path and id")
@@ -170,5 +170,5 @@ func (o object) clientPosition(topic string, partition int32, committed, afterNu
 	case last == none:
 		return p, nil
 	}
-	return p, errors.New("is of a transaction that hasn't committed, and doesn't tell for sure where that began")
+	return p, errors.New("belongs to an uncommitted transaction whose start offset cannot be determined")
 }

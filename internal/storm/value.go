@@ -45,22 +45,22 @@ func (f Format) Settle(stored json.RawMessage, current int64) (value json.RawMes
 		return stored, true, nil
 	}
 	if current < 1 {
-		return nil, false, errors.New("no transaction is known that it could be judged by: take the positions from Trident's nodes too")
+		return nil, false, errors.New("no transaction is known to validate it against: import the positions from Trident's nodes too")
 	}
 	var parts []json.RawMessage
 	if err := json.Unmarshal(stored, &parts); err != nil || len(parts) != int(f)+1 {
-		return nil, false, fmt.Errorf("%s is no %s value: %s", clip(stored), f, shapes[f])
+		return nil, false, fmt.Errorf("%s is not a valid %s value: %s", clip(stored), f, shapes[f])
 	}
 	txid, err := strconv.ParseInt(string(bytes.TrimSpace(parts[0])), 10, 64)
 	switch {
 	case err != nil || txid < 0:
-		return nil, false, fmt.Errorf("%s begins with no txid: %s", clip(stored), shapes[f])
+		return nil, false, fmt.Errorf("%s does not begin with a txid: %s", clip(stored), shapes[f])
 	case txid < current:
 		return parts[1], true, nil
 	case txid > current:
 		return nil, false, fmt.Errorf("it is of txid %d, and txid %d is the first that hasn't committed: it belongs to other offsets", txid, current)
 	case f == Transactional:
-		return nil, false, fmt.Errorf("it counts in txid %d, which hasn't committed, and doesn't tell what it was before", txid)
+		return nil, false, fmt.Errorf("it includes txid %d, which hasn't committed, and does not record the previous value", txid)
 	}
 	return parts[2], !bytes.Equal(bytes.TrimSpace(parts[2]), []byte("null")), nil
 }

@@ -206,11 +206,11 @@ func (cfg *Config) complete() error {
 	cfg.quick = cmp.Or(cfg.quick, quickLine)
 	for _, d := range []time.Duration{cfg.SessionTimeout, cfg.ConnectTimeout, cfg.CallTimeout} {
 		if d < time.Millisecond {
-			return bad("a time-out of %v is too short", d)
+			return bad("a timeout of %v is too short", d)
 		}
 	}
 	if cfg.MaxBytes < 0 {
-		return bad("%d bytes are not a limit", cfg.MaxBytes)
+		return bad("%d bytes is not a valid limit", cfg.MaxBytes)
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = hclog.NewNullLogger()
@@ -473,7 +473,7 @@ func (c *Conn) Close(ctx context.Context) error {
 	go func() {
 		defer close(ended)
 		if l == nil {
-			g.cancel() // nobody to take leave of
+			g.cancel() // no server to notify
 		}
 		g.zk.Close()
 		c.cancel()

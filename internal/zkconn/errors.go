@@ -95,7 +95,7 @@ func (c *Conn) slow() *batch.Error {
 	l := c.line
 	if wait, answering := l.waiting(); wait > slowAnswer {
 		if answering {
-			return newError(batch.Transient, batch.CodeZKOverloaded, fmt.Errorf("%s has let a request wait for %s", l.server, rounded(wait)))
+			return newError(batch.Transient, batch.CodeZKOverloaded, fmt.Errorf("%s has left a request unanswered for %s", l.server, rounded(wait)))
 		}
 		return newError(batch.Transient, batch.CodeZKNoAnswer, fmt.Errorf("%s has answered nothing for %s", l.server, rounded(wait)))
 	}

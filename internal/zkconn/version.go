@@ -52,7 +52,7 @@ var faults = []struct {
 	{version{3, 6, 0}, version{3, 6, 3}, "ZOOKEEPER-3911", "after a crash of the leader servers can differ"},
 	{version{3, 8, 0}, version{3, 8, 5}, "ZOOKEEPER-4785", "a follower that stops while it catches up can lose acknowledged writes"},
 	{version{3, 9, 0}, version{3, 9, 2}, "ZOOKEEPER-4785", "a follower that stops while it catches up can lose acknowledged writes"},
-	{version{3, 9, 3}, version{3, 9, 4}, "ZOOKEEPER-4925", "a follower that becomes leader can pass on a history with holes"},
+	{version{3, 9, 3}, version{3, 9, 4}, "ZOOKEEPER-4925", "a follower that becomes leader can propagate a history with gaps"},
 }
 
 // maintained is the first version that still gets corrections.
@@ -61,7 +61,7 @@ var maintained = version{3, 8, 0}
 // complaint is what is wrong with a version: tooOld tells that it can't be used at all. Empty if nothing is known.
 func (v version) complaint() (text string, tooOld bool) {
 	if v.before(oldest) {
-		return fmt.Sprintf("version %s has no transactions of several nodes; %s is the oldest that works", v, oldest), true
+		return fmt.Sprintf("version %s has no multi-znode transactions; %s is the oldest that works", v, oldest), true
 	}
 	for _, f := range faults {
 		if !v.before(f.from) && v.before(f.fixed) {

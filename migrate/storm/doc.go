@@ -1,19 +1,20 @@
-// Package storm reads where a Storm topology stands: from the nodes that its Kafka spouts leave in ZooKeeper, from what
-// they commit to a consumer group, and from the values that Trident's map states store.
+// Package storm reads the progress of a Storm topology: from the nodes that its Kafka spouts write to ZooKeeper, from
+// their consumer group commits, and from the values in Trident's map states.
 //
-// What is returned is exact: each position is the offset that the topology itself would have gone on with, as Storm's own
-// source has it, or there is an error that names the node. Nothing is guessed, and nothing is written. The topology must be
-// at rest: deactivated until it has no batch in flight, or killed.
+// The results are exact. Each position is the offset at which the topology itself would resume according to Storm's
+// source code, or else an error names the node. The package guesses nothing and writes nothing. The topology must be
+// stopped: either killed, or deactivated with no batch in flight.
 //
-// Four writers are known:
+// Four writers are supported:
 //
 //   - storm-kafka's KafkaSpout (Storm 0.9 to 1.2), in ZooKeeper: ReadSpout;
-//   - storm-kafka's Trident spouts, OpaqueTridentKafkaSpout and TransactionalTridentKafkaSpout, in ZooKeeper: ReadTrident;
-//   - storm-kafka-client's Trident spouts, KafkaTridentSpoutOpaque and KafkaTridentSpoutTransactional (Storm 1.1 on), in
-//     ZooKeeper: ReadTrident, which tells the two by the nodes;
-//   - storm-kafka-client's KafkaSpout, in a consumer group: Committed interprets what a commit says.
+//   - storm-kafka's Trident spouts, OpaqueTridentKafkaSpout and TransactionalTridentKafkaSpout, in ZooKeeper:
+//     ReadTrident;
+//   - storm-kafka-client's Trident spouts, KafkaTridentSpoutOpaque and KafkaTridentSpoutTransactional (Storm 1.1 on),
+//     in ZooKeeper: ReadTrident, which distinguishes the two libraries by their nodes;
+//   - storm-kafka-client's KafkaSpout, in a consumer group: Committed.
 //
-// ReadFile takes positions from wherever else they were kept.
+// ReadFile reads positions that were stored anywhere else.
 //
 // This package is part of tridentd's implementation, not of its supported API (docs/reference/compatibility.md). Import
 // Storm's offsets with the command `tridentd offsets import`.

@@ -40,7 +40,7 @@ type mark struct {
 type finding struct {
 	part   part
 	code   batch.Code
-	stays  bool // it isn't mended by a write: the offset is left alone
+	stays  bool // a write does not fix it: the offset is left unchanged
 	text   string
 	remedy string // an imperative sentence
 }
@@ -105,8 +105,8 @@ func (v *view) one(p txstate.SavedPosition, at part, h held, there bool) (*findi
 	case h.stamp.Txid > v.txid:
 		return &finding{
 			code: batch.CodeGroupAhead, stays: true,
-			text: fmt.Sprintf("the group holds %d for %s, written at txid %d; the store stands at %d, and has come to txid %d", h.next, at, h.stamp.Txid, p.Next, v.txid),
-			remedy: "make sure that the pipeline doesn't run from another data directory too; the group is followed again once the store has passed it, " +
+			text: fmt.Sprintf("the group holds %d for %s, written at txid %d; the store is at %d, and has reached txid %d", h.next, at, h.stamp.Txid, p.Next, v.txid),
+			remedy: "make sure that the pipeline doesn't run from another data directory too; commits to the group resume once the store has passed it, " +
 				"or when its offsets are deleted (kafka-consumer-groups --delete)",
 		}, false
 	case known && (h.next != last.next || h.stamp.Txid < last.txid):

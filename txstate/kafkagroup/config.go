@@ -20,26 +20,26 @@ const (
 	DefaultRetryMax = 30 * time.Second
 )
 
-// DefaultGroup is the group of a pipeline whose sources name none.
+// DefaultGroup returns the consumer group of a pipeline whose sources do not set one.
 func DefaultGroup(pipeline string) string { return "tridentd-" + pipeline }
 
-// Config says what is mirrored, and where to. Group, Pipeline, Source and Reads have no default.
+// Config selects the offsets to mirror and their group. Group, Pipeline, Source and Reads are required.
 type Config struct {
 	Group    string
 	Pipeline string
 	Source   string
-	// Reads tells whether the source reads a topic: others' offsets in the group are of no concern.
+	// Reads reports whether the source reads a topic. The group's offsets for other topics are ignored.
 	Reads func(topic string) bool
-	// Client are the options for connecting: brokers, TLS, SASL.
+	// Client holds the connection options: brokers, TLS and SASL.
 	Client []kgo.Opt
 	Logger hclog.Logger
 
-	Interval time.Duration // the least time between two writes
-	Reread   time.Duration // after which the group is read again, in case others write to it
-	Refresh  time.Duration // after which unchanged offsets are written again
+	Interval time.Duration // the minimum time between two writes
+	Reread   time.Duration // how often the group is reread to detect other writers
+	Refresh  time.Duration // how often unchanged offsets are rewritten
 	Timeout  time.Duration // of one round: a read and a write
-	RetryMin time.Duration // the first back-off after a failure
-	RetryMax time.Duration // the largest back-off
+	RetryMin time.Duration // the initial backoff after a failure
+	RetryMax time.Duration // the maximum backoff
 }
 
 // validate checks c and fills in defaults.
@@ -54,7 +54,7 @@ func (c *Config) validate() error {
 	}
 	s := stamp{Pipeline: c.Pipeline, Source: c.Source, Txid: ^batch.Txid(0), Epoch: ^batch.Epoch(0)}
 	if n := len(s.encode()); n >= maxMetadata {
-		return configError("pipeline, source", "take shorter names", "the metadata of an offset would have %d bytes, brokers take less than %d", n, maxMetadata)
+		return configError("pipeline, source", "use shorter names", "the metadata of an offset would have %d bytes, brokers take less than %d", n, maxMetadata)
 	}
 	for _, d := range []struct {
 		name  string

@@ -11,8 +11,8 @@ import (
 	"github.com/tridentd/tridentd/batch"
 )
 
-// failure names a failed request as what it is. All of them are tried again: what is refused today may be granted
-// tomorrow, and no batch waits for it.
+// failure classifies a failed request. All failures are retried, because a denied permission may be granted later and
+// no batch waits for the mirror.
 func failure(group string, err error) *batch.Error {
 	if errors.Is(err, errDeposed) || batch.CodeOf(err) == batch.CodeLockLost {
 		return lost(group, err)
@@ -36,14 +36,14 @@ func explain(group string, err error) (code batch.Code, text, remedy string) {
 		}
 		if errors.Is(err, io.EOF) {
 			return batch.CodeUnavailable, "the connection was closed",
-				"check that the brokers' listener is meant for this way of connecting (TLS or not, SASL or not), and the user and the password"
+				"check that the TLS and SASL settings match the brokers' listener, and check the user and the password"
 		}
 		return batch.CodeUnavailable, "no connection", "check that the brokers run and can be reached from here"
 	}
 	switch ke {
 	case kerr.UnknownMemberID, kerr.IllegalGeneration, kerr.RebalanceInProgress, kerr.FencedInstanceID,
 		kerr.FencedMemberEpoch, kerr.StaleMemberEpoch, kerr.UnreleasedInstanceID:
-		return batch.CodeGroupMembers, "the group has members, and a broker takes offsets from members only",
+		return batch.CodeGroupMembers, "the group has members, and brokers accept offset commits only from members",
 			membersRemedy
 	case kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed:
 		return batch.CodeUnauthorized, "this user may not read or write the group's offsets",
@@ -53,17 +53,17 @@ func explain(group string, err error) (code batch.Code, text, remedy string) {
 	case kerr.SaslAuthenticationFailed, kerr.UnsupportedSaslMechanism, kerr.IllegalSaslState:
 		return batch.CodeUnauthorized, "the brokers refuse these credentials", "check the user and the password"
 	case kerr.TransactionalIDAuthorizationFailed:
-		return batch.CodeUnauthorized, "this user may not use the transactional id under which offsets are written under a lock",
+		return batch.CodeUnauthorized, "this user may not use the transactional id that commits offsets while the pipeline holds a lock",
 			"grant the user Write and Describe on the transactional ids that begin with tridentd.mirror."
 	case kerr.ConcurrentTransactions, kerr.UnstableOffsetCommit:
-		return batch.CodeGroupCoordinator, "the brokers are still settling the transaction before", "if it lasts, see to the brokers that hold the topic __transaction_state"
+		return batch.CodeGroupCoordinator, "the brokers are still completing the previous transaction", "if this persists, check the brokers that host the topic __transaction_state"
 	case kerr.ProducerFenced, kerr.InvalidProducerEpoch:
-		return batch.CodeGroupCoordinator, "the transaction was given up by the brokers, or another process has taken the producer over", ""
+		return batch.CodeGroupCoordinator, "the brokers aborted the transaction, or another process has fenced the producer", ""
 	case kerr.NotCoordinator:
 		return batch.CodeGroupCoordinator, "its coordinator has moved to another broker", ""
 	case kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress:
 		return batch.CodeGroupCoordinator, "its coordinator isn't available",
-			"if it lasts, see to the brokers that hold the topic __consumer_offsets"
+			"if this persists, check the brokers that host the topic __consumer_offsets"
 	case kerr.GroupIDNotFound, kerr.InconsistentGroupProtocol:
 		return batch.CodeGroupForeign, "a group of another kind, which holds no offsets, has this name", "name another group (group: NAME)"
 	case kerr.InvalidGroupID:
@@ -71,9 +71,9 @@ func explain(group string, err error) (code batch.Code, text, remedy string) {
 	case kerr.OffsetMetadataTooLarge:
 		return batch.CodeConfiguration, "the brokers' offset.metadata.max.bytes is too low", "raise it to 512 at least"
 	case kerr.UnknownTopicOrPartition, kerr.UnknownTopicID:
-		return batch.CodeTopicMissing, "a topic or partition isn't there", "create it again, or take it off the source's list"
+		return batch.CodeTopicMissing, "a topic or partition isn't there", "recreate it, or remove it from the source's topics"
 	case kerr.RequestTimedOut:
-		return batch.CodeTimeout, "the brokers couldn't write in time", "see to the brokers that hold the topic __consumer_offsets"
+		return batch.CodeTimeout, "the brokers couldn't write in time", "check the brokers that host the topic __consumer_offsets"
 	}
 	return batch.CodeUnavailable, "", ""
 }

@@ -29,31 +29,32 @@ const (
 	settling = 20 * time.Millisecond
 )
 
-// TransactionalID is that under which a source's offsets are written under a lease.
+// TransactionalID returns the transactional id that commits a source's offsets under a lease.
 func TransactionalID(pipeline, source string) string {
 	return "tridentd.mirror." + pipeline + "." + source
 }
 
-// fence writes a group's offsets in transactions of a producer of its own, one for each round. Whoever claims the producer
-// after us has the brokers refuse what we still send, however late it arrives.
+// fence commits a group's offsets with a dedicated producer, in one transaction per round. Once a successor claims the
+// producer, the brokers reject our requests, however late they arrive.
 //
-// The first claim is unconditional, and made under the lease. Every later one (after a failure, to settle what
-// hung) is conditional on the producer's epoch as we know it: it doesn't take the producer back from a successor. A predecessor's
-// first claim, however, may land after ours, long after its lease was lost. Whoever is fenced therefore has the lease confirmed
-// afresh: who still holds it has no successor, and claims without condition again; who doesn't is deposed for good.
+// The first claim is unconditional and made under the lease. Each later claim (after a failure, to resolve a hanging
+// transaction) is conditional on the producer epoch that we know, so it cannot take the producer back from a successor.
+// However, a predecessor's first claim may arrive after ours, long after it lost its lease. A fenced process therefore
+// reconfirms its lease. If it still holds the lease, it has no successor and claims unconditionally again. Otherwise it
+// is fenced permanently.
 type fence struct {
 	lease    txstate.Lease
 	id       string // transactional
 	producer int64  // -1 before the first claim
 	epoch    int16
 	settled  bool  // claimed, and no failure came since
-	deposed  error // somebody else has claimed the producer: nothing is written any more
+	deposed  error // another process has claimed the producer: nothing more is written
 }
 
 var _ txstate.Leased = (*Mirror)(nil)
 
-// Under implements txstate.Leased: offsets are written in transactions, which the brokers refuse to a master that was
-// deposed.
+// Under implements txstate.Leased. Offsets are then committed in transactions, so that the brokers can fence a former
+// leader.
 func (m *Mirror) Under(lease txstate.Lease) {
 	m.fence = &fence{lease: lease, id: TransactionalID(m.cfg.Pipeline, m.cfg.Source), producer: -1}
 }
@@ -127,7 +128,7 @@ func unconfirmed(err error) error {
 		return err
 	}
 	return batch.NewError(batch.Transient, batch.CodeZKNoAnswer, "mirror", fmt.Errorf("the lock isn't confirmed, and nothing is written without it: %w", err),
-		"see to ZooKeeper; batches wait as well")
+		"check ZooKeeper; batches are blocked as well")
 }
 
 // errDeposed says that another process has taken the producer over.
@@ -224,5 +225,5 @@ func (f *fence) request(ctx context.Context, client *kgo.Client, plain *kmsg.Off
 // lost is the failure of a mirror whose master may write no more.
 func lost(group string, err error) *batch.Error {
 	return batch.NewError(batch.Transient, batch.CodeLockLost, "mirror", fmt.Errorf("consumer group %s: nothing is written any more: %w", group, err),
-		"make sure that one process runs the pipeline under one lock; what this one has committed is shown by whoever runs it next")
+		"make sure that one process runs the pipeline under one lock; the next run writes the offsets that this one has committed")
 }

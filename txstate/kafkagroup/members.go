@@ -13,10 +13,10 @@ import (
 	"github.com/tridentd/tridentd/batch"
 )
 
-// What a group with members is, and what to do about it.
+// The cause and the remedy for a group with members.
 const (
 	membersText   = "the group has members, whose offsets aren't overwritten"
-	membersRemedy = "end the consumers in the group, or give the pipeline a group of its own (group: NAME); batches go on meanwhile"
+	membersRemedy = "stop the consumers in the group, or give the pipeline a group of its own (group: NAME); batches continue meanwhile"
 )
 
 // unshared fails if the group has members. A broker itself refuses a plain commit of offsets from outside to such a group, but lets

@@ -25,8 +25,8 @@ const (
 	// which may have 1 MB.
 	maxWrite = 2000
 
-	// requestRetries are those of a single request within a round. They pass over a coordinator that has just moved;
-	// everything longer is a failure with a back-off of its own.
+	// requestRetries is the number of retries of one request within a round. They cover a coordinator that has just
+	// moved. A longer outage is a failure with its own backoff.
 	requestRetries = 3
 
 	// quiet is for how long a cause that comes and goes isn't warned of again.
@@ -90,7 +90,7 @@ type latest struct {
 
 var _ txstate.Mirror = (*Mirror)(nil)
 
-// New returns a mirror. It contacts nobody before Carried or the first Committed.
+// New returns a mirror. It contacts no broker before Carried or the first Committed.
 func New(cfg Config) (*Mirror, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
@@ -183,7 +183,7 @@ func (m *Mirror) Status() txstate.MirrorStatus {
 	return st
 }
 
-// Close implements txstate.Mirror. It tells what couldn't be written.
+// Close implements txstate.Mirror. Its error reports what could not be written.
 func (m *Mirror) Close(ctx context.Context) error {
 	m.once.Do(func() { close(m.closing) })
 	select {
@@ -281,7 +281,7 @@ func (m *Mirror) conclude(want *latest, standing []*batch.Error, now time.Time) 
 	}
 	m.mu.Unlock()
 	for _, e := range standing {
-		m.warn(e, "the offsets in the consumer group are not up to date; trying again, batches go on", now)
+		m.warn(e, "the offsets in the consumer group are not up to date; retrying, and batches continue", now)
 	}
 	if len(standing) == 0 && was != nil {
 		m.log.Info("the offsets in the consumer group are up to date again", "txid", uint64(want.txid))
@@ -369,7 +369,7 @@ func (m *Mirror) mine(positions []txstate.SavedPosition) []txstate.SavedPosition
 	return mine
 }
 
-// report counts findings, if they are new, and returns those that a write doesn't mend.
+// report counts new findings, and returns those that a write does not fix.
 func (m *Mirror) report(findings []finding, read bool) (standing []*batch.Error) {
 	var seen []batch.Code
 	for _, stays := range []bool{true, false} {

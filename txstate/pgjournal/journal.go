@@ -31,7 +31,7 @@ ALTER TABLE tridentd_journal_writes ALTER record SET STORAGE EXTERNAL;
 ALTER TABLE tridentd_journal_images ALTER record SET STORAGE EXTERNAL;
 END $$`
 
-// Conditions on the pipeline's row. A turn ends with each Fence, and with it what statements that are late on their way could do.
+// Conditions on the pipeline's row. Each Fence ends a turn, after which delayed statements of that turn have no effect.
 const (
 	ours    = " WHERE pipeline = $1 AND token = $2"
 	ourTurn = ours + " AND turn = $3"
@@ -87,7 +87,7 @@ func (j *journal) write(ctx context.Context, op, query string, args ...any) (n i
 	if err := l.Confirm(ctx); err != nil {
 		return 0, err
 	}
-	return 0, j.failure(op, batch.NewError(batch.Transient, batch.CodeUnavailable, "", fmt.Errorf("%s: the journal doesn't stand where it was left", op), ""))
+	return 0, j.failure(op, batch.NewError(batch.Transient, batch.CodeUnavailable, "", fmt.Errorf("%s: the journal is not at the expected position", op), ""))
 }
 
 // Fence implements txstate.Journal.
@@ -139,8 +139,8 @@ func (j *journal) Replace(ctx context.Context, at txstate.Mark, records iter.Seq
 	return nil
 }
 
-// sweep deletes what the journal doesn't consist of. It is harmless whoever runs it, and however late. Each statement takes a share, so
-// that none outlasts its limit.
+// sweep deletes rows that are not part of the journal. Any process can run it safely at any time. Each statement
+// deletes only some of the rows, so that none exceeds its time limit.
 func (j *journal) sweep(ctx context.Context) error {
 	for _, stale := range []string{
 		"DELETE FROM tridentd_journal_images WHERE ctid = ANY (ARRAY (SELECT i.ctid FROM tridentd_journal_images i JOIN tridentd_journals j USING (pipeline) WHERE pipeline = $1 AND i.image NOT IN (j.image, j.images) LIMIT 32))",

@@ -14,7 +14,7 @@ import (
 const (
 	// renewals is how often a lease is renewed within its term.
 	renewals = 4
-	// polls is how often within a term whoever waits asks for the lock.
+	// polls is how many times per lease term a waiting process tries to take the lock.
 	polls = 20
 	// expiry is the end of a lease whose term, in milliseconds, is the third parameter.
 	expiry = "clock_timestamp() + $3::bigint * interval '1 millisecond'"
@@ -25,7 +25,7 @@ const (
 func (j *journal) Acquire(ctx context.Context, wait bool) (txstate.Lease, error) {
 	there, err := j.exists(ctx)
 	if err == nil && !there {
-		_, err = j.row(ctx, "making its tables", createTables, nil)
+		_, err = j.row(ctx, "creating its tables", createTables, nil)
 	}
 	if err != nil {
 		return nil, err
@@ -49,7 +49,7 @@ func (j *journal) Acquire(ctx context.Context, wait bool) (txstate.Lease, error)
 			return j.begin(epoch, sent), nil
 		}
 		var holder, expires string
-		held, err := j.row(ctx, "asking who holds the lock", "SELECT holder, expires::text FROM tridentd_journals WHERE pipeline = $1 AND token <> ''", []any{j.pipeline}, &holder, &expires)
+		held, err := j.row(ctx, "querying the lock holder", "SELECT holder, expires::text FROM tridentd_journals WHERE pipeline = $1 AND token <> ''", []any{j.pipeline}, &holder, &expires)
 		if err != nil {
 			return nil, err
 		}
@@ -84,15 +84,15 @@ func (j *journal) Close(ctx context.Context) (err error) {
 
 func (j *journal) lost() error {
 	return j.failure("", batch.NewError(batch.Permanent, batch.CodeLockLost, "", errors.New("this process no longer holds the lock"),
-		"start it again, with --standby to wait for the lock; raise lease if pauses depose leaders"))
+		"start it again, with --standby to wait for the lock; raise lease if pauses cause leaders to lose it"))
 }
 
-// lease is the lock while it is held. It is lost when the row says so, not when its term has passed: as each write is conditional on
-// the row, nothing needs to be assumed, and a database that is away for an hour ends no run.
+// lease is a held lock. It is lost when the row says so, not when its term expires. Each write is conditional on the
+// row, so a loss never has to be assumed, and even an hour of database downtime does not stop a run.
 type lease struct {
 	j     *journal
 	epoch batch.Epoch
-	// sure is until when nobody else can have the lock: a term from when the last renewal was sent.
+	// sure is the time until which no other process can hold the lock: one term after the last renewal was sent.
 	sure atomic.Pointer[time.Time]
 	held context.Context
 	lose context.CancelCauseFunc
@@ -126,7 +126,7 @@ func (l *lease) renew(ctx context.Context) {
 		}
 		// A connection that hangs is given up in time for another to save the lease.
 		call, cancel := context.WithTimeout(ctx, max(l.j.term/2, time.Second))
-		_ = l.Confirm(call) // a loss is told by Lost, a failure that lasts by Pass
+		_ = l.Confirm(call) // Lost reports a loss, and Pass a lasting failure
 		cancel()
 	}
 }
@@ -180,6 +180,6 @@ func (l *lease) Release(ctx context.Context) error {
 	l.stop()
 	<-l.stopped
 	l.sure.Store(&time.Time{})
-	_, err := l.j.row(ctx, "giving up the lock", "UPDATE tridentd_journals SET token = '', holder = '', expires = '-infinity'"+ours, []any{l.j.pipeline, l.j.token})
+	_, err := l.j.row(ctx, "releasing the lock", "UPDATE tridentd_journals SET token = '', holder = '', expires = '-infinity'"+ours, []any{l.j.pipeline, l.j.token})
 	return err
 }

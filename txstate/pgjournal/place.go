@@ -1,11 +1,11 @@
-// Package pgjournal keeps a pipeline's store (txid, epoch, ranges, ledger and states) and its lock in PostgreSQL, so that the pipeline
-// needs no disk that outlives its process, and another process can take over anywhere:
+// Package pgjournal keeps a pipeline's store (txid, epoch, ranges, ledger and states) and its lock in PostgreSQL. The
+// pipeline then needs no persistent disk, and a process on any machine can take over:
 //
 //	p := engine.New("orders", engine.WithLedger(engine.Ledger{In: pgjournal.New(url)}))
 //
-// The lock is a row with a lease, by the server's clock. Each write is one statement that is conditional on that row: a process that
-// was deposed changes nothing, whatever the clocks say, and one that is stopped holds no lock of the database. Nothing is kept in
-// a session, so that a pooler in transaction mode will do.
+// The lock is a row with a lease, measured by the server's clock. Each write is one statement that is conditional on
+// that row. A fenced process therefore changes nothing, regardless of clocks, and a paused one holds no database lock.
+// No session state is used, so a connection pooler in transaction mode works.
 package pgjournal
 
 import (
@@ -25,7 +25,7 @@ import (
 )
 
 const (
-	// DefaultLease is how long after a leader's last sign of life another process may take over.
+	// DefaultLease is the default time between a leader's last lease renewal and a possible failover.
 	DefaultLease = 10 * time.Second
 	// MinLease leaves time for a statement's round trip.
 	MinLease = 200 * time.Millisecond
@@ -39,19 +39,19 @@ type Place struct {
 	lease             time.Duration
 }
 
-// New is the database at a URL, postgres://user:password@host:port/database?sslmode=…, or a string of settings (host=… user=…).
-// The tables are made in the user's own schema if they aren't there.
+// New returns the database at a URL (postgres://user:password@host:port/database?sslmode=…) or a connection string
+// (host=… user=…). Missing tables are created in the user's own schema.
 func New(url string) Place { return Place{url: url, lease: DefaultLease} }
 
-// PasswordFile holds the password, and is read for each connection. A relative path is relative to the pipeline's file where it has
-// one, to the working directory otherwise.
+// PasswordFile sets the file with the password, which is read for each connection. A relative path is resolved against
+// the pipeline file if there is one, and otherwise against the working directory.
 func (p Place) PasswordFile(path string) Place { p.passwordFile = path; return p }
 
-// Lease sets how long after a leader's last sign of life another process may take over: at least MinLease, by default DefaultLease. No
-// result depends on it; one that is too short lets a pause depose a leader.
+// Lease sets the time between a leader's last lease renewal and a possible failover. The minimum is MinLease and the
+// default is DefaultLease. No result depends on it, but if it is too short, a pause can cost a leader its lock.
 func (p Place) Lease(d time.Duration) Place { p.lease = d; return p }
 
-// Describe names the place without its address, or says what is wrong with the settings. It contacts nobody.
+// Describe describes the database without its address, or reports invalid settings. It does no network I/O.
 func (p Place) Describe() (string, error) {
 	if p.lease < MinLease {
 		return "", batch.NewError(batch.Permanent, batch.CodeConfiguration, "postgres", fmt.Errorf("lease: %s is too short", p.lease), fmt.Sprintf("give at least %s", MinLease))
@@ -62,7 +62,7 @@ func (p Place) Describe() (string, error) {
 	return fmt.Sprintf("postgres, under a lease of %s", p.lease), nil
 }
 
-// Open returns the journal of a pipeline. It contacts nobody.
+// Open returns the journal of a pipeline. It does no network I/O.
 func (p Place) Open(pipeline string, env emitter.Env) (txstate.Journal, error) {
 	j, err := p.open(pipeline, env.Dir)
 	if err != nil {
@@ -87,8 +87,8 @@ func (p Place) open(pipeline, dir string) (*journal, error) {
 	return &journal{db: db, pipeline: pipeline, term: p.lease, token: rand.Text(), self: self}, nil
 }
 
-// Check implements doctor.Checker: whether the database can be reached, keeps what it has committed and lets this user write, and
-// what the journal holds.
+// Check implements doctor.Checker. It checks that the database is reachable, commits durably and lets this user write,
+// and it reports the journal's content.
 func (p Place) Check(ctx context.Context, env doctor.Env) []doctor.Finding {
 	j, err := p.open(env.Pipeline, env.Dir)
 	if err != nil {
@@ -97,7 +97,7 @@ func (p Place) Check(ctx context.Context, env doctor.Env) []doctor.Finding {
 	defer j.db.Close() //nolint:errcheck // it has been asked only
 	subject := "ledger in postgres " + j.db.Place
 	var standby, durable, allowed bool
-	_, err = j.row(ctx, "asking how it is", `SELECT pg_is_in_recovery(), current_setting('fsync') = 'on' AND current_setting('synchronous_commit') <> 'off',
+	_, err = j.row(ctx, "querying the server's status", `SELECT pg_is_in_recovery(), current_setting('fsync') = 'on' AND current_setting('synchronous_commit') <> 'off',
 		coalesce(bool_and(has_table_privilege(to_regclass(t), p)), has_schema_privilege(current_schema(), 'CREATE'), false)
 		FROM unnest('{tridentd_journals,tridentd_journal_writes,tridentd_journal_images}'::text[]) t, unnest('{SELECT,INSERT,UPDATE,DELETE}'::text[]) p`, nil, &standby, &durable, &allowed)
 	switch {

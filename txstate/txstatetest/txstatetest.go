@@ -1,5 +1,5 @@
-// Package txstatetest is the conformance suite of txstate.Store: a store that passes keeps the promises that the
-// coordinator and the executor rely on.
+// Package txstatetest is the conformance suite for txstate.Store. It tests the guarantees that the coordinator and the
+// executor rely on.
 //
 // This package is part of tridentd's implementation, not of its supported API (docs/reference/compatibility.md).
 package txstatetest
@@ -60,7 +60,7 @@ func Simple(txid batch.Txid, epoch batch.Epoch) (txstate.Entry, []txstate.SavedP
 	return e, []txstate.SavedPosition{{Position: r.Position(), EventTime: txstate.NoTime, MovedAt: at, Txid: txid, Joined: 1}}
 }
 
-// EntryGen draws entries with every field in use.
+// EntryGen generates random entries that use every field.
 func EntryGen(txid batch.Txid, epoch batch.Epoch) *rapid.Generator[txstate.Entry] {
 	return rapid.Custom(func(t *rapid.T) txstate.Entry {
 		e := txstate.Entry{
@@ -100,7 +100,7 @@ func EntryGen(txid batch.Txid, epoch batch.Epoch) *rapid.Generator[txstate.Entry
 	})
 }
 
-// PositionGen draws saved positions with every field in use.
+// PositionGen generates random saved positions that use every field.
 func PositionGen() *rapid.Generator[txstate.SavedPosition] {
 	return rapid.Custom(func(t *rapid.T) txstate.SavedPosition {
 		return txstate.SavedPosition{
@@ -299,7 +299,7 @@ func testCommit(t *testing.T, s Store) {
 		})
 	})
 	commit(t, s, 4, 4, 1)
-	equal(t, "txid after the reopened store went on", load(t, s).Txid, batch.Txid(4))
+	equal(t, "txid after the reopened store continued", load(t, s).Txid, batch.Txid(4))
 }
 
 func testOutOfOrder(t *testing.T, s Store) {
@@ -364,7 +364,7 @@ func testRecordRefused(t *testing.T, s Store) {
 	equal(t, "recorded", load(t, s).Recorded[0].Attempt, batch.Attempt{Epoch: 5, N: 4})
 	must(t, rec(3, 5, 4))
 	must(t, s.Claim(ctx, 6))
-	refused(t, rec(3, 5, 5), batch.CodeStoreInUse, "a master deposed meanwhile")
+	refused(t, rec(3, 5, 5), batch.CodeStoreInUse, "a leader that was fenced meanwhile")
 	must(t, rec(3, 6, 1))
 }
 

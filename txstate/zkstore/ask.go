@@ -9,8 +9,8 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Reconcile implements txstate.Recorder. Under Continue, with a store that isn't empty, servers that can't be asked are no reason to
-// wait: the first write makes up for it.
+// Reconcile implements txstate.Recorder. Under Continue with a non-empty store, it does not wait for unreachable
+// servers: the first write does the comparison instead.
 func (r *Record) Reconcile(ctx context.Context, s txstate.Standing) error {
 	r.mu.Lock()
 	r.standing = s
@@ -35,14 +35,15 @@ func (r *Record) Reconcile(ctx context.Context, s txstate.Standing) error {
 		r.mu.Lock()
 		r.status.Failures[e.Code]++
 		r.mu.Unlock()
-		r.warnAs(e, "ZooKeeper can't be asked what it holds; the pipeline starts, and the record is compared later", r.cfg.Now())
+		r.warnAs(e, "ZooKeeper cannot be queried; the pipeline starts, and the record is compared later", r.cfg.Now())
 		return nil
 	}
 	return r.unreached(err)
 }
 
-// Carried implements txstate.Mirror: it lists the positions that this pipeline has written. If it has committed batches that
-// moved none, an entry without a partition tells their txid. A record that can't be read, or is another pipeline's, is an error.
+// Carried implements txstate.Mirror. It lists the positions that this pipeline has written. If committed batches
+// advanced no position, an entry without a partition carries their txid. It fails if the record is unreadable or
+// belongs to another pipeline.
 func (r *Record) Carried(ctx context.Context) ([]txstate.Carried, error) {
 	r.work.Lock()
 	defer r.work.Unlock()
@@ -134,14 +135,13 @@ func (r *Record) Shown(ctx context.Context) ([]txstate.Shown, error) {
 	return all, nil
 }
 
-// Export implements txstate.Exporting. The record says nothing of the batch's time and digests then: use ExportPoint where they
-// are known.
+// Export implements txstate.Exporting. It writes no batch timestamp and no digests. Use ExportPoint if they are known.
 func (r *Record) Export(ctx context.Context, txid batch.Txid, epoch batch.Epoch, positions []txstate.SavedPosition) error {
 	return r.ExportPoint(ctx, "", txstate.Point{Txid: txid, Epoch: epoch, Positions: positions})
 }
 
-// ExportPoint writes where the given store stands over whatever is held, also backwards and over what others wrote, and returns
-// once that has been acknowledged.
+// ExportPoint overwrites the record with the given store's position, even if the record is newer or has another writer.
+// It returns once the write is acknowledged.
 func (r *Record) ExportPoint(ctx context.Context, store string, p txstate.Point) error {
 	r.work.Lock()
 	defer r.work.Unlock()

@@ -17,7 +17,7 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// CheckConn is a session whose paths begin at ZooKeeper's root, without a chroot: what a chroot lies in is checked too.
+// CheckConn is a session without a chroot, so that the chroot's parents can be checked too.
 type CheckConn interface {
 	Conn
 	Exists(ctx context.Context, path string) (bool, *zk.Stat, error)
@@ -25,7 +25,7 @@ type CheckConn interface {
 	Set(ctx context.Context, path string, data []byte, version int32) (*zk.Stat, error)
 	Delete(ctx context.Context, path string, version int32) error
 	ACL(ctx context.Context, path string) ([]zk.ACL, *zk.Stat, error)
-	// Identity says as whom the session is authenticated.
+	// Identity returns the session's authenticated identity.
 	Identity() string
 }
 
@@ -284,6 +284,6 @@ func (c *check) clock(stamped, sent time.Time, took time.Duration) {
 	}
 	c.add(doctor.Finding{
 		Level: doctor.Warn, Subject: "zookeeper clock", Code: doctor.CodeClock, Text: fmt.Sprintf("the leader's clock is %s %s this machine's", doctor.Duration(off.Abs()), which),
-		Remedy: "set the clocks by NTP",
+		Remedy: "synchronize the clocks with NTP",
 	})
 }

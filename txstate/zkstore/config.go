@@ -21,12 +21,12 @@ const (
 	DefaultRetryMax       = 30 * time.Second
 )
 
-// Policy says what becomes of batches while the record can't be written.
+// Policy selects what happens to batches while the record can't be written.
 type Policy uint8
 
 const (
-	Continue Policy = iota // they go on, and the record catches up
-	Stall                  // none commits
+	Continue Policy = iota // batches continue, and the record catches up
+	Stall                  // no batch commits
 )
 
 func (p Policy) String() string {
@@ -36,7 +36,7 @@ func (p Policy) String() string {
 	return "continue"
 }
 
-// ParsePolicy reads what String writes.
+// ParsePolicy parses the result of Policy.String.
 func ParsePolicy(text string) (Policy, error) {
 	for _, p := range []Policy{Continue, Stall} {
 		if p.String() == text {
@@ -46,23 +46,24 @@ func ParsePolicy(text string) (Policy, error) {
 	return Continue, fmt.Errorf("%q is neither continue nor stall", text)
 }
 
-// Config says what is kept, and where. Pipeline and ID have no default.
+// Config selects what is stored and where. Pipeline and ID are required.
 type Config struct {
 	Pipeline string
-	// Chroot is where paths begin, for messages only: the connection adds it.
+	// Chroot is the prefix of all paths. It is used only in messages, because the connection adds it.
 	Chroot string
-	// Path and ID name the node below which everything lies: <Path>/<ID>, below the chroot.
+	// Path and ID name the parent of all znodes: <Path>/<ID>, under the chroot.
 	Path      string
 	ID        string
 	WhileAway Policy
-	// UpdateInterval is the least time between two writes; 0: each batch is written (those that commit during a write
-	// together), and under Stall a batch commits only once the one before has been.
+	// UpdateInterval is the minimum time between two writes. With 0, every batch is written, and batches that commit
+	// during a write are combined. Under Stall, a batch then commits only after the previous one has been written.
 	UpdateInterval time.Duration
-	RetryMin       time.Duration // the first back-off after a failure
-	RetryMax       time.Duration // the largest back-off
-	// RetryFor bounds for how long a failure may last; 0: for ever. After that a run that stalls ends; one that continues goes on.
+	RetryMin       time.Duration // the initial backoff after a failure
+	RetryMax       time.Duration // the maximum backoff
+	// RetryFor limits how long a failure may last; 0 means no limit. After that, a run under Stall fails, and one under
+	// Continue keeps running.
 	RetryFor time.Duration
-	// ACL is that of the nodes that are created. Default: everybody may do everything.
+	// ACL is the ACL of new znodes. The default grants all permissions to everyone.
 	ACL []zk.ACL
 	// ShareParents adds world:cr to the ACL of the znodes above Base that are created, so that other users' pipelines
 	// can use them. Leave it unset for an ACL that the user chose.
@@ -75,7 +76,7 @@ type Config struct {
 	Now func() time.Time
 }
 
-// Base is the node below which everything lies.
+// Base returns the parent of all znodes.
 func (c *Config) Base() string { return strings.TrimSuffix(c.Path, "/") + "/" + c.ID }
 
 // Validate checks c and fills in defaults.
@@ -87,7 +88,7 @@ func (c *Config) Validate() error {
 		return configError("path", "write it like /trident", "%w", err)
 	}
 	if !idPattern.MatchString(c.ID) || c.ID == "." || c.ID == ".." {
-		return configError("id", "use letters, digits, dots, - and _", "%q can't be the name of a node here", c.ID)
+		return configError("id", "use letters, digits, dots, - and _", "%q is not a valid znode name here", c.ID)
 	}
 	if c.Pipeline == "" {
 		return configError("pipeline", "name it", "none is given")
@@ -126,7 +127,7 @@ func (c *Config) Validate() error {
 
 var idPattern = regexp.MustCompile(`^[A-Za-z0-9._-]{1,128}$`)
 
-// CheckPath tells whether path can be an absolute path of ZooKeeper's.
+// CheckPath validates an absolute ZooKeeper path.
 func CheckPath(path string) error {
 	if path == "/" {
 		return nil
@@ -143,11 +144,11 @@ func CheckPath(path string) error {
 		case strings.ContainsFunc(name, func(r rune) bool {
 			return r < ' ' || r >= 0x7f && r <= 0x9f || r >= 0xd800 && r <= 0xf8ff || r >= 0xfff0
 		}):
-			return fmt.Errorf("%q has a character that ZooKeeper takes in no path", path)
+			return fmt.Errorf("%q has a character that ZooKeeper does not allow in a path", path)
 		}
 	}
 	if path == "/zookeeper" || strings.HasPrefix(path, "/zookeeper/") {
-		return fmt.Errorf("%q belongs to ZooKeeper itself", path)
+		return fmt.Errorf("%q is reserved by ZooKeeper", path)
 	}
 	return nil
 }
@@ -158,8 +159,8 @@ func configError(field, remedy, format string, args ...any) error {
 
 var rights = map[rune]int32{'c': zk.PermCreate, 'd': zk.PermDelete, 'r': zk.PermRead, 'w': zk.PermWrite, 'a': zk.PermAdmin}
 
-// DefaultACL is what nodes are created with where nothing is said: whoever is authenticated may do everything with his own;
-// without authentication everybody may.
+// DefaultACL returns the default ACL of new znodes: all permissions for the authenticated creator or, without
+// authentication, for everyone.
 func DefaultACL(authenticated bool) []string {
 	if authenticated {
 		return []string{"auth:cdrwa"}
@@ -167,8 +168,8 @@ func DefaultACL(authenticated bool) []string {
 	return []string{"world:cdrwa"}
 }
 
-// ParseACL reads entries scheme:id:rights, where rights are letters of cdrwa. For the schemes world and auth the id may be left
-// out. Without entries it is that of DefaultACL.
+// ParseACL parses entries of the form scheme:id:permissions, where permissions are letters of cdrwa. The id is optional
+// for the schemes world and auth. Without entries it returns DefaultACL.
 func ParseACL(entries []string, authenticated bool) ([]zk.ACL, error) {
 	if len(entries) == 0 {
 		entries = DefaultACL(authenticated)
@@ -188,19 +189,19 @@ func parseEntry(entry string, authenticated bool) (a zk.ACL, err error) {
 	end := strings.LastIndexByte(entry, ':')
 	scheme, id, _ := strings.Cut(entry[:max(end, 0)], ":")
 	if end < 0 || scheme == "" {
-		return a, errors.New("it has no rights")
+		return a, errors.New("it has no permissions")
 	}
 	letters := entry[end+1:]
 	if letters == "" {
-		return a, errors.New("it has no rights")
+		return a, errors.New("it has no permissions")
 	}
 	for _, l := range letters {
 		p, ok := rights[l]
 		if !ok {
-			return a, fmt.Errorf("%q is no right; there are c, d, r, w and a", string(l))
+			return a, fmt.Errorf("%q is not a permission; use c, d, r, w and a", string(l))
 		}
 		if a.Perms&p != 0 {
-			return a, fmt.Errorf("the right %q is given twice", string(l))
+			return a, fmt.Errorf("the permission %q is listed twice", string(l))
 		}
 		a.Perms |= p
 	}
@@ -214,9 +215,9 @@ func parseEntry(entry string, authenticated bool) (a zk.ACL, err error) {
 	case "auth":
 		switch {
 		case id != "":
-			return a, errors.New("the scheme auth has no id: it stands for who connects")
+			return a, errors.New("the scheme auth has no id: it stands for the authenticated client")
 		case !authenticated:
-			return a, errors.New("there is no identity to give rights to without auth")
+			return a, errors.New("there is no identity to grant permissions to without auth")
 		}
 	case "digest", "ip", "x509", "sasl":
 		if id == "" {

@@ -8,9 +8,9 @@ import (
 	"github.com/tridentd/tridentd/batch"
 )
 
-// Pass implements txstate.Gate. Under Continue it lets everything pass, until the run must end. Under Stall it lets a batch
-// pass while the record can be written: the connection is up, the last write succeeded, and what has committed isn't
-// unwritten for longer than UpdateInterval and a second; where that is 0, nothing that has committed is unwritten.
+// Pass implements txstate.Gate. Under Continue it never blocks, and fails only when the run must stop. Under Stall it
+// lets a batch pass while the record can be written: the connection is up, the last write succeeded, and no commit has
+// been unwritten for longer than UpdateInterval plus a second. If UpdateInterval is 0, no commit may be unwritten.
 func (r *Record) Pass(ctx context.Context) error {
 	for {
 		r.mu.Lock()
@@ -37,7 +37,7 @@ func (r *Record) Pass(ctx context.Context) error {
 	}
 }
 
-// Holding is why Pass keeps batches waiting under Stall; nil if it doesn't.
+// Holding returns the reason why Pass blocks batches under Stall, or nil.
 func (r *Record) Holding() error {
 	if r.cfg.WhileAway == Continue {
 		return nil

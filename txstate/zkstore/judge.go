@@ -27,17 +27,17 @@ func judge(ctx context.Context, path, pipeline string, s *txstate.Standing, foun
 	case at == 0:
 		return nil // nothing of it can be lost
 	case at > s.Txid && found.Store != s.Store && found.Store != "":
-		return foreign(path, pipeline, fmt.Sprintf("another store of this pipeline has written it: store %s stands at txid %d%s, written %s; this store, %s, stands at txid %d%s",
+		return foreign(path, pipeline, fmt.Sprintf("another store of this pipeline has written it: store %s is at txid %d%s, written %s; this store, %s, is at txid %d%s",
 			found.Store, at, listCarried(held), stamp(found.Written), s.Store, s.Txid, listSaved(s.Positions)), remedyAhead)
 	case at > s.Txid:
 		e := batch.NewError(batch.Permanent, batch.CodeRecordAhead, "record",
-			fmt.Errorf("ZooKeeper's node %s is ahead of the store: it says txid %d%s, written %s; the store stands at txid %d%s",
+			fmt.Errorf("ZooKeeper's node %s is ahead of the store: it says txid %d%s, written %s; the store is at txid %d%s",
 				path, at, listCarried(held), stamp(found.Written), s.Txid, listSaved(s.Positions)), remedyAhead)
 		e.Pipeline = pipeline
 		return e
 	}
 	if found.Store == "" {
-		return nil // written on purpose, by somebody who knew no more than positions
+		return nil // written by an explicit export that knew only the positions
 	}
 	chain, ok := s.Chain, true
 	if at != s.Txid {
@@ -52,7 +52,7 @@ func judge(ctx context.Context, path, pipeline string, s *txstate.Standing, foun
 	case !ok && found.Store == s.Store:
 		return nil
 	case !ok:
-		return foreign(path, pipeline, fmt.Sprintf("another store of this pipeline, %s, has written it at txid %d, and the ledger of this store, %s, doesn't reach back there",
+		return foreign(path, pipeline, fmt.Sprintf("another store of this pipeline, %s, has written it at txid %d, and the ledger of this store, %s, does not retain that txid",
 			found.Store, at, s.Store), remedyAhead)
 	}
 	return foreign(path, pipeline, fmt.Sprintf("it has another history: at txid %d its chain is %s, that of this store is %s; store %s has written it at %s",
@@ -120,7 +120,7 @@ func list(n int, at func(i int) (batch.Partition, int64)) string {
 type findings struct {
 	garbled map[string]held // nodes whose content can't be read, by path below the base
 	lost    []string        // nodes that this run had written and that are gone
-	changed []string        // nodes that somebody else has written since, and that are taken for ours
+	changed []string        // znodes that another client has written since, and that are treated as ours
 }
 
 // judgeAll judges every znode. mine is what this run has written or tried to write.

@@ -17,7 +17,7 @@ import (
 // layoutVersion is the version of both kinds of nodes. Readers accept later ones, which only add fields.
 const layoutVersion = 1
 
-// Names below the base.
+// Names of the znodes under the base path.
 const (
 	recordName  = "record"
 	sourcesName = "sources"
@@ -43,7 +43,7 @@ type recordNode struct {
 	Pipeline string      `json:"pipeline"`
 	Store    string      `json:"store"`
 	Epoch    batch.Epoch `json:"epoch"`
-	// Committed is where the store stood.
+	// Committed is the store's committed position.
 	Committed committedPart `json:"committed"`
 	// Working is the first batch that had begun and not committed.
 	Working *workingPart          `json:"working,omitempty"`

@@ -13,8 +13,8 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Lease is a Lock that is held. Whoever asks it reads the clock: a process that was stopped for longer than its session finds
-// out before it does anything, whichever of its goroutines runs first.
+// Lease is a held Lock. Each validity check reads the clock, so a process that was paused for longer than its session
+// detects that before it acts, whichever of its goroutines runs first.
 type Lease struct {
 	lock    *Lock
 	node    string // ours, below the chroot
@@ -25,7 +25,7 @@ type Lease struct {
 	release chan struct{}
 	stopped chan struct{}
 	lost    chan struct{}
-	ctx     context.Context // of what goes on in the background
+	ctx     context.Context // of the background work
 	cancel  context.CancelFunc
 	once    sync.Once
 
@@ -33,7 +33,7 @@ type Lease struct {
 	tenure  tenure
 	epoch   batch.Epoch
 	err     error
-	changed chan struct{} // closed, and made anew, at each confirmation
+	changed chan struct{} // closed and replaced at each confirmation
 }
 
 var _ txstate.Lease = (*Lease)(nil)
@@ -124,7 +124,7 @@ func (e *Lease) Pass(ctx context.Context) error {
 	}
 }
 
-// Holding is why Pass keeps batches waiting; nil if it doesn't.
+// Holding returns the reason why Pass blocks batches, or nil.
 func (e *Lease) Holding() error {
 	t, err := e.state()
 	up := e.lock.conn.Session().Up
@@ -136,7 +136,7 @@ func (e *Lease) Holding() error {
 	case cerr != nil:
 		return cerr
 	case t != valid:
-		return batch.NewError(batch.Transient, batch.CodeZKNoAnswer, "lock", fmt.Errorf("%s hasn't been confirmed for a while", e.lock.name), "see to the servers of the ensemble")
+		return batch.NewError(batch.Transient, batch.CodeZKNoAnswer, "lock", fmt.Errorf("%s hasn't been confirmed for a while", e.lock.name), "check the servers of the ensemble")
 	}
 	return nil
 }
@@ -166,7 +166,7 @@ func (e *Lease) run() {
 		select {
 		case <-t.C:
 		case <-e.wake:
-			if !e.lock.conn.Session().Up { // whoever waits asks again soon
+			if !e.lock.conn.Session().Up { // a waiting caller retries soon
 				select {
 				case <-t.C:
 				case <-e.release:
@@ -291,14 +291,14 @@ func (e *Lease) Claim(ctx context.Context, epoch batch.Epoch) error {
 		e.mu.Lock()
 		e.epoch = max(e.epoch, found)
 		e.mu.Unlock()
-		if last != nil && found == epoch { // nobody else can have written it: our node has been there all the time
+		if last != nil && found == epoch { // no other process can have written it: our znode existed throughout
 			if data, _, err := l.conn.Get(ctx, l.epoch); err != nil || string(data) == string(text) {
 				return err
 			}
 		}
 		if found >= epoch {
 			return batch.NewError(batch.Transient, batch.CodeLockHeld, "lock", fmt.Errorf("epoch %d is to be claimed, %s holds %d already", epoch, l.cfg.Chroot+l.epoch, found),
-				"it is tried again with a higher one")
+				"the claim is retried with a higher epoch")
 		}
 		var op any = &zk.SetDataRequest{Path: l.epoch, Data: text, Version: version}
 		if version < 0 {
@@ -316,7 +316,8 @@ func (e *Lease) Claim(ctx context.Context, epoch batch.Epoch) error {
 	return last
 }
 
-// Release implements txstate.Lease. What can't be removed now ends with the session, or is removed by the next Acquire.
+// Release implements txstate.Lease. A znode that can't be removed now expires with the session, or is removed by the
+// next Acquire.
 func (e *Lease) Release(ctx context.Context) error {
 	e.once.Do(func() {
 		close(e.release)
@@ -326,7 +327,7 @@ func (e *Lease) Release(ctx context.Context) error {
 	case <-e.stopped:
 	case <-ctx.Done():
 	}
-	_ = e.lose(errors.New("it was given up"))
+	_ = e.lose(errors.New("it was released"))
 	l := e.lock
 	l.mu.Lock()
 	if l.lease == e {

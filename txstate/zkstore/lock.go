@@ -31,15 +31,15 @@ const (
 
 	// sequenceDigits are what ZooKeeper appends to the name of a sequential node.
 	sequenceDigits = 10
-	// cleanupLimit bounds the removal of a node that nobody waits for.
+	// cleanupLimit bounds the removal of a znode that no caller waits for.
 	cleanupLimit = time.Second
 	// claims is how often in a row a claim may find the epoch changed.
 	claims = 3
 )
 
-// Session is the one that a connection has now. The zero value: none yet.
+// Session is a connection's current session. The zero value means that there is none yet.
 type Session struct {
-	ID      int64         // as ZooKeeper gives it, never that of an earlier one; NoSession once it has expired
+	ID      int64         // assigned by ZooKeeper and never reused; NoSession once it has expired
 	Timeout time.Duration // as negotiated
 	Up      bool          // there is a connection
 }
@@ -47,19 +47,19 @@ type Session struct {
 // NoSession is the ID between the end of a session and the beginning of the next.
 const NoSession int64 = -1
 
-// LockConn is what a lock needs of a connection besides.
+// LockConn has the additional connection methods that a lock needs.
 type LockConn interface {
 	Conn
 	Create(ctx context.Context, path string, data []byte, flags int32, acl []zk.ACL) (string, error)
 	Delete(ctx context.Context, path string, version int32) error
 	ExistsW(ctx context.Context, path string) (bool, *zk.Stat, <-chan zk.Event, error)
-	// Session asks nobody.
+	// Session does no I/O.
 	Session() Session
 }
 
-// Lock says, by ephemeral sequential nodes in <path>/<id>/lock, which process may run a pipeline: the one with the lowest
-// number. Each of the others watches the one before it. The node <path>/<id>/epoch holds the highest epoch that was
-// claimed; it is written on condition that the claimer's node still exists.
+// Lock elects the process that may run a pipeline, using ephemeral sequential znodes in <path>/<id>/lock. The process
+// with the lowest number holds the lock, and each of the others watches its predecessor. The znode <path>/<id>/epoch
+// holds the highest claimed epoch. A write to it is conditional on the claimer's znode still existing.
 type Lock struct {
 	cfg     Config
 	conn    LockConn
@@ -85,8 +85,8 @@ type queued struct {
 	session int64  // that it ends with
 }
 
-// watched is a node whose removal we are told of. Clients keep each watch that was asked for until it fires, so that a node is
-// watched once.
+// watched is a znode that is watched for removal. Clients keep each requested watch until it fires, so a znode is
+// watched only once.
 type watched struct {
 	name    string // below dir
 	session int64  // that the watch ends with
@@ -95,8 +95,8 @@ type watched struct {
 
 var _ txstate.Lock = (*Lock)(nil)
 
-// NewLock returns a lock that is held through conn. It asks nobody before Acquire. free is called at the end, to give the
-// connection up; it may be nil.
+// NewLock returns a lock that is held through conn. It does no I/O before Acquire. free, which may be nil, is called at
+// the end to release the connection.
 func NewLock(cfg Config, conn LockConn, free func(ctx context.Context) error) (*Lock, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -129,7 +129,7 @@ type holderNode struct {
 	Version int       `json:"tridentd"`
 	Host    string    `json:"host"`
 	PID     int       `json:"pid"`
-	Since   time.Time `json:"since"` // when it took the lock, or, while it waits, when it asked for it
+	Since   time.Time `json:"since"` // when it took the lock or, while it waits, when it requested it
 	Holds   bool      `json:"holds"`
 }
 
@@ -157,8 +157,8 @@ func encodeNode(v any) []byte {
 	return b
 }
 
-// Acquire implements txstate.Lock. Failures of the connection are returned; the place in the queue is kept for the next call,
-// for as long as the session lasts.
+// Acquire implements txstate.Lock. It returns connection failures, but keeps its position in the queue for the next
+// call as long as the session lasts.
 func (l *Lock) Acquire(ctx context.Context, wait bool) (txstate.Lease, error) {
 	l.mu.Lock()
 	leased := l.lease != nil
@@ -456,7 +456,7 @@ func (l *Lock) withdraw(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupLimit)
 	defer cancel()
 	if err := l.conn.Delete(ctx, l.dir+"/"+q.name, -1); err != nil && !errors.Is(err, zk.ErrNoNode) {
-		l.log.Debug("a place in the queue for the lock couldn't be given up; it ends with the session", "node", q.name, "error", err)
+		l.log.Debug("could not leave the lock queue; the znode is removed when the session ends", "node", q.name, "error", err)
 	}
 }
 

@@ -17,16 +17,16 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Conn is a session with an ensemble; *zkconn.Conn is one. Its calls end in time, its errors are *batch.Error around
-// those of package zk. Paths are below the chroot.
+// Conn is a session with an ensemble, such as a *zkconn.Conn. Its calls have timeouts, and its errors are *batch.Error
+// values that wrap those of package zk. Paths are relative to the chroot.
 type Conn interface {
 	Get(ctx context.Context, path string) ([]byte, *zk.Stat, error)
 	Children(ctx context.Context, path string) ([]string, *zk.Stat, error)
 	MakePath(ctx context.Context, path string, acl []zk.ACL) error
 	Multi(ctx context.Context, ops ...any) error
-	// Err is what is wrong right now, nil if calls may succeed. It asks nobody.
+	// Err returns the current failure, or nil if calls may succeed. It does no I/O.
 	Err() error
-	// Warnings tell what doesn't keep calls from succeeding, and may one day.
+	// Warnings returns problems that do not make calls fail yet.
 	Warnings() []*batch.Error
 }
 
@@ -90,7 +90,7 @@ func (m mark) is(data []byte) bool {
 }
 
 // errChanged says that a node wasn't as it was when it was last read.
-var errChanged = errors.New("a node has been changed by somebody else")
+var errChanged = errors.New("a znode was changed by another client")
 
 func isConflict(err error) bool {
 	return errors.Is(err, zk.ErrBadVersion) || errors.Is(err, zk.ErrNoNode) || errors.Is(err, zk.ErrNodeExists) || errors.Is(err, zk.ErrNotEmpty)

@@ -53,7 +53,7 @@ type Record struct {
 	urgent   bool      // a batch is held back, and no round has found out why yet
 	status   txstate.MirrorStatus
 	err      error         // what broken was closed for
-	changed  chan struct{} // closed, and made anew, when a round ends
+	changed  chan struct{} // closed and replaced when a round ends
 
 	work sync.Mutex // held over a round; guards what is below, and is taken before mu
 
@@ -221,7 +221,7 @@ func (r *Record) Close(ctx context.Context) error {
 		closed = r.close(ctx)
 	}
 	st := r.Status()
-	if !st.Pending || r.Err() != nil { // what has broken is told by the run
+	if !st.Pending || r.Err() != nil { // the run reports the failure
 		return closed
 	}
 	err := st.Err
@@ -378,7 +378,7 @@ func (r *Record) attempt(ctx context.Context, s *txstate.Standing, p *txstate.Po
 		}
 		if try == conflicts {
 			return batch.NewError(batch.Transient, batch.CodeRecordForeign, "record",
-				fmt.Errorf("ZooKeeper's node %s: %w, each time that it was to be written", r.cfg.Chroot+r.base, err), "find out who else writes below this node")
+				fmt.Errorf("ZooKeeper's node %s: %w, on every write attempt", r.cfg.Chroot+r.base, err), "find out who else writes below this node")
 		}
 	}
 }
@@ -436,7 +436,7 @@ func (r *Record) succeed(want *wanted, began time.Time) {
 	}
 }
 
-// signal wakes whoever waits for a round's end. REQUIRES: r.mu is held.
+// signal wakes the goroutines that wait for a round to end. REQUIRES: r.mu is held.
 func (r *Record) signal() {
 	close(r.changed)
 	r.changed = make(chan struct{})

@@ -2,13 +2,13 @@ package zkstore
 
 import "time"
 
-// tenure is how long a lock may be believed to be held, by a clock that runs on while the process is stopped.
+// tenure tracks how long a lock can be assumed to be held, by a clock that keeps running while the process is paused.
 //
-// The servers keep a session for its time-out after they last heard of it. What the client knows is when it sent a
-// request that has been answered: they heard of it then or later, so that the session lives until then plus the time-out at least.
-// The time of the answer says nothing: it may have waited in a socket while the process was stopped.
+// The servers keep a session for its timeout after they last heard from it. The client knows when it sent a request
+// that was answered. The servers received it then or later, so the session lives at least until that time plus the
+// timeout. The time of the response proves nothing: it may have waited in a socket while the process was paused.
 //
-// Invariant: while state says valid or doubtful, no server that keeps time has ended the session.
+// Invariant: while state is valid or doubtful, no server with a correct clock has expired the session.
 type tenure struct {
 	timeout   time.Duration // of the session: the least that a server has granted it
 	confirmed time.Duration // when the latest answered request was sent
@@ -20,22 +20,22 @@ type tenancy uint8
 const (
 	valid    tenancy = iota // surely held
 	doubtful                // held, but an answer is overdue: nothing is begun
-	expired                 // somebody else may hold it
+	expired                 // another process may hold it
 )
 
 const (
-	// beatsPerTimeout is how often in a session's time-out the lock is confirmed.
+	// beatsPerTimeout is how many times per session timeout the lock is confirmed.
 	beatsPerTimeout = 6
-	// marginParts is the part of a time-out that is kept back: the servers count in ticks, and a follower tells the leader only at
-	// the next tick which sessions it has heard of.
+	// marginParts sets the fraction of a timeout that is reserved as a margin: the servers count in ticks, and a
+	// follower reports active sessions to the leader only at the next tick.
 	marginParts = 6
 )
 
 // confirm takes note that a request sent at the given time has been answered.
 func (t *tenure) confirm(sent time.Duration) { t.confirmed = max(t.confirmed, sent) }
 
-// grant takes note of the time-out that the present connection's server has granted the session: not each grants what is asked for.
-// It never grows, as the next one may grant less again.
+// grant records the session timeout that the current server granted, which may differ from the requested one. The
+// recorded value never grows, because the next server may grant less again.
 func (t *tenure) grant(timeout time.Duration) {
 	if timeout > 0 {
 		t.timeout = min(t.timeout, timeout)

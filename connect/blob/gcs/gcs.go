@@ -1,5 +1,5 @@
-// Package gcs has buckets of Google Cloud Storage. Importing it adds gs://bucket/prefix to what package connect/blob
-// understands. It stands apart as Google's client is several times as large as all others.
+// Package gcs supports Google Cloud Storage. Importing it adds gs://bucket/prefix to the URLs that package connect/blob
+// understands. It is a separate package because Google's client is several times as large as all the others.
 package gcs
 
 import (

@@ -1,4 +1,4 @@
-// Package s3test has a server that speaks as much of S3 as buckets need, for tests.
+// Package s3test provides a test server that implements the part of the S3 API that buckets use.
 package s3test
 
 import (
@@ -19,16 +19,16 @@ import (
 	"time"
 )
 
-// Bucket is the one that a server has.
+// Bucket is the name of the server's only bucket.
 const Bucket = "backups"
 
-// Server has one bucket, addressed by paths: objects are listed, in pages of three, read, written whole or in parts unless they are there, copied
-// and deleted.
+// Server serves one bucket with path-style addressing. It supports listing (in pages of three), reads, conditional
+// single and multipart uploads, copies and deletes.
 type Server struct {
 	*httptest.Server
-	// Refuse answers a request with a status and a code of S3's, if it returns one. It is set before the requests that it is for.
+	// Refuse may return a status and an S3 error code to reject a request with. Set it before sending the requests.
 	Refuse func(r *http.Request) (status int, code string)
-	// Unconditional has the server overwrite what a request says must not be there, as some servers do.
+	// Unconditional makes the server ignore the condition that an object must not exist, as some servers do.
 	Unconditional bool
 
 	mu      sync.Mutex
@@ -37,7 +37,8 @@ type Server struct {
 	asked   int
 }
 
-// New starts a server that ends with the test. Processes that the test starts, and it itself, have credentials for it in their environment.
+// New starts a server that stops when the test ends. It puts credentials into the environment of the test and its child
+// processes.
 func New(t *testing.T) *Server {
 	t.Helper()
 	s := &Server{objects: map[string][]byte{}, uploads: map[string]map[int][]byte{}}
@@ -53,7 +54,7 @@ func New(t *testing.T) *Server {
 	return s
 }
 
-// Place names a prefix in a bucket of the server.
+// Place returns the URL of a prefix in a bucket of the server.
 func (s *Server) Place(bucket, prefix string) string {
 	return "s3://" + bucket + "/" + prefix + "?region=eu-west-1&use_path_style=true&endpoint=" + s.URL
 }
@@ -65,7 +66,7 @@ func (s *Server) Objects() map[string][]byte {
 	return maps.Clone(s.objects)
 }
 
-// Requests is how many the server has had.
+// Requests returns the number of requests that the server has received.
 func (s *Server) Requests() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -1,5 +1,5 @@
-// Package schematest has a stand-in for a schema registry: it speaks as much of the HTTP API as clients need to look schemas up, and
-// keeps them in memory. It is no registry: it checks neither schemas nor their compatibility.
+// Package schematest provides an in-memory fake schema registry with the part of the HTTP API that clients need to look
+// up schemas. It validates neither schemas nor their compatibility.
 package schematest
 
 import (
@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-// Registry is the stand-in. Its methods may be called at any time.
+// Registry is the fake registry. Its methods may be called at any time.
 type Registry struct {
 	URL string
 
@@ -34,7 +34,7 @@ type entry struct {
 	References []Reference `json:"references,omitempty"`
 }
 
-// Reference is to a version of a subject, under the name that the referring schema uses.
+// Reference refers to a version of a subject, under the name that the referring schema uses.
 type Reference struct {
 	Name    string `json:"name"`
 	Subject string `json:"subject"`
@@ -44,7 +44,7 @@ type Reference struct {
 // first is the id of the first schema: none that a forgotten conversion would hit.
 const first = 70_001
 
-// New starts a stand-in on this machine, until the test ends.
+// New starts a local fake registry that stops when the test ends.
 func New(t testing.TB) *Registry {
 	r := &Registry{subjects: map[string][]int{}, deleted: map[string]bool{}, asked: map[string]int{}}
 	mux := http.NewServeMux()
@@ -83,14 +83,14 @@ func refuse(w http.ResponseWriter, status, code int, message string) {
 	reply(w, map[string]any{"error_code": code, "message": message})
 }
 
-// Fail answers everything with a status from now on; 0 ends that.
+// Fail makes all later requests fail with an HTTP status. Status 0 restores normal operation.
 func (r *Registry) Fail(status int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.fail = status
 }
 
-// Protect asks for a user and a password from now on.
+// Protect requires a user and a password from now on.
 func (r *Registry) Protect(user, password string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -123,14 +123,14 @@ func (r *Registry) byGUID(w http.ResponseWriter, req *http.Request) {
 	r.byID(w, req)
 }
 
-// Asked tells how often a question was put: a method and a path.
+// Asked returns the number of requests with a method and a path.
 func (r *Registry) Asked(what string) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.asked[what]
 }
 
-// Add gives a subject another version, a schema of a type, AVRO or PROTOBUF, and returns its id.
+// Add adds a schema of type AVRO or PROTOBUF to a subject as a new version, and returns its ID.
 func (r *Registry) Add(subject, typ, schema string, refs ...Reference) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()

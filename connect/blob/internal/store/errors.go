@@ -28,7 +28,7 @@ const (
 )
 
 const (
-	remedyURL    = "mend the URL of the bucket"
+	remedyURL    = "fix the bucket URL"
 	remedyRights = "give the process credentials that may list, read, write and delete in the bucket"
 )
 
@@ -57,7 +57,7 @@ func (b *Bucket) missing(err error) error {
 	if err != nil {
 		what = fmt.Errorf("%w: %w", what, err)
 	}
-	return permanent(batch.CodeConfiguration, what, "make the bucket, or mend its name, region and endpoint in the URL")
+	return permanent(batch.CodeConfiguration, what, "create the bucket, or fix its name, region and endpoint in the URL")
 }
 
 // failed converts a driver's error to one that bucket.Bucket documents.
@@ -73,7 +73,7 @@ func (b *Bucket) failed(op, key string, err error) error {
 	case Invalid:
 		return permanent(batch.CodeConfiguration, what, remedyURL)
 	case Misdirected:
-		return permanent(batch.CodeConfiguration, what, "mend the bucket's name, region and endpoint in its URL")
+		return permanent(batch.CodeConfiguration, what, "fix the bucket's name, region and endpoint in its URL")
 	case Canceled:
 		return what
 	default:
