@@ -271,7 +271,7 @@ streams:
 			t.Errorf("the batches before the cut left %q", had)
 		}
 		j.checkRanges(0, int64(len(had)))
-		j.tells(errs, fmt.Sprintf("damaged after record %d", len(had)-1)) // from 0
+		j.tells(errs, fmt.Sprintf("corrupt after record %d", len(had)-1)) // from 0
 		j.put("lines.gz", string(whole))
 		j.run(0)
 		j.holds("counts", "a,1", "b,1", "c,1", "d,1", "e,1", "f,1")

@@ -341,10 +341,10 @@ func TestTruncatedLogIsDetected(t *testing.T) {
 			} else {
 				errs = j.run(4)
 			}
-			j.tells(errs, "the log of topic t partition 0 was cut back", "had 13", "leader epoch")
+			j.tells(errs, "the log of topic t partition 0 was truncated", "had 13", "leader epoch")
 			j.holds("counts", "a,13")
 			j.checkRanges(0, 13)
-			j.refused(4, "was cut back", "had 13")
+			j.refused(4, "was truncated", "had 13")
 			j.holds("counts", "a,13")
 
 			// The explicit choice: what was written anew counts, and what is gone isn't taken back.

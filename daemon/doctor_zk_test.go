@@ -102,7 +102,7 @@ streams:
 	set(newer...)
 	has := w.data
 	w.data = copied // a store from before the second batch
-	w.finds(w.doctor(1), "error", record, "record_ahead", "the store stands at txid 1")
+	w.finds(w.doctor(1), "error", record, "record_ahead", "the store is at txid 1")
 	w.data = filepath.Join(w.dir, "empty")
 	w.finds(w.doctor(1), "error", record, "store_missing", "up to txid 2")
 	w.data = has

@@ -116,7 +116,7 @@ func TestImportFromTrident(t *testing.T) {
 `)
 			state := []string{"--state", "counts=" + top.job.dir + "/counts.jsonl"}
 			out, errs := top.imports(2, append(state, "--from", "trident-zk", "--spout-id", "words", "--state-format", "transactional", "--yes")...)
-			top.job.tells(errs, "counts.jsonl:1: column n: [12,12,8] is no transactional value")
+			top.job.tells(errs, "counts.jsonl:1: column n: [12,12,8] is not a valid transactional value")
 			if out != "" {
 				t.Errorf("shown\n%s", out)
 			}
@@ -154,7 +154,7 @@ func TestImportOfGarbage(t *testing.T) {
 	top.node("/transactional/words/user/notes", "mine")
 	from := []string{"--from", "trident-zk", "--spout-id", "words", "--yes"}
 	_, errs := top.imports(1, from...)
-	top.job.tells(errs, top.chroot+"/transactional/words/user/partition_0/11 isn't JSON", top.chroot+"/transactional/words/user/notes is no node of a Kafka spout")
+	top.job.tells(errs, top.chroot+"/transactional/words/user/partition_0/11 isn't JSON", top.chroot+"/transactional/words/user/notes is not a Kafka spout's node")
 	_, errs = top.imports(1, "--from", "trident-zk", "--spout-id", "other", "--yes")
 	top.job.tells(errs, top.chroot+"/transactional/other doesn't exist")
 	var stdout, stderr lockedBuffer

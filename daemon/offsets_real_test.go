@@ -127,7 +127,7 @@ func TestUncleanElectionStopsThePipeline(t *testing.T) {
 	if end.Offset > 13 || end.Offset < 11 {
 		t.Fatalf("the log ends at %d: it wasn't cut back", end.Offset)
 	}
-	j.refused(4, "the log of topic t partition 0 was cut back", "had 13")
+	j.refused(4, "the log of topic t partition 0 was truncated", "had 13")
 	j.holds("counts", "a,13")
 	j.offsets(0, "reset", "--to", "11", "--yes")
 	j.run(0)

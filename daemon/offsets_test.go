@@ -392,7 +392,7 @@ func resetOfNewTopic(t *testing.T, b *brokers) {
 	b.topic("t", 1)
 	b.cl.ForceMetadataRefresh()
 	b.produce("t", times(4, "b")...)
-	j.refused(4, "deleted and made again")
+	j.refused(4, "deleted and recreated")
 	out, _ := j.offsets(0, "reset", "--to", "earliest", "--yes", "--format", "csv")
 	j.tells(out, "lines,t,0,10,0,0,4,it was made again under its name")
 	j.run(0)

@@ -116,7 +116,7 @@ func TestRemedyForLogTruncated(t *testing.T) {
 	disk.dir = replica
 	b = disk.open()
 
-	j.lag(1, "4,2,, 3,3,0,0", "cut back")
+	j.lag(1, "4,2,, 3,3,0,0", "partition 0 was truncated")
 	j.haltsWith(batch.CodeLogTruncated).follow("offsets reset")
 	b.produceTo(0, 1, "b")
 	j.resumesWith("a,4", "b,1", "healthy,3")
@@ -189,7 +189,7 @@ func TestRemedyForFileDamaged(t *testing.T) {
 	j := newJob(t, nil, strings.Replace(countingFile(""), "in.txt", "in.txt.gz", 1))
 	whole := append(zipped(t, "a\na\n"), zipped(t, "b\nb\nb\n")...)
 	j.put("in.txt.gz", string(whole[:len(whole)-12]))
-	j.haltsWith(batch.CodeFileDamaged).says("replace the file with a whole copy and start again")
+	j.haltsWith(batch.CodeFileDamaged).says("replace the file with an intact copy and start again")
 	j.put("in.txt.gz", string(whole))
 	j.resumesWith("a,2", "b,3")
 }

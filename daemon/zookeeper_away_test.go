@@ -56,7 +56,7 @@ func TestZooKeeperAwayAtTheStart(t *testing.T) {
 	if took := time.Since(began); took > patience {
 		t.Errorf("a start waits for %s", took)
 	}
-	if !strings.Contains(log, "can't be asked") || !strings.Contains(log, "zk_refused") || j.number("counts") != "200" {
+	if !strings.Contains(log, "cannot be queried") || !strings.Contains(log, "zk_refused") || j.number("counts") != "200" {
 		t.Errorf("counted %s\n%s", j.number("counts"), log)
 	}
 

@@ -217,7 +217,7 @@ func TestEncodeRegistry(t *testing.T) {
 		"{avro: {schema: sold.avsc, subject: x}}":                           "subject is said of a registry, and none is named",
 		"{avro: {schema: sold.avsc, register: true}}":                       "register is said of a registry, and none is named",
 		"{avro: {registry: shared}}":                                        "schema",
-		"{avro: {schema: sold.avsc, registry: {url: h}}}":                   "is no address of a registry",
+		"{avro: {schema: sold.avsc, registry: {url: h}}}":                   "is not a valid registry URL",
 		"{protobuf: {schema: uses.proto, message: Uses, registry: shared}}": "a schema that imports sold.proto has no id in a registry by itself",
 	} {
 		if err := os.WriteFile(filepath.Join(dir, "uses.proto"), []byte(`syntax = "proto3"; import "sold.proto"; message Uses { string id = 1; string amount = 2; string state = 3; shop.Shop shop = 4; }`), 0o600); err != nil {

@@ -131,7 +131,7 @@ func TestSchemaFileMistakes(t *testing.T) {
 		{"{protobuf: {schema: sale.proto, message: Sail}}", "", "", "the file has no message Sail"},
 		{"avro", "", "", "avro needs a schema or a registry"},
 		{"{avro: {registry: shared}}", "", "", "there is no registry under connections"},
-		{"{avro: {registry: {url: localhost}}}", "", "", "is no address of a registry"},
+		{"{avro: {registry: {url: localhost}}}", "", "", "is not a valid registry URL"},
 		{"{avro: {registry: {url: \"http://me:secret@h\"}}}", "", "", "holds credentials"},
 		{"{avro: {schema: sale.avsc}}", "", "- filter: shop.town == \"x\"", "shop.town"},
 		{"{avro: {schema: sale.avsc}}", "", "- filter: id > 5", "string"},

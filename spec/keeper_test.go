@@ -94,9 +94,9 @@ func TestKeeperMistakes(t *testing.T) {
 		{"  servers: a:1\n  auth: {user: u}", 4, 9, "password"},
 		{"  servers: a:1\n  auth: {user: u, password: p, password_file: f}", 4, 29, "exactly one"},
 		{"  servers: a:1\n  auth: {user: \"u:v\", password: p}", 4, 16, "digest user"},
-		{"  servers: a:1\n  acl: [\"world:x\"]", 4, 8, `"x" is no right`},
+		{"  servers: a:1\n  acl: [\"world:x\"]", 4, 8, `"x" is not a permission`},
 		{"  servers: a:1\n  acl: [\"auth:r\"]", 4, 8, "without auth"},
-		{"  servers: a:1\n  tls: {cert_file: c}", 4, 20, "belong together"},
+		{"  servers: a:1\n  tls: {cert_file: c}", 4, 20, "must be set together"},
 		{"  servers: a:1\n  sesion_timeout: 1s", 4, 3, "sesion_timeout"},
 		{"  servers: a:1\n  session_timeout: 0s", 4, 20, "more than 0"},
 	} {

@@ -88,8 +88,8 @@ func TestSubjectFailures(t *testing.T) {
 		code   batch.Code
 		want   string
 	}{
-		{http.StatusConflict, batch.Permanent, batch.CodeConfiguration, "doesn't go with those that it holds"},
-		{http.StatusUnprocessableEntity, batch.Permanent, batch.CodeConfiguration, "doesn't take the schema"},
+		{http.StatusConflict, batch.Permanent, batch.CodeConfiguration, "is incompatible with the registered versions"},
+		{http.StatusUnprocessableEntity, batch.Permanent, batch.CodeConfiguration, "rejects the file's schema"},
 		{http.StatusForbidden, batch.Permanent, batch.CodeUnauthorized, "subject x"},
 		{http.StatusServiceUnavailable, batch.Transient, batch.CodeUnavailable, "subject x"},
 	} {

@@ -212,11 +212,11 @@ func TestTakenLineGoesOn(t *testing.T) {
 	r.idle(p)
 	appendFile(t, path, "c\n")
 	r.until("error", func() bool { return r.em.Err() != nil })
-	wantError(t, r.em.Err(), batch.CodeFileChanged, "log (source src, offset 2)", "goes on within that line", "put the file back")
+	wantError(t, r.em.Err(), batch.CodeFileChanged, "log (source src, offset 2)", "that line has since been extended", "put the file back")
 	saved := maps.Clone(r.at)
 	r.close()
 	_, err := begin(t, open(t, dir, emitter.Lines, "log"), saved)
-	wantError(t, err, batch.CodeFileChanged, "goes on within that line")
+	wantError(t, err, batch.CodeFileChanged, "that line has since been extended")
 }
 
 func TestChangedFiles(t *testing.T) {
@@ -345,7 +345,7 @@ func TestJoinedAndCutGzip(t *testing.T) {
 		t.Fatalf("stopped before what is whole has committed: %v", err)
 	}
 	r.take(p, readable-2)
-	wantError(t, r.em.Err(), batch.CodeFileDamaged, fmt.Sprintf("f.gz (source src, offset %d)", readable), fmt.Sprintf("damaged after record %d", readable-1), "cut off", "whole copy")
+	wantError(t, r.em.Err(), batch.CodeFileDamaged, fmt.Sprintf("f.gz (source src, offset %d)", readable), fmt.Sprintf("corrupt after record %d", readable-1), "cut off", "intact copy")
 	saved := maps.Clone(r.at)
 	r.close()
 
@@ -360,7 +360,7 @@ func TestJoinedAndCutGzip(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = begin(t, open(t, dir, emitter.Lines, "f.gz"), saved)
-	wantError(t, err, batch.CodeFileDamaged, fmt.Sprintf("damaged before record %d, where reading was to resume", readable))
+	wantError(t, err, batch.CodeFileDamaged, fmt.Sprintf("corrupt before record %d, where reading was to resume", readable))
 
 	if err := os.WriteFile(path, whole, 0o644); err != nil {
 		t.Fatal(err)

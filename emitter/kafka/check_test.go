@@ -177,7 +177,7 @@ func TestCheckTopics(t *testing.T) {
 	wantFinding(t, of([]batch.Position{saved("cut", 9)}, "cut"), doctor.Error, "kafka topic cut", batch.CodeLogTruncated, "had 9")
 	other := saved("lines", 0)
 	other.Identity = "AAAAAAAAAAAAAAAAAAAAAQ"
-	wantFinding(t, of([]batch.Position{other}, "lines"), doctor.Error, "kafka topic lines", batch.CodeTopicChanged, "made again")
+	wantFinding(t, of([]batch.Position{other}, "lines"), doctor.Error, "kafka topic lines", batch.CodeTopicChanged, "recreated")
 }
 
 func TestCheckPattern(t *testing.T) {
@@ -190,7 +190,7 @@ func TestCheckPattern(t *testing.T) {
 	wantFinding(t, of("a-[12]"), doctor.OK, "kafka topics like a-[12]", "", "2 topics, 4 partitions, all led")
 	wantFinding(t, of("nope.*"), doctor.Warn, "kafka topics like nope.*", doctor.CodeNoMatch, "")
 	all := of("a-.*")
-	wantFinding(t, all, doctor.OK, "kafka topics like a-.*", "", "something is to be said of 1 topic")
+	wantFinding(t, all, doctor.OK, "kafka topics like a-.*", "", "findings for 1 topic")
 	wantFinding(t, all, doctor.Warn, "kafka topic a-3", doctor.CodeCompacted, "")
 	if len(all) != 3 {
 		t.Errorf("topics that are well have rows of their own:\n%s", listed(all))
@@ -268,7 +268,7 @@ func TestCheckRights(t *testing.T) {
 
 	wantFinding(t, as("all", "wrong"), doctor.Error, broker, batch.CodeUnauthorized, "user all")
 	bare := Config{Brokers: fake.ListenAddrs(), Topics: []string{"lines"}}
-	wantFinding(t, examine(t, bare, CheckOptions{}), doctor.Error, broker, batch.CodeUnauthorized, "isn't an authentication")
+	wantFinding(t, examine(t, bare, CheckOptions{}), doctor.Error, broker, batch.CodeUnauthorized, "requires authentication")
 	bare.SASL = SASL{Mechanism: "SCRAM-SHA-256", User: "all", Password: "secret"}
 	wantFinding(t, examine(t, bare, CheckOptions{}), doctor.Error, broker, batch.CodeUnauthorized, "SCRAM-SHA-256")
 }
@@ -389,9 +389,9 @@ func TestCheckAdvertised(t *testing.T) {
 	})
 	all := examine(t, Config{Brokers: c.addrs, Topics: []string{"lines"}}, CheckOptions{})
 	wantFinding(t, all, doctor.OK, "kafka "+c.addrs[0], "", "cluster of 2 brokers")
-	wantFinding(t, all, doctor.Error, "kafka 127.0.0.1:1", doctor.CodeRefused, "broker 7 is told to be at this address: nothing listens there; it leads 1 partition")
+	wantFinding(t, all, doctor.Error, "kafka 127.0.0.1:1", doctor.CodeRefused, "broker 7 is advertised at this address: nothing listens there; it leads 1 partition")
 	wantFinding(t, all, doctor.Error, "kafka topic lines", doctor.CodeNoLeader, "partition 2 of 3 has no leader")
-	wantFinding(t, all, doctor.Error, "kafka topic lines", batch.CodeUnavailable, "partition 1 can't be asked")
+	wantFinding(t, all, doctor.Error, "kafka topic lines", batch.CodeUnavailable, "partition 1 cannot be queried")
 	wantFinding(t, all, doctor.Warn, "kafka topic lines", doctor.CodeReplicas, "not all replicas are in sync")
 }
 

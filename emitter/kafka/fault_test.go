@@ -278,7 +278,7 @@ func TestLogCutBack(t *testing.T) {
 
 	t.Run("shorter", func(t *testing.T) {
 		_, err := tryOpen(t, c.config("t"), pos)
-		permanent(t, err, batch.CodeLogTruncated, p, "log of topic t partition 0 was cut back", "had 13", "leader epoch 1", "ends at 11")
+		permanent(t, err, batch.CodeLogTruncated, p, "log of topic t partition 0 was truncated", "had 13", "leader epoch 1", "ends at 11")
 	})
 	if err := c.fake.MoveTopicPartition("t", 0, 1); err != nil { // epoch 2
 		t.Fatal(err)
@@ -286,7 +286,7 @@ func TestLogCutBack(t *testing.T) {
 	c.produce("t", 0, numbered("w", 4)...)
 	t.Run("rewritten", func(t *testing.T) {
 		_, err := tryOpen(t, c.config("t"), pos)
-		permanent(t, err, batch.CodeLogTruncated, p, "was cut back", "had 13", "leader epoch 1", "below 11")
+		permanent(t, err, batch.CodeLogTruncated, p, "was truncated", "had 13", "leader epoch 1", "below 11")
 	})
 	t.Run("refilled below the position", func(t *testing.T) {
 		far := pos
@@ -358,7 +358,7 @@ func TestLogCutBackWhileRunning(t *testing.T) {
 		}
 		return s.Err() != nil
 	})
-	permanent(t, s.Err(), batch.CodeLogTruncated, p, "was cut back", "had 13", "below 11")
+	permanent(t, s.Err(), batch.CodeLogTruncated, p, "was truncated", "had 13", "below 11")
 }
 
 // TestLeaderMoves: reading goes on at the new leader.

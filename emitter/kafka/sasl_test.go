@@ -256,7 +256,7 @@ func TestKerberosLogin(t *testing.T) {
 			h := newHandshakes(t, nil)
 			s.Mechanism, s.Principal, s.KRB5Conf = "GSSAPI", "app/host-1@EXAMPLE.COM", conf
 			_, err := tryOpen(t, h.config(s))
-			if batch.KindOf(err) != batch.Permanent || batch.CodeOf(err) != batch.CodeUnauthorized || !strings.Contains(fmt.Sprint(err), "the KDC of realm EXAMPLE.COM doesn't let app/host-1@EXAMPLE.COM in: ") ||
+			if batch.KindOf(err) != batch.Permanent || batch.CodeOf(err) != batch.CodeUnauthorized || !strings.Contains(fmt.Sprint(err), "the KDC of realm EXAMPLE.COM rejects app/host-1@EXAMPLE.COM: ") ||
 				!strings.Contains(fmt.Sprint(err), "no such client here") {
 				t.Errorf("the KDC's refusal: %v", err)
 			}
@@ -291,7 +291,7 @@ func TestKerberosChecked(t *testing.T) {
 	for _, f := range Check(t.Context(), cfg, CheckOptions{}, doctor.Env{Logger: hclog.NewNullLogger()}) {
 		told = append(told, f.Text+" "+f.Remedy)
 	}
-	if text := strings.Join(told, "\n"); !strings.Contains(text, "the KDC of realm EXAMPLE.COM doesn't let app@EXAMPLE.COM in") || !strings.Contains(text, "this machine's clock") {
+	if text := strings.Join(told, "\n"); !strings.Contains(text, "the KDC of realm EXAMPLE.COM rejects app@EXAMPLE.COM:") || !strings.Contains(text, "this machine's clock") {
 		t.Errorf("findings\n%s", text)
 	}
 }

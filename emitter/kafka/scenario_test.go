@@ -266,13 +266,13 @@ func topicMadeAgain(t *testing.T, c *cluster) {
 	c.produce("again", 0, numbered("new", 9)...)
 
 	_, err := tryOpen(t, c.config("again"), pos)
-	permanent(t, err, batch.CodeTopicChanged, p, "deleted and made again", pos.Identity)
+	permanent(t, err, batch.CodeTopicChanged, p, "deleted and recreated", pos.Identity)
 
 	s = open(t, c.config("again"))
 	values, _ := s.read(p, 0, 9)
 	equalValues(t, "the new topic", values, numbered("new", 9))
 	_, err = s.tryValues(batch.Range{Partition: p, Start: 0, End: 5, Identity: pos.Identity})
-	permanent(t, err, batch.CodeUnreplayable, p, "[0,5) cannot be re-read", "deleted and made again")
+	permanent(t, err, batch.CodeUnreplayable, p, "[0,5) cannot be re-read", "deleted and recreated")
 }
 
 func topicMadeAgainAndRunning(t *testing.T, c *cluster) {
@@ -290,7 +290,7 @@ func topicMadeAgainAndRunning(t *testing.T, c *cluster) {
 		}
 		return s.Err() != nil
 	})
-	permanent(t, s.Err(), batch.CodeTopicChanged, p, "deleted and made again")
+	permanent(t, s.Err(), batch.CodeTopicChanged, p, "deleted and recreated")
 }
 
 func topicMissing(t *testing.T, c *cluster) {

@@ -39,7 +39,7 @@ func TestSettings(t *testing.T) {
 		{"password alone", Config{Servers: ok, Password: "p"}, "no user"},
 		{"user with a colon", Config{Servers: ok, User: "a:b"}, "colon"},
 		{"short time-out", Config{Servers: ok, CallTimeout: 1}, "too short"},
-		{"negative size", Config{Servers: ok, MaxBytes: -1}, "not a limit"},
+		{"negative size", Config{Servers: ok, MaxBytes: -1}, "not a valid limit"},
 	} {
 		err := tc.cfg.complete()
 		switch {
@@ -175,7 +175,7 @@ func TestVersions(t *testing.T) {
 		says   string // empty: nothing
 		tooOld bool
 	}{
-		"3.3.6-1366786, built on 07/29/2012 06:22 GMT":    {"no transactions", true},
+		"3.3.6-1366786, built on 07/29/2012 06:22 GMT":    {"no multi-znode transactions", true},
 		"3.4.14-4c25d480e66aadd371de8bd2fd8da255ac140bcf": {"no longer maintained", false},
 		"3.5.9-83df9301aa5c2a5d284a9940177808c01bc35cef":  {"ZOOKEEPER-3911, fixed in 3.5.10", false},
 		"3.5.10-0": {"no longer maintained", false},

@@ -95,7 +95,7 @@ func TestReadSpout(t *testing.T) {
 		"no data":         {memory{"/kafka/words/partition_0": ""}, "error: /kafka/words/partition_0 isn't JSON"},
 		"null":            {memory{"/kafka/words/partition_0": "null"}, "error: /kafka/words/partition_0 holds null"},
 		"a number":        {memory{"/kafka/words/partition_0": "7"}, `error: /kafka/words/partition_0 holds "7"`},
-		"two values":      {memory{"/kafka/words/partition_0": spoutNode("lines", 0, 1) + "x"}, "error: /kafka/words/partition_0 has something behind its JSON"},
+		"two values":      {memory{"/kafka/words/partition_0": spoutNode("lines", 0, 1) + "x"}, "error: /kafka/words/partition_0 has trailing data after its JSON"},
 		"no offset":       {memory{"/kafka/words/partition_0": `{"partition":0,"topic":"lines"}`}, `error: /kafka/words/partition_0 has no field "offset"`},
 		"a fraction":      {memory{"/kafka/words/partition_0": `{"offset":1.5,"partition":0,"topic":"lines"}`}, `error: /kafka/words/partition_0 has 1.5 in field "offset"`},
 		"text":            {memory{"/kafka/words/partition_0": `{"offset":"12","partition":0,"topic":"lines"}`}, `error: /kafka/words/partition_0 has 12 in field "offset"`},
@@ -103,8 +103,8 @@ func TestReadSpout(t *testing.T) {
 		"negative":        {memory{"/kafka/words/partition_0": spoutNode("lines", 0, -2)}, `error: has -2 in field "offset"`},
 		"other partition": {memory{"/kafka/words/partition_0": spoutNode("lines", 1, 2)}, "error: /kafka/words/partition_0 is about partition 1"},
 		"other topic":     {memory{"/kafka/words/a/partition_0": spoutNode("b", 0, 2)}, "error: /kafka/words/a/partition_0 is about topic b"},
-		"foreign":         {memory{"/kafka/words/partition_0": spoutNode("lines", 0, 1), "/kafka/words/notes": "x"}, "error: /kafka/words/notes is no node of a Kafka spout"},
-		"foreign below":   {memory{"/kafka/words/a/partition_x": ""}, "error: /kafka/words/a/partition_x is no node"},
+		"foreign":         {memory{"/kafka/words/partition_0": spoutNode("lines", 0, 1), "/kafka/words/notes": "x"}, "error: /kafka/words/notes is not a Kafka spout's node"},
+		"foreign below":   {memory{"/kafka/words/a/partition_x": ""}, "error: /kafka/words/a/partition_x is not a Kafka spout's node"},
 		"twice":           {memory{"/kafka/words/a/partition_0": spoutNode("a", 0, 1), "/kafka/words/partition_0": spoutNode("a", 0, 2)}, "error: is about a-0, and so is"},
 		"all at once":     {memory{"/kafka/words/partition_0": "", "/kafka/words/partition_1": "null"}, "error: /kafka/words/partition_1 holds null"},
 	} {
@@ -156,10 +156,10 @@ func TestReadTrident(t *testing.T) {
 		"client, no record":              {memory{currtx: "12", user + "/lines@0/11": clientNode(119, 119)}, "lines-0=120 current 12"},
 		"client 1.x":                     {memory{currtx: "12", user + "/lines@3/11": `{"tp":{"partition":3,"topic":"lines"},"firstOffset":100,"lastOffset":119}`}, "lines-3=120 current 12"},
 		"client, a transaction alone":    {memory{currtx: "12", user + "/lines@0/12": clientNode(120, 149)}, "lines-0=120 current 12"},
-		"client, nobody knows":           {memory{currtx: "12", user + "/lines@0/12": clientNode(120, 120)}, "error: /lines@0/12 is of a transaction that hasn't committed"},
-		"client 1.x, nobody knows":       {memory{currtx: "12", user + "/lines@0/12": `{"tp":{"partition":0,"topic":"lines"},"firstOffset":100,"lastOffset":119}`}, "error: /lines@0/12 is of a transaction that hasn't committed"},
+		"client, nobody knows":           {memory{currtx: "12", user + "/lines@0/12": clientNode(120, 120)}, "error: /lines@0/12 belongs to an uncommitted transaction"},
+		"client 1.x, nobody knows":       {memory{currtx: "12", user + "/lines@0/12": `{"tp":{"partition":0,"topic":"lines"},"firstOffset":100,"lastOffset":119}`}, "error: /lines@0/12 belongs to an uncommitted transaction"},
 		"client, another partition":      {memory{currtx: "12", user + "/lines@0/11": `{"tp":{"partition":3,"topic":"lines"},"firstOffset":100,"lastOffset":119}`}, `error: /lines@0/11 in field "tp" is about partition 3`},
-		"client, the largest offset":     {memory{currtx: "12", user + "/lines@0/11": clientNode(0, 1<<63-1)}, "error: ends at the largest offset there is"},
+		"client, the largest offset":     {memory{currtx: "12", user + "/lines@0/11": clientNode(0, 1<<63-1)}, "error: ends at the largest possible offset"},
 		"client, backwards":              {memory{currtx: "12", user + "/lines@0/11": clientNode(20, 18)}, "error: ends at 18, before it begins at 20"},
 		"client in a node of the other":  {memory{currtx: "12", user + "/partition_0/11": clientNode(1, 2)}, "error: is storm-kafka-client's in a node of storm-kafka"},
 		"client 1.0, which can't either": {memory{currtx: "12", user + "/lines@0/11": "KafkaTridentSpoutBatchMetadata{topicPartition=lines-0}"}, "error: /lines@0/11 isn't JSON"},
@@ -175,8 +175,8 @@ func TestReadTrident(t *testing.T) {
 		"null after records":            {memory{currtx: "12", user + "/lines@0/10": clientNode(5, 9), user + "/lines@0/11": "null", user + "/lines@0/12": clientNode(10, 10)}, "lines-0=10 current 12"},
 		"first records after null":      {memory{currtx: "12", user + "/lines@0/11": "null", user + "/lines@0/12": `{"tp":{"partition":0,"topic":"lines"},"firstOffset":7,"lastOffset":7}`}, "lines-0=7 current 12"},
 		"client, uncommitted and empty": {memory{currtx: "12", user + "/lines@0/12": clientNode(-1, -1)}, "lines-0=0 current 12"},
-		"no txid":                       {memory{currtx: "12", user + "/partition_0/x": ""}, "error: /partition_0/x is named after no txid"},
-		"foreign":                       {memory{currtx: "12", user + "/partition_0/11": oldNode("lines", 0, 0, 1), user + "/a": "1"}, "error: " + user + "/a is no node of a Kafka spout"},
+		"no txid":                       {memory{currtx: "12", user + "/partition_0/x": ""}, "error: /partition_0/x is not named after a txid"},
+		"foreign":                       {memory{currtx: "12", user + "/partition_0/11": oldNode("lines", 0, 0, 1), user + "/a": "1"}, "error: " + user + "/a is not a Kafka spout's node"},
 		"neither":                       {memory{currtx: "12", user + "/partition_0/11": `{"topic":"lines","partition":0}`}, "error: has neither nextOffset nor lastOffset"},
 		"backwards":                     {memory{currtx: "12", user + "/partition_0/11": oldNode("lines", 0, 9, 5)}, "error: ends at 5, before it begins at 9"},
 		"another partition":             {memory{currtx: "12", user + "/partition_0/11": oldNode("lines", 1, 0, 1)}, "error: is about partition 1"},
@@ -232,7 +232,7 @@ func (r *running) Get(ctx context.Context, path string) ([]byte, bool, error) {
 
 func TestReadTridentWhileItRuns(t *testing.T) {
 	l, err := ReadTrident(t.Context(), &running{memory: memory{"/t/s/user/partition_0/11": oldNode("lines", 0, 1, 2)}}, "/t", "s")
-	expect(t, l, err, "error: /t/s went on from txid 12 to txid 13 while it was read")
+	expect(t, l, err, "error: /t/s advanced from txid 12 to txid 13 while it was read")
 }
 
 // TestChoose: whatever transactions have left their nodes, the position is where the last committed one ended.
@@ -321,7 +321,7 @@ func TestReadFile(t *testing.T) {
 		"bad offset":    {"topic,partition,next\na,0,x\n", `error: f: line 2 has "x" where`},
 		"bad partition": {"topic,partition,next\na,-1,1\n", `error: f: line 2 has partition "-1"`},
 		"large":         {`{"topic":"a","partition":2147483648,"next":5}`, "error: f: position 1 has partition 2147483648"},
-		"behind":        {`[{"topic":"a","partition":1,"next":5}] x`, "error: f has something behind"},
+		"behind":        {`[{"topic":"a","partition":1,"next":5}] x`, "error: f has trailing data after"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			l, err := ReadFile("f", strings.NewReader(tc.text))
@@ -339,15 +339,15 @@ func TestSettle(t *testing.T) {
 	}{
 		{Plain, "7", 0, "7"},
 		{Transactional, "[11,7]", 12, "7"},
-		{Transactional, "[12,7]", 12, "counts in txid 12, which hasn't committed"},
-		{Transactional, "[11,7,6]", 12, "is no transactional value"},
+		{Transactional, "[12,7]", 12, "includes txid 12, which hasn't committed"},
+		{Transactional, "[11,7,6]", 12, "is not a valid transactional value"},
 		{Opaque, "[11,7,6]", 12, "7"},
 		{Opaque, "[12,7,6]", 12, "6"},
 		{Opaque, " [ 12 , 7 , null ] ", 12, "absent"}, // a key that only T has made
 		{Opaque, "[13,7,6]", 12, "it is of txid 13"},
-		{Opaque, "[11,7]", 12, "is no opaque value"},
-		{Opaque, "7", 12, "is no opaque value"},
-		{Opaque, `["11",7,6]`, 12, "begins with no txid"},
+		{Opaque, "[11,7]", 12, "is not a valid opaque value"},
+		{Opaque, "7", 12, "is not a valid opaque value"},
+		{Opaque, `["11",7,6]`, 12, "does not begin with a txid"},
 		{Opaque, "[11,7,6]", 0, "no transaction is known"},
 	} {
 		v, ok, err := tc.form.Settle(json.RawMessage(tc.stored), tc.current)

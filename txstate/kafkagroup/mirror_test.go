@@ -184,9 +184,9 @@ func TestRefused(t *testing.T) {
 		code   batch.Code
 		text   string
 	}{
-		{kerr.UnknownMemberID, batch.CodeGroupMembers, "end the consumers in the group"},
-		{kerr.RebalanceInProgress, batch.CodeGroupMembers, "end the consumers in the group"},
-		{kerr.IllegalGeneration, batch.CodeGroupMembers, "end the consumers in the group"},
+		{kerr.UnknownMemberID, batch.CodeGroupMembers, "stop the consumers in the group"},
+		{kerr.RebalanceInProgress, batch.CodeGroupMembers, "stop the consumers in the group"},
+		{kerr.IllegalGeneration, batch.CodeGroupMembers, "stop the consumers in the group"},
 		{kerr.GroupAuthorizationFailed, batch.CodeUnauthorized, "grant the user Read on group tridentd-words"},
 		{kerr.NotCoordinator, batch.CodeGroupCoordinator, "moved to another broker"},
 		{kerr.CoordinatorNotAvailable, batch.CodeGroupCoordinator, "__consumer_offsets"},
@@ -507,7 +507,7 @@ func TestAheadOfAQuietPartition(t *testing.T) {
 				m.Committed(7, 6, positions)
 				time.Sleep(10 * time.Second)
 				w.want("0:30@8 1:30@8 2:30@8")
-				if st := m.Status(); batch.CodeOf(st.Err) != batch.CodeGroupAhead || !strings.Contains(st.Err.Error(), "has come to txid 7") {
+				if st := m.Status(); batch.CodeOf(st.Err) != batch.CodeGroupAhead || !strings.Contains(st.Err.Error(), "has reached txid 7") {
 					t.Errorf("status %+v", st)
 				}
 				positions[1].Next, positions[1].Txid = 41, 8

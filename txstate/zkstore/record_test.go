@@ -154,7 +154,7 @@ func TestReconcile(t *testing.T) {
 		{name: "older than the ledger reaches", found: written("words", store, 5, nil), store: history{id: store, txid: 8, from: 7}},
 		{
 			name: "newer", found: written("words", store, 9, nil), store: ours, code: batch.CodeRecordAhead,
-			says: []string{"txid 9 (lines-0 at 90, lines-1 at 5)", "stands at txid 8 (lines-0 at 80, lines-1 at 5)", "--data", "savepoint", "offsets export FILE --to zookeeper", base + "/record"},
+			says: []string{"txid 9 (lines-0 at 90, lines-1 at 5)", "is at txid 8 (lines-0 at 80, lines-1 at 5)", "--data", "savepoint", "offsets export FILE --to zookeeper", base + "/record"},
 		},
 		{name: "garbled", found: func(f *fake) { f.put(base+"/record", "{]") }, store: ours, kept: "{]"},
 		{name: "garbled, empty store", found: func(f *fake) { f.put(base+"/record", "{]") }, store: empty, code: batch.CodeRecordGarbled, says: []string{base + "/record", "--fresh"}},
@@ -166,7 +166,7 @@ func TestReconcile(t *testing.T) {
 		{name: "another store", found: written("words", other, 5, foreignChain), store: ours, code: batch.CodeRecordForeign, says: []string{"another history", "offsets export"}},
 		{name: "another store ahead", found: written("words", other, 9, foreignChain), store: ours, code: batch.CodeRecordForeign, says: []string{"another store", "txid 9"}},
 		{name: "another store of the same history", found: written("words", other, 5, nil), store: ours},
-		{name: "another store, older than the ledger reaches", found: written("words", other, 5, nil), store: history{id: store, txid: 8, from: 7}, code: batch.CodeRecordForeign, says: []string{"doesn't reach back"}},
+		{name: "another store, older than the ledger reaches", found: written("words", other, 5, nil), store: history{id: store, txid: 8, from: 7}, code: batch.CodeRecordForeign, says: []string{"does not retain that txid"}},
 		{name: "a copy of the store that went another way", found: written("words", store, 5, foreignChain), store: ours, code: batch.CodeRecordForeign, says: []string{"another history"}},
 		{name: "another store that has committed nothing", found: written("words", other, 0, nil), store: ours},
 		{name: "another store, fresh", found: written("words", other, 9, foreignChain), store: empty, rewind: true},
