@@ -34,10 +34,11 @@ type Value = value.Value
 type Change struct {
 	Schema   state.Schema // in the later store
 	Key      []Value
-	Was, Now []Value // the values behind the key, each side by its own schema
+	Was, Now []Value // the value columns, each side by its own schema
 }
 
-// Schemas are those of a state in two snapshots; one that doesn't have it gets the other's. Keys that differ are an error.
+// Schemas returns a state's schema in each of two snapshots. A snapshot that lacks the state gets the other's schema.
+// Different key columns are an error.
 func Schemas(was, now *pebblestate.Snapshot, name string) (before, after state.Schema, err error) {
 	older, errOlder := schemasOf(now, was)
 	newer, errNewer := schemasOf(was, now)

@@ -17,13 +17,13 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Different is the first thing that doesn't come out as it was recorded.
+// Different describes the first result that differs from the recording.
 type Different struct {
 	Txid      batch.Txid
 	What      string // "state counts", "counts", "chain"
 	Want, Got string // recorded, and now
-	// Keys are the first in key order of what differs. If Writes is set they are what batch Txid wrote, otherwise rows of the
-	// last committed state: what was kept allows no closer look then.
+	// Keys are the first differing keys, in key order. If Writes is set, they are writes of batch Txid. Otherwise the
+	// stored data allows no closer comparison, and they are rows of the last committed state.
 	Keys   []Key
 	Writes bool
 	Causes []string // likely ones, the likeliest first
@@ -32,9 +32,10 @@ type Different struct {
 // Key is one key that differs, with its values as text; empty where there is none.
 type Key struct {
 	State, Key, Want, Got string
-	// From are the partitions whose records reach the key in that batch, where that can be told.
+	// From lists the partitions whose records reach the key in that batch, if they are known.
 	From []batch.Partition
-	// Last is the last batch that wrote the key, where changes were kept; 0 elsewhere, and if it is the batch in question.
+	// Last is the last batch that wrote the key. It is 0 if changes were not kept, or if that batch is the differing
+	// one.
 	Last batch.Txid
 }
 
@@ -84,7 +85,7 @@ func (r *run) explain(ctx context.Context, db *pebblestate.DB, d *exec.Differenc
 	}
 	// Only the final states have been kept: the rest is run unseen, up to them.
 	if _, err := r.drive(ctx, db, d.Txid, r.o.To, r.last+1); err != nil {
-		r.o.Logger.Warn("the batches behind the first different one don't run", "error", err)
+		r.o.Logger.Warn("the batches after the first different one cannot be run", "error", err)
 		return found
 	}
 	keys, _, err := r.differentKeys(ctx, db)
@@ -92,15 +93,15 @@ func (r *run) explain(ctx context.Context, db *pebblestate.DB, d *exec.Differenc
 	return errors.Join(found, err)
 }
 
-// causes are likely reasons for a batch to come out otherwise.
+// causes returns likely reasons why a batch produced a different result.
 func (r *run) causes(ctx context.Context, d *exec.Difference) []string {
 	const byHand = "the store was changed by hand, or by a damaged disk"
 	if d.Kept && !slices.ContainsFunc(d.Keys, func(k exec.KeyDifference) bool { return k.Got != nil && k.Got.Op == state.Set }) {
-		return []string{"the record of the changes isn't what was written: " + byHand}
+		return []string{"the kept changes differ from what was written: " + byHand}
 	}
 	var all []string
 	if r.before != nil {
-		all = append(all, fmt.Sprintf("something before txid %d differs: from txid %d on", r.o.From, r.before.Txid))
+		all = append(all, fmt.Sprintf("a batch before txid %d already differs, first at txid %d", r.o.From, r.before.Txid))
 	}
 	e := r.entry(ctx, d.Txid)
 	if e != nil {
@@ -121,8 +122,8 @@ func (r *run) causes(ctx context.Context, d *exec.Difference) []string {
 	return all
 }
 
-// compareHead compares what the next batch goes on from, where the replay has come to the end of the ledger: the chain, the clock,
-// and every position with what the ranges of the batches add up to.
+// compareHead compares what the next batch would resume from, once the replay has reached the end of the ledger: the
+// chain, the batch timestamp, and every position with the totals of its ranges.
 func (r *run) compareHead(ctx context.Context, db *pebblestate.DB) error {
 	if r.o.To != r.last {
 		return nil
@@ -134,15 +135,15 @@ func (r *run) compareHead(ctx context.Context, db *pebblestate.DB) error {
 	want := &r.stands
 	different := func(what, want, got string) error {
 		d := &Different{Txid: r.last, What: what, Want: want, Got: got, Causes: []string{
-			"every batch came out equal: what the next one goes on from was changed by something else than a batch (a damaged disk, an edit)",
+			"all batches match, so the committed position was changed outside a batch (disk corruption or a manual edit)",
 		}}
 		if r.before != nil {
-			d.Causes = []string{fmt.Sprintf("something before txid %d differs: from txid %d on", r.o.From, r.before.Txid)}
+			d.Causes = []string{fmt.Sprintf("a batch before txid %d already differs, first at txid %d", r.o.From, r.before.Txid)}
 		}
 		return d
 	}
 	chain := got.Chain
-	if r.last > r.base { // the replayed one goes on from what differs below From
+	if r.last > r.base { // the replayed chain continues from the difference before From
 		chain = r.outline.chain
 	}
 	if want.Chain != chain {
@@ -207,10 +208,10 @@ func (r *run) compareStates(ctx context.Context, db *pebblestate.DB, fingerprint
 	}
 	d := &Different{
 		Txid: r.last, What: "the final states", Want: fmt.Sprintf("digest %016x", want), Got: fmt.Sprintf("digest %016x", got), Keys: keys,
-		Causes: []string{"every batch came out equal: the states were changed by something else than a batch (a damaged disk, an edit)"},
+		Causes: []string{"all batches match, so the states were changed outside a batch (disk corruption or a manual edit)"},
 	}
 	if r.before != nil {
-		d.Causes = []string{fmt.Sprintf("something before txid %d differs: from txid %d on", r.o.From, r.before.Txid)}
+		d.Causes = []string{fmt.Sprintf("a batch before txid %d already differs, first at txid %d", r.o.From, r.before.Txid)}
 	}
 	return false, d
 }

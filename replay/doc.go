@@ -1,10 +1,10 @@
-// Package replay proves that a pipeline's results are what its ledger says: it runs the recorded batches again, over
-// the same offset ranges with the same clocks and seeds, in a store of its own, and compares.
+// Package replay verifies a pipeline's results against its ledger. It reruns the recorded batches in a separate store,
+// with the same offset ranges, timestamps and seeds, and compares the results.
 //
-// Compared are, batch by batch, the input (count and digest of what each range holds), what the batch changed in each
-// state, its counts and the chain of all digests so far; and in the end every state's rows, byte for byte. The first
-// batch that doesn't come out equal is a *Different. Input that can't be read again as it was is another matter: an
-// error with batch.CodeUnreplayable (or the cause, such as batch.CodeFileChanged) that names partition and range.
+// For each batch it compares the input (the count and digest of each range), the changes to each state, the counts and
+// the digest chain. At the end it compares every state's rows byte for byte. The first batch that differs is returned
+// as a *Different. Input that can no longer be read as it was is an error that names the partition and range, with
+// batch.CodeUnreplayable or a specific code such as batch.CodeFileChanged.
 //
-// The store in question is only read, and must be at rest: no run works on it meanwhile.
+// The original store is only read, and no run may use it during the replay.
 package replay

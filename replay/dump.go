@@ -19,9 +19,9 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Input passes the records that batch o.To read to yield, in the order of partitions and offsets. Nothing of a partition is passed
-// on unless it is what the batch read: otherwise the error has batch.CodeUnreplayable, or the cause, with partition and range.
-// Records may be used until yield returns.
+// Input calls yield with the records that batch o.To read, in partition and offset order. If a partition's records
+// differ from what the batch read, none of them is passed, and the error names the partition and range, with
+// batch.CodeUnreplayable or a more specific code. Records are valid until yield returns.
 func Input(ctx context.Context, p *engine.Pipeline, o Options, yield func(p batch.Partition, r *batch.Record) error) (err error) {
 	r, e, err := oneBatch(ctx, p, o)
 	if err != nil || e.Reset {
@@ -40,7 +40,7 @@ func Input(ctx context.Context, p *engine.Pipeline, o Options, yield func(p batc
 		}
 		if !slices.Contains(r.sources(), id) {
 			return batch.NewError(batch.Permanent, batch.CodeUnreplayable, "read", fmt.Errorf("txid %d read source %s, which the pipeline doesn't have", e.Txid, id),
-				"take the pipeline as it was then")
+				"use the pipeline definition of that time")
 		}
 		em, err := r.open(id)
 		if err != nil {
@@ -110,23 +110,23 @@ type Write struct {
 	// Op is "set", "add" (Change is merged into what is there), "delete", or "drop window" (all rows whose key begins with Key).
 	Op     string
 	Change []Value // what is added
-	// Old and New are the values before and behind the batch; nil where there is no row. Known says which are known at all.
+	// Old and New are the values before and after the batch, or nil if there is no row. Known reports which are known.
 	Old, New           []Value
 	KnownOld, KnownNew bool
 }
 
-// Written tells where writes come from.
+// Written reports how the writes were obtained.
 type Written struct {
-	// Kept: from the changes that were kept. What isn't in them (values before the batch, sums behind it) isn't known.
-	// Otherwise the batch was run again.
+	// Kept reports that the writes come from the kept changes, which lack values before the batch and sums after it.
+	// Otherwise the batch was rerun.
 	Kept bool
-	// Different is the first batch up to the one in question that didn't come out as recorded, if there is one: the writes are
-	// those of now.
+	// Different is the first batch, up to the requested one, that differs from the recording, if any. The writes are
+	// then those of the rerun.
 	Different *Different
 }
 
-// Writes passes what batch o.To wrote to yield, by state and key: from the changes that were kept, or it runs the batches up to it
-// again as Verify does. Of what NoBatch names nothing is run or passed.
+// Writes calls yield with the writes of batch o.To, ordered by state and key. It reads the kept changes, or else reruns
+// the batches up to o.To as Verify does. It does nothing for an entry that NoBatch names.
 func Writes(ctx context.Context, p *engine.Pipeline, o Options, yield func(Write) error) (from Written, err error) {
 	r, e, err := oneBatch(ctx, p, o)
 	if err != nil {
@@ -172,7 +172,7 @@ func Writes(ctx context.Context, p *engine.Pipeline, o Options, yield func(Write
 		return from, err
 	}
 	if r.base >= r.o.To {
-		panic("replay: a base at the batch that is asked for")
+		panic("replay: a base snapshot is at the requested batch")
 	}
 	// The batches are run whatever comes of them.
 	drive := func(first, last batch.Txid) (*pebblestate.Snapshot, error) {
@@ -207,8 +207,8 @@ func Writes(ctx context.Context, p *engine.Pipeline, o Options, yield func(Write
 	return from, r.passWrites(ctx, sets, schemas, is, was, yield)
 }
 
-// NoBatch says which command made an entry that neither read nor wrote anything, such as "migrate (rename a=b)"; it is empty for a
-// batch, and for an import, whose rows are written as those of a batch are.
+// NoBatch returns the command that created an entry without reads or writes, such as "migrate (rename a=b)". It returns
+// "" for a batch, and for an import, which writes rows as a batch does.
 func NoBatch(e *txstate.Entry) string {
 	switch {
 	case !e.Reset || e.Imported != "":
@@ -219,8 +219,8 @@ func NoBatch(e *txstate.Entry) string {
 	return "reset"
 }
 
-// keptSchemas are those of the states that a batch of a plan has written, by the names that they had then: since then they may have
-// been renamed, dropped, or made anew as something else.
+// keptSchemas returns the schemas of the states that a batch of a plan wrote, under their names at that time. They may
+// since have been renamed, dropped or redefined.
 func (r *run) keptSchemas(ctx context.Context, snap *pebblestate.Snapshot, sum uint64) (map[string]state.Schema, error) {
 	schemas, err := schemasOf(snap)
 	if err != nil {

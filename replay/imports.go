@@ -72,7 +72,7 @@ func (r *run) loadImports(ctx context.Context, all imports) (map[batch.Txid][]tx
 		if !fits {
 			return nil, batch.NewError(batch.Permanent, batch.CodePlanChanged, "replay",
 				fmt.Errorf("the rows that txid %d imported into state %s have other columns than it has now", i.txid, i.state),
-				"give the state a new name and backfill it: it is without them then")
+				"rename the state and backfill it, which leaves out the imported rows")
 		}
 		t, _, err := r.o.Store.StaticWith(ctx, i.table.Name, i.table.Digest) // one that is gone is missed when its turn comes
 		if err != nil {

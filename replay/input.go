@@ -45,8 +45,8 @@ func (r *run) survey(ctx context.Context, how *Refilling, tables []txstate.Stati
 	}
 	if r.first > 1 {
 		in.phases[1].batches = 1 // for partitions and tables to begin with
-		how.Note(fmt.Sprintf("the ledger begins at txid %d: the input before it is read in other batches than it was, and without what was imported or reset then; "+
-			"what depends on the borders, clocks or seeds of batches may come out otherwise", r.first))
+		how.Note(fmt.Sprintf("the ledger begins at txid %d: earlier input is read in different batches, without the imports and resets of that time; "+
+			"results that depend on batch boundaries, timestamps or seeds may differ", r.first))
 	}
 	begins, err := r.beginnings(ctx, how.Sources)
 	if err != nil {
@@ -56,7 +56,7 @@ func (r *run) survey(ctx context.Context, how *Refilling, tables []txstate.Stati
 	for _, s := range r.plan.Sources {
 		if s.Survey == nil {
 			return nil, batch.NewError(batch.Permanent, batch.CodeConfiguration, "replay",
-				fmt.Errorf("source %s can't be asked what it holds", s.ID), "give it a method Survey, or let the state begin empty")
+				fmt.Errorf("source %s cannot report which offsets it holds", s.ID), "implement its Survey method, or let the state begin empty")
 		}
 		all, err := s.Survey(ctx, plan.Env{Logger: r.o.Logger.With("source", s.ID)}, emitter.SurveyQuery{})
 		if err != nil {

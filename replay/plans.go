@@ -24,7 +24,7 @@ import (
 // PlanChange is a point of the ledger at which the plan changed.
 type PlanChange struct {
 	Txid batch.Txid // the first of the other plan, or the migration's
-	What []string   // in what the plans differ, or what the migration did, as far as it is known
+	What []string   // how the plans differ, or what the migration did, if known
 }
 
 func (c *PlanChange) String() string {
@@ -58,7 +58,7 @@ func (r *run) stretch(ctx context.Context, to batch.Txid, open bool) (stretch, e
 		}
 		follows := found && s.last == e.Txid-1
 		switch mine := r.mine(ctx, e.Plan); {
-		case len(e.Migrated) > 0 && mine: // it goes on from there, be it that nothing has yet
+		case len(e.Migrated) > 0 && mine: // it continues from there, even if no batch has run yet
 			begin, barrier = e.Txid+1, &e
 			found, s.first, s.last, since, behind = true, begin, e.Txid, &e, nil
 		case e.Reset && len(e.Migrated) == 0: // of no plan in particular
@@ -121,7 +121,7 @@ func (r *run) changed(ctx context.Context, e *txstate.Entry) *PlanChange {
 	return &PlanChange{Txid: e.Txid, What: r.differences(ctx, e.Plan)}
 }
 
-// shownDifferences bounds what is told of two plans.
+// shownDifferences limits how many differences between two plans are reported.
 const shownDifferences = 5
 
 // definition is that of the plan that the store knows under a hash.
@@ -205,7 +205,7 @@ func (r *run) start(ctx context.Context, asked bool) error {
 		if batch.CodeOf(err) != batch.CodeStoreDamaged {
 			return err
 		}
-		r.o.Logger.Warn("a base can't be used", "error", err)
+		r.o.Logger.Warn("a base snapshot is unusable", "error", err)
 		damaged = errors.Join(damaged, err, os.RemoveAll(r.o.Dir))
 		from = max(from, b.Txid)
 	}
@@ -248,8 +248,8 @@ func (r *run) inBase(err error) error {
 	if r.begun == 0 || !ok || e.Code != batch.CodeStoreDamaged || !strings.Contains(err.Error(), r.o.Dir) {
 		return err
 	}
-	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "replay", fmt.Errorf("the base of txid %d, which the replay began at: %w", r.begun, e.Err),
-		"remove "+pebblestate.BasePath(r.begun)+" in the data directory: the store itself is whole, and needs it for replays only")
+	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "replay", fmt.Errorf("the base snapshot of txid %d, where the replay began: %w", r.begun, e.Err),
+		"remove "+pebblestate.BasePath(r.begun)+" in the data directory: the store itself is intact, and needs it only for replays")
 }
 
 // beginBefore has the replay begin as late as possible before its last batch, which must be run.
@@ -280,16 +280,16 @@ func (r *run) noBeginning() error {
 	if err != nil {
 		return err
 	}
-	have := "and there is no base to begin at"
+	have := "and there is no base snapshot to begin at"
 	if r.o.Savepoint != nil {
-		have = "and there is neither a base nor a savepoint to begin at"
+		have = "and there is neither a base snapshot nor a savepoint to begin at"
 	}
 	if len(bases) > 0 {
-		have = fmt.Sprintf("and the first base to begin at is of txid %d", bases[0].Txid)
+		have = fmt.Sprintf("and the oldest base snapshot is at txid %d", bases[0].Txid)
 	}
 	if r.since != nil {
 		err := batch.NewError(batch.Permanent, batch.CodePlanChanged, "replay", fmt.Errorf("%s, %s", r.since, have),
-			"replay what lies before with the pipeline as it was then; what follows once there is a savepoint to begin at")
+			"replay earlier batches with the pipeline as it was then; later ones need a savepoint to begin at")
 		err.Txid = r.since.Txid
 		return err
 	}
@@ -298,5 +298,5 @@ func (r *run) noBeginning() error {
 		remedy = fmt.Sprintf("ask for txid %d or a later one, ", bases[0].Txid+1) + remedy
 	}
 	return batch.NewError(batch.Permanent, batch.CodeUnreplayable, "replay",
-		fmt.Errorf("the ledger begins at txid %d, as what lies before has been trimmed, %s", r.first, have), remedy)
+		fmt.Errorf("the ledger begins at txid %d, as earlier entries have been trimmed, %s", r.first, have), remedy)
 }

@@ -18,27 +18,26 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Refilling says how a pipeline stands to the store whose ledger it is to run.
+// Refilling describes how a pipeline differs from the one that wrote the ledger.
 type Refilling struct {
-	// Sources and States are those that have other names by now, by their old ones.
+	// Sources and States list renamed sources and states, keyed by their old names.
 	Sources, States map[string]string
-	// Drop lists the states whose rows end: what was imported into them doesn't come back.
+	// Drop lists the states whose rows are discarded. Their imported rows are not restored.
 	Drop []string
-	// Retimed lists the sources whose event time begins anew. The watermarks of all others end where those of the store stand.
+	// Retimed lists the sources whose event time is reset. All other watermarks end at their values in the store.
 	Retimed []string
-	// FromInput reads what the sources still hold, up to the committed positions, and compares none of it. What lies before the
-	// ledger's first entry is read in batches made up for it.
+	// FromInput reads what the sources still hold, up to the committed positions, without comparing it. Input from
+	// before the ledger's first entry is read in synthetic batches.
 	FromInput bool
-	// Note is told in what that differs from running all batches as they were. It must be set with FromInput.
+	// Note is called with each way in which that differs from rerunning the original batches. FromInput requires it.
 	Note func(text string)
 }
 
-// Refill runs the ledger of o.Store from its first batch to its last with a pipeline that may be another than made it, into a
-// store of its own in o.Dir: its states then hold what they would if the pipeline had been like that from the beginning, with
-// the batches' borders, clocks and seeds as they were.
-// Input must come out as it was recorded; what becomes of it isn't compared.
+// Refill reruns the whole ledger of o.Store with a possibly changed pipeline, into a new store in o.Dir. The new states
+// hold what they would if that pipeline had run from the beginning, with the original batch boundaries, timestamps and
+// seeds. The input must match the recording; the results are not compared.
 //
-// Sources that the pipeline doesn't have any more are left out, and sources that it has since are read by no batch.
+// Removed sources are skipped, and no batch reads sources that were added.
 func Refill(ctx context.Context, p *engine.Pipeline, o Options, how Refilling) (err error) {
 	r, err := newRun(p, o)
 	if err != nil {

@@ -24,57 +24,59 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// DefaultPending is how many batches are worked on at once.
+// DefaultPending is the default number of batches in flight.
 const DefaultPending = 4
 
-// together is how many batches share a write. Nobody waits for a replay's commits, and a key that several change is written once; with
-// more, reads would pass through too many overlays.
+// together is the number of batches that share a write. Nothing waits for a replay's commits, and a key that several
+// batches change is written once. With more, reads would pass through too many overlays.
 const together = 16
 
 // Options are the settings of a replay. Store has no default.
 type Options struct {
-	// Store holds the ledger that is run again. It is only read.
+	// Store holds the ledger to replay. It is only read.
 	Store *pebblestate.DB
 	// To is the last batch to run; 0 is the last committed.
 	To batch.Txid
-	// From is the first batch to compare; those before are run, as its state is made of them. 0 is the first.
+	// From is the first batch to compare; 0 means the first of all. Earlier batches still run, to build the state.
 	From batch.Txid
-	// Dir is where the replayed store is built, and stays: it must hold none yet. Empty: in a temporary directory, which
-	// is removed in the end.
+	// Dir is where the replayed store is built and left. It must not contain a store yet. If empty, a temporary
+	// directory is used and then removed.
 	Dir string
-	// Scratch says that Dir will be thrown away: nothing is kept in it that a replay doesn't need.
+	// Scratch declares that Dir will be discarded, so only what the replay needs is stored in it.
 	Scratch bool
-	// Base says that Dir holds a store to begin at, instead of at the first batch: a savepoint that was restored there.
+	// Base declares that Dir holds a restored savepoint. The replay begins there instead of at the first batch.
 	Base bool
-	// Savepoint restores, where the first batch won't do and no base is older, the oldest savepoint of the store's history whose
-	// txid lies in a range, in a directory that isn't there; ok is false if there is none. May be nil.
+	// Savepoint restores the oldest savepoint of the store's history within a txid range, into a directory that does
+	// not exist yet; ok is false if there is none. It is called if the replay cannot begin at the first batch and no
+	// base snapshot is older. May be nil.
 	Savepoint func(ctx context.Context, from, to batch.Txid, dir string) (ok bool, err error)
-	// AnyPlan runs, and compares, batches that another plan has made, too: what comes out different is what the change alters.
+	// AnyPlan also runs and compares batches recorded under another plan. The differences show the effect of the
+	// change.
 	AnyPlan bool
-	// SkipStates leaves the final states uncompared.
+	// SkipStates skips the comparison of the final states.
 	SkipStates bool
-	// Procs bounds how many partitions and shards are worked on at once (default: twice GOMAXPROCS, as each waits for its
-	// own records to be fetched), Pending how many batches (default: DefaultPending). No result depends on them.
+	// Procs limits how many partitions and shards are processed at once (default: twice GOMAXPROCS, as each waits for
+	// its own fetches). Pending limits the batches in flight (default: DefaultPending). Neither affects the results.
 	Procs, Pending int
-	// MemoryLimit bounds what is kept in memory, in bytes, unless the pipeline has a limit of its own: as engine.Options.MemoryLimit does,
-	// shared by the batches that are worked on at once. Default: none.
+	// MemoryLimit is like engine.Options.MemoryLimit: a limit in bytes that the batches in flight share. A limit set on
+	// the pipeline takes precedence. Default: none.
 	MemoryLimit int64
-	// Begins is told how many batches are about to be run. May be nil.
+	// Begins is called with the number of batches about to run. May be nil.
 	Begins func(batches int64)
-	// Committed is told each batch that has been run, in txid order. It must not block. May be nil.
+	// Committed is called after each batch, in txid order. It must not block. May be nil.
 	Committed func(e *txstate.Entry)
 	Logger    hclog.Logger // default: none
 }
 
-// Report is what a replay came to.
+// Report is the result of a replay.
 type Report struct {
 	From, To batch.Txid
 	Batches  int64 // that were compared
 	Records  int64 // in them
 	Took     time.Duration
-	// States tells that the rows of all states were compared: To was the last committed batch.
+	// States reports that the rows of all states were compared, which requires To to be the last committed batch.
 	States bool
-	// Kept counts those of the batches whose changes were kept, and were compared one by one.
+	// Kept counts the batches whose kept changes were compared individually.
 	Kept int64
 	// Reworded counts the compared batches that were recorded under [txstate.SemanticsInitial] and whose digests of
 	// rejected rows or dead letters could not be reproduced. Those digests cover step labels and error messages, which
@@ -82,19 +84,18 @@ type Report struct {
 	Reworded int64
 	// TextDiffers reports that rows of the final state _rejected differ in their step label or cause, and in nothing else.
 	TextDiffers bool
-	// Before is the first batch below From that doesn't come out equal, if there is one: what From and later batches make of
-	// earlier values may then differ, too.
+	// Before is the first differing batch before From, if any. Later results that build on its values may also differ.
 	Before *Different
 	// Skipped is a txid below From whose input is gone, so that the replay began at a later base snapshot or savepoint.
 	// It is 0 if there is none.
 	Skipped batch.Txid
-	// Since is where the plan became what it is: an earlier plan's batches were not run. Behind is where it changed again: To
-	// is the last batch before that. nil where there is no such point.
+	// Since is the change to the current plan; batches of earlier plans were not run. Behind is the next change, and To
+	// is the last batch before it. Each is nil if there is no such change.
 	Since, Behind *PlanChange
 }
 
-// Verify runs the batches up to o.To again and compares them. It returns a *Different for the first that doesn't come
-// out equal, and any other error where that can't be told.
+// Verify reruns the batches up to o.To and compares them with the ledger. It returns a *Different for the first batch
+// that differs, or another error if it cannot compare.
 func Verify(ctx context.Context, p *engine.Pipeline, o Options) (Report, error) {
 	r, err := newRun(p, o)
 	if err == nil {
@@ -107,7 +108,7 @@ func Verify(ctx context.Context, p *engine.Pipeline, o Options) (Report, error) 
 		return Report{}, err
 	}
 	if r.o.Dir == "" || r.o.Scratch {
-		r.plan.Ledger.Changes = false // nobody will ask for them
+		r.plan.Ledger.Changes = false // they will never be read
 	}
 	if r.o.Dir == "" {
 		dir, remove, err := scratch.Make("", "tridentd-replay-")
@@ -190,7 +191,7 @@ func (r *run) choose(ctx context.Context) error {
 	case r.o.To > snap.Txid:
 		return usage("txid %d isn't committed: the last is %d", r.o.To, snap.Txid)
 	case r.o.From > r.o.To && r.o.To > 0:
-		return usage("txid %d lies behind txid %d", r.o.From, r.o.To)
+		return usage("txid %d is after txid %d", r.o.From, r.o.To)
 	}
 	return nil
 }
@@ -204,7 +205,7 @@ func (r *run) begin(ctx context.Context, db *pebblestate.DB) error {
 	case !r.o.Base && snap.Txid > 0:
 		return usage("%s holds a store already", r.o.Dir)
 	case snap.Txid > r.o.To:
-		return usage("%s is at txid %d, which lies behind txid %d", r.o.Dir, snap.Txid, r.o.To)
+		return usage("%s is at txid %d, which is after txid %d", r.o.Dir, snap.Txid, r.o.To)
 	}
 	r.base = snap.Txid
 	if r.base+1 < r.first {
@@ -227,7 +228,7 @@ func (r *run) begin(ctx context.Context, db *pebblestate.DB) error {
 		}
 		if e.Txid != next {
 			return batch.NewError(batch.Permanent, batch.CodeUnreplayable, "replay",
-				fmt.Errorf("the ledger begins at txid %d, and the replay would begin at txid %d: what lies between has been trimmed", e.Txid, next), remedyTrimmed)
+				fmt.Errorf("the ledger begins at txid %d, and the replay would begin at txid %d: the entries between them have been trimmed", e.Txid, next), remedyTrimmed)
 		}
 		next++
 		r.outline.take(&e, r.o.From)
@@ -239,7 +240,7 @@ func (r *run) begin(ctx context.Context, db *pebblestate.DB) error {
 	return nil
 }
 
-const remedyTrimmed = "have a longer ledger kept (ledger: retention), or savepoints made (savepoints: every)"
+const remedyTrimmed = "keep the ledger longer (ledger: retention), or schedule savepoints (savepoints: every)"
 
 func usage(format string, args ...any) error {
 	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "replay", fmt.Errorf(format, args...), "choose among the txids that the ledger lists")
@@ -303,8 +304,9 @@ func (r *run) openStore(ctx context.Context) (*pebblestate.DB, error) {
 	})
 }
 
-// settle completes what a run goes on from: the starts of partitions that no batch has begun with yet, where the replay came to
-// the end of the ledger, and an epoch that no attempt of the replayed batches, and no mirror, has seen a higher one of.
+// settle prepares the store for a run to resume from. If the replay reached the end of the ledger, it sets the start
+// offsets of partitions that no batch has read yet. It also sets an epoch at least as high as that of every replayed
+// attempt and every mirror.
 func (r *run) settle(ctx context.Context, db *pebblestate.DB) error {
 	snap, err := db.Store().Load(ctx)
 	if err != nil {

@@ -67,7 +67,7 @@ func (r *run) lastWriters(ctx context.Context, keys []Key, raw []rawKey) error {
 		sets, ok, err := r.o.Store.Changes(ctx, txid)
 		switch {
 		case batch.CodeOf(err) == batch.CodeStoreDamaged:
-			return nil // who wrote what can't be told behind it
+			return nil // writes cannot be attributed after it
 		case err != nil:
 			return err
 		case !ok && r.isReset(ctx, txid):
@@ -207,7 +207,7 @@ func fields(cols []state.Column, row []value.Value) string {
 func (r *run) writtenKeys(ks []exec.KeyDifference) []Key {
 	schemas := map[string]state.Schema{}
 	if snap, err := r.o.Store.Snapshot(); err == nil {
-		schemas, _ = schemasOf(snap) // without a schema key and value are told as bytes
+		schemas, _ = schemasOf(snap) // without a schema, key and value are shown as bytes
 		snap.Close()                 //nolint:errcheck // nothing was written
 	}
 	for _, s := range exec.SchemasOf(r.plan) {

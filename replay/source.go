@@ -32,8 +32,8 @@ func (r *run) open(id string) (emitter.Emitter, error) {
 // knows tells whether a batch that is run knows a source: it is the first to read a partition of it.
 func (r *run) knows(source string) bool { return len(r.outline.starts[source]) > 0 }
 
-// Open doesn't hold the input against where the store in question stands: each range is held against what was read of it, so that
-// what has changed is named, and what lies before it can be replayed. Where the batches begin, the ledger says.
+// Open does not validate the input against the original store's positions. Each range is compared with its recording
+// instead, so that the changed range is named and earlier ones can be replayed. The ledger supplies the start offsets.
 func (s *source) Open(ctx context.Context, replayed []batch.Position, _ bool) ([]batch.Position, error) {
 	if _, err := s.Emitter.Open(ctx, nil, false); err != nil {
 		return nil, err

@@ -71,8 +71,8 @@ func writeArchive(ctx context.Context, info Info, dir string, w io.Writer) error
 	return errors.Join(t.Close(), z.Close())
 }
 
-// Import makes a savepoint of an archive, under a name of its own or, if that is empty, the one that it had. Every byte is compared
-// with its checksum before the savepoint takes its name.
+// Import creates a savepoint from an archive. An empty name keeps the original name. All checksums are verified before
+// the savepoint becomes visible.
 func (p Place) Import(ctx context.Context, r io.Reader, archive, name string) (_ Info, err error) {
 	if name != "" {
 		if err := CheckName(name); err != nil {
@@ -82,7 +82,7 @@ func (p Place) Import(ctx context.Context, r io.Reader, archive, name string) (_
 	bad := func(format string, args ...any) error {
 		err := fmt.Errorf(format, args...)
 		if _, ok := errors.AsType[*fs.PathError](err); ok || ctx.Err() != nil {
-			return err // a disk's, or somebody's who wants it to end: the archive may be whole
+			return err // a disk error or a cancellation: the archive may be intact
 		}
 		return damagedFile(archive, err)
 	}
@@ -94,7 +94,7 @@ func (p Place) Import(ctx context.Context, r io.Reader, archive, name string) (_
 	t := tar.NewReader(z)
 	h, err := t.Next()
 	if err != nil {
-		return Info{}, bad("it is no archive of a savepoint, or is cut: %w", err)
+		return Info{}, bad("it is not a savepoint archive, or is truncated: %w", err)
 	}
 	if h.Name != infoName || h.Size > maxInfo {
 		return Info{}, bad("it begins with %s, not with %s", h.Name, infoName)
@@ -129,20 +129,20 @@ func (p Place) Import(ctx context.Context, r io.Reader, archive, name string) (_
 			return info, bad("file %s: %w", f.Path, err)
 		}
 		if h.Name != storeName+"/"+f.Path || h.Size != f.Size {
-			return info, bad("%s of %d bytes stands where %s of %d should", h.Name, h.Size, f.Path, f.Size)
+			return info, bad("found %s of %d bytes, expected %s of %d", h.Name, h.Size, f.Path, f.Size)
 		}
 		if err := extract(t, filepath.Join(dir, filepath.FromSlash(f.Path)), f); err != nil {
 			return info, bad("file %s: %w", f.Path, err)
 		}
 	}
 	if _, err := t.Next(); !errors.Is(err, io.EOF) {
-		return info, bad("there is more behind the last file (%w)", err)
+		return info, bad("unexpected data after the last file (%w)", err)
 	}
 	switch n, err := io.Copy(io.Discard, z); {
 	case err != nil:
-		return info, bad("there is more behind its end: %w", err)
+		return info, bad("unexpected data after its end: %w", err)
 	case n > 0:
-		return info, bad("there are %d bytes more behind its end", n)
+		return info, bad("%d unexpected bytes after its end", n)
 	}
 	if err := p.same(ctx, info, dir, archive); err != nil {
 		return info, err
@@ -163,7 +163,7 @@ func extract(r io.Reader, path string, f File) error {
 		return err
 	}
 	if got := hex.EncodeToString(h.Sum(nil)); got != f.SHA256 {
-		return fmt.Errorf("its sum is %s, should be %s", got, f.SHA256)
+		return fmt.Errorf("its checksum is %s, should be %s", got, f.SHA256)
 	}
 	return nil
 }

@@ -63,7 +63,7 @@ func again[T any](ctx context.Context, wait time.Duration, f func() (T, error)) 
 	b.InitialInterval, b.MaxInterval = wait, maxWait
 	return backoff.Retry(ctx, func() (T, error) {
 		v, err := f()
-		// What no bucket has said (a full disk here) isn't mended by trying again.
+		// Retrying does not fix an error that did not come from the bucket, such as a full local disk.
 		if e, ok := errors.AsType[*batch.Error](err); err != nil && (!ok || e.Kind != batch.Transient || ctx.Err() != nil) {
 			err = backoff.Permanent(err)
 		}
@@ -98,7 +98,7 @@ func (o *objects) put(ctx context.Context, info Info, dir string) error {
 		return struct{}{}, o.bucket.Create(ctx, o.key(info.Name, infoName), bytes.NewReader(meta))
 	})
 	if errors.Is(err, fs.ErrExist) {
-		// Somebody else's, or our own if the answer to an earlier attempt was lost: the store's name tells.
+		// Another process wrote it, or we did and the reply was lost. The store's name shows which.
 		found, lerr := o.load(ctx, info.Name)
 		if bytes.Equal(found, meta) {
 			return nil
@@ -114,7 +114,7 @@ func (o *objects) upload(ctx context.Context, key, from string) error {
 		return err
 	}
 	defer f.Close() //nolint:errcheck // it was only read
-	// Nobody else writes below this key: an object that is there was written by an attempt whose answer was lost.
+	// No other process writes under this key, so an existing object comes from an attempt whose reply was lost.
 	if err := o.bucket.Create(ctx, key, f); !errors.Is(err, fs.ErrExist) {
 		return err
 	}
@@ -250,7 +250,7 @@ func (o *objects) sweepName(ctx context.Context, name string, since time.Time) e
 	b, err := o.load(ctx, name)
 	switch info, derr := decode(b); {
 	case err == nil && derr != nil:
-		return nil // a damaged savepoint is somebody's to look at
+		return nil // leave a corrupt savepoint for an operator to inspect
 	case err == nil:
 		delete(parts, info.store())
 	case !errors.Is(err, errNone):

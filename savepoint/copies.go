@@ -16,8 +16,8 @@ import (
 // copyPrefix begins the names of directories for copies.
 const copyPrefix = "copy-"
 
-// MakeCopies makes a directory for copies of a store in the store's own, where they cost nothing but links. remove removes it with
-// all that is in it.
+// MakeCopies creates a directory for copies of a store inside the store's directory, where a copy needs only hard
+// links. remove deletes the directory and its content.
 func MakeCopies(dir string) (tmp string, remove func() error, err error) {
 	tmp, remove, err = scratch.Make(dir, copyPrefix)
 	if err != nil {
@@ -26,8 +26,7 @@ func MakeCopies(dir string) (tmp string, remove func() error, err error) {
 	return tmp, remove, nil
 }
 
-// SweepCopies removes the copies of processes that have gone without doing so: their links would keep files on the disk that the
-// store doesn't need any more.
+// SweepCopies removes copies left by processes that have exited. Their links would keep obsolete files on the disk.
 func SweepCopies(dir string) {
 	scratch.Sweep(dir, copyPrefix)
 	found, _ := filepath.Glob(filepath.Join(dir, copyPrefix+"*"))
@@ -45,23 +44,24 @@ func SweepCopies(dir string) {
 // markName is the file beside a copy that is to become a savepoint. It is empty until the copy's txid is known.
 const markName = "savepoint"
 
-// Making is a savepoint that is being made: it isn't in its place yet, which may take hours, but will need of the store's ledger what
-// lies behind its txid.
+// Making describes a savepoint in progress. It may take hours to reach its location, and will then need the ledger
+// entries after its txid.
 type Making struct {
 	Name  string     `json:"name"`
 	Txid  batch.Txid `json:"txid"`
 	Chain string     `json:"chain"` // as in Info
 	Made  Reason     `json:"made,omitempty"`
-	// Begun is set while the copy isn't whole: all else is empty. The copy will be of the txid that has committed by now, or of a later one.
+	// Begun is set while the copy is incomplete; the other fields are then empty. The copy will be at the txid that has
+	// committed by now, or a later one.
 	Begun bool `json:"-"`
 	copy  string
 }
 
-// Same tells whether two are one, at different times.
+// Same reports whether both describe the same savepoint, possibly at different times.
 func (m Making) Same(o Making) bool { return m.copy == o.copy }
 
-// InMaking lists the savepoints that are being made of the store in dir, by whatever process. One that has left the list is in its
-// place, or has failed.
+// InMaking lists the savepoints that any process is creating of the store in dir. A savepoint leaves the list when it
+// is complete or has failed.
 func InMaking(dir string) ([]Making, error) {
 	copies, err := scratch.InUse(dir, copyPrefix)
 	if err != nil {

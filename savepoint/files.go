@@ -13,8 +13,8 @@ import (
 	"github.com/tridentd/tridentd/internal/platform"
 )
 
-// copyFiles copies the files of a store that info lists to a directory that doesn't exist, and compares what it has copied: a store
-// that somebody takes away meanwhile must not become a savepoint.
+// copyFiles copies the store files that info lists to a new directory and verifies them, so that a store that is
+// removed meanwhile does not become a savepoint.
 func copyFiles(ctx context.Context, info Info, from, to string) error {
 	for _, f := range info.Files {
 		if err := copyFile(ctx, f, filepath.Join(from, filepath.FromSlash(f.Path)), filepath.Join(to, filepath.FromSlash(f.Path))); err != nil {

@@ -14,8 +14,8 @@ import (
 	"github.com/tridentd/tridentd/internal/platform"
 )
 
-// folder is a storage in a directory: <dir>/<name>/savepoint.json and <dir>/<name>/store/. What is being made, and what is being
-// removed, has a name that ends in .partial.
+// folder stores savepoints in a directory: <dir>/<name>/savepoint.json and <dir>/<name>/store/. The name of a savepoint
+// that is being created or removed ends in .partial.
 type folder struct{ dir string }
 
 func folderOf(root, pipeline string) folder { return folder{filepath.Join(root, pipeline)} }
@@ -27,8 +27,8 @@ func (f folder) path(name, file string) string {
 func (f folder) local(info Info) string { return filepath.Join(f.dir, info.Name, info.store()) }
 func (f folder) close() error           { return nil }
 
-// scratch lies on the folder's device, so that put only renames. Each has a directory of its own: of two that make a savepoint of
-// one name, one fails.
+// scratch is on the same device as the savepoints, so that put only renames. Each call gets its own directory. If two
+// processes create a savepoint of the same name, one fails.
 func (f folder) scratch(name string) (dir string, remove func() error, err error) {
 	if err := makeDir(f.dir); err != nil {
 		return "", nil, err
@@ -142,7 +142,7 @@ func (f folder) remove(_ context.Context, name string) error {
 	if err := os.Rename(f.path(name, ""), tmp); err != nil {
 		return err
 	}
-	if err := platform.SyncDir(f.dir); err != nil { // it must have lost its name for good before a file of it goes
+	if err := platform.SyncDir(f.dir); err != nil { // the rename must be durable before any file is deleted
 		return err
 	}
 	return errors.Join(os.RemoveAll(tmp), platform.SyncDir(f.dir))
@@ -162,7 +162,7 @@ func (f folder) sweep(_ context.Context, since time.Time) error {
 		if werr == nil && last.Before(since) {
 			werr = os.RemoveAll(dir)
 		}
-		if !errors.Is(werr, fs.ErrNotExist) { // somebody else was faster
+		if !errors.Is(werr, fs.ErrNotExist) { // another process was faster
 			err = errors.Join(err, werr)
 		}
 	}

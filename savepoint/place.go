@@ -15,7 +15,7 @@ import (
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
-// Place is where the savepoints of one pipeline lie: below a folder, or below a prefix of a bucket.
+// Place is the location of one pipeline's savepoints: a directory, or a prefix in a bucket.
 type Place struct {
 	pipeline string
 	storage  storage
@@ -32,11 +32,11 @@ type storage interface {
 	names(ctx context.Context) ([]string, error)
 	// load reads savepoint.json; errNone if there is none.
 	load(ctx context.Context, name string) ([]byte, error)
-	// files lists what lies in a savepoint's store, by path, without checksums.
+	// files lists the files of a savepoint's store, sorted by path, without checksums.
 	files(ctx context.Context, info Info) ([]File, error)
 	open(ctx context.Context, info Info, path string) (io.ReadCloser, error)
 	remove(ctx context.Context, name string) error
-	// sweep removes parts of savepoints that nobody has written to since a time.
+	// sweep removes partial savepoints that have not been written to since the given time.
 	sweep(ctx context.Context, since time.Time) error
 	// local is the directory that holds a savepoint's store as it was put; empty if it lies elsewhere.
 	local(info Info) string
@@ -48,16 +48,16 @@ type storage interface {
 // errNone is storage's answer for a savepoint that isn't there.
 var errNone = errors.New("no such savepoint")
 
-// At is the place of a pipeline's savepoints below a folder.
+// At returns the location of a pipeline's savepoints under a directory.
 func At(root, pipeline string) Place { return Place{pipeline, folderOf(root, pipeline)} }
 
-// In is the place of a pipeline's savepoints in a bucket, below prefix.
+// In returns the location of a pipeline's savepoints in a bucket, under prefix.
 func In(b bucket.Bucket, prefix, pipeline string) Place {
 	return Place{pipeline, newObjects(b, prefix, pipeline)}
 }
 
-// Open finds the place that a folder's path, or a bucket's URL such as s3://name/prefix?region=eu-west-1, names. What lies behind a
-// bucket's name is its prefix. A bucket that isn't there, or refuses us, is an error.
+// Open returns the location named by a directory path or a bucket URL, such as s3://name/prefix?region=eu-west-1. The
+// URL's path is the prefix. It fails if the bucket does not exist or denies access.
 func Open(ctx context.Context, where, pipeline string) (Place, error) {
 	if !bucket.IsURL(where) {
 		return At(where, pipeline), outside(where)
@@ -69,7 +69,7 @@ func Open(ctx context.Context, where, pipeline string) (Place, error) {
 	return In(b, prefix, pipeline), nil
 }
 
-// outside refuses a folder in a store's directory: whatever happens to the store would happen to its savepoints.
+// outside rejects a directory inside a store's directory, where the savepoints would be lost with the store.
 func outside(folder string) error {
 	folder, err := filepath.Abs(folder)
 	if err != nil {
@@ -77,7 +77,7 @@ func outside(folder string) error {
 	}
 	for dir := folder; ; dir = filepath.Dir(dir) {
 		if pebblestate.Exists(dir) {
-			return refuse("open", "name a folder that lies elsewhere", "%s lies in a pipeline's data directory, %s", folder, dir)
+			return refuse("open", "choose a directory outside it", "%s is inside a pipeline's data directory, %s", folder, dir)
 		}
 		if filepath.Dir(dir) == dir {
 			return nil
@@ -85,10 +85,10 @@ func outside(folder string) error {
 	}
 }
 
-// Close gives up the connection to a bucket.
+// Close closes the connection to a bucket.
 func (p Place) Close() error { return p.storage.close() }
 
-// String names the place for people.
+// String returns the location for display.
 func (p Place) String() string { return p.storage.path("", "") }
 
 // free fails if there is a savepoint of that name.
@@ -106,7 +106,7 @@ func taken(name string) error {
 	return refuse("write", "choose another name (--name), or remove it first", "savepoint %s exists", name)
 }
 
-// List describes the savepoints of the place, the oldest first. What can't be read is an error beside the others.
+// List describes the savepoints, oldest first. Unreadable ones are reported as errors, and the rest are still returned.
 func (p Place) List(ctx context.Context) ([]Info, error) {
 	names, err := p.storage.names(ctx)
 	if err != nil {
@@ -132,7 +132,7 @@ func (p Place) List(ctx context.Context) ([]Info, error) {
 	return all, err
 }
 
-// Load reads what a savepoint says of itself.
+// Load reads a savepoint's metadata.
 func (p Place) Load(ctx context.Context, name string) (Info, error) {
 	if err := CheckName(name); err != nil {
 		return Info{}, err
@@ -170,12 +170,12 @@ func (p Place) missing(ctx context.Context, name string) error {
 
 func (p Place) ours(info Info, path string) error {
 	if info.Pipeline != p.pipeline {
-		return batch.NewError(batch.Permanent, batch.CodeStoreForeign, "savepoint", fmt.Errorf("%s is of pipeline %s, not of %s", path, info.Pipeline, p.pipeline), "name the right pipeline")
+		return batch.NewError(batch.Permanent, batch.CodeStoreForeign, "savepoint", fmt.Errorf("%s belongs to pipeline %s, not to %s", path, info.Pipeline, p.pipeline), "name the right pipeline")
 	}
 	return nil
 }
 
-// Remove deletes a savepoint. It stops being one before anything of it goes.
+// Remove deletes a savepoint. It invalidates the savepoint before it deletes any data.
 func (p Place) Remove(ctx context.Context, name string) error {
 	if err := CheckName(name); err != nil {
 		return err
@@ -187,9 +187,9 @@ func (p Place) Remove(ctx context.Context, name string) error {
 	return err
 }
 
-// LeftBehind is for how long nobody may have written to a part of a savepoint before it counts as left behind.
+// LeftBehind is how long a partial savepoint must go without writes to count as abandoned.
 const LeftBehind = 24 * time.Hour
 
-// Sweep removes what was left of savepoints whose making, or removal, was interrupted, if nobody has written to it since a time.
-// That should lie further back than any savepoint takes to be made.
+// Sweep removes the remains of interrupted creations and removals that have not been written to since the given time.
+// That time should be longer ago than any savepoint takes to create.
 func (p Place) Sweep(ctx context.Context, since time.Time) error { return p.storage.sweep(ctx, since) }

@@ -1,13 +1,13 @@
-// Package savepoint keeps copies of pipelines' stores. A savepoint is a whole store (states, positions and ledger) as of one
-// committed txid, with a checksum of each file: it is used only if every byte is as it was written, and one that was
-// interrupted while it was made isn't taken for one.
+// Package savepoint stores copies of pipelines' stores. A savepoint is a complete store (states, positions and ledger)
+// as of one committed txid, with a checksum for each file. It is used only if all checksums match, and an interrupted
+// copy is never mistaken for a savepoint.
 //
-// A Place holds savepoints, in a folder or in a bucket, at <place>/<pipeline>/<name>:
+// A Place holds savepoints in a directory or a bucket, at <place>/<pipeline>/<name>:
 //
-//	savepoint.json   what it is: see Info; it is written last
-//	store/           a data directory of the pipeline, at rest; in a bucket its name is longer
+//	savepoint.json   the metadata (see Info), written last
+//	store/           an offline data directory of the pipeline; in a bucket its name is longer
 //
-// So a savepoint can be copied from the one kind to the other as it is.
+// A savepoint can therefore be copied unchanged between a directory and a bucket.
 package savepoint
 
 import (
@@ -55,29 +55,29 @@ type Info struct {
 	Epoch     batch.Epoch               `json:"epoch"`
 	Chain     string                    `json:"chain"` // the ledger's digest as of Txid, hexadecimal
 	Created   time.Time                 `json:"created"`
-	Committed time.Time                 `json:"committed,omitzero"` // when Txid was
+	Committed time.Time                 `json:"committed,omitzero"` // the time of Txid
 	Plan      string                    `json:"plan,omitempty"`     // hash of the plan that ran Txid, hexadecimal
 	Build     string                    `json:"build,omitempty"`    // that ran Txid
 	Bytes     int64                     `json:"bytes"`
 	Positions []Position                `json:"positions,omitempty"` // the next offsets, in order of source, topic and partition
 	States    []pebblestate.StateDigest `json:"states"`
-	Store     string                    `json:"store,omitempty"` // the folder of the store's files; empty: store
+	Store     string                    `json:"store,omitempty"` // the directory of the store's files; empty: store
 	Files     []File                    `json:"files"`           // of the store, by path
 }
 
 // Reason says what a savepoint was made for.
 type Reason string
 
-// The reasons. A schedule removes only what a schedule has made.
+// The reasons for a savepoint. A schedule removes only scheduled savepoints.
 const (
-	ByHand         Reason = "" // savepoints that don't say are kept, too
+	ByHand         Reason = "" // savepoints without a reason are also kept
 	BySchedule     Reason = "schedule"
 	ForMigration   Reason = "migration"
 	schedulePrefix        = "schedule-"
 	migratePrefix         = "migration-"
 )
 
-// Position is how far one partition had come.
+// Position is the committed position of one partition.
 type Position struct {
 	Source    string `json:"source"`
 	Topic     string `json:"topic"`
@@ -87,12 +87,12 @@ type Position struct {
 
 // File is one file of a savepoint's store.
 type File struct {
-	Path   string `json:"path"` // below the store's folder, with slashes
+	Path   string `json:"path"` // relative to the store's directory, with slashes
 	Size   int64  `json:"size"`
 	SHA256 string `json:"sha256"`
 }
 
-// store is the folder of the store's files.
+// store returns the directory of the store's files.
 func (i *Info) store() string {
 	if i.Store == "" {
 		return storeName
@@ -105,7 +105,7 @@ var (
 	storePattern = regexp.MustCompile(`^(store(-[0-9a-f]{1,32})?)?$`)
 )
 
-// CheckName tells whether a savepoint may be called name.
+// CheckName checks that name is a valid savepoint name.
 func CheckName(name string) error {
 	if !namePattern.MatchString(name) || strings.HasSuffix(name, partial) {
 		return refuse("name", "name it with letters, digits, _, . and -, beginning with a letter or digit, at most 128", "savepoint name %q", name)
@@ -124,8 +124,8 @@ func damagedFile(path string, err error) error {
 // Checkpoint copies a store to dir, which doesn't exist.
 type Checkpoint func(ctx context.Context, dir string) error
 
-// Create makes a savepoint of the copy that checkpoint makes of a store: in a directory of its own in beside, which should lie
-// on the store's device, so that copying takes no time while batches wait. An empty name stands for one made of the txid.
+// Create makes a savepoint from the copy that checkpoint writes to a new directory in beside. beside should be on the
+// store's device, so that the copy is fast while batches wait. An empty name is derived from the txid.
 func (p Place) Create(ctx context.Context, name, beside string, now time.Time, checkpoint Checkpoint) (Info, error) {
 	if name == "" {
 		return p.create(ctx, ByHand, beside, now, checkpoint, func(info *Info) string { return fmt.Sprintf("txid-%012d", info.Txid) })
@@ -139,14 +139,14 @@ func (p Place) Create(ctx context.Context, name, beside string, now time.Time, c
 	return p.create(ctx, ByHand, beside, now, checkpoint, func(*Info) string { return name })
 }
 
-// Scheduled is Create for a savepoint that is made because its time has come, and that Expire removes.
+// Scheduled is like Create, but marks the savepoint as scheduled, so that Expire may remove it.
 func (p Place) Scheduled(ctx context.Context, beside string, now time.Time, checkpoint Checkpoint) (Info, error) {
 	return p.create(ctx, BySchedule, beside, now, checkpoint, timed(schedulePrefix))
 }
 
-// BeforeMigration makes the savepoint that a change of a store begins with, so that there is always a way back. db is the store
-// that is about to be changed; beside is a directory on its device, and the savepoint shares files with the store by hard links
-// if the place lies there too.
+// BeforeMigration creates the savepoint that lets a migration be undone. db is the store about to be changed, and
+// beside is a directory on its device. If the savepoint is on that device too, it shares the store's files by hard
+// links.
 func (p Place) BeforeMigration(ctx context.Context, db *pebblestate.DB, beside string, now time.Time) (Info, error) {
 	return p.create(ctx, ForMigration, beside, now, func(ctx context.Context, dir string) error {
 		_, err := db.Checkpoint(ctx, dir)
@@ -192,8 +192,8 @@ func (p Place) create(ctx context.Context, made Reason, beside string, now time.
 	return info, p.storage.put(ctx, info, copied)
 }
 
-// Expire removes the oldest of the savepoints that a schedule has made of the store with that identity, until keep are left, and
-// returns the names of those that went. One that can't be read or removed is an error beside that.
+// Expire removes the oldest scheduled savepoints of the store with that identity until keep remain, and returns their
+// names. It also returns an error if a savepoint cannot be read or removed.
 func (p Place) Expire(ctx context.Context, identity string, keep int) (gone []string, err error) {
 	all, err := p.List(ctx)
 	all = slices.DeleteFunc(all, func(i Info) bool { return i.Made != BySchedule || i.Identity != identity })
@@ -210,7 +210,8 @@ func (p Place) Expire(ctx context.Context, identity string, keep int) (gone []st
 // inspectCache bounds the memory for reading a store that is looked at once.
 const inspectCache = 8 << 20
 
-// inspect describes a store at rest, but for its files. known is called once txid and chain are: states take a while to read.
+// inspect describes an offline store, except for its files. It calls known as soon as it has the txid and chain,
+// because reading the states is slow.
 func (p Place) inspect(ctx context.Context, dir string, known func(*Info) error) (Info, error) {
 	info := Info{Format: FormatVersion, Pipeline: p.pipeline}
 	db, err := pebblestate.Open(ctx, pebblestate.Options{Dir: dir, Pipeline: p.pipeline, ReadOnly: true, CacheBytes: inspectCache})
@@ -249,7 +250,7 @@ func describe(ctx context.Context, db *pebblestate.DB, info *Info, known func(*I
 	return err
 }
 
-// Names of files that belong to whoever has the store open, not to the store.
+// Names of files that belong to the process that has the store open, not to the store.
 var transient = []string{"LOCK", "owner"}
 
 // sums lists the files of a store with their checksums.
@@ -311,13 +312,13 @@ func decode(b []byte) (Info, error) {
 	case CheckName(info.Name) != nil || info.Pipeline == "" || len(info.Files) == 0:
 		return info, errors.New("name, pipeline or files are missing")
 	case !storePattern.MatchString(info.Store):
-		return info, fmt.Errorf("the store lies in %q", info.Store)
+		return info, fmt.Errorf("invalid store directory %q", info.Store)
 	}
 	for i, f := range info.Files {
 		sum, err := hex.DecodeString(f.SHA256)
 		switch {
 		case !filepath.IsLocal(filepath.FromSlash(f.Path)) || strings.Contains(f.Path, `\`):
-			return info, fmt.Errorf("file %q lies elsewhere", f.Path)
+			return info, fmt.Errorf("invalid file path %q", f.Path)
 		case err != nil || len(sum) != sha256.Size || f.Size < 0:
 			return info, fmt.Errorf("file %s: no checksum", f.Path)
 		case i > 0 && info.Files[i-1].Path >= f.Path:
@@ -327,8 +328,8 @@ func decode(b []byte) (Info, error) {
 	return info, nil
 }
 
-// Verify reads every byte of a savepoint and compares: the files, and the states that they hold. One in a bucket is fetched into a
-// temporary directory for that.
+// Verify reads a whole savepoint and checks its files and the states in them. A savepoint in a bucket is downloaded to
+// a temporary directory first.
 func (p Place) Verify(ctx context.Context, name string) (Info, error) {
 	info, err := p.Load(ctx, name)
 	if err != nil {
@@ -384,7 +385,7 @@ func (p Place) same(ctx context.Context, info Info, dir, path string) error {
 	return damagedFile(path, err)
 }
 
-// filed compares which files lie in a savepoint's store with what info says.
+// filed compares the files in a savepoint's store with those that info lists.
 func (p Place) filed(ctx context.Context, info Info) error {
 	files, err := p.storage.files(ctx, info)
 	if err != nil {
@@ -436,13 +437,13 @@ func (p Place) sum(ctx context.Context, info Info, f File, w io.Writer) error {
 		return err
 	}
 	if got := hex.EncodeToString(h.Sum(nil)); n != f.Size || got != f.SHA256 {
-		return damagedFile(path, fmt.Errorf("%d bytes with sum %s, should be %d with %s", n, got, f.Size, f.SHA256))
+		return damagedFile(path, fmt.Errorf("%d bytes with checksum %s, should be %d with %s", n, got, f.Size, f.SHA256))
 	}
 	return nil
 }
 
-// fetch copies the store of a savepoint to a directory that doesn't exist. They are copies, not links: a savepoint must not share
-// a file that somebody opens for writing.
+// fetch copies a savepoint's store to a new directory. It does not use links, because a savepoint must not share a file
+// that is opened for writing.
 func (p Place) fetch(ctx context.Context, info Info, dir string) error {
 	if err := p.filed(ctx, info); err != nil {
 		return err
@@ -462,8 +463,8 @@ func (p Place) fetch(ctx context.Context, info Info, dir string) error {
 	})
 }
 
-// Restore copies the store of a savepoint to dir, which must not exist or be empty, and verifies what it has copied before it takes
-// that name.
+// Restore copies a savepoint's store to dir, which must be missing or empty. It verifies the copy before renaming it to
+// dir.
 func (p Place) Restore(ctx context.Context, name, dir string) (Info, error) {
 	info, err := p.Load(ctx, name)
 	if err != nil {

@@ -8,16 +8,16 @@ import (
 	"github.com/tridentd/tridentd/batch"
 )
 
-// Sender writes to a target that can't keep a sink's progress beside the output: a service that takes requests, say.
+// Sender writes to a destination that cannot store a sink's progress with the output, such as an HTTP service.
 type Sender interface {
-	// Send brings a batch's output to the target, all of it or an error. After an error it may be called again for the same output, and
-	// may go on behind what the target has confirmed.
+	// Send delivers all of a batch's output, or returns an error. After an error it may be called again with the same
+	// output, and may resume after what the destination has confirmed.
 	Send(ctx context.Context, out *Output) error
 	Close(ctx context.Context) error
 }
 
-// Repeating is the sink of a Sender. It is at least once: the store alone knows what was sent, so that a batch whose process dies after it was
-// sent and before the store has committed it is sent again, the same output under the same txid and chain.
+// Repeating is an at-least-once sink built on a Sender. Only the store records what was sent. If the process dies
+// between sending a batch and committing it, the batch is resent with the same output, txid and chain.
 type Repeating struct {
 	sender Sender
 
@@ -28,24 +28,24 @@ type Repeating struct {
 
 var _ Sink = (*Repeating)(nil)
 
-// AtLeastOnce returns the sink of a sender.
+// AtLeastOnce wraps a Sender in a sink.
 func AtLeastOnce(s Sender) *Repeating { return &Repeating{sender: s} }
 
-// Recall tells the sink what the store says that it was given. The engine calls it before it asks for the progress.
+// Recall sets the sink's progress to the one recorded in the store. The engine calls it before Progress.
 func (s *Repeating) Recall(p Progress) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.progress = p
 }
 
-// Progress implements Sink: it is what the sink was told, and what it has sent since.
+// Progress implements Sink. It returns the recalled progress, advanced by the batches sent since.
 func (s *Repeating) Progress(context.Context) (Progress, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.progress, nil
 }
 
-// Claim implements Sink. Nobody is kept from sending by it.
+// Claim implements Sink. It does not fence other processes.
 func (s *Repeating) Claim(_ context.Context, epoch batch.Epoch) (Progress, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

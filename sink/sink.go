@@ -1,10 +1,10 @@
-// Package sink defines what a pipeline's results leave it through: targets outside the local store that take the output of each
-// batch exactly once.
+// Package sink defines the interfaces through which a pipeline writes each batch's output to an external system exactly
+// once.
 //
-// A sink keeps its own progress (the last batch it holds, and a digest of all it was given) in the same atomic write as the output.
-// The engine makes a batch's ranges durable before it hands anything over, so that a batch that a crash has cut off comes again with
-// the same output; what the target already holds is then skipped, by its progress. So whatever happens between two instructions of
-// either side, the target holds the output of a batch whole and once, or not at all yet.
+// A sink stores its progress (the last txid, and a digest of all output so far) atomically with the output. The engine
+// makes a batch's ranges durable before it delivers anything, so a batch that a crash interrupts is retried with the
+// same output. The engine skips a batch that the progress shows as delivered. After a crash at any point, the
+// destination therefore holds either all of a batch's output once, or none of it yet.
 //
 // The engine is the only caller. It uses a sink from one goroutine at a time.
 package sink
@@ -20,15 +20,16 @@ import (
 	"github.com/tridentd/tridentd/batch"
 )
 
-// Progress is what a target says of a pipeline's sink. The zero value says that it has taken nothing.
+// Progress is a sink's position, as stored in its destination. The zero value means that nothing has been written.
 type Progress struct {
 	Txid  batch.Txid // the last batch whose output it holds
 	Epoch batch.Epoch
-	// Chain is the digest of that output and all before it. Two progresses of one txid that differ in it are of two histories.
+	// Chain is the digest of that output and all earlier output. Different chains for one txid mean different
+	// histories.
 	Chain uint64
 }
 
-// Text says what a target holds, for people.
+// Text describes the progress for display.
 func (p Progress) Text() string {
 	if p.Txid == 0 {
 		return "has been given nothing yet"
@@ -36,83 +37,85 @@ func (p Progress) Text() string {
 	return fmt.Sprintf("holds the output up to txid %d, of epoch %d", p.Txid, p.Epoch)
 }
 
-// Sink is a target of one pipeline's sink.
+// Sink writes the output of one of a pipeline's sinks to its destination.
 //
-// An error of any method is a *batch.Error that says whether another attempt may succeed; one that says nothing about itself is taken
-// for transient. After an error the engine calls Claim before it prepares anything again.
+// Methods should return a *batch.Error, which says whether a retry may succeed. Any other error is treated as
+// transient. After an error, the engine calls Claim before the next Prepare.
 type Sink interface {
-	// Progress reads what the target holds. It changes nothing, and may be called before Claim only.
+	// Progress reads the stored progress. It changes nothing, and may be called only before Claim.
 	Progress(ctx context.Context) (Progress, error)
-	// Claim takes the target over for the epoch: from its return on, whoever works under a lower one is refused, and what he, or
-	// this process before a failure, left unfinished has been settled. It returns what the target then holds. It fails
-	// with Deposed if the target was claimed for a higher epoch.
+	// Claim takes over the destination for the epoch, and returns its progress. When it returns, writers with a lower
+	// epoch are fenced, and any work that they or this process left unfinished is resolved. It fails with Deposed if a
+	// higher epoch has claimed the destination.
 	Claim(ctx context.Context, epoch batch.Epoch) (Progress, error)
-	// Prepare sends a batch's output. Nothing of it is visible to readers when it returns, and all that can fail for a reason that
-	// lasts (a record too large, a permission) has failed.
+	// Prepare sends a batch's output without making it visible to readers. Every permanent failure, such as an
+	// oversized record or a missing permission, must be reported here.
 	Prepare(ctx context.Context, out *Output) error
-	// Commit makes what was prepared visible, and the progress with it, in one atomic step. If it fails, the outcome is unknown until
-	// Claim has told.
+	// Commit atomically publishes the prepared output and the progress. If it fails, the next Claim determines the
+	// outcome.
 	Commit(ctx context.Context) error
 	// Abort drops what was prepared.
 	Abort(ctx context.Context) error
-	// Forget makes the target forget the progress, not the output: a pipeline starts over on purpose. It follows a Claim.
+	// Forget resets the progress but keeps the output. The engine calls it after Claim when a pipeline explicitly
+	// starts over.
 	Forget(ctx context.Context) error
-	// Close gives up what the sink holds. What was prepared and not committed never becomes visible. Its error is only logged, unless it
-	// wraps ErrUnfinished.
+	// Close releases the sink's resources. Uncommitted output never becomes visible. The error is only logged, unless
+	// it wraps ErrUnfinished.
 	Close(ctx context.Context) error
 }
 
-// ErrUnfinished says that a sink was closed with output that has committed, and that readers will see only after the next run.
+// ErrUnfinished reports that a sink was closed with committed output that only the next run will make visible.
 var ErrUnfinished = errors.New("output that has committed isn't visible yet; the next run completes it")
 
-// Transactions are those that the servers of a target hold for a pipeline's sinks.
+// Transactions lists and resolves the server-side transactions of a pipeline's sinks.
 type Transactions interface {
-	// List returns them by their ids, those of sinks that the pipeline no longer has among them.
+	// List returns the transactions ordered by ID, including those of removed sinks.
 	List(ctx context.Context) ([]Transaction, error)
-	// Settle ends an open one: what was prepared is dropped, what was being committed is committed to its end. A run that uses the id must
-	// claim it again. It returns when the servers have settled it.
+	// Settle aborts an open transaction, or completes it if its commit had begun, and waits until the servers are done.
+	// A run that uses the ID must claim it again.
 	Settle(ctx context.Context, id string) error
 	Close()
 }
 
-// Transaction is the last one of an id.
+// Transaction describes the latest transaction of an ID.
 type Transaction struct {
 	ID, Sink string
-	State    string // in the servers' words
+	State    string // as the servers report it
 	Open     bool   // readers wait for its end
 	Since    time.Time
-	Timeout  time.Duration // after what the servers abort it by themselves
+	Timeout  time.Duration // after which the servers abort it
 	Producer int64
 	Epoch    int16
-	// Partitions have output of it, or no mark of its end yet.
+	// Partitions lists the partitions that have output of the transaction, or lack its end marker.
 	Partitions []batch.Partition
 }
 
-// Deposed is the error of a claim under an epoch, or of anything else, when the place was claimed under a higher one: "topic t".
+// Deposed returns the error for an operation that is fenced because a higher epoch has claimed the destination. The
+// destination is named as in "topic t".
 func Deposed(place string, held, own batch.Epoch) error {
 	return batch.NewError(batch.Permanent, batch.CodeDeposed, "claim",
 		fmt.Errorf("the %s was claimed by a run with epoch %d, this one has epoch %d", place, held, own),
 		"another process has taken the pipeline over: leave this one stopped, and run one process from one data directory")
 }
 
-// Output is what one batch has for one sink. It must not be changed, and may be used until Commit or Abort returns.
+// Output is one batch's output for one sink. It is read-only, and valid until Commit or Abort returns.
 type Output struct {
 	Txid  batch.Txid
 	Epoch batch.Epoch
-	Chain uint64 // the progress that the target holds with it
+	Chain uint64 // the progress to store with it
 	Time  time.Time
 	Parts []Part // by source partition, then by later stages and their shards
 	Count int64
 }
 
-// Part is the output that one task of a batch has, in the order in which it was made.
+// Part is the output of one task of a batch, in the order it was produced.
 type Part struct {
 	// Partition is the source partition, or a stage's name and shard.
 	Partition batch.Partition
 	Records   []Record
 }
 
-// All iterates over the records with the partition that each is of.
+// All iterates over the records and their partitions.
 func (o *Output) All() iter.Seq2[batch.Partition, *Record] {
 	return func(yield func(batch.Partition, *Record) bool) {
 		for i := range o.Parts {
@@ -128,15 +131,15 @@ func (o *Output) All() iter.Seq2[batch.Partition, *Record] {
 
 // Record is one record of output.
 type Record struct {
-	Offset    int64  // of the source's record that it was made from, or the number of the row in its stage
-	Topic     string // where the target has several places; empty: the sink's own
-	Timestamp int64  // milliseconds since 1970; NoTimestamp: the batch's clock
+	Offset    int64  // of the source record, or the number of the row in its stage
+	Topic     string // if the destination has several; empty: the sink's default
+	Timestamp int64  // milliseconds since 1970; NoTimestamp: the batch timestamp
 	Key       []byte // nil: none
 	Value     []byte // nil: null
 	Headers   []batch.Header
 }
 
-// NoTimestamp stands for the batch's clock.
+// NoTimestamp selects the batch timestamp.
 const NoTimestamp int64 = -1 << 63
 
 // Buffer collects the output of one task.
@@ -161,7 +164,7 @@ func (b *Buffer) Add(r Record) {
 	b.Records = append(b.Records, r)
 }
 
-// The least and the usual largest size of a piece of memory that values are copied to, in bytes.
+// The minimum and the usual maximum size, in bytes, of a chunk that values are copied to.
 const (
 	minArena = 4 << 10
 	maxArena = 256 << 10

@@ -5,28 +5,28 @@ import (
 	"iter"
 )
 
-// Table is a target that holds the rows of one state, one for each key. It is given a batch's changes as Output: a record's Value is a row,
-// a JSON object with all its columns, which replaces the one with its key; without a Value the row goes whose key columns Key has, as
-// such an object, too. No two records of a batch have one key.
+// Table is a sink that holds one state's rows, one per key. It receives a batch's changes as Output. A record's Value
+// is a JSON object with all columns, and replaces the row with its key. A record without a Value deletes the row
+// identified by Key, a JSON object of the key columns. A batch has at most one record per key.
 //
-// The state itself is in the pipeline's own store, which answers all of the pipeline's reads: a Table is written, and never read but by
-// other programs.
+// The pipeline reads the state only from its local store. It writes a Table for other programs to read.
 type Table interface {
 	Sink
-	// Empty tells whether it holds no rows that Refill could overwrite: none at all, or none but those of a Refill that was cut off.
+	// Empty reports whether the table has no rows that Refill could overwrite. Rows of an interrupted Refill do not
+	// count.
 	Empty(ctx context.Context) (bool, error)
-	// Refill makes the rows those of r, and the progress r's. It follows a Claim. If it is cut off, the table holds what it held, or the next
-	// claim finds no progress, and the table Empty.
+	// Refill replaces the rows and the progress with those of r. It is called after Claim. If it is interrupted, either
+	// the table is unchanged, or the next claim finds no progress and Empty reports true.
 	Refill(ctx context.Context, r Refill) error
 }
 
-// Refill is the whole of a state.
+// Refill is the complete content of a state.
 type Refill struct {
 	Progress Progress
 	// Rows are in the order of their keys.
 	Rows iter.Seq2[*Record, error]
-	// Keep says which of the rows that the table has, and Rows hasn't, stay: those of windows that began before this time, in nanoseconds since
-	// 1970, of a whole second; NoTimestamp: none. The window's start is the column window_start.
+	// Keep preserves existing rows that Rows lacks if their window_start column is before this time. It is a whole
+	// second, in nanoseconds since 1970. NoTimestamp preserves none.
 	Keep int64
 	// Refused, if set, is called with the key of each row that the table does not accept. The table then has no row with
 	// that key. If it is nil, such a row fails the refill.

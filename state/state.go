@@ -1,9 +1,9 @@
-// Package state defines what a pipeline keeps: schemas that describe a state to anyone who reads it, and the
-// write sets by which a batch changes it.
+// Package state defines the schemas that describe a pipeline's states, and the write sets by which a batch changes
+// them.
 //
-// A state is a map from encoded keys to encoded values. Its key space is cut into shards by a hash of the key;
-// within a shard, writes are ordered by key. Both encodings are defined in internal/value (keys, order
-// preserving) and package agg (values, self-describing).
+// A state maps encoded keys to encoded values. Keys are assigned to shards by hash, and writes within a shard are
+// ordered by key. internal/value defines the order-preserving key encoding, and package agg the self-describing value
+// encoding.
 package state
 
 import (
@@ -24,20 +24,20 @@ type Column struct {
 	Agg string `json:"agg,omitempty"`
 }
 
-// Window describes the windows of a windowed state; their start leads the key, as an order-preserving timestamp. Where windows
-// overlap (Slide), their end comes next.
+// Window describes the windows of a windowed state. Each key begins with the window's start, as an order-preserving
+// timestamp. If windows overlap (Slide), the window's end follows.
 type Window struct {
 	Size      int64 `json:"size"`            // nanoseconds
 	Offset    int64 `json:"offset"`          // nanoseconds from the epoch
 	Retention int64 `json:"retention"`       // nanoseconds of batch time after the window closed
 	Slide     int64 `json:"slide,omitempty"` // nanoseconds from one start to the next; 0: Size
-	// Zone is the time zone whose clocks show the windows' borders, as Europe/Berlin; empty for UTC.
+	// Zone is the time zone of the window boundaries, such as Europe/Berlin; empty for UTC.
 	Zone string `json:"zone,omitempty"`
-	// ByBatch tells of windows that go by the time of batches, not of events.
+	// ByBatch reports that the windows use batch timestamps (processing time) instead of event time.
 	ByBatch bool `json:"by_batch,omitempty"`
 }
 
-// Layout returns where the windows lie. The zone must be known.
+// Layout returns the layout of the window boundaries. Zone must be a known time zone.
 func (w *Window) Layout() window.Layout {
 	l := window.Layout{Size: w.Size, Slide: w.Slide, Offset: w.Offset}
 	if w.Zone != "" {
@@ -49,8 +49,8 @@ func (w *Window) Layout() window.Layout {
 	return l
 }
 
-// End is where the window with the given start ends, both in nanoseconds since 1970; the greatest int64 where that is later than
-// one can tell.
+// End returns the end of the window with the given start, both in nanoseconds since 1970. It returns math.MaxInt64 on
+// overflow.
 func (w *Window) End(start int64) int64 {
 	if w.Zone != "" {
 		l := w.Layout()
@@ -62,7 +62,7 @@ func (w *Window) End(start int64) int64 {
 	return start + w.Size
 }
 
-// Columns are those that lead the keys.
+// Columns returns the window columns that begin each key.
 func (w *Window) Columns() []Column {
 	cols := []Column{{Name: "window_start", Type: "timestamp"}}
 	if w.Slide != 0 {
@@ -74,8 +74,8 @@ func (w *Window) Columns() []Column {
 // Schema describes one state. It is stored with the state, so that a query needs neither program nor file.
 type Schema struct {
 	Name string `json:"name"`
-	// Kind is "aggregate" (values are agg cells), "rows" (values are encoded rows of Values' columns), or "opaque"
-	// (an encoding of its owner's: Values, if there are any, say in which order what is in it).
+	// Kind is "aggregate" (values are agg cells), "rows" (values are encoded rows of the columns in Values), or
+	// "opaque" (the owner's own encoding; Values, if set, lists its content in order).
 	Kind   string   `json:"kind"`
 	Key    []Column `json:"key"`
 	Values []Column `json:"values"`
@@ -98,15 +98,15 @@ type Write struct {
 	Value []byte
 }
 
-// WriteSet is what one batch does to one state: for each shard the writes in key order, each key at most once.
-// It is immutable once it is handed over.
+// WriteSet is one batch's changes to one state. Each shard's writes are in key order, with each key at most once. It
+// must not be modified after it is passed on.
 type WriteSet struct {
 	State string
 	// Shards[i] are the writes of shard i; its length is the pipeline's number of shards.
 	Shards [][]Write
 	// DropWindows removes all rows of windows (encoded starts), before Shards is applied.
 	DropWindows [][]byte
-	// Digest is over the logical change.
+	// Digest is the digest of the logical change.
 	Digest uint64
 	Writes int64
 }
@@ -117,8 +117,8 @@ type Reader interface {
 	Get(ctx context.Context, key []byte) (value []byte, ok bool, err error)
 }
 
-// ShardOf tells which shard a key belongs to. It is part of the storage format: xxhash64 with seed 0, modulo the
-// number of shards.
+// ShardOf returns the shard of a key. It is part of the storage format: xxhash64 with seed 0, modulo the number of
+// shards.
 func ShardOf(key []byte, shards int) int {
 	return int(xxhash.Sum64(key) % uint64(shards))
 }

@@ -1,5 +1,5 @@
-// Package redisdb connects to a Redis server, or to the cluster that it is a node of, and says of each failure whether another attempt
-// may succeed. All keys of one call must lie in one slot: give them a hash tag. No error holds a password.
+// Package redisdb connects to a Redis server or cluster, and classifies each failure as transient or permanent. All
+// keys of one call must be in one slot, so give them a hash tag. No error contains a password.
 package redisdb
 
 import (
@@ -33,8 +33,8 @@ type DB struct {
 	client  redis.UniversalClient // nil until the first call
 }
 
-// Open returns the database at a URL (redis://user:password@host:port/0, with TLS rediss://…). It contacts nobody. The password is the content of
-// passwordFile, which is read for each connection, so that it may change; where that is empty, the URL's.
+// Open returns the database at a URL (redis://user:password@host:port/0, or rediss://… for TLS). It does not connect.
+// The password comes from passwordFile, which is reread for each connection, or from the URL if passwordFile is empty.
 func Open(url, passwordFile string) (*DB, error) {
 	url, err := secret.EscapeUserinfo(url)
 	if err != nil {
@@ -43,7 +43,7 @@ func Open(url, passwordFile string) (*DB, error) {
 	u, err := redis.ParseURL(url)
 	if err != nil || u.Network != "tcp" || u.DB < 0 || strings.Contains(url, "?") {
 		// The cause quotes parts of the URL.
-		return nil, configError("write it as redis://user:password@host:port/0, or rediss:// for TLS", "url: it can't be read")
+		return nil, configError("write it as redis://user:password@host:port/0, or rediss:// for TLS", "url: cannot be parsed")
 	}
 	if u.Password != "" && passwordFile != "" {
 		return nil, configError("keep one of them", "password_file: the URL has a password, too")
@@ -63,7 +63,7 @@ func Open(url, passwordFile string) (*DB, error) {
 	}
 	return &DB{Place: u.Addr + "/" + strconv.Itoa(u.DB), options: redis.UniversalOptions{
 		Addrs: []string{u.Addr}, DB: u.DB, TLSConfig: u.TLSConfig, CredentialsProviderContext: credentials, Protocol: 2, DisableIdentity: true,
-		// The caller bounds each call, and decides what is tried again.
+		// The caller sets each call's deadline and decides what to retry.
 		DialTimeout: connectTimeout, ReadTimeout: -1, WriteTimeout: -1, ContextTimeoutEnabled: true, MaxRetries: -1, DialerRetries: 1,
 	}}, nil
 }
@@ -83,7 +83,7 @@ type Command []string
 func (db *DB) Do(ctx context.Context, commands ...Command) ([]Reply, error) {
 	replies, err := db.try(ctx, commands)
 	if redis.HasErrorPrefix(err, "MOVED ") && !db.options.IsClusterMode {
-		// All keys lie in one slot, so that this node has carried out none of the commands.
+		// All keys are in one slot, so this node has run none of the commands.
 		db.Close()
 		db.options.IsClusterMode = true
 		return db.try(ctx, commands)
@@ -135,7 +135,7 @@ func (db *DB) Failure(op string, err error) *batch.Error {
 	if e, ok := errors.AsType[*batch.Error](err); ok {
 		return e
 	}
-	kind, code, remedy := batch.Transient, batch.CodeUnavailable, "see the server's log if it lasts"
+	kind, code, remedy := batch.Transient, batch.CodeUnavailable, "if this persists, check the server's log"
 	var word, rest string
 	if refusal, ok := errors.AsType[redis.Error](err); ok {
 		word, rest, _ = strings.Cut(refusal.Error(), " ")
@@ -153,14 +153,14 @@ func (db *DB) Failure(op string, err error) *batch.Error {
 	case "OOM":
 		code, remedy = batch.CodeStoreFull, "raise the server's maxmemory"
 	case "MISCONF":
-		code, remedy = batch.CodeStoreFull, "look why the server can't write to its disk"
+		code, remedy = batch.CodeStoreFull, "find out why the server cannot write to its disk"
 	case "READONLY":
-		remedy = "connect to the primary server: this one takes no writes"
+		remedy = "connect to the primary server: this one is read-only"
 	case "WRONGTYPE":
-		kind, code, remedy = batch.Permanent, batch.CodeConfiguration, "name another key: this one holds something else"
+		kind, code, remedy = batch.Permanent, batch.CodeConfiguration, "use another key: this one holds a different type"
 	case "ERR": // also what passes, such as too many clients
 		if strings.HasPrefix(rest, "unknown command") || strings.HasPrefix(rest, "DB index") || strings.HasPrefix(rest, "SELECT") {
-			kind, code, remedy = batch.Permanent, batch.CodeConfiguration, "name a database that the server has, of Redis 6 or later with scripts"
+			kind, code, remedy = batch.Permanent, batch.CodeConfiguration, "use an existing database number, on Redis 6 or later with scripting enabled"
 		}
 	}
 	return batch.NewError(kind, code, op, fmt.Errorf("%s: %w", op, err), remedy)

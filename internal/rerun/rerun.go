@@ -1,8 +1,7 @@
-// Package rerun runs the same batches again and again, each time in other circumstances, and compares what they leave, byte for
-// byte: on other numbers of procs, with other numbers of batches in flight, and after a crash at any point at which the store
-// asked for a sync.
+// Package rerun runs the same batches repeatedly under different conditions, and compares the results byte for byte. It
+// varies the number of procs and of batches in flight, and simulates a crash at any sync of the store.
 //
-// What differs is told as a difference, never as an error: an error says that the batches couldn't be run.
+// A mismatch is reported as a difference. An error means that the batches could not be run.
 package rerun
 
 import (
@@ -25,7 +24,7 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Clock is what is told as the time where a time only informs.
+// Clock is the time reported wherever a time is only informational.
 var Clock = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // Input is what batches are made of: the records of each source, by its id, and for each txid from 1 on the ranges, the clock
@@ -42,9 +41,10 @@ type Circumstances struct {
 	Check bool
 	// Wire passes the output of every task through its wire format, as between two machines.
 	Wire bool
-	// OnCommit is told each batch once it has committed. May be nil.
+	// OnCommit is called with each batch once it has committed. May be nil.
 	OnCommit func(*txstate.Entry)
-	// OnOutput is told what each batch has for a sink, before OnCommit; it must not keep what it is told. May be nil.
+	// OnOutput is called with each batch's output for a sink, before OnCommit. It must not retain the output. May be
+	// nil.
 	OnOutput func(name string, out *sink.Output)
 	// Open, if not nil, brings other emitters than those over Input.Sources; they must serve the same records.
 	Open func(id string) (emitter.Emitter, error)
@@ -113,7 +113,7 @@ func OpenMemory(ctx context.Context, pl *plan.Plan) (*pebblestate.DB, error) {
 	return OpenStore(ctx, pl, vfs.NewMem())
 }
 
-// Build makes the pipeline anew, so that what its functions keep for themselves begins anew, too.
+// Build creates a new pipeline, so that any state held by its functions is reset.
 type Build func() (*plan.Plan, error)
 
 // Options bound what Verify tries.

@@ -105,7 +105,7 @@ func (s *Script) add(step *Step) error {
 	n := len(s.in.Batches)
 	switch {
 	case !step.Clock.IsZero() && step.Clock.Before(s.clock):
-		return fmt.Errorf("its clock %s lies before %s, where that of the batches before stands", rfc(step.Clock), rfc(s.clock))
+		return fmt.Errorf("its timestamp %s is before %s, the timestamp of the previous batch", rfc(step.Clock), rfc(s.clock))
 	case !step.Clock.IsZero():
 		s.clock = step.Clock.UTC().Truncate(time.Millisecond)
 	case n > 0:
@@ -191,11 +191,11 @@ func (s *Script) advance(to time.Time) error {
 	n := len(s.in.Batches)
 	switch {
 	case len(s.timed) == 0:
-		return fmt.Errorf("event time comes to %s, but no source of the pipeline has any", rfc(to))
+		return fmt.Errorf("cannot advance event time to %s: no source of the pipeline has event time", rfc(to))
 	case n == 0:
-		return fmt.Errorf("event time comes to %s before the first batch; begin with a batch, if need be an empty one", rfc(to))
+		return fmt.Errorf("cannot advance event time to %s before the first batch; begin with a batch, which may be empty", rfc(to))
 	case to.Before(s.mark):
-		return fmt.Errorf("event time comes to %s, but it has come to %s before", rfc(to), rfc(s.mark))
+		return fmt.Errorf("cannot advance event time to %s: it has already reached %s", rfc(to), rfc(s.mark))
 	}
 	s.mark = to
 	e := &s.in.Batches[n-1]

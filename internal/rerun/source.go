@@ -104,7 +104,7 @@ const chunkSize = 100
 func (m *memory) Read(_ context.Context, r batch.Range, yield func(*batch.Chunk) error) error {
 	part := m.s.Parts[r.Partition]
 	if part == nil || r.Start < part.Start.Next {
-		return batch.NewError(batch.Permanent, batch.CodeUnreplayable, "read", fmt.Errorf("no records [%d,%d)", r.Start, r.End), "record the input anew").At(r.Partition, r.Start)
+		return batch.NewError(batch.Permanent, batch.CodeUnreplayable, "read", fmt.Errorf("no records [%d,%d)", r.Start, r.End), "record the input again").At(r.Partition, r.Start)
 	}
 	recs := part.from(r.Start)
 	recs = recs[:sort.Search(len(recs), func(i int) bool { return recs[i].Offset >= r.End })]
@@ -150,7 +150,7 @@ func Clone(recs []batch.Record) []batch.Record {
 	return all
 }
 
-// scribble spoils records that nobody may look at any more.
+// scribble overwrites records that must no longer be read.
 func scribble(recs []batch.Record) {
 	for i := range recs {
 		for _, b := range [][]byte{recs[i].Key, recs[i].Value} {

@@ -23,9 +23,9 @@ import (
 // connectTimeout bounds the making of a connection, unless the URL says otherwise.
 const connectTimeout = 10 * time.Second
 
-// OpenPostgres returns the database at a URL (postgres://user:password@host:port/database?sslmode=…) or a string of settings
-// (host=… user=…). It contacts nobody. The password is the content of passwordFile, which is read for each connection, so that it may
-// change; where that is empty, the URL's, else it comes from PGPASSWORD or ~/.pgpass.
+// OpenPostgres returns the database at a URL (postgres://user:password@host:port/database?sslmode=…) or a connection
+// string (host=… user=…). It does not connect. The password comes from passwordFile, which is reread for each
+// connection. If passwordFile is empty, it comes from the URL, PGPASSWORD or ~/.pgpass.
 func OpenPostgres(url, passwordFile string) (*DB, error) {
 	cfg, err := ParsePostgres(url, passwordFile)
 	if err != nil {
@@ -61,7 +61,7 @@ func ParsePostgres(url, passwordFile string) (*pgx.ConnConfig, error) {
 	cfg, err := pgx.ParseConfig(url)
 	if err != nil {
 		// The cause quotes parts of the URL.
-		return nil, configError("write it as postgres://user:password@host:port/database?sslmode=verify-full", "url: it can't be read")
+		return nil, configError("write it as postgres://user:password@host:port/database?sslmode=verify-full", "url: cannot be parsed")
 	}
 	if passwordFile != "" && hasPassword(url) {
 		return nil, configError("keep one of them", "password_file: the URL has a password, too")
@@ -175,13 +175,13 @@ func explainPostgres(pe *pgconn.PgError) (kind batch.Kind, code batch.Code, reme
 	case "53300":
 		return transient, batch.CodeUnavailable, "raise the server's max_connections, or close connections"
 	case "55P03", "57014":
-		return transient, batch.CodeTimeout, "see who holds the lock (pg_stat_activity, pg_locks), and end it"
+		return transient, batch.CodeTimeout, "find the session that holds the lock (pg_stat_activity, pg_locks), and terminate it"
 	case "55000", "25006":
-		return transient, batch.CodeUnavailable, "connect to the primary server: this one takes no writes"
+		return transient, batch.CodeUnavailable, "connect to the primary server: this one is read-only"
 	}
 	switch class {
 	case "08", "40", "53", "57", "25", "58":
-		return transient, batch.CodeUnavailable, "see the server's log if it lasts"
+		return transient, batch.CodeUnavailable, "if this persists, check the server's log"
 	case "28":
 		return transient, batch.CodeUnauthorized, "check the user and the password, and the server's pg_hba.conf"
 	case "21", "22", "23", "44":
@@ -196,7 +196,7 @@ func explainPostgres(pe *pgconn.PgError) (kind batch.Kind, code batch.Code, reme
 	if pe.Code == "XX001" || pe.Code == "XX002" {
 		return permanent, batch.CodeStoreDamaged, "restore the database from a backup"
 	}
-	return transient, batch.CodeUnavailable, "see the server's log if it lasts"
+	return transient, batch.CodeUnavailable, "if this persists, check the server's log"
 }
 
 // noAnswer is a failure that the database didn't name.

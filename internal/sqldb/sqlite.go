@@ -95,17 +95,17 @@ func (SQLite) Failure(op string, err error) *batch.Error {
 	}
 	se, ok := errors.AsType[*sqlite.Error](err)
 	if !ok {
-		return noAnswer(op, err, "see to the database's file")
+		return noAnswer(op, err, "check the database file")
 	}
-	kind, code, remedy := batch.Transient, batch.CodeUnavailable, "see to the database's file and its disk"
+	kind, code, remedy := batch.Transient, batch.CodeUnavailable, "check the database file and its disk"
 	const primary = 0xff // the rest of a result code says more of the same
 	switch se.Code() & primary {
 	case lib.SQLITE_BUSY, lib.SQLITE_LOCKED:
-		code, remedy = batch.CodeStoreInUse, "end the process that holds the database's lock"
+		code, remedy = batch.CodeStoreInUse, "stop the process that holds the database's lock"
 	case lib.SQLITE_FULL:
 		code, remedy = batch.CodeStoreFull, "make room on the disk of the database's file"
 	case lib.SQLITE_READONLY, lib.SQLITE_CANTOPEN, lib.SQLITE_PERM, lib.SQLITE_AUTH:
-		code, remedy = batch.CodeUnauthorized, "let this user write the database's file and its folder"
+		code, remedy = batch.CodeUnauthorized, "give this user write access to the database file and its directory"
 	case lib.SQLITE_CORRUPT, lib.SQLITE_NOTADB:
 		kind, code, remedy = batch.Permanent, batch.CodeStoreDamaged, "restore the database from a backup, or name another file"
 	case lib.SQLITE_CONSTRAINT, lib.SQLITE_MISMATCH:

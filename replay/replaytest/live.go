@@ -22,12 +22,12 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Live is what the pipeline's sources hold now, from where they start by their own settings: it is read once into memory, in
-// batches of the pipeline's own size, and once more for one of the comparisons.
+// Live is the current content of the pipeline's sources, from their configured start positions. It is read into memory
+// once, in batches of the pipeline's size, and reread for one of the comparisons.
 type Live struct {
-	// Records is about how many are taken, in all; a batch that has begun is finished. Default: 100,000.
+	// Records is the approximate total to read; the last batch is read completely. Default: 100,000.
 	Records int64
-	// BatchRecords bounds what a batch takes of a partition, if the pipeline doesn't say. Default: 1,000.
+	// BatchRecords limits a batch's records per partition, unless the pipeline sets a limit. Default: 1,000.
 	BatchRecords int64
 	// Timeout bounds the reading. Default: a minute.
 	Timeout time.Duration
@@ -56,7 +56,7 @@ func (l Live) withDefaults() Live {
 	return l
 }
 
-// Record keeps in dir what Live takes of the sources, for Recorded. What lies there of an earlier recording is replaced.
+// Record saves in dir the records that Live reads, for use with Recorded. It replaces an earlier recording.
 func Record(t testing.TB, build func() *engine.Pipeline, dir string, l Live) {
 	t.Helper()
 	pl, err := build().Plan()
@@ -202,7 +202,7 @@ func plans(ctx context.Context, x *exec.Executor, b *batch.Batch) error {
 	}
 }
 
-// retry calls f until it succeeds or fails for good.
+// retry calls f until it succeeds or fails permanently.
 func retry(ctx context.Context, f func() error) error {
 	for {
 		err := f()

@@ -24,16 +24,17 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Recorded is a directory with records, made by Record or by hand. For each source it holds SOURCE.jsonl, a JSON object a line:
+// Recorded is a directory of records, written by Record or by hand. For each source it holds SOURCE.jsonl, with one
+// JSON object per line:
 //
 //	{"topic":"lines","partition":0,"offset":7,"timestamp":1767225600000,"key":"k","value":"a b","headers":[{"key":"h","value":"x"}]}
 //
-// Offsets rise within a partition. A key, value or header that is null or missing is Kafka's null; {"base64":"…"} stands for bytes
-// that are no text. timestamp is in milliseconds since 1970, and may be missing. Before the first record of a CSV source stands
-// {"fields":["a","b"]}, the columns.
+// Offsets increase within a partition. A null or missing key, value or header is Kafka's null, and {"base64":"…"} holds
+// binary data. The optional timestamp is in milliseconds since 1970. A CSV source lists its columns before the first
+// record, as {"fields":["a","b"]}.
 //
-// batches.jsonl, if it is there, says which records each batch took, its clock and its seed. Without it batches take 100 records of each
-// partition, and the clock begins in 2026 and moves on by a second from batch to batch.
+// The optional batches.jsonl holds each batch's ranges, timestamp and seed. Without it, a batch reads 100 records per
+// partition, and batch timestamps begin in 2026 and advance by one second.
 type Recorded string
 
 const (
@@ -236,7 +237,7 @@ func read(dir string, sources []string) (*rerun.Input, error) {
 }
 
 func configuration(err error) error {
-	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "read a recording", err, "make it anew with replaytest.Record, or mend the file")
+	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "read a recording", err, "record it again with replaytest.Record, or fix the file")
 }
 
 // eachLine decodes the lines of a file, and completes what each has to say of one with its place.
@@ -287,9 +288,9 @@ func parseRecords(id, path string, b []byte) (*rerun.Source, error) {
 		part := s.Part(p)
 		switch {
 		case l.Partition < 0 || l.Offset < 0 || l.Offset > maxOffset:
-			return fmt.Errorf("partition %d, offset %d: neither is below 0 or too large", l.Partition, l.Offset)
+			return fmt.Errorf("partition %d, offset %d: one of them is negative or too large", l.Partition, l.Offset)
 		case known && l.Offset < part.End():
-			return fmt.Errorf("offset %d of %s comes behind offset %d", l.Offset, p, part.End()-1)
+			return fmt.Errorf("offset %d of %s comes after offset %d", l.Offset, p, part.End()-1)
 		case !known:
 			part.Start.Next = l.Offset
 		}
@@ -306,7 +307,7 @@ func parseRecords(id, path string, b []byte) (*rerun.Source, error) {
 // maxOffset leaves room for an end behind it.
 const maxOffset = 1<<62 - 1
 
-// parseBatches reads batches, each of which goes on where the one before ended.
+// parseBatches reads batches, each of which must start where the previous one ended.
 func parseBatches(in *rerun.Input, path string, b []byte) error {
 	next := map[batch.Partition]int64{}
 	known := func(l *rangeLine) (*rerun.Source, error) {
@@ -337,7 +338,7 @@ func parseBatches(in *rerun.Input, path string, b []byte) error {
 			}
 			part := s.Part(j.partition())
 			if len(part.Records) > 0 && part.Records[0].Offset < j.Start {
-				return fmt.Errorf("%s joins at %d, behind its first record", j.partition(), j.Start)
+				return fmt.Errorf("%s joins at %d, after its first record", j.partition(), j.Start)
 			}
 			part.Start.Next = j.Start
 			next[j.partition()] = j.Start
@@ -347,7 +348,7 @@ func parseBatches(in *rerun.Input, path string, b []byte) error {
 			r := &l.Ranges[i]
 			p := r.partition()
 			if start, ok := next[p]; !ok || start != r.Start || r.End <= r.Start || r.End > maxOffset {
-				return fmt.Errorf("%s [%d,%d) doesn't go on where the batch before ended", p, r.Start, r.End)
+				return fmt.Errorf("%s [%d,%d) doesn't start where the previous batch ended", p, r.Start, r.End)
 			}
 			next[p] = r.End
 			e.Ranges = append(e.Ranges, txstate.RangeEntry{Range: batch.Range{Partition: p, Start: r.Start, End: r.End, LeaderEpoch: batch.NoEpoch}})
@@ -378,7 +379,7 @@ func rising(lines []rangeLine) bool {
 	return true
 }
 
-// cut makes batches of the records where nobody has said which they are.
+// cut splits the records into batches when the recording defines none.
 func cut(in *rerun.Input) {
 	var parts []*rerun.Part
 	for _, s := range in.Sources {

@@ -1,17 +1,16 @@
-// Package replaytest asserts, in a pipeline's own tests, that its results follow from its input alone: the same records in the same
-// batches give the same bytes, computed twice, on any number of procs, with any number of batches in flight, and whatever
-// crash lies between.
+// Package replaytest lets a pipeline's tests assert that it is deterministic. The same records in the same batches must
+// produce the same bytes on a second run, with any number of procs and batches in flight, and after any crash.
 //
 //	func TestReplay(t *testing.T) {
 //		replaytest.Verify(t, build, replaytest.Live{Records: 100_000}) // what the pipeline's topics hold
 //	}
 //
-// The input is a bounded part of the pipeline's own sources ([Live]), a recording of it that lies beside the test ([Recorded]),
-// or the ledger of a store that has run ([Ledger]). Nothing is written to any server: no offset is committed, no lock taken,
+// The input is a bounded part of the pipeline's sources ([Live]), a recording stored with the test ([Recorded]), or the
+// ledger of an existing store ([Ledger]). Nothing is written to any server: no offset is committed, no lock is taken,
 // and the states are built in memory.
 //
-// A difference fails the test, with txid, state, key and both values, and where that can be told with the record and the step
-// in which it arises. Package enginetest does the same for records that stand in the test.
+// A difference fails the test. The failure names the txid, state, key and both values and, if known, the record and
+// step that caused it. Package enginetest does the same for records written in the test.
 package replaytest
 
 import (
@@ -35,8 +34,8 @@ type Input interface {
 	verify(ctx context.Context, build func() *engine.Pipeline) (differences []string, err error)
 }
 
-// Verify asserts that a pipeline's results follow from its input. build is called for each run, so that what a function keeps
-// for itself shows too. It sets GOMAXPROCS: not for parallel tests.
+// Verify asserts that a pipeline's results depend only on its input. It calls build for each run, which also exposes
+// state that a function holds privately. It sets GOMAXPROCS, so do not use it in parallel tests.
 func Verify(t testing.TB, build func() *engine.Pipeline, in Input) {
 	t.Helper()
 	differences, err := in.verify(t.Context(), build)
@@ -48,16 +47,15 @@ func Verify(t testing.TB, build func() *engine.Pipeline, in Input) {
 	}
 }
 
-// Crashes is how many points of a crash are tried, of those that there are, evenly spread over the run.
+// Crashes is the number of crash points to test, spread evenly over the run.
 const Crashes = 20
 
 func verify(ctx context.Context, build func() *engine.Pipeline, in *rerun.Input, more ...rerun.Circumstances) ([]string, error) {
 	return in.Verify(ctx, func() (*plan.Plan, error) { return build().Plan() }, rerun.Options{Crashes: Crashes, More: more})
 }
 
-// Ledger is a directory that holds the data directory of the pipeline: what has run is run again, over the ranges that its ledger
-// names, and held against the ledger and the states. The sources must still hold the records, and no process may work in the
-// directory.
+// Ledger is the parent of a pipeline's data directory. The recorded batches are rerun and compared with the ledger and
+// the states. The sources must still hold the records, and no process may be using the directory.
 type Ledger string
 
 func (dir Ledger) verify(ctx context.Context, build func() *engine.Pipeline) (differences []string, err error) {

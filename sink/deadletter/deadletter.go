@@ -1,8 +1,9 @@
-// Package deadletter defines what becomes of a record that a pipeline turns away under the policy dead_letter: a letter with the record's
-// own bytes, its place, and the cause. A letter goes to its target as any other output of its batch does, once.
+// Package deadletter defines the records of a dead-letter queue (DLQ). Under the policy dead_letter, a rejected record
+// becomes a Letter with its original bytes, its location and the cause. It is delivered exactly once, like any other
+// output of its batch.
 //
-// A letter has three forms, and each gives it back: a line of JSON ([Letter.AppendJSON], [ParseJSON]), a [TableRow], and a record of Kafka, which is
-// the original one with headers added ([Letter.Record], [Parse]).
+// A Letter has three reversible encodings: a JSON line ([Letter.AppendJSON], [ParseJSON]), a [TableRow], and the
+// original Kafka record with added headers ([Letter.Record], [Parse]).
 package deadletter
 
 import (
@@ -18,42 +19,43 @@ import (
 	"github.com/tridentd/tridentd/sink"
 )
 
-// Sink is the name of the sink of a pipeline that takes its dead letters.
+// Sink is the name of a pipeline's dead-letter sink.
 const Sink = "dead_letters"
 
-// Kinds of letters.
+// Kinds of dead letters.
 const (
 	Bad    = "bad"    // the record couldn't be decoded, or a step failed on it
-	Late   = "late"   // its event time lay behind the watermark
-	Future = "future" // its event time lay too far ahead
+	Late   = "late"   // its event time was before the watermark
+	Future = "future" // its event time was too far ahead
 )
 
-// MaxCause is the most bytes of a cause that a letter holds.
+// MaxCause is the maximum length of a dead letter's cause, in bytes.
 const MaxCause = 4096
 
-// Letter is one record that was turned away.
+// Letter is one rejected record.
 type Letter struct {
 	Pipeline string
 	Txid     batch.Txid
 	Kind     string
-	// Partition is where the record was read. Of a row behind an aggregate or a join it is the stage's name and the shard,
-	// without a topic: no single record stands for the row.
+	// Partition is where the record was read. A row after an aggregate or a join has no single source record, so it has
+	// the stage's name and shard, and no topic.
 	Partition batch.Partition
-	Offset    int64 // of the record; of a row of a stage its number among those turned away there
+	Offset    int64 // of the record; for a row of a stage, its number among the rows rejected there
 	Timestamp int64 // of the record, in milliseconds since 1970; 0: it has none
 	Step      string
 	Cause     string
 	Key       []byte // nil: none
 	Value     []byte // nil: null
 	Headers   []batch.Header
-	// Stage names the lookup, repartitioning or the like that a record's row had come to. Key and Value are the row's then.
+	// Stage names the stage, such as a lookup or a repartition, that the record's row had reached. Key and Value are
+	// then the row's.
 	Stage string
 }
 
-// Row tells of a letter that holds a row of a stage instead of a record.
+// Row reports whether the dead letter holds a row of a stage instead of a source record.
 func (l *Letter) Row() bool { return l.Partition.Topic == "" || l.Stage != "" }
 
-// ShortCause cuts a cause to MaxCause bytes, between two characters.
+// ShortCause truncates a cause to MaxCause bytes, at a character boundary.
 func ShortCause(s string) string {
 	if len(s) <= MaxCause {
 		return s
@@ -76,8 +78,8 @@ var added = [...]string{
 // stageHeader follows them in letters that have a Stage.
 const stageHeader = prefix + "stage"
 
-// Record makes r the letter's record of Kafka: key, value and headers as they were, and the added headers, as text. A record that has no
-// time of its own has an empty tridentd.timestamp. What r refers to is the letter's.
+// Record sets r to the dead letter's Kafka record: the original key, value and headers, plus the added headers as text.
+// tridentd.timestamp is empty if the record has no timestamp. r shares the dead letter's memory.
 func (l *Letter) Record(r *sink.Record) {
 	r.Key, r.Value = l.Key, l.Value
 	timestamp := ""
@@ -96,10 +98,10 @@ func (l *Letter) Record(r *sink.Record) {
 	}
 }
 
-// ErrNoLetter is what Parse returns of a record that nobody made of a letter.
+// ErrNoLetter is the error that Parse returns for a record that is not a dead letter.
 var ErrNoLetter = errors.New("the record doesn't end in the headers " + added[0] + " to " + added[len(added)-1])
 
-// Parse reads the letter that Record made a record of. It refers to the record's memory.
+// Parse decodes a record written by Record. The result shares the record's memory.
 func Parse(key, value []byte, headers []batch.Header) (*Letter, error) {
 	stage := ""
 	if last := len(headers) - 1; last >= 0 && headers[last].Key == stageHeader {
@@ -140,7 +142,7 @@ func Parse(key, value []byte, headers []batch.Header) (*Letter, error) {
 	return l, nil
 }
 
-// Read reads a letter in whichever of the forms it is.
+// Read decodes a dead letter, detecting its encoding.
 func Read(key, value []byte, headers []batch.Header) (*Letter, error) {
 	l, err := Parse(key, value, headers)
 	if errors.Is(err, ErrNoLetter) && len(headers) == 0 {
@@ -153,7 +155,7 @@ func Read(key, value []byte, headers []batch.Header) (*Letter, error) {
 	return l, err
 }
 
-// TimeText writes a record's timestamp as letters do.
+// TimeText formats a record's timestamp as dead letters do.
 func TimeText(ms int64) string {
 	return strings.Replace(time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z07:00"), ".000Z", "Z", 1)
 }

@@ -80,8 +80,8 @@ func marshal(v any) ([]byte, error) {
 	return bytes.TrimSuffix(b.Bytes(), []byte("\n")), err
 }
 
-// AppendJSON appends the letter as one line of JSON, without the line's end. Bytes that are UTF-8 are strings; others are
-// {"base64": "…"}.
+// AppendJSON appends the dead letter as one line of JSON, without a newline. Valid UTF-8 is written as a string, other
+// bytes as {"base64": "…"}.
 func (l *Letter) AppendJSON(dst []byte) []byte {
 	v := line{
 		Pipeline: l.Pipeline, Txid: uint64(l.Txid), Kind: l.Kind, Source: l.Partition.Source, Topic: l.Partition.Topic,
@@ -117,25 +117,25 @@ func (l *Letter) addHeaders(all []header) {
 	}
 }
 
-// ParseJSON reads the letter that AppendJSON wrote.
+// ParseJSON decodes a dead letter written by AppendJSON.
 func ParseJSON(b []byte) (*Letter, error) {
 	var v line
 	d := json.NewDecoder(bytes.NewReader(b))
 	d.DisallowUnknownFields()
 	if err := d.Decode(&v); err != nil {
-		return nil, fmt.Errorf("the line is no dead letter: %w", err)
+		return nil, fmt.Errorf("the line is not a dead letter: %w", err)
 	}
 	l := &Letter{
 		Pipeline: v.Pipeline, Txid: batch.Txid(v.Txid), Kind: v.Kind, Partition: batch.Partition{Source: v.Source, Topic: v.Topic, Number: v.Partition},
 		Offset: v.Offset, Stage: v.Stage, Step: v.Step, Cause: v.Cause, Key: v.Key, Value: v.Value,
 	}
 	if v.Pipeline == "" || v.Txid == 0 {
-		return nil, errors.New("the line is no dead letter: it names no pipeline and txid")
+		return nil, errors.New("the line is not a dead letter: it names no pipeline and txid")
 	}
 	if v.Timestamp != nil {
 		t, err := time.Parse(time.RFC3339, *v.Timestamp)
 		if err != nil {
-			return nil, fmt.Errorf("the line is no dead letter: timestamp: %w", err)
+			return nil, fmt.Errorf("the line is not a dead letter: timestamp: %w", err)
 		}
 		l.Timestamp = t.UnixMilli()
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 )
 
-// TableRow is a letter as a table holds it: each field is the column of its name in JSON.
+// TableRow is a dead letter as a table row. Each field's JSON name is its column.
 type TableRow struct {
 	Pipeline  string `json:"pipeline"`
 	Txid      uint64 `json:"txid"`
@@ -17,18 +17,19 @@ type TableRow struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	Offset    int64  `json:"offset"`
-	// Timestamp is a number, as a record may have one that no column of times takes; nil: it has none.
+	// Timestamp is a number, because a record's timestamp may be out of range for a time column. It is nil if there is
+	// none.
 	Timestamp *int64 `json:"timestamp_ms"`
 	Stage     string `json:"stage"`
 	Step      string `json:"step"`
 	Cause     string `json:"cause"`
 	Key       []byte `json:"key"`
 	Value     []byte `json:"value"`
-	Headers   string `json:"headers"` // the array that a line of JSON has
+	Headers   string `json:"headers"` // the same array as in a JSON line
 }
 
-// AppendTableRow appends the JSON of the letter's TableRow. A zero byte in the cause, which may quote the record, becomes U+FFFD: not every
-// database's texts can hold one.
+// AppendTableRow appends the dead letter's TableRow as JSON. The cause may quote the record, and some databases reject
+// zero bytes in text, so they become U+FFFD.
 func (l *Letter) AppendTableRow(dst []byte) []byte {
 	r := TableRow{
 		Pipeline: l.Pipeline, Txid: uint64(l.Txid), Kind: l.Kind, Source: l.Partition.Source, Topic: l.Partition.Topic, Partition: l.Partition.Number,
@@ -40,7 +41,7 @@ func (l *Letter) AppendTableRow(dst []byte) []byte {
 	return append(dst, plain(&r)...)
 }
 
-// Letter is the one that the row was made of.
+// Letter converts the row back to a dead letter.
 func (r *TableRow) Letter() (*Letter, error) {
 	var headers []header
 	if err := json.Unmarshal([]byte(r.Headers), &headers); err != nil {

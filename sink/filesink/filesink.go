@@ -29,9 +29,9 @@ import (
 // Config says where to write. Pipeline, Sink and Dir have no defaults.
 type Config struct {
 	Pipeline, Sink string
-	// Dir is a folder, made if it doesn't exist, or a bucket's URL with a prefix.
+	// Dir is a directory, which is created if missing, or a bucket URL with a prefix.
 	Dir string
-	// Name begins the files' names; empty: Sink. Sinks of one folder need different ones.
+	// Name is the prefix of file names; the default is Sink. Sinks that share a directory need different names.
 	Name   string
 	Format Format
 	Roll   Roll
@@ -58,16 +58,16 @@ type Sink struct {
 
 var _ sink.Sink = (*Sink)(nil)
 
-// New returns a sink. It touches nothing.
+// New returns a sink. It does no I/O.
 func New(cfg Config) (*Sink, error) {
 	refuse := func(err error, remedy string) error {
 		return batch.NewError(batch.Permanent, batch.CodeConfiguration, "file sink", err, remedy)
 	}
 	if cfg.Dir == "" {
-		return nil, refuse(errors.New("dir: none is given"), "name the folder to write to")
+		return nil, refuse(errors.New("dir: none is given"), "set the directory to write to")
 	}
 	if bucket.Scheme(cfg.Dir) == "file" {
-		return nil, refuse(fmt.Errorf("dir: %s: a folder that is used as a bucket doesn't keep two processes apart", cfg.Dir), "name the folder by its path")
+		return nil, refuse(fmt.Errorf("dir: %s: a directory that is opened as a bucket cannot fence a second process", cfg.Dir), "specify the directory as a plain path")
 	}
 	if err := bucket.Check(cfg.Dir); err != nil {
 		return nil, err
@@ -213,7 +213,7 @@ func (s *Sink) partName(st *step, i int) string {
 
 const partExt = ".part"
 
-// isOver tells whether nobody will go on with a file aside: it was written under a lower epoch, or by this process.
+// isOver reports whether a staged file is abandoned: it was written under a lower epoch, or by this process.
 func (s *Sink) isOver(name string, epoch batch.Epoch) bool {
 	fields := strings.Split(name, ".") // number, epoch, run …
 	if len(fields) < 3 {
@@ -223,8 +223,8 @@ func (s *Sink) isOver(name string, epoch batch.Epoch) bool {
 	return err != nil || batch.Epoch(e) < epoch || batch.Epoch(e) == epoch && fields[2] == s.run
 }
 
-// fileName is the name of a batch's file in a folder, relative and with slashes. What is written once the sink has started over comes
-// behind what is there.
+// fileName returns the relative, slash-separated name of a batch's file in a directory. Files written after the sink
+// has started over sort after the existing ones.
 func (s *Sink) fileName(folder string, st *step, f *Format) string {
 	name := s.cfg.Name
 	if st.Round > 0 {
@@ -241,7 +241,7 @@ func (s *Sink) files(st *step) []string {
 	if len(st.Files) > 0 || st.Txid == 0 || st.Waiting != nil {
 		return st.Files
 	}
-	return []string{fmt.Sprintf("%s-%020d.jsonl", s.cfg.Name, st.Txid)} // of a step from before files had folders and forms
+	return []string{fmt.Sprintf("%s-%020d.jsonl", s.cfg.Name, st.Txid)} // of a step from before files had subdirectories and formats
 }
 
 // publish gives the files of a decided batch their names, if they haven't them yet, then lists them in the manifest. After a claim nothing is
@@ -256,9 +256,9 @@ func (s *Sink) publish(ctx context.Context, st *step, epoch batch.Epoch, must bo
 		return err
 	}
 	if must {
-		for _, m := range gone { // whoever has claimed the place meanwhile has named them
+		for _, m := range gone { // the process that has claimed the sink since has published them
 			if there, err := s.place.has(ctx, m.to); err != nil || !there {
-				return errors.Join(fmt.Errorf("the file of txid %d that was written aside is gone", st.Txid), err)
+				return errors.Join(fmt.Errorf("the staged file of txid %d is missing", st.Txid), err)
 			}
 		}
 	}
@@ -324,7 +324,7 @@ func (s *Sink) next(epoch batch.Epoch, txid batch.Txid, chain string) *step {
 	}
 }
 
-// writeFiles writes a file for each folder aside, and notes them in st.
+// writeFiles stages a file for each directory, and records them in st.
 func (s *Sink) writeFiles(ctx context.Context, st *step, f *Format, folders map[string]feed) error {
 	f = new(*f)
 	f.onFormula = s.warnOfFormula
@@ -335,8 +335,8 @@ func (s *Sink) writeFiles(ctx context.Context, st *step, f *Format, folders map[
 		case err != nil:
 			return err
 		case there:
-			return s.unlessOvertaken(ctx, batch.NewError(batch.Permanent, batch.CodeSinkDiffers, "write", fmt.Errorf("%s has a file %s, of which the sink's journal knows nothing", s.place, name),
-				"move the files of former runs away, or name an empty folder: what readers have seen is never changed"))
+			return s.unlessOvertaken(ctx, batch.NewError(batch.Permanent, batch.CodeSinkDiffers, "write", fmt.Errorf("%s has a file %s that is not in the sink's journal", s.place, name),
+				"move the files of earlier runs away, or use an empty directory: the sink never overwrites a published file"))
 		}
 		var c content
 		err := s.place.write(ctx, s.partName(st, i), func(w io.Writer) error {
@@ -365,7 +365,7 @@ func (s *Sink) unlessOvertaken(ctx context.Context, wrong error) error {
 }
 
 func (s *Sink) overtaken() error {
-	return fmt.Errorf("somebody else has claimed the %s: %w", s.place, errTaken)
+	return fmt.Errorf("another process has claimed the %s: %w", s.place, errTaken)
 }
 
 // placed is a record with the partition that it is of.
@@ -374,16 +374,16 @@ type placed struct {
 	*sink.Record
 }
 
-// byFolder sorts a batch's records by the folder that each goes to, which its topic names.
+// byFolder groups a batch's records by the directory that their topic names.
 func byFolder(out *sink.Output) (map[string][]placed, error) {
 	all := map[string][]placed{}
-	// The records of the latest folder are kept out of the map, as most batches have only one.
+	// The records of the latest directory are kept out of the map, as most batches have only one.
 	folder, records := "", []placed(nil)
 	for p, r := range out.All() {
 		if records == nil || r.Topic != folder {
 			if r.Topic != "" && all[r.Topic] == nil && !isFolder(r.Topic) {
-				return nil, batch.NewError(batch.Permanent, batch.CodeBadRecord, "write", fmt.Errorf("%q names no folder below the sink's", r.Topic),
-					"name folders by words with slashes between, none of which begins with a dot").At(p, r.Offset)
+				return nil, batch.NewError(batch.Permanent, batch.CodeBadRecord, "write", fmt.Errorf("%q is not a subdirectory of the sink's directory", r.Topic),
+					"use a relative path with slashes, in which no name begins with a dot").At(p, r.Offset)
 			}
 			if records == nil {
 				records = make([]placed, 0, out.Count)
@@ -443,7 +443,7 @@ func (f *Format) write(to io.Writer, from feed) (n int64, err error) {
 	return n, w.end()
 }
 
-// isFolder tells whether a name with slashes is one of a folder within another, none of it hidden.
+// isFolder reports whether a slash-separated name is a subdirectory with no hidden component.
 func isFolder(name string) bool {
 	return filepath.IsLocal(filepath.FromSlash(name)) && path.Clean(name) == name && !strings.HasPrefix(name, ".") && !strings.Contains(name, "/.")
 }
@@ -476,7 +476,7 @@ func (s *Sink) decide(ctx context.Context, st *step) error {
 		return s.failure("commit", err)
 	}
 	if err := s.publish(ctx, st, st.Epoch, true); err != nil {
-		return s.failure("naming the file", err)
+		return s.failure("publishing the file", err)
 	}
 	s.at = *st
 	return nil
@@ -512,7 +512,8 @@ func (s *Sink) Forget(ctx context.Context) error {
 	return nil
 }
 
-// Close implements sink.Sink. Rows that wait for a roll get their files, which may take longer than ctx allows: there may be no next run.
+// Close implements sink.Sink. It rolls pending rows into files, even past the deadline of ctx, because there may be no
+// next run.
 func (s *Sink) Close(ctx context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -5,19 +5,19 @@ import (
 	"time"
 )
 
-// Unit is how long the time is whose rows share a folder.
+// Unit is the period whose rows share a directory.
 type Unit string
 
-// The units. Days and hours are those of UTC.
+// The units. Days and hours are in UTC.
 const (
 	Day  Unit = "day"
 	Hour Unit = "hour"
 )
 
-// NoTime is what folders of rows without a time are named by. Hive and those who read its folders take it for null.
+// NoTime names the directory of rows without a time. Hive and compatible readers treat it as null.
 const NoTime = "__HIVE_DEFAULT_PARTITION__"
 
-// Folder is the folder of the rows of a time: day=2026-01-31, or day=2026-01-31/hour=07. The zero time stands for none.
+// Folder returns the directory for a time: day=2026-01-31, or day=2026-01-31/hour=07. The zero time means no time.
 func Folder(at time.Time, unit Unit) string {
 	day, hour := NoTime, NoTime
 	if !at.IsZero() {
@@ -30,7 +30,7 @@ func Folder(at time.Time, unit Unit) string {
 	return fmt.Sprintf("day=%s/hour=%s", day, hour)
 }
 
-// Check says what is wrong with the unit.
+// Check validates the unit.
 func (u Unit) Check() error {
 	if u != Day && u != Hour {
 		return fmt.Errorf("by: %q is neither day nor hour", u)

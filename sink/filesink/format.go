@@ -17,23 +17,23 @@ import (
 	"github.com/tridentd/tridentd/sink"
 )
 
-// Form is what rows become in a file.
+// Form is a file format.
 type Form string
 
-// The forms. A record's value is JSON in all of them: a line as it is in one of JSON lines, and otherwise an object of which the columns
-// are taken.
+// The file formats. A record's value is always JSON. JSON lines writes it unchanged; the other formats take their
+// columns from the object's fields.
 const (
 	FormJSON    Form = "json"
 	FormCSV     Form = "csv"
 	FormParquet Form = "parquet"
 )
 
-// Format is the form of files and how they are packed. Its zero value is JSON lines, not packed.
+// Format is a file format with its compression. The zero value is uncompressed JSON lines.
 type Format struct {
 	Form Form
 	// Columns of CSV and Parquet, in their order.
 	Columns []Column
-	// Compression is none, gzip or zstd, of Parquet snappy too; empty: none, of Parquet snappy.
+	// Compression is none, gzip, zstd or, for Parquet, snappy. The default is snappy for Parquet, and otherwise none.
 	Compression string
 	// EscapeFormulas puts an apostrophe before each text in CSV that a spreadsheet would run as a formula.
 	EscapeFormulas bool `json:",omitempty"`
@@ -44,9 +44,9 @@ type Format struct {
 // Column is one field of the rows.
 type Column struct {
 	Name string
-	Type Type // CSV doesn't ask
+	Type Type // ignored for CSV
 	Elem Type // of a list
-	// Scale is how many digits behind the point a decimal has in Parquet; more of them than that aren't taken. 0 to MaxScale.
+	// Scale is a Parquet decimal's number of fractional digits, from 0 to MaxScale. Values with more are rejected.
 	Scale int
 }
 
@@ -61,10 +61,10 @@ func (c Column) InMicroseconds() Column {
 	return c
 }
 
-// Type is what a column of Parquet holds. Null may stand in each.
+// Type is the type of a Parquet column. All types are nullable.
 type Type uint8
 
-// The types, with what stands for them in JSON.
+// The types, with their JSON representations.
 const (
 	TypeBool      Type = iota
 	TypeInt            // of 64 bits
@@ -75,7 +75,7 @@ const (
 	TypeBytes          // base64
 	TypeTimestamp      // RFC 3339
 	TypeJSON           // any value: its text
-	TypeList           // an array of Elem, which is none
+	TypeList           // an array of Elem, which must not be a list
 	// TypeTimestampMicros is TypeTimestamp in microseconds, which reach all years from 1 to 9999.
 	TypeTimestampMicros
 )
@@ -86,14 +86,14 @@ var typeNames = [...]string{
 
 func (t Type) String() string { return typeNames[t] }
 
-// A decimal of Parquet has at most Precision digits, Scale of them behind the point.
+// A Parquet decimal has at most Precision digits, Scale of them after the point.
 const (
 	Precision    = 38
 	MaxScale     = Precision
 	DefaultScale = 9
 )
 
-// Check says what is wrong with the format.
+// Check validates the format.
 func (f *Format) Check() error {
 	packs := []string{"", "none", "gzip", "zstd"}
 	switch f.Form {
@@ -127,7 +127,7 @@ func (f *Format) Check() error {
 	return nil
 }
 
-// Text names the form and the packing.
+// Text names the file format and its compression.
 func (f *Format) Text() string {
 	text := string(f.Form)
 	if text == "" {
@@ -232,8 +232,9 @@ func badRow(err error, remedy string) error {
 	return batch.NewError(batch.Permanent, batch.CodeBadRecord, "write", err, remedy)
 }
 
-// Fits returns what says why a row can't be written in the format, to be asked where a row may still be turned away. It is nil if each row
-// with the columns' types can be written. Many goroutines may call it at once.
+// Fits returns a function that checks whether a row can be written in the format, for use while the row can still be
+// rejected. It returns nil if every row with the columns' types can be written. The function is safe for concurrent
+// use.
 func (f *Format) Fits() func(row []byte) error {
 	if f.Form != FormParquet {
 		return nil

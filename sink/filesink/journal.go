@@ -22,17 +22,17 @@ type step struct {
 	Version  int         `json:"tridentd"`
 	Pipeline string      `json:"pipeline"`
 	Sink     string      `json:"sink"`
-	Run      string      `json:"run,omitempty"` // tells processes apart that write the same
+	Run      string      `json:"run,omitempty"` // distinguishes processes that write the same step
 	Number   uint64      `json:"step"`
 	Epoch    batch.Epoch `json:"epoch"`
 	Txid     batch.Txid  `json:"txid"`
 	Chain    string      `json:"chain"` // 16 hexadecimal digits
-	// PartEpoch and PartRun are those under which the files of Txid were written aside.
+	// PartEpoch and PartRun are the epoch and run that staged the files of Txid.
 	PartEpoch batch.Epoch `json:"part_epoch"`
 	PartRun   string      `json:"part_run,omitempty"`
 	// Round is how often the sink has started over.
 	Round int `json:"round,omitempty"`
-	// Files are the names of Txid's files, relative to the folder and with slashes. The i-th was written aside as part i.
+	// Files are the relative, slash-separated names of Txid's files. File i was staged as part i.
 	Files []string `json:"files,omitempty"`
 	// Entry is the number of the manifest's last entry, which is that of Files if there are Contents.
 	Entry uint64 `json:"entry,omitempty"`
@@ -69,7 +69,7 @@ func (st *step) progress() (sink.Progress, error) {
 
 func damaged(number uint64, err error) error {
 	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "progress", fmt.Errorf("step %d of the journal: %w", number, err),
-		"restore the folder, or start over with an empty one and --fresh")
+		"restore the directory, or start over with an empty one and --fresh")
 }
 
 // parseStep reads step n. What it names lies within the place.
@@ -86,7 +86,7 @@ func parseStep(n uint64, b []byte) (step, error) {
 	}
 	for _, f := range st.Files {
 		if !isFolder(f) {
-			return step{}, damaged(n, fmt.Errorf("%q is no file of the sink's", f))
+			return step{}, damaged(n, fmt.Errorf("%q is not a file of this sink", f))
 		}
 	}
 	if st.Waiting != nil {
@@ -97,7 +97,7 @@ func parseStep(n uint64, b []byte) (step, error) {
 	return st, nil
 }
 
-// journal is a folder of steps, numbered from 1 without a gap, of which the latest are kept.
+// journal is a directory of steps, numbered consecutively from 1. Only the latest are kept.
 type journal struct {
 	place place
 	dir   string
@@ -107,14 +107,14 @@ type journal struct {
 // kept is how many steps stay.
 const kept = 16
 
-var errTaken = errors.New("the next step of its journal is taken")
+var errTaken = errors.New("the next step of its journal already exists")
 
 func (j *journal) name(number uint64) string { return path.Join(j.dir, numbered(number)) }
 
 // numbered is the name of a numbered file, so that names have the order of numbers.
 func numbered(n uint64) string { return fmt.Sprintf("%020d.json", n) }
 
-// numbers lists the numbered files of a folder, in order.
+// numbers lists the numbered files of a directory, in order.
 func numbers(ctx context.Context, p place, dir string) ([]uint64, error) {
 	names, err := p.names(ctx, dir)
 	if err != nil {
@@ -175,7 +175,7 @@ func createSame(ctx context.Context, p place, name, aside string, b []byte) erro
 	return err
 }
 
-// take makes st the step after the given one, if nobody has taken that, and removes steps that nobody needs.
+// take writes st as the step after the given one, unless that step exists, and removes obsolete steps.
 func (j *journal) take(ctx context.Context, after uint64, st *step) error {
 	st.Version, st.Number = stepVersion, after+1
 	b, err := json.Marshal(st)
@@ -189,7 +189,7 @@ func (j *journal) take(ctx context.Context, after uint64, st *step) error {
 	if err != nil {
 		return err
 	}
-	// Whoever slept for long may have found its step trimmed.
+	// A process that was paused for long may have recreated a trimmed step.
 	all, err := numbers(ctx, j.place, j.dir)
 	if err != nil {
 		return err
@@ -197,7 +197,7 @@ func (j *journal) take(ctx context.Context, after uint64, st *step) error {
 	if len(all) == 0 || all[len(all)-1] != st.Number {
 		return errors.Join(errTaken, j.place.remove(ctx, j.name(st.Number)))
 	}
-	// Whoever is so far behind finds later ones.
+	// A process that far behind finds later steps.
 	for _, n := range all[:max(0, len(all)-kept)] {
 		j.place.remove(ctx, j.name(n)) //nolint:errcheck // the next one tries again
 	}

@@ -14,28 +14,29 @@ import (
 	"github.com/tridentd/tridentd/sink/deadletter"
 )
 
-// DeadLetters writes dead letters to files in a folder, a line of JSON for each, for engine.DeadLetters. Pipelines may share a folder.
+// DeadLetters returns a target for engine.DeadLetters that writes JSON lines to files in a directory. Pipelines may
+// share the directory.
 func DeadLetters(dir string) Target[*deadletter.Letter] {
 	return Target[*deadletter.Letter]{dir: dir, shared: true, form: "dead letters", encode: func(dst []byte, l *deadletter.Letter) ([]byte, error) {
 		return l.AppendJSON(dst), nil
 	}}
 }
 
-// ReadLetters passes on the dead letters that the target's folder holds of a pipeline.
+// ReadLetters reads a pipeline's dead letters from the target's directory.
 func (t Target[T]) ReadLetters(ctx context.Context, env emitter.Env, pipeline string, yield func(*deadletter.Letter) error) error {
 	return ReadLetters(ctx, within(env.Dir, t.dir), pipeline, yield)
 }
 
-// sharedName begins the names of a sink's files in a folder that pipelines share.
+// sharedName returns the prefix of a sink's file names in a directory that pipelines share.
 func sharedName(pipeline, sink string) string { return pipeline + "." + sink }
 
-// ReadLetters passes on the dead letters that a folder or bucket holds of a pipeline, batch by batch. A folder that doesn't exist holds none.
+// ReadLetters reads a pipeline's dead letters from a directory or bucket, batch by batch. A missing directory has none.
 func ReadLetters(ctx context.Context, dir, pipeline string, yield func(*deadletter.Letter) error) (err error) {
 	failed := func(err error) error {
 		if _, ok := errors.AsType[*batch.Error](err); ok {
 			return err
 		}
-		return batch.NewError(batch.Transient, batch.CodeUnavailable, "reading dead letters", err, "let this user read the folder")
+		return batch.NewError(batch.Transient, batch.CodeUnavailable, "reading dead letters", err, "give this user read access to the directory")
 	}
 	p, err := placeOf(ctx, dir)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/tridentd/tridentd/internal/platform"
 )
 
-// local is a folder, by its path.
+// local is the path of a local directory.
 type local string
 
 func (l local) String() string { return "folder " + string(l) }
@@ -22,7 +22,7 @@ func (l local) path(name string) string { return filepath.Join(string(l), filepa
 
 func (l local) ready(_ context.Context, hidden string) error { return l.makeDirs(l.path(hidden)) }
 
-// makeDirs makes a folder within ours, and ours, for good.
+// makeDirs durably creates the sink's directory and a subdirectory of it.
 func (l local) makeDirs(inner string) error {
 	if err := os.MkdirAll(inner, 0o777); err != nil { //nolint:gosec // readers are others; umask says who
 		return err
@@ -73,7 +73,7 @@ func (l local) create(ctx context.Context, name, aside string, b []byte) error {
 		return err
 	}
 	err := os.Link(l.path(aside), l.path(name)) // fails if it is there
-	if errors.Is(err, fs.ErrNotExist) {         // its folder isn't
+	if errors.Is(err, fs.ErrNotExist) {         // its directory is missing
 		if err = l.makeDirs(filepath.Dir(l.path(name))); err == nil {
 			err = os.Link(l.path(aside), l.path(name))
 		}
@@ -105,7 +105,7 @@ func (l local) publish(_ context.Context, moves []move) (gone []move, err error)
 		from, to := l.path(m.from), l.path(m.to)
 		if _, err := os.Lstat(from); errors.Is(err, fs.ErrNotExist) {
 			gone = append(gone, m)
-			// Whoever renamed it may have died before that was for good.
+			// The process that renamed it may have died before the rename was durable.
 			if err := platform.SyncDir(filepath.Dir(to)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return nil, err
 			}

@@ -22,7 +22,8 @@ type manifest struct {
 	recent map[uint64][]byte
 }
 
-// ManifestDir is the folder of manifests within that of the files. Hive, Spark and their like pass over names that begin so.
+// ManifestDir is the subdirectory that holds the manifests. Hive, Spark and similar readers skip names that begin with
+// an underscore.
 const ManifestDir = "_manifest"
 
 // PageEntries is how many entries of a manifest a page holds.
@@ -35,7 +36,7 @@ const manifestVersion = 1
 type File struct {
 	Version int        `json:"tridentd"`
 	Entry   uint64     `json:"entry"` // files of one batch share it
-	File    string     `json:"file"`  // relative to the sink's folder, with slashes
+	File    string     `json:"file"`  // relative to the sink's directory, with slashes
 	Txid    batch.Txid `json:"txid"`
 	// First is the first batch of a file that was rolled, and Txid the last.
 	First batch.Txid `json:"first_txid,omitempty"`
@@ -80,8 +81,8 @@ func (m *manifest) add(ctx context.Context, st *step, aside string) error {
 	}
 	err = createSame(ctx, m.place, m.entry(st.Entry), aside, b)
 	if errors.Is(err, fs.ErrExist) {
-		return batch.NewError(batch.Permanent, batch.CodeSinkDiffers, "manifest", fmt.Errorf("%s, %s is there, and says something else: %w", m.place, m.entry(st.Entry), err),
-			"let no other sink of that name write there; if one did, give this one another name")
+		return batch.NewError(batch.Permanent, batch.CodeSinkDiffers, "manifest", fmt.Errorf("%s, %s already exists with different content: %w", m.place, m.entry(st.Entry), err),
+			"make sure that no other sink of that name writes there; if one did, rename this sink")
 	}
 	if err != nil {
 		return err
@@ -102,7 +103,7 @@ func (m *manifest) add(ctx context.Context, st *step, aside string) error {
 	for n := st.Entry - PageEntries + 1; n <= st.Entry; n++ {
 		b, ok := m.recent[n]
 		if !ok {
-			if b, err = readAll(ctx, m.place, m.entry(n)); err != nil && !errors.Is(err, fs.ErrNotExist) { // somebody has tidied up
+			if b, err = readAll(ctx, m.place, m.entry(n)); err != nil && !errors.Is(err, fs.ErrNotExist) { // it has been cleaned up
 				return err
 			}
 			m.recent[n] = b

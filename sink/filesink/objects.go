@@ -76,8 +76,8 @@ func (o *objects) create(ctx context.Context, name, _ string, b []byte) error {
 		return err
 	}
 	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "file sink",
-		fmt.Errorf("%s overwrites an object although it is told not to: two processes that run the pipeline at once could not be kept apart", o),
-		"use a store that knows conditional writes (If-None-Match: *), or update it")
+		fmt.Errorf("%s ignores conditional writes and overwrites objects, so it cannot fence a second process that runs the pipeline", o),
+		"use an object store that supports conditional writes (If-None-Match: *), or upgrade it")
 }
 
 func (o *objects) write(ctx context.Context, name string, content func(io.Writer) error) error {

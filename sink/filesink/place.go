@@ -10,18 +10,18 @@ import (
 	"github.com/tridentd/tridentd/bucket"
 )
 
-// place is a folder or a prefix of a bucket. Names are relative to it, with slashes. A method that finds nothing of a name says
-// fs.ErrNotExist.
+// place is a directory or a prefix in a bucket. Names are relative to it, with slashes. Methods return fs.ErrNotExist
+// for a missing name.
 type place interface {
-	// ready makes what must be there before anything is written to the folder hidden.
+	// ready creates what must exist before anything is written to the directory hidden.
 	ready(ctx context.Context, hidden string) error
-	// names lists the files of a folder, in order; none if it isn't there.
+	// names lists the files of a directory in order, or none if it does not exist.
 	names(ctx context.Context, folder string) ([]string, error)
 	open(ctx context.Context, name string) (io.ReadCloser, error)
 	has(ctx context.Context, name string) (bool, error)
-	// create writes a small file, whole and for good; fs.ErrExist if there is one. What it needs meanwhile is called aside.
+	// create writes a small file atomically and durably, or returns fs.ErrExist. aside names its temporary file.
 	create(ctx context.Context, name, aside string, b []byte) error
-	// write writes a file that nobody looks at yet, for good, in the place of what is there.
+	// write durably writes an unpublished file, replacing any existing one.
 	write(ctx context.Context, name string, content func(io.Writer) error) error
 	// publish gives files that were written aside their names, and takes them away from where they were. What isn't there any more has
 	// its name already, or had it until a reader took the file away: it is returned.
@@ -46,7 +46,7 @@ func placeOf(ctx context.Context, where string) (place, error) {
 	}
 	copier, ok := b.(bucket.Copier)
 	if !ok {
-		return nil, batch.NewError(batch.Permanent, batch.CodeConfiguration, "file sink", fmt.Errorf("%s: its driver copies no objects", b), "use a bucket of package connect/blob")
+		return nil, batch.NewError(batch.Permanent, batch.CodeConfiguration, "file sink", fmt.Errorf("%s: its driver cannot copy objects", b), "use a bucket of package connect/blob")
 	}
 	return newObjects(copier, prefix), nil
 }

@@ -18,12 +18,13 @@ import (
 	"github.com/tridentd/tridentd/sink"
 )
 
-// Roll has batches share files: their rows wait, committed and hidden, until one of the limits is reached, MaxPieces wait, or the run ends.
-// With the zero value each batch has its own files.
+// Roll combines batches into shared files. Rows stay committed but hidden until a limit is reached, MaxPieces pieces
+// are pending, or the run ends. With the zero value, each batch has its own files.
 type Roll struct {
-	// Size is how many bytes of rows end a file: as JSON lines, not packed, of all folders together. 0: DefaultRollSize.
+	// Size is the number of pending bytes that triggers a roll, counted as uncompressed JSON lines over all
+	// directories. 0 means DefaultRollSize.
 	Size int64
-	// Every is how long the oldest rows wait, whether more batches come or not. 0: DefaultRollEvery.
+	// Every is how long the oldest rows may wait, even if no more batches arrive. 0 means DefaultRollEvery.
 	Every time.Duration
 }
 
@@ -31,7 +32,7 @@ type Roll struct {
 const (
 	DefaultRollSize  = 128 << 20
 	DefaultRollEvery = 10 * time.Minute
-	// MaxPieces bounds how long a roll holds the pipeline up. A piece is what one batch has for one folder.
+	// MaxPieces limits how long a roll blocks the pipeline. A piece is one batch's rows for one directory.
 	MaxPieces = 1000
 )
 
@@ -55,14 +56,15 @@ func (r *Roll) complete() error {
 // waiting are the rows that have committed and are in no file yet. Once in a step, it is never changed.
 type waiting struct {
 	First batch.Txid `json:"first_txid"`
-	Since time.Time  `json:"since"` // the clock of First
+	Since time.Time  `json:"since"` // the batch timestamp of First
 	Bytes int64      `json:"bytes"`
 	// Format is the one that the rows are known to fit; the pipeline may have another by the time they are joined.
 	Format Format   `json:"format"`
-	Series []series `json:"series"` // those of one folder are in the order of their batches
+	Series []series `json:"series"` // those of one directory are in batch order
 }
 
-// series are the pieces that one process has written for one folder. They are counted, not listed, so that steps stay small.
+// series are the pieces that one process has written for one directory. They are counted, not listed, to keep steps
+// small.
 type series struct {
 	Folder string      `json:"folder,omitempty"`
 	Epoch  batch.Epoch `json:"epoch"`
@@ -71,7 +73,7 @@ type series struct {
 	Pieces int         `json:"pieces"`
 }
 
-// piece names piece n of series i, within the journal's folder.
+// piece names piece n of series i, within the journal's directory.
 func (w *waiting) piece(i, n int) string {
 	r := &w.Series[i]
 	return fmt.Sprintf("%020d.%d.%s.%d.%d%s", r.Step, r.Epoch, r.Run, i, n, pieceExt)
@@ -94,7 +96,7 @@ func (w *waiting) pieces() (all []string) {
 func (w *waiting) check() error {
 	for i, r := range w.Series {
 		if name := w.piece(i, 0); r.Pieces < 1 || r.Pieces > MaxPieces || path.Base(name) != name || r.Folder != "" && !isFolder(r.Folder) {
-			return fmt.Errorf("%+v are no pieces of the sink's", r)
+			return fmt.Errorf("%+v are not pieces of this sink", r)
 		}
 	}
 	for _, c := range w.Format.Columns {
@@ -115,7 +117,7 @@ func (s *Sink) writePieces(ctx context.Context, out *sink.Output, folders map[st
 	trial := w.Format
 	trial.Compression = "none"
 	for _, folder := range slices.Sorted(maps.Keys(folders)) {
-		// A row that doesn't fit must fail now: a roll can't turn it away any more.
+		// A row that doesn't fit must fail now, because a roll cannot reject it.
 		if _, err := trial.write(io.Discard, feedOf(folders[folder])); err != nil {
 			return nil, err
 		}
@@ -164,7 +166,7 @@ func (s *Sink) readPiece(ctx context.Context, name string, add func(*sink.Record
 	return nil
 }
 
-// roll joins what waits to a file in each folder. It is a step like a batch's, but for the progress, which stays.
+// roll joins the pending pieces into one file per directory. It takes a step as a batch does, but keeps the progress.
 func (s *Sink) roll(ctx context.Context) error {
 	w := s.at.Waiting
 	if w == nil {
@@ -234,12 +236,13 @@ func (s *Sink) wake() {
 		return
 	}
 	if err := s.unasked(context.Background(), s.rollIfDue); err != nil {
-		s.log.Warn("rows that have committed are in no file yet; it is tried again", "error", err)
+		s.log.Warn("committed rows are not in a file yet; retrying", "error", err)
 		s.wakeIn(rollAgain)
 	}
 }
 
-// unasked rolls where the engine won't claim after a failure. A place that somebody else has claimed is left to him.
+// unasked rolls when the engine will not claim again after a failure. It does nothing if another process has claimed
+// the sink.
 func (s *Sink) unasked(ctx context.Context, roll func(context.Context) error) error {
 	if s.place == nil || s.at.Number == 0 || s.cfg.Roll == (Roll{}) {
 		return nil

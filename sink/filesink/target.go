@@ -13,8 +13,8 @@ import (
 	"github.com/tridentd/tridentd/sink"
 )
 
-// Target writes a stream's values to files in a folder or a bucket: one file for each batch, or one for each batch and folder of By. It is an
-// engine.Target. Its methods return changed copies.
+// Target is an engine.Target that writes a stream's values to a directory or a bucket: one file per batch, or one per
+// batch and subdirectory with By. Its methods return modified copies.
 type Target[T any] struct {
 	dir    string
 	shared bool   // files' names begin with the pipeline's
@@ -28,20 +28,22 @@ type Target[T any] struct {
 	err    error
 }
 
-// JSON writes values as lines of JSON, which codec.JSON reads back. dir is a folder, or a bucket's URL with a prefix, for which the program imports
-// connect/blob. A relative folder is relative to the pipeline's file where it has one, to the working directory otherwise.
+// JSON writes values as JSON lines, which codec.JSON can read. dir is a directory, or a bucket URL with a prefix; for a
+// bucket the program must import connect/blob. A relative path is resolved against the pipeline file, if any, or else
+// the working directory.
 func JSON[T any](dir string) Target[T] {
 	enc, err := codec.EncodeJSON[T]()
 	return Target[T]{dir: dir, encode: enc, err: err, format: Format{Form: FormJSON}}
 }
 
-// CSV writes structs as CSV behind a line with the names of their fields. Null has no characters, an empty string is "". What isn't one
-// value (a struct, a map, a list) is its JSON. The folder is as with JSON.
+// CSV writes structs as CSV, after a header line of field names. Null is an empty field, and an empty string is "".
+// Structs, maps and lists are written as JSON. dir is as for [JSON].
 func CSV[T any](dir string) Target[T] { return columns[T](dir, FormCSV) }
 
-// Parquet writes structs as Parquet. A field's type tells the column's: integers INT64, floats DOUBLE, times TIMESTAMP in nanoseconds of
-// UTC, decimal.Decimal DECIMAL(38, 9) (see Scale), []byte BYTE_ARRAY, slices of those LIST, what marshals itself to text and strings STRING,
-// and all else JSON. All columns may hold null. A value that its column can't hold exactly is a bad record. The folder is as with JSON.
+// Parquet writes structs as Parquet, with nullable columns. Integers become INT64, floats DOUBLE, times TIMESTAMP
+// (nanoseconds, UTC), decimal.Decimal DECIMAL(38, 9) (see Scale), []byte BYTE_ARRAY, and slices of those LIST. Strings
+// and text marshalers become STRING, and everything else JSON. A value that its column cannot hold exactly is a bad
+// record. dir is as for [JSON].
 func Parquet[T any](dir string) Target[T] { return columns[T](dir, FormParquet).Scale(DefaultScale) }
 
 func columns[T any](dir string, form Form) Target[T] {
@@ -99,17 +101,18 @@ func typeOf(t reflect.Type) Type {
 	return TypeJSON
 }
 
-// Compression packs the files: none (the default), gzip or zstd, and of Parquet snappy (its default).
+// Compression sets the codec: none (the default), gzip or zstd. Parquet also supports snappy, and defaults to it.
 func (t Target[T]) Compression(name string) Target[T] { t.format.Compression = name; return t }
 
 // EscapeFormulas puts an apostrophe before each text in CSV that starts with =, +, - or @, so that a spreadsheet does
 // not run it as a formula. Numbers stay as they are. By default text is written unchanged, with one warning.
 func (t Target[T]) EscapeFormulas() Target[T] { t.format.EscapeFormulas = true; return t }
 
-// By puts values into a folder for each hour or day of the time that f returns, as day=2026-01-31/hour=07. The zero time stands for none.
+// By partitions values into directories by the hour or day of the time that f returns, as in day=2026-01-31/hour=07.
+// The zero time means no time.
 func (t Target[T]) By(unit Unit, f func(T) time.Time) Target[T] { t.unit, t.by = unit, f; return t }
 
-// Roll has batches share files, which end by size or time.
+// Roll combines batches into files that are limited by size or time.
 func (t Target[T]) Roll(r Roll) Target[T] { t.roll = r; return t }
 
 // Microseconds writes Parquet's timestamps in microseconds, which reach the years 1 to 9999, instead of nanoseconds,
@@ -124,8 +127,8 @@ func (t Target[T]) Microseconds() Target[T] {
 	return t
 }
 
-// Scale is how many digits behind the point Parquet's decimals have, of 38 digits in all; the default is 9. A decimal with more of them
-// is a bad record.
+// Scale sets how many of a Parquet decimal's 38 digits follow the point; the default is 9. A decimal with more is a bad
+// record.
 func (t Target[T]) Scale(digits int) Target[T] {
 	cs := make([]Column, len(t.format.Columns))
 	for i, c := range t.format.Columns {
@@ -137,7 +140,7 @@ func (t Target[T]) Scale(digits int) Target[T] {
 	return t
 }
 
-// Describe names the form, and not the folder, which may move.
+// Describe names the file format. It omits the directory, which may change.
 func (t Target[T]) Describe() string {
 	text := "files, " + t.form
 	if t.form == "" {
@@ -149,7 +152,7 @@ func (t Target[T]) Describe() string {
 	return text
 }
 
-// Encode makes a row of a value.
+// Encode converts a value to a row.
 func (t Target[T]) Encode(v T, r *sink.Record) (err error) {
 	if t.err != nil {
 		return t.err
@@ -166,7 +169,7 @@ func (t Target[T]) Encode(v T, r *sink.Record) (err error) {
 	return nil
 }
 
-// Open returns the sink of one run. It touches nothing.
+// Open returns the sink of one run. It does no I/O.
 func (t Target[T]) Open(pipeline, name string, env emitter.Env) (sink.Sink, error) {
 	err := t.err
 	if err == nil && t.by != nil {
@@ -182,7 +185,7 @@ func (t Target[T]) Open(pipeline, name string, env emitter.Env) (sink.Sink, erro
 	return Open(cfg, env.Dir)
 }
 
-// Open is New for a folder that is relative to base.
+// Open is like New, but resolves a relative directory against base.
 func Open(cfg Config, base string) (sink.Sink, error) {
 	cfg.Dir = within(base, cfg.Dir)
 	s, err := New(cfg)

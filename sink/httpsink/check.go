@@ -13,7 +13,7 @@ import (
 // checkTimeout bounds a check.
 const checkTimeout = 8 * time.Second
 
-// Check asks whether the service answers, by a HEAD request: it sends no data, and what a service says to it needn't hold for other methods.
+// Check probes the service with a HEAD request. It sends no data, and other methods may get a different response.
 func Check(ctx context.Context, cfg Config) []doctor.Finding {
 	subject := "http sink " + cfg.Sink
 	fail := func(err error) []doctor.Finding { return []doctor.Finding{doctor.Of(subject, err)} }
@@ -46,12 +46,12 @@ func Check(ctx context.Context, cfg Config) []doctor.Finding {
 	f := doctor.Finding{Subject: subject, Text: fmt.Sprintf("%s can be reached; records are sent there at least once", cfg.place())}
 	switch s := resp.StatusCode; {
 	case s == http.StatusUnauthorized, s == http.StatusForbidden, s == http.StatusProxyAuthRequired:
-		f.Level, f.Code, f.Remedy = doctor.Warn, batch.CodeUnauthorized, "make sure that the service takes these credentials"
+		f.Level, f.Code, f.Remedy = doctor.Warn, batch.CodeUnauthorized, "make sure that the service accepts these credentials"
 	case s >= 500 && s != http.StatusNotImplemented:
-		f.Level, f.Code, f.Remedy = doctor.Warn, batch.CodeUnavailable, "see to the service"
+		f.Level, f.Code, f.Remedy = doctor.Warn, batch.CodeUnavailable, "check the service"
 	}
 	if f.Level != doctor.OK {
-		f.Text = fmt.Sprintf("%s answers a HEAD request by %s", cfg.place(), resp.Status)
+		f.Text = fmt.Sprintf("%s answers a HEAD request with %s", cfg.place(), resp.Status)
 	}
 	return []doctor.Finding{f}
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 )
 
-// DefaultTimeout bounds each request, with its answer.
+// DefaultTimeout limits each request, including its response.
 const DefaultTimeout = 30 * time.Second
 
 // Headers that the sink sets.
@@ -27,7 +27,7 @@ const (
 	TxidHeader = "Tridentd-Txid"
 )
 
-// Body is what the body of a batch's request is.
+// Body is the format of a batch's request body.
 type Body string
 
 // Bodies of requests.
@@ -44,13 +44,13 @@ type Config struct {
 	// PerRecord makes a request for each record, whose value is the body, instead of one for the whole batch.
 	PerRecord bool
 	Body      Body // of a batch's request; empty: Array
-	// Headers are added to each request, and HeaderFiles those whose value is the content of a file.
+	// Headers are added to each request. HeaderFiles are too, with values read from files.
 	Headers, HeaderFiles map[string]string
-	// TokenFile holds a bearer token. Like all files with secrets it is read for each batch, so that it may change.
+	// TokenFile holds a bearer token. Like all secret files it is reread for each batch, so it can be rotated.
 	TokenFile string
 	// CAFile holds certificate authorities to trust, in PEM form, instead of the system's.
 	CAFile string
-	// Client sends the requests; nil: one of the sink's own, which CAFile is for. Redirects are never followed.
+	// Client sends the requests. If nil, the sink creates a client that uses CAFile. Redirects are never followed.
 	Client  *http.Client
 	Timeout time.Duration
 	Logger  hclog.Logger
@@ -60,14 +60,14 @@ func configError(remedy, format string, args ...any) *batch.Error {
 	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "http sink", fmt.Errorf(format, args...), remedy)
 }
 
-// Validate checks the settings and sets the defaults. It contacts nobody and reads no file.
+// Validate checks the settings and sets the defaults. It does no I/O.
 func (c *Config) Validate() error {
 	u, err := url.Parse(c.URL)
 	switch {
 	case err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https":
-		return configError("write it as https://host/path", "url: it is no address that requests can be sent to")
+		return configError("write it as https://host/path", "url: not a valid HTTP or HTTPS address")
 	case u.User != nil:
-		return configError("give an Authorization header by a file", "url: it holds credentials, which would be shown")
+		return configError("read an Authorization header from a file instead", "url: it contains credentials, which would be exposed")
 	}
 	if c.Method == "" {
 		c.Method = http.MethodPost
@@ -92,7 +92,7 @@ func (c *Config) Validate() error {
 		at := http.CanonicalHeaderKey(name)
 		switch {
 		case name == "" || strings.Trim(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_") != "":
-			return configError("write letters, digits and -", "headers: %q is no name of a header", name)
+			return configError("write letters, digits and -", "headers: %q is not a valid header name", name)
 		case at == KeyHeader || at == TxidHeader || at == "Host" || at == "Content-Length":
 			return configError("leave it out", "headers: %s is set by the sink", name)
 		case seen[at] || at == "Authorization" && c.TokenFile != "":
@@ -103,7 +103,7 @@ func (c *Config) Validate() error {
 		seen[at] = true
 	}
 	if c.CAFile != "" && c.Client != nil {
-		return configError("give the client the authorities", "ca_file: the client is given")
+		return configError("configure the certificate authorities on the client", "ca_file: cannot be combined with a custom client")
 	}
 	if c.Timeout < 0 {
 		return configError("give a positive value, or leave it out", "timeout: %s is negative", c.Timeout)
@@ -132,7 +132,7 @@ func (c *Config) Describe() string {
 	return "http " + method + " for each " + each + ", at least once"
 }
 
-// In returns the settings with paths that are relative to a folder.
+// In returns the settings with relative paths resolved against a directory.
 func (c Config) In(dir string) Config {
 	at := func(path string) string {
 		if path == "" || filepath.IsAbs(path) {
@@ -195,11 +195,11 @@ func (c *Config) header() (http.Header, error) {
 		b, err := os.ReadFile(path)
 		v := strings.TrimRight(string(b), "\r\n")
 		if err == nil && (v == "" || strings.ContainsAny(v, "\r\n\x00")) {
-			err = fmt.Errorf("%s doesn't hold one line", path)
+			err = fmt.Errorf("%s must contain exactly one line", path)
 		}
 		if err != nil {
 			// It may be about to be replaced.
-			return "", batch.NewError(batch.Transient, batch.CodeUnauthorized, "http sink", err, "have the file hold the secret, and let this user read it")
+			return "", batch.NewError(batch.Transient, batch.CodeUnauthorized, "http sink", err, "put the secret in the file, and give this user read access")
 		}
 		return v, nil
 	}

@@ -1,6 +1,7 @@
-// Package httpsink sends a pipeline's results to a service by HTTP: a request for each batch, or for each record.
+// Package httpsink sends a pipeline's results to an HTTP service, with one request per batch or per record.
 //
-// It is at least once. A service keeps no progress of the pipeline, so that a batch whose process dies after it was sent and before the store
-// has committed it is sent again: the same requests in the same order, each with the same Idempotency-Key and the same body. A service that
-// takes no key twice has each record once. As batches are sent one after the other, it needs to remember the keys of the last one only.
+// Delivery is at least once, because the service does not store the sink's progress. If the process dies between
+// sending a batch and committing it, the same requests are resent in the same order, with the same Idempotency-Key and
+// body. A service that deduplicates by that key gets each record once. Batches are sent sequentially, so it needs to
+// remember only the last batch's keys.
 package httpsink

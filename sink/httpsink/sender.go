@@ -37,7 +37,7 @@ type sender struct {
 	notBefore time.Time // what the last answer asked for
 }
 
-// New returns a sink. It contacts nobody.
+// New returns a sink. It does not connect.
 func New(cfg Config) (*sink.Repeating, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -161,7 +161,7 @@ func (s *sender) request(ctx context.Context, header http.Header, body []byte) *
 	return s.cfg.refused(resp, string(text), s.cfg.secretsOf(header))
 }
 
-// retryAfter is when an answer asks to be tried again: seconds, or a date.
+// retryAfter parses a response's Retry-After header: seconds, or a date.
 func retryAfter(v string, now time.Time) time.Time {
 	if v == "" {
 		return time.Time{}
@@ -186,7 +186,7 @@ func (c *Config) unanswered(method string, err error) *batch.Error {
 	if errors.Is(err, context.DeadlineExceeded) {
 		code, what = batch.CodeTimeout, fmt.Sprintf("gave no answer within the timeout of %s", c.Timeout)
 	}
-	return batch.NewError(batch.Transient, code, method, fmt.Errorf("%s %s: %w", c.place(), what, err), "see that the service runs and can be reached from here")
+	return batch.NewError(batch.Transient, code, method, fmt.Errorf("%s %s: %w", c.place(), what, err), "check that the service runs and can be reached from here")
 }
 
 // refused returns the error for an unsuccessful response with the given body.
@@ -200,17 +200,17 @@ func (c *Config) refused(resp *http.Response, body string, secrets []string) *ba
 	}
 	switch s := resp.StatusCode; {
 	case s >= 500, s == http.StatusTooManyRequests, s == http.StatusRequestTimeout, s == http.StatusTooEarly:
-		return fail(batch.Transient, batch.CodeUnavailable, "see to the service")
+		return fail(batch.Transient, batch.CodeUnavailable, "check the service")
 	case s == http.StatusConflict: // what services say of a key whose first request they are still at
-		return fail(batch.Transient, batch.CodeUnavailable, "if it lasts, see why the service refuses the request")
+		return fail(batch.Transient, batch.CodeUnavailable, "if this persists, find out why the service refuses the request")
 	case s == http.StatusUnauthorized, s == http.StatusForbidden, s == http.StatusProxyAuthRequired:
-		return fail(batch.Transient, batch.CodeUnauthorized, "give the sink the credentials that the service takes")
+		return fail(batch.Transient, batch.CodeUnauthorized, "configure credentials that the service accepts")
 	case s == http.StatusRequestEntityTooLarge:
-		return fail(batch.Permanent, batch.CodeBatchTooLarge, "let the service take larger requests, or lower batch.max_records")
+		return fail(batch.Permanent, batch.CodeBatchTooLarge, "raise the service's request size limit, or lower batch.max_records")
 	case s == http.StatusBadRequest, s == http.StatusUnprocessableEntity:
-		return fail(batch.Permanent, batch.CodeBadRecord, "send what the service takes, or have it take this")
+		return fail(batch.Permanent, batch.CodeBadRecord, "change the output or the service so that the request is accepted")
 	case s >= 300 && s < 400:
-		return fail(batch.Permanent, batch.CodeConfiguration, "give the address that it leads to; redirects aren't followed")
+		return fail(batch.Permanent, batch.CodeConfiguration, "set the URL to the redirect's destination; redirects aren't followed")
 	}
 	return fail(batch.Permanent, batch.CodeConfiguration, "correct the address and the method, or the service")
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/tridentd/tridentd/sink"
 )
 
-// Target sends a stream's values to a service: an engine.Target. It is at least once; see the package's documentation. Its methods return
-// changed copies.
+// Target is an engine.Target that sends a stream's values to a service at least once; see the package documentation.
+// Its methods return modified copies.
 type Target[T any] struct {
 	cfg    Config
 	encode codec.Encode[T]
@@ -56,7 +56,7 @@ func (t Target[T]) PerRecord() Target[T] { t.cfg.PerRecord = true; return t }
 // Lines sends a line of JSON for each value instead of an array.
 func (t Target[T]) Lines() Target[T] { t.cfg.Body = Lines; return t }
 
-// Method is POST, the default, PUT or PATCH.
+// Method sets the HTTP method: POST (the default), PUT or PATCH.
 func (t Target[T]) Method(name string) Target[T] { t.cfg.Method = name; return t }
 
 // Header adds a header to each request.
@@ -65,8 +65,8 @@ func (t Target[T]) Header(name, value string) Target[T] {
 	return t
 }
 
-// HeaderFile adds a header whose value is the content of a file. It is read for each batch. A relative path is relative to the pipeline's file
-// where it has one, to the working directory otherwise.
+// HeaderFile adds a header whose value is read from a file for each batch. A relative path is resolved against the
+// pipeline file, if any, or else the working directory.
 func (t Target[T]) HeaderFile(name, path string) Target[T] {
 	t.cfg.HeaderFiles = with(t.cfg.HeaderFiles, name, path)
 	return t
@@ -81,16 +81,16 @@ func with(m map[string]string, name, value string) map[string]string {
 	return c
 }
 
-// TokenFile holds a bearer token. It is read as those of HeaderFile are.
+// TokenFile sets the file that holds a bearer token. It is read as for HeaderFile.
 func (t Target[T]) TokenFile(path string) Target[T] { t.cfg.TokenFile = path; return t }
 
 // Timeout bounds each request; the default is 30 s.
 func (t Target[T]) Timeout(d time.Duration) Target[T] { t.cfg.Timeout = d; return t }
 
-// Client sends the requests by a client of one's own: through a proxy, with certificates. Redirects are never followed.
+// Client sets a custom HTTP client, for example for a proxy or certificates. Redirects are never followed.
 func (t Target[T]) Client(c *http.Client) Target[T] { t.cfg.Client = c; return t }
 
-// Describe says what is sent, and not where to.
+// Describe describes the requests, without the URL.
 func (t Target[T]) Describe() string {
 	if t.std {
 		return t.cfg.Describe() + ", encoding/json"
@@ -98,10 +98,10 @@ func (t Target[T]) Describe() string {
 	return t.cfg.Describe() + ", json"
 }
 
-// AtLeastOnce is true: a service keeps no progress.
+// AtLeastOnce returns true, because a service does not store the sink's progress.
 func (Target[T]) AtLeastOnce() bool { return true }
 
-// Encode makes a record of a value.
+// Encode converts a value to a record.
 func (t Target[T]) Encode(v T, r *sink.Record) (err error) {
 	if t.err != nil {
 		return t.err
@@ -119,7 +119,7 @@ func (t Target[T]) InitialEncoder() func(T, *sink.Record) error {
 	return t.Encode
 }
 
-// Open returns the sink of one run. It contacts nobody.
+// Open returns the sink of one run. It does not connect.
 func (t Target[T]) Open(pipeline, name string, env emitter.Env) (sink.Sink, error) {
 	if t.err != nil {
 		return nil, t.err

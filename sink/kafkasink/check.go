@@ -21,7 +21,8 @@ import (
 // checkTimeout bounds all of a check.
 const checkTimeout = 8 * time.Second
 
-// Check asks a sink's cluster whether the topic is there, takes what the settings say, and what the progress is. It changes nothing.
+// Check verifies that a sink's topic exists and is compatible with the settings, and reads the progress. It changes
+// nothing.
 func Check(ctx context.Context, cfg Config) []doctor.Finding {
 	topic, progress := "kafka topic "+cfg.Topic, "kafka sink "+cfg.Sink
 	cfg.Timeout = checkTimeout
@@ -81,7 +82,7 @@ func (s *Sink) checkTopic(rules topicRules, subject string, partitions int) []do
 	}
 	if most := int64(s.cfg.MaxRecordBytes); rules.maxBytes < most {
 		add(doctor.Warn, batch.CodeBatchTooLarge,
-			fmt.Sprintf("takes records of %s, the sink's max_record_bytes is %s", doctor.Bytes(rules.maxBytes), doctor.Bytes(most)),
+			fmt.Sprintf("accepts records of up to %s, the sink's max_record_bytes is %s", doctor.Bytes(rules.maxBytes), doctor.Bytes(most)),
 			"raise the topic's max.message.bytes, or lower max_record_bytes")
 	}
 	if rules.compacted && s.cfg.Keyless {
@@ -97,7 +98,8 @@ func (s *Sink) checkTopic(rules topicRules, subject string, partitions int) []do
 	return all
 }
 
-// checkTransactions looks at the brokers' limit and at the right to the transactional id, by the end of a transaction that nobody began.
+// checkTransactions checks the brokers' timeout limit. It tests access to the transactional ID by ending a transaction
+// that was never begun.
 func (s *Sink) checkTransactions(ctx context.Context, adm *kadm.Client, client *kgo.Client, subject string) *doctor.Finding {
 	if brokers, err := adm.ListBrokers(ctx); err == nil {
 		rs, err := adm.DescribeBrokerConfigs(ctx, brokers.NodeIDs()...)
@@ -117,7 +119,7 @@ func (s *Sink) checkTransactions(ctx context.Context, adm *kadm.Client, client *
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
 	if errors.Is(err, kerr.TransactionalIDAuthorizationFailed) {
-		f := doctor.Of(subject, s.failure("the right to transactions", err))
+		f := doctor.Of(subject, s.failure("permission to use transactions", err))
 		return &f
 	}
 	return nil

@@ -18,7 +18,7 @@ import (
 const (
 	DefaultTransactionTimeout = time.Minute
 	DefaultTimeout            = 30 * time.Second
-	DefaultMaxRecordBytes     = 1_000_012 // what brokers take by default (message.max.bytes), less a batch's header
+	DefaultMaxRecordBytes     = 1_000_012 // the brokers' default message.max.bytes, less a batch's header
 )
 
 // refreshEvery is the time between two writes of an unchanged progress: offsets of groups without members expire.
@@ -27,18 +27,19 @@ const refreshEvery = time.Hour
 // Config says where to write. Zero fields keep their defaults; Pipeline, Sink and Topic have none.
 type Config struct {
 	Pipeline, Sink string
-	// Topic is that of records that name none. The progress is kept as an offset of its partition 0.
+	// Topic is the default topic for records. The progress is stored as an offset of its partition 0.
 	Topic string
-	// Plain sends without transactions: New doesn't take it, and NewPlain is for it.
+	// Plain disables transactions. It requires NewPlain instead of New.
 	Plain bool
-	// Client are the options of the connection.
+	// Client holds the connection options.
 	Client []kgo.Opt
 	// Compression of the records sent: none, gzip, snappy, lz4, zstd; empty: none.
 	Compression string
-	// Partitioner places a key in one of n partitions, from 0, and must be a pure function: see Partitioners. nil: murmur2.
+	// Partitioner maps a key to a partition in [0, n), and must be a pure function; see Partitioners. nil means
+	// murmur2.
 	Partitioner func(key []byte, n int) int
-	// TransactionTimeout is after what the brokers give up a transaction whose producer is gone. It must be within their
-	// transaction.max.timeout.ms, and above what sending a batch takes.
+	// TransactionTimeout is Kafka's transaction.timeout.ms, after which brokers abort an open transaction. It must not
+	// exceed their transaction.max.timeout.ms, and must be long enough to send a batch.
 	TransactionTimeout time.Duration
 	// ExactTimestamps sends every timestamp as it is. By default, one that is too far in the future for the topic is
 	// replaced by the batch timestamp.
@@ -47,26 +48,26 @@ type Config struct {
 	Keyless bool
 	// MaxRecordBytes bounds a record, with its key and headers.
 	MaxRecordBytes int32
-	// Head returns what stands in front of each record's value that isn't null: the id of its schema. It is asked at each claim. It is no part of
-	// what the digests are over. nil: nothing does.
+	// Head returns the prefix of each non-null record value: its schema ID. It is called at each claim, and digests
+	// exclude its result. nil means no prefix.
 	Head func(ctx context.Context) ([]byte, error)
-	// Timeout bounds each step that needs the brokers' answer.
+	// Timeout limits each step that waits for the brokers.
 	Timeout time.Duration
 	Logger  hclog.Logger
 }
 
-// TransactionalID is that of a pipeline's sink.
+// TransactionalID returns the transactional ID of a pipeline's sink.
 func TransactionalID(pipeline, name string) string { return "tridentd.sink." + pipeline + "." + name }
 
-// Group is the consumer group that holds a sink's progress. No name of a pipeline or a sink has a dot.
+// Group returns the consumer group that holds a sink's progress. Pipeline and sink names never contain a dot.
 func Group(pipeline, name string) string { return "tridentd.sink." + pipeline + "." + name }
 
 func configError(field, remedy, format string, args ...any) *batch.Error {
 	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "kafka sink", fmt.Errorf("%s: "+format, append([]any{field}, args...)...), remedy)
 }
 
-// Partitioners place keys as other clients do by default, so that topics can be shared with them: murmur2 as Kafka's own (nil), crc32 as
-// librdkafka, fnv1a as Sarama.
+// Partitioners match the defaults of other clients, so that topics can be shared with them: murmur2 for Kafka's own
+// (nil), crc32 for librdkafka, and fnv1a for Sarama.
 var Partitioners = map[string]func(key []byte, n int) int{
 	"murmur2": nil,
 	"crc32":   func(key []byte, n int) int { return int(crc32.ChecksumIEEE(key) % uint32(n)) },

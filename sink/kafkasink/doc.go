@@ -1,13 +1,13 @@
 // Package kafkasink sends a pipeline's output to Kafka topics, each batch in one transaction.
 //
-// With the output goes the sink's progress, in the same transaction: an offset of a consumer group of the sink's own, whose value is
-// the txid and whose metadata hold epoch and digest. So readers with isolation.level=read_committed find the output of each batch
-// whole and once: a batch that was cut off by a crash, a cut connection or a broker's restart is sent again if its transaction was
-// aborted, and passed over if it was committed.
+// The transaction also commits the sink's progress, as an offset in a dedicated consumer group. The offset is the txid,
+// and its metadata holds the epoch and digest. Consumers with isolation.level=read_committed therefore see each batch's
+// complete output exactly once. After a crash, a lost connection or a broker restart, the batch is resent if its
+// transaction was aborted, and skipped if it was committed.
 //
-// A claim asks the brokers for the producer id first, which fences whoever used it before and settles his transaction, then reads
-// the progress, then writes the new epoch into it. A former master that wakes up has its transaction refused; if it asks for the
-// producer id again, it finds a higher epoch in the progress and gives up for good.
+// A claim first requests the producer ID, which fences the previous producer and resolves its transaction. It then
+// reads the progress and writes the new epoch into it. The brokers reject the transaction of a former leader that
+// resumes. If that process requests the producer ID again, it finds the higher epoch and stops permanently.
 //
-// NewPlain does without transactions, and without all of that: at least once.
+// NewPlain uses none of this, and delivers at least once.
 package kafkasink

@@ -122,13 +122,13 @@ func (s *Sink) diagnoseBroker(ke *kerr.Error, topic string) diagnosis {
 			"raise it to 512 at least")
 	case kerr.GroupIDNotFound, kerr.InconsistentGroupProtocol, kerr.UnknownMemberID, kerr.IllegalGeneration,
 		kerr.InvalidGroupID:
-		return permanent(batch.CodeGroupForeign, "the group of the sink's progress is used by consumers, or of another kind",
-			"have no consumer use group "+group)
+		return permanent(batch.CodeGroupForeign, "the sink's progress group is in use by consumers, or is not a consumer group",
+			"stop the consumers that use group "+group)
 
 	case kerr.TopicAuthorizationFailed:
 		return denied(sent, "this user may not write to the topic", "grant the user Write and Describe on the topic "+topic)
 	case kerr.GroupAuthorizationFailed:
-		return denied(sent, "this user may not keep the sink's progress", "grant the user Read on group "+group)
+		return denied(sent, "this user may not commit the sink's progress", "grant the user Read on group "+group)
 	case kerr.TransactionalIDAuthorizationFailed:
 		return denied(sent, "this user may not use the sink's transactional id",
 			"grant the user Write and Describe on transactional id "+id)
@@ -148,7 +148,7 @@ func (s *Sink) diagnoseBroker(ke *kerr.Error, topic string) diagnosis {
 	case kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress, kerr.NotCoordinator, kerr.ConcurrentTransactions,
 		kerr.UnstableOffsetCommit, kerr.TransactionCoordinatorFenced:
 		return transient(batch.CodeUnavailable, "the brokers are still settling a transaction, or have no coordinator for it",
-			"if it lasts, check the brokers that hold __transaction_state and __consumer_offsets")
+			"if this persists, check the brokers that hold __transaction_state and __consumer_offsets")
 	}
 	if ke.Retriable {
 		return transient(batch.CodeUnavailable, "", "")

@@ -9,8 +9,9 @@ import (
 // plain sends batches without transactions, by an idempotent producer.
 type plain struct{ s *Sink }
 
-// NewPlain returns a sink for clusters that have no transactions, or forbid them. It is at least once: readers find a batch again whose process
-// died before the store had committed it, and some of its records where the brokers failed while it was sent. It contacts nobody.
+// NewPlain returns an at-least-once sink for clusters that lack or forbid transactions. Consumers see a batch twice if
+// the process dies before the store commits it, and some records twice if brokers fail during sending. It does not
+// connect.
 func NewPlain(cfg Config) (*sink.Repeating, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err

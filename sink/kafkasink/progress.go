@@ -63,7 +63,7 @@ func (c *Config) parse(offset int64, metadata *string) (sink.Progress, error) {
 	foreign := func(format string, args ...any) error {
 		return batch.NewError(batch.Permanent, batch.CodeGroupForeign, "progress",
 			fmt.Errorf("consumer group %s, topic %s: the offset %d "+format, append([]any{Group(c.Pipeline, c.Sink), c.Topic, offset}, args...)...),
-			"find out who commits offsets to this group, which is the sink's own; then name the sink otherwise, or start over")
+			"find out what else commits offsets to this group, which only the sink may use; then rename the sink, or start over")
 	}
 	if metadata == nil {
 		return sink.Progress{}, foreign("is not the sink's progress: it has no metadata")
@@ -73,11 +73,11 @@ func (c *Config) parse(offset int64, metadata *string) (sink.Progress, error) {
 		return sink.Progress{}, foreign("is not the sink's progress: its metadata is %.100q", *metadata)
 	}
 	if s.Pipeline != c.Pipeline || s.Sink != c.Sink {
-		return sink.Progress{}, foreign("is that of sink %s of pipeline %s", s.Sink, s.Pipeline)
+		return sink.Progress{}, foreign("belongs to sink %s of pipeline %s", s.Sink, s.Pipeline)
 	}
 	chain, err := strconv.ParseUint(s.Chain, 16, 64)
 	if err != nil {
-		return sink.Progress{}, foreign("has a garbled digest %.100q", s.Chain)
+		return sink.Progress{}, foreign("has a malformed digest %.100q", s.Chain)
 	}
 	return sink.Progress{Txid: batch.Txid(offset), Epoch: s.Epoch, Chain: chain}, nil
 }

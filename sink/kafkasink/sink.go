@@ -26,7 +26,7 @@ type Sink struct {
 	mu       sync.Mutex
 	client   *kgo.Client   // of the claim; nil before the first, and after a failure
 	progress sink.Progress // as the group holds it; valid if there is a client
-	lapsed   bool          // a refresh has failed, and nobody has claimed the sink since
+	lapsed   bool          // a refresh has failed, and the sink has not been claimed since
 	open     *sink.Progress
 	txid     batch.Txid // that records without a key are placed by
 	head     []byte     // in front of each value
@@ -40,7 +40,7 @@ type Sink struct {
 
 var _ sink.Sink = (*Sink)(nil)
 
-// New returns a sink with transactions. It contacts nobody.
+// New returns a transactional sink. It does not connect.
 func New(cfg Config) (*Sink, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
@@ -240,13 +240,13 @@ func (s *Sink) Forget(ctx context.Context) error {
 	p := sink.Progress{Epoch: s.progress.Epoch}
 	if err := s.alone(ctx, p); err != nil {
 		s.drop()
-		return s.failure("forgetting the progress", err)
+		return s.failure("resetting the progress", err)
 	}
 	s.progress = p
 	return nil
 }
 
-// Close implements sink.Sink. A transaction that is open is left to the brokers, or to the next claim.
+// Close implements sink.Sink. It leaves an open transaction for the brokers or the next claim to resolve.
 func (s *Sink) Close(context.Context) error {
 	close(s.closing)
 	s.refresh.Wait()
@@ -283,14 +283,14 @@ func (s *Sink) again() {
 		was := s.progress
 		if p, err := s.claim(ctx, was.Epoch); err != nil || p != was {
 			// A progress that has changed is for the next batch's claim to find.
-			s.log.Warn("the sink couldn't be claimed as it was left, to keep its progress from expiring", "error", err)
+			s.log.Warn("cannot reclaim the sink to keep its progress from expiring", "error", err)
 			s.drop()
 			s.lapsed = err != nil && batch.KindOf(err) == batch.Transient
 			return
 		}
 	}
 	if err := s.alone(ctx, s.progress); err != nil {
-		s.log.Warn("the sink's progress couldn't be written again, which it needs now and then so as not to expire; trying again later", "error", s.failure("refresh", err))
+		s.log.Warn("cannot refresh the sink's progress, which expires unless it is rewritten periodically; retrying later", "error", s.failure("refresh", err))
 		s.drop()
 		s.lapsed = true
 	}

@@ -23,7 +23,7 @@ type transactions struct {
 	adm    *kadm.Client
 }
 
-// Transactions asks the cluster of a sink for the transactions of the pipeline's sinks, those of sinks that it no longer has among them.
+// Transactions gives access to the transactions of a pipeline's sinks on one cluster, including those of removed sinks.
 func Transactions(cfg Config) (sink.Transactions, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
@@ -37,7 +37,7 @@ func Transactions(cfg Config) (sink.Transactions, error) {
 
 func (t *transactions) Close() { t.client.Close() }
 
-// What the brokers call a transaction that holds readers up.
+// The brokers' names for transaction states that block consumers.
 const (
 	ongoing = "Ongoing"
 	prepare = "Prepare" // how the names of states begin in which markers are being written
@@ -89,8 +89,8 @@ func transaction(prefix string, d *kadm.DescribedTransaction) sink.Transaction {
 	return x
 }
 
-// Settle implements sink.Transactions. Whoever asks for the producer id of a transactional id has its open transaction aborted; one that
-// was being committed is committed to its end.
+// Settle implements sink.Transactions. It requests the producer ID of the transactional ID, which aborts an open
+// transaction and completes one whose commit had begun.
 func (t *transactions) Settle(ctx context.Context, id string) error {
 	ctx, cancel := context.WithTimeout(ctx, t.s.cfg.Timeout)
 	defer cancel()
@@ -111,7 +111,7 @@ func (t *transactions) failure(op string, err error) error {
 		err = se.Errs[0].Err
 	}
 	if errors.Is(err, kerr.UnsupportedVersion) {
-		return batch.NewError(batch.Permanent, batch.CodeConfiguration, op, err, "ask brokers of Kafka 3.0 or newer, or settle the transactions by a start of the pipeline")
+		return batch.NewError(batch.Permanent, batch.CodeConfiguration, op, err, "use brokers of Kafka 3.0 or newer, or start the pipeline to resolve the transactions")
 	}
 	return t.s.failure(op, err)
 }

@@ -10,11 +10,10 @@ import (
 	"github.com/tridentd/tridentd/sink"
 )
 
-// Memory is a target in memory: what a server would hold. It outlives the sinks that Open returns, as a server outlives the processes
-// that write to it.
+// Memory is an in-memory destination. It outlives the sinks that Open returns, as a server outlives its clients.
 type Memory struct {
-	// Fault, if not nil, is asked before and after each call of a sink takes effect: an error is what the call returns, in the second
-	// case although it took effect. It is called under the target's lock.
+	// Fault, if not nil, is called before and after each sink call takes effect. The call returns its error, even if it
+	// has taken effect. Fault runs under the target's lock.
 	Fault func(op string, done bool) error
 
 	mu       sync.Mutex
@@ -35,7 +34,7 @@ func (m *Memory) Records(context.Context) ([]sink.Record, error) {
 	return slices.Clone(m.records), nil
 }
 
-// Held is the progress that the target holds.
+// Held returns the stored progress.
 func (m *Memory) Held() sink.Progress {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -62,7 +61,7 @@ func (s *memorySink) call(op string, owned bool, f func() error) error {
 		return err
 	}
 	if owned && s.m.owner != s {
-		return errors.New(op + ": the target was claimed by somebody else")
+		return errors.New(op + ": the target was claimed by another process")
 	}
 	if err := f(); err != nil {
 		return err

@@ -12,9 +12,9 @@ import (
 	"github.com/tridentd/tridentd/sink"
 )
 
-// MemoryTable is a place in memory for the rows of a state. It outlives the tables that Open returns.
+// MemoryTable is an in-memory destination for a state's rows. It outlives the tables that Open returns.
 type MemoryTable struct {
-	// Fault is that of Memory.
+	// Fault is as for Memory.
 	Fault func(op string, done bool) error
 
 	mu       sync.Mutex
@@ -28,14 +28,14 @@ var _ Tables = (*MemoryTable)(nil)
 // Open implements Tables.
 func (m *MemoryTable) Open() (sink.Table, error) { return &memoryTable{m: m}, nil }
 
-// Held is the progress that the place holds.
+// Held returns the stored progress.
 func (m *MemoryTable) Held() sink.Progress {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.progress
 }
 
-// Content maps the keys of all rows to the rows, both as the table was given them.
+// Content maps each key to its row, both as the table received them.
 func (m *MemoryTable) Content() map[string]string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -79,7 +79,7 @@ func (t *memoryTable) call(op string, owned bool, f func() error) error {
 		return err
 	}
 	if owned && t.m.owner != t {
-		return errors.New(op + ": the table was claimed by somebody else")
+		return errors.New(op + ": the table was claimed by another process")
 	}
 	if err := f(); err != nil {
 		return err

@@ -1,4 +1,5 @@
-// Package sinktest is the conformance suite of sinks: whoever writes one runs Run on it. Memory is a target to test pipelines with.
+// Package sinktest is the conformance suite for sinks. Call Run to test an implementation. Memory is a destination for
+// testing pipelines.
 package sinktest
 
 import (
@@ -12,19 +13,19 @@ import (
 	"github.com/tridentd/tridentd/sink"
 )
 
-// Target is one place outside, empty when the suite gets it. It outlives the sinks that write to it.
+// Target is an external destination, which must be empty at first. It outlives the sinks that write to it.
 type Target interface {
-	// Open returns a sink as a process makes it that has just started. The suite may never close it: that is a crash.
+	// Open returns a sink as a newly started process would. The suite simulates a crash by never closing it.
 	Open() (sink.Sink, error)
-	// Records lists what readers find, in the order of batches and, within a batch, of records with the same key. Offsets aren't
-	// compared.
+	// Records lists the records visible to readers, in batch order. Within a batch, records with the same key are in
+	// order. Offsets are not compared.
 	Records(ctx context.Context) ([]sink.Record, error)
 }
 
-// Option says what a kind of target doesn't do.
+// Option declares a limitation of a kind of target.
 type Option func(*suite)
 
-// ValuesOnly is for targets that hold nothing of a record but its value, which is text of one line.
+// ValuesOnly is for targets that store only a record's value, as one line of text.
 func ValuesOnly() Option { return func(s *suite) { s.valuesOnly = true } }
 
 // Run tests the sinks of the targets that newTarget returns.
@@ -293,7 +294,7 @@ func zombie(s *suite) {
 	s.sees("a", "b")
 }
 
-// fences ends a test that is none of a sink that keeps nobody from sending.
+// fences ends a fencing test early for a sink that does not fence.
 func (s *suite) fences(k sink.Sink) {
 	if _, ok := k.(*sink.Repeating); ok {
 		s.Skip("it is at least once: its target knows no epochs")

@@ -19,11 +19,13 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// Tables is one place outside for the rows of a state, empty when the suite gets it. It outlives the tables that write to it.
+// Tables is an external destination for a state's rows, which must be empty at first. It outlives the tables that write
+// to it.
 type Tables interface {
-	// Open returns a table of TableSchema as a process makes it that has just started. The suite may never close it: that is a crash.
+	// Open returns a table of TableSchema as a newly started process would. The suite simulates a crash by never
+	// closing it.
 	Open() (sink.Table, error)
-	// Rows lists what readers find, in any order.
+	// Rows lists the rows visible to readers, in any order.
 	Rows(ctx context.Context) ([]Row, error)
 }
 
@@ -43,7 +45,7 @@ func TableSchema() state.Schema {
 	}
 }
 
-// RunTables tests the tables of the places that newPlace returns.
+// RunTables tests the tables of the destinations that newPlace returns.
 func RunTables(t *testing.T, newPlace func(t *testing.T) Tables) {
 	for _, c := range []struct {
 		name string

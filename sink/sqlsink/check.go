@@ -12,8 +12,8 @@ import (
 // checkTimeout bounds all of a check.
 const checkTimeout = 8 * time.Second
 
-// Check asks a sink's database whether it can be reached, whether the table takes what the settings say and this user may write it, and
-// what the progress is. It changes nothing.
+// Check verifies that a sink's database is reachable, that the table matches the settings and that the user may write
+// to it, and reads the progress. It changes nothing.
 func Check(ctx context.Context, cfg Config) []doctor.Finding {
 	progress := "sink " + cfg.Sink
 	cfg.Timeout, cfg.asks = checkTimeout, true
@@ -30,12 +30,12 @@ func Check(ctx context.Context, cfg Config) []doctor.Finding {
 		case err != nil:
 			return []doctor.Finding{doctor.Of(server, err)}
 		case !there:
-			return []doctor.Finding{{Subject: table, Text: "there is no table " + cfg.Table + " yet: the run makes it"}}
+			return []doctor.Finding{{Subject: table, Text: "there is no table " + cfg.Table + " yet: the run creates it"}}
 		}
 	}
 	version, err := s.version(ctx)
 	if err != nil {
-		return []doctor.Finding{doctor.Of(server, s.failure("asking for the version", err))}
+		return []doctor.Finding{doctor.Of(server, s.failure("querying the version", err))}
 	}
 	all := []doctor.Finding{{Subject: server, Text: version}}
 	columns, err := inspect(ctx, &s.cfg, s.db, s.db)
@@ -69,7 +69,7 @@ func written(cfg *Config, columns []sqldb.Column) string {
 	}
 	text := "takes " + strings.Join(all, ", ")
 	if len(cfg.Key) > 0 {
-		return text + "; rows are told apart by " + strings.Join(cfg.Key, ", ")
+		return text + "; rows are identified by " + strings.Join(cfg.Key, ", ")
 	}
 	return text + "; each record is a row"
 }

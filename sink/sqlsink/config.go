@@ -13,7 +13,7 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// DefaultTimeout bounds each step that needs the database's answer.
+// DefaultTimeout limits each step that waits for the database.
 const DefaultTimeout = 30 * time.Second
 
 // progressTable has a row for each sink.
@@ -22,21 +22,22 @@ const progressTable = "tridentd_sinks"
 // Config says where to write. Pipeline, Sink, Table and Columns have no defaults.
 type Config struct {
 	Pipeline, Sink string
-	// Exactly one of them: PostgreSQL's URL, the file of a database of SQLite, or another database.
+	// Set exactly one: a PostgreSQL URL, a SQLite file, or another database.
 	URL, Path string
 	Dialect   Dialect
-	// PasswordFile holds the password to PostgreSQL. It is read for each connection, so that the password may change.
+	// PasswordFile holds the PostgreSQL password. It is reread for each connection, so the password can be rotated.
 	PasswordFile string
-	// Table, with its schema if it is in another than the user's own: schema.table.
+	// Table is the table's name, or schema.table outside the user's default schema.
 	Table string
-	// Columns to write, each of the field of its name.
+	// Columns lists the columns to write. Each takes the field of the same name.
 	Columns []string
-	// Make, if it is set, are the Columns with their types. The table is then made where there is none, and one that is there must hold every
-	// value of these types.
+	// Make, if set, lists Columns with their types. A missing table is then created, and an existing one must be able
+	// to hold every value of these types.
 	Make []state.Column
-	// Key are the columns that tell rows apart: a record replaces the row with its key. Without it each record is a row of its own.
+	// Key lists the columns that identify a row. A record replaces the row with its key. Without Key, records are
+	// appended.
 	Key []string
-	// Timeout bounds each step that needs the database's answer; zero: DefaultTimeout.
+	// Timeout limits each step that waits for the database. Zero means DefaultTimeout.
 	Timeout time.Duration
 	Logger  hclog.Logger
 
@@ -47,7 +48,7 @@ func configError(remedy, format string, args ...any) *batch.Error {
 	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "sql sink", fmt.Errorf(format, args...), remedy)
 }
 
-// Describe names the table and what is written to it in one line, without the place and its secrets.
+// Describe names the table and its columns in one line, without the address or credentials.
 func (c *Config) Describe() string {
 	text := c.dialect().Name() + " table " + c.Table + " (" + strings.Join(c.Columns, ", ") + ")"
 	if len(c.Key) > 0 {
@@ -56,21 +57,21 @@ func (c *Config) Describe() string {
 	return text
 }
 
-// Validate checks the settings and sets the defaults. It contacts nobody.
+// Validate checks the settings and sets the defaults. It does not connect.
 func (c *Config) Validate() error {
 	if c.URL != "" && c.Path != "" || (c.URL == "" && c.Path == "") == (c.Dialect == nil) {
-		return configError("name the database", "no database is given, or two are")
+		return configError("name the database", "exactly one database must be set")
 	}
 	if c.URL != "" {
 		if _, err := sqldb.ParsePostgres(c.URL, c.PasswordFile); err != nil {
 			return err
 		}
 	} else if c.Path != "" && c.PasswordFile != "" {
-		return configError("leave it out", "password_file: a database of SQLite has no password")
+		return configError("leave it out", "password_file: a SQLite database has no password")
 	}
 	parts := strings.Split(c.Table, ".")
 	if len(parts) > 2 || slices.Contains(parts, "") || c.Path != "" && len(parts) > 1 {
-		return configError("name the table to write to", "table: %q is no name of a table", c.Table)
+		return configError("name the table to write to", "table: %q is not a valid table name", c.Table)
 	}
 	if len(c.Columns) == 0 {
 		return configError("name the columns to write", "columns: none is given")

@@ -10,78 +10,85 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// Dialect is all that differs between databases. One that has a driver for database/sql joins by implementing it: for sinks with [Database],
-// for states with sqlstate.Database. The suites of package sinktest tell whether it is right.
+// Dialect holds everything that differs between databases. To support a database with a database/sql driver, implement
+// it and pass it to [Database] for sinks, or to sqlstate.Database for states. Test it with package sinktest.
 //
-// The sink's own statements are plain SELECT, INSERT, UPDATE, DELETE FROM … AS, SAVEPOINT and CREATE TABLE IF NOT EXISTS. They need of a connection:
-//   - names in double quotes;
-//   - that a commit is durable when it returns;
-//   - that a value which a column can't hold is refused, not changed;
-//   - that an UPDATE counts the rows that it has found, also those that it leaves as they are.
+// The sink's own statements are plain SELECT, INSERT, UPDATE, DELETE FROM … AS, SAVEPOINT and CREATE TABLE IF NOT
+// EXISTS. A connection must:
+//   - accept identifiers in double quotes;
+//   - make a commit durable before it returns;
+//   - reject a value that a column cannot hold, instead of changing it;
+//   - count all rows that an UPDATE matches, including unchanged ones.
 //
-// The methods must be safe for concurrent use. Where a table is passed as a string, it is as [Quote] writes it.
+// The methods must be safe for concurrent use. A table passed as a string is quoted by [Quote].
 type Dialect interface {
-	// Name is the sort of database, in one word. It is part of a pipeline's plan.
+	// Name returns the kind of database, in one word. It is part of a pipeline's plan.
 	Name() string
-	// Open returns a pool of connections, which the caller closes, and what people call the database by, without secrets. It contacts nobody.
+	// Open returns a connection pool, which the caller closes, and a display name without secrets. It does not connect.
 	Open(cfg *Config) (db *sql.DB, place string, err error)
-	// Version says what answers, for people.
+	// Version returns the server's version for display.
 	Version(ctx context.Context, q Queryer) (string, error)
-	// Failure says of an error whether another attempt may succeed. A value that is refused, or a broken constraint, is batch.CodeBadRecord.
-	// An error that is or wraps a *batch.Error yields that.
+	// Failure classifies an error as transient or permanent. A rejected value or a constraint violation is
+	// batch.CodeBadRecord. If the error is or wraps a *batch.Error, Failure returns that.
 	Failure(op string, err error) *batch.Error
-	// Param is the placeholder of a statement's nth parameter, from 1. Each is used once, and in their order.
+	// Param returns the placeholder of a statement's nth parameter, from 1. Each is used once, in order.
 	Param(n int) string
 
-	// TableExists tells whether a table is there.
+	// TableExists reports whether a table exists.
 	TableExists(ctx context.Context, q Queryer, table string) (bool, error)
 	// Columns lists a table's columns in their order; none if there is no such table.
 	Columns(ctx context.Context, q Queryer, table string) ([]Column, error)
-	// Unique lists the sets of columns of which no two rows have the same values.
+	// Unique lists the table's unique column sets.
 	Unique(ctx context.Context, q Queryer, table string) ([][]string, error)
-	// Type is what a column is made with that holds each value of c as it is. In a key, values that differ mustn't compare as equal.
+	// Type returns a column type that holds every value of c exactly. In a key, different values must not compare as
+	// equal.
 	Type(c state.Column, key bool) string
-	// Mend says what keeps a column that is there from holding the values of c, and the clauses of ALTER TABLE that change it; none if it fits.
+	// Mend returns the reasons why an existing column cannot hold the values of c, and the ALTER TABLE clauses that fix
+	// it. Both are empty if the column fits.
 	Mend(c state.Column, key bool, have Column) (wrong, alter []string)
 
-	// Statements write to cfg.Table, by cfg.Key. columns are cfg.Columns as the table has them.
+	// Statements returns the statements that write to cfg.Table by cfg.Key. columns are the table's definitions of
+	// cfg.Columns.
 	Statements(cfg *Config, columns []Column) Statements
-	// Keys makes an empty temporary table of the columns cfg.Key of cfg.Table, and drops it. Neither may end the transaction.
+	// Keys returns statements that create and drop an empty temporary table with the columns cfg.Key of cfg.Table.
+	// Neither may end the transaction.
 	Keys(cfg *Config, table string) (create []string, drop string)
-	// Instant is the nth parameter, a time of RFC 3339 in UTC without its Z, as a column with times compares with it.
+	// Instant returns an expression that makes the nth parameter comparable with a time column. The parameter is an RFC
+	// 3339 time in UTC, without the Z.
 	Instant(n int) string
 
-	// Lock has a transaction hold the lock of a name until it ends, and wait for it no longer than limit. It is the first that the
-	// transaction does, and what it reads afterwards must include all that the former holder has committed.
+	// Lock acquires a named lock until the transaction ends, waiting at most limit. It is the transaction's first
+	// action. Later reads must see everything that the previous holder committed.
 	Lock(ctx context.Context, tx Queryer, name string, limit time.Duration) error
-	// EndOthers ends the transactions that hold the lock of a name: of processes that are gone, hang, or were deposed.
+	// EndOthers terminates the transactions that hold a named lock. They belong to dead, hung or fenced processes.
 	EndOthers(ctx context.Context, q Queryer, name string) error
-	// Holds tells whether what is prepared stays in an open transaction. It must be false where EndOthers can do nothing: the rows are then
-	// written and taken back, and written again when the batch is decided.
+	// Holds reports whether prepared rows stay in an open transaction. It must be false if EndOthers cannot terminate
+	// one. The rows are then written, rolled back, and written again at commit.
 	Holds() bool
 }
 
 // Queryer is a *sql.DB or a *sql.Tx: it has ExecContext, QueryContext and QueryRowContext.
 type Queryer = sqldb.Queryer
 
-// Column of a table has a Name and a Type, as the database writes it, and says whether it is NotNull, Required (it takes no null and has no
-// default) and Computed (the database makes its values).
+// Column describes a table's column: its Name, its Type as the database spells it, and whether it is NotNull, Required
+// (not null and without a default) or Computed (generated by the database).
 type Column = sqldb.Column
 
-// Statements write records. They take two parameters: the text of a JSON array with an object for each record, and a number n. Of several
-// records with one key only the last in the array counts, and of those that count, the ones among the array's first n are applied, in their order:
-// so the sink finds the record that the database refuses. A field that is missing is null; times are texts of RFC 3339, bytes are base64.
+// Statements write records. They take two parameters: a JSON array with an object per record, and a number n. Only the
+// last record of each key in the array counts. Those that count and are among the first n are applied in order, which
+// lets the sink find a record that the database refuses. A missing field is null, times are RFC 3339 text, and bytes
+// are base64.
 type Statements struct {
 	// Write adds a row for each record that isn't Deleted, or sets the columns of the row with its key.
 	Write string
-	// Remove deletes the rows with the keys of those that are. It is empty where there is no key.
+	// Remove deletes the rows of Deleted records. It is empty if there is no key.
 	Remove string
 }
 
-// Deleted is the field that is true in a record whose row goes, and missing in the others. No column can have its name.
+// Deleted is the field that is true in a record that deletes a row, and absent otherwise. No column may have this name.
 const Deleted = "tridentd deleted"
 
-// Quote writes a table's name, or a schema's and a table's with a dot between them, in double quotes.
+// Quote double-quotes a name of the form table or schema.table.
 func Quote(table string) string { return sqldb.Quote(table) }
 
 // guarded is a Dialect that can tell of rights without writing.

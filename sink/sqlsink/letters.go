@@ -30,13 +30,13 @@ var letterColumns = []state.Column{
 	{Name: "headers", Type: "string"},
 }
 
-// PostgresDeadLetters writes dead letters to a table of PostgreSQL, a row for each, for engine.DeadLetters. The table is made if it isn't
-// there. Pipelines may share it.
+// PostgresDeadLetters returns a target for engine.DeadLetters that writes one row per dead letter to a PostgreSQL
+// table. The table is created if missing. Pipelines may share it.
 func PostgresDeadLetters(url, table string) Target[*deadletter.Letter] {
 	return deadLetters(Config{URL: url, Table: table})
 }
 
-// SQLiteDeadLetters is PostgresDeadLetters for the database in a file, which is made, too.
+// SQLiteDeadLetters is like PostgresDeadLetters for a SQLite file, which is also created if missing.
 func SQLiteDeadLetters(path, table string) Target[*deadletter.Letter] {
 	return deadLetters(Config{Path: path, Table: table})
 }
@@ -47,7 +47,7 @@ func deadLetters(cfg Config) Target[*deadletter.Letter] {
 	}}
 }
 
-// ForLetters returns the settings with the columns of dead letters, whose records Letter.AppendTableRow makes.
+// ForLetters returns the settings with the dead-letter columns, for records written by Letter.AppendTableRow.
 func (c Config) ForLetters() Config {
 	c.Make, c.Columns = letterColumns, nil
 	for _, column := range letterColumns {
@@ -56,12 +56,12 @@ func (c Config) ForLetters() Config {
 	return c
 }
 
-// ReadLetters passes on the dead letters that the target's table holds of a pipeline.
+// ReadLetters reads a pipeline's dead letters from the target's table.
 func (t Target[T]) ReadLetters(ctx context.Context, env emitter.Env, pipeline string, yield func(*deadletter.Letter) error) error {
 	return ReadLetters(ctx, t.cfg.In(env.Dir), pipeline, yield)
 }
 
-// ReadLetters passes on the dead letters that a table holds of a pipeline, batch by batch. A table that doesn't exist holds none.
+// ReadLetters reads a pipeline's dead letters from a table, batch by batch. A missing table has none.
 func ReadLetters(ctx context.Context, cfg Config, pipeline string, yield func(*deadletter.Letter) error) error {
 	const op = "reading dead letters"
 	cfg.asks = true
@@ -91,7 +91,7 @@ func ReadLetters(ctx context.Context, cfg Config, pipeline string, yield func(*d
 		}
 		if err != nil {
 			return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, op,
-				fmt.Errorf("table %s: the row of txid %d and offset %d is no dead letter: %w", cfg.Table, r.Txid, r.Offset, err), "mend the row, or delete it")
+				fmt.Errorf("table %s: the row of txid %d and offset %d is not a dead letter: %w", cfg.Table, r.Txid, r.Offset, err), "fix the row, or delete it")
 		}
 		if err := yield(l); err != nil {
 			return err

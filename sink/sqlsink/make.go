@@ -64,7 +64,7 @@ func (s *Sink) makeProgress(ctx context.Context) error {
 	if err != nil || there {
 		return s.failure("looking for the progress", err)
 	}
-	return s.create(ctx, "creating the table of the progress", "run, and grant SELECT, INSERT and UPDATE on it",
+	return s.create(ctx, "creating the progress table", "run, and grant SELECT, INSERT and UPDATE on it",
 		s.definition(table, progressColumns, []string{"pipeline", "sink"}, true))
 }
 
@@ -89,7 +89,7 @@ func (s *Sink) definition(table string, columns []state.Column, key []string, no
 	return "CREATE TABLE IF NOT EXISTS " + table + " (" + strings.Join(lines, ", ") + ")"
 }
 
-// create runs a definition; byHand is what somebody else must do with it where this user may not.
+// create runs a DDL statement. byHand says what an administrator must do if this user lacks the permission.
 func (s *Sink) create(ctx context.Context, op, byHand, definition string) error {
 	_, err := s.db.ExecContext(ctx, definition)
 	if err == nil {
@@ -102,7 +102,7 @@ func (s *Sink) create(ctx context.Context, op, byHand, definition string) error 
 	return e
 }
 
-// raced is the failure of a statement that breaks a constraint only where somebody else does the same at the same moment.
+// raced returns the failure of a statement that violates a constraint only if another process runs it concurrently.
 func (s *Sink) raced(op string, err error) *batch.Error {
 	e := s.db.Failure(op, err)
 	if e.Code == batch.CodeBadRecord {

@@ -150,7 +150,7 @@ func (postgres) refusal(ctx context.Context, cfg *Config, q sqldb.Queryer) error
 		return err
 	}
 	if standby {
-		return batch.NewError(batch.Transient, batch.CodeUnavailable, "rights", errors.New("the server is a standby, which takes no writes"), "connect to the primary server")
+		return batch.NewError(batch.Transient, batch.CodeUnavailable, "rights", errors.New("the server is a read-only standby"), "connect to the primary server")
 	}
 	table, progress := sqldb.Quote(cfg.Table), cfg.progressName()
 	may := func(right, query string, args ...any) error {

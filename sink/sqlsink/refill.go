@@ -16,7 +16,7 @@ var _ sink.Table = (*Sink)(nil)
 // kept is the temporary table of the keys that a refill has rows for.
 const kept = "tridentd_refill"
 
-// windowStart is the column by which rows of old windows are told.
+// windowStart is the column that identifies rows of old windows.
 const windowStart = "window_start"
 
 // Empty implements sink.Table.
@@ -35,8 +35,8 @@ func (s *Sink) CountRows(ctx context.Context) (n int64, err error) {
 	return n, s.failure("counting rows", err)
 }
 
-// Refill implements sink.Table, in one transaction. Rows that are there already are updated, so that columns that aren't the sink's stay as they
-// are. The sink needs a key.
+// Refill implements sink.Table in one transaction. It updates existing rows, so that other columns keep their values.
+// The sink needs a key.
 func (s *Sink) Refill(ctx context.Context, r sink.Refill) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -112,7 +112,7 @@ type filler struct {
 
 	rows  []sink.Record // of the next chunk
 	bytes int
-	// aside holds the refused rows. They may only conflict with rows that the refill deletes, so they are tried again.
+	// aside holds the refused rows. They are retried, as they may conflict only with rows that the refill deletes.
 	aside []sink.Record
 	final bool // this is that second try
 }

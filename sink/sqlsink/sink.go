@@ -43,7 +43,7 @@ type Sink struct {
 
 var _ sink.Screener = (*Sink)(nil)
 
-// New returns a sink. It contacts nobody.
+// New returns a sink. It does not connect.
 func New(cfg Config) (*Sink, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -213,7 +213,7 @@ func (s *Sink) Claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 		return sink.Progress{}, s.deposed(held.Epoch, epoch)
 	}
 	if err := s.dialect.EndOthers(ctx, s.db, s.lockName()); err != nil {
-		return sink.Progress{}, s.failure("ending the transaction of a former run", err)
+		return sink.Progress{}, s.failure("terminating an earlier run's transaction", err)
 	}
 	var p sink.Progress
 	err = s.in(ctx, func(tx *transaction) (err error) {
@@ -391,7 +391,7 @@ func (s *Sink) advance(ctx context.Context, tx *transaction, next sink.Progress)
 		return err
 	}
 	if rows != 1 {
-		return errors.New("the sink was claimed by somebody else")
+		return errors.New("the sink was claimed by another process")
 	}
 	return nil
 }

@@ -54,7 +54,7 @@ func (c *Config) present() error {
 	return nil
 }
 
-// Mend: a column takes what it is given, and checks refuses what would be rounded.
+// Mend reports nothing: a SQLite column accepts any value, and checks rejects values that would be rounded.
 func (sqlite) Mend(state.Column, bool, Column) (wrong, alter []string) { return nil, nil }
 
 // Type: decimals are texts, as SQLite would round them.
@@ -182,7 +182,7 @@ func (sqlite) Version(ctx context.Context, q sqldb.Queryer) (string, error) {
 func (sqlite) refusal(_ context.Context, cfg *Config, _ sqldb.Queryer) error {
 	f, err := os.OpenFile(cfg.Path, os.O_RDWR, 0)
 	if err != nil {
-		return batch.NewError(batch.Transient, batch.CodeUnauthorized, "rights", err, "let this user write the database's file and its folder")
+		return batch.NewError(batch.Transient, batch.CodeUnauthorized, "rights", err, "give this user write access to the database file and its directory")
 	}
 	return f.Close()
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/tridentd/tridentd/sink"
 )
 
-// Target writes a stream's values to a table, those of each batch in one transaction: an engine.Target. Each column takes the field of its
-// name: snake_case names, or those that tags say, as codec.JSON has them. Its methods return changed copies.
+// Target is an engine.Target that writes a stream's values to a table, one transaction per batch. Each column takes the
+// field of the same name, as codec.JSON spells it: in snake_case, or as tagged. Its methods return modified copies.
 type Target[T any] struct {
 	cfg    Config
 	encode codec.Encode[T]
@@ -24,14 +24,14 @@ type Target[T any] struct {
 	err    error
 }
 
-// Postgres writes to a table of PostgreSQL. The URL is postgres://user:password@host:port/database?sslmode=…, or a string of settings
-// (host=… user=…).
+// Postgres writes to a PostgreSQL table. The URL is postgres://user:password@host:port/database?sslmode=…, or a
+// connection string (host=… user=…).
 func Postgres[T any](url, table string, columns ...string) Target[T] {
 	return newTarget[T](Config{URL: url, Table: table, Columns: columns})
 }
 
-// SQLite writes to a table of the database in a file, which must be there. A relative path is relative to the pipeline's file where it has
-// one, to the working directory otherwise.
+// SQLite writes to a table in an existing SQLite file. A relative path is resolved against the pipeline file, if any,
+// or else the working directory.
 func SQLite[T any](path, table string, columns ...string) Target[T] {
 	return newTarget[T](Config{Path: path, Table: table, Columns: columns})
 }
@@ -66,19 +66,20 @@ func missing[T any](cfg *Config) error {
 	return nil
 }
 
-// Key are the columns that tell rows apart: a value replaces the row with its key. Without it each value is a row of its own.
+// Key sets the columns that identify a row. A value replaces the row with its key. Without Key, values are appended.
 func (t Target[T]) Key(columns ...string) Target[T] { t.cfg.Key = slices.Clone(columns); return t }
 
-// Remove deletes the row with a value's key where f is true of the value, instead of writing one. It needs a Key.
+// Remove deletes the row with a value's key, instead of writing it, if f returns true. It needs a Key.
 func (t Target[T]) Remove(f func(T) bool) Target[T] { t.remove = f; return t }
 
-// PasswordFile holds the password to PostgreSQL, and is read for each connection. A relative path is taken as SQLite's.
+// PasswordFile sets the file with the PostgreSQL password, which is reread for each connection. A relative path is
+// resolved as for [SQLite].
 func (t Target[T]) PasswordFile(path string) Target[T] { t.cfg.PasswordFile = path; return t }
 
 // Describe names the table and what is written to it.
 func (t Target[T]) Describe() string { return t.cfg.Describe() }
 
-// Encode makes a record of a value.
+// Encode converts a value to a record.
 func (t Target[T]) Encode(v T, r *sink.Record) (err error) {
 	if t.err != nil {
 		return t.err
@@ -119,7 +120,7 @@ func keyOf(value []byte, key []string) ([]byte, error) {
 	return json.Marshal(object) // it sorts the names
 }
 
-// Open returns the sink of one run. It contacts nobody.
+// Open returns the sink of one run. It does not connect.
 func (t Target[T]) Open(pipeline, name string, env emitter.Env) (sink.Sink, error) {
 	cfg, err := t.config(pipeline, name, env.Dir)
 	if err != nil {
@@ -157,7 +158,7 @@ func (t Target[T]) config(pipeline, name, dir string) (Config, error) {
 	return cfg, nil
 }
 
-// In returns the settings with paths that are relative to a folder.
+// In returns the settings with relative paths resolved against a directory.
 func (c Config) In(dir string) Config {
 	for _, p := range []*string{&c.Path, &c.PasswordFile} {
 		if *p != "" && !filepath.IsAbs(*p) {

@@ -1,5 +1,6 @@
-// Package redisstate keeps the rows of a state in Redis, too, for other programs to read: in one hash, which always equals the state at a committed
-// batch. A batch's changes are sent ahead and kept aside; a script then puts them into the hash together with how far it has come.
+// Package redisstate copies a state's rows to a Redis hash for other programs to read. The hash always equals the state
+// at a committed batch. A batch's changes are staged on the server, and a script then applies them together with the
+// progress.
 //
-// All keys of a state lie in one slot of a cluster.
+// All keys of a state are in one cluster slot.
 package redisstate

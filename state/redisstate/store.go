@@ -15,10 +15,10 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// DefaultTimeout bounds each step that needs the server's answer.
+// DefaultTimeout limits each step that waits for the server.
 const DefaultTimeout = 30 * time.Second
 
-// Form is what is written of a row's value.
+// Form is the format in which a row's value is written.
 type Form uint8
 
 const (
@@ -27,7 +27,7 @@ const (
 	Opaque                    // [txid, value, the one before that txid], as its JSONOpaqueSerializer does
 )
 
-// Store is a database of Redis that takes the rows of states: an engine.Outside. Its methods return changed copies.
+// Store is an engine.Outside that writes states to a Redis database. Its methods return modified copies.
 type Store struct {
 	url, file, key string
 	form           Form
@@ -35,26 +35,27 @@ type Store struct {
 	timeout        time.Duration
 }
 
-// Redis is the database at a URL: redis://user:password@host:port/0, with TLS rediss://…. Of a cluster it is any node.
+// Redis returns the database at a URL: redis://user:password@host:port/0, or rediss://… for TLS. For a cluster, name
+// any node.
 func Redis(url string) Store { return Store{url: url, timeout: DefaultTimeout} }
 
 // Key names the hash that holds the rows. The default is tridentd:{PIPELINE.STATE}.
 func (s Store) Key(key string) Store { s.key = key; return s }
 
-// Values says in which form values are written. The default is Plain.
+// Values sets the format of values. The default is Plain.
 func (s Store) Values(f Form) Store { s.form = f; return s }
 
-// PasswordFile holds the password, and is read for each connection. A relative path is relative to the pipeline's file where it has one, to the working
-// directory otherwise.
+// PasswordFile sets the file with the password, which is reread for each connection. A relative path is resolved
+// against the pipeline file, if any, or else the working directory.
 func (s Store) PasswordFile(path string) Store { s.file = path; return s }
 
-// Timeout bounds each step that needs the server's answer.
+// Timeout limits each step that waits for the server.
 func (s Store) Timeout(d time.Duration) Store { s.timeout = d; return s }
 
 // DeleteExpired removes the rows of windows whose retention has ended. By default they stay.
 func (s Store) DeleteExpired() Store { s.expires = true; return s }
 
-// Expires tells whether rows of windows whose retention has ended go.
+// Expires reports whether rows of windows are deleted when their retention ends.
 func (s Store) Expires() bool { return s.expires }
 
 func (s Store) keyOf(pipeline, name string) string {
@@ -64,7 +65,7 @@ func (s Store) keyOf(pipeline, name string) string {
 	return "tridentd:{" + pipeline + "." + name + "}"
 }
 
-// Describe names the place. It contacts nobody.
+// Describe names the hash. It does no I/O.
 func (s Store) Describe(_ state.Schema) (string, error) {
 	if _, err := redisdb.Open(s.url, s.file); err != nil {
 		return "", err
@@ -75,7 +76,7 @@ func (s Store) Describe(_ state.Schema) (string, error) {
 	return "redis hash " + s.key, nil
 }
 
-// Open returns the table of one run. It contacts nobody.
+// Open returns the table of one run. It does not connect.
 func (s Store) Open(pipeline string, schema state.Schema, env emitter.Env) (sink.Table, error) {
 	return s.open(pipeline, schema, env.Dir)
 }
@@ -91,9 +92,9 @@ func (s Store) open(pipeline string, schema state.Schema, dir string) (*table, e
 	return newTable(db, s.keyOf(pipeline, schema.Name), schema, s.form, s.timeout), nil
 }
 
-// Check asks the server how it is, and what it loses.
+// Check probes the server, and warns about settings that can lose data.
 func (s Store) Check(ctx context.Context, schema state.Schema, env doctor.Env) []doctor.Finding {
-	return s.check(ctx, "state "+schema.Name, "the next start of the pipeline fills it again", schema, env)
+	return s.check(ctx, "state "+schema.Name, "the next start of the pipeline refills it", schema, env)
 }
 
 // check is Check for a state or a sink. afterLoss says what follows a loss of data.
@@ -108,19 +109,19 @@ func (s Store) check(ctx context.Context, subject, afterLoss string, schema stat
 	server := "redis " + t.db.Place
 	replies, err := t.db.Do(ctx, redisdb.Command{"INFO"}, redisdb.Command{"TYPE", t.key})
 	if err != nil {
-		return []doctor.Finding{doctor.Of(server, t.db.Failure("asking how it is", err))}
+		return []doctor.Finding{doctor.Of(server, t.db.Failure("querying the server's status", err))}
 	}
 	info := fieldsOf(text(replies[0]))
 	all := []doctor.Finding{{Subject: server, Text: "Redis " + info["redis_version"]}}
 	if info["aof_enabled"] != "1" {
 		all = append(all, doctor.Finding{
-			Level: doctor.Warn, Subject: server, Code: batch.CodeConfiguration, Text: "a crash of the server loses what it took since its last snapshot; " + afterLoss,
+			Level: doctor.Warn, Subject: server, Code: batch.CodeConfiguration, Text: "a crash of the server loses all writes since its last snapshot; " + afterLoss,
 			Remedy: "set appendonly yes",
 		})
 	}
 	if policy := info["maxmemory_policy"]; info["maxmemory"] != "0" && strings.HasPrefix(policy, "allkeys-") {
 		all = append(all, doctor.Finding{
-			Level: doctor.Warn, Subject: server, Code: batch.CodeConfiguration, Text: "maxmemory-policy " + policy + " throws states away when memory is short",
+			Level: doctor.Warn, Subject: server, Code: batch.CodeConfiguration, Text: "maxmemory-policy " + policy + " evicts states when memory is short",
 			Remedy: "set maxmemory-policy noeviction, or a volatile one",
 		})
 	}

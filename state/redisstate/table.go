@@ -15,9 +15,9 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// The progress is a hash beside that of the rows: txid, epoch, chain, how many rows there are, and the number of claims so far. What is kept aside carries the claim's
-// number in its name, and a script puts it into place only if nobody has claimed the state since: commands of a former claim, be they late on the way,
-// change nothing.
+// The progress is a second hash: txid, epoch, chain, the row count and the number of claims so far. Staged keys have
+// the claim's number in their names, and a script applies them only if that claim is still the latest. Delayed commands
+// of an earlier claim therefore have no effect.
 
 // claimScript takes the state over. KEYS: the rows, the progress. ARGV: the epoch, the form of values, and whether the caller knows the rows
 // to be the state's. It returns the progress, the claim's number, whether the rows are stale, and the claim before. Rows are stale where they are the
@@ -76,7 +76,7 @@ redis.call('HSET', KEYS[2], 'txid', ARGV[3], 'chain', ARGV[4], 'rows', ARGV[5], 
 return 'done'`
 
 const (
-	// asideFor is how long what is kept aside stays if nobody removes it, in seconds: its process is gone.
+	// asideFor is the expiry of staged keys, in seconds. It cleans up after a process that has died.
 	asideFor = "86400"
 	// chunk is how many fields are sent with one command, and read by one.
 	chunk = 1000
@@ -150,7 +150,7 @@ func (t *table) Progress(ctx context.Context) (sink.Progress, error) {
 func (t *table) read(r redisdb.Reply) (p sink.Progress, rest []redisdb.Reply, err error) {
 	fields, _ := r.([]redisdb.Reply)
 	if len(fields) != 6 {
-		return p, nil, t.failure("reading the progress", errors.New("the answer has another form"))
+		return p, nil, t.failure("reading the progress", errors.New("unexpected reply format"))
 	}
 	var all [3]uint64
 	for i, base := range []int{10, 10, 16} {
@@ -178,7 +178,7 @@ func (t *table) Claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, er
 		return sink.Progress{}, sink.Deposed("hash "+t.key, p.Epoch, epoch)
 	}
 	if _, err := t.do(ctx, redisdb.Command{"UNLINK", t.beside + "batch." + text(rest[2]), t.beside + "rows." + text(rest[2])}); err != nil {
-		return sink.Progress{}, t.failure("removing what the claim before had kept aside", err)
+		return sink.Progress{}, t.failure("removing the previous claim's staged data", err)
 	}
 	t.claimed, t.epoch, t.claim = true, epoch, text(rest[0])
 	t.held, t.stale, t.ours = p, text(rest[1]) != "", t.ours || p.Txid > 0
@@ -193,7 +193,7 @@ func (t *table) Prepare(ctx context.Context, out *sink.Output) error {
 		return t.failure("prepare", errUnclaimed)
 	}
 	if t.stale {
-		return batch.NewError(batch.Permanent, batch.CodeSinkDiffers, "prepare", fmt.Errorf("the hash %s holds what is left of an earlier run's rows", t.key), "run once with --refill "+t.schema.Name)
+		return batch.NewError(batch.Permanent, batch.CodeSinkDiffers, "prepare", fmt.Errorf("the hash %s holds rows left by an earlier run", t.key), "run once with --refill "+t.schema.Name)
 	}
 	n, err := t.send(ctx, out)
 	if err != nil {
@@ -352,9 +352,9 @@ func (t *table) evaluate(ctx context.Context, script, aside string, next sink.Pr
 		t.held, t.stale, t.ours = next, false, true
 		return nil
 	case "claimed":
-		return errors.New("the state was claimed by somebody else")
+		return errors.New("the state was claimed by another process")
 	}
-	return errors.New("the server has lost rows of the state, or what it was sent of the batch")
+	return errors.New("the server has lost rows of the state, or the batch's staged changes")
 }
 
 // Commit implements sink.Sink.
@@ -483,7 +483,7 @@ func (t *table) oldRows(ctx context.Context, before int64, yield func(field, val
 		}
 		page, _ := replies[0].([]redisdb.Reply)
 		if len(page) != 2 {
-			return errors.New("HSCAN is answered in another form")
+			return errors.New("unexpected reply format for HSCAN")
 		}
 		rows, _ := page[1].([]redisdb.Reply)
 		for i := 0; i+1 < len(rows); i += 2 {

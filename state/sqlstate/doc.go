@@ -1,8 +1,9 @@
-// Package sqlstate keeps the rows of a state in a table of a SQL database, PostgreSQL, SQLite or one with a sqlsink.Dialect, too, for other programs to read. The table always
-// equals the state at a committed batch: a batch's changes and how far the table has come are written in one transaction.
+// Package sqlstate copies a state's rows to a table in PostgreSQL, SQLite, or any database with a sqlsink.Dialect, for
+// other programs to read. The table always equals the state at a committed batch, because a batch's changes and the
+// progress are written in one transaction.
 //
-// Each field of the state's key, and each aggregate, is a column, and the key is the primary key. The table is made where there is none; one that is
-// there is held against the state, and never changed: the error says which statements would make it fit.
+// Each key field and each aggregate is a column, and the key is the primary key. A missing table is created. An
+// existing one is validated against the state and never altered; the error lists the statements that would make it fit.
 //
-// How far the table has come is a row of tridentd_sinks, beside the table, whose sink is called state:NAME:TABLE.
+// The progress is a row of tridentd_sinks, next to the table, with the sink name state:NAME:TABLE.
 package sqlstate

@@ -15,35 +15,37 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// Store is a database that takes the rows of states: an engine.Outside. Its methods return changed copies.
+// Store is an engine.Outside that writes states to a SQL database. Its methods return modified copies.
 type Store struct {
 	cfg     sqlsink.Config
 	expires bool
 }
 
-// Postgres is the database at a URL, postgres://user:password@host:port/database?sslmode=…, or a string of settings (host=… user=…).
+// Postgres returns the database at a URL (postgres://user:password@host:port/database?sslmode=…) or a connection string
+// (host=… user=…).
 func Postgres(url string) Store { return Store{cfg: sqlsink.Config{URL: url}} }
 
-// SQLite is the database in a file, which is made if it isn't there. A relative path is relative to the pipeline's file where it has one, to the
-// working directory otherwise.
+// SQLite returns the database in a file, which is created if missing. A relative path is resolved against the pipeline
+// file, if any, or else the working directory.
 func SQLite(path string) Store { return Store{cfg: sqlsink.Config{Path: path}} }
 
-// Database is the one that a dialect opens.
+// Database returns the database that a dialect opens.
 func Database(d sqlsink.Dialect) Store { return Store{cfg: sqlsink.Config{Dialect: d}} }
 
-// Table names the table, with its schema if it is in another than the user's own: schema.table. The default is the state's name.
+// Table sets the table's name, or schema.table outside the user's default schema. The default is the state's name.
 func (s Store) Table(name string) Store { s.cfg.Table = name; return s }
 
-// PasswordFile holds the password to PostgreSQL, and is read for each connection. A relative path is taken as SQLite's.
+// PasswordFile sets the file with the PostgreSQL password, which is reread for each connection. A relative path is
+// resolved as for [SQLite].
 func (s Store) PasswordFile(path string) Store { s.cfg.PasswordFile = path; return s }
 
-// Timeout bounds each step that needs the database's answer. The default is sqlsink.DefaultTimeout.
+// Timeout limits each step that waits for the database. The default is sqlsink.DefaultTimeout.
 func (s Store) Timeout(d time.Duration) Store { s.cfg.Timeout = d; return s }
 
 // DeleteExpired removes the rows of windows whose retention has ended. By default they stay in the table.
 func (s Store) DeleteExpired() Store { s.expires = true; return s }
 
-// Expires tells whether rows of windows whose retention has ended go.
+// Expires reports whether rows of windows are deleted when their retention ends.
 func (s Store) Expires() bool { return s.expires }
 
 // config returns the settings for a state.
@@ -52,7 +54,8 @@ func (s Store) config(pipeline, dir string, schema state.Schema) (sqlsink.Config
 	if cfg.Table == "" {
 		cfg.Table = schema.Name
 	}
-	// The progress is the table's: a state that goes to another one, or comes back, must not find that of the last. It lies in the table's schema.
+	// The progress belongs to the table: a state that moves to another table, or back, must not find the previous
+	// table's progress. It is stored in the table's schema.
 	cfg.Pipeline, cfg.Sink = pipeline, "state:"+schema.Name+":"+cfg.Table[strings.LastIndexByte(cfg.Table, '.')+1:]
 	cfg.Make = slices.Concat(schema.Key, schema.Values)
 	for _, c := range cfg.Make {
@@ -65,13 +68,13 @@ func (s Store) config(pipeline, dir string, schema state.Schema) (sqlsink.Config
 	return cfg, cfg.Validate()
 }
 
-// Describe names the table and its columns; the error says why a state's rows can't lie there. It contacts nobody.
+// Describe names the table and its columns, or returns why the state cannot be stored in a table. It does not connect.
 func (s Store) Describe(schema state.Schema) (string, error) {
 	cfg, err := s.config("", "", schema)
 	return cfg.Describe(), err
 }
 
-// Open returns the table of one run. It contacts nobody.
+// Open returns the table of one run. It does not connect.
 func (s Store) Open(pipeline string, schema state.Schema, env emitter.Env) (sink.Table, error) {
 	cfg, err := s.config(pipeline, env.Dir, schema)
 	if err != nil {
@@ -85,7 +88,7 @@ func (s Store) Open(pipeline string, schema state.Schema, env emitter.Env) (sink
 	return k, nil
 }
 
-// Check asks the database how it is.
+// Check probes the database.
 func (s Store) Check(ctx context.Context, schema state.Schema, env doctor.Env) []doctor.Finding {
 	cfg, err := s.config(env.Pipeline, env.Dir, schema)
 	if err != nil {
