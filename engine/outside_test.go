@@ -265,7 +265,7 @@ func TestOutsideStands(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		must(t, table.Refill(t.Context(), sink.Refill{}), "claimed by somebody else")
+		must(t, table.Refill(t.Context(), sink.Refill{}), "claimed by another process")
 		if _, err := table.Claim(t.Context(), 1); err != nil {
 			t.Fatal(err)
 		}

@@ -62,7 +62,7 @@ func TestBeginsAtBase(t *testing.T) {
 
 	for _, o := range []replay.Options{{From: 2}, {From: base}, {To: base - 1}, {To: 1}} {
 		_, err := w.verify("data", o)
-		if batch.CodeOf(err) != batch.CodeUnreplayable || !strings.Contains(err.Error(), "trimmed") || !strings.Contains(err.Error(), "base to begin at is of txid "+base.String()) {
+		if batch.CodeOf(err) != batch.CodeUnreplayable || !strings.Contains(err.Error(), "trimmed") || !strings.Contains(err.Error(), "oldest base snapshot is at txid "+base.String()) {
 			t.Errorf("%+v: %v", o, err)
 		}
 	}
@@ -166,13 +166,13 @@ func TestDamagedBase(t *testing.T) {
 	whole := func(err error, says string) {
 		t.Helper()
 		e, ok := errors.AsType[*batch.Error](err)
-		if !ok || e.Code != batch.CodeStoreDamaged || !strings.Contains(err.Error(), says) || !strings.Contains(e.Remedy, "the store itself is whole") || strings.Contains(err.Error(), "restore a savepoint") {
+		if !ok || e.Code != batch.CodeStoreDamaged || !strings.Contains(err.Error(), says) || !strings.Contains(e.Remedy, "the store itself is intact") || strings.Contains(err.Error(), "restore a savepoint") {
 			t.Errorf("%v", err)
 		}
 	}
 	spoil(second.Txid, "*.sst")
 	_, err = w.verify("data", replay.Options{})
-	whole(err, "the base of txid "+second.Txid.String())
+	whole(err, "the base snapshot of txid "+second.Txid.String())
 	spoil(second.Txid, "MANIFEST-*")
 	_, err = w.verify("data", replay.Options{})
 	whole(err, pebblestate.BasePath(first))

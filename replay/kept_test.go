@@ -285,7 +285,7 @@ func TestBeforeFrom(t *testing.T) {
 			calls.Store(3 * fileCount * lineCount) // as it is now
 			rep, err = w.verify("data", replay.Options{From: from})
 			d := different(t, err)
-			if rep.Before == nil || d.What != "the final states" || len(d.Causes) != 1 || !strings.Contains(d.Causes[0], fmt.Sprintf("before txid %d differs: from txid %d on", from, at)) {
+			if rep.Before == nil || d.What != "the final states" || len(d.Causes) != 1 || !strings.Contains(d.Causes[0], fmt.Sprintf("before txid %d already differs, first at txid %d", from, at)) {
 				t.Errorf("%+v", d)
 			}
 			_, err = w.verify("data", replay.Options{})

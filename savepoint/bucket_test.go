@@ -231,7 +231,7 @@ func TestBucketOfTwo(t *testing.T) {
 		m.put(strings.Replace(k, "/words/", "/words2/", 1), m.content[k], time.Now())
 	}
 	_, err := others.Verify(t.Context(), "one")
-	code(t, err, batch.CodeStoreForeign, "mem://m/some/prefix/words2/one/savepoint.json is of pipeline words")
+	code(t, err, batch.CodeStoreForeign, "mem://m/some/prefix/words2/one/savepoint.json belongs to pipeline words")
 	if _, err := mine.Verify(t.Context(), "one"); err != nil {
 		t.Error(err)
 	}

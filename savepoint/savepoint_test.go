@@ -165,12 +165,12 @@ func TestArchive(t *testing.T) {
 	_, err = elsewhere.Import(t.Context(), bytes.NewReader(whole), "a.tar.zst", "")
 	code(t, err, batch.CodeConfiguration, "exists")
 	_, err = savepoint.At(t.TempDir(), "others").Import(t.Context(), bytes.NewReader(whole), "a.tar.zst", "")
-	code(t, err, batch.CodeStoreForeign, "is of pipeline words")
+	code(t, err, batch.CodeStoreForeign, "belongs to pipeline words")
 
 	for kind, more := range map[string][]byte{"itself again": whole, "text": []byte("hello"), "zeros": make([]byte, 1024)} {
 		p := savepoint.At(t.TempDir(), pipeline)
 		_, err = p.Import(t.Context(), io.MultiReader(bytes.NewReader(whole), bytes.NewReader(more)), "a.tar.zst", "")
-		if code(t, err, batch.CodeStoreDamaged, "a.tar.zst", "behind"); t.Failed() {
+		if code(t, err, batch.CodeStoreDamaged, "a.tar.zst", "after"); t.Failed() {
 			t.Log(kind)
 		}
 	}
@@ -307,7 +307,7 @@ func TestOutside(t *testing.T) {
 	}
 	for _, in := range []string{"", "sub", "sub/deeper"} {
 		_, err := savepoint.Open(t.Context(), filepath.Join(data, in), pipeline)
-		code(t, err, batch.CodeConfiguration, "lies in a pipeline's data directory", data)
+		code(t, err, batch.CodeConfiguration, "is inside a pipeline's data directory", data)
 	}
 	if _, err := savepoint.Open(t.Context(), filepath.Join(filepath.Dir(data), "savepoints"), pipeline); err != nil {
 		t.Error(err)

@@ -196,8 +196,8 @@ func TestMistakes(t *testing.T) {
 	}{
 		"no such source":      {[]enginetest.Input{{"viws": {"x"}}}, `no source "viws"`},
 		"no partition":        {[]enginetest.Input{{"views/x": {"x"}}}, `"x" is not a partition number`},
-		"clock goes back":     {[]enginetest.Input{enginetest.Input{}.At(at(2, 0)), enginetest.Input{}.At(at(1, 0))}, "batch 2: its clock 2026-01-01T00:01:00Z lies before"},
-		"time goes back":      {[]enginetest.Input{{}, enginetest.AdvanceTo(at(1, 0)), early}, "has come to 2026-01-01T00:01:00Z before"},
+		"clock goes back":     {[]enginetest.Input{enginetest.Input{}.At(at(2, 0)), enginetest.Input{}.At(at(1, 0))}, "batch 2: its timestamp 2026-01-01T00:01:00Z is before"},
+		"time goes back":      {[]enginetest.Input{{}, enginetest.AdvanceTo(at(1, 0)), early}, "has already reached 2026-01-01T00:01:00Z"},
 		"idle with records":   {[]enginetest.Input{enginetest.Input{"views": {"x"}}.Idle("views")}, "in a batch that has records of it"},
 		"idle, no source":     {[]enginetest.Input{enginetest.Input{}.Idle("viws")}, `no source "viws" with event time`},
 		"idle, no partition":  {[]enginetest.Input{enginetest.Input{}.Idle("views/3")}, "no batch names that partition"},

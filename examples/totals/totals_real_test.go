@@ -67,7 +67,7 @@ func TestTotals(t *testing.T) {
 			findings := tridentd("doctor", "--data", data)
 			for _, want := range []string{
 				"opens, at rest, committed txid " + progress + "\n", "holds the output up to txid " + progress + ", of epoch 2",
-				"takes customer text, orders bigint, total numeric(12,2); rows are told apart by customer",
+				"takes customer text, orders bigint, total numeric(12,2); rows are identified by customer",
 			} {
 				if !strings.Contains(findings, want) {
 					t.Errorf("doctor:\n%swithout: %s", findings, want)

@@ -249,7 +249,7 @@ func TestRecordedByHand(t *testing.T) {
 		"no JSON":        {map[string]string{"lines.jsonl": two + "{"}, "lines.jsonl:3:"},
 		"unknown field":  {map[string]string{"lines.jsonl": `{"valu":"a"}`}, "valu"},
 		"odd value":      {map[string]string{"lines.jsonl": `{"value":3}`}, "lines.jsonl:1:"},
-		"going back":     {map[string]string{"lines.jsonl": two + two}, "comes behind offset 7"},
+		"going back":     {map[string]string{"lines.jsonl": two + two}, "comes after offset 7"},
 		"another source": {map[string]string{"lines.jsonl": two, "batches.jsonl": strings.ReplaceAll(joined, `"lines"`, `"x"`)}, `no source "x"`},
 		"a gap":          {map[string]string{"lines.jsonl": two, "batches.jsonl": joined + strings.Replace(joined, `"txid":1`, `"txid":2`, 1)}, "joins twice"},
 		"txids":          {map[string]string{"lines.jsonl": two, "batches.jsonl": joined + joined}, "txid 1 in place of 2"},

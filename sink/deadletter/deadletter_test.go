@@ -99,7 +99,7 @@ func TestNoLetter(t *testing.T) {
 		t.Errorf("a wrong offset: %v", err)
 	}
 	for _, line := range []string{"", "x", "{}", `{"pipeline":"p","txid":1,"other":2}`, `{"pipeline":"p","txid":1,"value":7}`, `{"pipeline":"p","txid":1,"value":{}}`, `{"pipeline":"p","txid":1,"timestamp":"noon"}`} {
-		if _, err := ParseJSON([]byte(line)); err == nil || !strings.Contains(err.Error(), "no dead letter") {
+		if _, err := ParseJSON([]byte(line)); err == nil || !strings.Contains(err.Error(), "not a dead letter") {
 			t.Errorf("%s: %v", line, err)
 		}
 	}

@@ -326,7 +326,7 @@ func TestLineBreak(t *testing.T) {
 }
 
 func TestNoFolder(t *testing.T) {
-	for dir, words := range map[string]string{"": "dir", "file:///tmp/x": "by its path", "ftp://x/y": "ftp://"} {
+	for dir, words := range map[string]string{"": "dir", "file:///tmp/x": "as a plain path", "ftp://x/y": "ftp://"} {
 		if _, err := New(Config{Pipeline: "p", Sink: "s", Dir: dir}); batch.CodeOf(err) != batch.CodeConfiguration || !strings.Contains(err.Error(), words) {
 			t.Errorf("%q: %v", dir, err)
 		}

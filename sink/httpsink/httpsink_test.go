@@ -308,7 +308,7 @@ func TestSettings(t *testing.T) {
 		{Config{URL: "http://shop", Method: "GET"}, "method"},
 		{Config{URL: "http://shop", PerRecord: true, Body: Lines}, "body"},
 		{Config{URL: "http://shop", Body: "xml"}, "body"},
-		{Config{URL: "http://shop", Headers: map[string]string{"a b": "1"}}, "no name"},
+		{Config{URL: "http://shop", Headers: map[string]string{"a b": "1"}}, "not a valid header name"},
 		{Config{URL: "http://shop", Headers: map[string]string{"idempotency-key": "1"}}, "set by the sink"},
 		{Config{URL: "http://shop", Headers: map[string]string{"x-a": "1"}, HeaderFiles: map[string]string{"X-A": "f"}}, "twice"},
 		{Config{URL: "http://shop", Headers: map[string]string{"x-a": "1\r\nB: 2"}}, "lines"},

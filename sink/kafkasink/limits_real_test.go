@@ -354,7 +354,7 @@ func TestCheck(t *testing.T) {
 	long := p.cfg
 	long.TransactionTimeout, long.MaxRecordBytes = time.Hour, 5<<20
 	got := text(long)
-	for _, want := range []string{"error kafka sink out: its transaction_timeout of 1h0m0s is above the brokers' transaction.max.timeout.ms of 15m0s", "warn kafka topic " + p.name + ": takes records of 1 MiB, the sink's max_record_bytes is 5 MiB"} {
+	for _, want := range []string{"error kafka sink out: its transaction_timeout of 1h0m0s is above the brokers' transaction.max.timeout.ms of 15m0s", "warn kafka topic " + p.name + ": accepts records of up to 1 MiB, the sink's max_record_bytes is 5 MiB"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %q in\n%s", want, got)
 		}

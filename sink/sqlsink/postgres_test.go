@@ -108,7 +108,7 @@ func TestCheckPostgres(t *testing.T) {
 		}
 		p.exec(t, "GRANT "+right+" TO "+role)
 	}
-	want := "\nok postgres table totals:  takes customer text, total numeric(12,2); rows are told apart by customer\nok sink out:  "
+	want := "\nok postgres table totals:  takes customer text, total numeric(12,2); rows are identified by customer\nok sink out:  "
 	if text := checked(t, cfg); !strings.HasSuffix(text, want+"has been given nothing yet") {
 		t.Errorf("%s", text)
 	}

@@ -64,7 +64,7 @@ func TestTargetMistakes(t *testing.T) {
 		{pg.Key("id"), "key: id isn't one of the columns"},
 		{pg.Remove(func(total) bool { return true }), "there is no key"},
 		{pg.PasswordFile("f"), "the URL has a password"},
-		{SQLite[total]("", "totals", "customer"), "no database"},
+		{SQLite[total]("", "totals", "customer"), "exactly one database"},
 		{SQLite[total]("f", "totals"), "columns: none"},
 	} {
 		_, err := c.target.Open("p", "s", emitter.Env{})

@@ -351,7 +351,7 @@ func TestMistakes(t *testing.T) {
 		"no row":     {"[{expect: {states: {total: [3]}}}]", "a row is fields with values, not a number"},
 		"no list":    {"[{records: {orders: a}}]", "records are a list, not a text"},
 		"clock":      {"[{clock: yesterday}]", `clock: "yesterday" is no time`},
-		"goes back":  {`[{clock: "2027-01-01T00:00:00Z"}, {clock: "2026-01-01T00:00:00Z"}]`, "batch 2: its clock"},
+		"goes back":  {`[{clock: "2027-01-01T00:00:00Z"}, {clock: "2026-01-01T00:00:00Z"}]`, "batch 2: its timestamp"},
 		"timestamp":  {"[{records: {orders: [{_timestamp: 3, id: a}]}}]", "the timestamp 3 is no time"},
 		"both":       {"[{records: {orders: [{_value: 3, id: a}]}}]", "a record with _value has no other fields"},
 		"error then": {"[{expect: {error: a}}, {}]", "no batch can follow one that stops the pipeline"},

@@ -52,7 +52,7 @@ func TestSlots(t *testing.T) {
 
 func TestSettings(t *testing.T) {
 	for url, want := range map[string]string{
-		"redis://:hidden@db:1/2": "", "rediss://db": "", "db:6379": "url: it can't be read", "redis://me:hidden@db/x": "url: it can't be read",
+		"redis://:hidden@db:1/2": "", "rediss://db": "", "db:6379": "url: cannot be parsed", "redis://me:hidden@db/x": "url: cannot be parsed",
 	} {
 		_, err := redisdb.Open(url, "")
 		if got := ""; want != "" {
