@@ -92,6 +92,28 @@ var banned = []struct {
 	},
 }
 
+// vocabulary matches words that have a standard term: fix, again, permanently, rejected, stopped, corrupt, recreated,
+// truncated. It leaves out identifiers, which follow a dot or an underscore or precede a parenthesis.
+var vocabulary = regexp.MustCompile(
+	`(?:^|[\s"])(mend(?:s|ed|ing)?|anew|for good|turn(?:s|ed)? away|at rest|garbled|made again|cut back)(?:$|[\s",.:;)])`)
+
+// vocabularyAsData lists the files whose strings with such a word are stored or digested, and so cannot change.
+var vocabularyAsData = map[string]bool{}
+
+func TestStandardTerms(t *testing.T) {
+	texts(t, func(name string, content []byte) {
+		product := strings.HasSuffix(name, ".go") && !strings.HasSuffix(name, "_test.go")
+		if !product && !strings.HasSuffix(name, ".md") || strings.Contains(name, "/testdata/") {
+			return
+		}
+		for i, line := range strings.Split(string(content), "\n") {
+			if m := vocabulary.FindStringSubmatch(line); m != nil && !vocabularyAsData[name] {
+				t.Errorf("%s:%d: use the standard term for %q", name, i+1, m[1])
+			}
+		}
+	})
+}
+
 func findBanned(content []byte) []string {
 	var found []string
 	for i, line := range strings.Split(string(content), "\n") {
