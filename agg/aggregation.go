@@ -69,7 +69,7 @@ func with[T, A any](name, param string, add func(a *A, v T)) Aggregation[T] {
 	f := &fields[T, A]{add: add}
 	acc, ok := any(new(A)).(accumulator)
 	if !ok {
-		panic(fmt.Sprintf("agg: %s is no accumulator", reflect.TypeFor[A]()))
+		panic(fmt.Sprintf("agg: %s is not an accumulator", reflect.TypeFor[A]()))
 	}
 	if c, ok := acc.(configured); ok {
 		if err := c.configure(param); err != nil {
@@ -208,7 +208,7 @@ var accumulatorType = reflect.TypeFor[accumulator]()
 // accumulatorsOf lists the accumulators of a struct type.
 func accumulatorsOf(t reflect.Type) ([]cellAt, error) {
 	if t.Kind() != reflect.Struct || reflect.PointerTo(t).Implements(accumulatorType) {
-		return nil, fmt.Errorf("%s is no struct of accumulators such as agg.Counter", t)
+		return nil, fmt.Errorf("%s is not a struct of accumulators such as agg.Counter", t)
 	}
 	cells, err := addAccumulators(nil, t, t, nil)
 	if err != nil {
@@ -238,7 +238,7 @@ func addAccumulators(cells []cellAt, top, t reflect.Type, base []int) ([]cellAt,
 		case !ok && sf.Anonymous && sf.Type.Kind() == reflect.Struct:
 			cells, err = addAccumulators(cells, top, sf.Type, slices.Concat(base, sf.Index))
 		case !ok:
-			err = fmt.Errorf(`field %s of %s is a %s and no accumulator; use one of package agg's, such as agg.Counter or agg.Sum, or leave it out by a trident:"-" tag`, sf.Name, top, sf.Type)
+			err = fmt.Errorf(`field %s of %s is a %s, not an accumulator; use one from package agg, such as agg.Counter or agg.Sum, or exclude it with a trident:"-" tag`, sf.Name, top, sf.Type)
 		case !sf.IsExported():
 			err = fmt.Errorf(`field %s of %s is unexported; export it, or leave it out by a trident:"-" tag`, sf.Name, top)
 		default:
@@ -273,7 +273,7 @@ func configure(acc accumulator, options string) (param string, err error) {
 	}
 	name, param, _ := strings.Cut(options, "=")
 	if name != c.parameter() {
-		return "", fmt.Errorf(`say its %s by a tag: trident:",%[1]s=…"`, c.parameter())
+		return "", fmt.Errorf(`set its %s with a tag: trident:",%[1]s=…"`, c.parameter())
 	}
 	if err := c.configure(param); err != nil {
 		return "", fmt.Errorf("%s: %w", options, err)

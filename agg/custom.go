@@ -111,7 +111,7 @@ func readCustom[A any](name string, row *value.Row[A], cells []byte) (a A, err e
 func appendCustom[A any](dst []byte, name string, row *value.Row[A], a A) ([]byte, error) {
 	dst, err := appendSizedRow(append(dst, byte(tagCustom)), row, a)
 	if err != nil {
-		return dst, batch.NewError(batch.Permanent, batch.CodeUserError, "aggregate "+name, err, "have the function return what can be stored")
+		return dst, batch.NewError(batch.Permanent, batch.CodeUserError, "aggregate "+name, err, "make the function return a value that can be stored")
 	}
 	return dst, nil
 }

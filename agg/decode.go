@@ -69,7 +69,7 @@ func loadCells[A any](parts []mem.Part[A, accumulator], names []string, cells []
 		cells = rest
 	}
 	if len(cells) > 0 {
-		return damaged(names, -1, fmt.Errorf("%d bytes behind the last aggregate", len(cells)))
+		return damaged(names, -1, fmt.Errorf("%d bytes after the last aggregate", len(cells)))
 	}
 	return nil
 }

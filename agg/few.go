@@ -332,7 +332,7 @@ func (l *LastN[V]) load(cells []byte) ([]byte, error) { return l.f.load(cells, t
 func (l *LastN[V]) configure(p string) error          { return l.f.configure(p) }
 func (l *LastN[V]) parameter() string                 { return "n" }
 
-var errKept = fmt.Errorf("a number from 1 to %d is due", MaxKept)
+var errKept = fmt.Errorf("expected a number from 1 to %d", MaxKept)
 
 // keptOf reads how many values are kept.
 func keptOf(p string) (int, error) {

@@ -268,7 +268,7 @@ func rankOf(p float64, n int64) int64 {
 
 func (h *histogram) detach() { h.bucket, h.n = slices.Clone(h.bucket), slices.Clone(h.n) }
 
-var errShare = errors.New("a number above 0 and up to 1 is due")
+var errShare = errors.New("expected a number above 0 and up to 1")
 
 // shareOf reads which quantile is wanted.
 func shareOf(p string) (float64, error) {

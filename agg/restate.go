@@ -23,9 +23,9 @@ type Shown struct {
 
 // errMean and errCustom are why a cell can't be made of what it shows.
 var (
-	errMean   = errors.New("a mean can't be gone on with from the number that it shows; give what it is made of, {\"sum\": …, \"count\": …}")
-	errCustom = errors.New("a user's own aggregate can't be gone on with from what it shows")
-	errHidden = errors.New("it can't be gone on with from what it shows, as it keeps more than that")
+	errMean   = errors.New("a mean cannot be restored from its result; provide its parts, {\"sum\": …, \"count\": …}")
+	errCustom = errors.New("a custom aggregate cannot be restored from its result")
+	errHidden = errors.New("it cannot be restored from its result, because its state holds more than that")
 )
 
 // Restatable tells whether cells can be made of what they show, given those of a value without records: the error names the
@@ -78,13 +78,13 @@ func restate(dst, zero []byte, s Shown) ([]byte, error) {
 		return restateMean(dst, t, s)
 	}
 	if s.Parts != nil {
-		return dst, errors.New("it is no mean, and has no parts")
+		return dst, errors.New("only a mean has a sum and a count")
 	}
 	v := s.Value
 	switch t {
 	case tagCount:
 		if v.Kind() != value.Int || v.Int() < 0 {
-			return dst, fmt.Errorf("%s is no count", v)
+			return dst, fmt.Errorf("%s is not a valid count", v)
 		}
 		return AppendCount(dst, v.Int()), nil
 	case tagSumInt, tagSumFloat, tagSumDecimal, tagSumNumber:
@@ -114,7 +114,7 @@ func restate(dst, zero []byte, s Shown) ([]byte, error) {
 
 func listed(v value.Value) error {
 	if v.Kind() != value.List {
-		return fmt.Errorf("%s is no list", v)
+		return fmt.Errorf("%s is not a list", v)
 	}
 	for _, e := range v.List() {
 		if e.IsNull() {
@@ -155,7 +155,7 @@ func restateTop(dst, zero []byte, v value.Value) ([]byte, error) {
 		x, weight := e, value.NullValue()
 		if t.weighted {
 			if e.Kind() != value.List || len(e.List()) != 2 || listed(e) != nil {
-				return dst, fmt.Errorf("%s is no pair of a value and its weight", e)
+				return dst, fmt.Errorf("%s is not a pair of a value and its weight", e)
 			}
 			x, weight = e.List()[0], e.List()[1]
 		}
@@ -187,7 +187,7 @@ func restateSum(dst []byte, t tag, v value.Value, n int64) ([]byte, error) {
 	var i intSum
 	var f floatSum
 	var d decimalSum
-	wrong := func(what string) ([]byte, error) { return dst, fmt.Errorf("%s is no sum of %s", v, what) }
+	wrong := func(what string) ([]byte, error) { return dst, fmt.Errorf("%s is not a valid sum of %s", v, what) }
 	// What a kind of sum may hold: integers fit into all.
 	switch k := v.Kind(); {
 	case n == 0:

@@ -105,17 +105,17 @@ func (c *typeChecker) needsTime(what string, st *stepDecl, p *path) {
 		case op.State == nil:
 			c.add(st.at, "", "%s needs event time, and the rows of a %s have none", what, before)
 		case op.Windows == nil:
-			c.add(st.at, "put a window before that aggregate, or go by batch time",
+			c.add(st.at, "put a window before that aggregate, or use batch time",
 				"%s needs event time, and the rows of %s have none: its aggregate has no window", what, x.Stream)
 		default:
-			c.add(st.at, "", "%s needs event time, and the rows of %s have none: its windows don't go by it", what, x.Stream)
+			c.add(st.at, "", "%s needs event time, and the rows of %s have none: its windows do not use event time", what, x.Stream)
 		}
 	case *dataflow.Join:
 		kind := "a join within a batch"
 		if op.Unbounded {
 			kind = "an unbounded join"
 		}
-		c.add(st.at, "give it a within", "%s needs event time, and the rows of %s have none", what, kind)
+		c.add(st.at, "set within on the join", "%s needs event time, and the rows of %s have none", what, kind)
 	case *dataflow.Latest, *dataflow.TopN, *dataflow.Over, *dataflow.Events:
 		c.add(st.at, "", "%s needs event time, and the rows of %s have none", what, before)
 	default:

@@ -76,7 +76,7 @@ func (c *typeChecker) sinkFields(s *sinkDecl, e *dataflow.Env) []string {
 			all = append(all, f.text)
 		}
 	case e.Open() && src != nil && len(src.Format.Types) == 0:
-		c.add(s.at, "fields: [a, b]", "sink %s: nothing says which fields the documents of %s have", s.name, src.Name)
+		c.add(s.at, "fields: [a, b]", "sink %s: the fields of the documents of %s are unknown", s.name, src.Name)
 	default:
 		all = slices.DeleteFunc(slices.DeleteFunc(e.Scope.Names(), dataflow.IsProperty), s.hides)
 		if len(all) == 0 {
@@ -94,7 +94,7 @@ func (c *typeChecker) folderTime(by *node, e *dataflow.Env) int {
 		c.add(by.at, nearestField(by.text, e), "there is no field %s here", by.text)
 	case f.Type.Kind != vec.Time:
 		c.add(by.at, "declare it under types, or set: {"+by.text+": timestamp("+by.text+")}",
-			"folders need a timestamp, %s is %s", by.text, typeText(f.Type))
+			"partitioning into directories needs a timestamp, %s is %s", by.text, typeText(f.Type))
 	}
 	return f.Index
 }

@@ -9,11 +9,11 @@ import (
 
 // connectionsField is the section `connections`: servers that several connectors share.
 func connectionsField() *field {
-	return &field{name: "connections", kind: kindObject, doc: "Servers that several sources use, written once.", fields: []*field{
-		{name: "kafka", kind: kindObject, doc: "The Kafka cluster of every source that names no brokers of its own.", fields: settingFields(kafkaConnection(true))},
-		{name: "registry", kind: kindObject, doc: "The schema registry of every `avro` and `protobuf` that names neither one of its own nor a schema's file alone.", fields: registryFields()},
-		{name: "postgres", kind: kindObject, doc: "The database of PostgreSQL of every state and sink that names none of its own.", fields: settingFields(postgresConnection(true))},
-		{name: "redis", kind: kindObject, doc: "The database of Redis of every state that names none of its own.", fields: settingFields(redisConnection(true))},
+	return &field{name: "connections", kind: kindObject, doc: "Shared server connections.", fields: []*field{
+		{name: "kafka", kind: kindObject, doc: "The default Kafka cluster.", fields: settingFields(kafkaConnection(true))},
+		{name: "registry", kind: kindObject, doc: "The default schema registry for `avro` and `protobuf`. Not used if they set only `schema`.", fields: registryFields()},
+		{name: "postgres", kind: kindObject, doc: "The default PostgreSQL database for states and sinks.", fields: settingFields(postgresConnection(true))},
+		{name: "redis", kind: kindObject, doc: "The default Redis database.", fields: settingFields(redisConnection(true))},
 	}}
 }
 
@@ -49,5 +49,5 @@ func databaseURL(c connector.Config) (url, passwordFile string, err error) {
 }
 
 func passwordFile() connector.Setting {
-	return connector.Setting{Name: "password_file", Kind: connector.String, Doc: "A file that holds the password, instead of the URL. It is read for each connection. A relative path is relative to the pipeline's file."}
+	return connector.Setting{Name: "password_file", Kind: connector.String, Doc: "A password file, read for each connection."}
 }

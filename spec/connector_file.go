@@ -18,38 +18,38 @@ import (
 func init() {
 	connector.Sources.Register(connector.Entry[emitter.Source]{
 		Name:     "file",
-		Doc:      "Files, each of which is a partition.",
+		Doc:      "Files, one partition each.",
 		Settings: slices.Concat(fileSourceSettings(), fileSequenceSettings()),
 		New:      func(c connector.Config) (emitter.Source, error) { return newFileSource(c.Value) },
 	})
 	connector.Sinks.Register(connector.Entry[connector.Sink]{
 		Name: "file",
-		Doc:  "Files in a folder or a bucket: one for each batch, or with `roll` for many.",
+		Doc:  "Files in a directory or bucket: one per batch, unless `roll` is set.",
 		Settings: []connector.Setting{
-			{Name: "dir", Kind: connector.String, Required: true, Example: "dir: archive", Doc: "The folder; it is made if it isn't there. A relative one is relative to the pipeline's file. Or a bucket and a prefix, as `s3://bucket/prefix?region=eu-west-1`."},
-			{Name: "by", Kind: connector.Object, Doc: "Folders below `dir` by a time of the rows, as `day=2026-01-31/hour=07`: a batch has one file in each that it has rows for.", Example: "by: {field: at, unit: hour}", Settings: []connector.Setting{
-				{Name: "field", Kind: connector.Field, Required: true, Doc: "A timestamp. Rows where it is null share a folder."},
-				{Name: "unit", Kind: connector.Enum, Enum: []string{string(filesink.Day), string(filesink.Hour)}, Required: true, Doc: "How long the time of a folder is, in UTC."},
+			{Name: "dir", Kind: connector.String, Required: true, Example: "dir: archive", Doc: "The directory, created if missing, or a bucket URL: `s3://bucket/prefix?region=eu-west-1`."},
+			{Name: "by", Kind: connector.Object, Doc: "Partitions the output into subdirectories by a timestamp field, such as `day=2026-01-31/hour=07`. A batch writes one file in each that it has rows for.", Example: "by: {field: at, unit: hour}", Settings: []connector.Setting{
+				{Name: "field", Kind: connector.Field, Required: true, Doc: "A timestamp field. Rows where it is null share a directory."},
+				{Name: "unit", Kind: connector.Enum, Enum: []string{string(filesink.Day), string(filesink.Hour)}, Required: true, Doc: "The time span of a directory, in UTC."},
 			}},
-			{Name: "roll", Kind: connector.Object, Doc: "Batches share files: rows wait, committed and hidden, until a limit is reached or the run ends.", Example: "roll: {size: 256MiB, every: 5m}", Settings: []connector.Setting{
-				{Name: "size", Kind: connector.Size, Min: 1, Default: "128MiB", Doc: "How many bytes of rows end a file: as JSON lines, not packed, of all folders together."},
-				{Name: "every", Kind: connector.Duration, Min: 1, Default: "10m", Doc: "How long the oldest rows wait, whether more come or not."},
+			{Name: "roll", Kind: connector.Object, Doc: "Combines batches into larger files. Committed rows stay hidden until a limit is reached or the run ends.", Example: "roll: {size: 256MiB, every: 5m}", Settings: []connector.Setting{
+				{Name: "size", Kind: connector.Size, Min: 1, Default: "128MiB", Doc: "The size at which files roll, measured as uncompressed JSON lines across all directories."},
+				{Name: "every", Kind: connector.Duration, Min: 1, Default: "10m", Doc: "The maximum time that rows wait, even if no more arrive."},
 			}},
-			{Name: "compression", Kind: connector.Enum, Enum: []string{"none", "gzip", "zstd", "snappy"}, Default: "none, of Parquet snappy", Doc: "How files are packed. Only Parquet has snappy."},
-			{Name: "escape_formulas", Kind: connector.Bool, Default: "false", Doc: "In CSV, put `'` before text that starts with `=`, `+`, `-` or `@`, which a spreadsheet would run."},
+			{Name: "compression", Kind: connector.Enum, Enum: []string{"none", "gzip", "zstd", "snappy"}, Default: "none; snappy for Parquet", Doc: "The compression codec. `snappy` is Parquet only."},
+			{Name: "escape_formulas", Kind: connector.Bool, Default: "false", Doc: "CSV: prefixes `'` to text starting with `=`, `+`, `-` or `@`, which spreadsheets run as a formula."},
 			{
 				Name: "time_unit", Kind: connector.Enum, Enum: []string{"ns", "us"}, Default: "ns",
-				Doc: "The unit of timestamps in Parquet. Only `us` reaches beyond the years 1678 to 2261.",
+				Doc: "The Parquet timestamp unit. `ns` covers only the years 1678 to 2261.",
 			},
-			{Name: "scale", Kind: connector.Int, Min: 0, Default: strconv.Itoa(filesink.DefaultScale), Doc: "How many digits behind the point decimals have in Parquet, of 38 in all. One with more is a bad record."},
+			{Name: "scale", Kind: connector.Int, Min: 0, Default: strconv.Itoa(filesink.DefaultScale), Doc: "The scale of Parquet decimals (precision 38). A value with more decimal places is a bad record."},
 		},
 		New: newFileSink,
 	})
 	connector.DeadLetters.Register(connector.Entry[connector.DeadLetterSink]{
 		Name: "file",
-		Doc:  "Files in a folder: one for each batch that has dead letters, a line of JSON for each.",
+		Doc:  "JSON Lines files, one per batch with dead letters.",
 		Settings: []connector.Setting{
-			{Name: "dir", Kind: connector.String, Required: true, Example: "dir: dead", Doc: "The folder; it is made if it isn't there. A relative one is relative to the pipeline's file."},
+			{Name: "dir", Kind: connector.String, Required: true, Example: "dir: dead", Doc: "The directory, created if missing."},
 		},
 		New: newFileLetters,
 	})
@@ -125,19 +125,19 @@ func (b *modeler) fileRows(s *sinkDecl, entry *node) {
 	}
 	if e := n.get("escape_formulas"); e != nil {
 		if d.format.EscapeFormulas = e.yes; e.yes && d.format.Form != filesink.FormCSV {
-			b.add(e.keyAt, "encode: csv", "only CSV has formulas")
+			b.add(e.keyAt, "encode: csv", "escape_formulas applies only to CSV")
 		}
 	}
 	if u := n.get("time_unit"); u != nil {
 		if d.micros = u.text == "us"; d.format.Form != filesink.FormParquet {
-			b.add(u.keyAt, "encode: parquet", "time_unit is the unit of Parquet's timestamps")
+			b.add(u.keyAt, "encode: parquet", "time_unit applies only to Parquet")
 		}
 	}
 	if sc := n.get("scale"); sc != nil {
 		d.scale = int(sc.num)
 		switch {
 		case d.format.Form != filesink.FormParquet:
-			b.add(sc.keyAt, "encode: parquet", "scale is that of Parquet's decimals")
+			b.add(sc.keyAt, "encode: parquet", "scale applies only to Parquet")
 		case sc.num > filesink.MaxScale:
 			b.add(sc.at, "", "scale is above %d", filesink.MaxScale)
 		}
@@ -181,7 +181,7 @@ func (s *sinkDecl) fileColumns(r *reporter, fields []columnar.Field, from string
 		return
 	}
 	if !slices.Equal(d.format.Columns, columns) {
-		r.add(s.at, "name fields that all of them have, of the same types", "sink %s: %s have the columns %s, %s have %s, and a file has one list of them", s.name, from, d.text(columns), d.first, d.text(d.format.Columns))
+		r.add(s.at, "list fields that all of them have, with the same types", "sink %s: %s have the columns %s, %s have %s, but all rows of a file need the same columns", s.name, from, d.text(columns), d.first, d.text(d.format.Columns))
 	}
 }
 

@@ -17,17 +17,17 @@ func fileSourceSettings() []connector.Setting {
 	return []connector.Setting{
 		{
 			Name: "paths", Kind: connector.List, Required: true, Item: texts, Example: "paths: [data/*.csv.gz]",
-			Doc: "Files or patterns, relative to the pipeline's file. See [files.md](files.md).",
+			Doc: "Files or glob patterns. See [files.md](files.md).",
 		},
 		choice("compression", "The compression.", "none", "gzip", "zstd", "bzip2", "lz4"),
-		{Name: "encoding", Kind: connector.String, Default: "UTF-8 or UTF-16", Doc: "As `windows-1252`."},
+		{Name: "encoding", Kind: connector.String, Default: "UTF-8 or UTF-16", Doc: "For example `windows-1252`."},
 		choice("line_end", "`cr`: CR ends lines too.", "lf", "cr"),
 		{Name: "separator", Kind: connector.String, Default: detected, Doc: "CSV: a character, or `tab`."},
-		{Name: "header_line", Kind: connector.Int, Min: 1, Default: detected, Doc: "CSV: the header's line."},
+		{Name: "header_line", Kind: connector.Int, Min: 1, Default: detected, Doc: "CSV: the header's line number."},
 		{Name: "decimal", Kind: connector.String, Default: detected, Doc: "CSV: `\".\"` or `\",\"`."},
 		choice("spaces", "CSV: spaces around text.", "trim", "keep"),
-		{Name: "blank_rows", Kind: connector.Enum, Enum: []string{"skip", "keep"}, Default: "skip", Doc: "CSV: rows of separators."},
-		{Name: "optional_columns", Kind: connector.List, Item: texts, Doc: "CSV: null where a file lacks them."},
+		{Name: "blank_rows", Kind: connector.Enum, Enum: []string{"skip", "keep"}, Default: "skip", Doc: "CSV: rows with only separators."},
+		{Name: "optional_columns", Kind: connector.List, Item: texts, Doc: "CSV: columns that are null if missing."},
 		choice("layout", "JSON: how values are arranged.", "lines", "array", "values"),
 	}
 }
@@ -35,7 +35,7 @@ func fileSourceSettings() []connector.Setting {
 // fileSequenceSettings returns the settings of a file source that a static table does not have.
 func fileSequenceSettings() []connector.Setting {
 	return []connector.Setting{
-		{Name: "order", Kind: connector.Enum, Enum: []string{"name"}, Default: "side by side", Doc: "Reads the files as one sequence."},
+		{Name: "order", Kind: connector.Enum, Enum: []string{"name"}, Default: "concurrent", Doc: "Reads the files as one sequence."},
 		{Name: "rotate", Kind: connector.Bool, Default: "rotation stops the run", Doc: "Follows log rotation by content."},
 	}
 }

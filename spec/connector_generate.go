@@ -11,13 +11,13 @@ import (
 func init() {
 	connector.Sources.Register(connector.Entry[emitter.Source]{
 		Name: "generate",
-		Doc:  "Made-up records for trials. The record at an offset depends on seed, partition and offset only.",
+		Doc:  "Synthetic test records, determined by seed, partition and offset.",
 		Settings: []connector.Setting{
-			{Name: "kind", Kind: connector.String, Required: true, Example: "kind: events", Doc: "What is made: `words` (lines of text), `users` (JSON objects with user, page, ms and n), `orders` (id, customer, amount, placed_at) or `events` (sensor, value and at, a little out of order)."},
-			{Name: "seed", Kind: connector.Int, Min: 0, Default: "0", Doc: "Another seed gives other records."},
-			{Name: "rate", Kind: connector.Int, Min: 0, Default: "0, no bound", Doc: "Records a second, over all partitions."},
+			{Name: "kind", Kind: connector.String, Required: true, Example: "kind: events", Doc: "`words` (lines of text), `users` (JSON with user, page, ms, n), `orders` (id, customer, amount, placed_at) or `events` (sensor, value, at; slightly out of order)."},
+			{Name: "seed", Kind: connector.Int, Min: 0, Default: "0", Doc: "The random seed."},
+			{Name: "rate", Kind: connector.Int, Min: 0, Default: "0, unlimited", Doc: "Records per second, across all partitions."},
 			{Name: "partitions", Kind: connector.Int, Min: 1, Default: "1", Doc: "The number of partitions."},
-			{Name: "count", Kind: connector.Int, Min: 0, Default: "0, no end", Doc: "Records in all."},
+			{Name: "count", Kind: connector.Int, Min: 0, Default: "0, unlimited", Doc: "The total number of records."},
 		},
 		New: newGenerator,
 	})

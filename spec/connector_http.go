@@ -13,17 +13,17 @@ import (
 func init() {
 	connector.Sinks.Register(connector.Entry[connector.Sink]{
 		Name: "http",
-		Doc:  "A service that takes requests. It is sent each batch at least once: what a crash has it sent again comes with the same `Idempotency-Key`.",
+		Doc:  "An HTTP endpoint. Delivery is at least once; a request resent after a crash has the same `Idempotency-Key`.",
 		Settings: []connector.Setting{
-			{Name: "url", Kind: connector.String, Required: true, Example: "url: ${ALERTS_URL}", Doc: "Where requests go, `http` or `https`."},
-			{Name: "per", Kind: connector.Enum, Enum: []string{"batch", "record"}, Default: "batch", Doc: "What has a request of its own. The records of a batch are a JSON array, in the order in which they were made; a record by itself is the body."},
-			{Name: "lines", Kind: connector.Bool, Default: "false", Doc: "With `per: batch`: a line of JSON for each record instead of an array."},
-			{Name: "method", Kind: connector.Enum, Enum: []string{"POST", "PUT", "PATCH"}, Default: "POST", Doc: "The requests' method."},
-			{Name: "headers", Kind: connector.Map, Item: &connector.Setting{Kind: connector.String}, Example: "headers: {X-Team: shop}", Doc: "Headers of each request."},
-			{Name: "header_files", Kind: connector.Map, Item: &connector.Setting{Kind: connector.String}, Example: "header_files: {X-Api-Key: /run/secrets/alerts}", Doc: "Headers whose value is the content of a file, which is read for each batch. Relative paths are relative to the pipeline's file."},
-			{Name: "token_file", Kind: connector.String, Doc: "A file that holds a bearer token, read as those of `header_files`."},
-			{Name: "ca_file", Kind: connector.String, Doc: "Certificate authorities to trust, in PEM form, instead of the system's."},
-			{Name: "timeout", Kind: connector.Duration, Min: 1, Default: "30s", Doc: "How long a request may take, with its answer."},
+			{Name: "url", Kind: connector.String, Required: true, Example: "url: ${ALERTS_URL}", Doc: "The `http` or `https` URL."},
+			{Name: "per", Kind: connector.Enum, Enum: []string{"batch", "record"}, Default: "batch", Doc: "One request per batch (a JSON array, in output order) or per record."},
+			{Name: "lines", Kind: connector.Bool, Default: "false", Doc: "With `per: batch`: sends JSON Lines instead of an array."},
+			{Name: "method", Kind: connector.Enum, Enum: []string{"POST", "PUT", "PATCH"}, Default: "POST", Doc: "The HTTP method."},
+			{Name: "headers", Kind: connector.Map, Item: &connector.Setting{Kind: connector.String}, Example: "headers: {X-Team: shop}", Doc: "Request headers."},
+			{Name: "header_files", Kind: connector.Map, Item: &connector.Setting{Kind: connector.String}, Example: "header_files: {X-Api-Key: /run/secrets/alerts}", Doc: "Headers whose values are read from files for each batch."},
+			{Name: "token_file", Kind: connector.String, Doc: "A bearer token file, read for each batch."},
+			{Name: "ca_file", Kind: connector.String, Doc: "Trusted CAs (PEM), replacing the system's."},
+			{Name: "timeout", Kind: connector.Duration, Min: 1, Default: "30s", Doc: "The request timeout, including the response."},
 		},
 		New: newHTTPSink,
 	})

@@ -20,48 +20,48 @@ func init() {
 	builtinTraits["kafka"] = connectorTraits{rows: (*modeler).kafkaRecord}
 	connector.Sources.Register(connector.Entry[emitter.Source]{
 		Name: "kafka",
-		Doc:  "Topics of a Kafka cluster.",
+		Doc:  "Kafka topics.",
 		Settings: append(kafkaConnection(false),
-			connector.Setting{Name: "topics", Kind: connector.List, Item: &connector.Setting{Kind: connector.String}, Doc: "The topics to read. Either this or `pattern`."},
-			connector.Setting{Name: "pattern", Kind: connector.String, Doc: "A regular expression that the whole name of a topic must match; topics that appear later join from their beginning."},
-			connector.Setting{Name: "start", Kind: connector.String, Default: "earliest", Example: "start: committed:earliest", Doc: "Where the very first run begins: `earliest`, `latest`, `timestamp:` with an RFC 3339 time, or `committed:earliest` and `committed:latest` for the group's committed offset with a fallback. Later runs go on where the last batch ended."},
-			connector.Setting{Name: "mode", Kind: connector.Enum, Enum: []string{"transactional", "opaque"}, Default: "transactional", Doc: "Trident's kinds of spout. Both work alike here: a second attempt reads exactly the recorded ranges once anything can have left, and is planned anew before that. See [guarantees.md](guarantees.md)."},
-			connector.Setting{Name: "group", Kind: connector.String, Default: "`tridentd-` and the pipeline's name", Example: "group: off", Doc: "The consumer group in which committed offsets are shown, for every tool for Kafka; `off` for none. Two sources of one topic need different groups."},
-			connector.Setting{Name: "isolation", Kind: connector.Enum, Enum: []string{"read_committed", "read_uncommitted"}, Default: "read_committed", Doc: "Whether records of transactions that are open or were aborted are read."},
+			connector.Setting{Name: "topics", Kind: connector.List, Item: &connector.Setting{Kind: connector.String}, Doc: "The topics to read. Set this or `pattern`."},
+			connector.Setting{Name: "pattern", Kind: connector.String, Doc: "A regular expression matching whole topic names. Topics created later are read from the beginning."},
+			connector.Setting{Name: "start", Kind: connector.String, Default: "earliest", Example: "start: committed:earliest", Doc: "Where the first run starts: `earliest`, `latest`, `timestamp:` plus an RFC 3339 time, or `committed:earliest` / `committed:latest` (the group's offset, with a fallback). Later runs resume after the last batch."},
+			connector.Setting{Name: "mode", Kind: connector.Enum, Enum: []string{"transactional", "opaque"}, Default: "transactional", Doc: "Trident's spout types. Both behave the same: a retry rereads the recorded ranges if output may have been written, and is replanned otherwise. See [guarantees.md](guarantees.md)."},
+			connector.Setting{Name: "group", Kind: connector.String, Default: "`tridentd-PIPELINE`", Example: "group: off", Doc: "The consumer group that committed offsets are published to, or `off`. Two sources of one topic need different groups."},
+			connector.Setting{Name: "isolation", Kind: connector.Enum, Enum: []string{"read_committed", "read_uncommitted"}, Default: "read_committed", Doc: "Whether to read open and aborted transactions (`isolation.level`)."},
 			kafkaRack,
 		),
 		New: newKafkaSource,
 	})
 	connector.Sinks.Register(connector.Entry[connector.Sink]{
 		Name: "kafka",
-		Doc:  "A topic of a Kafka cluster; each batch is one transaction, unless `transactions` says otherwise.",
+		Doc:  "A Kafka topic. By default each batch is one transaction.",
 		Settings: kafkaTarget(
-			connector.Setting{Name: "key", Kind: connector.Expr, Default: "none", Example: "key: id", Doc: "The records' key, as text; null leaves a record without one. Without keys, the records of a batch go to one partition."},
-			connector.Setting{Name: "headers", Kind: connector.Map, AnyKey: true, Item: &connector.Setting{Kind: connector.Expr, Doc: "The header's value, as text. Null omits the header."}, Example: "headers: {trace: _headers.trace}", Doc: "The records' headers."},
-			connector.Setting{Name: "timestamp", Kind: connector.Expr, Default: "the event time", Example: "timestamp: _timestamp", Doc: "The records' timestamp. Null selects the batch timestamp."},
+			connector.Setting{Name: "key", Kind: connector.Expr, Default: "none", Example: "key: id", Doc: "The record key, as text; null means no key. Without keys, a batch goes to one partition."},
+			connector.Setting{Name: "headers", Kind: connector.Map, AnyKey: true, Item: &connector.Setting{Kind: connector.Expr, Doc: "The header's value, as text. Null omits the header."}, Example: "headers: {trace: _headers.trace}", Doc: "Record headers."},
+			connector.Setting{Name: "timestamp", Kind: connector.Expr, Default: "the event time", Example: "timestamp: _timestamp", Doc: "The record timestamp. Null selects the batch timestamp."},
 			connector.Setting{Name: "topic_by", Kind: connector.Expr, Default: "none", Doc: "The topic of each record. Null selects `topic`."},
 			connector.Setting{Name: "delete_if", Kind: connector.Expr, Default: "none", Doc: "Selects the rows that become tombstones. Needs `key`."},
-			connector.Setting{Name: "partitioner", Kind: connector.Enum, Enum: []string{"murmur2", "crc32", "fnv1a"}, Default: "murmur2", Doc: "How keys are placed in partitions: as Kafka's own clients do, as librdkafka, or as Sarama."},
+			connector.Setting{Name: "partitioner", Kind: connector.Enum, Enum: []string{"murmur2", "crc32", "fnv1a"}, Default: "murmur2", Doc: "The key hash: that of Kafka's Java client, librdkafka or Sarama, respectively."},
 		),
 		New: func(c connector.Config) (connector.Sink, error) { return newKafkaSink(c) },
 	})
 	connector.DeadLetters.Register(connector.Entry[connector.DeadLetterSink]{
 		Name:     "kafka",
-		Doc:      "A topic of a Kafka cluster. A letter is the record as it was, key, value and headers, with headers `tridentd.…` added.",
+		Doc:      "A Kafka topic. Records keep their key, value and headers, and gain `tridentd.…` headers.",
 		Settings: kafkaTarget(),
 		New:      func(c connector.Config) (connector.DeadLetterSink, error) { return newKafkaSink(c) },
 	})
 }
 
 var kafkaRack = connector.Setting{
-	Name: "rack", Kind: connector.String, Default: "none", Doc: "The client's rack: sources fetch from a replica in it.",
+	Name: "rack", Kind: connector.String, Default: "none", Doc: "Fetches from replicas in this rack (`client.rack`).",
 }
 
 // kafkaConnection returns the settings of a cluster. shared selects those under `connections`.
 func kafkaConnection(shared bool) []connector.Setting {
 	brokers := connector.Setting{
-		Name: "brokers", Kind: connector.List, Required: shared, Item: &connector.Setting{Kind: connector.String}, Default: "those of `connections`", Example: `brokers: ["${KAFKA_BROKERS}"]`,
-		Doc: "Addresses (host:port) of some of the brokers. One element may hold several, separated by commas.",
+		Name: "brokers", Kind: connector.List, Required: shared, Item: &connector.Setting{Kind: connector.String}, Default: "from `connections`", Example: `brokers: ["${KAFKA_BROKERS}"]`,
+		Doc: "Bootstrap brokers (`host:port`). Elements may be comma-separated lists.",
 	}
 	var more []connector.Setting
 	if shared {
@@ -69,29 +69,29 @@ func kafkaConnection(shared bool) []connector.Setting {
 	}
 	return append([]connector.Setting{
 		brokers,
-		{Name: "tls", Kind: connector.Object, Doc: "Encrypted connections; an empty `tls: {}` trusts the system's certificate authorities.", Settings: []connector.Setting{
-			{Name: "enabled", Kind: connector.Bool, Default: "true", Doc: "Switches TLS off where it is `false`."},
-			{Name: "ca_file", Kind: connector.String, Doc: "Certificate authorities to trust, in PEM form, instead of the system's."},
-			{Name: "cert_file", Kind: connector.String, Doc: "The client's certificate, in PEM form."},
-			{Name: "key_file", Kind: connector.String, Doc: "The key of the client's certificate, in PEM form."},
-			{Name: "server_name", Kind: connector.String, Default: "the broker's host", Doc: "The name that the brokers' certificates must carry."},
-			{Name: "insecure_skip_verify", Kind: connector.Bool, Default: "false", Doc: "Accepts any certificate. For trials only."},
+		{Name: "tls", Kind: connector.Object, Doc: "Enables TLS. `tls: {}` trusts the system's CAs.", Settings: []connector.Setting{
+			{Name: "enabled", Kind: connector.Bool, Default: "true", Doc: "`false` disables TLS."},
+			{Name: "ca_file", Kind: connector.String, Doc: "Trusted CAs (PEM), replacing the system's."},
+			{Name: "cert_file", Kind: connector.String, Doc: "The client certificate (PEM)."},
+			{Name: "key_file", Kind: connector.String, Doc: "The client key (PEM)."},
+			{Name: "server_name", Kind: connector.String, Default: "the broker's host", Doc: "The name expected in broker certificates."},
+			{Name: "insecure_skip_verify", Kind: connector.Bool, Default: "false", Doc: "Accepts any certificate. For testing only."},
 		}},
-		{Name: "sasl", Kind: connector.Object, Doc: "How the client proves who it is.", Settings: []connector.Setting{
-			{Name: "mechanism", Kind: connector.Enum, Required: true, Enum: kafka.Mechanisms(), Doc: "The SASL mechanism. `GSSAPI` is Kerberos, `AWS_MSK_IAM` Amazon's."},
-			{Name: "user", Kind: connector.String, Doc: "The user's name, with `PLAIN` and `SCRAM-…`."},
-			{Name: "password", Kind: connector.String, Doc: "The password; rather take it from the environment or a file.", Example: "password: ${KAFKA_PASSWORD}"},
-			{Name: "password_file", Kind: connector.String, Doc: "A file that holds the password."},
-			{Name: "token_file", Kind: connector.String, Doc: "`OAUTHBEARER`: a file that holds the bearer token; it is read again when it expires."},
-			{Name: "principal", Kind: connector.String, Doc: "`GSSAPI`: who the client is, `NAME@REALM`.", Example: "principal: app@EXAMPLE.COM"},
-			{Name: "keytab_file", Kind: connector.String, Doc: "`GSSAPI`: the keytab with the principal's key; a password will do instead."},
-			{Name: "krb5_conf", Kind: connector.String, Default: kafka.DefaultKRB5Conf, Doc: "`GSSAPI`: the configuration of Kerberos."},
-			{Name: "service", Kind: connector.String, Default: kafka.DefaultService, Doc: "`GSSAPI`: the brokers' service name; a broker is `<service>/<host>`."},
-			{Name: "disable_fast", Kind: connector.Bool, Default: "false", Doc: "`GSSAPI`: leaves out FAST negotiation, which some Active Directory servers need."},
-			{Name: "access_key", Kind: connector.String, Doc: "`AWS_MSK_IAM`: the access key; without keys those of the environment (`AWS_ACCESS_KEY_ID`, …) are taken."},
-			{Name: "secret_key", Kind: connector.String, Doc: "`AWS_MSK_IAM`: the secret key; rather take it from the environment or a file.", Example: "secret_key: ${MSK_SECRET_KEY}"},
-			{Name: "session_token", Kind: connector.String, Doc: "`AWS_MSK_IAM`: the session token of keys that expire."},
-			{Name: "credentials_file", Kind: connector.String, Doc: "`AWS_MSK_IAM`: a file in the form of `~/.aws/credentials` instead of keys; it is read again for each connection."},
+		{Name: "sasl", Kind: connector.Object, Doc: "SASL authentication.", Settings: []connector.Setting{
+			{Name: "mechanism", Kind: connector.Enum, Required: true, Enum: kafka.Mechanisms(), Doc: "The SASL mechanism. `GSSAPI` is Kerberos."},
+			{Name: "user", Kind: connector.String, Doc: "The username for `PLAIN` and `SCRAM-…`."},
+			{Name: "password", Kind: connector.String, Doc: "The password. Prefer an environment variable or file.", Example: "password: ${KAFKA_PASSWORD}"},
+			{Name: "password_file", Kind: connector.String, Doc: "A password file."},
+			{Name: "token_file", Kind: connector.String, Doc: "`OAUTHBEARER`: a token file, reread when the token expires."},
+			{Name: "principal", Kind: connector.String, Doc: "`GSSAPI`: the client principal, `NAME@REALM`.", Example: "principal: app@EXAMPLE.COM"},
+			{Name: "keytab_file", Kind: connector.String, Doc: "`GSSAPI`: the principal's keytab, unless a password is set."},
+			{Name: "krb5_conf", Kind: connector.String, Default: kafka.DefaultKRB5Conf, Doc: "`GSSAPI`: the Kerberos configuration."},
+			{Name: "service", Kind: connector.String, Default: kafka.DefaultService, Doc: "`GSSAPI`: the service in broker principals, `<service>/<host>`."},
+			{Name: "disable_fast", Kind: connector.Bool, Default: "false", Doc: "`GSSAPI`: disables FAST negotiation, as some Active Directory servers require."},
+			{Name: "access_key", Kind: connector.String, Doc: "`AWS_MSK_IAM`: the access key. Without keys, the environment (`AWS_ACCESS_KEY_ID`, …) is used."},
+			{Name: "secret_key", Kind: connector.String, Doc: "`AWS_MSK_IAM`: the secret key. Prefer an environment variable or file.", Example: "secret_key: ${MSK_SECRET_KEY}"},
+			{Name: "session_token", Kind: connector.String, Doc: "`AWS_MSK_IAM`: the session token for temporary keys."},
+			{Name: "credentials_file", Kind: connector.String, Doc: "`AWS_MSK_IAM`: a file like `~/.aws/credentials`, instead of keys. Reread for each connection."},
 			{Name: "profile", Kind: connector.String, Default: kafka.DefaultAWSProfile, Doc: "`AWS_MSK_IAM`: the profile in `credentials_file`."},
 		}},
 	}, more...)
@@ -99,12 +99,12 @@ func kafkaConnection(shared bool) []connector.Setting {
 
 // kafkaTarget returns the settings of an output topic, with more after the topic's name.
 func kafkaTarget(more ...connector.Setting) []connector.Setting {
-	fields := append(kafkaConnection(false), connector.Setting{Name: "topic", Kind: connector.String, Required: true, Doc: "The topic. It must exist."})
+	fields := append(kafkaConnection(false), connector.Setting{Name: "topic", Kind: connector.String, Required: true, Doc: "An existing topic."})
 	return append(append(fields, more...),
-		connector.Setting{Name: "compression", Kind: connector.Enum, Enum: []string{"none", "gzip", "snappy", "lz4", "zstd"}, Default: "none", Doc: "How records are packed."},
-		connector.Setting{Name: "transactions", Kind: connector.Enum, Enum: []string{"on", "off"}, Default: "on", Doc: "`off` is for clusters that have no transactions, or forbid them: records are sent at least once, and readers may find a batch again that a crash has cut off."},
-		connector.Setting{Name: "transaction_timeout", Kind: connector.Duration, Min: 1, Default: "60s", Doc: "After what the brokers give up a transaction whose producer is gone, and within which a batch must be sent."},
-		connector.Setting{Name: "max_record_bytes", Kind: connector.Size, Min: 1, Default: "1,000,012 bytes", Doc: "The largest record."},
+		connector.Setting{Name: "compression", Kind: connector.Enum, Enum: []string{"none", "gzip", "snappy", "lz4", "zstd"}, Default: "none", Doc: "The compression codec."},
+		connector.Setting{Name: "transactions", Kind: connector.Enum, Enum: []string{"on", "off"}, Default: "on", Doc: "Use `off` if the cluster lacks or forbids transactions. Delivery is then at least once: a crash can cause duplicates."},
+		connector.Setting{Name: "transaction_timeout", Kind: connector.Duration, Min: 1, Default: "60s", Doc: "Kafka's `transaction.timeout.ms`. Each batch must be produced within this time, or brokers abort it."},
+		connector.Setting{Name: "max_record_bytes", Kind: connector.Size, Min: 1, Default: "1,000,012 bytes", Doc: "The maximum record size."},
 	)
 }
 

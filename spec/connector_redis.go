@@ -8,10 +8,10 @@ import (
 func init() {
 	connector.States.Register(connector.Entry[connector.State]{
 		Name: "redis",
-		Doc:  "The same in a hash of Redis.",
+		Doc:  "Like `postgres`, in a Redis hash.",
 		Settings: append(redisConnection(false),
 			connector.Setting{Name: "key", Kind: connector.String, Default: "`tridentd:{PIPELINE.STATE}`", Example: "key: revenue", Doc: "The hash that holds the rows."},
-			connector.Setting{Name: "values", Kind: connector.Enum, Enum: []string{"plain", "transactional", "opaque"}, Default: "plain", Doc: "The form of the values: as they are, or as Trident writes them, `[txid, value]` and `[txid, value, the one before that txid]`."},
+			connector.Setting{Name: "values", Kind: connector.Enum, Enum: []string{"plain", "transactional", "opaque"}, Default: "plain", Doc: "The value format: plain, or Trident's `[txid, value]` or `[txid, value, previous value]`."},
 			deleteExpired(),
 		),
 		New: newRedisState,
@@ -19,14 +19,14 @@ func init() {
 	fields := &connector.Setting{Kind: connector.Field}
 	connector.Sinks.Register(connector.Entry[connector.Sink]{
 		Name: "redis",
-		Doc:  "A Redis hash with one entry for each key; each batch is applied atomically.",
+		Doc:  "A Redis hash with one entry per key. Each batch is applied atomically.",
 		Settings: append(redisConnection(false),
-			connector.Setting{Name: "hash", Kind: connector.String, Required: true, Doc: "The name of the hash."},
+			connector.Setting{Name: "hash", Kind: connector.String, Required: true, Doc: "The hash name."},
 			connector.Setting{
-				Name: "columns", Kind: connector.List, Required: true, Item: fields, Doc: "The fields to write, with the key.",
+				Name: "columns", Kind: connector.List, Required: true, Item: fields, Doc: "The fields to write, including the key.",
 			},
 			connector.Setting{
-				Name: "key", Kind: connector.List, Required: true, Item: fields, Doc: "The columns that name an entry.",
+				Name: "key", Kind: connector.List, Required: true, Item: fields, Doc: "The columns that identify an entry.",
 			},
 			connector.Setting{
 				Name: "delete_if", Kind: connector.Expr, Default: "none", Doc: "Selects the rows that delete their entry.",
@@ -40,8 +40,8 @@ func init() {
 // redisConnection returns the settings of a database. shared selects those under `connections`.
 func redisConnection(shared bool) []connector.Setting {
 	url := connector.Setting{
-		Name: "url", Kind: connector.String, Required: shared, Default: "that of `connections`", Example: "url: ${REDIS_URL}",
-		Doc: "The database, as `redis://user:password@host:port/0`, with TLS `rediss://…`; of a cluster any node. Rather take it from the environment if it holds a password.",
+		Name: "url", Kind: connector.String, Required: shared, Default: "from `connections`", Example: "url: ${REDIS_URL}",
+		Doc: "`redis://user:password@host:port/0`, or `rediss://…` for TLS. For a cluster, any node. Keep passwords in the environment.",
 	}
 	if shared {
 		url.Default = ""

@@ -13,23 +13,23 @@ import (
 )
 
 func init() {
-	lettersTable := connector.Setting{Name: "table", Kind: connector.String, Required: true, Example: "table: dead_letters", Doc: "The table; it is made if it isn't there. Pipelines may share it."}
+	lettersTable := connector.Setting{Name: "table", Kind: connector.String, Required: true, Example: "table: dead_letters", Doc: "The table, created if missing. Pipelines may share it."}
 
 	connector.Sinks.Register(connector.Entry[connector.Sink]{
 		Name:     "postgres",
-		Doc:      "A table of PostgreSQL; each batch is one transaction.",
+		Doc:      "A PostgreSQL table. Each batch is one transaction.",
 		Settings: append(postgresConnection(false), tableSinkSettings()...),
 		New:      newTableSink,
 	})
 	connector.DeadLetters.Register(connector.Entry[connector.DeadLetterSink]{
 		Name:     "postgres",
-		Doc:      "A table of PostgreSQL, with a row for each letter.",
+		Doc:      "A PostgreSQL table, one row per dead letter.",
 		Settings: append(postgresConnection(false), lettersTable),
 		New:      newTableLetters,
 	})
 	connector.States.Register(connector.Entry[connector.State]{
 		Name:     "postgres",
-		Doc:      "Keeps the rows of an aggregate's state in a table of PostgreSQL, too, which always equals the state at a committed batch: see [states.md](states.md).",
+		Doc:      "Mirrors an aggregate's state to a PostgreSQL table, which always reflects a committed batch. See [states.md](states.md).",
 		Settings: append(postgresConnection(false), tableStateSettings()...),
 		New:      newTableState,
 	})
@@ -37,26 +37,26 @@ func init() {
 
 	connector.Sinks.Register(connector.Entry[connector.Sink]{
 		Name: "sqlite",
-		Doc:  "A table of a database of SQLite; each batch is one transaction.",
+		Doc:  "A SQLite table. Each batch is one transaction.",
 		Settings: append([]connector.Setting{
-			{Name: "path", Kind: connector.String, Required: true, Example: "path: totals.db", Doc: "The database's file, which must exist. A relative path is relative to the pipeline's file."},
+			{Name: "path", Kind: connector.String, Required: true, Example: "path: totals.db", Doc: "An existing database file."},
 		}, tableSinkSettings()...),
 		New: newTableSink,
 	})
 	connector.DeadLetters.Register(connector.Entry[connector.DeadLetterSink]{
 		Name: "sqlite",
-		Doc:  "A table of a database of SQLite, with a row for each letter.",
+		Doc:  "A SQLite table, one row per dead letter.",
 		Settings: []connector.Setting{
-			{Name: "path", Kind: connector.String, Required: true, Example: "path: dead.db", Doc: "The database's file; it is made if it isn't there. A relative path is relative to the pipeline's file."},
+			{Name: "path", Kind: connector.String, Required: true, Example: "path: dead.db", Doc: "The database file, created if missing."},
 			lettersTable,
 		},
 		New: newTableLetters,
 	})
 	connector.States.Register(connector.Entry[connector.State]{
 		Name: "sqlite",
-		Doc:  "The same in a database of SQLite.",
+		Doc:  "Like `postgres`, in SQLite.",
 		Settings: append([]connector.Setting{
-			{Name: "path", Kind: connector.String, Required: true, Example: "path: totals.db", Doc: "The database's file, which is made if it isn't there. A relative path is relative to the pipeline's file."},
+			{Name: "path", Kind: connector.String, Required: true, Example: "path: totals.db", Doc: "The database file, created if missing."},
 		}, tableStateSettings()...),
 		New: newTableState,
 	})
@@ -66,8 +66,8 @@ func init() {
 // postgresConnection returns the settings of a database. shared selects those under `connections`.
 func postgresConnection(shared bool) []connector.Setting {
 	url := connector.Setting{
-		Name: "url", Kind: connector.String, Required: shared, Default: "that of `connections`", Example: "url: ${DATABASE_URL}",
-		Doc: "The database, as `postgres://user:password@host:port/database?sslmode=verify-full`; rather take it from the environment if it holds a password.",
+		Name: "url", Kind: connector.String, Required: shared, Default: "from `connections`", Example: "url: ${DATABASE_URL}",
+		Doc: "`postgres://user:password@host:port/database?sslmode=verify-full`. Keep passwords in the environment.",
 	}
 	if shared {
 		url.Default = ""
@@ -77,25 +77,25 @@ func postgresConnection(shared bool) []connector.Setting {
 
 func tableSinkSettings() []connector.Setting {
 	return []connector.Setting{
-		{Name: "table", Kind: connector.String, Required: true, Example: "table: totals", Doc: "The table. It must exist."},
+		{Name: "table", Kind: connector.String, Required: true, Example: "table: totals", Doc: "An existing table."},
 		{
 			Name: "columns", Kind: connector.List, Required: true, Item: &connector.Setting{Kind: connector.Field}, Example: "columns: [customer, total]",
-			Doc: "The columns to write, each from the field of its name.",
+			Doc: "The columns to write, from fields of the same name.",
 		},
 		{
 			Name: "key", Kind: connector.List, Item: &connector.Setting{Kind: connector.Field}, Default: "none", Example: "key: customer",
-			Doc: "The columns that tell rows apart: a row replaces the one with its key. They must be `NOT NULL`, and the primary key or a unique index. Without it, each row is added.",
+			Doc: "Upserts by these columns, which must be `NOT NULL` and the primary key or a unique index. Without it, rows are inserted.",
 		},
 		{
 			Name: "delete_if", Kind: connector.Expr, Default: "none", Example: "delete_if: orders == 0",
-			Doc: "With `key`: a row for which the expression is true removes the table's row with its key, instead of being written. It may use all fields of the row. Null counts as false.",
+			Doc: "If true, deletes the row with this `key` instead of writing it. May use any field. Null counts as false.",
 		},
 	}
 }
 
 func tableStateSettings() []connector.Setting {
 	return []connector.Setting{
-		{Name: "table", Kind: connector.String, Default: "the state's name", Example: "table: revenue", Doc: "The table, which is made if it isn't there."},
+		{Name: "table", Kind: connector.String, Default: "the state's name", Example: "table: revenue", Doc: "The table, created if missing."},
 		deleteExpired(),
 	}
 }
@@ -105,7 +105,7 @@ func (b *modeler) tableRows(s *sinkDecl, entry *node) {
 	s.table = true
 	for _, f := range []string{"encode", "fields"} {
 		if v := entry.get(f); v != nil {
-			b.add(v.keyAt, "leave it out", "%s doesn't go with a table, whose columns say what is written", f)
+			b.add(v.keyAt, "leave it out", "%s cannot be used with a table; its columns setting selects what is written", f)
 		}
 	}
 	if f := s.settings.get("columns"); f != nil {
@@ -114,7 +114,7 @@ func (b *modeler) tableRows(s *sinkDecl, entry *node) {
 	if r := s.settings.get("delete_if"); r != nil {
 		s.remove = &b.exprs(nil, "delete_if", r)[0]
 		if !s.settings.has("key") {
-			b.add(r.keyAt, "key: id", "delete_if needs the key by which the table's row is found")
+			b.add(r.keyAt, "key: id", "delete_if needs a key to find the row to delete")
 		}
 	}
 }

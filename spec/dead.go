@@ -11,13 +11,13 @@ import (
 func deadLettersField() *field {
 	return &field{
 		name: "dead_letters", kind: kindObject,
-		doc:     "Where records go whose source or step has `on_bad_record: dead_letter`: see [dead-letters.md](dead-letters.md).",
+		doc:     "The dead-letter queue (DLQ) for `on_bad_record: dead_letter`. See [dead-letters.md](dead-letters.md).",
 		example: "dead_letters: {kafka: {topic: orders-dead}}",
 		fields: append(connectorFields(connector.DeadLetters),
-			&field{name: "limit", kind: kindObject, def: "1,000 or 1% within 1h", doc: "How many bad records the pipeline lets pass before it stops: what is met first. Where one of `count` and `share` is given, the other sets no bound. Late rows, and those of the future, don't count.", fields: []*field{
-				{name: "count", kind: kindInt, min: 1, def: "1,000", doc: "The most dead letters."},
-				{name: "share", kind: kindShare, def: "1%", example: "share: 0.5%", doc: "The largest share of the records read, of all sources together; 10 dead letters are never too large a share."},
-				{name: "within", kind: kindDuration, min: 1, def: "1h", doc: "How far back is counted, by the clocks of the batches."},
+			&field{name: "limit", kind: kindObject, def: "1,000 or 1% within 1h", doc: "Stops the pipeline when bad records exceed `count` or `share`. If only one is set, the other is unlimited. Late and future rows do not count.", fields: []*field{
+				{name: "count", kind: kindInt, min: 1, def: "1,000", doc: "The maximum number of dead letters."},
+				{name: "share", kind: kindShare, def: "1%", example: "share: 0.5%", doc: "The maximum fraction of records read from all sources. Up to 10 dead letters never exceed it."},
+				{name: "within", kind: kindDuration, min: 1, def: "1h", doc: "The period counted, in batch time."},
 			}},
 		),
 	}
@@ -34,16 +34,16 @@ func (b *modeler) deadLetters(n *node, given bool) {
 	used, at := b.m.firstDead()
 	if n == nil {
 		if used != "" && !given {
-			b.add(at, "dead_letters: {kafka: {topic: …}}, or {file: {dir: …}}", "the bad records of %s are to be dead letters, and dead_letters names no place for these", used)
+			b.add(at, "dead_letters: {kafka: {topic: …}}, or {file: {dir: …}}", "%s uses on_bad_record: dead_letter, but dead_letters is not configured", used)
 		}
 		return
 	}
 	if used == "" && len(b.broken) == 0 {
-		b.add(n.keyAt, "set on_bad_record: dead_letter", "no source or step has the policy dead_letter: nothing would go there")
+		b.add(n.keyAt, "set on_bad_record: dead_letter", "dead_letters is unused: no source or step has the policy dead_letter")
 	}
 	for _, s := range b.m.sinks {
 		if s.name == plan.DeadLettersSink {
-			b.add(s.at, "give it another name", "a sink of this name takes the dead letters (line %d)", n.keyAt.line)
+			b.add(s.at, "give it another name", "this sink name is reserved for the dead letters (line %d)", n.keyAt.line)
 		}
 	}
 	d := &deadDecl{target: &sinkDecl{name: plan.DeadLettersSink, at: n.keyAt}}

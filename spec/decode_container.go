@@ -8,11 +8,11 @@ import (
 
 // tableDecode is the setting decode of a static table.
 func tableDecode() *field {
-	f := decodeField("The format of the files: JSON objects, CSV with a header line, Avro containers or Parquet.")
+	f := decodeField("The file format: JSON objects, CSV with a header, Avro containers or Parquet.")
 	f.enum = append(f.enum, "avro", "parquet")
 	f.enumOr.fields = append(f.enumOr.fields, &field{
 		name: "avro", kind: kindObject, operator: true, doc: "Avro container files.", fields: []*field{
-			{name: "schema", kind: kindString, example: "schema: shop.avsc", doc: "A file with the schema that rows are read as."},
+			{name: "schema", kind: kindString, example: "schema: shop.avsc", doc: "The reader schema file."},
 		},
 	})
 	return f

@@ -13,7 +13,7 @@ import (
 
 func debeziumField() *field {
 	registry := registryField()
-	registry.def, registry.doc = "that of `connections`", "The schema registry of Avro events."
+	registry.def, registry.doc = "from `connections`", "The schema registry of Avro events."
 	return &field{name: "debezium", kind: kindObject, operator: true, doc: "Debezium's change events.", fields: []*field{
 		{name: "format", kind: kindEnum, enum: []string{"json", "avro"}, def: "json", doc: "The connector's converter."},
 		registry,

@@ -6,7 +6,7 @@ func decodeKeyField() *field {
 	return &field{
 		name: "decode_key", kind: kindEnum, enum: []string{"json", "avro", "protobuf"}, def: "none",
 		example: "decode_key: json",
-		doc: "The format of a record's key, as for `decode`. Its fields are `_key.NAME`, also in `types`; a key that is " +
+		doc: "The key format, as for `decode`. Key fields are `_key.NAME`, also in `types`; a key that is " +
 			"a single value is `_key.value`.",
 		enumOr: &field{kind: kindObject, fields: schemaFormats()},
 	}

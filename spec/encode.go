@@ -13,13 +13,13 @@ import (
 // encodeFormats are the forms of records that follow a schema, as encode takes them.
 func encodeFormats() []*field {
 	return []*field{
-		{name: "avro", kind: kindObject, operator: true, doc: "Avro's binary form.", fields: []*field{
-			{name: "schema", kind: kindString, required: true, example: "schema: order.avsc", doc: "A file with the schema, in JSON. Rows are written by it."},
+		{name: "avro", kind: kindObject, operator: true, doc: "Avro binary encoding.", fields: []*field{
+			{name: "schema", kind: kindString, required: true, example: "schema: order.avsc", doc: "The writer schema file (JSON)."},
 			encodeRegistry(), subjectField(), registerField(),
 		}},
-		{name: "protobuf", kind: kindObject, operator: true, doc: "Protobuf's binary form.", fields: []*field{
-			{name: "schema", kind: kindString, required: true, example: "schema: order.proto", doc: "A .proto file; what it imports lies relative to its folder."},
-			{name: "message", kind: kindString, def: "the file's only one", doc: "The message that a row is written as, of those in the file."},
+		{name: "protobuf", kind: kindObject, operator: true, doc: "Protobuf binary encoding.", fields: []*field{
+			{name: "schema", kind: kindString, required: true, example: "schema: order.proto", doc: "A .proto file. Imports are relative to its directory."},
+			{name: "message", kind: kindString, def: "the only message", doc: "The message type to write."},
 			encodeRegistry(), subjectField(), registerField(),
 		}},
 	}
@@ -28,16 +28,16 @@ func encodeFormats() []*field {
 func encodeRegistry() *field {
 	f := registryField()
 	f.def = "none"
-	f.doc = "The schema registry that has the schema: records begin with its id there. `shared` is that of `connections`."
+	f.doc = "The schema registry; records start with the schema ID. `shared` uses `connections`."
 	return f
 }
 
 func subjectField() *field {
-	return &field{name: "subject", kind: kindString, def: "the topic's name and `-value`", example: "subject: orders-value", doc: "The subject of the registry that has the schema."}
+	return &field{name: "subject", kind: kindString, def: "`TOPIC-value`", example: "subject: orders-value", doc: "The registry subject."}
 }
 
 func registerField() *field {
-	return &field{name: "register", kind: kindBool, def: "false", doc: "Whether a start registers the schema where the subject doesn't have it. Otherwise it must be there."}
+	return &field{name: "register", kind: kindBool, def: "false", doc: "Registers the schema at startup if the subject lacks it. Otherwise it must be registered already."}
 }
 
 // encodeDecl says what a sink's rows are written as.
@@ -78,10 +78,10 @@ func (b *modeler) encodeSchema(s *sinkDecl, dir string) {
 	switch {
 	case d.form != "avro" && d.form != "protobuf" && !d.plain():
 	case s.connector != "kafka" && s.connector != "":
-		b.add(d.at, "encode: json", "sink %s: records of %s may hold any bytes, as Kafka has them and other targets don't", s.name, d.form)
+		b.add(d.at, "encode: json", "sink %s: %s is a binary format, which only Kafka sinks support", s.name, d.form)
 	case d.plain():
 	case d.settings == nil:
-		b.add(d.at, "encode: {"+d.form+": {schema: order."+map[string]string{"avro": "avsc", "protobuf": "proto"}[d.form]+"}}", "sink %s: %s needs the schema to write by", s.name, d.form)
+		b.add(d.at, "encode: {"+d.form+": {schema: order."+map[string]string{"avro": "avsc", "protobuf": "proto"}[d.form]+"}}", "sink %s: %s needs a schema", s.name, d.form)
 	case d.settings.get("schema") != nil:
 		d.schema = b.schema(d.form, d.settings, d.at, dir, "sink "+s.name)
 		d.subject = b.subject(s)
@@ -95,7 +95,7 @@ func (b *modeler) subject(s *sinkDecl) *schema.Subject {
 	if !n.has("registry") {
 		for _, name := range []string{"subject", "register"} {
 			if c := n.get(name); c != nil {
-				b.add(c.at, "registry: shared, or registry: {url: http://127.0.0.1:8081}", "sink %s: %s is said of a registry, and none is named", s.name, name)
+				b.add(c.at, "registry: shared, or registry: {url: http://127.0.0.1:8081}", "sink %s: %s needs a registry, and none is set", s.name, name)
 			}
 		}
 		return nil
@@ -113,7 +113,7 @@ func (b *modeler) subject(s *sinkDecl) *schema.Subject {
 		return d.registry.AvroSubject(name, d.source, register)
 	}
 	if imports := d.proto.Imports(); len(imports) > 0 {
-		b.add(n.get("schema").at, "put what the message needs into one file", "sink %s: a schema that imports %s has no id in a registry by itself", s.name, strings.Join(imports, ", "))
+		b.add(n.get("schema").at, "put what the message needs into one file", "sink %s: a schema that imports %s cannot be used with a registry", s.name, strings.Join(imports, ", "))
 		return nil
 	}
 	return d.registry.ProtoSubject(name, d.source, d.proto.Index(), register)
@@ -131,7 +131,7 @@ func (d *encodeDecl) rowWriterOf(fields []columnar.Field, cols []*vec.Column) (d
 func (d *encodeDecl) writer(fields []columnar.Field, cols []*vec.Column) dataflow.RowWriter {
 	w, err := d.rowWriterOf(fields, cols)
 	if err != nil {
-		panic("spec: rows that fit a schema can't be written: " + err.Error())
+		panic("spec: cannot write rows that match the schema: " + err.Error())
 	}
 	return w
 }
@@ -158,7 +158,7 @@ func (s *sinkDecl) fitsSchema(r *reporter, fields []columnar.Field) {
 	for _, err := range all {
 		hint := ""
 		if len(s.fields) == 0 && strings.Contains(err.Error(), "has no such field") {
-			hint = "fields: [a, b] names those to write"
+			hint = "select the fields to write with fields: [a, b]"
 		}
 		r.add(s.encode.settings.get("schema").at, hint, "sink %s: %v", s.name, err)
 	}

@@ -138,7 +138,7 @@ func (r *reporter) merge(st *stepDecl, f *dataflow.Field, t expr.Type) {
 }
 
 func (r *reporter) disagree(st *stepDecl, what string, a, b expr.Type) {
-	r.add(st.at, "declare it alike in types", "the merged streams disagree: %s is %s in one and %s in another",
+	r.add(st.at, "declare the same type for both in types", "the merged streams disagree: %s is %s in one and %s in another",
 		what, typeText(a), typeText(b))
 }
 

@@ -21,25 +21,25 @@ const sharedRegistry = "shared"
 
 func registryFields() []*field {
 	return []*field{
-		{name: "url", kind: kindList, required: true, item: &field{kind: kindString}, example: "url: http://127.0.0.1:8081", doc: "The registry's address. Of several, the next is asked where one doesn't answer."},
-		{name: "user", kind: kindString, doc: "The user's name."},
-		{name: "password", kind: kindString, doc: "The password; rather take it from the environment or a file.", example: "password: ${REGISTRY_PASSWORD}"},
-		{name: "password_file", kind: kindString, doc: "A file that holds the password."},
-		{name: "token", kind: kindString, doc: "A bearer token, instead of a user.", example: "token: ${REGISTRY_TOKEN}"},
-		{name: "token_file", kind: kindString, doc: "A file with the token. It is read for each request."},
-		{name: "headers", kind: kindMap, keys: kindString, item: &field{kind: kindString}, doc: "Further HTTP headers.", example: "headers: {target-sr-cluster: lsrc-123}"},
-		{name: "tls", kind: kindObject, doc: "Certificates, for an address that begins with https.", fields: []*field{
-			{name: "ca_file", kind: kindString, doc: "Certificate authorities to trust, in PEM form, instead of the system's."},
-			{name: "cert_file", kind: kindString, doc: "The client's certificate, in PEM form."},
-			{name: "key_file", kind: kindString, doc: "The key of the client's certificate, in PEM form."},
+		{name: "url", kind: kindList, required: true, item: &field{kind: kindString}, example: "url: http://127.0.0.1:8081", doc: "The registry URL. Additional URLs are used for failover."},
+		{name: "user", kind: kindString, doc: "The username."},
+		{name: "password", kind: kindString, doc: "The password. Prefer an environment variable or file.", example: "password: ${REGISTRY_PASSWORD}"},
+		{name: "password_file", kind: kindString, doc: "A password file."},
+		{name: "token", kind: kindString, doc: "A bearer token, instead of a username.", example: "token: ${REGISTRY_TOKEN}"},
+		{name: "token_file", kind: kindString, doc: "A token file, read for each request."},
+		{name: "headers", kind: kindMap, keys: kindString, item: &field{kind: kindString}, doc: "Additional HTTP headers.", example: "headers: {target-sr-cluster: lsrc-123}"},
+		{name: "tls", kind: kindObject, doc: "Certificates for an https URL.", fields: []*field{
+			{name: "ca_file", kind: kindString, doc: "Trusted CAs (PEM), replacing the system's."},
+			{name: "cert_file", kind: kindString, doc: "The client certificate (PEM)."},
+			{name: "key_file", kind: kindString, doc: "The client key (PEM)."},
 		}},
 	}
 }
 
 func registryField() *field {
 	return &field{
-		name: "registry", kind: kindEnum, enum: []string{sharedRegistry}, def: "none with `schema`, otherwise that of `connections`",
-		doc:    "The schema registry: records begin with the id of the schema that they were written by. `shared` is that of `connections`.",
+		name: "registry", kind: kindEnum, enum: []string{sharedRegistry}, def: "none with `schema`, otherwise from `connections`",
+		doc:    "The schema registry; records start with the writer schema's ID. `shared` uses `connections`.",
 		enumOr: &field{kind: kindObject, fields: registryFields()},
 	}
 }
@@ -48,12 +48,12 @@ func registryField() *field {
 func schemaFormats() []*field {
 	return []*field{
 		{name: "avro", kind: kindObject, operator: true, doc: "Avro's binary encoding, or Avro container files.", fields: []*field{
-			{name: "schema", kind: kindString, example: "schema: order.avsc", doc: "A file with the schema, in JSON. With a registry or container files, records are resolved to it. Otherwise they were written with it."},
+			{name: "schema", kind: kindString, example: "schema: order.avsc", doc: "A schema file (JSON): the reader schema with a registry or container files, otherwise the writer schema."},
 			registryField(),
 		}},
-		{name: "protobuf", kind: kindObject, operator: true, doc: "Protobuf's binary form.", fields: []*field{
-			{name: "schema", kind: kindString, example: "schema: order.proto", doc: "A .proto file; what it imports lies relative to its folder. With a registry, a record of another message is a bad record."},
-			{name: "message", kind: kindString, def: "the file's only one", doc: "The message that a record is, of those in the file."},
+		{name: "protobuf", kind: kindObject, operator: true, doc: "Protobuf binary encoding.", fields: []*field{
+			{name: "schema", kind: kindString, example: "schema: order.proto", doc: "A .proto file. Imports are relative to its directory. With a registry, a record of another message type is a bad record."},
+			{name: "message", kind: kindString, def: "the only message", doc: "The message type of the records."},
 			registryField(),
 		}},
 	}
@@ -153,7 +153,7 @@ func (b *modeler) schema(format string, n *node, at pos, dir, what string) *sche
 	}
 	if file == nil {
 		if m := n.get("message"); m != nil {
-			b.add(m.at, "", "message says which message of a schema's file a record is; records with ids tell it themselves")
+			b.add(m.at, "", "message needs a schema file; records with a schema ID identify their own message type")
 		}
 		return d
 	}
@@ -188,7 +188,7 @@ func (d *schemaDecl) read(path, message string) error {
 	}
 	file, err := columnar.ParseProto(filepath.Base(path), func(name string) (string, error) {
 		if !filepath.IsLocal(name) {
-			return "", fmt.Errorf("%s lies outside the folder of the schema", name)
+			return "", fmt.Errorf("%s is outside the schema's directory", name)
 		}
 		b, err := os.ReadFile(filepath.Join(filepath.Dir(path), name))
 		return string(b), err

@@ -111,7 +111,7 @@ func (m *model) customs() []*expr.Custom {
 func (m *model) noteOutside() {
 	for _, c := range m.customs() {
 		if c.Purity() == expr.Outside {
-			m.notes = append(m.notes, "not replayable: "+c.Name()+"() depends on more than its arguments and what is recorded; a replay may come to another result")
+			m.notes = append(m.notes, "not replayable: "+c.Name()+"() depends on external data, so a replay may produce a different result")
 		}
 	}
 }

@@ -12,35 +12,35 @@ import (
 )
 
 func keeperField() *field {
-	return &field{name: "zookeeper", kind: kindObject, doc: "Publishes the committed offsets in ZooKeeper, and can run the pipeline under a lock there. See [zookeeper.md](zookeeper.md).", fields: []*field{
-		{name: "servers", kind: kindList, required: true, item: &field{kind: kindString}, doc: "The ensemble's servers, as `host:port` or as a connect string: `a:2181,b:2181/chroot`.", example: `servers: ["${ZK_SERVERS}"]`},
+	return &field{name: "zookeeper", kind: kindObject, doc: "Publishes committed offsets to ZooKeeper, and optionally holds a lock there. See [zookeeper.md](zookeeper.md).", fields: []*field{
+		{name: "servers", kind: kindList, required: true, item: &field{kind: kindString}, doc: "The servers, as `host:port` or a connect string: `a:2181,b:2181/chroot`.", example: `servers: ["${ZK_SERVERS}"]`},
 		{name: "chroot", kind: kindString, def: "none", doc: "The prefix of all paths."},
 		{name: "path", kind: kindString, def: "/trident", doc: "The path below the chroot (Storm's zkPath)."},
-		{name: "id", kind: kindString, def: "the pipeline's name", doc: "The name of the pipeline's znode below the path (Storm's spoutId)."},
-		{name: "role", kind: kindEnum, enum: []string{"record", "lock"}, def: "record", doc: "`record` publishes the offsets. `lock` also decides which process may run the pipeline."},
-		{name: "while_away", kind: kindEnum, enum: []string{"continue", "stall"}, def: "continue", doc: "Whether batches commit while ZooKeeper cannot be written. With `role: lock` always `stall`."},
-		{name: "update_interval", kind: kindDuration, def: "2s", doc: "The least time between two writes of the record; `0s` writes after each batch."},
-		{name: "session_timeout", kind: kindDuration, def: "10s", min: 1, doc: "The session timeout to request. The servers may grant another."},
-		{name: "connect_timeout", kind: kindDuration, def: "5s", min: 1, doc: "How long a connection to a server may take."},
-		{name: "call_timeout", kind: kindDuration, def: "10s", min: 1, doc: "How long a request may take, the wait for a connection included."},
-		{name: "retry", kind: kindObject, doc: "How failed writes are retried.", fields: []*field{
-			{name: "min", kind: kindDuration, def: "100ms", min: 1, doc: "The first back-off; it doubles from failure to failure."},
-			{name: "max", kind: kindDuration, def: "30s", min: 1, doc: "The longest back-off. Reconnecting ends it early."},
-			{name: "for", kind: kindDuration, def: "0s", doc: "How long a failure may last before a stalled pipeline stops. `0s`: no limit."},
+		{name: "id", kind: kindString, def: "the pipeline's name", doc: "The pipeline's znode name (Storm's spoutId)."},
+		{name: "role", kind: kindEnum, enum: []string{"record", "lock"}, def: "record", doc: "`record` publishes offsets. `lock` also elects the process that runs the pipeline."},
+		{name: "while_away", kind: kindEnum, enum: []string{"continue", "stall"}, def: "continue", doc: "Whether batches commit while ZooKeeper is unwritable. Always `stall` with `role: lock`."},
+		{name: "update_interval", kind: kindDuration, def: "2s", doc: "The minimum time between writes; `0s` writes after each batch."},
+		{name: "session_timeout", kind: kindDuration, def: "10s", min: 1, doc: "The requested session timeout; servers may grant another."},
+		{name: "connect_timeout", kind: kindDuration, def: "5s", min: 1, doc: "The connection timeout per server."},
+		{name: "call_timeout", kind: kindDuration, def: "10s", min: 1, doc: "The request timeout, including waiting for a connection."},
+		{name: "retry", kind: kindObject, doc: "Retries of failed writes.", fields: []*field{
+			{name: "min", kind: kindDuration, def: "100ms", min: 1, doc: "The initial backoff, doubled after each failure."},
+			{name: "max", kind: kindDuration, def: "30s", min: 1, doc: "The maximum backoff. Reconnecting ends it early."},
+			{name: "for", kind: kindDuration, def: "0s", doc: "How long a stalled pipeline waits before it stops; `0s` is unlimited."},
 		}},
 		{name: "auth", kind: kindObject, doc: "A digest identity.", fields: []*field{
-			{name: "user", kind: kindString, required: true, doc: "The user's name."},
-			{name: "password", kind: kindString, doc: "The password; rather take it from the environment or a file.", example: "password: ${ZK_PASSWORD}"},
-			{name: "password_file", kind: kindString, doc: "A file that holds the password."},
+			{name: "user", kind: kindString, required: true, doc: "The username."},
+			{name: "password", kind: kindString, doc: "The password. Prefer an environment variable or file.", example: "password: ${ZK_PASSWORD}"},
+			{name: "password_file", kind: kindString, doc: "A password file."},
 		}},
-		{name: "acl", kind: kindList, item: &field{kind: kindString}, def: "`auth:cdrwa` with `auth`, else `world:cdrwa`", doc: "The ACL of new znodes: entries `scheme:id:permissions`, without the id for `world` and `auth`. Only the default adds `world:cr` on new parents.", example: `acl: ["auth:cdrwa", "world:r"]`},
-		{name: "tls", kind: kindObject, doc: "Encrypted connections; an empty `tls: {}` trusts the system's certificate authorities.", fields: []*field{
-			{name: "enabled", kind: kindBool, def: "true", doc: "Switches TLS off where it is `false`."},
-			{name: "ca_file", kind: kindString, doc: "Certificate authorities to trust, in PEM form, instead of the system's."},
-			{name: "cert_file", kind: kindString, doc: "The client's certificate, in PEM form."},
-			{name: "key_file", kind: kindString, doc: "The key of the client's certificate, in PEM form."},
-			{name: "server_name", kind: kindString, def: "the server's host", doc: "The name that the servers' certificates must carry."},
-			{name: "insecure_skip_verify", kind: kindBool, def: "false", doc: "Accepts any certificate. For trials only."},
+		{name: "acl", kind: kindList, item: &field{kind: kindString}, def: "`auth:cdrwa` with `auth`, else `world:cdrwa`", doc: "The ACL of new znodes, as `scheme:id:permissions` (no id for `world` and `auth`). Only the default adds `world:cr` on new parents.", example: `acl: ["auth:cdrwa", "world:r"]`},
+		{name: "tls", kind: kindObject, doc: "Enables TLS. `tls: {}` trusts the system's CAs.", fields: []*field{
+			{name: "enabled", kind: kindBool, def: "true", doc: "`false` disables TLS."},
+			{name: "ca_file", kind: kindString, doc: "Trusted CAs (PEM), replacing the system's."},
+			{name: "cert_file", kind: kindString, doc: "The client certificate (PEM)."},
+			{name: "key_file", kind: kindString, doc: "The client key (PEM)."},
+			{name: "server_name", kind: kindString, def: "the server's host", doc: "The name expected in server certificates."},
+			{name: "insecure_skip_verify", kind: kindBool, def: "false", doc: "Accepts any certificate. For testing only."},
 		}},
 	}}
 }

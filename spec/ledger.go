@@ -8,24 +8,24 @@ import (
 )
 
 func ledgerField() *field {
-	return &field{name: "ledger", kind: kindObject, doc: "What is kept of batches that have committed, for `ledger`, `replay` and what rebuilds earlier states.", fields: []*field{
+	return &field{name: "ledger", kind: kindObject, doc: "The history of committed batches, used by `ledger`, `replay` and to rebuild earlier states.", fields: []*field{
 		{
 			name: "changes", kind: kindEnum, enum: []string{"digests", "keep"}, def: "digests",
-			doc: "`digests`: of what a batch changed its digest is kept, by which a replay finds the first batch that comes out otherwise. `keep`: the changes themselves, too, so that it names key and both values. It costs the disk what the batches write.",
+			doc: "`digests` stores a digest of each batch's changes, so replay can find the first batch that differs. `keep` also stores the changes on disk, so replay can show the key and both values.",
 		},
-		{name: "retention", kind: kindObject, doc: "How much is kept; the bound that is met first counts. What a replay needs to begin at, and what a savepoint needs, is never trimmed.", fields: []*field{
-			{name: "age", kind: kindDuration, def: "7d", doc: "How long a batch is kept after its commit; `0s`: for ever."},
-			{name: "size", kind: kindSize, def: "2GiB", doc: "How large the ledger and the kept changes may be on disk; `0`: any size."},
-			{name: "batches", kind: kindInt, min: 1, def: "no bound", doc: "How many batches are kept."},
+		{name: "retention", kind: kindObject, doc: "Retention limits; the first one reached applies. Entries that replay's starting point or a savepoint needs are never trimmed.", fields: []*field{
+			{name: "age", kind: kindDuration, def: "7d", doc: "The maximum age since commit; `0s` is unlimited."},
+			{name: "size", kind: kindSize, def: "2GiB", doc: "The maximum disk size, including kept changes; `0` is unlimited."},
+			{name: "batches", kind: kindInt, min: 1, def: "unlimited", doc: "The maximum number of batches."},
 		}},
-		{name: "held", kind: kindObject, doc: "How much is kept beyond `retention` because a savepoint needs it. A savepoint that would need more can be restored, but not with `--to-txid` any more.", fields: []*field{
-			{name: "age", kind: kindDuration, def: "no bound", doc: "How long a batch is kept after its commit; `0s`: for ever."},
-			{name: "size", kind: kindSize, def: "no bound", doc: "How large the ledger and the kept changes may become on disk; `0`: any size."},
+		{name: "held", kind: kindObject, doc: "Limits on entries held beyond `retention` for savepoints. A savepoint past them can be restored, but not with `--to-txid`.", fields: []*field{
+			{name: "age", kind: kindDuration, def: "unlimited", doc: "The maximum age since commit; `0s` is unlimited."},
+			{name: "size", kind: kindSize, def: "unlimited", doc: "The maximum disk size, including kept changes; `0` is unlimited."},
 		}},
 		{
 			name: "postgres", kind: kindObject,
-			doc:    "Keeps the ledger, with positions, states and the pipeline's lock, in PostgreSQL: the data directory is a copy that may be lost, and `run --standby` takes over anywhere. See [no-disk.md](no-disk.md).",
-			fields: append(settingFields(postgresConnection(false)), &field{name: "lease", kind: kindDuration, def: "10s", doc: "How long after the leader's last sign of life another process may take over; at least 200ms."}),
+			doc:    "Stores the ledger, offsets, states and lock in PostgreSQL. The data directory becomes disposable, and `run --standby` can take over on any host. See [no-disk.md](no-disk.md).",
+			fields: append(settingFields(postgresConnection(false)), &field{name: "lease", kind: kindDuration, def: "10s", doc: "How long after the leader's last heartbeat a standby may take over; at least 200ms."}),
 		},
 	}}
 }
@@ -44,7 +44,7 @@ func (c *checker) journal(n *node) engine.JournalPlace {
 		c.add(n.keyAt, hint, "%s", msg)
 	}
 	if role := c.m.keeper.get("role"); role.str() == "lock" {
-		c.add(role.at, "write role: record", "a ledger in postgres is the pipeline's lock already")
+		c.add(role.at, "write role: record", "a ledger in postgres already provides the pipeline's lock")
 	}
 	return place
 }

@@ -84,7 +84,7 @@ func (r *reporter) withinLimits(tokens token.Tokens) bool {
 		case len(open) > maxDepth+1 || chain > 2*maxDepth:
 			r.add(at, "", "values are nested deeper than the limit of %d levels", maxDepth)
 		case top.path > maxPathBytes:
-			r.add(at, "", "the keys that lead here are longer than the limit of %d bytes", maxPathBytes)
+			r.add(at, "", "the path of keys to this value is longer than the limit of %d bytes", maxPathBytes)
 		case top.keys > maxKeys:
 			r.add(at, "", "a mapping has more than the limit of %d keys", maxKeys)
 		case values > maxNodes:
@@ -117,9 +117,9 @@ func (p *treeParser) enter(y ast.Node) bool {
 	}
 	switch {
 	case x.nodes > maxNodes:
-		p.add(posOf(y), "", "the file unfolds to more than %d values", maxNodes)
+		p.add(posOf(y), "", "the file expands to more than %d values", maxNodes)
 	case x.bytes > maxExpandedBytes:
-		p.add(posOf(y), "", "the file unfolds to more than %d MiB", maxExpandedBytes>>20)
+		p.add(posOf(y), "", "the file expands to more than %d MiB", maxExpandedBytes>>20)
 	case x.depth > 2*maxDepth: // anchors and aliases count as levels here
 		p.add(posOf(y), "an alias may refer to itself", "aliases nest values deeper than the limit of %d levels", maxDepth)
 	default:

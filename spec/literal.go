@@ -37,7 +37,7 @@ const (
 )
 
 func (k LiteralKind) String() string {
-	return [...]string{"null", "a text", "a number", "true or false", "a list", "fields with values"}[k]
+	return [...]string{"null", "a text", "a number", "true or false", "a list", "a mapping"}[k]
 }
 
 // Get returns a mapping's field; nil if it hasn't got it.
@@ -95,12 +95,12 @@ func (p *treeParser) literal(y ast.Node, keyAt pos) *Literal {
 		name := t.Value.GetToken().Value
 		target, ok := p.anchors[name]
 		if !ok {
-			p.add(l.at, "", "there is no anchor &%s before this place", name)
+			p.add(l.at, "", "anchor &%s is not defined before this alias", name)
 			return nil
 		}
 		return p.literal(target, keyAt)
 	case *ast.TagNode:
-		p.add(l.at, "quote it if a text is meant", "YAML takes %s for a tag", t.Start.Value)
+		p.add(l.at, "quote it if it is a string", "YAML reads %s as a tag", t.Start.Value)
 		return nil
 	case *ast.NullNode:
 		return l

@@ -280,7 +280,7 @@ func (b *modeler) decode(n *node, what string) decodeDecl {
 		t := types.values[name]
 		if dataflow.IsProperty(name) && ofValue(name) {
 			b.add(t.keyAt, "write "+dataflow.DataPrefix+name+" for a field of that name in the data",
-				"%s is a record's own property and has a type", name)
+				"%s is a record property, so its type is fixed", name)
 			continue
 		}
 		d.types = append(d.types, b.declaredType(name, t, d.kind))

@@ -13,7 +13,7 @@ import (
 
 // deleteExpired is a setting of every built-in external store.
 func deleteExpired() connector.Setting {
-	return connector.Setting{Name: "delete_expired", Kind: connector.Bool, Default: "false", Doc: "Whether the rows of windows whose retention has ended are deleted there, too, as they are from the state."}
+	return connector.Setting{Name: "delete_expired", Kind: connector.Bool, Default: "false", Doc: "Also deletes the mirrored rows of windows past their retention."}
 }
 
 // outsideDecl is an entry of `states` whose rows are also written to an external store.

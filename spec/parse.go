@@ -219,7 +219,7 @@ func (p *treeParser) value(f *field, what string, y ast.Node, keyAt pos) *node {
 		name := t.Value.GetToken().Value
 		target, ok := p.anchors[name]
 		if !ok {
-			p.add(posOf(y), "", "there is no anchor &%s before this place", name)
+			p.add(posOf(y), "", "anchor &%s is not defined before this alias", name)
 			return nil
 		}
 		return p.value(f, what, target, keyAt)
@@ -230,7 +230,7 @@ func (p *treeParser) value(f *field, what string, y ast.Node, keyAt pos) *node {
 			at := posOf(y)
 			hint = "write \"" + strings.ReplaceAll(strings.TrimSpace(tail(p.line(at.line), at.column)), `"`, `\"`) + "\""
 		}
-		p.add(posOf(y), hint, "YAML takes %s for a tag; %s", t.Start.Value, "what begins with ! must be quoted")
+		p.add(posOf(y), hint, "YAML reads %s as a tag; %s", t.Start.Value, "quote a value that begins with !")
 		return nil
 	}
 	n := &node{field: f, at: posOf(y), keyAt: keyAt}
@@ -264,7 +264,7 @@ func (p *treeParser) entries(what string, y ast.Node, keyAt pos) (values []*ast.
 	case *ast.NullNode:
 		p.add(keyAt, "", "%s has no value", what)
 	default:
-		p.add(posOf(y), "", "%s must be fields with values, not %s", what, describe(y))
+		p.add(posOf(y), "", "%s must be a mapping, not %s", what, describe(y))
 	}
 	return nil, false
 }
@@ -455,7 +455,7 @@ func (p *treeParser) cut(f *field, m *ast.MappingNode) bool {
 		}
 		found = true
 		p.add(posOf(m.Values[j].Value), fmt.Sprintf("write %s: %s", m.Values[j].Key.GetToken().Value, strconv.Quote(strings.Join(parts, ", "))),
-			"inside { } YAML cuts this expression at the comma")
+			"inside { } YAML splits this expression at the comma")
 	}
 	return found
 }
@@ -516,7 +516,7 @@ func (p *treeParser) sequence(n *node, what string, y ast.Node) *node {
 func describe(y ast.Node) string {
 	switch y.(type) {
 	case *ast.MappingNode, *ast.MappingValueNode:
-		return "fields with values"
+		return "a mapping"
 	case *ast.SequenceNode:
 		return "a list"
 	case *ast.NullNode:

@@ -15,10 +15,10 @@ func queryField() *field {
 	return &field{name: "query", kind: kindObject, fields: []*field{
 		{
 			name: "args", kind: kindMap, keys: kindRef, def: "none", example: "args: {customer: string}", item: &field{kind: kindEnum, enum: typeNames, doc: "The argument's type."},
-			doc: "The arguments and their types. They are the fields of the row that the steps begin with; one that a call leaves out is null.",
+			doc: "Argument names and types, which form the input row. Omitted arguments are null.",
 		},
-		{name: "steps", kind: kindList, item: stepField(), def: "none", doc: "What is done with the row of arguments, in this order: `lookup`, `filter`, `set`, `keep`, `drop`, `flat_map`, `distinct`, `group_by` with `batch_aggregate`, `sort`, `limit`."},
-		{name: "answer", kind: kindMap, keys: kindField, item: &field{kind: kindExpr}, required: true, example: "answer:\n  country: c.country", doc: "The columns of the answer, which has a row for each that the steps leave."},
+		{name: "steps", kind: kindList, item: stepField(), def: "none", doc: "The steps, applied in order: `lookup`, `filter`, `set`, `keep`, `drop`, `flat_map`, `distinct`, `group_by` with `batch_aggregate`, `sort`, `limit`."},
+		{name: "answer", kind: kindMap, keys: kindField, item: &field{kind: kindExpr}, required: true, example: "answer:\n  country: c.country", doc: "The result columns, computed for each output row."},
 	}}
 }
 
@@ -59,15 +59,15 @@ func (b *modeler) query(name string, n *node) *queryDecl {
 	}
 	for _, st := range s.steps {
 		if st.onBad != nil {
-			b.add(st.onBad.keyAt, "leave it out", "a query turns nothing away: a call fails where one of its steps does")
+			b.add(st.onBad.keyAt, "leave it out", "a query cannot reject rows: the call fails if a step fails")
 		}
 		if !slices.Contains(querySteps, st.name) {
 			b.add(st.at, "a query may have "+strings.Join(querySteps, ", "),
-				"a query changes nothing and has no rows but its own: there can be no %s", st.name)
+				"a query is read-only and sees only its own rows, so it cannot use %s", st.name)
 		}
 	}
 	for _, p := range s.peeks {
-		b.add(p.at, "", "a query has no batches: there can be no peek")
+		b.add(p.at, "", "a query has no batches, so it cannot use peek")
 	}
 	if answer := n.get("answer"); answer != nil {
 		st := &stepDecl{stream: s, index: len(s.steps), name: "answer", at: answer.keyAt, n: answer, label: name + " answer"}

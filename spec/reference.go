@@ -30,7 +30,7 @@ func Reference() []byte {
 			shown[g.at(path)] = true
 			settingsTable(&b, g.at(path))
 		case "properties":
-			b.WriteString("| field | type | what it is |\n|---|---|---|\n")
+			b.WriteString("| field | type | description |\n|---|---|---|\n")
 			for _, m := range dataflow.Properties {
 				fmt.Fprintf(&b, "| `%s` | %s | %s |\n", m.Name, m.Type.Type, m.Doc)
 			}
@@ -87,7 +87,7 @@ func (f *field) inner() *field {
 }
 
 func settingsTable(b *strings.Builder, f *field) {
-	b.WriteString("| setting | value | default | what it does |\n|---|---|---|---|\n")
+	b.WriteString("| setting | value | default | description |\n|---|---|---|---|\n")
 	var examples []string
 	for _, c := range f.fields {
 		def := c.def
@@ -103,7 +103,7 @@ func settingsTable(b *strings.Builder, f *field) {
 		}
 	}
 	if len(examples) > 0 {
-		b.WriteString("\nFor example\n\n```yaml\n" + strings.Join(examples, "\n") + "\n```\n")
+		b.WriteString("\n```yaml\n" + strings.Join(examples, "\n") + "\n```\n")
 	}
 }
 
@@ -117,9 +117,9 @@ func (f *field) value() string {
 		return "list: " + f.item.value()
 	case kindMap:
 		if f.item.kind == kindObject {
-			return "by name"
+			return "map"
 		}
-		return "by name: " + f.item.value()
+		return "map: " + f.item.value()
 	case kindObject:
 		return "settings"
 	case kindEnum:
@@ -129,7 +129,7 @@ func (f *field) value() string {
 		}
 		return v
 	case kindInt:
-		v := fmt.Sprintf("number, at least %d", f.min)
+		v := fmt.Sprintf("integer ≥ %d", f.min)
 		if f.enumOr != nil {
 			v += ", or settings"
 		}
@@ -141,7 +141,7 @@ func (f *field) value() string {
 	case kindSize:
 		return "size"
 	case kindShare:
-		return "share"
+		return "fraction"
 	case kindName, kindField:
 		return "name"
 	case kindRef:

@@ -145,7 +145,7 @@ func (b *modeler) lateNames(s *streamDecl) []string {
 			case join != nil && join.unbounded:
 				b.add(n.keyAt, "leave it out", "nothing is late in an unbounded join")
 			case join != nil && join.interval == nil:
-				b.add(n.keyAt, "give the join a within, or leave it out", "nothing is late in a join within a batch")
+				b.add(n.keyAt, "set within on the join, or remove this setting", "nothing is late in a join within a batch")
 			case b.m.source(n.text) != nil:
 				b.add(n.at, "", "the stream of late rows has the name of source %s", n.text)
 			case b.m.stream(n.text) != nil:
@@ -169,7 +169,7 @@ func (b *modeler) checkStates() {
 			b.add(s.stateAt, "", "state %s is a static table (line %d)", s.state, t.at.line)
 		}
 		if o := owner[s.state]; o != nil {
-			b.add(s.stateAt, "name another one with state:", "state %s is kept by stream %s already", s.state, o.name)
+			b.add(s.stateAt, "name another one with state:", "state %s is already written by stream %s", s.state, o.name)
 			continue
 		}
 		owner[s.state] = s

@@ -8,10 +8,10 @@ import (
 )
 
 func savepointsField() *field {
-	return &field{name: "savepoints", kind: kindObject, doc: "Savepoints that a running pipeline makes by itself.", fields: []*field{
-		{name: "to", kind: kindString, required: true, doc: "Where they go: a folder, or a bucket by its URL (`s3://name/prefix?region=…`, `gs://…`, `azblob://…`). It is where `savepoint` looks, too. What lies on the store's own disk dies with it.", example: "to: /mnt/backup"},
-		{name: "every", kind: kindDuration, min: 1, def: "1h", doc: "How long after one the next is made, if something has committed since."},
-		{name: "keep", kind: kindInt, min: 1, def: "24", doc: "How many of those made by schedule are kept; others are never removed."},
+	return &field{name: "savepoints", kind: kindObject, doc: "Scheduled savepoints.", fields: []*field{
+		{name: "to", kind: kindString, required: true, doc: "A directory or bucket URL (`s3://name/prefix?region=…`, `gs://…`, `azblob://…`), also used by `savepoint`. Savepoints on the store's disk are lost with that disk.", example: "to: /mnt/backup"},
+		{name: "every", kind: kindDuration, min: 1, def: "1h", doc: "The interval. Skipped if nothing has committed."},
+		{name: "keep", kind: kindInt, min: 1, def: "24", doc: "How many scheduled savepoints to keep. Others are never removed."},
 	}}
 }
 

@@ -23,9 +23,9 @@ func (p *treeParser) scalar(n *node, what string, y ast.Node) *node {
 		hint := ""
 		switch {
 		case f.kind == kindExpr || f.kind == kindAggregate:
-			hint = "an expression is meant; quote it if it begins with # or !"
+			hint = "expected an expression; quote it if it begins with # or !"
 		case t.GetToken().Value != "null" || t.GetToken().Type != token.ImplicitNullType:
-			hint = "quote it if the text is meant: " + strconv.Quote(t.GetToken().Value)
+			hint = "quote it if it is a string: " + strconv.Quote(t.GetToken().Value)
 		}
 		p.add(n.keyAt, hint, "%s has no value", what)
 		return nil
@@ -41,7 +41,7 @@ func (p *treeParser) scalar(n *node, what string, y ast.Node) *node {
 		if f.kind == kindExpr || f.kind == kindAggregate {
 			hint = "quote an expression that holds \": \" or begins with {"
 		}
-		p.add(n.at, hint, "%s must be %s, not fields with values", what, wanted(f))
+		p.add(n.at, hint, "%s must be %s, not a mapping", what, wanted(f))
 		return nil
 	case *ast.SequenceNode:
 		hint := ""
@@ -232,7 +232,7 @@ func parseShare(s string) (float64, error) {
 	num, percent := strings.CutSuffix(s, "%")
 	part, err := strconv.ParseFloat(strings.TrimSpace(num), 64)
 	if err != nil {
-		return 0, errors.New(`a share is in percent or of 1, as in "1%" or 0.01`)
+		return 0, errors.New(`write a percentage or a fraction, as in "1%" or 0.01`)
 	}
 	if percent {
 		part /= 100
@@ -293,7 +293,7 @@ func checkAs(k kind, s string) error {
 // checkName tells why s can't name a pipeline, source, stream or state; nil if it can.
 func checkName(s string) error {
 	if strings.HasPrefix(s, "_") {
-		return errors.New("names that start with _ are the engine's own")
+		return errors.New("names that start with _ are reserved")
 	}
 	if len(s) > 200 {
 		return errors.New("a name has at most 200 characters")

@@ -18,16 +18,16 @@ func sinkField() *field {
 	return &field{name: "sink", kind: kindObject, fields: slices.Concat([]*field{
 		{
 			name: "from", kind: kindList, required: true, item: &field{kind: kindName}, example: "from: unpaid",
-			doc: "The source or stream whose rows go there. A list merges them.",
+			doc: "The input source or stream. A list merges them.",
 		},
 	}, connectorFields(connector.Sinks), []*field{
 		{
 			name: "encode", kind: kindEnum, enum: []string{"json", "csv", "parquet", "avro", "protobuf", "bytes", "string"}, def: "json",
-			doc:    "The form of a record's value. `json`: an object with the row's fields. `csv` and `parquet` are forms of files. For Kafka only: `avro` and `protobuf`, a record of a schema; `bytes` and `string`, the field `value` or the only field, where null is a tombstone.",
+			doc:    "The value format. `json`: an object of the row's fields. Files only: `csv`, `parquet`. Kafka only: `avro` and `protobuf`, with a schema; `bytes` and `string`, which write `value` or the only field (null is a tombstone).",
 			enumOr: &field{kind: kindObject, fields: encodeFormats()},
 		},
 		changesField(),
-		{name: "fields", kind: kindList, item: &field{kind: kindRef}, def: "all that are known", example: "fields: [id, amount]", doc: "The fields to write, in this order. Without it, those that are declared, come of a file's header line, or were made by steps; of JSON documents without declared types they must be named."},
+		{name: "fields", kind: kindList, item: &field{kind: kindRef}, def: "all known fields", example: "fields: [id, amount]", doc: "The fields to write, in order. Known fields come from `types`, a file header or steps; undeclared JSON fields must be listed."},
 	})}
 }
 
@@ -67,7 +67,7 @@ func (b *modeler) sink(name string, n *node) *sinkDecl {
 	}
 	form := n.get("encode")
 	if s.file == nil && (form.str() == "csv" || form.str() == "parquet") {
-		b.add(form.at, "encode: json", "%s is a form of files", form.text)
+		b.add(form.at, "encode: json", "%s is only for file sinks", form.text)
 	}
 	if !s.table {
 		s.encode = encodeOf(form)

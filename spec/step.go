@@ -106,8 +106,8 @@ func stepField() *field {
 	for _, k := range stepKinds() {
 		f.fields = append(append(f.fields, k.field), k.options...)
 	}
-	policy := onBadRecord("What happens to a row that this step fails on; for `" + strings.Join(fallibleSteps(), "`, `") + "`.")
-	policy.def = "that of the source"
+	policy := onBadRecord("The policy for rows that fail in `" + strings.Join(fallibleSteps(), "`, `") + "`.")
+	policy.def = "the source's"
 	f.fields = append(f.fields, policy)
 	return f
 }
@@ -140,7 +140,7 @@ func (b *modeler) steps(s *streamDecl, list []*node) {
 		}
 		if st.onBad != nil && !kind.fallible {
 			b.add(st.onBad.keyAt, "it is an option of "+strings.Join(fallibleSteps(), ", "),
-				"%s fails on no row, and takes no on_bad_record", name)
+				"%s cannot fail, so it takes no on_bad_record", name)
 		}
 		if st.op = kind.parse(b, st, v); st.op != nil {
 			s.steps = append(s.steps, st)
@@ -158,7 +158,7 @@ func (b *modeler) checkOrder(s *streamDecl, complete bool) {
 		switch st.role {
 		case roleRow, roleLookup:
 			if group != nil {
-				b.add(st.at, "move it before the group_by", "between group_by and its aggregate there can be no %s", st.name)
+				b.add(st.at, "move it before the group_by", "%s is not allowed between group_by and its aggregate", st.name)
 			}
 		case roleWindow:
 			if window != nil {
@@ -172,7 +172,7 @@ func (b *modeler) checkOrder(s *streamDecl, complete bool) {
 			group = st
 		case roleState:
 			if i < len(s.steps)-1 {
-				b.add(s.steps[i+1].at, "", "steps behind an aggregate are not available yet")
+				b.add(s.steps[i+1].at, "", "steps after an aggregate are not available yet")
 				return
 			}
 		case roleBatchAggregate:
@@ -194,7 +194,7 @@ func (b *modeler) checkOrder(s *streamDecl, complete bool) {
 	}
 	for _, st := range []*stepDecl{window, group} {
 		if st != nil {
-			b.add(st.at, "", "%s has no aggregate behind it", st.name)
+			b.add(st.at, "", "%s must be followed by an aggregate", st.name)
 		}
 	}
 }

@@ -18,7 +18,7 @@ func groupByKind() stepKind {
 	return stepKind{
 		field: &field{
 			name: "group_by", kind: kindList, item: &field{kind: kindRef}, operator: true,
-			doc: "The fields by which the following aggregate groups the rows. Null is a group of its own.",
+			doc: "The grouping fields for the next aggregate. Null forms its own group.",
 		},
 		role:  roleGroup,
 		parse: func(_ *modeler, st *stepDecl, _ *node) stepOp { return groupByStep{newFieldList(st)} },
@@ -31,7 +31,7 @@ func (s groupByStep) check(c *typeChecker, p *path) {
 	p.keys = nil
 	for _, name := range c.listedFields(s.n, p.Env) {
 		if !p.has(name) {
-			c.add(s.at, "set a field to it first", "%s takes fields, %s is a found row", s.name, name)
+			c.add(s.at, "set a field to it first", "%s takes fields, but %s is a whole row", s.name, name)
 			continue
 		}
 		f, _ := p.Use(name)
@@ -44,7 +44,7 @@ func aggregateKind() stepKind {
 		field: &field{
 			name: "aggregate", kind: kindMap, keys: kindField, item: &field{kind: kindAggregate}, operator: true,
 			example: "aggregate:\n  flights: count()\n  worst: max(dep_delay)",
-			doc:     "Keeps the named aggregates of each group in a state. It is the last step of a stream.",
+			doc:     "Maintains aggregates per group in a state. Must be the last step.",
 		},
 		options: append([]*field{
 			{
@@ -53,7 +53,7 @@ func aggregateKind() stepKind {
 			},
 			{
 				name: "emit", kind: kindEnum, of: "aggregate", enum: []string{"closed", "updates"}, def: "closed with windows, updates without",
-				doc: "Which rows the streams that begin at this stream take: `closed`, those of each window once it closes; `updates`, those that a batch changed, as an [updating stream](../guide/updating-streams.md).",
+				doc: "What downstream streams receive: `closed`, each window's rows when it closes; `updates`, each batch's changed rows, as an [updating stream](../guide/updating-streams.md).",
 			},
 		}, ttlFields("aggregate")...),
 		role: roleState, fallible: true,
@@ -75,7 +75,7 @@ func batchAggregateKind() stepKind {
 		field: &field{
 			name: "batch_aggregate", kind: kindMap, keys: kindField, item: &field{kind: kindAggregate}, operator: true,
 			example: "batch_aggregate:\n  n: count()",
-			doc:     "Makes one row for each group of what a batch brings, with the group's fields and the named aggregates; the steps behind it work on these rows. What they come to depends on where batches begin and end.",
+			doc:     "Emits one row per group and batch, with the group fields and aggregates. Results depend on batch boundaries.",
 		},
 		role: roleBatchAggregate, fallible: true,
 		parse: func(b *modeler, st *stepDecl, _ *node) stepOp { return b.aggregate(st) },
@@ -276,7 +276,7 @@ func (s *aggregateStep) checkRetraction(c *typeChecker, p *path, d aggDecl) {
 		c.add(d.n.place(0), "use distinct(), which is exact up to 128 values and estimates beyond that",
 			"count_distinct() is not available in sessions and count windows")
 	case a.Retractor != nil && !changelog.Retracts(d.call.Fn):
-		c.warn("%s: %s cannot take rows back, so it also covers the rows of %s that have been replaced or deleted",
+		c.warn("%s: %s does not support retractions, so it also covers the rows of %s that have been replaced or deleted",
 			s.label, d.n.text, producerNames(a.Retractor.Producers))
 	}
 }
@@ -336,7 +336,7 @@ func distinctKind() stepKind {
 		field: &field{
 			name: "distinct", kind: kindList, item: &field{kind: kindRef}, operator: true,
 			example: "distinct: [user, page]",
-			doc:     "Makes one row for each combination of these fields in what a batch brings, with these fields only.",
+			doc:     "Emits each distinct combination of these fields once per batch, and drops other fields.",
 		},
 		role: roleBatchAggregate,
 		parse: func(_ *modeler, st *stepDecl, _ *node) stepOp {

@@ -10,9 +10,9 @@ func dedupKind() stepKind {
 	return stepKind{
 		field: &field{
 			name: "dedup", kind: kindObject, operator: true, example: "dedup: {by: [id], ttl: 24h}",
-			doc: "Keeps one row for each key, across batches. Rows keep their order.",
+			doc: "Keeps one row per key across batches, preserving order.",
 			fields: append([]*field{
-				{name: "by", kind: kindList, item: &field{kind: kindRef}, required: true, doc: "The fields of the key. Null is a value of its own."},
+				{name: "by", kind: kindList, item: &field{kind: kindRef}, required: true, doc: "The key fields. Null is a distinct value."},
 				{
 					name: "keep", kind: kindEnum, enum: []string{"first", "last"}, def: "first",
 					doc: "`first` drops later rows. With `last`, each row replaces the previous one, so the stream is updating.",

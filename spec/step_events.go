@@ -12,7 +12,7 @@ func eventsKind() stepKind {
 	return stepKind{
 		field: &field{
 			name: "to_events", kind: kindEnum, enum: []string{"new_values"}, operator: true, example: "to_events: {op: op, key: [id]}",
-			doc: "Turns an updating stream into an append-only one. `new_values` makes a row of each new value and drops deletes.",
+			doc: "Converts an updating stream to append-only. `new_values` emits each new value and drops deletes.",
 			enumOr: &field{kind: kindObject, fields: []*field{
 				{name: "op", kind: kindField, required: true, doc: "The name of a field that holds the operation: `insert` or `delete`. A changed row is deleted and inserted. The deletes of a batch come first."},
 				{

@@ -17,24 +17,24 @@ import (
 func joinKind() stepKind { return stepKind{field: joinField(), role: roleShuffle, parse: parseJoin} }
 
 func joinField() *field {
-	return &field{name: "join", kind: kindObject, operator: true, doc: "Joins the rows with those of another source, stream or table that have equal fields: all of them with `unbounded`, those close in event time with `within`, `between` or `window`, and otherwise those of the same batch. The other row's fields are `as.field`; they are null where an outer join has no match.", fields: append([]*field{
-		{name: "with", kind: kindName, required: true, doc: "The source or stream whose rows are joined to this stream's."},
-		{name: "kind", kind: kindEnum, enum: []string{"inner", "left", "right", "full", "anti", "semi"}, def: "inner", doc: "Which rows are emitted: `inner`, pairs; `left`, also this stream's rows without a match; `right`, also the other's; `full`, also both; `anti`, only this stream's rows without a match; `semi` (with `unbounded`), only those with one."},
-		{name: "on", kind: kindMap, keys: kindRef, item: &field{kind: kindRef}, required: true, example: "on: {id: order}", doc: "The fields that must be equal: this stream's, then the other's. Null equals null."},
-		{name: "within", kind: kindDuration, def: "none: in the same batch", example: "within: 24h", doc: "How far apart the event times of two rows may be, in either direction. Rows wait in a state until the watermark rules out a match. A row that is older than the watermark is late."},
-		{name: "between", kind: kindList, item: &field{kind: kindString}, def: "none", example: "between: [-5m, 24h]", doc: "Like `within`, with a lower and an upper bound for the other row's event time minus this row's. Both are inclusive."},
+	return &field{name: "join", kind: kindObject, operator: true, doc: "Joins with another source, stream or table on equal fields: across all rows (`unbounded`), by event time (`within`, `between`, `window`), or by default within a batch. The other row's fields are `as.field`, null if an outer join has no match.", fields: append([]*field{
+		{name: "with", kind: kindName, required: true, doc: "The right input: a source or stream."},
+		{name: "kind", kind: kindEnum, enum: []string{"inner", "left", "right", "full", "anti", "semi"}, def: "inner", doc: "`inner` emits matching pairs. `left`, `right` and `full` add the unmatched rows of those sides. `anti` emits only unmatched left rows; `semi` (needs `unbounded`) only matched ones."},
+		{name: "on", kind: kindMap, keys: kindRef, item: &field{kind: kindRef}, required: true, example: "on: {id: order}", doc: "The join fields, as `left: right`. Null equals null."},
+		{name: "within", kind: kindDuration, def: "none: same batch", example: "within: 24h", doc: "The maximum event time difference, in either direction. Rows are buffered in a state until the watermark rules out a match. Rows older than the watermark are late."},
+		{name: "between", kind: kindList, item: &field{kind: kindString}, def: "none", example: "between: [-5m, 24h]", doc: "Like `within`, with inclusive lower and upper bounds on right minus left event time."},
 		joinWindowField(),
-		{name: "unbounded", kind: kindBool, def: "false", doc: "Keeps all rows of both sides until they are retracted, as a join in SQL does. Both inputs may be updating."},
-		{name: "as", kind: kindField, def: "none, with `anti` and `semi`", doc: "The name under which the other row's fields are seen."},
-		{name: "late", kind: kindName, def: "none", doc: "The name of a stream that takes the late rows of this stream, instead of `_rejected`."},
-		{name: "late_with", kind: kindName, def: "none", doc: "The same for late rows of the other stream."},
+		{name: "unbounded", kind: kindBool, def: "false", doc: "Keeps both sides' rows until they are retracted, like a SQL join. Both inputs may be updating."},
+		{name: "as", kind: kindField, def: "none, with `anti` and `semi`", doc: "The prefix for the right row's fields."},
+		{name: "late", kind: kindName, def: "none", doc: "A stream that receives late left rows instead of `_rejected`."},
+		{name: "late_with", kind: kindName, def: "none", doc: "Like `late`, for right rows."},
 	}, ttlFields("")...)}
 }
 
 func joinWindowField() *field {
 	f := windowField()
 	f.operator, f.def, f.example = false, "none", "window: {tumbling: 1h}"
-	f.doc = "Like `within`, but rows match if their event times are in the same window."
+	f.doc = "Like `within`, but matches rows in the same event time window."
 	f.fields = slices.DeleteFunc(f.fields, func(f *field) bool {
 		return f.name != "tumbling" && f.name != "offset" && f.name != "zone"
 	})
@@ -76,19 +76,19 @@ func parseJoin(b *modeler, st *stepDecl, _ *node) stepOp {
 	case s.kind == "semi" && !s.unbounded:
 		b.add(n.get("kind").at, "add unbounded: true", "a semi join must be unbounded")
 	case s.kind == "anti" && as != nil:
-		b.add(as.keyAt, "leave it out", "an anti join has no fields of what it is joined with")
+		b.add(as.keyAt, "leave it out", "an anti join does not output the other side's fields")
 	case s.kind == "semi" && as != nil:
-		b.add(as.keyAt, "leave it out", "a semi join has no fields of what it is joined with")
+		b.add(as.keyAt, "leave it out", "a semi join does not output the other side's fields")
 	case s.pairs() && !n.has("as"):
 		b.add(st.at, "as in {with: payments, on: {id: order}, as: p}",
-			"join needs as, the name under which the other row's fields are seen")
+			"join needs as, the prefix for the other row's fields")
 	}
 	if as != nil {
 		b.settable(as.text, as.at)
 	}
 	if on := n.get("on"); on != nil {
 		if len(on.keys) == 0 {
-			b.add(on.keyAt, "as in on: {id: order}", "on needs a pair of fields at least")
+			b.add(on.keyAt, "as in on: {id: order}", "on needs at least one pair of fields")
 		}
 		for _, own := range on.keys {
 			other := on.values[own]
@@ -250,7 +250,7 @@ func (s *joinStep) checkSide(c *typeChecker, p *path, side int) {
 		if first {
 			j.Key = append(j.Key, dataflow.Field{Name: pair[0].name, Type: f.Type})
 		} else if !j.Key[i].Merge(f.Type) {
-			c.add(ref.at, "convert one of them by a set step, or declare them alike in types",
+			c.add(ref.at, "convert one of them in a set step, or declare the same type for both in types",
 				"%s is %s, and %s, which it must equal, %s",
 				ref.name, typeText(f.Type), pair[1-side].name, typeText(j.Key[i].Type))
 		}

@@ -13,12 +13,12 @@ import (
 // each key. Other streams look rows up in it, or read it as an updating stream.
 
 func latestField() *field {
-	return &field{name: "latest", kind: kindObject, operator: true, doc: "A table of the last row of each key of a source or stream, for `lookup` and as an updating stream. A record without a value removes the row of its key: see [tables.md](tables.md).", fields: append([]*field{
-		{name: "from", kind: kindName, required: true, doc: "The source or stream whose rows the table keeps."},
-		{name: "key", kind: kindList, item: &field{kind: kindExpr}, required: true, example: "key: string(_key)", doc: "What a row is kept by: fields, or expressions. A column takes a field's name, that of another expression is `key`, `key2`, … A row whose key is null is a bad record."},
-		{name: "fields", kind: kindList, item: &field{kind: kindRef}, def: "fields whose names are known, and those that lookups name", example: "fields: [name, country]", doc: "The fields that are kept besides the key."},
-		{name: "history", kind: kindDuration, min: 1, def: "none", example: "history: 30d", doc: "For how long of event time replaced rows are kept, for a `lookup` with `as_of`."},
-		{name: "remove", kind: kindExpr, def: "none", example: `remove: op == "d"`, doc: "Rows for which this is true remove the row of their key."},
+	return &field{name: "latest", kind: kindObject, operator: true, doc: "The latest row per key of a source or stream, for `lookup` or as an updating stream. Tombstones delete rows. See [tables.md](tables.md).", fields: append([]*field{
+		{name: "from", kind: kindName, required: true, doc: "The input source or stream."},
+		{name: "key", kind: kindList, item: &field{kind: kindExpr}, required: true, example: "key: string(_key)", doc: "The key fields or expressions. Key columns take the field's name, or `key`, `key2`, … for expressions. A null key is a bad record."},
+		{name: "fields", kind: kindList, item: &field{kind: kindRef}, def: "known fields, and those that lookups use", example: "fields: [name, country]", doc: "The non-key fields to keep."},
+		{name: "history", kind: kindDuration, min: 1, def: "none", example: "history: 30d", doc: "How long replaced rows are kept, in event time, for a `lookup` with `as_of`."},
+		{name: "remove", kind: kindExpr, def: "none", example: `remove: op == "d"`, doc: "If true, deletes the row with this key."},
 	}, ttlFields("")...)}
 }
 
@@ -60,7 +60,7 @@ func (b *modeler) latest(name string, n, settings *node) *streamDecl {
 // tableKey parses the key of a table and names its columns.
 func (b *modeler) tableKey(key *node) []exprDecl {
 	if len(key.list) == 0 {
-		b.add(key.keyAt, "as in key: id", "a table has a key")
+		b.add(key.keyAt, "as in key: id", "a table needs a key")
 	}
 	var all []exprDecl
 	for i, n := range key.list {

@@ -15,12 +15,12 @@ func lookupKind() stepKind {
 }
 
 func lookupField() *field {
-	return &field{name: "lookup", kind: kindObject, operator: true, doc: "Looks a row up in a static table, in one of latest values, or in the state of a stream; not in one of sessions or of windows of so many rows. Its fields are then `as.field`; without a match they are null. In what is no static table it is looked up as the batch's own records have left it.", fields: []*field{
-		{name: "state", kind: kindName, required: true, doc: "The table, or the state."},
-		{name: "key", kind: kindList, item: &field{kind: kindExpr}, def: "none, for the state of an aggregate without `group_by`", example: "key: customer", doc: "The key to look up; of a state with several key fields one expression for each, in their order. That of a state with windows begins with the window's start."},
-		{name: "as", kind: kindField, required: true, doc: "The name under which the found row's fields are seen."},
-		{name: "as_of", kind: kindRef, def: "none: the current row", example: "as_of: at", doc: "A timestamp field. Looks up the row that a table with `history` had at that time. The row waits until the table's watermark has passed it."},
-		{name: "kind", kind: kindEnum, enum: []string{"left", "inner"}, def: "left", doc: "`left`: rows without a match go on, with nulls; `inner`: they don't."},
+	return &field{name: "lookup", kind: kindObject, operator: true, doc: "Looks up a row in a static table, `latest` table or stream state (except session and count windows). Its fields are `as.field`, null without a match. Lookups see the current batch's updates.", fields: []*field{
+		{name: "state", kind: kindName, required: true, doc: "The table or state."},
+		{name: "key", kind: kindList, item: &field{kind: kindExpr}, def: "none, for an aggregate without `group_by`", example: "key: customer", doc: "One expression per key field, in order. A windowed state's key begins with the window start."},
+		{name: "as", kind: kindField, required: true, doc: "The prefix for the matching row's fields."},
+		{name: "as_of", kind: kindRef, def: "none: the current row", example: "as_of: at", doc: "A timestamp field. Returns the version at that time from a table with `history`, once the table's watermark has passed it."},
+		{name: "kind", kind: kindEnum, enum: []string{"left", "inner"}, def: "left", doc: "`left` keeps unmatched rows, with nulls; `inner` drops them."},
 	}}
 }
 
@@ -124,7 +124,7 @@ func (s *lookupStep) checkStatic(c *typeChecker, p *path) {
 	}
 	if len(s.exprs) != 1 {
 		c.add(s.keyAt(), "as in key: "+c.m.static(name).key.str(),
-			"the key of a static table is one value, that of the lookup has length %d", len(s.exprs))
+			"a static table has one key value, but the lookup has %d", len(s.exprs))
 		s.assume(c, p)
 		return
 	}
@@ -148,8 +148,8 @@ func (s *lookupStep) checkKey(c *typeChecker, x exprDecl, what string, want, hav
 // checkState computes the key. checkResults compares it with that of the state, which is not complete yet.
 func (s *lookupStep) checkState(c *typeChecker, p *path) {
 	if p.window != nil {
-		c.add(s.at, "move the window behind it",
-			"between window and its aggregate there can be no lookup in a state that changes")
+		c.add(s.at, "move the window after the lookup",
+			"a lookup in a changing state is not allowed between window and its aggregate")
 	}
 	var keys []int
 	var types []expr.Type
@@ -212,13 +212,13 @@ func (s *lookupStep) checkResults(c *typeChecker) {
 	case len(in.Inputs) == 0: // the cause has been reported
 	case l.Windows().Keyed():
 		c.add(s.looksUp.at, "begin a stream at "+in.Stream,
-			"the rows of %s can't be looked up: where its windows begin and end is up to the rows in them", s.looksUp.text)
+			"the rows of %s can't be looked up: its window boundaries depend on the data", s.looksUp.text)
 	case len(key) != len(s.exprs):
 		text := fieldsText(key)
 		if len(key) == 0 {
 			text = "empty, as it has a single row"
 		}
-		c.add(s.keyAt(), "", "the key of %s is %s, that of the lookup has length %d", s.looksUp.text, text, len(s.exprs))
+		c.add(s.keyAt(), "", "the key of %s is %s, but the lookup's key has length %d", s.looksUp.text, text, len(s.exprs))
 	default:
 		for _, types := range s.keyTypes {
 			for i, k := range key {

@@ -15,7 +15,7 @@ func overKind() stepKind {
 		field: &field{
 			name: "over", kind: kindObject, operator: true,
 			example: "over: {per: [card], range: 1h, set: {spent: sum(amount), previous: lag(amount)}}",
-			doc:     "Adds to each row aggregates over its *frame*: the row and those before it, as `OVER` does in SQL. See [windows.md](windows.md#over-windows).",
+			doc:     "Adds aggregates over each row's *frame* (the row and its predecessors), like SQL's `OVER`. See [windows.md](windows.md#over-windows).",
 			fields: []*field{
 				{
 					name: "set", kind: kindMap, keys: kindField, item: &field{kind: kindAggregate}, required: true,
@@ -54,7 +54,7 @@ func parseOver(b *modeler, st *stepDecl, _ *node) stepOp {
 	case s.rows != nil && s.span != nil:
 		b.add(s.span.keyAt, "remove one of them", "a frame has either rows or a range")
 	case updating && st.lates[0] != nil:
-		b.add(st.lates[0].keyAt, "remove by to go by event time", "nothing is late in an over with by")
+		b.add(st.lates[0].keyAt, "remove by to use event time", "nothing is late in an over with by")
 	case updating && s.span != nil && s.order.descending[0]:
 		b.add(s.order.n.list[0].at, "remove desc", "a range needs an ascending order")
 	}
@@ -62,7 +62,7 @@ func parseOver(b *modeler, st *stepDecl, _ *node) stepOp {
 		b.settable(d.name, d.n.keyAt)
 		if fn := d.call.Fn; fn != changelog.Lag && !changelog.Retracts(fn) && (updating || s.rows != nil || s.span != nil) {
 			b.add(d.n.place(0), "use lag(), min_by(), max_by() or count_distinct(), or remove by, rows and range",
-				"%s() cannot take rows back, so it cannot follow a frame that moves or changes", fn)
+				"%s() does not support retractions, which a moving or changing frame needs", fn)
 		}
 	}
 	return s

@@ -19,10 +19,10 @@ func peekKind() stepKind {
 	return stepKind{
 		field: &field{
 			name: "peek", kind: kindInt, min: 1, operator: true, example: "peek: {fields: [user, amount], rows: 5}",
-			doc: "Writes the first so many rows of each batch to the log, at level info, and hands all on as they are.",
+			doc: "Logs the first N rows of each batch at info level. All rows pass unchanged.",
 			enumOr: &field{kind: kindObject, fields: []*field{
-				{name: "fields", kind: kindList, item: &field{kind: kindRef}, def: "all that are there", example: "fields: [user, amount]", doc: "The fields to show."},
-				{name: "rows", kind: kindInt, min: 1, def: "10", doc: "The most rows of each batch that are shown."},
+				{name: "fields", kind: kindList, item: &field{kind: kindRef}, def: "all available", example: "fields: [user, amount]", doc: "The fields to show."},
+				{name: "rows", kind: kindInt, min: 1, def: "10", doc: "The maximum rows logged per batch."},
 			}},
 		},
 		parse: func(_ *modeler, st *stepDecl, _ *node) stepOp {
@@ -49,7 +49,7 @@ type peekDecl struct {
 func (b *modeler) checkPeeks(s *streamDecl) {
 	for _, p := range s.peeks {
 		if s.aggregates() && p.before == len(s.steps) {
-			b.add(p.at, "peek before it, or in a stream that begins at "+s.name, "there can be no peek behind an aggregate")
+			b.add(p.at, "peek before it, or in a stream that begins at "+s.name, "peek is not allowed after an aggregate")
 		}
 	}
 }
@@ -108,7 +108,7 @@ func (c *typeChecker) resolvePeeks() {
 		}
 		for _, n := range p.fields.list {
 			if !p.step.Show(n.text) {
-				c.add(n.at, hint, "peek shows what is there without it, and no other step uses %s", n.text)
+				c.add(n.at, hint, "peek shows only fields that the pipeline already reads, and no other step uses %s", n.text)
 			}
 		}
 	}

@@ -15,7 +15,7 @@ func filterKind() stepKind {
 		field: &field{
 			name: "filter", kind: kindExpr, operator: true,
 			example: `filter: dep_delay != nil`,
-			doc:     "Keeps the rows for which the expression is true. Null counts as false.",
+			doc:     "Keeps rows where the expression is true. Null counts as false.",
 		},
 		fallible: true,
 		parse: func(b *modeler, st *stepDecl, _ *node) stepOp {
@@ -40,7 +40,7 @@ func setKind() stepKind {
 		field: &field{
 			name: "set", kind: kindMap, keys: kindField, item: &field{kind: kindExpr}, operator: true,
 			example: "set:\n  airline: al.name",
-			doc:     "Sets fields to the values of expressions, which see the row as it was before the step. The row's other fields stay; an existing field of the same name is replaced.",
+			doc:     "Adds or replaces fields. Expressions see the row as it was before the step.",
 		},
 		fallible: true,
 		parse: func(b *modeler, st *stepDecl, _ *node) stepOp {
@@ -97,7 +97,7 @@ func keepKind() stepKind {
 	return stepKind{
 		field: &field{
 			name: "keep", kind: kindList, item: &field{kind: kindRef}, operator: true,
-			doc: "Drops all fields but these.",
+			doc: "Keeps only these fields.",
 		},
 		parse: func(_ *modeler, st *stepDecl, _ *node) stepOp { return keepStep{newFieldList(st)} },
 	}
@@ -138,8 +138,8 @@ func flatMapKind() stepKind {
 		field: &field{
 			name: "flat_map", kind: kindMap, keys: kindField, item: &field{kind: kindExpr}, operator: true,
 			example: "flat_map:\n  word: split(lower(value), \" \")",
-			doc: "Makes one row for each element of a list, or for each member of an object as `{key, value}`. The element " +
-				"is in the named field; the other fields stay. Null gives no row.",
+			doc: "Emits one row per list element, or per object member as `{key, value}`. The element " +
+				"goes in the named field; other fields stay. Null emits nothing.",
 		},
 		fallible: true,
 		parse: func(b *modeler, st *stepDecl, _ *node) stepOp {

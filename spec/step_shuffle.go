@@ -55,7 +55,7 @@ func (s *forwardStep) describeTasks(tasks string) string {
 func (c *typeChecker) keepTimes(st *stepDecl, s *dataflow.Shuffle) {
 	if !s.KeepTimes() {
 		c.add(st.at, "give them a "+st.name+" each, in two streams",
-			"rows of windows, which are never late, and of records meet in one %s", st.name)
+			"rows from windows, which are never late, cannot be mixed with source rows in one %s", st.name)
 	}
 }
 
@@ -63,7 +63,7 @@ func sortKind() stepKind {
 	return stepKind{
 		field: &field{
 			name: "sort", kind: kindList, item: &field{kind: kindString}, operator: true, example: "sort: [amount desc, id]",
-			doc: "Brings the rows of each batch into the order of these fields, the first that differ deciding: from the least on, or with `desc` from the greatest. Null is the least, NaN the greatest of numbers; rows that are equal stay in the order in which they came.",
+			doc: "Stably sorts each batch by these fields, ascending unless `desc`. Null is smallest; NaN is the largest number.",
 		},
 		role: roleShuffle,
 		parse: func(_ *modeler, st *stepDecl, _ *node) stepOp {
@@ -110,7 +110,7 @@ func (o ordering) columns(c *typeChecker, p *path) (all []int) {
 		if !ok {
 			hint := keyHint(name, p.Env)
 			if strings.ContainsAny(name, " -()") {
-				hint = "write FIELD or FIELD desc; set a field to what else decides"
+				hint = "write FIELD or FIELD desc; to sort by an expression, set a field to it first"
 			}
 			c.add(o.n.list[i].at, hint, "there is no field %s here", name)
 		}
@@ -145,10 +145,10 @@ func limitKind() stepKind {
 	return stepKind{
 		field: &field{
 			name: "limit", kind: kindInt, min: 1, operator: true, example: "limit: {rows: 3, per: [customer]}",
-			doc: "Hands on the first so many rows of each batch and drops the others.",
+			doc: "Keeps the first N rows of each batch.",
 			enumOr: &field{kind: kindObject, fields: []*field{
-				{name: "rows", kind: kindInt, min: 1, required: true, doc: "How many rows of each batch are handed on."},
-				{name: "per", kind: kindList, item: &field{kind: kindRef}, def: "none: of all rows", example: "per: [customer]", doc: "So many rows are handed on for each combination of these fields. Null is a value of its own."},
+				{name: "rows", kind: kindInt, min: 1, required: true, doc: "The rows to keep per batch."},
+				{name: "per", kind: kindList, item: &field{kind: kindRef}, def: "none: one group", example: "per: [customer]", doc: "Applies the limit per combination of these fields. Null is a distinct value."},
 			}},
 		},
 		role: roleShuffle,
@@ -195,9 +195,9 @@ func repartitionKind() stepKind {
 	return stepKind{
 		field: &field{
 			name: "repartition", kind: kindEnum, enum: []string{"shuffle", "global"}, operator: true, example: "repartition: {by: [user], into: 8}",
-			doc: "Hands the rows to other tasks, so that more of them, or fewer, share the work of the steps behind. `shuffle` spreads rows evenly over 16, `global` brings all to one. Nothing but the order of rows depends on it.",
+			doc: "Changes the parallelism of later steps. `shuffle` spreads rows evenly over 16 tasks; `global` sends all to one. Affects only row order.",
 			enumOr: &field{kind: kindObject, fields: []*field{
-				{name: "by", kind: kindList, item: &field{kind: kindRef}, def: "none: `shuffle`", example: "by: [user]", doc: "Rows that are equal in these fields go to the same task."},
+				{name: "by", kind: kindList, item: &field{kind: kindRef}, def: "none: `shuffle`", example: "by: [user]", doc: "Rows with equal values go to the same task."},
 				{name: "into", kind: kindInt, min: 1, def: "16", doc: "The number of tasks, at most 256."},
 			}},
 		},

@@ -15,7 +15,7 @@ func topKind() stepKind {
 	return stepKind{
 		field: &field{
 			name: "top_n", kind: kindObject, operator: true, example: "top_n: {rows: 3, by: [price desc], per: [auction], rank: place}",
-			doc: "Keeps the first rows of all so far in a given order. The stream is updating.",
+			doc: "Keeps the top N rows across batches. The stream is updating.",
 			fields: []*field{
 				{name: "rows", kind: kindInt, min: 1, required: true, doc: "How many rows each group keeps, at most 10,000."},
 				{

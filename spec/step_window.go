@@ -18,17 +18,17 @@ func windowKind() stepKind {
 }
 
 func windowField() *field {
-	return &field{name: "window", kind: kindObject, operator: true, doc: "Sorts the rows into windows; the aggregate that follows keeps one row for each window and group. By event time a row is late, and goes to `_rejected`, if no window that it lies in ends after the watermark that the batch before left.", fields: []*field{
-		{name: "tumbling", kind: kindDuration, operator: true, min: 1, example: "tumbling: 1h", doc: "Windows of this length, one behind the other. They are aligned to 1970-01-01T00:00:00Z."},
-		{name: "sliding", kind: kindDuration, operator: true, min: 1, example: "sliding: 1h", doc: "Windows of this length, of which one begins every so often (`every`)."},
-		{name: "session", kind: kindDuration, operator: true, min: 1, example: "session: 30m", doc: "Windows that the rows of a group make: rows less than this far apart belong together. A window begins at its first row's time and ends this long after that of its last."},
-		{name: "count", kind: kindInt, operator: true, min: 1, example: "count: 100", doc: "Windows of so many rows of a group, in the order in which they are read."},
-		{name: "every", kind: kindString, def: "none", example: "every: 5m", doc: "How often a sliding window begins, a duration; with `count`, every how many rows one does."},
-		{name: "offset", kind: kindDuration, def: "0s", doc: "Moves the borders of tumbling and sliding windows."},
-		{name: "zone", kind: kindString, def: "UTC", example: "zone: Europe/Berlin", doc: "The time zone whose clocks show the borders of tumbling and sliding windows: days begin at midnight there, and have 23 or 25 hours when the clocks change."},
-		{name: "by", kind: kindEnum, enum: []string{"event", "batch"}, def: "event", doc: "The time that tumbling and sliding windows and sessions go by: the rows' own (`time` of the source), or the batches' clock, by which nothing is late."},
-		{name: "late", kind: kindName, def: "none", doc: "The name of a stream that late rows go to, instead of `_rejected`: other streams can begin at it. For windows that go by event time."},
-		{name: "retention", kind: kindDuration, def: "7d", min: 1, doc: "How long a closed window's rows are kept, in batch time; for sessions, in event time."},
+	return &field{name: "window", kind: kindObject, operator: true, doc: "Assigns rows to windows; the next aggregate keeps one row per window and group. In event time, a row is late and goes to `_rejected` if none of its windows ends after the previous batch's watermark.", fields: []*field{
+		{name: "tumbling", kind: kindDuration, operator: true, min: 1, example: "tumbling: 1h", doc: "Consecutive windows of this length, aligned to 1970-01-01T00:00:00Z."},
+		{name: "sliding", kind: kindDuration, operator: true, min: 1, example: "sliding: 1h", doc: "Windows of this length, starting at intervals of `every`."},
+		{name: "session", kind: kindDuration, operator: true, min: 1, example: "session: 30m", doc: "The session gap: a group's rows less than this far apart share a window. It spans from the first row to the last row plus the gap."},
+		{name: "count", kind: kindInt, operator: true, min: 1, example: "count: 100", doc: "Windows of N rows per group, in read order."},
+		{name: "every", kind: kindString, def: "none", example: "every: 5m", doc: "The slide: a duration for `sliding`, a number of rows for `count`."},
+		{name: "offset", kind: kindDuration, def: "0s", doc: "Shifts tumbling and sliding window boundaries."},
+		{name: "zone", kind: kindString, def: "UTC", example: "zone: Europe/Berlin", doc: "The time zone of tumbling and sliding windows. Days start at local midnight, and last 23 or 25 hours when clocks change."},
+		{name: "by", kind: kindEnum, enum: []string{"event", "batch"}, def: "event", doc: "Whether time windows use event time (the source's `time`) or the batch timestamp, under which no row is late."},
+		{name: "late", kind: kindName, def: "none", doc: "A stream that receives late rows instead of `_rejected`; other streams can read it. Event time only."},
+		{name: "retention", kind: kindDuration, def: "7d", min: 1, doc: "How long closed windows are kept, in batch time (event time for sessions)."},
 	}}
 }
 
@@ -119,7 +119,7 @@ func (s *windowStep) shape(r *reporter) (shape window.Windows, ok bool) {
 	case op == "count":
 		n, err := strconv.ParseInt(every.text, 10, 64)
 		if err != nil || n < 1 || n > arg.num {
-			r.add(every.at, "", "every must be a number of rows from 1 to %d, those of a window", arg.num)
+			r.add(every.at, "", "every must be a number of rows from 1 to %d, the window size", arg.num)
 			break
 		}
 		return window.SlidingCount(arg.num, n), true
@@ -141,10 +141,10 @@ func (s *windowStep) applyOptions(r *reporter, shape window.Windows) (_ window.W
 		r.add(n.keyAt, "", "%s is for tumbling and sliding windows", n.field.name)
 		return shape, false
 	case shape.Kind() == window.OfCount && s.lates[0] != nil:
-		r.add(s.lates[0].keyAt, "", "nothing is late in windows of rows")
+		r.add(s.lates[0].keyAt, "", "nothing is late in count windows")
 		return shape, false
 	case shape.Kind() == window.OfCount && by != nil:
-		r.add(by.keyAt, "", "windows of rows go by no time")
+		r.add(by.keyAt, "", "count windows do not use time")
 		return shape, false
 	case by.str() == "batch":
 		shape = shape.ByBatchTime()

@@ -13,10 +13,10 @@ func streamField() *field {
 	return &field{name: "stream", kind: kindObject, fields: []*field{
 		{
 			name: "from", kind: kindList, required: true, item: &field{kind: kindName}, example: "from: [orders, returns]",
-			doc: "The source or stream whose rows this stream takes. A list merges them: every row of each.",
+			doc: "The input source or stream. A list merges them.",
 		},
-		{name: "parallelism", kind: kindInt, min: 1, def: "all cores", doc: "How many of the tasks that the stream's steps run in may work at once: of partitions of its sources, or of a stage. It spares memory, or a server that a function asks; no result depends on it. Where several streams begin at a source, the least bound counts."},
-		{name: "steps", kind: kindList, required: true, item: stepField(), doc: "What is done with each row, in this order. A step is one operator and its options."},
+		{name: "parallelism", kind: kindInt, min: 1, def: "all cores", doc: "The maximum concurrent tasks (source partitions or stage shards). Limits memory use, or load on a server that a function calls, without affecting results. If streams share a source, the lowest limit applies."},
+		{name: "steps", kind: kindList, required: true, item: stepField(), doc: "The steps, applied in order. Each is one operator and its options."},
 	}}
 }
 

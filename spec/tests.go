@@ -71,29 +71,29 @@ func testsField() *field {
 	rows := func(name, doc, example string) *field {
 		return &field{name: name, kind: kindValue, doc: doc, example: example}
 	}
-	return &field{name: "tests", kind: kindList, doc: "Tests of the pipeline, which `tridentd test` runs. They may also stand in a file of their own beside this one, `NAME_test.yaml`.", item: &field{
+	return &field{name: "tests", kind: kindList, doc: "Tests for `tridentd test`. They can also be in `NAME_test.yaml` next to this file.", item: &field{
 		name: "test", kind: kindObject, doc: "One test.", fields: []*field{
-			{name: "name", kind: kindString, required: true, doc: "What the test shows."},
-			{name: "tables", kind: kindMap, keys: kindName, doc: "Rows of static tables, in place of what their files hold. A table that isn't named is read from its files.", item: rows("table", "The table's rows, as records.", "")},
-			{name: "batches", kind: kindList, required: true, doc: "The batches, in order: the first has txid 1.", item: &field{
-				name: "batch", kind: kindObject, doc: "One batch. All of it may be left out: `{}`.", fields: []*field{
-					{name: "records", kind: kindMap, keys: kindRef, doc: "What the batch takes: for each source the list of its records. `NAME` is partition 0 of a source, `NAME/2` its partition 2.", item: rows("records of", "The records.", "")},
-					{name: "clock", kind: kindString, def: "a second after the batch before", doc: "The batch's clock, in RFC 3339. The first one's is 2026-01-01T00:00:00Z."},
-					{name: "watermark", kind: kindString, def: "where the records have brought it", doc: "To where event time has come before this batch, in all sources that have any: windows that end by then close in it. In RFC 3339."},
-					{name: "idle", kind: kindList, item: &field{kind: kindString}, def: "none", example: "idle: [payments]", doc: "Sources (`NAME`) or partitions (`NAME/2`) that are idle in this batch: they don't hold back the watermark by which the next one goes."},
-					{name: "expect", kind: kindObject, doc: "What must be there once the batch has committed.", fields: []*field{
-						{name: "states", kind: kindMap, keys: kindName, doc: "For each state that counts the list of all its rows. Of a row the fields that are named count; those of the key must be.", item: rows("rows of", "The state's rows.", "")},
-						{name: "sinks", kind: kindMap, keys: kindName, doc: "For each sink that counts the list of all records that the batch has for it, in order. Of a record the fields that are named count; `_key` is its key. No target is contacted.", item: rows("records for", "The records.", "")},
-						{name: "queries", kind: kindList, doc: "Calls of queries over what the batch has left, and the answers to them.", item: &field{
+			{name: "name", kind: kindString, required: true, doc: "The test name."},
+			{name: "tables", kind: kindMap, keys: kindName, doc: "Rows that replace static tables' files. Unlisted tables are read from their files.", item: rows("table", "The table's rows, as records.", "")},
+			{name: "batches", kind: kindList, required: true, doc: "The batches, in order from txid 1.", item: &field{
+				name: "batch", kind: kindObject, doc: "One batch. It may be empty: `{}`.", fields: []*field{
+					{name: "records", kind: kindMap, keys: kindRef, doc: "The input records per source. `NAME` is partition 0; `NAME/2` is partition 2.", item: rows("records of", "The records.", "")},
+					{name: "clock", kind: kindString, def: "previous batch + 1s", doc: "The batch timestamp (RFC 3339). The first defaults to 2026-01-01T00:00:00Z."},
+					{name: "watermark", kind: kindString, def: "derived from the records", doc: "The watermark (RFC 3339) of all event time sources before this batch. Windows that end by then close in this batch."},
+					{name: "idle", kind: kindList, item: &field{kind: kindString}, def: "none", example: "idle: [payments]", doc: "Idle sources (`NAME`) or partitions (`NAME/2`). They do not hold back the next batch's watermark."},
+					{name: "expect", kind: kindObject, doc: "The expected results after the batch commits.", fields: []*field{
+						{name: "states", kind: kindMap, keys: kindName, doc: "All rows of each state to check. Only listed fields are compared; key fields are required.", item: rows("rows of", "The state's rows.", "")},
+						{name: "sinks", kind: kindMap, keys: kindName, doc: "All of the batch's records for each sink to check, in order. Only listed fields are compared; `_key` is the key. No destination is contacted.", item: rows("records for", "The records.", "")},
+						{name: "queries", kind: kindList, doc: "Query calls made after the batch, and their expected results.", item: &field{
 							name: "call", kind: kindObject, doc: "One call, made as over HTTP.", fields: []*field{
 								{name: "call", kind: kindValue, required: true, doc: "The query's name."},
-								{name: "args", kind: kindValue, def: "none", example: "args: {customer: ann}", doc: "The arguments with their values. One that is left out is null."},
-								rows("answer", "The list of all rows of the answer: in order, if the query sorts them, otherwise in any order. Of a row the fields that are named count.", "answer: [{country: Sweden, orders: 2}]"),
-								{name: "error", kind: kindValue, doc: "In place of an answer: a part of the error with which the call must fail."},
+								{name: "args", kind: kindValue, def: "none", example: "args: {customer: ann}", doc: "The argument values. Omitted arguments are null."},
+								rows("answer", "All result rows. Order matters only if the query sorts. Only listed fields are compared.", "answer: [{country: Sweden, orders: 2}]"),
+								{name: "error", kind: kindValue, doc: "Instead of `answer`: a substring of the expected error."},
 							},
 						}},
-						rows("rejected", "The rows that the batch turns away, by source, partition and offset, with those of the fields `kind`, `source`, `partition`, `offset`, `step`, `cause`, `key`, `value` and `dead` (it became a dead letter) that count; of `step` and `cause` a part will do. Without this the batch may turn nothing away.", "rejected:\n  - {kind: late, source: views}"),
-						{name: "error", kind: kindValue, doc: "A part of the error with which this batch, the last one, must stop the pipeline."},
+						rows("rejected", "The rejected rows, ordered by source, partition and offset; none by default. Compares any of `kind`, `source`, `partition`, `offset`, `key`, `value`, `dead` (became a dead letter), and substrings of `step` and `cause`.", "rejected:\n  - {kind: late, source: views}"),
+						{name: "error", kind: kindValue, doc: "A substring of the error that must stop the pipeline. Last batch only."},
 					}},
 				},
 			}},
@@ -106,7 +106,7 @@ func testGrammar() *field {
 	return &field{
 		name: "test file", kind: kindObject,
 		fields: []*field{
-			{name: "pipeline", kind: kindString, doc: "The file of the pipeline.", def: "the test's file without `_test`"},
+			{name: "pipeline", kind: kindString, doc: "The pipeline file.", def: "the test's file without `_test`"},
 			func() *field {
 				f := testsField()
 				f.required = true
@@ -209,7 +209,7 @@ func (r *reporter) testBatch(n *node, last bool) TestBatch {
 		if c := n.get(name); c != nil {
 			var err error
 			if at, err = time.Parse(time.RFC3339Nano, c.text); err != nil {
-				r.add(c.at, "write it as 2026-01-01T00:00:00Z", "%s: %q is no time", name, c.text)
+				r.add(c.at, "write it as 2026-01-01T00:00:00Z", "%s: %q is not a valid time", name, c.text)
 			}
 		}
 		return at
@@ -257,7 +257,7 @@ func (r *reporter) testBatch(n *node, last bool) TestBatch {
 		b.Expect.Error = c.literal
 		switch {
 		case c.literal.Kind != LiteralText || c.literal.Text == "":
-			r.add(c.literal.at, "", "error is a part of the error's text, not %s", c.literal.Kind)
+			r.add(c.literal.at, "", "error must be a substring of the error message, not %s", c.literal.Kind)
 		case !last:
 			r.add(c.keyAt, "", "no batch can follow one that stops the pipeline")
 		}
@@ -278,16 +278,16 @@ func (r *reporter) testCall(n *node) (call TestCall, ok bool) {
 	case call.Query == nil: // reported
 		return call, false
 	case call.Query.Kind != LiteralText:
-		r.add(call.Query.at, "", "call is the name of a query, not %s", call.Query.Kind)
+		r.add(call.Query.at, "", "call must be the name of a query, not %s", call.Query.Kind)
 		return call, false
 	case call.Args != nil && call.Args.Kind != LiteralMap:
-		r.add(call.Args.at, "", "arguments are fields with values, not %s", call.Args.Kind)
+		r.add(call.Args.at, "", "arguments must be a mapping, not %s", call.Args.Kind)
 		return call, false
 	case (call.Answer == nil) == (call.Error == nil):
 		r.add(call.Query.keyAt, "", "a call has either an answer or an error")
 		return call, false
 	case call.Error != nil && (call.Error.Kind != LiteralText || call.Error.Text == ""):
-		r.add(call.Error.at, "", "error is a part of the error's text, not %s", call.Error.Kind)
+		r.add(call.Error.at, "", "error must be a substring of the error message, not %s", call.Error.Kind)
 	case call.Answer != nil:
 		r.rowsOf(call.Answer)
 	}
@@ -297,7 +297,7 @@ func (r *reporter) testCall(n *node) (call TestCall, ok bool) {
 // listOf takes a list, or reports that it is none.
 func (r *reporter) listOf(l *Literal, what string) []*Literal {
 	if l.Kind != LiteralList {
-		r.add(l.at, "", "%s are a list, not %s", what, l.Kind)
+		r.add(l.at, "", "%s must be a list, not %s", what, l.Kind)
 	}
 	return l.List
 }
@@ -306,7 +306,7 @@ func (r *reporter) listOf(l *Literal, what string) []*Literal {
 func (r *reporter) rowsOf(l *Literal) {
 	for _, row := range r.listOf(l, "rows") {
 		if row.Kind != LiteralMap {
-			r.add(row.at, "", "a row is fields with values, not %s", row.Kind)
+			r.add(row.at, "", "a row must be a mapping, not %s", row.Kind)
 		}
 	}
 }

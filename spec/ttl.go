@@ -8,8 +8,8 @@ import (
 // ttlFields returns the settings that make rows expire: as options of the given operator, or of none.
 func ttlFields(of string) []*field {
 	return []*field{
-		{name: "ttl", kind: kindDuration, of: of, min: 1, def: "none", example: "ttl: 30d", doc: "Forgets a row once so much time has passed since its last change: see [tables.md](tables.md#rows-that-expire). Rows of windows have a `retention` instead."},
-		{name: "ttl_by", kind: kindEnum, of: of, enum: []string{"event", "batch"}, def: "event", doc: "The time that `ttl` goes by: `event`, a row is kept until the watermark is so much past the latest event time of what has changed it; `batch`, the clock of batches."},
+		{name: "ttl", kind: kindDuration, of: of, min: 1, def: "none", example: "ttl: 30d", doc: "Expires a row this long after its last change. Windows use `retention` instead. See [tables.md](tables.md#rows-that-expire)."},
+		{name: "ttl_by", kind: kindEnum, of: of, enum: []string{"event", "batch"}, def: "event", doc: "`event` measures `ttl` from the latest event time that changed the row to the watermark; `batch` uses batch timestamps."},
 	}
 }
 
@@ -34,7 +34,7 @@ func (d ttlDecl) check(c *typeChecker, st *stepDecl, p *path) *dataflow.TTL {
 	ttl := d.get()
 	switch {
 	case ttl == nil && d.by != nil:
-		c.add(d.by.keyAt, "", "ttl_by says what ttl goes by, and there is no ttl")
+		c.add(d.by.keyAt, "", "ttl_by needs ttl")
 	case ttl != nil && p.window != nil:
 		c.add(d.ttl.keyAt, "set the window's retention", "the rows of windows have no ttl")
 	case ttl.ByEventTime():

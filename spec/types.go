@@ -25,8 +25,8 @@ func typesField() *field {
 	epochs := []string{"timestamp_s", "timestamp_ms", "timestamp_us", "timestamp_ns"}
 	return &field{
 		name: "types", kind: kindMap, keys: kindRef, example: "types: {amount: decimal, placed_at: timestamp}",
-		doc: "Types of fields, which are checked on every record. Otherwise CSV columns are strings, and JSON fields " +
-			"are what the JSON says, as with `any`. See [Times](formats.md#times) for units, layouts and zones.",
+		doc: "Field types, checked on every record. Undeclared CSV columns are strings, and JSON fields " +
+			"are `any`. See [Times](formats.md#times) for units, layouts and zones.",
 		item: &field{
 			kind: kindEnum, enum: slices.Concat(typeNames, epochs, []string{"any"}), doc: "The field's type.",
 			enumOr: &field{kind: kindObject, fields: []*field{
@@ -34,8 +34,8 @@ func typesField() *field {
 					name: "type", kind: kindEnum, enum: append([]string{"timestamp"}, epochs...), def: "timestamp",
 					doc: "The suffix is the unit of numbers since 1970.",
 				},
-				{name: "layout", kind: kindString, def: "all common spellings", doc: "The spelling, as in `%d/%m/%Y %H:%M`."},
-				{name: "zone", kind: kindString, def: "UTC", doc: "The zone of times that name none, as in `Europe/Paris`."},
+				{name: "layout", kind: kindString, def: "all common layouts", doc: "The time layout, such as `%d/%m/%Y %H:%M`."},
+				{name: "zone", kind: kindString, def: "UTC", doc: "The zone for times without one, such as `Europe/Paris`."},
 			}},
 		},
 	}

@@ -164,7 +164,7 @@ func LoadZone(name string) (*time.Location, error) {
 		return z.(*time.Location), nil
 	}
 	if name == "" || name == "Local" {
-		return nil, fmt.Errorf("%q is no time zone; name one as Europe/Berlin", name)
+		return nil, fmt.Errorf("%q is not a valid time zone; use a name such as Europe/Berlin", name)
 	}
 	z, err := time.LoadLocation(name)
 	if err != nil {

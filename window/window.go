@@ -86,11 +86,11 @@ func (w Windows) Validate() error {
 	case OfCount:
 		switch {
 		case w.n < 1:
-			return fmt.Errorf("a window must have room for one value at least, not %d", w.n)
+			return fmt.Errorf("a count window must hold at least one value, not %d", w.n)
 		case w.step < 1 || w.step > w.n:
 			return fmt.Errorf("a window of %d values must begin every 1 to %d values, not %d", w.n, w.n, w.step)
 		case w.offset != 0 || w.zone != "" || w.byBatch:
-			return errors.New("windows of values know no time: they have no offset, no zone and no clock")
+			return errors.New("count windows do not use time, so they take no offset, zone or batch time")
 		}
 		return nil
 	case OfSession:
@@ -98,7 +98,7 @@ func (w Windows) Validate() error {
 		case w.size <= 0:
 			return errors.New("the gap between sessions must be above 0, as 30m")
 		case w.offset != 0 || w.zone != "":
-			return errors.New("sessions begin with their values: they have no offset and no zone")
+			return errors.New("sessions start at their first value, so they take no offset or zone")
 		}
 		return nil
 	case OfTime:
@@ -110,7 +110,7 @@ func (w Windows) Validate() error {
 	case w.slide < 0 || w.slide > w.size:
 		return fmt.Errorf("a window must begin at least every %s, its size, and the slide must be above 0", w.size)
 	case w.slide > 0 && (w.size-1)/w.slide >= MaxOverlap:
-		return fmt.Errorf("with a window of %s every %s each value lies in more than %d windows; let them begin less often", w.size, w.slide, MaxOverlap)
+		return fmt.Errorf("with a window of %s every %s each value belongs to more than %d windows; increase the slide", w.size, w.slide, MaxOverlap)
 	case w.slide > 0:
 		every = w.slide
 	}
@@ -125,7 +125,7 @@ func (w Windows) Validate() error {
 	}
 	for _, d := range []time.Duration{w.size, every} {
 		if d%day != 0 && day%d != 0 {
-			return fmt.Errorf("windows of a time zone are whole days or divide a day, and %s doesn't", d)
+			return fmt.Errorf("with a time zone, the size and slide must be whole days or divide a day, and %s doesn't", d)
 		}
 	}
 	return nil

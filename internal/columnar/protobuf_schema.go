@@ -52,7 +52,7 @@ func (f *ProtoFile) Message(name string) (*ProtoMessage, error) {
 		if ms := f.file.Messages(); ms.Len() == 1 {
 			return &ProtoMessage{ms.Get(0), f.implicit}, nil
 		}
-		return nil, fmt.Errorf("the file has the messages %s; message must say which", strings.Join(f.Messages(), ", "))
+		return nil, fmt.Errorf("the file has the messages %s; select one with message", strings.Join(f.Messages(), ", "))
 	}
 	at := f.file.Messages()
 	short := strings.TrimPrefix(name, string(f.file.Package())+".")

@@ -97,15 +97,15 @@ var Properties = []struct {
 	Field
 	Doc string // for the reference, in Markdown
 }{
-	{Field{"_key", expr.Bytes}, "the record's key; null where there is none. With `decode_key`, its fields are `_key.NAME`"},
-	{Field{"_topic", expr.String.NotNull()}, "the topic, or the file's path as it was given"},
-	{Field{"_partition", expr.Int.NotNull()}, "the partition's number; 0 for a file"},
-	{Field{"_offset", expr.Int.NotNull()}, "the record's offset; a file's records are numbered from 0"},
-	{Field{"_timestamp", expr.Time}, "the record's own timestamp; null where the source has none"},
+	{Field{"_key", expr.Bytes}, "the record key, or null. With `decode_key`, its fields are `_key.NAME`"},
+	{Field{"_topic", expr.String.NotNull()}, "the topic, or the file path as given"},
+	{Field{"_partition", expr.Int.NotNull()}, "the partition; 0 for a file"},
+	{Field{"_offset", expr.Int.NotNull()}, "the offset; a file's records are numbered from 0"},
+	{Field{"_timestamp", expr.Time}, "the record timestamp, or null"},
 	{
 		Field{headers + ".NAME", expr.Bytes},
-		"the record's header of that name, the last if there are several; null where there is none. " +
-			"A name that isn't made of letters, digits and `_` is written `_headers[\"trace-id\"]`.",
+		"the last header with that name, or null. " +
+			"For names with characters other than letters, digits and `_`, write `_headers[\"trace-id\"]`.",
 	},
 }
 

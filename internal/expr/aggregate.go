@@ -72,8 +72,8 @@ func parseCall(src string, forms map[string]aggregateForm) (*Aggregate, error) {
 	call, ok := e.node.(*ast.CallNode)
 	if !ok {
 		errs.add(&Error{
-			Offset: e.Offset(), Msg: "an aggregate is due here: count(), sum(x), …",
-			Hint: "set a field in a step before to compute something per row",
+			Offset: e.Offset(), Msg: "expected an aggregate: count(), sum(x), …",
+			Hint: "to compute a value per row, set a field in an earlier step",
 		})
 		return nil, errs
 	}
@@ -81,7 +81,7 @@ func parseCall(src string, forms map[string]aggregateForm) (*Aggregate, error) {
 	form, ok := forms[a.Fn]
 	if !ok {
 		errs.add(&Error{
-			Offset: e.at(call), Msg: a.Fn + "() is no aggregate",
+			Offset: e.at(call), Msg: a.Fn + "() is not an aggregate",
 			Hint: didYouMean(a.Fn, slices.Sorted(maps.Keys(forms))),
 		})
 		return nil, errs

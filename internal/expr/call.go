@@ -189,7 +189,7 @@ func (c *compiler) call(x *ast.CallNode) operand {
 	}
 	f, known := c.function(name)
 	if _, isAggregate := aggregates[name]; isAggregate && (!known || len(args) == 1) {
-		return c.errorf(x, "name it under aggregate: and use its result in a stream behind", "%s() is an aggregate, it has no value at a row", name)
+		return c.errorf(x, "put it under aggregate: and use its result in a downstream stream", "%s() is an aggregate and cannot be evaluated on a single row", name)
 	}
 	if !known {
 		return c.errorf(x, didYouMean(name, c.functionNames()), "unknown function %s()", name)
@@ -261,7 +261,7 @@ func (c *compiler) apply(n ast.Node, f *function, args ...operand) operand {
 		if o.prepare != nil {
 			a := args[o.constant]
 			if !a.constant || a.val.IsNull() {
-				return c.errorf(a.node, "", "%s needs %s here that is written out, not computed from the row", f.title(), article(o.param(o.constant)))
+				return c.errorf(a.node, "", "%s needs %s here as a literal, not computed from the row", f.title(), article(o.param(o.constant)))
 			}
 			run, err := o.prepare(a.val)
 			if err != nil {

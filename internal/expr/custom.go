@@ -161,7 +161,7 @@ func NewCustom(name string, f any, purity Purity) (*Custom, error) {
 	case !customName.MatchString(name):
 		return bad("a name is made of letters, digits and _, and begins with a letter")
 	case functions[name] != nil && !functions[name].extra, isAggregate(name), name == "coalesce", slices.Contains(words, name):
-		return bad("expressions mean something else by that name")
+		return bad("the name is reserved in expressions")
 	case purity > Outside:
 		return bad("there is no purity %d", purity)
 	}
@@ -176,7 +176,7 @@ func NewCustom(name string, f any, purity Purity) (*Custom, error) {
 		u.call, first = true, 1
 	}
 	if u.call != (purity == OfBatch) {
-		return bad("a function that depends on the batch, and no other, is OfBatch and has the first parameter *Call")
+		return bad("a function must have the first parameter *Call if, and only if, it is OfBatch")
 	}
 	o := overload{variadic: u.variadic}
 	for i := first; i < t.NumIn(); i++ {

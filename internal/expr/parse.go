@@ -157,11 +157,11 @@ func (e *Expr) syntaxError(err error) *Error {
 	case strings.Contains(msg, "integer literal"), strings.HasPrefix(msg, "invalid hex literal"),
 		strings.HasPrefix(msg, "invalid binary literal"), strings.HasPrefix(msg, "invalid octal literal"):
 		return &Error{
-			Offset: e.numberBefore(off), Msg: "an integer literal must lie within -9223372036854775807 and 9223372036854775807",
+			Offset: e.numberBefore(off), Msg: "an integer literal must be between -9223372036854775807 and 9223372036854775807",
 			Hint: `write decimal("…") for a larger number`,
 		}
 	case strings.Contains(msg, "coalesce expressions"):
-		return &Error{Offset: off, Msg: "?? can't stand beside another operator without parentheses", Hint: `write (a ?? b) == c`}
+		return &Error{Offset: off, Msg: "?? needs parentheses when combined with another operator", Hint: `write (a ?? b) == c`}
 	case strings.Contains(msg, "literal not terminated"):
 		return &Error{Offset: off, Msg: "a string has no closing quote"}
 	}
@@ -242,10 +242,10 @@ func (v *validator) node(n ast.Node) {
 			v.notAFunction(x)
 		}
 	case *ast.VariableDeclaratorNode:
-		no("there are no variables", "set a field in a step before")
+		no("there are no variables", "set a field in an earlier step")
 		return
 	case *ast.SequenceNode:
-		no("an expression is a single value", "take the ; away")
+		no("an expression is a single value", "remove the ;")
 		return
 	}
 	children(n, v.node)

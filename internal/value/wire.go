@@ -123,7 +123,7 @@ func cantCross(t reflect.Type, path string) error {
 	if path != "" {
 		where = " (at " + strings.TrimPrefix(path, ".") + ")"
 	}
-	return fmt.Errorf("a %s%s can't be handed from task to task; map it to strings, numbers, bools, decimals, times, and structs, slices, maps and pointers of these", t, where)
+	return fmt.Errorf("a %s%s can't be sent between tasks; map it to strings, numbers, bools, decimals, times, and structs, slices, maps and pointers of these", t, where)
 }
 
 func (w *wire) scalar(f *field) {

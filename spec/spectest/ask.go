@@ -94,7 +94,7 @@ func (r *run) compareAnswer(txid batch.Txid, c *spec.TestCall, q *plan.Query, ro
 		d.unmatched(rows, c.Answer.List, partners)
 		return d.text(fmt.Sprintf("%s: after batch %d the answer of query %s isn't as expected", r.test.PlaceOf(c.Query), txid, q.Name))
 	case err == nil:
-		return fmt.Sprintf("%s: after batch %d query %s was answered; it was expected to fail with %q", r.test.PlaceOf(c.Query), txid, q.Name, c.Error.Text)
+		return fmt.Sprintf("%s: after batch %d query %s succeeded; it was expected to fail with %q", r.test.PlaceOf(c.Query), txid, q.Name, c.Error.Text)
 	case !strings.Contains(err.Error(), c.Error.Text):
 		return fmt.Sprintf("%s: after batch %d query %s failed, but not with %q: %v", r.test.PlaceOf(c.Query), txid, q.Name, c.Error.Text, err)
 	}

@@ -117,7 +117,7 @@ func (r *run) checkRows(want *spec.Literal, what string, cols, key []state.Colum
 		}
 	}
 	if len(key) == 0 && len(want.List) > 1 && what != rejectedRows {
-		return r.test.ProblemAt(want.List[1], "", "%s has no key, and so one row at most", what)
+		return r.test.ProblemAt(want.List[1], "", "%s has no key, so it has at most one row", what)
 	}
 	return nil
 }
@@ -213,7 +213,7 @@ func (r *run) compareRejected(ctx context.Context, txid batch.Txid, snap *pebble
 			d.got(have[i])
 		}
 	}
-	return d.text(fmt.Sprintf("%s: batch %d didn't turn away what was expected", place, txid)), nil
+	return d.text(fmt.Sprintf("%s: batch %d did not reject the expected rows", place, txid)), nil
 }
 
 // letters are the rows that became dead letters in a batch, with rejectedColumns.

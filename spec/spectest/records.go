@@ -70,12 +70,12 @@ func (w *writer) record(l *spec.Literal) (r batch.Record, err error) {
 		case timestampProperty:
 			at, err := time.Parse(time.RFC3339Nano, v.Text)
 			if err != nil || v.Kind != spec.LiteralText {
-				return r, w.test.ProblemAt(v, "write it as 2026-01-01T00:00:00Z", "%s: the timestamp %s is no time", w.what, v)
+				return r, w.test.ProblemAt(v, "write it as 2026-01-01T00:00:00Z", "%s: the timestamp %s is not a valid time", w.what, v)
 			}
 			r.Timestamp = at.UnixMilli()
 		case headersProperty:
 			if v.Kind != spec.LiteralMap {
-				return r, w.test.ProblemAt(v, "as in _headers: {trace: abc}", "%s: headers are names with texts, not %s", w.what, v.Kind)
+				return r, w.test.ProblemAt(v, "as in _headers: {trace: abc}", "%s: headers must map names to strings, not %s", w.what, v.Kind)
 			}
 			for _, name := range v.Keys {
 				text, err := w.text(v.Fields[name], "a header")
@@ -109,7 +109,7 @@ func (w *writer) text(l *spec.Literal, what string) ([]byte, error) {
 	case spec.LiteralText, spec.LiteralNumber, spec.LiteralBool:
 		return []byte(l.Text), nil
 	default:
-		return nil, w.test.ProblemAt(l, "", "%s: %s is a text, not %s", w.what, what, l.Kind)
+		return nil, w.test.ProblemAt(l, "", "%s: %s must be a string, not %s", w.what, what, l.Kind)
 	}
 }
 
@@ -131,7 +131,7 @@ func (w *writer) value(l *spec.Literal) ([]byte, error) {
 // csv writes a line of the columns in a mapping; those that it lacks are null.
 func (w *writer) csv(l *spec.Literal) ([]byte, error) {
 	if l.Kind != spec.LiteralMap {
-		return nil, w.test.ProblemAt(l, "", "%s: a record of csv is a line, or fields with values, not %s", w.what, l.Kind)
+		return nil, w.test.ProblemAt(l, "", "%s: a csv record must be a line or a mapping, not %s", w.what, l.Kind)
 	}
 	null := ""
 	if len(w.shape.Nulls) > 0 {

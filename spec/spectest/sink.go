@@ -22,7 +22,7 @@ func (r *run) compareSink(txid batch.Txid, name string, want *spec.Literal) stri
 		}
 		var err error
 		if have[i].Value, err = r.p.SinkValue(name, have[i].Value); err != nil {
-			return fmt.Sprintf("%s: what batch %d has for sink %s can't be read: %v", r.test.PlaceOf(want), txid, name, err)
+			return fmt.Sprintf("%s: cannot read the output of batch %d for sink %s: %v", r.test.PlaceOf(want), txid, name, err)
 		}
 	}
 	var cols []state.Column
@@ -56,7 +56,7 @@ func (r *run) compareSink(txid batch.Txid, name string, want *spec.Literal) stri
 			d.got(row)
 		}
 	}
-	return d.text(fmt.Sprintf("%s: what batch %d has for sink %s isn't as expected", r.test.PlaceOf(want), txid, name))
+	return d.text(fmt.Sprintf("%s: the output of batch %d for sink %s isn't as expected", r.test.PlaceOf(want), txid, name))
 }
 
 // rowOf is a record for a sink as a row: its key, then the fields of its value; null where there is none.
