@@ -13,12 +13,12 @@ import (
 	"github.com/tridentd/tridentd/internal/value"
 )
 
-// Number is what can be added up.
+// Number is the constraint for types that can be summed.
 type Number interface {
 	~int | ~int8 | ~int16 | ~int32 | ~int64 | ~uint | ~uint8 | ~uint16 | ~uint32 | ~uint64 | ~float32 | ~float64 | decimal.Decimal
 }
 
-// Ordered is what has a least and a greatest.
+// Ordered is the constraint for types that can be compared by order.
 type Ordered interface {
 	Number | ~string | time.Time
 }
@@ -260,8 +260,7 @@ func numberType(k mem.Kind) string {
 	return "int"
 }
 
-// Sum adds up numbers: integers in 128 bits and decimals exactly, floats one after the other in the order of the
-// records.
+// Sum adds numbers. Integers (in 128 bits) and decimals are exact; floats are added in record order.
 type Sum[N Number] struct{ s numbers[N] }
 
 // Add adds x.
@@ -274,7 +273,7 @@ func (s *Sum[N]) Add(x N) {
 	s.s.n++
 }
 
-// Value returns the sum; ok = false if there was no number, or if the sum doesn't fit an N (String shows it).
+// Value returns the sum. ok is false if there was no number, or if the sum overflows N (String still shows it).
 func (s Sum[N]) Value() (sum N, ok bool) { return convert[N](s.s.result(false)) }
 
 // String returns the sum with all its digits, "null" if there was no number.
@@ -289,7 +288,7 @@ func (s *Sum[N]) failure() error                    { return s.s.bad.err() }
 func (s *Sum[N]) detach()                           {}
 func (s *Sum[N]) load(cells []byte) ([]byte, error) { return s.s.load(cells, kindOf[N](), false) }
 
-// Mean is the arithmetic mean of numbers: the sum, as of Sum, divided once by their number.
+// Mean is the arithmetic mean: the sum, computed as by Sum, divided once by the count.
 type Mean[N Number] struct{ s numbers[N] }
 
 // Add adds x.
@@ -415,7 +414,7 @@ func describeCell[V any](fn string) (string, string, error) {
 // Min keeps the least value. -0 equals 0, and NaN is above all numbers.
 type Min[N Ordered] struct{ e extreme[N] }
 
-// Add takes x into account.
+// Add adds x.
 func (m *Min[N]) Add(x N) { m.e.add(x, false) }
 
 // Value returns the least value; ok = false if there was none.
@@ -434,7 +433,7 @@ func (m *Min[N]) load(cells []byte) ([]byte, error)     { return m.e.load(cells,
 // Max keeps the greatest value. -0 equals 0, and NaN is above all numbers.
 type Max[N Ordered] struct{ e extreme[N] }
 
-// Add takes x into account.
+// Add adds x.
 func (m *Max[N]) Add(x N) { m.e.add(x, true) }
 
 // Value returns the greatest value; ok = false if there was none.

@@ -13,33 +13,33 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// Aggregation is what an aggregate does with values of type T. It is made by the functions of this package and may
-// be used by many goroutines at once; the tables that it makes may not.
+// Aggregation defines an aggregate over values of type T. Create one with the functions of this package. It is safe for
+// concurrent use, but its tables are not.
 type Aggregation[T any] interface {
 	// Columns describes the aggregates, in the order of their results.
 	Columns() []state.Column
-	// Err says what is wrong with the way it was made: reported when the pipeline is built.
+	// Err returns any error from constructing the aggregation. It is reported when the pipeline is built.
 	Err() error
-	// Exact tells whether all cells are exactly associative, as the function Exact.
+	// Exact reports whether all cells are exactly associative; see the function Exact.
 	Exact() bool
 	// NewTable returns an empty table for combining values before they leave their partition.
 	NewTable() Table[T]
 	// Merge appends to dst the combination of two deltas, a before b.
 	Merge(dst, a, b []byte) ([]byte, error)
-	// Update appends to dst the value of a state whose value was old (nil: absent), after delta.
+	// Update applies delta to the state value old (nil if absent) and appends the result to dst.
 	Update(dst, old, delta []byte) ([]byte, error)
 }
 
-// Table combines values by slot. Which slot belongs to which key is the caller's business.
+// Table combines values by slot. The caller maps keys to slots.
 type Table[T any] interface {
 	// Reset empties the table and keeps its memory.
 	Reset()
 	// New returns the next slot, without values: 0, 1, 2, ….
 	New() int
-	// Add takes v into account. After an error the table holds nothing of use until it is reset.
+	// Add adds v. After an error the table is invalid until it is reset.
 	Add(slot int, v T) error
-	// Save keeps a copy of a slot, of one at a time, and Restore brings it back: what a function did that failed
-	// half-way is undone.
+	// Save copies a slot, replacing any earlier copy. Restore restores it, to undo the changes of a function that
+	// failed partway.
 	Save(slot int)
 	Restore(slot int)
 	// Append appends the cells of a slot: a delta. It panics with a *batch.Error if a user's accumulator can't be
@@ -47,11 +47,11 @@ type Table[T any] interface {
 	Append(dst []byte, slot int) []byte
 }
 
-// Fields makes an aggregate of each field of A, a struct of accumulators: Counter, Sum, Min, Max, Mean, First, Last,
-// Collect, FirstN, LastN, Top, TopBy, MinBy, MaxBy, Distinct, Quantile, Variance, StdDev. Their columns are named after the
-// fields, in snake_case or as a `trident:"name"` tag says; a tag of "-" leaves a field out. What an accumulator must know
-// follows the name: `trident:"name,n=10"`, `trident:",p=0.99"`. add is called once per value with the accumulators of the value's key; it must depend on its
-// arguments only.
+// Fields returns an aggregation with one aggregate for each field of A, a struct of accumulators: Counter, Sum, Min,
+// Max, Mean, First, Last, Collect, FirstN, LastN, Top, TopBy, MinBy, MaxBy, Distinct, Quantile, Variance, StdDev.
+// Columns are named after the fields in snake_case, or by a `trident:"name"` tag. The tag "-" omits a field. Parameters
+// follow the name: `trident:"name,n=10"`, `trident:",p=0.99"`. add is called once per value with the accumulators of
+// the value's key, and must depend only on its arguments.
 func Fields[T, A any](add func(a *A, v T)) Aggregation[T] {
 	f := &fields[T, A]{add: add}
 	f.cells, f.err = accumulatorsOf(reflect.TypeFor[A]())
@@ -94,87 +94,87 @@ func CountIf[T any](name string, f func(T) bool) Aggregation[T] {
 	return single(name, func(c *Counter, v T) { c.If(f(v)) })
 }
 
-// SumOf adds up what f returns.
+// SumOf sums the results of f.
 func SumOf[T any, N Number](name string, f func(T) N) Aggregation[T] {
 	return single(name, func(s *Sum[N], v T) { s.Add(f(v)) })
 }
 
-// MeanOf is the mean of what f returns.
+// MeanOf computes the mean of the results of f.
 func MeanOf[T any, N Number](name string, f func(T) N) Aggregation[T] {
 	return single(name, func(m *Mean[N], v T) { m.Add(f(v)) })
 }
 
-// MinOf is the least of what f returns.
+// MinOf keeps the smallest result of f.
 func MinOf[T any, N Ordered](name string, f func(T) N) Aggregation[T] {
 	return single(name, func(m *Min[N], v T) { m.Add(f(v)) })
 }
 
-// MaxOf is the greatest of what f returns.
+// MaxOf keeps the largest result of f.
 func MaxOf[T any, N Ordered](name string, f func(T) N) Aggregation[T] {
 	return single(name, func(m *Max[N], v T) { m.Add(f(v)) })
 }
 
-// FirstOf keeps the first of what f returns that isn't null.
+// FirstOf keeps the first non-null result of f.
 func FirstOf[T, V any](name string, f func(T) V) Aggregation[T] {
 	return single(name, func(a *First[V], v T) { a.Add(f(v)) })
 }
 
-// LastOf keeps the last of what f returns that isn't null.
+// LastOf keeps the last non-null result of f.
 func LastOf[T, V any](name string, f func(T) V) Aggregation[T] {
 	return single(name, func(a *Last[V], v T) { a.Add(f(v)) })
 }
 
-// CollectOf keeps all of what f returns that isn't null; see Collect for what that costs.
+// CollectOf keeps all non-null results of f. See Collect for the cost.
 func CollectOf[T, V any](name string, f func(T) V) Aggregation[T] {
 	return single(name, func(a *Collect[V], v T) { a.Add(f(v)) })
 }
 
-// FirstNOf keeps the first n of what f returns that isn't null.
+// FirstNOf keeps the first n non-null results of f.
 func FirstNOf[T, V any](name string, n int, f func(T) V) Aggregation[T] {
 	return with(name, strconv.Itoa(n), func(a *FirstN[V], v T) { a.Add(f(v)) })
 }
 
-// LastNOf keeps the last n of what f returns that isn't null.
+// LastNOf keeps the last n non-null results of f.
 func LastNOf[T, V any](name string, n int, f func(T) V) Aggregation[T] {
 	return with(name, strconv.Itoa(n), func(a *LastN[V], v T) { a.Add(f(v)) })
 }
 
-// TopOf keeps the k greatest distinct values of what f returns.
+// TopOf keeps the k largest distinct results of f.
 func TopOf[T any, V Ordered](name string, k int, f func(T) V) Aggregation[T] {
 	return with(name, strconv.Itoa(k), func(a *Top[V], v T) { a.Add(f(v)) })
 }
 
-// TopByOf keeps the k distinct values of what f returns with the greatest weights; of equal weights the lesser values.
+// TopByOf keeps the k distinct results of f with the largest weights. Smaller values win ties.
 func TopByOf[T any, V, W Ordered](name string, k int, f func(T) V, weight func(T) W) Aggregation[T] {
 	return with(name, strconv.Itoa(k), func(a *TopBy[V, W], v T) { a.Add(f(v), weight(v)) })
 }
 
-// MinByOf is what f returns for the value with the least by; for the first of several.
+// MinByOf keeps the result of f for the value with the smallest by. The first value wins ties.
 func MinByOf[T, V any, W Ordered](name string, f func(T) V, by func(T) W) Aggregation[T] {
 	return single(name, func(a *MinBy[V, W], v T) { a.Add(f(v), by(v)) })
 }
 
-// MaxByOf is what f returns for the value with the greatest by; for the first of several.
+// MaxByOf keeps the result of f for the value with the largest by. The first value wins ties.
 func MaxByOf[T, V any, W Ordered](name string, f func(T) V, by func(T) W) Aggregation[T] {
 	return single(name, func(a *MaxBy[V, W], v T) { a.Add(f(v), by(v)) })
 }
 
-// DistinctOf estimates how many distinct values f returns; see Distinct for how well.
+// DistinctOf estimates the number of distinct results of f. See Distinct for the accuracy.
 func DistinctOf[T, V any](name string, f func(T) V) Aggregation[T] {
 	return single(name, func(a *Distinct[V], v T) { a.Add(f(v)) })
 }
 
-// QuantileOf estimates a quantile of what f returns: p = 0.5 is the median. See Quantile for how well.
+// QuantileOf estimates a quantile of the results of f; p = 0.5 is the median. See Quantile for the accuracy.
 func QuantileOf[T any, N Number](name string, p float64, f func(T) N) Aggregation[T] {
 	return with(name, strconv.FormatFloat(p, 'g', -1, 64), func(a *Quantile[N], v T) { a.Add(f(v)) })
 }
 
-// VarianceOf is the variance of what f returns.
+// VarianceOf computes the variance of the results of f.
 func VarianceOf[T any, N Number](name string, f func(T) N) Aggregation[T] {
 	return single(name, func(a *Variance[N], v T) { a.Add(f(v)) })
 }
 
-// StdDevOf is the standard deviation of what f returns.
+// StdDevOf computes the standard deviation of the results of f.
 func StdDevOf[T any, N Number](name string, f func(T) N) Aggregation[T] {
 	return single(name, func(a *StdDev[N], v T) { a.Add(f(v)) })
 }

@@ -35,22 +35,22 @@ func AppendSumNumber(dst []byte, s *NumberSum) []byte {
 	return s.append(append(dst, byte(tagSumNumber)))
 }
 
-// AppendAvgInt appends what the mean of n integers is made of, as AppendSumInt; the following likewise.
+// AppendAvgInt appends the sum and count for the mean of n integers. Its arguments are those of AppendSumInt.
 func AppendAvgInt(dst []byte, hi int64, lo uint64, n int64) []byte {
 	return intSum{n, Int128{hi, lo}}.append(append(dst, byte(tagAvgInt)))
 }
 
-// AppendAvgFloat is for the mean of floats.
+// AppendAvgFloat is like AppendAvgInt, for floats.
 func AppendAvgFloat(dst []byte, sum float64, n int64) []byte {
 	return floatSum{n, sum}.append(append(dst, byte(tagAvgFloat)))
 }
 
-// AppendAvgDecimal is for the mean of decimals.
+// AppendAvgDecimal is like AppendAvgInt, for decimals.
 func AppendAvgDecimal(dst []byte, sum decimal.Decimal, n int64) []byte {
 	return decimalSum{n, sum}.append(append(dst, byte(tagAvgDecimal)))
 }
 
-// AppendAvgNumber is for the mean of numbers of mixed kinds.
+// AppendAvgNumber is like AppendAvgInt, for numbers of mixed kinds.
 func AppendAvgNumber(dst []byte, s *NumberSum) []byte {
 	return s.append(append(dst, byte(tagAvgNumber)))
 }

@@ -153,10 +153,10 @@ func describeBy[V any, W Ordered](fn string) (string, string, error) {
 	return describeCell[V](fn)
 }
 
-// MinBy keeps the value that came with the least W; of several the first.
+// MinBy keeps the value with the smallest W. The first value wins ties.
 type MinBy[V any, W Ordered] struct{ o byOf[V, W] }
 
-// Add takes v into account, which comes with by.
+// Add adds v, ranked by by.
 func (m *MinBy[V, W]) Add(v V, by W) { m.o.add(v, by) }
 
 // Value returns the value; ok = false if there was none, or it is null.
@@ -172,10 +172,10 @@ func (m *MinBy[V, W]) failure() error                        { return m.o.y.fail
 func (m *MinBy[V, W]) detach()                               { m.o.y.cell = bytes.Clone(m.o.y.cell) }
 func (m *MinBy[V, W]) load(cells []byte) ([]byte, error)     { return m.o.load(cells, false) }
 
-// MaxBy keeps the value that came with the greatest W; of several the first.
+// MaxBy keeps the value with the largest W. The first value wins ties.
 type MaxBy[V any, W Ordered] struct{ o byOf[V, W] }
 
-// Add takes v into account, which comes with by.
+// Add adds v, ranked by by.
 func (m *MaxBy[V, W]) Add(v V, by W) {
 	m.o.y.max = true
 	m.o.add(v, by)

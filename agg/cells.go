@@ -1,24 +1,23 @@
-// Package agg defines aggregates: what a state keeps per key, how two of them combine, and how users declare them
-// in Go. An aggregate never wraps round and never rounds what is exact: what leaves its range is an error that
-// names it.
+// Package agg defines aggregates: the value that a state keeps per key, how two values combine, and how to declare them
+// in Go. An aggregate never wraps around or rounds an exact value. An overflow is an error that names the aggregate.
 //
 // # Cells
 //
-// A state's value is a row of cells, one per aggregate, each a tag and a payload that needs no schema to be read
-// (docs/internals/values.md has the bytes). Deltas of a batch have the same form as values: Merge combines two
-// deltas, or a value and a later delta, without knowing the pipeline; so a store can merge when it pleases. Results
-// gives what queries show.
+// A state's value is a row of cells, one per aggregate. Each cell is a tag and a payload that can be read without a
+// schema (see docs/internals/values.md). A batch's deltas have the same form. Merge combines two deltas, or a value and
+// a later delta, without knowing the pipeline, so a store can merge at any time. Results returns what queries show.
 //
-// Merge is exactly associative for the cells that Exact names: any grouping of the same sequence of deltas gives
-// the same bytes. It also can't fail on what was written: counts and sums of integers have 128 bits, and a batch's sums of
-// decimals are bounded (AddDecimal), so that what is too large shows in the batch that brings it, before its commit, and
-// never in a store that merges later. The order of the sequence is kept by all callers, since first, last, collect and their likes depend on it; float
-// sums depend on the grouping too and are therefore only ever combined as the batches are recorded.
+// Merge is exactly associative for the cells that Exact lists: any grouping of the same sequence of deltas gives the
+// same bytes. It also cannot fail on stored data, because counts and integer sums have 128 bits and a batch's decimal
+// sums are bounded (AddDecimal). An overflow is therefore detected in the batch that causes it, before the commit, and
+// never in a later merge in the store. All callers preserve the order of deltas, because first, last, collect and
+// similar aggregates depend on it. Float sums also depend on grouping, so they are combined only along recorded batch
+// boundaries.
 //
 // # Declaring aggregates
 //
-// Fields takes a struct of accumulators and a function that feeds them; Count, SumOf and the like are single
-// aggregates; Combine, Reduce and Fold take any functions. See docs/reference/aggregates.md.
+// Fields takes a struct of accumulators and a function that updates them. Count, SumOf and similar functions are single
+// aggregates. Combine, Reduce and Fold take custom functions. See docs/reference/aggregates.md.
 package agg
 
 import (
@@ -111,9 +110,9 @@ var (
 	errNotMerged = errors.New("only its pipeline can combine it")
 )
 
-// Merge appends to dst the combination, cell by cell, of a and b, where a is earlier. dst must not overlap them. It
-// fails, with a *batch.Error, if the rows don't fit together (CodeStoreDamaged) or a result leaves its range
-// (CodeOverflow); dst is worth nothing then.
+// Merge combines a and the later b cell by cell, and appends the result to dst, which must not overlap them. It returns
+// a *batch.Error if the rows are incompatible (CodeStoreDamaged) or a result overflows (CodeOverflow). dst is invalid
+// after an error.
 func Merge(dst, a, b []byte) ([]byte, error) { return mergeNamed(dst, a, b, nil) }
 
 // Merger returns Merge with errors that name the columns.
@@ -304,11 +303,14 @@ func readSized(b []byte) (s, rest []byte, err error) {
 	return b[w:end], b[end:], nil
 }
 
-// Exact tells whether Merge of these cells is exactly associative, which makes them fit to be written as merge
-// operands: counts, sums, means, variances and standard deviations of integers and decimals, minima, maxima and top (their
-// order is total: -0 equals 0, NaN comes last), distinct and quantiles. Not so: sums, means, variances and standard
-// deviations of floats and of mixed numbers, what depends on the order of the values (first, last, their likes with n,
-// min_by, max_by, collect), users' aggregates, and bytes that are no cells.
+// Exact reports whether Merge is exactly associative for these cells, so that they can be written as merge operands.
+//
+// It is true for counts; sums, means, variances and standard deviations of integers and decimals; minima, maxima and
+// top (their order is total: -0 equals 0, NaN is last); distinct; and quantiles.
+//
+// It is false for sums, means, variances and standard deviations of floats and mixed numbers; order-dependent
+// aggregates (first, last, first_n, last_n, min_by, max_by, collect); custom aggregates; and bytes that are not valid
+// cells.
 func Exact(cells []byte) bool {
 	for len(cells) > 0 {
 		t := tag(cells[0])
@@ -324,7 +326,7 @@ func Exact(cells []byte) bool {
 	return true
 }
 
-// Reorder appends a row's cells to dst in another order: order[i] is the cell that comes to stand at i.
+// Reorder appends a row's cells to dst in a new order: order[i] is the cell that moves to position i.
 func Reorder(dst, cells []byte, order []int) ([]byte, error) {
 	each := make([][]byte, 0, len(order))
 	for len(cells) > 0 {

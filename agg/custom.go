@@ -10,10 +10,10 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// Combine is an aggregate of the user's own: lift makes an A of each value and combine brings two of them together,
-// the earlier first. combine must be associative and, like lift, depend on its arguments only: values are combined
-// within a partition first, then across partitions, then with what the state holds. A struct A has a column per
-// field, named as value types are in general; name is the column of any other A.
+// Combine returns a custom aggregate. lift converts each value to an A, and combine merges two of them, the earlier one
+// first. combine must be associative, because values are combined within a partition, then across partitions, then with
+// the state. Both functions must depend only on their arguments. A struct A has one column per field, named as for any
+// value type. Any other A has one column, called name.
 func Combine[T, A any](name string, lift func(T) A, combine func(A, A) A) Aggregation[T] {
 	c := &combiner[T, A]{name: name, lift: lift, combine: combine}
 	c.row, c.err = value.RowOf[A](scalarName[A](name)...)
@@ -179,9 +179,9 @@ func (t *combineTable[T, A]) Append(dst []byte, slot int) []byte {
 	return dst
 }
 
-// Reduce is an aggregate of the user's own that takes values one by one, in the order of batches, source partitions
-// and offsets: the first is what a key begins with, f makes the next of it and each further value. f needs not
-// be associative, and so nothing is combined beforehand: all values of a batch go to the state.
+// Reduce returns a custom aggregate that processes values one at a time, ordered by batch, source partition and offset.
+// A key starts with its first value, and f combines the current result with each further value. f need not be
+// associative, so there is no pre-aggregation: all values of a batch are sent to the state.
 func Reduce[T any](name string, f func(acc, v T) T) Aggregation[T] {
 	return newFolder(name, "reduce", func(acc *T, has bool, v T) {
 		if !has {
@@ -192,7 +192,7 @@ func Reduce[T any](name string, f func(acc, v T) T) Aggregation[T] {
 	})
 }
 
-// Fold is Reduce with an accumulator of another type, which init makes for a new key.
+// Fold is like Reduce, with an accumulator of another type, which init creates for each new key.
 func Fold[T, A any](name string, init func() A, f func(A, T) A) Aggregation[T] {
 	return newFolder(name, "fold", func(acc *A, has bool, v T) {
 		if !has {

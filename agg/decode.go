@@ -10,10 +10,10 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// Decoder returns a function that reads the cells of a state's value, as its columns describe them, into a V: a
-// struct of accumulators as given to Fields (their names and kinds must be the columns'); a struct of plain fields named
-// as the columns, in any order; or, for one column, a plain type. Plain fields take the results, and one that
-// isn't a pointer or of the form {V X; Valid bool} can't take null. The function may be used by many goroutines.
+// Decoder returns a function that decodes the cells of a state's value, described by its columns, into a V. V is a
+// struct of accumulators as for Fields, whose names and kinds match the columns; a struct of plain fields named after
+// the columns, in any order; or, for a single column, a plain type. Plain fields receive the results, and accept null
+// only if they are pointers or have the form {V X; Valid bool}. The function is safe for concurrent use.
 func Decoder[V any](cols []state.Column) (func(cells []byte, dst *V) error, error) {
 	t := reflect.TypeFor[V]()
 	if acc, ok := any(new(V)).(accumulator); ok {

@@ -301,15 +301,15 @@ func (h *hyperLogLog) detach() {
 	h.hashes, h.list, h.dense, h.scratch = slices.Clone(h.hashes), slices.Clone(h.list), slices.Clone(h.dense), nil
 }
 
-// Distinct counts distinct values that aren't null: up to 128 exactly, more of them with a standard error of 0.81 %, so
-// that 19 of 20 estimates are less than 1.6 % off.
+// Distinct counts distinct non-null values. It is exact up to 128 values. Above that, the standard error is 0.81%, so
+// 19 of 20 estimates are within 1.6%.
 type Distinct[V any] struct {
 	h    hyperLogLog
 	row  *value.Row[V]
 	cell []byte
 }
 
-// Add takes v into account.
+// Add adds v.
 func (d *Distinct[V]) Add(v V) {
 	var err error
 	if d.row == nil {

@@ -9,16 +9,16 @@ import (
 // Feed accumulates dynamically typed values for one aggregate of one key. YAML pipelines use it for aggregates whose
 // state is more than one value. It is for this module's own use.
 type Feed interface {
-	// Add takes x into account; by is the second value of those that take two. What it keeps is its own. An error
-	// tells of an x that the aggregate can't take, or of a bound that was left.
+	// Add adds x; by is the second argument of two-argument aggregates. It copies what it keeps. It returns an error if
+	// x is invalid for the aggregate or a limit is exceeded.
 	Add(x, by value.Value) error
 	// Append appends the cell.
 	Append(dst []byte) []byte
 }
 
-// NewFeed returns an empty Feed of a function for values of a type, as columns name it. param is its constant
-// argument, weighted tells of a `top` by weights. The function must be one that has a Feed: first_n, last_n, top, min_by,
-// max_by, distinct, quantile, variance, stddev.
+// NewFeed returns an empty Feed for a function and a column type. param is the function's constant argument, and
+// weighted selects `top` by weights. The function must be first_n, last_n, top, min_by, max_by, distinct, quantile,
+// variance or stddev.
 func NewFeed(fn, typ, param string, weighted bool) (Feed, error) {
 	switch fn {
 	case "first_n", "last_n":

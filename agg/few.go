@@ -10,7 +10,7 @@ import (
 	"github.com/tridentd/tridentd/internal/value"
 )
 
-// MaxKept bounds how many values first_n, last_n and top keep of a key.
+// MaxKept is the maximum number of values that first_n, last_n and top keep per key.
 const MaxKept = 1000
 
 // fault is what first went wrong with an accumulator.
@@ -270,14 +270,14 @@ func withParam(fn string, limit int) string {
 	return fmt.Sprintf("%s(%d)", fn, limit)
 }
 
-// FirstN keeps the first values that aren't null, in the order of batches, source partitions and offsets. How many, a
-// tag of the field says: `trident:",n=10"`.
+// FirstN keeps the first n non-null values, ordered by batch, source partition and offset. Set n with a field tag:
+// `trident:",n=10"`.
 type FirstN[V any] struct{ f fewOf[V] }
 
-// Add takes v if there is room yet.
+// Add keeps v if there are fewer than n values.
 func (f *FirstN[V]) Add(v V) { f.f.add(v) }
 
-// Values returns the values, the first one first.
+// Values returns the values, oldest first.
 func (f FirstN[V]) Values() []V { return f.f.values() }
 
 // String returns the values as a JSON list.
@@ -294,8 +294,8 @@ func (f *FirstN[V]) load(cells []byte) ([]byte, error) { return f.f.load(cells, 
 func (f *FirstN[V]) configure(p string) error          { return f.f.configure(p) }
 func (f *FirstN[V]) parameter() string                 { return "n" }
 
-// LastN keeps the last values that aren't null, in the order of batches, source partitions and offsets. How many, a tag
-// of the field says: `trident:",n=10"`.
+// LastN keeps the last n non-null values, ordered by batch, source partition and offset. Set n with a field tag:
+// `trident:",n=10"`.
 type LastN[V any] struct{ f fewOf[V] }
 
 // Add takes v.
@@ -304,7 +304,7 @@ func (l *LastN[V]) Add(v V) {
 	l.f.add(v)
 }
 
-// Values returns the values, the last one last.
+// Values returns the values, oldest first.
 func (l LastN[V]) Values() []V {
 	l.f.f.detach()
 	return l.f.values()

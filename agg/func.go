@@ -14,8 +14,8 @@ type Func struct {
 	result           map[string]string // type of the argument to type of the result; "": any other
 	exact            []string          // types of the argument for which Merge is exactly associative
 	wants            string            // what the argument must be, for errors
-	// Param is what the second argument is, if it is a constant: "n" or "k", how many values are kept, "p", which quantile;
-	// empty if there is none. MinArgs and MaxArgs count it.
+	// Param names the constant second argument: "n" or "k" for the number of values kept, "p" for the quantile, or
+	// empty if there is none. MinArgs and MaxArgs include it.
 	Param string
 }
 
@@ -90,5 +90,5 @@ func (f Func) Result(arg string) (string, error) {
 	return "", fmt.Errorf("%s() needs %s, not %s %s", f.Name, f.wants, article, arg)
 }
 
-// Exact tells whether Merge is exactly associative for arguments of a type; see the function Exact.
+// Exact reports whether Merge is exactly associative for arguments of a type; see the function Exact.
 func (f Func) Exact(arg string) bool { return slices.Contains(f.exact, arg) }

@@ -7,20 +7,20 @@ import (
 	"math/bits"
 )
 
-// Int128 is a signed integer of 128 bits, in two's complement: room for 2^64 int64s, so that a sum of records can't
-// leave it. The zero value is 0.
+// Int128 is a signed 128-bit integer in two's complement. It holds the sum of 2^64 int64s, so a sum over records cannot
+// overflow it. The zero value is 0.
 type Int128 struct {
 	Hi int64
 	Lo uint64
 }
 
-// Add adds i; false, and no change, if the sum is out of range.
+// Add adds i. On overflow it returns false and changes nothing.
 func (s *Int128) Add(i int64) bool { return s.AddWide(Int128{Hi: i >> 63, Lo: uint64(i)}) }
 
-// AddUint is Add of an unsigned integer.
+// AddUint is like Add, for an unsigned integer.
 func (s *Int128) AddUint(u uint64) bool { return s.AddWide(Int128{Lo: u}) }
 
-// AddWide is Add of a wide integer.
+// AddWide is like Add, for a 128-bit integer.
 func (s *Int128) AddWide(o Int128) bool {
 	lo, carry := bits.Add64(s.Lo, o.Lo, 0)
 	hi := int64(uint64(s.Hi) + uint64(o.Hi) + carry)

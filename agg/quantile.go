@@ -279,15 +279,15 @@ func shareOf(p string) (float64, error) {
 	return d.Float64(), nil
 }
 
-// Quantile estimates a quantile of numbers: the least number for which the numbers up to it are at least that share of
-// all. Which, a tag of the field says: `trident:",p=0.99"`. The result is less than 0.8 % off; for
-// integers up to 256, and if all numbers are the same, it is exact.
+// Quantile estimates the p-quantile: the smallest number such that at least the fraction p of all numbers are less than
+// or equal to it. Set p with a field tag: `trident:",p=0.99"`. The error is below 0.8%. The result is exact for
+// integers up to 256, and if all numbers are equal.
 type Quantile[N Number] struct {
 	h   histogram
 	typ mem.Type[N]
 }
 
-// Add takes x into account.
+// Add adds x.
 func (q *Quantile[N]) Add(x N) {
 	if q.typ.Kind() == mem.None {
 		q.typ = mem.TypeFor[N]()

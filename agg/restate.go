@@ -21,15 +21,15 @@ type Shown struct {
 	Parts *Parts // instead of Value, for a mean
 }
 
-// errMean and errCustom are why a cell can't be made of what it shows.
+// errMean and errCustom explain why a cell cannot be restored from its result.
 var (
 	errMean   = errors.New("a mean cannot be restored from its result; provide its parts, {\"sum\": …, \"count\": …}")
 	errCustom = errors.New("a custom aggregate cannot be restored from its result")
 	errHidden = errors.New("it cannot be restored from its result, because its state holds more than that")
 )
 
-// Restatable tells whether cells can be made of what they show, given those of a value without records: the error names the
-// first that can't be.
+// Restatable checks whether cells can be restored from their results, given the cells of an empty value. The error
+// names the first one that cannot.
 func Restatable(zero []byte, cols []state.Column) error {
 	for i := 0; len(zero) > 0; i++ {
 		t := tag(zero[0])
@@ -48,9 +48,9 @@ func Restatable(zero []byte, cols []state.Column) error {
 	return nil
 }
 
-// Restate appends the cells of a value that shows what is given, one for each column: the state goes on with them as if it had
-// seen the records itself. zero are the cells of a value without records, which tell what each is. Where a sum's values were
-// many or few doesn't show and doesn't matter.
+// Restate appends the cells of a value that has the given results, one per column. The state continues from them as if
+// it had processed the records. zero holds the cells of an empty value, which identify each aggregate. The number of
+// values in a sum is unknown and does not matter.
 func Restate(dst, zero []byte, cols []state.Column, shown []Shown) ([]byte, error) {
 	if err := Restatable(zero, cols); err != nil {
 		return dst, err

@@ -122,8 +122,8 @@ const maxSumDigits = decimal.MaxDigits - 20
 
 var errSumDigits = fmt.Errorf("the sum has more than %d digits before the decimal point", maxSumDigits)
 
-// AddDecimal adds d to what a combiner has added up of a partition's values, for AppendSumDecimal and
-// AppendAvgDecimal. It fails before the sum is too large for states to go on with.
+// AddDecimal adds d to a combiner's sum for one partition, for AppendSumDecimal and AppendAvgDecimal. It fails before
+// the sum becomes too large for a state to merge.
 func AddDecimal(sum, d decimal.Decimal) (decimal.Decimal, error) {
 	sum, err := sum.Add(d)
 	if err != nil {
@@ -191,9 +191,8 @@ func readDecimal(b []byte) (d decimal.Decimal, rest []byte, err error) {
 	return v.Decimal(), rest, nil
 }
 
-// NumberSum sums numbers whose kinds are only known when they come: the fields of JSON records without a declared
-// type. Integers and decimals are kept exactly and apart from floats, so that as long as no float is among the
-// numbers the sum is exact. The zero value is empty.
+// NumberSum sums numbers whose types are known only at run time, such as undeclared JSON fields. It keeps integers and
+// decimals separately from floats, so the sum is exact unless a float is added. The zero value is empty.
 type NumberSum struct {
 	ints     intSum
 	floats   floatSum

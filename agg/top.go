@@ -182,11 +182,11 @@ func (t *top) addOrdered(x, weight value.Value, errX, errWeight error) {
 	}
 }
 
-// Top keeps the greatest distinct values. How many, a tag of the field says: `trident:",k=10"`. -0 equals 0, and NaN is
-// above all numbers.
+// Top keeps the k largest distinct values. Set k with a field tag: `trident:",k=10"`. -0 equals 0, and NaN is above all
+// numbers.
 type Top[V Ordered] struct{ t top }
 
-// Add takes v into account.
+// Add adds v.
 func (t *Top[V]) Add(v V) {
 	x, err := valueOf(mem.TypeFor[V]().Scalar(&v))
 	t.t.addOrdered(x, value.NullValue(), err, nil)
@@ -221,8 +221,8 @@ func (t *Top[V]) load(cells []byte) ([]byte, error) {
 func (t *Top[V]) configure(p string) error { return t.t.configure(p) }
 func (t *Top[V]) parameter() string        { return "k" }
 
-// TopBy keeps the distinct values with the greatest weights; of equal weights the lesser values. How many, a tag of the
-// field says: `trident:",k=10"`. A value that comes with several weights counts with the greatest.
+// TopBy keeps the k distinct values with the largest weights. Smaller values win ties. Set k with a field tag:
+// `trident:",k=10"`. A value that is added with several weights uses the largest.
 type TopBy[V, W Ordered] struct{ t top }
 
 // Ranked is a value with its weight.
@@ -242,7 +242,7 @@ func (r *Ranked[V, W]) UnmarshalJSON(b []byte) error {
 	}{&r.Value, &r.Weight})
 }
 
-// Add takes v with its weight into account.
+// Add adds v with its weight.
 func (t *TopBy[V, W]) Add(v V, weight W) {
 	t.t.weighted = true
 	x, errX := valueOf(mem.TypeFor[V]().Scalar(&v))
@@ -250,7 +250,7 @@ func (t *TopBy[V, W]) Add(v V, weight W) {
 	t.t.addOrdered(x, w, errX, errW)
 }
 
-// Values returns the values, that with the greatest weight first.
+// Values returns the values by descending weight.
 func (t TopBy[V, W]) Values() []Ranked[V, W] {
 	vs := make([]Ranked[V, W], len(t.t.entries))
 	for i, e := range t.t.entries {

@@ -10,9 +10,8 @@ import (
 	"github.com/tridentd/tridentd/internal/value"
 )
 
-// Totals computes sum, avg, variance or stddev over numbers that can also be taken back. It is exact for floats too, so
-// its result depends only on the numbers that it holds: it does not drift, and it recovers when a NaN or an infinity is
-// taken back.
+// Totals computes sum, avg, variance or stddev with support for retractions. It is exact even for floats, so its result
+// depends only on the numbers that it holds: it does not drift, and it recovers when a NaN or an infinity is retracted.
 type Totals struct {
 	tag     tag
 	squared bool // the function needs the sum of the squares
@@ -35,7 +34,7 @@ func NewTotals(fn, typ string) Totals {
 	return Totals{tag: t, squared: true}
 }
 
-// Add adds a number or, with retract, takes back one that was added. It ignores null. It is for this module's own use.
+// Add adds a number or, with retract, removes one that was added. It ignores null. It is for this module's own use.
 func (t *Totals) Add(x value.Value, retract bool) error {
 	sign := int64(1)
 	if retract {

@@ -444,15 +444,14 @@ func (o *momentsOf[N]) describe(fn string) (string, string, error) {
 	return fn, typ, err
 }
 
-// Variance is the variance of a sample: the sum of the squared distances from the mean, divided by the number of values
-// less one. That of integers and decimals is exact, and rounded once.
+// Variance is the sample variance: the sum of squared deviations from the mean, divided by the count minus one. For
+// integers and decimals it is computed exactly and rounded once.
 type Variance[N Number] struct{ o momentsOf[N] }
 
-// Add takes x into account.
+// Add adds x.
 func (v *Variance[N]) Add(x N) { v.o.add(x) }
 
-// Value returns the variance; ok = false if there were less than two numbers. That of decimals has more digits, which
-// String shows.
+// Value returns the variance. ok is false if there were fewer than two numbers. For decimals, String shows more digits.
 func (v Variance[N]) Value() (variance float64, ok bool) { return v.o.number(false) }
 
 // String returns the variance, "null" if there were less than two numbers.
@@ -465,10 +464,10 @@ func (v *Variance[N]) failure() error                        { return v.o.m.fail
 func (v *Variance[N]) detach()                               {}
 func (v *Variance[N]) load(cells []byte) ([]byte, error)     { return v.o.load(cells, false) }
 
-// StdDev is the standard deviation of a sample: the root of what Variance gives.
+// StdDev is the sample standard deviation: the square root of Variance.
 type StdDev[N Number] struct{ o momentsOf[N] }
 
-// Add takes x into account.
+// Add adds x.
 func (s *StdDev[N]) Add(x N) { s.o.add(x) }
 
 // Value returns the standard deviation; ok = false if there were less than two numbers.

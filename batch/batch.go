@@ -1,9 +1,8 @@
-// Package batch holds the values that every other package speaks of: transaction ids, attempts, offset
-// ranges, records and the error type that carries them.
+// Package batch defines the types that all other packages share: transaction IDs, attempts, offset ranges, records and
+// errors.
 //
-// A batch is a value. Given the same Batch and the same records, a pipeline computes the same writes, byte
-// for byte, on any machine and any number of cores; nothing outside these values may reach a result. The
-// package imports nothing of the project.
+// Given the same Batch and the same records, a pipeline computes the same writes, byte for byte, on any machine and any
+// number of cores. Nothing else may affect a result. The package imports no other package of the project.
 package batch
 
 import (
@@ -21,14 +20,14 @@ type Txid uint64
 
 func (t Txid) String() string { return strconv.FormatUint(uint64(t), 10) }
 
-// Epoch numbers the masters of a pipeline. Each start takes a higher one than any that was seen before.
+// Epoch numbers the leaders of a pipeline. Each start takes a higher epoch than any seen before.
 type Epoch uint64
 
-// Attempt is the coordinator's decision to begin a batch (again). Attempts of one txid are ordered by epoch,
-// then by N, and only ever rise, restarts included.
+// Attempt identifies one try of a batch, started by the coordinator. Attempts of a txid are ordered by epoch, then by
+// N, and always increase, even across restarts.
 type Attempt struct {
 	Epoch Epoch
-	N     uint32 // 1 for the first beginning within the epoch
+	N     uint32 // 1 for the first attempt in the epoch
 }
 
 // Compare orders attempts by (epoch, n).
@@ -43,7 +42,7 @@ func (a Attempt) String() string { return fmt.Sprintf("%d.%d", a.Epoch, a.N) }
 
 // Partition names one partition of one source.
 type Partition struct {
-	Source string // the emitter's id: several emitters may read one topic and are kept apart by it
+	Source string // the emitter's ID, which distinguishes emitters that read the same topic
 	Topic  string // Kafka topic, or the file's path as it was given
 	Number int32  // Kafka partition; 0 for a file
 }
@@ -64,17 +63,17 @@ func (p Partition) String() string { return fmt.Sprintf("%s/%s-%d", p.Source, p.
 // NoEpoch is the LeaderEpoch of a source without leader epochs, or of a range without records.
 const NoEpoch int32 = -1
 
-// Position is where a partition stands: everything below Next is done.
+// Position is the progress of a partition: all offsets below Next are processed.
 type Position struct {
 	Partition
 	Next int64 // the offset to be read next
 
-	// Identity tells apart what carries the same name: Kafka's topic id, or a file's fingerprint over what
-	// lies below Next. Empty where a source has none.
+	// Identity distinguishes topics or files with the same name. It is the Kafka topic ID, or a fingerprint of the
+	// file's content below Next. It is empty if the source has none.
 	Identity string
 
-	// LeaderEpoch is the Kafka leader epoch of the last record below Next, NoEpoch if unknown. A log that was
-	// cut back below Next is noticed by it.
+	// LeaderEpoch is the Kafka leader epoch of the last record below Next, or NoEpoch if unknown. It is used to detect
+	// log truncation below Next.
 	LeaderEpoch int32
 }
 
@@ -89,7 +88,7 @@ type Range struct {
 	LeaderEpoch int32  // as Position.LeaderEpoch, of the position at End
 }
 
-// Position is where the partition stands once the range is done.
+// Position returns the partition's position after the range.
 func (r Range) Position() Position {
 	return Position{Partition: r.Partition, Next: r.End, Identity: r.Identity, LeaderEpoch: r.LeaderEpoch}
 }
@@ -100,7 +99,8 @@ func (r Range) String() string { return fmt.Sprintf("%s [%d,%d)", r.Partition, r
 type Batch struct {
 	Txid    Txid
 	Attempt Attempt
-	// Time is the batch's clock, in UTC, truncated to milliseconds. It never falls from one txid to the next.
+	// Time is the batch timestamp (processing time), in UTC, truncated to milliseconds. It never decreases from one
+	// txid to the next.
 	Time time.Time
 	Seed uint64
 	// Ranges hold one entry per partition that moves, ordered by Partition.Compare, each starting where the
@@ -122,8 +122,8 @@ type Advance struct {
 	Time   int64
 }
 
-// Rand is a source of random numbers for one step at one record. It depends on the batch's seed, the step's
-// name and the record's place only, so that a replay draws the same numbers.
+// Rand returns a random number generator for one step and record. It depends only on the batch's seed, the step's name
+// and the record's location, so a replay gets the same numbers.
 func (b *Batch) Rand(step string, p Partition, offset int64) *Rand {
 	h := b.Seed ^ 0x9e3779b97f4a7c15
 	for _, s := range [...]string{step, p.Source, p.Topic} {
@@ -202,7 +202,7 @@ type Chunk struct {
 	Fields []string
 }
 
-// Input tells what was read of a range: it is recorded, and every later reading of the range is compared to it.
+// Input summarizes what was read from a range. It is recorded, and every later read of the range is compared with it.
 type Input struct {
 	Records int64
 	Bytes   int64 // keys, values and header values

@@ -163,10 +163,10 @@ func (d Decimal) Sign() int {
 	return 0
 }
 
-// IsZero tells whether d is 0.
+// IsZero reports whether d is 0.
 func (d Decimal) IsZero() bool { return d.coef == 0 && d.wide == nil }
 
-// IsInt tells whether d has no digits after the decimal point.
+// IsInt reports whether d has no digits after the decimal point.
 func (d Decimal) IsInt() bool { return d.exp >= 0 }
 
 // IntDigits returns the number of digits before the decimal point, 0 if there are none but zeros.
@@ -399,7 +399,7 @@ func (d Decimal) Cmp(e Decimal) int {
 	return x.Cmp(y)
 }
 
-// Equal tells whether d and e are the same number.
+// Equal reports whether d and e are the same number.
 func (d Decimal) Equal(e Decimal) bool { return d.exp == e.exp && d.Cmp(e) == 0 }
 
 // Int64 returns d as an int64; ok = false if it has a fraction or is out of range.

@@ -14,7 +14,7 @@ const maxText = 4 * MaxDigits
 // is allowed: no spaces, no separators, no names of infinities.
 func Parse(s string) (Decimal, error) { return parse(s) }
 
-// ParseBytes is Parse of a byte slice, which it doesn't keep.
+// ParseBytes is like Parse, for a byte slice, which it does not retain.
 func ParseBytes(b []byte) (Decimal, error) { return parse(b) }
 
 func parse[S string | []byte](s S) (Decimal, error) {
@@ -193,7 +193,7 @@ func (d *Decimal) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// MarshalJSON returns the plain notation as a string, since readers of JSON take numbers for floats.
+// MarshalJSON returns the plain notation as a string, because JSON readers often parse numbers as floats.
 func (d Decimal) MarshalJSON() ([]byte, error) {
 	b := append(make([]byte, 0, 32), '"')
 	return append(d.append(b), '"'), nil

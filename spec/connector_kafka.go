@@ -201,8 +201,8 @@ func atKafkaSetting(err error, roots ...connector.Value) error {
 	return err
 }
 
-// KafkaSource is a source that reads Kafka, with the settings that it is opened with. Config.Group is the consumer
-// group in which committed offsets are shown; empty for none.
+// KafkaSource is a Kafka source and its settings. Config.Group is the consumer group that committed offsets are
+// published to, or empty for none.
 type KafkaSource struct {
 	ID     string
 	Config kafka.Config

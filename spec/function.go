@@ -7,18 +7,19 @@ import (
 	"github.com/tridentd/tridentd/internal/expr"
 )
 
-// Purity declares what the result of a Go function depends on. The engine trusts it; the determinism check finds a
-// function that breaks it. Its method String returns its name.
+// Purity declares what the result of a Go function depends on. The engine trusts the declaration; the determinism check
+// detects a function that violates it. Its String method returns its name.
 type Purity = expr.Purity
 
 // The purities.
 const (
-	// Pure: the arguments alone decide. It may be called again for the same row, and in any order.
+	// Pure means that the result depends only on the arguments. The function may be called repeatedly for the same row,
+	// and in any order.
 	Pure = expr.Pure
-	// OfBatch: the arguments and what a *Call tells, which is recorded, decide.
+	// OfBatch means that the result depends only on the arguments and on the recorded values that a *Call provides.
 	OfBatch = expr.OfBatch
-	// Outside: something else plays a part, as a server that is asked or a file that others change. A replay may come out otherwise;
-	// validate says so.
+	// Outside means that the result depends on external data, such as a server or a file that other processes change. A
+	// replay may produce a different result, and validate reports this.
 	Outside = expr.Outside
 )
 
@@ -28,20 +29,21 @@ const (
 //	Rand() *batch.Rand  random numbers for this call and record; each call of Rand restarts the sequence
 type Call = expr.Call
 
-// Func is a function of Go that the expressions of a pipeline's file call by its name.
+// Func is a Go function that expressions in a pipeline file can call by name.
 type Func struct {
 	custom *expr.Custom
 	err    error
 }
 
-// Function registers a function of Go: Function("country", func(ip string) (string, error) { … }, Pure) lets expressions say
-// country(ip).
+// Function registers a Go function: Function("country", func(ip string) (string, error) { … }, Pure) lets expressions
+// call country(ip).
 //
-// Its parameters and its result are string, int64, int, float64, bool, decimal.Decimal, time.Time, []byte, or slices of these but
-// []byte. A pointer to one of them takes, or gives, null; without it null makes the record a bad one, as it does with the built-in
-// functions. Expressions are held against these types when the file is checked. A second result may be an error: the record is
-// bad then, or, if it is marked by engine.Transient, the batch is begun again. A panic makes a bad record, too. The function is
-// called by many goroutines at once.
+// Its parameters and result are string, int64, int, float64, bool, decimal.Decimal, time.Time, []byte, or slices of
+// these except []byte. A pointer to one of them accepts or returns null. Passing null to any other parameter causes a
+// bad record, as with built-in functions. Expressions are checked against these types when the file is loaded.
+//
+// An optional second result is an error. It causes a bad record or, if marked with engine.Transient, a retry of the
+// batch. A panic also causes a bad record. The function must be safe for concurrent use.
 func Function(name string, f any, purity Purity) Func {
 	c, err := expr.NewCustom(name, f, purity)
 	return Func{c, err}

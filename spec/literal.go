@@ -10,12 +10,13 @@ import (
 	"github.com/tridentd/tridentd/internal/value"
 )
 
-// Literal is a value that a file holds as data: a record of a test, a row that is expected. Environment variables are not put in.
+// Literal is a data value in a file, such as a test's record or expected row. Environment variables are not expanded in
+// it.
 type Literal struct {
 	Kind LiteralKind
-	Text string // of a scalar, as it is written; of a text without its quotes
+	Text string // a scalar as written; a string without its quotes
 	List []*Literal
-	// Keys are a mapping's, in the order of the file.
+	// Keys are the keys of a mapping, in file order.
 	Keys   []string
 	Fields map[string]*Literal
 
@@ -23,10 +24,10 @@ type Literal struct {
 	keyAt pos // of the key that it stands at; of the value where there is none
 }
 
-// LiteralKind is what a Literal is.
+// LiteralKind is the type of a Literal.
 type LiteralKind uint8
 
-// The kinds of literals. A time is a text.
+// The kinds of literals. Times are strings.
 const (
 	LiteralNull LiteralKind = iota
 	LiteralText
@@ -40,7 +41,7 @@ func (k LiteralKind) String() string {
 	return [...]string{"null", "a text", "a number", "true or false", "a list", "a mapping"}[k]
 }
 
-// Get returns a mapping's field; nil if it hasn't got it.
+// Get returns a field of a mapping, or nil if it is missing.
 func (l *Literal) Get(name string) *Literal {
 	if l == nil {
 		return nil

@@ -85,7 +85,7 @@ func (n *node) texts() []string {
 	return all
 }
 
-// place returns where a byte offset of text is in the file, as well as that can be told.
+// place returns the approximate position in the file of a byte offset of text.
 func (n *node) place(offset int) pos {
 	if !n.exact {
 		return n.at
@@ -113,7 +113,7 @@ type treeParser struct {
 	swallowed bool
 }
 
-// parseTree parses a file. It returns nil, and has reported why, if there is nothing to go on with.
+// parseTree parses a file. If parsing cannot continue, it reports why and returns nil.
 func (p *treeParser) parseTree(g *field) *node {
 	f := p.parseYAML()
 	if f == nil {
@@ -387,8 +387,7 @@ func exampleOf(f *field) string {
 	return "for example " + f.example
 }
 
-// hidden tells whether a flow mapping's value is one that nobody wrote: what YAML makes of a piece of an
-// expression that was cut at a comma.
+// hidden reports whether a flow mapping's value is an artifact of YAML splitting an expression at a comma.
 func hidden(y ast.Node) bool {
 	t, ok := y.(*ast.NullNode)
 	return ok && t.GetToken().Value == "null" && t.GetToken().Type == token.ImplicitNullType

@@ -14,13 +14,13 @@ import (
 	"github.com/tridentd/tridentd/internal/secret"
 )
 
-// Problem is one mistake in a pipeline's file.
+// Problem is one error in a pipeline file.
 type Problem struct {
 	File         string
-	Line, Column int // from 1; columns count characters; both 0 where the whole file is meant
+	Line, Column int // from 1; columns count characters; both are 0 for the whole file
 	Msg          string
-	Hint         string // what may have been meant, or what to write instead; may be empty
-	Source       string // the line without its end, with stars in place of secrets
+	Hint         string // a suggested fix; may be empty
+	Source       string // the source line without its line ending, with secrets masked
 }
 
 func (p Problem) Error() string {
@@ -72,8 +72,8 @@ func indentTo(line string, column int) string {
 	return b.String()
 }
 
-// Problems are all mistakes of one file, in the order of their places. A nil or empty value is no error; use
-// asError to turn it into one.
+// Problems lists all errors in one file, ordered by position. A nil or empty value means no error; use asError to
+// convert it to an error.
 type Problems []Problem
 
 func (ps Problems) Error() string {

@@ -14,7 +14,7 @@ import (
 //go:embed reference.md
 var referenceText string
 
-// Reference returns the reference page of pipeline files, with the connectors that are registered.
+// Reference returns the reference page for pipeline files, including all registered connectors.
 func Reference() []byte {
 	g := grammar()
 	shown := map[*field]bool{}

@@ -2,8 +2,8 @@ package spec
 
 import "encoding/json"
 
-// Schema returns the JSON Schema of pipeline files, for editors. It knows the grammar's shape; names, types and
-// expressions are checked by Parse.
+// Schema returns the JSON Schema of pipeline files, for editors. It covers only structure; Parse checks names, types
+// and expressions.
 func Schema() []byte {
 	s := schemaOf(grammar())
 	s["$schema"] = "https://json-schema.org/draft/2020-12/schema"

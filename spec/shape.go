@@ -5,9 +5,9 @@ import "github.com/tridentd/tridentd/internal/dataflow"
 // Shape describes the encoding of the records of a source, or of the rows of a static table.
 type Shape struct {
 	Decode  string   // json, csv, string or bytes
-	Columns []string // of csv: those of the file's header line if it could be read, else those in use
-	Exact   bool     // Columns are those of a header line
-	Nulls   []string // texts of csv that stand for null
+	Columns []string // csv: the header's columns if it was readable, otherwise the columns in use
+	Exact   bool     // Columns came from a header line
+	Nulls   []string // csv: strings that are read as null
 }
 
 // SourceShape returns the encoding of a source's records, and whether the source exists.

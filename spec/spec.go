@@ -12,14 +12,14 @@ import (
 	"github.com/tridentd/tridentd/internal/vecop"
 )
 
-// Options are what a file is read with.
+// Options configure how a pipeline file is read.
 type Options struct {
 	// Env looks up environment variables; nil means os.LookupEnv.
 	Env func(name string) (string, bool)
-	// Dir is what relative paths in the file are relative to; empty: the directory of the file that Load reads, the
-	// working directory for Parse.
+	// Dir is the base directory for relative paths in the file. It defaults to the file's directory for Load, and to
+	// the working directory for Parse.
 	Dir string
-	// Functions are those of Go that expressions may call, besides the built-in ones.
+	// Functions are Go functions that expressions may call in addition to the built-in ones.
 	Functions []Func
 }
 
@@ -30,7 +30,7 @@ func (o *Options) env() func(string) (string, bool) {
 	return o.Env
 }
 
-// Load reads and checks the pipeline in a file. The error is of type Problems where the file's content is wrong.
+// Load reads and checks a pipeline file. If its content is invalid, the error has type Problems.
 func Load(path string, opts Options) (*Pipeline, error) {
 	src, err := readFile(path)
 	if err != nil {
@@ -42,7 +42,7 @@ func Load(path string, opts Options) (*Pipeline, error) {
 	return Parse(path, src, opts)
 }
 
-// Parse checks the pipeline in src. name stands for the file in messages.
+// Parse checks the pipeline in src. Messages use name as the file name.
 func Parse(name string, src []byte, opts Options) (*Pipeline, error) {
 	spelling := new(columnSpelling)
 	p, err := parse(name, src, opts, spelling, nil)
@@ -119,7 +119,7 @@ type Pipeline struct {
 	connectors []sourceInput       // as m.sources
 	tables     []sourceInput       // as m.statics
 	keeper     *connect.Keeper     // nil: nothing keeps the record outside
-	journal    engine.JournalPlace // nil: the store lies in the data directory alone
+	journal    engine.JournalPlace // nil: the store is only in the data directory
 	notes      []string
 	reparse    func(uncorrected []string) (*Pipeline, error) // see parse
 }
@@ -130,7 +130,7 @@ func (p *Pipeline) Name() string { return p.name }
 // Dir is the directory that relative paths in the file are relative to.
 func (p *Pipeline) Dir() string { return p.dir }
 
-// Notes tell what is worth knowing and no mistake.
+// Notes returns remarks about the pipeline that are not errors.
 func (p *Pipeline) Notes() []string { return slices.Clone(p.notes) }
 
 // Plan compiles the pipeline into a new plan, which is for this module's own use. engine.Pipeline.Plan lists the

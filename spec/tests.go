@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// Test is one test of a pipeline: batches of records, and what is expected to come of them.
+// Test is one test of a pipeline: batches of records and their expected results.
 type Test struct {
 	Name    string
 	Place   string // file and line
@@ -23,39 +23,41 @@ type Test struct {
 
 // TestBatch is one batch of a Test; its txid is its number, from 1.
 type TestBatch struct {
-	Clock     time.Time // zero: a second after the batch before
-	Watermark time.Time // zero: where the records have brought it
+	Clock     time.Time // zero: one second after the previous batch
+	Watermark time.Time // zero: derived from the records
 	Idle      []string  // sources, or partitions as "source/number"
-	// Records are the batch's, by "source", for its partition 0, or "source/number".
+	// Records holds the batch's input, keyed by "source" (partition 0) or "source/number".
 	Records map[string][]*Literal
 	// RecordKeys are the keys of Records in the order of the file.
 	RecordKeys []string
 	Expect     Expectation
 }
 
-// Expectation is what a batch must leave. Nothing is asked of a state that isn't named. A batch that turns rows away must say so.
+// Expectation is the expected result of a batch. Unlisted states are not checked. Rejected rows must be listed.
 type Expectation struct {
-	States   map[string]*Literal // a list of rows each, of which the named fields count; in the order of Names
+	States   map[string]*Literal // a list of rows each, in the order of Names; only listed fields are compared
 	Names    []string
 	Rejected *Literal // a list of rows; nil: none
-	// Sinks are the rows that the batch has for sinks, a list each, in order; Outputs are their names as the file has them.
+	// Sinks holds the batch's expected rows for each sink, in order. Outputs holds the sinks' names as written in the
+	// file.
 	Sinks   map[string]*Literal
 	Outputs []string
-	// Error is a part of the error that the batch must stop the pipeline with; nil: it commits.
+	// Error is a substring of the error that must stop the pipeline, or nil if the batch must commit.
 	Error *Literal
-	// Calls are the queries that are asked once the batch has committed.
+	// Calls are the queries to run after the batch has committed.
 	Calls []TestCall
 }
 
-// TestCall is a call of a query, and what must come of it.
+// TestCall is a query call and its expected result.
 type TestCall struct {
 	Query  *Literal
-	Args   *Literal // fields with values; nil: none are given
+	Args   *Literal // a mapping; nil: no arguments
 	Answer *Literal // a list of rows; nil: it must fail
-	Error  *Literal // a part of the error; nil: it must not fail
+	Error  *Literal // a substring of the error; nil: it must not fail
 }
 
-// ProblemAt reports what shows to be wrong with a literal of the test only when it is used; nil stands for the test as a whole.
+// ProblemAt reports an error in a literal that is detected only when the test runs. A nil literal refers to the whole
+// test.
 func (t *Test) ProblemAt(l *Literal, hint, format string, args ...any) Problem {
 	at := t.at
 	if l != nil {
@@ -64,7 +66,7 @@ func (t *Test) ProblemAt(l *Literal, hint, format string, args ...any) Problem {
 	return t.r.problem(at, hint, fmt.Sprintf(format, args...))
 }
 
-// PlaceOf tells file and line of a literal.
+// PlaceOf returns the file and line of a literal.
 func (t *Test) PlaceOf(l *Literal) string { return fmt.Sprintf("%s:%d", t.r.file, l.keyAt.line) }
 
 func testsField() *field {
@@ -119,13 +121,13 @@ func testGrammar() *field {
 // testSuffix ends the name of a file of tests, without its extension.
 const testSuffix = "_test"
 
-// IsTestFile tells whether a path is that of a file of tests.
+// IsTestFile reports whether a path names a test file.
 func IsTestFile(path string) bool {
 	return strings.HasSuffix(strings.TrimSuffix(path, filepath.Ext(path)), testSuffix)
 }
 
-// LoadTests reads a pipeline's file, or a file of tests of one, and returns the pipeline with its tests: those in its file, and those in
-// the file of tests beside it, or only the latter if that is what path names.
+// LoadTests reads a pipeline file or its test file, and returns the pipeline and its tests. For a pipeline file, these
+// are the tests in that file and in the test file next to it. For a test file, they are only that file's tests.
 func LoadTests(path string, opts Options) (*Pipeline, []*Test, error) {
 	if IsTestFile(path) {
 		ext := filepath.Ext(path)
@@ -265,7 +267,7 @@ func (r *reporter) testBatch(n *node, last bool) TestBatch {
 	return b
 }
 
-// testCall reads a call of a query; ok is false where it can't be told what is meant.
+// testCall parses a query call; ok is false if it is invalid.
 func (r *reporter) testCall(n *node) (call TestCall, ok bool) {
 	literal := func(name string) *Literal {
 		if c := n.get(name); c != nil {

@@ -9,8 +9,9 @@ import (
 	_ "time/tzdata" // for machines without a list of zones
 )
 
-// Layout is where windows of time lie. All but the zone are nanoseconds: Size above 0, Slide from 0 (which stands for Size) to
-// Size, Offset from 0 to less than the slide. A layout isn't used by two goroutines at once.
+// Layout defines the boundaries of time windows. Size, Slide and Offset are in nanoseconds. Size is above 0, Slide is
+// from 0 (meaning Size) to Size, and Offset is at least 0 and less than the slide. A Layout is not safe for concurrent
+// use.
 type Layout struct {
 	Size, Slide, Offset int64
 	Zone                *time.Location // nil: UTC
@@ -36,7 +37,7 @@ func (l *Layout) Start(nanos int64) int64 {
 	return l.reached(l.wallStart(nanos))
 }
 
-// End returns where the window with the given start ends; the greatest int64 where that is later than one can tell.
+// End returns the end of the window with the given start, or the maximum int64 on overflow.
 func (l *Layout) End(start int64) int64 {
 	if l.Zone == nil {
 		return add(start, l.Size)
@@ -138,9 +139,9 @@ func add(a, b int64) int64 {
 	return a + b
 }
 
-// Start returns the start of the window that holds the time nanos: the greatest offset + k*size, k any integer, that
-// isn't above it. All are nanoseconds, size > 0 and 0 <= offset < size. Where that start is earlier than an int64
-// can tell (in the year 1677), it is the least int64.
+// Start returns the start of the window that contains the time nanos: the largest offset + k*size, for any integer k,
+// that is not above it. All values are in nanoseconds, with size > 0 and 0 <= offset < size. If the start underflows
+// int64 (in the year 1677), Start returns the minimum int64.
 func Start(nanos, size, offset int64) int64 {
 	// % rounds towards zero: both corrections bring the time within its window to 0 or more, less than size.
 	into := nanos % size
@@ -158,7 +159,8 @@ func Start(nanos, size, offset int64) int64 {
 
 var zones sync.Map // of *time.Location, by name
 
-// LoadZone returns a time zone by its name in the IANA's list. The machine's own zone is none: results would differ from one to the next.
+// LoadZone returns a time zone by its IANA name. It rejects the local zone, because results would differ between
+// machines.
 func LoadZone(name string) (*time.Location, error) {
 	if z, ok := zones.Load(name); ok {
 		return z.(*time.Location), nil

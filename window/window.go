@@ -1,6 +1,6 @@
-// Package window says which windows a value belongs to: which windows of time hold its time, before 1970 as after it and across
-// the changes of a zone's clock, or how the values of a key are counted off. Windows of time are half-open, from their start to
-// less than their end, and in UTC unless a zone is set.
+// Package window assigns values to windows, either by time (including times before 1970 and across clock changes) or by
+// counting the values of a key. Time windows include their start and exclude their end. They use UTC unless a zone is
+// set.
 package window
 
 import (
@@ -9,17 +9,17 @@ import (
 	"time"
 )
 
-// Kind tells shapes of windows apart.
+// Kind is the type of a window.
 type Kind uint8
 
-// The shapes of windows.
+// The window types.
 const (
-	OfTime    Kind = iota // tumbling and sliding windows: their borders are fixed
-	OfSession             // sessions: their borders are where a key's values leave a gap
-	OfCount               // windows of so many values of a key
+	OfTime    Kind = iota // tumbling and sliding windows, with fixed boundaries
+	OfSession             // session windows, separated by gaps in a key's values
+	OfCount               // count windows of N values per key
 )
 
-// Windows is a shape of windows. Make one with Tumbling, Sliding, Session, Count or SlidingCount.
+// Windows is a window definition. Create one with Tumbling, Sliding, Session, Count or SlidingCount.
 type Windows struct {
 	kind                Kind
 	size, slide, offset time.Duration // of sessions size is the gap
@@ -32,8 +32,8 @@ type Windows struct {
 // 1970-01-01T00:00:00Z, so that windows of 24 hours begin at midnight UTC.
 func Tumbling(size time.Duration) Windows { return Windows{size: size} }
 
-// Sliding returns windows of one size of which one begins every slide, aligned as those of Tumbling: a time lies in several of
-// them. The slide need not divide the size.
+// Sliding returns overlapping windows of one size that start every slide, aligned as for Tumbling. The slide need not
+// divide the size.
 func Sliding(size, slide time.Duration) Windows {
 	w := Windows{size: size, slide: slide}
 	if slide <= 0 {
@@ -42,15 +42,15 @@ func Sliding(size, slide time.Duration) Windows {
 	return w
 }
 
-// Session returns windows that a key's values make: values less than gap apart belong together. A session begins at its first
-// value's time and ends gap after that of its last.
+// Session returns session windows: a key's values that are less than gap apart share a window. A session starts at its
+// first value's time and ends gap after its last value's time.
 func Session(gap time.Duration) Windows { return Windows{kind: OfSession, size: gap} }
 
 // Count returns windows of n values each: the first n of a key, the next n, and so on, in the order in which the ledger has
 // them.
 func Count(n int64) Windows { return Windows{kind: OfCount, n: n, step: n} }
 
-// SlidingCount returns windows of n values of which one begins every slide values of a key.
+// SlidingCount returns windows of n values, starting a new one every slide values of a key.
 func SlidingCount(n, slide int64) Windows { return Windows{kind: OfCount, n: n, step: slide} }
 
 // Offset returns w moved by offset, which is at least 0 and less than the size, or the slide if there is one.
@@ -59,17 +59,17 @@ func (w Windows) Offset(offset time.Duration) Windows {
 	return w
 }
 
-// Zone returns w with its borders where clocks in a time zone show them, as "Europe/Berlin": windows of whole days begin at
-// midnight there and last 23 or 25 hours when the clocks change. The size is a number of whole days, or divides a day; so is
-// the slide. Where an hour comes twice, a border within it lies in the first one; where an hour is left out, so are the
-// windows that would lie in it. The rules of the zone are those that this machine knows.
+// Zone returns w with its boundaries in the local time of a zone such as "Europe/Berlin". Day windows start at local
+// midnight and last 23 or 25 hours when the clocks change. The size and the slide must each be whole days or divide a
+// day. If an hour repeats, a boundary within it falls in the first occurrence. If an hour is skipped, so are the
+// windows within it. Zone rules come from this machine.
 func (w Windows) Zone(name string) Windows {
 	w.zone = name
 	return w
 }
 
-// ByBatchTime returns w for the time of batches in place of that of events: nothing is ever late, and a window closes when the
-// batches' clock has passed its end.
+// ByBatchTime returns w using the batch timestamp (processing time) instead of event time. No value is late, and a
+// window closes when the batch timestamp passes its end.
 func (w Windows) ByBatchTime() Windows {
 	w.byBatch = true
 	return w
@@ -77,10 +77,11 @@ func (w Windows) ByBatchTime() Windows {
 
 const day = 24 * time.Hour
 
-// MaxOverlap is in how many sliding windows a time may lie: a value costs work and memory in each of them.
+// MaxOverlap is the maximum number of sliding windows that may contain one time. A value costs work and memory in each
+// of them.
 const MaxOverlap = 10_000
 
-// Validate says what is wrong with w, if anything.
+// Validate returns an error if w is invalid.
 func (w Windows) Validate() error {
 	switch w.kind {
 	case OfCount:
@@ -131,25 +132,25 @@ func (w Windows) Validate() error {
 	return nil
 }
 
-// Kind is the shape of w.
+// Kind returns the window type.
 func (w Windows) Kind() Kind { return w.kind }
 
-// Size is the length of each window in nanoseconds; of sessions, the gap between them.
+// Size returns the window length, or the session gap, in nanoseconds.
 func (w Windows) Size() int64 { return int64(w.size) }
 
-// Slide is how often a sliding window begins, in nanoseconds; 0: once the one before has ended.
+// Slide returns the interval between window starts in nanoseconds, or 0 for tumbling windows.
 func (w Windows) Slide() int64 { return int64(w.slide) }
 
-// OffsetNanos is what Offset was given, in nanoseconds.
+// OffsetNanos returns the value passed to Offset, in nanoseconds.
 func (w Windows) OffsetNanos() int64 { return int64(w.offset) }
 
-// ZoneName is what Zone was given; empty for UTC.
+// ZoneName returns the name passed to Zone, or "" for UTC.
 func (w Windows) ZoneName() string { return w.zone }
 
-// BatchTime tells whether the windows go by the time of batches.
+// BatchTime reports whether the windows use the batch timestamp.
 func (w Windows) BatchTime() bool { return w.byBatch }
 
-// Values are how many values a window of values has, and every how many one begins.
+// Values returns the size and slide of a count window.
 func (w Windows) Values() (n, every int64) { return w.n, w.step }
 
 // Start returns the start of the last window that holds a time; both in nanoseconds since 1970. It is for windows of time.

@@ -22,8 +22,8 @@ type AvroWriter struct {
 	cols []*vec.Column
 }
 
-// NewAvroWriter returns a writer of rows with fields, which lie in cols. Without cols it only finds what keeps such rows from being written:
-// an error joins all of that. A field of the schema that rows don't have is its default, or null where it may be.
+// NewAvroWriter returns a writer for rows whose fields are stored in cols. Without cols it only checks that such rows
+// can be written, and joins all errors. A schema field that the rows lack gets its default, or null if it is nullable.
 func NewAvroWriter(s *AvroSchema, fields []Field, cols []*vec.Column) (*AvroWriter, error) {
 	o, err := origins(fields)
 	if err != nil {

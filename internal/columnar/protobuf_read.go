@@ -64,7 +64,8 @@ func (r *ProtoReader) Read(b []byte, i int) error {
 	return r.fillMembers(r.want, m, i)
 }
 
-// ProtoError returns an error of protobuf-go with the same text in every build. The library varies a space on purpose.
+// ProtoError returns an error of protobuf-go with the same text in every build. The library deliberately varies a
+// space.
 func ProtoError(err error) error {
 	if err == nil {
 		return nil

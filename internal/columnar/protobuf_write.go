@@ -22,8 +22,8 @@ type ProtoWriter struct {
 	cols []*vec.Column
 }
 
-// NewProtoWriter returns a writer of rows with fields, which lie in cols. Without cols it only finds what keeps such rows from being written:
-// an error joins all of that. A field of the message that rows don't have isn't written.
+// NewProtoWriter returns a writer for rows whose fields are stored in cols. Without cols it only checks that such rows
+// can be written, and joins all errors. A message field that the rows lack is not written.
 func NewProtoWriter(msg *ProtoMessage, fields []Field, cols []*vec.Column) (*ProtoWriter, error) {
 	o, err := origins(fields)
 	if err != nil {

@@ -20,7 +20,8 @@ type origin struct {
 	members []*origin
 }
 
-// origins sorts the fields of rows by the records that they are to lie in. A field that is a value and has fields of its own is a mistake.
+// origins groups the fields of rows by the nested record that contains them. It is an error for a field to be a value
+// and also have fields.
 func origins(fields []Field) (*origin, error) {
 	root := &origin{at: -1}
 	for i, f := range fields {

@@ -48,8 +48,8 @@ type overload struct {
 	constant int
 }
 
-// loop computes an overload for the rows in sel. Unless the function is given nulls, no argument is null there. out
-// has been reset to the result's type; a row that fails is told by call.fail.
+// loop computes an overload for the rows in sel. No argument is null in those rows, unless the function accepts nulls.
+// out has been reset to the result's type. A failed row is reported with call.fail.
 type loop func(c *callKernel, m *machine, args []*vec.Column, sel []int32, out *vec.Column)
 
 // functions are the functions by name. It is filled by init functions and not changed later.

@@ -11,8 +11,8 @@ import (
 	"github.com/tridentd/tridentd/internal/vec"
 )
 
-// compiler checks an expression and builds its kernels in one go. After a mistake it goes on, to find the others,
-// with operands without kernel; these raise no further mistakes.
+// compiler checks an expression and builds its kernels in one pass. After an error it continues, to find further
+// errors. Invalid operands have no kernel and cause no additional errors.
 type compiler struct {
 	e    *Expr
 	s    *Scope

@@ -90,9 +90,9 @@ func (e *Expr) Check(s *Scope) (Type, Errors) {
 // Type is the type of the values.
 func (p *Program) Type() Type { return p.typ }
 
-// Eval computes the expression for the rows in sel, nil for all rows, and makes out a column of in.N rows of which
-// those in sel are valid, each at its row's own place. A row that failed is null and is told in ctx.Errs. Strings
-// in out refer to in or to p, and are good until either changes. out must not be a column of in.
+// Eval computes the expression for the rows in sel, or all rows if sel is nil. out becomes a column of in.N rows, in
+// which the selected rows are valid at their original indexes. A failed row is null and is reported in ctx.Errs.
+// Strings in out refer to in or p, and are valid until either changes. out must not be a column of in.
 func (p *Program) Eval(ctx *Context, in *vec.Rows, sel []int32, out *vec.Column) {
 	if slices.Contains(in.Cols, out) {
 		panic("expr: the result would overwrite a column of the input")
@@ -108,8 +108,8 @@ func (p *Program) Eval(ctx *Context, in *vec.Rows, sel []int32, out *vec.Column)
 	}
 }
 
-// Filter appends to dst the rows in sel, nil for all rows, for which the condition is true. dst may be sel[:0]. A
-// row that failed isn't among them and is told in ctx.Errs. p must be of type Bool.
+// Filter appends to dst the rows in sel (all rows if nil) for which the condition is true. dst may be sel[:0]. A failed
+// row is omitted and reported in ctx.Errs. p must be of type Bool.
 func (p *Program) Filter(ctx *Context, in *vec.Rows, sel, dst []int32) []int32 {
 	if p.typ.Kind != vec.Bool {
 		panic("expr: Filter with a program of type " + p.typ.String())
@@ -182,8 +182,8 @@ func (m *machine) failWith(row int32, err error, msg func() string) {
 	m.ctx.Errs = append(m.ctx.Errs, RowError{Row: row, Msg: msg(), Err: err})
 }
 
-// kernel computes a value for the rows in sel. The result has the rows in sel valid, at their own places; it is
-// out, which the kernel resets, unless the values lie in a column already. No row of it may be changed by others.
+// kernel computes a value for the rows in sel, which are valid at their original indexes in the result. The result is
+// out, which the kernel resets, unless an existing column already holds the values. Callers must not modify it.
 type kernel interface {
 	eval(m *machine, sel []int32, out *vec.Column) *vec.Column
 }

@@ -1,8 +1,8 @@
-// Package invariant states what the engine takes for granted about itself. A broken invariant is a bug, never a
-// user's mistake: it panics, as going on could commit a wrong result.
+// Package invariant checks the engine's internal assumptions. A broken invariant is a bug, never a user error. It
+// panics, because continuing could commit a wrong result.
 //
-// Cheap conditions are checked always, by Check. Checks whose cost grows with the data stand in
-// `if invariant.Enabled { … }`, which the compiler removes unless the build tag `invariants` is set.
+// Check always tests cheap conditions. Checks whose cost grows with the data go in `if invariant.Enabled { … }`, which
+// the compiler removes unless the build tag `invariants` is set.
 package invariant
 
 import "fmt"

@@ -301,7 +301,7 @@ func skipSpace(doc []byte, i int) int {
 
 // The functions below read one thing that begins at i. They return where it ends, or the offset of the fault.
 
-// value reads a value; depth is how many objects and arrays it lies in.
+// value reads a value; depth is the number of enclosing objects and arrays.
 func value(doc []byte, i, depth int) (end int, kind Kind, escaped bool, why reason) {
 	if i == len(doc) {
 		return i, Missing, false, badEnd

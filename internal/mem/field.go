@@ -7,8 +7,8 @@ import (
 	"unsafe"
 )
 
-// offset is a place within a T. It keeps an accessor from being converted to that of another T. Whoever adds it to a
-// *T dereferences that first, as nil plus an offset would pass for an address.
+// offset is a byte offset within a T. It prevents converting an accessor to that of another T. Callers dereference the
+// *T before adding the offset, because nil plus an offset would look like a valid address.
 type offset[T any] uintptr
 
 // follow finds a field by its index, as reflect.Type.FieldByIndex, but panics rather than leave T through a pointer.

@@ -8,7 +8,7 @@ import (
 	"github.com/tridentd/tridentd/decimal"
 )
 
-// Kind is how a scalar lies in memory, whatever its type is named. Integers go by their size.
+// Kind is the memory layout of a scalar, regardless of its type's name. Integers are classified by size.
 type Kind uint8
 
 const (

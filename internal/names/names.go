@@ -1,6 +1,6 @@
-// Package names turns Go names into the names that users see, and finds the name that somebody probably meant.
+// Package names converts Go names to user-facing names, and suggests corrections for misspelled names.
 //
-// Both are pure functions of their arguments: the order of candidates doesn't reach a result.
+// Both are pure functions of their arguments, and the order of candidates does not affect the result.
 package names
 
 import (
@@ -8,7 +8,7 @@ import (
 	"unicode"
 )
 
-// Savepoints is the folder beside the pipelines' data directories that holds their savepoints, unless they name another place.
+// Savepoints is the default savepoint directory, next to the pipelines' data directories.
 const Savepoints = "savepoints"
 
 // Reserved tells whether a pipeline can't have that name: its data directory would be something else's. Letter case doesn't count,

@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	// maxCauses is how many causes are told apart by their text. Further ones are counted together for each step.
+	// maxCauses is the number of distinct cause texts that are counted separately. Further ones are counted together
+	// for each step.
 	maxCauses = 20
 	// logEvery is the least time between two warnings about one cause.
 	logEvery = time.Minute

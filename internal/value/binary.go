@@ -94,8 +94,8 @@ func appendWideDecimal(dst []byte, d decimal.Decimal) []byte {
 // DecodeBinary reads one value and returns what follows it. Strings and bytes are copied.
 func DecodeBinary(b []byte) (v Value, rest []byte, err error) { return decodeBinary(b, 0, false) }
 
-// ViewBinary is DecodeBinary without copies: strings and bytes of v lie in b, which mustn't change as long as v is
-// in use.
+// ViewBinary is like DecodeBinary, without copying: strings and bytes in v alias b, which must not change while v is in
+// use.
 func ViewBinary(b []byte) (v Value, rest []byte, err error) { return decodeBinary(b, 0, true) }
 
 func decodeBinary(b []byte, depth int, shared bool) (v Value, rest []byte, err error) {

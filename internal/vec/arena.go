@@ -54,7 +54,7 @@ func (a *Arena) Tail(n int) []byte {
 // Take returns b, which was appended to the last Tail, as bytes that live until Reset.
 func (a *Arena) Take(b []byte) []byte {
 	c := a.chunks[a.cur]
-	if len(b) > cap(c)-len(c) { // it outgrew the block and lies in memory of its own
+	if len(b) > cap(c)-len(c) { // it outgrew the block and has its own allocation
 		return slices.Clip(b)
 	}
 	a.chunks[a.cur] = c[:len(c)+len(b)]

@@ -1,11 +1,10 @@
-// Package vec holds rows as typed columns, a chunk of a few thousand rows at a time.
+// Package vec holds rows as typed columns, in chunks of a few thousand rows.
 //
-// A column's content is a plain function of what was written to it: no map, no pointer identity and no leftover
-// of an earlier chunk shows in it. Once its buffers have grown to the size of a chunk, filling it again allocates
-// nothing.
+// A column's content depends only on what was written to it, never on map order, pointer identity or an earlier chunk.
+// Once its buffers have grown to the size of a chunk, refilling it does not allocate.
 //
-// The caller's duties: a Column belongs to one goroutine; what lies in Str and Any refers to memory that somebody
-// else owns (a record's value, an Arena) and is good for as long as that is.
+// A Column belongs to one goroutine. Str and Any refer to memory that the column does not own (a record's value, an
+// Arena), and are valid as long as that memory is.
 package vec
 
 // Kind is what a column holds.
@@ -61,7 +60,7 @@ func (t Type) Article() string {
 	return "a " + t.String()
 }
 
-// Rows is a chunk of rows. All its columns have N rows; columns that nobody reads may be nil.
+// Rows is a chunk of rows. All its columns have N rows; unused columns may be nil.
 type Rows struct {
 	N    int
 	Cols []*Column

@@ -120,7 +120,7 @@ func (s *combineStep) assign(sel []int32) []int32 {
 	return kept
 }
 
-// withoutLate returns the rows that lie in at least one open window.
+// withoutLate returns the rows that belong to at least one open window.
 func (s *combineStep) withoutLate(sel []int32) []int32 {
 	kept := s.kept[:0]
 	for _, i := range sel {
@@ -143,7 +143,7 @@ func (s *combineStep) tooLate(row int32, start int64) {
 	}
 }
 
-// expand returns each row once for each open window that it lies in.
+// expand returns each row once for each open window that contains it.
 func (s *combineStep) expand(sel []int32) []int32 {
 	s.starts = s.starts[:0]
 	var rows []int32

@@ -81,8 +81,8 @@ func (t *task) rejectFailed(f *frame, kept []int32) []int32 {
 	})
 }
 
-// flushRejected reports the block's rejections in the order of their records. It returns an error for the first one
-// that fails the batch, or else the error of a step that cannot go on.
+// flushRejected reports the block's rejections in record order. It returns an error for the first one that fails the
+// batch, or else the error of a step that cannot continue.
 func (t *task) flushRejected() error {
 	slices.SortStableFunc(t.rejected, func(a, b rejection) int { return cmp.Compare(a.record, b.record) })
 	record, copied := int32(-1), 0

@@ -29,7 +29,7 @@ type task struct {
 
 	tc       *plan.TaskContext
 	ctx      expr.Context
-	unusable error // set by a step that cannot run, or cannot go on, in this batch
+	unusable error // set by a step that cannot run or continue in this batch
 	growth   outputGrowth
 
 	// These describe the current block. In a later stage a record stands for one row, with its key and its number.

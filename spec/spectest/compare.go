@@ -142,13 +142,13 @@ func names(cols []state.Column) string {
 	return strings.Join(all, ", ")
 }
 
-// rejectedRows is how messages speak of the rows that a batch turned away.
+// rejectedRows is the name of a batch's rejected rows in messages.
 const rejectedRows = "rejected"
 
 // partOfText is the type of columns of which a test may give a part.
 const partOfText = "part of a text"
 
-// rejectedColumns are what a test may ask of a row that was turned away.
+// rejectedColumns are the columns of a rejected row that a test can check.
 var rejectedColumns = []state.Column{
 	{Name: "source", Type: "string"},
 	{Name: "partition", Type: "int"},

@@ -10,7 +10,7 @@ import (
 	"github.com/tridentd/tridentd/spec"
 )
 
-// The properties that a record may be given beside its value, under the names by which steps see them.
+// The properties that a test record may have in addition to its value, named as steps see them.
 const (
 	keyProperty       = "_key"
 	timestampProperty = "_timestamp"

@@ -1,10 +1,10 @@
-// Package spectest runs the tests of pipelines that are declared in YAML: on given records, in given batches, with no server, no
-// clock and no sleep. Everything runs through the engine's own code, on a store in memory, so that a test that passes is a
-// statement about what a run over these batches commits.
+// Package spectest runs the tests of YAML pipelines on fixed records and batches, without servers, a real clock or
+// sleeps. Tests use the real engine with an in-memory store, so a passing test shows what a run over these batches
+// commits.
 //
 //	func TestFlights(t *testing.T) { spectest.Run(t, "flights.yaml") }
 //
-// The command `tridentd test` does the same without Go. What a test is written like stands in docs/reference/testing.md.
+// The command `tridentd test` does the same without Go. See docs/reference/testing.md for the test format.
 package spectest
 
 import (
@@ -17,24 +17,24 @@ import (
 	"github.com/tridentd/tridentd/spec"
 )
 
-// Options say what is done with a test besides running it.
+// Options enable additional checks for a test.
 type Options struct {
-	// Deterministic also runs the batches in other circumstances, as enginetest.Deterministic does: on other numbers of procs, with
-	// other numbers of batches in flight, and after a crash at every point. It sets GOMAXPROCS meanwhile.
+	// Deterministic also reruns the batches as enginetest.Deterministic does: with different numbers of processors and
+	// in-flight batches, and with a crash at every point. It changes GOMAXPROCS while it runs.
 	Deterministic bool
 }
 
-// Outcome is what came of a test.
+// Outcome is the result of a test.
 type Outcome struct {
 	Test *spec.Test
-	// Failures are what wasn't as expected, each with its place, in the order of the batches; none: the test has passed.
+	// Failures lists the unmet expectations with their locations, in batch order. It is empty if the test passed.
 	Failures []string
 	Batches  int // that committed
 	Records  int64
 	Took     time.Duration
 }
 
-// Run runs the tests of a pipeline's file, each as a subtest. The options are those that the file is read with.
+// Run runs each test of a pipeline file as a subtest. It reads the file with the given options.
 func Run(t *testing.T, path string, opts ...spec.Options) {
 	t.Helper()
 	var o spec.Options
@@ -61,8 +61,8 @@ func Run(t *testing.T, path string, opts ...spec.Options) {
 	}
 }
 
-// RunTest runs one test. The error is of type spec.Problem where the test itself is wrong: a source that the pipeline hasn't got, a
-// row without its key.
+// RunTest runs one test. The error has type spec.Problem if the test itself is invalid, for example if it names an
+// unknown source or omits a row's key.
 func RunTest(ctx context.Context, p *spec.Pipeline, test *spec.Test, o Options) (*Outcome, error) {
 	began := time.Now()
 	r, err := newRun(p, test)
