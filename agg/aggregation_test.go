@@ -238,10 +238,10 @@ func TestFieldsErrors(t *testing.T) {
 		a    interface{ Err() error }
 		want string
 	}{
-		"no struct":   {agg.Fields(func(*int, int) {}), "int is no struct of accumulators"},
-		"accumulator": {agg.Fields(func(*agg.Counter, int) {}), "no struct of accumulators"},
+		"no struct":   {agg.Fields(func(*int, int) {}), "int is not a struct of accumulators"},
+		"accumulator": {agg.Fields(func(*agg.Counter, int) {}), "not a struct of accumulators"},
 		"nothing":     {agg.Fields(func(*struct{}, int) {}), "has no accumulators"},
-		"plain field": {agg.Fields(func(*struct{ N int }, int) {}), "field N of struct { N int } is a int and no accumulator"},
+		"plain field": {agg.Fields(func(*struct{ N int }, int) {}), "field N of struct { N int } is a int, not an accumulator"},
 		"unexported":  {agg.Fields(func(*struct{ n agg.Counter }, int) {}), "field n of struct { n agg.Counter } is unexported"},
 		"same name": {agg.Fields(func(*struct {
 			AB, Ab agg.Counter `trident:"x"`
@@ -252,7 +252,7 @@ func TestFieldsErrors(t *testing.T) {
 		"combine":       {agg.Combine("c", func(int) any { return nil }, func(a, _ any) any { return a }), "can't be kept"},
 		"fold":          {agg.Fold("c", func() int { return 0 }, func(a int, _ chan int) int { return a }), "can't be kept"},
 		"reduce":        {agg.Reduce("c", func(a, _ struct{ a int }) struct{ a int } { return a }), "unexported"},
-		"nested fields": {agg.Fields(func(*struct{ In struct{ N agg.Counter } }, int) {}), "no accumulator"},
+		"nested fields": {agg.Fields(func(*struct{ In struct{ N agg.Counter } }, int) {}), "not an accumulator"},
 	} {
 		if err := c.a.Err(); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)

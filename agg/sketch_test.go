@@ -184,15 +184,15 @@ func TestSketchConstructors(t *testing.T) {
 		err  error
 		want string
 	}{
-		{agg.FirstNOf("x", 0, shop).Err(), "aggregate x: n: a number from 1 to 1000 is due"},
-		{agg.TopOf("x", 1001, shop).Err(), "aggregate x: k: a number from 1 to 1000 is due"},
-		{agg.QuantileOf("x", 0, units).Err(), "aggregate x: p: a number above 0 and up to 1 is due"},
+		{agg.FirstNOf("x", 0, shop).Err(), "aggregate x: n: expected a number from 1 to 1000"},
+		{agg.TopOf("x", 1001, shop).Err(), "aggregate x: k: expected a number from 1 to 1000"},
+		{agg.QuantileOf("x", 0, units).Err(), "aggregate x: p: expected a number above 0 and up to 1"},
 		{agg.DistinctOf("x", func(s sale) chan int { return nil }).Err(), "chan int"},
-		{agg.Fields(func(*struct{ X agg.FirstN[string] }, int) {}).Err(), `say its n by a tag: trident:",n=…"`},
+		{agg.Fields(func(*struct{ X agg.FirstN[string] }, int) {}).Err(), `set its n with a tag: trident:",n=…"`},
 		{agg.Fields(func(*struct {
 			X agg.FirstN[string] `trident:",k=2"`
 		}, int) {
-		}).Err(), `say its n by a tag`},
+		}).Err(), `set its n with a tag`},
 		{agg.Fields(func(*struct {
 			X agg.Quantile[int] `trident:",p=2"`
 		}, int) {

@@ -238,7 +238,7 @@ func TestImportInGo(t *testing.T) {
 		}
 		return stderr.String()
 	}
-	j.tells(state(2, "joined", write("joined.jsonl", `{"first":"a","text":"a one"}`)), "aggregate text: a user's own aggregate can't be gone on with from what it shows")
+	j.tells(state(2, "joined", write("joined.jsonl", `{"first":"a","text":"a one"}`)), "aggregate text: a custom aggregate cannot be restored from its result")
 	state(0, "lengths", write("lengths.jsonl", `{"first":"a","n":1,"bytes":5,"mean":{"sum":5,"count":1},"last":"a one"}
 {"first":"b","n":1,"bytes":5,"mean":{"sum":5,"count":1},"last":"b two"}
 `))

@@ -269,7 +269,7 @@ func TestIntervalJoinsThatCannotBe(t *testing.T) {
 			engine.Join(a, a, time.Second, initial, initial, sum)
 			engine.Join(a, a, time.Second, initial, initial, sum).Name("join_1")
 		},
-		"can't be handed from task to task": func(p *engine.Pipeline) {
+		"can't be sent between tasks": func(p *engine.Pipeline) {
 			a := timedWords(p, "a", 0)
 			f := engine.Map(a, func(string) func() { return nil })
 			engine.Join(f, a, time.Second, func(func()) string { return "" }, initial, func(func(), string) string { return "" })

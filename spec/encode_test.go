@@ -131,12 +131,12 @@ func TestEncodeMistakes(t *testing.T) {
 		encode, more string
 		want         []string
 	}{
-		{"avro", "", []string{"sink out: avro needs the schema to write by"}},
+		{"avro", "", []string{"sink out: avro needs a schema"}},
 		{"{avro: {}}", "", []string{"schema"}},
 		{"{avro: {schema: gone.avsc}}", "", []string{"the schema can't be read"}},
-		{"{protobuf: {schema: sold.proto}}", "", []string{"message must say which"}},
+		{"{protobuf: {schema: sold.proto}}", "", []string{"select one with message"}},
 		{"{avro: {schema: sale.avsc}}", "", []string{
-			"sink out: field at: the rows don't have it, and record Sale has no default for it", "sink out: field state: record Sale has no such field", "fields: [a, b] names those to write",
+			"sink out: field at: the rows don't have it, and record Sale has no default for it", "sink out: field state: record Sale has no such field", "select the fields to write with fields: [a, b]",
 		}},
 		{"{avro: {schema: sold.avsc}}", "    fields: [id, n]\n", []string{"field n: record Sold has no such field", "field amount: the rows don't have it"}},
 		{"{protobuf: {schema: sold.proto, message: Sold}}", "    fields: [at, shop.city, shop.street]\n", []string{"field shop.street: message shop.Shop has no such field"}},
@@ -161,7 +161,7 @@ func TestEncodeMistakes(t *testing.T) {
 		t.Errorf("an int for a timestamp: %v", err)
 	}
 	files := strings.Replace(soldYAML("{avro: {schema: sold.avsc}}", ""), `kafka: {brokers: ["b:9092"], topic: sold, key: id}`, "file: {dir: out}", 1)
-	if _, err := Parse("p.yaml", []byte(files), Options{Dir: dir}); err == nil || !strings.Contains(err.Error(), "records of avro may hold any bytes, as Kafka has them and other targets don't") {
+	if _, err := Parse("p.yaml", []byte(files), Options{Dir: dir}); err == nil || !strings.Contains(err.Error(), "avro is a binary format, which only Kafka sinks support") {
 		t.Errorf("a file: %v", err)
 	}
 }
@@ -214,11 +214,11 @@ func TestEncodeRegistry(t *testing.T) {
 		t.Errorf("a schema was registered %d times", n)
 	}
 	for encode, want := range map[string]string{
-		"{avro: {schema: sold.avsc, subject: x}}":                           "subject is said of a registry, and none is named",
-		"{avro: {schema: sold.avsc, register: true}}":                       "register is said of a registry, and none is named",
+		"{avro: {schema: sold.avsc, subject: x}}":                           "subject needs a registry, and none is set",
+		"{avro: {schema: sold.avsc, register: true}}":                       "register needs a registry, and none is set",
 		"{avro: {registry: shared}}":                                        "schema",
 		"{avro: {schema: sold.avsc, registry: {url: h}}}":                   "is not a valid registry URL",
-		"{protobuf: {schema: uses.proto, message: Uses, registry: shared}}": "a schema that imports sold.proto has no id in a registry by itself",
+		"{protobuf: {schema: uses.proto, message: Uses, registry: shared}}": "a schema that imports sold.proto cannot be used with a registry",
 	} {
 		if err := os.WriteFile(filepath.Join(dir, "uses.proto"), []byte(`syntax = "proto3"; import "sold.proto"; message Uses { string id = 1; string amount = 2; string state = 3; shop.Shop shop = 4; }`), 0o600); err != nil {
 			t.Fatal(err)

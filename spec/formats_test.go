@@ -127,7 +127,7 @@ func TestSchemaFileMistakes(t *testing.T) {
 		{"{avro: {schema: gone.avsc}}", "", "", "the schema can't be read"},
 		{"{avro: {schema: sale.proto}}", "", "", "sale.proto is not a valid Avro schema"},
 		{"{protobuf: {schema: sale.avsc}}", "", "", "sale.avsc is not a valid Protobuf schema"},
-		{"{protobuf: {schema: sale.proto}}", "", "", "the file has the messages shop.Shop, shop.Sale; message must say which"},
+		{"{protobuf: {schema: sale.proto}}", "", "", "the file has the messages shop.Shop, shop.Sale; select one with message"},
 		{"{protobuf: {schema: sale.proto, message: Sail}}", "", "", "the file has no message Sail"},
 		{"avro", "", "", "avro needs a schema or a registry"},
 		{"{avro: {registry: shared}}", "", "", "there is no registry under connections"},

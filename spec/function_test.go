@@ -118,7 +118,7 @@ func TestFunctionMistakes(t *testing.T) {
 		"not registered": {"", "", nil, "visits.yaml:12:21: unknown function bot()"},
 		"wrong type":     {"country(ip)", "country(n)", visitFunctions(), "visits.yaml:14:28: country() needs a string, n is an int"},
 		"misspelt":       {"country(ip)", "contry(ip)", visitFunctions(), "did you mean country?"},
-		"built in":       {"", "", []spec.Func{spec.Function("lower", strings.ToLower, spec.Pure)}, "function lower: expressions mean something else by that name"},
+		"built in":       {"", "", []spec.Func{spec.Function("lower", strings.ToLower, spec.Pure)}, "function lower: the name is reserved in expressions"},
 		"not a function": {"", "", []spec.Func{spec.Function("f", 3, spec.Pure)}, "function f: it is a int, not a function"},
 		"empty":          {"", "", make([]spec.Func, 1), "wasn't made by spec.Function"},
 		"twice":          {"", "", append(visitFunctions(), visitFunctions()...), "two functions are named"},

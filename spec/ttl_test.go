@@ -155,7 +155,7 @@ streams:
 func TestTTLMistakes(t *testing.T) {
 	for text, want := range map[string]string{
 		`{from: plain, steps: [{group_by: [k], }, {aggregate: {n: count()}, ttl: 1h}]}`:                                "ttl (without ttl_by: batch) needs event time, and source plain (line 10) has no time:",
-		`{from: timed, steps: [{group_by: [k]}, {aggregate: {n: count()}, ttl_by: batch}]}`:                            "there is no ttl",
+		`{from: timed, steps: [{group_by: [k]}, {aggregate: {n: count()}, ttl_by: batch}]}`:                            "ttl_by needs ttl",
 		`{from: timed, steps: [{window: {tumbling: 1h}}, {group_by: [k]}, {aggregate: {n: count()}, ttl: 1h}]}`:        "the rows of windows have no ttl",
 		`{from: timed, steps: [{group_by: [k]}, {batch_aggregate: {n: count()}, ttl: 1h}, {aggregate: {m: count()}}]}`: "ttl is an option of aggregate, not of batch_aggregate",
 		`{from: timed, steps: [{group_by: [k]}, {aggregate: {n: count()}, ttl: 0s}]}`:                                  "ttl",

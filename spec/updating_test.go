@@ -206,7 +206,7 @@ e step 1 (over): which rows are late depends on when the watermark advances
 e step 2 (lookup): finds the row of table as the current batch leaves it
 latest table: rows expire between batches (ttl)
 latest table: which row of a key is kept depends on the order in which rows of different partitions arrive
-a step 2 (aggregate): first(k) cannot take rows back, so it also covers the rows of table that have been replaced or deleted
+a step 2 (aggregate): first(k) does not support retractions, so it also covers the rows of table that have been replaced or deleted
 d step 2 (aggregate) takes each update of a as a new row, so its result depends on batch boundaries
 d step 2 (aggregate) takes each update of b as a new row, so its result depends on batch boundaries
 sink ranks receives the new rows of b but not their deletes

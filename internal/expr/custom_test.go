@@ -229,9 +229,9 @@ func TestNewCustom(t *testing.T) {
 		purity Purity
 		want   string
 	}{
-		"lower":  {func(string) string { return "" }, Pure, "expressions mean something else"},
-		"sum":    {func(string) string { return "" }, Pure, "expressions mean something else"},
-		"in":     {func(string) string { return "" }, Pure, "expressions mean something else"},
+		"lower":  {func(string) string { return "" }, Pure, "the name is reserved in expressions"},
+		"sum":    {func(string) string { return "" }, Pure, "the name is reserved in expressions"},
+		"in":     {func(string) string { return "" }, Pure, "the name is reserved in expressions"},
 		"a-b":    {func(string) string { return "" }, Pure, "a name is made of"},
 		"value":  {3, Pure, "it is a int, not a function"},
 		"null":   {(func(string) string)(nil), Pure, "not a function"},

@@ -127,9 +127,9 @@ func TestWireRefuses(t *testing.T) {
 		}
 	}
 	_, err := value.WireOf[any]()
-	refused(err, "a interface {} can't be handed")
+	refused(err, "a interface {} can't be sent")
 	_, err = value.WireOf[struct{ A []map[string]chan int }]()
-	refused(err, "a chan int (at A[]{}) can't be handed")
+	refused(err, "a chan int (at A[]{}) can't be sent")
 	_, err = value.WireOf[struct{ a int }]()
 	refused(err, "field a of struct { a int } is unexported")
 	_, err = value.WireOf[struct{ Next *struct{ F func() } }]()

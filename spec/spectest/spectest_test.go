@@ -158,8 +158,8 @@ func TestFailing(t *testing.T) {
 		{"last: 3", "last: null", "+ home  3  3"},
 		{"total: [{n: 3}]", "total: []", "after batch 1 state total"},
 		{"day: \"2026-01-01\"", "day: \"2026-01-02\"", "after batch 1 state keys"},
-		{"{kind: bad, source: orders, offset: 1, cause: nil}", "{kind: bad, source: orders, offset: 0, cause: nil}", "batch 1 didn't turn away what was expected"},
-		{"          rejected:\n            - {kind: bad, source: orders, offset: 1, cause: nil}\n", "", "batch 1 didn't turn away what was expected"},
+		{"{kind: bad, source: orders, offset: 1, cause: nil}", "{kind: bad, source: orders, offset: 0, cause: nil}", "batch 1 did not reject the expected rows"},
+		{"          rejected:\n            - {kind: bad, source: orders, offset: 1, cause: nil}\n", "", "batch 1 did not reject the expected rows"},
 		{"{kind: future, offset: 1}", "{kind: late, offset: 1}", "+ orders  3          1       future"},
 		{"            - {kind: bad, offset: 2, step: decode, value: no JSON}\n", "", "decode"},
 		{"            - no JSON\n", "", "- "},
@@ -345,18 +345,18 @@ func TestMistakes(t *testing.T) {
 		"column":     {"[{records: {clicks: [{page: a, n: 1}]}, expect: {states: {clicked: [{page: a, m: 1}]}}}]", "orders_test.yaml:3:92: state clicked has no column m"},
 		"key":        {"[{records: {clicks: [{page: a, n: 1}]}, expect: {states: {clicked: [{n: 1}]}}}]", "a row of state clicked needs the key column page"},
 		"same key":   {"[{expect: {states: {clicked: [{page: a}, {page: a}]}}}]", "two rows of state clicked have the same key"},
-		"one row":    {"[{expect: {states: {total: [{n: 1}, {n: 2}]}}}]", "one row at most"},
+		"one row":    {"[{expect: {states: {total: [{n: 1}, {n: 2}]}}}]", "at most one row"},
 		"rejected":   {"[{expect: {rejected: [{kid: a}]}}]", "rejected has no column kid"},
-		"no rows":    {"[{expect: {states: {total: 3}}}]", "rows are a list, not a number"},
-		"no row":     {"[{expect: {states: {total: [3]}}}]", "a row is fields with values, not a number"},
-		"no list":    {"[{records: {orders: a}}]", "records are a list, not a text"},
-		"clock":      {"[{clock: yesterday}]", `clock: "yesterday" is no time`},
+		"no rows":    {"[{expect: {states: {total: 3}}}]", "rows must be a list, not a number"},
+		"no row":     {"[{expect: {states: {total: [3]}}}]", "a row must be a mapping, not a number"},
+		"no list":    {"[{records: {orders: a}}]", "records must be a list, not a text"},
+		"clock":      {"[{clock: yesterday}]", `clock: "yesterday" is not a valid time`},
 		"goes back":  {`[{clock: "2027-01-01T00:00:00Z"}, {clock: "2026-01-01T00:00:00Z"}]`, "batch 2: its timestamp"},
-		"timestamp":  {"[{records: {orders: [{_timestamp: 3, id: a}]}}]", "the timestamp 3 is no time"},
+		"timestamp":  {"[{records: {orders: [{_timestamp: 3, id: a}]}}]", "the timestamp 3 is not a valid time"},
 		"both":       {"[{records: {orders: [{_value: 3, id: a}]}}]", "a record with _value has no other fields"},
 		"error then": {"[{expect: {error: a}}, {}]", "no batch can follow one that stops the pipeline"},
 		"misspelt":   {"[{record: {orders: [a]}}]", `unknown field "record"`},
-		"anchor":     {"[{records: {orders: [*a]}}]", "there is no anchor &a"},
+		"anchor":     {"[{records: {orders: [*a]}}]", "anchor &a is not defined"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := failures(t, "tests:\n  - name: n\n    batches: "+tc.batches+"\n    tables: {countries: []}\n")
@@ -424,7 +424,7 @@ tests:
 	pipeline = strings.Replace(pipeline, "k: string(_key)", "k: id", 1)
 	pipeline = strings.Replace(pipeline, "day: date(_timestamp)", "day: id", 1)
 	for from, want := range map[string]string{
-		"": "", "{_key: c, tags: null}": "what batch 1 has for sink big isn't as expected", "tags: [x, 1]}\n              ": `["x",1]`, "_key: b": "- d",
+		"": "", "{_key: c, tags: null}": "the output of batch 1 for sink big isn't as expected", "tags: [x, 1]}\n              ": `["x",1]`, "_key: b": "- d",
 	} {
 		to := map[string]string{"_key: b": "_key: d", "tags: [x, 1]}\n              ": "tags: [x, 2]}\n              "}[from]
 		if strings.HasPrefix(from, "{_key: c") {
@@ -500,7 +500,7 @@ func TestQueries(t *testing.T) {
 		{"answer: []}", "answer: [{n: 1}]}", "- 1"},
 		{"error: is no integer", "error: is no number", `after batch 1 query odd failed, but not with "is no number"`},
 		{"args: {id: x}, error", "args: {id: 12}, error", "is no integer"},
-		{"args: {id: x}, error", `args: {id: "12"}, error`, "after batch 1 query odd was answered"},
+		{"args: {id: x}, error", `args: {id: "12"}, error`, "after batch 1 query odd succeeded"},
 		{"{idd: x}, error: did you mean id?", "{idd: x}, answer: []", "query odd failed: "},
 		{"{name: unknown, n: 2, land: null}, {name: Germany, n: 1, land: itself}", "{name: Germany, n: 1, land: itself}, {name: unknown, n: 2, land: null}", "after batch 2 the answer of query ranked"},
 		{"land: itself", "land: other", "- Germany  1  other"},
@@ -524,10 +524,10 @@ func TestQueries(t *testing.T) {
 	for from, c := range map[string]struct{ to, want string }{
 		"call: hours, args":    {"call: hour, args", `no query "hour"; there is hours, odd, ranked; did you mean hours?`},
 		"[{n: 1}, ":            {"[{m: 1}, ", "query hours has no column m"},
-		"args: {id: x}, error": {"args: 3, error", "arguments are fields with values, not a number"},
+		"args: {id: x}, error": {"args: 3, error", "arguments must be a mapping, not a number"},
 		", answer: []}":        {"}", "a call has either an answer or an error"},
-		"error: is no integer": {"error: 3", "error is a part of the error's text, not a number"},
-		"call: odd, args":      {"call: 3, args", "call is the name of a query, not a number"},
+		"error: is no integer": {"error: 3", "error must be a substring of the error message, not a number"},
+		"call: odd, args":      {"call: 3, args", "call must be the name of a query, not a number"},
 	} { // order: each by itself
 		p, tests, err := load(t, "o.yaml", map[string]string{"o.yaml": strings.Replace(pipeline, from, c.to, 1)})
 		if err == nil {
