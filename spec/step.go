@@ -185,7 +185,7 @@ func (b *modeler) checkOrder(s *streamDecl, complete bool) {
 			window, group = nil, nil
 		case roleShuffle:
 			if open := cmp.Or(window, group); open != nil {
-				b.add(st.at, "move the "+open.name+" behind it", "between %s and its aggregate there can be no %s", open.name, st.name)
+				b.add(st.at, "move the "+open.name+" after it", "%s is not allowed between %s and its aggregate", st.name, open.name)
 			}
 		}
 	}
