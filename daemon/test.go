@@ -32,8 +32,8 @@ func testCommand(options spec.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "test FILE...",
 		Short: "Run the tests of pipelines",
-		Long: "test runs the tests in a pipeline's file and in NAME_test.yaml beside it, or only those of the latter if that is named. It needs no\n" +
-			"server and writes no file: the batches of each test run on a store in memory. It exits with 1 if a test fails.",
+		Long: "test runs the tests in a pipeline's file and in NAME_test.yaml next to it. Name the test file to run only its tests.\n" +
+			"Tests run on an in-memory store, need no server and write no file. The exit status is 1 if a test fails.",
 		Example: "  tridentd test flights.yaml\n  tridentd test *_test.yaml --run late --deterministic",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := command.CheckFormat(f.format); err != nil {
@@ -47,7 +47,7 @@ func testCommand(options spec.Options) *cobra.Command {
 	}
 	command.FormatFlag(cmd, &f.format)
 	cmd.Flags().StringVar(&f.run, "run", "", "run the tests whose names match this regular expression")
-	cmd.Flags().BoolVar(&f.deterministic, "deterministic", false, "also run each test on other numbers of cores, with other numbers of batches in flight, and after a crash at every point: the same bytes must come of it")
+	cmd.Flags().BoolVar(&f.deterministic, "deterministic", false, "also run each test with different numbers of cores and batches in flight, and with a crash at every point; the results must be identical")
 	return cmd
 }
 

@@ -16,7 +16,7 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// TxidHeader tells at which committed txid the rows of a query stand.
+// TxidHeader is the response header with the committed txid at which the rows were read.
 const TxidHeader = "Tridentd-Txid"
 
 const (
@@ -158,7 +158,7 @@ func (s *Server) ledger(w http.ResponseWriter, r *http.Request) {
 	case !out.sent:
 		s.fail(w, err)
 	default:
-		s.log.Debug("ledger failed under way", "error", err)
+		s.log.Debug("ledger response failed after its first entries", "error", err)
 		out.abort()
 	}
 }
@@ -183,7 +183,7 @@ func (s *Server) writeJSON(w http.ResponseWriter, code int, v any) {
 	w.Header().Set("Content-Type", jsonType)
 	w.WriteHeader(code)
 	if _, err := w.Write(append(b, '\n')); err != nil {
-		s.log.Debug("answer not taken", "error", err)
+		s.log.Debug("the client did not read the response", "error", err)
 	}
 }
 
@@ -254,7 +254,7 @@ func (s *stream) begin(contentType string) {
 
 func (s *stream) Write(b []byte) (int, error) { return s.buf.Write(b) }
 
-// end sends what is buffered. An error means that the reader has gone; nobody is left to be told.
+// end flushes the buffer. An error means that the client has disconnected, so it is not reported.
 func (s *stream) end() { _ = s.buf.Flush() }
 
 // abort breaks the connection off, so that the reader can't take what it got for the whole.

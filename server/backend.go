@@ -11,10 +11,10 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// ErrNotFound is what the error for a state that doesn't exist is, by errors.Is: see NotFound.
+// ErrNotFound matches, with errors.Is, the error for a state that does not exist. See NotFound.
 var ErrNotFound = errors.New("not found")
 
-// NotFound marks err as ErrNotFound. Its text stays.
+// NotFound marks err as ErrNotFound without changing its message.
 func NotFound(err error) error { return &notFoundError{err} }
 
 type notFoundError struct{ error }
@@ -26,39 +26,38 @@ func (*notFoundError) Is(target error) bool { return target == ErrNotFound }
 
 // Backend is the running pipeline. Its methods are called from many goroutines at once.
 type Backend interface {
-	// Status answers from memory: it asks no server and waits for no batch.
+	// Status returns the status from memory. It contacts no server and waits for no batch.
 	Status(ctx context.Context) Status
 
 	// States lists the schemas of the states, by name.
 	States(ctx context.Context) ([]state.Schema, error)
 
-	// Query hands the rows of a state to w, at one committed txid and in key order. keys are texts of the key's
-	// leading fields: rows whose key begins with them are selected, all if there are none. An unknown state is an
-	// error that is ErrNotFound, a key that can't be read one with batch.CodeConfiguration. An error of w is
-	// returned as it is.
+	// Query writes the rows of a state to w, at one committed txid and in key order. keys are the key's leading fields
+	// as text, and select the rows whose key begins with them; no keys select all rows. The error matches ErrNotFound
+	// for an unknown state, and has batch.CodeConfiguration for an invalid key. Errors from w are returned unchanged.
 	Query(ctx context.Context, name string, keys []string, w RowWriter) error
 
-	// Ledger hands over committed entries with from <= txid <= to, in order; to = 0 means to the last. An error of
-	// emit is returned as it is.
+	// Ledger calls emit for the committed entries with from <= txid <= to, in order; to = 0 means no upper bound.
+	// Errors from emit are returned unchanged.
 	Ledger(ctx context.Context, from, to batch.Txid, emit func(*txstate.Entry) error) error
 
-	// Stop asks for an orderly end: batches in flight are finished, none is begun. It doesn't wait.
+	// Stop starts a graceful shutdown and returns at once. Batches in flight finish, and no new batch begins.
 	Stop()
 }
 
-// RowWriter takes the answer to a query.
+// RowWriter receives the result of a query.
 type RowWriter interface {
 	// Begin is called once, before the first row and also when there is none. columns are those of the rows: the
 	// key's fields, then the values.
 	Begin(txid batch.Txid, columns []state.Column) error
-	// Row takes one row, in the order of the columns. The slice may be used until it returns.
+	// Row receives one row, in column order. The slice is valid only until Row returns.
 	Row(values []value.Value) error
 }
 
-// Unknown stands for an offset or a lag that nobody knows yet.
+// Unknown is the value of an offset or a lag that is not known yet.
 const Unknown int64 = -1
 
-// Status is a pipeline as it stands. Times are UTC.
+// Status is the current status of a pipeline. Times are UTC.
 type Status struct {
 	Pipeline string    `json:"pipeline"`
 	Version  string    `json:"version"`
@@ -70,10 +69,10 @@ type Status struct {
 	// Role is leader or standby; empty for a pipeline without a lock.
 	Role string `json:"role,omitempty"`
 
-	// Ready says that batches can be processed; otherwise Reasons tell what stands in the way.
+	// Ready is true if batches can be processed; otherwise Reasons says why not.
 	Ready   bool     `json:"ready"`
 	Reasons []string `json:"reasons,omitempty"`
-	// Stopping says that no batch is begun any more.
+	// Stopping is true during shutdown, when no new batch begins.
 	Stopping bool `json:"stopping"`
 	// Paused means that an operator keeps new batches from beginning.
 	Paused bool `json:"paused"`
@@ -85,14 +84,15 @@ type Status struct {
 
 	Partitions []PartitionStatus `json:"partitions"` // in batch.Partition order
 
-	// Mirrors show the committed positions elsewhere. Only one that stalls keeps batches waiting, which Reasons tell then.
+	// Mirrors are the external copies of the committed positions. Only a mirror that stalls blocks batches, and Reasons
+	// then says so.
 	Mirrors []MirrorStatus `json:"mirrors,omitempty"`
-	// Sinks are the targets outside, by name.
+	// Sinks lists the sinks, by name.
 	Sinks []SinkStatus `json:"sinks,omitempty"`
-	// Savepoints tells of those made by schedule, if there is one. They never keep batches waiting.
+	// Savepoints describes the scheduled savepoints, if there is a schedule. They never block batches.
 	Savepoints *SavepointStatus `json:"savepoints,omitempty"`
 
-	// Ledger is what the ledger holds, as of a few seconds ago; absent before the first look.
+	// Ledger describes the ledger as of a few seconds ago. It is absent before the first sample.
 	Ledger *LedgerStatus `json:"ledger,omitempty"`
 
 	// Rejected counts the rows that this process has rejected, the most frequent cause first.
@@ -100,7 +100,7 @@ type Status struct {
 	// Warnings are signs that the pipeline misreads rows that it accepts.
 	Warnings []string `json:"warnings,omitempty"`
 
-	// LastError is the last failure of this process, Failing whether it still stands: nothing has committed since.
+	// LastError is the last failure of this process. Failing is true if nothing has committed since.
 	LastError *ErrorStatus `json:"last_error,omitempty"`
 	Failing   bool         `json:"failing"`
 
@@ -119,11 +119,11 @@ type RejectedStatus struct {
 	Remedy      string `json:"remedy,omitempty"`
 }
 
-// SinkStatus is what one sink was given up to the last committed batch.
+// SinkStatus describes the output of one sink up to the last committed batch.
 type SinkStatus struct {
 	Name    string     `json:"name"`
 	Target  string     `json:"target"`
-	Txid    batch.Txid `json:"txid"`    // the last that had something for it; 0: none had
+	Txid    batch.Txid `json:"txid"`    // the last txid with output for the sink, or 0
 	Records int64      `json:"records"` // of all batches so far
 }
 
@@ -134,7 +134,7 @@ type InFlight struct {
 	Phase   string     `json:"phase"`
 }
 
-// PartitionStatus is where one source partition stands. Offsets that aren't known yet are Unknown.
+// PartitionStatus holds the offsets of one source partition. Offsets that aren't known yet are Unknown.
 type PartitionStatus struct {
 	Source    string `json:"source"`
 	Topic     string `json:"topic"`
@@ -149,18 +149,18 @@ type PartitionStatus struct {
 	Error string `json:"error,omitempty"`
 }
 
-// MirrorStatus is how a mirror of the committed positions fares.
+// MirrorStatus is the status of a mirror of the committed positions.
 type MirrorStatus struct {
 	Name    string     `json:"name"`
 	Txid    batch.Txid `json:"txid"`    // everything up to it has been written
 	Pending bool       `json:"pending"` // something later waits to be written
 	Written time.Time  `json:"written,omitzero"`
-	// Error is what keeps the mirror from being right.
+	// Error is why the mirror is not up to date.
 	Error    *ErrorStatus         `json:"error,omitempty"`
 	Failures map[batch.Code]int64 `json:"failures,omitempty"` // since the process started, by code
 }
 
-// SavepointStatus is how the savepoints that a pipeline makes by itself fare.
+// SavepointStatus is the status of a pipeline's scheduled savepoints.
 type SavepointStatus struct {
 	Place string     `json:"place"`
 	Name  string     `json:"name,omitempty"` // of the last
@@ -168,7 +168,7 @@ type SavepointStatus struct {
 	Bytes int64      `json:"bytes"`
 	// Seconds is how long the last took; absent if an earlier process made it.
 	Seconds float64 `json:"seconds,omitzero"`
-	// Covered is when the last held all that had committed.
+	// Covered is the latest time at which the last savepoint contained every commit.
 	Covered  time.Time    `json:"covered,omitzero"`
 	Made     int64        `json:"made"`     // since the process started
 	Failures int64        `json:"failures"` // since the process started
@@ -178,14 +178,14 @@ type SavepointStatus struct {
 // LedgerStatus is what the ledger holds.
 type LedgerStatus struct {
 	First batch.Txid `json:"first_txid"`
-	// Base is the txid behind which the earliest replay can begin; 0 while nothing is trimmed.
+	// Base is the txid after which the earliest replay can begin; 0 while nothing is trimmed.
 	Base  batch.Txid `json:"base_txid"`
 	Bytes int64      `json:"bytes"` // of entries and kept changes, on disk
-	// HeldFor is the savepoint for which more is kept than the bounds allow.
+	// HeldFor is the savepoint that keeps the ledger beyond its retention limits.
 	HeldFor string `json:"held_for,omitempty"`
 }
 
-// ErrorStatus is a failure in words and labels.
+// ErrorStatus describes a failure.
 type ErrorStatus struct {
 	Kind    string     `json:"kind"`
 	Code    batch.Code `json:"code"`
@@ -195,7 +195,7 @@ type ErrorStatus struct {
 	Since   time.Time  `json:"since,omitzero"` // of the first failure since the last commit
 }
 
-// ErrorStatusOf describes err, and since when it has stood.
+// ErrorStatusOf describes err and the time at which it first occurred.
 func ErrorStatusOf(err error, since time.Time) *ErrorStatus {
 	st := &ErrorStatus{Kind: batch.KindOf(err).String(), Code: batch.CodeOf(err), Message: err.Error(), Since: since.UTC()}
 	e, ok := errors.AsType[*batch.Error](err)

@@ -39,8 +39,7 @@ func (s *Server) checkpoint(c Checkpointer, w http.ResponseWriter, r *http.Reque
 	s.writeJSON(w, http.StatusOK, checkpointed{txid})
 }
 
-// Checkpoint asks the daemon for a copy of its store in dir, an absolute path that must not exist, and returns the txid
-// that it holds.
+// Checkpoint makes the daemon copy its store to dir, an absolute path that must not exist, and returns the copy's txid.
 func (c *Client) Checkpoint(ctx context.Context, dir string) (batch.Txid, error) {
 	resp, err := c.do(ctx, http.MethodPost, "/api/v1/checkpoint?"+url.Values{"dir": {dir}}.Encode(), jsonType)
 	if err != nil {

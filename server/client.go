@@ -19,7 +19,7 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// ErrNotRunning says that no daemon works in a data directory.
+// ErrNotRunning means that no daemon is using a data directory.
 var ErrNotRunning = errors.New("no running pipeline")
 
 // Client talks to a daemon, through the socket of its data directory or over HTTP. It is safe for concurrent use.
@@ -32,8 +32,8 @@ type Client struct {
 	http *http.Client
 }
 
-// Dial finds the daemon that works in dir, the data directory of one pipeline. The error wraps ErrNotRunning if there
-// is none, a socket left behind by a crash included.
+// Dial connects to the daemon that uses dir, the data directory of one pipeline. The error wraps ErrNotRunning if there
+// is none, even if a crash left a socket behind.
 func Dial(dir string) (*Client, error) {
 	path, err := socketPath(dir)
 	if err == nil {
@@ -101,7 +101,7 @@ func (c *Client) Close() {
 	c.slow.CloseIdleConnections()
 }
 
-// Status returns the pipeline as it stands.
+// Status returns the pipeline's current status.
 func (c *Client) Status(ctx context.Context) (Status, error) {
 	var st Status
 	err := c.getJSON(ctx, "/api/v1/status", &st)
@@ -115,7 +115,7 @@ func (c *Client) States(ctx context.Context) ([]state.Schema, error) {
 	return out, err
 }
 
-// Query hands the rows of a state to w: see Backend.Query.
+// Query writes the rows of a state to w. See Backend.Query.
 func (c *Client) Query(ctx context.Context, name string, keys []string, w RowWriter) error {
 	u := "/api/v1/states/" + url.PathEscape(name)
 	if len(keys) > 0 {
@@ -129,7 +129,7 @@ func (c *Client) Query(ctx context.Context, name string, keys []string, w RowWri
 	return readRows(resp.Body, w)
 }
 
-// Ledger hands over committed entries with from <= txid <= to, in order; to = 0 means to the last.
+// Ledger streams the committed entries with from <= txid <= to, in order; to = 0 means no upper bound.
 func (c *Client) Ledger(ctx context.Context, from, to batch.Txid, emit func(LedgerEntry) error) error {
 	q := url.Values{"from": {strconv.FormatUint(uint64(from), 10)}, "to": {strconv.FormatUint(uint64(to), 10)}}
 	resp, err := c.do(ctx, http.MethodGet, "/api/v1/ledger?"+q.Encode(), jsonType)
@@ -156,7 +156,7 @@ func (c *Client) Ledger(ctx context.Context, from, to batch.Txid, emit func(Ledg
 	return nil
 }
 
-// Stop asks the daemon for an orderly end and returns at once. Wait tells when it has ended.
+// Stop requests a graceful shutdown and returns at once. Use Wait to wait for it.
 func (c *Client) Stop(ctx context.Context) error {
 	resp, err := c.do(ctx, http.MethodPost, "/api/v1/stop", "")
 	if err != nil {

@@ -15,8 +15,8 @@ type LedgerEntry struct {
 	Txid      batch.Txid    `json:"txid"`
 	Attempt   string        `json:"attempt"` // epoch.n
 	Epoch     batch.Epoch   `json:"epoch"`
-	Attempts  uint32        `json:"attempts"` // beginnings within the epoch
-	Time      time.Time     `json:"time"`     // the batch's clock
+	Attempts  uint32        `json:"attempts"` // attempts within the epoch
+	Time      time.Time     `json:"time"`     // the batch timestamp
 	Committed time.Time     `json:"committed"`
 	Seed      string        `json:"seed"`
 	Records   int64         `json:"records"`
@@ -30,7 +30,7 @@ type LedgerEntry struct {
 	// Joined are partitions that were admitted with this batch, Idle those that held no watermark back.
 	Joined     []LedgerPosition  `json:"joined,omitempty"`
 	Idle       []LedgerPartition `json:"idle,omitempty"`
-	Watermarks []LedgerWatermark `json:"watermarks,omitempty"` // that the batch left
+	Watermarks []LedgerWatermark `json:"watermarks,omitempty"` // after the batch
 	Drain      []LedgerWatermark `json:"drain,omitempty"`      // to which it raised them to close open windows
 	Statics    []LedgerStatic    `json:"statics,omitempty"`    // contents of static tables that it was the first to use
 	States     []LedgerState     `json:"states"`
@@ -81,13 +81,13 @@ type LedgerPosition struct {
 	Next    int64  `json:"next"`
 }
 
-// LedgerWatermark is how far event time has come in a source; null if nowhere.
+// LedgerWatermark is the watermark of a source; null if it has none yet.
 type LedgerWatermark struct {
 	Source string     `json:"source"`
 	Time   *time.Time `json:"time"`
 }
 
-// LedgerStatic is a content of a static table.
+// LedgerStatic is one version of a static table.
 type LedgerStatic struct {
 	Name   string `json:"name"`
 	Rows   int64  `json:"rows"`
@@ -101,7 +101,7 @@ type LedgerState struct {
 	Digest string `json:"digest"`
 }
 
-// LedgerSink is what the batch had for one sink. Digest is of that and of all that the sink was given before.
+// LedgerSink describes the batch's output for one sink. Digest covers that and all of the sink's earlier output.
 type LedgerSink struct {
 	Sink    string `json:"sink"`
 	Records int64  `json:"records"`

@@ -9,14 +9,14 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Positioner is a Backend that knows where the pipeline stands, whatever keeps it from going on.
+// Positioner is a Backend that reports the committed positions, even while the pipeline cannot make progress.
 type Positioner interface {
 	Backend
 	// Positions reads them from the store, all as of one txid.
 	Positions(ctx context.Context) (txstate.Snapshot, error)
 }
 
-// Positions are where a pipeline stands: what has been committed.
+// Positions are the committed positions of a pipeline.
 type Positions struct {
 	Pipeline  string      `json:"pipeline"`
 	Txid      batch.Txid  `json:"txid"`
@@ -24,7 +24,8 @@ type Positions struct {
 	Positions []Position  `json:"positions"` // in batch.Partition order
 }
 
-// Position is where one partition stands. One without a topic only tells that its source has been opened before.
+// Position is the committed position of one partition. One without a topic only records that its source has been opened
+// before.
 type Position struct {
 	Source      string     `json:"source"`
 	Topic       string     `json:"topic"`
@@ -71,7 +72,7 @@ func (s *Server) positions(w http.ResponseWriter, r *http.Request) {
 	s.writeJSON(w, http.StatusOK, PositionsOf(s.backend.Status(r.Context()).Pipeline, &snap))
 }
 
-// Positions asks the daemon where the pipeline stands.
+// Positions returns the daemon's committed positions.
 func (c *Client) Positions(ctx context.Context) (Positions, error) {
 	var p Positions
 	err := c.getJSON(ctx, "/api/v1/positions", &p)

@@ -21,8 +21,8 @@ type Answering interface {
 	Backend
 	// Queries lists the queries, by name.
 	Queries() []QueryInfo
-	// Call answers a query over what has committed: it hands the rows of the answer to w. An unknown query is an error that is
-	// ErrNotFound, arguments that can't be read are one with batch.CodeConfiguration. An error of w is returned as it is.
+	// Call runs a query on committed state and writes the result to w. The error matches ErrNotFound for an unknown
+	// query, and has batch.CodeConfiguration for invalid arguments. Errors from w are returned unchanged.
 	Call(ctx context.Context, c QueryCall, w RowWriter) error
 }
 
@@ -44,7 +44,7 @@ type QueryCall struct {
 	AtLeast batch.Txid
 }
 
-// Headers of a call. The parameters _at_least and _timeout of the address say the same.
+// Headers of a call. The URL parameters _at_least and _timeout are equivalent.
 const (
 	AtLeastHeader = "Tridentd-At-Least"
 	TimeoutHeader = "Tridentd-Timeout"
@@ -86,7 +86,7 @@ func (s *Server) call(b Answering, w http.ResponseWriter, r *http.Request) {
 
 func errLate(name string, limit time.Duration) error {
 	return batch.NewError(batch.Transient, batch.CodeTimeout, "query", fmt.Errorf("query %s: no answer within %s", name, limit),
-		"give it more time, or ask again")
+		"raise the timeout, or retry")
 }
 
 // callOf reads a call from its request.
@@ -104,20 +104,20 @@ func callOf(w http.ResponseWriter, r *http.Request) (c QueryCall, timeout time.D
 	if text := setting(AtLeastHeader, atLeastParam); text != "" {
 		n, err := strconv.ParseUint(text, 10, 63)
 		if err != nil {
-			return c, 0, wrongCall("%q is no txid", text)
+			return c, 0, wrongCall("%q is not a valid txid", text)
 		}
 		c.AtLeast = batch.Txid(n)
 	}
 	if text := setting(TimeoutHeader, timeoutParam); text != "" {
 		if timeout, err = time.ParseDuration(text); err != nil || timeout <= 0 || timeout > maxCallTimeout {
-			return c, 0, wrongCall("%q is no time limit such as 5s, at most %s", text, maxCallTimeout)
+			return c, 0, wrongCall("%q is not a timeout such as 5s, at most %s", text, maxCallTimeout)
 		}
 	}
 	if r.Method != http.MethodPost {
 		return c, timeout, nil
 	}
 	if len(c.Texts) > 0 {
-		return c, 0, wrongCall("arguments stand in the body of a POST, not in its address")
+		return c, 0, wrongCall("the arguments of a POST belong in its body, not in its URL")
 	}
 	if r.ContentLength > maxArgs {
 		return c, 0, errTooLarge
@@ -133,7 +133,7 @@ func callOf(w http.ResponseWriter, r *http.Request) (c QueryCall, timeout time.D
 		c.Args = []byte("{}")
 	}
 	if !json.Valid(c.Args) {
-		return c, 0, wrongCall("the body is no JSON")
+		return c, 0, wrongCall("the body is not valid JSON")
 	}
 	return c, timeout, nil
 }
@@ -153,7 +153,7 @@ func (c *Client) Queries(ctx context.Context) ([]QueryInfo, error) {
 	return all, err
 }
 
-// Call hands the rows of a query's answer to w: see Answering.Call. Args must be given.
+// Call writes the result of a query to w. Args is required. See Answering.Call.
 func (c *Client) Call(ctx context.Context, call QueryCall, timeout time.Duration, w RowWriter) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.base+"/api/v1/queries/"+url.PathEscape(call.Name), bytes.NewReader(call.Args))
 	if err != nil {

@@ -33,9 +33,8 @@ type socket struct {
 	files    []string // to be removed in the end, in this order
 }
 
-// listenSocket makes the socket of a data directory. The caller holds the directory's lock, so a socket that is
-// there already is a dead one's, or belongs to somebody who works in the directory without the lock: that is
-// an error.
+// listenSocket creates the socket of a data directory. The caller holds the directory's lock, so an existing socket is
+// either stale or belongs to a process that uses the directory without the lock. The latter is an error.
 func listenSocket(dir string) (*socket, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -81,7 +80,8 @@ func listenSocket(dir string) (*socket, error) {
 		return nil, errors.Join(socketError(err), s.remove())
 	}
 	s.listener = l
-	// Nothing is accepted yet: whoever came before the mode was set stands in the queue, and only the owner could.
+	// No connection is accepted yet. One made before the mode was set waits in the backlog, and only the owner could
+	// have made it.
 	if err := os.Chmod(path, 0o600); err != nil {
 		l.Close() //nolint:errcheck // nothing has been served on it
 		return nil, errors.Join(socketError(err), s.remove())
@@ -134,7 +134,7 @@ func dialSocket(ctx context.Context, path string) (net.Conn, error) {
 	return d.DialContext(ctx, "unix", path)
 }
 
-// isGone tells whether a dial failed since nobody listens.
+// isGone reports whether a dial failed because nothing is listening.
 func isGone(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, platform.ErrConnectionRefused)
 }

@@ -100,7 +100,7 @@ func (c *Call) Answer(ctx context.Context, snap *pebblestate.Snapshot, entries E
 // Latest writes the answer as of the last committed txid in dir to w.
 func (c *Call) Latest(ctx context.Context, dir string, timeout time.Duration, w server.RowWriter) error {
 	limited, cancel := context.WithTimeoutCause(ctx, timeout,
-		fmt.Errorf("query %s: no answer within %s; give it more with --timeout", c.request.Name, timeout))
+		fmt.Errorf("query %s: no answer within %s; raise --timeout", c.request.Name, timeout))
 	defer cancel()
 	err := askOrRead(ctx, dir, func(client *server.Client) error {
 		return client.Call(ctx, c.request, timeout, w) // the server enforces the timeout
@@ -120,7 +120,7 @@ func (c *Call) AsOf(ctx context.Context, t *Target, at Moment, w server.RowWrite
 
 func (c *Call) offline(ctx context.Context, db *pebblestate.DB, snap *pebblestate.Snapshot, w server.RowWriter) error {
 	if least := c.request.AtLeast; snap.Txid() < least {
-		return fmt.Errorf("the pipeline isn't running, and what it left ends at txid %d, before %d", snap.Txid(), least)
+		return fmt.Errorf("the pipeline isn't running, and its store ends at txid %d, before %d", snap.Txid(), least)
 	}
 	return c.Answer(ctx, snap, db.Store().Entries, w)
 }

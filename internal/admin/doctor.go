@@ -149,8 +149,8 @@ func (c *check) wait(ctx context.Context) []doctor.Finding {
 	default:
 	}
 	return []doctor.Finding{{
-		Level: doctor.Error, Subject: c.subject, Code: doctor.CodeNotChecked, Text: "had not been checked to the end when the time was up",
-		Remedy: "see what hangs, or give it more time (--timeout)",
+		Level: doctor.Error, Subject: c.subject, Code: doctor.CodeNotChecked, Text: "the check did not finish before the timeout",
+		Remedy: "find out what hangs, or raise --timeout",
 	}}
 }
 
@@ -181,7 +181,7 @@ func checkSink(ctx context.Context, s *plan.Sink, env doctor.Env) []doctor.Findi
 	case err != nil:
 		return []doctor.Finding{doctor.Of(subject, err)}
 	case p.Txid == 0:
-		return []doctor.Finding{{Subject: subject, Text: "has been given nothing yet"}}
+		return []doctor.Finding{{Subject: subject, Text: "has received no output yet"}}
 	}
 	return []doctor.Finding{{Subject: subject, Text: fmt.Sprintf("holds the output up to txid %d, of epoch %d", p.Txid, p.Epoch)}}
 }

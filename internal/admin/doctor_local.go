@@ -45,7 +45,7 @@ func checkStore(ctx context.Context, t *Target) store {
 		defer client.Close()
 		st, err := client.Status(ctx)
 		if err != nil {
-			return store{findings: []doctor.Finding{doctor.Of(subject, fmt.Errorf("a process works in it, and doesn't answer: %w", err))}, running: true}
+			return store{findings: []doctor.Finding{doctor.Of(subject, fmt.Errorf("a process is using it, but does not respond: %w", err))}, running: true}
 		}
 		return runningStore(subject, &st)
 	}
@@ -91,9 +91,9 @@ func offlineStore(ctx context.Context, t *Target, subject string) store {
 	if s.empty = s.standing.Empty; s.empty { // as a refused start leaves it
 		s.positions = nil
 	}
-	f := doctor.Finding{Subject: subject, Text: fmt.Sprintf("opens, at rest, committed txid %d", snap.Txid)}
+	f := doctor.Finding{Subject: subject, Text: fmt.Sprintf("opens, not in use, committed txid %d", snap.Txid)}
 	if err := platform.CheckWritable(t.Dir); err != nil {
-		f.Level, f.Code, f.Text, f.Remedy = doctor.Error, doctor.CodeNotWritable, "can't be written to: "+reason(err), "give this user the right to write there"
+		f.Level, f.Code, f.Text, f.Remedy = doctor.Error, doctor.CodeNotWritable, "can't be written to: "+reason(err), "grant this user write permission"
 	}
 	s.findings = append(s.findings, f)
 	return s
@@ -115,11 +115,11 @@ func chainAt(ctx context.Context, dir string, txid batch.Txid) (chain uint64, ok
 // runningStore derives findings from the status of a running process.
 func runningStore(subject string, st *server.Status) store {
 	s := store{running: true, positions: []batch.Position{}}
-	f := doctor.Finding{Subject: subject, Text: fmt.Sprintf("process %d works in it, committed txid %d", st.PID, st.Committed)}
+	f := doctor.Finding{Subject: subject, Text: fmt.Sprintf("in use by process %d, committed txid %d", st.PID, st.Committed)}
 	if !st.Ready {
 		f.Level, f.Code = doctor.Warn, batch.CodeUnavailable
 		f.Text += "; not ready: " + strings.Join(st.Reasons, "; ")
-		f.Remedy = "see tridentd status, and what is said below"
+		f.Remedy = "see tridentd status, and the findings below"
 		if st.Failing {
 			f.Level = doctor.Error
 		}
@@ -157,7 +157,7 @@ func newStore(subject, dir string) doctor.Finding {
 		err = platform.CheckWritable(parent)
 	}
 	if err != nil {
-		f.Level, f.Code, f.Text, f.Remedy = doctor.Error, doctor.CodeNotWritable, "can't be made: "+parent+": "+reason(err), "give this user the right to write there, or name another --data"
+		f.Level, f.Code, f.Text, f.Remedy = doctor.Error, doctor.CodeNotWritable, "can't be made: "+parent+": "+reason(err), "grant this user write permission, or pass another --data"
 	}
 	return f
 }

@@ -54,10 +54,10 @@ func checkRecord(ctx context.Context, k *plan.Keeper, standing *txstate.Standing
 	}
 	switch {
 	case unread != nil:
-		f.Level, f.Code, f.Text = doctor.Warn, batch.CodeOf(unread), "can't be read, and is written anew by the next run: "+doctor.Of("", unread).Text
+		f.Level, f.Code, f.Text = doctor.Warn, batch.CodeOf(unread), "can't be read, and the next run overwrites it: "+doctor.Of("", unread).Text
 		f.Remedy = "find out who has written it"
 	case last < standing.Txid:
-		f.Text = fmt.Sprintf("says txid %d, the store stands at %d: the next run brings it forward", last, standing.Txid)
+		f.Text = fmt.Sprintf("says txid %d, the store is at %d: the next run updates it", last, standing.Txid)
 	default:
 		f.Text = fmt.Sprintf("says txid %d, as the store", last)
 	}

@@ -49,7 +49,7 @@ func ExportToGroup(ctx context.Context, t *Target, head *Head, group, source str
 		case slices.Contains(busy, name):
 			err = errExportRunning(t.Plan, name)
 		case !ok:
-			err = fmt.Errorf("%s can't be written to on purpose", m.Name())
+			err = fmt.Errorf("%s does not support export", m.Name())
 		default:
 			err = patiently(ctx, func() error { return e.Export(ctx, head.Txid, head.Epoch, positions) })
 		}
@@ -87,7 +87,7 @@ func errNoKafka(pipeline string) error {
 }
 
 func errExportRunning(pl *plan.Plan, what string) error {
-	return fmt.Errorf("pipeline %s is running and keeps %s itself: stop it, then export", pl.Name, what)
+	return fmt.Errorf("pipeline %s is running and writes %s itself: stop it, then export", pl.Name, what)
 }
 
 // ownGroups returns the names of the groups that a pipeline's sources write.

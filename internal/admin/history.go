@@ -104,8 +104,8 @@ func (h *history) trimmed(ctx context.Context, txid batch.Txid, dir string) bool
 			continue
 		}
 		if _, err := h.place.Restore(ctx, info.Name, dir); err == nil {
-			h.notef("txid %d is as savepoint %s has it: the ledger has been trimmed, "+
-				"and can't tell whether a restore has undone it since", txid, info.Name)
+			h.notef("txid %d was read from savepoint %s: the ledger has been trimmed, "+
+				"so it is unknown whether a restore has undone it since", txid, info.Name)
 			return true
 		}
 	}
@@ -157,7 +157,7 @@ func (h *history) txidAt(ctx context.Context, at time.Time) (batch.Txid, error) 
 		found = e.Txid
 	}
 	if found == 0 && first > 1 {
-		return 0, fmt.Errorf("the ledger begins at txid %d, which committed after %s: what lies before it has been trimmed", first, at.Format(time.RFC3339))
+		return 0, fmt.Errorf("the ledger begins at txid %d, which committed after %s: earlier entries have been trimmed", first, at.Format(time.RFC3339))
 	}
 	return found, nil
 }

@@ -58,7 +58,7 @@ func PlanImport(ctx context.Context, t *Target, o ImportOptions) (*Import, error
 	case err != nil:
 		return nil, err
 	case head.Running:
-		return nil, fmt.Errorf("pipeline %s is running: an import begins a pipeline that has never run", t.Plan.Name)
+		return nil, fmt.Errorf("pipeline %s is running: import requires a pipeline that has never run", t.Plan.Name)
 	case head.Txid > 0 || len(head.Positions) > 0:
 		return nil, usage.Errorf("pipeline %s has begun: %s is at txid %d. Import into another --data; or set its positions "+
 			"by offsets reset; or remove %[2]s, if what it holds isn't wanted", t.Plan.Name, t.Dir, head.Txid)
@@ -189,7 +189,7 @@ func (o *ImportOptions) match(positions []storm.Position, sources []surveyed) ([
 				"it, or remove %[3]s from --spout-id", p.Topic, p.Partition, p.Stream))
 		default:
 			errs = append(errs, batch.NewError(batch.Permanent, batch.CodeConfiguration, "import",
-				fmt.Errorf("%s is about %s-%d, which no source of the pipeline reads", p.From, p.Topic, p.Partition),
+				fmt.Errorf("%s refers to %s-%d, which no source of the pipeline reads", p.From, p.Topic, p.Partition),
 				"name the pipeline's topics with --topic, if the others aren't wanted; or correct the pipeline's sources"))
 		}
 	}
@@ -212,11 +212,11 @@ func (o *ImportOptions) move(s *emitter.Survey, found *storm.Position) (ImportMo
 	case s.Err != nil:
 		return m, s.Err
 	case from < s.Start && !o.SkipGone:
-		return m, refuse("begin at the first that is there with --skip-gone: the others are never processed",
-			"%s were to be processed next and are gone: what is there begins at %d", humanize.Records(s.Start-from), s.Start)
+		return m, refuse("pass --skip-gone to begin at the earliest available offset; the deleted records are never processed",
+			"%s were to be processed next and are gone: the earliest available offset is %d", humanize.Records(s.Start-from), s.Start)
 	case s.LogEnd >= 0 && from > s.LogEnd:
 		return m, refuse("check that this is the cluster, and the topic, that the topology read",
-			"it lies beyond the end, %d", s.LogEnd)
+			"it is beyond the end offset, %d", s.LogEnd)
 	}
 	return m, nil
 }
@@ -258,7 +258,7 @@ func refuseCarried(ctx context.Context, pl *plan.Plan, sources []*plan.Source) e
 		if txid > 0 {
 			return batch.NewError(batch.Permanent, batch.CodeStoreMissing, "import",
 				fmt.Errorf("the data directory is empty, but %s holds txid %d of pipeline %s: it has run before", name, txid, pl.Name),
-				"name the right --data; or, if the pipeline is to begin anew, remove what is held there first, or give the pipeline another name or group")
+				"pass the right --data; or, to start over, first delete what is stored there, or use another pipeline name or group")
 		}
 	}
 	return nil

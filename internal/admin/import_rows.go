@@ -136,7 +136,7 @@ func readRows(r io.Reader, name string, enc *query.Encoder, form storm.Format, c
 func importedRow(line []byte, enc *query.Encoder, form storm.Format, current int64) (row engine.ImportedRow, ok bool, err error) {
 	var fields map[string]json.RawMessage
 	if err := json.Unmarshal(line, &fields); err != nil {
-		return row, false, fmt.Errorf("it is no JSON object: %w", err)
+		return row, false, fmt.Errorf("not a JSON object: %w", err)
 	}
 	values, absent := 0, 0
 	for _, c := range enc.Values() {
@@ -158,7 +158,7 @@ func importedRow(line []byte, enc *query.Encoder, form storm.Format, current int
 	case absent > 0 && absent == values:
 		return row, false, nil
 	case absent > 0:
-		return row, false, errors.New("only some of its values were there before the transaction that hasn't committed")
+		return row, false, errors.New("only some of its values existed before the uncommitted transaction")
 	}
 	row.Key, row.Value, err = enc.Row(fields)
 	return row, err == nil, err

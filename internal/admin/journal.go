@@ -42,8 +42,8 @@ func (t *Target) journaled(ctx context.Context, write bool, f func() error) (err
 		return err
 	}
 	if err := pebblestate.Push(ctx, o); err != nil {
-		return fmt.Errorf("the change may not have reached %s, where alone it counts: move %s away, "+
-			"look whether it is there, and make it again if it isn't: %w", j.Name(), t.Dir, err)
+		return fmt.Errorf("the change may not have reached %s, which is authoritative: move %s away, "+
+			"check whether the change was applied, and repeat it if not: %w", j.Name(), t.Dir, err)
 	}
 	return nil
 }

@@ -146,8 +146,8 @@ func (o *MigrateOptions) resolve(ctx context.Context, pl *plan.Plan, db *pebbles
 		}
 		for _, i := range e.State.TimeSources {
 			if id := pl.Sources[i].ID; slices.Contains(r.Retimed, id) {
-				return nil, usage.Errorf("the event time of source %s begins anew, and state %s, which is kept, "+
-					"has gone by the one before: add --rebuild %[2]s", id, change.Owner(e.State.Schema.Name))
+				return nil, usage.Errorf("the event time of source %s is recomputed, but the kept state %s "+
+					"depends on the previous event time: add --rebuild %[2]s", id, change.Owner(e.State.Schema.Name))
 			}
 		}
 	}
@@ -178,13 +178,13 @@ func (o *MigrateOptions) decisions(was, is plan.Definition, stored []state.Schem
 		case r.Kind == change.Source, r.Kind == "" && isSource && !isState:
 			into = d.Sources
 		case isState && isSource:
-			return d, usage.Errorf("--rename %s: there are a state and a source of these names: say state:%[1]s or source:%[1]s", r)
+			return d, usage.Errorf("--rename %s: both a state and a source have these names: pass state:%[1]s or source:%[1]s", r)
 		default:
 			return d, usage.Errorf("--rename %s: neither a state nor a source is called %s in the store and %s in the pipeline",
 				r, r.Old, r.New)
 		}
 		if had, ok := into[r.Old]; ok && had != r.New {
-			return d, usage.Errorf("--rename %s: it is to become %s, too", r, had)
+			return d, usage.Errorf("--rename %s: it is also being renamed to %s", r, had)
 		}
 		into[r.Old] = r.New
 	}
@@ -217,7 +217,7 @@ func (m *migration) prepare(ctx context.Context) (Migration, error) {
 	}
 	info, err := m.savepoint(ctx)
 	if err != nil {
-		return result, fmt.Errorf("the savepoint that a migration begins with: %w", err)
+		return result, fmt.Errorf("creating the savepoint before the migration: %w", err)
 	}
 	m.notef("savepoint %s holds the pipeline as it was, txid %d", info.Name, info.Txid)
 	result.Txid = snap.Txid + 1

@@ -139,7 +139,7 @@ func (o FromGroup) read(ctx context.Context, pipeline string, sources []*plan.So
 // position interprets one committed offset.
 func (o FromGroup) position(c *txstate.Shown) (p storm.Position, err error) {
 	p = storm.Position{Topic: c.Topic, Partition: c.Number, Next: c.Next, From: "group " + o.Group}
-	remedy := "say --from kafka-group, if the offset is the one to be read next"
+	remedy := "pass --from kafka-group if the offset is the next one to read"
 	if o.Storm {
 		p.Next, p.Topology, err = storm.Committed(c.Next, c.Metadata)
 	} else if storm.Inclusive(c.Metadata) {

@@ -88,7 +88,7 @@ func survey(ctx context.Context, sources []*plan.Source, s *Head, q emitter.Surv
 	for i, src := range sources {
 		all[i].source = src
 		if src.Survey == nil {
-			all[i].err = batch.NewError(batch.Permanent, batch.CodeConfiguration, "survey", fmt.Errorf("source %s can't be asked what it holds", src.ID), "")
+			all[i].err = batch.NewError(batch.Permanent, batch.CodeConfiguration, "survey", fmt.Errorf("source %s cannot report its available offsets", src.ID), "")
 			continue
 		}
 		mine := q

@@ -22,7 +22,7 @@ type replacement struct {
 
 func (t *Target) refuseRunning() error {
 	if running(t.Dir) {
-		return usage.Errorf("a daemon works in %s: stop it first", t.Dir)
+		return usage.Errorf("a daemon is using %s: stop it first", t.Dir)
 	}
 	return nil
 }

@@ -131,7 +131,7 @@ func (t *Target) verify(ctx context.Context, o replay.Options, progress Progress
 	case start != nil:
 		t.notef("the replay began at savepoint %s, of txid %d", start.Name, start.Txid)
 	case rep.Since == nil && rep.From > max(o.From, 1):
-		t.notef("the ledger has been trimmed: the replay began behind txid %d, of which there is a base", rep.From-1)
+		t.notef("the ledger has been trimmed: the replay began from the base snapshot of txid %d", rep.From-1)
 	}
 	return rep, nil
 }
@@ -212,7 +212,7 @@ func Dump(ctx context.Context, t *Target, o DumpOptions) (different *replay.Diff
 				return err
 			}
 			if by := replay.NoBatch(&e); by != "" {
-				t.notef("txid %d is no batch, and neither read nor wrote anything: %s", o.Txid, by)
+				t.notef("txid %d is not a batch, and neither read nor wrote anything: %s", o.Txid, by)
 				return nil
 			}
 		}

@@ -81,7 +81,7 @@ func PlanReset(ctx context.Context, t *Target, o ResetOptions) (*Reset, error) {
 		return nil, err
 	}
 	if head.Running {
-		return nil, fmt.Errorf("pipeline %s is running (process %d): its positions are changed only at rest; "+
+		return nil, fmt.Errorf("pipeline %s is running (process %d): its positions can only be changed offline; "+
 			"stop it, then reset, then start it again", t.Plan.Name, head.PID)
 	}
 	sources, err := t.sources(o.Source)
@@ -90,7 +90,7 @@ func PlanReset(ctx context.Context, t *Target, o ResetOptions) (*Reset, error) {
 	}
 	for _, s := range sources {
 		if len(head.of(s.ID, true)) == 0 {
-			return nil, usage.Errorf("source %s has never been read: say in its settings where it starts", s.ID)
+			return nil, usage.Errorf("source %s has never been read: use its start setting instead", s.ID)
 		}
 	}
 	ctx, cancel := WithTimeout(ctx, o.Timeout)
@@ -117,7 +117,7 @@ func PlanReset(ctx context.Context, t *Target, o ResetOptions) (*Reset, error) {
 		return nil, few(errs)
 	}
 	if len(moves) == 0 && !o.OutOfRange {
-		return nil, usage.Errorf("no partition is meant: there is none with this --topic and --partition")
+		return nil, usage.Errorf("no partition matches this --topic and --partition")
 	}
 	moves = slices.DeleteFunc(moves, func(m ResetMove) bool { return m.From == m.To && m.Note == "" })
 	return &Reset{Head: head, Moves: moves, target: t}, nil
@@ -136,7 +136,7 @@ func (r *Reset) Apply(ctx context.Context) (e txstate.Entry, err error) {
 		return e, err
 	}
 	if snap.Txid != r.Head.Txid || snap.Epoch != r.Head.Epoch {
-		return e, fmt.Errorf("pipeline %s has run meanwhile: it is at txid %d, and was at %d; nothing was changed, look again",
+		return e, fmt.Errorf("pipeline %s has run meanwhile: it is at txid %d, and was at %d; nothing was changed, try again",
 			t.Plan.Name, snap.Txid, r.Head.Txid)
 	}
 	moves := make([]engine.Move, len(r.Moves))
@@ -185,23 +185,23 @@ func (to ResetTo) move(s *emitter.Survey, saved []txstate.SavedPosition) (ResetM
 	case AtOffset:
 		m.To = to.Offset
 		if m.To < s.Start || s.End >= 0 && m.To > s.LogEnd {
-			return m, refuse("choose an offset that is there, with --topic and --partition if the partitions differ",
-				"offset %d lies outside of what is available, [%d,%d)", m.To, s.Start, s.LogEnd)
+			return m, refuse("choose an available offset, with --topic and --partition if the partitions differ",
+				"offset %d is outside the available range [%d,%d)", m.To, s.Start, s.LogEnd)
 		}
 	}
 	end := s.LogEnd
 	switch renewed := s.Identity != "" && identity != s.Identity; {
 	case renewed:
-		m.Again, m.Note = max(0, end-m.To), "it was made again under its name: these are offsets of the new one"
+		m.Again, m.Note = max(0, end-m.To), "it was deleted and recreated: these are offsets of the new one"
 	case to.Kind == AtOffset && m.To == m.From && epoch != batch.NoEpoch:
-		m.Note = "what lies below isn't checked any more"
+		m.Note = "earlier offsets are no longer checked for truncation"
 	case m.To > m.From:
 		m.Skipped = m.To - m.From
 		if gone := min(s.Start, m.To) - m.From; gone > 0 {
 			m.Note = fmt.Sprintf("%d of them are gone", gone)
 		}
 	case s.End >= 0 && m.From > end:
-		m.Again, m.Note = end-m.To, fmt.Sprintf("the log was cut back: it ends at %d", end)
+		m.Again, m.Note = end-m.To, fmt.Sprintf("the log was truncated: it ends at %d", end)
 	default:
 		m.Again = m.From - m.To
 	}

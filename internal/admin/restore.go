@@ -91,7 +91,7 @@ func (r *restore) checkDestination() (occupied bool, err error) {
 	case occupied && !r.o.Replace:
 		return false, usage.Errorf("%s isn't empty, though it holds no store that can be opened: --replace moves it aside", r.Dir)
 	case r.o.To != nil && !store:
-		return false, usage.Errorf("--to-txid %d needs the ledger behind the savepoint, and %s holds none", *r.o.To, r.Dir)
+		return false, usage.Errorf("--to-txid %d needs the ledger entries after the savepoint, and %s holds none", *r.o.To, r.Dir)
 	case missing:
 		return false, nil
 	}
@@ -101,8 +101,8 @@ func (r *restore) checkDestination() (occupied bool, err error) {
 	}
 	mounted, err := platform.IsMountPoint(abs)
 	if mounted {
-		err = usage.Errorf("%s is where a file system is mounted, and can't be exchanged for what is restored: "+
-			"have that mounted at %s, or restore with another --data", r.Dir, filepath.Dir(abs))
+		err = usage.Errorf("%s is a mount point, and can't be replaced by the restored directory: "+
+			"mount the file system at %s, or restore with another --data", r.Dir, filepath.Dir(abs))
 	}
 	return occupied, err
 }
@@ -151,13 +151,13 @@ func (r *restore) checkIdentity(ctx context.Context) error {
 		return nil
 	}
 	return usage.Errorf("savepoint %s is of another store of the pipeline (%s) than the one in %s (%s): "+
-		"--other-store restores it all the same", r.from.Name, r.from.Identity, r.Dir, id)
+		"--other-store restores it anyway", r.from.Name, r.from.Identity, r.Dir, id)
 }
 
 // rollForward brings the restored store in dir up to txid to, by replaying the ledger of the old store.
 func (r *restore) rollForward(ctx context.Context, dir string, to batch.Txid) error {
 	if to < r.from.Txid {
-		return usage.Errorf("--to-txid %d lies before the savepoint, which is of txid %d: choose an older one", to, r.from.Txid)
+		return usage.Errorf("--to-txid %d is before the savepoint's txid %d: choose an older savepoint", to, r.from.Txid)
 	}
 	db, err := pebblestate.Open(ctx, pebblestate.Options{Dir: r.Dir, Pipeline: r.Plan.Name, ReadOnly: true, Lock: r.lock})
 	if err != nil {
@@ -200,7 +200,7 @@ func (r *restore) checkSinks(ctx context.Context, dir string, old *txstate.Snaps
 		case s.Refused():
 			r.notef("the next run will be refused: %v", s.Err)
 		default:
-			r.notef("sink %s couldn't be asked, so that a run may find that it doesn't agree with what was restored: %v", s.Sink, s.Err)
+			r.notef("sink %s couldn't be checked, so a run may find that it doesn't match the restored store: %v", s.Sink, s.Err)
 		}
 	}
 	return errors.Join(refused...)
@@ -252,21 +252,21 @@ func (r *restore) raiseEpoch(ctx context.Context, dir string, old batch.Epoch) e
 // restoreRemedy returns the remedy for a sink that holds output up to a txid that disagrees with the restored store.
 // was is the head of the store in dir that is replaced, or zero.
 func restoreRemedy(e *batch.Error, holds batch.Txid, dir string, was *txstate.Snapshot) string {
-	const anyway = "; --any-sinks restores it all the same, to be looked at"
-	const renamed = "give the sink another name, under which what follows the savepoint is written again"
+	const anyway = "; --any-sinks restores it anyway, for inspection"
+	const renamed = "rename the sink, which writes the output after the savepoint again"
 	switch {
 	case e.Code == batch.CodeSinkBehind && holds > 0:
 		return fmt.Sprintf("restore a savepoint of txid %d or before, with --to-txid %d, or %s", holds, holds, renamed) + anyway
 	case e.Code == batch.CodeSinkBehind:
-		return "if the target was emptied, give the sink another name, which gets the output from now on" + anyway
+		return "if the destination was emptied, rename the sink; it then receives only new output" + anyway
 	case e.Code == batch.CodeSinkDiffers:
 		return "restore a savepoint of the store that wrote there last, or " + renamed + anyway
 	case was.Txid >= holds:
-		return fmt.Sprintf("--to-txid %d runs the batches up to there again, which the target has already; or %s", holds, renamed) + anyway
+		return fmt.Sprintf("--to-txid %d reruns the batches that the sink already has; or %s", holds, renamed) + anyway
 	case slices.ContainsFunc(was.Recorded, func(e txstate.Entry) bool { return e.Txid == holds }):
 		return fmt.Sprintf("run the pipeline in %s once, which settles txid %d, and then restore with --to-txid %d; or %s", dir, holds, holds, renamed) + anyway
 	}
-	return fmt.Sprintf("restore with --replace --to-txid %d where the store lies that has committed it; if that is lost, %s", holds, renamed) + anyway
+	return fmt.Sprintf("restore with --replace --to-txid %d over the store that committed that txid; if that is lost, %s", holds, renamed) + anyway
 }
 
 // ensureBase creates a base snapshot of a restored or replayed store if later replays could not start at txid 1,

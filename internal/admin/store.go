@@ -17,7 +17,7 @@ import (
 )
 
 // errStarted means that a process took the data directory just before it was to be read offline. Its socket opens soon.
-var errStarted = errors.New("it isn't at rest")
+var errStarted = errors.New("the pipeline is not stopped")
 
 const (
 	startPatience = 3 * time.Second // the longest time between a process taking the lock and opening its socket

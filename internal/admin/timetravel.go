@@ -66,7 +66,7 @@ func Diff(ctx context.Context, t *Target, o DiffOptions, w server.RowWriter) err
 	return t.withHistory(ctx, func(h *history) error {
 		to := *cmp.Or(o.To, &h.last)
 		if to < o.From {
-			return usage.Errorf("txid %d lies behind txid %d", o.From, to)
+			return usage.Errorf("txid %d is after txid %d", o.From, to)
 		}
 		err := h.withKept(ctx, o.State, o.From, to, func(was, now *pebblestate.Snapshot) error {
 			return writeChanges(ctx, was, now, o.State, w)

@@ -1,8 +1,8 @@
-// Package change tells what a pipeline that has run differs in from what is to run now, what each difference means for the
-// states that are kept, and whether what a user has decided settles it.
+// Package change compares a pipeline's stored definition with its new one. It reports what each difference means for
+// the existing states, and whether the user's decisions resolve it.
 //
-// It guarantees that nothing which changes what a kept state means, or what its bytes are, goes on by itself: such a difference
-// stays open until it is accepted, or the state is made anew. It reads and writes nothing.
+// A difference that changes the meaning or the encoding of an existing state is never applied automatically: it stays
+// open until the user accepts it or rebuilds the state. The package does no I/O.
 package change
 
 import (
@@ -18,7 +18,7 @@ import (
 type Need uint8
 
 const (
-	Nothing Need = iota // it goes on
+	Nothing Need = iota // a compatible change
 	Accept              // kept states mean something else from now on
 	Rebuild             // what is kept can't be read as what is declared
 	Rename              // what is gone and what is new look like the same thing
@@ -44,7 +44,7 @@ type Difference struct {
 	Was, Is string // empty where there is nothing
 	Need    Need
 	States  []string // the kept states that it touches; for a state, itself
-	// Means says what follows from it, if it goes on.
+	// Means describes the effect of the difference if the pipeline continues with it.
 	Means string
 	// Like is the removed part that an added one looks like.
 	Like string
@@ -128,7 +128,7 @@ func (c *comparison) settings(kind string, was, is *plan.Part) {
 		case w.Policy || i.Policy:
 			d.Means = "it counts from now on"
 		case kind == Source && sameList(w, i):
-			d.Means = "what is listed anew begins as the start setting says, the positions of what isn't listed any more are kept"
+			d.Means = "added entries begin at the start setting; the positions of removed entries are kept"
 		case len(feeds) > 0:
 			d.Need, d.States = Accept, feeds
 		}

@@ -14,9 +14,9 @@ import (
 
 // Decisions are what a user has said of the differences. The zero value says nothing.
 type Decisions struct {
-	Accept          bool              // what has changed is meant: the kept states go on
+	Accept          bool              // the changes are intended: existing states keep their rows
 	Rename, Sources map[string]string // states and sources with another name, by their old one
-	Rebuild         []string          // kept states to be made anew from the recorded batches
+	Rebuild         []string          // existing states to rebuild from the recorded batches
 	RebuildAll      bool              // every state that the pipeline keeps
 	Backfill        []string          // new states to be filled from the recorded batches
 	FromInput       bool              // both from what the sources still hold
@@ -74,7 +74,7 @@ type Resolution struct {
 	Schemas []state.Schema
 	// Refill lists the states to be made from the recorded batches: rebuilt and backfilled ones, by name.
 	Refill []string
-	// Retimed lists the sources that go on with the event times that the refill comes to.
+	// Retimed lists the sources that continue with the event times that the refill computes.
 	Retimed []string
 	kept    []string
 }
@@ -113,7 +113,7 @@ func Resolve(was, is plan.Definition, stored []state.Schema, d Decisions) (*Reso
 	return r.out, nil
 }
 
-// Keeps tells whether a state goes on with the rows that it has.
+// Keeps reports whether a state keeps its rows.
 func (r *Resolution) Keeps(name string) bool { return slices.Contains(r.kept, name) }
 
 type resolver struct {
@@ -149,7 +149,7 @@ func (r *resolver) renames() error {
 					w.Sources[i].Name = name
 				}
 			}
-			r.step(Step{Action: ActionRenameSource, What: "source " + old, Old: old, Name: name, Means: "its positions go on under that name"})
+			r.step(Step{Action: ActionRenameSource, What: "source " + old, Old: old, Name: name, Means: "its positions are kept under the new name"})
 		}
 	}
 	for i := range w.States {
@@ -173,11 +173,11 @@ func (r *resolver) renames() error {
 		case twice:
 			errs = append(errs, fmt.Errorf("states %s and %s can't both become %s: each has rows of its own", first, old, name))
 		case slices.Contains(r.d.Drop, old):
-			errs = append(errs, fmt.Errorf("state %s can't be dropped and go on as %s: say one of both", old, name))
+			errs = append(errs, fmt.Errorf("state %s can't be both dropped and renamed to %s: choose one", old, name))
 		case i < 0:
 			errs = append(errs, noSuch(State, old, "the store", r.storedNames()))
 		case strings.HasPrefix(old, "_"):
-			errs = append(errs, fmt.Errorf("state %s is the engine's own", old))
+			errs = append(errs, fmt.Errorf("state %s is internal to the engine", old))
 		case stateOf(r.is.States, name) == nil:
 			errs = append(errs, noSuch(State, name, "the pipeline", statesIn(r.is.States)))
 		case r.holds(name) && !r.leaves(name):
@@ -190,7 +190,7 @@ func (r *resolver) renames() error {
 				s.Name = name
 				w.States = append(w.States, plan.StateDefinition{Schema: s})
 			}
-			r.step(Step{Action: ActionRename, What: "state " + old, Old: old, Name: name, Means: "its rows go on under that name"})
+			r.step(Step{Action: ActionRename, What: "state " + old, Old: old, Name: name, Means: "its rows are kept under the new name"})
 		}
 	}
 	for i, s := range slices.Backward(r.was.States) {
@@ -245,9 +245,9 @@ func (r *resolver) check() error {
 		case !r.holds(name):
 			errs = append(errs, noSuch(State, name, "the store", r.storedNames()))
 		case strings.HasPrefix(name, "_"):
-			errs = append(errs, fmt.Errorf("state %s is the engine's own", name))
+			errs = append(errs, fmt.Errorf("state %s is internal to the engine", name))
 		case stateOf(r.is.States, name) != nil && stateOf(r.was.States, name) != nil && !renamed:
-			errs = append(errs, fmt.Errorf("state %s is kept by the pipeline: take it out there first", name))
+			errs = append(errs, fmt.Errorf("state %s is still in the pipeline: remove it there first", name))
 		}
 	}
 	return errors.Join(errs...)
@@ -295,7 +295,7 @@ func (r *resolver) settle(d *Difference) {
 		r.step(Step{Action: ActionApply, What: d.Kind + " " + d.Name, Name: d.Name, Means: d.Means, Difference: d})
 	case remade: // a step of its own
 	case d.Need == Accept && r.d.Accept:
-		r.step(Step{Action: ActionAccept, What: d.Kind + " " + d.Name, Name: d.Name, Means: "what is kept goes on with it", Difference: d})
+		r.step(Step{Action: ActionAccept, What: d.Kind + " " + d.Name, Name: d.Name, Means: "existing states keep their rows", Difference: d})
 	default:
 		r.out.Open = append(r.out.Open, *d)
 	}
@@ -318,7 +318,7 @@ func (r *resolver) refill() {
 		case !r.remade(name):
 		case stateOf(r.was.States, name) != nil:
 			r.out.Refill = append(r.out.Refill, name)
-			r.step(Step{Action: ActionRebuild, What: "state " + name, Name: name, Means: "made anew from " + from})
+			r.step(Step{Action: ActionRebuild, What: "state " + name, Name: name, Means: "rebuilt from " + from})
 		default:
 			r.out.Refill = append(r.out.Refill, name)
 			r.step(Step{Action: ActionBackfill, What: "state " + name, Name: name, Means: "filled from " + from})

@@ -9,8 +9,8 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// A state's rows go on rightly only with its open windows, its times of expiry and the rows that wait in joins before it. These lie
-// in states of their own, for which counts what is decided for their owner.
+// A state's rows stay correct only together with its open windows, its expiry times and the rows buffered in upstream
+// joins. These are stored in separate states, which follow the decision for their owner.
 
 // companions are the names of the states that a state may have beside it.
 func companions(name string) []string {
@@ -84,12 +84,13 @@ func (r *resolver) followRenames() {
 	}
 }
 
-// asked tells whether the user has asked for a state, its owner or a companion to be made anew.
+// asked reports whether the user requested a rebuild of a state, its owner or a companion.
 func (r *resolver) asked(name string) bool {
 	return r.d.RebuildAll || slices.ContainsFunc(slices.Concat(r.d.Rebuild, r.d.Backfill), func(s string) bool { return Owner(s) == Owner(name) })
 }
 
-// remade tells whether a state is made anew. A join is with a state behind it if it is new, or if all kept states behind it are.
+// remade reports whether a state is rebuilt. A join is rebuilt with a downstream state if the join is new, or if all
+// existing downstream states are rebuilt.
 func (r *resolver) remade(name string) bool {
 	if r.asked(name) {
 		return true

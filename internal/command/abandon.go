@@ -13,10 +13,10 @@ func abandonCommand(a *app) *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "abandon FILE",
-		Short: "Drop batches that were recorded and can't commit; their records are read again",
-		Long: "A batch that a target refuses comes again as it was recorded, and until it has committed the pipeline can't be changed.\n" +
-			"abandon, with the pipeline as it was and at rest, makes sure that no target holds the batch, and drops its record. No position\n" +
-			"moves: the next run plans the same records anew, with other limits or other steps.",
+		Short: "Discard recorded batches that cannot commit; their records are reread",
+		Long: "A batch that a sink rejects is retried with the same offset ranges, and the pipeline cannot be changed until it\n" +
+			"commits. Stop the pipeline and run abandon with the unchanged definition. It checks that no sink holds the batch,\n" +
+			"then discards it. No offset moves: the next run replans the same records, possibly with other limits or steps.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			t, err := a.target(args, data)
 			if err != nil {
@@ -24,22 +24,22 @@ func abandonCommand(a *app) *cobra.Command {
 			}
 			u, err := admin.Abandon(cmd.Context(), t, func(u admin.Uncommitted) error {
 				for _, sink := range u.AtLeastOnce {
-					fmt.Fprintf(a.err, "sink %s is at least once: what it has taken of txid %d may come again "+
-						"in another batch, under other keys\n", sink, u.After+1)
+					fmt.Fprintf(a.err, "sink %s is at least once: records that it received from txid %d may be delivered again "+
+						"in another batch, with different idempotency keys\n", sink, u.After+1)
 				}
 				return a.confirm(yes || len(u.AtLeastOnce) == 0, "Drop the batch?")
 			})
 			switch {
 			case err != nil:
 			case u.Batches == 0:
-				fmt.Fprintf(a.err, "nothing is recorded behind txid %d\n", u.After)
+				fmt.Fprintf(a.err, "no batch is recorded after txid %d\n", u.After)
 			default:
-				fmt.Fprintf(a.err, "what was recorded behind txid %d is dropped: the next run plans it anew\n", u.After)
+				fmt.Fprintf(a.err, "discarded the batches recorded after txid %d: the next run replans their records\n", u.After)
 			}
 			return err
 		},
 	}
 	dataFlag(cmd, &data)
-	cmd.Flags().BoolVar(&yes, "yes", false, "don't ask where a sink that is at least once may have been sent the batch")
+	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation if an at-least-once sink may have received the batch")
 	return cmd
 }

@@ -81,7 +81,7 @@ func (p Program) root(a *app) *cobra.Command {
 	root := &cobra.Command{
 		Use:               "tridentd",
 		Short:             "Exactly-once micro-batch pipelines",
-		Long:              "tridentd runs pipelines in batches with strictly ordered transaction ids: every record counts exactly once,\nwhatever fails, and every result can be recomputed from the offsets that made it.",
+		Long:              "tridentd runs pipelines in batches with strictly ordered transaction ids (txids). Every record counts exactly once\ndespite failures, and every result can be recomputed from the offsets that produced it.",
 		SilenceUsage:      true,
 		SilenceErrors:     true,
 		PersistentPreRunE: readVariables,

@@ -24,7 +24,7 @@ func isTerminal(w io.Writer) bool {
 }
 
 // errUnconfirmed is the error of a command that needs consent and has no terminal to prompt on.
-var errUnconfirmed = usage.Errorf("nothing was changed: say --yes to go on")
+var errUnconfirmed = usage.Errorf("nothing was changed: pass --yes to confirm")
 
 // confirm returns nil if yes is set or the user agrees at a prompt.
 func (c console) confirm(yes bool, question string) error {

@@ -52,12 +52,12 @@ func deadLettersCommand(a *app) *cobra.Command {
 	var f letterFlags
 	cmd := &cobra.Command{
 		Use:   "deadletters FILE",
-		Short: "List the dead letters of a pipeline, or send their records back",
-		Long: "deadletters reads the place that the pipeline's dead_letters names, and prints what lies there of this pipeline, by txid, source,\n" +
-			"topic, partition and offset. It works while the pipeline runs and at rest.\n\n" +
-			"With --reinject the records of the letters listed are sent back to the topics and partitions that they came from, as they were, or with\n" +
-			"--into to another topic. That is at least once: where it fails half-way, some have been sent, and the next call sends them again. The\n" +
-			"letters stay where they are. A record sent back goes through all streams of its source, also those that it had passed before.",
+		Short: "List a pipeline's dead letters, or reinject their records",
+		Long: "deadletters prints this pipeline's entries in its dead-letter queue (dead_letters), ordered by txid, source, topic,\n" +
+			"partition and offset. It works whether or not the pipeline is running.\n\n" +
+			"--reinject produces the listed records, unchanged, to their original topics and partitions, or with --into to\n" +
+			"another topic. Delivery is at least once: after a partial failure, the next call resends them all. The dead letters\n" +
+			"are not deleted. A reinjected record passes through all streams of its source, even those that already processed it.",
 		Example: "  tridentd deadletters orders.yaml --cause timestamp --format json\n  tridentd deadletters orders.yaml --from 120 --step decode --reinject --yes",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := f.check(cmd.Flags().Changed("partition")); err != nil {
@@ -71,18 +71,18 @@ func deadLettersCommand(a *app) *cobra.Command {
 		},
 	}
 	FormatFlag(cmd, &f.format)
-	cmd.Flags().Uint64Var(&f.txid, "txid", 0, "only those of this batch")
-	cmd.Flags().Uint64Var(&f.from, "from", 0, "only those of this batch and later ones")
-	cmd.Flags().Uint64Var(&f.to, "to", 0, "only those of this batch and earlier ones")
+	cmd.Flags().Uint64Var(&f.txid, "txid", 0, "only dead letters of this txid")
+	cmd.Flags().Uint64Var(&f.from, "from", 0, "only dead letters of this txid and later ones")
+	cmd.Flags().Uint64Var(&f.to, "to", 0, "only dead letters of this txid and earlier ones")
 	cmd.Flags().StringVar(&f.source, "source", "", "only this source")
 	cmd.Flags().StringVar(&f.topic, "topic", "", "only this topic, or file")
 	cmd.Flags().Int32Var(&f.partition, "partition", -1, "only this partition")
-	cmd.Flags().StringVar(&f.kind, "kind", "", "only bad, late or future ones")
-	cmd.Flags().StringVar(&f.step, "step", "", "only those whose step has this text in it")
-	cmd.Flags().StringVar(&f.cause, "cause", "", "only those whose cause has this text in it")
-	cmd.Flags().BoolVar(&f.reinject, "reinject", false, "send the records back to where they came from, at least once")
-	cmd.Flags().StringVar(&f.into, "into", "", "with --reinject: send them to this topic, of the source's cluster")
-	cmd.Flags().BoolVar(&f.yes, "yes", false, "with --reinject: don't ask")
+	cmd.Flags().StringVar(&f.kind, "kind", "", "only this kind: bad, late or future")
+	cmd.Flags().StringVar(&f.step, "step", "", "only dead letters whose step contains this text")
+	cmd.Flags().StringVar(&f.cause, "cause", "", "only dead letters whose cause contains this text")
+	cmd.Flags().BoolVar(&f.reinject, "reinject", false, "produce the records to their original partitions, at least once")
+	cmd.Flags().StringVar(&f.into, "into", "", "with --reinject: produce to this topic in the source's cluster")
+	cmd.Flags().BoolVar(&f.yes, "yes", false, "with --reinject: do not ask for confirmation")
 	return cmd
 }
 
@@ -94,11 +94,11 @@ func (f *letterFlags) check(partitioned bool) error {
 	case partitioned && f.partition < 0:
 		return usage.Errorf("--partition %d is negative", f.partition)
 	case f.kind != "" && !slices.Contains([]string{deadletter.Bad, deadletter.Late, deadletter.Future}, f.kind):
-		return usage.Errorf("--kind %q: it is bad, late or future", f.kind)
+		return usage.Errorf("--kind %q: expected bad, late or future", f.kind)
 	case f.to != 0 && f.from > f.to:
 		return usage.Errorf("--from %d is above --to %d", f.from, f.to)
 	case f.into != "" && !f.reinject:
-		return usage.Errorf("--into says where --reinject sends to")
+		return usage.Errorf("--into requires --reinject")
 	}
 	return nil
 }
@@ -106,9 +106,9 @@ func (f *letterFlags) check(partitioned bool) error {
 func (f *letterFlags) run(ctx context.Context, c console, pl *plan.Plan) error {
 	switch {
 	case pl.Dead == nil:
-		return usage.Errorf("pipeline %s has no dead letters: no dead_letters says where they go", pl.Name)
+		return usage.Errorf("pipeline %s has no dead letters: dead_letters is not configured", pl.Name)
 	case pl.Dead.Read == nil:
-		return usage.Errorf("pipeline %s: the target of its dead letters can't be read (it has no ReadLetters)", pl.Name)
+		return usage.Errorf("pipeline %s: its dead-letter destination can't be read (it has no ReadLetters)", pl.Name)
 	}
 	var all []*deadletter.Letter
 	err := pl.Dead.Read(ctx, plan.Env{Logger: hclog.NewNullLogger()}, func(l *deadletter.Letter) error {
@@ -225,7 +225,7 @@ func planResending(pl *plan.Plan, all []*deadletter.Letter, into string) (out []
 func (f *letterFlags) send(ctx context.Context, c console, pl *plan.Plan, all []*deadletter.Letter) error {
 	out, rows, unsent := planResending(pl, all, f.into)
 	if rows > 0 {
-		fmt.Fprintf(c.err, "%s left out: they hold rows of a stage, and no record\n", humanize.Count(int64(rows), "letter is", "letters are"))
+		fmt.Fprintf(c.err, "%s left out: they hold intermediate rows, not source records\n", humanize.Count(int64(rows), "letter is", "letters are"))
 	}
 	if unsent > 0 {
 		fmt.Fprintf(c.err, "%s left out: the pipeline has no such source, or nothing can be sent to it\n", humanize.Count(int64(unsent), "letter is", "letters are"))
@@ -251,7 +251,7 @@ func (f *letterFlags) send(ctx context.Context, c console, pl *plan.Plan, all []
 		n, err := s.source.Resend(ctx, plan.Env{Logger: hclog.NewNullLogger()}, s.records)
 		total += n
 		if err != nil {
-			return fmt.Errorf("%s sent, of the others it isn't known; another call sends all of them again: %w", humanize.Count(int64(total), "record was", "records were"), err)
+			return fmt.Errorf("%s sent, the outcome of the others is unknown; another call sends all of them again: %w", humanize.Count(int64(total), "record was", "records were"), err)
 		}
 	}
 	fmt.Fprintf(c.err, "%s sent; another call sends them again\n", humanize.Count(int64(total), "record was", "records were"))

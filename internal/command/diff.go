@@ -15,8 +15,8 @@ func diffCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "diff FILE STATE TXID [TXID]",
 		Short: "Show the keys of a state that changed between two txids",
-		Long: "diff prints the rows of a state that differ between two committed txids, the second of which is the last committed unless\n" +
-			"it is given. Earlier states are rebuilt from the ledger's kept changes, or else by replay.",
+		Long: "diff prints the rows of a state that differ between two committed txids. The second defaults to the last committed\n" +
+			"txid. Earlier states are rebuilt from the ledger's kept changes, or else by replay.",
 		Example: "  tridentd diff orders.yaml revenue 1200 1234",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := CheckFormat(format); err != nil {
@@ -37,7 +37,7 @@ func diffCommand(a *app) *cobra.Command {
 			for _, s := range rest[1:] {
 				n, err := strconv.ParseUint(s, 10, 63)
 				if err != nil {
-					return usage.Errorf("%q is no txid", s)
+					return usage.Errorf("%q is not a valid txid", s)
 				}
 				txids = append(txids, batch.Txid(n))
 			}

@@ -50,7 +50,7 @@ func doctorCommand(a *app) *cobra.Command {
 	}
 	dataFlag(cmd, &data)
 	FormatFlag(cmd, &format)
-	cmd.Flags().DurationVar(&timeout, "timeout", defaultDoctorTimeout, "for all checks together; what hasn't answered by then is named")
+	cmd.Flags().DurationVar(&timeout, "timeout", defaultDoctorTimeout, "time limit for all checks together; unfinished checks are reported")
 	return cmd
 }
 
@@ -90,9 +90,9 @@ func verdict(findings []doctor.Finding) error {
 	case 0:
 		return nil
 	case 1:
-		return errors.New("1 fault must be mended")
+		return errors.New("1 error must be fixed")
 	}
-	return fmt.Errorf("%d faults must be mended", n)
+	return fmt.Errorf("%d errors must be fixed", n)
 }
 
 var findingColumns = []state.Column{

@@ -18,11 +18,11 @@ func NoArgs(cmd *cobra.Command, args []string) error {
 }
 
 func dataFlag(cmd *cobra.Command, data *string) {
-	cmd.Flags().StringVar(data, "data", "", "directory that holds the data directories of pipelines (default: TRIDENTD_DATA_DIR, or tridentd-data beside the file)")
+	cmd.Flags().StringVar(data, "data", "", "parent of the pipelines' data directories (default: TRIDENTD_DATA_DIR, or tridentd-data next to the file)")
 }
 
 func timeoutFlag(cmd *cobra.Command, timeout *time.Duration) {
-	cmd.Flags().DurationVar(timeout, "timeout", admin.DefaultTimeout, "how long to wait for the servers that are asked")
+	cmd.Flags().DurationVar(timeout, "timeout", admin.DefaultTimeout, "how long to wait for servers to respond")
 }
 
 // FormatFlag declares --format and --raw, which together set format.
@@ -46,7 +46,7 @@ func CheckFormat(format string) error {
 	case FormatTable, FormatJSON, FormatCSV, formatRawCSV:
 		return nil
 	}
-	return usage.Errorf("--format %q: it is table, json or csv", format)
+	return usage.Errorf("--format %q: expected table, json or csv", format)
 }
 
 // txidFlag is the value of a flag that takes a txid. It is nil until the flag is set.
@@ -64,7 +64,7 @@ func (f *txidFlag) String() string {
 func (f *txidFlag) Set(s string) error {
 	n, err := strconv.ParseUint(s, 10, 63)
 	if err != nil {
-		return errors.New("it is no txid: a whole number from 0 on")
+		return errors.New("not a valid txid: expected a non-negative integer")
 	}
 	f.txid = new(batch.Txid(n))
 	return nil

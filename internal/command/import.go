@@ -35,27 +35,27 @@ func (f *importFlags) add(cmd *cobra.Command) {
 	timeoutFlag(cmd, &f.timeout)
 	f.origin.add(cmd)
 	cmd.Flags().StringVar(&f.source, "source", "", "only into this source")
-	cmd.Flags().StringSliceVar(&f.topics, "topic", nil, "only what the origin knows of these topics; the others begin where the source's start says")
-	cmd.Flags().BoolVar(&f.skipGone, "skip-gone", false, "where records are gone that were to be processed next, begin at the first that is there")
-	cmd.Flags().StringVar(&f.stateFormat, "state-format", storm.Plain.String(), "how values are written: plain, transactional ([txid, value]) or opaque ([txid, current, previous])")
+	cmd.Flags().StringSliceVar(&f.topics, "topic", nil, "import offsets of these topics only; the others begin at the source's start setting")
+	cmd.Flags().BoolVar(&f.skipGone, "skip-gone", false, "if the next records have been deleted, begin at the earliest available offset")
+	cmd.Flags().StringVar(&f.stateFormat, "state-format", storm.Plain.String(), "encoding of the values: plain, transactional ([txid, value]) or opaque ([txid, current, previous])")
 	cmd.Flags().BoolVar(&f.yes, "yes", false, "don't ask")
 }
 
 const importOrigins = "Where from:\n" +
-	"  storm-zk      what storm-kafka's KafkaSpout left in ZooKeeper: --servers, --zk-path (zkRoot), --spout-id (id)\n" +
-	"  trident-zk    what Trident's Kafka spouts left there: --servers, --zk-path (transactional.zookeeper.root), --spout-id (the stream's name)\n" +
-	"  storm-client  what storm-kafka-client's KafkaSpout committed to a consumer group: --group\n" +
-	"  kafka-group   what any consumer committed to a group: --group\n" +
-	"  file          positions as JSON or CSV: --path\n"
+	"  storm-zk      ZooKeeper offsets of storm-kafka's KafkaSpout: --servers, --zk-path (zkRoot), --spout-id (id)\n" +
+	"  trident-zk    ZooKeeper offsets of Trident's Kafka spouts: --servers, --zk-path (transactional.zookeeper.root),\n                --spout-id (the stream's name)\n" +
+	"  storm-client  consumer group offsets of storm-kafka-client's KafkaSpout: --group\n" +
+	"  kafka-group   consumer group offsets of any other consumer: --group\n" +
+	"  file          offsets in a JSON or CSV file: --path\n"
 
 func offsetsImportCommand(a *app) *cobra.Command {
 	var f importFlags
 	cmd := &cobra.Command{
 		Use:   "import FILE --from storm-zk|trident-zk|storm-client|kafka-group|file",
-		Short: "Begin where a Storm topology, or another consumer, has come to",
-		Long: "import reads where something else has come to, shows that, and begins the pipeline there: its first ledger entry, in one write\n" +
-			"with the rows of states that are brought along. It takes a pipeline that has never run, and changes nothing at the origin,\n" +
-			"which must be at rest. Partitions that the origin doesn't know begin where the source's start says.\n\n" + importOrigins,
+		Short: "Start from the offsets of a Storm topology or another consumer",
+		Long: "import reads another consumer's offsets, shows them, and writes them as the pipeline's first ledger entry,\n" +
+			"atomically with any imported state rows. The pipeline must never have run. The other consumer must be stopped, and\n" +
+			"its offsets are not changed. Partitions without an imported offset begin at the source's start setting.\n\n" + importOrigins,
 		Example: "  tridentd offsets import words.yaml --from trident-zk --servers zk1:2181,zk2:2181 --spout-id words --state counts=counts.jsonl --state-format opaque\n" +
 			"  tridentd offsets import words.yaml --from storm-zk --servers zk1:2181 --zk-path /kafka --spout-id words-spout\n" +
 			"  tridentd offsets import words.yaml --from kafka-group --group words-app --yes",
@@ -68,7 +68,7 @@ func offsetsImportCommand(a *app) *cobra.Command {
 			for _, s := range f.states {
 				name, path, ok := strings.Cut(s, "=")
 				if _, twice := files[name]; !ok || name == "" || path == "" || twice {
-					return usage.Errorf("--state %q: it is NAME=FILE, once for each state", s)
+					return usage.Errorf("--state %q: expected NAME=FILE, once for each state", s)
 				}
 				files[name] = path
 			}
@@ -76,14 +76,14 @@ func offsetsImportCommand(a *app) *cobra.Command {
 		},
 	}
 	f.add(cmd)
-	cmd.Flags().StringArrayVar(&f.states, "state", nil, "NAME=FILE: rows that a state begins with, a JSON object a line")
+	cmd.Flags().StringArrayVar(&f.states, "state", nil, "NAME=FILE: initial rows of a state, one JSON object per line")
 	return cmd
 }
 
 func stateCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "state",
-		Short: "Bring rows of a state along",
+		Short: "Import initial rows into a state",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
 				return usage.Errorf("unknown command state %q; tridentd state --help lists them", args[0])
@@ -99,10 +99,10 @@ func stateImportCommand(a *app) *cobra.Command {
 	var f importFlags
 	cmd := &cobra.Command{
 		Use:   "import FILE STATE ROWS --from start|storm-zk|trident-zk|storm-client|kafka-group|file",
-		Short: "Begin with rows of a state, and the positions that they belong to",
-		Long: "import begins a pipeline that has never run with rows of one state: JSON objects, one a line, with the state's columns as\n" +
-			"query shows them. Rows without the positions that they belong to would count records twice or never, so both are imported in one\n" +
-			"write: this is offsets import with one state. --from start takes the sources' own start settings for positions.\n\n" + importOrigins,
+		Short: "Import a state's initial rows together with their offsets",
+		Long: "import loads one state of a pipeline that has never run. ROWS has one JSON object per line, with the columns that\n" +
+			"query shows. Rows without matching offsets would count records twice or not at all, so both are written atomically:\n" +
+			"this is offsets import with one state. --from start takes the offsets from the sources' start settings.\n\n" + importOrigins,
 		Example: "  tridentd state import words.yaml counts counts.jsonl --from trident-zk --servers zk1:2181 --spout-id words --state-format opaque\n" +
 			"  tridentd state import words.yaml counts counts.jsonl --from start",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -111,7 +111,7 @@ func stateImportCommand(a *app) *cobra.Command {
 				return err
 			}
 			if len(rest) != 2 {
-				return usage.Errorf("behind the pipeline: the state, and the file with its rows")
+				return usage.Errorf("expected after the pipeline: the state, and the file with its rows")
 			}
 			return f.run(cmd.Context(), a, t, map[string]string{rest[0]: rest[1]})
 		},
@@ -133,7 +133,7 @@ func (f *importFlags) run(ctx context.Context, a *app, t *admin.Target, files ma
 		return err
 	}
 	if f.origin.from == fromStart && len(f.topics) > 0 {
-		return usage.Errorf("--topic has no meaning with --from start: every topic begins where its source's start says")
+		return usage.Errorf("--topic has no meaning with --from start: every topic begins at its source's start setting")
 	}
 	origin, err := f.origin.origin(a.dialZooKeeper)
 	if err != nil {
@@ -156,7 +156,7 @@ func (f *importFlags) run(ctx context.Context, a *app, t *admin.Target, files ma
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(a.err, "imported as txid %d; the next run goes on from there\n", e.Txid)
+	fmt.Fprintf(a.err, "imported as txid %d; the next run continues from there\n", e.Txid)
 	return nil
 }
 

@@ -34,11 +34,11 @@ type originFlags struct {
 }
 
 func (o *originFlags) add(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&o.from, "from", "", "where from: see above")
-	cmd.Flags().StringSliceVar(&o.servers, "servers", nil, "ZooKeeper's servers, host:port")
+	cmd.Flags().StringVar(&o.from, "from", "", "where to read the offsets: see above")
+	cmd.Flags().StringSliceVar(&o.servers, "servers", nil, "ZooKeeper servers, as host:port")
 	cmd.Flags().StringVar(&o.chroot, "chroot", "", "ZooKeeper's chroot, /a/b")
 	cmd.Flags().StringVar(&o.zkPath, "zk-path", "", "storm-zk: the spout's zkRoot; trident-zk: transactional.zookeeper.root (default /transactional)")
-	cmd.Flags().StringSliceVar(&o.ids, "spout-id", nil, "storm-zk: the spout's id; trident-zk: the name given to newStream, several of one topology")
+	cmd.Flags().StringSliceVar(&o.ids, "spout-id", nil, "storm-zk: the spout's id; trident-zk: the names passed to newStream in one topology")
 	cmd.Flags().StringVar(&o.authFile, "zk-auth-file", "", "file that holds user:password, for digest authentication at ZooKeeper")
 	cmd.Flags().StringVar(&o.group, "group", "", "storm-client, kafka-group: the consumer group")
 	cmd.Flags().StringVar(&o.path, "path", "", "file: its path")
@@ -50,11 +50,11 @@ func (o *originFlags) check(withState bool) error {
 	group := o.from == fromClient || o.from == fromGroup
 	switch {
 	case o.from == "":
-		return usage.Errorf("say where from: --from storm-zk, trident-zk, storm-client, kafka-group or file")
+		return usage.Errorf("specify the origin: --from storm-zk, trident-zk, storm-client, kafka-group or file")
 	case !zk && !group && o.from != fromFile && o.from != fromStart:
-		return usage.Errorf("--from %q: it is storm-zk, trident-zk, storm-client, kafka-group or file", o.from)
+		return usage.Errorf("--from %q: expected storm-zk, trident-zk, storm-client, kafka-group or file", o.from)
 	case o.from == fromStart && !withState:
-		return usage.Errorf("--from start brings no positions along: it is for rows of a state; without any, just run the pipeline")
+		return usage.Errorf("--from start imports no offsets and is only for state rows; if you have none, just run the pipeline")
 	}
 	for _, f := range []struct {
 		name  string
@@ -85,10 +85,10 @@ func (o *originFlags) check(withState bool) error {
 		o.servers, o.chroot = servers, chroot
 	}
 	if o.chroot != "" && (!strings.HasPrefix(o.chroot, "/") || strings.HasSuffix(o.chroot, "/")) {
-		return usage.Errorf("--chroot %q: it is a path like /a/b", o.chroot)
+		return usage.Errorf("--chroot %q: expected a path like /a/b", o.chroot)
 	}
 	if len(o.ids) > 1 && o.from == fromStormZK {
-		return usage.Errorf("--spout-id: --from storm-zk takes one")
+		return usage.Errorf("--spout-id: --from storm-zk takes one id")
 	}
 	return nil
 }

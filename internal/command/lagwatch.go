@@ -39,7 +39,7 @@ type lagTrend struct {
 // newLagGrowing returns the gauge that lagWatch sets.
 func newLagGrowing(pipeline string) *prometheus.GaugeVec {
 	return prometheus.NewGaugeVec(prometheus.GaugeOpts{
-		Namespace: "tridentd", Name: "lag_growing", Help: "1 while the lag of a source has grown from look to look.",
+		Namespace: "tridentd", Name: "lag_growing", Help: "1 while the lag of a source keeps growing between samples.",
 		ConstLabels: prometheus.Labels{"pipeline": pipeline},
 	}, []string{"source"})
 }
@@ -89,7 +89,7 @@ func (w *lagWatch) look(now time.Time, parts []engine.PartitionStatus) {
 		if t.rises >= lagLooks && (t.warned.IsZero() || now.Sub(t.warned) >= lagQuiet) {
 			t.warned = now
 			w.growing(source, true)
-			w.log.Warn("the lag keeps growing: more comes in than is processed", "source", source, "lag", lag, "was", t.from,
+			w.log.Warn("the lag keeps growing: records arrive faster than they are processed", "source", source, "lag", lag, "was", t.from,
 				"for", now.Sub(t.since).Round(time.Second))
 		}
 	}

@@ -22,9 +22,9 @@ func ledgerCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ledger FILE",
 		Short: "List the committed batches",
-		Long: "ledger lists the committed batches: txid, when it committed, how many records it read, its offset ranges, the digest\n" +
-			"that it left (over all batches so far) and how long it took. --wide adds all else that an entry has but for topic ids and\n" +
-			"times by partition; --txid shows one entry whole. JSON and CSV always have everything, CSV one line for each range.",
+		Long: "ledger lists the committed batches: txid, commit time, record count, offset ranges, cumulative digest and duration.\n" +
+			"--wide adds the other fields, except topic ids and per-partition times. --txid shows one complete entry. JSON and\n" +
+			"CSV always have all fields; CSV has one line per range.",
 		Example: "  tridentd ledger orders.yaml --from 1200\n  tridentd ledger orders.yaml --txid 1234\n" +
 			"  tridentd ledger orders.yaml --offset orders-3:123456\n  tridentd ledger orders.yaml -f",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -41,14 +41,14 @@ func ledgerCommand(a *app) *cobra.Command {
 			if one {
 				switch {
 				case follow || cmd.Flags().Changed("from") || to != 0 || filter.set():
-					return usage.Errorf("--txid names one batch: leave the other choices out")
+					return usage.Errorf("--txid names one batch and cannot be combined with other filters")
 				case txid == 0:
 					return usage.Errorf("--txid 0: the first batch is 1")
 				}
 				from, to = txid, txid
 			}
 			if follow && to != 0 {
-				return usage.Errorf("--follow has no end: leave --to out")
+				return usage.Errorf("--follow cannot be combined with --to")
 			}
 			src, err := a.ledgerSource(args, data)
 			if err != nil {
@@ -85,10 +85,10 @@ func ledgerCommand(a *app) *cobra.Command {
 				}
 			}
 			if asked := cmd.Flags().Changed("from") || filter.set() && !shown; asked && first > batch.Txid(max(from, 1)) {
-				fmt.Fprintf(a.err, "the ledger begins at txid %d: what lies before has been trimmed\n", first)
+				fmt.Fprintf(a.err, "the ledger begins at txid %d: earlier entries have been trimmed\n", first)
 			}
 			if by := filter.skipped; !shown && by != 0 {
-				fmt.Fprintf(a.err, "no batch took %s: txid %d skipped it (offsets reset or import)\n", filter.offset, by)
+				fmt.Fprintf(a.err, "no batch read %s: txid %d skipped it (offsets reset or import)\n", filter.offset, by)
 			}
 			return p.End()
 		},
@@ -97,9 +97,9 @@ func ledgerCommand(a *app) *cobra.Command {
 	FormatFlag(cmd, &format)
 	cmd.Flags().Uint64Var(&from, "from", 1, "first txid")
 	cmd.Flags().Uint64Var(&to, "to", 0, "last txid (default: the last committed)")
-	cmd.Flags().Uint64Var(&txid, "txid", 0, "only this txid, in the table as one field a line")
+	cmd.Flags().Uint64Var(&txid, "txid", 0, "only this txid; the table shows one field per line")
 	cmd.Flags().BoolVarP(&wide, "wide", "w", false, "more columns in the table")
-	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "go on with what the running daemon commits, until Ctrl-C")
+	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "print new entries as the running daemon commits them, until Ctrl-C")
 	filter.add(cmd)
 	return cmd
 }

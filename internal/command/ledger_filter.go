@@ -34,7 +34,7 @@ type ledgerFilter struct {
 func (f *ledgerFilter) set() bool { return f.offset != "" || f.since != "" || f.until != "" }
 
 func (f *ledgerFilter) add(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&f.offset, "offset", "", "only the batch that took this record: TOPIC-PARTITION:OFFSET")
+	cmd.Flags().StringVar(&f.offset, "offset", "", "only the batch that read this record: TOPIC-PARTITION:OFFSET")
 	cmd.Flags().StringVar(&f.since, "since", "", "only batches that committed at this time or later (RFC 3339)")
 	cmd.Flags().StringVar(&f.until, "until", "", "only batches that committed at this time or before (RFC 3339)")
 }
@@ -122,13 +122,13 @@ func (f *ledgerFilter) noBatch(first batch.Txid) error {
 	case f.skipped != 0:
 		return nil // the caller reports it
 	case first > 1 && (!f.read || f.at < f.from):
-		return fmt.Errorf("the batch that took %s may have been trimmed: the ledger begins at txid %d", f.offset, first)
+		return fmt.Errorf("the batch that read %s may have been trimmed: the ledger begins at txid %d", f.offset, first)
 	case !f.read:
 		return usage.Errorf("no batch has read %s-%d", f.topic, f.partition)
 	case f.at < f.from:
-		return usage.Errorf("no batch took %s: %s-%d was read from offset %d on", f.offset, f.topic, f.partition, f.from)
+		return usage.Errorf("no batch read %s: %s-%d was read from offset %d on", f.offset, f.topic, f.partition, f.from)
 	case f.at >= f.next:
-		return usage.Errorf("no batch has taken %s so far: %s-%d is read up to before offset %d", f.offset, f.topic, f.partition, f.next)
+		return usage.Errorf("no batch has read %s so far: the next offset of %s-%d is %d", f.offset, f.topic, f.partition, f.next)
 	}
 	return nil
 }

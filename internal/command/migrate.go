@@ -30,11 +30,11 @@ func migrateCommand(a *app) *cobra.Command {
 	var f migrateFlags
 	cmd := &cobra.Command{
 		Use:   "migrate FILE",
-		Short: "Bring a pipeline's store in line with a changed pipeline",
-		Long: "migrate compares the pipeline with the one that made its store, and does to the store what the change needs: states are renamed,\n" +
-			"dropped, or made from the recorded batches; changed steps in front of kept states are accepted. What goes on by itself needs no\n" +
-			"migration: run says so in its log. A savepoint is made first. The pipeline must be at rest. Killed at any moment, the store is as\n" +
-			"it was, or migrated. With --dry-run nothing is changed: exit code 3 means that a decision is missing, without which run refuses to start.",
+		Short: "Migrate a pipeline's store to a changed definition",
+		Long: "migrate compares the pipeline with the definition that wrote its store. It renames, drops, rebuilds or backfills\n" +
+			"states, and accepts changed steps upstream of kept states. Compatible changes need no migration: run logs them.\n" +
+			"The pipeline must be stopped. migrate creates a savepoint first, and is atomic even if it is killed.\n" +
+			"--dry-run changes nothing; exit status 3 means that a decision is missing, without which run refuses to start.",
 		Example: "  tridentd migrate orders.yaml --dry-run\n  tridentd migrate orders.yaml --accept\n" +
 			"  tridentd migrate orders.yaml --rename revenue=revenue_hourly --backfill refunds --drop old_totals",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -51,12 +51,12 @@ func migrateCommand(a *app) *cobra.Command {
 	dataFlag(cmd, &f.data)
 	FormatFlag(cmd, &f.format)
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "show what would be done, and change nothing")
-	cmd.Flags().BoolVar(&f.accept, "accept", false, "the changed steps are meant: states that they feed go on, and what looks renamed is new")
-	cmd.Flags().StringSliceVar(&f.rename, "rename", nil, "OLD=NEW: a state or source has another name by now (state:OLD=NEW or source:OLD=NEW where both do)")
-	cmd.Flags().StringSliceVar(&f.rebuild, "rebuild", nil, "make a kept state anew from the recorded batches (all: every state)")
+	cmd.Flags().BoolVar(&f.accept, "accept", false, "accept changed steps: downstream states keep their rows, and anything that looks renamed is treated as new")
+	cmd.Flags().StringSliceVar(&f.rename, "rename", nil, "OLD=NEW: rename a state or source (state:OLD=NEW or source:OLD=NEW if that is ambiguous)")
+	cmd.Flags().StringSliceVar(&f.rebuild, "rebuild", nil, "recompute an existing state from the recorded batches (all: every state)")
 	cmd.Flags().StringSliceVar(&f.backfill, "backfill", nil, "fill a new state from the recorded batches")
-	cmd.Flags().BoolVar(&f.fromInput, "from-input", false, "rebuild and backfill from what the sources still hold, where the ledger or the input doesn't reach back")
-	cmd.Flags().StringSliceVar(&f.drop, "drop", nil, "remove a state that the pipeline doesn't keep any more, with its rows")
+	cmd.Flags().BoolVar(&f.fromInput, "from-input", false, "rebuild and backfill from what the sources still hold, if the ledger or the input is incomplete")
+	cmd.Flags().StringSliceVar(&f.drop, "drop", nil, "delete a state that was removed from the pipeline, with its rows")
 	return cmd
 }
 
@@ -79,7 +79,7 @@ func (f *migrateFlags) options() (admin.MigrateOptions, error) {
 		}
 		old, to, _ := strings.Cut(pair, "=")
 		if old == "" || to == "" || qualified && kind != change.State && kind != change.Source {
-			return o, usage.Errorf("--rename %q: it is OLD=NEW, state:OLD=NEW or source:OLD=NEW", r)
+			return o, usage.Errorf("--rename %q: expected OLD=NEW, state:OLD=NEW or source:OLD=NEW", r)
 		}
 		o.Rename = append(o.Rename, admin.Rename{Kind: kind, Old: old, New: to})
 	}
@@ -108,7 +108,7 @@ func (f *migrateFlags) migrate(ctx context.Context, c console, t *admin.Target) 
 	case err != nil:
 		return err
 	case m.Txid == 0:
-		fmt.Fprintln(c.err, "nothing to migrate: what has changed goes on by itself")
+		fmt.Fprintln(c.err, "nothing to migrate: all changes are compatible")
 	default:
 		fmt.Fprintf(c.err, "%s is migrated: txid %d\n", m.Dir, m.Txid)
 	}

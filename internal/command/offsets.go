@@ -9,9 +9,9 @@ import (
 func offsetsCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "offsets",
-		Short: "Show, set and pass on where a pipeline stands",
-		Long: "The truth about where a pipeline stands lies in its data directory. The consumer group and ZooKeeper show it to others; they\n" +
-			"may lag behind and never lead.",
+		Short: "Show, reset, export and import a pipeline's offsets",
+		Long: "The authoritative offsets are in the pipeline's data directory. The consumer group and ZooKeeper mirror them for\n" +
+			"other tools; a mirror may lag, but never leads.",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 0 {
 				return usage.Errorf("unknown command offsets %q; tridentd offsets --help lists them", args[0])

@@ -24,18 +24,18 @@ func offsetsExportCommand(a *app) *cobra.Command {
 	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use:   "export FILE --to group[:NAME]|zookeeper|file:PATH",
-		Short: "Write what has committed to a consumer group, ZooKeeper or a file, on purpose",
-		Long: "export writes the committed positions over whatever is there, also backwards: so that another consumer can take over, or a\n" +
-			"group or ZooKeeper that went wrong matches the store again. Where the running pipeline itself writes, it is refused.\n" +
-			"file:- is standard output.",
+		Short: "Write the committed offsets to a consumer group, ZooKeeper or a file",
+		Long: "export overwrites the destination with the committed offsets, even if that moves it backwards. Use it to hand over\n" +
+			"to another consumer, or to make a group or ZooKeeper match the store again. It refuses a destination that the\n" +
+			"running pipeline writes to. file:- is standard output.",
 		Example: "  tridentd offsets export flights.yaml --to group:flights-app\n  tridentd offsets export flights.yaml --to file:positions.json",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			kind, place, _ := strings.Cut(to, ":")
 			switch {
 			case to == "":
-				return usage.Errorf("say where to: --to group, group:NAME, zookeeper or file:PATH")
+				return usage.Errorf("specify the destination: --to group, group:NAME, zookeeper or file:PATH")
 			case kind != "group" && to != "zookeeper" && (kind != "file" || place == ""):
-				return usage.Errorf("--to %q: it is group, group:NAME, zookeeper or file:PATH", to)
+				return usage.Errorf("--to %q: expected group, group:NAME, zookeeper or file:PATH", to)
 			}
 			ctx, cancel := admin.WithTimeout(cmd.Context(), timeout)
 			defer cancel()
@@ -63,7 +63,7 @@ func offsetsExportCommand(a *app) *cobra.Command {
 	}
 	dataFlag(cmd, &data)
 	timeoutFlag(cmd, &timeout)
-	cmd.Flags().StringVar(&source, "source", "", "to a group: only this source")
+	cmd.Flags().StringVar(&source, "source", "", "when exporting to a group: only this source")
 	cmd.Flags().StringVar(&to, "to", "", "group (the pipeline's own), group:NAME, zookeeper or file:PATH")
 	return cmd
 }

@@ -30,11 +30,11 @@ func offsetsResetCommand(a *app) *cobra.Command {
 	var f resetFlags
 	cmd := &cobra.Command{
 		Use:   "reset FILE --to earliest|latest|TIME|OFFSET",
-		Short: "Skip records, or process them again, on purpose",
-		Long: "reset sets where a pipeline at rest goes on, and says before, for each partition, what would be skipped or read again. It\n" +
-			"changes no state: records that are read again count again. The reset is a ledger entry of its own. It is also the choice\n" +
-			"that a pipeline asks for which can't go on, because retention took records, the log was cut back, or the topic was made\n" +
-			"again: with it the partition belongs to what is there now.",
+		Short: "Move the offsets to skip or reprocess records",
+		Long: "reset sets the offsets from which a stopped pipeline resumes. It first shows what each partition would skip or\n" +
+			"reread. States are not changed, so reread records count again. The reset gets its own ledger entry.\n" +
+			"Use it also when a pipeline cannot continue because retention deleted records, the log was truncated, or the topic\n" +
+			"was recreated: the new offsets refer to the partition as it is now.",
 		Example: "  tridentd offsets reset flights.yaml --to earliest\n  tridentd offsets reset flights.yaml --to 2013-01-01T00:00:00Z --topic flights\n" +
 			"  tridentd offsets reset flights.yaml --to 1200 --topic flights --partition 3 --yes",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -81,7 +81,7 @@ func (f *resetFlags) options(partitioned bool) (o admin.ResetOptions, err error)
 func parseResetTo(s string) (admin.ResetTo, error) {
 	switch s {
 	case "":
-		return admin.ResetTo{}, usage.Errorf("say where to go on: --to earliest, latest, a time or an offset")
+		return admin.ResetTo{}, usage.Errorf("specify where to resume: --to earliest, latest, a time or an offset")
 	case "earliest":
 		return admin.ResetTo{Kind: admin.Earliest}, nil
 	case "latest":
@@ -93,7 +93,7 @@ func parseResetTo(s string) (admin.ResetTo, error) {
 	at, err := time.Parse(time.RFC3339Nano, s)
 	if err != nil || at.UnixMilli() < 0 {
 		return admin.ResetTo{}, usage.Errorf(
-			"--to %q: it is earliest, latest, a time since 1970 like 2026-01-31T00:00:00Z, or an offset", s)
+			"--to %q: expected earliest, latest, a time since 1970 like 2026-01-31T00:00:00Z, or an offset", s)
 	}
 	return admin.ResetTo{Kind: admin.AtTime, Time: at}, nil
 }
@@ -108,7 +108,7 @@ func (f *resetFlags) reset(ctx context.Context, c console, t *admin.Target, o ad
 		return err
 	}
 	if len(r.Moves) == 0 {
-		fmt.Fprintln(c.err, "nothing to change: every partition stands there")
+		fmt.Fprintln(c.err, "nothing to change: every partition is already at that offset")
 		return nil
 	}
 	if err := c.confirm(f.yes, "Set the positions?"); err != nil {
@@ -118,7 +118,7 @@ func (f *resetFlags) reset(ctx context.Context, c console, t *admin.Target, o ad
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(c.err, "reset as txid %d; the next run goes on from there, and the consumer group and ZooKeeper follow then\n", e.Txid)
+	fmt.Fprintf(c.err, "reset as txid %d; the next run continues from there, and updates the consumer group and ZooKeeper\n", e.Txid)
 	return nil
 }
 

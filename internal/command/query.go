@@ -34,7 +34,7 @@ func queryCommand(a *app) *cobra.Command {
 		Short: "Print the rows of a state at a committed txid, or the answer to a query",
 		Long: "query prints the rows of a state in key order, all as of one committed txid: from the running daemon if there is\n" +
 			"one, otherwise from the data directory. Each KEY is the value of one key column, in order; rows whose key begins\n" +
-			"with them are printed. A state describes itself: with --data DIR the file may be left out.\n\n" +
+			"with them are printed. The store holds each state's schema, so with --data DIR the file may be omitted.\n\n" +
 			"With --call it prints the answer to a query that the pipeline declares, over the states as of one committed txid. Each\n" +
 			"ARGUMENT is NAME=VALUE, or the value of the first argument that has none yet.",
 		Example: "  tridentd query flights.yaml by_carrier\n  tridentd query flights.yaml daily 2013-01-01T00:00:00Z EWR --format json\n  tridentd query --data tridentd-data by_carrier UA\n  reach query reach --call reach page=/a --at-least 1234",
@@ -53,7 +53,7 @@ func queryCommand(a *app) *cobra.Command {
 	FormatFlag(cmd, &f.format)
 	cmd.Flags().Var(&f.atTxid, "at-txid", "as of this txid, rebuilt by replay from the ledger (0: before the first batch)")
 	cmd.Flags().StringVar(&f.atTime, "at-time", "", "as of the last txid that had committed at this time (RFC 3339)")
-	cmd.Flags().StringVar(&f.call, "call", "", "answer this query of the pipeline")
+	cmd.Flags().StringVar(&f.call, "call", "", "run this query of the pipeline")
 	cmd.Flags().Uint64Var(&f.atLeast, "at-least", 0, "with --call: wait until this txid has committed")
 	cmd.Flags().DurationVar(&f.timeout, "timeout", server.DefaultCallTimeout, "with --call: give up after this time")
 	return cmd
@@ -63,7 +63,7 @@ func queryCommand(a *app) *cobra.Command {
 func (f *queryFlags) moment() (*admin.Moment, error) {
 	switch txid := f.atTxid.txid; {
 	case txid != nil && f.atTime != "":
-		return nil, usage.Errorf("give --at-txid or --at-time, not both")
+		return nil, usage.Errorf("pass --at-txid or --at-time, not both")
 	case txid != nil:
 		return &admin.Moment{Txid: *txid}, nil
 	case f.atTime == "":

@@ -35,14 +35,14 @@ func replayCommand(a *app) *cobra.Command {
 	var f replayFlags
 	cmd := &cobra.Command{
 		Use:   "replay FILE",
-		Short: "Run the recorded batches again, and compare",
-		Long: "replay runs the batches of the ledger again, over the same offset ranges, in a store of its own, and compares the input,\n" +
-			"what each batch changed, and the final states. It reads a store at rest, or a copy that the running daemon makes in a moment.\n" +
-			"With --until-different it then goes on with what the running pipeline commits, until a batch comes out otherwise, the\n" +
-			"pipeline ends, or Ctrl-C. With --into the replayed store stays: a data directory with states, offsets and ledger as of\n" +
-			"txid --to. With --dump it prints the records that one batch read and what it wrote: from the changes that were kept\n" +
-			"(`ledger: {changes: keep}`), or it runs the batches up to it again.\n" +
-			"Exit code 3: a batch came out otherwise; 1: the input can't be read again as it was.",
+		Short: "Rerun the recorded batches and compare the results",
+		Long: "replay reruns the ledger's batches over the same offset ranges in a separate store. It compares the input, each\n" +
+			"batch's changes, and the final states. It reads the store of a stopped pipeline, or a checkpoint of a running one.\n\n" +
+			"--until-different then follows the running pipeline until a batch differs, the pipeline stops, or Ctrl-C.\n" +
+			"--into keeps the replayed store, as a data directory with the states, offsets and ledger as of txid --to.\n" +
+			"--dump prints one batch's input records and writes. It uses the kept changes (`ledger: {changes: keep}`) if there\n" +
+			"are any, and otherwise reruns the batches up to that one.\n\n" +
+			"The exit status is 3 if a batch differs, and 1 if the original input can no longer be read.",
 		Example: "  tridentd replay flights.yaml --verify\n  tridentd replay flights.yaml --dump 3 --format json\n" +
 			"  tridentd replay flights.yaml --to 3 --into other-data",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -54,15 +54,15 @@ func replayCommand(a *app) *cobra.Command {
 		},
 	}
 	dataFlag(cmd, &f.data)
-	cmd.Flags().BoolVar(&f.verify, "verify", false, "compare, and throw the replayed store away")
-	cmd.Flags().BoolVar(&f.follow, "until-different", false, "compare, and go on with what the running pipeline commits until a batch differs")
+	cmd.Flags().BoolVar(&f.verify, "verify", false, "compare, then discard the replayed store")
+	cmd.Flags().BoolVar(&f.follow, "until-different", false, "compare, then follow the running pipeline until a batch differs")
 	cmd.Flags().Uint64Var(&f.dump, "dump", 0, "print the input and the writes of this txid")
-	cmd.Flags().StringVar(&f.format, "format", FormatTable, "of --dump: table, json or csv")
-	cmd.Flags().StringVar(&f.into, "into", "", "keep the replayed store: the directory below which the pipeline's data directory is made")
-	cmd.Flags().Uint64Var(&f.from, "from", 1, "first txid to compare; those before are run unseen")
+	cmd.Flags().StringVar(&f.format, "format", FormatTable, "with --dump: table, json or csv")
+	cmd.Flags().StringVar(&f.into, "into", "", "keep the replayed store, as the pipeline's data directory under this directory")
+	cmd.Flags().Uint64Var(&f.from, "from", 1, "first txid to compare; earlier batches are only rerun")
 	cmd.Flags().Uint64Var(&f.to, "to", 0, "last txid (default: the last committed)")
-	cmd.Flags().BoolVar(&f.anyPlan, "any-plan", false, "run what another plan has made, too, back to the last migration: the first difference is what the change of the pipeline alters")
-	cmd.Flags().IntVar(&f.procs, "procs", 0, "how many partitions and shards are worked on at once (default: twice GOMAXPROCS); no result depends on it")
+	cmd.Flags().BoolVar(&f.anyPlan, "any-plan", false, "also rerun batches of other plans, back to the last migration; the first difference shows the effect of the change")
+	cmd.Flags().IntVar(&f.procs, "procs", 0, "how many partitions and shards are processed at once (default: twice GOMAXPROCS); no result depends on it")
 	cmd.Flags().StringVar(&f.logLevel, "log-level", "warn", "trace, debug, info, warn or error")
 	return cmd
 }
@@ -76,11 +76,11 @@ func (f *replayFlags) check() error {
 	}
 	switch {
 	case modes != 1:
-		return usage.Errorf("say what the replay is for: --verify, --until-different, --into DIR, or --dump TXID")
+		return usage.Errorf("specify a mode: --verify, --until-different, --into DIR, or --dump TXID")
 	case f.follow && f.to != 0:
-		return usage.Errorf("--until-different has no end: leave --to out")
+		return usage.Errorf("--until-different cannot be combined with --to")
 	case f.dump != 0 && (f.from != 1 || f.to != 0):
-		return usage.Errorf("--dump prints one batch: leave --from and --to out")
+		return usage.Errorf("--dump prints one batch and cannot be combined with --from or --to")
 	case f.dump == 0 && f.format != FormatTable:
 		return usage.Errorf("--format is for --dump")
 	case f.to != 0 && f.to < f.from:
@@ -88,7 +88,7 @@ func (f *replayFlags) check() error {
 	case f.procs < 0:
 		return usage.Errorf("--procs %d is negative", f.procs)
 	case hclog.LevelFromString(f.logLevel) == hclog.NoLevel:
-		return usage.Errorf("--log-level %q: it is trace, debug, info, warn or error", f.logLevel)
+		return usage.Errorf("--log-level %q: expected trace, debug, info, warn or error", f.logLevel)
 	}
 	return CheckFormat(f.format)
 }
@@ -129,7 +129,7 @@ func (f *replayFlags) replay(ctx context.Context, c console, t *admin.Target) (e
 
 func replayLine(rep replay.Report) string {
 	if rep.Batches == 0 {
-		return "0 batches: nothing was run again, and so nothing is proved"
+		return "0 batches: nothing was replayed, so nothing is verified"
 	}
 	changes := "changes"
 	switch {

@@ -100,19 +100,19 @@ func (r *Runner) Check() error {
 		return usage.Errorf("--drain needs --until caught-up")
 	}
 	if r.onStop != "" && r.onStop != "exit" && r.onStop != "hold" {
-		return usage.Errorf("--on-stop %q: it is exit or hold", r.onStop)
+		return usage.Errorf("--on-stop %q: expected exit or hold", r.onStop)
 	}
 	if hclog.LevelFromString(r.logLevel) == hclog.NoLevel {
-		return usage.Errorf("--log-level %q: it is trace, debug, info, warn or error", r.logLevel)
+		return usage.Errorf("--log-level %q: expected trace, debug, info, warn or error", r.logLevel)
 	}
 	if r.logFormat != "text" && r.logFormat != "json" {
-		return usage.Errorf("--log-format %q: it is text or json", r.logFormat)
+		return usage.Errorf("--log-format %q: expected text or json", r.logFormat)
 	}
 	if r.procs < 0 {
 		return usage.Errorf("--procs %d is negative", r.procs)
 	}
 	if !(r.twice >= 0 && r.twice <= 1) {
-		return usage.Errorf("--check-determinism %v: it is a share of the batches, between 0 and 1", r.twice)
+		return usage.Errorf("--check-determinism %v: expected a fraction between 0 and 1", r.twice)
 	}
 	return usage.Wrap(r.listen.config().Check())
 }
@@ -169,7 +169,7 @@ func (r *Runner) Run(ctx context.Context, t *admin.Target, s *Stopper, stderr io
 	err = h.Wait()
 	bar.stop()
 	if r.holds(err) {
-		log.Error("stopped for good; staying up until told to end", "error", err)
+		log.Error("stopped permanently; staying up until shut down", "error", err)
 		<-s.asked
 	}
 	closeServer(ctx, serving, log)
@@ -201,7 +201,7 @@ func (r *Runner) hold(ctx context.Context, t *admin.Target, s *Stopper, log hclo
 	if serr != nil {
 		return errors.Join(err, serr)
 	}
-	log.Error("not started, for good; staying up until told to end", "error", err, "url", srv.URL())
+	log.Error("failed permanently at startup; staying up until shut down", "error", err, "url", srv.URL())
 	defer notifySystemd(b.status, s.asked, log)()
 	<-s.asked
 	closeServer(ctx, srv, log)

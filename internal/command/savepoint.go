@@ -25,9 +25,9 @@ import (
 func savepointCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "savepoint",
-		Short: "Keep copies of a pipeline's store, and go back to them",
-		Long: "A savepoint is a whole copy of a pipeline's store (states, positions and ledger) as of one committed txid, with a checksum\n" +
-			"of each file. It is made while the pipeline runs, without a stop.",
+		Short: "Create, manage and restore backups of a pipeline's store",
+		Long: "A savepoint is a full copy of a pipeline's store (states, offsets and ledger) as of one committed txid, with a\n" +
+			"checksum of each file. Creating one does not stop the pipeline.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
 				return usage.Errorf("unknown command %q; tridentd savepoint --help lists them", args[0])
@@ -48,7 +48,7 @@ type savepointFlags struct{ data, place string }
 
 func (f *savepointFlags) add(cmd *cobra.Command) {
 	dataFlag(cmd, &f.data)
-	cmd.Flags().StringVar(&f.place, "place", "", "folder, or URL of a bucket, that holds savepoints (default: the pipeline's savepoints.to, or savepoints beside the data directories)")
+	cmd.Flags().StringVar(&f.place, "place", "", "directory or bucket URL that holds savepoints (default: the pipeline's savepoints.to, or savepoints next to the data directories)")
 }
 
 // with calls do with the pipeline, its savepoints and the n arguments after the pipeline's. what describes those
@@ -62,7 +62,7 @@ func (f *savepointFlags) with(
 		return err
 	}
 	if len(rest) != n {
-		return usage.Errorf("behind the pipeline: %s", what)
+		return usage.Errorf("expected after the pipeline: %s", what)
 	}
 	place, err := t.Savepoints(ctx, f.place)
 	if err != nil {
@@ -108,7 +108,7 @@ func savepointCreate(a *app) *cobra.Command {
 	var name, format string
 	cmd := &cobra.Command{
 		Use:     "create FILE",
-		Short:   "Make a savepoint, of the running pipeline or at rest",
+		Short:   "Create a savepoint of a running or stopped pipeline",
 		Example: "  tridentd savepoint create orders.yaml\n  tridentd savepoint create orders.yaml --name before-upgrade --place /mnt/backup\n  tridentd savepoint create orders.yaml --place 's3://backups/tridentd?region=eu-west-1'",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := CheckFormat(format); err != nil {
@@ -142,7 +142,7 @@ func savepointCreate(a *app) *cobra.Command {
 // sweepPlace removes incomplete savepoints that killed processes left.
 func sweepPlace(ctx context.Context, stderr io.Writer, place savepoint.Place) {
 	if err := place.Sweep(ctx, time.Now().Add(-savepoint.LeftBehind)); err != nil {
-		fmt.Fprintf(stderr, "what was left of savepoints can't be removed: %v\n", err)
+		fmt.Fprintf(stderr, "leftover savepoint files can't be removed: %v\n", err)
 	}
 }
 
@@ -205,7 +205,7 @@ func savepointVerify(a *app) *cobra.Command {
 				if err != nil {
 					return usage.IfConfiguration(err)
 				}
-				fmt.Fprintf(a.out, "%s: txid %d, %d files, %s bytes: whole\n", info.Name, info.Txid, len(info.Files), humanize.Int(info.Bytes))
+				fmt.Fprintf(a.out, "%s: txid %d, %d files, %s bytes: intact\n", info.Name, info.Txid, len(info.Files), humanize.Int(info.Bytes))
 				return nil
 			})
 		},
@@ -235,7 +235,7 @@ func savepointRemove(a *app) *cobra.Command {
 		},
 	}
 	f.add(cmd)
-	cmd.Flags().BoolVar(&yes, "yes", false, "don't ask if the savepoint is the only copy of the pipeline's data")
+	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation if the savepoint is the only copy of the pipeline's data")
 	return cmd
 }
 
@@ -243,7 +243,7 @@ func savepointExport(a *app) *cobra.Command {
 	var f savepointFlags
 	cmd := &cobra.Command{
 		Use:     "export FILE NAME ARCHIVE",
-		Short:   "Write a savepoint to one file (tar, zstd), to be taken elsewhere",
+		Short:   "Export a savepoint as one archive (tar, zstd)",
 		Example: "  tridentd savepoint export orders.yaml before-upgrade orders.tar.zst",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return f.with(cmd.Context(), a, args, 2, "the savepoint's name and the file to write", func(_ *admin.Target, place savepoint.Place, rest []string) error {
@@ -289,7 +289,7 @@ func savepointImport(a *app) *cobra.Command {
 	var name, format string
 	cmd := &cobra.Command{
 		Use:   "import FILE ARCHIVE",
-		Short: "Make a savepoint of a file that export has written",
+		Short: "Import a savepoint from an exported archive",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := CheckFormat(format); err != nil {
 				return err
@@ -311,6 +311,6 @@ func savepointImport(a *app) *cobra.Command {
 	}
 	f.add(cmd)
 	FormatFlag(cmd, &format)
-	cmd.Flags().StringVar(&name, "name", "", "its name (default: the one that it had)")
+	cmd.Flags().StringVar(&name, "name", "", "its name (default: its original name)")
 	return cmd
 }

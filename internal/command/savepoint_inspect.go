@@ -21,7 +21,7 @@ func savepointInspect(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "inspect FILE NAME",
 		Short: "Show what a savepoint holds: txid, states, positions, plan, build, size",
-		Long: "inspect shows what a savepoint says of itself, without reading its files: verify reads them. With --format json it is\n" +
+		Long: "inspect shows a savepoint's metadata without reading its files; verify reads them. --format json prints\n" +
 			"savepoint.json itself, with every file and its checksum.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := CheckFormat(format); err != nil {

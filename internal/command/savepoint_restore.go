@@ -15,12 +15,12 @@ func savepointRestore(a *app) *cobra.Command {
 	var to txidFlag
 	cmd := &cobra.Command{
 		Use:   "restore FILE NAME",
-		Short: "Make a savepoint the pipeline's data directory",
-		Long: "restore makes the copy that a savepoint holds the pipeline's data directory; run goes on from there. A directory that is\n" +
-			"there already is moved aside with --replace. With --to-txid the batches behind the savepoint, up to that txid, are run\n" +
-			"again from the ledger of the directory that is replaced, and compared with it.\n\n" +
-			"The targets of the pipeline's sinks are asked first: where one holds output of batches that what is restored doesn't have, or less than\n" +
-			"that was given it, nothing is replaced, and the error says which --to-txid fits.",
+		Short: "Restore the pipeline's data directory from a savepoint",
+		Long: "restore copies a savepoint into the pipeline's data directory, and run resumes from there. --replace moves an\n" +
+			"existing directory aside. --to-txid reruns the batches after the savepoint, up to that txid, from the replaced\n" +
+			"directory's ledger, and verifies them against it.\n\n" +
+			"restore first checks the sinks. If one is ahead of the restored store, or lacks output that it was sent, nothing is\n" +
+			"replaced, and the error says which --to-txid would match.",
 		Example: "  tridentd savepoint restore orders.yaml before-upgrade --replace\n  tridentd savepoint restore orders.yaml before-upgrade --replace --to-txid 1234",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return f.with(cmd.Context(), a, args, 1, "the savepoint's name", func(t *admin.Target, place savepoint.Place, rest []string) error {
@@ -36,9 +36,9 @@ func savepointRestore(a *app) *cobra.Command {
 	}
 	f.add(cmd)
 	cmd.Flags().BoolVar(&o.Replace, "replace", false, "move the present data directory aside")
-	cmd.Flags().BoolVar(&o.OtherStore, "other-store", false, "restore a savepoint of another store of the pipeline than the one that is replaced")
-	cmd.Flags().BoolVar(&o.AnySinks, "any-sinks", false, "restore it whatever the targets of the sinks hold: a run of it may be refused")
-	cmd.Flags().Var(&to, "to-txid", "run the batches behind the savepoint again, up to this one")
+	cmd.Flags().BoolVar(&o.OtherStore, "other-store", false, "allow a savepoint that was taken from a different store of this pipeline")
+	cmd.Flags().BoolVar(&o.AnySinks, "any-sinks", false, "restore even if the sinks do not match the savepoint; run may then refuse to start")
+	cmd.Flags().Var(&to, "to-txid", "rerun the batches after the savepoint, up to this txid")
 	timeoutFlag(cmd, &o.Timeout)
 	return cmd
 }

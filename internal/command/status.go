@@ -102,7 +102,7 @@ func printStatus(w io.Writer, st *server.Status, format string) error {
 	if l := st.Ledger; format == FormatTable && l != nil {
 		fmt.Fprintf(w, "ledger from txid %d on: %s bytes\n", l.First, humanize.Int(l.Bytes))
 		if l.HeldFor != "" {
-			fmt.Fprintf(w, "  more than its bounds allow, for savepoint %s\n", l.HeldFor)
+			fmt.Fprintf(w, "  retention limit exceeded for savepoint %s\n", l.HeldFor)
 		}
 	}
 	var table [][]value.Value

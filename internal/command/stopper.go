@@ -60,9 +60,9 @@ func (s *Stopper) listen(ctx context.Context, signals <-chan os.Signal) {
 	defer t.Stop()
 	select {
 	case sig := <-signals:
-		s.logger().Warn("ending at once: what was not committed is done by the next run", "signal", sig.String())
+		s.logger().Warn("exiting immediately: the next run repeats uncommitted batches", "signal", sig.String())
 	case <-t.C:
-		s.logger().Error("the stop took too long: ending at once; what was not committed is done by the next run", "after", hardStop)
+		s.logger().Error("shutdown timed out, exiting immediately: the next run repeats uncommitted batches", "after", hardStop)
 	case <-s.ended:
 		return
 	}

@@ -32,12 +32,12 @@ func transactionsCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "transactions FILE",
 		Short: "List the transactions of a pipeline's Kafka sinks, and settle those left open",
-		Long: "transactions asks the clusters of the pipeline's Kafka sinks for the transactions that they hold for it, those of sinks that it no\n" +
-			"longer has among them. An open one holds up whoever reads its partitions with isolation.level=read_committed.\n\n" +
-			"A start of the pipeline settles its sinks' transactions, and the brokers abort an open one after its time-out. --settle ends them now,\n" +
-			"for a pipeline that won't start again, or a sink that it no longer has: what was open is aborted, what was being committed is committed\n" +
-			"to its end. Nothing is lost by it: a batch that is aborted is sent again by the next start. While a process runs the pipeline on\n" +
-			"the data directory, --settle is refused; a run elsewhere would only have to begin its batch again.",
+		Long: "transactions lists the pipeline's transactions in the clusters of its Kafka sinks, including those of removed sinks.\n" +
+			"An open transaction blocks consumers of its partitions that use isolation.level=read_committed.\n\n" +
+			"The pipeline settles its sinks' transactions when it starts, and brokers abort an open one after its timeout.\n" +
+			"--settle ends them now, for a retired pipeline or a removed sink: it aborts open transactions and completes commits\n" +
+			"in progress. Nothing is lost, because the next start resends an aborted batch. --settle is refused while a process\n" +
+			"runs the pipeline on this data directory; a process running elsewhere would only have to retry its batch.",
 		Example: "  tridentd transactions orders.yaml\n  tridentd transactions orders.yaml --settle --yes",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := CheckFormat(f.format); err != nil {
@@ -53,8 +53,8 @@ func transactionsCommand(a *app) *cobra.Command {
 	dataFlag(cmd, &f.data)
 	FormatFlag(cmd, &f.format)
 	timeoutFlag(cmd, &f.timeout)
-	cmd.Flags().BoolVar(&f.settle, "settle", false, "end the open ones")
-	cmd.Flags().BoolVar(&f.yes, "yes", false, "with --settle: don't ask")
+	cmd.Flags().BoolVar(&f.settle, "settle", false, "end the open transactions")
+	cmd.Flags().BoolVar(&f.yes, "yes", false, "with --settle: do not ask for confirmation")
 	return cmd
 }
 
@@ -67,7 +67,7 @@ type heldTransaction struct {
 func (f *transactionFlags) run(ctx context.Context, c console, t *admin.Target) error {
 	pl := t.Plan
 	if !slices.ContainsFunc(pl.Sinks, func(s *plan.Sink) bool { return s.Transactions != nil }) {
-		return usage.Errorf("pipeline %s has no sink with transactions on a server: they are those of Kafka sinks", pl.Name)
+		return usage.Errorf("pipeline %s has no sink with transactions on a server: only Kafka sinks have them", pl.Name)
 	}
 	if f.settle {
 		unlock, err := t.Lock(ctx)

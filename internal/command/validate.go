@@ -18,8 +18,8 @@ func validateCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "validate FILE",
 		Short: "Check a pipeline and explain its plan; nothing is started",
-		Long: "validate checks a pipeline and prints what it declares, in which stages it runs, and what is kept for how long.\n" +
-			"Nothing is started and no server is asked: tridentd doctor does that.",
+		Long: "validate checks a pipeline and prints what it declares, its stages, and what it retains for how long.\n" +
+			"It starts nothing and contacts no server; tridentd doctor checks the servers.",
 		RunE: func(_ *cobra.Command, args []string) error {
 			if err := CheckFormat(format); err != nil {
 				return err

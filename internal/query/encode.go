@@ -33,9 +33,9 @@ func NewEncoder(s state.Schema, zero func() []byte) (*Encoder, error) {
 	e := &Encoder{schema: s, wanted: map[string]bool{}}
 	switch {
 	case s.Kind == "opaque":
-		return nil, fmt.Errorf("state %s holds values of a user's own encoding", s.Name)
+		return nil, fmt.Errorf("state %s holds values in a custom encoding", s.Name)
 	case s.Window != nil || len(s.Key) > 1 && s.Key[0].Name == "window_start" && s.Key[1].Name == "window_end":
-		return nil, fmt.Errorf("state %s has windows: which of them have closed, and were sent on, doesn't show", s.Name)
+		return nil, fmt.Errorf("state %s has windows: its rows do not show which have closed and been emitted", s.Name)
 	case s.Kind == "aggregate":
 		e.zero = zero()
 		if err := agg.Restatable(e.zero, s.Values); err != nil {

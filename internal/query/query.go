@@ -80,7 +80,7 @@ func Rows(ctx context.Context, snap *pebblestate.Snapshot, s state.Schema, keys 
 func Decode(row []value.Value, s state.Schema, key, val []byte) ([]value.Value, error) {
 	row, err := decode(row, s, key, val)
 	if err == nil && slices.ContainsFunc(row, garbledJSON) {
-		err = errors.New("it holds JSON text that is none")
+		err = errors.New("it holds invalid JSON")
 	}
 	if err != nil {
 		err = batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "query",

@@ -51,7 +51,7 @@ func ExportRecord(
 	defer finally(m.Close)
 	r, ok := m.(txstate.Recorder)
 	if !ok {
-		return "", at, fmt.Errorf("%s can't be written on purpose", m.Name())
+		return "", at, fmt.Errorf("%s does not support export", m.Name())
 	}
 	if l, ok := m.(txstate.Leased); ok && lease != nil {
 		l.Under(lease)
@@ -67,6 +67,6 @@ func exportRefused(pipeline string, err error) error {
 	}
 	c := *e
 	c.Op, c.Pipeline = "export", pipeline
-	c.Remedy = "stop the process that holds the lock, which keeps the record itself, then export"
+	c.Remedy = "stop the process that holds the lock, which writes the record itself, then export"
 	return &c
 }

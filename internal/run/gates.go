@@ -20,7 +20,7 @@ const (
 )
 
 // errCut is the cause with which waiting at a gate is cancelled.
-var errCut = errors.New("the run ends")
+var errCut = errors.New("the run is stopping")
 
 // gates are the checks that a batch passes before it commits: the lease, and each mirror that must not fall behind.
 type gates struct {
@@ -98,7 +98,7 @@ func (g *gates) pass(ctx context.Context, gate txstate.Gate, op string, txid bat
 
 	if errors.Is(err, errCut) {
 		err = batch.NewError(batch.Transient, batch.CodeUnavailable, op,
-			fmt.Errorf("%s; the run ends before that", g.reason(gate)), "start again: the batch is done again then")
+			fmt.Errorf("%s; the run stopped while waiting", g.reason(gate)), "restart the pipeline, which retries the batch")
 	}
 	if e, ok := errors.AsType[*batch.Error](err); ok {
 		c := *e

@@ -46,7 +46,7 @@ func (g guard) check(ctx context.Context, db *pebblestate.DB) error {
 			m.Rewind()
 		}
 	case g.fresh:
-		g.log.Warn("the data directory is not empty: the pipeline goes on where it stands, nothing starts over",
+		g.log.Warn("the data directory is not empty: the pipeline resumes from its committed offsets instead of starting over",
 			"data", g.dir, "txid", uint64(snap.Txid))
 	case empty:
 		if err := g.neverRan(ctx); err != nil {
@@ -99,10 +99,10 @@ func (g guard) unreadable(mirror string, err error) error {
 	}
 	c := *e
 	c.Op, c.Pipeline = "start", g.pipeline
-	c.Err = fmt.Errorf("the data directory %s is empty, and whether the pipeline has run before can't be told from %s: %w",
+	c.Err = fmt.Errorf("the data directory %s is empty, and whether the pipeline has run before can't be determined from %s: %w",
 		g.dir, mirror, e.Err)
 	c.Remedy = strings.TrimPrefix(
-		e.Remedy+"; or, if it has never run or is to start over, begin with --fresh: that doesn't ask", "; ")
+		e.Remedy+"; or, if it has never run or should start over, pass --fresh to skip this check", "; ")
 	return &c
 }
 
@@ -129,7 +129,7 @@ func (g guard) missing(mirror string, carried []txstate.Carried) error {
 	}
 	e := batch.NewError(batch.Permanent, batch.CodeStoreMissing, "start",
 		fmt.Errorf("the data directory %s is empty (txid 0, no positions), "+
-			"but %s says that the pipeline has come to txid %d (%s)",
+			"but %s says that the pipeline has reached txid %d (%s)",
 			g.dir, mirror, txid, cmp.Or(strings.Join(at, ", "), "without a position")),
 		remedy.StoreMissing)
 	e.Pipeline = g.pipeline

@@ -61,7 +61,7 @@ func newHoldings(p *plan.Plan, dir string, log hclog.Logger) *holdings {
 func (s *holdings) needing(v *ledgerView, keep batch.Txid) ([]holder, error) {
 	making, err := savepoint.InMaking(s.dir) // first: the listing then finds any savepoint that leaves this list
 	if err != nil {
-		return nil, fmt.Errorf("the savepoints that are being made, which it must be kept for, can't be listed: %w", err)
+		return nil, fmt.Errorf("the savepoints in progress, which may depend on the ledger, can't be listed: %w", err)
 	}
 	for _, was := range s.making {
 		if !slices.ContainsFunc(making, was.Same) {
@@ -71,7 +71,7 @@ func (s *holdings) needing(v *ledgerView, keep batch.Txid) ([]holder, error) {
 	s.making = making
 	if age := v.now.Sub(s.looked); s.looked.IsZero() || keep > s.upTo || age < 0 || age >= lookAgain {
 		if err := s.look(v); err != nil {
-			return nil, fmt.Errorf("the savepoints, which it must be kept for, can't be listed: %w", err)
+			return nil, fmt.Errorf("the savepoints, which may depend on the ledger, can't be listed: %w", err)
 		}
 	}
 	all := make([]holder, 0, len(s.found)+len(making))

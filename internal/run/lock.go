@@ -118,7 +118,7 @@ func (s *Supervisor) closeUnusedStore() error {
 // release releases the lease or closes the lock. A failure is only logged, because the lock expires anyway.
 func (s *Supervisor) release(ctx context.Context, f func(context.Context) error) {
 	if err := withinGrace(ctx, f); err != nil {
-		s.log.Warn("the lock couldn't be given up; it ends with its session", "error", err)
+		s.log.Warn("the lock couldn't be released; it expires with its session", "error", err)
 	}
 }
 

@@ -50,12 +50,12 @@ func NewMetrics(pipeline string, status func() Status) *Metrics {
 	m := &Metrics{
 		status: status, sampled: newStatusMetrics(labels),
 		attempts: prometheus.NewCounter(counter("attempts_total",
-			"Beginnings of batches, first ones and repeated ones.")),
+			"Batch attempts, including retries.")),
 		failures: prometheus.NewCounterVec(counter("attempts_failed_total",
-			"Attempts that failed, by what the failure means and its cause."), []string{"kind", "code"}),
+			"Failed batch attempts, by error kind and code."), []string{"kind", "code"}),
 		batches: prometheus.NewCounter(counter("batches_total", "Batches committed since the process started.")),
 		checked: prometheus.NewCounter(counter("batches_checked_total",
-			"Batches that were computed twice and came out equal (run --check-determinism).")),
+			"Batches that were computed twice with equal results (run --check-determinism).")),
 		putOff: prometheus.NewCounter(counter("batches_put_off_total",
 			"Batches that waited for an earlier one to commit, as memory was short (memory_limit) "+
 				"or their changes large (batch.max_bytes), or for the compaction of the store.")),
@@ -71,9 +71,9 @@ func NewMetrics(pipeline string, status func() Status) *Metrics {
 		writes: prometheus.NewCounterVec(counter("state_writes_total",
 			"Keys written to a state by committed batches."), []string{"state"}),
 		rejected: prometheus.NewCounterVec(counter("rows_rejected_total",
-			"Rows turned away: bad, late, or too far in the future."), []string{"reason"}),
+			"Rejected rows: bad, late, or too far in the future."), []string{"reason"}),
 		dead: prometheus.NewCounter(counter("dead_letters_total",
-			"Rows turned away that became dead letters, of committed batches.")),
+			"Rejected rows of committed batches that became dead letters.")),
 		committed: prometheus.NewGauge(prometheus.GaugeOpts{
 			Namespace: "tridentd", Name: "committed_txid", ConstLabels: labels, Help: "The last committed txid.",
 		}),
@@ -160,7 +160,7 @@ func (m *Metrics) register(pipeline string, r prometheus.Registerer) error {
 	}
 	e := batch.NewError(batch.Permanent, batch.CodeConfiguration, "start",
 		fmt.Errorf("its metrics can't be registered: %w", err),
-		"give each run that is under way at the same time a Registerer of its own, "+
+		"give each concurrent run a Registerer of its own, "+
 			"such as one of prometheus.WrapRegistererWith")
 	e.Pipeline = pipeline
 	return e

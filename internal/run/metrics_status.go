@@ -30,13 +30,13 @@ func newStatusMetrics(labels prometheus.Labels) *statusMetrics {
 	}
 	partition := []string{"source", "topic", "partition"}
 
-	m.run.ready = desc("ready", "1 if batches can be processed, 0 if something stands in the way (/readyz says what).")
+	m.run.ready = desc("ready", "1 if batches can be processed, otherwise 0 (/readyz says why).")
 	m.run.paused = desc("paused", "1 while an operator has paused the pipeline.")
 	m.run.leading = desc("leading",
 		"1 in the process that has the pipeline's lock, 0 in one that waits for it; none without a lock.")
 	m.run.epoch = desc("epoch", "The epoch of this run; each start takes a higher one.")
 	m.run.inFlight = desc("batches_in_flight", "Batches begun and not yet committed.")
-	m.run.failing = desc("failing", "1 while the last failure still stands: nothing has committed since.")
+	m.run.failing = desc("failing", "1 if nothing has committed since the last failure.")
 	m.run.lastError = desc("last_error_timestamp_seconds",
 		"When the last failure of this process began, by kind and code.", "kind", "code")
 
@@ -53,29 +53,29 @@ func newStatusMetrics(labels prometheus.Labels) *statusMetrics {
 		"The txid up to which a mirror of the committed positions has been written.", "mirror")
 	m.mirror.failing = desc("mirror_failing", "1 while something keeps a mirror from being up to date.", "mirror")
 	m.mirror.failures = desc("mirror_failures_total",
-		"What went wrong with a mirror since the process started, by cause.", "mirror", "code")
+		"Failures of a mirror since the process started, by code.", "mirror", "code")
 
 	m.sink.txid = desc("sink_txid", "The last committed txid that had output for a sink.", "sink")
 	m.sink.records = desc("sink_records_total",
-		"Records that a sink was given by committed batches, since the pipeline began.", "sink")
+		"Records committed to a sink since the pipeline began.", "sink")
 
 	m.ledger.first = desc("ledger_first_txid", "The txid of the first entry that the ledger holds.")
-	m.ledger.held = desc("ledger_held", "1 while a savepoint keeps the ledger beyond its bounds.")
+	m.ledger.held = desc("ledger_held", "1 while a savepoint keeps the ledger beyond its retention limits.")
 	m.ledger.base = desc("ledger_base_txid",
-		"The txid behind which the earliest replay can begin; 0 while nothing is trimmed.")
+		"The txid after which the earliest replay can begin; 0 while nothing is trimmed.")
 	m.ledger.bytes = desc("ledger_bytes",
-		"Bytes of the ledger and of the changes kept beside it, in tables on the disk.")
+		"Disk space of the ledger and its kept changes, in bytes.")
 
-	m.savepoint.txid = desc("savepoint_txid", "The txid of the last savepoint made by schedule.")
+	m.savepoint.txid = desc("savepoint_txid", "The txid of the last scheduled savepoint.")
 	m.savepoint.age = desc("savepoint_age_seconds",
-		"Seconds since the last savepoint made by schedule held all that had committed.")
+		"Seconds since the last scheduled savepoint contained every commit.")
 	m.savepoint.seconds = desc("savepoint_duration_seconds",
-		"How long the last savepoint of this process took; batches went on meanwhile.")
-	m.savepoint.bytes = desc("savepoint_bytes", "The size of the last savepoint made by schedule.")
-	m.savepoint.made = desc("savepoints_total", "Savepoints made by schedule since the process started.")
+		"How long the last savepoint of this process took; batches continued meanwhile.")
+	m.savepoint.bytes = desc("savepoint_bytes", "The size of the last scheduled savepoint.")
+	m.savepoint.made = desc("savepoints_total", "Scheduled savepoints created since the process started.")
 	m.savepoint.failing = desc("savepoint_failing", "1 while a savepoint that is due can't be made.")
 	m.savepoint.failures = desc("savepoint_failures_total",
-		"Attempts to make a savepoint by schedule that failed, since the process started.")
+		"Failed attempts to create a scheduled savepoint since the process started.")
 	return m
 }
 

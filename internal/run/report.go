@@ -86,7 +86,7 @@ func (c *condition) standbyReason() string {
 			return fmt.Sprintf("%s is held by %s", c.lock.Name(), holder)
 		}
 	}
-	return "the lock is being asked for"
+	return "the lock is being requested"
 }
 
 // fail makes f the current failure and the only reason so far.

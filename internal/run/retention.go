@@ -95,7 +95,7 @@ func (r *retention) pass(ctx context.Context, db *pebblestate.DB) error {
 		r.made = v.now
 		newest = b.Txid
 		begin = append(begin, b.Txid)
-		r.log.Info("the ledger has a new base, which replays can begin at",
+		r.log.Info("the ledger has a new base snapshot for replays",
 			"txid", uint64(b.Txid), "bytes", b.Bytes, "took", time.Since(began).Round(time.Millisecond))
 	}
 	bound, err := v.overdue(r.limits)
@@ -176,12 +176,12 @@ func (r *retention) hold(v *ledgerView, bound batch.Txid) (keep batch.Txid, held
 // logHeld logs which savepoint keeps the ledger beyond its limits.
 func (r *retention) logHeld(h *holder) {
 	if h.making {
-		r.log.Info("the ledger is kept beyond its bounds, as a savepoint that is being made will need it",
+		r.log.Info("ledger retention limit exceeded because a savepoint in progress depends on older entries",
 			"savepoint", h.name, "txid", uint64(h.txid))
 		return
 	}
-	r.log.Info("the ledger is kept beyond its bounds, as a savepoint needs it: "+
-		"remove that, if nobody will go back to a txid behind it",
+	r.log.Info("ledger retention limit exceeded because a savepoint depends on older entries; "+
+		"remove the savepoint if you do not need to restore from it to a later txid",
 		"savepoint", h.name, "txid", uint64(h.txid))
 }
 

@@ -138,7 +138,7 @@ func (s *saver) turn(ctx context.Context) time.Duration {
 	}
 	s.wait = min(max(2*s.wait, s.retry), s.Every)
 	s.note(err)
-	s.log.Error("no savepoint could be made; batches go on",
+	s.log.Error("creating a savepoint failed; batches continue",
 		"place", s.where(), "error", err, "code", string(batch.CodeOf(err)), "again_in", s.wait)
 	return s.wait
 }
@@ -184,7 +184,7 @@ func (s *saver) due(ctx context.Context) error {
 	info, err := s.place.Scheduled(ctx, s.dir, at, s.checkpoint)
 	if err != nil {
 		if ctx.Err() != nil {
-			s.log.Warn("a savepoint is abandoned, as the run ends: the next run makes it",
+			s.log.Warn("savepoint cancelled by shutdown; the next run creates it",
 				"place", s.where(), "txid", uint64(txid))
 		}
 		return err
@@ -199,7 +199,7 @@ func (s *saver) due(ctx context.Context) error {
 	s.mu.Unlock()
 	gone, err := s.place.Expire(ctx, info.Identity, s.Keep)
 	for _, name := range gone {
-		s.log.Info("savepoint removed: as many as are to be kept are newer", "name", name)
+		s.log.Info("savepoint removed: enough newer ones exist", "name", name)
 	}
 	if err := errors.Join(err, s.place.Sweep(ctx, now.Add(-savepoint.LeftBehind))); err != nil {
 		return fmt.Errorf("savepoint %s was made, but older ones can't be removed: %w", info.Name, err)

@@ -17,9 +17,9 @@ import (
 // The errors that readers get while no database is open.
 var (
 	errStandby = batch.NewError(batch.Transient, batch.CodeUnavailable, "ask",
-		errors.New("this process is a standby, and has no data open"), "ask the process that leads")
+		errors.New("this process is a standby, and has no data open"), "send the request to the leader")
 	errReopening = batch.NewError(batch.Transient, batch.CodeUnavailable, "ask",
-		errors.New("the store is being opened again after a failed write"), "ask again in a moment")
+		errors.New("the store is being opened again after a failed write"), "retry in a moment")
 	errEnded = errors.New("the pipeline has ended")
 )
 

@@ -199,7 +199,7 @@ func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, 
 func (t *term) closeExecutor(ctx context.Context, x *exec.Executor) error {
 	err := withinGrace(ctx, x.Close)
 	if err != nil {
-		t.s.log.Warn("a source or a target didn't close in order", "error", err)
+		t.s.log.Warn("a source or a sink didn't close cleanly", "error", err)
 	}
 	return err
 }
@@ -256,7 +256,7 @@ func (t *term) forwardDrain(r *runner.Runner, stopped <-chan struct{}) {
 	}
 	r.Drain()
 	if grace := t.s.cfg.Grace; expires(grace, stopped) {
-		t.s.log.Warn("batches in flight didn't finish in time: they are dropped, and done again by the next run",
+		t.s.log.Warn("batches in flight didn't finish in time: they are dropped, and the next run repeats them",
 			"grace", grace)
 		r.Stop()
 	}
@@ -264,7 +264,7 @@ func (t *term) forwardDrain(r *runner.Runner, stopped <-chan struct{}) {
 
 // findEnds queries the sources for the offsets at which a bounded run stops.
 func (t *term) findEnds(ctx context.Context, x *exec.Executor) error {
-	_, err := t.retrier.do(ctx, "asking the sources for their ends", coordinator.DefaultRetryMax,
+	_, err := t.retrier.do(ctx, "fetching the sources' end offsets", coordinator.DefaultRetryMax,
 		func(ctx context.Context) error {
 			ends, err := x.Ends(ctx)
 			if err == nil {
