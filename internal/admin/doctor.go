@@ -181,7 +181,7 @@ func checkSink(ctx context.Context, s *plan.Sink, env doctor.Env) []doctor.Findi
 	case err != nil:
 		return []doctor.Finding{doctor.Of(subject, err)}
 	case p.Txid == 0:
-		return []doctor.Finding{{Subject: subject, Text: "has received no output yet"}}
+		return []doctor.Finding{{Subject: subject, Text: "has been given nothing yet"}}
 	}
 	return []doctor.Finding{{Subject: subject, Text: fmt.Sprintf("holds the output up to txid %d, of epoch %d", p.Txid, p.Epoch)}}
 }

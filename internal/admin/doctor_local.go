@@ -115,7 +115,7 @@ func chainAt(ctx context.Context, dir string, txid batch.Txid) (chain uint64, ok
 // runningStore derives findings from the status of a running process.
 func runningStore(subject string, st *server.Status) store {
 	s := store{running: true, positions: []batch.Position{}}
-	f := doctor.Finding{Subject: subject, Text: fmt.Sprintf("in use by process %d, committed txid %d", st.PID, st.Committed)}
+	f := doctor.Finding{Subject: subject, Text: fmt.Sprintf("process %d is using it, committed txid %d", st.PID, st.Committed)}
 	if !st.Ready {
 		f.Level, f.Code = doctor.Warn, batch.CodeUnavailable
 		f.Text += "; not ready: " + strings.Join(st.Reasons, "; ")
