@@ -80,7 +80,7 @@ func TestHold(t *testing.T) {
 			}
 		}
 		// Until the store is closed, its other readers are asked to come again.
-		j.eventually(func() bool { return strings.Contains(p.errs.String(), "staying up until told to end") })
+		j.eventually(func() bool { return strings.Contains(p.errs.String(), "staying up until shut down") })
 		end(p)
 		if code := p.exit(stopLimit); code != 4 {
 			t.Errorf("exit %d, want 4\n%s", code, p.errs.String())

@@ -379,7 +379,7 @@ func (p *process) exit(limit time.Duration) int {
 // inOrder checks that the process has ended without running out of any of the times that a stop has.
 func (p *process) inOrder() {
 	p.t.Helper()
-	for _, sign := range []string{"didn't finish in time", "the stop took too long", "still running", "didn't close in order", "panic:"} {
+	for _, sign := range []string{"didn't finish in time", "shutdown timed out", "still running", "didn't close cleanly", "panic:"} {
 		if log := p.errs.String(); strings.Contains(log, sign) {
 			p.t.Errorf("%q in the log of a stop that nothing holds up:\n%s", sign, log)
 		}

@@ -76,7 +76,7 @@ func TestDoctorOverARun(t *testing.T) {
 	w.run(0)
 	w.produce(3, 1)
 	all = w.doctor(0)
-	w.finds(all, "ok", data, "", "at rest, committed txid 1")
+	w.finds(all, "ok", data, "", "not in use, committed txid 1")
 	w.finds(all, "ok", "kafka topic "+w.topic, "", "3 records not processed yet")
 
 	// Another data directory, which is empty: a run would refuse it.
@@ -96,7 +96,7 @@ func TestDoctorOverARun(t *testing.T) {
 	stop := w.start()
 	w.await("all is committed", 30*time.Second, func(st server.Status) bool { return committed(st) == 23 && w.offsets() == "10,13" })
 	all = w.doctor(0)
-	w.finds(all, "ok", data, "", "works in it, committed txid 2")
+	w.finds(all, "ok", data, "", "is using it, committed txid 2")
 	w.finds(all, "ok", group, "", "may be read and written")
 	if code, log := stop(); code != 0 {
 		t.Errorf("exit %d\n%s", code, log)
@@ -127,7 +127,7 @@ func TestDoctorForms(t *testing.T) {
 	var tables []string
 	for range 3 {
 		code, out, errs := w.command("doctor", w.file, "--data", w.data)
-		if code != 1 || errs != "1 fault must be mended\n" {
+		if code != 1 || errs != "1 error must be fixed\n" {
 			t.Fatalf("exit %d, %q\n%s", code, errs, out)
 		}
 		tables = append(tables, regexp.MustCompile(`(?m)^.*free$`).ReplaceAllString(out, ""))
@@ -259,7 +259,7 @@ func TestDoctorLocal(t *testing.T) {
 	}
 
 	w.run(0)
-	w.finds(w.doctor(0), "ok", data, "", "opens, at rest, committed txid 1")
+	w.finds(w.doctor(0), "ok", data, "", "opens, not in use, committed txid 1")
 	if err := os.Remove(currentManifest(t, filepath.Join(w.data, "copy"))); err != nil {
 		t.Fatal(err)
 	}

@@ -98,7 +98,7 @@ streams:
 	w.run(0)
 	newer := get()
 	set(old...)
-	w.finds(w.doctor(0), "ok", record, "", "says txid 1, the store stands at 2: the next run brings it forward")
+	w.finds(w.doctor(0), "ok", record, "", "says txid 1, the store is at 2: the next run updates it")
 	set(newer...)
 	has := w.data
 	w.data = copied // a store from before the second batch
@@ -107,7 +107,7 @@ streams:
 	w.finds(w.doctor(1), "error", record, "store_missing", "up to txid 2")
 	w.data = has
 	set("{oops")
-	w.finds(w.doctor(0), "warn", record, "record_garbled", "written anew by the next run")
+	w.finds(w.doctor(0), "warn", record, "record_garbled", "the next run overwrites it")
 	w.data = filepath.Join(w.dir, "empty")
 	w.finds(w.doctor(1), "error", record, "record_garbled", "")
 	children, _, err := conn.Children(root + "/trident/words")

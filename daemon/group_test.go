@@ -285,7 +285,7 @@ func emptyDirectory(t *testing.T, brokers []string) {
 		errs := w.run(4)
 		for _, want := range []string{
 			filepath.Join(w.data, w.pipeline) + " is empty (txid 0, no positions)", "kafka group " + w.group,
-			"has come to txid 1", w.topic + "-0 at 10", w.topic + "-1 at 10", "--data", "--fresh",
+			"has reached txid 1", w.topic + "-0 at 10", w.topic + "-1 at 10", "--data", "--fresh",
 		} {
 			if !strings.Contains(errs, want) {
 				t.Errorf("the refusal lacks %q:\n%s", want, errs)

@@ -112,7 +112,7 @@ func importOfStormClient(t *testing.T, b *brokers) {
 	b.commitAs(1, 2, "by hand")
 	other := newJob(t, b, strings.Replace(counting(""), "counting", "other", 1))
 	_, errs = other.offsets(2, "import", "--from", "storm-client", "--group", "app", "--yes")
-	other.tells(errs, "the commit isn't a KafkaSpout's", "say --from kafka-group")
+	other.tells(errs, "the commit isn't a KafkaSpout's", "pass --from kafka-group")
 	_, errs = other.offsets(2, "import", "--from", "storm-client", "--group", "nobody", "--yes")
 	other.tells(errs, "group nobody holds no offset of a topic that the pipeline reads")
 }
@@ -124,7 +124,7 @@ func importOfWhatIsGone(t *testing.T, b *brokers) {
 	b.commitAs(0, 4, "")
 	j := newJob(t, b, counting(""))
 	_, errs := j.offsets(1, "import", "--from", "kafka-group", "--group", "app", "--yes")
-	j.tells(errs, "2 records were to be processed next and are gone: what is there begins at 6", "--skip-gone")
+	j.tells(errs, "2 records were to be processed next and are gone: the earliest available offset is 6", "--skip-gone")
 	out, _ := j.offsets(0, "import", "--from", "kafka-group", "--group", "app", "--skip-gone", "--yes", "--format", "csv")
 	j.tells(out, "lines,t,0,6,2,,,group app,2 records are gone and skipped")
 	j.run(0)
@@ -138,7 +138,7 @@ func importOfWhatIsGone(t *testing.T, b *brokers) {
 	b.commitAs(0, 9, "")
 	other := newJob(t, b, strings.Replace(counting(""), "counting", "other", 1))
 	_, errs = other.offsets(1, "import", "--from", "kafka-group", "--group", "app", "--yes")
-	other.tells(errs, "it lies beyond the end, 8")
+	other.tells(errs, "it is beyond the end offset, 8")
 }
 
 // importOfOneTopic: the topics that aren't wanted from the origin begin where the source's start says, not at their beginning.

@@ -237,7 +237,7 @@ func resetAtRest(t *testing.T, b *brokers) {
 	j.awaitNext(10)
 	j.await("the group shows it", func(*server.Status) bool { return b.groupHolds(ownGroup) == 10 })
 	_, errs := j.offsets(1, "reset", "--to", "0", "--yes")
-	j.tells(errs, "pipeline counting is running (process ", "only at rest")
+	j.tells(errs, "pipeline counting is running (process ", "can only be changed offline")
 	if code, log := stop(); code != 0 {
 		t.Fatalf("exit %d\n%s", code, log)
 	}
@@ -246,7 +246,7 @@ func resetAtRest(t *testing.T, b *brokers) {
 	before := files(t, j.store())
 	out, errs := j.offsets(2, "reset", "--to", "0", "--format", "csv")
 	j.tells(out, "lines,t,0,10,0,0,10,")
-	j.tells(errs, "10 records would be read, and count again", "nothing was changed: say --yes")
+	j.tells(errs, "10 records would be read, and count again", "nothing was changed: pass --yes")
 	if changed := differing(before, files(t, j.store())); len(changed) > 0 {
 		t.Errorf("files changed without a yes: %q", changed)
 	}
@@ -394,7 +394,7 @@ func resetOfNewTopic(t *testing.T, b *brokers) {
 	b.produce("t", times(4, "b")...)
 	j.refused(4, "deleted and recreated")
 	out, _ := j.offsets(0, "reset", "--to", "earliest", "--yes", "--format", "csv")
-	j.tells(out, "lines,t,0,10,0,0,4,it was made again under its name")
+	j.tells(out, "lines,t,0,10,0,0,4,it was deleted and recreated")
 	j.run(0)
 	j.holds("counts", "a,10", "b,4")
 	if got := b.groupHolds(ownGroup); got != 4 {
@@ -436,7 +436,7 @@ func exportToGroup(t *testing.T, b *brokers) {
 	stop := j.start()
 	j.awaitNext(11)
 	_, errs = j.offsets(1, "export", "--to", "group")
-	j.tells(errs, "is running and keeps kafka group "+ownGroup)
+	j.tells(errs, "is running and writes kafka group "+ownGroup)
 	j.offsets(1, "export", "--to", "group:"+ownGroup)
 	j.eventually(func() bool {
 		var out, errs lockedBuffer
@@ -587,7 +587,7 @@ streams:
 	j.eventually(func() bool { st, ok := j.status(); return ok && st.Ready })
 	for source, group := range map[string]string{"lines": "second", "others": ownGroup} {
 		_, errs := j.offsets(1, "export", "--to", "group:"+group, "--source", source)
-		j.tells(errs, "is running and keeps kafka group "+group)
+		j.tells(errs, "is running and writes kafka group "+group)
 	}
 	if code, log := stop(); code != 0 {
 		t.Errorf("exit %d\n%s", code, log)
@@ -596,7 +596,7 @@ streams:
 	stop = j.start()
 	j.eventually(func() bool { st, ok := j.status(); return ok && st.Ready })
 	_, errs = j.offsets(1, "export", "--to", "group", "--source", "others") // which has the name of the other's
-	j.tells(errs, "is running and keeps kafka group "+ownGroup)
+	j.tells(errs, "is running and writes kafka group "+ownGroup)
 	j.offsets(0, "export", "--to", "group:second", "--source", "others")
 	if code, log := stop(); code != 0 {
 		t.Errorf("exit %d\n%s", code, log)

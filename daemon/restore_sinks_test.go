@@ -77,7 +77,7 @@ func TestRestoreWithoutTheStore(t *testing.T) {
 	if err := os.Rename(j.store(), filepath.Join(t.TempDir(), "lost")); err != nil {
 		t.Fatal(err)
 	}
-	j.tells(j.must(1, "savepoint", "restore", "s"), fmt.Sprintf("--to-txid %d where the store lies", last), "if that is lost, give the sink another name")
+	j.tells(j.must(1, "savepoint", "restore", "s"), fmt.Sprintf("--to-txid %d over the store that committed", last), "if that is lost, rename the sink")
 	j.rewrite(nil, strings.Replace(sinking, "  out: {", "  again: {", 1))
 	j.must(0, "savepoint", "restore", "s")
 	j.run(0)
@@ -93,7 +93,7 @@ func TestRestoreEmptiedSink(t *testing.T) {
 	if err := os.RemoveAll(filepath.Join(j.dir, "out")); err != nil {
 		t.Fatal(err)
 	}
-	j.tells(j.must(1, "savepoint", "restore", "s", "--replace"), "its target knows nothing of that", "if the target was emptied")
+	j.tells(j.must(1, "savepoint", "restore", "s", "--replace"), "its target knows nothing of that", "if the destination was emptied")
 }
 
 // TestRestoreUnderASilentSink: a target that can't be asked doesn't keep a savepoint from being restored.
@@ -105,7 +105,7 @@ func TestRestoreUnderASilentSink(t *testing.T) {
 		t.Fatal(err)
 	}
 	j.put("out", "a file, not a folder")
-	j.tells(j.must(0, "savepoint", "restore", "s", "--replace"), "sink out couldn't be asked")
+	j.tells(j.must(0, "savepoint", "restore", "s", "--replace"), "sink out couldn't be checked")
 	if got := uint64(j.committedTxid()); got != saved {
 		t.Errorf("txid %d, the savepoint is of %d", got, saved)
 	}

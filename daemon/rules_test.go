@@ -57,7 +57,7 @@ sinks:
 		more []string
 	}{{txid: "2"}, {txid: "3", more: []string{"--to-txid", "3"}}} {
 		flags := append([]string{"s", "--replace"}, to.more...)
-		j.tells(j.must(1, "savepoint", "restore", flags...), "sink out", "--to-txid 4 runs the batches up to there again")
+		j.tells(j.must(1, "savepoint", "restore", flags...), "sink out", "--to-txid 4 reruns the batches that the sink already has")
 		if _, err := os.Stat(j.store() + pebblestate.SuffixRestoring); err == nil || len(j.beside()) > 0 {
 			t.Errorf("a refused restore left %v", j.beside())
 		}

@@ -59,14 +59,14 @@ func TestQueries(t *testing.T) {
 		{path: "/echo", headers: []string{AtLeastHeader, "8", TimeoutHeader, "1m"}, code: 200, body: "[\n" + `{"args":"","at_least":8}` + "\n]"},
 		{method: "POST", path: "/echo?_at_least=9", sent: ` {"a": [1]} `, code: 200, body: "[\n" + `{"args":"{\"a\": [1]}","at_least":9}` + "\n]"},
 		{method: "POST", path: "/echo", code: 200, body: "[\n" + `{"args":"{}","at_least":0}` + "\n]"},
-		{method: "POST", path: "/echo?a=1", sent: "{}", code: 400, body: "arguments stand in the body"},
-		{method: "POST", path: "/echo", sent: "{", code: 400, body: "the body is no JSON"},
+		{method: "POST", path: "/echo?a=1", sent: "{}", code: 400, body: "arguments of a POST belong in its body"},
+		{method: "POST", path: "/echo", sent: "{", code: 400, body: "the body is not valid JSON"},
 		{method: "PUT", path: "/echo", code: 405},
-		{path: "/echo?_at_least=-1", code: 400, body: `\"-1\" is no txid`},
-		{path: "/echo?_timeout=1h", code: 400, body: `is no time limit such as 5s`},
+		{path: "/echo?_at_least=-1", code: 400, body: `\"-1\" is not a valid txid`},
+		{path: "/echo?_timeout=1h", code: 400, body: `is not a timeout such as 5s`},
 		{path: "/echo?bad=1", code: 400, body: "there is no argument bad"},
 		{path: "/ekko", code: 404, body: `no query \"ekko\"`},
-		{path: "/hangs?_timeout=20ms", code: 504, body: `"code":"timeout","message":"query: query hangs: no answer within 20ms","remedy":"give it more time`},
+		{path: "/hangs?_timeout=20ms", code: 504, body: `"code":"timeout","message":"query: query hangs: no answer within 20ms","remedy":"raise the timeout`},
 	} {
 		method := c.method
 		if method == "" {

@@ -47,7 +47,7 @@ func TestReach(t *testing.T) {
 			t.Errorf("%q: exit code %d, want %d\n%s%s\nwant\n%s", args, got, code, out, errs, want)
 		}
 	}
-	fails(1, "the pipeline isn't running, and what it left ends at txid", "--call", "reach", "/news", "--at-least", "999")
+	fails(1, "the pipeline isn't running, and its store ends at txid", "--call", "reach", "/news", "--at-least", "999")
 	fails(2, `no query "reech"; there is reach; did you mean reach?`, "--call", "reech")
 	fails(2, "the query takes url string", "--call", "reach", "/news", "/blog")
 	fails(2, "arguments of query reach: ", "--call", "reach")

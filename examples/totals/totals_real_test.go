@@ -66,7 +66,7 @@ func TestTotals(t *testing.T) {
 			progress := strings.TrimSpace(table(t, db, "SELECT txid FROM tridentd_sinks WHERE pipeline = 'totals' AND sink = 'totals'"))
 			findings := tridentd("doctor", "--data", data)
 			for _, want := range []string{
-				"opens, at rest, committed txid " + progress + "\n", "holds the output up to txid " + progress + ", of epoch 2",
+				"opens, not in use, committed txid " + progress + "\n", "holds the output up to txid " + progress + ", of epoch 2",
 				"takes customer text, orders bigint, total numeric(12,2); rows are identified by customer",
 			} {
 				if !strings.Contains(findings, want) {

@@ -91,7 +91,7 @@ func TestWhatGoesOnAndWhatDoesNot(t *testing.T) {
 		{"the topic", func(d *plan.Definition) { d.Sources[0].Settings[0].Value = "topic c" }, Accept, "source lines: input: was topic a, is topic c (feeds a)"},
 		{"a topic more", func(d *plan.Definition) {
 			d.Sources[1].Settings[0] = plan.Setting{Name: "input", Value: "topic b, c (x)", Items: []string{"b", "c"}}
-		}, Nothing, "source other: input: was topic b (x), is topic b, c (x); what is listed anew"},
+		}, Nothing, "source other: input: was topic b (x), is topic b, c (x); added entries begin"},
 		{"other topics", func(d *plan.Definition) {
 			d.Sources[1].Settings[0] = plan.Setting{Name: "input", Value: "topic c (x)", Items: []string{"c"}}
 		}, Accept, "was topic b (x), is topic c (x) (feeds b)"},

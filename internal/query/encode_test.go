@@ -124,7 +124,7 @@ func TestEncodeRows(t *testing.T) {
 			t.Errorf("%s: %v, want %s", text, err, want)
 		}
 	}
-	if _, err := NewEncoder(state.Schema{Name: "o", Kind: "opaque"}, nil); err == nil || !strings.Contains(err.Error(), "a user's own encoding") {
+	if _, err := NewEncoder(state.Schema{Name: "o", Kind: "opaque"}, nil); err == nil || !strings.Contains(err.Error(), "a custom encoding") {
 		t.Errorf("opaque: %v", err)
 	}
 }

@@ -308,7 +308,7 @@ func TestSavepointAtTheEnd(t *testing.T) {
 	}
 	s.start(t.Context(), hurry)(true)
 	s.holds(1)
-	if !strings.Contains(log.String(), "a savepoint is abandoned") {
+	if !strings.Contains(log.String(), "savepoint cancelled by shutdown") {
 		t.Errorf("the log: %s", &log)
 	}
 }
