@@ -11,40 +11,40 @@ import (
 //sumtype:decl
 type Action interface{ action() }
 
-// Begin asks to plan a batch: its ranges, idle and joined partitions, from where the batch before ends. One Begin
-// is outstanding at a time.
+// Begin requests the planning of a batch: its ranges and its idle and joined partitions, starting where the previous
+// batch ends. At most one Begin is outstanding.
 type Begin struct {
 	Batch batch.Batch
-	// Recorded says that Batch holds the ranges already, and that exactly these are to be served.
+	// Recorded means that Batch already holds the ranges, and that exactly these must be read.
 	Recorded bool
-	// Plan numbers the plannings of this run. A planning that finds nothing gives its attempt back, so the
-	// answer is told apart by this number.
+	// Plan numbers the planning calls of this run. A call that finds nothing releases its attempt number, so its answer
+	// is identified by Plan instead.
 	Plan uint64
 }
 
-// Process asks to compute what a planned batch changes. Nothing may leave the process.
+// Process requests the computation of a planned batch's changes. It must have no external effects.
 type Process struct{ ID }
 
-// Record asks to make a processed batch's ranges durable. It is asked for in txid order, one at a time.
+// Record requests that a processed batch's ranges be made durable. Requests come in txid order, one at a time.
 type Record struct{ ID }
 
-// Commit asks to make consecutive batches durable, each whole or not at all. One Commit is outstanding at a time.
+// Commit requests that consecutive batches be made durable, each atomically. At most one Commit is outstanding.
 type Commit struct{ Batches []ID }
 
-// Abort asks to cancel all calls for the batches, to wait for their return and then to drop what they hold. The
-// newest comes first. Aborts are performed in the order they are asked for.
+// Abort requests that all calls for the batches be cancelled and awaited, and that the batches' resources then be
+// released. The newest batch comes first. Aborts are performed in the order of their requests.
 type Abort struct {
-	Abort   uint64 // to be told in Aborted
+	Abort   uint64 // to be returned in Aborted
 	Batches []ID
 }
 
-// Success tells that a batch has committed. It has no answer.
+// Success reports that a batch has committed. It has no answer.
 type Success struct{ ID }
 
-// Reopen asks to open the store afresh and to read which batches it holds.
+// Reopen requests that the store be reopened to find out which batches it holds.
 type Reopen struct{ Reopen uint64 }
 
-// SetTimer asks for a Tick at a time; the zero time means that none is needed.
+// SetTimer requests a Tick at a given time. The zero time means that none is needed.
 type SetTimer struct{ At time.Time }
 
 // Stopped is the last action. Err is nil after Drain and Stop.

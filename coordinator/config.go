@@ -17,35 +17,35 @@ const (
 
 // Config is set once, before the first event. The zero value is usable.
 type Config struct {
-	// MaxPending is how many batches may be in flight: begun and not yet committed. A place becomes free by a
-	// commit only. 0 means DefaultMaxPending.
+	// MaxPending is the maximum number of batches in flight: begun and not yet committed. Only a commit frees a slot. 0
+	// means DefaultMaxPending.
 	MaxPending int
-	// Interval is the least time between the first beginnings of two batches. 0 begins a batch as soon as there
-	// is data and room.
+	// Interval is the minimum time between the first attempts of two batches. With 0, a batch begins as soon as there
+	// is data and a free slot.
 	Interval time.Duration
-	// Retry says what follows a transient failure.
+	// Retry is the policy for transient failures.
 	Retry Retry
-	// Timeout bounds the planning and processing of one attempt, and apart from that its recording; an attempt
-	// that takes longer counts as failed, transiently. A commit is never given up on. 0 means no bound.
+	// Timeout limits the planning and processing of one attempt, and separately its recording. An attempt that takes
+	// longer is a transient failure. A commit never times out. 0 means no limit.
 	Timeout time.Duration
-	// Outside says that participants outside the local store take part in commits: ranges are recorded first,
-	// and batches commit one by one.
+	// Outside means that external systems take part in commits. Ranges are then recorded first, and batches commit one
+	// by one.
 	Outside bool
-	// MaxCommit is how many consecutive batches may share one commit where nothing is outside. 0 means as many
-	// as are in flight.
+	// MaxCommit is how many consecutive batches may share one commit unless Outside is set. 0 means all that are in
+	// flight.
 	MaxCommit int
-	// Seed is what the seeds of batches and the jitter of back-offs derive from.
+	// Seed determines the seeds of batches and the jitter of backoffs.
 	Seed uint64
 }
 
-// Retry bounds and paces attempts after transient failures.
+// Retry sets the limits and the backoff of retries after transient failures.
 type Retry struct {
-	// Min is the back-off after the first failure of a batch; each further failure doubles it, up to Max. A
-	// jitter of up to a quarter is added, within Max. 0 means DefaultRetryMin and DefaultRetryMax.
+	// Min is the backoff after a batch's first failure. Each further failure doubles it, up to Max. A jitter of up to a
+	// quarter is added, within Max. 0 means DefaultRetryMin and DefaultRetryMax.
 	Min, Max time.Duration
-	// Attempts is how many failures of one batch end the run. 0 means no bound.
+	// Attempts is the number of failures of one batch that stops the run. 0 means no limit.
 	Attempts uint32
-	// For ends the run at the first failure of a batch that comes this long after its first one. 0 means no bound.
+	// For stops the run when a batch fails this long after its first failure, or later. 0 means no limit.
 	For time.Duration
 }
 

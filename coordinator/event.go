@@ -20,24 +20,25 @@ func (id ID) String() string { return fmt.Sprintf("%d@%s", id.Txid, id.Attempt) 
 //sumtype:decl
 type Event interface{ event() }
 
-// Start is the first event: where the store stands.
+// Start is the first event. It holds the store's committed position.
 type Start struct {
 	Txid  batch.Txid // the last committed; 0 if none
-	Time  time.Time  // its clock; zero if none
+	Time  time.Time  // its timestamp; zero if none
 	Epoch batch.Epoch
-	// Recorded are the batches recorded and not committed, in txid order. They are begun first, with the same
-	// ranges, clock and seed.
+	// Recorded lists the batches that are recorded but not committed, in txid order. They run first, with the same
+	// ranges, timestamp and seed.
 	Recorded []batch.Batch
 }
 
-// Tick tells that the time asked for by SetTimer has come. More of them do no harm.
+// Tick reports that the time requested by SetTimer has been reached. Extra ticks are harmless.
 type Tick struct{}
 
-// DataReady tells that a source may have something that was not there at the last planning.
+// DataReady reports that a source may have new data since the last planning.
 type DataReady struct{}
 
-// Due tells the time at which the pipeline itself wants a batch even without data (a window to be closed, a TTL).
-// It replaces the one told before; the zero time means none. A batch begun for it, or found to be empty, uses it up.
+// Due sets the time at which the pipeline needs a batch even without data, to close a window or apply a TTL. It
+// replaces the previous Due; the zero time means none. It is cleared when a batch begins for it or turns out to be
+// empty.
 type Due struct{ At time.Time }
 
 // Planned answers Begin.
@@ -46,7 +47,7 @@ type Planned struct {
 	Plan uint64 // as in Begin
 	// OK is false if there was nothing to do. The txid and the attempt are then free again.
 	OK bool
-	// What was planned, unless the batch was begun with its recorded ranges.
+	// The result of planning, unless the batch was begun with its recorded ranges.
 	Ranges []batch.Range
 	Idle   []batch.Partition
 	Joined []batch.Position
@@ -62,21 +63,21 @@ type Recorded struct{ ID }
 // Committed answers Commit: everything is durable. ID is that of the last batch in the commit.
 type Committed struct{ ID }
 
-// CommitUnknown answers Commit: the write may have happened or not. ID is that of the last batch in the commit.
+// CommitUnknown answers Commit: the write may or may not have happened. ID is that of the last batch in the commit.
 type CommitUnknown struct {
 	ID
 	Err error
 }
 
-// Failed answers Begin, Process, Record, or Commit (then with the ID of the last batch in it). Err's Kind says what
-// follows; see batch.KindOf. After a failed commit the local store surely holds nothing of it; what a participant
-// outside may hold, it skips when the batch comes again.
+// Failed answers Begin, Process, Record or Commit. For Commit, ID is that of its last batch. The kind of Err decides
+// what happens next; see batch.KindOf. After a failed commit, the local store holds none of it. An external participant
+// that already holds the batch skips it on the retry.
 type Failed struct {
 	ID
 	Err error
 }
 
-// Aborted answers Abort: no call for its batches runs any more and what they held has been dropped.
+// Aborted answers Abort: no call for its batches is still running, and their resources have been released.
 type Aborted struct{ Abort uint64 }
 
 // Reopened answers Reopen: the store is usable again and holds all batches up to Txid.
@@ -91,10 +92,11 @@ type ReopenFailed struct {
 	Err    error
 }
 
-// Drain asks to finish what is in flight and to begin nothing more. A batch that fails now isn't begun again.
+// Drain requests a graceful shutdown: the batches in flight finish and no other begins. A batch that fails is not
+// retried.
 type Drain struct{}
 
-// Stop asks to drop everything that has not reached its commit. A running commit is waited for.
+// Stop drops every batch that has not started to commit, and waits for a running commit.
 type Stop struct{}
 
 func (Start) event()         {}

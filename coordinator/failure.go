@@ -67,8 +67,8 @@ func (m *Machine) bound(now time.Time, s *slot, err error) error {
 	return e
 }
 
-// halt ends the run for good because of the batch txid, which is no longer in flight; those before it go their way.
-// Of several causes the one of the earliest batch counts: a new run would meet it first.
+// halt stops the run permanently because of the batch txid, which is no longer in flight. Earlier batches continue. Of
+// several causes, that of the earliest batch is kept, because a new run would hit it first.
 func (m *Machine) halt(txid batch.Txid, err error) {
 	if m.cause == nil || txid < m.causeTxid {
 		m.cause, m.causeTxid = err, txid
@@ -127,10 +127,10 @@ func (m *Machine) reopened(now time.Time, txid batch.Txid) {
 	last := m.committed + batch.Txid(m.commit)
 	if txid < m.committed || txid > last {
 		e := batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "reopen",
-			fmt.Errorf("the store holds txid %d; it must be %d to %d: %d has committed, up to %d was being written when its outcome became unknown", txid, m.committed, last, m.committed, last),
+			fmt.Errorf("the store holds txid %d, expected %d to %d: %d has committed, and a commit up to %d has an unknown outcome", txid, m.committed, last, m.committed, last),
 			"restore a savepoint")
 		if txid > last {
-			e.Code, e.Remedy = batch.CodeStoreInUse, "find the other process that writes to this store and end one of the two"
+			e.Code, e.Remedy = batch.CodeStoreInUse, "find the other process that writes to this store and stop one of the two"
 		}
 		m.drop(0)
 		m.halt(m.committed+1, e)
@@ -153,7 +153,7 @@ func (m *Machine) reopenFailed(now time.Time, err error) {
 	if m.mode != running || batch.KindOf(err) == batch.Permanent {
 		m.reopening = false
 		m.drop(0)
-		m.halt(s.batch.Txid, fmt.Errorf("%w; the store was opened again as the outcome of a commit was unknown: %w", err, m.unknown))
+		m.halt(s.batch.Txid, fmt.Errorf("%w; the store was reopened because the outcome of a commit was unknown: %w", err, m.unknown))
 		return
 	}
 	m.reopenAt = now.Add(m.cfg.Retry.backoff(s.batch.Seed, s.batch.Txid, s.failures))

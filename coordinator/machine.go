@@ -51,7 +51,7 @@ type Machine struct {
 	reopenAt   time.Time // not before
 	unknown    error     // why the outcome is unknown
 
-	cause     error // what stops the run for good
+	cause     error // the permanent failure that stops the run
 	causeTxid batch.Txid
 	failing   *Failure
 	attempts  uint64
@@ -69,8 +69,8 @@ func New(cfg Config) (*Machine, error) {
 	return &Machine{cfg: cfg.withDefaults()}, nil
 }
 
-// Step takes one event and returns what is to be done, in this order. now must not run backwards by more than the
-// caller's timers can bear. The slice is valid until the next Step.
+// Step takes one event and returns the actions to perform, in order. now must not move backwards by more than the
+// caller's timers tolerate. The slice is valid until the next Step.
 func (m *Machine) Step(now time.Time, ev Event) []Action {
 	clear(m.out)
 	m.out = m.out[:0]
@@ -148,11 +148,11 @@ func (m *Machine) start(ev Start) {
 		var err error
 		switch want := ev.Txid + batch.Txid(i) + 1; {
 		case b.Txid != want:
-			err = fmt.Errorf("the recorded batches do not follow on txid %d: found %d in place of %d", ev.Txid, b.Txid, want)
+			err = fmt.Errorf("the recorded batches do not continue from txid %d: found %d, expected %d", ev.Txid, b.Txid, want)
 		case b.Attempt.Epoch >= ev.Epoch:
 			err = fmt.Errorf("recorded txid %d is of epoch %d, not below this run's epoch %d", b.Txid, b.Attempt.Epoch, ev.Epoch)
 		case b.Time.Before(last):
-			err = fmt.Errorf("recorded txid %d has a clock (%s) before that of the batch ahead (%s)", b.Txid, b.Time.Format(time.RFC3339Nano), last.Format(time.RFC3339Nano))
+			err = fmt.Errorf("recorded txid %d has a timestamp (%s) before that of the previous batch (%s)", b.Txid, b.Time.Format(time.RFC3339Nano), last.Format(time.RFC3339Nano))
 		}
 		if err != nil {
 			e := batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "start", err, "restore a savepoint")

@@ -7,18 +7,18 @@ import (
 	"github.com/tridentd/tridentd/batch"
 )
 
-// Phase is where a batch is on its way.
+// Phase is the stage that a batch has reached.
 type Phase uint8
 
 // The phases in their order. PhaseWaiting and PhaseProcessed have no call outstanding.
 const (
-	PhaseWaiting    Phase = iota // to be begun again; not in flight
+	PhaseWaiting    Phase = iota // waits for a retry; not in flight
 	PhasePlanning                // Begin is outstanding
 	PhaseProcessing              // Process is outstanding
 	PhaseProcessed               // waits for the record, or for its turn to commit
 	PhaseRecording               // Record is outstanding
 	PhaseCommitting              // Commit is outstanding
-	PhaseUnknown                 // its commit may have happened or not; Reopen tells
+	PhaseUnknown                 // the outcome of its commit is unknown until Reopen is answered
 )
 
 var phaseNames = [...]string{"waiting", "planning", "processing", "processed", "recording", "committing", "unknown"}
@@ -41,7 +41,7 @@ type slot struct {
 
 	began     time.Time // the latest beginning
 	deadline  time.Time // of the present attempt's calls; zero if there is none
-	notBefore time.Time // end of the back-off
+	notBefore time.Time // end of the backoff
 
 	failures uint32 // of this batch itself, not of one before it
 	since    time.Time
@@ -49,8 +49,8 @@ type slot struct {
 
 func (s *slot) id() ID { return ID{s.batch.Txid, s.batch.Attempt} }
 
-// timed tells whether batch.Time counts: the present attempt has been planned with it, or the ranges are settled. A
-// batch that waits to be planned anew has no clock.
+// timed reports whether batch.Time is valid: the current attempt was planned with it, or the ranges are settled. A
+// batch that waits to be replanned has no timestamp.
 func (s *slot) timed() bool { return s.fixed || s.phase > PhasePlanning }
 
 // ready tells whether nothing but its turn keeps the batch from its commit.

@@ -6,7 +6,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 )
 
-// Failure is what keeps a batch from committing.
+// Failure is an error that keeps a batch from committing.
 type Failure struct {
 	ID
 	Phase    Phase // in which it failed
@@ -14,38 +14,38 @@ type Failure struct {
 	Kind     batch.Kind
 	Code     batch.Code
 	Failures uint32    // of this batch so far
-	Since    time.Time // when the first of them came
-	At       time.Time // when this one came
+	Since    time.Time // time of the first failure
+	At       time.Time // time of this failure
 }
 
 // Flight is a batch in flight.
 type Flight struct {
 	ID
 	Phase    Phase
-	Time     time.Time // its clock
+	Time     time.Time // its timestamp
 	Recorded bool      // its record is durable
 }
 
-// Stats tells where the machine stands.
+// Stats describes the machine's current state.
 type Stats struct {
 	Mode      string // "created", "running", "draining", "stopping" or "stopped"
 	Epoch     batch.Epoch
 	Committed batch.Txid
-	Time      time.Time // clock of the last committed batch
+	Time      time.Time // timestamp of the last committed batch
 	InFlight  []Flight  // in txid order
-	Waiting   int       // batches that wait to be begun again
+	Waiting   int       // batches that wait for a retry
 	Aborting  int       // Aborts not yet answered
 	Reopening bool      // a commit's outcome is unknown
 	Attempts  uint64    // attempts planned since Start, of all batches
-	// Failing is the latest failure whose batch has not committed since; nil if all is well.
+	// Failing is the latest failure whose batch has not committed since; nil if there is none.
 	Failing *Failure
-	// BackoffUntil is when the next batch, or the store, is tried again; zero if nothing waits for that.
+	// BackoffUntil is when the next batch, or reopening the store, is retried; zero if there is no backoff.
 	BackoffUntil time.Time
-	// Cause is what ends the run for good; nil if nothing does.
+	// Cause is the permanent failure that stops the run; nil if there is none.
 	Cause error
 }
 
-// Stats returns a copy of everything of interest.
+// Stats returns a copy of the machine's current state.
 func (m *Machine) Stats() Stats {
 	st := Stats{
 		Mode: m.mode.String(), Epoch: m.epoch, Committed: m.committed, Time: m.time,

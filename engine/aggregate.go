@@ -18,8 +18,9 @@ import (
 	"github.com/tridentd/tridentd/window"
 )
 
-// Aggregate keeps, for each key, what its values come to, in a state called name: Trident's persistentAggregate. Its rows can be
-// sent on: see Updates and Closed. With to its rows lie there, too: see WriteThrough.
+// Aggregate maintains the aggregate of each key's values in a state called name. It is Trident's persistentAggregate.
+// [Updates] and [Closed] emit its rows downstream. If to is given, the rows are also written to that external store:
+// see [WriteThrough].
 func Aggregate[K comparable, T any](g Grouped[K, T], name string, a agg.Aggregation[T], to ...Outside) *State[K] {
 	p := g.s.p
 	for _, o := range to {
@@ -129,7 +130,7 @@ type combine[K comparable, T any] struct {
 
 	// With windows.
 	mark   plan.Watermark // the watermark by which rows are late
-	late   push[T]        // takes late rows; nil: they are turned away
+	late   push[T]        // receives late rows; if nil, they are rejected
 	layout window.Layout
 	starts []int64
 }
@@ -279,15 +280,15 @@ func (c *combine[K, T]) flush(rc *rec) {
 	}
 }
 
-// Total is what one key's values in one batch came to.
+// Total is the aggregate of one key's values in one batch.
 type Total[K comparable, R any] struct {
 	Key   K
 	Value R
 }
 
-// BatchAggregate sends on, for each batch, what each key's values in it came to: Trident's aggregate. R is the
-// aggregate's value (int64 for a count), or the struct of accumulators given to agg.Fields. A row that a step behind it
-// fails on is a bad record, and stands for all the records of its key in the batch.
+// BatchAggregate emits the aggregate of each key's values in each batch. It is Trident's aggregate. R is the
+// aggregate's value (int64 for a count), or the struct of accumulators given to agg.Fields. If a downstream step fails
+// on a row, that row is a bad record, which represents all records of its key in the batch.
 func BatchAggregate[R any, K comparable, T any](g Grouped[K, T], name string, a agg.Aggregation[T]) Stream[Total[K, R]] {
 	p := g.s.p
 	p.checkName("batch aggregate", name)

@@ -6,8 +6,8 @@ import (
 	"runtime/debug"
 )
 
-// Build tells which code makes batches: revision, Go version, architecture and its level. It goes into each ledger entry, as two
-// builds may differ in the last bit of a float.
+// Build identifies the code that computes batches: revision, Go version, architecture and architecture level. Each
+// ledger entry records it, because two builds may differ in the last bit of a float.
 func Build() string {
 	id := "unknown"
 	level := ""

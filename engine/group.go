@@ -7,7 +7,7 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// Grouped is a stream whose values are brought together by key.
+// Grouped is a stream whose values are grouped by key.
 type Grouped[K comparable, T any] struct {
 	s       Stream[T]
 	key     func(T) K
@@ -15,9 +15,9 @@ type Grouped[K comparable, T any] struct {
 	windows *windows[T] // nil: none
 }
 
-// GroupBy brings values with equal keys together. A key is a scalar (string, integer, float, bool, decimal,
-// time.Time), whose column is called name (default "key"), or a struct, whose exported fields are the columns, in
-// snake case unless tagged. All NaN keys are one group, -0 and 0 are one, a null is a group of its own.
+// GroupBy groups values with equal keys. A key is a scalar (string, integer, float, bool, decimal, time.Time) or a
+// struct. The column of a scalar is called name (default "key"). The columns of a struct are its exported fields, in
+// snake case unless tagged. All NaN keys form one group, as do -0 and 0. Null is a group of its own.
 func GroupBy[K comparable, T any](s Stream[T], key func(T) K, name ...string) Grouped[K, T] {
 	g := Grouped[K, T]{s: s, key: key}
 	var err error

@@ -35,7 +35,7 @@ func Join[K comparable, A, B, R any](
 	return joinWithin(j, a, b, within, keyA, keyB)
 }
 
-// LeftJoin is Join with each value of a, also where b has none for it: f is given nil then.
+// LeftJoin is like [Join], but also keeps each value of a that has no match in b. f then receives nil.
 func LeftJoin[K comparable, A, B, R any](
 	a Stream[A], b Stream[B], within time.Duration, keyA func(A) K, keyB func(B) K, f func(a A, b *B) R,
 ) Stream[R] {
@@ -44,7 +44,7 @@ func LeftJoin[K comparable, A, B, R any](
 	return joinWithin(j, a, b, within, keyA, keyB)
 }
 
-// RightJoin is Join with each value of b, also where a has none for it: f is given nil then.
+// RightJoin is like [Join], but also keeps each value of b that has no match in a. f then receives nil.
 func RightJoin[K comparable, A, B, R any](
 	a Stream[A], b Stream[B], within time.Duration, keyA func(A) K, keyB func(B) K, f func(a *A, b B) R,
 ) Stream[R] {
@@ -53,7 +53,7 @@ func RightJoin[K comparable, A, B, R any](
 	return joinWithin(j, a, b, within, keyA, keyB)
 }
 
-// FullJoin is Join with each value of both streams: f is given nil where the other has none for it.
+// FullJoin is like [Join], but also keeps the unmatched values of both streams. f receives nil for the missing side.
 func FullJoin[K comparable, A, B, R any](
 	a Stream[A], b Stream[B], within time.Duration, keyA func(A) K, keyB func(B) K, f func(a *A, b *B) R,
 ) Stream[R] {
@@ -61,8 +61,8 @@ func FullJoin[K comparable, A, B, R any](
 	return joinWithin(j, a, b, within, keyA, keyB)
 }
 
-// AntiJoin keeps the values of a for which b has none with the same key at most within apart. They are sent when it is
-// certain that none comes.
+// AntiJoin keeps the values of a for which b has no value with the same key at most within apart. A value is emitted
+// once no match can arrive.
 func AntiJoin[K comparable, A, B any](
 	a Stream[A], b Stream[B], within time.Duration, keyA func(A) K, keyB func(B) K,
 ) Stream[A] {
@@ -153,8 +153,8 @@ func joinInTime[K comparable, A, B, R any](
 		p.strange(j.kind, b.p)
 		return out
 	case !a.timed || !b.timed:
-		p.errorf("%s: a stream has no event time; give each source EventTime, "+
-			"or join within a batch: BatchJoin and its like", j.kind)
+		p.errorf("%s: a stream has no event time; call EventTime on each source, "+
+			"or use BatchJoin or a variant of it to join within a batch", j.kind)
 		return out
 	case j.op.Within < 0:
 		p.errorf("%s: %s is negative", j.kind, j.match)

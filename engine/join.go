@@ -20,19 +20,22 @@ func BatchJoin[K comparable, A, B, R any](a Stream[A], b Stream[B], keyA func(A)
 	return join("join", []AnySide[K]{l, r}, func(j *Joined[K]) R { return f(*l.Row(j), *r.Row(j)) })
 }
 
-// BatchLeftJoin is BatchJoin with each value of a, also where b has none for it in the batch: f is given nil then.
+// BatchLeftJoin is like [BatchJoin], but also keeps each value of a that has no match in the batch. f then receives
+// nil.
 func BatchLeftJoin[K comparable, A, B, R any](a Stream[A], b Stream[B], keyA func(A) K, keyB func(B) K, f func(a A, b *B) R) Stream[R] {
 	l, r := Inner(GroupBy(a, keyA)), Outer(GroupBy(b, keyB))
 	return join("left_join", []AnySide[K]{l, r}, func(j *Joined[K]) R { return f(*l.Row(j), r.Row(j)) })
 }
 
-// BatchRightJoin is BatchJoin with each value of b, also where a has none for it in the batch: f is given nil then.
+// BatchRightJoin is like [BatchJoin], but also keeps each value of b that has no match in the batch. f then receives
+// nil.
 func BatchRightJoin[K comparable, A, B, R any](a Stream[A], b Stream[B], keyA func(A) K, keyB func(B) K, f func(a *A, b B) R) Stream[R] {
 	l, r := Outer(GroupBy(a, keyA)), Inner(GroupBy(b, keyB))
 	return join("right_join", []AnySide[K]{l, r}, func(j *Joined[K]) R { return f(l.Row(j), *r.Row(j)) })
 }
 
-// BatchFullJoin is BatchJoin with each value of both streams: f is given nil where the other has none in the batch.
+// BatchFullJoin is like [BatchJoin], but also keeps the unmatched values of both streams. f receives nil for the
+// missing side.
 func BatchFullJoin[K comparable, A, B, R any](a Stream[A], b Stream[B], keyA func(A) K, keyB func(B) K, f func(a *A, b *B) R) Stream[R] {
 	l, r := Outer(GroupBy(a, keyA)), Outer(GroupBy(b, keyB))
 	return join("full_join", []AnySide[K]{l, r}, func(j *Joined[K]) R { return f(l.Row(j), r.Row(j)) })
@@ -53,9 +56,10 @@ func BatchAntiJoin[K comparable, A, B any](a Stream[A], b Stream[B], keyA func(A
 	})
 }
 
-// MultiJoin joins any number of streams within each batch: Trident's join of several streams. Each combination of a key's values
-// is one row; a key for which an Inner side has none is left out, an Outer side without values takes part as nil. f asks the sides
-// for the row's values: side.Row(j). If all streams have event times, a row's is the latest of its values'.
+// MultiJoin joins any number of streams within each batch, like Trident's join of several streams. Each combination of
+// a key's values is one row. A key is skipped if an [Inner] side has no values for it, and an [Outer] side without
+// values contributes nil. f gets the row's values with side.Row(j). If all streams have event times, a row has the
+// latest of its values.
 func MultiJoin[K comparable, R any](f func(j *Joined[K]) R, first AnySide[K], others ...AnySide[K]) Stream[R] {
 	return join("join", append([]AnySide[K]{first}, others...), f)
 }

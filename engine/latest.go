@@ -8,9 +8,9 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// Latest keeps, for each key, the value that came last, in a state called name: a stream as a table. Values come in the order of
-// sources by id, topic, partition and offset; for a key whose values lie in one partition, as they should, that is the order in
-// which they were written. The value's type is kept as PartitionPersist keeps it: a struct's fields are the columns of the rows.
+// Latest turns a stream into a table: it keeps the last value of each key in a state called name. Values are ordered by
+// source id, topic, partition and offset. All values of a key should be in one partition, so that this is the order in
+// which they were written. Values are stored as by [PartitionPersist]: a struct's fields are the columns.
 //
 // [Lookup] reads the table, and [FromTable] follows its changes. See [LatestEntries] for a table from which keys are
 // removed.
@@ -18,9 +18,8 @@ func Latest[K comparable, V any](s Stream[V], name string, key func(V) K, keyNam
 	return latestOf(s, name, key, func(v *V) *V { return v }, keyName)
 }
 
-// LatestEntries is Latest for entries, which have their keys beside them: one whose value is null removes its key. Together with
-// codec.KeyValue it takes a compacted topic as the table that it stands for: a record without a value, a tombstone, removes
-// the row.
+// LatestEntries is like [Latest] for key-value entries. An entry whose value is null removes its key. With
+// codec.KeyValue it reads a compacted topic as a table, in which a tombstone deletes the row.
 func LatestEntries[K comparable, V any](s Stream[codec.Entry[K, V]], name string, keyName ...string) Table[K, V] {
 	return latestOf(s, name, func(e codec.Entry[K, V]) K { return e.Key }, func(e *codec.Entry[K, V]) *V {
 		if !e.Value.Valid {

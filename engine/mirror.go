@@ -32,7 +32,7 @@ func checkMirrored(sources []*sourceDef) error {
 		for _, what := range s.plan.Mirrored {
 			if other, ok := owner[what]; ok {
 				return batch.NewError(batch.Permanent, batch.CodeConfiguration, "",
-					fmt.Errorf("sources %s and %s would both write %s", other, s.plan.ID, what), "give one of them a group of its own, or none")
+					fmt.Errorf("sources %s and %s would both write %s", other, s.plan.ID, what), "set a different group, or no group, for one of them")
 			}
 			owner[what] = s.plan.ID
 		}

@@ -13,25 +13,28 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Target is a place outside that takes a stream's values: a Kafka topic, say. What it keeps of a batch it keeps whole and once.
+// Target is an external destination for a stream's values, such as a Kafka topic. It stores each batch atomically and
+// exactly once.
 //
-// One whose Open returns sink.AtLeastOnce(…) must say so by a method AtLeastOnce() bool, which validate goes by.
+// A target whose Open returns sink.AtLeastOnce(…) must declare that with a method AtLeastOnce() bool, which the command
+// validate uses.
 type Target[T any] interface {
-	// Describe names the target and the form of its records in one line, without addresses and secrets. It belongs to what
-	// decides the results.
+	// Describe returns a one-line description of the target and its record format, without addresses or secrets. It is
+	// part of the plan text, which describes everything that determines the results.
 	Describe() string
-	// Encode makes a record of a value. It must be a pure function. An error makes the value a bad record. r comes empty, but for
-	// Timestamp, which is the value's event time where there is one. What r refers to may be used again after the call.
+	// Encode converts a value to a record. It must be a pure function. An error makes the value a bad record. r is
+	// empty on entry, except that Timestamp holds the value's event time if it has one. The memory that r refers to may
+	// be reused after the call.
 	Encode(v T, r *sink.Record) error
-	// Open makes the sink of one run. It contacts nobody.
+	// Open returns the sink for one run. It does no I/O.
 	Open(pipeline, name string, env emitter.Env) (sink.Sink, error)
 }
 
-// To sends a stream's values to a target outside. name names the sink in progress, metrics and errors; under it the target knows what
-// it was given, so that a sink of another name begins anew.
+// To writes a stream's values to an external target. name identifies the sink in metrics and errors, and the target
+// stores its progress under it, so a renamed sink starts with no progress.
 //
-// As soon as a pipeline has a sink, the ranges of each batch are made durable before any of its output leaves, and batches
-// commit one by one: the target has the output of each batch once, whatever happens between the two worlds.
+// A pipeline with a sink durably records each batch's offset ranges before it sends any output, and commits batches one
+// by one. The target therefore receives each batch's output exactly once, even after a crash.
 func To[T any](s Stream[T], name string, target Target[T]) { sendTo(s, name, target, target.Encode) }
 
 // sendTo is To with an encoding of the caller's choice.

@@ -13,7 +13,7 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Stream is a flow of values of one type. Any number of operators may be attached to it; each sees every value.
+// Stream is a stream of values of one type. Any number of operators may be attached to it, and each sees every value.
 type Stream[T any] struct {
 	p       *Pipeline
 	n       *node[T]
@@ -21,7 +21,7 @@ type Stream[T any] struct {
 	root    *sourceDef // set where the stream is what a source decodes
 	timed   bool       // its values have an event time
 	trail   *trail
-	at      []*int // the bounds on how many of the tasks that the stream lies in work at once; nil: they have none
+	at      []*int // parallelism limits of the tasks that the stream runs in; nil if there are none
 }
 
 // derive begins a stream behind s.
@@ -35,9 +35,9 @@ func (s Stream[T]) to(f func(b *builder) push[T]) { s.n.outs = append(s.n.outs, 
 // SourceOption is a setting of one source.
 type SourceOption func(*sourceDef)
 
-// LoadFirst makes all other sources wait until this one has been read to the end that it has when the pipeline is first started: a
-// table is complete before what is looked up in it begins. A run that ends while it loads goes on from where it was, up to the end at that time.
-// Later runs don't wait.
+// LoadFirst makes all other sources wait until this one has been read to the end that it has at the pipeline's first
+// start. Use it to fill a table before the first lookup. If the run stops while loading, the next one resumes and reads
+// up to the end at that time. Later runs do not wait.
 func LoadFirst(s *sourceDef) { s.plan.LoadFirst = true }
 
 // SkipTombstones drops the source's records that have a null value, and counts them as filtered. Without it such a
@@ -45,8 +45,8 @@ func LoadFirst(s *sourceDef) { s.plan.LoadFirst = true }
 // codec.KeyValue instead.
 func SkipTombstones(s *sourceDef) { s.skipTombstones = true }
 
-// From begins a stream: id names the source in ledger, metrics and errors, and keeps its offsets apart from those of
-// other sources that read the same data.
+// From returns the stream of a source's records. id identifies the source in the ledger, metrics and errors. It also
+// separates the source's offsets from those of other sources that read the same data.
 func From[T any](p *Pipeline, id string, src emitter.Source, dec codec.Decoder[T], opts ...SourceOption) Stream[T] {
 	p.checkName("source", id)
 	for _, s := range p.sources {
@@ -117,23 +117,22 @@ func From[T any](p *Pipeline, id string, src emitter.Source, dec codec.Decoder[T
 // own use.
 type TimeOption func(*plan.EventTime)
 
-// IdleAfter sets for how long of batch time a partition without data holds the watermark back. The default is a
-// minute.
+// IdleAfter sets how long, in batch time, a partition without data holds the watermark back. The default is a minute.
 func IdleAfter(d time.Duration) TimeOption { return func(e *plan.EventTime) { e.Idle = d } }
 
-// FutureBound sets how far ahead of the batch's clock an event time may lie; values beyond are turned away into
-// the state _rejected. The default is an hour.
+// FutureBound sets how far an event time may be ahead of the batch timestamp. Values further ahead are rejected and go
+// to the state _rejected. The default is an hour.
 func FutureBound(d time.Duration) TimeOption { return func(e *plan.EventTime) { e.Future = d } }
 
-// EventTime gives each value of a source an event time, by which windows are told. A window closes once the
-// watermark, the largest event time seen less lateness, has passed its end; what comes later is turned away into the
-// state _rejected. It must be the first thing that is said of the source's stream.
+// EventTime assigns each value of a source an event time, which determines its windows. The watermark is the largest
+// event time seen, minus lateness. A window closes once the watermark has passed its end. Values that arrive later are
+// rejected and go to the state _rejected. EventTime must directly follow [From].
 func (s Stream[T]) EventTime(f func(T) time.Time, lateness time.Duration, opts ...TimeOption) Stream[T] {
 	out := derive[T](s)
 	out.timed = true
 	switch {
 	case s.root == nil:
-		s.p.errorf("EventTime: it belongs directly behind From")
+		s.p.errorf("EventTime: it must directly follow From")
 		return out
 	case s.root.plan.Time != nil:
 		s.p.errorf("source %s: EventTime is given twice", s.root.plan.ID)
@@ -180,8 +179,8 @@ func (s Stream[T]) EventTime(f func(T) time.Time, lateness time.Duration, opts .
 	return out
 }
 
-// Merge brings streams together. Values of one source partition keep their order; results of different
-// partitions are combined in source, topic, partition order.
+// Merge returns the union of streams. Values of one source partition keep their order. Results of different partitions
+// are combined in the order of source, topic and partition.
 func Merge[T any](first Stream[T], others ...Stream[T]) Stream[T] {
 	out := derive[T](first)
 	forward := func(b *builder) push[T] { return out.n.build(b) }

@@ -42,7 +42,7 @@ func (rc *rec) fail(err error) {
 	}
 }
 
-// bad turns the record away, or stops the task, as the policy says.
+// bad rejects the record or stops the task, according to the policy.
 func (rc *rec) bad(step string, cause error) {
 	part, offset := rc.tc.Partition, rc.offset
 	if rc.from != nil {
@@ -64,7 +64,7 @@ func (rc *rec) bad(step string, cause error) {
 		cause = fmt.Errorf("key %s: %w", value.KeyText(rc.key), cause)
 	}
 	remedy := cmp.Or(batch.RemedyOf(cause),
-		"fix the record or the function, or let bad records be skipped or become dead letters")
+		"fix the record or the function, or set OnBadRecord to Skip or DeadLetter")
 	rc.fail(batch.NewError(batch.Permanent, batch.CodeBadRecord, step, cause, remedy).At(part, offset))
 }
 
@@ -134,8 +134,8 @@ type builder struct {
 	careful bool
 	memo    map[any]any
 	begin   []func(rc *rec)
-	// end runs backwards. Whoever adds to it has built what lies behind before, so that whoever hands on values at the end of a
-	// batch does so before those behind it end.
+	// end runs in reverse order. An operator adds to it after building its downstream operators, so it emits its
+	// end-of-batch values before those operators end.
 	end   []func(rc *rec)
 	trace *tracer // nil: the chain notes nothing
 }

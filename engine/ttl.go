@@ -77,7 +77,7 @@ func (p *Pipeline) expire(e *plan.Exchange, ttl time.Duration, clock plan.Clock,
 		p.errorf("TTL: state %s: %s is not positive", name, ttl)
 		return
 	case clock == plan.ClockEvent && !timed:
-		p.errorf("TTL: state %s: its stream has no event time; give each source EventTime, or use TTLByBatch", name)
+		p.errorf("TTL: state %s: its stream has no event time; call EventTime on each source, or use TTLByBatch", name)
 		return
 	}
 	kept, text := windowop.Expire(e, ttl, clock), windowop.TTLText(ttl, clock)

@@ -15,18 +15,19 @@ import (
 	"github.com/tridentd/tridentd/batch"
 )
 
-// What lies beside a data directory while another database takes its place, and afterwards: the directory's name with one
-// of these behind it.
+// Suffixes of the directories that exist next to a data directory during and after a restore. They are appended to its
+// name.
 const (
-	// SuffixRestoring is of a copy that isn't whole yet, whatever follows. Nobody needs it.
+	// SuffixRestoring marks an incomplete copy, whatever follows it in the name. It is safe to delete.
 	SuffixRestoring = ".restoring"
-	// SuffixRestored is of a whole copy that is about to take the directory's place, and then of what it has replaced.
+	// SuffixRestored marks a complete copy that is about to replace the directory, and then the directory that it has
+	// replaced.
 	SuffixRestored = ".restored"
-	// SuffixReplaced is of what was replaced; the time follows.
+	// SuffixReplaced marks a directory that was replaced. A timestamp follows it.
 	SuffixReplaced = ".replaced-"
 )
 
-// Aside lists the directories that lie beside dir because a database took its place, or was about to, in the order of their names.
+// Aside lists, by name, the directories that finished or interrupted restores have left next to dir.
 func Aside(dir string) ([]string, error) {
 	parent, base := filepath.Dir(dir), filepath.Base(dir)
 	entries, err := os.ReadDir(parent)
@@ -43,8 +44,8 @@ func Aside(dir string) ([]string, error) {
 	return found, err
 }
 
-// CheckAside refuses, with batch.CodeStoreMissing, a directory that holds no database while others lie beside it: a pipeline
-// that began anew there would count everything twice that one of them holds.
+// CheckAside returns batch.CodeStoreMissing if a directory holds no database but a restore has left directories next to
+// it. A pipeline that started from scratch there would count everything in them twice.
 func CheckAside(dir string) error {
 	if Exists(dir) {
 		return nil
@@ -67,7 +68,7 @@ func CheckAside(dir string) error {
 // Lock is held on a data directory by one process at a time.
 type Lock struct{ held io.Closer }
 
-// LockDir takes the lock that Open takes, whatever is in dir. It is in use where Open says so.
+// LockDir takes the lock that Open takes, regardless of what dir contains. Like Open, it fails if dir is in use.
 func LockDir(ctx context.Context, dir string) (*Lock, error) {
 	held, err := lockDir(ctx, &Options{Dir: dir, FS: vfs.Default})
 	if err != nil {
@@ -76,5 +77,5 @@ func LockDir(ctx context.Context, dir string) (*Lock, error) {
 	return &Lock{held}, nil
 }
 
-// Close gives it up.
+// Close releases the lock.
 func (l *Lock) Close() error { return l.held.Close() }

@@ -18,13 +18,13 @@ import (
 	"github.com/tridentd/tridentd/batch"
 )
 
-// A base is a copy of the database as of an earlier txid, in the database's own directory: what a replay begins at once
-// the ledger has been trimmed. Its tables are hard links of the database's, so that making one takes moments; what it
-// costs is the room of tables that the database itself has replaced since. It is no savepoint: it shares its bytes, and its
-// fate, with the database.
+// A base is a snapshot of the database as of an earlier txid, inside the data directory. A replay starts from it once
+// the ledger has been trimmed. Its SSTables are hard links to the database's, so it is quick to create and only costs
+// the space of the SSTables that the database has replaced since. It is not a savepoint: it shares its files with the
+// database, and is lost with it.
 //
-// It lies in base/<txid>, and is one only under that name: while it is made, and while it is removed, the name ends in
-// ".partial".
+// It is stored in base/<txid>, and is valid only under that name. While it is being created or removed, the name ends
+// in ".partial".
 
 // BasesDir is the directory of the bases, in the data directory.
 const BasesDir = "base"
@@ -37,7 +37,7 @@ const (
 	baseInfoVersion = 1
 )
 
-// Base describes a base.
+// Base describes a base snapshot, from which a replay can start.
 type Base struct {
 	Txid    batch.Txid
 	Chain   uint64 // the ledger's as of Txid
@@ -109,20 +109,20 @@ func isTable(name string) bool {
 
 func baseName(txid batch.Txid) string { return fmt.Sprintf("%0*d", baseTxidDigits, uint64(txid)) }
 
-// BasePath is where the base as of a txid lies, below the data directory.
+// BasePath returns the path of the base as of a txid, inside the data directory.
 func BasePath(txid batch.Txid) string { return BasesDir + "/" + baseName(txid) }
 
 // brokenBase is the error of a base that isn't as it was made: the database isn't concerned.
 func brokenBase(path string, err error) error {
-	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "base", fmt.Errorf("%s, in a copy of the store that replays begin at, is damaged or missing: %w", path, oneLine{err}),
-		"remove that copy's directory: the store itself is whole, and needs it for replays only")
+	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "base", fmt.Errorf("%s, in a base snapshot for replays, is damaged or missing: %w", path, oneLine{err}),
+		"remove that snapshot's directory: the store itself is intact, and needs it only for replays")
 }
 
 func (db *DB) baseDir(name string) string {
 	return db.opts.FS.PathJoin(db.opts.Dir, BasesDir, name)
 }
 
-// Bases lists the bases, the oldest first. One whose description can't be read is none; that is logged.
+// Bases lists the bases, the oldest first. A base whose description is unreadable is logged and skipped.
 func (db *DB) Bases() ([]Base, error) {
 	names, err := listDir(db.opts.FS, db.opts.FS.PathJoin(db.opts.Dir, BasesDir))
 	if err != nil {
@@ -161,9 +161,9 @@ func (db *DB) readBase(txid batch.Txid) (info baseInfo, err error) {
 	return info, nil
 }
 
-// MakeBase makes a base of the last committed batch. now is only told by it. If there is one already, that is returned.
+// MakeBase creates a base as of the last committed batch, or returns the existing one. now is only recorded in it.
 //
-// Commits wait while the copy's links are made, not while tables are written or anything is read.
+// Commits wait while the hard links are created, but not while SSTables are written or anything is read.
 func (db *DB) MakeBase(ctx context.Context, now time.Time) (Base, error) {
 	db.basing.Lock()
 	defer db.basing.Unlock()
@@ -218,7 +218,7 @@ func (db *DB) chainAt(ctx context.Context, txid batch.Txid) (chain uint64, err e
 	return chain, nil
 }
 
-// listBase describes the files of a data directory at rest.
+// listBase describes the files of a data directory that is not in use.
 func listBase(fsys vfs.FS, dir string) ([]baseFile, error) {
 	var files []baseFile
 	for _, sub := range []string{"", dbName} {
@@ -293,7 +293,7 @@ func (db *DB) sweepBases() error {
 	if len(names) == 0 {
 		return nil
 	}
-	// What goes must have lost its name for good before a file of it does.
+	// The rename must be durable before any of the base's files is removed.
 	if err := syncDir(o.FS, dir); err != nil {
 		return err
 	}
@@ -305,8 +305,8 @@ func (db *DB) sweepBases() error {
 	return nil
 }
 
-// RestoreBase makes a data directory of its own in dir, which must not exist, of the base as of txid. What is not a table
-// is copied; tables are linked, where dir lies on the same device. A base that isn't as it was made is refused with
+// RestoreBase creates a separate data directory in dir, which must not exist, from the base as of txid. SSTables are
+// hard-linked if dir is on the same device, and other files are copied. A base that has been modified fails with
 // batch.CodeStoreDamaged.
 func (db *DB) RestoreBase(ctx context.Context, txid batch.Txid, dir string) (Base, error) {
 	info, err := db.readBase(txid)
@@ -316,8 +316,8 @@ func (db *DB) RestoreBase(ctx context.Context, txid batch.Txid, dir string) (Bas
 	return info.base(), copyBase(ctx, db.opts.FS, db.baseDir(baseName(txid)), dir, &info)
 }
 
-// LinkBases gives the database in to, a checkpoint of the one in from that may be open elsewhere, the bases of that one. It
-// wraps fs.ErrNotExist if one is removed meanwhile, and may have done a part then.
+// LinkBases links the bases of the database in from, which may be open elsewhere, into its checkpoint in to. If a base
+// is removed meanwhile, the error wraps fs.ErrNotExist and the work may be partly done.
 func LinkBases(ctx context.Context, from, to string) error {
 	fsys := vfs.Default
 	names, err := listDir(fsys, fsys.PathJoin(from, BasesDir))

@@ -100,11 +100,11 @@ func changesChecksum(key, chunk []byte) uint32 {
 // errChecksum is a chunk whose bytes aren't those that were written.
 var errChecksum = errors.New("the checksum is wrong")
 
-// Changes returns what a committed batch wrote, if that was kept; ok is false if it wasn't, or has been trimmed. The sets come
-// in the order of the states' names.
+// Changes returns what a committed batch wrote. ok is false if its changes were not kept or have been trimmed. The sets
+// are ordered by state name.
 //
-// After an error with batch.CodeStoreDamaged sets holds what of the record could be made out all the same, for whoever wants
-// to show what has become of it; it must not be taken for what the batch wrote.
+// After an error with batch.CodeStoreDamaged, sets holds whatever could still be decoded. Use it only for diagnosis: it
+// may not be what the batch wrote.
 func (db *DB) Changes(ctx context.Context, txid batch.Txid) (sets []*state.WriteSet, ok bool, err error) {
 	v, err := db.acquire()
 	if err != nil {
@@ -134,7 +134,7 @@ func (db *DB) Changes(ctx context.Context, txid batch.Txid) (sets []*state.Write
 	return d.sets, true, nil
 }
 
-const remedyChanges = "the batch's results lie elsewhere: `replay --verify` tells whether they are right; restore a savepoint if they aren't"
+const remedyChanges = "the batch's results are stored separately: check them with `replay --verify`, and restore a savepoint if they are wrong"
 
 // changesReader puts the chunks of one batch together.
 type changesReader struct {
@@ -163,7 +163,7 @@ func (d *changesReader) chunk(key, b []byte) {
 	case d.broken:
 		return
 	case d.ended:
-		d.fail(fmt.Errorf("%w: chunk %d stands behind the last", enc.ErrMalformed, n))
+		d.fail(fmt.Errorf("%w: chunk %d follows the last one", enc.ErrMalformed, n))
 		return
 	case string(key) != string(changesKey(d.txid, n)):
 		d.fail(fmt.Errorf("%w: chunk %d is missing", enc.ErrMalformed, n))
@@ -204,7 +204,7 @@ func (d *changesReader) item(r *enc.Reader) error {
 		s := &state.WriteSet{State: r.String(), Digest: r.Uint64(), Writes: r.Varint(), Shards: make([][]state.Write, d.shards)}
 		s.DropWindows = readSlice(r, 1, r.Bytes)
 		if n := len(d.sets); r.Err() == nil && n > 0 && d.sets[n-1].State >= s.State {
-			return fmt.Errorf("%w: state %q comes behind state %q", enc.ErrMalformed, s.State, d.sets[n-1].State)
+			return fmt.Errorf("%w: state %q comes after state %q", enc.ErrMalformed, s.State, d.sets[n-1].State)
 		}
 		d.sets, d.writes = append(d.sets, s), nil
 	case itemShard:

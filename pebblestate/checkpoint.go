@@ -15,12 +15,11 @@ import (
 	"github.com/tridentd/tridentd/internal/platform"
 )
 
-// Checkpoint makes a database of its own in dir, which must not exist, that holds what this one does as of its last
-// committed txid: states, ledger and positions. Files that don't change any more are hard links where dir lies on the
-// same device, so that commits wait for milliseconds, whatever the size; they go on while what memory holds is written out
-// before that.
+// Checkpoint copies the states, ledger and positions as of the last committed txid to a separate database in dir, which
+// must not exist. Immutable files are hard-linked if dir is on the same device, so commits wait only for milliseconds,
+// whatever the size. Commits continue during the memtable flush that precedes this.
 //
-// After an error dir may hold a part, which isn't taken for a database, or all of it.
+// After an error, dir may hold a complete copy, or a partial one that is not recognized as a database.
 func (db *DB) Checkpoint(ctx context.Context, dir string) (batch.Txid, error) {
 	o := &db.opts
 	if err := ctx.Err(); err != nil {

@@ -24,7 +24,7 @@ type Commit struct {
 	Sets      []*state.WriteSet       // a state's set at most once
 	Schemas   []state.Schema          // of states that are new, or whose schema changes
 	Statics   []StaticTable           // contents that this batch is the first to use
-	// Keep has the sets kept beside the ledger entry as well, for DB.Changes.
+	// Keep also stores the sets with the ledger entry, for DB.Changes.
 	Keep bool
 }
 
@@ -44,18 +44,18 @@ func (c *Commit) rowBytes() (n int64) {
 	return n
 }
 
-// Commit makes consecutive batches durable. What it returns nil for has been synced and is visible; after an error
-// that wraps ErrUnknownOutcome the batches, or the first of them, may be found when the database is opened again;
-// after any other error nothing has been written.
+// Commit makes consecutive batches durable. If it returns nil, they are synced and visible. If the error wraps
+// ErrUnknownOutcome, the batches, or the first few of them, may be present when the database is reopened. After any
+// other error nothing has been written.
 //
-// The batches go into one write, or, where that would exceed Options.MaxBatchBytes, into several. Commit
-// panics if their txids don't follow the last committed one.
+// The batches go into one write, or into several if one would exceed Options.MaxBatchBytes. Commit panics if their
+// txids do not follow the last committed one.
 func (db *DB) Commit(ctx context.Context, commits []Commit) error {
 	db.writing.Lock()
 	defer db.writing.Unlock()
 	for i := range commits {
 		if want := db.rec.committed.txid + batch.Txid(i) + 1; commits[i].Entry.Txid != want {
-			panic(fmt.Sprintf("pebblestate: commit of txid %d where %d is due", commits[i].Entry.Txid, want))
+			panic(fmt.Sprintf("pebblestate: commit of txid %d, expected %d", commits[i].Entry.Txid, want))
 		}
 	}
 	if err := ctx.Err(); err != nil {
@@ -80,7 +80,8 @@ func (db *DB) Commit(ctx context.Context, commits []Commit) error {
 	return nil
 }
 
-// Fits fails as Commit would if c is too large for one write, or nearly: room is left for positions and schemas. Nothing is written.
+// Fits returns the error that Commit would return if c is too large for one write, with a margin for positions and
+// schemas. It writes nothing.
 func (db *DB) Fits(c Commit) error {
 	limit := db.opts.MaxBatchBytes
 	if c.rowBytes() < limit/8 && len(c.Statics) == 0 { // no encoding makes that much of it
@@ -444,10 +445,11 @@ func unknown(err error) error {
 	return batch.NewError(batch.Transient, batch.CodeUnavailable, "commit", fmt.Errorf("%w: %w", ErrUnknownOutcome, err), "")
 }
 
-// flushBytes is how much must lie in the log alone for Flush to be worth a table.
+// flushBytes is how much unflushed data the write-ahead log must hold for Flush to write an SSTable.
 const flushBytes = 1 << 20
 
-// Flush brings what lies in the log into tables, so that whoever opens the database next needn't read it. Nothing depends on it.
+// Flush writes the contents of the write-ahead log to SSTables, so that the next Open does not have to replay it. It is
+// only an optimization.
 func (db *DB) Flush(ctx context.Context) error {
 	return db.background(func() error {
 		if n := int64(db.pebble.Metrics().WAL.Size); n < flushBytes || checkFree(&db.opts, n) != nil {

@@ -7,11 +7,12 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// Behind tells whether Options.MaxSublevels wait for compaction. Whoever then holds further batches back never has a commit wait for that, nor
-// Close for the commit. If so, again, which must not block, is called when it is worth asking anew. It is cheap, and for one goroutine at a time.
+// Behind reports whether Options.MaxSublevels are waiting for compaction. A caller that then holds back further batches
+// avoids a write stall in Commit, and with it a wait in Close. If the result is true, again is called when it is worth
+// checking again, and must not block. Behind is cheap, and is not safe for concurrent use.
 func (db *DB) Behind(again func()) bool {
 	db.again.Store(&again)
-	// A loop, as a change that came before behind was stored has called nobody.
+	// Loop, because a change that happened before behind was stored did not trigger the callback.
 	for db.reshaped.Swap(false) {
 		err := db.background(func() error {
 			db.behind.Store(int64(db.pebble.Metrics().Levels[0].Sublevels) >= db.opts.MaxSublevels)

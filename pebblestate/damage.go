@@ -19,14 +19,14 @@ import (
 	"github.com/tridentd/tridentd/internal/remedy"
 )
 
-// ErrUnknownOutcome is wrapped by the error of a write of which nobody can tell whether it will be found when the
-// database is opened again. The handle is of no more use: close it, open the database and read the txid.
+// ErrUnknownOutcome is wrapped by the error of a write that may or may not be present when the database is reopened.
+// The handle is then unusable: close it, reopen the database and read the txid.
 var ErrUnknownOutcome = errors.New("the outcome of the write is unknown")
 
 // ErrNotExist is wrapped by the error of opening a database that was never created.
 var ErrNotExist = errors.New("there is no database")
 
-// ErrClosed is returned by whatever is asked of a closed database.
+// ErrClosed is returned by any operation on a closed database.
 var ErrClosed = errors.New("the database is closed")
 
 const remedyFull = "free space on the device and start again: no committed batch is lost"
@@ -45,7 +45,7 @@ func (e oneLine) Error() string {
 
 func (e oneLine) Unwrap() error { return e.error }
 
-// garbled is the error of a record that Pebble returned whole but that doesn't decode.
+// garbled returns the error for a record that Pebble returned intact but that does not decode.
 func (db *DB) garbled(what string, err error) error {
 	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "read", fmt.Errorf("%s in %s: %w", what, db.pebbleDir(), err), remedy.Restore)
 }
@@ -176,9 +176,9 @@ func checkFiles(fsys vfs.FS, dir string, mark floorMark) (m manifest, err error)
 	case good == 0:
 		return m, damaged(m.path, errors.New("its first record is broken"))
 	case more:
-		return m, damaged(m.path, fmt.Errorf("the record at byte %d is broken, whole ones follow", good))
+		return m, damaged(m.path, fmt.Errorf("the record at byte %d is broken, and intact ones follow", good))
 	case mark.phase == closed:
-		return m, damaged(m.path, fmt.Errorf("the record at byte %d is broken, although the database was closed in order", good))
+		return m, damaged(m.path, fmt.Errorf("the record at byte %d is broken, although the database was closed cleanly", good))
 	default:
 		m.torn = true
 	}

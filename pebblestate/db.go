@@ -1,13 +1,12 @@
 // Package pebblestate keeps a pipeline's states, its ledger and its positions in one Pebble database.
 //
-// It guarantees that a commit is whole or not there at all: the writes of all states, the ledger entry, the
-// positions and the txid are one synced write of Pebble. What a reader or a query sees has been synced before. A
-// database that lost something (a file, a part of one) is refused with the file's name; it is never taken for an
-// empty or an older one, and nothing in it is changed.
+// Commits are atomic: the writes of all states, the ledger entry, the positions and the txid are one synced Pebble
+// write. Readers and queries see only synced data. If a file is missing or truncated, the database is refused with the
+// file's name. It is never mistaken for an empty or an older one, and it is not modified.
 //
-// One process at a time works on a database; the lock is the operating system's and ends with the process. Within
-// it, DB's methods may be called by many goroutines at once; writes are serialised. After an error that wraps
-// ErrUnknownOutcome the handle is done for: close it, open the database again and read the txid.
+// Only one process at a time can open a database. The lock is the operating system's, and is released when the process
+// exits. DB's methods are safe for concurrent use, and writes are serialised. After an error that wraps
+// ErrUnknownOutcome the handle is unusable: close it, reopen the database and read the txid.
 //
 // The byte layout is described in docs/internals/format.md.
 //
@@ -94,7 +93,7 @@ func (db *DB) Pipeline() string { return db.format.Pipeline }
 // Shards returns the number of slices of the key space.
 func (db *DB) Shards() int { return db.format.Shards }
 
-// Created tells when the database was made.
+// Created returns when the database was created.
 func (db *DB) Created() time.Time { return db.format.Created }
 
 // Err returns the failure after which the database can't be written any more, or nil.
@@ -167,7 +166,7 @@ func (db *DB) release(v *version) {
 	if v.refs.Add(-1) > 0 {
 		return
 	}
-	// Nobody but Close waits for it: it looks for compactions, and a failure can leave Pebble's locks taken.
+	// Only Close waits for it: it looks for compactions, and a failure can leave Pebble's locks held.
 	go func() {
 		defer db.versions.Done()
 		if err := v.snap.Close(); err != nil {
@@ -207,11 +206,11 @@ const (
 	closeLimit = 5 * time.Second  // for Pebble, after a failure
 )
 
-// Close ends the work on the database and gives up its lock. It waits up to ten seconds for open snapshots, and for as long as
-// it takes for compactions under way: behind a large backlog, many seconds.
+// Close closes the database and releases its lock. It waits up to ten seconds for open snapshots, and without limit for
+// running compactions, which can take many seconds after a large backlog.
 func (db *DB) Close() error { return db.CloseBy(nil) }
 
-// CloseBy is Close, until hurry is closed. From then on compactions under way are dropped; they are done again after the next opening.
+// CloseBy is like Close, but abandons running compactions once hurry is closed. They are redone after the next Open.
 func (db *DB) CloseBy(hurry <-chan struct{}) error {
 	db.closing.Do(func() { db.closeErr = db.close(hurry) })
 	return db.closeErr
@@ -303,8 +302,8 @@ func (db *DB) unlock() error {
 	return errors.Join(err, db.lock.Close())
 }
 
-// State returns a reader of a state's committed values, through the cache. The reader may be used by many
-// goroutines at once, and what it returns isn't changed any more. A state that no batch has written yet is empty.
+// State returns a cached reader of a state's committed values. The reader is safe for concurrent use, and the values
+// that it returns are never modified. A state that no batch has written yet is empty.
 func (db *DB) State(name string) (state.Reader, error) {
 	if db.current.Load() == nil {
 		return nil, ErrClosed

@@ -14,7 +14,7 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// The first byte of a value tells its version, so that a later one can add fields and read both.
+// The first byte of a value is its version, so that a later version can add fields and still read older values.
 const (
 	// What earlier builds wrote, which didn't count filtered rows:
 	plainVersion     = 1
@@ -316,7 +316,7 @@ func decodeState(b []byte) (id uint64, s state.Schema, err error) {
 	return id, s, json.Unmarshal(r.Rest(), &s)
 }
 
-// appendStatic appends the header of a static table; its records lie in chunks of their own.
+// appendStatic appends the header of a static table. Its records are stored in separate chunks.
 func appendStatic(b []byte, t *StaticTable) []byte {
 	b = append(b, staticVersion)
 	b = enc.AppendUint64(b, t.Digest)

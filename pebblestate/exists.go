@@ -9,13 +9,13 @@ import (
 	"github.com/tridentd/tridentd/batch"
 )
 
-// Exists tells whether dir holds a database that was created whole.
+// Exists reports whether dir holds a database whose creation was completed.
 func Exists(dir string) bool {
 	info, err := os.Stat(filepath.Join(dir, formatName))
 	return err == nil && info.Mode().IsRegular()
 }
 
-// Present reports whether dir holds a database, or what is left of one. Open tells which.
+// Present reports whether dir holds a database, or the remains of one. Open distinguishes the two.
 func Present(dir string) bool {
 	exists, err := find(&Options{Dir: dir, FS: vfs.Default})
 	return exists || batch.CodeOf(err) == batch.CodeStoreDamaged && isDir(dir)

@@ -16,18 +16,18 @@ import (
 )
 
 // errFenced is what a handle that was given up gets for every attempt to change its directory.
-var errFenced = errors.New("the database handle has been given up")
+var errFenced = errors.New("the database handle has been abandoned")
 
-// fence is the file system that Pebble works on.
+// fence is the file system that Pebble uses.
 //
-// Once it is closed nothing can be changed through it any more: a handle whose outcome is unknown, and whose
-// background work may not end, can't touch a directory in which a new handle already works.
+// Once closed, it rejects all modifications. A handle with an unknown outcome, whose background work may never end,
+// therefore cannot touch a directory that a new handle is using.
 //
-// Pebble can't bear a failed write of its log or its MANIFEST: it panics with its mutexes in disorder, which ends
-// the process on the spot, or calls Fatalf. Once the fence is armed it keeps such failures from Pebble: it reports
-// them and parks the goroutine for good. The handle is done for, but the pipeline stops in order.
+// Pebble cannot handle a failed write to its log or MANIFEST: it calls Fatalf, or panics with its mutexes in an
+// inconsistent state, which kills the process. An armed fence hides such failures from Pebble: it reports them and
+// parks the goroutine permanently. The handle becomes unusable, but the pipeline shuts down gracefully.
 //
-// The directory's lock is held by the DB, longer than Pebble's handles live; Lock gives Pebble an empty one.
+// The DB holds the directory's lock, which outlives Pebble's handles, so Lock gives Pebble a no-op lock.
 type fence struct {
 	vfs.FS
 	dir    string      // Pebble's own; what is copied elsewhere isn't vital
@@ -62,7 +62,7 @@ func (f *fence) check(name string) error {
 		return nil
 	}
 	if f.armed.Load() && f.vital(name) {
-		select {} // as park, though nobody wants to know any more
+		select {} // like park, although the failure no longer matters
 	}
 	return errFenced
 }
@@ -94,7 +94,7 @@ func (f *fence) note(name string, err error) error {
 	return err
 }
 
-// vital tells whether Pebble can't go on without a file.
+// vital reports whether Pebble cannot continue without a file.
 func (f *fence) vital(path string) bool {
 	if f.PathDir(path) != f.dir {
 		return false
@@ -103,7 +103,7 @@ func (f *fence) vital(path string) bool {
 	return strings.HasSuffix(name, ".log") || strings.HasPrefix(name, "MANIFEST-") || isMarker(name)
 }
 
-// copied tells whether a file lies in what is being copied.
+// copied reports whether a file is part of a copy in progress.
 func (f *fence) copied(path string) bool {
 	dir := f.copying.Load()
 	return dir != nil && f.PathDir(path) == *dir

@@ -139,14 +139,14 @@ func listDir(fsys vfs.FS, dir string) ([]string, error) {
 	return names, err
 }
 
-// floor keeps, outside Pebble's files, the txid below which the database can't be unless something of it was lost:
-// a log that was removed or cut, a MANIFEST that ends early. Pebble takes such a database for an older one.
+// floor stores, outside Pebble's files, a lower bound of the committed txid. A database below it has lost data, through
+// a removed or truncated log or a truncated MANIFEST. Pebble alone would treat it as an older database.
 //
-// It is written in place after each commit's sync has returned, without a sync of its own: it survives the end of
-// the process, and after a crash of the machine it tells an older txid, never a higher one than has been synced.
+// The file is overwritten in place after each commit's sync, without a sync of its own. It survives a process crash.
+// After a machine crash it may hold an older txid, but never one higher than has been synced.
 //
-// A file that somebody removes is put back by the next write; one that is replaced by another of its name is not
-// noticed until the next start, which then has that one's promise.
+// If the file is removed, the next write recreates it. If it is replaced by another file, that goes unnoticed until the
+// next start, which uses that file's bound.
 type floor struct {
 	fs   vfs.FS
 	path string
@@ -226,7 +226,7 @@ func (fl *floor) enter(p phase, txid batch.Txid) error {
 func (fl *floor) write(m floorMark) error {
 	fl.last = m
 	if _, err := fl.fs.Stat(fl.path); errors.Is(err, fs.ErrNotExist) {
-		fl.log.Warn("a file of the data directory had been removed and is put back", "file", fl.path)
+		fl.log.Warn("a file of the data directory was removed and has been recreated", "file", fl.path)
 		f, err := fl.fs.OpenReadWrite(fl.path, vfs.WriteCategoryUnspecified)
 		if err != nil {
 			return err

@@ -13,9 +13,9 @@ import (
 // identitySize is the size of an identity in bytes, of which it is the hexadecimal text.
 const identitySize = 16
 
-// Identity tells this database apart from any other, of the same pipeline too: 32 random hexadecimal digits, given when it is first
-// asked for and never changed. Copies (checkpoints, savepoints) carry it on. It is empty for a database that
-// has none yet and is open for reading only. No result depends on it.
+// Identity distinguishes this database from all others, including those of the same pipeline. It is 32 random
+// hexadecimal digits, assigned on first use and never changed. Checkpoints and savepoints keep it. It is empty for a
+// read-only database that has none yet. No result depends on it.
 func (db *DB) Identity(ctx context.Context) (string, error) {
 	id, err := db.identity()
 	if id != "" || err != nil || db.opts.ReadOnly {
@@ -23,7 +23,7 @@ func (db *DB) Identity(ctx context.Context) (string, error) {
 	}
 	err = store{db}.write(ctx, func(w *writer) (func(), error) {
 		var err error
-		if id, err = db.identity(); id != "" || err != nil { // somebody else was asked at the same time
+		if id, err = db.identity(); id != "" || err != nil { // a concurrent call has assigned it
 			return func() {}, err
 		}
 		var b [identitySize]byte

@@ -15,9 +15,9 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// With a journal each write goes there first, then into Pebble together with the journal's new mark. So the database always equals the
-// journal at the mark that it holds, and is brought to the journal's end by the writes behind that. A write without the journal
-// removes the mark: such a database is nobody's copy any more, and is never overwritten.
+// With a journal, each write goes to the journal first, and then to Pebble together with the journal's new mark. The
+// database therefore always equals the journal at the mark that it holds, and catches up by applying the later writes.
+// A write without the journal removes the mark: such a database is no longer a copy, and is never overwritten.
 
 const (
 	// journalBatchBytes bounds one write, which a journal takes as one value.
@@ -29,7 +29,7 @@ const (
 // journaling is what a database knows of its journal.
 type journaling struct {
 	txstate.Journal
-	// Of the image. They belong to whoever makes the next one.
+	// Of the image. They are owned by the goroutine that makes the next one.
 	image, imageBytes int64
 	// failure is that of a write which the journal may or may not hold. Pebble is well, but can't be written until it has caught up.
 	failure atomic.Pointer[error]
@@ -38,7 +38,8 @@ type journaling struct {
 	close context.CancelFunc
 }
 
-// Pull brings the database in o.Dir to the end of o.Journal, or makes it there, without the journal's lock. An empty journal changes nothing.
+// Pull brings the database in o.Dir up to date with o.Journal, creating it if necessary, without taking the journal's
+// lock. An empty journal changes nothing.
 func Pull(ctx context.Context, o Options) error {
 	o, err := o.withDefaults()
 	if err != nil {
@@ -57,7 +58,8 @@ func Pull(ctx context.Context, o Options) error {
 	})
 }
 
-// Push makes o.Journal, whose lock is held, equal to the database in o.Dir, if it isn't: after that was changed without it.
+// Push makes o.Journal equal to the database in o.Dir, after the database was changed without it. The caller holds the
+// journal's lock.
 func Push(ctx context.Context, o Options) error {
 	o, err := o.withDefaults()
 	if err != nil {
@@ -107,7 +109,7 @@ func (db *DB) attach(ctx context.Context, head txstate.JournalHead) error {
 	}
 	if head.Empty() && db.rec.committed.txid < head.End.Txid {
 		return batch.NewError(batch.Permanent, batch.CodeStoreMissing, "open",
-			fmt.Errorf("a data directory at txid %d was being copied to %s, and that was cut off; %s is at txid %d", head.End.Txid, j.Name(), db.opts.Dir, db.rec.committed.txid),
+			fmt.Errorf("a data directory at txid %d was being copied to %s, and that was interrupted; %s is at txid %d", head.End.Txid, j.Name(), db.opts.Dir, db.rec.committed.txid),
 			"start the process that has that directory first")
 	}
 	// Asked for later, by a copy, it would be a write that the journal lacks.
@@ -160,9 +162,9 @@ func (db *DB) applyAt(b *pebble.Batch, at txstate.Mark) error {
 	return nil
 }
 
-// CompactJournal gives the journal a new image if the writes since the last take more room than that does: the journal stays within
-// a few times the database's size, and a byte is sent a few times at most. Commits go on meanwhile. It is for one goroutine at a time, and
-// does nothing without a journal.
+// CompactJournal writes a new image to the journal if the writes since the last image are larger than that image. The
+// journal thus stays within a few times the database's size, and each byte is sent at most a few times. Commits
+// continue meanwhile. It is not safe for concurrent use, and does nothing without a journal.
 func (db *DB) CompactJournal(ctx context.Context) error {
 	j := db.journal
 	if j == nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// openCopy opens the database in o.Dir as a journal that isn't empty has it: what is there catches up, or is made anew.
+// openCopy opens the database in o.Dir as a copy of a non-empty journal. The database either catches up or is rebuilt.
 func openCopy(ctx context.Context, o Options, v txstate.JournalView) (_ *DB, err error) {
 	if err := makeDir(o.FS, o.Dir); err != nil {
 		return nil, createError(&o, err)
@@ -50,7 +50,7 @@ func openCopy(ctx context.Context, o Options, v txstate.JournalView) (_ *DB, err
 func openRecent(ctx context.Context, o Options, head txstate.JournalHead) (*DB, error) {
 	db, err := open(ctx, o)
 	if e, ok := errors.AsType[*batch.Error](err); ok && e.Code == batch.CodeStoreDamaged {
-		e.Remedy = "remove the directory: it is made again from " + o.Journal.Name()
+		e.Remedy = "remove the directory: it is rebuilt from " + o.Journal.Name()
 	}
 	if err != nil {
 		return nil, err
@@ -78,8 +78,8 @@ func openRecent(ctx context.Context, o Options, head txstate.JournalHead) (*DB, 
 // diverged refuses a database and a journal of which neither follows from the other.
 func (db *DB) diverged(head txstate.JournalHead, why string) error {
 	return batch.NewError(batch.Permanent, batch.CodeStoreForeign, "open",
-		fmt.Errorf("%s, at txid %d, is no copy of %s, at txid %d: %s", db.opts.Dir, db.rec.committed.txid, db.opts.Journal.Name(), head.End.Txid, why),
-		"to go on from the journal, move the directory away; to go on from the directory, stop all processes of the pipeline, remove the journal (docs/reference/no-disk.md) and start this one first")
+		fmt.Errorf("%s, at txid %d, is not a copy of %s, at txid %d: %s", db.opts.Dir, db.rec.committed.txid, db.opts.Journal.Name(), head.End.Txid, why),
+		"to continue from the journal, move the directory away; to continue from the directory, stop all processes of the pipeline, remove the journal (docs/reference/no-disk.md) and start this one first")
 }
 
 func damagedJournal(o *Options, err error) error {
@@ -124,8 +124,8 @@ func loadImage(o *Options, p *pebble.DB, v txstate.JournalView) (format, error) 
 	return f, errors.Join(err, closer.Close(), p.Flush())
 }
 
-// catchUp applies the journal's writes behind the database's mark. loaded says that the database is the journal's own image, so that
-// what doesn't fit is the journal's fault. Nobody else uses the database yet.
+// catchUp applies the journal's writes after the database's mark. loaded means that the database is the journal's own
+// image, so that any mismatch is the journal's fault. The database is not in use yet.
 func (db *DB) catchUp(v txstate.JournalView, loaded bool) error {
 	from, head := db.rec.mark, v.Head()
 	if from == head.End {
@@ -134,7 +134,7 @@ func (db *DB) catchUp(v txstate.JournalView, loaded bool) error {
 	at, b := from, db.pebble.NewBatch()
 	misfit := func(err error) error {
 		if at == from && !loaded && !errors.Is(err, errRecord) {
-			return db.diverged(head, "it has writes that the journal hasn't, as after a restore of the database or a fail-over to a replica that lagged")
+			return db.diverged(head, "it has writes that the journal lacks, as after a restore of the database or a failover to a lagging replica")
 		}
 		return damagedJournal(&db.opts, fmt.Errorf("behind txid %d: %w", at.Txid, err))
 	}

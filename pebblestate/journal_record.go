@@ -12,8 +12,8 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// A record of a journal is [stamp 8][stamp of the record before 8][txid 8][a batch of Pebble, packed by S2], big endian. The stamp
-// is the digest of all that follows it, so that a record that is changed, missing or out of order shows.
+// A journal record is [stamp 8][stamp of the previous record 8][txid 8][a Pebble batch, compressed with S2], big
+// endian. The stamp is the digest of all that follows it, which reveals a modified, missing or reordered record.
 const (
 	journalHeader = 24
 	// recordCost is what a record counts beyond its bytes: a row in the journal, and the work of applying it.
@@ -21,7 +21,7 @@ const (
 )
 
 var (
-	errRecord = errors.New("a record doesn't have its checksum")
+	errRecord = errors.New("a record has a wrong checksum")
 	errOrder  = errors.New("a record doesn't follow the one before")
 )
 

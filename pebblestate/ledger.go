@@ -15,7 +15,7 @@ import (
 // ledgerKinds are the kinds whose keys begin with a txid, and that are trimmed together.
 var ledgerKinds = [...]byte{kindLedger, kindChanges}
 
-// Ledger tells which entries the ledger holds: first to last, both 0 if no batch has committed.
+// Ledger returns the txids of the first and last ledger entries. Both are 0 if no batch has committed.
 func (db *DB) Ledger() (first, last batch.Txid) {
 	db.writing.Lock()
 	defer db.writing.Unlock()
@@ -25,8 +25,8 @@ func (db *DB) Ledger() (first, last batch.Txid) {
 	return db.rec.trimmed + 1, last
 }
 
-// LedgerBytes is how much the entries from a txid on, and the changes kept beside them, take on the disk. What lies in
-// memory and log only isn't counted.
+// LedgerBytes returns the disk space of the entries from a txid onwards and of their kept changes. Data that is only in
+// memory and the write-ahead log is not counted.
 func (db *DB) LedgerBytes(from batch.Txid) (total int64, err error) {
 	err = db.background(func() error {
 		for _, kind := range ledgerKinds {
@@ -41,8 +41,8 @@ func (db *DB) LedgerBytes(from batch.Txid) (total int64, err error) {
 	return total, err
 }
 
-// TrimLedger removes the ledger entries below keepFrom, which may be at most the last committed txid, and the changes kept
-// beside them. What is removed can't be replayed or verified any more. The room on the disk comes back later, or by
+// TrimLedger removes the ledger entries below keepFrom and their kept changes. keepFrom may be at most the last
+// committed txid. Removed batches can no longer be replayed or verified. The disk space is reclaimed later, or by
 // CompactLedger.
 func (db *DB) TrimLedger(ctx context.Context, keepFrom batch.Txid) error {
 	return store{db}.write(ctx, func(w *writer) (func(), error) {
@@ -64,8 +64,8 @@ func (db *DB) TrimLedger(ctx context.Context, keepFrom batch.Txid) error {
 	})
 }
 
-// CompactLedger gives the room of what has been trimmed back to the file system, but for what a base or a copy still has
-// links to. Commits go on meanwhile.
+// CompactLedger reclaims the disk space of trimmed entries, except for files that a base or a copy still links to.
+// Commits continue meanwhile.
 func (db *DB) CompactLedger(ctx context.Context) error {
 	db.writing.Lock()
 	keepFrom := db.rec.trimmed + 1

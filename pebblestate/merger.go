@@ -60,7 +60,7 @@ func (m *valueMerger) Finish(bool) ([]byte, io.Closer, error) { return m.acc, m,
 // Close implements io.Closer.
 func (m *valueMerger) Close() error {
 	if m.merge == nil {
-		return nil // closed already: it may belong to somebody else by now
+		return nil // already closed: it may have been reused
 	}
 	m.merge = nil
 	if cap(m.acc)+cap(m.spare) <= maxKeptMerger {

@@ -14,14 +14,14 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Migration is what a change of a pipeline does to its store, in one synced write: no batch makes it, but it has a ledger entry
-// and a txid of its own. A name is given to one thing at most, and taken from it before it is given to another.
+// Migration is what a change of a pipeline does to its store, in one synced write. It is not a batch, but has its own
+// ledger entry and txid. A name is assigned to at most one thing, and is released before it is reassigned.
 type Migration struct {
 	Entry txstate.Entry
 	Plan  Plan
-	// Drop lists states that end with all their rows.
+	// Drop lists the states to delete, with all their rows.
 	Drop []string
-	// Rename gives states other names, Sources the sources whose positions are kept; by old name.
+	// Rename renames states, and Sources renames the sources whose positions are kept. Both are keyed by the old name.
 	Rename, Sources map[string]string
 	// Schemas are those of states that change, by their new names.
 	Schemas []state.Schema
@@ -29,13 +29,13 @@ type Migration struct {
 	Positions []txstate.SavedPosition
 }
 
-// Migrate applies m. What isn't there to be dropped or renamed is passed over. It panics if m.Entry's txid doesn't follow the
-// last committed one, and must not be called while batches are recorded or in flight.
+// Migrate applies m. Anything to drop or rename that does not exist is skipped. It panics if the txid of m.Entry does
+// not follow the last committed one, and must not be called while batches are recorded or in flight.
 func (db *DB) Migrate(ctx context.Context, m Migration) error {
 	db.writing.Lock()
 	defer db.writing.Unlock()
 	if want := db.rec.committed.txid + 1; m.Entry.Txid != want || len(db.rec.recorded) > 0 {
-		panic(fmt.Sprintf("pebblestate: migration as txid %d where %d is due, %d batches are recorded", m.Entry.Txid, want, len(db.rec.recorded)))
+		panic(fmt.Sprintf("pebblestate: migration as txid %d, expected %d; %d batches are recorded", m.Entry.Txid, want, len(db.rec.recorded)))
 	}
 	if err := ctx.Err(); err != nil {
 		return err
@@ -167,9 +167,9 @@ func (w *writer) migratePositions(ctx context.Context, sources map[string]string
 	return nil
 }
 
-// Load fills a state that doesn't exist, or ends what was in it, with rows: each key once, in any order. The rows are written in
-// as many writes as they need, and no txid is spent on them: it is for a copy of a store that nobody uses before it is
-// whole. An error leaves a part.
+// Load creates a state with rows, or replaces its contents with them. Each key must occur once, in any order. Load uses
+// as many writes as needed and no txid, so it is only for a copy of a store that is not used until it is complete. An
+// error leaves a partial result.
 func (db *DB) Load(ctx context.Context, schema state.Schema, rows iter.Seq2[Row, error]) (n int64, err error) {
 	db.writing.Lock()
 	defer db.writing.Unlock()

@@ -24,11 +24,11 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Open opens the database in o.Dir, or creates it where there is none and o.CreateIfMissing says so.
+// Open opens the database in o.Dir, or creates it if there is none and o.CreateIfMissing is set.
 //
-// A database in use by another process is refused with batch.CodeStoreInUse, one of another pipeline with
-// batch.CodeStoreForeign, a damaged one with batch.CodeStoreDamaged; no database at all is ErrNotExist. Where it is
-// refused, nothing but the lock's file has been touched.
+// It fails with batch.CodeStoreInUse if another process has the database open, with batch.CodeStoreForeign if it
+// belongs to another pipeline, with batch.CodeStoreDamaged if it is corrupt, and with ErrNotExist if there is none. In
+// these cases only the lock file has been touched.
 func Open(ctx context.Context, o Options) (*DB, error) {
 	o, err := o.withDefaults()
 	if err != nil {
@@ -109,7 +109,7 @@ func lockDir(ctx context.Context, o *Options) (io.Closer, error) {
 		case err == nil:
 			return lock, nil
 		case o.ReadOnly && (errors.Is(err, syscall.EROFS) || errors.Is(err, fs.ErrPermission)):
-			return noLock{}, nil // nobody can work there, or it is for others to do so
+			return noLock{}, nil // the directory is read-only, or belongs to another user
 		case !errors.Is(err, platform.ErrStoreLocked) && !strings.Contains(err.Error(), "held by current process"):
 			return nil, openError(o.Dir, o.FS, err)
 		}
@@ -173,8 +173,8 @@ func (o *Options) empty(p *pebble.DB) (format, error) {
 	return f, p.Set(keyFormat, f.encode(), pebble.Sync)
 }
 
-// create makes a database with what fill writes and syncs, in the place of whatever is there. CREATING stands until FORMAT is durable, so
-// that a crash in between is told apart from a database that lost its FORMAT.
+// create replaces the directory's contents with a database that fill writes and syncs. CREATING exists until FORMAT is
+// durable, which distinguishes a crash in between from a database that lost its FORMAT.
 func create(o *Options, fill func(*pebble.DB) (format, error)) error {
 	if err := writeFile(o.FS, o.Dir, creatingName, nil); err != nil {
 		return err
@@ -206,7 +206,8 @@ func create(o *Options, fill func(*pebble.DB) (format, error)) error {
 	return o.FS.Remove(o.FS.PathJoin(o.Dir, creatingName))
 }
 
-// discard removes a database, or what is left of one. Its FORMAT goes first, and for good: half a database must not be taken for a damaged one.
+// discard removes a database or its remains. FORMAT is removed first, and durably, so that a half-removed database is
+// not mistaken for a corrupt one.
 func discard(o *Options) error {
 	names := []string{dbName, floorName}
 	switch err := o.FS.Remove(o.FS.PathJoin(o.Dir, formatName)); {
@@ -468,7 +469,7 @@ const checkedEntries = 1 << 19
 // check finds what was lost without Pebble noticing: commits at the end by the floor, commits in between by gaps in
 // the ledger.
 func (db *DB) check(ctx context.Context, mark floorMark, files manifest) error {
-	path := files.path + " or " + db.opts.FS.PathJoin(db.pebbleDir(), "*.log") // a commit lies in either
+	path := files.path + " or " + db.opts.FS.PathJoin(db.pebbleDir(), "*.log") // a commit is stored in either
 	if files.torn {
 		path = files.path
 	}

@@ -34,45 +34,46 @@ const (
 	maxBatchBytes = 3 << 30
 )
 
-// Options of a database. The zero value of a field stands for its default.
+// Options configures a database. Zero fields keep their defaults.
 type Options struct {
 	// Dir is the data directory of one pipeline. Files in it that aren't the database's are left alone.
 	Dir string
-	// FS is where Dir lies; nil is the operating system's.
+	// FS is the file system of Dir; nil means the operating system's.
 	FS vfs.FS
-	// Logger is told what the database does (at debug) and what goes wrong; nil is silence.
+	// Logger receives the database's activity (at debug level) and its problems; nil disables logging.
 	Logger hclog.Logger
-	// Pipeline owns the database: opening it under another name is refused. With ReadOnly it may be left empty, for
-	// whichever pipeline's it is.
+	// Pipeline owns the database, which cannot be opened under another name. With ReadOnly it may be empty, to open the
+	// database of any pipeline.
 	Pipeline string
 	// Shards is the number of slices of the key space, fixed when the database is created; an existing one keeps
 	// its own.
 	Shards int
-	// ReadOnly opens a database at rest. Nothing in its directory changes.
+	// ReadOnly opens the database of a stopped pipeline without changing anything in its directory.
 	ReadOnly bool
-	// CreateIfMissing makes a new database in a directory that is missing or holds none. A damaged one is never
+	// CreateIfMissing creates a database if the directory is missing or holds none. A corrupt database is never
 	// replaced.
 	CreateIfMissing bool
 	// Lock is that of Dir, if the caller holds it; Close leaves it held. Nil: Open takes it.
 	Lock *Lock
-	// Journal, whose lock is held, is where the database really lies: Dir is brought to its end, or made from it, and each write goes
-	// there first. An empty one begins with what Dir holds. Nil: Dir is all there is.
+	// Journal, whose lock the caller holds, is the authoritative copy of the database. Dir catches up with it or is
+	// created from it, and each write goes to it first. An empty journal is initialized from Dir. If nil, Dir is the
+	// only copy.
 	Journal txstate.Journal
-	// CacheBytes bounds the values kept in memory, and once more the table blocks.
+	// CacheBytes is the size of the value cache, and also of the block cache.
 	CacheBytes int64
-	// MemTableBytes is how much is written before it goes from memory and log to a table.
+	// MemTableBytes is the size at which a memtable is flushed to an SSTable.
 	MemTableBytes int64
-	// MaxSublevels is how many flushes and ingested tables may lie above each other, not compacted yet, before DB.Behind says so; at
-	// least 8. With 32 more, commits wait. Each takes about 100 KB of memory while they are compacted, and a look of each read that misses the cache.
+	// MaxSublevels is how many uncompacted flushes and ingested tables may overlap before DB.Behind reports true; at
+	// least 8. With 32 more, commits stall. Each needs about 100 KB of memory during compaction, and one lookup for
+	// each read that misses the cache.
 	MaxSublevels int64
 	// MaxBatchBytes bounds one write, at most 3 GiB: a batch that changes more is refused.
 	MaxBatchBytes int64
-	// MinFreeBytes is the room that a commit leaves on the device: below it commits fail with
-	// batch.CodeStoreFull before anything is written, and what Pebble does in the background still has room.
-	// Negative means none.
+	// MinFreeBytes is the free space that a commit must leave on the device, so that Pebble's background work can
+	// finish. Below it, commits fail with batch.CodeStoreFull before anything is written. Negative means none.
 	MinFreeBytes int64
-	// Fatal is called where Pebble can't go on and must not return; nil logs the cause and ends the process with
-	// status 1. Nothing that had committed is lost by that.
+	// Fatal is called when Pebble cannot continue, and must not return. If nil, the cause is logged and the process
+	// exits with status 1. No committed data is lost.
 	Fatal func(error)
 
 	merge        mergeFunc     // nil: agg.Merge
@@ -117,7 +118,7 @@ func (o Options) withDefaults() (Options, error) {
 	if o.Fatal == nil {
 		logger := o.Logger
 		o.Fatal = func(err error) {
-			logger.Error("the database can't go on; what has committed is safe", "error", err)
+			logger.Error("the database cannot continue; committed data is safe", "error", err)
 			os.Exit(1)
 		}
 	}
@@ -129,15 +130,15 @@ func (o Options) withDefaults() (Options, error) {
 	case o.Journal != nil && o.ReadOnly:
 		return refuse("Options.Journal and Options.ReadOnly are both set")
 	case o.Shards < 1 || o.Shards > MaxShards:
-		return refuse("Options.Shards is %d, possible are 1 to %d", o.Shards, MaxShards)
+		return refuse("Options.Shards is %d, expected 1 to %d", o.Shards, MaxShards)
 	case o.CacheBytes < 0:
 		return refuse("Options.CacheBytes is %d", o.CacheBytes)
 	case o.MemTableBytes < 64<<10 || o.MemTableBytes > 1<<30:
-		return refuse("Options.MemTableBytes is %d, possible are 64 KiB to 1 GiB", o.MemTableBytes)
+		return refuse("Options.MemTableBytes is %d, expected 64 KiB to 1 GiB", o.MemTableBytes)
 	case o.MaxSublevels < minSublevels:
 		return refuse("Options.MaxSublevels is %d, at least %d are needed", o.MaxSublevels, minSublevels)
 	case o.MaxBatchBytes < 1 || o.MaxBatchBytes > maxBatchBytes:
-		return refuse("Options.MaxBatchBytes is %d, possible are 1 to %d", o.MaxBatchBytes, int64(maxBatchBytes))
+		return refuse("Options.MaxBatchBytes is %d, expected 1 to %d", o.MaxBatchBytes, int64(maxBatchBytes))
 	}
 	return o, nil
 }
@@ -156,19 +157,21 @@ const minSublevels = 8
 // nothing can cut that wait short.
 const spareSublevels = 32
 
-// pebbleOptions are tuned for few, large, sorted, synced batches. Where a value differs from Pebble's default:
+// pebbleOptions are tuned for few, large, sorted, synced batches. These values differ from Pebble's defaults, which are
+// in parentheses:
 //
-//   - Memtables of 16 MiB (4 MiB): a batch of 100,000 keys fits. Larger ones take more memory and are no faster: inserting takes longer.
-//     Up to MemTables of them (2) may wait for their flush before a commit waits.
-//   - Level 0 is compacted from 12 sublevels on (2; the threshold is twice that): each flush covers all shards, so each such compaction
-//     writes the whole level below anew.
-//   - Level 0 stops writes a little above Options.MaxSublevels (12): in a backlog, the more are compacted at once, the less often the level below is written.
-//   - Blocks of 16 KiB (4 KiB), half the index, and ten bits of bloom filter per key (none): states are read by
+//   - Memtables of 16 MiB (4 MiB): a batch of 100,000 keys fits. Larger ones take more memory and are no faster,
+//     because inserting takes longer. Up to MemTables of them (2) may wait for their flush before a commit waits.
+//   - Level 0 is compacted from 12 sublevels on (2; the threshold is twice that): each flush covers all shards, so each
+//     such compaction rewrites the whole level below.
+//   - Level 0 stops writes a little above Options.MaxSublevels (12): in a backlog, the more sublevels are compacted at
+//     once, the less often the level below is rewritten.
+//   - Blocks of 16 KiB (4 KiB), which halves the index, and ten bits of bloom filter per key (none): states are read by
 //     point lookups, mostly of keys that the cache misses because they are new.
-//   - Half the cores (1) compact at once, as the other half computes.
+//   - Half the cores (1) compact at once, while the other half computes.
 //
-// As by default, the log is synced with each commit without a least interval between syncs, and tables are
-// compressed with the fast codec.
+// As by default, the log is synced with each commit without a minimum interval between syncs, and tables are compressed
+// with the fast codec.
 func (o *Options) pebbleOptions(fs vfs.FS, logger pebble.Logger, listener *pebble.EventListener) *pebble.Options {
 	p := &pebble.Options{
 		FS:                          fs,

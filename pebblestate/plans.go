@@ -13,9 +13,9 @@ import (
 	"github.com/tridentd/tridentd/internal/enc"
 )
 
-// Plan is a pipeline's definition as the store keeps it: the hash by which ledger entries name it, and its description, a
-// JSON document that the store doesn't look into. Descriptions of earlier plans stay, so that what an entry was made by can
-// be told for as long as the entry is there.
+// Plan is a stored pipeline definition: the hash by which ledger entries refer to it, and its description, a JSON
+// document that is opaque to the store. Descriptions of earlier plans are kept, so that the plan of every ledger entry
+// is known.
 type Plan struct {
 	Sum        uint64
 	Definition json.RawMessage
@@ -53,14 +53,14 @@ func decodePlan(key, b []byte) (Plan, error) {
 	case check != p.check():
 		return p, fmt.Errorf("%w: its checksum is wrong", enc.ErrMalformed)
 	case !json.Valid(p.Definition):
-		return p, fmt.Errorf("%w: its description is no JSON", enc.ErrMalformed)
+		return p, fmt.Errorf("%w: its description is not valid JSON", enc.ErrMalformed)
 	}
 	return p, nil
 }
 
 func planKey(sum uint64) []byte { return enc.AppendUint64([]byte{kindPlan}, sum) }
 
-// Plan returns the plan that the store's states are those of; ok is false in a store that nobody has told one.
+// Plan returns the plan that the store's states belong to; ok is false if none has been set.
 func (db *DB) Plan(ctx context.Context) (p Plan, ok bool, err error) {
 	if err := ctx.Err(); err != nil {
 		return p, false, err
@@ -123,14 +123,14 @@ func (db *DB) read(v *version, key []byte) ([]byte, bool, error) {
 	return bytes.Clone(b), true, closer.Close()
 }
 
-// SetPlan tells the store the plan that its next batches are made by, in one synced write.
+// SetPlan records the plan of the next batches, in one synced write.
 func (db *DB) SetPlan(ctx context.Context, p Plan) error {
 	return store{db}.write(ctx, func(w *writer) (func(), error) { return func() {}, w.putPlan(&p) })
 }
 
 func (w *writer) putPlan(p *Plan) error {
 	if !json.Valid(p.Definition) {
-		panic(fmt.Sprintf("pebblestate: plan %016x is described by no JSON", p.Sum))
+		panic(fmt.Sprintf("pebblestate: the description of plan %016x is not valid JSON", p.Sum))
 	}
 	if err := w.set(planKey(p.Sum), appendPlan(nil, p)); err != nil {
 		return err

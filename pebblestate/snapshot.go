@@ -17,15 +17,15 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// Snapshot is what the database holds after one committed txid, whatever commits meanwhile. It may be used by many
-// goroutines at once, and must be closed.
+// Snapshot is a view of the database as of one committed txid, unaffected by later commits. It is safe for concurrent
+// use, and must be closed.
 type Snapshot struct {
 	db    *DB
 	v     *version
 	close sync.Once
 }
 
-// Row is one key of a state with its value, both encoded. They are the caller's own.
+// Row is one key of a state with its value, both encoded. The caller owns both.
 type Row struct{ Key, Value []byte }
 
 // Snapshot returns the database as the last commit left it.
@@ -40,7 +40,7 @@ func (db *DB) Snapshot() (*Snapshot, error) {
 // Txid is the last txid that the snapshot holds.
 func (s *Snapshot) Txid() batch.Txid { return s.v.txid }
 
-// Close gives the snapshot up.
+// Close releases the snapshot.
 func (s *Snapshot) Close() error {
 	s.close.Do(func() { s.db.release(s.v) })
 	return nil

@@ -57,13 +57,13 @@ func (db *DB) Static(ctx context.Context, name string) (t StaticTable, ok bool, 
 	return db.findStatic(ctx, name, func(*StaticTable) bool { return true })
 }
 
-// StaticWith returns the newest content of a static table that has the digest: a ledger entry names contents so.
+// StaticWith returns the newest content of a static table with the given digest, by which ledger entries refer to it.
 func (db *DB) StaticWith(ctx context.Context, name string, digest uint64) (t StaticTable, ok bool, err error) {
 	return db.findStatic(ctx, name, func(t *StaticTable) bool { return t.Digest == digest })
 }
 
-// Static returns the content of a static table that the snapshot's last batch used. Its rows are left out if it has the digest
-// that is known already, be it nil for none.
+// Static returns the content of a static table that the snapshot's last batch used. The rows are omitted if its digest
+// is the one that the caller already knows; pass nil if it knows none.
 func (s *Snapshot) Static(ctx context.Context, name string, known *uint64) (t StaticTable, ok bool, err error) {
 	return s.db.findStaticIn(ctx, s.v, name, func(*StaticTable) bool { return true }, known)
 }

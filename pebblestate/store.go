@@ -121,7 +121,8 @@ func (s store) Record(ctx context.Context, e txstate.Entry) error {
 	})
 }
 
-// ForgetRecorded drops the batches that were recorded and have not committed. The caller has made sure that nobody holds anything of them.
+// ForgetRecorded discards the batches that are recorded but not committed. The caller must have checked that no
+// external system holds any of their output.
 func (db *DB) ForgetRecorded(ctx context.Context) error {
 	return store{db}.write(ctx, func(w *writer) (func(), error) {
 		return func() { db.rec.recorded = nil }, w.b.DeleteRange([]byte{kindRecorded}, []byte{kindRecorded + 1}, nil)

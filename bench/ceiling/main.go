@@ -1,10 +1,11 @@
-// Command ceiling does the benchmark's job by hand: what a loop can reach with the same libraries, on the same disk, from
-// the same broker, once everything that isn't this one job has been left out. Its state is as durable and as exact as the
-// engine's: a batch's totals and the offsets they come from are one synced Pebble write.
+// Command ceiling is a hand-written implementation of the benchmark's job. It shows the best that a specialized loop
+// can do with the same libraries, disk and broker. Its state is as durable and as exact as the engine's: a batch's
+// totals and their offsets are one synced Pebble write.
 //
-// Each worker has some of the partitions. It fetches the next records while it counts the ones before; counts go into a
-// table by user that has no object per record or per user; a full table is sorted and handed to the writer, and the worker
-// goes on with another. It knows nothing else: no other data, no failure, no replay, no other broker.
+// Each worker owns some of the partitions, and fetches the next records while it counts the previous ones. Counts go
+// into a hash table by user that allocates no object per record or user. A full table is sorted and passed to the
+// writer, and the worker continues with another. The command supports no other data, no failures, no replay and no
+// second broker.
 package main
 
 import (
@@ -90,7 +91,7 @@ type quiet struct{}
 func (quiet) Infof(string, ...any)  {}
 func (quiet) Errorf(string, ...any) {}
 func (quiet) Fatalf(format string, args ...any) {
-	panic(fmt.Sprintf(format, args...)) // Pebble can't go on
+	panic(fmt.Sprintf(format, args...)) // Pebble cannot continue
 }
 
 func allocs() int64 {

@@ -81,7 +81,7 @@ func (w *worker) run(ctx context.Context) error {
 	return <-written
 }
 
-// fetchAll fetches to the end, one response ahead of whoever takes them.
+// fetchAll fetches to the end, one response ahead of its consumer.
 func (w *worker) fetchAll(ctx context.Context, in chan<- fetched) {
 	defer close(in)
 	next := make([]int64, len(w.parts))
@@ -149,7 +149,7 @@ func (w *worker) count(t *table, rp *kmsg.FetchResponseTopicPartition, positions
 			records = records[k+int(size):]
 			user, n, ok := scan(value)
 			if !ok {
-				return fmt.Errorf("partition %d: %q is no view", rp.Partition, value)
+				return fmt.Errorf("partition %d: %q is not a valid page view", rp.Partition, value)
 			}
 			t.add(user, n)
 		}

@@ -27,8 +27,8 @@ var (
 	brokers = flag.String("brokers", "127.0.0.1:9092", "a broker")
 	topic   = flag.String("topic", "", "the topic")
 	dir     = flag.String("dir", "", "the data directory")
-	commits = flag.String("commits", "", "file for when which offsets were synced: lines 'partition end nanoseconds'")
-	records = flag.Int64("n", 0, "records after which the result is told")
+	commits = flag.String("commits", "", "file for the times at which offsets were synced: lines 'partition end nanoseconds'")
+	records = flag.Int64("n", 0, "number of records after which the result is printed")
 )
 
 func main() {

@@ -1,5 +1,5 @@
-// Command load fills a topic with the records of a workload, and writes down what must come out of them. A topic that
-// holds them already is left as it is. With -rate it makes a topic of its own and goes on at that pace.
+// Command load fills a topic with the records of a workload, and saves the expected results. A topic that already holds
+// them is left unchanged. With -rate it creates its own topic and keeps producing at that rate.
 package main
 
 import (
@@ -37,10 +37,10 @@ func run(ctx context.Context) error {
 	flag.Int64Var(&s.Records, "n", 4_000_000, "records")
 	partitions := flag.Int("partitions", 4, "partitions")
 	flag.Int64Var(&s.Users, "users", 0, "users; 0: the default")
-	flag.BoolVar(&s.Uniform, "uniform", false, "users in equal shares")
+	flag.BoolVar(&s.Uniform, "uniform", false, "distribute records uniformly over users")
 	topic := flag.String("topic", "", "the topic; default: a name made from the workload")
-	expect := flag.String("expect", "", "file for what must come out")
-	rate := flag.Int("rate", 0, "records a second, made in batches that are prepared beforehand; 0: as fast as it goes, each once")
+	expect := flag.String("expect", "", "file for the expected results")
+	rate := flag.Int("rate", 0, "records per second, sent in prepared batches; 0: send each record once, as fast as possible")
 	more := flag.Bool("more", false, "append to a topic that has records")
 	flag.Parse()
 	s.Kind, s.Partitions = workload.Kind(*kind), int32(*partitions)

@@ -92,7 +92,7 @@ func jobNames() []string { return append(slices.Sorted(maps.Keys(jobs)), "go") }
 func (f *flags) yaml() (string, error) {
 	j, ok := jobs[f.job]
 	if !ok {
-		return "", fmt.Errorf("-job %s is none of %s", f.job, strings.Join(jobNames(), ", "))
+		return "", fmt.Errorf("-job %s is not one of %s", f.job, strings.Join(jobNames(), ", "))
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "pipeline: bench-%s\n", f.job)
@@ -164,7 +164,7 @@ func (f *flags) dump(ctx context.Context, p *engine.Pipeline) error {
 			write(key, t)
 		}
 	}
-	for key, t := range totals { // order: whoever compares them doesn't mind
+	for key, t := range totals { // order: the comparison ignores it
 		write(key, t)
 	}
 	if err := w.Flush(); err != nil {
@@ -186,7 +186,7 @@ func (f *flags) key(b []byte) (string, error) {
 		return "", err
 	}
 	if v.Kind() != value.String {
-		return "", fmt.Errorf("a key of %s is %v, no string", stateName, v)
+		return "", fmt.Errorf("a key of %s is %v, not a string", stateName, v)
 	}
 	return v.Str(), nil
 }

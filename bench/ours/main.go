@@ -1,11 +1,11 @@
-// Command ours runs tridentd on a topic of the benchmark, as a user's program would, and says what it did.
+// Command ours runs tridentd on a benchmark topic, as a user's program would, and reports its progress.
 //
-// It drains what waits, or with -live goes on until it is told to stop. On standard output come, one a line:
+// It drains the backlog or, with -live, runs until it is stopped. It prints these lines on standard output:
 //
 //	READY                       batches can begin
-//	FIRST ms                    the first new batch has been committed, synced
-//	AT ms n                     so many records are committed; about every 100 ms, with -live
-//	RESULT {…}                  -n records are committed, with -verify: have come out equal (package workload)
+//	FIRST ms                    the first new batch has been committed and synced
+//	AT ms n                     n records are committed; about every 100 ms, with -live
+//	RESULT {…}                  -n records are committed or, with -verify, verified (package workload)
 //
 // Times are milliseconds since 1970.
 package main
@@ -47,16 +47,16 @@ func main() {
 	flag.StringVar(&f.topic, "topic", "", "the topic")
 	flag.StringVar(&f.dir, "dir", "", "the data directory")
 	flag.StringVar(&f.totals, "totals", "", "file for the totals")
-	flag.StringVar(&f.commits, "commits", "", "file for when which offsets were committed: lines 'partition end nanoseconds'")
+	flag.StringVar(&f.commits, "commits", "", "file for the times at which offsets were committed: lines 'partition end nanoseconds'")
 	flag.StringVar(&f.job, "job", "yaml", strings.Join(jobNames(), ", "))
-	flag.StringVar(&f.group, "group", "", "the group that offsets are shown in; off: none")
-	flag.StringVar(&f.zookeeper, "zookeeper", "", "HOST:PORT/PATH: keeps a record there, too")
+	flag.StringVar(&f.group, "group", "", "the consumer group to which offsets are mirrored; off: none")
+	flag.StringVar(&f.zookeeper, "zookeeper", "", "HOST:PORT/PATH: also record progress there")
 	flag.StringVar(&f.table, "table", "", "job lookup: the static table, CSV")
 	flag.StringVar(&f.more, "more", "", "a further line of the pipeline's file")
-	flag.StringVar(&f.profile, "cpuprofile", "", "file for a profile of the processor's time")
-	flag.Int64Var(&f.n, "n", 0, "records after which the result is told")
-	flag.BoolVar(&f.live, "live", false, "go on until told to stop")
-	flag.BoolVar(&f.verify, "verify", false, "run what is there again, and compare it")
+	flag.StringVar(&f.profile, "cpuprofile", "", "file for a CPU profile")
+	flag.Int64Var(&f.n, "n", 0, "number of records after which the result is printed")
+	flag.BoolVar(&f.live, "live", false, "run until stopped")
+	flag.BoolVar(&f.verify, "verify", false, "replay the committed batches and compare the results")
 	flag.BoolVar(&f.metrics, "metrics", false, "keep metrics")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)

@@ -12,7 +12,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// Expected is what a program must have counted once it has taken all records.
+// Expected is what a program must have counted after processing all records.
 type Expected struct {
 	Records int64 `json:"records"`
 	Keys    int64 `json:"keys"`
@@ -48,12 +48,12 @@ func AppendLine(dst []byte, key string, t Total) []byte {
 	return append(dst, '\n')
 }
 
-// Expected is what has been added so far, out of so many records.
+// Expected returns the totals added so far, with the given number of records.
 func (c *Check) Expected(records int64) Expected {
 	return Expected{Records: records, Keys: c.keys, Count: c.count, Sum: c.sum, Digest: fmt.Sprintf("%016x", c.digest)}
 }
 
-// Compare reads a file of totals and says how it differs from what is expected; nil if it doesn't.
+// Compare reads a file of totals and returns an error if they differ from the expected ones.
 func (e Expected) Compare(r io.Reader) error {
 	var c Check
 	sc := bufio.NewScanner(r)

@@ -7,15 +7,15 @@ import (
 	"strings"
 )
 
-// Result is what a program under test says at the moment its last record is committed: one line on standard output,
-// `RESULT` and this as JSON. What it takes from the system until then is what is measured; the totals are written
-// afterwards, into the file it was given, and don't count.
+// Result is what a program under test prints when its last record is committed: one line on standard output, with
+// `RESULT` followed by this struct as JSON. Resource usage is measured up to that moment. The program writes its totals
+// to a file afterwards, which is not measured.
 type Result struct {
 	Records int64 `json:"records"` // counted and committed
 	First   int64 `json:"first"`   // when it began to read, in milliseconds since 1970
 	Commit  int64 `json:"commit"`  // when the last record was committed
 	Batches int64 `json:"batches,omitempty"`
-	// Allocs is the number of heap allocations since First; programs that can't tell leave it out.
+	// Allocs is the number of heap allocations since First. Programs that cannot measure it omit it.
 	Allocs int64 `json:"allocs,omitempty"`
 }
 

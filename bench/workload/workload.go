@@ -1,7 +1,7 @@
-// Package workload makes the records of the benchmarks and knows what must come out of them.
+// Package workload generates the records of the benchmarks and their expected results.
 //
-// A Spec gives the same bytes in the same order on every machine, so that figures of different programs, and of
-// different days, are about the same work. What a program says it has counted is held against Expected, key by key.
+// A Spec produces the same bytes in the same order on every machine, so that results of different programs and days are
+// comparable. A program's counts are compared with Expected, key by key.
 //
 // This package is part of tridentd's implementation, not of its supported API (docs/reference/compatibility.md).
 package workload
@@ -13,7 +13,7 @@ import (
 	"strconv"
 )
 
-// Kind is what a record is.
+// Kind is the type of a workload's records.
 type Kind string
 
 const (
@@ -40,14 +40,15 @@ const (
 	firstMilli = 1_764_600_000_000
 )
 
-// Spec says which records there are.
+// Spec defines a workload.
 type Spec struct {
 	Kind       Kind
 	Records    int64
-	Partitions int32 // records are dealt to them in turn
+	Partitions int32 // records are assigned to them round-robin
 	// Users is how many users there may be; 0: DefaultUsers.
 	Users int64
-	// Uniform deals records to users in equal shares instead of by Zipf's law. The first Users records then have one user each.
+	// Uniform distributes records over users uniformly instead of by Zipf's law. The first Users records then each have
+	// a different user.
 	Uniform bool
 }
 
@@ -69,10 +70,10 @@ func (s Spec) users() int64 {
 	return s.Users
 }
 
-// Total is what a key comes to.
+// Total is the result for one key.
 type Total struct{ Count, Sum int64 }
 
-// Generator makes the records of a Spec one after the other, and adds up what they come to.
+// Generator produces the records of a Spec in order, and accumulates their totals.
 type Generator struct {
 	spec   Spec
 	rng    *rand.Rand
@@ -146,7 +147,7 @@ func appendPadded(dst []byte, n int64, width int) []byte {
 	return append(dst, digits...)
 }
 
-// Expected is what the records made so far must come to.
+// Expected returns the expected results of the records generated so far.
 func (g *Generator) Expected() Expected {
 	var c Check
 	var key []byte

@@ -9,13 +9,13 @@ import (
 	"github.com/tridentd/tridentd/coordinator/runner"
 )
 
-// Executor runs a World behind a real runner.Runner: each call takes a random time of the clock, which a test gives
-// a synctest bubble for. One is made for each start.
+// Executor runs a World under a real runner.Runner. Each call takes a random amount of time, so tests run it in a
+// synctest bubble. Each start needs a new Executor.
 type Executor struct {
 	w       *World
 	ready   chan struct{}
 	reopens uint64
-	// Crashed is closed at the crash that the world decided on; the runner has to be left to its end then.
+	// Crashed is closed when the world simulates a crash. The test must then let the runner finish.
 	Crashed chan struct{}
 }
 
@@ -26,7 +26,7 @@ func NewExecutor(w *World) *Executor {
 	return &Executor{w: w, ready: make(chan struct{}, 1), Crashed: make(chan struct{})}
 }
 
-// Signal tells that there may be something to plan.
+// Signal reports that there may be data to plan.
 func (x *Executor) Signal() {
 	select {
 	case x.ready <- struct{}{}:
@@ -37,7 +37,7 @@ func (x *Executor) Signal() {
 // Ready implements runner.Executor.
 func (x *Executor) Ready() <-chan struct{} { return x.ready }
 
-// run takes an op through its steps. What is cancelled may end there, or go on.
+// run executes the steps of an op. A cancelled op may stop or continue.
 func (x *Executor) run(ctx context.Context, o *op) error {
 	if o.hangs {
 		<-ctx.Done()

@@ -14,7 +14,7 @@ const (
 	good      fate = iota
 	before         // fails before it does anything
 	after          // does its work, then fails
-	forever        // fails for good, before it does anything
+	forever        // fails permanently, before it does anything
 	uncertain      // a commit that can't tell
 	hang           // doesn't return until it is cancelled
 )

@@ -1,6 +1,5 @@
-// Package coordtest tests coordinators. Script replays events from a text file and compares the actions; World is
-// a model of sources, stores and outside participants that breaks in every way it can and checks after each step
-// that no guarantee is lost.
+// Package coordtest tests coordinators. Script replays events from a text file and compares the actions. World models
+// sources, stores and external participants, injects every kind of fault, and checks the guarantees after each step.
 //
 // This package is part of tridentd's implementation, not of its supported API (docs/reference/compatibility.md). Test
 // pipelines with package engine/enginetest.

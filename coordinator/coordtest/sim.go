@@ -13,12 +13,12 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Setup is what a seed decides about a simulation.
+// Setup holds the parameters of a simulation, which are derived from its seed.
 type Setup struct {
 	World   WorldConfig
 	Machine coordinator.Config
 	Records int64         // in all
-	Trouble time.Duration // how long faults go on
+	Trouble time.Duration // how long faults are injected
 }
 
 // SetupOf derives a setup from a seed.
@@ -45,7 +45,7 @@ func SetupOf(seed uint64) Setup {
 	return s
 }
 
-// bounds of a simulation: whoever reaches them doesn't converge.
+// Limits of a simulation. One that reaches them has not converged.
 const (
 	calmLimit = 10 * time.Minute
 	stepLimit = 200_000
@@ -83,7 +83,7 @@ type call struct {
 	answer func(error) coordinator.Event
 }
 
-// Result tells how a simulation went.
+// Result is the outcome of a simulation.
 type Result struct {
 	Stats WorldStats
 	Steps int
@@ -322,7 +322,7 @@ func (s *Sim) perform(a coordinator.Action) {
 	case coordinator.SetTimer:
 		s.setTimer(a.At)
 	case coordinator.Stopped:
-		s.restart() // whatever the cause was, it is mended
+		s.restart() // the cause is assumed to be fixed
 	}
 }
 

@@ -13,12 +13,12 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// World is a model of everything around a coordinator: sources that grow, a local store that loses what was not
-// synced, one participant outside it, and an executor's memory. Its methods are what an executor does; each
-// checks that it may be done now. The first violation is kept for Err.
+// World models a coordinator's environment: growing sources, a local store that loses unsynced writes, one external
+// participant, and an executor's memory. Its methods are an executor's operations, and each checks that it is allowed
+// at that point. Err returns the first violation.
 //
-// Every record has a number of its own to add to a sum, and the store and the participant count how often each
-// was added, so a record lost or applied twice shows at once.
+// Every record adds a unique number to a sum, and the store and the participant count how often each was added, so a
+// lost or duplicated record is detected at once.
 type World struct {
 	cfg  WorldConfig
 	seed uint64
@@ -47,16 +47,16 @@ type World struct {
 	stats   WorldStats
 }
 
-// WorldConfig is what a World is made from.
+// WorldConfig configures a World.
 type WorldConfig struct {
 	Partitions int
 	MaxRecords int64 // in a batch, per partition
 	Outside    bool
 	MaxPending int
-	Hangs      bool // calls may hang until they are cancelled: wants a Timeout
+	Hangs      bool // calls may hang until they are cancelled; requires a Timeout
 }
 
-// WorldStats counts what has happened, so that tests can tell whether the world was hostile enough.
+// WorldStats counts events, so that tests can check that enough faults were injected.
 type WorldStats struct {
 	Crashes, Transient, Permanent, Unknown, Hangs, Begun, Replayed, Skipped int
 }
@@ -167,14 +167,14 @@ func (w *World) Fetch() {
 	}
 }
 
-// Calm ends all faults.
+// Calm stops injecting faults.
 func (w *World) Calm() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.trouble = false
 }
 
-// Done tells whether every record that exists has been committed and told.
+// Done reports whether every record has been committed and its success reported.
 func (w *World) Done() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -186,7 +186,7 @@ func (w *World) Done() bool {
 	return w.succeeded == w.store.txid && len(w.pending) == 0
 }
 
-// Start takes the next epoch and returns where the store stands.
+// Start claims the next epoch and returns the store's committed position.
 func (w *World) Start() txstate.Snapshot {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -216,7 +216,7 @@ func (w *World) resetCursors() {
 	}
 }
 
-// Crash loses what is in memory and, of what was not synced, everything from a random write on.
+// Crash discards everything in memory, and the unsynced writes from a random one onwards.
 func (w *World) Crash() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -347,7 +347,7 @@ func permanent(op string) error {
 
 func unknown() error { return fmt.Errorf("fsync: %w", runner.ErrUnknown) }
 
-// Add adds what has happened elsewhere.
+// Add adds the counts of another WorldStats.
 func (s *WorldStats) Add(o WorldStats) {
 	s.Crashes += o.Crashes
 	s.Transient += o.Transient

@@ -1,12 +1,12 @@
-// Package runner drives a coordinator.Machine in real time: it gives it the clock, performs its actions through an
-// Executor, and reports how they ended.
+// Package runner drives a coordinator.Machine in real time. It supplies the time, performs the machine's actions
+// through an Executor, and reports their results.
 //
-// It guarantees that the machine's actions are performed in their order, that Abort is called only after every
-// call for its batches has returned, and that Run returns: on Drain when what is in flight has ended, on Stop
-// within Config.StopTimeout, whatever hangs.
+// It guarantees that actions are performed in order, and that Abort is called only after every call for its batches has
+// returned. It also guarantees that Run returns: after Drain once the batches in flight have ended, and after Stop
+// within Config.StopTimeout, even if a call hangs.
 //
-// One goroutine, that of Run, owns the order of events; each call of the Executor that can take time runs in
-// another, which has nothing else to do meanwhile.
+// Run's goroutine determines the order of events. Each Executor call that can block runs in another goroutine, which
+// does nothing else meanwhile.
 //
 // This package is part of tridentd's implementation, not of its supported API (docs/reference/compatibility.md). Run
 // pipelines with package engine.
@@ -28,7 +28,7 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// ErrUnknown says, wrapped in an error of Executor.Commit, that the write may have happened or not.
+// ErrUnknown is wrapped in an error of Executor.Commit if the write may or may not have happened.
 var ErrUnknown = errors.New("outcome of the commit is unknown")
 
 // DefaultStopTimeout is how long a stop waits for calls that don't return.
@@ -48,10 +48,10 @@ type Executor interface {
 	Commit(ctx context.Context, bs []*batch.Batch) error
 	// Abort drops what the batches hold, the newest first. No other call for them is running.
 	Abort(bs []*batch.Batch)
-	// Reopen opens the store again after an unknown outcome and tells the last txid that it holds. Of the batches in
-	// the commit, those up to it are then told to Success, the others to Abort.
+	// Reopen reopens the store after an unknown outcome and returns its last txid. The runner then calls Success for
+	// the commit's batches up to that txid, and Abort for the others.
 	Reopen(ctx context.Context) (batch.Txid, error)
-	// Success tells that b has committed. It is called in txid order and must not block.
+	// Success reports that b has committed. It is called in txid order and must not block.
 	Success(b *batch.Batch)
 	// Ready receives a value when Plan may have something new.
 	Ready() <-chan struct{}
@@ -59,15 +59,15 @@ type Executor interface {
 
 // Timer is implemented by an Executor whose pipeline wants batches at certain times even without data.
 type Timer interface {
-	// Due is the next such time, zero if there is none. It is asked at the start, after every commit and after a planning that
-	// found nothing, and must not block. A time at which Plan found nothing must not be told again.
+	// Due returns the next such time, or zero if there is none. It is called at the start, after every commit and after
+	// a planning that found nothing, and must not block. It must not return a time again at which Plan found nothing.
 	Due() time.Time
 }
 
-// Config is what a Runner is made from.
+// Config configures a Runner.
 type Config struct {
 	Coordinator coordinator.Config
-	// Snapshot is where the store stands; its Epoch is the one that this run has claimed.
+	// Snapshot is the store's committed position. Its Epoch is the one that this run has claimed.
 	Snapshot txstate.Snapshot
 	Executor Executor
 	Logger   hclog.Logger // nil: nothing is logged
@@ -76,8 +76,8 @@ type Config struct {
 	// StopTimeout is how long a stop, or the end after a permanent failure, waits for calls that don't return.
 	// 0 means DefaultStopTimeout.
 	StopTimeout time.Duration
-	// Observe is told every event with the actions that follow from it, in order, before they are performed. It must
-	// neither block nor keep the slice. May be nil.
+	// Observe, if not nil, is called with every event and its resulting actions, in order, before they are performed.
+	// It must not block or keep the slice.
 	Observe func(now time.Time, ev coordinator.Event, actions []coordinator.Action)
 }
 
@@ -287,7 +287,7 @@ func (r *Runner) report(ev coordinator.Event, st coordinator.Stats) {
 			if !st.BackoffUntil.IsZero() {
 				args = append(args, "retry_in", st.BackoffUntil.Sub(f.At).String())
 			}
-			r.log.Warn("batch failed and will be tried again", args...)
+			r.log.Warn("batch failed and will be retried", args...)
 		} else {
 			r.log.Error("batch failed", args...)
 		}
@@ -497,7 +497,7 @@ func (r *Runner) hangs() error {
 	}
 	err := batch.NewError(batch.Transient, batch.CodeTimeout, "stop",
 		fmt.Errorf("after %s still running: %s", r.cfg.StopTimeout, what),
-		"what was not committed is begun again at the next start; find out what hangs")
+		"uncommitted batches are retried at the next start; find out what hangs")
 	if cause := r.machine.Stats().Cause; cause != nil {
 		return errors.Join(cause, err)
 	}

@@ -13,12 +13,13 @@ type Call struct {
 	Since time.Time
 }
 
-// Stats tells where a run stands.
+// Stats describes the current state of a run.
 type Stats struct {
 	coordinator.Stats
-	// LastFailure is the latest failure, overcome or not; nil if there was none. Failing is the one to alarm about.
+	// LastFailure is the latest failure, even if the run has recovered from it; nil if there was none. Alert on Failing
+	// instead.
 	LastFailure *coordinator.Failure
-	// Calls are those that run at the moment, in the order they began.
+	// Calls lists the running calls, in the order in which they began.
 	Calls []Call
 }
 

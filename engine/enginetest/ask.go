@@ -6,7 +6,7 @@ import (
 	"github.com/tridentd/tridentd/engine"
 )
 
-// Ask answers a query with what the result's last batch left.
+// Ask runs a query on the states as of the result's last batch.
 func Ask[A, R any](r *Result, q *engine.QueryStream[A, R], args A) []R {
 	r.t.Helper()
 	a, err := TryAsk(r, q, args)

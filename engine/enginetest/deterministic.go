@@ -8,12 +8,13 @@ import (
 	"github.com/tridentd/tridentd/internal/rerun"
 )
 
-// Deterministic asserts that a pipeline gives the same bytes whatever happens: computed twice, on 1, 2 and 16 procs, with 1 and
-// 4 batches in flight, and after a crash at every point at which the store has asked for a sync, with and without what
-// wasn't synced. build is called for each run, so that state that a function keeps of its own shows too. It sets
-// GOMAXPROCS: not for parallel tests.
+// Deterministic asserts that a pipeline always produces the same bytes. It computes each batch twice, runs on 1, 2 and
+// 16 procs and with 1 and 4 batches in flight, and simulates a crash at every sync of the store, both with and without
+// the unsynced data. build is called for each run, which also exposes functions that keep state of their own.
+// Deterministic sets GOMAXPROCS, so do not use it in parallel tests.
 //
-// What differs is told with txid, state, key and both values, and where that can be told with the step and the record.
+// A difference is reported with its txid, state, key and both values and, if they can be determined, the step and the
+// record.
 func Deterministic(t testing.TB, build func() *engine.Pipeline, in ...Input) {
 	t.Helper()
 	w, err := newWorld(build(), in)

@@ -1,13 +1,13 @@
-// Package enginetest runs a pipeline inside go test: on given records, in given batches, with no server, no clock
-// and no sleep.
+// Package enginetest runs a pipeline inside go test, on given records in given batches, without servers, a real clock
+// or sleeps.
 //
 //	r := enginetest.Run(t, Words(), enginetest.Input{"lines": {"a b"}}, enginetest.Input{"lines": {"A"}})
 //	got := enginetest.State[string, int64](r, "counts")
 //
-// Everything runs through the engine's own code, on a store in memory. Batch T is the T-th input. The batches' clock
-// begins at [Clock] and moves on by a second from batch to batch; [Input.At] and [AdvanceTo] let more time pass.
+// The pipeline runs on the real engine, with an in-memory store. Batch T is the T-th input. Batch timestamps start at
+// [Clock] and advance by a second per batch. [Input.At] and [AdvanceTo] let more time pass.
 //
-// A result shows what the last batch left, and through [Result.At] what any batch before it left.
+// A result shows the states after the last batch, and [Result.At] shows them after any earlier one.
 package enginetest
 
 import (
@@ -32,15 +32,15 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Input is one batch: for each source, the values of its records. "lines" is partition 0 of source lines, "lines/2" its
-// partition 2. The first value that a CSV source is given in partition 0 is its header line. A record that is more than its value
-// is written by [Record].
+// Input is one batch: the record values for each source. "lines" is partition 0 of the source lines, and "lines/2" is
+// its partition 2. The first value in partition 0 of a CSV source is its header line. Use [Record] for a record that
+// has more than a value.
 type Input map[string][]string
 
 // Clock is the time of the first batch.
 var Clock = rerun.Clock
 
-// What an Input says besides records. No source has such a name.
+// Keys of an Input that hold settings instead of records. No source can have such a name.
 const (
 	clockKey     = "\x00clock"
 	watermarkKey = "\x00watermark"
@@ -48,20 +48,22 @@ const (
 	recordMark   = "\x00record"
 )
 
-// AdvanceTo is a batch before which event time comes to t in all partitions of all sources that have any, as later records would have
-// brought it there: in this batch, windows that end by t close. It may be given records, too, which are held against t. In Result.Entries time is
-// brought on by a partition without records, of topic "watermark", in the batch before; where it is, all others count as idle.
+// AdvanceTo returns a batch before which event time advances to t in all partitions of all sources with event time, as
+// if later records had arrived. Windows that end by t close in this batch. Records may be added to it, and their
+// lateness is judged against t. In Result.Entries the advance appears in the previous batch as a partition of the topic
+// "watermark" without records. In that batch all other partitions count as idle.
 func AdvanceTo(t time.Time) Input {
 	return Input{watermarkKey: {t.UTC().Format(time.RFC3339Nano)}}
 }
 
-// At returns the batch with another clock; those behind it go on from there. It goes by whole milliseconds and never back.
+// At returns the batch with another timestamp, from which later batches continue. Timestamps are in whole milliseconds
+// and never decrease.
 func (in Input) At(clock time.Time) Input {
 	return in.with(clockKey, clock.UTC().Format(time.RFC3339Nano))
 }
 
-// Idle returns the batch with sources ("lines") or single partitions ("lines/2") that are idle in it, as if they had stood at their
-// ends for the idle limit. They don't hold back the watermark that it leaves, by which the next batch goes.
+// Idle returns the batch with sources ("lines") or single partitions ("lines/2") marked idle, as if they had had no
+// data for the idle limit. They do not hold back the watermark that this batch leaves for the next.
 func (in Input) Idle(names ...string) Input {
 	return in.with(idleKey, slices.Concat(in[idleKey], names)...)
 }
@@ -75,7 +77,7 @@ func (in Input) with(key string, values ...string) Input {
 	return other
 }
 
-// Record writes a record with key, timestamp or headers, or with a null value, for an Input. Its offset is not used.
+// Record encodes a record with a key, a timestamp, headers or a null value for an Input. Its offset is ignored.
 func Record(r batch.Record) string {
 	b, err := json.Marshal(r)
 	if err != nil {
@@ -93,7 +95,7 @@ func recordOf(text string) (r batch.Record, err error) {
 	return r, err
 }
 
-// Result is what a run left.
+// Result is the outcome of a run.
 type Result struct {
 	t  testing.TB
 	db *pebblestate.DB
@@ -168,10 +170,10 @@ func Try(t testing.TB, p *engine.Pipeline, in ...Input) (*Result, error) {
 	return r, runErr
 }
 
-// Txid is the batch that the result shows: the last that committed, or the one that At was asked for.
+// Txid returns the batch that the result shows: the last committed one, or the one passed to At.
 func (r *Result) Txid() batch.Txid { return r.snap().Txid() }
 
-// At returns what batch txid left; 0 is the beginning. A batch that hasn't committed fails the test.
+// At returns the result as of batch txid; 0 is before the first batch. The test fails if that batch has not committed.
 func (r *Result) At(txid batch.Txid) *Result {
 	r.t.Helper()
 	if int64(txid) >= int64(len(r.snaps)) {
@@ -197,7 +199,8 @@ func (r *Result) has(name string) bool {
 	return false
 }
 
-// Output is what batch txid has for a sink, in order: what its target would be given. No target is contacted, nor needed.
+// Output returns the records that batch txid would send to a sink, in order. The target is not contacted and need not
+// exist.
 func (r *Result) Output(name string, txid batch.Txid) []sink.Record {
 	r.t.Helper()
 	r.At(txid)
@@ -217,10 +220,10 @@ func State[K comparable, V any](r *Result, name string) map[K]V {
 	return rows
 }
 
-// Change is what a batch did to a row: Was is nil where it made the row, Now where it removed it.
+// Change is a batch's change to a row. Was is nil if the batch created the row, and Now is nil if it deleted the row.
 type Change[V any] struct{ Was, Now *V }
 
-// Changes returns what batch r.Txid() changed in a state: with Result.At, what any batch changed.
+// Changes returns the changes that batch r.Txid() made to a state. Use [Result.At] to select another batch.
 func Changes[K comparable, V any](r *Result, name string) map[K]Change[V] {
 	r.t.Helper()
 	now, was := State[K, V](r, name), map[K]V{}

@@ -10,8 +10,8 @@ import (
 	"github.com/tridentd/tridentd/internal/value"
 )
 
-// Rejected is a row that was turned away. Behind a BatchAggregate Source is its name, Offset the txid and Key the
-// row's key as text.
+// Rejected is a rejected row. Downstream of a BatchAggregate, Source is the aggregate's name, Offset is the txid and
+// Key is the row's key as text.
 type Rejected struct {
 	Source    string
 	Partition int32
@@ -24,7 +24,7 @@ type Rejected struct {
 	Value     string
 }
 
-// Rejected lists the rows turned away up to r.Txid(), by source, partition and offset.
+// Rejected lists the rows rejected up to r.Txid(), ordered by source, partition and offset.
 func (r *Result) Rejected() []Rejected {
 	r.t.Helper()
 	if r.Txid() == 0 {
@@ -56,7 +56,7 @@ func (r *Result) Rejected() []Rejected {
 	return all
 }
 
-// RejectedIn lists the rows that batch txid turned away: the late ones, those from the future and the bad ones.
+// RejectedIn lists the late, future and bad rows that batch txid rejected.
 func (r *Result) RejectedIn(txid batch.Txid) []Rejected {
 	r.t.Helper()
 	return slices.DeleteFunc(r.At(txid).Rejected(), func(rej Rejected) bool { return rej.Txid != txid })

@@ -14,8 +14,8 @@ type watched struct {
 	Txid, Row int64
 }
 
-// Watch notes what comes along a stream, so that [Rows] can tell: in a state of the given name, which is part of the pipeline from
-// then on. T is what a repartitioning could hand on: a type without unexported fields and interfaces.
+// Watch records the values of a stream for [Rows]. It adds a state with the given name to the pipeline. As for a
+// repartitioning, T must have no unexported fields and no interfaces.
 func Watch[T any](s engine.Stream[T], name string) {
 	wire, err := value.WireOf[T]()
 	if err != nil {
@@ -51,12 +51,12 @@ func count(st *engine.KV[watched, []byte], txid int64) (int64, error) {
 	return n.Int(), err
 }
 
-// Rows returns what came along a watched stream in batch txid: partition by partition of its sources, then shard by shard of stages
-// behind them, and within these as it came.
+// Rows returns the values of a watched stream in batch txid. They are ordered by source partition, then by shard of
+// downstream stages, and within each in the order of arrival.
 func Rows[T any](r *Result, name string, txid batch.Txid) []T {
 	r.t.Helper()
 	if !slices.Contains(r.persists, name) {
-		r.t.Fatalf("no stream is watched as %q; give Rows the name that Watch was given", name)
+		r.t.Fatalf("no stream is watched as %q; pass Rows the same name as Watch", name)
 	}
 	at := r.At(txid)
 	if !at.has(name) {

@@ -21,7 +21,7 @@ tests:
               - {airline: null, dest: MIA, flights: 1}          # no such airline
               - {airline: United, dest: IAH, flights: 2}
 
-  - name: a flight that comes a day late is turned away
+  - name: a flight that comes a day late is rejected
     batches:
       - records:
           flights:

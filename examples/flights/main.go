@@ -1,5 +1,4 @@
-// Command flights is the pipeline of flights.yaml, beside this file, in Go. It has all of tridentd's commands; run it in
-// this folder:
+// Command flights is the Go version of flights.yaml. It has all of tridentd's commands; run it in this directory:
 //
 //	go run . run --until caught-up
 //	go run . query by_carrier

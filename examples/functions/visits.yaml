@@ -1,4 +1,4 @@
-# Expressions that call functions of Go: family(), section() and chosen() are registered in main.go, with their types and what they depend on.
+# Calls Go functions. main.go registers family(), section() and chosen() with their types and dependencies.
 pipeline: visits
 
 on_bad_record: skip

@@ -1,5 +1,4 @@
-// Command orders is the pipeline of orders.yaml, beside this file, in Go. It has all of tridentd's commands; run it in this
-// folder:
+// Command orders is the Go version of orders.yaml. It has all of tridentd's commands; run it in this directory:
 //
 //	go run . run --until caught-up
 //	go run . query unpaid

@@ -1,5 +1,5 @@
-# Orders with their customers and payments: what wasn't paid within a day, by customer, what was, by day, and both by the
-# customers' countries.
+# Joins orders with their customers and payments: orders not paid within a day by customer, paid orders by day, and
+# both by the customer's country.
 pipeline: orders
 
 sources:

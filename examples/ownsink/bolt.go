@@ -47,7 +47,7 @@ func (f *File) open() (*bbolt.DB, error) {
 	return db, nil
 }
 
-// failure says of an error whether trying again may help, and what to do. What isn't known to last is tried again.
+// failure classifies an error as transient or permanent, and adds a remedy. Unknown errors are retried.
 func failure(op string, err error) error {
 	if err == nil {
 		return nil
@@ -57,11 +57,11 @@ func failure(op string, err error) error {
 	}
 	switch {
 	case errors.Is(err, bolterrors.ErrTimeout):
-		return batch.NewError(batch.Transient, batch.CodeUnavailable, op, errors.New("another process has the file open"), "end the process that has it open")
+		return batch.NewError(batch.Transient, batch.CodeUnavailable, op, errors.New("another process has the file open"), "stop the process that has it open")
 	case errors.Is(err, os.ErrPermission):
 		return batch.NewError(batch.Transient, batch.CodeUnauthorized, op, err, "let this user read and write the file")
 	case errors.Is(err, bolterrors.ErrInvalid), errors.Is(err, bolterrors.ErrChecksum), errors.Is(err, bolterrors.ErrVersionMismatch):
-		return batch.NewError(batch.Permanent, batch.CodeConfiguration, op, err, "name a file of bbolt, or one that doesn't exist yet")
+		return batch.NewError(batch.Permanent, batch.CodeConfiguration, op, err, "specify a bbolt file, or a path that does not exist yet")
 	}
 	return batch.NewError(batch.Transient, batch.CodeUnavailable, op, err, "")
 }
@@ -156,8 +156,8 @@ func (s *Sink) Progress(context.Context) (p sink.Progress, err error) {
 	return p, failure("progress", err)
 }
 
-// Claim implements sink.Sink. From here on whoever holds a lower epoch finds that it isn't his any more, in the transaction that would
-// have written.
+// Claim implements sink.Sink. It fences writers with a lower epoch: they detect the new epoch inside their write
+// transaction.
 func (s *Sink) Claim(_ context.Context, epoch batch.Epoch) (p sink.Progress, err error) {
 	s.prepared, s.epoch = nil, 0
 	db, err := s.file.open()
@@ -185,8 +185,8 @@ func (s *Sink) Claim(_ context.Context, epoch batch.Epoch) (p sink.Progress, err
 
 var errUnclaimed = errors.New("the file isn't claimed, or nothing is prepared")
 
-// Prepare implements sink.Sink. A transaction of bbolt can't be left open for the length of a batch, so the output waits in memory; what
-// the file would refuse for good is refused here.
+// Prepare implements sink.Sink. A bbolt transaction cannot stay open for a whole batch, so the output is buffered in
+// memory. Output that the file could never accept is rejected here.
 func (s *Sink) Prepare(_ context.Context, out *sink.Output) error {
 	if s.epoch == 0 {
 		return failure("prepare", errUnclaimed)

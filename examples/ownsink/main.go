@@ -1,6 +1,6 @@
-// Command ownsink writes its output to a place that tridentd knows nothing of: a file of bbolt, an embedded key-value store. It has a
-// sink of its own (bolt.go) and a place of its own for states (table.go), both held to the conformance suites (bolt_test.go). It has all
-// of tridentd's commands; run it in this folder:
+// Command ownsink writes to a destination that tridentd has no connector for: a file of bbolt, an embedded key-value
+// store. It implements a custom sink (bolt.go) and a custom external state store (table.go), and tests both with the
+// conformance suites (bolt_test.go). It has all of tridentd's commands; run it in this directory:
 //
 //	go run . run --until caught-up
 //	go run . entries
@@ -9,7 +9,7 @@
 //
 //	go run . run pipelines/stock.yaml --until caught-up
 //
-// Kill it at any moment and start it again: no entry is missing, and none is there twice.
+// Kill it at any moment and restart it: no entry is lost or duplicated.
 package main
 
 import (

@@ -40,7 +40,7 @@ func Reach() *engine.Pipeline {
 	return p
 }
 
-// people are those that a state has for a value; nobody if it has no row.
+// people returns the people in a state's row, or none if there is no row.
 func people[T any](_ T, row *[]string) []string {
 	if row == nil {
 		return nil

@@ -1,5 +1,5 @@
-// Command readings is the pipeline of readings.yaml, beside this file, in Go: readings of sensors into Parquet files, in a folder for each
-// hour. It has all of tridentd's commands; run it in this folder:
+// Command readings is the Go version of readings.yaml: it writes sensor readings to Parquet files, in a directory for
+// each hour. It has all of tridentd's commands; run it in this directory:
 //
 //	go run . run --until caught-up
 //	duckdb -c "select day, hour, sensor, avg(celsius) from read_parquet('out/*/*/*.parquet', hive_partitioning = true) group by all order by all"

@@ -1,4 +1,4 @@
-# Readings of sensors into Parquet files, in a folder for each hour.
+# Writes sensor readings to Parquet files, in a directory for each hour.
 pipeline: readings
 
 batch:

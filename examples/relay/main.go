@@ -1,10 +1,9 @@
-// Command relay takes large payments from one Kafka topic to another, each exactly once for whoever reads committed records:
+// Command relay copies large payments from one Kafka topic to another, exactly once for read_committed consumers:
 //
 //	KAFKA_BROKERS=127.0.0.1:9092 go run ./examples/relay run
 //	kafka-console-consumer --bootstrap-server 127.0.0.1:9092 --topic large-payments --from-beginning --isolation-level read_committed
 //
-// Kill it, cut it off, start it again: no payment is missing, and none is there twice. relay.yaml beside this file declares the same
-// pipeline.
+// Kill it, disconnect it, restart it: no payment is lost or duplicated. relay.yaml declares the same pipeline.
 package main
 
 import (

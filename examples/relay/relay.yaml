@@ -1,4 +1,4 @@
-# Large payments from one Kafka topic to another, each exactly once for whoever reads committed records.
+# Copies large payments from one Kafka topic to another, exactly once for read_committed consumers.
 pipeline: relay
 
 connections:

@@ -1,5 +1,4 @@
-// Command sessions is the pipeline of sessions.yaml, beside this file, in Go. It has all of tridentd's commands; run it in
-// this folder:
+// Command sessions is the Go version of sessions.yaml. It has all of tridentd's commands; run it in this directory:
 //
 //	go run . run --until caught-up
 //	go run . query visits
@@ -42,7 +41,7 @@ type Day struct {
 
 const gap = 30 * time.Minute
 
-// Sessions keeps the visits to a web site, views of one user less than half an hour apart, and the figures of each day.
+// Sessions keeps the visits to a web site, views of one user less than half an hour apart, and daily statistics.
 func Sessions() *engine.Pipeline {
 	p := engine.New("sessions")
 	views := engine.From(p, "views", file.Paths("data/views.jsonl"), codec.StdJSON[View]()).

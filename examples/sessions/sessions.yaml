@@ -1,4 +1,4 @@
-# Visits to a web site: views of one user less than half an hour apart are one visit; and the figures of each day.
+# Visits to a web site, with daily statistics. Views of one user less than half an hour apart are one visit.
 pipeline: sessions
 
 sources:
@@ -19,7 +19,7 @@ streams:
           entry: first(page)
           exit: last(page)
 
-  # Takes each visit when it has ended. A visit belongs to the day on which it ends, by clocks in Berlin.
+  # Reads each visit when it has ended. A visit belongs to the day on which it ends, in Berlin time.
   daily:
     from: visits
     steps:

@@ -22,7 +22,7 @@ tests:
       - watermark: "2025-12-01T12:00:00Z"
         records:
           views:
-            - {at: "2025-12-01T11:00:00Z", user: bob, page: /}     # the visit that it would be has ended
+            - {at: "2025-12-01T11:00:00Z", user: bob, page: /}     # late: its visit would already have ended
         expect:
           states:
             daily: [{window_start: "2025-11-30T23:00:00Z", visits: 1, bounces: 0, pages: 3, longest: 3000}]

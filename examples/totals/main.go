@@ -1,5 +1,5 @@
-// Command totals is the pipeline of totals.yaml, beside this file, in Go: each customer's orders and what they come to, in a table of
-// PostgreSQL. It has all of tridentd's commands; run it in this folder, on a database that schema.sql has made the table in:
+// Command totals is the Go version of totals.yaml: it keeps each customer's orders and their total in a PostgreSQL
+// table. It has all of tridentd's commands. Create the table with schema.sql, then run it in this directory:
 //
 //	DATABASE_URL=postgres://shop:secret@127.0.0.1:5432/shop go run . run --until caught-up
 package main

@@ -1,4 +1,4 @@
-# Each customer's orders and what they come to, in a table of PostgreSQL that always shows a whole batch.
+# Each customer's orders and their total, in a PostgreSQL table that each batch updates atomically.
 pipeline: totals
 
 batch:

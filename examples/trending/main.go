@@ -1,5 +1,4 @@
-// Command trending is the pipeline of trending.yaml, beside this file, in Go. It has all of tridentd's commands; run it in
-// this folder:
+// Command trending is the Go version of trending.yaml. It has all of tridentd's commands; run it in this directory:
 //
 //	go run . run --until caught-up
 //	go run . query best

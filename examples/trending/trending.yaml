@@ -1,4 +1,4 @@
-# What is talked about: each five minutes, the three tags with the most posts of the last ten.
+# Trending tags: every five minutes, the three tags with the most posts in the last ten minutes.
 pipeline: trending
 
 sources:
@@ -16,8 +16,8 @@ streams:
       - group_by: [tag]
       - aggregate: {n: count()}
 
-  # Takes the rows of each window of counts when it closes. Their time is the last nanosecond of it, so that each five
-  # minutes have the rows of one window: of the one that ends with them.
+  # Reads the rows of each window of counts when it closes. Their event time is the window's last nanosecond, so each
+  # five-minute window here gets the rows of exactly one window of counts: the one that ends with it.
   best:
     from: counts
     steps:

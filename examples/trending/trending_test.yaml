@@ -9,7 +9,7 @@ tests:
       - watermark: "2025-12-01T10:10:00Z"
         records:
           posts:
-            - {at: "2025-12-01T10:07:00Z", tag: cats}     # the window from 10:00 has closed, that from 10:05 hasn't
+            - {at: "2025-12-01T10:07:00Z", tag: cats}     # the 10:00 window has closed, the 10:05 window has not
             - {at: "2025-12-01T10:04:59Z", tag: cats}     # both have
         expect:
           states:

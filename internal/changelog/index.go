@@ -50,7 +50,7 @@ func byValues(descending ...bool) func(a, b []byte) int {
 		for i := 0; len(a) > 0 && len(b) > 0; i++ {
 			x, restA, errA := value.ViewBinary(a)
 			y, restB, errB := value.ViewBinary(b)
-			if errA != nil || errB != nil { // whoever decodes the row reports it
+			if errA != nil || errB != nil { // the code that decodes the row reports it
 				return bytes.Compare(a, b)
 			}
 			if c := value.Compare(x, y); c != 0 {

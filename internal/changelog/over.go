@@ -15,10 +15,10 @@ import (
 )
 
 // Over computes an OVER window in any order, over rows that may arrive in any order and be retracted. It emits a Framed
-// for each row whose results a batch changes, so a change costs as much as the frames that it lies in.
+// for each row whose results a batch changes, so a change costs as much as the frames that contain it.
 //
-// A row is its sort values, the arguments of all functions and its fields, in the row encoding. The arguments and fields
-// break ties, and equal rows are numbered from 1.
+// A row is its sort values, the arguments of all functions and its fields, in the row encoding. The arguments and
+// fields break ties, and equal rows are numbered from 1.
 type Over struct {
 	noTimers
 	values   frameValues

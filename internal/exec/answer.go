@@ -119,7 +119,7 @@ func (a *Answers) tablesOf(ctx context.Context, q *plan.Query, snap *pebblestate
 			return nil, err
 		case !ok:
 			return nil, batch.NewError(batch.Transient, batch.CodeUnavailable, "query",
-				fmt.Errorf("static table %s isn't in the store: no batch has committed yet", s.Name), "ask again once one has")
+				fmt.Errorf("static table %s isn't in the store: no batch has committed yet", s.Name), "retry after the first commit")
 		}
 		if !known || t.Digest != have.digest {
 			have.digest = t.Digest

@@ -29,7 +29,8 @@ func (a *Asked) Refused() bool {
 	return false
 }
 
-// AskSinks holds what the targets of a pipeline's sinks, and the tables of its outside states, say against a store at rest. It claims nothing, and changes neither.
+// AskSinks compares the progress of a pipeline's sinks and external state tables with the store of the stopped
+// pipeline. It claims nothing and changes nothing.
 func AskSinks(ctx context.Context, p *plan.Plan, db *pebblestate.DB, log hclog.Logger) ([]Asked, error) {
 	all, err := loadGiven(ctx, p, db)
 	if err != nil {

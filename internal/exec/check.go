@@ -40,7 +40,7 @@ func (x *Executor) check(ctx context.Context, first *result, prior past) error {
 			return batch.NewError(batch.Permanent, batch.CodeUnreplayable, "check",
 				fmt.Errorf("[%d,%d) held %d records with digest %016x when it was read first, and %d with digest %016x a moment later",
 					r.Start, r.End, a.Records, a.Digest, b.Records, b.Digest),
-				"find out who changes the source below what has been read").At(r.Partition, r.Start)
+				"find out what modifies records that have already been read").At(r.Partition, r.Start)
 		}
 	}
 	if !equalResults(first, second) {

@@ -20,7 +20,7 @@ type comparison struct {
 
 // finding is the first thing that differs.
 type finding struct {
-	what          string // "state counts", "rows turned away", …
+	what          string // "state counts", "rejected rows", …
 	key           string
 	first, second string
 	part          batch.Partition
@@ -56,7 +56,8 @@ func orNothing(s string) string {
 	return s
 }
 
-// find looks along the batch's way: rows turned away by a source's steps, what comes to each exchange, what a state makes of it.
+// find follows the batch's data flow: the rows that a source's steps reject, the input of each exchange, and each
+// state's changes.
 func (c *comparison) find() *finding {
 	for i, t := range c.first.sourceTasks() {
 		if d := rejectedDiffer(t.Rejected, c.second.tasks[i].Rejected, t.Partition); d != nil {
@@ -114,7 +115,7 @@ func (c *comparison) find() *finding {
 	}
 }
 
-// rejectedDiffer compares the rows that one part turned away.
+// rejectedDiffer compares the rows that one part rejected.
 func rejectedDiffer(a, b []plan.Rejected, p batch.Partition) *finding {
 	for i := range max(len(a), len(b)) {
 		var first, second *plan.Rejected
@@ -127,14 +128,14 @@ func rejectedDiffer(a, b []plan.Rejected, p batch.Partition) *finding {
 		if first != nil && second != nil && first.Offset == second.Offset && first.Kind == second.Kind && first.Step == second.Step && first.Cause == second.Cause {
 			continue
 		}
-		// The row that only one of the runs turned away is the one in front.
+		// The row that only one of the runs rejected is the one that sorts first.
 		switch {
 		case first != nil && second != nil && first.Offset < second.Offset:
 			second = nil
 		case first != nil && second != nil && second.Offset < first.Offset:
 			first = nil
 		}
-		d := &finding{what: "rows turned away", part: p, ranged: -1}
+		d := &finding{what: "rejected rows", part: p, ranged: -1}
 		for _, side := range []struct {
 			row  *plan.Rejected
 			text *string
@@ -149,7 +150,8 @@ func rejectedDiffer(a, b []plan.Rejected, p batch.Partition) *finding {
 	return nil
 }
 
-// trace runs the range in question again, a few times, and notes what each step hands on. A difference that doesn't show again isn't told.
+// trace reruns the range in question a few times, and records what each step emits. A difference that does not recur is
+// not reported.
 func (c *comparison) trace(ctx context.Context, d *finding) {
 	first := c.traced(ctx, d.ranged)
 	if first == nil {
@@ -163,11 +165,11 @@ func (c *comparison) trace(ctx context.Context, d *finding) {
 		}
 		if t, ok := first.Trace.Differ(again.Trace); ok {
 			d.step, d.offset = t.Step, t.Offset
-			d.detail = fmt.Sprintf(", which handed on %s, then %s", orNothing(t.First), orNothing(t.Second))
+			d.detail = fmt.Sprintf(", which emitted %s, then %s", orNothing(t.First), orNothing(t.Second))
 			return
 		}
 		if e := d.exchange; e != nil && c.feedsDiffer(e, feed{}, merged(e, first.Out[d.fed]), merged(e, again.Out[d.fed])) != nil {
-			d.step, d.detail = "group by or aggregate "+e.Name, ": what came to it was the same"
+			d.step, d.detail = "group by or aggregate "+e.Name, ": its input was the same"
 			return
 		}
 	}

@@ -112,7 +112,7 @@ func parseCounted(key, row []byte) (c counted, err error) {
 		}
 	}
 	if cols[0].Kind() != value.Time || cols[1].Kind() != value.Int || cols[2].Kind() != value.Int || len(key)+len(row) > 0 {
-		return counted{}, errors.New("a row isn't a time and two counts")
+		return counted{}, errors.New("a row does not consist of a time and two counts")
 	}
 	return counted{cols[0].Nanos(), cols[1].Int(), cols[2].Int()}, nil
 }

@@ -22,8 +22,8 @@ func DefinitionOf(p *plan.Plan) plan.Definition {
 // ours tells whether a state is the engine's own.
 func ours(name string) bool { return strings.HasPrefix(name, "_") }
 
-// StoredDefinition is what the store says of the plan that its states are those of. A store that nobody has told one is taken to
-// be of is, but for the states, which describe themselves.
+// StoredDefinition returns the stored definition of the plan that produced the store's states. A store without one is
+// assumed to have the definition is, except for the states, which have their own schemas.
 func StoredDefinition(ctx context.Context, db *pebblestate.DB, is plan.Definition) (was plan.Definition, stored []state.Schema, err error) {
 	snap, err := db.Snapshot()
 	if err != nil {
@@ -47,7 +47,7 @@ func StoredDefinition(ctx context.Context, db *pebblestate.DB, is plan.Definitio
 		return was, stored, nil
 	}
 	if err := json.Unmarshal(p.Definition, &was); err != nil {
-		return was, nil, batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "open", fmt.Errorf("what the store says of plan %016x: %w", p.Sum, err),
+		return was, nil, batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "open", fmt.Errorf("the stored definition of plan %016x: %w", p.Sum, err),
 			"restore a savepoint")
 	}
 	return was, stored, nil
@@ -97,11 +97,11 @@ func (e *env) adoptPlan(ctx context.Context, txid batch.Txid) ([]state.Schema, e
 	if err := db.SetPlan(ctx, now); err != nil || !known || have.Sum == now.Sum {
 		return schemas, err
 	}
-	e.log.Info("batches are made by another plan from here on", "from_txid", uint64(txid)+1,
+	e.log.Info("batches use a different plan from now on", "from_txid", uint64(txid)+1,
 		"plan", fmt.Sprintf("%016x", now.Sum), "was", fmt.Sprintf("%016x", have.Sum))
 	// The new plan cannot run earlier batches, so its replays start from this base.
 	if _, err := db.MakeBase(ctx, e.cfg.Now()); err != nil {
-		e.log.Warn("no copy of the store could be kept where the plan changes: what comes can't be replayed before the next base is made", "error", err)
+		e.log.Warn("cannot create a base snapshot at the plan change: the following batches cannot be replayed until the next base is created", "error", err)
 	}
 	return schemas, nil
 }
@@ -140,7 +140,7 @@ func newSchemas(p *plan.Plan, stored []state.Schema) (changed []state.Schema, _ 
 // Refused is the error of a start, or a migration, that leaves differences open.
 func Refused(open []change.Difference) error {
 	var b strings.Builder
-	b.WriteString("the pipeline has changed, and what it has kept doesn't go with that:")
+	b.WriteString("the pipeline has changed, and its stored state is incompatible:")
 	var ways []string
 	rebuilt := map[string]bool{} // states that nothing else settles
 	add := func(way string) {
@@ -177,13 +177,13 @@ func Refused(open []change.Difference) error {
 		return d.Need == change.Accept && slices.ContainsFunc(d.States, func(s string) bool { return !rebuilt[change.Owner(s)] })
 	}
 	if slices.ContainsFunc(open, accepted) {
-		add("--accept, if the change is meant and the rows are to go on")
+		add("--accept, if the change is intended and the rows should be kept")
 	}
 	if slices.ContainsFunc(open, func(d change.Difference) bool { return d.Need == change.Rename }) {
 		add("--accept, if it is something new")
 	}
 	return batch.NewError(batch.Permanent, batch.CodePlanChanged, "open", errorText(b.String()),
-		"undo the change; or give what has changed a new name; or run tridentd migrate with "+strings.Join(ways, ", or "))
+		"undo the change; or rename what has changed; or run tridentd migrate with "+strings.Join(ways, ", or "))
 }
 
 // errorText is an error that is all text.

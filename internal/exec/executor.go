@@ -263,7 +263,7 @@ func (x *Executor) revive(ctx context.Context) error {
 	if flying > 0 || x.db().Err() == nil || x.cfg.Reopened == nil {
 		return nil
 	}
-	x.log.Warn("the store can't be written any more: it is opened again", "error", x.db().Err())
+	x.log.Warn("the store is no longer writable and is being reopened", "error", x.db().Err())
 	now, err := x.Reopen(ctx)
 	if err == nil && now != head.txid {
 		err = batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "reopen",

@@ -25,12 +25,11 @@ func whole(f func()) {
 // end, so that it doesn't hide a permanent failure of one of them for as long as it lasts.
 const patience = 3
 
-// firstFailure keeps, of the failures of parts that run at once, that of the part which comes first in their order. So
-// that it doesn't depend on timing which one is told, a part's permanent failure may cut off those behind it, and
-// must leave those before it to their end. A transient failure ends all: what the batch would have met is found by
-// its next attempt.
+// firstFailure keeps, of the failures of concurrent parts, that of the first part in their order. To make the reported
+// failure independent of timing, a part's permanent failure may cancel later parts but must let earlier ones finish. A
+// transient failure cancels all parts: the next attempt finds any other failure.
 //
-// If whole is set a transient failure ends no other part, and is told only if there is no permanent one.
+// If whole is set, a transient failure cancels no other part, and is reported only if there is no permanent one.
 type firstFailure struct {
 	whole bool
 

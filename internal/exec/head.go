@@ -10,7 +10,7 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// How much of the ledger's end is held against the saved positions at a start.
+// How much of the ledger's tail is compared with the saved positions at a start.
 const (
 	headEntries = 64
 	headRanges  = 1 << 12

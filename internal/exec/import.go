@@ -13,8 +13,8 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// An import is a reset that may bring rows of states along. They aren't made of any record, so a copy of them lies in the
-// store as a static table: a replay takes them from there.
+// An import is a reset that may also load rows into states. No record produces those rows, so the store keeps a copy of
+// them as a static table, from which a replay reads them.
 
 // ImportedState are the rows that an import brings into a state that has none.
 type ImportedState struct {
@@ -67,7 +67,7 @@ func AddImport(c *pebblestate.Commit, e *txstate.Entry, s ImportedState, shards 
 // reimport does again what an import brought into states, from the copies that the store in question keeps.
 func (e *env) reimport(ctx context.Context, want *txstate.Entry, c *pebblestate.Commit, entry *txstate.Entry) error {
 	fail := func(format string, args ...any) error {
-		return batch.NewError(batch.Permanent, batch.CodeUnreplayable, "plan", fmt.Errorf(format, args...), "begin at a savepoint made behind the import")
+		return batch.NewError(batch.Permanent, batch.CodeUnreplayable, "plan", fmt.Errorf(format, args...), "start from a savepoint made after the import")
 	}
 	schemas := SchemasOf(e.plan)
 	for _, v := range want.Statics {

@@ -18,7 +18,7 @@ type KeyDifference struct {
 	// Window says that Key is the start of a window whose rows only one of the two drops: the one that has a write, which then
 	// is a deletion.
 	Window bool
-	// From are the partitions whose records reach the key now; none where that can't be told.
+	// From lists the partitions whose records now reach the key; empty if that cannot be determined.
 	From []batch.Partition
 }
 
@@ -43,7 +43,7 @@ func (p *program) compareKept(ctx context.Context, res *result, kept func(contex
 			k.Got = &state.Write{Op: k.Got.Op, Key: k.Key, Value: bytes.Clone(k.Got.Value)}
 		}
 	}
-	d := &Difference{Txid: res.job.Txid, What: "the kept changes", Keys: keys, Kept: true, Want: "other writes", Got: "those that its digests are of"}
+	d := &Difference{Txid: res.job.Txid, What: "the kept changes", Keys: keys, Kept: true, Want: "other writes", Got: "the changes that its digests cover"}
 	if damaged {
 		d.Want = err.Error()
 	} else if len(keys) > 0 {

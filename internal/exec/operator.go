@@ -126,7 +126,7 @@ func (w *shardWorker) work(ctx context.Context, c *plan.KeyContext, key []byte, 
 	wake := int64(plan.NoWake)
 	if keep {
 		if wake = w.operator.Wake(val); wake != plan.NoWake && wake <= w.now {
-			panic(fmt.Sprintf("exec: %s: key %x wants to be woken at %d, though its clock has reached %d: a batch would follow on the other for ever", w.exchange.Name, key, wake, w.now))
+			panic(fmt.Sprintf("exec: %s: key %x sets a timer at %d, although its clock has reached %d: batches would be started endlessly", w.exchange.Name, key, wake, w.now))
 		}
 	}
 	shortLived := wake != plan.NoWake && wake <= w.horizon && (from == nil || !from.aged)

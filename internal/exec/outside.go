@@ -28,7 +28,7 @@ type table struct {
 	target
 	rows sink.Table // the target's Sink
 	of   *plan.Outside
-	// stands is the point that the table was found or left at, and that has been held against the ledger.
+	// stands is the point at which the table was found or left. It has been validated against the ledger.
 	stands sink.Progress
 }
 
@@ -41,7 +41,7 @@ func (c *committer) openTables(ctx context.Context) (highest batch.Epoch, err er
 	}
 	for _, name := range c.cfg.Refill {
 		if !slices.ContainsFunc(c.plan.Outside, func(o *plan.Outside) bool { return o.Schema.Name == name }) {
-			return 0, batch.NewError(batch.Permanent, batch.CodeConfiguration, "refill", fmt.Errorf("no state %s lies outside", name), "name a state that is written through")
+			return 0, batch.NewError(batch.Permanent, batch.CodeConfiguration, "refill", fmt.Errorf("there is no external state %s", name), "name a state that is written through")
 		}
 	}
 	for _, o := range c.plan.Outside {
@@ -89,14 +89,14 @@ func (c *committer) claimTables(ctx context.Context, snap *txstate.Snapshot) err
 		}
 		name := t.of.Schema.Name
 		if slices.Contains(c.cfg.Refill, name) {
-			c.log.Info("the state's table is filled again, as asked for", "state", name, "txid", uint64(at.txid), "was", uint64(t.progress.Txid))
+			c.log.Info("the state's table is refilled, as requested", "state", name, "txid", uint64(at.txid), "was", uint64(t.progress.Txid))
 			if err := c.refill(ctx, t, at); err != nil {
 				return err
 			}
 			continue
 		}
 		if c.startsOver(snap) && t.progress.Txid != 0 {
-			c.log.Warn("the state's table holds rows of another run of the pipeline, which go: it starts over", "state", name, "txid", uint64(t.progress.Txid))
+			c.log.Warn("starting over: the state's table holds rows of another run of the pipeline, which are deleted", "state", name, "txid", uint64(t.progress.Txid))
 			if err := c.refill(ctx, t, at); err != nil {
 				return err
 			}
@@ -122,7 +122,7 @@ func (t *table) pending(snap *txstate.Snapshot) bool {
 	return slices.ContainsFunc(snap.Recorded, func(e txstate.Entry) bool { return e.Txid == t.progress.Txid })
 }
 
-// askTable holds a table against a store at rest, and changes neither.
+// askTable compares a table with the store of a stopped pipeline, and changes neither.
 func askTable(ctx context.Context, o *plan.Outside, db *pebblestate.DB, snap *txstate.Snapshot, log hclog.Logger) (sink.Progress, error) {
 	t, err := openTable(o, log)
 	if err != nil {
@@ -138,8 +138,8 @@ func askTable(ctx context.Context, o *plan.Outside, db *pebblestate.DB, snap *tx
 	return t.progress, err
 }
 
-// align brings a claimed table to a committed point, or says why that isn't for it to do. pending says that the table may be a batch ahead: that
-// batch comes again, and is held against it then.
+// align brings a claimed table to a committed point, or returns why it must not. pending means that the table may be
+// one batch ahead: that batch is retried, and is then compared with the table.
 func (c *committer) align(ctx context.Context, t *table, at point, pending bool) error {
 	v, err := t.compare(ctx, c.db(), at, pending)
 	if err != nil {
@@ -153,7 +153,7 @@ func (c *committer) align(ctx context.Context, t *table, at point, pending bool)
 	return nil
 }
 
-// verdict says what a table that a run may go on with needs before; refill is why it is to be filled, empty if it isn't.
+// verdict says what a usable table needs before the run continues. refill is the reason to refill it, or empty.
 type verdict struct{ refill string }
 
 // compare holds what a table says of itself against the ledger.
@@ -176,7 +176,7 @@ func (t *table) compare(ctx context.Context, db *pebblestate.DB, at point, pendi
 	}
 	switch {
 	case p.Txid == 0 && !empty:
-		return fail(batch.CodeSinkDiffers, "name another table", "the table has rows, and nothing says that they are this state's; the store ends at txid %d", at.txid)
+		return fail(batch.CodeSinkDiffers, "name another table", "the table has rows, but no progress record shows that they belong to this state; the store ends at txid %d", at.txid)
 	case p.Txid == 0 && at.txid == 0:
 		return verdict{}, nil
 	case p.Txid == 0:
@@ -210,7 +210,7 @@ func (t *table) compare(ctx context.Context, db *pebblestate.DB, at point, pendi
 	return verdict{}, nil
 }
 
-// since tells whether a table's point lies in the store's history, and whether a batch behind it has changed the state.
+// since reports whether a table's point is in the store's history, and whether a later batch has changed the state.
 func since(ctx context.Context, db *pebblestate.DB, p sink.Progress, at point, name string) (same, changed bool, err error) {
 	for e, err := range db.Store().Entries(ctx, p.Txid, at.txid) {
 		switch {
@@ -382,7 +382,7 @@ func (c *committer) offer(ctx context.Context, head head, res *result, chain uin
 			continue
 		case p.Txid == res.job.Txid:
 			// It was given the batch as it was before: read from other ranges, or made by another pipeline. That never committed.
-			c.log.Warn("the state's table holds the batch as it was in an attempt that didn't commit, and is brought back to the one before", "state", t.of.Schema.Name, "txid", uint64(res.job.Txid))
+			c.log.Warn("the state's table holds an uncommitted attempt of the batch and is rolled back to the previous batch", "state", t.of.Schema.Name, "txid", uint64(res.job.Txid))
 			if err := c.refill(ctx, t, at); err != nil {
 				return nil, err
 			}

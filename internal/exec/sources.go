@@ -75,7 +75,7 @@ func (s *sources) ends(ctx context.Context) (map[batch.Partition]int64, error) {
 	for _, em := range s.emitters {
 		ends, err := em.Ends(ctx)
 		if err != nil {
-			return nil, fmt.Errorf("source %s: asking for its end: %w", em.ID(), err)
+			return nil, fmt.Errorf("source %s: fetching its end offsets: %w", em.ID(), err)
 		}
 		maps.Copy(all, ends)
 	}

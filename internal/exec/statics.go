@@ -62,7 +62,7 @@ func loadTables(ctx context.Context, e *env) (tables, error) {
 		table, err := ReadStatic(ctx, s, e.log)
 		switch {
 		case err != nil && have && batch.CodeOf(err) != batch.CodeFileDamaged:
-			e.log.Warn("static table can't be read; going on with the copy in the store", "table", s.Name, "error", err)
+			e.log.Warn("static table can't be read; continuing with the copy in the store", "table", s.Name, "error", err)
 		case err != nil:
 			return t, fmt.Errorf("static table %s: %w", s.Name, err)
 		case !have || stored.Digest != table.Digest:

@@ -125,7 +125,7 @@ func (c *committer) rollBack(ctx context.Context, to point) error {
 	for _, t := range c.sinks {
 		if t.progress.Txid > to.txid {
 			return c.located(sinkError(t.name, batch.NewError(batch.Permanent, batch.CodeSinkAhead, "",
-				errors.New("the target holds the batch, which can't be taken back"),
+				errors.New("the target holds the batch, which can't be rolled back"),
 				"run the pipeline as it is until the batch has committed")), t.progress.Txid)
 		}
 	}

@@ -38,7 +38,7 @@ func (c *committer) openSinks(ctx context.Context) (batch.Epoch, error) {
 		c.sinks = append(c.sinks, t)
 		if t.repeats() && !s.AtLeastOnce {
 			return 0, sinkError(s.Name, batch.NewError(batch.Permanent, batch.CodeConfiguration, "",
-				errors.New("it is at least once, and its target passes for exactly once"), "give the target a method AtLeastOnce() bool that returns true"))
+				errors.New("it is at least once, but its target does not declare that"), "give the target a method AtLeastOnce() bool that returns true"))
 		}
 		p, err := out.Progress(ctx)
 		if err != nil {
@@ -81,7 +81,7 @@ func (c *committer) claimSinks(ctx context.Context, snap *txstate.Snapshot) erro
 			return err
 		}
 		if c.startsOver(snap) && t.progress.Txid != 0 {
-			c.log.Warn("the sink's target holds output of another run of the pipeline, which is left as it is: it starts over", "sink", t.name, "txid", uint64(t.progress.Txid))
+			c.log.Warn("starting over: the sink's target holds output of another run of the pipeline, which is left unchanged", "sink", t.name, "txid", uint64(t.progress.Txid))
 			t.claimed = false
 			if err := t.Forget(ctx); err != nil {
 				return sinkError(t.name, err)
@@ -138,15 +138,15 @@ func (t *target) agrees(g given, snap *txstate.Snapshot) error {
 	case p.Txid == g.txid:
 		return fail(batch.CodeSinkDiffers, aheadRemedy, "the target holds txid %d of another history: digest %016x, the store's is %016x", p.Txid, p.Chain, g.chain)
 	case p.Txid < g.txid && p.Txid == 0:
-		return fail(batch.CodeSinkBehind, behindRemedy, "it was given the output up to txid %d, and its target knows nothing of that", g.txid)
+		return fail(batch.CodeSinkBehind, behindRemedy, "it was sent the output up to txid %d, but its target has no record of that", g.txid)
 	case p.Txid < g.txid:
-		return fail(batch.CodeSinkBehind, behindRemedy, "it was given the output up to txid %d, and its target holds that up to txid %d", g.txid, p.Txid)
+		return fail(batch.CodeSinkBehind, behindRemedy, "it was sent the output up to txid %d, but its target only holds it up to txid %d", g.txid, p.Txid)
 	case slices.ContainsFunc(snap.Recorded, func(e txstate.Entry) bool { return e.Txid == p.Txid }):
 		return nil // settled when the batch comes again
 	case p.Txid > snap.Txid:
 		return fail(batch.CodeSinkAhead, aheadRemedy, "the target holds txid %d, the store ends at txid %d", p.Txid, snap.Txid)
 	}
-	return fail(batch.CodeSinkDiffers, aheadRemedy, "the target holds txid %d of another history: by the store that batch had nothing for it", p.Txid)
+	return fail(batch.CodeSinkDiffers, aheadRemedy, "the target holds txid %d of another history: according to the store, that batch had no output for it", p.Txid)
 }
 
 // delivery is what one target still has to take of a batch.
@@ -237,12 +237,12 @@ func (c *committer) outputs(ctx context.Context, head head, res *result) ([]deli
 			continue
 		case p.Txid == out.Txid:
 			return nil, sinkError(t.name, batch.NewError(batch.Permanent, batch.CodeSinkDiffers, "",
-				fmt.Errorf("the target holds txid %d with another output: digest %016x, the one at hand has %016x", p.Txid, p.Chain, out.Chain),
+				fmt.Errorf("the target holds txid %d with different output: digest %016x, this attempt has %016x", p.Txid, p.Chain, out.Chain),
 				"start the pipeline as it was when that output was written (file, program, build), until the batch has committed; then change it"))
 		case p.Txid != before.txid || p.Chain != before.chain:
 			return nil, sinkError(t.name, batch.NewError(batch.Permanent, batch.CodeSinkDiffers, "",
 				fmt.Errorf("the target holds txid %d with digest %016x, where it was left at txid %d with digest %016x", p.Txid, p.Chain, before.txid, before.chain),
-				"make sure that one process runs the pipeline, and that nobody changes its progress, and start again"))
+				"make sure that only one process runs the pipeline and that nothing else changes its progress, then start again"))
 		}
 		all = append(all, delivery{target: t, out: out})
 	}

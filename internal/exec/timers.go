@@ -47,7 +47,7 @@ func decodeTimer(b []byte) (wake int64, key []byte, err error) {
 		}
 	}
 	return 0, nil, batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "load timers",
-		fmt.Errorf("state %s, key %x: it is no timer", TimersState, b), remedyRestore)
+		fmt.Errorf("state %s, key %x: not a valid timer", TimersState, b), remedyRestore)
 }
 
 // dueTimers returns, by shard, the sorted keys of an operator's state whose timers fire at time now, and a hint for the

@@ -70,7 +70,7 @@ func decodeWindow(key, val []byte) (name, start string, closed int64, err error)
 	}
 	ms, size := binary.Uvarint(val)
 	if n.Kind() != value.String || at.Kind() != value.Time || len(behind) > 0 || size != len(val) || ms > math.MaxInt64 {
-		return "", "", 0, errors.New("it is no window")
+		return "", "", 0, errors.New("not a valid window")
 	}
 	return n.Str(), string(rest), int64(ms), nil
 }

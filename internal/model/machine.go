@@ -19,7 +19,8 @@ var Start = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 // futureBound is how far ahead of the batch's clock an event time may lie.
 const futureBound = int64(time.Hour)
 
-// Rejected is a row that was turned away: the record's place, or the stage and shard of a row of no single record, with the txid as its offset.
+// Rejected is a rejected row, identified by its record's location. A row without a single source record has its stage
+// and shard instead, with the txid as its offset.
 type Rejected struct {
 	Kind      string // bad, late, future
 	Source    string
@@ -289,7 +290,7 @@ func (m *Machine) Ask(query int, args Row) (rows []Row, ok bool) {
 	return rows, !q.failed
 }
 
-// Rejected lists what the batches have turned away.
+// Rejected lists the rows that the batches have rejected.
 func (m *Machine) Rejected() []Rejected { return m.rejected }
 
 // advance brings the watermarks on.
@@ -648,7 +649,7 @@ func windowKey(w Window, start, end int64, key string) string {
 	}
 }
 
-// windowsOf lists the windows that a time lies in, the earliest first.
+// windowsOf lists the windows that contain a time, the earliest first.
 func (m *Machine) windowsOf(w Window, at int64) []session {
 	if w.Shape == Days {
 		y, month, d := time.Unix(0, at).In(m.berlin).Date()

@@ -14,7 +14,7 @@ const (
 	EndIncluded                        // a window holds its end
 	GapIncluded                        // values exactly a gap apart are of one session
 	SessionsTakeAll                    // nothing is late for a session
-	NumbersBegin                       // windows of values are counted anew in each batch
+	NumbersBegin                       // count windows restart their count in each batch
 	NeverCloses                        // windows of time are never forgotten
 	JoinBySides                        // combinations come in the order of the first side
 	FirstIsLatest                      // a table keeps the first value of a batch

@@ -1,12 +1,15 @@
-// Package model says what a pipeline comes to: a second, slow and obvious reading of the engine's semantics, which shares no code
-// with it. It works on one record after the other, in one place, keeps every value that a key ever had and computes what they come to
-// anew each time. No batch overlaps another, nothing is combined beforehand, nothing fails but what a pipeline says.
+// Package model is a slow and obvious reference implementation of the engine's semantics, which shares no code with the
+// engine. It processes one record at a time, keeps every value that a key ever had, and recomputes each aggregate from
+// scratch. Batches do not overlap, nothing is pre-aggregated, and the only failures are those that a pipeline
+// specifies.
 //
-// A pipeline is described by a Pipeline, its input by Batches; a Machine takes the batches and tells what each leaves. The package's
-// tests draw pipelines, input and faults at random, and compare: states, what is turned away, records for sinks, and answers to queries.
+// A Pipeline describes a pipeline, and Batches its input. A Machine processes the batches and returns the result of
+// each. The package's tests generate random pipelines, input and faults, and compare states, rejected rows, sink
+// records and query answers.
 //
-// All of the Go API's functions on streams, groups, states and tables take part, but for those that a test of the package lists with the
-// reason. Pipelines in YAML don't: their steps (sort, limit, repartition, distinct and the others) have tests of their own in package spec.
+// All of the Go API's functions on streams, groups, states and tables are covered, except those that a test of the
+// package lists with a reason. YAML pipelines are not: their steps (sort, limit, repartition, distinct and the others)
+// have their own tests in package spec.
 package model
 
 import (
@@ -209,7 +212,8 @@ type Pipeline struct {
 	Nodes []Node
 	// Queries read what batches have left. Of their nodes Of is about a node of the pipeline.
 	Queries []Query
-	// Skip has bad records turned away; without it the batch with the first one is never applied, and ends the run.
+	// Skip rejects bad records and continues. Without it, the batch with the first bad record is not applied and stops
+	// the run.
 	Skip bool
 }
 

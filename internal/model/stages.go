@@ -83,7 +83,7 @@ func (m *Machine) repartition(i int, deltas []delta) {
 	}
 }
 
-// extreme hands on the least value of the batch, or the greatest; of equals the first.
+// extreme emits the least or the greatest value of the batch; of equal values, the first.
 func (m *Machine) extreme(i int, deltas []delta) {
 	if len(deltas) == 0 {
 		return
@@ -104,7 +104,7 @@ func (m *Machine) extreme(i int, deltas []delta) {
 	m.end(t, m.outs[i])
 }
 
-// arrange hands on the batch's rows in another order, or the first of them.
+// arrange emits the batch's rows in another order, or only the first ones.
 func (m *Machine) arrange(i int, deltas []delta) {
 	if len(deltas) == 0 {
 		return
@@ -142,14 +142,14 @@ func (m *Machine) static(node int, key string) []int64 {
 	return nil
 }
 
-// send hands on a row of a stage.
+// send emits a row of a stage.
 func (m *Machine) send(t *task, node int, r Row, at int64, may bool) {
 	t.offset = t.sent
 	t.sent++
 	m.push(t, node, value{r, at, may})
 }
 
-// pass hands on a row that is still that of its record.
+// pass forwards a row that still belongs to its source record.
 func (m *Machine) pass(t *task, node int, r Row, d delta) {
 	t.from = d.from
 	m.send(t, node, r, d.at, d.may)
@@ -285,7 +285,7 @@ func (m *Machine) table(i int, deltas []delta) {
 	}
 }
 
-// The kinds of rows that a state hands on.
+// The kinds of rows that a state emits.
 type kind int
 
 const (
@@ -325,7 +325,7 @@ func (m *Machine) edgesBehind(i int) []edge {
 	return all
 }
 
-// totals adds deltas to an aggregate's rows, and hands on those of windows that close.
+// totals adds deltas to an aggregate's rows, and emits the rows of windows that close.
 func (m *Machine) totals(i int, deltas []delta) {
 	n, c := &m.p.Nodes[i], m.kept[i]
 	m.expire(i)
@@ -590,7 +590,7 @@ func (m *Machine) counted(t *task, i int, key string, deltas []delta) {
 	}
 }
 
-// persist applies what tasks have for a persist, and hands on what it emits.
+// persist applies the tasks' rows to a persist, and forwards what it emits.
 func (m *Machine) persist(i int) {
 	n, c := &m.p.Nodes[i], m.kept[i]
 	var emitted [][]Row
@@ -632,5 +632,5 @@ func (m *Machine) persist(i int) {
 	}
 }
 
-// roundedUp is how long a window of values is kept: that is told in parts of its retention.
+// roundedUp returns how long a count window is kept, which is measured in fractions of its retention.
 func roundedUp(at, part int64) int64 { return (at + part - 1) / part * part }

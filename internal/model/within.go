@@ -97,7 +97,7 @@ func (m *Machine) meet(t *task, i int, rows []waiting, w waiting) []waiting {
 	return rows
 }
 
-// alone hands on a value that has met none, if the join is for that.
+// alone emits an unmatched value, if the join's kind keeps those.
 func (m *Machine) alone(t *task, i int, w *waiting) {
 	n := &m.p.Nodes[i]
 	at := w.at + n.Seconds*int64(time.Second)

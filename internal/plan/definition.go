@@ -17,8 +17,8 @@ type Definition struct {
 	Flows   []Flow            `json:"flows,omitempty"` // by name
 }
 
-// Flow is a stream or a sink. What is kept goes on whatever becomes of it, but batches come out otherwise: the ledger has the digests
-// of sinks, and a stream's name is in what it turns away and seeds its random numbers.
+// Flow is a stream or a sink. Stored state stays valid when it changes, but batches produce different results: the
+// ledger has the digests of sinks, and a stream's name appears in its rejected rows and seeds its random numbers.
 type Flow struct {
 	Name    string   `json:"name"` // with its kind: "sink out"
 	Text    string   `json:"text"`
@@ -35,7 +35,7 @@ type Part struct {
 type Setting struct {
 	Name  string `json:"name"`
 	Value string `json:"value"`
-	// Policy marks a setting that decides which records are turned away, and not what the others come to.
+	// Policy marks a setting that decides which records are rejected, but does not affect the results of the others.
 	Policy bool `json:"policy,omitempty"`
 	// Items are what a source reads, as they stand in Value, joined by ", ": topics, files. Such a list may grow and shrink.
 	Items []string `json:"items,omitempty"`

@@ -11,9 +11,9 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// Deltas are the combined changes that one task has for one exchange, grouped by shard after Finish. A key may
-// have several deltas; they count in the order in which they were added. Keys and values lie in one arena;
-// whoever holds slices of it must not call Finish or Reset.
+// Deltas are the combined changes that one task has for one exchange, grouped by shard after Finish. A key may have
+// several deltas, which apply in the order in which they were added. Keys and values share one arena, so Finish and
+// Reset must not be called while slices of it are in use.
 type Deltas struct {
 	arena   []byte
 	entries []Delta

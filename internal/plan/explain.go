@@ -64,7 +64,7 @@ func (p *Plan) Explain(shards int) Explanation {
 			}
 			says := "the rows of each partition, one after the other, change state " + q.Schema.Name
 			if q.Next != nil {
-				says += "; what it emits goes on to later exchanges"
+				says += "; its output goes to later exchanges"
 			}
 			x.stage("persist "+q.Name, says)
 		}
@@ -82,7 +82,7 @@ func (p *Plan) Explain(shards int) Explanation {
 		x.stage("sink "+s.Name, s.Describe+": the batch's "+what+", sent when it commits")
 		says := "exactly once (transactional): the txid is written with the output"
 		if s.AtLeastOnce {
-			says = "at least once (non-transactional): after a crash the last batch may come again, the same"
+			says = "at least once (non-transactional): after a crash the last batch may be sent again, unchanged"
 		}
 		x.Guarantees = append(x.Guarantees, Remark{"sink " + s.Name, says})
 	}
@@ -102,7 +102,7 @@ func (x *Explanation) keep(what, says string)  { x.Kept = append(x.Kept, Remark{
 // explain tells what an exchange does.
 func (e *Exchange) explain(shards int) string {
 	if e.InOrder {
-		return "rows wait until the batch has updated the state that they look in; then a task for each one before takes them on, in their order"
+		return "rows wait until the batch has updated the state that they look up; then one task per upstream task forwards them in order"
 	}
 	var parts []string
 	n := fmt.Sprintf("%d shards by key", shards)

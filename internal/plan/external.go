@@ -49,7 +49,7 @@ func (p *Plan) SetJournal(in JournalService, dir string) error {
 	if p.NewLock() != nil {
 		return batch.NewError(batch.Permanent, batch.CodeConfiguration, "",
 			errors.New("the pipeline has two locks: that of ZooKeeper, and that of its ledger"),
-			"leave ZooKeeper the role record")
+			"set ZooKeeper's role to record")
 	}
 	text, err := in.Describe()
 	if err != nil {

@@ -1,11 +1,10 @@
-// Package plan is what a pipeline is compiled to, whether it was written in Go (package engine) or in YAML
-// (package spec), and what package internal/exec runs.
+// Package plan defines the compiled form of a pipeline, which package engine (Go) and package spec (YAML) produce and
+// package internal/exec runs.
 //
-// A plan has one Task per source partition: the whole chain of steps from decoding to the map-side combine,
-// fused by whoever compiled it. A task hands over, for each exchange it feeds, combined deltas by key. Between
-// the stages lie only bytes: deltas of all tasks of a batch are merged per shard, in key order and, for equal
-// keys, in source-partition order, and update a state or feed a later stage. Nothing in a plan depends on the
-// number of cores.
+// A plan has one Task per source partition: the whole chain of steps from decoding to the map-side combine, fused by
+// the compiler. A task outputs combined deltas by key for each exchange that it feeds. Only bytes pass between stages.
+// The deltas of all tasks of a batch are merged per shard, in key order and, for equal keys, in source-partition order.
+// They then update a state or feed a later stage. Nothing in a plan depends on the number of cores.
 package plan
 
 import (
@@ -34,7 +33,7 @@ type OnBad uint8
 const (
 	Stop       OnBad = iota // the pipeline stops with the record's place and the cause
 	Skip                    // the record goes to the local state _rejected, in the same commit
-	DeadLetter              // the record goes to the target of Plan.Dead, as all that the source has turned away does
+	DeadLetter              // the record goes to the target of Plan.Dead, like all other rejected rows of the source
 )
 
 // String is the policy's name in pipelines' files.
@@ -75,7 +74,7 @@ type Plan struct {
 
 	// Keeper is where the master keeps its record besides the store; nil: nowhere.
 	Keeper  *Keeper
-	Journal *Journal // nil: the store lies in the data directory alone
+	Journal *Journal // nil: the data directory is the only copy of the store
 
 	// Corrections are those that can affect the plan: see Correct.
 	Corrections []Correction
@@ -91,14 +90,15 @@ type Plan struct {
 // Sum is the hash of Text, by which the store and the ledger know the plan.
 func (p *Plan) Sum() uint64 { return xxhash.Sum64String(p.Text) }
 
-// Keeper is a server outside that is told what the master does, and may say who is the master: ZooKeeper. It is no part
-// of Plan.Text, as no result depends on it.
+// Keeper is a coordination service (ZooKeeper) that records the leader's progress and may elect the leader. It is not
+// part of Plan.Text, because no result depends on it.
 type Keeper struct {
 	Describe string // in one line, without secrets
-	// Record makes the mirror that keeps the record. It contacts nobody. If what it returns is a txstate.Gate, no batch
-	// commits while that doesn't let it pass.
+	// Record returns the mirror that maintains the progress record. It does no I/O. If the mirror is a txstate.Gate,
+	// batches commit only while the gate is open.
 	Record func(env Env) (txstate.Mirror, error)
-	// Lock makes the lock; nil: whoever has the data directory may run. The mirror works under its lease.
+	// Lock creates the lock, under whose lease the mirror works. If nil, any process that holds the data directory may
+	// run.
 	Lock func(env Env) (txstate.Lock, error)
 	// Check asks the servers.
 	Check func(ctx context.Context, env doctor.Env) []doctor.Finding
@@ -106,12 +106,12 @@ type Keeper struct {
 
 // Journal is a server outside that holds the store and the lock. It is no part of Plan.Text.
 type Journal struct {
-	// Open contacts nobody.
+	// Open does no I/O.
 	Open  func(env Env) (txstate.Journal, error)
 	Check func(ctx context.Context, env doctor.Env) []doctor.Finding
 }
 
-// NewLock returns what makes the pipeline's lock; nil: whoever has the data directory may run.
+// NewLock returns the constructor of the pipeline's lock, or nil if any process that holds the data directory may run.
 func (p *Plan) NewLock() func(Env) (txstate.Lock, error) {
 	switch {
 	case p.Journal != nil:
@@ -144,7 +144,7 @@ const (
 
 // Savepoints says where and when savepoints are made by themselves. It is no part of Plan.Text.
 type Savepoints struct {
-	To    string        // a folder, absolute, or a bucket's URL; empty: none are made
+	To    string        // an absolute directory path or a bucket's URL; empty: no savepoints are made
 	Every time.Duration // 0: DefaultSavepointEvery
 	Keep  int           // of those made by schedule; 0: DefaultSavepointKeep
 }
@@ -177,7 +177,7 @@ const DefaultRetention = 7 * 24 * time.Hour
 
 // Retry is the policy for transient failures.
 type Retry struct {
-	Min, Max time.Duration // back-off; 0: 100 ms and 30 s
+	Min, Max time.Duration // backoff; 0: 100 ms and 30 s
 	Attempts int           // per txid; 0: for ever
 	For      time.Duration // per txid, since its first failure; 0: for ever
 }
@@ -185,7 +185,7 @@ type Retry struct {
 // Source is one source and the chain of steps that begins at it.
 type Source struct {
 	ID string
-	// Framing is what the source is opened with; whoever brings records of its own (the test kit) must match it.
+	// Framing is what the source is opened with. Code that supplies its own records (the test kit) must match it.
 	Framing emitter.Framing
 	Open    func(env Env) (emitter.Emitter, error)
 	NewTask func() Task
@@ -196,13 +196,13 @@ type Source struct {
 	Time      *EventTime // nil: the source has no event time
 	// Parallel bounds how many of its partitions are worked on at once; 0: as many as there are procs. No result depends on it.
 	Parallel int
-	// Mirror makes what is told the source's committed positions; nil: nothing is. It contacts nobody.
+	// Mirror creates the mirror of the source's committed positions; nil if there is none. It does no I/O.
 	Mirror func(env Env) (txstate.Mirror, error)
 	// Mirrored names what Mirror writes, for example a topic's offsets in a group: two sources that wrote the same
 	// would write over each other.
 	Mirrored []string
-	// Exporter makes what writes the source's positions on purpose to another place of the kind that Mirror writes to: the
-	// consumer group of the given name, its own if that is empty. It is a txstate.Exporting. nil: there is no such kind.
+	// Exporter creates a txstate.Exporting that writes the source's positions on request to the named consumer group,
+	// or to the source's own if the name is empty. It is nil if the source has no such destination.
 	Exporter func(env Env, place string) (txstate.Mirror, error)
 	// Survey asks the source's servers without opening it; nil: it can't be asked.
 	Survey func(ctx context.Context, env Env, q emitter.SurveyQuery) ([]emitter.Survey, error)
@@ -219,7 +219,7 @@ type Env = emitter.Env
 type EventTime struct {
 	Lateness time.Duration
 	Idle     time.Duration // 0: DefaultIdle
-	Future   time.Duration // a time further than this ahead of the batch's clock is turned away; 0: DefaultFuture
+	Future   time.Duration // a time further than this ahead of the batch timestamp is rejected; 0: DefaultFuture
 }
 
 // Defaults of EventTime.
@@ -290,7 +290,7 @@ type TaskContext struct {
 	// Refused is nil unless a database has refused rows of the batch. The task then passes it each record for
 	// Plan.Sinks[i], in order, and rejects a refused one as a bad record instead of adding it to Sinks[i].
 	Refused func(i int, r *sink.Record) (cause string, refused bool)
-	// Rejected are the rows turned away, in the order of their offsets.
+	// Rejected holds the rejected rows, in offset order.
 	Rejected []Rejected
 	// Filtered counts the rows that filters dropped. The task adds to it.
 	Filtered int64
@@ -298,11 +298,11 @@ type TaskContext struct {
 	Peeked []Peeked
 	// Warnings are those that the task has passed to Warn.
 	Warnings []Warning
-	// Trace, if not nil, asks the task to note what each step hands on. A task that can't tell leaves it empty.
+	// Trace, if not nil, makes the task record what each step emits. A task that cannot trace leaves it empty.
 	Trace *Trace
 }
 
-// RejectKind says why a row was turned away.
+// RejectKind says why a row was rejected.
 type RejectKind string
 
 const (
@@ -311,8 +311,8 @@ const (
 	RejectFuture RejectKind = deadletter.Future
 )
 
-// Rejected is a row that was turned away. Key and Value are the source record's own, copied. In later stages Key is the
-// row's key as text, Value the row as JSON where it was repartitioned, and there is no Timestamp.
+// Rejected is a rejected row. Key and Value are copies of the source record's. In later stages, Key is the row's key as
+// text, Value is the row as JSON if it was repartitioned, and there is no Timestamp.
 type Rejected struct {
 	Kind      RejectKind
 	Offset    int64
@@ -376,8 +376,9 @@ type Exchange struct {
 // State is a state that an exchange updates.
 type State struct {
 	Schema state.Schema
-	// Mergeable states are written as merge operands, without reading: only where agg.Merge is exactly associative
-	// and nobody needs the new value within the batch: nothing is emitted, and no later stage reads the state.
+	// Mergeable states are written as merge operands, without reading. That requires agg.Merge to be exactly
+	// associative and the new value to be unused within the batch: nothing is emitted, and no later stage reads the
+	// state.
 	Mergeable bool
 	// Emit says which rows go to Exchange.Next; it is empty where there is none, or an operator says it.
 	Emit Emit
@@ -450,7 +451,7 @@ type KeyContext struct {
 	Now int64
 	// Emit hands a row to Exchange.Next, with the key.
 	Emit func(row []byte) error
-	// Reject turns a row away.
+	// Reject rejects a row.
 	Reject func(r Rejected)
 	// Row reads a row of Exchange.Output as the batches before have left it.
 	Row func(key []byte) (row []byte, ok bool, err error)
@@ -488,7 +489,7 @@ type Sink struct {
 	// KeepsEmpty exempts the sink from the initial semantics' fault of writing empty values as null. It is set for
 	// encodings that no batch of that version has used.
 	KeepsEmpty bool
-	// Open makes the sink of one run. It contacts nobody.
+	// Open returns the sink for one run. It does no I/O.
 	Open func(env Env) (sink.Sink, error)
 	// Check asks the target how it is; nil: it can't be checked.
 	Check func(ctx context.Context, env doctor.Env) []doctor.Finding
@@ -496,23 +497,23 @@ type Sink struct {
 	Transactions func() (sink.Transactions, error)
 }
 
-// Outside is a state whose rows lie in a store outside, too, where other programs read them. The pipeline itself reads the local ones. It is no
-// part of Plan.Text, as no result depends on it.
+// Outside is a state whose rows are copied to an external store for other programs to read. The pipeline reads the
+// local rows. It is not part of Plan.Text, because no result depends on it.
 type Outside struct {
 	Schema state.Schema // of a state of the plan that isn't Mergeable
 	// Describe names the place in one line, without addresses and secrets.
 	Describe string
 	// Expires: rows of windows in time whose retention has ended go outside, too. Otherwise they stay there.
 	Expires bool
-	// Open makes the table of one run. It contacts nobody.
+	// Open returns the table for one run. It does no I/O.
 	Open func(env Env) (sink.Table, error)
 	// Check asks the store how it is; nil: it can't be checked.
 	Check func(ctx context.Context, env doctor.Env) []doctor.Finding
 }
 
-// DeadLetters says what becomes of records that a source or step with the policy DeadLetter turns away. The plan has a sink of the name
-// DeadLettersSink, to which no task sends anything: the letters of a batch are its output, in the order of source partitions, then of
-// later stages and their shards.
+// DeadLetters configures the handling of records that a source or step with the policy DeadLetter rejects. The plan has
+// a sink named DeadLettersSink, to which no task sends anything. Its output is the batch's dead letters, ordered by
+// source partition, then by later stage and shard.
 type DeadLetters struct {
 	// Encode makes the target's record of a letter; r comes empty. It is a pure function.
 	Encode func(l *deadletter.Letter, r *sink.Record) error

@@ -15,8 +15,8 @@ type StepPolicy struct {
 // StepPolicies are those of the steps that have one.
 type StepPolicies []StepPolicy
 
-// Of is the policy for a row that a step turns away, where the source or stage has the policy def. Rows that are late or of the
-// future are no step's fault, and go by def.
+// Of returns the policy for a row that a step rejects, given the policy def of its source or stage. Late and future
+// rows are not caused by a step, and always use def.
 func (all StepPolicies) Of(kind RejectKind, step string, def OnBad) OnBad {
 	for _, p := range all {
 		if kind == RejectBad && p.Step == step {
@@ -65,7 +65,7 @@ func (p *Plan) addPolicy(name, value string) {
 	}
 }
 
-// Policy is what happens to a row that a step of this task turns away.
+// Policy returns the policy for a row that a step of this task rejects.
 func (tc *TaskContext) Policy(kind RejectKind, step string) OnBad {
 	return tc.Steps.Of(kind, step, tc.OnBad)
 }

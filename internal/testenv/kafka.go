@@ -1,14 +1,14 @@
-// Package testenv gives tests the real servers that they need. A test that can't get its server fails with the
-// reason: it never passes by being skipped.
+// Package testenv provides the real servers that tests need. A test that cannot get its server fails with the reason;
+// it is never skipped.
 //
-// Kafka, ZooKeeper, Postgres and Redis hand out the server that scripts/test has started for the whole run (KafkaVar, ZooKeeperVar,
-// PostgresVar, RedisVar), or start one. OwnKafka and the others of its kind always start one, for tests that stop, kill or pause it. What a test started
-// ends with the test, by the pid files of scripts/servers; if the test process itself is killed, scripts/test ends it,
-// as all of it lies in the temporary directory that the script has set. Proxy stands between a client and a server, and
-// delays, swallows and cuts.
+// Kafka, ZooKeeper, Postgres and Redis return the server that scripts/test has started for the whole run (KafkaVar,
+// ZooKeeperVar, PostgresVar, RedisVar), or start one. OwnKafka and similar functions always start one, for tests that
+// stop, kill or pause it. A server that a test started is stopped with the test, using the pid files of
+// scripts/servers. If the test process is killed, scripts/test stops the server, whose files are all in the script's
+// temporary directory. Proxy sits between a client and a server, and delays traffic, drops it or cuts connections.
 //
-// Tests that need a real broker carry the build tag realkafka, those that need ZooKeeper (or both) realzk, those that
-// kill processes crash; realsql and realredis are those with PostgreSQL and Redis.
+// Build tags mark what a test needs: realkafka for a real broker, realzk for ZooKeeper (or both), realsql for
+// PostgreSQL, realredis for Redis, and crash for tests that kill processes.
 package testenv
 
 import (
@@ -143,7 +143,7 @@ func (k *KafkaServer) Pause(tb testing.TB, nodes ...int) {
 	k.control(tb, "pause", nodes)
 }
 
-// Resume lets paused brokers go on.
+// Resume resumes paused brokers.
 func (k *KafkaServer) Resume(tb testing.TB, nodes ...int) {
 	tb.Helper()
 	k.control(tb, "resume", nodes)

@@ -25,7 +25,7 @@ func (p process) Kill(tb testing.TB) { tb.Helper(); p.control(tb, "kill") }
 // Pause stops the server with SIGSTOP: connections stay open, and nothing answers.
 func (p process) Pause(tb testing.TB) { tb.Helper(); p.control(tb, "pause") }
 
-// Resume lets a paused server go on.
+// Resume resumes a paused server.
 func (p process) Resume(tb testing.TB) { tb.Helper(); p.control(tb, "resume") }
 
 func (p process) control(tb testing.TB, command string) {

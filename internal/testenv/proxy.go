@@ -31,7 +31,7 @@ func fourLetters(ctx context.Context, addr, word string) (string, error) {
 	return string(answer), err
 }
 
-// hangUp closes what nobody waits for any more.
+// hangUp closes connections that are no longer needed.
 func hangUp(c io.Closer) { _ = c.Close() }
 
 // Proxy stands between clients and one server: it forwards bytes, counts connections, and can delay, swallow and cut.

@@ -137,7 +137,7 @@ func (z *ZooKeeperServer) Pause(tb testing.TB, nodes ...int) {
 	z.control(tb, "pause", nodes)
 }
 
-// Resume lets paused nodes go on.
+// Resume resumes paused nodes.
 func (z *ZooKeeperServer) Resume(tb testing.TB, nodes ...int) {
 	tb.Helper()
 	z.control(tb, "resume", nodes)

@@ -36,8 +36,8 @@ type counted struct {
 // run is windows that closed at about the same time: those that begin at from, from+Every, … before to.
 type run struct{ from, to, until int64 }
 
-// grains is how finely a retention is told: a closed window is kept for up to a part in grains longer, so that a key's windows can be
-// told apart by few times.
+// grains is the resolution of retention. A closed window is kept up to 1/grains longer, so that a key's windows share
+// few expiry times.
 const grains = 32
 
 // Key is part of plan.Operator.
@@ -85,10 +85,10 @@ func (o *Count) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]byt
 	}
 	o.closed = o.closed[n:]
 	o.val = o.store(o.val[:0])
-	return o.val, true, nil // also without windows: the numbers go on
+	return o.val, true, nil // also without windows: the numbering continues
 }
 
-// close hands on a window that is full.
+// close emits a window that is full.
 func (o *Count) close(c *plan.KeyContext, key []byte, w *counted) error {
 	o.key = countKey(o.key[:0], w.start, w.start+o.N, key)
 	c.Put(o.key, w.cells)

@@ -11,12 +11,12 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Expiring is the operator of a state whose rows are forgotten some time after their last change: by the batches' clock, or by event time, where
-// a row is kept until the watermark is TTL past the latest of its values.
+// Expiring is the operator of a state whose rows expire some time after their last change, in batch time or in event
+// time. In event time, a row is kept until the watermark is TTL past its latest value.
 //
-// A batch first forgets what has expired by its clock, the watermark that the batch before left or its own time, and then takes what
-// it brings. So what it brings for a key that has expired begins a new row. A value that is older than the clock and begins a row counts as of the
-// clock: no row expires in the batch that has changed it, and nothing is turned away.
+// A batch first deletes the rows that have expired by its clock, which is the previous batch's watermark or its own
+// timestamp. It then applies its values, so a value for an expired key starts a new row. A value that is older than the
+// clock and starts a row counts as of the clock: no row expires in the batch that changed it, and nothing is rejected.
 type Expiring struct {
 	TTL int64 // nanoseconds, above 0
 	// Timed says that a delta begins with the latest event time of its values (AppendTimed), and that the clock is the watermark.

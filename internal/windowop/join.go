@@ -94,8 +94,8 @@ func AppendJoinDelta(dst []byte, side int, time int64, wire []byte) []byte {
 	return append(dst, wire...)
 }
 
-// Joined is what a Join hands on: a row of each side, or of one that is alone. Time is the later one of a pair's; of a row that is alone,
-// the latest at which it could have met another.
+// Joined is what a Join emits: a row of each side, or one unmatched row. Time is the later time of a pair or, for an
+// unmatched row, the latest time at which it could have matched.
 type Joined struct {
 	Has  [2]bool
 	Rows [2][]byte

@@ -19,7 +19,7 @@ func (o *Session) Keeps() (waiting, output string) {
 
 // Keeps is part of plan.Keeping.
 func (o *Count) Keeps() (waiting, output string) {
-	return "until a window is full; for good what tells how many values a key has had", plan.Duration(time.Duration(o.Retention)) + " of batch time after the window is full"
+	return "until a window is full; each key's count of values indefinitely", plan.Duration(time.Duration(o.Retention)) + " of batch time after the window is full"
 }
 
 // Keeps is part of plan.Keeping.
@@ -28,5 +28,5 @@ func (o *Join) Keeps() (waiting, output string) {
 		return "until its window closes", ""
 	}
 	longest := max(o.deadline(0, 0), o.deadline(1, 0))
-	return plan.Duration(time.Duration(longest)) + " of event time, until no other row can meet it any more", ""
+	return plan.Duration(time.Duration(longest)) + " of event time, until no other row can match it", ""
 }

@@ -1,10 +1,10 @@
-// Package windowop holds the operators behind windows whose borders the values of a key make: sessions, and windows of so many
-// values. What has come for a key, and which of its windows are open, lies in the operator's state; nothing is lost or
-// counted twice by a restart, as that commits with the offsets. The rows of all windows, open and closed, lie in the operator's output.
-// So do rows that expire (Expiring), whose operator keeps their times.
+// Package windowop holds the operators for windows whose bounds depend on a key's values: sessions and count windows. A
+// key's pending values and open windows are stored in the operator's state. That state commits with the offsets, so a
+// restart loses and duplicates nothing. The rows of all windows, open and closed, are stored in the operator's output.
+// So are rows that expire (Expiring), whose operator keeps their times.
 //
-// Whoever compiles a pipeline gives each operator what its aggregates do, sends it one delta for each value (AppendDelta) and reads the
-// rows that it hands on (ReadRow).
+// A pipeline compiler gives each operator its aggregate functions, sends it one delta for each value (AppendDelta) and
+// reads the rows that it emits (ReadRow).
 package windowop
 
 import (
@@ -36,8 +36,8 @@ const (
 	Merged                    // the session has become part of another; it has no cells
 )
 
-// Row is what an operator hands on. Start and End are the window's: nanoseconds since 1970, or numbers of values. Cells are the
-// window's value. Of a late row Start is the event time, Cells what the sender gave as Delta.Wire.
+// Row is what an operator emits. Start and End are the window's bounds, in nanoseconds since 1970 or in numbers of
+// values. Cells are the window's value. For a late row, Start is the event time and Cells is the sender's Delta.Wire.
 type Row struct {
 	Kind       RowKind
 	Start, End int64

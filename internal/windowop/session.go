@@ -19,12 +19,12 @@ import (
 // Sessions that come together are merged in the order of their times: only that can show in aggregates for which order counts.
 type Session struct {
 	Aggregate
-	Step      string // of the rows that it turns away
+	Step      string // of the rows that it rejects
 	Gap       int64  // nanoseconds, above 0
 	Retention int64  // nanoseconds of event time for which the rows of a closed session are kept
 	ByBatch   bool   // times are those of batches, of the retention too: a value has that of the batch that brings it
 	Emit      plan.Emit
-	SendLate  bool // late values are handed on, not turned away
+	SendLate  bool // late values are emitted instead of rejected
 	DropLate  bool // neither: another operator over the same values hands them on
 
 	open   []session

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// child is a process that goes on until it is stopped, and tells on its standard output how it fares.
+// child is a process that runs until it is stopped, and reports its progress on standard output.
 type child struct {
 	cmd   *exec.Cmd
 	began time.Time

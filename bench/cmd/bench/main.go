@@ -1,8 +1,8 @@
-// Command bench measures tridentd beside a loop written by hand, and beside other engines, on a real Kafka that it starts
-// itself. Every program does the same work in a process of its own, by turns, several times, and what it has counted
-// is held against what it should have. bench/README.md says how figures are taken and what they mean.
+// Command bench compares tridentd with a hand-written loop and with other engines, on a real Kafka broker that it
+// starts. The programs take turns doing the same work, several times and each in its own process, and their counts are
+// checked against the expected ones. bench/README.md explains the method and the results.
 //
-//	go run ./bench/cmd/bench                 drain: ours in YAML, ours in Go, the hand-written loop
+//	go run ./bench/cmd/bench                 drain: tridentd in YAML and in Go, and the hand-written loop
 //	go run ./bench/cmd/bench drain peers     with other engines
 //	go run ./bench/cmd/bench all             everything
 package main
@@ -66,16 +66,16 @@ func run(ctx context.Context) (err error) {
 	fs.Usage = func() { usageText(fs) }
 	fs.Int64Var(&b.records, "n", 4_000_000, "records to drain")
 	fs.IntVar(&b.rounds, "rounds", 5, "how often each program runs")
-	fs.IntVar(&b.seconds, "seconds", 30, "how long live goes on, and each round of latency")
+	fs.IntVar(&b.seconds, "seconds", 30, "duration of live, and of each round of latency")
 	fs.IntVar(&b.rate, "rate", 1_000_000, "live: records a second")
 	fs.Int64Var(&b.keys, "keys", 10_000_000, "keys, restart: how many distinct keys there are; as many records are drained")
-	fs.DurationVar(&b.quiet, "quiet", 0, "how long to wait, before each run, for a machine that nobody else uses")
-	fs.StringVar(&b.heap, "heap", "4g", "peers: the most memory of a JVM's heap")
+	fs.DurationVar(&b.quiet, "quiet", 0, "how long to wait for an idle machine before each run")
+	fs.StringVar(&b.heap, "heap", "4g", "peers: maximum JVM heap size")
 	fs.BoolVar(&b.keepRuns, "keep-runs", false, "leave what each run wrote in -dir")
-	fs.StringVar(&b.profiles, "cpuprofiles", "", "folder for profiles of our runs")
-	dir := fs.String("dir", "", "where servers and runs write; it stays, and is used again. Default: a temporary folder that is removed in the end")
+	fs.StringVar(&b.profiles, "cpuprofiles", "", "directory for profiles of tridentd's runs")
+	dir := fs.String("dir", "", "directory for servers and runs, which is kept and reused. Default: a temporary directory that is removed afterwards")
 	root := fs.String("root", ".", "the repository")
-	jsonFile := fs.String("json", "", "file for all figures, as JSON")
+	jsonFile := fs.String("json", "", "file for all results, as JSON")
 	fs.Parse(os.Args[1:]) //nolint:errcheck // it ends the process instead
 	if b.records < 1 || b.rounds < 1 || b.seconds < 1 || b.rate < 1 || b.keys < 1 {
 		return errors.New("-n, -rounds, -seconds, -rate and -keys must be at least 1")
@@ -163,7 +163,7 @@ func (b *bench) build(ctx context.Context) error {
 	return nil
 }
 
-// compile makes the program bin from a folder of bench/.
+// compile builds the program bin from a directory of bench/.
 func (b *bench) compile(ctx context.Context, name, bin string, flags ...string) error {
 	cmd := exec.CommandContext(ctx, "go", slices.Concat([]string{"build", "-o", bin}, flags, []string{"./bench/" + name})...)
 	cmd.Dir = b.root

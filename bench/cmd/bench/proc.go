@@ -14,8 +14,8 @@ const tick = 10 * time.Millisecond
 // machine is what the processors have done since the machine started.
 type machine struct{ busy, all time.Duration }
 
-// readMachine reads /proc/stat. Interrupts and waits for disks aren't counted as busy: they belong to nobody in particular; time
-// that the hypervisor took for others is.
+// readMachine reads /proc/stat. Interrupts and I/O wait do not count as busy, because they belong to no particular
+// process. Steal time does.
 func readMachine() (machine, error) {
 	b, err := os.ReadFile("/proc/stat")
 	if err != nil {

@@ -108,7 +108,7 @@ func summary(runs []Run, programs []string) []Row {
 			}
 			if b, ok := base[r.Round]; ok {
 				ratio = append(ratio, r.Rate/b.Rate)
-				if b.CPU > 0 { // it is told in hundredths of a second
+				if b.CPU > 0 { // it is reported in hundredths of a second
 					cpuRatio = append(cpuRatio, r.CPU/float64(r.Records)/(b.CPU/float64(b.Records)))
 				}
 			}
@@ -202,7 +202,7 @@ func (r *Report) print(w io.Writer) {
 		}
 	}
 	if disturbed > 0 {
-		fmt.Fprintf(w, "\nNot a quiet machine: in %d runs others took more than %.0f %% of it. Such figures can't be held against others.\n", disturbed, 100*quietShare)
+		fmt.Fprintf(w, "\nNot a quiet machine: in %d runs other processes used more than %.0f %% of it. These results are not comparable.\n", disturbed, 100*quietShare)
 	}
 }
 

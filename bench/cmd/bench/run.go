@@ -57,7 +57,7 @@ type program struct {
 	needs *kind
 }
 
-// request is what a program is told.
+// request holds the parameters of a program's run.
 type request struct {
 	topic  string
 	dir    string // its own; empty

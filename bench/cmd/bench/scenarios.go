@@ -19,15 +19,15 @@ type scenario struct {
 var scenarios = []scenario{
 	// First: the others leave gigabytes that are written back or removed later, which holds up syncs.
 	{"latency", "from produce to committed and synced, at 1,000 records a second", latency},
-	{"drain", "count and sum by user over what waits: the hand-written loop, ours in YAML and in Go", drain},
-	{"peers", "the same beside Kafka Streams, Storm Trident and Flink, which Maven fetches", peers},
-	{"keys", "the same with many distinct keys in equal shares", manyKeys},
+	{"drain", "count and sum by user over a backlog: the hand-written loop, and tridentd in YAML and in Go", drain},
+	{"peers", "the same, compared with Kafka Streams, Storm Trident and Flink, which Maven fetches", peers},
+	{"keys", "the same with many uniformly distributed keys", manyKeys},
 	{"partitions", "the same from 4, 100 and 1,000 partitions", manyPartitions},
 	{"operators", "word count, windows, a join with a static table", operators},
 	{"costs", "what the group's mirror, ZooKeeper, metrics and kept changes cost", costs},
-	{"digests", "what the digests of input and changes cost, beside a build without them", digests},
+	{"digests", "the cost of input and change digests, compared with a build without them", digests},
 	{"outside", "what a sink to Kafka, a state in PostgreSQL and a ledger there cost", outside},
-	{"replay", "what has been committed, run again and compared", replays},
+	{"replay", "replay and verification of the committed batches", replays},
 	{"live", "whether generator, broker and tridentd keep up with a rate on the same cores", live},
 	{"restart", "from a start with many keys to its first commit", restart},
 }

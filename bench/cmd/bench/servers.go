@@ -29,7 +29,7 @@ type server struct {
 	pid                  int
 }
 
-// startServer starts it on a free port. What it writes lies in dir; one that runs there already is taken over.
+// startServer starts a server on a free port, with its files in dir. A server that already runs there is reused.
 func startServer(ctx context.Context, root string, k *kind, dir string) (*server, error) {
 	s := &server{script: filepath.Join(root, "scripts", "servers", k.script), dir: dir}
 	if out, err := s.call(ctx, "start", "--port", "auto"); err != nil {
