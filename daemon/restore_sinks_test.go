@@ -93,7 +93,7 @@ func TestRestoreEmptiedSink(t *testing.T) {
 	if err := os.RemoveAll(filepath.Join(j.dir, "out")); err != nil {
 		t.Fatal(err)
 	}
-	j.tells(j.must(1, "savepoint", "restore", "s", "--replace"), "its target knows nothing of that", "if the destination was emptied")
+	j.tells(j.must(1, "savepoint", "restore", "s", "--replace"), "its target has no record of that", "if the destination was emptied")
 }
 
 // TestRestoreUnderASilentSink: a target that can't be asked doesn't keep a savepoint from being restored.

@@ -32,7 +32,7 @@ func diesAtSecondCommit(after bool) func(string, bool) error {
 
 // TestAbandonBesideASink: a batch is cut anew only if no sink holds it.
 func TestAbandonBesideASink(t *testing.T) {
-	for held, refusal := range map[bool]string{false: "", true: "can't be taken back"} {
+	for held, refusal := range map[bool]string{false: "", true: "can't be rolled back"} {
 		r := newSinkRun(t, 40)
 		r.targets["out"].m.Fault = diesAtSecondCommit(held)
 		must(t, r.run(), "the process dies here")

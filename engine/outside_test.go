@@ -272,7 +272,7 @@ func TestOutsideStands(t *testing.T) {
 		must(t, table.Refill(t.Context(), sink.Refill{Progress: sink.Progress{Epoch: 1}, Rows: func(yield func(*sink.Record, error) bool) {
 			yield(&sink.Record{Key: []byte(`{"letter":"?"}`), Value: []byte(`{}`)}, nil)
 		}}), "")
-		r.refused(batch.CodeSinkDiffers, "nothing says that they are this state's", "txid 0")
+		r.refused(batch.CodeSinkDiffers, "no progress record shows that they belong to this state", "txid 0")
 	})
 	t.Run("ahead", func(t *testing.T) {
 		r := began(t)

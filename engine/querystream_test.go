@@ -206,7 +206,7 @@ func TestQueryErrors(t *testing.T) {
 			engine.Query(p, "q", func(q engine.Stream[args]) engine.Stream[args] {
 				return q.EventTime(func(args) time.Time { return time.Time{} }, 0)
 			})
-		}, "query q: EventTime: it belongs directly behind From"},
+		}, "query q: EventTime: it must directly follow From"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			p := engine.New("test")

@@ -136,7 +136,7 @@ func TestAtLeastOnceIsDeclared(t *testing.T) {
 	p := engine.New("p")
 	engine.To(engine.From(p, "in", file.Paths("in.txt"), codec.String()), "out", boasting{repeating{&post{}}})
 	err := engine.Run(t.Context(), p, engine.Options{DataDir: t.TempDir(), UntilCaughtUp: true})
-	if err == nil || !strings.Contains(err.Error(), "passes for exactly once") {
+	if err == nil || !strings.Contains(err.Error(), "its target does not declare that") {
 		t.Errorf("%v", err)
 	}
 }

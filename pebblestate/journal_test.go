@@ -221,11 +221,11 @@ func TestJournalDiverged(t *testing.T) {
 	j.add(j.options(fs), add("n", 1))
 	j.exec("UPDATE tridentd_journals SET (end_offset, stamp, txid) = (SELECT end_offset, stamp, txid FROM backup)")
 	j.exec("DELETE FROM tridentd_journal_writes WHERE end_offset > (SELECT end_offset FROM backup)")
-	refused("at txid 2, is no copy", "at txid 1: it has writes that the journal hasn't")
+	refused("at txid 2, is not a copy", "at txid 1: it has writes that the journal lacks")
 
 	want := j.want.clone()
 	j.add(j.options(vfs.NewMem()), add("n", 5), add("n", 5))
-	refused("at txid 3: it has writes that the journal hasn't")
+	refused("at txid 3: it has writes that the journal lacks")
 
 	j.want = want
 	j.add(testOptions(fs), add("n", 1))

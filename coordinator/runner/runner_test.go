@@ -598,8 +598,8 @@ func TestFailuresAreLogged(t *testing.T) {
 				m["@level"], m["@message"], m["txid"], m["attempt"], m["phase"], m["kind"], m["code"], m["failures"], m["retry_in"] != nil))
 		}
 		want := []string{
-			"warn batch failed and will be tried again txid=1 attempt=1.1 phase=processing kind=transient code=unavailable failures=1 retries=true",
-			"warn batch failed and will be tried again txid=1 attempt=1.2 phase=processing kind=transient code=unavailable failures=2 retries=true",
+			"warn batch failed and will be retried txid=1 attempt=1.1 phase=processing kind=transient code=unavailable failures=1 retries=true",
+			"warn batch failed and will be retried txid=1 attempt=1.2 phase=processing kind=transient code=unavailable failures=2 retries=true",
 			"info recovered txid=1 attempt=<nil> phase=<nil> kind=<nil> code=<nil> failures=2 retries=false",
 		}
 		if !slices.Equal(got, want) {

@@ -86,7 +86,7 @@ func TestCheckFinds(t *testing.T) {
 	}{
 		"map": {func(s engine.Stream[string]) {
 			count(engine.Map(engine.Map(s, strings.TrimSpace), impure), "words")
-		}, true, []string{"state words, key word=odd!", "step map 2", `which handed on "odd!`}},
+		}, true, []string{"state words, key word=odd!", "step map 2", `which emitted "odd!`}},
 		"filter": {func(s engine.Stream[string]) {
 			count(s.Filter(func(s string) bool { return s != "odd" || calls.Add(1)%2 == 0 }), "words")
 		}, true, []string{"state words, key word=odd", "n=1", "nothing", "step filter 1"}},
@@ -128,7 +128,7 @@ func TestCheckFinds(t *testing.T) {
 				}
 				return s, nil
 			}), "words")
-		}, true, []string{"rows turned away", "map 1"}},
+		}, true, []string{"rejected rows", "map 1"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			calls.Store(0)
