@@ -60,6 +60,7 @@ linters:
             - "!**/connect/kafka/**"
             - "!**/connect/schema/**"
             - "!**/txstate/kafkagroup/**"
+            - "!**/txstate/kafkajournal/**"
             - "!**/sink/kafkasink/**"
             - "!**/cluster/**"
             - "!**/daemon/**"

@@ -4,6 +4,7 @@ import (
 	"github.com/tridentd/tridentd/connector"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/txstate/kafkajournal"
 	"github.com/tridentd/tridentd/txstate/pgjournal"
 )
 
@@ -27,15 +28,28 @@ func ledgerField() *field {
 			doc:    "Stores the ledger, offsets, states and lock in PostgreSQL. The data directory becomes disposable, and `run --standby` can take over on any host. See [no-disk.md](no-disk.md).",
 			fields: append(settingFields(postgresConnection(false)), &field{name: "lease", kind: kindDuration, def: "10s", doc: "How long after the leader's last heartbeat a standby may take over; at least 200ms."}),
 		},
+		{
+			name: "kafka", kind: kindObject,
+			doc:    "Like `postgres`, but in the Kafka topic `tridentd.<pipeline>.journal`, which the first run creates.",
+			fields: append(settingFields(kafkaConnection(false)), &field{name: "lease", kind: kindDuration, def: "10s", doc: "The session timeout of the group that elects the leader. Brokers require at least 6s by default."}),
+		},
 	}}
 }
 
-// journal is the place that the setting ledger.postgres names; nil if there is none, or if it is at fault, which has been reported.
-func (c *checker) journal(n *node) engine.JournalPlace {
+// journal returns the place that the setting ledger names. It returns nil if there is none, or after reporting a fault.
+func (c *checker) journal(ledger *node) engine.JournalPlace {
+	kind, build := "postgres", newPostgresJournal
+	if k := ledger.get("kafka"); k != nil {
+		if ledger.get("postgres") != nil {
+			c.add(k.keyAt, "remove one of them", "the ledger is in either postgres or kafka")
+		}
+		kind, build = "kafka", newKafkaJournal
+	}
+	n := ledger.get(kind)
 	if n == nil {
 		return nil
 	}
-	place, ok := construct(c, connectorUse{label: "the ledger", at: n.keyAt, settings: n}, newJournal)
+	place, ok := construct(c, connectorUse{label: "the ledger", at: n.keyAt, settings: n}, build)
 	if !ok {
 		return nil
 	}
@@ -49,7 +63,16 @@ func (c *checker) journal(n *node) engine.JournalPlace {
 	return place
 }
 
-func newJournal(c connector.Config) (engine.JournalPlace, error) {
+func newKafkaJournal(c connector.Config) (engine.JournalPlace, error) {
+	cluster, _, err := kafkaCluster(c)
+	place := kafkajournal.New(cluster)
+	if lease := c.Get("lease"); lease.Set {
+		place = place.Lease(lease.Duration)
+	}
+	return place, err
+}
+
+func newPostgresJournal(c connector.Config) (engine.JournalPlace, error) {
 	url, passwordFile, err := databaseURL(c)
 	place := pgjournal.New(url).PasswordFile(passwordFile)
 	if lease := c.Get("lease"); lease.Set {

@@ -122,7 +122,7 @@ func (b *modeler) build(root *node) *model {
 	}
 	m.onBad = onBadOf(root.get("on_bad_record"), plan.Stop)
 	m.limits = b.limits(root.get("batch"))
-	m.ledger, m.journal = ledgerOf(root.get("ledger")), root.get("ledger").get("postgres")
+	m.ledger, m.journal = ledgerOf(root.get("ledger")), root.get("ledger")
 	if n := root.get("rejected").get("retention"); n != nil {
 		m.rejected = n.dur
 	}

@@ -67,7 +67,7 @@ func runCommand(a *app) *cobra.Command {
 		flags.BoolVar(&r.drain, "drain", false,
 			"with --until caught-up: close all event-time windows before exiting; later records for them are late")
 		flags.BoolVar(&r.standby, "standby", false, "wait while another process holds the pipeline's lock and data "+
-			"directory, then take over; needs zookeeper with role: lock, or a ledger in postgres")
+			"directory, then take over; needs zookeeper with role: lock, or a ledger in kafka or postgres")
 		flags.StringVar(&r.onStop, "on-stop", "exit",
 			"after a failure that a restart does not fix: exit, or hold (stay up, and report the cause)")
 	})

@@ -139,7 +139,7 @@ var table = map[string]rule{
 	"connect/kafka": {
 		ours: []string{
 			"codec", "emitter", "emitter/kafka", "sink", "sink/deadletter", "sink/kafkasink", "txstate",
-			"txstate/kafkagroup",
+			"txstate/kafkagroup", "txstate/kafkajournal",
 		},
 		clients: []string{hclog, franz},
 	},
@@ -167,6 +167,10 @@ var table = map[string]rule{
 	"sink/deadletter":    {ours: []string{"sink"}},
 	"sink/sinktest":      {ours: []string{"sink", "state"}},
 	"sink/kafkasink":     {ours: []string{"sink"}, clients: []string{hclog, franz}},
+	"txstate/kafkajournal": {
+		ours:    []string{"emitter", "emitter/kafka", "txstate"},
+		clients: []string{hclog, franz},
+	},
 	"sink/sqlsink": {
 		ours:    []string{"codec", "emitter", "internal/sqldb", "sink", "sink/deadletter", "state"},
 		clients: []string{hclog},
@@ -329,7 +333,8 @@ var table = map[string]rule{
 			"internal/columnar", "internal/dataflow", "internal/debezium", "internal/debezium/debeziumavro",
 			"internal/expr", "internal/plan", "internal/schemadecode", "internal/vec", "internal/vecop",
 			"internal/windowop", "sink", "sink/deadletter", "sink/filesink", "sink/httpsink", "sink/kafkasink",
-			"sink/sqlsink", "state", "state/redisstate", "state/sqlstate", "txstate", "txstate/pgjournal", "window",
+			"sink/sqlsink", "state", "state/redisstate", "state/sqlstate", "txstate", "txstate/kafkajournal",
+			"txstate/pgjournal", "window",
 		},
 		clients: []string{xxhash, yaml, "golang.org/x/text"},
 	},

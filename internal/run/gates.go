@@ -125,7 +125,7 @@ func (g *gates) reasons() []string {
 // reason says why a gate is closed.
 func (g *gates) reason(gate txstate.Gate) string {
 	if _, lease := gate.(txstate.Lease); lease && g.journal {
-		return "commits wait until the ledger's database has renewed the lease"
+		return "commits wait until the ledger's server has renewed the lease"
 	}
 	if r, ok := gate.(interface{ Holding() error }); ok {
 		if err := r.Holding(); err != nil {

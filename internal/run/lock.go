@@ -23,7 +23,7 @@ const lossGrace = 5 * time.Second
 func errNoLock(pipeline string) error {
 	e := batch.NewError(batch.Permanent, batch.CodeConfiguration, "standby",
 		errors.New("the pipeline has no lock that decides which process leads"),
-		"configure zookeeper with role: lock or a ledger in postgres, or start it without --standby")
+		"configure zookeeper with role: lock or a ledger in kafka or postgres, or start it without --standby")
 	e.Pipeline = pipeline
 	return e
 }

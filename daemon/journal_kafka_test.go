@@ -1,0 +1,45 @@
+package daemon_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/tridentd/tridentd/server"
+)
+
+const wordsOnKafka = `pipeline: words
+connections: {kafka: {brokers: BROKERS}}
+ledger: {kafka: {lease: 60s}}
+sources: {in: {kafka: {topics: [t]}, decode: string}}
+streams: {counts: {from: in, steps: [{group_by: value}, {aggregate: {n: count()}}]}}
+`
+
+// replica is the same job with an empty data directory.
+func (j *job) replica() *job {
+	other := *j
+	other.data = j.t.TempDir()
+	return &other
+}
+
+// awaitRole waits until the process in the job's directory has a role and has reached a txid.
+func (j *job) awaitRole(role string, txid int64) {
+	j.t.Helper()
+	j.await(role, func(st *server.Status) bool { return st.Role == role && int64(st.Committed) >= txid })
+}
+
+func TestKafkaJournalNeedsNoDirectory(t *testing.T) {
+	t.Parallel()
+	b := fakeBrokers(t)
+	b.topic("t", 1)
+	j := newJob(t, b, wordsOnKafka)
+	b.produce("t", "a", "b")
+	j.replica().run(0)
+	b.produce("t", "a")
+	j.replica().run(0)
+	j.holds("counts", "a,2", "b,1")
+
+	j.rewrite(b, strings.Replace(wordsOnKafka, "60s", "1s", 1))
+	j.refused(2, "group.min.session.timeout.ms")
+	j.rewrite(b, strings.Replace(wordsOnKafka, "60s}", "60s}, postgres: {}", 1))
+	j.refused(2, "either postgres or kafka")
+}

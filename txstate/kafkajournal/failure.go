@@ -1,0 +1,77 @@
+package kafkajournal
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/tridentd/tridentd/batch"
+)
+
+func misconfigured(remedy, format string, args ...any) error {
+	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "kafka", fmt.Errorf(format, args...), remedy)
+}
+
+func (t *topic) subject() string { return "ledger in kafka topic " + t.name }
+
+func (t *topic) errorf(kind batch.Kind, code batch.Code, remedy, format string, args ...any) error {
+	e := batch.NewError(kind, code, t.subject(), fmt.Errorf(format, args...), remedy)
+	e.Pipeline = t.pipeline
+	return e
+}
+
+func (t *topic) unavailable(format string, args ...any) error {
+	return t.errorf(batch.Transient, batch.CodeUnavailable, "", format, args...)
+}
+
+func (t *topic) corrupt(format string, args ...any) error {
+	return t.errorf(batch.Permanent, batch.CodeStoreDamaged,
+		"stop all replicas, remove the journal (docs/reference/no-disk.md), and start from the most recent data "+
+			"directory or from a savepoint", format, args...)
+}
+
+func (t *topic) lost() error {
+	return t.errorf(batch.Permanent, batch.CodeLockLost,
+		"start it again, with --standby to wait for the lock; raise lease if pauses cause failovers",
+		"this process no longer holds the lock")
+}
+
+// failure classifies the error of a request. A refusal of access is permanent only until this process has held the
+// lock, because credentials and ACLs that are being replaced come back.
+func (t *topic) failure(op string, err error) error {
+	if _, named := errors.AsType[*batch.Error](err); named || err == nil {
+		return err
+	}
+	kind, code, remedy := batch.Transient, batch.CodeUnavailable, ""
+	denied := func(grant string) { kind, code, remedy = batch.Permanent, batch.CodeUnauthorized, grant }
+	switch ke, _ := errors.AsType[*kerr.Error](err); ke {
+	case kerr.TopicAuthorizationFailed:
+		denied("grant the user Create, Read, Write, Delete and DescribeConfigs on topic " + t.name)
+	case kerr.GroupAuthorizationFailed:
+		denied("grant the user Read on group " + t.name)
+	case kerr.TransactionalIDAuthorizationFailed:
+		denied("grant the user Write on transactional id " + t.name)
+	case kerr.InvalidSessionTimeout:
+		kind, code = batch.Permanent, batch.CodeConfiguration
+		remedy = "set lease between the brokers' group.min.session.timeout.ms (6s by default) and " +
+			"group.max.session.timeout.ms"
+	case kerr.InconsistentGroupProtocol:
+		kind, code, remedy = batch.Permanent, batch.CodeConfiguration, "stop the other consumers in group "+t.name
+	case kerr.InvalidTransactionTimeout:
+		kind, code = batch.Permanent, batch.CodeConfiguration
+		remedy = fmt.Sprintf("raise the brokers' transaction.max.timeout.ms to %d", transactionTimeout.Milliseconds())
+	case kerr.InvalidTopicException, kerr.PolicyViolation, kerr.InvalidConfig, kerr.UnsupportedVersion:
+		kind, code = batch.Permanent, batch.CodeConfiguration
+		remedy = "use Kafka 2.8 or later, and create the topic as docs/reference/no-disk.md describes"
+	case nil, kerr.SaslAuthenticationFailed, kerr.UnsupportedSaslMechanism, kerr.IllegalSaslState:
+		e := t.cluster.Unreachable(err)
+		kind, code, remedy, err = e.Kind, e.Code, e.Remedy, e.Err
+	}
+	if code == batch.CodeUnauthorized && t.led.Load() {
+		kind = batch.Transient
+	}
+	return t.errorf(kind, code, remedy, "%s: %w", op, err)
+}
+
+func permanent(err error) bool { return err != nil && batch.KindOf(err) == batch.Permanent }

@@ -1,0 +1,52 @@
+//go:build realkafka
+
+package kafkajournal
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/tridentd/tridentd/internal/testenv"
+	"github.com/tridentd/tridentd/txstate/txstatetest"
+)
+
+func TestConformanceOnKafka(t *testing.T) {
+	t.Parallel()
+	brokers := testenv.Kafka(t).Brokers()
+	txstatetest.RunJournal(t, func(t *testing.T) txstatetest.JournalFixture {
+		return fixture(t, brokers, testenv.Unique("journal"))
+	})
+}
+
+func TestLeaderOutlivesABrokerCrash(t *testing.T) {
+	if !testenv.Full() {
+		t.Skipf("it starts a broker twice; set %s=1", testenv.FullVar)
+	}
+	t.Parallel()
+	k, ctx := testenv.OwnKafka(t), t.Context()
+	j := fixture(t, k.Brokers(), "p").Open(false)
+	defer j.Close(ctx)
+	l, err := j.Acquire(ctx, false)
+	must(t, err)
+	must(t, j.Replace(ctx, at(1), imageOf("a")))
+
+	k.Kill(t)
+	writing, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	if err := j.Append(writing, at(1), at(2), []byte("x")); err == nil || permanent(err) {
+		t.Fatalf("got %v, want a transient error", err)
+	}
+	k.Start(t)
+	for deadline := time.Now().Add(2 * time.Minute); ; {
+		if err = l.Pass(ctx); err == nil {
+			err = j.Append(ctx, at(1), at(2), []byte("b"))
+		}
+		if err == nil || permanent(err) || time.Now().After(deadline) {
+			break
+		}
+	}
+	must(t, err)
+	must(t, l.(*lease).Confirm(ctx))
+	holds(t, j, 2, "a b")
+}

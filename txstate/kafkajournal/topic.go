@@ -1,0 +1,314 @@
+package kafkajournal
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/emitter/kafka"
+)
+
+const (
+	retryPause = 50 * time.Millisecond
+	// missingLimit is how often in a row the brokers must deny that a known topic exists. One denial may be stale.
+	missingLimit = 60
+
+	// The limits of a record batch. Below the minimum, a head might not fit.
+	minBatchBytes, maxBatchBytes = 4 << 10, 1 << 20
+	fetchBytes                   = 4 << 20
+)
+
+// required are the topic settings without which Kafka may drop records.
+var required = map[string]string{
+	"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1", "unclean.leader.election.enable": "false",
+}
+
+// topic sends the requests about the journal's topic that need neither a producer nor a group member. It uses plain
+// fetch requests because a consumer does not report its progress through markers and aborted records.
+type topic struct {
+	name, pipeline string
+	cluster        kafka.Config
+	opts           []kgo.Opt
+	timeout        time.Duration // of a request, with its retries
+	client         *kgo.Client
+	led            atomic.Bool // this process has held the lock
+
+	mu    sync.Mutex // guards known; a leaf
+	known partition
+}
+
+// partition is the metadata of the topic's only partition.
+type partition struct {
+	exists        bool
+	id            [16]byte
+	leader, epoch int32
+	replicas      int
+}
+
+// pause waits for d, and returns false if ctx ends first.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// retry repeats a request for as long as a broker answers with a retriable error, up to the timeout.
+func (t *topic) retry(ctx context.Context, op string, request func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, t.timeout)
+	defer cancel()
+	for {
+		if err := request(ctx); !kerr.IsRetriable(err) || !pause(ctx, retryPause) {
+			return t.failure(op, err)
+		}
+	}
+}
+
+// locate returns the current metadata. It fails permanently if a topic that this process has seen is gone.
+func (t *topic) locate(ctx context.Context) (p partition, err error) {
+	missing := 0
+	err = t.retry(ctx, "reading metadata", func(ctx context.Context) error {
+		t.mu.Lock()
+		known := t.known
+		t.mu.Unlock()
+		req, asked := kmsg.NewPtrMetadataRequest(), kmsg.NewMetadataRequestTopic()
+		asked.Topic = &t.name
+		req.Topics, req.AllowAutoTopicCreation = append(req.Topics, asked), false
+		resp, err := req.RequestWith(ctx, t.client)
+		if err != nil {
+			return err
+		}
+		if len(resp.Topics) != 1 {
+			return errMalformed
+		}
+		m := resp.Topics[0]
+		switch err := kerr.ErrorForCode(m.ErrorCode); {
+		case errors.Is(err, kerr.UnknownTopicOrPartition):
+			if !known.exists {
+				return nil
+			}
+			if missing++; missing == missingLimit {
+				return t.corrupt("the topic was deleted")
+			}
+			return err
+		case err != nil:
+			return err
+		case known.exists && known.id != m.TopicID:
+			return t.corrupt("the topic was deleted and recreated")
+		case len(m.Partitions) > 1:
+			return t.errorf(batch.Permanent, batch.CodeConfiguration,
+				"remove the journal (docs/reference/no-disk.md), and let the pipeline create the topic",
+				"the topic has %d partitions, but a journal has one", len(m.Partitions))
+		case len(m.Partitions) == 0, m.Partitions[0].Leader < 0,
+			known.exists && m.Partitions[0].LeaderEpoch < known.epoch:
+			missing = 0
+			return kerr.LeaderNotAvailable // a former leader could report an old end
+		}
+		only := m.Partitions[0]
+		p = partition{
+			exists: true, id: m.TopicID, leader: only.Leader, epoch: only.LeaderEpoch, replicas: len(only.Replicas),
+		}
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		if !t.known.exists || p.epoch >= t.known.epoch {
+			t.known = p
+		}
+		return nil
+	})
+	return p, err
+}
+
+var errMalformed = errors.New("the broker's response lacks the partition")
+
+// atLeader sends a request to the partition's leader, and looks the leader up again before each retry.
+func (t *topic) atLeader(
+	ctx context.Context, op string, request func(context.Context, partition, *kgo.Broker) error,
+) error {
+	t.mu.Lock()
+	p := t.known
+	t.mu.Unlock()
+	return t.retry(ctx, op, func(ctx context.Context) (err error) {
+		if !p.exists {
+			if p, err = t.locate(ctx); err != nil {
+				return err
+			}
+		}
+		err = request(ctx, p, t.client.Broker(int(p.leader)))
+		if _, answered := errors.AsType[*kerr.Error](err); err != nil && !answered && ctx.Err() == nil {
+			err = fmt.Errorf("%w: %w", kerr.BrokerNotAvailable, err)
+		}
+		p.exists = false
+		return err
+	})
+}
+
+// bound names an offset of the partition.
+type bound struct {
+	timestamp int64
+	isolation int8
+}
+
+var (
+	logStart      = bound{timestamp: -2}
+	highWatermark = bound{timestamp: -1}
+	lastStable    = bound{timestamp: -1, isolation: 1}
+)
+
+func (t *topic) offset(ctx context.Context, b bound) (offset int64, err error) {
+	err = t.atLeader(ctx, "listing offsets", func(ctx context.Context, p partition, leader *kgo.Broker) error {
+		req, part := kmsg.NewPtrListOffsetsRequest(), kmsg.NewListOffsetsRequestTopicPartition()
+		part.Timestamp, part.CurrentLeaderEpoch, req.IsolationLevel = b.timestamp, p.epoch, b.isolation
+		req.Topics = []kmsg.ListOffsetsRequestTopic{
+			{Topic: t.name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{part}},
+		}
+		resp, err := req.RequestWith(ctx, leader)
+		if err != nil {
+			return err
+		}
+		if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+			return errMalformed
+		}
+		offset = resp.Topics[0].Partitions[0].Offset
+		return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+	})
+	return offset, err
+}
+
+// fetch returns some committed records from an offset below the last stable offset, and the offset to continue at.
+func (t *topic) fetch(ctx context.Context, from int64) (records []*kgo.Record, next int64, err error) {
+	err = t.atLeader(ctx, "reading", func(ctx context.Context, p partition, leader *kgo.Broker) error {
+		req, part := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
+		part.FetchOffset, part.CurrentLeaderEpoch, part.PartitionMaxBytes = from, p.epoch, fetchBytes
+		req.IsolationLevel, req.SessionEpoch, req.MaxBytes = 1, -1, fetchBytes
+		req.Topics = []kmsg.FetchRequestTopic{
+			{Topic: t.name, TopicID: p.id, Partitions: []kmsg.FetchRequestTopicPartition{part}},
+		}
+		resp, err := req.RequestWith(ctx, leader)
+		if err == nil {
+			err = kerr.ErrorForCode(resp.ErrorCode)
+		}
+		if err != nil {
+			return err
+		}
+		if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+			return errMalformed
+		}
+		opts := kgo.ProcessFetchPartitionOpts{Offset: from, IsolationLevel: kgo.ReadCommitted(), Topic: t.name}
+		got, end := kgo.ProcessFetchPartition(opts, &resp.Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
+		if records, next = got.Records, end; got.Err == nil && next <= from {
+			return kerr.OffsetNotAvailable
+		}
+		return got.Err
+	})
+	return records, next, err
+}
+
+// ensure creates the topic unless it exists, and returns its settings.
+func (t *topic) ensure(ctx context.Context) (settings, error) {
+	p, err := t.locate(ctx)
+	if err == nil && !p.exists {
+		err = t.create(ctx, false)
+	}
+	if err == nil && !p.exists {
+		err = t.retry(ctx, "waiting for the new topic", func(ctx context.Context) (err error) {
+			if p, err = t.locate(ctx); err == nil && !p.exists {
+				return kerr.UnknownTopicOrPartition
+			}
+			return err
+		})
+	}
+	if err != nil {
+		return settings{}, err
+	}
+	return t.settings(ctx)
+}
+
+// create creates the topic with the brokers' default replication factor. A dry run only checks that it could.
+func (t *topic) create(ctx context.Context, dryRun bool) error {
+	configs := map[string]*string{"segment.bytes": new(strconv.Itoa(64 << 20))} // trimming frees whole segments
+	for key, value := range required {
+		configs[key] = &value
+	}
+	create := kadm.NewClient(t.client).CreateTopics
+	if dryRun {
+		create = kadm.NewClient(t.client).ValidateCreateTopics
+	}
+	return t.retry(ctx, "creating the topic", func(ctx context.Context) error {
+		created, err := create(ctx, 1, -1, configs, t.name)
+		if err == nil && !errors.Is(created[t.name].Err, kerr.TopicAlreadyExists) {
+			err = created[t.name].Err
+		}
+		return err
+	})
+}
+
+type settings struct{ batchBytes, minInSync int }
+
+// settings reads the topic's settings, and refuses those that are unsafe for a journal.
+func (t *topic) settings(ctx context.Context) (settings, error) {
+	values := map[string]string{}
+	err := t.retry(ctx, "reading the topic's settings", func(ctx context.Context) error {
+		described, err := kadm.NewClient(t.client).DescribeTopicConfigs(ctx, t.name)
+		for _, d := range described {
+			err = errors.Join(err, d.Err)
+			for _, c := range d.Configs {
+				values[c.Key] = c.MaybeValue()
+			}
+		}
+		return err
+	})
+	if err != nil {
+		return settings{}, err
+	}
+	for _, key := range slices.Sorted(maps.Keys(required)) {
+		if value, ok := values[key]; ok && value != required[key] {
+			return settings{}, t.errorf(batch.Permanent, batch.CodeConfiguration,
+				fmt.Sprintf("set the topic's %s to %s", key, required[key]),
+				"%s is %s, so Kafka may drop committed batches", key, value)
+		}
+	}
+	s := settings{batchBytes: maxBatchBytes, minInSync: 1}
+	if n, err := strconv.Atoi(values["min.insync.replicas"]); err == nil {
+		s.minInSync = n
+	}
+	if n, err := strconv.Atoi(values["max.message.bytes"]); err == nil {
+		s.batchBytes = min(n, maxBatchBytes)
+	}
+	if s.batchBytes < minBatchBytes {
+		return s, t.errorf(batch.Permanent, batch.CodeConfiguration,
+			fmt.Sprintf("raise it to at least %d", minBatchBytes), "the topic's max.message.bytes is %d", s.batchBytes)
+	}
+	return s, nil
+}
+
+// checkAccess looks up the coordinators of the group and of the transactional ID, which needs Describe on both.
+func (t *topic) checkAccess(ctx context.Context) error {
+	adm := kadm.NewClient(t.client)
+	return t.retry(ctx, "finding the coordinators", func(ctx context.Context) error {
+		return errors.Join(adm.FindGroupCoordinators(ctx, t.name).Error(), adm.FindTxnCoordinators(ctx, t.name).Error())
+	})
+}
+
+// trim deletes the records below an offset.
+func (t *topic) trim(ctx context.Context, below int64) error {
+	var offsets kadm.Offsets
+	offsets.AddOffset(t.name, 0, below, -1)
+	return t.retry(ctx, "trimming", func(ctx context.Context) error {
+		deleted, err := kadm.NewClient(t.client).DeleteRecords(ctx, offsets)
+		return errors.Join(err, deleted.Error())
+	})
+}
