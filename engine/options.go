@@ -52,6 +52,8 @@ type Options struct {
 	MemoryLimit int64
 	// Standby makes the run wait while another process holds the pipeline's lock or data directory, and wait again
 	// after it loses the lock. Without Standby both are errors. The pipeline must have a lock.
+	// With a journal, a waiting run follows it and serves reads. It calls neither AfterOpen nor BeforeClose for that,
+	// and may close the store to reload it, so keep its snapshots only briefly.
 	Standby bool
 	// AfterOpen, if not nil, is called when the store has been opened: at the start or, with Standby, each time the run
 	// becomes the leader.

@@ -158,11 +158,7 @@ func (db *DB) catchUp(v txstate.JournalView, loaded bool) error {
 	if err := db.applyAt(b, at); err != nil {
 		return err
 	}
-	states, err := db.load()
-	if err != nil {
-		return err
-	}
-	return db.publish(db.rec.committed.txid, states)
+	return db.reload()
 }
 
 // addRecord adds to b the writes of a record that is to follow the one with a stamp.

@@ -142,12 +142,13 @@ func (r *Runner) Run(ctx context.Context, t *admin.Target, s *Stopper, stderr io
 		Fresh: r.fresh, Refill: r.refill, ApproveOverwrite: r.approveOverwrite,
 		Standby: r.standby, Registerer: reg, Observer: obs,
 		Drain: r.drain, MemoryLimit: admin.DefaultMemoryLimit(),
-		AfterOpen: door.begin, BeforeClose: door.end,
+		AfterOpen: door.BeginReads, BeforeClose: door.EndReads,
 	})
 	if err != nil {
 		bar.stop()
 		return r.hold(ctx, t, s, log, runError(err))
 	}
+	defer h.Supervisor().AddReader(door)() // for a standby that follows a journal
 	boundHeap(h.MemoryLimit())
 	s.passOn(h)
 	b, socketDir := api.New(h, s.Stop), h.Dir()

@@ -10,21 +10,22 @@ import (
 	"github.com/tridentd/tridentd/server"
 )
 
-// access connects the server to a run's store. A standby opens the store only while it leads, and its server outlives
-// those terms. Only the process that holds the data directory serves the socket in it.
+// access connects the server to a run's store. A standby opens the store only while it leads or follows, and its
+// server outlives that. Only the process that holds the data directory serves the socket in it.
 type access struct {
 	log hclog.Logger
 
-	mu   sync.Mutex
-	srv  *server.Server // nil until it has been started
-	dir  string
-	late bool // the store is opened when the run begins to lead
-	open bool // the store is open
-	ever bool // it has been open
+	mu     sync.Mutex
+	srv    *server.Server // nil until it has been started
+	dir    string
+	late   bool // the store is opened when the run begins to lead
+	open   bool // the store is open
+	ever   bool // it has been open
+	socket bool // admit has opened the socket
 }
 
-// begin is called after the store is opened.
-func (a *access) begin() {
+// BeginReads is called after the store is opened. It and EndReads may be called repeatedly.
+func (a *access) BeginReads() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.open, a.ever = true, true
@@ -38,11 +39,11 @@ func (a *access) wasOpened() bool {
 	return a.ever
 }
 
-// end is called before the store is closed. When it returns, no request is reading the store.
-func (a *access) end() {
+// EndReads is called before the store is closed. When it returns, no request is reading the store.
+func (a *access) EndReads() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.open = false
+	a.open, a.socket = false, false
 	if a.srv == nil {
 		return
 	}
@@ -67,9 +68,10 @@ func (a *access) serve(srv *server.Server, dir string, late bool) {
 
 // admit starts serving reads and the socket if both the server and a late store are ready. REQUIRES: a.mu is held.
 func (a *access) admit() {
-	if a.srv == nil || !a.open || !a.late {
+	if a.srv == nil || !a.open || !a.late || a.socket {
 		return
 	}
+	a.socket = true
 	a.srv.BeginReads()
 	if err := a.srv.OpenSocket(a.dir); err != nil {
 		a.log.Error("the commands can't reach this process by its socket", "error", err)

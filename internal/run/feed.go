@@ -74,7 +74,7 @@ func (s *Supervisor) Watch(o WatchOptions) (*Watcher, error) {
 	s.feed.mu.Lock()
 	s.feed.watchers = append(s.feed.watchers, w)
 	s.feed.mu.Unlock()
-	if _, err := s.store.current(); err != nil {
+	if err := s.store.leading(); err != nil {
 		w.Close()
 		return nil, err
 	}

@@ -47,14 +47,18 @@ func (s *Supervisor) underLock(ctx context.Context) (err error) {
 		s.release(ctx, lock.Close)
 	}()
 	for {
+		stopFollowing := s.follow(ctx)
 		lease, ok, err := s.acquire(ctx, lock)
+		stopFollowing()
 		if !ok {
+			s.unfollow()
 			return err
 		}
 		if ok, err = s.takeStore(ctx, lease); ok {
 			s.health.update(func(c *condition) { c.role, c.retrying = Leader, failure{} })
 			err = s.runTerm(ctx, lease)
 		}
+		s.unfollow() // if takeStore has failed
 		s.health.setClosing(err)
 		s.release(ctx, lease.Release)
 		lost := err != nil && batch.CodeOf(err) == batch.CodeLockLost

@@ -14,16 +14,21 @@ type Reader interface {
 }
 
 type readers struct {
-	mu  sync.Mutex // guards all; a leaf
-	all []Reader
+	mu   sync.Mutex // guards the fields below; held while readers are notified
+	all  []Reader
+	open bool
 }
 
-// AddReader notifies r whenever the store opens or closes, until remove is called.
+// AddReader notifies r whenever the store opens or closes, until remove is called. If the store is open already,
+// r is notified at once. A standby that follows a journal notifies r again when it becomes the leader.
 func (s *Supervisor) AddReader(r Reader) (remove func()) {
 	rs := &s.readers
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	rs.all = append(rs.all, r)
+	if rs.open {
+		r.BeginReads()
+	}
 	return func() {
 		rs.mu.Lock()
 		defer rs.mu.Unlock()
@@ -31,11 +36,15 @@ func (s *Supervisor) AddReader(r Reader) (remove func()) {
 	}
 }
 
-func (rs *readers) notify(event func(Reader)) {
+// begin and end notify the readers that the store has been opened, and that it is about to be closed.
+func (rs *readers) begin() { rs.notify(true, Reader.BeginReads) }
+func (rs *readers) end()   { rs.notify(false, Reader.EndReads) }
+
+func (rs *readers) notify(open bool, event func(Reader)) {
 	rs.mu.Lock()
-	all := slices.Clone(rs.all)
-	rs.mu.Unlock()
-	for _, r := range all {
+	defer rs.mu.Unlock()
+	rs.open = open
+	for _, r := range rs.all {
 		event(r)
 	}
 }

@@ -35,14 +35,15 @@ type Store struct {
 	reopening sync.Mutex // serializes Reopen; held while the database is closed and opened
 
 	mu    sync.Mutex      // guards the fields below; a leaf, never held during I/O
-	db    *pebblestate.DB // nil unless phase is storeInUse, and then while it is being reopened
+	db    *pebblestate.DB // nil while waiting, closed or being reopened
 	phase storePhase
 }
 
 type storePhase uint8
 
 const (
-	storeWaiting storePhase = iota // for the next term
+	storeWaiting   storePhase = iota // for the next term
+	storeFollowing                   // open for reads, as a copy of the journal
 	storeInUse
 	storeClosed
 )
@@ -60,7 +61,9 @@ func (s *Store) Dir() string { return s.options.Dir }
 // useJournal makes every write go to j first. It must be called before the first term.
 func (s *Store) useJournal(j txstate.Journal) { s.options.Journal = j }
 
-func (s *Store) openDB(ctx context.Context) (*pebblestate.DB, error) {
+func (s *Store) openWith(
+	ctx context.Context, open func(context.Context, pebblestate.Options) (*pebblestate.DB, error),
+) (*pebblestate.DB, error) {
 	if err := pebblestate.CheckAside(s.Dir()); err != nil {
 		return nil, err
 	}
@@ -68,7 +71,7 @@ func (s *Store) openDB(ctx context.Context) (*pebblestate.DB, error) {
 	if s.tune != nil {
 		s.tune(&o)
 	}
-	return pebblestate.Open(ctx, o)
+	return open(ctx, o)
 }
 
 // open opens the database for a term and returns what it holds.
@@ -77,12 +80,20 @@ func (s *Store) open(ctx context.Context) (txstate.Snapshot, error) {
 	if err != nil {
 		return txstate.Snapshot{}, err
 	}
-	snap, err := db.Store().Load(ctx)
+	snap, err := s.use(ctx, db)
 	if err != nil {
-		return snap, errors.Join(err, db.Close())
+		err = errors.Join(err, db.Close())
 	}
-	s.enter(storeInUse, db)
-	return snap, nil
+	return snap, err
+}
+
+// use makes db the database of a term and returns what it holds.
+func (s *Store) use(ctx context.Context, db *pebblestate.DB) (txstate.Snapshot, error) {
+	snap, err := db.Store().Load(ctx)
+	if err == nil {
+		s.enter(storeInUse, db)
+	}
+	return snap, err
 }
 
 // detach ends the use of the database and returns it for the caller to close. It returns nil if none is open.
@@ -108,6 +119,9 @@ func (s *Store) Reopen(ctx context.Context) (*pebblestate.DB, error) {
 		}
 	}
 	db, err := s.openDB(ctx)
+	if e, ok := errors.AsType[*batch.Error](err); ok && e.Code == batch.CodeStoreInUse && s.options.Journal != nil {
+		e.Kind = batch.Transient // a follower took the directory while it was closed, and has been asked to leave
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -149,6 +163,20 @@ func (s *Store) current() (*pebblestate.DB, error) {
 		return nil, errStandby
 	}
 	return nil, errReopening
+}
+
+// leading returns nil if the database is open for a term, and otherwise the reason why it is not.
+func (s *Store) leading() error {
+	db, err := s.current()
+	if err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.phase != storeInUse || s.db != db {
+		return errFollowing
+	}
+	return nil
 }
 
 // Explain replaces the error of a read from a database that was closed meanwhile with the reason why it was closed.

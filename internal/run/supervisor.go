@@ -14,6 +14,7 @@ import (
 	"github.com/tridentd/tridentd/internal/notice"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/txstate"
 )
 
 // Supervisor runs one pipeline in the background. Its fields do not change after Start, and each part synchronizes
@@ -175,7 +176,13 @@ func (s *Supervisor) serve(ctx context.Context) error {
 
 // openStore opens the store for the next term. If check is not nil and fails, the store is closed again.
 func (s *Supervisor) openStore(ctx context.Context, check func(context.Context, *pebblestate.DB) error) error {
-	snap, err := s.store.open(ctx)
+	var snap txstate.Snapshot
+	db, err := s.promote(ctx)
+	if db != nil {
+		snap, err = s.store.use(ctx, db)
+	} else if err == nil {
+		snap, err = s.store.open(ctx)
+	}
 	if err != nil {
 		return err
 	}
@@ -185,7 +192,7 @@ func (s *Supervisor) openStore(ctx context.Context, check func(context.Context, 
 		}
 	}
 	s.progress.resume(&snap)
-	s.readers.notify(Reader.BeginReads)
+	s.readers.begin()
 	if s.cfg.AfterOpen != nil {
 		s.cfg.AfterOpen()
 	}
@@ -193,7 +200,7 @@ func (s *Supervisor) openStore(ctx context.Context, check func(context.Context, 
 }
 
 func (s *Supervisor) beforeClose() {
-	s.readers.notify(Reader.EndReads)
+	s.readers.end()
 	s.feed.end()
 	if s.cfg.BeforeClose != nil {
 		s.cfg.BeforeClose()

@@ -1,0 +1,68 @@
+package daemon_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+func TestHotStandbyAnswersAndTakesOver(t *testing.T) {
+	t.Parallel()
+	b := fakeBrokers(t)
+	b.topic("t", 1)
+	leader := newJob(t, b, wordsOnKafka)
+	standby := leader.replica()
+	stopLeader := leader.start()
+	leader.awaitRole("leader", 0)
+	stopStandby := standby.start("--standby")
+	standby.awaitRole("standby", 0)
+
+	b.produce("t", "a", "b", "a")
+	leader.awaitNext(3)
+	standby.awaitRole("standby", leader.committedTxid())
+	standby.holds("counts", "a,2", "b,1")
+
+	stopLeader()
+	b.produce("t", "a")
+	standby.awaitNext(4)
+	standby.holds("counts", "a,3", "b,1")
+	code, log := stopStandby()
+	if code != 0 || strings.Count(log, "is made from the journal") != 1 {
+		t.Errorf("exit %d, want 0 and one load of the image\n%s", code, log)
+	}
+	leader.holds("counts", "a,3", "b,1")
+}
+
+func TestFollowerLeavesTheDirectoryToTheLeader(t *testing.T) {
+	t.Parallel()
+	b := fakeBrokers(t)
+	b.topic("t", 1)
+	j := newJob(t, b, wordsOnKafka)
+	b.produce("t", "a")
+	j.replica().run(0)
+
+	// The follower cannot be elected: the brokers turn down members with its session timeout.
+	b.fake.ControlKey(kmsg.JoinGroup.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		b.fake.KeepControl()
+		if req.(*kmsg.JoinGroupRequest).SessionTimeoutMillis != 59_000 {
+			return nil, nil, false
+		}
+		resp := req.ResponseKind().(*kmsg.JoinGroupResponse)
+		resp.ErrorCode = kerr.GroupMaxSizeReached.Code
+		return resp, nil, true
+	})
+	follower := newJob(t, b, strings.Replace(wordsOnKafka, "60s", "59s", 1))
+	follower.data = j.data
+	stop := follower.start("--standby")
+	follower.awaitRole("standby", 1)
+
+	b.produce("t", "a")
+	j.run(0)
+	follower.awaitRole("standby", 2)
+	follower.holds("counts", "a,2")
+	if code, log := stop(); code != 0 {
+		t.Errorf("exit %d\n%s", code, log)
+	}
+}
