@@ -58,7 +58,7 @@ func (c *checker) journal(ledger *node) engine.JournalPlace {
 		c.add(n.keyAt, hint, "%s", msg)
 	}
 	if role := c.m.keeper.get("role"); role.str() == "lock" {
-		c.add(role.at, "write role: record", "a ledger in postgres already provides the pipeline's lock")
+		c.add(role.at, "write role: record", "a ledger in %s already provides the pipeline's lock", kind)
 	}
 	return place
 }

@@ -18,6 +18,7 @@ import (
 type Journal interface {
 	Lock
 	// Read calls f with a consistent snapshot of the journal, unaffected by concurrent writes. It needs no lease.
+	// If a Replace drops records before f has read them, the iteration may fail with a transient error.
 	Read(ctx context.Context, f func(JournalView) error) error
 	// Fence resolves writes of unknown outcome. When it returns, each earlier write has either been applied or never
 	// will be.

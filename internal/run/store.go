@@ -18,6 +18,8 @@ import (
 var (
 	errStandby = batch.NewError(batch.Transient, batch.CodeUnavailable, "ask",
 		errors.New("this process is a standby, and has no data open"), "send the request to the leader")
+	errFollowing = batch.NewError(batch.Transient, batch.CodeUnavailable, "ask",
+		errors.New("this process is a standby, which does not report changes"), "send the request to the leader")
 	errReopening = batch.NewError(batch.Transient, batch.CodeUnavailable, "ask",
 		errors.New("the store is being opened again after a failed write"), "retry in a moment")
 	errEnded = errors.New("the pipeline has ended")
