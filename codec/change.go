@@ -13,6 +13,12 @@ type ChangeEvent[V any] struct {
 	// KeyChange marks the delete and the insert that stand for an update of the primary key.
 	KeyChange bool
 
+	// Table is the table's name, qualified by its database and schema. A truncate deletes only the rows whose last
+	// event had the same Table, or all rows if its own is empty.
+	Table string
+	// BinlogFile and BinlogOffset are the number of MySQL's binlog file and the position in it; 0 if they are unknown.
+	BinlogFile, BinlogOffset int64
+
 	LSN        int64     // PostgreSQL's log sequence number; 0 if it is unknown
 	CommitTime time.Time // zero if it is unknown
 }

@@ -82,7 +82,9 @@ func LookupAsOf[T any, K comparable, V, R any](
 	o.e.Operator = func() plan.Operator { return new(changelog.Wait) }
 	o.p.timed[o.e.State] = table.sources
 	o.add("lookup in " + t.name + " as of the event time")
+	o.trail.state = t.name
 	o.defineStates()
+	o.p.report.appendOnly(name)
 	o.p.report.dependsOnBatches(&name, lateByBatches)
 	sendAsOf(s, o, table.history, keyEncoder(keys, key), wire)
 

@@ -76,7 +76,8 @@ type capturer[K comparable, V any] struct {
 }
 
 func (c *capturer[K, V]) add(rc *rec, from codec.ChangeEvent[V]) {
-	e := changelog.Event{Op: captureOps[from.Op], Position: changelog.Position{LSN: from.LSN}, KeyChange: from.KeyChange}
+	e := changelog.Event{Op: captureOps[from.Op], Table: from.Table, KeyChange: from.KeyChange}
+	e.Position = changelog.Position{LSN: from.LSN, File: from.BinlogFile, Offset: from.BinlogOffset}
 	if !from.CommitTime.IsZero() {
 		e.Position.Time = from.CommitTime.UnixMilli()
 	}
@@ -88,7 +89,7 @@ func (c *capturer[K, V]) add(rc *rec, from codec.ChangeEvent[V]) {
 		return
 	case e.Op == changelog.OpUpdate && len(c.oldKey) > 0 && !slices.Equal(c.oldKey, e.Key):
 		e.KeyChange = true
-		c.send(rc, &changelog.Event{Op: changelog.OpDelete, Position: e.Position, KeyChange: true, Key: c.oldKey})
+		c.send(rc, e.DeleteOf(c.oldKey))
 	}
 	e.Origin = plan.Origin{Partition: rc.tc.Partition, Offset: rc.offset}
 	c.send(rc, &e)

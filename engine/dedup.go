@@ -24,6 +24,8 @@ func Dedup[K comparable, T any](s Stream[T], name string, key func(T) K, ttl ...
 		return outputOf[T](o)
 	}
 
+	o.p.report.appendOnly(name)
+
 	// The operator emits values in the order of their keys. A second exchange restores the order of their positions.
 	ordered := len(o.p.exchanges)
 	o.e.Next = func() plan.StageTask { return &reorderTask{name: name, to: ordered} }

@@ -17,6 +17,7 @@ type trail struct {
 	table  string        // that the operator looks up
 	join   *state.Schema // of the state in which the operator has values wait
 
+	state     string // the state that the operator reads
 	updatesOf string // the state whose Updates start here
 }
 
@@ -66,6 +67,23 @@ func (t *trail) joins() (names []string) {
 	}
 	if t.join != nil {
 		names = append(names, t.join.Name)
+	}
+	return names
+}
+
+// states lists the states that the values at the end of the trail depend on.
+func (t *trail) states() (names []string) {
+	if t == nil {
+		return nil
+	}
+	for _, f := range t.from {
+		names = append(names, f.states()...)
+	}
+	if t.join != nil {
+		names = append(names, t.join.Name)
+	}
+	if t.state != "" {
+		names = append(names, t.state)
 	}
 	return names
 }

@@ -57,6 +57,7 @@ func Over[R any, K comparable, T any](
 	o.keepRows(g.codec.Columns(), append(storedColumns[T]("row"), state.Column{Name: step}))
 	o.e.Operator = func() plan.Operator { return changelog.NewTimeOver(w.frame) }
 	o.p.timed[o.e.State] = o.sources
+	o.p.report.appendOnly(name)
 	o.p.report.dependsOnBatches(&name, lateByBatches)
 	if frame.Range == 0 || slices.ContainsFunc(measures, Measure[T].isLag) {
 		o.p.report.dependsOnBatches(&name, "among rows with the same time, "+arrivalOrder)

@@ -69,6 +69,7 @@ func PartitionPersistEmit[U any, K comparable, V, T any](s Stream[T], name strin
 	p := s.p
 	step := "persist " + name
 	out := Stream[U]{p: p, n: &node[U]{}, sources: s.sources, trail: s.trail.behind(&step)}
+	out.trail.state = name
 	if p.hasStage(name) {
 		p.errorf("state %s: a batch aggregate, or a state that feeds a stream, has the same name", name)
 	}

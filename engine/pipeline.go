@@ -325,7 +325,7 @@ func (p *Pipeline) Plan() (*plan.Plan, error) {
 	}
 	pl.Text = strings.Join(append([]string{"pipeline " + p.name, fmt.Sprintf("on_bad_record %d", p.onBad)}, p.text...), "\n")
 	pl.Definition = p.definition()
-	pl.Report = p.report.finish()
+	pl.Report = p.report.finish(pl.Sources)
 	pl.SetStepPolicies(p.stepPolicies())
 	pl.SetRejectedRetention(p.rejectedRetention)
 	p.compiled = pl

@@ -14,9 +14,10 @@ import (
 // report collects what the command validate says about the meaning of results (plan.Report). It cannot see into
 // functions, so it does not know of their use of Batch.
 type report struct {
-	streams  []plan.Remark
-	causes   []cause
-	warnings []string
+	streams    []plan.Remark
+	causes     []cause
+	warnings   []string
+	sinkStates map[string][]string
 }
 
 // cause is a reason why the results of a step depend on more than the records.
@@ -24,6 +25,8 @@ type cause struct {
 	step *string // it may be named later
 	says string
 }
+
+const appendOnly = "append-only"
 
 // Causes that several operators share.
 const (
@@ -44,6 +47,19 @@ func (r *report) updating(name, key string) {
 	if remark := (plan.Remark{What: name, Says: "updating, keyed by " + key}); !slices.Contains(r.streams, remark) {
 		r.streams = append(r.streams, remark)
 	}
+}
+
+// appendOnly notes a named operator whose results are never retracted.
+func (r *report) appendOnly(name string) {
+	r.streams = append(r.streams, plan.Remark{What: name, Says: appendOnly})
+}
+
+// sink notes the states upstream of a sink.
+func (r *report) sink(name string, from *trail) {
+	if r.sinkStates == nil {
+		r.sinkStates = map[string][]string{}
+	}
+	r.sinkStates[name] = from.states()
 }
 
 // aggregate notes what the results of an aggregate that does not retract depend on.
@@ -96,8 +112,12 @@ func (t *trail) updates() string {
 	return ""
 }
 
-func (r *report) finish() plan.Report {
-	out := plan.Report{Streams: r.streams, Warnings: r.warnings}
+func (r *report) finish(sources []*plan.Source) plan.Report {
+	out := plan.Report{Warnings: r.warnings, SinkStates: r.sinkStates}
+	for _, s := range sources {
+		out.Streams = append(out.Streams, plan.Remark{What: s.ID, Says: appendOnly})
+	}
+	out.Streams = append(out.Streams, r.streams...)
 	for _, c := range r.causes {
 		if remark := (plan.Remark{What: *c.step, Says: c.says}); !slices.Contains(out.BatchDependent, remark) {
 			out.BatchDependent = append(out.BatchDependent, remark)

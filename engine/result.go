@@ -103,6 +103,7 @@ func results[R any, K comparable](s *State[K], what string, kind plan.Emit) Stre
 	st.Emit |= kind
 	st.Mergeable = false
 	s.stage(step)
+	out.trail.state = s.name
 	rowKind := windowop.Update
 	if kind == plan.EmitCloses {
 		rowKind = windowop.Final

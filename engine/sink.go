@@ -47,6 +47,7 @@ func sendTo[T, R any](s Stream[T], name string, target Target[R], encodeValue fu
 		}
 	}
 	def := addSink(p, name, target)
+	p.report.sink(name, s.trail)
 	p.defineFlow(s.trail, "sink "+name, target.Describe()+" from "+s.way())
 	p.describe("sink %s: %s, from %s", name, def.plan.Describe, s.way())
 	step := "sink " + name

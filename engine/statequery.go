@@ -139,7 +139,7 @@ func queryRows[T, V, R any](
 	e.InOrder = true
 	after(&out, s)
 	step := kind + " in " + name
-	out.trail.step = &step
+	out.trail.step, out.trail.state = &step, name
 	wire, err := value.WireOf[T]()
 	switch {
 	case err != nil:

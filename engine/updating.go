@@ -109,6 +109,7 @@ func follow[R any](s *stateRows, decode func(stateRow) (R, error)) Updating[R] {
 	}
 	s.stage(step)
 	from := newProducer(s.exchange, slices.Index(s.p.exchanges, s.exchange), rows.Schema.Key)
+	from.windowed, out.trail.state = s.keyed != nil || rows.Schema.Window != nil, s.name
 	s.p.report.updating(s.name, columnNames(rows.Schema.Key))
 	s.rows.outs = append(s.rows.outs, func(b *builder) push[stateRow] {
 		next := out.n.build(b)

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/changelog"
@@ -39,8 +40,9 @@ func Changes[T any](u Updating[T], name string) Stream[Change[T]] {
 }
 
 // Upserts returns one change for each key whose row a batch has changed: an [OpUpsert] with the new row, or an
-// [OpDelete] if the key no longer has one. While several rows have the same key, the newest counts. The current rows
-// are stored in a state called name.
+// [OpDelete] if the key no longer has one. If several rows have the same key, the one with the greatest upstream key
+// counts: that of the latest window, or of the greatest table key or group. Of the rows of [Inserts], the last counts.
+// The current rows are stored in a state called name.
 func Upserts[K comparable, T any](u Updating[T], name string, key func(T) K) Stream[Change[T]] {
 	o := newOperator(name, inputOf(u.s))
 	keys, err := value.KeyOf[K]()
@@ -64,10 +66,15 @@ func changesOf[T any](u Updating[T], o *operator, columns []state.Column, key en
 	if len(columns) > 0 {
 		step, insert = "upserts by "+columnNames(columns), OpUpsert
 		o.keepRows(columns, rows)
-		o.e.Operator = func() plan.Operator { return new(changelog.Upsert) }
+		o.upserts = true
+		windows := slices.ContainsFunc(u.producers, func(p *producer) bool { return p.windowed })
+		o.e.Operator = func() plan.Operator {
+			return &changelog.Upsert{Windows: windows, AppendOnly: len(u.producers) == 0}
+		}
 	}
 	o.add(step)
 	o.defineStates()
+	o.p.report.appendOnly(o.name)
 	sendChanges(u, o, key, wireEncoder(wire))
 	out := outputOf[Change[T]](o)
 	stageOf(o.e, out, func(t *operatorTask[Change[T]], _, deltas []byte) error {
@@ -100,8 +107,8 @@ type UpsertTarget[T any] interface {
 }
 
 // UpsertTo keeps a target equal to the current rows of u. Each batch sends one record for each of the target's keys
-// whose row has changed: the new row, or a delete (a tombstone in Kafka). While several rows have the same key, the
-// newest counts. Delivery is as in [To]. The current rows are stored in the state name.sink.
+// whose row has changed: the new row, or a delete (a tombstone in Kafka). Among rows with the same key it chooses as
+// [Upserts] does. Delivery is as in [To]. The current rows are stored in the state name.sink.
 func UpsertTo[T any](u Updating[T], name string, target UpsertTarget[T]) {
 	encodeDelete, err := target.DeleteEncoder()
 	if err != nil {
@@ -110,6 +117,9 @@ func UpsertTo[T any](u Updating[T], name string, target UpsertTarget[T]) {
 	key := func(_ *rec, dst []byte, row T) ([]byte, error) {
 		r := sink.Record{Timestamp: sink.NoTimestamp}
 		err := encodeDelete(row, &r)
+		if err == nil && r.Key == nil {
+			err = errors.New("the sink's key is null")
+		}
 		return value.AppendKey(value.AppendKey(dst, value.StringOf(r.Topic)), value.StringOf(string(r.Key))), err
 	}
 	columns := []state.Column{{Name: "topic", Type: "string"}, {Name: "key", Type: "string"}}

@@ -106,6 +106,8 @@ func joinRows[K comparable, A, B, R any](
 	if o.retractor != nil || j.outer != [2]bool{} || j.semi && x.after > 0 {
 		out.producers = []*producer{from}
 		o.p.report.updating(name, "the joined rows")
+	} else {
+		o.p.report.appendOnly(name)
 	}
 	o.e.Operator = func() plan.Operator {
 		return &changelog.Join{

@@ -25,6 +25,7 @@ type producer struct {
 	name      string
 	id        int            // the index of its exchange, plus 1
 	key       []state.Column // what an identity is made of
+	windowed  bool           // its rows are those of windows
 	followers []*retractor
 }
 
@@ -83,6 +84,7 @@ type operator struct {
 	retractor *retractor // nil if its input is append-only
 	// retractionsFirst is true if it has no key, and takes all retractions of a batch before any insert.
 	retractionsFirst bool
+	upserts          bool // it is a changelog.Upsert
 
 	// These describe its inputs.
 	sources []*sourceDef
@@ -204,7 +206,7 @@ func wireEncoder[T any](wire *value.Wire[T]) encoder[T] {
 // inserts. A row that cannot be encoded is a bad record.
 func sendChanges[T any](u Updating[T], o *operator, key, row encoder[T]) {
 	u.s.to(func(b *builder) push[identified[T]] {
-		var keyBuf, rowBuf, tracked, delta []byte
+		var keyBuf, rowBuf, tracked, tagged, delta []byte
 		return func(rc *rec, r identified[T]) {
 			encoded := rc.try(b, o.name, func() (err error) {
 				if keyBuf, err = key(rc, keyBuf[:0], r.Row); err == nil {
@@ -215,11 +217,16 @@ func sendChanges[T any](u Updating[T], o *operator, key, row encoder[T]) {
 			if !encoded {
 				return
 			}
+			if tracked = tracked[:0]; r.ID.Producer != 0 {
+				tracked = o.retractor.appendKey(tracked, r.ID)
+			}
+			if o.upserts {
+				rowBuf, tagged = changelog.AppendIdentified(tagged[:0], tracked, rowBuf), rowBuf
+			}
 			var err error
 			switch out := rc.tc.Out[o.index]; {
 			case r.ID.Producer != 0:
-				tracked, delta = o.retractor.appendKey(tracked[:0], r.ID),
-					changelog.AppendKeyed(delta[:0], keyBuf, rowBuf)
+				delta = changelog.AppendKeyed(delta[:0], keyBuf, rowBuf)
 				err = rc.tc.Out[o.retractor.index].Add(tracked, delta)
 			case o.retractionsFirst: // where changelog.NewRetractor puts inserts
 				keyBuf, delta = value.AppendKeyBool(keyBuf[:0], true), changelog.Change{Row: rowBuf}.Append(delta[:0])

@@ -233,6 +233,38 @@ func TestUpsertToKeepsATableEqualAcrossRuns(t *testing.T) {
 	}
 }
 
+func TestUpsertToChoosesAmongRowsByTheirUpstreamKeys(t *testing.T) {
+	type row struct {
+		Customer codec.Null[string] `json:"customer"`
+		Amount   int64              `json:"amount"`
+	}
+	for _, in := range [][]enginetest.Input{
+		{{"orders": {"o3 ann 2", "o0 nobody 9", "o1 ann 3", "o2 ann 1"}}, {"orders": {"o0"}}},
+		{{"orders": {"o3 ann 2", "o0 nobody 9"}}, {"orders": {"o1 ann 3"}}, {"orders": {"o2 ann 1", "o0"}}},
+	} {
+		p := engine.New("test", engine.OnBadRecord(engine.Skip))
+		rows := engine.MapRows(currentOrders(p), func(o Order) row {
+			return row{codec.Null[string]{V: o.Customer, Valid: o.Customer != "nobody"}, o.Amount}
+		})
+		target := sqlsink.SQLite[row]("out.db", "t", "customer", "amount").Key("customer")
+		engine.UpsertTo(rows, "out", target)
+		r := enginetest.Run(t, p, in...)
+		var got []string
+		for txid := range r.Txid() {
+			for _, record := range r.Output("out", txid+1) {
+				got = append(got, string(record.Value))
+			}
+		}
+		if want := []string{`{"customer":"ann","amount":2}`}; !slices.Equal(got, want) || len(r.Rejected()) != 1 {
+			t.Errorf("%d batches write %q, want %q; rejected: %+v", len(in), got, want, r.Rejected())
+		}
+		pl, err := p.Plan()
+		if err != nil || !slices.Contains(pl.Report.SinkStates["out"], "current") {
+			t.Errorf("the sink is not downstream of the table: %v", err)
+		}
+	}
+}
+
 func TestUpdatingMistakesAreReported(t *testing.T) {
 	type hidden struct{ n int }
 	count, byAmount := engine.Count[Order]("n"), engine.Descending(amountOf)
@@ -350,8 +382,8 @@ func TestReportNamesWhatDependsOnBatches(t *testing.T) {
 		}
 		return all
 	}
-	if got, want := steps(pl.Report.Streams), []string{"current", "totals"}; !slices.Equal(got, want) {
-		t.Errorf("updating streams: %v, want %v", got, want)
+	if got, want := steps(pl.Report.Streams), []string{"orders", "current", "totals"}; !slices.Equal(got, want) {
+		t.Errorf("streams: %v, want %v", got, want)
 	}
 	got, want := steps(pl.Report.BatchDependent), []string{"current", "updates of totals", "few"}
 	if !slices.Equal(got, want) {

@@ -218,6 +218,13 @@ func TestChangeEventCases(t *testing.T) {
 	at := func(op string, source string, body string) string {
 		return fmt.Sprintf(`{"op":%q,"after":{"id":1,"owner":"o","body":%q},"source":%s}`, op, body, source)
 	}
+	in := func(table, op string, lsn, id int) string {
+		return fmt.Sprintf(`{"op":%q,"after":{"id":%d,"owner":"o","body":%q},"source":{"lsn":%d,"schema":"s","table":%[3]q}}`,
+			op, id, table, lsn)
+	}
+	binlog := func(op string, file, pos int) string {
+		return at(op, fmt.Sprintf(`{"ts_ms":1000,"file":"bin.%06d","pos":%d}`, file, pos), "a")
+	}
 	tomorrow := enginetest.Clock.Add(26 * time.Hour)
 	for name, tc := range map[string]struct {
 		in   []enginetest.Input
@@ -243,6 +250,22 @@ func TestChangeEventCases(t *testing.T) {
 		},
 		"a clock that steps back, in a database without LSNs": {
 			[]enginetest.Input{{"events": {at("c", `{"ts_ms":2}`, "a"), at("u", `{"ts_ms":1}`, "b")}}}, "map[1:b]",
+		},
+		"a truncate that arrives after a later insert of the same second": {
+			[]enginetest.Input{{"events": {binlog("c", 1, 300), binlog("t", 1, 200)}}}, "map[1:a]",
+		},
+		"or after one in the next binlog file": {
+			[]enginetest.Input{{"events": {binlog("c", 2, 4)}}, {"events": {binlog("t", 1, 200)}}}, "map[1:a]",
+		},
+		"an insert that arrives after a later truncate of the same second": {
+			[]enginetest.Input{{"events": {binlog("t", 1, 300)}}, {"events": {binlog("c", 1, 200)}}}, "map[]",
+		},
+		"a truncate of one of two tables": {
+			[]enginetest.Input{
+				{"events": {in("a", "c", 1, 1), in("b", "c", 2, 2)}}, {"events": {in("a", "t", 5, 0)}},
+				{"events": {in("a", "c", 3, 3), in("b", "c", 4, 4)}},
+			},
+			"map[2:b 4:b]",
 		},
 		"a deleted key is remembered": {
 			[]enginetest.Input{{"events": {changeEvent("d", 2, 1, nil, nil, "")}}, {"events": {set("c", 1, 1, "a")}}}, "map[]",

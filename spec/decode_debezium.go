@@ -22,6 +22,10 @@ func debeziumField() *field {
 			doc: "For JSON without schemas: the scale of each decimal in base64.",
 		},
 		{
+			name: "decimals", kind: kindEnum, enum: []string{"string"}, def: "none",
+			doc: "For JSON without schemas: the connector's `decimal.handling.mode`, if it is `string`.",
+		},
+		{
 			name: "dates", kind: kindList, item: &field{kind: kindRef}, def: "none",
 			doc: "For JSON without schemas: the columns that count days.",
 		},
@@ -36,6 +40,7 @@ func debeziumField() *field {
 func (b *modeler) readDebezium(s *sourceDecl, dir string) {
 	d, n := &s.decode, s.decode.settings
 	d.changes = &debezium.Options{Dates: n.get("dates").texts(), Placeholder: n.get("placeholder").str()}
+	d.changes.TextDecimals = n.has("decimals")
 	if scales := n.get("scales"); scales != nil {
 		d.changes.Scales = map[string]int{}
 		for _, name := range scales.keys {

@@ -24,6 +24,36 @@ func (c *typeChecker) finishReport() {
 			}
 		}
 	}
+	c.report.SinkStates = map[string][]string{}
+	for _, s := range c.m.sinks {
+		seen := map[*streamDecl]bool{}
+		for _, from := range s.from {
+			c.report.SinkStates[s.name] = c.appendStates(c.report.SinkStates[s.name], c.m.producer(from.text), seen)
+		}
+	}
+}
+
+// appendStates appends the states of a stream, and of those that it depends on. s is nil for a source.
+func (c *typeChecker) appendStates(dst []string, s *streamDecl, seen map[*streamDecl]bool) []string {
+	if s == nil || seen[s] {
+		return dst
+	}
+	seen[s] = true
+	for _, st := range s.steps {
+		op := c.operators[st]
+		if op == nil {
+			continue
+		}
+		if x := op.Base(); x.State != nil {
+			dst = append(dst, x.State.Name)
+		} else if x.Retractor != nil {
+			dst = append(dst, x.Retractor.Name)
+		}
+	}
+	for _, d := range c.m.dependencies(s) {
+		dst = c.appendStates(dst, d.on, seen)
+	}
+	return dst
 }
 
 // dependsOnBatches records a reason why the results of a step depend on more than the records.
@@ -143,7 +173,7 @@ func (c *typeChecker) operatorCauses(st *stepDecl) (causes []string) {
 	case *dataflow.Sort, *dataflow.Limit:
 		add(true, perBatch)
 	case *dataflow.Events:
-		upserts := st.op.(*eventsStep).field == hiddenOp // the sink ends up with the same rows anyway
+		upserts := st.op.(*eventsStep).field == hiddenOp // the sink's rows do not depend on batches: see changelog.Upsert
 		add(!upserts && (op.Retractor != nil || len(op.Key) > 0), perBatchEvents)
 	case *dataflow.TopN, *dataflow.Repartition, *dataflow.LateRows:
 	}

@@ -73,7 +73,10 @@ func (b *modeler) changesStream(s *sinkDecl, n *node) {
 		}
 	}
 	events := step("to_events", roleShuffle)
-	events.op = &eventsStep{forwardStep: newForwardStep(events, key), field: op}
+	last := &eventsStep{forwardStep: newForwardStep(events, key), field: op}
+	if events.op = last; op == hiddenOp {
+		last.needsKey = s.notNullKeys(len(last.by.texts()))
+	}
 	b.m.streams = append(b.m.streams, stream)
 	s.from = []*node{{text: stream.name, at: n.at}}
 }
@@ -87,6 +90,17 @@ func (b *modeler) operationField(s *sinkDecl, n *node) string {
 		b.add(n.at, "add it to the list", "sink %s lists the fields that it writes, and %s is not one", s.name, n.text)
 	}
 	return n.text
+}
+
+// notNullKeys returns how many of the n fields that identify a row of an upsert sink must not be null.
+func (s *sinkDecl) notNullKeys(n int) int {
+	switch {
+	case !s.table: // the record's key, and not its topic
+		return 1
+	case s.connector == "redis" && n > 1: // the key is a JSON array
+		return 0
+	}
+	return n
 }
 
 // canUpsert reports whether the sink's connector can replace and delete by key.

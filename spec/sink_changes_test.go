@@ -89,6 +89,80 @@ func TestSinksTakeChanges(t *testing.T) {
 	}
 }
 
+// lastOutput returns the value of the last record that the sink out has received.
+func lastOutput(res *enginetest.Result) (last string) {
+	for txid := range res.Txid() {
+		for _, r := range res.Output("out", txid+1) {
+			last = string(r.Value)
+		}
+	}
+	return last
+}
+
+func upsertsFrom(t *testing.T, stream string) *engine.Pipeline {
+	t.Helper()
+	p, err := Parse("p.yaml", fmt.Appendf(nil, `
+pipeline: p
+on_bad_record: skip
+sources:
+  s: {file: {paths: [in]}, decode: json, types: {id: int, k: string, n: int, at: timestamp}, time: {field: at, lateness: 9h}}
+states:
+  table: {latest: {from: s, key: id}}
+streams:
+  rows: %s
+sinks:
+  out: {from: rows, changes: upsert, sqlite: {path: x.db, table: t, columns: [k, n], key: k}}
+`, stream), Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	pl, err := p.Plan()
+	if err != nil {
+		t.Fatal(err)
+	}
+	unbounded := fmt.Sprint(pl.Explain(1).Unbounded)
+	if strings.Contains(unbounded, "out.changes.events grows") != strings.Contains(stream, "window") {
+		t.Errorf("%s: unbounded states: %s", stream, unbounded)
+	}
+	return engine.Wrap(pl)
+}
+
+func TestUpsertOfASharedKeyDoesNotDependOnBatches(t *testing.T) {
+	var records []string
+	for _, id := range []int{3, 7, 1, 5, 0, 6, 2, 4} {
+		records = append(records, fmt.Sprintf(`{"id":%d,"k":"a","n":%d,"at":"2020-01-01T0%[1]d:00:00Z"}`, id, id*5%8))
+	}
+	const sum = "{group_by: [k]}, {aggregate: {n: sum(n)}, emit: updates}]}"
+	for _, stream := range []string{
+		"{from: table, steps: [{keep: [k, n]}]}",
+		"{from: s, steps: [{window: {tumbling: 1h}}, " + sum,
+		"{from: s, steps: [{window: {session: 1m}}, " + sum,
+	} {
+		for _, size := range []int{1, 3, 8} {
+			var batches []enginetest.Input
+			for chunk := range slices.Chunk(records, size) {
+				batches = append(batches, enginetest.Input{"s": chunk})
+			}
+			if got := lastOutput(enginetest.Run(t, upsertsFrom(t, stream), batches...)); got != `{"k":"a","n":3}` {
+				t.Errorf("%s in batches of %d: the last row is %s, want that of id 7", stream, size, got)
+			}
+		}
+	}
+}
+
+func TestNullSinkKeyIsRejectedOnceWithItsRow(t *testing.T) {
+	res := enginetest.Run(t, upsertsFrom(t, "{from: table, steps: [{keep: [k, n]}]}"),
+		enginetest.Input{"s": {`{"id":41,"n":5,"at":"2020-01-01T00:00:00Z"}`}},
+		enginetest.Input{"s": {`{"id":41,"k":"a","n":6,"at":"2020-01-01T00:00:00Z"}`}})
+	got := res.Rejected()
+	if len(got) != 1 || !strings.Contains(got[0].Key, "41") || !strings.Contains(got[0].Value, `"n":5`) {
+		t.Errorf("rejected: %+v", got)
+	}
+	if out := res.Output("out", 2); len(out) != 1 || string(out[0].Value) != `{"k":"a","n":6}` {
+		t.Errorf("the second batch writes %+v", out)
+	}
+}
+
 // writeUsers writes random changes to in.jsonl and returns the users by name. Names are unique only at the end.
 func writeUsers(t *testing.T, dir string) map[string]string {
 	t.Helper()

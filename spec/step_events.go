@@ -53,6 +53,7 @@ func (s newValuesStep) check(c *typeChecker, p *path) {
 type eventsStep struct {
 	forwardStep
 	field    string // of the operation
+	needsKey int    // see dataflow.Events
 	operator *dataflow.Events
 }
 
@@ -71,7 +72,7 @@ func (s *eventsStep) describe() string {
 }
 
 func (s *eventsStep) newOperator(_ *typeChecker, x dataflow.Exchange) dataflow.Operator {
-	s.operator = &dataflow.Events{Shuffle: dataflow.Shuffle{Exchange: x}}
+	s.operator = &dataflow.Events{Shuffle: dataflow.Shuffle{Exchange: x}, NeedsKey: s.needsKey}
 	s.shuffle = &s.operator.Shuffle
 	return s.operator
 }

@@ -38,7 +38,8 @@ func (c *typeChecker) warnOfDeletes(s *sinkDecl, e *dataflow.Env) {
 	})
 	if len(deleting) > 0 {
 		c.warn("%s receives the new rows of %s but not their deletes; to get those, set changes: %s, "+
-			"and if the pipeline has run before, then run tridentd migrate --backfill %s.changes.events",
+			"and if the pipeline has run before, then run tridentd migrate --backfill %s.changes.events, "+
+			"which does not remove the rows whose deletes the sink has missed",
 			s.label(), producerNames(deleting), s.suggestedChanges(), s.name)
 	}
 }

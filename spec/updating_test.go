@@ -215,3 +215,13 @@ sink ranks receives the new rows of b but not their deletes
 		t.Errorf("got:\n%s\nwant:\n%s", &got, want)
 	}
 }
+
+func TestReportNamesAJoinWithATTL(t *testing.T) {
+	pl := mustPlan(t, ttlHead[:strings.Index(ttlHead, "  plain:")]+`
+streams:
+  j: {from: timed, steps: [{join: {with: timed, on: {k: k}, unbounded: true, ttl: 1h, as: r}}, {aggregate: {n: count()}}]}
+`)
+	if got := fmt.Sprint(pl.Report.BatchDependent); !strings.Contains(got, "j step 1 (join) rows expire between batches") {
+		t.Errorf("batch-dependent steps: %s", got)
+	}
+}

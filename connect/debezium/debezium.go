@@ -121,6 +121,10 @@ func (f Format[V]) Scale(column string, scale int) Format[V] {
 	return f
 }
 
+// TextDecimals says that the connector has decimal.handling.mode=string. Without it and without a schema, a decimal
+// such as "1234", which is also valid base64, is a bad record.
+func (f Format[V]) TextDecimals() Format[V] { f.options.TextDecimals = true; return f }
+
 // Dates says which columns of events without a schema count days since 1970.
 func (f Format[V]) Dates(columns ...string) Format[V] {
 	f.options.Dates = slices.Clone(columns)
@@ -181,7 +185,10 @@ func (d *decoder[V]) Decode(r *batch.Record, into *codec.ChangeEvent[V]) error {
 	if err != nil {
 		return err
 	}
-	*into = codec.ChangeEvent[V]{Op: codec.ChangeOp(e.Op.String()), KeyChange: e.KeyChange, LSN: e.Position.LSN}
+	*into = codec.ChangeEvent[V]{
+		Op: codec.ChangeOp(e.Op.String()), KeyChange: e.KeyChange, Table: e.Table,
+		LSN: e.Position.LSN, BinlogFile: e.Position.File, BinlogOffset: e.Position.Offset,
+	}
 	if e.Position.Time != 0 {
 		into.CommitTime = time.UnixMilli(e.Position.Time).UTC()
 	}

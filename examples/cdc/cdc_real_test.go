@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -21,6 +22,9 @@ import (
 
 // frontEndVar makes the test binary act as tridentd ("yaml") or as this program ("go").
 const frontEndVar = "CDC_FRONT_END"
+
+// seedVar sets the seed of the changes, which is random otherwise.
+const seedVar = "CDC_SEED"
 
 func TestMain(m *testing.M) {
 	switch os.Getenv(frontEndVar) {
@@ -154,7 +158,13 @@ func TestRevenueFollowsTheDatabase(t *testing.T) {
 		t.Skipf("it starts Debezium; set %s=1", testenv.FullVar)
 	}
 	seed := rand.Uint64()
-	t.Log("seed", seed)
+	if text := os.Getenv(seedVar); text != "" {
+		var err error
+		if seed, err = strconv.ParseUint(text, 10, 64); err != nil {
+			t.Fatalf("%s: %v", seedVar, err)
+		}
+	}
+	t.Logf("%s=%d repeats these changes", seedVar, seed)
 	r := rand.New(rand.NewPCG(seed, 0))
 	kafka, postgres := testenv.Kafka(t), testenv.OwnPostgres(t, testenv.Set("wal_level", "logical"))
 	prefix := testenv.Unique("shop")
@@ -218,8 +228,10 @@ func TestRevenueFollowsTheDatabase(t *testing.T) {
 			debezium.restart()
 		}
 	}
-	// A row that only the last transaction creates shows that all earlier events have been sent.
-	source.exec("INSERT INTO customers VALUES (99, 'last'); INSERT INTO orders VALUES (99, 99, 1)")
+	// These keys reach every partition of both topics, and the result counts each of them. It is therefore equal only
+	// when all earlier events have been applied.
+	source.exec("INSERT INTO customers SELECT id, 'last' FROM generate_series(100, 163) id;" +
+		"INSERT INTO orders SELECT id, id, 1 FROM generate_series(100, 163) id")
 	awaitEqual()
 	t.Logf("the final table:\n%s", source.rows("revenue_query"))
 }

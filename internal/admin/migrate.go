@@ -72,6 +72,7 @@ func PlanMigration(ctx context.Context, t *Target, o MigrateOptions) (m Migratio
 		r, err := o.resolve(ctx, t.Plan, db)
 		if err == nil {
 			m = Migration{Steps: r.Steps, Open: r.Open, Dir: t.Dir}
+			t.warnOfSinks(r)
 		}
 		return err
 	})
@@ -161,6 +162,21 @@ func (o *MigrateOptions) resolve(ctx context.Context, pl *plan.Plan, db *pebbles
 	return r, nil
 }
 
+// warnOfSinks names the sinks downstream of the states that a migration recomputes. A migration writes to no sink.
+func (t *Target) warnOfSinks(r *change.Resolution) {
+	for _, s := range t.Plan.Sinks {
+		states := slices.DeleteFunc(slices.Clone(t.Plan.Report.SinkStates[s.Name]), func(name string) bool {
+			return !slices.Contains(r.Refill, name)
+		})
+		if slices.Sort(states); len(states) > 0 {
+			t.notef("warning: sink %s is downstream of %s and is not corrected: what it has written stays, including "+
+				"rows that are now wrong or deleted. Correct its destination yourself, or start over: empty the "+
+				"destinations of all sinks, move %s away and use run --fresh, which reads what the sources still hold",
+				s.Name, strings.Join(slices.Compact(states), ", "), t.Dir)
+		}
+	}
+}
+
 // decisions converts the options, and determines whether each rename is of a state or of a source.
 func (o *MigrateOptions) decisions(was, is plan.Definition, stored []state.Schema) (change.Decisions, error) {
 	d := change.Decisions{
@@ -220,6 +236,7 @@ func (m *migration) prepare(ctx context.Context) (Migration, error) {
 		return result, fmt.Errorf("creating the savepoint before the migration: %w", err)
 	}
 	m.notef("savepoint %s holds the pipeline as it was, txid %d", info.Name, info.Txid)
+	m.warnOfSinks(r)
 	result.Txid = snap.Txid + 1
 	return result, m.stage(func(dir string) error { return m.build(ctx, dir, edits, m.o.derivation(m.Plan, r)) })
 }

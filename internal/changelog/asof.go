@@ -129,13 +129,14 @@ type Wait struct {
 	val     []byte
 }
 
-// Key implements plan.Operator. The value is the time of the next timer, the highest node number, the highest row
-// number and the root of a tree of rows by time and number.
+// Key implements plan.Operator. The value is the time of the next timer, the number of rows, the latest of their times,
+// the highest node number, the highest row number and the root of a tree of rows by time and number.
 func (o *Wait) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []byte, keep bool, err error) {
-	var lastID, lastRow uint64
+	var count, lastID, lastRow uint64
+	latest := int64(math.MinInt64)
 	r := enc.NewReader(old)
 	if old != nil {
-		_, lastID, lastRow = r.Varint(), r.Uvarint(), r.Uvarint()
+		_, count, latest, lastID, lastRow = r.Varint(), r.Uvarint(), r.Varint(), r.Uvarint(), r.Uvarint()
 	}
 	o.index.begin(c, key, lastID)
 	rows := o.index.Open(r.Rest(), bytes.Compare)
@@ -147,7 +148,7 @@ func (o *Wait) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []by
 		if err != nil {
 			return nil, false, err
 		}
-		lastRow++
+		lastRow, count, latest = lastRow+1, count+1, max(latest, at.Nanos())
 		rows.Set(enc.AppendUint64(timeKey(at.Nanos()), lastRow), change.Row)
 	}
 	var released [][]byte
@@ -163,13 +164,24 @@ func (o *Wait) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []by
 	for _, k := range released {
 		rows.Delete(k)
 	}
-	o.val = enc.AppendUvarint(enc.AppendUvarint(enc.AppendVarint(o.val[:0], wake), o.index.LastID), lastRow)
+	o.val = enc.AppendVarint(enc.AppendUvarint(enc.AppendVarint(o.val[:0], wake), count-uint64(len(released))), latest)
+	o.val = enc.AppendUvarint(enc.AppendUvarint(o.val, o.index.LastID), lastRow)
 	o.val = append(o.val, rows.Save()...)
 	return o.val, !rows.Empty(), o.index.Err
 }
 
 // Wake implements plan.Operator.
 func (*Wait) Wake(val []byte) int64 { return enc.NewReader(val).Varint() }
+
+// WaitsWith implements plan.Waiting.
+func (*Wait) WaitsWith() string { return "row" }
+
+// Waits implements plan.Waiting.
+func (*Wait) Waits(val []byte) (count, until int64, err error) {
+	r := enc.NewReader(val)
+	_, rows, latest := r.Varint(), r.Uvarint(), r.Varint()
+	return int64(rows), plus(latest, 1), r.Err()
+}
 
 // Keeps implements plan.Keeping.
 func (*Wait) Keeps() (waiting, output string) {

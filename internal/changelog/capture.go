@@ -23,7 +23,8 @@ import (
 // arrive in any order, because they are in different partitions. Capture therefore goes by their positions:
 //
 //   - An event that precedes the last one applied to its key is a duplicate.
-//   - A truncate deletes the rows that it does not precede, and makes the events before it obsolete.
+//   - A truncate deletes the rows of its table that it does not precede, and makes that table's events before it
+//     obsolete. One that names no table applies to all.
 //   - The delete of a key change passes the old row to the insert with the same position, which may lack unchanged
 //     values. If that insert comes first, it waits, and the later events of its key wait after it.
 //
@@ -34,8 +35,8 @@ type Capture struct {
 	c         *plan.KeyContext
 	index     index
 	tree      *btree.Tree
-	truncated Position          // of the latest truncate
-	changed   map[string][]byte // the rows that this batch has set; nil for those that it has deleted
+	truncated map[string]Position // of the latest truncate, by table
+	changed   map[string][]byte   // the rows that this batch has set; nil for those that it has deleted
 	val, out  []byte
 }
 
@@ -55,6 +56,7 @@ const captureMemory = 24 * time.Hour
 type keyState struct {
 	expires  int64    // 0 unless the row has been deleted
 	position Position // of the last event that was applied
+	table    string   // of that event, if the row is live
 	live     bool     // the table has a row
 	// snapshot is set if that event came from a snapshot. A transaction that was open during the snapshot follows it
 	// with lower positions.
@@ -95,13 +97,17 @@ func (s capturedRows) Row(_, b []byte) error {
 	return s.StageTask.Row(key, row)
 }
 
-// Key implements plan.Operator. The value is the next expiry, the latest truncate and the tree.
+// Key implements plan.Operator. The value is the next expiry, the latest truncates and the tree.
 func (o *Capture) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []byte, keep bool, err error) {
 	var lastID uint64
 	r := enc.NewReader(old)
-	if o.truncated = (Position{}); old != nil {
+	if o.truncated = map[string]Position{}; old != nil {
 		r.Varint()
-		if o.truncated, lastID = readPosition(r), r.Uvarint(); r.Err() != nil {
+		for range r.Count(1) {
+			table := r.String()
+			o.truncated[table] = readPosition(r)
+		}
+		if lastID = r.Uvarint(); r.Err() != nil {
 			return nil, false, r.Err()
 		}
 	}
@@ -117,7 +123,11 @@ func (o *Capture) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ [
 		err = o.publish()
 	}
 	root := o.tree.Save()
-	o.val = append(enc.AppendUvarint(o.truncated.append(enc.AppendVarint(o.val[:0], wake)), o.index.LastID), root...)
+	o.val = enc.AppendUvarint(enc.AppendVarint(o.val[:0], wake), uint64(len(o.truncated)))
+	for _, table := range slices.Sorted(maps.Keys(o.truncated)) {
+		o.val = o.truncated[table].append(enc.AppendString(o.val, table))
+	}
+	o.val = append(enc.AppendUvarint(o.val, o.index.LastID), root...)
 	o.c, o.tree, o.changed = nil, nil, nil
 	return o.val, true, cmp.Or(o.index.Err, err)
 }
@@ -137,7 +147,7 @@ func (o *Capture) take(delta []byte) error {
 		return err
 	}
 	if e.Op == OpTruncate {
-		return o.truncate(e.Position)
+		return o.truncate(e.Table, e.Position)
 	}
 	k, err := o.load(e.Key)
 	if err != nil {
@@ -175,7 +185,8 @@ func (o *Capture) take(delta []byte) error {
 // key's own position is applied again, which changes nothing.
 func (o *Capture) obsolete(e *Event, k keyState) bool {
 	ordered := e.Op != OpSnapshot && !k.snapshot && e.Position.LSN != 0 && k.position.LSN != 0
-	return e.Position.precedes(o.truncated) || ordered && e.Position.precedes(k.position)
+	truncated := e.Position.precedes(o.truncated[e.Table]) || e.Position.precedes(o.truncated[""])
+	return truncated || ordered && e.Position.precedes(k.position)
 }
 
 // set applies an event that has a new row.
@@ -210,7 +221,7 @@ func (o *Capture) set(e *Event, k keyState, delta []byte) (err error) {
 		}
 	}
 	o.changed[string(e.Key)] = nonNil(row)
-	o.store(e.Key, keyState{position: e.Position, live: true, snapshot: e.Op == OpSnapshot})
+	o.store(e.Key, keyState{position: e.Position, table: e.Table, live: true, snapshot: e.Op == OpSnapshot})
 	return nil
 }
 
@@ -267,9 +278,9 @@ func (o *Capture) move(lsn int64, row []byte) error {
 	return err
 }
 
-func (o *Capture) truncate(at Position) error {
-	if !at.precedes(o.truncated) {
-		o.truncated = at
+func (o *Capture) truncate(table string, at Position) error {
+	if !at.precedes(o.truncated[table]) {
+		o.truncated[table] = at
 	}
 	var keys [][]byte
 	for key := range o.tree.From([]byte{ofKey}) {
@@ -283,7 +294,7 @@ func (o *Capture) truncate(at Position) error {
 		if err != nil {
 			return err
 		}
-		if k.live && !at.precedes(k.position) {
+		if k.live && (table == "" || table == k.table) && !at.precedes(k.position) {
 			o.changed[string(key)] = nil
 			o.store(key, keyState{waiting: k.waiting})
 		}
@@ -336,7 +347,7 @@ func (o *Capture) load(key []byte) (keyState, error) {
 		return keyState{}, nil
 	}
 	r := enc.NewReader(b)
-	return keyState{r.Varint(), readPosition(r), r.Bool(), r.Bool(), r.Bool(), r.Rest()}, r.Err()
+	return keyState{r.Varint(), readPosition(r), r.String(), r.Bool(), r.Bool(), r.Bool(), r.Rest()}, r.Err()
 }
 
 func (o *Capture) store(key []byte, k keyState) {
@@ -345,7 +356,8 @@ func (o *Capture) store(key []byte, k keyState) {
 		o.tree.Delete(key)
 		return
 	}
-	b := k.position.append(enc.AppendVarint(make([]byte, 0, 32+len(k.waiting)), k.expires))
+	b := k.position.append(enc.AppendVarint(make([]byte, 0, 32+len(k.table)+len(k.waiting)), k.expires))
+	b = enc.AppendString(b, k.table)
 	b = enc.AppendBool(enc.AppendBool(enc.AppendBool(b, k.live), k.snapshot), k.replay)
 	o.tree.Set(key, append(b, k.waiting...))
 }

@@ -4,7 +4,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// This file implements plan.Growing. Retractor and Upsert are left out, because they grow only as their producers do.
+// This file implements plan.Growing. Retractor is left out, because it grows only as its producers do.
 
 const growsWithRows = "grows with the number of input rows"
 
@@ -61,3 +61,11 @@ func (o *TimeOver) Grows(keyed bool) string {
 
 // Grows implements plan.Growing.
 func (*Capture) Grows(keyed bool) string { return plan.GrowsWithKeys(keyed) }
+
+// Grows implements plan.Growing. Otherwise the state grows only as its producers do.
+func (o *Upsert) Grows(keyed bool) string {
+	if o.Windows {
+		return "grows with the number of windows, because it keeps the rows of closed ones"
+	}
+	return plan.GrowsWithKeys(keyed && o.AppendOnly)
+}

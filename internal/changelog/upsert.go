@@ -9,26 +9,38 @@ import (
 )
 
 // Upsert reduces the changes of a key to at most one Change for each batch: the insert of the key's current row, or the
-// retraction of its last one.
+// retraction of its last one. It takes the rows of AppendIdentified, and emits them without their identities.
 //
-// A key that is unique in the source can still have two rows for a while, when one row takes the key before the change
-// that frees it arrives from another partition. The retraction of the older row must not delete the key then, so Upsert
-// keeps all rows. The current row is the newest; if that is retracted, the least of the others takes its place.
+// Several rows can have one key: the windows of a group, or a row that takes a unique key before the change that frees
+// it arrives from another partition. Upsert keeps them all. The current row is the one with the greatest identity, so
+// it depends only on which rows exist, not on the batches that brought them. Rows without an identity are never
+// retracted: each replaces the previous one, and is current only while the key has no other row.
 type Upsert struct {
 	noTimers
+	// These only describe how the state grows.
+	Windows    bool // some rows are those of windows, which are not retracted when their retention ends
+	AppendOnly bool // some rows have no identity
 
 	index    index
 	changes  []Change
 	val, out []byte
 }
 
-// Key implements plan.Operator. The value is the current row, the highest node number, and a multiset of the others.
+// AppendIdentified appends a row for an Upsert. identity is the row's key in the Retractor; empty if it has none.
+func AppendIdentified(dst, identity, row []byte) []byte {
+	return append(enc.AppendBytes(dst, identity), row...)
+}
+
+func greatestFirst(a, b []byte) int { return byFields(b, a) }
+
+// Key implements plan.Operator. The value is the last row without an identity, the highest node number, and a multiset
+// of the other rows.
 func (o *Upsert) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []byte, keep bool, err error) {
-	var before, root []byte
+	var k keyRows
 	var lastID uint64
+	r := enc.NewReader(old)
 	if old != nil {
-		r := enc.NewReader(old)
-		if before, lastID, root = r.Bytes(), r.Uvarint(), r.Rest(); r.Err() != nil {
+		if k.appended, lastID = r.Bytes(), r.Uvarint(); r.Err() != nil {
 			return nil, false, r.Err()
 		}
 	}
@@ -36,53 +48,48 @@ func (o *Upsert) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []
 		return nil, false, err
 	}
 	o.index.begin(c, key, lastID)
-	k := keyRows{current: before, exists: old != nil, others: multiset{o.index.Open(root, bytes.Compare)}}
+	k.identified = multiset{o.index.Open(r.Rest(), greatestFirst)}
+	before, existed := k.current()
 	for _, change := range o.changes {
-		if err := k.apply(change); err != nil {
+		if len(enc.NewReader(change.Row).Bytes()) == 0 {
+			k.appended = change.Row
+		} else if _, err := k.identified.add(change.Row, change.Retract); err != nil {
 			return nil, false, cmp.Or(o.index.Err, err)
 		}
 	}
-	root = k.others.Save()
-	o.val = append(enc.AppendUvarint(enc.AppendBytes(o.val[:0], k.current), o.index.LastID), root...)
+	after, exists := k.current()
 	switch {
-	case k.exists && (old == nil || !bytes.Equal(before, k.current)):
-		o.out = Change{Row: k.current}.Append(o.out[:0])
+	case exists && (!existed || !bytes.Equal(before, after)):
+		o.out = Change{Row: after}.Append(o.out[:0])
 		err = c.Emit(o.out)
-	case !k.exists && old != nil:
+	case !exists && existed:
 		o.out = Change{Retract: true, Row: before}.Append(o.out[:0])
 		err = c.Emit(o.out)
 	}
-	return o.val, k.exists, cmp.Or(o.index.Err, err)
+	root := k.identified.Save()
+	o.val = append(enc.AppendUvarint(enc.AppendBytes(o.val[:0], k.appended), o.index.LastID), root...)
+	return o.val, exists, cmp.Or(o.index.Err, err)
 }
 
 // Keeps implements plan.Keeping.
 func (*Upsert) Keeps() (waiting, output string) { return "all rows, until they are retracted", "" }
 
-// keyRows are the rows of one key. There are no others unless the current one exists.
+// keyRows are the rows of one key, as AppendIdentified has encoded them.
 type keyRows struct {
-	current []byte
-	exists  bool
-	others  multiset
+	identified multiset
+	appended   []byte // empty if there is none
 }
 
-func (k *keyRows) apply(c Change) (err error) {
-	switch {
-	case !c.Retract:
-		if k.exists {
-			_, err = k.others.add(k.current, false)
-		}
-		k.current, k.exists = c.Row, true
-	case !k.exists || !bytes.Equal(c.Row, k.current):
-		_, err = k.others.add(c.Row, true)
-	default:
-		k.exists = false
-		for row := range k.others.All() {
-			k.current, k.exists = row, true
-			break
-		}
-		if k.exists {
-			_, err = k.others.add(k.current, true)
-		}
+// current returns the current row without its identity.
+func (k *keyRows) current() (row []byte, exists bool) {
+	row = k.appended
+	for row = range k.identified.All() {
+		break
 	}
-	return err
+	if len(row) == 0 {
+		return nil, false
+	}
+	r := enc.NewReader(row)
+	r.Bytes()
+	return r.Rest(), true
 }

@@ -167,7 +167,23 @@ func (d *Dedup) finish(g *Graph) {
 // Events turns the changes of a stream into an append-only stream with a field that names the operation. Without a Key,
 // all "delete"s of a batch precede its "insert"s. With one, each key has one "upsert" or "delete" in a batch, and
 // the rows of an updating input are kept in a State: see changelog.Upsert.
-type Events struct{ Shuffle }
+type Events struct {
+	Shuffle
+	// NeedsKey is the number of leading key fields that must not be null, because a sink deletes by them.
+	NeedsKey int
+}
+
+// Upserts returns the operator of an Events with a State.
+func (e *Events) Upserts() *changelog.Upsert {
+	windowed := func(x *Exchange) bool {
+		a, ok := x.Next.After.(*Aggregate)
+		return ok && a.Windows != nil
+	}
+	return &changelog.Upsert{
+		Windows:    slices.ContainsFunc(e.Retractor.Producers, windowed),
+		AppendOnly: slices.ContainsFunc(e.sends, func(s *Send) bool { return !s.Updating }),
+	}
+}
 
 // Declare creates the root columns of the next stage. op names the field of the operation.
 func (e *Events) Declare(op string) {

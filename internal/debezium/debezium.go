@@ -10,6 +10,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/changelog"
@@ -24,6 +26,8 @@ type Options struct {
 	// events without a schema need them.
 	Scales map[string]int
 	Dates  []string
+	// TextDecimals says that the other decimals of such events are text, even if they are valid base64 too.
+	TextDecimals bool
 	// Placeholder is the connector's unavailable.value.placeholder; empty for its default.
 	Placeholder string
 }
@@ -35,6 +39,9 @@ func (o Options) Describe() (text string) {
 	}
 	if len(o.Dates) > 0 {
 		text += fmt.Sprint(" dates ", slices.Sorted(slices.Values(o.Dates)))
+	}
+	if o.TextDecimals {
+		text += " decimals string"
 	}
 	if o.Placeholder != "" {
 		text += fmt.Sprintf(" placeholder %q", o.Placeholder)
@@ -51,9 +58,13 @@ type Column struct {
 	HasUnit bool
 }
 
+// SourceFields are the members of an event's source that a Reader reads.
+var SourceFields = [...]string{"lsn", "ts_ms", "file", "pos", "db", "schema", "table"}
+
 // Parts are the raw values of an event or of a key. The slices have an element for each wanted column.
 type Parts struct {
-	Op, LSN, Time value.Value
+	Op            value.Value
+	Source        [len(SourceFields)]value.Value
 	Before, After []value.Value // all null if there is no such image; a key is read into Before
 	Types         []Type        // nil if the event has no schema
 	Null          bool          // the event is a null in an envelope
@@ -70,7 +81,8 @@ type Reader interface {
 type Event struct {
 	Op        changelog.Op
 	Position  changelog.Position
-	KeyChange bool // see changelog.Event
+	Table     string // see changelog.Event
+	KeyChange bool   // see changelog.Event
 	// Row is the new row. For a delete or a tombstone it holds what is known of the old one, often only the key.
 	Row []value.Value
 	// Before is what is known of the old row of an update; otherwise nil.
@@ -88,6 +100,8 @@ type Decoder struct {
 	placeholder placeholder
 	keys        schemaid.Keys
 	parts       Parts
+	table       string // of the last event
+	buf         []byte
 }
 
 // NewDecoder returns a decoder of the given columns. Values refer to the record or to mem.
@@ -136,7 +150,7 @@ func (d *Decoder) Decode(r *batch.Record) (e Event, err error) {
 	if e.Op = operations[p.Op.Str()]; e.Op == 0 {
 		return e, fmt.Errorf("op %.20q is not a change of a table", p.Op.Str())
 	}
-	e.Position = changelog.Position{LSN: intOrZero(p.LSN), Time: intOrZero(p.Time)}
+	e.Position, e.Table = d.source()
 	e.KeyChange = slices.ContainsFunc(r.Headers, func(h batch.Header) bool {
 		return h.Key == "__debezium.newkey" || h.Key == "__debezium.oldkey"
 	})
@@ -158,6 +172,32 @@ func (d *Decoder) Decode(r *batch.Record) (e Event, err error) {
 		}
 	}
 	return e, nil
+}
+
+// source returns the position and the table of the current event.
+func (d *Decoder) source() (at changelog.Position, table string) {
+	s := &d.parts.Source
+	lsn, commit, file, pos, names := s[0], s[1], s[2], s[3], s[4:]
+	at = changelog.Position{LSN: intOrZero(lsn), Time: intOrZero(commit)}
+	if file.Kind() == value.String && pos.Kind() == value.Int { // as in mysql-bin.000042
+		name := file.Str()
+		if n, err := strconv.ParseInt(name[strings.LastIndexByte(name, '.')+1:], 10, 64); err == nil {
+			at.File, at.Offset = n, pos.Int()
+		}
+	}
+	if names[len(names)-1].Kind() != value.String {
+		return at, ""
+	}
+	d.buf = d.buf[:0]
+	for _, name := range names {
+		if name.Kind() == value.String {
+			d.buf = append(append(d.buf, '.'), name.Str()...)
+		}
+	}
+	if d.table != string(d.buf[1:]) {
+		d.table = string(d.buf[1:])
+	}
+	return at, d.table
 }
 
 func (d *Decoder) blankParts() *Parts {

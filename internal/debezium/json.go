@@ -51,7 +51,7 @@ type knownSchema struct {
 func NewJSON(columns []Column, mem *vec.Arena) *JSON {
 	return &JSON{
 		columns: columns, mem: mem, envelope: newObject("schema", "payload"), row: newObject(Names(columns)...),
-		event: newObject("op", "before", "after", "source"), source: newObject("lsn", "ts_ms"),
+		event: newObject("op", "before", "after", "source"), source: newObject(SourceFields[:]...),
 	}
 }
 
@@ -70,11 +70,9 @@ func (j *JSON) ReadEvent(r *batch.Record, p *Parts) error {
 		return err
 	}
 	if source.Kind == jsonscan.Object {
-		position, err := j.source.scan(source.Raw)
-		if err != nil {
+		if err := j.readSource(source.Raw, p); err != nil {
 			return fmt.Errorf("source: %w", err)
 		}
-		p.LSN, p.Time = integer(&position[0]), integer(&position[1])
 	}
 	if before.Kind == jsonscan.Object {
 		if err := j.readRow(before.Raw, p.Types, p.Before); err != nil {
@@ -88,6 +86,18 @@ func (j *JSON) ReadEvent(r *batch.Record, p *Parts) error {
 		return errors.New("the event's after is not an object")
 	}
 	return nil
+}
+
+func (j *JSON) readSource(doc []byte, p *Parts) error {
+	found, err := j.source.scan(doc)
+	for i := 0; i < len(found) && err == nil; i++ {
+		if found[i].Kind == jsonscan.String {
+			p.Source[i], err = j.values.Field(&found[i], j.mem)
+		} else {
+			p.Source[i] = integer(&found[i])
+		}
+	}
+	return err
 }
 
 // ReadKey implements Reader.

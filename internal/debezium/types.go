@@ -36,7 +36,8 @@ const (
 	asISO            // ISO 8601 with an offset
 	asArray          // a list of elem
 	asSomeTime       // a time without a schema: a number needs a unit
-	asSomeExact      // a decimal without a schema: a string is its text
+	asSomeExact      // a decimal without a schema: a string is its text, unless it can be base64
+	asText           // a decimal whose string is known to be its text
 )
 
 const day = 24 * time.Hour
@@ -87,6 +88,8 @@ func (o Options) assumedType(c Column) Type {
 		return Type{form: asEpoch, unit: day}
 	case c.Kind == vec.Time && !c.HasUnit:
 		return Type{form: asSomeTime}
+	case c.Kind == vec.Decimal && o.TextDecimals:
+		return Type{form: asText}
 	case c.Kind == vec.Decimal:
 		return Type{form: asSomeExact}
 	case c.Kind == vec.Bytes:
@@ -110,13 +113,8 @@ func (t *Type) convert(v value.Value, want vec.Kind) (value.Value, error) {
 		return value.DecimalOf(d), err
 	case t.form == asUnscaled && (kind == value.String || kind == value.Bytes):
 		return unscaled(v, int64(t.scale))
-	case t.form == asSomeExact && kind == value.String:
-		d, err := decimal.Parse(v.Str())
-		if err != nil {
-			return v, batch.WithRemedy(fmt.Errorf("%.40q is not a decimal number, and the event has no schema", v.Str()),
-				"list the column under the scales of decode, or set decimal.handling.mode=string on the connector")
-		}
-		return value.DecimalOf(d), nil
+	case (t.form == asSomeExact || t.form == asText) && kind == value.String:
+		return t.decimalText(v)
 	case t.form == asBytes && kind == value.String:
 		b, err := binary(v)
 		return value.BytesOf(b), err
@@ -141,6 +139,25 @@ func (t *Type) convert(v value.Value, want vec.Kind) (value.Value, error) {
 		return value.ListOf(elems), nil
 	}
 	return v, nil
+}
+
+// decimalText parses a decimal of an event without a schema. Text such as "1234" or "12E4" is also base64, for another
+// number, so it is accepted only if the options say that decimals are text.
+func (t *Type) decimalText(v value.Value) (value.Value, error) {
+	const remedy = "list the column under the scales of decode; " +
+		"if the connector has decimal.handling.mode=string, set decimals: string there instead (TextDecimals in Go)"
+	d, err := decimal.Parse(v.Str())
+	if err != nil {
+		err = fmt.Errorf("%.40q is not a decimal number, and the event has no schema", v.Str())
+		return v, batch.WithRemedy(err, remedy)
+	}
+	if t.form == asSomeExact {
+		if _, err := binary(v); err == nil {
+			err = fmt.Errorf("the decimal %.40q can be text or base64, and the event has no schema", v.Str())
+			return v, batch.WithRemedy(err, remedy)
+		}
+	}
+	return value.DecimalOf(d), nil
 }
 
 var nonFinite = map[string]float64{"NaN": math.NaN(), "Infinity": math.Inf(1), "-Infinity": math.Inf(-1)}

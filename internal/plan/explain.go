@@ -38,6 +38,8 @@ type Report struct {
 	BatchDependent []Remark
 	// Warnings describe what is valid but probably not intended, and what to do about it.
 	Warnings []string
+	// SinkStates lists, by sink, the states that its rows depend on.
+	SinkStates map[string][]string
 }
 
 // Explanation describes a plan for people: its stages in order, what is kept for how long, which states can grow

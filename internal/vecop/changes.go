@@ -60,7 +60,7 @@ type changeSender struct {
 	paths int
 	rows  rowList // the data of a row is its identity with its length, followed by the row
 
-	tracked, delta []byte
+	tracked, row, delta []byte
 }
 
 // newPath returns the task's sender to an operator, and the number of a new path to it.
@@ -79,11 +79,11 @@ func (s *changeSender) end() (err error) {
 		key, data := s.rows.row(n)
 		r := enc.NewReader(data)
 		if identity := r.Bytes(); len(identity) == 0 {
-			s.delta = changelog.Change{Row: r.Rest()}.Append(s.delta[:0])
+			s.delta = changelog.Change{Row: s.operatorRow(nil, r.Rest())}.Append(s.delta[:0])
 			err = s.insert(out[s.to.Slot], key)
 		} else {
 			s.tracked = appendTracked(s.tracked[:0], s.to.Retractor, identity)
-			s.delta = changelog.AppendKeyed(s.delta[:0], key, r.Rest())
+			s.delta = changelog.AppendKeyed(s.delta[:0], key, s.operatorRow(s.tracked, r.Rest()))
 			err = out[s.to.Retractor.Slot].Add(s.tracked, s.delta)
 		}
 		if err != nil {
@@ -91,6 +91,15 @@ func (s *changeSender) end() (err error) {
 		}
 	}
 	return nil
+}
+
+// operatorRow returns a row as the operator takes it. tracked is the row's key in the retractor.
+func (s *changeSender) operatorRow(tracked, row []byte) []byte {
+	if !isEvents(s.to) || s.to.State == nil {
+		return row
+	}
+	s.row = changelog.AppendIdentified(s.row[:0], tracked, row)
+	return s.row
 }
 
 // insert adds s.delta. If the operator wants retractions first, it goes where changelog.NewRetractor puts inserts.
@@ -102,12 +111,14 @@ func (s *changeSender) insert(out *plan.Deltas, key []byte) error {
 }
 
 // retractionsFirst reports whether an operator turns changes into events without consolidating them by a key.
-func retractionsFirst(x *dataflow.Exchange) bool {
+func retractionsFirst(x *dataflow.Exchange) bool { return isEvents(x) && len(x.Key) == 0 }
+
+func isEvents(x *dataflow.Exchange) bool {
 	if x.Next == nil {
 		return false
 	}
 	_, events := x.Next.After.(*dataflow.Events)
-	return events && len(x.Key) == 0
+	return events
 }
 
 // retractingStep sends the arguments of each row on one path to an aggregate that retracts.
@@ -157,6 +168,7 @@ type changeStep struct {
 	out           *changeSender
 	path          int
 	keys, columns []*vec.Column
+	needed        []*vec.Column // the keys that must not be null
 	// head appends what precedes the columns of a row, given its record; nil for nothing.
 	head func(dst []byte, record int32) []byte
 }
@@ -180,6 +192,8 @@ func (t *task) newChange(d *dataflow.Send) step {
 		s.head = t.joinHead(to, byte(d.Side))
 	case *dataflow.Over:
 		return t.newOver(s, to)
+	case *dataflow.Events:
+		s.needed = s.keys[:to.NeedsKey]
 	default:
 	}
 	return s
@@ -205,6 +219,12 @@ func (t *task) joinHead(j *dataflow.Join, side byte) func([]byte, int32) []byte 
 func (s *changeStep) run(sel []int32) []int32 {
 	l := &s.out.rows
 	for _, i := range sel {
+		if slices.ContainsFunc(s.needed, func(c *vec.Column) bool { return c.IsNull(int(i)) }) {
+			s.t.rejected = append(s.t.rejected, rejection{
+				record: s.f.records[i], kind: plan.RejectBad, step: s.label, cause: "the sink's key is null", showsRow: true,
+			})
+			continue
+		}
 		l.keys = s.out.appendKey(l.keys, s.keys, int(i))
 		l.data = enc.AppendBytes(l.data, s.t.identity(s.send.Updating, s.f.records[i]))
 		if s.head != nil {

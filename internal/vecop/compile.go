@@ -120,10 +120,12 @@ func (c compiler) exchangesOf(op dataflow.Operator) []*plan.Exchange {
 	case *dataflow.Events:
 		if op.State != nil {
 			e.State, e.Index = &plan.State{Schema: op.State.Schema}, &plan.State{Schema: op.State.Index}
-			e.Operator = func() plan.Operator { return new(changelog.Upsert) }
+			e.Operator = func() plan.Operator { return op.Upserts() }
 		}
 		e.Next = func() plan.StageTask {
-			return &eventsStage{shuffleStage: c.newShuffleStage(op), keyed: len(op.Key) > 0}
+			s := &eventsStage{shuffleStage: c.newShuffleStage(op), keyed: len(op.Key) > 0}
+			s.showsRows = true
+			return s
 		}
 	case *dataflow.StateLookup:
 		if op.AsOf() {

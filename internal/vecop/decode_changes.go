@@ -144,7 +144,7 @@ func (s *captureStep) end() error              { return s.err }
 func (s *captureStep) take(d *changeDecoder) {
 	for _, i := range d.taken {
 		from := &d.events[i]
-		e := changelog.Event{Op: from.Op, Position: from.Position, KeyChange: from.KeyChange}
+		e := changelog.Event{Op: from.Op, Position: from.Position, Table: from.Table, KeyChange: from.KeyChange}
 		if e.Op == changelog.OpTruncate {
 			s.send(&e)
 			continue
@@ -163,7 +163,7 @@ func (s *captureStep) take(d *changeDecoder) {
 		}
 		if s.readOldKey(d, from.Before) && !slices.Equal(s.old, s.key) {
 			e.KeyChange = true
-			s.send(&changelog.Event{Op: changelog.OpDelete, Position: e.Position, KeyChange: true, Key: s.old})
+			s.send(e.DeleteOf(s.old))
 		}
 		if e.Key = s.key; e.Op.Sets() {
 			s.row = appendRow(s.row[:0], s.values, int(i))

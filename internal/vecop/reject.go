@@ -19,6 +19,8 @@ type rejection struct {
 	step   string
 	cause  string
 	err    error // returned by a decoder or a user's function; may be nil
+	// showsRow reports the fields of a row that comes from no single record as its value.
+	showsRow bool
 }
 
 func (t *task) reject(record int32, kind plan.RejectKind, step, cause string) {
@@ -27,7 +29,9 @@ func (t *task) reject(record int32, kind plan.RejectKind, step, cause string) {
 
 // rejectUndecodable rejects a record that the decoder failed on.
 func (t *task) rejectUndecodable(record int, err error) {
-	t.rejected = append(t.rejected, rejection{int32(record), plan.RejectBad, decodeStep, err.Error(), err})
+	t.rejected = append(t.rejected, rejection{
+		record: int32(record), kind: plan.RejectBad, step: decodeStep, cause: err.Error(), err: err,
+	})
 }
 
 // evaluating prepares the expression context for a step over the rows of f. After the evaluation, the step calls
@@ -69,7 +73,9 @@ func (t *task) rejectFailed(f *frame, kept []int32) []int32 {
 			}
 			tooLarge = append(tooLarge, f.records[e.Row])
 		}
-		t.rejected = append(t.rejected, rejection{f.records[e.Row], plan.RejectBad, t.ctx.Step, e.Msg, e.Err})
+		t.rejected = append(t.rejected, rejection{
+			record: f.records[e.Row], kind: plan.RejectBad, step: t.ctx.Step, cause: e.Msg, err: e.Err,
+		})
 	}
 	t.ctx.Errs = t.ctx.Errs[:0]
 	if tooLarge == nil {
@@ -95,6 +101,9 @@ func (t *task) flushRejected() error {
 		} else if t.feeder != nil && !(t.inQuery && len(key) == 0) {
 			key = []byte(value.KeyText(key))
 			r.cause = fmt.Sprintf("key %s: %s", key, r.cause)
+			if r.showsRow || t.feeder.showsRows {
+				val = t.feeder.document(r.record)
+			}
 		}
 		policy, remedy := t.tc.Policy(r.kind, r.step), batch.RemedyOf(r.err)
 		switch {

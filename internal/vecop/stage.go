@@ -15,9 +15,10 @@ import (
 // stage feeds the results of an operator in one shard to a task, a block at a time. Each operator has a plan.StageTask
 // that embeds it and implements Row, which appends to values and times and then calls add.
 type stage struct {
-	t        *task
-	exchange *dataflow.Exchange
-	columns  []int // the root column of each value of a row
+	t         *task
+	exchange  *dataflow.Exchange
+	columns   []int // the root column of each value of a row
+	showsRows bool  // as rejection.showsRow, for all rejections
 
 	// These hold the current block.
 	memory     int            // estimated by task.costs
@@ -142,6 +143,12 @@ func (s *stage) origin(row int32) (*plan.Origin, []byte) {
 	if s == nil || s.refs[row].partition == 0 {
 		return nil, nil
 	}
+	ref := s.refs[row]
+	return &plan.Origin{Partition: s.t.tc.Batch.Ranges[ref.partition-1].Partition, Offset: ref.offset}, s.document(row)
+}
+
+// document returns the used fields of a row of the block as JSON.
+func (s *stage) document(row int32) []byte {
 	doc := []byte{'{'}
 	for k, index := range s.columns {
 		c := s.t.stage.Root.Columns[index]
@@ -154,8 +161,7 @@ func (s *stage) origin(row int32) (*plan.Origin, []byte) {
 		doc = append(value.AppendJSON(doc, value.StringOf(c.Name)), ':')
 		doc = value.AppendJSON(doc, s.values[int(row)*len(s.columns)+k])
 	}
-	ref := s.refs[row]
-	return &plan.Origin{Partition: s.t.tc.Batch.Ranges[ref.partition-1].Partition, Offset: ref.offset}, append(doc, '}')
+	return append(doc, '}')
 }
 
 // shuffleStage is the stage after a dataflow.Shuffler. It decodes the rows of a sender.

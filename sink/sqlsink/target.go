@@ -93,12 +93,25 @@ func (t Target[T]) Encode(v T, r *sink.Record) (err error) {
 }
 
 // DeleteEncoder returns the function that makes the record which deletes a value's row, for engine.UpsertTo. It fails
-// if the target has no Key.
+// if the target has no Key. The function fails for a null key.
 func (t Target[T]) DeleteEncoder() (func(v T, r *sink.Record) error, error) {
 	if t.err == nil && len(t.cfg.Key) == 0 {
 		return nil, configError("name the key's columns with Key", "table %s: deleting rows needs a key", t.cfg.Table)
 	}
-	return t.Remove(func(T) bool { return true }).Encode, t.err
+	remove := t.Remove(func(T) bool { return true })
+	return func(v T, r *sink.Record) error {
+		if err := remove.Encode(v, r); err != nil {
+			return err
+		}
+		found := make([]jsonscan.Field, len(t.cfg.Key))
+		err := jsonscan.New(t.cfg.Key).Scan(r.Key, found)
+		for i, f := range found {
+			if f.Kind == jsonscan.Null {
+				return fmt.Errorf("column %s is in the sink's key, and is null", t.cfg.Key[i])
+			}
+		}
+		return err
+	}, t.err
 }
 
 // keyOf makes an object of the key's fields of a value.

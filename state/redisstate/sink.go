@@ -187,6 +187,11 @@ func (t Target[T]) DeleteEncoder() (func(v T, r *sink.Record) error, error) {
 		if err := k.scan.Scan(row, k.found); err != nil {
 			return err
 		}
+		if len(columns) == 1 {
+			if _, err := k.text(); err != nil { // the key is null
+				return err
+			}
+		}
 		r.Key, err = k.object()
 		return err
 	}, t.err

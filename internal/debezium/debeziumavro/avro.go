@@ -48,13 +48,16 @@ func newLayout(paths []string) layout {
 	return l
 }
 
-// header lists the paths of an event that precede those of its images.
-var header = []string{"op", "source.lsn", "source.ts_ms"}
+// header is the number of paths of an event that precede those of its images: the operation, then the source's.
+const header = 1 + len(debezium.SourceFields)
 
 // NewReader returns a reader of the given columns. Values refer to the record or to mem.
 func NewReader(registry *schema.Registry, columns []debezium.Column, mem *vec.Arena) debezium.Reader {
 	names := debezium.Names(columns)
-	paths := append([]string{}, header...)
+	paths := []string{"op"}
+	for _, name := range debezium.SourceFields {
+		paths = append(paths, "source."+name)
+	}
 	for _, name := range names {
 		paths = append(paths, "before."+name, "after."+name)
 	}
@@ -66,9 +69,12 @@ func (r *reader) ReadEvent(rec *batch.Record, p *debezium.Parts) (err error) {
 	if p.Types, err = r.read(rec, l); err != nil {
 		return err
 	}
-	p.Op, p.LSN, p.Time = l.value(0), l.value(1), l.value(2)
+	p.Op = l.value(0)
+	for i := range p.Source {
+		p.Source[i] = l.value(1 + i)
+	}
 	for i := range r.columns {
-		p.Before[i], p.After[i] = l.value(len(header)+2*i), l.value(len(header)+2*i+1)
+		p.Before[i], p.After[i] = l.value(header+2*i), l.value(header+2*i+1)
 	}
 	return nil
 }
