@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/cli"
+	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/sink/filesink"
 )
 
 // serve runs the program until the test ends, and returns its URL.
@@ -96,17 +98,55 @@ func TestCommandsWithServer(t *testing.T) {
 		{2, "query --call total", "total"},
 		{2, "diff counts 9", "txid 9"},
 		{2, "query counts --server http://localhost --at-txid 1", "--at-txid cannot be used with --server"},
+		{2, "status " + p.data() + " --server http://localhost", "cannot be used with --server"},
+		{2, "query " + p.data() + " counts", "name the pipeline's file"},
+		{2, "deadletters", "words has no dead letters"},
+		{2, "deadletters --reinject --server http://localhost", "--reinject cannot be used with --server"},
 		{2, "status words.yaml --server http://localhost", "words.yaml cannot be used with --server"},
 	} {
 		if got := remote(c.code, strings.Fields(c.args)...); !strings.Contains(got, c.want) {
 			t.Errorf("%s printed\n%s\nwant %q in it", c.args, got, c.want)
 		}
 	}
+	t.Chdir(filepath.Dir(p.data()))
+	if got := remote(2, "query", filepath.Base(p.data()), "counts"); !strings.Contains(got, "name the pipeline's file") {
+		t.Errorf("the name of a data directory was sent to the server: %s", got)
+	}
 	// --data overrides TRIDENTD_SERVER.
 	for _, command := range []string{"query counts", "ledger --wide", "diff counts 1", "explain counts a", "offsets show", "savepoint list"} {
 		local, _ := p.exits(0, strings.Fields(command)...)
 		if got := remote(0, strings.Fields(command)...); got != local || strings.Count(got, "\n") < 2 {
 			t.Errorf("%s printed\n%s\nand with the data directory\n%s", command, got, local)
+		}
+	}
+}
+
+func TestDeadLettersWithServer(t *testing.T) {
+	p := fromFiles(t, engine.DeadLetters(filesink.DeadLetters(t.TempDir())), engine.WithDeadLimit(engine.DeadLimit{Count: 9}))
+	words := p.source
+	p.source = func(pl *engine.Pipeline) engine.Stream[string] {
+		return words(pl).Filter(func(w string) bool {
+			if strings.HasPrefix(w, "bad") {
+				panic(w[:4])
+			}
+			return true
+		})
+	}
+	p.feed("a", "bad1", "bad2\xff", "bad3")
+	p.run()
+	t.Setenv("TRIDENTD_LISTEN", "127.0.0.1:0")
+	url := p.serve()
+	for flags, letters := range map[string]int{"--format json": 3, "--format csv": 3, "--format json --cause bad2": 1} {
+		list := func(more ...string) string {
+			var out, errs strings.Builder
+			args := append(strings.Fields("deadletters "+flags), more...)
+			if code := cli.Execute(t.Context(), args, &out, &errs, p.pipeline()); code != 0 {
+				t.Fatalf("%q: exit code %d: %s", args, code, &errs)
+			}
+			return out.String()
+		}
+		if got, want := list("--server", url), list(); got != want || strings.Count(got, "1.txt") < letters {
+			t.Errorf("%s printed\n%s\nand without --server\n%s", flags, got, want)
 		}
 	}
 }

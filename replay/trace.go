@@ -110,7 +110,7 @@ func (t *tracer) trace(ctx context.Context) (err error) {
 	}
 	var failed error
 	t.wrote = func(txid batch.Txid, sets []*state.WriteSet) {
-		if failed == nil {
+		if failed == nil && txid > t.To { // the kept changes may have covered the first batches
 			failed = t.apply(t.find(txid, sets))
 		}
 	}
@@ -155,29 +155,25 @@ func (t *tracer) beginNear(ctx context.Context) error {
 	return t.noBeginning()
 }
 
-// readKept traces the row through the kept changes, and reports whether there are enough of them. It reads them newest
-// first, so that it can stop at a write before Options.From that replaces the value.
+// readKept traces the row through the kept changes, and reports whether no batch that it came to lacks them. It first
+// searches backward from Options.From for a write that replaces the value, and then proceeds in txid order, so that
+// what it has yielded is valid if it ends early.
 func (t *tracer) readKept(ctx context.Context) (ok bool, err error) {
 	var writes []rowWrite
-	for txid := t.o.To; txid > t.base; txid-- {
-		sets, kept, err := t.o.Store.Changes(ctx, txid)
-		if err = errors.Join(err, ctx.Err()); err != nil {
+	start := max(t.o.From, t.base+1)
+	for txid := start - 1; txid > t.base; txid-- {
+		w, ok, err := t.keptWrite(ctx, txid)
+		if !ok || err != nil {
 			return false, err
 		}
-		if !kept {
-			if e := t.entry(ctx, txid); e == nil || NoBatch(e) == "" {
-				return false, nil
-			}
-		}
-		w := t.find(txid, sets)
-		if txid < t.o.From && w.replaces() {
+		if w.replaces() {
 			if t.value, err = w.applyTo(nil); err != nil {
 				return false, err
 			}
 			t.From = txid + 1
 			break
 		}
-		if w.dropped || w.write != nil {
+		if w.write != nil {
 			writes = append(writes, w)
 		}
 	}
@@ -186,8 +182,29 @@ func (t *tracer) readKept(ctx context.Context) (ok bool, err error) {
 			return false, err
 		}
 	}
-	t.To = t.o.To
+	for t.To = start - 1; t.To < t.o.To; {
+		w, ok, err := t.keptWrite(ctx, t.To+1)
+		if err != nil {
+			return true, err
+		}
+		if !ok {
+			return false, nil
+		}
+		if err := t.apply(w); err != nil {
+			return false, err
+		}
+	}
 	return true, nil
+}
+
+// keptWrite returns a batch's write to the row. ok is false if the batch's changes were not kept.
+func (t *tracer) keptWrite(ctx context.Context, txid batch.Txid) (w rowWrite, ok bool, err error) {
+	sets, ok, err := t.o.Store.Changes(ctx, txid)
+	if !ok && err == nil {
+		e := t.entry(ctx, txid)
+		ok = e != nil && NoBatch(e) != ""
+	}
+	return t.find(txid, sets), ok, errors.Join(err, ctx.Err())
 }
 
 // find copies a batch's write to the row.

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"bufio"
 	"context"
 	"encoding/json"
 	"errors"
@@ -37,7 +36,7 @@ func (s *Server) readyz(w http.ResponseWriter, r *http.Request) {
 func (s *Server) readiness(w http.ResponseWriter, r *http.Request, reader bool) {
 	st := s.backend.Status(r.Context())
 	w.Header().Set("Content-Type", textType)
-	if st.Ready {
+	if st.Ready || r.URL.Query().Get("standby") == "ok" && s.healthyReplica(&st) {
 		fmt.Fprintln(w, "ready")
 		return
 	}
@@ -56,6 +55,18 @@ func (s *Server) readiness(w http.ResponseWriter, r *http.Request, reader bool) 
 	default:
 		fmt.Fprintln(w, "not ready")
 	}
+}
+
+// Replica is a Backend that can stand by.
+type Replica interface {
+	// StandingBy reports whether this process has reached the lock's server and waits for the holder.
+	StandingBy() bool
+}
+
+// healthyReplica reports whether the process leads or stands by, and is neither failing nor stopping.
+func (s *Server) healthyReplica(st *Status) bool {
+	replica, ok := s.backend.(Replica)
+	return !st.Failing && !st.Stopping && (st.Role == "leader" || ok && replica.StandingBy())
 }
 
 func (s *Server) status(w http.ResponseWriter, r *http.Request) {
@@ -106,20 +117,17 @@ func acceptedRows(r *http.Request) func(*stream) rowEncoder {
 func (s *Server) streamRows(w http.ResponseWriter, r *http.Request, encode func(*stream) rowEncoder,
 	write func(context.Context, RowWriter) error,
 ) {
-	if reads := s.untilClosed(); reads.Err() != nil {
-		s.fail(w, context.Cause(reads))
-		return
-	}
-	out, ctx, done := s.reading(w, r)
+	out, done := s.reading(w, r)
 	defer done()
 	rows := encode(out)
-	switch err := write(ctx, rows); {
+	switch err := out.fill(func(ctx context.Context) error { return write(ctx, rows) }); {
 	case err == nil && !out.begun:
 		panic("server: the backend returned without calling Begin")
 	case err == nil:
 		rows.end()
 	case !out.sent:
 		w.Header().Del("Content-Disposition")
+		extendWriteDeadline(w, 0)
 		s.fail(w, err)
 	default:
 		s.log.Debug("a response failed after its first rows", "route", r.Pattern, "error", err)
@@ -138,19 +146,17 @@ func (s *Server) ledger(w http.ResponseWriter, r *http.Request) {
 		s.fail(w, err)
 		return
 	}
-	if reads := s.untilClosed(); reads.Err() != nil {
-		s.fail(w, context.Cause(reads))
-		return
-	}
-	out, ctx, done := s.reading(w, r)
+	out, done := s.reading(w, r)
 	defer done()
 	list := jsonList{stream: out}
 	enc := json.NewEncoder(out)
-	err = s.backend.Ledger(ctx, from, to, func(e *txstate.Entry) error {
-		if err := list.next(); err != nil {
-			return err
-		}
-		return enc.Encode(LedgerEntryOf(e))
+	err = out.fill(func(ctx context.Context) error {
+		return s.backend.Ledger(ctx, from, to, func(e *txstate.Entry) error {
+			if err := list.next(); err != nil {
+				return err
+			}
+			return enc.Encode(LedgerEntryOf(e))
+		})
 	})
 	switch {
 	case err == nil:
@@ -210,69 +216,6 @@ func (s *Server) fail(w http.ResponseWriter, err error) {
 		code = http.StatusServiceUnavailable
 	}
 	s.writeJSON(w, code, failure{ErrorStatusOf(err, time.Time{})})
-}
-
-// stream writes an answer of any length: buffered, and with a deadline that moves on with each part that the reader
-// took, so that a slow reader is served and one that hangs is cut off.
-type stream struct {
-	w     http.ResponseWriter
-	ctl   *http.ResponseController
-	buf   *bufio.Writer
-	begun bool // begin was called
-	sent  bool // a part has left the buffer: the answer can't become another one any more
-	reads context.Context
-}
-
-const streamBuffer = 64 << 10
-
-// reading begins an answer that is read from the store. Its context ends, and a reader that hangs is cut off, with
-// EndReads.
-func (s *Server) reading(w http.ResponseWriter, r *http.Request) (*stream, context.Context, func()) {
-	ctx, cancel := context.WithCancelCause(r.Context())
-	reads := s.untilClosed()
-	out := newStream(reads, w)
-	stop := context.AfterFunc(reads, func() {
-		cancel(context.Cause(reads))
-		_ = out.ctl.SetWriteDeadline(time.Now()) // as in progressWriter
-	})
-	return out, ctx, func() {
-		stop()
-		cancel(nil)
-	}
-}
-
-func newStream(reads context.Context, w http.ResponseWriter) *stream {
-	s := &stream{w: w, ctl: http.NewResponseController(w), reads: reads}
-	s.buf = bufio.NewWriterSize(progressWriter{s}, streamBuffer)
-	return s
-}
-
-func (s *stream) begin(contentType string) {
-	s.w.Header().Set("Content-Type", contentType)
-	s.begun = true
-}
-
-func (s *stream) Write(b []byte) (int, error) { return s.buf.Write(b) }
-
-// end flushes the buffer. An error means that the client has disconnected, so it is not reported.
-func (s *stream) end() { _ = s.buf.Flush() }
-
-// abort breaks the connection off, so that the reader can't take what it got for the whole.
-func (s *stream) abort() {
-	s.end()
-	panic(http.ErrAbortHandler)
-}
-
-type progressWriter struct{ s *stream }
-
-func (p progressWriter) Write(b []byte) (int, error) {
-	if p.s.reads.Err() != nil {
-		return 0, context.Cause(p.s.reads)
-	}
-	p.s.sent = true
-	// Not every ResponseWriter has deadlines (those of tests don't); the server's default holds then.
-	_ = p.s.ctl.SetWriteDeadline(time.Now().Add(writeTimeout))
-	return p.s.w.Write(b)
 }
 
 // jsonList writes the brackets and commas of a JSON array.

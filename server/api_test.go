@@ -167,6 +167,9 @@ func TestErrorStatusKeepsTheError(t *testing.T) {
 	if back.Error() != e.Error() || batch.KindOf(back) != batch.Permanent || batch.CodeOf(back) != batch.CodeBadRecord {
 		t.Errorf("back as %q, want %q", back, e)
 	}
+	if wrapped := errors.Join(e); ErrorStatusOf(wrapped, started).Err().Error() != e.Error() {
+		t.Errorf("a wrapped error comes back as %q", ErrorStatusOf(wrapped, started).Err())
+	}
 	if e.Remedy == "" {
 		t.Error("the error itself was changed")
 	}

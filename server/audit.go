@@ -5,6 +5,8 @@ import (
 	"encoding/base64"
 	"errors"
 	"math"
+	"net/url"
+	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -103,6 +105,17 @@ func PayloadOf(b []byte) *Payload {
 	return p
 }
 
+// Decode returns the bytes of p.Text. It returns nil for a nil p.
+func (p *Payload) Decode() ([]byte, error) {
+	switch {
+	case p == nil:
+		return nil, nil
+	case p.Encoding == "base64":
+		return base64.StdEncoding.DecodeString(p.Text)
+	}
+	return []byte(p.Text), nil
+}
+
 // Record is a source record.
 type Record struct {
 	LedgerPartition
@@ -160,6 +173,7 @@ type RejectedRow struct {
 	Kind  string     `json:"kind"`
 	Step  string     `json:"step"`
 	Cause string     `json:"cause"`
+	Stage string     `json:"stage,omitempty"` // of a dead letter that holds a row instead of a record
 	Record
 }
 
@@ -247,4 +261,11 @@ func deadLetters(ctx context.Context, a Auditor, p *params) (any, error) {
 		return nil, p.err
 	}
 	return a.DeadLetters(ctx, kind, limit)
+}
+
+// DeadLetters returns the newest dead letters of one kind, or of all kinds if that is empty.
+func (c *Client) DeadLetters(ctx context.Context, kind string, limit int) (dead DeadLetters, err error) {
+	q := url.Values{"kind": {kind}, "limit": {strconv.Itoa(limit)}}
+	err = c.patient().getJSON(ctx, "/api/v1/dead-letters?"+q.Encode(), &dead)
+	return dead, err
 }

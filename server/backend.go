@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
@@ -203,11 +204,9 @@ func ErrorStatusOf(err error, since time.Time) *ErrorStatus {
 		return st
 	}
 	st.Txid, st.Remedy = e.Txid, e.Remedy
-	if err == error(e) { //nolint:errorlint // only where nothing is wrapped around it can the remedy be taken out of the text
-		bare := *e
-		bare.Remedy = ""
-		st.Message = bare.Error()
-	}
+	bare := *e
+	bare.Remedy = ""
+	st.Message = strings.Replace(st.Message, e.Error(), bare.Error(), 1) // err may wrap e
 	return st
 }
 

@@ -128,14 +128,22 @@ func (s *Server) download(b Browser, w http.ResponseWriter, r *http.Request) {
 		s.fail(w, p.err)
 		return
 	}
+	var response *stream
 	encode := func(out *stream) rowEncoder {
+		response = out
 		a := &attachment{rowEncoder: &csvRows{stream: out}, header: w.Header(), state: sel.State, format: format}
 		if format == "json" {
 			a.rowEncoder = &jsonRows{stream: out}
 		}
 		return a
 	}
-	s.streamRows(w, r, encode, func(ctx context.Context, rows RowWriter) error { return b.Scan(ctx, sel, rows) })
+	s.streamRows(w, r, encode, func(ctx context.Context, rows RowWriter) error {
+		// A filter can scan the whole state without filling the buffer.
+		if err := response.takeSlot(); err != nil {
+			return err
+		}
+		return b.Scan(ctx, sel, rows)
+	})
 }
 
 // attachment makes a browser save rows in a file that is named after their state and txid.

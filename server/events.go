@@ -55,8 +55,8 @@ func event(name string, data any) string {
 
 // send writes text if the client is still authorized, so that removing a token ends its streams.
 func (e *eventStream) send(text string) error {
-	if role := e.s.role(e.r); role < RoleReader {
-		return e.s.guard.refusal(role, RoleReader)
+	if err := e.s.stillHas(e.r, RoleReader); err != nil {
+		return err
 	}
 	return e.write(text)
 }

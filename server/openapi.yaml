@@ -38,6 +38,11 @@ paths:
     get:
       summary: Readiness probe. A paused pipeline is ready.
       x-role: public
+      parameters:
+        - name: standby
+          in: query
+          description: Also accept a leader, or a standby that has found the lock held, unless it is failing or stopping
+          schema: {enum: [ok]}
       responses:
         "200": {description: Batches can be processed, content: {text/plain: {}}}
         "503": {description: One reason per line. Callers without a role get only a code., content: {text/plain: {}}}
@@ -374,7 +379,7 @@ paths:
         "202": {description: Running, content: {application/json: {schema: {$ref: "#/components/schemas/Verification"}}}}
         default: {$ref: "#/components/responses/Error"}
     delete:
-      summary: Cancel the verification
+      summary: Cancel the verification. One that an operator requested needs an operator.
       x-role: reader
       responses:
         "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Verification"}}}}
@@ -388,7 +393,7 @@ paths:
         default: {$ref: "#/components/responses/Error"}
   /api/v1/resume:
     post:
-      summary: End a pause
+      summary: End a pause. A standby refuses.
       x-role: operator
       responses:
         "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Status"}}}}
@@ -891,7 +896,7 @@ components:
               op: {enum: [insert, update, delete, expire]}
               before: {type: [array, "null"]}
               after: {type: [array, "null"]}
-              ranges: {type: array, items: {$ref: "#/components/schemas/Range"}}
+              ranges: {type: array, items: {$ref: "#/components/schemas/Range"}, description: Of the sources that feed the state}
     Query:
       type: object
       required: [name, params, columns, states]
@@ -909,6 +914,7 @@ components:
         kind: {enum: [bad, late, future]}
         step: {type: string}
         cause: {type: string}
+        stage: {type: string, description: Set if a dead letter's key and value are those of a row at this stage}
         source: {type: string}
         topic: {type: string}
         partition: {type: integer}

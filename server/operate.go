@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"sync"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
@@ -62,17 +63,21 @@ type Verification struct {
 }
 
 func (s *Server) pause(o Operator, w http.ResponseWriter, r *http.Request) {
-	if s.backend.Status(r.Context()).Role == "standby" {
-		s.fail(w, batch.NewError(batch.Transient, batch.CodeUnavailable, "pause",
-			errors.New("this process is a standby"), "pause the leader"))
-		return
-	}
-	o.Pause()
-	s.status(w, r)
+	s.onLeader("pause", o.Pause, w, r)
 }
 
 func (s *Server) resume(o Operator, w http.ResponseWriter, r *http.Request) {
-	o.Resume()
+	s.onLeader("resume", o.Resume, w, r)
+}
+
+// onLeader runs an operation that a standby refuses, and responds with the status.
+func (s *Server) onLeader(name string, operation func(), w http.ResponseWriter, r *http.Request) {
+	if s.backend.Status(r.Context()).Role == "standby" {
+		s.fail(w, batch.NewError(batch.Transient, batch.CodeUnavailable, name,
+			errors.New("this process is a standby"), name+" the leader"))
+		return
+	}
+	operation()
 	s.status(w, r)
 }
 
@@ -95,11 +100,27 @@ func verification(_ context.Context, v Verifier, _ *params) (any, error) {
 	return v.Verification(), nil
 }
 
-func startVerifying(_ context.Context, v Verifier, _ *params) (any, error) {
+// verificationOwner records who may cancel the running verification.
+type verificationOwner struct {
+	mu       sync.Mutex // held while a verification is started or canceled
+	operator bool       // an operator has requested it
+}
+
+func (s *Server) startVerifying(_ context.Context, v Verifier, p *params) (any, error) {
+	owner := &s.verifying
+	owner.mu.Lock()
+	defer owner.mu.Unlock()
+	owner.operator = s.role(p.request) >= RoleOperator || owner.operator && v.Verification().State == "running"
 	return withStatus{http.StatusAccepted, v.StartVerifying()}, nil
 }
 
-func cancelVerifying(_ context.Context, v Verifier, _ *params) (any, error) {
+func (s *Server) cancelVerifying(_ context.Context, v Verifier, p *params) (any, error) {
+	owner := &s.verifying
+	owner.mu.Lock()
+	defer owner.mu.Unlock()
+	if owner.operator && s.role(p.request) < RoleOperator && v.Verification().State == "running" {
+		return nil, refuse(http.StatusForbidden, "an operator requested this verification", "cancel it as an operator")
+	}
 	return v.CancelVerifying(), nil
 }
 

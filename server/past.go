@@ -120,8 +120,8 @@ func (s *Server) diff(h Historian, w http.ResponseWriter, r *http.Request) {
 		s.fail(w, p.err)
 		return
 	}
-	write := func(_ context.Context, rows RowWriter) error {
-		return s.within(s.costs.replay, w, r, func(ctx context.Context) error {
+	write := func(ctx context.Context, rows RowWriter) error {
+		return s.within(s.costs.replay, w, r.WithContext(ctx), func(ctx context.Context) error {
 			return h.Diff(ctx, p.text("name"), table.From, to, rows)
 		})
 	}

@@ -35,6 +35,7 @@ type costs struct {
 	scan     cost // reads the local store
 	external cost // queries Kafka, ZooKeeper or a bucket
 	replay   cost // recomputes batches
+	download cost // streams from the store at the client's pace
 	save     cost
 	streams  chan struct{}
 }
@@ -45,6 +46,7 @@ func newCosts() costs {
 		scan:     cost{limit: 30 * time.Second, slots: make(chan struct{}, 16), store: true},
 		external: cost{limit: 30 * time.Second, slots: make(chan struct{}, 8)},
 		replay:   cost{limit: MaxExplainTimeout + 30*time.Second, slots: make(chan struct{}, 2), store: true},
+		download: cost{limit: 30 * time.Minute, slots: make(chan struct{}, 16)},
 		save:     cost{limit: time.Hour, slots: make(chan struct{}, 1), store: true},
 		streams:  make(chan struct{}, 64),
 	}

@@ -5,6 +5,8 @@ import (
 	_ "embed" // for openapi.yaml
 	"net/http"
 	"strings"
+	"sync"
+	"time"
 )
 
 //go:embed openapi.yaml
@@ -63,8 +65,8 @@ func (s *Server) routes() []route {
 		{"POST /api/v1/queries/{name}", RoleReader, needs(s, s.call)},
 
 		{"GET /api/v1/verify", RoleReader, answer(s, c.light, verification)},
-		{"POST /api/v1/verify", RoleReader, answer(s, c.light, startVerifying)},
-		{"DELETE /api/v1/verify", RoleReader, answer(s, c.light, cancelVerifying)},
+		{"POST /api/v1/verify", RoleReader, answer(s, c.light, s.startVerifying)},
+		{"DELETE /api/v1/verify", RoleReader, answer(s, c.light, s.cancelVerifying)},
 		{"GET /api/v1/savepoints", RoleReader, answer(s, c.external, savepoints)},
 		{"POST /api/v1/savepoints", RoleOperator, answer(s, c.save, createSavepoint)},
 		{"POST /api/v1/pause", RoleOperator, needs(s, s.pause)},
@@ -125,7 +127,40 @@ func (s *Server) authorized(rt route) http.HandlerFunc {
 			}
 			s.log.Info("operator request", "route", rt.pattern, "client", client)
 		}
+		if role != roleSocket && (s.guard.hasTokens() || s.guard.Authorize != nil) {
+			ctx, stop := s.whileAuthorized(r, rt.role)
+			defer stop()
+			r = r.WithContext(ctx)
+		}
 		rt.handle(w, r)
+	}
+}
+
+// recheckEvery is how often a running request is authenticated again.
+const recheckEvery = time.Second
+
+// stillHas returns the refusal for a running request that has lost a role.
+func (s *Server) stillHas(r *http.Request, needs Role) error {
+	if role := s.role(r); role < needs {
+		return s.guard.refusal(role, needs)
+	}
+	return nil
+}
+
+// whileAuthorized returns a context of r that ends when r loses a role, so that removing a token ends its requests.
+func (s *Server) whileAuthorized(r *http.Request, needs Role) (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancelCause(r.Context())
+	var watcher sync.WaitGroup
+	watcher.Go(func() {
+		for sleep(ctx, recheckEvery) == nil {
+			if err := s.stillHas(r, needs); err != nil {
+				cancel(err)
+			}
+		}
+	})
+	return ctx, func() {
+		cancel(nil)
+		watcher.Wait()
 	}
 }
 

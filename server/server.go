@@ -55,6 +55,8 @@ type Server struct {
 	costs   costs
 	console staticFiles
 
+	verifying verificationOwner
+
 	addr          string  // of the API; empty if it is off
 	tcp, probeTCP *served // nil if off
 

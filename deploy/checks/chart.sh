@@ -49,7 +49,8 @@ data_of() {
     jq -r '.kind as $k | .data | to_entries[] | "\(.key) \(if $k == "Secret" then .value else .value | @base64 end)"'
 }
 
-# run_pod NAME PORT: runs the pod's command with its volumes in a directory, metrics on PORT and the API on PORT + 1.
+# run_pod NAME PORT [VARIABLE=VALUE]: runs the pod's command with its volumes in a directory, metrics on PORT and the API
+# on PORT + 1. The variable breaks the pod, which then must be alive and not ready.
 run_pod() {
   local root=$TMP/$1-$2 pod path kind name key value args environment
   pod=$(kubectl get pod "$1" -o json)
@@ -66,10 +67,12 @@ run_pod() {
   for name in $(jq -r '.spec.containers[0].envFrom[]?.secretRef.name' <<<"$pod"); do
     while read -r key value; do environment+=("$key=$(base64 -d <<<"$value")"); done < <(data_of secret "$name")
   done
-  start "$1-$2" env -i "${environment[@]}" "$ARCHIVE/tridentd" "${args[@]}"
+  [[ " ${environment[*]} " == *" TMPDIR=$root/var/lib/tridentd/"* ]] || die "TMPDIR is not on the data volume"
+  start "$1-$2" env -i "${environment[@]}" "${@:3}" "$ARCHIVE/tridentd" "${args[@]}"
   for key in startupProbe livenessProbe readinessProbe; do
     path=$(jq -er ".spec.containers[0].$key.httpGet.path" <<<"$pod")
-    eventually get -H 'Host: pod.example:9642' "http://127.0.0.1:$2$path"
+    if [[ $key == readinessProbe && -n ${3:-} ]]; then refuses 503 get "http://127.0.0.1:$2$path"
+    else eventually get -H 'Host: pod.example:9642' "http://127.0.0.1:$2$path"; fi
   done
 }
 
@@ -121,6 +124,9 @@ check_chart() {
   run_pod replicated $((PORT + 5))
   leader=$!
   eventually get "http://127.0.0.1:$((PORT + 5))/readyz"
+  run_pod replicated $((PORT + 7)) "DATABASE_URL=postgres:///absent?host=$TMP/absent"
+  kill -TERM $!
+  wait $! || true
   run_pod replicated $((PORT + 7))
   refuses 503 get "http://127.0.0.1:$((PORT + 7))/readyz"
   kill -TERM "$leader"

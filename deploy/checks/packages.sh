@@ -68,9 +68,9 @@ check_systemd() {
 
   start socket socat -u "UNIX-RECV:$TMP/notify" -
   eventually test -S "$TMP/notify"
-  mapfile -t environment < <(sed -n 's/^Environment=//p' "$unit")
+  mapfile -t environment < <(sed -n "s#=/var/lib/tridentd#=$TMP#; s/^Environment=//p" "$unit")
   ulimit -c 0
-  local service=(env "${environment[@]}" "TRIDENTD_DATA_DIR=$TMP" "NOTIFY_SOCKET=$TMP/notify" WATCHDOG_USEC=1000000
+  local service=(env "${environment[@]}" "NOTIFY_SOCKET=$TMP/notify" WATCHDOG_USEC=1000000
     "$ARCHIVE/tridentd" run "$ARCHIVE/examples/flights/flights.yaml" --listen off)
 
   start service "${service[@]}"
@@ -88,6 +88,9 @@ check_systemd() {
   kill -TERM "$pid"
   wait "$pid"
   eventually grep 'STOPPING=1' "$TMP/socket.log"
+
+  env "${environment[@]}" "$ARCHIVE/tridentd" replay --verify "$ARCHIVE/examples/flights/flights.yaml"
+  [[ -d $TMP/.tmp ]] || die "the replay did not use the state directory"
 }
 
 check_image() {

@@ -16,7 +16,8 @@ storage:
   # volume:   a StatefulSet with one pod and a persistent volume, which outlives the release.
   # postgres: a Deployment with one leader and replicas - 1 standbys. The pipeline must set ledger.postgres.
   mode: volume
-  # The size of the volume, or of each replica's scratch copy of the store.
+  # The size of the volume, or of each replica's scratch copy of the store. Leave room for replays (verify, diff,
+  # explain), each of which builds a further copy there.
   size: 10Gi
   storageClassName: ""
 replicas: 1

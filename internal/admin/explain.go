@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/query"
 	"github.com/tridentd/tridentd/internal/usage"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -19,8 +20,8 @@ import (
 // explainBatches is how many of the last batches Explain examines at least, unless it is given a first txid.
 const explainBatches = 1000
 
-// Explain finds the batches that changed one row. If q.Timeout ends a replay, the result covers the batches replayed
-// until then.
+// Explain finds the batches that changed one row. If q.Timeout ends the search, the result covers the batches
+// examined until then.
 func Explain(ctx context.Context, t *Target, q server.ExplainQuery) (x server.Explanation, err error) {
 	err = t.withHistory(ctx, func(h *history) error {
 		return withSnapshot(h.db, func(snap *pebblestate.Snapshot) (err error) {
@@ -73,19 +74,27 @@ func (h *history) explain(
 	_, different := errors.AsType[*replay.Different](err)
 	switch late := err != nil && !different && limited.Err() != nil && ctx.Err() == nil; {
 	case late && x.To < x.From:
+		remedy := "raise the timeout; scheduled savepoints or ledger.changes make the search shorter"
+		if h.Plan.Ledger.Changes {
+			remedy = "raise the timeout; scheduled savepoints make the search shorter"
+		}
 		return x, batch.NewError(batch.Transient, batch.CodeTimeout, "explain",
-			fmt.Errorf("the search did not reach txid %d within %s", x.From, q.Timeout),
-			"raise the timeout; scheduled savepoints or ledger.changes make the search shorter")
+			fmt.Errorf("the search did not reach txid %d within %s", x.From, q.Timeout), remedy)
 	case err != nil && !late:
 		return x, err
 	case traced.Kept:
 		x.Method = "changes"
 	}
-	size := 0
+	size, sources := 0, plan.SourcesOf(h.Plan.Define([]state.Schema{schema}).States[0].Ways)
 	for _, s := range slices.Backward(steps) {
 		c, err := h.rowChange(ctx, schema, key, s)
 		if err != nil {
 			return x, err
+		}
+		if len(sources) > 0 { // otherwise any source may feed the state
+			c.Ranges = slices.DeleteFunc(c.Ranges, func(r server.LedgerRange) bool {
+				return !slices.Contains(sources, r.Source)
+			})
 		}
 		const perRange = 200
 		x.Changes, size = append(x.Changes, c), size+c.Before.Size()+c.After.Size()+perRange*len(c.Ranges)

@@ -81,6 +81,13 @@ func TestPagesOfASelection(t *testing.T) {
 	}
 }
 
+func spans(ranges []server.LedgerRange) (all []string) {
+	for _, r := range ranges {
+		all = append(all, fmt.Sprintf("%s/%d [%d,%d)", r.Source, r.Partition, r.Start, r.End))
+	}
+	return all
+}
+
 func TestExplainAndDiff(t *testing.T) {
 	t.Parallel()
 	for method, keep := range map[string]bool{"replay": false, "changes": true} {
@@ -106,7 +113,7 @@ func TestExplainAndDiff(t *testing.T) {
 				}
 				if after := fmt.Sprint(float64(sum)); sum > 0 && after != before {
 					if e.Txid >= from {
-						all = slices.Insert(all, 0, fmt.Sprint(e.Txid, " ", before, " ", after, " ", e.Ranges[0].Start))
+						all = slices.Insert(all, 0, fmt.Sprint(e.Txid, " ", before, " ", after, " ", spans(e.Ranges)))
 					}
 					before = after
 				}
@@ -115,7 +122,7 @@ func TestExplainAndDiff(t *testing.T) {
 		}
 		listed := func(changes []server.RowChange) (all []string) {
 			for _, c := range changes {
-				all = append(all, fmt.Sprint(c.Txid, " ", text(c.Before), " ", text(c.After), " ", c.Ranges[0].Start))
+				all = append(all, fmt.Sprint(c.Txid, " ", text(c.Before), " ", text(c.After), " ", spans(c.Ranges)))
 			}
 			return all
 		}
@@ -135,6 +142,9 @@ func TestExplainAndDiff(t *testing.T) {
 		for _, txids := range [][2]batch.Txid{{0, 2}, {saved + 1, last - 1}, {last - 1, last}} {
 			w.checkDiff(ledger, txids[0], txids[1])
 		}
+
+		w.checkRemoved(x.Changes[0])
+		w.checkTimeouts(keep, id, last)
 
 		// Kept changes do not depend on the code. A replay that differs must not be presented as history.
 		w.bias.Store(1)

@@ -22,6 +22,9 @@ func (b *Backend) Pause() { b.h.Pause() }
 // Resume implements server.Operator.
 func (b *Backend) Resume() { b.h.Resume() }
 
+// StandingBy implements server.Replica.
+func (b *Backend) StandingBy() bool { return b.h.Supervisor().StandingBy() }
+
 // Savepoints implements server.Operator.
 func (b *Backend) Savepoints(ctx context.Context) (server.Savepoints, error) {
 	place, err := b.target.Savepoints(ctx, "")

@@ -172,7 +172,8 @@ func (b *Backend) DeadLetters(ctx context.Context, kind string, limit int) (serv
 		}
 		record := batch.Record{Offset: l.Offset, Timestamp: l.Timestamp, Key: l.Key, Value: l.Value, Headers: l.Headers}
 		r := server.RejectedRow{
-			Txid: l.Txid, Kind: l.Kind, Step: l.Step, Cause: l.Cause, Record: server.RecordOf(l.Partition, &record),
+			Txid: l.Txid, Kind: l.Kind, Step: l.Step, Cause: l.Cause, Stage: l.Stage,
+			Record: server.RecordOf(l.Partition, &record),
 		}
 		out.Total, out.Rows, bytes = out.Total+1, append(out.Rows, r), bytes+len(r.Cause)+r.Size()
 		if len(out.Rows) > 2*limit || bytes > 2*server.MaxResultBytes {

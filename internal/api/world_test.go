@@ -53,6 +53,7 @@ func saleJSON(partition int32, offset int64) []byte {
 // world is a running pipeline with its API. It has the states totals (by user) and minutes (by minute and user).
 type world struct {
 	*testing.T
+	p    *engine.Pipeline
 	h    *engine.Handle
 	url  string
 	bias atomic.Int64 // added to each amount: a function that is not deterministic
@@ -60,6 +61,13 @@ type world struct {
 
 // newWorld starts a pipeline over count records, or endless ones for 0. Closed windows are kept for retention.
 func newWorld(t *testing.T, count int64, retention time.Duration, options ...engine.PipelineOption) *world {
+	return newWorldWith(t, func(*engine.Pipeline) {}, count, retention, options...)
+}
+
+// newWorldWith is like newWorld for a pipeline that extend adds to.
+func newWorldWith(t *testing.T, extend func(*engine.Pipeline), count int64, retention time.Duration,
+	options ...engine.PipelineOption,
+) *world {
 	w := &world{T: t}
 	p := engine.New("sales", append([]engine.PipelineOption{
 		engine.OnBadRecord(engine.Skip), engine.WithBatching(engine.Batching{MaxRecords: 10, Interval: 5 * time.Millisecond}),
@@ -74,6 +82,8 @@ func newWorld(t *testing.T, count int64, retention time.Duration, options ...eng
 	timed := sales.EventTime(func(s sale) time.Time { return time.Unix(s.Second, 0) }, 0)
 	engine.Aggregate(engine.GroupByWindow(timed, window.Tumbling(time.Minute), user, "user", engine.Retention(retention)), "minutes", sum)
 
+	extend(p)
+	w.p = p
 	var err error
 	w.h, err = engine.Start(context.Background(), p, engine.Options{DataDir: t.TempDir()})
 	w.check(err)

@@ -126,7 +126,7 @@ func errNoFile(name string) error {
 	case err != nil:
 		return err
 	case info.IsDir():
-		return errors.New("is a directory, not a pipeline's file")
+		return errors.New("is a directory, not a pipeline's file; a data directory is passed with --data")
 	}
 	return nil
 }

@@ -63,6 +63,12 @@ func deadLettersCommand(a *app) *cobra.Command {
 			if err := f.check(cmd.Flags().Changed("partition")); err != nil {
 				return err
 			}
+			if a.client != nil {
+				if err := noArguments(args); err != nil {
+					return err
+				}
+				return f.listRemote(cmd.Context(), a.console, a.client)
+			}
 			t, err := a.target(args, f.data)
 			if err != nil {
 				return err
@@ -120,9 +126,6 @@ func (f *letterFlags) run(ctx context.Context, c console, pl *plan.Plan) error {
 	if err != nil {
 		return err
 	}
-	slices.SortStableFunc(all, func(a, b *deadletter.Letter) int {
-		return cmp.Or(cmp.Compare(a.Txid, b.Txid), a.Partition.Compare(b.Partition), cmp.Compare(a.Offset, b.Offset))
-	})
 	if err := printLetters(c.out, all, f.format); err != nil || !f.reinject {
 		return err
 	}
@@ -144,6 +147,9 @@ var letterColumns = []state.Column{
 }
 
 func printLetters(w io.Writer, all []*deadletter.Letter, format string) error {
+	slices.SortStableFunc(all, func(a, b *deadletter.Letter) int {
+		return cmp.Or(cmp.Compare(a.Txid, b.Txid), a.Partition.Compare(b.Partition), cmp.Compare(a.Offset, b.Offset))
+	})
 	if format == FormatJSON {
 		return printLetterObjects(w, all)
 	}

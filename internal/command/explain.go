@@ -51,7 +51,7 @@ func explainCommand(a *app) *cobra.Command {
 	cmd.Flags().Uint64Var(&from, "from", 0, "first txid to examine (default: at least the last 1,000 batches)")
 	cmd.Flags().IntVar(&q.Limit, "limit", 20, "how many of the newest changes to show")
 	cmd.Flags().DurationVar(&q.Timeout, "timeout", server.DefaultExplainTimeout,
-		"stop the replay after this time, and show what it found")
+		"stop the search after this time, and show what it found")
 	return cmd
 }
 
@@ -127,7 +127,7 @@ func (c console) printExplanation(x *server.Explanation, format string) error {
 		fmt.Fprintf(c.err, "only the newest %d are shown; raise --limit for more\n", len(x.Changes))
 	}
 	if x.To < x.Txid {
-		fmt.Fprintf(c.err, "txids after %d were not examined: --timeout ended the replay, or the pipeline changed\n", x.To)
+		fmt.Fprintf(c.err, "txids after %d were not examined: --timeout ended the search, or the pipeline changed\n", x.To)
 	}
 	return nil
 }

@@ -6,9 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 
 	"github.com/spf13/cobra"
 
+	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/admin"
 	"github.com/tridentd/tridentd/internal/usage"
 	"github.com/tridentd/tridentd/server"
 )
@@ -36,7 +39,7 @@ func (a *app) remote(cmd *cobra.Command, localFlags ...string) *cobra.Command {
 				local = "--" + name
 			}
 		}
-		if len(args) > 0 && isYAML(args[0]) {
+		if len(args) > 0 && (namesFile(args[0]) || !cmd.Flags().Changed("server") && a.namesLocal(args[0])) {
 			local = args[0]
 		}
 		switch {
@@ -52,6 +55,13 @@ func (a *app) remote(cmd *cobra.Command, localFlags ...string) *cobra.Command {
 		return usage.IfConfiguration(explainTLS(run(cmd, args)))
 	}
 	return cmd
+}
+
+// namesLocal reports whether a bare word, which could also be a state's name, names a data directory or one of the
+// program's pipelines.
+func (c *catalog) namesLocal(arg string) bool {
+	_, err := admin.FindDir(arg)
+	return err == nil || slices.ContainsFunc(c.pipelines, func(p *engine.Pipeline) bool { return p.Name() == arg })
 }
 
 func (f *remoteFlags) connect() (*server.Client, error) {

@@ -43,6 +43,13 @@ func (s *Supervisor) acquire(ctx context.Context, lock txstate.Lock) (lease txst
 	return lease, ok, err
 }
 
+// StandingBy reports whether the run is a standby that has found the lock held. One that has never reached the lock's
+// server is not.
+func (s *Supervisor) StandingBy() bool {
+	c := s.health.get()
+	return c.role == Standby && !c.ended && c.lock != nil && c.lock.Holder() != ""
+}
+
 // logHolders logs each process that holds the lock, until ctx ends.
 func (s *Supervisor) logHolders(ctx context.Context, lock txstate.Lock) {
 	for logged := ""; expires(holderPoll, ctx.Done()); {

@@ -23,6 +23,8 @@ const LockSuffix = ".lock"
 func Make(parent, prefix string) (dir string, remove func() error, err error) {
 	if parent == "" {
 		parent = os.TempDir()
+		// TMPDIR may name a directory on a new volume. If it cannot be created, CreateTemp reports the failure.
+		_ = os.Mkdir(parent, 0o700)
 	}
 	Sweep(parent, prefix)
 	for {

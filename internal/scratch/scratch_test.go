@@ -47,3 +47,16 @@ func TestMake(t *testing.T) {
 		t.Errorf("there are %q", got)
 	}
 }
+
+func TestMakeCreatesTheTemporaryDirectory(t *testing.T) {
+	tmp := filepath.Join(t.TempDir(), ".tmp")
+	t.Setenv("TMPDIR", tmp)
+	t.Setenv("TMP", tmp) // for Windows
+	dir, remove, err := scratch.Make("", "x-")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := remove(); err != nil || filepath.Dir(dir) != tmp {
+		t.Errorf("%s: %v", dir, err)
+	}
+}

@@ -61,6 +61,8 @@ spec:
       env:
         # A variable, so that commands under kubectl exec find the data too.
         - {name: TRIDENTD_DATA_DIR, value: /var/lib/tridentd}
+        # Replays build a copy of the store there.
+        - {name: TMPDIR, value: /var/lib/tridentd/.tmp}
         {{- with .Values.env }}{{ toYaml . | nindent 8 }}{{ end }}
       {{- with .Values.secrets.env }}
       envFrom:
@@ -82,9 +84,9 @@ spec:
         httpGet: {path: /healthz, port: metrics}
         timeoutSeconds: 5
         failureThreshold: 6
-      {{- /* /readyz is 503 on a standby. Unready standbys would block every rollout and every node drain. */}}
+      {{- /* Plain /readyz is 503 on a standby. Unready standbys would block every rollout and every node drain. */}}
       readinessProbe:
-        httpGet: {path: {{ ternary "/healthz" "/readyz" $standby }}, port: metrics}
+        httpGet: {path: {{ ternary "/readyz?standby=ok" "/readyz" $standby | quote }}, port: metrics}
         timeoutSeconds: 5
       terminationMessagePolicy: FallbackToLogsOnError
       resources: {{- toYaml .Values.resources | nindent 8 }}
@@ -110,7 +112,7 @@ spec:
     {{- if $standby }}
     - {name: data, emptyDir: {sizeLimit: {{ quote .Values.storage.size }}}}
     {{- end }}
-    - {name: tmp, emptyDir: {}}
+    - {name: tmp, emptyDir: {sizeLimit: 64Mi}}
     - {name: pipeline, configMap: {name: {{ include "tridentd.name" . }}-pipeline}}
     {{- range $i, $name := .Values.secrets.files }}
     - {name: secret-{{ $i }}, secret: {secretName: {{ quote $name }}}}

@@ -1,0 +1,132 @@
+package server
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+)
+
+const streamBuffer = 64 << 10
+
+// stream writes a response of any length from the store. Its write deadline advances with each part that the client
+// takes, so a slow client is served and a stalled one is cut off.
+//
+// A response that outgrows the buffer is a download: it holds a snapshot for as long as the client takes, so it needs a
+// slot. A shorter one, such as the lookup of a key, needs none.
+type stream struct {
+	s        *Server
+	w        http.ResponseWriter
+	r        *http.Request
+	ctx      context.Context // ends with the request, with EndReads, or at the time limit
+	buf      *bufio.Writer
+	slots    chan struct{}
+	release  func() // returns the slot; nil without one
+	begun    bool   // begin was called
+	complete bool   // the store has been read
+	sent     bool   // a part has left the buffer, so the response cannot become an error
+
+	mu      sync.Mutex // guards writing and the write deadline
+	writing bool       // a part is being sent
+}
+
+// reading begins a response that is read from the store. The owner of the socket has no limit on slots or time.
+func (s *Server) reading(w http.ResponseWriter, r *http.Request) (out *stream, done func()) {
+	ctx, cancel := endingWith(r.Context(), s.untilClosed())
+	out = &stream{s: s, w: w, r: r, ctx: ctx}
+	out.buf = bufio.NewWriterSize(progressWriter{out}, streamBuffer)
+	expire := func() {}
+	if c := s.costs.download; r.Context().Value(viaSocket{}) == nil {
+		out.slots = c.slots
+		out.ctx, expire = context.WithTimeoutCause(ctx, c.limit, batch.NewError(batch.Transient, batch.CodeTimeout, "",
+			fmt.Errorf("the download took more than %s", c.limit), "request less, or read it in pages"))
+	}
+	stop := context.AfterFunc(out.ctx, out.interrupt)
+	return out, func() {
+		stop()
+		expire()
+		cancel()
+		if out.release != nil {
+			out.release()
+		}
+	}
+}
+
+// fill calls read, which writes to s.
+func (s *stream) fill(read func(context.Context) error) (err error) {
+	if s.ctx.Err() == nil {
+		err = read(s.ctx)
+	}
+	s.complete = true
+	if s.ctx.Err() != nil {
+		return context.Cause(s.ctx)
+	}
+	return err
+}
+
+// takeSlot makes the response count as a download, unless it already does.
+func (s *stream) takeSlot() (err error) {
+	if s.release == nil {
+		s.release, err = acquire(s.slots)
+	}
+	return err
+}
+
+// interrupt fails a write that waits for the client.
+func (s *stream) interrupt() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.writing {
+		_ = http.NewResponseController(s.w).SetWriteDeadline(time.Now()) // as in extendWriteDeadline
+	}
+}
+
+func (s *stream) setWriting(writing bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.writing = writing; writing {
+		extendWriteDeadline(s.w, 0)
+	}
+}
+
+func (s *stream) begin(contentType string) {
+	s.w.Header().Set("Content-Type", contentType)
+	s.begun = true
+}
+
+func (s *stream) Write(b []byte) (int, error) { return s.buf.Write(b) }
+
+// end sends what is buffered, and breaks the connection if it cannot.
+func (s *stream) end() {
+	if s.buf.Flush() != nil {
+		panic(http.ErrAbortHandler)
+	}
+}
+
+// abort breaks the connection, so that the client cannot mistake a partial response for a complete one.
+func (s *stream) abort() {
+	s.end()
+	panic(http.ErrAbortHandler)
+}
+
+type progressWriter struct{ *stream }
+
+func (p progressWriter) Write(b []byte) (int, error) {
+	if !p.complete {
+		if err := cmp.Or(p.s.stillHas(p.r, RoleReader), p.takeSlot()); err != nil {
+			return 0, err
+		}
+	}
+	p.setWriting(true) // before the check, so that interrupt cannot fall between them
+	defer p.setWriting(false)
+	if p.ctx.Err() != nil {
+		return 0, context.Cause(p.ctx)
+	}
+	p.sent = true
+	return p.w.Write(b)
+}
