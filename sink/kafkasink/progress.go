@@ -140,8 +140,12 @@ func (s *Sink) fetch(ctx context.Context, client *kgo.Client, stable bool) (p si
 				}
 			}
 		}
-		if err := kerr.ErrorForCode(code); err != nil {
+		// Kafka answers with no offset for a group that does not exist yet. The embedded broker returns an error.
+		if err := kerr.ErrorForCode(code); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 			return err
+		}
+		if code != 0 {
+			return nil
 		}
 		p, err = s.cfg.parse(offset, metadata)
 		return err
