@@ -45,8 +45,8 @@ func (e oneLine) Error() string {
 
 func (e oneLine) Unwrap() error { return e.error }
 
-// garbled returns the error for a record that Pebble returned intact but that does not decode.
-func (db *DB) garbled(what string, err error) error {
+// undecodable returns the error for a record that Pebble returned intact but that does not decode.
+func (db *DB) undecodable(what string, err error) error {
 	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "read", fmt.Errorf("%s in %s: %w", what, db.pebbleDir(), err), remedy.Restore)
 }
 

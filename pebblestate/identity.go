@@ -56,7 +56,7 @@ func (db *DB) identity() (string, error) {
 		return "", db.failedRead(err)
 	}
 	if raw, err := hex.DecodeString(id); err != nil || len(raw) != identitySize {
-		return "", db.garbled("the identity", fmt.Errorf("it is %q", id))
+		return "", db.undecodable("the identity", fmt.Errorf("it is %q", id))
 	}
 	return id, nil
 }

@@ -258,7 +258,7 @@ func (db *DB) markOf(r pebble.Reader) (txstate.Mark, error) {
 	}
 	m, err := decodeMark(b)
 	if err != nil {
-		err = db.garbled(fmt.Sprintf("the journal's mark %x", b), err)
+		err = db.undecodable(fmt.Sprintf("the journal's mark %x", b), err)
 	}
 	return m, also(err, closer.Close())
 }

@@ -141,7 +141,7 @@ func (w *writer) migratePositions(ctx context.Context, sources map[string]string
 	for it.First(); it.Valid() && err == nil; it.Next() {
 		var p txstate.SavedPosition
 		if p, err = decodePosition(it.Key(), it.Value()); err != nil {
-			err = w.db.garbled(fmt.Sprintf("the position with key %x", it.Key()), err)
+			err = w.db.undecodable(fmt.Sprintf("the position with key %x", it.Key()), err)
 			break
 		}
 		to, ok := sources[p.Source]
@@ -237,7 +237,7 @@ func (w *writer) nextStateID(states map[string]*table) (uint64, error) {
 		r := enc.NewReader(b)
 		highest = r.Uvarint()
 		if err := r.Done(); err != nil {
-			return 0, w.db.garbled("the highest id of a state", err)
+			return 0, w.db.undecodable("the highest id of a state", err)
 		}
 	}
 	for _, t := range states { // order: a maximum

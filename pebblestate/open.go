@@ -397,7 +397,7 @@ func (db *DB) load() (map[string]*table, error) {
 		err = r.Done()
 	}
 	if err != nil {
-		return nil, db.garbled("the epoch", err)
+		return nil, db.undecodable("the epoch", err)
 	}
 	if b, err = db.value(keyTrimmed); err == nil && b != nil {
 		r := enc.NewReader(b)
@@ -405,13 +405,13 @@ func (db *DB) load() (map[string]*table, error) {
 		err = r.Done()
 	}
 	if err != nil {
-		return nil, db.garbled("the mark of the trimmed ledger", err)
+		return nil, db.undecodable("the mark of the trimmed ledger", err)
 	}
 	if b, err = db.value(keyCommitted); err == nil && b != nil {
 		db.rec.committed, err = decodeCommitted(b)
 	}
 	if err != nil {
-		return nil, db.garbled("the last txid", err)
+		return nil, db.undecodable("the last txid", err)
 	}
 	err = db.each(kindRecorded, func(_, value []byte) error {
 		e, err := decodeEntry(value)
@@ -422,7 +422,7 @@ func (db *DB) load() (map[string]*table, error) {
 		return err
 	})
 	if err != nil {
-		return nil, db.garbled("a recorded batch", err)
+		return nil, db.undecodable("a recorded batch", err)
 	}
 	states := map[string]*table{}
 	err = db.each(kindState, func(key, value []byte) error {
@@ -433,7 +433,7 @@ func (db *DB) load() (map[string]*table, error) {
 		return err
 	})
 	if err != nil {
-		return nil, db.garbled("a schema", err)
+		return nil, db.undecodable("a schema", err)
 	}
 	return states, nil
 }
@@ -508,9 +508,9 @@ func (db *DB) check(ctx context.Context, mark floorMark, files manifest) error {
 	if b, err := db.value(txidKey(kindLedger, last)); err != nil {
 		return err
 	} else if e, err := decodeEntry(b); err != nil {
-		return db.garbled(fmt.Sprintf("the ledger entry of txid %d", last), err)
+		return db.undecodable(fmt.Sprintf("the ledger entry of txid %d", last), err)
 	} else if c := db.rec.committed; e.Chain != c.chain || !e.Time.Equal(c.time) {
-		return db.garbled("the head of the chain", fmt.Errorf("it is %016x at %s, that of txid %d is %016x at %s", c.chain, c.time, last, e.Chain, e.Time))
+		return db.undecodable("the head of the chain", fmt.Errorf("it is %016x at %s, that of txid %d is %016x at %s", c.chain, c.time, last, e.Chain, e.Time))
 	}
 	return nil
 }

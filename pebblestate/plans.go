@@ -77,11 +77,11 @@ func (db *DB) Plan(ctx context.Context) (p Plan, ok bool, err error) {
 	r := enc.NewReader(b)
 	sum := r.Uint64()
 	if err := r.Done(); err != nil {
-		return p, false, db.garbled("the plan's hash", err)
+		return p, false, db.undecodable("the plan's hash", err)
 	}
 	p, ok, err = db.planWith(v, sum)
 	if err == nil && !ok {
-		err = db.garbled(fmt.Sprintf("plan %016x", sum), errors.New("its description is missing"))
+		err = db.undecodable(fmt.Sprintf("plan %016x", sum), errors.New("its description is missing"))
 	}
 	return p, ok, err
 }
@@ -106,7 +106,7 @@ func (db *DB) planWith(v *version, sum uint64) (p Plan, ok bool, err error) {
 		return p, false, err
 	}
 	if p, err = decodePlan(key, b); err != nil {
-		return p, false, db.garbled(fmt.Sprintf("plan %016x", sum), err)
+		return p, false, db.undecodable(fmt.Sprintf("plan %016x", sum), err)
 	}
 	return p, true, nil
 }

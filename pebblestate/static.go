@@ -87,7 +87,7 @@ func (db *DB) findStaticIn(ctx context.Context, v *version, name string, want fu
 	for it.Last(); it.Valid(); it.Prev() {
 		t, counts, err := decodeStatic(it.Value())
 		if err != nil {
-			return t, false, db.garbled("static table "+name, err)
+			return t, false, db.undecodable("static table "+name, err)
 		}
 		if !want(&t) {
 			continue
@@ -95,7 +95,7 @@ func (db *DB) findStaticIn(ctx context.Context, v *version, name string, want fu
 		r := enc.NewReader(it.Key()[len(prefix):])
 		t.Name, t.Version = name, r.Uint64()
 		if err := r.Done(); err != nil {
-			return t, false, db.garbled("static table "+name, err)
+			return t, false, db.undecodable("static table "+name, err)
 		}
 		if known != nil && *known == t.Digest {
 			return t, true, nil
@@ -122,13 +122,13 @@ func (db *DB) readStaticRows(ctx context.Context, v *version, t *StaticTable, co
 			err = r.Done()
 		}
 		if err != nil {
-			err = db.garbled("static table "+t.Name, err)
+			err = db.undecodable("static table "+t.Name, err)
 		}
 		if err = db.closed(it, err); err != nil {
 			return err
 		}
 		if len(recs) != counts[i] {
-			return db.garbled("static table "+t.Name, fmt.Errorf("part %d has %d records of %d", i, len(recs), counts[i]))
+			return db.undecodable("static table "+t.Name, fmt.Errorf("part %d has %d records of %d", i, len(recs), counts[i]))
 		}
 		t.Parts[i].Records = recs
 	}

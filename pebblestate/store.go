@@ -58,7 +58,7 @@ func (s store) Load(ctx context.Context) (snap txstate.Snapshot, err error) {
 	for it.First(); it.Valid() && err == nil; it.Next() {
 		var p txstate.SavedPosition
 		if p, err = decodePosition(it.Key(), it.Value()); err != nil {
-			err = db.garbled(fmt.Sprintf("the position with key %x", it.Key()), err)
+			err = db.undecodable(fmt.Sprintf("the position with key %x", it.Key()), err)
 		}
 		snap.Positions = append(snap.Positions, p)
 	}
@@ -88,7 +88,7 @@ func (s store) Admit(ctx context.Context, positions []batch.Position) error {
 					err = cerr
 				}
 				if err != nil {
-					return nil, s.db.garbled(fmt.Sprintf("the position with key %x", key), err)
+					return nil, s.db.undecodable(fmt.Sprintf("the position with key %x", key), err)
 				}
 				return nil, txstate.AlreadyAdmitted(was)
 			}
@@ -179,7 +179,7 @@ func (s store) Entries(ctx context.Context, from, to batch.Txid) iter.Seq2[txsta
 				err = fmt.Errorf("it is that of txid %d", e.Txid)
 			}
 			if err != nil {
-				err = s.db.garbled(fmt.Sprintf("the ledger entry with key %x", it.Key()), err)
+				err = s.db.undecodable(fmt.Sprintf("the ledger entry with key %x", it.Key()), err)
 			} else {
 				err = ctx.Err()
 			}

@@ -257,7 +257,7 @@ type reader struct {
 
 // The reader moves to this position after corrupt data. Reads at it fail too, so it is enough to check the last of a
 // series of reads.
-const garbled = math.MaxInt
+const corruptAt = math.MaxInt
 
 // varint reads a zigzag number at pos and returns the position behind it. It is small enough to be inlined.
 func varint(in []byte, pos int) (int64, int) {
@@ -270,7 +270,7 @@ func varint(in []byte, pos int) (int64, int) {
 			return int64(u>>1) ^ -int64(u&1), pos
 		}
 	}
-	return 0, garbled
+	return 0, corruptAt
 }
 
 // span reads n bytes at pos; a negative n is null.
@@ -279,7 +279,7 @@ func span(in []byte, pos int, n int64) ([]byte, int) {
 		return nil, pos
 	}
 	if n > int64(len(in)-pos) {
-		return nil, garbled
+		return nil, corruptAt
 	}
 	end := pos + int(n)
 	return in[pos:end:end], end

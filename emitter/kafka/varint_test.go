@@ -13,7 +13,7 @@ func TestVarintIsThatOfTheLibrary(t *testing.T) {
 				in := append(bytes.Repeat([]byte{lead}, size), byte(last))
 				want, n := binary.Varint(in)
 				if n <= 0 {
-					n = garbled
+					n = corruptAt
 				}
 				if got, pos := varint(in, 0); got != want || pos != n {
 					t.Fatalf("%x: %d up to %d, want %d up to %d", in, got, pos, want, n)

@@ -97,9 +97,6 @@ var banned = []struct {
 var vocabulary = regexp.MustCompile(
 	`(?:^|[\s"])(mend(?:s|ed|ing)?|anew|for good|turn(?:s|ed)? away|at rest|garbled|made again|cut back)(?:$|[\s",.:;)])`)
 
-// vocabularyAsData lists the files whose strings with such a word are stored or digested, and so cannot change.
-var vocabularyAsData = map[string]bool{}
-
 func TestStandardTerms(t *testing.T) {
 	texts(t, func(name string, content []byte) {
 		product := strings.HasSuffix(name, ".go") && !strings.HasSuffix(name, "_test.go")
@@ -107,7 +104,7 @@ func TestStandardTerms(t *testing.T) {
 			return
 		}
 		for i, line := range strings.Split(string(content), "\n") {
-			if m := vocabulary.FindStringSubmatch(line); m != nil && !vocabularyAsData[name] {
+			if m := vocabulary.FindStringSubmatch(line); m != nil {
 				t.Errorf("%s:%d: use the standard term for %q", name, i+1, m[1])
 			}
 		}
