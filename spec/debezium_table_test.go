@@ -219,8 +219,8 @@ func TestChangeEventCases(t *testing.T) {
 		return fmt.Sprintf(`{"op":%q,"after":{"id":1,"owner":"o","body":%q},"source":%s}`, op, body, source)
 	}
 	in := func(table, op string, lsn, id int) string {
-		return fmt.Sprintf(`{"op":%q,"after":{"id":%d,"owner":"o","body":%q},"source":{"lsn":%d,"schema":"s","table":%[3]q}}`,
-			op, id, table, lsn)
+		return fmt.Sprintf(`{"op":%q,"after":{"id":%d,"owner":"o","body":%q},`+
+			`"source":{"lsn":%d,"schema":"s","table":%[3]q}}`, op, id, table, lsn)
 	}
 	binlog := func(op string, file, pos int) string {
 		return at(op, fmt.Sprintf(`{"ts_ms":1000,"file":"bin.%06d","pos":%d}`, file, pos), "a")

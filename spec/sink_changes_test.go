@@ -105,7 +105,11 @@ func upsertsFrom(t *testing.T, stream string) *engine.Pipeline {
 pipeline: p
 on_bad_record: skip
 sources:
-  s: {file: {paths: [in]}, decode: json, types: {id: int, k: string, n: int, at: timestamp}, time: {field: at, lateness: 9h}}
+  s:
+    file: {paths: [in]}
+    decode: json
+    types: {id: int, k: string, n: int, at: timestamp}
+    time: {field: at, lateness: 9h}
 states:
   table: {latest: {from: s, key: id}}
 streams:

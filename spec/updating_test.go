@@ -219,9 +219,11 @@ sink ranks receives the new rows of b but not their deletes
 func TestReportNamesAJoinWithATTL(t *testing.T) {
 	pl := mustPlan(t, ttlHead[:strings.Index(ttlHead, "  plain:")]+`
 streams:
-  j: {from: timed, steps: [{join: {with: timed, on: {k: k}, unbounded: true, ttl: 1h, as: r}}, {aggregate: {n: count()}}]}
+  j: {from: timed, steps: [{join: {with: timed, on: {k: k}, unbounded: true, ttl: 1h, as: r}},
+    {aggregate: {n: count()}}]}
 `)
-	if got := fmt.Sprint(pl.Report.BatchDependent); !strings.Contains(got, "j step 1 (join) rows expire between batches") {
+	got := fmt.Sprint(pl.Report.BatchDependent)
+	if !strings.Contains(got, "j step 1 (join) rows expire between batches") {
 		t.Errorf("batch-dependent steps: %s", got)
 	}
 }

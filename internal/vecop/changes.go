@@ -221,7 +221,8 @@ func (s *changeStep) run(sel []int32) []int32 {
 	for _, i := range sel {
 		if slices.ContainsFunc(s.needed, func(c *vec.Column) bool { return c.IsNull(int(i)) }) {
 			s.t.rejected = append(s.t.rejected, rejection{
-				record: s.f.records[i], kind: plan.RejectBad, step: s.label, cause: "the sink's key is null", showsRow: true,
+				record: s.f.records[i], kind: plan.RejectBad, step: s.label,
+				cause: "the sink's key is null", showsRow: true,
 			})
 			continue
 		}
