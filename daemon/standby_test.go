@@ -1,11 +1,14 @@
 package daemon_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tridentd/tridentd/daemon"
 )
 
 func TestHotStandbyAnswersAndTakesOver(t *testing.T) {
@@ -21,8 +24,18 @@ func TestHotStandbyAnswersAndTakesOver(t *testing.T) {
 
 	b.produce("t", "a", "b", "a")
 	leader.awaitNext(3)
-	standby.awaitRole("standby", leader.committedTxid())
-	standby.holds("counts", "a,2", "b,1")
+	standby.holds("counts", "a,2", "b,1") // the command waits for the standby to catch up
+	txid := leader.committedTxid()
+	var saved lockedBuffer
+	create := []string{"savepoint", "create", standby.file, "--data", standby.data}
+	if code := daemon.Execute(t.Context(), create, &saved, &saved); code != 0 {
+		t.Errorf("savepoint create: exit %d\n%s", code, saved.String())
+	}
+	standby.tells(saved.String(), fmt.Sprintf("txid-%012d", txid))
+	out, errs := standby.offsets(0, "export", "--to", "group:next")
+	standby.tells(out+errs, fmt.Sprintf("txid %d", txid))
+	_, errs = standby.offsets(2, "reset", "--to", "earliest", "--yes")
+	standby.tells(errs, "a standby is using")
 
 	stopLeader()
 	b.produce("t", "a")
@@ -60,9 +73,8 @@ func TestFollowerLeavesTheDirectoryToTheLeader(t *testing.T) {
 
 	b.produce("t", "a")
 	j.run(0)
-	follower.awaitRole("standby", 2)
 	follower.holds("counts", "a,2")
-	if code, log := stop(); code != 0 {
+	if code, log := stop(); code != 0 || !strings.Contains(log, "the data directory is shared") {
 		t.Errorf("exit %d\n%s", code, log)
 	}
 }

@@ -4,31 +4,53 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/tridentd/tridentd/internal/usage"
 	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/txstate"
 )
 
+// standbyPatience bounds the wait for a standby to catch up with the journal.
+const standbyPatience = time.Minute
+
 // Reading calls f after updating the data directory from the pipeline's journal. With a journal, the data directory is
-// only a copy, which may be stale or missing. Without one, or while the pipeline runs there, Reading just calls f.
+// only a copy, which may be stale or missing. Without one, or while the leader runs there, Reading just calls f. If a
+// standby runs there, Reading first waits until it has every batch that was committed before the call.
 func (t *Target) Reading(ctx context.Context, f func() error) error {
 	return t.journaled(ctx, false, f)
 }
 
 // Changing is like Reading, but holds the journal's lock, and writes the data directory to the journal if f succeeds.
+// It refuses a directory in which a standby runs.
 func (t *Target) Changing(ctx context.Context, f func() error) error {
 	return t.journaled(ctx, true, f)
 }
 
 func (t *Target) journaled(ctx context.Context, write bool, f func() error) (err error) {
-	if t.Plan.Journal == nil || t.Live != nil || running(t.Dir) {
+	if t.Plan.Journal == nil || t.Live != nil {
 		return f()
+	}
+	st, err := statusIn(ctx, t.Dir)
+	standby := err == nil && st.Role == "standby"
+	switch {
+	case err == nil && !standby:
+		return f()
+	case standby && write:
+		return usage.Errorf("a standby is using %s: stop all replicas of the pipeline first", t.Dir)
 	}
 	j, err := t.Plan.Journal.Open(quiet())
 	if err != nil {
 		return usage.Wrap(err)
 	}
 	defer func() { err = errors.Join(err, j.Close(ctx)) }()
+	if standby {
+		if err := awaitStandby(ctx, t.Dir, j); err != nil {
+			return err
+		}
+		return f()
+	}
 	if write {
 		if _, err := j.Acquire(ctx, false); err != nil {
 			return err
@@ -46,4 +68,43 @@ func (t *Target) journaled(ctx context.Context, write bool, f func() error) (err
 			"check whether the change was applied, and repeat it if not: %w", j.Name(), t.Dir, err)
 	}
 	return nil
+}
+
+// statusIn returns the status of the process that answers on the control socket of dir.
+func statusIn(ctx context.Context, dir string) (server.Status, error) {
+	client, err := server.Dial(dir)
+	if err != nil {
+		return server.Status{}, err
+	}
+	defer client.Close()
+	return client.Status(ctx)
+}
+
+// awaitStandby waits until the standby in dir has reached the txid at which the journal ends now.
+func awaitStandby(ctx context.Context, dir string, j txstate.Journal) error {
+	var head txstate.JournalHead
+	if err := j.Read(ctx, func(v txstate.JournalView) error { head = v.Head(); return nil }); err != nil {
+		return err
+	}
+	for deadline := time.Now().Add(standbyPatience); ; {
+		st, err := statusIn(ctx, dir)
+		switch {
+		case err != nil: // the standby has stopped, or is reloading
+		case st.Committed >= head.End.Txid:
+			return nil
+		case st.Failing && st.LastError != nil:
+			err = errors.New(st.LastError.Message)
+		case time.Now().After(deadline):
+			err = fmt.Errorf("it is at txid %d after %s", st.Committed, standbyPatience)
+		}
+		if err != nil {
+			return fmt.Errorf("the standby in %s has not reached txid %d; retry, or use another --data: %w",
+				dir, head.End.Txid, err)
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(startEvery):
+		}
+	}
 }

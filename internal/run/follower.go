@@ -12,44 +12,47 @@ import (
 )
 
 const (
-	followPoll = 100 * time.Millisecond
-	// followPause follows a failure. It is much longer than directoryPoll, so that the lock's holder gets a directory
-	// that a follower has left.
-	followPause = 2 * time.Second
+	followPoll  = 100 * time.Millisecond
+	followPause = 2 * time.Second // after a failure
+	// reopenAttempts is how often Reopen tries a directory that is in use, with directoryPoll in between.
+	reopenAttempts = 10
 	// wantedName is the file by which the lock's holder asks a follower to leave a data directory that they share. The
 	// holder writes it before each attempt to open the directory. A follower removes it, so that a file left by a crash
-	// costs only one pause.
+	// affects only one run.
 	wantedName = "WANTED"
 )
 
 var errWanted = errors.New("the lock's holder wants the data directory")
 
 // follow keeps a standby's store at the end of the journal, and open for reads. stop leaves the store open, for
-// takeStore or unfollow.
+// takeStore or unfollow. A process that shares its data directory never follows again: it could take the directory
+// while the leader has closed it, and a leader of an earlier version cannot ask for it.
 func (s *Supervisor) follow(ctx context.Context) (stop func()) {
-	if !s.cfg.Standby || s.cfg.Plan.Journal == nil {
+	if !s.cfg.Standby || s.cfg.Plan.Journal == nil || s.store.shared.Load() {
 		return func() {}
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
+		defer s.health.setFollowing(nil)
 		logged := ""
 		for pause := followPoll; expires(pause, ctx.Done()); {
 			pause = followPause
 			err := s.followUntilFailure(ctx)
-			if ctx.Err() != nil {
-				return
-			}
 			switch {
 			case errors.Is(err, errWanted), batch.CodeOf(err) == batch.CodeStoreInUse:
+				s.store.shared.Store(true)
 				s.unfollow()
-				s.log.Debug("standby: another process uses the data directory", "reason", err)
-				continue
+				s.log.Warn("standby: the data directory is shared, so this process does not follow the journal", "reason", err)
+				return
+			case ctx.Err() != nil:
+				return
 			case batch.KindOf(err) == batch.Permanent:
 				s.unfollow() // a takeover stops with this error, if it persists
 				pause = directoryCheckMax
 			}
+			s.health.setFollowing(err)
 			s.observers.Failed(err)
 			if err.Error() != logged {
 				logged = err.Error()
@@ -79,6 +82,9 @@ func (s *Supervisor) followUntilFailure(ctx context.Context) error {
 		}
 	}()
 	err := s.followOnce(ctx)
+	if err == nil {
+		s.health.setFollowing(nil)
+	}
 	for err == nil && expires(followPoll, ctx.Done()) {
 		err = s.followOnce(ctx)
 	}
@@ -100,18 +106,18 @@ func (s *Supervisor) followOnce(ctx context.Context) (err error) {
 		s.unfollow()
 		return nil
 	}
-	if err != nil || !opened && !changed {
+	if !opened && !changed {
 		return err
 	}
-	snap, err := db.Store().Load(context.WithoutCancel(ctx))
-	if err != nil {
-		return err
+	snap, lerr := db.Store().Load(context.WithoutCancel(ctx)) // a Follow that fails may have applied some writes
+	if lerr != nil {
+		return errors.Join(err, lerr)
 	}
 	s.progress.resume(&snap)
 	if opened {
 		s.log.Info("standby: following the journal", "txid", uint64(snap.Txid))
 	}
-	return nil
+	return err
 }
 
 // unfollow closes the store if a follower has it open.
@@ -162,10 +168,28 @@ func (s *Store) openDB(ctx context.Context) (*pebblestate.DB, error) {
 	}
 	_ = os.WriteFile(filepath.Join(s.Dir(), wantedName), nil, 0o600) // Open reports what is wrong with the directory
 	db, err := s.openWith(ctx, pebblestate.Open)
-	if err == nil || batch.CodeOf(err) != batch.CodeStoreInUse {
+	if err != nil && batch.CodeOf(err) == batch.CodeStoreInUse {
+		s.shared.Store(true)
+	} else {
 		s.takeRequest()
 	}
 	return db, err
+}
+
+// reopenDB is like openDB, but waits briefly for a follower that took the directory while it was closed. If the
+// directory stays in use, the error is transient.
+func (s *Store) reopenDB(ctx context.Context) (*pebblestate.DB, error) {
+	for attempt := 1; ; attempt++ {
+		db, err := s.openDB(ctx)
+		e, ok := errors.AsType[*batch.Error](err)
+		if !ok || e.Code != batch.CodeStoreInUse || s.options.Journal == nil {
+			return db, err
+		}
+		if attempt == reopenAttempts || !expires(directoryPoll, ctx.Done()) {
+			e.Kind = batch.Transient
+			return nil, err
+		}
+	}
 }
 
 // takeRequest removes the request for the directory, and reports whether there was one.

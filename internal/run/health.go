@@ -23,10 +23,11 @@ type condition struct {
 	term *term            // the current term, or the last one until the process steps down; nil otherwise
 	left []MirrorFailures // of the terms that lost the lock; replaced, never modified
 
-	retrying failure // of a step that is being retried, such as opening the sources
-	closing  failure // that ends the term or the run; closing takes time, and Status shows the cause meanwhile
-	ended    bool
-	result   failure // valid once ended
+	retrying  failure // of a step that is being retried, such as opening the sources
+	following failure // of a standby to follow the journal
+	closing   failure // that ends the term or the run; closing takes time, and Status shows the cause meanwhile
+	ended     bool
+	result    failure // valid once ended
 }
 
 // failure is an error and the time since which something has been failing. Its zero value means no failure.
@@ -62,6 +63,9 @@ func (h *health) update(f func(*condition)) {
 
 // setRetrying records the failure of a step that is retried; nil clears it.
 func (h *health) setRetrying(err error) { h.update(func(c *condition) { c.retrying.set(err) }) }
+
+// setFollowing records why a standby cannot follow the journal; nil clears it.
+func (h *health) setFollowing(err error) { h.update(func(c *condition) { c.following.set(err) }) }
 
 // setClosing records the error with which the term or the run is ending; nil changes nothing.
 func (h *health) setClosing(err error) {

@@ -50,7 +50,7 @@ func (s *Supervisor) Status() Status {
 	case fatal.err != nil:
 		st.fail(fatal)
 	case c.role == Standby && !st.Draining:
-		st.Reasons = []string{"standby: " + c.standbyReason()}
+		st.addStandby(&c)
 	case c.retrying.err != nil:
 		st.fail(c.retrying)
 	case st.Draining || s.storeClosed():
@@ -74,6 +74,13 @@ func (s *Supervisor) locate(at plan.Origin) string {
 func (s *Supervisor) storeClosed() bool {
 	_, err := s.store.current()
 	return errors.Is(err, errEnded)
+}
+
+func (st *Status) addStandby(c *condition) {
+	if f := c.following; f.err != nil {
+		st.fail(failure{fmt.Errorf("following the journal failed, so reads may be stale: %w", f.err), f.since})
+	}
+	st.Reasons = append(st.Reasons, "standby: "+c.standbyReason())
 }
 
 // standbyReason says what a standby is waiting for.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"iter"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -34,6 +35,8 @@ type Store struct {
 	options pebblestate.Options
 	tune    func(*pebblestate.Options)
 
+	shared atomic.Bool // another process has held the data directory, or has asked for it
+
 	reopening sync.Mutex // serializes Reopen; held while the database is closed and opened
 
 	mu    sync.Mutex      // guards the fields below; a leaf, never held during I/O
@@ -61,7 +64,7 @@ func newStore(cfg *Config, log hclog.Logger) *Store {
 func (s *Store) Dir() string { return s.options.Dir }
 
 // useJournal makes every write go to j first. It must be called before the first term.
-func (s *Store) useJournal(j txstate.Journal) { s.options.Journal = j }
+func (s *Store) useJournal(j txstate.Journal) { s.options.Journal = &pacedJournal{Journal: j} }
 
 func (s *Store) openWith(
 	ctx context.Context, open func(context.Context, pebblestate.Options) (*pebblestate.DB, error),
@@ -120,10 +123,7 @@ func (s *Store) Reopen(ctx context.Context) (*pebblestate.DB, error) {
 			s.options.Logger.Warn("closing the store after a failed write", "error", err)
 		}
 	}
-	db, err := s.openDB(ctx)
-	if e, ok := errors.AsType[*batch.Error](err); ok && e.Code == batch.CodeStoreInUse && s.options.Journal != nil {
-		e.Kind = batch.Transient // a follower took the directory while it was closed, and has been asked to leave
-	}
+	db, err := s.reopenDB(ctx)
 	if err != nil {
 		return nil, err
 	}

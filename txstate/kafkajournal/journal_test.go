@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -214,6 +215,32 @@ func TestLostRecordsStopThePipeline(t *testing.T) {
 			l.lose(j.topic.lost()) // so that Close writes nothing
 		})
 	}
+}
+
+func TestStaleEndIsNoTruncation(t *testing.T) {
+	t.Parallel()
+	c, ctx := newCluster(t), t.Context()
+	_, l := c.leader()
+	must(t, l.Release(ctx))
+	j := c.process()
+	must(t, readAll(ctx, j))
+	var stale atomic.Int64 // how many more answers report an empty topic
+	c.ControlKey(kmsg.ListOffsets.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		c.KeepControl()
+		asked := req.(*kmsg.ListOffsetsRequest).Topics[0]
+		if asked.Partitions[0].Timestamp != highWatermark.timestamp || stale.Add(-1) < 0 {
+			return nil, nil, false
+		}
+		resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
+		resp.Topics = []kmsg.ListOffsetsResponseTopic{
+			{Topic: asked.Topic, Partitions: []kmsg.ListOffsetsResponseTopicPartition{{Offset: 0}}},
+		}
+		return resp, nil, true
+	})
+	stale.Store(3)
+	holds(t, j, 2, "a b")
+	stale.Store(missingLimit)
+	fails(t, readAll(ctx, j), batch.Permanent, batch.CodeStoreDamaged, "truncated")
 }
 
 func TestExistingTopic(t *testing.T) {

@@ -99,12 +99,9 @@ func (r *reader) findOnce(ctx context.Context, settle bool) (tip, error) {
 	if err != nil {
 		return tip{}, err
 	}
-	end, err := t.offset(ctx, highWatermark)
+	end, err := t.end(ctx, searched)
 	if err != nil {
 		return tip{}, err
-	}
-	if end < searched {
-		return tip{}, t.corrupt("the topic was truncated: it reached offset %d, and now ends at %d", searched, end)
 	}
 	if end > searched {
 		if !settle {

@@ -22,7 +22,8 @@ import (
 
 const (
 	retryPause = 50 * time.Millisecond
-	// missingLimit is how often in a row the brokers must deny that a known topic exists. One denial may be stale.
+	// missingLimit is how often in a row the brokers must deny that a known topic or offset exists. One denial may be
+	// stale.
 	missingLimit = 60
 
 	// The limits of a record batch. Below the minimum, a head might not fit.
@@ -186,6 +187,25 @@ func (t *topic) offset(ctx context.Context, b bound) (offset int64, err error) {
 		return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
 	})
 	return offset, err
+}
+
+// end returns the high watermark, which is known to have reached an offset. A deposed leader can report a lower one, so
+// the topic counts as truncated only if that persists.
+func (t *topic) end(ctx context.Context, reached int64) (int64, error) {
+	for missing := 1; ; missing++ {
+		end, err := t.offset(ctx, highWatermark)
+		switch {
+		case err != nil || end >= reached:
+			return end, err
+		case missing == missingLimit:
+			return 0, t.corrupt("the topic was truncated: it reached offset %d, and now ends at %d", reached, end)
+		case !pause(ctx, retryPause):
+			return 0, t.failure("listing offsets", ctx.Err())
+		}
+		if _, err := t.locate(ctx); err != nil {
+			return 0, err
+		}
+	}
 }
 
 // fetch returns some committed records from an offset below the last stable offset, and the offset to continue at.
