@@ -3,6 +3,8 @@ package lint
 import (
 	"bytes"
 	"fmt"
+	"go/scanner"
+	"go/token"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -93,20 +95,35 @@ var banned = []struct {
 }
 
 // vocabulary matches words that have a standard term: fix, again, permanently, rejected, stopped, corrupt, recreated,
-// truncated. It leaves out identifiers, which follow a dot or an underscore or precede a parenthesis.
+// truncated. It leaves out names in which such a word follows a dot or an underscore.
 var vocabulary = regexp.MustCompile(
-	`(?:^|[\s"])(mend(?:s|ed|ing)?|anew|for good|turn(?:s|ed)? away|at rest|garbled|made again|cut back)(?:$|[\s",.:;)])`)
+	`(?:^|[\s"])(mend(?:s|ed|ing)?|anew|for good|turn(?:s|ed)? away|at rest|garbled|made again|cut back)\b`)
+
+// commentsAndStrings returns the text in Go source, without its identifiers and keywords.
+func commentsAndStrings(src []byte) string {
+	var s scanner.Scanner
+	s.Init(token.NewFileSet().AddFile("", -1, len(src)), src, nil, scanner.ScanComments)
+	var text strings.Builder
+	for _, tok, lit := s.Scan(); tok != token.EOF; _, tok, lit = s.Scan() {
+		if tok == token.COMMENT || tok == token.STRING {
+			text.WriteString(lit + "\n")
+		}
+	}
+	return text.String()
+}
 
 func TestStandardTerms(t *testing.T) {
 	texts(t, func(name string, content []byte) {
-		product := strings.HasSuffix(name, ".go") && !strings.HasSuffix(name, "_test.go")
-		if !product && !strings.HasSuffix(name, ".md") || strings.Contains(name, "/testdata/") {
-			return
+		var text string
+		switch {
+		case strings.HasSuffix(name, "_test.go"), strings.Contains(name, "/testdata/"):
+		case strings.HasSuffix(name, ".go"):
+			text = commentsAndStrings(content)
+		case strings.HasSuffix(name, ".md"):
+			text = string(content)
 		}
-		for i, line := range strings.Split(string(content), "\n") {
-			if m := vocabulary.FindStringSubmatch(line); m != nil {
-				t.Errorf("%s:%d: use the standard term for %q", name, i+1, m[1])
-			}
+		for _, m := range vocabulary.FindAllStringSubmatch(text, -1) {
+			t.Errorf("%s: use the standard term for %q", name, m[1])
 		}
 	})
 }

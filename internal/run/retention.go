@@ -29,7 +29,7 @@ const baseEvery = time.Minute
 // pass it. Entries that a savepoint needs (see holdings) are kept beyond the limits, up to HeldAge and HeldBytes.
 //
 // Invariant: the ledger is never trimmed beyond the latest base, and that base is never removed. pass asserts both
-// (TestRule9NothingIsTrimmedWithoutABase).
+// (TestNothingIsTrimmedWithoutABase).
 type retention struct {
 	limits plan.Ledger
 	log    hclog.Logger

@@ -273,9 +273,9 @@ func TestLedgerWithoutBase(t *testing.T) {
 	}
 }
 
-// TestRule9NothingIsTrimmedWithoutABase: before trimming a base is made, so that a replay always has a beginning. Where none can be
+// TestNothingIsTrimmedWithoutABase: before trimming a base is made, so that a replay always has a beginning. Where none can be
 // made the ledger stays as it is, beyond its bounds.
-func TestRule9NothingIsTrimmedWithoutABase(t *testing.T) {
+func TestNothingIsTrimmedWithoutABase(t *testing.T) {
 	t.Parallel()
 	w := newLedgerWorld(t, plan.Ledger{MaxBatches: 100})
 	inTheWay := filepath.Join(w.dir, "base")
