@@ -183,8 +183,14 @@ func TestResetOffsetsRereadsTheInput(t *testing.T) {
 func TestRemediesNameFieldsThatExist(t *testing.T) {
 	types := map[string]reflect.Type{}
 	for _, v := range []any{
-		engine.Options{}, admin.Target{}, admin.MigrateOptions{}, admin.VerifyOptions{}, admin.SavepointOptions{},
-		admin.RestoreOptions{}, admin.ResetOptions{}, admin.HandlerOptions{},
+		engine.Options{},
+		admin.Target{},
+		admin.MigrateOptions{},
+		admin.VerifyOptions{},
+		admin.SavepointOptions{},
+		admin.RestoreOptions{},
+		admin.ResetOptions{},
+		admin.HandlerOptions{},
 	} {
 		types[reflect.TypeOf(v).Name()] = reflect.TypeOf(v)
 	}

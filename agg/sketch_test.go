@@ -196,7 +196,7 @@ func TestSketchConstructors(t *testing.T) {
 		{agg.Fields(func(*struct {
 			X agg.Quantile[int] `trident:",p=2"`
 		}, int) {
-		}).Err(), "p=2: a number above 0"},
+		}).Err(), "p=2: expected a number above 0"},
 		{agg.Fields(func(*struct {
 			X agg.Counter `trident:",n=2"`
 		}, int) {

@@ -262,7 +262,8 @@ func TestChangeEventCases(t *testing.T) {
 		},
 		"a truncate of one of two tables": {
 			[]enginetest.Input{
-				{"events": {in("a", "c", 1, 1), in("b", "c", 2, 2)}}, {"events": {in("a", "t", 5, 0)}},
+				{"events": {in("a", "c", 1, 1), in("b", "c", 2, 2)}},
+				{"events": {in("a", "t", 5, 0)}},
 				{"events": {in("a", "c", 3, 3), in("b", "c", 4, 4)}},
 			},
 			"map[2:b 4:b]",
@@ -272,7 +273,8 @@ func TestChangeEventCases(t *testing.T) {
 		},
 		"but not indefinitely": {
 			[]enginetest.Input{
-				{"events": {changeEvent("d", 2, 1, nil, nil, "")}}, enginetest.Input{}.At(tomorrow),
+				{"events": {changeEvent("d", 2, 1, nil, nil, "")}},
+				enginetest.Input{}.At(tomorrow),
 				{"events": {set("c", 1, 1, "a")}},
 			},
 			"map[1:a]",

@@ -119,8 +119,11 @@ func TestJoinInTreesGivesTheSameResults(t *testing.T) {
 		{Within: 30}, {Between: &Bounds{-10, 60}}, {Between: &Bounds{20, 25}}, {Window: new(window.Tumbling(50 * time.Nanosecond))},
 	}
 	for i, kind := range []Join{
-		{Pairs: true}, {Pairs: true, Alone: [2]bool{true, false}}, {Pairs: true, Alone: [2]bool{true, true}},
-		{Alone: [2]bool{true, false}}, {Alone: [2]bool{true, true}},
+		{Pairs: true},
+		{Pairs: true, Alone: [2]bool{true, false}},
+		{Pairs: true, Alone: [2]bool{true, true}},
+		{Alone: [2]bool{true, false}},
+		{Alone: [2]bool{true, true}},
 	} {
 		for m, op := range modes {
 			op.Pairs, op.Alone = kind.Pairs, kind.Alone
