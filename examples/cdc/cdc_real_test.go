@@ -1,4 +1,4 @@
-//go:build realkafka && realsql
+//go:build realsql
 
 package main
 
