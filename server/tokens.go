@@ -35,7 +35,7 @@ func bearer(r *http.Request) (digest, bool) {
 func ReadTokens(path string) ([]string, error) {
 	content, err := readSecret(path)
 	var tokens []string
-	for i, line := range strings.Split(string(content), "\n") {
+	for i, line := range strings.Split(strings.TrimPrefix(string(content), "\uFEFF"), "\n") {
 		switch line = strings.TrimSpace(line); {
 		case line == "" || line[0] == '#':
 		case len(line) < minTokenLength:
