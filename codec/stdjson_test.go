@@ -24,7 +24,7 @@ type (
 		Name    string
 		Cents   int64  `json:"amount_cents"`
 		Secret  string `json:"-"`
-		Dash    bool   `json:"-,"`
+		Dash    bool   `json:"-,"` //nolint:staticcheck // the test covers this odd tag
 		Small   int8   `json:"small,omitempty"`
 		Count   uint16 `json:",omitzero"`
 		Huge    uint64
@@ -32,7 +32,7 @@ type (
 		Weight  float64
 		ID      int32   `json:"id,string"`
 		Price   float64 `json:"price,string"`
-		Invalid string  `json:"a\\b"`
+		Invalid string  `json:"a\\b"` //nolint:staticcheck // the test covers an invalid name
 		Kelvin  int     `json:"k"`
 		Lower   int     `json:"case"`
 		Upper   int     `json:"CASE"`

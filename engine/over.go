@@ -188,11 +188,11 @@ func newOverWindow[R, T any](f Frame, measures []Measure[T]) (_ *overWindow[T, R
 }
 
 func (w *overWindow[T, R]) text(order string) string {
-	text := fmt.Sprintf("over %d rows, %s by %s:", w.frame.Rows, time.Duration(w.frame.Range), order)
+	text := fmt.Appendf(nil, "over %d rows, %s by %s:", w.frame.Rows, time.Duration(w.frame.Range), order)
 	for _, f := range w.frame.Functions {
-		text += fmt.Sprintf(" %s(%s %s)/%d", f.Name, f.Type, f.Param, f.Args)
+		text = fmt.Appendf(text, " %s(%s %s)/%d", f.Name, f.Type, f.Param, f.Args)
 	}
-	return text
+	return string(text)
 }
 
 func (w *overWindow[T, R]) encode(dst []byte, row T) (_ []byte, err error) {

@@ -226,7 +226,7 @@ func (s *aggregateStep) check(c *typeChecker, p *path) {
 	}
 	a.Values = s.checkValues(c, p, a.Values, first)
 	for _, d := range s.aggs {
-		if s.checkRetraction(c, p, d); hasField(a.Key, d.name) {
+		if s.checkRetraction(c, d); hasField(a.Key, d.name) {
 			c.add(d.n.keyAt, "", "%s is a field of the group", d.name)
 		}
 	}
@@ -270,7 +270,7 @@ func (st *stepDecl) checkValues(c *typeChecker, p *path, values []dataflow.Value
 }
 
 // checkRetraction checks one function against the kind of aggregate and of stream.
-func (s *aggregateStep) checkRetraction(c *typeChecker, p *path, d aggDecl) {
+func (s *aggregateStep) checkRetraction(c *typeChecker, d aggDecl) {
 	switch a := s.operator; {
 	case d.call.Fn == "count_distinct" && a.Windows.Keyed():
 		c.add(d.n.place(0), "use distinct(), which is exact up to 128 values and estimates beyond that",

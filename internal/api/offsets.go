@@ -27,7 +27,7 @@ func (b *Backend) Offsets(ctx context.Context) server.Offsets {
 	o := OffsetsOf(snap.Positions, groups, keeper, b.Status(ctx).Partitions)
 	o.Txid = snap.Txid
 	errs := []error{errStore, errMirrors}
-	if joined, ok := errMirrors.(interface{ Unwrap() []error }); ok { //nolint:errorlint // only the outermost is split
+	if joined, ok := errMirrors.(interface{ Unwrap() []error }); ok {
 		errs = append(errs[:1], joined.Unwrap()...)
 	}
 	for _, err := range errs {

@@ -13,6 +13,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -149,7 +150,7 @@ func (j *journal) check(ctx context.Context) ([]doctor.Finding, error) {
 }
 
 func (t *topic) newClient(more ...kgo.Opt) (*kgo.Client, error) {
-	client, err := kgo.NewClient(append(t.opts[:len(t.opts):len(t.opts)], more...)...)
+	client, err := kgo.NewClient(slices.Concat(t.opts, more)...)
 	if err != nil {
 		return nil, misconfigured("correct the client's options", "%w", err)
 	}
