@@ -216,7 +216,7 @@ func (db *DB) imageOf(snap *pebble.Snapshot, total *int64) iter.Seq2[[]byte, err
 			return yield(record, nil)
 		}
 		// No iterator stays open while a record is sent: it would pin memtables for as long as the journal takes.
-		for from := []byte{}; from != nil; {
+		for from := []byte{0}; from != nil; { // not empty: Pebble's invariant checks index the seek key
 			var b pebble.Batch
 			var err error
 			if from, err = db.copyKeys(&b, snap, from); err != nil {
