@@ -75,6 +75,7 @@ type Plan struct {
 	// Keeper is where the master keeps its record besides the store; nil: nowhere.
 	Keeper  *Keeper
 	Journal *Journal // nil: the data directory is the only copy of the store
+	Cluster *Cluster // nil: one process runs the pipeline
 
 	// Corrections are those that can affect the plan: see Correct.
 	Corrections []Correction
@@ -367,6 +368,8 @@ type Exchange struct {
 	// InOrder brings nothing together: each task that has deltas is followed by one of the stage behind, whose Shard is its number
 	// among these, and which takes them one by one as they were added. It is for stages that only wait for a state. There is no State.
 	InOrder bool
+	// Reads names the state in which the stage behind an InOrder exchange looks up the keys of its deltas.
+	Reads string
 	// FormatKey writes an encoded key for people, in errors.
 	FormatKey func(key []byte) string
 	// Parallel bounds how many shards are worked on at once; 0: as many as there are procs. No result depends on it.

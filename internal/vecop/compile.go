@@ -132,7 +132,7 @@ func (c compiler) exchangesOf(op dataflow.Operator) []*plan.Exchange {
 			c.asOf(e, op)
 			break
 		}
-		e.InOrder = true
+		e.InOrder, e.Reads = true, op.In.Base().State.Name
 		e.Next = func() plan.StageTask { return c.newLookupStage(op) }
 	case *dataflow.Sort:
 		e.Next = func() plan.StageTask {

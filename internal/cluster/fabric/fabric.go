@@ -1,0 +1,62 @@
+// Package fabric defines what a cluster needs from the system that it runs on: membership, fenced journals and
+// messaging. Kafka provides all three.
+package fabric
+
+import (
+	"context"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// Options identify a cluster.
+type Options struct {
+	Pipeline string
+	Slots    int
+	// Fingerprint must be equal for all workers. While the group has members with another one, Join and the ledger's
+	// Acquire fail with batch.CodePlanChanged. Empty selects the protocol of a single process, for commands.
+	Fingerprint string
+	Logger      hclog.Logger
+}
+
+// Inboxes returns the number of inboxes: one for each slot, one for the master, and as many for answers as there are
+// slots.
+func (o Options) Inboxes() int { return 2*o.Slots + 1 }
+
+// Fabric is one process's connection to a cluster. Opening it does no I/O. Its methods are safe for concurrent use, and
+// their errors are *batch.Error.
+type Fabric interface {
+	// Ledger returns the master's journal. Its lock elects the master. The caller closes it.
+	Ledger() (txstate.Journal, error)
+	// Slot returns the journal of a slot. Its Acquire holds no election: it fences the previous owner at once. The lease
+	// is lost when a write finds that another process has done the same. The caller closes it.
+	Slot(slot int) (txstate.Journal, error)
+	// Join creates or checks the topics, and joins the group that assigns the slots.
+	Join(ctx context.Context) (Member, error)
+	// Close releases what is shared by the journals and members, after these have been closed.
+	Close()
+}
+
+// Member is a worker's membership. No result depends on the assignment: two members may believe that they own a slot.
+type Member interface {
+	// Changed receives a value when Assigned may return something else.
+	Changed() <-chan struct{}
+	// Assigned returns the member's slots in order, without I/O. err is why it is not in the group at the moment, if known.
+	Assigned() (slots []int, err error)
+	// Confirm succeeds if the slot is assigned to the member and the group's coordinator still accepts the member.
+	Confirm(ctx context.Context, slot int) error
+
+	// Send queues a message of any size for an inbox, and takes ownership of it. It does not block.
+	Send(inbox int, message []byte)
+	// Listen passes the inbox's messages to deliver until stop is called, one at a time. deliver owns the message and must
+	// not block. Every message that is sent after Listen has returned arrives at least once, unless Broken reports
+	// otherwise to its sender or to the listener. An inbox may have listeners in several processes, but one in each.
+	Listen(ctx context.Context, inbox int, deliver func(message []byte)) (stop func(), err error)
+	// Broken receives an error when a message from or to this member may have been lost. It is permanent if retrying
+	// cannot help. Send and the listeners continue after a transient one.
+	Broken() <-chan error
+
+	// Leave sends what is queued, as far as ctx allows, and leaves the group.
+	Leave(ctx context.Context)
+}

@@ -1,0 +1,68 @@
+package protocol
+
+import "github.com/tridentd/tridentd/batch"
+
+// Action is something that a [Slot] asks of its caller. The caller starts actions in order. If Append, Apply or Seed
+// fails, or a message may have been lost, it discards the Slot and claims the slot again.
+//
+//sumtype:decl
+type Action interface{ action() }
+
+// Send transmits a message.
+type Send struct{ Envelope }
+
+// Execute runs one step. [Slot.Executed] answers it, even after Cancel.
+type Execute struct {
+	Call   Call
+	Frames [][]byte // as Call.Needs
+	// Over lists the runs whose write sets lie between the store and this run, oldest first.
+	Over []Run
+}
+
+// Cancel interrupts the step that a run is executing.
+type Cancel struct{ Run Run }
+
+// Release frees what a run holds. Steps that are executing over its write sets may still read them.
+type Release struct{ Run Run }
+
+// Append adds a run's write sets to the journal, with the highest txid that is known to be committed. [Slot.Appended]
+// answers it, and there is one at a time.
+type Append struct {
+	Run       Run
+	Ref       Ref
+	Committed batch.Txid
+}
+
+// Apply writes the next committed write sets to the store. [Slot.Applied] answers it, and there is one at a time.
+type Apply struct {
+	Run Run // zero if the write sets come from a restore
+	Ref Ref
+}
+
+// Seed replaces the slot's store and journal with its share of the master's rows, which are at Txid. [Slot.Seeded]
+// answers it. Nothing else is in progress meanwhile.
+type Seed struct {
+	Generation uint64
+	Txid       batch.Txid
+}
+
+// Resign says that the slot has a later owner. The caller discards the Slot. It may claim the slot again after the group
+// has confirmed the assignment.
+type Resign struct{ Owner batch.Epoch }
+
+// Stop says that the journal lacks data that the ledger has committed. The pipeline cannot continue.
+type Stop struct{ Err error }
+
+// Finish says that a bounded run has reached its end.
+type Finish struct{}
+
+func (Send) action()    {}
+func (Execute) action() {}
+func (Cancel) action()  {}
+func (Release) action() {}
+func (Append) action()  {}
+func (Apply) action()   {}
+func (Seed) action()    {}
+func (Resign) action()  {}
+func (Stop) action()    {}
+func (Finish) action()  {}

@@ -1,0 +1,25 @@
+// Package protocol is the batch protocol of a cluster, as two pure state machines: [Master] and [Slot]. They read no
+// clock, start no goroutine and do no I/O, so the same code runs in production and in a seeded simulation.
+//
+// The coordinator decides which batch runs when, as in a single process. This package takes one attempt of a batch, a
+// [Run], through the slots:
+//
+//  1. The master sends a [Call] to each slot that has work in a step, and waits for every [Reply].
+//  2. While a slot executes a call, it sends a [Frame] to each slot for which it has data. Its reply names the
+//     recipients, and their next calls name the frames to wait for.
+//  3. In the last step every slot appends its write sets to its journal, and replies once they are durable.
+//  4. The master commits the ledger entry. That is the decision, and the entry's txid and attempt name the write sets.
+//  5. A [Decision] tells the slots, which apply the named write sets.
+//
+// Messages may be delayed, reordered and duplicated. A process that may have lost one starts over: a slot under a new
+// epoch, the master with new runs.
+//
+// # Safety
+//
+//   - A run names one epoch for each slot, and an owner executes each step of a run at most once. All slots therefore
+//     see the same frames. A new epoch of any slot fails the runs that are not fully prepared.
+//   - Journals are fenced, so a new owner finds every write set whose preparation was reported.
+//   - A slot prepares runs in the order in which they began, and ignores masters older than the newest that it has
+//     obeyed. A write set is thus replaced only when it can never commit.
+//   - A slot's store holds committed write sets only.
+package protocol

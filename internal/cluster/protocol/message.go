@@ -1,0 +1,135 @@
+package protocol
+
+import (
+	"cmp"
+
+	"github.com/tridentd/tridentd/batch"
+)
+
+// Ref names one attempt of a batch, and the write sets that it prepared.
+type Ref struct {
+	Txid    batch.Txid
+	Attempt batch.Attempt
+}
+
+// Run identifies one computation of a batch.
+type Run struct {
+	Master batch.Epoch
+	Seq    uint64 // counts the master's runs, from 1
+}
+
+// Compare orders runs by when they began.
+func (r Run) Compare(o Run) int {
+	return cmp.Or(cmp.Compare(r.Master, o.Master), cmp.Compare(r.Seq, o.Seq))
+}
+
+// Placement says how far the rows have been distributed to the slots.
+type Placement struct {
+	// Generation grows each time that a whole store is distributed. It is 0 before the master has chosen one.
+	Generation uint64
+	// Seeded is set once every slot has its rows in its journal. Batches run only then.
+	Seeded bool
+}
+
+// ToMaster is the master's address in an [Envelope].
+const ToMaster = -1
+
+// Envelope is a message with its recipient.
+type Envelope struct {
+	To int // a slot, or ToMaster
+	// Epoch is that of the recipient. If it is 0, the message is for every process that believes to have that role.
+	Epoch   batch.Epoch
+	Message Message
+}
+
+// Message is a [Decision], [Report], [Call], [Frame] or [Reply]. It is immutable once it is sent.
+//
+//sumtype:decl
+type Message interface{ message() }
+
+// Decision is the master's state as a slot needs it. Each one supersedes the earlier ones.
+type Decision struct {
+	Master batch.Epoch
+	Seq    uint64
+	Placement
+	Committed Ref
+	Owner     batch.Epoch // the highest epoch of the slot that the master has heard of
+	// Of the runs up to Begun, those that are not in Live have committed or have been aborted.
+	Begun uint64
+	Live  []uint64
+	// Probe asks for a Report.
+	Probe bool
+	// Finished says that a bounded run has reached its end.
+	Finished bool
+}
+
+// Report is a slot's state as the master needs it. Each one supersedes the earlier ones.
+type Report struct {
+	Slot   int
+	Epoch  batch.Epoch
+	Seq    uint64
+	Worker string
+	// Restored is set once the owner has read the slot's journal. The fields below it are zero until then.
+	Restored   bool
+	Generation uint64
+	Master     batch.Epoch // the one that the slot obeys
+	Applied    batch.Txid
+	Progress   Progress // of a restore
+}
+
+// Progress is the amount of work done, in bytes. Total is 0 if it is not known.
+type Progress struct{ Done, Total int64 }
+
+// Kind is the part that a call has in its run.
+type Kind uint8
+
+// The kinds of calls.
+const (
+	// Read needs no state, so it does not wait for the previous batch.
+	Read Kind = iota
+	// Compute reads the state that the previous batch leaves.
+	Compute
+	// Prepare completes the slot's write sets and makes them durable.
+	Prepare
+)
+
+// Call asks a slot to execute one step of a run.
+type Call struct {
+	Run      Run
+	Step     uint32 // from 1; a slot need not take part in every step
+	Kind     Kind
+	Ref      Ref
+	Previous Ref           // the attempt that this one builds on
+	Owners   []batch.Epoch // by slot
+	Needs    []FrameID
+	Body     []byte
+}
+
+// FrameID identifies a frame among those that a slot gets in one run.
+type FrameID struct {
+	Step uint32
+	From int
+}
+
+// Frame carries data from one slot to another.
+type Frame struct {
+	Run Run
+	FrameID
+	Body []byte
+}
+
+// Reply is the outcome of a call.
+type Reply struct {
+	Run    Run
+	Step   uint32
+	Slot   int
+	Sent   []int // the slots that got a frame
+	Failed bool  // Body describes an error
+	Body   []byte
+}
+
+func (Decision) message() {}
+func (Report) message()   {}
+func (Call) message()     {}
+func (Frame) message()    {}
+func (Reply) message()    {}
