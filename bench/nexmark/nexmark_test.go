@@ -15,7 +15,7 @@ import (
 	"github.com/tridentd/tridentd/spec"
 )
 
-// These are the settings of compare.py --record.
+// These are the settings of testdata/totals.jsonl, which TestTotalsMatchDuckDB checks and rewrites.
 const events, rate, seed = 3000, 100, 2
 
 // TestQueries runs every query in three batches, and compares totals of its results with those that DuckDB computed.

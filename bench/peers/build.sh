@@ -5,7 +5,7 @@ PROG=bench/peers/build.sh
 HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 # shellcheck source=../../scripts/servers/lib.sh
 . "$HERE/../../scripts/servers/lib.sh"
-[[ $# -eq 2 && -f $HERE/$1/pom.xml ]] || { printf 'usage: %s kstreams|storm|flink DIR\n' "$PROG" >&2; exit 2; }
+[[ $# -eq 2 && -f $HERE/$1/pom.xml ]] || { printf 'usage: %s kstreams|storm|flink|flinksql DIR\n' "$PROG" >&2; exit 2; }
 need_java >&2
 jars "bench-$1" "$HERE/$1/pom.xml" >&2
 command -v javac >/dev/null || die "javac not found in PATH (a JDK is needed; Debian: apt-get install openjdk-17-jdk-headless)"

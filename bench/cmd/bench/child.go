@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -23,6 +24,10 @@ type child struct {
 }
 
 func (b *bench) start(ctx context.Context, log string, args ...string) (*child, error) {
+	return startChild(ctx, nil, log, args...)
+}
+
+func startChild(ctx context.Context, stdin io.Reader, log string, args ...string) (*child, error) {
 	c := &child{cmd: exec.CommandContext(ctx, args[0], args[1:]...), lines: make(chan string, 1<<16), log: log}
 	c.cmd.Cancel = func() error { return c.cmd.Process.Signal(syscall.SIGTERM) }
 	c.cmd.WaitDelay = 10 * time.Second
@@ -31,7 +36,7 @@ func (b *bench) start(ctx context.Context, log string, args ...string) (*child, 
 		return nil, err
 	}
 	defer f.Close() //nolint:errcheck // the process has it, too
-	c.cmd.Stderr = f
+	c.cmd.Stdin, c.cmd.Stderr = stdin, f
 	out, err := c.cmd.StdoutPipe()
 	if err != nil {
 		return nil, err

@@ -34,6 +34,8 @@ type bench struct {
 	quiet           time.Duration
 	keepRuns        bool
 	heap, profiles  string
+	jsonFile        string
+	nexmark         nexmarkFlags
 	kafka           *server
 	beside          *server // of the run at hand; nil if it needs none
 	loaded          map[string]workload.Expected
@@ -54,9 +56,9 @@ func main() {
 func usageText(w *flag.FlagSet) {
 	fmt.Fprintf(w.Output(), "usage: bench [flags] [SCENARIO]…\n\nscenarios (default: drain):\n")
 	for _, s := range scenarios {
-		fmt.Fprintf(w.Output(), "  %-11s %s\n", s.name, s.about)
+		fmt.Fprintf(w.Output(), "  %-16s %s\n", s.name, s.about)
 	}
-	fmt.Fprintf(w.Output(), "  %-11s %s\n\nflags:\n", "all", "all of these")
+	fmt.Fprintf(w.Output(), "  %-16s %s\n\nflags:\n", "all", "all of these")
 	w.PrintDefaults()
 }
 
@@ -65,17 +67,18 @@ func run(ctx context.Context) (err error) {
 	fs := flag.CommandLine
 	fs.Usage = func() { usageText(fs) }
 	fs.Int64Var(&b.records, "n", 4_000_000, "records to drain")
-	fs.IntVar(&b.rounds, "rounds", 5, "how often each program runs")
+	fs.IntVar(&b.rounds, "rounds", 5, "how often each program runs; a Nexmark query runs once")
 	fs.IntVar(&b.seconds, "seconds", 30, "duration of live, and of each round of latency")
 	fs.IntVar(&b.rate, "rate", 1_000_000, "live: records a second")
 	fs.Int64Var(&b.keys, "keys", 10_000_000, "keys, restart: how many distinct keys there are; as many records are drained")
 	fs.DurationVar(&b.quiet, "quiet", 0, "how long to wait for an idle machine before each run")
-	fs.StringVar(&b.heap, "heap", "4g", "peers: maximum JVM heap size")
+	fs.StringVar(&b.heap, "heap", "4g", "peers, nexmark-flink: maximum JVM heap size")
 	fs.BoolVar(&b.keepRuns, "keep-runs", false, "leave what each run wrote in -dir")
 	fs.StringVar(&b.profiles, "cpuprofiles", "", "directory for profiles of tridentd's runs")
 	dir := fs.String("dir", "", "directory for servers and runs, which is kept and reused. Default: a temporary directory that is removed afterwards")
 	root := fs.String("root", ".", "the repository")
-	jsonFile := fs.String("json", "", "file for all results, as JSON")
+	fs.StringVar(&b.jsonFile, "json", "", "file for all results, as JSON")
+	b.nexmark.register(fs)
 	fs.Parse(os.Args[1:]) //nolint:errcheck // it ends the process instead
 	if b.records < 1 || b.rounds < 1 || b.seconds < 1 || b.rate < 1 || b.keys < 1 {
 		return errors.New("-n, -rounds, -seconds, -rate and -keys must be at least 1")
@@ -106,14 +109,20 @@ func run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := b.build(ctx); err != nil {
-		return err
+	defer func() {
+		if b.kafka != nil {
+			err = errors.Join(err, b.kafka.end(keep))
+		}
+	}()
+	// The Nexmark scenarios build and start what they need.
+	if slices.ContainsFunc(todo, func(s scenario) bool { return !strings.HasPrefix(s.name, "nexmark") }) {
+		if err := b.build(ctx); err != nil {
+			return err
+		}
+		if err := b.startKafka(ctx); err != nil {
+			return err
+		}
 	}
-	if b.kafka, err = startServer(ctx, b.root, kafka, filepath.Join(b.dir, "kafka")); err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, b.kafka.end(keep)) }()
-	b.say("Kafka is at %s", b.kafka.address)
 	for _, s := range todo {
 		if e := s.run(ctx, b); e != nil {
 			err = errors.Join(err, fmt.Errorf("%s: %w", s.name, e))
@@ -123,8 +132,24 @@ func run(ctx context.Context) (err error) {
 		}
 	}
 	b.report.print(os.Stdout)
-	if *jsonFile != "" {
-		err = errors.Join(err, b.report.save(*jsonFile))
+	return errors.Join(err, b.save())
+}
+
+// save writes the results so far to the file of -json.
+func (b *bench) save() error {
+	if b.jsonFile == "" {
+		return nil
+	}
+	return b.report.save(b.jsonFile)
+}
+
+// startKafka starts the broker unless it is running.
+func (b *bench) startKafka(ctx context.Context) (err error) {
+	if b.kafka != nil {
+		return nil
+	}
+	if b.kafka, err = startServer(ctx, b.root, kafka, filepath.Join(b.dir, "kafka")); err == nil {
+		b.say("Kafka is at %s", b.kafka.address)
 	}
 	return err
 }

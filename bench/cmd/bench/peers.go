@@ -18,25 +18,39 @@ var opened = []string{
 	"java.util.concurrent.atomic", "java.text", "java.time", "jdk.internal.ref", "sun.nio.ch", "sun.nio.cs", "sun.util.calendar",
 }
 
-// peer is another engine: its program in bench/peers.
-func (b *bench) peer(ctx context.Context, name, dir string, s workload.Spec, env ...string) (*program, error) {
+// buildPeer compiles a directory of bench/peers, and returns its class path.
+func (b *bench) buildPeer(ctx context.Context, dir string) (string, error) {
 	b.say("building %s", dir)
 	script := exec.CommandContext(ctx, filepath.Join(b.root, "bench", "peers", "build.sh"), dir, filepath.Join(b.dir, "java"))
 	script.Stderr = os.Stderr
 	out, err := script.Output()
 	if err != nil {
-		return nil, fmt.Errorf("building %s: %w", dir, err)
+		return "", fmt.Errorf("building %s: %w", dir, err)
 	}
-	classes := strings.TrimSpace(string(out))
+	return strings.TrimSpace(string(out)), nil
+}
+
+// java is the start of a peer's command line.
+func (b *bench) java(options ...string) []string {
+	args := append([]string{"java", "-Xmx" + b.heap, "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"}, options...)
+	for _, p := range opened {
+		args = append(args, "--add-opens=java.base/"+p+"=ALL-UNNAMED")
+	}
+	return args
+}
+
+// peer is another engine: its program in bench/peers.
+func (b *bench) peer(ctx context.Context, name, dir string, s workload.Spec, env ...string) (*program, error) {
+	classes, err := b.buildPeer(ctx, dir)
+	if err != nil {
+		return nil, err
+	}
 	var needs *kind
 	if dir == "storm" {
 		needs = zookeeper
 	}
 	return &program{name: name, spec: s, needs: needs, command: func(r *request) ([]string, []string) {
-		args := []string{"java", "-Xmx" + b.heap, "-XX:+UseG1GC", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"}
-		for _, p := range opened {
-			args = append(args, "--add-opens=java.base/"+p+"=ALL-UNNAMED")
-		}
+		args := b.java("-XX:+UseG1GC")
 		if conf := filepath.Join(b.root, "bench", "peers", dir, "log4j2.properties"); dir == "storm" {
 			args = append(args, "-Dlog4j2.configurationFile="+conf)
 		}

@@ -21,6 +21,9 @@ type Report struct {
 	Rows    []Row     `json:"rows"`
 	Figures []Figure  `json:"figures,omitempty"`
 	Goals   []Goal    `json:"goals"`
+
+	Nexmark     []NexmarkRun `json:"nexmark_runs,omitempty"`
+	Comparisons []Comparison `json:"nexmark_comparisons,omitempty"`
 }
 
 // Row is what the runs of one program come to: medians.
@@ -178,6 +181,9 @@ func (r *Report) print(w io.Writer) {
 		fmt.Fprintf(w, "| %s | %d | %s | %s to %s | %.2f | %.2f | %.2f | %.1f | %d | %s | %d of %d |\n", row.Program, row.Records, short(row.Rate), short(row.Slowest), short(row.Fastest),
 			row.Ratio, row.CPUPerMillion, row.CPURatio, row.ServersCPU, row.PeakMemory>>20, allocs, row.Disturbed, row.Runs)
 		disturbed += row.Disturbed
+	}
+	for _, c := range r.Comparisons {
+		c.print(w)
 	}
 	if len(r.Figures) > 0 {
 		fmt.Fprint(w, "\n| figure | | |\n|---|---|---|\n")

@@ -30,6 +30,11 @@ var scenarios = []scenario{
 	{"replay", "replay and verification of the committed batches", replays},
 	{"live", "whether generator, broker and tridentd keep up with a rate on the same cores", live},
 	{"restart", "from a start with many keys to its first commit", restart},
+	{"nexmark", "the Nexmark queries from files, against DuckDB", nexmarkFloor},
+	{nexmarkScale.scenario, "their CPU per event with 10 times the events", nexmarkScale.run},
+	{nexmarkMemory.scenario, "those with joins, under a memory limit of 256 MiB", nexmarkMemory.run},
+	{nexmarkBatches.scenario, "those with state, in batches of 1,000 records", nexmarkBatches.run},
+	{"nexmark-flink", "the Nexmark queries from Kafka, against Flink SQL, which Maven fetches", nexmarkFlink},
 }
 
 func (b *bench) views() workload.Spec {

@@ -1,0 +1,2 @@
+-- The files are not partitioned, because Flink would leave the partition columns out of them.
+SELECT auction, bidder, price, ts, extra, DATE_FORMAT(ts, 'yyyy-MM-dd') AS dt, DATE_FORMAT(ts, 'HH:mm') AS hm FROM bids
