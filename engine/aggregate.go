@@ -85,6 +85,9 @@ func (g Grouped[K, T]) exchange(name string, a agg.Aggregation[T], e *plan.Excha
 	p := g.s.p
 	index := len(p.exchanges)
 	p.exchanges = append(p.exchanges, e)
+	if g.codec != nil && len(g.codec.Columns()) == 0 {
+		p.onOneSlot(e)
+	}
 	g.s.to(func(b *builder) push[T] {
 		c := &combine[K, T]{g: g, name: name, index: index, table: a.NewTable(), slots: map[groupKey[K]]int32{}, careful: b.careful, p: p, timed: timedDeltas(e)}
 		if w := g.windows; w != nil && w.late.n != nil && w.late.from.exchange == e {

@@ -42,6 +42,7 @@ func Capture[K comparable, V any](
 	}
 	x, index, step := plan.Table(name, schema), len(p.exchanges), "capture "+name
 	changelog.InstallCapture(x)
+	p.onOneSlot(x)
 	t.moving, t.rows = x.Output, &stateRows{p: p, name: name, exchange: x, sources: s.sources, trail: s.trail}
 	t.rows.stage(step)
 	next := x.Next

@@ -113,6 +113,7 @@ func persist[K comparable, V, T any](
 ) *plan.Persist {
 	p := s.p
 	p.addState(name)
+	p.checkPersist(name)
 	key, err := value.KeyOf[K](keyName...)
 	if err != nil {
 		p.errorf("state %s: key: %w", name, err)

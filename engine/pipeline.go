@@ -55,6 +55,7 @@ type Pipeline struct {
 	savepoints plan.Savepoints
 	keeper     Keeper
 	journal    JournalPlace
+	cluster    plan.ClusterSettings // Slots is 0 without a cluster
 	steps      int
 
 	tags
@@ -326,6 +327,9 @@ func (p *Pipeline) Plan() (*plan.Plan, error) {
 	pl.Text = strings.Join(append([]string{"pipeline " + p.name, fmt.Sprintf("on_bad_record %d", p.onBad)}, p.text...), "\n")
 	pl.Definition = p.definition()
 	pl.Report = p.report.finish(pl.Sources)
+	if err := p.planCluster(pl); err != nil {
+		return nil, fmt.Errorf("pipeline %s: %w", p.name, err)
+	}
 	pl.SetStepPolicies(p.stepPolicies())
 	pl.SetRejectedRetention(p.rejectedRetention)
 	p.compiled = pl

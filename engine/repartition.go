@@ -143,6 +143,9 @@ func repartition[T any](s Stream[T], kind string, n int, place func(b *builder, 
 		p.errorf("%s: %d partitions; expected 1 to %d", kind, n, maxPartitions)
 		return out
 	}
+	if n == 1 {
+		p.onOneSlot(e)
+	}
 	// Each partition is a shard: its task is the partition's own, with its rows as the only group.
 	sendRows(s, e, index, 0, n, wire, func(b *builder) placer[T] { return place(b, &out.n.stepName) })
 	e.Next = func() plan.StageTask {

@@ -115,6 +115,7 @@ func addSink[T any](p *Pipeline, name string, target Target[T]) *sinkDef {
 		Open: func(env plan.Env) (sink.Sink, error) { return target.Open(p.name, name, env) },
 	}}
 	p.noteCodec("sink "+name, target)
+	p.noteTarget("sink "+name, target)
 	if ch, ok := target.(doctor.Checker); ok {
 		def.plan.Check = ch.Check
 	}

@@ -89,6 +89,7 @@ func BatchLimitBy[K comparable, T any](g Grouped[K, T], n int) Stream[T] {
 func arrange[T any](s Stream[T], kind string, limit int, order func(t *rowsTask[T], vals []T, rows []row) []row) Stream[T] {
 	p := s.p
 	out, e, index := rowsStage[T](p, kind, "")
+	p.onOneSlot(e)
 	p.report.dependsOnBatches(&out.n.step, perBatch)
 	after(&out, s)
 	wire, err := value.WireOf[T]()

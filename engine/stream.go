@@ -102,6 +102,7 @@ func From[T any](p *Pipeline, id string, src emitter.Source, dec codec.Decoder[T
 	for _, o := range opts {
 		o(def)
 	}
+	p.checkDistributed(def.plan)
 	p.sources = append(p.sources, def)
 	p.describe("source %s: %s, decode %s", id, def.desc, def.decode)
 	if def.skipTombstones {

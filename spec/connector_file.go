@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/tridentd/tridentd/bucket"
 	"github.com/tridentd/tridentd/connector"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/columnar"
@@ -81,6 +82,8 @@ func checkSinkDir(dir connector.Value) error {
 func (f *fileSink) setEncoding(s *sinkDecl) { f.decl = s.file }
 
 func (*fileSink) Describe() string { return "files" }
+
+func (f *fileSink) Local() bool { return !bucket.IsURL(f.cfg.Dir) }
 
 func (f *fileSink) Open(pipeline, name string, env emitter.Env) (sink.Sink, error) {
 	cfg := f.cfg

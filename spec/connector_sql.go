@@ -163,6 +163,8 @@ func checkedTableSink(cfg sqlsink.Config) (tableSink, error) {
 
 func (t tableSink) Describe() string { return t.cfg.Describe() }
 
+func (t tableSink) Local() bool { return t.cfg.Local() }
+
 func (t tableSink) Check(ctx context.Context, env doctor.Env) []doctor.Finding {
 	return sqlsink.Check(ctx, t.cfg.In(env.Dir))
 }

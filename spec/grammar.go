@@ -16,6 +16,7 @@ func grammar() *field {
 			{name: "pipeline", kind: kindName, required: true, doc: "The pipeline name, also used for its data directory and default consumer group.", example: "pipeline: words"},
 			batchField(),
 			ledgerField(),
+			clusterField(),
 			{name: "memory_limit", kind: kindSize, min: engine.MinMemoryLimit, def: "GOMEMLIMIT, or half of the cgroup's or machine's memory", doc: "The memory budget for caches, fetched records and in-flight batches. When memory is short, batches shrink and wait for each other."},
 			savepointsField(),
 			connectionsField(),

@@ -46,6 +46,9 @@ func (c *checker) journal(ledger *node) engine.JournalPlace {
 		kind, build = "kafka", newKafkaJournal
 	}
 	n := ledger.get(kind)
+	if n == nil && c.m.cluster != nil {
+		kind, build, n = "kafka", newKafkaJournal, impliedLedger(c.m.cluster)
+	}
 	if n == nil {
 		return nil
 	}

@@ -25,6 +25,7 @@ type model struct {
 	connections *node
 	keeper      *node
 	journal     *node
+	cluster     *node
 	sources     []*sourceDecl
 	statics     []*staticDecl
 	outside     []*outsideDecl
@@ -123,6 +124,7 @@ func (b *modeler) build(root *node) *model {
 	m.onBad = onBadOf(root.get("on_bad_record"), plan.Stop)
 	m.limits = b.limits(root.get("batch"))
 	m.ledger, m.journal = ledgerOf(root.get("ledger")), root.get("ledger")
+	m.cluster = root.get("cluster")
 	if n := root.get("rejected").get("retention"); n != nil {
 		m.rejected = n.dur
 	}

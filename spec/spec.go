@@ -96,6 +96,7 @@ func parse(name string, src []byte, opts Options, spelling *columnSpelling, unco
 	}
 	c.outsideStores()
 	p.keeper, p.journal = c.keeper(m.keeper), c.journal(m.journal)
+	p.checkCluster()
 	if len(r.list) > 0 {
 		return nil, r.problems().asError()
 	}
@@ -149,6 +150,9 @@ func (p *Pipeline) Plan() (*plan.Plan, error) {
 		if err := pl.SetJournal(p.journal, p.dir); err != nil {
 			return nil, err
 		}
+	}
+	if err := p.planCluster(pl); err != nil {
+		return nil, err
 	}
 	if err := p.planOutside(pl); err != nil {
 		return nil, err

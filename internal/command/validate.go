@@ -46,9 +46,14 @@ type section struct {
 
 func sections(pl *plan.Plan) []section {
 	x := pl.Explain(plan.DefaultShards)
+	var cluster []plan.Remark
+	if pl.Cluster != nil {
+		cluster = pl.Cluster.Remarks
+	}
 	return []section{
 		{"stream", "streams", pl.Report.Streams},
 		{"stage", "how it runs", x.Stages},
+		{"cluster", "on the cluster", cluster},
 		{"kept", "what is kept", x.Kept},
 		{"unbounded", "state that can grow without bound", x.Unbounded},
 		{"batch_dependent", "results that depend on batch boundaries or timing", pl.Report.BatchDependent},
