@@ -52,6 +52,21 @@ type Field struct {
 	Escaped bool // the string holds escapes: see Unescape
 }
 
+// Span is the location of a field's value: Field.Raw is doc[Start:End].
+type Span struct {
+	Start, End int
+	Kind       Kind
+	Escaped    bool
+}
+
+// Field returns the value in the document that the span belongs to.
+func (s *Span) Field(doc []byte) Field {
+	if s.Kind == Missing {
+		return Field{}
+	}
+	return Field{Raw: doc[s.Start:s.End:s.End], Kind: s.Kind, Escaped: s.Escaped}
+}
+
 // Scanner scans for one list of fields. It may not be used by several goroutines at once.
 type Scanner struct {
 	fields []string
@@ -60,29 +75,17 @@ type Scanner struct {
 
 	anyCase bool // see NewAnyCase
 
-	// shape holds what stood before the values of the last document's members, in their order. Most documents of a
-	// source have the same members in the same order, and comparing that text to the one expected is much cheaper
-	// than reading it and looking the name up. It speeds up, it never decides.
-	shape []member
+	spans []Span   // by field
+	shape []member // of the last document
 }
 
-type member struct {
-	// lead is all between the value before, or the document's start, and this value: brace or comma, name, colon, white space.
-	lead       []byte
-	head, mask uint64 // the first word of lead, and which of its bits there are
-	field      int32  // -1: not wanted
-}
-
-const (
-	maxShape     = 64 // members
-	maxShapeText = 64 // bytes
-	linearFields = 6  // up to here comparing one by one is quicker than a map
-)
+// linearFields is the number of fields up to which comparing them one by one is faster than a map.
+const linearFields = 6
 
 // New returns a scanner for the given names of the outermost object's members; their order is that of Scan's out.
 // It panics if a name is given twice.
 func New(fields []string) *Scanner {
-	s := &Scanner{fields: slices.Clone(fields), index: make(map[string]int32, len(fields))}
+	s := &Scanner{fields: slices.Clone(fields), index: make(map[string]int32, len(fields)), spans: make([]Span, len(fields))}
 	for i, f := range s.fields {
 		if _, ok := s.index[f]; ok {
 			panic("jsonscan: field " + f + " is given twice")
@@ -102,81 +105,44 @@ func NewAnyCase(fields []string) *Scanner {
 // Scan checks doc and sets out[i] for each wanted field, to Kind Missing where the object hasn't got it. out has
 // room for all fields; after an error its content means nothing. The error is an *Error.
 func (s *Scanner) Scan(doc []byte, out []Field) error {
-	out = out[:len(s.fields)]
-	for i := range out { // for so few, quicker than clear
-		f := &out[i]
-		f.Raw, f.Kind, f.Escaped = nil, Missing, false
+	spans, err := s.Locate(doc)
+	out = out[:len(spans)]
+	for i := range spans {
+		out[i] = spans[i].Field(doc)
 	}
-	i, n := s.expected(doc, out, 0, 0)
-	for n == 0 || i != len(doc)-1 || doc[i] != '}' {
-		var closed bool
-		var err error
-		if i, closed, err = s.member(doc, out, i, n); err != nil {
-			return err
-		}
-		if closed {
-			return trailing(doc, i)
-		}
-		i, n = s.expected(doc, out, i, n+1)
-	}
-	return nil
+	return err
 }
 
-// expected reads members from the n-th on, whose lead begins at i, as long as they are those of the shape and hold a string of plain
-// ASCII or a natural number. It returns the first that it leaves to member. It calls nothing, so that its variables stay in registers.
-func (s *Scanner) expected(doc []byte, out []Field, i, n int) (int, int) {
-	if len(doc) < 8 {
-		return i, n
+// Locate is like Scan, but returns where the fields are. The spans are valid until the scanner's next use.
+func (s *Scanner) Locate(doc []byte) ([]Span, error) {
+	for i := range s.spans {
+		s.spans[i].Kind, s.spans[i].Escaped = Missing, false
 	}
-	for ; n < len(s.shape); n++ {
-		m := &s.shape[n]
-		start := i + len(m.lead)
-		if start >= len(doc) || word(doc, i)&m.mask != m.head {
-			break
+	for i, n := 0, 0; ; n++ {
+		if useVectors && len(doc) >= vectorSize {
+			i, n = matchVectors(doc, s.shape, s.spans, i, n)
+		} else {
+			i, n = matchWords(doc, s.shape, s.spans, i, n)
 		}
-		for k := len(m.lead) - 8; k > 0; k -= 8 {
-			if word(doc, i+k) != word(m.lead, k) {
-				return i, n
-			}
+		if n > 0 && i == len(doc)-1 && doc[i] == '}' {
+			return s.spans, nil
 		}
-		end, kind, quote := start+1, Number, 0
-		switch c := doc[start]; {
-		case c == '"':
-			for run := 8; run == 8; end += run {
-				run = plainBytes(word(doc, end))
-			}
-			if end >= len(doc) || doc[end] != '"' {
-				return i, n
-			}
-			kind, quote = String, 1
-		case c-'0' <= 9:
-			for run := 8; run == 8; end += run {
-				run = digitBytes(word(doc, end))
-			}
-			if end >= len(doc) || doc[end] != ',' && doc[end] != '}' || end > start+1 && c == '0' {
-				return i, n
-			}
-		default:
-			return i, n
+		end, closed, err := s.member(doc, i, n)
+		switch i = end; {
+		case err != nil:
+			return nil, err
+		case closed:
+			return s.spans, trailing(doc, i)
 		}
-		if m.field >= 0 {
-			f := &out[m.field]
-			if f.Kind != Missing {
-				break
-			}
-			f.Raw, f.Kind = doc[start+quote:end:end], kind
-		}
-		i = end + quote
 	}
-	return i, n
 }
 
 // member reads the n-th member, whose lead begins at i, or the closing brace, and returns where that ends.
-func (s *Scanner) member(doc []byte, out []Field, i, n int) (end int, closed bool, err error) {
+func (s *Scanner) member(doc []byte, i, n int) (end int, closed bool, err error) {
 	var start int
 	var field int32
-	if n < len(s.shape) && bytes.HasPrefix(doc[i:], s.shape[n].lead) {
-		start, field = skipSpace(doc, i+len(s.shape[n].lead)), s.shape[n].field
+	if n < len(s.shape) && bytes.HasPrefix(doc[i:], s.shape[n].lead()) {
+		start, field = skipSpace(doc, i+len(s.shape[n].lead())), s.shape[n].field
 	} else {
 		var why reason
 		if start, closed, why = separator(doc, i, n == 0); closed {
@@ -196,12 +162,12 @@ func (s *Scanner) member(doc []byte, out []Field, i, n int) (end int, closed boo
 	case why != ok:
 		return 0, false, fail(doc, end, why)
 	case field < 0:
-	case out[field].Kind != Missing:
+	case s.spans[field].Kind != Missing:
 		return 0, false, &Error{Offset: start, Msg: "field " + s.fields[field] + " occurs twice"}
 	case kind == String:
-		out[field] = Field{Raw: doc[start+1 : end-1 : end-1], Kind: kind, Escaped: escaped}
+		s.spans[field] = Span{Start: start + 1, End: end - 1, Kind: kind, Escaped: escaped}
 	default:
-		out[field] = Field{Raw: doc[start:end:end], Kind: kind}
+		s.spans[field] = Span{Start: start, End: end, Kind: kind}
 	}
 	return end, false, nil
 }
@@ -223,19 +189,6 @@ func separator(doc []byte, i int, first bool) (next int, closed bool, why reason
 		return i, false, badAfterMember
 	}
 	return i + 1, true, ok
-}
-
-// expect notes the n-th member in the shape.
-func (s *Scanner) expect(n int, lead []byte, field int32) {
-	if n > len(s.shape) || n >= maxShape || len(lead) > maxShapeText {
-		return
-	}
-	if n == len(s.shape) {
-		s.shape = append(s.shape, member{})
-	}
-	var head [8]byte
-	size := copy(head[:], lead)
-	s.shape[n] = member{lead: append(s.shape[n].lead[:0], lead...), head: word(head[:], 0), mask: 1<<(8*size) - 1, field: field}
 }
 
 // name reads a member's name and the colon behind it.

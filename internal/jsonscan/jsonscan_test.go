@@ -406,11 +406,21 @@ func TestElementsAndMembers(t *testing.T) {
 
 // Whatever byte stands anywhere in a document of the expected shape, and wherever that is cut, the outcome is that of a new scanner.
 func TestShapeNeverDecides(t *testing.T) {
+	shapeNeverDecides(t)
+	if useVectors {
+		useVectors = false
+		defer func() { useVectors = true }()
+		shapeNeverDecides(t)
+	}
+}
+
+func shapeNeverDecides(t *testing.T) {
 	fields := []string{"user", "n", "a_rather_long_name_of_a_field"}
 	for _, usual := range []string{
 		`{"user":"u00012","page":"/shop/item/p077","m":1764600000001,"n":3}`,
 		`{"n": 0, "a_rather_long_name_of_a_field": 12345678, "x": -1.5, "user": ""} `,
 		`{"n":10}`,
+		`{"n":1234567890123456789012345678901234,"user":"more text than one vector holds, and then more than two hold....."}`,
 	} {
 		warm := New(fields)
 		compare := func(doc []byte) {
@@ -432,4 +442,37 @@ func TestShapeNeverDecides(t *testing.T) {
 			}
 		}
 	}
+}
+
+// The bytes after a document would complete it, so a read beyond its end changes the result.
+func TestVectorsMatchAsWordsDo(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		members := rapid.SliceOfN(rapid.StringMatching(`"[ab]{1,26}":("[ -~]{0,70}"|[0-9]{1,20})`), 1, 8).Draw(t, "members")
+		whole := []byte("{" + strings.Join(members, ",") + "}")
+		s := New([]string{"a", "b", "ab"})
+		_, _ = s.Locate(whole) // only to learn the shape
+		for size := vectorSize; size <= len(whole) && useVectors; size++ {
+			got, want := make([]Span, 3), make([]Span, 3)
+			i, n := matchVectors(whole[:size], s.shape, got, 0, 0)
+			wantI, wantN := matchWords(whole[:size], s.shape, want, 0, 0)
+			if n < len(s.shape) && s.shape[n].size > vectorSize {
+				continue
+			}
+			if i != wantI || n != wantN || !reflect.DeepEqual(got, want) {
+				t.Fatalf("%q: %d, %d, %v; want %d, %d, %v", whole[:size], i, n, got, wantI, wantN, want)
+			}
+		}
+	})
+}
+
+func TestSmallInt(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		before, digits := rapid.String().Draw(t, "before"), rapid.StringMatching(`-?[0-9]{1,18}`).Draw(t, "digits")
+		span := Span{Start: len(before), End: len(before) + len(digits), Kind: Number}
+		got, ok := span.SmallInt([]byte(before + digits))
+		want, _ := strconv.ParseInt(digits, 10, 64)
+		if ok != (digits[0] != '-' && len(digits) <= 16 && span.End >= 8) || ok && got != want {
+			t.Fatalf("%s: %d, %v", digits, got, ok)
+		}
+	})
 }

@@ -2,6 +2,7 @@ package jsonscan
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
@@ -164,6 +165,29 @@ func ParseInt(raw []byte) (n int64, ok bool) {
 	default:
 		return 0, false
 	}
+}
+
+// SmallInt is a faster ParseInt for a span of Kind Number. ok is false if the number is negative, has more than 16
+// digits, or ends within the document's first eight bytes.
+func (s *Span) SmallInt(doc []byte) (n int64, ok bool) {
+	size := s.End - s.Start
+	if size > 16 || s.End < 8 || doc[s.Start] == '-' {
+		return 0, false
+	}
+	low := binary.LittleEndian.Uint64(doc[s.End-8 : s.End])
+	if size <= 8 {
+		return lastDigits(low, size), true
+	}
+	high := binary.LittleEndian.Uint64(doc[s.Start:]) << (8 * (16 - size) & 63)
+	return lastDigits(high, 8)*1e8 + lastDigits(low, 8), true
+}
+
+// lastDigits returns the value of the last n bytes of a word, which are digits. It combines neighbors in three rounds.
+func lastDigits(x uint64, n int) int64 {
+	x &= ones * 0x0f << (8 * (8 - n) & 63)
+	x = x * (10<<8 + 1) >> 8 & 0x00ff00ff00ff00ff
+	x = x * (100<<16 + 1) >> 16 & 0x0000ffff0000ffff
+	return int64(x * (10000<<32 + 1) >> 32)
 }
 
 // ParseFloat reads a number's text, rounded to the nearest float64. ok is false for what is no number and for what

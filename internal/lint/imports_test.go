@@ -69,7 +69,7 @@ var table = map[string]rule{
 	"internal/enc":       {},
 	"internal/schemaid":  {},
 	"internal/invariant": {bare: true},
-	"internal/jsonscan":  {bare: true},
+	"internal/jsonscan":  {clients: []string{"golang.org/x/sys/cpu"}, bare: true},
 	"internal/keytable":  {bare: true},
 	"internal/malloc":    {bare: true},
 	"internal/mem":       {ours: []string{"decimal"}, bare: true},

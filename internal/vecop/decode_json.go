@@ -11,6 +11,8 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/dataflow"
 	"github.com/tridentd/tridentd/internal/jsonscan"
+	"github.com/tridentd/tridentd/internal/timefmt"
+	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/internal/vec"
 )
 
@@ -24,12 +26,17 @@ type jsonDecoder struct {
 
 // jsonObject decodes the members of one object, into columns or as nested objects.
 type jsonObject struct {
-	scan   *jsonscan.Scanner
-	found  []jsonscan.Field
-	names  []string
-	cols   []*vec.Column // nil: nothing reads the member itself
-	nested []*jsonObject // nil: nothing reads within the member
-	flat   []flatMember
+	scan    *jsonscan.Scanner
+	names   []string
+	members []jsonMember // as names
+	flat    []flatMember
+}
+
+// jsonMember says what to do with one member of an object.
+type jsonMember struct {
+	col    *vec.Column // nil: nothing reads the member itself
+	nested *jsonObject // nil: nothing reads within the member
+	times  timefmt.Recent
 }
 
 // flatMember is a member with dots in its name. {"a.b": 1} means the same as {"a": {"b": 1}}, and sinks write rows so.
@@ -56,26 +63,26 @@ func (o *jsonObject) want(path []string, col *vec.Column) {
 	if i < 0 {
 		i = len(o.names)
 		o.names = append(o.names, path[0])
-		o.cols, o.nested = append(o.cols, nil), append(o.nested, nil)
+		o.members = append(o.members, jsonMember{})
 	}
 	if len(path) == 1 {
-		o.cols[i] = col
+		o.members[i].col = col
 		return
 	}
 	o.flat = append(o.flat, flatMember{at: len(o.names), within: i, col: col})
-	o.names = append(o.names, strings.Join(path, "."))
-	o.cols, o.nested = append(o.cols, nil), append(o.nested, nil)
-	if o.nested[i] == nil {
-		o.nested[i] = new(jsonObject)
+	o.names, o.members = append(o.names, strings.Join(path, ".")), append(o.members, jsonMember{})
+	m := &o.members[i]
+	if m.nested == nil {
+		m.nested = new(jsonObject)
 	}
-	o.nested[i].want(path[1:], col)
+	m.nested.want(path[1:], col)
 }
 
 func (o *jsonObject) finish() {
-	o.scan, o.found = jsonscan.New(o.names), make([]jsonscan.Field, len(o.names))
-	for _, n := range o.nested {
-		if n != nil {
-			n.finish()
+	o.scan = jsonscan.New(o.names)
+	for _, m := range o.members {
+		if m.nested != nil {
+			m.nested.finish()
 		}
 	}
 }
@@ -84,53 +91,78 @@ func (d *jsonDecoder) Header([]string) error { return nil }
 func (d *jsonDecoder) Reset()                {}
 
 func (d *jsonDecoder) Decode(r *batch.Record, i int) error {
-	if err := d.object.scan.Scan(r.Value, d.object.found); err != nil {
+	found, err := d.object.scan.Locate(r.Value)
+	if err != nil {
 		return d.other(r.Value, i, err)
 	}
-	return d.object.set(i, &d.mem)
+	return d.object.set(r.Value, found, i, &d.mem)
 }
 
-func (o *jsonObject) set(i int, mem *jsonMemory) error {
-	for k := range o.found {
-		f := &o.found[k]
-		if c := o.cols[k]; c != nil {
-			if err := setJSON(c, i, f, mem); err != nil {
-				return fmt.Errorf("field %s: %w", o.names[k], err)
+// set fills row i from the members that were found in doc. It handles the most common values itself.
+func (o *jsonObject) set(doc []byte, found []jsonscan.Span, i int, mem *jsonMemory) error {
+	members := o.members[:len(found)]
+	for k := range found {
+		f, m := &found[k], &members[k]
+		if c := m.col; c != nil && m.nested == nil && !f.Escaped {
+			switch kind := c.Type.Kind; {
+			case kind == vec.String && f.Kind == jsonscan.String:
+				c.Str[i] = doc[f.Start:f.End:f.End]
+				continue
+			case kind == vec.Int && f.Kind == jsonscan.Number:
+				if n, ok := f.SmallInt(doc); ok {
+					c.Int[i] = n
+					continue
+				}
+			case kind == vec.Time && f.Kind == jsonscan.String && (c.TimeFormat == nil || c.TimeFormat.Layout == nil):
+				if nanos, ok := m.times.Parse(doc[f.Start:f.End]); ok {
+					c.SetInstant(i, value.Instant{Nanos: nanos})
+					continue
+				}
 			}
 		}
-		n := o.nested[k]
-		if n == nil {
-			continue
-		}
-		switch f.Kind {
-		case jsonscan.Object:
-			if err := n.scan.Scan(f.Raw, n.found); err != nil {
-				return fmt.Errorf("field %s: %w", o.names[k], err)
-			}
-			if err := n.set(i, mem); err != nil {
-				return fmt.Errorf("field %s: %w", o.names[k], err)
-			}
-		case jsonscan.Missing, jsonscan.Null:
-			n.setNull(i)
-		default:
-			if !o.hasFlat(k) {
-				return fmt.Errorf("field %s: %w", o.names[k], due(f, "an object"))
-			}
-			n.setNull(i)
+		if err := o.setMember(doc, found, k, i, mem); err != nil {
+			return fmt.Errorf("field %s: %w", o.names[k], err)
 		}
 	}
-	return o.setFlat(i, mem)
+	if len(o.flat) == 0 {
+		return nil
+	}
+	return o.setFlat(doc, found, i, mem)
+}
+
+// setMember fills row i from member k and the members within it.
+func (o *jsonObject) setMember(doc []byte, found []jsonscan.Span, k, i int, mem *jsonMemory) error {
+	f, m := found[k].Field(doc), &o.members[k]
+	if m.col != nil {
+		if err := setJSON(m.col, i, &f, mem); err != nil {
+			return err
+		}
+	}
+	switch {
+	case m.nested == nil:
+	case f.Kind == jsonscan.Object:
+		within, err := m.nested.scan.Locate(f.Raw)
+		if err != nil {
+			return err
+		}
+		return m.nested.set(f.Raw, within, i, mem)
+	case f.Kind == jsonscan.Missing, f.Kind == jsonscan.Null, o.hasFlat(found, k):
+		m.nested.setNull(i)
+	default:
+		return due(&f, "an object")
+	}
+	return nil
 }
 
 // hasFlat reports whether the document has a flat member within member k, which then need not be an object.
-func (o *jsonObject) hasFlat(k int) bool {
-	return slices.ContainsFunc(o.flat, func(m flatMember) bool { return m.within == k && o.found[m.at].Kind != jsonscan.Missing })
+func (o *jsonObject) hasFlat(found []jsonscan.Span, k int) bool {
+	return slices.ContainsFunc(o.flat, func(m flatMember) bool { return m.within == k && found[m.at].Kind != jsonscan.Missing })
 }
 
 // setFlat decodes the flat members.
-func (o *jsonObject) setFlat(i int, mem *jsonMemory) error {
+func (o *jsonObject) setFlat(doc []byte, found []jsonscan.Span, i int, mem *jsonMemory) error {
 	for _, m := range o.flat {
-		f := &o.found[m.at]
+		f := found[m.at].Field(doc)
 		if f.Kind == jsonscan.Missing || f.Kind == jsonscan.Null {
 			continue
 		}
@@ -138,7 +170,7 @@ func (o *jsonObject) setFlat(i int, mem *jsonMemory) error {
 			return fmt.Errorf("field %s occurs twice: under its whole name, and in the object %s", o.names[m.at], o.names[m.within])
 		}
 		m.col.Null[i] = false
-		if err := setJSON(m.col, i, f, mem); err != nil {
+		if err := setJSON(m.col, i, &f, mem); err != nil {
 			return fmt.Errorf("field %s: %w", o.names[m.at], err)
 		}
 	}
@@ -146,12 +178,12 @@ func (o *jsonObject) setFlat(i int, mem *jsonMemory) error {
 }
 
 func (o *jsonObject) setNull(i int) {
-	for k, c := range o.cols {
-		if c != nil {
-			c.SetNull(i)
+	for _, m := range o.members {
+		if m.col != nil {
+			m.col.SetNull(i)
 		}
-		if n := o.nested[k]; n != nil {
-			n.setNull(i)
+		if m.nested != nil {
+			m.nested.setNull(i)
 		}
 	}
 }
