@@ -10,9 +10,10 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/csvscan"
+	"github.com/tridentd/tridentd/internal/invariant"
 )
 
-// block is a run of records of one file with the bytes that hold them. It is immutable.
+// block is a run of records of one file with the bytes that hold them. Its records and bytes are immutable.
 type block struct {
 	base    int64 // the offset of the first record
 	records []span
@@ -22,6 +23,29 @@ type block struct {
 	form    identity // how the file is read; without a fingerprint
 
 	before progress // the file up to raw
+
+	memory  *blockMemory // holds raw and records; nil if it is not to be reused
+	readers int          // calls that are reading the block; Emitter.mu guards it
+}
+
+// blockMemory is the memory of a block of the usual size. Reusing it spares the garbage collector a cycle every few
+// batches.
+type blockMemory struct {
+	buf   []byte
+	spans []span
+}
+
+var blockMemories = sync.Pool{New: func() any { return new(blockMemory) }}
+
+// recycle releases the memory of a block that has committed, unless it is being read.
+func (b *block) recycle() {
+	if b.memory == nil || b.readers > 0 {
+		return
+	}
+	if invariant.Enabled {
+		clear(b.raw) // exposes anything that still refers to a record
+	}
+	blockMemories.Put(b.memory)
 }
 
 // span is one record within the raw bytes of a block. If start equals next, the offset has no record.
@@ -46,11 +70,16 @@ func newProgress() progress {
 
 // add consumes b. cr says whether a carriage return ends a line.
 func (p *progress) add(b []byte, cr bool) {
+	_, _ = p.sum.Write(b) // never fails
+	p.pass(b, cr)
+}
+
+// pass consumes b without hashing it.
+func (p *progress) pass(b []byte, cr bool) {
 	if len(b) == 0 {
 		return
 	}
 	p.pos += int64(len(b))
-	_, _ = p.sum.Write(b) // never fails
 	p.lines += int64(bytes.Count(b, []byte("\n")))
 	if cr {
 		p.lines += int64(bytes.Count(b, []byte("\r")) - bytes.Count(b, []byte("\r\n")))
@@ -107,12 +136,16 @@ func (b *block) yield(ctx context.Context, r batch.Range, yield func(*batch.Chun
 		if err := context.Cause(ctx); err != nil {
 			return err
 		}
-		c.Records = c.Records[:0]
-		for to := min(from+chunkRecords, end); from < to; from++ {
-			if s := b.records[from-b.base]; s.start != s.next {
-				c.Records = append(c.Records, batch.Record{Offset: from, Value: b.raw[s.start:s.end:s.end], Headers: headers})
+		to := min(from+chunkRecords, end)
+		records, n := c.Records[:to-from], 0
+		for i, s := range b.records[from-b.base : to-b.base] {
+			if s.start != s.next {
+				r := &records[n]
+				r.Offset, r.Timestamp, r.Key, r.Value, r.Headers = from+int64(i), 0, nil, b.raw[s.start:s.end:s.end], headers
+				n++
 			}
 		}
+		c.Records, from = records[:n], to
 		if len(c.Records) == 0 {
 			continue
 		}

@@ -29,9 +29,12 @@ type cutter struct {
 	complete bool        // as stream.complete, of that file
 	seen     landmarks
 	buf      []byte
-	counts   bool   // the caller only counts records, so blocks may share memory
-	spans    []span // the memory in which records are cut
-	have     []byte // read and not consumed: a part of buf
+	memory   *blockMemory // that of buf, if it has the usual size
+	rest     []byte       // holds have while there is no buf
+	counts   bool         // the caller only counts records, so blocks may share memory
+	unhashed bool         // and the fingerprint is not kept, so any comparison with it fails
+	spans    []span       // the memory in which records are cut
+	have     []byte       // read and not consumed: a part of buf
 
 	progress       // what was consumed
 	next     int64 // the offset of the next record
@@ -131,7 +134,7 @@ func (c *cutter) detach() error {
 		return nil
 	}
 	err := c.s.close()
-	c.s, c.have, c.buf, c.spans = nil, nil, nil, nil
+	c.s, c.have, c.buf, c.memory, c.rest, c.spans = nil, nil, nil, nil, nil, nil
 	return err
 }
 
@@ -296,7 +299,16 @@ func (c *cutter) bufferSize() int {
 }
 
 func (c *cutter) resize(size int) {
-	buf := make([]byte, max(min(size, c.record+1), len(c.have)))
+	var buf []byte
+	if size = max(min(size, c.record+1), len(c.have)); size == c.block {
+		c.memory = blockMemories.Get().(*blockMemory)
+		if len(c.memory.buf) != size {
+			c.memory.buf = make([]byte, size)
+		}
+		buf = c.memory.buf
+	} else {
+		c.memory, buf = nil, make([]byte, size)
+	}
 	c.buf, c.have = buf, buf[:copy(buf, c.have)]
 }
 

@@ -291,24 +291,32 @@ func (e *Emitter) end(ctx context.Context, f *partition) (int64, error) {
 
 // count reads a file to its end.
 func (e *Emitter) count(ctx context.Context, f *partition) (int64, error) {
-	c := e.source.newCutter(f.path, f.form)
-	defer e.closeCutter(c)
-	c.counts = true
-	var err error
-	for err == nil {
-		_, err = c.cut(ctx, final)
+	n, err := e.countRecords(ctx, f, true)
+	if _, differs := errors.AsType[*changed](err); differs { // only a fingerprint shows what has changed
+		n, err = e.countRecords(ctx, f, false)
 	}
 	switch {
 	case errors.Is(err, io.EOF):
-		return c.next, nil
+		return n, nil
 	case e.rotates() && displaced(err):
 		return 0, fmt.Errorf("%s is being rotated: %w", f.name, err) // transient
 	}
-	err = f.located("count", f.id, c.next, err)
+	err = f.located("count", f.id, n, err)
 	if code := batch.CodeOf(err); code == batch.CodeFileDamaged || code == batch.CodeBadRecord {
-		return c.next + 1, nil
+		return n + 1, nil
 	}
 	return 0, err
+}
+
+// countRecords returns the number of records before the first error, which is io.EOF at the end of the file.
+func (e *Emitter) countRecords(ctx context.Context, f *partition, unhashed bool) (n int64, err error) {
+	c := e.source.newCutter(f.path, f.form)
+	defer e.closeCutter(c)
+	c.counts, c.unhashed = true, unhashed
+	for err == nil {
+		_, err = c.cut(ctx, final)
+	}
+	return c.next, err
 }
 
 // Close stops the workers and closes the files.

@@ -3,6 +3,7 @@ package file
 import (
 	"cmp"
 	"os"
+	"slices"
 	"sort"
 
 	"github.com/tridentd/tridentd/batch"
@@ -132,7 +133,7 @@ func (f *partition) held(start, end int64) []*block {
 	if j == len(f.blocks) || f.blocks[i].base > start {
 		return nil
 	}
-	return f.blocks[i : j+1 : j+1]
+	return slices.Clone(f.blocks[i : j+1])
 }
 
 // ack releases the records below n.
@@ -142,6 +143,9 @@ func (f *partition) ack(n int64) {
 	}
 	f.acked = n
 	i := f.at(n)
+	for _, b := range f.blocks[:i] {
+		b.recycle()
+	}
 	clear(f.blocks[:i])
 	f.blocks = f.blocks[i:]
 }

@@ -47,7 +47,11 @@ func (c *cutter) take(end ending, full bool) (*block, error) {
 		at, err = c.cutJSON(b, at, end)
 	}
 	b.raw, b.fields, b.form = data[:at:at], c.header, c.form
-	c.add(b.raw, c.form.cr)
+	if c.unhashed && c.pos >= c.form.head.bytes {
+		c.pass(b.raw, c.form.cr)
+	} else {
+		c.add(b.raw, c.form.cr)
+	}
 	c.next = b.next()
 	rest := data[at:]
 	switch {
@@ -60,9 +64,13 @@ func (c *cutter) take(end ending, full bool) (*block, error) {
 		b.raw = bytes.Clone(b.raw)
 		c.have = c.buf[:copy(c.buf, rest)]
 	default:
-		c.buf, c.have = nil, rest
+		c.rest = append(c.rest[:0], rest...)
+		b.memory, c.memory, c.buf, c.have = c.memory, nil, nil, c.rest
 	}
-	if c.spans = b.records; !c.counts {
+	if c.spans = b.records; b.memory != nil {
+		b.memory.spans = append(b.memory.spans[:0], b.records...)
+		b.records = b.memory.spans
+	} else if !c.counts {
 		b.records = slices.Clone(b.records)
 	}
 	c.fixed = true
@@ -129,6 +137,12 @@ func (c *cutter) cutLines(b *block, at int, end ending) int {
 		at++ // the second half of a CRLF
 	}
 	for at < len(data) {
+		if !c.form.cr {
+			if next := cutFullLines(b, data, at); next > at {
+				at, c.tail = next, false
+				continue
+			}
+		}
 		line, size := csvscan.Line(data[at:], c.form.cr)
 		whole := size > 0
 		if !whole {
@@ -147,6 +161,23 @@ func (c *cutter) cutLines(b *block, at int, end ending) int {
 			b.addRecord(at, len(line), at+size)
 		}
 		at, c.tail = at+size, !whole
+	}
+	return at
+}
+
+// cutFullLines is the fast path of cutLines. It stops at a line that starts with white space or has no line feed.
+func cutFullLines(b *block, data []byte, at int) int {
+	for at < len(data) && data[at] > ' ' {
+		size := bytes.IndexByte(data[at:], '\n')
+		if size < 0 {
+			break
+		}
+		next := at + size + 1
+		if data[next-2] == '\r' {
+			size--
+		}
+		b.addRecord(at, size, next)
+		at = next
 	}
 	return at
 }

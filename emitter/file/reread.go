@@ -48,7 +48,13 @@ func (e *Emitter) visit(ctx context.Context, r batch.Range, end int64, f func(*b
 			form = p.form
 		}
 	}
+	addReaders(blocks, 1)
 	e.mu.Unlock()
+	defer func() {
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		addReaders(blocks, -1)
+	}()
 	if end <= r.Start {
 		return at, nil
 	}
@@ -61,6 +67,12 @@ func (e *Emitter) visit(ctx context.Context, r batch.Range, end int64, f func(*b
 		}
 	}
 	return at, nil
+}
+
+func addReaders(blocks []*block, n int) {
+	for _, b := range blocks {
+		b.readers += n
+	}
 }
 
 // cutsLike reports whether the records up to the block's end were cut as the identity of a range says.
