@@ -128,6 +128,9 @@ func stringOfAny(c *callKernel, m *machine, args []*vec.Column, sel []int32, out
 				continue
 			}
 			out.Str[r] = s
+		case value.Time:
+			m.text = m.times.Append(m.text[:0], v.Instant())
+			m.keepText(r, out)
 		default:
 			if m.charge(r, 0, out) {
 				m.text = appendText(m.text[:0], v)

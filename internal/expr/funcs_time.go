@@ -32,7 +32,7 @@ func init() {
 		part("minute", time.Time.Minute),
 		part("second", time.Time.Second),
 		part("weekday", func(t time.Time) int { return (int(t.Weekday())+6)%7 + 1 }),
-		&function{name: "date", overloads: withZone(overload{params: params(tTime), result: tString, run: eachRow(date)})},
+		&function{name: "date", overloads: withZone(overload{params: params(tTime), result: tString, run: date})},
 		&function{name: "unix_ms", overloads: []overload{toEpoch(time.Millisecond)}},
 		&function{name: "truncate", overloads: withZone(overload{
 			params: params(tTime, tString), result: tTime, constant: 1, prepare: prepareTruncate,
@@ -109,10 +109,23 @@ func setTime(out *vec.Column, r int32, t time.Time) error {
 	return err
 }
 
-func date(m *machine, args []*vec.Column, r int32, out *vec.Column) error {
-	t, err := m.timeIn(args, r, 1)
-	out.Str[r] = m.arena.Take(t.AppendFormat(m.arena.Tail(len(time.DateOnly)), time.DateOnly))
-	return err
+// date formats a day once for a run of rows.
+func date(c *callKernel, m *machine, args []*vec.Column, sel []int32, out *vec.Column) {
+	const day = 24 * 60 * 60
+	var text []byte
+	var midnight int64 // of text, in seconds of the wall clock
+	for _, r := range sel {
+		t, err := m.timeIn(args, r, 1)
+		if err != nil {
+			c.fail(r, err)
+		}
+		_, offset := t.Zone()
+		if wall := t.Unix() + int64(offset); text == nil || wall < midnight || wall >= midnight+day {
+			text = m.arena.Take(t.AppendFormat(m.arena.Tail(len(time.DateOnly)), time.DateOnly))
+			midnight = wall - (wall%day+day)%day
+		}
+		out.Str[r] = text
+	}
 }
 
 // parseTime reads the first argument with a layout, or in any common spelling if that is nil.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/jsonvalue"
+	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/internal/vec"
 )
 
@@ -158,6 +159,7 @@ type machine struct {
 	json     jsonvalue.Decoder
 	zone     *time.Location // the one that was used last
 	zoneName []byte
+	times    value.TimeWriter
 }
 
 func (m *machine) begin(ctx *Context, in *vec.Rows, b *budget) {

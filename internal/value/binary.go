@@ -64,7 +64,7 @@ func AppendBinary(dst []byte, v Value) []byte {
 		if v.exp != 0 {
 			return binary.AppendVarint(append(dst, binTimeWide, byte(v.exp)), int64(v.ref.Bits()))
 		}
-		return binary.AppendVarint(append(dst, binTime), int64(v.ref.Bits()))
+		return AppendBinaryTime(dst, int64(v.ref.Bits()))
 	case List, Object:
 		tag := binList
 		if v.kind == Object {
@@ -78,6 +78,27 @@ func AppendBinary(dst []byte, v Value) []byte {
 	default:
 		panic("value: unknown " + v.kind.String())
 	}
+}
+
+// AppendBinaryInt appends an int as AppendBinary does.
+func AppendBinaryInt(dst []byte, i int64) []byte { return binary.AppendVarint(append(dst, binInt), i) }
+
+// AppendBinaryString appends a string as AppendBinary does.
+func AppendBinaryString(dst, s []byte) []byte {
+	return append(binary.AppendUvarint(append(dst, binString), uint64(len(s))), s...)
+}
+
+// AppendBinaryTime appends a timestamp in nanoseconds since 1970 as AppendBinary does.
+func AppendBinaryTime(dst []byte, nanos int64) []byte {
+	u := uint64(nanos<<1 ^ nanos>>63)
+	if u>>56 == 0 || u>>63 != 0 {
+		return binary.AppendUvarint(append(dst, binTime), u)
+	}
+	// The years 1971 to 2116 take nine bytes. Three rounds spread the low 56 bits over the first eight.
+	x := u&0xfffffff | u<<4&0x0fffffff00000000
+	x = x&0x00003fff00003fff | x<<2&0x3fff00003fff0000
+	x = x&0x007f007f007f007f | x<<1&0x7f007f007f007f00
+	return append(binary.LittleEndian.AppendUint64(append(dst, binTime), x|highs), byte(u>>56))
 }
 
 func appendWideDecimal(dst []byte, d decimal.Decimal) []byte {
@@ -180,6 +201,13 @@ func decodeBinary(b []byte, depth int, shared bool) (v Value, rest []byte, err e
 }
 
 func readVarint(b []byte) (int64, []byte, error) {
+	if len(b) >= 9 && b[8] < 0x80 && binary.LittleEndian.Uint64(b)&highs == highs { // see AppendBinaryTime
+		x := binary.LittleEndian.Uint64(b)
+		x = x&0x007f007f007f007f | x&0x7f007f007f007f00>>1
+		x = x&0x00003fff00003fff | x&0x3fff00003fff0000>>2
+		u := x&0xfffffff | x&0x0fffffff00000000>>4 | uint64(b[8])<<56
+		return int64(u>>1) ^ -int64(u&1), b[9:], nil
+	}
 	i, w := binary.Varint(b)
 	if w <= 0 {
 		return 0, nil, corrupt("a number is cut off")

@@ -235,6 +235,16 @@ func AppendKeyBytes[S ~string | ~[]byte](dst []byte, s S) []byte {
 }
 
 func appendEscaped(dst, s []byte) []byte {
+	if n, at := len(s), len(dst); n >= 8 && n <= 16 && cap(dst)-at >= n+2 { // two overlapping words, without a call
+		first, last := binary.LittleEndian.Uint64(s), binary.LittleEndian.Uint64(s[n-8:])
+		if ((first-ones)&^first|(last-ones)&^last)&highs == 0 {
+			dst = dst[:at+n+2]
+			binary.LittleEndian.PutUint64(dst[at:], first)
+			binary.LittleEndian.PutUint64(dst[at+n-8:], last)
+			dst[at+n], dst[at+n+1] = escape, terminator
+			return dst
+		}
+	}
 	for {
 		i := bytes.IndexByte(s, 0)
 		if i < 0 {

@@ -98,28 +98,50 @@ func appendPlain(dst []byte, v Value) []byte {
 
 // appendTime appends a timestamp in the layout time.RFC3339Nano.
 func appendTime(dst []byte, v Value) []byte {
-	t := v.Time()
-	year, month, day := t.Date()
-	if year < 0 || year > 9999 {
-		return t.AppendFormat(dst, time.RFC3339Nano)
-	}
-	hour, minute, second := t.Clock()
-	text := [len("2006-01-02T15:04:05.999999999Z")]byte{4: '-', 7: '-', 10: 'T', 13: ':', 16: ':', 19: '.'}
-	two := func(at int, n uint32) { text[at], text[at+1] = '0'+byte(n/10), '0'+byte(n%10) }
-	two(0, uint32(year)/100)
-	two(2, uint32(year)%100)
-	two(5, uint32(month))
-	two(8, uint32(day))
-	two(11, uint32(hour))
-	two(14, uint32(minute))
-	two(17, uint32(second))
-	end := 19
-	for at, rest := 20, uint32(t.Nanosecond()); rest > 0; at, rest = at+1, rest%1e8*10 {
-		text[at], end = '0'+byte(rest/1e8), at+1
-	}
-	text[end] = 'Z'
-	return append(dst, text[:end+1]...)
+	var w TimeWriter
+	return w.Append(dst, v.Instant())
 }
+
+// TimeWriter formats timestamps as AppendText does. It remembers the date and the minute of the previous one. The zero
+// value is ready for use by one goroutine.
+type TimeWriter struct {
+	minute int64 // in nanoseconds since 1970
+	known  bool
+	text   [len("2006-01-02T15:04:05.999999999Z")]byte
+}
+
+// Append appends a timestamp in the layout time.RFC3339Nano.
+func (w *TimeWriter) Append(dst []byte, at Instant) []byte {
+	within := uint64(at.Nanos - w.minute)
+	if !w.known || at.Era != 0 || at.Nanos < w.minute || within >= uint64(time.Minute) {
+		t := at.Time()
+		year, month, day := t.Date()
+		if year < 0 || year > 9999 {
+			return t.AppendFormat(dst, time.RFC3339Nano)
+		}
+		hour, minute, second := t.Clock()
+		within = uint64(second)*1e9 + uint64(t.Nanosecond())
+		w.minute = at.Nanos - int64(within)
+		w.known = at.Era == 0 && w.minute <= at.Nanos
+		copy(w.text[:], "0000-00-00T00:00:")
+		w.two(0, uint32(year)/100)
+		w.two(2, uint32(year)%100)
+		w.two(5, uint32(month))
+		w.two(8, uint32(day))
+		w.two(11, uint32(hour))
+		w.two(14, uint32(minute))
+	}
+	w.two(17, uint32(within/1e9))
+	w.text[19] = '.'
+	end := 19
+	for i, rest := 20, uint32(within%1e9); rest > 0; i, rest = i+1, rest%1e8*10 {
+		w.text[i], end = '0'+byte(rest/1e8), i+1
+	}
+	w.text[end] = 'Z'
+	return append(dst, w.text[:end+1]...)
+}
+
+func (w *TimeWriter) two(at int, n uint32) { w.text[at], w.text[at+1] = '0'+byte(n/10), '0'+byte(n%10) }
 
 // appendFloat appends the shortest text that reads back as f, with an exponent below 1e-6 and from 1e21 on. Whole
 // numbers from 2^53 on get all their digits: a reader that takes a number without a point for an integer would
@@ -144,6 +166,9 @@ func appendFloat(dst []byte, f float64) []byte {
 }
 
 const hex = "0123456789abcdef"
+
+// AppendJSONString is AppendJSON for a string that is not JSON text.
+func AppendJSONString(dst, s []byte) []byte { return appendQuoted(dst, mem.Text(s)) }
 
 // appendQuoted appends s as a JSON string. Only what must be escaped is.
 func appendQuoted(dst []byte, s string) []byte {
@@ -185,14 +210,28 @@ func appendQuoted(dst []byte, s string) []byte {
 
 // plainPrefix returns the length of a prefix of s that is ASCII and needs no escapes. It tests eight bytes at a time.
 func plainPrefix(s string) (n int) {
-	const ones, highs = 0x0101010101010101, 0x8080808080808080
-	for b := mem.Bytes(s); len(b)-n >= 8; n += 8 {
-		x := binary.LittleEndian.Uint64(b[n:])
-		if (((x^ones*'"')-ones)|((x^ones*'\\')-ones)|(x-ones*' ')|x)&highs != 0 {
-			break
+	b := mem.Bytes(s)
+	if len(b) < 8 {
+		return 0
+	}
+	for rest := b; len(rest) >= 16; rest = rest[16:] {
+		if special(binary.LittleEndian.Uint64(rest))|special(binary.LittleEndian.Uint64(rest[8:])) != 0 {
+			return len(b) - len(rest)
 		}
 	}
-	return n
+	last, before := b[len(b)-8:], b[max(len(b)-16, 0):]
+	if special(binary.LittleEndian.Uint64(before))|special(binary.LittleEndian.Uint64(last)) != 0 {
+		return len(b) &^ 15
+	}
+	return len(b)
+}
+
+const ones, highs = 0x0101010101010101, 0x8080808080808080
+
+// special is not zero if a word has a quote, a backslash, a control character or a byte that is not ASCII. Flipping one
+// bit turns the quote into a space and keeps the control characters below it, so one subtraction finds both.
+func special(x uint64) uint64 {
+	return (((x ^ ones*2) - ones*'!') | ((x ^ ones*'\\') - ones) | x) & highs
 }
 
 // KeyText writes an encoded key for people: its columns' values, separated by commas.

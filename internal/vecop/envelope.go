@@ -72,6 +72,12 @@ func (e *envelope) fill(r *sink.Record, i int, out *sinkRecords) (err error) {
 			return fmt.Errorf("timestamp: %w", err)
 		}
 	}
+	if len(e.headers) == 0 {
+		return nil
+	}
+	if cap(out.headers)-len(out.headers) < len(e.headers) {
+		out.headers = make([]batch.Header, 0, 32*len(e.headers))
+	}
 	first := len(out.headers)
 	for k, c := range e.headers {
 		if !c.values.IsNull(i) {

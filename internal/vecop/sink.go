@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
@@ -22,55 +23,98 @@ type sinkRecords struct {
 	label string // of the step, in rejections
 	sink  int
 	out   *sink.Buffer
-	last  int       // the number of records of the task's previous run, as an estimate
-	rows  []sinkRow // of the block
-	arena []byte    // their keys and values; never nil, so that an empty one is not taken for null
+	last  int // the number of records of the task's previous run, as an estimate
+	// sources has the index of the source record of each record that the block has added to out.
+	sources []int32
 
-	headers []batch.Header // of those rows
+	// These hold the keys, values and headers of the latest records. They are replaced when full, never overwritten.
+	arena   []byte // never nil, so that an empty value is not taken for null
+	headers []batch.Header
+	rowSize int // of the previous row in arena
 }
 
-type sinkRow struct {
-	record int32
-	sink.Record
-}
+// The sizes of sinkRecords.arena, in bytes.
+const (
+	minSinkArena = 2 << 10
+	maxSinkArena = 256 << 10
+)
 
 func (c *sinkRecords) begin(tc *plan.TaskContext) {
 	if tc.Sinks[c.sink] == nil { // the two tasks of a sessionStage share one context
 		tc.Sinks[c.sink] = &sink.Buffer{}
 	}
-	c.out = tc.Sinks[c.sink]
+	c.out, c.sources = tc.Sinks[c.sink], c.sources[:0]
+}
+
+// reserve makes room for n more records.
+func (c *sinkRecords) reserve(n int) {
+	records := c.out.Records
+	switch {
+	case records == nil:
+		c.out.Records = make([]sink.Record, 0, max(n, c.last+c.last/16))
+	case cap(records)-len(records) < n:
+		c.out.Records = slices.Grow(records, max(n, len(records)))
+	}
+}
+
+// next adds an empty record, for which reserve has made room.
+func (c *sinkRecords) next(source int32) *sink.Record {
+	if cap(c.arena)-len(c.arena) < 2*c.rowSize+64 {
+		c.arena = make([]byte, 0, min(max(2*cap(c.arena), minSinkArena), maxSinkArena))
+	}
+	n := len(c.out.Records)
+	c.out.Records, c.sources = c.out.Records[:n+1], append(c.sources, source)
+	return &c.out.Records[n]
+}
+
+// block returns the records that the block has added.
+func (c *sinkRecords) block() []sink.Record { return c.out.Records[len(c.out.Records)-len(c.sources):] }
+
+// truncate removes all but the block's first n records.
+func (c *sinkRecords) truncate(n int) {
+	removed := c.block()[n:]
+	clear(removed)
+	c.out.Records, c.sources = c.out.Records[:len(c.out.Records)-len(removed)], c.sources[:n]
 }
 
 func (c *sinkRecords) endBlock() {
-	if c.t.unusable != nil { // the batch fails, so its rows need not be copied
-		clear(c.rows)
-		c.rows = c.rows[:0]
+	if c.t.unusable != nil { // the batch fails, so its rows need not be kept
+		c.truncate(0)
 	}
-	for i := 1; i < len(c.rows); i++ {
-		if c.rows[i-1].record > c.rows[i].record { // the rows of a single path are in order
-			slices.SortStableFunc(c.rows, func(a, b sinkRow) int { return cmp.Compare(a.record, b.record) })
-			break
-		}
+	if !slices.IsSorted(c.sources) { // the rows of a single path are in order
+		c.sortBlock()
 	}
-	if c.out.Records == nil && len(c.rows) > 0 {
-		c.out.Records = make([]sink.Record, 0, max(len(c.rows), c.last+c.last/16))
-	}
-	for i := range c.rows {
-		row := &c.rows[i]
-		if refused := c.t.tc.Refused; refused != nil {
-			if cause, ok := refused(c.sink, &row.Record); ok {
-				c.t.reject(row.record, plan.RejectBad, c.label, cause)
+	if refused := c.t.tc.Refused; refused != nil {
+		records, kept := c.block(), 0
+		for i := range records {
+			if cause, ok := refused(c.sink, &records[i]); ok {
+				c.t.reject(c.sources[i], plan.RejectBad, c.label, cause)
 				continue
 			}
+			records[kept] = records[i]
+			kept++
 		}
-		c.out.Add(row.Record)
+		c.truncate(kept)
 	}
-	clear(c.rows)
-	c.rows, c.arena, c.headers = c.rows[:0], c.arena[:0], c.headers[:0]
+	c.sources = c.sources[:0]
+}
+
+// sortBlock sorts the block's records by source record, stably.
+func (c *sinkRecords) sortBlock() {
+	order := vec.Iota(nil, len(c.sources))
+	slices.SortStableFunc(order, func(a, b int32) int { return cmp.Compare(c.sources[a], c.sources[b]) })
+	records, unsorted := c.block(), slices.Clone(c.block())
+	for to, from := range order {
+		records[to] = unsorted[from]
+	}
+	slices.Sort(c.sources)
 }
 
 func (c *sinkRecords) end() error {
 	c.last, c.out = len(c.out.Records), nil // an idle task must not keep its output alive
+	if cap(c.arena) > maxSinkArena {
+		c.arena, c.headers = []byte{}, nil
+	}
 	return nil
 }
 
@@ -88,7 +132,7 @@ type writeStep struct {
 	out   *sinkRecords
 
 	columns  []*vec.Column
-	members  [][]byte           // the name of each column as a JSON key, with its colon
+	members  []jsonColumn       // as columns
 	all      []int              // the indices of all columns
 	writer   dataflow.RowWriter // nil for JSON
 	validate func([]byte) error // may be nil
@@ -106,6 +150,12 @@ type writeStep struct {
 	lastFolder  string      // and its directory; empty before the first
 }
 
+// jsonColumn writes one member of JSON objects.
+type jsonColumn struct {
+	lead  []byte // a comma, the name as a JSON key and a colon
+	times value.TimeWriter
+}
+
 func (t *task) newWrite(d *dataflow.Write) *writeStep {
 	s := &writeStep{site: t.site(d.Site), write: d, times: t.times()}
 	s.out = collectorOf(t, d.Sink, func() *sinkRecords {
@@ -113,7 +163,7 @@ func (t *task) newWrite(d *dataflow.Write) *writeStep {
 	})
 	s.columns = s.f.columns(d.Columns)
 	for i, name := range d.Names {
-		s.members = append(s.members, append(value.AppendJSON(nil, value.StringOf(name)), ':'))
+		s.members = append(s.members, jsonColumn{lead: append(value.AppendJSON([]byte{','}, value.StringOf(name)), ':')})
 		s.all = append(s.all, i)
 	}
 	if d.NewWriter != nil {
@@ -148,41 +198,49 @@ func (s *writeStep) run(sel []int32) []int32 {
 		s.removed = s.match(s.remove, sel, s.removed[:0])
 		sel = s.t.withoutFailed(s.f, sel)
 	}
+	if len(sel) == 0 {
+		return nil
+	}
 	out, removed := s.out, s.removed
-	record, firstRow, firstByte, dropped := int32(-1), 0, 0, false // the output of the current record
+	out.reserve(len(sel))
+	record, firstRow, size, dropped := int32(-1), 0, 0, false // the output of the current record
 	for _, i := range sel {
-		row := sinkRow{record: s.f.records[i], Record: sink.Record{Offset: s.f.offsets[i], Timestamp: sink.NoTimestamp}}
-		if s.times != nil {
-			row.Timestamp = s.times.Int[row.record] / int64(time.Millisecond)
-		}
 		remove := len(removed) > 0 && removed[0] == i
 		if remove {
 			removed = removed[1:]
 		}
-		start := len(out.arena)
-		if row.record != record {
-			if s.wrote(record, start-firstByte); s.t.unusable != nil {
+		if s.f.records[i] != record {
+			if s.wrote(record, size); s.t.unusable != nil {
 				return nil
 			}
-			record, firstRow, firstByte, dropped = row.record, len(out.rows), start, false
-		} else if start-firstByte > maxRecordOutput {
-			out.rows, out.arena, dropped = out.rows[:firstRow], out.arena[:firstByte], true
+			record, firstRow, size, dropped = s.f.records[i], len(out.sources), 0, false
+		} else if size > maxRecordOutput {
+			out.truncate(firstRow)
+			size, dropped = 0, true
 			s.reject(i, "the rows that flat_map makes of one record take more than 64 MiB in the sink")
 		}
 		if dropped {
 			continue
 		}
-		if err := s.encode(&row.Record, int(i), remove); err != nil {
+		row := out.next(record)
+		row.Offset, row.Timestamp = s.f.offsets[i], sink.NoTimestamp
+		if s.times != nil {
+			row.Timestamp = s.times.Int[record] / int64(time.Millisecond)
+		}
+		start := len(out.arena)
+		if err := s.encode(row, int(i), remove); err != nil {
 			out.arena = out.arena[:start]
+			out.truncate(len(out.sources) - 1)
 			s.reject(i, err.Error())
 			continue
 		}
 		if s.folderTimes != nil && !remove {
 			row.Topic = s.folder(int(i))
 		}
-		out.rows = append(out.rows, row)
+		out.rowSize = min(len(out.arena)-start, maxSinkArena/4)
+		size += len(out.arena) - start
 	}
-	s.wrote(record, len(out.arena)-firstByte)
+	s.wrote(record, size)
 	return nil
 }
 
@@ -229,7 +287,8 @@ func (s *writeStep) folder(i int) string {
 		return s.write.Folder(time.Time{})
 	}
 	at := s.folderTimes.Instant(i).Time()
-	if hour := at.Truncate(time.Hour); !hour.Equal(s.hour) || s.lastFolder == "" {
+	if since := at.Unix() - s.hour.Unix(); since < 0 || since >= 3600 || s.lastFolder == "" {
+		hour := at.Truncate(time.Hour)
 		// The first instant of the year 1 is the zero time, which stands for null, so a later one names the hour.
 		s.hour, s.lastFolder = hour, s.write.Folder(hour.Add(time.Minute))
 	}
@@ -238,18 +297,27 @@ func (s *writeStep) folder(i int) string {
 
 // appendObject appends the given columns of row i as a JSON object.
 func (s *writeStep) appendObject(dst []byte, i int, columns []int) []byte {
-	dst = append(dst, '{')
-	for n, k := range columns {
-		if n > 0 {
-			dst = append(dst, ',')
-		}
-		dst = append(dst, s.members[k]...)
-		if c := s.columns[k]; c.IsNull(i) {
+	if len(columns) == 0 {
+		return append(dst, "{}"...)
+	}
+	start := len(dst)
+	for _, k := range columns {
+		c, m := s.columns[k], &s.members[k]
+		dst = append(dst, m.lead...)
+		switch kind := c.Type.Kind; {
+		case c.IsNull(i):
 			dst = append(dst, "null"...)
-		} else {
+		case kind == vec.Int:
+			dst = strconv.AppendInt(dst, c.Int[i], 10)
+		case kind == vec.String:
+			dst = value.AppendJSONString(dst, c.Str[i])
+		case kind == vec.Time:
+			dst = append(m.times.Append(append(dst, '"'), c.Instant(i)), '"')
+		default:
 			dst = value.AppendJSON(dst, c.Value(i))
 		}
 	}
+	dst[start] = '{'
 	return append(dst, '}')
 }
 

@@ -368,34 +368,21 @@ func (s *Sink) overtaken() error {
 	return fmt.Errorf("another process has claimed the %s: %w", s.place, errTaken)
 }
 
-// placed is a record with the partition that it is of.
-type placed struct {
-	partition batch.Partition
-	*sink.Record
-}
-
 // byFolder groups a batch's records by the directory that their topic names.
-func byFolder(out *sink.Output) (map[string][]placed, error) {
-	all := map[string][]placed{}
-	// The records of the latest directory are kept out of the map, as most batches have only one.
-	folder, records := "", []placed(nil)
-	for p, r := range out.All() {
-		if records == nil || r.Topic != folder {
-			if r.Topic != "" && all[r.Topic] == nil && !isFolder(r.Topic) {
-				return nil, batch.NewError(batch.Permanent, batch.CodeBadRecord, "write", fmt.Errorf("%q is not a subdirectory of the sink's directory", r.Topic),
-					"use a relative path with slashes, in which no name begins with a dot").At(p, r.Offset)
+func byFolder(out *sink.Output) (map[string][]sink.Part, error) {
+	all := map[string][]sink.Part{}
+	for _, p := range out.Parts {
+		for rest := p.Records; len(rest) > 0; {
+			folder, n := rest[0].Topic, 1
+			if folder != "" && all[folder] == nil && !isFolder(folder) {
+				return nil, batch.NewError(batch.Permanent, batch.CodeBadRecord, "write", fmt.Errorf("%q is not a subdirectory of the sink's directory", folder),
+					"use a relative path with slashes, in which no name begins with a dot").At(p.Partition, rest[0].Offset)
 			}
-			if records == nil {
-				records = make([]placed, 0, out.Count)
-			} else {
-				all[folder], records = records, all[r.Topic]
+			for n < len(rest) && rest[n].Topic == folder {
+				n++
 			}
-			folder = r.Topic
+			all[folder], rest = append(all[folder], sink.Part{Partition: p.Partition, Records: rest[:n]}), rest[n:]
 		}
-		records = append(records, placed{p, r})
-	}
-	if records != nil {
-		all[folder] = records
 	}
 	return all, nil
 }
@@ -417,12 +404,12 @@ func (m *measured) Write(b []byte) (int, error) {
 // feed passes on the rows of one file, as often as it is called.
 type feed func(add func(*sink.Record) error) error
 
-func feedOf(records []placed) feed {
+func feedOf(parts []sink.Part) feed {
 	return func(add func(*sink.Record) error) error {
-		for _, r := range records {
-			if err := add(r.Record); err != nil {
+		for p, r := range (&sink.Output{Parts: parts}).All() {
+			if err := add(r); err != nil {
 				if e, ok := errors.AsType[*batch.Error](err); ok {
-					return e.At(r.partition, r.Offset)
+					return e.At(p, r.Offset)
 				}
 				return err
 			}

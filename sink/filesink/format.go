@@ -211,20 +211,25 @@ func (l *lines) end() error {
 }
 
 // jsonRows writes values as lines, as they are.
-type jsonRows struct {
-	*lines
-	line []byte
-}
+type jsonRows struct{ *lines }
+
+var lineFeed = []byte{'\n'}
 
 func (j *jsonRows) add(r *sink.Record) error {
-	j.line = append(j.line[:0], r.Value...)
-	if r.Value == nil {
-		j.line = append(j.line, "null"...)
+	line := r.Value
+	if line == nil {
+		line = []byte("null")
 	}
-	if bytes.IndexByte(j.line, '\n') >= 0 {
+	if bytes.IndexByte(line, '\n') >= 0 {
 		return badRow(errors.New("the value holds a line break, which ends a record in the file"), "write it as JSON")
 	}
-	_, err := j.Write(append(j.line, '\n'))
+	if _, err := j.Write(line); err != nil {
+		return err
+	}
+	if j.pack == nil {
+		return j.w.WriteByte('\n')
+	}
+	_, err := j.pack.Write(lineFeed)
 	return err
 }
 

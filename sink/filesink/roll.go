@@ -108,7 +108,7 @@ func (w *waiting) check() error {
 }
 
 // writePieces writes a batch aside, and returns what waits once it has committed.
-func (s *Sink) writePieces(ctx context.Context, out *sink.Output, folders map[string][]placed) (*waiting, error) {
+func (s *Sink) writePieces(ctx context.Context, out *sink.Output, folders map[string][]sink.Part) (*waiting, error) {
 	w := waiting{First: out.Txid, Since: out.Time, Format: s.cfg.Format}
 	if s.at.Waiting != nil {
 		w = *s.at.Waiting
@@ -121,12 +121,13 @@ func (s *Sink) writePieces(ctx context.Context, out *sink.Output, folders map[st
 		if _, err := trial.write(io.Discard, feedOf(folders[folder])); err != nil {
 			return nil, err
 		}
-		values := make([]string, len(folders[folder]))
-		for i, r := range folders[folder] {
-			if values[i] = string(r.Value); r.Value == nil {
-				values[i] = "null"
+		var values []string
+		for _, r := range (&sink.Output{Parts: folders[folder]}).All() {
+			text := string(r.Value)
+			if r.Value == nil {
+				text = "null"
 			}
-			w.Bytes += int64(len(values[i])) + 1
+			values, w.Bytes = append(values, text), w.Bytes+int64(len(text))+1
 		}
 		i := len(w.Series) - 1
 		for i >= 0 && w.Series[i].Folder != folder {
