@@ -90,6 +90,19 @@ func (m *Master) AllPlaced() bool {
 	return true
 }
 
+// NextGeneration returns a generation for distributing a whole store. ok is false until every slot has reported its own.
+// The result is at least the master's epoch, because an earlier owner's report may be the latest that has arrived.
+func (m *Master) NextGeneration() (generation uint64, ok bool) {
+	generation = uint64(m.epoch)
+	for _, r := range m.reports {
+		if !r.Restored {
+			return 0, false
+		}
+		generation = max(generation, r.Generation+1)
+	}
+	return generation, true
+}
+
 // ErrLedgerBehind is wrapped by the error of [Master.Conflict].
 var ErrLedgerBehind = errors.New("the ledger is behind the slots")
 
