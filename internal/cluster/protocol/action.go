@@ -50,7 +50,8 @@ type Seed struct {
 // has confirmed the assignment.
 type Resign struct{ Owner batch.Epoch }
 
-// Stop says that the journal lacks data that the ledger has committed. The pipeline cannot continue.
+// Stop says that the slot lacks data that the ledger has committed. If a fenced write to the journal fails, a later
+// owner has that data, and the caller treats Stop as Resign. Otherwise the pipeline cannot continue.
 type Stop struct{ Err error }
 
 // Finish says that a bounded run has reached its end.

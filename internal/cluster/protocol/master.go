@@ -74,10 +74,12 @@ func (m *Master) Take() (out Output) {
 // Reports returns the latest report of each slot. That of a slot that has not reported has epoch 0.
 func (m *Master) Reports() []Report { return slices.Clone(m.reports) }
 
-// Placed reports whether a slot holds the rows of the current generation and obeys this master.
+// Placed reports whether a slot holds the rows of the current generation and obeys this master. A slot that is ahead
+// of the master is not placed: it would compute a batch on the state of a later one.
 func (m *Master) Placed(slot int) bool {
 	r := &m.reports[slot]
-	return r.Restored && r.Master == m.epoch && r.Generation == m.placement.Generation && r.Generation != 0
+	return r.Restored && r.Master == m.epoch && r.Generation == m.placement.Generation && r.Generation != 0 &&
+		r.Applied <= m.committed.Txid
 }
 
 // AllPlaced is Placed for all slots.
@@ -107,7 +109,7 @@ func (m *Master) NextGeneration() (generation uint64, ok bool) {
 var ErrLedgerBehind = errors.New("the ledger is behind the slots")
 
 // Conflict returns an error if a slot holds data that the ledger does not know. Either the master has been deposed, or
-// the ledger has lost writes.
+// the ledger has lost writes. The caller checks it after each report, and tells the two apart by a fenced write.
 func (m *Master) Conflict() error {
 	for _, r := range m.reports {
 		switch own := m.placement.Generation; {
@@ -143,10 +145,12 @@ func (m *Master) Finish() {
 }
 
 // Begin starts a run of a batch that builds on an attempt of the previous one. Runs that will be prepared must begin in
-// txid order, and only after the earlier runs of the same and all later txids have been ended.
+// txid order, and only after the earlier runs of the same and all later txids have been ended. Only one run of an
+// attempt may be prepared. Any other must be ended before the batch commits.
 func (m *Master) Begin(ref, previous Ref) Run {
 	invariant.Check(ref.Txid == previous.Txid+1 && ref.Txid > m.committed.Txid,
 		"txid %d begins after txid %d, with txid %d committed", ref.Txid, previous.Txid, m.committed.Txid)
+	invariant.Check(ref.Attempt.Epoch == m.epoch, "the master of epoch %d begins attempt %s", m.epoch, ref.Attempt)
 	m.begun++
 	n := len(m.reports)
 	r := &run{

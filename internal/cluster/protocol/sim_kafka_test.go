@@ -228,14 +228,34 @@ func (w *world) deliver(inbox int, message []byte) {
 	}
 }
 
+// usurp lets a worker act on an assignment of the master's role that is long out of date.
+func (w *world) usurp() {
+	k := w.workers[w.rng.IntN(len(w.workers))]
+	if holder := w.holders[w.master()]; holder != nil && holder != k && w.chance(0.5) {
+		holder.wakes = w.now + w.upTo(3*sessionTimeout)
+	}
+	w.soon(k.process, func() {
+		k.assigned[w.master()] = true
+		k.reconcile()
+		w.after(w.upTo(40*ms), k.process, k.notify)
+	})
+}
+
 // heartbeat is the group's coordinator. It does not wait for a member to give up a role before it assigns it to another.
 func (w *world) heartbeat() {
 	w.after(sessionTimeout/2, nil, w.heartbeat)
 	if w.chance(w.faults.command) {
 		w.command()
 	}
+	if w.chance(w.faults.usurp) {
+		w.usurp()
+	}
+	outage := w.chance(w.faults.outage)
 	var members []*worker
 	for _, k := range w.workers {
+		if outage {
+			w.soon(k.process, k.broken)
+		}
 		if !k.process.over && k.wakes <= w.now {
 			k.heard = w.now
 		}

@@ -87,7 +87,7 @@ func (l *leader) supervise() {
 	if l.doubting || l.placing {
 		return
 	}
-	if err := l.protocol.Conflict(); err != nil {
+	if err := l.protocol.Conflict(); err != nil && !l.faults.unaware {
 		l.doubting = true
 		l.confirm(&l.ledger.fence, l.epoch, err)
 		return

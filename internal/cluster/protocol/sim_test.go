@@ -14,7 +14,10 @@ import (
 	"github.com/tridentd/tridentd/internal/testenv"
 )
 
-var onlySeed = flag.Uint64("seed", 0, "simulate only this seed, and print every message and action")
+var (
+	onlySeed  = flag.Uint64("seed", 0, "simulate only this seed, and print every message and action")
+	seedCount = flag.Uint64("seeds", 0, "the number of seeds to simulate")
+)
 
 // simulate plays a scenario for seeds 1 to n, and returns how often each situation arose.
 func simulate(t *testing.T, n uint64, scenario func(*world)) map[string]int {
@@ -48,6 +51,8 @@ func attempt(f func()) (failure any, stack []byte) {
 func TestSimulatedClusterMatchesOneProcess(t *testing.T) {
 	seeds := uint64(300)
 	switch {
+	case *seedCount != 0:
+		seeds = *seedCount
 	case testenv.Full():
 		seeds = 20_000
 	case testing.Short():

@@ -29,6 +29,9 @@ type faults struct {
 	fail         float64 // of a call
 	move         float64 // of a role, at each heartbeat
 	command      float64 // at each heartbeat
+	usurp        float64 // at each heartbeat: a worker claims the master's role, and the holder may be paused
+	outage       float64 // at each heartbeat: all workers lose messages
+	unaware      bool    // masters ignore the reports that show them to be fenced
 }
 
 // world is a cluster with a virtual clock. Everything that happens in it follows from its seed.
@@ -67,7 +70,7 @@ func newWorld(seed uint64, seen map[string]int) *world {
 	w.faults = faults{
 		crash: some(0.02) / n, pause: some(0.02) / n, slow: some(0.1) / n, stale: some(1),
 		lose: some(0.02) / n, repeat: some(0.2), ambiguous: some(0.3) / n, fail: some(0.05) / n,
-		move: some(0.3) / n, command: some(0.02),
+		move: some(0.3) / n, command: some(0.02), usurp: some(0.15), outage: some(0.15), unaware: w.chance(0.5),
 	}
 	w.job = job{slots: slots, keys: 2 * uint64(slots)}
 	w.holders, w.inboxes, w.journals = make([]*worker, slots+1), make([][]*listener, slots+1), make([]journal, slots)

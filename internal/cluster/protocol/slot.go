@@ -66,11 +66,12 @@ func (s *Slot) Restoring(p Progress) { s.self.Progress = p }
 // generation of an empty journal is 0.
 func (s *Slot) Restored(generation uint64, applied batch.Txid, pending []Ref) {
 	s.self.Restored, s.self.Generation, s.self.Applied, s.self.Progress = true, generation, applied, Progress{}
-	s.self.Master, s.decision, s.committed, s.sealed = 0, Decision{}, applied, Run{}
+	s.decision, s.committed, s.sealed = Decision{}, applied, Run{}
 	for _, ref := range pending {
 		s.pending.Add(ref, nil)
 		s.decision.Master = max(s.decision.Master, ref.Attempt.Epoch) // an older master must not replace it
 	}
+	s.self.Master = s.decision.Master // so that an older master learns that it is fenced
 	if d := s.early; d != nil {
 		s.early = nil
 		s.decide(*d)
