@@ -19,6 +19,8 @@ import (
 // must not exist. Immutable files are hard-linked if dir is on the same device, so commits wait only for milliseconds,
 // whatever the size. Commits continue during the memtable flush that precedes this.
 //
+// The copy of a placed store is whole: it includes the rows of the slots, which takes time in proportion to their size.
+//
 // After an error, dir may hold a complete copy, or a partial one that is not recognized as a database.
 func (db *DB) Checkpoint(ctx context.Context, dir string) (batch.Txid, error) {
 	o := &db.opts
@@ -44,7 +46,7 @@ func (db *DB) Checkpoint(ctx context.Context, dir string) (batch.Txid, error) {
 	if err := db.background(func() error { return db.pebble.Flush() }); err != nil {
 		return 0, err
 	}
-	txid, err := db.checkpoint(o.FS.PathJoin(dir, dbName))
+	txid, err := db.checkpoint(ctx, o.FS.PathJoin(dir, dbName))
 	if err != nil {
 		return 0, err
 	}
@@ -63,26 +65,31 @@ func (db *DB) Checkpoint(ctx context.Context, dir string) (batch.Txid, error) {
 
 // checkpoint has commits wait only while files are linked and the little that is left in the logs is copied: what was copied is
 // synced behind that, before the copy is marked as a database.
-func (db *DB) checkpoint(dir string) (batch.Txid, error) {
-	txid, held, err := db.copyLocked(dir)
+func (db *DB) checkpoint(ctx context.Context, dir string) (batch.Txid, error) {
+	v, held, err := db.copyLocked(dir)
 	if err != nil {
 		return 0, err
 	}
-	db.opts.Logger.Debug("checkpoint", "txid", uint64(txid), "commits_waited", held)
-	return txid, db.orFailed(func() error { return syncCopy(db.opts.FS, dir) })
+	db.opts.Logger.Debug("checkpoint", "txid", uint64(v.txid), "commits_waited", held)
+	if v.placement.Generation != 0 {
+		if err := (&Snapshot{db: db, v: v}).completeCopy(ctx, dir); err != nil {
+			return 0, err
+		}
+	}
+	return v.txid, db.orFailed(func() error { return syncCopy(db.opts.FS, dir) })
 }
 
-// copyLocked makes the copy while commits wait, and returns for how long.
-func (db *DB) copyLocked(dir string) (txid batch.Txid, held time.Duration, err error) {
+// copyLocked makes the copy while commits wait, and returns for how long. The version is released, so its rows cannot be
+// read.
+func (db *DB) copyLocked(dir string) (v *version, held time.Duration, err error) {
 	db.writing.Lock()
 	defer db.writing.Unlock()
 	began := time.Now()
 	if err := db.Err(); err != nil {
-		return 0, 0, err
+		return nil, 0, err
 	}
-	v, err := db.acquire()
-	if err != nil {
-		return 0, 0, err
+	if v, err = db.acquire(); err != nil {
+		return nil, 0, err
 	}
 	defer db.release(v)
 	fence := db.fence
@@ -96,7 +103,7 @@ func (db *DB) copyLocked(dir string) (txid batch.Txid, held time.Duration, err e
 		defer fence.copying.Store(nil)
 		return copyPebble(db.pebble, dir)
 	})
-	return v.txid, time.Since(began), err
+	return v, time.Since(began), err
 }
 
 // syncCopy makes a copy durable: its files, then the names of them and its own.

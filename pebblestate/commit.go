@@ -26,6 +26,9 @@ type Commit struct {
 	Statics   []StaticTable           // contents that this batch is the first to use
 	// Keep also stores the sets with the ledger entry, for DB.Changes.
 	Keep bool
+
+	allSets []*state.WriteSet // if not nil, what Keep stores: see withoutRemoteRows
+	note    []byte            // of a Part
 }
 
 // entryBytes is about what a ledger entry takes, and again each range of it with its position.
@@ -65,7 +68,7 @@ func (db *DB) Commit(ctx context.Context, commits []Commit) error {
 	if current == nil {
 		return ErrClosed
 	}
-	writes, err := db.buildWrites(commits, current.states)
+	writes, err := db.buildWrites(current.withoutRemoteRows(commits, db.format.Shards), current.states)
 	if err != nil {
 		return err
 	}
@@ -93,7 +96,7 @@ func (db *DB) Fits(c Commit) error {
 	if current == nil {
 		return ErrClosed
 	}
-	_, err := db.buildWrite([]Commit{c}, current.states, limit-limit/16)
+	_, err := db.buildWrite(current.withoutRemoteRows([]Commit{c}, db.format.Shards), current.states, limit-limit/16)
 	return err
 }
 
@@ -184,7 +187,12 @@ func (w *writer) putEntry(c *Commit) error {
 			return err
 		}
 	}
-	if c.Keep {
+	switch {
+	case c.note != nil:
+		return w.set(keyNote, c.note)
+	case c.Keep && c.allSets != nil:
+		return w.putChanges(c.allSets)
+	case c.Keep:
 		return w.putChanges(c.Sets)
 	}
 	return nil

@@ -73,6 +73,8 @@ type DB struct {
 
 // version is a point that has been synced. It lives until the last reference is released.
 type version struct {
+	placement Placement // immutable
+
 	snap   *pebble.Snapshot
 	txid   batch.Txid
 	states map[string]*table // immutable
@@ -186,7 +188,7 @@ func (db *DB) publish(txid batch.Txid, states map[string]*table) error {
 		}()
 		taken <- db.pebble.NewSnapshot() // panics if the failed database is closed meanwhile
 	}()
-	v := &version{txid: txid, states: states}
+	v := &version{txid: txid, states: states, placement: db.rec.placement}
 	select {
 	case v.snap = <-taken:
 	case <-db.failed: // a failure can leave Pebble's locks taken
@@ -316,7 +318,7 @@ type reader struct {
 	name string
 }
 
-func (r *reader) Get(_ context.Context, key []byte) ([]byte, bool, error) {
+func (r *reader) Get(ctx context.Context, key []byte) ([]byte, bool, error) {
 	v := r.db.current.Load() // only its states are used, so it needs no reference
 	if v == nil {
 		return nil, false, ErrClosed
@@ -324,6 +326,9 @@ func (r *reader) Get(_ context.Context, key []byte) ([]byte, bool, error) {
 	t := v.states[r.name]
 	if t == nil {
 		return nil, false, nil
+	}
+	if slots, at := (&Snapshot{db: r.db, v: v}).remote(r.name); slots != nil {
+		return slots.Get(ctx, at, r.name, key)
 	}
 	shard := state.ShardOf(key, r.db.format.Shards)
 	value, found, at := t.cache.get(shard, key)

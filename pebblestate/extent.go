@@ -12,6 +12,9 @@ import (
 
 // LastKey returns the greatest key of a state, or nil if the state is empty.
 func (s *Snapshot) LastKey(ctx context.Context, name string) (last []byte, err error) {
+	if r, at := s.remote(name); r != nil {
+		return r.LastKey(ctx, at, name)
+	}
 	t := s.v.states[name]
 	if t == nil {
 		return nil, nil
@@ -39,9 +42,17 @@ type Size struct {
 const enoughRows, tooManyRows = 2 << 10, 64 << 10
 
 // Size estimates the size of a state from its first shards. It is exact for a small state.
-func (s *Snapshot) Size(ctx context.Context, name string) (size Size, err error) {
+func (s *Snapshot) Size(ctx context.Context, name string) (Size, error) {
+	if r, at := s.remote(name); r != nil {
+		return r.Size(ctx, at, name)
+	}
+	return s.PartSize(ctx, name, 1)
+}
+
+// PartSize is Size for a database that may have rows in only one of every n consecutive shards.
+func (s *Snapshot) PartSize(ctx context.Context, name string, n int) (size Size, err error) {
 	shards, read := int64(s.db.format.Shards), int64(0)
-	for ; read < shards && size.Keys < enoughRows; read++ {
+	for ; read < shards && (size.Keys < enoughRows || read%int64(n) != 0); read++ {
 		for row, err := range s.ScanShard(ctx, name, int(read), nil, nil) {
 			if err != nil {
 				return size, err

@@ -30,6 +30,9 @@ var (
 	keyStates    = []byte{kindMeta, 's', 't', 'a', 't', 'e', 's'}
 	keyIdentity  = []byte{kindMeta, 'i', 'd', 'e', 'n', 't', 'i', 't', 'y'}
 	keyMark      = []byte{kindMeta, 'm', 'a', 'r', 'k'}
+	keyNote      = []byte{kindMeta, 'n', 'o', 't', 'e'}
+	// keyPlacement is among the schemas, so that a build without clusters fails to decode it and refuses the store.
+	keyPlacement = []byte{kindState}
 )
 
 func stateKey(name string) []byte { return append([]byte{kindState}, name...) }

@@ -44,6 +44,9 @@ func (db *DB) Migrate(ctx context.Context, m Migration) error {
 	if current == nil {
 		return ErrClosed
 	}
+	if current.placement.Seeded {
+		return current.placement.refuse("migrate", "it cannot be migrated")
+	}
 	w := db.newWriter(m.Entry.Txid, 0)
 	states, err := w.migrateStates(&m, current.states)
 	if err != nil {

@@ -425,7 +425,11 @@ func (db *DB) load() (map[string]*table, error) {
 		return nil, db.undecodable("a recorded batch", err)
 	}
 	states := map[string]*table{}
-	err = db.each(kindState, func(key, value []byte) error {
+	err = db.each(kindState, func(key, value []byte) (err error) {
+		if slices.Equal(key, keyPlacement) {
+			db.rec.placement, err = decodePlacement(value)
+			return err
+		}
 		id, schema, err := decodeState(value)
 		states[string(key[1:])] = &table{
 			id: id, prefix: rowPrefix(id), schema: schema, cache: newCache(&db.rec.budget, db.format.Shards),

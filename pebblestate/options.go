@@ -59,6 +59,8 @@ type Options struct {
 	// created from it, and each write goes to it first. An empty journal is initialized from Dir. If nil, Dir is the
 	// only copy.
 	Journal txstate.Journal
+	// Remote reads the states that the slots of a cluster hold: see Placement. If it is nil, such reads fail.
+	Remote Remote
 	// CacheBytes is the size of the value cache, and also of the block cache.
 	CacheBytes int64
 	// MemTableBytes is the size at which a memtable is flushed to an SSTable.

@@ -56,7 +56,10 @@ func (s *Snapshot) Schemas() ([]state.Schema, error) {
 }
 
 // Get returns the value of a key of a state, or ok = false. A state that doesn't exist is empty.
-func (s *Snapshot) Get(_ context.Context, name string, key []byte) (value []byte, ok bool, err error) {
+func (s *Snapshot) Get(ctx context.Context, name string, key []byte) (value []byte, ok bool, err error) {
+	if r, at := s.remote(name); r != nil {
+		return r.Get(ctx, at, name, key)
+	}
 	t := s.v.states[name]
 	if t == nil {
 		return nil, false, nil
@@ -66,6 +69,9 @@ func (s *Snapshot) Get(_ context.Context, name string, key []byte) (value []byte
 
 // Scan iterates over the rows of a state with from <= key < to, in key order over all shards; a nil bound is none.
 func (s *Snapshot) Scan(ctx context.Context, name string, from, to []byte) iter.Seq2[Row, error] {
+	if r, at := s.remote(name); r != nil {
+		return r.Scan(ctx, at, name, AllShards, from, to)
+	}
 	return func(yield func(Row, error) bool) {
 		t := s.v.states[name]
 		if t == nil {
@@ -93,6 +99,9 @@ func (s *Snapshot) Scan(ctx context.Context, name string, from, to []byte) iter.
 
 // ScanShard iterates over the rows of one shard of a state with from <= key < to, in key order; a nil bound is none.
 func (s *Snapshot) ScanShard(ctx context.Context, name string, shard int, from, to []byte) iter.Seq2[Row, error] {
+	if r, at := s.remote(name); r != nil {
+		return r.Scan(ctx, at, name, shard, from, to)
+	}
 	return func(yield func(Row, error) bool) {
 		t := s.v.states[name]
 		if t == nil {
@@ -313,6 +322,9 @@ func (db *DB) Fingerprint(ctx context.Context) (uint64, error) {
 		return 0, err
 	}
 	defer db.release(v)
+	if v.placement.Seeded {
+		return 0, v.placement.refuse("read", "they cannot be compared in "+db.opts.Dir)
+	}
 	h := xxhash.New()
 	var row []byte
 	for _, name := range slices.Sorted(maps.Keys(v.states)) {

@@ -20,7 +20,8 @@ type record struct {
 	trimmed   batch.Txid      // entries up to here have been trimmed
 	recorded  []txstate.Entry // txids committed+1, …
 	mark      txstate.Mark    // of the journal that the database is a copy of; zero: of none
-	budget    budget          // of the caches
+	placement Placement
+	budget    budget // of the caches
 }
 
 func (r *record) recordedUpTo() batch.Txid { return r.committed.txid + batch.Txid(len(r.recorded)) }

@@ -1,0 +1,284 @@
+package pebblestate
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/enc"
+	"github.com/tridentd/tridentd/state"
+)
+
+// Placement says which states have their rows in the slots of a cluster. The zero value describes a whole store.
+type Placement struct {
+	// Generation identifies one distribution of the rows to the slots.
+	Generation uint64   `json:"generation"`
+	Slots      int      `json:"slots"`
+	States     []string `json:"states"`
+	// Seeded means that all slots have copied their rows, and that the store no longer has them.
+	Seeded bool `json:"seeded"`
+}
+
+// remote reports whether only the slots have a state's rows. States must be sorted.
+func (p *Placement) remote(name string) bool {
+	if !p.Seeded {
+		return false
+	}
+	_, found := slices.BinarySearch(p.States, name)
+	return found
+}
+
+// Point names the content of the slots after one batch.
+type Point struct {
+	Generation uint64
+	Txid       batch.Txid
+}
+
+// AllShards makes Remote.Scan read all shards.
+const AllShards = -1
+
+// Remote reads the rows that the slots of a cluster hold, exactly as of a point. Its methods correspond to those of
+// Snapshot, and are safe for concurrent use.
+type Remote interface {
+	Get(ctx context.Context, at Point, name string, key []byte) (value []byte, ok bool, err error)
+	Scan(ctx context.Context, at Point, name string, shard int, from, to []byte) iter.Seq2[Row, error]
+	LastKey(ctx context.Context, at Point, name string) ([]byte, error)
+	Size(ctx context.Context, at Point, name string) (Size, error)
+	// Copy passes the rows of all states to put, in any order and one call at a time.
+	Copy(ctx context.Context, at Point, put PutRows) error
+}
+
+// PutRows receives some rows of a state. It does not keep them.
+type PutRows func(name string, rows []Row) error
+
+// remedyWhole says how a placed store becomes whole.
+const remedyWhole = "create a savepoint with the pipeline file that the cluster last ran, and restore it with this one"
+
+// Placement returns the store's placement, with its states sorted. It is zero once the database is closed.
+func (db *DB) Placement() Placement {
+	if v := db.current.Load(); v != nil {
+		return (&Snapshot{v: v}).Placement()
+	}
+	return Placement{}
+}
+
+// Placement returns the store's placement as of the snapshot.
+func (s *Snapshot) Placement() Placement {
+	p := s.v.placement
+	p.States = slices.Clone(p.States)
+	return p
+}
+
+// Place changes the placement in one write. The change to Seeded deletes the rows of the states. After that, only
+// states without rows can be added, and those that p omits remain in the slots. Unplace is the way back.
+func (db *DB) Place(ctx context.Context, p Placement) error {
+	db.writing.Lock()
+	defer db.writing.Unlock()
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	v := db.current.Load()
+	if v == nil {
+		return ErrClosed
+	}
+	was := v.placement
+	if p.States = slices.Clone(p.States); was.Seeded {
+		if !p.Seeded || p.Generation != was.Generation || p.Slots != was.Slots {
+			return was.refuse("place", "it cannot be distributed again")
+		}
+		p.States = append(p.States, was.States...)
+	}
+	slices.Sort(p.States)
+	p.States = slices.Compact(p.States)
+	w := db.newWriter(v.txid, 0)
+	for _, name := range p.States {
+		switch t := v.states[name]; {
+		case t == nil || !p.Seeded || was.remote(name):
+		case !was.Seeded:
+			if err := deleteRows(w.b, t); err != nil {
+				return err
+			}
+		default:
+			if last, err := (&Snapshot{db: db, v: v}).LastKey(ctx, name); err != nil {
+				return err
+			} else if last != nil {
+				return was.refuse("place", "state "+name+", which has rows from before, cannot be added to them")
+			}
+		}
+	}
+	return w.place(p, v.states)
+}
+
+// refuse reports something that needs a whole store.
+func (p *Placement) refuse(op, consequence string) error {
+	return batch.NewError(batch.Permanent, batch.CodeConfiguration, op,
+		fmt.Errorf("the store's rows are in the %d slots of a cluster, so %s", p.Slots, consequence), remedyWhole)
+}
+
+func deleteRows(b *pebble.Batch, t *table) error {
+	return b.DeleteRange(t.prefix, enc.PrefixEnd(t.prefix), nil)
+}
+
+// place completes a write with a placement, syncs it and publishes it. REQUIRES: db.writing is held.
+func (w *writer) place(p Placement, states map[string]*table) (err error) {
+	db := w.db
+	if p.Generation == 0 {
+		p, err = Placement{}, w.delete(keyPlacement)
+	} else {
+		var b []byte
+		if b, err = json.Marshal(p); err == nil {
+			err = w.set(keyPlacement, b)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if err := db.sync(w.b, w.txid); err != nil {
+		return err
+	}
+	states = maps.Clone(states)
+	for name, t := range states { // order: each state by itself
+		if p.remote(name) != db.rec.placement.remote(name) {
+			moved := *t
+			moved.cache = newCache(&db.rec.budget, w.shards)
+			states[name] = &moved
+		}
+	}
+	db.rec.placement = p
+	return db.publish(w.txid, states)
+}
+
+func decodePlacement(b []byte) (p Placement, err error) {
+	if err = json.Unmarshal(b, &p); err == nil && (p.Generation == 0 || p.Slots < 1 || !slices.IsSorted(p.States)) {
+		err = fmt.Errorf("the placement is %s", b)
+	}
+	return p, err
+}
+
+// Unplace makes a store whole. If it is seeded, fill must provide the rows of all slots as of the store's txid, and must
+// not use db. The store remains placed until the last write, so the call can be repeated after an error or a crash.
+func Unplace(ctx context.Context, db *DB, fill func(PutRows) error) error {
+	db.writing.Lock()
+	defer db.writing.Unlock()
+	v := db.current.Load()
+	if v == nil {
+		return ErrClosed
+	}
+	if v.placement.Generation == 0 {
+		return nil
+	}
+	l := &loader{ctx: ctx, w: db.newWriter(v.txid, 0), states: v.states}
+	if v.placement.Seeded {
+		if err := v.deleteRemote(l.w.b); err != nil {
+			return err
+		}
+		if err := fill(l.put); err != nil {
+			return err
+		}
+	}
+	return l.w.place(Placement{}, l.states)
+}
+
+// deleteRemote deletes what an interrupted Unplace may have left.
+func (v *version) deleteRemote(b *pebble.Batch) error {
+	for _, name := range v.placement.States {
+		if t := v.states[name]; t != nil && v.placement.Seeded {
+			if err := deleteRows(b, t); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// withoutRemoteRows returns the commits with empty write sets for the states that the slots hold.
+func (v *version) withoutRemoteRows(commits []Commit, shards int) []Commit {
+	if !v.placement.Seeded {
+		return commits
+	}
+	commits, none := slices.Clone(commits), make([][]state.Write, shards)
+	for i := range commits {
+		c := &commits[i]
+		c.allSets, c.Sets = c.Sets, slices.Clone(c.Sets)
+		for k, set := range c.Sets {
+			if v.placement.remote(set.State) {
+				c.Sets[k] = &state.WriteSet{State: set.State, Shards: none}
+			}
+		}
+	}
+	return commits
+}
+
+// remote returns the reader of a state that the slots hold, or nil for any other state.
+func (s *Snapshot) remote(name string) (Remote, Point) {
+	if !s.v.placement.remote(name) || s.v.states[name] == nil {
+		return nil, Point{}
+	}
+	return s.slots()
+}
+
+func (s *Snapshot) slots() (Remote, Point) {
+	at := Point{s.v.placement.Generation, s.v.txid}
+	if r := s.db.opts.Remote; r != nil {
+		return r, at
+	}
+	return noRemote{s.v.placement.refuse("read", "they cannot be read from "+s.db.opts.Dir)}, at
+}
+
+// noRemote fails every read.
+type noRemote struct{ err error }
+
+func (r noRemote) Get(context.Context, Point, string, []byte) ([]byte, bool, error) {
+	return nil, false, r.err
+}
+
+func (r noRemote) Scan(context.Context, Point, string, int, []byte, []byte) iter.Seq2[Row, error] {
+	return func(yield func(Row, error) bool) { yield(Row{}, r.err) }
+}
+
+func (r noRemote) LastKey(context.Context, Point, string) ([]byte, error) { return nil, r.err }
+func (r noRemote) Size(context.Context, Point, string) (Size, error)      { return Size{}, r.err }
+func (r noRemote) Copy(context.Context, Point, PutRows) error             { return r.err }
+
+// completeCopy makes dir, a Pebble checkpoint of the snapshot, a whole store that is no copy of a journal.
+func (s *Snapshot) completeCopy(ctx context.Context, dir string) (err error) {
+	o := &s.db.opts
+	p, err := openPebble(dir, o.pebbleOptions(newFence(o.FS, dir, func(error) {}), logger{o.Logger, o.Fatal}, nil))
+	if err != nil {
+		return err
+	}
+	defer func() { err = also(err, p.Close()) }()
+	b := p.NewBatch()
+	if err := errors.Join(s.v.deleteRemote(b), b.Delete(keyPlacement, nil), b.Delete(keyMark, nil)); err != nil {
+		return err
+	}
+	put := func(name string, rows []Row) error {
+		t := s.v.states[name]
+		if t == nil || !s.v.placement.remote(name) {
+			return batch.NewError(batch.Permanent, batch.CodeInternal, "checkpoint",
+				fmt.Errorf("a slot has rows of state %s, which the store has not placed", name), "")
+		}
+		if err := errors.Join(setRows(b, t, s.db.format.Shards, rows), checkFree(o, int64(b.Len()))); err != nil {
+			return err
+		}
+		defer b.Reset()
+		return b.Commit(pebble.NoSync)
+	}
+	if s.v.placement.Seeded {
+		r, at := s.slots()
+		if err := r.Copy(ctx, at, put); err != nil {
+			return err
+		}
+	}
+	if err := b.Commit(pebble.Sync); err != nil {
+		return err
+	}
+	return p.Flush()
+}
