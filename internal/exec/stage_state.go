@@ -177,6 +177,7 @@ func (s *stages) runShards(ctx context.Context, in *shardInput, shards []shardOu
 			}
 			err := w.runShard(ctx, &shards[i])
 			if err == nil {
+				s.assertHomes(in.exchange, &shards[i])
 				err = context.Cause(ctx)
 			}
 			if err != nil {
