@@ -1,0 +1,201 @@
+package share
+
+import (
+	"bytes"
+	"context"
+	"iter"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+// A scan's first pages are small, because most queries have a limit. Each further one is larger.
+const (
+	firstPageRows = 64
+	pageGrowth    = 8
+	maxPageRows   = 32 << 10
+)
+
+// remote reads the shares of all slots.
+type remote struct {
+	slots int
+	homes map[string]func([]byte) int
+	ask   func(ctx context.Context, slot int, request []byte) ([]byte, error)
+}
+
+// NewRemote returns a reader of a cluster's rows. ask passes a request to a slot's Share.Serve, and must be safe for
+// concurrent use. Shard s belongs to slot s % slots.
+func NewRemote(
+	slots int, homes map[string]func([]byte) int, ask func(ctx context.Context, slot int, request []byte) ([]byte, error),
+) pebblestate.Remote {
+	return &remote{slots, homes, ask}
+}
+
+func (r *remote) fetch(ctx context.Context, slot int, q request) (page, error) {
+	b, err := r.ask(ctx, slot, q.encode())
+	if err != nil {
+		return page{}, err
+	}
+	return decodeReply(b)
+}
+
+// each calls f for all slots concurrently. The first error cancels the other calls.
+func (r *remote) each(ctx context.Context, f func(ctx context.Context, slot int) error) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	var wg sync.WaitGroup
+	for slot := range r.slots {
+		wg.Go(func() {
+			if err := f(ctx, slot); err != nil {
+				cancel(err)
+			}
+		})
+	}
+	wg.Wait()
+	return context.Cause(ctx)
+}
+
+// fetchAll returns each slot's reply to a request.
+func (r *remote) fetchAll(ctx context.Context, q request) ([]page, error) {
+	pages := make([]page, r.slots)
+	return pages, r.each(ctx, func(ctx context.Context, slot int) (err error) {
+		pages[slot], err = r.fetch(ctx, slot, q)
+		return err
+	})
+}
+
+// Get implements pebblestate.Remote.
+func (r *remote) Get(ctx context.Context, at pebblestate.Point, name string, key []byte) (_ []byte, ok bool, err error) {
+	q, pages := request{op: opGet, at: at, cursor: cursor{state: name, key: key}}, make([]page, 1)
+	if home := r.homes[name]; home != nil {
+		pages[0], err = r.fetch(ctx, home(key)%r.slots, q)
+	} else { // the plan no longer has the state
+		pages, err = r.fetchAll(ctx, q)
+	}
+	for i := 0; err == nil && i < len(pages); i++ {
+		if rows := pages[i].rows; len(rows) > 0 {
+			return append([]byte{}, rows[0].Value...), true, nil
+		}
+	}
+	return nil, false, err
+}
+
+// LastKey implements pebblestate.Remote.
+func (r *remote) LastKey(ctx context.Context, at pebblestate.Point, name string) (last []byte, err error) {
+	pages, err := r.fetchAll(ctx, request{op: opLastKey, at: at, cursor: cursor{state: name}})
+	if err != nil {
+		return nil, err
+	}
+	for i := range pages {
+		if rows := pages[i].rows; len(rows) > 0 && bytes.Compare(rows[0].Key, last) > 0 {
+			last = rows[0].Key
+		}
+	}
+	return last, nil
+}
+
+// Size implements pebblestate.Remote.
+func (r *remote) Size(ctx context.Context, at pebblestate.Point, name string) (sum pebblestate.Size, err error) {
+	pages, err := r.fetchAll(ctx, request{op: opSize, at: at, cursor: cursor{state: name}})
+	if err != nil {
+		return sum, err
+	}
+	for i := range pages {
+		size := pages[i].size
+		if sum.Bytes += size.Bytes; size.Keys < 0 || sum.Keys < 0 {
+			sum.Keys = -1
+		} else {
+			sum.Keys += size.Keys
+		}
+	}
+	return sum, nil
+}
+
+// Copy implements pebblestate.Remote.
+func (r *remote) Copy(ctx context.Context, at pebblestate.Point, put pebblestate.PutRows) error {
+	var putting sync.Mutex
+	return r.each(ctx, func(ctx context.Context, slot int) (err error) {
+		for p := (page{more: true}); p.more && err == nil; {
+			if p, err = r.fetch(ctx, slot, request{op: opDump, at: at, cursor: p.next}); err == nil {
+				putting.Lock()
+				err = p.putRows(put)
+				putting.Unlock()
+			}
+		}
+		return err
+	})
+}
+
+// Scan implements pebblestate.Remote. Any slot may have rows of a shard, because a row's home need not be its shard.
+func (r *remote) Scan(
+	ctx context.Context, at pebblestate.Point, name string, shard int, from, to []byte,
+) iter.Seq2[pebblestate.Row, error] {
+	return func(yield func(pebblestate.Row, error) bool) {
+		q := request{op: opScan, at: at, cursor: cursor{name, shard, from}, to: to, limit: firstPageRows}
+		if err := r.merge(ctx, q, func(row pebblestate.Row) bool { return yield(row, nil) }); err != nil {
+			yield(pebblestate.Row{}, err)
+		}
+	}
+}
+
+// stream is one slot's part of a scan.
+type stream struct {
+	rows []pebblestate.Row // fetched and not yet yielded
+	full int               // the length of rows after the last fetch
+	more bool
+	next request
+}
+
+func (s *stream) take(p page) {
+	s.rows, s.more, s.next.cursor = append(slices.Clip(s.rows), p.rows...), p.more, p.next
+	s.full = len(s.rows)
+}
+
+// merge yields the rows of all slots in key order.
+func (r *remote) merge(ctx context.Context, q request, yield func(pebblestate.Row) bool) error {
+	streams := make([]stream, r.slots)
+	for i := range streams {
+		streams[i] = stream{more: true, next: q}
+	}
+	held := time.Now()
+	for {
+		// Slots run out of rows at about the same time, so all that have few left are asked together. The others are
+		// reminded of the snapshot in time, also for the reads that follow this one.
+		hold := time.Since(held) > keepSuperseded/4
+		if hold {
+			held = time.Now()
+		}
+		err := r.each(ctx, func(ctx context.Context, slot int) (err error) {
+			s := &streams[slot]
+			if hold {
+				_, err = r.fetch(ctx, slot, request{op: opHold, at: q.at})
+			}
+			if err != nil || !s.more || len(s.rows) > s.full/2 {
+				return err
+			}
+			p, err := r.fetch(ctx, slot, s.next)
+			s.take(p)
+			s.next.limit = min(s.next.limit*pageGrowth, maxPageRows)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		for {
+			var least *stream
+			for i := range streams {
+				if s := &streams[i]; len(s.rows) > 0 && (least == nil || bytes.Compare(s.rows[0].Key, least.rows[0].Key) < 0) {
+					least = s
+				}
+			}
+			if least == nil || !yield(least.rows[0]) {
+				return nil
+			}
+			if least.rows = least.rows[1:]; len(least.rows) == 0 && least.more {
+				break
+			}
+		}
+	}
+}
