@@ -18,11 +18,12 @@ type buffer struct {
 	at      int
 	ahead   int64
 	total   int64
+	outline outline // instead of segs, if the emitter only plans
 }
 
 // reset empties the buffer: fetching begins at next.
 func (b *buffer) reset(next int64) {
-	*b = buffer{next: next, planned: next}
+	*b = buffer{next: next, planned: next, outline: outline{start: next}}
 }
 
 // add puts what a fetch from next gave behind the rest.
@@ -132,6 +133,7 @@ func (b *buffer) view(dst []segment, start, end int64) []segment {
 
 // release drops the segments that end at or below offset.
 func (b *buffer) release(offset int64) {
+	b.outline.release(offset)
 	n := 0
 	for n < len(b.segs) && b.segs[n].end <= offset {
 		b.total -= int64(len(b.segs[n].data))
@@ -167,5 +169,5 @@ func (b *buffer) oldest() int64 {
 			}
 		}
 	}
-	return 0
+	return b.outline.oldest(b.planned)
 }

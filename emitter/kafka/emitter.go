@@ -23,6 +23,7 @@ type Emitter struct {
 	fillingSince time.Time
 
 	id      string
+	role    role
 	cfg     Config
 	pattern *regexp.Regexp
 	log     hclog.Logger
@@ -227,23 +228,27 @@ func (e *Emitter) Plan(id batch.Partition, from int64, limit emitter.Limit) (bat
 		p.mu.Unlock()
 		return batch.Range{}, false
 	}
-	ahead := p.buf.ahead
-	elsewhere := !p.buf.seek(from)
-	if elsewhere {
-		e.buffered.Add(-p.buf.total)
-		p.rewind(from, batch.NoEpoch)
+	ahead, generation := p.buf.ahead, p.generation
+	r := batch.Range{Partition: id, Start: from, Identity: p.topic.identity()}
+	if e.role == planning {
+		r.End, r.LeaderEpoch = p.planOutline(from, limit)
+	} else {
+		if !p.buf.seek(from) {
+			e.buffered.Add(-p.buf.total)
+			p.rewind(from, batch.NoEpoch)
+		}
+		r.End, r.LeaderEpoch = p.buf.plan(limit)
 	}
-	end, epoch := p.buf.plan(limit)
-	r := batch.Range{Partition: id, Start: from, End: end, Identity: p.topic.identity(), LeaderEpoch: epoch}
-	room, leader, replica := p.buf.ahead < ahead, p.leader, p.replica
+	room := p.buf.ahead < ahead || p.generation != generation || e.role == planning && r.End > from
+	leader, replica := p.leader, p.replica
 	p.mu.Unlock()
-	if room || elsewhere {
+	if room {
 		e.mu.RLock()
 		e.wake(leader)
 		e.wake(replica)
 		e.mu.RUnlock()
 	}
-	return r, end > from
+	return r, r.End > from
 }
 
 // Ack notifies the emitter that a batch has committed, and frees the buffers of its ranges.

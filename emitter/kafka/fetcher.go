@@ -29,6 +29,7 @@ type fetcher struct {
 	wakeup  chan struct{}
 	wait    time.Duration // the next request's wait, while some partitions are left out
 	session session
+	probeAt time.Time // when the next probe is due while the planner has offsets left
 	// handOver says that partitions have gone back to their leaders, whose fetchers may be resting.
 	handOver bool
 }
@@ -67,6 +68,8 @@ type want struct {
 	served     uint64
 	fetched    bool // it has records that are still compressed, and needs no fetch
 	replica    bool // it is fetched from a replica, not from the leader
+	// For an emitter that only plans: the planner has offsets left, or has none although the partition has more.
+	unplanned, starved bool
 }
 
 // survey is what there is to do at a broker.
@@ -99,6 +102,8 @@ func (f *fetcher) run() {
 				e.mu.Unlock()
 				e.signal()
 			}
+		case e.role == planning && f.probeIn(s) > 0:
+			f.rest(max(f.probeIn(s), 1))
 		case len(s.fills)+len(s.wants) > 0:
 			f.fill(s)
 			f.fetch(s)
@@ -153,11 +158,14 @@ func (f *fetcher) survey() survey {
 			s.all = false
 		case p.state == unresolved || p.verify:
 			s.settle = append(s.settle, p)
+		case e.role == planning && p.buf.outlined() > strideBytes:
+			s.all = false
 		default:
 			ready = append(ready, want{
 				p: p, generation: p.generation, next: p.buf.next, epoch: p.leaderEpoch,
 				maxBytes: cmp.Or(p.fetchBytes, e.cfg.FetchMaxBytes), ahead: p.buf.ahead, served: p.served,
 				fetched: !p.rest.empty(), replica: broker != p.leader,
+				unplanned: p.buf.planned < p.buf.next, starved: p.buf.planned == p.buf.next && p.buf.next < p.lso,
 			})
 			s.all = s.all && p.answered // how things stand is to be known soon
 		}
@@ -208,7 +216,9 @@ func (f *fetcher) request(s survey, wait time.Duration) *kmsg.FetchRequest {
 			i, topics[w.p.topic] = len(req.Topics), len(req.Topics)
 			req.Topics = append(req.Topics, fetchTopic(w.p.topic))
 		}
-		if room <= 0 {
+		if e.role == planning {
+			w.maxBytes = 1
+		} else if room <= 0 {
 			w.maxBytes = min(w.maxBytes, scantBytes)
 		}
 		req.Topics[i].Partitions = append(req.Topics[i].Partitions, fetchPartition(w.p.id.Number, w.next, w.epoch, w.maxBytes))
@@ -254,6 +264,7 @@ func (f *fetcher) fetch(s survey) {
 		return
 	}
 	f.session.advance(resp.SessionID)
+	f.probeAt = e.now().Add(probePause)
 
 	answers := make(map[partitionKey]*kmsg.FetchResponseTopicPartition)
 	for _, t := range resp.Topics {
@@ -356,10 +367,15 @@ func (f *fetcher) take(w want, rp *kmsg.FetchResponseTopicPartition, b budget) b
 		p.replica, p.replicaUntil = rp.PreferredReadReplica, e.now().Add(replicaLease)
 	}
 	p.answered = true
-	p.rest = newFetched(rp, e.cfg.Isolation)
-	moved, err := b.fill(p)
-	b.keep(p, len(rp.RecordBatches))
-	if err == nil {
+	var moved bool
+	if e.role == planning {
+		moved, err = f.probed(w, rp)
+	} else {
+		p.rest = newFetched(rp, e.cfg.Isolation)
+		moved, err = b.fill(p)
+		b.keep(p, len(rp.RecordBatches))
+	}
+	if err == nil && !p.failed {
 		p.well()
 	}
 	e.parseFailed(p, err)

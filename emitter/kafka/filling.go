@@ -14,7 +14,7 @@ var _ emitter.Filling = (*Emitter)(nil)
 // Filling implements emitter.Filling.
 func (e *Emitter) Filling(limit emitter.Limit) bool {
 	switch now := e.now(); {
-	case !e.short(limit):
+	case e.role == planning || !e.short(limit):
 	case e.fillingSince.IsZero():
 		e.fillingSince = now
 		time.AfterFunc(maxFilling, e.signal)

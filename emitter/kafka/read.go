@@ -234,38 +234,72 @@ func (at *place) fetchBytes(offsets int64, usual int32) int32 {
 	return max(usual, int32(min(need, maxFetches*int64(usual), maxResponse)), 1)
 }
 
+// exactBytes is fetchBytes for a process that may not get the next range. The margin is for uneven records, and for
+// the rest of the record batch in which the range ends.
+func (at *place) exactBytes(offsets int64, usual int32) int32 {
+	need := min(offsets, maxResponse) * at.density.Load()
+	return int32(min(need+need/16+scantBytes, 2*int64(usual), maxResponse))
+}
+
+// responsesAhead is how many responses for one range may wait to be decoded.
+const responsesAhead = 8
+
+// read decodes the segments of r while another goroutine fetches those that follow.
 func (y *replayer) read(ctx context.Context, r batch.Range, dec *decoder, yield func(*batch.Chunk) error) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer context.AfterFunc(y.e.ctx, func() { cancel(errors.New("the source was closed")) })()
+	var failed error
+	responses := make(chan []segment, responsesAhead)
+	go func() {
+		defer close(responses)
+		failed = y.gather(ctx, r, responses)
+	}()
+	defer func() {
+		cancel(nil)
+		for range responses { //nolint:revive // lets gather return
+		}
+	}()
+	for segs := range responses {
+		if err := y.decode(r, segs, dec, yield); err != nil {
+			return err
+		}
+	}
+	return failed
+}
+
+// gather sends the segments of r to out, in order.
+func (y *replayer) gather(ctx context.Context, r batch.Range, out chan<- []segment) error {
 	client, err := y.connect()
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	defer context.AfterFunc(y.e.ctx, func() { cancel(errors.New("the source was closed")) })()
-
 	done, err := y.turn(ctx, r)
 	if err != nil {
 		return err
 	}
 	defer done()
 	next := r.Start
-	var segs []segment // of r, up to next
 	l := y.take(r, next)
 	at := y.placeOf(r)
 	deadline := y.e.now().Add(y.e.cfg.Timeout) // for progress
 	pause := minBackoff
 	for {
+		var segs []segment
 		if l != nil && next < r.End && next < l.buf.next {
-			segs = l.buf.view(segs, next, r.End)
+			segs = l.buf.view(nil, next, r.End)
 			next = min(l.buf.next, r.End)
-			deadline, pause = y.e.now().Add(y.e.cfg.Timeout), minBackoff
 		}
 		if next >= r.End {
-			if l != nil {
+			if l != nil && l.reaches(next) {
 				y.keep(r.Partition, l)
 			}
 			done()
-			return y.decode(r, segs, dec, yield)
+			out <- segs
+			return nil
+		}
+		if segs != nil {
+			out <- segs
+			deadline, pause = y.e.now().Add(y.e.cfg.Timeout), minBackoff
 		}
 		if l != nil {
 			// An error here recurs when the batch is fetched again, unless the network caused it.
@@ -364,6 +398,9 @@ func (y *replayer) locate(ctx context.Context, r batch.Range, next int64) (*plac
 func (y *replayer) fetch(ctx context.Context, client *kgo.Client, at *place, r batch.Range, next int64) (*leftover, error) {
 	e := y.e
 	size := at.fetchBytes(r.End-next, e.cfg.FetchMaxBytes)
+	if e.role == reading {
+		size = at.exactBytes(r.End-next, e.cfg.FetchMaxBytes)
+	}
 	req := fetchRequest(e.cfg.Isolation, minWait, size)
 	rt := fetchTopic(at.topic)
 	rt.Partitions = append(rt.Partitions, fetchPartition(r.Number, next, batch.NoEpoch, size))

@@ -52,3 +52,9 @@ func TestRealConformance(t *testing.T) {
 		}
 	})
 }
+
+func TestRealDistributed(t *testing.T) {
+	for name, run := range distributedScenarios {
+		t.Run(name, func(t *testing.T) { t.Parallel(); run(t, realCluster(t)) })
+	}
+}

@@ -22,6 +22,9 @@ const (
 
 // rack returns the rack to name in a fetch, if any.
 func (e *Emitter) rack() string {
+	if e.role == planning { // the leader is the first to know the end
+		return ""
+	}
 	if until := e.leadersUntil.Load(); until != nil && e.now().Before(*until) {
 		return ""
 	}
