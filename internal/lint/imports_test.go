@@ -168,8 +168,12 @@ var table = map[string]rule{
 	"sink/sinktest":      {ours: []string{"sink", "state"}},
 	"sink/kafkasink":     {ours: []string{"sink"}, clients: []string{hclog, franz}},
 	"txstate/kafkajournal": {
-		ours:    []string{"emitter", "emitter/kafka", "txstate"},
+		ours:    []string{"emitter", "emitter/kafka", "internal/cluster/fabric", "txstate"},
 		clients: []string{hclog, franz},
+	},
+	"internal/cluster/fabric": {ours: []string{"txstate"}, clients: []string{hclog}},
+	"internal/cluster/fabric/fabrictest": {
+		ours: []string{"internal/cluster/fabric", "txstate", "txstate/txstatetest"},
 	},
 	"sink/sqlsink": {
 		ours:    []string{"codec", "emitter", "internal/sqldb", "sink", "sink/deadletter", "state"},

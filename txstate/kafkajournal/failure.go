@@ -13,7 +13,7 @@ func misconfigured(remedy, format string, args ...any) error {
 	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "kafka", fmt.Errorf(format, args...), remedy)
 }
 
-func (t *topic) subject() string { return "ledger in kafka topic " + t.name }
+func (t *topic) subject() string { return t.role + " in kafka topic " + t.name }
 
 func (t *topic) errorf(kind batch.Kind, code batch.Code, remedy, format string, args ...any) error {
 	e := batch.NewError(kind, code, t.subject(), fmt.Errorf(format, args...), remedy)
@@ -26,9 +26,7 @@ func (t *topic) unavailable(format string, args ...any) error {
 }
 
 func (t *topic) corrupt(format string, args ...any) error {
-	return t.errorf(batch.Permanent, batch.CodeStoreDamaged,
-		"stop all replicas, remove the journal (docs/reference/no-disk.md), and start from the most recent data "+
-			"directory or from a savepoint", format, args...)
+	return t.errorf(batch.Permanent, batch.CodeStoreDamaged, t.repair, format, args...)
 }
 
 func (t *topic) lost() error {
@@ -49,15 +47,13 @@ func (t *topic) failure(op string, err error) error {
 	case kerr.TopicAuthorizationFailed:
 		denied("grant the user Create, Read, Write, Delete and DescribeConfigs on topic " + t.name)
 	case kerr.GroupAuthorizationFailed:
-		denied("grant the user Read on group " + t.name)
+		denied("grant the user Read on group " + Name(t.pipeline))
 	case kerr.TransactionalIDAuthorizationFailed:
-		denied("grant the user Write on transactional id " + t.name)
+		denied("grant the user Write on transactional id " + t.transactionalID())
 	case kerr.InvalidSessionTimeout:
 		kind, code = batch.Permanent, batch.CodeConfiguration
 		remedy = "set lease between the brokers' group.min.session.timeout.ms (6s by default) and " +
 			"group.max.session.timeout.ms"
-	case kerr.InconsistentGroupProtocol:
-		kind, code, remedy = batch.Permanent, batch.CodeConfiguration, "stop the other consumers in group "+t.name
 	case kerr.InvalidTransactionTimeout:
 		kind, code = batch.Permanent, batch.CodeConfiguration
 		remedy = fmt.Sprintf("raise the brokers' transaction.max.timeout.ms to %d", transactionTimeout.Milliseconds())
@@ -72,6 +68,11 @@ func (t *topic) failure(op string, err error) error {
 		kind = batch.Transient
 	}
 	return t.errorf(kind, code, remedy, "%s: %w", op, err)
+}
+
+// fenced reports whether a write failed because the transactional ID has a newer producer epoch.
+func fenced(err error) bool {
+	return errors.Is(err, kerr.ProducerFenced) || errors.Is(err, kerr.InvalidProducerEpoch)
 }
 
 func permanent(err error) bool { return err != nil && batch.KindOf(err) == batch.Permanent }

@@ -2,11 +2,10 @@ package kafkajournal
 
 import (
 	"context"
+	"fmt"
 	"iter"
 	"sync/atomic"
 	"time"
-
-	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/txstate"
@@ -15,13 +14,13 @@ import (
 // holderPoll is the time between two reads of the lock's holder by a process that waits.
 const holderPoll = 500 * time.Millisecond
 
-// journal is the journal of one pipeline, as one process sees it.
+// journal is the journal of one pipeline or slot, as one process sees it.
 type journal struct {
 	topic  *topic
 	reader *reader
-	term   time.Duration // of a lease
+	group  *group // elects the holder of the lock; nil for a slot's journal, which any process may claim
 	self   string
-	log    hclog.Logger
+	shared bool // the client belongs to a fabric
 
 	lease atomic.Pointer[lease] // nil unless one was acquired and has not been released
 }
@@ -29,7 +28,12 @@ type journal struct {
 var _ txstate.Journal = (*journal)(nil)
 
 // Name implements txstate.Lock.
-func (j *journal) Name() string { return "the journal in kafka topic " + j.topic.name }
+func (j *journal) Name() string {
+	if j.group == nil {
+		return fmt.Sprintf("the journal in partition %d of kafka topic %s", j.topic.number, j.topic.name)
+	}
+	return "the journal in kafka topic " + j.topic.name
+}
 
 // Holder implements txstate.Lock.
 func (j *journal) Holder() string {
@@ -44,21 +48,33 @@ func (j *journal) Acquire(ctx context.Context, wait bool) (txstate.Lease, error)
 	if err != nil {
 		return nil, err
 	}
-	m, err := join(j.topic, j.term)
-	if err != nil {
-		return nil, err
-	}
 	var l *lease
-	if err = j.awaitElection(ctx, m, wait); err == nil {
-		l, err = j.claim(ctx, m, settings.batchBytes)
+	if j.group == nil {
+		l, err = j.claim(ctx, nil, settings.batchBytes)
+	} else {
+		l, err = j.stand(ctx, wait, settings.batchBytes)
 	}
 	if err != nil {
-		m.leave(ctx)
 		return nil, err
 	}
 	j.topic.led.Store(true)
 	j.lease.Store(l)
 	return l, nil
+}
+
+// stand joins the election, and claims the journal once it is won.
+func (j *journal) stand(ctx context.Context, wait bool, batchBytes int) (l *lease, err error) {
+	m, err := j.group.join(j.topic)
+	if err != nil {
+		return nil, err
+	}
+	if err = j.awaitElection(ctx, m, wait); err == nil {
+		l, err = j.claim(ctx, m, batchBytes)
+	}
+	if err != nil {
+		m.leave(ctx)
+	}
+	return l, err
 }
 
 func (j *journal) awaitElection(ctx context.Context, m *member, wait bool) error {
@@ -86,7 +102,9 @@ func (j *journal) awaitElection(ctx context.Context, m *member, wait bool) error
 
 // Close implements txstate.Lock.
 func (j *journal) Close(ctx context.Context) error {
-	defer j.topic.client.Close()
+	if !j.shared {
+		defer j.topic.client.Close()
+	}
 	if l := j.lease.Load(); l != nil {
 		return l.Release(ctx)
 	}
@@ -187,7 +205,7 @@ func (j *journal) Replace(ctx context.Context, at txstate.Mark, records iter.Seq
 		err = j.topic.trim(ctx, last.needed())
 	}
 	if err != nil && ctx.Err() == nil {
-		j.log.Warn("the journal could not be trimmed, and grows until a later image succeeds in that", "error", err)
+		j.topic.log.Warn("the journal could not be trimmed, and grows until a later image succeeds in that", "error", err)
 	}
 	return nil
 }

@@ -66,8 +66,8 @@ type cluster struct {
 	adm *kadm.Client
 }
 
-func newCluster(t *testing.T) *cluster {
-	fake, err := kfake.NewCluster(kfake.NumBrokers(1))
+func newCluster(t *testing.T, opts ...kfake.Opt) *cluster {
+	fake, err := kfake.NewCluster(append([]kfake.Opt{kfake.NumBrokers(1)}, opts...)...)
 	must(t, err)
 	t.Cleanup(fake.Close)
 	client, err := kgo.NewClient(kgo.SeedBrokers(fake.ListenAddrs()...))

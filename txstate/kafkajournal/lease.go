@@ -20,7 +20,7 @@ const (
 // another token, and not when its term passes. Writes are fenced anyway, so an outage of the brokers ends no run.
 type lease struct {
 	j          *journal
-	member     *member
+	member     *member // nil for a slot's journal
 	token      string
 	epoch      batch.Epoch
 	batchBytes int
@@ -39,7 +39,7 @@ type lease struct {
 
 var _ txstate.Confirming = (*lease)(nil)
 
-// claim makes an elected member the journal's only writer.
+// claim makes this process the journal's only writer. m must be elected, or nil.
 func (j *journal) claim(ctx context.Context, m *member, batchBytes int) (*lease, error) {
 	p, err := newProducer(ctx, j.reader, batchBytes)
 	if err != nil {
@@ -47,7 +47,7 @@ func (j *journal) claim(ctx context.Context, m *member, batchBytes int) (*lease,
 	}
 	h := p.tip.head
 	h.Unit, h.Token, h.Holder = unit{}, rand.Text(), j.self
-	if s, _ := m.state(); s != elected {
+	if m.standing() != elected {
 		err = j.topic.unavailable("the group rebalanced while this process was taking the lock")
 	} else {
 		err = p.write(ctx, h, nil)
@@ -71,9 +71,9 @@ func (j *journal) claim(ctx context.Context, m *member, batchBytes int) (*lease,
 
 func (l *lease) renew(ctx context.Context) {
 	defer close(l.stopped)
-	for {
+	for l.member != nil {
 		select {
-		case <-time.After(l.j.term / renewals):
+		case <-time.After(l.j.group.session / renewals):
 		case <-l.member.changed:
 		case <-ctx.Done():
 			return
@@ -84,7 +84,7 @@ func (l *lease) renew(ctx context.Context) {
 
 // verify marks the lease as lost if another process has been elected or has claimed the journal.
 func (l *lease) verify(ctx context.Context) error {
-	if s, _ := l.member.state(); s == defeated {
+	if l.member.standing() == defeated {
 		l.lose(l.j.topic.lost())
 	}
 	if err := l.Err(); err != nil {
@@ -107,25 +107,25 @@ func (l *lease) owns(h *head) error {
 // Confirm implements txstate.Confirming.
 func (l *lease) Confirm(ctx context.Context) error {
 	sent := time.Now()
-	if err := l.verify(ctx); err != nil {
+	if err := l.verify(ctx); err != nil || l.member == nil {
 		return err
 	}
-	if err := l.member.confirm(ctx); err != nil {
+	if err := l.member.confirm(ctx, 0); err != nil {
 		return err
 	}
-	l.sure.Store(new(sent.Add(l.j.term)))
+	l.sure.Store(new(sent.Add(l.j.group.session)))
 	return l.Err()
 }
 
 // Pass implements txstate.Gate. If the lease is in doubt and cannot be renewed within a term, the failure is transient.
 func (l *lease) Pass(ctx context.Context) error {
 	began := time.Now()
-	if began.Before(*l.sure.Load()) {
+	if l.member == nil || began.Before(*l.sure.Load()) {
 		return l.Err()
 	}
 	for {
 		err := l.Confirm(ctx)
-		if err == nil || permanent(err) || time.Since(began) > l.j.term || !pause(ctx, retryPause) {
+		if err == nil || permanent(err) || time.Since(began) > l.j.group.session || !pause(ctx, retryPause) {
 			return err
 		}
 	}
@@ -190,6 +190,9 @@ func (l *lease) write(ctx context.Context, record []byte, edit func(*tip) error)
 		l.discard()
 		ctx, cancel := context.WithTimeout(ctx, verifyLimit)
 		defer cancel()
+		if fenced(err) {
+			_, _ = l.j.reader.latest(ctx) // waits for the marker of a successor's claim; verify reports any failure
+		}
 		if cause := l.verify(ctx); permanent(cause) {
 			return cause
 		}
@@ -231,7 +234,9 @@ func (l *lease) Release(ctx context.Context) error {
 		err = nil // there was nothing left to release
 	}
 	l.lose(l.j.topic.lost())
-	l.member.leave(ctx)
+	if l.member != nil {
+		l.member.leave(ctx)
+	}
 	go func() { // a write that is still in progress is not waited for
 		l.turn <- struct{}{}
 		l.discard()

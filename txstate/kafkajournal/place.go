@@ -74,6 +74,26 @@ func (p Place) Open(pipeline string, env emitter.Env) (txstate.Journal, error) {
 }
 
 func (p Place) open(pipeline string, log hclog.Logger) (*journal, error) {
+	c, err := p.connect(pipeline, log)
+	if err != nil {
+		return nil, err
+	}
+	return newJournal(&topic{connection: c, layout: ledgerLayout(pipeline)}, &group{session: p.lease}), nil
+}
+
+func ledgerLayout(pipeline string) *layout {
+	return journalLayout(Name(pipeline), "ledger", 1, "stop all replicas, remove the journal "+
+		"(docs/reference/no-disk.md), and start from the most recent data directory or from a savepoint")
+}
+
+func newJournal(t *topic, g *group) *journal {
+	host, _ := os.Hostname() // for messages only
+	self := fmt.Sprintf("process %d on %s", os.Getpid(), cmp.Or(host, "an unknown host"))
+	return &journal{topic: t, reader: &reader{topic: t}, group: g, self: self}
+}
+
+// connect does no I/O. The caller closes the connection's client.
+func (p Place) connect(pipeline string, log hclog.Logger) (*connection, error) {
 	if _, err := p.Describe(); err != nil || p.err != nil {
 		return nil, cmp.Or(err, p.err)
 	}
@@ -84,16 +104,11 @@ func (p Place) open(pipeline string, log hclog.Logger) (*journal, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &topic{
-		name: Name(pipeline), pipeline: pipeline, cluster: p.cluster, opts: opts,
+	c := connection{
+		pipeline: pipeline, cluster: p.cluster, opts: opts, log: log,
 		timeout: cmp.Or(p.cluster.Timeout, kafka.DefaultTimeout),
 	}
-	if t.client, err = t.newClient(); err != nil {
-		return nil, err
-	}
-	host, _ := os.Hostname() // for messages only
-	self := fmt.Sprintf("process %d on %s", os.Getpid(), cmp.Or(host, "an unknown host"))
-	return &journal{topic: t, reader: &reader{topic: t}, term: p.lease, self: self, log: log}, nil
+	return c.fork()
 }
 
 // Check implements doctor.Checker. It checks the topic's settings, the user's permissions and the journal's end. It
@@ -138,19 +153,29 @@ func (j *journal) check(ctx context.Context) ([]doctor.Finding, error) {
 	if h := last.journalHead(); !h.Empty() {
 		found[0].Text = fmt.Sprintf("holds txid %d, in about %d bytes", h.End.Txid, h.ImageBytes+h.End.Offset-h.Image)
 	}
-	if part.replicas < 2 || settings.minInSync < 2 {
-		found = append(found, doctor.Finding{
-			Level: doctor.Warn, Code: batch.CodeConfiguration,
-			Text: fmt.Sprintf("the loss of one broker may lose committed batches: the replication factor is %d and "+
-				"min.insync.replicas is %d", part.replicas, settings.minInSync),
-			Remedy: "give the topic 3 replicas and set min.insync.replicas to 2",
-		})
-	}
-	return found, nil
+	return append(found, checkReplication(part, settings)...), nil
 }
 
-func (t *topic) newClient(more ...kgo.Opt) (*kgo.Client, error) {
-	client, err := kgo.NewClient(slices.Concat(t.opts, more)...)
+func checkReplication(p partition, s settings) []doctor.Finding {
+	if p.replicas >= 2 && s.minInSync >= 2 {
+		return nil
+	}
+	return []doctor.Finding{{
+		Level: doctor.Warn, Code: batch.CodeConfiguration,
+		Text: fmt.Sprintf("the loss of one broker may lose committed batches: the replication factor is %d and "+
+			"min.insync.replicas is %d", p.replicas, s.minInSync),
+		Remedy: "give the topic 3 replicas and set min.insync.replicas to 2",
+	}}
+}
+
+// fork returns a copy of c with a new client.
+func (c connection) fork() (_ *connection, err error) {
+	c.client, err = c.newClient()
+	return &c, err
+}
+
+func (c connection) newClient(more ...kgo.Opt) (*kgo.Client, error) {
+	client, err := kgo.NewClient(slices.Concat(c.opts, more)...)
 	if err != nil {
 		return nil, misconfigured("correct the client's options", "%w", err)
 	}

@@ -31,7 +31,7 @@ type producer struct {
 func newProducer(ctx context.Context, r *reader, batchBytes int) (_ *producer, err error) {
 	t := r.topic
 	client, err := t.newClient(
-		kgo.TransactionalID(t.name), kgo.TransactionTimeout(transactionTimeout),
+		kgo.TransactionalID(t.transactionalID()), kgo.TransactionTimeout(transactionTimeout),
 		kgo.ConcurrentTransactionsBackoff(2*time.Millisecond),
 		kgo.DefaultProduceTopic(t.name), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.RequiredAcks(kgo.AllISRAcks()), kgo.ProducerLinger(0), kgo.ProducerBatchMaxBytes(int32(batchBytes)),
@@ -99,6 +99,9 @@ func (p *producer) commit(ctx context.Context, records []*kgo.Record) (last int6
 	}()
 	if err := p.client.BeginTransaction(); err != nil {
 		return 0, err
+	}
+	for _, r := range records {
+		r.Partition = p.topic.number
 	}
 	if err := p.client.ProduceSync(ctx, records...).FirstErr(); err != nil {
 		return 0, err

@@ -173,8 +173,7 @@ func (r *reader) decode(rec *kgo.Record) (tip, error) {
 // records yields the committed records with from <= offset < to. to must not exceed the last stable offset.
 func (r *reader) records(ctx context.Context, from, to int64) iter.Seq2[*kgo.Record, error] {
 	return func(yield func(*kgo.Record, error) bool) {
-		for at := from; at < to; {
-			records, next, err := r.topic.fetch(ctx, at)
+		for records, err := range r.fetches(ctx, from, to) {
 			if err != nil {
 				yield(nil, err)
 				return
@@ -193,8 +192,35 @@ func (r *reader) records(ctx context.Context, from, to int64) iter.Seq2[*kgo.Rec
 					return
 				}
 			}
-			at = next
 		}
+	}
+}
+
+// fetches yields the responses that cover a range of offsets. It fetches the next one while the caller is busy.
+func (r *reader) fetches(ctx context.Context, from, to int64) iter.Seq2[[]*kgo.Record, error] {
+	return func(yield func([]*kgo.Record, error) bool) {
+		var (
+			records []*kgo.Record
+			err     error
+			ahead   sync.WaitGroup
+		)
+		ctx, cancel := context.WithCancel(ctx)
+		defer ahead.Wait()
+		defer cancel()
+		at := from
+		fetch := func() { records, at, err = r.topic.fetch(ctx, at) }
+		if at < to {
+			fetch()
+		}
+		for err == nil && at < to {
+			current := records
+			ahead.Go(fetch)
+			if !yield(current, nil) {
+				return
+			}
+			ahead.Wait()
+		}
+		yield(records, err)
 	}
 }
 
@@ -247,7 +273,7 @@ func (v *view) scan(from position, to int64, key string, want func(*head) bool) 
 			if t.Unit.Key == key && want(&t.head) && !yield(record, nil) {
 				return
 			}
-			at, record = t.next(), nil
+			at, record = t.next(), record[:0]
 		}
 		if at.At < to {
 			yield(nil, v.gap(at))

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/cluster/fabric/fabrictest"
 	"github.com/tridentd/tridentd/internal/testenv"
 	"github.com/tridentd/tridentd/txstate/txstatetest"
 )
@@ -16,6 +17,14 @@ func TestConformanceOnKafka(t *testing.T) {
 	brokers := testenv.Kafka(t).Brokers()
 	txstatetest.RunJournal(t, func(t *testing.T) txstatetest.JournalFixture {
 		return fixture(t, brokers, testenv.Unique("journal"))
+	})
+}
+
+func TestFabricOnKafka(t *testing.T) {
+	t.Parallel()
+	brokers := testenv.Kafka(t).Brokers()
+	fabrictest.Run(t, func(t *testing.T) fabrictest.Open {
+		return opener(t, brokers, testenv.Unique("fabric"), 6*time.Second)
 	})
 }
 

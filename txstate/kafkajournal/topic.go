@@ -1,6 +1,7 @@
 package kafkajournal
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -36,21 +38,56 @@ var required = map[string]string{
 	"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1", "unclean.leader.election.enable": "false",
 }
 
-// topic sends the requests about the journal's topic that need neither a producer nor a group member. It uses plain
-// fetch requests because a consumer does not report its progress through markers and aborted records.
+// connection is how a process reaches the topics of a pipeline.
+type connection struct {
+	pipeline string
+	cluster  kafka.Config
+	opts     []kgo.Opt
+	timeout  time.Duration // of a request, with its retries
+	log      hclog.Logger
+	client   *kgo.Client
+}
+
+// layout describes a topic. All of its partitions share one.
+type layout struct {
+	name, role string
+	partitions int32
+	required   map[string]string // the settings that are checked
+	initial    map[string]string // further settings of a new topic
+	repair     string            // the remedy for lost records; empty if the topic may be recreated at any time
+
+	id  atomic.Pointer[[16]byte] // as first seen; nil for a topic that may be recreated
+	led atomic.Bool              // this process has been allowed to use the topic
+}
+
+// journalLayout returns the layout of a topic that has a journal in each partition.
+func journalLayout(name, role string, partitions int, repair string) *layout {
+	return &layout{
+		name: name, role: role, partitions: int32(partitions), repair: repair, required: required,
+		initial: map[string]string{"segment.bytes": strconv.Itoa(64 << 20)}, // trimming frees whole segments
+	}
+}
+
+// topic sends the requests about one partition of a topic that need neither a producer nor a group member. It uses
+// plain fetch requests because a consumer does not report its progress through markers and aborted records.
 type topic struct {
-	name, pipeline string
-	cluster        kafka.Config
-	opts           []kgo.Opt
-	timeout        time.Duration // of a request, with its retries
-	client         *kgo.Client
-	led            atomic.Bool // this process has held the lock
+	*connection
+	*layout
+	number int32
 
 	mu    sync.Mutex // guards known; a leaf
 	known partition
 }
 
-// partition is the metadata of the topic's only partition.
+// transactionalID returns the ID that fences the writers of the partition.
+func (t *topic) transactionalID() string {
+	if t.name == Name(t.pipeline) {
+		return t.name
+	}
+	return fmt.Sprintf("%s.%d", t.name, t.number)
+}
+
+// partition is the metadata of a partition.
 type partition struct {
 	exists        bool
 	id            [16]byte
@@ -79,12 +116,12 @@ func (t *topic) retry(ctx context.Context, op string, request func(context.Conte
 	}
 }
 
-// locate returns the current metadata. It fails permanently if a topic that this process has seen is gone.
+// locate returns the current metadata. It fails permanently if a journal's topic has been seen and is gone.
 func (t *topic) locate(ctx context.Context) (p partition, err error) {
 	missing := 0
 	err = t.retry(ctx, "reading metadata", func(ctx context.Context) error {
 		t.mu.Lock()
-		known := t.known
+		known, seen := t.known, t.id.Load()
 		t.mu.Unlock()
 		req, asked := kmsg.NewPtrMetadataRequest(), kmsg.NewMetadataRequestTopic()
 		asked.Topic = &t.name
@@ -97,9 +134,12 @@ func (t *topic) locate(ctx context.Context) (p partition, err error) {
 			return errMalformed
 		}
 		m := resp.Topics[0]
+		i := slices.IndexFunc(m.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool {
+			return p.Partition == t.number
+		})
 		switch err := kerr.ErrorForCode(m.ErrorCode); {
 		case errors.Is(err, kerr.UnknownTopicOrPartition):
-			if !known.exists {
+			if seen == nil {
 				return nil
 			}
 			if missing++; missing == missingLimit {
@@ -108,24 +148,25 @@ func (t *topic) locate(ctx context.Context) (p partition, err error) {
 			return err
 		case err != nil:
 			return err
-		case known.exists && known.id != m.TopicID:
+		case seen != nil && *seen != m.TopicID:
 			return t.corrupt("the topic was deleted and recreated")
-		case len(m.Partitions) > 1:
+		case len(m.Partitions) > 0 && len(m.Partitions) != int(t.partitions):
 			return t.errorf(batch.Permanent, batch.CodeConfiguration,
-				"remove the journal (docs/reference/no-disk.md), and let the pipeline create the topic",
-				"the topic has %d partitions, but a journal has one", len(m.Partitions))
-		case len(m.Partitions) == 0, m.Partitions[0].Leader < 0,
-			known.exists && m.Partitions[0].LeaderEpoch < known.epoch:
+				cmp.Or(t.repair, "delete the topic, and let the pipeline create it"),
+				"the topic has %d partitions, but must have %d", len(m.Partitions), t.partitions)
+		case i < 0, m.Partitions[i].Leader < 0,
+			known.exists && known.id == m.TopicID && m.Partitions[i].LeaderEpoch < known.epoch:
 			missing = 0
 			return kerr.LeaderNotAvailable // a former leader could report an old end
 		}
-		only := m.Partitions[0]
-		p = partition{
-			exists: true, id: m.TopicID, leader: only.Leader, epoch: only.LeaderEpoch, replicas: len(only.Replicas),
+		mp := m.Partitions[i]
+		p = partition{exists: true, id: m.TopicID, leader: mp.Leader, epoch: mp.LeaderEpoch, replicas: len(mp.Replicas)}
+		if t.repair != "" && seen == nil {
+			t.id.CompareAndSwap(nil, new(p.id))
 		}
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		if !t.known.exists || p.epoch >= t.known.epoch {
+		if !t.known.exists || p.id != t.known.id || p.epoch >= t.known.epoch {
 			t.known = p
 		}
 		return nil
@@ -147,6 +188,9 @@ func (t *topic) atLeader(
 			if p, err = t.locate(ctx); err != nil {
 				return err
 			}
+		}
+		if !p.exists {
+			return t.unavailable("%s: the topic does not exist", op)
 		}
 		err = request(ctx, p, t.client.Broker(int(p.leader)))
 		if _, answered := errors.AsType[*kerr.Error](err); err != nil && !answered && ctx.Err() == nil {
@@ -172,7 +216,8 @@ var (
 func (t *topic) offset(ctx context.Context, b bound) (offset int64, err error) {
 	err = t.atLeader(ctx, "listing offsets", func(ctx context.Context, p partition, leader *kgo.Broker) error {
 		req, part := kmsg.NewPtrListOffsetsRequest(), kmsg.NewListOffsetsRequestTopicPartition()
-		part.Timestamp, part.CurrentLeaderEpoch, req.IsolationLevel = b.timestamp, p.epoch, b.isolation
+		part.Partition, part.CurrentLeaderEpoch = t.number, p.epoch
+		part.Timestamp, req.IsolationLevel = b.timestamp, b.isolation
 		req.Topics = []kmsg.ListOffsetsRequestTopic{
 			{Topic: t.name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{part}},
 		}
@@ -212,7 +257,8 @@ func (t *topic) end(ctx context.Context, reached int64) (int64, error) {
 func (t *topic) fetch(ctx context.Context, from int64) (records []*kgo.Record, next int64, err error) {
 	err = t.atLeader(ctx, "reading", func(ctx context.Context, p partition, leader *kgo.Broker) error {
 		req, part := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-		part.FetchOffset, part.CurrentLeaderEpoch, part.PartitionMaxBytes = from, p.epoch, fetchBytes
+		part.Partition, part.CurrentLeaderEpoch = t.number, p.epoch
+		part.FetchOffset, part.PartitionMaxBytes = from, fetchBytes
 		req.IsolationLevel, req.SessionEpoch, req.MaxBytes = 1, -1, fetchBytes
 		req.Topics = []kmsg.FetchRequestTopic{
 			{Topic: t.name, TopicID: p.id, Partitions: []kmsg.FetchRequestTopicPartition{part}},
@@ -259,16 +305,18 @@ func (t *topic) ensure(ctx context.Context) (settings, error) {
 
 // create creates the topic with the brokers' default replication factor. A dry run only checks that it could.
 func (t *topic) create(ctx context.Context, dryRun bool) error {
-	configs := map[string]*string{"segment.bytes": new(strconv.Itoa(64 << 20))} // trimming frees whole segments
-	for key, value := range required {
-		configs[key] = &value
+	configs := map[string]*string{}
+	for _, settings := range []map[string]string{t.initial, t.required} {
+		for key, value := range settings {
+			configs[key] = &value
+		}
 	}
 	create := kadm.NewClient(t.client).CreateTopics
 	if dryRun {
 		create = kadm.NewClient(t.client).ValidateCreateTopics
 	}
 	return t.retry(ctx, "creating the topic", func(ctx context.Context) error {
-		created, err := create(ctx, 1, -1, configs, t.name)
+		created, err := create(ctx, t.partitions, -1, configs, t.name)
 		if err == nil && !errors.Is(created[t.name].Err, kerr.TopicAlreadyExists) {
 			err = created[t.name].Err
 		}
@@ -278,7 +326,7 @@ func (t *topic) create(ctx context.Context, dryRun bool) error {
 
 type settings struct{ batchBytes, minInSync int }
 
-// settings reads the topic's settings, and refuses those that are unsafe for a journal.
+// settings reads the topic's settings, and refuses those that are unsafe.
 func (t *topic) settings(ctx context.Context) (settings, error) {
 	values := map[string]string{}
 	err := t.retry(ctx, "reading the topic's settings", func(ctx context.Context) error {
@@ -294,11 +342,11 @@ func (t *topic) settings(ctx context.Context) (settings, error) {
 	if err != nil {
 		return settings{}, err
 	}
-	for _, key := range slices.Sorted(maps.Keys(required)) {
-		if value, ok := values[key]; ok && value != required[key] {
+	for _, key := range slices.Sorted(maps.Keys(t.required)) {
+		if value, ok := values[key]; ok && value != t.required[key] {
 			return settings{}, t.errorf(batch.Permanent, batch.CodeConfiguration,
-				fmt.Sprintf("set the topic's %s to %s", key, required[key]),
-				"%s is %s, so Kafka may drop committed batches", key, value)
+				fmt.Sprintf("set the topic's %s to %s", key, t.required[key]),
+				"%s is %s, so Kafka may drop records that are needed", key, value)
 		}
 	}
 	s := settings{batchBytes: maxBatchBytes, minInSync: 1}
@@ -319,14 +367,19 @@ func (t *topic) settings(ctx context.Context) (settings, error) {
 func (t *topic) checkAccess(ctx context.Context) error {
 	adm := kadm.NewClient(t.client)
 	return t.retry(ctx, "finding the coordinators", func(ctx context.Context) error {
-		return errors.Join(adm.FindGroupCoordinators(ctx, t.name).Error(), adm.FindTxnCoordinators(ctx, t.name).Error())
+		return errors.Join(adm.FindGroupCoordinators(ctx, Name(t.pipeline)).Error(),
+			adm.FindTxnCoordinators(ctx, t.transactionalID()).Error())
 	})
 }
 
 // trim deletes the records below an offset.
 func (t *topic) trim(ctx context.Context, below int64) error {
 	var offsets kadm.Offsets
-	offsets.AddOffset(t.name, 0, below, -1)
+	offsets.AddOffset(t.name, t.number, below, -1)
+	return t.deleteRecords(ctx, offsets)
+}
+
+func (t *topic) deleteRecords(ctx context.Context, offsets kadm.Offsets) error {
 	return t.retry(ctx, "trimming", func(ctx context.Context) error {
 		deleted, err := kadm.NewClient(t.client).DeleteRecords(ctx, offsets)
 		return errors.Join(err, deleted.Error())

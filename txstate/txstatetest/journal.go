@@ -19,6 +19,8 @@ type JournalFixture struct {
 	Open func(expiring bool) txstate.Journal
 	// Stall lets a lease expire without its holder noticing, as if the process were paused.
 	Stall func(txstate.Lease)
+	// Preemptive says that Acquire holds no election, and takes the lock from its holder.
+	Preemptive bool
 }
 
 // RunJournal checks the contract of txstate.Journal. It calls fixture once for each of its parallel subtests.
@@ -118,6 +120,10 @@ func (t journalTest) add(j txstate.Journal, end int64, text string) error {
 }
 
 func (t journalTest) oneOfMany() {
+	if t.fixture.Preemptive {
+		t.lastOfMany()
+		return
+	}
 	var leaders atomic.Int32
 	var wg sync.WaitGroup
 	for range 4 {
@@ -134,6 +140,19 @@ func (t journalTest) oneOfMany() {
 	if n := leaders.Load(); n != 1 {
 		t.Errorf("%d leaders", n)
 	}
+}
+
+func (t journalTest) lastOfMany() {
+	first, _ := t.lead(false)
+	second, _ := t.lead(false)
+	last, _ := t.lead(false)
+	for _, j := range []txstate.Journal{first, second} {
+		if err := j.Replace(t.Context(), MarkAt(1), ImageOf("x")); batch.CodeOf(err) != batch.CodeLockLost {
+			t.Errorf("a former holder's write: %v", err)
+		}
+	}
+	t.must(last.Replace(t.Context(), MarkAt(1), ImageOf("a")))
+	Holds(t.T, first, 1, "a")
 }
 
 func (t journalTest) fencedLeader() {

@@ -1,0 +1,253 @@
+package kafkajournal
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/doctor"
+	"github.com/tridentd/tridentd/internal/cluster/fabric"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// exchangeRetention bounds the size of the inboxes that no listener trims.
+const exchangeRetention = 5 * time.Minute
+
+// kafkaFabric is a cluster's fabric: the ledger's topic and group, a topic with a journal for each slot, and a topic
+// with a partition for each inbox.
+type kafkaFabric struct {
+	conn                    *connection
+	group                   *group
+	ledger, slots, exchange *layout
+}
+
+// Fabric connects a process to a cluster, without I/O. The engine calls it; it is not part of the supported API.
+func (p Place) Fabric(o fabric.Options) (fabric.Fabric, error) {
+	f, err := p.fabric(o)
+	if err != nil {
+		return nil, err
+	}
+	return f, nil
+}
+
+func (p Place) fabric(o fabric.Options) (*kafkaFabric, error) {
+	if o.Slots < 1 {
+		return nil, misconfigured("set it to at least 1", "slots: %d is not a number of slots", o.Slots)
+	}
+	c, err := p.connect(o.Pipeline, o.Logger)
+	if err != nil {
+		return nil, err
+	}
+	name := func(kind string) string { return fmt.Sprintf("tridentd.%s.%s-%d", o.Pipeline, kind, o.Slots) }
+	f := &kafkaFabric{
+		conn: c, group: &group{session: p.lease}, ledger: ledgerLayout(o.Pipeline),
+		slots: journalLayout(name("slots"), "slots", o.Slots,
+			"stop all workers, delete the topics "+Name(o.Pipeline)+" and "+name("slots")+", and start from a savepoint"),
+		exchange: &layout{
+			name: name("exchange"), role: "exchange", partitions: int32(o.Inboxes()),
+			required: map[string]string{"cleanup.policy": "delete", "unclean.leader.election.enable": "false"},
+			initial: map[string]string{
+				"retention.ms":  strconv.FormatInt(exchangeRetention.Milliseconds(), 10),
+				"segment.ms":    strconv.FormatInt(time.Minute.Milliseconds(), 10),
+				"segment.bytes": strconv.Itoa(32 << 20),
+			},
+		},
+	}
+	if o.Fingerprint != "" {
+		f.group.balancer = &balancer{
+			GroupBalancer: kgo.CooperativeStickyBalancer(),
+			protocol:      fmt.Sprintf("tridentd-%d-%s", o.Slots, o.Fingerprint),
+			partitions:    map[string]int32{f.ledger.name: 1, f.slots.name: f.slots.partitions},
+		}
+	}
+	return f, nil
+}
+
+func (f *kafkaFabric) topic(l *layout, number int) *topic {
+	return &topic{connection: f.conn, layout: l, number: int32(number)}
+}
+
+// Ledger implements fabric.Fabric. The journal has a client of its own, so that the restore of a slot cannot delay it.
+func (f *kafkaFabric) Ledger() (txstate.Journal, error) {
+	c, err := f.conn.fork()
+	if err != nil {
+		return nil, err
+	}
+	return newJournal(&topic{connection: c, layout: f.ledger}, f.group), nil
+}
+
+// Slot implements fabric.Fabric.
+func (f *kafkaFabric) Slot(slot int) (txstate.Journal, error) {
+	if slot < 0 || slot >= int(f.slots.partitions) {
+		return nil, misconfigured("use the number of slots that the cluster was started with",
+			"there is no slot %d in a cluster of %d", slot, f.slots.partitions)
+	}
+	j := newJournal(f.topic(f.slots, slot), nil)
+	j.shared = true
+	return j, nil
+}
+
+// Close implements fabric.Fabric.
+func (f *kafkaFabric) Close() { f.conn.client.Close() }
+
+// Join implements fabric.Fabric. It joins before it creates the exchange topic, of which a refused worker has no need.
+func (f *kafkaFabric) Join(ctx context.Context) (fabric.Member, error) {
+	slots := f.topic(f.slots, 0)
+	if _, err := slots.ensure(ctx); err != nil {
+		return nil, err
+	}
+	m, err := f.group.join(slots)
+	if err != nil {
+		return nil, err
+	}
+	w := &worker{member: m, alarm: alarm{c: make(chan error, 1)}}
+	if err = awaitAssignment(ctx, m); err == nil {
+		err = w.connect(ctx, f.topic(f.exchange, 0))
+	}
+	if err != nil {
+		m.leave(ctx)
+		return nil, err
+	}
+	return w, nil
+}
+
+// awaitAssignment waits for a member's first rebalance, which may have to outlast the sessions of crashed members.
+func awaitAssignment(ctx context.Context, m *member) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*m.group.session+m.topic.timeout)
+	defer cancel()
+	for {
+		s, err := m.state()
+		if s != undecided {
+			m.update(func() {}) // for the first receiver of Changed
+			return nil
+		}
+		if permanent(err) {
+			return err
+		}
+		select {
+		case <-m.changed:
+		case <-ctx.Done():
+			return cmp.Or(err, m.topic.failure("joining the group", ctx.Err()))
+		}
+	}
+}
+
+// worker implements fabric.Member.
+type worker struct {
+	member *member
+	alarm  alarm
+	out    *outbox
+	in     *inboxes
+}
+
+func (w *worker) connect(ctx context.Context, exchange *topic) error {
+	s, err := exchange.ensure(ctx)
+	if err != nil {
+		return err
+	}
+	if w.in, err = newInboxes(exchange, &w.alarm); err != nil {
+		return err
+	}
+	if w.out, err = newOutbox(exchange, s, &w.alarm); err != nil {
+		w.in.close()
+	}
+	return err
+}
+
+func (w *worker) Changed() <-chan struct{}                    { return w.member.changed }
+func (w *worker) Assigned() ([]int, error)                    { return w.member.assignment() }
+func (w *worker) Confirm(ctx context.Context, slot int) error { return w.member.confirm(ctx, slot) }
+func (w *worker) Send(inbox int, message []byte)              { w.out.send(int32(inbox), message) }
+func (w *worker) Broken() <-chan error                        { return w.alarm.c }
+
+func (w *worker) Listen(ctx context.Context, inbox int, deliver func([]byte)) (func(), error) {
+	return w.in.listen(ctx, int32(inbox), deliver)
+}
+
+func (w *worker) Leave(ctx context.Context) {
+	w.out.close(ctx)
+	w.in.close()
+	w.member.leave(ctx)
+}
+
+// alarm reports lost messages. An error that has not been received yet stands for later ones too, unless it is
+// transient and they are not.
+type alarm struct {
+	mu sync.Mutex // serializes the senders
+	c  chan error
+}
+
+func (a *alarm) raise(err error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	select {
+	case earlier := <-a.c:
+		if permanent(earlier) || !permanent(err) {
+			err = earlier
+		}
+	default:
+	}
+	a.c <- err
+}
+
+// CheckFabric checks the settings of a cluster's topics and the user's permissions, without disturbing its workers.
+// Check covers the ledger. The engine calls it; it is not part of the supported API.
+func (p Place) CheckFabric(ctx context.Context, o fabric.Options) []doctor.Finding {
+	f, err := p.fabric(o)
+	if err != nil {
+		return []doctor.Finding{doctor.Of("cluster", err)}
+	}
+	defer f.Close()
+	var all []doctor.Finding
+	for _, l := range []*layout{f.slots, f.exchange} {
+		found, err := f.check(ctx, l)
+		if err != nil {
+			found = []doctor.Finding{doctor.Of("", err)}
+		}
+		for _, finding := range found {
+			finding.Subject = f.topic(l, 0).subject()
+			all = append(all, finding)
+		}
+	}
+	return all
+}
+
+func (f *kafkaFabric) check(ctx context.Context, l *layout) ([]doctor.Finding, error) {
+	t := f.topic(l, 0)
+	part, err := t.locate(ctx)
+	if err == nil && l == f.slots {
+		err = t.checkAccess(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if !part.exists {
+		return []doctor.Finding{{Text: "does not exist yet: the first worker creates it"}}, t.create(ctx, true)
+	}
+	s, err := t.settings(ctx)
+	if err != nil {
+		return nil, err
+	}
+	found := []doctor.Finding{{Text: fmt.Sprintf("has %d partitions", l.partitions)}}
+	if l == f.exchange {
+		if part.replicas < 2 {
+			found = append(found, doctor.Finding{
+				Level: doctor.Warn, Code: batch.CodeConfiguration, Remedy: "give the topic 3 replicas",
+				Text: "the cluster pauses while a broker is down: the replication factor is 1",
+			})
+		}
+		return found, nil
+	}
+	for slot := range int(l.partitions) {
+		if _, err := (&reader{topic: f.topic(l, slot)}).stable(ctx); err != nil {
+			return nil, err
+		}
+	}
+	return append(found, checkReplication(part, s)...), nil
+}
