@@ -222,10 +222,18 @@ func (w *world) deliver(inbox int, message []byte) {
 		case l.ended():
 		case w.chance(w.faults.lose):
 			w.soon(l.parent, l.worker.broken)
+		case w.faults.overtake && w.overtaken(e.Message):
+			w.after(20*ms+w.upTo(30*ms), l.scope, func() { l.receive(e) })
 		default:
 			w.soon(l.scope, func() { l.receive(e) })
 		}
 	}
+}
+
+func (w *world) overtaken(m protocol.Message) bool {
+	_, isDecision := m.(protocol.Decision)
+	call, _ := m.(protocol.Call)
+	return isDecision || call.Kind == protocol.Prepare && w.chance(0.3)
 }
 
 // usurp lets a worker act on an assignment of the master's role that is long out of date.

@@ -25,6 +25,7 @@ type faults struct {
 	crash, pause float64 // at each step of a worker
 	slow, stale  float64 // of an operation; of a worker's view of its assignment
 	lose, repeat float64 // of a message
+	overtake     bool    // decisions and some calls to prepare are slow, so that later runs overtake them
 	ambiguous    float64 // of a write
 	fail         float64 // of a call
 	move         float64 // of a role, at each heartbeat
@@ -71,6 +72,7 @@ func newWorld(seed uint64, seen map[string]int) *world {
 		crash: some(0.02) / n, pause: some(0.02) / n, slow: some(0.1) / n, stale: some(1),
 		lose: some(0.02) / n, repeat: some(0.2), ambiguous: some(0.3) / n, fail: some(0.05) / n,
 		move: some(0.3) / n, command: some(0.02), usurp: some(0.15), outage: some(0.15), unaware: w.chance(0.5),
+		overtake: w.chance(0.2),
 	}
 	w.job = job{slots: slots, keys: 2 * uint64(slots)}
 	w.holders, w.inboxes, w.journals = make([]*worker, slots+1), make([][]*listener, slots+1), make([]journal, slots)
