@@ -99,6 +99,10 @@ func (c *cache) fillKeys(shard int, hashes []uint64, at uint64, current func() b
 	}
 }
 
+// largeValue is the size beyond which a commit caches a value only in place of one of a similar size. Other large values
+// are cached when they are read. Many never are, and each would evict many small ones.
+const largeValue = 2 << 10
+
 // commit applies what a commit has done to a shard: first the dropped key prefixes, then the writes.
 func (c *cache) commit(shard int, dropped [][]byte, writes []state.Write) {
 	s := &c.shards[shard]
@@ -116,6 +120,10 @@ func (c *cache) commit(shard int, dropped [][]byte, writes []state.Write) {
 		switch w.Op {
 		case state.Set:
 			s.keys.add(c.budget, hash)
+			if len(w.Value) > largeValue && s.values.sizeOf(hash, w.Key) < len(w.Value)/4 {
+				s.values.drop(hash, w.Key)
+				continue
+			}
 			value := w.Value
 			if value == nil {
 				value = []byte{}

@@ -83,6 +83,16 @@ func (l *valueLog) get(b *budget, hash uint64, key []byte) (value []byte, found 
 	return value, true
 }
 
+// sizeOf returns the length of a key's value; 0 if none is cached.
+func (l *valueLog) sizeOf(hash uint64, key []byte) int {
+	if _, at := l.find(hash, key); at >= 0 {
+		if flags, _, value, _ := logEntry(l.log, at); flags&entryDead == 0 {
+			return len(value)
+		}
+	}
+	return 0
+}
+
 // put copies a key and its value, if the budget has room for them.
 func (l *valueLog) put(b *budget, hash uint64, key, value []byte) {
 	slot, at := l.find(hash, key)

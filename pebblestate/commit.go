@@ -103,6 +103,7 @@ func (db *DB) Fits(c Commit) error {
 // write is one write of Pebble in the making, and what the database is after it.
 type write struct {
 	b         *pebble.Batch
+	rows      *tableRows // if not nil, the rows, which b leaves out
 	commits   []Commit
 	committed committed
 	states    map[string]*table
@@ -130,12 +131,18 @@ func (db *DB) buildWrites(commits []Commit, states map[string]*table) ([]*write,
 
 func (db *DB) buildWrite(commits []Commit, states map[string]*table, limit int64) (_ *write, err error) {
 	e := &commits[len(commits)-1].Entry
-	var size int64
+	var size, rowBytes int64
 	for i := range commits {
 		rows := commits[i].rowBytes()
-		if size += rows + entryBytes*int64(1+len(commits[i].Positions)); commits[i].Keep {
+		if size += entryBytes * int64(1+len(commits[i].Positions)); commits[i].Keep {
 			size += rows
 		}
+		rowBytes += rows
+	}
+	runs := runsOf(commits)
+	direct := size+rowBytes < limit/2 && db.writesTable(runs)
+	if !direct {
+		size += rowBytes
 	}
 	// Left to itself, a batch of Pebble grows by doubling: up to four times its size in memory.
 	w := db.newWriter(e.Txid, int(min(size, limit)))
@@ -152,17 +159,18 @@ func (db *DB) buildWrite(commits []Commit, states map[string]*table, limit int64
 			return nil, err
 		}
 	}
-	runs := runsOf(commits)
 	// In key order the write can be a table.
 	slices.SortStableFunc(runs, func(a, b []*state.WriteSet) int {
 		return bytes.Compare(states[a[0].State].prefix, states[b[0].State].prefix)
 	})
-	for _, run := range runs {
-		if err := w.putSets(states[run[0].State], run); err != nil {
+	rows := &tableRows{writer: w, runs: runs, states: states, size: rowBytes}
+	if !direct || int64(w.b.Len())+2*rowBytes > limit {
+		if err := rows.addToBatch(); err != nil {
 			return nil, err
 		}
+		rows = nil
 	}
-	return &write{b: w.b, commits: commits, committed: last, states: states}, nil
+	return &write{b: w.b, rows: rows, commits: commits, committed: last, states: states}, nil
 }
 
 // putEntry writes all of a commit but its schemas and rows.
@@ -346,7 +354,7 @@ func (w *writer) putSets(t *table, run []*state.WriteSet) error {
 
 // commit syncs one write, then makes it visible. REQUIRES: db.writing is held.
 func (db *DB) commit(w *write) error {
-	if err := db.sync(w.b, w.committed.txid); err != nil {
+	if err := db.syncWrite(w); err != nil {
 		return err
 	}
 	if err := db.floor.write(floorMark{txid: w.committed.txid}); err != nil {
@@ -382,16 +390,7 @@ const failureGrace = 2 * time.Second
 // sync applies a batch of Pebble and returns when it has been synced. It fails before anything is written, or with
 // ErrUnknownOutcome. txid is the last committed with it. REQUIRES: db.writing is held.
 func (db *DB) sync(b *pebble.Batch, txid batch.Txid) error {
-	if db.opts.ReadOnly {
-		return batch.NewError(batch.Permanent, batch.CodeInternal, "commit", errors.New("the database was opened for reading"), "")
-	}
-	if db.current.Load() == nil {
-		return ErrClosed
-	}
-	if err := db.Err(); err != nil {
-		return err
-	}
-	if err := checkFree(&db.opts, int64(b.Len())); err != nil {
+	if err := db.writable(int64(b.Len())); err != nil {
 		return err
 	}
 	switch {
@@ -403,8 +402,36 @@ func (db *DB) sync(b *pebble.Batch, txid batch.Txid) error {
 	return db.apply(b)
 }
 
+// syncWrite is sync for a write whose rows may be outside its batch.
+func (db *DB) syncWrite(w *write) error {
+	if w.rows == nil {
+		return db.sync(w.b, w.committed.txid)
+	}
+	if err := db.writable(int64(w.b.Len()) + w.rows.size); err != nil {
+		return err
+	}
+	return db.applyWith(w.b, w.rows)
+}
+
+// writable fails if the database cannot take a write of n bytes.
+func (db *DB) writable(n int64) error {
+	if db.opts.ReadOnly {
+		return batch.NewError(batch.Permanent, batch.CodeInternal, "commit", errors.New("the database was opened for reading"), "")
+	}
+	if db.current.Load() == nil {
+		return ErrClosed
+	}
+	if err := db.Err(); err != nil {
+		return err
+	}
+	return checkFree(&db.opts, n)
+}
+
 // apply is sync in Pebble alone. Each error wraps ErrUnknownOutcome.
-func (db *DB) apply(b *pebble.Batch) error {
+func (db *DB) apply(b *pebble.Batch) error { return db.applyWith(b, nil) }
+
+// applyWith is apply for a batch and further rows, which may be nil.
+func (db *DB) applyWith(b *pebble.Batch, rows *tableRows) error {
 	done := make(chan error, 1)
 	go func() {
 		err := errors.New("Pebble ended the write") // stands if Goexit ends it
@@ -414,7 +441,7 @@ func (db *DB) apply(b *pebble.Batch) error {
 			}
 			done <- err
 		}()
-		err = db.store(b)
+		err = db.store(b, rows)
 	}()
 	var err error
 	select {

@@ -25,9 +25,16 @@ func (db *DB) Behind(again func()) bool {
 	return db.behind.Load() && db.Err() == nil
 }
 
-// reshape notes that the answer of Behind may be another now. Pebble's mutex may be held.
+// reshape notes that tables have come or gone: the answer of Behind may have changed, and probes may hold obsolete files.
+// Pebble's mutex may be held.
 func (db *DB) reshape() {
 	db.reshaped.Store(true)
+	if v, err := db.acquire(); err == nil {
+		go func() {
+			defer db.release(v)
+			v.probes.discard()
+		}()
+	}
 	if db.behind.Load() {
 		(*db.again.Load())()
 	}

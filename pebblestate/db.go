@@ -79,6 +79,7 @@ type version struct {
 	txid   batch.Txid
 	states map[string]*table // immutable
 	refs   atomic.Int64
+	probes probes
 }
 
 // table is one state.
@@ -171,6 +172,7 @@ func (db *DB) release(v *version) {
 	// Only Close waits for it: it looks for compactions, and a failure can leave Pebble's locks held.
 	go func() {
 		defer db.versions.Done()
+		v.probes.discard()
 		if err := v.snap.Close(); err != nil {
 			db.opts.Logger.Warn("closing a snapshot", "error", err)
 		}
@@ -362,6 +364,10 @@ func (r *reader) Get(ctx context.Context, key []byte) ([]byte, bool, error) {
 func (db *DB) get(v *version, t *table, shard int, key []byte) (value []byte, ok bool, err error) {
 	var buf [128]byte
 	k := append(appendShard(append(buf[:0], t.prefix...), shard), key...)
+	if v.probes.reads.Add(1) > readsBeforeProbes {
+		value, ok, err = v.probes.get(v.snap, k)
+		return value, ok, db.failedRead(err)
+	}
 	b, closer, err := v.snap.Get(k)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return nil, false, nil

@@ -21,19 +21,30 @@ const (
 	// ingestKeys fill half a memtable of the default size, whatever they hold, and Pebble flushes such a write by itself. Smaller ones
 	// are better off in the memtable, where they share a flush.
 	ingestKeys = 40 << 10
-	// minIngestBytes is the least size at which a write with fewer keys, but of half a memtable, is a table too.
+	// minIngestBytes is the least size at which a write with fewer keys, but of a quarter of a memtable, is a table too.
 	minIngestBytes = 2 << 20
 	// stagedName is the table in Pebble's directory until Pebble has given it a number.
 	stagedName = "staged.sst"
 )
 
-// store makes a batch durable, through the log or as a table. Pebble may show it before it is synced; the version that readers have doesn't.
-func (db *DB) store(b *pebble.Batch) error {
+// isLarge reports whether a write of so many keys and bytes should be a table.
+func (db *DB) isLarge(keys, size int64) bool {
+	return keys >= db.opts.ingestKeys || size >= max(db.opts.MemTableBytes/4, minIngestBytes)
+}
+
+// store makes a batch and further rows, which may be nil, durable: through the log or as a table. Pebble may show them
+// before they are synced; the version that readers have does not.
+func (db *DB) store(b *pebble.Batch, rows *tableRows) error {
 	// Pebble holds back only writes to the log when level 0 is too deep.
-	large := int64(b.Count()) >= db.opts.ingestKeys || int64(b.Len()) >= max(db.opts.MemTableBytes/2, minIngestBytes)
+	large := rows != nil || db.isLarge(int64(b.Count()), int64(b.Len()))
 	if large && int64(db.pebble.Metrics().Levels[0].Sublevels) < db.opts.MaxSublevels+spareSublevels {
 		if rest, ok := besideRows(b.Reader()); ok {
-			return db.ingest(rest, b.Reader())
+			return db.ingest(rest, b.Reader(), rows)
+		}
+	}
+	if rows != nil {
+		if err := cmp.Or(rows.addToBatch(), db.stillWanted()); err != nil {
+			return err
 		}
 	}
 	// Apply would report a failed sync by Fatalf.
@@ -71,15 +82,18 @@ func besideRows(r batchrepr.Reader) (rest []operation, ok bool) {
 	return slices.SortedFunc(maps.Values(last), func(a, b operation) int { return bytes.Compare(a.key, b.key) }), true
 }
 
-// ingest writes rest and the rows of a batch as a table, and has Pebble take that.
-func (db *DB) ingest(rest []operation, batch batchrepr.Reader) error {
+// ingest writes rest and the rows of a batch, or else the given rows, as a table, and has Pebble take that.
+func (db *DB) ingest(rest []operation, batch batchrepr.Reader, rows *tableRows) error {
 	f, err := db.fence.Create(db.fence.staged, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return err
 	}
 	w := sstable.NewRawWriter(objstorageprovider.NewFileWritable(f), db.tables)
+	if err = fillTable(w, rest, batch); err == nil && rows != nil {
+		err = cmp.Or(rows.addToTable(w), db.stillWanted())
+	}
 	// Close syncs.
-	if err := cmp.Or(fillTable(w, rest, batch), w.Close()); err != nil {
+	if err := cmp.Or(err, w.Close()); err != nil {
 		return also(err, db.fence.RemoveAll(db.fence.staged))
 	}
 	return db.pebble.Ingest(context.Background(), []string{db.fence.staged})

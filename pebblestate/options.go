@@ -9,6 +9,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
+	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/go-hclog"
 
@@ -150,7 +151,7 @@ func (o Options) withDefaults() (Options, error) {
 const pebbleFormat = pebble.FormatValueSeparation
 
 // l0Threshold is twice the depth of level 0 from which it is compacted, unless Options.MaxSublevels is lower.
-const l0Threshold = 24
+const l0Threshold = 48
 
 // minSublevels is the least Options.MaxSublevels.
 const minSublevels = 8
@@ -164,16 +165,19 @@ const spareSublevels = 32
 //
 //   - Memtables of 16 MiB (4 MiB): a batch of 100,000 keys fits. Larger ones take more memory and are no faster,
 //     because inserting takes longer. Up to MemTables of them (2) may wait for their flush before a commit waits.
-//   - Level 0 is compacted from 12 sublevels on (2; the threshold is twice that): each flush covers all shards, so each
+//   - Level 0 is compacted from 24 sublevels on (2; the threshold is twice that): each flush covers all shards, so each
 //     such compaction rewrites the whole level below.
 //   - Level 0 stops writes a little above Options.MaxSublevels (12): in a backlog, the more sublevels are compacted at
 //     once, the less often the level below is rewritten.
 //   - Blocks of 16 KiB (4 KiB), which halves the index, and ten bits of bloom filter per key (none): states are read by
 //     point lookups, mostly of keys that the cache misses because they are new.
 //   - Half the cores (1) compact at once, while the other half computes.
+//   - Level 0 is not compressed (Snappy): its tables are soon rewritten, and many of their rows are deleted by then.
+//   - The other levels use the fastest codec of the platform (Snappy).
+//   - Neither reads nor dense deletions start a compaction (both do): all tables overlap, so each such compaction would
+//     rewrite the two top levels.
 //
-// As by default, the log is synced with each commit without a minimum interval between syncs, and tables are compressed
-// with the fast codec.
+// As by default, the log is synced with each commit without a minimum interval between syncs.
 func (o *Options) pebbleOptions(fs vfs.FS, logger pebble.Logger, listener *pebble.EventListener) *pebble.Options {
 	p := &pebble.Options{
 		FS:                          fs,
@@ -192,12 +196,16 @@ func (o *Options) pebbleOptions(fs vfs.FS, logger pebble.Logger, listener *pebbl
 	}
 	// An ingested table waits for the flush of what it overlaps, so that no log ever refers to a table.
 	p.Experimental.DisableIngestAsFlushable = func() bool { return true }
+	p.Experimental.ReadSamplingMultiplier = -1
+	p.Experimental.TombstoneDenseCompactionThreshold = -1
 	p.TargetFileSizes[0] = 4 << 20
 	for i := range p.Levels {
 		p.Levels[i].BlockSize = 16 << 10
 		p.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
 		p.Levels[i].FilterType = pebble.TableFilter
+		p.Levels[i].Compression = func() *sstable.CompressionProfile { return sstable.FastestCompression }
 	}
+	p.Levels[0].Compression = func() *sstable.CompressionProfile { return sstable.NoCompression }
 	return p
 }
 

@@ -1,0 +1,108 @@
+package pebblestate
+
+import (
+	"bytes"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/sstable"
+
+	"github.com/tridentd/tridentd/state"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// tableRows are the rows of a write. Those of a large one go from their write sets into a table, without a copy in a batch.
+type tableRows struct {
+	writer *writer             // of the batch that has the rest of the write
+	runs   [][]*state.WriteSet // see runsOf; in the order of their states' keys
+	states map[string]*table
+	size   int64
+}
+
+// writesTable reports whether the runs are certain to make a valid and large table. REQUIRES: db.writing is held.
+func (db *DB) writesTable(runs [][]*state.WriteSet) bool {
+	if db.journal != nil || db.rec.mark != (txstate.Mark{}) {
+		return false
+	}
+	var keys, size int64 // at least, once the runs are folded
+	for _, run := range runs {
+		var mostKeys, mostBytes int64
+		for _, s := range run {
+			n, b, ok := db.measure(s, len(run) > 1)
+			if !ok {
+				return false
+			}
+			mostKeys, mostBytes = max(mostKeys, n), max(mostBytes, b)
+		}
+		keys, size = keys+mostKeys, size+mostBytes
+	}
+	return db.isLarge(keys, size)
+}
+
+// measure returns the number and the size of a set's writes. ok is false if a table cannot hold them, or if folding them
+// could fail.
+func (db *DB) measure(s *state.WriteSet, folded bool) (keys, size int64, ok bool) {
+	if len(s.DropWindows) > 0 || len(s.Shards) != db.format.Shards {
+		return 0, 0, false
+	}
+	for _, writes := range s.Shards {
+		for i := range writes {
+			w := &writes[i]
+			valid := w.Op == state.Set || w.Op == state.Delete || w.Op == state.Merge && !folded
+			if !valid || i > 0 && bytes.Compare(writes[i-1].Key, w.Key) >= 0 {
+				return 0, 0, false
+			}
+			size += int64(len(w.Key) + len(w.Value))
+		}
+		keys += int64(len(writes))
+	}
+	return keys, size, true
+}
+
+// stillWanted fails if the database has failed. Commit may then have returned, and its caller may have reused the memory
+// of the write sets while they were being read.
+func (db *DB) stillWanted() error {
+	if err := db.failure.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+func (r *tableRows) addToBatch() error {
+	for _, run := range r.runs {
+		if err := r.writer.putSets(r.states[run[0].State], run); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *tableRows) addToTable(w sstable.RawWriter) error {
+	var (
+		f   folder
+		key []byte
+	)
+	for _, run := range r.runs {
+		prefix := r.states[run[0].State].prefix
+		for shard := range r.writer.shards {
+			writes, err := f.fold(run, shard)
+			if err != nil {
+				return err
+			}
+			key = appendShard(append(key[:0], prefix...), shard)
+			lead := len(key)
+			for i := range writes {
+				kind, value := pebble.InternalKeyKindSet, writes[i].Value
+				if writes[i].Op == state.Merge {
+					kind = pebble.InternalKeyKindMerge
+				} else if writes[i].Op == state.Delete {
+					kind, value = pebble.InternalKeyKindDelete, nil
+				}
+				key = append(key[:lead], writes[i].Key...)
+				if err := w.Add(pebble.MakeInternalKey(key, 0, kind), value, false); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,77 @@
+package pebblestate
+
+import (
+	"cmp"
+	"sync"
+	"sync/atomic"
+
+	"github.com/cockroachdb/pebble/v2"
+)
+
+// readsBeforeProbes is how many point reads a version serves with Pebble's Get, which costs less than a new iterator.
+const readsBeforeProbes = 16
+
+// probes are iterators over one version that are kept for point reads. Get opens each table that may hold the key, which
+// is most of its cost with a deep level 0. An iterator leaves them open, and only checks their Bloom filters.
+type probes struct {
+	reads atomic.Int64
+
+	mu       sync.Mutex
+	idle     []*pebble.Iterator
+	discards int
+}
+
+// get returns a copy of a key's value.
+func (p *probes) get(snap *pebble.Snapshot, key []byte) (value []byte, ok bool, err error) {
+	it, discards := p.take()
+	if it == nil {
+		if it, err = snap.NewIter(&pebble.IterOptions{UseL6Filters: true}); err != nil {
+			return nil, false, err
+		}
+	}
+	if ok = it.SeekPrefixGE(key); ok { // a key is its own prefix
+		var b []byte
+		b, err = it.ValueAndErr()
+		value = append(make([]byte, 0, len(b)), b...)
+	}
+	if err = cmp.Or(err, it.Error()); err != nil || !p.put(it, discards) {
+		err = cmp.Or(err, it.Close())
+	}
+	if err != nil {
+		return nil, false, err
+	}
+	return value, ok, nil
+}
+
+// take returns an idle iterator or nil, and what put must be given.
+func (p *probes) take() (it *pebble.Iterator, discards int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if n := len(p.idle); n > 0 {
+		it, p.idle = p.idle[n-1], p.idle[:n-1]
+	}
+	return it, p.discards
+}
+
+// put keeps an iterator, unless discard has been called since take.
+func (p *probes) put(it *pebble.Iterator, discards int) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if discards != p.discards {
+		return false
+	}
+	p.idle = append(p.idle, it)
+	return true
+}
+
+// discard closes the idle iterators, and those in use when they come back. Each keeps Pebble from deleting the memtables
+// and files that existed when it was opened.
+func (p *probes) discard() {
+	p.mu.Lock()
+	idle := p.idle
+	p.idle, p.discards = nil, p.discards+1
+	p.mu.Unlock()
+	for _, it := range idle {
+		_ = it.Close() // get has reported its errors
+	}
+}
