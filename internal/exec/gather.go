@@ -30,6 +30,7 @@ func (g *gathered) gather(from []*plan.Deltas, shard int) {
 	g.from, g.refs, g.order = from, g.refs[:0], g.order[:0]
 	var common []byte
 	for t, d := range from {
+		d.Prefetch(shard)
 		for _, e := range d.Shard(shard) {
 			if key := d.Key(&e); len(g.refs) == 0 {
 				common = key

@@ -51,6 +51,12 @@ func (w *shardWorker) operate(ctx context.Context, shard int, due [][]byte, tc *
 			out.nodes = append(out.nodes, outputRow{key: w.mem.copy(k), value: bytes.Clone(v)})
 		},
 	}
+	if pairs, ok := w.stage.(plan.PairTask); ok {
+		c.EmitPair = func(left, right []byte, time int64) error { return pairs.Pair(key, left, right, time) }
+	}
+	if op, ok := w.operator.(plan.Segmenting); ok {
+		return w.withSegments(ctx, op, c, &key, due, out)
+	}
 	directories := w.stages.directories[w.exchange.State]
 	if directories == nil {
 		return w.eachKey(ctx, c, &key, due, out)
@@ -62,12 +68,40 @@ func (w *shardWorker) operate(ctx context.Context, shard int, due [][]byte, tc *
 		return err
 	}
 	w.packs = w.sorted.keys() >= minRunKeys
-	due = slices.DeleteFunc(slices.Clone(due), func(k []byte) bool { return bytes.Equal(k, w.runs.key) })
-	if err := w.eachKey(ctx, c, &key, due, out); err != nil {
+	if err := w.eachKey(ctx, c, &key, without(due, w.runs.key), out); err != nil {
 		return err
 	}
 	w.runs.save(out)
 	return nil
+}
+
+// withSegments is eachKey for an operator that has a timer for the whole shard.
+func (w *shardWorker) withSegments(
+	ctx context.Context, op plan.Segmenting, c *plan.KeyContext, key *[]byte, due [][]byte, out *shardOutput,
+) error {
+	timer, was, err := op.BeginShard(c, plan.ShardLoad{Shards: w.stages.shards, Deltas: w.sorted.len(), Horizon: w.horizon})
+	if err != nil {
+		return w.operatorError(timer, err)
+	}
+	if err := w.eachKey(ctx, c, key, without(due, timer), out); err != nil {
+		return err
+	}
+	if wake := op.EndShard(c); wake != was {
+		out.timers = append(out.timers, timerChange{timer, was, wake})
+	}
+	return nil
+}
+
+func without(keys [][]byte, key []byte) [][]byte {
+	return slices.DeleteFunc(slices.Clone(keys), func(k []byte) bool { return bytes.Equal(k, key) })
+}
+
+// operatorError adds the key to an error that has no code yet.
+func (w *shardWorker) operatorError(key []byte, err error) error {
+	if _, ok := errors.AsType[*batch.Error](err); ok {
+		return err
+	}
+	return w.fail("operate", key, err)
 }
 
 // eachKey works on the keys that have deltas, are due or have left their runs. It keeps the current one in key.
@@ -118,10 +152,7 @@ func (w *shardWorker) work(ctx context.Context, c *plan.KeyContext, key []byte, 
 	}
 	val, keep, err := w.operator.Key(c, key, old, w.keyDeltas)
 	if err != nil {
-		if _, ok := errors.AsType[*batch.Error](err); ok {
-			return err
-		}
-		return w.fail("operate", key, err)
+		return w.operatorError(key, err)
 	}
 	wake := int64(plan.NoWake)
 	if keep {

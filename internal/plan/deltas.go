@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"iter"
 	"math"
+	"runtime"
 	"slices"
 	"sync"
 
@@ -60,6 +61,9 @@ func (d *Deltas) AddAt(shard int, key, value []byte) error {
 	if len(d.starts) == 0 {
 		d.starts = append(d.starts, make([]int32, d.shards+1)...)
 	}
+	if size := len(key) + len(value); size > cap(d.arena)-off {
+		d.arena = slices.Grow(d.arena, max(size, off)) // append would copy a large arena for each quarter that it grows
+	}
 	d.arena = append(append(d.arena, key...), value...)
 	d.starts[shard]++
 	d.entries = append(d.entries, Delta{
@@ -74,7 +78,7 @@ func (d *Deltas) Finish() {
 	if len(d.entries) == 0 {
 		return
 	}
-	if len(d.arena) > cachedBytes {
+	if len(d.arena) > cachedBytes && len(d.arena) < scatteredBytes*len(d.entries) {
 		d.cluster()
 	}
 	for i := 1; i < len(d.starts); i++ {
@@ -92,6 +96,9 @@ func (d *Deltas) Finish() {
 
 // cachedBytes is up to where the order within an arena doesn't matter for speed.
 const cachedBytes = 16 << 10
+
+// scatteredBytes is the mean size of entries from which a cache miss for each costs less than moving them.
+const scatteredBytes = 64
 
 var copies = sync.Pool{New: func() any { return new([]byte) }}
 
@@ -146,6 +153,17 @@ func (d *Deltas) Shard(i int) []Delta {
 		return nil
 	}
 	return d.sorted[d.starts[i]:d.starts[i+1]]
+}
+
+// Prefetch brings the keys of a shard into the processor's cache. Its loop is short, so that many misses overlap.
+func (d *Deltas) Prefetch(shard int) {
+	var sum byte
+	for _, e := range d.Shard(shard) {
+		if int(e.key) < len(d.arena) {
+			sum += d.arena[e.key]
+		}
+	}
+	runtime.KeepAlive(sum)
 }
 
 // Key returns the key of an entry of d.

@@ -454,6 +454,8 @@ type KeyContext struct {
 	Now int64
 	// Emit hands a row to Exchange.Next, with the key.
 	Emit func(row []byte) error
+	// EmitPair is the PairTask.Pair of Exchange.Next, with the key; nil if that is not a PairTask.
+	EmitPair func(left, right []byte, time int64) error
 	// Reject rejects a row.
 	Reject func(r Rejected)
 	// Row reads a row of Exchange.Output as the batches before have left it.

@@ -169,7 +169,7 @@ func (c compiler) join(e *plan.Exchange, j *dataflow.Join) {
 	case j.Interval():
 		join := windowop.Join{Within: int64(j.Within), Between: j.Between, Window: j.Window, Pairs: j.Pairs, Alone: j.Outer}
 		windowop.JoinWithin(e, join, j.State.Schema).TimeSources = j.State.TimeSources
-		e.Next = func() plan.StageTask { return &intervalJoinStage{c.newShuffleStage(j)} }
+		e.Next = func() plan.StageTask { return c.newIntervalJoinStage(j) }
 	default:
 		e.Next = func() plan.StageTask { return &batchJoinStage{shuffleStage: c.newShuffleStage(j), join: j} }
 	}

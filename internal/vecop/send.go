@@ -37,6 +37,7 @@ type sender struct {
 	spread     *spreader     // of a repartition
 
 	rows      rowList
+	failed    error // a row did not fit in the deltas
 	delta     []byte
 	mark      plan.Watermark
 	partition int64 // in a source stage: recordRef.partition of the task
@@ -68,6 +69,7 @@ func newSender(t *task, to dataflow.Shuffler) *sender {
 
 func (s *sender) begin(tc *plan.TaskContext) {
 	s.rows.reset()
+	s.failed = nil
 	if s.t.feeder == nil {
 		own := func(r batch.Range) bool { return r.Partition == tc.Partition }
 		s.partition = 1 + int64(slices.IndexFunc(tc.Batch.Ranges, own))
@@ -98,15 +100,17 @@ func (s *sender) end() error {
 		if s.dedup {
 			delta = s.dedupDelta(nth, delta)
 		}
-		var err error
 		if s.spread != nil {
-			err = deltas.AddAt(taskOf(key)%deltas.Shards(), key, delta)
+			s.failed = deltas.AddAt(taskOf(key)%deltas.Shards(), key, delta)
 		} else {
-			err = deltas.Add(key, delta)
+			s.failed = deltas.Add(key, delta)
 		}
-		if err != nil {
-			return tooLarge(s.kind+" of stream "+s.to.Stream, err)
+		if s.failed != nil {
+			break
 		}
+	}
+	if s.failed != nil {
+		return tooLarge(s.kind+" of stream "+s.to.Stream, s.failed)
 	}
 	return nil
 }
@@ -191,6 +195,14 @@ func (s *sendStep) run(sel []int32) []int32 {
 			s.t.tc.Filtered++
 			continue
 		}
+		if out.interval { // the join sorts its rows, so they need not wait for those of other paths
+			s.wire = appendRow(windowop.AppendJoinDelta(s.wire[:0], s.side, at, nil), s.fields, int(i))
+			if err := s.t.tc.Out[out.to.Slot].Add(l.keys, s.wire); err != nil {
+				out.failed = err
+			}
+			l.keys = l.keys[:0]
+			continue
+		}
 		s.wire = appendRow(s.wire[:0], s.order, int(i))
 		if out.forwards {
 			s.wire = out.ref(record).append(s.wire)
@@ -202,11 +214,7 @@ func (s *sendStep) run(sel []int32) []int32 {
 			}
 		}
 		s.wire = appendRow(s.wire, s.fields, int(i))
-		if out.interval {
-			l.data = windowop.AppendJoinDelta(l.data, s.side, at, s.wire)
-		} else {
-			l.data = append(binary.AppendUvarint(append(l.data, byte(s.side)), uint64(len(s.wire))), s.wire...)
-		}
+		l.data = append(binary.AppendUvarint(append(l.data, byte(s.side)), uint64(len(s.wire))), s.wire...)
 		l.add(s.f.offsets[i], s.path)
 	}
 	s.late.flush()

@@ -5,18 +5,6 @@ import (
 	"github.com/tridentd/tridentd/internal/windowop"
 )
 
-// intervalJoinStage decodes the rows that windowop.Join emits.
-type intervalJoinStage struct{ *shuffleStage }
-
-// Row implements plan.StageTask.
-func (s *intervalJoinStage) Row(key, b []byte) error {
-	j, err := windowop.ReadJoined(b)
-	if err != nil {
-		return s.malformed(key, err)
-	}
-	return s.emitJoined(key, &j)
-}
-
 func (s *shuffleStage) emitJoined(key []byte, j *windowop.Joined) error {
 	clear(s.row)
 	for side, has := range j.Has {

@@ -36,19 +36,24 @@ type Join struct {
 	// waited and arrived point into kept and fresh, by side. arrived has only the rows that have been processed.
 	waited, arrived [2]partners
 	nodes           nodes
+	segments        *segments // nil unless this is an innerJoin
 	val, row        []byte
 }
 
+// packedJoin is a Join that emits unmatched rows. It must note their matches and visit them when they expire.
+type packedJoin struct{ *Join }
+
 // Packable implements plan.Packable.
-func (*Join) Packable() {}
+func (packedJoin) Packable() {}
 
 // joinRow is a row of one side.
 type joinRow struct {
 	time int64
-	wire []byte
+	wire []byte // never nil
 	side int
 	met  bool // it has a match; noted only for sides whose unmatched rows are emitted
 
+	inSegment bool   // it is or will be stored in a segment, not under its key
 	storedMet bool   // as the tree has it
 	stored    []byte // its key in the tree of its side; nil if it is in none
 }
@@ -85,7 +90,28 @@ func (r *joinRow) compare(s *joinRow) int {
 	if r.time != s.time {
 		return cmp.Compare(r.time, s.time)
 	}
-	return cmp.Or(bytes.Compare(r.wire, s.wire), cmp.Compare(r.side, s.side))
+	if order := bytes.Compare(r.wire, s.wire); order != 0 {
+		return order
+	}
+	return r.side - s.side
+}
+
+// sortRows is fastest for rows that are nearly in order, as those of a partition are.
+func sortRows(rows []joinRow) {
+	moves := 4 * len(rows)
+	for i := 1; i < len(rows); i++ {
+		if rows[i-1].time < rows[i].time {
+			continue
+		}
+		r, at := rows[i], i
+		for ; at > 0 && rows[at-1].compare(&r) > 0; at-- {
+			rows[at] = rows[at-1]
+		}
+		if rows[at], moves = r, moves-(i-at); moves < 0 {
+			slices.SortFunc(rows, func(a, b joinRow) int { return cmp.Or(a.compare(&b), bytes.Compare(a.stored, b.stored)) })
+			return
+		}
+	}
 }
 
 // AppendJoinDelta appends a row of a side, 0 or 1, as Join takes it.
@@ -132,21 +158,27 @@ func corrupt(err error) error { return fmt.Errorf("what is kept of it: %w", err)
 
 // Key is part of plan.Operator.
 func (o *Join) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]byte, bool, error) {
-	o.fresh = o.fresh[:0]
-	for _, b := range deltas {
+	o.fresh = slices.Grow(o.fresh[:0], len(deltas))[:len(deltas)]
+	for i, b := range deltas {
 		r := reader{b: b}
-		f := joinRow{side: int(r.byte()), time: r.varint()}
-		if f.wire = r.b; r.err != nil || f.side > 1 {
+		side, time := int(r.byte()), r.varint()
+		if r.err != nil || side > 1 {
 			return nil, false, errCutOff
 		}
-		o.fresh = append(o.fresh, f)
+		o.fresh[i] = joinRow{side: side, time: time, wire: r.b}
 	}
-	slices.SortFunc(o.fresh, func(a, b joinRow) int { return a.compare(&b) })
+	sortRows(o.fresh)
 	if inTrees(old) || len(old) > maxJoinValue && mayUseTrees(c) {
 		return o.keyInTrees(c, key, old)
 	}
 	if err := o.load(old); err != nil {
 		return nil, false, corrupt(err)
+	}
+	if err := o.useSegments(c, key); err != nil {
+		return nil, false, err
+	}
+	if old == nil && len(o.fresh) > 0 && o.fresh[0].inSegment {
+		return nil, false, o.match(c)
 	}
 	waiting, err := o.process(c, func(*joinRow) {})
 	if err != nil || len(waiting) == 0 {
@@ -167,6 +199,9 @@ func (o *Join) process(c *plan.KeyContext, drop func(*joinRow)) (waiting []joinR
 	lastSide, lastTime := -1, int64(0)
 	for i := range all {
 		r := &all[i]
+		if r.inSegment {
+			continue
+		}
 		// Without pairs, a matched row is needed only as a match for the other side, and then one for each time suffices.
 		repeats := r.side == lastSide && r.time == lastTime
 		needless := !o.Pairs && (r.met && !o.Alone[1-r.side] || !o.Alone[r.side] && repeats)
@@ -228,6 +263,9 @@ func (o *Join) match(c *plan.KeyContext) error {
 }
 
 func (o *Join) send(c *plan.KeyContext, j *Joined) error {
+	if c.EmitPair != nil {
+		return c.EmitPair(j.Rows[0], j.Rows[1], j.Time)
+	}
 	o.row = j.append(o.row[:0])
 	return c.Emit(o.row)
 }

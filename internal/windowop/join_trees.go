@@ -70,6 +70,9 @@ func (o *Join) keyInTrees(c *plan.KeyContext, key, old []byte) (_ []byte, keep b
 		return nil, false, o.nodes.Err
 	}
 	slices.SortStableFunc(o.kept, func(a, b joinRow) int { return a.compare(&b) })
+	if err := o.useSegments(c, key); err != nil {
+		return nil, false, err
+	}
 	for i := range o.kept {
 		if r := &o.kept[i]; r.stored != nil && o.unmatched(r) {
 			h.unmatched--

@@ -142,6 +142,16 @@ func (r *reader) byte() byte {
 }
 
 func (r *reader) varint() int64 {
+	// A time since 1972 takes nine bytes.
+	const more = 0x8080808080808080
+	if b := r.b; len(b) >= 9 && b[8] < 0x80 && binary.LittleEndian.Uint64(b)&more == more {
+		u := binary.LittleEndian.Uint64(b)
+		u = u&0x007f007f007f007f | u&0x7f007f007f007f00>>1
+		u = u&0x00003fff00003fff | u&0x3fff00003fff0000>>2
+		u = u&0x000000000fffffff | u&0x0fffffff00000000>>4 | uint64(b[8])<<56
+		r.b = b[9:]
+		return int64(u>>1) ^ -int64(u&1)
+	}
 	n, w := binary.Varint(r.b)
 	if w <= 0 {
 		r.fail()

@@ -40,6 +40,9 @@ type Session struct {
 	row    []byte
 }
 
+// Packable implements plan.Packable.
+func (*Session) Packable() {}
+
 // session is an open session.
 type session struct {
 	span
