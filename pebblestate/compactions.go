@@ -30,10 +30,7 @@ func (db *DB) Behind(again func()) bool {
 func (db *DB) reshape() {
 	db.reshaped.Store(true)
 	if v, err := db.acquire(); err == nil {
-		go func() {
-			defer db.release(v)
-			v.probes.discard()
-		}()
+		db.discardProbes(v)
 	}
 	if db.behind.Load() {
 		(*db.again.Load())()

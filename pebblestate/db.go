@@ -199,7 +199,8 @@ func (db *DB) publish(txid batch.Txid, states map[string]*table) error {
 	v.refs.Store(1)
 	db.versions.Add(1)
 	if old := db.current.Swap(v); old != nil {
-		db.release(old)
+		old.probes.superseded.Store(true)
+		db.discardProbes(old)
 	}
 	return nil
 }
@@ -364,7 +365,7 @@ func (r *reader) Get(ctx context.Context, key []byte) ([]byte, bool, error) {
 func (db *DB) get(v *version, t *table, shard int, key []byte) (value []byte, ok bool, err error) {
 	var buf [128]byte
 	k := append(appendShard(append(buf[:0], t.prefix...), shard), key...)
-	if v.probes.reads.Add(1) > readsBeforeProbes {
+	if v.probes.wanted() {
 		value, ok, err = v.probes.get(v.snap, k)
 		return value, ok, db.failedRead(err)
 	}

@@ -14,11 +14,23 @@ const readsBeforeProbes = 16
 // probes are iterators over one version that are kept for point reads. Get opens each table that may hold the key, which
 // is most of its cost with a deep level 0. An iterator leaves them open, and only checks their Bloom filters.
 type probes struct {
-	reads atomic.Int64
+	reads      atomic.Int64
+	superseded atomic.Bool // the version is not the current one, whose probes alone are discarded when tables change
 
 	mu       sync.Mutex
 	idle     []*pebble.Iterator
 	discards int
+}
+
+// wanted counts a read, and reports whether it should use get.
+func (p *probes) wanted() bool { return p.reads.Add(1) > readsBeforeProbes && !p.superseded.Load() }
+
+// discardProbes discards those of a version, and releases a reference to it. It does not wait for Pebble's locks.
+func (db *DB) discardProbes(v *version) {
+	go func() {
+		defer db.release(v)
+		v.probes.discard()
+	}()
 }
 
 // get returns a copy of a key's value.
@@ -57,7 +69,7 @@ func (p *probes) take() (it *pebble.Iterator, discards int) {
 func (p *probes) put(it *pebble.Iterator, discards int) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if discards != p.discards {
+	if discards != p.discards || p.superseded.Load() {
 		return false
 	}
 	p.idle = append(p.idle, it)
