@@ -101,7 +101,7 @@ func (r *Reader) Err() error { return r.err }
 // Done returns the first error, or one if bytes are left.
 func (r *Reader) Done() error {
 	if r.err == nil && len(r.b) > 0 {
-		r.fail("%d bytes left over", len(r.b))
+		r.Fail("%d bytes left over", len(r.b))
 	}
 	return r.err
 }
@@ -109,7 +109,8 @@ func (r *Reader) Done() error {
 // Rest returns what hasn't been read.
 func (r *Reader) Rest() []byte { return r.b }
 
-func (r *Reader) fail(format string, args ...any) {
+// Fail makes the reader fail with ErrMalformed, unless it has failed already.
+func (r *Reader) Fail(format string, args ...any) {
 	if r.err == nil {
 		r.err = fmt.Errorf("%w: "+format, append([]any{ErrMalformed}, args...)...)
 	}
@@ -120,7 +121,7 @@ func (r *Reader) fail(format string, args ...any) {
 func (r *Reader) Uvarint() uint64 {
 	v, n := binary.Uvarint(r.b)
 	if n <= 0 {
-		r.fail("no unsigned varint")
+		r.Fail("no unsigned varint")
 		return 0
 	}
 	r.b = r.b[n:]
@@ -131,7 +132,7 @@ func (r *Reader) Uvarint() uint64 {
 func (r *Reader) Varint() int64 {
 	v, n := binary.Varint(r.b)
 	if n <= 0 {
-		r.fail("no varint")
+		r.Fail("no varint")
 		return 0
 	}
 	r.b = r.b[n:]
@@ -142,7 +143,7 @@ func (r *Reader) Varint() int64 {
 func (r *Reader) Int32() int32 {
 	v := r.Varint()
 	if int64(int32(v)) != v {
-		r.fail("%d is beyond 32 bits", v)
+		r.Fail("%d is beyond 32 bits", v)
 		return 0
 	}
 	return int32(v)
@@ -152,7 +153,7 @@ func (r *Reader) Int32() int32 {
 func (r *Reader) Uint32() uint32 {
 	v := r.Uvarint()
 	if uint64(uint32(v)) != v {
-		r.fail("%d is beyond 32 bits", v)
+		r.Fail("%d is beyond 32 bits", v)
 		return 0
 	}
 	return uint32(v)
@@ -184,7 +185,7 @@ func (r *Reader) Bool() bool {
 	case 1:
 		return r.err == nil
 	}
-	r.fail("no boolean")
+	r.Fail("no boolean")
 	return false
 }
 
@@ -213,7 +214,7 @@ func (r *Reader) String() string { return string(r.Bytes()) }
 func (r *Reader) Time() time.Time {
 	sec, nsec := r.Varint(), r.Uvarint()
 	if nsec >= 1e9 {
-		r.fail("%d nanoseconds", nsec)
+		r.Fail("%d nanoseconds", nsec)
 	}
 	if r.err != nil {
 		return time.Time{}
@@ -226,7 +227,7 @@ func (r *Reader) Time() time.Time {
 func (r *Reader) Count(size int) int {
 	n := r.Uvarint()
 	if r.err == nil && n > uint64(len(r.b)/size) {
-		r.fail("%d elements announced, %d bytes left", n, len(r.b))
+		r.Fail("%d elements announced, %d bytes left", n, len(r.b))
 	}
 	if r.err != nil {
 		return 0
@@ -252,11 +253,11 @@ func (r *Reader) KeyString() string {
 			r.b = r.b[i+1:]
 			return string(s)
 		default:
-			r.fail("byte %#x after 0x00 in a string of a key", r.b[i])
+			r.Fail("byte %#x after 0x00 in a string of a key", r.b[i])
 			return ""
 		}
 	}
-	r.fail("a string of a key has no end")
+	r.Fail("a string of a key has no end")
 	return ""
 }
 
@@ -274,7 +275,7 @@ func (r *Reader) take(n uint64) []byte {
 		return nil
 	}
 	if n > uint64(len(r.b)) {
-		r.fail("%d bytes announced, %d left", n, len(r.b))
+		r.Fail("%d bytes announced, %d left", n, len(r.b))
 		return nil
 	}
 	b := r.b[:n:n]

@@ -2,7 +2,6 @@ package exchange
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/enc"
@@ -33,121 +32,109 @@ func (w *Wire) Send(ctx context.Context, stage Stage, out *TaskOutput) error {
 func Append(b []byte, out *TaskOutput) []byte {
 	b = append(b, wireVersion)
 	b = enc.AppendUvarint(b, uint64(out.Task))
-	b = appendPartition(b, out.Partition)
+	b = AppendPartition(b, out.Partition)
 	b = enc.AppendVarint(b, out.Input.Records)
 	b = enc.AppendVarint(b, out.Input.Bytes)
 	b = enc.AppendUint64(b, out.Input.Digest)
 	b = enc.AppendVarint(b, out.EventTime)
 	b = enc.AppendVarint(b, out.Filtered)
-	b = appendList(b, out.Deltas, appendDeltas)
-	b = appendList(b, out.Sinks, func(b []byte, rs []sink.Record) []byte { return appendList(b, rs, appendRecord) })
-	b = appendList(b, out.Warnings, appendWarning)
-	return appendList(b, out.Rejected, appendRejected)
+	b = enc.AppendList(b, out.Deltas, appendDeltas)
+	b = enc.AppendList(b, out.Sinks, func(b []byte, rs []sink.Record) []byte { return enc.AppendList(b, rs, appendRecord) })
+	b = enc.AppendList(b, out.Warnings, appendWarning)
+	return enc.AppendList(b, out.Rejected, appendRejected)
 }
 
 // Decode reads what Append wrote, for a pipeline with the given number of shards. The result refers to b.
 func Decode(b []byte, shards int) (*TaskOutput, error) {
 	r := enc.NewReader(b)
-	if v := r.Byte(); r.Err() == nil && v != wireVersion {
-		return nil, fmt.Errorf("%w: task output of version %d, expected version %d", enc.ErrMalformed, v, wireVersion)
-	}
-	out := &TaskOutput{
-		Task:      int(r.Uint32()),
-		Partition: readPartition(r),
-		Input:     batch.Input{Records: r.Varint(), Bytes: r.Varint(), Digest: r.Uint64()},
-		EventTime: r.Varint(),
-		Filtered:  r.Varint(),
-	}
-	for range r.Count(1) {
-		d, err := readDeltas(r, shards)
-		if err != nil {
-			return nil, err
-		}
-		out.Deltas = append(out.Deltas, d)
-	}
-	out.Sinks = readList(r, func(r *enc.Reader) []sink.Record { return readList(r, readRecord) })
-	out.Warnings = readList(r, readWarning)
-	out.Rejected = readList(r, readRejected)
+	out := Read(r, shards)
 	if err := r.Done(); err != nil {
 		return nil, err
 	}
 	return out, nil
 }
 
-func appendList[T any](b []byte, list []T, appendOne func([]byte, T) []byte) []byte {
-	b = enc.AppendUvarint(b, uint64(len(list)))
-	for _, v := range list {
-		b = appendOne(b, v)
+// Read is Decode for an output within a longer message.
+func Read(r *enc.Reader, shards int) *TaskOutput {
+	if v := r.Byte(); v != wireVersion {
+		r.Fail("task output of version %d, expected version %d", v, wireVersion)
 	}
-	return b
+	out := &TaskOutput{
+		Task:      int(r.Uint32()),
+		Partition: ReadPartition(r),
+		Input:     batch.Input{Records: r.Varint(), Bytes: r.Varint(), Digest: r.Uint64()},
+		EventTime: r.Varint(),
+		Filtered:  r.Varint(),
+	}
+	out.Deltas = enc.ReadList(r, func(r *enc.Reader) *plan.Deltas { return readDeltas(r, shards) })
+	out.Sinks = enc.ReadList(r, func(r *enc.Reader) []sink.Record { return enc.ReadList(r, readRecord) })
+	out.Warnings = enc.ReadList(r, readWarning)
+	out.Rejected = enc.ReadList(r, readRejected)
+	return out
 }
 
-func readList[T any](r *enc.Reader, readOne func(*enc.Reader) T) (list []T) {
-	for n := r.Count(1); n > 0 && r.Err() == nil; n-- {
-		list = append(list, readOne(r))
-	}
-	return list
-}
-
-func appendPartition(b []byte, p batch.Partition) []byte {
+// AppendPartition appends the wire format of p.
+func AppendPartition(b []byte, p batch.Partition) []byte {
 	return enc.AppendVarint(enc.AppendString(enc.AppendString(b, p.Source), p.Topic), int64(p.Number))
 }
 
-func readPartition(r *enc.Reader) batch.Partition {
+// ReadPartition reads what AppendPartition wrote.
+func ReadPartition(r *enc.Reader) batch.Partition {
 	return batch.Partition{Source: r.String(), Topic: r.String(), Number: r.Int32()}
 }
 
 // appendDeltas keeps the order in which the deltas were added, which order-sensitive aggregates and lookups depend on.
 func appendDeltas(b []byte, d *plan.Deltas) []byte {
-	return appendList(b, d.InOrder(), func(b []byte, e plan.Delta) []byte {
+	return enc.AppendList(b, d.InOrder(), func(b []byte, e plan.Delta) []byte {
 		return enc.AppendBytes(enc.AppendBytes(enc.AppendUvarint(b, uint64(e.Shard())), d.Key(&e)), d.Value(&e))
 	})
 }
 
-func readDeltas(r *enc.Reader, shards int) (*plan.Deltas, error) {
+func readDeltas(r *enc.Reader, shards int) *plan.Deltas {
 	d := new(plan.Deltas)
 	d.Reset(shards)
 	for range r.Count(3) {
 		shard := r.Uvarint()
 		if shard >= uint64(shards) {
-			return nil, fmt.Errorf("%w: a delta for shard %d of %d", enc.ErrMalformed, shard, shards)
-		}
-		if err := d.AddAt(int(shard), r.Bytes(), r.Bytes()); err != nil {
-			return nil, err
+			r.Fail("a delta for shard %d of %d", shard, shards)
+		} else if err := d.AddAt(int(shard), r.Bytes(), r.Bytes()); err != nil {
+			r.Fail("%v", err)
 		}
 	}
 	d.Finish()
-	return d, r.Err()
+	return d
 }
 
-func appendHeader(b []byte, h batch.Header) []byte {
+// AppendHeader appends the wire format of h.
+func AppendHeader(b []byte, h batch.Header) []byte {
 	return enc.AppendNullable(enc.AppendString(b, h.Key), h.Value)
 }
 
-func readHeader(r *enc.Reader) batch.Header {
+// ReadHeader reads what AppendHeader wrote.
+func ReadHeader(r *enc.Reader) batch.Header {
 	return batch.Header{Key: r.String(), Value: r.Nullable()}
 }
 
 func appendRecord(b []byte, rec sink.Record) []byte {
 	b = enc.AppendVarint(enc.AppendString(enc.AppendVarint(b, rec.Offset), rec.Topic), rec.Timestamp)
 	b = enc.AppendNullable(enc.AppendNullable(b, rec.Key), rec.Value)
-	return appendList(b, rec.Headers, appendHeader)
+	return enc.AppendList(b, rec.Headers, AppendHeader)
 }
 
 func readRecord(r *enc.Reader) sink.Record {
 	return sink.Record{
 		Offset: r.Varint(), Topic: r.String(), Timestamp: r.Varint(),
-		Key: r.Nullable(), Value: r.Nullable(), Headers: readList(r, readHeader),
+		Key: r.Nullable(), Value: r.Nullable(), Headers: enc.ReadList(r, ReadHeader),
 	}
 }
 
 func appendRejected(b []byte, row plan.Rejected) []byte {
 	b = enc.AppendVarint(enc.AppendVarint(enc.AppendString(b, string(row.Kind)), row.Offset), row.Timestamp)
 	b = enc.AppendNullable(enc.AppendNullable(b, row.Key), row.Value)
-	b = appendList(b, row.Headers, appendHeader)
+	b = enc.AppendList(b, row.Headers, AppendHeader)
 	b = enc.AppendString(enc.AppendString(enc.AppendString(b, row.Step), row.Cause), row.Remedy)
 	if b = enc.AppendBool(b, row.From != nil); row.From != nil {
-		b = enc.AppendVarint(appendPartition(b, row.From.Partition), row.From.Offset)
+		b = enc.AppendVarint(AppendPartition(b, row.From.Partition), row.From.Offset)
 	}
 	return b
 }
@@ -155,11 +142,11 @@ func appendRejected(b []byte, row plan.Rejected) []byte {
 func readRejected(r *enc.Reader) plan.Rejected {
 	row := plan.Rejected{
 		Kind: plan.RejectKind(r.String()), Offset: r.Varint(), Timestamp: r.Varint(),
-		Key: r.Nullable(), Value: r.Nullable(), Headers: readList(r, readHeader),
+		Key: r.Nullable(), Value: r.Nullable(), Headers: enc.ReadList(r, ReadHeader),
 		Step: r.String(), Cause: r.String(), Remedy: r.String(),
 	}
 	if r.Bool() {
-		row.From = &plan.Origin{Partition: readPartition(r), Offset: r.Varint()}
+		row.From = &plan.Origin{Partition: ReadPartition(r), Offset: r.Varint()}
 	}
 	return row
 }

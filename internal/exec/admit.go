@@ -39,14 +39,24 @@ func (p *planner) open(ctx context.Context, saved []txstate.SavedPosition) (err 
 	return nil
 }
 
-func (p *planner) openSource(ctx context.Context, s *plan.Source, saved []txstate.SavedPosition) (em emitter.Emitter, err error) {
-	if p.cfg.Sources != nil {
-		em, err = p.cfg.Sources(s.ID)
-	} else {
-		em, err = s.Open(plan.Env{Logger: p.log.With("source", s.ID), Buffer: p.cfg.Fetched / int64(len(p.plan.Sources))})
+// newEmitter returns an emitter of a source that is not open yet.
+func (e *env) newEmitter(s *plan.Source) (emitter.Emitter, error) {
+	if e.cfg.Sources != nil {
+		return e.cfg.Sources(s.ID)
 	}
-	if err != nil {
+	return s.Open(plan.Env{Logger: e.log.With("source", s.ID), Buffer: e.cfg.Fetched / int64(len(e.plan.Sources))})
+}
+
+func (p *planner) openSource(ctx context.Context, s *plan.Source, saved []txstate.SavedPosition) (em emitter.Emitter, err error) {
+	if em, err = p.newEmitter(s); err != nil {
 		return nil, err
+	}
+	if p.remote != nil {
+		d, err := distributed(em)
+		if err != nil {
+			return nil, errors.Join(err, em.Close(ctx))
+		}
+		d.PlanOnly()
 	}
 	first := true
 	var mine []batch.Position

@@ -175,6 +175,7 @@ func (x *Executor) recompute(ctx context.Context, j *job, before carry) (res *re
 		ctx, cancel = context.WithTimeout(ctx, limit)
 		defer cancel()
 	}
+	defer x.remote.again(j)()
 	s := newStages(x.env, x.stages.input, new(exchange.Memory), x.stages.procs)
 	s.sourceSlots = x.stages.sourceSlots // the user's limit covers all batches
 	whole(func() {

@@ -48,7 +48,7 @@ func (p *program) assemble(j *job, before carry, after *times, out *stateOutput)
 	if len(p.windowed) > 0 {
 		p.assembleWindows(res, before)
 	}
-	res.addReadable(out.timers.writeSet(TimersState))
+	res.addReadable(out.timers.writeSet(TimersState, out.summed))
 	slices.SortFunc(res.sets, func(a, b *state.WriteSet) int { return strings.Compare(a.State, b.State) })
 	if invariant.Enabled {
 		p.assertSorted(res.sets)

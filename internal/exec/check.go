@@ -27,6 +27,7 @@ func (e *env) checks(b *batch.Batch) bool {
 func (x *Executor) check(ctx context.Context, first *result, prior past) error {
 	s, j := x.stages.shuffled(first.job.Batch), *first.job
 	j.peeks = nil
+	defer x.remote.again(&j)()
 	var second *result
 	read, err := s.sourceStage(ctx, &j, prior.times)
 	if err == nil {
@@ -44,6 +45,9 @@ func (x *Executor) check(ctx context.Context, first *result, prior past) error {
 		}
 	}
 	if !equalResults(first, second) {
+		if j.run != nil { // the deltas that would explain it are on the slots
+			return disagreement("check")
+		}
 		return (&comparison{stages: s, before: prior.times, first: first, second: second}).explain(ctx)
 	}
 	if x.cfg.OnChecked != nil {

@@ -11,11 +11,12 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
+func emitsCloses(e *plan.Exchange) bool { return e.State != nil && e.State.Emit&plan.EmitCloses != 0 }
+
 // closingWindows lists the encoded starts of the windows that end at or before mark, earliest first. It considers the
-// windows that the previous batch left open and those that the deltas write to.
-func closingWindows(st *plan.State, mark int64, closed map[string]int64, in []*plan.Deltas) [][]byte {
+// windows that the previous batch left open and those in starts, which the batch writes to. It adds to starts.
+func closingWindows(st *plan.State, mark int64, closed map[string]int64, starts map[string]struct{}) [][]byte {
 	name, win := st.Schema.Name, st.Schema.Window
-	starts := startsIn(name, in)
 	for start, at := range closed { // order: sorted below
 		if at == 0 {
 			starts[start] = struct{}{}

@@ -96,6 +96,8 @@ func (c *committer) commit(ctx context.Context, batches []pending) ([]*txstate.E
 	}
 	if invariant.Enabled {
 		c.assertPlanStored(ctx)
+	}
+	if invariant.Enabled && c.remote == nil {
 		assertWakes(ctx, c.db(), batches[len(batches)-1].carry.wakes)
 	}
 	return entries, nil

@@ -30,8 +30,6 @@ type Config struct {
 	Now func() time.Time
 	// Procs limits how many tasks, and how many shards, run at once. The default is GOMAXPROCS.
 	Procs int
-	// Exchange transports task outputs between stages. The default is an exchange.Memory.
-	Exchange exchange.Exchange
 	Mirrors  []txstate.Mirror
 	// Epoch is the highest epoch claimed outside the store and the targets. The run claims a higher one.
 	Epoch batch.Epoch
@@ -47,10 +45,19 @@ type Config struct {
 	// Notices may be nil.
 	Notices Notices
 
+	Transport
 	Delivery
 	Limits
 	Hooks
 	Overrides
+}
+
+// Transport says where the tasks of a batch run.
+type Transport struct {
+	// Exchange transports task outputs between stages. The default is an exchange.Memory.
+	Exchange exchange.Exchange
+	// Cluster, if set, runs the tasks on the slots of Plan.Cluster.
+	Cluster Cluster
 }
 
 // Delivery says how a run treats sinks and external states.

@@ -48,6 +48,31 @@ func (d digest) sum() uint64 {
 	return h ^ h>>32
 }
 
+// setDigest builds the digest of a write set from those of its parts. A summed one does not depend on their order, so
+// the digests of the slots of a cluster add up to that of a single process.
+type setDigest struct {
+	summed bool
+	total  uint64
+	folded digest
+	begun  bool
+}
+
+// addShard adds the digest of the n changes of one shard. Unless the digest is summed, shards come in order.
+func (d *setDigest) addShard(shard int, n int64, changes digest) {
+	if d.summed || !d.begun {
+		d.folded, d.begun = seedChange, true
+	}
+	d.folded = d.folded.word(uint64(shard)).word(uint64(n)).word(changes.sum())
+	d.total += d.folded.sum()
+}
+
+func (d *setDigest) sum() uint64 {
+	if d.summed {
+		return d.total
+	}
+	return d.folded.sum()
+}
+
 // null stands for a nil key or value, which is not the empty one.
 const null = ^uint64(0)
 

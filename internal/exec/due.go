@@ -90,13 +90,22 @@ func (p *planner) dueBy(ctx context.Context, t *times, now time.Time) (due bool,
 		if wake, known := wakes[name]; known && wake > clock {
 			continue
 		}
-		if wakes[name], err = firstTimer(ctx, p.db(), name); err != nil {
+		if wakes[name], err = p.firstTimer(ctx, name); err != nil {
 			return false, err
 		}
 		due = due || wakes[name] <= clock
 	}
 	p.line.refineWakes(wakes)
 	return due, nil
+}
+
+// firstTimer is the earliest committed timer of an operator's state. The master of a cluster assumes that it is due,
+// since a batch without data costs less than a scan of all slots, and renews the hint.
+func (p *planner) firstTimer(ctx context.Context, name string) (int64, error) {
+	if p.remote != nil {
+		return txstate.NoTime, nil
+	}
+	return firstTimer(ctx, p.db(), name)
 }
 
 // reached implements Executor.Reached. Windows and timers on batch time do not count, because that never stops.
@@ -122,7 +131,7 @@ func (p *planner) reached(ends map[batch.Partition]int64) bool {
 			continue
 		}
 		// A read error is left for the next batch to report.
-		if wake, err := firstTimer(context.Background(), p.db(), st.Schema.Name); err == nil && wake <= clock {
+		if wake, err := p.firstTimer(context.Background(), st.Schema.Name); err == nil && wake <= clock {
 			return false
 		}
 	}

@@ -34,6 +34,7 @@ type env struct {
 	*program
 	cfg     Config
 	log     hclog.Logger
+	remote  *remote // nil unless the executor is the master of a cluster
 	current atomic.Pointer[pebblestate.DB]
 }
 
@@ -58,7 +59,7 @@ func New(cfg Config) *Executor {
 	if cfg.Exchange == nil {
 		cfg.Exchange = new(exchange.Memory)
 	}
-	e := &env{program: newProgram(cfg.Plan, cfg.Shards), log: cfg.Logger}
+	e := &env{program: newProgram(cfg.Plan, cfg.Shards), log: cfg.Logger, remote: newRemote(cfg.Cluster)}
 	e.current.Store(cfg.DB)
 	cfg.DB = nil // read it through db, which follows Reopen
 	e.cfg = cfg
@@ -138,12 +139,20 @@ func (x *Executor) process(ctx context.Context, f *flight) error {
 	if r := f.job.record; r != nil && r.foreign != nil && !x.committer.matchesRecord(res) {
 		return r.foreign // a target may already hold the recorded output
 	}
+	if f.job.run != nil && f.job.record != nil && !x.committer.matchesRecord(res) {
+		return disagreement("process")
+	}
 	if res.reworded && !x.cfg.replaying() {
 		x.log.Warn("the batch was recorded under semantics version 1, and the text of its rejected rows has changed since; "+
 			"it keeps the recorded digests", "txid", uint64(f.job.Txid))
 	}
 	f.took.Process = x.cfg.Now().Sub(began)
 	f.finish(res)
+	if f.job.run != nil {
+		if err := x.stages.prepare(ctx, res); err != nil {
+			return err
+		}
+	}
 	if x.checks(f.job.Batch) {
 		return x.check(ctx, res, prior)
 	}
@@ -194,6 +203,7 @@ func (x *Executor) commit(ctx context.Context, flights []*flight) error {
 // Success notifies sources, mirrors and observers that b has committed, and frees its memory.
 func (x *Executor) Success(b *batch.Batch) {
 	f := x.line.flight(b)
+	x.remote.finish(b, Run.Commit)
 	if x.planner.retire(f) {
 		defer x.sources.signal()
 	}
@@ -222,6 +232,9 @@ func (x *Executor) Success(b *batch.Batch) {
 
 // Abort drops the batches, newest first, and rewinds their partitions.
 func (x *Executor) Abort(bs []*batch.Batch) {
+	for _, b := range bs {
+		x.remote.finish(b, Run.End)
+	}
 	for _, f := range x.planner.abort(bs) {
 		x.release(f)
 	}

@@ -14,9 +14,11 @@ type job struct {
 	semantics txstate.Semantics
 	record    *record    // nil unless the batch reruns a recorded one
 	tables    []any      // the static tables, as Plan.Statics
+	versions  []*content // what they are built from
 	contents  []*content // the table versions that this batch is the first to use
 	peeks     *peekLog   // nil if peeks are not shown
 	amending  bool       // record has refusals that are not durable yet
+	run       Run        // on the master of a cluster; otherwise nil
 }
 
 // record is the ledger entry of a batch that has been computed before.

@@ -148,6 +148,11 @@ func (w rowWriter) writeSet(name string, digested func(val []byte) []byte) *stat
 	if !slices.ContainsFunc(w, func(m map[string][]byte) bool { return len(m) > 0 }) {
 		return nil
 	}
+	return writeSetOf(name, w.sorted(), digested)
+}
+
+// sorted returns the writes of each shard in key order.
+func (w rowWriter) sorted() [][]state.Write {
 	shards := make([][]state.Write, len(w))
 	for i, m := range w {
 		for k, v := range m { // order: sorted below
@@ -155,7 +160,7 @@ func (w rowWriter) writeSet(name string, digested func(val []byte) []byte) *stat
 		}
 		slices.SortFunc(shards[i], byKey)
 	}
-	return writeSetOf(name, shards, digested)
+	return shards
 }
 
 // writeOf returns the write that sets a key, or deletes it if val is nil.
@@ -181,8 +186,9 @@ func (l *rowLog) put(shards int, key, val []byte) {
 	*s = append(*s, writeOf(key, val))
 }
 
-// writeSet keeps the last write of each key, and sorts and digests these: see writeSetOf.
-func (l rowLog) writeSet(name string) *state.WriteSet {
+// writeSet keeps the last write of each key, and sorts and digests these: see writeSetOf. A summed digest adds
+// up those of the rows, because several slots may write to one shard.
+func (l rowLog) writeSet(name string, summed bool) *state.WriteSet {
 	var order []int32
 	for shard, writes := range l {
 		if len(writes) < 2 {
@@ -206,7 +212,20 @@ func (l rowLog) writeSet(name string) *state.WriteSet {
 		}
 		l[shard] = last
 	}
-	return writeSetOf(name, l, nil)
+	if !summed {
+		return writeSetOf(name, l, nil)
+	}
+	set := &state.WriteSet{State: name, Shards: l}
+	for _, writes := range l {
+		for i := range writes {
+			set.Digest += digest(seedChange).bytes(writes[i].Key).nullable(writes[i].Value).sum()
+		}
+		set.Writes += int64(len(writes))
+	}
+	if set.Writes == 0 {
+		return nil
+	}
+	return set
 }
 
 // writeSetOf digests writes that are sorted by key. It returns nil if there are none. digested, if not nil, selects the
@@ -241,6 +260,9 @@ type writes struct {
 	overlays overlays          // for the states that later stages and batches read
 	// expired holds, by state, the keys that are removed only because of their age. External states may keep them.
 	expired map[string]map[string]bool
+	// starts holds, by state, the encoded starts of the windows that the slots of a cluster write to.
+	starts map[string][]string
+	summed bool // see job.sumsDigests
 }
 
 // add adds a write set, unless it is nil.
@@ -266,13 +288,36 @@ func (w *writes) include(more *state.WriteSet) {
 		return
 	}
 	for shard, writes := range more.Shards {
-		if len(writes) > 0 {
+		if len(set.Shards[shard]) == 0 {
+			set.Shards[shard] = writes
+		} else if len(writes) > 0 {
 			set.Shards[shard] = append(set.Shards[shard], writes...)
 			slices.SortFunc(set.Shards[shard], byKey)
 		}
 	}
 	set.Writes += more.Writes
-	set.Digest = digest(set.Digest).word(more.Digest).sum()
+	set.Digest += more.Digest // only summed digests get here
+}
+
+// dropWindows removes all rows of the windows with the given encoded starts from a state.
+func (w *writes) dropWindows(name string, starts [][]byte, readable bool, shards int) {
+	set := w.setOf(name)
+	if set == nil {
+		set = &state.WriteSet{State: name, Shards: make([][]state.Write, shards)}
+		w.add(set)
+	}
+	if readable {
+		if w.overlays[name] == nil {
+			w.overlays[name] = &overlay{shards: make([][]state.Write, shards)}
+		}
+		w.overlays[name].dropped = starts
+	}
+	d := digest(set.Digest)
+	for _, start := range starts {
+		d = d.bytes(start)
+	}
+	set.DropWindows, set.Digest = starts, d.sum()
+	set.Writes += int64(len(starts))
 }
 
 // setOf returns the write set of a state, or nil.

@@ -84,6 +84,9 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 	if recorded && rec != nil {
 		j.record, j.semantics = rec, cmp.Or(rec.Semantics, j.semantics)
 	}
+	if err := p.remote.checkDistributable(j); err != nil {
+		return false, err
+	}
 	if !p.cfg.replaying() {
 		j.peeks = &peekLog{log: p.log, txid: b.Txid}
 	}
@@ -92,8 +95,11 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 	}
 	f := &flight{job: j, read: make(chan struct{}), done: make(chan struct{})}
 	f.took.Plan = p.cfg.Now().Sub(began)
-	err = p.launch(f, tables, recorded)
-	return err == nil, err
+	if err := p.launch(f, tables, recorded); err != nil {
+		return false, err
+	}
+	p.remote.begin(j)
+	return true, nil
 }
 
 // launch moves the cursors past a batch and adds it to the timeline.

@@ -107,6 +107,9 @@ func (s *StageProfile) addOutput(p *program, t task) {
 	for i, d := range t.Deltas {
 		s.Deltas[i] += int64(d.Len())
 	}
+	for i, f := range t.feeds {
+		s.Deltas[i] += int64(f.deltas)
+	}
 	for i, records := range t.Sinks {
 		s.Output[i] += int64(len(records))
 	}

@@ -26,6 +26,10 @@ func (p *program) semantics() txstate.Semantics {
 // the order of their shards, not of time.
 func (j *job) closesByShard() bool { return j.semantics == txstate.SemanticsInitial }
 
+// sumsDigests reports whether the digests of keyed states and timers are sums over their shards or rows. Otherwise they
+// fold them in order.
+func (j *job) sumsDigests() bool { return j.semantics != txstate.SemanticsInitial }
+
 // nullLeadingEmpties reproduces a fault of the initial semantics in one task's output for a sink: empty keys, values and
 // header values are null until the first one that is not empty.
 func nullLeadingEmpties(records []sink.Record) {

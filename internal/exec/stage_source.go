@@ -30,8 +30,13 @@ func (o sourceOutput) deltaBytes() (n int64) {
 }
 
 // sourceStage reads every range of a batch through its source's task. before holds the previous batch's event times.
-func (s *stages) sourceStage(ctx context.Context, j *job, before *times) (sourceOutput, error) {
-	tasks, err := s.runSources(ctx, j, before)
+func (s *stages) sourceStage(ctx context.Context, j *job, before *times) (_ sourceOutput, err error) {
+	var tasks []task
+	if j.run != nil {
+		tasks, err = s.readRemotely(ctx, j, before)
+	} else {
+		tasks, err = s.runSources(ctx, j, j.Ranges, before)
+	}
 	if err == nil {
 		err = s.transfer(ctx, j, 0, tasks)
 	}
@@ -59,9 +64,9 @@ func (e *env) timesAfter(b *batch.Batch, before *times, seen []int64) *times {
 	return after
 }
 
-// runSources runs the tasks of all ranges in parallel. If several fail, it reports the first in partition order.
-func (s *stages) runSources(ctx context.Context, j *job, before *times) ([]task, error) {
-	n := len(j.Ranges)
+// runSources runs the tasks of ranges in parallel. If several fail, it reports the first in partition order.
+func (s *stages) runSources(ctx context.Context, j *job, ranges []batch.Range, before *times) ([]task, error) {
+	n := len(ranges)
 	tasks, peeked := make([]task, n), make([][]plan.Peeked, n)
 	failed := firstFailureOf(j.Batch)
 	ctxs, cancels := make([]context.Context, n), make([]context.CancelFunc, n)
@@ -69,7 +74,7 @@ func (s *stages) runSources(ctx context.Context, j *job, before *times) ([]task,
 		ctxs[i], cancels[i] = context.WithCancel(ctx)
 	}
 	run := func(i int) (err error) {
-		for _, limit := range [...]slots{s.sourceSlots[s.sourceAt[j.Ranges[i].Source]], s.taskSlots} {
+		for _, limit := range [...]slots{s.sourceSlots[s.sourceAt[ranges[i].Source]], s.taskSlots} {
 			if limit == nil {
 				continue
 			}
@@ -79,7 +84,7 @@ func (s *stages) runSources(ctx context.Context, j *job, before *times) ([]task,
 			defer limit.release()
 		}
 		began := s.cfg.Now()
-		tasks[i], peeked[i], err = s.runSource(ctxs[i], j, j.Ranges[i], before)
+		tasks[i], peeked[i], err = s.runSource(ctxs[i], j, ranges[i], before)
 		tasks[i].took = s.cfg.Now().Sub(began)
 		return err
 	}

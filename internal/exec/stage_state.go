@@ -25,7 +25,12 @@ type stateOutput struct {
 // stateStage runs the plan's exchanges and persists in order, each over the output of all tasks before it, and
 // assembles the result. The previous batch has finished its own state stage.
 func (s *stages) stateStage(ctx context.Context, j *job, prior past, read sourceOutput) (*result, error) {
-	out := &stateOutput{tasks: read.tasks, times: read.times, writes: writes{overlays: overlays{}}}
+	out := &stateOutput{tasks: read.tasks, times: read.times, writes: writes{overlays: overlays{}, summed: j.sumsDigests()}}
+	out.wakes = make(map[string]int64, len(s.operators))
+	runExchange := s.runExchange
+	if j.run != nil {
+		runExchange = s.exchangeRemotely
+	}
 	out.spans = make([]span, len(s.plan.Exchanges)+len(s.plan.Persists))
 	stage, began := 0, s.cfg.Now()
 	advance := func(sp *span, tasks []task, err error) error {
@@ -55,7 +60,7 @@ func (s *stages) stateStage(ctx context.Context, j *job, prior past, read source
 		if err := persistsBefore(e); err != nil {
 			return nil, err
 		}
-		tasks, err := s.runExchange(ctx, j, prior, i, out)
+		tasks, err := runExchange(ctx, j, prior, i, out)
 		if err := advance(&out.spans[i], tasks, err); err != nil {
 			return nil, err
 		}
@@ -102,14 +107,12 @@ func (s *stages) runExchange(ctx context.Context, j *job, prior past, i int, out
 			in.deltas = append(in.deltas, t.Deltas[i])
 		}
 	}
-	if st := e.State; st != nil && st.Emit&plan.EmitCloses != 0 {
-		in.closing = closingWindows(st, j.clockOf(st, prior.times), prior.windows[st.Schema.Name], in.deltas)
+	if st := e.State; emitsCloses(e) {
+		written := startsIn(st.Schema.Name, in.deltas)
+		in.closing = closingWindows(st, j.clockOf(st, prior.times), prior.windows[st.Schema.Name], written)
 		in.closingSpans = closingSpans(in.closing, prior.windows[st.Schema.Name])
 	}
 	if e.Operator != nil {
-		if out.wakes == nil {
-			out.wakes = map[string]int64{}
-		}
 		name := e.State.Schema.Name
 		in.now = j.clockOf(e.State, prior.times)
 		in.horizon = runHorizon(j, in.now, j.clockOf(e.State, out.times))
@@ -121,6 +124,29 @@ func (s *stages) runExchange(ctx context.Context, j *job, prior past, i int, out
 		return nil, nil
 	}
 	in.visible = append([]overlays{out.overlays}, prior.overlays...)
+	release, err := s.openViews(in, prior)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	shards := in.busyShards(s.shards)
+	if err = s.runShards(ctx, in, shards); err == nil {
+		var closed []shardOutput
+		closed, err = s.emitClosed(ctx, in, shards)
+		shards = append(shards, closed...)
+	}
+	for k := range shards {
+		j.peeks.show(shards[k].peeked)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return out.collect(e, shards, s.shards), nil
+}
+
+// openViews gives the shards of an exchange its states as they were before the batch.
+func (s *stages) openViews(in *shardInput, prior past) (release func(), err error) {
+	e := in.exchange
 	if e.State != nil && !e.State.Mergeable {
 		if in.state, err = s.viewOf(e.State.Schema.Name, prior.overlays); err != nil {
 			return nil, err
@@ -136,25 +162,13 @@ func (s *stages) runExchange(ctx context.Context, j *job, prior past, i int, out
 			return nil, err
 		}
 	}
-	if len(in.closing) > 0 {
-		if in.committed, err = s.db().Snapshot(); err != nil {
-			return nil, err
-		}
-		defer in.committed.Close() //nolint:errcheck // it only reads
+	if len(in.closing) == 0 {
+		return func() {}, nil
 	}
-	shards := in.busyShards(s.shards)
-	if err = s.runShards(ctx, in, shards); err == nil {
-		var closed []shardOutput
-		closed, err = s.emitClosed(ctx, in, shards)
-		shards = append(shards, closed...)
-	}
-	for k := range shards {
-		j.peeks.show(shards[k].peeked)
-	}
-	if err != nil {
+	if in.committed, err = s.db().Snapshot(); err != nil {
 		return nil, err
 	}
-	return out.collect(e, shards, s.shards), nil
+	return func() { _ = in.committed.Close() }, nil // it only reads
 }
 
 // runShards runs the given shards in parallel and fills in their outputs. If several fail, it reports the first.
@@ -217,7 +231,7 @@ func (out *stateOutput) collect(e *plan.Exchange, shards []shardOutput, n int) (
 
 func (out *stateOutput) collectState(st *plan.State, shards []shardOutput, n int) {
 	set := &state.WriteSet{State: st.Schema.Name, Shards: make([][]state.Write, n)}
-	d := digest(seedChange)
+	d := setDigest{summed: out.summed}
 	for i := range shards {
 		s := &shards[i]
 		if s.changes == 0 {
@@ -225,7 +239,7 @@ func (out *stateOutput) collectState(st *plan.State, shards []shardOutput, n int
 		}
 		set.Shards[s.shard] = s.writes
 		set.Writes += s.changes
-		d = d.word(uint64(s.shard)).word(uint64(s.changes)).word(s.digest.sum())
+		d.addShard(s.shard, s.changes, s.digest)
 	}
 	if set.Writes == 0 {
 		return // windows only closed, or an operator changed nothing
@@ -256,14 +270,14 @@ func (out *stateOutput) collectOperator(e *plan.Exchange, shards []shardOutput, 
 		}
 	}
 	if output != nil {
-		out.addReadable(output.writeSet(e.Output.Schema.Name))
+		out.addReadable(output.writeSet(e.Output.Schema.Name, out.summed))
 	}
 	switch {
 	case index == nil:
 	case e.Index != nil:
-		out.addReadable(index.writeSet(e.Index.Schema.Name))
+		out.addReadable(index.writeSet(e.Index.Schema.Name, out.summed))
 	default:
-		out.include(index.writeSet(e.State.Schema.Name))
+		out.include(index.writeSet(e.State.Schema.Name, out.summed))
 	}
 }
 

@@ -80,6 +80,10 @@ type task struct {
 	// until it has committed or has been aborted.
 	buffers []*plan.Deltas
 	took    time.Duration // of a source task
+
+	// In a cluster the deltas stay with the slots. feeds describes them, as Plan.Exchanges.
+	id    taskID
+	feeds []deltaSummary
 }
 
 // taskContext returns the context of a task, set up for a later stage. before holds the previous batch's watermarks.

@@ -105,7 +105,7 @@ func (t *tables) assign(ctx context.Context, e *env, j *job, rec *record) (err e
 		if err := t.inUse[i].build(s); err != nil {
 			return err
 		}
-		j.tables = append(j.tables, t.inUse[i].built)
+		j.tables, j.versions = append(j.tables, t.inUse[i].built), append(j.versions, t.inUse[i])
 	}
 	return nil
 }

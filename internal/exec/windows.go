@@ -94,8 +94,10 @@ func (p *program) assembleWindows(res *result, before carry) {
 			m[start] = closed
 			w.Set(append(value.AppendKey(nil, value.StringOf(name)), start...), binary.AppendUvarint(nil, uint64(closed)))
 		}
-		set := res.setOf(name)
-		written := startsOf(set)
+		written := startsOf(res.setOf(name))
+		for _, start := range res.starts[name] {
+			written[start] = struct{}{}
+		}
 		for start := range written { // order: each window by itself
 			if closed, ok := m[start]; !ok || closed != 0 && st.Emit&plan.EmitCloses != 0 {
 				put(start, 0)
@@ -117,23 +119,7 @@ func (p *program) assembleWindows(res *result, before carry) {
 		}
 		ws[name] = m
 		if len(drop) > 0 {
-			if set == nil {
-				set = &state.WriteSet{State: name, Shards: make([][]state.Write, p.shards)}
-				res.add(set)
-			}
-			set.DropWindows = drop
-			if !st.Mergeable {
-				if res.overlays[name] == nil {
-					res.overlays[name] = &overlay{shards: make([][]state.Write, p.shards)}
-				}
-				res.overlays[name].dropped = drop
-			}
-			d := digest(set.Digest)
-			for _, k := range drop {
-				d = d.bytes(k)
-			}
-			set.Digest = d.sum()
-			set.Writes += int64(len(drop))
+			res.dropWindows(name, drop, !st.Mergeable, p.shards)
 		}
 	}
 	res.carry.windows = ws
