@@ -29,8 +29,8 @@ type Config struct {
 	// Now is the clock for durations and commit times. No result depends on it.
 	Now func() time.Time
 	// Procs limits how many tasks, and how many shards, run at once. The default is GOMAXPROCS.
-	Procs int
-	Mirrors  []txstate.Mirror
+	Procs   int
+	Mirrors []txstate.Mirror
 	// Epoch is the highest epoch claimed outside the store and the targets. The run claims a higher one.
 	Epoch batch.Epoch
 	// Claim, if set, is called with the run's epoch as soon as the store holds it.

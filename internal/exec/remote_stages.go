@@ -19,7 +19,9 @@ type taskID struct {
 	n     int // the index of the range, or the shard
 }
 
-func (a taskID) compare(b taskID) int { return cmp.Or(cmp.Compare(a.stage, b.stage), cmp.Compare(a.n, b.n)) }
+func (a taskID) compare(b taskID) int {
+	return cmp.Or(cmp.Compare(a.stage, b.stage), cmp.Compare(a.n, b.n))
+}
 
 // deltaSummary describes the deltas that a task in another process has for one exchange.
 type deltaSummary struct {

@@ -36,6 +36,7 @@ type Config struct {
 	Refill           []string
 	ApproveOverwrite func([]exec.Overwrite) error
 	Standby          bool
+	Worker           string
 	AfterOpen        func()
 	BeforeClose      func()
 	Registerer       prometheus.Registerer

@@ -65,6 +65,7 @@ type written struct {
 type feed struct {
 	mu       sync.Mutex // guards watchers and their progress; a leaf
 	watchers []*Watcher
+	keyless  bool // the writes are on the slots of a cluster, so every change is a Reset
 }
 
 // Watch starts to follow a state. It fails if the store is not open. A state that does not exist yet is empty.
@@ -88,7 +89,11 @@ func (f *feed) publish(txid batch.Txid, sets []*state.WriteSet) {
 	for _, w := range f.watchers {
 		w.seen = txid
 		i := slices.IndexFunc(sets, func(s *state.WriteSet) bool { return s.State == w.o.State })
-		if i >= 0 && txid > w.at && !w.lost {
+		switch {
+		case i < 0 || txid <= w.at || w.lost:
+		case f.keyless:
+			w.lost = true
+		default:
 			w.note(txid, sets[i])
 		}
 		w.signal()

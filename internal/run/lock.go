@@ -33,7 +33,7 @@ func errNoLock(pipeline string) error {
 // A leader takes the lock, then the data directory, then claims its epoch in the store and under the lock. It closes
 // the store before it releases the lock, so that the next leader finds the directory free.
 func (s *Supervisor) underLock(ctx context.Context) (err error) {
-	lock, err := s.cfg.Plan.NewLock()(plan.Env{Logger: s.log})
+	lock, err := s.newLock()
 	if err != nil {
 		return errors.Join(err, s.closeUnusedStore())
 	}
@@ -70,6 +70,13 @@ func (s *Supervisor) underLock(ctx context.Context) (err error) {
 		s.health.stepDown()
 		s.log.Warn("waiting for the lock again")
 	}
+}
+
+func (s *Supervisor) newLock() (txstate.Lock, error) {
+	if s.member != nil {
+		return s.member.Ledger()
+	}
+	return s.cfg.Plan.NewLock()(plan.Env{Logger: s.log})
 }
 
 // takeStore opens the store under the lease, unless Start has. It waits for the previous leader to leave the data

@@ -50,7 +50,7 @@ func (s *Supervisor) Status() Status {
 	case fatal.err != nil:
 		st.fail(fatal)
 	case c.role == Standby && !st.Draining:
-		st.addStandby(&c)
+		st.addStandby(&c, s.member != nil)
 	case c.retrying.err != nil:
 		st.fail(c.retrying)
 	case st.Draining || s.storeClosed():
@@ -59,6 +59,9 @@ func (s *Supervisor) Status() Status {
 		st.Reasons = []string{"the lock is being taken"}
 	default:
 		st.Reasons = []string{"the sources are being opened"}
+	}
+	if s.member != nil && !c.ended && !st.Draining {
+		st.Reasons = append(st.Reasons, s.member.Unready()...)
 	}
 	return st
 }
@@ -76,11 +79,16 @@ func (s *Supervisor) storeClosed() bool {
 	return errors.Is(err, errEnded)
 }
 
-func (st *Status) addStandby(c *condition) {
+// addStandby adds what a standby is waiting for. A worker of a cluster is useful without the lock.
+func (st *Status) addStandby(c *condition, worker bool) {
 	if f := c.following; f.err != nil {
 		st.fail(failure{fmt.Errorf("following the journal failed, so reads may be stale: %w", f.err), f.since})
 	}
-	st.Reasons = append(st.Reasons, "standby: "+c.standbyReason())
+	if !worker {
+		st.Reasons = append(st.Reasons, "standby: "+c.standbyReason())
+	} else if err := c.retrying.err; err != nil {
+		st.Reasons = append(st.Reasons, err.Error())
+	}
 }
 
 // standbyReason says what a standby is waiting for.

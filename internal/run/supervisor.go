@@ -35,11 +35,13 @@ type Supervisor struct {
 	feed     feed
 	readers  readers
 	trimmer  *trimmer
-	saver    *saver // nil if no savepoints are scheduled
+	saver    *saver      // nil if no savepoints are scheduled
+	member   *membership // nil without a cluster
 }
 
 // Start opens the store, unless OpensLate, and starts the run. Cancelling ctx has the effect of Drain.
 func Start(ctx context.Context, cfg Config) (_ *Supervisor, err error) {
+	cfg.Standby = cfg.Standby || cfg.Plan.Cluster != nil
 	s := &Supervisor{
 		cfg: cfg, log: cfg.Logger.With("pipeline", cfg.Plan.Name),
 		progress: newProgress(), shutdown: newShutdown(),
@@ -69,6 +71,9 @@ func Start(ctx context.Context, cfg Config) (_ *Supervisor, err error) {
 		s.observers = append(s.observers, cfg.Observer)
 	}
 	switch {
+	case cfg.Plan.Cluster != nil:
+		s.feed.keyless = true
+		s.member, err = s.newMembership()
 	case cfg.Standby && cfg.Plan.NewLock() == nil:
 		err = errNoLock(cfg.Plan.Name)
 	case !s.OpensLate():
@@ -168,6 +173,9 @@ func (s *Supervisor) serve(ctx context.Context) error {
 	defer context.AfterFunc(ctx, s.Drain)()
 	work, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
+	if s.member != nil {
+		return s.inCluster(work)
+	}
 	if s.cfg.Plan.NewLock() != nil {
 		return s.underLock(work)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/coordinator"
 	"github.com/tridentd/tridentd/coordinator/runner"
+	"github.com/tridentd/tridentd/internal/cluster"
 	"github.com/tridentd/tridentd/internal/exec"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/savepoint"
@@ -24,7 +25,8 @@ import (
 // end it stops the runner and the jobs, then closes sources, sinks and mirrors concurrently, and the store last.
 type term struct {
 	s         *Supervisor
-	lease     txstate.Lease // nil without a lock
+	lease     txstate.Lease   // nil without a lock
+	master    *cluster.Master // of the open executor; nil without a cluster. Only the term's goroutine uses it.
 	retrier   retrier
 	abandoned chan struct{} // closed by abandon
 	finished  chan struct{} // closed when everything is closed; ends the term's watchers
@@ -141,7 +143,10 @@ func (t *term) connect(ctx, leased context.Context) (err error) {
 	t.update(func(st *termState) { st.exec, st.runner, st.gates = x, r, g })
 	s.observers.Resumed(snap.Txid)
 	s.log.Info("running", "txid", uint64(snap.Txid), "epoch", uint64(snap.Epoch), "data", s.cfg.Dir)
-	return t.process(leased, x, r)
+	if err = t.process(leased, x, r); t.master != nil && s.open.Load() != nil && err == nil {
+		t.master.Finish()
+	}
+	return err
 }
 
 // openExecutor returns an executor whose sources and sinks are open. It returns nil if it fails or is interrupted.
@@ -179,12 +184,20 @@ func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, 
 		if cfg.Plan, err = exec.PlanOn(ctx, db, s.cfg.Plan, s.log); err != nil {
 			return err
 		}
+		if err := cluster.CheckPlacement(db, cfg.Plan); err != nil {
+			return err
+		}
 		cfg.DB, cfg.Shards, cfg.PlanSum = db, db.Shards(), cfg.Plan.Sum()
 		if t.lease != nil {
 			cfg.Epoch, cfg.Claim = t.lease.Epoch(), t.lease.Claim
 		}
-		x = exec.New(cfg)
-		if snap, err = x.Open(ctx); err != nil {
+		if s.member != nil {
+			x, t.master, snap, err = t.openAsMaster(ctx, cfg)
+		} else {
+			x = exec.New(cfg)
+			snap, err = x.Open(ctx)
+		}
+		if err != nil {
 			_ = t.closeExecutor(context.WithoutCancel(ctx), x) // it logs the error
 		}
 		return err
@@ -197,6 +210,9 @@ func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, 
 
 // closeExecutor closes sources and sinks, and logs the error that it returns.
 func (t *term) closeExecutor(ctx context.Context, x *exec.Executor) error {
+	if t.master != nil {
+		defer t.master.Close()
+	}
 	err := withinGrace(ctx, x.Close)
 	if err != nil {
 		t.s.log.Warn("a source or a sink didn't close cleanly", "error", err)

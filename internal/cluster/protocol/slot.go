@@ -59,6 +59,9 @@ func (s *Slot) Take() (out []Action) {
 	return out
 }
 
+// Report returns the slot's state.
+func (s *Slot) Report() Report { return s.self }
+
 // Restoring notes the progress of a restore or a seed, for the next report.
 func (s *Slot) Restoring(p Progress) { s.self.Progress = p }
 

@@ -1,0 +1,139 @@
+package run
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/cluster"
+	"github.com/tridentd/tridentd/internal/exec"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+const (
+	// leaveGrace bounds closing a worker's slots and leaving the group.
+	leaveGrace = 10 * time.Second
+	// slotsPerWorker is the number of slots that share a worker's default cache sizes. Under a memory limit, all do.
+	slotsPerWorker = 4
+	minSlotMemory  = 1 << 20 // of each cache and memtable
+)
+
+// SlotsDir returns the directory that holds the local stores of a worker's slots, beside the pipeline's own.
+func SlotsDir(dir string) string { return filepath.Clean(dir) + ".slots" }
+
+// membership is a run's part in a cluster. Every worker stands by for the ledger's lock, and its holder is the master.
+type membership struct {
+	*cluster.Worker
+	mu    sync.Mutex // guards fatal; a leaf
+	fatal error      // the first permanent failure of a slot
+}
+
+// newMembership prepares the worker, and lets the store read the rows of the slots. It does no I/O.
+func (s *Supervisor) newMembership() (*membership, error) {
+	host, _ := os.Hostname() // for people only
+	name := cmp.Or(s.cfg.Worker, fmt.Sprintf("%s-%d", cmp.Or(host, "worker"), os.Getpid()))
+	w, err := cluster.New(cluster.Config{
+		Plan: s.cfg.Plan, Name: name, Store: s.slotOptions(s.store.options), Procs: s.cfg.Procs,
+		Fetched: s.cfg.Memory.Fetched, Logger: s.log, Failed: s.slotFailed,
+		Finished: func() {
+			if s.cfg.UntilCaughtUp {
+				s.shutdown.draining.fire()
+			}
+		},
+	})
+	if err != nil {
+		return nil, err
+	}
+	s.store.options.Remote = w.Remote()
+	return &membership{Worker: w}, nil
+}
+
+// slotOptions derives the options of the slots' stores from those of the pipeline's.
+func (s *Supervisor) slotOptions(whole pebblestate.Options) func(int) pebblestate.Options {
+	sharing := int64(s.cfg.Plan.Cluster.Slots)
+	if s.cfg.Memory.Limit == 0 {
+		sharing = min(sharing, slotsPerWorker)
+	}
+	return func(slot int) pebblestate.Options {
+		o := whole
+		o.Dir, o.Logger = filepath.Join(SlotsDir(whole.Dir), strconv.Itoa(slot)), whole.Logger.With("slot", slot)
+		o.CacheBytes, o.MemTableBytes = max(o.CacheBytes/sharing, minSlotMemory), max(o.MemTableBytes/sharing, minSlotMemory)
+		if s.cfg.TuneStore != nil {
+			s.cfg.TuneStore(&o)
+		}
+		return o
+	}
+}
+
+// slotFailed reports the failure of a slot, and ends the run if it is permanent.
+func (s *Supervisor) slotFailed(err error) {
+	s.observers.Failed(err)
+	if batch.KindOf(err) != batch.Permanent {
+		return
+	}
+	s.member.mu.Lock()
+	s.member.fatal = cmp.Or(s.member.fatal, err)
+	s.member.mu.Unlock()
+	s.health.setClosing(err)
+	s.Drain()
+	if r := s.health.get().term.get().runner; r != nil {
+		r.Stop() // the batches in flight would wait for the slot
+	}
+}
+
+// inCluster joins the cluster, and runs a term whenever the worker is the master.
+func (s *Supervisor) inCluster(ctx context.Context) error {
+	ok, err := s.retrier(nil).do(ctx, "joining the cluster", lockRetryMax, s.member.Join)
+	if ok {
+		err = s.underLock(ctx)
+	}
+	leaving, cancel := context.WithTimeout(ctx, leaveGrace)
+	defer cancel()
+	if err := s.member.Close(leaving); err != nil {
+		s.log.Warn("the worker didn't leave the cluster cleanly", "error", err)
+	}
+	s.member.mu.Lock()
+	defer s.member.mu.Unlock()
+	return cmp.Or(s.member.fatal, err)
+}
+
+// Cluster returns the state of the cluster, or nil if the pipeline has none. It does no I/O.
+func (s *Supervisor) Cluster() *cluster.Status {
+	if s.member == nil {
+		return nil
+	}
+	return new(s.member.Status())
+}
+
+// openAsMaster creates and opens an executor that runs its batches on the slots. The caller closes both results, also
+// after a failure.
+func (t *term) openAsMaster(ctx context.Context, cfg exec.Config) (x *exec.Executor, m *cluster.Master, snap txstate.Snapshot, err error) {
+	m = t.s.member.NewMaster(cluster.MasterConfig{
+		DB:         t.s.store.current,
+		ServeTable: func(request []byte) ([]byte, error) { return x.ServeTable(request) },
+		Conflict: func(ctx context.Context, err error) {
+			if lease, ok := t.lease.(txstate.Confirming); !ok || lease.Confirm(ctx) == nil {
+				t.abandon(err)
+			}
+		},
+	})
+	claim := cfg.Claim
+	cfg.Cluster, cfg.Claim = m, func(ctx context.Context, epoch batch.Epoch) error {
+		if err := claim(ctx, epoch); err != nil {
+			return err
+		}
+		return m.Start(ctx, epoch) // at once, because opening external states may read the slots
+	}
+	x = exec.New(cfg)
+	if snap, err = x.Open(ctx); err == nil {
+		err = m.Place(ctx, t.s.cfg.Fresh)
+	}
+	return x, m, snap, err
+}
