@@ -101,7 +101,7 @@ func (f frontEnd) plan() (*plan.Plan, error) {
 }
 
 // run compares the states with SQL after every commit. The machine crashes after a random one, while later batches are
-// in flight, and the run continues with what the disk holds then.
+// in flight, and the run continues with what the disk holds then. Some cases then run on the slots of a cluster.
 func (f frontEnd) run(t *testing.T, p *pipeline, in *input) *rerun.Input {
 	pl, err := f.plan()
 	if err != nil {
@@ -112,6 +112,7 @@ func (f frontEnd) run(t *testing.T, p *pipeline, in *input) *rerun.Input {
 	c := rerun.Circumstances{Procs: 2, Pending: 1 + p.r.IntN(3), Wire: p.r.IntN(2) == 0}
 	crash := vfs.CrashCloneCfg{UnsyncedDataPercent: pick(p.r, 0, 50), RNG: rand.New(rand.NewPCG(p.r.Uint64(), 0))}
 	beforeCrash := min(int(crashAt)+c.Pending-1, len(in.steps))
+	slots := pick(p.r, 0, 0, 2, 3)
 	for _, batches := range []int{beforeCrash, len(in.steps)} {
 		db := must(pebblestate.Open(t.Context(), pebblestate.Options{
 			Dir: "data", FS: disk, Pipeline: pl.Name, Shards: 3, CreateIfMissing: true,
@@ -130,6 +131,13 @@ func (f frontEnd) run(t *testing.T, p *pipeline, in *input) *rerun.Input {
 		part := rerun.Input{Sources: all.Sources, Batches: all.Batches[:batches]}
 		err := part.Run(t.Context(), pl, db, c)
 		committed := must(db.Store().Load(t.Context())).Txid
+		if err == nil && batches == len(in.steps) && slots > 0 {
+			c.OnCommit, c.Check = nil, p.r.IntN(4) == 0
+			if diff, err := all.OnSlots(t.Context(), pl, db, slots, c); diff != "" || err != nil {
+				t.Errorf("%s on %d slots: %s %v", f.name, slots, diff, err)
+			}
+			slots = 0
+		}
 		if closeErr := db.Close(); err != nil || closeErr != nil || int(committed) != batches {
 			t.Fatalf("%s: %d of %d batches have committed: %v, %v", f.name, committed, batches, err, closeErr)
 		}

@@ -60,10 +60,10 @@ func (c Circumstances) String() string {
 
 // Run runs the batches that the store in db doesn't hold yet.
 func (in *Input) Run(ctx context.Context, pl *plan.Plan, db *pebblestate.DB, c Circumstances) error {
-	snap, err := db.Store().Load(ctx)
-	if err != nil {
-		return err
-	}
+	return in.drive(ctx, exec.New(in.config(pl, db, c)), c)
+}
+
+func (in *Input) config(pl *plan.Plan, db *pebblestate.DB, c Circumstances) exec.Config {
 	cfg := exec.Config{
 		Plan: pl, DB: db, Shards: db.Shards(), Procs: c.Procs, PlanSum: pl.Sum(), Build: "rerun",
 		// What only informs must not differ between two runs either.
@@ -85,8 +85,13 @@ func (in *Input) Run(ctx context.Context, pl *plan.Plan, db *pebblestate.DB, c C
 	if c.Wire {
 		cfg.Exchange = &exchange.Wire{Shards: db.Shards()}
 	}
-	x := exec.New(cfg)
-	if _, err := x.Open(ctx); err != nil {
+	return cfg
+}
+
+// drive opens an executor, runs the batches that its store doesn't hold yet, and closes it.
+func (in *Input) drive(ctx context.Context, x *exec.Executor, c Circumstances) error {
+	snap, err := x.Open(ctx)
+	if err != nil {
 		return errors.Join(err, x.Close(ctx))
 	}
 	var batches []txstate.Entry

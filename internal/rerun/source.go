@@ -77,6 +77,9 @@ func (m *memory) Open(_ context.Context, saved []batch.Position, _ bool) ([]batc
 	return starts, nil
 }
 
+func (m *memory) PlanOnly()                        {}
+func (m *memory) OpenReader(context.Context) error { return nil }
+
 func (m *memory) Discovered() []batch.Position  { return nil }
 func (m *memory) Admit([]batch.Position)        {}
 func (m *memory) Ready() <-chan struct{}        { return m.ready }
