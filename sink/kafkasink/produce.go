@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -26,28 +27,29 @@ func (s *Sink) produce(ctx context.Context, out *sink.Output) error {
 	var mu sync.Mutex
 	var failed error // of the first record that failed
 	var headed arena
-	for p, r := range out.All() {
-		rec := &kgo.Record{Topic: cmp.Or(r.Topic, s.cfg.Topic), Key: r.Key, Value: r.Value}
-		rec.Timestamp = s.timestamp(ctx, rec.Topic, r.Timestamp, out.Time)
-		if len(s.head) > 0 && r.Value != nil {
-			rec.Value = headed.join(s.head, r.Value)
-		}
-		for _, h := range r.Headers {
-			rec.Headers = append(rec.Headers, kgo.RecordHeader{Key: h.Key, Value: h.Value})
-		}
-		s.client.Produce(ctx, rec, func(rec *kgo.Record, err error) {
-			if err == nil {
-				return
+parts:
+	for _, part := range out.Parts {
+		for records := range slices.Chunk(part.Records, slabRecords) {
+			slab := make([]kgo.Record, len(records))
+			done := func(rec *kgo.Record, err error) {
+				if err == nil {
+					return
+				}
+				mu.Lock()
+				defer mu.Unlock()
+				if failed == nil {
+					failed = s.topicFailure("sending to topic "+rec.Topic, rec.Topic, err).
+						At(part.Partition, records[indexIn(slab, rec)].Offset)
+					cancel(failed) // the others fail with it
+				}
 			}
-			mu.Lock()
-			defer mu.Unlock()
-			if failed == nil {
-				failed = s.topicFailure("sending to topic "+rec.Topic, rec.Topic, err).At(p, r.Offset)
-				cancel(failed) // the others fail with it
+			for i := range records {
+				s.convert(ctx, &slab[i], &records[i], out.Time, &headed)
+				s.client.Produce(ctx, &slab[i], done)
 			}
-		})
-		if ctx.Err() != nil {
-			break
+			if ctx.Err() != nil {
+				break parts
+			}
 		}
 	}
 	ferr := s.client.Flush(ctx)
@@ -59,6 +61,29 @@ func (s *Sink) produce(ctx context.Context, out *sink.Output) error {
 			"check the brokers; if they are healthy, raise the sink's transaction_timeout or lower batch.max_records")
 	}
 	return cmp.Or(failed, ferr)
+}
+
+// slabRecords is how many records share one allocation and one callback.
+const slabRecords = 128
+
+// indexIn returns the index of a record that is in slab.
+func indexIn(slab []kgo.Record, rec *kgo.Record) (i int) {
+	for &slab[i] != rec {
+		i++
+	}
+	return i
+}
+
+// convert fills in the client's record.
+func (s *Sink) convert(ctx context.Context, rec *kgo.Record, r *sink.Record, batchTime time.Time, headed *arena) {
+	rec.Topic, rec.Key, rec.Value = cmp.Or(r.Topic, s.cfg.Topic), r.Key, r.Value
+	rec.Timestamp = s.timestamp(ctx, rec.Topic, r.Timestamp, batchTime)
+	if len(s.head) > 0 && r.Value != nil {
+		rec.Value = headed.join(s.head, r.Value)
+	}
+	for _, h := range r.Headers {
+		rec.Headers = append(rec.Headers, kgo.RecordHeader{Key: h.Key, Value: h.Value})
+	}
 }
 
 // checkKeys finds a record without a key for a compacted topic before anything is sent. A broker would refuse the

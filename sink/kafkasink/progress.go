@@ -82,7 +82,7 @@ func (c *Config) parse(offset int64, metadata *string) (sink.Progress, error) {
 	return sink.Progress{Txid: batch.Txid(offset), Epoch: s.Epoch, Chain: chain}, nil
 }
 
-// settling is the time between two looks at something that the brokers are still settling.
+// settling is the longest pause between two requests about something that the brokers have not finished.
 const settling = 20 * time.Millisecond
 
 // unsettled are answers that mean: ask again in a moment.
@@ -92,12 +92,12 @@ var unsettled = []error{
 
 // settled calls send until the brokers have settled what came before, and have a coordinator.
 func settled(ctx context.Context, send func() error) error {
-	for {
+	for pause := transactionBackoff; ; pause = min(2*pause, settling) {
 		err := send()
 		if !slices.ContainsFunc(unsettled, func(u error) bool { return errors.Is(err, u) }) {
 			return err
 		}
-		t := time.NewTimer(settling)
+		t := time.NewTimer(pause)
 		select {
 		case <-t.C:
 		case <-ctx.Done():

@@ -116,9 +116,18 @@ func (s *Sink) claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 	return p, nil
 }
 
-// connect makes the client that sends, and asks for what stands in front of each value.
+const (
+	maxBuffered = 1 << 17 // records
+	// transactionBackoff is the pause before a retry while the brokers finish the previous transaction. Under a backlog,
+	// that happens for nearly every batch.
+	transactionBackoff = 2 * time.Millisecond
+)
+
+// connect creates the producer and fetches the prefix of each value.
 func (s *Sink) connect(ctx context.Context, opts ...kgo.Opt) error {
-	client, err := kgo.NewClient(slices.Concat(s.cfg.Client, opts, []kgo.Opt{
+	// The batch is in memory anyway, so the client buffers much of it and sends full record batches.
+	defaults := []kgo.Opt{kgo.MaxBufferedRecords(maxBuffered), kgo.ConcurrentTransactionsBackoff(transactionBackoff)}
+	client, err := kgo.NewClient(slices.Concat(defaults, s.cfg.Client, opts, []kgo.Opt{
 		kgo.RequiredAcks(kgo.AllISRAcks()),
 		kgo.ProducerBatchCompression(codecs[s.cfg.Compression]),
 		kgo.ProducerBatchMaxBytes(s.cfg.MaxRecordBytes),

@@ -10,6 +10,12 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
+// tuned is a Dialect with storage options for a table whose rows are updated often.
+type tuned interface {
+	// storage returns the end of the table's CREATE statement.
+	storage() string
+}
+
 // exists tells whether the table is there. It makes nothing.
 func (s *Sink) exists(ctx context.Context) (bool, error) {
 	if s.cfg.noFile() {
@@ -30,7 +36,11 @@ func (s *Sink) makeTable(ctx context.Context) error {
 		return s.failure("looking at the table", err)
 	}
 	if len(have) == 0 {
-		return s.create(ctx, "creating the table", "run", s.definition(table, s.cfg.Make, s.cfg.Key, false))
+		definition := s.definition(table, s.cfg.Make, s.cfg.Key, false)
+		if d, ok := s.dialect.(tuned); ok && len(s.cfg.Key) > 0 {
+			definition += d.storage()
+		}
+		return s.create(ctx, "creating the table", "run", definition)
 	}
 	var wrong, alter []string
 	for _, c := range s.cfg.Make {

@@ -17,7 +17,10 @@ import (
 // postgres writes in a transaction that is open from prepare to commit.
 type postgres struct{ sqldb.Postgres }
 
-var _ guarded = postgres{}
+var (
+	_ guarded = postgres{}
+	_ tuned   = postgres{}
+)
 
 func (postgres) Name() string { return "postgres" }
 
@@ -83,30 +86,20 @@ func postgresField(c Column) (typed, value string) {
 	return name + " " + c.Type, name
 }
 
-// Statements: of several records with a key the last counts, as the key's type compares: no statement may touch a row twice.
 func (postgres) Statements(cfg *Config, columns []sqldb.Column) Statements {
-	table, names := sqldb.Quote(cfg.Table), list(cfg.Columns, sqldb.QuoteColumn)
-	var typed, values []string
-	for _, c := range columns {
-		t, v := postgresField(c)
-		typed, values = append(typed, t), append(values, v)
+	typed := make([]string, len(columns))
+	for i, c := range columns {
+		typed[i], _ = postgresField(c)
 	}
-	from := func(typed []string, named string) string {
-		return " FROM ROWS FROM (json_to_recordset($1::json) AS (" + strings.Join(typed, ", ") + ")) WITH ORDINALITY AS r (" + named + ")"
+	if len(cfg.Key) > 0 {
+		typed = append(typed, sqldb.QuoteColumn(Deleted)+" boolean")
 	}
-	insert := "INSERT INTO " + table + " (" + names + ") SELECT "
-	if len(cfg.Key) == 0 {
-		return Statements{Write: insert + strings.Join(values, ", ") + from(typed, names+", "+position) + " WHERE " + position + " <= $2 ORDER BY " + position}
-	}
-	gone := sqldb.QuoteColumn(Deleted)
-	rows := "(SELECT " + strings.Join(values, ", ") + ", " + gone + ", " + position + from(append(typed, gone+" boolean"), names+", "+gone+", "+position) + ") AS r"
-	key := list(cfg.Key, sqldb.QuoteColumn)
-	last := "(SELECT DISTINCT ON (" + key + ") * FROM " + rows + " ORDER BY " + key + ", " + position + " DESC) AS r"
-	return Statements{
-		Remove: "DELETE FROM " + table + " t USING " + last + " WHERE r." + gone + " AND r." + position + " <= $2 AND " + same(cfg),
-		Write:  insert + names + " FROM " + last + " WHERE r." + gone + " IS NOT TRUE AND r." + position + " <= $2 ORDER BY " + position + conflict(cfg),
-	}
+	source := "json_to_recordset($1::json) AS (" + strings.Join(typed, ", ") + ")"
+	return postgresStatements(cfg, columns, source, "r."+position+" <= $2", false)
 }
+
+// storage leaves room in each page for a new version of every row. An update then needs no new index entry.
+func (postgres) storage() string { return " WITH (fillfactor = 50)" }
 
 func (postgres) Keys(cfg *Config, name string) (create []string, drop string) {
 	key := list(cfg.Key, sqldb.QuoteColumn)

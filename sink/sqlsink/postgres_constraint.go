@@ -13,10 +13,16 @@ var (
 	_ explaining = postgres{}
 )
 
-func (postgres) layout(ctx context.Context, q Queryer, cfg *Config) (layout string, err error) {
-	err = q.QueryRowContext(ctx, `SELECT coalesce(string_agg(atttypid || ':' || atttypmod, ' ' ORDER BY attnum), '')
-FROM pg_attribute WHERE attrelid = to_regclass($1) AND attnum > 0`, sqldb.Quote(cfg.Table)).Scan(&layout)
-	return layout, err
+// layout assumes that the order of rows matters if the table has triggers (which include foreign keys), rules, policies,
+// partitions, defaults (which include sequences) or a second unique index.
+func (postgres) layout(ctx context.Context, q Queryer, cfg *Config) (l layout, err error) {
+	err = q.QueryRowContext(ctx, `SELECT coalesce(string_agg(atttypid || ':' || atttypmod, ' ' ORDER BY attnum), ''),
+	coalesce(NOT bool_or(atthasdef OR attidentity <> ''), false)
+	AND EXISTS (SELECT FROM pg_class WHERE oid = to_regclass($1) AND relkind = 'r'
+		AND NOT (relhastriggers OR relhasrules OR relrowsecurity))
+	AND (SELECT count(*) = 1 FROM pg_index WHERE indrelid = to_regclass($1) AND (indisunique OR indisexclusion))
+FROM pg_attribute WHERE attrelid = to_regclass($1) AND attnum > 0`, sqldb.Quote(cfg.Table)).Scan(&l.types, &l.anyOrder)
+	return l, err
 }
 
 func (postgres) constraints(ctx context.Context, q Queryer, cfg *Config, of *shape) error {

@@ -17,9 +17,12 @@ type shape struct {
 	// unique index or an exclusion constraint.
 	competing bool
 
+	// arrays replaces statements in the fast path. It is empty unless the dialect is columnar and supports the types.
+	arrays Statements
+
 	// A cataloged dialect sets the rest.
 
-	layout string
+	layout layout
 	// interdependent is set if a row can need another row of the same batch to satisfy a constraint.
 	interdependent bool
 	// linked is set if a deferred foreign key connects the table with another one.
@@ -28,6 +31,19 @@ type shape struct {
 	triggered bool
 	// identity tells the table from all others, whichever connection names it.
 	identity string
+}
+
+// layout is the part of a table's definition that is checked again after each write.
+type layout struct {
+	types string // changes with the type of any column
+	// anyOrder is set if the order in which rows with different keys are written has no effect.
+	anyOrder bool
+}
+
+// columnar is a Dialect that can take records as one array per column.
+type columnar interface {
+	// arrayStatements returns the statements for the parameters from arrays.take, or none if a column's type is unsupported.
+	arrayStatements(cfg *Config, t *shape) Statements
 }
 
 // valueCheck says why a column would not store a value unchanged. It returns "" if it would.
@@ -41,8 +57,7 @@ type rounding interface {
 
 // cataloged is a Dialect with deferred constraints, and with columns whose types can change while the sink runs.
 type cataloged interface {
-	// layout returns a text that changes with the type of any column.
-	layout(ctx context.Context, q Queryer, cfg *Config) (string, error)
+	layout(ctx context.Context, q Queryer, cfg *Config) (layout, error)
 	// constraints sets the fields from competing on, except layout.
 	constraints(ctx context.Context, q Queryer, cfg *Config, of *shape) error
 	// checkDeferred makes the deferred constraints immediate. unchecked reports that some must wait for the commit.
@@ -86,6 +101,9 @@ func (s *Sink) loadShape(ctx context.Context, q Queryer) (t shape, err error) {
 		t.key = append(t.key, slices.Index(s.cfg.Columns, name))
 	}
 	t.statements = s.dialect.Statements(&s.cfg, t.columns)
+	if d, ok := s.dialect.(columnar); ok {
+		t.arrays = d.arrayStatements(&s.cfg, &t)
+	}
 	if d, ok := s.dialect.(rounding); ok {
 		t.checks, err = d.checks(ctx, q, &s.cfg, t.columns)
 	}

@@ -82,24 +82,34 @@ func (s *Sink) attempt(ctx context.Context, tx *transaction, out *sink.Output, l
 
 // writeAll is the fast path. It sends many records with each statement and gives up at the first problem.
 func (s *Sink) writeAll(ctx context.Context, tx *transaction, out *sink.Output) error {
-	var c chunk
+	var p packer = &objects{statements: s.shape.statements}
+	if s.shape.arrays != (Statements{}) {
+		p = newArrays(s)
+	}
+	flush := func() error {
+		statements, args, deletes := p.take()
+		return tx.apply(ctx, statements, deletes, args...)
+	}
+	empty := true
 	for _, r := range out.All() {
 		object, err := s.object(r)
 		if err != nil {
 			return errSearch
 		}
-		if !c.hasRoom(object) {
-			if err := s.send(ctx, tx, &c, c.rows); err != nil {
+		if !p.hasRoom(object) {
+			if err := flush(); err != nil {
 				return err
 			}
-			c.reset()
 		}
-		c.add(object, r.Value == nil)
+		if err := p.pack(object, r.Value == nil); err != nil {
+			return err
+		}
+		empty = false
 	}
-	if c.rows == 0 {
+	if empty {
 		return nil
 	}
-	if err := s.send(ctx, tx, &c, c.rows); err != nil {
+	if err := flush(); err != nil {
 		return err
 	}
 	if d, ok := s.dialect.(cataloged); ok {
@@ -127,6 +137,31 @@ func (s *Sink) checkDeferred(ctx context.Context, tx *transaction) (err error) {
 	return err
 }
 
+// packer collects the records of one statement of the fast path.
+type packer interface {
+	hasRoom(object []byte) bool
+	// pack adds the record that Sink.object has just returned.
+	pack(object []byte, deletes bool) error
+	// take returns the statements and their parameters for at least one record, and empties the packer.
+	take() (_ Statements, args []any, deletes bool)
+}
+
+// objects packs records for Dialect.Statements.
+type objects struct {
+	chunk
+	statements Statements
+}
+
+func (o *objects) pack(object []byte, deletes bool) error {
+	o.add(object, deletes)
+	return nil
+}
+
+func (o *objects) take() (_ Statements, args []any, deletes bool) {
+	defer o.reset()
+	return o.statements, []any{o.text(), o.rows}, o.deletes
+}
+
 // chunk is a JSON array of records under construction.
 type chunk struct {
 	array   []byte // without brackets
@@ -151,13 +186,17 @@ func (c *chunk) text() string { return "[" + string(c.array) + "]" }
 
 // send has the database parse all records of a chunk and apply the first n.
 func (s *Sink) send(ctx context.Context, tx *transaction, c *chunk, n int) error {
-	text := c.text()
-	if c.deletes {
-		if err := tx.exec(ctx, s.shape.statements.Remove, text, n); err != nil {
+	return tx.apply(ctx, s.shape.statements, c.deletes, c.text(), n)
+}
+
+// apply runs the statements for one chunk of records.
+func (t *transaction) apply(ctx context.Context, s Statements, deletes bool, args ...any) error {
+	if deletes {
+		if err := t.exec(ctx, s.Remove, args...); err != nil {
 			return err
 		}
 	}
-	return tx.exec(ctx, s.shape.statements.Write, text, n)
+	return t.exec(ctx, s.Write, args...)
 }
 
 // refuses reports whether an error can be caused by the content of a row.
