@@ -343,21 +343,18 @@ func (c *committer) drops(ctx context.Context, res *result, o *plan.Outside, out
 		return err
 	}
 	defer snap.Close() //nolint:errcheck // it only reads
-	w := rowsOut{schema: o.Schema}
-	part := sink.Part{Partition: batch.Partition{Source: o.Schema.Name, Number: int32(c.shards)}}
+	w := newRowsOut(o.Schema)
 	for _, start := range set.DropWindows {
 		for row, err := range snap.Scan(ctx, o.Schema.Name, start, enc.PrefixEnd(start)) {
+			if err == nil {
+				err = w.add(len(w.buffer.Records), row.Key, nil)
+			}
 			if err != nil {
 				return err
 			}
-			r, err := w.record(row.Key, nil)
-			if err != nil {
-				return err
-			}
-			r.Offset = int64(len(part.Records))
-			part.Records = append(part.Records, r)
 		}
 	}
+	part := sink.Part{Partition: batch.Partition{Source: o.Schema.Name, Number: int32(c.shards)}, Records: w.take()}
 	if len(part.Records) > 0 {
 		out.Parts, out.Count = append(slices.Clip(out.Parts), part), out.Count+int64(len(part.Records))
 	}

@@ -3,6 +3,7 @@ package exec
 import (
 	"context"
 	"iter"
+	"slices"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/query"
@@ -15,52 +16,75 @@ import (
 // tableRows iterates over all rows of a state, as tables take them.
 func tableRows(ctx context.Context, snap *pebblestate.Snapshot, s state.Schema) iter.Seq2[*sink.Record, error] {
 	return func(yield func(*sink.Record, error) bool) {
-		w := rowsOut{schema: s}
+		w := newRowsOut(s)
 		for row, err := range snap.Scan(ctx, s.Name, nil, nil) {
-			var r sink.Record
 			if err == nil {
-				r, err = w.record(row.Key, row.Value)
+				err = w.add(0, row.Key, row.Value)
 			}
-			if !yield(&r, err) || err != nil {
+			if err != nil {
+				yield(&sink.Record{}, err)
+				return
+			}
+			if !yield(&w.take()[0], nil) {
 				return
 			}
 		}
 	}
 }
 
-// rowsOut writes the rows of a state as tables take them.
+// rowsOut encodes the rows of a state as the records of a sink.Table.
 type rowsOut struct {
 	schema state.Schema
+	names  [][]byte // by column: what precedes its value in a JSON object
 	row    []value.Value
+	text   []byte
+	buffer sink.Buffer
 }
 
-// record makes the record of a row; a nil value removes it.
-func (w *rowsOut) record(key, val []byte) (r sink.Record, err error) {
-	r.Timestamp = sink.NoTimestamp
-	if w.row, err = query.Key(w.schema, key); err != nil {
-		return r, err
+func newRowsOut(s state.Schema) *rowsOut {
+	w := &rowsOut{schema: s}
+	separator := byte('{')
+	for _, c := range query.Columns(s) {
+		w.names = append(w.names, append(value.AppendJSON([]byte{separator}, value.StringOf(c.Name)), ':'))
+		separator = ','
 	}
-	cols := query.Columns(w.schema)
-	r.Key = appendObject(nil, cols, w.row)
+	return w
+}
+
+// add appends the record of a row to the buffer. A nil value deletes the row.
+func (w *rowsOut) add(offset int, key, val []byte) (err error) {
 	if val == nil {
-		return r, nil
+		w.row, err = query.Key(w.schema, key)
+	} else {
+		w.row, err = query.Decode(w.row[:0], w.schema, key, val)
 	}
-	if w.row, err = query.Decode(w.row[:0], w.schema, key, val); err != nil {
-		return r, err
+	if err != nil {
+		return err
 	}
-	r.Value = appendObject(make([]byte, 0, 2*len(r.Key)+16*len(w.schema.Values)), cols, w.row)
-	return r, nil
+	w.text = w.appendObject(w.text[:0], w.row[:min(len(w.schema.Key), len(w.row))])
+	r, n := sink.Record{Offset: int64(offset), Timestamp: sink.NoTimestamp, Key: w.text}, len(w.text)
+	if val != nil {
+		w.text = w.appendObject(w.text, w.row)
+		r.Value = w.text[n:]
+	}
+	w.buffer.Add(r)
+	return nil
 }
 
-// appendObject writes the first columns of a row, as many as there are values.
-func appendObject(dst []byte, cols []state.Column, row []value.Value) []byte {
-	dst = append(dst, '{')
+// take returns the records that were added since the last call.
+func (w *rowsOut) take() []sink.Record {
+	records := w.buffer.Records
+	w.buffer.Records = records[len(records):]
+	return slices.Clip(records)
+}
+
+// appendObject appends the leading columns of a row.
+func (w *rowsOut) appendObject(dst []byte, row []value.Value) []byte {
+	if len(row) == 0 {
+		dst = append(dst, '{')
+	}
 	for i, v := range row {
-		if i > 0 {
-			dst = append(dst, ',')
-		}
-		dst = append(value.AppendJSON(dst, value.StringOf(cols[i].Name)), ':')
-		dst = value.AppendJSON(dst, v)
+		dst = value.AppendJSON(append(dst, w.names[i]...), v)
 	}
 	return append(dst, '}')
 }
@@ -76,21 +100,19 @@ func (p *program) externalChanges(res *result) ([]*sink.Output, error) {
 		if set == nil {
 			continue
 		}
-		w := rowsOut{schema: o.Schema}
+		w := newRowsOut(o.Schema)
 		for shard, writes := range set.Shards {
-			part := sink.Part{Partition: batch.Partition{Source: name, Number: int32(shard)}}
+			w.buffer.Records = make([]sink.Record, 0, len(writes))
 			for j := range writes {
 				wr := &writes[j]
 				if wr.Op == state.Delete && !o.Expires && res.expired[name][string(wr.Key)] {
 					continue
 				}
-				r, err := w.record(wr.Key, wr.Value)
-				if err != nil {
+				if err := w.add(j, wr.Key, wr.Value); err != nil {
 					return nil, err
 				}
-				r.Offset = int64(j)
-				part.Records = append(part.Records, r)
 			}
+			part := sink.Part{Partition: batch.Partition{Source: name, Number: int32(shard)}, Records: w.take()}
 			if len(part.Records) > 0 {
 				out.Parts = append(out.Parts, part)
 				out.Count += int64(len(part.Records))
