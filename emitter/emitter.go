@@ -107,6 +107,13 @@ type Filling interface {
 	Filling(limit Limit) bool
 }
 
+// Reserving is an Emitter whose buffer also holds the records of the batches in flight, and so limits their size.
+type Reserving interface {
+	// Reserve asks for a buffer of the given size, or of the usual size if that is larger. The emitter keeps to
+	// Env.Buffer and to any limit that the user has set.
+	Reserve(bytes int64)
+}
+
 // Resuming is an Emitter that decides by inspection how to read a partition, and keeps the decision in the identity of
 // its ranges.
 type Resuming interface {

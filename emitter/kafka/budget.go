@@ -1,5 +1,29 @@
 package kafka
 
+import (
+	"sync/atomic"
+
+	"github.com/tridentd/tridentd/emitter"
+)
+
+// reservation is the buffer size that the engine has asked for.
+type reservation struct {
+	bytes   atomic.Int64
+	ceiling int64 // from the settings and the memory limit
+}
+
+var _ emitter.Reserving = (*Emitter)(nil)
+
+// Reserve implements emitter.Reserving. It has no effect if Config.MaxBuffer is set.
+func (e *Emitter) Reserve(bytes int64) {
+	if bytes = min(bytes, e.reserve.ceiling); e.reserve.bytes.Swap(bytes) < bytes {
+		e.wakeAll()
+	}
+}
+
+// maxBuffer is Config.MaxBuffer, or the reservation if that is larger.
+func (e *Emitter) maxBuffer() int64 { return max(e.cfg.MaxBuffer, e.reserve.bytes.Load()) }
+
 // budget divides Config.MaxBuffer among the partitions. It counts records as they are in memory, decompressed, and a
 // compressed record batch is decompressed only when there is room.
 //
@@ -29,7 +53,7 @@ func (e *Emitter) newBudget(ahead int64) budget {
 }
 
 // evenShare divides half of the buffer among the partitions. The caller holds e.mu.
-func (e *Emitter) evenShare() int64 { return e.cfg.MaxBuffer / 2 / int64(max(len(e.order), 1)) }
+func (e *Emitter) evenShare() int64 { return e.maxBuffer() / 2 / int64(max(len(e.order), 1)) }
 
 // share is how many bytes of a partition are fetched ahead. The caller holds e.mu.
 func (e *Emitter) share() int64 { return max(e.evenShare(), int64(e.cfg.FetchMaxBytes)) }
@@ -37,7 +61,7 @@ func (e *Emitter) share() int64 { return max(e.evenShare(), int64(e.cfg.FetchMax
 // allowance returns how many more bytes a partition with that many unplanned ones may buffer. Any positive allowance
 // admits at least one record batch.
 func (b budget) allowance(ahead int64) int64 {
-	buffered, limit := b.e.buffered.Load(), b.e.cfg.MaxBuffer
+	buffered, limit := b.e.buffered.Load(), b.e.maxBuffer()
 	if room := min(b.share-ahead, limit-buffered); room > 0 {
 		return room
 	}

@@ -100,7 +100,8 @@ type Config struct {
 	// and gain little.
 	FetchMaxBytes int32
 	// MaxBuffer limits the uncompressed record bytes that are buffered across all partitions between fetch and Ack. To
-	// avoid starvation, partitions with nothing to plan may exceed it, up to twice the limit.
+	// avoid starvation, partitions with nothing to plan may exceed it, up to twice the limit. If it is not set, the
+	// engine may double it under a backlog.
 	MaxBuffer int64
 	// Timeout bounds each request to a broker, and Open as a whole.
 	Timeout time.Duration

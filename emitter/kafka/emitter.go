@@ -1,8 +1,10 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"regexp"
 	"slices"
 	"sync"
@@ -41,6 +43,7 @@ type Emitter struct {
 	poke   chan struct{} // asks for metadata now
 
 	buffered atomic.Int64 // the partitions' buf.total, added up
+	reserve  reservation
 	failure  atomic.Pointer[batch.Error]
 	served   atomic.Uint64 // counts how often a buffer has grown
 	// leadersUntil is the time until which no rack is named, because a replica has failed.
@@ -64,12 +67,13 @@ var _ emitter.Emitter = (*Emitter)(nil)
 // New validates cfg and returns an unopened emitter. It contacts no broker and holds nothing that needs closing.
 func New(id string, cfg Config, env emitter.Env) (*Emitter, error) {
 	cfg.Brokers, cfg.Topics, cfg.Opts = slices.Clone(cfg.Brokers), slices.Clone(cfg.Topics), slices.Clone(cfg.Opts)
+	ceiling := cmp.Or(cfg.MaxBuffer, math.MaxInt64)
 	pattern, err := cfg.validate()
 	if err != nil {
 		return nil, err
 	}
 	if env.Buffer > 0 {
-		cfg.MaxBuffer = min(cfg.MaxBuffer, env.Buffer)
+		cfg.MaxBuffer, ceiling = min(cfg.MaxBuffer, env.Buffer), min(ceiling, env.Buffer)
 	}
 	log := env.Logger
 	if log == nil {
@@ -94,6 +98,7 @@ func New(id string, cfg Config, env emitter.Env) (*Emitter, error) {
 		partitions: map[batch.Partition]*partition{},
 		fetchers:   map[int32]*fetcher{},
 	}
+	e.reserve.ceiling = ceiling
 	e.ctx, e.cancel = context.WithCancel(context.Background())
 	e.replay = newReplayer(e)
 	return e, nil

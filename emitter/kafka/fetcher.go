@@ -206,7 +206,7 @@ func (f *fetcher) fill(s survey) {
 // request returns the full fetch request for the partitions that want records.
 func (f *fetcher) request(s survey, wait time.Duration) *kmsg.FetchRequest {
 	e := f.e
-	room := e.cfg.MaxBuffer - e.buffered.Load()
+	room := e.maxBuffer() - e.buffered.Load()
 	req := fetchRequest(e.cfg.Isolation, wait, int32(min(max(room, int64(e.cfg.FetchMaxBytes)), maxResponse)))
 	req.Rack = e.rack()
 	topics := make(map[*topic]int)

@@ -28,7 +28,7 @@ func (e *Emitter) Filling(limit emitter.Limit) bool {
 
 // short tells whether further fetches would make a batch larger: some partitions are behind, and none of those has its share yet.
 func (e *Emitter) short(limit emitter.Limit) (behind bool) {
-	if e.buffered.Load() >= e.cfg.MaxBuffer {
+	if e.buffered.Load() >= e.maxBuffer() {
 		return false
 	}
 	e.mu.RLock()

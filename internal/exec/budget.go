@@ -21,6 +21,7 @@ type Budget struct {
 	Sublevels int64 // see pebblestate.Options.MaxSublevels
 	Fetched   int64 // over all sources
 	InFlight  int64
+	Backlog   int64 // see Limits.BacklogBytes
 	Records   int64 // in flight; 0: no bound
 	live      int64 // live heap from which on batches wait for each other
 }
@@ -37,11 +38,14 @@ func NewBudget(limit, cache, inFlight int64) Budget {
 		Limit: limit, Cache: cmp.Or(cache, defaultCache), MemTable: pebblestate.DefaultMemTableBytes,
 		Sublevels: pebblestate.DefaultMaxSublevels, InFlight: cmp.Or(inFlight, plan.DefaultMaxBytes),
 	}
+	if inFlight == 0 {
+		b.Backlog = 2 * plan.DefaultMaxBytes
+	}
 	if limit == 0 {
 		return b
 	}
 	b.Cache = min(b.Cache, limit/16)
-	b.InFlight = min(b.InFlight, limit/16)
+	b.InFlight, b.Backlog = min(b.InFlight, limit/16), min(b.Backlog, limit/16)
 	b.MemTable = min(b.MemTable, limit/16/pebblestate.MemTables)
 	b.Sublevels = min(b.Sublevels, max(limit/8/sublevelBytes, 16))
 	b.Fetched = limit / 16
@@ -59,7 +63,7 @@ func HeapLimit(limit int64) int64 { return max(limit-limit/4-programBytes, limit
 
 // Bound has an executor keep to its share.
 func (b Budget) Bound(c *Config) {
-	c.Limits = Limits{MaxBytes: b.InFlight, MaxRecords: b.Records, Fetched: b.Fetched}
+	c.Limits = Limits{MaxBytes: b.InFlight, BacklogBytes: b.Backlog, MaxRecords: b.Records, Fetched: b.Fetched}
 	if b.Limit > 0 {
 		c.Pressed = b.pressed
 	}

@@ -77,6 +77,8 @@ type Delivery struct {
 type Limits struct {
 	// MaxBytes overrides Plan.Batch.MaxBytes.
 	MaxBytes int64
+	// BacklogBytes replaces MaxBytes while larger batches would save the targets work. Zero disables that.
+	BacklogBytes int64
 	// MaxRecords limits the records of all batches in flight.
 	MaxRecords int64
 	// Fetched limits the bytes that all sources together prefetch.

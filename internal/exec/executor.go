@@ -117,7 +117,8 @@ func (x *Executor) process(ctx context.Context, f *flight) error {
 	if err != nil {
 		return err
 	}
-	x.planner.deltaBytes.Store(read.deltaBytes())
+	deltaBytes := read.deltaBytes()
+	x.planner.deltaBytes.Store(deltaBytes)
 	f.times, f.took.Read = read.times, x.cfg.Now().Sub(began)
 	close(f.read)
 
@@ -147,6 +148,7 @@ func (x *Executor) process(ctx context.Context, f *flight) error {
 			"it keeps the recorded digests", "txid", uint64(f.job.Txid))
 	}
 	f.took.Process = x.cfg.Now().Sub(began)
+	x.planner.observe(res, deltaBytes)
 	f.finish(res)
 	if f.job.run != nil {
 		if err := x.stages.prepare(ctx, res); err != nil {

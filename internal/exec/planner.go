@@ -25,6 +25,7 @@ type planner struct {
 	sources *sources
 	// deltaBytes is the size of the latest source stage's deltas, the estimate for the next batches.
 	deltaBytes atomic.Int64
+	large      atomic.Bool // batches are sized by Limits.BacklogBytes
 	// Under Config.OnDrained, draining is set once the end offsets have committed, and drained once nothing is open.
 	draining, drained atomic.Bool
 
@@ -211,10 +212,12 @@ func (p *planner) choose(ctx context.Context, b *batch.Batch) (bool, error) {
 		return ok, err
 	}
 	pressed := p.cfg.Pressed != nil && p.cfg.Pressed()
-	if p.backpressure(pressed) {
+	large := p.large.Load() && !pressed
+	p.reserve(large)
+	if p.backpressure(pressed, large) {
 		return false, nil
 	}
-	limit, records := p.limit(pressed)
+	limit, records := p.limit(pressed, large)
 	if p.filling(limit) {
 		return false, nil
 	}
@@ -241,12 +244,13 @@ const (
 //
 // When records hardly combine, their deltas outweigh them and the store sets the pace. More than one batch committing
 // and one computing would then only occupy memory.
-func (p *planner) backpressure(pressed bool) bool {
+func (p *planner) backpressure(pressed, large bool) bool {
 	behind := p.db().Behind(p.sources.signal)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	_, n := p.line.state()
-	wait := behind || pressed && n > 0 || n > 1 && int64(n+1)*deltaCopies*p.deltaBytes.Load() > p.maxBytes()
+	wait := behind || pressed && n > 0 || large && n >= largeBatches ||
+		n > 1 && int64(n+1)*deltaCopies*p.deltaBytes.Load() > p.maxBytes()
 	if wait && !p.waiting && p.cfg.OnPutOff != nil {
 		p.cfg.OnPutOff()
 	}
@@ -260,10 +264,13 @@ func (p *planner) maxBytes() int64 {
 
 // limit returns the limit of each range in the next batch, and the number of records that the whole batch may have.
 // The batch is divided evenly among the partitions that had data last time. Prefetch limits bound the others.
-func (p *planner) limit(pressed bool) (_ emitter.Limit, records int64) {
+func (p *planner) limit(pressed, large bool) (_ emitter.Limit, records int64) {
 	batches := int64(cmp.Or(max(p.plan.Batch.MaxPending, 0), plan.DefaultMaxPending))
+	bytes := p.maxBytes()
 	if pressed {
 		batches *= pressedShare
+	} else if large {
+		batches, bytes = largeBatches, p.cfg.BacklogBytes
 	}
 	var active int64
 	for _, em := range p.sources.emitters {
@@ -273,7 +280,7 @@ func (p *planner) limit(pressed bool) (_ emitter.Limit, records int64) {
 	share := func(all int64) int64 { return max(all/max(active, 1), 1) }
 	return emitter.Limit{
 		Records: min(cmp.Or(max(p.plan.Batch.MaxRecords, 0), plan.DefaultMaxRecords), share(records)),
-		Bytes:   share(p.maxBytes() / batches),
+		Bytes:   share(bytes / batches),
 	}, records
 }
 

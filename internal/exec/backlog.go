@@ -1,0 +1,60 @@
+package exec
+
+import (
+	"slices"
+
+	"github.com/tridentd/tridentd/emitter"
+)
+
+// A batch delivers each changed key once, however many records changed it. If records combine well, fewer and larger
+// batches therefore mean less work for the targets, which cannot share a commit as the local store does. Under a
+// backlog, such a pipeline runs two large batches at a time: one is computed while the other is delivered.
+//
+// Only the choice of ranges depends on this, and the ledger records those.
+
+const (
+	// largeBatches is the number of large batches in flight.
+	largeBatches = 2
+	// minDelivered is the number of rows per batch from which their delivery is worth saving.
+	minDelivered = 1024
+	// minCombining is the least number of input records for each row, and of input bytes for each byte of deltas.
+	minCombining = 4
+)
+
+// observe notes whether larger batches would reduce the work of the targets, as judged from a processed batch.
+func (p *planner) observe(res *result, deltaBytes int64) {
+	if limits := p.plan.Batch; p.cfg.BacklogBytes == 0 || limits.MaxRecords > 0 || limits.MaxPending > 0 {
+		return
+	}
+	var input, written, delivered int64
+	for _, t := range res.sourceTasks() {
+		input += t.Input.Bytes
+	}
+	for _, out := range slices.Concat(res.outputs, res.changes) {
+		if out != nil {
+			delivered = max(delivered, out.Count)
+		}
+	}
+	for _, set := range res.sets {
+		var n int
+		for _, writes := range set.Shards {
+			n += len(writes)
+		}
+		written = max(written, int64(n))
+	}
+	p.large.Store(min(written, delivered) >= minDelivered &&
+		max(written, delivered)*minCombining <= res.counts.Read && deltaBytes*minCombining <= input)
+}
+
+// reserve resizes the buffers of the sources for large or for ordinary batches.
+func (p *planner) reserve(large bool) {
+	var bytes int64
+	if large {
+		bytes = p.cfg.BacklogBytes
+	}
+	for _, em := range p.sources.emitters {
+		if r, ok := em.(emitter.Reserving); ok {
+			r.Reserve(bytes / int64(len(p.sources.emitters)))
+		}
+	}
+}
