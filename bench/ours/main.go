@@ -3,6 +3,7 @@
 // It drains the backlog or, with -live, runs until it is stopped. It prints these lines on standard output:
 //
 //	READY                       batches can begin
+//	FOLLOWING                   a standby keeps up with the leader
 //	FIRST ms                    the first new batch has been committed and synced
 //	AT ms n                     n records are committed; about every 100 ms, with -live
 //	RESULT {…}                  -n records are committed or, with -verify, verified (package workload)
@@ -38,7 +39,7 @@ import (
 type flags struct {
 	brokers, topic, dir, totals, commits, job, group, zookeeper, table, more, profile string
 	n                                                                                 int64
-	live, metrics, verify                                                             bool
+	live, metrics, verify, standby                                                    bool
 }
 
 func main() {
@@ -58,6 +59,7 @@ func main() {
 	flag.BoolVar(&f.live, "live", false, "run until stopped")
 	flag.BoolVar(&f.verify, "verify", false, "replay the committed batches and compare the results")
 	flag.BoolVar(&f.metrics, "metrics", false, "keep metrics")
+	flag.BoolVar(&f.standby, "standby", false, "wait for the pipeline's lock")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -97,12 +99,16 @@ func (f *flags) run(ctx context.Context) (err error) {
 		return f.replay(ctx, p)
 	}
 	o := engine.Options{DataDir: f.dir, UntilCaughtUp: !f.live, Fresh: true, Observer: w, Logger: hclog.New(&hclog.LoggerOptions{Level: hclog.Warn, Output: os.Stderr})}
+	o.Standby = f.standby
 	if f.metrics {
 		o.Registerer = prometheus.NewRegistry()
 	}
 	h, err := engine.Start(context.WithoutCancel(ctx), p, o)
 	if err != nil {
 		return err
+	}
+	if f.standby {
+		go reportFollowing(h)
 	}
 	select {
 	case <-ctx.Done():

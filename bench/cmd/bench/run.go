@@ -55,6 +55,8 @@ type program struct {
 	then *program
 	// needs is a server of which each run gets one of its own; nil: none.
 	needs *kind
+	// prepare, if set, is called before each run. After a successful run, finish checks and removes its external output.
+	prepare func(ctx context.Context) (finish func(workload.Expected) error, err error)
 }
 
 // request holds the parameters of a program's run.
@@ -92,7 +94,7 @@ func (b *bench) measured(ctx context.Context, scenario string, p *program, round
 			return Run{}, err
 		}
 	}
-	r, err := b.spawn(ctx, p, rq)
+	r, err := b.spawnPrepared(ctx, p, rq, expected)
 	if p.needs != nil {
 		err = errors.Join(err, b.beside.end(false))
 		b.beside = nil
@@ -108,6 +110,22 @@ func (b *bench) measured(ctx context.Context, scenario string, p *program, round
 	}
 	again, err := b.spawn(ctx, p.then, rq)
 	return r, b.record(scenario, p.then, round, rq, &again, &expected, err)
+}
+
+// spawnPrepared is spawn between the steps of program.prepare.
+func (b *bench) spawnPrepared(ctx context.Context, p *program, rq *request, expected workload.Expected) (Run, error) {
+	if p.prepare == nil {
+		return b.spawn(ctx, p, rq)
+	}
+	finish, err := p.prepare(ctx)
+	if err != nil {
+		return Run{}, err
+	}
+	r, err := b.spawn(ctx, p, rq)
+	if err == nil {
+		err = finish(expected)
+	}
+	return r, err
 }
 
 // record checks what a run has counted, and keeps its figures.

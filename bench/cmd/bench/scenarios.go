@@ -26,7 +26,9 @@ var scenarios = []scenario{
 	{"operators", "word count, windows, a join with a static table", operators},
 	{"costs", "what the group's mirror, ZooKeeper, metrics and kept changes cost", costs},
 	{"digests", "the cost of input and change digests, compared with a build without them", digests},
-	{"outside", "what a sink to Kafka, a state in PostgreSQL and a ledger there cost", outside},
+	{"outside", "the plain job with its updates sent to Kafka, and with its state in PostgreSQL", outside},
+	{"journal", "the plain job with its ledger in Kafka and in PostgreSQL", journal},
+	{"failover", "from the group timeout to the first commit of a hot standby with many keys", failover},
 	{"replay", "replay and verification of the committed batches", replays},
 	{"live", "whether generator, broker and tridentd keep up with a rate on the same cores", live},
 	{"restart", "from a start with many keys to its first commit", restart},
@@ -230,28 +232,6 @@ func (b *bench) costsLittle(rows []Row, p *program) {
 	if r, ok := find(rows, p.name); ok {
 		b.atMost(p.name+": more processor time", 100*(r.CPURatio-1), 5, "%", r.Disturbed > 0)
 	}
-}
-
-// outside asks what exactly once costs beyond the local store.
-func outside(ctx context.Context, b *bench) (err error) {
-	s := b.views()
-	topic, remove, err := b.liveTopic(ctx, "outside", s.Partitions)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, remove()) }()
-	withPostgres := func(name, line string) *program {
-		return &program{name: name, spec: s, needs: postgres, command: func(r *request) (args, env []string) {
-			return b.ours(name, "yaml", s, "-more", fmt.Sprintf(line, b.beside.address)).command(r)
-		}}
-	}
-	_, err = b.compare(ctx, "outside",
-		b.ours("local state", "yaml", s),
-		b.ours("new values to Kafka", "yaml", s, "-more", fmt.Sprintf("sinks: {out: {from: totals, kafka: {brokers: %q, topic: %s, key: user}}}", b.kafka.address, topic)),
-		withPostgres("state in PostgreSQL", "states: {totals: {postgres: {url: %q}}}"),
-		withPostgres("ledger in PostgreSQL", "ledger: {postgres: {url: %q}}"),
-	)
-	return err
 }
 
 // replays asks whether a replay is as fast as the run that it is of.
