@@ -46,7 +46,7 @@ func onBadRecord(doc string) *field {
 func batchField() *field {
 	return &field{name: "batch", kind: kindObject, doc: "Batch sizing. It never changes the result for given offset ranges.", fields: []*field{
 		{name: "max_records", kind: kindInt, min: 1, def: "adaptive, at most 200,000", doc: "The maximum records per partition per batch."},
-		{name: "max_bytes", kind: kindSize, min: 1, def: "64MiB", doc: "The maximum raw bytes (keys, values, headers) in all in-flight batches. If their state changes exceed it, fewer batches run, but at least two."},
+		{name: "max_bytes", kind: kindSize, min: 1, def: "64MiB", doc: "The maximum raw bytes (keys, values, headers) in all in-flight batches. If their state changes exceed it, fewer batches run, but at least two. Without any batch limit, a backlog may use 128MiB if that reduces the output."},
 		{name: "max_pending", kind: kindInt, min: 1, def: "4", doc: "The maximum number of in-flight batches."},
 		{name: "interval", kind: kindDuration, def: "0s", doc: "The minimum time between batch starts."},
 		{name: "timeout", kind: kindDuration, def: "none", doc: "The timeout per attempt. Exceeding it is a transient failure."},
