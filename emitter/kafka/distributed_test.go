@@ -46,7 +46,7 @@ func openReader(t *testing.T, cfg Config) *source {
 	return s
 }
 
-// planTo plans and acknowledges the ranges from one offset to another.
+// planTo plans the ranges from one offset to another. An ordinary emitter keeps them in its buffer.
 func (s *source) planTo(p batch.Partition, from, to int64, limit emitter.Limit) (ranges []batch.Range) {
 	s.t.Helper()
 	s.eventually(fmt.Sprintf("plan of %v up to %d", p, to), func() bool {
@@ -56,7 +56,9 @@ func (s *source) planTo(p batch.Partition, from, to int64, limit emitter.Limit) 
 				return false
 			}
 			ranges, from = append(ranges, r), r.End
-			s.Ack(0, []batch.Range{r})
+			if s.role == planning {
+				s.Ack(0, []batch.Range{r})
+			}
 		}
 		return true
 	})

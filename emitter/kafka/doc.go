@@ -25,5 +25,8 @@
 // processes them. Ranges that are no longer buffered are refetched over a separate connection, because a broker answers
 // a connection's requests in order and a waiting fetch would delay them.
 //
+// In a cluster (emitter.Distributed), the master's fetchers only probe the partitions and keep an outline of them
+// instead of their records, and the workers fetch each range when it is read. Both use the partitions' leaders.
+//
 // Lock order: Emitter.mu, then partition.mu. Neither is held during a request.
 package kafka

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"sync"
@@ -437,8 +438,27 @@ func (y *replayer) parse(ctx context.Context, at *place, r batch.Range, next int
 	if ok, err := l.fill(r, y.e.dec); !ok {
 		return nil, err
 	}
-	at.density.Store(int64(len(rp.RecordBatches)-len(l.rest.in))/(l.buf.next-next) + 1)
+	at.density.Store(density(rp.RecordBatches))
 	return l, nil
+}
+
+// density returns the bytes per offset of the whole record batches in a response. A broker may cut the last one off.
+func density(in []byte) int64 {
+	var bytes, first, last int64
+	for len(in) >= batchOverhead {
+		size := int64(binary.BigEndian.Uint32(in[atLength:])) + atEpoch
+		if size > int64(len(in)) {
+			break
+		}
+		if last = int64(binary.BigEndian.Uint64(in)); bytes == 0 {
+			first = last
+		}
+		if in[atMagic] == 2 {
+			last += int64(binary.BigEndian.Uint32(in[atLastDelta:]))
+		}
+		in, bytes = in[size:], bytes+size
+	}
+	return bytes/max(last-first+1, 1) + 1
 }
 
 // shortened returns an error if the log doesn't hold the whole of r any more.

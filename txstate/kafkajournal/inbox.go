@@ -17,6 +17,7 @@ const (
 	// pollWait is how long a broker holds a fetch that finds nothing, and pollSlack how much later it must have answered.
 	pollWait, pollSlack = 2 * time.Second, 10 * time.Second
 	pollBytes           = 32 << 20
+	maxBackoff          = time.Second
 	// trimEvery is also the least time for which a consumed message stays, for the listeners in other processes.
 	trimEvery = 10 * time.Second
 )
@@ -47,8 +48,9 @@ type listener struct {
 	next    atomic.Int64
 
 	// The goroutine that polls or relocates the listener owns these.
-	at    partition
-	parts assembly
+	at      partition
+	parts   assembly
+	backoff time.Duration // the last pause since a fetch has succeeded
 }
 
 func newInboxes(exchange *topic, a *alarm) (*inboxes, error) {
@@ -61,7 +63,7 @@ func newInboxes(exchange *topic, a *alarm) (*inboxes, error) {
 		listeners: map[int32]*listener{}, pollers: map[int32]*poller{},
 	}
 	in.ctx, in.cancel = context.WithCancel(context.Background())
-	in.wg.Go(in.trim)
+	in.wg.Go(in.keepTrimming)
 	return in, nil
 }
 
@@ -185,7 +187,9 @@ func (in *inboxes) poll(broker int32, p *poller) bool {
 			delete(p.listeners, l)
 			in.mu.Unlock()
 			in.wg.Go(func() { in.relocate(l, cause) })
-		} else if len(l.parts) > 0 && l.parts.expire(time.Now().Add(-exchangeRetention)) {
+			continue
+		}
+		if l.backoff = 0; len(l.parts) > 0 && l.parts.expire(time.Now().Add(-exchangeRetention)) {
 			in.alarm.raise(l.topic.unavailable("the rest of a message for inbox %d did not arrive", l.topic.number))
 		}
 	}
@@ -224,7 +228,9 @@ func (l *listener) consume(resp *kmsg.FetchResponse) error {
 					l.deliver(message)
 				}
 			}
-			l.next.Store(next)
+			if l.next.Store(next); len(got.Records) > 0 {
+				l.topic.led.Store(true)
+			}
 			return got.Err
 		}
 	}
@@ -238,7 +244,10 @@ func (in *inboxes) relocate(l *listener, cause error) {
 	if ke, ok := errors.AsType[*kerr.Error](cause); ok && !ke.Retriable && ke != kerr.OffsetOutOfRange {
 		in.alarm.raise(t.failure("receiving", cause))
 	}
-	for wait := retryPause; pause(in.ctx, wait) && !l.stopped.Load(); wait = min(2*wait, pollWait) {
+	for {
+		if l.backoff = min(max(2*l.backoff, retryPause), maxBackoff); !pause(in.ctx, l.backoff) || l.stopped.Load() {
+			return
+		}
 		at, err := l.find(in.ctx)
 		lost := at.id != l.at.id || errors.Is(cause, kerr.OffsetOutOfRange)
 		if err == nil && lost {
@@ -262,29 +271,35 @@ func (in *inboxes) relocate(l *listener, cause error) {
 	}
 }
 
-// trim deletes what the listeners had consumed one period ago.
-func (in *inboxes) trim() {
-	type progress struct{ consumed, trimmed int64 }
-	var last map[*listener]progress
+func (in *inboxes) keepTrimming() {
+	var marks map[*listener]trimMark
 	for warned := false; pause(in.ctx, trimEvery); {
-		var below kadm.Offsets
-		now := map[*listener]progress{}
-		in.mu.Lock()
-		for inbox, l := range in.listeners {
-			p := last[l]
-			now[l] = progress{consumed: l.next.Load(), trimmed: p.consumed}
-			if p.trimmed < p.consumed && p.consumed <= now[l].consumed {
-				below.AddOffset(in.topic.name, inbox, p.consumed, -1)
-			}
-		}
-		in.mu.Unlock()
-		if last = now; len(below) == 0 {
-			continue
-		}
-		err := in.topic.deleteRecords(in.ctx, below)
-		if err != nil && !warned && in.ctx.Err() == nil {
+		var err error
+		if marks, err = in.trim(marks); err != nil && !warned && in.ctx.Err() == nil {
 			in.topic.log.Warn("the exchange topic could not be trimmed; only retention.ms bounds its size", "error", err)
+			warned = true
 		}
-		warned = err != nil
 	}
+}
+
+// trimMark is where a listener was at one call of trim, and at the one before.
+type trimMark struct{ consumed, trimmed int64 }
+
+// trim deletes what the listeners had consumed at its last call, which returned last.
+func (in *inboxes) trim(last map[*listener]trimMark) (map[*listener]trimMark, error) {
+	var below kadm.Offsets
+	now := map[*listener]trimMark{}
+	in.mu.Lock()
+	for inbox, l := range in.listeners {
+		m := last[l]
+		now[l] = trimMark{consumed: l.next.Load(), trimmed: m.consumed}
+		if m.trimmed < m.consumed && m.consumed <= now[l].consumed {
+			below.AddOffset(in.topic.name, inbox, m.consumed, -1)
+		}
+	}
+	in.mu.Unlock()
+	if len(below) == 0 {
+		return now, nil
+	}
+	return now, in.topic.deleteRecords(in.ctx, below)
 }

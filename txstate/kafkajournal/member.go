@@ -3,6 +3,7 @@ package kafkajournal
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -189,7 +190,7 @@ func (m *member) confirm(ctx context.Context, partition int) error {
 		case errors.Is(err, kerr.RebalanceInProgress):
 			return nil
 		case errors.Is(err, kerr.IllegalGeneration): // a rebalance has just ended, and the client is about to notice
-			return kerr.CoordinatorLoadInProgress
+			return fmt.Errorf("%w: the group is rebalancing", kerr.CoordinatorLoadInProgress) // retried
 		default:
 			return err
 		}

@@ -136,7 +136,7 @@ func (o *outbox) awaitFailure(ctx context.Context, s *sender) error {
 func (o *outbox) close(ctx context.Context) {
 	o.stop()
 	o.stopped.Wait()
-	ctx, cancel := context.WithTimeout(ctx, leaveLimit)
+	ctx, cancel := context.WithTimeout(ctx, o.topic.timeout)
 	defer cancel()
 	client := o.current.Load().client
 	_ = client.Flush(ctx) // the receivers must cope with a worker that crashes, too

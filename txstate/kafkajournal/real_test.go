@@ -28,6 +28,14 @@ func TestFabricOnKafka(t *testing.T) {
 	})
 }
 
+func TestFabricFaultsOnKafka(t *testing.T) {
+	t.Parallel()
+	brokers := testenv.Kafka(t).Brokers()
+	for name, test := range fabricFaults {
+		t.Run(name, func(t *testing.T) { t.Parallel(); test(newSite(t, brokers, 6*time.Second)) })
+	}
+}
+
 func TestLeaderOutlivesABrokerCrash(t *testing.T) {
 	if !testenv.Full() {
 		t.Skipf("it starts a broker twice; set %s=1", testenv.FullVar)
