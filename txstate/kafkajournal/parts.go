@@ -46,7 +46,8 @@ func (a assembly) add(r *kgo.Record) (message []byte, complete bool) {
 	if len(r.Key) != partKeyBytes {
 		return r.Value[:len(r.Value):len(r.Value)], len(r.Key) == 0
 	}
-	id, at, size := binary.BigEndian.Uint64(r.Key), binary.BigEndian.Uint64(r.Key[8:]), binary.BigEndian.Uint64(r.Key[16:])
+	field := binary.BigEndian.Uint64
+	id, at, size := field(r.Key), field(r.Key[8:]), field(r.Key[16:])
 	m := a[id]
 	if m == nil && at == 0 {
 		m = &incomplete{message: make([]byte, 0, min(size, maxReserved))}
