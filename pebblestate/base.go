@@ -218,7 +218,7 @@ func (db *DB) chainAt(ctx context.Context, txid batch.Txid) (chain uint64, err e
 	return chain, nil
 }
 
-// listBase describes the files of a data directory that is not in use.
+// listBase describes the files of a database that is not being written.
 func listBase(fsys vfs.FS, dir string) ([]baseFile, error) {
 	var files []baseFile
 	for _, sub := range []string{"", dbName} {
@@ -227,7 +227,7 @@ func listBase(fsys vfs.FS, dir string) ([]baseFile, error) {
 			return nil, err
 		}
 		for _, name := range names {
-			if sub == "" && name == dbName {
+			if sub == "" && name != formatName && name != floorName {
 				continue
 			}
 			f := baseFile{Path: name}
@@ -401,4 +401,17 @@ func copyBase(ctx context.Context, fsys vfs.FS, from, to string, info *baseInfo)
 		return err
 	}
 	return errors.Join(fsys.Remove(fsys.PathJoin(to, creatingName)), syncDir(fsys, to))
+}
+
+// LinkStore copies a read-only database as it is to dir, without its bases. SSTables are hard-linked if possible.
+func LinkStore(ctx context.Context, db *DB, dir string) error {
+	o := &db.opts
+	if !o.ReadOnly {
+		return batch.NewError(batch.Permanent, batch.CodeInternal, "copy", errors.New("the database is open for writing"), "")
+	}
+	files, err := listBase(o.FS, o.Dir)
+	if err != nil {
+		return err
+	}
+	return copyBase(ctx, o.FS, o.Dir, dir, &baseInfo{Files: files})
 }

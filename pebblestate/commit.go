@@ -68,6 +68,9 @@ func (db *DB) Commit(ctx context.Context, commits []Commit) error {
 	if current == nil {
 		return ErrClosed
 	}
+	if current.placement.Seeded && slices.ContainsFunc(commits, func(c Commit) bool { return c.Entry.Reset }) {
+		return current.placement.refuse("reset", "it cannot take a txid without them")
+	}
 	writes, err := db.buildWrites(current.withoutRemoteRows(commits, db.format.Shards), current.states)
 	if err != nil {
 		return err

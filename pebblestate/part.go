@@ -1,6 +1,7 @@
 package pebblestate
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -104,7 +105,15 @@ func (l *loader) put(name string, rows []Row) (err error) {
 	}
 	db := l.w.db
 	if l.w.b.Len() >= loadBytes {
-		if err := db.sync(l.w.b, l.w.txid); err != nil {
+		// Nobody sees the rows yet, so they do not end the database's being a copy of a journal.
+		write := db.apply
+		if db.journal != nil || db.opts.ReadOnly {
+			write = func(b *pebble.Batch) error { return db.sync(b, l.w.txid) }
+		}
+		if err := cmp.Or(db.Err(), checkFree(&db.opts, int64(l.w.b.Len()))); err != nil {
+			return err
+		}
+		if err := write(l.w.b); err != nil {
 			return err
 		}
 		l.w = db.newWriter(l.w.txid, 0)

@@ -37,5 +37,10 @@ func Abandon(ctx context.Context, t *Target, approve func(Uncommitted) error) (u
 	if err := approve(u); err != nil {
 		return u, err
 	}
-	return u, engine.Abandon(ctx, t.Pipeline, db)
+	if len(t.Plan.Outside) > 0 { // an external state is rolled back from the rows
+		if err := t.gather(ctx, db); err != nil {
+			return u, err
+		}
+	}
+	return u, afterWrites(engine.Abandon(ctx, t.Pipeline, db))
 }

@@ -97,15 +97,17 @@ func (c *Call) Answer(ctx context.Context, snap *pebblestate.Snapshot, entries E
 	return a.Rows(func(row []value.Value) error { return w.Row(row) })
 }
 
-// Latest writes the answer as of the last committed txid in dir to w.
-func (c *Call) Latest(ctx context.Context, dir string, timeout time.Duration, w server.RowWriter) error {
+// Latest writes the answer as of the last committed txid to w.
+func (c *Call) Latest(ctx context.Context, t *Target, timeout time.Duration, w server.RowWriter) error {
 	limited, cancel := context.WithTimeoutCause(ctx, timeout,
 		fmt.Errorf("query %s: no answer within %s; raise --timeout", c.request.Name, timeout))
 	defer cancel()
-	err := askOrRead(ctx, dir, func(client *server.Client) error {
+	err := askOrRead(ctx, t.Dir, func(client *server.Client) error {
 		return client.Call(ctx, c.request, timeout, w) // the server enforces the timeout
 	}, func(db *pebblestate.DB) error {
-		return withSnapshot(db, func(snap *pebblestate.Snapshot) error { return c.offline(limited, db, snap, w) })
+		return t.withRows(limited, db, func(db *pebblestate.DB) error {
+			return withSnapshot(db, func(snap *pebblestate.Snapshot) error { return c.offline(limited, db, snap, w) })
+		})
 	})
 	if errors.Is(err, context.DeadlineExceeded) && limited.Err() != nil {
 		return context.Cause(limited)

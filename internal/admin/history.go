@@ -87,6 +87,7 @@ func (h *history) build(ctx context.Context, txid batch.Txid, dir string) error 
 	}
 	_, err = replay.Verify(ctx, h.Pipeline, replay.Options{
 		Store: h.db, Dir: dir, Base: base > 0, To: txid, MemoryLimit: h.MemoryLimit,
+		SkipStates: h.db.Placement().Seeded, // see rollForward
 	})
 	return err
 }

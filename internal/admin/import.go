@@ -90,7 +90,10 @@ func (im *Import) Apply(ctx context.Context) (txstate.Entry, error) {
 	for i := range im.Moves {
 		in.Moves = append(in.Moves, im.Moves[i].forEngine())
 	}
-	e, err := engine.ImportInto(ctx, t.Pipeline, db, in)
+	var e txstate.Entry
+	if err = t.gather(ctx, db); err == nil {
+		e, err = engine.ImportInto(ctx, t.Pipeline, db, in)
+	}
 	return e, usage.IfConfiguration(errors.Join(err, db.Close()))
 }
 

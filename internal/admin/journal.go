@@ -60,14 +60,28 @@ func (t *Target) journaled(ctx context.Context, write bool, f func() error) (err
 	if err := pebblestate.Pull(ctx, o); err != nil {
 		return err
 	}
-	if err := f(); err != nil || !write || !pebblestate.Exists(t.Dir) {
+	err = f()
+	if _, wrote := errors.AsType[failedAfterWrites](err); err != nil && !wrote || !write || !pebblestate.Exists(t.Dir) {
 		return err
 	}
-	if err := pebblestate.Push(ctx, o); err != nil {
+	if perr := pebblestate.Push(ctx, o); perr != nil {
 		return fmt.Errorf("the change may not have reached %s, which is authoritative: move %s away, "+
-			"check whether the change was applied, and repeat it if not: %w", j.Name(), t.Dir, err)
+			"check whether the change was applied, and repeat it if not: %w", j.Name(), t.Dir, errors.Join(err, perr))
 	}
-	return nil
+	return err
+}
+
+// failedAfterWrites is the error of an operation that may have written to the store without changing any result, for
+// example by raising the epoch. Changing passes those writes on, or the directory would no longer be a copy.
+type failedAfterWrites struct{ error }
+
+func (e failedAfterWrites) Unwrap() error { return e.error }
+
+func afterWrites(err error) error {
+	if err == nil {
+		return nil
+	}
+	return failedAfterWrites{err}
 }
 
 // statusIn returns the status of the process that answers on the control socket of dir.

@@ -68,7 +68,7 @@ func (m *Migration) Undecided() error {
 
 // PlanMigration compares the pipeline with the one that wrote the store, and returns what Migrate would do.
 func PlanMigration(ctx context.Context, t *Target, o MigrateOptions) (m Migration, err error) {
-	err = t.withStore(ctx, func(db *pebblestate.DB) error {
+	err = t.withLedger(ctx, func(db *pebblestate.DB) error {
 		r, err := o.resolve(ctx, t.Plan, db)
 		if err == nil {
 			m = Migration{Steps: r.Steps, Open: r.Open, Dir: t.Dir}
@@ -99,12 +99,11 @@ func Migrate(ctx context.Context, t *Target, o MigrateOptions) (m Migration, err
 	if err := r.begin(ctx, true); err != nil {
 		return m, err
 	}
-	db, err := pebblestate.Open(ctx, pebblestate.Options{Dir: r.Dir, Pipeline: t.Plan.Name, Lock: r.lock})
-	if err != nil {
-		return m, err
-	}
-	m, err = (&migration{replacement: r, o: o, db: db}).prepare(ctx)
-	if err := errors.Join(err, db.Close()); err != nil || m.Txid == 0 {
+	err = r.withWritable(ctx, r.lock, func(db *pebblestate.DB) (err error) {
+		m, err = (&migration{replacement: r, o: o, db: db}).prepare(ctx)
+		return err
+	})
+	if err != nil || m.Txid == 0 {
 		return m, err
 	}
 	earlier, err := pebblestate.Aside(r.Dir)

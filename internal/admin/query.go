@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"slices"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/query"
@@ -10,12 +11,19 @@ import (
 	"github.com/tridentd/tridentd/server"
 )
 
-// Query writes the rows of a state whose keys begin with keys to w, as of the last committed txid.
-func Query(ctx context.Context, dir, name string, keys []string, w server.RowWriter) error {
-	return askOrRead(ctx, dir, func(c *server.Client) error {
+// Query writes the rows of a state whose keys begin with keys to w, as of the last committed txid. Unless
+// the pipeline is a stopped cluster, t needs only its Dir.
+func Query(ctx context.Context, t *Target, name string, keys []string, w server.RowWriter) error {
+	return askOrRead(ctx, t.Dir, func(c *server.Client) error {
 		return c.Query(ctx, name, keys, w)
 	}, func(db *pebblestate.DB) error {
-		return withSnapshot(db, func(snap *pebblestate.Snapshot) error { return QuerySnapshot(ctx, snap, name, keys, w) })
+		query := func(db *pebblestate.DB) error {
+			return withSnapshot(db, func(snap *pebblestate.Snapshot) error { return QuerySnapshot(ctx, snap, name, keys, w) })
+		}
+		if !slices.Contains(db.Placement().States, name) {
+			return query(db)
+		}
+		return t.withRows(ctx, db, query)
 	})
 }
 

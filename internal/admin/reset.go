@@ -143,7 +143,11 @@ func (r *Reset) Apply(ctx context.Context) (e txstate.Entry, err error) {
 	for i := range moves {
 		moves[i] = r.Moves[i].forEngine()
 	}
-	return engine.Reset(ctx, t.Pipeline, db, moves)
+	if err := t.gather(ctx, db); err != nil {
+		return e, err
+	}
+	e, err = engine.Reset(ctx, t.Pipeline, db, moves)
+	return e, afterWrites(err)
 }
 
 // repairs reports whether a position is out of range in a way that this reset is meant for. Earliest leaves a position

@@ -164,7 +164,10 @@ func (r *restore) rollForward(ctx context.Context, dir string, to batch.Txid) er
 		return err
 	}
 	defer db.Close() //nolint:errcheck // nothing was written
-	_, err = replay.Verify(ctx, r.Pipeline, replay.Options{Store: db, Dir: dir, Base: true, To: to, MemoryLimit: r.MemoryLimit})
+	// The rows of a cluster may be what was lost, so only the digests of its batches are compared.
+	_, err = replay.Verify(ctx, r.Pipeline, replay.Options{
+		Store: db, Dir: dir, Base: true, To: to, MemoryLimit: r.MemoryLimit, SkipStates: db.Placement().Seeded,
+	})
 	if batch.CodeOf(err) != batch.CodePlanChanged {
 		return err
 	}

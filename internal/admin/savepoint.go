@@ -42,18 +42,20 @@ func (t *Target) checkpoint(ctx context.Context, to string) error {
 	live, release, err := t.live()
 	if err == nil {
 		defer release()
-		if _, err := live.Checkpoint(ctx, to); !holdsNoStore(err) {
+		if _, err = live.Checkpoint(ctx, to); !holdsNoStore(err) {
 			return err
 		}
 	} else if !errors.Is(err, server.ErrNotRunning) {
 		return err
 	}
-	db, err := t.open(ctx, t.Dir) // for writing, because a checkpoint flushes the write-ahead log
-	if err != nil {
+	offline := t.withWritable(ctx, nil, func(db *pebblestate.DB) error { // a checkpoint flushes the write-ahead log
+		_, err := db.Checkpoint(ctx, to)
 		return err
+	})
+	if batch.CodeOf(offline) == batch.CodeStoreInUse && !errors.Is(err, server.ErrNotRunning) {
+		return err // the process holds the store after all
 	}
-	_, err = db.Checkpoint(ctx, to)
-	return errors.Join(err, db.Close())
+	return offline
 }
 
 // OnlyCopy returns the named savepoint if its results would be lost with it: neither the store nor another savepoint in
@@ -67,7 +69,7 @@ func OnlyCopy(ctx context.Context, t *Target, place savepoint.Place, name string
 	it := &all[i]
 	inStore := map[string]bool{}
 	var last batch.Txid
-	_ = t.withStore(ctx, func(db *pebblestate.DB) error { // a store that cannot be read is no copy either
+	_ = t.withLedger(ctx, func(db *pebblestate.DB) error { // a store that cannot be read is no copy either
 		snap, err := db.Store().Load(ctx)
 		if err != nil {
 			return err

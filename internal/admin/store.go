@@ -139,9 +139,16 @@ func (t *Target) live() (_ Checkpointer, release func(), err error) {
 	return client, func() { client.Close() }, nil
 }
 
-// withStore calls f with the target's store, read-only. If the pipeline is running, f gets a temporary checkpoint.
-func (t *Target) withStore(ctx context.Context, f func(db *pebblestate.DB) error) (err error) {
+// withStore calls f with the target's store, for reading. If the pipeline is running or is a cluster, f gets a temporary
+// copy.
+func (t *Target) withStore(ctx context.Context, f func(db *pebblestate.DB) error) error {
+	return t.withLedger(ctx, func(db *pebblestate.DB) error { return t.withRows(ctx, db, f) })
+}
+
+// withLedger is withStore for an f that reads no rows of states.
+func (t *Target) withLedger(ctx context.Context, f func(db *pebblestate.DB) error) (err error) {
 	dir := t.Dir
+	var unavailable error // of the running process
 	live, release, err := t.live()
 	switch {
 	case errors.Is(err, server.ErrNotRunning):
@@ -166,13 +173,15 @@ func (t *Target) withStore(ctx context.Context, f func(db *pebblestate.DB) error
 				return err
 			}
 			dir = copied
-		case !holdsNoStore(cerr): // otherwise the pipeline has stopped, and dir can be opened
+		case holdsNoStore(cerr): // if the pipeline has stopped, dir can be opened
+			unavailable = cerr
+		default:
 			return cerr
 		}
 	}
 	db, err := openOffline(ctx, dir)
 	if err != nil {
-		return err
+		return cmp.Or(unavailable, err)
 	}
 	defer db.Close() //nolint:errcheck // nothing was written
 	return f(db)

@@ -135,15 +135,20 @@ func errNoFile(name string) error {
 // the first argument counts as a pipeline file only if it looks like one, because a state can have the same name as a
 // file.
 func (c *catalog) dataDir(args []string, data string) (dir string, rest []string, err error) {
-	if data != "" && (len(args) == 0 || !namesFile(args[0])) && !c.holds(args) {
-		dir, err := admin.FindDir(data)
-		return dir, args, err
-	}
-	t, rest, err := c.resolve(args, data)
+	t, rest, err := c.store(args, data)
 	if err != nil {
 		return "", nil, err
 	}
 	return t.Dir, rest, nil
+}
+
+// store is like dataDir, but returns a target. That has only its Dir if no pipeline is named.
+func (c *catalog) store(args []string, data string) (t *admin.Target, rest []string, err error) {
+	if data != "" && (len(args) == 0 || !namesFile(args[0])) && !c.holds(args) {
+		dir, err := admin.FindDir(data)
+		return &admin.Target{Dir: dir}, args, err
+	}
+	return c.resolve(args, data)
 }
 
 // holds reports whether args select one of the program's own pipelines.

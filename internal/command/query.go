@@ -94,11 +94,11 @@ func (f *queryFlags) query(ctx context.Context, c *catalog, args []string, w Pri
 		return c.client.Query(ctx, args[0], args[1:], w)
 	}
 	if f.call == "" && at == nil {
-		dir, rest, err := c.dataDir(args, f.data)
+		t, rest, err := c.store(args, f.data)
 		if err != nil || len(rest) == 0 {
 			return cmp.Or(err, errNoState)
 		}
-		return admin.Query(ctx, dir, rest[0], rest[1:], w)
+		return admin.Query(ctx, t, rest[0], rest[1:], w)
 	}
 	t, rest, err := c.resolve(args, f.data)
 	if err != nil {
@@ -157,5 +157,5 @@ func (f *queryFlags) answer(ctx context.Context, t *admin.Target, at *admin.Mome
 	case at != nil:
 		return call.AsOf(ctx, t, *at, w)
 	}
-	return call.Latest(ctx, t.Dir, f.timeout, w)
+	return call.Latest(ctx, t, f.timeout, w)
 }

@@ -17,7 +17,7 @@ const gatherDir = "gathering"
 
 // Gather makes a cluster's store whole from the slots' journals, as of the store's last batch. It only reads the
 // journals. After an error or a crash, the store is still placed and Gather can be repeated. If the cluster is running
-// and a journal has moved past that batch, the error is transient.
+// and a journal has moved past that batch, the error is transient. f is used only if the store is seeded.
 func Gather(ctx context.Context, db *pebblestate.DB, f fabric.Fabric) error {
 	placed := db.Placement()
 	var last protocol.Ref

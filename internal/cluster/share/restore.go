@@ -18,7 +18,8 @@ const (
 )
 
 // remedyJournal is the remedy for a slot's journal that has lost data.
-const remedyJournal = "stop all workers, delete the cluster's journal topics, and restore a savepoint"
+const remedyJournal = "stop all workers, delete the slots' topic, and run `tridentd savepoint restore FILE NAME " +
+	"--replace --to-txid N` with the ledger's last txid"
 
 // restore brings a local database up to date with a slot's journal.
 type restore struct {
