@@ -80,9 +80,6 @@ func (r *remote) finish(b *batch.Batch, how func(Run)) {
 
 // workers is the number of processes that share the work.
 func (r *remote) workers() int64 {
-	if r == nil {
-		return 1
-	}
 	return int64(len(slices.Compact(slices.Sorted(slices.Values(r.Owners())))))
 }
 
