@@ -136,19 +136,18 @@ func (c *cutter) cutLines(b *block, at int, end ending) int {
 	if c.form.cr && !skipBlank && c.last == '\r' && bytes.HasPrefix(data[at:], []byte("\n")) {
 		at++ // the second half of a CRLF
 	}
-	for at < len(data) {
-		if !c.form.cr {
-			if next := cutFullLines(b, data, at); next > at {
-				at, c.tail = next, false
-				continue
-			}
+	if !c.form.cr {
+		if next := c.cutWholeLines(b, at); next > at {
+			at, c.tail = next, false
 		}
+	}
+	for at < len(data) {
 		line, size := csvscan.Line(data[at:], c.form.cr)
 		whole := size > 0
 		if !whole {
 			line, size = csvscan.Rest(data[at:]), len(data)-at
 		}
-		blank := skipBlank && (len(line) == 0 || line[0] <= ' ' && skipSpace(line, 0) == len(line))
+		blank := skipBlank && isBlank(line)
 		switch {
 		case !whole && blank && c.pos+int64(at) >= c.form.upgraded:
 			return at
@@ -165,19 +164,26 @@ func (c *cutter) cutLines(b *block, at int, end ending) int {
 	return at
 }
 
-// cutFullLines is the fast path of cutLines. It stops at a line that starts with white space or has no line feed.
-func cutFullLines(b *block, data []byte, at int) int {
-	for at < len(data) && data[at] > ' ' {
-		size := bytes.IndexByte(data[at:], '\n')
-		if size < 0 {
-			break
+func isBlank(line []byte) bool {
+	return len(line) == 0 || line[0] <= ' ' && skipSpace(line, 0) == len(line)
+}
+
+// cutWholeLines is the fast path of cutLines for the lines that a line feed ends.
+func (c *cutter) cutWholeLines(b *block, at int) int {
+	data, skipBlank := c.have, c.form.syntax != plain
+	var feeds [256]uint32
+	for from := at; from < len(data); {
+		n, done := findFeeds(feeds[:], data[from:])
+		for _, feed := range feeds[:n] {
+			next := from + int(feed) + 1
+			if line := csvscan.Rest(data[at : next-1]); skipBlank && isBlank(line) {
+				c.addBlank(b, at, len(line), next)
+			} else {
+				b.addRecord(at, len(line), next)
+			}
+			at = next
 		}
-		next := at + size + 1
-		if data[next-2] == '\r' {
-			size--
-		}
-		b.addRecord(at, size, next)
-		at = next
+		from += done
 	}
 	return at
 }

@@ -133,7 +133,7 @@ var table = map[string]rule{
 	},
 	"emitter/file": {
 		ours:    []string{"emitter"},
-		clients: []string{xxhash, hclog, lz, "github.com/pierrec/lz4/v4", "golang.org/x/text"},
+		clients: []string{xxhash, hclog, lz, "github.com/pierrec/lz4/v4", "golang.org/x/sys/cpu", "golang.org/x/text"},
 	},
 	"emitter/gen": {ours: []string{"emitter"}},
 	"connect/kafka": {
