@@ -325,6 +325,16 @@ func AppendKeyDecimal(dst []byte, d decimal.Decimal) []byte {
 // DecodeKey reads the first value of a key and returns what follows it. Strings and bytes are copied.
 func DecodeKey(b []byte) (v Value, rest []byte, err error) { return decodeKey(b, 0) }
 
+// ViewKey is like DecodeKey, but a string in v may alias b, which must not change while v is in use.
+func ViewKey(b []byte) (v Value, rest []byte, err error) {
+	if len(b) > 0 && b[0] == keyString {
+		if end := bytes.IndexByte(b, escape); end > 0 && end+1 < len(b) && b[end+1] == terminator {
+			return StringOf(mem.Text(b[1:end])), b[end+2:], nil
+		}
+	}
+	return decodeKey(b, 0)
+}
+
 func decodeKey(b []byte, depth int) (v Value, rest []byte, err error) {
 	if len(b) == 0 {
 		return Value{}, nil, corrupt("a key ends where a value is due")

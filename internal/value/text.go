@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+	"math/bits"
 	"strconv"
 	"time"
 	"unicode/utf8"
@@ -22,7 +23,7 @@ func AppendJSON(dst []byte, v Value) []byte {
 	case Bool:
 		return strconv.AppendBool(dst, v.ref.Bits() != 0)
 	case Int:
-		return strconv.AppendInt(dst, int64(v.ref.Bits()), 10)
+		return AppendJSONInt(dst, int64(v.ref.Bits()))
 	case Float:
 		f := math.Float64frombits(v.ref.Bits())
 		if math.IsNaN(f) || math.IsInf(f, 0) {
@@ -38,7 +39,7 @@ func AppendJSON(dst []byte, v Value) []byte {
 		if v.raw {
 			return append(dst, v.ref.Bytes()...)
 		}
-		return appendQuoted(dst, v.ref.Text())
+		return AppendJSONString(dst, v.ref.Bytes())
 	case Bytes:
 		dst = base64.StdEncoding.AppendEncode(append(dst, '"'), v.ref.Bytes())
 		return append(dst, '"')
@@ -167,8 +168,58 @@ func appendFloat(dst []byte, f float64) []byte {
 
 const hex = "0123456789abcdef"
 
-// AppendJSONString is AppendJSON for a string that is not JSON text.
-func AppendJSONString(dst, s []byte) []byte { return appendQuoted(dst, mem.Text(s)) }
+// AppendJSONInt is AppendJSON for an int.
+func AppendJSONInt(dst []byte, i int64) []byte {
+	at := len(dst)
+	if uint64(i) >= 1e8 || cap(dst)-at < 8 {
+		return strconv.AppendInt(dst, i, 10)
+	}
+	// Three rounds split the number into halves, until each byte has one digit. The first digit is the lowest byte.
+	x := uint64(i)/10000 | uint64(i)%10000<<32
+	high := x * 10486 >> 20 & 0x0000007f0000007f // by 100
+	x = high | (x-100*high)<<16
+	high = x * 103 >> 10 & 0x000f000f000f000f // by 10
+	x = high | (x-10*high)<<8
+	zeros := bits.TrailingZeros64(x|1<<56) / 8
+	binary.LittleEndian.PutUint64(dst[at:at+8], (x+ones*'0')>>(8*zeros&63))
+	return dst[:at+8-zeros]
+}
+
+// AppendJSONString is AppendJSON for a string that is not JSON text. It copies the string as it checks it, and starts
+// over if that needs an escape.
+func AppendJSONString(dst, s []byte) []byte {
+	le, n, at := binary.LittleEndian, len(s), len(dst)
+	if cap(dst)-at < n+2 {
+		return appendQuoted(dst, mem.Text(s))
+	}
+	out := dst[at+1 : at+1+n]
+	var found uint64
+	switch {
+	case n >= 8:
+		for i := 0; i < n-8; i += 8 {
+			x := le.Uint64(s[i : i+8])
+			le.PutUint64(out[i:i+8], x)
+			found |= special(x)
+		}
+		x := le.Uint64(s[n-8:])
+		le.PutUint64(out[n-8:], x)
+		found |= special(x)
+	case n >= 4:
+		first, last := le.Uint32(s), le.Uint32(s[n-4:])
+		le.PutUint32(out, first)
+		le.PutUint32(out[n-4:], last)
+		found = special(uint64(first) | uint64(last)<<32)
+	case n > 0:
+		out[0], out[n/2], out[n-1] = s[0], s[n/2], s[n-1]
+		found = special(uint64(s[0])|uint64(s[n/2])<<8|uint64(s[n-1])<<16) & 0xffffff
+	}
+	if found != 0 {
+		return appendQuoted(dst, mem.Text(s))
+	}
+	dst = dst[:at+n+2]
+	dst[at], dst[at+n+1] = '"', '"'
+	return dst
+}
 
 // appendQuoted appends s as a JSON string. Only what must be escaped is.
 func appendQuoted(dst []byte, s string) []byte {
@@ -210,20 +261,10 @@ func appendQuoted(dst []byte, s string) []byte {
 
 // plainPrefix returns the length of a prefix of s that is ASCII and needs no escapes. It tests eight bytes at a time.
 func plainPrefix(s string) (n int) {
-	b := mem.Bytes(s)
-	if len(b) < 8 {
-		return 0
+	for b := mem.Bytes(s); len(b)-n >= 8 && special(binary.LittleEndian.Uint64(b[n:])) == 0; {
+		n += 8
 	}
-	for rest := b; len(rest) >= 16; rest = rest[16:] {
-		if special(binary.LittleEndian.Uint64(rest))|special(binary.LittleEndian.Uint64(rest[8:])) != 0 {
-			return len(b) - len(rest)
-		}
-	}
-	last, before := b[len(b)-8:], b[max(len(b)-16, 0):]
-	if special(binary.LittleEndian.Uint64(before))|special(binary.LittleEndian.Uint64(last)) != 0 {
-		return len(b) &^ 15
-	}
-	return len(b)
+	return n
 }
 
 const ones, highs = 0x0101010101010101, 0x8080808080808080

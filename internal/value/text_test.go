@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"math"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -29,7 +30,7 @@ func TestEachByteIsEscapedWhereverItStands(t *testing.T) {
 		for n := range 20 * 20 {
 			s := strings.Repeat("a", n/20) + string([]byte{byte(c)}) + strings.Repeat("b", n%20)
 			var got string
-			text := AppendJSON(nil, StringOf(s))
+			text := AppendJSON(make([]byte, 0, 32), StringOf(s))
 			if err := json.Unmarshal(text, &got); err != nil || got != strings.ToValidUTF8(s, "\ufffd") ||
 				strings.ToValidUTF8(string(text), "") != string(text) {
 				t.Fatalf("%q is written as %q: %v", s, text, err)
@@ -73,6 +74,20 @@ func TestKeysOfStringsEscapeEachZero(t *testing.T) {
 			want := "\x20" + strings.ReplaceAll(s, "\x00", "\x00\xff") + "\x00\x01"
 			if got := AppendKeyString(make([]byte, 0, 64), s); string(got) != want {
 				t.Fatalf("%q: %q", s, got)
+			}
+			if v, rest, err := ViewKey([]byte(want + "x")); err != nil || v.Str() != s || string(rest) != "x" {
+				t.Fatalf("%q is read as %v, %q, %v", s, v, rest, err)
+			}
+		}
+	}
+}
+
+func TestIntsAreWrittenAsStrconvWritesThem(t *testing.T) {
+	buf := make([]byte, 1, 16)
+	for half := range int64(10_002) {
+		for _, i := range []int64{half, -half, half * 10_000, half*10_000 + 9999, 9999*10_000 + half} {
+			if got := AppendJSONInt(buf, i); string(got[1:]) != strconv.FormatInt(i, 10) {
+				t.Fatalf("%d is written as %q", i, got)
 			}
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
@@ -150,6 +149,9 @@ type writeStep struct {
 	lastFolder  string      // and its directory; empty before the first
 }
 
+// shortLead is the size up to which a jsonColumn.lead is copied without a call, and its least capacity.
+const shortLead = 16
+
 // jsonColumn writes one member of JSON objects.
 type jsonColumn struct {
 	lead  []byte // a comma, the name as a JSON key and a colon
@@ -163,7 +165,7 @@ func (t *task) newWrite(d *dataflow.Write) *writeStep {
 	})
 	s.columns = s.f.columns(d.Columns)
 	for i, name := range d.Names {
-		s.members = append(s.members, jsonColumn{lead: append(value.AppendJSON([]byte{','}, value.StringOf(name)), ':')})
+		s.members = append(s.members, jsonColumn{lead: append(value.AppendJSON(append(make([]byte, 0, shortLead), ','), value.StringOf(name)), ':')})
 		s.all = append(s.all, i)
 	}
 	if d.NewWriter != nil {
@@ -303,12 +305,18 @@ func (s *writeStep) appendObject(dst []byte, i int, columns []int) []byte {
 	start := len(dst)
 	for _, k := range columns {
 		c, m := s.columns[k], &s.members[k]
-		dst = append(dst, m.lead...)
+		if n := len(dst); len(m.lead) <= shortLead && cap(dst)-n >= shortLead {
+			lead := [shortLead]byte(m.lead[:shortLead])
+			*(*[shortLead]byte)(dst[n : n+shortLead]) = lead
+			dst = dst[:n+len(m.lead)]
+		} else {
+			dst = append(dst, m.lead...)
+		}
 		switch kind := c.Type.Kind; {
 		case c.IsNull(i):
 			dst = append(dst, "null"...)
 		case kind == vec.Int:
-			dst = strconv.AppendInt(dst, c.Int[i], 10)
+			dst = value.AppendJSONInt(dst, c.Int[i])
 		case kind == vec.String:
 			dst = value.AppendJSONString(dst, c.Str[i])
 		case kind == vec.Time:
