@@ -217,6 +217,9 @@ func (k *listKernel) eval(m *machine, sel []int32, out *vec.Column) *vec.Column 
 rows:
 	for _, r := range sel {
 		out.List[r] = vec.Span{Start: int32(out.Elems.Len()), Len: int32(len(k.cols))}
+		if k.t.Elem == vec.String && k.appendStrings(m, r, out) {
+			continue
+		}
 		for _, c := range k.cols {
 			if !m.chargeNested(r, c.Value(int(r)), out) {
 				continue rows
@@ -225,6 +228,25 @@ rows:
 		}
 	}
 	return out
+}
+
+// appendStrings is the fast path for a list of strings. It does nothing if one is null or the record cannot afford them.
+func (k *listKernel) appendStrings(m *machine, r int32, out *vec.Column) bool {
+	size := 0
+	for _, c := range k.cols {
+		if c.IsNull(int(r)) {
+			return false
+		}
+		size += value.Size + len(c.Str[r])
+	}
+	if size > m.remaining(r) || !m.charge(r, size, out) {
+		return false
+	}
+	for _, c := range k.cols {
+		out.Elems.Str = append(out.Elems.Str, c.Str[r])
+	}
+	out.Elems.Appended(len(k.cols))
+	return true
 }
 
 // convertKernel converts to another type: nil to any, int to float and decimal, anything to any, and any to what it

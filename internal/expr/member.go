@@ -61,7 +61,13 @@ type memberKernel struct {
 func (k *memberKernel) eval(m *machine, sel []int32, out *vec.Column) *vec.Column {
 	base, index := k.base.eval(m, sel, &k.bufB), k.index.eval(m, sel, &k.bufI)
 	out.Reset(k.t, m.n)
+	strings := base.Type == vec.ListOf(vec.String) && k.t.Kind == vec.String && index.Type.Kind == vec.Int &&
+		!base.HasNulls() && !base.Elems.HasNulls() && !index.HasNulls()
 	for _, r := range sel {
+		if strings && uint64(index.Int[r]) < uint64(base.List[r].Len) {
+			out.Str[r] = base.Elems.Str[int64(base.List[r].Start)+index.Int[r]]
+			continue
+		}
 		var v value.Value
 		if !base.IsNull(int(r)) && !index.IsNull(int(r)) {
 			v = k.find(m, base, r, index.Value(int(r)))

@@ -56,8 +56,8 @@ func (m *machine) record(row int32) int32 {
 // the row, makes it null in out and returns false.
 func (m *machine) charge(row int32, n int, out *vec.Column) bool {
 	b, record := m.budget, int(m.record(row))
-	for len(b.spent) <= record {
-		b.spent = append(b.spent, 0)
+	if len(b.spent) <= record {
+		b.spent = append(b.spent, make([]int, max(record+1, m.n)-len(b.spent))...)
 	}
 	if n <= b.remaining(record) {
 		if b.spent[record] += n; record < len(b.built) {
