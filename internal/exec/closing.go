@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"maps"
+	"math/bits"
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/enc"
@@ -142,6 +143,14 @@ func mergeClosed(shards []shardOutput) []state.Write {
 	for i := range shards {
 		rows = append(rows, shards[i].closed...)
 	}
-	slices.SortFunc(rows, byKey)
-	return rows
+	order, index := make([]uint64, n), uint64(1)<<bits.Len(uint(n))-1
+	for i := range order {
+		order[i] = uint64(i)
+	}
+	sortByKey(order, index, func(word uint64) []byte { return rows[word&index].Key })
+	sorted := make([]state.Write, n)
+	for i, word := range order {
+		sorted[i] = rows[word&index]
+	}
+	return sorted
 }
