@@ -17,12 +17,15 @@ type Table struct {
 	briefs []brief
 	ends   []int // of each key in keys
 	keys   []byte
+
+	loaded uint64 // see prefetch
 }
 
 const (
 	numberBits = 32 // the low half of a bucket
 	minBuckets = 256
-	maxShort   = 15 // bytes
+	maxShort   = 15         // bytes
+	long       = ^uint64(0) // brief.hi of a longer key
 )
 
 // brief is what is compared first. Of a short key it holds all bytes and the length, so that it decides; of a long one a hash.
@@ -40,7 +43,7 @@ func briefOf(key []byte) brief {
 	size := uint64(n) << 56
 	switch {
 	case n > maxShort:
-		return brief{maphash.Bytes(seed, key), ^uint64(0)}
+		return brief{maphash.Bytes(seed, key), long}
 	case n >= 8:
 		return brief{le.Uint64(key), le.Uint64(key[n-8:])>>8 | size}
 	case n >= 4:
@@ -86,12 +89,57 @@ func (t *Table) Number(key []byte) int32 {
 		t.grow()
 	}
 	want := briefOf(key)
-	h, mask := want.hash(), uint64(len(t.buckets)-1)
+	return t.number(key, want, want.hash())
+}
+
+// cachedBuckets is about the size up to which a table stays in the processor's cache.
+const cachedBuckets = 1 << 13
+
+// NumberAll appends the Number of each key to dst. The keys are concatenated, and ends has the end of each. In a large
+// table it first loads the buckets and briefs of several keys, so that their cache misses overlap.
+func (t *Table) NumberAll(dst []int32, keys []byte, ends []int) []int32 {
+	var wanted [32]brief
+	var hashes [len(wanted)]uint64
+	for start := 0; len(ends) > 0; {
+		some := ends[:min(len(ends), len(wanted))]
+		ends = ends[len(some):]
+		if 2*(len(t.briefs)+len(some)) > len(t.buckets) {
+			t.grow()
+		}
+		from := start
+		for i, end := range some {
+			wanted[i] = briefOf(keys[from:end])
+			hashes[i], from = wanted[i].hash(), end
+		}
+		if len(t.buckets) > cachedBuckets && len(t.briefs) > 0 {
+			t.prefetch(hashes[:len(some)])
+		}
+		for i, end := range some {
+			dst, start = append(dst, t.number(keys[start:end], wanted[i], hashes[i])), end
+		}
+	}
+	return dst
+}
+
+// prefetch loads what number will read for these hashes. Go has no prefetch instruction, so it keeps their sum.
+func (t *Table) prefetch(hashes []uint64) {
+	sum, mask := uint64(0), uint64(len(t.buckets)-1)
+	for _, h := range hashes {
+		n := max(uint32(t.buckets[h&mask]), 1) - 1
+		if sum += t.briefs[n].lo; t.briefs[n].hi == long {
+			sum += uint64(t.keys[t.ends[n]-1])
+		}
+	}
+	t.loaded = sum
+}
+
+// number is Number for a table with room for the key.
+func (t *Table) number(key []byte, want brief, h uint64) int32 {
+	mask := uint64(len(t.buckets) - 1)
 	i := h & mask
 	for ; t.buckets[i] != 0; i = (i + 1) & mask {
-		b := t.buckets[i]
-		if n := int(uint32(b)) - 1; (b^h)>>numberBits == 0 && t.briefs[n] == want && (len(key) <= maxShort || bytes.Equal(t.Key(n), key)) {
-			return int32(n)
+		if t.holds(t.buckets[i], h, want) && (want.hi != long || bytes.Equal(t.Key(numberIn(t.buckets[i])), key)) {
+			return int32(numberIn(t.buckets[i]))
 		}
 	}
 	n := len(t.briefs)
@@ -100,6 +148,28 @@ func (t *Table) Number(key []byte) int32 {
 	t.buckets[i] = bucket(h, n)
 	return int32(n)
 }
+
+// Find returns the number of a key without adding it. Several goroutines may call it at once.
+func (t *Table) Find(key []byte) (n int32, found bool) {
+	if len(t.buckets) == 0 {
+		return 0, false
+	}
+	want := briefOf(key)
+	h, mask := want.hash(), uint64(len(t.buckets)-1)
+	for i := h & mask; t.buckets[i] != 0; i = (i + 1) & mask {
+		if t.holds(t.buckets[i], h, want) && (want.hi != long || bytes.Equal(t.Key(numberIn(t.buckets[i])), key)) {
+			return int32(numberIn(t.buckets[i])), true
+		}
+	}
+	return 0, false
+}
+
+// holds reports whether a used bucket is that of a key with the given hash and brief.
+func (t *Table) holds(b, hash uint64, want brief) bool {
+	return (b^hash)>>numberBits == 0 && t.briefs[numberIn(b)] == want
+}
+
+func numberIn(bucket uint64) int { return int(uint32(bucket)) - 1 }
 
 func bucket(hash uint64, number int) uint64 { return hash>>numberBits<<numberBits | uint64(number+1) }
 

@@ -25,6 +25,23 @@ func agree(t *testing.T, table *keytable.Table, keys [][]byte) {
 			}
 		}
 	}
+	var all keytable.Table
+	var joined []byte
+	var ends []int
+	for _, key := range keys {
+		joined = append(joined, key...)
+		ends = append(ends, len(joined))
+	}
+	for range 2 {
+		for i, n := range all.NumberAll(nil, joined, ends) {
+			if found, ok := all.Find(keys[i]); int(n) != want[string(keys[i])] || !ok || found != n {
+				t.Fatalf("key %x is number %d, found as %d, %v; want %d", keys[i], n, found, ok, want[string(keys[i])])
+			}
+		}
+	}
+	if n, ok := all.Find([]byte("absent")); ok {
+		t.Fatalf("an absent key is number %d", n)
+	}
 }
 
 func TestEveryBitAndTheLengthTellKeysApart(t *testing.T) {

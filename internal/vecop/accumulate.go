@@ -43,6 +43,10 @@ func newAccumulator(v *dataflow.Value) accumulator {
 		return &collectAcc{}
 	case "count_distinct":
 		return &distinctAcc{}
+	case "min_by", "max_by":
+		if v.By == vec.Int || v.By == vec.Time {
+			return &byAcc{max: fn == "max_by", time: v.By == vec.Time}
+		}
 	}
 	return &feedAcc{v: v}
 }
@@ -114,9 +118,14 @@ type countIfAcc struct{ countAcc }
 func (a *countIfAcc) add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
 	nulls := c.HasNulls()
 	for k, i := range sel {
-		if c.Bool[i] && !(nulls && c.Null[i]) {
-			a.n[groups[k]]++
+		if nulls && c.Null[i] {
+			continue
 		}
+		var one int64 // without a branch, which would be unpredictable
+		if c.Bool[i] {
+			one = 1
+		}
+		a.n[groups[k]] += one
 	}
 	return 0, nil
 }
@@ -320,43 +329,6 @@ func (a *timeExtremeAcc) append(dst []byte, g int) []byte {
 	v := value.NullValue()
 	if a.has[g] {
 		v = a.best[g].Value()
-	}
-	return agg.AppendMinMax(dst, a.max, v)
-}
-
-// textExtremeAcc is the minimum or maximum of strings or bytes. It owns its copies.
-type textExtremeAcc struct {
-	max, bytes bool
-	best       [][]byte
-	has        []bool
-}
-
-func (a *textExtremeAcc) reset() { a.best, a.has = a.best[:0], a.has[:0] }
-
-func (a *textExtremeAcc) grow(n int) { a.best, a.has = extend(a.best, n), extend(a.has, n) }
-
-func (a *textExtremeAcc) add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
-	for k, i := range sel {
-		if c.IsNull(int(i)) {
-			continue
-		}
-		g, v := groups[k], c.Str[i]
-		best := a.best[g]
-		if !a.has[g] || a.max && string(v) > string(best) || !a.max && string(v) < string(best) {
-			a.best[g], a.has[g] = append(best[:0], v...), true
-		}
-	}
-	return 0, nil
-}
-
-func (a *textExtremeAcc) append(dst []byte, g int) []byte {
-	v := value.NullValue()
-	switch {
-	case !a.has[g]:
-	case a.bytes:
-		v = value.BytesOf(a.best[g])
-	default:
-		v = value.StringOf(vec.Text(a.best[g]))
 	}
 	return agg.AppendMinMax(dst, a.max, v)
 }

@@ -22,15 +22,16 @@ type combineStep struct {
 
 	key     []byte
 	keyEnds []int
-	sel     []int32 // the rows to add
-	groups  []int32 // and the group of each
+	direct  []vec.Kind // by key column: see chooseEncodings
+	sel     []int32    // the rows to add
+	groups  []int32    // and the group of each
 
 	times  *vec.Column   // event times of the records; nil unless windows or a TTL go by them
 	fixed  *state.Window // nil without tumbling or sliding windows
 	simple bool          // see windowop.Windows.Simple
 	layout window.Layout
 	starts []int64 // the window of each row in sel
-	all    []int64 // the windows of one row
+	panes  panes
 	kept   []int32
 	late   lateRows
 
@@ -59,6 +60,7 @@ func (t *task) newCombine(d *dataflow.Combine) *combineStep {
 
 func (s *combineStep) begin(tc *plan.TaskContext) {
 	s.sel = nil
+	s.panes.reset()
 	beginAll(s.late.branches, tc)
 }
 
@@ -80,8 +82,7 @@ func (s *combineStep) run(sel []int32) []int32 {
 	case s.c.list != nil:
 		s.list(sel)
 	case s.fixed != nil && !s.simple:
-		sel = s.expand(sel)
-		s.group(sel)
+		sel = s.groupByPane(sel)
 	default:
 		if s.simple && len(sel) != before {
 			// Realign starts with the remaining rows. None of them is late, so no row is rejected twice.
@@ -124,10 +125,8 @@ func (s *combineStep) assign(sel []int32) []int32 {
 func (s *combineStep) withoutLate(sel []int32) []int32 {
 	kept := s.kept[:0]
 	for _, i := range sel {
-		s.all = s.layout.Starts(s.all[:0], s.times.Int[s.f.records[i]])
-		// Windows end in the order in which they start.
-		if last := s.all[len(s.all)-1]; s.c.mark.Closed(s.layout.End(last)) {
-			s.tooLate(i, last)
+		if p := s.paneOf(s.times.Int[s.f.records[i]]); len(p.open) == 0 {
+			s.tooLate(i, p.all[len(p.all)-1])
 			continue
 		}
 		kept = append(kept, i)
@@ -143,25 +142,6 @@ func (s *combineStep) tooLate(row int32, start int64) {
 	}
 }
 
-// expand returns each row once for each open window that contains it.
-func (s *combineStep) expand(sel []int32) []int32 {
-	s.starts = s.starts[:0]
-	var rows []int32
-	at := s.t.tc.Batch.Time.UnixNano()
-	for _, i := range sel {
-		if s.times != nil {
-			at = s.times.Int[s.f.records[i]]
-		}
-		s.all = s.layout.Starts(s.all[:0], at)
-		for _, start := range s.all {
-			if !s.c.mark.Closed(s.layout.End(start)) {
-				rows, s.starts = append(rows, i), append(s.starts, start)
-			}
-		}
-	}
-	return rows
-}
-
 // keysAtOnce is how many bytes of keys are encoded before they are looked up.
 const keysAtOnce = 2048
 
@@ -169,34 +149,52 @@ const keysAtOnce = 2048
 // when it reads words from bytes that it has just stored.
 func (s *combineStep) group(sel []int32) {
 	keys, ends := s.key[:0], s.keyEnds[:0]
-	fixed := s.fixed
-	oneString := len(s.keys) == 1 && s.keys[0].Type.Kind == vec.String && !s.keys[0].HasNulls()
+	s.chooseEncodings()
 	for n, i := range sel {
-		if fixed != nil {
-			keys = value.AppendKeyTime(keys, s.starts[n])
-			if fixed.Slide != 0 {
-				keys = value.AppendKeyTime(keys, s.layout.End(s.starts[n]))
-			}
+		if s.fixed != nil {
+			keys = s.appendWindow(keys, s.starts[n])
 		}
-		if oneString {
-			keys = value.AppendKeyString(keys, s.keys[0].Str[i])
-		} else {
-			for k, c := range s.keys {
-				keys = s.t.appendKeyAs(keys, c, int(i), s.to.Key[k].Type.Type)
-			}
+		keys = s.appendGroupKey(keys, int(i))
+		if ends = append(ends, len(keys)); len(keys) >= keysAtOnce || n == len(sel)-1 {
+			s.groups = s.c.groups.NumberAll(s.groups, keys, ends)
+			keys, ends = keys[:0], ends[:0]
 		}
-		ends = append(ends, len(keys))
-		if len(keys) < keysAtOnce && n < len(sel)-1 {
-			continue
-		}
-		start := 0
-		for _, end := range ends {
-			s.groups = append(s.groups, s.c.groups.Number(keys[start:end]))
-			start = end
-		}
-		keys, ends = keys[:0], ends[:0]
 	}
 	s.key, s.keyEnds = keys, ends
+}
+
+func (s *combineStep) appendWindow(dst []byte, start int64) []byte {
+	if dst = value.AppendKeyTime(dst, start); s.fixed.Slide != 0 {
+		dst = value.AppendKeyTime(dst, s.layout.End(start))
+	}
+	return dst
+}
+
+// chooseEncodings notes the key columns of the block that appendGroupKey can encode directly.
+func (s *combineStep) chooseEncodings() {
+	s.direct = s.direct[:0]
+	for k, c := range s.keys {
+		kind := vec.Any
+		if c.Type == s.to.Key[k].Type.Type && !c.HasNulls() {
+			kind = c.Type.Kind
+		}
+		s.direct = append(s.direct, kind)
+	}
+}
+
+// appendGroupKey appends the key columns of row i.
+func (s *combineStep) appendGroupKey(dst []byte, i int) []byte {
+	for k, c := range s.keys {
+		switch s.direct[k] {
+		case vec.Int:
+			dst = value.AppendKeyInt(dst, c.Int[i])
+		case vec.String:
+			dst = value.AppendKeyString(dst, c.Str[i])
+		default:
+			dst = s.t.appendKeyAs(dst, c, i, s.to.Key[k].Type.Type)
+		}
+	}
+	return dst
 }
 
 // list makes each row a group of its own, for an operator that assigns rows to sessions or count windows.

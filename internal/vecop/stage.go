@@ -29,6 +29,8 @@ type stage struct {
 	identities [][]byte // see changes.go
 	keys       []byte   // the memory of keys and identities
 
+	bad []bool // by row: it has been rejected
+
 	identity, tracked []byte
 	next              *int64 // the number of the next row in this batch and shard
 }
@@ -94,20 +96,10 @@ func (s *stage) flush() error {
 		return nil
 	}
 	t.startBlock(s.records)
-	bad := make([]bool, n)
+	s.bad = extend(s.bad[:0], n)
 	for k, index := range s.columns {
-		d, c := t.stage.Root.Columns[index], t.root.rows.Cols[index]
-		if !d.Used {
-			continue
-		}
-		c.Reset(d.Type.Type, n)
-		for i := range n {
-			v := s.values[i*len(s.columns)+k]
-			// Only a sum of integers can exceed its column's type.
-			if err := c.SetValue(i, v); err != nil && !bad[i] {
-				bad[i] = true
-				t.reject(int32(i), plan.RejectBad, s.exchange.Name, fmt.Sprintf("%s is %s, which is beyond int64", d.Name, v))
-			}
+		if d := t.stage.Root.Columns[index]; d.Used {
+			s.fill(t.root.rows.Cols[index], d, s.values[k:], n)
 		}
 	}
 	if c := t.times(); c != nil && t.stage.Root.Columns[t.stage.Time].Used {
@@ -116,7 +108,7 @@ func (s *stage) flush() error {
 	}
 	t.sel = t.sel[:0]
 	for i := range n {
-		if !bad[i] {
+		if !s.bad[i] {
 			t.sel = append(t.sel, int32(i))
 		}
 	}
@@ -126,6 +118,23 @@ func (s *stage) flush() error {
 	}
 	s.clear()
 	return nil
+}
+
+// fill makes c the n values that start at values[0] and are one row apart.
+func (s *stage) fill(c *vec.Column, d *dataflow.Column, values []value.Value, n int) {
+	c.Reset(d.Type.Type, n)
+	kind, width := c.Type.Kind, len(s.columns)
+	for i := range n {
+		switch v := &values[i*width]; {
+		case kind == vec.Int && v.Kind() == value.Int:
+			c.Int[i] = v.Int()
+		case kind == vec.String && v.Kind() == value.String:
+			c.Str[i] = vec.Raw(v.Str())
+		case c.SetValue(i, *v) != nil && !s.bad[i]: // only a sum of integers can exceed its column's type
+			s.bad[i] = true
+			s.t.reject(int32(i), plan.RejectBad, s.exchange.Name, fmt.Sprintf("%s is %s, which is beyond int64", d.Name, *v))
+		}
+	}
 }
 
 // malformed returns the error for a key whose rows do not decode. A *batch.Error is returned as it is.

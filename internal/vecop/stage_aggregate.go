@@ -75,7 +75,8 @@ func (s *aggregateStage) decode(key, cells []byte) (err error) {
 		}
 	}
 	keyStart := len(s.values)
-	if s.values, err = decodeKey(s.values, key); err != nil {
+	s.keys = append(s.keys, key...)
+	if s.values, err = viewKey(s.values, s.keys[len(s.keys)-len(key):]); err != nil {
 		return err
 	}
 	if n := len(s.values) - keyStart; n != len(s.of.Key) {

@@ -8,6 +8,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/dataflow"
 	"github.com/tridentd/tridentd/internal/expr"
+	"github.com/tridentd/tridentd/internal/keytable"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/internal/vec"
@@ -15,8 +16,8 @@ import (
 
 // staticTable is the content of a static table. It is immutable.
 type staticTable struct {
-	columns  []*vec.Column    // as dataflow.Table.Columns; nil for those that are not needed
-	index    map[string]int32 // rows by encoded key
+	columns  []*vec.Column  // as dataflow.Table.Columns; nil for those that are not needed
+	index    keytable.Table // rows by encoded key
 	keyTypes []string
 	// whole has the rows whose untyped key holds a whole float or decimal, by the key that has an int in its place.
 	whole map[string]int32
@@ -31,7 +32,7 @@ func buildTable(d *dataflow.Table, parts []plan.StaticPart) (any, error) {
 	for i := range parts {
 		rows += len(parts[i].Chunk.Records)
 	}
-	t := &staticTable{columns: make([]*vec.Column, len(d.Columns)), index: make(map[string]int32, rows)}
+	t := &staticTable{columns: make([]*vec.Column, len(d.Columns))}
 	var fields []dataflow.Target
 	for i, c := range d.Columns {
 		if c.Needed() {
@@ -43,7 +44,7 @@ func buildTable(d *dataflow.Table, parts []plan.StaticPart) (any, error) {
 	decoder := newDecoder(&d.Format, fields, new(vec.Arena))
 	var key []byte
 	add := func(rec *batch.Record) error {
-		row, keys := len(t.index), t.columns[d.Key]
+		row, keys := t.index.Len(), t.columns[d.Key]
 		if err := decoder.Decode(rec, row); err != nil {
 			return err
 		}
@@ -51,10 +52,9 @@ func buildTable(d *dataflow.Table, parts []plan.StaticPart) (any, error) {
 			return fmt.Errorf("the key %s is null", d.Columns[d.Key].Name)
 		}
 		key = appendKey(key[:0], keys, row)
-		if _, twice := t.index[string(key)]; twice {
+		if int(t.index.Number(key)) != row {
 			return fmt.Errorf("the key %s occurs twice", keys.Value(row))
 		}
-		t.index[string(key)] = int32(row)
 		return nil
 	}
 	for _, part := range parts {
@@ -72,7 +72,7 @@ func buildTable(d *dataflow.Table, parts []plan.StaticPart) (any, error) {
 			}
 		}
 	}
-	t.keyTypes = keyTypesOf(t.columns[d.Key], len(t.index))
+	t.keyTypes = keyTypesOf(t.columns[d.Key], t.index.Len())
 	t.indexWholeNumbers(d)
 	return t, nil
 }
@@ -84,7 +84,7 @@ func (t *staticTable) indexWholeNumbers(d *dataflow.Table) {
 	}
 	t.whole = map[string]int32{}
 	var key []byte
-	for row := range int32(len(t.index)) {
+	for row := range int32(t.index.Len()) {
 		v := keys.Any[row]
 		key = value.AppendUntypedKey(key[:0], v)
 		switch other, found := t.find(key); {
@@ -98,7 +98,7 @@ func (t *staticTable) indexWholeNumbers(d *dataflow.Table) {
 }
 
 func (t *staticTable) find(key []byte) (row int32, found bool) {
-	if row, found = t.index[string(key)]; !found {
+	if row, found = t.index.Find(key); !found {
 		row, found = t.whole[string(key)]
 	}
 	return row, found

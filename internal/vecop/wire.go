@@ -53,6 +53,18 @@ func decodeKey(dst []value.Value, b []byte) ([]value.Value, error) {
 	return dst, nil
 }
 
+// viewKey is decodeKey with strings that may refer to b.
+func viewKey(dst []value.Value, b []byte) ([]value.Value, error) {
+	for len(b) > 0 {
+		v, rest, err := value.ViewKey(b)
+		if err != nil {
+			return dst, err
+		}
+		dst, b = append(dst, v), rest
+	}
+	return dst, nil
+}
+
 // nextDelta splits the first delta off the concatenated deltas of a sender. b is not empty.
 func nextDelta(b []byte) (side int, row, rest []byte, err error) {
 	n, w := binary.Uvarint(b[1:])
