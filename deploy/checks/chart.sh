@@ -84,6 +84,10 @@ check_chart() {
   # shellcheck disable=SC2016 # tridentd expands the variable
   { sed "s/^pipeline: .*/pipeline: check_${RANDOM}_$$/" deploy/checks/visits.yaml
     echo 'ledger: {postgres: {url: "${DATABASE_URL}"}}'; } >"$TMP/postgres.yaml"
+  local kafka=(--set-file "pipeline=$TMP/kafka.yaml") cluster=(--set-file "pipeline=$TMP/cluster.yaml")
+  local connection='connections: {kafka: {brokers: ["kafka:9092"]}}'
+  printf '%s\n' "$connection" 'ledger: {kafka: {}}' | cat deploy/checks/visits.yaml - >"$TMP/kafka.yaml"
+  printf '%s\n' "$connection" 'cluster: {slots: 6}' | cat deploy/checks/visits.yaml - >"$TMP/cluster.yaml"
   if [[ -z ${TRIDENTD_TEST_POSTGRES:-} ]]; then
     server postgres
     TRIDENTD_TEST_POSTGRES=$(scripts/servers/postgres.sh address --dir "$TMP/postgres")
@@ -97,6 +101,9 @@ check_chart() {
   refuses --set-file "${render[@]}" --set pipeline=visits.yaml
   refuses twice "${render[@]}" "${volume[@]}" --set replicas=2
   refuses ledger.postgres "${render[@]}" "${volume[@]}" --set storage.mode=postgres
+  refuses ledger.kafka "${render[@]}" "${postgres[@]}" --set storage.mode=kafka
+  refuses 'need each other' "${render[@]}" "${kafka[@]}" --set storage.mode=cluster
+  refuses 'need each other' "${render[@]}" "${cluster[@]}" --set storage.mode=kafka
   refuses api.tokenSecret "${render[@]}" "${volume[@]}" --set api.enabled=true,api.tlsAtProxy=true
   refuses api.tlsSecret "${render[@]}" "${volume[@]}" --set api.enabled=true,api.tokenSecret=t
   refuses replicaCount "${render[@]}" "${volume[@]}" --set replicaCount=2
@@ -111,6 +118,15 @@ check_chart() {
   helm upgrade plain "$CHART" --reuse-values "${postgres[@]}" >/dev/null
   helm upgrade plain "$CHART" --reuse-values --set storage.mode=postgres >/dev/null
   refuses 'lose the state' helm upgrade plain "$CHART" --reuse-values "${volume[@]}" --set storage.mode=volume
+  refuses 'lose the state' helm upgrade plain "$CHART" --reuse-values "${kafka[@]}" --set storage.mode=kafka
+
+  # These pods are not run, because they need Kafka.
+  install_chart standbys deployment "${kafka[@]}" --set storage.mode=kafka,replicas=2
+  kubectl get pod standbys -o json | jq -e '.spec.containers[0].args | index("--standby")'
+  install_chart workers deployment "${cluster[@]}" --set storage.mode=cluster,replicas=3
+  kubectl get pod workers -o json | jq -e '.spec.containers[0].readinessProbe.httpGet.path == "/readyz"'
+  kubectl get poddisruptionbudget standbys workers
+  helm upgrade workers "$CHART" --reuse-values --set replicas=6 >/dev/null
 
   install_chart secure statefulset "${volume[@]}" -f deploy/checks/values.yaml
   run_pod secure $((PORT + 3))

@@ -15,6 +15,8 @@ files: {}
 storage:
   # volume:   a StatefulSet with one pod and a persistent volume, which outlives the release.
   # postgres: a Deployment with one leader and replicas - 1 standbys. The pipeline must set ledger.postgres.
+  # kafka:    the same with ledger.kafka.
+  # cluster:  a Deployment of replicas workers. The pipeline must set cluster.
   mode: volume
   # The size of the volume, or of each replica's scratch copy of the store. Leave room for replays (verify, diff,
   # explain), each of which builds a further copy there.

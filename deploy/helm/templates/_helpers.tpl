@@ -21,9 +21,12 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- else }}{{ $repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}{{ end -}}
 {{- end }}
 
-{{/* Takes the text of a pipeline file. The result is empty unless its ledger is in PostgreSQL. */}}
-{{- define "tridentd.usesPostgres" -}}
-{{ if hasKey ((fromYaml .).ledger | default dict) "postgres" }}true{{ end }}
+{{/* Takes the text of a pipeline file, and returns the server that holds its ledger: postgres, kafka, or nothing. */}}
+{{- define "tridentd.ledger" -}}
+{{- $pipeline := fromYaml . -}}
+{{- $ledger := $pipeline.ledger | default dict -}}
+{{- if hasKey $ledger "postgres" }}postgres
+{{- else if or (hasKey $ledger "kafka") (hasKey $pipeline "cluster") }}kafka{{ end -}}
 {{- end }}
 
 {{/* Refuses values that would lose state or fail only in the pod. */}}
@@ -31,21 +34,23 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- $pipeline := required "set the pipeline with --set-file pipeline=FILE" .Values.pipeline | fromYaml -}}
 {{- with $pipeline.Error }}{{ fail (print "pipeline is not a YAML mapping; use --set-file: " .) }}{{ end -}}
 {{- if hasKey .Values.files "pipeline.yaml" }}{{ fail "files: the name pipeline.yaml is reserved" }}{{ end -}}
-{{- if eq .Values.storage.mode "postgres" -}}
-  {{- if not (include "tridentd.usesPostgres" .Values.pipeline) -}}
-    {{- fail "storage.mode=postgres keeps no data on disk, so the pipeline must set ledger.postgres" -}}
-  {{- end -}}
-{{- else if gt (int .Values.replicas) 1 -}}
-  {{- fail "replicas with a volume each would process every record twice; use storage.mode=postgres" -}}
+{{- $mode := .Values.storage.mode -}}
+{{- $ledger := include "tridentd.ledger" .Values.pipeline -}}
+{{- if ne (eq $mode "cluster") (hasKey $pipeline "cluster") -}}
+  {{- fail "storage.mode=cluster and the pipeline's setting cluster need each other" -}}
+{{- else if and (has $mode (list "postgres" "kafka")) (ne $mode $ledger) -}}
+  {{- fail (printf "storage.mode=%s keeps no data on disk, so the pipeline must set ledger.%s" $mode $mode) -}}
+{{- else if and (eq $mode "volume") (gt (int .Values.replicas) 1) -}}
+  {{- fail "replicas with a volume each would process every record twice; use storage.mode=kafka or postgres" -}}
 {{- end -}}
-{{- /* The pods of the other mode start with empty directories, so only PostgreSQL can carry the state over. */ -}}
+{{- /* Unless the volume stays, new pods start with empty directories, and only the ledger carries the state over. */ -}}
 {{- $name := include "tridentd.name" . -}}
-{{- $other := ternary "Deployment" "StatefulSet" (eq .Values.storage.mode "volume") -}}
-{{- if lookup "apps/v1" $other .Release.Namespace $name -}}
+{{- $hadVolume := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
+{{- if or (lookup "apps/v1" "Deployment" .Release.Namespace $name) (and $hadVolume (ne $mode "volume")) -}}
   {{- $installed := lookup "v1" "ConfigMap" .Release.Namespace (print $name "-pipeline") -}}
-  {{- $before := dig "data" "pipeline.yaml" "" $installed -}}
-  {{- if not (and (include "tridentd.usesPostgres" $before) (include "tridentd.usesPostgres" .Values.pipeline)) -}}
-    {{- fail "changing storage.mode would lose the state; the pipeline needs ledger.postgres before and after" -}}
+  {{- $before := include "tridentd.ledger" (dig "data" "pipeline.yaml" "" $installed) -}}
+  {{- if or (not $ledger) (ne $before $ledger) -}}
+    {{- fail "changing storage.mode would lose the state; the ledger must be on the same server before and after" -}}
   {{- end -}}
 {{- end -}}
 {{- with .Values.api }}{{ if .enabled -}}

@@ -1,6 +1,7 @@
 {{/* The pod template of both workloads. */}}
 {{- define "tridentd.pod" -}}
-{{- $standby := eq .Values.storage.mode "postgres" -}}
+{{- $diskless := ne .Values.storage.mode "volume" -}}
+{{- $standby := has .Values.storage.mode (list "postgres" "kafka") -}}
 {{- $api := .Values.api -}}
 metadata:
   labels:
@@ -18,7 +19,7 @@ spec:
   {{- range list "imagePullSecrets" "serviceAccountName" "priorityClassName" "nodeSelector" "tolerations" "affinity" }}
   {{- if get $.Values . }}{{ pick $.Values . | toYaml | nindent 2 }}{{ end }}
   {{- end }}
-  {{- if and $standby (not .Values.affinity) }}
+  {{- if and $diskless (not .Values.affinity) }}
   affinity:
     podAntiAffinity:
       preferredDuringSchedulingIgnoredDuringExecution:
@@ -109,7 +110,7 @@ spec:
         {{- end }}
         {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 8 }}{{ end }}
   volumes:
-    {{- if $standby }}
+    {{- if $diskless }}
     - {name: data, emptyDir: {sizeLimit: {{ quote .Values.storage.size }}}}
     {{- end }}
     - {name: tmp, emptyDir: {sizeLimit: 64Mi}}

@@ -21,6 +21,10 @@ spec:
         {{- with .Values.storage.storageClassName }}
         storageClassName: {{ quote . }}
         {{- end }}
+  {{- else if eq .Values.storage.mode "cluster" }}
+  # A worker stops only after its replacement has restored its slots.
+  strategy:
+    rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
   {{- else }}
   # New replicas stand by before an old one stops.
   strategy:
