@@ -55,6 +55,9 @@ type Options struct {
 	// With a journal, a waiting run follows it and serves reads. It calls neither AfterOpen nor BeforeClose for that,
 	// and may close the store to reload it, so keep its snapshots only briefly.
 	Standby bool
+	// Worker is the name of this process in the status and the logs of a cluster. It should be unique, but no result
+	// depends on it. Default: the host name and the process ID.
+	Worker string
 	// AfterOpen, if not nil, is called when the store has been opened: at the start or, with Standby, each time the run
 	// becomes the leader.
 	AfterOpen func()

@@ -50,7 +50,7 @@ func (s *Server) readiness(w http.ResponseWriter, r *http.Request, reader bool) 
 		fmt.Fprintln(w, "not ready:", st.LastError.Code)
 	case st.Stopping:
 		fmt.Fprintln(w, "not ready: stopping")
-	case st.Role == "standby":
+	case st.Role == "standby" && st.Cluster == nil:
 		fmt.Fprintln(w, "not ready: standby")
 	default:
 		fmt.Fprintln(w, "not ready")
@@ -66,7 +66,8 @@ type Replica interface {
 // healthyReplica reports whether the process leads or stands by, and is neither failing nor stopping.
 func (s *Server) healthyReplica(st *Status) bool {
 	replica, ok := s.backend.(Replica)
-	return !st.Failing && !st.Stopping && (st.Role == "leader" || ok && replica.StandingBy())
+	standingBy := ok && st.Cluster == nil && replica.StandingBy() // a worker is healthy only if it is ready
+	return !st.Failing && !st.Stopping && (st.Role == "leader" && st.Cluster == nil || standingBy)
 }
 
 func (s *Server) status(w http.ResponseWriter, r *http.Request) {

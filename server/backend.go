@@ -67,8 +67,10 @@ type Status struct {
 	Listen   string    `json:"listen,omitempty"`
 	Started  time.Time `json:"started"`
 	Uptime   float64   `json:"uptime_seconds"`
-	// Role is leader or standby; empty for a pipeline without a lock.
+	// Role is leader or standby; empty for a pipeline without a lock. In a cluster the master is the leader.
 	Role string `json:"role,omitempty"`
+	// Cluster is nil unless the pipeline runs on a cluster.
+	Cluster *ClusterStatus `json:"cluster,omitempty"`
 
 	// Ready is true if batches can be processed; otherwise Reasons says why not.
 	Ready   bool     `json:"ready"`

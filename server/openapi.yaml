@@ -386,14 +386,14 @@ paths:
         default: {$ref: "#/components/responses/Error"}
   /api/v1/pause:
     post:
-      summary: Begin no further batch. Those in flight still commit. A restart ends the pause. A standby refuses.
+      summary: Begin no further batch. Those in flight still commit. A restart ends the pause. Only the leader or master can.
       x-role: operator
       responses:
         "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Status"}}}}
         default: {$ref: "#/components/responses/Error"}
   /api/v1/resume:
     post:
-      summary: End a pause. A standby refuses.
+      summary: End a pause. Only the leader or master can.
       x-role: operator
       responses:
         "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Status"}}}}
@@ -471,7 +471,8 @@ components:
         listen: {type: string}
         started: {type: string, format: date-time}
         uptime_seconds: {type: number}
-        role: {enum: [leader, standby], description: Absent without a lock}
+        role: {enum: [leader, standby], description: Absent without a lock. In a cluster the master is the leader.}
+        cluster: {$ref: "#/components/schemas/Cluster"}
         ready: {type: boolean}
         reasons: {type: array, items: {type: string}, description: Why it is not ready}
         stopping: {type: boolean}
@@ -555,6 +556,26 @@ components:
         last_error: {$ref: "#/components/schemas/Error"}
         failing: {type: boolean, description: last_error persists}
         batch_seconds: {$ref: "#/components/schemas/Phases"}
+    Cluster:
+      description: The cluster as this worker knows it
+      type: object
+      required: [worker, workers, slots]
+      properties:
+        worker: {type: string, description: This one}
+        master: {type: string, description: Absent if none has answered lately}
+        workers: {type: array, items: {type: string}, description: "This one, the master and the slots' owners"}
+        slots:
+          type: array
+          items:
+            type: object
+            required: [slot, phase, applied_txid, restored_bytes, total_bytes]
+            properties:
+              slot: {type: integer}
+              worker: {type: string, description: Absent if no owner is known}
+              phase: {enum: [unassigned, restoring, ready]}
+              applied_txid: {type: integer}
+              restored_bytes: {type: integer}
+              total_bytes: {type: integer, description: The estimated size of a restore; 0 if it is not known}
     Sample:
       description: The interval that ends at `time`
       type: object

@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"net/url"
 	"sync"
@@ -72,9 +71,8 @@ func (s *Server) resume(o Operator, w http.ResponseWriter, r *http.Request) {
 
 // onLeader runs an operation that a standby refuses, and responds with the status.
 func (s *Server) onLeader(name string, operation func(), w http.ResponseWriter, r *http.Request) {
-	if s.backend.Status(r.Context()).Role == "standby" {
-		s.fail(w, batch.NewError(batch.Transient, batch.CodeUnavailable, name,
-			errors.New("this process is a standby"), name+" the leader"))
+	if err := new(s.backend.Status(r.Context())).leaderOnly(name); err != nil {
+		s.fail(w, err)
 		return
 	}
 	operation()

@@ -128,6 +128,9 @@ func runningStore(subject string, st *server.Status) store {
 		f.Code = batch.Code(e.Code)
 	}
 	s.findings = append(s.findings, f)
+	if st.Cluster != nil {
+		s.findings = append(s.findings, clusterFinding(st.Cluster))
+	}
 	for _, m := range st.Mirrors {
 		if m.Error != nil {
 			s.findings = append(s.findings, doctor.Finding{

@@ -117,8 +117,8 @@ func notFound(format string, args ...any) error {
 // Status implements server.Backend.
 func (b *Backend) Status(context.Context) server.Status {
 	paused := b.h.Paused() // first, so that every batch that began before the pause is listed or has ended
-	st := StatusOf(b.h.Status())
-	st.Paused = paused
+	st := StatusOf(b.sampler.replica.status(b.h))
+	st.Paused, st.Cluster = paused, clusterOf(b.h.Cluster())
 	return st
 }
 

@@ -17,7 +17,7 @@ import (
 
 // Graph implements server.Monitor.
 func (b *Backend) Graph(ctx context.Context) server.Graph {
-	g := graphOf(b.sampler.oldest(), read(b.h))
+	g := graphOf(b.sampler.oldest(), b.sampler.read(b.h))
 	sizes := b.stateSizes(ctx)
 	for i := range g.Nodes {
 		n := &g.Nodes[i]

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/admin"
 	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/txstate"
@@ -14,6 +15,7 @@ import (
 
 const (
 	mirrorsTimeout = 3 * time.Second
+	surveyTimeout  = 3 * time.Second
 	doctorTimeout  = 15 * time.Second
 )
 
@@ -24,18 +26,41 @@ func (b *Backend) Offsets(ctx context.Context) server.Offsets {
 	// The mirrors come first: they never lead the store, and must not seem to.
 	groups, keeper, errMirrors := admin.Mirrored(asking, b.target)
 	snap, errStore := b.h.Positions(ctx)
-	o := OffsetsOf(snap.Positions, groups, keeper, b.Status(ctx).Partitions)
+	st := b.Status(ctx)
+	var errEnds error
+	if errStore == nil && st.Role == engine.Standby.String() {
+		st.Partitions, errEnds = b.surveyEnds(ctx, &snap)
+	}
+	o := OffsetsOf(snap.Positions, groups, keeper, st.Partitions)
 	o.Txid = snap.Txid
 	errs := []error{errStore, errMirrors}
 	if joined, ok := errMirrors.(interface{ Unwrap() []error }); ok {
 		errs = append(errs[:1], joined.Unwrap()...)
 	}
-	for _, err := range errs {
+	for _, err := range append(errs, errEnds) {
 		if err != nil {
 			o.Errors = append(o.Errors, server.ErrorStatusOf(err, time.Time{}))
 		}
 	}
 	return o
+}
+
+// surveyEnds queries the sources for the ends of their partitions, which only the leader knows from memory.
+func (b *Backend) surveyEnds(ctx context.Context, at *txstate.Snapshot) ([]server.PartitionStatus, error) {
+	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+	defer cancel()
+	lags, err := admin.Lags(ctx, b.target, &admin.Head{Txid: at.Txid, Epoch: at.Epoch, Positions: at.Positions})
+	var ends []server.PartitionStatus
+	for _, l := range lags {
+		p := server.PartitionStatus{Source: l.Source, Topic: l.Topic, Partition: l.Number, End: l.End, LogEnd: l.End}
+		if l.End >= 0 {
+			p.LogEnd += max(l.HeldBack, 0)
+		} else {
+			p.Error = l.Note
+		}
+		ends = append(ends, p)
+	}
+	return ends, err
 }
 
 // OffsetsOf joins the committed positions with those of the mirrors and the ends of the partitions.

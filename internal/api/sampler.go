@@ -23,7 +23,8 @@ const (
 
 // sampler keeps the recent history of a run. It only reads totals, so its cost does not grow with the throughput.
 type sampler struct {
-	stop func()
+	stop    func()
+	replica replica
 
 	mu       sync.Mutex // guards the fields below
 	samples  []server.Sample
@@ -36,7 +37,7 @@ type reading struct {
 	exec.Profile
 }
 
-func read(h *engine.Handle) reading { return reading{time.Now(), h.Supervisor().Profile()} }
+func (s *sampler) read(h *engine.Handle) reading { return reading{time.Now(), s.replica.profile(h)} }
 
 // baseline returns the totals to subtract from those of a later reading. They are zero if a new term has begun since.
 func (r reading) baseline(later reading) exec.Profile {
@@ -60,7 +61,8 @@ func startSampler(h *engine.Handle) *sampler {
 		for {
 			select {
 			case <-tick.C:
-				s.add(read(h), new(h.Status()))
+				s.replica.poll(ctx, h)
+				s.add(s.read(h), new(s.replica.status(h)))
 			case <-ctx.Done():
 				return
 			}

@@ -66,6 +66,17 @@ func StatusOf(s engine.Status) server.Status {
 	return st
 }
 
+func clusterOf(c *engine.ClusterStatus) *server.ClusterStatus {
+	if c == nil {
+		return nil
+	}
+	st := &server.ClusterStatus{Worker: c.Worker, Master: c.Master, Workers: c.Workers, Slots: []server.SlotStatus{}}
+	for _, s := range c.Slots {
+		st.Slots = append(st.Slots, server.SlotStatus(s))
+	}
+	return st
+}
+
 // Version returns the module's version, or the commit it was built from.
 func Version() string {
 	bi, ok := debug.ReadBuildInfo()

@@ -54,7 +54,7 @@ func lagCommand(a *app) *cobra.Command {
 
 // remoteLag prints the lag as the daemon last saw it.
 func remoteLag(ctx context.Context, w io.Writer, client *server.Client, format string) error {
-	st, err := client.Status(ctx)
+	st, err := statusWithEnds(ctx, client)
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -33,6 +34,7 @@ type progress struct {
 	stopped chan struct{}
 	once    sync.Once
 	took    time.Duration // valid after stop
+	worker  string        // shown instead of the figures until stop; see showCluster
 }
 
 const (
@@ -97,6 +99,9 @@ func (p *progress) follow(h *engine.Handle) {
 			return
 		case <-t.C:
 		}
+		if c := h.Cluster(); c != nil {
+			p.showCluster(c, h.Status().Txid)
+		}
 		if !p.tty {
 			if n := p.obs.batches.Load(); n != last {
 				last = n
@@ -116,6 +121,18 @@ func (p *progress) follow(h *engine.Handle) {
 	}
 }
 
+// showCluster replaces the figures in a worker that is not the master, because only the master counts records.
+func (p *progress) showCluster(c *engine.ClusterStatus, txid batch.Txid) {
+	text := ""
+	if c.Master != c.Worker {
+		text = fmt.Sprintf("%d of %d slots  master %s  committed txid %d",
+			len(c.Owned), len(c.Slots), safetext.Escape(cmp.Or(c.Master, "unknown")), txid)
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.worker = text
+}
+
 func (p *progress) stop() {
 	p.once.Do(func() {
 		p.mu.Lock()
@@ -133,8 +150,11 @@ func (p *progress) line() string { return p.name + "  " + p.figures() }
 
 func (p *progress) figures() string {
 	p.mu.Lock()
-	took := p.took
+	took, worker := p.took, p.worker
 	p.mu.Unlock()
+	if took == 0 && worker != "" {
+		return worker
+	}
 	if took == 0 {
 		took = time.Since(p.began)
 	}

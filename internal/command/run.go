@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -14,6 +15,7 @@ import (
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/admin"
 	"github.com/tridentd/tridentd/internal/api"
+	"github.com/tridentd/tridentd/internal/safetext"
 	"github.com/tridentd/tridentd/internal/usage"
 	"github.com/tridentd/tridentd/server"
 )
@@ -22,7 +24,10 @@ import (
 type Runner struct {
 	// Listening, if set, is called with the URL of the API and the console once they are served.
 	Listening func(url string)
+	// Worker is the process's name in a cluster.
+	Worker string
 
+	quiet     bool // it prints only logs
 	data      string
 	until     string
 	drain     bool
@@ -68,6 +73,8 @@ func runCommand(a *app) *cobra.Command {
 			"with --until caught-up: close all event-time windows before exiting; later records for them are late")
 		flags.BoolVar(&r.standby, "standby", false, "wait while another process holds the pipeline's lock and data "+
 			"directory, then take over; needs zookeeper with role: lock, or a ledger in kafka or postgres")
+		flags.StringVar(&r.Worker, "worker", "",
+			"name of this worker in the status of a cluster (default: host name and process ID)")
 		flags.StringVar(&r.onStop, "on-stop", "exit",
 			"after a failure that a restart does not fix: exit, or hold (stay up, and report the cause)")
 	})
@@ -89,6 +96,15 @@ func (r *Runner) AddFlags(cmd *cobra.Command, logLevel string) {
 		flags.IntVar(&r.procs, "procs", 0,
 			"how many partitions and shards are processed at once (default: GOMAXPROCS); no result depends on it")
 	})
+}
+
+// Peer returns the runner of a further worker in this process. It has no listener, and prints only logs.
+func (r *Runner) Peer(worker string) *Runner {
+	return &Runner{
+		Worker: worker, quiet: true, listen: listenFlags{api: "off"},
+		logLevel: r.logLevel, logFormat: r.logFormat, procs: r.procs, twice: r.twice,
+		fresh: r.fresh, refill: r.refill, yes: r.yes,
+	}
 }
 
 // Check validates the flags.
@@ -131,16 +147,20 @@ func (r *Runner) Run(ctx context.Context, t *admin.Target, s *Stopper, stderr io
 	}
 	obs, reg, growing := &observer{}, prometheus.NewRegistry(), newLagGrowing(t.Pipeline.Name())
 	reg.MustRegister(growing)
+	var quiet hclog.Logger
+	if r.quiet {
+		quiet, stderr = r.logger(safetext.NewWriter(stderr)).Named(r.Worker), io.Discard
+	}
 	bar := newProgress(stderr, t.Pipeline.Name(), obs)
 	defer bar.stop()
-	log := r.logger(bar.logs())
+	log := cmp.Or(quiet, r.logger(bar.logs()))
 	s.log.Store(&log)
 
 	door := &access{log: log}
 	h, err := engine.Start(context.WithoutCancel(ctx), t.Pipeline, engine.Options{
 		DataDir: t.Root, Logger: log, UntilCaughtUp: r.until != "", Procs: r.procs, CheckDeterminism: r.twice,
 		Fresh: r.fresh, Refill: r.refill, ApproveOverwrite: r.approveOverwrite,
-		Standby: r.standby, Registerer: reg, Observer: obs,
+		Standby: r.standby, Worker: r.Worker, Registerer: reg, Observer: obs,
 		Drain: r.drain, MemoryLimit: admin.DefaultMemoryLimit(),
 		AfterOpen: door.BeginReads, BeforeClose: door.EndReads,
 	})

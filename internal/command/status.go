@@ -28,7 +28,7 @@ func statusCommand(a *app) *cobra.Command {
 				return err
 			}
 			return a.withDaemon(args, data, func(client *server.Client) error {
-				st, err := client.Status(cmd.Context())
+				st, err := statusWithEnds(cmd.Context(), client)
 				if err != nil {
 					return err
 				}
@@ -71,7 +71,9 @@ func printStatus(w io.Writer, st *server.Status, format string) error {
 		if e := st.LastError; e != nil {
 			fmt.Fprintf(w, "last error (%s, %s, since %s): %s\n", e.Kind, e.Code, e.Since.Format(time.RFC3339), e.Message)
 		}
-		if st.Role != "" {
+		if st.Cluster != nil {
+			printCluster(w, st.Cluster)
+		} else if st.Role != "" {
 			fmt.Fprintf(w, "role: %s\n", st.Role)
 		}
 		for _, m := range st.Mirrors {

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/cluster/fabric"
 )
@@ -36,12 +37,16 @@ type ClusterSettings struct {
 	Local []string
 }
 
-// SetCluster makes the plan run on a cluster. SetJournal must be called too, with s.In. The front end must have called
+// clusterService is a JournalService that a cluster can run on.
+type clusterService interface {
+	Fabric(fabric.Options) (fabric.Fabric, error)
+	CheckFabric(context.Context, fabric.Options) []doctor.Finding
+}
+
+// SetCluster makes the plan run on a cluster. It follows SetJournal with s.In. The front end must have called
 // CheckSlots and CheckDistributed and have refused persists, because only it can locate these mistakes.
 func (p *Plan) SetCluster(s ClusterSettings) error {
-	in, ok := s.In.(interface {
-		Fabric(fabric.Options) (fabric.Fabric, error)
-	})
+	in, ok := s.In.(clusterService)
 	if !ok {
 		return clusterError("set Ledger.In to the Journal of a Kafka cluster", "a cluster keeps its ledger in Kafka")
 	}
@@ -55,6 +60,10 @@ func (p *Plan) SetCluster(s ClusterSettings) error {
 	for _, target := range s.Local {
 		p.Report.Warnings = append(slices.Clip(p.Report.Warnings), target+" is on the master's machine, and the "+
 			"master can move; use a bucket, a server, or a file system that all workers share")
+	}
+	checkLedger := p.Journal.Check
+	p.Journal.Check = func(ctx context.Context, env doctor.Env) []doctor.Finding {
+		return append(checkLedger(ctx, env), in.CheckFabric(ctx, fabric.Options{Pipeline: p.Name, Slots: s.Slots})...)
 	}
 	p.Cluster = c
 	p.Lines = append(slices.Clip(p.Lines), fmt.Sprintf("cluster: slots %d", s.Slots))

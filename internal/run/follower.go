@@ -44,7 +44,8 @@ func (s *Supervisor) follow(ctx context.Context) (stop func()) {
 			case errors.Is(err, errWanted), batch.CodeOf(err) == batch.CodeStoreInUse:
 				s.store.shared.Store(true)
 				s.unfollow()
-				s.log.Warn("standby: the data directory is shared, so this process does not follow the journal", "reason", err)
+				s.log.Warn(s.cfg.waiter()+": the data directory is shared, so this process does not follow the journal",
+					"reason", err)
 				return
 			case ctx.Err() != nil:
 				return
@@ -56,7 +57,7 @@ func (s *Supervisor) follow(ctx context.Context) (stop func()) {
 			s.observers.Failed(err)
 			if err.Error() != logged {
 				logged = err.Error()
-				s.log.Warn("standby: following the journal failed; retrying", "error", err)
+				s.log.Warn(s.cfg.waiter()+": following the journal failed; retrying", "error", err)
 			}
 		}
 	}()
@@ -115,7 +116,7 @@ func (s *Supervisor) followOnce(ctx context.Context) (err error) {
 	}
 	s.progress.resume(&snap)
 	if opened {
-		s.log.Info("standby: following the journal", "txid", uint64(snap.Txid))
+		s.log.Info(s.cfg.waiter()+": following the journal", "txid", uint64(snap.Txid))
 	}
 	return err
 }
@@ -130,7 +131,7 @@ func (s *Supervisor) unfollow() {
 	now := make(chan struct{})
 	close(now) // another process may be waiting for the directory
 	if err := db.CloseBy(now); err != nil {
-		s.log.Warn("standby: closing the store", "error", err)
+		s.log.Warn(s.cfg.waiter()+": closing the store", "error", err)
 	}
 }
 

@@ -56,6 +56,9 @@ func (s *Supervisor) underLock(ctx context.Context) (err error) {
 		}
 		if ok, err = s.takeStore(ctx, lease); ok {
 			s.health.update(func(c *condition) { c.role, c.retrying = Leader, failure{} })
+			if s.member != nil {
+				s.log.Info("this worker is the master")
+			}
 			err = s.runTerm(ctx, lease)
 		}
 		s.unfollow() // if takeStore has failed

@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/cluster"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -32,8 +33,9 @@ type Metrics struct {
 
 	sampled *statusMetrics
 	status  func() Status
-	paused  func() bool     // nil without a run
-	ended   <-chan struct{} // closed when the run has ended; nil without a run
+	paused  func() bool            // nil without a run
+	cluster func() *cluster.Status // nil without a run
+	ended   <-chan struct{}        // closed when the run has ended; nil without a run
 }
 
 var (
@@ -138,12 +140,21 @@ func (m *Metrics) Describe(ch chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (m *Metrics) Collect(ch chan<- prometheus.Metric) {
+	st := m.status()
+	if st.Role == Standby && st.Txid > 0 { // it commits nothing, but may follow the journal
+		m.committed.Set(float64(st.Txid))
+	}
 	for _, c := range m.counted() {
 		c.Collect(ch)
 	}
-	st := m.status()
 	m.sampled.collect(ch, &st)
 	samples(ch).gauge(m.sampled.run.paused, truth(m.paused != nil && m.paused()))
+	if m.cluster == nil {
+		return
+	}
+	if c := m.cluster(); c != nil {
+		m.sampled.cluster.collect(ch, c)
+	}
 }
 
 // register registers the metrics of a new run. It replaces those of an earlier run of the pipeline that has ended.

@@ -19,6 +19,7 @@ type statusMetrics struct {
 	sink      struct{ txid, records *prometheus.Desc }
 	ledger    struct{ first, held, base, bytes *prometheus.Desc }
 	savepoint struct{ txid, age, seconds, bytes, made, failing, failures *prometheus.Desc }
+	cluster   clusterMetrics
 }
 
 func newStatusMetrics(labels prometheus.Labels) *statusMetrics {
@@ -76,6 +77,7 @@ func newStatusMetrics(labels prometheus.Labels) *statusMetrics {
 	m.savepoint.failing = desc("savepoint_failing", "1 while a savepoint that is due can't be made.")
 	m.savepoint.failures = desc("savepoint_failures_total",
 		"Failed attempts to create a scheduled savepoint since the process started.")
+	m.cluster = newClusterMetrics(desc)
 	return m
 }
 

@@ -28,7 +28,7 @@ func (s *Supervisor) acquire(ctx context.Context, lock txstate.Lock) (lease txst
 	defer watchers.Wait()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	if s.cfg.Standby {
+	if s.cfg.Standby && s.member == nil {
 		s.log.Info("standby: waiting for the lock", "lock", lock.Name())
 		watchers.Go(func() { s.logHolders(ctx, lock) })
 		if s.cfg.Plan.Journal == nil && !s.cfg.Fresh { // otherwise it can lead from any directory
@@ -48,6 +48,14 @@ func (s *Supervisor) acquire(ctx context.Context, lock txstate.Lock) (lease txst
 func (s *Supervisor) StandingBy() bool {
 	c := s.health.get()
 	return c.role == Standby && !c.ended && c.lock != nil && c.lock.Holder() != ""
+}
+
+// waiter is what logs call the process while it does not hold the lock.
+func (c *Config) waiter() string {
+	if c.Plan.Cluster != nil {
+		return "worker"
+	}
+	return "standby"
 }
 
 // logHolders logs each process that holds the lock, until ctx ends.

@@ -21,6 +21,10 @@ var (
 		errors.New("this process is a standby, and has no data open"), "send the request to the leader")
 	errFollowing = batch.NewError(batch.Transient, batch.CodeUnavailable, "ask",
 		errors.New("this process is a standby, which does not report changes"), "send the request to the leader")
+	errWorkerLoading = batch.NewError(batch.Transient, batch.CodeUnavailable, "ask",
+		errors.New("this worker has not loaded the ledger yet"), "retry in a moment")
+	errNotMaster = batch.NewError(batch.Transient, batch.CodeUnavailable, "ask",
+		errors.New("only the master reports changes"), "send the request to the master")
 	errReopening = batch.NewError(batch.Transient, batch.CodeUnavailable, "ask",
 		errors.New("the store is being opened again after a failed write"), "retry in a moment")
 	errEnded = errors.New("the pipeline has ended")
@@ -34,6 +38,7 @@ type Store struct {
 	// options are set before the goroutines that read them start.
 	options pebblestate.Options
 	tune    func(*pebblestate.Options)
+	worker  bool // the process is in a cluster
 
 	shared atomic.Bool // another process has held the data directory, or has asked for it
 
@@ -54,7 +59,7 @@ const (
 )
 
 func newStore(cfg *Config, log hclog.Logger) *Store {
-	return &Store{tune: cfg.TuneStore, options: pebblestate.Options{
+	return &Store{tune: cfg.TuneStore, worker: cfg.Plan.Cluster != nil, options: pebblestate.Options{
 		Dir: cfg.Dir, Pipeline: cfg.Plan.Name, Shards: plan.DefaultShards, CreateIfMissing: true, Logger: log,
 		CacheBytes: cfg.Memory.Cache, MemTableBytes: cfg.Memory.MemTable, MaxSublevels: cfg.Memory.Sublevels,
 	}}
@@ -162,6 +167,9 @@ func (s *Store) current() (*pebblestate.DB, error) {
 	case s.phase == storeClosed:
 		return nil, errEnded
 	case s.phase == storeWaiting:
+		if s.worker {
+			return nil, errWorkerLoading
+		}
 		return nil, errStandby
 	}
 	return nil, errReopening
@@ -176,6 +184,9 @@ func (s *Store) leading() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.phase != storeInUse || s.db != db {
+		if s.worker {
+			return errNotMaster
+		}
 		return errFollowing
 	}
 	return nil

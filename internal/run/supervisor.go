@@ -61,7 +61,7 @@ func Start(ctx context.Context, cfg Config) (_ *Supervisor, err error) {
 	}
 	if cfg.Registerer != nil {
 		s.metrics = NewMetrics(cfg.Plan.Name, s.Status)
-		s.metrics.paused, s.metrics.ended = s.Paused, s.Done()
+		s.metrics.paused, s.metrics.cluster, s.metrics.ended = s.Paused, s.Cluster, s.Done()
 		if err := s.metrics.register(cfg.Plan.Name, cfg.Registerer); err != nil {
 			return nil, err
 		}

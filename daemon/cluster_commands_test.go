@@ -1,0 +1,68 @@
+package daemon_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/tridentd/tridentd/server"
+)
+
+const wordsOnCluster = `pipeline: words
+connections: {kafka: {brokers: BROKERS}}
+ledger: {kafka: {lease: 60s}}
+cluster: {slots: 2}
+sources: {in: {kafka: {topics: [t]}, decode: string}}
+streams:
+  counts: {from: in, steps: [{group_by: value}, {aggregate: {n: count()}}]}
+  total: {from: in, steps: [{aggregate: {n: count()}}]}
+sinks: {out: {from: in, fields: [value], file: {dir: out}}}
+`
+
+func allSlotsReady(st *server.Status) bool {
+	c := st.Cluster
+	return st.Ready && c != nil && c.Master != "" &&
+		!slices.ContainsFunc(c.Slots, func(s server.SlotStatus) bool { return s.Phase != "ready" })
+}
+
+func TestCommandsWorkThroughAWorkerThatIsNotTheMaster(t *testing.T) {
+	t.Parallel()
+	b := fakeBrokers(t)
+	b.topic("t", 1)
+	b.produce("t", "a", "b", "a")
+	master := newJob(t, b, wordsOnCluster)
+	_, plan, _ := master.command("validate")
+	master.tells(plan, "cluster: slots 2", "exchange total  runs on one slot", "warning: sink out is on the master's machine")
+	if strings.Contains(plan, "exchange counts  runs on one slot") {
+		t.Errorf("a keyed aggregate is said to run on one slot:\n%s", plan)
+	}
+
+	worker := master.replica()
+	master.start("--worker", "one")
+	master.await("a commit", func(st *server.Status) bool { return allSlotsReady(st) && st.Committed > 0 })
+	worker.start("--worker", "two")
+	worker.await("the committed offset", func(st *server.Status) bool {
+		return allSlotsReady(st) && len(st.Partitions) == 1 && st.Partitions[0].Committed == 3 && !st.CommittedAt.IsZero()
+	})
+
+	output := func(args ...string) string {
+		t.Helper()
+		code, out, errs := worker.command(args...)
+		if code != 0 {
+			t.Errorf("%s: exit %d\n%s%s", args[0], code, out, errs)
+		}
+		return out
+	}
+	worker.holds("counts", "a,2", "b,1")
+	worker.tells(output("status"), "cluster: 2 workers, 2 slots, master one", "worker two (this one)")
+	worker.tells(output("status", "--format", "csv"), "in,t,0,3,3,0,")
+	worker.tells(output("lag"), "total: lag 0")
+	worker.tells(output("doctor"), "tridentd.words.slots-2", "all 2 slots are ready")
+	if len(worker.ledger()) == 0 {
+		t.Error("the ledger is empty")
+	}
+	code, _, errs := worker.command("pause")
+	if worker.tells(errs, "worker two is not the master", "worker one"); code == 0 {
+		t.Error("a worker has accepted the pause")
+	}
+}
