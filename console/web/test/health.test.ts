@@ -96,3 +96,14 @@ test("a thousand reasons are summarized", () => {
   const reasons = Array.from({ length: 1000 }, (_, i) => `p${i}`);
   assert.equal(healthOf({ ...running, ready: false, reasons }, []).detail, "p0.\np1.\np2.\nAnd 997 more.");
 });
+
+test("a worker is healthy once the cluster has a master and all slots are ready", () => {
+  const slot = { slot: 0, worker: "a", applied_txid: 7, restored_bytes: 0, total_bytes: 0 };
+  const label = (master: string | undefined, phase: "ready" | "restoring") => {
+    const cluster = { worker: "a", master, workers: ["a", "b"], slots: [{ ...slot, phase }] };
+    return healthOf({ ...running, role: "standby", cluster }, []).label;
+  };
+  assert.equal(label("b", "ready"), "Healthy");
+  assert.equal(label("b", "restoring"), "Rebalancing");
+  assert.equal(label(undefined, "ready"), "No master");
+});

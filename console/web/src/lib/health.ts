@@ -1,4 +1,4 @@
-import type { Phases, Sample, Status } from "../api/schema";
+import type { Cluster, Phases, Sample, Status } from "../api/schema";
 import { duration, epochSeconds, integer, percent, plural, rate, sentence, sum } from "./format";
 
 export const PHASES = ["plan", "read", "process", "commit"] as const;
@@ -49,7 +49,7 @@ export function healthOf(status: Status, samples: Sample[]): Health {
   if (status.stopping) {
     return { tone: "info", label: "Stopping", title: "Shutting down", detail: "The batches in flight still commit." };
   }
-  if (status.role === "standby") {
+  if (status.role === "standby" && !status.cluster) {
     const detail = "This process takes over when the leader releases the lock.";
     return { tone: "info", label: "Standby", title: "Waiting as a standby", detail };
   }
@@ -62,13 +62,30 @@ export function healthOf(status: Status, samples: Sample[]): Health {
       detail: "No batch begins until the pipeline is resumed or restarted.",
     };
   }
+  const waiting = status.cluster && slotsMissing(status.cluster);
+  if (waiting) return waiting;
   if (!status.ready) {
     const reasons = status.reasons ?? [];
     const lines = reasons.slice(0, MAX_REASONS).map(sentence);
     if (reasons.length > MAX_REASONS) lines.push(`And ${integer(reasons.length - MAX_REASONS)} more.`);
     return { tone: "warn", label: "Not ready", title: "Not ready", detail: lines.join("\n"), see: "offsets" };
   }
+  if (status.role === "standby") {
+    const detail = `This is a worker. The master, ${status.cluster?.master}, shows whether the cluster keeps up.`;
+    return { tone: "ok", label: "Healthy", title: "All slots are ready", detail };
+  }
   return stall(status, samples) ?? pace(samples);
+}
+
+function slotsMissing({ master, slots }: Cluster): Health | undefined {
+  if (!master) {
+    const detail = "No batch commits until a worker has become the master.";
+    return { tone: "warn", label: "No master", title: "The cluster has no master", detail };
+  }
+  const missing = slots.filter((s) => s.phase !== "ready").length;
+  if (missing === 0) return undefined;
+  const detail = "Batches continue when every slot has an owner that has restored it.";
+  return { tone: "warn", label: "Rebalancing", title: `Waiting for ${plural(missing, "slot")}`, detail };
 }
 
 function stall(status: Status, samples: Sample[]): Health | undefined {

@@ -24,6 +24,7 @@ import { phaseColors, TxidLink } from "../ui/data";
 import { Badge, Empty, Notice } from "../ui/feedback";
 import { Card, Facts, Page, Stat, Stats } from "../ui/layout";
 import { Table } from "../ui/Table";
+import { Cluster } from "./Cluster";
 
 const SPANS = [
   ["60", "1 min"],
@@ -57,6 +58,7 @@ export function Overview({ status }: ViewProps) {
       <Problems status={status} />
       <Page title="Overview" actions={<Segments label="Time span" value={span} options={SPANS} onChange={setSpan} />}>
         <Figures status={status} samples={samples} memoryLimit={memoryLimit} />
+        {status.cluster && <Cluster cluster={status.cluster} />}
         {charts}
         <div class="columns">
           <Process status={status} />
@@ -113,11 +115,15 @@ function Figures({ status, samples, memoryLimit }: { status: Status; samples: Sa
         label="Lag"
         value={lag === null ? NONE : integer(lag)}
         note={
-          !status.ready
-            ? "records, when last known"
-            : lag && throughput
-              ? `records, ${duration(lag / throughput)} of work`
-              : "records"
+          status.role === "standby" ? (
+            <a href={href(["offsets"])}>see Offsets</a>
+          ) : !status.ready ? (
+            "records, when last known"
+          ) : lag && throughput ? (
+            `records, ${duration(lag / throughput)} of work`
+          ) : (
+            "records"
+          )
         }
       />
       <Stat
@@ -214,7 +220,7 @@ function Process({ status }: { status: Status }) {
       <Facts
         items={{
           Uptime: `${duration(Math.round(status.uptime_seconds))}, since ${dateTime(status.started)} UTC`,
-          Role: status.role,
+          Role: status.cluster ? (status.role === "leader" ? "master" : "worker") : status.role,
           Epoch: status.epoch,
           "In flight": status.in_flight.map((b) => `${b.txid} (${b.phase})`).join(", ") || "no batch",
           Ledger: ledger && `${bytes(ledger.bytes)} on disk, from txid ${ledger.first_txid}`,
