@@ -1,7 +1,6 @@
 package daemon
 
 import (
-	"bytes"
 	"context"
 	_ "embed"
 	"errors"
@@ -53,10 +52,16 @@ Ctrl-C stops it, and the next start resumes.
 
 `
 
+// demoOptions are the flags of demo.
+type demoOptions struct {
+	runner  command.Runner
+	dir     string
+	rate    int
+	workers int
+}
+
 func demoCommand() *cobra.Command {
-	var r command.Runner
-	var dir string
-	var rate int
+	var o demoOptions
 	var length time.Duration
 	cmd := &cobra.Command{
 		Use:   "demo",
@@ -66,8 +71,14 @@ func demoCommand() *cobra.Command {
 			"another terminal. Stop it with Ctrl-C or crash it with kill -9: the next start resumes exactly once.",
 		Args: command.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if rate < 1 {
-				return usage.Errorf("--rate %d: at least one record a second", rate)
+			if o.rate < 1 {
+				return usage.Errorf("--rate %d: at least one record a second", o.rate)
+			}
+			if o.workers < 1 || o.workers > demoSlots {
+				return usage.Errorf("--workers %d: expected 1 to %d", o.workers, demoSlots)
+			}
+			if o.workers > 1 && !cmd.Flags().Changed("dir") {
+				o.dir += "-cluster"
 			}
 			ctx := cmd.Context()
 			if length > 0 {
@@ -75,19 +86,21 @@ func demoCommand() *cobra.Command {
 				ctx, cancel = context.WithTimeout(ctx, length)
 				defer cancel()
 			}
-			s, end := r.Listen(ctx, cmd.ErrOrStderr())
+			s, end := o.runner.Listen(ctx, cmd.ErrOrStderr())
 			defer end()
-			return demo(ctx, dir, rate, &r, s, cmd.ErrOrStderr())
+			return demo(ctx, &o, s, cmd.ErrOrStderr())
 		},
 	}
-	cmd.Flags().StringVar(&dir, "dir", "tridentd-demo", "directory for the embedded Kafka, the pipeline's file and its data")
-	cmd.Flags().IntVar(&rate, "rate", 1000, "page views a second")
+	cmd.Flags().StringVar(&o.dir, "dir", "tridentd-demo", "directory for the embedded Kafka, the pipeline's file and its data")
+	cmd.Flags().IntVar(&o.rate, "rate", 1000, "page views a second")
+	cmd.Flags().IntVar(&o.workers, "workers", 1, "run a cluster of this many workers, by default in tridentd-demo-cluster")
 	cmd.Flags().DurationVar(&length, "for", 0, "how long to run (default: until Ctrl-C)")
-	r.AddFlags(cmd, "warn")
+	o.runner.AddFlags(cmd, "warn")
 	return cmd
 }
 
-func demo(ctx context.Context, dir string, rate int, r *command.Runner, s *command.Stopper, stderr io.Writer) error {
+func demo(ctx context.Context, o *demoOptions, s *command.Stopper, stderr io.Writer) error {
+	r, dir := &o.runner, o.dir
 	if err := r.Check(); err != nil {
 		return err
 	}
@@ -100,8 +113,12 @@ func demo(ctx context.Context, dir string, rate int, r *command.Runner, s *comma
 	}
 	defer unlock()
 	file := filepath.Join(dir, "demo.yaml")
+	if err := checkDemoMode(file, o.workers); err != nil {
+		return err
+	}
 	cluster, err := kfake.NewCluster(
 		kfake.NumBrokers(1), kfake.DataDir(filepath.Join(dir, "kafka")), kfake.SyncWrites(),
+		kfake.GroupMinSessionTimeout(demoLease),
 		kfake.ListenFn(func(network, _ string) (net.Listener, error) { return net.Listen(network, "127.0.0.1:0") }))
 	if err != nil {
 		return fmt.Errorf("the embedded Kafka: %w", err)
@@ -114,33 +131,27 @@ func demo(ctx context.Context, dir string, rate int, r *command.Runner, s *comma
 	}
 	defer producer.Close()
 
-	// The file names the broker, whose port differs in each run, so that commands in another terminal find it.
-	if err := os.WriteFile(file, bytes.Replace(demoFile, []byte(demoBrokersDefault), []byte(brokers), 1), 0o644); err != nil {
+	if err := os.WriteFile(file, demoText(brokers, o.workers), 0o644); err != nil {
 		return err
 	}
-	p, err := load(file, spec.Options{Env: func(name string) (string, bool) {
-		if name == demoBrokersVar {
-			return brokers, true
-		}
-		return os.LookupEnv(name)
-	}})
+	target := func(data string) (*admin.Target, error) { return demoTarget(file, brokers, data) }
+	t, err := target(filepath.Join(dir, "tridentd-data"))
 	if err != nil {
 		return err
 	}
 
-	t, err := admin.NewTarget(p, filepath.Join(dir, "tridentd-data"))
-	if err != nil {
-		return err
+	fmt.Fprintf(stderr, demoGreeting, brokers, humanize.Int(int64(o.rate)), file)
+	if o.workers > 1 {
+		r.Worker = demoWorker(1)
+		fmt.Fprintf(stderr, demoClusterGreeting, o.workers, file, filepath.Join(dir, "extra"))
 	}
-
-	fmt.Fprintf(stderr, demoGreeting, brokers, humanize.Int(int64(rate)), file)
 	r.Listening = func(url string) { fmt.Fprintf(stderr, "The console is at %s\n\n", url) }
 
 	producing, stopProducing := context.WithCancel(ctx)
 	defer stopProducing()
 	failed := make(chan error, 1)
 	go func() {
-		err := produceDemo(producing, producer, rate)
+		err := produceDemo(producing, producer, o.rate)
 		if err != nil && producing.Err() == nil {
 			s.Stop()
 		} else {
@@ -148,16 +159,32 @@ func demo(ctx context.Context, dir string, rate int, r *command.Runner, s *comma
 		}
 		failed <- err
 	}()
+	stopWorkers := startDemoWorkers(ctx, o, s, target, stderr)
 	err = r.Run(ctx, t, s, stderr)
+	err = errors.Join(err, stopWorkers())
 	stopProducing()
 	if perr := <-failed; perr != nil {
 		err = errors.Join(err, fmt.Errorf("producing records: %w", perr))
 	}
-	if err != nil {
+	if err != nil || o.workers > 1 { // a cluster's results are in the embedded Kafka, which stops now
 		return err
 	}
 	fmt.Fprintf(stderr, "\nIts results stay:\n\n    tridentd query %s by_page\n", file)
 	return nil
+}
+
+// demoTarget loads the pipeline for a process whose data is in the directory data.
+func demoTarget(file, brokers, data string) (*admin.Target, error) {
+	p, err := load(file, spec.Options{Env: func(name string) (string, bool) {
+		if name == demoBrokersVar {
+			return brokers, true
+		}
+		return os.LookupEnv(name)
+	}})
+	if err != nil {
+		return nil, err
+	}
+	return admin.NewTarget(p, data)
 }
 
 // lockDemo keeps a second demo out of the directory: the embedded Kafka has no lock of its own.
