@@ -30,6 +30,24 @@ groups:
           summary: "No process of pipeline {{ $labels.pipeline }} is ready."
           runbook: runbook.md#tridentdnotready
 
+      - alert: TridentdSlotsNotReady
+        expr: min by (namespace, job, pipeline) (sum without (phase) (tridentd_cluster_slots{phase!="ready"})) > 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "Pipeline {{ $labels.pipeline }} is waiting for {{ $value }} slots."
+          runbook: runbook.md#tridentdslotsnotready
+
+      - alert: TridentdNoMaster
+        expr: |
+          max by (namespace, job, pipeline) (tridentd_leading) == 0
+            and max by (namespace, job, pipeline) (tridentd_ready) == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "No worker of pipeline {{ $labels.pipeline }} is the master."
+          runbook: runbook.md#tridentdnomaster
+
       - alert: TridentdStalled
         expr: |
           sum by (namespace, job, pipeline) (tridentd_lag_records) > 0

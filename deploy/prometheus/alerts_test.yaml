@@ -73,6 +73,32 @@ tests:
         exp_samples:
           - {labels: '{alertname="TridentdNotReady", pipeline="p"}', value: 1}
 
+  - name: a short rebalance, then a slot that stays in restore
+    interval: 1m
+    input_series:
+      - {series: 'tridentd_cluster_slots{pipeline="p", instance="a", phase="restoring"}', values: 4x4 0x9 1x15}
+      - {series: 'tridentd_cluster_slots{pipeline="p", instance="a", phase="ready"}', values: 8x4 12x9 11x15}
+      - {series: 'tridentd_cluster_slots{pipeline="p", instance="cut off", phase="unassigned"}', values: 12x30}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 14m, exp_samples: []}
+      - expr: *firing
+        eval_time: 27m
+        exp_samples:
+          - {labels: '{alertname="TridentdSlotsNotReady", pipeline="p"}', value: 1}
+
+  - name: workers without a master
+    interval: 1m
+    input_series:
+      - {series: 'tridentd_ready{pipeline="p", instance="a"}', values: 1x20}
+      - {series: 'tridentd_leading{pipeline="p", instance="a"}', values: 0x20}
+      - {series: 'tridentd_leading{pipeline="p", instance="b"}', values: 1x9 0x10}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 9m, exp_samples: []}
+      - expr: *firing
+        eval_time: 16m
+        exp_samples:
+          - {labels: '{alertname="TridentdNoMaster", pipeline="p"}', value: 1}
+
   - name: stalled
     interval: 1m
     input_series:
