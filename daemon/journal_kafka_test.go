@@ -1,10 +1,14 @@
 package daemon_test
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/txstate/kafkajournal"
 )
 
 const wordsOnKafka = `pipeline: words
@@ -42,4 +46,40 @@ func TestKafkaJournalNeedsNoDirectory(t *testing.T) {
 	j.refused(2, "group.min.session.timeout.ms")
 	j.rewrite(b, strings.Replace(wordsOnKafka, "60s}", "60s}, postgres: {}", 1))
 	j.refused(2, "either postgres or kafka")
+}
+
+func TestRemedyForALostKafkaJournal(t *testing.T) {
+	t.Parallel()
+	b, topic := fakeBrokers(t), kafkajournal.Name("words")
+	b.topic("t", 1)
+	stale := newJob(t, b, wordsOnKafka)
+	b.produce("t", "a")
+	stale.run(0)
+	b.produce("t", "a", "b")
+	recent := stale.replica()
+	recent.run(0)
+	seed := filepath.Join(recent.store(), "SEED")
+	choose := func() {
+		if err := os.WriteFile(seed, nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	b.drop(topic)
+	stale.haltsWith(batch.CodeStoreDamaged).says("was deleted", "at txid 1,")
+	recent.haltsWith(batch.CodeStoreDamaged).says("was deleted", "at txid 2,", seed)
+	choose()
+	b.produce("t", "b")
+	recent.run(0)
+	stale.haltsWith(batch.CodeStoreForeign)
+	recent.replica().holds("counts", "a,2", "b,2")
+
+	b.deleteBelow(topic, -1) // up to its end
+	recent.haltsWith(batch.CodeStoreDamaged).says("were deleted", "delete the topic", "SEED")
+	b.drop(topic)
+	recent.haltsWith(batch.CodeStoreDamaged).says(seed) // the first choice has been used up
+	choose()
+	b.produce("t", "c")
+	recent.run(0)
+	recent.replica().holds("counts", "a,2", "b,2", "c,1")
 }

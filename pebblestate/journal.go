@@ -91,7 +91,13 @@ func openJournaled(ctx context.Context, o Options) (db *DB, err error) {
 		return err
 	})
 	if err == nil {
+		err = db.checkSeed(head)
+	}
+	if err == nil {
 		err = db.attach(ctx, head)
+	}
+	if err == nil && head.Guarded {
+		err = db.removeSeed()
 	}
 	if err != nil && db != nil {
 		return nil, also(err, db.Close())

@@ -79,7 +79,7 @@ func openRecent(ctx context.Context, o Options, head txstate.JournalHead) (*DB, 
 func (db *DB) diverged(head txstate.JournalHead, why string) error {
 	return batch.NewError(batch.Permanent, batch.CodeStoreForeign, "open",
 		fmt.Errorf("%s, at txid %d, is not a copy of %s, at txid %d: %s", db.opts.Dir, db.rec.committed.txid, db.opts.Journal.Name(), head.End.Txid, why),
-		"to continue from the journal, move the directory away; to continue from the directory, stop all processes of the pipeline, remove the journal (docs/reference/no-disk.md) and start this one first")
+		"to continue from the journal, move the directory away; to continue from the directory, stop all processes of the pipeline, remove the journal and start this one first, as docs/reference/no-disk.md describes")
 }
 
 func damagedJournal(o *Options, err error) error {

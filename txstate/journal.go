@@ -44,6 +44,8 @@ type JournalHead struct {
 	End        Mark
 	Image      int64 // the offset at which the image was taken
 	ImageBytes int64
+	// Guarded means that an empty journal needs the user's consent to be initialized from a copy of a deleted one.
+	Guarded bool
 }
 
 // Empty reports whether the journal has no image yet. End.Txid is then the txid of an interrupted image.

@@ -61,7 +61,7 @@ type position struct {
 }
 
 func (h *head) journalHead() txstate.JournalHead {
-	return txstate.JournalHead{End: txstate.Mark(h.End), Image: h.Image.Offset, ImageBytes: h.Image.Bytes}
+	return txstate.JournalHead{End: txstate.Mark(h.End), Image: h.Image.Offset, ImageBytes: h.Image.Bytes, Guarded: true}
 }
 
 // needed returns the lowest Kafka offset that the journal consists of.

@@ -82,8 +82,8 @@ func (p Place) open(pipeline string, log hclog.Logger) (*journal, error) {
 }
 
 func ledgerLayout(pipeline string) *layout {
-	return journalLayout(Name(pipeline), "ledger", 1, "stop all replicas, remove the journal "+
-		"(docs/reference/no-disk.md), and start from the most recent data directory or from a savepoint")
+	return journalLayout(Name(pipeline), "ledger", 1, "stop all replicas and delete the topic; then restore a "+
+		"savepoint, or create the empty file SEED in the most recent data directory and start that replica first")
 }
 
 func newJournal(t *topic, g *group) *journal {

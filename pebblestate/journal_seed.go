@@ -1,0 +1,43 @@
+package pebblestate
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// seedName is the file with which the user chooses the directory that replaces a deleted journal. It is a file rather
+// than a setting because replicas share their settings.
+const seedName = "SEED"
+
+// firstOffset is the offset of a journal's first image.
+const firstOffset = 1
+
+// checkSeed refuses to initialize a guarded journal from a copy of an earlier one, unless the user has chosen this
+// copy. Another replica may have a later one. A copy that was interrupted while it initialized the journal is exempt.
+func (db *DB) checkSeed(head txstate.JournalHead) error {
+	if !head.Empty() || !head.Guarded || db.rec.mark.Offset <= firstOffset {
+		return nil
+	}
+	if _, err := db.opts.FS.Stat(db.seedPath()); err == nil {
+		return nil
+	}
+	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "open",
+		fmt.Errorf("%s was deleted; %s is a copy of it at txid %d, which may not be the last",
+			db.opts.Journal.Name(), db.opts.Dir, db.rec.committed.txid),
+		fmt.Sprintf("stop all replicas, and find the directory with the highest txid; if it is this one, create the "+
+			"empty file %s and start this replica first, then the others with empty directories", db.seedPath()))
+}
+
+// removeSeed removes the user's choice once the journal has an image, so that it applies to one deletion only.
+func (db *DB) removeSeed() error {
+	if err := db.opts.FS.Remove(db.seedPath()); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+func (db *DB) seedPath() string { return db.opts.FS.PathJoin(db.opts.Dir, seedName) }
