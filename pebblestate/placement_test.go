@@ -39,6 +39,9 @@ func TestSeededStoreRefusesWhatWouldLoseRows(t *testing.T) {
 	must(place(1, "a"))
 	must(place(1, "new"))
 	must(db.Close())
+	if repaired, err := pebblestate.Repair(ctx, o, nil); repaired || err != nil {
+		t.Errorf("repair of an intact store: %v, %v", repaired, err)
+	}
 
 	db, err = pebblestate.Open(ctx, o)
 	must(err)

@@ -61,7 +61,7 @@ func Repair(ctx context.Context, o Options, approve func(intact *DB, committed b
 		return false, err
 	}
 	defer func() { err = also(err, db.Close()) }()
-	if _, err := db.Fingerprint(ctx); err != nil || !damaged {
+	if _, err := db.localFingerprint(ctx); err != nil || !damaged {
 		return false, err
 	}
 	mark, err := readFloor(o.FS, o.Dir)

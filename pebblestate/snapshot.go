@@ -317,14 +317,18 @@ func (db *DB) Digest(ctx context.Context) (uint64, error) {
 // Fingerprint is a digest of all states in the order in which their rows are stored: a fraction of the work of Digest, and comparable
 // only between databases with the same number of shards. It is never kept.
 func (db *DB) Fingerprint(ctx context.Context) (uint64, error) {
+	if p := db.Placement(); p.Seeded {
+		return 0, p.refuse("read", "they cannot be compared in "+db.opts.Dir)
+	}
+	return db.localFingerprint(ctx)
+}
+
+func (db *DB) localFingerprint(ctx context.Context) (uint64, error) {
 	v, err := db.acquire()
 	if err != nil {
 		return 0, err
 	}
 	defer db.release(v)
-	if v.placement.Seeded {
-		return 0, v.placement.refuse("read", "they cannot be compared in "+db.opts.Dir)
-	}
 	h := xxhash.New()
 	var row []byte
 	for _, name := range slices.Sorted(maps.Keys(v.states)) {
