@@ -162,8 +162,8 @@ func decodePlacement(b []byte) (p Placement, err error) {
 	return p, err
 }
 
-// Unplace makes a store whole. If it is seeded, fill must provide the rows of all slots as of the store's txid, and must
-// not use db. The store remains placed until the last write, so the call can be repeated after an error or a crash.
+// Unplace makes a store whole. If it is seeded, fill must provide the rows of all slots as of the store's txid, and
+// must not use db. The store remains placed until the last write, so the call can be repeated after a crash.
 func Unplace(ctx context.Context, db *DB, fill func(PutRows) error) error {
 	db.writing.Lock()
 	defer db.writing.Unlock()

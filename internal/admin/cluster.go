@@ -12,7 +12,7 @@ import (
 	"github.com/tridentd/tridentd/savepoint"
 )
 
-// gather makes a store whole, unless it is. The number of slots is the store's, because the pipeline's may have changed.
+// gather makes a store whole, unless it is. It uses the store's number of slots: the pipeline's may have changed.
 func (t *Target) gather(ctx context.Context, db *pebblestate.DB) error {
 	placed := db.Placement()
 	if !placed.Seeded {
@@ -58,8 +58,8 @@ func (t *Target) withRows(ctx context.Context, db *pebblestate.DB, f func(*pebbl
 	return errors.Join(err, whole.Close())
 }
 
-// withWritable calls f with the store of a stopped pipeline, for work that needs write access but changes nothing. f may
-// get a copy, as from withRows. lock is that of t.Dir, if the caller holds it.
+// withWritable calls f with the store of a stopped pipeline, for work that needs write access but changes nothing. f
+// may get a copy, as from withRows. lock is that of t.Dir, if the caller holds it.
 func (t *Target) withWritable(ctx context.Context, lock *pebblestate.Lock, f func(*pebblestate.DB) error) error {
 	o := pebblestate.Options{Dir: t.Dir, Pipeline: t.Plan.Name, Lock: lock}
 	db, err := pebblestate.Open(ctx, o)

@@ -15,6 +15,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/cluster"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/platform"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -94,6 +95,9 @@ func offlineStore(ctx context.Context, t *Target, subject string) store {
 	f := doctor.Finding{Subject: subject, Text: fmt.Sprintf("opens, not in use, committed txid %d", snap.Txid)}
 	if err := platform.CheckWritable(t.Dir); err != nil {
 		f.Level, f.Code, f.Text, f.Remedy = doctor.Error, doctor.CodeNotWritable, "can't be written to: "+reason(err), "grant this user write permission"
+	}
+	if err := cluster.CheckPlacement(db, t.Plan); err != nil {
+		f = doctor.Of(subject, err)
 	}
 	s.findings = append(s.findings, f)
 	return s

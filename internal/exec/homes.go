@@ -8,8 +8,8 @@ import (
 )
 
 // Homes returns a function for each state that the slots of a cluster hold. It maps the key of a row to the shard that
-// writes the row, which is not always the shard that the key hashes to. The functions accept any bytes, and are safe for
-// concurrent use.
+// writes the row, which is not always the shard that the key hashes to. The functions accept any bytes, and are safe
+// for concurrent use.
 func Homes(p *plan.Plan, shards int) map[string]func(key []byte) (shard int) {
 	homes := map[string]func([]byte) int{}
 	for _, e := range p.Exchanges {

@@ -123,7 +123,8 @@ func decodeWrite(b []byte, shards int) (w write, err error) {
 			for n := r.Count(3); n > 0; n = r.Count(3) {
 				shard, writes := r.Uvarint(), make([]state.Write, n)
 				for i := range writes {
-					if writes[i] = (state.Write{Op: state.Op(r.Byte()), Key: r.Bytes(), Value: r.Bytes()}); writes[i].Op > state.Delete {
+					writes[i] = state.Write{Op: state.Op(r.Byte()), Key: r.Bytes(), Value: r.Bytes()}
+					if writes[i].Op > state.Delete {
 						return fmt.Errorf("%w: operation %d", enc.ErrMalformed, writes[i].Op)
 					}
 				}

@@ -211,7 +211,8 @@ func (c *cluster) restart(slot int, disk *vfs.MemFS) {
 }
 
 func (c *cluster) crashed(slot int) *vfs.MemFS {
-	return c.disks[slot].CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 50, RNG: rand.New(rand.NewPCG(c.rand.Uint64(), 2))})
+	rng := rand.New(rand.NewPCG(c.rand.Uint64(), 2))
+	return c.disks[slot].CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 50, RNG: rng})
 }
 
 func (c *cluster) ask(ctx context.Context, request []byte) ([]byte, error) {
@@ -219,7 +220,8 @@ func (c *cluster) ask(ctx context.Context, request []byte) ([]byte, error) {
 }
 
 func placement(generation uint64, seeded bool) pebblestate.Placement {
-	return pebblestate.Placement{Generation: generation, Slots: testSlots, States: []string{"nodes", "counts"}, Seeded: seeded}
+	states := []string{"nodes", "counts"}
+	return pebblestate.Placement{Generation: generation, Slots: testSlots, States: states, Seeded: seeded}
 }
 
 func (c *cluster) seed(generation uint64) {
@@ -324,13 +326,16 @@ func (c *cluster) check(snap *pebblestate.Snapshot, want rows) {
 					c.t.Fatalf("%s of %s: key %s has a wrong value", what, name, row.Key)
 				}
 			}
-			if want := slices.DeleteFunc(slices.Clone(keys), func(k string) bool { return !wanted(k) }); !slices.Equal(got, want) {
+			want := slices.DeleteFunc(slices.Clone(keys), func(k string) bool { return !wanted(k) })
+			if !slices.Equal(got, want) {
 				c.t.Fatalf("%s of %s at txid %d: %.200s, want %.200s", what, name, snap.Txid(), fmt.Sprint(got), fmt.Sprint(want))
 			}
 		}
 		scanned("scan", snap.Scan(ctx, name, nil, nil), func(string) bool { return true })
-		scanned("range", snap.Scan(ctx, name, []byte("b1"), []byte("c3")), func(k string) bool { return k >= "b1" && k < "c3" })
-		scanned("shard", snap.ScanShard(ctx, name, 2, nil, nil), func(k string) bool { return state.ShardOf([]byte(k), testShards) == 2 })
+		scanned("range", snap.Scan(ctx, name, []byte("b1"), []byte("c3")),
+			func(k string) bool { return k >= "b1" && k < "c3" })
+		scanned("shard", snap.ScanShard(ctx, name, 2, nil, nil),
+			func(k string) bool { return state.ShardOf([]byte(k), testShards) == 2 })
 		for i := range 12 {
 			key := fmt.Sprintf("%c%d", 'a'+i%4, i)
 			value, ok, err := snap.Get(ctx, name, []byte(key))

@@ -67,7 +67,8 @@ func (r *remote) fetchAll(ctx context.Context, q request) ([]page, error) {
 }
 
 // Get implements pebblestate.Remote.
-func (r *remote) Get(ctx context.Context, at pebblestate.Point, name string, key []byte) (_ []byte, ok bool, err error) {
+func (r *remote) Get(ctx context.Context, at pebblestate.Point, name string, key []byte) ([]byte, bool, error) {
+	var err error
 	q, pages := request{op: opGet, at: at, cursor: cursor{state: name, key: key}}, make([]page, 1)
 	if home := r.homes[name]; home != nil {
 		pages[0], err = r.fetch(ctx, home(key)%r.slots, q)

@@ -15,8 +15,8 @@ const (
 	pageWork = 16 << 20
 )
 
-// Serve answers a request of a Remote, as of exactly the txid that it names. It waits until that txid is applied. If the
-// slot no longer has it, the error is transient.
+// Serve answers a request of a Remote, as of exactly the txid that it names. It waits until that txid is applied. If
+// the slot no longer has it, the error is transient.
 func (s *Share) Serve(ctx context.Context, request []byte) ([]byte, error) {
 	q, err := decodeRequest(request)
 	if err != nil {

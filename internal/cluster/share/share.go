@@ -82,8 +82,9 @@ type prepared struct {
 	mark txstate.Mark // after the record
 }
 
-// Open brings the local database up to the last txid that the journal knows to be committed. It rebuilds a database that
-// is missing, corrupt, or not continued by the journal. If the journal is empty, the rows are left alone until Seed.
+// Open brings the local database up to the last txid that the journal knows to be committed. It rebuilds a database
+// that is missing, corrupt, or not continued by the journal. If the journal is empty, the rows are left alone until
+// Seed.
 func Open(ctx context.Context, cfg Config) (*Share, Restored, error) {
 	if err := cfg.Journal.Fence(ctx); err != nil {
 		return nil, Restored{}, err
@@ -114,8 +115,8 @@ func Open(ctx context.Context, cfg Config) (*Share, Restored, error) {
 // DB returns the local database, for reading. Seed replaces it.
 func (s *Share) DB() *pebblestate.DB { return s.db.Load() }
 
-// Append makes the write sets of an attempt durable, and keeps them until they are applied or replaced. committed is the
-// highest txid that is known to be committed.
+// Append makes the write sets of an attempt durable, and keeps them until they are applied or replaced. committed is
+// the highest txid that is known to be committed.
 func (s *Share) Append(ctx context.Context, ref protocol.Ref, committed batch.Txid, sets []*state.WriteSet) error {
 	s.mu.Lock()
 	after, applied := s.end, s.applied

@@ -83,6 +83,9 @@ func TestSharesFollowTheOracle(t *testing.T) {
 }
 
 func TestLargeStatesArePaged(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it copies megabytes of rows")
+	}
 	c := newCluster(t, 1)
 	c.commit(c.draw(1000, 3000))
 	c.seed(1)

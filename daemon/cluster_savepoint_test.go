@@ -1,0 +1,79 @@
+package daemon_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/tridentd/tridentd/daemon"
+)
+
+const shopOnKafka = `pipeline: shop
+connections: {kafka: {brokers: BROKERS}}
+sources:
+  orders: {kafka: {topics: [orders]}, decode: json, types: {id: string, user: string, at: timestamp}, time: {field: at}}
+  payments: {kafka: {topics: [payments]}, decode: json, types: {order: string, at: timestamp}, time: {field: at}}
+streams:
+  visits:
+    from: orders
+    steps: [{window: {session: 30m}}, {group_by: user}, {aggregate: {n: count()}}]
+  paid:
+    from: orders
+    steps: [{join: {with: payments, on: {id: order}, within: 1h, as: p}}, {aggregate: {n: count()}}]
+`
+
+// Each stage pays the orders of the one before it and extends its sessions, so it needs all of that stage's rows.
+func TestSavepointsMoveAPipelineBetweenClusters(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it starts two clusters")
+	}
+	t.Parallel()
+	const users = 20
+	b := fakeBrokers(t)
+	b.topic("orders", 1)
+	b.topic("payments", 1)
+	j := newJob(t, b, shopOnKafka)
+	succeeds := func(command string, args ...string) {
+		t.Helper()
+		var out lockedBuffer
+		args = append(append(strings.Fields(command), j.file, "--data", j.data), args...)
+		if code := daemon.Execute(t.Context(), args, &out, &out); code != 0 {
+			t.Fatalf("%s: exit %d\n%s", command, code, out.String())
+		}
+	}
+	for stage, setting := range []string{"", "cluster: {slots: 3}\n", "cluster: {slots: 2}\n", ""} {
+		if name := fmt.Sprint("stage-", stage); stage > 0 {
+			succeeds("savepoint create", "--name", name)
+			if j.rewrite(b, shopOnKafka+setting); stage == 2 {
+				_, report, _ := j.command("doctor")
+				j.tells(report, "spread over a cluster of 3 slots")
+			}
+			succeeds("savepoint restore", name, "--replace")
+		}
+		var orders, payments []string
+		for user := range users {
+			at := fmt.Sprintf(`"at": "2026-01-01T00:%02d:00Z"`, stage)
+			orders = append(orders, fmt.Sprintf(`{"id": "%d-%d", "user": "u%d", %s}`, stage, user, user, at))
+			payments = append(payments, fmt.Sprintf(`{"order": "%d-%d", %s}`, stage-1, user, at))
+		}
+		b.produce("orders", orders...)
+		b.produce("payments", payments...)
+		j.run(0)
+
+		visits := j.rows("visits")
+		for _, row := range visits {
+			if !strings.HasPrefix(row, "2026-01-01T00:00:00Z,") || !strings.HasSuffix(row, fmt.Sprint(",", stage+1)) {
+				t.Fatalf("stage %d has the session %s", stage, row)
+			}
+		}
+		if len(visits) != users {
+			t.Fatalf("stage %d has %d sessions, want %d", stage, len(visits), users)
+		}
+		if stage > 0 {
+			j.holds("paid", fmt.Sprint(stage*users))
+		}
+		if stage >= 2 {
+			succeeds("replay", "--verify")
+		}
+	}
+}
