@@ -116,10 +116,7 @@ func demo(ctx context.Context, o *demoOptions, s *command.Stopper, stderr io.Wri
 	if err := checkDemoMode(file, o.workers); err != nil {
 		return err
 	}
-	cluster, err := kfake.NewCluster(
-		kfake.NumBrokers(1), kfake.DataDir(filepath.Join(dir, "kafka")), kfake.SyncWrites(),
-		kfake.GroupMinSessionTimeout(demoLease),
-		kfake.ListenFn(func(network, _ string) (net.Listener, error) { return net.Listen(network, "127.0.0.1:0") }))
+	cluster, err := demoKafka(filepath.Join(dir, "kafka"), o.workers)
 	if err != nil {
 		return fmt.Errorf("the embedded Kafka: %w", err)
 	}
@@ -171,6 +168,20 @@ func demo(ctx context.Context, o *demoOptions, s *command.Stopper, stderr io.Wri
 	}
 	fmt.Fprintf(stderr, "\nIts results stay:\n\n    tridentd query %s by_page\n", file)
 	return nil
+}
+
+// demoKafka starts the embedded Kafka on a free port.
+func demoKafka(dir string, workers int) (*kfake.Cluster, error) {
+	opts := []kfake.Opt{
+		kfake.NumBrokers(1), kfake.DataDir(dir), kfake.GroupMinSessionTimeout(demoLease),
+		kfake.ListenFn(func(network, _ string) (net.Listener, error) { return net.Listen(network, "127.0.0.1:0") }),
+	}
+	// The broker syncs one write at a time, which is too slow for the messages of a cluster. Its writes survive kill -9
+	// either way.
+	if workers == 1 {
+		opts = append(opts, kfake.SyncWrites())
+	}
+	return kfake.NewCluster(opts...)
 }
 
 // demoTarget loads the pipeline for a process whose data is in the directory data.

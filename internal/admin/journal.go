@@ -37,6 +37,8 @@ func (t *Target) journaled(ctx context.Context, write bool, f func() error) (err
 	switch {
 	case err == nil && !standby:
 		return f()
+	case standby && write && st.Cluster != nil:
+		return usage.Errorf("worker %s is using %s: stop all workers first", st.Cluster.Worker, t.Dir)
 	case standby && write:
 		return usage.Errorf("a standby is using %s: stop all replicas of the pipeline first", t.Dir)
 	}
@@ -112,7 +114,7 @@ func awaitStandby(ctx context.Context, dir string, j txstate.Journal) error {
 			err = fmt.Errorf("it is at txid %d after %s", st.Committed, standbyPatience)
 		}
 		if err != nil {
-			return fmt.Errorf("the standby in %s has not reached txid %d; retry, or use another --data: %w",
+			return fmt.Errorf("the process in %s has not reached txid %d; retry, or use another --data: %w",
 				dir, head.End.Txid, err)
 		}
 		select {

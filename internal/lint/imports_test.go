@@ -266,8 +266,10 @@ var table = map[string]rule{
 	},
 	"cli": {ours: []string{"engine", "internal/command", "internal/quiet"}},
 	"internal/plan": {
-		ours:    []string{"emitter", "internal/humanize", "sink", "sink/deadletter", "state", "txstate"},
-		clients: []string{xxhash},
+		ours: []string{
+			"emitter", "internal/cluster/fabric", "internal/humanize", "sink", "sink/deadletter", "state", "txstate",
+		},
+		clients: []string{hclog, xxhash},
 	},
 	"internal/exec": {
 		ours: []string{
