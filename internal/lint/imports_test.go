@@ -171,6 +171,17 @@ var table = map[string]rule{
 		ours:    []string{"emitter", "emitter/kafka", "internal/cluster/fabric", "txstate"},
 		clients: []string{hclog, franz},
 	},
+	"internal/cluster": {
+		ours: []string{
+			"internal/cluster/fabric", "internal/cluster/protocol", "internal/cluster/share", "internal/exec",
+			"internal/plan", "pebblestate", "txstate",
+		},
+		clients: []string{"github.com/cenkalti/backoff/v5", hclog, xxhash},
+	},
+	"internal/cluster/protocol": {},
+	"internal/cluster/share": {
+		ours: []string{"internal/cluster/fabric", "internal/cluster/protocol", "pebblestate", "state", "txstate"},
+	},
 	"internal/cluster/fabric": {ours: []string{"txstate"}, clients: []string{hclog}},
 	"internal/cluster/fabric/fabrictest": {
 		ours: []string{"internal/cluster/fabric", "txstate", "txstate/txstatetest"},
@@ -237,8 +248,8 @@ var table = map[string]rule{
 	"internal/exchange": {ours: []string{"internal/plan", "sink"}},
 	"internal/run": {
 		ours: []string{
-			"bucket", "coordinator", "coordinator/runner", "internal/exec", "internal/notice", "internal/plan",
-			"pebblestate", "savepoint", "sink", "state", "txstate",
+			"bucket", "coordinator", "coordinator/runner", "internal/cluster", "internal/exec", "internal/notice",
+			"internal/plan", "pebblestate", "savepoint", "sink", "state", "txstate",
 		},
 		clients: []string{"github.com/cenkalti/backoff/v5", xxhash, hclog, "github.com/prometheus/client_golang"},
 	},
@@ -247,9 +258,10 @@ var table = map[string]rule{
 	},
 	"internal/admin": {
 		ours: []string{
-			"emitter", "engine", "internal/admin/edit", "internal/change", "internal/exec", "internal/humanize",
-			"internal/plan", "internal/query", "internal/rerun", "internal/scratch", "internal/storm", "internal/usage",
-			"pebblestate", "replay", "savepoint", "server", "state", "txstate",
+			"emitter", "engine", "internal/admin/edit", "internal/change", "internal/cluster",
+			"internal/cluster/fabric", "internal/cluster/share", "internal/exec", "internal/humanize", "internal/plan",
+			"internal/query", "internal/rerun", "internal/scratch", "internal/storm", "internal/usage", "pebblestate",
+			"replay", "savepoint", "server", "state", "txstate",
 		},
 		clients: []string{hclog},
 	},
@@ -273,8 +285,8 @@ var table = map[string]rule{
 	},
 	"internal/exec": {
 		ours: []string{
-			"agg", "emitter", "internal/change", "internal/exchange", "internal/humanize", "internal/plan",
-			"internal/query", "pebblestate", "sink", "sink/deadletter", "state", "txstate",
+			"agg", "emitter", "internal/change", "internal/cluster/protocol", "internal/exchange", "internal/humanize",
+			"internal/plan", "internal/query", "pebblestate", "sink", "sink/deadletter", "state", "txstate",
 		},
 		clients: []string{xxhash, hclog},
 	},
@@ -282,9 +294,12 @@ var table = map[string]rule{
 	"internal/btree":        {},
 	"internal/changelog":    {ours: []string{"agg", "internal/btree", "internal/plan", "state", "txstate"}},
 	"internal/differential": {},
-	"internal/windowop":     {ours: []string{"agg", "internal/btree", "internal/plan", "state", "txstate", "window"}},
-	"internal/model":        {clients: []string{xxhash}},
-	"internal/query":        {ours: []string{"agg", "internal/jsonvalue", "internal/vec", "pebblestate", "state"}},
+	"internal/windowop": {
+		ours:    []string{"agg", "internal/btree", "internal/plan", "state", "txstate", "window"},
+		clients: []string{xxhash},
+	},
+	"internal/model": {clients: []string{xxhash}},
+	"internal/query": {ours: []string{"agg", "internal/jsonvalue", "internal/vec", "pebblestate", "state"}},
 	"engine": {
 		ours: []string{
 			"agg", "codec", "emitter", "internal/admin/edit", "internal/change", "internal/changelog",
@@ -302,8 +317,8 @@ var table = map[string]rule{
 	},
 	"internal/rerun": {
 		ours: []string{
-			"emitter", "internal/exchange", "internal/exec", "internal/plan", "internal/query", "pebblestate",
-			"replay", "sink", "state", "txstate",
+			"emitter", "internal/cluster/protocol", "internal/exchange", "internal/exec", "internal/plan",
+			"internal/query", "pebblestate", "replay", "sink", "state", "txstate",
 		},
 		clients: []string{xxhash, pebble},
 	},
