@@ -47,3 +47,28 @@ func TestGatherIsAStableSortByKey(t *testing.T) {
 		}
 	})
 }
+
+func TestSendersByShard(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		const shards = 5
+		var tasks []*plan.Deltas
+		for _, to := range rapid.SliceOf(rapid.SliceOfN(rapid.IntRange(0, shards-1), 0, 2*shards)).Draw(t, "shards") {
+			d := new(plan.Deltas)
+			d.Reset(shards)
+			for _, shard := range to {
+				if err := d.AddAt(shard, nil, nil); err != nil {
+					t.Fatal(err)
+				}
+			}
+			d.Finish()
+			tasks = append(tasks, d)
+		}
+		senders := sendersByShard(tasks, shards)
+		for shard := range shards {
+			want := slices.DeleteFunc(slices.Clone(tasks), func(d *plan.Deltas) bool { return len(d.Shard(shard)) == 0 })
+			if got := senders(shard); !slices.Equal(got, want) {
+				t.Fatalf("shard %d has %d senders, want %d", shard, len(got), len(want))
+			}
+		}
+	})
+}

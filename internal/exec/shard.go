@@ -34,7 +34,8 @@ type shardInput struct {
 
 // shardOutput is what one shard of an exchange produced.
 type shardOutput struct {
-	shard   int // for an in-order exchange, the index in shardInput.deltas
+	shard   int            // for an in-order exchange, the index in shardInput.deltas
+	senders []*plan.Deltas // those of shardInput.deltas that have any for the shard
 	writes  []state.Write
 	digest  digest
 	changes int64
@@ -49,16 +50,21 @@ type shardOutput struct {
 // busyShards returns an empty output for each shard that has work, so that a small batch does not pay for the others.
 func (in *shardInput) busyShards(n int) (shards []shardOutput) {
 	if in.exchange.InOrder {
-		n = len(in.deltas)
+		shards = make([]shardOutput, len(in.deltas))
+		for i := range shards {
+			shards[i].shard = i
+		}
+		return shards
 	}
+	senders, busy := sendersByShard(in.deltas, n), make([]int, 0, n)
 	for i := range n {
-		busy := in.exchange.InOrder || len(in.closing) > 0 || in.due != nil && len(in.due[i]) > 0
-		for t := 0; !busy && t < len(in.deltas); t++ {
-			busy = len(in.deltas[t].Shard(i)) > 0
+		if len(senders(i)) > 0 || len(in.closing) > 0 || in.due != nil && len(in.due[i]) > 0 {
+			busy = append(busy, i)
 		}
-		if busy {
-			shards = append(shards, shardOutput{shard: i})
-		}
+	}
+	shards = make([]shardOutput, len(busy))
+	for k, i := range busy {
+		shards[k].shard, shards[k].senders = i, senders(i)
 	}
 	return shards
 }
@@ -92,7 +98,7 @@ type shardWorker struct {
 func (w *shardWorker) runShard(ctx context.Context, out *shardOutput) error {
 	shard := out.shard
 	if !w.exchange.InOrder && w.closed == nil {
-		w.sorted.gather(w.deltas, shard)
+		w.sorted.gather(out.senders, shard)
 	}
 	var due [][]byte
 	if w.due != nil {
