@@ -1,11 +1,16 @@
 package coordinator
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
 )
+
+// ErrInterrupted marks a transient failure that is no fault of the batch, such as a rebalance. The batch is retried at
+// once, and the attempt does not count against Config.Retry.
+var ErrInterrupted = errors.New("the batch was interrupted")
 
 func (m *Machine) failed(now time.Time, ev Failed) {
 	for _, p := range [...]Phase{PhasePlanning, PhaseProcessing, PhaseRecording, PhaseCommitting} {
@@ -27,6 +32,11 @@ func (m *Machine) failed(now time.Time, ev Failed) {
 // fail charges a failure to the batch at index i and drops it with all later ones.
 func (m *Machine) fail(now time.Time, i int, err error) {
 	s := m.slots[i]
+	if errors.Is(err, ErrInterrupted) && batch.KindOf(err) == batch.Transient {
+		m.drop(i)
+		s.notBefore = now
+		return
+	}
 	m.charge(now, s, err)
 	err = m.bound(now, s, err)
 	m.drop(i)

@@ -62,7 +62,7 @@ func Start(ctx context.Context, p *Pipeline, o Options) (*Handle, error) {
 		Plan: pl, Dir: filepath.Join(o.DataDir, pl.Name), Build: Build(), Memory: memory, TuneStore: o.store,
 		Logger: o.Logger, UntilCaughtUp: o.UntilCaughtUp, Procs: o.Procs, CheckDeterminism: o.CheckDeterminism,
 		Drain: o.Drain, Grace: o.Grace, Standby: o.Standby, Worker: o.Worker,
-		Fresh: o.Fresh, Refill: o.Refill, ApproveOverwrite: o.ApproveOverwrite,
+		Delivery:  exec.Delivery{Fresh: o.Fresh, Refill: o.Refill, ApproveOverwrite: o.ApproveOverwrite},
 		AfterOpen: o.AfterOpen, BeforeClose: o.BeforeClose, Registerer: o.Registerer, Observer: o.Observer,
 	}
 	if h.embedded { // a command serves the status of a run that is refused

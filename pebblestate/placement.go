@@ -273,6 +273,17 @@ func (s *Snapshot) completeCopy(ctx context.Context, dir string) (err error) {
 	}
 	if s.v.placement.Seeded {
 		r, at := s.slots()
+		var total int64 // a copy that filled the disk would stop the commits too
+		for _, name := range s.v.placement.States {
+			size, err := r.Size(ctx, at, name)
+			if err != nil {
+				return err
+			}
+			total += size.Bytes
+		}
+		if err := checkFree(o, total); err != nil {
+			return fmt.Errorf("there is no room for a copy of the slots' rows: %w", err)
+		}
 		if err := r.Copy(ctx, at, put); err != nil {
 			return err
 		}

@@ -30,7 +30,7 @@ var Base = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 //	due at=D | due none
 //	planned T (FROM-TO) | planned T none         ranges of partition 0 of topic t
 //	processed T | recorded T | committed T
-//	failed T [kind=permanent] [code=C] [why=text]
+//	failed T [kind=permanent|interrupted] [code=C] [why=text]
 //	unknown T
 //	aborted [N] | reopened [N] txid=N | reopen-failed [N]
 //	wait D                                       the clock moves, nothing is told
@@ -339,7 +339,11 @@ func (a args) err() error {
 	if !ok {
 		why = "refused"
 	}
-	return batch.NewError(kind, code, "", errors.New(why), "")
+	cause := errors.New(why)
+	if v, _ := a.text("kind"); v == "interrupted" {
+		cause = coordinator.ErrInterrupted
+	}
+	return batch.NewError(kind, code, "", cause, "")
 }
 
 func parseAttempt(s string) (a batch.Attempt, err error) {

@@ -37,10 +37,10 @@ type number struct{ N int }
 
 type total struct{ N int64 }
 
-// numbers generates the numbers below count.
-func numbers(count int64) emitter.Source {
+// numbers generates the numbers below count, each followed by padding.
+func numbers(count int64, padding int) emitter.Source {
 	return gen.New(gen.Config{Partitions: partitions, Count: count, Make: func(_ *batch.Rand, p int32, offset int64, r *batch.Record) {
-		r.Value = fmt.Appendf(r.Value, `{"n":%d}`, offset*partitions+int64(p))
+		r.Value = fmt.Appendf(r.Value, `{"n":%d}%s`, offset*partitions+int64(p), strings.Repeat(" ", padding))
 	}})
 }
 
@@ -108,8 +108,8 @@ func (s *site) pipeline(count int64, slots int) *engine.Pipeline {
 		opts = append(opts, engine.WithCluster(engine.Cluster{Slots: slots}))
 	}
 	p := engine.New("numbers", opts...)
-	known := engine.Static(p, "groups", numbers(groups), codec.JSON[number](), func(g number) int { return g.N })
-	in := engine.From(p, "in", numbers(count), codec.JSON[number]()).
+	known := engine.Static(p, "groups", numbers(groups, 600<<10), codec.JSON[number](), func(g number) int { return g.N })
+	in := engine.From(p, "in", numbers(count, 0), codec.JSON[number]()).
 		EventTime(func(v number) time.Time { return time.Unix(int64(v.N), 0) }, 0)
 	engine.To(in, "copies", target[number]{func(v number) string { return strconv.Itoa(v.N) }, func() (sink.Sink, error) {
 		k, err := s.copies.Open()

@@ -3,10 +3,13 @@ package cluster
 import (
 	"context"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"sync"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/coordinator"
 	"github.com/tridentd/tridentd/internal/cluster/protocol"
 	"github.com/tridentd/tridentd/internal/cluster/share"
 	"github.com/tridentd/tridentd/internal/exec"
@@ -35,6 +38,7 @@ type Master struct {
 	worker *Worker
 	cfg    MasterConfig
 	stop   func() // set by Start
+	closed chan struct{}
 
 	mu       sync.Mutex       // guards the fields below; a leaf
 	machine  *protocol.Master // nil before Start
@@ -49,7 +53,7 @@ func (w *Worker) NewMaster(cfg MasterConfig) *Master {
 	return &Master{
 		worker: w, cfg: cfg, stop: func() {}, attempts: map[batch.Txid]batch.Attempt{},
 		calls: map[protocol.Run]chan protocol.Completion{}, heard: make([]time.Time, w.slots),
-		reported: make(chan struct{}, 1),
+		reported: make(chan struct{}, 1), closed: make(chan struct{}),
 	}
 }
 
@@ -97,8 +101,11 @@ func lastCommit(ctx context.Context, db *pebblestate.DB) (protocol.Ref, error) {
 	return protocol.Ref{Txid: snap.Txid}, nil // the executor refuses a store without its last entry
 }
 
-// Close stops the master. It must not run concurrently with Start.
-func (m *Master) Close() { m.stop() }
+// Close stops the master. It is called once, and not concurrently with Start.
+func (m *Master) Close() {
+	close(m.closed)
+	m.stop()
+}
 
 // Finish tells the other workers that a bounded run has reached its end.
 func (m *Master) Finish() { m.step((*protocol.Master).Finish) }
@@ -218,10 +225,16 @@ func (r *run) Call(ctx context.Context, kind protocol.Kind, requests [][]byte) (
 	})
 	select {
 	case done := <-completed:
+		if errors.Is(done.Err, protocol.ErrMoved) {
+			r.master.worker.log.Info("the batch is repeated", "txid", uint64(r.ref.Txid), "reason", done.Err)
+			done.Err = fmt.Errorf("%w: %w", coordinator.ErrInterrupted, done.Err)
+		}
 		if done.Err != nil {
 			return nil, batch.NewError(batch.Transient, batch.CodeUnavailable, "cluster", done.Err, "")
 		}
 		return done.Replies, nil
+	case <-r.master.closed: // a batch that is amended while it commits has a context that never ends
+		return nil, errors.New("this worker is no longer the master")
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}

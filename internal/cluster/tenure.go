@@ -216,6 +216,10 @@ func (t *tenure) execute(ctx context.Context, x protocol.Execute) {
 	var failure error
 	t.start(func() error {
 		if reply, frames, failure = step(ctx); failure != nil {
+			if damage := t.share.Load().DB().Err(); batch.CodeOf(damage) == batch.CodeStoreDamaged {
+				return batch.NewError(batch.Transient, batch.CodeStoreDamaged, "cluster",
+					fmt.Errorf("the slot's local store is rebuilt from its journal: %w", damage), "")
+			}
 			reply = exec.AppendError(nil, failure)
 		}
 		return nil
@@ -234,6 +238,6 @@ func dataLost(cause error) error {
 	}
 	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "cluster",
 		fmt.Errorf("%w; %s was deleted or has lost writes", cause, topic),
-		"stop all workers and restore a savepoint with `tridentd savepoint restore`; without one, delete the pipeline's "+
-			"internal topics and data directories, and start over with --fresh")
+		"stop all workers and run `tridentd savepoint restore FILE NAME --replace`, with --to-txid if the ledger is intact; "+
+			"without a savepoint, delete the pipeline's internal topics and data directories, and start over with --fresh")
 }

@@ -27,7 +27,8 @@ type Config struct {
 	// Store returns the options of a slot's local store.
 	Store   func(slot int) pebblestate.Options
 	Procs   int
-	Fetched int64 // see exec.Limits
+	Fetched int64        // see exec.Limits
+	Notices exec.Notices // gets the records that this worker reads
 	Logger  hclog.Logger
 	// Failed is called with each failure of a slot. After a permanent one the worker must be closed. It must not block.
 	Failed func(error)
@@ -80,7 +81,7 @@ func New(cfg Config) (*Worker, error) {
 	w.exec = exec.NewWorker(exec.WorkerConfig{
 		Config: exec.Config{
 			Plan: p, Shards: plan.DefaultShards, Logger: cfg.Logger, Now: time.Now, Procs: cfg.Procs,
-			Limits: exec.Limits{Fetched: cfg.Fetched},
+			Notices: cfg.Notices, Limits: exec.Limits{Fetched: cfg.Fetched},
 		},
 		AskTable: w.askMaster(askTable),
 	})

@@ -118,7 +118,7 @@ func (x *Executor) process(ctx context.Context, f *flight) error {
 		return err
 	}
 	deltaBytes := read.deltaBytes()
-	x.planner.deltaBytes.Store(deltaBytes)
+	x.planner.deltaBytes.Store(deltaBytes / x.spread())
 	f.times, f.took.Read = read.times, x.cfg.Now().Sub(began)
 	close(f.read)
 

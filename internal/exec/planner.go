@@ -277,11 +277,8 @@ func (p *planner) limit(pressed, large bool) (_ emitter.Limit, records int64) {
 		active += int64(p.active[em.ID()])
 	}
 	records = cmp.Or(p.cfg.MaxRecords, math.MaxInt64) / batches
-	if p.remote != nil && len(p.plan.Sinks)+len(p.plan.Outside) == 0 && !p.plan.Ledger.Changes {
-		// The limits are those of one process, and no process holds the whole batch.
-		workers := max(min(p.remote.workers(), active), 1)
-		bytes, records = bytes*workers, min(records, math.MaxInt64/workers)*workers
-	}
+	workers := max(min(p.spread(), active), 1)
+	bytes, records = bytes*workers, min(records, math.MaxInt64/workers)*workers
 	share := func(all int64) int64 { return max(all/max(active, 1), 1) }
 	return emitter.Limit{
 		Records: min(cmp.Or(max(p.plan.Batch.MaxRecords, 0), plan.DefaultMaxRecords), share(records)),

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 
@@ -78,29 +77,14 @@ func (r *remote) finish(b *batch.Batch, how func(Run)) {
 	}
 }
 
-// workers is the number of processes that share the work.
-func (r *remote) workers() int64 {
-	return int64(len(slices.Compact(slices.Sorted(slices.Values(r.Owners())))))
-}
-
-// ServeTable answers a slot's request for a version of a static table that a batch in flight uses.
-func (x *Executor) ServeTable(request []byte) ([]byte, error) {
-	index, digest, err := decodeTableRequest(request)
-	if err != nil {
-		return nil, err
+// spread is the number of processes that each hold a part of a batch, within their own limits. It is 1 if the master or
+// one slot may have to hold all of it.
+func (e *env) spread() int64 {
+	p := e.plan
+	if e.remote == nil || p.Cluster.Uneven || len(p.Sinks)+len(p.Outside) > 0 || p.Ledger.Changes {
+		return 1
 	}
-	var found *content
-	x.remote.mu.Lock()
-	for _, j := range x.remote.jobs { // order: equal digests mean equal contents
-		if index < len(j.versions) && j.versions[index].table.Digest == digest {
-			found = j.versions[index]
-		}
-	}
-	x.remote.mu.Unlock()
-	if found == nil {
-		return nil, fmt.Errorf("no batch in flight uses the version %016x of a static table", digest)
-	}
-	return appendTable(nil, &found.table), nil
+	return int64(len(slices.Compact(slices.Sorted(slices.Values(e.remote.Owners())))))
 }
 
 // distributed returns the emitter of a cluster's source.

@@ -26,6 +26,7 @@ func (a taskID) compare(b taskID) int {
 // deltaSummary describes the deltas that a task in another process has for one exchange.
 type deltaSummary struct {
 	deltas int
+	bytes  int64
 	starts []string // of their windows, if the exchange emits closing windows
 }
 

@@ -9,7 +9,6 @@ import (
 	"github.com/tridentd/tridentd/internal/enc"
 	"github.com/tridentd/tridentd/internal/exchange"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -191,7 +190,7 @@ func appendTask(b []byte, t task) []byte {
 	out.Deltas = nil
 	b = enc.AppendVarint(append(appendTaskID(exchange.Append(b, &out), t.id), byte(t.policy)), int64(t.took))
 	for _, f := range t.feeds {
-		b = appendStrings(appendInt(b, f.deltas), f.starts)
+		b = appendStrings(enc.AppendVarint(appendInt(b, f.deltas), f.bytes), f.starts)
 	}
 	return b
 }
@@ -202,7 +201,7 @@ func (p *program) readTask(in *enc.Reader) task {
 		took: time.Duration(in.Varint()), feeds: make([]deltaSummary, len(p.plan.Exchanges)),
 	}
 	for i := range t.feeds {
-		t.feeds[i] = deltaSummary{int(in.Uint32()), readStrings(in)}
+		t.feeds[i] = deltaSummary{int(in.Uint32()), in.Varint(), readStrings(in)}
 	}
 	return t
 }
@@ -228,41 +227,6 @@ func (p *program) readChange(in *enc.Reader) slotChange {
 		in.Fail("a write set of %d shards", n)
 	}
 	return slotChange{set, readStrings(in), readStrings(in)}
-}
-
-func appendTableRequest(b []byte, index int, digest uint64) []byte {
-	return enc.AppendUint64(appendInt(b, index), digest)
-}
-
-func decodeTableRequest(b []byte) (index int, digest uint64, _ error) {
-	in := enc.NewReader(b)
-	index, digest = int(in.Uint32()), in.Uint64()
-	return index, digest, malformed(in.Done())
-}
-
-func appendTable(b []byte, t *pebblestate.StaticTable) []byte {
-	return enc.AppendList(b, t.Parts, func(b []byte, p pebblestate.StaticPart) []byte {
-		b = appendStrings(exchange.AppendPartition(b, p.Partition), p.Fields)
-		return enc.AppendList(b, p.Records, func(b []byte, r batch.Record) []byte {
-			b = enc.AppendVarint(enc.AppendVarint(b, r.Offset), r.Timestamp)
-			return enc.AppendList(enc.AppendNullable(enc.AppendNullable(b, r.Key), r.Value), r.Headers, exchange.AppendHeader)
-		})
-	})
-}
-
-func decodeTable(b []byte) ([]pebblestate.StaticPart, error) {
-	in := enc.NewReader(b)
-	parts := enc.ReadList(in, func(in *enc.Reader) pebblestate.StaticPart {
-		p := pebblestate.StaticPart{Partition: exchange.ReadPartition(in), Fields: readStrings(in)}
-		p.Records = enc.ReadList(in, func(in *enc.Reader) batch.Record {
-			return batch.Record{
-				Offset: in.Varint(), Timestamp: in.Varint(), Key: in.Nullable(), Value: in.Nullable(),
-				Headers: enc.ReadList(in, exchange.ReadHeader),
-			}
-		})
-		return p
-	})
-	return parts, malformed(in.Done())
 }
 
 // AppendError encodes an error for another worker. Its cause becomes text.

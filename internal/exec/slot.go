@@ -33,7 +33,7 @@ type Worker struct {
 
 // WorkerConfig configures a Worker.
 type WorkerConfig struct {
-	Config // only Plan, Shards, Logger, Now, Procs and Fetched are used
+	Config // only Plan, Shards, Logger, Now, Procs, Notices, Fetched and Sources are used
 	// AskTable passes a request to the master's Executor.ServeTable.
 	AskTable func(ctx context.Context, request []byte) ([]byte, error)
 }
@@ -85,30 +85,6 @@ func (w *Worker) reader(ctx context.Context, source int) (emitter.Emitter, error
 	}
 	w.readers[source] = em
 	return em, nil
-}
-
-// table returns what Static.Build makes of a version of a static table.
-func (w *Worker) table(ctx context.Context, index int, digest uint64) (any, error) {
-	if err := w.loading.acquire(ctx); err != nil {
-		return nil, err
-	}
-	defer w.loading.release()
-	if c := w.tables[index]; c != nil && c.table.Digest == digest {
-		return c.built, nil
-	}
-	answer, err := w.askTable(ctx, appendTableRequest(nil, index, digest))
-	if err != nil {
-		return nil, err
-	}
-	c := &content{table: pebblestate.StaticTable{Digest: digest}}
-	if c.table.Parts, err = decodeTable(answer); err != nil {
-		return nil, err
-	}
-	if err := c.build(w.stages.plan.Statics[index]); err != nil {
-		return nil, err
-	}
-	w.tables[index] = c
-	return c.built, nil
 }
 
 // Close closes the sources. No step may be executing.

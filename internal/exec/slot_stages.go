@@ -265,7 +265,7 @@ func (r *slotRun) route(t *task) {
 	t.feeds = make([]deltaSummary, len(r.plan.Exchanges))
 	for i, d := range t.Deltas {
 		e, inbox := r.plan.Exchanges[i], &r.inputs[i]
-		if t.feeds[i].deltas = d.Len(); d.Len() == 0 {
+		if t.feeds[i].deltas, t.feeds[i].bytes = d.Len(), d.Bytes(); d.Len() == 0 {
 			continue
 		}
 		inbox.deltas = append(inbox.deltas, taskDeltas{t.id, d})

@@ -25,6 +25,9 @@ func (o sourceOutput) deltaBytes() (n int64) {
 		for _, d := range t.Deltas {
 			n += d.Bytes()
 		}
+		for _, f := range t.feeds {
+			n += f.bytes
+		}
 	}
 	return n
 }

@@ -23,6 +23,8 @@ type Cluster struct {
 	Slots int
 	// Open does no I/O.
 	Open func(fabric.Options) (fabric.Fabric, error)
+	// Uneven is set if an exchange runs on one slot.
+	Uneven bool
 	// Remarks describe for people how the work is divided.
 	Remarks []Remark
 }
@@ -50,7 +52,7 @@ func (p *Plan) SetCluster(s ClusterSettings) error {
 	if !ok {
 		return clusterError("set Ledger.In to the Journal of a Kafka cluster", "a cluster keeps its ledger in Kafka")
 	}
-	c := &Cluster{Slots: s.Slots, Open: in.Fabric, Remarks: []Remark{
+	c := &Cluster{Slots: s.Slots, Open: in.Fabric, Uneven: len(s.OneSlot) > 0, Remarks: []Remark{
 		{"slots", fmt.Sprintf("%d, divided among the workers; more workers than that stay idle", s.Slots)},
 		{"master", "one worker plans and commits the batches, and delivers all output"},
 	}}

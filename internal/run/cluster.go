@@ -31,17 +31,20 @@ func SlotsDir(dir string) string { return filepath.Clean(dir) + ".slots" }
 // membership is a run's part in a cluster. Every worker stands by for the ledger's lock, and its holder is the master.
 type membership struct {
 	*cluster.Worker
+	s *Supervisor
+
 	mu    sync.Mutex // guards fatal; a leaf
 	fatal error      // the first permanent failure of a slot
 }
 
 // newMembership prepares the worker, and lets the store read the rows of the slots. It does no I/O.
-func (s *Supervisor) newMembership() (*membership, error) {
+func newMembership(s *Supervisor) (_ *membership, err error) {
+	m := &membership{s: s}
 	host, _ := os.Hostname() // for people only
 	name := cmp.Or(s.cfg.Worker, fmt.Sprintf("%s-%d", cmp.Or(host, "worker"), os.Getpid()))
-	w, err := cluster.New(cluster.Config{
-		Plan: s.cfg.Plan, Name: name, Store: s.slotOptions(s.store.options), Procs: s.cfg.Procs,
-		Fetched: s.cfg.Memory.Fetched, Logger: s.log, Failed: s.slotFailed,
+	m.Worker, err = cluster.New(cluster.Config{
+		Plan: s.cfg.Plan, Name: name, Store: slotOptions(&s.cfg, s.store.options), Procs: s.cfg.Procs,
+		Fetched: s.cfg.Memory.Fetched, Notices: s.notices, Logger: s.log, Failed: m.slotFailed,
 		Finished: func() {
 			if s.cfg.UntilCaughtUp {
 				s.shutdown.draining.fire()
@@ -51,36 +54,37 @@ func (s *Supervisor) newMembership() (*membership, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.store.options.Remote = w.Remote()
-	return &membership{Worker: w}, nil
+	s.store.options.Remote = m.Remote()
+	return m, nil
 }
 
 // slotOptions derives the options of the slots' stores from those of the pipeline's.
-func (s *Supervisor) slotOptions(whole pebblestate.Options) func(int) pebblestate.Options {
-	sharing := int64(s.cfg.Plan.Cluster.Slots)
-	if s.cfg.Memory.Limit == 0 {
+func slotOptions(cfg *Config, whole pebblestate.Options) func(int) pebblestate.Options {
+	sharing := int64(cfg.Plan.Cluster.Slots)
+	if cfg.Memory.Limit == 0 {
 		sharing = min(sharing, slotsPerWorker)
 	}
 	return func(slot int) pebblestate.Options {
 		o := whole
 		o.Dir, o.Logger = filepath.Join(SlotsDir(whole.Dir), strconv.Itoa(slot)), whole.Logger.With("slot", slot)
 		o.CacheBytes, o.MemTableBytes = max(o.CacheBytes/sharing, minSlotMemory), max(o.MemTableBytes/sharing, minSlotMemory)
-		if s.cfg.TuneStore != nil {
-			s.cfg.TuneStore(&o)
+		if cfg.TuneStore != nil {
+			cfg.TuneStore(&o)
 		}
 		return o
 	}
 }
 
 // slotFailed reports the failure of a slot, and ends the run if it is permanent.
-func (s *Supervisor) slotFailed(err error) {
+func (m *membership) slotFailed(err error) {
+	s := m.s
 	s.observers.Failed(err)
 	if batch.KindOf(err) != batch.Permanent {
 		return
 	}
-	s.member.mu.Lock()
-	s.member.fatal = cmp.Or(s.member.fatal, err)
-	s.member.mu.Unlock()
+	m.mu.Lock()
+	m.fatal = cmp.Or(m.fatal, err)
+	m.mu.Unlock()
 	s.health.setClosing(err)
 	s.Drain()
 	if r := s.health.get().term.get().runner; r != nil {
@@ -88,20 +92,21 @@ func (s *Supervisor) slotFailed(err error) {
 	}
 }
 
-// inCluster joins the cluster, and runs a term whenever the worker is the master.
-func (s *Supervisor) inCluster(ctx context.Context) error {
-	ok, err := s.retrier(nil).do(ctx, "joining the cluster", lockRetryMax, s.member.Join)
+// run joins the cluster, and runs a term whenever the worker is the master.
+func (m *membership) run(ctx context.Context) error {
+	s := m.s
+	ok, err := s.retrier(nil).do(ctx, "joining the cluster", lockRetryMax, m.Join)
 	if ok {
 		err = s.underLock(ctx)
 	}
 	leaving, cancel := context.WithTimeout(ctx, leaveGrace)
 	defer cancel()
-	if err := s.member.Close(leaving); err != nil {
+	if err := m.Close(leaving); err != nil {
 		s.log.Warn("the worker didn't leave the cluster cleanly", "error", err)
 	}
-	s.member.mu.Lock()
-	defer s.member.mu.Unlock()
-	return cmp.Or(s.member.fatal, err)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return cmp.Or(m.fatal, err)
 }
 
 // Cluster returns the state of the cluster, or nil if the pipeline has none. It does no I/O.

@@ -32,9 +32,7 @@ type Config struct {
 	Procs            int
 	CheckDeterminism float64
 	Grace            time.Duration
-	Fresh            bool
-	Refill           []string
-	ApproveOverwrite func([]exec.Overwrite) error
+	exec.Delivery    // Deliver is always set
 	Standby          bool
 	Worker           string
 	AfterOpen        func()

@@ -73,7 +73,7 @@ func Start(ctx context.Context, cfg Config) (_ *Supervisor, err error) {
 	switch {
 	case cfg.Plan.Cluster != nil:
 		s.feed.keyless = true
-		s.member, err = s.newMembership()
+		s.member, err = newMembership(s)
 	case cfg.Standby && cfg.Plan.NewLock() == nil:
 		err = errNoLock(cfg.Plan.Name)
 	case !s.OpensLate():
@@ -174,7 +174,7 @@ func (s *Supervisor) serve(ctx context.Context) error {
 	work, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	if s.member != nil {
-		return s.inCluster(work)
+		return s.member.run(work)
 	}
 	if s.cfg.Plan.NewLock() != nil {
 		return s.underLock(work)

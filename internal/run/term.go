@@ -156,8 +156,9 @@ func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, 
 		Logger: s.log, Procs: s.cfg.Procs, Build: s.cfg.Build, Now: time.Now,
 		Mirrors: ms, Reopened: s.store.Reopen, Check: s.cfg.CheckDeterminism,
 		Hooks:    exec.Hooks{OnWrites: s.feed.publish, OnCommit: t.committed},
-		Delivery: exec.Delivery{Deliver: true, Fresh: s.cfg.Fresh, Refill: s.cfg.Refill, ApproveOverwrite: s.cfg.ApproveOverwrite},
+		Delivery: s.cfg.Delivery,
 	}
+	cfg.Deliver = true
 	if cfg.Notices = s.notices; s.cfg.Drain {
 		cfg.OnDrained = s.shutdown.draining.fire
 	}
@@ -225,7 +226,10 @@ func (t *term) process(ctx context.Context, x *exec.Executor, r *runner.Runner) 
 	s := t.s
 	savepoint.SweepCopies(s.cfg.Dir)
 	// A bounded run that catches up lets its jobs finish.
-	caughtUp := func() bool { return s.cfg.UntilCaughtUp && err == nil && !isClosed(t.abandoned) }
+	caughtUp := func() bool {
+		return s.cfg.UntilCaughtUp && err == nil && ctx.Err() == nil && isClosed(s.shutdown.draining.c) &&
+			!isClosed(t.abandoned)
+	}
 	stopTrimming := s.trimmer.start(ctx, s.shutdown.requested.c)
 	defer func() { stopTrimming(caughtUp()) }()
 	stopSaving := s.saver.start(ctx, s.shutdown.requested.c)

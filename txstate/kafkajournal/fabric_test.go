@@ -259,7 +259,8 @@ func TestListenerIgnoresTheRestOfAnEarlierMessage(t *testing.T) {
 			got += string(m)
 		}
 	}
-	if got != "ABCDEFG" || !parts.expire(time.Now().Add(time.Hour)) || len(parts) > 0 {
+	incomplete := len(parts)
+	if parts.expire(time.Now().Add(time.Hour)); got != "ABCDEFG" || incomplete == 0 || len(parts) > 0 {
 		t.Errorf("got %q, and %d incomplete messages remain", got, len(parts))
 	}
 }

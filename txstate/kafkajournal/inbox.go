@@ -189,9 +189,8 @@ func (in *inboxes) poll(broker int32, p *poller) bool {
 			in.wg.Go(func() { in.relocate(l, cause) })
 			continue
 		}
-		if l.backoff = 0; len(l.parts) > 0 && l.parts.expire(time.Now().Add(-exchangeRetention)) {
-			in.alarm.raise(l.topic.unavailable("the rest of a message for inbox %d did not arrive", l.topic.number))
-		}
+		l.backoff = 0
+		l.parts.expire(time.Now().Add(-exchangeRetention)) // the sender has crashed, or has been told of the loss
 	}
 	return true
 }

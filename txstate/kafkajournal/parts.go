@@ -64,9 +64,7 @@ func (a assembly) add(r *kgo.Record) (message []byte, complete bool) {
 	return m.message, true
 }
 
-// expire drops the messages that have not grown since a time, and reports whether there were any.
-func (a assembly) expire(before time.Time) bool {
-	n := len(a)
+// expire drops the messages that have not grown since a time.
+func (a assembly) expire(before time.Time) {
 	maps.DeleteFunc(a, func(_ uint64, m *incomplete) bool { return m.grown.Before(before) })
-	return len(a) < n
 }

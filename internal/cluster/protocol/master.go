@@ -105,6 +105,9 @@ func (m *Master) NextGeneration() (generation uint64, ok bool) {
 	return generation, true
 }
 
+// ErrMoved is wrapped by the error of a run that has failed because a slot has a new owner.
+var ErrMoved = errors.New("a slot has moved")
+
 // ErrLedgerBehind is wrapped by the error of [Master.Conflict].
 var ErrLedgerBehind = errors.New("the ledger is behind the slots")
 
@@ -249,7 +252,7 @@ func (m *Master) report(r Report) {
 	}
 	m.reports[r.Slot] = r
 	if r.Epoch > was.Epoch {
-		m.fail(fmt.Errorf("slot %d has been taken over by %s", r.Slot, r.Worker))
+		m.fail(fmt.Errorf("%w: slot %d, to %s", ErrMoved, r.Slot, r.Worker))
 		m.tell(r.Slot, true)
 	}
 	m.dispatch()

@@ -291,7 +291,9 @@ func (s *Share) sendImage(ctx context.Context) error {
 func (s *Share) Close() error {
 	s.history.clear(true)
 	db := s.DB()
-	err := db.Close()
+	now := make(chan struct{})
+	close(now) // the slot's next owner is waiting, so compactions are abandoned
+	err := db.CloseBy(now)
 	if batch.CodeOf(db.Err()) != batch.CodeStoreDamaged {
 		return err
 	}
