@@ -79,15 +79,14 @@ func (s *Supervisor) storeClosed() bool {
 	return errors.Is(err, errEnded)
 }
 
-// addStandby adds what a standby is waiting for. A worker of a cluster is useful without the lock.
+// addStandby adds what a standby is waiting for. A worker of a cluster is useful without the lock. A failure to
+// request the lock must not make it unready, because that failure is recorded until the worker becomes the master.
 func (st *Status) addStandby(c *condition, worker bool) {
 	if f := c.following; f.err != nil {
 		st.fail(failure{fmt.Errorf("following the journal failed, so reads may be stale: %w", f.err), f.since})
 	}
 	if !worker {
 		st.Reasons = append(st.Reasons, "standby: "+c.standbyReason())
-	} else if err := c.retrying.err; err != nil {
-		st.Reasons = append(st.Reasons, err.Error())
 	}
 }
 
