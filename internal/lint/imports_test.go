@@ -107,6 +107,7 @@ var table = map[string]rule{
 	"internal/quiet":               {bare: true},
 	"internal/lint":                {bare: true},
 	"internal/compat":              {bare: true},
+	"internal/cluster/processtest": {bare: true},
 	// expr-lang's parser and syntax tree would add 20 MB to the binary (docs/adr/0013).
 	"internal/expr/ast": {
 		clients: []string{exprLang + "/file", exprLang + "/parser/lexer", exprLang + "/parser/operator", exprLang + "/parser/utils"},

@@ -46,8 +46,8 @@ type Seed struct {
 	Txid       batch.Txid
 }
 
-// Resign says that the slot has a later owner. The caller discards the Slot. It may claim the slot again after the group
-// has confirmed the assignment.
+// Resign says that the slot has a later owner. The caller discards the Slot. It may claim the slot again after the
+// group has confirmed the assignment.
 type Resign struct{ Owner batch.Epoch }
 
 // Stop says that the slot lacks data that the ledger has committed. If a fenced write to the journal fails, a later

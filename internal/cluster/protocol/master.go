@@ -10,8 +10,8 @@ import (
 	"github.com/tridentd/tridentd/internal/invariant"
 )
 
-// Master is the master's side of the protocol. Each method changes its state, and Take returns what is to be done. It is
-// not safe for concurrent use.
+// Master is the master's side of the protocol. Each method changes its state, and Take returns what is to be done. It
+// is not safe for concurrent use.
 type Master struct {
 	epoch     batch.Epoch
 	placement Placement
@@ -92,7 +92,7 @@ func (m *Master) AllPlaced() bool {
 	return true
 }
 
-// NextGeneration returns a generation for distributing a whole store. ok is false until every slot has reported its own.
+// NextGeneration returns a generation for distributing a whole store. ok is false until all slots have reported.
 // The result is at least the master's epoch, because an earlier owner's report may be the latest that has arrived.
 func (m *Master) NextGeneration() (generation uint64, ok bool) {
 	generation = uint64(m.epoch)
@@ -319,7 +319,7 @@ func (m *Master) decide(probe bool) {
 	}
 }
 
-// tell sends the master's state to a slot. A probe is for every owner, since the latest may be one that is not known yet.
+// tell sends the master's state to a slot. A probe is for every owner, since the latest may not be known yet.
 func (m *Master) tell(slot int, probe bool) {
 	m.decisions++
 	d := Decision{

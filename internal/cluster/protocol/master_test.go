@@ -12,10 +12,12 @@ func TestMasterDoesNotCallASlotThatIsAhead(t *testing.T) {
 	for applied, wantCall := range map[batch.Txid]bool{5: true, 6: false} {
 		committed := Ref{5, batch.Attempt{Epoch: 1, N: 1}}
 		m := NewMaster(1, 1, committed, Placement{Generation: 1, Seeded: true})
-		m.Receive(Envelope{Message: Report{Epoch: 2, Seq: 1, Restored: true, Generation: 1, Master: 1, Applied: applied}})
+		report := Report{Epoch: 2, Seq: 1, Restored: true, Generation: 1, Master: 1, Applied: applied}
+		m.Receive(Envelope{Message: report})
 		m.Take()
 		m.Call(m.Begin(Ref{6, committed.Attempt}, committed), Compute, [][]byte{{}})
-		if called := len(m.Take().Send) > 0; called != wantCall || errors.Is(m.Conflict(), ErrLedgerBehind) == wantCall {
+		called := len(m.Take().Send) > 0
+		if called != wantCall || errors.Is(m.Conflict(), ErrLedgerBehind) == wantCall {
 			t.Errorf("slot at txid %d: called = %t, conflict: %v", applied, called, m.Conflict())
 		}
 	}

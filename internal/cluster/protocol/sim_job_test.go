@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// job is the simulated pipeline: two keyed stages, of which the first chooses the key of the second. Each stage folds its
-// records into a hash in input order. A lost, repeated or reordered record, or a stale read, changes all later results.
+// job is the simulated pipeline: two keyed stages, of which the first chooses the key of the second. Each stage folds
+// its records into a hash in input order. A lost, repeated or reordered record, or a stale read, changes all later results.
 type job struct {
 	slots int
 	keys  uint64 // of each stage

@@ -147,7 +147,8 @@ func (w *world) checkStore(slot int, s store) {
 	}
 	entries := w.ledger.generations[s.generation].entries
 	require(int(s.txid) < len(entries), "slot %d holds txid %d, which has not committed", slot, s.txid)
-	require(maps.Equal(s.rows, w.job.share(entries[s.txid].state, slot)), "slot %d has wrong rows at txid %d", slot, s.txid)
+	want := w.job.share(entries[s.txid].state, slot)
+	require(maps.Equal(s.rows, want), "slot %d has wrong rows at txid %d", slot, s.txid)
 }
 
 // checkJournal requires that the last committed state of a slot can be restored from its journal alone.
@@ -249,7 +250,7 @@ func (w *world) usurp() {
 	})
 }
 
-// heartbeat is the group's coordinator. It does not wait for a member to give up a role before it assigns it to another.
+// heartbeat is the group's coordinator. It reassigns a role without waiting for its holder to give it up.
 func (w *world) heartbeat() {
 	w.after(sessionTimeout/2, nil, w.heartbeat)
 	if w.chance(w.faults.command) {

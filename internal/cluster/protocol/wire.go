@@ -65,7 +65,7 @@ func (w *writer) put(values ...uint64) {
 
 func (w *writer) ref(r Ref) { w.put(uint64(r.Txid), uint64(r.Attempt.Epoch), uint64(r.Attempt.N)) }
 
-// Decode reads an envelope that has arrived at an address of a cluster with the given number of slots. Bodies refer to b.
+// Decode reads an envelope for an address of a cluster with the given number of slots. Bodies refer to b.
 func Decode(b []byte, to, slots int) (Envelope, error) {
 	r := &reader{Reader: enc.NewReader(b), slots: slots}
 	e := Envelope{To: to, Epoch: r.epoch()}
