@@ -59,10 +59,19 @@ func Start(ctx context.Context, cfg Config) (_ *Supervisor, err error) {
 	if s.saver, err = newSaver(cfg.Plan, s.store, s.log); err != nil {
 		return nil, err
 	}
+	if cfg.Plan.Cluster != nil {
+		s.feed.keyless = true
+		if s.member, err = newMembership(s); err != nil {
+			return nil, err
+		}
+	}
 	if cfg.Registerer != nil {
 		s.metrics = NewMetrics(cfg.Plan.Name, s.Status)
 		s.metrics.paused, s.metrics.cluster, s.metrics.ended = s.Paused, s.Cluster, s.Done()
 		if err := s.metrics.register(cfg.Plan.Name, cfg.Registerer); err != nil {
+			if s.member != nil {
+				err = errors.Join(err, s.member.Close(ctx))
+			}
 			return nil, err
 		}
 		s.observers = append(s.observers, s.metrics)
@@ -71,9 +80,6 @@ func Start(ctx context.Context, cfg Config) (_ *Supervisor, err error) {
 		s.observers = append(s.observers, cfg.Observer)
 	}
 	switch {
-	case cfg.Plan.Cluster != nil:
-		s.feed.keyless = true
-		s.member, err = newMembership(s)
 	case cfg.Standby && cfg.Plan.NewLock() == nil:
 		err = errNoLock(cfg.Plan.Name)
 	case !s.OpensLate():
