@@ -48,8 +48,6 @@ The pipeline is %[3]s. In another terminal, try:
     tridentd status %[3]s
     tridentd ledger %[3]s
 
-Ctrl-C stops it, and the next start resumes.
-
 `
 
 // demoOptions are the flags of demo.
@@ -77,9 +75,6 @@ func demoCommand() *cobra.Command {
 			if o.workers < 1 || o.workers > demoSlots {
 				return usage.Errorf("--workers %d: expected 1 to %d", o.workers, demoSlots)
 			}
-			if o.workers > 1 && !cmd.Flags().Changed("dir") {
-				o.dir += "-cluster"
-			}
 			ctx := cmd.Context()
 			if length > 0 {
 				var cancel context.CancelFunc
@@ -93,7 +88,7 @@ func demoCommand() *cobra.Command {
 	}
 	cmd.Flags().StringVar(&o.dir, "dir", "tridentd-demo", "directory for the embedded Kafka, the pipeline's file and its data")
 	cmd.Flags().IntVar(&o.rate, "rate", 1000, "page views a second")
-	cmd.Flags().IntVar(&o.workers, "workers", 1, "run a cluster of this many workers, by default in tridentd-demo-cluster")
+	cmd.Flags().IntVar(&o.workers, "workers", 1, "run a cluster of this many workers, whose data is not kept")
 	cmd.Flags().DurationVar(&length, "for", 0, "how long to run (default: until Ctrl-C)")
 	o.runner.AddFlags(cmd, "warn")
 	return cmd
@@ -107,15 +102,22 @@ func demo(ctx context.Context, o *demoOptions, s *command.Stopper, stderr io.Wri
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
+	if o.workers > 1 {
+		// A cluster is not resumed. After kill -9 the embedded Kafka writes no abort marker for an open transaction,
+		// which hides that producer's later writes.
+		tmp, err := os.MkdirTemp(dir, "cluster-")
+		if err != nil {
+			return err
+		}
+		defer os.RemoveAll(tmp) //nolint:errcheck // no later run reads it
+		dir = tmp
+	}
 	unlock, err := lockDemo(dir)
 	if err != nil {
 		return err
 	}
 	defer unlock()
 	file := filepath.Join(dir, "demo.yaml")
-	if err := checkDemoMode(file, o.workers); err != nil {
-		return err
-	}
 	cluster, err := demoKafka(filepath.Join(dir, "kafka"), o.workers)
 	if err != nil {
 		return fmt.Errorf("the embedded Kafka: %w", err)
@@ -131,8 +133,8 @@ func demo(ctx context.Context, o *demoOptions, s *command.Stopper, stderr io.Wri
 	if err := os.WriteFile(file, demoText(brokers, o.workers), 0o644); err != nil {
 		return err
 	}
-	target := func(data string) (*admin.Target, error) { return demoTarget(file, brokers, data) }
-	t, err := target(filepath.Join(dir, "tridentd-data"))
+	target := func(data string) (*admin.Target, error) { return demoTarget(file, brokers, filepath.Join(dir, data)) }
+	t, err := target("tridentd-data")
 	if err != nil {
 		return err
 	}
@@ -141,6 +143,8 @@ func demo(ctx context.Context, o *demoOptions, s *command.Stopper, stderr io.Wri
 	if o.workers > 1 {
 		r.Worker = demoWorker(1)
 		fmt.Fprintf(stderr, demoClusterGreeting, o.workers, file, filepath.Join(dir, "extra"))
+	} else {
+		fmt.Fprint(stderr, "Ctrl-C stops it, and the next start resumes.\n\n")
 	}
 	r.Listening = func(url string) { fmt.Fprintf(stderr, "The console is at %s\n\n", url) }
 
@@ -163,7 +167,7 @@ func demo(ctx context.Context, o *demoOptions, s *command.Stopper, stderr io.Wri
 	if perr := <-failed; perr != nil {
 		err = errors.Join(err, fmt.Errorf("producing records: %w", perr))
 	}
-	if err != nil || o.workers > 1 { // a cluster's results are in the embedded Kafka, which stops now
+	if err != nil || o.workers > 1 {
 		return err
 	}
 	fmt.Fprintf(stderr, "\nIts results stay:\n\n    tridentd query %s by_page\n", file)
@@ -176,8 +180,7 @@ func demoKafka(dir string, workers int) (*kfake.Cluster, error) {
 		kfake.NumBrokers(1), kfake.DataDir(dir), kfake.GroupMinSessionTimeout(demoLease),
 		kfake.ListenFn(func(network, _ string) (net.Listener, error) { return net.Listen(network, "127.0.0.1:0") }),
 	}
-	// The broker syncs one write at a time, which is too slow for the messages of a cluster. Its writes survive kill -9
-	// either way.
+	// The broker syncs one write at a time, which is too slow for the messages of a cluster.
 	if workers == 1 {
 		opts = append(opts, kfake.SyncWrites())
 	}

@@ -6,15 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"strconv"
 	"sync"
 	"time"
 
 	"github.com/tridentd/tridentd/internal/admin"
 	"github.com/tridentd/tridentd/internal/command"
-	"github.com/tridentd/tridentd/internal/usage"
 )
 
 const (
@@ -23,13 +20,14 @@ const (
 	// demoLease is short, so that the slots of a killed worker move while the user watches.
 	demoLease = 3 * time.Second
 
-	demoLedger  = "ledger: {changes: keep}\n"
-	demoCluster = "\ncluster: "
+	demoLedger = "ledger: {changes: keep}\n"
 )
 
 const demoClusterGreeting = `It runs on %[1]d workers. Start one more, stop it with Ctrl-C or kill -9, and watch the slots move:
 
     tridentd run %[2]s --data %[3]s --worker extra
+
+Ctrl-C here stops the cluster and deletes its data.
 
 `
 
@@ -39,23 +37,10 @@ func demoText(brokers string, workers int) []byte {
 	text := demoFile
 	if workers > 1 {
 		text = bytes.Replace(text, []byte(demoLedger), fmt.Appendf(nil,
-			"ledger:\n  changes: keep\n  kafka: {brokers: [\"${%s:-%s}\"], lease: %s}\n%s{slots: %d}\n",
-			demoBrokersVar, demoBrokersDefault, demoLease, demoCluster, demoSlots), 1)
+			"ledger:\n  changes: keep\n  kafka: {brokers: [\"${%s:-%s}\"], lease: %s}\n\ncluster: {slots: %d}\n",
+			demoBrokersVar, demoBrokersDefault, demoLease, demoSlots), 1)
 	}
 	return bytes.ReplaceAll(text, []byte(demoBrokersDefault), []byte(brokers))
-}
-
-// checkDemoMode refuses to continue the demo of one process as a cluster, or the reverse.
-func checkDemoMode(file string, workers int) error {
-	before, err := os.ReadFile(file)
-	if err != nil || bytes.Contains(before, []byte(demoCluster)) == (workers > 1) {
-		return nil //nolint:nilerr // writing the file reports what is wrong with it
-	}
-	held := "a cluster"
-	if workers > 1 {
-		held = "one process"
-	}
-	return usage.Errorf("%s holds the demo of %s; choose another --dir", filepath.Dir(file), held)
 }
 
 func demoWorker(n int) string { return "worker-" + strconv.Itoa(n) }
@@ -74,7 +59,7 @@ func startDemoWorkers(
 			r := o.runner.Peer(demoWorker(n))
 			s, end := r.Listen(ctx, io.Discard)
 			defer end()
-			t, err := load(filepath.Join(o.dir, demoWorker(n)))
+			t, err := load(demoWorker(n))
 			if err == nil {
 				err = r.Run(ctx, t, s, stderr)
 			}

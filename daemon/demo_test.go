@@ -27,13 +27,13 @@ func demoJob(t *testing.T) *job {
 }
 
 // startDemo runs the demo in the job's directory until the test ends, and returns its output.
-func startDemo(j *job, listen string) *lockedBuffer {
+func startDemo(j *job, listen string, flags ...string) *lockedBuffer {
 	var log lockedBuffer
 	ctx, cancel := context.WithCancel(context.WithoutCancel(j.t.Context()))
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		args := []string{"demo", "--dir", j.dir, "--rate", "100", "--listen", listen}
+		args := append([]string{"demo", "--dir", j.dir, "--rate", "100", "--listen", listen}, flags...)
 		if exit := daemon.Execute(ctx, args, &log, &log); exit != 0 {
 			j.t.Errorf("demo: exit %d\n%s", exit, log.String())
 		}
@@ -81,6 +81,25 @@ func TestDemoPrintsTheConsolesAddress(t *testing.T) {
 	if page, err := io.ReadAll(resp.Body); err != nil || !strings.Contains(string(page), "assets/app.js") {
 		t.Errorf("%s is not the console: %v\n%s", printed[1], err, page)
 	}
+}
+
+func TestDemoRunsACluster(t *testing.T) {
+	if testing.Short() {
+		t.Skip("twelve slots take too long with -short")
+	}
+	t.Parallel()
+	j := demoJob(t)
+	log := startDemo(j, "off", "--workers", "2")
+	var printed []string
+	command := regexp.MustCompile(`tridentd status (.+)\n`)
+	j.eventually(func() bool {
+		printed = command.FindStringSubmatch(log.String())
+		return printed != nil
+	})
+	j.file, j.data = printed[1], filepath.Join(filepath.Dir(printed[1]), "tridentd-data")
+	j.await("a commit and two workers", func(st *server.Status) bool {
+		return allSlotsReady(st) && len(st.Cluster.Workers) == 2 && st.Committed > 0
+	})
 }
 
 func TestDemoResumesADirectoryWithOnlyPageViews(t *testing.T) {
