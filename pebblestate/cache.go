@@ -19,6 +19,7 @@ import (
 type cache struct {
 	budget *budget
 	shards []cacheShard
+	queues queues
 }
 
 // budget is the memory that all caches of a database share, in bytes. Key filters may take a quarter more.

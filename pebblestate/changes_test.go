@@ -33,7 +33,7 @@ func kept(t testing.TB) (*DB, [][]*state.WriteSet) {
 	return db, [][]*state.WriteSet{small, large}
 }
 
-func changesOf(t testing.TB, db *DB, txid batch.Txid) []*state.WriteSet {
+func keptChanges(t testing.TB, db *DB, txid batch.Txid) []*state.WriteSet {
 	t.Helper()
 	sets, ok, err := db.Changes(t.Context(), txid)
 	if err != nil || !ok {
@@ -49,7 +49,7 @@ func sameSets(a, b []*state.WriteSet) bool {
 func TestChangesAreKept(t *testing.T) {
 	db, want := kept(t)
 	for i := range want {
-		if got := changesOf(t, db, batch.Txid(i+1)); !sameSets(got, want[i]) {
+		if got := keptChanges(t, db, batch.Txid(i+1)); !sameSets(got, want[i]) {
 			t.Errorf("txid %d: got %+v, want %+v", i+1, got, want[i])
 		}
 	}
@@ -63,7 +63,7 @@ func TestChangesAreKept(t *testing.T) {
 	if _, ok, err := db.Changes(t.Context(), 1); ok || err != nil {
 		t.Errorf("trimmed changes: %t, %v", ok, err)
 	}
-	changesOf(t, db, 2)
+	keptChanges(t, db, 2)
 	value, closer, err := db.pebble.Get(changesKey(2, 1))
 	if err != nil {
 		t.Fatalf("no second chunk: %v", err)

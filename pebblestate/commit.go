@@ -378,6 +378,7 @@ func (db *DB) updateCaches(states map[string]*table, commits []Commit) {
 	for i := range commits {
 		for _, set := range commits[i].Sets {
 			c := states[set.State].cache
+			c.queues.commit(set)
 			for shard, writes := range set.Shards {
 				if len(writes) > 0 || len(set.DropWindows) > 0 {
 					c.commit(shard, set.DropWindows, writes)

@@ -21,7 +21,7 @@ const (
 	// ingestKeys fill half a memtable of the default size, whatever they hold, and Pebble flushes such a write by itself. Smaller ones
 	// are better off in the memtable, where they share a flush.
 	ingestKeys = 40 << 10
-	// minIngestBytes is the least size at which a write with fewer keys, but of a quarter of a memtable, is a table too.
+	// minIngestBytes is the least size at which a write with fewer keys, but of an eighth of a memtable, is a table too.
 	minIngestBytes = 2 << 20
 	// stagedName is the table in Pebble's directory until Pebble has given it a number.
 	stagedName = "staged.sst"
@@ -29,7 +29,7 @@ const (
 
 // isLarge reports whether a write of so many keys and bytes should be a table.
 func (db *DB) isLarge(keys, size int64) bool {
-	return keys >= db.opts.ingestKeys || size >= max(db.opts.MemTableBytes/4, minIngestBytes)
+	return keys >= db.opts.ingestKeys || size >= max(db.opts.MemTableBytes/8, minIngestBytes)
 }
 
 // store makes a batch and further rows, which may be nil, durable: through the log or as a table. Pebble may show them

@@ -61,24 +61,15 @@ func (e *env) dueTimers(ctx context.Context, prior past, name string, now int64)
 		from = value.AppendKeyTime(slices.Clone(lead), first)
 	}
 	later := enc.PrefixEnd(value.AppendKeyTime(slices.Clone(lead), now))
-	snap, err := e.db().Snapshot()
+	// first is the earliest timer after now, which may have been deleted since.
+	committed, first, err := e.db().QueueHead(ctx, TimersState, lead, from, later)
 	if err != nil {
 		return nil, 0, err
 	}
-	defer snap.Close() //nolint:errcheck // it only reads
-
 	due := make([][]state.Write, e.shards) // by the shard of the timer's row
-	var first []byte                       // the earliest timer after now, which may have been deleted since
-	for row, err := range snap.Scan(ctx, TimersState, from, end) {
-		if err != nil {
-			return nil, 0, err
-		}
-		if bytes.Compare(row.Key, later) >= 0 {
-			first = row.Key
-			break
-		}
-		shard := state.ShardOf(row.Key, e.shards)
-		due[shard] = append(due[shard], state.Write{Op: state.Set, Key: row.Key})
+	for _, key := range committed {
+		shard := state.ShardOf(key, e.shards)
+		due[shard] = append(due[shard], state.Write{Op: state.Set, Key: key})
 	}
 	for _, b := range slices.Backward(prior.overlays) { // the oldest first
 		if b[TimersState] == nil {
