@@ -36,6 +36,9 @@ func QuerySnapshot(ctx context.Context, snap *pebblestate.Snapshot, name string,
 	if _, err := query.Prefixes(schema, keys); err != nil {
 		return err
 	}
+	if err := query.CheckListable(ctx, snap, schema); err != nil {
+		return err
+	}
 	if err := w.Begin(snap.Txid(), query.Columns(schema)); err != nil {
 		return err
 	}

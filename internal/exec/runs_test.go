@@ -15,6 +15,7 @@ import (
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/exec"
+	"github.com/tridentd/tridentd/internal/query"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -147,6 +148,12 @@ func (w *world) joinState(fs vfs.FS) (results map[string]int64, runs, nodes int)
 	}
 	defer snap.Close()
 	results = map[string]int64{}
+	defer func() {
+		schema, _ := query.Schema(snap, "pairs.join")
+		if err := query.CheckListable(w.t.Context(), snap, schema); (err != nil) != (runs > 0) {
+			w.t.Errorf("with %d rows of runs, a query gets: %v", runs, err)
+		}
+	}()
 	for _, name := range []string{"results", "pairs.join"} {
 		for row, err := range snap.Scan(w.t.Context(), name, nil, nil) {
 			if err != nil {
