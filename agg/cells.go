@@ -326,6 +326,21 @@ func Exact(cells []byte) bool {
 	return true
 }
 
+// Appendable reports whether the cells have a list of collect, and apart from such lists only first, last and exact cells.
+// Merge is exactly associative for these too, provided that it keeps their order. It is for this module's own use.
+func Appendable(cells []byte) bool {
+	lists := false
+	for len(cells) > 0 {
+		t := tag(cells[0])
+		rest, err := skip(t, cells[1:])
+		if err != nil || !t.exact() && t != tagCollect && t != tagFirst && t != tagLast {
+			return false
+		}
+		cells, lists = rest, lists || t == tagCollect
+	}
+	return lists
+}
+
 // Reorder appends a row's cells to dst in a new order: order[i] is the cell that moves to position i.
 func Reorder(dst, cells []byte, order []int) ([]byte, error) {
 	each := make([][]byte, 0, len(order))

@@ -133,8 +133,8 @@ func (l *Last[V]) failure() error                        { return l.h.err }
 func (l *Last[V]) detach()                               { l.h.cell = bytes.Clone(l.h.cell) }
 func (l *Last[V]) load(cells []byte) ([]byte, error)     { return l.h.load(cells, tagLast) }
 
-// Collect keeps all non-null values, ordered by batch, source partition and offset. It is unbounded, and each batch
-// that adds to a key pays for all of that key's values. Use it for short-lived keys, such as in windows.
+// Collect keeps all non-null values, ordered by batch, source partition and offset. It is unbounded, so use it
+// for short-lived keys, such as in windows.
 type Collect[V any] struct {
 	row   *value.Row[V]
 	n     int

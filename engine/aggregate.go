@@ -41,7 +41,7 @@ func Aggregate[K comparable, T any](g Grouped[K, T], name string, a agg.Aggregat
 	e := windowop.Aggregation{
 		Aggregate: windowop.Aggregate{Merge: a.Merge, Update: a.Update},
 		State:     name, Key: g.codec.Columns(), Values: a.Columns(), Windows: windows,
-		Zero: func() []byte { return zero(a) }, Mergeable: a.Exact(),
+		Zero: func() []byte { return zero(a) }, Mergeable: a.Exact() || a.Err() == nil && agg.Appendable(zero(a)),
 		Step: name, Late: func() windowop.LateRows { return g.windows.late.handling(&s.stateRows) },
 	}.Exchange(name)
 	s.exchange = e

@@ -101,7 +101,7 @@ func results[R any, K comparable](s *State[K], what string, kind plan.Emit) Stre
 		return out
 	}
 	st.Emit |= kind
-	st.Mergeable = false
+	st.Mergeable = st.Mergeable && kind == plan.EmitCloses
 	s.stage(step)
 	out.trail.state = s.name
 	rowKind := windowop.Update

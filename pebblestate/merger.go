@@ -1,7 +1,9 @@
 package pebblestate
 
 import (
+	"bytes"
 	"io"
+	"slices"
 	"sync"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -35,18 +37,50 @@ var mergers sync.Pool
 // maxKeptMerger bounds what a merger that waits to be used again holds, in bytes.
 const maxKeptMerger = 64 << 10
 
+// longValue is the size from which a value is not merged with much smaller operands one by one.
+const longValue = 64 << 10
+
 // valueMerger folds operands as they come. acc and spare take turns, as a merge reads the one and writes the other.
+//
+// A long list is set aside until the operands after it have grown to half its size. Each byte is thus copied a
+// logarithmic number of times.
 type valueMerger struct {
 	merge      mergeFunc
 	acc, spare []byte
+	aside      [][]byte // folded operands that came before those of acc, the longest first
+	backwards  bool     // operands come newest first; Pebble keeps to one direction
 }
 
-func (m *valueMerger) MergeNewer(value []byte) error { return m.fold(m.acc, value) }
+func (m *valueMerger) MergeNewer(value []byte) error { return m.add(value, false) }
 
-func (m *valueMerger) MergeOlder(value []byte) error { return m.fold(value, m.acc) }
+func (m *valueMerger) MergeOlder(value []byte) error { return m.add(value, true) }
 
-func (m *valueMerger) fold(older, newer []byte) error {
-	out, err := m.merge(m.spare[:0], older, newer)
+func (m *valueMerger) add(value []byte, backwards bool) error {
+	if m.backwards = backwards; len(m.acc) >= max(longValue, 2*len(value)) {
+		m.aside, m.acc = append(m.aside, m.acc), bytes.Clone(value)
+		return nil
+	}
+	err := m.fold(m.acc, value)
+	for err == nil && len(m.aside) > 0 && len(m.aside[len(m.aside)-1]) < 2*len(m.acc) {
+		err = m.takeBack()
+	}
+	return err
+}
+
+// takeBack merges what was set aside last into acc.
+func (m *valueMerger) takeBack() error {
+	last := len(m.aside) - 1
+	value := m.aside[last]
+	m.aside = slices.Delete(m.aside, last, last+1)
+	return m.fold(value, m.acc)
+}
+
+// fold makes acc the combination of two values, given in the order in which they came.
+func (m *valueMerger) fold(first, second []byte) error {
+	if m.backwards {
+		first, second = second, first
+	}
+	out, err := m.merge(m.spare[:0], first, second)
 	if err != nil {
 		return err
 	}
@@ -55,7 +89,14 @@ func (m *valueMerger) fold(older, newer []byte) error {
 }
 
 // Finish returns the value, which Pebble uses until it closes the merger.
-func (m *valueMerger) Finish(bool) ([]byte, io.Closer, error) { return m.acc, m, nil }
+func (m *valueMerger) Finish(bool) ([]byte, io.Closer, error) {
+	for len(m.aside) > 0 {
+		if err := m.takeBack(); err != nil {
+			return nil, nil, err
+		}
+	}
+	return m.acc, m, nil
+}
 
 // Close implements io.Closer.
 func (m *valueMerger) Close() error {

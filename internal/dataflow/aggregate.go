@@ -72,10 +72,28 @@ func (v Value) exact() bool {
 	return f.Exact(arg)
 }
 
-// Mergeable reports whether the state can be written as merge operands, without being read.
+// Exact reports whether the results depend neither on the order of the rows nor on how they are grouped for merging.
+func (a *Aggregate) Exact() bool {
+	return !slices.ContainsFunc(a.Values, func(v Value) bool { return !v.exact() })
+}
+
+// appendable is agg.Appendable for the aggregate's cells.
+func (a *Aggregate) appendable() bool {
+	lists := false
+	for _, v := range a.Values {
+		fn := v.Call.Fn
+		if !v.exact() && fn != "collect" && fn != "first" && fn != "last" {
+			return false
+		}
+		lists = lists || fn == "collect"
+	}
+	return lists
+}
+
+// Mergeable reports whether the state can be written as merge operands: see plan.State.
 func (a *Aggregate) Mergeable() bool {
-	inexact := slices.ContainsFunc(a.Values, func(v Value) bool { return !v.exact() })
-	return !inexact && !a.Retracts() && a.Next == nil && !a.State.Shared && a.State.TTL == nil
+	unread := a.Next == nil || a.Emit == plan.EmitCloses && len(a.Followers) == 0
+	return (a.Exact() || a.appendable()) && unread && !a.Retracts() && !a.State.Shared && a.State.TTL == nil
 }
 
 // Retracts reports whether the aggregate keeps what it needs to take rows back. Without windows, count_distinct needs

@@ -7,6 +7,7 @@ import (
 	"math/bits"
 	"slices"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/enc"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -48,7 +49,7 @@ func startsIn(name string, in []*plan.Deltas) map[string]struct{} {
 }
 
 // closingRows returns the rows of closing windows in one shard as they were before the batch, in key order.
-func (w *shardWorker) closingRows(ctx context.Context, shard int) (rows []state.Write, _ error) {
+func (w *shardWorker) closingRows(ctx context.Context, shard int) (rows []state.Write, err error) {
 	for _, span := range w.closingSpans {
 		for row, err := range w.committed.ScanShard(ctx, w.exchange.State.Schema.Name, shard, span.from, span.to) {
 			if err != nil {
@@ -57,13 +58,26 @@ func (w *shardWorker) closingRows(ctx context.Context, shard int) (rows []state.
 			rows = append(rows, state.Write{Op: state.Set, Key: row.Key, Value: row.Value})
 		}
 	}
-	for _, o := range slices.Backward(w.state.overlays) { // the oldest first
+	for _, o := range slices.Backward(w.uncommitted) { // the oldest first
 		if len(o.dropped) > 0 {
 			rows = slices.DeleteFunc(rows, func(r state.Write) bool { return hasAnyPrefix(r.Key, o.dropped) })
 		}
-		rows = w.applyToClosing(rows, o.shards[shard])
+		if rows, err = w.applyToClosing(rows, o.shards[shard]); err != nil {
+			return nil, err
+		}
 	}
 	return rows, nil
+}
+
+// uncommitted returns a state's overlays of the batches between txids committed and current, newest first. before are
+// those of the batches before current, some of which may have committed since. An operand must not be merged twice.
+func uncommitted(before []overlays, name string, current, committed batch.Txid) (all []*overlay) {
+	for i, b := range before {
+		if o := b[name]; o != nil && committed+batch.Txid(i)+1 < current {
+			all = append(all, o)
+		}
+	}
+	return all
 }
 
 // keySpan holds the keys with from <= key < to.
@@ -96,11 +110,35 @@ func closingSpans(closing [][]byte, known map[string]int64) (spans []keySpan) {
 }
 
 // applyToClosing applies those of the writes that belong to closing windows to the rows of these windows.
-func (w *shardWorker) applyToClosing(rows, writes []state.Write) []state.Write {
+func (w *shardWorker) applyToClosing(rows, writes []state.Write) (_ []state.Write, err error) {
 	for _, span := range w.closingSpans {
-		rows = applyWrites(rows, between(writes, span.from, span.to))
+		own := between(writes, span.from, span.to)
+		if w.exchange.State.Mergeable {
+			if own, err = w.resolveOperands(rows, own); err != nil {
+				return nil, err
+			}
+		}
+		rows = applyWrites(rows, own)
 	}
-	return rows
+	return rows, nil
+}
+
+// resolveOperands returns the values that merge operands make of their rows. All three are in key order.
+func (w *shardWorker) resolveOperands(rows, operands []state.Write) (_ []state.Write, err error) {
+	values := make([]state.Write, len(operands))
+	for i, op := range operands {
+		for len(rows) > 0 && bytes.Compare(rows[0].Key, op.Key) < 0 {
+			rows = rows[1:]
+		}
+		if len(rows) > 0 && bytes.Equal(rows[0].Key, op.Key) {
+			if w.tmp, err = w.exchange.Merge(w.tmp[:0], rows[0].Value, op.Value); err != nil {
+				return nil, w.fail("merge", op.Key, err)
+			}
+			op.Value = w.mem.copy(w.tmp)
+		}
+		values[i] = writeOf(op.Key, op.Value)
+	}
+	return values, nil
 }
 
 func (w *shardWorker) sendClosed(tc *plan.TaskContext, rows []state.Write) error {

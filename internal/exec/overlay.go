@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -16,6 +17,10 @@ type overlay struct {
 	// dropped are the encoded starts of the windows whose rows the batch removes, except for those in shards.
 	dropped [][]byte
 }
+
+// hasOverlays reports whether batches in flight keep overlays of a state. Those of a mergeable state hold operands, which
+// only closing windows read.
+func hasOverlays(st *plan.State) bool { return !st.Mergeable || st.Emit != 0 }
 
 // overlays are the overlays of one batch, by state. They are immutable once the batch is processed.
 type overlays map[string]*overlay

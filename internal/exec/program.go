@@ -152,7 +152,7 @@ func checkStages(p *plan.Plan) {
 		case e.Output != nil:
 			panic("exec: " + e.Name + " has no operator that could write to its output")
 		case st == nil:
-		case st.Mergeable && st.Emit != 0:
+		case st.Mergeable && st.Emit&^plan.EmitCloses != 0:
 			panic("exec: rows of " + e.Name + " are sent on, so its state can't be written as merge operands")
 		case (st.Emit != 0) != (e.Next != nil):
 			panic("exec: " + e.Name + " sends rows on and nothing takes them, or the other way round")

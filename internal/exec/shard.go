@@ -25,6 +25,7 @@ type shardInput struct {
 	closing      [][]byte              // the encoded starts of the windows to emit
 	closingSpans []keySpan             // their keys
 	committed    *pebblestate.Snapshot // for the rows of those windows
+	uncommitted  []*overlay            // what earlier batches add to that, newest first
 	closed       [][]state.Write       // set for the second pass, which emits those rows: see emitClosed
 
 	now     int64      // the operator's clock
@@ -144,7 +145,7 @@ func (w *shardWorker) runShard(ctx context.Context, out *shardOutput) error {
 		err = w.merge(ctx, shard, out)
 	}
 	if err == nil && len(w.closing) > 0 {
-		if out.closed = w.applyToClosing(closing, out.writes); w.job.closesByShard() {
+		if out.closed, err = w.applyToClosing(closing, out.writes); err == nil && w.job.closesByShard() {
 			err, out.closed = w.sendClosed(tc, out.closed), nil
 		}
 	}
@@ -194,7 +195,7 @@ func (w *shardWorker) merge(ctx context.Context, shard int, out *shardOutput) er
 			w.acc, w.tmp = merged, w.acc // delta may be in acc, so the next merge writes to the other buffer
 			delta = merged
 		}
-		if j > i+1 && w.exchange.State != nil && w.exchange.State.Mergeable {
+		if st := w.exchange.State; j > i+1 && st != nil && !hasOverlays(st) {
 			delta = w.mem.copy(delta)
 		}
 		out.digest = out.digest.bytes(key).bytes(delta)
@@ -222,6 +223,9 @@ func (w *shardWorker) merge(ctx context.Context, shard int, out *shardOutput) er
 func (w *shardWorker) update(ctx context.Context, shard int, key, delta []byte, out *shardOutput) ([]byte, error) {
 	st := w.exchange.State
 	if st.Mergeable {
+		if hasOverlays(st) {
+			key, delta = w.mem.copy(key), w.mem.copy(delta)
+		}
 		out.writes = append(out.writes, state.Write{Op: state.Merge, Key: key, Value: delta})
 		return nil, nil
 	}

@@ -254,7 +254,8 @@ func (r *slotRun) serve(ctx context.Context, exchange int, visible []overlays) e
 func (r *slotRun) prepareSets(in *enc.Reader) error {
 	for range in.Count(2) {
 		name, starts := in.String(), readByteLists(in)
-		r.out.dropWindows(name, starts, r.readable(name), r.shards)
+		kept := slices.ContainsFunc(r.windowed, func(st *plan.State) bool { return st.Schema.Name == name && hasOverlays(st) })
+		r.out.dropWindows(name, starts, kept, r.shards)
 	}
 	slices.SortFunc(r.out.sets, func(a, b *state.WriteSet) int { return strings.Compare(a.State, b.State) })
 	return malformed(in.Done())

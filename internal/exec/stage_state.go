@@ -168,6 +168,7 @@ func (s *stages) openViews(in *shardInput, prior past) (release func(), err erro
 	if in.committed, err = s.db().Snapshot(); err != nil {
 		return nil, err
 	}
+	in.uncommitted = uncommitted(prior.overlays, e.State.Schema.Name, in.job.Txid, in.committed.Txid())
 	return func() { _ = in.committed.Close() }, nil // it only reads
 }
 
@@ -245,10 +246,10 @@ func (out *stateOutput) collectState(st *plan.State, shards []shardOutput, n int
 		return // windows only closed, or an operator changed nothing
 	}
 	set.Digest = d.sum()
-	if st.Mergeable {
-		out.add(set)
-	} else {
+	if hasOverlays(st) {
 		out.addReadable(set)
+	} else {
+		out.add(set)
 	}
 }
 

@@ -119,7 +119,7 @@ func (p *program) assembleWindows(res *result, before carry) {
 		}
 		ws[name] = m
 		if len(drop) > 0 {
-			res.dropWindows(name, drop, !st.Mergeable, p.shards)
+			res.dropWindows(name, drop, hasOverlays(st), p.shards)
 		}
 	}
 	res.carry.windows = ws

@@ -380,8 +380,8 @@ type Exchange struct {
 type State struct {
 	Schema state.Schema
 	// Mergeable states are written as merge operands, without reading. That requires agg.Merge to be exactly
-	// associative and the new value to be unused within the batch: nothing is emitted, and no later stage reads the
-	// state.
+	// associative and the new value to be unused within the batch: nothing is emitted before a window closes, and no
+	// later stage reads the state.
 	Mergeable bool
 	// Emit says which rows go to Exchange.Next; it is empty where there is none, or an operator says it.
 	Emit Emit

@@ -197,14 +197,15 @@ func (s *combineStep) appendGroupKey(dst []byte, i int) []byte {
 	return dst
 }
 
-// list makes each row a group of its own, for an operator that assigns rows to sessions or count windows.
+// list makes each row a group of its own, for an operator that assigns rows to sessions or count windows. Rows that
+// sessionSpans combines share one.
 func (s *combineStep) list(sel []int32) {
 	l, shape := s.c.list, s.to.Windows.Shape
 	path := slices.Index(s.c.paths, s)
+	s.chooseEncodings()
 	for _, i := range sel {
-		for k, c := range s.keys {
-			l.keys = s.t.appendKeyAs(l.keys, c, int(i), s.to.Key[k].Type.Type)
-		}
+		keyStart := len(l.keys)
+		l.keys = s.appendGroupKey(l.keys, int(i))
 		record := s.f.records[i]
 		if shape.Kind() == window.OfSession {
 			var d windowop.Delta
@@ -223,7 +224,12 @@ func (s *combineStep) list(sel []int32) {
 				s.wire = appendRow(s.wire[:0], s.lateColumns, int(i))
 				d.Wire = s.wire
 			}
-			l.data = windowop.AppendDelta(l.data, &d)
+			if next := int32(len(l.rows)); d.Origin != nil || s.c.spans.gap == 0 {
+				l.data = windowop.AppendDelta(l.data, &d)
+			} else if row := s.c.spans.add(l.keys[keyStart:], d.Time, next); row != next {
+				s.groups, l.keys = append(s.groups, row), l.keys[:keyStart]
+				continue
+			}
 		}
 		s.groups = append(s.groups, int32(len(l.rows)))
 		l.add(s.f.offsets[i], path)

@@ -22,6 +22,7 @@ type combiner struct {
 
 	groups keytable.Table
 	list   *rowList // instead of groups, with keyed windows
+	spans  sessionSpans
 	accums []accumulator
 	latest windowop.LatestTimes // by group, if expires is set
 
@@ -45,7 +46,7 @@ func newCombiner(t *task, a *dataflow.Aggregate) *combiner {
 	return c
 }
 
-func (c *combiner) begin(*plan.TaskContext) {
+func (c *combiner) begin(tc *plan.TaskContext) {
 	c.groups.Reset()
 	c.latest, c.failed = c.latest[:0], nil
 	for _, a := range c.accums {
@@ -56,6 +57,7 @@ func (c *combiner) begin(*plan.TaskContext) {
 	}
 	if c.list != nil {
 		c.list.reset()
+		c.spans.begin(c.to, tc.Semantics)
 	}
 	c.mark = plan.NoWatermark
 	if c.to.Windows.ByEventTime() {
@@ -176,6 +178,9 @@ func (c *combiner) endList(deltas *plan.Deltas) error {
 	for _, n := range c.list.sorted(len(c.paths)) {
 		key, head := c.list.row(n)
 		cells := append(c.cells[:0], head...)
+		if len(head) == 0 && c.spans.gap != 0 {
+			cells = c.spans.appendHead(cells, n)
+		}
 		for _, a := range c.accums {
 			cells = a.append(cells, n)
 		}

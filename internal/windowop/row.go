@@ -62,6 +62,8 @@ func ReadRow(b []byte) (Row, error) {
 // Delta is one value as a session takes it.
 type Delta struct {
 	Time int64 // of the event
+	// Length is how much later the last event is, if the delta combines several that are in one session and cannot be late.
+	Length int64
 	// Origin is where a value comes from that may be late; nil: it can't be.
 	Origin *Origin
 	Wire   []byte // the value, where late ones are handed on
@@ -75,14 +77,25 @@ type Origin struct {
 	Key, Value        []byte
 }
 
+// The first byte of a delta.
+const (
+	deltaTimely byte = iota
+	deltaMayBeLate
+	deltaCombined
+)
+
 // AppendDelta appends d as Session takes it.
 func AppendDelta(dst []byte, d *Delta) []byte {
 	if d.Origin == nil {
-		dst = binary.AppendVarint(append(dst, 0), d.Time)
+		if d.Length == 0 {
+			dst = binary.AppendVarint(append(dst, deltaTimely), d.Time)
+		} else {
+			dst = binary.AppendVarint(binary.AppendVarint(append(dst, deltaCombined), d.Time), d.Length)
+		}
 		return append(dst, d.Cells...)
 	}
 	o := d.Origin
-	dst = binary.AppendVarint(append(dst, 1), d.Time)
+	dst = binary.AppendVarint(append(dst, deltaMayBeLate), d.Time)
 	dst = appendSized(dst, o.Partition.Source)
 	dst = appendSized(dst, o.Partition.Topic)
 	dst = binary.AppendVarint(dst, int64(o.Partition.Number))
@@ -95,9 +108,12 @@ func AppendDelta(dst []byte, d *Delta) []byte {
 
 func readDelta(b []byte) (d Delta, err error) {
 	r := reader{b: b}
-	mayBeLate := r.byte() == 1
+	kind := r.byte()
 	d.Time = r.varint()
-	if mayBeLate {
+	switch kind {
+	case deltaCombined:
+		d.Length = r.varint()
+	case deltaMayBeLate:
 		o := &Origin{}
 		o.Partition.Source, o.Partition.Topic = string(r.sized()), string(r.sized())
 		o.Partition.Number = int32(r.varint())

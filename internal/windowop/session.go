@@ -89,7 +89,7 @@ func (o *Session) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]b
 	}
 	for i := range o.late {
 		d := &o.late[i]
-		if from, to := o.touched(d.Time); from < to {
+		if from, to := o.touched(d.Time, d.Time); from < to {
 			if err := o.take(d); err != nil {
 				return nil, false, err
 			}
@@ -107,11 +107,11 @@ func (o *Session) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]b
 	return o.val, true, nil
 }
 
-// touched returns which open sessions a value at t would become part of.
-func (o *Session) touched(t int64) (from, to int) {
-	from = sort.Search(len(o.open), func(i int) bool { return o.open[i].end > t })
+// touched returns which open sessions a chain of values from first to last would become part of.
+func (o *Session) touched(first, last int64) (from, to int) {
+	from = sort.Search(len(o.open), func(i int) bool { return o.open[i].end > first })
 	to = from
-	for to < len(o.open) && o.open[to].start < o.alone(t) {
+	for to < len(o.open) && o.open[to].start < o.alone(last) {
 		to++
 	}
 	return from, to
@@ -119,8 +119,9 @@ func (o *Session) touched(t int64) (from, to int) {
 
 // take makes a value part of a session.
 func (o *Session) take(d *Delta) error {
-	from, to := o.touched(d.Time)
-	s := session{span: span{d.Time, o.alone(d.Time)}, delta: d.Cells, changed: true}
+	last := d.Time + d.Length
+	from, to := o.touched(d.Time, last)
+	s := session{span: span{d.Time, o.alone(last)}, delta: d.Cells, changed: true}
 	if from < to {
 		s.start, s.end = min(s.start, o.open[from].start), max(s.end, o.open[to-1].end)
 		if s.parts = o.open[from].parts; s.parts == nil {
@@ -170,7 +171,7 @@ func (o *Session) turnAway(c *plan.KeyContext, d *Delta) error {
 // write brings the output in line with the sessions, hands rows on, and closes and forgets sessions.
 func (o *Session) write(c *plan.KeyContext, key []byte) error {
 	for _, w := range o.was {
-		if i, _ := o.touched(w.start); i == len(o.open) || o.open[i].span != w.span {
+		if i, _ := o.touched(w.start, w.start); i == len(o.open) || o.open[i].span != w.span {
 			o.key = sessionKey(o.key[:0], w.start, w.end, key)
 			c.Delete(o.key)
 			if o.Emit&plan.EmitDeletes != 0 {
