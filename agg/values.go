@@ -134,7 +134,9 @@ func (l *Last[V]) detach()                               { l.h.cell = bytes.Clon
 func (l *Last[V]) load(cells []byte) ([]byte, error)     { return l.h.load(cells, tagLast) }
 
 // Collect keeps all non-null values, ordered by batch, source partition and offset. It is unbounded, so use it
-// for short-lived keys, such as in windows.
+// for short-lived keys, such as in windows. A batch that adds to a key pays for all of that key's values in sessions and
+// count windows, with a TTL, if updates are emitted or the state is read, and next to an aggregate that is neither
+// [Exact] nor First or Last, such as a float sum or MaxBy.
 type Collect[V any] struct {
 	row   *value.Row[V]
 	n     int

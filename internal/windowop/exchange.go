@@ -151,13 +151,13 @@ func JoinSchema(name string, key, values []state.Column) state.Schema {
 // which rows wait; the caller sets its TimeSources.
 func JoinWithin(e *plan.Exchange, op Join, waiting state.Schema) *plan.State {
 	e.State = &plan.State{Schema: waiting}
-	keys := newSlotKeys(len(waiting.Key))
+	keys, runs := newSlotKeys(len(waiting.Key), "segments"), newSlotKeys(len(waiting.Key), "runs")
 	e.Operator = func() plan.Operator {
 		j := &Join{Within: op.Within, Between: op.Between, Window: op.Window, Pairs: op.Pairs, Alone: op.Alone}
 		if !op.Pairs || op.Alone != [2]bool{} {
 			return packedJoin{j}
 		}
-		j.segments = &segments{keys: keys}
+		j.segments = &segments{keys: keys, runs: runs}
 		return innerJoin{j}
 	}
 	return e.State

@@ -3,6 +3,7 @@ package windowop
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/state"
@@ -46,6 +48,7 @@ type segmentWriter struct {
 // segments are those of one shard while a batch works on it.
 type segments struct {
 	keys      *slotKeys
+	runs      *slotKeys // of the directories of runs, in which earlier builds packed the keys of inner joins too
 	shards    int
 	directory []byte    // its key
 	stored    []segment // before the batch and, once it has ended, after it
@@ -69,9 +72,12 @@ func (s *segments) begin(c *plan.KeyContext, shards int) error {
 		s.writers[side].buckets = s.writers[side].buckets[:0]
 	}
 	s.directory = s.keys.append(nil, shards, c.Shard, 0)
-	b, _, err := c.Node(s.directory)
+	b, found, err := c.Node(s.directory)
 	if err != nil {
 		return err
+	}
+	if !found {
+		return s.refuseRuns(c)
 	}
 	r := reader{b: b}
 	for len(r.b) > 0 {
@@ -82,6 +88,17 @@ func (s *segments) begin(c *plan.KeyContext, shards int) error {
 		s.stored, s.taken[g.slot] = append(s.stored, g), true
 	}
 	return nil
+}
+
+// refuseRuns fails if the shard has runs, whose rows would never be matched.
+func (s *segments) refuseRuns(c *plan.KeyContext) error {
+	s.key = s.runs.append(s.key[:0], s.shards, c.Shard, 0)
+	if _, found, err := c.Node(s.key); err != nil || !found {
+		return err
+	}
+	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "join",
+		errors.New("an unreleased build stored the waiting rows of an inner join in a layout that this build cannot read"),
+		"rebuild the join's state with `tridentd migrate FILE --accept --rebuild NAME.join`")
 }
 
 // end writes the open segments, deletes those that have expired, and updates the directory.
@@ -253,12 +270,12 @@ type slotKeys struct {
 	next    uint32     // the lower ones are in numbers
 }
 
-func newSlotKeys(columns int) *slotKeys {
+func newSlotKeys(columns int, layout string) *slotKeys {
 	var prefix []byte
 	for range columns {
 		prefix = value.AppendKeyNull(prefix)
 	}
-	return &slotKeys{prefix: value.AppendKeyString(prefix, "segments")}
+	return &slotKeys{prefix: value.AppendKeyString(prefix, layout)}
 }
 
 // append appends the nth key of a shard.

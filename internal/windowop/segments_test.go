@@ -147,6 +147,15 @@ func TestCorruptSegmentsAreRefused(t *testing.T) {
 	}
 }
 
+func TestAnInnerJoinRefusesRuns(t *testing.T) {
+	s := newJoinShard(Join{Within: 10, Pairs: true}, txstate.CurrentSemantics)
+	s.nodes[string(newSlotKeys(1, "runs").append(nil, 4, 3, 0))] = []byte{0}
+	_, err := s.run(0, 100, map[string][][]byte{"k": {AppendJoinDelta(nil, 0, 5, nil)}})
+	if err == nil || !strings.Contains(err.Error(), "cannot read") {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestVarintsOfEveryLength(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for i := range 2000 {
