@@ -59,6 +59,7 @@ func usageText(w *flag.FlagSet) {
 	for _, s := range scenarios {
 		fmt.Fprintf(w.Output(), "  %-16s %s\n", s.name, s.about)
 	}
+	fmt.Fprintf(w.Output(), "  %-16s %s\n", "cluster", "the four cluster scenarios")
 	fmt.Fprintf(w.Output(), "  %-16s %s\n\nflags:\n", "all", "all of these")
 	w.PrintDefaults()
 }
@@ -116,8 +117,10 @@ func run(ctx context.Context) (err error) {
 			err = errors.Join(err, b.kafka.end(keep))
 		}
 	}()
-	// The Nexmark scenarios build and start what they need.
-	if slices.ContainsFunc(todo, func(s scenario) bool { return !strings.HasPrefix(s.name, "nexmark") }) {
+	// The Nexmark and cluster scenarios build and start what they need.
+	if slices.ContainsFunc(todo, func(s scenario) bool {
+		return !strings.HasPrefix(s.name, "nexmark") && !strings.HasPrefix(s.name, "cluster")
+	}) {
 		if err := b.build(ctx); err != nil {
 			return err
 		}
@@ -167,12 +170,13 @@ func chosen(names []string) ([]scenario, error) {
 	}
 	var out []scenario
 	for _, s := range scenarios {
-		if want[s.name] || want["all"] {
+		if want[s.name] || want["all"] || want["cluster"] && strings.HasPrefix(s.name, "cluster-") {
 			out = append(out, s)
 		}
 		delete(want, s.name)
 	}
 	delete(want, "all")
+	delete(want, "cluster")
 	for n := range want { // order: any one will do
 		return nil, fmt.Errorf("no scenario %s; bench -h lists them", n)
 	}

@@ -94,10 +94,7 @@ public class Peer {
     return v == null || v.isEmpty() ? otherwise : v;
   }
 
-  public static void main(String[] args) throws Exception {
-    String brokers = env("BOOTSTRAP", "127.0.0.1:9092");
-    String app = env("APP", "bench");
-    long n = Long.parseLong(env("N", "4000000"));
+  static KafkaStreams start(String brokers, String app) {
     Properties p = new Properties();
     p.put(StreamsConfig.APPLICATION_ID_CONFIG, app);
     p.put(StreamsConfig.BOOTSTRAP_SERVERS_CONFIG, brokers);
@@ -134,6 +131,14 @@ public class Peer {
       return StreamThreadExceptionResponse.SHUTDOWN_CLIENT;
     });
     streams.start();
+    return streams;
+  }
+
+  public static void main(String[] args) throws Exception {
+    String brokers = env("BOOTSTRAP", "127.0.0.1:9092");
+    String app = env("APP", "bench");
+    long n = Long.parseLong(env("N", "4000000"));
+    KafkaStreams streams = start(brokers, app);
     while (added.sum() < n) {
       if (streams.state() == KafkaStreams.State.ERROR) {
         System.exit(1);
@@ -149,6 +154,11 @@ public class Peer {
     }
     System.out.printf("RESULT {\"records\":%d,\"first\":%d,\"commit\":%d}%n", added.sum(), began.get(), commit);
     System.out.flush();
+    writeTotals(streams);
+    streams.close();
+  }
+
+  static void writeTotals(KafkaStreams streams) throws IOException {
     try (PrintWriter w = new PrintWriter(Files.newBufferedWriter(Path.of(env("TOTALS", "totals.txt"))));
         KeyValueIterator<String, Total> it =
             streams.store(StoreQueryParameters.fromNameAndType("totals", QueryableStoreTypes.<String, Total>keyValueStore())).all()) {
@@ -157,7 +167,6 @@ public class Peer {
         w.println(e.key + " " + e.value.count + " " + e.value.sum);
       }
     }
-    streams.close();
   }
 
   static boolean committed(Admin admin, String app) throws Exception {
