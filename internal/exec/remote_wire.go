@@ -3,6 +3,7 @@ package exec
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
@@ -171,7 +172,17 @@ type stepReply struct {
 }
 
 func (r *stepReply) append(b []byte) []byte {
-	b = enc.AppendList(enc.AppendList(b, r.tasks, appendTask), r.changes, appendChange)
+	const recordOverhead, taskOverhead = 24, 128
+	size := 0 // about that of the sinks' records, which may be most of a batch
+	for _, t := range r.tasks {
+		size += taskOverhead
+		for _, records := range t.Sinks {
+			for i := range records {
+				size += len(records[i].Key) + len(records[i].Value) + recordOverhead
+			}
+		}
+	}
+	b = enc.AppendList(enc.AppendList(slices.Grow(b, size), r.tasks, appendTask), r.changes, appendChange)
 	return appendInt(enc.AppendVarint(b, r.wake), r.closed)
 }
 

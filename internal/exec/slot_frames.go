@@ -2,6 +2,7 @@ package exec
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/tridentd/tridentd/internal/enc"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -22,6 +23,16 @@ func appendRow(b []byte, kind byte, exchange int, key, val []byte) []byte {
 
 // appendShards appends the deltas of every step-th shard from first on, if there are any.
 func appendShards(b []byte, exchange int, d taskDeltas, first, step int) []byte {
+	size := 0
+	for shard := first; shard < d.Shards(); shard += step {
+		entries := d.Shard(shard)
+		for i := range entries {
+			size += len(d.Key(&entries[i])) + len(d.Value(&entries[i])) + 4
+		}
+	}
+	if size > cap(b)-len(b) {
+		b = slices.Grow(b, max(size+size/16, len(b))) // append would copy a large frame for each quarter that it grows
+	}
 	begun := false
 	for shard := first; shard < d.Shards(); shard += step {
 		entries := d.Shard(shard)
