@@ -53,17 +53,17 @@ const (
 	users           = 97
 	eventsPerWindow = 200
 	firstEventTime  = 1_700_000_000_000 // in milliseconds
-	noteBytes       = 1000              // makes the slots' journals grow until they are compacted
 )
 
 func userOf(id int64) int64   { return id * id % users }
 func amountOf(id int64) int64 { return id*7919%1000 + 1 }
 
 func (c *cluster) event(id int64) *kgo.Record {
+	note := strings.Repeat("x", int(*noteBytes))
 	return &kgo.Record{
 		Topic: c.topic("events"), Partition: int32(id % partitions),
 		Value: fmt.Appendf(nil, `{"id":%d,"user":%d,"amount":%d,"order":%d,"at":%d,"note":%q}`,
-			id, userOf(id), amountOf(id), id/2, firstEventTime+id*1000/eventsPerWindow, strings.Repeat("x", noteBytes)),
+			id, userOf(id), amountOf(id), id/2, firstEventTime+id*1000/eventsPerWindow, note),
 	}
 }
 
@@ -190,7 +190,7 @@ func (c *cluster) stopAndCheckSinks(n int64) {
 	c.t.Helper()
 	matched, closed := map[sinkRow]bool{}, map[sinkRow]bool{}
 	for id := int64(0); id < n; id += 2 {
-		matched[sinkRow{Order: id / 2, Total: amountOf(id) + amountOf(id+1), Size: 2 * noteBytes}] = true
+		matched[sinkRow{Order: id / 2, Total: amountOf(id) + amountOf(id+1), Size: 2 * *noteBytes}] = true
 	}
 	for start := int64(0); start+eventsPerWindow < n; start += eventsPerWindow {
 		window := map[int64]sinkRow{}

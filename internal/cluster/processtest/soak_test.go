@@ -19,6 +19,9 @@ import (
 	"github.com/tridentd/tridentd/internal/testenv"
 )
 
+// verifyTime is kept for checking the results, even if the test must end early.
+const verifyTime = 3 * time.Minute
+
 func TestSoak(t *testing.T) {
 	if !testenv.Full() {
 		t.Skipf("it takes %s; set %s=1", *soakLength, testenv.FullVar)
@@ -30,6 +33,10 @@ func TestSoak(t *testing.T) {
 	survivor, series := tr.workers[0], map[string][]float64{}
 	began := time.Now()
 	for round := 1; tr.kills < *soakKills || time.Since(began) < *soakLength; round++ {
+		if deadline, ok := t.Deadline(); ok && time.Until(deadline) < verifyTime {
+			t.Errorf("-timeout leaves time for only %d kills in %s", tr.kills, time.Since(began))
+			break
+		}
 		// Faults are spread over the whole time, and strike at any point of a batch.
 		due := began.Add(*soakLength * time.Duration(tr.kills) / time.Duration(*soakKills))
 		time.Sleep(max(0, time.Until(due)) + time.Duration(tr.rng.IntN(200))*time.Millisecond)
@@ -55,13 +62,13 @@ func TestSoak(t *testing.T) {
 		default:
 			// Further kills strike while the slots of the first one move.
 			victim := tr.either(survivor)
-			for n := tr.rng.IntN(5); n >= 0; n-- {
+			for n := tr.rng.IntN(8); n >= 0; n-- {
 				if victim == survivor {
 					victim = tr.other(survivor)
 				}
 				tr.replace(victim)
 				if victim = survivor; n > 0 {
-					time.Sleep(time.Duration(tr.rng.IntN(2500)) * time.Millisecond)
+					time.Sleep(time.Duration(tr.rng.IntN(2000)) * time.Millisecond)
 				}
 			}
 		}
