@@ -74,9 +74,10 @@ func (t *Target) resolve() (*ops.Target, error) {
 type access int
 
 const (
-	reads   access = iota // the current store, or a checkpoint of the running one
-	changes               // the store of a stopped pipeline, and its journal
-	local                 // the data directory as it is, without the journal
+	reads    access = iota // the current store, or a checkpoint of the running one
+	changes                // the store of a stopped pipeline, and its journal
+	restores               // like changes, but the store is replaced
+	local                  // the data directory as it is, without the journal
 )
 
 // do runs one operation.
@@ -91,6 +92,8 @@ func (t *Target) do(ctx context.Context, a access, f func(*ops.Target) error) er
 			"call Handle.Drain and Handle.Wait first")
 	case a == changes:
 		err = target.Changing(ctx, func() error { return f(target) })
+	case a == restores:
+		err = target.Restoring(ctx, func() error { return f(target) })
 	default:
 		err = f(target)
 	}

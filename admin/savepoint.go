@@ -63,7 +63,7 @@ type RestoreOptions struct {
 // Restore makes a savepoint the data directory of a stopped pipeline, and returns the txid after which the next run
 // continues.
 func Restore(ctx context.Context, t Target, o RestoreOptions) (txid batch.Txid, err error) {
-	err = t.do(ctx, changes, func(target *ops.Target) error {
+	err = t.do(ctx, restores, func(target *ops.Target) error {
 		place, err := target.Savepoints(ctx, o.Location)
 		if err != nil {
 			return err

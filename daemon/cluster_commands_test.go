@@ -41,28 +41,39 @@ func TestCommandsWorkThroughAWorkerThatIsNotTheMaster(t *testing.T) {
 	master.start("--worker", "one")
 	master.await("a commit", func(st *server.Status) bool { return allSlotsReady(st) && st.Committed > 0 })
 	worker.start("--worker", "two")
-	worker.await("the committed offset", func(st *server.Status) bool {
-		return allSlotsReady(st) && len(st.Partitions) == 1 && st.Partitions[0].Committed == 3 && !st.CommittedAt.IsZero()
+	worker.await("a slot and the committed offset", func(st *server.Status) bool {
+		return allSlotsReady(st) &&
+			slices.ContainsFunc(st.Cluster.Slots, func(s server.SlotStatus) bool { return s.Worker == "two" }) &&
+			len(st.Partitions) == 1 && st.Partitions[0].Committed == 3 && !st.CommittedAt.IsZero()
 	})
 
-	output := func(args ...string) string {
+	// After a stall, a worker reports no master until it hears from it again.
+	prints := func(command string, texts ...string) {
 		t.Helper()
-		code, out, errs := worker.command(args...)
-		if code != 0 {
-			t.Errorf("%s: exit %d\n%s%s", args[0], code, out, errs)
-		}
-		return out
+		last := ""
+		worker.eventually(func() bool {
+			code, out, errs := worker.command(strings.Fields(command)...)
+			ok := code == 0 && !slices.ContainsFunc(texts, func(s string) bool { return !strings.Contains(out, s) })
+			if !ok && out+errs != last {
+				last = out + errs
+				t.Logf("%s: exit %d, waiting for %q in\n%s", command, code, texts, last)
+			}
+			return ok
+		})
 	}
 	worker.holds("counts", "a,2", "b,1")
-	worker.tells(output("status"), "cluster: 2 workers, 2 slots, master one", "worker two (this one)")
-	worker.tells(output("status", "--format", "csv"), "in,t,0,3,3,0,")
-	worker.tells(output("lag"), "total: lag 0")
-	worker.tells(output("doctor"), "tridentd.words.slots-2", "all 2 slots are ready")
+	prints("status", "cluster: 2 workers, 2 slots, master one", "worker two (this one)")
+	prints("status --format csv", "in,t,0,3,3,0,")
+	prints("lag", "total: lag 0")
+	prints("doctor", "tridentd.words.slots-2", "all 2 slots are ready")
 	if len(worker.ledger()) == 0 {
 		t.Error("the ledger is empty")
 	}
-	code, _, errs := worker.command("pause")
-	if worker.tells(errs, "worker two is not the master", "worker one"); code == 0 {
-		t.Error("a worker has accepted the pause")
-	}
+	worker.eventually(func() bool {
+		code, _, errs := worker.command("pause")
+		if code == 0 {
+			t.Fatal("a worker has accepted the pause")
+		}
+		return strings.Contains(errs, "worker two is not the master") && strings.Contains(errs, "worker one")
+	})
 }

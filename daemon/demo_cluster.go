@@ -47,11 +47,13 @@ func demoWorker(n int) string { return "worker-" + strconv.Itoa(n) }
 
 // startDemoWorkers runs the workers after the first, each with its own data directory and control socket. stop shuts
 // them down and returns their errors. A worker that fails stops the demo.
+//
+// They outlast the first worker, whose last batches need their slots. Then they stop without waiting for batches.
 func startDemoWorkers(
 	ctx context.Context, o *demoOptions, first *command.Stopper, load func(data string) (*admin.Target, error),
 	stderr io.Writer,
 ) (stop func() error) {
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	errs := make([]error, o.workers+1)
 	var running sync.WaitGroup
 	for n := 2; n <= o.workers; n++ {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/daemon"
 	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/txstate/kafkajournal"
 )
@@ -82,4 +83,40 @@ func TestRemedyForALostKafkaJournal(t *testing.T) {
 	b.produce("t", "c")
 	recent.run(0)
 	recent.replica().holds("counts", "a,2", "b,2", "c,1")
+}
+
+func TestCommandsDoNotSeedALostKafkaJournal(t *testing.T) {
+	t.Parallel()
+	b, topic := fakeBrokers(t), kafkajournal.Name("words")
+	b.topic("t", 1)
+	j := newJob(t, b, wordsOnKafka)
+	savepoint := func(args ...string) {
+		t.Helper()
+		var out lockedBuffer
+		args = append([]string{"savepoint", args[0], j.file, "--data", j.data}, args[1:]...)
+		if code := daemon.Execute(t.Context(), args, &out, &out); code != 0 {
+			t.Fatalf("%q: exit %d\n%s", args, code, out.String())
+		}
+	}
+	b.produce("t", "a")
+	j.run(0)
+	savepoint("create", "--name", "first")
+
+	b.drop(topic)
+	seed := filepath.Join(j.store(), "SEED")
+	_, errs := j.offsets(1, "reset", "--to", "0", "--yes")
+	j.tells(errs, "was deleted", seed)
+	if err := os.WriteFile(seed, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	j.offsets(0, "reset", "--to", "0", "--yes")
+	if _, err := os.Stat(seed); err == nil {
+		t.Error("the choice has not been used up")
+	}
+	j.run(0)
+	j.replica().holds("counts", "a,2")
+
+	b.drop(topic)
+	savepoint("restore", "first", "--replace")
+	j.replica().holds("counts", "a,1")
 }

@@ -73,7 +73,10 @@ func Push(ctx context.Context, o Options) error {
 	if err != nil {
 		return err
 	}
-	return also(db.attach(ctx, head), db.Close())
+	if err = db.attach(ctx, head); err == nil && head.Guarded {
+		err = db.removeSeed()
+	}
+	return also(err, db.Close())
 }
 
 // openJournaled opens the database as o.Journal has it, for writes that go there. An empty journal begins with what the database holds.

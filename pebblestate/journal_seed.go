@@ -1,6 +1,7 @@
 package pebblestate
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -15,6 +16,27 @@ const seedName = "SEED"
 
 // firstOffset is the offset of a journal's first image.
 const firstOffset = 1
+
+// CheckSeed returns the error with which Open would refuse to initialize o.Journal from the database in o.Dir, if any.
+// Call it before changing that database for Push, because a change erases the evidence.
+func CheckSeed(ctx context.Context, o Options) error {
+	o, err := o.withDefaults()
+	if err != nil {
+		return err
+	}
+	o.ReadOnly = true
+	return o.Journal.Read(ctx, func(v txstate.JournalView) error {
+		head := v.Head()
+		if !head.Empty() || !head.Guarded {
+			return nil
+		}
+		db, err := open(ctx, o)
+		if err != nil {
+			return err
+		}
+		return also(db.checkSeed(head), db.Close())
+	})
+}
 
 // checkSeed refuses to initialize a guarded journal from a copy of an earlier one, unless the user has chosen this
 // copy. Another replica may have a later one. A copy that was interrupted while it initialized the journal is exempt.

@@ -41,7 +41,7 @@ groups:
       - alert: TridentdNoMaster
         expr: |
           max by (namespace, job, pipeline) (tridentd_leading) == 0
-            and max by (namespace, job, pipeline) (tridentd_ready) == 1
+            and max by (namespace, job, pipeline) (tridentd_cluster_workers) > 0
         for: 5m
         labels: {severity: critical}
         annotations:

@@ -89,7 +89,8 @@ tests:
   - name: workers without a master
     interval: 1m
     input_series:
-      - {series: 'tridentd_ready{pipeline="p", instance="a"}', values: 1x20}
+      - {series: 'tridentd_ready{pipeline="p", instance="a"}', values: 1x9 0x10}
+      - {series: 'tridentd_cluster_workers{pipeline="p", instance="a"}', values: 2x9 1x10}
       - {series: 'tridentd_leading{pipeline="p", instance="a"}', values: 0x20}
       - {series: 'tridentd_leading{pipeline="p", instance="b"}', values: 1x9 0x10}
     promql_expr_test:

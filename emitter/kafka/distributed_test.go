@@ -164,6 +164,24 @@ func distributedCompaction(t *testing.T, c *cluster) {
 	agrees(t, c.config(topic), openPlanner(t, c.config(topic)), emitter.Limit{Records: 2})
 }
 
+func TestPlanOnlySkipsCompactedOffsets(t *testing.T) {
+	t.Parallel()
+	c := fakeCluster(t)
+	c.create("t", 1, map[string]string{"cleanup.policy": "compact"})
+	c.put("t", "first", "0")
+	for i := 1; i < 50; i++ {
+		c.put("t", "key", fmt.Sprint(i))
+	}
+	c.compact("t", 50)
+	cfg, p := c.config("t"), part("t", 0)
+	pos := open(t, cfg).planTo(p, 0, 51, emitter.Limit{Records: 1})[0].Position()
+	ranges := openPlanner(t, cfg, pos).planTo(p, pos.Next, 51, emitter.Limit{Records: 2})
+	if pos.Next >= 49 || len(ranges) != 1 {
+		t.Fatalf("two records after offset %d are planned as %v", pos.Next, ranges)
+	}
+	equalValues(t, "after the gap", openReader(t, cfg).values(ranges[0]), []string{"49", "last"})
+}
+
 func distributedPattern(t *testing.T, c *cluster) {
 	prefix := testenv.Unique("found")
 	cfg := c.config()

@@ -177,6 +177,9 @@ func (f *fetcher) probed(w want, rp *kmsg.FetchResponseTopicPartition) (bool, er
 	if s == nil {
 		return false, err
 	}
+	if s.base > b.next { // compaction has removed the offsets before the sample
+		b.extend(stretch{end: s.base, epoch: next.epoch})
+	}
 	if s.data != nil {
 		next.size, next.timestamp = int64(len(s.data))/int64(s.count), s.time(0)
 	}

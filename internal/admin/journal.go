@@ -19,19 +19,34 @@ const standbyPatience = time.Minute
 // only a copy, which may be stale or missing. Without one, or while the leader runs there, Reading just calls f. If a
 // standby runs there, Reading first waits until it has every batch that was committed before the call.
 func (t *Target) Reading(ctx context.Context, f func() error) error {
-	return t.journaled(ctx, false, f)
+	return t.journaled(ctx, reading, f)
 }
 
 // Changing is like Reading, but holds the journal's lock, and writes the data directory to the journal if f succeeds.
-// It refuses a directory in which a standby runs.
+// It refuses a directory in which a standby runs, and a copy of a deleted journal that the user has not chosen.
 func (t *Target) Changing(ctx context.Context, f func() error) error {
-	return t.journaled(ctx, true, f)
+	return t.journaled(ctx, changing, f)
 }
 
-func (t *Target) journaled(ctx context.Context, write bool, f func() error) (err error) {
+// Restoring is like Changing for an f that replaces the store, so it also accepts any copy of a deleted journal.
+func (t *Target) Restoring(ctx context.Context, f func() error) error {
+	return t.journaled(ctx, restoring, f)
+}
+
+// access says what an operation does with the store.
+type access int
+
+const (
+	reading access = iota
+	changing
+	restoring
+)
+
+func (t *Target) journaled(ctx context.Context, a access, f func() error) (err error) {
 	if t.Plan.Journal == nil || t.Live != nil {
 		return f()
 	}
+	write := a != reading
 	st, err := statusIn(ctx, t.Dir)
 	standby := err == nil && st.Role == "standby"
 	switch {
@@ -61,6 +76,11 @@ func (t *Target) journaled(ctx context.Context, write bool, f func() error) (err
 	o := pebblestate.Options{Dir: t.Dir, Pipeline: t.Plan.Name, Journal: j}
 	if err := pebblestate.Pull(ctx, o); err != nil {
 		return err
+	}
+	if a == changing && pebblestate.Exists(t.Dir) {
+		if err := pebblestate.CheckSeed(ctx, o); err != nil {
+			return err
+		}
 	}
 	err = f()
 	if _, wrote := errors.AsType[failedAfterWrites](err); err != nil && !wrote || !write || !pebblestate.Exists(t.Dir) {

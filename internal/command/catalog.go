@@ -172,12 +172,23 @@ func isYAML(name string) bool {
 }
 
 // reads makes cmd run on a data directory that is up to date with the pipeline's journal, if it has one.
-func (c *catalog) reads(cmd *cobra.Command) *cobra.Command { return c.journaled(cmd, false) }
+func (c *catalog) reads(cmd *cobra.Command) *cobra.Command {
+	return c.journaled(cmd, (*admin.Target).Reading)
+}
 
 // changes is like reads, and also writes the command's changes to the journal.
-func (c *catalog) changes(cmd *cobra.Command) *cobra.Command { return c.journaled(cmd, true) }
+func (c *catalog) changes(cmd *cobra.Command) *cobra.Command {
+	return c.journaled(cmd, (*admin.Target).Changing)
+}
 
-func (c *catalog) journaled(cmd *cobra.Command, changes bool) *cobra.Command {
+// restores is like changes for a command that replaces the store.
+func (c *catalog) restores(cmd *cobra.Command) *cobra.Command {
+	return c.journaled(cmd, (*admin.Target).Restoring)
+}
+
+func (c *catalog) journaled(
+	cmd *cobra.Command, access func(*admin.Target, context.Context, func() error) error,
+) *cobra.Command {
 	plain := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		run := func() error { return plain(cmd, args) }
@@ -188,10 +199,10 @@ func (c *catalog) journaled(cmd *cobra.Command, changes bool) *cobra.Command {
 		if err != nil {
 			return run() // it reports the error, unless it needs no pipeline
 		}
-		if dry, _ := cmd.Flags().GetBool("dry-run"); changes && !dry {
-			return t.Changing(cmd.Context(), run)
+		if dry, _ := cmd.Flags().GetBool("dry-run"); dry {
+			return t.Reading(cmd.Context(), run)
 		}
-		return t.Reading(cmd.Context(), run)
+		return access(t, cmd.Context(), run)
 	}
 	return cmd
 }

@@ -27,7 +27,7 @@ type Runner struct {
 	// Worker is the process's name in a cluster.
 	Worker string
 
-	quiet     bool // it prints only logs
+	peer      bool // see Peer
 	data      string
 	until     string
 	drain     bool
@@ -98,10 +98,14 @@ func (r *Runner) AddFlags(cmd *cobra.Command, logLevel string) {
 	})
 }
 
-// Peer returns the runner of a further worker in this process. It has no listener, and prints only logs.
+// peerGrace is short, because peers stop together, and a batch in flight would wait for the slots of those that left.
+const peerGrace = 200 * time.Millisecond
+
+// Peer returns the runner of a further worker in this process. It has no listener, ignores signals, and prints only
+// logs.
 func (r *Runner) Peer(worker string) *Runner {
 	return &Runner{
-		Worker: worker, quiet: true, listen: listenFlags{api: "off"},
+		Worker: worker, peer: true, listen: listenFlags{api: "off"},
 		logLevel: r.logLevel, logFormat: r.logFormat, procs: r.procs, twice: r.twice,
 		fresh: r.fresh, refill: r.refill, yes: r.yes,
 	}
@@ -148,8 +152,10 @@ func (r *Runner) Run(ctx context.Context, t *admin.Target, s *Stopper, stderr io
 	obs, reg, growing := &observer{}, prometheus.NewRegistry(), newLagGrowing(t.Pipeline.Name())
 	reg.MustRegister(growing)
 	var quiet hclog.Logger
-	if r.quiet {
+	grace := engine.DefaultGrace
+	if r.peer {
 		quiet, stderr = r.logger(safetext.NewWriter(stderr)).Named(r.Worker), io.Discard
+		grace = peerGrace
 	}
 	bar := newProgress(stderr, t.Pipeline.Name(), obs)
 	defer bar.stop()
@@ -161,7 +167,7 @@ func (r *Runner) Run(ctx context.Context, t *admin.Target, s *Stopper, stderr io
 		DataDir: t.Root, Logger: log, UntilCaughtUp: r.until != "", Procs: r.procs, CheckDeterminism: r.twice,
 		Fresh: r.fresh, Refill: r.refill, ApproveOverwrite: r.approveOverwrite,
 		Standby: r.standby, Worker: r.Worker, Registerer: reg, Observer: obs,
-		Drain: r.drain, MemoryLimit: admin.DefaultMemoryLimit(),
+		Drain: r.drain, Grace: grace, MemoryLimit: admin.DefaultMemoryLimit(),
 		AfterOpen: door.BeginReads, BeforeClose: door.EndReads,
 	})
 	if err != nil {

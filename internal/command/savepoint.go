@@ -38,7 +38,7 @@ func savepointCommand(a *app) *cobra.Command {
 	cmd.AddCommand(
 		a.remote(a.reads(savepointCreate(a)), "place"), a.remote(savepointList(a), "place"),
 		savepointInspect(a), savepointVerify(a),
-		a.changes(savepointRestore(a)), savepointRemove(a), savepointExport(a), savepointImport(a),
+		a.restores(savepointRestore(a)), savepointRemove(a), savepointExport(a), savepointImport(a),
 	)
 	return cmd
 }

@@ -33,7 +33,9 @@ func (r *Runner) Listen(ctx context.Context, stderr io.Writer) (s *Stopper, end 
 	s = &Stopper{asked: make(chan struct{}), ended: make(chan struct{})}
 	s.log.Store(&log)
 	signals := make(chan os.Signal, 2)
-	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
+	if !r.peer {
+		signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
+	}
 	go s.listen(ctx, signals)
 	return s, func() {
 		signal.Stop(signals)

@@ -48,7 +48,8 @@ func (p Place) fabric(o fabric.Options) (*kafkaFabric, error) {
 	f := &kafkaFabric{
 		conn: c, group: &group{session: p.lease}, ledger: ledgerLayout(o.Pipeline),
 		slots: journalLayout(name("slots"), "slots", o.Slots,
-			"stop all workers, delete the topics "+Name(o.Pipeline)+" and "+name("slots")+", and start from a savepoint"),
+			"stop all workers, delete the topic "+name("slots")+", and run `tridentd savepoint restore FILE NAME "+
+				"--replace --to-txid N` with the ledger's last txid"),
 		exchange: &layout{
 			name: name("exchange"), role: "exchange", partitions: int32(o.Inboxes()),
 			required: map[string]string{"cleanup.policy": "delete", "unclean.leader.election.enable": "false"},

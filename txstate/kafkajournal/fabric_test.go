@@ -191,9 +191,7 @@ var fabricFaults = map[string]func(site){
 	"crashed worker of another plan": func(s site) {
 		old := fabrictest.Join(s.T, s.connect("old", true))
 		old.Member.(*worker).member.cancel()
-		f := s.process()
-		f.group.session = 15 * time.Second
-		fabrictest.Join(s.T, f).Owns(2)
+		fabrictest.Join(s.T, s.process()).Owns(2)
 	},
 }
 

@@ -56,16 +56,16 @@ func (tr *trial) recover() {
 	}
 }
 
-// scale starts workers, or stops the newest gracefully.
+// scale starts workers, or stops the newest gracefully, one at a time.
 func (tr *trial) scale(n int) {
 	tr.t.Helper()
 	for len(tr.workers) < n {
 		tr.start()
 	}
-	for _, w := range tr.workers[n:] {
+	for _, w := range slices.Clone(tr.workers[n:]) {
 		tr.note("stop", w)
+		tr.stop(w)
 	}
-	tr.stop(tr.workers[n:]...)
 	tr.recover()
 }
 

@@ -62,8 +62,8 @@ func (c *cluster) edit(from, to string) {
 
 // counting returns a cluster of two workers that have counted some events. No consumer group holds its offsets, so only
 // its own topics show that it has run.
-func counting(t *testing.T) *cluster {
-	c := newCluster(t, testenv.Kafka(t), 2, sharedLease, totalsOnly)
+func counting(t *testing.T, lease time.Duration) *cluster {
+	c := newCluster(t, testenv.Kafka(t), 2, lease, totalsOnly)
 	c.edit("-events]", `-events], group: "off"`)
 	c.start()
 	c.start()
@@ -97,7 +97,7 @@ func TestLostTopicStopsTheCluster(t *testing.T) {
 		ends, err := admin.ListEndOffsets(c.t.Context(), topic)
 		c.must(err)
 		var before kadm.Offsets
-		before.AddOffset(topic, 0, ends[topic][0].Offset/2, -1)
+		before.AddOffset(topic, 0, ends[topic][0].Offset, -1)
 		deleted, err := admin.DeleteRecords(c.t.Context(), before)
 		c.must(err)
 		c.must(deleted.Error())
@@ -115,7 +115,7 @@ func TestLostTopicStopsTheCluster(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := counting(t)
+			c := counting(t, sharedLease)
 			ledger, topic, _ := c.internalTopics()
 			if test.ledger {
 				topic = ledger
@@ -136,7 +136,8 @@ func TestLostTopicStopsTheCluster(t *testing.T) {
 
 func TestWorkerWithAnotherPlanExitsBeforeJoining(t *testing.T) {
 	t.Parallel()
-	c := counting(t)
+	c := counting(t, time.Minute) // so that the running workers keep their group through a stall
+	c.edit("lease: "+time.Minute.String(), "lease: "+sharedLease.String())
 	c.edit("sum(amount)", "sum(amount + 1)")
 	stranger := c.start()
 	if w := c.requireStop(string(batch.CodePlanChanged)); w != stranger {
@@ -148,4 +149,21 @@ func TestWorkerWithAnotherPlanExitsBeforeJoining(t *testing.T) {
 	c.must(c.produce(t.Context(), 300, 400))
 	master := c.awaitIdle()
 	c.checkAnswers(master, []totals{c.query(master, 400)})
+}
+
+func TestAllWorkersShutDownAtOnce(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, testenv.Kafka(t), 3, sharedLease, totalsOnly)
+	finish := c.startLoad()
+	for range 3 {
+		c.start()
+	}
+	c.awaitProgress()
+	began := time.Now()
+	c.stop(c.workers...)
+	t.Logf("the workers have stopped after %s", time.Since(began))
+	n := finish()
+	c.start()
+	master := c.awaitIdle()
+	c.checkAnswers(master, []totals{c.query(master, n)})
 }
