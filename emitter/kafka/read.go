@@ -257,7 +257,7 @@ func (y *replayer) read(ctx context.Context, r batch.Range, dec *decoder, yield 
 	}()
 	defer func() {
 		cancel(nil)
-		for range responses { //nolint:revive // lets gather return
+		for range responses { // lets gather return
 		}
 	}()
 	for segs := range responses {

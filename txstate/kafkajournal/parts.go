@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"maps"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -44,7 +45,7 @@ type incomplete struct {
 // message began before the listener did, or its loss has been reported.
 func (a assembly) add(r *kgo.Record) (message []byte, complete bool) {
 	if len(r.Key) != partKeyBytes {
-		return r.Value[:len(r.Value):len(r.Value)], len(r.Key) == 0
+		return slices.Clip(r.Value), len(r.Key) == 0
 	}
 	field := binary.BigEndian.Uint64
 	id, at, size := field(r.Key), field(r.Key[8:]), field(r.Key[16:])
