@@ -9,7 +9,6 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
-	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/go-hclog"
 
@@ -172,12 +171,11 @@ const spareSublevels = 32
 //   - Blocks of 16 KiB (4 KiB), which halves the index, and ten bits of bloom filter per key (none): states are read by
 //     point lookups, mostly of keys that the cache misses because they are new.
 //   - Half the cores (1) compact at once, while the other half computes.
-//   - Level 0 is not compressed (Snappy): its tables are soon rewritten, and many of their rows are deleted by then.
-//   - The other levels use the fastest codec of the platform (Snappy).
 //   - Neither reads nor dense deletions start a compaction (both do): all tables overlap, so each such compaction would
 //     rewrite the two top levels.
 //
-// As by default, the log is synced with each commit without a minimum interval between syncs.
+// As by default, the log is synced with each commit without a minimum interval between syncs, and all levels are
+// compressed alike. Retention measures the ledger on disk, so its size must not depend on its level.
 func (o *Options) pebbleOptions(fs vfs.FS, logger pebble.Logger, listener *pebble.EventListener) *pebble.Options {
 	p := &pebble.Options{
 		FS:                          fs,
@@ -203,9 +201,7 @@ func (o *Options) pebbleOptions(fs vfs.FS, logger pebble.Logger, listener *pebbl
 		p.Levels[i].BlockSize = 16 << 10
 		p.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
 		p.Levels[i].FilterType = pebble.TableFilter
-		p.Levels[i].Compression = func() *sstable.CompressionProfile { return sstable.FastestCompression }
 	}
-	p.Levels[0].Compression = func() *sstable.CompressionProfile { return sstable.NoCompression }
 	return p
 }
 
