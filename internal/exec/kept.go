@@ -8,6 +8,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
+	"github.com/tridentd/tridentd/txstate"
 )
 
 // KeyDifference is one key that a batch wrote otherwise than it was recorded.
@@ -32,6 +33,9 @@ func (p *program) compareKept(ctx context.Context, res *result, kept func(contex
 	if err != nil && !damaged || !ok {
 		return nil, p.located(err, res.job.Txid)
 	}
+	if res.job.semantics == txstate.SemanticsInitial {
+		asOperands(want, res.sets)
+	}
 	keys := differentWrites(want, res.sets)
 	if len(keys) == 0 && !damaged {
 		return nil, nil
@@ -50,6 +54,26 @@ func (p *program) compareKept(ctx context.Context, res *result, kept func(contex
 		d.What = "the kept changes of state " + keys[0].State
 	}
 	return d, nil
+}
+
+// asOperands replaces each recorded value with the merge operand that the batch now writes for its key. Version 1 wrote
+// whole values of some states that are now written without being read. The digests cover those operands, and a replay
+// compares the final values.
+func asOperands(recorded, now []*state.WriteSet) {
+	for _, set := range recorded {
+		i := slices.IndexFunc(now, func(s *state.WriteSet) bool { return s.State == set.State })
+		if i < 0 {
+			continue
+		}
+		for shard, writes := range set.Shards {
+			operands := shardOf(now[i], shard)
+			for k := range min(len(writes), len(operands)) {
+				if o := operands[k]; writes[k].Op == state.Set && o.Op == state.Merge && bytes.Equal(writes[k].Key, o.Key) {
+					writes[k] = o
+				}
+			}
+		}
+	}
 }
 
 // differentWrites lists the first keys, by state and key, that two lists of write sets, each by state, don't agree on.
