@@ -1,5 +1,7 @@
 // Package oracle computes the results of the Nexmark queries with DuckDB's command-line program, and checksums of them
 // and of the files that an engine wrote.
+//
+// This package is part of tridentd's implementation, not of its supported API (docs/reference/compatibility.md).
 package oracle
 
 import (
