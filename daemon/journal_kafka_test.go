@@ -49,7 +49,7 @@ func TestKafkaJournalNeedsNoDirectory(t *testing.T) {
 	j.refused(2, "either postgres or kafka")
 }
 
-func TestRemedyForALostKafkaJournal(t *testing.T) {
+func TestRemedyForStoreDamagedByALostKafkaJournal(t *testing.T) {
 	t.Parallel()
 	b, topic := fakeBrokers(t), kafkajournal.Name("words")
 	b.topic("t", 1)

@@ -174,7 +174,7 @@ var table = map[string]rule{
 	},
 	"internal/cluster": {
 		ours: []string{
-			"internal/cluster/fabric", "internal/cluster/protocol", "internal/cluster/share", "internal/exec",
+			"coordinator", "internal/cluster/fabric", "internal/cluster/protocol", "internal/cluster/share", "internal/exec",
 			"internal/plan", "pebblestate", "txstate",
 		},
 		clients: []string{"github.com/cenkalti/backoff/v5", hclog, xxhash},
