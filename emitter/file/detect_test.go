@@ -60,7 +60,10 @@ func (r *run) step() (ranges []batch.Range, records []batch.Record) {
 func (r *run) records(rg batch.Range) (records []batch.Record) {
 	r.t.Helper()
 	if err := r.em.Read(context.Background(), rg, func(c *batch.Chunk) error {
-		records = append(records, c.Records...)
+		for _, rec := range c.Records { // the chunk's memory is reused after Ack
+			rec.Key, rec.Value, rec.Headers = slices.Clone(rec.Key), slices.Clone(rec.Value), batch.CloneHeaders(rec.Headers)
+			records = append(records, rec)
+		}
 		return nil
 	}); err != nil {
 		r.t.Fatalf("Read(%v): %v", rg, err)
