@@ -82,9 +82,9 @@ func ownerOfTimer(row []byte) []byte {
 	return key
 }
 
-// assertHomes checks that a shard has written only rows whose home it is.
+// assertHomes checks that a shard of a cluster has written only rows whose home it is.
 func (p *program) assertHomes(e *plan.Exchange, out *shardOutput) {
-	if !invariant.Enabled || e.State == nil {
+	if !invariant.Enabled || p.plan.Cluster == nil || e.State == nil {
 		return
 	}
 	check := func(name string, of owner, key []byte) {
