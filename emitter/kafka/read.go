@@ -224,6 +224,7 @@ type place struct {
 	topic  *topic
 	// density is how many bytes an offset took in the last answer, packed; 0: not known.
 	density atomic.Int64
+	replica atomic.Pointer[redirection]
 }
 
 // maxFetches is how many times the usual size of a fetch one for a recorded range may have.
@@ -397,29 +398,37 @@ func (y *replayer) locate(ctx context.Context, r batch.Range, next int64) (*plac
 
 // fetch gets the segments at next. Nil without an error means that the broker has nothing to give there now.
 func (y *replayer) fetch(ctx context.Context, client *kgo.Client, at *place, r batch.Range, next int64) (*leftover, error) {
-	e := y.e
-	size := at.fetchBytes(r.End-next, e.cfg.FetchMaxBytes)
-	if e.role == reading {
-		size = at.exactBytes(r.End-next, e.cfg.FetchMaxBytes)
+	size := at.fetchBytes(r.End-next, y.e.cfg.FetchMaxBytes)
+	if y.e.role == reading {
+		size = at.exactBytes(r.End-next, y.e.cfg.FetchMaxBytes)
 	}
-	req := fetchRequest(e.cfg.Isolation, minWait, size)
-	rt := fetchTopic(at.topic)
-	rt.Partitions = append(rt.Partitions, fetchPartition(r.Number, next, batch.NoEpoch, size))
-	req.Topics = append(req.Topics, rt)
-	resp, err := e.exchange(ctx, client, at.leader, req, minWait)
-	if err != nil {
-		return nil, fmt.Errorf("broker %d: %w", at.leader, err)
-	}
-	for i := range resp.Topics {
-		for j := range resp.Topics[i].Partitions {
-			rp := &resp.Topics[i].Partitions[j]
-			if rp.Partition != r.Number {
-				continue
+	request := func(broker int32, rack string) (*kmsg.FetchResponseTopicPartition, error) {
+		req, rt := fetchRequest(y.e.cfg.Isolation, minWait, size), fetchTopic(at.topic)
+		rt.Partitions = append(rt.Partitions, fetchPartition(r.Number, next, batch.NoEpoch, size))
+		req.Topics, req.Rack = append(req.Topics, rt), rack
+		resp, err := y.e.exchange(ctx, client, broker, req, minWait)
+		if err != nil {
+			return nil, fmt.Errorf("broker %d: %w", broker, err)
+		}
+		for _, t := range resp.Topics {
+			for i := range t.Partitions {
+				if t.Partitions[i].Partition == r.Number {
+					return &t.Partitions[i], nil
+				}
 			}
-			return y.parse(ctx, at, r, next, rp)
+		}
+		return nil, errors.New("the broker's answer lacks the partition")
+	}
+	if rp := y.e.fetchInRack(ctx, at, request); rp != nil {
+		if l, _ := y.parse(ctx, at, r, next, rp); l != nil { // after an error, the leader's response decides
+			return l, nil
 		}
 	}
-	return nil, errors.New("the broker's answer lacks the partition")
+	rp, err := request(at.leader, "")
+	if err != nil {
+		return nil, err
+	}
+	return y.parse(ctx, at, r, next, rp)
 }
 
 func (y *replayer) parse(ctx context.Context, at *place, r batch.Range, next int64, rp *kmsg.FetchResponseTopicPartition) (*leftover, error) {

@@ -1,11 +1,13 @@
 package kafka
 
 import (
+	"context"
 	"errors"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // A fetch that names the client's rack lets the leader redirect it to a replica in that rack (KIP-392). Positions are
@@ -59,4 +61,45 @@ func (e *Emitter) replicaFailed(p *partition, err error) {
 	p.log.Debug("a replica failed; fetching from the leader", "replica", p.replica, "error", err)
 	p.replica = noReplica
 	e.leadersUntil.Store(new(e.now().Add(replicaPause)))
+}
+
+// redirection is the replica that a leader has chosen for the ranges that a worker reads.
+type redirection struct {
+	broker int32
+	until  time.Time
+}
+
+// fetchInRack sends a worker's fetch to the broker that the leader chooses for its rack. It returns nil if the caller
+// must fetch from the leader instead: without a rack, after a failure, or if the replica does not have the offset yet.
+func (e *Emitter) fetchInRack(
+	ctx context.Context, at *place, request func(broker int32, rack string) (*kmsg.FetchResponseTopicPartition, error),
+) *kmsg.FetchResponseTopicPartition {
+	if e.role != reading {
+		return nil
+	}
+	rack, broker := e.rack(), at.leader
+	if rack == "" {
+		return nil
+	}
+	if to := at.replica.Load(); to != nil && e.now().Before(to.until) {
+		broker = to.broker
+	}
+	rp, err := request(broker, rack)
+	if err == nil && broker == at.leader && rp.ErrorCode == 0 && rp.PreferredReadReplica >= 0 {
+		broker = rp.PreferredReadReplica
+		at.replica.Store(&redirection{broker, e.now().Add(replicaLease)})
+		rp, err = request(broker, rack)
+	}
+	if err == nil {
+		err = kerr.ErrorForCode(rp.ErrorCode)
+	}
+	if err == nil {
+		return rp
+	}
+	if broker != at.leader && !errors.Is(err, kerr.OffsetNotAvailable) && ctx.Err() == nil {
+		e.log.Debug("a replica failed; fetching from the leader", "replica", broker, "error", err)
+		at.replica.Store(nil)
+		e.leadersUntil.Store(new(e.now().Add(replicaPause)))
+	}
+	return nil
 }

@@ -32,9 +32,17 @@ func TestRealFetchFromTheReplicaInTheRack(t *testing.T) {
 	c.produce("t", 0, "near")
 	values, _ := s.read(part("t", 0), 0, 1)
 	equalValues(t, "from the replica", values, []string{"near"})
+	var lastOfWorker atomic.Int32
+	cfg.Opts = []kgo.Opt{kgo.WithHooks(onFetch(lastOfWorker.Store))}
+	worker := rackReaders["worker"](t, cfg)
+	s.eventually("the worker's redirection", func() bool {
+		equalValues(t, "the worker", worker(0), []string{"near"})
+		return lastOfWorker.Load() == replica
+	})
 
 	k.Stop(t, int(replica))
 	c.produce("t", 0, "far")
 	values, _ = s.read(part("t", 0), 1, 1)
 	equalValues(t, "from the leader", values, []string{"far"})
+	equalValues(t, "the worker, from the leader", worker(1), []string{"far"})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
 )
 
@@ -90,8 +91,31 @@ func TestEvictedSessionIsReplacedSilently(t *testing.T) {
 	}
 }
 
+// rackReaders open an emitter, and return the function with which it reads the record at an offset of partition 0.
+var rackReaders = map[string]func(*testing.T, Config) func(offset int64) []string{
+	"one process": func(t *testing.T, cfg Config) func(int64) []string {
+		s := open(t, cfg)
+		return func(offset int64) []string {
+			values, _ := s.read(part("t", 0), offset, 1)
+			return values
+		}
+	},
+	"worker": func(t *testing.T, cfg Config) func(int64) []string {
+		s := openReader(t, cfg)
+		return func(offset int64) []string {
+			return s.values(batch.Range{Partition: part("t", 0), Start: offset, End: offset + 1})
+		}
+	},
+}
+
 func TestFetchFromTheReplicaInTheRack(t *testing.T) {
 	t.Parallel()
+	for name, reader := range rackReaders {
+		t.Run(name, func(t *testing.T) { t.Parallel(); fetchFromTheReplica(t, reader) })
+	}
+}
+
+func fetchFromTheReplica(t *testing.T, reader func(*testing.T, Config) func(int64) []string) {
 	c, n := three(t, "t") // partition 0 is led by broker 0
 	c.fake.SetFollowers("t", 0, []int32{1})
 	for p := range int32(3) {
@@ -123,10 +147,9 @@ func TestFetchFromTheReplicaInTheRack(t *testing.T) {
 	})
 	cfg := c.config("t")
 	cfg.Rack, cfg.Brokers = "b", c.addrs[:1]
-	s := open(t, cfg)
+	read := reader(t, cfg)
 	c.produce("t", 0, "near")
-	values, _ := s.read(part("t", 0), 0, 1)
-	equalValues(t, "from the replica", values, []string{"near"})
+	equalValues(t, "from the replica", read(0), []string{"near"})
 	if fromReplica.Load() == 0 {
 		t.Error("nothing was fetched from the replica")
 	}
@@ -138,6 +161,5 @@ func TestFetchFromTheReplicaInTheRack(t *testing.T) {
 		}
 	}
 	c.produce("t", 0, "far")
-	values, _ = s.read(part("t", 0), 1, 1)
-	equalValues(t, "from the leader", values, []string{"far"})
+	equalValues(t, "from the leader", read(1), []string{"far"})
 }
