@@ -1,8 +1,8 @@
 // Package exchange carries the output of a batch's tasks from one stage to the next.
 //
-// It is the seam between computing and transport. Everything that crosses it is plain data with a wire format, so the
-// tasks of a batch can run in different processes. ([plan.Exchange] describes the operator that consumes the data; this
-// package moves the data.)
+// A task's output is plain data with a wire format. Within a process it passes through an [Exchange]. In a cluster, a
+// slot sends it to the master in that format, but without the deltas, which go directly to the slots of their shards.
+// ([plan.Exchange] describes the operator that consumes the deltas.)
 package exchange
 
 import (
@@ -39,7 +39,8 @@ type Stage struct {
 	N       int // 0 is the source stage
 }
 
-// Exchange transports task outputs. Its methods are safe for concurrent use. TestConformance checks implementations.
+// Exchange passes task outputs to the next stage within one process. On a cluster's master, these are the outputs that
+// the slots have reported. Its methods are safe for concurrent use. TestConformance checks implementations.
 type Exchange interface {
 	// Send publishes the output of one task, once. The receiver may share the output's memory, so the sender must not
 	// modify it until the batch has committed or has been aborted.

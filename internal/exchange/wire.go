@@ -12,8 +12,8 @@ import (
 // wireVersion is the first byte of an encoded TaskOutput. The encoding is never stored.
 const wireVersion = 1
 
-// Wire is an in-process Exchange that encodes and decodes every output, as a transport between processes would.
-// Determinism tests use it to show that no result depends on memory shared between stages.
+// Wire is an Exchange that encodes and decodes every output. Determinism tests use it to show in one process that no
+// result depends on memory shared between stages, which the workers of a cluster do not have.
 type Wire struct {
 	Memory
 	Shards int // of the pipeline
