@@ -29,6 +29,7 @@ type Commit struct {
 
 	allSets []*state.WriteSet // if not nil, what Keep stores: see withoutRemoteRows
 	note    []byte            // of a Part
+	held    shardSet          // of a Part: see OfSlot
 }
 
 // entryBytes is about what a ledger entry takes, and again each range of it with its position.
@@ -149,7 +150,7 @@ func (db *DB) buildWrite(commits []Commit, states map[string]*table, limit int64
 	}
 	// Left to itself, a batch of Pebble grows by doubling: up to four times its size in memory.
 	w := db.newWriter(e.Txid, int(min(size, limit)))
-	w.limit = limit
+	w.limit, w.held = limit, commits[0].held
 	last := committed{txid: e.Txid, chain: e.Chain, time: e.Time}
 	if err := w.set(keyCommitted, last.append(nil)); err != nil {
 		return nil, err
@@ -215,6 +216,7 @@ type writer struct {
 	txid   batch.Txid
 	limit  int64
 	shards int
+	held   shardSet
 	db     *DB
 	key    []byte
 }
@@ -306,7 +308,7 @@ func (w *writer) putSets(t *table, run []*state.WriteSet) error {
 		if len(window) == 0 {
 			panic("pebblestate: state " + s.State + ": a window without a start")
 		}
-		for shard := range w.shards {
+		for shard := w.held.first; shard < w.shards; shard += max(w.held.step, 1) {
 			w.key = append(appendShard(append(w.key[:0], t.prefix...), shard), window...)
 			end := enc.PrefixEnd(w.key)
 			if err := w.room(len(w.key) + len(end)); err != nil {

@@ -85,6 +85,16 @@ func PartCommit(txid batch.Txid, sets []*state.WriteSet, note []byte) Commit {
 	return Commit{Entry: txstate.Entry{Txid: txid}, Sets: sets, note: note}
 }
 
+// shardSet is every step-th shard from first on. The zero value is all shards.
+type shardSet struct{ first, step int }
+
+// OfSlot returns c for the Part of one of several slots. It drops windows only in that slot's shards, because the home
+// of a window's row is the shard of its key. Each further range tombstone would cost memory, and slow down reads.
+func (c Commit) OfSlot(slot, slots int) Commit {
+	c.held = shardSet{slot, slots}
+	return c
+}
+
 // Note returns the note of a Part; nil if it has not been filled.
 func (s *Snapshot) Note() ([]byte, error) {
 	note, _, err := s.db.read(s.v, keyNote)

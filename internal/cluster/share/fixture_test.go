@@ -246,7 +246,7 @@ func (c *cluster) draw(n, size int) attempt {
 	a := attempt{protocol.Ref{Txid: c.last.Txid + 1, Attempt: batch.Attempt{Epoch: 1, N: c.attempts}}, nil, c.want.clone()}
 	for _, name := range slices.Sorted(maps.Keys(a.after)) {
 		set, m := &state.WriteSet{State: name, Shards: make([][]state.Write, testShards)}, a.after[name]
-		if window := string(rune('a' + c.rand.IntN(40))); window <= "d" {
+		if window := string(rune('a' + c.rand.IntN(40))); window <= "d" && name != "nodes" { // see OfSlot
 			set.DropWindows = [][]byte{[]byte(window)}
 			maps.DeleteFunc(m, func(key, _ string) bool { return strings.HasPrefix(key, window) })
 		}

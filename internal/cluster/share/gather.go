@@ -36,7 +36,7 @@ func Gather(ctx context.Context, db *pebblestate.DB, f fabric.Fabric) error {
 			if err != nil {
 				return err
 			}
-			r := &restore{Config: Config{Slot: slot, Journal: j, Store: o}, limit: last.Txid}
+			r := &restore{Config: Config{Slot: slot, Slots: placed.Slots, Journal: j, Store: o}, limit: last.Txid}
 			err = j.Read(ctx, func(v txstate.JournalView) error { return r.upTo(ctx, v, placed.Generation, last) })
 			if err == nil {
 				err = copyRows(ctx, r.db, put)

@@ -194,7 +194,7 @@ func (r *restore) replay(ctx context.Context, v txstate.JournalView) error {
 func (r *restore) apply(ctx context.Context, upTo batch.Txid) error {
 	for _, p := range r.pending.Take(upTo) {
 		r.at.mark, r.attempt = p.Value.mark, p.Attempt
-		r.group = append(r.group, pebblestate.PartCommit(p.Txid, p.Value.sets, r.at.encode()))
+		r.group = append(r.group, r.commit(p.Txid, p.Value.sets, r.at.encode()))
 	}
 	if r.at.mark.Txid < upTo {
 		return r.damaged("it lacks txid %d, which has committed", r.at.mark.Txid+1)

@@ -27,8 +27,10 @@ import (
 )
 
 const (
-	// minCompactBytes is the least size of the writes that a new image replaces.
-	minCompactBytes = 16 << 20
+	// A new image replaces at least minCompactBytes of writes, and within imagePause after the last one at least
+	// busyCompactBytes. The journal of a small slot thus stays short, and a backlog is not slowed by frequent images.
+	minCompactBytes, busyCompactBytes = 128 << 10, 16 << 20
+	imagePause                        = 30 * time.Second
 	// keptEntries is how many of the local database's ledger entries remain after a trim.
 	keptEntries = 1 << 14
 )
@@ -43,13 +45,17 @@ type Config struct {
 	// Progress, if not nil, is called during Open and Seed.
 	Progress func(protocol.Progress)
 
-	compactBytes int64 // 0: minCompactBytes
+	compactBytes int64 // replaces minCompactBytes and busyCompactBytes, unless it is 0
 }
 
 func (c *Config) progress(done, total int64) {
 	if c.Progress != nil {
 		c.Progress(protocol.Progress{Done: done, Total: total})
 	}
+}
+
+func (c *Config) commit(txid batch.Txid, sets []*state.WriteSet, note []byte) pebblestate.Commit {
+	return pebblestate.PartCommit(txid, sets, note).OfSlot(c.Slot, c.Slots)
 }
 
 // Restored is what Open has found in the journal.
@@ -66,9 +72,10 @@ type Share struct {
 	db      atomic.Pointer[pebblestate.DB]
 	history history
 
-	// imaging is held while an image is written. It guards image and imageBytes.
+	// imaging is held while an image is written. It guards the next three fields.
 	imaging           sync.Mutex
 	image, imageBytes int64
+	imaged            time.Time // zero if an earlier owner wrote the image
 
 	mu      sync.Mutex
 	applied position
@@ -126,7 +133,7 @@ func (s *Share) Append(ctx context.Context, ref protocol.Ref, committed batch.Tx
 			s.cfg.Slot, ref.Txid, max(committed, applied.mark.Txid), applied.generation)
 	}
 	// Once the batch has committed, it is too late to find that the write sets cannot be applied.
-	if err := s.DB().Fits(pebblestate.PartCommit(ref.Txid, sets, nil)); err != nil {
+	if err := s.DB().Fits(s.cfg.commit(ref.Txid, sets, nil)); err != nil {
 		return err
 	}
 	w := write{ref: ref, committed: committed, sets: sets}
@@ -154,7 +161,7 @@ func (s *Share) Apply(ctx context.Context, ref protocol.Ref) error {
 	s.mu.Unlock()
 	at.mark = next.mark
 	db := s.DB()
-	if err := db.Commit(ctx, []pebblestate.Commit{pebblestate.PartCommit(ref.Txid, next.sets, at.encode())}); err != nil {
+	if err := db.Commit(ctx, []pebblestate.Commit{s.cfg.commit(ref.Txid, next.sets, at.encode())}); err != nil {
 		return err
 	}
 	s.mu.Lock()
@@ -239,7 +246,11 @@ func (s *Share) Compact(ctx context.Context) error {
 	s.mu.Lock()
 	written := s.applied.mark.Offset - s.image
 	s.mu.Unlock()
-	if written <= max(s.imageBytes, cmp.Or(s.cfg.compactBytes, minCompactBytes)) {
+	least := int64(minCompactBytes)
+	if time.Since(s.imaged) < imagePause {
+		least = busyCompactBytes
+	}
+	if written <= max(s.imageBytes, cmp.Or(s.cfg.compactBytes, least)) {
 		return nil
 	}
 	return s.sendImage(ctx)
@@ -281,7 +292,7 @@ func (s *Share) sendImage(ctx context.Context) error {
 		}
 	})
 	if err == nil {
-		s.image, s.imageBytes = at.mark.Offset, sent
+		s.image, s.imageBytes, s.imaged = at.mark.Offset, sent, time.Now()
 	}
 	return err
 }

@@ -3,6 +3,7 @@ package share
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -11,8 +12,10 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/cluster/protocol"
 	"github.com/tridentd/tridentd/internal/testenv"
 	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/state"
 )
 
 func wantError(t *testing.T, err error, kind batch.Kind, text string) {
@@ -166,6 +169,38 @@ func TestOpenRebuildsOnlyWhenItMust(t *testing.T) {
 		t.Error("a damaged directory was not rebuilt")
 	}
 	c.check(c.snapshot(c.master), c.want)
+}
+
+func TestSmallSlotGetsAnImageAfterAPause(t *testing.T) {
+	c := newCluster(t, 7)
+	c.seed(1)
+	s := c.shares[0]
+	s.cfg.compactBytes = 0
+	imaged := func() bool {
+		before := c.journals[0].content.head.Image
+		c.must(s.Compact(t.Context()))
+		return c.journals[0].content.head.Image > before
+	}
+	write := func(bytes int) {
+		value := make([]byte, bytes)
+		_, _ = rand.NewChaCha8([32]byte{}).Read(value)
+		set := &state.WriteSet{State: "blobs", Shards: make([][]state.Write, s.DB().Shards())}
+		set.Shards[state.ShardOf([]byte("k"), len(set.Shards))] = []state.Write{{Key: []byte("k"), Value: value}}
+		ref := protocol.Ref{Txid: s.applied.mark.Txid + 1}
+		c.must(s.Append(t.Context(), ref, ref.Txid-1, []*state.WriteSet{set}))
+		c.must(s.Apply(t.Context(), ref))
+	}
+	write(minCompactBytes / 2)
+	if s.imaged = time.Now().Add(-imagePause); imaged() {
+		t.Error("an image has replaced few writes")
+	}
+	write(minCompactBytes / 2)
+	if s.imaged = time.Now().Add(time.Hour); imaged() {
+		t.Error("an image was written during the pause")
+	}
+	if s.imaged = time.Now().Add(-imagePause); !imaged() {
+		t.Error("no image was written after the pause")
+	}
 }
 
 func TestInterruptedSeedKeepsTheJournal(t *testing.T) {
