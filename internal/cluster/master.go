@@ -48,6 +48,8 @@ type Master struct {
 	reported chan struct{} // receives after each report
 }
 
+var _ exec.Colocated = (*Master)(nil)
+
 // NewMaster returns a master that has not started.
 func (w *Worker) NewMaster(cfg MasterConfig) *Master {
 	return &Master{
@@ -198,6 +200,16 @@ func (m *Master) Owners() (owners []string) {
 		}
 	})
 	return owners
+}
+
+// LocalSlot implements exec.Colocated.
+func (m *Master) LocalSlot() (slot int, ok bool) {
+	for slot := range m.worker.slots {
+		if _, local := m.worker.post.lookup(slot); local != nil {
+			return slot, true
+		}
+	}
+	return 0, false
 }
 
 // Begin implements exec.Cluster.

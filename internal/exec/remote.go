@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
@@ -22,6 +23,12 @@ type Cluster interface {
 	Begin(ref protocol.Ref) Run
 }
 
+// Colocated is a Cluster whose master may own slots, which it reaches without a round trip.
+type Colocated interface {
+	// LocalSlot returns a slot in the master's process, if there is one. It only guides the distribution of work.
+	LocalSlot() (slot int, ok bool)
+}
+
 // Run is one computation of a batch on the slots. protocol.Master documents its methods.
 type Run interface {
 	Call(ctx context.Context, kind protocol.Kind, requests [][]byte) ([]protocol.Reply, error)
@@ -32,6 +39,8 @@ type Run interface {
 // remote tracks the runs of the batches in flight. A nil remote, that of a single process, does nothing.
 type remote struct {
 	Cluster
+	inputBytes atomic.Int64 // of the batch that was read last
+
 	mu   sync.Mutex // guards jobs; a leaf
 	jobs map[*batch.Batch]*job
 }
@@ -48,7 +57,7 @@ func (r *remote) begin(j *job) {
 	if r == nil {
 		return
 	}
-	j.run = r.Begin(protocol.Ref{Txid: j.Txid, Attempt: j.Attempt})
+	j.run = r.newRun(j, true)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.jobs[j.Batch] = j
@@ -59,7 +68,7 @@ func (r *remote) again(j *job) (end func()) {
 	if r == nil {
 		return func() {}
 	}
-	j.run = r.Begin(protocol.Ref{Txid: j.Txid, Attempt: j.Attempt})
+	j.run = r.newRun(j, false)
 	return j.run.End
 }
 
@@ -145,6 +154,9 @@ func (s *stages) callAll(ctx context.Context, j *job, kind protocol.Kind, reques
 
 // prepare has the slots make the write sets of a processed batch durable.
 func (s *stages) prepare(ctx context.Context, res *result) error {
+	if res.job.jobRun().prepared {
+		return nil
+	}
 	_, err := s.callAll(ctx, res.job, protocol.Prepare, appendDrops([]byte{opPrepare}, res.sets))
 	return err
 }

@@ -32,10 +32,13 @@ type deltaSummary struct {
 
 // readRemotely is runSources on the slots.
 func (s *stages) readRemotely(ctx context.Context, j *job, before *times) ([]task, error) {
-	header := appendJob([]byte{opRead}, j, before)
-	var requests [][]byte
-	for _, ranges := range assignRanges(j.Ranges, s.cfg.Cluster.Owners()) {
-		requests = append(requests, appendInts(slices.Clip(header), ranges))
+	run := j.jobRun()
+	run.job, run.small = appendJob([]byte{opJob}, j, before), run.commits && s.IsSmall(j.Batch)
+	requests := make([][]byte, s.plan.Cluster.Slots)
+	for slot, ranges := range s.rangesBySlot(j) {
+		if ranges != nil {
+			requests[slot] = appendInts([]byte{opRead}, ranges)
+		}
 	}
 	bodies, err := j.call(ctx, protocol.Read, requests)
 	if err != nil {
@@ -45,12 +48,29 @@ func (s *stages) readRemotely(ctx context.Context, j *job, before *times) ([]tas
 	if err != nil {
 		return nil, err
 	}
+	var bytes int64
 	for _, t := range all.tasks {
 		if err := j.record.checkInput(t.Partition, t.Input); err != nil {
 			return nil, err
 		}
+		bytes += t.Input.Bytes
 	}
+	s.remote.inputBytes.Store(bytes)
 	return all.tasks, nil
+}
+
+// rangesBySlot returns the indices of the ranges that each slot reads.
+func (s *stages) rangesBySlot(j *job) [][]int {
+	if c, ok := s.cfg.Cluster.(Colocated); ok && j.jobRun().small {
+		if slot, ok := c.LocalSlot(); ok {
+			assigned := make([][]int, s.plan.Cluster.Slots)
+			for i := range j.Ranges {
+				assigned[slot] = append(assigned[slot], i)
+			}
+			return assigned
+		}
+	}
+	return assignRanges(j.Ranges, s.cfg.Cluster.Owners())
 }
 
 // assignRanges returns the indices of the ranges that each slot reads, in order. It evens out the offsets of the
@@ -116,7 +136,12 @@ func (s *stages) exchangeRemotely(ctx context.Context, j *job, prior past, i int
 	} else {
 		req.senders = nil // only the tasks of a lookup are numbered by their senders
 	}
-	bodies, err := s.callAll(ctx, j, protocol.Compute, req.append(opExchange))
+	// Without windows, the master adds nothing to the write sets.
+	kind, run := protocol.Compute, j.jobRun()
+	if run.small && i == len(s.plan.Exchanges)-1 && len(s.windowed) == 0 {
+		kind, run.prepared = protocol.Prepare, true
+	}
+	bodies, err := s.callAll(ctx, j, kind, req.append(opExchange))
 	if err != nil {
 		return nil, err
 	}

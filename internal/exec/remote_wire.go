@@ -18,11 +18,12 @@ import (
 
 // WireVersion changes with the encoding or the meaning of any message. Workers of different versions do not join one
 // cluster.
-const WireVersion = 1
+const WireVersion = 2
 
 // The first byte of a call.
 const (
-	opRead     = iota + 1 // the job, and the indices of the slot's ranges
+	opJob      = iota + 1 // the job, followed by a run's first call to the slot
+	opRead                // the indices of the slot's ranges
 	opServe               // an exchangeRequest: answer the keys of a lookup
 	opExchange            // an exchangeRequest: run the slot's shards
 	opEmit                // an exchangeRequest: emit the rows of closing windows

@@ -23,6 +23,7 @@ type Worker struct {
 	homes    map[string]func(key []byte) int
 	askTable func(ctx context.Context, request []byte) ([]byte, error)
 	received pool[*plan.Deltas]
+	buffers  bufferUse
 
 	opening slots // held while readers is read or filled
 	readers []emitter.Emitter
@@ -159,8 +160,5 @@ func (s *Slot) Release(run protocol.Run) {
 		return
 	}
 	delete(s.runs, run)
-	s.recycle(r.tasks)
-	for _, d := range r.received {
-		s.worker.received.put(d)
-	}
+	s.worker.recycle(r)
 }

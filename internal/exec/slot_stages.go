@@ -21,6 +21,8 @@ type slotRun struct {
 	before *times
 	out    stateOutput
 
+	generation int // of the worker's buffers, when the run began
+
 	tasks    []task         // that ran here
 	received []*plan.Deltas // from other slots
 	inputs   []exchangeInbox
@@ -43,7 +45,7 @@ type taskDeltas struct {
 }
 
 func newSlotRun(s *Slot) *slotRun {
-	r := &slotRun{Slot: s, inputs: make([]exchangeInbox, len(s.plan.Exchanges))}
+	r := &slotRun{Slot: s, inputs: make([]exchangeInbox, len(s.plan.Exchanges)), generation: s.worker.buffers.generation()}
 	r.out.writes = writes{overlays: overlays{}, summed: true}
 	for i, e := range s.plan.Exchanges {
 		if e.InOrder {
@@ -63,19 +65,29 @@ func (r *slotRun) execute(ctx context.Context, x protocol.Execute, prior past) (
 		}
 	}
 	r.frames = make([][]byte, r.plan.Cluster.Slots)
-	prior.times = r.before
 	in := enc.NewReader(x.Call.Body)
+	op := in.Byte()
+	if op == opJob {
+		if err := r.takeJob(ctx, in); err != nil {
+			return nil, nil, err
+		}
+		op = in.Byte()
+	}
+	prior.times = r.before
 	var reply stepReply
-	switch op := in.Byte(); op {
+	switch op {
 	case opRead:
 		reply, err = r.read(ctx, in)
 	case opPrepare:
-		err = r.prepareSets(in)
+		err = r.dropWindows(in)
 	default:
 		reply, err = r.compute(ctx, op, in, prior)
 	}
 	if err != nil {
 		return nil, nil, err
+	}
+	if x.Call.Kind == protocol.Prepare {
+		slices.SortFunc(r.out.sets, func(a, b *state.WriteSet) int { return strings.Compare(a.State, b.State) })
 	}
 	for i := range reply.tasks {
 		r.route(&reply.tasks[i])
@@ -85,13 +97,11 @@ func (r *slotRun) execute(ctx context.Context, x protocol.Execute, prior past) (
 	return reply.append(nil), frames, nil
 }
 
-// read runs the source stage over the slot's ranges.
-func (r *slotRun) read(ctx context.Context, in *enc.Reader) (reply stepReply, err error) {
+// takeJob reads the job, and loads its static tables.
+func (r *slotRun) takeJob(ctx context.Context, in *enc.Reader) error {
 	var digests []uint64
-	r.job, r.before, digests = readJob(in)
-	indices := readInts(in, len(r.job.Ranges))
-	if err := in.Done(); err != nil {
-		return reply, malformed(err)
+	if r.job, r.before, digests = readJob(in); in.Err() != nil {
+		return malformed(in.Err())
 	}
 	if r.job.peeks != nil {
 		r.job.peeks.log = r.log
@@ -99,9 +109,18 @@ func (r *slotRun) read(ctx context.Context, in *enc.Reader) (reply stepReply, er
 	for i, digest := range digests {
 		table, err := r.worker.table(ctx, i, digest)
 		if err != nil {
-			return reply, err
+			return err
 		}
 		r.job.tables = append(r.job.tables, table)
+	}
+	return nil
+}
+
+// read runs the source stage over the slot's ranges.
+func (r *slotRun) read(ctx context.Context, in *enc.Reader) (reply stepReply, err error) {
+	indices := readInts(in, len(r.job.Ranges))
+	if err := in.Done(); err != nil {
+		return reply, malformed(err)
 	}
 	var ranges []batch.Range
 	for _, i := range indices {
@@ -250,14 +269,13 @@ func (r *slotRun) serve(ctx context.Context, exchange int, visible []overlays) e
 	return nil
 }
 
-// prepareSets completes the write sets with the windows that the master has dropped.
-func (r *slotRun) prepareSets(in *enc.Reader) error {
+// dropWindows completes the write sets with the windows that the master has dropped.
+func (r *slotRun) dropWindows(in *enc.Reader) error {
 	for range in.Count(2) {
 		name, starts := in.String(), readByteLists(in)
 		kept := slices.ContainsFunc(r.windowed, func(st *plan.State) bool { return st.Schema.Name == name && hasOverlays(st) })
 		r.out.dropWindows(name, starts, kept, r.shards)
 	}
-	slices.SortFunc(r.out.sets, func(a, b *state.WriteSet) int { return strings.Compare(a.State, b.State) })
 	return malformed(in.Done())
 }
 

@@ -24,6 +24,7 @@ type committer struct {
 	gates   *gates
 	paused  *atomic.Bool
 	durable atomic.Uint64 // the last txid that the store has confirmed
+	small   atomic.Uint64 // the txid that was planned last, if that is a cluster's small batch; otherwise 0
 }
 
 func newCommitter(x *exec.Executor, g *gates, paused *atomic.Bool, resumed batch.Txid) *committer {
@@ -42,14 +43,24 @@ func (c *committer) Due() time.Time {
 
 // Plan begins no batch while the lease is in doubt. During a pause it begins only recorded ones, because a sink may
 // already hold them.
+//
+// After a small batch of a cluster, it waits for the commit, and the records that arrive meanwhile form one batch.
+// Several small batches in flight would only multiply the transactions, and delay each other.
 func (c *committer) Plan(ctx context.Context, b *batch.Batch, recorded bool) (bool, error) {
-	if c.paused.Load() && !recorded {
+	previous := uint64(b.Txid) - 1
+	if !recorded && (c.paused.Load() || c.small.Load() == previous && c.durable.Load() < previous) {
 		return false, nil
 	}
 	if err := c.gates.beforePlan(ctx, b.Txid); err != nil {
 		return false, err
 	}
-	return c.Executor.Plan(ctx, b, recorded)
+	ok, err := c.Executor.Plan(ctx, b, recorded)
+	if ok && c.IsSmall(b) {
+		c.small.Store(uint64(b.Txid))
+	} else if ok {
+		c.small.Store(0)
+	}
+	return ok, err
 }
 
 // Commit commits once every gate is open.
@@ -80,6 +91,9 @@ func (c *committer) Reopen(ctx context.Context) (batch.Txid, error) {
 func (c *committer) Success(b *batch.Batch) {
 	c.assertDurable(b.Txid)
 	c.Executor.Success(b)
+	if c.small.Load() == uint64(b.Txid) {
+		c.Wake()
+	}
 }
 
 // repair passes the stored positions to the mirrors, so that they are up to date before the first batch.

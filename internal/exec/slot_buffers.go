@@ -1,0 +1,68 @@
+package exec
+
+import "sync"
+
+// Recycled buffers keep the size of the largest batch that they have held, and a worker catches up on a backlog after
+// each failure in the cluster. It therefore drops its buffers once quietRuns runs in a row have needed less than the
+// peak divided by quietShare.
+const (
+	quietRuns  = 64
+	quietShare = 4
+	minPeak    = 64 << 10 // below this, the buffers are kept
+)
+
+// bufferUse follows the bytes of deltas that the runs of a worker's slots need. It is safe for concurrent use.
+type bufferUse struct {
+	mu    sync.Mutex // guards the fields below; a leaf
+	peak  int64
+	quiet int
+	drops int
+}
+
+// generation returns the number of times that the buffers have been dropped.
+func (u *bufferUse) generation() int {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.drops
+}
+
+// note adds a run, and reports whether the buffers are to be dropped now.
+func (u *bufferUse) note(bytes int64) (drop bool) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.quiet++; u.peak < minPeak || bytes >= u.peak/quietShare {
+		u.peak, u.quiet = max(u.peak, bytes), 0
+	}
+	if u.quiet < quietRuns {
+		return false
+	}
+	u.peak, u.quiet, u.drops = 0, 0, u.drops+1
+	return true
+}
+
+// recycle keeps the buffers of a run for later ones.
+func (w *Worker) recycle(r *slotRun) {
+	bytes := sourceOutput{tasks: r.tasks}.deltaBytes()
+	for _, d := range r.received {
+		bytes += d.Bytes()
+	}
+	if w.buffers.note(bytes) {
+		w.received.clear()
+		for _, p := range w.stages.deltas { // order: each pool by itself
+			p.clear()
+		}
+	}
+	if r.generation != w.buffers.generation() { // it may hold some of those that were to be dropped
+		return
+	}
+	w.stages.recycle(r.tasks)
+	for _, d := range r.received {
+		w.received.put(d)
+	}
+}
+
+func (p *pool[T]) clear() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.free = nil
+}
