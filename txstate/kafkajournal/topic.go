@@ -24,9 +24,9 @@ import (
 
 const (
 	retryPause = 50 * time.Millisecond
-	// missingLimit is how often in a row the brokers must deny that a known topic or offset exists. One denial may be
-	// stale.
-	missingLimit = 60
+	// A denial that a known topic or offset exists may be stale. It counts once the brokers have repeated it for
+	// denialTime, and at least minDenials times.
+	denialTime, minDenials = 3 * time.Second, 10
 
 	// The limits of a record batch. Below the minimum, a head might not fit.
 	minBatchBytes, maxBatchBytes = 4 << 10, 1 << 20
@@ -56,8 +56,9 @@ type layout struct {
 	initial    map[string]string // further settings of a new topic
 	repair     string            // the remedy for lost records; empty if the topic may be recreated at any time
 
-	id  atomic.Pointer[[16]byte] // as first seen; nil for a topic that may be recreated
-	led atomic.Bool              // this process has been allowed to use the topic
+	id   atomic.Pointer[[16]byte] // as first seen; nil for a topic that may be recreated
+	led  atomic.Bool              // this process has been allowed to use the topic
+	gone atomic.Bool              // the topic with that id has been deleted
 }
 
 // journalLayout returns the layout of a topic that has a journal in each partition.
@@ -116,9 +117,23 @@ func (t *topic) retry(ctx context.Context, op string, request func(context.Conte
 	}
 }
 
+// denials counts the consecutive denials of the brokers.
+type denials struct {
+	n     int
+	since time.Time
+}
+
+// persist adds a denial, and reports whether they are to be believed.
+func (d *denials) persist() bool {
+	if d.n++; d.n == 1 {
+		d.since = time.Now()
+	}
+	return d.n >= minDenials && time.Since(d.since) >= denialTime
+}
+
 // locate returns the current metadata. It fails permanently if a journal's topic has been seen and is gone.
 func (t *topic) locate(ctx context.Context) (p partition, err error) {
-	missing := 0
+	var missing denials
 	err = t.retry(ctx, "reading metadata", func(ctx context.Context) error {
 		t.mu.Lock()
 		known, seen := t.known, t.id.Load()
@@ -142,7 +157,8 @@ func (t *topic) locate(ctx context.Context) (p partition, err error) {
 			if seen == nil {
 				return nil
 			}
-			if missing++; missing == missingLimit {
+			if t.gone.Load() || missing.persist() {
+				t.gone.Store(true)
 				return t.corrupt("the topic was deleted")
 			}
 			return err
@@ -156,7 +172,7 @@ func (t *topic) locate(ctx context.Context) (p partition, err error) {
 				"the topic has %d partitions, but must have %d", len(m.Partitions), t.partitions)
 		case i < 0, m.Partitions[i].Leader < 0,
 			known.exists && known.id == m.TopicID && m.Partitions[i].LeaderEpoch < known.epoch:
-			missing = 0
+			missing = denials{}
 			return kerr.LeaderNotAvailable // a former leader could report an old end
 		}
 		mp := m.Partitions[i]
@@ -237,12 +253,12 @@ func (t *topic) offset(ctx context.Context, b bound) (offset int64, err error) {
 // end returns the high watermark, which is known to have reached an offset. A deposed leader can report a lower one, so
 // the topic counts as truncated only if that persists.
 func (t *topic) end(ctx context.Context, reached int64) (int64, error) {
-	for missing := 1; ; missing++ {
+	for missing := new(denials); ; {
 		end, err := t.offset(ctx, highWatermark)
 		switch {
 		case err != nil || end >= reached:
 			return end, err
-		case missing == missingLimit:
+		case missing.persist():
 			return 0, t.corrupt("the topic was truncated: it reached offset %d, and now ends at %d", reached, end)
 		case !pause(ctx, retryPause):
 			return 0, t.failure("listing offsets", ctx.Err())
