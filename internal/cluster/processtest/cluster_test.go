@@ -31,13 +31,14 @@ const (
 
 // cluster is a pipeline and the processes that run it.
 type cluster struct {
-	t      *testing.T
-	kafka  *testenv.KafkaServer
-	client *kgo.Client
-	name   string // of the pipeline, and the prefix of its topics
-	file   string
-	logs   string
-	slots  int
+	t       *testing.T
+	kafka   *testenv.KafkaServer
+	brokers []string // as the workers and commands reach them
+	client  *kgo.Client
+	name    string // of the pipeline, and the prefix of its topics
+	file    string
+	logs    string
+	slots   int
 
 	workers []*worker // those that should be running
 	started int
@@ -54,7 +55,7 @@ type worker struct {
 
 // newCluster writes a pipeline with the given streams and sinks over the source `events`, and starts nothing.
 func newCluster(t *testing.T, k *testenv.KafkaServer, slots int, lease time.Duration, body string) *cluster {
-	c := &cluster{t: t, kafka: k, name: testenv.Unique("cluster"), slots: slots, logs: *logDir}
+	c := &cluster{t: t, kafka: k, brokers: k.Brokers(), name: testenv.Unique("cluster"), slots: slots, logs: *logDir}
 	if c.logs == "" {
 		c.logs = t.TempDir()
 	}
@@ -115,7 +116,7 @@ func (c *cluster) tridentd(brokers string, args ...string) *exec.Cmd {
 	self, err := os.Executable()
 	c.must(err)
 	cmd := exec.Command(self, args...)
-	cmd.Env = append(os.Environ(), commandVar+"=1", "BROKERS="+brokers)
+	cmd.Env = append(os.Environ(), commandVar+"=1", "BROKERS="+brokers, "GOGC=") // the command tunes its collector
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	return cmd
 }
@@ -124,7 +125,7 @@ func (c *cluster) tridentd(brokers string, args ...string) *exec.Cmd {
 func (c *cluster) command(name string, args ...string) string {
 	c.t.Helper()
 	args = append([]string{name, c.file, "--data", c.t.TempDir()}, args...)
-	out, err := c.tridentd(c.kafka.Addr, args...).CombinedOutput()
+	out, err := c.tridentd(strings.Join(c.brokers, ","), args...).CombinedOutput()
 	if err != nil {
 		c.t.Fatalf("tridentd %s: %v\n%s", name, err, out)
 	}
@@ -136,7 +137,7 @@ func (c *cluster) start(flags ...string) *worker {
 	dir := c.t.TempDir()
 	c.started++
 	w := &worker{
-		name: fmt.Sprint("worker-", c.started), dir: dir, link: newLink(c.t, c.kafka.Brokers()),
+		name: fmt.Sprint("worker-", c.started), dir: dir, link: newLink(c.t, c.brokers),
 		exited: make(chan struct{}),
 	}
 	w.log = filepath.Join(c.logs, c.name+"-"+w.name+".log")
@@ -219,7 +220,7 @@ func (c *cluster) exitOf(w *worker) int {
 // await polls until a check succeeds. No worker may exit meanwhile.
 func (c *cluster) await(what string, check func() error) {
 	c.t.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
+	for deadline := time.Now().Add(patience); ; time.Sleep(200 * time.Millisecond) {
 		for _, w := range c.workers {
 			if !w.running() {
 				c.t.Fatalf("waiting for %s: %s has exited: %v", what, w.name, w.cmd.ProcessState)

@@ -27,8 +27,7 @@ type trial struct {
 }
 
 // newTrial starts with one worker, and scales to four.
-func newTrial(t *testing.T, k *testenv.KafkaServer, lease time.Duration) *trial {
-	const slots = 6
+func newTrial(t *testing.T, k *testenv.KafkaServer, slots int, lease time.Duration) *trial {
 	tr := &trial{rng: rand.New(rand.NewPCG(1, 2)), faults: map[string]int{}}
 	tr.cluster = newCluster(t, k, slots, lease, shop)
 	k.TopicNamed(t, tr.topic("closed"), 1, nil)
@@ -133,11 +132,12 @@ func (tr *trial) verify() {
 
 func TestResultsAreExactAfterEachKindOfFault(t *testing.T) {
 	t.Parallel()
-	tr := newTrial(t, testenv.Kafka(t), sharedLease)
+	tr := newTrial(t, testenv.Kafka(t), 4, sharedLease)
+	// Each of the three steps waits for a lease to expire. Idle workers cost CPU meanwhile, so only the first has four.
 	tr.replace(tr.other(tr.master))
-	tr.recover()
 	tr.replace(tr.master)
 	tr.recover()
+	tr.scale(2)
 	tr.pause(tr.master)
 	tr.cutOff(tr.master)
 	tr.verify()

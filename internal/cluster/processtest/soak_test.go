@@ -28,7 +28,7 @@ func TestSoak(t *testing.T) {
 	}
 	k := testenv.OwnKafka(t, testenv.Brokers(3), testenv.Set("group.min.session.timeout.ms", "1000"),
 		testenv.Set("log.retention.check.interval.ms", "10000"), testenv.Set("log.segment.delete.delay.ms", "1000"))
-	tr := newTrial(t, k, 2*time.Second)
+	tr := newTrial(t, k, 6, 2*time.Second)
 	// The first worker is never killed, so that whatever it leaks adds up.
 	survivor, series := tr.workers[0], map[string][]float64{}
 	began := time.Now()
@@ -124,7 +124,9 @@ func (tr *trial) readMetrics(ctx context.Context, w *worker, into map[string]flo
 	if err != nil {
 		return err
 	}
-	for _, name := range []string{"process_resident_memory_bytes", "go_goroutines", "process_open_fds"} {
+	for _, name := range []string{
+		"process_resident_memory_bytes", "go_memstats_heap_inuse_bytes", "go_goroutines", "process_open_fds",
+	} {
 		_, rest, _ := strings.Cut(string(text), "\n"+name+" ")
 		number, _, _ := strings.Cut(rest, "\n")
 		if into[name], err = strconv.ParseFloat(number, 64); err != nil {

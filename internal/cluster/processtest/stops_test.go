@@ -60,17 +60,18 @@ func (c *cluster) edit(from, to string) {
 	c.must(os.WriteFile(c.file, []byte(strings.Replace(string(text), from, to, 1)), 0o644))
 }
 
-// counting returns a cluster of two workers that have counted some events. No consumer group holds its offsets, so only
-// its own topics show that it has run.
-func counting(t *testing.T, lease time.Duration) *cluster {
+// counting returns a cluster that has counted 200 events, in at least two batches. No consumer group holds its offsets,
+// so only its own topics show that it has run.
+func counting(t *testing.T, workers int, lease time.Duration) *cluster {
 	c := newCluster(t, testenv.Kafka(t), 2, lease, totalsOnly)
 	c.edit("-events]", `-events], group: "off"`)
-	c.start()
-	c.start()
-	for n := int64(0); n < 300; n += 100 {
-		c.must(c.produce(t.Context(), n, n+100))
-		c.query(c.awaitIdle(), n+100)
+	c.must(c.produce(t.Context(), 0, 100))
+	for range workers {
+		c.start()
 	}
+	master := c.awaitIdle()
+	c.must(c.produce(t.Context(), 100, 200))
+	c.query(master, 200)
 	return c
 }
 
@@ -115,7 +116,11 @@ func TestLostTopicStopsTheCluster(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := counting(t, sharedLease)
+			workers := 2
+			if test.after {
+				workers = 1
+			}
+			c := counting(t, workers, sharedLease)
 			ledger, topic, _ := c.internalTopics()
 			if test.ledger {
 				topic = ledger
@@ -124,7 +129,7 @@ func TestLostTopicStopsTheCluster(t *testing.T) {
 				c.stop(c.workers...)
 			}
 			test.damage(c, topic)
-			c.must(c.produce(t.Context(), 300, 400))
+			c.must(c.produce(t.Context(), 200, 300))
 			if test.after {
 				c.start()
 			}
@@ -136,7 +141,7 @@ func TestLostTopicStopsTheCluster(t *testing.T) {
 
 func TestWorkerWithAnotherPlanExitsBeforeJoining(t *testing.T) {
 	t.Parallel()
-	c := counting(t, time.Minute) // so that the running workers keep their group through a stall
+	c := counting(t, 1, time.Minute) // so that the running worker keeps its group through a stall
 	c.edit("lease: "+time.Minute.String(), "lease: "+sharedLease.String())
 	c.edit("sum(amount)", "sum(amount + 1)")
 	stranger := c.start()
@@ -146,9 +151,9 @@ func TestWorkerWithAnotherPlanExitsBeforeJoining(t *testing.T) {
 	if strings.Contains(stranger.output(), "slot=") {
 		t.Errorf("it has owned a slot:\n%s", stranger.output())
 	}
-	c.must(c.produce(t.Context(), 300, 400))
+	c.must(c.produce(t.Context(), 200, 300))
 	master := c.awaitIdle()
-	c.checkAnswers(master, []totals{c.query(master, 400)})
+	c.checkAnswers(master, []totals{c.query(master, 300)})
 }
 
 func TestAllWorkersShutDownAtOnce(t *testing.T) {

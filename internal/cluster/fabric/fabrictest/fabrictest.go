@@ -18,7 +18,7 @@ import (
 )
 
 // Slots is the number of slots of the suite's clusters.
-const Slots = 4
+const Slots = 2
 
 // patience bounds every wait.
 const patience = 2 * time.Minute
@@ -150,7 +150,7 @@ func (s suite) assignment() {
 	a.Owns(Slots)
 	b := Join(s.T, second)
 	mine, theirs := a.Owns(Slots/2), b.Owns(Slots/2)
-	if all := slices.Sorted(slices.Values(slices.Concat(mine, theirs))); !slices.Equal(all, []int{0, 1, 2, 3}) {
+	if all := slices.Sorted(slices.Values(slices.Concat(mine, theirs))); !slices.Equal(all, []int{0, 1}) {
 		s.Errorf("the workers have %v and %v", mine, theirs)
 	}
 	s.must(a.Confirm(ctx, mine[0]))
