@@ -3,7 +3,6 @@ package main
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +12,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -276,15 +276,18 @@ func (b *bench) fillTables(ctx context.Context, data, prefix string, tables []st
 	return n, err
 }
 
-// watchEvery is the interval at which clusterLatency asks the master for its txid. It adds to the measured latency.
+// watchEvery is the interval at which clusterLatency asks the master for new commits. It adds to the measured latency.
 const watchEvery = 2 * time.Millisecond
 
-// clusterLatency measures the time from producing a record until the master's status shows its batch as committed.
+// brokerWarmUp lets the broker compile its code, which takes a minute of CPU time. It is in seconds.
+const brokerWarmUp = 120
+
+// clusterLatency measures the time from producing a record until the master's ledger shows its batch.
 func clusterLatency(ctx context.Context, b *bench) (err error) {
 	if err := b.prepareCluster(ctx); err != nil {
 		return err
 	}
-	b.say("\ncluster, latency: %d records/s for %d s", latencyRate, b.seconds)
+	b.say("\ncluster, latency: %d records/s for %d s, after %d s of warm-up", latencyRate, b.seconds, brokerWarmUp)
 	c, err := b.newCrew()
 	if err != nil {
 		return err
@@ -297,32 +300,38 @@ func clusterLatency(ctx context.Context, b *bench) (err error) {
 	if err := errors.Join(c.launch(ctx, "latency", plainJob(b.kafka.address, topic), 3), b.waitQuiet(ctx)); err != nil {
 		return err
 	}
-	// The first half lets the broker compile its code.
-	warm, n := latencyRate*b.seconds, 2*latencyRate*b.seconds
+	warm, n := latencyRate*brokerWarmUp, latencyRate*(brokerWarmUp+b.seconds)
 	var all []sending
 	var seen []sighting
-	used, err := b.costOf(c.workers, func() (err error) {
-		watching, cancel := context.WithCancel(ctx)
-		defer cancel()
-		watched := make(chan error, 1)
-		go func() {
-			var err error
-			seen, err = c.watch(watching, int64(n))
-			watched <- err
-		}()
-		if all, err = b.produceEvenly(ctx, topic, n, clusterPartitions); err != nil {
-			cancel()
+	running, stop := context.WithCancelCause(ctx)
+	var load sync.WaitGroup
+	defer load.Wait()
+	defer stop(nil)
+	load.Go(func() {
+		var err error
+		if all, err = b.produceEvenly(running, topic, n, clusterPartitions); err != nil {
+			stop(err)
 		}
-		return errors.Join(err, <-watched)
+	})
+	load.Go(func() {
+		var err error
+		if seen, err = c.watch(running, int64(n)); err != nil {
+			stop(err)
+		}
+	})
+	select {
+	case <-time.After(brokerWarmUp * time.Second):
+	case <-running.Done():
+	}
+	began := time.Now()
+	used, err := b.costOf(c.workers, func() error {
+		load.Wait()
+		return context.Cause(running)
 	})
 	if err != nil {
 		return err
 	}
-	done, err := c.commitTimes(ctx, seen)
-	if err != nil {
-		return err
-	}
-	produced, committed, err := waits(all[warm:], done)
+	produced, committed, err := waits(all[warm:], commitTimes(seen))
 	if err != nil {
 		return err
 	}
@@ -331,8 +340,17 @@ func clusterLatency(ctx context.Context, b *bench) (err error) {
 	for _, q := range []float64{0.5, 0.9, 0.99} {
 		b.figure(scenario, fmt.Sprintf("produce to committed, p%g", 100*q), quantile(committed, q), "ms")
 	}
-	batches := float64(seen[len(seen)-1].txid)
-	b.figure(scenario, "batches", batches/float64(2*b.seconds), "a second")
+	var read, process, whole []float64
+	seen = slices.DeleteFunc(seen, func(s sighting) bool { return s.Time.Before(began) })
+	for _, s := range seen {
+		read, process = append(read, 1000*s.Took.Read), append(process, 1000*s.Took.Process)
+		whole = append(whole, float64(s.at-s.Time.UnixNano())/float64(time.Millisecond))
+	}
+	b.figure(scenario, "a batch: reading, p50", median(read), "ms")
+	b.figure(scenario, "a batch: state stage, p50", median(process), "ms")
+	b.figure(scenario, "a batch: planned to committed, p50", median(whole), "ms")
+	batches := float64(len(seen))
+	b.figure(scenario, "batches", batches/float64(b.seconds), "a second")
 	b.figure(scenario, "CPU of the 3 workers", 1000*used.total()/batches, "ms a batch")
 	b.figure(scenario, "CPU of the master", 1000*used.cpu[c.master]/batches, "ms a batch")
 	b.figure(scenario, "CPU of the broker", 1000*used.broker/batches, "ms a batch")
@@ -344,42 +362,36 @@ func clusterLatency(ctx context.Context, b *bench) (err error) {
 	return c.checkTotals(ctx, g.Expected())
 }
 
-// sighting is when a txid was first seen to be committed, in nanoseconds since 1970.
+// sighting is a ledger entry, and when it was first seen, in nanoseconds since 1970.
 type sighting struct {
-	txid batch.Txid
-	at   int64
+	api.LedgerEntry
+	at int64
 }
 
-// watch polls the master until it has committed a number of records.
+// watch polls the master's ledger until it has a number of records.
 func (c *crew) watch(ctx context.Context, records int64) (seen []sighting, err error) {
-	limit := time.Duration(2*c.seconds)*time.Second + extraLimit
+	limit := time.Duration(brokerWarmUp+c.seconds)*time.Second + extraLimit
+	errBehind := errors.New("not all records are committed")
 	err = poll(ctx, watchEvery, limit, func() error {
-		n, st, err := c.committed(ctx)
-		if err != nil {
-			return err
+		err := c.clients[c.master].Ledger(ctx, batch.Txid(len(seen)+1), 0, func(e api.LedgerEntry) error {
+			seen, records = append(seen, sighting{e, time.Now().UnixNano()}), records-e.Records
+			return nil
+		})
+		if err == nil && records > 0 {
+			return errBehind
 		}
-		if len(seen) == 0 || st.Committed > seen[len(seen)-1].txid {
-			seen = append(seen, sighting{st.Committed, time.Now().UnixNano()})
-		}
-		if n != records || len(st.InFlight) > 0 {
-			return fmt.Errorf("%d of %d records are committed", n, records)
-		}
-		return nil
+		return err
 	})
 	return seen, err
 }
 
-// commitTimes returns, by partition, when each range of the ledger was first seen to be committed.
-func (c *crew) commitTimes(ctx context.Context, seen []sighting) ([][]commit, error) {
+// commitTimes returns, by partition, when each range was first seen to be committed.
+func commitTimes(seen []sighting) [][]commit {
 	done := make([][]commit, clusterPartitions)
-	err := c.clients[c.master].Ledger(ctx, 1, seen[len(seen)-1].txid, func(e api.LedgerEntry) error {
-		i, _ := slices.BinarySearchFunc(seen, e.Txid, func(s sighting, t batch.Txid) int {
-			return cmp.Compare(s.txid, t)
-		})
-		for _, r := range e.Ranges {
-			done[r.Partition] = append(done[r.Partition], commit{r.End, seen[i].at})
+	for _, s := range seen {
+		for _, r := range s.Ranges {
+			done[r.Partition] = append(done[r.Partition], commit{r.End, s.at})
 		}
-		return nil
-	})
-	return done, err
+	}
+	return done
 }
