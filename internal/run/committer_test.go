@@ -3,6 +3,7 @@ package run
 import (
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/tridentd/tridentd/batch"
@@ -18,4 +19,14 @@ func TestAMirrorNeverLeadsTheStore(t *testing.T) {
 		}
 	}()
 	newCommitter(nil, nil, nil, 7).Success(&batch.Batch{Txid: 8})
+}
+
+// The executor is nil, so the test also fails if the batch reaches it.
+func TestNoBatchBeginsWhileASmallOneIsInFlight(t *testing.T) {
+	t.Parallel()
+	c := newCommitter(nil, nil, new(atomic.Bool), 7)
+	c.small.Store(8)
+	if ok, err := c.Plan(t.Context(), &batch.Batch{Txid: 9}, false); ok || err != nil {
+		t.Errorf("got %t, %v", ok, err)
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"math"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -239,7 +240,7 @@ func TestStaleEndIsNoTruncation(t *testing.T) {
 	})
 	stale.Store(3)
 	holds(t, j, 2, "a b")
-	stale.Store(missingLimit)
+	stale.Store(math.MaxInt64)
 	fails(t, readAll(ctx, j), batch.Permanent, batch.CodeStoreDamaged, "truncated")
 }
 
