@@ -42,11 +42,6 @@ func TestDocumentedACLsAreSufficient(t *testing.T) {
 		}
 		return b
 	}
-	allow(kadm.NewACLs().Topics(c.topic("events")), kadm.OpRead, kadm.OpDescribeConfigs)
-	allow(kadm.NewACLs().Topics(prefix), kadm.OpRead, kadm.OpWrite, kadm.OpDelete, kadm.OpDescribeConfigs)
-	allow(kadm.NewACLs().Groups(prefix), kadm.OpRead)
-	allow(kadm.NewACLs().TransactionalIDs(prefix), kadm.OpWrite)
-	create := allow(kadm.NewACLs().Topics(prefix), kadm.OpCreate)
 	doctor := func() error {
 		out, err := c.tridentd(authenticated, "doctor", c.file, "--data", t.TempDir()).CombinedOutput()
 		if err != nil {
@@ -54,6 +49,14 @@ func TestDocumentedACLsAreSufficient(t *testing.T) {
 		}
 		return nil
 	}
+	allow(kadm.NewACLs().Topics(c.topic("events")), kadm.OpRead, kadm.OpDescribeConfigs)
+	if err := doctor(); err == nil || !strings.Contains(err.Error(), "grant the user") {
+		t.Fatalf("without the ACLs, the doctor reports %v", err)
+	}
+	allow(kadm.NewACLs().Topics(prefix), kadm.OpRead, kadm.OpWrite, kadm.OpDelete, kadm.OpDescribeConfigs)
+	allow(kadm.NewACLs().Groups(prefix), kadm.OpRead)
+	allow(kadm.NewACLs().TransactionalIDs(prefix), kadm.OpWrite)
+	create := allow(kadm.NewACLs().Topics(prefix), kadm.OpCreate)
 	c.await("the doctor's approval", doctor) // a new broker is still creating the coordinators' topics
 
 	first := []*worker{c.start(), c.start()}
