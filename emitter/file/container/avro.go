@@ -45,7 +45,10 @@ func openAvro(r io.Reader) (header []string, next func() ([]byte, error), err er
 	if f.sync, err = f.take(16); err != nil {
 		return nil, nil, err
 	}
-	if f.schema, err = columnar.ParseAvroWriter(meta["avro.schema"]); err != nil {
+	switch f.schema, err = columnar.ParseAvroWriter(meta["avro.schema"]); {
+	case errors.Is(err, io.EOF): // it must not pass for the end of the file
+		return nil, nil, errors.New("the schema of the Avro file is missing or incomplete")
+	case err != nil:
 		return nil, nil, fmt.Errorf("the schema of the Avro file: %w", err)
 	}
 	if f.decompress, err = decompressor(meta["avro.codec"]); err != nil {

@@ -197,6 +197,7 @@ func TestRowsOfASourceDecodeIntoStructs(t *testing.T) {
 func FuzzAvroFile(f *testing.F) {
 	f.Add(avroOf(f, 3)[4:])
 	f.Add(avroOf(f, 3, ocf.WithCodec(ocf.SnappyCodec()))[4:])
+	f.Add(make([]byte, 1+16)) // no metadata, and a sync marker
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if _, err := readAll(append([]byte("Obj\x01"), b...), "id", "s"); errors.Is(err, io.EOF) {
 			t.Errorf("an error passes for the end of the file: %v", err)

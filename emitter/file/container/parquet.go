@@ -90,7 +90,10 @@ func (f *parquetFile) fill() error {
 	case f.rows != nil:
 		rows := f.rows
 		f.rows = nil
-		return rows.Close()
+		if err := rows.Close(); err != nil {
+			return parquetError(err)
+		}
+		return nil
 	case len(f.groups) == 0:
 		return io.EOF
 	}
