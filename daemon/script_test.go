@@ -24,6 +24,7 @@ import (
 	_ "github.com/tridentd/tridentd/connect/blob/files"
 	_ "github.com/tridentd/tridentd/connect/blob/s3"
 	"github.com/tridentd/tridentd/daemon"
+	"github.com/tridentd/tridentd/internal/invariant"
 	"github.com/tridentd/tridentd/internal/sqldb"
 	"github.com/tridentd/tridentd/internal/testenv"
 )
@@ -45,7 +46,7 @@ func TestScript(t *testing.T) {
 		t.Fatal(err)
 	}
 	testscript.Run(t, testscript.Params{
-		Dir:                 filepath.Join("testdata", "script"),
+		Files:               scripts(t),
 		RequireExplicitExec: true,
 		RequireUniqueNames:  true,
 		UpdateScripts:       os.Getenv("TRIDENTD_UPDATE_SCRIPTS") == "1",
@@ -64,6 +65,23 @@ func TestScript(t *testing.T) {
 			return nil
 		},
 	})
+}
+
+// scripts lists the scripts to run. The short race run, which sets the tag invariants, takes only those that run a
+// daemon beside other commands, because each command costs it ten times as much.
+func scripts(t *testing.T) []string {
+	files, err := filepath.Glob(filepath.Join("testdata", "script", "*.txtar"))
+	if testing.Short() && invariant.Enabled {
+		inBackground := regexp.MustCompile(`(?m)^(! )?exec .* &(\w+&)?$`)
+		files = slices.DeleteFunc(files, func(file string) bool {
+			text, err := os.ReadFile(file)
+			return err == nil && !inBackground.Match(text)
+		})
+	}
+	if err != nil || len(files) == 0 {
+		t.Fatalf("found %d scripts: %v", len(files), err)
+	}
+	return files
 }
 
 // exitCommand is the script command `exit CODE COMMAND ARGS…`: the command must end with just this code.

@@ -24,8 +24,15 @@ func TestBench(t *testing.T) {
 	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", bin, ".").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	cmd := exec.CommandContext(t.Context(), bin, "-root", root, "-n", "20000", "-rounds", "1", "-keys", "5000", "-seconds", "2", "-rate", "20000", "-json", report,
-		"drain", "keys", "operators", "digests", "replay", "live", "latency", "restart")
+	args := []string{
+		"-root", root, "-n", "20000", "-rounds", "1", "-keys", "5000", "-seconds", "2", "-rate", "20000", "-json", report,
+		"drain", "keys", "operators", "replay", "live", "latency", "restart",
+	}
+	wantRows, wantGoals := map[string]int{"drain": 3, "keys": 2, "operators": 4, "replay": 4}, 20
+	if testenv.Full() { // this scenario compiles the engine a second time
+		args, wantRows["digests"], wantGoals = append(args, "digests"), 2, wantGoals+1
+	}
+	cmd := exec.CommandContext(t.Context(), bin, args...)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
@@ -44,8 +51,10 @@ func TestBench(t *testing.T) {
 			t.Errorf("%+v", row)
 		}
 	}
-	if rows["drain"] != 3 || rows["keys"] != 2 || rows["operators"] != 4 || rows["digests"] != 2 || rows["replay"] != 4 {
-		t.Errorf("rows by scenario: %v", rows)
+	for scenario, want := range wantRows {
+		if rows[scenario] != want {
+			t.Errorf("%s has %d rows, want %d", scenario, rows[scenario], want)
+		}
 	}
 	figures := map[string]float64{}
 	for _, f := range r.Figures {
@@ -62,7 +71,7 @@ func TestBench(t *testing.T) {
 	if figures["latency: produce to committed and synced, p50"] < figures["latency: produce to acknowledged, p50"]/2 {
 		t.Errorf("commits came long before acknowledgements: %v", figures)
 	}
-	if len(r.Goals) != 21 {
-		t.Errorf("%d goals, want 21: %+v", len(r.Goals), r.Goals)
+	if len(r.Goals) != wantGoals {
+		t.Errorf("%d goals, want %d: %+v", len(r.Goals), wantGoals, r.Goals)
 	}
 }
