@@ -56,9 +56,9 @@ const (
 	TTLSuffix     = ".ttl"     // expiry times
 	GroupsSuffix  = ".groups"  // the accumulators of an aggregate that retracts
 	HistorySuffix = ".history" // earlier versions of a table's rows
-	IndexSuffix   = ".index"   // tree nodes
+	IndexSuffix   = ".index"   // tree nodes, or chunks of rows
 	InputsSuffix  = ".inputs"  // the rows received from updating streams
-	SeenSuffix    = ".seen"    // the distinct values of open windows
+	SeenSuffix    = ".seen"    // the values that count_distinct has counted
 )
 
 // Way is one chain of steps from a source to a state.

@@ -23,7 +23,16 @@ type Deltas struct {
 	// entry, because most tasks feed few of the exchanges.
 	starts []int32
 	shards int
+	// underused counts the consecutive uses that have needed little of the arena.
+	underused int
 }
+
+// An arena is underused if it is larger than keptBytes plus keptTimes its content.
+const (
+	keptBytes    = 8 << 10
+	keptTimes    = 4
+	maxUnderused = 2
+)
 
 // Delta refers to one key and its delta in the arena of its Deltas.
 type Delta struct {
@@ -36,10 +45,16 @@ type Delta struct {
 // Shard is the shard that the delta belongs to.
 func (e Delta) Shard() int { return int(e.shard) }
 
-// Reset empties d for a pipeline with the given number of shards. It keeps the memory.
+// Reset empties d for a pipeline with the given number of shards. It keeps the memory, unless the last uses have needed
+// little of it: otherwise hot keys, which move from task to task, would leave every buffer at their size.
 func (d *Deltas) Reset(shards int) {
 	if invariant.Enabled {
 		clear(d.arena) // a write set that still refers to the arena now produces a visibly wrong result
+	}
+	if cap(d.arena) <= keptBytes+keptTimes*len(d.arena) {
+		d.underused = 0
+	} else if d.underused++; d.underused == maxUnderused {
+		*d = Deltas{}
 	}
 	d.arena, d.entries, d.sorted, d.starts, d.shards = d.arena[:0], d.entries[:0], d.sorted[:0], d.starts[:0], shards
 }

@@ -64,3 +64,25 @@ func TestLargeDeltasKeepBothOrders(t *testing.T) {
 		}
 	}
 }
+
+func TestDeltasReleaseMemoryThatTheyDoNotNeed(t *testing.T) {
+	var d Deltas
+	use := func(bytes int) (kept int) {
+		if err := d.Add([]byte("k"), make([]byte, bytes)); err != nil {
+			t.Fatal(err)
+		}
+		d.Finish()
+		d.Reset(4)
+		return cap(d.arena)
+	}
+	d.Reset(4)
+	const large = 1 << 20
+	for n, bytes := range []int{large, 10, large, 10} {
+		if kept := use(bytes); kept < large {
+			t.Fatalf("use %d leaves %d bytes, although every other one needs %d", n, kept, large)
+		}
+	}
+	if kept := use(10); kept > keptBytes {
+		t.Errorf("two small uses leave %d bytes", kept)
+	}
+}
