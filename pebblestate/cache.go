@@ -22,7 +22,7 @@ type cache struct {
 	queues queues
 }
 
-// budget is the memory that all caches of a database share, in bytes. Key filters may take a quarter more.
+// budget is the memory that all caches of a database share, in bytes. Key filters may take half as much again.
 type budget struct {
 	limit   int64
 	used    atomic.Int64 // by values
@@ -96,7 +96,7 @@ func (c *cache) fillKeys(shard int, hashes []uint64, at uint64, current func() b
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.commits == at && current() {
-		s.keys.build(c.budget, hashes)
+		s.keys.build(c.budget, hashes, len(c.shards))
 	}
 }
 
@@ -120,7 +120,7 @@ func (c *cache) commit(shard int, dropped [][]byte, writes []state.Write) {
 		hash := xxhash.Sum64(w.Key)
 		switch w.Op {
 		case state.Set:
-			s.keys.add(c.budget, hash)
+			s.keys.add(hash)
 			if len(w.Value) > largeValue && s.values.sizeOf(hash, w.Key) < len(w.Value)/4 {
 				s.values.drop(hash, w.Key)
 				continue
@@ -131,7 +131,7 @@ func (c *cache) commit(shard int, dropped [][]byte, writes []state.Write) {
 			}
 			s.values.put(c.budget, hash, w.Key, value)
 		case state.Merge:
-			s.keys.add(c.budget, hash)
+			s.keys.add(hash)
 			s.values.drop(hash, w.Key)
 		case state.Delete:
 			s.values.put(c.budget, hash, w.Key, nil)

@@ -12,24 +12,29 @@ import (
 // keyFilter is a Bloom filter of all stored keys of one shard of a state. It answers most reads of new keys, for which
 // Pebble would open an iterator on a table of each level.
 //
-// A scan builds it once reads of absent keys have cost about as much as the scan will. Commits add their keys. When it is
-// full it is discarded, and the next scan builds a larger one, without the keys that were deleted meanwhile.
+// A scan builds it once reads of absent keys have cost about as much as the scan will. Commits add their keys. A full
+// filter stays in use, with more and more false positives, until these have paid for the next scan. That builds a larger
+// one if memory allows, without the keys that were deleted meanwhile.
 //
 // Invariant: if words is not nil, it covers every key of every commit that has returned (TestKeyFilterHidesNoKey).
 type keyFilter struct {
 	words []uint64
-	room  int // for how many more keys
-	// Without words, misses counts the reads of absent keys, and patience is how many it takes before a scan.
+	keys  int // that have been added, except for false positives
+	// While the filter is absent or full, misses counts the reads of absent keys, and patience is how many it takes
+	// before a scan.
 	misses, patience int
 }
 
 const (
-	keysPerWord    = 4
+	keysPerWord    = 4  // of a full filter, which has 0.5 % false positives
+	maxKeysPerWord = 16 // with 20 % false positives; a denser filter is not built
 	minFilterWords = 256
 	filterGrowth   = 4  // a new filter has room for this many times its keys
 	scannedPerMiss = 32 // scanning this many keys costs about as much as one read
 	minPatience    = 4
 )
+
+func (f *keyFilter) hasRoom() bool { return f.keys < keysPerWord*len(f.words) }
 
 // bitsOf returns the word of a hash, and its bits in that word. The low bits of the hash have chosen the shard.
 func (f *keyFilter) bitsOf(hash uint64) (word *uint64, mask uint64) {
@@ -47,45 +52,45 @@ func (f *keyFilter) excludes(hash uint64) bool {
 	return *word&mask != mask
 }
 
-func (f *keyFilter) add(b *budget, hash uint64) {
-	if !f.excludes(hash) {
-		return
-	}
-	word, mask := f.bitsOf(hash)
-	*word |= mask
-	if f.room--; f.room < 0 {
-		b.filters.Add(-8 * int64(len(f.words)))
-		*f = keyFilter{patience: 2 * keysPerWord * len(f.words) / scannedPerMiss}
+func (f *keyFilter) add(hash uint64) {
+	if f.excludes(hash) {
+		word, mask := f.bitsOf(hash)
+		*word, f.keys = *word|mask, f.keys+1
 	}
 }
 
 // missed counts a read of an absent key. It returns the most keys that a scan may now read, or 0 if none is due.
 func (f *keyFilter) missed() (scan int) {
-	if f.words != nil {
+	if f.hasRoom() {
 		return 0
 	}
-	f.patience = max(f.patience, minPatience)
+	f.patience = max(f.patience, minPatience, f.keys/scannedPerMiss/2)
 	if f.misses++; f.misses < f.patience {
 		return 0
 	}
-	scan = scannedPerMiss * f.patience
-	f.misses, f.patience = 0, 4*f.patience // in case this scan builds no filter
+	scan = max(scannedPerMiss*f.patience, 3*f.keys)
+	f.misses, f.patience = 0, 4*f.patience // in case this scan builds no filter with room
 	return scan
 }
 
-// build makes the filter from the hashes of all keys, if the budget has room for it.
-func (f *keyFilter) build(b *budget, hashes []uint64) {
-	if f.words != nil {
+// build makes the filter from the hashes of all keys. It grows by at most its part of the free memory, because the
+// filters of a state's other shards are about to grow too.
+func (f *keyFilter) build(b *budget, hashes []uint64, shards int) {
+	if f.hasRoom() {
 		return
 	}
-	words := max(minFilterWords, filterGrowth*len(hashes)/keysPerWord)
-	if b.filters.Add(8*int64(words)) > b.limit/4 {
-		b.filters.Add(-8 * int64(words))
+	free := max(b.limit/2-b.filters.Load(), 0)
+	words := min(max(minFilterWords, filterGrowth*len(hashes)/keysPerWord), len(f.words)+int(free)/8/shards)
+	if len(hashes) >= maxKeysPerWord*words {
 		return
 	}
-	*f = keyFilter{words: make([]uint64, words), room: keysPerWord * words}
+	b.filters.Add(8 * int64(words-len(f.words)))
+	f.words, f.keys = make([]uint64, words), 0
 	for _, hash := range hashes {
-		f.add(b, hash)
+		f.add(hash)
+	}
+	if f.hasRoom() {
+		f.patience = 0
 	}
 }
 
