@@ -131,6 +131,10 @@ func mergeNamed(dst, a, b []byte, names []string) ([]byte, error) {
 		if ta != tb {
 			return dst, damaged(names, i, fmt.Errorf("%s and %s can't be combined", ta, tb))
 		}
+		if ta == tagCount && len(a) > 1 && len(b) > 1 && (a[1]|b[1])&0x81 == 0 { // both are between 0 and 63
+			dst, a, b = binary.AppendUvarint(append(dst, a[0]), uint64(a[1])+uint64(b[1])), a[2:], b[2:]
+			continue
+		}
 		var err error
 		if dst, a, b, err = mergeCell(append(dst, a[0]), ta, a[1:], b[1:]); err != nil {
 			return dst, cellError(names, i, ta, err)

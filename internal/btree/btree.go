@@ -158,11 +158,15 @@ func (t *Tree) set(n *node, e entry) (right *node) {
 }
 
 func (n *node) full() bool {
-	size := 0
-	for _, e := range n.entries {
-		size += len(e.key) + len(e.value)
+	return len(n.entries) >= minSplit && (len(n.entries) > maxEntries || n.size() > maxBytes)
+}
+
+// size returns the length of all keys and values.
+func (n *node) size() (size int) {
+	for i := range n.entries {
+		size += len(n.entries[i].key) + len(n.entries[i].value)
 	}
-	return len(n.entries) >= minSplit && (len(n.entries) > maxEntries || size > maxBytes)
+	return size
 }
 
 // Delete removes a key, if it exists.
@@ -280,8 +284,11 @@ const (
 	inner
 )
 
+// entryOverhead is the usual most that an encoded entry takes beyond its key and value.
+const entryOverhead = 5
+
 func (n *node) encode() []byte {
-	b := []byte{leaf}
+	b := append(make([]byte, 0, 1+n.size()+len(n.entries)*entryOverhead), leaf)
 	if n.children != nil {
 		b[0] = inner
 	}

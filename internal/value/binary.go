@@ -1,6 +1,7 @@
 package value
 
 import (
+	"cmp"
 	"encoding/binary"
 	"math"
 	"math/big"
@@ -118,6 +119,23 @@ func DecodeBinary(b []byte) (v Value, rest []byte, err error) { return decodeBin
 // ViewBinary is like DecodeBinary, without copying: strings and bytes in v alias b, which must not change while v is in
 // use.
 func ViewBinary(b []byte) (v Value, rest []byte, err error) { return decodeBinary(b, 0, true) }
+
+// CompareBinary is Compare for the first values of a and b, and returns what follows them.
+func CompareBinary(a, b []byte) (order int, restA, restB []byte, err error) {
+	if len(a) > 0 && len(b) > 0 && a[0] == b[0] && (a[0] == binInt || a[0] == binTime) {
+		x, restA, errA := readVarint(a[1:])
+		y, restB, errB := readVarint(b[1:])
+		if errA == nil && errB == nil {
+			return cmp.Compare(x, y), restA, restB, nil
+		}
+	}
+	x, restA, errA := ViewBinary(a)
+	y, restB, errB := ViewBinary(b)
+	if err := cmp.Or(errA, errB); err != nil {
+		return 0, nil, nil, err
+	}
+	return Compare(x, y), restA, restB, nil
+}
 
 func decodeBinary(b []byte, depth int, shared bool) (v Value, rest []byte, err error) {
 	if len(b) == 0 {

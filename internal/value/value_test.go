@@ -489,3 +489,15 @@ func nullable(k value.Kind) *rapid.Generator[value.Value] {
 		return of(k).Draw(t, "v")
 	})
 }
+
+func TestCompareBinaryAgreesWithCompare(t *testing.T) {
+	sameKind := rapid.SampledFrom([]*rapid.Generator[value.Value]{nullable(value.Int), nullable(value.Time), anyValue})
+	rapid.Check(t, func(t *rapid.T) {
+		values := sameKind.Draw(t, "kind")
+		a, b := values.Draw(t, "a"), values.Draw(t, "b")
+		got, restA, restB, err := value.CompareBinary(append(value.AppendBinary(nil, a), 'a'), append(value.AppendBinary(nil, b), 'b'))
+		if want := value.Compare(a, b); err != nil || got != want || string(restA) != "a" || string(restB) != "b" {
+			t.Fatalf("%v, %v: %d with the rests %q and %q, %v; want %d", a, b, got, restA, restB, err, want)
+		}
+	})
+}
