@@ -38,6 +38,9 @@ type Join struct {
 	nodes           nodes
 	segments        *segments // nil unless this is an innerJoin
 	val, row        []byte
+	// latest is the closed interval of the window that reach has found last.
+	latest    span
+	hasLatest bool
 }
 
 // packedJoin is a Join that emits unmatched rows. It must note their matches and visit them when they expire.

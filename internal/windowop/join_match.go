@@ -11,11 +11,13 @@ type Bounds struct{ Lower, Upper int64 }
 func (o *Join) reach(side int, t int64) (from, to int64) {
 	switch {
 	case o.Window != nil:
-		from = o.Window.Start(t)
-		if to = o.Window.End(from); to < math.MaxInt64 {
-			to--
+		if w := &o.latest; !o.hasLatest || t < w.start || t > w.end {
+			w.start, o.hasLatest = o.Window.Start(t), true
+			if w.end = o.Window.End(w.start); w.end < math.MaxInt64 {
+				w.end--
+			}
 		}
-		return from, to
+		return o.latest.start, o.latest.end
 	case o.Between == nil:
 		return shift(t, -o.Within), shift(t, o.Within)
 	case side == 0:
