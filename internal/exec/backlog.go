@@ -4,11 +4,14 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // A batch delivers each changed key once, however many records changed it. If records combine well, fewer and larger
 // batches therefore mean less work for the targets, which cannot share a commit as the local store does. Under a
 // backlog, such a pipeline runs two large batches at a time: one is computed while the other is delivered.
+// So does a pipeline under a low memory limit, whose batches would otherwise be too small to be efficient, unless it
+// expands its records.
 //
 // Only the choice of ranges depends on this, and the ledger records those.
 
@@ -21,7 +24,7 @@ const (
 	minCombining = 4
 )
 
-// observe notes whether larger batches would reduce the work of the targets, as judged from a processed batch.
+// observe notes whether the next batches should be large, as judged from a processed one.
 func (p *planner) observe(res *result, deltaBytes int64) {
 	if limits := p.plan.Batch; p.cfg.BacklogBytes == 0 || limits.MaxRecords > 0 || limits.MaxPending > 0 {
 		return
@@ -29,6 +32,10 @@ func (p *planner) observe(res *result, deltaBytes int64) {
 	var input, written, delivered int64
 	for _, t := range res.sourceTasks() {
 		input += t.Input.Bytes
+	}
+	if p.cfg.BacklogBytes <= plan.DefaultMaxBytes/2 && deltaBytes <= input {
+		p.large.Store(true)
+		return
 	}
 	for _, out := range slices.Concat(res.outputs, res.changes) {
 		if out != nil {

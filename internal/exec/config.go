@@ -77,7 +77,7 @@ type Delivery struct {
 type Limits struct {
 	// MaxBytes overrides Plan.Batch.MaxBytes.
 	MaxBytes int64
-	// BacklogBytes replaces MaxBytes while larger batches would save the targets work. Zero disables that.
+	// BacklogBytes replaces MaxBytes while two large batches run at a time: see backlog.go. Zero disables that.
 	BacklogBytes int64
 	// MaxRecords limits the records of all batches in flight.
 	MaxRecords int64
