@@ -277,7 +277,7 @@ func (c *comparison) schema(was, is *plan.StateDefinition) {
 	a, b := told(&was.Schema, &is.Schema)
 	d := Difference{Kind: State, Name: name, Was: schemaText(a), Is: schemaText(b), States: []string{name}}
 	switch order, _ := Fit(a, b); {
-	case order != nil && stateOf(c.is.States, name+plan.OpenSuffix) == nil: // open windows hold aggregates in a form of their own
+	case order != nil && !c.keepsByPosition(name):
 		d.Aspect, d.Need, d.Order = "order of columns", Accept, order
 		d.Means = "accepted, each column keeps its values"
 		c.add(d)
@@ -295,6 +295,13 @@ func (c *comparison) schema(was, is *plan.StateDefinition) {
 			Means: "it counts from now on",
 		})
 	}
+}
+
+// keepsByPosition reports whether a companion of a state has data for each aggregate, which a migration cannot reorder.
+func (c *comparison) keepsByPosition(name string) bool {
+	return slices.ContainsFunc([]string{plan.OpenSuffix, plan.GroupsSuffix, plan.SeenSuffix}, func(suffix string) bool {
+		return stateOf(c.is.States, name+suffix) != nil
+	})
 }
 
 func (c *comparison) ways(was, is *plan.StateDefinition) {
