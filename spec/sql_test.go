@@ -60,7 +60,31 @@ var currentCases = []sqlCase{
 		"distinct_values", "{set: {id: k}}",
 		`SELECT k, count(DISTINCT v), count(DISTINCT id) + count(*) FROM a, (SELECT 0 AS back UNION SELECT 1) GROUP BY k, at / 5 - back`,
 	},
+	{
+		"shared_values", "{set: {id: k, x: 'vs + 100 * odd + 10000 * ids', y: 'low + 1000 * n'}}",
+		`SELECT k, count(DISTINCT v) + 100 * count(DISTINCT iif(id % 2 = 1, v, NULL)) + 10000 * count(DISTINCT id),
+			count(DISTINCT iif(v < 3, id, NULL)) + 1000 * count(*) FROM a GROUP BY k`,
+	},
+	{
+		"a", "{top_n: {rows: 3, by: [v desc, id], per: [k], rank: y}}, {set: {x: v}}",
+		"SELECT * FROM (SELECT id, v, row_number() OVER (PARTITION BY k ORDER BY v DESC, id) AS y FROM a) WHERE y <= 3",
+	},
+	{ // the fields break the ties
+		"a", "{top_n: {rows: 1, by: [k]}}, {set: {x: id, y: k}}",
+		"SELECT id, id, k FROM a ORDER BY k, id LIMIT 1",
+	},
+	{
+		"padded", "{join: {with: b, on: {k: k}, as: b, unbounded: true}}, {set: {x: b.v, y: len(pad)}}",
+		fmt.Sprintf("SELECT a.id, b.v, %d FROM a JOIN b ON a.k = b.k", padding),
+	},
+	{
+		"b", "{join: {with: padded, on: {k: k}, as: a, unbounded: true}}, {set: {x: a.v, y: len(a.pad)}}",
+		fmt.Sprintf("SELECT b.id, a.v, %d FROM a JOIN b ON a.k = b.k", padding),
+	},
 }
+
+// padding is the length of a field that makes a join keep rows in chunks, and large batches need several.
+const padding = 3000
 
 func sqlPipeline(cases []sqlCase) string {
 	const source = "{file: {paths: [x]}, decode: json, types: {id: int, k: int, v: int, at: timestamp}, time: {field: at, lateness: 4s}}"
@@ -75,6 +99,14 @@ streams:
       - group_by: [k]
       - {aggregate: {x: count_distinct(v), n: count(), ids: count_distinct(id)}, emit: updates}
   distinct_values: {from: windows, steps: [{set: {y: ids + n}}]}
+  shared_values: # more than eight functions
+    from: a
+    steps:
+      - group_by: [k]
+      - aggregate:
+          {vs: count_distinct(v), odd: 'count_distinct(id % 2 == 1 ? v : nil)', n: count(), c1: count(), c2: count(),
+           c3: count(), c4: count(), c5: count(), ids: count_distinct(id), low: 'count_distinct((v ?? 3) < 3 ? id : nil)'}
+  padded: {from: a, steps: [{set: {pad: '"` + strings.Repeat("x", padding) + `"'}}]}
 `
 	for i, c := range cases {
 		text += fmt.Sprintf("  c%d: {from: %s, steps: [%s, {group_by: [id, x, y]}, {aggregate: {n: count()}}]}\n", i, c.from, c.steps)
@@ -82,7 +114,7 @@ streams:
 	return text
 }
 
-// TestOrderedOperatorsEqualSQL compares OVER windows, joins in event time and count_distinct with SQLite.
+// TestOrderedOperatorsEqualSQL compares OVER windows, joins, top_n and count_distinct with SQLite.
 func TestOrderedOperatorsEqualSQL(t *testing.T) {
 	cases := slices.Concat(currentCases, closedCases)
 	seeds := uint64(4)

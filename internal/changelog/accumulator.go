@@ -46,9 +46,9 @@ func newAccumulator(f Function) accumulator {
 	case "sum", "avg", "variance", "stddev":
 		return &totals{Function: f}
 	case "min", "min_by", "count_distinct":
-		return &ordered{Function: f, compare: byValues()}
+		return &ordered{Function: f, compare: ByValues()}
 	case "max", "max_by", "top":
-		return &ordered{Function: f, compare: byValues(true)}
+		return &ordered{Function: f, compare: ByValues(true)}
 	}
 	return &fold{Function: f}
 }

@@ -41,6 +41,17 @@ func (o *Join) Grows(bool) string {
 }
 
 // Grows implements plan.Growing.
+func (*AppendJoin) Grows(bool) string { return growsWithRows }
+
+// Grows implements plan.Growing.
+func (o *Seen) Grows(bool) string {
+	if o.Window != nil {
+		return ""
+	}
+	return "grows with the number of keys and values, because count_distinct() keeps every value"
+}
+
+// Grows implements plan.Growing.
 func (o *TopN) Grows(keyed bool) string {
 	if o.AppendOnly {
 		return plan.GrowsWithKeys(keyed)

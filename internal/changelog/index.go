@@ -44,16 +44,15 @@ func (x *index) Node(id uint64) ([]byte, error) {
 func (x *index) PutNode(id uint64, b []byte) { x.c.PutNode(x.nodeKey(id), b) }
 func (x *index) DeleteNode(id uint64)        { x.c.PutNode(x.nodeKey(id), nil) }
 
-// byValues returns the order of rows in the row encoding. The first columns descend where the flags say so.
-func byValues(descending ...bool) func(a, b []byte) int {
+// ByValues returns the order of rows in the row encoding. The first columns descend where the flags say so.
+func ByValues(descending ...bool) func(a, b []byte) int {
 	return func(a, b []byte) int {
 		for i := 0; len(a) > 0 && len(b) > 0; i++ {
-			x, restA, errA := value.ViewBinary(a)
-			y, restB, errB := value.ViewBinary(b)
-			if errA != nil || errB != nil { // the code that decodes the row reports it
+			c, restA, restB, err := value.CompareBinary(a, b)
+			if err != nil { // the code that decodes the row reports it
 				return bytes.Compare(a, b)
 			}
-			if c := value.Compare(x, y); c != 0 {
+			if c != 0 {
 				if i < len(descending) && descending[i] {
 					return -c
 				}

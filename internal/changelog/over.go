@@ -37,7 +37,7 @@ type Over struct {
 // NewOver returns an Over with one sort value for each element of descending. All aggregates must retract. With a Range,
 // the first sort value is an ascending timestamp or null.
 func NewOver(f Frame, descending []bool) *Over {
-	byOrder := byValues(descending...)
+	byOrder := ByValues(descending...)
 	return &Over{values: newFrameValues(f), sortKeys: len(descending), byRow: func(a, b []byte) int {
 		if c := byOrder(a, b); c != 0 {
 			return c

@@ -1,6 +1,7 @@
 package changelog
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -10,19 +11,46 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// Seen emits each key once while its window is open. It serves count_distinct in tumbling and sliding windows.
+// Seen passes each value once to each count_distinct of an aggregate that takes no retractions.
 //
-// A key is that of a row of the aggregate, followed by the position of the function and by the value that it counts. Its
-// deltas are ignored. Each value is a key of its own, so that the values of one group are spread over all shards.
+// A key is that of a row of the aggregate, followed by a value. Each value is a key of its own, so that the values of
+// one group are spread over all shards. Deltas and emitted rows are FunctionSets, so functions that count the same
+// value under different conditions share its key.
 type Seen struct {
-	Window *state.Window
+	Window *state.Window // nil without windows
 
-	val []byte
+	fresh FunctionSet
+	val   []byte
+}
+
+// FunctionSet has a bit for each function of an aggregate, by position.
+type FunctionSet []byte
+
+// FunctionSetSize returns the length of the FunctionSets of an aggregate.
+func FunctionSetSize(functions int) int { return (functions + 7) / 8 }
+
+// Add adds a function to the set.
+func (s FunctionSet) Add(function int) { s[function/8] |= 1 << (function % 8) }
+
+// Has reports whether the set has a function.
+func (s FunctionSet) Has(function int) bool { return s[function/8]&(1<<(function%8)) != 0 }
+
+var errFunctionSet = errors.New("the sets of functions that have counted a value differ in length")
+
+// MergeFunctionSets appends the union of two FunctionSets.
+func MergeFunctionSets(dst, a, b []byte) ([]byte, error) {
+	if len(a) != len(b) {
+		return dst, errFunctionSet
+	}
+	for i := range a {
+		dst = append(dst, a[i]|b[i])
+	}
+	return dst, nil
 }
 
 // SeenSchema returns the schema of a Seen, given that of the aggregate.
 func SeenSchema(results state.Schema) state.Schema {
-	key := append(slices.Clone(results.Key), state.Column{Name: "function", Type: "int"}, state.Column{Name: "counted", Type: "any"})
+	key := append(slices.Clone(results.Key), state.Column{Name: "counted", Type: "any"})
 	s := state.Schema{Name: results.Name + plan.SeenSuffix, Kind: "opaque", Key: key}
 	for i, c := range results.Values {
 		if c.Agg == "count_distinct" {
@@ -32,24 +60,56 @@ func SeenSchema(results state.Schema) state.Schema {
 	return s
 }
 
-// Key implements plan.Operator. The value is the end of the window.
-func (o *Seen) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byte, keep bool, err error) {
-	if old != nil {
-		return old, enc.NewReader(old).Varint() > c.Now, nil
+// Key implements plan.Operator. The value is the end of the window, if there is one, and the functions that have
+// counted the key.
+func (o *Seen) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []byte, keep bool, err error) {
+	o.val, keep = append(o.val[:0], old...), true
+	if o.Window != nil && old == nil {
+		start, _, err := value.DecodeKey(key)
+		if err != nil {
+			return nil, false, err
+		}
+		o.val = enc.AppendVarint(o.val, o.Window.End(start.Nanos()))
 	}
-	start, _, err := value.DecodeKey(key)
-	if err != nil {
-		return nil, false, err
+	r := enc.NewReader(o.val)
+	if o.Window != nil {
+		keep = r.Varint() > c.Now
 	}
-	end := o.Window.End(start.Nanos())
-	o.val = enc.AppendVarint(o.val[:0], end)
-	return o.val, end > c.Now, c.Emit(nil)
+	if r.Err() != nil || len(deltas) == 0 {
+		return o.val, keep, r.Err()
+	}
+	size, at := len(deltas[0]), len(o.val)-len(r.Rest())
+	o.val = append(o.val, make([]byte, max(at+size-len(o.val), 0))...)
+	o.fresh = append(o.fresh[:0], make([]byte, size)...)
+	counted, changed := o.val[at:], false
+	for _, d := range deltas {
+		if len(d) != size {
+			return nil, false, errFunctionSet
+		}
+		for i, bits := range d {
+			if bits &^= counted[i]; bits != 0 {
+				counted[i], o.fresh[i], changed = counted[i]|bits, o.fresh[i]|bits, true
+			}
+		}
+	}
+	if changed {
+		err = c.Emit(o.fresh)
+	}
+	return o.val, keep, err
 }
 
 // Wake implements plan.Operator.
-func (*Seen) Wake(val []byte) int64 { return wakeAt(enc.NewReader(val).Varint()) }
+func (o *Seen) Wake(val []byte) int64 {
+	if o.Window == nil {
+		return plan.NoWake
+	}
+	return wakeAt(enc.NewReader(val).Varint())
+}
 
 // Keeps implements plan.Keeping.
-func (*Seen) Keeps() (waiting, output string) {
+func (o *Seen) Keeps() (waiting, output string) {
+	if o.Window == nil {
+		return "each distinct value, indefinitely", ""
+	}
 	return "each distinct value until its window closes", ""
 }

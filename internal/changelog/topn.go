@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"github.com/tridentd/tridentd/internal/enc"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -21,6 +22,7 @@ type TopN struct {
 	// AppendOnly promises that no row is retracted, so rows beyond the first N are not kept.
 	AppendOnly bool
 
+	compare  func(a, b []byte) int
 	index    index
 	changes  []Change
 	val, out []byte
@@ -42,16 +44,20 @@ func ReadRanked(b []byte) (Ranked, error) {
 func (o *TopN) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []byte, keep bool, err error) {
 	lastID, n := binary.Uvarint(old)
 	o.index.begin(c, key, lastID)
-	byOrder := byValues(o.Descending...)
-	rows := multiset{o.index.Open(old[max(n, 0):], func(a, b []byte) int { return cmp.Or(byOrder(a, b), bytes.Compare(a, b)) })}
+	if o.compare == nil {
+		o.compare = totalOrder(ByValues(o.Descending...))
+	}
+	rows := multiset{o.index.Open(old[max(n, 0):], o.compare)}
 	before := o.first(rows)
 	if o.changes, err = ReadChanges(o.changes[:0], deltas...); err != nil {
 		return nil, false, err
 	}
-	for _, change := range o.changes {
-		if o.AppendOnly && len(before) == o.N && byOrder(change.Row, before[o.N-1]) > 0 {
-			continue
+	if o.AppendOnly {
+		if o.changes = o.candidates(o.changes, before); len(o.changes) == 0 {
+			return old, old != nil, o.index.Err
 		}
+	}
+	for _, change := range o.changes {
 		if _, err := rows.add(change.Row, change.Retract); err != nil {
 			return nil, false, cmp.Or(o.index.Err, err)
 		}
@@ -62,6 +68,44 @@ func (o *TopN) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []by
 	}
 	o.val = append(binary.AppendUvarint(o.val[:0], o.index.LastID), rows.Save()...)
 	return o.val, !rows.Empty(), cmp.Or(o.index.Err, o.emit(c, before, after))
+}
+
+// totalOrder breaks the ties of an order, such as 0 and -0, by the encoding.
+func totalOrder(compare func(a, b []byte) int) func(a, b []byte) int {
+	return func(a, b []byte) int {
+		if bytes.Equal(a, b) {
+			return 0
+		}
+		if c := compare(a, b); c != 0 {
+			return c
+		}
+		return bytes.Compare(a, b)
+	}
+}
+
+// candidates returns the inserts that can get a rank, given the rows that have one. It reuses the memory of inserts.
+func (o *TopN) candidates(inserts []Change, ranked [][]byte) []Change {
+	var bound []byte // N rows are at least as good
+	if len(ranked) == o.N {
+		bound = ranked[o.N-1]
+	}
+	best := inserts[:0]
+	cut := func() {
+		slices.SortFunc(best, func(a, b Change) int { return o.compare(a.Row, b.Row) })
+		best, bound = best[:o.N], best[o.N-1].Row
+	}
+	for _, insert := range inserts {
+		if bound != nil && o.compare(insert.Row, bound) >= 0 {
+			continue
+		}
+		if best = append(best, insert); len(best)/2 >= o.N {
+			cut()
+		}
+	}
+	if len(best) > o.N {
+		cut()
+	}
+	return best
 }
 
 // first returns the rows that have a rank.

@@ -96,17 +96,17 @@ func (a *Aggregate) Mergeable() bool {
 	return (a.Exact() || a.appendable()) && unread && !a.Retracts() && !a.State.Shared && a.State.TTL == nil
 }
 
-// Retracts reports whether the aggregate keeps what it needs to take rows back. Without windows, count_distinct needs
-// the same.
+// Retracts reports whether the aggregate keeps what it needs to take rows back. With a TTL, count_distinct needs the
+// same, so that the values of a group expire with it.
 func (a *Aggregate) Retracts() bool {
-	return a.Retractor != nil || a.State != nil && a.Windows == nil && slices.ContainsFunc(a.Values, Value.CountsDistinct)
+	return a.Retractor != nil || a.State != nil && a.State.TTL != nil && slices.ContainsFunc(a.Values, Value.CountsDistinct)
 }
 
 // CountsDistinct reports whether the function is count_distinct.
 func (v Value) CountsDistinct() bool { return v.Call.Fn == "count_distinct" }
 
 // FiltersDistinct reports whether the values of count_distinct pass through an exchange of their own, just before that
-// of the aggregate. It turns the first occurrence of a value in a window, or in a batch, into a count of one.
+// of the aggregate. It turns the first occurrence of a value in a group into a count of one.
 func (a *Aggregate) FiltersDistinct() bool {
 	return !a.Retracts() && slices.ContainsFunc(a.Values, Value.CountsDistinct)
 }

@@ -3,6 +3,7 @@ package dataflow
 import (
 	"time"
 
+	"github.com/tridentd/tridentd/internal/changelog"
 	"github.com/tridentd/tridentd/internal/expr"
 	"github.com/tridentd/tridentd/internal/windowop"
 	"github.com/tridentd/tridentd/window"
@@ -39,6 +40,9 @@ func (j *Join) Updating() bool {
 	return j.Unbounded && (j.Retractor != nil || j.Outer != [2]bool{} || j.Semi && j.State.TTL != nil)
 }
 
+// Appends reports whether this is an unbounded join whose rows and pairs are never removed.
+func (j *Join) Appends() bool { return j.Unbounded && j.Pairs && !j.Updating() && j.State.TTL == nil }
+
 func (j *Join) finish(g *Graph) {
 	j.markSent()
 	switch {
@@ -46,6 +50,9 @@ func (j *Join) finish(g *Graph) {
 		if j.finishRows("expiring"); j.State.TTL.ByEventTime() {
 			j.State.TimeSources = g.sourcesOf(&j.Exchange)
 		}
+	case j.Appends():
+		j.finishRows("in order of arrival")
+		j.State.Index = changelog.ChunksSchema(j.State.Schema)
 	case j.Unbounded:
 		j.finishRows()
 	case j.State != nil:

@@ -73,7 +73,7 @@ type State struct {
 
 	Schema state.Schema
 	// Auxiliary is the schema of a second state, which holds open windows, expiry times, distinct values or accumulators.
-	// Index is that of the operator's tree nodes. The name is empty if there is no such state.
+	// Index is that of the operator's tree nodes or chunks of rows. The name is empty if there is no such state.
 	Auxiliary, Index state.Schema
 	// TimeSources are the indices of the sources whose watermarks close windows, expire rows and make rows late.
 	TimeSources []int

@@ -107,8 +107,8 @@ func (s *Shuffle) carriedColumns() []state.Column {
 	return StateColumns(all)
 }
 
-// finishRows sets the schemas of an operator that keeps whole rows in trees. settings describes what else decides which
-// rows it has kept.
+// finishRows sets the schemas of an operator that keeps whole rows. settings describes what else decides which rows it
+// has kept, and how.
 func (s *Shuffle) finishRows(settings ...string) {
 	rows := s.carriedColumns()
 	if s.Retractor != nil {

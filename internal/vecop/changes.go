@@ -58,7 +58,9 @@ type changeSender struct {
 	t     *task
 	to    *dataflow.Exchange
 	paths int
-	rows  rowList // the data of a row is its identity with its length, followed by the row
+	// rows are those of the current block. The data of a row is its identity with its length, followed by the row.
+	rows   rowList
+	failed error // a row did not fit in the deltas
 
 	tracked, row, delta []byte
 }
@@ -70,10 +72,21 @@ func (t *task) newPath(to *dataflow.Exchange) (_ *changeSender, path int) {
 	return s, s.paths - 1
 }
 
-func (s *changeSender) begin(*plan.TaskContext) { s.rows.reset() }
-func (*changeSender) endBlock()                 {}
+func (s *changeSender) begin(*plan.TaskContext) {
+	s.rows.reset()
+	s.failed = nil
+}
 
-func (s *changeSender) end() (err error) {
+func (s *changeSender) endBlock() {
+	if s.failed == nil {
+		s.failed = s.send()
+	}
+	s.rows.reset()
+}
+
+func (s *changeSender) end() error { return s.failed }
+
+func (s *changeSender) send() (err error) {
 	out := s.t.tc.Out
 	for _, n := range s.rows.sorted(s.paths) {
 		key, data := s.rows.row(n)
@@ -190,6 +203,10 @@ func (t *task) newChange(d *dataflow.Send) step {
 		return &asOfStep{changeStep: s, lookup: to}
 	case *dataflow.Join:
 		s.head = t.joinHead(to, byte(d.Side))
+	case *dataflow.TopN:
+		if to.Retractor == nil {
+			return newTopStep(s, to)
+		}
 	case *dataflow.Over:
 		return t.newOver(s, to)
 	case *dataflow.Events:

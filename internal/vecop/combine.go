@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/changelog"
 	"github.com/tridentd/tridentd/internal/dataflow"
 	"github.com/tridentd/tridentd/internal/keytable"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -20,11 +21,12 @@ type combiner struct {
 	paths   []*combineStep
 	expires bool // rows of the state expire by event time
 
-	groups keytable.Table
-	list   *rowList // instead of groups, with keyed windows
-	spans  sessionSpans
-	accums []accumulator
-	latest windowop.LatestTimes // by group, if expires is set
+	groups   keytable.Table
+	list     *rowList // instead of groups, with keyed windows
+	spans    sessionSpans
+	accums   []accumulator
+	distinct distinctValues
+	latest   windowop.LatestTimes // by group, if expires is set
 
 	mark   plan.Watermark
 	failed *batch.Error
@@ -34,13 +36,14 @@ type combiner struct {
 
 func newCombiner(t *task, a *dataflow.Aggregate) *combiner {
 	c := &combiner{t: t, to: a, expires: a.State != nil && a.State.TTL.ByEventTime()}
+	c.distinct.t, c.distinct.size = t, changelog.FunctionSetSize(len(a.Values))
 	if a.Windows.Keyed() {
 		c.list = new(rowList)
 	}
 	for i := range a.Values {
 		c.accums = append(c.accums, newAccumulator(&a.Values[i]))
 		if d, ok := c.accums[i].(*distinctAcc); ok {
-			d.t = t
+			d.values, d.function = &c.distinct, i
 		}
 	}
 	return c
@@ -48,6 +51,7 @@ func newCombiner(t *task, a *dataflow.Aggregate) *combiner {
 
 func (c *combiner) begin(tc *plan.TaskContext) {
 	c.groups.Reset()
+	c.distinct.reset()
 	c.latest, c.failed = c.latest[:0], nil
 	for _, a := range c.accums {
 		a.reset()

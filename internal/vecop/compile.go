@@ -157,6 +157,10 @@ func expire(e *plan.Exchange, s *dataflow.State) {
 
 func (c compiler) join(e *plan.Exchange, j *dataflow.Join) {
 	switch {
+	case j.Appends():
+		e.State, e.Index = &plan.State{Schema: j.State.Schema}, &plan.State{Schema: j.State.Index}
+		e.Operator = func() plan.Operator { return new(changelog.AppendJoin) }
+		e.Next = func() plan.StageTask { return c.newPairStage(j) }
 	case j.Unbounded:
 		e.State = &plan.State{Schema: j.State.Schema, TimeSources: j.State.TimeSources}
 		e.Index = &plan.State{Schema: j.State.Index}
@@ -169,7 +173,7 @@ func (c compiler) join(e *plan.Exchange, j *dataflow.Join) {
 	case j.Interval():
 		join := windowop.Join{Within: int64(j.Within), Between: j.Between, Window: j.Window, Pairs: j.Pairs, Alone: j.Outer}
 		windowop.JoinWithin(e, join, j.State.Schema).TimeSources = j.State.TimeSources
-		e.Next = func() plan.StageTask { return c.newIntervalJoinStage(j) }
+		e.Next = func() plan.StageTask { return c.newPairStage(j) }
 	default:
 		e.Next = func() plan.StageTask { return &batchJoinStage{shuffleStage: c.newShuffleStage(j), join: j} }
 	}

@@ -1,6 +1,7 @@
 package vecop
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 
@@ -14,43 +15,69 @@ import (
 	"github.com/tridentd/tridentd/internal/vec"
 )
 
-// This file holds count_distinct in windows and batches: see dataflow.Aggregate.FiltersDistinct.
+// This file holds count_distinct of append-only rows: see dataflow.Aggregate.FiltersDistinct.
 
-// distinctAcc collects the distinct values of each group in a task. Its own cell counts none of them.
-type distinctAcc struct {
+// distinctValues collects the values that a task has for all count_distinct functions of an aggregate.
+type distinctValues struct {
 	t    *task
 	seen keytable.Table // the number of a group in 4 bytes, followed by a value in the key encoding
-	key  []byte
+	sets []byte         // a changelog.FunctionSet for each key of seen
+	size int            // of a set
+
+	keys    []byte
+	ends    []int
+	numbers []int32
 }
 
-func (a *distinctAcc) reset()                        { a.seen.Reset() }
+func (d *distinctValues) reset() {
+	d.seen.Reset()
+	d.sets = d.sets[:0]
+}
+
+func (d *distinctValues) set(n int) changelog.FunctionSet { return d.sets[n*d.size:][:d.size] }
+
+func (d *distinctValues) add(function int, c *vec.Column, sel, groups []int32) {
+	keys, ends, numbers := d.keys[:0], d.ends[:0], d.numbers[:0]
+	for k, i := range sel {
+		if !c.IsNull(int(i)) {
+			keys = d.t.appendKeyAs(binary.BigEndian.AppendUint32(keys, uint32(groups[k])), c, int(i), c.Type)
+			ends = append(ends, len(keys))
+		}
+		if len(keys) >= keysAtOnce || k == len(sel)-1 {
+			numbers = d.seen.NumberAll(numbers, keys, ends)
+			keys, ends = keys[:0], ends[:0]
+		}
+	}
+	d.sets = extend(d.sets, d.seen.Len()*d.size)
+	for _, n := range numbers {
+		d.set(int(n)).Add(function)
+	}
+	d.keys, d.ends, d.numbers = keys, ends, numbers
+}
+
+// distinctAcc passes the values of one function to distinctValues. Its own cell counts none of them.
+type distinctAcc struct {
+	values   *distinctValues
+	function int
+}
+
+func (*distinctAcc) reset()                          {}
 func (*distinctAcc) grow(int)                        {}
 func (*distinctAcc) append(dst []byte, _ int) []byte { return agg.AppendCount(dst, 0) }
 
 func (a *distinctAcc) add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
-	for k, i := range sel {
-		if !c.IsNull(int(i)) {
-			a.key = a.t.appendKeyAs(binary.BigEndian.AppendUint32(a.key[:0], uint32(groups[k])), c, int(i), c.Type)
-			a.seen.Number(a.key)
-		}
-	}
+	a.values.add(a.function, c, sel, groups)
 	return 0, nil
 }
 
-// occurs is the delta of a value. It is not empty, because an exchange without a state forwards no empty deltas.
-var occurs = []byte{1}
-
 // sendDistinct sends the task's distinct values, as keys of changelog.Seen.
 func (c *combiner) sendDistinct() error {
-	for i, acc := range c.accums {
-		a, ok := acc.(*distinctAcc)
-		for n := 0; ok && n < a.seen.Len(); n++ {
-			seen := a.seen.Key(n)
-			a.key = append(a.key[:0], c.groups.Key(int(binary.BigEndian.Uint32(seen)))...)
-			a.key = append(value.AppendKeyInt(a.key, int64(i)), seen[4:]...)
-			if err := c.t.tc.Out[c.to.Slot-1].Add(a.key, occurs); err != nil {
-				return tooLarge("aggregate of stream "+c.to.Stream, err)
-			}
+	d := &c.distinct
+	for n := range d.seen.Len() {
+		seen := d.seen.Key(n)
+		d.keys = append(append(d.keys[:0], c.groups.Key(int(binary.BigEndian.Uint32(seen)))...), seen[4:]...)
+		if err := c.t.tc.Out[c.to.Slot-1].Add(d.keys, d.set(n)); err != nil {
+			return tooLarge("aggregate of stream "+c.to.Stream, err)
 		}
 	}
 	return nil
@@ -58,56 +85,92 @@ func (c *combiner) sendDistinct() error {
 
 // distinctExchange builds the exchange that lets each value pass once.
 func distinctExchange(a *dataflow.Aggregate) *plan.Exchange {
-	e := plan.NewExchange(a.Name+plan.SeenSuffix, nil)
+	e := plan.NewExchange(a.Name+plan.SeenSuffix, changelog.MergeFunctionSets)
 	keyColumns := len(a.Key)
 	if s := a.State; s != nil {
 		keyColumns = len(s.Schema.Key)
-		e.State = &plan.State{Schema: s.Auxiliary, TimeSources: s.TimeSources}
+		e.Merge, e.State = nil, &plan.State{Schema: s.Auxiliary, TimeSources: s.TimeSources}
 		if !a.Windows.ByEventTime() {
 			e.State.Clock = plan.ClockBatch
 		}
 		e.Operator = func() plan.Operator { return &changelog.Seen{Window: s.Schema.Window} }
 	}
-	ones := make([][]byte, len(a.Values))
-	for i, v := range a.Values {
-		if v.CountsDistinct() {
-			ones[i] = append(agg.AppendCount(zeroCells(a.Values[:i]), 1), zeroCells(a.Values[i+1:])...)
-		}
+	zeros := make([][]byte, len(a.Values))
+	for i := range a.Values {
+		zeros[i] = zeroCells(a.Values[i : i+1])
 	}
-	e.Next = func() plan.StageTask { return &distinctStage{to: a, keyColumns: keyColumns, ones: ones} }
+	e.Next = func() plan.StageTask {
+		return &distinctStage{to: a, keyColumns: keyColumns, zeros: zeros, counts: make([]int64, len(zeros))}
+	}
 	return e
 }
 
-// distinctStage adds one to the count of each value that is new.
+// distinctStage counts the new values of each group, and sends the counts to the aggregate.
 type distinctStage struct {
 	to         *dataflow.Aggregate
 	keyColumns int      // of a group, with those of its window
-	ones       [][]byte // by function: the delta that adds one to it, and nothing to the others
+	zeros      [][]byte // by function: the cell that adds nothing
 	out        *plan.Deltas
+
+	// Keys arrive in order, so the values of a group are adjacent.
+	open   bool
+	group  []byte
+	counts []int64 // by function
+	cells  []byte
 }
 
 // Begin implements plan.StageTask.
 func (s *distinctStage) Begin(tc *plan.TaskContext) error {
-	s.out = tc.Out[s.to.Slot]
+	s.out, s.open = tc.Out[s.to.Slot], false
 	return nil
 }
 
 // Row implements plan.StageTask.
-func (s *distinctStage) Row(key, _ []byte) (err error) {
-	var function value.Value
-	group, rest := key, key
-	for range s.keyColumns + 1 {
-		group = key[:len(key)-len(rest)]
-		if function, rest, err = value.DecodeKey(rest); err != nil {
-			err = fmt.Errorf("key %s: %w", value.KeyText(key), err)
-			return batch.NewError(batch.Permanent, batch.CodeInternal, s.to.Name, err, "")
+func (s *distinctStage) Row(key, functions []byte) error {
+	if !s.open || !bytes.HasPrefix(key, s.group) {
+		if err := s.End(); err != nil {
+			return err
+		}
+		if err := s.openGroup(key); err != nil {
+			return err
 		}
 	}
-	if err := s.out.Add(group, s.ones[function.Int()]); err != nil {
-		return tooLarge("aggregate of stream "+s.to.Stream, err)
+	for i := range s.counts {
+		if changelog.FunctionSet(functions).Has(i) {
+			s.counts[i]++
+		}
 	}
 	return nil
 }
 
-// End implements plan.StageTask.
-func (*distinctStage) End() error { return nil }
+func (s *distinctStage) openGroup(key []byte) (err error) {
+	rest := key
+	for range s.keyColumns {
+		if _, rest, err = value.ViewKey(rest); err != nil {
+			err = fmt.Errorf("key %s: %w", value.KeyText(key), err)
+			return batch.NewError(batch.Permanent, batch.CodeInternal, s.to.Name, err, "")
+		}
+	}
+	s.open, s.group = true, append(s.group[:0], key[:len(key)-len(rest)]...)
+	clear(s.counts)
+	return nil
+}
+
+// End implements plan.StageTask. It sends the counts of the open group.
+func (s *distinctStage) End() error {
+	if !s.open {
+		return nil
+	}
+	s.open, s.cells = false, s.cells[:0]
+	for i, n := range s.counts {
+		if n > 0 {
+			s.cells = agg.AppendCount(s.cells, n)
+		} else {
+			s.cells = append(s.cells, s.zeros[i]...)
+		}
+	}
+	if err := s.out.Add(s.group, s.cells); err != nil {
+		return tooLarge("aggregate of stream "+s.to.Stream, err)
+	}
+	return nil
+}

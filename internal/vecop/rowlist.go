@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// rowList holds encoded rows with their keys until the end of the batch. The caller appends a row's key to keys and
+// rowList holds encoded rows with their keys until they are sent. The caller appends a row's key to keys and
 // its bytes to data, and then calls add.
 type rowList struct {
 	keys, data []byte

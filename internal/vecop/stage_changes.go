@@ -72,7 +72,9 @@ func (s *unboundedJoinStage) Row(key, b []byte) error {
 	if err != nil {
 		return s.malformed(key, err)
 	}
-	s.key = j.AppendIdentity(append(s.key[:0], key...))
+	if len(s.exchange.Followers) > 0 { // only they need the identity, which is costly
+		s.key = j.AppendIdentity(append(s.key[:0], key...))
+	}
 	if s.rowIdentity, err = s.changed(s.key); err != nil || j.Deleted {
 		return err
 	}

@@ -11,9 +11,9 @@ import (
 	"github.com/tridentd/tridentd/internal/windowop"
 )
 
-// intervalJoinStage decodes the results of a windowop.Join into columns. A row that matches several rows in succession
-// is decoded once, and no string is copied.
-type intervalJoinStage struct {
+// pairStage decodes the results of a windowop.Join or a changelog.AppendJoin into columns. A row that matches several
+// rows in succession is decoded once, and no string is copied.
+type pairStage struct {
 	*stage
 	sides [2]joinSide
 }
@@ -26,12 +26,12 @@ type joinSide struct {
 	picks   []int32 // for each result, the index of its row; -1 if it has none
 }
 
-func (c compiler) newIntervalJoinStage(j *dataflow.Join) *intervalJoinStage {
+func (c compiler) newPairStage(j *dataflow.Join) *pairStage {
 	var columns []int
 	for _, f := range j.Fields {
 		columns = append(columns, f.Column)
 	}
-	s := &intervalJoinStage{stage: c.newStage(&j.Exchange, columns)}
+	s := &pairStage{stage: c.newStage(&j.Exchange, columns)}
 	for side := range s.sides {
 		fields := j.Carried(side)
 		s.sides[side] = joinSide{fields: fields, decoded: make([]vec.Column, len(fields))}
@@ -40,13 +40,13 @@ func (c compiler) newIntervalJoinStage(j *dataflow.Join) *intervalJoinStage {
 }
 
 // Begin implements plan.StageTask.
-func (s *intervalJoinStage) Begin(tc *plan.TaskContext) error {
+func (s *pairStage) Begin(tc *plan.TaskContext) error {
 	s.reset()
 	return s.stage.Begin(tc)
 }
 
 // Row implements plan.StageTask.
-func (s *intervalJoinStage) Row(key, b []byte) error {
+func (s *pairStage) Row(key, b []byte) error {
 	b = append(append(make([]byte, 0, len(key)+len(b)), key...), b...)
 	j, err := windowop.ReadJoined(b[len(key):])
 	if err != nil {
@@ -61,7 +61,7 @@ func (s *intervalJoinStage) Row(key, b []byte) error {
 }
 
 // Pair implements plan.PairTask.
-func (s *intervalJoinStage) Pair(key, left, right []byte, time int64) error {
+func (s *pairStage) Pair(key, left, right []byte, time int64) error {
 	s.sides[0].add(left)
 	s.sides[1].add(right)
 	s.times = append(s.times, time)
@@ -88,14 +88,14 @@ func (d *joinSide) add(row []byte) {
 }
 
 // End implements plan.StageTask.
-func (s *intervalJoinStage) End() error {
+func (s *pairStage) End() error {
 	if err := s.runBlock(); err != nil {
 		return err
 	}
 	return s.t.End()
 }
 
-func (s *intervalJoinStage) reset() {
+func (s *pairStage) reset() {
 	s.clear()
 	for side := range s.sides {
 		d := &s.sides[side]
@@ -104,7 +104,7 @@ func (s *intervalJoinStage) reset() {
 }
 
 // runBlock decodes the block and runs it.
-func (s *intervalJoinStage) runBlock() error {
+func (s *pairStage) runBlock() error {
 	t, n := s.t, len(s.records)
 	if n == 0 {
 		return nil
@@ -132,7 +132,7 @@ func (s *intervalJoinStage) runBlock() error {
 }
 
 // decode fills the root columns of one side. It consumes d.rows.
-func (s *intervalJoinStage) decode(d *joinSide) error {
+func (s *pairStage) decode(d *joinSide) error {
 	for f, k := range d.fields {
 		index, c := s.columns[k], &d.decoded[f]
 		c.Reset(s.t.stage.Root.Columns[index].Type.Type, len(d.rows))
@@ -152,7 +152,7 @@ func (s *intervalJoinStage) decode(d *joinSide) error {
 }
 
 // fillValues sets stage.values, from which a rejection may show its row.
-func (s *intervalJoinStage) fillValues() {
+func (s *pairStage) fillValues() {
 	s.values = extend(s.values, len(s.records)*len(s.columns))
 	for side := range s.sides {
 		d := &s.sides[side]
