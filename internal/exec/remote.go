@@ -39,7 +39,7 @@ type Run interface {
 // remote tracks the runs of the batches in flight. A nil remote, that of a single process, does nothing.
 type remote struct {
 	Cluster
-	inputBytes atomic.Int64 // of the batch that was read last
+	heavy atomic.Bool // see isHeavy; of the batch that was read last
 
 	mu   sync.Mutex // guards jobs; a leaf
 	jobs map[*batch.Batch]*job

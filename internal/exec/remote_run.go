@@ -3,6 +3,7 @@ package exec
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/cluster/protocol"
@@ -14,12 +15,23 @@ const (
 	smallOffsets = 1024
 	smallRanges  = 32
 	smallBytes   = 1 << 20
+	smallTime    = 200 * time.Millisecond
 )
 
+// isHeavy reports whether the source tasks of a batch were worth distributing, however few their records.
+func isHeavy(tasks []task) bool {
+	var bytes int64
+	var took time.Duration
+	for _, t := range tasks {
+		bytes, took = bytes+t.Input.Bytes, took+t.took
+	}
+	return bytes > smallBytes || took > smallTime
+}
+
 // IsSmall reports whether a planned batch is a small batch of a cluster. One that has reached batch.max_records is part
-// of a backlog, and is not. The size of its records is not known yet, so that of the last batch's counts.
+// of a backlog, and is not. The size and cost of its records are not known yet, so those of the last batch count.
 func (e *env) IsSmall(b *batch.Batch) bool {
-	if e.remote == nil || len(b.Ranges) > smallRanges || e.remote.inputBytes.Load() > smallBytes {
+	if e.remote == nil || len(b.Ranges) > smallRanges || e.remote.heavy.Load() {
 		return false
 	}
 	var offsets int64

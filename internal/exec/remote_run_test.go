@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/cluster/protocol"
+	"github.com/tridentd/tridentd/internal/exchange"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -16,18 +18,21 @@ func TestOnlyBatchesOutsideABacklogAreSmall(t *testing.T) {
 	for name, test := range map[string]struct {
 		ranges                         int
 		offsets, maxRecords, lastBytes int64
+		lastTook                       time.Duration
 		want                           bool
 	}{
 		"few records":         {ranges: 2, offsets: smallOffsets / 2, want: true},
 		"many records":        {ranges: 2, offsets: smallOffsets/2 + 1},
 		"many ranges":         {ranges: smallRanges + 1, offsets: 1},
 		"large records":       {ranges: 1, offsets: 1, lastBytes: smallBytes + 1},
+		"slow functions":      {ranges: 1, offsets: 1, lastTook: smallTime + 1},
 		"below max_records":   {ranges: 1, offsets: 9, maxRecords: 10, want: true},
 		"reaches max_records": {ranges: 1, offsets: 10, maxRecords: 10},
 	} {
 		e := &env{program: &program{plan: &plan.Plan{}}, remote: &remote{}}
 		e.plan.Batch.MaxRecords = test.maxRecords
-		e.remote.inputBytes.Store(test.lastBytes)
+		last := &exchange.TaskOutput{Input: batch.Input{Bytes: test.lastBytes}}
+		e.remote.heavy.Store(isHeavy([]task{{TaskOutput: last, took: test.lastTook}}))
 		b := &batch.Batch{Ranges: slices.Repeat([]batch.Range{{Start: 5, End: 5 + test.offsets}}, test.ranges)}
 		if got := e.IsSmall(b); got != test.want {
 			t.Errorf("%s: got %t", name, got)

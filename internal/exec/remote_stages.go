@@ -48,14 +48,12 @@ func (s *stages) readRemotely(ctx context.Context, j *job, before *times) ([]tas
 	if err != nil {
 		return nil, err
 	}
-	var bytes int64
 	for _, t := range all.tasks {
 		if err := j.record.checkInput(t.Partition, t.Input); err != nil {
 			return nil, err
 		}
-		bytes += t.Input.Bytes
 	}
-	s.remote.inputBytes.Store(bytes)
+	s.remote.heavy.Store(isHeavy(all.tasks))
 	return all.tasks, nil
 }
 
