@@ -92,8 +92,10 @@ func (p *program) assertHomes(e *plan.Exchange, out *shardOutput) {
 		invariant.Check(home == out.shard, "shard %d writes key %x of %s, whose home is %d", out.shard, key, name, home)
 	}
 	owners, name := ownersOf(e), e.State.Schema.Name
-	if e.State.Schema.Window != nil { // a slot drops windows only in its own shards
-		owners[0] = func(key []byte) []byte { return key }
+	for i, st := range [...]*plan.State{e.State, e.Output, e.Index} {
+		if st != nil && st.Schema.Window != nil { // a slot drops windows only in its own shards
+			owners[i] = func(key []byte) []byte { return key }
+		}
 	}
 	for _, w := range out.writes {
 		check(name, owners[0], w.Key)

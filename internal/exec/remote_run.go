@@ -1,12 +1,14 @@
 package exec
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/cluster/protocol"
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // In a small batch, messages and transactions cost more than the records. It therefore takes fewer steps: one slot in
@@ -18,28 +20,40 @@ const (
 	smallTime    = 200 * time.Millisecond
 )
 
-// isHeavy reports whether the source tasks of a batch were worth distributing, however few their records.
-func isHeavy(tasks []task) bool {
+// leastShare divides a limit for all batches in flight into less than the planner ever gives one of n ranges.
+func (e *env) leastShare(limit int64, n int) int64 {
+	batches := cmp.Or(max(e.plan.Batch.MaxPending, 0), plan.DefaultMaxPending)
+	return limit / int64(2*pressedShare*batches*n)
+}
+
+// isHeavy reports whether the source tasks of a batch were worth distributing, however few their records: they were
+// large or slow, or one may have been cut short by the limit on bytes.
+func (e *env) isHeavy(tasks []task) bool {
+	limit := cmp.Or(e.cfg.MaxBytes, e.plan.Batch.MaxBytes, plan.DefaultMaxBytes)
 	var bytes int64
 	var took time.Duration
 	for _, t := range tasks {
+		if t.Input.Bytes > e.leastShare(limit, len(tasks)) {
+			return true
+		}
 		bytes, took = bytes+t.Input.Bytes, took+t.took
 	}
 	return bytes > smallBytes || took > smallTime
 }
 
-// IsSmall reports whether a planned batch is a small batch of a cluster. One that has reached batch.max_records is part
-// of a backlog, and is not. The size and cost of its records are not known yet, so those of the last batch count.
+// IsSmall reports whether a planned batch is a small batch of a cluster. One that may have been cut short by a limit is
+// part of a backlog, and is not. The size and cost of its records are not known yet, so those of the last batch count.
 func (e *env) IsSmall(b *batch.Batch) bool {
 	if e.remote == nil || len(b.Ranges) > smallRanges || e.remote.heavy.Load() {
 		return false
 	}
 	var offsets int64
 	for _, r := range b.Ranges {
-		if limit := e.plan.Batch.MaxRecords; limit > 0 && r.End-r.Start >= limit {
+		n, limit := r.End-r.Start, e.plan.Batch.MaxRecords
+		if limit > 0 && n >= limit || e.cfg.MaxRecords > 0 && n > e.leastShare(e.cfg.MaxRecords, len(b.Ranges)) {
 			return false
 		}
-		offsets += r.End - r.Start
+		offsets += n
 	}
 	return offsets <= smallOffsets
 }

@@ -18,6 +18,7 @@ func TestOnlyBatchesOutsideABacklogAreSmall(t *testing.T) {
 	for name, test := range map[string]struct {
 		ranges                         int
 		offsets, maxRecords, lastBytes int64
+		maxBytes, recordsInFlight      int64
 		lastTook                       time.Duration
 		want                           bool
 	}{
@@ -26,13 +27,16 @@ func TestOnlyBatchesOutsideABacklogAreSmall(t *testing.T) {
 		"many ranges":         {ranges: smallRanges + 1, offsets: 1},
 		"large records":       {ranges: 1, offsets: 1, lastBytes: smallBytes + 1},
 		"slow functions":      {ranges: 1, offsets: 1, lastTook: smallTime + 1},
+		"reaches max_bytes":   {ranges: 1, offsets: 512, maxBytes: 4 << 20, lastBytes: 1<<20 - 2000},
+		"below max_bytes":     {ranges: 1, offsets: 5, maxBytes: 4 << 20, lastBytes: 10_000, want: true},
+		"memory limit":        {ranges: 1, offsets: 500, recordsInFlight: 2000},
 		"below max_records":   {ranges: 1, offsets: 9, maxRecords: 10, want: true},
 		"reaches max_records": {ranges: 1, offsets: 10, maxRecords: 10},
 	} {
 		e := &env{program: &program{plan: &plan.Plan{}}, remote: &remote{}}
-		e.plan.Batch.MaxRecords = test.maxRecords
+		e.plan.Batch.MaxRecords, e.cfg.MaxBytes, e.cfg.MaxRecords = test.maxRecords, test.maxBytes, test.recordsInFlight
 		last := &exchange.TaskOutput{Input: batch.Input{Bytes: test.lastBytes}}
-		e.remote.heavy.Store(isHeavy([]task{{TaskOutput: last, took: test.lastTook}}))
+		e.remote.heavy.Store(e.isHeavy([]task{{TaskOutput: last, took: test.lastTook}}))
 		b := &batch.Batch{Ranges: slices.Repeat([]batch.Range{{Start: 5, End: 5 + test.offsets}}, test.ranges)}
 		if got := e.IsSmall(b); got != test.want {
 			t.Errorf("%s: got %t", name, got)

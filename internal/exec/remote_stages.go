@@ -53,7 +53,7 @@ func (s *stages) readRemotely(ctx context.Context, j *job, before *times) ([]tas
 			return nil, err
 		}
 	}
-	s.remote.heavy.Store(isHeavy(all.tasks))
+	s.remote.heavy.Store(s.isHeavy(all.tasks))
 	return all.tasks, nil
 }
 

@@ -1,21 +1,25 @@
 package exec
 
-import "sync"
+import (
+	"sync"
+
+	"github.com/tridentd/tridentd/batch"
+)
 
 // Recycled buffers keep the size of the largest batch that they have held, and a worker catches up on a backlog after
-// each failure in the cluster. It therefore drops its buffers once quietRuns runs in a row have needed less than the
-// peak divided by quietShare.
+// each failure in the cluster. It therefore drops its buffers once, for quietBatches batches, each slot has needed
+// less than the peak divided by quietShare.
 const (
-	quietRuns  = 64
-	quietShare = 4
-	minPeak    = 64 << 10 // below this, the buffers are kept
+	quietBatches = 64
+	quietShare   = 4
+	minPeak      = 64 << 10 // below this, the buffers are kept
 )
 
 // bufferUse follows the bytes of deltas that the runs of a worker's slots need. It is safe for concurrent use.
 type bufferUse struct {
 	mu    sync.Mutex // guards the fields below; a leaf
 	peak  int64
-	quiet int
+	busy  batch.Txid // the last batch that needed the buffers
 	drops int
 }
 
@@ -27,16 +31,16 @@ func (u *bufferUse) generation() int {
 }
 
 // note adds a run, and reports whether the buffers are to be dropped now.
-func (u *bufferUse) note(bytes int64) (drop bool) {
+func (u *bufferUse) note(txid batch.Txid, bytes int64) (drop bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if u.quiet++; u.peak < minPeak || bytes >= u.peak/quietShare {
-		u.peak, u.quiet = max(u.peak, bytes), 0
+	if u.peak < minPeak || bytes >= u.peak/quietShare {
+		u.peak, u.busy = max(u.peak, bytes), max(u.busy, txid)
 	}
-	if u.quiet < quietRuns {
+	if txid < u.busy+quietBatches {
 		return false
 	}
-	u.peak, u.quiet, u.drops = 0, 0, u.drops+1
+	u.peak, u.drops = 0, u.drops+1
 	return true
 }
 
@@ -46,7 +50,7 @@ func (w *Worker) recycle(r *slotRun) {
 	for _, d := range r.received {
 		bytes += d.Bytes()
 	}
-	if w.buffers.note(bytes) {
+	if r.job != nil && w.buffers.note(r.job.Txid, bytes) {
 		w.received.clear()
 		for _, p := range w.stages.deltas { // order: each pool by itself
 			p.clear()

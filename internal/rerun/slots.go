@@ -215,7 +215,7 @@ func (r *localRun) steps(ctx context.Context, kind protocol.Kind, requests [][]b
 func (r *localRun) Commit() {
 	r.mu.Lock()
 	for slot, s := range r.slots {
-		commit := []pebblestate.Commit{pebblestate.PartCommit(r.txid, s.Sets(r.id), nil)}
+		commit := []pebblestate.Commit{pebblestate.PartCommit(r.txid, s.Sets(r.id), nil).OfSlot(slot, len(r.slots))}
 		r.failed = errors.Join(r.failed, r.stores[slot].Commit(context.Background(), commit))
 		s.Applied(r.id)
 	}

@@ -133,11 +133,12 @@ func (tr *trial) verify() {
 func TestResultsAreExactAfterEachKindOfFault(t *testing.T) {
 	t.Parallel()
 	tr := newTrial(t, testenv.Kafka(t), 4, sharedLease)
-	// Each of the three steps waits for a lease to expire. Idle workers cost CPU meanwhile, so only the first has four.
+	// Each fault waits for a lease to expire. Idle workers cost CPU meanwhile, so only the first has four.
 	tr.replace(tr.other(tr.master))
-	tr.replace(tr.master)
 	tr.recover()
 	tr.scale(2)
+	tr.replace(tr.master)
+	tr.recover()
 	tr.pause(tr.master)
 	tr.cutOff(tr.master)
 	tr.verify()

@@ -95,7 +95,9 @@ func (tr *trial) sample(w *worker, series map[string][]float64) {
 	tr.await("a sample", func() error {
 		ctx, cancel := context.WithTimeout(tr.t.Context(), time.Minute)
 		defer cancel()
-		if err := tr.readMetrics(ctx, w, now); err != nil {
+		err := tr.readMetrics(ctx, w, now,
+			"process_resident_memory_bytes", "go_memstats_next_gc_bytes", "go_goroutines", "process_open_fds")
+		if err != nil {
 			return err
 		}
 		return tr.readTopics(ctx, now)
@@ -108,13 +110,13 @@ func (tr *trial) sample(w *worker, series map[string][]float64) {
 	tr.t.Log(line)
 }
 
-func (tr *trial) readMetrics(ctx context.Context, w *worker, into map[string]float64) error {
-	st, err := tr.status(w)
+func (c *cluster) readMetrics(ctx context.Context, w *worker, into map[string]float64, names ...string) error {
+	st, err := c.status(w)
 	if err != nil {
 		return err
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+st.Listen+"/metrics", nil)
-	tr.must(err)
+	c.must(err)
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		return err
@@ -124,9 +126,7 @@ func (tr *trial) readMetrics(ctx context.Context, w *worker, into map[string]flo
 	if err != nil {
 		return err
 	}
-	for _, name := range []string{
-		"process_resident_memory_bytes", "go_memstats_heap_inuse_bytes", "go_goroutines", "process_open_fds",
-	} {
+	for _, name := range names {
 		_, rest, _ := strings.Cut(string(text), "\n"+name+" ")
 		number, _, _ := strings.Cut(rest, "\n")
 		if into[name], err = strconv.ParseFloat(number, 64); err != nil {
