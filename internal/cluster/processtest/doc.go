@@ -2,5 +2,5 @@
 //
 // By default the tests inject one fault of each kind, on the shared broker. With TRIDENTD_TEST_FULL=1 they start three
 // brokers and run a soak test of 30 minutes and 200 kills, which the flags -soak and -kills shorten. They also check
-// the documented ACLs. The flag -logs names a directory that keeps the workers' logs.
+// the documented ACLs and each kind of target. The flag -logs names a directory that keeps the workers' logs.
 package processtest
