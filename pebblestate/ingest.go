@@ -47,6 +47,9 @@ func (db *DB) store(b *pebble.Batch, rows *tableRows) error {
 			return err
 		}
 	}
+	if err := db.limitRangeDeletions(b); err != nil {
+		return err
+	}
 	// Apply would report a failed sync by Fatalf.
 	if err := db.pebble.ApplyNoSyncWait(b, pebble.Sync); err != nil {
 		return err

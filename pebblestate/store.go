@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -22,6 +23,8 @@ type record struct {
 	mark      txstate.Mark    // of the journal that the database is a copy of; zero: of none
 	placement Placement
 	budget    budget // of the caches
+	// rangeDeletions counts those since limitRangeDeletions last started a flush.
+	rangeDeletions atomic.Int64
 }
 
 func (r *record) recordedUpTo() batch.Txid { return r.committed.txid + batch.Txid(len(r.recorded)) }
