@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/mem"
 )
 
 // Layout of a record batch of magic 2, which Kafka writes since 0.11. All numbers are big endian.
@@ -347,6 +348,10 @@ func (s *segment) time(delta int64) int64 {
 // chunkRecords is how many records are passed on at once.
 const chunkRecords = 2048
 
+// prefetchBytes is how far ahead of the decoder its data is loaded into the processor's cache. Each record's length
+// locates the next, so without that every record would wait for memory.
+const prefetchBytes = 2 << 10
+
 // decoder turns segments into chunks, in memory that it uses again.
 type decoder struct {
 	chunk   batch.Chunk
@@ -366,9 +371,14 @@ func (d *decoder) decode(p batch.Partition, s *segment, start, end int64, yield 
 	recs := d.records
 	at := s.before(start)
 	r := reader{in: s.data, pos: at.pos}
-	n, nh := 0, 0
+	n, nh, loaded := 0, 0, 0
 	for i, last := at.index, s.base-1; i < s.count; i++ {
 		pos := r.pos
+		if pos >= loaded-prefetchBytes && loaded < len(s.data) {
+			from := max(loaded, pos)
+			loaded = min(pos+prefetchBytes+prefetchBytes/4, len(s.data))
+			mem.Prefetch(s.data[from:loaded])
+		}
 		r.record()
 		offset := s.base + r.offsetDelta
 		if r.bad || offset <= last || offset >= s.end {

@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"iter"
 	"math"
-	"runtime"
 	"slices"
 	"sync"
 
 	"github.com/tridentd/tridentd/internal/invariant"
+	"github.com/tridentd/tridentd/internal/mem"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -170,15 +170,14 @@ func (d *Deltas) Shard(i int) []Delta {
 	return d.sorted[d.starts[i]:d.starts[i+1]]
 }
 
-// Prefetch brings the keys of a shard into the processor's cache. Its loop is short, so that many misses overlap.
+// prefetchedBytes is how much of an entry Prefetch loads. Beyond that, the processor notices a sequential read.
+const prefetchedBytes = 512
+
+// Prefetch brings the entries of a shard into the processor's cache. Its loop is short, so that many misses overlap.
 func (d *Deltas) Prefetch(shard int) {
-	var sum byte
 	for _, e := range d.Shard(shard) {
-		if int(e.key) < len(d.arena) {
-			sum += d.arena[e.key]
-		}
+		mem.Prefetch(d.arena[e.key:][:min(e.keyLen+e.valLen, prefetchedBytes)])
 	}
-	runtime.KeepAlive(sum)
 }
 
 // Key returns the key of an entry of d.
