@@ -105,7 +105,8 @@ streams:
       - group_by: [k]
       - aggregate:
           {vs: count_distinct(v), odd: 'count_distinct(id % 2 == 1 ? v : nil)', n: count(), c1: count(), c2: count(),
-           c3: count(), c4: count(), c5: count(), ids: count_distinct(id), low: 'count_distinct((v ?? 3) < 3 ? id : nil)'}
+           c3: count(), c4: count(), c5: count(), ids: count_distinct(id * 512 - 5000),
+           low: 'count_distinct((v ?? 3) < 3 ? string(id) : nil)'}
   padded: {from: a, steps: [{set: {pad: '"` + strings.Repeat("x", padding) + `"'}}]}
 `
 	for i, c := range cases {

@@ -1,9 +1,11 @@
 package changelog
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
+	"sort"
 
 	"github.com/tridentd/tridentd/internal/enc"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -13,14 +15,30 @@ import (
 
 // Seen passes each value once to each count_distinct of an aggregate that takes no retractions.
 //
-// A key is that of a row of the aggregate, followed by a value. Each value is a key of its own, so that the values of
-// one group are spread over all shards. Deltas and emitted rows are FunctionSets, so functions that count the same
-// value under different conditions share its key.
+// A key is that of a row of the aggregate, followed by a bucket, so the values of one group are spread over all shards.
+// As in a Roaring bitmap, integers that differ only in their low bits share a bucket: see SplitInt. Any other value is a
+// bucket of its own, with the offset 0.
+//
+// A delta is an entry: an offset in two bytes, big endian, and the FunctionSet that counts that value. So functions that
+// count the same value under different conditions share its entry. An emitted row is the FunctionSet of those functions
+// to which a value is new.
 type Seen struct {
 	Window *state.Window // nil without windows
 
-	fresh FunctionSet
-	val   []byte
+	deltas [][]byte
+	fresh  FunctionSet
+	val    []byte
+}
+
+// offsetBits decides what is stored, so a change needs a new semantics version.
+const offsetBits = 12
+
+// OffsetBytes is the length of the offset in an entry of a Seen.
+const OffsetBytes = 2
+
+// SplitInt returns the bucket of an integer, and its offset there.
+func SplitInt(i int64) (bucket int64, offset uint16) {
+	return i >> offsetBits, uint16(i & (1<<offsetBits - 1))
 }
 
 // FunctionSet has a bit for each function of an aggregate, by position.
@@ -48,54 +66,84 @@ func MergeFunctionSets(dst, a, b []byte) ([]byte, error) {
 	return dst, nil
 }
 
-// SeenSchema returns the schema of a Seen, given that of the aggregate.
-func SeenSchema(results state.Schema) state.Schema {
-	key := append(slices.Clone(results.Key), state.Column{Name: "counted", Type: "any"})
+// SeenSchema returns the schema of a Seen, given that of the aggregate and its functions.
+func SeenSchema(results state.Schema, functions []Function) state.Schema {
+	key := append(slices.Clone(results.Key), state.Column{Name: "bucket", Type: "any"})
 	s := state.Schema{Name: results.Name + plan.SeenSuffix, Kind: "opaque", Key: key}
-	for i, c := range results.Values {
-		if c.Agg == "count_distinct" {
-			s.Values = append(s.Values, state.Column{Name: fmt.Sprintf("function %d", i), Type: c.Type})
+	for i, f := range functions {
+		if f.Name == "count_distinct" {
+			s.Values = append(s.Values, state.Column{Name: fmt.Sprintf("values of function %d", i), Type: f.Type})
 		}
 	}
 	return s
 }
 
-// Key implements plan.Operator. The value is the end of the window, if there is one, and the functions that have
-// counted the key.
+// Key implements plan.Operator. The value is the end of the window, if there is one, and the entries by offset.
 func (o *Seen) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []byte, keep bool, err error) {
-	o.val, keep = append(o.val[:0], old...), true
-	if o.Window != nil && old == nil {
-		start, _, err := value.DecodeKey(key)
-		if err != nil {
+	entries := old
+	if o.val, keep = o.val[:0], true; o.Window != nil {
+		var end int64
+		if end, entries, err = o.windowEnd(key, old); err != nil {
 			return nil, false, err
 		}
-		o.val = enc.AppendVarint(o.val, o.Window.End(start.Nanos()))
+		o.val, keep = enc.AppendVarint(o.val, end), end > c.Now
 	}
-	r := enc.NewReader(o.val)
-	if o.Window != nil {
-		keep = r.Varint() > c.Now
-	}
-	if r.Err() != nil || len(deltas) == 0 {
-		return o.val, keep, r.Err()
-	}
-	size, at := len(deltas[0]), len(o.val)-len(r.Rest())
-	o.val = append(o.val, make([]byte, max(at+size-len(o.val), 0))...)
-	o.fresh = append(o.fresh[:0], make([]byte, size)...)
-	counted, changed := o.val[at:], false
-	for _, d := range deltas {
-		if len(d) != size {
-			return nil, false, errFunctionSet
+	o.deltas = append(o.deltas[:0], deltas...)
+	slices.SortFunc(o.deltas, func(a, b []byte) int { return int(offsetOf(a)) - int(offsetOf(b)) })
+	for rest := o.deltas; len(rest) > 0 && err == nil; {
+		n := 1
+		for n < len(rest) && offsetOf(rest[n]) == offsetOf(rest[0]) {
+			n++
 		}
-		for i, bits := range d {
+		entries, err = o.add(c, entries, rest[:n])
+		rest = rest[n:]
+	}
+	o.val = append(o.val, entries...)
+	return o.val, keep, err
+}
+
+func offsetOf(entry []byte) uint16 { return binary.BigEndian.Uint16(entry) }
+
+// windowEnd returns the end of a key's window, and the rest of its value.
+func (o *Seen) windowEnd(key, old []byte) (end int64, entries []byte, _ error) {
+	if old == nil {
+		start, _, err := value.DecodeKey(key)
+		if err != nil {
+			return 0, nil, err
+		}
+		return o.Window.End(start.Nanos()), nil, nil
+	}
+	r := enc.NewReader(old)
+	return r.Varint(), r.Rest(), r.Err()
+}
+
+// add moves the stored entries up to the offset of the deltas to o.val, and merges the deltas into the one with that
+// offset. It returns the entries after it.
+func (o *Seen) add(c *plan.KeyContext, entries []byte, deltas [][]byte) (rest []byte, _ error) {
+	size, offset := len(deltas[0]), offsetOf(deltas[0])
+	if len(entries)%size != 0 {
+		return nil, errFunctionSet
+	}
+	at := size * sort.Search(len(entries)/size, func(i int) bool { return offsetOf(entries[i*size:]) >= offset })
+	if at < len(entries) && offsetOf(entries[at:]) == offset {
+		o.val, rest = append(o.val, entries[:at+size]...), entries[at+size:]
+	} else {
+		o.val, rest = binary.BigEndian.AppendUint16(append(o.val, entries[:at]...), offset), entries[at:]
+		o.val = append(o.val, make([]byte, size-OffsetBytes)...)
+	}
+	counted, changed := o.val[len(o.val)-size+OffsetBytes:], false
+	o.fresh = append(o.fresh[:0], make([]byte, len(counted))...)
+	for _, d := range deltas {
+		for i, bits := range d[OffsetBytes:] {
 			if bits &^= counted[i]; bits != 0 {
 				counted[i], o.fresh[i], changed = counted[i]|bits, o.fresh[i]|bits, true
 			}
 		}
 	}
-	if changed {
-		err = c.Emit(o.fresh)
+	if !changed {
+		return rest, nil
 	}
-	return o.val, keep, err
+	return rest, c.Emit(o.fresh)
 }
 
 // Wake implements plan.Operator.

@@ -193,7 +193,7 @@ func (a *Aggregate) finish(g *Graph) {
 		a.State.TimeSources = g.sourcesOf(&a.Exchange)
 	}
 	if a.FiltersDistinct() {
-		a.State.Auxiliary = changelog.SeenSchema(a.State.Schema)
+		a.State.Auxiliary = changelog.SeenSchema(a.State.Schema, functionsOf(a.Values))
 	}
 	if g.finishTTL(&a.Exchange); !a.Retracts() {
 		return

@@ -36,7 +36,7 @@ type combiner struct {
 
 func newCombiner(t *task, a *dataflow.Aggregate) *combiner {
 	c := &combiner{t: t, to: a, expires: a.State != nil && a.State.TTL.ByEventTime()}
-	c.distinct.t, c.distinct.size = t, changelog.FunctionSetSize(len(a.Values))
+	c.distinct = distinctValues{t: t, bucketed: a.State != nil, size: changelog.FunctionSetSize(len(a.Values))}
 	if a.Windows.Keyed() {
 		c.list = new(rowList)
 	}

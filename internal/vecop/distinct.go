@@ -19,14 +19,17 @@ import (
 
 // distinctValues collects the values that a task has for all count_distinct functions of an aggregate.
 type distinctValues struct {
-	t    *task
-	seen keytable.Table // the number of a group in 4 bytes, followed by a value in the key encoding
-	sets []byte         // a changelog.FunctionSet for each key of seen
-	size int            // of a set
+	t        *task
+	bucketed bool // the values go to a changelog.Seen; otherwise each is a bucket of its own
+	// A key of seen is the number of a group in 4 bytes, an offset, and its bucket in the key encoding.
+	seen keytable.Table
+	sets []byte // a changelog.FunctionSet for each key of seen
+	size int    // of a set
 
 	keys    []byte
 	ends    []int
 	numbers []int32
+	entry   []byte
 }
 
 func (d *distinctValues) reset() {
@@ -36,11 +39,16 @@ func (d *distinctValues) reset() {
 
 func (d *distinctValues) set(n int) changelog.FunctionSet { return d.sets[n*d.size:][:d.size] }
 
-func (d *distinctValues) add(function int, c *vec.Column, sel, groups []int32) {
+func (d *distinctValues) add(function int, ints bool, c *vec.Column, sel, groups []int32) {
 	keys, ends, numbers := d.keys[:0], d.ends[:0], d.numbers[:0]
 	for k, i := range sel {
 		if !c.IsNull(int(i)) {
-			keys = d.t.appendKeyAs(binary.BigEndian.AppendUint32(keys, uint32(groups[k])), c, int(i), c.Type)
+			if keys = binary.BigEndian.AppendUint32(keys, uint32(groups[k])); ints && d.bucketed {
+				bucket, offset := changelog.SplitInt(c.Int[i])
+				keys = value.AppendKeyInt(binary.BigEndian.AppendUint16(keys, offset), bucket)
+			} else {
+				keys = d.t.appendKeyAs(binary.BigEndian.AppendUint16(keys, 0), c, int(i), c.Type)
+			}
 			ends = append(ends, len(keys))
 		}
 		if len(keys) >= keysAtOnce || k == len(sel)-1 {
@@ -59,6 +67,7 @@ func (d *distinctValues) add(function int, c *vec.Column, sel, groups []int32) {
 type distinctAcc struct {
 	values   *distinctValues
 	function int
+	ints     bool // its argument is an integer in every row
 }
 
 func (*distinctAcc) reset()                          {}
@@ -66,17 +75,22 @@ func (*distinctAcc) grow(int)                        {}
 func (*distinctAcc) append(dst []byte, _ int) []byte { return agg.AppendCount(dst, 0) }
 
 func (a *distinctAcc) add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
-	a.values.add(a.function, c, sel, groups)
+	a.values.add(a.function, a.ints, c, sel, groups)
 	return 0, nil
 }
 
-// sendDistinct sends the task's distinct values, as keys of changelog.Seen.
+// sendDistinct sends the task's distinct values to their exchange.
 func (c *combiner) sendDistinct() error {
 	d := &c.distinct
 	for n := range d.seen.Len() {
 		seen := d.seen.Key(n)
-		d.keys = append(append(d.keys[:0], c.groups.Key(int(binary.BigEndian.Uint32(seen)))...), seen[4:]...)
-		if err := c.t.tc.Out[c.to.Slot-1].Add(d.keys, d.set(n)); err != nil {
+		group, offset, bucket := binary.BigEndian.Uint32(seen), seen[4:][:changelog.OffsetBytes], seen[4+changelog.OffsetBytes:]
+		d.keys = append(append(d.keys[:0], c.groups.Key(int(group))...), bucket...)
+		if d.entry = d.entry[:0]; d.bucketed {
+			d.entry = append(d.entry, offset...)
+		}
+		d.entry = append(d.entry, d.set(n)...)
+		if err := c.t.tc.Out[c.to.Slot-1].Add(d.keys, d.entry); err != nil {
 			return tooLarge("aggregate of stream "+c.to.Stream, err)
 		}
 	}
