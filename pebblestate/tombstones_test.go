@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/tridentd/tridentd/batch"
@@ -28,7 +29,15 @@ func TestRangeDeletionsDoNotPileUpInOneTable(t *testing.T) {
 	if err := db.pebble.Flush(); err != nil {
 		t.Fatal(err)
 	}
-	if tables := db.pebble.Metrics().Levels[0].TablesFlushed; tables < 2 { // a flush may take several memtables
-		t.Errorf("the deletions of %d windows are in %d table", windows, tables)
+	levels, err := db.pebble.SSTables(pebble.WithProperties())
+	if err != nil {
+		t.Fatal(err)
+	}
+	var most uint64
+	for _, table := range levels[0] {
+		most = max(most, table.Properties.NumRangeDeletions)
+	}
+	if most == 0 || most > (MemTables-1)*maxRangeDeletions { // a flush takes all memtables that wait
+		t.Errorf("the fullest table has %d of %d range deletions", most, windows*DefaultShards)
 	}
 }
