@@ -386,7 +386,9 @@ func (db *DB) load() (map[string]*table, error) {
 	if f, err := decodeFormat(b); err != nil || f != db.format {
 		return nil, damaged(db.opts.FS.PathJoin(db.opts.Dir, formatName), fmt.Errorf("it holds %+v, the database %q", db.format, b))
 	}
+	rangeDeletions := db.rec.rangeDeletions.Load() // a follower loads after each write
 	db.rec = record{}
+	db.rec.rangeDeletions.Store(rangeDeletions)
 	db.rec.budget.limit = db.opts.CacheBytes
 	if db.rec.mark, err = db.markOf(db.pebble); err != nil {
 		return nil, err
