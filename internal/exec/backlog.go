@@ -10,8 +10,8 @@ import (
 // A batch delivers each changed key once, however many records changed it. If records combine well, fewer and larger
 // batches therefore mean less work for the targets, which cannot share a commit as the local store does. Under a
 // backlog, such a pipeline runs two large batches at a time: one is computed while the other is delivered.
-// So does a pipeline under a low memory limit, whose batches would otherwise be too small to be efficient, unless it
-// expands its records.
+// So does a pipeline under a low memory limit, whose batches would otherwise be too small to be efficient, unless its
+// sources send more to the exchanges than they read.
 //
 // Only the choice of ranges depends on this, and the ledger records those.
 
@@ -33,7 +33,7 @@ func (p *planner) observe(res *result, deltaBytes int64) {
 	for _, t := range res.sourceTasks() {
 		input += t.Input.Bytes
 	}
-	if p.cfg.BacklogBytes <= plan.DefaultMaxBytes/2 && deltaBytes <= input {
+	if p.cfg.BacklogBytes <= plan.DefaultMaxBytes/2 && deltaBytes < input {
 		p.large.Store(true)
 		return
 	}

@@ -20,7 +20,7 @@ const (
 	smallTime    = 200 * time.Millisecond
 )
 
-// leastShare divides a limit for all batches in flight into less than the planner ever gives one of n ranges.
+// leastShare divides a limit for all batches in flight into less than one of n ranges gets, if the last batch had as many.
 func (e *env) leastShare(limit int64, n int) int64 {
 	batches := cmp.Or(max(e.plan.Batch.MaxPending, 0), plan.DefaultMaxPending)
 	return limit / int64(2*pressedShare*batches*n)
