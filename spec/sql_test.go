@@ -104,8 +104,9 @@ streams:
     steps:
       - group_by: [k]
       - aggregate:
-          {vs: count_distinct(v), odd: 'count_distinct(id % 2 == 1 ? v : nil)', n: count(), c1: count(), c2: count(),
-           c3: count(), c4: count(), c5: count(), ids: count_distinct(id * 512 - 5000),
+          {vs: count_distinct(v), odd: 'count_distinct(id % 2 == 1 ? v : nil)', n: count(), c1: count_distinct(k),
+           c2: count_distinct(k), c3: count_distinct(k), c4: count_distinct(k), c5: count_distinct(k), c6: count_distinct(k),
+           ids: count_distinct(id * 512 - 5000),
            low: 'count_distinct((v ?? 3) < 3 ? string(id) : nil)'}
   padded: {from: a, steps: [{set: {pad: '"` + strings.Repeat("x", padding) + `"'}}]}
 `

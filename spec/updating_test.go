@@ -2,6 +2,7 @@ package spec_test
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"strings"
 	"testing"
 	"time"
@@ -163,6 +164,44 @@ streams:
 		enginetest.Input{}.At(enginetest.Clock.Add(time.Hour)))
 	wantCounted(t, r, "each", "[2,1,2]", "[1,2,0] [2,1,2]")
 	wantCounted(t, r, "closed", "", "", "[2,2,4]")
+}
+
+// TestCountDistinctOfDenseIntegers fills buckets until they become bitmaps, and goes on.
+func TestCountDistinctOfDenseIntegers(t *testing.T) {
+	build := parsed(t, ttlHead+`
+streams:
+  all: {from: [timed, plain], steps: [{aggregate: {id: count_distinct(n), x: 'count_distinct(k == "a" ? n : nil)', y: count_distinct(-n)}}]}
+  counted: {from: all, steps: [`+countRows+`]}
+`)
+	rng, all, ofA := rand.New(rand.NewPCG(1, 2)), map[int]bool{}, map[int]bool{}
+	var in []enginetest.Input
+	var want []string
+	for range 8 {
+		var records []string
+		for range 400 {
+			k, n := []string{"a", "b"}[rng.IntN(2)], rng.IntN(6000)-1000
+			if records, all[n] = append(records, plainRecord(k, n)), true; k == "a" {
+				ofA[n] = true
+			}
+		}
+		in = append(in, enginetest.Input{"plain": records})
+		want = append(want, fmt.Sprintf("[%d,%d,%d]", len(all), len(ofA), len(all)))
+	}
+	wantCounted(t, enginetest.Run(t, build(), in...), "counted", want...)
+}
+
+func TestCountDistinctMergesEqualNumbersOfSeveralInputs(t *testing.T) {
+	build := parsed(t, `
+pipeline: p
+sources:
+  typed: {file: {paths: [x]}, decode: json, types: {n: float}}
+  untyped: {file: {paths: [x]}, decode: json}
+streams:
+  all: {from: [typed, untyped], steps: [{aggregate: {id: count_distinct(n), x: count(), y: count()}}]}
+  counted: {from: all, steps: [`+countRows+`]}
+`)
+	r := enginetest.Run(t, build(), enginetest.Input{"typed": {`{"n":2.0}`, `{"n":2.5}`}, "untyped": {`{"n":2.0}`}})
+	wantCounted(t, r, "counted", "[2,3,3]")
 }
 
 func TestReport(t *testing.T) {

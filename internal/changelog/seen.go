@@ -23,11 +23,12 @@ import (
 // count the same value under different conditions share its entry. An emitted row is the FunctionSet of those functions
 // to which a value is new.
 type Seen struct {
-	Window *state.Window // nil without windows
+	Functions int           // how many count_distinct the aggregate has
+	Window    *state.Window // nil without windows
 
-	deltas [][]byte
-	fresh  FunctionSet
-	val    []byte
+	entries [][]byte
+	fresh   FunctionSet
+	val     []byte
 }
 
 // offsetBits decides what is stored, so a change needs a new semantics version.
@@ -41,7 +42,7 @@ func SplitInt(i int64) (bucket int64, offset uint16) {
 	return i >> offsetBits, uint16(i & (1<<offsetBits - 1))
 }
 
-// FunctionSet has a bit for each function of an aggregate, by position.
+// FunctionSet has a bit for each count_distinct of an aggregate, in order.
 type FunctionSet []byte
 
 // FunctionSetSize returns the length of the FunctionSets of an aggregate.
@@ -53,12 +54,12 @@ func (s FunctionSet) Add(function int) { s[function/8] |= 1 << (function % 8) }
 // Has reports whether the set has a function.
 func (s FunctionSet) Has(function int) bool { return s[function/8]&(1<<(function%8)) != 0 }
 
-var errFunctionSet = errors.New("the sets of functions that have counted a value differ in length")
+var errEntry = errors.New("an entry of the distinct values is malformed")
 
 // MergeFunctionSets appends the union of two FunctionSets.
 func MergeFunctionSets(dst, a, b []byte) ([]byte, error) {
 	if len(a) != len(b) {
-		return dst, errFunctionSet
+		return dst, errEntry
 	}
 	for i := range a {
 		dst = append(dst, a[i]|b[i])
@@ -78,28 +79,75 @@ func SeenSchema(results state.Schema, functions []Function) state.Schema {
 	return s
 }
 
-// Key implements plan.Operator. The value is the end of the window, if there is one, and the entries by offset.
+// Key implements plan.Operator. The value is the end of the window, if there is one, and the bucket: its entries by
+// offset or, once that is no larger, a bitmap. That has a bit for each offset and function, in this order.
 func (o *Seen) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []byte, keep bool, err error) {
-	entries := old
+	bucket := old
 	if o.val, keep = o.val[:0], true; o.Window != nil {
 		var end int64
-		if end, entries, err = o.windowEnd(key, old); err != nil {
+		if end, bucket, err = o.windowEnd(key, old); err != nil {
 			return nil, false, err
 		}
 		o.val, keep = enc.AppendVarint(o.val, end), end > c.Now
 	}
-	o.deltas = append(o.deltas[:0], deltas...)
-	slices.SortFunc(o.deltas, func(a, b []byte) int { return int(offsetOf(a)) - int(offsetOf(b)) })
-	for rest := o.deltas; len(rest) > 0 && err == nil; {
+	start, size := len(o.val), OffsetBytes+FunctionSetSize(o.Functions)
+	if slices.ContainsFunc(deltas, func(d []byte) bool { return len(d) != size || offsetOf(d)>>offsetBits != 0 }) {
+		return nil, false, errEntry
+	}
+	switch bitmapBytes := o.Functions << offsetBits / 8; {
+	case len(bucket) == bitmapBytes:
+		o.val = append(o.val, bucket...)
+		err = o.addToBitmap(o.val[start:], deltas, c.Emit)
+	case len(bucket)%size != 0:
+		err = errEntry
+	default:
+		if err = o.addToList(c, bucket, deltas); err == nil && len(o.val)-start >= bitmapBytes {
+			o.entries = slices.AppendSeq(o.entries[:0], slices.Chunk(slices.Clone(o.val[start:]), size))
+			o.val = append(o.val[:start], make([]byte, bitmapBytes)...)
+			err = o.addToBitmap(o.val[start:], o.entries, func([]byte) error { return nil })
+		}
+	}
+	return o.val, keep, err
+}
+
+// addToBitmap sets the bits of the entries, and calls emit with the functions to which each is new.
+func (o *Seen) addToBitmap(bitmap []byte, entries [][]byte, emit func([]byte) error) error {
+	for _, entry := range entries {
+		first, functions, changed := int(offsetOf(entry))*o.Functions, FunctionSet(entry[OffsetBytes:]), false
+		if first >= 8*len(bitmap) {
+			return errEntry
+		}
+		o.fresh = append(o.fresh[:0], make([]byte, len(functions))...)
+		for f := range o.Functions {
+			if at, bit := (first+f)/8, byte(1)<<((first+f)%8); functions.Has(f) && bitmap[at]&bit == 0 {
+				bitmap[at], changed = bitmap[at]|bit, true
+				o.fresh.Add(f)
+			}
+		}
+		if !changed {
+			continue
+		}
+		if err := emit(o.fresh); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addToList appends to o.val the stored entries, merged with the deltas.
+func (o *Seen) addToList(c *plan.KeyContext, stored []byte, deltas [][]byte) (err error) {
+	o.entries = append(o.entries[:0], deltas...)
+	slices.SortFunc(o.entries, func(a, b []byte) int { return int(offsetOf(a)) - int(offsetOf(b)) })
+	for rest := o.entries; len(rest) > 0 && err == nil; {
 		n := 1
 		for n < len(rest) && offsetOf(rest[n]) == offsetOf(rest[0]) {
 			n++
 		}
-		entries, err = o.add(c, entries, rest[:n])
+		stored, err = o.add(c, stored, rest[:n])
 		rest = rest[n:]
 	}
-	o.val = append(o.val, entries...)
-	return o.val, keep, err
+	o.val = append(o.val, stored...)
+	return err
 }
 
 func offsetOf(entry []byte) uint16 { return binary.BigEndian.Uint16(entry) }
@@ -121,9 +169,6 @@ func (o *Seen) windowEnd(key, old []byte) (end int64, entries []byte, _ error) {
 // offset. It returns the entries after it.
 func (o *Seen) add(c *plan.KeyContext, entries []byte, deltas [][]byte) (rest []byte, _ error) {
 	size, offset := len(deltas[0]), offsetOf(deltas[0])
-	if len(entries)%size != 0 {
-		return nil, errFunctionSet
-	}
 	at := size * sort.Search(len(entries)/size, func(i int) bool { return offsetOf(entries[i*size:]) >= offset })
 	if at < len(entries) && offsetOf(entries[at:]) == offset {
 		o.val, rest = append(o.val, entries[:at+size]...), entries[at+size:]

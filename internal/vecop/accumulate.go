@@ -42,7 +42,7 @@ func newAccumulator(v *dataflow.Value) accumulator {
 	case "collect":
 		return &collectAcc{}
 	case "count_distinct":
-		return &distinctAcc{ints: arg == vec.Int}
+		return &distinctAcc{}
 	case "min_by", "max_by":
 		if v.By == vec.Int || v.By == vec.Time {
 			return &byAcc{max: fn == "max_by", time: v.By == vec.Time}

@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/changelog"
 	"github.com/tridentd/tridentd/internal/dataflow"
 	"github.com/tridentd/tridentd/internal/keytable"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -36,16 +35,13 @@ type combiner struct {
 
 func newCombiner(t *task, a *dataflow.Aggregate) *combiner {
 	c := &combiner{t: t, to: a, expires: a.State != nil && a.State.TTL.ByEventTime()}
-	c.distinct = distinctValues{t: t, bucketed: a.State != nil, size: changelog.FunctionSetSize(len(a.Values))}
 	if a.Windows.Keyed() {
 		c.list = new(rowList)
 	}
 	for i := range a.Values {
 		c.accums = append(c.accums, newAccumulator(&a.Values[i]))
-		if d, ok := c.accums[i].(*distinctAcc); ok {
-			d.values, d.function = &c.distinct, i
-		}
 	}
+	c.initDistinct()
 	return c
 }
 

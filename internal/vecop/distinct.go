@@ -32,6 +32,25 @@ type distinctValues struct {
 	entry   []byte
 }
 
+// distinctPositions returns the positions of the count_distinct functions among those of an aggregate.
+func distinctPositions(a *dataflow.Aggregate) (positions []int) {
+	for i, v := range a.Values {
+		if v.CountsDistinct() {
+			positions = append(positions, i)
+		}
+	}
+	return positions
+}
+
+// initDistinct connects the combiner's count_distinct accumulators to its distinctValues.
+func (c *combiner) initDistinct() {
+	positions := distinctPositions(c.to)
+	c.distinct = distinctValues{t: c.t, bucketed: c.to.State != nil, size: changelog.FunctionSetSize(len(positions))}
+	for function, i := range positions {
+		c.accums[i] = &distinctAcc{values: &c.distinct, function: function, arg: c.to.Values[i].Arg}
+	}
+}
+
 func (d *distinctValues) reset() {
 	d.seen.Reset()
 	d.sets = d.sets[:0]
@@ -39,15 +58,18 @@ func (d *distinctValues) reset() {
 
 func (d *distinctValues) set(n int) changelog.FunctionSet { return d.sets[n*d.size:][:d.size] }
 
-func (d *distinctValues) add(function int, ints bool, c *vec.Column, sel, groups []int32) {
-	keys, ends, numbers := d.keys[:0], d.ends[:0], d.numbers[:0]
+func (d *distinctValues) add(function int, arg vec.Kind, c *vec.Column, sel, groups []int32) {
+	keys, ends, numbers, as := d.keys[:0], d.ends[:0], d.numbers[:0], c.Type
+	if arg == vec.Any { // other paths may have other types
+		as = vec.Type{Kind: vec.Any}
+	}
 	for k, i := range sel {
 		if !c.IsNull(int(i)) {
-			if keys = binary.BigEndian.AppendUint32(keys, uint32(groups[k])); ints && d.bucketed {
+			if keys = binary.BigEndian.AppendUint32(keys, uint32(groups[k])); arg == vec.Int && d.bucketed {
 				bucket, offset := changelog.SplitInt(c.Int[i])
 				keys = value.AppendKeyInt(binary.BigEndian.AppendUint16(keys, offset), bucket)
 			} else {
-				keys = d.t.appendKeyAs(binary.BigEndian.AppendUint16(keys, 0), c, int(i), c.Type)
+				keys = d.t.appendKeyAs(binary.BigEndian.AppendUint16(keys, 0), c, int(i), as)
 			}
 			ends = append(ends, len(keys))
 		}
@@ -66,8 +88,8 @@ func (d *distinctValues) add(function int, ints bool, c *vec.Column, sel, groups
 // distinctAcc passes the values of one function to distinctValues. Its own cell counts none of them.
 type distinctAcc struct {
 	values   *distinctValues
-	function int
-	ints     bool // its argument is an integer in every row
+	function int // among those of values
+	arg      vec.Kind
 }
 
 func (*distinctAcc) reset()                          {}
@@ -75,7 +97,7 @@ func (*distinctAcc) grow(int)                        {}
 func (*distinctAcc) append(dst []byte, _ int) []byte { return agg.AppendCount(dst, 0) }
 
 func (a *distinctAcc) add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
-	a.values.add(a.function, a.ints, c, sel, groups)
+	a.values.add(a.function, a.arg, c, sel, groups)
 	return 0, nil
 }
 
@@ -100,21 +122,21 @@ func (c *combiner) sendDistinct() error {
 // distinctExchange builds the exchange that lets each value pass once.
 func distinctExchange(a *dataflow.Aggregate) *plan.Exchange {
 	e := plan.NewExchange(a.Name+plan.SeenSuffix, changelog.MergeFunctionSets)
-	keyColumns := len(a.Key)
+	keyColumns, positions := len(a.Key), distinctPositions(a)
 	if s := a.State; s != nil {
 		keyColumns = len(s.Schema.Key)
 		e.Merge, e.State = nil, &plan.State{Schema: s.Auxiliary, TimeSources: s.TimeSources}
 		if !a.Windows.ByEventTime() {
 			e.State.Clock = plan.ClockBatch
 		}
-		e.Operator = func() plan.Operator { return &changelog.Seen{Window: s.Schema.Window} }
+		e.Operator = func() plan.Operator { return &changelog.Seen{Functions: len(positions), Window: s.Schema.Window} }
 	}
 	zeros := make([][]byte, len(a.Values))
 	for i := range a.Values {
 		zeros[i] = zeroCells(a.Values[i : i+1])
 	}
 	e.Next = func() plan.StageTask {
-		return &distinctStage{to: a, keyColumns: keyColumns, zeros: zeros, counts: make([]int64, len(zeros))}
+		return &distinctStage{to: a, keyColumns: keyColumns, positions: positions, zeros: zeros, counts: make([]int64, len(zeros))}
 	}
 	return e
 }
@@ -123,6 +145,7 @@ func distinctExchange(a *dataflow.Aggregate) *plan.Exchange {
 type distinctStage struct {
 	to         *dataflow.Aggregate
 	keyColumns int      // of a group, with those of its window
+	positions  []int    // see distinctPositions
 	zeros      [][]byte // by function: the cell that adds nothing
 	out        *plan.Deltas
 
@@ -149,8 +172,8 @@ func (s *distinctStage) Row(key, functions []byte) error {
 			return err
 		}
 	}
-	for i := range s.counts {
-		if changelog.FunctionSet(functions).Has(i) {
+	for function, i := range s.positions {
+		if changelog.FunctionSet(functions).Has(function) {
 			s.counts[i]++
 		}
 	}
