@@ -12,4 +12,5 @@
 //	producer -> steps -> Retractor (by identity) -> Aggregate, TopN, Over or Join (by key) -> steps -> ...
 //
 // Operators keep the rows of a key in trees (package btree), so their cost follows the size of a change, not of the key.
+// [AppendJoin] and [Seen] never remove a single row, and need no trees.
 package changelog
