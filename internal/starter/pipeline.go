@@ -17,6 +17,7 @@ const (
 	State = "totals"
 
 	maxFields  = 500 // that the file lists
+	maxName    = 200 // bytes of a listed field's name; a pipeline file limits the length of its keys
 	maxGroups  = 50  // distinct values of a field that the pipeline groups by
 	maxExample = 40  // characters
 )
@@ -97,8 +98,10 @@ func (f *Field) declaration() string {
 
 // first returns the first field that fits, or nil.
 func (p *Pipeline) first(fits func(f *Field) bool) *Field {
-	if i := slices.IndexFunc(p.listed(), fits); i >= 0 {
-		return p.Fields[i]
+	for _, f := range p.listed() {
+		if fits(f) {
+			return f
+		}
 	}
 	return nil
 }
@@ -108,7 +111,11 @@ func (p *Pipeline) isHidden(f *Field) bool {
 	return slices.ContainsFunc(p.Fields, func(outer *Field) bool { return strings.HasPrefix(f.Name, outer.Name+".") })
 }
 
-func (p *Pipeline) listed() []*Field { return p.Fields[:min(len(p.Fields), maxFields)] }
+// listed returns the fields that the file names. The others are still read, without a declared type.
+func (p *Pipeline) listed() []*Field {
+	fields := slices.DeleteFunc(slices.Clone(p.Fields), func(f *Field) bool { return len(f.Name) > maxName })
+	return fields[:min(len(fields), maxFields)]
+}
 
 // text accumulates the lines of a file.
 type text struct{ strings.Builder }
@@ -158,7 +165,7 @@ func (p *Pipeline) source(t *text, clock *Field) {
 	for _, f := range p.listed() {
 		t.line("      %s", f.declaration())
 	}
-	if more := len(p.Fields) - maxFields; more > 0 {
+	if more := len(p.Fields) - len(p.listed()); more > 0 {
 		t.line("      # and %s more", humanize.Int(int64(more)))
 	}
 	if clock != nil {

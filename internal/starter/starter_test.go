@@ -60,6 +60,24 @@ func TestThePipelineIsValidWhenAColumnIsNamedLikeAMemberOfAnother(t *testing.T) 
 	}
 }
 
+func TestAFieldWithAVeryLongNameIsCountedAndNotListed(t *testing.T) {
+	long := strings.Repeat("a", 2000)
+	fromCSV, _ := FromCSV([]string{long, "n"}, [][]string{{"1", "2"}}, asWritten)
+	for format, fields := range map[string][]*Field{
+		"csv":  fromCSV,
+		"json": FromJSON([][]byte{[]byte(`{"` + long + `":1,"n":2}`)}),
+	} {
+		p := Pipeline{Name: "p", File: "p.yaml", Connector: "file: {paths: [a]}", Decode: format, Fields: fields}
+		text := string(p.Text())
+		if _, err := spec.Parse("p.yaml", []byte(text), spec.Options{}); err != nil {
+			t.Errorf("%s: %v", format, err)
+		}
+		if !strings.Contains(text, "# and 1 more") || !strings.Contains(text, "total: sum(n)") {
+			t.Errorf("%s: the file is\n%s", format, text)
+		}
+	}
+}
+
 func FuzzThePipelineForAnyJSONIsValid(f *testing.F) {
 	f.Add(`{"a":1,"b":{"c":"x"},"in":2.5,"_offset":3}`, `{"b":1,"a b":"\n# ${X}"}`)
 	f.Add(`{"_key":1.5,"null":"a","at":"2026-01-01"}`, `{"null":"a","x.y":1,"_headers":{"h":1}}`)
