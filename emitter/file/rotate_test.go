@@ -307,6 +307,7 @@ func TestCopyThatLacksTheLastLinesIsNotReadAgain(t *testing.T) {
 	d.copy("app.log", "app.log.1")
 	d.log("b")
 	r.expect("b")
+	r.idle(part("app.log")) // a log that is truncated before the reader has seen its end stops the run
 	put(t, d.path("app.log"), "c\n")
 	r.expect("c")
 	r.close()
