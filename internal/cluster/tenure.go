@@ -92,7 +92,7 @@ func (t *tenure) answer(ctx context.Context, about subject, request []byte) ([]b
 }
 
 // run restores the slot and serves the master, until ctx ends or something fails.
-func (t *tenure) run(ctx context.Context) error {
+func (t *tenure) run(ctx context.Context) (err error) {
 	stop, err := t.worker.post.listen(ctx, t.slot, t.epoch, t)
 	if err != nil {
 		return err
@@ -102,6 +102,7 @@ func (t *tenure) run(ctx context.Context) error {
 		stop()
 		cancel()
 		t.tasks.Wait()
+		err = cmp.Or(t.damage(), err) // whichever operation has failed of it
 		if s := t.share.Swap(nil); s != nil {
 			if err := s.Close(); err != nil {
 				t.log.Warn("closing the slot's store failed", "error", err)
@@ -124,6 +125,9 @@ func (t *tenure) run(ctx context.Context) error {
 		t.events = nil
 		t.mu.Unlock()
 		for _, event := range events {
+			if ctx.Err() != nil { // the master must not take a step that was cancelled for one that has failed
+				return context.Cause(ctx)
+			}
 			if err := event(); err != nil {
 				return err
 			}
@@ -132,6 +136,17 @@ func (t *tenure) run(ctx context.Context) error {
 			}
 		}
 	}
+}
+
+// damage returns a transient error if the slot's local store was found corrupt. Closing such a store empties it, and
+// the next tenure restores it from the journal.
+func (t *tenure) damage() error {
+	s := t.share.Load()
+	if s == nil || batch.CodeOf(s.DB().Err()) != batch.CodeStoreDamaged {
+		return nil
+	}
+	return batch.NewError(batch.Transient, batch.CodeStoreDamaged, "cluster",
+		fmt.Errorf("the slot's local store is rebuilt from its journal: %w", s.DB().Err()), "")
 }
 
 func (t *tenure) restore(ctx context.Context) {
@@ -159,10 +174,10 @@ func (t *tenure) restore(ctx context.Context) {
 	})
 }
 
-// compact keeps the journal short. It returns when ctx ends or a write fails.
+// compact keeps the journal short. It returns when ctx ends, a write fails or a reader has found the store corrupt.
 func (t *tenure) compact(ctx context.Context) (err error) {
 	for err == nil && pause(ctx, compactEvery) {
-		err = t.share.Load().Compact(ctx)
+		err = cmp.Or(t.share.Load().Compact(ctx), t.damage())
 	}
 	return err
 }
@@ -216,9 +231,8 @@ func (t *tenure) execute(ctx context.Context, x protocol.Execute) {
 	var failure error
 	t.start(func() error {
 		if reply, frames, failure = step(ctx); failure != nil {
-			if damage := t.share.Load().DB().Err(); batch.CodeOf(damage) == batch.CodeStoreDamaged {
-				return batch.NewError(batch.Transient, batch.CodeStoreDamaged, "cluster",
-					fmt.Errorf("the slot's local store is rebuilt from its journal: %w", damage), "")
+			if err := t.damage(); err != nil {
+				return err
 			}
 			reply = exec.AppendError(nil, failure)
 		}

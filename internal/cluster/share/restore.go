@@ -66,7 +66,7 @@ func (r *restore) run(ctx context.Context, v txstate.JournalView) (err error) {
 
 func (r *restore) warn(message string, err error) {
 	if log := r.Store.Logger; log != nil {
-		log.Warn(message, "slot", r.Slot, "error", err)
+		log.Warn(message, "error", err)
 	}
 }
 
