@@ -54,9 +54,10 @@ func (p Place) fabric(o fabric.Options) (*kafkaFabric, error) {
 			name: name("exchange"), role: "exchange", partitions: int32(o.Inboxes()),
 			required: map[string]string{"cleanup.policy": "delete", "unclean.leader.election.enable": "false"},
 			initial: map[string]string{
-				"retention.ms":  strconv.FormatInt(exchangeRetention.Milliseconds(), 10),
-				"segment.ms":    strconv.FormatInt(time.Minute.Milliseconds(), 10),
-				"segment.bytes": strconv.Itoa(32 << 20),
+				"retention.bytes": "-1",
+				"retention.ms":    strconv.FormatInt(exchangeRetention.Milliseconds(), 10),
+				"segment.ms":      strconv.FormatInt(time.Minute.Milliseconds(), 10),
+				"segment.bytes":   strconv.Itoa(32 << 20),
 			},
 		},
 	}
