@@ -478,7 +478,8 @@ func TestStandby(t *testing.T) {
 		t.Errorf("the new leader is %q", st.Role)
 	}
 
-	// Somebody else has the lock for a time.
+	// Somebody else has the lock for a time, which ends a pause.
+	second.Pause()
 	r.l.lease(t, 2).lose()
 	<-r.l.turn
 	eventually(t, "it waits again", func() bool { return second.Status().Role == engine.Standby })

@@ -3,7 +3,8 @@ package engine
 import "github.com/tridentd/tridentd/internal/run"
 
 // Pause keeps new batches from beginning, and returns at once. The batches in flight still commit: the pause is
-// complete when Status lists none. The run keeps its lock and answers reads. A restart ends the pause.
+// complete when Status lists none. The run keeps its lock and answers reads. A restart or the loss of the
+// lock ends the pause.
 func (h *Handle) Pause() { h.run.Pause() }
 
 // Paused reports whether Pause is in effect.

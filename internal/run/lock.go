@@ -70,6 +70,7 @@ func (s *Supervisor) underLock(ctx context.Context) (err error) {
 		}
 		s.observers.Failed(err)
 		s.store.standBy()
+		s.paused.Store(false) // a standby refuses to resume, and must not come back paused
 		s.health.stepDown()
 		s.log.Warn("waiting for the lock again")
 	}

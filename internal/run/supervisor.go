@@ -112,7 +112,7 @@ func (s *Supervisor) Drain() {
 	s.shutdown.draining.fire()
 }
 
-// Pause keeps new batches from beginning, also in later terms. Batches in flight still commit.
+// Pause keeps new batches from beginning, until Resume or the loss of the lock. Batches in flight still commit.
 func (s *Supervisor) Pause() {
 	if !s.paused.Swap(true) {
 		s.log.Info("paused")
