@@ -119,6 +119,7 @@ share.coordinator.state.topic.replication.factor=$BROKERS
 share.coordinator.state.topic.min.isr=$min
 group.initial.rebalance.delay.ms=0
 log.retention.ms=-1
+log.cleaner.dedupe.buffer.size=8388608
 transaction.max.timeout.ms=900000
 num.network.threads=2
 num.io.threads=4
@@ -135,6 +136,24 @@ rootLogger.appenderRef.f.ref=f
 P
 }
 
+random_id() { head -c 16 /dev/urandom | base64 | tr '+/' 'AB' | tr -d '=\n'; }
+
+# format_node NODE: creates a node's data directory. New directories differ only in their IDs, so the first one is kept
+# next to the jars, and copying it saves the start of a JVM.
+format_node() {
+  local d="$DIR/node-$1" blank="${JARS%/*}/formatted.tar" id
+  id=$(<"$DIR/cluster.id")
+  if [[ -s $blank ]]; then
+    mkdir -p "$d/data" && tar -xf "$blank" -C "$d/data" || die "unpacking $blank failed; delete it and start again"
+    printf 'version=1\ncluster.id=%s\nnode.id=%s\ndirectory.id=%s\n' "$id" "$1" "$(random_id)" >"$d/data/meta.properties"
+    return
+  fi
+  java -Xmx128m "${JVM[@]}" -XX:TieredStopAtLevel=1 -Dlog4j2.configurationFile="$d/log4j2.properties" -cp "$JARS/*" \
+    kafka.tools.StorageTool format -t "$id" -c "$d/server.properties" --ignore-formatted >"$d/format.log" 2>&1 ||
+    { grep -m 3 -E 'Exception|rror' "$d/format.log" >&2 || tail -n 5 "$d/format.log" >&2; die "formatting $d/data failed (log: $d/format.log)"; }
+  if ((${#SETS[@]} == 0)); then tar -cf "$blank.$$" -C "$d/data" --exclude meta.properties . && mv "$blank.$$" "$blank"; fi
+}
+
 # give_up MESSAGE: end what this start began, then fail.
 give_up() {
   local i f=()
@@ -144,7 +163,7 @@ give_up() {
 }
 
 start() {
-  local i d id t0 heap=${KAFKA_HEAP:-} wait=${KAFKA_WAIT:-120} todo=() seen now
+  local i d t0 heap=${KAFKA_HEAP:-} wait=${KAFKA_WAIT:-120} todo=() seen now
   if [[ -n $MADE && $MADE != "$BROKERS" ]]; then die "$DIR was made with $MADE broker(s); use another --dir, or clean it first"; fi
   if [[ -s $DIR/port && $(<"$DIR/port") != "$PORT" ]]; then die "$DIR was made for port $(<"$DIR/port"), not $PORT; use another --dir, or clean it first"; fi
   for i in $(nodes); do up "$i" || todo+=("$i"); done
@@ -159,19 +178,12 @@ start() {
   done
   if [[ -z $heap ]]; then if [[ $BROKERS == 3 ]]; then heap=512m; else heap=1g; fi; fi
   echo "$BROKERS" >"$DIR/brokers"; echo "$PORT" >"$DIR/port"
-  if [[ ! -s $DIR/cluster.id ]]; then
-    head -c 16 /dev/urandom | base64 | tr '+/' 'AB' | tr -d '=\n' >"$DIR/cluster.id"
-  fi
-  id=$(<"$DIR/cluster.id")
+  if [[ ! -s $DIR/cluster.id ]]; then random_id >"$DIR/cluster.id"; fi
   jvm_options -XX:+UseG1GC -XX:MaxGCPauseMillis=20
   for i in "${todo[@]}"; do
     d="$DIR/node-$i"
     if [[ ! -s $d/server.properties || ${#SETS[@]} -gt 0 ]]; then write_conf "$i"; fi
-    if [[ ! -s $d/data/meta.properties ]]; then
-      java -Xmx128m "${JVM[@]}" -XX:TieredStopAtLevel=1 -Dlog4j2.configurationFile="$d/log4j2.properties" -cp "$JARS/*" \
-        kafka.tools.StorageTool format -t "$id" -c "$d/server.properties" --ignore-formatted >"$d/format.log" 2>&1 ||
-        { grep -m 3 -E 'Exception|rror' "$d/format.log" >&2 || tail -n 5 "$d/format.log" >&2; die "formatting $d/data failed (log: $d/format.log)"; }
-    fi
+    if [[ ! -s $d/data/meta.properties ]]; then format_node "$i"; fi
   done
   for i in "${todo[@]}"; do
     d="$DIR/node-$i"
