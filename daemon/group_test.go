@@ -102,6 +102,23 @@ func (w *groupWorld) run(want int, flags ...string) (errs string) {
 	return errs
 }
 
+// runMirrored runs the pipeline until it has caught up and has written the group's offsets.
+func (w *groupWorld) runMirrored(flags ...string) {
+	w.t.Helper()
+	untilMirrored(w.t, w.run(0, flags...), func() string { return w.run(0) })
+}
+
+// untilMirrored runs a pipeline again for as long as its log says that a mirror is behind. A run that ends gives its
+// mirrors only a short grace period, which a busy server can miss.
+func untilMirrored(t *testing.T, log string, run func() (log string)) {
+	t.Helper()
+	for deadline := time.Now().Add(3 * patience); strings.Contains(log, "the next run writes it"); log = run() {
+		if time.Now().After(deadline) {
+			t.Fatalf("no run has written its mirrors\n%s", log)
+		}
+	}
+}
+
 func (w *groupWorld) counted(want int) {
 	w.t.Helper()
 	code, out, errs := w.command("query", w.file, "counts", "--data", w.data, "--format", "csv")
@@ -217,13 +234,13 @@ func committed(st server.Status) int64 {
 func groupLost(t *testing.T, brokers []string) {
 	w := newGroupWorld(t, brokers, 1, "")
 	w.produce(10, 0)
-	w.run(0)
+	w.runMirrored()
 	w.shows("10")
 	w.deleteGroup()
-	w.run(0)
+	w.runMirrored()
 	w.shows("10")
 	w.produce(2, 0)
-	w.run(0)
+	w.runMirrored()
 	w.shows("12")
 	w.counted(12)
 }
@@ -276,7 +293,7 @@ func groupMembers(t *testing.T, brokers []string) {
 func emptyDirectory(t *testing.T, brokers []string) {
 	w := newGroupWorld(t, brokers, 2, "")
 	w.produce(10, 0, 1)
-	w.run(0)
+	w.runMirrored()
 	w.shows("10,10")
 	if err := os.RemoveAll(w.data); err != nil {
 		t.Fatal(err)
@@ -294,7 +311,7 @@ func emptyDirectory(t *testing.T, brokers []string) {
 		w.shows("10,10")
 	}
 	w.produce(1, 0)
-	w.run(0, "--fresh")
+	w.runMirrored("--fresh")
 	w.counted(21)
 	w.shows("11,10")
 	if errs := w.run(0, "--fresh"); !strings.Contains(errs, "the data directory is not empty") {
@@ -313,7 +330,7 @@ func takenOver(t *testing.T, brokers []string) {
 	if err := w.adm.CommitAllOffsets(t.Context(), w.group, os); err != nil {
 		t.Fatal(err)
 	}
-	w.run(0)
+	w.runMirrored()
 	w.counted(13)
 	w.shows("10,10")
 }

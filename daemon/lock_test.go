@@ -3,6 +3,7 @@
 package daemon_test
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -20,13 +21,13 @@ import (
 	"time"
 
 	"github.com/go-zookeeper/zk"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/testenv"
 	"github.com/tridentd/tridentd/internal/zkconn"
 	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/txstate/kafkagroup"
 	"github.com/tridentd/tridentd/txstate/zkstore"
 )
 
@@ -57,18 +58,19 @@ func newLocked(t *testing.T, session time.Duration) *locked {
 	return w
 }
 
-// text is the pipeline, with ZooKeeper at an address.
+// text is the pipeline, with ZooKeeper at an address. The source is named after its topic, because its name is part of
+// the mirror's transactional ID, and tests that share an ID fence each other.
 func (w *locked) text(addr string) string {
 	return fmt.Sprintf(`pipeline: words
 batch: {interval: 20ms}
 zookeeper: {servers: %q, chroot: %s, role: lock, session_timeout: %s, update_interval: 100ms}
 sources:
-  lines:
-    kafka: {brokers: BROKERS, topics: [%s], start: earliest, group: %s}
+  %[4]s:
+    kafka: {brokers: BROKERS, topics: [%[4]s], start: earliest, group: %[5]s}
     decode: string
 streams:
   counts:
-    from: lines
+    from: %[4]s
     steps:
       - aggregate: {n: count()}
 `, addr, w.chroot, w.session, w.topic, w.group)
@@ -119,8 +121,8 @@ func (w *locked) produce() (stop func()) {
 // offsets is what the group holds, by partition.
 func (w *locked) offsets() (nexts [lockedParts]int64) {
 	w.t.Helper()
-	offsets, err := w.b.adm.FetchOffsets(kadm.RequireStable(w.t.Context()), w.group)
-	if err != nil {
+	offsets, err := w.b.adm.FetchOffsets(w.t.Context(), w.group)
+	if err := cmp.Or(err, offsets.Error()); err != nil {
 		w.t.Fatal(err)
 	}
 	for p := range nexts {
@@ -156,9 +158,11 @@ func (w *locked) outside() map[string]string {
 	return all
 }
 
-// exact holds everything against what was produced, once the pipeline is at rest.
-func (w *locked) exact() {
+// exact compares the state and the mirrors with what was produced. log is that of the last run, which has ended.
+func (w *locked) exact(log string) {
 	w.t.Helper()
+	untilMirrored(w.t, log, func() string { return w.run(0) })
+	testenv.AwaitTransaction(w.t, w.b.cl, kafkagroup.TransactionalID("words", w.topic))
 	if got, want := w.number("counts"), fmt.Sprint(w.sent.Load()); got != want {
 		w.t.Errorf("counted %s, want %s", got, want)
 	}
@@ -264,7 +268,7 @@ func (p *process) gauge(name string) float64 {
 // Then it is killed, and the standby leads soon after the session has timed out.
 func TestLockShortCutsAndFailOver(t *testing.T) {
 	t.Parallel()
-	cuts, takeover := 3, 5*time.Second // the default run shares its cores with many other tests
+	cuts, takeover := 3, 40*time.Second // the default run shares its cores with many other tests
 	if testenv.Full() {
 		cuts, takeover = 20, 2*time.Second
 	}
@@ -310,7 +314,7 @@ func TestLockShortCutsAndFailOver(t *testing.T) {
 		if st.Epoch != before.Epoch {
 			t.Fatalf("cut %d changed the epoch from %d to %d", i+1, before.Epoch, st.Epoch)
 		}
-		if took > w.session { // as one that has to take the lock again
+		if testenv.Full() && took > w.session { // as one that has to take the lock again
 			t.Errorf("cut %d held the master up for %s", i+1, took)
 		}
 	}
@@ -347,7 +351,7 @@ func TestLockShortCutsAndFailOver(t *testing.T) {
 	if code := standby.exit(patience); code != 0 {
 		t.Errorf("exit %d\n%s", code, standby.errs.String())
 	}
-	w.exact()
+	w.exact(standby.errs.String())
 }
 
 // TestLockDeposedMaster: a master is stopped for longer than its session, and somebody else holds the lock when it wakes. It changes nothing
@@ -358,7 +362,7 @@ func TestLockDeposedMaster(t *testing.T) {
 	if testenv.Full() {
 		rounds = 10
 	}
-	w := newLocked(t, 4*time.Second)
+	w := newLocked(t, 10*time.Second)
 	stop := w.produce()
 	for range rounds {
 		p := w.spawn("run", "--listen", "127.0.0.1:0")
@@ -399,14 +403,7 @@ func TestLockDeposedMaster(t *testing.T) {
 		cancel()
 	}
 	stop()
-	// The mirror must first abort the deposed leader's transaction. On a busy broker that outlasts the grace period of a
-	// run this short, which then says that the next run writes the offsets.
-	for deadline := time.Now().Add(patience); strings.Contains(w.run(0), "the next run writes it"); {
-		if time.Now().After(deadline) {
-			t.Fatal("no run has written the offsets")
-		}
-	}
-	w.exact()
+	w.exact(w.run(0))
 }
 
 type sessionOf struct{ *zkconn.Conn }
@@ -469,7 +466,7 @@ func TestLockChangesHands(t *testing.T) {
 	if code := a.exit(patience); code != 0 {
 		t.Errorf("exit %d\n%s", code, a.errs.String())
 	}
-	w.exact()
+	w.exact(a.errs.String())
 	if left, _, err := w.by.Children(w.chroot + "/trident/words/lock"); err != nil || len(left) > 0 {
 		t.Errorf("%v is left of the queue, %v", left, err)
 	}

@@ -152,7 +152,7 @@ func TestMutualTLS(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(fake.Close)
-	cfg := Config{Brokers: fake.ListenAddrs(), Topics: []string{"t"}, Timeout: 2 * time.Second, TLS: TLS{CAFile: certFile, CertFile: certFile, KeyFile: keyFile}}
+	cfg := Config{Brokers: fake.ListenAddrs(), Topics: []string{"t"}, Timeout: patience, TLS: TLS{CAFile: certFile, CertFile: certFile, KeyFile: keyFile}}
 	s := open(t, cfg)
 	if len(s.starts) != 1 {
 		t.Fatalf("starts %v", s.starts)
@@ -183,7 +183,7 @@ func TestSASL(t *testing.T) {
 				t.Fatal(err)
 			}
 			t.Cleanup(fake.Close)
-			cfg := Config{Brokers: fake.ListenAddrs(), Topics: []string{"t"}, Timeout: 2 * time.Second, SASL: SASL{Mechanism: mechanism, User: "me", PasswordFile: file}}
+			cfg := Config{Brokers: fake.ListenAddrs(), Topics: []string{"t"}, Timeout: 5 * time.Second, SASL: SASL{Mechanism: mechanism, User: "me", PasswordFile: file}}
 			if s := open(t, cfg); len(s.starts) != 1 {
 				t.Fatalf("starts %v", s.starts)
 			}
@@ -215,7 +215,7 @@ func TestACL(t *testing.T) {
 	}
 	t.Cleanup(fake.Close)
 	cfg := Config{
-		Brokers: fake.ListenAddrs(), Topics: []string{"t"}, Timeout: 3 * time.Second,
+		Brokers: fake.ListenAddrs(), Topics: []string{"t"}, Timeout: patience,
 		Opts: []kgo.Opt{kgo.SASL(scram.Auth{User: "me", Pass: "secret"}.AsSha256Mechanism())},
 	}
 	_, err = tryOpen(t, cfg)

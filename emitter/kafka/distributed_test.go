@@ -143,14 +143,12 @@ func distributedTransactions(t *testing.T, c *cluster) {
 
 func distributedCompaction(t *testing.T, c *cluster) {
 	topic := testenv.Unique("compacted")
-	c.create(topic, 1, map[string]string{
-		"cleanup.policy": "compact", "segment.ms": "100", "min.cleanable.dirty.ratio": "0.01",
-	})
+	c.create(topic, 1, map[string]string{"segment.ms": "100", "min.cleanable.dirty.ratio": "0.01"})
 	c.put(topic, "first", "0")
 	for i := 1; i < 30; i++ {
 		c.put(topic, fmt.Sprint(i%4, i/20), fmt.Sprint(i))
 	}
-	c.compact(topic, 30)
+	c.compact(topic, 30, 9)
 	if c.fake == nil { // the broker may still be compacting
 		cfg := c.config(topic)
 		r, p := openReader(t, cfg), part(topic, 0)
@@ -167,12 +165,12 @@ func distributedCompaction(t *testing.T, c *cluster) {
 func TestPlanOnlySkipsCompactedOffsets(t *testing.T) {
 	t.Parallel()
 	c := fakeCluster(t)
-	c.create("t", 1, map[string]string{"cleanup.policy": "compact"})
+	c.create("t", 1, nil)
 	c.put("t", "first", "0")
 	for i := 1; i < 50; i++ {
 		c.put("t", "key", fmt.Sprint(i))
 	}
-	c.compact("t", 50)
+	c.compact("t", 50, 2)
 	cfg, p := c.config("t"), part("t", 0)
 	pos := open(t, cfg).planTo(p, 0, 51, emitter.Limit{Records: 1})[0].Position()
 	ranges := openPlanner(t, cfg, pos).planTo(p, pos.Next, 51, emitter.Limit{Records: 2})

@@ -144,10 +144,15 @@ func (c *cluster) put(topic, key, value string) {
 	c.send(c.cl, &kgo.Record{Topic: topic, Key: []byte(key), Value: []byte(value)})
 }
 
-// compact waits until the broker has compacted a topic of which n records were written. The last batch is never
-// compacted, so another record is written behind.
-func (c *cluster) compact(topic string, n int64) {
+// compact turns compaction on for a topic of n records, and waits until it has left only the given number of them.
+// The last batch is never compacted, so another record is written behind.
+func (c *cluster) compact(topic string, n int64, want int) {
 	c.t.Helper()
+	policy := []kadm.AlterConfig{{Name: "cleanup.policy", Value: new("compact")}}
+	altered, err := kadm.NewClient(c.cl).AlterTopicConfigs(c.ctx(), policy, topic)
+	if err != nil || altered[0].Err != nil {
+		c.t.Fatalf("turning compaction on: %v, %v", altered, err)
+	}
 	if c.fake != nil {
 		c.put(topic, "last", "last")
 		c.fake.Compact()
@@ -159,7 +164,7 @@ func (c *cluster) compact(topic string, n int64) {
 		s := open(c.t, cfg)
 		left := s.values(batch.Range{Partition: part(topic, 0), End: n, Identity: s.starts[0].Identity})
 		s.close()
-		if int64(len(left)) < n {
+		if len(left) <= want {
 			return
 		}
 	}
@@ -208,9 +213,9 @@ func (x *txn) end(commit bool) {
 	testenv.AwaitTransaction(x.c.t, x.c.cl, x.id)
 }
 
-// config reads the topics with short waits. A real broker on a loaded machine gets more time to answer.
+// config reads the topics. A real broker on a loaded machine gets more time to answer.
 func (c *cluster) config(topics ...string) Config {
-	cfg := Config{Brokers: c.addrs, Topics: topics, DiscoverEvery: 50 * time.Millisecond, Timeout: 5 * time.Second}
+	cfg := Config{Brokers: c.addrs, Topics: topics, DiscoverEvery: 50 * time.Millisecond, Timeout: 10 * time.Second}
 	if c.fake == nil {
 		cfg.Timeout = patience
 	}

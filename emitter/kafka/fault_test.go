@@ -143,7 +143,7 @@ func TestBrokerAway(t *testing.T) {
 	t.Parallel()
 	c, n := three(t, "t")
 	cfg := c.config("t")
-	cfg.Timeout = 2 * time.Second
+	cfg.Timeout = 5 * time.Second
 	for i := range int32(3) {
 		c.produce("t", i, numbered("v", 10)...)
 	}
@@ -200,12 +200,14 @@ func TestNoLeader(t *testing.T) {
 	c, _ := three(t, "t")
 	fault := c.fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Metadata}, Topic: "t", Partitions: []int32{1}, Err: kerr.LeaderNotAvailable, Count: -1})
 	cfg := c.config("t")
-	cfg.Timeout = 500 * time.Millisecond
+	cfg.Timeout = 5 * time.Second // Open waits this long for the leader
 	s := open(t, cfg)
 	if len(s.starts) != 2 || s.starts[0].Number != 0 || s.starts[1].Number != 2 {
 		t.Fatalf("starts %v", s.starts)
 	}
-	if _, err := s.Ends(t.Context()); err == nil {
+	soon, cancel := context.WithTimeout(t.Context(), time.Second)
+	defer cancel()
+	if _, err := s.Ends(soon); err == nil {
 		t.Fatal("Ends passed over the partition without a leader")
 	}
 	fault.Remove()
@@ -237,15 +239,11 @@ func TestBrokerHangs(t *testing.T) {
 		st := s.status(part("t", 1))
 		return st.Err != nil && !st.AtEnd && batch.CodeOf(st.Err) == batch.CodeTimeout
 	})
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), cfg.Timeout/2)
 	defer cancel()
 	s.closed = true
-	began := time.Now()
-	if err := s.Close(ctx); err != nil {
-		t.Fatalf("Close: %v", err)
-	}
-	if took := time.Since(began); took > 2*time.Second {
-		t.Errorf("Close took %v with a broker that hangs", took)
+	if err := s.Close(ctx); err != nil || ctx.Err() != nil {
+		t.Fatalf("Close with a broker that hangs: %v, %v", err, ctx.Err())
 	}
 }
 

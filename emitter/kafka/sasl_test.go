@@ -144,7 +144,7 @@ func newHandshakes(t *testing.T, answer *kerr.Error) *handshakes {
 }
 
 func (h *handshakes) config(s SASL) Config {
-	return Config{Brokers: h.fake.ListenAddrs(), Topics: []string{"t"}, Timeout: 3 * time.Second, SASL: s}
+	return Config{Brokers: h.fake.ListenAddrs(), Topics: []string{"t"}, Timeout: 10 * time.Second, SASL: s}
 }
 
 func (h *handshakes) said() (mechanisms []string, tokens [][]byte) {

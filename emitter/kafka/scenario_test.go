@@ -174,7 +174,7 @@ func abortedTransactions(t *testing.T, c *cluster) {
 // compactionGaps checks that compacted offsets are neither records nor loss.
 func compactionGaps(t *testing.T, c *cluster) {
 	c.create("g07", 1, map[string]string{
-		"cleanup.policy": "compact", "segment.ms": "100", "min.cleanable.dirty.ratio": "0.001", "min.compaction.lag.ms": "0",
+		"segment.ms": "100", "min.cleanable.dirty.ratio": "0.001", "min.compaction.lag.ms": "0",
 		"max.compaction.lag.ms": "100", "delete.retention.ms": "0",
 	})
 	p := part("g07", 0)
@@ -190,7 +190,7 @@ func compactionGaps(t *testing.T, c *cluster) {
 	whole := batch.Range{Partition: p, Start: 0, End: 9, Identity: s.starts[0].Identity}
 	s.close()
 
-	c.compact("g07", 9)
+	c.compact("g07", 9, 4)
 	var left []string
 	s = open(t, c.config("g07"))
 	left = s.values(whole)

@@ -87,6 +87,9 @@ func AwaitTransaction(tb testing.TB, cl *kgo.Client, id string) {
 		if state := all[id].State; state == "Ongoing" || strings.HasPrefix(state, "Prepare") {
 			return errors.New("its state is " + state)
 		}
+		if errors.Is(all[id].Err, kerr.TransactionalIDNotFound) { // it has expired, so nothing is open
+			return nil
+		}
 		return all[id].Err
 	})
 }

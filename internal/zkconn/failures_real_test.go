@@ -26,6 +26,9 @@ const lateness = 10 * time.Second
 // hasty has limits that are short enough for tests.
 var hasty = Config{SessionTimeout: 4 * time.Second, ConnectTimeout: time.Second, CallTimeout: 3 * time.Second}
 
+// patient has limits that a busy machine meets, for tests whose calls must be answered.
+var patient = Config{SessionTimeout: 40 * time.Second, CallTimeout: patience}
+
 // named fails unless err is an environment's failure with this code, a remedy and these words.
 func named(t *testing.T, err error, code batch.Code, words ...string) {
 	t.Helper()
@@ -176,7 +179,7 @@ func TestCut(t *testing.T) {
 	t.Parallel()
 	z := testenv.ZooKeeper(t)
 	p := testenv.NewProxy(t, z.Servers()[0])
-	c := open(t, hasty, p.Addr)
+	c := open(t, patient, p.Addr)
 	working(t, c)
 	root := z.Chroot(t, "cut")
 	done := strings.Repeat("x", 100<<10) // large, but not too large
@@ -361,7 +364,7 @@ func TestNoPermission(t *testing.T) {
 func TestNotAuthenticated(t *testing.T) {
 	t.Parallel()
 	z := testenv.OwnZooKeeper(t, testenv.Set("enforce.auth.enabled", "true"), testenv.Set("enforce.auth.schemes", "digest"))
-	c := open(t, hasty, z.Servers()...)
+	c := open(t, patient, z.Servers()...)
 	_, _, err := c.Get(t.Context(), "/")
 	named(t, err, batch.CodeZKNoAuth, "authenticated sessions only")
 	cfg := hasty
@@ -421,11 +424,12 @@ func TestTooLarge(t *testing.T) {
 }
 
 func TestSessionExpired(t *testing.T) {
+	t.Parallel()
 	z := testenv.ZooKeeper(t)
 	root := z.Chroot(t, "expiry")
 	p := testenv.NewProxy(t, z.Servers()[0])
-	cfg := hasty
-	cfg.SessionTimeout = time.Second
+	cfg := patient
+	cfg.SessionTimeout = 10 * time.Second
 	c := open(t, cfg, p.Addr)
 	ctx := t.Context()
 	working(t, c)
