@@ -126,6 +126,9 @@ func Merger(cols []state.Column) func(dst, a, b []byte) ([]byte, error) {
 
 // mergeNamed is Merge that knows the cells' names for its errors.
 func mergeNamed(dst, a, b []byte, names []string) ([]byte, error) {
+	if isSequence(a) || isSequence(b) {
+		return mergeSequences(dst, a, b, names)
+	}
 	for i := 0; len(a) > 0 && len(b) > 0; i++ {
 		ta, tb := tag(a[0]), tag(b[0])
 		if ta != tb {

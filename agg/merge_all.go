@@ -46,15 +46,19 @@ func hasCollect(cells []byte) bool {
 // concatenate appends the combination of the lists that lead the rows, and removes these from the rows.
 func concatenate(dst []byte, rows [][]byte) ([]byte, error) {
 	var count uint64
-	var all []byte
+	lists := make([][]byte, len(rows))
 	for i := range rows {
 		n, items, rest, err := readList(tagCollect, rows[i])
 		if err != nil {
 			return dst, err
 		}
-		count, all, rows[i] = count+uint64(n), append(all, items...), rest
+		count, lists[i], rows[i] = count+uint64(n), items, rest
 	}
-	return append(binary.AppendUvarint(dst, count), all...), nil
+	dst = binary.AppendUvarint(dst, count)
+	for _, items := range lists {
+		dst = append(dst, items...)
+	}
+	return dst, nil
 }
 
 // foldCell is concatenate for any other kind of cell.

@@ -38,10 +38,11 @@ func Aggregate[K comparable, T any](g Grouped[K, T], name string, a agg.Aggregat
 		return s
 	}
 	windows := g.windows.settings()
+	lists := !a.Exact() && a.Err() == nil && agg.HasLists(zero(a))
 	e := windowop.Aggregation{
-		Aggregate: windowop.Aggregate{Merge: a.Merge, Update: a.Update},
+		Aggregate: windowop.Aggregate{Merge: a.Merge, Update: a.Update, Lists: lists},
 		State:     name, Key: g.codec.Columns(), Values: a.Columns(), Windows: windows,
-		Zero: func() []byte { return zero(a) }, Mergeable: a.Exact() || a.Err() == nil && agg.Appendable(zero(a)),
+		Zero: func() []byte { return zero(a) }, Mergeable: a.Exact() || lists && agg.Appendable(zero(a)), Appends: lists,
 		Step: name, Late: func() windowop.LateRows { return g.windows.late.handling(&s.stateRows) },
 	}.Exchange(name)
 	s.exchange = e

@@ -100,8 +100,9 @@ func results[R any, K comparable](s *State[K], what string, kind plan.Emit) Stre
 		p.errorf("%s: %w", step, err)
 		return out
 	}
-	st.Emit |= kind
-	st.Mergeable = st.Mergeable && kind == plan.EmitCloses
+	if st.Emit |= kind; kind != plan.EmitCloses {
+		st.NeedWholeRows()
+	}
 	s.stage(step)
 	out.trail.state = s.name
 	rowKind := windowop.Update

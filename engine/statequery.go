@@ -60,7 +60,7 @@ func queryAggregate[V, R, T any, K comparable](s Stream[T], st *State[K], f func
 		return derive[R](s)
 	}
 	if st.p == s.p {
-		st.exchange.Rows().Mergeable = false
+		st.exchange.Rows().NeedWholeRows()
 	}
 	return queryRows(s, "state_query", st.p, st.name, key, f, func() func([]byte, *V) error {
 		dec, err := decoderOf[V](cols)

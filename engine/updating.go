@@ -103,7 +103,8 @@ func follow[R any](s *stateRows, decode func(stateRow) (R, error)) Updating[R] {
 		at: []*int{&s.exchange.Parallel},
 	}
 	rows := s.exchange.Rows()
-	rows.Emit, rows.Mergeable = rows.Emit|plan.EmitUpdates|plan.EmitDeletes, false
+	rows.Emit |= plan.EmitUpdates | plan.EmitDeletes
+	rows.NeedWholeRows()
 	if s.keyed != nil || rows.Schema.Window != nil {
 		rows.Emit |= plan.EmitCloses
 	}

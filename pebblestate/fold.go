@@ -3,6 +3,7 @@ package pebblestate
 import (
 	"bytes"
 
+	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -61,7 +62,8 @@ func (f *folder) both(older, newer state.Write) (_ state.Write, err error) {
 		return newer, nil
 	case older.Op == state.Delete:
 		newer.Op = state.Set
-		return newer, nil
+		newer.Value, err = agg.Folded(newer.Value)
+		return newer, err
 	}
 	begin := len(f.values)
 	if f.values, err = f.merge(f.values, older.Value, newer.Value); err == nil {

@@ -7,6 +7,8 @@ import (
 	"sync"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/tridentd/tridentd/agg"
 )
 
 // mergerName is stored with every table: a database opens only with the merger that it was written with. A change
@@ -89,9 +91,14 @@ func (m *valueMerger) fold(first, second []byte) error {
 }
 
 // Finish returns the value, which Pebble uses until it closes the merger.
-func (m *valueMerger) Finish(bool) ([]byte, io.Closer, error) {
+func (m *valueMerger) Finish(includesBase bool) (_ []byte, _ io.Closer, err error) {
 	for len(m.aside) > 0 {
 		if err := m.takeBack(); err != nil {
+			return nil, nil, err
+		}
+	}
+	if includesBase { // the key may have only operands
+		if m.acc, err = agg.Folded(m.acc); err != nil {
 			return nil, nil, err
 		}
 	}

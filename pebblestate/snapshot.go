@@ -64,7 +64,10 @@ func (s *Snapshot) Get(ctx context.Context, name string, key []byte) (value []by
 	if t == nil {
 		return nil, false, nil
 	}
-	return s.db.get(s.v, t, state.ShardOf(key, s.db.format.Shards), key)
+	if value, ok, err = s.db.get(s.v, t, state.ShardOf(key, s.db.format.Shards), key); ok && err == nil {
+		value, err = s.db.whole(s.v, t, value)
+	}
+	return value, ok && err == nil, err
 }
 
 // Scan iterates over the rows of a state with from <= key < to, in key order over all shards; a nil bound is none.
@@ -80,8 +83,10 @@ func (s *Snapshot) Scan(ctx context.Context, name string, from, to []byte) iter.
 		m := merge{ctx: ctx, prefix: t.prefix, from: from, to: to, shards: s.db.format.Shards}
 		err := m.open(s.v.snap)
 		for err == nil && len(m.cursors) > 0 {
-			c := m.cursors[0]
-			row := c.rows[0]
+			row := m.cursors[0].rows[0]
+			if row.Value, err = s.db.whole(s.v, t, row.Value); err != nil {
+				break
+			}
 			if !yield(row, nil) {
 				_ = m.it.Close() // the caller has what it wanted
 				return
@@ -120,7 +125,8 @@ func (s *Snapshot) ScanShard(ctx context.Context, name string, shard int, from, 
 		for it.First(); it.Valid(); it.Next() {
 			k := it.Key()[len(prefix):]
 			buf := append(append(make([]byte, 0, len(k)+len(it.Value())), k...), it.Value()...)
-			if !yield(Row{Key: buf[:len(k):len(k)], Value: buf[len(k):]}, nil) {
+			value, err := s.db.whole(s.v, t, buf[len(k):])
+			if !yield(Row{Key: buf[:len(k):len(k)], Value: value}, err) || err != nil {
 				_ = it.Close() // the caller has what it wanted
 				return
 			}
@@ -332,13 +338,18 @@ func (db *DB) localFingerprint(ctx context.Context) (uint64, error) {
 	h := xxhash.New()
 	var row []byte
 	for _, name := range slices.Sorted(maps.Keys(v.states)) {
-		prefix := v.states[name].prefix
+		t := v.states[name]
+		prefix := t.prefix
 		it, err := v.snap.NewIterWithContext(ctx, &pebble.IterOptions{LowerBound: prefix, UpperBound: enc.PrefixEnd(prefix)})
 		if err != nil {
 			return 0, db.failedRead(err)
 		}
 		for it.First(); it.Valid() && ctx.Err() == nil; it.Next() {
-			row = enc.AppendBytes(enc.AppendBytes(enc.AppendString(row[:0], name), it.Key()[len(prefix):]), it.Value())
+			value, err := db.whole(v, t, it.Value())
+			if err != nil {
+				return 0, db.closed(it, err)
+			}
+			row = enc.AppendBytes(enc.AppendBytes(enc.AppendString(row[:0], name), it.Key()[len(prefix):]), value)
 			h.Write(row)
 		}
 		if err := db.closed(it, ctx.Err()); err != nil {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/exec"
@@ -302,7 +303,10 @@ func decodeWrite(ctx context.Context, s state.Schema, known bool, w *state.Write
 		d.New, err = values(w.Value)
 	case state.Merge:
 		d.Op = "add"
-		d.Change, err = values(w.Value)
+		var change []byte
+		if change, err = agg.Folded(w.Value); err == nil {
+			d.Change, err = values(change)
+		}
 	case state.Delete:
 		d.Op, d.KnownNew = "delete", true
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/exec"
 	"github.com/tridentd/tridentd/internal/query"
@@ -235,9 +236,12 @@ func writeText(s state.Schema, window bool, w *state.Write) string {
 	if w == nil {
 		return ""
 	}
-	value := fmt.Sprintf("bytes %x", w.Value)
+	value, cells := fmt.Sprintf("bytes %x", w.Value), w.Value
+	if w.Op == state.Merge {
+		cells, _ = agg.Folded(cells) // a malformed operand is shown as bytes
+	}
 	cols := query.Columns(s)
-	if row, err := query.Decode(nil, s, w.Key, w.Value); err == nil && s.Kind != "" && len(row) == len(cols) {
+	if row, err := query.Decode(nil, s, w.Key, cells); err == nil && s.Kind != "" && len(row) == len(cols) {
 		value = fields(cols[len(s.Key):], row[len(s.Key):])
 	}
 	switch {

@@ -237,6 +237,8 @@ func (w *rowWrite) applyTo(value []byte) ([]byte, error) {
 		return nil, nil
 	case w.write.Op == state.Merge && value != nil:
 		return agg.Merge(nil, value, w.write.Value)
+	case w.write.Op == state.Merge:
+		return agg.Folded(w.write.Value)
 	}
 	return w.write.Value, nil
 }

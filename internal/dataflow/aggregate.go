@@ -77,24 +77,32 @@ func (a *Aggregate) Exact() bool {
 	return !slices.ContainsFunc(a.Values, func(v Value) bool { return !v.exact() })
 }
 
+// HasLists is agg.HasLists for the aggregate's cells.
+func (a *Aggregate) HasLists() bool {
+	return slices.ContainsFunc(a.Values, func(v Value) bool { return v.Call.Fn == "collect" })
+}
+
 // appendable is agg.Appendable for the aggregate's cells.
 func (a *Aggregate) appendable() bool {
-	lists := false
-	for _, v := range a.Values {
+	return a.HasLists() && !slices.ContainsFunc(a.Values, func(v Value) bool {
 		fn := v.Call.Fn
-		if !v.exact() && fn != "collect" && fn != "first" && fn != "last" {
-			return false
-		}
-		lists = lists || fn == "collect"
-	}
-	return lists
+		return !v.exact() && fn != "collect" && fn != "first" && fn != "last"
+	})
+}
+
+// unread reports whether a batch can change a row without knowing its new value.
+func (a *Aggregate) unread() bool {
+	unsent := a.Next == nil || a.Emit == plan.EmitCloses && len(a.Followers) == 0
+	return unsent && !a.Retracts() && !a.State.Shared
 }
 
 // Mergeable reports whether the state can be written as merge operands: see plan.State.
 func (a *Aggregate) Mergeable() bool {
-	unread := a.Next == nil || a.Emit == plan.EmitCloses && len(a.Followers) == 0
-	return (a.Exact() || a.appendable()) && unread && !a.Retracts() && !a.State.Shared && a.State.TTL == nil
+	return (a.Exact() || a.appendable()) && a.unread() && a.State.TTL == nil
 }
+
+// Appends reports whether batches need not write long lists whole: see plan.State.
+func (a *Aggregate) Appends() bool { return a.HasLists() && a.unread() }
 
 // Retracts reports whether the aggregate keeps what it needs to take rows back. With a TTL, count_distinct needs the
 // same, so that the values of a group expire with it.

@@ -127,11 +127,15 @@ func equalResults(a, b *result) bool {
 	sameTask := func(s, t task) bool {
 		return s.EventTime == t.EventTime && rejectedDiffer(s.Rejected, t.Rejected, s.Partition) == nil
 	}
+	// A later batch may have found a row to be long since the first computation, which then wrote it whole.
+	sameWrite := func(v, w state.Write) bool {
+		return equalWrites(v, w) || (v.Op == state.Merge) != (w.Op == state.Merge) && bytes.Equal(v.Key, w.Key)
+	}
 	sameSet := func(s, t *state.WriteSet) bool {
 		// The digest covers the deltas. The values that they produce must be equal too.
 		return s.State == t.State && s.Digest == t.Digest && s.Writes == t.Writes &&
 			slices.EqualFunc(s.DropWindows, t.DropWindows, bytes.Equal) &&
-			slices.EqualFunc(s.Shards, t.Shards, func(v, w []state.Write) bool { return slices.EqualFunc(v, w, equalWrites) })
+			slices.EqualFunc(s.Shards, t.Shards, func(v, w []state.Write) bool { return slices.EqualFunc(v, w, sameWrite) })
 	}
 	// The digest of dead letters leaves out the text and the target's encoding, so compare their records.
 	sameOutput := func(s, t *sink.Output) bool {

@@ -7,6 +7,7 @@ import (
 	"math/bits"
 	"slices"
 
+	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/enc"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -113,7 +114,7 @@ func closingSpans(closing [][]byte, known map[string]int64) (spans []keySpan) {
 func (w *shardWorker) applyToClosing(rows, writes []state.Write) (_ []state.Write, err error) {
 	for _, span := range w.closingSpans {
 		own := between(writes, span.from, span.to)
-		if w.exchange.State.Mergeable {
+		if st := w.exchange.State; st.Mergeable || st.Appends {
 			if own, err = w.resolveOperands(rows, own); err != nil {
 				return nil, err
 			}
@@ -123,18 +124,24 @@ func (w *shardWorker) applyToClosing(rows, writes []state.Write) (_ []state.Writ
 	return rows, nil
 }
 
-// resolveOperands returns the values that merge operands make of their rows. All three are in key order.
+// resolveOperands replaces the merge operands among the writes with the values that they make of their rows. All three
+// are in key order.
 func (w *shardWorker) resolveOperands(rows, operands []state.Write) (_ []state.Write, err error) {
 	values := make([]state.Write, len(operands))
 	for i, op := range operands {
 		for len(rows) > 0 && bytes.Compare(rows[0].Key, op.Key) < 0 {
 			rows = rows[1:]
 		}
-		if len(rows) > 0 && bytes.Equal(rows[0].Key, op.Key) {
-			if w.tmp, err = w.exchange.Merge(w.tmp[:0], rows[0].Value, op.Value); err != nil {
-				return nil, w.fail("merge", op.Key, err)
-			}
+		switch {
+		case op.Op != state.Merge:
+		case len(rows) > 0 && bytes.Equal(rows[0].Key, op.Key):
+			w.tmp, err = w.exchange.Merge(w.tmp[:0], rows[0].Value, op.Value)
 			op.Value = w.mem.copy(w.tmp)
+		default:
+			op.Value, err = agg.Folded(op.Value)
+		}
+		if err != nil {
+			return nil, w.fail("merge", op.Key, err)
 		}
 		values[i] = writeOf(op.Key, op.Value)
 	}

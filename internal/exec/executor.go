@@ -29,13 +29,14 @@ type Executor struct {
 	profiler  *profiler
 }
 
-// env is what all parts of an executor need. Only the database changes, when Reopen replaces it.
+// env is what all parts of an executor need. Apart from a cache, only the database changes, when Reopen replaces it.
 type env struct {
 	*program
 	cfg     Config
 	log     hclog.Logger
 	remote  *remote // nil unless the executor is the master of a cluster
 	current atomic.Pointer[pebblestate.DB]
+	long    longRows
 }
 
 func (e *env) db() *pebblestate.DB { return e.current.Load() }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/longlist"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -33,9 +34,7 @@ func (p *program) compareKept(ctx context.Context, res *result, kept func(contex
 	if err != nil && !damaged || !ok {
 		return nil, p.located(err, res.job.Txid)
 	}
-	if res.job.semantics == txstate.SemanticsInitial {
-		asOperands(want, res.sets)
-	}
+	p.alignForms(want, res)
 	keys := differentWrites(want, res.sets)
 	if len(keys) == 0 && !damaged {
 		return nil, nil
@@ -56,20 +55,28 @@ func (p *program) compareKept(ctx context.Context, res *result, kept func(contex
 	return d, nil
 }
 
-// asOperands replaces each recorded value with the merge operand that the batch now writes for its key. Version 1 wrote
-// whole values of some states that are now written without being read. The digests cover those operands, and a replay
-// compares the final values.
-func asOperands(recorded, now []*state.WriteSet) {
+// alignForms replaces each recorded write that only has another form than the one that the batch now writes for its
+// key. Version 1 wrote whole values of some states that now get merge operands, and a row with lists can be whole, an
+// operand or a reference. The digests are the same for all forms, and a replay compares the final values.
+func (p *program) alignForms(recorded []*state.WriteSet, res *result) {
+	initial := res.job.semantics == txstate.SemanticsInitial
 	for _, set := range recorded {
-		i := slices.IndexFunc(now, func(s *state.WriteSet) bool { return s.State == set.State })
-		if i < 0 {
+		now := res.setOf(set.State)
+		lists := slices.ContainsFunc(p.plan.Exchanges, func(e *plan.Exchange) bool {
+			rows := e.Rows()
+			return rows != nil && rows.Lists && rows.Schema.Name == set.State
+		})
+		if now == nil || !initial && !lists {
 			continue
 		}
 		for shard, writes := range set.Shards {
-			operands := shardOf(now[i], shard)
-			for k := range min(len(writes), len(operands)) {
-				if o := operands[k]; writes[k].Op == state.Set && o.Op == state.Merge && bytes.Equal(writes[k].Key, o.Key) {
-					writes[k] = o
+			others := shardOf(now, shard)
+			for k := range min(len(writes), len(others)) {
+				was, is := writes[k], others[k]
+				asOperand := was.Op == state.Set && is.Op == state.Merge
+				asList := lists && (was.Op == state.Merge && is.Op == state.Set || was.Op == state.Set && longlist.IsRef(is.Value))
+				if (asOperand || asList) && bytes.Equal(was.Key, is.Key) {
+					writes[k] = is
 				}
 			}
 		}

@@ -44,9 +44,18 @@ func (w *shardWorker) operate(ctx context.Context, shard int, due [][]byte, tc *
 		Put: func(k, v []byte) {
 			out.rows = append(out.rows, outputRow{key: w.mem.copy(k), value: w.mem.copy(v)})
 		},
+		WholeRows: w.stages.wholeRows(w.exchange.Output),
+		PutAs: func(k, v, short []byte) {
+			k = w.mem.copy(k)
+			out.rows = append(out.rows, outputRow{key: k, value: w.mem.copy(short)})
+			out.stored = append(out.stored, writeOf(k, w.mem.copy(v)))
+		},
+		Extend: func(k []byte, deltas [][]byte) ([]byte, error) { return w.extend(ctx, k, deltas, out) },
 		Delete: func(k []byte) { out.rows = append(out.rows, outputRow{key: w.mem.copy(k)}) },
-		Expire: func(k []byte) { out.rows = append(out.rows, outputRow{key: w.mem.copy(k), expired: true}) },
-		Node:   func(k []byte) ([]byte, bool, error) { return w.index.Get(ctx, k) },
+		Expire: func(k []byte) { // only external states treat it differently from a deletion
+			out.rows = append(out.rows, outputRow{key: w.mem.copy(k), expired: len(w.stages.plan.Outside) > 0})
+		},
+		Node: func(k []byte) ([]byte, bool, error) { return w.index.Get(ctx, k) },
 		PutNode: func(k, v []byte) {
 			out.nodes = append(out.nodes, outputRow{key: w.mem.copy(k), value: bytes.Clone(v)})
 		},

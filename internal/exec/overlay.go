@@ -25,13 +25,13 @@ func hasOverlays(st *plan.State) bool { return !st.Mergeable || st.Emit != 0 }
 // overlays are the overlays of one batch, by state. They are immutable once the batch is processed.
 type overlays map[string]*overlay
 
-// get returns the value that the batch leaves for a key. known is false if the batch does not change the key.
-func (o *overlay) get(shard int, key []byte) (val []byte, known bool) {
+// get returns what the batch does to a key. known is false if the batch does not change the key.
+func (o *overlay) get(shard int, key []byte) (w state.Write, known bool) {
 	writes := o.shards[shard]
 	if i := firstFrom(writes, key); i < len(writes) && bytes.Equal(writes[i].Key, key) {
-		return writes[i].Value, true
+		return writes[i], true
 	}
-	return nil, hasAnyPrefix(key, o.dropped)
+	return state.Write{Op: state.Delete}, hasAnyPrefix(key, o.dropped)
 }
 
 // firstFrom returns the index of the first of the sorted writes whose key is not less than key.
@@ -92,11 +92,22 @@ func (e *env) viewOf(name string, batches []overlays) (*view, error) {
 
 func (v *view) get(ctx context.Context, shard int, key []byte) ([]byte, bool, error) {
 	for _, o := range v.overlays {
-		if val, known := o.get(shard, key); known {
-			return val, val != nil, nil
+		if w, known := o.get(shard, key); known {
+			return w.Value, w.Value != nil, nil
 		}
 	}
 	return v.base.Get(ctx, key)
+}
+
+// endsInOperand reports whether the last uncommitted write to a key is a merge operand, which get would mistake for the
+// value.
+func (v *view) endsInOperand(shard int, key []byte) bool {
+	for _, o := range v.overlays {
+		if w, known := o.get(shard, key); known {
+			return w.Op == state.Merge
+		}
+	}
+	return false
 }
 
 // Get implements state.Reader.

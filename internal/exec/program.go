@@ -63,7 +63,7 @@ func (p *program) readable(name string) bool {
 	for _, e := range p.plan.Exchanges {
 		for _, st := range statesOf(e) {
 			if st.Schema.Name == name {
-				return !st.Mergeable
+				return !st.Mergeable && !st.Appends
 			}
 		}
 	}
@@ -141,6 +141,9 @@ func checkStages(p *plan.Plan) {
 		st := e.State
 		if e.Next != nil || e.Operator != nil {
 			stage(e.Name)
+		}
+		if rows := e.Rows(); rows != nil && rows.Appends && rows.Emit&^plan.EmitCloses != 0 {
+			panic("exec: rows of " + e.Name + " are sent on, so its lists must be written whole")
 		}
 		if e.Operator != nil {
 			if st == nil || st.Mergeable || st.Emit != 0 || st.Schema.Window != nil {

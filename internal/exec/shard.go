@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -42,6 +43,7 @@ type shardOutput struct {
 	changes int64
 	timers  []timerChange
 	rows    []outputRow
+	stored  []state.Write // what replaces some of rows once they are digested
 	nodes   []outputRow   // for the index
 	closed  []state.Write // rows of closing windows that are still to be emitted
 	next    task          // of the next stage, with the rows that an operator rejected; zero if none ran
@@ -219,7 +221,7 @@ func (w *shardWorker) merge(ctx context.Context, shard int, out *shardOutput) er
 }
 
 // update writes the change of one key and returns its new value. That is nil if the key was removed, or if the
-// state is written as merge operands.
+// change is written as a merge operand.
 func (w *shardWorker) update(ctx context.Context, shard int, key, delta []byte, out *shardOutput) ([]byte, error) {
 	st := w.exchange.State
 	if st.Mergeable {
@@ -229,12 +231,14 @@ func (w *shardWorker) update(ctx context.Context, shard int, key, delta []byte, 
 		out.writes = append(out.writes, state.Write{Op: state.Merge, Key: key, Value: delta})
 		return nil, nil
 	}
-	old, ok, err := w.state.get(ctx, shard, key)
+	old, long, err := w.readUnlessLong(ctx, st, w.state, shard, key)
 	if err != nil {
 		return nil, err
 	}
-	if !ok {
-		old = nil
+	if long {
+		w.tmp = agg.AppendSequence(w.tmp[:0], delta)
+		out.writes = append(out.writes, state.Write{Op: state.Merge, Key: w.mem.copy(key), Value: w.mem.copy(w.tmp)})
+		return nil, nil
 	}
 	value, keep, err := st.Update(w.tmp[:0], old, delta)
 	if err != nil {

@@ -271,7 +271,11 @@ func (out *stateOutput) collectOperator(e *plan.Exchange, shards []shardOutput, 
 		}
 	}
 	if output != nil {
-		out.addReadable(output.writeSet(e.Output.Schema.Name, out.summed))
+		set := output.writeSet(e.Output.Schema.Name, out.summed)
+		for i := range shards {
+			replaceWrites(set, shards[i].stored)
+		}
+		out.addReadable(set)
 	}
 	switch {
 	case index == nil:

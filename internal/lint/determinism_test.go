@@ -17,7 +17,7 @@ var deterministic = []string{
 	"internal/csvscan", "internal/enc", "internal/exec", "internal/expr", "internal/jsonscan", "internal/names",
 	"internal/plan", "internal/query", "internal/value", "internal/vec",
 	"internal/admin/edit", "internal/dataflow", "internal/exchange", "internal/expr/ast", "internal/vecop", "internal/windowop",
-	"internal/btree", "internal/changelog",
+	"internal/btree", "internal/changelog", "internal/longlist",
 	"pebblestate", "replay", "spec", "state", "txstate", "window",
 }
 
@@ -28,7 +28,7 @@ var pure = []string{
 	"internal/csvscan", "internal/enc", "internal/exec", "internal/expr", "internal/jsonscan", "internal/names",
 	"internal/plan", "internal/query", "internal/value", "internal/vec",
 	"internal/admin/edit", "internal/dataflow", "internal/exchange", "internal/expr/ast", "internal/vecop", "internal/windowop",
-	"internal/btree", "internal/changelog",
+	"internal/btree", "internal/changelog", "internal/longlist",
 	"spec", "state", "txstate", "window",
 }
 

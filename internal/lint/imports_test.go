@@ -197,7 +197,7 @@ var table = map[string]rule{
 		clients: []string{hclog, lz, "github.com/parquet-go/parquet-go", xsync},
 	},
 	"pebblestate": {
-		ours:    []string{"agg", "internal/malloc", "state", "txstate"},
+		ours:    []string{"agg", "internal/longlist", "internal/malloc", "state", "txstate"},
 		clients: []string{xxhash, pebble, hclog, lz},
 	},
 	"connector": {ours: []string{"emitter", "sink", "sink/deadletter", "state"}},
@@ -287,7 +287,7 @@ var table = map[string]rule{
 	"internal/exec": {
 		ours: []string{
 			"agg", "emitter", "internal/change", "internal/cluster/protocol", "internal/exchange", "internal/humanize",
-			"internal/plan", "internal/query", "pebblestate", "sink", "sink/deadletter", "state", "txstate",
+			"internal/longlist", "internal/plan", "internal/query", "pebblestate", "sink", "sink/deadletter", "state", "txstate",
 		},
 		clients: []string{xxhash, hclog},
 	},
@@ -295,8 +295,9 @@ var table = map[string]rule{
 	"internal/btree":        {},
 	"internal/changelog":    {ours: []string{"agg", "internal/btree", "internal/plan", "state", "txstate"}},
 	"internal/differential": {},
+	"internal/longlist":     {ours: []string{"agg"}},
 	"internal/windowop": {
-		ours:    []string{"agg", "internal/btree", "internal/plan", "state", "txstate", "window"},
+		ours:    []string{"agg", "internal/btree", "internal/longlist", "internal/plan", "state", "txstate", "window"},
 		clients: []string{xxhash},
 	},
 	"internal/model": {clients: []string{xxhash}},

@@ -13,7 +13,7 @@ func (p *Plan) Written(name string) *state.Schema {
 	for _, e := range p.Exchanges {
 		for _, st := range []*State{e.State, e.Output} {
 			if st != nil && st.Schema.Name == name {
-				st.Mergeable = false
+				st.NeedWholeRows()
 				return &st.Schema
 			}
 		}

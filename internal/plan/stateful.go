@@ -42,6 +42,11 @@ type State struct {
 	// associative and the new value to be unused within the batch: nothing is emitted before a window closes, and no
 	// later stage reads the state.
 	Mergeable bool
+	// Lists says that the values are cells with a list of collect, and that Update is agg.Merge.
+	Lists bool
+	// Appends says that batches need not write long Lists whole. Like Mergeable, which takes precedence, it requires the
+	// new value to be unused within the batch.
+	Appends bool
 	// Emit says which rows go to Exchange.Next; it is empty where there is none, or an operator says it.
 	Emit Emit
 	// Clock is what an operator's timers go by, or what closes the windows of a windowed state.
@@ -56,6 +61,9 @@ type State struct {
 	// Update appends the new value to dst. old is nil where the key is absent. keep = false removes the key.
 	Update func(dst, old, delta []byte) (value []byte, keep bool, err error)
 }
+
+// NeedWholeRows makes each batch compute and write the whole value of every row that it changes.
+func (s *State) NeedWholeRows() { s.Mergeable, s.Appends = false, false }
 
 // Emit is a set of reasons for which a state's rows go to the stage behind it.
 type Emit uint8
@@ -122,6 +130,14 @@ type KeyContext struct {
 	// Put and Delete write a row of Exchange.Output. They are applied in the order of shards, keys and calls. Both arguments are copied.
 	Put    func(key, value []byte)
 	Delete func(key []byte)
+	// WholeRows says that a row of Exchange.Output must not be a longlist.Ref.
+	WholeRows bool
+	// PutAs is Put for a row whose digest covers its short form, so that the digest does not depend on WholeRows. It
+	// must be the batch's last write to the key.
+	PutAs func(key, value, short []byte)
+	// Extend applies deltas to a row of an Exchange.Output that has Lists. The digest covers the deltas. It returns the
+	// new row, or may return nil if the state Appends. It must be the batch's only write to the key.
+	Extend func(key []byte, deltas [][]byte) (row []byte, err error)
 	// Expire is Delete for the row of a session whose retention has ended: outside it may stay.
 	Expire func(key []byte)
 	// Node reads a row of Exchange.Index as the batches before have left it. PutNode copies and writes one; nil deletes it.

@@ -21,6 +21,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/sink"
+	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -43,6 +44,8 @@ type Circumstances struct {
 	Wire bool
 	// OnCommit is called with each batch once it has committed. May be nil.
 	OnCommit func(*txstate.Entry)
+	// OnWrites is called with what each batch wrote, before OnCommit. It must not retain the sets. May be nil.
+	OnWrites func(batch.Txid, []*state.WriteSet)
 	// OnOutput is called with each batch's output for a sink, before OnCommit. It must not retain the output. May be
 	// nil.
 	OnOutput func(name string, out *sink.Output)
@@ -68,7 +71,7 @@ func (in *Input) config(pl *plan.Plan, db *pebblestate.DB, c Circumstances) exec
 		Plan: pl, DB: db, Shards: db.Shards(), Procs: c.Procs, PlanSum: pl.Sum(), Build: "rerun",
 		// What only informs must not differ between two runs either.
 		Now:   func() time.Time { return Clock },
-		Hooks: exec.Hooks{OnCommit: c.OnCommit, OnOutput: c.OnOutput},
+		Hooks: exec.Hooks{OnCommit: c.OnCommit, OnOutput: c.OnOutput, OnWrites: c.OnWrites},
 	}
 	if cfg.Sources = c.Open; c.Open == nil {
 		cfg.Sources = func(id string) (emitter.Emitter, error) {

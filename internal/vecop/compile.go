@@ -184,7 +184,7 @@ func (c compiler) aggregateExchange(a *dataflow.Aggregate) *plan.Exchange {
 	e := plan.NewExchange(a.Name, merge)
 	if a.State != nil {
 		d := a.Aggregation()
-		d.Merge, d.Mergeable = merge, a.Mergeable()
+		d.Merge, d.Lists, d.Mergeable, d.Appends = merge, a.HasLists(), a.Mergeable(), a.Appends()
 		if !a.Retracts() && !a.FiltersDistinct() { // results that are imported could not be continued
 			d.Zero = func() []byte { return zeroCells(a.Values) }
 		}

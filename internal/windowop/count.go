@@ -21,6 +21,8 @@ type Count struct {
 	seen   int64
 	open   []counted
 	closed []run
+	chunks chunker
+	wasN   int64 // the N with which rows that refer to chunks were written; 0 if there are none
 	val    []byte
 	key    []byte
 	row    []byte
@@ -29,7 +31,7 @@ type Count struct {
 // counted is an open window.
 type counted struct {
 	start   int64
-	cells   []byte
+	content // its value
 	changed bool
 }
 
@@ -42,8 +44,12 @@ const grains = 32
 
 // Key is part of plan.Operator.
 func (o *Count) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]byte, bool, error) {
+	o.chunks = chunker{c: c, key: key}
 	if err := o.load(old); err != nil {
 		return nil, false, fmt.Errorf("what is kept of it: %w", err)
+	}
+	if err := o.detach(c, key); err != nil {
+		return nil, false, err
 	}
 	for _, d := range deltas {
 		if o.seen%o.Every == 0 {
@@ -52,11 +58,14 @@ func (o *Count) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]byt
 		o.seen++
 		for i := range o.open {
 			w := &o.open[i]
-			cells, err := o.Update(nil, w.cells, d)
-			if err != nil {
+			if w.changed = true; o.Lists {
+				w.add(d)
+				continue
+			}
+			var err error
+			if w.cells, err = o.Update(nil, w.cells, d); err != nil {
 				return nil, false, err
 			}
-			w.cells, w.changed = cells, true
 		}
 		for len(o.open) > 0 && o.open[0].start+o.N <= o.seen { // more than one only where N has been changed
 			if err := o.close(c, key, &o.open[0]); err != nil {
@@ -70,9 +79,7 @@ func (o *Count) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]byt
 		if !w.changed {
 			continue
 		}
-		o.key = countKey(o.key[:0], w.start, w.start+o.N, key)
-		c.Put(o.key, w.cells)
-		if err := o.send(c, Update, plan.EmitUpdates, w); err != nil {
+		if err := o.put(c, key, w, false); err != nil {
 			return nil, false, err
 		}
 	}
@@ -88,14 +95,43 @@ func (o *Count) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]byt
 	return o.val, true, nil // also without windows: the numbering continues
 }
 
-// close emits a window that is full.
-func (o *Count) close(c *plan.KeyContext, key []byte, w *counted) error {
-	o.key = countKey(o.key[:0], w.start, w.start+o.N, key)
-	c.Put(o.key, w.cells)
-	if err := o.send(c, Update, plan.EmitUpdates, w); err != nil {
+// detach makes the rows that were written with another N whole. Their keys end elsewhere, so nothing replaces them
+// before their chunks are deleted.
+func (o *Count) detach(c *plan.KeyContext, key []byte) error {
+	if o.wasN == o.N {
+		return nil
+	}
+	for i := range o.open {
+		if w := &o.open[i]; len(w.chunks) > 0 {
+			if err := o.chunks.arrange(&o.Aggregate, &w.content, true); err != nil {
+				return err
+			}
+			o.key = countKey(o.key[:0], w.start, w.start+o.wasN, key)
+			c.Put(o.key, w.cells)
+		}
+	}
+	return nil
+}
+
+// put writes the row of a window that has changed, and emits the update.
+func (o *Count) put(c *plan.KeyContext, key []byte, w *counted, closes bool) error {
+	if err := o.chunks.arrange(&o.Aggregate, &w.content, closes); err != nil {
 		return err
 	}
-	if err := o.send(c, Final, plan.EmitCloses, w); err != nil {
+	o.key = countKey(o.key[:0], w.start, w.start+o.N, key)
+	row, err := o.chunks.put(o.key, &w.content)
+	if err != nil {
+		return err
+	}
+	return o.send(c, Update, plan.EmitUpdates, w.start, row)
+}
+
+// close emits a window that is full.
+func (o *Count) close(c *plan.KeyContext, key []byte, w *counted) error {
+	if err := o.put(c, key, w, true); err != nil {
+		return err
+	}
+	if err := o.send(c, Final, plan.EmitCloses, w.start, w.cells); err != nil {
 		return err
 	}
 	grain := max(o.Retention/grains, 1)
@@ -111,11 +147,11 @@ func (o *Count) close(c *plan.KeyContext, key []byte, w *counted) error {
 	return nil
 }
 
-func (o *Count) send(c *plan.KeyContext, kind RowKind, why plan.Emit, w *counted) error {
+func (o *Count) send(c *plan.KeyContext, kind RowKind, why plan.Emit, start int64, cells []byte) error {
 	if o.Emit&why == 0 {
 		return nil
 	}
-	o.row = appendRow(o.row[:0], Row{Kind: kind, Start: w.start, End: w.start + o.N, Cells: w.cells})
+	o.row = appendRow(o.row[:0], Row{Kind: kind, Start: start, End: start + o.N, Cells: cells})
 	return c.Emit(o.row)
 }
 
@@ -139,35 +175,47 @@ func (o *Count) Wake(val []byte) int64 {
 	return until
 }
 
-// A key's value: how many values have come (varint); the number of open windows, of each its start (varint) and its cells with
-// their length; the number of runs of closed ones, of each three varints, the first to be forgotten first.
+// A key's value: how many values have come (varint); the number of open windows, of each its start (varint) and its
+// content with its length; the number of runs of closed ones, of each three varints, the first to be forgotten first.
+// If a window has chunks, N follows.
 
 func (o *Count) store(dst []byte) []byte {
 	dst = binary.AppendVarint(dst, o.seen)
 	dst = binary.AppendUvarint(dst, uint64(len(o.open)))
 	for i := range o.open {
 		dst = binary.AppendVarint(dst, o.open[i].start)
-		dst = appendSized(dst, o.open[i].cells)
+		dst = appendSized(dst, o.chunks.encode(&o.open[i].content))
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(o.closed)))
 	for _, r := range o.closed {
 		dst = binary.AppendVarint(binary.AppendVarint(binary.AppendVarint(dst, r.from), r.to), r.until)
 	}
+	if slices.ContainsFunc(o.open, func(w counted) bool { return len(w.chunks) > 0 }) {
+		dst = binary.AppendVarint(dst, o.N)
+	}
 	return dst
 }
 
 func (o *Count) load(b []byte) error {
-	o.seen, o.open, o.closed = 0, nil, nil
+	o.seen, o.open, o.closed, o.wasN = 0, nil, nil, 0
 	if b == nil {
 		return nil
 	}
 	r := reader{b: b}
 	o.seen = r.varint()
 	for range r.count() {
-		o.open = append(o.open, counted{start: r.varint(), cells: slices.Clip(r.sized())})
+		start := r.varint()
+		v, err := o.chunks.load(&o.Aggregate, slices.Clip(r.sized()))
+		if err != nil {
+			return err
+		}
+		o.open = append(o.open, counted{start: start, content: v})
 	}
 	for range r.count() {
 		o.closed = append(o.closed, run{r.varint(), r.varint(), r.varint()})
+	}
+	if o.chunks.lastID > 0 {
+		o.wasN = r.varint()
 	}
 	if len(r.b) > 0 && r.err == nil {
 		return fmt.Errorf("%d bytes follow it", len(r.b))

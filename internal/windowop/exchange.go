@@ -61,6 +61,7 @@ type Aggregation struct {
 	// These are copied to the fields of plan.State with the same names. Keyed windows are never mergeable.
 	Zero        func() []byte
 	Mergeable   bool
+	Appends     bool
 	Emit        plan.Emit
 	TimeSources []int
 
@@ -93,7 +94,7 @@ func (a Aggregation) Exchange(name string) *plan.Exchange {
 		a.Update = mergeInto(a.Merge)
 	}
 	schema, open := a.Schemas()
-	rows := &plan.State{Schema: schema, Zero: a.Zero, Emit: a.Emit}
+	rows := &plan.State{Schema: schema, Zero: a.Zero, Emit: a.Emit, Lists: a.Lists, Appends: a.Appends}
 	e := plan.NewExchange(name, nil)
 	if a.Windows.Keyed() {
 		e.State, e.Output = &plan.State{Schema: open}, rows

@@ -24,9 +24,11 @@ type Expiring struct {
 	// Update is that of the state; see plan.State.
 	Update func(dst, old, delta []byte) (value []byte, keep bool, err error)
 	Emit   plan.Emit
+	Lists  bool // see plan.State
 
 	val       []byte
 	cur, next []byte
+	cells     [][]byte
 }
 
 // Expire has the rows of an exchange's state forgotten ttl after their last change. It returns the state that keeps when; by event time its
@@ -37,7 +39,7 @@ func Expire(e *plan.Exchange, ttl time.Duration, clock plan.Clock) *plan.State {
 	kept := &plan.State{Schema: ExpiringSchema(rows.Schema), Clock: clock}
 	e.State, e.Output, e.Merge = kept, rows, nil
 	e.Operator = func() plan.Operator {
-		return &Expiring{TTL: int64(ttl), Timed: clock == plan.ClockEvent, Update: rows.Update, Emit: rows.Emit}
+		return &Expiring{TTL: int64(ttl), Timed: clock == plan.ClockEvent, Update: rows.Update, Emit: rows.Emit, Lists: rows.Lists}
 	}
 	return kept
 }
@@ -92,6 +94,9 @@ func (o *Expiring) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]
 		}
 		return nil, false, o.delete(c, key)
 	}
+	if o.Lists && old != nil && until > c.Now && c.Semantics != txstate.SemanticsInitial {
+		return o.extend(c, key, until, deltas)
+	}
 	row, there, err := c.Row(key)
 	if err != nil {
 		return nil, false, err
@@ -101,13 +106,9 @@ func (o *Expiring) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]
 		until = math.MinInt64
 	}
 	for _, d := range deltas {
-		at := c.Now
-		if o.Timed {
-			r := reader{b: d}
-			at = r.varint()
-			if d = r.b; r.err != nil {
-				return nil, false, r.err
-			}
+		at, d, err := o.split(c, d)
+		if err != nil {
+			return nil, false, err
 		}
 		switch {
 		case !has:
@@ -132,6 +133,38 @@ func (o *Expiring) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]
 		return nil, false, err
 	}
 	c.Put(key, row)
+	return o.keep(c, row, until)
+}
+
+// split returns the time and the cells of a delta.
+func (o *Expiring) split(c *plan.KeyContext, delta []byte) (at int64, cells []byte, err error) {
+	if !o.Timed {
+		return c.Now, delta, nil
+	}
+	r := reader{b: delta}
+	at = r.varint()
+	return at, r.b, r.err
+}
+
+// extend is Key for a row with lists that has not expired. It avoids reading the row, which may be long.
+func (o *Expiring) extend(c *plan.KeyContext, key []byte, until int64, deltas [][]byte) ([]byte, bool, error) {
+	o.cells = o.cells[:0]
+	for _, d := range deltas {
+		at, cells, err := o.split(c, d)
+		if err != nil {
+			return nil, false, err
+		}
+		o.cells, until = append(o.cells, cells), max(until, plus(at, o.TTL))
+	}
+	row, err := c.Extend(key, o.cells)
+	if err != nil {
+		return nil, false, err
+	}
+	return o.keep(c, row, until)
+}
+
+// keep emits a row that has changed, and returns the key's new value.
+func (o *Expiring) keep(c *plan.KeyContext, row []byte, until int64) ([]byte, bool, error) {
 	if o.Emit&plan.EmitUpdates != 0 {
 		if err := c.Emit(row); err != nil {
 			return nil, false, err

@@ -8,6 +8,9 @@ func (*Join) Nesting() {}
 // Nesting implements plan.Nesting.
 func (*Session) Nesting() {}
 
+// Nesting implements plan.Nesting.
+func (*Count) Nesting() {}
+
 // KeyOfOutput implements plan.Rekeying.
 func (*Session) KeyOfOutput(key []byte) []byte { return afterBounds(key) }
 

@@ -171,7 +171,7 @@ func (o *Join) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]byte
 		o.fresh[i] = joinRow{side: side, time: time, wire: r.b}
 	}
 	sortRows(o.fresh)
-	if inTrees(old) || len(old) > maxJoinValue && mayUseTrees(c) {
+	if inTrees(old) || len(old) > maxJoinValue && mayUseNodes(c) {
 		return o.keyInTrees(c, key, old)
 	}
 	if err := o.load(old); err != nil {

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 
 	"github.com/tridentd/tridentd/internal/btree"
+	"github.com/tridentd/tridentd/internal/longlist"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/txstate"
@@ -20,12 +21,12 @@ type nodes struct {
 
 // nodeMark leads the value of a node. No other value starts with it: it is not the flags of a join's row, and as a number
 // it is longer than encoders make it.
-const nodeMark = "\x80\x00"
+const nodeMark = longlist.NodeMark
 
 func isNode(val []byte) bool { return bytes.HasPrefix(val, []byte(nodeMark)) }
 
-// mayUseTrees reports whether the batch may move a key's value into trees.
-func mayUseTrees(c *plan.KeyContext) bool { return c.Semantics != txstate.SemanticsInitial }
+// mayUseNodes reports whether the batch may move parts of a key's value into trees or chunks.
+func mayUseNodes(c *plan.KeyContext) bool { return c.Semantics != txstate.SemanticsInitial }
 
 // begin starts the work on a key whose highest node number is lastID.
 func (n *nodes) begin(c *plan.KeyContext, key []byte, lastID uint64) {

@@ -23,6 +23,8 @@ type Aggregate struct {
 	Merge func(dst, a, b []byte) ([]byte, error)
 	// Update appends the value of a window whose value was old (nil: it had none), after delta.
 	Update func(dst, old, delta []byte) ([]byte, error)
+	// Lists says that the cells have a list of collect, and that both functions are agg.Merge.
+	Lists bool
 }
 
 // RowKind says why a row is handed on.

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -32,6 +31,7 @@ type Session struct {
 	root   []byte // of the tree of further closed sessions; nil if there is none
 	lastID uint64 // of its nodes
 	nodes  nodes
+	chunks chunker
 	was    []session // the open ones before the batch
 	late   []Delta
 	val    []byte
@@ -46,9 +46,7 @@ func (*Session) Packable() {}
 // session is an open session.
 type session struct {
 	span
-	delta []byte // its values' deltas, merged
-	// parts, if not nil, stand for delta: they are merged at once, so that a list is not copied for each value.
-	parts   [][]byte
+	content // its values' deltas, merged
 	changed bool
 }
 
@@ -66,6 +64,7 @@ func plus(a, b int64) int64 {
 
 // Key is part of plan.Operator.
 func (o *Session) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]byte, bool, error) {
+	o.chunks = chunker{c: c, key: key}
 	if err := o.load(old); err != nil {
 		return nil, false, corrupt(err)
 	}
@@ -121,31 +120,19 @@ func (o *Session) touched(first, last int64) (from, to int) {
 func (o *Session) take(d *Delta) error {
 	last := d.Time + d.Length
 	from, to := o.touched(d.Time, last)
-	s := session{span: span{d.Time, o.alone(last)}, delta: d.Cells, changed: true}
+	s := session{span: span{d.Time, o.alone(last)}, content: content{cells: d.Cells}, changed: true}
 	if from < to {
 		s.start, s.end = min(s.start, o.open[from].start), max(s.end, o.open[to-1].end)
-		if s.parts = o.open[from].parts; s.parts == nil {
-			s.parts = append(make([][]byte, 0, 4), o.open[from].delta)
-		}
+		s.content = o.open[from].content
 		for i := from + 1; i < to; i++ {
-			if err := o.settle(&o.open[i]); err != nil {
+			if err := o.chunks.absorb(&o.Aggregate, &s.content, &o.open[i].content); err != nil {
 				return err
 			}
-			s.parts = append(s.parts, o.open[i].delta)
 		}
-		s.parts = append(s.parts, d.Cells)
+		s.add(d.Cells)
 	}
 	o.open = slices.Replace(o.open, from, to, s)
 	return nil
-}
-
-// settle merges the parts of a session into its delta.
-func (o *Session) settle(s *session) (err error) {
-	if s.parts != nil {
-		s.delta, err = agg.MergeAll(o.Merge, s.parts)
-		s.parts = nil
-	}
-	return err
 }
 
 func (o *Session) turnAway(c *plan.KeyContext, d *Delta) error {
@@ -184,16 +171,15 @@ func (o *Session) write(c *plan.KeyContext, key []byte) error {
 	}
 	for i := range o.open {
 		s := &o.open[i]
-		if !s.changed {
-			continue
+		if s.changed || s.end <= c.Now && len(s.chunks) > 0 { // the row of a closed session is whole
+			if err := o.put(c, key, s); err != nil {
+				return err
+			}
 		}
-		if err := o.total(s); err != nil {
-			return err
-		}
-		o.key = sessionKey(o.key[:0], s.start, s.end, key)
-		c.Put(o.key, o.cells)
-		if err := o.send(c, Update, plan.EmitUpdates, s); err != nil {
-			return err
+		if s.changed {
+			if err := o.send(c, Update, plan.EmitUpdates, s); err != nil {
+				return err
+			}
 		}
 	}
 	open := o.open[:0]
@@ -215,12 +201,22 @@ func (o *Session) write(c *plan.KeyContext, key []byte) error {
 	return o.expire(c, key)
 }
 
-// total puts the session's value into o.cells.
+// total puts the value of a settled session without chunks into o.cells.
 func (o *Session) total(s *session) (err error) {
-	if err := o.settle(s); err != nil {
+	o.cells, err = o.Update(o.cells[:0], nil, s.cells)
+	return err
+}
+
+// put writes the row of a session, and leaves it in o.cells.
+func (o *Session) put(c *plan.KeyContext, key []byte, s *session) (err error) {
+	if err := o.chunks.arrange(&o.Aggregate, &s.content, s.end <= c.Now); err != nil {
 		return err
 	}
-	o.cells, err = o.Update(o.cells[:0], nil, s.delta)
+	if o.key = sessionKey(o.key[:0], s.start, s.end, key); len(s.chunks) > 0 {
+		o.cells, err = o.chunks.put(o.key, &s.content)
+	} else if err = o.total(s); err == nil {
+		c.Put(o.key, o.cells)
+	}
 	return err
 }
 
@@ -251,8 +247,8 @@ func (o *Session) Wake(val []byte) int64 {
 	return first
 }
 
-// A key's value: the number of open sessions, of each its start and end (varints) and its delta with its length; the
-// number of closed ones, of each start and end, by end. If there is a tree of further closed ones, its highest node
+// A key's value: the number of open sessions, of each its start and end (varints) and its content with its length;
+// the number of closed ones, of each start and end, by end. If there is a tree of further closed ones, its highest node
 // number and its root follow.
 
 func (o *Session) store(dst []byte) []byte {
@@ -260,7 +256,7 @@ func (o *Session) store(dst []byte) []byte {
 	for i := range o.open {
 		s := &o.open[i]
 		dst = binary.AppendVarint(binary.AppendVarint(dst, s.start), s.end)
-		dst = appendSized(dst, s.delta)
+		dst = appendSized(dst, o.chunks.encode(&s.content))
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(o.closed)))
 	for _, s := range o.closed {
@@ -279,7 +275,12 @@ func (o *Session) load(b []byte) error {
 	}
 	r := reader{b: b}
 	for range r.count() {
-		o.open = append(o.open, session{span: span{r.varint(), r.varint()}, delta: r.sized()})
+		s := span{r.varint(), r.varint()}
+		v, err := o.chunks.load(&o.Aggregate, r.sized())
+		if err != nil {
+			return err
+		}
+		o.open = append(o.open, session{span: s, content: v})
 	}
 	for range r.count() {
 		o.closed = append(o.closed, span{r.varint(), r.varint()})

@@ -17,7 +17,7 @@ func (o *Session) expire(c *plan.KeyContext, key []byte) error {
 	slices.SortFunc(o.closed, func(a, b span) int {
 		return cmp.Or(cmp.Compare(a.end, b.end), cmp.Compare(a.start, b.start))
 	})
-	if o.closed = slices.Compact(o.closed); o.root != nil || len(o.closed) > maxClosedSessions && mayUseTrees(c) {
+	if o.closed = slices.Compact(o.closed); o.root != nil || len(o.closed) > maxClosedSessions && mayUseNodes(c) {
 		return o.expireInTree(c, key)
 	}
 	for len(o.closed) > 0 && o.expires(c, key, o.closed[0]) {

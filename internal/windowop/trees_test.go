@@ -50,6 +50,7 @@ func (k *hotKey) run(now int64, deltas [][]byte) (out []string) {
 		},
 		PutNode: func(key, b []byte) { written = append(written, [2][]byte{bytes.Clone(key), bytes.Clone(b)}) },
 	}
+	c.WholeRows, c.PutAs = true, func(key, row, _ []byte) { c.Put(key, row) }
 	val, keep, err := k.op.Key(c, []byte("k"), k.val, deltas)
 	if err != nil {
 		k.t.Fatal(err)
@@ -203,7 +204,7 @@ func TestASessionMergesItsListOnce(t *testing.T) {
 		values = append(values, value.IntOf(i))
 		deltas = append(deltas, AppendDelta(nil, &Delta{Time: i, Cells: agg.AppendCollect(nil, values[i:])}))
 	}
-	k := newHotKey(t, &Session{Aggregate: Aggregate{merge, mergeInto(merge)}, Gap: 5}, txstate.CurrentSemantics)
+	k := newHotKey(t, &Session{Aggregate: Aggregate{Merge: merge, Update: mergeInto(merge)}, Gap: 5}, txstate.CurrentSemantics)
 	want := agg.AppendCollect(nil, values)
 	if out := k.run(0, deltas); len(out) != 1 || !strings.HasSuffix(out[0], string(want)) {
 		t.Errorf("the session is %q", out)

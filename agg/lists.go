@@ -1,0 +1,136 @@
+package agg
+
+import (
+	"encoding/binary"
+	"errors"
+)
+
+// This file lets the engine add to a long list of collect without copying it. Its functions are for this module's own
+// use.
+
+// HasLists reports whether the cells have a list of collect, and Merge can combine all of them. It is for this module's
+// own use.
+func HasLists(cells []byte) bool {
+	lists := false
+	err := eachCell(cells, func(t tag, _ []byte) error {
+		if lists = lists || t == tagCollect; t == tagCustom || t == tagList {
+			return errNotMerged
+		}
+		return nil
+	})
+	return lists && err == nil
+}
+
+// eachCell calls f with the tag and the payload of each cell.
+func eachCell(cells []byte, f func(t tag, payload []byte) error) error {
+	for i := 0; len(cells) > 0; i++ {
+		t := tag(cells[0])
+		rest, err := skip(t, cells[1:])
+		if err == nil {
+			err = f(t, cells[1:len(cells)-len(rest)])
+		}
+		if err != nil {
+			return cellError(nil, i, t, err)
+		}
+		cells = rest
+	}
+	return nil
+}
+
+// CutLists returns the cells of collect alone, and all cells with those lists emptied. It is for this module's own use.
+func CutLists(cells []byte) (lists, rest []byte, err error) {
+	err = eachCell(cells, func(t tag, payload []byte) error {
+		if t == tagCollect {
+			lists, rest = append(append(lists, byte(t)), payload...), AppendCollect(rest, nil)
+		} else {
+			rest = append(append(rest, byte(t)), payload...)
+		}
+		return nil
+	})
+	return lists, rest, err
+}
+
+var errOtherLists = errors.New("its earlier values belong to other aggregates")
+
+// PrependLists undoes CutLists. It returns the cells with the values of all earlier lists, in order, before their own.
+// It is for this module's own use.
+func PrependLists(earlier [][]byte, cells []byte) (whole []byte, err error) {
+	parts, size := make([][]byte, len(earlier)+1), len(cells)
+	for i, lists := range earlier {
+		parts[i], size = lists, size+len(lists)
+	}
+	whole = make([]byte, 0, size)
+	err = eachCell(cells, func(t tag, payload []byte) (err error) {
+		if whole = append(whole, byte(t)); t != tagCollect {
+			whole = append(whole, payload...)
+			return nil
+		}
+		for i, lists := range parts[:len(earlier)] {
+			if len(lists) == 0 || tag(lists[0]) != tagCollect {
+				return errOtherLists
+			}
+			parts[i] = lists[1:]
+		}
+		parts[len(earlier)] = payload
+		whole, err = concatenate(whole, parts)
+		return err
+	})
+	for _, left := range parts {
+		if len(left) > 0 && err == nil {
+			err = damaged(nil, -1, errOtherLists)
+		}
+	}
+	return whole, err
+}
+
+// sequenceMark leads a sequence. It is not a tag.
+const sequenceMark = 0xfe
+
+// AppendSequence appends a merge operand that keeps its deltas apart. Merge concatenates two sequences, and applies the
+// deltas of a sequence to a value one by one. The result therefore does not depend on how a store groups the operands,
+// even with float sums. It is for this module's own use.
+func AppendSequence(dst []byte, deltas ...[]byte) []byte {
+	dst = append(dst, sequenceMark)
+	for _, d := range deltas {
+		dst = appendSized(dst, d)
+	}
+	return dst
+}
+
+func appendSized(dst, b []byte) []byte {
+	return append(binary.AppendUvarint(dst, uint64(len(b))), b...)
+}
+
+func isSequence(b []byte) bool { return len(b) > 0 && b[0] == sequenceMark }
+
+// Folded returns the value that a merge operand gives a key without one. That is the operand itself, unless it is a
+// sequence. It is for this module's own use.
+func Folded(operand []byte) ([]byte, error) {
+	if !isSequence(operand) {
+		return operand, nil
+	}
+	return mergeSequences(nil, nil, operand, nil)
+}
+
+// mergeSequences is mergeNamed where a or b is a sequence. An empty a stands for no value.
+func mergeSequences(dst, a, b []byte, names []string) ([]byte, error) {
+	switch {
+	case !isSequence(b):
+		return appendSized(append(dst, a...), b), nil
+	case isSequence(a):
+		return append(append(dst, a...), b[1:]...), nil
+	}
+	var rows [][]byte
+	if len(a) > 0 {
+		rows = append(rows, a)
+	}
+	for b = b[1:]; len(b) > 0 || len(rows) == 0; {
+		delta, rest, err := readSized(b)
+		if err != nil || isSequence(delta) {
+			return dst, damaged(names, -1, errors.New("a sequence of deltas is malformed"))
+		}
+		rows, b = append(rows, delta), rest
+	}
+	all, err := MergeAll(func(dst, a, b []byte) ([]byte, error) { return mergeNamed(dst, a, b, names) }, rows)
+	return append(dst, all...), err
+}

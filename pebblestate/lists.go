@@ -1,0 +1,25 @@
+package pebblestate
+
+import (
+	"github.com/tridentd/tridentd/internal/longlist"
+	"github.com/tridentd/tridentd/state"
+)
+
+// whole returns the value that readers see for a stored one, which may refer to chunks of its lists.
+func (db *DB) whole(v *version, t *table, stored []byte) ([]byte, error) {
+	// The store of a cluster's slot has only the names of its states.
+	if s := &t.schema; !longlist.IsRef(stored) || s.Kind != "aggregate" && len(s.Key) > 0 {
+		return stored, nil
+	}
+	chunks := v.states[t.schema.Name+longlist.StateSuffix]
+	if chunks == nil {
+		return stored, nil // not a state of windows
+	}
+	ref, err := longlist.Parse(stored)
+	if err != nil {
+		return nil, err
+	}
+	return ref.Whole(func(key []byte) ([]byte, bool, error) {
+		return db.get(v, chunks, state.ShardOf(key, db.format.Shards), key)
+	})
+}
