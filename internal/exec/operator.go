@@ -23,52 +23,63 @@ type outputRow struct {
 	expired    bool
 }
 
-// operate gives the operator the keys of one shard that have deltas or are due, in key order.
-func (w *shardWorker) operate(ctx context.Context, shard int, due [][]byte, tc *plan.TaskContext, out *shardOutput) error {
-	if w.operator == nil {
-		w.operator = w.exchange.Operator()
+// operation is a shardWorker's operator, and what it is working on.
+type operation struct {
+	operator  plan.Operator
+	context   *plan.KeyContext
+	out       *shardOutput // of the current shard
+	key       []byte
+	keyDeltas [][]byte
+}
+
+// keyContext returns the operator's view of the batch, which serves all shards of the worker.
+func (w *shardWorker) keyContext(ctx context.Context) *plan.KeyContext {
+	row := func(k, v []byte, expired bool) {
+		w.out.rows = append(w.out.rows, outputRow{key: w.mem.copy(k), value: v, expired: expired})
 	}
-	var key []byte
 	c := &plan.KeyContext{
-		Batch: w.job.Batch, Semantics: w.job.semantics, Shard: shard, OnBad: w.stages.onBad, Now: w.now,
+		Batch: w.job.Batch, Semantics: w.job.semantics, OnBad: w.stages.onBad, Now: w.now,
+		WholeRows: w.stages.wholeRows(w.exchange.Output),
 		Emit: func(row []byte) error {
 			if !w.sends() {
 				panic("exec: " + w.exchange.Name + " sends rows on, and nothing takes them")
 			}
-			return w.stage.Row(key, row)
+			return w.stage.Row(w.key, row)
 		},
-		Reject: func(r plan.Rejected) { tc.Rejected = append(tc.Rejected, r) },
-		Row: func(k []byte) ([]byte, bool, error) {
-			return w.output.Get(ctx, k)
-		},
-		Put: func(k, v []byte) {
-			out.rows = append(out.rows, outputRow{key: w.mem.copy(k), value: w.mem.copy(v)})
-		},
-		WholeRows: w.stages.wholeRows(w.exchange.Output),
+		Reject: func(r plan.Rejected) { w.task.Rejected = append(w.task.Rejected, r) },
+		Row:    func(k []byte) ([]byte, bool, error) { return w.output.Get(ctx, k) },
+		Put:    func(k, v []byte) { row(k, w.mem.copy(v), false) },
 		PutAs: func(k, v, short []byte) {
-			k = w.mem.copy(k)
-			out.rows = append(out.rows, outputRow{key: k, value: w.mem.copy(short)})
-			out.stored = append(out.stored, writeOf(k, w.mem.copy(v)))
+			row(k, w.mem.copy(short), false)
+			w.out.stored = append(w.out.stored, writeOf(w.mem.copy(k), w.mem.copy(v)))
 		},
-		Extend: func(k []byte, deltas [][]byte) ([]byte, error) { return w.extend(ctx, k, deltas, out) },
-		Delete: func(k []byte) { out.rows = append(out.rows, outputRow{key: w.mem.copy(k)}) },
-		Expire: func(k []byte) { // only external states treat it differently from a deletion
-			out.rows = append(out.rows, outputRow{key: w.mem.copy(k), expired: len(w.stages.plan.Outside) > 0})
-		},
-		Node: func(k []byte) ([]byte, bool, error) { return w.index.Get(ctx, k) },
+		Extend: func(k []byte, deltas [][]byte) ([]byte, error) { return w.extend(ctx, k, deltas, w.out) },
+		Delete: func(k []byte) { row(k, nil, false) },
+		Expire: func(k []byte) { row(k, nil, len(w.stages.plan.Outside) > 0) }, // only external states treat it differently
+		Node:   func(k []byte) ([]byte, bool, error) { return w.index.Get(ctx, k) },
 		PutNode: func(k, v []byte) {
-			out.nodes = append(out.nodes, outputRow{key: w.mem.copy(k), value: bytes.Clone(v)})
+			w.out.nodes = append(w.out.nodes, outputRow{key: w.mem.copy(k), value: bytes.Clone(v)})
 		},
 	}
 	if pairs, ok := w.stage.(plan.PairTask); ok {
-		c.EmitPair = func(left, right []byte, time int64) error { return pairs.Pair(key, left, right, time) }
+		c.EmitPair = func(left, right []byte, time int64) error { return pairs.Pair(w.key, left, right, time) }
 	}
+	return c
+}
+
+// operate gives the operator the keys of one shard that have deltas or are due, in key order.
+func (w *shardWorker) operate(ctx context.Context, due [][]byte, out *shardOutput) error {
+	if w.operator == nil {
+		w.operator, w.context = w.exchange.Operator(), w.keyContext(ctx)
+	}
+	c, shard := w.context, out.shard
+	c.Shard, w.out, w.key = shard, out, nil
 	if op, ok := w.operator.(plan.Segmenting); ok {
-		return w.withSegments(ctx, op, c, &key, due, out)
+		return w.withSegments(ctx, op, c, due, out)
 	}
 	directories := w.stages.directories[w.exchange.State]
 	if directories == nil {
-		return w.eachKey(ctx, c, &key, due, out)
+		return w.eachKey(ctx, c, due, out)
 	}
 	if err := w.runs.load(ctx, w.state.Get, directories[shard]); err != nil {
 		return err
@@ -77,7 +88,7 @@ func (w *shardWorker) operate(ctx context.Context, shard int, due [][]byte, tc *
 		return err
 	}
 	w.packs = w.sorted.keys() >= minRunKeys
-	if err := w.eachKey(ctx, c, &key, without(due, w.runs.key), out); err != nil {
+	if err := w.eachKey(ctx, c, without(due, w.runs.key), out); err != nil {
 		return err
 	}
 	w.runs.save(out)
@@ -86,13 +97,13 @@ func (w *shardWorker) operate(ctx context.Context, shard int, due [][]byte, tc *
 
 // withSegments is eachKey for an operator that has a timer for the whole shard.
 func (w *shardWorker) withSegments(
-	ctx context.Context, op plan.Segmenting, c *plan.KeyContext, key *[]byte, due [][]byte, out *shardOutput,
+	ctx context.Context, op plan.Segmenting, c *plan.KeyContext, due [][]byte, out *shardOutput,
 ) error {
 	timer, was, err := op.BeginShard(c, plan.ShardLoad{Shards: w.stages.shards, Deltas: w.sorted.len(), Horizon: w.horizon})
 	if err != nil {
 		return w.operatorError(timer, err)
 	}
-	if err := w.eachKey(ctx, c, key, without(due, timer), out); err != nil {
+	if err := w.eachKey(ctx, c, without(due, timer), out); err != nil {
 		return err
 	}
 	if wake := op.EndShard(c); wake != was {
@@ -113,34 +124,34 @@ func (w *shardWorker) operatorError(key []byte, err error) error {
 	return w.fail("operate", key, err)
 }
 
-// eachKey works on the keys that have deltas, are due or have left their runs. It keeps the current one in key.
-func (w *shardWorker) eachKey(ctx context.Context, c *plan.KeyContext, key *[]byte, due [][]byte, out *shardOutput) error {
+// eachKey works on the keys that have deltas, are due or have left their runs. It keeps the current one in w.key.
+func (w *shardWorker) eachKey(ctx context.Context, c *plan.KeyContext, due [][]byte, out *shardOutput) error {
 	taken := w.runs.taken
 	for i := 0; i < w.sorted.len() || len(due) > 0 || len(taken) > 0; {
 		fromDeltas := i < w.sorted.len()
 		found := fromDeltas
 		if found {
-			*key = w.sorted.key(i)
+			w.key = w.sorted.key(i)
 		}
-		if len(due) > 0 && (!found || bytes.Compare(due[0], *key) < 0) {
-			*key, found, fromDeltas = due[0], true, false
+		if len(due) > 0 && (!found || bytes.Compare(due[0], w.key) < 0) {
+			w.key, found, fromDeltas = due[0], true, false
 		}
-		if len(taken) > 0 && (!found || bytes.Compare(taken[0].key, *key) < 0) {
-			*key, fromDeltas = taken[0].key, false
+		if len(taken) > 0 && (!found || bytes.Compare(taken[0].key, w.key) < 0) {
+			w.key, fromDeltas = taken[0].key, false
 		}
 		if w.keyDeltas = w.keyDeltas[:0]; fromDeltas {
 			for _, end := w.sorted.group(i); i < end; i++ {
 				w.keyDeltas = append(w.keyDeltas, w.sorted.delta(i))
 			}
 		}
-		if len(due) > 0 && bytes.Equal(due[0], *key) {
+		if len(due) > 0 && bytes.Equal(due[0], w.key) {
 			due = due[1:]
 		}
 		var from *packed
-		if len(taken) > 0 && bytes.Equal(taken[0].key, *key) {
+		if len(taken) > 0 && bytes.Equal(taken[0].key, w.key) {
 			from, taken = &taken[0], taken[1:]
 		}
-		if err := w.work(ctx, c, *key, from, out); err != nil {
+		if err := w.work(ctx, c, w.key, from, out); err != nil {
 			return err
 		}
 	}

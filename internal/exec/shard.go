@@ -3,6 +3,7 @@ package exec
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
@@ -86,14 +87,15 @@ type shardWorker struct {
 	stages *stages
 	mem    arena
 
-	sorted    gathered
-	acc, tmp  []byte
-	stage     plan.StageTask
-	read      func(string) state.Reader
-	operator  plan.Operator
-	keyDeltas [][]byte
-	runs      directory
-	packs     bool // the current shard gets a new run
+	sorted   gathered
+	acc, tmp []byte
+	task     *plan.TaskContext
+	unused   []*plan.Deltas // of the previous shard, which sent nothing on
+	stage    plan.StageTask
+	read     func(string) state.Reader
+	operation
+	runs  directory
+	packs bool // the current shard gets a new run
 }
 
 // runShard applies the deltas of shard out.shard in key order and task order, and runs the next stage over the rows
@@ -123,13 +125,15 @@ func (w *shardWorker) runShard(ctx context.Context, out *shardOutput) error {
 	}
 	var tc *plan.TaskContext
 	if w.sends() || w.exchange.Operator != nil {
-		tc = w.stages.taskContext(w.job, w.times, shard)
+		tc = w.beginTask(shard)
 	}
 	if w.sends() {
 		if w.stage == nil {
 			w.stage, w.read = w.exchange.Next(), w.stages.readers(w.visible)
 		}
-		tc.Out, tc.State = w.stages.newDeltas(w.exchange.Name), w.read
+		if tc.Out, tc.State, w.unused = w.unused, w.read, nil; tc.Out == nil {
+			tc.Out = w.stages.newDeltas(w.exchange.Name)
+		}
 		defer func() { out.peeked = tc.Peeked }()
 		if err := w.stage.Begin(tc); err != nil {
 			return err
@@ -142,7 +146,7 @@ func (w *shardWorker) runShard(ctx context.Context, out *shardOutput) error {
 	case w.exchange.InOrder:
 		err = handInOrder(w.stage, w.deltas[shard])
 	case w.exchange.Operator != nil:
-		err = w.operate(ctx, shard, due, tc, out)
+		err = w.operate(ctx, due, out)
 	default:
 		err = w.merge(ctx, shard, out)
 	}
@@ -160,9 +164,22 @@ func (w *shardWorker) runShard(ctx context.Context, out *shardOutput) error {
 		}
 	}
 	if tc != nil {
+		if !slices.ContainsFunc(tc.Out, func(d *plan.Deltas) bool { return d.Len() > 0 }) {
+			w.unused, tc.Out = tc.Out, nil
+		}
 		out.next = finishTask(tc, stagePartition(w.exchange.Name, shard))
 	}
 	return nil
+}
+
+// beginTask returns the context for a shard. A small batch has only a few rows for each, so one context serves all.
+func (w *shardWorker) beginTask(shard int) *plan.TaskContext {
+	if w.task == nil {
+		w.task = w.stages.taskContext(w.job, w.times, shard)
+	} else {
+		w.stages.resetContext(w.task, w.job, w.times, shard)
+	}
+	return w.task
 }
 
 // handInOrder gives a stage the deltas of one task as they were added.

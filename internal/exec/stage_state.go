@@ -2,6 +2,7 @@ package exec
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -184,6 +185,11 @@ func (s *stages) runShards(ctx context.Context, in *shardInput, shards []shardOu
 		}
 		defer s.shardSlots.release()
 		w := &shardWorker{shardInput: in, stages: s}
+		defer func() {
+			if w.unused != nil {
+				s.deltas[in.exchange.Name].put(w.unused)
+			}
+		}()
 		// Shards are taken in order, so when one fails, all before it have been taken and run to their end.
 		for k := int(next.Add(1)) - 1; k < len(shards); k = int(next.Add(1)) - 1 {
 			i := at(k)
@@ -224,6 +230,7 @@ func (out *stateOutput) collect(e *plan.Exchange, shards []shardOutput, n int) (
 	}
 	for i := range shards {
 		if shards[i].next.TaskOutput != nil {
+			tasks = slices.Grow(tasks, len(shards)-i)
 			tasks = append(tasks, shards[i].next)
 		}
 	}

@@ -88,13 +88,20 @@ type task struct {
 
 // taskContext returns the context of a task, set up for a later stage. before holds the previous batch's watermarks.
 func (s *stages) taskContext(j *job, before *times, shard int) *plan.TaskContext {
-	tc := &plan.TaskContext{
+	tc := &plan.TaskContext{Sinks: make([]*sink.Buffer, len(s.plan.Sinks))}
+	s.resetContext(tc, j, before, shard)
+	return tc
+}
+
+// resetContext makes the context of a finished task that of another.
+func (s *stages) resetContext(tc *plan.TaskContext, j *job, before *times, shard int) {
+	clear(tc.Sinks)
+	*tc = plan.TaskContext{
 		Batch: j.Batch, Semantics: j.semantics, Shard: shard, OnBad: s.onBad, Steps: s.plan.Steps,
 		Watermarks: before.marks, Statics: j.tables,
-		EventTime: txstate.NoTime, Persist: make([]any, len(s.plan.Persists)), Sinks: make([]*sink.Buffer, len(s.plan.Sinks)),
+		EventTime: txstate.NoTime, Persist: make([]any, len(s.plan.Persists)), Sinks: tc.Sinks,
 	}
 	tc.Refused = s.refusedIn(j, tc)
-	return tc
 }
 
 // finishTask collects what a task left in its context.
@@ -147,9 +154,10 @@ func (s *stages) transfer(ctx context.Context, j *job, n int, tasks []task) (err
 func (s *stages) newDeltas(producer string) []*plan.Deltas {
 	all, ok := s.deltas[producer].get()
 	if !ok {
-		all = make([]*plan.Deltas, len(s.plan.Exchanges))
+		adjacent := make([]plan.Deltas, len(s.plan.Exchanges))
+		all = make([]*plan.Deltas, len(adjacent))
 		for i := range all {
-			all[i] = new(plan.Deltas)
+			all[i] = &adjacent[i]
 		}
 	}
 	for _, d := range all {

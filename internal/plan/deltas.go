@@ -19,13 +19,15 @@ type Deltas struct {
 	arena   []byte
 	entries []Delta
 	sorted  []Delta
-	// starts holds each shard's number of entries, and after Finish where they begin in sorted. It is empty until the first
-	// entry, because most tasks feed few of the exchanges.
+	// starts holds where each shard's entries begin in sorted. It is empty for up to fewDeltas entries, as most tasks of
+	// a small batch have: searching them costs less than an index of all shards.
 	starts []int32
 	shards int
 	// underused counts the consecutive uses that have needed little of the arena.
 	underused int
 }
+
+const fewDeltas = 16
 
 // An arena is underused if it is larger than keptBytes plus keptTimes its content.
 const (
@@ -73,14 +75,10 @@ func (d *Deltas) AddAt(shard int, key, value []byte) error {
 	if off+len(key)+len(value) > math.MaxUint32 {
 		return fmt.Errorf("more than 4 GiB of changes in one batch and partition; lower batch.max_records")
 	}
-	if len(d.starts) == 0 {
-		d.starts = append(d.starts, make([]int32, d.shards+1)...)
-	}
 	if size := len(key) + len(value); size > cap(d.arena)-off {
 		d.arena = slices.Grow(d.arena, max(size, off)) // append would copy a large arena for each quarter that it grows
 	}
 	d.arena = append(append(d.arena, key...), value...)
-	d.starts[shard]++
 	d.entries = append(d.entries, Delta{
 		key: uint32(off), keyLen: uint32(len(key)),
 		valLen: uint32(len(value)), shard: uint32(shard),
@@ -90,8 +88,14 @@ func (d *Deltas) AddAt(shard int, key, value []byte) error {
 
 // Finish groups the entries by shard. Nothing may be added afterwards.
 func (d *Deltas) Finish() {
-	if len(d.entries) == 0 {
+	if len(d.entries) <= fewDeltas {
+		d.sorted = append(d.sorted, d.entries...)
+		slices.SortStableFunc(d.sorted, func(a, b Delta) int { return int(a.shard) - int(b.shard) })
 		return
+	}
+	d.starts = append(d.starts, make([]int32, d.shards+1)...)
+	for _, e := range d.entries {
+		d.starts[e.shard]++
 	}
 	if len(d.arena) > cachedBytes && len(d.arena) < scatteredBytes*len(d.entries) {
 		d.cluster()
@@ -164,10 +168,18 @@ func (d *Deltas) Keys() iter.Seq[[]byte] {
 
 // Shard returns the entries of one shard, in the order in which they were added.
 func (d *Deltas) Shard(i int) []Delta {
-	if len(d.starts) == 0 {
-		return nil
+	if len(d.starts) > 0 {
+		return d.sorted[d.starts[i]:d.starts[i+1]]
 	}
-	return d.sorted[d.starts[i]:d.starts[i+1]]
+	from := 0
+	for from < len(d.sorted) && d.sorted[from].Shard() < i {
+		from++
+	}
+	to := from
+	for to < len(d.sorted) && d.sorted[to].Shard() == i {
+		to++
+	}
+	return d.sorted[from:to]
 }
 
 // prefetchedBytes is how much of an entry Prefetch loads. Beyond that, the processor notices a sequential read.
