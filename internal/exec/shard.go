@@ -217,10 +217,10 @@ func (w *shardWorker) merge(ctx context.Context, shard int, out *shardOutput) er
 		if st := w.exchange.State; j > i+1 && st != nil && !hasOverlays(st) {
 			delta = w.mem.copy(delta)
 		}
-		out.digest = out.digest.bytes(key).bytes(delta)
-		out.changes++
 		row := delta
 		if w.exchange.State != nil {
+			out.digest = out.digest.bytes(key).bytes(delta)
+			out.changes++
 			value, err := w.update(ctx, shard, key, delta, out)
 			if err != nil {
 				return err
