@@ -2,6 +2,7 @@ package windowop
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -17,13 +18,15 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// A segment holds rows that one batch has brought to one side of a join in one shard. It takes two rows of the state: its
-// entries, and a small hash index of them. The shard's directory lists its segments. See docs/internals/format.md.
+// A segment holds rows that one batch, or a few small ones, have brought to one side of a join in one shard. It takes two
+// rows of the state: its entries, and a small hash index of them. The shard's directory lists its segments. See
+// docs/internals/format.md.
 
 // These decide what is stored, so a change needs a new semantics version.
 const (
 	maxSegments  = 128     // of a shard
 	segmentBytes = 1 << 20 // a segment is closed once it has so many
+	shortSegment = 4 << 10 // bytes below which a small batch extends a segment
 )
 
 const (
@@ -37,6 +40,7 @@ type segment struct {
 	first, last int64 // the times of its rows
 
 	index, entries []byte // nil until they have been read
+	extended       bool   // the batch writes a longer one in its slot
 }
 
 // segmentWriter builds a segment.
@@ -56,6 +60,7 @@ type segments struct {
 	writers   [2]segmentWriter
 	taken     [maxSegments]bool // by slot
 	limit     int               // how many the shard may have with the new ones; 0 if the batch adds none
+	extends   bool              // the batch is small
 	key, buf  []byte
 }
 
@@ -67,7 +72,7 @@ func corruptSegment(err error) error { return corrupt(fmt.Errorf("a segment: %w"
 // begin reads the directory of a shard.
 func (s *segments) begin(c *plan.KeyContext, shards int) error {
 	clear(s.stored)
-	s.shards, s.stored, s.written, s.taken, s.limit = shards, s.stored[:0], s.written[:0], [maxSegments]bool{}, 0
+	s.shards, s.stored, s.written, s.taken = shards, s.stored[:0], s.written[:0], [maxSegments]bool{}
 	for side := range s.writers {
 		s.writers[side].buckets = s.writers[side].buckets[:0]
 	}
@@ -106,24 +111,30 @@ func (s *segments) end(c *plan.KeyContext, expired func(*segment) bool) {
 	for side := range s.writers {
 		s.close(c, &s.writers[side])
 	}
-	had := len(s.stored)
-	s.stored = slices.DeleteFunc(s.stored, func(g segment) bool {
-		if !expired(&g) {
-			return false
+	kept := s.stored[:0]
+	for i := range s.stored {
+		switch g := &s.stored[i]; {
+		case g.extended:
+		case expired(g):
+			c.PutNode(s.indexKey(c, g), nil)
+			c.PutNode(s.entriesKey(c, g), nil)
+		default:
+			kept = append(kept, *g)
 		}
-		c.PutNode(s.indexKey(c, &g), nil)
-		c.PutNode(s.entriesKey(c, &g), nil)
-		return true
-	})
-	if len(s.stored) == had && len(s.written) == 0 {
+	}
+	if len(kept) == len(s.stored) && len(s.written) == 0 {
 		return
 	}
-	s.stored = append(s.stored, s.written...)
-	var row []byte
-	for _, g := range s.stored {
-		row = binary.AppendVarint(binary.AppendVarint(append(row, byte(g.slot), byte(g.side)), g.first), g.last)
+	clear(s.stored[len(kept):])
+	if s.stored = append(kept, s.written...); len(s.stored) == 0 {
+		c.PutNode(s.directory, nil)
+		return
 	}
-	c.PutNode(s.directory, row)
+	s.buf = s.buf[:0]
+	for _, g := range s.stored {
+		s.buf = binary.AppendVarint(binary.AppendVarint(append(s.buf, byte(g.slot), byte(g.side)), g.first), g.last)
+	}
+	c.PutNode(s.directory, s.buf)
 }
 
 func (s *segments) indexKey(c *plan.KeyContext, g *segment) []byte {
@@ -140,10 +151,12 @@ func (s *segments) entriesKey(c *plan.KeyContext, g *segment) []byte {
 func (s *segments) hasRoom() bool { return len(s.stored)+len(s.written)+len(s.writers) <= s.limit }
 
 // add stores those of a key's rows that belong to a side. They are in order. The caller has checked hasRoom.
-func (s *segments) add(c *plan.KeyContext, side int, key []byte, hash uint32, rows []joinRow) {
+func (s *segments) add(c *plan.KeyContext, side int, key []byte, hash uint32, rows []joinRow) error {
 	w := &s.writers[side]
 	if len(w.buckets) == 0 {
-		w.segment = segment{side: side, first: math.MaxInt64, last: math.MinInt64, entries: w.entries[:0]}
+		if err := s.open(c, w, side); err != nil {
+			return err
+		}
 	}
 	w.buckets = append(w.buckets, uint64(hash)<<32|uint64(len(w.entries)))
 	b := appendSized(w.entries, key)
@@ -156,6 +169,36 @@ func (s *segments) add(c *plan.KeyContext, side int, key []byte, hash uint32, ro
 	if w.entries = append(b, 0); len(w.entries) >= segmentBytes {
 		s.close(c, w)
 	}
+	return nil
+}
+
+// open starts a segment. In a small batch, it starts with the content of the side's newest one, if that is short.
+func (s *segments) open(c *plan.KeyContext, w *segmentWriter, side int) error {
+	w.segment = segment{side: side, first: math.MaxInt64, last: math.MinInt64, entries: w.entries[:0]}
+	newest := len(s.stored) - 1
+	for newest >= 0 && s.stored[newest].side != side {
+		newest--
+	}
+	if !s.extends || newest < 0 || s.stored[newest].extended {
+		return nil
+	}
+	g := &s.stored[newest]
+	if err := s.loadEntries(c, g); err != nil || len(g.entries) >= shortSegment {
+		return err
+	}
+	if err := s.loadIndex(c, g); err != nil {
+		return err
+	}
+	for at := 0; at < len(g.index); at += bucketBytes {
+		if bucket := binary.LittleEndian.Uint64(g.index[at:]); bucket != 0 {
+			w.buckets = append(w.buckets, bucket)
+		}
+	}
+	// A search must find the entries of a key in the order of their batches.
+	slices.SortFunc(w.buckets, func(a, b uint64) int { return cmp.Compare(uint32(a), uint32(b)) })
+	g.extended = true
+	w.slot, w.first, w.last, w.extended, w.entries = g.slot, g.first, g.last, true, append(w.entries, g.entries...)
+	return nil
 }
 
 // close writes a segment, unless it is empty.
@@ -172,7 +215,10 @@ func (s *segments) close(c *plan.KeyContext, w *segmentWriter) {
 		}
 		binary.LittleEndian.PutUint64(index[at:], bucket)
 	}
-	g := segment{slot: slices.Index(s.taken[:], false), side: w.side, first: w.first, last: w.last}
+	g := segment{slot: w.slot, side: w.side, first: w.first, last: w.last}
+	if !w.extended {
+		g.slot = slices.Index(s.taken[:], false)
+	}
 	c.PutNode(s.indexKey(c, &g), index)
 	c.PutNode(s.entriesKey(c, &g), w.entries)
 	s.written, s.taken[g.slot], s.buf, w.buckets = append(s.written, g), true, index, w.buckets[:0]
@@ -196,24 +242,38 @@ func (s *segments) find(
 ) (_ []joinRow, err error) {
 	for i := 0; i < len(s.stored) && err == nil; i++ {
 		if g := &s.stored[i]; g.side == side && g.first <= times.end && g.last >= times.start {
-			var entry []byte
-			if entry, err = s.entryOf(c, g, key, hash); entry != nil {
-				dst, err = appendEntryRows(dst, entry, side, times)
-			}
+			dst, err = s.findIn(c, dst, g, key, hash, times)
 		}
 	}
 	return dst, err
 }
 
-// entryOf returns a segment's entries from the first row of a key on; nil if it does not have the key.
-func (s *segments) entryOf(c *plan.KeyContext, g *segment, key []byte, hash uint32) (_ []byte, err error) {
+func (s *segments) loadIndex(c *plan.KeyContext, g *segment) (err error) {
 	if g.index == nil {
-		if g.index, _, err = c.Node(s.indexKey(c, g)); err != nil {
-			return nil, err
-		}
-		if len(g.index) == 0 || len(g.index)%bucketBytes != 0 {
-			return nil, corruptSegment(errCutOff)
-		}
+		g.index, _, err = c.Node(s.indexKey(c, g))
+	}
+	if err == nil && (len(g.index) == 0 || len(g.index)%bucketBytes != 0) {
+		return corruptSegment(errCutOff)
+	}
+	return err
+}
+
+func (s *segments) loadEntries(c *plan.KeyContext, g *segment) (err error) {
+	if g.entries == nil {
+		g.entries, _, err = c.Node(s.entriesKey(c, g))
+	}
+	if err == nil && len(g.entries) == 0 {
+		return corruptSegment(errCutOff)
+	}
+	return err
+}
+
+// findIn is find for one segment. A key has an entry for each batch that has added rows of it.
+func (s *segments) findIn(
+	c *plan.KeyContext, dst []joinRow, g *segment, key []byte, hash uint32, times span,
+) (_ []joinRow, err error) {
+	if err := s.loadIndex(c, g); err != nil {
+		return dst, err
 	}
 	at := homeOf(g.index, hash)
 	for range len(g.index) / bucketBytes {
@@ -224,19 +284,20 @@ func (s *segments) entryOf(c *plan.KeyContext, g *segment, key []byte, hash uint
 		if at = nextBucket(g.index, at); uint32(bucket>>32) != hash {
 			continue
 		}
-		if g.entries == nil {
-			if g.entries, _, err = c.Node(s.entriesKey(c, g)); err != nil {
-				return nil, err
-			}
+		if err := s.loadEntries(c, g); err != nil {
+			return dst, err
 		}
 		r := reader{b: g.entries[min(uint64(uint32(bucket)), uint64(len(g.entries))):]}
 		if found := r.sized(); len(r.b) == 0 {
-			return nil, corruptSegment(errCutOff)
-		} else if bytes.Equal(found, key) {
-			return r.b, nil
+			return dst, corruptSegment(errCutOff)
+		} else if !bytes.Equal(found, key) {
+			continue
+		}
+		if dst, err = appendEntryRows(dst, r.b, g.side, times); err != nil {
+			return dst, err
 		}
 	}
-	return nil, nil
+	return dst, nil
 }
 
 func appendEntryRows(dst []joinRow, entry []byte, side int, times span) ([]joinRow, error) {

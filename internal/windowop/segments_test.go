@@ -130,6 +130,34 @@ func TestSegmentsGiveTheSameResults(t *testing.T) {
 	}
 }
 
+func TestSmallBatchesShareSegments(t *testing.T) {
+	op := Join{Within: 200, Pairs: true}
+	flat, packed := newJoinShard(op, txstate.SemanticsInitial), newJoinShard(op, txstate.CurrentSemantics)
+	rng := rand.New(rand.NewPCG(1, 2))
+	most := 0
+	for now := int64(0); now < 600 || len(flat.values) > 0; now++ {
+		deltas := map[string][][]byte{}
+		n := 1 + rng.IntN(4)
+		if now == 0 {
+			n = minSegmentRows
+		}
+		for ; n > 0 && now < 600; n-- { // with few keys and times, the order of equal ones shows
+			key, row := fmt.Sprint(rng.IntN(30)), fmt.Appendf(nil, "%40d", rng.Int())
+			deltas[key] = append(deltas[key], AppendJoinDelta(nil, rng.IntN(2), now/20*20+20, row))
+		}
+		want, _ := flat.run(now, now+32, deltas)
+		if got, err := packed.run(now, now+32, deltas); err != nil || !slices.Equal(got, want) {
+			t.Fatalf("batch %d: %d pairs differ from the %d of single values: %v", now, len(got), len(want), err)
+		}
+		if most = max(most, len(packed.nodes)/2); len(packed.values) > 0 {
+			t.Fatalf("batch %d: %d keys have rows of their own", now, len(packed.values))
+		}
+	}
+	if most < 4 || most > 10 || len(packed.nodes) > 0 {
+		t.Errorf("there were up to %d segments, and %d nodes are left", most, len(packed.nodes))
+	}
+}
+
 func TestCorruptSegmentsAreRefused(t *testing.T) {
 	batchOf := func(side int) map[string][][]byte {
 		return map[string][][]byte{"k": slices.Repeat([][]byte{AppendJoinDelta(nil, side, 5, []byte("row"))}, minSegmentRows)}
