@@ -99,7 +99,9 @@ func runLists(t *testing.T, pl *plan.Plan, in *rerun.Input) *listRun {
 		if err != nil {
 			t.Error(err)
 		}
-		digests = slices.DeleteFunc(digests, func(d pebblestate.StateDigest) bool { return d.State != "lists" && d.State != "closed" })
+		digests = slices.DeleteFunc(digests, func(d pebblestate.StateDigest) bool {
+			return d.State != "lists" && d.State != "closed"
+		})
 		r.rows, r.chain = append(r.rows, fmt.Sprint(digests)), e.Chain
 	}
 	if err := in.Run(t.Context(), pl, db, c); err != nil {
@@ -181,7 +183,8 @@ func TestABatchWritesOnlyTheNewValuesOfALongList(t *testing.T) {
 	steps := make([]rerun.Step, 12)
 	for n := range steps {
 		record := batch.Record{Value: fmt.Appendf(nil, "%s@%d", strings.Repeat("x", 1000), n)}
-		steps[n].Records = map[batch.Partition][]batch.Record{{Source: "in", Topic: "in"}: slices.Repeat([]batch.Record{record}, 10)}
+		records := slices.Repeat([]batch.Record{record}, 10)
+		steps[n].Records = map[batch.Partition][]batch.Record{{Source: "in", Topic: "in"}: records}
 	}
 	for name, build := range listStates {
 		p := engine.New("test")

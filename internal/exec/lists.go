@@ -11,9 +11,9 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// A state that Appends is read and rewritten while a row is short. A long row gets merge operands that keep their deltas
-// apart (agg.AppendSequence). Both ways give the same value and the same digest, so the choice may depend on a cache
-// (TestLongListsChangeNoResult in package engine).
+// A state that Appends is read and rewritten while a row is short. A long row gets merge operands that keep their
+// deltas apart (agg.AppendSequence). Both ways give the same value and the same digest, so the choice may depend on a
+// cache (TestLongListsChangeNoResult in package engine).
 
 const (
 	longRow     = 8 << 10 // bytes

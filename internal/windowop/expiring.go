@@ -39,7 +39,9 @@ func Expire(e *plan.Exchange, ttl time.Duration, clock plan.Clock) *plan.State {
 	kept := &plan.State{Schema: ExpiringSchema(rows.Schema), Clock: clock}
 	e.State, e.Output, e.Merge = kept, rows, nil
 	e.Operator = func() plan.Operator {
-		return &Expiring{TTL: int64(ttl), Timed: clock == plan.ClockEvent, Update: rows.Update, Emit: rows.Emit, Lists: rows.Lists}
+		return &Expiring{
+			TTL: int64(ttl), Timed: clock == plan.ClockEvent, Update: rows.Update, Emit: rows.Emit, Lists: rows.Lists,
+		}
 	}
 	return kept
 }

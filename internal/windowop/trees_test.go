@@ -204,7 +204,8 @@ func TestASessionMergesItsListOnce(t *testing.T) {
 		values = append(values, value.IntOf(i))
 		deltas = append(deltas, AppendDelta(nil, &Delta{Time: i, Cells: agg.AppendCollect(nil, values[i:])}))
 	}
-	k := newHotKey(t, &Session{Aggregate: Aggregate{Merge: merge, Update: mergeInto(merge)}, Gap: 5}, txstate.CurrentSemantics)
+	op := &Session{Aggregate: Aggregate{Merge: merge, Update: mergeInto(merge)}, Gap: 5}
+	k := newHotKey(t, op, txstate.CurrentSemantics)
 	want := agg.AppendCollect(nil, values)
 	if out := k.run(0, deltas); len(out) != 1 || !strings.HasSuffix(out[0], string(want)) {
 		t.Errorf("the session is %q", out)
