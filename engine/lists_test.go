@@ -195,3 +195,30 @@ func TestABatchWritesOnlyTheNewValuesOfALongList(t *testing.T) {
 		}
 	}
 }
+
+func TestALongRowGetsNoOperandThatCannotBeMerged(t *testing.T) {
+	record := batch.Record{Value: []byte(strings.Repeat("x", 20_000) + "@1")}
+	step := rerun.Step{Records: map[batch.Partition][]batch.Record{{Source: "in", Topic: "in"}: {record}}}
+	type intMean struct {
+		Rows agg.Collect[string]
+		Mean agg.Mean[int]
+	}
+	type floatMean struct {
+		Rows agg.Collect[string]
+		Mean agg.Mean[float64]
+	}
+	compile := func(a agg.Aggregation[string], steps ...rerun.Step) (*plan.Plan, *rerun.Input) {
+		p := engine.New("test")
+		engine.Aggregate(engine.GroupBy(timedWords(p, "in", 0), initial), "lists", a).TTL(time.Hour)
+		return scripted(t, p, steps)
+	}
+	pl, in := compile(agg.Fields(func(a *intMean, v string) { a.Rows.Add(v); a.Mean.Add(1) }), step)
+	db := runLists(t, pl, in).db
+	pl, in = compile(agg.Fields(func(a *floatMean, v string) { a.Rows.Add(v); a.Mean.Add(1) }), step, step)
+	if err := in.Run(t.Context(), pl, db, rerun.Circumstances{Pending: 1}); !strings.Contains(fmt.Sprint(err), "combined") {
+		t.Errorf("got %v", err)
+	}
+	if _, err := db.Digest(t.Context()); err != nil {
+		t.Errorf("the row has become unreadable: %v", err)
+	}
+}

@@ -12,7 +12,7 @@ func (db *DB) whole(v *version, t *table, stored []byte) ([]byte, error) {
 		return stored, nil
 	}
 	chunks := v.states[t.schema.Name+longlist.StateSuffix]
-	if chunks == nil {
+	if chunks == nil && t.schema.Kind != "aggregate" {
 		return stored, nil // not a state of windows
 	}
 	ref, err := longlist.Parse(stored)
@@ -20,6 +20,9 @@ func (db *DB) whole(v *version, t *table, stored []byte) ([]byte, error) {
 		return nil, err
 	}
 	return ref.Whole(func(key []byte) ([]byte, bool, error) {
+		if chunks == nil {
+			return nil, false, nil
+		}
 		return db.get(v, chunks, state.ShardOf(key, db.format.Shards), key)
 	})
 }

@@ -12,7 +12,8 @@ import (
 )
 
 // mergerName is stored with every table: a database opens only with the merger that it was written with. A change
-// of what agg.Merge makes of its operands needs a new name and a new format version.
+// of what agg.Merge makes of its operands needs a new name and a new format version. A new kind of operand needs only a
+// new semantics version, whose ledger entries older builds refuse.
 const mergerName = "tridentd.agg.v1"
 
 // mergeFunc appends to dst the combination of an older and a newer value. It must be associative: Pebble merges

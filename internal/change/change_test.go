@@ -219,3 +219,16 @@ func TestRetentionChangesTheSchemaOnly(t *testing.T) {
 		t.Errorf("%+v, %v", r, err)
 	}
 }
+
+func TestTheChunksOfListsAreDroppedOnlyWithTheirRows(t *testing.T) {
+	for _, c := range []struct {
+		agg, drop string
+		refused   bool
+	}{{"collect", "old.open", true}, {"collect", "old", false}, {"count", "old.open", false}} {
+		held := append(stored(base()), schema("old", c.agg), state.Schema{Name: "old.open", Kind: "opaque"})
+		_, err := Resolve(base(), base(), held, Decisions{Drop: []string{c.drop}})
+		if (err != nil) != c.refused || c.refused && !strings.Contains(err.Error(), "drop both or neither") {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}

@@ -248,9 +248,22 @@ func (r *resolver) check() error {
 			errs = append(errs, fmt.Errorf("state %s is internal to the engine", name))
 		case stateOf(r.is.States, name) != nil && stateOf(r.was.States, name) != nil && !renamed:
 			errs = append(errs, fmt.Errorf("state %s is still in the pipeline: remove it there first", name))
+		case r.holdsListsOfKeptOwner(name):
+			errs = append(errs, fmt.Errorf("state %s may hold the lists of state %s: drop both or neither", name, Owner(name)))
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// holdsListsOfKeptOwner reports whether the rows of a state that stays may refer to chunks in the named one.
+func (r *resolver) holdsListsOfKeptOwner(name string) bool {
+	owner, open := strings.CutSuffix(name, plan.OpenSuffix)
+	if !open || slices.Contains(r.d.Drop, owner) || r.remade(owner) {
+		return false
+	}
+	return slices.ContainsFunc(r.stored, func(s state.Schema) bool {
+		return s.Name == owner && slices.ContainsFunc(s.Values, func(c state.Column) bool { return c.Agg == "collect" })
+	})
 }
 
 // holds tells whether the store has a state of that name, be it one that nothing changes any more.

@@ -127,10 +127,6 @@ func equalResults(a, b *result) bool {
 	sameTask := func(s, t task) bool {
 		return s.EventTime == t.EventTime && rejectedDiffer(s.Rejected, t.Rejected, s.Partition) == nil
 	}
-	// A later batch may have found a row to be long since the first computation, which then wrote it whole.
-	sameWrite := func(v, w state.Write) bool {
-		return equalWrites(v, w) || (v.Op == state.Merge) != (w.Op == state.Merge) && bytes.Equal(v.Key, w.Key)
-	}
 	sameSet := func(s, t *state.WriteSet) bool {
 		// The digest covers the deltas. The values that they produce must be equal too.
 		return s.State == t.State && s.Digest == t.Digest && s.Writes == t.Writes &&
@@ -148,4 +144,10 @@ func equalResults(a, b *result) bool {
 
 func equalWrites(a, b state.Write) bool {
 	return a.Op == b.Op && bytes.Equal(a.Key, b.Key) && bytes.Equal(a.Value, b.Value)
+}
+
+// sameWrite is equalWrites for two computations of one batch. A later batch may have found a row to be long since the
+// first, which then wrote it whole.
+func sameWrite(a, b state.Write) bool {
+	return equalWrites(a, b) || (a.Op == state.Merge) != (b.Op == state.Merge) && bytes.Equal(a.Key, b.Key)
 }

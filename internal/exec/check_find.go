@@ -142,7 +142,7 @@ func (c *comparison) state(s *state.Schema) *finding {
 	slices.SortFunc(keys, bytes.Compare)
 	for _, k := range slices.CompactFunc(keys, bytes.Equal) {
 		u, v := c.written(s.Name, k)
-		if u == nil || v == nil || !equalWrites(*u, *v) {
+		if u == nil || v == nil || !sameWrite(*u, *v) {
 			return &finding{
 				what: "state " + s.Name, key: keyText(s, k), first: writeText(s, u), second: writeText(s, v), offset: batch.NoOffset, ranged: -1,
 			}

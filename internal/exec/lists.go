@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
+	"github.com/tridentd/tridentd/txstate"
 )
 
 // A state that Appends is read and rewritten while a row is short. A long row gets merge operands that keep their
@@ -41,12 +42,13 @@ func (l *longRows) add(hash uint64) {
 	l.hashes[hash] = true
 }
 
-// readUnlessLong returns a row of st, nil if there is none, or reports that the row must get a merge operand.
+// readUnlessLong returns a row of st, nil if there is none, or reports that the row must get delta as a merge operand.
 func (w *shardWorker) readUnlessLong(
-	ctx context.Context, st *plan.State, rows *view, shard int, key []byte,
+	ctx context.Context, st *plan.State, rows *view, shard int, key, delta []byte,
 ) (row []byte, long bool, _ error) {
 	var hash uint64
-	if st.Appends {
+	appends := w.job.semantics != txstate.SemanticsInitial && !w.stages.wholeRows(st)
+	if appends {
 		hash = xxhash.Sum64String(st.Schema.Name) ^ xxhash.Sum64(key)
 		if w.stages.long.has(hash) || rows.endsInOperand(shard, key) {
 			return nil, true, nil
@@ -56,7 +58,12 @@ func (w *shardWorker) readUnlessLong(
 	switch {
 	case !ok || err != nil:
 		return nil, false, err
-	case st.Appends && len(row) >= longRow:
+	case appends && len(row) >= longRow:
+		// An operand of other cells than the row's would make it unreadable, so a run tries its first one. The caller
+		// meets the error again.
+		if _, _, err := st.Update(nil, row, delta); err != nil {
+			return row, false, nil
+		}
 		w.stages.long.add(hash)
 		return nil, true, nil
 	}
@@ -66,12 +73,12 @@ func (w *shardWorker) readUnlessLong(
 // extend implements plan.KeyContext.Extend.
 func (w *shardWorker) extend(ctx context.Context, key []byte, deltas [][]byte, out *shardOutput) ([]byte, error) {
 	st := w.exchange.Output
-	row, long, err := w.readUnlessLong(ctx, st, w.output, state.ShardOf(key, w.stages.shards), key)
+	w.tmp = agg.AppendSequence(w.tmp[:0], deltas...)
+	key, sequence := w.mem.copy(key), w.mem.copy(w.tmp)
+	row, long, err := w.readUnlessLong(ctx, st, w.output, state.ShardOf(key, w.stages.shards), key, sequence)
 	if err != nil {
 		return nil, err
 	}
-	w.tmp = agg.AppendSequence(w.tmp[:0], deltas...)
-	key, sequence := w.mem.copy(key), w.mem.copy(w.tmp)
 	stored := state.Write{Op: state.Merge, Key: key, Value: sequence}
 	if !long {
 		if w.tmp, _, err = st.Update(w.tmp[:0], row, sequence); err == nil && row == nil {
@@ -87,8 +94,8 @@ func (w *shardWorker) extend(ctx context.Context, key []byte, deltas [][]byte, o
 	return row, nil
 }
 
-// wholeRows reports whether the rows that an operator writes to st must not refer to chunks. Kept changes and traces
-// are read without the store of their batch, where a reference could not be resolved.
+// wholeRows reports whether batches must write the lists of st whole. Kept changes and traces must not depend on a
+// cache, and are read without the store of their batch, where a reference could not be resolved.
 func (e *env) wholeRows(st *plan.State) bool {
 	return st == nil || !st.Appends || e.plan.Ledger.Changes || e.cfg.replaying() && e.cfg.OnWrites != nil
 }

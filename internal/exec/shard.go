@@ -248,7 +248,7 @@ func (w *shardWorker) update(ctx context.Context, shard int, key, delta []byte, 
 		out.writes = append(out.writes, state.Write{Op: state.Merge, Key: key, Value: delta})
 		return nil, nil
 	}
-	old, long, err := w.readUnlessLong(ctx, st, w.state, shard, key)
+	old, long, err := w.readUnlessLong(ctx, st, w.state, shard, key, delta)
 	if err != nil {
 		return nil, err
 	}
