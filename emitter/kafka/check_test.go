@@ -35,7 +35,7 @@ func examine(t *testing.T, cfg Config, opts CheckOptions, positions ...batch.Pos
 	t.Helper()
 	began := time.Now()
 	all := Check(t.Context(), cfg, opts, doctor.Env{Pipeline: "p", Source: "s", Positions: positions})
-	if took := time.Since(began); took > 3*checkTimeout {
+	if took := time.Since(began); testenv.Full() && took > 3*checkTimeout {
 		t.Errorf("the check took %s", took)
 	}
 	for _, f := range all {

@@ -180,12 +180,16 @@ func (c *checker) identify(ctx context.Context, addr string, reply []byte) strin
 	return ""
 }
 
-// askTimeout bounds each attempt at naming what answers.
-const askTimeout = 500 * time.Millisecond
+// asking bounds one attempt to identify a listener. It may use what is left of the first half of the probe's time, and
+// at least half a second.
+func asking(ctx context.Context) (context.Context, context.CancelFunc) {
+	end, _ := ctx.Deadline()
+	return context.WithTimeout(ctx, max(time.Until(end)-checkTimeout/2, 500*time.Millisecond))
+}
 
 // ask sends a few bytes on a bare connection and returns the beginning of what comes back.
 func (c *checker) ask(ctx context.Context, addr, text string) []byte {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := asking(ctx)
 	defer cancel()
 	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", addr)
 	if err != nil {
@@ -205,7 +209,7 @@ func (c *checker) ask(ctx context.Context, addr, text string) []byte {
 
 // handshakes tells whether the listener takes part in a TLS handshake.
 func (c *checker) handshakes(ctx context.Context, addr string) bool {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := asking(ctx)
 	defer cancel()
 	d := &tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true}} //nolint:gosec // nothing is sent: it only names what is there
 	conn, err := d.DialContext(ctx, "tcp", addr)
@@ -219,7 +223,7 @@ func (c *checker) handshakes(ctx context.Context, addr string) bool {
 
 // plain tells whether a broker answers without TLS.
 func (c *checker) plain(ctx context.Context, addr string) bool {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := asking(ctx)
 	defer cancel()
 	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", addr)
 	if err != nil {
