@@ -81,8 +81,12 @@ func importable(pl *plan.Plan, name string) (state.Schema, func() []byte, error)
 		if e.State == nil {
 			continue
 		}
-		if e.State.Schema.Name == name {
-			return e.State.Schema, e.State.Zero, nil
+		switch st := e.State; {
+		case st.Schema.Name != name:
+		case st.Derived:
+			return st.Schema, nil, nil
+		default:
+			return st.Schema, st.Zero, nil
 		}
 		have = append(have, e.State.Schema.Name)
 	}

@@ -276,7 +276,11 @@ func (c *comparison) schema(was, is *plan.StateDefinition) {
 	name := is.Schema.Name
 	a, b := told(&was.Schema, &is.Schema)
 	d := Difference{Kind: State, Name: name, Was: schemaText(a), Is: schemaText(b), States: []string{name}}
-	switch order, _ := Fit(a, b); {
+	switch order, fits := Fit(a, b); {
+	case fits && !sameCells(was.Cells, is.Cells, order):
+		d.Aspect, d.Need, d.Was, d.Is = "the type of an aggregate's argument", Rebuild, "", ""
+		d.Means = "the stored values cannot be combined with values of the new type"
+		c.add(d)
 	case order != nil && !c.keepsByPosition(name):
 		d.Aspect, d.Need, d.Order = "order of columns", Accept, order
 		d.Means = "accepted, each column keeps its values"
@@ -295,6 +299,22 @@ func (c *comparison) schema(was, is *plan.StateDefinition) {
 			Means: "it counts from now on",
 		})
 	}
+}
+
+// sameCells reports whether each cell keeps its kind, as far as the kinds are known. order is as Fit returns it.
+func sameCells(was, is []byte, order []int) bool {
+	if len(was) != len(is) || order != nil && len(order) != len(is) {
+		return true
+	}
+	for i, kind := range is {
+		if order != nil {
+			i = order[i]
+		}
+		if was[i] != kind {
+			return false
+		}
+	}
+	return true
 }
 
 // keepsByPosition reports whether a companion of a state has data for each aggregate, which a migration cannot reorder.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/change"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -16,7 +17,34 @@ import (
 
 // DefinitionOf describes a plan by its parts, the engine's own states left out.
 func DefinitionOf(p *plan.Plan) plan.Definition {
-	return p.Define(slices.DeleteFunc(SchemasOf(p), func(s state.Schema) bool { return ours(s.Name) }))
+	d := p.Define(slices.DeleteFunc(SchemasOf(p), func(s state.Schema) bool { return ours(s.Name) }))
+	for i := range d.States {
+		for _, e := range p.Exchanges {
+			if rows := e.Rows(); rows != nil && rows.Zero != nil && rows.Schema.Name == d.States[i].Schema.Name {
+				d.States[i].Cells, _ = agg.Kinds(rows.Zero()) // cells that are malformed fail the first batch
+			}
+		}
+	}
+	return d
+}
+
+func knowsCells(d *plan.Definition) bool {
+	return slices.ContainsFunc(d.States, func(s plan.StateDefinition) bool { return s.Cells != nil })
+}
+
+// learnCells completes a definition that was stored without the kinds of its cells, from the first row of each state.
+// An unreadable row leaves them unknown, so that it cannot prevent a rebuild.
+func learnCells(ctx context.Context, snap *pebblestate.Snapshot, d *plan.Definition) {
+	for i := range d.States {
+		if s := &d.States[i]; s.Schema.Kind == "aggregate" {
+			for row, err := range snap.Scan(ctx, s.Schema.Name, nil, nil) {
+				if err == nil {
+					s.Cells, _ = agg.Kinds(row.Value)
+				}
+				break
+			}
+		}
+	}
 }
 
 // ours tells whether a state is the engine's own.
@@ -44,13 +72,18 @@ func StoredDefinition(ctx context.Context, db *pebblestate.DB, is plan.Definitio
 				was.States = append(was.States, plan.StateDefinition{Schema: s})
 			}
 		}
-		return was, stored, nil
-	}
-	if err := json.Unmarshal(p.Definition, &was); err != nil {
+	} else if err := json.Unmarshal(p.Definition, &was); err != nil {
 		return was, nil, batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "open", fmt.Errorf("the stored definition of plan %016x: %w", p.Sum, err),
 			"restore a savepoint")
 	}
-	return was, stored, nil
+	if knowsCells(&was) || !knowsCells(&is) {
+		return was, stored, nil
+	}
+	initial, err := hasInitialSemantics(ctx, db) // other stores may have their rows in the slots of a cluster
+	if initial {
+		learnCells(ctx, snap, &was)
+	}
+	return was, stored, err
 }
 
 // PlanFor is a plan as the store keeps it.

@@ -48,6 +48,9 @@ type StateDefinition struct {
 	Tables []string     `json:"tables,omitempty"`
 	// Joins are the states in which rows wait on their way to this one, in an order that doesn't depend on their names.
 	Joins []string `json:"joins,omitempty"`
+	// Cells are the kinds of an aggregate's cells (agg.Kinds), or nil if they are unknown. They distinguish what the
+	// schema does not, such as a mean of integers from a mean of floats.
+	Cells []byte `json:"cells,omitempty"`
 }
 
 // After a state's name, these name its companions: the states that are valid only together with it.

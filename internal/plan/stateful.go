@@ -58,6 +58,8 @@ type State struct {
 	Gap int64
 	// Zero returns the cells of a value that no record has reached; nil where the values are no cells.
 	Zero func() []byte
+	// Derived says that the cells can be continued only together with a companion state, so they cannot be imported.
+	Derived bool
 	// Update appends the new value to dst. old is nil where the key is absent. keep = false removes the key.
 	Update func(dst, old, delta []byte) (value []byte, keep bool, err error)
 }

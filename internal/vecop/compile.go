@@ -185,7 +185,7 @@ func (c compiler) aggregateExchange(a *dataflow.Aggregate) *plan.Exchange {
 	if a.State != nil {
 		d := a.Aggregation()
 		d.Merge, d.Lists, d.Mergeable, d.Appends = merge, a.HasLists(), a.Mergeable(), a.Appends()
-		if !a.Retracts() && !a.FiltersDistinct() { // results that are imported could not be continued
+		if !a.Retracts() {
 			d.Zero = func() []byte { return zeroCells(a.Values) }
 		}
 		if a.Late != nil {
@@ -194,6 +194,7 @@ func (c compiler) aggregateExchange(a *dataflow.Aggregate) *plan.Exchange {
 		if e = d.Exchange(a.Name); a.Retracts() {
 			a.Retraction().Install(e).TimeSources = a.State.TimeSources
 		} else {
+			e.Rows().Derived = a.FiltersDistinct()
 			expire(e, a.State)
 		}
 	}
