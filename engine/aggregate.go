@@ -38,7 +38,7 @@ func Aggregate[K comparable, T any](g Grouped[K, T], name string, a agg.Aggregat
 		return s
 	}
 	windows := g.windows.settings()
-	lists := !a.Exact() && a.Err() == nil && agg.HasLists(zero(a))
+	lists := !a.Exact() && a.Err() == nil && !agg.HasCombine(a.Columns()) && agg.HasLists(zero(a))
 	e := windowop.Aggregation{
 		Aggregate: windowop.Aggregate{Merge: a.Merge, Update: a.Update, Lists: lists},
 		State:     name, Key: g.codec.Columns(), Values: a.Columns(), Windows: windows,

@@ -1,6 +1,7 @@
 package engine_test
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -40,5 +41,36 @@ func TestMeanOfAnotherTypeIsRefusedBeforeItDamagesTheStore(t *testing.T) {
 	}
 	if err := runMean[float64](t, dir, 10); err != nil {
 		t.Errorf("with floats again: %v", err)
+	}
+}
+
+// grade has no valid zero value.
+type grade struct{ letter string }
+
+func (g grade) MarshalText() ([]byte, error) {
+	if g.letter == "" {
+		return nil, errors.New("no grade")
+	}
+	return []byte(g.letter), nil
+}
+
+func (g *grade) UnmarshalText(text []byte) error { g.letter = string(text); return nil }
+
+func TestCombineStartsWithATypeWhoseZeroValueCannotBeEncoded(t *testing.T) {
+	t.Parallel()
+	type best struct{ Grade grade }
+	p := engine.New("grades")
+	source := gen.New(gen.Config{Count: 3, Partitions: 1, Make: func(_ *batch.Rand, _ int32, n int64, r *batch.Record) {
+		r.Value = append(r.Value, "CAB"[n])
+	}})
+	all := engine.GroupBy(engine.From(p, "in", source, codec.String()), func(string) string { return "all" }, "what")
+	engine.Aggregate(all, "best", agg.Combine("best", func(s string) best { return best{grade{s}} },
+		func(a, b best) best { return best{grade{min(a.Grade.letter, b.Grade.letter)}} }))
+	h, err := engine.Start(t.Context(), p, engine.Options{DataDir: t.TempDir(), UntilCaughtUp: true})
+	if err == nil {
+		err = h.Wait()
+	}
+	if err != nil {
+		t.Fatal(err)
 	}
 }

@@ -151,6 +151,9 @@ func (o *MigrateOptions) resolve(ctx context.Context, pl *plan.Plan, db *pebbles
 			}
 		}
 	}
+	if err := checkCells(ctx, db, is, r); err != nil {
+		return nil, err
+	}
 	if o.derivation(pl, r) != nil {
 		for i, s := range r.Steps {
 			if s.Action == change.ActionRebuild || s.Action == change.ActionBackfill {

@@ -258,7 +258,7 @@ func (r *resolver) check() error {
 // holdsListsOfKeptOwner reports whether the rows of a state that stays may refer to chunks in the named one.
 func (r *resolver) holdsListsOfKeptOwner(name string) bool {
 	owner, open := strings.CutSuffix(name, plan.OpenSuffix)
-	if !open || slices.Contains(r.d.Drop, owner) || r.remade(owner) {
+	if !open || slices.Contains(r.d.Drop, owner) || r.remade(owner) && stateOf(r.is.States, owner) != nil {
 		return false
 	}
 	return slices.ContainsFunc(r.stored, func(s state.Schema) bool {

@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -19,32 +20,31 @@ import (
 func DefinitionOf(p *plan.Plan) plan.Definition {
 	d := p.Define(slices.DeleteFunc(SchemasOf(p), func(s state.Schema) bool { return ours(s.Name) }))
 	for i := range d.States {
-		for _, e := range p.Exchanges {
-			if rows := e.Rows(); rows != nil && rows.Zero != nil && rows.Schema.Name == d.States[i].Schema.Name {
-				d.States[i].Cells, _ = agg.Kinds(rows.Zero()) // cells that are malformed fail the first batch
-			}
-		}
+		d.States[i].Cells = cellsOf(p, &d.States[i].Schema)
 	}
 	return d
 }
 
-func knowsCells(d *plan.Definition) bool {
-	return slices.ContainsFunc(d.States, func(s plan.StateDefinition) bool { return s.Cells != nil })
-}
-
-// learnCells completes a definition that was stored without the kinds of its cells, from the first row of each state.
-// An unreadable row leaves them unknown, so that it cannot prevent a rebuild.
-func learnCells(ctx context.Context, snap *pebblestate.Snapshot, d *plan.Definition) {
-	for i := range d.States {
-		if s := &d.States[i]; s.Schema.Kind == "aggregate" {
-			for row, err := range snap.Scan(ctx, s.Schema.Name, nil, nil) {
-				if err == nil {
-					s.Cells, _ = agg.Kinds(row.Value)
-				}
-				break
-			}
+// cellsOf returns the kinds of a state's cells, or nil if they are unknown.
+func cellsOf(p *plan.Plan, s *state.Schema) []byte {
+	for _, e := range p.Exchanges {
+		if rows := e.Rows(); rows != nil && rows.Schema.Name == s.Name && rows.Zero != nil && !agg.HasCombine(s.Values) {
+			return agg.Kinds(rows.Zero())
 		}
 	}
+	return nil
+}
+
+// defines reports whether a stored definition is that of p. Older builds did not store the kinds of cells.
+func defines(stored []byte, p *plan.Plan) bool {
+	d := DefinitionOf(p)
+	if bytes.Equal(stored, PlanFor(0, d).Definition) {
+		return true
+	}
+	for i := range d.States {
+		d.States[i].Cells = nil
+	}
+	return bytes.Equal(stored, PlanFor(0, d).Definition)
 }
 
 // ours tells whether a state is the engine's own.
@@ -72,18 +72,13 @@ func StoredDefinition(ctx context.Context, db *pebblestate.DB, is plan.Definitio
 				was.States = append(was.States, plan.StateDefinition{Schema: s})
 			}
 		}
-	} else if err := json.Unmarshal(p.Definition, &was); err != nil {
+		return was, stored, nil
+	}
+	if err := json.Unmarshal(p.Definition, &was); err != nil {
 		return was, nil, batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "open", fmt.Errorf("the stored definition of plan %016x: %w", p.Sum, err),
 			"restore a savepoint")
 	}
-	if knowsCells(&was) || !knowsCells(&is) {
-		return was, stored, nil
-	}
-	initial, err := hasInitialSemantics(ctx, db) // other stores may have their rows in the slots of a cluster
-	if initial {
-		learnCells(ctx, snap, &was)
-	}
-	return was, stored, err
+	return was, stored, nil
 }
 
 // PlanFor is a plan as the store keeps it.

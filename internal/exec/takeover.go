@@ -1,7 +1,6 @@
 package exec
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -94,7 +93,7 @@ func (x *Executor) adoptRecord(ctx context.Context, e txstate.Entry) (*record, e
 		if err != nil {
 			return nil, err
 		}
-		if !known || x.plan.Definition == nil || !bytes.Equal(was.Definition, PlanFor(0, DefinitionOf(x.plan)).Definition) {
+		if !known || x.plan.Definition == nil || !defines(was.Definition, x.plan) {
 			return nil, r.foreign
 		}
 	case e.Build != x.cfg.Build:

@@ -259,7 +259,7 @@ var table = map[string]rule{
 	},
 	"internal/admin": {
 		ours: []string{
-			"emitter", "engine", "internal/admin/edit", "internal/change", "internal/cluster",
+			"agg", "emitter", "engine", "internal/admin/edit", "internal/change", "internal/cluster",
 			"internal/cluster/fabric", "internal/cluster/share", "internal/exec", "internal/humanize", "internal/plan",
 			"internal/query", "internal/rerun", "internal/scratch", "internal/storm", "internal/usage", "pebblestate",
 			"replay", "savepoint", "server", "state", "txstate",

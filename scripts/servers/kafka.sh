@@ -151,7 +151,8 @@ format_node() {
   java -Xmx128m "${JVM[@]}" -XX:TieredStopAtLevel=1 -Dlog4j2.configurationFile="$d/log4j2.properties" -cp "$JARS/*" \
     kafka.tools.StorageTool format -t "$id" -c "$d/server.properties" --ignore-formatted >"$d/format.log" 2>&1 ||
     { grep -m 3 -E 'Exception|rror' "$d/format.log" >&2 || tail -n 5 "$d/format.log" >&2; die "formatting $d/data failed (log: $d/format.log)"; }
-  if ((${#SETS[@]} == 0)); then tar -cf "$blank.$$" -C "$d/data" --exclude meta.properties . && mv "$blank.$$" "$blank"; fi
+  ((${#SETS[@]} == 0)) || return 0
+  { tar -cf "$blank.$$" -C "$d/data" --exclude meta.properties . && mv "$blank.$$" "$blank"; } || rm -f "$blank.$$"
 }
 
 # give_up MESSAGE: end what this start began, then fail.
