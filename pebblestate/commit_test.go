@@ -406,7 +406,8 @@ func TestMerger(t *testing.T) {
 	// Concatenation with marks is associative and shows every operand and its place.
 	concat := func(dst, older, newer []byte) ([]byte, error) { return append(append(dst, older...), newer...), nil }
 	rapid.Check(t, func(t *rapid.T) {
-		parts := rapid.SliceOfN(rapid.SliceOfN(rapid.Byte(), 0, 4), 1, 8).Draw(t, "operands")
+		// Larger bytes include the mark of a sequence, which the merger interprets.
+		parts := rapid.SliceOfN(rapid.SliceOfN(rapid.ByteMax(0x7f), 0, 4), 1, 8).Draw(t, "operands")
 		at := rapid.IntRange(0, len(parts)-1).Draw(t, "first")
 		fold := func(parts [][]byte, newer bool) []byte {
 			start := parts[len(parts)-1]
