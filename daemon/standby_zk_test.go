@@ -3,12 +3,18 @@
 package daemon_test
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/codec"
+	"github.com/tridentd/tridentd/connect/kafka"
+	"github.com/tridentd/tridentd/connect/zookeeper"
+	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/testenv"
 	"github.com/tridentd/tridentd/server"
 )
@@ -43,4 +49,32 @@ func TestStandbyThatCannotTakeOverIsRefusedWhileTheLeaderRuns(t *testing.T) {
 	j.appendLine("b")
 	j.await("the takeover", func(st *server.Status) bool { return st.PID == standby.cmd.Process.Pid && committed(*st) == 3 })
 	j.holds("counts", "a,1", "b,2")
+}
+
+func TestStandbyTakesTheSocketFromALeaderThatStaysUp(t *testing.T) {
+	t.Parallel()
+	b, z := fakeBrokers(t), testenv.ZooKeeper(t)
+	b.topic("t", 1)
+	b.produce("t", "a", "a", "b")
+	keeper := zookeeper.New(z.Servers()...).Chroot(z.Chroot(t, "socket")).Lock()
+	persisting := func(result error) *job {
+		p := engine.New("persisting", engine.KeptBy(keeper.Timeouts(40*time.Second, patience, patience)))
+		values := engine.From(p, "lines", kafka.New(b.addrs...).Topics("t"), codec.String())
+		engine.Aggregate(engine.GroupBy(values, unchanged[string], "value"), "counts", agg.Count[string]("n"))
+		engine.PartitionPersist(values, "unused", func(*engine.Batch, []string, *engine.KV[string, int64]) error {
+			return result
+		})
+		return goJob(t, p)
+	}
+	leader, standby := persisting(errors.New("a bug")), persisting(nil)
+	standby.data = leader.data
+
+	stopLeader := leader.start("--on-stop", "hold")
+	leader.await("the failure", func(st *server.Status) bool { return st.Failing })
+	standby.start("--standby")
+	standby.awaitNext(3)
+	if exit, log := stopLeader(); exit != 4 {
+		t.Fatalf("the leader: exit %d\n%s", exit, log)
+	}
+	standby.holds("counts", "a,2", "b,1")
 }

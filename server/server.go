@@ -41,7 +41,8 @@ type Config struct {
 	Access *Access
 	// Console, if set, holds index.html and the directory assets.
 	Console fs.FS
-	// Dir, if set, is the pipeline's data directory, in which the socket is created.
+	// Dir, if set, is the pipeline's data directory, in which the socket is created. Start fails if another
+	// process answers there.
 	Dir    string
 	Logger hclog.Logger
 }
@@ -131,12 +132,15 @@ func (s *Server) bind(cfg Config) error {
 	if cfg.Dir == "" {
 		return nil
 	}
-	return s.OpenSocket(cfg.Dir)
+	return s.openSocket(cfg.Dir, false)
 }
 
-// OpenSocket creates and serves the socket of a data directory whose lock the caller holds. No socket may be open.
-func (s *Server) OpenSocket(dir string) error {
-	sock, err := listenSocket(dir)
+// OpenSocket creates and serves the socket of a data directory whose lock the caller holds. It replaces the socket of
+// an earlier holder, even if that process is still up. No socket may be open.
+func (s *Server) OpenSocket(dir string) error { return s.openSocket(dir, true) }
+
+func (s *Server) openSocket(dir string, replace bool) error {
+	sock, err := listenSocket(dir, replace)
 	if err != nil {
 		return err
 	}
@@ -158,7 +162,7 @@ func (s *Server) CloseSocket(ctx context.Context) error {
 	if sock == nil {
 		return nil
 	}
-	return errors.Join(on.end(ctx), sock.remove())
+	return errors.Join(sock.remove(), on.end(ctx))
 }
 
 // Addr returns the host:port of the API, or "" if it is off.

@@ -27,86 +27,136 @@ const (
 	dialTimeout = 5 * time.Second
 )
 
-// socket is a listening unix socket and the files that go with it.
+// socket is a listening Unix socket of a data directory.
+//
+// A process serves its socket until it exits, which is after it has released the directory. So the next holder of the
+// directory may replace the socket, and each process removes only its own.
 type socket struct {
-	listener net.Listener
-	files    []string // to be removed in the end, in this order
+	listener *net.UnixListener
+	dir      string
+	path     string      // in dir or, if that is too long, in a temporary directory
+	file     fs.FileInfo // of path; the open listener keeps the inode from being reused
 }
 
-// listenSocket creates the socket of a data directory. The caller holds the directory's lock, so an existing socket is
-// either stale or belongs to a process that uses the directory without the lock. The latter is an error.
-func listenSocket(dir string) (*socket, error) {
+// listenSocket creates the socket of a data directory. Unless replace is set, it fails if another process answers there.
+func listenSocket(dir string, replace bool) (*socket, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return nil, socketError(err)
 	}
-	if path, err := socketPath(dir); err == nil {
-		conn, err := dialSocket(context.Background(), path)
-		switch {
-		case err == nil:
-			conn.Close() //nolint:errcheck // it was a question only
-			return nil, batch.NewError(batch.Permanent, batch.CodeStoreInUse, "open socket",
-				fmt.Errorf("another process answers on %s", path), "stop it, or give another directory with --data")
-		case !isGone(err):
-			return nil, socketError(err)
-		}
-		if err := removeStale(dir, path); err != nil {
-			return nil, socketError(err)
-		}
-	} else if !errors.Is(err, fs.ErrNotExist) {
-		return nil, socketError(err)
+	defer lockSocket(dir)()
+	if err := makeRoom(dir, replace); err != nil {
+		return nil, err
 	}
-
-	path := filepath.Join(dir, SocketName)
-	s := &socket{files: []string{path}}
-	if len(path) > maxSocketPath {
-		short, err := os.MkdirTemp("", "tridentd-")
-		if err != nil {
-			return nil, socketError(err)
-		}
-		path = filepath.Join(short, SocketName)
-		pointer := filepath.Join(dir, socketPathName)
-		s.files = []string{pointer, path, short}
-		if len(path) > maxSocketPath {
-			os.Remove(short) //nolint:errcheck // an empty directory, and there is a failure to report already
-			return nil, socketError(fmt.Errorf("both %s and the temporary directory %s have names too long for a socket", dir, short))
-		}
-		if err := os.WriteFile(pointer, []byte(path+"\n"), 0o600); err != nil {
-			return nil, errors.Join(socketError(err), s.remove())
-		}
-	}
-	l, err := net.Listen("unix", path)
-	if err != nil {
-		return nil, errors.Join(socketError(err), s.remove())
-	}
-	s.listener = l
-	// No connection is accepted yet. One made before the mode was set waits in the backlog, and only the owner could
-	// have made it.
-	if err := os.Chmod(path, 0o600); err != nil {
-		l.Close() //nolint:errcheck // nothing has been served on it
-		return nil, errors.Join(socketError(err), s.remove())
+	s := &socket{dir: dir, path: filepath.Join(dir, SocketName)}
+	if err := s.listen(); err != nil {
+		return nil, errors.Join(socketError(err), removeSocket(dir, s.path))
 	}
 	return s, nil
 }
 
-// remove deletes the files. The listener has been closed, which may have deleted its file already.
+// lockSocket keeps other processes from creating or removing the socket of dir until unlock is called. It goes without
+// the lock where directories cannot be locked, or if the holder is suspended.
+func lockSocket(dir string) (unlock func()) {
+	f, err := os.Open(dir)
+	if err != nil {
+		return func() {}
+	}
+	for deadline := time.Now().Add(dialTimeout); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
+		if !errors.Is(platform.TryLock(f), platform.ErrLocked) {
+			break
+		}
+	}
+	return func() { f.Close() } //nolint:errcheck // nothing was written
+}
+
+// makeRoom removes the socket that another process has created in dir, if there is one.
+func makeRoom(dir string, replace bool) error {
+	path, err := socketPath(dir)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case err != nil:
+		return socketError(err)
+	}
+	if !replace {
+		conn, err := dialSocket(context.Background(), path)
+		if err == nil {
+			conn.Close() //nolint:errcheck // nothing was sent
+			return batch.NewError(batch.Permanent, batch.CodeStoreInUse, "open socket",
+				fmt.Errorf("another process answers on %s", path), "stop it, or give another directory with --data")
+		}
+		if !isGone(err) {
+			return socketError(err)
+		}
+	}
+	if err := removeSocket(dir, path); err != nil {
+		return socketError(err)
+	}
+	return nil
+}
+
+func (s *socket) listen() (err error) {
+	if len(s.path) > maxSocketPath {
+		short, err := os.MkdirTemp("", "tridentd-")
+		if err != nil {
+			return err
+		}
+		if s.path = filepath.Join(short, SocketName); len(s.path) > maxSocketPath {
+			return fmt.Errorf("both %s and the temporary directory %s have names too long for a socket", s.dir, short)
+		}
+		if err := os.WriteFile(filepath.Join(s.dir, socketPathName), []byte(s.path+"\n"), 0o600); err != nil {
+			return err
+		}
+	}
+	if s.listener, err = net.ListenUnix("unix", &net.UnixAddr{Net: "unix", Name: s.path}); err != nil {
+		return err
+	}
+	s.listener.SetUnlinkOnClose(false) // by then the name may be another process's
+	// No connection is accepted yet. One made before the mode was set waits in the backlog, and only the owner could
+	// have made it.
+	if err = os.Chmod(s.path, 0o600); err == nil {
+		s.file, err = os.Lstat(s.path)
+	}
+	if err != nil {
+		return errors.Join(err, s.listener.Close())
+	}
+	return nil
+}
+
+// remove deletes the socket's files, unless another process has replaced them. The listener must still be open.
 func (s *socket) remove() error {
+	defer lockSocket(s.dir)()
+	if path, err := socketPath(s.dir); err == nil && path == s.path {
+		if file, err := os.Lstat(path); err == nil && os.SameFile(file, s.file) {
+			return removeSocket(s.dir, s.path)
+		}
+	}
+	return removeFiles(temporaryFiles(s.dir, s.path))
+}
+
+// removeSocket deletes the files of dir's socket, which is at path.
+func removeSocket(dir, path string) error {
+	inDir := []string{filepath.Join(dir, SocketName), filepath.Join(dir, socketPathName)}
+	return removeFiles(append(inDir, temporaryFiles(dir, path)...))
+}
+
+// temporaryFiles returns the socket at path and its directory, unless that is dir.
+func temporaryFiles(dir, path string) []string {
+	if filepath.Dir(path) == dir || filepath.Base(path) != SocketName {
+		return nil
+	}
+	return []string{path, filepath.Dir(path)}
+}
+
+func removeFiles(paths []string) error {
 	var errs []error
-	for _, f := range s.files {
-		if err := os.Remove(f); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	for _, path := range paths {
+		if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			errs = append(errs, err)
 		}
 	}
 	return errors.Join(errs...)
-}
-
-// removeStale deletes what a process left that ended without Close.
-func removeStale(dir, path string) error {
-	s := &socket{files: []string{filepath.Join(dir, SocketName), filepath.Join(dir, socketPathName)}}
-	if filepath.Dir(path) != filepath.Clean(dir) && filepath.Base(path) == SocketName {
-		s.files = append(s.files, path, filepath.Dir(path))
-	}
-	return s.remove()
 }
 
 // socketPath tells where the socket of a data directory is; fs.ErrNotExist if there is none.

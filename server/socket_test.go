@@ -228,6 +228,38 @@ func TestSocketInUse(t *testing.T) {
 	}
 }
 
+func TestNextHolderReplacesTheSocket(t *testing.T) {
+	for name, below := range map[string]string{"short path": "", "long path": strings.Repeat("deep/", 30)} {
+		t.Run(name, func(t *testing.T) {
+			dir := filepath.Join(t.TempDir(), below)
+			if err := os.MkdirAll(dir, 0o700); err != nil {
+				t.Fatal(err)
+			}
+			earlier, err := Start(Config{Backend: newBackend(), Listen: ListenOff, Dir: dir})
+			if err != nil {
+				t.Fatal(err)
+			}
+			b := newBackend()
+			next, err := New(Config{Backend: b})
+			if err == nil {
+				err = next.OpenSocket(dir)
+			}
+			if err := errors.Join(err, earlier.Close(t.Context())); err != nil {
+				t.Fatal(err)
+			}
+			if err := dial(t, dir).Stop(t.Context()); err != nil || b.stops.Load() != 1 {
+				t.Errorf("the next holder received %d requests: %v", b.stops.Load(), err)
+			}
+			if err := next.Close(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			if left, err := os.ReadDir(dir); err != nil || len(left) != 0 {
+				t.Errorf("Close left %v, %v", left, err)
+			}
+		})
+	}
+}
+
 func TestSocketIsTheOwnersOnly(t *testing.T) {
 	dir := t.TempDir()
 	start(t, Config{Backend: newBackend(), Listen: ListenOff, Dir: dir})
