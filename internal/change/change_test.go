@@ -232,3 +232,28 @@ func TestTheChunksOfListsAreDroppedOnlyWithTheirRows(t *testing.T) {
 		}
 	}
 }
+
+func TestTheChunksOfListsAreRenamedOnlyWithTheirRows(t *testing.T) {
+	withLists := func(name, agg string) plan.Definition {
+		d := base()
+		d.States = append(d.States, plan.StateDefinition{Schema: schema(name, agg)},
+			plan.StateDefinition{Schema: state.Schema{Name: name + ".open", Kind: "opaque"}})
+		return d
+	}
+	for _, c := range []struct {
+		agg     string
+		rename  map[string]string
+		refused bool
+	}{
+		{"collect", map[string]string{"old.open": "new.open"}, true},
+		{"collect", map[string]string{"old": "new"}, false},
+		{"collect", map[string]string{"old": "new", "old.open": "new.open"}, false},
+		{"count", map[string]string{"old.open": "new.open"}, false},
+	} {
+		was := withLists("old", c.agg)
+		_, err := Resolve(was, withLists("new", c.agg), stored(was), Decisions{Rename: c.rename})
+		if (err != nil) != c.refused || c.refused && !strings.Contains(err.Error(), "rename old instead") {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package change
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -252,19 +253,29 @@ func (r *resolver) check() error {
 			errs = append(errs, fmt.Errorf("state %s may hold the lists of state %s: drop both or neither", name, Owner(name)))
 		}
 	}
+	for _, old := range slices.Sorted(maps.Keys(r.d.Rename)) {
+		owner := Owner(old)
+		if r.holdsListsOfKeptOwner(old) && r.d.Rename[old] != r.newName(owner)+plan.OpenSuffix {
+			errs = append(errs, fmt.Errorf("state %s may hold the lists of state %s: rename %[2]s instead", old, owner))
+		}
+	}
 	return errors.Join(errs...)
 }
 
 // holdsListsOfKeptOwner reports whether the rows of a state that stays may refer to chunks in the named one.
 func (r *resolver) holdsListsOfKeptOwner(name string) bool {
 	owner, open := strings.CutSuffix(name, plan.OpenSuffix)
-	if !open || slices.Contains(r.d.Drop, owner) || r.remade(owner) && stateOf(r.is.States, owner) != nil {
+	now := r.newName(owner)
+	if !open || slices.Contains(r.d.Drop, owner) || r.remade(now) && stateOf(r.is.States, now) != nil {
 		return false
 	}
 	return slices.ContainsFunc(r.stored, func(s state.Schema) bool {
 		return s.Name == owner && slices.ContainsFunc(s.Values, func(c state.Column) bool { return c.Agg == "collect" })
 	})
 }
+
+// newName returns the name that a stored state has after the migration.
+func (r *resolver) newName(name string) string { return cmp.Or(r.d.Rename[name], name) }
 
 // holds tells whether the store has a state of that name, be it one that nothing changes any more.
 func (r *resolver) holds(name string) bool {
