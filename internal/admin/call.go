@@ -102,9 +102,9 @@ func (c *Call) Latest(ctx context.Context, t *Target, timeout time.Duration, w s
 	limited, cancel := context.WithTimeoutCause(ctx, timeout,
 		fmt.Errorf("query %s: no answer within %s; raise --timeout", c.request.Name, timeout))
 	defer cancel()
-	err := askOrRead(ctx, t.Dir, func(client *server.Client) error {
+	err := askOrRead(ctx, t.Dir, forRows(w, func(client *server.Client, w server.RowWriter) error {
 		return client.Call(ctx, c.request, timeout, w) // the server enforces the timeout
-	}, func(db *pebblestate.DB) error {
+	}), func(db *pebblestate.DB) error {
 		return t.withRows(limited, db, func(db *pebblestate.DB) error {
 			return withSnapshot(db, func(snap *pebblestate.Snapshot) error { return c.offline(limited, db, snap, w) })
 		})

@@ -36,7 +36,7 @@ func ReadHead(ctx context.Context, t *Target) (Head, error) {
 		s = Head{Txid: snap.Txid, Epoch: snap.Epoch, Positions: snap.Positions}
 		return err
 	}
-	err := askOrRead(ctx, t.Dir, func(c *server.Client) error {
+	ask := func(c *server.Client) error {
 		ps, err := c.Positions(ctx)
 		if errors.Is(err, server.ErrNotFound) { // the process does not hold the store, or not yet
 			db, err := openOffline(ctx, t.Dir)
@@ -55,7 +55,8 @@ func ReadHead(ctx context.Context, t *Target) (Head, error) {
 			s.Positions = append(s.Positions, ps.Positions[i].Saved())
 		}
 		return err
-	}, read)
+	}
+	err := askOrRead(ctx, t.Dir, func(c *server.Client) (bool, error) { return false, ask(c) }, read)
 	if usage.Is(err) { // there is no store
 		return Head{}, nil
 	}

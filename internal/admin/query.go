@@ -14,9 +14,9 @@ import (
 // Query writes the rows of a state whose keys begin with keys to w, as of the last committed txid. Unless
 // the pipeline is a stopped cluster, t needs only its Dir.
 func Query(ctx context.Context, t *Target, name string, keys []string, w server.RowWriter) error {
-	return askOrRead(ctx, t.Dir, func(c *server.Client) error {
+	return askOrRead(ctx, t.Dir, forRows(w, func(c *server.Client, w server.RowWriter) error {
 		return c.Query(ctx, name, keys, w)
-	}, func(db *pebblestate.DB) error {
+	}), func(db *pebblestate.DB) error {
 		query := func(db *pebblestate.DB) error {
 			return withSnapshot(db, func(snap *pebblestate.Snapshot) error { return QuerySnapshot(ctx, snap, name, keys, w) })
 		}
@@ -47,8 +47,12 @@ func QuerySnapshot(ctx context.Context, snap *pebblestate.Snapshot, name string,
 
 // Ledger calls emit for the committed entries with txids in [from, to]. If to is 0, there is no upper bound.
 func Ledger(ctx context.Context, dir string, from, to batch.Txid, emit func(server.LedgerEntry) error) error {
-	return askOrRead(ctx, dir, func(c *server.Client) error {
-		return c.Ledger(ctx, from, to, emit)
+	return askOrRead(ctx, dir, func(c *server.Client) (began bool, err error) {
+		err = c.Ledger(ctx, from, to, func(e server.LedgerEntry) error {
+			began = true
+			return emit(e)
+		})
+		return began, err
 	}, func(db *pebblestate.DB) error {
 		for e, err := range db.Store().Entries(ctx, from, to) {
 			if err != nil {

@@ -7,21 +7,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/usage"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/savepoint"
 	"github.com/tridentd/tridentd/server"
-)
-
-// errStarted means that a process took the data directory just before it was to be read offline. Its socket opens soon.
-var errStarted = errors.New("the pipeline is not stopped")
-
-const (
-	startPatience = 3 * time.Second // the longest time between a process taking the lock and opening its socket
-	startEvery    = 50 * time.Millisecond
 )
 
 func errNoData(dir string) error {
@@ -50,59 +41,6 @@ func requireStore(ctx context.Context, dir string) error {
 		return nil
 	}
 	return cmp.Or(checkRemains(ctx, dir), errNoData(dir))
-}
-
-// running reports whether a process answers on the control socket of dir.
-func running(dir string) bool {
-	client, err := server.Dial(dir)
-	if err == nil {
-		client.Close()
-	}
-	return err == nil
-}
-
-// askOrRead calls ask with a client of the process that runs in dir. If there is none, it calls read with the store.
-func askOrRead(ctx context.Context, dir string, ask func(*server.Client) error, read func(*pebblestate.DB) error) error {
-	for deadline := time.Now().Add(startPatience); ; {
-		err := askOrReadOnce(ctx, dir, ask, read)
-		if !errors.Is(err, errStarted) || time.Now().After(deadline) {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-time.After(startEvery):
-		}
-	}
-}
-
-func askOrReadOnce(ctx context.Context, dir string, ask func(*server.Client) error, read func(*pebblestate.DB) error) error {
-	client, err := server.Dial(dir)
-	switch {
-	case err == nil:
-		defer client.Close()
-		if err = ask(client); !holdsNoStore(err) {
-			return err
-		}
-	case !errors.Is(err, server.ErrNotRunning):
-		return err
-	default:
-		err = nil
-	}
-	db, rerr := openOffline(ctx, dir)
-	if rerr != nil {
-		if err != nil {
-			return err // the process holds the store after all
-		}
-		return rerr
-	}
-	defer db.Close() //nolint:errcheck // nothing was written
-	return read(db)
-}
-
-// holdsNoStore reports whether err may come from a process whose pipeline has stopped permanently (--on-stop hold).
-func holdsNoStore(err error) bool {
-	return err != nil && !errors.Is(err, server.ErrNotFound) && batch.CodeOf(err) == batch.CodeUnavailable
 }
 
 // openOffline opens a store read-only. It returns errStarted if a process holds the store.
@@ -146,9 +84,13 @@ func (t *Target) withStore(ctx context.Context, f func(db *pebblestate.DB) error
 }
 
 // withLedger is withStore for an f that reads no rows of states.
-func (t *Target) withLedger(ctx context.Context, f func(db *pebblestate.DB) error) (err error) {
+func (t *Target) withLedger(ctx context.Context, f func(db *pebblestate.DB) error) error {
+	return whileHeld(ctx, func() error { return t.withLedgerOnce(ctx, f) })
+}
+
+func (t *Target) withLedgerOnce(ctx context.Context, f func(db *pebblestate.DB) error) (err error) {
 	dir := t.Dir
-	var unavailable error // of the running process
+	var refusal error // of the running process
 	live, release, err := t.live()
 	switch {
 	case errors.Is(err, server.ErrNotRunning):
@@ -174,14 +116,14 @@ func (t *Target) withLedger(ctx context.Context, f func(db *pebblestate.DB) erro
 			}
 			dir = copied
 		case holdsNoStore(cerr): // if the pipeline has stopped, dir can be opened
-			unavailable = cerr
+			refusal = cerr
 		default:
 			return cerr
 		}
 	}
-	db, err := openOffline(ctx, dir)
+	db, err := openAfter(ctx, dir, refusal)
 	if err != nil {
-		return cmp.Or(unavailable, err)
+		return err
 	}
 	defer db.Close() //nolint:errcheck // nothing was written
 	return f(db)

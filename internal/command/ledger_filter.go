@@ -133,8 +133,10 @@ func (f *ledgerFilter) noBatch(first batch.Txid) error {
 	return nil
 }
 
-// followEvery is the polling interval of ledger --follow.
-const followEvery = 250 * time.Millisecond
+const (
+	followEvery = 250 * time.Millisecond // the polling interval of ledger --follow
+	endPatience = 3 * time.Second        // how long it waits for a daemon that may be ending by itself
+)
 
 // follow emits the entries that a running pipeline adds, until ctx ends or the process exits.
 func (s ledgerSource) follow(ctx context.Context, after batch.Txid, emit func(server.LedgerEntry) error, flush func() error) (err error) {
@@ -149,14 +151,15 @@ func (s ledgerSource) follow(ctx context.Context, after batch.Txid, emit func(se
 	}
 	defer client.Close()
 	for {
+		var unwritten error
 		err := client.Ledger(ctx, after+1, 0, func(e server.LedgerEntry) error {
-			after = e.Txid
-			return emit(e)
+			after, unwritten = e.Txid, emit(e)
+			return unwritten
 		})
 		switch {
 		case ctx.Err() != nil || errors.Is(err, server.ErrNotRunning):
 			return flush()
-		case err != nil:
+		case err != nil && (unwritten != nil || batch.CodeOf(err) != batch.CodeUnavailable || !ending(ctx, client)):
 			return err
 		}
 		if err := flush(); err != nil {
@@ -168,4 +171,15 @@ func (s ledgerSource) follow(ctx context.Context, after batch.Txid, emit func(se
 		case <-time.After(followEvery):
 		}
 	}
+}
+
+// ending reports whether a daemon that has failed a read is about to exit. It closes its store before its listeners.
+func ending(ctx context.Context, client *server.Client) bool {
+	st, err := client.Status(ctx)
+	if err == nil && (st.Ready || st.Stopping) {
+		return st.Stopping
+	}
+	ctx, cancel := context.WithTimeout(ctx, endPatience)
+	defer cancel()
+	return client.Wait(ctx) == nil
 }
