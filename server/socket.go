@@ -162,10 +162,10 @@ func removeFiles(paths []string) error {
 // socketPath tells where the socket of a data directory is; fs.ErrNotExist if there is none.
 func socketPath(dir string) (string, error) {
 	b, err := os.ReadFile(filepath.Join(dir, socketPathName))
-	if err == nil {
-		return strings.TrimSpace(string(b)), nil
+	if len(b) > 0 { // a crash may have left the file empty
+		return strings.TrimSpace(string(b)), err
 	}
-	if !errors.Is(err, fs.ErrNotExist) {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", err
 	}
 	// One name for one place: a relative path could fit where the absolute one doesn't.

@@ -216,6 +216,20 @@ func TestStaleSocketIsReplaced(t *testing.T) {
 	}
 }
 
+func TestEmptyPathFileIsIgnored(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, socketPathName), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Dial(dir); !errors.Is(err, ErrNotRunning) {
+		t.Errorf("before the start: %v", err)
+	}
+	start(t, Config{Backend: newBackend(), Listen: ListenOff, Dir: dir})
+	if _, err := dial(t, dir).Status(t.Context()); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestSocketInUse(t *testing.T) {
 	dir := t.TempDir()
 	start(t, Config{Backend: newBackend(), Listen: ListenOff, Dir: dir})
