@@ -221,10 +221,8 @@ func (c *checker) handshakes(ctx context.Context, addr string) bool {
 	return alert
 }
 
-// plain tells whether a broker answers without TLS.
+// plain reports whether a broker answers without TLS. It is the last step of a probe, and may use the rest of its time.
 func (c *checker) plain(ctx context.Context, addr string) bool {
-	ctx, cancel := asking(ctx)
-	defer cancel()
 	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", addr)
 	if err != nil {
 		return false

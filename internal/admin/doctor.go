@@ -121,14 +121,16 @@ type check struct {
 	done    chan []doctor.Finding
 }
 
-// A check ends 1/checkReserve of its time before the deadline, so that it can still report what it found.
-const checkReserve = 20
+// checkReserve returns how long before the deadline a check ends, so that it can still report what it found.
+func checkReserve(left time.Duration) time.Duration {
+	return max(left/20, min(left/2, 500*time.Millisecond))
+}
 
 func begin(ctx context.Context, subject string, f func(context.Context) []doctor.Finding) *check {
 	c := &check{subject: subject, done: make(chan []doctor.Finding, 1)}
 	cancel := func() {}
 	if d, ok := ctx.Deadline(); ok {
-		ctx, cancel = context.WithDeadline(ctx, d.Add(-time.Until(d)/checkReserve))
+		ctx, cancel = context.WithDeadline(ctx, d.Add(-checkReserve(time.Until(d))))
 	}
 	go func() {
 		defer cancel()

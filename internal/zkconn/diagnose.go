@@ -99,7 +99,11 @@ func ask(ctx context.Context, cfg *Config, address string) (s Server, members []
 	s.Took = time.Since(begun)
 	if f == nil || f.code == batch.CodeZKNoAuth || f.code == batch.CodeZKOverloaded || f.code == batch.CodeZKNoAnswer {
 		// A server that refuses or delays the session may still answer srvr.
-		if answer, f := word(ctx, cfg, address, "srvr"); f == nil {
+		limit := cfg.ConnectTimeout
+		if f != nil && f.code == batch.CodeZKNoAnswer { // it has had that long already
+			limit = probeLimit
+		}
+		if answer, f := word(ctx, cfg, address, "srvr", limit); f == nil {
 			s.parse(answer)
 		}
 	}

@@ -170,7 +170,7 @@ const (
 // explainSilent finds out why a server closes a connection instead of answering a session request. seen is the last
 // zxid that the session has seen.
 func explainSilent(ctx context.Context, cfg *Config, server string, seen int64) *failure {
-	answer, f := word(ctx, cfg, server, "srvr")
+	answer, f := word(ctx, cfg, server, "srvr", probeLimit)
 	var s Server
 	s.parse(answer)
 	switch {
@@ -199,8 +199,8 @@ func explainSilent(ctx context.Context, cfg *Config, server string, seen int64) 
 }
 
 // word sends a four-letter word. The answer is empty if the server closes the connection without one.
-func word(ctx context.Context, cfg *Config, server, word string) (string, *failure) {
-	ctx, cancel := context.WithTimeout(ctx, probeLimit)
+func word(ctx context.Context, cfg *Config, server, word string, limit time.Duration) (string, *failure) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	conn, f := connect(ctx, cfg, server)
 	if f != nil {
@@ -212,8 +212,8 @@ func word(ctx context.Context, cfg *Config, server, word string) (string, *failu
 	if _, err := io.WriteString(conn, word); err != nil {
 		return "", &failure{code: batch.CodeZKCut, text: closedEarly}
 	}
-	const limit = 1 << 20
-	answer, err := io.ReadAll(io.LimitReader(conn, limit))
+	const maxAnswer = 1 << 20
+	answer, err := io.ReadAll(io.LimitReader(conn, maxAnswer))
 	if len(answer) == 0 && isTimeout(err) {
 		return "", &failure{code: batch.CodeZKNoAnswer, text: fmt.Sprintf("accepts connections, but does not answer %q", word)}
 	}
