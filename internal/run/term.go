@@ -117,6 +117,9 @@ func (t *term) connect(ctx, leased context.Context) (err error) {
 		wg.Go(func() {
 			writing, cancel := context.WithTimeout(leased, CloseGrace)
 			defer cancel()
+			if t.lease != nil && t.lease.Err() != nil { // leased ends a moment later
+				cancel()
+			}
 			ms.close(writing, s.log)
 		})
 		if x == nil {
