@@ -196,7 +196,7 @@ start() {
   t0=$SECONDS
   for i in "${todo[@]}"; do
     while :; do
-      if ! up "$i"; then
+      if ((SECONDS - t0 > 2)) && ! up "$i"; then # a process is not recognized during its exec
         tail -n 15 "$DIR/node-$i/server.log" "$DIR/node-$i/stdout.log" >&2 || true
         give_up "broker $i ended while starting (logs in $DIR/node-$i)"
       fi

@@ -152,7 +152,7 @@ start() {
   t0=$SECONDS
   for i in $(nodes); do
     while :; do
-      if ! up "$i"; then
+      if ((SECONDS - t0 > 2)) && ! up "$i"; then # a process is not recognized during its exec
         tail -n 15 "$DIR/node-$i/server.log" "$DIR/node-$i/stdout.log" >&2 || true
         give_up "node $i ended while starting (logs in $DIR/node-$i)"
       fi
