@@ -49,7 +49,8 @@ func run(ctx context.Context) error {
 	}
 	cl, err := kgo.NewClient(
 		kgo.SeedBrokers(strings.Split(*brokers, ",")...), kgo.DefaultProduceTopic(*topic), kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MaxBufferedRecords(400_000), kgo.ProducerLinger(20*time.Millisecond))
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MaxBufferedRecords(400_000), kgo.ProducerLinger(20*time.Millisecond),
+		kgo.UnknownTopicRetries(20)) // a broker learns of a new topic a little after its creation
 	if err != nil {
 		return err
 	}

@@ -68,7 +68,7 @@ func TestBench(t *testing.T) {
 			t.Errorf("%s is %v", name, figures[name])
 		}
 	}
-	if figures["latency: produce to committed and synced, p50"] < figures["latency: produce to acknowledged, p50"]/2 {
+	if testenv.Full() && figures["latency: produce to committed and synced, p50"] < figures["latency: produce to acknowledged, p50"]/2 {
 		t.Errorf("commits came long before acknowledgements: %v", figures)
 	}
 	if len(r.Goals) != wantGoals {

@@ -195,7 +195,7 @@ func (b *bench) spawn(ctx context.Context, p *program, rq *request) (Run, error)
 			failed = err
 			continue
 		}
-		r.PeakMemory, failed = peakMemory(cmd.Process.Pid)
+		r.PeakMemory, _ = peakMemory(cmd.Process.Pid) // 0 if the process has already ended
 		r.CPU = after.own.Seconds()
 		r.Servers = (after.servers - before.servers).Seconds()
 		r.Other = others(before, after)
@@ -203,6 +203,9 @@ func (b *bench) spawn(ctx context.Context, p *program, rq *request) (Run, error)
 		r.Seconds = float64(res.Commit-res.First) / 1000
 	}
 	err = cmd.Wait()
+	if err == nil && r.PeakMemory == 0 {
+		r.PeakMemory = maxResident(cmd.ProcessState)
+	}
 	if err == nil && failed == nil && !found {
 		failed = errors.New("it ended without a result")
 	}
