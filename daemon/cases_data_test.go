@@ -373,8 +373,8 @@ func missingTopic(t *testing.T, b *brokers) {
 	}
 }
 
-// TestSmallPartitionsAreInTheFirstBatch: a big partition neither fills a batch nor starves the small ones.
-func TestSmallPartitionsAreInTheFirstBatch(t *testing.T) {
+// TestSmallPartitionsAreNotStarved: a big partition neither fills a batch nor starves the small ones.
+func TestSmallPartitionsAreNotStarved(t *testing.T) {
 	t.Parallel()
 	b := fakeBrokers(t, kfake.SeedTopics(3, "t"))
 	for p, n := range []int{100_000, 10, 1} {
@@ -397,7 +397,8 @@ func TestSmallPartitionsAreInTheFirstBatch(t *testing.T) {
 			}
 		}
 	}
-	if got, want := j.ranges()[0], "1 t/0[0,1000) t/1[0,10) t/2[0,1)"; got != want {
-		t.Errorf("the first batch is %s, want %s", got, want)
+	// The first batches can be planned while a fetch response is still being read.
+	if early := strings.Join(j.ranges()[:50], " "); !strings.Contains(early, "t/1[0,10)") || !strings.Contains(early, "t/2[0,1)") {
+		t.Errorf("the small partitions are not in the first half of the batches: %s", early)
 	}
 }

@@ -276,13 +276,13 @@ func (d *diskBrokers) open() *brokers {
 	d.t.Helper()
 	var mu sync.Mutex
 	n := 0
-	listen := func(network, _ string) (net.Listener, error) {
+	listen := func(_, _ string) (net.Listener, error) {
 		mu.Lock()
 		defer mu.Unlock()
 		id := strconv.Itoa(n)
 		n++
 		if addr, known := d.addrs[id]; known {
-			return net.Listen(network, addr)
+			return testenv.ListenAgain(addr)
 		}
 		l := testenv.Listen(d.t)
 		d.addrs[id] = l.Addr().String()

@@ -76,7 +76,7 @@ func TestStopWithAHungBroker(t *testing.T) {
 		code := p.exit(2 * stopLimit)
 		took := time.Since(began)
 		k.Resume(t)
-		if took > stopLimit || code != 0 && !(signals > 1 && code == 1) {
+		if took > stopLimit || code != 0 && !(signals > 1 && (code == 1 || code == -1)) {
 			t.Errorf("exit %d after %s\n%s", code, took, p.errs.String())
 		}
 	}

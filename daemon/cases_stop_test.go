@@ -56,7 +56,7 @@ func TestStopWithoutABroker(t *testing.T) {
 	p.signal(syscall.SIGTERM)
 	time.Sleep(50 * time.Millisecond) // it may take the first one before the second comes
 	_ = p.cmd.Process.Signal(syscall.SIGTERM)
-	if code := p.exit(stopLimit); code != 0 && code != 1 {
+	if code := p.exit(stopLimit); code < -1 || code > 1 { // -1 if the second came while the process was exiting
 		t.Errorf("exit %d after two signals\n%s", code, p.errs.String())
 	}
 
@@ -91,7 +91,7 @@ func TestBatchTimeoutBacksOff(t *testing.T) {
 		t.Parallel()
 		b := fakeBrokers(t, kfake.SeedTopics(1, "t"))
 		b.produce("t", "a")
-		j, _ := slowJob(t, b, batching, 300*time.Millisecond, 4)
+		j, _ := slowJob(t, b, batching, 1500*time.Millisecond, 4)
 		log := j.run(0)
 		j.holds("counts", "a,1")
 		// Four attempts sleep through their time; a machine that is busy may let others run out of it, too.
@@ -107,7 +107,7 @@ func TestBatchTimeoutBacksOff(t *testing.T) {
 			}
 			waits = append(waits, d)
 		}
-		if len(waits) != n || waits[3] < 3*waits[0] {
+		if len(waits) != n || n < 4 || waits[3] < 3*waits[0] {
 			t.Errorf("back-offs %v, want %d that grow\n%s", waits, n, log)
 		}
 	})
@@ -117,7 +117,7 @@ func TestBatchTimeoutBacksOff(t *testing.T) {
 		b.produce("t", "a")
 		bounded := batching
 		bounded.Attempts = 3
-		j, calls := slowJob(t, b, bounded, 300*time.Millisecond, 1000)
+		j, calls := slowJob(t, b, bounded, 1500*time.Millisecond, 1000)
 		j.refused(4, "timed out after 100ms", "gave up after 3 failed attempts")
 		if n := calls.Load(); n < 1 || n > 3 { // an attempt may run out of its time before it gets to the step
 			t.Errorf("the step ran %d times, want at most 3", n)

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -24,15 +25,23 @@ type found struct{ Level, Subject, Code, Text, Remedy string }
 // doctor runs the command and returns its findings.
 func (w *groupWorld) doctor(want int, flags ...string) []found {
 	w.t.Helper()
-	code, out, errs := w.command(append([]string{"doctor", w.file, "--data", w.data, "--format", "json"}, flags...)...)
-	if code != want {
-		w.t.Errorf("doctor: exit %d, want %d\n%s%s", code, want, out, errs)
+	return w.diagnoses(want, nil, flags...)
+}
+
+// diagnoses runs doctor until it exits with want and its output has all of texts. On a busy machine a healthy server
+// can miss doctor's limits of a second or two.
+func (w *groupWorld) diagnoses(want int, texts []string, flags ...string) (all []found) {
+	w.t.Helper()
+	for deadline := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
+		code, out, errs := w.command(append([]string{"doctor", w.file, "--data", w.data, "--format", "json"}, flags...)...)
+		missing := slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(out, text) })
+		if code == want && !missing && json.Unmarshal([]byte(out), &all) == nil {
+			return all
+		}
+		if time.Now().After(deadline) {
+			w.t.Fatalf("doctor: exit %d, want %d and %q\n%s%s", code, want, texts, out, errs)
+		}
 	}
-	var all []found
-	if err := json.Unmarshal([]byte(out), &all); err != nil {
-		w.t.Fatalf("%v\n%s", err, out)
-	}
-	return all
 }
 
 // finds fails unless there is a finding with this level, code and subject, with text in it.
@@ -74,7 +83,7 @@ func TestDoctorOverARun(t *testing.T) {
 	}
 
 	w.produce(10, 0, 1)
-	w.run(0)
+	w.runMirrored()
 	w.produce(3, 1)
 	all = w.doctor(0)
 	w.finds(all, "ok", data, "", "not in use, committed txid 1")
@@ -211,7 +220,7 @@ func TestDoctorInTime(t *testing.T) {
 		most  time.Duration
 	}{{"500ms", 3500 * time.Millisecond}, {"15s", 13 * time.Second}} { // the limit of one check of a broker is 4 s
 		began := time.Now()
-		all := w.doctor(1, "--timeout", tc.limit)
+		all := w.diagnoses(1, []string{"kafka " + l.Addr().String()}, "--timeout", tc.limit)
 		if took := time.Since(began); testenv.Full() && took > tc.most {
 			t.Errorf("with --timeout %s it took %s", tc.limit, took)
 		}

@@ -31,7 +31,7 @@ streams:
       - group_by: [value]
       - aggregate: {n: count()}
 `, z.Servers()[0]))
-	w.finds(w.doctor(1), "error", "kafka "+z.Servers()[0], "not_kafka", "ZooKeeper answers")
+	w.finds(w.diagnoses(1, []string{"not_kafka"}), "error", "kafka "+z.Servers()[0], "not_kafka", "ZooKeeper answers")
 }
 
 // TestDoctorRecord follows what ZooKeeper's record says beside the store.
@@ -64,7 +64,7 @@ streams:
 `, z.Addr, root))
 	const record = "zookeeper record"
 	w.finds(w.doctor(0), "ok", record, "", "nothing yet")
-	w.run(0)
+	w.runMirrored()
 	w.finds(w.doctor(0), "ok", record, "", "says txid 1, as the store")
 
 	conn := z.Conn(t)
@@ -95,7 +95,7 @@ streams:
 		t.Fatal(err)
 	}
 	write("a\nb\n")
-	w.run(0)
+	w.runMirrored()
 	newer := get()
 	set(old...)
 	w.finds(w.doctor(0), "ok", record, "", "says txid 1, the store is at 2: the next run updates it")

@@ -128,7 +128,9 @@ func TestFormatsRoundTrip(t *testing.T) {
 	if n := other.Asked("POST /subjects/avro-value/versions"); n != 1 {
 		t.Errorf("the other registry was given the schema %d times, want once", n)
 	}
-	if code, out, errs := first.command("doctor"); code != 0 || strings.Count(out+errs, "holds the schema under the id") != 2 {
-		t.Errorf("doctor: exit %d\n%s%s", code, out, errs)
-	}
+	first.eventually(func() bool { // a busy broker can miss doctor's time limit
+		code, out, errs := first.command("doctor")
+		t.Logf("doctor: exit %d\n%s%s", code, out, errs)
+		return code == 0 && strings.Count(out+errs, "holds the schema under the id") == 2
+	})
 }

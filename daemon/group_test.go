@@ -108,6 +108,14 @@ func (w *groupWorld) runMirrored(flags ...string) {
 	untilMirrored(w.t, w.run(0, flags...), func() string { return w.run(0) })
 }
 
+// runMirrored runs the job until it has caught up and has written its mirrors. It returns the log of the first run.
+func (j *job) runMirrored(flags ...string) string {
+	j.t.Helper()
+	log := j.run(0, flags...)
+	untilMirrored(j.t, log, func() string { return j.run(0) })
+	return log
+}
+
 // untilMirrored runs a pipeline again for as long as its log says that a mirror is behind. A run that ends gives its
 // mirrors only a short grace period, which a busy server can miss.
 func untilMirrored(t *testing.T, log string, run func() (log string)) {

@@ -28,7 +28,9 @@ func TestExportUnderLock(t *testing.T) {
 		t.Fatal(err)
 	}
 	leader := j.spawn("run", "--standby", "--listen", "127.0.0.1:0")
-	before, _ := leader.becomes("it leads", leads)
+	before, _ := leader.becomes("it leads, and has written the record", func(st *server.Status) bool {
+		return leads(st) && len(st.Mirrors) == 1 && !st.Mirrors[0].Pending
+	})
 	by := z.Conn(t)
 	written := recordAt(t, by, chroot+"/trident/words")
 

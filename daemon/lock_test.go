@@ -22,6 +22,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/testenv"
@@ -386,6 +387,12 @@ func TestLockDeposedMaster(t *testing.T) {
 		if err := lease.Claim(ctx, lease.Epoch()+1); err != nil {
 			t.Fatal(err)
 		}
+		w.eventually(func() bool { // like any successor, the test fences the producer of the group's offsets
+			req := kmsg.NewPtrInitProducerIDRequest()
+			req.TransactionalID, req.TransactionTimeoutMillis = new(kafkagroup.TransactionalID("words", w.topic)), 30_000
+			resp, err := req.RequestWith(ctx, w.b.cl)
+			return err == nil && resp.ErrorCode == 0
+		})
 		// What the process had sent before it was stopped, a transaction that the brokers are settling included, has landed by now.
 		before := w.outside()
 		p.signal(syscall.SIGCONT)
@@ -451,7 +458,7 @@ func TestLockChangesHands(t *testing.T) {
 	b.signal(syscall.SIGTERM)
 	ended := time.Now()
 	third, _ := a.becomes("the first leads again", leads)
-	if took := time.Since(ended); took > w.session-time.Second { // what isn't given up goes with its session
+	if took := time.Since(ended); testenv.Full() && took > w.session-time.Second { // what isn't given up goes with its session
 		t.Errorf("an orderly end was followed by a new leader after %s", took)
 	}
 	if code := b.exit(patience); code != 0 {

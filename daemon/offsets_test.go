@@ -21,6 +21,7 @@ import (
 	"github.com/tridentd/tridentd/daemon"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/testenv"
+	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/server"
 )
 
@@ -286,7 +287,7 @@ func resetAtRest(t *testing.T, b *brokers) {
 	j.offsets(0, "reset", "--to", "latest", "--yes") // it stands there
 	j.offsets(0, "reset", "--to", "12", "--yes")
 	j.rewrite(b, counting(", isolation: read_committed"))
-	j.run(0)
+	j.runMirrored()
 	j.holds("counts", "a,20", "b,8")
 	if got := b.groupHolds(ownGroup); got != 15 {
 		t.Errorf("the group holds %d", got)
@@ -753,9 +754,9 @@ func TestResetWhileHeld(t *testing.T) {
 	b.deleteBelow("t", 15)
 	stop := j.start("--on-stop", "hold")
 	j.await("the stop for good", func(st *server.Status) bool { return st.Failing })
-	j.eventually(func() bool {
-		code, _, _ := j.command("lag")
-		return code == 0
+	j.eventually(func() bool { // the process has closed the store
+		db, err := pebblestate.Open(t.Context(), pebblestate.Options{Dir: j.store(), ReadOnly: true})
+		return err == nil && db.Close() == nil
 	})
 	j.lag(0, "10,20,5,0")
 	out, _ := j.offsets(0, "show", "--format", "csv")

@@ -180,6 +180,7 @@ func TestZooKeeperOutage(t *testing.T) {
 			if n := j.number("counts"); n != fmt.Sprint(count) {
 				t.Errorf("counted %s of %d", n, count)
 			}
+			untilMirrored(t, log, func() string { return j.run(0) })
 			r := recordAt(t, z.Conn(t), "/trident/words")
 			if r.Committed.Txid != j.committedTxid() || r.total() != int64(count) {
 				t.Errorf("ZooKeeper is at txid %d and %d records, the store at %d and %d", r.Committed.Txid, r.total(), j.committedTxid(), count)
@@ -194,7 +195,7 @@ func TestZooKeeperRecord(t *testing.T) {
 	z := testenv.ZooKeeper(t)
 	chroot := z.Chroot(t, "run")
 	j := newJob(t, nil, generated(1000, 0, fmt.Sprintf("servers: %q, chroot: %s/made/here, update_interval: 0s", z.Addr, chroot)))
-	j.run(0)
+	j.runMirrored()
 	r := recordAt(t, z.Conn(t), chroot+"/made/here/trident/words")
 	if r.Pipeline != "words" || r.Committed.Txid != j.committedTxid() || r.total() != 1000 || r.Sources["lines"].Partitions != 2 {
 		t.Errorf("the record is %+v", r)
@@ -234,7 +235,7 @@ func TestZooKeeperReconciled(t *testing.T) {
 			path := chroot + "/trident/words"
 			settings := fmt.Sprintf("servers: %q, chroot: %s, while_away: %s", z.Addr, chroot, policy)
 			j := newJob(t, nil, generated(500, 0, settings))
-			j.run(0)
+			j.runMirrored()
 			older := filepath.Join(t.TempDir(), "older")
 			if err := os.CopyFS(older, os.DirFS(j.data)); err != nil {
 				t.Fatal(err)
@@ -248,19 +249,19 @@ func TestZooKeeperReconciled(t *testing.T) {
 				}
 			}
 			more(800)
-			j.run(0)
+			j.runMirrored()
 			right(800)
 
 			// Deleted, and rubbish.
 			if err := by.Delete(path+"/record", -1); err != nil {
 				t.Fatal(err)
 			}
-			j.run(0)
+			j.runMirrored()
 			right(800)
 			if _, err := by.Set(path+"/record", []byte("{rubbish"), -1); err != nil {
 				t.Fatal(err)
 			}
-			if log := j.run(0); !strings.Contains(log, "record.garbled-") {
+			if log := j.runMirrored(); !strings.Contains(log, "record.garbled-") {
 				t.Errorf("no word of the rubbish\n%s", log)
 			}
 			right(800)
@@ -271,7 +272,7 @@ func TestZooKeeperReconciled(t *testing.T) {
 				t.Fatalf("replay: exit %d\n%s", code, errs)
 			}
 			for _, j.data = range []string{again, data} {
-				j.run(0)
+				j.runMirrored()
 				right(800)
 			}
 
@@ -291,7 +292,7 @@ func TestZooKeeperReconciled(t *testing.T) {
 				}
 			}
 			export()
-			j.run(0)
+			j.runMirrored()
 			right(800)
 
 			// The first store again: both are at the same txid, but the copy has gone a way of its own.
@@ -299,7 +300,7 @@ func TestZooKeeperReconciled(t *testing.T) {
 			j.refused(4, "another history", path+"/record", "offsets export")
 			export()
 			more(900)
-			j.run(0)
+			j.runMirrored()
 			right(900)
 
 			// An empty store.
@@ -326,7 +327,7 @@ func TestZooKeeperReconciled(t *testing.T) {
 			if _, err := by.Set(path+"/record", before, -1); err != nil {
 				t.Fatal(err)
 			}
-			j.run(0, "--fresh")
+			j.runMirrored("--fresh")
 			right(900)
 		})
 	}

@@ -29,7 +29,7 @@ func TestCheckDeterminism(t *testing.T) {
 	}
 	var calls atomic.Int64
 	build := func(pure bool) *engine.Pipeline {
-		p := engine.New("words", engine.WithBatching(engine.Batching{MaxRecords: 2}))
+		p := engine.New("words", engine.WithBatching(engine.Batching{MaxRecords: 2, MaxPending: 1}))
 		lines := engine.From(p, "lines", file.Paths(path), codec.String())
 		bent := engine.Map(lines, func(s string) string {
 			if s == "odd" && !pure {

@@ -23,7 +23,7 @@ import (
 
 // numerals is a pipeline that counts whole numbers by their last digit; what is no number is a bad record.
 func numerals(dir string, opts ...engine.PipelineOption) *engine.Pipeline {
-	p := engine.New("test", append(opts, engine.WithBatching(engine.Batching{MaxRecords: 4}))...)
+	p := engine.New("test", append(opts, engine.WithBatching(engine.Batching{MaxRecords: 4, MaxPending: 1}))...)
 	s := engine.From(p, "lines", file.Paths(filepath.Join(dir, "lines.txt")), codec.String())
 	n := engine.TryMap(s, func(_ *engine.Batch, l string) (int, error) { return strconv.Atoi(l) })
 	engine.Aggregate(engine.GroupBy(n, func(n int) int { return n % 10 }, "digit"), "digits", agg.Count[int]("n"))

@@ -191,6 +191,14 @@ func (e *memoryLease) Release(context.Context) error {
 	return nil
 }
 
+// handOver makes the test the next holder of the lock: Release does not free it.
+func (e *memoryLease) handOver() *memoryLease {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.released = true
+	return e
+}
+
 // lockedKeeper keeps a lock and a record in memory.
 type lockedKeeper struct {
 	l *memoryLock
@@ -416,15 +424,17 @@ func TestGateIsShownForEachBatch(t *testing.T) {
 	e.doubt = nil
 	e.mu.Unlock()
 	close(doubt)
-	eventually(t, "the next batch is planned, and one reason left", func() bool { return len(h.Status().Reasons) == 1 })
-	st, begun := h.Status(), 0
-	for _, f := range st.InFlight {
-		if f.Phase != "planning" { // that one may find nothing
-			begun++
+	eventually(t, "the next batch is planned, and one reason left", func() bool {
+		st, begun := h.Status(), 0
+		for _, f := range st.InFlight {
+			if f.Phase != "planning" { // that one may find nothing
+				begun++
+			}
 		}
-	}
-	if !away() || begun != 2 {
-		t.Errorf("batch %d is held back, and the status is %+v", st.Txid+1, st)
+		return len(st.Reasons) == 1 && begun == 2
+	})
+	if !away() {
+		t.Errorf("a batch is held back, and the status is %+v", h.Status())
 	}
 	close(gate)
 	r.counted(h, 7)
@@ -480,8 +490,7 @@ func TestStandby(t *testing.T) {
 
 	// Somebody else has the lock for a time, which ends a pause.
 	second.Pause()
-	r.l.lease(t, 2).lose()
-	<-r.l.turn
+	r.l.lease(t, 2).handOver().lose()
 	eventually(t, "it waits again", func() bool { return second.Status().Role == engine.Standby })
 	wantLines(t, exposition(t, reg), `tridentd_mirror_failures_total{code="zk_cut",mirror="`+r.records[1].Name()+`",pipeline="test"} 1`)
 	if _, err := second.Snapshot(); batch.KindOf(err) != batch.Transient {
@@ -551,8 +560,7 @@ func TestStandbyWhoseRecordIsTakenOver(t *testing.T) {
 				}
 				return
 			}
-			take(t, h, r.l.lease(t, 1), broken)
-			<-r.l.turn // somebody else has it for a time
+			take(t, h, r.l.lease(t, 1).handOver(), broken) // somebody else has it for a time
 			eventually(t, "it waits again", func() bool { st := h.Status(); return st.Role == engine.Standby && !st.Draining })
 			r.append("d\n")
 			r.l.turn <- struct{}{}

@@ -63,8 +63,9 @@ func TestRealCheckBrokerDown(t *testing.T) {
 	wantFinding(t, well, doctor.OK, "kafka topic solo", "", "3 partitions, all led")
 
 	k.Pause(t, 2)
-	paused := examine(t, cfg, opts)
-	wantFinding(t, paused, doctor.Error, "kafka "+c.addrs[1], batch.CodeTimeout, "doesn't answer")
+	await(t, cfg, opts, func(f doctor.Finding) bool { // an error at first, and a warning once it leads no partition
+		return f.Subject == "kafka "+c.addrs[1] && f.Code == batch.CodeTimeout && strings.Contains(f.Text, "doesn't answer")
+	})
 	k.Resume(t, 2)
 	k.Kill(t, 2)
 	// The others notice in their time, and the killed one's connections may end before its listener does.
@@ -72,7 +73,8 @@ func TestRealCheckBrokerDown(t *testing.T) {
 		has := func(code batch.Code) bool {
 			return slices.ContainsFunc(all, func(f doctor.Finding) bool { return f.Code == code })
 		}
-		return has(doctor.CodeNoLeader) && has(doctor.CodeRefused)
+		led := func(f doctor.Finding) bool { return f.Subject == "kafka topic safe" && f.Level == doctor.OK }
+		return has(doctor.CodeNoLeader) && has(doctor.CodeRefused) && slices.ContainsFunc(all, led)
 	})
 	wantFinding(t, down, doctor.Warn, "kafka "+c.addrs[1], doctor.CodeRefused, "nothing listens there")
 	wantFinding(t, down, doctor.Error, "kafka topic solo", doctor.CodeNoLeader, "of 3 has no leader")

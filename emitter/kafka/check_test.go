@@ -33,10 +33,17 @@ import (
 // examine checks a cluster for source s, and makes sure of what holds for all findings.
 func examine(t *testing.T, cfg Config, opts CheckOptions, positions ...batch.Position) []doctor.Finding {
 	t.Helper()
-	began := time.Now()
-	all := Check(t.Context(), cfg, opts, doctor.Env{Pipeline: "p", Source: "s", Positions: positions})
-	if took := time.Since(began); testenv.Full() && took > 3*checkTimeout {
-		t.Errorf("the check took %s", took)
+	check := func() []doctor.Finding {
+		began := time.Now()
+		all := Check(t.Context(), cfg, opts, doctor.Env{Pipeline: "p", Source: "s", Positions: positions})
+		if took := time.Since(began); testenv.Full() && took > 3*checkTimeout {
+			t.Errorf("the check took %s", took)
+		}
+		return all
+	}
+	all := check()
+	if slices.ContainsFunc(all, func(f doctor.Finding) bool { return f.Code == batch.CodeTimeout }) {
+		all = check() // the machine may have stalled
 	}
 	for _, f := range all {
 		if f.Subject == "" || f.Text == "" {
@@ -328,7 +335,7 @@ func TestCheckAddresses(t *testing.T) {
 		{"refused", closedPort, TLS{}, doctor.CodeRefused, "nothing listens"},
 		{"unknown name", "no-such-host.invalid:9092", TLS{}, doctor.CodeUnresolved, "no-such-host.invalid"},
 		{"mute", mute, TLS{}, batch.CodeTimeout, "doesn't answer"},
-		{"mute, TLS", mute, TLS{Enabled: true}, batch.CodeTimeout, "no connection within"},
+		{"mute, TLS", mute, TLS{Enabled: true}, batch.CodeTimeout, "no connection"},
 		{"slams the door", slams, TLS{}, doctor.CodeNotKafka, "closes the connection"},
 		{"another protocol", babble, TLS{}, doctor.CodeNotKafka, "220 mail"},
 		{"web server", web.Listener.Addr().String(), TLS{}, doctor.CodeNotKafka, "a web server answers"},

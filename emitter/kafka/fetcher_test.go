@@ -51,7 +51,11 @@ func TestIdlePartitionsCostNothing(t *testing.T) {
 	requests := func(partitions int32) int {
 		c := fakeCluster(t, kfake.SeedTopics(partitions, "t"))
 		c.fill("t", partitions-1, 20_000, 100)
-		h := c.fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: "t", Observe: true, Count: -1})
+		h := c.fake.Fault(kfake.Fault{
+			Keys: []kmsg.Key{kmsg.Fetch}, Topic: "t", Observe: true, Count: -1,
+			// Polls of idle partitions name no topic, and their number depends on the elapsed time.
+			When: func(r kmsg.Request) bool { return len(r.(*kmsg.FetchRequest).Topics) > 0 },
+		})
 		s := open(t, c.config("t"))
 		p := part("t", partitions-1)
 		for from := int64(0); from < 20_000; {

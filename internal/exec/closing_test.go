@@ -149,7 +149,7 @@ func TestWindowOfBatchTimeCloses(t *testing.T) {
 			if err := p.finish(); err != nil {
 				t.Fatal(err)
 			}
-			if !restarts {
+			if txid, _ := p.Committed(); txid == 2 { // on a slow machine, also before the restart
 				break
 			}
 		}

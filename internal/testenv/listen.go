@@ -1,10 +1,14 @@
 package testenv
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
 	"testing"
+	"time"
+
+	"github.com/tridentd/tridentd/internal/platform"
 )
 
 // The ports of Listen are below the range that Linux uses for outgoing connections and for port 0, and above the range
@@ -12,7 +16,7 @@ import (
 const firstPort, lastPort = 30_100, 32_700
 
 // Listen listens on 127.0.0.1, on a port that stays reserved until the test ends. The test can close the listener and
-// listen on the same address again.
+// call ListenAgain.
 func Listen(tb testing.TB) net.Listener {
 	tb.Helper()
 	var err error
@@ -31,4 +35,15 @@ func Listen(tb testing.TB) net.Listener {
 	}
 	tb.Fatalf("testenv: no port from %d to %d is free: %v", firstPort, lastPort, err)
 	return nil
+}
+
+// ListenAgain listens on an address of Listen whose listener was closed. It waits for a child process of another test,
+// which holds a copy of that listener between its fork and its exec.
+func ListenAgain(addr string) (net.Listener, error) {
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
+		l, err := net.Listen("tcp", addr)
+		if !errors.Is(err, platform.ErrAddressInUse) || time.Now().After(deadline) {
+			return l, err
+		}
+	}
 }

@@ -19,7 +19,7 @@ func TestListenAgain(t *testing.T) {
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
-	again, err := net.Listen("tcp", addr)
+	again, err := ListenAgain(addr)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,6 +4,7 @@ package zkconn
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -57,8 +58,15 @@ func TestDiagnoseAnEnsemble(t *testing.T) {
 	z := testenv.OwnZooKeeper(t, testenv.Nodes(3))
 	servers := z.Servers()
 	cfg := Config{ConnectTimeout: 2 * time.Second}
+	healthy := func(servers ...string) (r Report, all []doctor.Finding) {
+		until(t, "all servers open sessions", func() bool {
+			r, all = diagnose(t, cfg, servers...)
+			return !slices.ContainsFunc(r.Servers, func(s Server) bool { return s.Err != nil || s.Mode == "" })
+		})
+		return r, all
+	}
 
-	r, all := diagnose(t, cfg, servers...)
+	r, all := healthy(servers...)
 	modes := map[string]int{}
 	for i, s := range r.Servers {
 		if s.Err != nil || s.Address != servers[i] {
@@ -76,7 +84,7 @@ func TestDiagnoseAnEnsemble(t *testing.T) {
 	}
 
 	// Two of the three names.
-	_, all = diagnose(t, cfg, servers[:2]...)
+	_, all = healthy(servers[:2]...)
 	if f := finding(t, all, batch.CodeZKEnsemble); f.Level != doctor.Warn || !strings.Contains(f.Text, "names 2 of the ensemble's 3") {
 		t.Errorf("incomplete list: %+v", f)
 	}
@@ -90,6 +98,7 @@ func TestDiagnoseAnEnsemble(t *testing.T) {
 		t.Errorf("follower paused: %+v", f)
 	}
 	z.Resume(t, follower)
+	healthy(servers...) // the leader may have dropped it
 
 	// The leader hangs: until the others notice, they open no session.
 	z.Pause(t, leader)

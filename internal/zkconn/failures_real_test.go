@@ -264,11 +264,11 @@ func TestTooManyConnections(t *testing.T) {
 	z := testenv.OwnZooKeeper(t, testenv.Set("maxClientCnxns", "3"))
 	var open_ []*Conn
 	for range 3 {
-		c := open(t, hasty, z.Servers()...)
+		c := open(t, patient, z.Servers()...)
 		working(t, c)
 		open_ = append(open_, c)
 	}
-	c := open(t, hasty, z.Servers()...)
+	c := open(t, patient, z.Servers()...)
 	until(t, "a name for it", func() bool { return c.Err() != nil })
 	// The word that would tell is refused, too, so that the two can't be told apart from a network that cuts.
 	if code := batch.CodeOf(c.Err()); code != batch.CodeZKOverloaded && code != batch.CodeZKCut {
@@ -312,7 +312,9 @@ func TestUnresolved(t *testing.T) {
 	limited(t, c, batch.CodeZKUnresolved)
 
 	// One of three is no hindrance, and is named.
-	c = open(t, hasty, nobody, z.Servers()[0], testenv.NewProxy(t, z.Servers()[0]).Addr)
+	cfg := patient
+	cfg.ConnectTimeout = patience // a server that is passed over gets a warning too
+	c = open(t, cfg, nobody, z.Servers()[0], testenv.NewProxy(t, z.Servers()[0]).Addr)
 	working(t, c)
 	until(t, "a warning", func() bool { return len(c.Warnings()) == 1 })
 	named(t, c.Warnings()[0], batch.CodeZKUnresolved, nobody)
@@ -368,9 +370,9 @@ func TestNotAuthenticated(t *testing.T) {
 	_, _, err := c.Get(t.Context(), "/")
 	named(t, err, batch.CodeZKNoAuth, "authenticated sessions only")
 	cfg := hasty
-	cfg.User, cfg.Password = "app", "secret"
+	cfg.User, cfg.Password, cfg.ConnectTimeout = "app", "secret", patience
 	working(t, open(t, cfg, z.Servers()...))
-	_, all := diagnose(t, hasty, z.Servers()...)
+	_, all := diagnose(t, Config{ConnectTimeout: patience}, z.Servers()...)
 	finding(t, all, batch.CodeZKNoAuth)
 
 	none := testenv.OwnZooKeeper(t, testenv.Set("DigestAuthenticationProvider.enabled", "false"),

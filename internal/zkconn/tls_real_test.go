@@ -83,7 +83,7 @@ func TestTLS(t *testing.T) {
 	cfg.TLS = &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: pool, Certificates: []tls.Certificate{client}}
 	c := open(t, cfg, addr)
 	working(t, c)
-	if r, _ := diagnose(t, cfg, addr); r.Servers[0].Err != nil || r.Servers[0].Mode != "standalone" {
+	if r, _ := diagnose(t, Config{TLS: cfg.TLS, ConnectTimeout: patience}, addr); r.Servers[0].Err != nil || r.Servers[0].Mode != "standalone" {
 		t.Errorf("Diagnose over TLS: %+v", r.Servers[0])
 	}
 

@@ -223,7 +223,8 @@ func TestTransactionsThatExpire(t *testing.T) {
 		testenv.Set("transaction.abort.timed.out.transaction.cleanup.interval.ms", "500"))
 	t.Run("id", func(t *testing.T) {
 		p := newTopic(t, k, 1)
-		s := p.claimed(1)
+		s, err := p.Open() // deliver claims, and retries while the new broker creates its coordinators
+		must(t, err)
 		p.deliver(s, output(1, 1, value("a")))
 		time.Sleep(8 * time.Second) // that is what the broker's settings are about
 		p.deliver(s, output(2, 1, value("b")))

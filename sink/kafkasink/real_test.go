@@ -32,7 +32,7 @@ func newTopic(t *testing.T, k *testenv.KafkaServer, partitions int32) *topic {
 
 func topicNamed(t *testing.T, k *testenv.KafkaServer, name string) *topic {
 	return &topic{t: t, addr: k.Addr, name: name, cfg: Config{
-		Pipeline: "p-" + name, Sink: "out", Topic: name, Client: []kgo.Opt{kgo.SeedBrokers(k.Addr)}, Timeout: 20 * time.Second,
+		Pipeline: "p-" + name, Sink: "out", Topic: name, Client: []kgo.Opt{kgo.SeedBrokers(k.Addr)}, Timeout: time.Minute,
 	}}
 }
 

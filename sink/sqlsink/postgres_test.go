@@ -136,7 +136,7 @@ func TestCommitCutOff(t *testing.T) {
 	p.exec(t, "CREATE TABLE t (v integer)")
 	for txid, before := range []bool{true, false} {
 		proxy := testenv.NewProxy(t, server.Addr(t))
-		s, err := New(Config{Pipeline: "p", Sink: "out", URL: testenv.Through(t, p.url, proxy), Table: "t", Columns: []string{"v"}, Timeout: 2 * time.Second})
+		s, err := New(Config{Pipeline: "p", Sink: "out", URL: testenv.Through(t, p.url, proxy), Table: "t", Columns: []string{"v"}})
 		must(t, err)
 		held, err := s.Claim(t.Context(), 1)
 		must(t, err)
@@ -145,6 +145,7 @@ func TestCommitCutOff(t *testing.T) {
 			proxy.Cut()
 		} else {
 			must(t, s.advance(t.Context(), s.tx, sink.Progress{Txid: 2, Epoch: 1, Chain: output(2).Chain}))
+			s.tx.limit = 2 * time.Second
 			proxy.SwallowReplies(true)
 		}
 		if before {

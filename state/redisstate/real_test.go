@@ -140,14 +140,17 @@ func TestCommitCutOff(t *testing.T) {
 	for i, before := range []bool{true, false} {
 		txid := batch.Txid(i + 1)
 		proxy := testenv.NewProxy(t, server.Addr)
-		k, err := Redis("redis://"+proxy.Addr).Key(key).Timeout(2*time.Second).Open("p", sinktest.TableSchema(), emitter.Env{})
+		k, err := Redis("redis://"+proxy.Addr).Key(key).Open("p", sinktest.TableSchema(), emitter.Env{})
 		must(t, err)
 		_, err = k.Claim(t.Context(), 1)
 		must(t, err)
 		must(t, k.Prepare(t.Context(), output(txid, "a", "1")))
 		proxy.SwallowRequests(before)
 		proxy.SwallowReplies(!before)
-		if err := k.Commit(t.Context()); err == nil {
+		short, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+		err = k.Commit(short)
+		cancel()
+		if err == nil {
 			t.Fatal("a commit without an answer succeeded")
 		}
 		proxy.SwallowRequests(false)

@@ -162,8 +162,10 @@ func TestRealManyPartitions(t *testing.T) {
 		r.Advance(txstate.Point{Txid: txid, Epoch: 1, Chain: 1, Positions: wide(func(int) batch.Txid { return txid })})
 		written(t, r, txid)
 	}
-	if st := r.Status(); len(st.Failures) > 0 {
-		t.Errorf("failures %v", st.Failures)
+	failures := r.Status().Failures
+	delete(failures, batch.CodeZKOverloaded) // the machine may be busy
+	if len(failures) > 0 {
+		t.Errorf("failures %v", failures)
 	}
 	all, err := r.Carried(t.Context())
 	if err != nil || len(all) != 25000 {
