@@ -79,18 +79,20 @@ func makeRoom(dir string, replace bool) error {
 	case err != nil:
 		return socketError(err)
 	}
-	if !replace {
-		conn, err := dialSocket(context.Background(), path)
-		if err == nil {
-			conn.Close() //nolint:errcheck // nothing was sent
-			return batch.NewError(batch.Permanent, batch.CodeStoreInUse, "open socket",
-				fmt.Errorf("another process answers on %s", path), "stop it, or give another directory with --data")
-		}
-		if !isGone(err) {
-			return socketError(err)
-		}
+	conn, err := dialSocket(context.Background(), path)
+	if err == nil {
+		conn.Close() //nolint:errcheck // nothing was sent
 	}
-	if err := removeSocket(dir, path); err != nil {
+	switch {
+	case isGone(err):
+		err = removeSocket(dir, path)
+	case replace: // its temporary files stay, because dir may be a copy of the directory that it serves
+		err = removeFiles(filesIn(dir))
+	case err == nil:
+		return batch.NewError(batch.Permanent, batch.CodeStoreInUse, "open socket",
+			fmt.Errorf("another process answers on %s", path), "stop it, or give another directory with --data")
+	}
+	if err != nil {
 		return socketError(err)
 	}
 	return nil
@@ -137,8 +139,12 @@ func (s *socket) remove() error {
 
 // removeSocket deletes the files of dir's socket, which is at path.
 func removeSocket(dir, path string) error {
-	inDir := []string{filepath.Join(dir, SocketName), filepath.Join(dir, socketPathName)}
-	return removeFiles(append(inDir, temporaryFiles(dir, path)...))
+	return removeFiles(append(filesIn(dir), temporaryFiles(dir, path)...))
+}
+
+// filesIn returns the files by which clients find the socket of dir.
+func filesIn(dir string) []string {
+	return []string{filepath.Join(dir, SocketName), filepath.Join(dir, socketPathName)}
 }
 
 // temporaryFiles returns the socket at path and its directory, unless that is dir.

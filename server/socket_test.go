@@ -274,6 +274,27 @@ func TestNextHolderReplacesTheSocket(t *testing.T) {
 	}
 }
 
+func TestCopyOfADirectoryLeavesTheSocketOfTheOriginal(t *testing.T) {
+	dir, copied := filepath.Join(t.TempDir(), strings.Repeat("deep/", 30)), t.TempDir()
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	start(t, Config{Backend: newBackend(), Listen: ListenOff, Dir: dir})
+	if err := os.CopyFS(copied, os.DirFS(dir)); err != nil {
+		t.Fatal(err)
+	}
+	s, err := New(Config{Backend: newBackend()})
+	if err == nil {
+		err = errors.Join(s.OpenSocket(copied), s.Close(t.Context()))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := dial(t, dir).Status(t.Context()); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestSocketIsTheOwnersOnly(t *testing.T) {
 	dir := t.TempDir()
 	start(t, Config{Backend: newBackend(), Listen: ListenOff, Dir: dir})
