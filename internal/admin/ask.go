@@ -103,15 +103,16 @@ func openAfter(ctx context.Context, dir string, refusal error) (*pebblestate.DB,
 	if refusal == nil {
 		return openOffline(ctx, dir)
 	}
-	for deadline := time.Now().Add(startPatience); ; {
+	for deadline, waited := time.Now().Add(startPatience), false; ; waited = true {
 		st := liveStatus(ctx, dir)
 		db, err := openOffline(ctx, dir)
-		if err == nil {
-			return db, nil
-		}
-		// A process that was told to stop exits within its own time limit. One that is not ready may be ending by itself.
-		closing := st.Stopping || !st.Ready && time.Now().Before(deadline)
-		if !closing || !errors.Is(err, errStarted) {
+		// A process that was told to stop exits within its own time limit. One that is not ready may be ending, or may
+		// have failed and stay up.
+		closing := st.Stopping && !st.Failing || !st.Ready && time.Now().Before(deadline)
+		switch {
+		case err == nil, errors.Is(err, errStarted) && waited && st.Ready: // whileHeld then asks again
+			return db, err
+		case !closing || !errors.Is(err, errStarted):
 			return nil, refusal
 		}
 		if err := pause(ctx); err != nil {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -71,6 +72,9 @@ func (c *catalog) head(ctx context.Context, args []string, data string) (*admin.
 		return nil, nil, err
 	}
 	head, err := admin.ReadHead(ctx, t)
+	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() != nil {
+		err = fmt.Errorf("reading the positions in %s: %w", t.Dir, context.Cause(ctx))
+	}
 	return t, &head, err
 }
 

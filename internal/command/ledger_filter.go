@@ -156,10 +156,16 @@ func (s ledgerSource) follow(ctx context.Context, after batch.Txid, emit func(se
 			after, unwritten = e.Txid, emit(e)
 			return unwritten
 		})
-		switch {
-		case ctx.Err() != nil || errors.Is(err, server.ErrNotRunning):
+		if errors.Is(err, server.ErrNotRunning) {
 			return flush()
-		case err != nil && (unwritten != nil || batch.CodeOf(err) != batch.CodeUnavailable || !ending(ctx, client)):
+		}
+		if err != nil && unwritten == nil && batch.CodeOf(err) == batch.CodeUnavailable && ending(ctx, client) {
+			err = nil
+		}
+		switch {
+		case ctx.Err() != nil:
+			return flush()
+		case err != nil:
 			return err
 		}
 		if err := flush(); err != nil {
@@ -176,7 +182,7 @@ func (s ledgerSource) follow(ctx context.Context, after batch.Txid, emit func(se
 // ending reports whether a daemon that has failed a read is about to exit. It closes its store before its listeners.
 func ending(ctx context.Context, client *server.Client) bool {
 	st, err := client.Status(ctx)
-	if err == nil && (st.Ready || st.Stopping) {
+	if err == nil && (st.Ready || st.Stopping && !st.Failing) { // one that has failed may stay up
 		return st.Stopping
 	}
 	ctx, cancel := context.WithTimeout(ctx, endPatience)
