@@ -123,7 +123,7 @@ type check struct {
 
 // checkReserve returns how long before the deadline a check ends, so that it can still report what it found.
 func checkReserve(left time.Duration) time.Duration {
-	return max(left/20, min(left/2, 500*time.Millisecond))
+	return max(left/20, min(left/5, 500*time.Millisecond))
 }
 
 func begin(ctx context.Context, subject string, f func(context.Context) []doctor.Finding) *check {
