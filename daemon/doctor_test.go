@@ -28,17 +28,23 @@ func (w *groupWorld) doctor(want int, flags ...string) []found {
 	return w.diagnoses(want, nil, flags...)
 }
 
-// diagnoses runs doctor until it exits with want and its output has all of texts. On a busy machine a healthy server
-// can miss doctor's limits of a second or two.
-func (w *groupWorld) diagnoses(want int, texts []string, flags ...string) (all []found) {
+// diagnoses runs doctor, which must exit with want and print all of texts. It runs it again if a time limit may be why
+// it did not, because on a busy machine a healthy server can miss doctor's limits of a second or two.
+func (w *groupWorld) diagnoses(want int, texts []string, flags ...string) []found {
 	w.t.Helper()
 	for deadline := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
 		code, out, errs := w.command(append([]string{"doctor", w.file, "--data", w.data, "--format", "json"}, flags...)...)
-		missing := slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(out, text) })
-		if code == want && !missing && json.Unmarshal([]byte(out), &all) == nil {
+		var all []found
+		if err := json.Unmarshal([]byte(out), &all); err != nil {
+			w.t.Fatalf("%v\n%s%s", err, out, errs)
+		}
+		if code == want && !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(out, text) }) {
 			return all
 		}
-		if time.Now().After(deadline) {
+		slow := slices.ContainsFunc(all, func(f found) bool {
+			return slices.Contains([]string{"timeout", "not_checked", "zk_no_answer", "zk_overloaded"}, f.Code)
+		})
+		if !slow || time.Now().After(deadline) {
 			w.t.Fatalf("doctor: exit %d, want %d and %q\n%s%s", code, want, texts, out, errs)
 		}
 	}

@@ -39,7 +39,7 @@ func TestGroupSeenByKafka(t *testing.T) {
 // described holds Kafka's own description against CURRENT-OFFSET, LOG-END-OFFSET and LAG of each partition.
 func (w *groupWorld) described(k *testenv.KafkaServer, want ...string) {
 	w.t.Helper()
-	out := k.Tool(w.t, "consumer-groups", "--describe", "--group", w.group)
+	out := k.Tool(w.t, "consumer-groups", "--describe", "--group", w.group, "--timeout", "60000")
 	got := make([]string, len(want))
 	for line := range strings.Lines(out) {
 		if f := strings.Fields(line); len(f) >= 6 && f[1] == w.topic {

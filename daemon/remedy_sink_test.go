@@ -224,12 +224,15 @@ func TestRemedyForUnavailable(t *testing.T) {
 func TestRemedyForTimeout(t *testing.T) {
 	t.Parallel()
 	j, s := receiving(t, oneAttempt, func(r *http.Request, _ int) int {
+		if r.Header.Get("Authorization") == "Bearer later" { // the first run's request may arrive after its end
+			return http.StatusOK
+		}
 		<-r.Context().Done()
 		return http.StatusGatewayTimeout
 	})
 	j.replace("token_file:", "timeout: 200ms, token_file:")
 	j.haltsWith(batch.CodeTimeout).says("remove the cause and start again")
-	s.recover()
+	j.put("token", "later")
 	j.replace("timeout: 200ms, ", "")
 	s.getsEverything(j)
 }

@@ -28,7 +28,7 @@ func countingTwoTopics(t *testing.T) (*job, *brokers) {
 	b.produce("t", "a")
 	b.produce("u", "u")
 	j := newJob(t, b, strings.Replace(counting(""), "[t]", "[t, u]", 1))
-	j.run(0)
+	j.runMirrored()
 	return j, b
 }
 
@@ -214,9 +214,12 @@ func TestLagIsUnknownWhileBrokersAreUnreachable(t *testing.T) {
 	never := newJob(t, b, counting(""))
 	b.fake.Close()
 	for _, j := range []*job{j, never} {
-		exit, out, errs := j.command("lag", "--timeout", "200ms")
-		if exit != 1 || !strings.HasSuffix(out, "total: lag unknown\n") {
-			t.Errorf("exit %d\n%s%s", exit, out, errs)
-		}
+		j.eventually(func() bool { // on a busy machine the time can run out before the store is read
+			exit, out, errs := j.command("lag", "--timeout", "500ms")
+			if exit != 1 || out != "" && !strings.HasSuffix(out, "total: lag unknown\n") {
+				t.Fatalf("exit %d\n%s%s", exit, out, errs)
+			}
+			return out != ""
+		})
 	}
 }

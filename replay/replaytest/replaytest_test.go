@@ -148,7 +148,7 @@ func TestLive(t *testing.T) {
 		replaytest.Verify(tb, events(kafka.New(brokers...).Topics("empty"), same), replaytest.Live{})
 	}, "hold no records")
 	fails(t, func(tb testing.TB) {
-		replaytest.Verify(tb, events(kafka.New("127.0.0.1:1").Topics("events"), same), replaytest.Live{Timeout: time.Second})
+		replaytest.Verify(tb, events(kafka.New("127.0.0.1:1").Topics("events"), same), replaytest.Live{Timeout: 3 * time.Second})
 	}, "127.0.0.1:1")
 }
 

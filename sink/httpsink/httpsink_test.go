@@ -271,6 +271,7 @@ func TestNoAnswer(t *testing.T) {
 	}
 	close(hangs)
 	s.Close()
+	target = target.Timeout(time.Minute)
 	err = send(t, open(t, target, ""), batchOf(t, target, 1, 1))
 	if batch.KindOf(err) != batch.Transient || batch.CodeOf(err) != batch.CodeUnavailable || strings.Contains(err.Error(), "secret") {
 		t.Errorf("nobody there: %v", err)

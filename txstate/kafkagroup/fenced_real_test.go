@@ -110,7 +110,7 @@ func TestDeposedMirrorIsRefused(t *testing.T) {
 	if got := heldBy(t, k, group, topic); got != [nParts]int64{20, 20, 20} {
 		t.Fatalf("the group holds %v", got)
 	}
-	out := k.Tool(t, "consumer-groups", "--describe", "--group", group)
+	out := k.Tool(t, "consumer-groups", "--describe", "--group", group, "--timeout", "60000")
 	shown := 0
 	for line := range strings.Lines(out) {
 		if f := strings.Fields(line); len(f) > 3 && f[1] == topic && f[3] == "20" {
