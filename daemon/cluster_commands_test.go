@@ -1,6 +1,7 @@
 package daemon_test
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -69,11 +70,15 @@ func TestCommandsWorkThroughAWorkerThatIsNotTheMaster(t *testing.T) {
 	if len(worker.ledger()) == 0 {
 		t.Error("the ledger is empty")
 	}
-	worker.eventually(func() bool {
-		code, _, errs := worker.command("pause")
-		if code == 0 {
-			t.Fatal("a worker has accepted the pause")
-		}
-		return strings.Contains(errs, "worker two is not the master") && strings.Contains(errs, "worker one")
+
+	prints("pause", fmt.Sprintf("is paused at txid %d", master.committedTxid()))
+	b.produce("t", "a")
+	master.await("the record that waits", func(st *server.Status) bool {
+		return st.Paused && len(st.Partitions) == 1 && st.Partitions[0].Lag == 1 && len(st.InFlight) == 0
 	})
+	prints("status", "paused until tridentd resume")
+	worker.holds("counts", "a,2", "b,1")
+	prints("resume", "has resumed")
+	master.awaitNext(4)
+	worker.await("the end of the pause", func(st *server.Status) bool { return !st.Paused })
 }

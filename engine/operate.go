@@ -7,7 +7,7 @@ import "github.com/tridentd/tridentd/internal/run"
 // lock ends the pause.
 func (h *Handle) Pause() { h.run.Pause() }
 
-// Paused reports whether Pause is in effect.
+// Paused reports whether Pause is in effect, in this process or in the master of its cluster.
 func (h *Handle) Paused() bool { return h.run.Paused() }
 
 // Resume ends a pause.

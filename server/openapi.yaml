@@ -386,14 +386,14 @@ paths:
         default: {$ref: "#/components/responses/Error"}
   /api/v1/pause:
     post:
-      summary: Begin no further batch. Those in flight still commit. A restart ends the pause. Only the leader or master can.
+      summary: Begin no further batch. Those in flight still commit. A restart ends the pause. A standby refuses.
       x-role: operator
       responses:
         "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Status"}}}}
         default: {$ref: "#/components/responses/Error"}
   /api/v1/resume:
     post:
-      summary: End a pause. Only the leader or master can.
+      summary: End a pause. A standby refuses.
       x-role: operator
       responses:
         "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Status"}}}}

@@ -20,6 +20,12 @@ type Operator interface {
 	CreateSavepoint(ctx context.Context, name string) (Savepoint, error)
 }
 
+// Worker is an Operator that can be a worker of a cluster.
+type Worker interface {
+	// PauseMaster pauses or resumes the master. The worker's status then shows that.
+	PauseMaster(ctx context.Context, paused bool) error
+}
+
 // Verifier is a Backend that verifies its ledger in the background, one verification at a time. Each method returns the
 // progress or the result of the latest.
 type Verifier interface {
@@ -62,20 +68,28 @@ type Verification struct {
 }
 
 func (s *Server) pause(o Operator, w http.ResponseWriter, r *http.Request) {
-	s.onLeader("pause", o.Pause, w, r)
+	s.setPaused("pause", true, o.Pause, w, r)
 }
 
 func (s *Server) resume(o Operator, w http.ResponseWriter, r *http.Request) {
-	s.onLeader("resume", o.Resume, w, r)
+	s.setPaused("resume", false, o.Resume, w, r)
 }
 
-// onLeader runs an operation that a standby refuses, and responds with the status.
-func (s *Server) onLeader(name string, operation func(), w http.ResponseWriter, r *http.Request) {
-	if err := new(s.backend.Status(r.Context())).leaderOnly(name); err != nil {
+// setPaused responds with the status after a pause or a resume. The leader calls local, a worker passes the request on
+// to its master, and a standby refuses it.
+func (s *Server) setPaused(name string, paused bool, local func(), w http.ResponseWriter, r *http.Request) {
+	st := s.backend.Status(r.Context())
+	err := st.leaderOnly(name)
+	switch worker, ok := s.backend.(Worker); {
+	case err == nil:
+		local()
+	case ok && st.Cluster != nil:
+		err = worker.PauseMaster(r.Context(), paused)
+	}
+	if err != nil {
 		s.fail(w, err)
 		return
 	}
-	operation()
 	s.status(w, r)
 }
 

@@ -22,6 +22,11 @@ func (b *Backend) Pause() { b.h.Pause() }
 // Resume implements server.Operator.
 func (b *Backend) Resume() { b.h.Resume() }
 
+// PauseMaster implements server.Worker.
+func (b *Backend) PauseMaster(ctx context.Context, paused bool) error {
+	return b.h.Supervisor().PauseMaster(ctx, paused)
+}
+
 // StandingBy implements server.Replica.
 func (b *Backend) StandingBy() bool { return b.h.Supervisor().StandingBy() }
 

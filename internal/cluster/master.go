@@ -31,6 +31,9 @@ type MasterConfig struct {
 	// Conflict is called regularly while a slot holds data that the ledger does not know. If the caller still has the
 	// lock, the error is permanent.
 	Conflict func(ctx context.Context, err error)
+	// SetPaused pauses or resumes the run for another worker. Pause returns nil unless the run is paused.
+	SetPaused func(bool)
+	Pause     func() *Pause
 }
 
 // Master drives a protocol.Master for one executor. It implements exec.Cluster, and is safe for concurrent use.
@@ -39,6 +42,7 @@ type Master struct {
 	cfg    MasterConfig
 	stop   func() // set by Start
 	closed chan struct{}
+	pauses pauseRequests
 
 	mu       sync.Mutex       // guards the fields below; a leaf
 	machine  *protocol.Master // nil before Start
@@ -106,6 +110,7 @@ func lastCommit(ctx context.Context, db *pebblestate.DB) (protocol.Ref, error) {
 // Close stops the master. It is called once, and not concurrently with Start.
 func (m *Master) Close() {
 	close(m.closed)
+	m.pauses.close()
 	m.stop()
 }
 
@@ -171,8 +176,15 @@ func (m *Master) answer(ctx context.Context, about subject, request []byte) ([]b
 		return share.ServeSeed(ctx, db, m.worker.homes, request)
 	case askTable:
 		return m.cfg.ServeTable(request)
+	case askPause:
+		if err := m.pauses.apply(request, m.cfg.SetPaused); err != nil {
+			return nil, err
+		}
+		fallthrough
 	case askStatus:
-		return json.Marshal(m.view())
+		v := m.view()
+		v.Pause = m.cfg.Pause()
+		return json.Marshal(v)
 	case askRows:
 	}
 	return nil, errNotYet

@@ -24,8 +24,8 @@ const (
 	kindAnswer              // id, failed, answer or error
 )
 
-// subject is what a question is about. Questions only read, so they may be repeated and answered by any process that
-// has the data, even one that has been fenced.
+// subject is what a question is about. Questions change no data, so they may be repeated and answered by any process
+// that has the data, even one that has been fenced.
 type subject uint8
 
 const (
@@ -33,6 +33,7 @@ const (
 	askSeed                      // of the master: share.ServeSeed
 	askTable                     // of the master: exec.Executor.ServeTable
 	askStatus                    // of the master: its masterView
+	askPause                     // of the master: pauseRequests.apply, and then its masterView
 )
 
 const (

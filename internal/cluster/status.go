@@ -57,20 +57,30 @@ func statusOf(r protocol.Report) SlotStatus {
 type masterView struct {
 	Master string
 	Slots  []SlotStatus
+	Pause  *Pause    // nil unless it is paused
 	at     time.Time // when the worker got it
 }
 
 // followMaster fetches the master's view regularly, until ctx ends.
 func (w *Worker) followMaster(ctx context.Context) {
 	for ok := true; ok; ok = pause(ctx, probeEvery) {
-		var v masterView
-		if body, err := w.askMaster(askStatus)(ctx, nil); err == nil && json.Unmarshal(body, &v) == nil {
-			v.at = time.Now()
-			w.mu.Lock()
+		asked := time.Now()
+		v, err := w.askView(ctx, askStatus, nil)
+		w.mu.Lock()
+		if err == nil && !w.heard.at.After(asked) { // otherwise SetPaused has got a view that may be newer
 			w.heard = v
-			w.mu.Unlock()
 		}
+		w.mu.Unlock()
 	}
+}
+
+func (w *Worker) askView(ctx context.Context, about subject, request []byte) (v masterView, err error) {
+	body, err := w.askMaster(about)(ctx, request)
+	if err == nil {
+		err = json.Unmarshal(body, &v)
+	}
+	v.at = time.Now()
+	return v, err
 }
 
 // Status returns the state of the cluster. It does no I/O.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/coordinator"
 	"github.com/tridentd/tridentd/internal/cluster"
 	"github.com/tridentd/tridentd/internal/exec"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -117,6 +118,50 @@ func (s *Supervisor) Cluster() *cluster.Status {
 	return new(s.member.Status())
 }
 
+// PauseMaster pauses or resumes the master of the run's cluster, wherever it runs. The pipeline must have a cluster.
+func (s *Supervisor) PauseMaster(ctx context.Context, paused bool) error {
+	return s.member.SetPaused(ctx, paused)
+}
+
+func (m *membership) setOwnPause(paused bool) {
+	if paused {
+		m.s.Pause()
+	} else {
+		m.s.Resume()
+	}
+}
+
+// ownPause describes the master's pause to other workers.
+func (m *membership) ownPause() *cluster.Pause {
+	if !m.s.paused.Load() { // first, so that every batch that began before the pause is listed
+		return nil
+	}
+	st := m.s.Status()
+	at, _ := m.s.progress.get() // again, because a batch may have left st.InFlight after st.Txid was read
+	last := cluster.Batch{Txid: at.txid, Phase: coordinator.PhaseCommitting.String()}
+	if at.last != nil {
+		last.Attempt = at.last.Attempt
+	}
+	p := &cluster.Pause{Batches: []cluster.Batch{last}}
+	for _, f := range st.InFlight {
+		if f.Txid > last.Txid {
+			p.Batches = append(p.Batches, cluster.Batch(f))
+		}
+	}
+	return p
+}
+
+// addMasterPause lists the batches of a paused master in another process that this worker has not seen committed.
+func (m *membership) addMasterPause(st *Status) {
+	if p := m.MasterPause(); p != nil {
+		for _, b := range p.Batches {
+			if b.Txid > st.Txid {
+				st.InFlight = append(st.InFlight, InFlight(b))
+			}
+		}
+	}
+}
+
 // openAsMaster creates and opens an executor that runs its batches on the slots. The caller closes both results, also
 // after a failure.
 func (t *term) openAsMaster(ctx context.Context, cfg exec.Config) (x *exec.Executor, m *cluster.Master, snap txstate.Snapshot, err error) {
@@ -128,6 +173,7 @@ func (t *term) openAsMaster(ctx context.Context, cfg exec.Config) (x *exec.Execu
 				t.abandon(err)
 			}
 		},
+		SetPaused: t.s.member.setOwnPause, Pause: t.s.member.ownPause,
 	})
 	claim := cfg.Claim
 	cfg.Cluster, cfg.Claim = m, func(ctx context.Context, epoch batch.Epoch) error {

@@ -62,6 +62,7 @@ func (s *Supervisor) Status() Status {
 	}
 	if s.member != nil && !c.ended && !st.Draining {
 		st.Reasons = append(st.Reasons, s.member.Unready()...)
+		s.member.addMasterPause(&st)
 	}
 	return st
 }

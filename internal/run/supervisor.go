@@ -119,8 +119,10 @@ func (s *Supervisor) Pause() {
 	}
 }
 
-// Paused reports whether Pause is in effect.
-func (s *Supervisor) Paused() bool { return s.paused.Load() }
+// Paused reports whether Pause is in effect, in this process or in the master of its cluster.
+func (s *Supervisor) Paused() bool {
+	return s.paused.Load() || s.member != nil && s.member.MasterPause() != nil
+}
 
 // Resume ends a pause.
 func (s *Supervisor) Resume() {
