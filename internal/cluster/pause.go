@@ -37,7 +37,7 @@ func (w *Worker) SetPaused(ctx context.Context, paused bool) error {
 	return nil
 }
 
-// MasterPause returns the pause of a master in another process, or nil if none is known. It may be a second old.
+// MasterPause returns the pause of a master in another process, or nil if it has reported none within silentAfter.
 func (w *Worker) MasterPause() *Pause {
 	if _, local := w.post.lookup(protocol.ToMaster); local != nil {
 		return nil

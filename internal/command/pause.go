@@ -50,6 +50,10 @@ func pause(ctx context.Context, client *server.Client, timeout time.Duration) (s
 	st, err := client.Pause(ctx)
 	for ; err == nil; st, err = client.Status(ctx) {
 		switch {
+		case !st.Paused && st.Cluster != nil && st.Cluster.Master == "": // this worker has not heard from it lately
+			if time.Now().After(deadline) {
+				return st, fmt.Errorf("the master has not confirmed the pause within %s; see tridentd status", timeout)
+			}
 		case !st.Paused:
 			return st, fmt.Errorf("pipeline %s was resumed or restarted before the pause was complete", st.Pipeline)
 		case len(st.InFlight) == 0:

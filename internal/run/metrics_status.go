@@ -88,7 +88,11 @@ func (m *statusMetrics) collect(out samples, st *Status) {
 		out.gauge(m.run.leading, truth(st.Role == Leader))
 	}
 	out.gauge(m.run.epoch, float64(st.Epoch))
-	out.gauge(m.run.inFlight, float64(len(st.InFlight)))
+	inFlight := len(st.InFlight)
+	if st.Role == Standby { // a worker lists the batches of a paused master
+		inFlight = 0
+	}
+	out.gauge(m.run.inFlight, float64(inFlight))
 	out.gauge(m.run.failing, truth(st.Failing))
 	if err := st.Failure; err != nil && !st.FailureSince.IsZero() {
 		out.gauge(m.run.lastError, float64(st.FailureSince.UnixMilli())/1e3,

@@ -62,6 +62,8 @@ func (s *Supervisor) Status() Status {
 	}
 	if s.member != nil && !c.ended && !st.Draining {
 		st.Reasons = append(st.Reasons, s.member.Unready()...)
+	}
+	if s.member != nil {
 		s.member.addMasterPause(&st)
 	}
 	return st
