@@ -29,7 +29,7 @@ const (
 
 // socket is a listening Unix socket of a data directory.
 //
-// A process serves its socket until it exits, which is after it has released the directory. So the next holder of the
+// A process may serve its socket until it exits, after it has released the directory. So the next holder of the
 // directory may replace the socket, and each process removes only its own.
 type socket struct {
 	listener *net.UnixListener

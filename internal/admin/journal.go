@@ -137,10 +137,8 @@ func awaitStandby(ctx context.Context, dir string, j txstate.Journal) error {
 			return fmt.Errorf("the process in %s has not reached txid %d; retry, or use another --data: %w",
 				dir, head.End.Txid, err)
 		}
-		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-time.After(startEvery):
+		if err := pause(ctx); err != nil {
+			return err
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // access connects the server to a run's store. A standby opens the store only while it leads or follows, and its
-// server outlives that. Only the process that holds the data directory serves the socket in it.
+// server outlives that. A standby serves the socket in the data directory only while it holds the directory.
 type access struct {
 	log hclog.Logger
 
