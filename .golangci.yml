@@ -36,7 +36,7 @@ linters:
     - unused
     - usetesting
   settings:
-    # The whole table of imports is a test (internal/lint). Here stands what an editor should show at once.
+    # The whole table of imports is a test (internal/test/lint). Here stands what an editor should show at once.
     depguard:
       rules:
         coordinator:
@@ -50,7 +50,7 @@ linters:
             - {pkg: github.com/hashicorp/go-hclog, desc: the coordinator logs nothing}
         pebble:
           list-mode: lax
-          files: ["!**/pebblestate/**", "!**/bench/**", "!**/engine/enginetest/**", "!**/internal/rerun/**", "!**/replay/replaytest/**", "!$test"]
+          files: ["!**/pebblestate/**", "!**/bench/**", "!**/engine/enginetest/**", "!**/internal/operate/rerun/**", "!**/replay/replaytest/**", "!$test"]
           deny:
             - {pkg: github.com/cockroachdb/pebble/v2, desc: package pebblestate owns the one database}
         kafka:
@@ -65,7 +65,7 @@ linters:
             - "!**/cluster/**"
             - "!**/daemon/**"
             - "!**/bench/**"
-            - "!**/internal/testenv/**"
+            - "!**/internal/test/testenv/**"
             - "!$test"
           deny:
             - {pkg: github.com/twmb/franz-go, desc: Kafka is spoken in the packages named after it}
@@ -77,9 +77,9 @@ linters:
             - {pkg: pgregory.net/rapid, desc: tests only}
         unsafe:
           list-mode: lax
-          files: ["!**/internal/mem/**", "!**/internal/malloc/glibc.go"] # what cgo generates imports it
+          files: ["!**/internal/base/mem/**", "!**/internal/base/malloc/glibc.go"] # what cgo generates imports it
           deny:
-            - {pkg: unsafe$, desc: package internal/mem has typed operations}
+            - {pkg: unsafe$, desc: package internal/base/mem has typed operations}
         replaced:
           list-mode: lax
           deny:
@@ -100,7 +100,7 @@ linters:
       default-signifies-exhaustive: true
       ignore-types:
         - ^reflect\.Kind$
-        - /(agg|internal/(expr|jsonscan|value|vec))\.
+        - /(agg|internal/(compile/expr|format/jsonscan|base/value|base/vec))\.
         - /batch\.Code$
         - /errorfs\.
     forbidigo:
@@ -148,7 +148,7 @@ linters:
         source: sqldb\.(Texts|Pairs)\(
       # Clocks and random numbers are forbidden where a result is computed, and there alone.
       - linters: [forbidigo]
-        path-except: ^(agg|batch|codec|coordinator|decimal|emitter|spec|state|txstate|window)/[^/]+\.go$|^internal/(btree|changelog|csvscan|dataflow|enc|exchange|exec|expr|jsonscan|names|plan|query|value|vec|vecop|windowop)/
+        path-except: ^(agg|batch|codec|coordinator|decimal|emitter|spec|state|txstate|window)/[^/]+\.go$|^internal/(compile|op|plan|base/(enc|names|value|vec)|format/(csvscan|jsonscan)|runtime/(exchange|exec|query))/
       - linters: [forbidigo]
         path: _test\.go$
       - linters: [errcheck, bodyclose, errorlint, nolintlint, revive]

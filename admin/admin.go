@@ -22,9 +22,9 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
-	ops "github.com/tridentd/tridentd/internal/admin"
-	"github.com/tridentd/tridentd/internal/embedded"
-	"github.com/tridentd/tridentd/internal/usage"
+	"github.com/tridentd/tridentd/internal/base/embedded"
+	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/operate/datadir"
 )
 
 // Target identifies a pipeline and its data. Only Pipeline is required.
@@ -43,13 +43,13 @@ type Target struct {
 	Logger hclog.Logger
 }
 
-func (t *Target) timeout() time.Duration { return cmp.Or(t.Timeout, ops.DefaultTimeout) }
+func (t *Target) timeout() time.Duration { return cmp.Or(t.Timeout, datadir.DefaultTimeout) }
 
-func (t *Target) resolve() (*ops.Target, error) {
+func (t *Target) resolve() (*datadir.Target, error) {
 	if t.Pipeline == nil {
 		return nil, usage.Errorf("Target.Pipeline is nil")
 	}
-	target, err := ops.NewTarget(t.Pipeline, embedded.DataDir(t.DataDir))
+	target, err := datadir.NewTarget(t.Pipeline, embedded.DataDir(t.DataDir))
 	if err != nil {
 		return nil, err
 	}
@@ -81,7 +81,7 @@ const (
 )
 
 // do runs one operation.
-func (t *Target) do(ctx context.Context, a access, f func(*ops.Target) error) error {
+func (t *Target) do(ctx context.Context, a access, f func(*datadir.Target) error) error {
 	target, err := t.resolve()
 	switch {
 	case err != nil:

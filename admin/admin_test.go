@@ -14,7 +14,7 @@ import (
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/emitter/file"
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/embedded"
+	"github.com/tridentd/tridentd/internal/base/embedded"
 	"github.com/tridentd/tridentd/replay"
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/api"
+	"github.com/tridentd/tridentd/internal/operate/backend"
 	"github.com/tridentd/tridentd/server"
 )
 
@@ -53,7 +53,7 @@ func NewHandler(h *engine.Handle, o HandlerOptions) (*Handler, error) {
 	if o.Authorize != nil {
 		access.Authorize = func(r *http.Request) server.Role { return server.Role(o.Authorize(r)) }
 	}
-	next, closeHandler, err := api.NewHandler(h, server.Config{Access: access, Metrics: o.Metrics, Logger: o.Logger})
+	next, closeHandler, err := backend.NewHandler(h, server.Config{Access: access, Metrics: o.Metrics, Logger: o.Logger})
 	if err != nil {
 		return nil, adapt(err)
 	}

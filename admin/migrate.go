@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
-	ops "github.com/tridentd/tridentd/internal/admin"
-	"github.com/tridentd/tridentd/internal/change"
-	"github.com/tridentd/tridentd/internal/usage"
+	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/operate/datadir"
+	"github.com/tridentd/tridentd/internal/plan/plandiff"
 )
 
 // MigrateOptions holds the decisions that a change of the pipeline needs.
@@ -46,12 +46,12 @@ type Migration struct {
 // leaves the store either unchanged or migrated. If a change still needs a decision, the error has the code
 // batch.CodePlanChanged and names the options that would settle it.
 func Migrate(ctx context.Context, t Target, o MigrateOptions) (Migration, error) {
-	var m ops.Migration
-	a, migrate := changes, ops.Migrate
+	var m datadir.Migration
+	a, migrate := changes, datadir.Migrate
 	if o.DryRun {
-		a, migrate = reads, ops.PlanMigration
+		a, migrate = reads, datadir.PlanMigration
 	}
-	err := t.do(ctx, a, func(target *ops.Target) error {
+	err := t.do(ctx, a, func(target *datadir.Target) error {
 		decisions, err := o.decisions()
 		if err != nil {
 			return err
@@ -71,8 +71,8 @@ func Migrate(ctx context.Context, t Target, o MigrateOptions) (Migration, error)
 	return result, err
 }
 
-func (o *MigrateOptions) decisions() (ops.MigrateOptions, error) {
-	d := ops.MigrateOptions{
+func (o *MigrateOptions) decisions() (datadir.MigrateOptions, error) {
+	d := datadir.MigrateOptions{
 		Accept: o.Accept, Rebuild: o.Rebuild, RebuildAll: o.RebuildAll, Backfill: o.Backfill, FromInput: o.FromInput,
 		Drop: o.Drop,
 	}
@@ -80,8 +80,8 @@ func (o *MigrateOptions) decisions() (ops.MigrateOptions, error) {
 		return d, usage.Errorf("MigrateOptions.FromInput needs Rebuild, RebuildAll or Backfill")
 	}
 	for _, old := range slices.Sorted(maps.Keys(o.Rename)) {
-		r := ops.Rename{Old: old, New: o.Rename[old]}
-		if kind, name, ok := strings.Cut(old, ":"); ok && (kind == change.State || kind == change.Source) {
+		r := datadir.Rename{Old: old, New: o.Rename[old]}
+		if kind, name, ok := strings.Cut(old, ":"); ok && (kind == plandiff.State || kind == plandiff.Source) {
 			r.Kind, r.Old = kind, name
 		}
 		d.Rename = append(d.Rename, r)

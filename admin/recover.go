@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
-	ops "github.com/tridentd/tridentd/internal/admin"
-	"github.com/tridentd/tridentd/internal/usage"
+	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/operate/datadir"
 )
 
 // Abandon discards the batches of a stopped pipeline that are recorded but not committed, such as one that a sink
@@ -15,8 +15,8 @@ import (
 // Target.Pipeline must be the definition that recorded them. Abandon fails if a sink has committed one of them. An
 // at-least-once sink may receive their records twice.
 func Abandon(ctx context.Context, t Target) (batches int, err error) {
-	err = t.do(ctx, changes, func(target *ops.Target) error {
-		u, err := ops.Abandon(ctx, target, func(ops.Uncommitted) error { return nil })
+	err = t.do(ctx, changes, func(target *datadir.Target) error {
+		u, err := datadir.Abandon(ctx, target, func(datadir.Uncommitted) error { return nil })
 		if err == nil {
 			batches = u.Batches
 		}
@@ -30,8 +30,8 @@ func Abandon(ctx context.Context, t Target) (batches int, err error) {
 // an at-least-once sink may receive their output twice. Repair changes nothing if the store is intact, and fails if a
 // sink would refuse the repaired store. Other corruption needs [Restore].
 func Repair(ctx context.Context, t Target) (lost int64, err error) {
-	err = t.do(ctx, local, func(target *ops.Target) error {
-		_, err := ops.Repair(ctx, target, t.timeout(), func(l ops.Loss) error {
+	err = t.do(ctx, local, func(target *datadir.Target) error {
+		_, err := datadir.Repair(ctx, target, t.timeout(), func(l datadir.Loss) error {
 			lost = int64(l.Committed - l.Intact)
 			return errors.Join(l.Refusals...)
 		})
@@ -42,21 +42,25 @@ func Repair(ctx context.Context, t Target) (lost int64, err error) {
 
 // Position selects the offset at which a partition continues.
 type Position struct {
-	to    ops.ResetTo
+	to    datadir.ResetTo
 	valid bool
 }
 
 // Earliest is the first offset that the source still holds.
-func Earliest() Position { return Position{ops.ResetTo{Kind: ops.Earliest}, true} }
+func Earliest() Position { return Position{datadir.ResetTo{Kind: datadir.Earliest}, true} }
 
 // Latest is the offset after the last record.
-func Latest() Position { return Position{ops.ResetTo{Kind: ops.Latest}, true} }
+func Latest() Position { return Position{datadir.ResetTo{Kind: datadir.Latest}, true} }
 
 // AtTime is the offset of the first record whose timestamp is at or after t.
-func AtTime(t time.Time) Position { return Position{ops.ResetTo{Kind: ops.AtTime, Time: t}, true} }
+func AtTime(t time.Time) Position {
+	return Position{datadir.ResetTo{Kind: datadir.AtTime, Time: t}, true}
+}
 
 // AtOffset is the given offset.
-func AtOffset(n int64) Position { return Position{ops.ResetTo{Kind: ops.AtOffset, Offset: n}, true} }
+func AtOffset(n int64) Position {
+	return Position{datadir.ResetTo{Kind: datadir.AtOffset, Offset: n}, true}
+}
 
 // ResetOptions configures [ResetOffsets].
 type ResetOptions struct {
@@ -79,11 +83,11 @@ type Move struct {
 // ResetOffsets changes the source positions of a stopped pipeline, in a ledger entry of its own. States keep their
 // rows, so records that are reread count twice and records that are skipped never count.
 func ResetOffsets(ctx context.Context, t Target, o ResetOptions) (moves []Move, err error) {
-	err = t.do(ctx, changes, func(target *ops.Target) error {
+	err = t.do(ctx, changes, func(target *datadir.Target) error {
 		if !o.To.valid {
 			return usage.Errorf("ResetOptions.To is not set: use Earliest, Latest, AtTime or AtOffset")
 		}
-		reset, err := ops.PlanReset(ctx, target, ops.ResetOptions{
+		reset, err := datadir.PlanReset(ctx, target, datadir.ResetOptions{
 			To: o.To.to, Source: o.Source, Topic: o.Topic, Partition: o.Partition, OutOfRange: o.OutOfRange,
 			Timeout: t.timeout(),
 		})

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
-	ops "github.com/tridentd/tridentd/internal/admin"
+	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/savepoint"
 )
 
@@ -29,13 +29,13 @@ type SavepointOptions struct {
 
 // CreateSavepoint copies the store as of its last commit. The pipeline may be running.
 func CreateSavepoint(ctx context.Context, t Target, o SavepointOptions) (info savepoint.Info, err error) {
-	err = t.do(ctx, reads, func(target *ops.Target) error {
+	err = t.do(ctx, reads, func(target *datadir.Target) error {
 		place, err := target.Savepoints(ctx, o.Location)
 		if err != nil {
 			return err
 		}
 		defer place.Close() //nolint:errcheck // every write has been acknowledged
-		if info, err = ops.CreateSavepoint(ctx, target, place, o.Name); err != nil {
+		if info, err = datadir.CreateSavepoint(ctx, target, place, o.Name); err != nil {
 			return err
 		}
 		if err := place.Sweep(ctx, time.Now().Add(-savepoint.LeftBehind)); err != nil && t.Logger != nil {
@@ -63,20 +63,20 @@ type RestoreOptions struct {
 // Restore makes a savepoint the data directory of a stopped pipeline, and returns the txid after which the next run
 // continues.
 func Restore(ctx context.Context, t Target, o RestoreOptions) (txid batch.Txid, err error) {
-	err = t.do(ctx, restores, func(target *ops.Target) error {
+	err = t.do(ctx, restores, func(target *datadir.Target) error {
 		place, err := target.Savepoints(ctx, o.Location)
 		if err != nil {
 			return err
 		}
 		defer place.Close() //nolint:errcheck // it was only read
-		ro := ops.RestoreOptions{
+		ro := datadir.RestoreOptions{
 			Place: place, Name: o.Name, Replace: o.Replace, OtherStore: o.OtherStore, AnySinks: o.AnySinks,
 			Timeout: t.timeout(),
 		}
 		if o.To > 0 {
 			ro.To = &o.To
 		}
-		restored, err := ops.Restore(ctx, target, ro)
+		restored, err := datadir.Restore(ctx, target, ro)
 		txid = restored.Txid
 		return err
 	})

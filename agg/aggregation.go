@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/mem"
-	"github.com/tridentd/tridentd/internal/names"
+	"github.com/tridentd/tridentd/internal/base/mem"
+	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/state"
 )
 

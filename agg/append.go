@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/tridentd/tridentd/decimal"
-	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/internal/base/value"
 )
 
 // The functions of this file append one cell each. They are for combiners that keep their sums in columns of their

@@ -1,6 +1,6 @@
 package agg
 
-import "github.com/tridentd/tridentd/internal/value"
+import "github.com/tridentd/tridentd/internal/base/value"
 
 // AppendBy appends the cell of min_by or max_by. best is the deciding value, or null if there was none, and encoded the
 // value that came with it, in the binary encoding. It is for this module's own use.

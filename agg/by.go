@@ -3,8 +3,8 @@ package agg
 import (
 	"bytes"
 
-	"github.com/tridentd/tridentd/internal/mem"
-	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/internal/base/mem"
+	"github.com/tridentd/tridentd/internal/base/value"
 )
 
 // by keeps the value that came with the least or the greatest of another, the earliest of several.

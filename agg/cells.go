@@ -28,8 +28,8 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/decimal"
-	"github.com/tridentd/tridentd/internal/remedy"
-	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/internal/base/remedy"
+	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/state"
 )
 

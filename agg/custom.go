@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/state"
 )
 

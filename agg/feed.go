@@ -3,7 +3,7 @@ package agg
 import (
 	"fmt"
 
-	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/internal/base/value"
 )
 
 // Feed accumulates dynamically typed values for one aggregate of one key. YAML pipelines use it for aggregates whose

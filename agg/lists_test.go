@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/internal/base/value"
 )
 
 // listDeltas returns deltas with two lists and a float sum, and their merge from first to last.

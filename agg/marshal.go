@@ -5,7 +5,7 @@ import (
 	"math"
 	"reflect"
 
-	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/internal/base/value"
 )
 
 // marshalResult encodes a result as queries do: decimals, NaN and infinities are strings.

@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/decimal"
-	"github.com/tridentd/tridentd/internal/mem"
-	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/internal/base/mem"
+	"github.com/tridentd/tridentd/internal/base/value"
 )
 
 // Buckets of a histogram: each power of two is cut into bucketParts of equal width, so that a number is less than

@@ -6,7 +6,7 @@ import (
 	"math"
 
 	"github.com/tridentd/tridentd/decimal"
-	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/internal/base/value"
 )
 
 // meanPlaces is the least number of digits behind the point of a mean of decimals.

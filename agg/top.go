@@ -8,8 +8,8 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/tridentd/tridentd/internal/mem"
-	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/internal/base/mem"
+	"github.com/tridentd/tridentd/internal/base/value"
 )
 
 // top keeps the greatest distinct values, or those with the greatest weights: of equal weights the lesser values. Of

@@ -6,8 +6,8 @@ import (
 	"math/big"
 
 	"github.com/tridentd/tridentd/decimal"
-	"github.com/tridentd/tridentd/internal/enc"
-	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/value"
 )
 
 // Totals computes sum, avg, variance or stddev with support for retractions. It is exact even for floats, so its result

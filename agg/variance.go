@@ -8,8 +8,8 @@ import (
 	"math/bits"
 
 	"github.com/tridentd/tridentd/decimal"
-	"github.com/tridentd/tridentd/internal/mem"
-	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/internal/base/mem"
+	"github.com/tridentd/tridentd/internal/base/value"
 )
 
 // square192 is an unsigned integer of 192 bits, the lowest first: room for 2^63 squares of 64-bit integers.

@@ -14,7 +14,7 @@ import (
 	"github.com/tridentd/tridentd/connect/zookeeper"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/testenv"
+	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
 // BenchmarkDrainWithZooKeeper drains what waits by turns without and with a record in ZooKeeper, and tells how much longer it

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/secret"
+	"github.com/tridentd/tridentd/internal/base/secret"
 )
 
 // Bucket is an object store. Its key space is flat: slashes in keys are only a convention.

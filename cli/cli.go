@@ -20,8 +20,8 @@ import (
 	"os"
 
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/command"
-	"github.com/tridentd/tridentd/internal/quiet"
+	"github.com/tridentd/tridentd/internal/base/quiet"
+	"github.com/tridentd/tridentd/internal/operate/command"
 )
 
 // Main runs the command in os.Args for a program with these pipelines, and exits the process.

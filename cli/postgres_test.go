@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/testenv"
+	"github.com/tridentd/tridentd/internal/test/testenv"
 	"github.com/tridentd/tridentd/txstate/pgjournal"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/connect/zookeeper"
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/testenv"
+	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
 func TestOperatorCommandsWithZooKeeper(t *testing.T) {

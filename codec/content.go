@@ -1,6 +1,6 @@
 package codec
 
-import "github.com/tridentd/tridentd/internal/csvscan"
+import "github.com/tridentd/tridentd/internal/format/csvscan"
 
 // contentOf is implemented by the decoders that tell a file source what to expect, so that it can detect the layout of
 // JSON, and the header line and the decimal mark of CSV.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/decimal"
-	"github.com/tridentd/tridentd/internal/csvscan"
-	"github.com/tridentd/tridentd/internal/names"
+	"github.com/tridentd/tridentd/internal/base/names"
+	"github.com/tridentd/tridentd/internal/format/csvscan"
 )
 
 // CSV reads records of CSV text with a header line into the struct T, by the columns' names. A name that the header

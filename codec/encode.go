@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/internal/base/value"
 )
 
 // Encode appends the encoding of v to dst. The result depends only on v, and nil stands for null.

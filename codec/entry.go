@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/schemaid"
+	"github.com/tridentd/tridentd/internal/format/schemaid"
 )
 
 // Entry is a record of a changelog topic: a key, and a value that is null if the record deletes the key.

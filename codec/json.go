@@ -5,8 +5,8 @@ import (
 	"reflect"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/jsonscan"
-	"github.com/tridentd/tridentd/internal/schemaid"
+	"github.com/tridentd/tridentd/internal/format/jsonscan"
+	"github.com/tridentd/tridentd/internal/format/schemaid"
 )
 
 // JSON decodes records that are one JSON object each into a struct, a map with string keys, or any. It follows the

@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/tridentd/tridentd/internal/jsonscan"
+	"github.com/tridentd/tridentd/internal/format/jsonscan"
 )
 
 // setter sets v to what a text stands for.

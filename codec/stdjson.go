@@ -6,9 +6,9 @@ import (
 	"reflect"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/jsonscan"
-	"github.com/tridentd/tridentd/internal/jsontag"
-	"github.com/tridentd/tridentd/internal/schemaid"
+	"github.com/tridentd/tridentd/internal/format/jsonscan"
+	"github.com/tridentd/tridentd/internal/format/jsontag"
+	"github.com/tridentd/tridentd/internal/format/schemaid"
 )
 
 // StdJSON decodes each record as [json.Unmarshal] does into a zero T, only faster. It follows json tags, matches names

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/jsonscan"
-	"github.com/tridentd/tridentd/internal/mem"
-	"github.com/tridentd/tridentd/internal/timefmt"
+	"github.com/tridentd/tridentd/internal/base/mem"
+	"github.com/tridentd/tridentd/internal/base/timefmt"
+	"github.com/tridentd/tridentd/internal/format/jsonscan"
 )
 
 // The struct tags that say how a time is written.

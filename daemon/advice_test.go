@@ -12,7 +12,7 @@ import (
 	"github.com/tridentd/tridentd/daemon"
 )
 
-// The tests named TestRemedyFor… provoke an error, do what it says, and check the totals. internal/lint requires one for
+// The tests named TestRemedyFor… provoke an error, do what it says, and check the totals. internal/test/lint requires one for
 // each code that can stop a pipeline.
 
 // advice is the last line that a failed command printed.

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/tridentd/tridentd/batch"
-	engexec "github.com/tridentd/tridentd/internal/exec"
+	engexec "github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/spec"
 	"github.com/tridentd/tridentd/txstate"

@@ -21,7 +21,7 @@ import (
 
 	"github.com/tridentd/tridentd/daemon"
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/testenv"
+	"github.com/tridentd/tridentd/internal/test/testenv"
 	"github.com/tridentd/tridentd/server"
 )
 

@@ -26,10 +26,10 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/admin"
-	"github.com/tridentd/tridentd/internal/command"
-	"github.com/tridentd/tridentd/internal/quiet"
-	"github.com/tridentd/tridentd/internal/zkconn"
+	"github.com/tridentd/tridentd/internal/base/quiet"
+	"github.com/tridentd/tridentd/internal/client/zkconn"
+	"github.com/tridentd/tridentd/internal/operate/command"
+	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/migrate/storm"
 	"github.com/tridentd/tridentd/spec"
 )
@@ -82,6 +82,6 @@ func load(file string, options spec.Options) (*engine.Pipeline, error) {
 	return engine.Wrap(pl), nil
 }
 
-func dialZooKeeper(servers []string, user, password string) (admin.ZooKeeper, error) {
+func dialZooKeeper(servers []string, user, password string) (datadir.ZooKeeper, error) {
 	return storm.Connect(zkconn.Config{Servers: servers, User: user, Password: password, Logger: hclog.NewNullLogger()})
 }

@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/tridentd/tridentd/internal/testenv"
+	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
 // TestKillWithDeadLetters reads a topic in which each seventh record is bad, in a process that is killed by SIGKILL again and again. Each

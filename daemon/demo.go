@@ -21,11 +21,11 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/emitter/gen"
-	"github.com/tridentd/tridentd/internal/admin"
-	"github.com/tridentd/tridentd/internal/command"
-	"github.com/tridentd/tridentd/internal/humanize"
-	"github.com/tridentd/tridentd/internal/platform"
-	"github.com/tridentd/tridentd/internal/usage"
+	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/platform"
+	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/operate/command"
+	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/spec"
 )
 
@@ -133,7 +133,7 @@ func demo(ctx context.Context, o *demoOptions, s *command.Stopper, stderr io.Wri
 	if err := os.WriteFile(file, demoText(brokers, o.workers), 0o644); err != nil {
 		return err
 	}
-	target := func(data string) (*admin.Target, error) { return demoTarget(file, brokers, filepath.Join(dir, data)) }
+	target := func(data string) (*datadir.Target, error) { return demoTarget(file, brokers, filepath.Join(dir, data)) }
 	t, err := target("tridentd-data")
 	if err != nil {
 		return err
@@ -188,7 +188,7 @@ func demoKafka(dir string, workers int) (*kfake.Cluster, error) {
 }
 
 // demoTarget loads the pipeline for a process whose data is in the directory data.
-func demoTarget(file, brokers, data string) (*admin.Target, error) {
+func demoTarget(file, brokers, data string) (*datadir.Target, error) {
 	p, err := load(file, spec.Options{Env: func(name string) (string, bool) {
 		if name == demoBrokersVar {
 			return brokers, true
@@ -198,7 +198,7 @@ func demoTarget(file, brokers, data string) (*admin.Target, error) {
 	if err != nil {
 		return nil, err
 	}
-	return admin.NewTarget(p, data)
+	return datadir.NewTarget(p, data)
 }
 
 // lockDemo keeps a second demo out of the directory: the embedded Kafka has no lock of its own.

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/tridentd/tridentd/internal/admin"
-	"github.com/tridentd/tridentd/internal/command"
+	"github.com/tridentd/tridentd/internal/operate/command"
+	"github.com/tridentd/tridentd/internal/operate/datadir"
 )
 
 const (
@@ -50,7 +50,7 @@ func demoWorker(n int) string { return "worker-" + strconv.Itoa(n) }
 //
 // They outlast the first worker, whose last batches need their slots. Then they stop without waiting for batches.
 func startDemoWorkers(
-	ctx context.Context, o *demoOptions, first *command.Stopper, load func(data string) (*admin.Target, error),
+	ctx context.Context, o *demoOptions, first *command.Stopper, load func(data string) (*datadir.Target, error),
 	stderr io.Writer,
 ) (stop func() error) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tridentd/tridentd/internal/testenv"
+	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
 // TestDoctorZooKeeperForKafka: ZooKeeper's address is given for a broker's.

@@ -13,9 +13,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/tridentd/tridentd/internal/names"
-	"github.com/tridentd/tridentd/internal/starter"
-	"github.com/tridentd/tridentd/internal/usage"
+	"github.com/tridentd/tridentd/internal/base/names"
+	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/lang/starter"
 )
 
 type initFlags struct {

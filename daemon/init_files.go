@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/emitter/file"
-	"github.com/tridentd/tridentd/internal/csvscan"
-	"github.com/tridentd/tridentd/internal/starter"
-	"github.com/tridentd/tridentd/internal/usage"
+	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/format/csvscan"
+	"github.com/tridentd/tridentd/internal/lang/starter"
 )
 
 // maxSampledFiles is how many files init looks at.

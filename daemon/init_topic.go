@@ -18,9 +18,9 @@ import (
 	"github.com/tridentd/tridentd/connect/kafka"
 	"github.com/tridentd/tridentd/connect/schema"
 	"github.com/tridentd/tridentd/emitter"
-	"github.com/tridentd/tridentd/internal/schemaid"
-	"github.com/tridentd/tridentd/internal/starter"
-	"github.com/tridentd/tridentd/internal/usage"
+	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/format/schemaid"
+	"github.com/tridentd/tridentd/internal/lang/starter"
 )
 
 // sampledOffsets is how many offsets of a topic init reads, divided among its partitions.

@@ -25,8 +25,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/testenv"
-	"github.com/tridentd/tridentd/internal/zkconn"
+	"github.com/tridentd/tridentd/internal/client/zkconn"
+	"github.com/tridentd/tridentd/internal/test/testenv"
 	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/txstate/kafkagroup"
 	"github.com/tridentd/tridentd/txstate/zkstore"

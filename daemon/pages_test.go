@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/tridentd/tridentd/daemon"
-	"github.com/tridentd/tridentd/internal/testenv"
+	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
 // TestPages does what a reader of the pages on replays does: the commands that a page shows, in its order, in one directory. What they

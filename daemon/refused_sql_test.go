@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tridentd/tridentd/internal/sqldb"
-	"github.com/tridentd/tridentd/internal/testenv"
+	"github.com/tridentd/tridentd/internal/client/sqldb"
+	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
 // refusingDB is a new PostgreSQL database.

@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/tridentd/tridentd/internal/testenv"
+	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
 // TestRestoreUnderARecord: after a restore ZooKeeper's record is ahead. The refusal names the step that is missing before all

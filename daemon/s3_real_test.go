@@ -21,7 +21,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/bucket"
 	"github.com/tridentd/tridentd/daemon"
-	"github.com/tridentd/tridentd/internal/testenv"
+	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
 // TestRealS3 runs sinks and savepoints against SeaweedFS, as a user who may use only one prefix of the bucket. It reads

@@ -24,9 +24,9 @@ import (
 	_ "github.com/tridentd/tridentd/connect/blob/files"
 	_ "github.com/tridentd/tridentd/connect/blob/s3"
 	"github.com/tridentd/tridentd/daemon"
-	"github.com/tridentd/tridentd/internal/invariant"
-	"github.com/tridentd/tridentd/internal/sqldb"
-	"github.com/tridentd/tridentd/internal/testenv"
+	"github.com/tridentd/tridentd/internal/base/invariant"
+	"github.com/tridentd/tridentd/internal/client/sqldb"
+	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
 // promptRace spares processes with the race detector the second that they would wait at their end.

@@ -14,7 +14,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/tridentd/tridentd/internal/testenv"
+	"github.com/tridentd/tridentd/internal/test/testenv"
 	"github.com/tridentd/tridentd/sink/httpsink"
 )
 

@@ -17,8 +17,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tridentd/tridentd/internal/sqldb"
-	"github.com/tridentd/tridentd/internal/testenv"
+	"github.com/tridentd/tridentd/internal/client/sqldb"
+	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
 // tables are those that a pipeline writes: one that rows are added to, one with a row for each key, and one with the rows of a state.

@@ -11,10 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/tridentd/tridentd/internal/command"
-	"github.com/tridentd/tridentd/internal/humanize"
-	"github.com/tridentd/tridentd/internal/usage"
-	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/operate/command"
 	"github.com/tridentd/tridentd/spec"
 	"github.com/tridentd/tridentd/spec/spectest"
 	"github.com/tridentd/tridentd/state"

@@ -7,9 +7,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/change"
-	"github.com/tridentd/tridentd/internal/exec"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/plandiff"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
@@ -27,7 +27,7 @@ func checkUnchanged(ctx context.Context, db *pebblestate.DB, pl *plan.Plan) erro
 	if err != nil {
 		return err
 	}
-	r, err := change.Resolve(was, is, stored, change.Decisions{})
+	r, err := plandiff.Resolve(was, is, stored, plandiff.Decisions{})
 	if err != nil || len(r.Open) == 0 {
 		return err
 	}

@@ -3,8 +3,8 @@ package engine
 import (
 	"cmp"
 
+	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/value"
 )
 
 // BatchMin emits the least value of each batch that has any. compare is as for slices.SortFunc. Of equal values it

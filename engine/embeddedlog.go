@@ -5,7 +5,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/tridentd/tridentd/internal/embedded"
+	"github.com/tridentd/tridentd/internal/base/embedded"
 )
 
 // embeddedLogger rewrites the commands and flags in warnings and errors for a program that has no command line.

@@ -12,7 +12,7 @@ import (
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/rerun"
+	"github.com/tridentd/tridentd/internal/operate/rerun"
 	"github.com/tridentd/tridentd/window"
 )
 

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/op/windowop"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/value"
-	"github.com/tridentd/tridentd/internal/windowop"
 	"github.com/tridentd/tridentd/window"
 )
 

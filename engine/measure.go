@@ -7,8 +7,8 @@ import (
 	"strconv"
 
 	"github.com/tridentd/tridentd/agg"
-	"github.com/tridentd/tridentd/internal/changelog"
-	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/op/changelog"
 	"github.com/tridentd/tridentd/state"
 )
 

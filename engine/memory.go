@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/exec"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
 )
 
 // MinMemoryLimit is the smallest memory limit of a run, in bytes.

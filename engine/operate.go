@@ -1,6 +1,6 @@
 package engine
 
-import "github.com/tridentd/tridentd/internal/run"
+import "github.com/tridentd/tridentd/internal/runtime/run"
 
 // Pause keeps new batches from beginning, and returns at once. The batches in flight still commit: the pause is
 // complete when Status lists none. The run keeps its lock and answers reads. A restart or the loss of the

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/internal/base/value"
 )
 
 // Order is an order of rows, for [TopN] and [OverRows]. [Ascending] and [Descending] make one.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/names"
+	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 

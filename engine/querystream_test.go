@@ -18,7 +18,7 @@ import (
 	"github.com/tridentd/tridentd/emitter/file"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/engine/enginetest"
-	"github.com/tridentd/tridentd/internal/testenv/determinism"
+	"github.com/tridentd/tridentd/internal/test/testenv/determinism"
 )
 
 type sentence struct{ Words string }

@@ -7,9 +7,9 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/tridentd/tridentd/internal/admin/edit"
-	"github.com/tridentd/tridentd/internal/exec"
+	"github.com/tridentd/tridentd/internal/operate/datadir/edit"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )

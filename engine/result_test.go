@@ -10,7 +10,7 @@ import (
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/engine/enginetest"
-	"github.com/tridentd/tridentd/internal/testenv/determinism"
+	"github.com/tridentd/tridentd/internal/test/testenv/determinism"
 	"github.com/tridentd/tridentd/window"
 )
 

@@ -8,9 +8,9 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/embedded"
-	"github.com/tridentd/tridentd/internal/exec"
-	"github.com/tridentd/tridentd/internal/run"
+	"github.com/tridentd/tridentd/internal/base/embedded"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"

@@ -18,7 +18,7 @@ import (
 	"github.com/tridentd/tridentd/emitter/file"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/engine/enginetest"
-	"github.com/tridentd/tridentd/internal/testenv/determinism"
+	"github.com/tridentd/tridentd/internal/test/testenv/determinism"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/sink/sinktest"

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/value"
 )
 
 // BatchSort sorts the values of each batch in one task. compare is as for slices.SortFunc. Equal values stay ordered by

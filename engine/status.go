@@ -1,9 +1,9 @@
 package engine
 
 import (
-	"github.com/tridentd/tridentd/internal/exec"
-	"github.com/tridentd/tridentd/internal/notice"
-	"github.com/tridentd/tridentd/internal/run"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/notice"
+	"github.com/tridentd/tridentd/internal/runtime/run"
 )
 
 // go doc does not show the members of an alias, so each comment lists them. TestStatusTypesDocumentEveryMember checks it.

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/op/windowop"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/windowop"
 )
 
 // TTL deletes a row once the watermark that the previous batch left is ttl past the row's latest event time. The stream

@@ -4,10 +4,10 @@ import (
 	"math"
 	"slices"
 
-	"github.com/tridentd/tridentd/internal/changelog"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/op/changelog"
+	"github.com/tridentd/tridentd/internal/op/windowop"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/value"
-	"github.com/tridentd/tridentd/internal/windowop"
 	"github.com/tridentd/tridentd/state"
 )
 

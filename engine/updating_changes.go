@@ -4,9 +4,9 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/tridentd/tridentd/internal/changelog"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/op/changelog"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/state"
 )

@@ -19,8 +19,8 @@ import (
 	"github.com/tridentd/tridentd/emitter/file"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/engine/enginetest"
+	"github.com/tridentd/tridentd/internal/operate/rerun"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/rerun"
 	"github.com/tridentd/tridentd/sink/sqlsink"
 	"github.com/tridentd/tridentd/window"
 )

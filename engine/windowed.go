@@ -3,9 +3,9 @@ package engine
 import (
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/op/windowop"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/value"
-	"github.com/tridentd/tridentd/internal/windowop"
 	"github.com/tridentd/tridentd/window"
 )
 

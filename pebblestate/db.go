@@ -27,7 +27,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/sstable"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/platform"
+	"github.com/tridentd/tridentd/internal/base/platform"
 	"github.com/tridentd/tridentd/state"
 )
 

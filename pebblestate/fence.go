@@ -12,7 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/tridentd/tridentd/internal/platform"
+	"github.com/tridentd/tridentd/internal/base/platform"
 )
 
 // errFenced is what a handle that was given up gets for every attempt to change its directory.

@@ -8,7 +8,7 @@ import (
 	"github.com/klauspost/compress/s2"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/enc"
+	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/txstate"
 )
 

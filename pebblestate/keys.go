@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/enc"
+	"github.com/tridentd/tridentd/internal/base/enc"
 )
 
 // The first byte of every key. docs/internals/format.md describes what follows.

@@ -1,7 +1,7 @@
 package pebblestate
 
 import (
-	"github.com/tridentd/tridentd/internal/longlist"
+	"github.com/tridentd/tridentd/internal/op/longlist"
 	"github.com/tridentd/tridentd/state"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/tridentd/tridentd/internal/enc"
+	"github.com/tridentd/tridentd/internal/base/enc"
 )
 
 // Plan is a stored pipeline definition: the hash by which ledger entries refer to it, and its description, a JSON

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/tridentd/tridentd/internal/enc"
+	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/state"
 )
 

@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/remedy"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 )
 
 // A database that has lost the end of its write-ahead log or of its MANIFEST is usually intact as of an earlier txid,

@@ -7,7 +7,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/enc"
+	"github.com/tridentd/tridentd/internal/base/enc"
 )
 
 // StaticTable is one content of a static table, as it was read when a pipeline started.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/tridentd/tridentd/internal/platform"
+	"github.com/tridentd/tridentd/internal/base/platform"
 )
 
 func TestTableFile(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/change"
-	"github.com/tridentd/tridentd/internal/exec"
+	"github.com/tridentd/tridentd/internal/plan/plandiff"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -68,7 +68,7 @@ func (r *run) loadImports(ctx context.Context, all imports) (map[batch.Txid][]tx
 		if at < 0 {
 			continue
 		}
-		order, fits := change.Fit(cmp.Or(i.schema, &schemas[at]), &schemas[at])
+		order, fits := plandiff.Fit(cmp.Or(i.schema, &schemas[at]), &schemas[at])
 		if !fits {
 			return nil, batch.NewError(batch.Permanent, batch.CodePlanChanged, "replay",
 				fmt.Errorf("the rows that txid %d imported into state %s have other columns than it has now", i.txid, i.state),

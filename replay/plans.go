@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/change"
-	"github.com/tridentd/tridentd/internal/exec"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/plandiff"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -107,7 +107,7 @@ func (r *run) mine(ctx context.Context, sum uint64) bool {
 	same, known := r.same[sum]
 	if !known {
 		was, ok := r.definition(ctx, sum)
-		same = !ok || change.SameResults(was, exec.DefinitionOf(r.plan))
+		same = !ok || plandiff.SameResults(was, exec.DefinitionOf(r.plan))
 		r.same[sum] = same
 	}
 	return same
@@ -141,12 +141,12 @@ func (r *run) differences(ctx context.Context, sum uint64) []string {
 	}
 	var all []string
 	is := exec.DefinitionOf(r.plan)
-	for _, d := range change.Compare(was, is) {
+	for _, d := range plandiff.Compare(was, is) {
 		d.Means = ""
 		all = append(all, d.String())
 	}
 	if len(all) == 0 { // else they would mostly say the same again
-		for _, d := range change.CompareFlows(was, is) {
+		for _, d := range plandiff.CompareFlows(was, is) {
 			all = append(all, d.Name+": "+d.Aspect)
 		}
 	}

@@ -11,9 +11,9 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/change"
-	"github.com/tridentd/tridentd/internal/exec"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/plandiff"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -171,11 +171,11 @@ func migrationOf(did []string) *Refilling {
 		action, what, _ := strings.Cut(d, " ")
 		old, to, _ := strings.Cut(what, "=")
 		switch source, ok := strings.CutPrefix(old, "source:"); {
-		case action == change.ActionDrop:
+		case action == plandiff.ActionDrop:
 			m.Drop = append(m.Drop, what)
-		case action == change.ActionRename && ok:
+		case action == plandiff.ActionRename && ok:
 			m.Sources[source] = to
-		case action == change.ActionRename:
+		case action == plandiff.ActionRename:
 			m.States[old] = to
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/scratch"
+	"github.com/tridentd/tridentd/internal/base/scratch"
 )
 
 // copyPrefix begins the names of directories for copies.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/scratch"
+	"github.com/tridentd/tridentd/internal/base/scratch"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate/txstatetest"
 )

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/tridentd/tridentd/internal/platform"
+	"github.com/tridentd/tridentd/internal/base/platform"
 )
 
 // copyFiles copies the store files that info lists to a new directory and verifies them, so that a store that is

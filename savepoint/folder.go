@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tridentd/tridentd/internal/platform"
+	"github.com/tridentd/tridentd/internal/base/platform"
 )
 
 // folder stores savepoints in a directory: <dir>/<name>/savepoint.json and <dir>/<name>/store/. The name of a savepoint

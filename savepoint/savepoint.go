@@ -29,8 +29,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/platform"
-	"github.com/tridentd/tridentd/internal/scratch"
+	"github.com/tridentd/tridentd/internal/base/platform"
+	"github.com/tridentd/tridentd/internal/base/scratch"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 

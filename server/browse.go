@@ -12,8 +12,8 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/safetext"
-	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/internal/base/safetext"
+	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/state"
 )
 

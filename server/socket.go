@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/platform"
+	"github.com/tridentd/tridentd/internal/base/platform"
 )
 
 const (

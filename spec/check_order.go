@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/tridentd/tridentd/internal/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/dataflow"
 )
 
 // addOperators adds an operator to the graph for each step that ends a stage. They are sorted by depth, which is the

@@ -3,7 +3,7 @@ package spec
 import (
 	"slices"
 
-	"github.com/tridentd/tridentd/internal/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/dataflow"
 )
 
 // path is one route from the start of a stage through a stream, while it is being checked.

@@ -3,10 +3,10 @@ package spec
 import (
 	"slices"
 
-	"github.com/tridentd/tridentd/internal/columnar"
-	"github.com/tridentd/tridentd/internal/dataflow"
-	"github.com/tridentd/tridentd/internal/expr"
-	"github.com/tridentd/tridentd/internal/vec"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/expr"
+	"github.com/tridentd/tridentd/internal/format/schemacodec"
 )
 
 // write checks what the sink with the given index in the model takes from the rows of one path.
@@ -18,10 +18,10 @@ func (c *typeChecker) write(index int, s *sinkDecl, e *dataflow.Env) *dataflow.W
 		w.Names = c.sinkFields(s, e)
 	}
 	e.Stage.UseTime() // as the timestamp of the sink's records
-	var fields []columnar.Field
+	var fields []schemacodec.Field
 	for _, name := range w.Names {
 		f, _ := e.Use(name)
-		w.Columns, fields = append(w.Columns, f.Index), append(fields, columnar.Field{Name: name, Type: f.Type.Type})
+		w.Columns, fields = append(w.Columns, f.Index), append(fields, schemacodec.Field{Name: name, Type: f.Type.Type})
 	}
 	if s.encode.schema != nil {
 		w.NewWriter = func(columns []*vec.Column) dataflow.RowWriter { return s.encode.writer(fields, columns) }

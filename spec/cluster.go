@@ -1,7 +1,7 @@
 package spec
 
 import (
-	"github.com/tridentd/tridentd/internal/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/dataflow"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 

@@ -9,8 +9,8 @@ import (
 	"github.com/tridentd/tridentd/bucket"
 	"github.com/tridentd/tridentd/connector"
 	"github.com/tridentd/tridentd/emitter"
-	"github.com/tridentd/tridentd/internal/columnar"
-	"github.com/tridentd/tridentd/internal/vec"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/format/schemacodec"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/sink/deadletter"
 	"github.com/tridentd/tridentd/sink/filesink"
@@ -170,7 +170,7 @@ var columnTypes = map[vec.Kind]filesink.Type{
 }
 
 // fileColumns takes the columns of CSV and Parquet files from the first path, and compares the other paths with it.
-func (s *sinkDecl) fileColumns(r *reporter, fields []columnar.Field, from string) {
+func (s *sinkDecl) fileColumns(r *reporter, fields []schemacodec.Field, from string) {
 	d := s.file
 	if d.format.Form == filesink.FormJSON {
 		return

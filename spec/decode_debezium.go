@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tridentd/tridentd/internal/dataflow"
-	"github.com/tridentd/tridentd/internal/debezium"
-	"github.com/tridentd/tridentd/internal/debezium/debeziumavro"
-	"github.com/tridentd/tridentd/internal/vec"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/format/debezium"
+	"github.com/tridentd/tridentd/internal/format/debezium/debeziumavro"
 )
 
 func debeziumField() *field {

@@ -1,6 +1,6 @@
 package spec
 
-import "github.com/tridentd/tridentd/internal/dataflow"
+import "github.com/tridentd/tridentd/internal/compile/dataflow"
 
 func decodeKeyField() *field {
 	return &field{

@@ -5,9 +5,9 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/connect/schema"
-	"github.com/tridentd/tridentd/internal/columnar"
-	"github.com/tridentd/tridentd/internal/dataflow"
-	"github.com/tridentd/tridentd/internal/vec"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/format/schemacodec"
 )
 
 // encodeFormats are the forms of records that follow a schema, as encode takes them.
@@ -120,15 +120,15 @@ func (b *modeler) subject(s *sinkDecl) *schema.Subject {
 }
 
 // rowWriterOf makes a writer of rows with fields, or tells what keeps them from being written.
-func (d *encodeDecl) rowWriterOf(fields []columnar.Field, cols []*vec.Column) (dataflow.RowWriter, error) {
+func (d *encodeDecl) rowWriterOf(fields []schemacodec.Field, cols []*vec.Column) (dataflow.RowWriter, error) {
 	if d.form == "avro" {
-		return columnar.NewAvroWriter(d.schema.avro, fields, cols)
+		return schemacodec.NewAvroWriter(d.schema.avro, fields, cols)
 	}
-	return columnar.NewProtoWriter(d.schema.proto, fields, cols)
+	return schemacodec.NewProtoWriter(d.schema.proto, fields, cols)
 }
 
 // writer is rowWriterOf for what was checked.
-func (d *encodeDecl) writer(fields []columnar.Field, cols []*vec.Column) dataflow.RowWriter {
+func (d *encodeDecl) writer(fields []schemacodec.Field, cols []*vec.Column) dataflow.RowWriter {
 	w, err := d.rowWriterOf(fields, cols)
 	if err != nil {
 		panic("spec: cannot write rows that match the schema: " + err.Error())
@@ -137,7 +137,7 @@ func (d *encodeDecl) writer(fields []columnar.Field, cols []*vec.Column) dataflo
 }
 
 // fitsSchema checks that the rows which a sink takes on one way can be written by its schema.
-func (s *sinkDecl) fitsSchema(r *reporter, fields []columnar.Field) {
+func (s *sinkDecl) fitsSchema(r *reporter, fields []schemacodec.Field) {
 	for _, f := range fields {
 		if !slices.Contains(s.encode.names, f.Name) {
 			s.encode.names = append(s.encode.names, f.Name)

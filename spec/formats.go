@@ -11,8 +11,8 @@ import (
 
 	"github.com/tridentd/tridentd/connect/schema"
 	"github.com/tridentd/tridentd/doctor"
-	"github.com/tridentd/tridentd/internal/columnar"
-	"github.com/tridentd/tridentd/internal/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/format/schemacodec"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -62,16 +62,16 @@ func schemaFormats() []*field {
 // schemaDecl is where the schemas of a source's records come from.
 type schemaDecl struct {
 	format   string
-	avro     *columnar.AvroSchema   // of a file; nil: none
-	proto    *columnar.ProtoMessage // of a file; nil: none
-	registry *schema.Registry       // nil: none
-	digest   uint64                 // of the file's schema
-	source   string                 // the file's text
+	avro     *schemacodec.AvroSchema   // of a file; nil: none
+	proto    *schemacodec.ProtoMessage // of a file; nil: none
+	registry *schema.Registry          // nil: none
+	digest   uint64                    // of the file's schema
+	source   string                    // the file's text
 
 	container bool // the records come from Avro or Parquet files, which hold their schemas
 }
 
-func (d *schemaDecl) fields() []columnar.Field {
+func (d *schemaDecl) fields() []schemacodec.Field {
 	switch {
 	case d == nil:
 	case d.avro != nil:
@@ -178,15 +178,15 @@ func (d *schemaDecl) read(path, message string) error {
 	if err != nil {
 		return fmt.Errorf("the schema can't be read: %w", err)
 	}
-	d.source = columnar.PlainText(string(text))
+	d.source = schemacodec.PlainText(string(text))
 	if d.format == "avro" {
-		if d.avro, err = columnar.ParseAvro(string(text)); err != nil {
+		if d.avro, err = schemacodec.ParseAvro(string(text)); err != nil {
 			return fmt.Errorf("%s is not a valid Avro schema: %w", filepath.Base(path), err)
 		}
 		d.digest = xxhash.Sum64String(d.avro.String())
 		return nil
 	}
-	file, err := columnar.ParseProto(filepath.Base(path), func(name string) (string, error) {
+	file, err := schemacodec.ParseProto(filepath.Base(path), func(name string) (string, error) {
 		if !filepath.IsLocal(name) {
 			return "", fmt.Errorf("%s is outside the schema's directory", name)
 		}

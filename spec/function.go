@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tridentd/tridentd/internal/expr"
+	"github.com/tridentd/tridentd/internal/compile/expr"
 )
 
 // Purity declares what the result of a Go function depends on. The engine trusts the declaration; the determinism check

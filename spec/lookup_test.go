@@ -14,7 +14,7 @@ import (
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/engine/enginetest"
-	"github.com/tridentd/tridentd/internal/testenv/determinism"
+	"github.com/tridentd/tridentd/internal/test/testenv/determinism"
 	"github.com/tridentd/tridentd/spec"
 )
 

@@ -9,9 +9,9 @@ import (
 	"unicode/utf8"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/names"
-	"github.com/tridentd/tridentd/internal/safetext"
-	"github.com/tridentd/tridentd/internal/secret"
+	"github.com/tridentd/tridentd/internal/base/names"
+	"github.com/tridentd/tridentd/internal/base/safetext"
+	"github.com/tridentd/tridentd/internal/base/secret"
 )
 
 // Problem is one error in a pipeline file.

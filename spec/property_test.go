@@ -15,9 +15,9 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/op/vecop"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/value"
-	"github.com/tridentd/tridentd/internal/vecop"
 	"github.com/tridentd/tridentd/txstate"
 )
 

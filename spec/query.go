@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tridentd/tridentd/internal/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/dataflow"
 )
 
 // A query is a small pipeline: its source is the arguments of a call, and its only stream is the query's steps. It is

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/tridentd/tridentd/internal/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/dataflow"
 )
 
 // referenceText is the part of the reference that isn't derived from the grammar. A line {{settings PATH}} stands

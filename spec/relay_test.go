@@ -9,7 +9,7 @@ import (
 
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/engine/enginetest"
-	"github.com/tridentd/tridentd/internal/testenv/determinism"
+	"github.com/tridentd/tridentd/internal/test/testenv/determinism"
 )
 
 // TestSortAndLimit sorts the rows of each batch and hands on the first of them, of all and for each value of a field; rows of several

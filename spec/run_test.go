@@ -15,12 +15,12 @@ import (
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/value"
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// bench runs a plan's tasks and exchanges in memory, one batch after the other, as internal/exec would.
+// bench runs a plan's tasks and exchanges in memory, one batch after the other, as internal/runtime/exec would.
 type bench struct {
 	plan     *plan.Plan
 	statics  []any

@@ -12,7 +12,7 @@ import (
 	"github.com/goccy/go-yaml/ast"
 	"github.com/goccy/go-yaml/token"
 
-	"github.com/tridentd/tridentd/internal/names"
+	"github.com/tridentd/tridentd/internal/base/names"
 )
 
 // scalar parses a value that is no collection.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tridentd/tridentd/internal/names"
-	"github.com/tridentd/tridentd/internal/secret"
+	"github.com/tridentd/tridentd/internal/base/names"
+	"github.com/tridentd/tridentd/internal/base/secret"
 )
 
 // This file keeps secrets out of problems. It works on lines, because the file may not be valid YAML.

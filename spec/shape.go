@@ -1,6 +1,6 @@
 package spec
 
-import "github.com/tridentd/tridentd/internal/dataflow"
+import "github.com/tridentd/tridentd/internal/compile/dataflow"
 
 // Shape describes the encoding of the records of a source, or of the rows of a static table.
 type Shape struct {

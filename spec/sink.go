@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/connector"
-	"github.com/tridentd/tridentd/internal/columnar"
-	"github.com/tridentd/tridentd/internal/expr"
+	"github.com/tridentd/tridentd/internal/compile/expr"
+	"github.com/tridentd/tridentd/internal/format/schemacodec"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/sink/filesink"
@@ -159,7 +159,7 @@ func (s *sinkDecl) newValidator() func(row []byte) error {
 
 // checkFields checks that the sink can write rows with these fields. It is called once for each path that leads to
 // the sink; from names the path in messages.
-func (s *sinkDecl) checkFields(r *reporter, fields []columnar.Field, from string) {
+func (s *sinkDecl) checkFields(r *reporter, fields []schemacodec.Field, from string) {
 	s.fitsSchema(r, fields)
 	if s.file != nil {
 		s.fileColumns(r, fields, from)

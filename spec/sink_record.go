@@ -3,9 +3,9 @@ package spec
 import (
 	"slices"
 
-	"github.com/tridentd/tridentd/internal/dataflow"
-	"github.com/tridentd/tridentd/internal/expr"
-	"github.com/tridentd/tridentd/internal/vec"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/expr"
 )
 
 // recordDecl holds the expressions that compute the parts of a Kafka record other than its key and value.

@@ -7,8 +7,8 @@ import (
 	"maps"
 	"testing"
 
-	"github.com/tridentd/tridentd/internal/redisdb"
-	"github.com/tridentd/tridentd/internal/testenv"
+	"github.com/tridentd/tridentd/internal/client/redisdb"
+	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
 func TestRedisSinkFollowsChanges(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	connect "github.com/tridentd/tridentd/connect/zookeeper"
 	"github.com/tridentd/tridentd/connector"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/op/vecop"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/vecop"
 )
 
 // Options configure how a pipeline file is read.

@@ -13,7 +13,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/engine/enginetest"
-	"github.com/tridentd/tridentd/internal/testenv"
+	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
 // sqlCase is a stream with the integer fields id, x and y, and the query that gives its rows. The tables a and b have

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tridentd/tridentd/internal/dataflow"
-	"github.com/tridentd/tridentd/internal/expr"
+	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/expr"
 )
 
 // stepKinds lists the operators that a step can have, in the order of the reference. Each is defined in a file

@@ -5,11 +5,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tridentd/tridentd/internal/changelog"
-	"github.com/tridentd/tridentd/internal/dataflow"
-	"github.com/tridentd/tridentd/internal/expr"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/expr"
+	"github.com/tridentd/tridentd/internal/op/changelog"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/vec"
 )
 
 // This file holds the steps that group rows: group_by, aggregate, batch_aggregate and distinct.

@@ -3,7 +3,7 @@ package spec
 import (
 	"strings"
 
-	"github.com/tridentd/tridentd/internal/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/dataflow"
 )
 
 func dedupKind() stepKind {

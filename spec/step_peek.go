@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tridentd/tridentd/internal/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/dataflow"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 

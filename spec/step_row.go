@@ -3,9 +3,9 @@ package spec
 import (
 	"strings"
 
-	"github.com/tridentd/tridentd/internal/dataflow"
-	"github.com/tridentd/tridentd/internal/expr"
-	"github.com/tridentd/tridentd/internal/vec"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/expr"
 )
 
 // This file holds the steps that work on each row by itself: filter, set, keep, drop and flat_map.

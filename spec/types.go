@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tridentd/tridentd/internal/dataflow"
-	"github.com/tridentd/tridentd/internal/timefmt"
-	"github.com/tridentd/tridentd/internal/vec"
+	"github.com/tridentd/tridentd/internal/base/timefmt"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/dataflow"
 )
 
 // This file holds the setting `types` of sources and static tables.

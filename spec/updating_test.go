@@ -11,8 +11,8 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine/enginetest"
+	"github.com/tridentd/tridentd/internal/operate/rerun"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/rerun"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/spec"
 )

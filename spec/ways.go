@@ -3,7 +3,7 @@ package spec
 import (
 	"slices"
 
-	"github.com/tridentd/tridentd/internal/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/dataflow"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 

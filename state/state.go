@@ -2,7 +2,7 @@
 // them.
 //
 // A state maps encoded keys to encoded values. Keys are assigned to shards by hash, and writes within a shard are
-// ordered by key. internal/value defines the order-preserving key encoding, and package agg the self-describing value
+// ordered by key. internal/base/value defines the order-preserving key encoding, and package agg the self-describing value
 // encoding.
 package state
 

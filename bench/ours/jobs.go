@@ -14,7 +14,7 @@ import (
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/connect/kafka"
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/internal/base/value"
 )
 
 // stateName is the state of every job. Its key holds the user or the word, and its first aggregates are a count and a sum.

@@ -21,12 +21,12 @@ import (
 	"github.com/tridentd/tridentd/connect/schema"
 	"github.com/tridentd/tridentd/decimal"
 	"github.com/tridentd/tridentd/doctor"
-	"github.com/tridentd/tridentd/internal/changelog"
-	"github.com/tridentd/tridentd/internal/debezium"
-	"github.com/tridentd/tridentd/internal/debezium/debeziumavro"
-	"github.com/tridentd/tridentd/internal/jsonscan"
-	"github.com/tridentd/tridentd/internal/value"
-	"github.com/tridentd/tridentd/internal/vec"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/format/debezium"
+	"github.com/tridentd/tridentd/internal/format/debezium/debeziumavro"
+	"github.com/tridentd/tridentd/internal/format/jsonscan"
+	"github.com/tridentd/tridentd/internal/op/changelog"
 )
 
 // Format is a codec.Decoder of the change events of a table with rows of type V. Its methods return changed copies.

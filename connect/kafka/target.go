@@ -13,7 +13,7 @@ import (
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/emitter/kafka"
-	"github.com/tridentd/tridentd/internal/names"
+	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/sink/kafkasink"
 )

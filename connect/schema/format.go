@@ -11,7 +11,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/doctor"
-	"github.com/tridentd/tridentd/internal/schemaid"
+	"github.com/tridentd/tridentd/internal/format/schemaid"
 )
 
 // Format maps values of T to Avro or Protobuf records. It is a codec.Decoder, and kafka.Encoded uses it to encode. Its

@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/avro"
 
-	"github.com/tridentd/tridentd/internal/columnar"
-	"github.com/tridentd/tridentd/internal/schemaid"
+	"github.com/tridentd/tridentd/internal/format/schemacodec"
+	"github.com/tridentd/tridentd/internal/format/schemaid"
 )
 
 // Avro returns the format of an Avro schema in JSON, such as a file that go:embed has read. Without a registry it is the
@@ -19,15 +19,15 @@ import (
 // timestamps and *big.Rat for decimals. For decoding, T needs only the wanted fields; one that the schema lacks stays
 // zero.
 func Avro[T any](text string) Format[T] {
-	s, err := columnar.ParseAvro(text)
+	s, err := schemacodec.ParseAvro(text)
 	if err != nil {
 		return Format[T]{err: fmt.Errorf("invalid Avro schema: %w", err)}
 	}
-	return newFormat[T](&avroForm[T]{schema: s, text: columnar.PlainText(text)}, "avro", s.String())
+	return newFormat[T](&avroForm[T]{schema: s, text: schemacodec.PlainText(text)}, "avro", s.String())
 }
 
 type avroForm[T any] struct {
-	schema *columnar.AvroSchema
+	schema *schemacodec.AvroSchema
 	text   string
 }
 
@@ -37,7 +37,7 @@ func (a *avroForm[T]) reader(header []string) (read[T], error) {
 	if len(header) != 1 {
 		return a.resolve(a.schema)
 	}
-	writer, err := columnar.ParseAvroWriter(header[0])
+	writer, err := schemacodec.ParseAvroWriter(header[0])
 	if err != nil {
 		return nil, err
 	}
@@ -57,8 +57,8 @@ func (a *avroForm[T]) readerOf(r *Registry, tag []byte) (_ reader[T], lasts bool
 	return reader[T]{decode, err}, true
 }
 
-func (a *avroForm[T]) resolve(writer *columnar.AvroSchema) (read[T], error) {
-	r, err := columnar.ResolveAvroInto(writer, a.schema, reflect.TypeFor[T]())
+func (a *avroForm[T]) resolve(writer *schemacodec.AvroSchema) (read[T], error) {
+	r, err := schemacodec.ResolveAvroInto(writer, a.schema, reflect.TypeFor[T]())
 	if err != nil {
 		return nil, err
 	}

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/dynamicpb"
 
-	"github.com/tridentd/tridentd/internal/columnar"
+	"github.com/tridentd/tridentd/internal/format/schemacodec"
 )
 
 // Protobuf returns the format of a message that protoc-gen-go has generated, as in Protobuf[*shop.Click]. Records of any
@@ -24,7 +24,7 @@ func Protobuf[M proto.Message](text string) Format[M] {
 	case nil, *dynamicpb.Message:
 		return Format[M]{err: fmt.Errorf("%s does not identify a message: use a generated type", reflect.TypeFor[M]())}
 	}
-	p := protoForm[M]{typ: none.ProtoReflect().Type(), text: columnar.PlainText(text)}
+	p := protoForm[M]{typ: none.ProtoReflect().Type(), text: schemacodec.PlainText(text)}
 	return newFormat[M](p, "protobuf", p.String())
 }
 
@@ -33,11 +33,11 @@ type protoForm[M proto.Message] struct {
 	text string
 }
 
-func (p protoForm[M]) String() string { return columnar.ProtoMessageOf(p.typ.Descriptor()).String() }
+func (p protoForm[M]) String() string { return schemacodec.ProtoMessageOf(p.typ.Descriptor()).String() }
 
 func (p protoForm[M]) decode(b []byte, into *M) error {
 	*into = p.typ.New().Interface().(M)
-	return columnar.ProtoError(proto.Unmarshal(b, *into))
+	return schemacodec.ProtoError(proto.Unmarshal(b, *into))
 }
 
 func (protoForm[M]) indexed() bool { return true }
@@ -45,7 +45,7 @@ func (protoForm[M]) indexed() bool { return true }
 func (p protoForm[M]) reader([]string) (read[M], error) { return p.decode, nil }
 
 func (p protoForm[M]) readerOf(r *Registry, tag []byte) (_ reader[M], lasts bool) {
-	lasts, err := r.Expect(context.Background(), tag, columnar.ProtoMessageOf(p.typ.Descriptor()))
+	lasts, err := r.Expect(context.Background(), tag, schemacodec.ProtoMessageOf(p.typ.Descriptor()))
 	return reader[M]{p.decode, err}, lasts
 }
 
@@ -54,7 +54,7 @@ func (protoForm[M]) encode(dst []byte, v M) ([]byte, error) {
 		dst = []byte{} // a message of no bytes isn't null
 	}
 	b, err := proto.MarshalOptions{Deterministic: true}.MarshalAppend(dst, v)
-	return b, columnar.ProtoError(err)
+	return b, schemacodec.ProtoError(err)
 }
 
 func (p protoForm[M]) subject(r *Registry, name string, register bool) (*Subject, error) {
@@ -62,7 +62,7 @@ func (p protoForm[M]) subject(r *Registry, name string, register bool) (*Subject
 		return nil, errors.New("a registry identifies a schema by its text: pass the content of the .proto file to schema.Protobuf")
 	}
 	const root = "schema.proto"
-	file, err := columnar.ParseProtoText(root, map[string]string{root: p.text})
+	file, err := schemacodec.ParseProtoText(root, map[string]string{root: p.text})
 	if err != nil {
 		return nil, fmt.Errorf("not a self-contained Protobuf schema: %w", err)
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/columnar"
-	"github.com/tridentd/tridentd/internal/schemaid"
+	"github.com/tridentd/tridentd/internal/format/schemacodec"
+	"github.com/tridentd/tridentd/internal/format/schemaid"
 )
 
 // ErrUnknown reports that the registry has no schema with an ID.
@@ -36,25 +36,25 @@ func Lasts(err error) bool {
 
 // Avro returns the Avro schema with an ID. An error that is not a *batch.Error makes the record a bad record. It is for
 // this module's own use.
-func (r *Registry) Avro(ctx context.Context, id int) (*columnar.AvroSchema, error) {
+func (r *Registry) Avro(ctx context.Context, id int) (*schemacodec.AvroSchema, error) {
 	return r.avroByID(ctx, schemaid.ID{Number: id})
 }
 
 // Proto is like Avro for a .proto file. It is for this module's own use.
-func (r *Registry) Proto(ctx context.Context, id int) (*columnar.ProtoFile, error) {
+func (r *Registry) Proto(ctx context.Context, id int) (*schemacodec.ProtoFile, error) {
 	return r.protoByID(ctx, schemaid.ID{Number: id})
 }
 
 // AvroOf is like Avro for the tag of a record: its schema ID as it is encoded in the prefix or the header. It is for
 // this module's own use.
-func (r *Registry) AvroOf(ctx context.Context, tag []byte) (*columnar.AvroSchema, error) {
+func (r *Registry) AvroOf(ctx context.Context, tag []byte) (*schemacodec.AvroSchema, error) {
 	id, _ := schemaid.ParseTag(tag)
 	return r.avroByID(ctx, id)
 }
 
 // MessageOf returns the Protobuf message to decode a record as. tag is the record's encoded schema ID and message
 // index. It is for this module's own use.
-func (r *Registry) MessageOf(ctx context.Context, tag []byte) (*columnar.ProtoMessage, error) {
+func (r *Registry) MessageOf(ctx context.Context, tag []byte) (*schemacodec.ProtoMessage, error) {
 	id, index := schemaid.ParseTag(tag)
 	file, err := r.protoByID(ctx, id)
 	if err != nil {
@@ -74,7 +74,7 @@ func (r *Registry) MessageOf(ctx context.Context, tag []byte) (*columnar.ProtoMe
 // result does not last, because the registry may only lag.
 //
 // Expect is for this module's own use.
-func (r *Registry) Expect(ctx context.Context, tag []byte, want *columnar.ProtoMessage) (lasts bool, err error) {
+func (r *Registry) Expect(ctx context.Context, tag []byte, want *schemacodec.ProtoMessage) (lasts bool, err error) {
 	m, err := r.MessageOf(ctx, tag)
 	_, index := schemaid.ParseTag(tag)
 	switch {
@@ -87,12 +87,12 @@ func (r *Registry) Expect(ctx context.Context, tag []byte, want *columnar.ProtoM
 		"skip bad records if the topic has several message types, or decode by the registry alone to read them all")
 }
 
-func (r *Registry) avroByID(ctx context.Context, id schemaid.ID) (*columnar.AvroSchema, error) {
+func (r *Registry) avroByID(ctx context.Context, id schemaid.ID) (*schemacodec.AvroSchema, error) {
 	e := r.lookUp(ctx, id, sr.TypeAvro, "Avro")
 	return e.avro, e.err
 }
 
-func (r *Registry) protoByID(ctx context.Context, id schemaid.ID) (*columnar.ProtoFile, error) {
+func (r *Registry) protoByID(ctx context.Context, id schemaid.ID) (*schemacodec.ProtoFile, error) {
 	e := r.lookUp(ctx, id, sr.TypeProtobuf, "Protobuf")
 	return e.proto, e.err
 }
@@ -100,8 +100,8 @@ func (r *Registry) protoByID(ctx context.Context, id schemaid.ID) (*columnar.Pro
 // entry is the parsed schema of an ID, or the reason that there is none.
 type entry struct {
 	typ   sr.SchemaType
-	avro  *columnar.AvroSchema
-	proto *columnar.ProtoFile
+	avro  *schemacodec.AvroSchema
+	proto *schemacodec.ProtoFile
 	err   error
 }
 
@@ -157,11 +157,11 @@ func (r *Registry) fetch(ctx context.Context, id schemaid.ID) (e entry) {
 	}
 	switch e.typ {
 	case sr.TypeAvro:
-		e.avro, err = columnar.ParseAvroWriter(found.Schema.Schema, refs.ordered...)
+		e.avro, err = schemacodec.ParseAvroWriter(found.Schema.Schema, refs.ordered...)
 	case sr.TypeProtobuf:
 		const root = "registry.proto"
 		refs.texts[root] = found.Schema.Schema
-		e.proto, err = columnar.ParseProtoText(root, refs.texts)
+		e.proto, err = schemacodec.ParseProtoText(root, refs.texts)
 	default:
 	}
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/connect/schema/schematest"
-	"github.com/tridentd/tridentd/internal/schemaid"
+	"github.com/tridentd/tridentd/internal/format/schemaid"
 )
 
 func TestSoftDeletedReferencesAreFollowed(t *testing.T) {

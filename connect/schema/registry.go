@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/schemaid"
+	"github.com/tridentd/tridentd/internal/format/schemaid"
 )
 
 // Config has the address of a registry and the credentials for it.

@@ -11,7 +11,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter"
-	"github.com/tridentd/tridentd/internal/zkconn"
+	"github.com/tridentd/tridentd/internal/client/zkconn"
 	"github.com/tridentd/tridentd/txstate/zkstore"
 )
 

@@ -2,7 +2,7 @@ package zookeeper
 
 import (
 	"github.com/tridentd/tridentd/emitter"
-	"github.com/tridentd/tridentd/internal/zkconn"
+	"github.com/tridentd/tridentd/internal/client/zkconn"
 	"github.com/tridentd/tridentd/txstate"
 	"github.com/tridentd/tridentd/txstate/zkstore"
 )

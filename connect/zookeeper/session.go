@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/emitter"
-	"github.com/tridentd/tridentd/internal/zkconn"
+	"github.com/tridentd/tridentd/internal/client/zkconn"
 	"github.com/tridentd/tridentd/txstate"
 	"github.com/tridentd/tridentd/txstate/zkstore"
 )

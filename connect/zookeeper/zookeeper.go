@@ -16,8 +16,8 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/zkaddr"
-	"github.com/tridentd/tridentd/internal/zkconn"
+	"github.com/tridentd/tridentd/internal/client/zkaddr"
+	"github.com/tridentd/tridentd/internal/client/zkconn"
 	"github.com/tridentd/tridentd/txstate/zkstore"
 )
 

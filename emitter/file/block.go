@@ -9,8 +9,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/csvscan"
-	"github.com/tridentd/tridentd/internal/invariant"
+	"github.com/tridentd/tridentd/internal/base/invariant"
+	"github.com/tridentd/tridentd/internal/format/csvscan"
 )
 
 // block is a run of records of one file with the bytes that hold them. Its records and bytes are immutable.

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/emitter"
-	"github.com/tridentd/tridentd/internal/csvscan"
+	"github.com/tridentd/tridentd/internal/format/csvscan"
 )
 
 const (

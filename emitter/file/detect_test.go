@@ -19,7 +19,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
-	"github.com/tridentd/tridentd/internal/csvscan"
+	"github.com/tridentd/tridentd/internal/format/csvscan"
 )
 
 func put(t *testing.T, path, text string) {

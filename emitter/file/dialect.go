@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/tridentd/tridentd/internal/csvscan"
+	"github.com/tridentd/tridentd/internal/format/csvscan"
 )
 
 // syntax is the rule by which a file is cut into records. Its values are stored in identities.

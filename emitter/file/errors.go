@@ -7,7 +7,7 @@ import (
 	"io/fs"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/remedy"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 )
 
 // damage reports that a file's content is corrupt, as opposed to a failure to read it.

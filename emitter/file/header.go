@@ -5,7 +5,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/tridentd/tridentd/internal/csvscan"
+	"github.com/tridentd/tridentd/internal/format/csvscan"
 )
 
 // findHeader chooses the header among the first rows. The names that the pipeline uses decide. Without them, the first

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 
-	"github.com/tridentd/tridentd/internal/csvscan"
+	"github.com/tridentd/tridentd/internal/format/csvscan"
 )
 
 func isSpace(b byte) bool { return b == ' ' || b == '\n' || b == '\t' || b == '\r' }

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tridentd/tridentd/internal/names"
+	"github.com/tridentd/tridentd/internal/base/names"
 )
 
 // location says where a file is.

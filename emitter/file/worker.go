@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/remedy"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 )
 
 // wake has a file read. The caller holds e.mu, as in all of this file except read.

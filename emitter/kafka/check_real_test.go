@@ -13,7 +13,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
-	"github.com/tridentd/tridentd/internal/testenv"
+	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
 func ownCluster(t *testing.T, opts ...testenv.Option) (*testenv.KafkaServer, *cluster) {

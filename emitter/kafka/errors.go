@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/remedy"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 )
 
 // refused lists the errors by which a broker denies access.

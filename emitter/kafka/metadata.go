@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/names"
+	"github.com/tridentd/tridentd/internal/base/names"
 )
 
 // topic is what the emitter knows of one topic. All but id is guarded by Emitter.mu.

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/mem"
+	"github.com/tridentd/tridentd/internal/base/mem"
 )
 
 // Layout of a record batch of magic 2, which Kafka writes since 0.11. All numbers are big endian.

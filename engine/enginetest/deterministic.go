@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/operate/rerun"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/rerun"
 )
 
 // Deterministic asserts that a pipeline always produces the same bytes. It computes each batch twice, runs on 1, 2 and

@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/exec"
-	"github.com/tridentd/tridentd/internal/query"
-	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/query"
 )
 
 // Rejected is a rejected row. Downstream of a BatchAggregate, Source is the aggregate's name, Offset is the txid and

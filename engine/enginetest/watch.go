@@ -6,7 +6,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/internal/base/value"
 )
 
 // watched is the key of a row in a state that Watch keeps. Row -1 holds how many there are.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/tridentd/tridentd/daemon"
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/testenv"
+	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
 // TestTotals runs the pipeline as it is declared in YAML and as it is written in Go, twice each, and compares the table with answers that

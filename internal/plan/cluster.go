@@ -11,7 +11,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter"
-	"github.com/tridentd/tridentd/internal/cluster/fabric"
+	"github.com/tridentd/tridentd/internal/client/fabric"
 )
 
 // MaxSlots is the largest number of slots, at which each has one shard.

@@ -1,6 +1,6 @@
 package plan
 
-import "github.com/tridentd/tridentd/internal/value"
+import "github.com/tridentd/tridentd/internal/base/value"
 
 // NewExchange returns an exchange without a state, such as that of a batch aggregate, a batch join or a sort. With a
 // nil merge the deltas of a key are concatenated. Package windowop builds the exchanges that keep a state.

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/tridentd/tridentd/internal/invariant"
-	"github.com/tridentd/tridentd/internal/mem"
+	"github.com/tridentd/tridentd/internal/base/invariant"
+	"github.com/tridentd/tridentd/internal/base/mem"
 	"github.com/tridentd/tridentd/state"
 )
 

@@ -1,5 +1,5 @@
 // Package plan defines the compiled form of a pipeline, which package engine (Go) and package spec (YAML) produce and
-// package internal/exec runs.
+// package internal/runtime/exec runs.
 //
 // A plan has one Task per source partition: the whole chain of steps from decoding to the map-side combine, fused by
 // the compiler. A task outputs combined deltas by key for each exchange that it feeds. Only bytes pass between stages.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tridentd/tridentd/internal/humanize"
+	"github.com/tridentd/tridentd/internal/base/humanize"
 )
 
 // Warning is a sign that the pipeline misreads its input although no row is rejected. No result depends on it.

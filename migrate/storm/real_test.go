@@ -12,8 +12,8 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/testenv"
-	"github.com/tridentd/tridentd/internal/zkconn"
+	"github.com/tridentd/tridentd/internal/client/zkconn"
+	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
 func connect(t *testing.T, cfg zkconn.Config) *Ensemble {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"io"
 
-	"github.com/tridentd/tridentd/internal/storm"
+	"github.com/tridentd/tridentd/internal/client/storm"
 )
 
 type (

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/rerun"
+	"github.com/tridentd/tridentd/internal/operate/rerun"
 )
 
 // FuzzRecording: what isn't a recording is refused with the file's name; what is can be written and read again.

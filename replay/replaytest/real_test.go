@@ -5,7 +5,7 @@ package replaytest_test
 import (
 	"testing"
 
-	"github.com/tridentd/tridentd/internal/testenv"
+	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
 // TestLiveReal asserts determinism over a topic of a real Kafka, live and recorded.

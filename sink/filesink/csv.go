@@ -3,8 +3,8 @@ package filesink
 import (
 	"bytes"
 
-	"github.com/tridentd/tridentd/internal/jsonscan"
-	"github.com/tridentd/tridentd/internal/safetext"
+	"github.com/tridentd/tridentd/internal/base/safetext"
+	"github.com/tridentd/tridentd/internal/format/jsonscan"
 	"github.com/tridentd/tridentd/sink"
 )
 

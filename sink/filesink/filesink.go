@@ -22,7 +22,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/bucket"
-	"github.com/tridentd/tridentd/internal/platform"
+	"github.com/tridentd/tridentd/internal/base/platform"
 	"github.com/tridentd/tridentd/sink"
 )
 

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/decimal"
-	"github.com/tridentd/tridentd/internal/jsonscan"
-	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/format/jsonscan"
 )
 
 // document takes the columns of a row out of its JSON. It belongs to one goroutine.

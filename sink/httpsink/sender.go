@@ -14,7 +14,7 @@ import (
 	"unicode"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/secret"
+	"github.com/tridentd/tridentd/internal/base/secret"
 	"github.com/tridentd/tridentd/sink"
 )
 

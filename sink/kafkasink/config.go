@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/names"
+	"github.com/tridentd/tridentd/internal/base/names"
 )
 
 // Defaults of Config.

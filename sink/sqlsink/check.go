@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/doctor"
-	"github.com/tridentd/tridentd/internal/sqldb"
+	"github.com/tridentd/tridentd/internal/client/sqldb"
 )
 
 // checkTimeout bounds all of a check.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
-	"github.com/tridentd/tridentd/internal/sqldb"
+	"github.com/tridentd/tridentd/internal/client/sqldb"
 	"github.com/tridentd/tridentd/sink/deadletter"
 	"github.com/tridentd/tridentd/state"
 )

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tridentd/tridentd/internal/jsonscan"
-	"github.com/tridentd/tridentd/internal/sqldb"
+	"github.com/tridentd/tridentd/internal/client/sqldb"
+	"github.com/tridentd/tridentd/internal/format/jsonscan"
 )
 
 // The fast path sends PostgreSQL one array per column, which it parses several times faster than JSON objects. Unlike

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tridentd/tridentd/internal/testenv"
+	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
 // The oracle is PostgreSQL's own conversion of JSON, which a table with a varchar(n) column gets.

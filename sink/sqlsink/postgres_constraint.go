@@ -5,7 +5,7 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/tridentd/tridentd/internal/sqldb"
+	"github.com/tridentd/tridentd/internal/client/sqldb"
 )
 
 var (

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/tridentd/tridentd/internal/sqldb"
+	"github.com/tridentd/tridentd/internal/client/sqldb"
 )
 
 // Each sink writes a batch in its own transaction, and cannot see the rows that the others have prepared. This file

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/testenv"
+	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
 func TestScreenMatchesSingleStatementsPostgres(t *testing.T) { matchesSingleStatements(t, server(t)) }

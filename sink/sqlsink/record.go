@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/tridentd/tridentd/internal/jsonscan"
+	"github.com/tridentd/tridentd/internal/format/jsonscan"
 	"github.com/tridentd/tridentd/sink"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/tridentd/tridentd/internal/jsonscan"
+	"github.com/tridentd/tridentd/internal/format/jsonscan"
 )
 
 // shape is what a sink knows about its table's definition.

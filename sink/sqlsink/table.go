@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tridentd/tridentd/internal/sqldb"
+	"github.com/tridentd/tridentd/internal/client/sqldb"
 )
 
 // inspect holds the settings against the table. It returns the table's columns that are written, in the settings' order.

@@ -542,7 +542,7 @@ func (p *pipeline) aggregate(t *rapid.T, s *stream) {
 		return all
 	}})
 
-	// What begins at the state: rows of windows that close, or new values. internal/differential covers retractions.
+	// What begins at the state: rows of windows that close, or new values. internal/test/differential covers retractions.
 	if w.text == "" && !s.batched || !rapid.Bool().Draw(t, "goes on") {
 		return
 	}

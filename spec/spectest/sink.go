@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/value"
+	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/spec"
 	"github.com/tridentd/tridentd/state"

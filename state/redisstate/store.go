@@ -10,7 +10,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter"
-	"github.com/tridentd/tridentd/internal/redisdb"
+	"github.com/tridentd/tridentd/internal/client/redisdb"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/state"
 )

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/redisdb"
+	"github.com/tridentd/tridentd/internal/client/redisdb"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/state"
 )

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/redisdb"
+	"github.com/tridentd/tridentd/internal/client/redisdb"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/state"
 )

@@ -5,7 +5,7 @@ package sqlstate
 import (
 	"testing"
 
-	"github.com/tridentd/tridentd/internal/testenv"
+	"github.com/tridentd/tridentd/internal/test/testenv"
 	"github.com/tridentd/tridentd/sink/sinktest"
 )
 

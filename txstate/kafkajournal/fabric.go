@@ -12,7 +12,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
-	"github.com/tridentd/tridentd/internal/cluster/fabric"
+	"github.com/tridentd/tridentd/internal/client/fabric"
 	"github.com/tridentd/tridentd/txstate"
 )
 

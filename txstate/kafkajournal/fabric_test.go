@@ -15,9 +15,9 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter/kafka"
-	"github.com/tridentd/tridentd/internal/cluster/fabric"
-	"github.com/tridentd/tridentd/internal/cluster/fabric/fabrictest"
-	"github.com/tridentd/tridentd/internal/testenv"
+	"github.com/tridentd/tridentd/internal/client/fabric"
+	"github.com/tridentd/tridentd/internal/client/fabric/fabrictest"
+	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
 // opener gives impatient processes the brokers' shortest session timeout.

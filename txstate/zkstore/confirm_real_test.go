@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/testenv"
+	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
 // A confirmation waits for an answer of its own: where the servers don't answer it fails although the lease still lets pass, and where

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tridentd/tridentd/internal/testenv"
+	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
 func TestUndigestedFitsTheEngine(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/twmb/avro/ocf"
 
-	"github.com/tridentd/tridentd/internal/columnar"
+	"github.com/tridentd/tridentd/internal/format/schemacodec"
 )
 
 // maxBlock bounds the size of an Avro block, compressed or not, and of the file's metadata.
@@ -27,7 +27,7 @@ var (
 // dead letters need the bytes of each record.
 type avroFile struct {
 	r          *bufio.Reader
-	schema     *columnar.AvroSchema
+	schema     *schemacodec.AvroSchema
 	decompress func(block []byte) ([]byte, error)
 	sync       []byte
 
@@ -45,7 +45,7 @@ func openAvro(r io.Reader) (header []string, next func() ([]byte, error), err er
 	if f.sync, err = f.take(16); err != nil {
 		return nil, nil, err
 	}
-	switch f.schema, err = columnar.ParseAvroWriter(meta["avro.schema"]); {
+	switch f.schema, err = schemacodec.ParseAvroWriter(meta["avro.schema"]); {
 	case errors.Is(err, io.EOF): // it must not pass for the end of the file
 		return nil, nil, errors.New("the schema of the Avro file is missing or incomplete")
 	case err != nil:

@@ -19,7 +19,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/emitter/file"
-	"github.com/tridentd/tridentd/internal/columnar"
+	"github.com/tridentd/tridentd/internal/format/schemacodec"
 )
 
 // Paths returns a source of the Parquet and Avro files that match the patterns, as file.Paths does for text files. A
@@ -56,7 +56,7 @@ func (rows[T]) Err() error           { return nil }
 func (rows[T]) New() codec.Decode[T] { return &rowDecoder[T]{opts: []avro.Opt{avro.SkipUnknown()}} }
 
 type rowDecoder[T any] struct {
-	schema *columnar.AvroResolution
+	schema *schemacodec.AvroResolution
 	opts   []avro.Opt
 }
 
@@ -64,9 +64,9 @@ func (d *rowDecoder[T]) Begin(header []string) error {
 	if len(header) != 1 {
 		return errors.New("container.Rows needs a source of container.Paths")
 	}
-	s, err := columnar.ParseAvroWriter(header[0])
+	s, err := schemacodec.ParseAvroWriter(header[0])
 	if err == nil {
-		d.schema, err = columnar.ResolveAvro(s, s)
+		d.schema, err = schemacodec.ResolveAvro(s, s)
 	}
 	return err
 }

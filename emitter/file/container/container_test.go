@@ -19,9 +19,9 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
-	"github.com/tridentd/tridentd/internal/columnar"
-	"github.com/tridentd/tridentd/internal/value"
-	"github.com/tridentd/tridentd/internal/vec"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/format/schemacodec"
 )
 
 type line struct {
@@ -86,17 +86,17 @@ func readAll(file []byte, names ...string) (rows []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	s, err := columnar.ParseAvroWriter(header[0])
+	s, err := schemacodec.ParseAvroWriter(header[0])
 	if err != nil {
 		return nil, err
 	}
-	var targets []columnar.Target
+	var targets []schemacodec.Target
 	for _, name := range names {
 		c := new(vec.Column)
 		c.Reset(vec.Type{Kind: vec.Any}, 1)
-		targets = append(targets, columnar.Target{Name: name, Col: c})
+		targets = append(targets, schemacodec.Target{Name: name, Col: c})
 	}
-	r, err := columnar.NewAvroReader(s, nil, targets, new(vec.Arena), nil)
+	r, err := schemacodec.NewAvroReader(s, nil, targets, new(vec.Arena), nil)
 	for err == nil {
 		var record, row []byte
 		if record, err = next(); errors.Is(err, io.EOF) {

@@ -1,4 +1,4 @@
-# What internal/differential does not generate: rejected rows, lookups, sinks, floats and TTLs.
+# What internal/test/differential does not generate: rejected rows, lookups, sinks, floats and TTLs.
 pipeline: retraction
 sources:
   orders: {file: {paths: [orders]}, decode: json, types: {id: int, item: string, amount: string}, on_bad_record: skip}

@@ -1,0 +1,605 @@
+package value
+
+import (
+	"bytes"
+	"encoding"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"reflect"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/mem"
+	"github.com/tridentd/tridentd/internal/base/names"
+	"github.com/tridentd/tridentd/state"
+)
+
+// Codec encodes a Go type as a key: a scalar as one column, a struct as its exported fields in order. Decode(Encode(x))
+// is x (apart from -0, which is 0, and the bits of a NaN), and equal values have equal bytes. It is safe for use by many goroutines at once.
+type Codec[T any] struct {
+	layout
+	at []mem.Field[T] // by field
+}
+
+// Row encodes a Go type as a row of values: like Codec, and in addition nested structs, slices and maps, each as
+// one column of type "any" that holds JSON text (maps by sorted key).
+type Row[T any] struct {
+	layout
+	at []mem.Field[T] // by field
+}
+
+// KeyOf returns the codec of keys of type T. Scalars are strings, integers, floats, bools, decimal.Decimal, time.Time,
+// []byte and arrays of bytes; their column is named names[0], "key" by default. A struct's columns are its exported
+// fields in snake_case or under the name of a `trident:"name"` tag ("-" leaves a field out), embedded structs
+// included; names, if given, replace them. Pointers to scalars and structs of the form {V X; Valid bool} may be null.
+// The zero time.Time is null; other times outside the years 1 to 9999 are errors of Encode.
+func KeyOf[T any](names ...string) (*Codec[T], error) {
+	l, err := layoutOf(reflect.TypeFor[T](), "key", names, false)
+	if err != nil {
+		return nil, err
+	}
+	return &Codec[T]{l, reach[T](l.fields)}, nil
+}
+
+// RowOf returns the codec of rows of type T, with the rules of KeyOf; a scalar's column is "value" by default.
+func RowOf[T any](names ...string) (*Row[T], error) {
+	l, err := layoutOf(reflect.TypeFor[T](), "value", names, true)
+	if err != nil {
+		return nil, err
+	}
+	return &Row[T]{l, reach[T](l.fields)}, nil
+}
+
+// CellOf is RowOf with always exactly one column: a struct that isn't a scalar becomes JSON text as a whole.
+func CellOf[T any](names ...string) (*Row[T], error) {
+	l, err := cellLayout(reflect.TypeFor[T](), "value", names)
+	if err != nil {
+		return nil, err
+	}
+	return &Row[T]{l, reach[T](l.fields)}, nil
+}
+
+// Columns describes the encoded columns.
+func (l *layout) Columns() []state.Column {
+	cols := make([]state.Column, len(l.fields))
+	for i := range l.fields {
+		cols[i] = state.Column{Name: l.fields[i].name, Type: column(l.fields[i].kind)}
+	}
+	return cols
+}
+
+// Encode appends the key of t. Only a value that its column can't hold is an error (a time out of range).
+func (c *Codec[T]) Encode(dst []byte, t T) ([]byte, error) {
+	return c.appendKey(dst, &t)
+}
+
+// Append is Encode for callers that can't tell which record is to blame: it panics with a *batch.Error.
+func (c *Codec[T]) Append(dst []byte, t T) []byte {
+	dst, err := c.appendKey(dst, &t)
+	if err != nil {
+		panic(cannotHold(err))
+	}
+	return dst
+}
+
+// Decode reads a key that Encode wrote, and nothing behind it.
+func (c *Codec[T]) Decode(b []byte) (T, error) {
+	var t T
+	err := c.decode(b, reflect.ValueOf(&t).Elem(), DecodeKey)
+	return t, err
+}
+
+// Encode appends the row of t. Only a value that its column can't hold is an error: a time out of range; within
+// JSON a NaN or a string that isn't UTF-8.
+func (r *Row[T]) Encode(dst []byte, t T) ([]byte, error) {
+	if r.json {
+		// Encoding JSON needs reflection, which moves its argument to the heap; other types stay off it.
+		moved := t
+		return r.appendJSONRow(dst, &moved)
+	}
+	return r.appendRow(dst, &t)
+}
+
+// Append is Encode for callers that can't tell which record is to blame: it panics with a *batch.Error.
+func (r *Row[T]) Append(dst []byte, t T) []byte {
+	dst, err := r.Encode(dst, t)
+	if err != nil {
+		panic(cannotHold(err))
+	}
+	return dst
+}
+
+func cannotHold(err error) *batch.Error {
+	return batch.NewError(batch.Permanent, batch.CodeBadRecord, "encode", err, "filter such values out before they are grouped or kept")
+}
+
+// Decode reads a row that Encode wrote, and nothing behind it.
+func (r *Row[T]) Decode(b []byte) (T, error) {
+	var t T
+	err := r.decode(b, reflect.ValueOf(&t).Elem(), DecodeBinary)
+	return t, err
+}
+
+// DecodeInto is Decode into *t, which must be zero.
+func (r *Row[T]) DecodeInto(b []byte, t *T) error {
+	return r.decode(b, reflect.ValueOf(t).Elem(), DecodeBinary)
+}
+
+// layout is a compiled type: where its fields lie and how each is encoded.
+type layout struct {
+	typ    reflect.Type
+	fields []field
+	json   bool // some field is JSON
+}
+
+type field struct {
+	name  string
+	kind  mem.Kind
+	null  nullability
+	index []int        // the path through embedded structs; empty for the whole value
+	typ   reflect.Type // of the value itself: of X for *X and {V X; Valid bool}
+}
+
+// kindJSON is the kind of a field that is no scalar, and so is kept as JSON text.
+const kindJSON = mem.None
+
+// column returns the type of a column as state.Column names it.
+func column(k mem.Kind) string {
+	switch {
+	case k == mem.Bool:
+		return "bool"
+	case k.Signed() || k.Unsigned():
+		return "int"
+	case k.Float():
+		return "float"
+	case k == mem.String:
+		return "string"
+	case k == mem.ByteSlice || k == mem.ByteArray:
+		return "bytes"
+	case k == mem.Time:
+		return "timestamp"
+	case k == mem.Decimal:
+		return "decimal"
+	}
+	return "any"
+}
+
+type nullability uint8
+
+const (
+	never   nullability = iota
+	pointer             // *X
+	pair                // struct{V X; Valid bool}
+)
+
+// The fields of a pair.
+const (
+	pairV = iota
+	pairValid
+)
+
+// fieldOf compiles a type that becomes one column.
+func fieldOf(t reflect.Type, jsonToo bool) (field, bool) {
+	if k := mem.KindOf(t); k != mem.None {
+		return field{kind: k, typ: t}, true
+	}
+	if t.Kind() == reflect.Pointer {
+		if k := mem.KindOf(t.Elem()); k != mem.None {
+			return field{kind: k, typ: t.Elem(), null: pointer}, true
+		}
+	}
+	if t.Kind() == reflect.Struct && t.NumField() == 2 {
+		v, valid := t.Field(pairV), t.Field(pairValid)
+		if v.Name == "V" && valid.Name == "Valid" && valid.Type.Kind() == reflect.Bool {
+			if k := mem.KindOf(v.Type); k != mem.None {
+				return field{kind: k, typ: v.Type, null: pair}, true
+			}
+		}
+	}
+	if !jsonToo || !encodable(t, map[reflect.Type]bool{}) {
+		return field{}, false
+	}
+	return field{kind: kindJSON, typ: t}, true
+}
+
+// encodable tells whether encoding/json can bring a value of type t back as it was.
+func encodable(t reflect.Type, seen map[reflect.Type]bool) bool {
+	if seen[t] {
+		return true
+	}
+	seen[t] = true
+	if implements[json.Marshaler, json.Unmarshaler](t) || implements[encoding.TextMarshaler, encoding.TextUnmarshaler](t) {
+		return true
+	}
+	switch t.Kind() {
+	case reflect.Chan, reflect.Func, reflect.Complex64, reflect.Complex128, reflect.UnsafePointer, reflect.Interface:
+		return false
+	case reflect.Pointer, reflect.Slice, reflect.Array:
+		return encodable(t.Elem(), seen)
+	case reflect.Map:
+		switch k := t.Key().Kind(); {
+		case k == reflect.String, k >= reflect.Int && k <= reflect.Uintptr, implements[encoding.TextMarshaler, encoding.TextUnmarshaler](t.Key()):
+			return encodable(t.Elem(), seen)
+		}
+		return false
+	case reflect.Struct:
+		for f := range t.Fields() {
+			if f.Tag.Get("json") != "-" && (!f.IsExported() && !f.Anonymous || !encodable(f.Type, seen)) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+func implements[M, U any](t reflect.Type) bool {
+	return t.Implements(reflect.TypeFor[M]()) && reflect.PointerTo(t).Implements(reflect.TypeFor[U]())
+}
+
+func cellLayout(t reflect.Type, name string, rename []string) (layout, error) {
+	if len(rename) > 1 {
+		return layout{}, fmt.Errorf("%s is one column; %d names are given", t, len(rename))
+	}
+	if len(rename) == 1 {
+		name = rename[0]
+	}
+	f, ok := fieldOf(t, true)
+	if !ok {
+		return layout{}, unsupported(t, "", true)
+	}
+	f.name = name
+	return layout{typ: t, fields: []field{f}, json: f.kind == kindJSON}, nil
+}
+
+func layoutOf(t reflect.Type, name string, rename []string, row bool) (layout, error) {
+	_, single := fieldOf(t, false)
+	if single || t.Kind() != reflect.Struct {
+		if _, ok := fieldOf(t, row); !ok {
+			return layout{}, unsupported(t, "", row)
+		}
+		return cellLayout(t, name, rename)
+	}
+	l := layout{typ: t}
+	if err := l.addFields(t, nil, row); err != nil {
+		return layout{}, err
+	}
+	if len(l.fields) == 0 {
+		return layout{}, fmt.Errorf("%s has no exported fields, so nothing of it would be kept", t)
+	}
+	if len(rename) > 0 && len(rename) != len(l.fields) {
+		return layout{}, fmt.Errorf("%s has %d fields; %d names are given", t, len(l.fields), len(rename))
+	}
+	seen := map[string]bool{}
+	for i := range l.fields {
+		f := &l.fields[i]
+		if len(rename) > 0 {
+			f.name = rename[i]
+		}
+		if seen[f.name] {
+			return layout{}, fmt.Errorf(`%s has two columns named %s; rename one by a trident:"name" tag`, t, f.name)
+		}
+		seen[f.name] = true
+		l.json = l.json || f.kind == kindJSON
+	}
+	return l, nil
+}
+
+func (l *layout) addFields(t reflect.Type, base []int, row bool) error {
+	for sf := range t.Fields() {
+		tag := sf.Tag.Get("trident")
+		if tag == "-" || sf.Name == "_" {
+			continue
+		}
+		f, ok := fieldOf(sf.Type, row)
+		if sf.Anonymous && tag == "" && sf.Type.Kind() == reflect.Struct && (!ok || f.kind == kindJSON) {
+			if err := l.addFields(sf.Type, slices.Concat(base, sf.Index), row); err != nil {
+				return err
+			}
+			continue
+		}
+		if !sf.IsExported() {
+			return fmt.Errorf(`field %s of %s is unexported and would be lost; export it, or leave it out by a trident:"-" tag`, sf.Name, l.typ)
+		}
+		if !ok {
+			return unsupported(sf.Type, fmt.Sprintf("field %s of %s: ", sf.Name, l.typ), row)
+		}
+		f.name, f.index = tag, slices.Concat(base, sf.Index)
+		if tag == "" {
+			f.name = names.Snake(sf.Name)
+		}
+		l.fields = append(l.fields, f)
+	}
+	return nil
+}
+
+func unsupported(t reflect.Type, where string, row bool) error {
+	if row {
+		return fmt.Errorf("%stype %s can't be kept: it holds functions, channels, interfaces or unexported fields", where, t)
+	}
+	return fmt.Errorf("%stype %s can't be (part of) a key; use strings, numbers, bools, decimals, times, bytes, or a flat struct of these", where, t)
+}
+
+// reach returns what reads each of the fields of a T.
+func reach[T any](fields []field) []mem.Field[T] {
+	at := make([]mem.Field[T], len(fields))
+	for i, f := range fields {
+		if f.null == pair {
+			at[i] = mem.FieldOf[T](slices.Concat(f.index, []int{pairV})).If(slices.Concat(f.index, []int{pairValid}))
+		} else {
+			at[i] = mem.FieldOf[T](f.index)
+		}
+	}
+	return at
+}
+
+// in returns the field within the whole value.
+func (f *field) in(v reflect.Value) reflect.Value {
+	for _, i := range f.index {
+		v = v.Field(i)
+	}
+	return v
+}
+
+// time reads a time. The zero time is null in a field that has no null of its own.
+func (f *field) time(s mem.Scalar) (Value, error) {
+	t := s.Time()
+	if f.null == never && t.IsZero() {
+		return Value{}, nil
+	}
+	v, err := FromTime(t)
+	if err != nil {
+		return v, fmt.Errorf("column %s: %w", f.name, err)
+	}
+	return v, nil
+}
+
+func (c *Codec[T]) appendKey(dst []byte, t *T) ([]byte, error) {
+	for i := range c.at {
+		s := c.at[i].In(t)
+		if s.IsNull() {
+			dst = AppendKeyNull(dst)
+			continue
+		}
+		if s.Kind() == mem.String { // most common by far, and so spared the jump table
+			dst = AppendKeyString(dst, s.Text())
+			continue
+		}
+		switch s.Kind() {
+		case mem.Bool:
+			dst = AppendKeyBool(dst, s.Bool())
+		case mem.Float32, mem.Float64:
+			dst = AppendKeyFloat(dst, s.Float())
+		case mem.ByteSlice, mem.ByteArray:
+			dst = AppendKeyBytes(dst, s.Bytes())
+		case mem.Time:
+			v, err := c.fields[i].time(s)
+			if err != nil {
+				return dst, err
+			}
+			dst = AppendKey(dst, v)
+		case mem.Decimal:
+			dst = AppendKeyDecimal(dst, s.Decimal())
+		case kindJSON:
+			panic("value: JSON in a key")
+		case mem.Uint8, mem.Uint16, mem.Uint32, mem.Uint64:
+			dst = AppendKeyUint(dst, s.Uint())
+		default:
+			dst = AppendKeyInt(dst, s.Int())
+		}
+	}
+	return dst, nil
+}
+
+func (r *Row[T]) appendRow(dst []byte, t *T) ([]byte, error) {
+	for i := range r.fields {
+		var err error
+		if dst, err = r.fields[i].appendCell(dst, r.at[i].In(t)); err != nil {
+			return dst, err
+		}
+	}
+	return dst, nil
+}
+
+// appendJSONRow is appendRow for a t on the heap.
+func (r *Row[T]) appendJSONRow(dst []byte, t *T) ([]byte, error) {
+	for i := range r.fields {
+		f := &r.fields[i]
+		var err error
+		if f.kind == kindJSON {
+			dst, err = f.appendJSON(dst, f.in(reflect.ValueOf(t).Elem()))
+		} else {
+			dst, err = f.appendCell(dst, r.at[i].In(t))
+		}
+		if err != nil {
+			return dst, err
+		}
+	}
+	return dst, nil
+}
+
+func (f *field) appendJSON(dst []byte, v reflect.Value) ([]byte, error) {
+	var b bytes.Buffer
+	e := json.NewEncoder(&b)
+	e.SetEscapeHTML(false)
+	if err := e.Encode(v.Interface()); err != nil {
+		return dst, fmt.Errorf("column %s: %w", f.name, err)
+	}
+	text := bytes.TrimSuffix(b.Bytes(), []byte("\n"))
+	if string(text) == "null" {
+		return AppendBinary(dst, NullValue()), nil
+	}
+	if replaced(text) {
+		return dst, fmt.Errorf("column %s: a string within it isn't UTF-8", f.name)
+	}
+	return AppendBinary(dst, JSONOf(mem.Text(text))), nil
+}
+
+// replaced tells whether encoding/json put U+FFFD in place of bytes that aren't UTF-8: it writes that as an escape,
+// and a U+FFFD that was there before as it is.
+func replaced(text []byte) bool {
+	for {
+		i := bytes.IndexByte(text, '\\')
+		if i < 0 || i+1 == len(text) {
+			return false
+		}
+		if bytes.HasPrefix(text[i+1:], []byte("ufffd")) {
+			return true
+		}
+		text = text[i+2:]
+	}
+}
+
+func (f *field) appendCell(dst []byte, s mem.Scalar) ([]byte, error) {
+	if s.IsNull() {
+		return AppendBinary(dst, NullValue()), nil
+	}
+	switch s.Kind() {
+	case mem.String:
+		return AppendBinary(dst, StringOf(s.Text())), nil
+	case mem.Bool:
+		return AppendBinary(dst, BoolOf(s.Bool())), nil
+	case mem.Float32, mem.Float64:
+		return AppendBinary(dst, FloatOf(s.Float())), nil
+	case mem.ByteSlice, mem.ByteArray:
+		return AppendBinary(dst, BytesOf(s.Bytes())), nil
+	case mem.Time:
+		v, err := f.time(s)
+		if err != nil {
+			return dst, err
+		}
+		return AppendBinary(dst, v), nil
+	case mem.Decimal:
+		return AppendBinary(dst, DecimalOf(s.Decimal())), nil
+	case kindJSON:
+		panic("value: a JSON column without JSON")
+	case mem.Uint8, mem.Uint16, mem.Uint32, mem.Uint64:
+		u := s.Uint()
+		if u > math.MaxInt64 {
+			return AppendBinary(dst, UintOf(u)), nil
+		}
+		return AppendBinary(dst, IntOf(int64(u))), nil
+	default:
+		return AppendBinary(dst, IntOf(s.Int())), nil
+	}
+}
+
+func (l *layout) decode(b []byte, whole reflect.Value, next func([]byte) (Value, []byte, error)) error {
+	for i := range l.fields {
+		f := &l.fields[i]
+		v, rest, err := next(b)
+		if err != nil {
+			return fmt.Errorf("column %s: %w", f.name, err)
+		}
+		if err := f.store(f.in(whole), v); err != nil {
+			return fmt.Errorf("column %s: %w", f.name, err)
+		}
+		b = rest
+	}
+	if len(b) > 0 {
+		return corrupt("%d bytes after the last column of %s", len(b), l.typ)
+	}
+	return nil
+}
+
+var errKind = errors.New("another type is stored here")
+
+// store sets target, which is the field and zero, to v.
+func (f *field) store(target reflect.Value, v Value) error {
+	if v.IsNull() {
+		if f.null != never || f.kind == mem.Time || f.kind == kindJSON {
+			return nil
+		}
+		return fmt.Errorf("%w: null, not %s", errKind, f.typ)
+	}
+	switch f.null {
+	case pointer:
+		target.Set(reflect.New(f.typ))
+		target = target.Elem()
+	case pair:
+		target.Field(pairValid).SetBool(true)
+		target = target.Field(pairV)
+	}
+	ok := false
+	switch f.kind {
+	case mem.Bool:
+		if ok = v.kind == Bool; ok {
+			target.SetBool(v.Bool())
+		}
+	case mem.Float32, mem.Float64:
+		if ok = v.kind == Float; ok {
+			target.SetFloat(v.Float())
+		}
+	case mem.String:
+		if ok = v.kind == String && !v.raw; ok {
+			target.SetString(v.Str())
+		}
+	case mem.ByteSlice:
+		if ok = v.kind == Bytes; ok {
+			target.SetBytes(v.Bytes())
+		}
+	case mem.ByteArray:
+		if ok = v.kind == Bytes && len(v.Bytes()) == target.Len(); ok {
+			copy(target.Bytes(), v.Bytes())
+		}
+	case mem.Time:
+		if ok = v.kind == Time; ok {
+			mem.ScalarOf(target).SetTime(v.Time())
+		}
+	case mem.Decimal:
+		if ok = v.kind == Decimal && !v.raw; ok {
+			mem.ScalarOf(target).SetDecimal(v.Decimal())
+		}
+	case kindJSON:
+		if v.IsNested() { // an imported row
+			v = JSONOf(mem.Text(AppendJSON(nil, v)))
+		}
+		if ok = v.IsJSON(); ok {
+			if err := json.Unmarshal(v.ref.Bytes(), target.Addr().Interface()); err != nil {
+				return fmt.Errorf("%w: %w", ErrCorrupt, err)
+			}
+		}
+	default:
+		ok = f.storeInteger(target, v)
+	}
+	switch {
+	case ok:
+		return nil
+	case v.IsInteger() && column(f.kind) == "int":
+		return fmt.Errorf("%s doesn't fit %s", v, f.typ)
+	}
+	return fmt.Errorf("%w: %s, not %s", errKind, v.kind, f.typ)
+}
+
+// storeInteger sets an integer field; false if v is no integer or doesn't fit.
+func (f *field) storeInteger(target reflect.Value, v Value) bool {
+	if !v.IsInteger() {
+		return false
+	}
+	if f.kind.Unsigned() {
+		var u uint64
+		if v.kind == Int {
+			if v.Int() < 0 {
+				return false
+			}
+			u = uint64(v.Int())
+		} else {
+			i, ok := v.Decimal().BigInt()
+			if !ok || !i.IsUint64() {
+				return false
+			}
+			u = i.Uint64()
+		}
+		if target.OverflowUint(u) {
+			return false
+		}
+		target.SetUint(u)
+		return true
+	}
+	if v.kind != Int || target.OverflowInt(v.Int()) {
+		return false
+	}
+	target.SetInt(v.Int())
+	return true
+}

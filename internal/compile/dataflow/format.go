@@ -1,0 +1,97 @@
+package dataflow
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/timefmt"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/expr"
+)
+
+// Encoding is the encoding of a record's value.
+type Encoding uint8
+
+// The encodings. The zero value is for a source whose settings are invalid.
+const (
+	JSON     Encoding = iota + 1
+	CSV               // with a header line
+	String            // UTF-8 text, in the field "value"
+	Bytes             // raw bytes, in the field "value"
+	BySchema          // decoded by Format.Schema, as Avro and Protobuf are
+)
+
+// Format says how the values of records become columns.
+type Format struct {
+	Encoding Encoding
+	Types    []Field  // the declared fields, which are validated in every record
+	Header   []string // CSV: the columns of the files; nil if they are not known yet
+	Nulls    []string // CSV: the texts that stand for null
+	Optional []string // CSV: the columns that are null in a file that lacks them
+	WholeTo  string   // CSV: a sink that writes all columns, so that a file must not have unknown ones
+	// Times has the formats of the declared timestamps that have a unit, a layout or a zone.
+	Times  map[string]*timefmt.Format
+	Schema Schema // BySchema
+
+	// Changes decodes the records instead if they are the change events of a database. The encoding is BySchema.
+	Changes NewChangeDecoder
+
+	// Key says how the keys of records become the fields "_key.NAME"; nil if they are not decoded.
+	Key *Format
+	// SkipTombstones drops records with a null value, except for the tables that they delete rows of.
+	SkipTombstones bool
+}
+
+// Schema describes and decodes records of an encoding that the compiler does not know.
+type Schema struct {
+	Fields []Field // those known in advance
+	// Has reports whether a record can have a field. If it is nil, a record can have any.
+	Has func(path string) bool
+	// NewDecoder returns a decoder for one task. It may allocate values in mem, which is reset for each block.
+	NewDecoder func(fields []Target, mem *vec.Arena) Decoder
+}
+
+// Decoder fills columns from records, one block after the other. Only one goroutine uses it.
+type Decoder interface {
+	// Header announces the column names of the records that follow; nil if the source has none.
+	Header(fields []string) error
+	// Reset starts a block. The values of the previous block are no longer needed.
+	Reset()
+	// Decode fills row i of the columns. A *batch.Error fails the batch; any other error rejects the record.
+	Decode(r *batch.Record, i int) error
+}
+
+// Target is a field of a record and the column that a Decoder writes it to.
+type Target struct {
+	Name   string
+	Type   vec.Type
+	Column *vec.Column
+}
+
+// Plain reports whether the value is a single field. A null value is then an ordinary value, not a bad record.
+func (f *Format) Plain() bool { return f.Encoding == String || f.Encoding == Bytes }
+
+// mayHave reports whether a record can have a field that is not declared.
+func (f *Format) mayHave(name string) bool {
+	if strings.Contains(name, ".") && f.Encoding != JSON && f.Encoding != BySchema {
+		return false
+	}
+	return f.Schema.Has == nil || f.Schema.Has(name)
+}
+
+func (f *Format) typeOf(name string) expr.Type {
+	for _, fields := range [][]Field{f.Types, f.Schema.Fields} {
+		if i := indexOf(fields, name); i >= 0 {
+			return fields[i].Type
+		}
+	}
+	if f.Encoding == CSV {
+		return expr.String
+	}
+	return expr.Any
+}
+
+func indexOf(fields []Field, name string) int {
+	return slices.IndexFunc(fields, func(f Field) bool { return f.Name == name })
+}

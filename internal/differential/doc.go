@@ -1,7 +1,0 @@
-// Package differential compares both front ends with SQLite. From a seed, its test generates one pipeline in YAML, in
-// Go and in SQL, with input, batch boundaries and a crash, and requires equal results after every commit. It has no
-// code but its tests.
-//
-//	go test ./internal/differential -seeds 20000 -timeout 2h    # many cases
-//	go test ./internal/differential -first 1234 -seeds 1        # one case
-package differential

@@ -1,0 +1,173 @@
+// Package debeziumavro reads the Debezium events of an Avro converter that uses a Confluent-compatible schema registry.
+package debeziumavro
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+
+	"github.com/twmb/avro"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/connect/schema"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/format/debezium"
+	"github.com/tridentd/tridentd/internal/format/schemacodec"
+	"github.com/tridentd/tridentd/internal/format/schemaid"
+)
+
+// reader implements debezium.Reader.
+type reader struct {
+	registry    *schema.Registry
+	columns     []debezium.Column
+	mem         *vec.Arena
+	events, key layout
+	jsonKeys    *debezium.JSON // keys often have another converter than values
+}
+
+// layout reads the records of one kind into columns with a single row.
+type layout struct {
+	targets []schemacodec.Target
+	byTag   map[string]writerSchema
+}
+
+type writerSchema struct {
+	rows  *schemacodec.AvroReader
+	types []debezium.Type
+	err   error // why no such record can be read
+}
+
+func newLayout(paths []string) layout {
+	l := layout{byTag: map[string]writerSchema{}}
+	for _, path := range paths {
+		c := new(vec.Column)
+		c.Reset(vec.Type{Kind: vec.Any}, 1)
+		l.targets = append(l.targets, schemacodec.Target{Name: path, Col: c})
+	}
+	return l
+}
+
+// header is the number of paths of an event that precede those of its images: the operation, then the source's.
+const header = 1 + len(debezium.SourceFields)
+
+// NewReader returns a reader of the given columns. Values refer to the record or to mem.
+func NewReader(registry *schema.Registry, columns []debezium.Column, mem *vec.Arena) debezium.Reader {
+	names := debezium.Names(columns)
+	paths := []string{"op"}
+	for _, name := range debezium.SourceFields {
+		paths = append(paths, "source."+name)
+	}
+	for _, name := range names {
+		paths = append(paths, "before."+name, "after."+name)
+	}
+	return &reader{registry, columns, mem, newLayout(paths), newLayout(names), debezium.NewJSON(columns, mem)}
+}
+
+func (r *reader) ReadEvent(rec *batch.Record, p *debezium.Parts) (err error) {
+	l := &r.events
+	if p.Types, err = r.read(rec, l); err != nil {
+		return err
+	}
+	p.Op = l.value(0)
+	for i := range p.Source {
+		p.Source[i] = l.value(1 + i)
+	}
+	for i := range r.columns {
+		p.Before[i], p.After[i] = l.value(header+2*i), l.value(header+2*i+1)
+	}
+	return nil
+}
+
+func (r *reader) ReadKey(rec *batch.Record, p *debezium.Parts) (err error) {
+	if bytes.HasPrefix(rec.Value, []byte("{")) && r.jsonKeys.ReadKey(rec, p) == nil {
+		return nil
+	}
+	if p.Types, err = r.read(rec, &r.key); err != nil {
+		return err
+	}
+	for i := range r.columns {
+		p.Before[i] = r.key.value(i)
+	}
+	return nil
+}
+
+func (l *layout) value(target int) value.Value { return l.targets[target].Col.Value(0) }
+
+// read fills the layout's columns and returns the types of the wanted ones.
+func (r *reader) read(rec *batch.Record, l *layout) ([]debezium.Type, error) {
+	tag, data, err := schemaid.Split(rec, false)
+	if err != nil {
+		return nil, err
+	}
+	w, ok := l.byTag[string(tag)]
+	if !ok {
+		s, err := r.registry.AvroOf(context.Background(), tag)
+		if err != nil && !schema.Lasts(err) {
+			return nil, err
+		}
+		if w.err = err; err == nil {
+			w = r.compile(s, l)
+		}
+		l.byTag[string(tag)] = w
+	}
+	if w.err != nil {
+		return nil, w.err
+	}
+	for _, t := range l.targets {
+		t.Col.Reset(vec.Type{Kind: vec.Any}, 1)
+	}
+	return w.types, w.rows.Read(data, 0)
+}
+
+func (r *reader) compile(s *schemacodec.AvroSchema, l *layout) (w writerSchema) {
+	if w.rows, w.err = schemacodec.NewAvroReader(s, nil, l.targets, r.mem, (*vec.Column).SetValue); w.err != nil {
+		return w
+	}
+	row := nonNull(s.Parsed().Root())
+	if l == &r.events { // one image defines the record, and the other refers to it
+		envelope := row
+		if row = field(envelope, "before"); len(row.Fields) == 0 {
+			row = field(envelope, "after")
+		}
+	}
+	w.types = make([]debezium.Type, len(r.columns))
+	for i, c := range r.columns {
+		var err error
+		if w.types[i], err = typeOf(field(row, c.Name)); err != nil {
+			return writerSchema{err: fmt.Errorf("field %s: %w", c.Name, err)}
+		}
+	}
+	return w
+}
+
+// field returns the type of a record's field without its null branch; an empty type if there is no such field.
+func field(record *avro.SchemaNode, name string) *avro.SchemaNode {
+	for i := range record.Fields {
+		if f := &record.Fields[i]; f.Name == name {
+			return nonNull(&f.Type)
+		}
+	}
+	return new(avro.SchemaNode)
+}
+
+func nonNull(n *avro.SchemaNode) *avro.SchemaNode {
+	for i := range n.Branches {
+		if n.Branches[i].Type != "null" {
+			return &n.Branches[i]
+		}
+	}
+	return n
+}
+
+// typeOf reads the Kafka Connect schema that the converter has stored in the attributes of a type.
+func typeOf(n *avro.SchemaNode) (debezium.Type, error) {
+	if n.Items != nil {
+		elem, err := typeOf(nonNull(n.Items))
+		return debezium.ArrayOf(elem), err
+	}
+	name, _ := n.Props["connect.name"].(string)
+	parameters, _ := n.Props["connect.parameters"].(map[string]any)
+	scale, _ := parameters["scale"].(string)
+	return debezium.TypeOf(n.Type, name, scale)
+}

@@ -1,0 +1,220 @@
+package debezium
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/format/jsonscan"
+	"github.com/tridentd/tridentd/internal/format/jsonvalue"
+	"github.com/tridentd/tridentd/internal/format/schemaid"
+)
+
+// JSON is the Reader for Kafka Connect's JsonConverter, with or without schemas.
+type JSON struct {
+	columns []Column
+	mem     *vec.Arena
+	values  jsonvalue.Decoder
+
+	envelope, event, source, row object
+	// The schemas of the last event and of the last key, which the next ones most likely have too.
+	ofEvent, ofKey knownSchema
+}
+
+// object finds the wanted members of a JSON object.
+type object struct {
+	scanner *jsonscan.Scanner
+	found   []jsonscan.Field
+}
+
+func newObject(names ...string) object {
+	return object{jsonscan.New(names), make([]jsonscan.Field, len(names))}
+}
+
+func (o *object) scan(doc []byte) ([]jsonscan.Field, error) {
+	return o.found, o.scanner.Scan(doc, o.found)
+}
+
+// knownSchema is a schema that has been parsed.
+type knownSchema struct {
+	prefix []byte // the envelope up to the payload, as the converter writes it
+	types  []Type
+}
+
+// NewJSON returns a reader of the given columns.
+func NewJSON(columns []Column, mem *vec.Arena) *JSON {
+	return &JSON{
+		columns: columns, mem: mem, envelope: newObject("schema", "payload"), row: newObject(Names(columns)...),
+		event: newObject("op", "before", "after", "source"), source: newObject(SourceFields[:]...),
+	}
+}
+
+// ReadEvent implements Reader.
+func (j *JSON) ReadEvent(r *batch.Record, p *Parts) error {
+	doc, err := j.unwrap(r.Value, &j.ofEvent, p)
+	if err != nil || p.Null {
+		return err
+	}
+	found, err := j.event.scan(doc)
+	if err != nil {
+		return err
+	}
+	op, before, after, source := &found[0], &found[1], &found[2], &found[3]
+	if p.Op, err = j.values.Field(op, j.mem); err != nil {
+		return err
+	}
+	if source.Kind == jsonscan.Object {
+		if err := j.readSource(source.Raw, p); err != nil {
+			return fmt.Errorf("source: %w", err)
+		}
+	}
+	if before.Kind == jsonscan.Object {
+		if err := j.readRow(before.Raw, p.Types, p.Before); err != nil {
+			return fmt.Errorf("before: %w", err)
+		}
+	}
+	if after.Kind == jsonscan.Object {
+		return j.readRow(after.Raw, p.Types, p.After)
+	}
+	if p.Op.Kind() == value.String && operations[p.Op.Str()].Sets() {
+		return errors.New("the event's after is not an object")
+	}
+	return nil
+}
+
+func (j *JSON) readSource(doc []byte, p *Parts) error {
+	found, err := j.source.scan(doc)
+	for i := 0; i < len(found) && err == nil; i++ {
+		if found[i].Kind == jsonscan.String {
+			p.Source[i], err = j.values.Field(&found[i], j.mem)
+		} else {
+			p.Source[i] = integer(&found[i])
+		}
+	}
+	return err
+}
+
+// ReadKey implements Reader.
+func (j *JSON) ReadKey(r *batch.Record, p *Parts) error {
+	doc, err := j.unwrap(r.Value, &j.ofKey, p)
+	if err != nil || p.Null {
+		return err
+	}
+	return j.readRow(doc, p.Types, p.Before)
+}
+
+// unwrap returns the payload of a document and sets p.Types and p.Null. A document without a schema is its own payload.
+func (j *JSON) unwrap(doc []byte, known *knownSchema, p *Parts) ([]byte, error) {
+	doc, _ = schemaid.Trim(doc)
+	if rest, ok := bytes.CutPrefix(doc, known.prefix); ok && known.prefix != nil && bytes.HasSuffix(rest, []byte("}}")) {
+		if payload := rest[:len(rest)-1]; isObject(payload) {
+			p.Types = known.types
+			return payload, nil
+		}
+	}
+	found, err := j.envelope.scan(doc)
+	if err != nil {
+		return nil, err
+	}
+	schema, payload := found[0], found[1]
+	if schema.Kind != jsonscan.Object && schema.Kind != jsonscan.Null ||
+		payload.Kind != jsonscan.Object && payload.Kind != jsonscan.Null {
+		return doc, nil
+	}
+	if p.Null = payload.Kind == jsonscan.Null; p.Null || schema.Kind == jsonscan.Null {
+		return payload.Raw, nil
+	}
+	prefix := slices.Concat([]byte(`{"schema":`), schema.Raw, []byte(`,"payload":`))
+	if !bytes.Equal(prefix, known.prefix) {
+		types, err := j.typesIn(schema.Raw, known == &j.ofEvent)
+		if err != nil {
+			return nil, err
+		}
+		*known = knownSchema{prefix, types}
+	}
+	p.Types = known.types
+	return payload.Raw, nil
+}
+
+func isObject(doc []byte) bool {
+	f, err := jsonscan.Value(doc)
+	return err == nil && f.Kind == jsonscan.Object
+}
+
+// connectSchema is a Kafka Connect schema as JsonConverter writes it.
+type connectSchema struct {
+	Type, Name, Field string
+	Fields            []connectSchema
+	Items             *connectSchema
+	Parameters        struct{ Scale string }
+}
+
+func (s *connectSchema) field(name string) *connectSchema {
+	if i := slices.IndexFunc(s.Fields, func(f connectSchema) bool { return f.Field == name }); i >= 0 {
+		return &s.Fields[i]
+	}
+	return new(connectSchema)
+}
+
+func (s *connectSchema) columnType() (Type, error) {
+	if s.Items != nil {
+		elem, err := s.Items.columnType()
+		return ArrayOf(elem), err
+	}
+	return TypeOf(s.Type, s.Name, s.Parameters.Scale)
+}
+
+// typesIn returns the types of the wanted columns in the schema of an event or of a key.
+func (j *JSON) typesIn(text []byte, event bool) (_ []Type, err error) {
+	row := new(connectSchema)
+	if err := json.Unmarshal(text, row); err != nil {
+		return nil, fmt.Errorf("the event's schema is not one of Kafka Connect: %w", err)
+	}
+	if event {
+		row = row.field("after")
+	}
+	types := make([]Type, len(j.columns))
+	for i, c := range j.columns {
+		if types[i], err = row.field(c.Name).columnType(); err != nil {
+			return nil, fmt.Errorf("field %s: %w", c.Name, err)
+		}
+	}
+	return types, nil
+}
+
+func (j *JSON) readRow(doc []byte, types []Type, into []value.Value) error {
+	found, err := j.row.scan(doc)
+	if err != nil {
+		return err
+	}
+	for i := range found {
+		exact := j.columns[i].Kind == vec.Decimal || types != nil && types[i].form == asUnscaled
+		if into[i], err = j.field(&found[i], exact); err != nil {
+			return fmt.Errorf("field %s: %w", j.columns[i].Name, err)
+		}
+	}
+	return nil
+}
+
+// field converts a column. Under decimal.format=numeric a decimal is a JSON number, which no float may round.
+func (j *JSON) field(f *jsonscan.Field, exact bool) (value.Value, error) {
+	if exact && (f.Kind == jsonscan.Float || f.Kind == jsonscan.Number) {
+		d, err := decimal.ParseBytes(f.Raw)
+		return value.DecimalOf(d), err
+	}
+	return j.values.Field(f, j.mem)
+}
+
+// integer returns null for anything but an int64.
+func integer(f *jsonscan.Field) value.Value {
+	if n, ok := jsonscan.ParseInt(f.Raw); ok && f.Kind == jsonscan.Number {
+		return value.IntOf(n)
+	}
+	return value.NullValue()
+}

@@ -1,0 +1,204 @@
+package starter
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/compile/dataflow"
+)
+
+const (
+	// State is the name of the state that the pipeline keeps.
+	State = "totals"
+
+	maxFields  = 500 // that the file lists
+	maxName    = 200 // bytes of a listed field's name; a pipeline file limits the length of its keys
+	maxGroups  = 50  // distinct values of a field that the pipeline groups by
+	maxExample = 40  // characters
+)
+
+// Pipeline describes the file to write.
+type Pipeline struct {
+	Name      string
+	File      string // the pipeline file, for the commands in its comments
+	Records   int    // how many were sampled
+	Connector string // the source's first setting, such as "file: {paths: [a.csv]}"
+	Decode    string // the value of decode
+	Found     string // what else was detected, and needs no setting
+	Settings  []string
+	Fields    []*Field
+}
+
+var (
+	identifier = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_]*$`)
+	// notAQuantity matches the names of numbers whose sum means nothing.
+	notAQuantity = regexp.MustCompile(`(?i:(^|[_. -])(id|no|nr|code|zip|year|month|day|hour|minute|time|status|lat|lon|lng)$)|[a-z]I[dD]$`)
+	// reserved are the names that YAML or an expression takes for something other than a field, and those of the results.
+	reserved = strings.Fields("and or not in nil null true false matches contains startswith endswith let if else " +
+		"records total window_start window_end")
+)
+
+// Quote returns a YAML scalar for any text. Environment variables are not substituted in it.
+func Quote(s string) string {
+	return strconv.Quote(strings.ReplaceAll(strings.ToValidUTF8(s, "?"), "${", "$${"))
+}
+
+func isPlain(name string) bool {
+	return identifier.MatchString(name) && !slices.Contains(reserved, strings.ToLower(name))
+}
+
+// reference returns the name by which a pipeline file refers to the field.
+func (f *Field) reference() string {
+	if dataflow.IsProperty(f.Name) {
+		return dataflow.DataPrefix + f.Name
+	}
+	return f.Name
+}
+
+func (f *Field) key() string {
+	if isPlain(f.Name) {
+		return f.Name
+	}
+	return strconv.Quote(f.reference())
+}
+
+func (f *Field) expression() string {
+	if !slices.ContainsFunc(strings.Split(f.Name, "."), func(part string) bool { return !isPlain(part) }) {
+		return f.Name
+	}
+	return "$env[" + strconv.Quote(f.reference()) + "]"
+}
+
+func (f *Field) declaration() string {
+	line := f.key() + ": " + f.Type
+	switch {
+	case f.Type == "":
+		line = "# " + f.key()
+	case f.Layout != "":
+		line = fmt.Sprintf("%s: {type: timestamp, layout: %q}", f.key(), f.Layout)
+	}
+	var comment []string
+	if example := []rune(f.Example); len(example) > 0 {
+		if len(example) > maxExample {
+			example = append(example[:maxExample], '…')
+		}
+		quoted := strconv.Quote(string(example))
+		comment = append(comment, "such as "+strings.ReplaceAll(quoted[1:len(quoted)-1], `\"`, `"`))
+	}
+	if f.Note != "" {
+		comment = append(comment, f.Note)
+	}
+	return fmt.Sprintf("%-28s # %s", line, strings.Join(comment, "; "))
+}
+
+// first returns the first field that fits, or nil.
+func (p *Pipeline) first(fits func(f *Field) bool) *Field {
+	for _, f := range p.listed() {
+		if fits(f) {
+			return f
+		}
+	}
+	return nil
+}
+
+// isHidden reports whether an expression could take f for a member of another field, as with the columns a.b and a.
+func (p *Pipeline) isHidden(f *Field) bool {
+	return slices.ContainsFunc(p.Fields, func(outer *Field) bool { return strings.HasPrefix(f.Name, outer.Name+".") })
+}
+
+// listed returns the fields that the file names. The others are still read, without a declared type.
+func (p *Pipeline) listed() []*Field {
+	fields := slices.DeleteFunc(slices.Clone(p.Fields), func(f *Field) bool { return len(f.Name) > maxName })
+	return fields[:min(len(fields), maxFields)]
+}
+
+// text accumulates the lines of a file.
+type text struct{ strings.Builder }
+
+func (t *text) line(format string, args ...any) { fmt.Fprintf(t, format+"\n", args...) }
+
+// Text returns the pipeline file. It runs as it is, and its comments show the next steps.
+func (p *Pipeline) Text() []byte {
+	t := new(text)
+	t.line("# Written by tridentd init. To try it:")
+	for _, command := range p.Commands() {
+		t.line("#   %s", command)
+	}
+	t.line("pipeline: %s\n", p.Name)
+	t.line("# A record that does not fit stops the run. With skip, it is kept in the state _rejected instead.")
+	t.line("on_bad_record: stop\n")
+	clock := p.first(func(f *Field) bool { return strings.HasPrefix(f.Type, "timestamp") })
+	p.source(t, clock)
+	p.streams(t, clock)
+	return []byte(t.String())
+}
+
+// Commands returns the commands that run the pipeline and show its result.
+func (p *Pipeline) Commands() []string {
+	file := p.File
+	if strings.ContainsFunc(file, func(r rune) bool { return r <= ' ' }) {
+		file = strconv.Quote(file)
+	}
+	return []string{"tridentd run " + file + " --until caught-up", "tridentd query " + file + " " + State}
+}
+
+func (p *Pipeline) source(t *text, clock *Field) {
+	t.line("sources:\n  input:\n    %s", p.Connector)
+	if p.Found != "" {
+		t.line("    # Detected, so it needs no setting: %s", p.Found)
+	}
+	t.line("    decode: %s", p.Decode)
+	for _, s := range p.Settings {
+		t.line("    %s", s)
+	}
+	if len(p.Fields) > 0 {
+		t.line("    # The types fit the %s sampled. Every record is checked against them.", humanize.Records(int64(p.Records)))
+		if p.first(func(f *Field) bool { return f.Type != "" }) != nil {
+			t.line("    types:")
+		}
+	}
+	for _, f := range p.listed() {
+		t.line("      %s", f.declaration())
+	}
+	if more := len(p.Fields) - len(p.listed()); more > 0 {
+		t.line("      # and %s more", humanize.Int(int64(more)))
+	}
+	if clock != nil {
+		t.line("    # Windows need event time. lateness is how far out of order records may arrive.")
+		t.line("    # time: {field: %s, lateness: 1m}", clock.key())
+	}
+}
+
+func (p *Pipeline) streams(t *text, clock *Field) {
+	group := p.first(func(f *Field) bool {
+		return f.Type == "string" && f.Note == "" && isPlain(f.Name) && f.distinct < len(f.values) && f.distinct <= maxGroups
+	})
+	quantity := func(types ...string) *Field {
+		return p.first(func(f *Field) bool {
+			return slices.Contains(types, f.Type) && !notAQuantity.MatchString(f.Name) && !p.isHidden(f)
+		})
+	}
+	t.line("\nstreams:\n  # A stream that ends in aggregate keeps a state of its name.\n  %s:\n    from: input\n    steps:", State)
+	if group != nil {
+		t.line("      - group_by: [%s]", group.Name)
+	}
+	t.line("      - aggregate:\n          records: count()")
+	if f := cmp.Or(quantity("decimal", "float"), quantity("int")); f != nil {
+		sum := "sum(" + f.expression() + ")"
+		if f.expression() != f.Name {
+			sum = Quote(sum)
+		}
+		t.line("          total: %s", sum)
+	}
+	if clock == nil {
+		return
+	}
+	t.line("\n  # For a row per hour in files, uncomment time above and the rest, and run with --drain.")
+	t.line("  # hourly:\n  #   from: input\n  #   steps:\n  #     - window: {tumbling: 1h}\n  #     - aggregate: {records: count()}")
+	t.line("\n# sinks:\n#   out: {from: hourly, file: {dir: out}}")
+}

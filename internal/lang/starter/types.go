@@ -1,0 +1,139 @@
+package starter
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/base/timefmt"
+)
+
+var (
+	// A leading zero or plus sign marks a code, such as a postal code or a phone number, which must stay text.
+	integer  = regexp.MustCompile(`^-?(0|[1-9]\d*)$`)
+	fixed    = regexp.MustCompile(`^-?(0|[1-9]\d{0,17})(\.\d{1,6})?$`)
+	floating = regexp.MustCompile(`^-?(0|[1-9]\d*)(\.\d+)?([eE][-+]?\d+)?$`)
+	timeName = regexp.MustCompile(`(?i:time|date|epoch|created|updated|(^|[_. -])(ts|at|t)$)|[a-z](At|Ts)$`)
+	// numericDate matches a date whose order of day and month is not clear. Its groups are the separator and the year.
+	numericDate = regexp.MustCompile(`^\d{1,2}([/.-])\d{1,2}[/.-](\d{4}|\d{2})\b`)
+)
+
+func (f *Field) all(is func(text string) bool) bool {
+	return !slices.ContainsFunc(f.values, func(v sampled) bool { return !is(v.text) })
+}
+
+// infer sets the narrowest type that holds all sampled values.
+func (f *Field) infer(plain Numbers) {
+	if len(f.values) == 0 {
+		f.Note = "no value in the sample"
+		return
+	}
+	seen := map[string]bool{}
+	for _, v := range f.values {
+		seen[v.text] = true
+	}
+	f.Example, f.distinct = f.values[0].text, len(seen)
+	switch form := f.values[0].form; {
+	case slices.ContainsFunc(f.values, func(v sampled) bool { return v.form != form }):
+		f.Note = "values of several types"
+	case form == jsonNested:
+		f.Note = "nested; flat_map makes a row of each element of a list"
+	case form != jsonString && f.all(func(s string) bool { return s == "true" || s == "false" }):
+		f.Type = "bool"
+	case form != jsonString && f.inferNumber(plain):
+	case form == jsonLiteral:
+		f.Note = "values of several types"
+	case !f.inferTime():
+		f.Type = "string"
+	}
+}
+
+func (f *Field) inferNumber(plain Numbers) bool {
+	numbers := &Field{}
+	for _, v := range f.values {
+		if v.form == cell {
+			number, err := plain(nil, []byte(v.text))
+			if err != nil {
+				f.Note = "numbers, but the sample does not show which mark is the decimal one: set decimal under csv"
+				return false
+			}
+			if v.text[0] != '+' {
+				v.text = string(number)
+			}
+		}
+		numbers.values = append(numbers.values, v)
+	}
+	switch {
+	case numbers.all(integer.MatchString):
+		if !numbers.all(func(s string) bool { _, err := strconv.ParseInt(s, 10, 64); return err == nil }) {
+			return false // an identifier of more than 64 bits
+		}
+		f.Type = numbers.integerType(f.Name)
+	case numbers.all(fixed.MatchString):
+		f.Type = "decimal"
+	case numbers.all(floating.MatchString):
+		f.Type = "float"
+	default:
+		return false
+	}
+	return true
+}
+
+// integerType returns int, or a timestamp type if the name suggests a time and all values are times of this century.
+func (f *Field) integerType(name string) string {
+	const year2000, year2100 = 946_684_800, 4_102_444_800
+	perSecond := int64(1)
+	for _, unit := range []string{"s", "ms", "us", "ns"} {
+		if timeName.MatchString(name) && f.all(func(s string) bool {
+			n, _ := strconv.ParseInt(s, 10, 64)
+			return year2000 <= n/perSecond && n/perSecond < year2100
+		}) {
+			return "timestamp_" + unit
+		}
+		perSecond *= 1000
+	}
+	return "int"
+}
+
+func (f *Field) readsAs(format *timefmt.Format) bool {
+	return f.all(func(s string) bool { _, err := format.Parse([]byte(s)); return err == nil && !floating.MatchString(s) })
+}
+
+// inferTime recognizes timestamps. It chooses the order of day and month only if the sample rules the other one out.
+func (f *Field) inferTime() bool {
+	if f.readsAs(nil) {
+		f.Type = "timestamp"
+		return true
+	}
+	date := numericDate.FindStringSubmatch(f.Example)
+	if date == nil {
+		if _, err := new(timefmt.Format).Parse([]byte(f.Example)); errors.Is(err, timefmt.ErrNeedsZone) {
+			f.Note = "times in a zone that is not clear: write {type: timestamp, zone: Area/City}"
+		}
+		return false
+	}
+	year := "%Y"
+	if len(date[2]) == 2 {
+		year = "%y"
+	}
+	var fitting []string
+	for _, order := range [][]string{{"%d", "%m", year}, {"%m", "%d", year}} {
+		for _, clock := range []string{"", " %H:%M", " %H:%M:%S", " %I:%M %p", " %I:%M:%S %p"} {
+			text := strings.Join(order, date[1]) + clock
+			if layout, err := timefmt.NewParseLayout(text); err == nil && f.readsAs(&timefmt.Format{Layout: layout}) {
+				fitting = append(fitting, text)
+				break
+			}
+		}
+	}
+	switch len(fitting) {
+	case 1:
+		f.Type, f.Layout = "timestamp", fitting[0]
+	case 2:
+		f.Note = fmt.Sprintf("a date, day or month first? Write {type: timestamp, layout: %q} or %q", fitting[0], fitting[1])
+	}
+	return len(fitting) == 1
+}

@@ -1,0 +1,61 @@
+package changelog
+
+import (
+	"errors"
+	"math"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// Change is the insert or the retraction of one row. The operator that takes it defines the encoding of Row.
+type Change struct {
+	Retract bool
+	Row     []byte
+}
+
+// Append appends the change as a delta. Deltas can be concatenated.
+func (c Change) Append(dst []byte) []byte {
+	return enc.AppendBytes(enc.AppendBool(dst, c.Retract), c.Row)
+}
+
+// ReadChanges appends the changes in concatenated deltas to dst. Their rows refer to the deltas.
+func ReadChanges(dst []Change, deltas ...[]byte) ([]Change, error) {
+	for _, d := range deltas {
+		r := enc.NewReader(d)
+		for len(r.Rest()) > 0 {
+			dst = append(dst, Change{Retract: r.Bool(), Row: r.Bytes()})
+		}
+		if err := r.Err(); err != nil {
+			return dst, err
+		}
+	}
+	return dst, nil
+}
+
+// errNotInserted can only result from a store whose states do not belong together.
+var errNotInserted = batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "retract",
+	errors.New("a row is retracted that the state does not hold"), "rebuild the state with tridentd migrate --rebuild")
+
+// noTimers is embedded by operators that have none.
+type noTimers struct{}
+
+// Wake implements plan.Operator.
+func (noTimers) Wake([]byte) int64 { return plan.NoWake }
+
+// wakeAt returns the timer for a time. A time that has saturated never comes.
+func wakeAt(t int64) int64 {
+	if t == math.MaxInt64 {
+		return plan.NoWake
+	}
+	return t
+}
+
+// plus adds a positive duration to a time, and saturates.
+func plus(t, d int64) int64 {
+	if t > math.MaxInt64-d {
+		return math.MaxInt64
+	}
+	return t + d
+}

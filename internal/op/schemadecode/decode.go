@@ -1,0 +1,148 @@
+// Package schemadecode decodes Avro and Protobuf records into columns, by the schema in a file, in a registry or in the
+// header of a container file. It is separate from package vecop so that the column operators do not depend on the
+// registry's client.
+package schemadecode
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/connect/schema"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/format/schemacodec"
+	"github.com/tridentd/tridentd/internal/format/schemaid"
+	"github.com/tridentd/tridentd/internal/op/vecop"
+)
+
+// Schemas says where the schemas of records come from.
+type Schemas struct {
+	Protobuf  bool                      // otherwise Avro
+	Avro      *schemacodec.AvroSchema   // from a file, or nil
+	Proto     *schemacodec.ProtoMessage // from a file, or nil
+	Registry  *schema.Registry          // nil if records have no schema ID
+	Container bool                      // the header of each chunk is the Avro schema of its records
+}
+
+// decoder implements dataflow.Decoder.
+type decoder struct {
+	schemas Schemas
+	targets []schemacodec.Target
+	mem     *vec.Arena
+	current schemaReader            // without a registry
+	readers map[string]schemaReader // with one, by the record's schema ID and message index
+}
+
+// schemaReader decodes the records of one writer schema.
+type schemaReader struct {
+	rows interface{ Read(b []byte, i int) error }
+	err  error // why no such record can be decoded, or nil
+}
+
+// NewDecoder returns a decoder of the given fields for one task.
+func (s Schemas) NewDecoder(fields []dataflow.Target, mem *vec.Arena) dataflow.Decoder {
+	d := &decoder{schemas: s, mem: mem, readers: map[string]schemaReader{}}
+	for _, f := range fields {
+		d.targets = append(d.targets, schemacodec.Target{Name: f.Name, Col: f.Column})
+	}
+	switch {
+	case s.Proto != nil:
+		d.current = d.proto(s.Proto)
+	case s.Avro != nil:
+		d.current = d.avro(s.Avro)
+	default:
+		d.current.err = errors.New("the record has no schema")
+	}
+	return d
+}
+
+func (d *decoder) avro(writer *schemacodec.AvroSchema) schemaReader {
+	r, err := schemacodec.NewAvroReader(writer, d.schemas.Avro, d.targets, d.mem, vecop.SetValue)
+	return schemaReader{r, err}
+}
+
+func (d *decoder) proto(m *schemacodec.ProtoMessage) schemaReader {
+	return schemaReader{rows: schemacodec.NewProtoReader(m, d.targets, d.mem, vecop.SetValue)}
+}
+
+func (d *decoder) Header(header []string) error {
+	if !d.schemas.Container || len(header) != 1 {
+		return nil
+	}
+	writer, err := schemacodec.ParseAvroWriter(header[0])
+	if err == nil {
+		d.current = d.avro(writer)
+		err = d.current.err
+	}
+	if err != nil {
+		return batch.NewError(batch.Permanent, batch.CodeConfiguration, "decode",
+			fmt.Errorf("the file's schema cannot be read as the pipeline's: %w", err),
+			"make the pipeline's schema compatible with it, or remove the setting schema")
+	}
+	return nil
+}
+
+func (d *decoder) Reset() {}
+
+func (d *decoder) Decode(r *batch.Record, i int) error {
+	switch {
+	case r.Value == nil:
+		return vecop.ErrNull
+	case d.schemas.Registry != nil:
+		return d.tagged(r, i)
+	case d.current.err != nil:
+		return d.current.err
+	}
+	err := d.current.rows.Read(r.Value, i)
+	if err != nil && !d.schemas.Container && len(r.Value) > 5 && r.Value[0] == 0 && r.Value[1] == 0 {
+		return batch.WithRemedy(err, "set registry next to schema if the records start with a schema ID, as this one may")
+	}
+	return err
+}
+
+// tagged decodes a record that has a schema ID.
+func (d *decoder) tagged(r *batch.Record, i int) error {
+	tag, data, err := schemaid.Split(r, d.schemas.Protobuf)
+	if err != nil {
+		return err
+	}
+	known, ok := d.readers[string(tag)]
+	if !ok {
+		var lasts bool
+		if known, lasts = d.readerOf(tag); lasts {
+			d.readers[string(tag)] = known
+		}
+	}
+	if known.err != nil {
+		return known.err
+	}
+	return known.rows.Read(data, i)
+}
+
+// readerOf returns the reader of the records with a tag, and whether it can be kept.
+func (d *decoder) readerOf(tag []byte) (_ schemaReader, lasts bool) {
+	ctx, registry := context.Background(), d.schemas.Registry
+	switch {
+	case d.schemas.Proto != nil:
+		lasts, err := registry.Expect(ctx, tag, d.schemas.Proto)
+		return schemaReader{d.current.rows, err}, lasts
+	case d.schemas.Protobuf:
+		m, err := registry.MessageOf(ctx, tag)
+		if err != nil {
+			return schemaReader{err: err}, schema.Lasts(err)
+		}
+		return d.proto(m), true
+	}
+	writer, err := registry.AvroOf(ctx, tag)
+	if err != nil {
+		return schemaReader{err: err}, schema.Lasts(err)
+	}
+	r := d.avro(writer)
+	if r.err != nil {
+		id, _ := schemaid.ParseTag(tag)
+		r.err = fmt.Errorf("schema %s cannot be read as the pipeline's: %w", id, r.err)
+	}
+	return r, true
+}

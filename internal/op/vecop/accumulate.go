@@ -1,0 +1,473 @@
+package vecop
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/dataflow"
+)
+
+// accumulator computes one aggregate function for all groups of a task, in slices indexed by group.
+type accumulator interface {
+	reset()
+	// grow makes room for n groups. New groups are empty.
+	grow(n int)
+	// add adds row sel[k] of c to group groups[k], for each k. by is the second argument, if there is one. On an error,
+	// bad is the group that failed.
+	add(c, by *vec.Column, sel, groups []int32) (bad int32, err error)
+	// append appends the cell of a group.
+	append(dst []byte, group int) []byte
+}
+
+// newAccumulator returns the accumulator of an aggregate.
+func newAccumulator(v *dataflow.Value) accumulator {
+	fn, arg := v.Call.Fn, v.Arg
+	switch fn {
+	case "count":
+		return &countAcc{}
+	case "count_if":
+		return &countIfAcc{}
+	case "sum", "avg":
+		return newSum(fn == "avg", arg)
+	case "min", "max":
+		return newExtreme(fn == "max", arg)
+	case "first":
+		return &firstAcc{}
+	case "last":
+		return &lastAcc{}
+	case "collect":
+		return &collectAcc{}
+	case "count_distinct":
+		return &distinctAcc{}
+	case "min_by", "max_by":
+		if v.By == vec.Int || v.By == vec.Time {
+			return &byAcc{max: fn == "max_by", time: v.By == vec.Time}
+		}
+	}
+	return &feedAcc{v: v}
+}
+
+func newSum(mean bool, arg vec.Kind) accumulator {
+	switch arg {
+	case vec.Int:
+		return &intSumAcc{mean: mean}
+	case vec.Float:
+		return &floatSumAcc{mean: mean}
+	case vec.Decimal:
+		return &decimalSumAcc{mean: mean}
+	default:
+		return &numberSumAcc{mean: mean}
+	}
+}
+
+func newExtreme(max bool, arg vec.Kind) accumulator {
+	switch arg {
+	case vec.Int:
+		return &intExtremeAcc{max: max}
+	case vec.Time:
+		return &timeExtremeAcc{max: max}
+	case vec.String, vec.Bytes:
+		return &textExtremeAcc{max: max, bytes: arg == vec.Bytes}
+	default:
+		return &valueExtremeAcc{max: max}
+	}
+}
+
+// zeroCells returns the cells of a group that no row has reached.
+func zeroCells(values []dataflow.Value) []byte {
+	var cells []byte
+	for i := range values {
+		a := newAccumulator(&values[i])
+		a.grow(1)
+		cells = a.append(cells, 0)
+	}
+	return cells
+}
+
+// extend returns s with n elements. The new ones are zero.
+func extend[T any](s []T, n int) []T {
+	old := len(s)
+	if cap(s) < n {
+		s = append(make([]T, 0, max(n, 2*cap(s))), s...)
+	}
+	s = s[:n]
+	clear(s[old:])
+	return s
+}
+
+type countAcc struct{ n []int64 }
+
+func (a *countAcc) reset()     { a.n = a.n[:0] }
+func (a *countAcc) grow(n int) { a.n = extend(a.n, n) }
+
+func (a *countAcc) add(_, _ *vec.Column, _, groups []int32) (int32, error) {
+	for _, g := range groups {
+		a.n[g]++
+	}
+	return 0, nil
+}
+
+func (a *countAcc) append(dst []byte, g int) []byte { return agg.AppendCount(dst, a.n[g]) }
+
+type countIfAcc struct{ countAcc }
+
+func (a *countIfAcc) add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
+	nulls := c.HasNulls()
+	for k, i := range sel {
+		if nulls && c.Null[i] {
+			continue
+		}
+		var one int64 // without a branch, which would be unpredictable
+		if c.Bool[i] {
+			one = 1
+		}
+		a.n[groups[k]] += one
+	}
+	return 0, nil
+}
+
+type intSum struct {
+	sum agg.Int128
+	n   int64
+}
+
+type intSumAcc struct {
+	mean bool
+	s    []intSum
+}
+
+func (a *intSumAcc) reset()     { a.s = a.s[:0] }
+func (a *intSumAcc) grow(n int) { a.s = extend(a.s, n) }
+
+func (a *intSumAcc) add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
+	nulls := c.HasNulls()
+	for k, i := range sel {
+		if nulls && c.Null[i] {
+			continue
+		}
+		s := &a.s[groups[k]]
+		if !s.sum.Add(c.Int[i]) {
+			return groups[k], errors.New("the sum is beyond 128 bits")
+		}
+		s.n++
+	}
+	return 0, nil
+}
+
+func (a *intSumAcc) append(dst []byte, g int) []byte {
+	s := &a.s[g]
+	if a.mean {
+		return agg.AppendAvgInt(dst, s.sum.Hi, s.sum.Lo, s.n)
+	}
+	return agg.AppendSumInt(dst, s.sum.Hi, s.sum.Lo, s.n)
+}
+
+type floatSum struct {
+	sum float64
+	n   int64
+}
+
+// floatSumAcc adds floats strictly in the order of the records, because any other order gives different bits.
+type floatSumAcc struct {
+	mean bool
+	s    []floatSum
+}
+
+func (a *floatSumAcc) reset()     { a.s = a.s[:0] }
+func (a *floatSumAcc) grow(n int) { a.s = extend(a.s, n) }
+
+func (a *floatSumAcc) add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
+	nulls := c.HasNulls()
+	for k, i := range sel {
+		if nulls && c.Null[i] {
+			continue
+		}
+		s := &a.s[groups[k]]
+		if s.n == 0 { // 0 plus -0 would be 0
+			s.sum = c.Float[i]
+		} else {
+			s.sum += c.Float[i]
+		}
+		s.n++
+	}
+	return 0, nil
+}
+
+func (a *floatSumAcc) append(dst []byte, g int) []byte {
+	s := &a.s[g]
+	if a.mean {
+		return agg.AppendAvgFloat(dst, s.sum, s.n)
+	}
+	return agg.AppendSumFloat(dst, s.sum, s.n)
+}
+
+type decimalSum struct {
+	sum decimal.Decimal
+	n   int64
+}
+
+type decimalSumAcc struct {
+	mean bool
+	s    []decimalSum
+}
+
+func (a *decimalSumAcc) reset()     { a.s = a.s[:0] }
+func (a *decimalSumAcc) grow(n int) { a.s = extend(a.s, n) }
+
+func (a *decimalSumAcc) add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
+	for k, i := range sel {
+		if c.IsNull(int(i)) {
+			continue
+		}
+		s := &a.s[groups[k]]
+		sum, err := agg.AddDecimal(s.sum, c.Dec[i])
+		if err != nil {
+			return groups[k], err
+		}
+		s.sum, s.n = sum, s.n+1
+	}
+	return 0, nil
+}
+
+func (a *decimalSumAcc) append(dst []byte, g int) []byte {
+	s := &a.s[g]
+	if a.mean {
+		return agg.AppendAvgDecimal(dst, s.sum, s.n)
+	}
+	return agg.AppendSumDecimal(dst, s.sum, s.n)
+}
+
+// numberSumAcc sums an undeclared field. combineStep has rejected the values that are not numbers.
+type numberSumAcc struct {
+	mean bool
+	s    []agg.NumberSum
+}
+
+func (a *numberSumAcc) reset()     { a.s = a.s[:0] }
+func (a *numberSumAcc) grow(n int) { a.s = extend(a.s, n) }
+
+func (a *numberSumAcc) add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
+	for k, i := range sel {
+		if c.IsNull(int(i)) {
+			continue
+		}
+		if err := a.s[groups[k]].Add(c.Value(int(i))); err != nil {
+			return groups[k], err
+		}
+	}
+	return 0, nil
+}
+
+func (a *numberSumAcc) append(dst []byte, g int) []byte {
+	if a.mean {
+		return agg.AppendAvgNumber(dst, &a.s[g])
+	}
+	return agg.AppendSumNumber(dst, &a.s[g])
+}
+
+// intExtremeAcc is the minimum or maximum of ints.
+type intExtremeAcc struct {
+	max  bool
+	best []int64
+	has  []bool
+}
+
+func (a *intExtremeAcc) reset() { a.best, a.has = a.best[:0], a.has[:0] }
+
+func (a *intExtremeAcc) grow(n int) { a.best, a.has = extend(a.best, n), extend(a.has, n) }
+
+func (a *intExtremeAcc) add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
+	nulls := c.HasNulls()
+	for k, i := range sel {
+		if nulls && c.Null[i] {
+			continue
+		}
+		g, v := groups[k], c.Int[i]
+		if !a.has[g] || (v > a.best[g]) == a.max && v != a.best[g] {
+			a.best[g], a.has[g] = v, true
+		}
+	}
+	return 0, nil
+}
+
+func (a *intExtremeAcc) append(dst []byte, g int) []byte {
+	v := value.NullValue()
+	if a.has[g] {
+		v = value.IntOf(a.best[g])
+	}
+	return agg.AppendMinMax(dst, a.max, v)
+}
+
+// timeExtremeAcc is the minimum or maximum of timestamps.
+type timeExtremeAcc struct {
+	max  bool
+	best []value.Instant
+	has  []bool
+}
+
+func (a *timeExtremeAcc) reset() { a.best, a.has = a.best[:0], a.has[:0] }
+
+func (a *timeExtremeAcc) grow(n int) { a.best, a.has = extend(a.best, n), extend(a.has, n) }
+
+func (a *timeExtremeAcc) add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
+	for k, i := range sel {
+		if c.IsNull(int(i)) {
+			continue
+		}
+		if g, t := groups[k], c.Instant(int(i)); !a.has[g] || (t.Compare(a.best[g]) > 0) == a.max {
+			a.best[g], a.has[g] = t, true
+		}
+	}
+	return 0, nil
+}
+
+func (a *timeExtremeAcc) append(dst []byte, g int) []byte {
+	v := value.NullValue()
+	if a.has[g] {
+		v = a.best[g].Value()
+	}
+	return agg.AppendMinMax(dst, a.max, v)
+}
+
+// valueExtremeAcc is the minimum or maximum of values of any kind.
+type valueExtremeAcc struct {
+	max  bool
+	best []value.Value
+}
+
+func (a *valueExtremeAcc) reset()     { a.best = a.best[:0] }
+func (a *valueExtremeAcc) grow(n int) { a.best = extend(a.best, n) }
+
+func (a *valueExtremeAcc) add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
+	for k, i := range sel {
+		if v := c.Value(int(i)); agg.Better(a.max, a.best[groups[k]], v) {
+			a.best[groups[k]] = v.Clone()
+		}
+	}
+	return 0, nil
+}
+
+func (a *valueExtremeAcc) append(dst []byte, g int) []byte {
+	return agg.AppendMinMax(dst, a.max, a.best[g])
+}
+
+type firstAcc struct{ v []value.Value }
+
+func (a *firstAcc) reset()     { a.v = a.v[:0] }
+func (a *firstAcc) grow(n int) { a.v = extend(a.v, n) }
+
+func (a *firstAcc) add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
+	for k, i := range sel {
+		if g := groups[k]; a.v[g].IsNull() && !c.IsNull(int(i)) {
+			a.v[g] = c.Value(int(i)).Clone()
+		}
+	}
+	return 0, nil
+}
+
+func (a *firstAcc) append(dst []byte, g int) []byte { return agg.AppendFirst(dst, a.v[g]) }
+
+// lastAcc keeps the last value of each group in the row encoding, in a buffer that it reuses.
+type lastAcc struct {
+	v   [][]byte
+	has []bool
+}
+
+func (a *lastAcc) reset() { a.v, a.has = a.v[:0], a.has[:0] }
+
+func (a *lastAcc) grow(n int) { a.v, a.has = extend(a.v, n), extend(a.has, n) }
+
+func (a *lastAcc) add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
+	for k, i := range sel {
+		if c.IsNull(int(i)) {
+			continue
+		}
+		g := groups[k]
+		a.v[g], a.has[g] = value.AppendBinary(a.v[g][:0], c.Value(int(i))), true
+	}
+	return 0, nil
+}
+
+func (a *lastAcc) append(dst []byte, g int) []byte {
+	if !a.has[g] {
+		return agg.AppendLast(dst, value.NullValue())
+	}
+	v, _, err := value.ViewBinary(a.v[g])
+	if err != nil {
+		panic(fmt.Sprintf("vecop: a value does not survive its encoding: %v", err))
+	}
+	return agg.AppendLast(dst, v)
+}
+
+type collectAcc struct{ v [][]value.Value }
+
+func (a *collectAcc) reset()     { a.v = a.v[:0] }
+func (a *collectAcc) grow(n int) { a.v = extend(a.v, n) }
+
+func (a *collectAcc) add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
+	for k, i := range sel {
+		if !c.IsNull(int(i)) {
+			a.v[groups[k]] = append(a.v[groups[k]], c.Value(int(i)).Clone())
+		}
+	}
+	return 0, nil
+}
+
+func (a *collectAcc) append(dst []byte, g int) []byte { return agg.AppendCollect(dst, a.v[g]) }
+
+// feedAcc computes the functions that need more than a number or a value, such as sketches.
+type feedAcc struct {
+	v     *dataflow.Value
+	feeds []agg.Feed
+	// canonical makes 2 and 2.0 one value.
+	canonical bool
+}
+
+// reset keeps the feeds that can be reused in the capacity of a.feeds.
+func (a *feedAcc) reset() {
+	for i, f := range a.feeds {
+		if r, ok := f.(interface{ Reset() }); ok {
+			r.Reset()
+		} else {
+			a.feeds[i] = nil
+		}
+	}
+	a.feeds = a.feeds[:0]
+}
+
+func (a *feedAcc) grow(n int) {
+	for len(a.feeds) < n {
+		if next := len(a.feeds); next < cap(a.feeds) && a.feeds[:next+1][next] != nil {
+			a.feeds = a.feeds[:next+1]
+			continue
+		}
+		f, err := agg.NewFeed(a.v.Call.Fn, a.v.Arg.String(), a.v.Call.Param, a.v.Call.Fn == "top" && a.v.By != vec.Null)
+		if err != nil {
+			panic(fmt.Sprintf("vecop: %s(%s): %v", a.v.Call.Fn, a.v.Call.Param, err))
+		}
+		a.feeds = append(a.feeds, f)
+	}
+}
+
+func (a *feedAcc) add(c, by *vec.Column, sel, groups []int32) (int32, error) {
+	for k, i := range sel {
+		var second value.Value
+		if by != nil {
+			second = by.Value(int(i))
+		}
+		v := c.Value(int(i))
+		if a.canonical {
+			v = value.Canonical(v)
+		}
+		if err := a.feeds[groups[k]].Add(v, second); err != nil {
+			return groups[k], err
+		}
+	}
+	return 0, nil
+}
+
+func (a *feedAcc) append(dst []byte, g int) []byte { return a.feeds[g].Append(dst) }

@@ -1,0 +1,113 @@
+package vecop
+
+import (
+	"context"
+	"fmt"
+	"math"
+
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/op/changelog"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
+)
+
+// history makes the exchange of a table keep earlier versions.
+func history(e *plan.Exchange, l *dataflow.Latest) {
+	s, rows := l.State, e.State
+	e.State = &plan.State{Schema: s.Auxiliary, TimeSources: s.TimeSources}
+	e.Merge, e.Output, e.Index = nil, rows, &plan.State{Schema: s.Index}
+	e.Operator = func() plan.Operator { return &changelog.History{Keep: int64(l.History), Emit: rows.Emit} }
+}
+
+// asOf builds the exchange of a lookup in a table's history.
+func (c compiler) asOf(e *plan.Exchange, l *dataflow.StateLookup) {
+	e.State = &plan.State{Schema: l.State.Schema, TimeSources: l.State.TimeSources}
+	e.Index = &plan.State{Schema: l.State.Index}
+	e.Operator = func() plan.Operator { return new(changelog.Wait) }
+	e.Next = func() plan.StageTask { return &asOfStage{lookupStage: c.newLookupStage(l)} }
+}
+
+// asOfStep rejects the rows whose version cannot be determined, and sends the others.
+type asOfStep struct {
+	*changeStep
+	lookup *dataflow.StateLookup
+	oldest int64          // the earliest time whose versions are still kept
+	mark   plan.Watermark // rows before it are late for the windows downstream
+	kept   []int32
+}
+
+func (s *asOfStep) begin(tc *plan.TaskContext) {
+	l, keep := s.lookup, int64(s.lookup.In.(*dataflow.Latest).History)
+	s.oldest, s.mark = math.MaxInt64, plan.NoWatermark
+	for _, i := range l.State.TimeSources {
+		s.oldest = min(s.oldest, max(tc.Watermarks[i], math.MinInt64+keep)-keep)
+	}
+	if l.Next.Time >= 0 {
+		s.mark = tc.Watermark(l.AllTimeSources)
+	}
+}
+
+func (s *asOfStep) run(sel []int32) []int32 {
+	s.kept = s.kept[:0]
+	for _, i := range sel {
+		v := s.columns[0].Value(int(i))
+		if v.IsNull() {
+			s.reject(i, "as_of is null")
+			continue
+		}
+		switch at, err := value.Nanos(v.Time()); {
+		case err != nil:
+			s.reject(i, "as_of: "+err.Error())
+		case s.mark.Passed(at):
+			s.t.reject(s.f.records[i], plan.RejectLate, s.label, s.mark.PassedCause(at))
+		case at < s.oldest:
+			s.t.reject(s.f.records[i], plan.RejectLate, s.label,
+				fmt.Sprintf("as_of is %s, and the table's history starts at %s", plan.TimeText(at), plan.TimeText(s.oldest)))
+		default:
+			s.kept = append(s.kept, i)
+		}
+	}
+	return s.changeStep.run(s.kept)
+}
+
+// asOfStage looks up the version for each row that changelog.Wait releases.
+type asOfStage struct {
+	*lookupStage
+	history, nodes state.Reader
+}
+
+// Begin implements plan.StageTask.
+func (s *asOfStage) Begin(tc *plan.TaskContext) error {
+	table := s.lookup.In.Base().State
+	s.history, s.nodes = tc.State(table.Auxiliary.Name), tc.State(table.Index.Name)
+	return s.stage.Begin(tc)
+}
+
+// Row implements plan.StageTask.
+func (s *asOfStage) Row(key, b []byte) error {
+	clear(s.row)
+	at, b, err := value.DecodeBinary(b)
+	if err == nil {
+		err = s.readFields(0, b)
+	}
+	if err != nil {
+		return s.malformed(key, err)
+	}
+	// The state is local, so there is no wait to cancel.
+	version, err := changelog.VersionAt(context.Background(), s.history, s.nodes, key, at.Nanos())
+	if err == nil && version != nil {
+		err = s.decode(key, version)
+	}
+	switch {
+	case err != nil:
+		return s.malformed(key, err)
+	case version != nil:
+		for k, i := range s.wanted {
+			s.row[s.carried[1][k]] = s.decoded[i]
+		}
+	case !s.lookup.Outer[0]:
+		return nil
+	}
+	return s.emit(key, at.Nanos())
+}

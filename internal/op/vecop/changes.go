@@ -1,0 +1,263 @@
+package vecop
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/op/changelog"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// A row of an updating stream has an identity: the Index of its producer as a uvarint, followed by the producer's key of
+// the row. Rows of append-only streams have an empty one.
+
+// changed tells the followers of a producer that the row with the given key has been replaced or deleted. It returns
+// the row's identity, which is valid until the next call.
+func (s *stage) changed(key []byte) ([]byte, error) { return s.notify(key, nil) }
+
+// notify sends a delta for the row with the given key to the retractors that follow a producer.
+func (s *stage) notify(key, delta []byte) ([]byte, error) {
+	x := s.exchange
+	if len(x.Followers) == 0 {
+		return nil, nil
+	}
+	s.identity = append(binary.AppendUvarint(s.identity[:0], uint64(x.Index)), key...)
+	for _, r := range x.Followers {
+		s.tracked = appendTracked(s.tracked[:0], r, s.identity)
+		if err := s.t.tc.Out[r.Slot].Add(s.tracked, delta); err != nil {
+			return nil, tooLarge("stream "+x.Stream, err)
+		}
+	}
+	return s.identity, nil
+}
+
+// appendTracked appends the key under which a retractor stores an identity. Unlike the Index of the producer, it does
+// not change when other streams are added to the pipeline.
+func appendTracked(dst []byte, r *dataflow.Retractor, identity []byte) []byte {
+	index, n := binary.Uvarint(identity)
+	position := slices.IndexFunc(r.Producers, func(p *dataflow.Exchange) bool { return p.Index == int(index) })
+	var buf [64]byte
+	return value.AppendKeyBytes(dst, append(binary.AppendUvarint(buf[:0], uint64(position)), identity[n:]...))
+}
+
+// identity returns that of a record of the block, if the path is updating.
+func (t *task) identity(updating bool, record int32) []byte {
+	if !updating {
+		return nil
+	}
+	return t.feeder.identities[record]
+}
+
+// changeSender ships one task's rows to an operator of package changelog: through its retractor if they have an
+// identity, and otherwise as inserts.
+type changeSender struct {
+	t     *task
+	to    *dataflow.Exchange
+	paths int
+	// rows are those of the current block. The data of a row is its identity with its length, followed by the row.
+	rows   rowList
+	failed error // a row did not fit in the deltas
+
+	tracked, row, delta []byte
+}
+
+// newPath returns the task's sender to an operator, and the number of a new path to it.
+func (t *task) newPath(to *dataflow.Exchange) (_ *changeSender, path int) {
+	s := collectorOf(t, to, func() *changeSender { return &changeSender{t: t, to: to} })
+	s.paths++
+	return s, s.paths - 1
+}
+
+func (s *changeSender) begin(*plan.TaskContext) {
+	s.rows.reset()
+	s.failed = nil
+}
+
+func (s *changeSender) endBlock() {
+	if s.failed == nil {
+		s.failed = s.send()
+	}
+	s.rows.reset()
+}
+
+func (s *changeSender) end() error { return s.failed }
+
+func (s *changeSender) send() (err error) {
+	out := s.t.tc.Out
+	for _, n := range s.rows.sorted(s.paths) {
+		key, data := s.rows.row(n)
+		r := enc.NewReader(data)
+		if identity := r.Bytes(); len(identity) == 0 {
+			s.delta = changelog.Change{Row: s.operatorRow(nil, r.Rest())}.Append(s.delta[:0])
+			err = s.insert(out[s.to.Slot], key)
+		} else {
+			s.tracked = appendTracked(s.tracked[:0], s.to.Retractor, identity)
+			s.delta = changelog.AppendKeyed(s.delta[:0], key, s.operatorRow(s.tracked, r.Rest()))
+			err = out[s.to.Retractor.Slot].Add(s.tracked, s.delta)
+		}
+		if err != nil {
+			return tooLarge("stream "+s.to.Stream, err)
+		}
+	}
+	return nil
+}
+
+// operatorRow returns a row as the operator takes it. tracked is the row's key in the retractor.
+func (s *changeSender) operatorRow(tracked, row []byte) []byte {
+	if !isEvents(s.to) || s.to.State == nil {
+		return row
+	}
+	s.row = changelog.AppendIdentified(s.row[:0], tracked, row)
+	return s.row
+}
+
+// insert adds s.delta. If the operator wants retractions first, it goes where changelog.NewRetractor puts inserts.
+func (s *changeSender) insert(out *plan.Deltas, key []byte) error {
+	if retractionsFirst(s.to) {
+		return out.AddAt(out.Shards()-1, value.AppendKeyBool(nil, true), s.delta)
+	}
+	return out.Add(key, s.delta)
+}
+
+// retractionsFirst reports whether an operator turns changes into events without consolidating them by a key.
+func retractionsFirst(x *dataflow.Exchange) bool { return isEvents(x) && len(x.Key) == 0 }
+
+func isEvents(x *dataflow.Exchange) bool {
+	if x.Next == nil {
+		return false
+	}
+	_, events := x.Next.After.(*dataflow.Events)
+	return events
+}
+
+// retractingStep sends the arguments of each row on one path to an aggregate that retracts.
+type retractingStep struct {
+	arguments
+	out               *changeSender
+	path              int
+	updating, stamped bool
+	columns           []*vec.Column // of all arguments
+	times             *vec.Column   // nil unless a TTL goes by event time
+}
+
+func (t *task) newRetracting(d *dataflow.Combine) *retractingStep {
+	s := &retractingStep{arguments: t.newArguments(d.Site, d.Keys, d.To.Values), updating: d.Updating}
+	s.out, s.path = t.newPath(&d.To.Exchange)
+	s.columns, s.stamped = s.argumentColumns(), d.To.Retraction().Stamped()
+	if d.To.State.TTL.ByEventTime() {
+		s.times = t.times()
+	}
+	return s
+}
+
+func (s *retractingStep) run(sel []int32) []int32 {
+	l := &s.out.rows
+	for _, i := range s.evalArguments(sel) {
+		record := s.f.records[i]
+		l.keys = s.out.appendKey(l.keys, s.keys, int(i))
+		l.data = enc.AppendBytes(l.data, s.t.identity(s.updating, record))
+		if s.stamped {
+			var at int64
+			if s.times != nil {
+				at = s.times.Int[record]
+			}
+			l.data = changelog.AppendStamp(l.data, s.t.tc.Batch, at)
+		}
+		l.data = appendRow(l.data, s.columns, int(i))
+		l.add(s.f.offsets[i], s.path)
+	}
+	return nil
+}
+
+// changeStep sends the rows of one path to an operator that stores rows, or to an Events operator. A row is its
+// head, followed by its sort values and its carried fields.
+type changeStep struct {
+	site
+	send          *dataflow.Send
+	out           *changeSender
+	path          int
+	keys, columns []*vec.Column
+	needed        []*vec.Column // the keys that must not be null
+	// head appends what precedes the columns of a row, given its record; nil for nothing.
+	head func(dst []byte, record int32) []byte
+}
+
+// takesChanges reports whether a shuffler is fed by changeSteps.
+func takesChanges(op dataflow.Shuffler) bool {
+	if j, ok := op.(*dataflow.Join); ok {
+		return j.Unbounded
+	}
+	return !op.Shuffled().Forwards()
+}
+
+func (t *task) newChange(d *dataflow.Send) step {
+	s := &changeStep{site: t.site(d.Site), send: d}
+	s.out, s.path = t.newPath(d.To.Base())
+	s.keys, s.columns = s.f.columns(d.Keys), append(s.f.columns(d.Order), s.f.carried(d)...)
+	switch to := d.To.(type) {
+	case *dataflow.StateLookup:
+		return &asOfStep{changeStep: s, lookup: to}
+	case *dataflow.Join:
+		s.head = t.joinHead(to, byte(d.Side))
+	case *dataflow.TopN:
+		if to.Retractor == nil {
+			return newTopStep(s, to)
+		}
+	case *dataflow.Over:
+		return t.newOver(s, to)
+	case *dataflow.Events:
+		s.needed = s.keys[:to.NeedsKey]
+	default:
+	}
+	return s
+}
+
+// joinHead returns the changeStep.head of a join: the side and, with a TTL, the stamp. A row that is older than the
+// watermark counts as of the watermark.
+func (t *task) joinHead(j *dataflow.Join, side byte) func([]byte, int32) []byte {
+	switch ttl := j.State.TTL; {
+	case ttl == nil:
+		return func(dst []byte, _ int32) []byte { return append(dst, side) }
+	case ttl.ByEventTime():
+		return func(dst []byte, record int32) []byte {
+			at := max(t.times().Int[record], int64(t.tc.Watermark(j.State.TimeSources)))
+			return changelog.AppendJoinStamp(append(dst, side), at)
+		}
+	}
+	return func(dst []byte, _ int32) []byte {
+		return changelog.AppendJoinStamp(append(dst, side), t.tc.Batch.Time.UnixNano())
+	}
+}
+
+func (s *changeStep) run(sel []int32) []int32 {
+	l := &s.out.rows
+	for _, i := range sel {
+		if slices.ContainsFunc(s.needed, func(c *vec.Column) bool { return c.IsNull(int(i)) }) {
+			s.t.rejected = append(s.t.rejected, rejection{
+				record: s.f.records[i], kind: plan.RejectBad, step: s.label,
+				cause: "the sink's key is null", showsRow: true,
+			})
+			continue
+		}
+		l.keys = s.out.appendKey(l.keys, s.keys, int(i))
+		l.data = enc.AppendBytes(l.data, s.t.identity(s.send.Updating, s.f.records[i]))
+		if s.head != nil {
+			l.data = s.head(l.data, s.f.records[i])
+		}
+		l.data = appendRow(l.data, s.columns, int(i))
+		l.add(s.f.offsets[i], s.path)
+	}
+	return nil
+}
+
+// appendKey appends row i of the columns as a key of the operator.
+func (s *changeSender) appendKey(dst []byte, columns []*vec.Column, i int) []byte {
+	for n, c := range columns {
+		dst = s.t.appendKeyAs(dst, c, i, keyColumnType(s.to.Key, n, c))
+	}
+	return dst
+}

@@ -1,0 +1,193 @@
+package vecop
+
+import (
+	"fmt"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/keytable"
+	"github.com/tridentd/tridentd/internal/base/remedy"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/op/windowop"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// combiner is the map-side combine of one aggregate in one task. It adds rows up in the order of their records, and
+// the rows of one record in the order of their paths.
+type combiner struct {
+	t       *task
+	to      *dataflow.Aggregate
+	paths   []*combineStep
+	expires bool // rows of the state expire by event time
+
+	groups   keytable.Table
+	list     *rowList // instead of groups, with keyed windows
+	spans    sessionSpans
+	accums   []accumulator
+	distinct distinctValues
+	latest   windowop.LatestTimes // by group, if expires is set
+
+	mark   plan.Watermark
+	failed *batch.Error
+	next   []int // for each path, the next row to add
+	cells  []byte
+}
+
+func newCombiner(t *task, a *dataflow.Aggregate) *combiner {
+	c := &combiner{t: t, to: a, expires: a.State != nil && a.State.TTL.ByEventTime()}
+	if a.Windows.Keyed() {
+		c.list = new(rowList)
+	}
+	for i := range a.Values {
+		c.accums = append(c.accums, newAccumulator(&a.Values[i]))
+	}
+	c.initDistinct()
+	return c
+}
+
+func (c *combiner) begin(tc *plan.TaskContext) {
+	c.groups.Reset()
+	c.distinct.reset()
+	c.latest, c.failed = c.latest[:0], nil
+	for _, a := range c.accums {
+		a.reset()
+		if f, ok := a.(*feedAcc); ok {
+			f.canonical = isUntypedDistinct(f.v) && c.t.mergesNumbers()
+		}
+	}
+	if c.list != nil {
+		c.list.reset()
+		c.spans.begin(c.to, tc.Semantics)
+	}
+	c.mark = plan.NoWatermark
+	if c.to.Windows.ByEventTime() {
+		c.mark = c.t.watermark(c.to.State)
+	}
+}
+
+func (c *combiner) endBlock() {
+	n := c.groups.Len()
+	if c.list != nil {
+		n = len(c.list.rows)
+	}
+	for _, a := range c.accums {
+		a.grow(n)
+	}
+	if len(c.paths) == 1 {
+		c.add(c.paths[0], 0, len(c.paths[0].sel))
+	} else {
+		c.interleave()
+	}
+	for _, p := range c.paths {
+		p.sel = nil
+	}
+}
+
+// interleave adds the rows of several paths in runs. A run ends where another path has an earlier record.
+func (c *combiner) interleave() {
+	c.next = extend(c.next[:0], len(c.paths))
+	for {
+		first, other := c.earliest()
+		if first < 0 {
+			return
+		}
+		p, from := c.paths[first], c.next[first]
+		to := from + 1
+		if other < 0 {
+			to = len(p.sel)
+		}
+		for ; to < len(p.sel); to++ {
+			if rec, o := p.record(to), c.paths[other].record(c.next[other]); rec > o || rec == o && other < first {
+				break
+			}
+		}
+		c.add(p, from, to)
+		c.next[first] = to
+	}
+}
+
+// earliest returns the two paths whose next rows have the earliest records; -1 where there is none.
+func (c *combiner) earliest() (first, second int) {
+	first, second = -1, -1
+	before := func(i, j int) bool {
+		return j < 0 || c.paths[i].record(c.next[i]) < c.paths[j].record(c.next[j])
+	}
+	for i, p := range c.paths {
+		switch {
+		case c.next[i] == len(p.sel):
+		case before(i, first):
+			first, second = i, first
+		case before(i, second):
+			second = i
+		}
+	}
+	return first, second
+}
+
+// record returns the index in the block of the record that the kth selected row comes from.
+func (s *combineStep) record(k int) int32 { return s.f.records[s.sel[k]] }
+
+// add adds a range of a path's selected rows.
+func (c *combiner) add(p *combineStep, from, to int) {
+	sel, groups := p.sel[from:to], p.groups[from:to]
+	for i, a := range c.accums {
+		if bad, err := a.add(p.args[i].column, p.bys[i].column, sel, groups); err != nil && c.failed == nil {
+			key := value.KeyText(c.key(int(bad)))
+			err = fmt.Errorf("stream %s, aggregate %s, key %s: %w", c.to.Stream, c.to.Values[i].Name, key, err)
+			c.failed = batch.NewError(batch.Permanent, batch.CodeOverflow, p.label, err, remedy.Overflow).At(c.t.tc.Partition, batch.NoOffset)
+		}
+	}
+}
+
+func (c *combiner) key(group int) []byte {
+	if c.list == nil {
+		return c.groups.Key(group)
+	}
+	key, _ := c.list.row(group)
+	return key
+}
+
+// end emits one delta for each group, in the order in which the groups first appeared.
+func (c *combiner) end() error {
+	if c.failed != nil {
+		return c.failed
+	}
+	deltas := c.t.tc.Out[c.to.Slot]
+	if c.list != nil {
+		return c.endList(deltas)
+	}
+	for n := range c.groups.Len() {
+		cells := c.cells[:0]
+		if c.expires {
+			cells = windowop.AppendTimed(cells, c.latest[n])
+		}
+		for _, a := range c.accums {
+			cells = a.append(cells, n)
+		}
+		c.cells = cells
+		if err := deltas.Add(c.groups.Key(n), cells); err != nil {
+			return tooLarge("aggregate of stream "+c.to.Stream, err)
+		}
+	}
+	return c.sendDistinct()
+}
+
+// endList emits one delta for each row. It repeats the loop of end, because a shared function for one delta costs a
+// measurable part of a task with many groups.
+func (c *combiner) endList(deltas *plan.Deltas) error {
+	for _, n := range c.list.sorted(len(c.paths)) {
+		key, head := c.list.row(n)
+		cells := append(c.cells[:0], head...)
+		if len(head) == 0 && c.spans.gap != 0 {
+			cells = c.spans.appendHead(cells, n)
+		}
+		for _, a := range c.accums {
+			cells = a.append(cells, n)
+		}
+		c.cells = cells
+		if err := deltas.Add(key, cells); err != nil {
+			return tooLarge("aggregate of stream "+c.to.Stream, err)
+		}
+	}
+	return nil
+}

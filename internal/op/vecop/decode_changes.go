@@ -1,0 +1,218 @@
+package vecop
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/format/debezium"
+	"github.com/tridentd/tridentd/internal/op/changelog"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// changeDecoder fills columns from the change events of a database, and keeps the events of the block.
+type changeDecoder struct {
+	decoder *debezium.Decoder
+	columns []*vec.Column // as the decoder's
+	names   []string
+	op      *vec.Column // nil if it is not needed
+
+	events []debezium.Event // by row
+	taken  []int32          // the rows that have been decoded
+}
+
+func newChangeDecoder(f *dataflow.Format, fields []dataflow.Target, mem *vec.Arena) *changeDecoder {
+	d := new(changeDecoder)
+	var wanted []debezium.Column
+	for _, t := range fields {
+		if t.Name == dataflow.OpField {
+			d.op = t.Column
+			continue
+		}
+		format := f.Times[t.Name]
+		wanted = append(wanted, debezium.Column{Name: t.Name, Kind: t.Type.Kind, HasUnit: format != nil && format.Unit != 0})
+		d.columns = append(d.columns, t.Column)
+	}
+	d.decoder, d.names = f.Changes(wanted, mem), debezium.Names(wanted)
+	return d
+}
+
+func (*changeDecoder) Header([]string) error { return nil }
+
+func (d *changeDecoder) Reset() {
+	clear(d.events)
+	d.events, d.taken = d.events[:0], d.taken[:0]
+}
+
+func (d *changeDecoder) Decode(r *batch.Record, i int) error {
+	e, err := d.decoder.Decode(r)
+	if err != nil {
+		return err
+	}
+	for k, c := range d.columns {
+		if err := SetValue(c, i, e.Row[k]); err != nil {
+			if e.Op.Sets() {
+				return fmt.Errorf("field %s: %w", d.names[k], err)
+			}
+			c.SetNull(i) // see debezium.Event.Row
+		}
+	}
+	if d.op != nil {
+		d.op.Str[i] = vec.Raw(e.Op.String())
+	}
+	d.events = slices.Grow(d.events, i+1-len(d.events))[:i+1]
+	d.events[i] = e
+	return nil
+}
+
+// decodeChanges is the rest of decode for a source of change events. Tables take all events at once, without regard to
+// event time, which a delete lacks. The other branches get the returned rows, among which are no tombstones.
+func (in *recordInput) decodeChanges(d *changeDecoder, records []batch.Record) ([]int32, error) {
+	t := in.t
+	for i := range records {
+		rec := &records[i]
+		err := d.Decode(rec, i)
+		if err == nil {
+			err = in.setProperties(rec, i)
+		}
+		if e, ok := errors.AsType[*batch.Error](err); ok {
+			return nil, e.At(t.tc.Partition, rec.Offset)
+		} else if err != nil {
+			t.rejectUndecodable(i, err)
+		} else {
+			d.taken = append(d.taken, int32(i))
+		}
+	}
+	tables := 0
+	for _, c := range t.collectors {
+		if s, ok := c.(*captureStep); ok {
+			s.take(d)
+			tables++
+		}
+	}
+	if t.sel = t.sel[:0]; tables == len(t.branches) {
+		return nil, nil
+	}
+	for _, i := range d.taken {
+		if d.events[i].Op != changelog.OpTombstone {
+			t.sel = append(t.sel, i)
+		} else if tables == 0 {
+			t.tc.Filtered++
+		}
+	}
+	if t.stage.Time >= 0 {
+		return in.checkTimes(t.sel), nil
+	}
+	return t.sel, nil
+}
+
+// captureStep sends the change events of a source to a table: see changelog.Capture.
+type captureStep struct {
+	site
+	to           *dataflow.Latest
+	keys, values []*vec.Column
+
+	before   vec.Column // converts a value of an old key
+	key, old []byte
+	row, buf []byte
+	err      error // the batch is too large
+}
+
+func (t *task) newCapture(d *dataflow.Upsert) *captureStep {
+	return collectorOf(t, d.To, func() *captureStep {
+		s := &captureStep{site: t.site(d.Site), to: d.To}
+		s.values = s.f.columns(d.Columns)
+		for _, k := range d.To.Key {
+			f, _ := d.Scope.Lookup(k.Name)
+			s.keys = append(s.keys, s.f.rows.Cols[f.Index])
+		}
+		return s
+	})
+}
+
+// run does nothing, because decodeChanges has called take.
+func (*captureStep) run([]int32) []int32 { return nil }
+
+func (s *captureStep) begin(*plan.TaskContext) { s.err = nil }
+func (*captureStep) endBlock()                 {}
+func (s *captureStep) end() error              { return s.err }
+
+func (s *captureStep) take(d *changeDecoder) {
+	for _, i := range d.taken {
+		from := &d.events[i]
+		e := changelog.Event{Op: from.Op, Position: from.Position, Table: from.Table, KeyChange: from.KeyChange}
+		if e.Op == changelog.OpTruncate {
+			s.send(&e)
+			continue
+		}
+		if null := slices.IndexFunc(s.keys, func(c *vec.Column) bool { return c.IsNull(int(i)) }); null >= 0 {
+			if e.Op == changelog.OpTombstone { // the record's key is not the table's; the delete has done the work
+				s.t.tc.Filtered++
+			} else {
+				s.reject(i, "the key "+s.to.KeyTexts[null]+" is null")
+			}
+			continue
+		}
+		s.key = s.key[:0]
+		for k, c := range s.keys {
+			s.key = s.t.appendKeyAs(s.key, c, int(i), s.to.Key[k].Type.Type)
+		}
+		if s.readOldKey(d, from.Before) && !slices.Equal(s.old, s.key) {
+			e.KeyChange = true
+			s.send(e.DeleteOf(s.old))
+		}
+		if e.Key = s.key; e.Op.Sets() {
+			s.row = appendRow(s.row[:0], s.values, int(i))
+			e.Row, e.Origin = s.row, plan.Origin{Partition: s.t.tc.Partition, Offset: s.f.offsets[i]}
+			e.Unchanged = s.unchanged(d, from.Unchanged)
+		}
+		s.send(&e)
+	}
+}
+
+// readOldKey encodes the key in the image before an update as s.old. It returns false if that image lacks the key.
+func (s *captureStep) readOldKey(d *changeDecoder, before []value.Value) bool {
+	if before == nil {
+		return false
+	}
+	s.old = s.old[:0]
+	for k, c := range s.keys {
+		s.before.Reset(c.Type, 1)
+		s.before.TimeFormat = c.TimeFormat
+		if v := before[slices.Index(d.columns, c)]; v.IsNull() || SetValue(&s.before, 0, v) != nil {
+			return false
+		}
+		s.old = s.t.appendKeyAs(s.old, &s.before, 0, s.to.Key[k].Type.Type)
+	}
+	return true
+}
+
+// unchanged converts indices of the decoder's columns to those of the table's.
+func (s *captureStep) unchanged(d *changeDecoder, decoded []int) (stored []int) {
+	for _, k := range decoded {
+		if column := slices.Index(s.values, d.columns[k]); column >= 0 {
+			stored = append(stored, column)
+		}
+	}
+	slices.Sort(stored)
+	return stored
+}
+
+func (s *captureStep) send(e *changelog.Event) {
+	var err error
+	if s.buf, err = e.AddTo(s.t.tc.Out[s.to.Slot], s.buf); err != nil {
+		s.err = tooLarge("table "+s.to.Name, err)
+	}
+}
+
+// capture makes the exchange of a table take change events.
+func capture(e *plan.Exchange) {
+	changelog.InstallCapture(e)
+	if next := e.Next; next != nil {
+		e.Next = func() plan.StageTask { return changelog.CapturedRows(next()) }
+	}
+}

@@ -1,0 +1,151 @@
+package vecop
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/names"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/format/csvscan"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// csvDecoder decodes the needed columns of CSV records.
+type csvDecoder struct {
+	format *dataflow.Format
+	fields []dataflow.Target
+	task   *task // nil for a static table
+
+	at      []int // the column of each field in the header line; negative if an optional one is missing
+	columns int
+	dropped error // the header line has columns that a sink would lose
+
+	texts          [][]byte
+	scratch, clean []byte
+}
+
+func headerError(err error, remedy string) *batch.Error {
+	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "decode", err, remedy)
+}
+
+func (d *csvDecoder) Header(columns []string) error {
+	if columns == nil {
+		return headerError(errors.New("the source has no columns"), "read csv from files with a header line")
+	}
+	header := csvscan.NewHeader(columns)
+	d.columns, d.at = len(columns), d.at[:0]
+	for _, f := range d.fields {
+		i := header.Find(f.Name)
+		switch {
+		case i == csvscan.Twice:
+			return headerError(fmt.Errorf("the header line has the column %s twice", f.Name), "name each column once")
+		case i == csvscan.Missing && !slices.Contains(d.format.Optional, f.Name):
+			remedy := "add the column to the file, or list it under optional_columns in the file settings"
+			if near, ok := names.Nearest(f.Name, columns); ok {
+				remedy = fmt.Sprintf("write %s if that is meant; otherwise %s", csvscan.List([]string{near}), remedy)
+			}
+			return headerError(fmt.Errorf("the header line has no column %s: %s", f.Name, csvscan.List(columns)), remedy)
+		}
+		d.at = append(d.at, i)
+	}
+	d.dropped = d.droppedBySink(columns)
+	return nil
+}
+
+// droppedBySink returns an error if a sink that writes all fields does not know some of the columns.
+func (d *csvDecoder) droppedBySink(columns []string) error {
+	if d.format.WholeTo == "" {
+		return nil
+	}
+	known := csvscan.NewHeader(d.format.Header)
+	if d.format.Header == nil {
+		known = csvscan.NewHeader(dataflow.Names(d.task.stage.Root.Columns))
+	}
+	unknown := slices.DeleteFunc(slices.Clone(columns), func(name string) bool {
+		return strings.TrimSpace(name) == "" || known.Find(name) != csvscan.Missing
+	})
+	if len(unknown) == 0 {
+		return nil
+	}
+	list := csvscan.List(unknown)
+	return headerError(
+		fmt.Errorf("sink %s has no list of fields, and would lose the columns that not all files had at the start: %s", d.format.WholeTo, list),
+		fmt.Sprintf("add optional_columns: [%s] to the file settings to write them, as null where a file lacks them; or list the sink's fields", list))
+}
+
+// initial reports whether the batch has the initial semantics, which read cells only as they are written.
+func (d *csvDecoder) initial() bool {
+	return d.task != nil && d.task.tc.Semantics == txstate.SemanticsInitial
+}
+
+func (d *csvDecoder) Decode(r *batch.Record, i int) error {
+	if r.Value == nil {
+		return ErrNull
+	}
+	if d.dropped != nil && !d.initial() {
+		return d.dropped
+	}
+	dialect := csvscan.DialectOf(r)
+	var err error
+	if d.texts, d.scratch, err = dialect.Split(r.Value, d.texts[:0], d.scratch); err != nil {
+		return err
+	}
+	if err := csvscan.Count(d.texts, d.columns); err != nil {
+		return err
+	}
+	for k := range d.fields {
+		f := &d.fields[k]
+		if d.at[k] < 0 || d.isNull(d.texts[d.at[k]]) {
+			f.Column.SetNull(i)
+		} else if err := d.set(f.Column, i, d.texts[d.at[k]], dialect); err != nil {
+			return csvscan.FieldError(f.Name, d.texts[d.at[k]], err)
+		}
+	}
+	return nil
+}
+
+// set stores a cell in row i of a column. A cell that does not parse as it is written is cleaned first.
+func (d *csvDecoder) set(c *vec.Column, i int, cell []byte, dialect csvscan.Dialect) error {
+	kind := cellKind(c.Type.Kind)
+	if kind == csvscan.Text || dialect == (csvscan.Dialect{}) && d.initial() {
+		return SetText(c, i, cell)
+	}
+	if len(cell) > 0 && dialect.Literal(kind) && SetText(c, i, cell) == nil {
+		return nil
+	}
+	plain, err := dialect.Clean(kind, cell, &d.clean)
+	switch {
+	case err != nil:
+		return err
+	case len(plain) == 0 || d.isNull(bytes.TrimSpace(cell)):
+		c.SetNull(i)
+		return nil
+	}
+	return SetText(c, i, plain)
+}
+
+func cellKind(k vec.Kind) csvscan.Kind {
+	switch k {
+	case vec.Int:
+		return csvscan.Integer
+	case vec.Float, vec.Decimal:
+		return csvscan.Real
+	case vec.Bool:
+		return csvscan.Bool
+	case vec.Time:
+		return csvscan.Scalar
+	}
+	return csvscan.Text
+}
+
+// Reset frees the unquoted texts that the previous block's columns refer to.
+func (d *csvDecoder) Reset() { d.scratch = d.scratch[:0] }
+
+func (d *csvDecoder) isNull(text []byte) bool {
+	return len(d.format.Nulls) > 0 && slices.Contains(d.format.Nulls, vec.Text(text))
+}

@@ -1,0 +1,213 @@
+package vecop
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+
+	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/keytable"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/op/changelog"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// This file holds count_distinct of append-only rows: see dataflow.Aggregate.FiltersDistinct.
+
+// distinctValues collects the values that a task has for all count_distinct functions of an aggregate.
+type distinctValues struct {
+	t        *task
+	bucketed bool // the values go to a changelog.Seen; otherwise each is a bucket of its own
+	// A key of seen is the number of a group in 4 bytes, an offset, and its bucket in the key encoding.
+	seen keytable.Table
+	sets []byte // a changelog.FunctionSet for each key of seen
+	size int    // of a set
+
+	keys    []byte
+	ends    []int
+	numbers []int32
+	entry   []byte
+}
+
+// distinctPositions returns the positions of the count_distinct functions among those of an aggregate.
+func distinctPositions(a *dataflow.Aggregate) (positions []int) {
+	for i, v := range a.Values {
+		if v.CountsDistinct() {
+			positions = append(positions, i)
+		}
+	}
+	return positions
+}
+
+// initDistinct connects the combiner's count_distinct accumulators to its distinctValues.
+func (c *combiner) initDistinct() {
+	positions := distinctPositions(c.to)
+	c.distinct = distinctValues{t: c.t, bucketed: c.to.State != nil, size: changelog.FunctionSetSize(len(positions))}
+	for function, i := range positions {
+		c.accums[i] = &distinctAcc{values: &c.distinct, function: function, arg: c.to.Values[i].Arg}
+	}
+}
+
+func (d *distinctValues) reset() {
+	d.seen.Reset()
+	d.sets = d.sets[:0]
+}
+
+func (d *distinctValues) set(n int) changelog.FunctionSet { return d.sets[n*d.size:][:d.size] }
+
+func (d *distinctValues) add(function int, arg vec.Kind, c *vec.Column, sel, groups []int32) {
+	keys, ends, numbers, as := d.keys[:0], d.ends[:0], d.numbers[:0], c.Type
+	if arg == vec.Any { // other paths may have other types
+		as = vec.Type{Kind: vec.Any}
+	}
+	for k, i := range sel {
+		if !c.IsNull(int(i)) {
+			if keys = binary.BigEndian.AppendUint32(keys, uint32(groups[k])); arg == vec.Int && d.bucketed {
+				bucket, offset := changelog.SplitInt(c.Int[i])
+				keys = value.AppendKeyInt(binary.BigEndian.AppendUint16(keys, offset), bucket)
+			} else {
+				keys = d.t.appendKeyAs(binary.BigEndian.AppendUint16(keys, 0), c, int(i), as)
+			}
+			ends = append(ends, len(keys))
+		}
+		if len(keys) >= keysAtOnce || k == len(sel)-1 {
+			numbers = d.seen.NumberAll(numbers, keys, ends)
+			keys, ends = keys[:0], ends[:0]
+		}
+	}
+	d.sets = extend(d.sets, d.seen.Len()*d.size)
+	for _, n := range numbers {
+		d.set(int(n)).Add(function)
+	}
+	d.keys, d.ends, d.numbers = keys, ends, numbers
+}
+
+// distinctAcc passes the values of one function to distinctValues. Its own cell counts none of them.
+type distinctAcc struct {
+	values   *distinctValues
+	function int // among those of values
+	arg      vec.Kind
+}
+
+func (*distinctAcc) reset()                          {}
+func (*distinctAcc) grow(int)                        {}
+func (*distinctAcc) append(dst []byte, _ int) []byte { return agg.AppendCount(dst, 0) }
+
+func (a *distinctAcc) add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
+	a.values.add(a.function, a.arg, c, sel, groups)
+	return 0, nil
+}
+
+// sendDistinct sends the task's distinct values to their exchange.
+func (c *combiner) sendDistinct() error {
+	d := &c.distinct
+	for n := range d.seen.Len() {
+		seen := d.seen.Key(n)
+		group, offset, bucket := binary.BigEndian.Uint32(seen), seen[4:][:changelog.OffsetBytes], seen[4+changelog.OffsetBytes:]
+		d.keys = append(append(d.keys[:0], c.groups.Key(int(group))...), bucket...)
+		if d.entry = d.entry[:0]; d.bucketed {
+			d.entry = append(d.entry, offset...)
+		}
+		d.entry = append(d.entry, d.set(n)...)
+		if err := c.t.tc.Out[c.to.Slot-1].Add(d.keys, d.entry); err != nil {
+			return tooLarge("aggregate of stream "+c.to.Stream, err)
+		}
+	}
+	return nil
+}
+
+// distinctExchange builds the exchange that lets each value pass once.
+func distinctExchange(a *dataflow.Aggregate) *plan.Exchange {
+	e := plan.NewExchange(a.Name+plan.SeenSuffix, changelog.MergeFunctionSets)
+	keyColumns, positions := len(a.Key), distinctPositions(a)
+	if s := a.State; s != nil {
+		keyColumns = len(s.Schema.Key)
+		e.Merge, e.State = nil, &plan.State{Schema: s.Auxiliary, TimeSources: s.TimeSources}
+		if !a.Windows.ByEventTime() {
+			e.State.Clock = plan.ClockBatch
+		}
+		e.Operator = func() plan.Operator { return &changelog.Seen{Functions: len(positions), Window: s.Schema.Window} }
+	}
+	zeros := make([][]byte, len(a.Values))
+	for i := range a.Values {
+		zeros[i] = zeroCells(a.Values[i : i+1])
+	}
+	e.Next = func() plan.StageTask {
+		return &distinctStage{to: a, keyColumns: keyColumns, positions: positions, zeros: zeros, counts: make([]int64, len(zeros))}
+	}
+	return e
+}
+
+// distinctStage counts the new values of each group, and sends the counts to the aggregate.
+type distinctStage struct {
+	to         *dataflow.Aggregate
+	keyColumns int      // of a group, with those of its window
+	positions  []int    // see distinctPositions
+	zeros      [][]byte // by function: the cell that adds nothing
+	out        *plan.Deltas
+
+	// Keys arrive in order, so the values of a group are adjacent.
+	open   bool
+	group  []byte
+	counts []int64 // by function
+	cells  []byte
+}
+
+// Begin implements plan.StageTask.
+func (s *distinctStage) Begin(tc *plan.TaskContext) error {
+	s.out, s.open = tc.Out[s.to.Slot], false
+	return nil
+}
+
+// Row implements plan.StageTask.
+func (s *distinctStage) Row(key, functions []byte) error {
+	if !s.open || !bytes.HasPrefix(key, s.group) {
+		if err := s.End(); err != nil {
+			return err
+		}
+		if err := s.openGroup(key); err != nil {
+			return err
+		}
+	}
+	for function, i := range s.positions {
+		if changelog.FunctionSet(functions).Has(function) {
+			s.counts[i]++
+		}
+	}
+	return nil
+}
+
+func (s *distinctStage) openGroup(key []byte) (err error) {
+	rest := key
+	for range s.keyColumns {
+		if _, rest, err = value.ViewKey(rest); err != nil {
+			err = fmt.Errorf("key %s: %w", value.KeyText(key), err)
+			return batch.NewError(batch.Permanent, batch.CodeInternal, s.to.Name, err, "")
+		}
+	}
+	s.open, s.group = true, append(s.group[:0], key[:len(key)-len(rest)]...)
+	clear(s.counts)
+	return nil
+}
+
+// End implements plan.StageTask. It sends the counts of the open group.
+func (s *distinctStage) End() error {
+	if !s.open {
+		return nil
+	}
+	s.open, s.cells = false, s.cells[:0]
+	for i, n := range s.counts {
+		if n > 0 {
+			s.cells = agg.AppendCount(s.cells, n)
+		} else {
+			s.cells = append(s.cells, s.zeros[i]...)
+		}
+	}
+	if err := s.out.Add(s.group, s.cells); err != nil {
+		return tooLarge("aggregate of stream "+s.to.Stream, err)
+	}
+	return nil
+}

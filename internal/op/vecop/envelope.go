@@ -1,0 +1,136 @@
+package vecop
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"unicode/utf8"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/names"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/expr"
+	"github.com/tridentd/tridentd/sink"
+)
+
+// envelope computes the topic, the timestamp and the headers of a sink's records.
+type envelope struct {
+	decl             *dataflow.Envelope
+	topic, timestamp *computed // nil if not set
+	headers          []*computed
+	all              []*computed
+
+	topics map[string]string // valid topic names seen so far, so that rows share their strings
+	name   []byte            // scratch
+}
+
+// maxTopics bounds envelope.topics.
+const maxTopics = 4096
+
+// computed is an expression and its values for the current block.
+type computed struct {
+	program *expr.Program
+	values  vec.Column
+}
+
+func newEnvelope(d *dataflow.Envelope, scope *expr.Scope) *envelope {
+	e := &envelope{decl: d, topics: map[string]string{}}
+	compile := func(x *expr.Expr) *computed {
+		if x == nil {
+			return nil
+		}
+		c := &computed{program: compiled(expr.Compile(x, scope))}
+		e.all = append(e.all, c)
+		return c
+	}
+	e.topic, e.timestamp = compile(d.Topic), compile(d.Timestamp)
+	for _, h := range d.Headers {
+		e.headers = append(e.headers, compile(h.Value))
+	}
+	return e
+}
+
+// eval evaluates the expressions for a block and returns the rows for which none has failed.
+func (e *envelope) eval(s *site, sel []int32) []int32 {
+	for _, c := range e.all {
+		sel = s.eval(c.program, sel, &c.values)
+	}
+	return sel
+}
+
+// fill sets what the envelope decides of row i in r. Header values are stored in out. An error rejects the row.
+func (e *envelope) fill(r *sink.Record, i int, out *sinkRecords) (err error) {
+	if c := e.topic; c != nil && !c.values.IsNull(i) {
+		if r.Topic, err = e.topicName(c.values.Value(i)); err != nil {
+			return fmt.Errorf("topic_by: %w", err)
+		}
+	}
+	if c := e.timestamp; c != nil {
+		if r.Timestamp, err = recordTime(c.values.Value(i)); err != nil {
+			return fmt.Errorf("timestamp: %w", err)
+		}
+	}
+	if len(e.headers) == 0 {
+		return nil
+	}
+	if cap(out.headers)-len(out.headers) < len(e.headers) {
+		out.headers = make([]batch.Header, 0, 32*len(e.headers))
+	}
+	first := len(out.headers)
+	for k, c := range e.headers {
+		if !c.values.IsNull(i) {
+			start := len(out.arena)
+			out.arena = appendKeyText(out.arena, c.values.Value(i))
+			out.headers = append(out.headers, batch.Header{Key: e.decl.Headers[k].Name, Value: out.since(start)})
+		}
+	}
+	r.Headers = slices.Clip(out.headers[first:])
+	return nil
+}
+
+// topicName validates a topic name. The empty name selects the sink's own topic.
+func (e *envelope) topicName(v value.Value) (string, error) {
+	if v.Kind() != value.String && v.Kind() != value.Bytes {
+		return "", fmt.Errorf("%s is not a string", value.AppendJSON(nil, v))
+	}
+	e.name = appendKeyText(e.name[:0], v)
+	name, known := e.topics[string(e.name)]
+	if known || len(e.name) == 0 {
+		return name, nil
+	}
+	name = string(e.name)
+	if err := names.CheckTopic(name); err != nil {
+		return "", err
+	}
+	if len(e.topics) == maxTopics {
+		clear(e.topics)
+	}
+	e.topics[name] = name
+	return name, nil
+}
+
+// recordTime converts a timestamp to a record's milliseconds. Null selects the batch timestamp.
+func recordTime(v value.Value) (int64, error) {
+	switch {
+	case v.Kind() == value.Null:
+		return sink.NoTimestamp, nil
+	case v.Kind() != value.Time:
+		return 0, fmt.Errorf("%s is not a timestamp: convert it with timestamp()", value.AppendJSON(nil, v))
+	case v.Nanos() < 0:
+		return 0, fmt.Errorf("%s is before 1970, which Kafka cannot store", value.AppendText(nil, v))
+	}
+	return v.Time().UnixMilli(), nil
+}
+
+var errNotUTF8 = errors.New("the value is not UTF-8: use encode: bytes")
+
+// appendPlain appends a field as a record's whole value.
+func appendPlain(dst []byte, v value.Value, text bool) ([]byte, error) {
+	start := len(dst)
+	if dst = appendKeyText(dst, v); text && !utf8.Valid(dst[start:]) {
+		return dst, errNotUTF8
+	}
+	return dst, nil
+}

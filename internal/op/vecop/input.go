@@ -1,0 +1,256 @@
+package vecop
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+	"unicode/utf8"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// decodeStep is the step label of records that cannot be decoded.
+const decodeStep = "decode"
+
+// recordInput fills the root frame of a source stage's task from records.
+type recordInput struct {
+	t          *task
+	decoder    dataflow.Decoder
+	mem        vec.Arena         // values that cannot point into the record
+	fields     []dataflow.Target // decoded from the value
+	properties []dataflow.Target
+	key        keyInput
+	time       *setStep // computes the event time; nil if that is a field
+
+	columns   []string // the header that the decoder was given last
+	hasHeader bool
+
+	tombstones     bool    // a record without a value deletes a row of a table
+	deleted        []int32 // those records of the block
+	skipTombstones bool    // other branches ignore such a record
+}
+
+// newRecordInput returns the input of a task whose branches have been created.
+func newRecordInput(t *task) *recordInput {
+	format := &t.stage.Source.Format
+	in := &recordInput{t: t, tombstones: len(t.tombstones) > 0 && !format.Plain(), skipTombstones: format.SkipTombstones}
+	for i, c := range t.stage.Root.Columns {
+		target := dataflow.Target{Name: dataflow.DataName(c.Name), Type: c.Type.Type, Column: t.root.rows.Cols[i]}
+		switch path, inKey := dataflow.KeyPath(c.Name); {
+		case !c.Needed():
+		case c.Origin == dataflow.FromRecord && inKey:
+			target.Name = path
+			in.key.fields = append(in.key.fields, target)
+		case c.Origin == dataflow.FromRecord:
+			in.properties = append(in.properties, target)
+		case c.Origin == dataflow.FromValue:
+			in.fields = append(in.fields, target)
+		}
+	}
+	in.decoder = newDecoder(format, in.fields, &in.mem)
+	if len(in.key.fields) > 0 {
+		in.key.decoder = newDecoder(format.Key, in.key.fields, &in.mem)
+	}
+	if d := t.stage.Source.Time; d != nil {
+		in.time = t.newSet(d)
+	}
+	if csv, ok := in.decoder.(*csvDecoder); ok {
+		csv.task = t
+	}
+	return in
+}
+
+// header passes the column names of a chunk to the decoder if they have changed.
+func (in *recordInput) header(columns []string) error {
+	if in.hasHeader && slices.Equal(in.columns, columns) {
+		return nil
+	}
+	in.columns = slices.Clone(columns)
+	err := in.decoder.Header(in.columns)
+	in.hasHeader = err == nil
+	return locate(err, in.t.tc.Partition)
+}
+
+// locate adds a partition to a *batch.Error, and returns any other error as it is.
+func locate(err error, p batch.Partition) error {
+	if e, ok := errors.AsType[*batch.Error](err); ok {
+		return e.At(p, batch.NoOffset)
+	}
+	return err
+}
+
+// decode fills the root frame, rejects bad records and returns the others. An error is not the fault of a record.
+func (in *recordInput) decode(records []batch.Record) ([]int32, error) {
+	t := in.t
+	in.mem.Reset()
+	in.decoder.Reset()
+	for _, targets := range [...][]dataflow.Target{in.properties, in.key.fields, in.fields} {
+		for _, f := range targets {
+			f.Column.Reset(f.Type, len(records))
+		}
+	}
+	if d, ok := in.decoder.(*changeDecoder); ok {
+		return in.decodeChanges(d, records)
+	}
+	sel := t.sel[:0]
+	in.deleted = in.deleted[:0]
+	for i := range records {
+		rec := &records[i]
+		var err error
+		if rec.Value == nil && (in.tombstones || in.skipTombstones) {
+			err = in.tombstone(rec, i)
+		} else if err = in.record(rec, i); err == nil {
+			sel = append(sel, int32(i))
+		}
+		if err != nil {
+			if e, ok := errors.AsType[*batch.Error](err); ok {
+				return nil, e.At(t.tc.Partition, rec.Offset)
+			}
+			t.rejectUndecodable(i, err)
+		}
+	}
+	t.sel = sel
+	if t.stage.Time >= 0 {
+		sel = in.checkTimes(sel)
+	}
+	return sel, nil
+}
+
+// record fills row i from a record.
+func (in *recordInput) record(rec *batch.Record, i int) error {
+	if err := in.decoder.Decode(rec, i); err != nil {
+		if rec.Value == nil {
+			return errTombstone
+		}
+		if err = decodeTagged(in.decoder, rec, i, err); err != nil {
+			return err
+		}
+	}
+	if len(in.properties) == 0 && in.key.decoder == nil {
+		return nil
+	}
+	return in.setProperties(rec, i)
+}
+
+// tombstone takes a record without a value. Tables delete its key. Other branches skip it or find it a bad record.
+func (in *recordInput) tombstone(rec *batch.Record, i int) error {
+	t := in.t
+	if in.tombstones {
+		if err := in.setProperties(rec, i); err != nil {
+			return err
+		}
+		in.deleted = append(in.deleted, int32(i))
+		if len(t.branches) == len(t.tombstones) {
+			return nil
+		}
+	}
+	if !in.skipTombstones {
+		return errTombstone
+	}
+	t.tc.Filtered++
+	return nil
+}
+
+// checkTimes returns the rows that have a valid event time, and raises the partition's event time.
+func (in *recordInput) checkTimes(sel []int32) []int32 {
+	t := in.t
+	if in.time != nil && len(sel) > 0 {
+		sel = in.time.run(sel)
+	}
+	c, limit := t.times(), t.tc.FutureLimit()
+	kept := sel[:0]
+	for _, i := range sel {
+		switch ns := c.Int[i]; {
+		case c.IsNull(int(i)):
+			t.reject(i, plan.RejectBad, plan.EventTimeStep, in.timeName()+" is null")
+		case !isEventTime(c.Instant(int(i))):
+			cause := fmt.Sprintf("%s is %s, and event time must be within the years %d to %d",
+				in.timeName(), c.Value(int(i)), firstYear, lastYear)
+			t.reject(i, plan.RejectBad, plan.EventTimeStep, cause)
+		case ns > limit:
+			t.reject(i, plan.RejectFuture, plan.EventTimeStep, t.tc.FutureCause(ns))
+		default:
+			t.tc.EventTime = max(t.tc.EventTime, ns)
+			kept = append(kept, i)
+		}
+	}
+	return kept
+}
+
+func (in *recordInput) timeName() string {
+	if in.time != nil {
+		return "the value of time.expr"
+	}
+	return "field " + in.t.stage.Root.Columns[in.t.stage.Time].Name
+}
+
+func (in *recordInput) setProperties(rec *batch.Record, i int) error {
+	for k := range in.properties {
+		p := &in.properties[k]
+		if err := setProperty(p.Name, p.Column, i, rec, &in.t.tc.Partition); err != nil {
+			return err
+		}
+	}
+	if in.key.decoder != nil {
+		return in.key.decode(rec, i)
+	}
+	return nil
+}
+
+// setProperty stores a property of a record in row i of a column.
+func setProperty(name string, c *vec.Column, i int, r *batch.Record, p *batch.Partition) error {
+	switch name {
+	case "_key":
+		setBytes(c, i, r.Key)
+	case "_topic":
+		c.Str[i] = vec.Raw(p.Topic)
+	case "_partition":
+		c.Int[i] = int64(p.Number)
+	case "_offset":
+		c.Int[i] = r.Offset
+	case "_timestamp":
+		switch {
+		case r.Timestamp == 0:
+			c.SetNull(i)
+		case r.Timestamp < minMillis || r.Timestamp > maxMillis:
+			return fmt.Errorf("the record's timestamp of %d ms lies outside the years %d to %d", r.Timestamp, firstYear, lastYear)
+		default:
+			c.Int[i] = r.Timestamp * int64(time.Millisecond)
+		}
+	case "key", "value":
+		b := r.Value
+		if name == "key" {
+			b = r.Key
+		}
+		if c.Type.Kind == vec.String && !utf8.Valid(b) {
+			return fmt.Errorf("field %s: %s is not UTF-8", name, clip(b))
+		}
+		setBytes(c, i, b)
+	default:
+		header, ok := dataflow.HeaderOf(name)
+		if !ok {
+			panic("vecop: no property " + name)
+		}
+		c.SetNull(i)
+		for _, h := range slices.Backward(r.Headers) {
+			if h.Key == header {
+				c.Null[i] = h.Value == nil
+				c.Str[i] = h.Value
+				break
+			}
+		}
+	}
+	return nil
+}
+
+func setBytes(c *vec.Column, i int, b []byte) {
+	if b == nil {
+		c.SetNull(i)
+		return
+	}
+	c.Str[i] = b
+}

@@ -1,0 +1,194 @@
+package vecop
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/tridentd/tridentd/internal/base/keytable"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/expr"
+	"github.com/tridentd/tridentd/internal/op/windowop"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// latestRows keeps one task's last row of each key for a dataflow.Latest.
+type latestRows struct {
+	to      *dataflow.Latest
+	paths   int
+	expires bool // rows of the state expire by event time
+
+	deltas *plan.Deltas
+	slots  keytable.Table
+	rows   []lastRow            // by slot
+	latest windowop.LatestTimes // by slot, if expires is set
+	delta  []byte
+	// versions holds all rows instead, if the table has a history.
+	versions rowList
+}
+
+// lastRow is the row of a key with the highest offset and, among those of one record, from the last path.
+type lastRow struct {
+	offset int64
+	path   int
+	delta  []byte
+}
+
+func (l *latestRows) begin(tc *plan.TaskContext) {
+	l.slots.Reset()
+	l.versions.reset()
+	l.rows, l.latest, l.deltas = l.rows[:0], l.latest[:0], tc.Out[l.to.Slot]
+}
+
+func (*latestRows) endBlock() {}
+
+func (l *latestRows) end() error {
+	for _, n := range l.versions.sorted(l.paths) {
+		if err := l.deltas.Add(l.versions.row(n)); err != nil {
+			return tooLarge("table "+l.to.Name, err)
+		}
+	}
+	for n := range l.rows {
+		delta := l.rows[n].delta
+		if l.expires {
+			l.delta = append(windowop.AppendTimed(l.delta[:0], l.latest[n]), delta...)
+			delta = l.delta
+		}
+		if err := l.deltas.Add(l.slots.Key(n), delta); err != nil {
+			return tooLarge("table "+l.to.Name, err)
+		}
+	}
+	return nil
+}
+
+// upsertStep passes the rows of one path to latestRows.
+type upsertStep struct {
+	site
+	upsert *dataflow.Upsert
+	out    *latestRows
+	path   int
+
+	keyPrograms []*expr.Program
+	keys        []vec.Column
+	remove      *expr.Program // nil for none
+	values      []*vec.Column
+	times       *vec.Column // event times of the records; nil unless a TTL or a history goes by them
+
+	removed    []int32
+	key, delta []byte
+	stored     []*vec.Column // the keys and the values
+}
+
+func (t *task) newUpsert(d *dataflow.Upsert) *upsertStep {
+	to := d.To
+	out := collectorOf(t, to, func() *latestRows { return &latestRows{to: to, expires: to.State.TTL.ByEventTime()} })
+	s := &upsertStep{site: t.site(d.Site), upsert: d, out: out, path: out.paths, keys: make([]vec.Column, len(to.Key))}
+	out.paths++
+	s.values = s.f.columns(d.Columns)
+	s.stored = slices.Clone(s.values)
+	for k, x := range to.KeyExprs {
+		s.stored = append(s.stored, &s.keys[k])
+		s.keyPrograms = append(s.keyPrograms, compiled(expr.Compile(x, d.Scope)))
+	}
+	if to.Remove != nil {
+		s.remove = compiled(expr.CompileFilter(to.Remove, d.Scope))
+	}
+	if out.expires || to.History > 0 {
+		s.times = t.times()
+	}
+	if d.Tombstones {
+		t.tombstones = append(t.tombstones, s)
+	}
+	return s
+}
+
+func (s *upsertStep) run(sel []int32) []int32 {
+	if s.remove != nil {
+		s.removed = s.match(s.remove, sel, s.removed[:0])
+		sel = s.t.withoutFailed(s.f, sel)
+	}
+	removed := s.removed
+	for _, i := range s.withinRowLimit(s.withKeys(sel), s.stored) {
+		for len(removed) > 0 && removed[0] < i { // rejected for its key
+			removed = removed[1:]
+		}
+		record := s.f.records[i]
+		remove := len(removed) > 0 && removed[0] == i || s.upsert.Tombstones && s.t.records[record].Value == nil
+		at := int64(txstate.NoTime)
+		if s.times != nil {
+			at = s.times.Int[record]
+		}
+		s.put(i, remove, at)
+	}
+	return nil
+}
+
+// delete takes records without a value.
+func (s *upsertStep) delete(sel []int32) {
+	if !s.upsert.KeyWithoutValue {
+		for _, i := range sel {
+			s.reject(i, "the value is null, and the key of the row to remove is a field of it")
+		}
+		return
+	}
+	for _, i := range s.withKeys(sel) {
+		s.put(i, true, txstate.NoTime)
+	}
+}
+
+// withKeys computes the keys and returns the rows that have one.
+func (s *upsertStep) withKeys(sel []int32) []int32 {
+	for k, p := range s.keyPrograms {
+		c := &s.keys[k]
+		kept := sel[:0:0]
+		for _, i := range s.eval(p, sel, c) {
+			if c.IsNull(int(i)) {
+				s.reject(i, "the key "+s.upsert.To.KeyTexts[k]+" is null")
+				continue
+			}
+			kept = append(kept, i)
+		}
+		sel = kept
+	}
+	return sel
+}
+
+// put makes row i, whose event time is at, the last row of its key, unless a later one has been seen.
+func (s *upsertStep) put(i int32, remove bool, at int64) {
+	s.key = s.key[:0]
+	for k := range s.keys {
+		s.key = s.t.appendKeyAs(s.key, &s.keys[k], int(i), s.upsert.To.Key[k].Type.Type)
+	}
+	s.delta = append(s.delta[:0], plan.TableRemoves)
+	if !remove {
+		s.delta[0] = plan.TableSets
+		s.delta = appendRow(s.delta, s.values, int(i))
+	}
+	out, offset := s.out, s.f.offsets[i]
+	if l := &out.versions; out.to.History > 0 {
+		if rec := &s.t.records[s.f.records[i]]; at == txstate.NoTime { // a tombstone
+			at, s.delta = min(max(rec.Timestamp, 0), math.MaxInt64/int64(time.Millisecond))*int64(time.Millisecond), s.delta[:0]
+		}
+		l.keys, l.data = append(l.keys, s.key...), append(windowop.AppendTimed(l.data, at), s.delta...)
+		l.add(offset, s.path)
+		return
+	}
+	slot := int(out.slots.Number(s.key))
+	if out.expires {
+		out.latest.Note(slot, at)
+	}
+	switch {
+	case slot < len(out.rows):
+		if last := &out.rows[slot]; offset < last.offset || offset == last.offset && s.path < last.path {
+			return
+		}
+	case slot < cap(out.rows): // reuses the delta buffer of the previous batch
+		out.rows = out.rows[:slot+1]
+	default:
+		out.rows = append(out.rows, lastRow{})
+	}
+	last := &out.rows[slot]
+	last.offset, last.path, last.delta = offset, s.path, append(last.delta[:0], s.delta...)
+}

@@ -1,0 +1,126 @@
+package vecop
+
+import (
+	"slices"
+
+	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/op/changelog"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// over builds the exchange of an OVER window.
+func (c compiler) over(e *plan.Exchange, o *dataflow.Over) {
+	e.State = &plan.State{Schema: o.State.Schema, TimeSources: o.State.TimeSources}
+	e.Index = &plan.State{Schema: o.State.Index}
+	e.Operator = func() plan.Operator {
+		if o.ByEventTime() {
+			return changelog.NewTimeOver(o.Frame())
+		}
+		return changelog.NewOver(o.Frame(), o.Descending)
+	}
+	leading := max(len(o.Descending), 1)
+	for _, v := range o.Values {
+		leading += len(v.Call.Args)
+	}
+	e.Next = func() plan.StageTask { return &overStage{shuffleStage: c.newShuffleStage(o), of: o, leading: leading} }
+}
+
+// overStep evaluates the arguments of an OVER window, and sends the rows that are not late.
+type overStep struct {
+	sender *changeStep
+	arguments
+	to    *dataflow.Over
+	times *vec.Column // nil unless the order is that of event time
+	mark  plan.Watermark
+	late  lateRows
+	kept  []int32
+}
+
+func (t *task) newOver(sender *changeStep, to *dataflow.Over) *overStep {
+	d := sender.send
+	s := &overStep{sender: sender, arguments: t.newArguments(d.Site, d.Keys, to.Values), to: to}
+	sender.columns = slices.Insert(sender.columns, len(d.Order), s.argumentColumns()...)
+	if to.ByEventTime() {
+		s.times, s.late.branches = t.times(), t.newBranches(d.Late)
+		sender.head = func(dst []byte, record int32) []byte {
+			return value.AppendBinary(dst, value.TimeOf(s.times.Int[record]))
+		}
+	}
+	return s
+}
+
+func (s *overStep) begin(tc *plan.TaskContext) {
+	s.mark = s.t.watermark(s.to.State)
+	beginAll(s.late.branches, tc)
+}
+
+func (s *overStep) run(sel []int32) []int32 {
+	if s.times != nil {
+		s.kept = s.kept[:0]
+		for _, i := range sel {
+			record := s.f.records[i]
+			if at := s.times.Int[record]; !s.mark.Passed(at) {
+				s.kept = append(s.kept, i)
+			} else if !s.late.take(i) {
+				s.t.reject(record, plan.RejectLate, s.label, s.mark.PassedCause(at))
+			}
+		}
+		s.late.flush()
+		if sel = s.kept; len(sel) == 0 {
+			return nil
+		}
+	}
+	return s.sender.run(s.evalArguments(sel))
+}
+
+// overStage decodes what changelog.Over and changelog.TimeOver emit.
+type overStage struct {
+	*shuffleStage
+	of      *dataflow.Over
+	leading int // how many values precede the carried fields of a row
+	key     []byte
+}
+
+// Row implements plan.StageTask.
+func (s *overStage) Row(key, b []byte) error {
+	f, err := changelog.ReadFramed(b)
+	if err != nil {
+		return s.malformed(key, err)
+	}
+	if len(s.exchange.Followers) > 0 {
+		s.key = f.AppendIdentity(append(s.key[:0], key...))
+		if s.rowIdentity, err = s.changed(s.key); err != nil {
+			return err
+		}
+	}
+	if f.Deleted {
+		return nil
+	}
+	at, err := s.decode(&f)
+	if err != nil {
+		return s.malformed(key, err)
+	}
+	return s.emit(key, at)
+}
+
+// decode fills the row, and returns its event time if it has one.
+func (s *overStage) decode(f *changelog.Framed) (at int64, err error) {
+	fields := f.Row
+	for i := range s.leading {
+		var v value.Value
+		if v, fields, err = value.ViewBinary(fields); err != nil {
+			return 0, err
+		}
+		if i == 0 && s.timed {
+			at = v.Nanos()
+		}
+	}
+	if err := s.readFields(0, fields); err != nil {
+		return 0, err
+	}
+	s.row, err = agg.Results(s.row[:len(s.of.Fields)], f.Cells)
+	return at, err
+}

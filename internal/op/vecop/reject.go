@@ -1,0 +1,137 @@
+package vecop
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/compile/expr"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// rejection is a row of the current block that a step could not process.
+type rejection struct {
+	record int32
+	kind   plan.RejectKind
+	step   string
+	cause  string
+	err    error // returned by a decoder or a user's function; may be nil
+	// showsRow reports the fields of a row that comes from no single record as its value.
+	showsRow bool
+}
+
+func (t *task) reject(record int32, kind plan.RejectKind, step, cause string) {
+	t.rejected = append(t.rejected, rejection{record: record, kind: kind, step: step, cause: cause})
+}
+
+// rejectUndecodable rejects a record that the decoder failed on.
+func (t *task) rejectUndecodable(record int, err error) {
+	t.rejected = append(t.rejected, rejection{
+		record: int32(record), kind: plan.RejectBad, step: decodeStep, cause: err.Error(), err: err,
+	})
+}
+
+// evaluating prepares the expression context for a step over the rows of f. After the evaluation, the step calls
+// withoutFailed or rejectFailed.
+func (t *task) evaluating(f *frame, step string) *expr.Context {
+	t.ctx.Step, t.ctx.Offsets, t.ctx.Records = step, f.offsets, f.records
+	return &t.ctx
+}
+
+// withoutFailed rejects the rows for which the last evaluation failed, and returns the other rows of sel.
+func (t *task) withoutFailed(f *frame, sel []int32) []int32 {
+	errs := t.ctx.Errs
+	if len(errs) == 0 {
+		return sel
+	}
+	kept := sel[:0:0]
+	for _, i := range sel {
+		if len(errs) > 0 && errs[0].Row == i {
+			errs = errs[1:]
+		} else {
+			kept = append(kept, i)
+		}
+	}
+	if len(errs) > 0 {
+		panic(fmt.Sprintf("vecop: %s: an error for row %d, which was not evaluated", t.ctx.Step, errs[0].Row))
+	}
+	return t.rejectFailed(f, kept)
+}
+
+// rejectFailed rejects the rows for which the last evaluation failed. A record that has exceeded the memory limit is
+// rejected once and as a whole, so rejectFailed removes its other rows from kept, and returns the rest.
+func (t *task) rejectFailed(f *frame, kept []int32) []int32 {
+	var tooLarge []int32 // records, in order
+	for i := range t.ctx.Errs {
+		e := &t.ctx.Errs[i]
+		if errors.Is(e.Err, expr.ErrTooLarge) {
+			if n := len(tooLarge); n > 0 && tooLarge[n-1] == f.records[e.Row] {
+				continue
+			}
+			tooLarge = append(tooLarge, f.records[e.Row])
+		}
+		t.rejected = append(t.rejected, rejection{
+			record: f.records[e.Row], kind: plan.RejectBad, step: t.ctx.Step, cause: e.Msg, err: e.Err,
+		})
+	}
+	t.ctx.Errs = t.ctx.Errs[:0]
+	if tooLarge == nil {
+		return kept
+	}
+	return slices.DeleteFunc(kept, func(row int32) bool {
+		_, found := slices.BinarySearch(tooLarge, f.records[row])
+		return found
+	})
+}
+
+// flushRejected reports the block's rejections in record order. It returns an error for the first one that fails the
+// batch, or else the error of a step that cannot continue.
+func (t *task) flushRejected() error {
+	slices.SortStableFunc(t.rejected, func(a, b rejection) int { return cmp.Compare(a.record, b.record) })
+	record, copied := int32(-1), 0
+	for _, r := range t.rejected {
+		rec := &t.records[r.record]
+		key, val, at := rec.Key, rec.Value, plan.Origin{Partition: t.tc.Partition, Offset: rec.Offset}
+		from, row := t.feeder.origin(r.record)
+		if from != nil {
+			key, val, at = nil, row, *from
+		} else if t.feeder != nil && !(t.inQuery && len(key) == 0) {
+			key = []byte(value.KeyText(key))
+			r.cause = fmt.Sprintf("key %s: %s", key, r.cause)
+			if r.showsRow || t.feeder.showsRows {
+				val = t.feeder.document(r.record)
+			}
+		}
+		policy, remedy := t.tc.Policy(r.kind, r.step), batch.RemedyOf(r.err)
+		switch {
+		case r.step != decodeStep && t.isTransient != nil && t.isTransient(r.err):
+			return batch.NewError(batch.Transient, batch.CodeUserError, r.step, errors.New(r.cause), "").At(at.Partition, at.Offset)
+		case t.inQuery:
+			return batch.NewError(batch.Permanent, batch.CodeBadRecord, r.step, errors.New(r.cause),
+				cmp.Or(remedy, "call the query with other arguments, or fix the step"))
+		case r.kind == plan.RejectBad && policy == plan.Stop:
+			return batch.NewError(batch.Permanent, batch.CodeBadRecord, r.step, errors.New(r.cause),
+				cmp.Or(remedy, "fix the record or the step, or set on_bad_record: skip or dead_letter")).
+				At(at.Partition, at.Offset)
+		}
+		if r.record != record {
+			record, copied = r.record, 0
+		}
+		if copied > maxRecordOutput { // each failed row of a flat_map holds a copy of the record
+			continue
+		}
+		copied += len(key) + len(val) + len(r.cause)
+		var headers []batch.Header
+		if policy == plan.DeadLetter {
+			headers = batch.CloneHeaders(rec.Headers)
+		}
+		t.tc.Rejected = append(t.tc.Rejected, plan.Rejected{
+			Kind: r.kind, Offset: rec.Offset, Timestamp: rec.Timestamp, Step: r.step, Cause: r.cause, Remedy: remedy,
+			Key: slices.Clone(key), Value: slices.Clone(val), Headers: headers, From: from,
+		})
+	}
+	return t.unusable
+}

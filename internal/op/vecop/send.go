@@ -1,0 +1,278 @@
+package vecop
+
+import (
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/op/windowop"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
+)
+
+// sender ships one task's rows to a dataflow.Shuffler, in the order of their records, and the rows of one record in
+// the order of their paths.
+//
+// An interval join takes deltas in the format of windowop.AppendJoinDelta. For all other shufflers a delta is the side
+// in one byte, the length of the row as a uvarint, and the row. A row is its sort values; if the operator forwards
+// rows, its recordRef, its event time and its identity, if any; and its carried fields.
+type sender struct {
+	t          *task
+	to         *dataflow.Shuffle
+	kind       string // names the operator in errors
+	paths      int
+	forwards   bool
+	identified bool          // forwarded rows carry their identity
+	interval   bool          // of an interval join
+	dedup      bool          // of a dedup
+	sliding    *state.Window // of a lookup in sliding windows, whose keys include the window's end
+	limit      *plan.Limiter // of a limit
+	spread     *spreader     // of a repartition
+
+	rows      rowList
+	failed    error // a row did not fit in the deltas
+	delta     []byte
+	mark      plan.Watermark
+	partition int64 // in a source stage: recordRef.partition of the task
+}
+
+func newSender(t *task, to dataflow.Shuffler) *sender {
+	s := &sender{t: t, to: to.Shuffled(), forwards: to.Shuffled().Forwards(), identified: forwardsIdentity(to.Shuffled())}
+	switch to := to.(type) {
+	case *dataflow.Join:
+		s.kind, s.interval = "join", to.Interval()
+	case *dataflow.StateLookup:
+		s.kind = "lookup"
+		if w := to.Windows().Fixed(); w != nil && w.Slide != 0 {
+			s.sliding = w
+		}
+	case *dataflow.Sort:
+		s.kind = "sort"
+	case *dataflow.Limit:
+		s.kind, s.limit = "limit", &plan.Limiter{Rows: to.Rows}
+	case *dataflow.Repartition:
+		s.kind, s.spread = "repartition", &spreader{tasks: uint64(to.Tasks)}
+	case *dataflow.Dedup:
+		s.kind, s.dedup = "dedup", true
+	case *dataflow.LateRows, *dataflow.TopN, *dataflow.Over, *dataflow.Events:
+		panic("vecop: the rows for " + to.Base().Name + " are sent by other steps")
+	}
+	return s
+}
+
+func (s *sender) begin(tc *plan.TaskContext) {
+	s.rows.reset()
+	s.failed = nil
+	if s.t.feeder == nil {
+		own := func(r batch.Range) bool { return r.Partition == tc.Partition }
+		s.partition = 1 + int64(slices.IndexFunc(tc.Batch.Ranges, own))
+	}
+	if s.limit != nil {
+		s.limit.Reset()
+	}
+	if s.spread != nil {
+		s.spread.lastOffset = batch.NoOffset
+	}
+	s.mark = plan.NoWatermark
+	if s.interval {
+		s.mark = s.t.watermark(s.to.State)
+	}
+}
+
+func (*sender) endBlock() {}
+
+func (s *sender) end() error {
+	deltas := s.t.tc.Out[s.to.Slot]
+	for nth, n := range s.rows.sorted(s.paths) {
+		key, delta := s.rows.row(n)
+		// With several paths, the first rows are known only once all are in order.
+		if s.limit != nil && s.paths > 1 && !s.limit.Take(key) {
+			s.t.tc.Filtered++
+			continue
+		}
+		if s.dedup {
+			delta = s.dedupDelta(nth, delta)
+		}
+		if s.spread != nil {
+			s.failed = deltas.AddAt(taskOf(key)%deltas.Shards(), key, delta)
+		} else {
+			s.failed = deltas.Add(key, delta)
+		}
+		if s.failed != nil {
+			break
+		}
+	}
+	if s.failed != nil {
+		return tooLarge(s.kind+" of stream "+s.to.Stream, s.failed)
+	}
+	return nil
+}
+
+// forwardsIdentity reports whether a shuffler forwards the updating rows of other producers.
+func forwardsIdentity(s *dataflow.Shuffle) bool {
+	return len(s.Next.Producers) > 0 && s.Next.Producers[0] != &s.Exchange
+}
+
+// ref identifies a record of the task's block.
+func (s *sender) ref(record int32) recordRef {
+	if g := s.t.feeder; g != nil {
+		return g.refs[record]
+	}
+	return recordRef{s.partition, s.t.records[record].Offset}
+}
+
+// sendStep encodes the rows of one path for a sender.
+type sendStep struct {
+	site
+	out        *sender
+	side, path int
+	updating   bool
+
+	keys, order, fields []*vec.Column
+	times               *vec.Column // event times of the records; nil if the results have none
+	late                lateRows
+	wire                []byte
+	key                 []dataflow.Field // that the keys must match; nil if the operator declares none
+}
+
+func (t *task) newSend(d *dataflow.Send) *sendStep {
+	out := collectorOf(t, d.To, func() *sender { return newSender(t, d.To) })
+	s := &sendStep{site: t.site(d.Site), out: out, side: d.Side, path: out.paths, updating: d.Updating}
+	out.paths++
+	s.keys, s.order, s.fields = s.f.columns(d.Keys), s.f.columns(d.Order), s.f.carried(d)
+	if out.to.Next.Time >= 0 {
+		s.times = t.times()
+	}
+	s.key = matchedKey(d.To)
+	s.late.branches = t.newBranches(d.Late)
+	return s
+}
+
+// carried returns the columns that a Send step ships.
+func (f *frame) carried(d *dataflow.Send) []*vec.Column {
+	var indices []int
+	for _, i := range d.To.Shuffled().Carried(d.Side) {
+		indices = append(indices, d.Columns[i])
+	}
+	return f.columns(indices)
+}
+
+func (s *sendStep) begin(tc *plan.TaskContext) { beginAll(s.late.branches, tc) }
+
+func (s *sendStep) run(sel []int32) []int32 {
+	out, l := s.out, &s.out.rows
+	for _, i := range sel {
+		record := s.f.records[i]
+		var at int64
+		if s.times != nil {
+			if at = s.times.Int[record]; out.mark.Passed(at) {
+				if !s.late.take(i) {
+					s.t.reject(record, plan.RejectLate, s.label, out.mark.PassedCause(at))
+				}
+				continue
+			}
+		}
+		keyStart := len(l.keys)
+		if out.spread != nil {
+			l.keys = value.AppendKeyInt(l.keys, out.spread.task(s, int(i)))
+		} else {
+			for n, c := range s.keys {
+				l.keys = s.t.appendKeyAs(l.keys, c, int(i), keyColumnType(s.key, n, c))
+				if out.sliding != nil && n == 0 {
+					l.keys = appendWindowEnd(l.keys, out.sliding, c, int(i))
+				}
+			}
+		}
+		if out.limit != nil && out.paths == 1 && !out.limit.Take(l.keys[keyStart:]) {
+			l.keys = l.keys[:keyStart]
+			s.t.tc.Filtered++
+			continue
+		}
+		if out.interval { // the join sorts its rows, so they need not wait for those of other paths
+			s.wire = appendRow(windowop.AppendJoinDelta(s.wire[:0], s.side, at, nil), s.fields, int(i))
+			if err := s.t.tc.Out[out.to.Slot].Add(l.keys, s.wire); err != nil {
+				out.failed = err
+			}
+			l.keys = l.keys[:0]
+			continue
+		}
+		s.wire = appendRow(s.wire[:0], s.order, int(i))
+		if out.forwards {
+			s.wire = out.ref(record).append(s.wire)
+			if s.times != nil {
+				s.wire = binary.AppendVarint(s.wire, at)
+			}
+			if out.identified {
+				s.wire = enc.AppendBytes(s.wire, s.t.identity(s.updating, record))
+			}
+		}
+		s.wire = appendRow(s.wire, s.fields, int(i))
+		l.data = append(binary.AppendUvarint(append(l.data, byte(s.side)), uint64(len(s.wire))), s.wire...)
+		l.add(s.f.offsets[i], s.path)
+	}
+	s.late.flush()
+	return nil
+}
+
+// appendWindowEnd appends the end of the window that starts at the time in c. If that is not a time, it appends null,
+// which matches no window.
+func appendWindowEnd(dst []byte, w *state.Window, c *vec.Column, row int) []byte {
+	if c.IsNull(row) {
+		return value.AppendKeyNull(dst)
+	}
+	v := c.Value(row)
+	if v.Kind() != value.Time {
+		return value.AppendKeyNull(dst)
+	}
+	return value.AppendKeyTime(dst, w.End(v.Nanos()))
+}
+
+// spreader chooses the task of each row of a repartition. The key of a row is the number of its task, and each task is
+// one shard.
+type spreader struct {
+	tasks uint64
+	hash  []byte
+	// The previous row: its record, its path, and how many rows had both in common.
+	lastOffset int64
+	lastPath   int
+	nth        int64
+}
+
+func (p *spreader) task(s *sendStep, row int) int64 {
+	if p.tasks == 1 {
+		return 0
+	}
+	p.hash = p.hash[:0]
+	for _, c := range s.keys {
+		p.hash = s.t.appendKeyAs(p.hash, c, row, c.Type)
+	}
+	if len(s.keys) == 0 {
+		// The location of the record and the row's number within it do not depend on batch boundaries.
+		part, offset := s.t.tc.Partition, s.f.offsets[row]
+		if offset != p.lastOffset || s.path != p.lastPath {
+			p.lastOffset, p.lastPath, p.nth = offset, s.path, 0
+		}
+		p.hash = fmt.Appendf(p.hash, "%q %q %d", part.Source, part.Topic, part.Number)
+		for _, i := range [...]int64{offset, int64(s.path), p.nth} {
+			p.hash = binary.AppendVarint(p.hash, i)
+		}
+		p.nth++
+	}
+	return int64(xxhash.Sum64(p.hash) % p.tasks)
+}
+
+// taskOf decodes the key of a repartitioned row.
+func taskOf(key []byte) int {
+	v, _, err := value.DecodeKey(key)
+	if err != nil {
+		panic(fmt.Sprintf("vecop: the key of a repartition does not decode: %v", err))
+	}
+	return int(v.Int())
+}

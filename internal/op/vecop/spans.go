@@ -1,0 +1,64 @@
+package vecop
+
+import (
+	"math"
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/base/keytable"
+	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/op/windowop"
+	"github.com/tridentd/tridentd/txstate"
+	"github.com/tridentd/tridentd/window"
+)
+
+// sessionSpans is the map-side combine of sessions. The rows of a key that are certain to end up in one session share a
+// row of the combiner's list, and so become one delta.
+type sessionSpans struct {
+	gap    int64 // 0 if rows are not combined
+	keys   keytable.Table
+	latest []int32    // by key: its latest row of the list
+	times  []timeSpan // by row of the list; only those that add has made are set
+}
+
+type timeSpan struct{ first, last int64 }
+
+func (p *sessionSpans) begin(a *dataflow.Aggregate, semantics txstate.Semantics) {
+	p.keys.Reset()
+	p.gap, p.latest, p.times = 0, p.latest[:0], p.times[:0]
+	// Combining changes the order of merges. That shows in which of two equal extremes is kept, such as 1.0 and 1.00.
+	reorders := semantics != txstate.SemanticsInitial && a.Exact() && !slices.ContainsFunc(a.Values, dataflow.Value.CountsDistinct)
+	if reorders && a.Windows.Shape.Kind() == window.OfSession {
+		p.gap = a.Windows.Shape.Size()
+	}
+}
+
+// add returns the row of the list that takes a row with the given key and time, which cannot be late. That is next if it
+// needs a new one.
+func (p *sessionSpans) add(key []byte, at int64, next int32) int32 {
+	if n := int(p.keys.Number(key)); n == len(p.latest) {
+		p.latest = append(p.latest, next)
+	} else if p.times[p.latest[n]].extend(at, p.gap) {
+		return p.latest[n]
+	} else {
+		p.latest[n] = next
+	}
+	p.times = append(extend(p.times, int(next)), timeSpan{at, at})
+	return next
+}
+
+// extend includes a time that is less than gap away, and reports whether it has.
+func (s *timeSpan) extend(at, gap int64) bool {
+	wider := timeSpan{min(s.first, at), max(s.last, at)}
+	length := uint64(wider.last - wider.first)
+	if length-uint64(s.last-s.first) >= uint64(gap) || length > math.MaxInt64 || wider.last == math.MaxInt64 {
+		return false
+	}
+	*s = wider
+	return true
+}
+
+// appendHead appends what precedes the cells in the delta of a row that add has made.
+func (p *sessionSpans) appendHead(dst []byte, row int) []byte {
+	s := p.times[row]
+	return windowop.AppendDelta(dst, &windowop.Delta{Time: s.first, Length: s.last - s.first})
+}

@@ -1,0 +1,243 @@
+package vecop
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// stage feeds the results of an operator in one shard to a task, a block at a time. Each operator has a plan.StageTask
+// that embeds it and implements Row, which appends to values and times and then calls add.
+type stage struct {
+	t         *task
+	exchange  *dataflow.Exchange
+	columns   []int // the root column of each value of a row
+	showsRows bool  // as rejection.showsRow, for all rejections
+
+	// These hold the current block.
+	memory     int            // estimated by task.costs
+	values     []value.Value  // row after row
+	times      []int64        // event times, if the rows have them
+	records    []batch.Record // the key of each row, and its number as the offset
+	refs       []recordRef
+	identities [][]byte // see changes.go
+	keys       []byte   // the memory of keys and identities
+
+	bad []bool // by row: it has been rejected
+
+	identity, tracked []byte
+	next              *int64 // the number of the next row in this batch and shard
+}
+
+// firstColumns lists the root columns 0 to n-1.
+func firstColumns(n int) []int {
+	columns := make([]int, n)
+	for i := range columns {
+		columns[i] = i
+	}
+	return columns
+}
+
+func (c compiler) newStage(x *dataflow.Exchange, columns []int) *stage {
+	s := &stage{t: c.newTask(x.Next), exchange: x, columns: columns, next: new(int64)}
+	s.t.feeder = s
+	return s
+}
+
+// Begin implements plan.StageTask.
+func (s *stage) Begin(tc *plan.TaskContext) error {
+	tc.Partition = batch.Partition{Source: s.exchange.Name, Number: int32(tc.Shard)}
+	*s.next = 0
+	s.clear()
+	return s.t.Begin(tc)
+}
+
+// End implements plan.StageTask.
+func (s *stage) End() error {
+	if err := s.flush(); err != nil {
+		return err
+	}
+	return s.t.End()
+}
+
+func (s *stage) clear() {
+	s.memory = 0
+	clear(s.values)
+	s.identities = s.identities[:0]
+	s.values, s.times, s.records, s.refs, s.keys = s.values[:0], s.times[:0], s.records[:0], s.refs[:0], s.keys[:0]
+}
+
+// add completes the row whose values have been appended.
+func (s *stage) add(key []byte, ref recordRef, identity []byte) error {
+	s.keys = append(s.keys, identity...)
+	at := len(s.keys)
+	s.identities = append(s.identities, s.keys[at-len(identity):at:at])
+	s.keys = append(s.keys, key...)
+	s.records = append(s.records, batch.Record{Offset: *s.next, Key: s.keys[at:]})
+	s.refs = append(s.refs, ref)
+	*s.next++
+	s.memory += s.t.costs.ofRow(s.values[len(s.values)-len(s.columns):])
+	if len(s.records) == BlockRows || s.memory >= blockMemory {
+		return s.flush()
+	}
+	return nil
+}
+
+// flush moves the block into columns and runs it.
+func (s *stage) flush() error {
+	t, n := s.t, len(s.records)
+	if n == 0 {
+		return nil
+	}
+	t.startBlock(s.records)
+	s.bad = extend(s.bad[:0], n)
+	for k, index := range s.columns {
+		if d := t.stage.Root.Columns[index]; d.Used {
+			s.fill(t.root.rows.Cols[index], d, s.values[k:], n)
+		}
+	}
+	if c := t.times(); c != nil && t.stage.Root.Columns[t.stage.Time].Used {
+		c.Reset(vec.Type{Kind: vec.Time}, n)
+		copy(c.Int, s.times)
+	}
+	t.sel = t.sel[:0]
+	for i := range n {
+		if !s.bad[i] {
+			t.sel = append(t.sel, int32(i))
+		}
+	}
+	t.run(t.sel)
+	if err := t.flushRejected(); err != nil {
+		return err
+	}
+	s.clear()
+	return nil
+}
+
+// fill makes c the n values that start at values[0] and are one row apart.
+func (s *stage) fill(c *vec.Column, d *dataflow.Column, values []value.Value, n int) {
+	c.Reset(d.Type.Type, n)
+	kind, width := c.Type.Kind, len(s.columns)
+	for i := range n {
+		switch v := &values[i*width]; {
+		case kind == vec.Int && v.Kind() == value.Int:
+			c.Int[i] = v.Int()
+		case kind == vec.String && v.Kind() == value.String:
+			c.Str[i] = vec.Raw(v.Str())
+		case c.SetValue(i, *v) != nil && !s.bad[i]: // only a sum of integers can exceed its column's type
+			s.bad[i] = true
+			s.t.reject(int32(i), plan.RejectBad, s.exchange.Name, fmt.Sprintf("%s is %s, which is beyond int64", d.Name, *v))
+		}
+	}
+}
+
+// malformed returns the error for a key whose rows do not decode. A *batch.Error is returned as it is.
+func (s *stage) malformed(key []byte, err error) error {
+	if _, ok := errors.AsType[*batch.Error](err); ok {
+		return err
+	}
+	err = fmt.Errorf("key %s: %w", value.KeyText(key), err)
+	return batch.NewError(batch.Permanent, batch.CodeInternal, s.exchange.Name, err, "")
+}
+
+// origin returns the record that a row of the block comes from, and the row's used fields as JSON. Both are nil if the
+// row comes from no single record, or if s is nil.
+func (s *stage) origin(row int32) (*plan.Origin, []byte) {
+	if s == nil || s.refs[row].partition == 0 {
+		return nil, nil
+	}
+	ref := s.refs[row]
+	return &plan.Origin{Partition: s.t.tc.Batch.Ranges[ref.partition-1].Partition, Offset: ref.offset}, s.document(row)
+}
+
+// document returns the used fields of a row of the block as JSON.
+func (s *stage) document(row int32) []byte {
+	doc := []byte{'{'}
+	for k, index := range s.columns {
+		c := s.t.stage.Root.Columns[index]
+		if !c.Used {
+			continue
+		}
+		if len(doc) > 1 {
+			doc = append(doc, ',')
+		}
+		doc = append(value.AppendJSON(doc, value.StringOf(c.Name)), ':')
+		doc = value.AppendJSON(doc, s.values[int(row)*len(s.columns)+k])
+	}
+	return append(doc, '}')
+}
+
+// shuffleStage is the stage after a dataflow.Shuffler. It decodes the rows of a sender.
+type shuffleStage struct {
+	*stage
+	carried     [2][]int      // by side: the indices in row of the fields that are shipped
+	row         []value.Value // the row being assembled
+	ref         recordRef     // and its record
+	rowIdentity []byte        // and its identity
+	timed       bool          // rows have an event time
+	identified  bool          // forwarded rows carry their identity
+	fields      []byte        // the memory of the latest rows' strings; it is replaced, never overwritten
+}
+
+// maxFieldsBytes is the usual size of shuffleStage.fields.
+const maxFieldsBytes = 32 << 10
+
+func (c compiler) newShuffleStage(op dataflow.Shuffler) *shuffleStage {
+	sh := op.Shuffled()
+	var columns []int
+	for _, f := range sh.Fields {
+		columns = append(columns, f.Column)
+	}
+	columns = append(columns, sh.Added...)
+	return &shuffleStage{
+		stage: c.newStage(&sh.Exchange, columns), carried: [2][]int{sh.Carried(0), sh.Carried(1)},
+		row: make([]value.Value, len(columns)), timed: sh.Next.Time >= 0, identified: forwardsIdentity(sh),
+	}
+}
+
+// readFields decodes the carried fields of one side into the row.
+func (s *shuffleStage) readFields(side int, b []byte) (err error) {
+	if cap(s.fields)-len(s.fields) < len(b) {
+		s.fields = make([]byte, 0, max(len(b), min(4*cap(s.fields), maxFieldsBytes)))
+	}
+	s.fields = append(s.fields, b...)
+	b = s.fields[len(s.fields)-len(b):]
+	for _, i := range s.carried[side] {
+		if s.row[i], b, err = value.ViewBinary(b); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readForwarded starts a row from one that is forwarded, and returns its event time if it has one.
+func (s *shuffleStage) readForwarded(b []byte) (at int64, err error) {
+	if b, err = s.ref.read(b); err == nil && s.timed {
+		at, b, err = readVarint(b)
+	}
+	if err == nil && s.identified {
+		r := enc.NewReader(b)
+		s.rowIdentity = r.Bytes()
+		b, err = r.Rest(), r.Err()
+	}
+	if err != nil {
+		return 0, err
+	}
+	clear(s.row)
+	return at, s.readFields(0, b)
+}
+
+// emit adds the assembled row to the block.
+func (s *shuffleStage) emit(key []byte, at int64) error {
+	s.values = append(s.values, s.row...)
+	if s.timed {
+		s.times = append(s.times, at)
+	}
+	return s.add(key, s.ref, s.rowIdentity)
+}

@@ -1,0 +1,191 @@
+package vecop
+
+import (
+	"fmt"
+	"math"
+
+	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/op/changelog"
+	"github.com/tridentd/tridentd/internal/op/windowop"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
+	"github.com/tridentd/tridentd/window"
+)
+
+// aggregateStage decodes the results of an aggregate: the window's boundaries, the key and the values.
+type aggregateStage struct {
+	*stage
+	of    *dataflow.Aggregate
+	fixed *state.Window // nil without tumbling or sliding windows
+	key   []byte        // of a row of keyed windows, with its boundaries
+}
+
+func (c compiler) newAggregateStage(a *dataflow.Aggregate) *aggregateStage {
+	width := len(a.Key) + len(a.Values)
+	if a.Windows != nil {
+		width += 2
+	}
+	// The columns are those of dataflow.Aggregate.Declare.
+	return &aggregateStage{stage: c.newStage(&a.Exchange, firstColumns(width)), of: a, fixed: a.Windows.Fixed()}
+}
+
+// Row implements plan.StageTask.
+func (s *aggregateStage) Row(key, cells []byte) error {
+	own, deleted, final := key, cells == nil, s.t.tc.Final
+	if s.of.Windows.Keyed() && len(s.of.Followers) > 0 {
+		row, err := windowop.ReadRow(cells)
+		if err != nil {
+			return s.malformed(key, err)
+		}
+		s.key = value.AppendKeyInt(value.AppendKeyInt(append(s.key[:0], key...), row.Start), row.End)
+		own, deleted, final = s.key, row.Kind == windowop.Merged, row.Kind == windowop.Final
+	}
+	if final && s.of.Emit == plan.EmitUpdates {
+		return s.closed(own)
+	}
+	identity, err := s.changed(own)
+	if err != nil || deleted {
+		return err
+	}
+	if err := s.decode(key, cells); err != nil {
+		return s.malformed(key, err)
+	}
+	return s.add(key, recordRef{}, identity)
+}
+
+// closed lets the followers forget a row whose window has closed. A tumbling or sliding window in event time can reopen
+// when a source is added, so they remember its rows for as long as the aggregate does.
+func (s *aggregateStage) closed(key []byte) error {
+	forgetAt := s.t.tc.Batch.Time.UnixNano()
+	if s.fixed != nil && !s.fixed.ByBatch {
+		forgetAt += min(s.fixed.Retention, math.MaxInt64-max(forgetAt, 0))
+	}
+	var buf [16]byte
+	_, err := s.notify(key, changelog.AppendFinal(buf[:0], forgetAt))
+	return err
+}
+
+func (s *aggregateStage) decode(key, cells []byte) (err error) {
+	rowStart := len(s.values)
+	if s.of.Windows != nil {
+		if key, cells, err = s.decodeWindow(key, cells); err != nil {
+			return err
+		}
+	}
+	keyStart := len(s.values)
+	s.keys = append(s.keys, key...)
+	if s.values, err = viewKey(s.values, s.keys[len(s.keys)-len(key):]); err != nil {
+		return err
+	}
+	if n := len(s.values) - keyStart; n != len(s.of.Key) {
+		return fmt.Errorf("%d columns in a key of %d", n, len(s.of.Key))
+	}
+	if s.values, err = agg.Results(s.values, cells); err != nil {
+		return err
+	}
+	if n := len(s.values) - rowStart; n != len(s.columns) {
+		return fmt.Errorf("%d values in a row of %d", n, len(s.columns))
+	}
+	return nil
+}
+
+// decodeWindow appends the boundaries of a row's window, and returns the rest of its key and its cells.
+func (s *aggregateStage) decodeWindow(key, b []byte) (rest, cells []byte, err error) {
+	var start, end int64
+	if s.fixed == nil {
+		row, err := windowop.ReadRow(b)
+		if err != nil {
+			return nil, nil, err
+		}
+		start, end, rest, cells = row.Start, row.End, key, row.Cells
+	} else {
+		v, after, err := value.DecodeKey(key)
+		if err == nil && s.fixed.Slide != 0 {
+			_, after, err = value.DecodeKey(after)
+		}
+		if err != nil {
+			return nil, nil, err
+		}
+		start, end, rest, cells = v.Nanos(), s.fixed.End(v.Nanos()), after, b
+	}
+	if s.of.Windows.Shape.Kind() == window.OfCount {
+		s.values = append(s.values, value.IntOf(start), value.IntOf(end))
+	} else {
+		s.values = append(s.values, value.TimeOf(start), value.TimeOf(end))
+	}
+	if s.t.stage.Time >= 0 {
+		s.times = append(s.times, end-1)
+	}
+	return rest, cells, nil
+}
+
+// sessionStage splits what a session operator emits into results and late rows, each with a stage of its own.
+type sessionStage struct {
+	results *aggregateStage // nil if nothing reads them
+	late    *shuffleStage
+	last    *stage // the one that took the previous row
+}
+
+func (c compiler) newSessionStage(a *dataflow.Aggregate) *sessionStage {
+	s := &sessionStage{late: c.newShuffleStage(a.Late)}
+	if a.Next != nil {
+		s.results = c.newAggregateStage(a)
+		s.results.next = s.late.next // rejected rows are identified by their numbers
+	}
+	return s
+}
+
+// Begin implements plan.StageTask.
+func (s *sessionStage) Begin(tc *plan.TaskContext) error {
+	s.last = s.late.stage
+	if s.results != nil {
+		if err := s.results.Begin(tc); err != nil {
+			return err
+		}
+	}
+	return s.late.Begin(tc)
+}
+
+// Row implements plan.StageTask.
+func (s *sessionStage) Row(key, b []byte) error {
+	row, err := windowop.ReadRow(b)
+	if err != nil {
+		return s.late.malformed(key, err)
+	}
+	if row.Kind != windowop.Late {
+		if err := s.switchTo(s.results.stage); err != nil {
+			return err
+		}
+		return s.results.Row(key, b)
+	}
+	if err := s.switchTo(s.late.stage); err != nil {
+		return err
+	}
+	clear(s.late.row)
+	if err := s.late.readFields(0, row.Cells); err != nil {
+		return s.late.malformed(key, err)
+	}
+	return s.late.emit(key, row.Start)
+}
+
+// switchTo flushes the other stage, which keeps the rows in order for a sink that takes both kinds.
+func (s *sessionStage) switchTo(next *stage) error {
+	if next == s.last {
+		return nil
+	}
+	last := s.last
+	s.last = next
+	return last.flush()
+}
+
+// End implements plan.StageTask.
+func (s *sessionStage) End() error {
+	if s.results != nil {
+		if err := s.results.End(); err != nil {
+			return err
+		}
+	}
+	return s.late.End()
+}

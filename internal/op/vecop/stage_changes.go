@@ -1,0 +1,119 @@
+package vecop
+
+import (
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/op/changelog"
+	"github.com/tridentd/tridentd/internal/op/windowop"
+)
+
+// These stages follow the operators whose results are updating, or that take retractions.
+
+// latestStage decodes the rows of a table of latest values.
+type latestStage struct{ *stage }
+
+// Row implements plan.StageTask.
+func (s latestStage) Row(key, row []byte) error {
+	identity, err := s.changed(key)
+	if err != nil || row == nil {
+		return err
+	}
+	if s.values, err = decodeKey(s.values, key); err == nil {
+		s.values, err = decodeRow(s.values, row)
+	}
+	if err != nil {
+		return s.malformed(key, err)
+	}
+	return s.add(key, recordRef{}, identity)
+}
+
+// topStage decodes what changelog.TopN emits.
+type topStage struct {
+	*shuffleStage
+	sortValues int
+	key        []byte
+}
+
+// Row implements plan.StageTask.
+func (s *topStage) Row(key, b []byte) error {
+	r, err := changelog.ReadRanked(b)
+	if err != nil {
+		return s.malformed(key, err)
+	}
+	s.key = value.AppendKeyInt(append(s.key[:0], key...), r.Rank)
+	if s.rowIdentity, err = s.changed(s.key); err != nil || r.Row == nil {
+		return err
+	}
+	for range s.sortValues {
+		if _, r.Row, err = value.ViewBinary(r.Row); err != nil {
+			return s.malformed(key, err)
+		}
+	}
+	return s.emitStored(key, r.Row, value.IntOf(r.Rank))
+}
+
+// emitStored adds a row that consists of the carried fields in b and the field that the operator adds.
+func (s *shuffleStage) emitStored(key, b []byte, added value.Value) error {
+	if err := s.readFields(0, b); err != nil {
+		return s.malformed(key, err)
+	}
+	s.row[len(s.row)-1] = added
+	return s.emit(key, 0)
+}
+
+// unboundedJoinStage decodes what changelog.Join emits.
+type unboundedJoinStage struct {
+	*shuffleStage
+	key []byte
+}
+
+// Row implements plan.StageTask.
+func (s *unboundedJoinStage) Row(key, b []byte) error {
+	j, err := changelog.ReadJoined(b)
+	if err != nil {
+		return s.malformed(key, err)
+	}
+	if len(s.exchange.Followers) > 0 { // only they need the identity, which is costly
+		s.key = j.AppendIdentity(append(s.key[:0], key...))
+	}
+	if s.rowIdentity, err = s.changed(s.key); err != nil || j.Deleted {
+		return err
+	}
+	if s.exchange.State.TTL != nil {
+		j.DropStamps()
+	}
+	return s.emitJoined(key, &windowop.Joined{Has: [2]bool{j.Numbers[0] > 0, j.Numbers[1] > 0}, Rows: j.Rows})
+}
+
+// eventsStage turns the changes of each key into rows: see dataflow.Events.
+type eventsStage struct {
+	*shuffleStage
+	keyed   bool
+	changes []changelog.Change
+}
+
+// Row implements plan.StageTask.
+func (s *eventsStage) Row(key, deltas []byte) (err error) {
+	if s.changes, err = changelog.ReadChanges(s.changes[:0], deltas); err != nil {
+		return s.malformed(key, err)
+	}
+	changes, insert := s.changes, "insert"
+	if s.keyed { // the last insert decides; without any, the last retraction does
+		last := len(changes) - 1
+		for i, c := range changes {
+			if !c.Retract {
+				last = i
+			}
+		}
+		changes, insert = changes[last:last+1], "upsert"
+	}
+	for _, c := range changes {
+		op := insert
+		if c.Retract {
+			op = "delete"
+		}
+		if err := s.emitStored(key, c.Row, value.StringOf(op)); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,130 @@
+package vecop
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/base/keytable"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
+)
+
+// lookupStage adds the fields of a state's row to each row that a sender ships.
+type lookupStage struct {
+	*shuffleStage
+	lookup *dataflow.StateLookup
+	width  int   // of the state's rows
+	wanted []int // for each carried field of side 1, its index in those rows
+	latest bool  // the state holds rows, not the cells of aggregates
+
+	state   state.Reader
+	keys    keytable.Table // those that this task has looked up
+	found   []int          // for each, where its fields start in cached; -1 if the state has no such row
+	cached  []value.Value
+	decoded []value.Value
+	probes  int // of checkMiss
+}
+
+func (c compiler) newLookupStage(l *dataflow.StateLookup) *lookupStage {
+	row := l.Row()
+	s := &lookupStage{shuffleStage: c.newShuffleStage(l), lookup: l, width: len(row)}
+	_, s.latest = l.In.(*dataflow.Latest)
+	for _, i := range s.carried[1] {
+		s.wanted = append(s.wanted, slices.IndexFunc(row, func(f dataflow.Field) bool { return f.Name == l.Fields[i].Name }))
+	}
+	return s
+}
+
+// Begin implements plan.StageTask.
+func (s *lookupStage) Begin(tc *plan.TaskContext) error {
+	s.state = tc.State(s.lookup.In.Base().State.Name)
+	s.keys.Reset()
+	clear(s.cached)
+	s.found, s.cached = s.found[:0], s.cached[:0]
+	return s.stage.Begin(tc)
+}
+
+// Row implements plan.StageTask.
+func (s *lookupStage) Row(key, deltas []byte) error {
+	found, ok, err := s.fields(key)
+	if err != nil {
+		return s.malformed(key, err)
+	}
+	if !ok && !s.lookup.Outer[0] {
+		return nil
+	}
+	for len(deltas) > 0 {
+		var row []byte
+		if _, row, deltas, err = nextDelta(deltas); err != nil {
+			return s.malformed(key, err)
+		}
+		at, err := s.readForwarded(row)
+		if err != nil {
+			return s.malformed(key, err)
+		}
+		for k, v := range found {
+			s.row[s.carried[1][k]] = v
+		}
+		if err := s.emit(key, at); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// fields returns the wanted fields of the state's row for a key, and whether there is such a row.
+func (s *lookupStage) fields(key []byte) (_ []value.Value, ok bool, _ error) {
+	n := int(s.keys.Number(key))
+	if n == len(s.found) {
+		s.found = append(s.found, -1)
+		if err := s.load(n); err != nil {
+			return nil, false, err
+		}
+	}
+	if s.found[n] < 0 {
+		return nil, false, nil
+	}
+	return s.cached[s.found[n]:][:len(s.wanted)], true, nil
+}
+
+// load reads the row of key n.
+func (s *lookupStage) load(n int) error {
+	key := s.keys.Key(n)
+	// The state is local, so there is no wait to cancel.
+	b, found, err := s.state.Get(context.Background(), key)
+	if err == nil && found && len(s.wanted) > 0 {
+		err = s.decode(key, b)
+	}
+	switch {
+	case err != nil:
+		return err
+	case !found:
+		s.checkMiss(key)
+		return nil
+	}
+	s.found[n] = len(s.cached)
+	for _, i := range s.wanted {
+		s.cached = append(s.cached, s.decoded[i])
+	}
+	return nil
+}
+
+// decode decodes a row of the state. Its values refer to key.
+func (s *lookupStage) decode(key, b []byte) (err error) {
+	if s.decoded, err = viewKey(s.decoded[:0], key); err != nil {
+		return err
+	}
+	if s.latest {
+		s.decoded, err = decodeRow(s.decoded, b)
+	} else {
+		s.decoded, err = agg.Results(s.decoded, b)
+	}
+	if err == nil && len(s.decoded) != s.width {
+		err = fmt.Errorf("%d columns in a row of %d", len(s.decoded), s.width)
+	}
+	return err
+}

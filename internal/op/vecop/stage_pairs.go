@@ -1,0 +1,165 @@
+package vecop
+
+import (
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/op/windowop"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// pairStage decodes the results of a windowop.Join or a changelog.AppendJoin into columns. A row that matches several
+// rows in succession is decoded once, and no string is copied.
+type pairStage struct {
+	*stage
+	sides [2]joinSide
+}
+
+// joinSide holds one side of the current block.
+type joinSide struct {
+	fields  []int        // that are shipped, as indices in stage.columns
+	decoded []vec.Column // by field: the values of rows
+	rows    [][]byte
+	picks   []int32 // for each result, the index of its row; -1 if it has none
+}
+
+func (c compiler) newPairStage(j *dataflow.Join) *pairStage {
+	var columns []int
+	for _, f := range j.Fields {
+		columns = append(columns, f.Column)
+	}
+	s := &pairStage{stage: c.newStage(&j.Exchange, columns)}
+	for side := range s.sides {
+		fields := j.Carried(side)
+		s.sides[side] = joinSide{fields: fields, decoded: make([]vec.Column, len(fields))}
+	}
+	return s
+}
+
+// Begin implements plan.StageTask.
+func (s *pairStage) Begin(tc *plan.TaskContext) error {
+	s.reset()
+	return s.stage.Begin(tc)
+}
+
+// Row implements plan.StageTask.
+func (s *pairStage) Row(key, b []byte) error {
+	b = append(append(make([]byte, 0, len(key)+len(b)), key...), b...)
+	j, err := windowop.ReadJoined(b[len(key):])
+	if err != nil {
+		return s.malformed(key, err)
+	}
+	for side, has := range j.Has {
+		if !has {
+			j.Rows[side] = nil
+		}
+	}
+	return s.Pair(b[:len(key)], j.Rows[0], j.Rows[1], j.Time)
+}
+
+// Pair implements plan.PairTask.
+func (s *pairStage) Pair(key, left, right []byte, time int64) error {
+	s.sides[0].add(left)
+	s.sides[1].add(right)
+	s.times = append(s.times, time)
+	s.records = append(s.records, batch.Record{Offset: *s.next, Key: key})
+	*s.next++
+	if costs := s.t.costs; costs != nil {
+		s.memory += costs.of(len(left) + len(right))
+	}
+	if len(s.records) == BlockRows || s.memory >= blockMemory {
+		return s.runBlock()
+	}
+	return nil
+}
+
+func (d *joinSide) add(row []byte) {
+	if len(row) == 0 {
+		d.picks = append(d.picks, -1)
+		return
+	}
+	if n := len(d.rows); n == 0 || &d.rows[n-1][0] != &row[0] {
+		d.rows = append(d.rows, row)
+	}
+	d.picks = append(d.picks, int32(len(d.rows)-1))
+}
+
+// End implements plan.StageTask.
+func (s *pairStage) End() error {
+	if err := s.runBlock(); err != nil {
+		return err
+	}
+	return s.t.End()
+}
+
+func (s *pairStage) reset() {
+	s.clear()
+	for side := range s.sides {
+		d := &s.sides[side]
+		d.rows, d.picks = d.rows[:0], d.picks[:0]
+	}
+}
+
+// runBlock decodes the block and runs it.
+func (s *pairStage) runBlock() error {
+	t, n := s.t, len(s.records)
+	if n == 0 {
+		return nil
+	}
+	t.startBlock(s.records)
+	for side := range s.sides {
+		if err := s.decode(&s.sides[side]); err != nil {
+			return err
+		}
+	}
+	if c := t.times(); c != nil && t.stage.Root.Columns[t.stage.Time].Used {
+		c.Reset(vec.Type{Kind: vec.Time}, n)
+		copy(c.Int, s.times)
+	}
+	s.refs, s.identities = extend(s.refs, n), extend(s.identities, n)
+	t.sel = vec.Iota(t.sel, n)
+	if t.run(t.sel); len(t.rejected) > 0 {
+		s.fillValues()
+	}
+	if err := t.flushRejected(); err != nil {
+		return err
+	}
+	s.reset()
+	return nil
+}
+
+// decode fills the root columns of one side. It consumes d.rows.
+func (s *pairStage) decode(d *joinSide) error {
+	for f, k := range d.fields {
+		index, c := s.columns[k], &d.decoded[f]
+		c.Reset(s.t.stage.Root.Columns[index].Type.Type, len(d.rows))
+		for i, row := range d.rows {
+			v, rest, err := value.ViewBinary(row)
+			if err == nil {
+				err = c.SetValue(i, v)
+			}
+			if err != nil {
+				return s.malformed(s.records[slices.Index(d.picks, int32(i))].Key, err)
+			}
+			d.rows[i] = rest
+		}
+		s.t.root.rows.Cols[index].Gather(c, d.picks)
+	}
+	return nil
+}
+
+// fillValues sets stage.values, from which a rejection may show its row.
+func (s *pairStage) fillValues() {
+	s.values = extend(s.values, len(s.records)*len(s.columns))
+	for side := range s.sides {
+		d := &s.sides[side]
+		for _, r := range s.t.rejected {
+			for f := 0; f < len(d.fields) && d.picks[r.record] >= 0; f++ {
+				s.values[int(r.record)*len(s.columns)+d.fields[f]] = d.decoded[f].Value(int(d.picks[r.record]))
+			}
+		}
+	}
+}

@@ -1,0 +1,192 @@
+package vecop
+
+import (
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/expr"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// BlockRows is the most rows that are processed at once: few enough for the columns to stay in the processor's cache. No
+// result depends on it.
+const BlockRows = 2048
+
+// task runs the rows of one partition, or of one shard, through all branches of a stage.
+type task struct {
+	compiler
+	stage  *dataflow.Stage
+	costs  recordCosts
+	input  *recordInput // of a source stage; nil otherwise
+	feeder *stage       // of a later stage; nil otherwise
+
+	root       *frame
+	frames     map[*dataflow.Frame]*frame
+	branches   []branch
+	collectors []collector
+	byTarget   map[any]collector
+	tombstones []*upsertStep // the steps that take records without a value
+
+	tc       *plan.TaskContext
+	ctx      expr.Context
+	unusable error // set by a step that cannot run or continue in this batch
+	growth   outputGrowth
+
+	// These describe the current block. In a later stage a record stands for one row, with its key and its number.
+	records  []batch.Record
+	rejected []rejection
+	sel      []int32
+}
+
+// collector gathers what one task produces for one operator or sink, from all paths that lead there.
+type collector interface {
+	begin(tc *plan.TaskContext)
+	// endBlock is called after all branches have run over a block.
+	endBlock()
+	// end hands the output of the batch to the task context.
+	end() error
+}
+
+// collectorOf returns the task's collector for a target, and creates it on first use.
+func collectorOf[C collector](t *task, target any, create func() C) C {
+	if c, ok := t.byTarget[target]; ok {
+		return c.(C)
+	}
+	c := create()
+	t.collectors, t.byTarget[target] = append(t.collectors, c), c
+	return c
+}
+
+// frame holds the current block's rows of a dataflow.Frame.
+type frame struct {
+	rows    vec.Rows
+	records []int32 // for each row, the index of its record in the block
+	offsets []int64 // and that record's offset
+}
+
+// columns returns the columns with the given indices. A negative index gives nil, which stands for nulls.
+func (f *frame) columns(indices []int) []*vec.Column {
+	all := make([]*vec.Column, len(indices))
+	for i, k := range indices {
+		if k >= 0 {
+			all[i] = f.rows.Cols[k]
+		}
+	}
+	return all
+}
+
+func (c compiler) newTask(s *dataflow.Stage) *task {
+	t := &task{compiler: c, stage: s, frames: map[*dataflow.Frame]*frame{}, byTarget: map[any]collector{}}
+	t.root, t.costs = t.frame(s.Root), newRecordCosts(s)
+	t.branches = t.newBranches(s.Branches)
+	if s.Source != nil {
+		t.input = newRecordInput(t)
+	}
+	return t
+}
+
+func (t *task) frame(f *dataflow.Frame) *frame {
+	r := t.frames[f]
+	if r == nil {
+		r = &frame{}
+		for range f.Columns {
+			r.rows.Cols = append(r.rows.Cols, new(vec.Column))
+		}
+		t.frames[f] = r
+	}
+	return r
+}
+
+// times returns the event times of the block's records; nil if they have none.
+func (t *task) times() *vec.Column {
+	if t.stage.Time < 0 {
+		return nil
+	}
+	return t.root.rows.Cols[t.stage.Time]
+}
+
+// watermark returns the watermark by which the task's rows are late for an operator that works in event time.
+func (t *task) watermark(of *dataflow.State) plan.Watermark {
+	if !t.stage.CanBeLate {
+		return plan.NoWatermark
+	}
+	return t.tc.Watermark(of.TimeSources)
+}
+
+// Begin implements plan.Task.
+func (t *task) Begin(tc *plan.TaskContext) error {
+	t.tc, t.unusable = tc, nil
+	t.ctx = expr.Context{Batch: tc.Batch, Partition: tc.Partition, Errs: t.ctx.Errs[:0], Built: t.ctx.Built}
+	t.growth = outputGrowth{}
+	beginAll(t.branches, tc)
+	for _, c := range t.collectors {
+		c.begin(tc)
+	}
+	return t.unusable
+}
+
+// Process implements plan.Task.
+func (t *task) Process(c *batch.Chunk) error {
+	if err := t.input.header(c.Fields); err != nil {
+		return err
+	}
+	for rest := c.Records; len(rest) > 0; {
+		records := rest[:t.costs.block(rest)]
+		rest = rest[len(records):]
+		t.startBlock(records)
+		sel, err := t.input.decode(records)
+		if err != nil {
+			return err
+		}
+		t.input.checkUnits(sel)
+		t.run(sel)
+		if deleted := t.input.deleted; len(deleted) > 0 {
+			for _, u := range t.tombstones {
+				u.delete(deleted)
+			}
+		}
+		if err := t.flushRejected(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// startBlock gives the root frame one row for each record. The caller fills its columns.
+func (t *task) startBlock(records []batch.Record) {
+	t.records, t.rejected = records, t.rejected[:0]
+	t.ctx.Built = extend(t.ctx.Built[:0], len(records))
+	r := t.root
+	r.rows.N = len(records)
+	r.records, r.offsets = vec.Iota(r.records, len(records)), r.offsets[:0]
+	for i := range records {
+		r.offsets = append(r.offsets, records[i].Offset)
+	}
+}
+
+// run passes the selected rows of the root frame through all branches.
+func (t *task) run(sel []int32) {
+	if len(sel) == 0 {
+		return
+	}
+	runAll(t.branches, sel)
+	for _, c := range t.collectors {
+		c.endBlock()
+	}
+}
+
+// End implements plan.Task.
+func (t *task) End() error {
+	for _, c := range t.collectors {
+		if err := c.end(); err != nil {
+			return err
+		}
+	}
+	t.tc, t.records = nil, nil
+	return nil
+}
+
+// tooLarge is the error for a batch whose output exceeds a limit, such as the capacity of plan.Deltas.
+func tooLarge(what string, err error) error {
+	return batch.NewError(batch.Permanent, batch.CodeBatchTooLarge, what, err, "lower batch.max_records")
+}

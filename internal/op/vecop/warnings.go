@@ -1,0 +1,130 @@
+package vecop
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// This file looks for signs that the pipeline misreads rows that it accepts.
+
+// fieldsOf lists the fields that the columns of a source or a static table are read from.
+func fieldsOf(format *dataflow.Format, columns []*dataflow.Column) (f plan.Fields) {
+	for _, c := range columns {
+		switch {
+		case c.Origin == dataflow.FromValue && c.Needed() && format.Encoding == dataflow.JSON:
+			f.JSON = append(f.JSON, dataflow.DataName(c.Name))
+		case c.Origin == dataflow.FromRecord && dataflow.IsProperty(c.Name) && !format.Plain():
+			if alias := dataflow.DataPrefix + c.Name; !slices.Contains(dataflow.Names(columns), alias) {
+				f.Hidden = append(f.Hidden, plan.HiddenField{Name: c.Name, Alias: alias, Read: c.Used})
+			}
+		}
+	}
+	return f
+}
+
+// checkUnits warns of timestamp fields whose numbers seem to have a larger unit than they are read with. It looks at
+// one row of each block.
+func (in *recordInput) checkUnits(sel []int32) {
+	t := in.t
+	for k, c := range t.stage.Root.Columns {
+		if c.Type.Kind != vec.Time || !c.Needed() || c.Origin != dataflow.FromValue && k != t.stage.Time {
+			continue
+		}
+		col := t.root.rows.Cols[k]
+		at := slices.IndexFunc(sel, func(i int32) bool { return !col.IsNull(int(i)) })
+		if at < 0 {
+			continue
+		}
+		row := int(sel[at])
+		when := col.Value(row).Time()
+		if text, implausible := plan.ImplausibleTime(when); implausible && in.isNumberIn(row, when) {
+			t.tc.Warn(plan.Warning{
+				Subject: fmt.Sprintf("source %s, times of %s", t.tc.Partition.Source, cmp.Or(c.Name, "events")), Text: text,
+				Remedy: "declare the unit of the numbers under types: timestamp_s, timestamp_ms, timestamp_us or timestamp_ns",
+			})
+		}
+	}
+}
+
+// isNumberIn reports whether a record seems to spell an implausible time as a number, rather than as a date.
+func (in *recordInput) isNumberIn(record int, t time.Time) bool {
+	const secondsDigits = 9 // that the number has in any unit
+	digits := strconv.AppendInt(nil, t.UnixNano(), 10)[:secondsDigits]
+	binary := in.t.stage.Source.Format.Encoding == dataflow.BySchema
+	return binary || bytes.Contains(in.t.records[record].Value, digits)
+}
+
+// keyType names the types of key that can be equal to v.
+func keyType(v value.Value) string {
+	switch v.Kind() {
+	case value.Int, value.Float, value.Decimal:
+		return "number"
+	default:
+		return v.Kind().String()
+	}
+}
+
+// keyTypesOf lists the types in a column of keys.
+func keyTypesOf(keys *vec.Column, rows int) (all []string) {
+	for i := range rows {
+		if t := keyType(keys.Value(i)); !slices.Contains(all, t) {
+			all = append(all, t)
+		}
+	}
+	return all
+}
+
+// checkMiss warns if the first key of a block that finds no row has a type that no key of the table has.
+func (s *tableLookupStep) checkMiss(sel []int32) {
+	at := slices.IndexFunc(sel, func(r int32) bool { return s.hits[r] < 0 && !s.keys.IsNull(int(r)) })
+	if at < 0 || len(s.table.keyTypes) == 0 {
+		return
+	}
+	if key := s.keys.Value(int(sel[at])); !slices.Contains(s.table.keyTypes, keyType(key)) {
+		s.t.tc.Warn(keyTypeWarning(s.lookup.Table.Name, key, s.table.keyTypes[0]))
+	}
+}
+
+// maxProbes is for how many missing keys of a batch a worker looks under another type.
+const maxProbes = 8
+
+// checkMiss warns if a key that finds no row would find one as a string in place of a number, or the other way round.
+func (s *lookupStage) checkMiss(key []byte) {
+	if s.probes++; s.probes > maxProbes {
+		return
+	}
+	v, rest, err := value.DecodeKey(key)
+	if err != nil {
+		return
+	}
+	other := value.StringOf(string(value.AppendText(nil, v)))
+	if v.Kind() == value.String {
+		n, err := strconv.ParseInt(v.Str(), 10, 64)
+		if err != nil {
+			return
+		}
+		other = value.IntOf(n)
+	}
+	_, found, err := s.state.Get(context.Background(), append(value.AppendKey(nil, other), rest...))
+	if err == nil && found {
+		s.t.tc.Warn(keyTypeWarning(s.lookup.In.Base().State.Name, v, keyType(other)))
+	}
+}
+
+func keyTypeWarning(table string, key value.Value, stored string) plan.Warning {
+	return plan.Warning{
+		Subject: "lookup in " + table,
+		Text:    fmt.Sprintf("the key %.80s is a %s and finds no row, because the table's keys are %ss", key, keyType(key), stored),
+		Remedy:  "declare the same type for both under types, or convert the key with string() or int()",
+	}
+}

@@ -1,0 +1,100 @@
+package vecop
+
+import (
+	"encoding/binary"
+	"errors"
+
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/base/vec"
+)
+
+var errTruncated = errors.New("a group of rows is cut off")
+
+// appendRow appends row i of the columns in the row encoding. A nil column is null.
+func appendRow(dst []byte, columns []*vec.Column, i int) []byte {
+	for _, c := range columns {
+		switch {
+		case c == nil || c.IsNull(i):
+			dst = value.AppendBinary(dst, value.NullValue())
+		case c.Type.Kind == vec.Int:
+			dst = value.AppendBinaryInt(dst, c.Int[i])
+		case c.Type.Kind == vec.String:
+			dst = value.AppendBinaryString(dst, c.Str[i])
+		case c.Type.Kind == vec.Time && len(c.Era) == 0:
+			dst = value.AppendBinaryTime(dst, c.Int[i])
+		default:
+			dst = value.AppendBinary(dst, c.Value(i))
+		}
+	}
+	return dst
+}
+
+// decodeRow appends to dst all values of b, which is in the row encoding.
+func decodeRow(dst []value.Value, b []byte) ([]value.Value, error) {
+	for len(b) > 0 {
+		v, rest, err := value.DecodeBinary(b)
+		if err != nil {
+			return dst, err
+		}
+		dst, b = append(dst, v), rest
+	}
+	return dst, nil
+}
+
+// decodeKey appends to dst all values of b, which is in the key encoding.
+func decodeKey(dst []value.Value, b []byte) ([]value.Value, error) {
+	for len(b) > 0 {
+		v, rest, err := value.DecodeKey(b)
+		if err != nil {
+			return dst, err
+		}
+		dst, b = append(dst, v), rest
+	}
+	return dst, nil
+}
+
+// viewKey is decodeKey with strings that may refer to b.
+func viewKey(dst []value.Value, b []byte) ([]value.Value, error) {
+	for len(b) > 0 {
+		v, rest, err := value.ViewKey(b)
+		if err != nil {
+			return dst, err
+		}
+		dst, b = append(dst, v), rest
+	}
+	return dst, nil
+}
+
+// nextDelta splits the first delta off the concatenated deltas of a sender. b is not empty.
+func nextDelta(b []byte) (side int, row, rest []byte, err error) {
+	n, w := binary.Uvarint(b[1:])
+	if b[0] > 1 || w <= 0 || n > uint64(len(b)-1-w) {
+		return 0, nil, nil, errTruncated
+	}
+	return int(b[0]), b[1+w : 1+w+int(n)], b[1+w+int(n):], nil
+}
+
+func readVarint(b []byte) (v int64, rest []byte, err error) {
+	v, n := binary.Varint(b)
+	if n <= 0 {
+		return 0, nil, errTruncated
+	}
+	return v, b[n:], nil
+}
+
+// recordRef identifies the record that a forwarded row comes from. The zero value stands for no single record.
+type recordRef struct {
+	partition int64 // 1 + the index in the batch's ranges
+	offset    int64
+}
+
+func (r recordRef) append(dst []byte) []byte {
+	return binary.AppendVarint(binary.AppendVarint(dst, r.partition), r.offset)
+}
+
+func (r *recordRef) read(b []byte) (rest []byte, err error) {
+	if r.partition, b, err = readVarint(b); err == nil {
+		r.offset, b, err = readVarint(b)
+	}
+	return b, err
+}

@@ -1,0 +1,200 @@
+// Package backend implements the server's backend on a running pipeline. The command run and programs that embed a pipeline
+// share it.
+package backend
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"path/filepath"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/console"
+	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/operate/datadir"
+	"github.com/tridentd/tridentd/internal/runtime/query"
+	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/state"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// Backend adapts a running pipeline to the server.
+type Backend struct {
+	h       *engine.Handle
+	target  *datadir.Target
+	replays *datadir.Target // the same pipeline, with less memory
+	queries *datadir.Queries
+	stop    func()
+
+	sampler  *sampler
+	sizes    sizes
+	verifier verifier
+}
+
+var _ interface {
+	server.Answering
+	server.Positioner
+	server.Checkpointer
+	server.Monitor
+	server.Browser
+	server.Historian
+	server.Auditor
+	server.Operator
+	server.Verifier
+} = (*Backend)(nil)
+
+// replayShare divides the run's memory limit for a replay in the same process.
+const replayShare = 8
+
+// New returns the backend of a run. stop requests a shutdown. The caller closes the backend after its server.
+func New(h *engine.Handle, stop func()) *Backend {
+	pl := h.Supervisor().Plan()
+	target := datadir.Target{
+		Pipeline: engine.Wrap(pl), Plan: pl, Root: filepath.Dir(h.Dir()), Dir: h.Dir(), Live: ownStore{h},
+	}
+	small, replays := *pl, target
+	small.Memory = max(h.MemoryLimit()/replayShare, engine.MinMemoryLimit)
+	replays.Pipeline, replays.Plan, replays.MemoryLimit = engine.Wrap(&small), &small, small.Memory
+	return &Backend{
+		h: h, target: &target, replays: &replays, queries: datadir.NewQueries(pl), stop: stop, sampler: startSampler(h),
+	}
+}
+
+// ownStore copies the store of a run. When the run has none open, package admin would open the data directory itself,
+// and keep a standby from taking over. ownStore prevents that by not returning batch.CodeUnavailable.
+type ownStore struct{ h *engine.Handle }
+
+func (s ownStore) Checkpoint(ctx context.Context, dir string) (batch.Txid, error) {
+	txid, err := s.h.Checkpoint(ctx, dir)
+	if err == nil || batch.CodeOf(err) != batch.CodeUnavailable {
+		return txid, err
+	}
+	why := server.ErrorStatusOf(err, time.Time{})
+	why.Code = batch.CodeStoreInUse
+	return 0, why.Err()
+}
+
+// Close stops the backend's goroutines.
+func (b *Backend) Close() {
+	b.sampler.stop()
+	b.CancelVerifying()
+}
+
+// NewHandler returns the API and the console of a run, for a program that has its own listener. It sets cfg.Backend and
+// cfg.Console. closeHandler ends the event streams and the background work.
+func NewHandler(h *engine.Handle, cfg server.Config) (_ http.Handler, closeHandler func(), _ error) {
+	b := New(h, h.Drain)
+	cfg.Backend, cfg.Console = b, console.Files()
+	srv, err := server.New(cfg)
+	if err != nil {
+		b.Close()
+		return nil, nil, err
+	}
+	remove := h.Supervisor().AddReader(srv)
+	return srv.Handler(), func() {
+		remove()
+		srv.EndReads()
+		srv.Close(context.Background()) //nolint:errcheck // it has no listener
+		b.Close()
+	}, nil
+}
+
+// forClient gives a usage error the code that the server answers with status 400.
+func forClient(err error) error {
+	if _, coded := errors.AsType[*batch.Error](err); usage.Is(err) && !coded {
+		return batch.NewError(batch.Permanent, batch.CodeConfiguration, "", err, "")
+	}
+	return err
+}
+
+func notFound(format string, args ...any) error {
+	return server.NotFound(forClient(usage.Errorf(format, args...)))
+}
+
+// Status implements server.Backend.
+func (b *Backend) Status(context.Context) server.Status {
+	paused := b.h.Paused() // first, so that every batch that began before the pause is listed or has ended
+	st := StatusOf(b.sampler.replica.status(b.h))
+	st.Paused, st.Cluster = paused, clusterOf(b.h.Cluster())
+	return st
+}
+
+// States implements server.Backend.
+func (b *Backend) States(context.Context) ([]state.Schema, error) {
+	snap, err := b.h.Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close() //nolint:errcheck // nothing was written
+	return snap.Schemas()
+}
+
+// Query implements server.Backend.
+func (b *Backend) Query(ctx context.Context, name string, keys []string, w server.RowWriter) error {
+	snap, err := b.h.Snapshot()
+	if err != nil {
+		return err
+	}
+	defer snap.Close() //nolint:errcheck // nothing was written
+	if _, err := query.Schema(snap, name); err != nil {
+		return server.NotFound(err)
+	}
+	return datadir.QuerySnapshot(ctx, snap, name, keys, w)
+}
+
+// Ledger implements server.Backend.
+func (b *Backend) Ledger(ctx context.Context, from, to batch.Txid, emit func(*txstate.Entry) error) error {
+	for e, err := range b.h.Entries(ctx, from, to) {
+		if err != nil {
+			return err
+		}
+		if err := emit(&e); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Queries implements server.Answering.
+func (b *Backend) Queries() []server.QueryInfo { return b.queries.List() }
+
+// Call implements server.Answering.
+func (b *Backend) Call(ctx context.Context, c server.QueryCall, w server.RowWriter) error {
+	call, err := b.queries.Prepare(c)
+	if err != nil {
+		return err
+	}
+	if err := b.h.WaitFor(ctx, c.AtLeast); err != nil {
+		return fmt.Errorf("query %s: waiting for txid %d: %w", c.Name, c.AtLeast, err)
+	}
+	snap, err := b.h.Snapshot()
+	if err != nil {
+		return err
+	}
+	defer snap.Close() //nolint:errcheck // nothing was written
+	return call.Answer(ctx, snap, b.h.Entries, w)
+}
+
+// Stop implements server.Backend.
+func (b *Backend) Stop() { b.stop() }
+
+// Positions implements server.Positioner. After the run has ended, the process no longer holds the store.
+func (b *Backend) Positions(ctx context.Context) (txstate.Snapshot, error) {
+	snap, err := b.h.Positions(ctx)
+	select {
+	case <-b.h.Done():
+		if err != nil {
+			err = server.NotFound(err)
+		}
+	default:
+	}
+	return snap, err
+}
+
+// Checkpoint implements server.Checkpointer.
+func (b *Backend) Checkpoint(ctx context.Context, dir string) (batch.Txid, error) {
+	return b.h.Checkpoint(ctx, dir)
+}

@@ -1,0 +1,213 @@
+package backend
+
+import (
+	"context"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/operate/datadir"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/query"
+	"github.com/tridentd/tridentd/internal/runtime/run"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/state"
+)
+
+const (
+	// maxExamined limits the rows that one page may filter.
+	maxExamined = 200_000
+	// watchBytes limits the keys that commits copy for one event.
+	watchBytes = 1 << 20
+)
+
+// view is a selection of one state's rows.
+type view struct {
+	schema state.Schema
+	*query.Selection
+}
+
+// withView calls f with a snapshot and a selection in it.
+func (b *Backend) withView(ctx context.Context, sel server.Selection, f func(*pebblestate.Snapshot, view) error) error {
+	snap, err := b.h.Snapshot()
+	if err != nil {
+		return err
+	}
+	defer snap.Close() //nolint:errcheck // nothing was written
+	var v view
+	if v.schema, err = query.Schema(snap, sel.State); err != nil {
+		// The store learns of a state with the first commit.
+		planned := exec.SchemasOf(b.target.Plan)
+		i := slices.IndexFunc(planned, func(s state.Schema) bool { return s.Name == sel.State })
+		if i < 0 {
+			return server.NotFound(err)
+		}
+		v.schema = planned[i]
+	}
+	if v.Selection, err = query.Select(v.schema, sel.Keys); err != nil {
+		return err
+	}
+	if err := v.Range(sel.Prefix, sel.From, sel.To); err != nil {
+		return err
+	}
+	for _, condition := range sel.Match {
+		if err := v.Match(condition); err != nil {
+			return err
+		}
+	}
+	if sel.Windows > 0 {
+		if err := v.NewestWindows(ctx, snap, sel.Windows); err != nil {
+			return err
+		}
+	}
+	v.Containing(sel.Contains)
+	v.Between(sel.Cursor, sel.Until)
+	return f(snap, v)
+}
+
+// page passes selected rows to take, which returns how many bytes it keeps, or 0 if it skips the row. The result is the
+// key at which the next page starts, or nil.
+func (v view) page(ctx context.Context, snap *pebblestate.Snapshot, limit int,
+	take func(key []byte, row []value.Value) int,
+) (next []byte, _ error) {
+	var examined, rows, bytes int
+	for r, err := range v.Candidates(ctx, snap) {
+		if err != nil {
+			return nil, err
+		}
+		selected := v.Has(r.Key)
+		if examined++; examined > maxExamined || selected && (rows == limit || bytes > server.MaxResultBytes) {
+			return r.Key, nil
+		}
+		if !selected {
+			continue
+		}
+		row, err := query.Decode(nil, v.schema, r.Key, r.Value)
+		if err != nil {
+			return nil, err
+		}
+		if n := take(r.Key, row); n > 0 {
+			rows, bytes = rows+1, bytes+n
+		}
+	}
+	return nil, nil
+}
+
+// Page implements server.Browser.
+func (b *Backend) Page(ctx context.Context, sel server.Selection, limit int) (p server.Page, err error) {
+	err = b.withView(ctx, sel, func(snap *pebblestate.Snapshot, v view) (err error) {
+		p = server.Page{
+			Txid: snap.Txid(), Columns: query.Columns(v.schema), KeyColumns: len(v.schema.Key), Rows: []server.Row{},
+		}
+		p.Next, err = v.page(ctx, snap, limit, func(key []byte, row []value.Value) int {
+			cells := server.CellsOf(row)
+			p.Rows = append(p.Rows, server.Row{ID: key, Cells: cells})
+			return 1 + len(key) + cells.Size()
+		})
+		return err
+	})
+	return p, err
+}
+
+// Scan implements server.Browser.
+func (b *Backend) Scan(ctx context.Context, sel server.Selection, w server.RowWriter) error {
+	return b.withView(ctx, sel, func(snap *pebblestate.Snapshot, v view) error {
+		if err := w.Begin(snap.Txid(), query.Columns(v.schema)); err != nil {
+			return err
+		}
+		var row []value.Value
+		for r, err := range v.Candidates(ctx, snap) {
+			if err == nil && v.Has(r.Key) {
+				if row, err = query.Decode(row[:0], v.schema, r.Key, r.Value); err == nil {
+					err = w.Row(row)
+				}
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// Watch implements server.Browser.
+func (b *Backend) Watch(ctx context.Context, sel server.Selection, limit int) (server.ChangeFeed, error) {
+	feed := &changeFeed{limit: limit}
+	err := b.withView(ctx, sel, func(_ *pebblestate.Snapshot, v view) (err error) {
+		o := run.WatchOptions{State: sel.State, MaxBytes: watchBytes}
+		o.From, o.To = v.Bounds()
+		feed.view = v
+		feed.watcher, err = b.h.Supervisor().Watch(o)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return feed, nil
+}
+
+type changeFeed struct {
+	view    view
+	watcher *run.Watcher
+	limit   int
+}
+
+func (f *changeFeed) Close() { f.watcher.Close() }
+
+func (f *changeFeed) Next(ctx context.Context) (server.Changes, error) {
+	u, err := f.watcher.Next(ctx)
+	if err != nil {
+		return server.Changes{}, err
+	}
+	defer u.Snapshot.Close() //nolint:errcheck // nothing was written; it is closed early because the client may be slow
+	c := server.Changes{
+		Txid: u.Snapshot.Txid(), Dropped: []server.RowID{}, Deleted: []server.RowID{}, Rows: []server.Row{},
+	}
+	reset := c
+	reset.Reset = true
+	keys := slices.DeleteFunc(u.Keys, func(key []byte) bool { return !f.view.Has(key) })
+	if u.Reset || len(keys) > f.limit {
+		return reset, nil
+	}
+	for _, prefix := range u.Dropped {
+		c.Dropped = append(c.Dropped, prefix)
+	}
+	bytes := 0
+	for _, key := range keys {
+		stored, ok, err := u.Snapshot.Get(ctx, f.view.schema.Name, key)
+		if err != nil {
+			return c, err
+		}
+		if !ok {
+			c.Deleted = append(c.Deleted, key)
+			continue
+		}
+		row, err := query.Decode(nil, f.view.schema, key, stored)
+		if err != nil {
+			return c, err
+		}
+		cells := server.CellsOf(row)
+		c.Rows = append(c.Rows, server.Row{ID: key, Cells: cells})
+		if bytes += cells.Size(); bytes > server.MaxResultBytes {
+			return reset, nil
+		}
+	}
+	return c, nil
+}
+
+// Diff implements server.Historian.
+func (b *Backend) Diff(ctx context.Context, name string, from batch.Txid, to *batch.Txid, w server.RowWriter) error {
+	// An unknown state is reported before anything is replayed.
+	err := b.withView(ctx, server.Selection{State: name}, func(*pebblestate.Snapshot, view) error { return nil })
+	if err != nil {
+		return err
+	}
+	return forClient(datadir.Diff(ctx, b.replays, datadir.DiffOptions{State: name, From: from, To: to}, w))
+}
+
+// Explain implements server.Historian.
+func (b *Backend) Explain(ctx context.Context, q server.ExplainQuery) (server.Explanation, error) {
+	x, err := datadir.Explain(ctx, b.replays, q)
+	return x, forClient(err)
+}

@@ -1,0 +1,212 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/base/remedy"
+	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/operate/datadir"
+	"github.com/tridentd/tridentd/server"
+)
+
+// catalog finds the pipeline and the data directory that a command's arguments name.
+type catalog struct {
+	pipelines []*engine.Pipeline
+	load      func(file string) (*engine.Pipeline, error) // nil if the program cannot read pipeline files
+	loaded    map[string]*engine.Pipeline                 // by file name: a pipe can be read only once
+	notify    func(text string)                           // for the targets
+	client    *server.Client                              // of the daemon that --server names; nil without it
+
+	// The arguments that selected the pipeline, once it is resolved: its file or name, and the value of --data.
+	named, data string
+}
+
+// complete fills the pipeline's arguments into the commands that a message names.
+func (c *catalog) complete(text string) string {
+	if c.named == "" {
+		return text
+	}
+	return remedy.Fill(text, c.named, c.data)
+}
+
+// resolve returns the pipeline that args begin with, and the remaining arguments. data is the value of --data.
+func (c *catalog) resolve(args []string, data string) (*datadir.Target, []string, error) {
+	p, beside, rest, err := c.find(args)
+	if err != nil {
+		return nil, nil, err
+	}
+	t, err := datadir.NewTarget(p, cmp.Or(data, os.Getenv("TRIDENTD_DATA_DIR"), filepath.Join(beside, "tridentd-data")))
+	if err != nil {
+		return nil, nil, err
+	}
+	t.Notify = c.notify
+	c.named, c.data = p.Name(), data
+	if len(rest) < len(args) {
+		c.named = args[0]
+	}
+	return t, rest, nil
+}
+
+// target is like resolve for a command that takes no further arguments.
+func (c *catalog) target(args []string, data string) (*datadir.Target, error) {
+	t, rest, err := c.resolve(args, data)
+	if err == nil && len(rest) > 0 {
+		return nil, usage.Errorf("unexpected argument %q", rest[0])
+	}
+	return t, err
+}
+
+// head is like target, and also reads the committed positions.
+func (c *catalog) head(ctx context.Context, args []string, data string) (*datadir.Target, *datadir.Head, error) {
+	t, err := c.target(args, data)
+	if err != nil {
+		return nil, nil, err
+	}
+	head, err := datadir.ReadHead(ctx, t)
+	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() != nil {
+		err = fmt.Errorf("reading the positions in %s: %w", t.Dir, context.Cause(ctx))
+	}
+	return t, &head, err
+}
+
+// find returns the pipeline, the directory of its file, and the remaining arguments.
+func (c *catalog) find(args []string) (p *engine.Pipeline, beside string, rest []string, err error) {
+	if len(args) > 0 {
+		for _, p := range c.pipelines {
+			if p.Name() == args[0] {
+				return p, ".", args[1:], nil
+			}
+		}
+		if p := c.loaded[args[0]]; p != nil {
+			return p, filepath.Dir(args[0]), args[1:], nil
+		}
+		if c.load == nil && isYAML(args[0]) {
+			return nil, "", nil, errNeedsDaemon(args[0] + ": reading pipelines from YAML")
+		}
+		if c.load != nil && isFile(args[0]) {
+			p, err := c.load(args[0])
+			if err != nil {
+				return nil, "", nil, usage.Wrap(err)
+			}
+			c.loaded[args[0]] = p
+			return p, filepath.Dir(args[0]), args[1:], nil
+		}
+	}
+	if len(c.pipelines) == 1 {
+		return c.pipelines[0], ".", args, nil
+	}
+	if len(args) > 0 && c.load != nil {
+		return nil, "", nil, usage.Errorf("%s: %w", args[0], errNoFile(args[0]))
+	}
+	if len(c.pipelines) > 1 {
+		var names []string
+		for _, p := range c.pipelines {
+			names = append(names, p.Name())
+		}
+		return nil, "", nil, usage.Errorf("name a pipeline: %s", strings.Join(names, ", "))
+	}
+	return nil, "", nil, usage.Errorf("name the pipeline's file")
+}
+
+func isFile(name string) bool {
+	info, err := os.Stat(name)
+	return err == nil && !info.IsDir()
+}
+
+func errNoFile(name string) error {
+	info, err := os.Stat(name)
+	switch {
+	case err != nil && errors.Is(err, os.ErrNotExist):
+		return errors.New("no such file")
+	case err != nil:
+		return err
+	case info.IsDir():
+		return errors.New("is a directory, not a pipeline's file; a data directory is passed with --data")
+	}
+	return nil
+}
+
+// dataDir is like resolve for a command that needs only a data directory, which --data alone can identify. In that case
+// the first argument counts as a pipeline file only if it looks like one, because a state can have the same name as a
+// file.
+func (c *catalog) dataDir(args []string, data string) (dir string, rest []string, err error) {
+	t, rest, err := c.store(args, data)
+	if err != nil {
+		return "", nil, err
+	}
+	return t.Dir, rest, nil
+}
+
+// store is like dataDir, but returns a target. That has only its Dir if no pipeline is named.
+func (c *catalog) store(args []string, data string) (t *datadir.Target, rest []string, err error) {
+	if data != "" && (len(args) == 0 || !namesFile(args[0])) && !c.holds(args) {
+		dir, err := datadir.FindDir(data)
+		return &datadir.Target{Dir: dir}, args, err
+	}
+	return c.resolve(args, data)
+}
+
+// holds reports whether args select one of the program's own pipelines.
+func (c *catalog) holds(args []string) bool {
+	for _, p := range c.pipelines {
+		if len(c.pipelines) == 1 || len(args) > 0 && p.Name() == args[0] {
+			return true
+		}
+	}
+	return false
+}
+
+// namesFile reports whether an argument looks like the name of a pipeline file, whether or not the file exists.
+func namesFile(arg string) bool {
+	return isYAML(arg) || strings.ContainsRune(arg, filepath.Separator) || strings.ContainsRune(arg, '/')
+}
+
+func isYAML(name string) bool {
+	ext := strings.ToLower(filepath.Ext(name))
+	return ext == ".yaml" || ext == ".yml"
+}
+
+// reads makes cmd run on a data directory that is up to date with the pipeline's journal, if it has one.
+func (c *catalog) reads(cmd *cobra.Command) *cobra.Command {
+	return c.journaled(cmd, (*datadir.Target).Reading)
+}
+
+// changes is like reads, and also writes the command's changes to the journal.
+func (c *catalog) changes(cmd *cobra.Command) *cobra.Command {
+	return c.journaled(cmd, (*datadir.Target).Changing)
+}
+
+// restores is like changes for a command that replaces the store.
+func (c *catalog) restores(cmd *cobra.Command) *cobra.Command {
+	return c.journaled(cmd, (*datadir.Target).Restoring)
+}
+
+func (c *catalog) journaled(
+	cmd *cobra.Command, access func(*datadir.Target, context.Context, func() error) error,
+) *cobra.Command {
+	plain := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		run := func() error { return plain(cmd, args) }
+		if c.client != nil {
+			return run()
+		}
+		t, _, err := c.resolve(args, cmd.Flag("data").Value.String())
+		if err != nil {
+			return run() // it reports the error, unless it needs no pipeline
+		}
+		if dry, _ := cmd.Flags().GetBool("dry-run"); dry {
+			return t.Reading(cmd.Context(), run)
+		}
+		return access(t, cmd.Context(), run)
+	}
+	return cmd
+}

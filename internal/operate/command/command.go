@@ -1,0 +1,131 @@
+// Package command implements the command line that packages cli and daemon share: flags, prompts and printing. It links
+// no connector. Commands reach Kafka, ZooKeeper and databases through the interfaces in a pipeline's plan, and a
+// Program supplies the rest.
+package command
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/base/embedded"
+	"github.com/tridentd/tridentd/internal/base/safetext"
+	"github.com/tridentd/tridentd/internal/base/usage"
+)
+
+// Program describes one executable: its pipelines, and the features that need a heavy dependency.
+type Program struct {
+	Pipelines []*engine.Pipeline
+	// Load compiles a pipeline file. If it is nil, commands refuse pipeline files.
+	Load func(file string) (*engine.Pipeline, error)
+	// ZooKeeper connects to the ensemble of a Storm topology. If it is nil, imports from ZooKeeper are refused.
+	ZooKeeper ZooKeeperDialer
+	// Init, Demo and Test are the commands of these names. One that is nil is hidden and refused.
+	Init, Demo, Test *cobra.Command
+}
+
+// errNeedsDaemon is the error for a feature that the Program lacks.
+func errNeedsDaemon(feature string) error {
+	return usage.Errorf("%s is not available in this program: call daemon.Main (package github.com/tridentd/tridentd/daemon) "+
+		"in place of cli.Main, or use tridentd", feature)
+}
+
+// orRefusal returns cmd, or if that is nil a hidden command that says where to find it.
+func orRefusal(cmd *cobra.Command, name string) *cobra.Command {
+	if cmd != nil {
+		return cmd
+	}
+	return &cobra.Command{
+		Use: name, Hidden: true, DisableFlagParsing: true,
+		RunE: func(*cobra.Command, []string) error { return errNeedsDaemon("the command " + name) },
+	}
+}
+
+// Execute runs one command and returns its exit code.
+func (p Program) Execute(ctx context.Context, args []string, stdout, stderr io.Writer) int {
+	// Messages quote keys and file names. Results stay exact unless a terminal shows them.
+	if stderr = safetext.NewWriter(stderr); isTerminal(stdout) {
+		stdout = safetext.NewWriter(stdout)
+	}
+	a := p.newApp(console{out: stdout, err: stderr})
+	root := p.root(a)
+	root.SetArgs(args)
+	root.SetOut(stdout)
+	root.SetErr(stderr)
+	addCompletion(root)
+	err := root.ExecuteContext(embedded.WithCommandLine(ctx))
+	if err != nil {
+		fmt.Fprintln(stderr, a.complete(errorLine(err)))
+	}
+	return exitCode(err)
+}
+
+// app is what the commands of one invocation share.
+type app struct {
+	console
+	*catalog
+	dialZooKeeper ZooKeeperDialer
+}
+
+func (p Program) newApp(c console) *app {
+	cat := &catalog{pipelines: p.Pipelines, load: p.Load, loaded: map[string]*engine.Pipeline{}}
+	cat.notify = func(text string) { fmt.Fprintln(c.err, cat.complete(text)) }
+	return &app{console: c, catalog: cat, dialZooKeeper: p.ZooKeeper}
+}
+
+func (p Program) root(a *app) *cobra.Command {
+	root := &cobra.Command{
+		Use:               "tridentd",
+		Short:             "Exactly-once micro-batch pipelines",
+		Long:              "tridentd runs pipelines in batches with strictly ordered transaction ids (txids). Every record counts exactly once\ndespite failures, and every result can be recomputed from the offsets that produced it.",
+		SilenceUsage:      true,
+		SilenceErrors:     true,
+		PersistentPreRunE: readVariables,
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) > 0 {
+				return usage.Errorf("unknown command %q; tridentd --help lists them", args[0])
+			}
+			return nil
+		},
+		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
+		return usage.Errorf("%w; see %s --help", err, cmd.CommandPath())
+	})
+	root.AddCommand(
+		runCommand(a), validateCommand(a), versionCommand(a),
+		a.remote(statusCommand(a)), a.remote(pauseCommand(a)), a.remote(resumeCommand(a)),
+		a.remote(doctorCommand(a), "timeout"),
+		orRefusal(p.Init, "init"), orRefusal(p.Demo, "demo"), orRefusal(p.Test, "test"),
+		a.remote(a.reads(queryCommand(a)), "at-txid", "at-time"), a.remote(a.reads(ledgerCommand(a))),
+		a.remote(a.reads(lagCommand(a))), a.remote(a.reads(explainCommand(a))),
+		a.reads(replayCommand(a)), a.remote(a.reads(diffCommand(a))),
+		a.changes(migrateCommand(a)), a.changes(abandonCommand(a)), repairCommand(a),
+		savepointCommand(a), offsetsCommand(a), stateCommand(a),
+		a.remote(deadLettersCommand(a), "reinject"), transactionsCommand(a),
+	)
+	return root
+}
+
+// addCompletion adds the completion command. Call it after setting root's output, which the command captures.
+func addCompletion(root *cobra.Command) {
+	root.InitDefaultCompletionCmd()
+	for _, c := range root.Commands() {
+		if c.Name() != "completion" {
+			continue
+		}
+		var shells []string
+		for _, s := range c.Commands() {
+			shells = append(shells, s.Name())
+			s.Args = NoArgs
+		}
+		c.Args = func(*cobra.Command, []string) error {
+			return usage.Errorf("name the shell: %s", strings.Join(shells, ", "))
+		}
+		c.RunE = func(*cobra.Command, []string) error { return nil } // never reached: Args always fails
+	}
+}

@@ -1,0 +1,141 @@
+package command
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/operate/datadir"
+	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/state"
+)
+
+func explainCommand(a *app) *cobra.Command {
+	var data, format string
+	var from uint64
+	var q server.ExplainQuery
+	cmd := &cobra.Command{
+		Use:   "explain FILE STATE KEY...",
+		Short: "Show the batches that changed one row",
+		Long: "explain lists the batches that changed one row of a state, newest first, with the row before and after each\n" +
+			"and the offset ranges that it read. Pass one KEY for each key column. It reads the ledger's kept changes if\n" +
+			"there are any, and otherwise replays the batches since the nearest savepoint or base snapshot.",
+		Example: "  tridentd explain flights.yaml by_carrier UA\n" +
+			"  tridentd explain --server https://orders:8642 revenue DE --limit 5",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			switch err := CheckFormat(format); {
+			case err != nil:
+				return err
+			case q.Limit < 1 || q.Limit > server.MaxLimit:
+				return usage.Errorf("--limit %d: it must be from 1 to %d", q.Limit, server.MaxLimit)
+			case q.Timeout <= 0:
+				return usage.Errorf("--timeout %s: it must be positive", q.Timeout)
+			}
+			q.From = batch.Txid(from)
+			x, err := a.explain(cmd.Context(), args, data, q)
+			if err != nil {
+				return err
+			}
+			return a.printExplanation(&x, format)
+		},
+	}
+	dataFlag(cmd, &data)
+	FormatFlag(cmd, &format)
+	cmd.Flags().Uint64Var(&from, "from", 0, "first txid to examine (default: at least the last 1,000 batches)")
+	cmd.Flags().IntVar(&q.Limit, "limit", 20, "how many of the newest changes to show")
+	cmd.Flags().DurationVar(&q.Timeout, "timeout", server.DefaultExplainTimeout,
+		"stop the search after this time, and show what it found")
+	return cmd
+}
+
+func (c *catalog) explain(
+	ctx context.Context, args []string, data string, q server.ExplainQuery,
+) (x server.Explanation, err error) {
+	var t *datadir.Target
+	if c.client == nil {
+		if t, args, err = c.resolve(args, data); err != nil {
+			return x, err
+		}
+	}
+	if len(args) == 0 {
+		return x, usage.Errorf("name a state and the key of a row")
+	}
+	if q.State, q.Keys = args[0], args[1:]; t == nil {
+		return c.client.Explain(ctx, q)
+	}
+	limitMemory(t)
+	return datadir.Explain(ctx, t, q)
+}
+
+var rowChangeColumns = []state.Column{
+	{Name: "txid", Type: "int"},
+	{Name: "committed", Type: "timestamp"},
+	{Name: "op", Type: "string"},
+	{Name: "before", Type: "string"},
+	{Name: "after", Type: "string"},
+	{Name: "ranges", Type: "string"},
+}
+
+// printExplanation prints the changes as the result, and what they cover as a note.
+func (c console) printExplanation(x *server.Explanation, format string) error {
+	if format == FormatJSON {
+		enc := json.NewEncoder(c.out)
+		enc.SetIndent("", "  ")
+		return enc.Encode(x)
+	}
+	var table [][]value.Value
+	for _, change := range x.Changes {
+		var ranges []string
+		for _, r := range change.Ranges {
+			ranges = append(ranges, fmt.Sprintf("%s-%d [%d,%d)", r.Topic, r.Partition, r.Start, r.End))
+		}
+		const shown = 3
+		if more := len(ranges) - shown; format == FormatTable && more > 0 {
+			ranges = append(ranges[:shown], fmt.Sprintf("and %d more", more))
+		}
+		table = append(table, []value.Value{
+			value.IntOf(int64(change.Txid)), value.TimeOf(change.Committed.UnixMilli() * 1e6), value.StringOf(change.Op),
+			noted(cellsText(x.Columns, change.Before)), noted(cellsText(x.Columns, change.After)),
+			noted(strings.Join(ranges, ", ")),
+		})
+	}
+	if err := printRows(NewPrinter(format, c.out), rowChangeColumns, table); err != nil {
+		return err
+	}
+	now, how := "no row", "replayed"
+	if x.Current != nil {
+		now = cellsText(x.Columns, x.Current)
+	}
+	if x.Method == "changes" {
+		how = "kept changes"
+	}
+	if x.From > x.To {
+		fmt.Fprintf(c.err, "no batch has committed since the ledger was last trimmed or the pipeline changed; at txid %d: %s\n",
+			x.Txid, now)
+		return nil
+	}
+	fmt.Fprintf(c.err, "%s in txids %d to %d (%s); at txid %d: %s\n",
+		humanize.Count(int64(x.Total), "change", "changes"), x.From, x.To, how, x.Txid, now)
+	if len(x.Changes) < x.Total {
+		fmt.Fprintf(c.err, "only the newest %d are shown; raise --limit for more\n", len(x.Changes))
+	}
+	if x.To < x.Txid {
+		fmt.Fprintf(c.err, "txids after %d were not examined: --timeout ended the search, or the pipeline changed\n", x.To)
+	}
+	return nil
+}
+
+func cellsText(columns []state.Column, cells server.Cells) string {
+	var all []string
+	for i, cell := range cells[:min(len(cells), len(columns))] {
+		all = append(all, columns[i].Name+"="+string(cell))
+	}
+	return strings.Join(all, " ")
+}

@@ -1,0 +1,129 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/operate/datadir"
+	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/state"
+)
+
+func lagCommand(a *app) *cobra.Command {
+	var data, format string
+	var timeout time.Duration
+	cmd := &cobra.Command{
+		Use:   "lag FILE",
+		Short: "Show the lag of each partition",
+		Long: "lag compares the end offset of each partition with its committed offset, whether or not the pipeline is\n" +
+			"running. Deleted records are not counted, and those behind an open transaction have their own column.\n" +
+			"With --server it shows the offsets that the daemon last saw.",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := CheckFormat(format); err != nil {
+				return err
+			}
+			ctx, cancel := datadir.WithTimeout(cmd.Context(), timeout)
+			defer cancel()
+			if a.client != nil {
+				return a.withDaemon(args, data, func(client *server.Client) error { return remoteLag(ctx, a.out, client, format) })
+			}
+			t, head, err := a.head(ctx, args, data)
+			if err != nil {
+				return err
+			}
+			lags, failed := datadir.Lags(ctx, t, head)
+			if err := printLag(a.out, lags, failed == nil, format, time.Now()); err != nil {
+				return err
+			}
+			return failed
+		},
+	}
+	dataFlag(cmd, &data)
+	FormatFlag(cmd, &format)
+	timeoutFlag(cmd, &timeout)
+	return cmd
+}
+
+// remoteLag prints the lag as the daemon last saw it.
+func remoteLag(ctx context.Context, w io.Writer, client *server.Client, format string) error {
+	st, err := statusWithEnds(ctx, client)
+	if err != nil {
+		return err
+	}
+	if len(st.Partitions) == 0 && !st.Ready {
+		return fmt.Errorf("the daemon does not know the lag: %s", strings.Join(st.Reasons, "; "))
+	}
+	var lags []datadir.Lag
+	for _, p := range st.Partitions {
+		l := datadir.Lag{
+			Partition: batch.Partition{Source: p.Source, Topic: p.Topic, Number: p.Partition},
+			Committed: p.Committed, End: p.End, Lag: p.Lag, HeldBack: -1, Oldest: p.Oldest, Note: p.Error,
+		}
+		if p.End >= 0 {
+			l.HeldBack = max(0, p.LogEnd-p.End)
+		}
+		lags = append(lags, l)
+	}
+	return printLag(w, lags, true, format, time.Now())
+}
+
+var lagColumns = []state.Column{
+	{Name: "source", Type: "string"},
+	{Name: "topic", Type: "string"},
+	{Name: "partition", Type: "int"},
+	{Name: "committed", Type: "int"},
+	{Name: "end", Type: "int"},
+	{Name: "lag", Type: "int"},
+	{Name: "held_back", Type: "int"},
+	{Name: "oldest", Type: "timestamp"},
+	{Name: "age_seconds", Type: "float"},
+	{Name: "note", Type: "string"},
+}
+
+// printLag prints the partitions and, below a table, the totals. complete says that every source has answered.
+func printLag(w io.Writer, lags []datadir.Lag, complete bool, format string, now time.Time) error {
+	var table [][]value.Value
+	var total, held int64
+	var oldest time.Time
+	for _, l := range lags {
+		total += max(l.Lag, 0)
+		complete = complete && l.Lag >= 0
+		held += max(l.HeldBack, 0)
+		when, age := value.NullValue(), value.NullValue()
+		if !l.Oldest.IsZero() {
+			when, age = value.TimeOf(l.Oldest.UnixNano()), value.FloatOf(seconds(now.Sub(l.Oldest)))
+			if oldest.IsZero() || l.Oldest.Before(oldest) {
+				oldest = l.Oldest
+			}
+		}
+		table = append(table, []value.Value{
+			value.StringOf(l.Source), value.StringOf(l.Topic), value.IntOf(int64(l.Number)),
+			known(l.Committed), known(l.End), known(l.Lag), known(l.HeldBack), when, age, noted(l.Note),
+		})
+	}
+	if err := printRows(NewPrinter(format, w), lagColumns, table); err != nil || format != FormatTable {
+		return err
+	}
+	line := fmt.Sprintf("total: lag %s, held back %s", humanize.Int(total), humanize.Int(held))
+	if !complete {
+		line = "total: lag unknown"
+		if total > 0 {
+			line += ", at least " + humanize.Int(total)
+		}
+	} else if !oldest.IsZero() {
+		line += fmt.Sprintf(", the oldest record is %s old", max(0, now.Sub(oldest)).Round(time.Second))
+	}
+	_, err := fmt.Fprintln(w, line)
+	return err
+}
+
+// seconds rounds an age down to milliseconds. A negative age becomes 0.
+func seconds(d time.Duration) float64 { return float64(max(d, 0).Milliseconds()) / 1e3 }

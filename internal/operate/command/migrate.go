@@ -1,0 +1,153 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/operate/datadir"
+	"github.com/tridentd/tridentd/internal/plan/plandiff"
+	"github.com/tridentd/tridentd/state"
+)
+
+// migrateFlags are the settings of migrate.
+type migrateFlags struct {
+	data, format            string
+	dryRun, accept          bool
+	fromInput               bool
+	rename                  []string
+	rebuild, backfill, drop []string
+}
+
+func migrateCommand(a *app) *cobra.Command {
+	var f migrateFlags
+	cmd := &cobra.Command{
+		Use:   "migrate FILE",
+		Short: "Migrate a pipeline's store to a changed definition",
+		Long: "migrate compares the pipeline with the definition that wrote its store. It renames, drops, rebuilds or backfills\n" +
+			"states, and accepts changed steps upstream of kept states. Compatible changes need no migration: run logs them.\n" +
+			"The pipeline must be stopped. migrate creates a savepoint first, and is atomic even if it is killed.\n" +
+			"--dry-run changes nothing; exit status 3 means that a decision is missing, without which run refuses to start.",
+		Example: "  tridentd migrate orders.yaml --dry-run\n  tridentd migrate orders.yaml --accept\n" +
+			"  tridentd migrate orders.yaml --rename revenue=revenue_hourly --backfill refunds --drop old_totals",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := CheckFormat(f.format); err != nil {
+				return err
+			}
+			t, err := a.target(args, f.data)
+			if err != nil {
+				return err
+			}
+			return usage.IfConfiguration(f.migrate(cmd.Context(), a.console, t))
+		},
+	}
+	dataFlag(cmd, &f.data)
+	FormatFlag(cmd, &f.format)
+	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "show what would be done, and change nothing")
+	cmd.Flags().BoolVar(&f.accept, "accept", false, "accept changed steps: downstream states keep their rows, and anything that looks renamed is treated as new")
+	cmd.Flags().StringSliceVar(&f.rename, "rename", nil, "OLD=NEW: rename a state or source (state:OLD=NEW or source:OLD=NEW if that is ambiguous)")
+	cmd.Flags().StringSliceVar(&f.rebuild, "rebuild", nil, "recompute an existing state from the recorded batches (all: every state)")
+	cmd.Flags().StringSliceVar(&f.backfill, "backfill", nil, "fill a new state from the recorded batches")
+	cmd.Flags().BoolVar(&f.fromInput, "from-input", false, "rebuild and backfill from what the sources still hold, if the ledger or the input is incomplete")
+	cmd.Flags().StringSliceVar(&f.drop, "drop", nil, "delete a state that was removed from the pipeline, with its rows")
+	return cmd
+}
+
+// everyState stands for all states with --rebuild.
+const everyState = "all"
+
+func (f *migrateFlags) options() (datadir.MigrateOptions, error) {
+	o := datadir.MigrateOptions{
+		Accept: f.accept, Backfill: f.backfill, Drop: f.drop, FromInput: f.fromInput,
+		RebuildAll: slices.Contains(f.rebuild, everyState),
+		Rebuild:    slices.DeleteFunc(slices.Clone(f.rebuild), func(name string) bool { return name == everyState }),
+	}
+	if f.fromInput && len(f.rebuild)+len(f.backfill) == 0 {
+		return o, usage.Errorf("--from-input is for --rebuild and --backfill")
+	}
+	for _, r := range f.rename {
+		kind, pair, qualified := strings.Cut(r, ":")
+		if !qualified {
+			kind, pair = "", r
+		}
+		old, to, _ := strings.Cut(pair, "=")
+		if old == "" || to == "" || qualified && kind != plandiff.State && kind != plandiff.Source {
+			return o, usage.Errorf("--rename %q: expected OLD=NEW, state:OLD=NEW or source:OLD=NEW", r)
+		}
+		o.Rename = append(o.Rename, datadir.Rename{Kind: kind, Old: old, New: to})
+	}
+	return o, nil
+}
+
+func (f *migrateFlags) migrate(ctx context.Context, c console, t *datadir.Target) error {
+	o, err := f.options()
+	if err != nil {
+		return err
+	}
+	if f.dryRun {
+		m, err := datadir.PlanMigration(ctx, t, o)
+		if err != nil {
+			return err
+		}
+		if err := printMigration(c.out, f.format, &m); err != nil || len(m.Open) == 0 {
+			return err
+		}
+		return &exitError{exitDifferent, m.Undecided()}
+	}
+	limitMemory(t)
+	o.Progress = c.watchReplay
+	m, err := datadir.Migrate(ctx, t, o)
+	switch {
+	case err != nil:
+		return err
+	case m.Txid == 0:
+		fmt.Fprintln(c.err, "nothing to migrate: all changes are compatible")
+	default:
+		fmt.Fprintf(c.err, "%s is migrated: txid %d\n", m.Dir, m.Txid)
+	}
+	return printMigration(c.out, f.format, &m)
+}
+
+var migrationColumns = []state.Column{
+	{Name: "action", Type: "string"},
+	{Name: "what", Type: "string"},
+	{Name: "differs", Type: "string"},
+	{Name: "was", Type: "string"},
+	{Name: "is", Type: "string"},
+	{Name: "means", Type: "string"},
+}
+
+// printMigration prints the steps, then the differences that no decision settles.
+func printMigration(w io.Writer, format string, r *datadir.Migration) error {
+	var table [][]value.Value
+	row := func(action, what, differs, was, is, means string) {
+		table = append(table, []value.Value{noted(action), noted(what), noted(differs), noted(was), noted(is), noted(means)})
+	}
+	for i := range r.Steps {
+		s := &r.Steps[i]
+		var d plandiff.Difference
+		if s.Difference != nil {
+			d = *s.Difference
+		}
+		row(s.Action, s.What, d.Aspect, cmp.Or(d.Was, s.Old), cmp.Or(d.Is, renamedTo(s)), s.Means)
+	}
+	for i := range r.Open {
+		d := &r.Open[i]
+		row("decide", d.Kind+" "+d.Name, d.Aspect, d.Was, d.Is, cmp.Or(d.Means, "it changes what is kept in "+strings.Join(d.States, ", ")))
+	}
+	return printRows(NewPrinter(format, w), migrationColumns, table)
+}
+
+func renamedTo(s *plandiff.Step) string {
+	if s.Old == "" {
+		return ""
+	}
+	return s.Name
+}

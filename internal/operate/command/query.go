@@ -1,0 +1,161 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/operate/datadir"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/query"
+	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/state"
+)
+
+// queryFlags are the settings of query.
+type queryFlags struct {
+	data, format string
+	atTxid       txidFlag
+	atTime       string
+	call         string
+	atLeast      uint64
+	timeout      time.Duration
+}
+
+func queryCommand(a *app) *cobra.Command {
+	var f queryFlags
+	cmd := &cobra.Command{
+		Use:   "query FILE STATE [KEY...] | query FILE --call NAME [ARGUMENT...]",
+		Short: "Print the rows of a state at a committed txid, or the answer to a query",
+		Long: "query prints the rows of a state in key order, all as of one committed txid: from the running daemon if there is\n" +
+			"one, otherwise from the data directory. Each KEY is the value of one key column, in order; rows whose key begins\n" +
+			"with them are printed. The store holds each state's schema, so with --data DIR the file may be omitted.\n\n" +
+			"With --call it prints the answer to a query that the pipeline declares, over the states as of one committed txid. Each\n" +
+			"ARGUMENT is NAME=VALUE, or the value of the first argument that has none yet.",
+		Example: "  tridentd query flights.yaml by_carrier\n  tridentd query flights.yaml daily 2013-01-01T00:00:00Z EWR --format json\n  tridentd query --data tridentd-data by_carrier UA\n  reach query reach --call reach page=/a --at-least 1234",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := CheckFormat(f.format); err != nil {
+				return err
+			}
+			p := newStatePrinter(f.format, a.out)
+			if err := f.query(cmd.Context(), a.catalog, args, p); err != nil {
+				return usage.IfConfiguration(err)
+			}
+			return p.End()
+		},
+	}
+	dataFlag(cmd, &f.data)
+	FormatFlag(cmd, &f.format)
+	cmd.Flags().Var(&f.atTxid, "at-txid", "as of this txid, rebuilt by replay from the ledger (0: before the first batch)")
+	cmd.Flags().StringVar(&f.atTime, "at-time", "", "as of the last txid that had committed at this time (RFC 3339)")
+	cmd.Flags().StringVar(&f.call, "call", "", "run this query of the pipeline")
+	cmd.Flags().Uint64Var(&f.atLeast, "at-least", 0, "with --call: wait until this txid has committed")
+	cmd.Flags().DurationVar(&f.timeout, "timeout", server.DefaultCallTimeout, "with --call: give up after this time")
+	return cmd
+}
+
+// moment returns the earlier txid or time that the flags select, or nil for the last committed txid.
+func (f *queryFlags) moment() (*datadir.Moment, error) {
+	switch txid := f.atTxid.txid; {
+	case txid != nil && f.atTime != "":
+		return nil, usage.Errorf("pass --at-txid or --at-time, not both")
+	case txid != nil:
+		return &datadir.Moment{Txid: *txid}, nil
+	case f.atTime == "":
+		return nil, nil
+	}
+	at, err := time.Parse(time.RFC3339Nano, f.atTime)
+	if err != nil {
+		return nil, usage.Errorf("--at-time %q isn't a time such as 2026-12-01T10:00:00Z", f.atTime)
+	}
+	return &datadir.Moment{Time: new(lastMoment(f.atTime, at))}, nil
+}
+
+func (f *queryFlags) query(ctx context.Context, c *catalog, args []string, w Printer) error {
+	if f.call == "" && f.atLeast > 0 {
+		return usage.Errorf("--at-least goes with --call")
+	}
+	at, err := f.moment()
+	if err != nil {
+		return err
+	}
+	errNoState := usage.Errorf("name the state to print")
+	switch {
+	case c.client != nil && f.call != "":
+		return f.callRemote(ctx, c.client, args, w)
+	case c.client != nil && len(args) == 0:
+		return errNoState
+	case c.client != nil:
+		return c.client.Query(ctx, args[0], args[1:], w)
+	}
+	if f.call == "" && at == nil {
+		t, rest, err := c.store(args, f.data)
+		if err != nil || len(rest) == 0 {
+			return cmp.Or(err, errNoState)
+		}
+		return datadir.Query(ctx, t, rest[0], rest[1:], w)
+	}
+	t, rest, err := c.resolve(args, f.data)
+	if err != nil {
+		return err
+	}
+	if at != nil {
+		limitMemory(t)
+	}
+	switch {
+	case f.call != "":
+		return f.answer(ctx, t, at, rest, w)
+	case len(rest) == 0:
+		return errNoState
+	}
+	return datadir.QueryAsOf(ctx, t, *at, rest[0], rest[1:], w)
+}
+
+// request builds the call of a query with the given parameters.
+func (f *queryFlags) request(params []state.Column, args []string) (server.QueryCall, error) {
+	request := server.QueryCall{Name: f.call, AtLeast: batch.Txid(f.atLeast)}
+	given, err := query.ParseArgs(params, args)
+	if err == nil {
+		request.Args, err = query.ArgsJSON(params, given)
+	}
+	return request, err
+}
+
+func (f *queryFlags) callRemote(ctx context.Context, client *server.Client, args []string, w Printer) error {
+	all, err := client.Queries(ctx)
+	if err != nil {
+		return err
+	}
+	request := server.QueryCall{Name: f.call} // for an unknown query, the daemon names those that it has
+	if i := slices.IndexFunc(all, func(q server.QueryInfo) bool { return q.Name == f.call }); i >= 0 {
+		if request, err = f.request(all[i].Params, args); err != nil {
+			return err
+		}
+	}
+	return client.Call(ctx, request, f.timeout, w)
+}
+
+// answer calls a query that the pipeline declares.
+func (f *queryFlags) answer(ctx context.Context, t *datadir.Target, at *datadir.Moment, args []string, w Printer) error {
+	q, err := exec.QueryNamed(t.Plan, f.call)
+	if err != nil {
+		return err
+	}
+	request, err := f.request(q.Params, args)
+	if err != nil {
+		return err
+	}
+	call, err := datadir.NewQueries(t.Plan).Prepare(request)
+	switch {
+	case err != nil:
+		return err
+	case at != nil:
+		return call.AsOf(ctx, t, *at, w)
+	}
+	return call.Latest(ctx, t, f.timeout, w)
+}

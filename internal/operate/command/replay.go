@@ -1,0 +1,157 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/spf13/cobra"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/operate/datadir"
+	"github.com/tridentd/tridentd/replay"
+)
+
+// replayFlags are the settings of replay.
+type replayFlags struct {
+	anyPlan  bool
+	data     string
+	from, to uint64
+	verify   bool
+	follow   bool // --until-different
+	into     string
+	dump     uint64
+	format   string
+	procs    int
+	logLevel string
+}
+
+func replayCommand(a *app) *cobra.Command {
+	var f replayFlags
+	cmd := &cobra.Command{
+		Use:   "replay FILE",
+		Short: "Rerun the recorded batches and compare the results",
+		Long: "replay reruns the ledger's batches over the same offset ranges in a separate store. It compares the input, each\n" +
+			"batch's changes, and the final states. It reads the store of a stopped pipeline, or a checkpoint of a running one.\n\n" +
+			"--until-different then follows the running pipeline until a batch differs, the pipeline stops, or Ctrl-C.\n" +
+			"--into keeps the replayed store, as a data directory with the states, offsets and ledger as of txid --to.\n" +
+			"--dump prints one batch's input records and writes. It uses the kept changes (`ledger: {changes: keep}`) if there\n" +
+			"are any, and otherwise reruns the batches up to that one.\n\n" +
+			"The exit status is 3 if a batch differs, and 1 if the original input can no longer be read.",
+		Example: "  tridentd replay flights.yaml --verify\n  tridentd replay flights.yaml --dump 3 --format json\n" +
+			"  tridentd replay flights.yaml --to 3 --into other-data",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			t, err := a.target(args, f.data)
+			if err != nil {
+				return err
+			}
+			return f.replay(cmd.Context(), a.console, t)
+		},
+	}
+	dataFlag(cmd, &f.data)
+	cmd.Flags().BoolVar(&f.verify, "verify", false, "compare, then discard the replayed store")
+	cmd.Flags().BoolVar(&f.follow, "until-different", false, "compare, then follow the running pipeline until a batch differs")
+	cmd.Flags().Uint64Var(&f.dump, "dump", 0, "print the input and the writes of this txid")
+	cmd.Flags().StringVar(&f.format, "format", FormatTable, "with --dump: table, json or csv")
+	cmd.Flags().StringVar(&f.into, "into", "", "keep the replayed store, as the pipeline's data directory under this directory")
+	cmd.Flags().Uint64Var(&f.from, "from", 1, "first txid to compare; earlier batches are only rerun")
+	cmd.Flags().Uint64Var(&f.to, "to", 0, "last txid (default: the last committed)")
+	cmd.Flags().BoolVar(&f.anyPlan, "any-plan", false, "also rerun batches of other plans, back to the last migration; the first difference shows the effect of the change")
+	cmd.Flags().IntVar(&f.procs, "procs", 0, "how many partitions and shards are processed at once (default: twice GOMAXPROCS); no result depends on it")
+	cmd.Flags().StringVar(&f.logLevel, "log-level", "warn", "trace, debug, info, warn or error")
+	return cmd
+}
+
+func (f *replayFlags) check() error {
+	modes := 0
+	for _, set := range []bool{f.verify, f.follow, f.into != "", f.dump != 0} {
+		if set {
+			modes++
+		}
+	}
+	switch {
+	case modes != 1:
+		return usage.Errorf("specify a mode: --verify, --until-different, --into DIR, or --dump TXID")
+	case f.follow && f.to != 0:
+		return usage.Errorf("--until-different cannot be combined with --to")
+	case f.dump != 0 && (f.from != 1 || f.to != 0):
+		return usage.Errorf("--dump prints one batch and cannot be combined with --from or --to")
+	case f.dump == 0 && f.format != FormatTable:
+		return usage.Errorf("--format is for --dump")
+	case f.to != 0 && f.to < f.from:
+		return usage.Errorf("--to %d is below --from %d", f.to, f.from)
+	case f.procs < 0:
+		return usage.Errorf("--procs %d is negative", f.procs)
+	case hclog.LevelFromString(f.logLevel) == hclog.NoLevel:
+		return usage.Errorf("--log-level %q: expected trace, debug, info, warn or error", f.logLevel)
+	}
+	return CheckFormat(f.format)
+}
+
+func (f *replayFlags) replay(ctx context.Context, c console, t *datadir.Target) (err error) {
+	if err := f.check(); err != nil {
+		return err
+	}
+	limitMemory(t)
+	o := datadir.ReplayOptions{
+		From: batch.Txid(f.from), To: batch.Txid(f.to), Procs: f.procs, AnyPlan: f.anyPlan, Progress: c.watchReplay,
+		Logger: hclog.New(&hclog.LoggerOptions{Name: "tridentd", Level: hclog.LevelFromString(f.logLevel), Output: c.err}),
+	}
+	var rep replay.Report
+	switch {
+	case f.dump != 0:
+		return dump(ctx, c.out, f.format, t, batch.Txid(f.dump), o)
+	case f.follow:
+		ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+		defer stop()
+		rep, err = datadir.Follow(ctx, t, o)
+	case f.into != "":
+		rep, err = datadir.ReplayInto(ctx, t, f.into, o)
+	default:
+		rep, err = datadir.Verify(ctx, t, o)
+	}
+	if err != nil {
+		return err
+	}
+	fmt.Fprintln(c.out, replayLine(rep))
+	if f.follow && rep.Behind != nil {
+		return batch.NewError(batch.Permanent, batch.CodePlanChanged, "replay",
+			fmt.Errorf("the batches from txid %d on were made by another pipeline than this, and weren't compared", rep.Behind.Txid),
+			"follow them with the pipeline that made them")
+	}
+	return nil
+}
+
+func replayLine(rep replay.Report) string {
+	if rep.Batches == 0 {
+		return "0 batches: nothing was replayed, so nothing is verified"
+	}
+	changes := "changes"
+	switch {
+	case rep.Kept > 0 && rep.Kept == rep.Batches:
+		changes += " (key by key)"
+	case rep.Kept > 0:
+		changes += fmt.Sprintf(" (of %s batches key by key)", humanize.Int(rep.Kept))
+	}
+	what := "input and " + changes
+	if rep.States {
+		what = "input, " + changes + " and final state"
+	}
+	rate := int64(float64(rep.Records) / max(rep.Took.Seconds(), 1e-3))
+	how := "byte for byte"
+	if rep.Reworded > 0 || rep.TextDiffers {
+		how = "except for the text of rejected rows"
+	}
+	line := fmt.Sprintf("%s batches, %s records: %s equal (%s), %s records/s",
+		humanize.Int(rep.Batches), humanize.Int(rep.Records), what, how, humanize.Int(rate))
+	if rep.Reworded > 0 {
+		line += fmt.Sprintf("\n%s batches were recorded under semantics version 1, whose digests include error messages that "+
+			"have changed since: any dead letters of these were compared by count only", humanize.Int(rep.Reworded))
+	}
+	return line
+}

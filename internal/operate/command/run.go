@@ -1,0 +1,244 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"os"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/spf13/cobra"
+
+	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/base/safetext"
+	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/operate/backend"
+	"github.com/tridentd/tridentd/internal/operate/datadir"
+	"github.com/tridentd/tridentd/server"
+)
+
+// Runner runs a pipeline with its HTTP interface, progress display and signal handling. Flags set its fields.
+type Runner struct {
+	// Listening, if set, is called with the URL of the API and the console once they are served.
+	Listening func(url string)
+	// Worker is the process's name in a cluster.
+	Worker string
+
+	peer      bool // see Peer
+	data      string
+	until     string
+	drain     bool
+	listen    listenFlags
+	onStop    string
+	logLevel  string
+	logFormat string
+	procs     int
+	twice     float64
+	fresh     bool
+	refill    []string
+	yes       bool
+	standby   bool
+}
+
+func runCommand(a *app) *cobra.Command {
+	var r Runner
+	cmd := &cobra.Command{
+		Use:   "run FILE",
+		Short: "Run a pipeline",
+		Long: "run processes batches until it is stopped. On Ctrl-C or SIGTERM it finishes the batches in flight and exits within\n" +
+			"20 seconds; the next run repeats whatever did not commit. A second signal ends it at once. With --until caught-up\n" +
+			"it exits once every partition has reached the end that it had at the start.\n\n" +
+			"Each flag can be set by a variable, such as TRIDENTD_TOKEN_FILE for --token-file. The exceptions are --data\n" +
+			"(TRIDENTD_DATA_DIR), and --fresh, --refill and --yes, which must not be repeated by a restart.",
+		Example: "  tridentd run flights.yaml --until caught-up",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			s, end := r.Listen(cmd.Context(), a.err)
+			defer end()
+			t, err := a.target(args, r.data)
+			if err != nil {
+				return err
+			}
+			return r.Run(cmd.Context(), t, s, a.err)
+		},
+	}
+	dataFlag(cmd, &r.data)
+	r.AddFlags(cmd, "info")
+	withVariables(cmd, func() {
+		flags := cmd.Flags()
+		flags.StringVar(&r.until, "until", "", "caught-up: exit once every partition has reached its present end")
+		flags.BoolVar(&r.drain, "drain", false,
+			"with --until caught-up: close all event-time windows before exiting; later records for them are late")
+		flags.BoolVar(&r.standby, "standby", false, "wait while another process holds the pipeline's lock and data "+
+			"directory, then take over; needs zookeeper with role: lock, or a ledger in kafka or postgres")
+		flags.StringVar(&r.Worker, "worker", "",
+			"name of this worker in the status of a cluster (default: host name and process ID)")
+		flags.StringVar(&r.onStop, "on-stop", "exit",
+			"after a failure that a restart does not fix: exit, or hold (stay up, and report the cause)")
+	})
+	return cmd
+}
+
+// AddFlags declares the flags that all commands that run a pipeline share. logLevel is the default of --log-level.
+func (r *Runner) AddFlags(cmd *cobra.Command, logLevel string) {
+	cmd.Flags().BoolVar(&r.fresh, "fresh", false, "start over if the data directory is empty, although the pipeline's consumer group or ZooKeeper says that it has run; empties the tables of external states")
+	cmd.Flags().StringSliceVar(&r.refill, "refill", nil, "first overwrite the external tables of these states with the store's rows")
+	cmd.Flags().BoolVar(&r.yes, "yes", false, "let --fresh and --refill destroy rows that the store does not hold")
+	withVariables(cmd, func() {
+		r.listen.add(cmd)
+		flags := cmd.Flags()
+		flags.StringVar(&r.logLevel, "log-level", logLevel, "trace, debug, info, warn or error")
+		flags.StringVar(&r.logFormat, "log-format", "text", "text or json")
+		flags.Float64Var(&r.twice, "check-determinism", 0,
+			"compute this fraction of the batches (0 to 1) twice before they commit, and stop if the results differ")
+		flags.IntVar(&r.procs, "procs", 0,
+			"how many partitions and shards are processed at once (default: GOMAXPROCS); no result depends on it")
+	})
+}
+
+// peerGrace is short, because peers stop together, and a batch in flight would wait for the slots of those that left.
+const peerGrace = 200 * time.Millisecond
+
+// Peer returns the runner of a further worker in this process. It has no listener, ignores signals, and prints only
+// logs.
+func (r *Runner) Peer(worker string) *Runner {
+	return &Runner{
+		Worker: worker, peer: true, listen: listenFlags{api: "off"},
+		logLevel: r.logLevel, logFormat: r.logFormat, procs: r.procs, twice: r.twice,
+		fresh: r.fresh, refill: r.refill, yes: r.yes,
+	}
+}
+
+// Check validates the flags.
+func (r *Runner) Check() error {
+	if r.until != "" && r.until != "caught-up" {
+		return usage.Errorf("--until %q: the only choice is caught-up", r.until)
+	}
+	if r.drain && r.until == "" {
+		return usage.Errorf("--drain needs --until caught-up")
+	}
+	if r.onStop != "" && r.onStop != "exit" && r.onStop != "hold" {
+		return usage.Errorf("--on-stop %q: expected exit or hold", r.onStop)
+	}
+	if hclog.LevelFromString(r.logLevel) == hclog.NoLevel {
+		return usage.Errorf("--log-level %q: expected trace, debug, info, warn or error", r.logLevel)
+	}
+	if r.logFormat != "text" && r.logFormat != "json" {
+		return usage.Errorf("--log-format %q: expected text or json", r.logFormat)
+	}
+	if r.procs < 0 {
+		return usage.Errorf("--procs %d is negative", r.procs)
+	}
+	if !(r.twice >= 0 && r.twice <= 1) {
+		return usage.Errorf("--check-determinism %v: expected a fraction between 0 and 1", r.twice)
+	}
+	return usage.Wrap(r.listen.config().Check())
+}
+
+func (r *Runner) logger(w io.Writer) hclog.Logger {
+	return hclog.New(&hclog.LoggerOptions{
+		Name: "tridentd", Level: hclog.LevelFromString(r.logLevel), Output: w, JSONFormat: r.logFormat == "json",
+		TimeFormat: "2006-01-02T15:04:05.000Z", TimeFn: func() time.Time { return time.Now().UTC() },
+	})
+}
+
+// Run runs a pipeline until it ends or s stops it. Logs and progress go to stderr.
+func (r *Runner) Run(ctx context.Context, t *datadir.Target, s *Stopper, stderr io.Writer) error {
+	if err := r.Check(); err != nil {
+		return err
+	}
+	obs, reg, growing := &observer{}, prometheus.NewRegistry(), newLagGrowing(t.Pipeline.Name())
+	reg.MustRegister(growing)
+	var quiet hclog.Logger
+	grace := engine.DefaultGrace
+	if r.peer {
+		quiet, stderr = r.logger(safetext.NewWriter(stderr)).Named(r.Worker), io.Discard
+		grace = peerGrace
+	}
+	bar := newProgress(stderr, t.Pipeline.Name(), obs)
+	defer bar.stop()
+	log := cmp.Or(quiet, r.logger(bar.logs()))
+	s.log.Store(&log)
+
+	door := &access{log: log}
+	h, err := engine.Start(context.WithoutCancel(ctx), t.Pipeline, engine.Options{
+		DataDir: t.Root, Logger: log, UntilCaughtUp: r.until != "", Procs: r.procs, CheckDeterminism: r.twice,
+		Fresh: r.fresh, Refill: r.refill, ApproveOverwrite: r.approveOverwrite,
+		Standby: r.standby, Worker: r.Worker, Registerer: reg, Observer: obs,
+		Drain: r.drain, Grace: grace, MemoryLimit: datadir.DefaultMemoryLimit(),
+		AfterOpen: door.BeginReads, BeforeClose: door.EndReads,
+	})
+	if err != nil {
+		bar.stop()
+		return r.hold(ctx, t, s, log, runError(err))
+	}
+	defer h.Supervisor().AddReader(door)() // for a standby that follows a journal
+	boundHeap(h.MemoryLimit())
+	s.passOn(h)
+	b, socketDir := backend.New(h, s.Stop), h.Dir()
+	defer b.Close()
+	if h.OpensLate() {
+		socketDir = "" // the socket there is the leader's
+	}
+	serving, err := r.serve(b, reg, socketDir, log)
+	if err != nil {
+		h.Drain()
+		bar.stop()
+		return runError(errors.Join(err, h.Wait()))
+	}
+	door.serve(serving, h.Dir(), h.OpensLate())
+	defer notifySystemd(h.Status, s.asked, log)()
+
+	go bar.follow(h)
+	go watchLag(h, growing, log)
+	err = h.Wait()
+	bar.stop()
+	if r.holds(err) {
+		log.Error("stopped permanently; staying up until shut down", "error", err)
+		<-s.asked
+	}
+	closeServer(ctx, serving, log)
+	if door.wasOpened() { // otherwise the committed txid is unknown
+		obs.Resumed(h.Status().Txid) // a refused start has not reported it
+		printSummary(stderr, bar.line(), new(h.Status()))
+	}
+	return runError(err)
+}
+
+// holds reports whether the process stays up after err.
+func (r *Runner) holds(err error) bool {
+	return r.onStop == "hold" && exitCode(runError(err)) == exitStop
+}
+
+// hold keeps the process up after a failed start, if --on-stop asks for that. It returns err.
+func (r *Runner) hold(ctx context.Context, t *datadir.Target, s *Stopper, log hclog.Logger, err error) error {
+	if !r.holds(err) {
+		return err
+	}
+	b := &idle{target: t, began: time.Now(), why: err, stop: s.Stop}
+	reg := prometheus.NewRegistry()
+	reg.MustRegister(engine.NewMetrics(t.Pipeline.Name(), b.status))
+	socketDir := ""
+	if info, serr := os.Stat(t.Dir); serr == nil && info.IsDir() {
+		socketDir = t.Dir
+	}
+	srv, serr := r.serve(b, reg, socketDir, log)
+	if serr != nil {
+		return errors.Join(err, serr)
+	}
+	log.Error("failed permanently at startup; staying up until shut down", "error", err, "url", srv.URL())
+	defer notifySystemd(b.status, s.asked, log)()
+	<-s.asked
+	closeServer(ctx, srv, log)
+	return err
+}
+
+func closeServer(ctx context.Context, srv *server.Server, log hclog.Logger) {
+	closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+	defer cancel()
+	if err := srv.Close(closing); err != nil {
+		log.Warn("closing the HTTP interface", "error", err)
+	}
+}

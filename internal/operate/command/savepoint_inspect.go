@@ -1,0 +1,78 @@
+package command
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/operate/datadir"
+	"github.com/tridentd/tridentd/savepoint"
+	"github.com/tridentd/tridentd/state"
+)
+
+func savepointInspect(a *app) *cobra.Command {
+	var f savepointFlags
+	var format string
+	cmd := &cobra.Command{
+		Use:   "inspect FILE NAME",
+		Short: "Show what a savepoint holds: txid, states, positions, plan, build, size",
+		Long: "inspect shows a savepoint's metadata without reading its files; verify reads them. --format json prints\n" +
+			"savepoint.json itself, with every file and its checksum.",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := CheckFormat(format); err != nil {
+				return err
+			}
+			return f.with(cmd.Context(), a, args, 1, "the savepoint's name", func(_ *datadir.Target, place savepoint.Place, rest []string) error {
+				info, err := place.Load(cmd.Context(), rest[0])
+				if err != nil {
+					return usage.IfConfiguration(err)
+				}
+				return printSavepoint(a.out, &info, place, format)
+			})
+		},
+	}
+	f.add(cmd)
+	FormatFlag(cmd, &format)
+	return cmd
+}
+
+var inspectColumns = []state.Column{{Name: "field", Type: "string"}, {Name: "value", Type: "string"}}
+
+func printSavepoint(w io.Writer, i *savepoint.Info, place savepoint.Place, format string) error {
+	if format == FormatJSON {
+		enc := json.NewEncoder(w)
+		enc.SetIndent("", "  ")
+		return enc.Encode(i)
+	}
+	var table [][]value.Value
+	rows := [][2]string{
+		{"name", i.Name},
+		{"place", place.String()},
+		{"pipeline", i.Pipeline},
+		{"store", i.Identity},
+		{"made", madeFor(i)},
+		{"created", i.Created.Format(time.RFC3339)},
+		{"txid", i.Txid.String()},
+		{"epoch", fmt.Sprint(i.Epoch)},
+		{"chain", i.Chain},
+	}
+	if !i.Committed.IsZero() {
+		rows = append(rows, [2]string{"committed", i.Committed.Format(time.RFC3339)}, [2]string{"plan", i.Plan}, [2]string{"build", i.Build})
+	}
+	rows = append(rows, [2]string{"files", fmt.Sprint(len(i.Files))}, [2]string{"bytes", fmt.Sprint(i.Bytes)})
+	for _, s := range i.States {
+		rows = append(rows, [2]string{"state " + s.State, fmt.Sprintf("%d rows, digest %016x", s.Rows, s.Digest)})
+	}
+	for _, at := range i.Positions {
+		rows = append(rows, [2]string{fmt.Sprintf("position %s %s-%d", at.Source, at.Topic, at.Partition), fmt.Sprint(at.Next)})
+	}
+	for _, r := range rows {
+		table = append(table, []value.Value{value.StringOf(r[0]), value.StringOf(r[1])})
+	}
+	return printRows(NewPrinter(format, w), inspectColumns, table)
+}

@@ -1,0 +1,149 @@
+package command
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"runtime"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/safetext"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/operate/backend"
+	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/state"
+)
+
+func statusCommand(a *app) *cobra.Command {
+	var data, format string
+	cmd := &cobra.Command{
+		Use:   "status FILE",
+		Short: "Show the status of a running pipeline",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := CheckFormat(format); err != nil {
+				return err
+			}
+			return a.withDaemon(args, data, func(client *server.Client) error {
+				st, err := statusWithEnds(cmd.Context(), client)
+				if err != nil {
+					return err
+				}
+				return printStatus(a.out, &st, format)
+			})
+		},
+	}
+	dataFlag(cmd, &data)
+	FormatFlag(cmd, &format)
+	return cmd
+}
+
+var statusColumns = []state.Column{
+	{Name: "source", Type: "string"},
+	{Name: "topic", Type: "string"},
+	{Name: "partition", Type: "int"},
+	{Name: "committed", Type: "int"},
+	{Name: "end", Type: "int"},
+	{Name: "lag", Type: "int"},
+	{Name: "note", Type: "string"},
+}
+
+func printStatus(w io.Writer, st *server.Status, format string) error {
+	if format == FormatJSON {
+		enc := json.NewEncoder(w)
+		enc.SetIndent("", "  ")
+		return enc.Encode(st)
+	}
+	if format == FormatTable {
+		w = safetext.NewWriter(w)
+		ready := "ready"
+		if !st.Ready {
+			ready = "not ready: " + strings.Join(st.Reasons, "; ")
+		}
+		if st.Paused {
+			ready += "; paused until tridentd resume"
+		}
+		fmt.Fprintf(w, "pipeline %s  pid %d  up %s  epoch %d  committed txid %d  in flight %d\n%s\n",
+			st.Pipeline, st.PID, time.Duration(st.Uptime*float64(time.Second)).Round(time.Second), st.Epoch, st.Committed, len(st.InFlight), ready)
+		if e := st.LastError; e != nil {
+			fmt.Fprintf(w, "last error (%s, %s, since %s): %s\n", e.Kind, e.Code, e.Since.Format(time.RFC3339), e.Message)
+		}
+		if st.Cluster != nil {
+			printCluster(w, st.Cluster)
+		} else if st.Role != "" {
+			fmt.Fprintf(w, "role: %s\n", st.Role)
+		}
+		for _, m := range st.Mirrors {
+			fmt.Fprintf(w, "%s: written up to txid %d\n", m.Name, m.Txid)
+			if e := m.Error; e != nil {
+				fmt.Fprintf(w, "  not up to date (%s, since %s): %s", e.Code, e.Since.Format(time.RFC3339), e.Message)
+				if e.Remedy != "" {
+					fmt.Fprintf(w, " (%s)", e.Remedy)
+				}
+				fmt.Fprintln(w)
+			}
+		}
+	}
+	if format == FormatTable {
+		for _, r := range st.Rejected {
+			fmt.Fprintf(w, "rejected by this run: %s\n", rejectionsText(r))
+		}
+		for _, warning := range st.Warnings {
+			fmt.Fprintf(w, "warning: %s\n", warning)
+		}
+		for _, k := range st.Sinks {
+			fmt.Fprintf(w, "sink %s: %d records up to txid %d (%s)\n", k.Name, k.Records, k.Txid, k.Target)
+		}
+	}
+	if format == FormatTable && st.Savepoints != nil {
+		printSavepointStatus(w, st.Savepoints)
+	}
+	if l := st.Ledger; format == FormatTable && l != nil {
+		fmt.Fprintf(w, "ledger from txid %d on: %s bytes\n", l.First, humanize.Int(l.Bytes))
+		if l.HeldFor != "" {
+			fmt.Fprintf(w, "  retention limit exceeded for savepoint %s\n", l.HeldFor)
+		}
+	}
+	var table [][]value.Value
+	for _, s := range st.Partitions {
+		note := s.Error
+		if note == "" && s.LogEnd > s.End && s.End >= 0 {
+			note = fmt.Sprintf("held back by an open transaction: the log ends at %d", s.LogEnd)
+		}
+		table = append(table, []value.Value{
+			value.StringOf(s.Source), value.StringOf(s.Topic), value.IntOf(int64(s.Partition)),
+			known(s.Committed), known(s.End), known(s.Lag), noted(note),
+		})
+	}
+	return printRows(NewPrinter(format, w), statusColumns, table)
+}
+
+func printSavepointStatus(w io.Writer, s *server.SavepointStatus) {
+	last := "none yet"
+	if s.Name != "" {
+		last = fmt.Sprintf("last %s, %s bytes", s.Name, humanize.Int(s.Bytes))
+	}
+	fmt.Fprintf(w, "savepoints in %s: %s\n", s.Place, last)
+	if e := s.Error; e != nil {
+		fmt.Fprintf(w, "  one is due and can't be made (%s, since %s): %s", e.Code, e.Since.Format(time.RFC3339), e.Message)
+		if e.Remedy != "" {
+			fmt.Fprintf(w, " (%s)", e.Remedy)
+		}
+		fmt.Fprintln(w)
+	}
+}
+
+func versionCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:   "version",
+		Short: "Print the version",
+		Args:  NoArgs,
+		RunE: func(*cobra.Command, []string) error {
+			_, err := fmt.Fprintf(a.out, "tridentd %s %s %s/%s\n", backend.Version(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
+			return err
+		},
+	}
+}

@@ -1,0 +1,55 @@
+package command
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/server"
+)
+
+// causesInLine is how many causes of rejected rows the last line of a run shows.
+const causesInLine = 3
+
+// printSummary prints the end of a run: what is still open, and then the last line, which begins with figures.
+func printSummary(w io.Writer, figures string, st *engine.Status) {
+	for _, o := range st.Open {
+		line := o.String()
+		if !o.ByBatch {
+			line += "; run with --until caught-up --drain to close what is open"
+		}
+		fmt.Fprintln(w, line)
+	}
+	var total int64
+	var causes []string
+	for i, r := range st.Rejected {
+		if total += r.Count; i < causesInLine {
+			causes = append(causes, rejectionsText(server.RejectedStatus(r)))
+		}
+	}
+	if more := len(st.Rejected) - causesInLine; more > 0 {
+		causes = append(causes, "and "+humanize.Count(int64(more), "other cause", "other causes"))
+	}
+	if total > 0 {
+		figures += fmt.Sprintf("  %s rejected: %s", humanize.Int(total), strings.Join(causes, "; "))
+	}
+	fmt.Fprintln(w, figures)
+}
+
+// rejectionsText describes the rejected rows of one cause.
+func rejectionsText(r server.RejectedStatus) string {
+	text := fmt.Sprintf("%s %s in %s", humanize.Int(r.Count), r.Kind, r.Step)
+	if r.DeadLetters {
+		text += " (dead letters)"
+	}
+	if r.Count > 1 {
+		text += ", first"
+	}
+	text += " at " + r.Location + ": " + r.Cause
+	if r.Remedy != "" {
+		text += " (" + r.Remedy + ")"
+	}
+	return text
+}

@@ -1,0 +1,113 @@
+package command
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tridentd/tridentd/internal/base/safetext"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
+)
+
+func validateCommand(a *app) *cobra.Command {
+	var format string
+	cmd := &cobra.Command{
+		Use:   "validate FILE",
+		Short: "Check a pipeline and explain its plan; nothing is started",
+		Long: "validate checks a pipeline and prints what it declares, its stages, and what it retains for how long.\n" +
+			"It starts nothing and contacts no server; tridentd doctor checks the servers.",
+		RunE: func(_ *cobra.Command, args []string) error {
+			if err := CheckFormat(format); err != nil {
+				return err
+			}
+			t, err := a.target(args, "")
+			if err != nil {
+				return err
+			}
+			if format == FormatTable {
+				return explain(safetext.NewWriter(a.out), t.Plan)
+			}
+			return explainRows(a.out, t.Plan, format)
+		},
+	}
+	FormatFlag(cmd, &format)
+	return cmd
+}
+
+// section is one part of what validate prints.
+type section struct {
+	part, title string // in rows, and in text
+	remarks     []plan.Remark
+}
+
+func sections(pl *plan.Plan) []section {
+	x := pl.Explain(plan.DefaultShards)
+	var cluster []plan.Remark
+	if pl.Cluster != nil {
+		cluster = pl.Cluster.Remarks
+	}
+	return []section{
+		{"stream", "streams", pl.Report.Streams},
+		{"stage", "how it runs", x.Stages},
+		{"cluster", "on the cluster", cluster},
+		{"kept", "what is kept", x.Kept},
+		{"unbounded", "state that can grow without bound", x.Unbounded},
+		{"batch_dependent", "results that depend on batch boundaries or timing", pl.Report.BatchDependent},
+		{"guarantee", "what is guaranteed outside", x.Guarantees},
+	}
+}
+
+// explain prints a plan for people.
+func explain(w io.Writer, pl *plan.Plan) error {
+	var b strings.Builder
+	fmt.Fprintln(&b, "pipeline", pl.Name)
+	for _, l := range pl.Lines {
+		fmt.Fprintln(&b, l)
+	}
+	for _, s := range sections(pl) {
+		if len(s.remarks) > 0 {
+			fmt.Fprintf(&b, "\n%s\n", s.title)
+		}
+		width := 0
+		for _, r := range s.remarks {
+			width = max(width, len(r.What))
+		}
+		for _, r := range s.remarks {
+			fmt.Fprintf(&b, "  %-*s  %s\n", width, r.What, r.Says)
+		}
+	}
+	if len(pl.Report.Warnings) > 0 {
+		fmt.Fprintln(&b)
+	}
+	for _, text := range pl.Report.Warnings {
+		fmt.Fprintln(&b, "warning:", text)
+	}
+	_, err := io.WriteString(w, b.String())
+	return err
+}
+
+var explainColumns = []state.Column{{Name: "part", Type: "string"}, {Name: "what", Type: "string"}, {Name: "says", Type: "string"}}
+
+// explainRows prints a plan for programs: a row for each line.
+func explainRows(w io.Writer, pl *plan.Plan, format string) error {
+	var table [][]value.Value
+	row := func(part, what, says string) {
+		table = append(table, []value.Value{value.StringOf(part), value.StringOf(what), value.StringOf(says)})
+	}
+	for _, l := range pl.Lines {
+		row("declared", "", l)
+	}
+	for _, s := range sections(pl) {
+		for _, r := range s.remarks {
+			row(s.part, r.What, r.Says)
+		}
+	}
+	for _, text := range pl.Report.Warnings {
+		row("warning", "", text)
+	}
+	return printRows(NewPrinter(format, w), explainColumns, table)
+}

@@ -1,0 +1,46 @@
+package datadir
+
+import (
+	"context"
+	"errors"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/engine"
+)
+
+// Uncommitted describes the batches that a store has recorded but not committed.
+type Uncommitted struct {
+	After   batch.Txid // the last committed txid
+	Batches int
+	// AtLeastOnce names the sinks that may have received the batches and cannot recognize their records in other
+	// batches.
+	AtLeastOnce []string
+}
+
+// Abandon discards the uncommitted batches of a stopped pipeline, so that the next run plans their records again. If
+// there are any, it first calls approve, with the store locked, and changes nothing if that fails.
+func Abandon(ctx context.Context, t *Target, approve func(Uncommitted) error) (u Uncommitted, err error) {
+	db, err := t.open(ctx, t.Dir)
+	if err != nil {
+		return u, err
+	}
+	defer func() { err = errors.Join(err, db.Close()) }()
+	snap, err := db.Store().Load(ctx)
+	if u = (Uncommitted{After: snap.Txid, Batches: len(snap.Recorded)}); err != nil || u.Batches == 0 {
+		return u, err
+	}
+	for _, s := range t.Plan.Sinks {
+		if s.AtLeastOnce {
+			u.AtLeastOnce = append(u.AtLeastOnce, s.Name)
+		}
+	}
+	if err := approve(u); err != nil {
+		return u, err
+	}
+	if len(t.Plan.Outside) > 0 { // an external state is rolled back from the rows
+		if err := t.gather(ctx, db); err != nil {
+			return u, err
+		}
+	}
+	return u, afterWrites(engine.Abandon(ctx, t.Pipeline, db))
+}

@@ -1,0 +1,145 @@
+package datadir
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/state"
+)
+
+// A command reads a store through the process that holds it, or directly if there is none. While a process starts or
+// stops, neither works for a moment, so the command waits.
+
+// errStarted means that a process holds the data directory that was to be read offline.
+var errStarted = errors.New("the pipeline is not stopped")
+
+const (
+	startPatience = 3 * time.Second // the longest time for which a process holds the directory without serving it
+	startEvery    = 50 * time.Millisecond
+)
+
+// running reports whether a process answers on the control socket of dir.
+func running(dir string) bool {
+	client, err := server.Dial(dir)
+	if err == nil {
+		client.Close()
+	}
+	return err == nil
+}
+
+// question asks a running process. began reports whether it has passed on a part of the answer.
+type question func(*server.Client) (began bool, err error)
+
+// forRows returns the question that ask puts, whose answer goes to w.
+func forRows(w server.RowWriter, ask func(*server.Client, server.RowWriter) error) question {
+	return func(c *server.Client) (bool, error) {
+		rows := &watchedRows{RowWriter: w}
+		err := ask(c, rows)
+		return rows.began, err
+	}
+}
+
+type watchedRows struct {
+	server.RowWriter
+	began bool
+}
+
+func (w *watchedRows) Begin(txid batch.Txid, columns []state.Column) error {
+	w.began = true
+	return w.RowWriter.Begin(txid, columns)
+}
+
+// askOrRead asks the process that runs in dir. If there is none, or it has closed the store, askOrRead calls read with
+// the store. An answer that breaks off is an error, because read would repeat its beginning.
+func askOrRead(ctx context.Context, dir string, ask question, read func(*pebblestate.DB) error) error {
+	return whileHeld(ctx, func() error {
+		var refusal error
+		client, err := server.Dial(dir)
+		switch {
+		case err == nil:
+			defer client.Close()
+			var began bool
+			if began, refusal = ask(client); began || !holdsNoStore(refusal) {
+				return refusal
+			}
+		case !errors.Is(err, server.ErrNotRunning):
+			return err
+		}
+		db, err := openAfter(ctx, dir, refusal)
+		if err != nil {
+			return err
+		}
+		defer db.Close() //nolint:errcheck // nothing was written
+		return read(db)
+	})
+}
+
+// holdsNoStore reports whether err may come from a process that is stopping, or whose pipeline has stopped permanently
+// (--on-stop hold).
+func holdsNoStore(err error) bool {
+	return err != nil && !errors.Is(err, server.ErrNotFound) && batch.CodeOf(err) == batch.CodeUnavailable
+}
+
+// whileHeld repeats try for as long as it returns errStarted, up to startPatience.
+func whileHeld(ctx context.Context, try func() error) error {
+	for deadline := time.Now().Add(startPatience); ; {
+		err := try()
+		if !errors.Is(err, errStarted) || time.Now().After(deadline) {
+			return err
+		}
+		if err := pause(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+// openAfter opens the store offline after a process has refused to read it, or without a refusal if none runs. It waits
+// for a process that is closing the store, and returns the refusal of one that keeps it.
+func openAfter(ctx context.Context, dir string, refusal error) (*pebblestate.DB, error) {
+	if refusal == nil {
+		return openOffline(ctx, dir)
+	}
+	for deadline, waited := time.Now().Add(startPatience), false; ; waited = true {
+		st := liveStatus(ctx, dir)
+		db, err := openOffline(ctx, dir)
+		// A process that was told to stop exits within its own time limit. One that is not ready may be ending, or may
+		// have failed and stay up.
+		closing := st.Stopping && !st.Failing || !st.Ready && time.Now().Before(deadline)
+		switch {
+		case err == nil, errors.Is(err, errStarted) && waited && st.Ready: // whileHeld then asks again
+			return db, err
+		case !closing || !errors.Is(err, errStarted):
+			return nil, refusal
+		}
+		if err := pause(ctx); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// liveStatus returns the status of the process that runs in dir. It is zero if none answers.
+func liveStatus(ctx context.Context, dir string) server.Status {
+	client, err := server.Dial(dir)
+	if err != nil {
+		return server.Status{}
+	}
+	defer client.Close()
+	st, err := client.Status(ctx)
+	if err != nil {
+		return server.Status{}
+	}
+	return st
+}
+
+func pause(ctx context.Context) error {
+	select {
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case <-time.After(startEvery):
+		return nil
+	}
+}

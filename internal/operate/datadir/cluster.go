@@ -1,0 +1,79 @@
+package datadir
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+
+	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/client/fabric"
+	"github.com/tridentd/tridentd/internal/runtime/cluster/share"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/savepoint"
+)
+
+// gather makes a store whole, unless it is. It uses the store's number of slots: the pipeline's may have changed.
+func (t *Target) gather(ctx context.Context, db *pebblestate.DB) error {
+	placed := db.Placement()
+	if !placed.Seeded {
+		return share.Gather(ctx, db, nil)
+	}
+	if t.Plan == nil || t.Plan.Cluster == nil {
+		return usage.Errorf("%s belongs to a cluster, whose %d slots keep the rows in Kafka: "+
+			"name a pipeline file that has the setting cluster", t.Dir, placed.Slots)
+	}
+	f, err := t.Plan.Cluster.Open(fabric.Options{Pipeline: t.Plan.Name, Slots: placed.Slots, Logger: quiet().Logger})
+	if err != nil {
+		return usage.Wrap(err)
+	}
+	defer f.Close()
+	return share.Gather(ctx, db, f)
+}
+
+// withRows calls f with db, a read-only store in t.Dir, if that has its rows. If a cluster's slots have them, f gets a
+// whole, writable and temporary copy.
+func (t *Target) withRows(ctx context.Context, db *pebblestate.DB, f func(*pebblestate.DB) error) (err error) {
+	if !db.Placement().Seeded {
+		return f(db)
+	}
+	tmp, remove, err := savepoint.MakeCopies(t.Dir)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, remove()) }()
+	dir := filepath.Join(tmp, "store")
+	if err := pebblestate.LinkStore(ctx, db, dir); err != nil {
+		return err
+	}
+	if err := pebblestate.LinkBases(ctx, t.Dir, dir); err != nil {
+		return err
+	}
+	whole, err := pebblestate.Open(ctx, pebblestate.Options{Dir: dir, Pipeline: db.Pipeline()})
+	if err != nil {
+		return err
+	}
+	if err = t.gather(ctx, whole); err == nil {
+		err = f(whole)
+	}
+	return errors.Join(err, whole.Close())
+}
+
+// withWritable calls f with the store of a stopped pipeline, for work that needs write access but changes nothing. f
+// may get a copy, as from withRows. lock is that of t.Dir, if the caller holds it.
+func (t *Target) withWritable(ctx context.Context, lock *pebblestate.Lock, f func(*pebblestate.DB) error) error {
+	o := pebblestate.Options{Dir: t.Dir, Pipeline: t.Plan.Name, Lock: lock}
+	db, err := pebblestate.Open(ctx, o)
+	if err != nil {
+		return err
+	}
+	if db.Placement().Seeded {
+		if err := db.Close(); err != nil {
+			return err
+		}
+		o.ReadOnly = true
+		if db, err = pebblestate.Open(ctx, o); err != nil {
+			return err
+		}
+	}
+	return errors.Join(t.withRows(ctx, db, f), db.Close())
+}

@@ -1,0 +1,120 @@
+package datadir
+
+import (
+	"context"
+	"errors"
+	"runtime"
+	"slices"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/operate/rerun"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/plandiff"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// derivation returns the plan that computes the states to refill from states that the migration leaves as they are. It
+// returns nil if the recorded batches must be run instead.
+func (o *MigrateOptions) derivation(pl *plan.Plan, r *plandiff.Resolution) *plan.Plan {
+	moves := func(s plandiff.Step) bool {
+		return s.Action == plandiff.ActionRename || s.Difference != nil && s.Difference.Order != nil
+	}
+	if pl.Derive == nil || o.FromInput || len(r.Retimed) > 0 || slices.ContainsFunc(r.Steps, moves) {
+		return nil
+	}
+	d := pl.Derive(r.Refill)
+	if d == nil || slices.ContainsFunc(d.Sources, func(s *plan.Source) bool { return !r.Keeps(s.ID) }) {
+		return nil
+	}
+	// A row that a step fails on stops the migration if it would stop a run. Otherwise it is left out.
+	onBad := plan.Skip
+	if slices.ContainsFunc(pl.Sources, func(s *plan.Source) bool { return s.OnBad == plan.Stop }) {
+		onBad = plan.Stop
+	}
+	for _, s := range d.Sources {
+		s.OnBad = onBad
+	}
+	for _, p := range pl.Steps {
+		if p.OnBad == plan.DeadLetter {
+			p.OnBad = plan.Skip
+		}
+		d.Steps = append(d.Steps, p)
+	}
+	d.Name = pl.Name
+	return d
+}
+
+// A derivation's batches end at one of these limits.
+const (
+	deriveRows  = 50_000
+	deriveBytes = 8 << 20
+)
+
+// derive runs a derivation over the rows of the old store, into a new store in dir.
+func (m *migration) derive(ctx context.Context, d *plan.Plan, dir string) (_ *pebblestate.DB, err error) {
+	snap, err := m.db.Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close() //nolint:errcheck // it only reads
+	db, err := pebblestate.Open(ctx, pebblestate.Options{Dir: dir, Pipeline: d.Name, Shards: m.db.Shards(), CreateIfMissing: true})
+	if err != nil {
+		return nil, err
+	}
+	r := &deriver{plan: d, db: db, in: rerun.Input{Sources: map[string]*rerun.Source{}}}
+	for _, s := range d.Sources {
+		r.in.Sources[s.ID] = rerun.NewSource(s.ID)
+	}
+	for _, s := range d.Sources {
+		if err := r.feed(ctx, snap, s.ID); err != nil {
+			return nil, errors.Join(err, db.Close())
+		}
+	}
+	return db, nil
+}
+
+// deriver runs a derivation, and holds the records of one batch at a time.
+type deriver struct {
+	plan *plan.Plan
+	db   *pebblestate.DB
+	in   rerun.Input
+}
+
+// feed passes the rows of a state to the source of the same name.
+func (r *deriver) feed(ctx context.Context, snap *pebblestate.Snapshot, name string) error {
+	part := r.in.Sources[name].Part(batch.Partition{Source: name, Topic: name})
+	var offset int64
+	size := 0
+	for row, err := range snap.Scan(ctx, name, nil, nil) {
+		if err != nil {
+			return err
+		}
+		part.Records = append(part.Records, batch.Record{Offset: offset, Key: slices.Clone(row.Key), Value: slices.Clone(row.Value)})
+		offset, size = offset+1, size+len(row.Key)+len(row.Value)
+		if len(part.Records) == deriveRows || size >= deriveBytes {
+			if err := r.run(ctx, part); err != nil {
+				return err
+			}
+			size = 0
+		}
+	}
+	return r.run(ctx, part)
+}
+
+// run makes a batch of a partition's records, and removes them.
+func (r *deriver) run(ctx context.Context, part *rerun.Part) error {
+	if len(part.Records) == 0 {
+		return nil
+	}
+	all := batch.Range{Partition: part.Start.Partition, Start: part.Records[0].Offset, End: part.End(), LeaderEpoch: batch.NoEpoch}
+	e := txstate.Entry{Txid: batch.Txid(len(r.in.Batches) + 1), Time: time.Unix(0, 0).UTC(), Ranges: []txstate.RangeEntry{{Range: all}}}
+	if all.Start == 0 {
+		e.Joined = []batch.Position{part.Start}
+	}
+	r.in.Batches = append(r.in.Batches, e)
+	err := r.in.Run(ctx, r.plan, r.db, rerun.Circumstances{Procs: runtime.GOMAXPROCS(0), Pending: 1})
+	part.Records = nil
+	return err
+}

@@ -1,0 +1,301 @@
+package edit
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/state"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// A migration has a txid of its own. Its ledger entry lists what it did to the states.
+
+// Migration is what Migrate does to a store.
+type Migration struct {
+	Plan            pebblestate.Plan // of the pipeline as it is from now on
+	Did             []string         // what is done, for the ledger; not empty
+	Drop            []string         // states
+	Rename, Sources map[string]string
+	Schemas         []state.Schema // of kept states that are described otherwise
+	// Refill lists the states that are taken over whole from another store, as of the same txid.
+	Refill []state.Schema
+	From   *pebblestate.DB // may be nil if Refill is empty
+	// Retimed lists the sources whose event times are taken from there, too.
+	Retimed []string
+	Reorder []Reordered
+	Build   string
+	Now     time.Time
+}
+
+// Reordered is a kept state whose aggregates change places, as agg.Reorder has it.
+type Reordered struct {
+	Schema state.Schema // as it is from now on
+	Order  []int
+}
+
+// Migrate applies a migration and returns its ledger entry. It may take several writes, so db must be a copy that is not
+// used until Migrate has returned.
+func Migrate(ctx context.Context, db *pebblestate.DB, m Migration) (txstate.Entry, error) {
+	store := db.Store()
+	snap, err := store.Load(ctx)
+	if err != nil {
+		return txstate.Entry{}, err
+	}
+	if err := Settled(&snap); err != nil {
+		return txstate.Entry{}, err
+	}
+	e := txstate.Entry{
+		Txid: snap.Txid + 1, Attempt: batch.Attempt{Epoch: snap.Epoch + 1, N: 1}, Attempts: 1, Time: m.Now.UTC().Truncate(time.Millisecond),
+		Reset: true, Migrated: m.Did, Build: m.Build, Plan: m.Plan.Sum, Committed: m.Now.UTC(),
+	}
+	if e.Semantics, err = txstate.SemanticsOf(ctx, store, snap.Txid); err != nil { // only a run raises the version
+		return e, err
+	}
+	if e.Time.Before(snap.Time) {
+		e.Time = snap.Time
+	}
+	for last, err := range store.Entries(ctx, snap.Txid, snap.Txid) {
+		if err != nil {
+			return e, err
+		}
+		for _, w := range last.Watermarks {
+			if to, ok := m.Sources[w.Source]; ok {
+				w.Source = to
+			}
+			e.Watermarks = append(e.Watermarks, w)
+		}
+	}
+	positions, err := m.retime(ctx, &e, snap.Positions)
+	if err != nil {
+		return e, err
+	}
+	slices.SortFunc(e.Watermarks, func(a, b txstate.Watermark) int { return strings.Compare(a.Source, b.Source) })
+	if err := store.Claim(ctx, e.Attempt.Epoch); err != nil {
+		return e, err
+	}
+	if err := describeImport(ctx, db); err != nil {
+		return e, err
+	}
+	for _, s := range []state.Schema{exec.WindowsSchema(), exec.TimersSchema()} {
+		if err := m.index(ctx, db, s); err != nil {
+			return e, err
+		}
+	}
+	if e.States, err = m.digests(ctx); err != nil {
+		return e, err
+	}
+	e.Chain = exec.Chain(snap.Chain, &e)
+	err = db.Migrate(ctx, pebblestate.Migration{
+		Entry: e, Plan: m.Plan, Drop: m.Drop, Rename: m.Rename, Sources: m.Sources, Schemas: m.Schemas, Positions: positions,
+	})
+	if err != nil {
+		return e, err
+	}
+	// Only now do the names mean what the pipeline means by them.
+	for _, s := range m.Refill {
+		if err := load(ctx, db, m.From, s, nil); err != nil {
+			return e, err
+		}
+	}
+	for _, r := range m.Reorder {
+		if err := load(ctx, db, db, r.Schema, r.Order); err != nil {
+			return e, err
+		}
+	}
+	return e, nil
+}
+
+// describeImport keeps what the states are like under the plan of the import that the ledger begins with, if that plan has never
+// run: a later refill must know the columns of the imported rows.
+func describeImport(ctx context.Context, db *pebblestate.DB) error {
+	for e, err := range db.Store().Entries(ctx, 1, 1) {
+		if err != nil || e.Imported == "" {
+			return err
+		}
+		if _, known, err := db.PlanWith(ctx, e.Plan); err != nil || known {
+			return err
+		}
+		was, _, err := exec.StoredDefinition(ctx, db, plan.Definition{})
+		if err != nil {
+			return err
+		}
+		return db.SetPlan(ctx, exec.PlanFor(e.Plan, was))
+	}
+	return nil
+}
+
+// load makes a state's rows in db those that it has in from, with their aggregates in another order unless that is nil.
+func load(ctx context.Context, db, from *pebblestate.DB, s state.Schema, order []int) error {
+	snap, err := from.Snapshot()
+	if err != nil {
+		return err
+	}
+	_, err = db.Load(ctx, s, func(yield func(pebblestate.Row, error) bool) {
+		for row, err := range snap.Scan(ctx, s.Name, nil, nil) {
+			if err == nil && order != nil {
+				row.Value, err = agg.Reorder(nil, row.Value, order)
+			}
+			if !yield(row, err) {
+				return
+			}
+		}
+	})
+	if err := errors.Join(err, snap.Close()); err != nil {
+		return fmt.Errorf("state %s: %w", s.Name, err)
+	}
+	return nil
+}
+
+// retime gives e the refill's watermarks of the retimed sources, and of those that have none. It returns their positions, with the
+// refill's event times.
+func (m *Migration) retime(ctx context.Context, e *txstate.Entry, saved []txstate.SavedPosition) ([]txstate.SavedPosition, error) {
+	if m.From == nil {
+		return nil, nil
+	}
+	from, err := m.From.Store().Load(ctx)
+	if err != nil {
+		return nil, err
+	}
+	e.Watermarks = slices.DeleteFunc(e.Watermarks, func(w txstate.Watermark) bool { return slices.Contains(m.Retimed, w.Source) })
+	stays := map[string]bool{}
+	for _, w := range e.Watermarks {
+		stays[w.Source] = true
+	}
+	// The resets of a refill carry no watermarks on.
+	for txid, reset := from.Txid, true; txid > 0 && reset; txid-- {
+		for last, err := range m.From.Store().Entries(ctx, txid, txid) {
+			if err != nil {
+				return nil, err
+			}
+			reset = last.Reset
+			e.Watermarks = append(e.Watermarks, slices.DeleteFunc(last.Watermarks, func(w txstate.Watermark) bool { return stays[w.Source] })...)
+		}
+	}
+	seen := map[batch.Partition]int64{}
+	for _, p := range from.Positions {
+		seen[p.Partition] = p.EventTime
+	}
+	var positions []txstate.SavedPosition
+	renamed := slices.Sorted(maps.Values(m.Sources))
+	for _, p := range saved {
+		if to, ok := m.Sources[p.Source]; ok {
+			p.Source = to
+		} else if slices.Contains(renamed, p.Source) { // an earlier source of that name has left it, and it ends
+			continue
+		}
+		at, read := seen[p.Partition]
+		if !read {
+			at = txstate.NoTime
+		}
+		if read && !stays[p.Source] || slices.Contains(m.Retimed, p.Source) {
+			p.EventTime = at
+			positions = append(positions, p)
+		}
+	}
+	return positions, nil
+}
+
+// Settled refuses a store with batches that are recorded and haven't committed: the pipeline that recorded them settles them.
+func Settled(snap *txstate.Snapshot) error {
+	n := len(snap.Recorded)
+	if n == 0 {
+		return nil
+	}
+	e := batch.NewError(batch.Permanent, batch.CodePlanChanged, "migrate", errors.New("its ranges are recorded, and it hasn't committed yet"),
+		"run the pipeline as it was until it has, then migrate")
+	e.Txid = snap.Recorded[n-1].Txid
+	return e
+}
+
+// digests tells what the refilled states hold, by name.
+func (m *Migration) digests(ctx context.Context) (refilled []txstate.StateDigest, err error) {
+	if m.From == nil {
+		return nil, nil
+	}
+	all, err := m.From.StateDigests(ctx)
+	for _, d := range all {
+		if m.refills(d.State) {
+			refilled = append(refilled, txstate.StateDigest{State: d.State, Writes: d.Rows, Digest: d.Digest})
+		}
+	}
+	return refilled, err
+}
+
+func (m *Migration) refills(name string) bool {
+	return slices.ContainsFunc(m.Refill, func(s state.Schema) bool { return s.Name == name })
+}
+
+// index brings what the store remembers of windows, or timers, in line with the states, whose names lead the keys there.
+func (m *Migration) index(ctx context.Context, db *pebblestate.DB, index state.Schema) error {
+	var rows []pebblestate.Row
+	changed := false
+	take := func(db *pebblestate.DB, name func(string) (string, bool)) error {
+		snap, err := db.Snapshot()
+		if err != nil {
+			return err
+		}
+		defer snap.Close() //nolint:errcheck // it only reads
+		for row, err := range snap.Scan(ctx, index.Name, nil, nil) {
+			if err != nil {
+				return err
+			}
+			v, rest, err := value.DecodeKey(row.Key)
+			if err != nil {
+				return fmt.Errorf("state %s: %w", index.Name, err)
+			}
+			was := v.Str()
+			to, keep := name(was)
+			changed = changed || !keep || to != was
+			if keep {
+				rows = append(rows, pebblestate.Row{Key: append(value.AppendKey(nil, value.StringOf(to)), rest...), Value: row.Value})
+			}
+		}
+		return nil
+	}
+	err := take(db, func(name string) (string, bool) {
+		if slices.Contains(m.Drop, name) {
+			return name, false
+		}
+		if to, ok := m.Rename[name]; ok {
+			name = to
+		}
+		return name, !m.refills(name)
+	})
+	if err != nil {
+		return err
+	}
+	if m.From != nil {
+		n := len(rows)
+		if err := take(m.From, func(name string) (string, bool) { return name, m.refills(name) }); err != nil {
+			return err
+		}
+		changed = changed || len(rows) > n
+	}
+	if !changed {
+		return nil
+	}
+	_, err = db.Load(ctx, index, rowsIn(rows))
+	return err
+}
+
+func rowsIn(rows []pebblestate.Row) iter.Seq2[pebblestate.Row, error] {
+	return func(yield func(pebblestate.Row, error) bool) {
+		for _, r := range rows {
+			if !yield(r, nil) {
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,186 @@
+package datadir
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/query"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/replay"
+	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/state"
+)
+
+// explainBatches is how many of the last batches Explain examines at least, unless it is given a first txid.
+const explainBatches = 1000
+
+// Explain finds the batches that changed one row. If q.Timeout ends the search, the result covers the batches
+// examined until then.
+func Explain(ctx context.Context, t *Target, q server.ExplainQuery) (x server.Explanation, err error) {
+	err = t.withHistory(ctx, func(h *history) error {
+		return withSnapshot(h.db, func(snap *pebblestate.Snapshot) (err error) {
+			x, err = h.explain(ctx, snap, q)
+			return usage.IfConfiguration(err)
+		})
+	})
+	return x, err
+}
+
+func (h *history) explain(
+	ctx context.Context, snap *pebblestate.Snapshot, q server.ExplainQuery,
+) (x server.Explanation, _ error) {
+	schema, err := query.Schema(snap, q.State)
+	if err != nil {
+		return x, server.NotFound(err)
+	}
+	if q.From > h.last {
+		return x, usage.Errorf("txid %d is not committed: the last is %d", q.From, h.last)
+	}
+	key, current, err := findRow(ctx, snap, schema, q)
+	if err != nil {
+		return x, err
+	}
+	keyValues, err := query.Key(schema, key)
+	if err != nil || len(keyValues) != len(schema.Key) {
+		return x, usage.Errorf("%x is not the id of a row of state %s", key, schema.Name)
+	}
+	x = server.Explanation{
+		State: schema.Name, KeyColumns: schema.Key, Key: server.CellsOf(keyValues),
+		Columns: query.Columns(schema)[len(schema.Key):], Txid: h.last, Method: "replay", Changes: []server.RowChange{},
+	}
+	if x.Current, err = valueCells(schema, key, current); err != nil {
+		return x, err
+	}
+	o := replay.Options{Store: h.db, From: q.From, MemoryLimit: h.MemoryLimit, Savepoint: h.restoreNewest}
+	if q.From == 0 && h.last > explainBatches {
+		o.From = h.last - explainBatches + 1
+	}
+	var steps []replay.RowStep // the last q.Limit
+	limited, cancel := context.WithTimeout(ctx, q.Timeout)
+	defer cancel()
+	traced, err := replay.Trace(limited, h.Pipeline, o, schema.Name, key, func(s replay.RowStep) {
+		if s.Txid >= q.From {
+			x.Total++
+			steps = append(steps[max(0, len(steps)+1-q.Limit):], s)
+		}
+	})
+	x.From, x.To = max(traced.From, q.From), traced.To
+	_, different := errors.AsType[*replay.Different](err)
+	switch late := err != nil && !different && limited.Err() != nil && ctx.Err() == nil; {
+	case late && x.To < x.From:
+		remedy := "raise the timeout; scheduled savepoints or ledger.changes make the search shorter"
+		if h.Plan.Ledger.Changes {
+			remedy = "raise the timeout; scheduled savepoints make the search shorter"
+		}
+		return x, batch.NewError(batch.Transient, batch.CodeTimeout, "explain",
+			fmt.Errorf("the search did not reach txid %d within %s", x.From, q.Timeout), remedy)
+	case err != nil && !late:
+		return x, err
+	case traced.Kept:
+		x.Method = "changes"
+	}
+	size, sources := 0, plan.SourcesOf(h.Plan.Define([]state.Schema{schema}).States[0].Ways)
+	for _, s := range slices.Backward(steps) {
+		c, err := h.rowChange(ctx, schema, key, s)
+		if err != nil {
+			return x, err
+		}
+		if len(sources) > 0 { // otherwise any source may feed the state
+			c.Ranges = slices.DeleteFunc(c.Ranges, func(r server.LedgerRange) bool {
+				return !slices.Contains(sources, r.Source)
+			})
+		}
+		const perRange = 200
+		x.Changes, size = append(x.Changes, c), size+c.Before.Size()+c.After.Size()+perRange*len(c.Ranges)
+		if size > server.MaxResultBytes {
+			break
+		}
+	}
+	return x, nil
+}
+
+// findRow returns the encoded key that q selects, and its value or nil. In a column of type any, a text can stand for
+// several values; the one that has a row is preferred.
+func findRow(
+	ctx context.Context, snap *pebblestate.Snapshot, s state.Schema, q server.ExplainQuery,
+) (key, value []byte, err error) {
+	keys := [][]byte{q.ID}
+	switch {
+	case len(q.ID) > 0 && len(q.Keys) > 0:
+		return nil, nil, usage.Errorf("pass the row's key or its id, not both")
+	case len(q.ID) > 0:
+	case len(q.Keys) != len(s.Key):
+		var names []string
+		for _, c := range s.Key {
+			names = append(names, c.Name)
+		}
+		return nil, nil, usage.Errorf("pass one value for each key column of state %s: %v", s.Name, names)
+	default:
+		if keys, err = query.Prefixes(s, q.Keys); err != nil {
+			return nil, nil, err
+		}
+	}
+	for _, key := range keys {
+		if value, ok, err := snap.Get(ctx, s.Name, key); ok || err != nil {
+			return key, append([]byte{}, value...), err
+		}
+	}
+	return keys[0], nil, nil
+}
+
+// valueCells decodes the value columns of a row. It returns nil for a nil value.
+func valueCells(s state.Schema, key, value []byte) (server.Cells, error) {
+	if value == nil {
+		return nil, nil
+	}
+	row, err := query.Decode(nil, s, key, value)
+	if err != nil {
+		return nil, err
+	}
+	return server.CellsOf(row[len(s.Key):]), nil
+}
+
+func (h *history) rowChange(
+	ctx context.Context, schema state.Schema, key []byte, s replay.RowStep,
+) (server.RowChange, error) {
+	c := server.RowChange{Txid: s.Txid, Op: "update"}
+	switch {
+	case s.Expired:
+		c.Op = "expire"
+	case s.After == nil:
+		c.Op = "delete"
+	case s.Before == nil:
+		c.Op = "insert"
+	}
+	for e, err := range h.db.Store().Entries(ctx, s.Txid, s.Txid) {
+		if err != nil {
+			return c, err
+		}
+		c.Committed, c.Ranges = e.Committed.UTC(), server.LedgerEntryOf(&e).Ranges
+	}
+	var errBefore, errAfter error
+	c.Before, errBefore = valueCells(schema, key, s.Before)
+	c.After, errAfter = valueCells(schema, key, s.After)
+	return c, cmp.Or(errBefore, errAfter)
+}
+
+// restoreNewest restores the newest savepoint of the store's history with a txid in [from, to] to dir, and reports
+// whether there is one.
+func (h *history) restoreNewest(ctx context.Context, from, to batch.Txid, dir string) (bool, error) {
+	all, _ := h.place.List(ctx) // without one, a replay starts earlier
+	for i := len(all) - 1; i >= 0; i-- {
+		if all[i].Txid < from || all[i].Txid > to {
+			continue
+		}
+		if ok, err := restoreOurs(ctx, h.db, h.place, &all[i], dir); ok || err != nil {
+			return ok, err
+		}
+	}
+	return false, nil
+}

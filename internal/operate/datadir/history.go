@@ -1,0 +1,186 @@
+package datadir
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/scratch"
+	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/replay"
+	"github.com/tridentd/tridentd/savepoint"
+)
+
+// history rebuilds a store as of earlier txids. It replays the ledger from the nearest base snapshot or savepoint.
+type history struct {
+	*Target
+	place savepoint.Place
+	db    *pebblestate.DB // the current store
+	last  batch.Txid      // its last committed txid
+	tmp   string          // holds the rebuilt stores
+}
+
+// withHistory calls f with the history of the target's store, and then removes what was rebuilt.
+func (t *Target) withHistory(ctx context.Context, f func(*history) error) error {
+	return t.withStore(ctx, func(db *pebblestate.DB) (err error) {
+		snap, err := db.Store().Load(ctx)
+		if err != nil {
+			return err
+		}
+		place, perr := t.Savepoints(ctx, "")
+		if perr != nil { // a replay can start earlier instead
+			t.notef("savepoints can't be used: %v", perr)
+			place = savepoint.At(t.localSavepoints(), t.Plan.Name)
+		}
+		defer place.Close() //nolint:errcheck // it was only read
+		tmp, remove, err := scratch.Make("", "tridentd-past-")
+		if err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, remove()) }()
+		return f(&history{Target: t, place: place, db: db, last: snap.Txid, tmp: tmp})
+	})
+}
+
+// at calls f with a snapshot of the store as of txid.
+func (h *history) at(ctx context.Context, txid batch.Txid, f func(*pebblestate.Snapshot) error) error {
+	switch {
+	case txid > h.last:
+		return usage.Errorf("txid %d isn't committed: the last is %d", txid, h.last)
+	case txid == h.last:
+		return withSnapshot(h.db, f)
+	}
+	db, err := h.rebuild(ctx, txid)
+	if err != nil {
+		return err
+	}
+	defer db.Close() //nolint:errcheck // nothing was written
+	return withSnapshot(db, f)
+}
+
+// rebuild builds and opens the store as of txid.
+func (h *history) rebuild(ctx context.Context, txid batch.Txid) (*pebblestate.DB, error) {
+	dir := filepath.Join(h.tmp, txid.String())
+	if txid == 0 { // a replay would take 0 to mean the last txid
+		o := pebblestate.Options{Dir: dir, Pipeline: h.Plan.Name, Shards: h.db.Shards(), CreateIfMissing: true}
+		return pebblestate.Open(ctx, o)
+	}
+	if err := h.build(ctx, txid, dir); err != nil && !h.trimmed(ctx, txid, dir) {
+		return nil, usage.IfConfiguration(err)
+	}
+	return openOffline(ctx, dir)
+}
+
+// build creates the store as of txid in dir. If a copy of exactly that txid exists, build needs neither the input nor
+// the pipeline that produced it.
+func (h *history) build(ctx context.Context, txid batch.Txid, dir string) error {
+	base, err := h.base(ctx, txid, dir)
+	if err != nil || base == txid {
+		return err
+	}
+	_, err = replay.Verify(ctx, h.Pipeline, replay.Options{
+		Store: h.db, Dir: dir, Base: base > 0, To: txid, MemoryLimit: h.MemoryLimit,
+		SkipStates: h.db.Placement().Seeded, // see rollForward
+	})
+	return err
+}
+
+// trimmed restores the store's newest savepoint of exactly txid to dir, if the ledger no longer reaches back to txid.
+// It reports whether it did.
+func (h *history) trimmed(ctx context.Context, txid batch.Txid, dir string) bool {
+	id, err := h.db.Identity(ctx)
+	if first, _ := h.db.Ledger(); err != nil || txid >= first || os.RemoveAll(dir) != nil {
+		return false
+	}
+	all, _ := h.place.List(ctx)
+	for _, info := range slices.Backward(all) {
+		if info.Txid != txid || info.Identity != id {
+			continue
+		}
+		if _, err := h.place.Restore(ctx, info.Name, dir); err == nil {
+			h.notef("txid %d was read from savepoint %s: the ledger has been trimmed, "+
+				"so it is unknown whether a restore has undone it since", txid, info.Name)
+			return true
+		}
+	}
+	return false
+}
+
+// base restores the newest base snapshot or savepoint of this store's history up to txid to dir, and returns its txid,
+// or 0 if there is none. It skips unusable ones, because a replay can start earlier.
+func (h *history) base(ctx context.Context, txid batch.Txid, dir string) (batch.Txid, error) {
+	bases, err := h.db.Bases()
+	if err != nil {
+		return 0, err
+	}
+	var all []savepoint.Info // bases have no name; they are local, so they precede savepoints of the same txid
+	for _, b := range bases {
+		all = append(all, savepoint.Info{Txid: b.Txid})
+	}
+	saved, _ := h.place.List(ctx)
+	all = slices.DeleteFunc(append(all, saved...), func(i savepoint.Info) bool { return i.Txid > txid })
+	slices.SortStableFunc(all, func(a, b savepoint.Info) int { return cmp.Compare(b.Txid, a.Txid) })
+	for _, info := range all {
+		if info.Name != "" {
+			if ok, err := restoreOurs(ctx, h.db, h.place, &info, dir); ok || err != nil {
+				return info.Txid, err
+			}
+		} else if _, err := h.db.RestoreBase(ctx, info.Txid, dir); err == nil || ctx.Err() != nil {
+			return info.Txid, err
+		}
+		if err := os.RemoveAll(dir); err != nil {
+			return 0, err
+		}
+	}
+	return 0, nil
+}
+
+// txidAt returns the last txid that had committed at the given time.
+func (h *history) txidAt(ctx context.Context, at time.Time) (batch.Txid, error) {
+	var found, first batch.Txid
+	for e, err := range h.db.Store().Entries(ctx, 1, 0) {
+		if err != nil {
+			return 0, err
+		}
+		if first == 0 {
+			first = e.Txid
+		}
+		if e.Committed.After(at) {
+			break
+		}
+		found = e.Txid
+	}
+	if found == 0 && first > 1 {
+		return 0, fmt.Errorf("the ledger begins at txid %d, which committed after %s: earlier entries have been trimmed", first, at.Format(time.RFC3339))
+	}
+	return found, nil
+}
+
+// inHistory reports whether the ledger of db contains the txid and digest chain of a savepoint.
+func inHistory(ctx context.Context, db *pebblestate.DB, info *savepoint.Info) (bool, error) {
+	if info.Txid == 0 {
+		return false, nil
+	}
+	for e, err := range db.Store().Entries(ctx, info.Txid, info.Txid) {
+		return err == nil && fmt.Sprintf("%016x", e.Chain) == info.Chain, err
+	}
+	return false, nil
+}
+
+// restoreOurs restores a savepoint to dir if it belongs to the history of db and is intact. It reports whether it did.
+func restoreOurs(ctx context.Context, db *pebblestate.DB, place savepoint.Place, info *savepoint.Info, dir string) (bool, error) {
+	if ours, err := inHistory(ctx, db, info); !ours {
+		return false, err
+	}
+	if _, err := place.Restore(ctx, info.Name, dir); err != nil {
+		return false, ctx.Err()
+	}
+	return true, nil
+}

@@ -1,0 +1,351 @@
+package datadir
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/base/scratch"
+	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/operate/datadir/edit"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/plandiff"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/replay"
+	"github.com/tridentd/tridentd/savepoint"
+	"github.com/tridentd/tridentd/state"
+)
+
+// MigrateOptions holds the decisions that a change of the pipeline needs.
+type MigrateOptions struct {
+	Accept     bool     // states continue although the steps that feed them have changed
+	Rename     []Rename // states and sources with a new name
+	Rebuild    []string // existing states to recompute from the recorded batches
+	RebuildAll bool     // recompute every state
+	Backfill   []string // new states to compute from the recorded batches
+	FromInput  bool     // rebuild and backfill from what the sources still hold
+	Drop       []string // states to remove, with their rows
+	Progress   Progress // may be nil
+}
+
+// Rename maps the stored name of a state or source to its name in the pipeline.
+type Rename struct {
+	Kind     string // change.State or change.Source; it may be empty if only one of them fits
+	Old, New string
+}
+
+// String returns the form that the flag --rename takes.
+func (r Rename) String() string {
+	if r.Kind == "" {
+		return r.Old + "=" + r.New
+	}
+	return r.Kind + ":" + r.Old + "=" + r.New
+}
+
+// Migration is the result of PlanMigration and Migrate.
+type Migration struct {
+	Steps []plandiff.Step       // what is done, automatically or by decision
+	Open  []plandiff.Difference // differences that still need a decision
+	Dir   string                // the data directory, after following links
+	Txid  batch.Txid            // of the migration's ledger entry; 0 if nothing was written
+}
+
+// Undecided returns the error with which a run refuses the open differences, or nil if there are none.
+func (m *Migration) Undecided() error {
+	if len(m.Open) == 0 {
+		return nil
+	}
+	return exec.Refused(m.Open)
+}
+
+// PlanMigration compares the pipeline with the one that wrote the store, and returns what Migrate would do.
+func PlanMigration(ctx context.Context, t *Target, o MigrateOptions) (m Migration, err error) {
+	err = t.withLedger(ctx, func(db *pebblestate.DB) error {
+		r, err := o.resolve(ctx, t.Plan, db)
+		if err == nil {
+			m = Migration{Steps: r.Steps, Open: r.Open, Dir: t.Dir}
+			t.warnOfSinks(r)
+		}
+		return err
+	})
+	return m, err
+}
+
+// migratedSuffix ends the name of a store that a migration replaced. The next migration removes it.
+const migratedSuffix = ".migrated"
+
+// Migrate adapts the store of a stopped pipeline to the changed pipeline. It creates a savepoint, migrates a copy of
+// the store and then replaces the store with the copy. No other process can open the store meanwhile.
+func Migrate(ctx context.Context, t *Target, o MigrateOptions) (m Migration, err error) {
+	if err := t.refuseRunning(); err != nil {
+		return m, err
+	}
+	if err := requireStore(ctx, t.Dir); err != nil {
+		return m, err
+	}
+	r, err := newReplacement(t)
+	if err != nil {
+		return m, err
+	}
+	defer func() { err = errors.Join(err, r.unlock()) }()
+	if err := r.begin(ctx, true); err != nil {
+		return m, err
+	}
+	err = r.withWritable(ctx, r.lock, func(db *pebblestate.DB) (err error) {
+		m, err = (&migration{replacement: r, o: o, db: db}).prepare(ctx)
+		return err
+	})
+	if err != nil || m.Txid == 0 {
+		return m, err
+	}
+	earlier, err := pebblestate.Aside(r.Dir)
+	if err != nil {
+		return m, err
+	}
+	if err := r.install(migratedSuffix); err != nil {
+		return m, err
+	}
+	for _, dir := range earlier {
+		if !strings.HasSuffix(dir, migratedSuffix) {
+			continue
+		}
+		if err := os.RemoveAll(dir); err != nil { // its migration made a savepoint of it
+			return m, err
+		}
+		t.notef("%s, which an earlier migration had replaced, is removed", dir)
+	}
+	return m, nil
+}
+
+// resolve applies the decisions to the differences between pl and the pipeline that wrote db.
+func (o *MigrateOptions) resolve(ctx context.Context, pl *plan.Plan, db *pebblestate.DB) (*plandiff.Resolution, error) {
+	is := exec.DefinitionOf(pl)
+	was, stored, err := exec.StoredDefinition(ctx, db, is)
+	if err != nil {
+		return nil, err
+	}
+	d, err := o.decisions(was, is, stored)
+	if err != nil {
+		return nil, err
+	}
+	r, err := plandiff.Resolve(was, is, stored, d)
+	if err != nil {
+		return nil, usage.Wrap(err)
+	}
+	for _, e := range pl.Exchanges {
+		if e.State == nil || !r.Keeps(e.State.Schema.Name) {
+			continue
+		}
+		for _, i := range e.State.TimeSources {
+			if id := pl.Sources[i].ID; slices.Contains(r.Retimed, id) {
+				return nil, usage.Errorf("the event time of source %s is recomputed, but the kept state %s "+
+					"depends on the previous event time: add --rebuild %[2]s", id, plandiff.Owner(e.State.Schema.Name))
+			}
+		}
+	}
+	if err := checkCells(ctx, db, is, r); err != nil {
+		return nil, err
+	}
+	if o.derivation(pl, r) != nil {
+		for i, s := range r.Steps {
+			if s.Action == plandiff.ActionRebuild || s.Action == plandiff.ActionBackfill {
+				r.Steps[i].Means = "computed from the stored states upstream"
+			}
+		}
+	}
+	return r, nil
+}
+
+// warnOfSinks names the sinks downstream of the states that a migration recomputes. A migration writes to no sink.
+func (t *Target) warnOfSinks(r *plandiff.Resolution) {
+	for _, s := range t.Plan.Sinks {
+		states := slices.DeleteFunc(slices.Clone(t.Plan.Report.SinkStates[s.Name]), func(name string) bool {
+			return !slices.Contains(r.Refill, name)
+		})
+		if slices.Sort(states); len(states) > 0 {
+			t.notef("warning: sink %s is downstream of %s and is not corrected: what it has written stays, including "+
+				"rows that are now wrong or deleted. Correct its destination yourself, or start over: empty the "+
+				"destinations of all sinks, move %s away and use run --fresh, which reads what the sources still hold",
+				s.Name, strings.Join(slices.Compact(states), ", "), t.Dir)
+		}
+	}
+}
+
+// decisions converts the options, and determines whether each rename is of a state or of a source.
+func (o *MigrateOptions) decisions(was, is plan.Definition, stored []state.Schema) (plandiff.Decisions, error) {
+	d := plandiff.Decisions{
+		Accept: o.Accept, Rename: map[string]string{}, Sources: map[string]string{}, Rebuild: o.Rebuild,
+		RebuildAll: o.RebuildAll, Backfill: o.Backfill, Drop: o.Drop, FromInput: o.FromInput,
+	}
+	for _, r := range o.Rename {
+		isState := slices.ContainsFunc(stored, func(s state.Schema) bool { return s.Name == r.Old }) &&
+			slices.ContainsFunc(is.States, func(s plan.StateDefinition) bool { return s.Schema.Name == r.New })
+		isSource := slices.ContainsFunc(was.Sources, func(p plan.Part) bool { return p.Name == r.Old }) &&
+			slices.ContainsFunc(is.Sources, func(p plan.Part) bool { return p.Name == r.New })
+		into := d.Rename
+		switch {
+		case r.Kind == plandiff.State, r.Kind == "" && isState && !isSource:
+		case r.Kind == plandiff.Source, r.Kind == "" && isSource && !isState:
+			into = d.Sources
+		case isState && isSource:
+			return d, usage.Errorf("--rename %s: both a state and a source have these names: pass state:%[1]s or source:%[1]s", r)
+		default:
+			return d, usage.Errorf("--rename %s: neither a state nor a source is called %s in the store and %s in the pipeline",
+				r, r.Old, r.New)
+		}
+		if had, ok := into[r.Old]; ok && had != r.New {
+			return d, usage.Errorf("--rename %s: it is also being renamed to %s", r, had)
+		}
+		into[r.Old] = r.New
+	}
+	return d, nil
+}
+
+// migration is one call of Migrate.
+type migration struct {
+	*replacement
+	o  MigrateOptions
+	db *pebblestate.DB // the old store
+}
+
+// prepare creates the savepoint and stages the migrated store, unless no step needs a migration.
+func (m *migration) prepare(ctx context.Context) (Migration, error) {
+	snap, err := m.db.Store().Load(ctx)
+	if err == nil {
+		err = edit.Settled(&snap)
+	}
+	if err != nil {
+		return Migration{}, err
+	}
+	r, err := m.o.resolve(ctx, m.Plan, m.db)
+	if err != nil {
+		return Migration{}, err
+	}
+	result, edits := Migration{Steps: r.Steps, Open: r.Open, Dir: m.Dir}, m.edits(r)
+	if err := result.Undecided(); err != nil || len(edits.Did) == 0 {
+		return result, usage.Wrap(err)
+	}
+	info, err := m.savepoint(ctx)
+	if err != nil {
+		return result, fmt.Errorf("creating the savepoint before the migration: %w", err)
+	}
+	m.notef("savepoint %s holds the pipeline as it was, txid %d", info.Name, info.Txid)
+	m.warnOfSinks(r)
+	result.Txid = snap.Txid + 1
+	return result, m.stage(func(dir string) error { return m.build(ctx, dir, edits, m.o.derivation(m.Plan, r)) })
+}
+
+func (m *migration) savepoint(ctx context.Context) (savepoint.Info, error) {
+	abs, err := filepath.Abs(m.Dir)
+	if err != nil {
+		return savepoint.Info{}, err
+	}
+	place, err := m.Savepoints(ctx, "")
+	if err != nil {
+		return savepoint.Info{}, err
+	}
+	defer place.Close() //nolint:errcheck // every write has been acknowledged
+	return place.BeforeMigration(ctx, m.db, abs, time.Now())
+}
+
+// edits translates a resolution into changes to the store.
+func (m *migration) edits(r *plandiff.Resolution) edit.Migration {
+	e := edit.Migration{
+		Plan: exec.PlanFor(m.Plan.Sum(), exec.DefinitionOf(m.Plan)), Schemas: r.Schemas, Retimed: r.Retimed,
+		Rename: map[string]string{}, Sources: map[string]string{}, Build: engine.Build(),
+	}
+	schemas := exec.SchemasOf(m.Plan)
+	for _, s := range r.Steps {
+		if !s.ByItself() {
+			e.Did = append(e.Did, s.String())
+		}
+		switch s.Action {
+		case plandiff.ActionRename:
+			e.Rename[s.Old] = s.Name
+		case plandiff.ActionRenameSource:
+			e.Sources[s.Old] = s.Name
+		case plandiff.ActionAccept:
+			for _, schema := range schemas {
+				if schema.Name == s.Name && s.Difference.Order != nil {
+					e.Reorder = append(e.Reorder, edit.Reordered{Schema: schema, Order: s.Difference.Order})
+				}
+			}
+		case plandiff.ActionDrop:
+			e.Drop = append(e.Drop, s.Name)
+		}
+	}
+	for _, s := range schemas {
+		if slices.Contains(r.Refill, s.Name) {
+			e.Refill = append(e.Refill, s)
+		}
+	}
+	return e
+}
+
+// build creates a copy of the old store in dir and applies the edits to it. derivation may be nil.
+func (m *migration) build(ctx context.Context, dir string, e edit.Migration, derivation *plan.Plan) (err error) {
+	if dir, err = filepath.Abs(dir); err != nil {
+		return err
+	}
+	e.Now = time.Now()
+	if len(e.Refill) > 0 {
+		tmp, remove, serr := scratch.Make("", "tridentd-migrate-")
+		if serr != nil {
+			return serr
+		}
+		defer func() { err = errors.Join(err, remove()) }()
+		if store := filepath.Join(tmp, "store"); derivation != nil {
+			e.From, err = m.derive(ctx, derivation, store)
+		} else {
+			e.From, err = m.refill(ctx, store, &e)
+		}
+		if err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, e.From.Close()) }()
+	}
+	if _, err := m.db.Checkpoint(ctx, dir); err != nil {
+		return err
+	}
+	if err := pebblestate.LinkBases(ctx, m.Dir, dir); err != nil { // for replays with the old pipeline
+		return err
+	}
+	copied, err := m.open(ctx, dir)
+	if err != nil {
+		return err
+	}
+	if _, err = edit.Migrate(ctx, copied, e); err == nil {
+		// A migration cannot be replayed from the ledger, so later replays start at this base.
+		_, err = copied.MakeBase(ctx, e.Now)
+	}
+	return errors.Join(err, copied.Close())
+}
+
+// refill replays the ledger with the changed pipeline into dir, and opens the result.
+func (m *migration) refill(ctx context.Context, dir string, e *edit.Migration) (*pebblestate.DB, error) {
+	o := replay.Options{Store: m.db, Dir: dir, MemoryLimit: m.MemoryLimit}
+	stop := m.o.Progress.watch(&o)
+	err := replay.Refill(ctx, m.Pipeline, o, replay.Refilling{
+		Sources: e.Sources, States: e.Rename, Drop: e.Drop, Retimed: e.Retimed, FromInput: m.o.FromInput,
+		Note: func(text string) { m.notef("%s", text) },
+	})
+	stop()
+	if err == nil {
+		return pebblestate.Open(ctx, pebblestate.Options{Dir: dir, Pipeline: m.Plan.Name, ReadOnly: true})
+	}
+	if batch.CodeOf(err) == batch.CodeBadRecord {
+		err = fmt.Errorf("the recorded batches can't be run with the changed pipeline: %w", err)
+	}
+	if e, ok := errors.AsType[*batch.Error](err); ok && e.Code == batch.CodeUnreplayable && !m.o.FromInput {
+		e.Remedy += "; or --from-input reads what the sources still hold"
+	}
+	return nil, err
+}

@@ -1,0 +1,67 @@
+package datadir
+
+import (
+	"bytes"
+	"context"
+	"slices"
+
+	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/plandiff"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+// checkCells refuses to keep rows that the pipeline could not add to. Comparing definitions does not find those of a
+// store whose definition has no kinds of cells, or of a state that returns to the pipeline.
+func checkCells(ctx context.Context, db *pebblestate.DB, is plan.Definition, r *plandiff.Resolution) error {
+	if len(r.Open) > 0 {
+		return nil // these are reported first
+	}
+	snap, err := db.Snapshot()
+	if err != nil {
+		return err
+	}
+	defer snap.Close() //nolint:errcheck // it only reads
+	for i := range is.States {
+		s := &is.States[i]
+		old, kept := keptFrom(r, s.Schema.Name)
+		if kept && s.Cells != nil && !mayHaveCells(ctx, snap, old, s.Cells) {
+			return usage.Errorf("the argument of an aggregate of state %s has another type than its stored values, "+
+				"which cannot be combined with new ones: add --rebuild %[1]s", s.Schema.Name)
+		}
+	}
+	return nil
+}
+
+// keptFrom returns the name under which the store holds the rows that a state will have, if it keeps any.
+func keptFrom(r *plandiff.Resolution, name string) (old string, kept bool) {
+	old, kept = name, true
+	for i := range r.Steps {
+		switch s := &r.Steps[i]; {
+		case s.Action == plandiff.ActionRename && s.Name == name:
+			return s.Old, !slices.Contains(r.Refill, name)
+		case s.Action == plandiff.ActionRename && s.Old == name, s.Action == plandiff.ActionDrop && s.Name == name:
+			kept = false
+		}
+	}
+	return old, kept && !slices.Contains(r.Refill, name)
+}
+
+// mayHaveCells reports whether a state is empty or has a row with these kinds of cells, in any order. One row is enough,
+// because windows that closed before an earlier change are never added to. A state that cannot be read passes, so that
+// it does not prevent the migration of others.
+func mayHaveCells(ctx context.Context, snap *pebblestate.Snapshot, name string, kinds []byte) bool {
+	want, empty := slices.Sorted(slices.Values(kinds)), true
+	for row, err := range snap.Scan(ctx, name, nil, nil) {
+		if err != nil {
+			return true
+		}
+		have := agg.Kinds(row.Value)
+		if slices.Sort(have); have == nil || bytes.Equal(have, want) {
+			return true
+		}
+		empty = false
+	}
+	return empty
+}

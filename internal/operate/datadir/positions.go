@@ -1,0 +1,142 @@
+package datadir
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// DefaultTimeout is a reasonable time to wait for the servers that an operation queries.
+const DefaultTimeout = 10 * time.Second
+
+// Head is the committed position of a pipeline.
+type Head struct {
+	Running   bool // a process holds the store
+	PID       int  // of that process
+	Txid      batch.Txid
+	Epoch     batch.Epoch
+	Positions []txstate.SavedPosition // in partition order; empty if the pipeline has never run
+}
+
+// ReadHead reads the head from the running process or the data directory. It is zero if the pipeline has never run.
+func ReadHead(ctx context.Context, t *Target) (Head, error) {
+	var s Head
+	read := func(db *pebblestate.DB) error {
+		snap, err := db.Store().Load(ctx)
+		s = Head{Txid: snap.Txid, Epoch: snap.Epoch, Positions: snap.Positions}
+		return err
+	}
+	ask := func(c *server.Client) error {
+		ps, err := c.Positions(ctx)
+		if errors.Is(err, server.ErrNotFound) { // the process does not hold the store, or not yet
+			db, err := openOffline(ctx, t.Dir)
+			if err != nil {
+				return err
+			}
+			defer db.Close() //nolint:errcheck // nothing was written
+			return read(db)
+		}
+		if err != nil {
+			return err
+		}
+		st, err := c.Status(ctx)
+		s = Head{Running: true, PID: st.PID, Txid: ps.Txid, Epoch: ps.Epoch}
+		for i := range ps.Positions {
+			s.Positions = append(s.Positions, ps.Positions[i].Saved())
+		}
+		return err
+	}
+	err := askOrRead(ctx, t.Dir, func(c *server.Client) (bool, error) { return false, ask(c) }, read)
+	if usage.Is(err) { // there is no store
+		return Head{}, nil
+	}
+	return s, err
+}
+
+// of returns the positions of one source. If all is set, that includes the marker that the source has been opened
+// before.
+func (s *Head) of(source string, all bool) []txstate.SavedPosition {
+	var mine []txstate.SavedPosition
+	for _, p := range s.Positions {
+		if p.Source == source && (all || p.Topic != "") {
+			mine = append(mine, p)
+		}
+	}
+	return mine
+}
+
+// surveyed is what one source reports about its partitions.
+type surveyed struct {
+	source *plan.Source
+	parts  []emitter.Survey
+	err    error // the source did not answer
+}
+
+// survey queries the sources concurrently and returns their answers in the same order.
+func survey(ctx context.Context, sources []*plan.Source, s *Head, q emitter.SurveyQuery) []surveyed {
+	all := make([]surveyed, len(sources))
+	var wg sync.WaitGroup
+	for i, src := range sources {
+		all[i].source = src
+		if src.Survey == nil {
+			all[i].err = batch.NewError(batch.Permanent, batch.CodeConfiguration, "survey", fmt.Errorf("source %s cannot report its available offsets", src.ID), "")
+			continue
+		}
+		mine := q
+		mine.Saved = nil
+		for _, p := range s.of(src.ID, true) {
+			mine.Saved = append(mine.Saved, p.Position)
+		}
+		wg.Go(func() {
+			all[i].parts, all[i].err = src.Survey(ctx, quiet(), mine)
+			if all[i].err != nil {
+				all[i].err = fmt.Errorf("source %s: %w", src.ID, all[i].err)
+			}
+		})
+	}
+	wg.Wait()
+	return all
+}
+
+// failures joins the errors of sources and partitions.
+func failures(all []surveyed) error {
+	var errs []error
+	for i := range all {
+		if all[i].err != nil {
+			errs = append(errs, all[i].err)
+			continue
+		}
+		for j := range all[i].parts {
+			if err := all[i].parts[j].Err; err != nil {
+				errs = append(errs, err)
+			}
+		}
+	}
+	return few(errs)
+}
+
+// shownErrors is the number of errors that few lists.
+const shownErrors = 5
+
+// few joins the first errors and counts the others.
+func few(errs []error) error {
+	if n := len(errs) - shownErrors; n > 0 {
+		errs = append(errs[:shownErrors:shownErrors], fmt.Errorf("and %d more", n))
+	}
+	return errors.Join(errs...)
+}
+
+// WithTimeout limits the time for queries to servers. The cause of its expiry names the limit.
+func WithTimeout(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
+	return context.WithTimeoutCause(ctx, limit, fmt.Errorf("no answer within %s (--timeout)", limit))
+}

@@ -1,0 +1,309 @@
+package datadir
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/platform"
+	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/replay"
+	"github.com/tridentd/tridentd/savepoint"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// RestoreOptions configures Restore.
+type RestoreOptions struct {
+	Place savepoint.Place
+	Name  string
+	// To is a txid up to which the batches after the savepoint are replayed, from the ledger of the store that is
+	// replaced. It may be nil.
+	To *batch.Txid
+	// Replace allows moving an existing data directory aside.
+	Replace bool
+	// OtherStore allows a savepoint of another store than the one that is replaced.
+	OtherStore bool
+	// AnySinks allows a store that disagrees with what the sinks hold. A run of it may be refused.
+	AnySinks bool
+	// Timeout bounds the queries to the sinks.
+	Timeout time.Duration
+}
+
+// Restored is the result of Restore.
+type Restored struct {
+	Dir  string // the data directory, after following links
+	Txid batch.Txid
+}
+
+// Restore makes a savepoint the data directory of a stopped pipeline. No other process can open the directory
+// meanwhile.
+func Restore(ctx context.Context, t *Target, o RestoreOptions) (_ Restored, err error) {
+	if err := t.refuseRunning(); err != nil {
+		return Restored{}, err
+	}
+	rp, err := newReplacement(t)
+	if err != nil {
+		return Restored{}, err
+	}
+	r := &restore{replacement: rp, o: o}
+	occupied, err := r.checkDestination()
+	if err != nil {
+		return Restored{}, err
+	}
+	defer func() { err = errors.Join(err, r.unlock()) }()
+	if err := r.begin(ctx, occupied); err != nil {
+		return Restored{}, err
+	}
+	if err := r.stage(func(dir string) error { return r.build(ctx, dir) }); err != nil {
+		return Restored{}, err
+	}
+	return Restored{Dir: r.Dir, Txid: *cmp.Or(o.To, &r.from.Txid)}, r.install("")
+}
+
+// restore is one call of Restore.
+type restore struct {
+	*replacement
+	o    RestoreOptions
+	from savepoint.Info // set by build
+}
+
+// checkDestination checks that the data directory may be replaced, and reports whether it has any entries.
+func (r *restore) checkDestination() (occupied bool, err error) {
+	entries, err := os.ReadDir(r.Dir)
+	missing := errors.Is(err, os.ErrNotExist)
+	if err != nil && !missing {
+		return false, err
+	}
+	store, occupied := pebblestate.Exists(r.Dir), len(entries) > 0
+	switch {
+	case store && !r.o.Replace:
+		return false, usage.Errorf("%s holds the pipeline's data: --replace moves it aside", r.Dir)
+	case occupied && !r.o.Replace:
+		return false, usage.Errorf("%s isn't empty, though it holds no store that can be opened: --replace moves it aside", r.Dir)
+	case r.o.To != nil && !store:
+		return false, usage.Errorf("--to-txid %d needs the ledger entries after the savepoint, and %s holds none", *r.o.To, r.Dir)
+	case missing:
+		return false, nil
+	}
+	abs, err := filepath.Abs(r.Dir)
+	if err != nil {
+		return false, err
+	}
+	mounted, err := platform.IsMountPoint(abs)
+	if mounted {
+		err = usage.Errorf("%s is a mount point, and can't be replaced by the restored directory: "+
+			"mount the file system at %s, or restore with another --data", r.Dir, filepath.Dir(abs))
+	}
+	return occupied, err
+}
+
+// build creates the restored store in dir and checks it.
+func (r *restore) build(ctx context.Context, dir string) (err error) {
+	if r.from, err = r.o.Place.Restore(ctx, r.o.Name, dir); err != nil {
+		return usage.IfConfiguration(err)
+	}
+	if err := r.checkIdentity(ctx); err != nil {
+		return err
+	}
+	if to := r.o.To; to != nil && (*to > 0 || r.from.Txid > 0) {
+		if err := r.rollForward(ctx, dir, *to); err != nil {
+			return usage.IfConfiguration(err)
+		}
+	}
+	var old txstate.Snapshot
+	if r.lock != nil {
+		old = headOf(ctx, r.Dir, r.lock)
+	}
+	if err := r.checkSinks(ctx, dir, &old); err != nil {
+		return err
+	}
+	return r.raiseEpoch(ctx, dir, old.Epoch)
+}
+
+// checkIdentity refuses a savepoint of another store of the pipeline, which has counted other records. Two stores with
+// the same digest chain at the savepoint's txid, such as a store and its replay, count as one. A store without a
+// commit, which a refused start leaves, has counted nothing.
+func (r *restore) checkIdentity(ctx context.Context) error {
+	if r.o.OtherStore || r.lock == nil || r.from.Identity == "" {
+		return nil
+	}
+	db, err := pebblestate.Open(ctx, pebblestate.Options{Dir: r.Dir, ReadOnly: true, Lock: r.lock})
+	if err != nil {
+		return nil // a corrupt store must not prevent a restore
+	}
+	id, err := db.Identity(ctx)
+	_, last := db.Ledger()
+	same := last == 0 || id == "" || id == r.from.Identity
+	for e, err := range db.Store().Entries(ctx, r.from.Txid, r.from.Txid) {
+		same = same || err == nil && fmt.Sprintf("%016x", e.Chain) == r.from.Chain
+	}
+	if err := errors.Join(err, db.Close()); err != nil || same {
+		return nil
+	}
+	return usage.Errorf("savepoint %s is of another store of the pipeline (%s) than the one in %s (%s): "+
+		"--other-store restores it anyway", r.from.Name, r.from.Identity, r.Dir, id)
+}
+
+// rollForward brings the restored store in dir up to txid to, by replaying the ledger of the old store.
+func (r *restore) rollForward(ctx context.Context, dir string, to batch.Txid) error {
+	if to < r.from.Txid {
+		return usage.Errorf("--to-txid %d is before the savepoint's txid %d: choose an older savepoint", to, r.from.Txid)
+	}
+	db, err := pebblestate.Open(ctx, pebblestate.Options{Dir: r.Dir, Pipeline: r.Plan.Name, ReadOnly: true, Lock: r.lock})
+	if err != nil {
+		return err
+	}
+	defer db.Close() //nolint:errcheck // nothing was written
+	// The rows of a cluster may be what was lost, so only the digests of its batches are compared.
+	_, err = replay.Verify(ctx, r.Pipeline, replay.Options{
+		Store: db, Dir: dir, Base: true, To: to, MemoryLimit: r.MemoryLimit, SkipStates: db.Placement().Seeded,
+	})
+	if batch.CodeOf(err) != batch.CodePlanChanged {
+		return err
+	}
+	// A replay cannot cross a change of plan, but the change left a base snapshot to start from.
+	if ours, herr := inHistory(ctx, db, &r.from); !ours {
+		return errors.Join(err, herr)
+	}
+	if err := os.RemoveAll(dir); err != nil {
+		return err
+	}
+	if err := (&history{Target: &r.Target, place: r.o.Place, db: db}).build(ctx, to, dir); err != nil {
+		return err
+	}
+	r.notef("the pipeline has changed since savepoint %s: txid %d is made from the last copy of the store up to it", r.from.Name, to)
+	return nil
+}
+
+// checkSinks refuses a restored store that a run would refuse because of what the sinks hold. An unreachable sink is
+// only a warning, because restores happen during outages. old is the head of the store that is replaced.
+func (r *restore) checkSinks(ctx context.Context, dir string, old *txstate.Snapshot) error {
+	asked, err := r.askSinks(ctx, dir, r.o.Timeout)
+	if err != nil {
+		return err
+	}
+	var refused []error
+	for i := range asked {
+		s := &asked[i]
+		switch e, ok := errors.AsType[*batch.Error](s.Err); {
+		case s.Err == nil:
+		case ok && s.Refused() && !r.o.AnySinks && s.State == "": // run --refill repairs an external state
+			e.Pipeline, e.Remedy = r.Plan.Name, restoreRemedy(e, s.Progress.Txid, r.Dir, old)
+			refused = append(refused, e)
+		case s.Refused():
+			r.notef("the next run will be refused: %v", s.Err)
+		default:
+			r.notef("sink %s couldn't be checked, so a run may find that it doesn't match the restored store: %v", s.Sink, s.Err)
+		}
+	}
+	return errors.Join(refused...)
+}
+
+// askSinks compares the progress of the sinks and external states with the store in dir.
+func (t *Target) askSinks(ctx context.Context, dir string, timeout time.Duration) ([]exec.Asked, error) {
+	if len(t.Plan.Sinks)+len(t.Plan.Outside) == 0 {
+		return nil, nil
+	}
+	db, err := pebblestate.Open(ctx, pebblestate.Options{Dir: dir, Pipeline: t.Plan.Name, ReadOnly: true})
+	if err != nil {
+		return nil, err
+	}
+	asking, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	asked, err := exec.AskSinks(asking, t.Plan, db, hclog.NewNullLogger())
+	return asked, errors.Join(err, db.Close())
+}
+
+// raiseEpoch raises the epoch of the restored store in dir to that of the old store, or if there is none to the highest
+// of the stores that were moved aside. Otherwise what those wrote to mirrors and sinks would fence the restored store.
+func (r *restore) raiseEpoch(ctx context.Context, dir string, old batch.Epoch) error {
+	if r.lock == nil {
+		aside, err := pebblestate.Aside(r.Dir)
+		if err != nil {
+			return err
+		}
+		for _, other := range aside {
+			if other != dir {
+				old = max(old, headOf(ctx, other, nil).Epoch)
+			}
+		}
+	}
+	db, err := r.open(ctx, dir)
+	if err != nil {
+		return err
+	}
+	snap, err := db.Store().Load(ctx)
+	if err == nil && old > snap.Epoch {
+		err = db.Store().Claim(ctx, old)
+	}
+	if err == nil {
+		err = ensureBase(ctx, db)
+	}
+	return errors.Join(err, db.Close())
+}
+
+// restoreRemedy returns the remedy for a sink that holds output up to a txid that disagrees with the restored store.
+// was is the head of the store in dir that is replaced, or zero.
+func restoreRemedy(e *batch.Error, holds batch.Txid, dir string, was *txstate.Snapshot) string {
+	const anyway = "; --any-sinks restores it anyway, for inspection"
+	const renamed = "rename the sink, which writes the output after the savepoint again"
+	switch {
+	case e.Code == batch.CodeSinkBehind && holds > 0:
+		return fmt.Sprintf("restore a savepoint of txid %d or before, with --to-txid %d, or %s", holds, holds, renamed) + anyway
+	case e.Code == batch.CodeSinkBehind:
+		return "if the destination was emptied, rename the sink; it then receives only new output" + anyway
+	case e.Code == batch.CodeSinkDiffers:
+		return "restore a savepoint of the store that wrote there last, or " + renamed + anyway
+	case was.Txid >= holds:
+		return fmt.Sprintf("--to-txid %d reruns the batches that the sink already has; or %s", holds, renamed) + anyway
+	case slices.ContainsFunc(was.Recorded, func(e txstate.Entry) bool { return e.Txid == holds }):
+		return fmt.Sprintf("run the pipeline in %s once, which settles txid %d, and then restore with --to-txid %d; or %s", dir, holds, holds, renamed) + anyway
+	}
+	return fmt.Sprintf("restore with --replace --to-txid %d over the store that committed that txid; if that is lost, %s", holds, renamed) + anyway
+}
+
+// ensureBase creates a base snapshot of a restored or replayed store if later replays could not start at txid 1,
+// because the ledger was trimmed or the plan has changed.
+func ensureBase(ctx context.Context, db *pebblestate.DB) error {
+	first, last := db.Ledger()
+	need, plan := first > 1, uint64(0)
+	for e, err := range db.Store().Entries(ctx, first, last) {
+		if err != nil {
+			return err
+		}
+		if need = need || len(e.Migrated) > 0 || plan != 0 && e.Plan != plan; need {
+			break
+		}
+		if !e.Reset {
+			plan = e.Plan
+		}
+	}
+	if last == 0 || !need {
+		return nil
+	}
+	_, err := db.MakeBase(ctx, time.Now())
+	return err
+}
+
+// headOf returns the head of an offline store, or the zero value if the store is corrupt.
+func headOf(ctx context.Context, dir string, lock *pebblestate.Lock) txstate.Snapshot {
+	db, err := pebblestate.Open(ctx, pebblestate.Options{Dir: dir, ReadOnly: true, Lock: lock})
+	if err != nil {
+		return txstate.Snapshot{}
+	}
+	snap, err := db.Store().Load(ctx)
+	if err := errors.Join(err, db.Close()); err != nil {
+		return txstate.Snapshot{}
+	}
+	return snap
+}

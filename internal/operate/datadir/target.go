@@ -1,0 +1,138 @@
+// Package datadir implements the operations on a pipeline's data directory: query, time travel, replay, migrate, restore,
+// import, offset reset and export, and diagnosis.
+//
+// An operation is a function of a [Target] and an options value, and returns a result value. It does not parse flags,
+// prompt, print or change settings of the process. An operation that needs consent has two steps: a Plan function
+// returns what would change, and the Apply method of its result writes it. Operations that only read also work while
+// the pipeline runs, through its control socket.
+//
+// Errors that the caller must fix are marked with package usage. A replay that differs from the ledger returns a
+// *replay.Different. If the pipeline has a journal, call an operation inside [Target.Reading] or [Target.Changing].
+package datadir
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"slices"
+	"strings"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/base/platform"
+	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+// Target is a compiled pipeline and the location of its data.
+type Target struct {
+	Pipeline *engine.Pipeline
+	Plan     *plan.Plan
+	Root     string // holds the data directories of pipelines
+	Dir      string // this pipeline's data directory
+
+	// Live is the pipeline's run in this process, or nil. Operations that need a copy of the running store use it instead
+	// of the control socket.
+	Live Checkpointer
+
+	// MemoryLimit bounds replays, in bytes. Zero means no limit.
+	MemoryLimit int64
+	// Notify receives warnings and intermediate steps as they happen, one sentence at a time. It may be nil.
+	Notify func(text string)
+}
+
+// Checkpointer copies the store of a running pipeline to a new directory, as engine.Handle does.
+type Checkpointer interface {
+	Checkpoint(ctx context.Context, dir string) (batch.Txid, error)
+}
+
+// NewTarget compiles p, whose data directory is in root.
+func NewTarget(p *engine.Pipeline, root string) (*Target, error) {
+	pl, err := p.Plan()
+	if err != nil {
+		return nil, usage.Wrap(err)
+	}
+	return &Target{Pipeline: p, Plan: pl, Root: root, Dir: filepath.Join(root, p.Name())}, nil
+}
+
+func (t *Target) notef(format string, args ...any) {
+	if t.Notify != nil {
+		t.Notify(fmt.Sprintf(format, args...))
+	}
+}
+
+// open opens a store of the pipeline for writing.
+func (t *Target) open(ctx context.Context, dir string) (*pebblestate.DB, error) {
+	return pebblestate.Open(ctx, pebblestate.Options{Dir: dir, Pipeline: t.Plan.Name})
+}
+
+// Lock keeps other processes from opening the data directory until unlock is called. It does nothing if the directory
+// does not exist.
+func (t *Target) Lock(ctx context.Context) (unlock func() error, err error) {
+	if _, err := os.Stat(t.Dir); err != nil {
+		return func() error { return nil }, nil
+	}
+	lock, err := pebblestate.LockDir(ctx, t.Dir)
+	if err != nil {
+		return nil, err
+	}
+	return lock.Close, nil
+}
+
+// sources returns the source with the given ID, or all sources if id is empty.
+func (t *Target) sources(id string) ([]*plan.Source, error) {
+	all := slices.DeleteFunc(slices.Clone(t.Plan.Sources), func(s *plan.Source) bool { return id != "" && s.ID != id })
+	if len(all) == 0 {
+		return nil, usage.Errorf("--source %s: the pipeline has no such source", id)
+	}
+	return all, nil
+}
+
+// quiet is the environment for connectors that an operation opens briefly.
+func quiet() plan.Env { return plan.Env{Logger: hclog.NewNullLogger()} }
+
+// FindDir returns data if it is a data directory, or else the only data directory in it.
+func FindDir(data string) (string, error) {
+	if pebblestate.Present(data) {
+		return data, nil
+	}
+	entries, err := os.ReadDir(data)
+	if err != nil {
+		return "", usage.Errorf("--data: %w", err)
+	}
+	var found []string
+	for _, e := range entries {
+		// Pipeline names contain no dot, so a directory with one is a copy that was moved aside.
+		if dir := filepath.Join(data, e.Name()); e.IsDir() && !strings.ContainsRune(e.Name(), '.') && pebblestate.Present(dir) {
+			found = append(found, dir)
+		}
+	}
+	switch len(found) {
+	case 1:
+		return found[0], nil
+	case 0:
+		return "", usage.Errorf("--data %s: no pipeline's data is in it", data)
+	}
+	return "", usage.Errorf("--data %s: several pipelines' data are in it; name one of %v", data, found)
+}
+
+// DefaultMemoryLimit returns the memory limit, in bytes, for a pipeline that sets none: GOMEMLIMIT, or else half of the
+// machine's memory. It returns 0 if neither is known.
+func DefaultMemoryLimit() int64 {
+	limit := platform.TotalMemory() / 2
+	if os.Getenv("GOMEMLIMIT") != "" {
+		limit = debug.SetMemoryLimit(-1)
+	}
+	switch limit {
+	case 0, math.MaxInt64:
+		return 0
+	default:
+		return max(limit, engine.MinMemoryLimit)
+	}
+}

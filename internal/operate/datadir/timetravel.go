@@ -1,0 +1,130 @@
+package datadir
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/runtime/query"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/replay"
+	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/state"
+)
+
+// Moment selects a committed txid.
+type Moment struct {
+	Txid batch.Txid // 0 is before the first batch
+	Time *time.Time // if set, it selects the last txid that had committed by then, and Txid is ignored
+}
+
+// asOf calls f with a snapshot of the store at a moment.
+func (t *Target) asOf(ctx context.Context, at Moment, f func(*history, *pebblestate.Snapshot) error) error {
+	return t.withHistory(ctx, func(h *history) (err error) {
+		if at.Time != nil {
+			if at.Txid, err = h.txidAt(ctx, *at.Time); err != nil {
+				return err
+			}
+		}
+		return h.at(ctx, at.Txid, func(snap *pebblestate.Snapshot) error { return f(h, snap) })
+	})
+}
+
+// QueryAsOf is like Query for an earlier txid. A state that was added later has no rows.
+func QueryAsOf(ctx context.Context, t *Target, at Moment, name string, keys []string, w server.RowWriter) error {
+	return t.asOf(ctx, at, func(h *history, then *pebblestate.Snapshot) error {
+		if _, err := query.Schema(then, name); err == nil {
+			return QuerySnapshot(ctx, then, name, keys, w)
+		}
+		return withSnapshot(h.db, func(now *pebblestate.Snapshot) error {
+			schema, err := query.Schema(now, name)
+			if err != nil {
+				return err
+			}
+			if _, err := query.Prefixes(schema, keys); err != nil {
+				return err
+			}
+			return w.Begin(then.Txid(), query.Columns(schema))
+		})
+	})
+}
+
+// DiffOptions selects what Diff compares.
+type DiffOptions struct {
+	State string
+	From  batch.Txid
+	To    *batch.Txid // nil means the last committed txid
+}
+
+// Diff writes a row to w for each key of a state that differs between two txids. A row has the kind of change (added,
+// changed or removed), the key, the old values and the new values.
+func Diff(ctx context.Context, t *Target, o DiffOptions, w server.RowWriter) error {
+	return t.withHistory(ctx, func(h *history) error {
+		to := *cmp.Or(o.To, &h.last)
+		if to < o.From {
+			return usage.Errorf("txid %d is after txid %d", o.From, to)
+		}
+		err := h.withKept(ctx, o.State, o.From, to, func(was, now *pebblestate.Snapshot) error {
+			return writeChanges(ctx, was, now, o.State, w)
+		})
+		if !errors.Is(err, errNotKept) {
+			return err
+		}
+		return h.at(ctx, o.From, func(was *pebblestate.Snapshot) error {
+			write := func(now *pebblestate.Snapshot) error { return writeChanges(ctx, was, now, o.State, w) }
+			if to == o.From {
+				return write(was)
+			}
+			return h.at(ctx, to, write)
+		})
+	})
+}
+
+func writeChanges(ctx context.Context, was, now *pebblestate.Snapshot, name string, w server.RowWriter) error {
+	before, after, err := replay.Schemas(was, now, name)
+	if err != nil {
+		return usage.IfConfiguration(err)
+	}
+	n := len(after.Key)
+	values := [][]state.Column{query.Columns(before)[n:], query.Columns(after)[n:]}
+	head := append([]state.Column{{Name: "change", Type: "string"}}, query.Columns(after)[:n]...)
+	for s, side := range []string{"was_", "now_"} {
+		for _, c := range values[s] {
+			c.Name = side + c.Name
+			head = append(head, c)
+		}
+	}
+	if err := w.Begin(now.Txid(), head); err != nil {
+		return err
+	}
+	for c, err := range replay.Changes(ctx, was, now, name) {
+		if err != nil {
+			return err
+		}
+		kind := "changed"
+		switch {
+		case c.Was == nil:
+			kind = "added"
+		case c.Now == nil:
+			kind = "removed"
+		}
+		row := append([]value.Value{value.StringOf(kind)}, c.Key...)
+		for s, side := range [][]value.Value{c.Was, c.Now} {
+			for i := range values[s] {
+				if side == nil {
+					row = append(row, value.NullValue())
+				} else {
+					row = append(row, side[i])
+				}
+			}
+		}
+		if err := w.Row(row); err != nil {
+			return err
+		}
+	}
+	return nil
+}

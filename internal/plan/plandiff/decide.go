@@ -1,0 +1,383 @@
+package plandiff
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/base/names"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
+)
+
+// Decisions are what a user has said of the differences. The zero value says nothing.
+type Decisions struct {
+	Accept          bool              // the changes are intended: existing states keep their rows
+	Rename, Sources map[string]string // states and sources with another name, by their old one
+	Rebuild         []string          // existing states to rebuild from the recorded batches
+	RebuildAll      bool              // every state that the pipeline keeps
+	Backfill        []string          // new states to be filled from the recorded batches
+	FromInput       bool              // both from what the sources still hold
+	Drop            []string          // states that nothing changes any more, to be removed with their rows
+}
+
+// The actions of steps.
+const (
+	ActionAccept       = "accept"
+	ActionRename       = "rename"
+	ActionRenameSource = "rename source"
+	ActionDrop         = "drop"
+	ActionRebuild      = "rebuild"
+	ActionBackfill     = "backfill"
+	ActionBegin        = "begin" // a new state, source or table, by itself
+	ActionKeep         = "keep"  // what nothing changes any more, by itself
+	ActionApply        = "apply" // a setting that counts from now on, by itself
+)
+
+// Step is one thing that a migration does, or that a start does by itself.
+type Step struct {
+	Action string
+	What   string // kind and name of what it is done to
+	Old    string // rename
+	// Difference is what the step is about, where that is one.
+	Difference *Difference
+	Name       string // of the state or source, as it is afterwards
+	Means      string
+}
+
+// ByItself tells whether a start takes the step without being told.
+func (s *Step) ByItself() bool {
+	return s.Action == ActionBegin || s.Action == ActionKeep || s.Action == ActionApply
+}
+
+// String is the step in the grammar of the command migrate.
+func (s *Step) String() string {
+	switch s.Action {
+	case ActionRename:
+		return "rename " + s.Old + "=" + s.Name
+	case ActionRenameSource:
+		return "rename source:" + s.Old + "=" + s.Name
+	case ActionAccept:
+		return "accept " + s.Difference.String()
+	}
+	return s.Action + " " + s.Name
+}
+
+// Resolution is what comes of two definitions and a user's decisions.
+type Resolution struct {
+	Differences []Difference // with the renames applied
+	Open        []Difference // those of them that no decision settles
+	Steps       []Step
+	// Schemas are those of kept states whose descriptions change, though not their bytes.
+	Schemas []state.Schema
+	// Refill lists the states to be made from the recorded batches: rebuilt and backfilled ones, by name.
+	Refill []string
+	// Retimed lists the sources that continue with the event times that the refill computes.
+	Retimed []string
+	kept    []string
+}
+
+// Resolve applies decisions to what Compare finds. stored are the schemas of all states in the store: it may hold more than
+// the pipeline that ran last has declared. Decisions that fit nothing are an error.
+func Resolve(was, is plan.Definition, stored []state.Schema, d Decisions) (*Resolution, error) {
+	r := &resolver{was: was, is: is, stored: stored, d: d, out: &Resolution{}}
+	r.followDrops()
+	r.followRenames()
+	if err := r.renames(); err != nil {
+		return nil, err
+	}
+	r.out.Differences = Compare(r.was, r.is)
+	r.left()
+	if err := r.check(); err != nil {
+		return nil, err
+	}
+	for i := range r.out.Differences {
+		r.settle(&r.out.Differences[i])
+	}
+	r.drop()
+	r.refill()
+	r.out.Retimed = r.retimed()
+	for i := range r.is.States {
+		s := &r.is.States[i]
+		w := stateOf(r.was.States, s.Schema.Name)
+		if w == nil || r.remade(s.Schema.Name) {
+			continue
+		}
+		r.out.kept = append(r.out.kept, s.Schema.Name)
+		if sameForm(&w.Schema, &s.Schema) && !sameSchema(&w.Schema, &s.Schema) {
+			r.out.Schemas = append(r.out.Schemas, s.Schema)
+		}
+	}
+	return r.out, nil
+}
+
+// Keeps reports whether a state keeps its rows.
+func (r *Resolution) Keeps(name string) bool { return slices.Contains(r.kept, name) }
+
+type resolver struct {
+	was, is plan.Definition
+	stored  []state.Schema
+	d       Decisions
+	out     *Resolution
+}
+
+// renames gives what was its new names.
+func (r *resolver) renames() error {
+	var errs []error
+	w := r.was
+	w.Sources, w.States = slices.Clone(w.Sources), slices.Clone(w.States)
+	taken := map[string]string{} // the old name, by the new one
+	for _, old := range slices.Sorted(maps.Keys(r.d.Sources)) {
+		name := r.d.Sources[old]
+		from, to := part(r.was.Sources, old), part(r.is.Sources, name)
+		first, twice := taken[name]
+		taken[name] = old
+		switch {
+		case twice:
+			errs = append(errs, fmt.Errorf("sources %s and %s can't both become %s: each has positions of its own", first, old, name))
+		case from == nil:
+			errs = append(errs, noSuch(Source, old, "the store", namesIn(r.was.Sources)))
+		case to == nil:
+			errs = append(errs, noSuch(Source, name, "the pipeline", namesIn(r.is.Sources)))
+		case part(r.was.Sources, name) != nil && r.d.Sources[name] == "":
+			errs = append(errs, fmt.Errorf("source %s can't become %s: the store knows a source of that name", old, name))
+		default:
+			for i := range w.Sources {
+				if r.was.Sources[i].Name == old {
+					w.Sources[i].Name = name
+				}
+			}
+			r.step(Step{Action: ActionRenameSource, What: "source " + old, Old: old, Name: name, Means: "its positions are kept under the new name"})
+		}
+	}
+	for i := range w.States {
+		ways := slices.Clone(w.States[i].Ways)
+		for j := range ways {
+			ways[j].Steps = r.renamedIn(ways[j].Steps)
+			if to, ok := r.d.Sources[ways[j].Source]; ok {
+				ways[j].Source = to
+			}
+		}
+		slices.SortStableFunc(ways, func(a, b plan.Way) int { return strings.Compare(a.Source, b.Source) })
+		w.States[i].Ways = ways
+	}
+	clear(taken)
+	for _, old := range slices.Sorted(maps.Keys(r.d.Rename)) {
+		name := r.d.Rename[old]
+		first, twice := taken[name]
+		taken[name] = old
+		i := slices.IndexFunc(r.stored, func(s state.Schema) bool { return s.Name == old })
+		switch {
+		case twice:
+			errs = append(errs, fmt.Errorf("states %s and %s can't both become %s: each has rows of its own", first, old, name))
+		case slices.Contains(r.d.Drop, old):
+			errs = append(errs, fmt.Errorf("state %s can't be both dropped and renamed to %s: choose one", old, name))
+		case i < 0:
+			errs = append(errs, noSuch(State, old, "the store", r.storedNames()))
+		case strings.HasPrefix(old, "_"):
+			errs = append(errs, fmt.Errorf("state %s is internal to the engine", old))
+		case stateOf(r.is.States, name) == nil:
+			errs = append(errs, noSuch(State, name, "the pipeline", statesIn(r.is.States)))
+		case r.holds(name) && !r.leaves(name):
+			errs = append(errs, fmt.Errorf("state %s can't become %s: the store holds a state of that name; drop it, or rename it, too", old, name))
+		default:
+			if at := slices.IndexFunc(r.was.States, func(s plan.StateDefinition) bool { return s.Schema.Name == old }); at >= 0 {
+				w.States[at].Schema.Name = name
+			} else { // nothing has changed it for longer than the last plan
+				s := r.stored[i]
+				s.Name = name
+				w.States = append(w.States, plan.StateDefinition{Schema: s})
+			}
+			r.step(Step{Action: ActionRename, What: "state " + old, Old: old, Name: name, Means: "its rows are kept under the new name"})
+		}
+	}
+	for i, s := range slices.Backward(r.was.States) {
+		if name := s.Schema.Name; taken[name] != "" && slices.Contains(r.d.Drop, name) { // another takes its place
+			w.States = slices.Delete(w.States, i, i+1)
+		}
+	}
+	slices.SortFunc(w.Sources, func(a, b plan.Part) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(w.States, func(a, b plan.StateDefinition) int { return strings.Compare(a.Schema.Name, b.Schema.Name) })
+	r.was = w
+	return errors.Join(errs...)
+}
+
+// left finds states that come back: their rows have missed whatever was counted in between.
+func (r *resolver) left() {
+	for i := range r.out.Differences {
+		d := &r.out.Differences[i]
+		at := slices.IndexFunc(r.stored, func(s state.Schema) bool { return s.Name == d.Name })
+		if d.Kind != State || d.Aspect != "added" || at < 0 || r.leaves(d.Name) {
+			continue
+		}
+		d.Aspect, d.Need, d.Like, d.Was = "back again", Accept, "", schemaText(&r.stored[at])
+		d.Means = "the store holds rows of it that nothing has changed since it was taken out of the pipeline"
+		if !sameForm(&r.stored[at], &stateOf(r.is.States, d.Name).Schema) {
+			d.Need = Rebuild
+		}
+	}
+}
+
+// check refuses decisions that fit nothing.
+func (r *resolver) check() error {
+	var errs []error
+	for _, name := range r.d.Rebuild {
+		switch {
+		case stateOf(r.is.States, name) == nil:
+			errs = append(errs, noSuch(State, name, "the pipeline", statesIn(r.is.States)))
+		case stateOf(r.was.States, name) == nil && !r.holds(name):
+			errs = append(errs, fmt.Errorf("state %s is new: backfill it", name))
+		}
+	}
+	for _, name := range r.d.Backfill {
+		switch {
+		case stateOf(r.is.States, name) == nil:
+			errs = append(errs, noSuch(State, name, "the pipeline", statesIn(r.is.States)))
+		case stateOf(r.was.States, name) != nil:
+			errs = append(errs, fmt.Errorf("state %s isn't new: rebuild it", name))
+		}
+	}
+	for _, name := range r.d.Drop {
+		renamed := slices.Contains(slices.Collect(maps.Values(r.d.Rename)), name)
+		switch {
+		case !r.holds(name):
+			errs = append(errs, noSuch(State, name, "the store", r.storedNames()))
+		case strings.HasPrefix(name, "_"):
+			errs = append(errs, fmt.Errorf("state %s is internal to the engine", name))
+		case stateOf(r.is.States, name) != nil && stateOf(r.was.States, name) != nil && !renamed:
+			errs = append(errs, fmt.Errorf("state %s is still in the pipeline: remove it there first", name))
+		case r.holdsListsOfKeptOwner(name):
+			errs = append(errs, fmt.Errorf("state %s may hold the lists of state %s: drop both or neither", name, Owner(name)))
+		}
+	}
+	for _, old := range slices.Sorted(maps.Keys(r.d.Rename)) {
+		owner := Owner(old)
+		if r.holdsListsOfKeptOwner(old) && r.d.Rename[old] != r.newName(owner)+plan.OpenSuffix {
+			errs = append(errs, fmt.Errorf("state %s may hold the lists of state %s: rename %[2]s instead", old, owner))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// holdsListsOfKeptOwner reports whether the rows of a state that stays may refer to chunks in the named one.
+func (r *resolver) holdsListsOfKeptOwner(name string) bool {
+	owner, open := strings.CutSuffix(name, plan.OpenSuffix)
+	now := r.newName(owner)
+	if !open || slices.Contains(r.d.Drop, owner) || r.remade(now) && stateOf(r.is.States, now) != nil {
+		return false
+	}
+	return slices.ContainsFunc(r.stored, func(s state.Schema) bool {
+		return s.Name == owner && slices.ContainsFunc(s.Values, func(c state.Column) bool { return c.Agg == "collect" })
+	})
+}
+
+// newName returns the name that a stored state has after the migration.
+func (r *resolver) newName(name string) string { return cmp.Or(r.d.Rename[name], name) }
+
+// holds tells whether the store has a state of that name, be it one that nothing changes any more.
+func (r *resolver) holds(name string) bool {
+	return slices.ContainsFunc(r.stored, func(s state.Schema) bool { return s.Name == name })
+}
+
+func (r *resolver) storedNames() []string {
+	var all []string
+	for _, s := range r.stored {
+		if !strings.HasPrefix(s.Name, "_") {
+			all = append(all, s.Name)
+		}
+	}
+	return all
+}
+
+// settle makes a step of a difference, or leaves it open.
+func (r *resolver) settle(d *Difference) {
+	remade := len(d.States) > 0 && !slices.ContainsFunc(d.States, func(s string) bool { return !r.remade(s) })
+	switch {
+	case d.Aspect == "added" && d.Kind == State:
+		if r.remade(d.Name) {
+			return // a step of its own
+		}
+		if d.Need == Rename && !r.d.Accept && !slices.Contains(r.d.Drop, d.Like) {
+			r.out.Open = append(r.out.Open, *d)
+			return
+		}
+		r.step(Step{Action: ActionBegin, What: "state " + d.Name, Name: d.Name, Means: "empty, with what comes from now on", Difference: d})
+	case d.Aspect == "removed" && d.Kind == State:
+		if !slices.Contains(r.d.Drop, d.Name) {
+			r.step(Step{Action: ActionKeep, What: "state " + d.Name, Name: d.Name, Means: d.Means, Difference: d})
+		}
+	case d.Need == Rename && !r.d.Accept:
+		r.out.Open = append(r.out.Open, *d)
+	case d.Aspect == "added":
+		r.step(Step{Action: ActionBegin, What: d.Kind + " " + d.Name, Name: d.Name, Means: d.Means, Difference: d})
+	case d.Aspect == "removed":
+		r.step(Step{Action: ActionKeep, What: d.Kind + " " + d.Name, Name: d.Name, Means: d.Means, Difference: d})
+	case d.Need == Nothing:
+		r.step(Step{Action: ActionApply, What: d.Kind + " " + d.Name, Name: d.Name, Means: d.Means, Difference: d})
+	case remade: // a step of its own
+	case d.Need == Accept && r.d.Accept:
+		r.step(Step{Action: ActionAccept, What: d.Kind + " " + d.Name, Name: d.Name, Means: "existing states keep their rows", Difference: d})
+	default:
+		r.out.Open = append(r.out.Open, *d)
+	}
+}
+
+func (r *resolver) drop() {
+	for _, name := range slices.Sorted(slices.Values(r.d.Drop)) {
+		r.step(Step{Action: ActionDrop, What: "state " + name, Name: name, Means: "its rows are removed"})
+	}
+}
+
+func (r *resolver) refill() {
+	from := "the recorded batches"
+	if r.d.FromInput {
+		from = "what the sources still hold"
+	}
+	for i := range r.is.States {
+		name := r.is.States[i].Schema.Name
+		switch {
+		case !r.remade(name):
+		case stateOf(r.was.States, name) != nil:
+			r.out.Refill = append(r.out.Refill, name)
+			r.step(Step{Action: ActionRebuild, What: "state " + name, Name: name, Means: "rebuilt from " + from})
+		default:
+			r.out.Refill = append(r.out.Refill, name)
+			r.step(Step{Action: ActionBackfill, What: "state " + name, Name: name, Means: "filled from " + from})
+		}
+	}
+}
+
+func (r *resolver) step(s Step) { r.out.Steps = append(r.out.Steps, s) }
+
+func noSuch(kind, name, where string, have []string) error {
+	hint := ""
+	if near, ok := names.Nearest(name, have); ok {
+		hint = fmt.Sprintf("; did you mean %s?", near)
+	} else if len(have) > 0 {
+		hint = "; it has " + strings.Join(have, ", ")
+	}
+	return fmt.Errorf("%s has no %s %q%s", where, kind, name, hint)
+}
+
+func namesIn(all []plan.Part) []string {
+	var list []string
+	for _, p := range all {
+		list = append(list, p.Name)
+	}
+	return list
+}
+
+func statesIn(all []plan.StateDefinition) []string {
+	var list []string
+	for _, s := range all {
+		list = append(list, s.Schema.Name)
+	}
+	return list
+}
+
+func sameSchema(a, b *state.Schema) bool {
+	return schemaText(a) == schemaText(b) && (a.Window == nil || b.Window == nil || *a.Window == *b.Window)
+}

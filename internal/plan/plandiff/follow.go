@@ -1,0 +1,139 @@
+package plandiff
+
+import (
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// A state's rows stay correct only together with its open windows, its expiry times and the rows buffered in upstream
+// joins. These are stored in separate states, which follow the decision for their owner.
+
+// companions are the names of the states that a state may have beside it.
+func companions(name string) []string {
+	return []string{
+		name + plan.OpenSuffix, name + plan.TTLSuffix, name + plan.GroupsSuffix, name + plan.IndexSuffix, name + plan.InputsSuffix,
+		name + plan.HistorySuffix, name + plan.SeenSuffix,
+	}
+}
+
+// Owner returns the state that a companion belongs to. Any other state is its own owner.
+func Owner(name string) string {
+	for _, suffix := range companions("") {
+		if owner, ok := strings.CutSuffix(name, suffix); ok {
+			return owner
+		}
+	}
+	return name
+}
+
+func joinsOf(d *plan.Definition, name string) []string {
+	if s := stateOf(d.States, name); s != nil {
+		return s.Joins
+	}
+	return nil
+}
+
+// goesOn tells whether a join is before a state that had it before, and is neither renamed nor dropped.
+func (r *resolver) goesOn(join string) bool {
+	return slices.ContainsFunc(r.is.States, func(s plan.StateDefinition) bool {
+		name := Owner(s.Schema.Name)
+		return slices.Contains(s.Joins, join) && slices.Contains(joinsOf(&r.was, name), join) && !r.leaves(name)
+	})
+}
+
+// leaves tells whether the rows that the store has under a name won't be there afterwards.
+func (r *resolver) leaves(name string) bool {
+	return r.d.Rename[name] != "" || slices.Contains(r.d.Drop, name)
+}
+
+// followDrops adds what belongs to the dropped states.
+func (r *resolver) followDrops() {
+	said := r.d.Drop
+	r.d.Drop = slices.Clone(said)
+	for _, owner := range said {
+		replaced := slices.Contains(slices.Collect(maps.Values(r.d.Rename)), owner)
+		for _, name := range r.storedNames() {
+			// Of a state that the last plan didn't have any more, only the name tells the joins.
+			join := slices.Contains(joinsOf(&r.was, owner), name) || strings.HasPrefix(name+".", owner+".join.")
+			used := stateOf(r.is.States, name) != nil && stateOf(r.was.States, name) != nil
+			if !r.leaves(name) && (Owner(name) == owner && (!used || replaced) || join && !used) {
+				r.d.Drop = append(r.d.Drop, name)
+			}
+		}
+	}
+}
+
+// followRenames adds what belongs to the renamed states.
+func (r *resolver) followRenames() {
+	said := r.d.Rename
+	r.d.Rename = maps.Clone(said)
+	for _, owner := range slices.Sorted(maps.Keys(said)) {
+		from, to := companions(owner), companions(said[owner])
+		if was, is := joinsOf(&r.was, owner), joinsOf(&r.is, said[owner]); len(was) == len(is) {
+			from, to = append(from, was...), append(to, is...)
+		}
+		for i, old := range from {
+			if old != to[i] && r.holds(old) && !r.leaves(old) && stateOf(r.is.States, to[i]) != nil && !r.goesOn(old) && !r.goesOn(to[i]) {
+				r.d.Rename[old] = to[i]
+			}
+		}
+	}
+}
+
+// asked reports whether the user requested a rebuild of a state, its owner or a companion.
+func (r *resolver) asked(name string) bool {
+	return r.d.RebuildAll || slices.ContainsFunc(slices.Concat(r.d.Rebuild, r.d.Backfill), func(s string) bool { return Owner(s) == Owner(name) })
+}
+
+// remade reports whether a state is rebuilt. A join is rebuilt with a downstream state if the join is new, or if all
+// existing downstream states are rebuilt.
+func (r *resolver) remade(name string) bool {
+	if r.asked(name) {
+		return true
+	}
+	fresh, follows := stateOf(r.was.States, name) == nil, false
+	for i := range r.is.States {
+		s := &r.is.States[i]
+		switch behind := s.Schema.Name; {
+		case !slices.Contains(s.Joins, name), !fresh && stateOf(r.was.States, behind) == nil:
+		case r.asked(behind):
+			follows = true
+		case !fresh:
+			return false
+		}
+	}
+	return follows
+}
+
+// retimed lists the sources whose event time is to be that of the refill: it is taken from another field by now, or from another input.
+func (r *resolver) retimed() (sources []string) {
+	for _, p := range r.is.Sources {
+		was := part(r.was.Sources, p.Name)
+		if was == nil || !slices.ContainsFunc(r.is.States, func(s plan.StateDefinition) bool { return len(waysFrom(s.Ways, p.Name)) > 0 && r.remade(s.Schema.Name) }) {
+			continue
+		}
+		from, to := setting(was, "input"), setting(&p, "input")
+		if settingText(was, "time") != settingText(&p, "time") || from.Value != to.Value && !sameList(from, to) {
+			sources = append(sources, p.Name)
+		}
+	}
+	return sources
+}
+
+// looksInto matches a step that reads a state, of Go or of YAML, up to the state's name.
+var looksInto = regexp.MustCompile(`^(state_query in |lookup in |lookup )(\S+)`)
+
+// renamedIn gives the states that steps look into their new names.
+func (r *resolver) renamedIn(steps []string) []string {
+	steps = slices.Clone(steps)
+	for i, step := range steps {
+		if m := looksInto.FindStringSubmatch(step); m != nil && r.d.Rename[m[2]] != "" {
+			steps[i] = m[1] + r.d.Rename[m[2]] + step[len(m[0]):]
+		}
+	}
+	return steps
+}

@@ -1,0 +1,279 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/coordinator"
+	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
+	"github.com/tridentd/tridentd/internal/runtime/cluster/share"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+const (
+	probeEvery = time.Second
+	// silentAfter is when status stops showing an owner or a master that no longer answers. Nothing else depends on it.
+	silentAfter = 4 * probeEvery
+)
+
+// MasterConfig configures a Master.
+type MasterConfig struct {
+	// DB returns the master's store, whose journal's lock the caller holds.
+	DB func() (*pebblestate.DB, error)
+	// ServeTable is the executor's.
+	ServeTable func(request []byte) ([]byte, error)
+	// Conflict is called regularly while a slot holds data that the ledger does not know. If the caller still has the
+	// lock, the error is permanent.
+	Conflict func(ctx context.Context, err error)
+	// SetPaused pauses or resumes the run for another worker. Pause returns nil unless the run is paused.
+	SetPaused func(bool)
+	Pause     func() *Pause
+}
+
+// Master drives a protocol.Master for one executor. It implements exec.Cluster, and is safe for concurrent use.
+type Master struct {
+	worker *Worker
+	cfg    MasterConfig
+	stop   func() // set by Start
+	closed chan struct{}
+	pauses pauseRequests
+
+	mu       sync.Mutex       // guards the fields below; a leaf
+	machine  *protocol.Master // nil before Start
+	attempts map[batch.Txid]batch.Attempt
+	calls    map[protocol.Run]chan protocol.Completion
+	heard    []time.Time   // when each slot last reported
+	reported chan struct{} // receives after each report
+}
+
+var _ exec.Colocated = (*Master)(nil)
+
+// NewMaster returns a master that has not started.
+func (w *Worker) NewMaster(cfg MasterConfig) *Master {
+	return &Master{
+		worker: w, cfg: cfg, stop: func() {}, attempts: map[batch.Txid]batch.Attempt{},
+		calls: map[protocol.Run]chan protocol.Completion{}, heard: make([]time.Time, w.slots),
+		reported: make(chan struct{}, 1), closed: make(chan struct{}),
+	}
+}
+
+// Start tells the slots what the store has committed. The store and its journal must hold the epoch.
+func (m *Master) Start(ctx context.Context, epoch batch.Epoch) error {
+	db, err := m.cfg.DB()
+	if err != nil {
+		return err
+	}
+	committed, err := lastCommit(ctx, db)
+	if err != nil {
+		return err
+	}
+	m.attempts[committed.Txid] = committed.Attempt
+	var placement protocol.Placement
+	if p := db.Placement(); m.worker.continues(p) {
+		placement = protocol.Placement{Generation: p.Generation, Seeded: p.Seeded}
+	}
+	stopListening, err := m.worker.post.listen(ctx, protocol.ToMaster, epoch, m)
+	if err != nil {
+		return err
+	}
+	m.mu.Lock()
+	m.machine = protocol.NewMaster(epoch, m.worker.slots, committed, placement)
+	m.mu.Unlock()
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	var probing sync.WaitGroup
+	probing.Go(func() { m.probe(ctx) })
+	m.stop = func() {
+		cancel()
+		probing.Wait()
+		stopListening()
+	}
+	return nil
+}
+
+func lastCommit(ctx context.Context, db *pebblestate.DB) (protocol.Ref, error) {
+	snap, err := db.Store().Load(ctx)
+	if err != nil || snap.Txid == 0 {
+		return protocol.Ref{}, err
+	}
+	for e, err := range db.Store().Entries(ctx, snap.Txid, snap.Txid) {
+		return protocol.Ref{Txid: e.Txid, Attempt: e.Attempt}, err
+	}
+	return protocol.Ref{Txid: snap.Txid}, nil // the executor refuses a store without its last entry
+}
+
+// Close stops the master. It is called once, and not concurrently with Start.
+func (m *Master) Close() {
+	close(m.closed)
+	m.pauses.close()
+	m.stop()
+}
+
+// Finish tells the other workers that a bounded run has reached its end.
+func (m *Master) Finish() { m.step((*protocol.Master).Finish) }
+
+// step calls f with the machine, if there is one, and performs its output.
+func (m *Master) step(f func(*protocol.Master)) {
+	m.mu.Lock()
+	if m.machine == nil {
+		m.mu.Unlock()
+		return
+	}
+	f(m.machine)
+	out := m.machine.Take()
+	for _, done := range out.Done {
+		if c := m.calls[done.Run]; c != nil {
+			c <- done
+			delete(m.calls, done.Run)
+		}
+	}
+	m.mu.Unlock()
+	for _, e := range out.Send {
+		m.worker.post.send(e)
+	}
+}
+
+func (m *Master) probe(ctx context.Context) {
+	for ok := true; ok; ok = pause(ctx, probeEvery) {
+		var conflict error
+		m.step(func(machine *protocol.Master) {
+			machine.Probe()
+			conflict = machine.Conflict()
+		})
+		if conflict != nil {
+			m.cfg.Conflict(ctx, dataLost(conflict))
+		}
+	}
+}
+
+func (m *Master) receive(e protocol.Envelope) {
+	m.step(func(machine *protocol.Master) {
+		if r, ok := e.Message.(protocol.Report); ok {
+			m.heard[r.Slot] = time.Now()
+			select {
+			case m.reported <- struct{}{}:
+			default:
+			}
+		}
+		machine.Receive(e)
+	})
+}
+
+func (m *Master) lost(cause error) { m.step(func(machine *protocol.Master) { machine.Break(cause) }) }
+
+func (m *Master) answer(ctx context.Context, about subject, request []byte) ([]byte, error) {
+	switch about {
+	case askSeed:
+		db, err := m.cfg.DB()
+		if err != nil {
+			return nil, errNotYet
+		}
+		return share.ServeSeed(ctx, db, m.worker.homes, request)
+	case askTable:
+		return m.cfg.ServeTable(request)
+	case askPause:
+		if err := m.pauses.apply(request, m.cfg.SetPaused); err != nil {
+			return nil, err
+		}
+		fallthrough
+	case askStatus:
+		v := m.view()
+		v.Pause = m.cfg.Pause()
+		return json.Marshal(v)
+	case askRows:
+	}
+	return nil, errNotYet
+}
+
+func (m *Master) view() masterView {
+	v := masterView{Master: m.worker.cfg.Name}
+	m.step(func(machine *protocol.Master) {
+		for slot, r := range machine.Reports() {
+			status := statusOf(r)
+			if time.Since(m.heard[slot]) > silentAfter {
+				status.Worker, status.Phase = "", Unassigned
+			}
+			v.Slots = append(v.Slots, status)
+		}
+	})
+	return v
+}
+
+// Owners implements exec.Cluster.
+func (m *Master) Owners() (owners []string) {
+	m.step(func(machine *protocol.Master) {
+		for _, r := range machine.Reports() {
+			owners = append(owners, r.Worker)
+		}
+	})
+	return owners
+}
+
+// LocalSlot implements exec.Colocated.
+func (m *Master) LocalSlot() (slot int, ok bool) {
+	for slot := range m.worker.slots {
+		if _, local := m.worker.post.lookup(slot); local != nil {
+			return slot, true
+		}
+	}
+	return 0, false
+}
+
+// Begin implements exec.Cluster.
+func (m *Master) Begin(ref protocol.Ref) exec.Run {
+	r := &run{master: m, ref: ref}
+	m.step(func(machine *protocol.Master) {
+		m.attempts[ref.Txid] = ref.Attempt
+		r.id = machine.Begin(ref, protocol.Ref{Txid: ref.Txid - 1, Attempt: m.attempts[ref.Txid-1]})
+	})
+	return r
+}
+
+// run implements exec.Run.
+type run struct {
+	master *Master
+	id     protocol.Run
+	ref    protocol.Ref
+}
+
+func (r *run) Call(ctx context.Context, kind protocol.Kind, requests [][]byte) ([]protocol.Reply, error) {
+	completed := make(chan protocol.Completion, 1)
+	r.master.step(func(machine *protocol.Master) {
+		r.master.calls[r.id] = completed
+		machine.Call(r.id, kind, requests)
+	})
+	select {
+	case done := <-completed:
+		if errors.Is(done.Err, protocol.ErrMoved) {
+			r.master.worker.log.Info("the batch is repeated", "txid", uint64(r.ref.Txid), "reason", done.Err)
+			done.Err = fmt.Errorf("%w: %w", coordinator.ErrInterrupted, done.Err)
+		}
+		if done.Err != nil {
+			return nil, batch.NewError(batch.Transient, batch.CodeUnavailable, "cluster", done.Err, "")
+		}
+		return done.Replies, nil
+	case <-r.master.closed: // a batch that is amended while it commits has a context that never ends
+		return nil, errors.New("this worker is no longer the master")
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+}
+
+func (r *run) Commit() {
+	r.master.step(func(machine *protocol.Master) {
+		delete(r.master.attempts, r.ref.Txid-1)
+		machine.Commit(r.id)
+	})
+}
+
+func (r *run) End() {
+	r.master.step(func(machine *protocol.Master) {
+		delete(r.master.calls, r.id)
+		machine.End(r.id)
+	})
+}

@@ -1,0 +1,111 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/cenkalti/backoff/v5"
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/client/fabric"
+)
+
+const (
+	claimRetryMin = 50 * time.Millisecond
+	claimRetryMax = 3 * time.Second
+	releaseLimit  = time.Second // for the last write to a slot's journal
+)
+
+// owner runs a slot for as long as the group assigns it to the worker, in one tenure after another.
+type owner struct {
+	worker *Worker
+	member fabric.Member
+	slot   int
+	log    hclog.Logger
+
+	ctx    context.Context // ends when the slot is revoked
+	revoke context.CancelFunc
+	ended  chan struct{}
+	status atomic.Pointer[SlotStatus]
+	rival  batch.Epoch // the highest epoch of another owner that a tenure has heard of
+}
+
+func newOwner(ctx context.Context, w *Worker, member fabric.Member, slot int) *owner {
+	o := &owner{worker: w, member: member, slot: slot, log: w.log.With("slot", slot), ended: make(chan struct{})}
+	o.ctx, o.revoke = context.WithCancel(ctx)
+	o.status.Store(&SlotStatus{Slot: slot, Worker: w.cfg.Name, Phase: Restoring})
+	return o
+}
+
+func (o *owner) assigned() bool { return o.ctx.Err() == nil }
+
+// run returns when the slot is revoked or has failed permanently. previous is the slot's last owner in this process,
+// which may still have the store open.
+func (o *owner) run(previous *owner) {
+	defer close(o.ended)
+	if previous != nil {
+		<-previous.ended
+	}
+	wait := backoff.NewExponentialBackOff()
+	wait.InitialInterval, wait.MaxInterval = claimRetryMin, claimRetryMax
+	for o.assigned() {
+		began := time.Now()
+		err := o.claimAndServe(o.ctx)
+		if !o.assigned() {
+			o.log.Info("the slot is released")
+			return
+		}
+		o.status.Store(&SlotStatus{Slot: o.slot, Worker: o.worker.cfg.Name, Phase: Restoring})
+		if err = retriable(err); batch.KindOf(err) == batch.Permanent {
+			o.worker.cfg.Failed(err)
+			return
+		}
+		if time.Since(began) > claimRetryMax {
+			wait.Reset()
+		}
+		d := wait.NextBackOff()
+		o.worker.cfg.Failed(err)
+		o.log.Warn("the slot is claimed again", "error", err, "backoff", d.Round(time.Millisecond))
+		pause(o.ctx, d)
+	}
+}
+
+// retriable makes the errors transient that only mean that another process has, or just had, the slot.
+func retriable(err error) error {
+	e, ok := errors.AsType[*batch.Error](err)
+	if !ok || e.Code != batch.CodeLockLost && e.Code != batch.CodeStoreInUse {
+		return err
+	}
+	transient := *e
+	transient.Kind = batch.Transient
+	return &transient
+}
+
+// claimAndServe fences the slot's previous owner and runs one tenure. It always returns an error.
+func (o *owner) claimAndServe(ctx context.Context) error {
+	// A process that has been paused must not fence the rightful owner again and again.
+	if err := o.member.Confirm(ctx, o.slot); err != nil {
+		return err
+	}
+	journal, err := o.worker.fabric.Slot(o.slot)
+	if err != nil {
+		return err
+	}
+	defer func() {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseLimit)
+		defer cancel()
+		_ = journal.Close(ctx) // the next owner fences this one anyway
+	}()
+	lease, err := journal.Acquire(ctx, false)
+	if err != nil {
+		return err
+	}
+	epoch := max(lease.Epoch(), o.rival) + 1
+	if err := lease.Claim(ctx, epoch); err != nil {
+		return err
+	}
+	return newTenure(o, epoch, journal).run(ctx)
+}

@@ -1,0 +1,254 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/client/fabric"
+	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
+)
+
+// The first byte of a message in an inbox.
+const (
+	kindEnvelope = iota + 1 // of package protocol
+	kindQuestion            // id, inbox for the answer, subject, request
+	kindAnswer              // id, failed, answer or error
+)
+
+// subject is what a question is about. Questions change no data, so they may be repeated and answered by any process
+// that has the data, even one that has been fenced.
+type subject uint8
+
+const (
+	askRows   subject = iota + 1 // of a slot: share.Share.Serve
+	askSeed                      // of the master: share.ServeSeed
+	askTable                     // of the master: exec.Executor.ServeTable
+	askStatus                    // of the master: its masterView
+	askPause                     // of the master: pauseRequests.apply, and then its masterView
+)
+
+const (
+	askAgain = 2 * time.Second  // a question that nobody has answered is repeated after this
+	askLimit = 20 * time.Second // and fails after this
+)
+
+// errNotYet makes a recipient leave a question unanswered, for a later repetition or another process.
+var errNotYet = errors.New("this process cannot answer yet")
+
+// recipient is the master, or the owner of a slot, during one epoch. receive and lost must not block.
+type recipient interface {
+	receive(protocol.Envelope)
+	answer(ctx context.Context, about subject, request []byte) ([]byte, error)
+	// lost says that a message from or to the recipient may have been lost.
+	lost(cause error)
+}
+
+// post carries a worker's messages. Those for a recipient in the same process bypass the fabric.
+type post struct {
+	slots   int
+	answers int // the inbox for the answers to this worker, which it may share with others
+	log     hclog.Logger
+
+	mu          sync.Mutex    // guards the fields below; a leaf
+	member      fabric.Member // nil before open
+	stopAnswers func()
+	local       map[int]*address // by slot, or protocol.ToMaster
+	waiting     map[uint64]chan answer
+}
+
+type address struct {
+	recipient
+	epoch batch.Epoch
+}
+
+type answer struct {
+	body []byte
+	err  error
+}
+
+func newPost(o fabric.Options, log hclog.Logger) *post {
+	return &post{
+		slots: o.Slots, answers: o.Slots + 1 + rand.IntN(o.Inboxes()-o.Slots-1), log: log,
+		local: map[int]*address{}, waiting: map[uint64]chan answer{},
+	}
+}
+
+func (p *post) open(ctx context.Context, member fabric.Member) error {
+	stop, err := member.Listen(ctx, p.answers, p.takeAnswer)
+	if err != nil {
+		return err
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.member, p.stopAnswers = member, stop
+	return nil
+}
+
+func (p *post) close(ctx context.Context) {
+	p.stopAnswers()
+	p.member.Leave(ctx)
+}
+
+func (p *post) inbox(to int) int {
+	if to == protocol.ToMaster {
+		return p.slots
+	}
+	return to
+}
+
+// lookup returns the member, and the recipient in this process if there is one.
+func (p *post) lookup(to int) (fabric.Member, *address) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.member, p.local[to]
+}
+
+// listen makes r the recipient of an address in this process. Calls of r may still be in progress after stop.
+func (p *post) listen(ctx context.Context, to int, epoch batch.Epoch, r recipient) (stop func(), err error) {
+	member, _ := p.lookup(to)
+	serving, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	// A loss before the registration would not reach r, so it registers first.
+	a := &address{r, epoch}
+	p.mu.Lock()
+	p.local[to] = a
+	p.mu.Unlock()
+	unregister := func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		delete(p.local, to)
+		cancel()
+	}
+	stopListening, err := member.Listen(ctx, p.inbox(to), func(message []byte) {
+		in := enc.NewReader(message)
+		if in.Byte() == kindQuestion {
+			go p.serve(serving, member, r, in)
+		} else if e, err := protocol.Decode(in.Rest(), to, p.slots); err == nil {
+			r.receive(e)
+		} else {
+			p.log.Warn("a record in the exchange topic is not a message of this cluster, and is ignored", "error", err)
+		}
+	})
+	if err != nil {
+		unregister()
+		return nil, err
+	}
+	return func() {
+		stopListening()
+		unregister()
+	}, nil
+}
+
+// send transmits an envelope without blocking. The caller must not hold a lock that a recipient takes.
+func (p *post) send(e protocol.Envelope) {
+	member, local := p.lookup(e.To)
+	if local != nil && local.epoch == e.Epoch {
+		local.receive(e)
+		return
+	}
+	member.Send(p.inbox(e.To), protocol.Encode([]byte{kindEnvelope}, e))
+}
+
+// broken tells all recipients in this process that a message may have been lost.
+func (p *post) broken(cause error) {
+	for to := protocol.ToMaster; to < p.slots; to++ {
+		if _, local := p.lookup(to); local != nil {
+			local.lost(cause)
+		}
+	}
+}
+
+// ask returns the answer of a slot or the master.
+func (p *post) ask(ctx context.Context, to int, about subject, request []byte) ([]byte, error) {
+	id, answered := rand.Uint64(), make(chan answer, 1)
+	p.mu.Lock()
+	p.waiting[id] = answered
+	p.mu.Unlock()
+	defer func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		delete(p.waiting, id)
+	}()
+	limited, cancel := context.WithTimeout(ctx, askLimit)
+	defer cancel()
+	for limited.Err() == nil {
+		member, local := p.lookup(to)
+		if local != nil {
+			if body, err := local.answer(limited, about, request); !errors.Is(err, errNotYet) && limited.Err() == nil {
+				return body, err
+			}
+		}
+		if member != nil {
+			question := enc.AppendUvarint(enc.AppendUint64([]byte{kindQuestion}, id), uint64(p.answers))
+			member.Send(p.inbox(to), append(append(question, byte(about)), request...))
+		}
+		select {
+		case a := <-answered:
+			return a.body, a.err
+		case <-time.After(askAgain):
+		case <-limited.Done():
+		}
+	}
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
+	whom := "the master"
+	if to != protocol.ToMaster {
+		whom = fmt.Sprintf("slot %d", to)
+	}
+	return nil, batch.NewError(batch.Transient, batch.CodeUnavailable, "ask",
+		fmt.Errorf("%s has not answered within %s", whom, askLimit),
+		"retry when `tridentd status` shows a master and all slots as ready")
+}
+
+// serve answers a question whose kind has been read.
+func (p *post) serve(ctx context.Context, member fabric.Member, r recipient, in *enc.Reader) {
+	id, inbox, about := in.Uint64(), in.Uvarint(), subject(in.Byte())
+	if in.Err() != nil || inbox <= uint64(p.slots) || inbox > uint64(2*p.slots) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, askLimit)
+	defer cancel()
+	body, err := r.answer(ctx, about, in.Rest())
+	if errors.Is(err, errNotYet) || ctx.Err() != nil {
+		return
+	}
+	message := enc.AppendBool(enc.AppendUint64([]byte{kindAnswer}, id), err != nil)
+	if err != nil {
+		message = exec.AppendError(message, err)
+	}
+	member.Send(int(inbox), append(message, body...))
+}
+
+func (p *post) takeAnswer(message []byte) {
+	in := enc.NewReader(message)
+	kind, id, failed := in.Byte(), in.Uint64(), in.Bool()
+	if in.Err() != nil || kind != kindAnswer {
+		return
+	}
+	p.mu.Lock()
+	answered := p.waiting[id]
+	delete(p.waiting, id)
+	p.mu.Unlock()
+	switch {
+	case answered == nil: // it is for another worker, or a repetition
+	case failed:
+		answered <- answer{err: exec.DecodeError(in.Rest())}
+	default:
+		answered <- answer{body: in.Rest()}
+	}
+}
+
+func (w *Worker) askMaster(about subject) func(context.Context, []byte) ([]byte, error) {
+	return func(ctx context.Context, request []byte) ([]byte, error) {
+		return w.post.ask(ctx, protocol.ToMaster, about, request)
+	}
+}

@@ -1,0 +1,252 @@
+package share
+
+import (
+	"fmt"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/state"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// version is the first byte of every record, note, request and reply.
+const version = 1
+
+// decode calls read for what follows the version, and checks that nothing remains.
+func decode(b []byte, read func(r *enc.Reader) error) error {
+	r := enc.NewReader(b)
+	if v := r.Byte(); v != version && r.Err() == nil {
+		return fmt.Errorf("it has version %d, and this build knows version %d", v, version)
+	}
+	if err := read(r); err != nil {
+		return err
+	}
+	return r.Done()
+}
+
+// position is a place in a slot's journal, after the record of a committed batch. It is the note of the local database.
+type position struct {
+	generation uint64
+	mark       txstate.Mark
+}
+
+func (p position) encode() []byte {
+	b := []byte{version}
+	for _, v := range [...]uint64{p.generation, p.mark.Journal, uint64(p.mark.Offset), p.mark.Stamp, uint64(p.mark.Txid)} {
+		b = enc.AppendUint64(b, v)
+	}
+	return b
+}
+
+func (p *position) read(r *enc.Reader) error {
+	p.generation = r.Uint64()
+	p.mark = txstate.Mark{Journal: r.Uint64(), Offset: int64(r.Uint64()), Stamp: r.Uint64(), Txid: batch.Txid(r.Uint64())}
+	return nil
+}
+
+func decodePosition(b []byte) (p position, err error) {
+	err = decode(b, p.read)
+	return p, err
+}
+
+// header is the first record of an image. Pages follow it.
+type header struct {
+	position
+	shards int
+}
+
+func (h header) encode() []byte { return enc.AppendUvarint(h.position.encode(), uint64(h.shards)) }
+
+func decodeHeader(b []byte) (h header, err error) {
+	err = decode(b, func(r *enc.Reader) error {
+		err := h.read(r)
+		h.shards = int(r.Uvarint())
+		return err
+	})
+	return h, err
+}
+
+// write is the record of a prepared batch.
+type write struct {
+	ref       protocol.Ref
+	committed batch.Txid
+	sets      []*state.WriteSet
+}
+
+func (w *write) encode() []byte {
+	size := 64
+	for _, set := range w.sets {
+		for _, writes := range set.Shards {
+			for i := range writes {
+				size += len(writes[i].Key) + len(writes[i].Value) + 5
+			}
+		}
+	}
+	b := append(make([]byte, 0, size+size/16), version)
+	for _, v := range [...]uint64{
+		uint64(w.ref.Txid), uint64(w.ref.Attempt.Epoch), uint64(w.ref.Attempt.N), uint64(w.committed), uint64(len(w.sets)),
+	} {
+		b = enc.AppendUvarint(b, v)
+	}
+	for _, set := range w.sets {
+		b = enc.AppendUvarint(enc.AppendString(b, set.State), uint64(len(set.DropWindows)))
+		for _, start := range set.DropWindows {
+			b = enc.AppendBytes(b, start)
+		}
+		for shard, writes := range set.Shards {
+			if len(writes) == 0 {
+				continue
+			}
+			b = enc.AppendUvarint(enc.AppendUvarint(b, uint64(len(writes))), uint64(shard))
+			for i := range writes {
+				b = enc.AppendBytes(enc.AppendBytes(append(b, byte(writes[i].Op)), writes[i].Key), writes[i].Value)
+			}
+		}
+		b = append(b, 0)
+	}
+	return b
+}
+
+// decodeWrite returns write sets that refer to b, without digests and counts.
+func decodeWrite(b []byte, shards int) (w write, err error) {
+	err = decode(b, func(r *enc.Reader) error {
+		w.ref.Txid = batch.Txid(r.Uvarint())
+		w.ref.Attempt = batch.Attempt{Epoch: batch.Epoch(r.Uvarint()), N: r.Uint32()}
+		w.committed = batch.Txid(r.Uvarint())
+		for range r.Count(3) {
+			set := &state.WriteSet{State: r.String(), Shards: make([][]state.Write, shards)}
+			for range r.Count(1) {
+				set.DropWindows = append(set.DropWindows, r.Bytes())
+			}
+			for n := r.Count(3); n > 0; n = r.Count(3) {
+				shard, writes := r.Uvarint(), make([]state.Write, n)
+				for i := range writes {
+					writes[i] = state.Write{Op: state.Op(r.Byte()), Key: r.Bytes(), Value: r.Bytes()}
+					if writes[i].Op > state.Delete {
+						return fmt.Errorf("%w: operation %d", enc.ErrMalformed, writes[i].Op)
+					}
+				}
+				if shard >= uint64(shards) {
+					return fmt.Errorf("%w: shard %d of %d", enc.ErrMalformed, shard, shards)
+				}
+				set.Shards[shard] = writes
+			}
+			w.sets = append(w.sets, set)
+		}
+		return nil
+	})
+	return w, err
+}
+
+// cursor is the first row that a read may return.
+type cursor struct {
+	state string
+	shard int
+	key   []byte
+}
+
+func (c *cursor) append(b []byte) []byte {
+	return enc.AppendNullable(enc.AppendVarint(enc.AppendString(b, c.state), int64(c.shard)), c.key)
+}
+
+func readCursor(r *enc.Reader) cursor {
+	return cursor{state: r.String(), shard: int(r.Varint()), key: r.Nullable()}
+}
+
+// op is the kind of a request.
+type op uint8
+
+const (
+	opGet     op = iota // the row at the cursor
+	opScan              // rows of the cursor's state and shard, in key order
+	opLastKey           // the last key of the cursor's state, as a row
+	opSize              // the size of the cursor's state
+	opHold              // nothing, but the snapshot is kept for longer
+	opDump              // rows of all states
+	opSeed              // the master's rows whose home is a slot
+)
+
+// request is a read of one slot, or of the master by a slot.
+type request struct {
+	op op
+	at pebblestate.Point
+	cursor
+	to    []byte // of opScan
+	limit int    // of opScan, in rows
+	slot  int    // of opSeed
+}
+
+func (q *request) encode() []byte {
+	b := []byte{version, byte(q.op)}
+	for _, v := range [...]uint64{q.at.Generation, uint64(q.at.Txid), uint64(q.limit), uint64(q.slot)} {
+		b = enc.AppendUvarint(b, v)
+	}
+	return enc.AppendNullable(q.append(b), q.to)
+}
+
+func decodeRequest(b []byte) (q request, err error) {
+	err = decode(b, func(r *enc.Reader) error {
+		q.op, q.at = op(r.Byte()), pebblestate.Point{Generation: r.Uvarint(), Txid: batch.Txid(r.Uvarint())}
+		q.limit, q.slot, q.cursor, q.to = int(r.Uvarint()), int(r.Uvarint()), readCursor(r), r.Nullable()
+		return nil
+	})
+	if err != nil {
+		return q, internalError("a request for rows: %w", err)
+	}
+	return q, nil
+}
+
+// page is some rows of one state: the reply to a request, or a record of an image.
+type page struct {
+	state  string
+	rows   []pebblestate.Row
+	more   bool
+	next   cursor           // if more is set
+	shards int              // of the store
+	size   pebblestate.Size // in reply to opSize
+}
+
+func (p *page) encode() []byte {
+	size := 64
+	for _, row := range p.rows {
+		size += len(row.Key) + len(row.Value) + 4
+	}
+	b := enc.AppendUvarint(enc.AppendString(append(make([]byte, 0, size), version), p.state), uint64(len(p.rows)))
+	for _, row := range p.rows {
+		b = enc.AppendBytes(enc.AppendBytes(b, row.Key), row.Value)
+	}
+	b = enc.AppendUvarint(p.next.append(enc.AppendBool(b, p.more)), uint64(p.shards))
+	return enc.AppendVarint(enc.AppendVarint(b, p.size.Keys), p.size.Bytes)
+}
+
+// decodePage returns rows that refer to b.
+func decodePage(b []byte) (p page, err error) {
+	err = decode(b, func(r *enc.Reader) error {
+		p.state = r.String()
+		p.rows = make([]pebblestate.Row, r.Count(2))
+		for i := range p.rows {
+			p.rows[i] = pebblestate.Row{Key: r.Bytes(), Value: r.Bytes()}
+		}
+		p.more, p.next, p.shards = r.Bool(), readCursor(r), int(r.Uvarint())
+		p.size = pebblestate.Size{Keys: r.Varint(), Bytes: r.Varint()}
+		return nil
+	})
+	return p, err
+}
+
+func decodeReply(b []byte) (page, error) {
+	p, err := decodePage(b)
+	if err != nil {
+		return p, internalError("a reply with rows: %w", err)
+	}
+	return p, nil
+}
+
+func (p *page) putRows(put pebblestate.PutRows) error {
+	if len(p.rows) == 0 {
+		return nil
+	}
+	return put(p.state, p.rows)
+}

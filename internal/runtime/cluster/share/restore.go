@@ -1,0 +1,235 @@
+package share
+
+import (
+	"context"
+	"fmt"
+	"iter"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// A restore combines consecutive batches in one write of the database, up to these limits.
+const (
+	groupBatches = 512
+	groupBytes   = 8 << 20
+)
+
+// remedyJournal is the remedy for a slot's journal that has lost data.
+const remedyJournal = "stop all workers, delete the slots' topic, and run `tridentd savepoint restore FILE NAME " +
+	"--replace --to-txid N` with the ledger's last txid"
+
+// restore brings a local database up to date with a slot's journal.
+type restore struct {
+	Config
+	limit batch.Txid // no later txid is applied
+
+	db      *pebblestate.DB
+	at      position      // of the database, including group
+	attempt batch.Attempt // of the last write sets that were applied; zero if there were none
+	pending protocol.Pending[prepared]
+	group   []pebblestate.Commit
+	bytes   int // of the records that were read since the last flush
+
+	done, total int64
+}
+
+func (r *restore) run(ctx context.Context, v txstate.JournalView) (err error) {
+	head := v.Head()
+	if r.db, err = pebblestate.Open(ctx, r.Store); err == nil {
+		r.at, err = positionIn(r.db)
+	}
+	switch {
+	case batch.CodeOf(err) == batch.CodeStoreDamaged:
+		r.warn("a slot's local database is damaged, and is rebuilt", err)
+	case err != nil:
+		return err
+	case head.Empty():
+		r.at = position{}
+		return nil
+	case r.at.generation != 0 && r.at.mark.Journal == head.End.Journal && r.at.mark.Offset >= head.Image:
+		r.total = head.End.Offset - r.at.mark.Offset
+		if err = r.replay(ctx, v); batch.CodeOf(err) != batch.CodeStoreDamaged {
+			return err
+		}
+		r.warn("a slot's journal does not continue its local database, which is rebuilt", err)
+	}
+	if head.Empty() {
+		r.at = position{}
+		_, err := r.create(ctx)
+		return err
+	}
+	return r.rebuild(ctx, v)
+}
+
+func (r *restore) warn(message string, err error) {
+	if log := r.Store.Logger; log != nil {
+		log.Warn(message, "error", err)
+	}
+}
+
+// create replaces the database with an empty one.
+func (r *restore) create(ctx context.Context) (pebblestate.Part, error) {
+	if err := r.close(); err != nil {
+		r.warn("closing a slot's local database", err)
+	}
+	part, err := pebblestate.CreatePart(ctx, r.Store)
+	r.db = part.DB
+	return part, err
+}
+
+func (r *restore) close() error {
+	if r.db == nil {
+		return nil
+	}
+	return r.db.Close()
+}
+
+func (r *restore) damaged(format string, args ...any) error {
+	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "restore",
+		fmt.Errorf("slot %d: %s is damaged: %w", r.Slot, r.Journal.Name(), fmt.Errorf(format, args...)), remedyJournal)
+}
+
+func (r *restore) advance(bytes int64) {
+	r.done += bytes
+	r.progress(min(r.done, r.total), r.total)
+}
+
+// rebuild creates the database from a journal that is not empty.
+func (r *restore) rebuild(ctx context.Context, v txstate.JournalView) error {
+	head := v.Head()
+	r.done, r.total = 0, head.ImageBytes+head.End.Offset-head.Image
+	if err := r.loadImage(ctx, v); err != nil {
+		return err
+	}
+	return r.replay(ctx, v)
+}
+
+func (r *restore) loadImage(ctx context.Context, v txstate.JournalView) error {
+	pull, stop := iter.Pull2(v.Image())
+	defer stop()
+	var chain txstate.Mark
+	next := func() (body []byte, err error) {
+		record, err, ok := pull()
+		if err != nil {
+			return nil, err
+		}
+		if !ok {
+			return nil, r.damaged("its image is incomplete")
+		}
+		if body, chain, err = pebblestate.OpenRecord(chain, record); err != nil {
+			return nil, r.damaged("its image: %w", err)
+		}
+		r.advance(int64(len(record)))
+		return body, nil
+	}
+	body, err := next()
+	if err != nil {
+		return err
+	}
+	h, err := decodeHeader(body)
+	if err != nil {
+		return r.damaged("its image: %w", err)
+	}
+	r.at, r.attempt, r.Store.Shards = h.position, batch.Attempt{}, h.shards
+	part, err := r.create(ctx)
+	if err != nil {
+		return err
+	}
+	return part.Fill(ctx, h.mark.Txid, h.position.encode(), func(put pebblestate.PutRows) error {
+		for {
+			body, err := next()
+			if err != nil {
+				return err
+			}
+			p, err := decodePage(body)
+			if err != nil {
+				return r.damaged("its image: %w", err)
+			}
+			if err := p.putRows(put); err != nil || !p.more {
+				return err
+			}
+		}
+	})
+}
+
+// replay reads the records after the database's mark, and applies those that a later one knows to be committed.
+func (r *restore) replay(ctx context.Context, v txstate.JournalView) error {
+	r.pending, r.group, r.bytes = nil, nil, 0
+	mark := r.at.mark
+	for record, err := range v.Writes(mark.Offset) {
+		if err != nil {
+			return err
+		}
+		body, to, err := pebblestate.OpenRecord(mark, record)
+		var w write
+		if err == nil {
+			w, err = decodeWrite(body, r.db.Shards())
+		}
+		if err != nil {
+			return r.damaged("after txid %d: %w", mark.Txid, err)
+		}
+		r.advance(to.Offset - mark.Offset)
+		mark, r.bytes = to, r.bytes+len(body)
+		if err := r.apply(ctx, min(w.committed, r.limit)); err != nil {
+			return err
+		}
+		if r.at.mark.Txid >= r.limit {
+			return r.flush(ctx)
+		}
+		if next := r.at.mark.Txid + 1; w.ref.Txid < next || w.ref.Txid > next+batch.Txid(len(r.pending)) {
+			return r.damaged("txid %d follows txid %d", w.ref.Txid, next-1+batch.Txid(len(r.pending)))
+		}
+		r.pending.Add(w.ref, prepared{w.sets, to})
+	}
+	if end := v.Head().End; mark != end {
+		return r.damaged("its records end at txid %d, and its head at txid %d", mark.Txid, end.Txid)
+	}
+	return r.flush(ctx)
+}
+
+// apply applies the pending write sets up to a txid. The last of them may wait in the group until flush.
+func (r *restore) apply(ctx context.Context, upTo batch.Txid) error {
+	for _, p := range r.pending.Take(upTo) {
+		r.at.mark, r.attempt = p.Value.mark, p.Attempt
+		r.group = append(r.group, r.commit(p.Txid, p.Value.sets, r.at.encode()))
+	}
+	if r.at.mark.Txid < upTo {
+		return r.damaged("it lacks txid %d, which has committed", r.at.mark.Txid+1)
+	}
+	if len(r.group) >= groupBatches || r.bytes >= groupBytes {
+		return r.flush(ctx)
+	}
+	return nil
+}
+
+func (r *restore) flush(ctx context.Context) error {
+	group := r.group
+	r.group, r.bytes = nil, 0
+	return r.db.Commit(ctx, group)
+}
+
+func positionIn(db *pebblestate.DB) (position, error) {
+	snap, err := db.Snapshot()
+	if err != nil {
+		return position{}, err
+	}
+	defer snap.Close() //nolint:errcheck // it only reads
+	return positionOf(snap)
+}
+
+// positionOf returns the position of a local database; zero if it was never completely filled.
+func positionOf(snap *pebblestate.Snapshot) (position, error) {
+	note, err := snap.Note()
+	if err != nil || note == nil {
+		return position{}, err
+	}
+	at, err := decodePosition(note)
+	if err != nil {
+		return at, batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "restore",
+			fmt.Errorf("the position %x of a slot's local database: %w", note, err), "restart the worker")
+	}
+	return at, nil
+}

@@ -1,0 +1,137 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
+)
+
+// Status is the state of a cluster as one worker knows it. It may be a second old.
+type Status struct {
+	Worker string // this one
+	Owned  []int  // the slots that are assigned to this worker
+	// Master is the worker that plans and commits batches. It is empty if none has answered lately, and Slots then
+	// holds only what this worker knows of its own.
+	Master string
+	Slots  []SlotStatus // by slot
+}
+
+// SlotStatus is the state of one slot.
+type SlotStatus struct {
+	Slot    int
+	Worker  string // empty if no owner is known
+	Epoch   batch.Epoch
+	Phase   Phase
+	Applied batch.Txid // the last batch in the slot's store
+	// Restored is the number of bytes that a restore has read, of about Total. Total is 0 if it is not known.
+	Restored, Total int64
+}
+
+// Phase is how far a slot's owner is from processing batches.
+type Phase string
+
+// The phases of a slot.
+const (
+	Unassigned Phase = "unassigned"
+	Restoring  Phase = "restoring"
+	Ready      Phase = "ready"
+)
+
+func statusOf(r protocol.Report) SlotStatus {
+	s := SlotStatus{
+		Slot: r.Slot, Worker: r.Worker, Epoch: r.Epoch, Phase: Restoring, Applied: r.Applied,
+		Restored: r.Progress.Done, Total: r.Progress.Total,
+	}
+	if r.Restored && r.Generation != 0 {
+		s.Phase = Ready
+	}
+	return s
+}
+
+// masterView is what the master knows of the slots.
+type masterView struct {
+	Master string
+	Slots  []SlotStatus
+	Pause  *Pause    // nil unless it is paused
+	at     time.Time // when the worker got it
+}
+
+// followMaster fetches the master's view regularly, until ctx ends.
+func (w *Worker) followMaster(ctx context.Context) {
+	for ok := true; ok; ok = pause(ctx, probeEvery) {
+		asked := time.Now()
+		v, err := w.askView(ctx, askStatus, nil)
+		w.mu.Lock()
+		if err == nil && !w.heard.at.After(asked) { // otherwise SetPaused has got a view that may be newer
+			w.heard = v
+		}
+		w.mu.Unlock()
+	}
+}
+
+func (w *Worker) askView(ctx context.Context, about subject, request []byte) (v masterView, err error) {
+	body, err := w.askMaster(about)(ctx, request)
+	if err == nil {
+		err = json.Unmarshal(body, &v)
+	}
+	v.at = time.Now()
+	return v, err
+}
+
+// Status returns the state of the cluster. It does no I/O.
+func (w *Worker) Status() Status {
+	st := Status{Worker: w.cfg.Name, Slots: make([]SlotStatus, w.slots)}
+	w.mu.Lock()
+	view := w.heard
+	var own []SlotStatus
+	for slot := range st.Slots {
+		st.Slots[slot] = SlotStatus{Slot: slot, Phase: Unassigned}
+		if o := w.owners[slot]; o != nil && o.assigned() {
+			st.Owned, own = append(st.Owned, slot), append(own, *o.status.Load())
+		}
+	}
+	w.mu.Unlock()
+	if _, local := w.post.lookup(protocol.ToMaster); local != nil {
+		view = local.recipient.(*Master).view()
+	} else if time.Since(view.at) > silentAfter {
+		view = masterView{}
+	}
+	st.Master = view.Master
+	copy(st.Slots, view.Slots)
+	for _, s := range own {
+		st.Slots[s.Slot] = s
+	}
+	return st
+}
+
+// Unready returns the reasons why the worker cannot do its part. The master needs all slots, the others only their own.
+func (w *Worker) Unready() (reasons []string) {
+	member, master := w.post.lookup(protocol.ToMaster)
+	if member == nil {
+		return []string{"joining the cluster"}
+	}
+	if _, err := member.Assigned(); err != nil {
+		reasons = append(reasons, "not in the cluster's group: "+err.Error())
+	}
+	st := w.Status()
+	if st.Master == "" {
+		reasons = append(reasons, "the cluster has no master at the moment")
+	}
+	for _, phase := range []Phase{Unassigned, Restoring} {
+		var slots []int
+		for _, s := range st.Slots {
+			if s.Phase == phase && (master != nil || slices.Contains(st.Owned, s.Slot)) {
+				slots = append(slots, s.Slot)
+			}
+		}
+		if slots != nil {
+			reasons = append(reasons, fmt.Sprintf("slots %v are %s", slots, phase))
+		}
+	}
+	return reasons
+}

@@ -1,0 +1,257 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
+	"github.com/tridentd/tridentd/internal/runtime/cluster/share"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// compactEvery is the time between two checks whether a slot's journal needs a new image.
+const compactEvery = 2 * time.Second
+
+// tenure is the ownership of a slot during one epoch. It performs the actions of a protocol.Slot.
+//
+// One goroutine runs the machine. Whatever blocks runs in a goroutine of its own, and posts its result as an event.
+type tenure struct {
+	*owner
+	epoch   batch.Epoch
+	journal txstate.Journal
+	share   atomic.Pointer[share.Share] // nil until the slot is restored
+
+	mu     sync.Mutex // guards events; a leaf
+	events []func() error
+	posted chan struct{}
+
+	// The rest belongs to the machine's goroutine.
+	machine *protocol.Slot
+	exec    *exec.Slot
+	cancels map[protocol.Run]context.CancelFunc // of the steps that are executing
+	tasks   sync.WaitGroup
+}
+
+func newTenure(o *owner, epoch batch.Epoch, journal txstate.Journal) *tenure {
+	return &tenure{
+		owner: o, epoch: epoch, journal: journal,
+		posted: make(chan struct{}, 1), cancels: map[protocol.Run]context.CancelFunc{},
+	}
+}
+
+// post has the machine's goroutine call an event. An error ends the tenure.
+func (t *tenure) post(event func() error) {
+	t.mu.Lock()
+	t.events = append(t.events, event)
+	t.mu.Unlock()
+	select {
+	case t.posted <- struct{}{}:
+	default:
+	}
+}
+
+// start calls work in the background, and then done in the machine's goroutine, unless work has failed.
+func (t *tenure) start(work func() error, done func()) {
+	t.tasks.Go(func() {
+		err := work()
+		t.post(func() error {
+			if err == nil {
+				done()
+			}
+			return err
+		})
+	})
+}
+
+func (t *tenure) receive(e protocol.Envelope) {
+	t.post(func() error {
+		t.machine.Receive(e)
+		return nil
+	})
+}
+
+func (t *tenure) lost(cause error) { t.post(func() error { return cause }) }
+
+func (t *tenure) answer(ctx context.Context, about subject, request []byte) ([]byte, error) {
+	s := t.share.Load()
+	if s == nil || about != askRows {
+		return nil, errNotYet
+	}
+	body, err := s.Serve(ctx, request)
+	if err != nil && t.share.Load() == nil { // it has been closed, and the next owner will answer
+		return nil, errNotYet
+	}
+	return body, err
+}
+
+// run restores the slot and serves the master, until ctx ends or something fails.
+func (t *tenure) run(ctx context.Context) (err error) {
+	stop, err := t.worker.post.listen(ctx, t.slot, t.epoch, t)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer func() {
+		stop()
+		cancel()
+		t.tasks.Wait()
+		err = cmp.Or(t.damage(), err) // whichever operation has failed of it
+		if s := t.share.Swap(nil); s != nil {
+			if err := s.Close(); err != nil {
+				t.log.Warn("closing the slot's store failed", "error", err)
+			}
+		}
+	}()
+	t.machine = protocol.NewSlot(t.slot, t.epoch, t.worker.cfg.Name)
+	t.restore(ctx)
+	for {
+		if err := t.perform(ctx); err != nil {
+			return err
+		}
+		select {
+		case <-t.posted:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+		t.mu.Lock()
+		events := t.events
+		t.events = nil
+		t.mu.Unlock()
+		for _, event := range events {
+			if ctx.Err() != nil { // the master must not take a step that was cancelled for one that has failed
+				return context.Cause(ctx)
+			}
+			if err := event(); err != nil {
+				return err
+			}
+			if err := t.perform(ctx); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// damage returns a transient error if the slot's local store was found corrupt. Closing such a store empties it, and
+// the next tenure restores it from the journal.
+func (t *tenure) damage() error {
+	s := t.share.Load()
+	if s == nil || batch.CodeOf(s.DB().Err()) != batch.CodeStoreDamaged {
+		return nil
+	}
+	return batch.NewError(batch.Transient, batch.CodeStoreDamaged, "cluster",
+		fmt.Errorf("the slot's local store is rebuilt from its journal: %w", s.DB().Err()), "")
+}
+
+func (t *tenure) restore(ctx context.Context) {
+	began := time.Now()
+	cfg := share.Config{Slot: t.slot, Slots: t.worker.slots, Journal: t.journal, Store: t.worker.cfg.Store(t.slot)}
+	cfg.Progress = func(p protocol.Progress) {
+		t.post(func() error {
+			t.machine.Restoring(p)
+			return nil
+		})
+	}
+	var found share.Restored
+	t.start(func() (err error) {
+		var s *share.Share
+		if s, found, err = share.Open(ctx, cfg); err == nil {
+			t.share.Store(s)
+		}
+		return err
+	}, func() {
+		t.log.Info("the slot is restored", "epoch", uint64(t.epoch), "txid", uint64(found.Applied),
+			"took", time.Since(began).Round(time.Millisecond))
+		t.exec = t.worker.exec.Slot(t.slot, t.share.Load().DB())
+		t.machine.Restored(found.Generation, found.Applied, found.Pending)
+		t.start(func() error { return t.compact(ctx) }, func() {})
+	})
+}
+
+// compact keeps the journal short. It returns when ctx ends, a write fails or a reader has found the store corrupt.
+func (t *tenure) compact(ctx context.Context) (err error) {
+	for err == nil && pause(ctx, compactEvery) {
+		err = cmp.Or(t.share.Load().Compact(ctx), t.damage())
+	}
+	return err
+}
+
+// perform starts what the machine has asked for.
+func (t *tenure) perform(ctx context.Context) error {
+	s := t.share.Load()
+	for _, action := range t.machine.Take() {
+		switch a := action.(type) {
+		case protocol.Send:
+			t.worker.post.send(a.Envelope)
+		case protocol.Execute:
+			t.execute(ctx, a)
+		case protocol.Cancel:
+			t.cancels[a.Run]()
+		case protocol.Release:
+			t.exec.Release(a.Run)
+		case protocol.Append:
+			sets := t.exec.Sets(a.Run)
+			t.start(func() error { return s.Append(ctx, a.Ref, a.Committed, sets) }, t.machine.Appended)
+		case protocol.Apply:
+			t.start(func() error { return s.Apply(ctx, a.Ref) }, func() {
+				t.exec.Applied(a.Run)
+				t.machine.Applied()
+			})
+		case protocol.Seed:
+			t.start(func() error { return s.Seed(ctx, a.Generation, a.Txid, t.worker.askMaster(askSeed)) }, func() {
+				t.exec = t.worker.exec.Slot(t.slot, s.DB())
+				t.machine.Seeded()
+			})
+		case protocol.Finish:
+			t.worker.cfg.Finished()
+		case protocol.Resign:
+			t.rival = a.Owner
+			return fmt.Errorf("another process has claimed the slot under epoch %d", a.Owner)
+		case protocol.Stop:
+			// An owner that has been fenced lacks the later write sets, and that is no loss.
+			return cmp.Or(t.journal.Fence(ctx), dataLost(a.Err))
+		}
+	}
+	t.status.Store(new(statusOf(t.machine.Report())))
+	return nil
+}
+
+func (t *tenure) execute(ctx context.Context, x protocol.Execute) {
+	run, step := x.Call.Run, t.exec.Step(x)
+	ctx, cancel := context.WithCancel(ctx)
+	t.cancels[run] = cancel
+	var reply []byte
+	var frames [][]byte
+	var failure error
+	t.start(func() error {
+		if reply, frames, failure = step(ctx); failure != nil {
+			if err := t.damage(); err != nil {
+				return err
+			}
+			reply = exec.AppendError(nil, failure)
+		}
+		return nil
+	}, func() {
+		cancel()
+		delete(t.cancels, run)
+		t.machine.Executed(run, reply, frames, failure != nil)
+	})
+}
+
+// dataLost is the error for a ledger and a slot's journal that do not match.
+func dataLost(cause error) error {
+	topic := "the slots' topic"
+	if errors.Is(cause, protocol.ErrLedgerBehind) {
+		topic = "the ledger's topic"
+	}
+	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "cluster",
+		fmt.Errorf("%w; %s was deleted or has lost writes", cause, topic),
+		"stop all workers and run `tridentd savepoint restore FILE NAME --replace`, with --to-txid if the ledger is intact; "+
+			"without a savepoint, delete the pipeline's internal topics and data directories, and start over with --fresh")
+}

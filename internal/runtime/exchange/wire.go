@@ -1,0 +1,160 @@
+package exchange
+
+import (
+	"context"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/sink"
+)
+
+// wireVersion is the first byte of an encoded TaskOutput. The encoding is never stored.
+const wireVersion = 1
+
+// Wire is an Exchange that encodes and decodes every output. Determinism tests use it to show in one process that no
+// result depends on memory shared between stages, which the workers of a cluster do not have.
+type Wire struct {
+	Memory
+	Shards int // of the pipeline
+}
+
+// Send implements [Exchange].
+func (w *Wire) Send(ctx context.Context, stage Stage, out *TaskOutput) error {
+	decoded, err := Decode(Append(nil, out), w.Shards)
+	if err != nil {
+		return err
+	}
+	return w.Memory.Send(ctx, stage, decoded)
+}
+
+// Append appends the wire format of out to b.
+func Append(b []byte, out *TaskOutput) []byte {
+	b = append(b, wireVersion)
+	b = enc.AppendUvarint(b, uint64(out.Task))
+	b = AppendPartition(b, out.Partition)
+	b = enc.AppendVarint(b, out.Input.Records)
+	b = enc.AppendVarint(b, out.Input.Bytes)
+	b = enc.AppendUint64(b, out.Input.Digest)
+	b = enc.AppendVarint(b, out.EventTime)
+	b = enc.AppendVarint(b, out.Filtered)
+	b = enc.AppendList(b, out.Deltas, appendDeltas)
+	b = enc.AppendList(b, out.Sinks, func(b []byte, rs []sink.Record) []byte { return enc.AppendList(b, rs, appendRecord) })
+	b = enc.AppendList(b, out.Warnings, appendWarning)
+	return enc.AppendList(b, out.Rejected, appendRejected)
+}
+
+// Decode reads what Append wrote, for a pipeline with the given number of shards. The result refers to b.
+func Decode(b []byte, shards int) (*TaskOutput, error) {
+	r := enc.NewReader(b)
+	out := Read(r, shards)
+	if err := r.Done(); err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// Read is Decode for an output within a longer message.
+func Read(r *enc.Reader, shards int) *TaskOutput {
+	if v := r.Byte(); v != wireVersion {
+		r.Fail("task output of version %d, expected version %d", v, wireVersion)
+	}
+	out := &TaskOutput{
+		Task:      int(r.Uint32()),
+		Partition: ReadPartition(r),
+		Input:     batch.Input{Records: r.Varint(), Bytes: r.Varint(), Digest: r.Uint64()},
+		EventTime: r.Varint(),
+		Filtered:  r.Varint(),
+	}
+	out.Deltas = enc.ReadList(r, func(r *enc.Reader) *plan.Deltas { return readDeltas(r, shards) })
+	out.Sinks = enc.ReadList(r, func(r *enc.Reader) []sink.Record { return enc.ReadList(r, readRecord) })
+	out.Warnings = enc.ReadList(r, readWarning)
+	out.Rejected = enc.ReadList(r, readRejected)
+	return out
+}
+
+// AppendPartition appends the wire format of p.
+func AppendPartition(b []byte, p batch.Partition) []byte {
+	return enc.AppendVarint(enc.AppendString(enc.AppendString(b, p.Source), p.Topic), int64(p.Number))
+}
+
+// ReadPartition reads what AppendPartition wrote.
+func ReadPartition(r *enc.Reader) batch.Partition {
+	return batch.Partition{Source: r.String(), Topic: r.String(), Number: r.Int32()}
+}
+
+// appendDeltas keeps the order in which the deltas were added, which order-sensitive aggregates and lookups depend on.
+func appendDeltas(b []byte, d *plan.Deltas) []byte {
+	return enc.AppendList(b, d.InOrder(), func(b []byte, e plan.Delta) []byte {
+		return enc.AppendBytes(enc.AppendBytes(enc.AppendUvarint(b, uint64(e.Shard())), d.Key(&e)), d.Value(&e))
+	})
+}
+
+func readDeltas(r *enc.Reader, shards int) *plan.Deltas {
+	d := new(plan.Deltas)
+	d.Reset(shards)
+	for range r.Count(3) {
+		shard := r.Uvarint()
+		if shard >= uint64(shards) {
+			r.Fail("a delta for shard %d of %d", shard, shards)
+		} else if err := d.AddAt(int(shard), r.Bytes(), r.Bytes()); err != nil {
+			r.Fail("%v", err)
+		}
+	}
+	d.Finish()
+	return d
+}
+
+// AppendHeader appends the wire format of h.
+func AppendHeader(b []byte, h batch.Header) []byte {
+	return enc.AppendNullable(enc.AppendString(b, h.Key), h.Value)
+}
+
+// ReadHeader reads what AppendHeader wrote.
+func ReadHeader(r *enc.Reader) batch.Header {
+	return batch.Header{Key: r.String(), Value: r.Nullable()}
+}
+
+func appendRecord(b []byte, rec sink.Record) []byte {
+	b = enc.AppendVarint(enc.AppendString(enc.AppendVarint(b, rec.Offset), rec.Topic), rec.Timestamp)
+	b = enc.AppendNullable(enc.AppendNullable(b, rec.Key), rec.Value)
+	return enc.AppendList(b, rec.Headers, AppendHeader)
+}
+
+func readRecord(r *enc.Reader) sink.Record {
+	return sink.Record{
+		Offset: r.Varint(), Topic: r.String(), Timestamp: r.Varint(),
+		Key: r.Nullable(), Value: r.Nullable(), Headers: enc.ReadList(r, ReadHeader),
+	}
+}
+
+func appendRejected(b []byte, row plan.Rejected) []byte {
+	b = enc.AppendVarint(enc.AppendVarint(enc.AppendString(b, string(row.Kind)), row.Offset), row.Timestamp)
+	b = enc.AppendNullable(enc.AppendNullable(b, row.Key), row.Value)
+	b = enc.AppendList(b, row.Headers, AppendHeader)
+	b = enc.AppendString(enc.AppendString(enc.AppendString(b, row.Step), row.Cause), row.Remedy)
+	if b = enc.AppendBool(b, row.From != nil); row.From != nil {
+		b = enc.AppendVarint(AppendPartition(b, row.From.Partition), row.From.Offset)
+	}
+	return b
+}
+
+func readRejected(r *enc.Reader) plan.Rejected {
+	row := plan.Rejected{
+		Kind: plan.RejectKind(r.String()), Offset: r.Varint(), Timestamp: r.Varint(),
+		Key: r.Nullable(), Value: r.Nullable(), Headers: enc.ReadList(r, ReadHeader),
+		Step: r.String(), Cause: r.String(), Remedy: r.String(),
+	}
+	if r.Bool() {
+		row.From = &plan.Origin{Partition: ReadPartition(r), Offset: r.Varint()}
+	}
+	return row
+}
+
+func appendWarning(b []byte, w plan.Warning) []byte {
+	return enc.AppendString(enc.AppendString(enc.AppendString(b, w.Subject), w.Text), w.Remedy)
+}
+
+func readWarning(r *enc.Reader) plan.Warning {
+	return plan.Warning{Subject: r.String(), Text: r.String(), Remedy: r.String()}
+}

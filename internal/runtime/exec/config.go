@@ -1,0 +1,118 @@
+package exec
+
+import (
+	"context"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/exchange"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/sink"
+	"github.com/tridentd/tridentd/state"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// Config configures an Executor.
+type Config struct {
+	Plan    *plan.Plan
+	PlanSum uint64 // hash of Plan.Text
+	Build   string // build id for the ledger
+	DB      *pebblestate.DB
+	Shards  int // of the database
+	// Reopened reopens the database after a write of unknown outcome.
+	Reopened func(ctx context.Context) (*pebblestate.DB, error)
+	Logger   hclog.Logger
+	// Now is the clock for durations and commit times. No result depends on it.
+	Now func() time.Time
+	// Procs limits how many tasks, and how many shards, run at once. The default is GOMAXPROCS.
+	Procs   int
+	Mirrors []txstate.Mirror
+	// Epoch is the highest epoch claimed outside the store and the targets. The run claims a higher one.
+	Epoch batch.Epoch
+	// Claim, if set, is called with the run's epoch as soon as the store holds it.
+	Claim func(ctx context.Context, epoch batch.Epoch) error
+	// Check is the fraction of batches, from 0 to 1, that are computed twice before they commit. Two different results
+	// are a permanent failure with batch.CodeNotDeterministic.
+	Check float64
+
+	// OnDrained, if set, makes a bounded run close its open windows. Once Reached has seen the end offsets committed, no
+	// more records are read, and OnDrained is called when nothing is left open. It must not block.
+	OnDrained func()
+	// Notices may be nil.
+	Notices Notices
+
+	Transport
+	Delivery
+	Limits
+	Hooks
+	Overrides
+}
+
+// Transport says where the tasks of a batch run.
+type Transport struct {
+	// Exchange transports task outputs between stages. The default is an exchange.Memory.
+	Exchange exchange.Exchange
+	// Cluster, if set, runs the tasks on the slots of Plan.Cluster.
+	Cluster Cluster
+}
+
+// Delivery says how a run treats sinks and external states.
+type Delivery struct {
+	// Deliver opens the plan's sinks and external states and delivers each batch to them before it commits. Each batch
+	// must then be recorded and committed individually. Without Deliver, output is only digested.
+	Deliver bool
+	// Fresh lets a pipeline start over although a sink holds its output. It empties the tables of external states.
+	Fresh bool
+	// Refill names the external states whose tables are overwritten with the local state at the start.
+	Refill []string
+	// ApproveOverwrite, if set, is called before Fresh or Refill destroys rows that the store does not hold.
+	ApproveOverwrite func([]Overwrite) error
+}
+
+// Limits bound the memory of batches in flight. Zero values mean the defaults.
+type Limits struct {
+	// MaxBytes overrides Plan.Batch.MaxBytes.
+	MaxBytes int64
+	// BacklogBytes replaces MaxBytes while two large batches run at a time: see backlog.go. Zero disables that.
+	BacklogBytes int64
+	// MaxRecords limits the records of all batches in flight.
+	MaxRecords int64
+	// Fetched limits the bytes that all sources together prefetch.
+	Fetched int64
+	// Pressed reports that memory is short. The next batch then waits until none is in flight, and is small.
+	Pressed func() bool
+}
+
+// Hooks observe an executor. Each may be nil, and none may block.
+type Hooks struct {
+	// OnPutOff is called when backpressure delays a batch.
+	OnPutOff func()
+	// OnChecked is called for each batch that passed the determinism check.
+	OnChecked func(batch.Txid)
+	// OnOutput is called with each sink's output of a committed batch, before OnCommit. It must not retain out.
+	OnOutput func(name string, out *sink.Output)
+	// OnWrites is called with the write sets of each committed entry, before OnCommit. It must not retain them.
+	OnWrites func(batch.Txid, []*state.WriteSet)
+	// OnCommit is called with each committed entry, in txid order.
+	OnCommit func(*txstate.Entry)
+}
+
+// Overrides replace parts of the plan in replays and tests. Each may be nil.
+type Overrides struct {
+	// Sources replaces Plan.Sources[i].Open.
+	Sources func(id string) (emitter.Emitter, error)
+	// Tables replaces Plan.Statics[i].Open. It returns the version of a static table that a ledger entry names. With
+	// Tables set, the executor is replaying and runs recorded batches only.
+	Tables func(ctx context.Context, name string, digest uint64) (pebblestate.StaticTable, bool, error)
+	// Mark reports whether a source that is opened for the first time is stored as opened, so that partitions that
+	// appear later are read from their beginning. A replay of batches that predate the source must not do that.
+	Mark func(source string) bool
+	// Watermark overrides the watermark that a batch leaves for a source. It must never lower one.
+	Watermark func(txid batch.Txid, source string, own int64) int64
+}
+
+func (c *Config) replaying() bool { return c.Tables != nil }

@@ -1,0 +1,351 @@
+package exec
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/base/invariant"
+	"github.com/tridentd/tridentd/internal/runtime/exchange"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// Executor runs the batches of one pipeline. It implements runner.Executor and runner.Timer.
+type Executor struct {
+	*env
+	line      *timeline
+	sources   *sources
+	planner   *planner
+	stages    *stages
+	committer *committer
+	profiler  *profiler
+}
+
+// env is what all parts of an executor need. Apart from a cache, only the database changes, when Reopen replaces it.
+type env struct {
+	*program
+	cfg     Config
+	log     hclog.Logger
+	remote  *remote // nil unless the executor is the master of a cluster
+	current atomic.Pointer[pebblestate.DB]
+	long    longRows
+}
+
+func (e *env) db() *pebblestate.DB { return e.current.Load() }
+
+// staticWith finds the version of a static table that a ledger entry names.
+func (e *env) staticWith(ctx context.Context, name string, digest uint64) (pebblestate.StaticTable, bool, error) {
+	if e.cfg.replaying() {
+		return e.cfg.Tables(ctx, name, digest)
+	}
+	return e.db().StaticWith(ctx, name, digest)
+}
+
+// New returns an executor. Open must succeed before it runs batches.
+func New(cfg Config) *Executor {
+	if cfg.Procs <= 0 {
+		cfg.Procs = runtime.GOMAXPROCS(0)
+	}
+	if cfg.Logger == nil {
+		cfg.Logger = hclog.NewNullLogger()
+	}
+	if cfg.Exchange == nil {
+		cfg.Exchange = new(exchange.Memory)
+	}
+	e := &env{program: newProgram(cfg.Plan, cfg.Shards), log: cfg.Logger, remote: newRemote(cfg.Cluster)}
+	e.current.Store(cfg.DB)
+	cfg.DB = nil // read it through db, which follows Reopen
+	e.cfg = cfg
+	line, sources := newTimeline(), newSources()
+	return &Executor{
+		env: e, line: line, sources: sources,
+		planner:   newPlanner(e, line, sources),
+		stages:    newStages(e, sources, cfg.Exchange, cfg.Procs),
+		committer: &committer{env: e, line: line},
+		profiler:  &profiler{total: NewProfile(cfg.Plan)},
+	}
+}
+
+// Open claims the next epoch, loads the static tables and opens the sources at their committed positions. The start
+// offsets of new partitions are durable when it returns. After a transient failure, call Close and open a new executor.
+func (x *Executor) Open(ctx context.Context) (txstate.Snapshot, error) {
+	snap, err := x.takeOver(ctx)
+	if err == nil {
+		err = x.planner.open(ctx, snap.Positions)
+	}
+	return snap, x.located(err, 0)
+}
+
+// Close closes the sources, sinks and external states.
+func (x *Executor) Close(ctx context.Context) error {
+	return errors.Join(x.sources.close(ctx), x.committer.close(ctx))
+}
+
+// Plan fills b with the next range of every partition that has data or, if recorded is set, adopts the ranges in b.
+// It is called for one batch at a time, in txid order. ok is false if there is nothing to do.
+func (x *Executor) Plan(ctx context.Context, b *batch.Batch, recorded bool) (ok bool, err error) {
+	if err = x.revive(ctx); err == nil {
+		ok, err = x.planner.planBatch(ctx, b, recorded)
+	}
+	return ok, x.located(err, b.Txid)
+}
+
+// Process computes what batch b changes. It may be called for several batches at once: each waits for what it needs
+// from its predecessor.
+func (x *Executor) Process(ctx context.Context, b *batch.Batch) (err error) {
+	whole(func() { err = x.process(ctx, x.line.flight(b)) })
+	return x.located(x.sources.locate(ctx, b, err), b.Txid)
+}
+
+func (x *Executor) process(ctx context.Context, f *flight) error {
+	previous, before := x.line.predecessor(f)
+	if x.timed && previous != nil { // a row is late relative to the watermark that the previous batch leaves
+		if err := wait(ctx, previous.read); err != nil {
+			return err
+		}
+		before.times = previous.times
+	}
+	began := x.cfg.Now()
+	read, err := x.stages.sourceStage(ctx, f.job, before.times)
+	if err != nil {
+		return err
+	}
+	deltaBytes := read.deltaBytes()
+	x.planner.deltaBytes.Store(deltaBytes / x.spread())
+	f.times, f.took.Read = read.times, x.cfg.Now().Sub(began)
+	close(f.read)
+
+	if previous != nil {
+		if err := wait(ctx, previous.done); err != nil {
+			return err
+		}
+		before = previous.carry
+	}
+	began = x.cfg.Now()
+	prior := past{carry: before, overlays: x.line.overlaysBefore(f)}
+	res, err := x.stages.stateStage(ctx, f.job, prior, read)
+	if err == nil && x.cfg.Deliver {
+		res.changes, err = x.externalChanges(res)
+	}
+	if err != nil {
+		return err
+	}
+	if r := f.job.record; r != nil && r.foreign != nil && !x.committer.matchesRecord(res) {
+		return r.foreign // a target may already hold the recorded output
+	}
+	if f.job.run != nil && f.job.record != nil && !x.committer.matchesRecord(res) {
+		return disagreement("process")
+	}
+	if res.reworded && !x.cfg.replaying() {
+		x.log.Warn("the batch was recorded under semantics version 1, and the text of its rejected rows has changed since; "+
+			"it keeps the recorded digests", "txid", uint64(f.job.Txid))
+	}
+	f.took.Process = x.cfg.Now().Sub(began)
+	x.planner.observe(res, deltaBytes)
+	f.finish(res)
+	if f.job.run != nil {
+		if err := x.stages.prepare(ctx, res); err != nil {
+			return err
+		}
+	}
+	if x.checks(f.job.Batch) {
+		return x.check(ctx, res, prior)
+	}
+	return nil
+}
+
+func wait(ctx context.Context, c <-chan struct{}) error {
+	select {
+	case <-c:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// Record makes a processed batch's ranges durable. It precedes any delivery outside the local store.
+func (x *Executor) Record(ctx context.Context, b *batch.Batch) error {
+	f := x.line.flight(b)
+	return x.located(x.committer.record(ctx, f.result, f.took), b.Txid)
+}
+
+// Commit makes consecutive batches durable in one synced write.
+func (x *Executor) Commit(ctx context.Context, bs []*batch.Batch) error {
+	flights := make([]*flight, len(bs))
+	for i, b := range bs {
+		flights[i] = x.line.flight(b)
+		flights[i].assertCarryUnchanged()
+	}
+	if !x.committer.delivers() {
+		return x.located(x.commit(ctx, flights), bs[0].Txid)
+	}
+	invariant.Check(len(bs) == 1, "%d batches with external targets share a commit", len(bs))
+	return x.located(x.commitDelivered(ctx, flights[0]), bs[0].Txid)
+}
+
+func (x *Executor) commit(ctx context.Context, flights []*flight) error {
+	all := make([]pending, len(flights))
+	for i, f := range flights {
+		all[i] = pending{f.result, f.took}
+	}
+	entries, err := x.committer.commit(ctx, all)
+	for i, e := range entries {
+		flights[i].entry = e
+	}
+	return err
+}
+
+// Success notifies sources, mirrors and observers that b has committed, and frees its memory.
+func (x *Executor) Success(b *batch.Batch) {
+	f := x.line.flight(b)
+	x.remote.finish(b, Run.Commit)
+	if x.planner.retire(f) {
+		defer x.sources.signal()
+	}
+	x.notify(f.result) // while the sources still hold the records, so that Locate need not read them again
+	x.sources.ack(b)
+	if len(x.cfg.Mirrors) > 0 {
+		at := x.Point()
+		for _, m := range x.cfg.Mirrors {
+			Tell(m, at)
+		}
+	}
+	for i, out := range f.result.outputs {
+		if out != nil && x.cfg.OnOutput != nil {
+			x.cfg.OnOutput(x.plan.Sinks[i].Name, out)
+		}
+	}
+	x.profiler.add(x.program, f.result, f.entry)
+	if x.cfg.OnWrites != nil {
+		x.cfg.OnWrites(b.Txid, f.result.sets)
+	}
+	if x.cfg.OnCommit != nil {
+		x.cfg.OnCommit(f.entry)
+	}
+	x.release(f)
+}
+
+// Abort drops the batches, newest first, and rewinds their partitions.
+func (x *Executor) Abort(bs []*batch.Batch) {
+	for _, b := range bs {
+		x.remote.finish(b, Run.End)
+	}
+	for _, f := range x.planner.abort(bs) {
+		x.release(f)
+	}
+}
+
+// release recycles a batch's buffers. Its carry and overlays stay valid for later batches that still read them.
+func (x *Executor) release(f *flight) {
+	if f.result != nil {
+		x.stages.recycle(f.result.tasks)
+		f.result = nil
+	}
+}
+
+// Reopen reopens the database after a commit of unknown outcome and returns the last txid that it holds.
+func (x *Executor) Reopen(ctx context.Context) (batch.Txid, error) {
+	db, err := x.cfg.Reopened(ctx)
+	if err != nil {
+		return 0, err
+	}
+	x.current.Store(db)
+	snap, err := db.Store().Load(ctx)
+	if err != nil {
+		return 0, err
+	}
+	if snap.Epoch != x.Epoch() {
+		return 0, x.located(batch.NewError(batch.Permanent, batch.CodeStoreInUse, "reopen",
+			fmt.Errorf("the store is held by epoch %d, this run has epoch %d", snap.Epoch, x.Epoch()),
+			"make sure that one process runs the pipeline, and start again"), 0)
+	}
+	if err := x.restore(ctx, &snap); err != nil {
+		return 0, x.located(err, 0)
+	}
+	return snap.Txid, nil
+}
+
+// revive reopens a store that has failed while no batch is in flight. Otherwise the next commit leads to Reopen.
+func (x *Executor) revive(ctx context.Context) error {
+	head, flying := x.line.state()
+	if flying > 0 || x.db().Err() == nil || x.cfg.Reopened == nil {
+		return nil
+	}
+	x.log.Warn("the store is no longer writable and is being reopened", "error", x.db().Err())
+	now, err := x.Reopen(ctx)
+	if err == nil && now != head.txid {
+		err = batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "reopen",
+			fmt.Errorf("the store holds txid %d, the last to commit was %d", now, head.txid), remedyRestore)
+	}
+	return err
+}
+
+// Ready receives a value when Plan may find something.
+func (x *Executor) Ready() <-chan struct{} { return x.sources.ready }
+
+// Wake makes Ready receive a value.
+func (x *Executor) Wake() { x.sources.signal() }
+
+// Due returns the time at which the pipeline needs a batch even without data, or the zero time.
+func (x *Executor) Due() time.Time { return x.planner.nextDue() }
+
+// Epoch is the epoch that Open claimed.
+func (x *Executor) Epoch() batch.Epoch { return x.committer.epoch }
+
+// Emitters returns the open sources.
+func (x *Executor) Emitters() []emitter.Emitter { return x.sources.emitters }
+
+// Ends queries every source for its current end offsets, the target of a bounded run.
+func (x *Executor) Ends(ctx context.Context) (map[batch.Partition]int64, error) {
+	return x.sources.ends(ctx)
+}
+
+// Oldest is the timestamp of the oldest record that is fetched but not planned, or the zero time.
+func (x *Executor) Oldest() time.Time { return x.sources.oldest() }
+
+// Reached reports whether every partition has committed up to its offset in ends, and every window and timer that was
+// due by the watermarks at that point has been processed.
+func (x *Executor) Reached(ends map[batch.Partition]int64) bool { return x.planner.reached(ends) }
+
+// Committed returns the last committed txid and its positions, in partition order.
+func (x *Executor) Committed() (batch.Txid, []txstate.SavedPosition) {
+	at := x.Point()
+	return at.Txid, at.Positions
+}
+
+// Point returns the last commit, with the position of every partition ever admitted.
+func (x *Executor) Point() txstate.Point { return x.line.point(x.Epoch()) }
+
+// Given is the output that one sink has received up to the last committed batch.
+type Given struct {
+	Sink    string
+	Txid    batch.Txid // the last batch with output for the sink; 0 if there was none
+	Records int64      // of all batches
+}
+
+// Given returns the totals of all sinks, by name.
+func (x *Executor) Given() []Given {
+	head, _ := x.line.state()
+	var all []Given
+	for i, g := range head.given {
+		all = append(all, Given{Sink: x.plan.Sinks[i].Name, Txid: g.txid, Records: g.records})
+	}
+	return all
+}
+
+// Tell passes a commit to a mirror.
+func Tell(m txstate.Mirror, at txstate.Point) {
+	if r, ok := m.(txstate.Recorder); ok {
+		r.Advance(at)
+		return
+	}
+	m.Committed(at.Txid, at.Epoch, at.Positions)
+}

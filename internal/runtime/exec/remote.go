@@ -1,0 +1,169 @@
+package exec
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// Cluster is the master's access to the slots. With one, the executor plans, assembles and commits batches as usual,
+// but the slots read the ranges, run the exchanges and hold their states.
+type Cluster interface {
+	// Owners names the worker of each slot, as far as it is known. It only guides the distribution of work.
+	Owners() []string
+	// Begin starts a run of a batch, on top of the latest run of the previous batch.
+	Begin(ref protocol.Ref) Run
+}
+
+// Colocated is a Cluster whose master may own slots, which it reaches without a round trip.
+type Colocated interface {
+	// LocalSlot returns a slot in the master's process, if there is one. It only guides the distribution of work.
+	LocalSlot() (slot int, ok bool)
+}
+
+// Run is one computation of a batch on the slots. protocol.Master documents its methods.
+type Run interface {
+	Call(ctx context.Context, kind protocol.Kind, requests [][]byte) ([]protocol.Reply, error)
+	Commit()
+	End()
+}
+
+// remote tracks the runs of the batches in flight. A nil remote, that of a single process, does nothing.
+type remote struct {
+	Cluster
+	heavy atomic.Bool // see isHeavy; of the batch that was read last
+
+	mu   sync.Mutex // guards jobs; a leaf
+	jobs map[*batch.Batch]*job
+}
+
+func newRemote(c Cluster) *remote {
+	if c == nil {
+		return nil
+	}
+	return &remote{Cluster: c, jobs: map[*batch.Batch]*job{}}
+}
+
+// begin starts the run of a planned batch.
+func (r *remote) begin(j *job) {
+	if r == nil {
+		return
+	}
+	j.run = r.newRun(j, true)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.jobs[j.Batch] = j
+}
+
+// again gives the copy of a job a run of its own, which will not commit. The caller calls end afterwards.
+func (r *remote) again(j *job) (end func()) {
+	if r == nil {
+		return func() {}
+	}
+	j.run = r.newRun(j, false)
+	return j.run.End
+}
+
+// finish calls Run.Commit or Run.End for a batch, if it has a run.
+func (r *remote) finish(b *batch.Batch, how func(Run)) {
+	if r == nil {
+		return
+	}
+	r.mu.Lock()
+	j := r.jobs[b]
+	delete(r.jobs, b)
+	r.mu.Unlock()
+	if j != nil {
+		how(j.run)
+	}
+}
+
+// spread is the number of processes that each hold a part of a batch, within their own limits. It is 1 if the master or
+// one slot may have to hold all of it.
+func (e *env) spread() int64 {
+	p := e.plan
+	if e.remote == nil || p.Cluster.Uneven || len(p.Sinks)+len(p.Outside) > 0 || p.Ledger.Changes {
+		return 1
+	}
+	return int64(len(slices.Compact(slices.Sorted(slices.Values(e.remote.Owners())))))
+}
+
+// distributed returns the emitter of a cluster's source.
+func distributed(em emitter.Emitter) (emitter.Distributed, error) {
+	d, ok := em.(emitter.Distributed)
+	if !ok {
+		return nil, batch.NewError(batch.Permanent, batch.CodeConfiguration, "source "+em.ID(),
+			errors.New("only the process that opened it can read it, so it cannot be a source of a cluster"),
+			"read from Kafka, or run the pipeline without cluster")
+	}
+	return d, nil
+}
+
+// checkDistributable refuses a batch of the initial semantics, whose digests cannot be combined from those of slots.
+func (r *remote) checkDistributable(j *job) error {
+	if r == nil || j.semantics != txstate.SemanticsInitial {
+		return nil
+	}
+	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "plan",
+		errors.New("the batch follows semantics version 1, which a cluster cannot run"),
+		"run the pipeline without cluster until the batch has committed, and run `tridentd migrate FILE` if it asks for that")
+}
+
+// call runs one step on the slots and returns the bodies of their replies, by slot.
+//
+// Of several failures it reports a permanent one if there is one, and among those the first by source partition, then
+// by slot.
+func (j *job) call(ctx context.Context, kind protocol.Kind, requests [][]byte) ([][]byte, error) {
+	replies, err := j.run.Call(ctx, kind, requests)
+	if err != nil {
+		return nil, err
+	}
+	bodies := make([][]byte, len(requests))
+	var failures []*batch.Error
+	for _, r := range replies {
+		if bodies[r.Slot] = r.Body; r.Failed {
+			failures = append(failures, DecodeError(r.Body))
+		}
+	}
+	if failures == nil {
+		return bodies, nil
+	}
+	transient := func(e *batch.Error) int {
+		if e.Kind == batch.Permanent {
+			return 0
+		}
+		return 1
+	}
+	return nil, slices.MinFunc(failures, func(a, b *batch.Error) int {
+		return cmp.Or(cmp.Compare(transient(a), transient(b)), a.Partition.Compare(b.Partition))
+	})
+}
+
+// callAll is call with the same request for every slot.
+func (s *stages) callAll(ctx context.Context, j *job, kind protocol.Kind, request []byte) ([][]byte, error) {
+	return j.call(ctx, kind, slices.Repeat([][]byte{request}, s.plan.Cluster.Slots))
+}
+
+// prepare has the slots make the write sets of a processed batch durable.
+func (s *stages) prepare(ctx context.Context, res *result) error {
+	if res.job.jobRun().prepared {
+		return nil
+	}
+	_, err := s.callAll(ctx, res.job, protocol.Prepare, appendDrops([]byte{opPrepare}, res.sets))
+	return err
+}
+
+// disagreement is the error for two runs of one batch that have different results.
+func disagreement(op string) error {
+	return batch.NewError(batch.Permanent, batch.CodeNotDeterministic, op,
+		errors.New("computed twice, the batch came to two results"),
+		notDeterministicRemedy+"; to find the function, run the pipeline in one process with --check-determinism")
+}

@@ -1,0 +1,212 @@
+package exec
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/invariant"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// timeline holds the last commit and the batches in flight after it. The planner appends batches, the committer
+// advances the head.
+//
+// Its lock is a leaf: no method blocks or calls out while holding it.
+type timeline struct {
+	mu        sync.Mutex
+	head      head
+	positions map[batch.Partition]txstate.SavedPosition // committed, without markers
+	flights   map[batch.Txid]*flight                    // from Plan until Success or Abort
+	records   map[batch.Txid]*record                    // recorded but not committed
+}
+
+// head is the last committed batch.
+type head struct {
+	txid  batch.Txid
+	chain uint64
+	clock time.Time // the batch timestamp
+	carry
+}
+
+// flight is one attempt of a batch between Plan and Success or Abort. The goroutine that runs the batch's current
+// step owns it. Later batches read only the fields that its channels publish.
+type flight struct {
+	job  *job
+	undo tables // the planner's static tables before this batch
+	took txstate.Durations
+
+	read  chan struct{} // closed once times is set
+	times *times
+
+	done     chan struct{} // closed once carry and overlays are set
+	carry    carry
+	overlays overlays
+	sealed   string // carry as printed when it was published, if invariant.Enabled
+
+	result *result        // from Process until its memory is released
+	entry  *txstate.Entry // set by Commit
+}
+
+// finish publishes the batch's result to its successors.
+func (f *flight) finish(res *result) {
+	f.result, f.carry, f.overlays = res, res.carry, res.overlays
+	if invariant.Enabled {
+		f.sealed = f.carry.String()
+	}
+	close(f.done)
+}
+
+// assertCarryUnchanged checks that no later batch has modified the carry that it shares with this one.
+func (f *flight) assertCarryUnchanged() {
+	if invariant.Enabled {
+		now := f.carry.String()
+		invariant.Check(now == f.sealed, "the carry of txid %d changed from %s to %s", f.job.Txid, f.sealed, now)
+	}
+}
+
+func newTimeline() *timeline {
+	return &timeline{
+		positions: map[batch.Partition]txstate.SavedPosition{},
+		flights:   map[batch.Txid]*flight{},
+		records:   map[batch.Txid]*record{},
+	}
+}
+
+// state returns the last commit and the number of batches in flight.
+func (l *timeline) state() (_ head, flying int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.head, len(l.flights)
+}
+
+func (l *timeline) point(epoch batch.Epoch) txstate.Point {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	all := slices.AppendSeq(make([]txstate.SavedPosition, 0, len(l.positions)), maps.Values(l.positions)) // order: sorted below
+	slices.SortFunc(all, func(a, b txstate.SavedPosition) int { return a.Compare(b.Partition) })
+	return txstate.Point{Txid: l.head.txid, Epoch: epoch, Time: l.head.clock, Chain: l.head.chain, Positions: all}
+}
+
+func (l *timeline) position(p batch.Partition) (txstate.SavedPosition, bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	saved, ok := l.positions[p]
+	return saved, ok
+}
+
+// committedThrough reports whether every partition has committed up to its offset in ends. If so, it also returns the
+// event times of the last commit.
+func (l *timeline) committedThrough(ends map[batch.Partition]int64) (*times, bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for p, end := range ends { // order: a conjunction
+		if saved, ok := l.positions[p]; !ok || saved.Next < end {
+			return nil, false
+		}
+	}
+	return l.head.times, true
+}
+
+// admit adds a partition whose start offset is durable.
+func (l *timeline) admit(p batch.Position) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.positions[p.Partition] = txstate.AdmittedAt(p)
+}
+
+// advance makes a committed batch the head.
+func (l *timeline) advance(e *txstate.Entry, c carry, moved []txstate.SavedPosition) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	invariant.Check(e.Txid == l.head.txid+1, "txid %d commits after txid %d", e.Txid, l.head.txid)
+	l.head = head{txid: e.Txid, chain: e.Chain, clock: e.Time, carry: c}
+	delete(l.records, e.Txid)
+	for _, p := range moved {
+		l.positions[p.Partition] = p
+	}
+}
+
+// refineWakes replaces the head's timer hints. No batch is in flight.
+func (l *timeline) refineWakes(wakes map[string]int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.head.wakes = wakes
+}
+
+// reset sets the timeline to what the store holds. Batches that did commit stay in flight until Success. It returns
+// the first batch that did not, or nil.
+func (l *timeline) reset(snap *txstate.Snapshot, c carry, records map[batch.Txid]*record) *flight {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.head, l.records = head{txid: snap.Txid, chain: snap.Chain, clock: snap.Time, carry: c}, records
+	clear(l.positions)
+	for _, p := range snap.Positions {
+		if !isMarker(p.Partition) {
+			l.positions[p.Partition] = p
+		}
+	}
+	lost := l.flights[snap.Txid+1]
+	maps.DeleteFunc(l.flights, func(t batch.Txid, _ *flight) bool { return t > snap.Txid })
+	return lost
+}
+
+func (l *timeline) setRecord(r *record) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.records[r.Txid] = r
+}
+
+// record returns the write-ahead entry of a txid, or nil.
+func (l *timeline) record(txid batch.Txid) *record {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.records[txid]
+}
+
+func (l *timeline) add(f *flight) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.flights[f.job.Txid] = f
+}
+
+// remove takes a batch out of flight. It returns nil if the batch is not in flight.
+func (l *timeline) remove(txid batch.Txid) *flight {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	f := l.flights[txid]
+	delete(l.flights, txid)
+	return f
+}
+
+// flight returns the flight of a planned batch.
+func (l *timeline) flight(b *batch.Batch) *flight {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	f := l.flights[b.Txid]
+	if f == nil || f.job.Batch != b {
+		panic(fmt.Sprintf("exec: txid %d attempt %s was not planned", b.Txid, b.Attempt))
+	}
+	return f
+}
+
+// predecessor returns the batch before f if it is still in flight, and the carry of the last commit.
+func (l *timeline) predecessor(f *flight) (*flight, carry) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.flights[f.job.Txid-1], l.head.carry
+}
+
+// overlaysBefore lists the uncommitted writes of the batches before f, newest first. All of them are processed.
+func (l *timeline) overlaysBefore(f *flight) []overlays {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var all []overlays
+	for t := f.job.Txid - 1; l.flights[t] != nil; t-- {
+		all = append(all, l.flights[t].overlays)
+	}
+	return all
+}

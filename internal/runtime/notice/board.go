@@ -1,0 +1,107 @@
+// Package notice collects what a run notices about its input without stopping: rejected rows, and signs that the
+// pipeline misreads the rows that it accepts. It logs them without flooding the log, and keeps them for the status.
+package notice
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/safetext"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// Config configures a Board.
+type Config struct {
+	Plan   *plan.Plan
+	Logger hclog.Logger
+	Now    func() time.Time
+	// Bounded is set if the run ends by itself, so that a warning about absent fields can wait for its end.
+	Bounded bool
+	// Locate describes the location of a record. It is called once for each cause. The default names partition and offset.
+	Locate func(plan.Origin) string
+}
+
+// Board holds the notices of one run. It implements exec.Notices, and is safe for concurrent use.
+type Board struct {
+	cfg     Config
+	watches map[string]*watch // by source; the map is immutable
+
+	mu       sync.Mutex // guards the fields below; a leaf
+	warnings []plan.Warning
+	causes   []*cause
+	byShape  map[shape]*cause
+}
+
+// New returns an empty board.
+func New(cfg Config) *Board {
+	b := &Board{cfg: cfg, watches: map[string]*watch{}, byShape: map[shape]*cause{}}
+	for _, s := range cfg.Plan.Sources {
+		b.watches[s.ID] = newWatch("source "+s.ID, s.Fields, cfg.Bounded, b.Warn)
+	}
+	return b
+}
+
+// Warn logs a warning unless its subject has had one.
+func (b *Board) Warn(w plan.Warning) {
+	w.Text = safetext.EscapeLine(w.Text)
+	b.mu.Lock()
+	known := slices.ContainsFunc(b.warnings, func(o plan.Warning) bool { return o.Subject == w.Subject })
+	if !known {
+		b.warnings = append(b.warnings, w)
+	}
+	b.mu.Unlock()
+	if !known {
+		b.cfg.Logger.Warn(w.Subject+": "+w.Text, "remedy", w.Remedy)
+	}
+}
+
+// Table checks a static table.
+func (b *Board) Table(s *plan.Static, parts []plan.StaticPart) {
+	subject := "static table " + s.Name
+	if !slices.ContainsFunc(parts, func(p plan.StaticPart) bool { return len(p.Chunk.Records) > 0 }) {
+		b.Warn(plan.Warning{
+			Subject: subject, Text: "it is empty, so no lookup finds a row",
+			Remedy: "check that its paths match the files, and that those have rows",
+		})
+		return
+	}
+	w := newWatch(subject, plan.Fields{JSON: s.Fields.JSON, AnyCase: s.Fields.AnyCase}, true, b.Warn)
+	for i := range parts {
+		w.read(&parts[i].Chunk)
+	}
+	w.finish()
+}
+
+// Read checks the fields of a source's records.
+func (b *Board) Read(source string, c *batch.Chunk) { b.watches[source].read(c) }
+
+// Close logs what has not been logged yet.
+func (b *Board) Close() {
+	for _, s := range b.cfg.Plan.Sources {
+		b.watches[s.ID].finish()
+	}
+	b.logRejected(0)
+}
+
+// Report returns the causes of rejected rows, the most frequent first, and the warnings, each in one line.
+func (b *Board) Report() (rejected []Rejections, warnings []string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, c := range b.causes {
+		rejected = append(rejected, c.Rejections)
+	}
+	slices.SortStableFunc(rejected, func(x, y Rejections) int { return cmp.Compare(y.Count, x.Count) })
+	for _, w := range b.warnings {
+		line := w.Subject + ": " + w.Text
+		if w.Remedy != "" {
+			line += " (" + w.Remedy + ")"
+		}
+		warnings = append(warnings, line)
+	}
+	return rejected, warnings
+}

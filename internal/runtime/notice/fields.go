@@ -1,0 +1,170 @@
+package notice
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/names"
+	"github.com/tridentd/tridentd/internal/format/schemaid"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+const (
+	// maxWatched is after how many records a field counts as absent. It bounds the cost of watching.
+	maxWatched = 100_000
+	// liveWait is how long after its first record a run that does not end by itself decides that.
+	liveWait = 10 * time.Second
+)
+
+// watch compares the fields that a pipeline reads with those that its first records have. It does nothing once it has
+// found them all, which the first record usually settles.
+type watch struct {
+	subject string
+	hidden  map[string]plan.HiddenField
+	bounded bool
+	anyCase bool
+	warn    func(plan.Warning)
+	done    atomic.Bool
+
+	mu      sync.Mutex // guards the fields below
+	begun   bool
+	unseen  []string
+	records int64
+	first   []byte // the first object, whose names a warning suggests
+	timer   *time.Timer
+}
+
+func newWatch(subject string, f plan.Fields, bounded bool, warn func(plan.Warning)) *watch {
+	w := &watch{subject: subject, hidden: map[string]plan.HiddenField{}, bounded: bounded, anyCase: f.AnyCase, warn: warn}
+	w.unseen = slices.Clone(f.JSON)
+	for _, h := range f.Hidden {
+		w.hidden[h.Name] = h
+	}
+	return w
+}
+
+func (w *watch) read(c *batch.Chunk) {
+	if w.done.Load() || len(c.Records) == 0 {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !w.begun {
+		w.begin(c)
+	}
+	for i := 0; i < len(c.Records) && len(w.unseen) > 0 && w.records < maxWatched; i++ {
+		if doc := objectIn(c.Records[i].Value); doc != nil {
+			if w.records++; w.first == nil {
+				w.first = bytes.Clone(doc)
+			}
+			if w.anyCase {
+				doc = bytes.ToLower(doc)
+			}
+			w.unseen = slices.DeleteFunc(w.unseen, func(path string) bool {
+				if w.anyCase {
+					path = strings.ToLower(path)
+				}
+				return mayHave(doc, path) && has(doc, path)
+			})
+		}
+	}
+	if len(w.unseen) == 0 || w.records == maxWatched {
+		w.report()
+	}
+}
+
+// begin looks for hidden fields in the first chunk.
+func (w *watch) begin(c *batch.Chunk) {
+	w.begun = true
+	if !w.bounded && len(w.unseen) > 0 {
+		w.timer = time.AfterFunc(liveWait, w.finish)
+	}
+	for _, name := range slices.Sorted(maps.Keys(w.hidden)) {
+		h := w.hidden[name]
+		if slices.Contains(c.Fields, name) || h.Read && has(objectIn(c.Records[0].Value), name) {
+			w.warn(plan.Warning{
+				Subject: w.subject + ", field " + name,
+				Text:    "the data has a field of this name, which the record's property " + name + " hides",
+				Remedy:  "write " + h.Alias + " for the field in the data",
+			})
+		}
+	}
+}
+
+// finish warns of the fields that no record has had so far, and ends the watch.
+func (w *watch) finish() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.report()
+}
+
+func (w *watch) report() {
+	if w.done.Store(true); w.timer != nil {
+		w.timer.Stop()
+	}
+	for _, path := range w.unseen {
+		if w.records == 0 {
+			break
+		}
+		remedy := "check its spelling, unless the field is optional"
+		if near, ok := similar(w.first, path); ok {
+			remedy = "did you mean " + near + "?"
+		}
+		w.warn(plan.Warning{
+			Subject: w.subject + ", field " + path,
+			Text:    fmt.Sprintf("no record has it, so it is null (checked %s)", humanize.Records(w.records)),
+			Remedy:  remedy,
+		})
+	}
+	w.unseen, w.first = nil, nil
+}
+
+// objectIn returns the JSON object that a value seems to be, after any schema registry prefix; otherwise nil.
+func objectIn(value []byte) []byte {
+	value, _ = schemaid.Trim(value)
+	if value = bytes.TrimLeft(value, " \t\r\n"); len(value) == 0 || value[0] != '{' {
+		return nil
+	}
+	return value
+}
+
+// mayHave is a cheap test that is true if a document has the field.
+func mayHave(doc []byte, path string) bool {
+	last := path[strings.LastIndexByte(path, '.')+1:]
+	return bytes.Contains(doc, []byte(last)) || bytes.IndexByte(doc, '\\') >= 0
+}
+
+func members(doc []byte) (all map[string]json.RawMessage) {
+	_ = json.Unmarshal(doc, &all) // what is not an object has no members
+	return all
+}
+
+// has reports whether a document has a field. Dots in its path stand for nesting, or are part of a name.
+func has(doc []byte, path string) bool {
+	all := members(doc)
+	if _, ok := all[path]; ok {
+		return true
+	}
+	first, rest, nested := strings.Cut(path, ".")
+	return nested && all[first] != nil && has(all[first], rest)
+}
+
+// similar returns a path in the document that differs a little from one that it does not have.
+func similar(doc []byte, path string) (string, bool) {
+	all := members(doc)
+	first, rest, nested := strings.Cut(path, ".")
+	if inner := all[first]; nested && inner != nil {
+		near, ok := similar(inner, rest)
+		return first + "." + near, ok
+	}
+	return names.Nearest(first, slices.Sorted(maps.Keys(all)))
+}

@@ -1,0 +1,140 @@
+package notice
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/safetext"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+const (
+	// maxCauses is the number of distinct cause texts that are counted separately. Further ones are counted together
+	// for each step.
+	maxCauses = 20
+	// logEvery is the least time between two warnings about one cause.
+	logEvery = time.Minute
+	// maxCauseBytes is how much of a cause is compared and shown.
+	maxCauseBytes = 300
+)
+
+// Rejections counts the rejected rows of one cause. engine.Rejections documents its fields.
+type Rejections struct {
+	Kind        string
+	Step        string
+	Count       int64
+	DeadLetters bool
+	Cause       string
+	Location    string
+	Remedy      string
+}
+
+// shape is what rows with the same cause have in common.
+type shape struct {
+	kind       plan.RejectKind
+	step, text string
+	deadLetter bool
+}
+
+type cause struct {
+	Rejections
+	logged   int64 // Count at the last warning
+	loggedAt time.Time
+}
+
+// Rejected counts a rejected row. It is called for one row at a time.
+func (b *Board) Rejected(at plan.Origin, r *plan.Rejected, deadLetter bool) {
+	text := r.Cause
+	if len(text) > maxCauseBytes {
+		text = strings.ToValidUTF8(text[:maxCauseBytes], "") + "…"
+	}
+	s := shape{kind: r.Kind, step: r.Step, deadLetter: deadLetter}
+	if r.Kind == plan.RejectBad {
+		s.text = withoutData(text)
+	}
+	b.mu.Lock()
+	c := b.byShape[s]
+	if c == nil && len(b.causes) >= maxCauses && s.text != "" {
+		s.text, text = "", "various causes, such as: "+text
+		c = b.byShape[s]
+	}
+	if c != nil {
+		c.Count++
+	}
+	b.mu.Unlock()
+	if c != nil {
+		return
+	}
+	c = &cause{Rejections: Rejections{
+		Kind: string(r.Kind), Step: r.Step, Count: 1, DeadLetters: deadLetter,
+		Cause: safetext.EscapeLine(text), Location: safetext.EscapeLine(b.locate(at)), Remedy: r.Remedy,
+	}}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.byShape[s], b.causes = c, append(b.causes, c)
+}
+
+func (b *Board) locate(at plan.Origin) string {
+	if at.Offset == batch.NoOffset {
+		return "stage " + at.Partition.Source
+	}
+	if b.cfg.Locate != nil {
+		if where := b.cfg.Locate(at); where != "" {
+			return where
+		}
+	}
+	return fmt.Sprintf("%s offset %d", at.Partition, at.Offset)
+}
+
+// withoutData removes what differs between the rows of one cause: the key, quoted text, and words with digits. It keeps
+// the names of fields.
+func withoutData(cause string) string {
+	if strings.HasPrefix(cause, "key ") || strings.HasPrefix(cause, "row of ") {
+		if _, rest, ok := strings.Cut(cause, ": "); ok {
+			cause = rest
+		}
+	}
+	if first := strings.IndexAny(cause, `"'`+"`{["); first >= 0 {
+		last := max(first, strings.LastIndexAny(cause, `"'`+"`}]"))
+		cause = cause[:first] + cause[last+1:]
+	}
+	var b strings.Builder
+	previous := ""
+	for word := range strings.FieldsSeq(cause) {
+		if previous == "field" || !strings.ContainsAny(word, "0123456789") {
+			b.WriteString(word)
+			b.WriteByte(' ')
+		}
+		previous = word
+	}
+	return b.String()
+}
+
+// Committed logs the causes that are new, or that have occurred again and have not been logged for a while.
+func (b *Board) Committed() { b.logRejected(logEvery) }
+
+func (b *Board) logRejected(pause time.Duration) {
+	var due []Rejections
+	now := b.cfg.Now()
+	b.mu.Lock()
+	for _, c := range b.causes {
+		if c.Count > c.logged && (c.logged == 0 || now.Sub(c.loggedAt) >= pause) {
+			c.logged, c.loggedAt = c.Count, now
+			due = append(due, c.Rejections)
+		}
+	}
+	b.mu.Unlock()
+	for _, r := range due {
+		args := []any{"kind", r.Kind, "step", r.Step, "example", r.Location + ": " + r.Cause, "kept_in", "_rejected"}
+		if r.DeadLetters {
+			args[len(args)-1] = plan.DeadLettersSink
+		}
+		if r.Remedy != "" {
+			args = append(args, "remedy", r.Remedy)
+		}
+		b.cfg.Logger.Warn("rejected "+humanize.Count(r.Count, "row", "rows")+" so far", args...)
+	}
+}

@@ -1,0 +1,41 @@
+package query
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/state"
+)
+
+// packing matches the names of the states that may store many keys in one row (docs/internals/format.md).
+var packing = regexp.MustCompile(`\.(open|join(\.\d+)?)$`)
+
+// CheckListable fails if a state stores keys together, so that its rows would not show which keys it has.
+func CheckListable(ctx context.Context, snap *pebblestate.Snapshot, s state.Schema) error {
+	if s.Kind != "opaque" || !packing.MatchString(s.Name) {
+		return nil
+	}
+	var nulls []byte
+	for range s.Key {
+		nulls = value.AppendKeyNull(nulls)
+	}
+	for _, layout := range [...]string{"runs", "segments"} {
+		prefix := value.AppendKeyString(nulls, layout)
+		for row, err := range snap.Scan(ctx, s.Name, prefix, enc.PrefixEnd(prefix)) {
+			if err != nil {
+				return err
+			}
+			if len(row.Key) > len(prefix) {
+				return batch.NewError(batch.Permanent, batch.CodeConfiguration, "query",
+					fmt.Errorf("state %s is an operator's internal buffer, and its rows cannot be listed by key", s.Name),
+					"query a state that holds the results, or send the operator's input to a sink")
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,209 @@
+package query
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"iter"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/state"
+)
+
+// Selection is a set of keys of one state: ranges that a scan seeks to, and conditions that it tests on each key. Its
+// methods narrow it.
+type Selection struct {
+	schema   state.Schema
+	leading  int     // how many key columns the spans' prefixes hold
+	spans    []span  // in key order, disjoint
+	matches  []match // all must hold
+	contains string  // in lower case
+}
+
+// span holds the keys with from <= key < to. A nil to is no bound.
+type span struct{ prefix, from, to []byte }
+
+// match requires a key column to have one of some encoded values.
+type match struct {
+	column int
+	values [][]byte
+}
+
+// Select returns the keys whose leading columns equal keys.
+func Select(s state.Schema, keys []string) (*Selection, error) {
+	prefixes, err := Prefixes(s, keys)
+	sel := &Selection{schema: s, leading: len(keys)}
+	for _, p := range prefixes {
+		sel.spans = append(sel.spans, span{p, p, enc.PrefixEnd(p)})
+	}
+	return sel, err
+}
+
+func (s *Selection) errorf(format string, args ...any) error {
+	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "query",
+		fmt.Errorf("state %s: "+format, append([]any{s.schema.Name}, args...)...), "")
+}
+
+// Between keeps the encoded keys with from <= key < to. A nil bound is none.
+func (s *Selection) Between(from, to []byte) {
+	for i := range s.spans {
+		s.spans[i].narrow(from, to)
+	}
+}
+
+func (s *span) narrow(from, to []byte) {
+	if bytes.Compare(from, s.from) > 0 {
+		s.from = from
+	}
+	if to != nil && (s.to == nil || bytes.Compare(to, s.to) < 0) {
+		s.to = to
+	}
+}
+
+// Range keeps the keys whose column after the leading ones starts with prefix and has from <= value < to. An empty text
+// is no condition.
+func (s *Selection) Range(prefix, from, to string) error {
+	if prefix == "" && from == "" && to == "" {
+		return nil
+	}
+	if s.leading == len(s.schema.Key) {
+		return s.errorf("no key column is left for a prefix or a range")
+	}
+	column := s.schema.Key[s.leading]
+	if prefix != "" && column.Type != "string" && column.Type != "any" {
+		return s.errorf("a prefix needs a string, and key column %s has type %s", column.Name, column.Type)
+	}
+	var bounds [2][]byte
+	for i, text := range []string{from, to} {
+		if text == "" {
+			continue
+		}
+		v, err := parseBound(column.Type, text)
+		if err != nil {
+			return s.errorf("key column %s: %w", column.Name, err)
+		}
+		bounds[i] = value.AppendKey(nil, v)
+	}
+	for i := range s.spans {
+		sp := &s.spans[i]
+		if prefix != "" {
+			const terminator = 2 // the bytes that end a string in a key
+			start := value.AppendKey(slices.Clip(sp.prefix), value.StringOf(prefix))
+			start = start[:len(start)-terminator]
+			sp.narrow(start, enc.PrefixEnd(start))
+		}
+		if sp.narrow(slices.Concat(sp.prefix, bounds[0]), nil); bounds[1] != nil {
+			sp.narrow(nil, slices.Concat(sp.prefix, bounds[1]))
+		}
+	}
+	return nil
+}
+
+// parseBound reads one value. In a column of type any, that is a JSON value or else a string.
+func parseBound(typ, text string) (value.Value, error) {
+	if typ != "any" {
+		return parseAs(typ, text)
+	}
+	if v, err := FromJSON(typ, []byte(text)); err == nil {
+		return value.Canonical(v), nil
+	}
+	return value.StringOf(text), nil
+}
+
+// Match keeps the keys that meet a condition COLUMN=TEXT.
+func (s *Selection) Match(condition string) error {
+	name, text, ok := strings.Cut(condition, "=")
+	m := match{column: slices.IndexFunc(s.schema.Key, func(c state.Column) bool { return c.Name == name })}
+	if !ok || m.column < 0 {
+		return s.errorf("%q is not COLUMN=TEXT for a key column", condition)
+	}
+	values, err := parse(s.schema.Key[m.column].Type, text)
+	if err != nil {
+		return s.errorf("key column %s: %w", name, err)
+	}
+	for _, v := range values {
+		m.values = append(m.values, value.AppendKey(nil, v))
+	}
+	s.matches = append(s.matches, m)
+	return nil
+}
+
+// Containing keeps the keys of which some column contains text, ignoring case.
+func (s *Selection) Containing(text string) { s.contains = strings.ToLower(text) }
+
+// NewestWindows keeps the n windows that end with the newest one in a snapshot, and later ones.
+func (s *Selection) NewestWindows(ctx context.Context, snap *pebblestate.Snapshot, n int) error {
+	w := s.schema.Window
+	if w == nil {
+		return s.errorf("it has no windows of a fixed size")
+	}
+	last, err := snap.LastKey(ctx, s.schema.Name)
+	if last == nil || err != nil {
+		return err
+	}
+	start, _, err := value.DecodeKey(last)
+	if err != nil {
+		return err
+	}
+	// Half a step of slack covers the days that a time zone makes longer or shorter.
+	back := (float64(n) - 0.5) * float64(cmp.Or(w.Slide, w.Size))
+	if back >= math.MaxInt64 {
+		return nil
+	}
+	if first, err := value.FromTime(start.Time().Add(-time.Duration(back))); err == nil {
+		s.Between(value.AppendKey(nil, first), nil)
+	}
+	return nil
+}
+
+// Bounds returns a range that includes all selected keys.
+func (s *Selection) Bounds() (from, to []byte) { return s.spans[0].from, s.spans[len(s.spans)-1].to }
+
+// Candidates iterates over the rows in the selection's ranges, in key order. The caller tests them with Has.
+func (s *Selection) Candidates(ctx context.Context, snap *pebblestate.Snapshot) iter.Seq2[pebblestate.Row, error] {
+	return func(yield func(pebblestate.Row, error) bool) {
+		for _, sp := range s.spans {
+			for row, err := range snap.Scan(ctx, s.schema.Name, sp.from, sp.to) {
+				if !yield(row, err) || err != nil {
+					return
+				}
+			}
+		}
+	}
+}
+
+// Has reports whether an encoded key is selected. A malformed key in its ranges is, so that decoding reports it.
+func (s *Selection) Has(key []byte) bool {
+	if !slices.ContainsFunc(s.spans, func(sp span) bool {
+		return bytes.Compare(sp.from, key) <= 0 && (sp.to == nil || bytes.Compare(key, sp.to) < 0)
+	}) {
+		return false
+	}
+	found := s.contains == ""
+	if found && len(s.matches) == 0 {
+		return true
+	}
+	for column := range s.schema.Key {
+		v, rest, err := value.DecodeKey(key)
+		if err != nil {
+			return true
+		}
+		equal := func(want []byte) bool { return bytes.Equal(want, key[:len(key)-len(rest)]) }
+		for _, m := range s.matches {
+			if m.column == column && !slices.ContainsFunc(m.values, equal) {
+				return false
+			}
+		}
+		found = found || strings.Contains(strings.ToLower(string(value.AppendText(nil, v))), s.contains)
+		key = rest
+	}
+	return found
+}

@@ -1,0 +1,190 @@
+package run
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/coordinator"
+	"github.com/tridentd/tridentd/internal/runtime/cluster"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+const (
+	// leaveGrace bounds closing a worker's slots and leaving the group.
+	leaveGrace = 10 * time.Second
+	// slotsPerWorker is the number of slots that share a worker's default cache sizes. Under a memory limit, all do.
+	slotsPerWorker = 4
+	minSlotMemory  = 1 << 20 // of each cache and memtable
+)
+
+// SlotsDir returns the directory that holds the local stores of a worker's slots, beside the pipeline's own.
+func SlotsDir(dir string) string { return filepath.Clean(dir) + ".slots" }
+
+// membership is a run's part in a cluster. Every worker stands by for the ledger's lock, and its holder is the master.
+type membership struct {
+	*cluster.Worker
+	s *Supervisor
+
+	mu    sync.Mutex // guards fatal; a leaf
+	fatal error      // the first permanent failure of a slot
+}
+
+// newMembership prepares the worker, and lets the store read the rows of the slots. It does no I/O.
+func newMembership(s *Supervisor) (_ *membership, err error) {
+	m := &membership{s: s}
+	host, _ := os.Hostname() // for people only
+	name := cmp.Or(s.cfg.Worker, fmt.Sprintf("%s-%d", cmp.Or(host, "worker"), os.Getpid()))
+	m.Worker, err = cluster.New(cluster.Config{
+		Plan: s.cfg.Plan, Name: name, Store: slotOptions(&s.cfg, s.store.options), Procs: s.cfg.Procs,
+		Fetched: s.cfg.Memory.Fetched, Notices: s.notices, Logger: s.log, Failed: m.slotFailed,
+		Finished: func() {
+			if s.cfg.UntilCaughtUp {
+				s.shutdown.draining.fire()
+			}
+		},
+	})
+	if err != nil {
+		return nil, err
+	}
+	s.store.options.Remote = m.Remote()
+	return m, nil
+}
+
+// slotOptions derives the options of the slots' stores from those of the pipeline's.
+func slotOptions(cfg *Config, whole pebblestate.Options) func(int) pebblestate.Options {
+	sharing := int64(cfg.Plan.Cluster.Slots)
+	if cfg.Memory.Limit == 0 {
+		sharing = min(sharing, slotsPerWorker)
+	}
+	return func(slot int) pebblestate.Options {
+		o := whole
+		o.Dir, o.Logger = filepath.Join(SlotsDir(whole.Dir), strconv.Itoa(slot)), whole.Logger.With("slot", slot)
+		o.CacheBytes, o.MemTableBytes = max(o.CacheBytes/sharing, minSlotMemory), max(o.MemTableBytes/sharing, minSlotMemory)
+		if cfg.TuneStore != nil {
+			cfg.TuneStore(&o)
+		}
+		return o
+	}
+}
+
+// slotFailed reports the failure of a slot, and ends the run if it is permanent.
+func (m *membership) slotFailed(err error) {
+	s := m.s
+	s.observers.Failed(err)
+	if batch.KindOf(err) != batch.Permanent {
+		return
+	}
+	m.mu.Lock()
+	m.fatal = cmp.Or(m.fatal, err)
+	m.mu.Unlock()
+	s.health.setClosing(err)
+	s.Drain()
+	if r := s.health.get().term.get().runner; r != nil {
+		r.Stop() // the batches in flight would wait for the slot
+	}
+}
+
+// run joins the cluster, and runs a term whenever the worker is the master.
+func (m *membership) run(ctx context.Context) error {
+	s := m.s
+	ok, err := s.retrier(nil).do(ctx, "joining the cluster", lockRetryMax, m.Join)
+	if ok {
+		err = s.underLock(ctx)
+	}
+	leaving, cancel := context.WithTimeout(ctx, leaveGrace)
+	defer cancel()
+	if err := m.Close(leaving); err != nil {
+		s.log.Warn("the worker didn't leave the cluster cleanly", "error", err)
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return cmp.Or(m.fatal, err)
+}
+
+// Cluster returns the state of the cluster, or nil if the pipeline has none. It does no I/O.
+func (s *Supervisor) Cluster() *cluster.Status {
+	if s.member == nil {
+		return nil
+	}
+	return new(s.member.Status())
+}
+
+// PauseMaster pauses or resumes the master of the run's cluster, wherever it runs. The pipeline must have a cluster.
+func (s *Supervisor) PauseMaster(ctx context.Context, paused bool) error {
+	return s.member.SetPaused(ctx, paused)
+}
+
+func (m *membership) setOwnPause(paused bool) {
+	if paused {
+		m.s.Pause()
+	} else {
+		m.s.Resume()
+	}
+}
+
+// ownPause describes the master's pause to other workers.
+func (m *membership) ownPause() *cluster.Pause {
+	if !m.s.paused.Load() { // first, so that every batch that began before the pause is listed
+		return nil
+	}
+	st := m.s.Status()
+	at, _ := m.s.progress.get() // again, because a batch may have left st.InFlight after st.Txid was read
+	last := cluster.Batch{Txid: at.txid, Phase: coordinator.PhaseCommitting.String()}
+	if at.last != nil {
+		last.Attempt = at.last.Attempt
+	}
+	p := &cluster.Pause{Batches: []cluster.Batch{last}}
+	for _, f := range st.InFlight {
+		if f.Txid > last.Txid {
+			p.Batches = append(p.Batches, cluster.Batch(f))
+		}
+	}
+	return p
+}
+
+// addMasterPause lists the batches of a paused master in another process that this worker has not seen committed.
+func (m *membership) addMasterPause(st *Status) {
+	if p := m.MasterPause(); p != nil {
+		for _, b := range p.Batches {
+			if b.Txid > st.Txid {
+				st.InFlight = append(st.InFlight, InFlight(b))
+			}
+		}
+	}
+}
+
+// openAsMaster creates and opens an executor that runs its batches on the slots. The caller closes both results, also
+// after a failure.
+func (t *term) openAsMaster(ctx context.Context, cfg exec.Config) (x *exec.Executor, m *cluster.Master, snap txstate.Snapshot, err error) {
+	m = t.s.member.NewMaster(cluster.MasterConfig{
+		DB:         t.s.store.current,
+		ServeTable: func(request []byte) ([]byte, error) { return x.ServeTable(request) },
+		Conflict: func(ctx context.Context, err error) {
+			if lease, ok := t.lease.(txstate.Confirming); !ok || lease.Confirm(ctx) == nil {
+				t.abandon(err)
+			}
+		},
+		SetPaused: t.s.member.setOwnPause, Pause: t.s.member.ownPause,
+	})
+	claim := cfg.Claim
+	cfg.Cluster, cfg.Claim = m, func(ctx context.Context, epoch batch.Epoch) error {
+		if err := claim(ctx, epoch); err != nil {
+			return err
+		}
+		return m.Start(ctx, epoch) // at once, because opening external states may read the slots
+	}
+	x = exec.New(cfg)
+	if snap, err = x.Open(ctx); err == nil {
+		err = m.Place(ctx, t.s.cfg.Fresh)
+	}
+	return x, m, snap, err
+}

@@ -1,0 +1,175 @@
+package run
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/coordinator/runner"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
+)
+
+// Status reports the state of the run. It does no I/O and does not wait for any.
+func (s *Supervisor) Status() Status {
+	c := s.health.get()
+	t := c.term.get()
+	at, _ := s.progress.get()
+	st := Status{
+		Pipeline: s.cfg.Plan.Name, Dir: s.cfg.Dir, Began: s.health.began, Epoch: at.epoch, Txid: at.txid, Last: at.last,
+		Draining: isClosed(s.shutdown.draining.c), Role: c.role, Mirrors: t.mirrors.status(), Left: c.left,
+		Ledger: s.trimmer.status.Load(),
+	}
+	st.Rejected, st.Warnings = s.notices.Report()
+	if open := s.open.Load(); open != nil {
+		st.Open = slices.Clone(*open)
+	}
+	if s.saver != nil {
+		st.Savepoints = new(s.saver.status())
+	}
+	fatal := c.closing
+	if fatal.err == nil {
+		fatal = t.fatal
+	}
+	switch {
+	case c.ended && c.result.err != nil:
+		st.fail(c.result)
+	case c.ended:
+		st.Reasons = []string{"the pipeline has ended"}
+	case t.runner != nil:
+		st.addBatches(t.runner.Stats())
+		if fatal.err != nil {
+			st.fail(fatal)
+		}
+		st.addDelays(t.gates, c.retrying.err)
+		st.addPartitions(t.exec)
+		st.addSinks(t.exec, s.cfg.Plan)
+	case fatal.err != nil:
+		st.fail(fatal)
+	case c.role == Standby && !st.Draining:
+		st.addStandby(&c, s.member != nil)
+	case c.retrying.err != nil:
+		st.fail(c.retrying)
+	case st.Draining || s.storeClosed():
+		st.Reasons = []string{"stopping"}
+	case c.lock != nil && c.role == Sole:
+		st.Reasons = []string{"the lock is being taken"}
+	default:
+		st.Reasons = []string{"the sources are being opened"}
+	}
+	if s.member != nil && !c.ended && !st.Draining {
+		st.Reasons = append(st.Reasons, s.member.Unready()...)
+	}
+	if s.member != nil {
+		s.member.addMasterPause(&st)
+	}
+	return st
+}
+
+// locate names the file and the line of a record of the batch that has just committed, if it has them.
+func (s *Supervisor) locate(at plan.Origin) string {
+	if x := s.health.get().term.get().exec; x != nil {
+		return x.Locate(context.Background(), at)
+	}
+	return ""
+}
+
+func (s *Supervisor) storeClosed() bool {
+	_, err := s.store.current()
+	return errors.Is(err, errEnded)
+}
+
+// addStandby adds what a standby is waiting for. A worker of a cluster is useful without the lock. A failure to
+// request the lock must not make it unready, because that failure is recorded until the worker becomes the master.
+func (st *Status) addStandby(c *condition, worker bool) {
+	if f := c.following; f.err != nil {
+		st.fail(failure{fmt.Errorf("following the journal failed, so reads may be stale: %w", f.err), f.since})
+	}
+	if !worker {
+		st.Reasons = append(st.Reasons, "standby: "+c.standbyReason())
+	}
+}
+
+// standbyReason says what a standby is waiting for.
+func (c *condition) standbyReason() string {
+	if err := c.retrying.err; err != nil {
+		return err.Error()
+	}
+	if c.lock != nil {
+		if holder := c.lock.Holder(); holder != "" {
+			return fmt.Sprintf("%s is held by %s", c.lock.Name(), holder)
+		}
+	}
+	return "the lock is being requested"
+}
+
+// fail makes f the current failure and the only reason so far.
+func (st *Status) fail(f failure) {
+	st.Failure, st.FailureSince, st.Failing, st.Reasons = f.err, f.since, true, []string{f.err.Error()}
+}
+
+func (st *Status) addBatches(rs runner.Stats) {
+	if rs.Epoch != 0 { // a runner knows its epoch and txid only once it has started
+		st.Epoch, st.Txid = rs.Epoch, rs.Committed
+	}
+	for _, f := range rs.InFlight {
+		st.InFlight = append(st.InFlight, InFlight{Txid: f.Txid, Attempt: f.Attempt, Phase: f.Phase.String()})
+	}
+	if f := rs.LastFailure; f != nil {
+		st.Failure, st.FailureSince = f.Err, f.Since
+		if rs.Failing != nil {
+			st.fail(failure{f.Err, f.Since})
+		}
+	}
+	if rs.Cause != nil {
+		st.fail(failure{rs.Cause, st.FailureSince})
+	}
+}
+
+// addDelays adds the reasons that are no failure of a batch. retrying is the failure to find the ends of a bounded run.
+func (st *Status) addDelays(g *gates, retrying error) {
+	for _, why := range g.reasons() {
+		if !slices.Contains(st.Reasons, why) {
+			st.Reasons = append(st.Reasons, why)
+		}
+	}
+	if retrying != nil {
+		st.Reasons = append(st.Reasons, retrying.Error())
+	}
+	if st.Draining {
+		st.Reasons = append(st.Reasons, "stopping")
+	}
+}
+
+func (st *Status) addPartitions(x *exec.Executor) {
+	committed := map[batch.Partition]int64{}
+	_, positions := x.Committed()
+	for _, p := range positions {
+		committed[p.Partition] = p.Next
+	}
+	for _, em := range x.Emitters() {
+		for _, s := range em.Status() {
+			ps := PartitionStatus{Partition: s.Partition, Committed: -1, End: s.End, LogEnd: s.LogEnd, Err: s.Err}
+			if next, ok := committed[s.Partition]; ok {
+				ps.Committed = next
+			}
+			if s.Oldest != 0 {
+				ps.Oldest = time.UnixMilli(s.Oldest).UTC()
+			}
+			if s.Err != nil {
+				st.Reasons = append(st.Reasons, s.Partition.String()+": "+s.Err.Error())
+			}
+			st.Partitions = append(st.Partitions, ps)
+		}
+	}
+	slices.SortFunc(st.Partitions, func(a, b PartitionStatus) int { return a.Compare(b.Partition) })
+}
+
+func (st *Status) addSinks(x *exec.Executor, p *plan.Plan) {
+	for i, g := range x.Given() {
+		st.Sinks = append(st.Sinks, SinkStatus{Name: g.Sink, Describe: p.Sinks[i].Describe, Txid: g.Txid, Records: g.Records})
+	}
+}

@@ -1,0 +1,267 @@
+package run
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sort"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/invariant"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// baseEvery is the least time between two base snapshots, because making one flushes the memtables. If batches exceed
+// the limits in less time, the ledger grows meanwhile.
+const baseEvery = time.Minute
+
+// retention decides what to trim from the ledger, and trims it. Only the trimmer's goroutine uses it.
+//
+// A replay starts at txid 1 or, once that is trimmed, at a base: a snapshot of the store as of an earlier txid. A new
+// base is made as soon as the latest starting point leaves the newer half of the limits. So at least that half can be
+// replayed, and there are at most two bases (three for a moment). Each pins the SSTables of its time until the limits
+// pass it. Entries that a savepoint needs (see holdings) are kept beyond the limits, up to HeldAge and HeldBytes.
+//
+// Invariant: the ledger is never trimmed beyond the latest base, and that base is never removed. pass asserts both
+// (TestNothingIsTrimmedWithoutABase).
+type retention struct {
+	limits plan.Ledger
+	log    hclog.Logger
+	now    func() time.Time // decides when entries are trimmed; no result depends on it
+	every  time.Duration    // the least time between two bases
+	made   time.Time        // when the last base was made
+	// held lists, by txid, the savepoints that need entries before keep.
+	held func(v *ledgerView, keep batch.Txid) ([]holder, error)
+	seen LedgerStatus // as of the last pass
+}
+
+// ledgerBounds fills in the defaults.
+func ledgerBounds(l plan.Ledger) plan.Ledger {
+	if l.MaxAge == 0 {
+		l.MaxAge = plan.DefaultLedgerAge
+	}
+	if l.MaxBytes == 0 {
+		l.MaxBytes = plan.DefaultLedgerBytes
+	}
+	return l
+}
+
+// ledgerView is the ledger as one pass sees it.
+type ledgerView struct {
+	ctx         context.Context
+	db          *pebblestate.DB
+	now         time.Time
+	first, last batch.Txid
+}
+
+// pass makes a base if one is due, and trims what is out of bounds.
+func (r *retention) pass(ctx context.Context, db *pebblestate.DB) error {
+	v := &ledgerView{ctx: ctx, db: db, now: r.now()}
+	if v.first, v.last = db.Ledger(); v.last == 0 {
+		return nil
+	}
+	bases, err := db.Bases()
+	if err != nil {
+		return err
+	}
+	// newest is the latest base within the ledger. It is 0 if the bases were lost or the store was restored from a
+	// savepoint.
+	var newest batch.Txid
+	first := v.first
+	begin := make([]batch.Txid, 0, len(bases)+1)
+	for _, b := range bases {
+		if v.first <= b.Txid && b.Txid <= v.last {
+			newest = b.Txid
+			begin = append(begin, b.Txid)
+		}
+	}
+	lost := newest == 0 && v.first > 1
+	half, err := v.within(r.limits, 1, 2)
+	if err != nil {
+		return err
+	}
+	if (lost || newest+1 < half) && v.last > newest && (lost || r.made.IsZero() || v.now.Sub(r.made) >= r.every) {
+		began := time.Now()
+		b, err := db.MakeBase(ctx, v.now)
+		if err != nil {
+			return fmt.Errorf("making a base: %w", err)
+		}
+		r.made = v.now
+		newest = b.Txid
+		begin = append(begin, b.Txid)
+		r.log.Info("the ledger has a new base snapshot for replays",
+			"txid", uint64(b.Txid), "bytes", b.Bytes, "took", time.Since(began).Round(time.Millisecond))
+	}
+	bound, err := v.overdue(r.limits)
+	if err != nil {
+		return err
+	}
+	bound = min(bound, newest) // the base's own entry stays, because it identifies the base's history
+	keep, heldFor, unknown := r.hold(v, bound)
+	if keep > v.first {
+		invariant.Check(keep <= newest, "the ledger would start at txid %d, after its latest base %d", keep, newest)
+		if err := db.TrimLedger(ctx, keep); err != nil {
+			return err
+		}
+		r.log.Debug("the ledger is trimmed", "first", uint64(keep), "last", uint64(v.last), "removed", uint64(keep-v.first))
+		v.first = keep
+	}
+	// A base pins SSTables, so it goes once the limits have passed it. That also holds where entries are kept for a
+	// savepoint, because their replay starts at the savepoint.
+	stale := max(v.first, bound)
+	if len(bases) > 0 && bases[0].Txid < stale {
+		invariant.Check(newest == 0 || stale <= newest, "the latest base %d would be removed", newest)
+		if err := db.RemoveBases(stale); err != nil {
+			return err
+		}
+	}
+	if v.first > first {
+		if err := db.CompactLedger(ctx); err != nil {
+			return err
+		}
+	}
+	seen := LedgerStatus{First: v.first, HeldFor: heldFor}
+	for _, txid := range begin {
+		if v.first > 1 && txid >= stale {
+			seen.Base = txid
+			break
+		}
+	}
+	if seen.Bytes, err = db.LedgerBytes(v.first); err == nil {
+		r.seen = seen
+	}
+	return errors.Join(unknown, err)
+}
+
+// hold returns the first txid to keep. It lowers bound so that the entries after the oldest savepoint stay, within
+// HeldAge and HeldBytes: any later txid can then be restored. While savepoints cannot be listed it keeps everything.
+func (r *retention) hold(v *ledgerView, bound batch.Txid) (keep batch.Txid, heldFor string, err error) {
+	if bound <= v.first {
+		return bound, "", nil
+	}
+	all, err := r.held(v, bound)
+	if err != nil {
+		return v.first, r.seen.HeldFor, err
+	}
+	limit, err := v.within(plan.Ledger{MaxAge: r.limits.HeldAge, MaxBytes: r.limits.HeldBytes}, 1, 1)
+	if err != nil {
+		return v.first, r.seen.HeldFor, err
+	}
+	kept := slices.IndexFunc(all, func(h holder) bool { return h.txid+1 >= limit })
+	if keep = bound; kept < 0 {
+		kept = len(all)
+	} else {
+		h := &all[kept]
+		keep, heldFor = max(v.first, min(bound, h.txid)), h.name
+		if h.name != r.seen.HeldFor {
+			r.logHeld(h)
+		}
+	}
+	for _, h := range all[:kept] {
+		if h.txid+1 < keep {
+			r.log.Warn("a savepoint needs more of the ledger than is kept for savepoints (ledger: held): "+
+				"it can be restored, but not with --to-txid any more",
+				"savepoint", h.name, "txid", uint64(h.txid))
+		}
+	}
+	return keep, heldFor, nil
+}
+
+// logHeld logs which savepoint keeps the ledger beyond its limits.
+func (r *retention) logHeld(h *holder) {
+	if h.making {
+		r.log.Info("ledger retention limit exceeded because a savepoint in progress depends on older entries",
+			"savepoint", h.name, "txid", uint64(h.txid))
+		return
+	}
+	r.log.Info("ledger retention limit exceeded because a savepoint depends on older entries; "+
+		"remove the savepoint if you do not need to restore from it to a later txid",
+		"savepoint", h.name, "txid", uint64(h.txid))
+}
+
+// Age may exceed its limit by 1/slack, and count and size are trimmed to 1/slack below theirs, so that not every pass
+// trims.
+const slack = 32
+
+// overdue returns the first txid to keep. That is the ledger's first unless a limit is exceeded.
+func (v *ledgerView) overdue(l plan.Ledger) (batch.Txid, error) {
+	loose := l
+	if l.MaxAge > 0 {
+		loose.MaxAge += l.MaxAge / slack
+	}
+	keep, err := v.within(loose, 1, 1)
+	if err != nil || keep == v.first {
+		return v.first, err
+	}
+	tight := l
+	if tight.MaxBatches > 0 {
+		tight.MaxBatches = max(1, tight.MaxBatches-tight.MaxBatches/slack)
+	}
+	if tight.MaxBytes > 0 {
+		tight.MaxBytes -= tight.MaxBytes / slack
+	}
+	return v.within(tight, 1, 1)
+}
+
+// within returns the first txid whose entry is within num/den of the limits. The last entry always is.
+func (v *ledgerView) within(l plan.Ledger, num, den int64) (batch.Txid, error) {
+	first := v.first
+	if n := l.MaxBatches; n > 0 {
+		if n = max(1, n*num/den); int64(v.last-first) >= n {
+			first = v.last - batch.Txid(n) + 1
+		}
+	}
+	if l.MaxAge > 0 {
+		since := v.now.Add(-l.MaxAge / time.Duration(den) * time.Duration(num))
+		var err error
+		if first, err = v.search(first, func(txid batch.Txid) (bool, error) {
+			at, err := v.committed(txid)
+			return !at.Before(since), err
+		}); err != nil {
+			return first, err
+		}
+	}
+	if l.MaxBytes > 0 {
+		limit := l.MaxBytes / den * num
+		return v.search(first, func(txid batch.Txid) (bool, error) {
+			n, err := v.db.LedgerBytes(txid)
+			return n <= limit, err
+		})
+	}
+	return first, nil
+}
+
+// search returns the first txid at or after from for which in holds, or the last if there is none. in is monotonic.
+func (v *ledgerView) search(from batch.Txid, in func(batch.Txid) (bool, error)) (batch.Txid, error) {
+	if ok, err := in(from); ok || err != nil { // the common case
+		return from, err
+	}
+	var failed error
+	n := sort.Search(int(v.last-from), func(i int) bool {
+		if failed != nil {
+			return true
+		}
+		ok, err := in(from + batch.Txid(i))
+		failed = err
+		return ok
+	})
+	return from + batch.Txid(n), failed
+}
+
+func (v *ledgerView) committed(txid batch.Txid) (time.Time, error) {
+	e, err := v.entry(txid)
+	return e.Committed, err
+}
+
+func (v *ledgerView) entry(txid batch.Txid) (txstate.Entry, error) {
+	for e, err := range v.db.Store().Entries(v.ctx, txid, txid) {
+		return e, err
+	}
+	return txstate.Entry{}, fmt.Errorf("the ledger has no entry of txid %d", txid)
+}

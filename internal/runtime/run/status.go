@@ -1,0 +1,134 @@
+package run
+
+import (
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/notice"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// The types in this file are public API: package engine has an alias for each, whose comment documents every field.
+
+// Status is the state of a run at one moment.
+type Status struct {
+	Pipeline     string
+	Dir          string
+	Began        time.Time
+	Epoch        batch.Epoch
+	Txid         batch.Txid     // the last committed
+	Last         *txstate.Entry // nil until this run has committed a batch
+	Draining     bool
+	Role         Role
+	Reasons      []string // why batches cannot be processed; empty if the pipeline is ready
+	InFlight     []InFlight
+	Partitions   []PartitionStatus
+	Mirrors      []MirrorStatus
+	Sinks        []SinkStatus
+	Left         []MirrorFailures // of earlier terms
+	Savepoints   *SavepointStatus // nil if none are scheduled
+	Ledger       *LedgerStatus    // nil until the ledger has been inspected
+	Failure      error            // the last failure; nil if there was none
+	FailureSince time.Time
+	Failing      bool // Failure persists
+
+	Findings
+}
+
+// Findings is what a run has noticed about its input.
+type Findings struct {
+	Rejected []notice.Rejections // by this run
+	Warnings []string
+	Open     []exec.OpenWindows // set when a bounded run has caught up
+}
+
+// Role is the relation of a process to the pipeline's lock.
+type Role uint8
+
+// The roles.
+const (
+	Sole Role = iota
+	Leader
+	Standby
+)
+
+// String returns "leader" or "standby", and "" for Sole.
+func (r Role) String() string {
+	switch r {
+	case Leader:
+		return "leader"
+	case Standby:
+		return "standby"
+	case Sole:
+	}
+	return ""
+}
+
+// InFlight is a batch that has begun and has not committed.
+type InFlight struct {
+	Txid    batch.Txid
+	Attempt batch.Attempt
+	Phase   string
+}
+
+// PartitionStatus is the position of one source partition. An offset that is not known yet is -1.
+type PartitionStatus struct {
+	batch.Partition
+	Committed int64 // the next offset to process
+	End       int64 // the offset after the last readable record
+	LogEnd    int64 // above End while an open transaction holds the partition back
+	Oldest    time.Time
+	Err       error
+}
+
+// Lag returns the number of offsets between Committed and End, or -1 if either is unknown. An End that was fetched
+// before the last commit can be below Committed; the lag is then 0.
+func (p *PartitionStatus) Lag() int64 {
+	if p.Committed < 0 || p.End < 0 {
+		return -1
+	}
+	return max(0, p.End-p.Committed)
+}
+
+// SinkStatus is the output that committed batches have delivered to one sink.
+type SinkStatus struct {
+	Name     string
+	Describe string
+	Txid     batch.Txid // the last with output; 0 if there was none
+	Records  int64
+}
+
+// MirrorStatus is the state of one mirror of the committed positions.
+type MirrorStatus struct {
+	Name string
+	txstate.MirrorStatus
+}
+
+// MirrorFailures counts the failures of one mirror by error code.
+type MirrorFailures struct {
+	Name     string
+	Failures map[batch.Code]int64
+}
+
+// LedgerStatus describes the ledger as of the last retention pass.
+type LedgerStatus struct {
+	First   batch.Txid
+	Base    batch.Txid // after which the earliest replay can start
+	Bytes   int64
+	HeldFor string // the savepoint that keeps entries beyond the retention limits
+}
+
+// SavepointStatus describes the scheduled savepoints of a run.
+type SavepointStatus struct {
+	Place    string
+	Name     string // of the latest; empty if there is none
+	Txid     batch.Txid
+	Bytes    int64
+	Took     time.Duration
+	Covered  time.Time // when the latest savepoint last contained everything committed
+	Made     int64
+	Failures int64
+	Err      error // why a savepoint that is due is missing
+	Since    time.Time
+}

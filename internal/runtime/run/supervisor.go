@@ -1,0 +1,232 @@
+package run
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/notice"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// Supervisor runs one pipeline in the background. Its fields do not change after Start, and each part synchronizes
+// itself, so its methods are safe for concurrent use.
+type Supervisor struct {
+	cfg       Config
+	log       hclog.Logger
+	observers observers
+	metrics   *Metrics // nil without Config.Registerer
+
+	store    *Store
+	progress *progress
+	health   *health
+	shutdown *shutdown
+	notices  *notice.Board
+	open     atomic.Pointer[[]exec.OpenWindows] // set when a bounded run has caught up
+	paused   atomic.Bool
+	feed     feed
+	readers  readers
+	trimmer  *trimmer
+	saver    *saver      // nil if no savepoints are scheduled
+	member   *membership // nil without a cluster
+}
+
+// Start opens the store, unless OpensLate, and starts the run. Cancelling ctx has the effect of Drain.
+func Start(ctx context.Context, cfg Config) (_ *Supervisor, err error) {
+	cfg.Standby = cfg.Standby || cfg.Plan.Cluster != nil
+	s := &Supervisor{
+		cfg: cfg, log: cfg.Logger.With("pipeline", cfg.Plan.Name),
+		progress: newProgress(), shutdown: newShutdown(),
+	}
+	role := Sole
+	if s.OpensLate() {
+		role = Standby
+	}
+	s.health = newHealth(role)
+	s.notices = notice.New(notice.Config{
+		Plan: cfg.Plan, Logger: s.log, Now: time.Now, Bounded: cfg.UntilCaughtUp, Locate: s.locate,
+	})
+	s.store = newStore(&s.cfg, s.log)
+	s.trimmer = &trimmer{plan: cfg.Plan, store: s.store, log: s.log}
+	if s.saver, err = newSaver(cfg.Plan, s.store, s.log); err != nil {
+		return nil, err
+	}
+	if cfg.Plan.Cluster != nil {
+		s.feed.keyless = true
+		if s.member, err = newMembership(s); err != nil {
+			return nil, err
+		}
+	}
+	if cfg.Registerer != nil {
+		s.metrics = NewMetrics(cfg.Plan.Name, s.Status)
+		s.metrics.paused, s.metrics.cluster, s.metrics.ended = s.Paused, s.Cluster, s.Done()
+		if err := s.metrics.register(cfg.Plan.Name, cfg.Registerer); err != nil {
+			if s.member != nil {
+				err = errors.Join(err, s.member.Close(ctx))
+			}
+			return nil, err
+		}
+		s.observers = append(s.observers, s.metrics)
+	}
+	if cfg.Observer != nil {
+		s.observers = append(s.observers, cfg.Observer)
+	}
+	switch {
+	case cfg.Standby && cfg.Plan.NewLock() == nil:
+		err = errNoLock(cfg.Plan.Name)
+	case !s.OpensLate():
+		err = s.openStore(ctx, cfg.Check)
+	}
+	if err != nil {
+		if s.metrics != nil {
+			cfg.Registerer.Unregister(s.metrics)
+		}
+		return nil, err
+	}
+	go func() {
+		var err error
+		defer func() { s.health.end(err) }()
+		defer s.notices.Close()
+		err = s.serve(ctx)
+	}()
+	return s, nil
+}
+
+// OpensLate reports whether the store is opened only once the process holds the lock, rather than by Start.
+func (s *Supervisor) OpensLate() bool { return s.cfg.Standby || s.cfg.Plan.Journal != nil }
+
+// Store gives access to the pipeline's database.
+func (s *Supervisor) Store() *Store { return s.store }
+
+// Drain starts a graceful shutdown and returns at once.
+func (s *Supervisor) Drain() {
+	s.shutdown.requested.fire()
+	s.shutdown.draining.fire()
+}
+
+// Pause keeps new batches from beginning, until Resume or the loss of the lock. Batches in flight still commit.
+func (s *Supervisor) Pause() {
+	if !s.paused.Swap(true) {
+		s.log.Info("paused")
+	}
+}
+
+// Paused reports whether Pause is in effect, in this process or in the master of its cluster.
+func (s *Supervisor) Paused() bool {
+	return s.paused.Load() || s.member != nil && s.member.MasterPause() != nil
+}
+
+// Resume ends a pause.
+func (s *Supervisor) Resume() {
+	if !s.paused.Swap(false) {
+		return
+	}
+	s.log.Info("resumed")
+	if x := s.health.get().term.get().exec; x != nil {
+		x.Wake()
+	}
+}
+
+// Plan returns the plan that the run was started with.
+func (s *Supervisor) Plan() *plan.Plan { return s.cfg.Plan }
+
+// Profile returns the totals of the batches that the current term has committed.
+func (s *Supervisor) Profile() exec.Profile {
+	if x := s.health.get().term.get().exec; x != nil {
+		return x.Profile()
+	}
+	return exec.NewProfile(s.cfg.Plan)
+}
+
+// Done is closed when the run has ended.
+func (s *Supervisor) Done() <-chan struct{} { return s.health.done }
+
+// Wait blocks until the run has ended, and returns the error that ended it, if any.
+func (s *Supervisor) Wait() error {
+	<-s.Done()
+	return s.health.get().result.err
+}
+
+// WaitFor blocks until txid has committed, the run has ended or ctx is done.
+func (s *Supervisor) WaitFor(ctx context.Context, txid batch.Txid) error {
+	for {
+		at, changed := s.progress.get()
+		if at.txid >= txid {
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-s.Done():
+			if err := s.Wait(); err != nil {
+				return err
+			}
+			return fmt.Errorf("the pipeline ended at txid %d: %w", at.txid, errEnded)
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// serve runs the pipeline, under its lock if it has one.
+func (s *Supervisor) serve(ctx context.Context) error {
+	// Cancellation must leave time for the batches in flight, so it becomes a drain and is not passed on.
+	defer context.AfterFunc(ctx, s.Drain)()
+	work, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	if s.member != nil {
+		return s.member.run(work)
+	}
+	if s.cfg.Plan.NewLock() != nil {
+		return s.underLock(work)
+	}
+	return s.runTerm(work, nil)
+}
+
+// openStore opens the store for the next term. If check is not nil and fails, the store is closed again.
+func (s *Supervisor) openStore(ctx context.Context, check func(context.Context, *pebblestate.DB) error) error {
+	var snap txstate.Snapshot
+	db, err := s.promote(ctx)
+	if db != nil {
+		snap, err = s.store.use(ctx, db)
+	} else if err == nil {
+		snap, err = s.store.open(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	if check != nil {
+		if _, err := read(s.store, func(db *pebblestate.DB) (any, error) { return nil, check(ctx, db) }); err != nil {
+			return errors.Join(err, s.store.detach().Close())
+		}
+	}
+	s.progress.resume(&snap)
+	s.readers.begin()
+	if s.cfg.AfterOpen != nil {
+		s.cfg.AfterOpen()
+	}
+	return nil
+}
+
+func (s *Supervisor) beforeClose() {
+	s.readers.end()
+	s.feed.end()
+	if s.cfg.BeforeClose != nil {
+		s.cfg.BeforeClose()
+	}
+}
+
+// retrier returns a retrier that gives up when the run drains or abandoned is closed. abandoned may be nil.
+func (s *Supervisor) retrier(abandoned <-chan struct{}) retrier {
+	return retrier{
+		draining: s.shutdown.draining.c, abandoned: abandoned,
+		health: s.health, observer: s.observers, log: s.log,
+	}
+}

@@ -1,0 +1,397 @@
+package run
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/coordinator"
+	"github.com/tridentd/tridentd/coordinator/runner"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/cluster"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/savepoint"
+	"github.com/tridentd/tridentd/sink"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// term is one period in which the process has the store open and processes batches.
+//
+// It starts the mirrors, the gates, the sources and sinks, the background jobs and the runner, in this order. At its
+// end it stops the runner and the jobs, then closes sources, sinks and mirrors concurrently, and the store last.
+type term struct {
+	s         *Supervisor
+	lease     txstate.Lease   // nil without a lock
+	master    *cluster.Master // of the open executor; nil without a cluster. Only the term's goroutine uses it.
+	retrier   retrier
+	abandoned chan struct{} // closed by abandon
+	finished  chan struct{} // closed when everything is closed; ends the term's watchers
+
+	mu  sync.Mutex // guards now; a leaf
+	now termState
+}
+
+// termState is the part of a term that other goroutines see.
+type termState struct {
+	mirrors mirrors
+	// These three are set together when the sources are open, and cleared when the store is detached.
+	exec   *exec.Executor
+	runner *runner.Runner
+	gates  *gates
+
+	ends    map[batch.Partition]int64 // the offsets at which a bounded run stops; nil until they are known
+	fatal   failure                   // passed to abandon
+	decided bool                      // the outcome is fixed, and abandon has no effect any more
+}
+
+// get returns the term's state; the zero state for a nil term.
+func (t *term) get() termState {
+	if t == nil {
+		return termState{}
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.now
+}
+
+// update applies a change atomically and returns the new state. f must only assign fields.
+func (t *term) update(f func(*termState)) termState {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	f(&t.now)
+	return t.now
+}
+
+// runTerm runs one term on the open store, and closes the store. lease is nil without a lock.
+func (s *Supervisor) runTerm(ctx context.Context, lease txstate.Lease) (err error) {
+	t := &term{s: s, lease: lease, abandoned: make(chan struct{}), finished: make(chan struct{})}
+	t.retrier = s.retrier(t.abandoned)
+	s.health.update(func(c *condition) { c.term = t })
+	// leased ends when the lease is lost. Everything that writes for the pipeline uses it, so nothing is written then.
+	leased, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	defer close(t.finished)
+	if lease != nil {
+		go t.when(lease.Lost(), func() {
+			s.log.Error("the lock is lost: what is in flight is dropped", "error", lease.Err())
+			cancel(lease.Err())
+		})
+	}
+	defer func() { err = t.closeStore(ctx, t.outcome(err)) }()
+	return t.connect(ctx, leased)
+}
+
+// when calls f once c is closed, unless the term finishes first.
+func (t *term) when(c <-chan struct{}, f func()) {
+	select {
+	case <-c:
+		f()
+	case <-t.finished:
+	}
+}
+
+// connect opens mirrors, sources and sinks, processes batches, and closes them again.
+func (t *term) connect(ctx, leased context.Context) (err error) {
+	s := t.s
+	ms, err := openMirrors(leased, s.cfg.Plan, t.lease, s.log)
+	if err != nil {
+		return err
+	}
+	t.update(func(st *termState) { st.mirrors = ms })
+	for r := range only[txstate.Recorder](ms) {
+		go t.when(r.Broken(), func() { t.abandon(r.Err()) })
+	}
+	g := newGates(leased, t.lease, ms, s.cfg.Plan.Journal != nil)
+	defer g.cut(nil)
+	go g.cutAfter(s.shutdown.draining.c, t.abandoned)
+
+	var x *exec.Executor
+	defer func() {
+		s.health.setClosing(err)
+		var wg sync.WaitGroup
+		defer wg.Wait()
+		wg.Go(func() {
+			writing, cancel := context.WithTimeout(leased, CloseGrace)
+			defer cancel()
+			if t.lease != nil && t.lease.Err() != nil { // leased ends a moment later
+				cancel()
+			}
+			ms.close(writing, s.log)
+		})
+		if x == nil {
+			return
+		}
+		if cerr := t.closeExecutor(ctx, x); err == nil && errors.Is(cerr, sink.ErrUnfinished) {
+			err = cerr
+		}
+	}()
+	x, snap, err := t.openExecutor(leased, ms)
+	if x == nil {
+		return err
+	}
+	c := newCommitter(x, g, &s.paused, snap.Txid)
+	c.repair(ms)
+	r, err := runner.New(runner.Config{
+		Coordinator: coordination(s.cfg.Plan), Snapshot: snap, Executor: c,
+		Logger: s.log, Observe: t.observer(g, ms), StopTimeout: StopTimeout,
+	})
+	if err != nil {
+		return err
+	}
+	s.progress.resume(&snap) // before Status reports the term as ready
+	t.update(func(st *termState) { st.exec, st.runner, st.gates = x, r, g })
+	s.observers.Resumed(snap.Txid)
+	s.log.Info("running", "txid", uint64(snap.Txid), "epoch", uint64(snap.Epoch), "data", s.cfg.Dir)
+	if err = t.process(leased, x, r); t.master != nil && s.open.Load() != nil && err == nil {
+		t.master.Finish()
+	}
+	return err
+}
+
+// openExecutor returns an executor whose sources and sinks are open. It returns nil if it fails or is interrupted.
+func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, snap txstate.Snapshot, err error) {
+	s := t.s
+	cfg := exec.Config{
+		Logger: s.log, Procs: s.cfg.Procs, Build: s.cfg.Build, Now: time.Now,
+		Mirrors: ms, Reopened: s.store.Reopen, Check: s.cfg.CheckDeterminism,
+		Hooks:    exec.Hooks{OnWrites: s.feed.publish, OnCommit: t.committed},
+		Delivery: s.cfg.Delivery,
+	}
+	cfg.Deliver = true
+	if cfg.Notices = s.notices; s.cfg.Drain {
+		cfg.OnDrained = s.shutdown.draining.fire
+	}
+	s.cfg.Memory.Bound(&cfg)
+	if m := s.metrics; m != nil {
+		cfg.OnChecked, cfg.OnPutOff = func(batch.Txid) { m.checked.Inc() }, m.putOff.Inc
+	}
+	guarded := false
+	ok, err := t.retrier.do(ctx, "opening the sources", coordinator.DefaultRetryMax, func(ctx context.Context) error {
+		db, err := s.store.writable(ctx)
+		if err != nil {
+			return err
+		}
+		if !guarded {
+			g := guard{
+				mirrors: ms, dir: s.cfg.Dir, entries: s.store.Entries,
+				pipeline: s.cfg.Plan.Name, fresh: s.cfg.Fresh, log: s.log,
+			}
+			if err := g.check(ctx, db); err != nil {
+				return err
+			}
+			guarded = true
+		}
+		if cfg.Plan, err = exec.PlanOn(ctx, db, s.cfg.Plan, s.log); err != nil {
+			return err
+		}
+		if err := cluster.CheckPlacement(db, cfg.Plan); err != nil {
+			return err
+		}
+		cfg.DB, cfg.Shards, cfg.PlanSum = db, db.Shards(), cfg.Plan.Sum()
+		if t.lease != nil {
+			cfg.Epoch, cfg.Claim = t.lease.Epoch(), t.lease.Claim
+		}
+		if s.member != nil {
+			x, t.master, snap, err = t.openAsMaster(ctx, cfg)
+		} else {
+			x = exec.New(cfg)
+			snap, err = x.Open(ctx)
+		}
+		if err != nil {
+			_ = t.closeExecutor(context.WithoutCancel(ctx), x) // it logs the error
+		}
+		return err
+	})
+	if !ok {
+		return nil, snap, err
+	}
+	return x, snap, nil
+}
+
+// closeExecutor closes sources and sinks, and logs the error that it returns.
+func (t *term) closeExecutor(ctx context.Context, x *exec.Executor) error {
+	if t.master != nil {
+		defer t.master.Close()
+	}
+	err := withinGrace(ctx, x.Close)
+	if err != nil {
+		t.s.log.Warn("a source or a sink didn't close cleanly", "error", err)
+	}
+	return err
+}
+
+// process runs batches and the background jobs until the runner stops.
+func (t *term) process(ctx context.Context, x *exec.Executor, r *runner.Runner) (err error) {
+	s := t.s
+	savepoint.SweepCopies(s.cfg.Dir)
+	// A bounded run that catches up lets its jobs finish.
+	caughtUp := func() bool {
+		return s.cfg.UntilCaughtUp && err == nil && ctx.Err() == nil && isClosed(s.shutdown.draining.c) &&
+			!isClosed(t.abandoned)
+	}
+	stopTrimming := s.trimmer.start(ctx, s.shutdown.requested.c)
+	defer func() { stopTrimming(caughtUp()) }()
+	stopSaving := s.saver.start(ctx, s.shutdown.requested.c)
+	defer func() { stopSaving(caughtUp()) }()
+
+	stopped := make(chan struct{})
+	defer close(stopped)
+	go t.forwardDrain(r, stopped)
+	if isClosed(t.abandoned) { // before abandon could see the runner
+		r.Stop()
+	}
+	if s.cfg.UntilCaughtUp {
+		// Batches do not wait for the ends: an unreachable partition delays only the end of the run.
+		asking, cancel := context.WithCancel(ctx)
+		asked := make(chan error, 1)
+		go func() {
+			err := t.findEnds(asking, x)
+			if err != nil {
+				r.Stop()
+			}
+			asked <- err
+		}()
+		defer func() {
+			cancel()
+			if aerr := <-asked; aerr != nil && !errors.Is(aerr, context.Canceled) {
+				err = errors.Join(aerr, err)
+			}
+		}()
+	}
+	if err = r.Run(ctx); caughtUp() && !isClosed(s.shutdown.requested.c) {
+		var open []exec.OpenWindows
+		open, err = x.StillOpen(ctx)
+		s.open.Store(&open)
+	}
+	return err
+}
+
+// forwardDrain drains the runner when the run drains, and stops it if that takes longer than Config.Grace.
+func (t *term) forwardDrain(r *runner.Runner, stopped <-chan struct{}) {
+	select {
+	case <-t.s.shutdown.draining.c:
+	case <-stopped:
+		return
+	}
+	r.Drain()
+	if grace := t.s.cfg.Grace; expires(grace, stopped) {
+		t.s.log.Warn("batches in flight didn't finish in time: they are dropped, and the next run repeats them",
+			"grace", grace)
+		r.Stop()
+	}
+}
+
+// findEnds queries the sources for the offsets at which a bounded run stops.
+func (t *term) findEnds(ctx context.Context, x *exec.Executor) error {
+	_, err := t.retrier.do(ctx, "fetching the sources' end offsets", coordinator.DefaultRetryMax,
+		func(ctx context.Context) error {
+			ends, err := x.Ends(ctx)
+			if err == nil {
+				t.update(func(st *termState) { st.ends = ends })
+			}
+			return err
+		})
+	t.drainIfCaughtUp()
+	return err
+}
+
+func (t *term) drainIfCaughtUp() {
+	if st := t.get(); st.ends != nil && st.exec != nil && st.exec.Reached(st.ends) {
+		t.s.shutdown.draining.fire()
+	}
+}
+
+// committed is called for each batch, in txid order, after its commit has been synced.
+func (t *term) committed(e *txstate.Entry) {
+	t.s.observers.Committed(e)
+	t.s.notices.Committed()
+	t.s.progress.commit(e)
+	took := e.Took.Read + e.Took.Process + e.Took.Commit
+	t.s.log.Debug("committed", "txid", uint64(e.Txid), "attempt", e.Attempt.String(),
+		"records", e.Counts.Read, "took", took.Round(time.Microsecond))
+	t.drainIfCaughtUp()
+}
+
+// observer returns the function that forwards the coordinator's failures and attempts.
+func (t *term) observer(g *gates, ms mirrors) func(time.Time, coordinator.Event, []coordinator.Action) {
+	return func(_ time.Time, ev coordinator.Event, actions []coordinator.Action) {
+		if err := coordinator.FailureOf(ev); err != nil {
+			t.s.observers.Failed(err)
+			if batch.KindOf(err) == batch.Permanent {
+				g.cut(errCut) // the run is ending, so no batch may keep waiting at a gate
+			}
+		}
+		for _, a := range actions {
+			if p, ok := a.(coordinator.Process); ok { // an attempt that finds nothing to plan does not count
+				t.s.observers.Begun(p.Txid, p.Attempt)
+				for m := range only[txstate.Observing](ms) {
+					m.Begun(p.Txid, p.Attempt)
+				}
+			}
+		}
+	}
+}
+
+// abandon ends the term with a permanent failure that belongs to no batch. Batches in flight are dropped, except for a
+// commit in progress. Only the first call counts. Unlike a drain it does not end a standby's run if the lock turns out
+// to be lost.
+func (t *term) abandon(err error) {
+	first := false
+	st := t.update(func(st *termState) {
+		if first = !st.decided; first {
+			st.decided = true
+			st.fatal.set(err)
+			close(t.abandoned)
+		}
+	})
+	if !first {
+		return
+	}
+	t.s.observers.Failed(err)
+	if st.runner != nil {
+		st.runner.Stop()
+	}
+}
+
+// outcome returns the error with which the term ends, given the one with which processing stopped.
+func (t *term) outcome(err error) error {
+	if fatal := t.update(func(st *termState) { st.decided = true }).fatal.err; fatal != nil {
+		err = errors.Join(fatal, err)
+	}
+	if t.lease != nil {
+		if lost := t.s.lossOf(t.lease, err); lost != nil {
+			return lost // the other errors are its consequences
+		}
+	}
+	return err
+}
+
+// closeStore closes the store of a term that ends with err, and adds its own error.
+func (t *term) closeStore(ctx context.Context, err error) error {
+	s := t.s
+	s.health.setClosing(err)
+	db := s.store.detach() // first, so that Status does not take the term for one that is starting
+	t.update(func(st *termState) { st.exec, st.runner, st.gates = nil, nil, nil })
+	s.beforeClose()
+	if db == nil {
+		return err
+	}
+	if err == nil {
+		_ = withinGrace(ctx, db.Flush) // a flush only speeds up the next start, and the store logs its failure
+	}
+	return errors.Join(err, db.CloseBy(s.shutdown.requested.c))
+}
+
+func coordination(p *plan.Plan) coordinator.Config {
+	l := p.Batch
+	return coordinator.Config{
+		MaxPending: l.MaxPending, Interval: l.Interval, Timeout: l.Timeout,
+		Retry:   coordinator.Retry{Min: l.Retry.Min, Max: l.Retry.Max, Attempts: uint32(l.Retry.Attempts), For: l.Retry.For},
+		Seed:    xxhash.Sum64String(p.Name),
+		Outside: len(p.Sinks)+len(p.Outside) > 0,
+	}
+}
