@@ -15,6 +15,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/dataflow"
 	"github.com/tridentd/tridentd/internal/format/csvscan"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/txstate"
 )
 
 // fileInput is a source or a static table that reads CSV or JSON files.
@@ -261,7 +262,7 @@ func (m *model) markWhole(sink string, from []*node, visited map[*streamDecl]boo
 func (m *model) correctColumnNames(p *plan.Plan) {
 	for _, s := range m.sources {
 		if s.decode.renamed && s.decode.wholeTo != "" {
-			p.Correct(plan.Correction{Name: "column-names"})
+			p.Correct(plan.Correction{Name: "column-names", Since: txstate.SemanticsStableDigests})
 		}
 	}
 }

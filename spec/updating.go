@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/dataflow"
 	"github.com/tridentd/tridentd/internal/compile/expr"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/txstate"
 )
 
 // This file holds what the steps share about updating streams (docs/guide/updating-streams.md).
@@ -76,7 +77,7 @@ func (p *Pipeline) planRetraction(pl *plan.Plan) {
 			return !stored || retracts
 		}), nil
 	}
-	pl.Correct(plan.Correction{Name: "retractions", Affects: stale})
+	pl.Correct(plan.Correction{Name: "retractions", Since: txstate.SemanticsStableDigests, Affects: stale})
 	pl.Initial = func(store plan.Stored) (*plan.Plan, error) {
 		uncorrected, _ := stale(store)
 		old, err := p.reparse(uncorrected)

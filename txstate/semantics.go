@@ -18,9 +18,11 @@ const (
 	// version also digests their step label and cause. It also includes the corrections that docs/internals/format.md
 	// lists.
 	SemanticsStableDigests Semantics = 2
+	// Semantics3 includes the corrections that docs/internals/format.md lists for version 3.
+	Semantics3 Semantics = 3
 
-	// CurrentSemantics is the version of new batches.
-	CurrentSemantics = SemanticsStableDigests
+	// CurrentSemantics is the version of new batches. Its value grows from release to release.
+	CurrentSemantics = Semantics3
 )
 
 // SemanticsOf returns the version of a committed entry, or CurrentSemantics if the store does not hold that entry.

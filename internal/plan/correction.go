@@ -5,13 +5,16 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/state"
+	"github.com/tridentd/tridentd/txstate"
 )
 
-// Correction is a change to results that batches of txstate.SemanticsInitial predate. A plan lists the corrections that
-// can affect it, so that a replay that differs names them instead of blaming the user's functions or disk.
+// Correction is a change to results that older batches predate. A plan lists the corrections that can affect it, so
+// that a replay that differs names them instead of blaming the user's functions or disk.
 type Correction struct {
 	// Name identifies the correction in messages and in docs/internals/format.md.
 	Name string
+	// Since is the first semantics version that has the correction.
+	Since txstate.Semantics
 	// Affects returns the states whose stored rows the correction invalidates. If there are any, the store keeps the
 	// initial semantics until a migration rebuilds them. It is nil if the correction leaves stored rows valid. It is
 	// called at each start on a store that has the initial semantics.
@@ -19,7 +22,7 @@ type Correction struct {
 }
 
 // SchemaResolution is the correction of how records with a schema ID are matched with the pipeline's own schema.
-var SchemaResolution = Correction{Name: "schema-resolution"}
+var SchemaResolution = Correction{Name: "schema-resolution", Since: txstate.SemanticsStableDigests}
 
 // Stored is the committed content of a store.
 type Stored interface {

@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/op/changelog"
 	"github.com/tridentd/tridentd/internal/op/windowop"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/txstate"
 )
 
 // Compile returns a new plan with the sources, exchanges, sinks, static tables and queries of a finished graph. The
@@ -41,10 +42,10 @@ func Compile(g *dataflow.Graph) *plan.Plan {
 		p.Correct(correction)
 	}
 	if anyStage(g, expands) {
-		p.Correct(plan.Correction{Name: "record-limits"})
+		p.Correct(plan.Correction{Name: "record-limits", Since: txstate.SemanticsStableDigests})
 	}
 	if anyStage(g, func(s *dataflow.Stage) bool { return s.KeepsMembers }) {
-		p.Correct(plan.Correction{Name: "kept-members"})
+		p.Correct(plan.Correction{Name: "kept-members", Since: txstate.SemanticsStableDigests})
 	}
 	slices.SortFunc(p.Queries, func(a, b *plan.Query) int { return strings.Compare(a.Name, b.Name) })
 	return p

@@ -8,6 +8,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/dataflow"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/txstate"
 )
 
 // numberKeys is the correction that makes 2 and 2.0 one key. Old batches are reproduced, so it concerns only stored rows.
@@ -41,7 +42,7 @@ func numberKeys(g *dataflow.Graph) (c plan.Correction, applies bool) {
 		}
 		return states, nil
 	}
-	return plan.Correction{Name: "number-keys", Affects: affects}, len(stateful) > 0
+	return plan.Correction{Name: "number-keys", Since: txstate.SemanticsStableDigests, Affects: affects}, len(stateful) > 0
 }
 
 // followsMatching reports whether a lookup or a join may lie upstream of an operator.

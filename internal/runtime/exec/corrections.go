@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"slices"
@@ -103,19 +104,21 @@ func (s stored) Keys(name string) iter.Seq2[[]byte, error] {
 	}
 }
 
-// correctionInput stands for all input that the first release rejected and this one reads.
+// correctionInput stands for all input that an earlier release rejected and this one reads.
 const correctionInput = "readable-input"
 
 // CorrectionsFor names the corrections that can change the result of a recorded batch when this build computes it.
 func CorrectionsFor(p *plan.Plan, e *txstate.Entry) (names []string) {
-	if e.Semantics != txstate.SemanticsInitial {
+	if cmp.Or(e.Semantics, txstate.CurrentSemantics) >= txstate.CurrentSemantics {
 		return nil
 	}
 	if e.Counts.Rejected > 0 {
 		names = append(names, correctionInput)
 	}
 	for _, c := range p.Corrections {
-		names = append(names, c.Name)
+		if e.Semantics < c.Since {
+			names = append(names, c.Name)
+		}
 	}
 	return names
 }
