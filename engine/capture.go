@@ -6,7 +6,8 @@ import (
 
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/op/changelog"
+	"github.com/tridentd/tridentd/internal/format/debezium"
+	"github.com/tridentd/tridentd/internal/op/cdc"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
@@ -41,12 +42,12 @@ func Capture[K comparable, V any](
 		}
 	}
 	x, index, step := plan.Table(name, schema), len(p.exchanges), "capture "+name
-	changelog.InstallCapture(x)
+	cdc.InstallCapture(x)
 	p.onOneSlot(x)
 	t.moving, t.rows = x.Output, &stateRows{p: p, name: name, exchange: x, sources: s.sources, trail: s.trail}
 	t.rows.stage(step)
 	next := x.Next
-	x.Next = func() plan.StageTask { return changelog.CapturedRows(next()) }
+	x.Next = func() plan.StageTask { return cdc.CapturedRows(next()) }
 	p.exchanges = append(p.exchanges, x)
 	for _, kept := range []*plan.State{x.Output, x.State, x.Index} {
 		p.define(s.trail, kept.Schema.Name, "capture")
@@ -58,12 +59,12 @@ func Capture[K comparable, V any](
 	return t
 }
 
-var captureOps = map[codec.ChangeOp]changelog.Op{
-	codec.OpSnapshot: changelog.OpSnapshot, codec.OpInsert: changelog.OpInsert, codec.OpUpdate: changelog.OpUpdate,
-	codec.OpDelete: changelog.OpDelete, codec.OpTombstone: changelog.OpTombstone, codec.OpTruncate: changelog.OpTruncate,
+var captureOps = map[codec.ChangeOp]debezium.Op{
+	codec.OpSnapshot: debezium.OpSnapshot, codec.OpInsert: debezium.OpInsert, codec.OpUpdate: debezium.OpUpdate,
+	codec.OpDelete: debezium.OpDelete, codec.OpTombstone: debezium.OpTombstone, codec.OpTruncate: debezium.OpTruncate,
 }
 
-// capturer sends one task's events to a changelog.Capture.
+// capturer sends one task's events to a cdc.Capture.
 type capturer[K comparable, V any] struct {
 	b      *builder
 	step   string
@@ -77,8 +78,8 @@ type capturer[K comparable, V any] struct {
 }
 
 func (c *capturer[K, V]) add(rc *rec, from codec.ChangeEvent[V]) {
-	e := changelog.Event{Op: captureOps[from.Op], Table: from.Table, KeyChange: from.KeyChange}
-	e.Position = changelog.Position{LSN: from.LSN, File: from.BinlogFile, Offset: from.BinlogOffset}
+	e := cdc.Event{Op: captureOps[from.Op], Table: from.Table, KeyChange: from.KeyChange}
+	e.Position = debezium.Position{LSN: from.LSN, File: from.BinlogFile, Offset: from.BinlogOffset}
 	if !from.CommitTime.IsZero() {
 		e.Position.Time = from.CommitTime.UnixMilli()
 	}
@@ -86,9 +87,9 @@ func (c *capturer[K, V]) add(rc *rec, from codec.ChangeEvent[V]) {
 		return
 	}
 	switch {
-	case e.Op == changelog.OpTombstone && len(e.Key) == 0: // the record's key is not the table's
+	case e.Op == debezium.OpTombstone && len(e.Key) == 0: // the record's key is not the table's
 		return
-	case e.Op == changelog.OpUpdate && len(c.oldKey) > 0 && !slices.Equal(c.oldKey, e.Key):
+	case e.Op == debezium.OpUpdate && len(c.oldKey) > 0 && !slices.Equal(c.oldKey, e.Key):
 		e.KeyChange = true
 		c.send(rc, e.DeleteOf(c.oldKey))
 	}
@@ -97,11 +98,11 @@ func (c *capturer[K, V]) add(rc *rec, from codec.ChangeEvent[V]) {
 }
 
 // encode sets c.oldKey, and the key and the row of e.
-func (c *capturer[K, V]) encode(from *codec.ChangeEvent[V], e *changelog.Event) (err error) {
+func (c *capturer[K, V]) encode(from *codec.ChangeEvent[V], e *cdc.Event) (err error) {
 	switch e.Op {
 	case 0:
 		return fmt.Errorf("%q is not the operation of a change event", from.Op)
-	case changelog.OpTruncate:
+	case debezium.OpTruncate:
 		return nil
 	default:
 	}
@@ -122,7 +123,7 @@ func (c *capturer[K, V]) encode(from *codec.ChangeEvent[V], e *changelog.Event) 
 			}
 		}
 	}
-	if len(e.Key) == 0 && e.Op != changelog.OpTombstone {
+	if len(e.Key) == 0 && e.Op != debezium.OpTombstone {
 		return fmt.Errorf("the event lacks the key %s", columnNames(c.schema.Key))
 	}
 	return nil
@@ -137,7 +138,7 @@ func (c *capturer[K, V]) appendKey(dst []byte, image *codec.RowImage[V]) ([]byte
 	return c.keys.Encode(dst, c.key(image.Row))
 }
 
-func (c *capturer[K, V]) send(rc *rec, e *changelog.Event) {
+func (c *capturer[K, V]) send(rc *rec, e *cdc.Event) {
 	var err error
 	if c.buf, err = e.AddTo(rc.tc.Out[c.index], c.buf); err != nil {
 		rc.fail(tooLarge(c.step, err))

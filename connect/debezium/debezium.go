@@ -26,7 +26,6 @@ import (
 	"github.com/tridentd/tridentd/internal/format/debezium"
 	"github.com/tridentd/tridentd/internal/format/debezium/debeziumavro"
 	"github.com/tridentd/tridentd/internal/format/jsonscan"
-	"github.com/tridentd/tridentd/internal/op/changelog"
 )
 
 // Format is a codec.Decoder of the change events of a table with rows of type V. Its methods return changed copies.
@@ -203,7 +202,7 @@ func (d *decoder[V]) Decode(r *batch.Record, into *codec.ChangeEvent[V]) error {
 		return nil
 	}
 	// A null in the old row may also be a column that the database has not logged.
-	if err = d.image(old, func(i int) bool { return old[i].IsNull() }, &into.Before); e.Op == changelog.OpDelete {
+	if err = d.image(old, func(i int) bool { return old[i].IsNull() }, &into.Before); e.Op == debezium.OpDelete {
 		return err
 	} else if err != nil {
 		into.Before = codec.RowImage[V]{}

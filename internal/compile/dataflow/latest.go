@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/internal/compile/expr"
+	"github.com/tridentd/tridentd/internal/op/cdc"
 	"github.com/tridentd/tridentd/internal/op/changelog"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -18,7 +19,7 @@ type Latest struct {
 	Remove   *expr.Expr    // selects the rows that delete their key; nil for none
 	Values   []Field       // the fields that are stored besides the key
 	History  time.Duration // for how long of event time replaced rows are kept; 0 for not at all. It excludes a TTL
-	Captured bool          // it takes the change events of a source: see changelog.Capture. This excludes Remove, History and a TTL
+	Captured bool          // it takes the change events of a source: see cdc.Capture. This excludes Remove, History and a TTL
 	Streamed bool          // a stage follows it; this must be set before Graph.Add
 }
 
@@ -36,7 +37,7 @@ func (l *Latest) finish(g *Graph) {
 	s := l.State
 	s.Schema = state.Schema{Name: s.Name, Kind: "rows", Key: StateColumns(l.Key), Values: StateColumns(l.Values)}
 	if l.Captured {
-		s.Auxiliary, s.Index = changelog.CaptureSchemas(s.Schema)
+		s.Auxiliary, s.Index = cdc.CaptureSchemas(s.Schema)
 	}
 	if g.finishTTL(&l.Exchange); l.History > 0 {
 		s.Auxiliary = state.Schema{Name: s.Name + plan.HistorySuffix, Kind: "opaque", Key: s.Schema.Key, Values: s.Schema.Values}

@@ -17,7 +17,6 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/format/schemaid"
-	"github.com/tridentd/tridentd/internal/op/changelog"
 )
 
 // Options are the settings of a Decoder.
@@ -79,10 +78,10 @@ type Reader interface {
 
 // Event is a decoded change event. Its slices have an element for each wanted column.
 type Event struct {
-	Op        changelog.Op
-	Position  changelog.Position
-	Table     string // see changelog.Event
-	KeyChange bool   // see changelog.Event
+	Op        Op
+	Position  Position
+	Table     string // the qualified name of the database table; empty if it is unknown
+	KeyChange bool   // marks the delete and the insert that stand for an update of the key
 	// Row is the new row. For a delete or a tombstone it holds what is known of the old one, often only the key.
 	Row []value.Value
 	// Before is what is known of the old row of an update; otherwise nil.
@@ -123,9 +122,9 @@ func Names(columns []Column) []string {
 	return names
 }
 
-var operations = map[string]changelog.Op{
-	"r": changelog.OpSnapshot, "c": changelog.OpInsert, "u": changelog.OpUpdate, "d": changelog.OpDelete,
-	"t": changelog.OpTruncate,
+var operations = map[string]Op{
+	"r": OpSnapshot, "c": OpInsert, "u": OpUpdate, "d": OpDelete,
+	"t": OpTruncate,
 }
 
 var errNoOp = batch.WithRemedy(errors.New("the record is not a Debezium change event: it has no op"),
@@ -141,7 +140,7 @@ func (d *Decoder) Decode(r *batch.Record) (e Event, err error) {
 	}
 	switch {
 	case r.Value == nil || p.Null:
-		e.Op = changelog.OpTombstone
+		e.Op = OpTombstone
 		e.Row, err = d.key(r)
 		return e, err
 	case p.Op.Kind() != value.String:
@@ -155,17 +154,17 @@ func (d *Decoder) Decode(r *batch.Record) (e Event, err error) {
 		return h.Key == "__debezium.newkey" || h.Key == "__debezium.oldkey"
 	})
 	if !e.Op.Sets() {
-		if e.Row = d.oldRow(); e.Op == changelog.OpDelete && !slices.ContainsFunc(e.Row, isSet) {
+		if e.Row = d.oldRow(); e.Op == OpDelete && !slices.ContainsFunc(e.Row, isSet) {
 			e.Row, err = d.key(r)
 		}
 		return e, err
 	}
-	if e.Op == changelog.OpUpdate {
+	if e.Op == OpUpdate {
 		e.Before = d.oldRow()
 	}
 	e.Row = p.After
 	for i, v := range e.Row {
-		if e.Op != changelog.OpSnapshot && d.placeholder.matches(v) {
+		if e.Op != OpSnapshot && d.placeholder.matches(v) {
 			e.Row[i], e.Unchanged = value.NullValue(), append(e.Unchanged, i)
 		} else if e.Row[i], err = d.convert(i, v); err != nil {
 			return e, fmt.Errorf("field %s: %w", d.columns[i].Name, err)
@@ -175,10 +174,10 @@ func (d *Decoder) Decode(r *batch.Record) (e Event, err error) {
 }
 
 // source returns the position and the table of the current event.
-func (d *Decoder) source() (at changelog.Position, table string) {
+func (d *Decoder) source() (at Position, table string) {
 	s := &d.parts.Source
 	lsn, commit, file, pos, names := s[0], s[1], s[2], s[3], s[4:]
-	at = changelog.Position{LSN: intOrZero(lsn), Time: intOrZero(commit)}
+	at = Position{LSN: intOrZero(lsn), Time: intOrZero(commit)}
 	if file.Kind() == value.String && pos.Kind() == value.Int { // as in mysql-bin.000042
 		name := file.Str()
 		if n, err := strconv.ParseInt(name[strings.LastIndexByte(name, '.')+1:], 10, 64); err == nil {

@@ -70,9 +70,6 @@ func (o *TimeOver) Grows(keyed bool) string {
 	return plan.GrowsWithKeys(keyed && !o.forgets())
 }
 
-// Grows implements plan.Growing.
-func (*Capture) Grows(keyed bool) string { return plan.GrowsWithKeys(keyed) }
-
 // Grows implements plan.Growing. Otherwise the state grows only as its producers do.
 func (o *Upsert) Grows(keyed bool) string {
 	if o.Windows {

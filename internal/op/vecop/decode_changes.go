@@ -10,7 +10,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/dataflow"
 	"github.com/tridentd/tridentd/internal/format/debezium"
-	"github.com/tridentd/tridentd/internal/op/changelog"
+	"github.com/tridentd/tridentd/internal/op/cdc"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -98,7 +98,7 @@ func (in *recordInput) decodeChanges(d *changeDecoder, records []batch.Record) (
 		return nil, nil
 	}
 	for _, i := range d.taken {
-		if d.events[i].Op != changelog.OpTombstone {
+		if d.events[i].Op != debezium.OpTombstone {
 			t.sel = append(t.sel, i)
 		} else if tables == 0 {
 			t.tc.Filtered++
@@ -110,7 +110,7 @@ func (in *recordInput) decodeChanges(d *changeDecoder, records []batch.Record) (
 	return t.sel, nil
 }
 
-// captureStep sends the change events of a source to a table: see changelog.Capture.
+// captureStep sends the change events of a source to a table: see cdc.Capture.
 type captureStep struct {
 	site
 	to           *dataflow.Latest
@@ -144,13 +144,13 @@ func (s *captureStep) end() error              { return s.err }
 func (s *captureStep) take(d *changeDecoder) {
 	for _, i := range d.taken {
 		from := &d.events[i]
-		e := changelog.Event{Op: from.Op, Position: from.Position, Table: from.Table, KeyChange: from.KeyChange}
-		if e.Op == changelog.OpTruncate {
+		e := cdc.Event{Op: from.Op, Position: from.Position, Table: from.Table, KeyChange: from.KeyChange}
+		if e.Op == debezium.OpTruncate {
 			s.send(&e)
 			continue
 		}
 		if null := slices.IndexFunc(s.keys, func(c *vec.Column) bool { return c.IsNull(int(i)) }); null >= 0 {
-			if e.Op == changelog.OpTombstone { // the record's key is not the table's; the delete has done the work
+			if e.Op == debezium.OpTombstone { // the record's key is not the table's; the delete has done the work
 				s.t.tc.Filtered++
 			} else {
 				s.reject(i, "the key "+s.to.KeyTexts[null]+" is null")
@@ -202,7 +202,7 @@ func (s *captureStep) unchanged(d *changeDecoder, decoded []int) (stored []int) 
 	return stored
 }
 
-func (s *captureStep) send(e *changelog.Event) {
+func (s *captureStep) send(e *cdc.Event) {
 	var err error
 	if s.buf, err = e.AddTo(s.t.tc.Out[s.to.Slot], s.buf); err != nil {
 		s.err = tooLarge("table "+s.to.Name, err)
@@ -211,8 +211,8 @@ func (s *captureStep) send(e *changelog.Event) {
 
 // capture makes the exchange of a table take change events.
 func capture(e *plan.Exchange) {
-	changelog.InstallCapture(e)
+	cdc.InstallCapture(e)
 	if next := e.Next; next != nil {
-		e.Next = func() plan.StageTask { return changelog.CapturedRows(next()) }
+		e.Next = func() plan.StageTask { return cdc.CapturedRows(next()) }
 	}
 }

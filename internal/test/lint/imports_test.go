@@ -216,26 +216,26 @@ var table = map[string]rule{
 	"connect/blob/internal/store": {ours: []string{"bucket"}},
 
 	// The engine.
-	"internal/format/debezium": {ours: []string{"internal/op/changelog", "internal/format/jsonvalue", "internal/base/vec"}},
+	"internal/format/debezium": {ours: []string{"internal/format/jsonvalue", "internal/base/vec"}},
 	"internal/format/debezium/debeziumavro": {
 		ours:    []string{"connect/schema", "internal/format/schemacodec", "internal/format/debezium", "internal/base/vec"},
 		clients: []string{"github.com/twmb/avro"},
 	},
 	"connect/debezium": {
 		ours: []string{
-			"codec", "connect/schema", "internal/op/changelog", "internal/format/debezium", "internal/format/debezium/debeziumavro",
+			"codec", "connect/schema", "internal/format/debezium", "internal/format/debezium/debeziumavro",
 			"internal/base/vec",
 		},
 	},
 	"internal/compile/dataflow": {
 		ours: []string{
-			"agg", "internal/op/changelog", "internal/format/debezium", "internal/compile/expr", "internal/plan", "internal/base/vec",
+			"agg", "internal/op/cdc", "internal/op/changelog", "internal/format/debezium", "internal/compile/expr", "internal/plan", "internal/base/vec",
 			"internal/op/windowop", "state", "window",
 		},
 	},
 	"internal/op/vecop": {
 		ours: []string{
-			"agg", "internal/op/changelog", "internal/compile/dataflow", "internal/format/debezium", "internal/compile/expr",
+			"agg", "internal/op/cdc", "internal/op/changelog", "internal/compile/dataflow", "internal/format/debezium", "internal/compile/expr",
 			"internal/format/jsonvalue", "internal/plan", "internal/base/vec", "internal/op/windowop", "sink", "state", "txstate",
 			"window",
 		},
@@ -293,6 +293,7 @@ var table = map[string]rule{
 	},
 	"internal/plan/plandiff":     {ours: []string{"internal/plan", "state"}},
 	"internal/op/btree":          {},
+	"internal/op/cdc":            {ours: []string{"internal/format/debezium", "internal/op/btree", "internal/plan", "state", "txstate"}},
 	"internal/op/changelog":      {ours: []string{"agg", "internal/op/btree", "internal/plan", "state", "txstate"}},
 	"internal/test/differential": {},
 	"internal/op/longlist":       {ours: []string{"agg"}},
@@ -305,6 +306,7 @@ var table = map[string]rule{
 	"engine": {
 		ours: []string{
 			"agg", "codec", "emitter", "internal/operate/datadir/edit", "internal/plan/plandiff", "internal/op/changelog",
+			"internal/format/debezium", "internal/op/cdc",
 			"internal/runtime/exec", "internal/runtime/notice", "internal/plan", "internal/runtime/run", "internal/op/windowop", "pebblestate",
 			"sink", "sink/deadletter", "state", "txstate", "window",
 		},

@@ -1,67 +1,17 @@
-package changelog
+package cdc
 
 import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/format/debezium"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// Op is the operation of a change event from a database. The numbers are stored.
-type Op uint8
-
-// The operations.
-const (
-	OpSnapshot Op = iota + 1 // a row as a snapshot has read it
-	OpInsert
-	OpUpdate
-	OpDelete
-	OpTombstone // the record without a value that follows a delete, and outlasts it in a compacted topic
-	OpTruncate
-)
-
-// String returns the operation's name in lower case.
-func (o Op) String() string {
-	return [...]string{"", "snapshot", "insert", "update", "delete", "tombstone", "truncate"}[o]
-}
-
-// Sets reports whether an event with this operation has a new row.
-func (o Op) Sets() bool { return o == OpSnapshot || o == OpInsert || o == OpUpdate }
-
-// Position locates a change in the database's log. A zero field is unknown.
-type Position struct {
-	LSN int64 // the log sequence number
-	// File and Offset are the number of a MySQL binlog file and the position in it. The rows of one statement can
-	// share them, so they only order events against truncates.
-	File, Offset int64
-	Time         int64 // of the commit, in milliseconds since 1970
-}
-
-// precedes reports whether p is certainly before q. Sequence numbers restart when a database is restored and clocks can
-// step back, so two positions have no order if those two disagree.
-func (p Position) precedes(q Position) bool {
-	if p.LSN != 0 && q.LSN != 0 {
-		return p.LSN < q.LSN && p.Time <= q.Time
-	}
-	if p.File != 0 && q.File != 0 {
-		return (p.File < q.File || p.File == q.File && p.Offset < q.Offset) && p.Time <= q.Time
-	}
-	return p.Time != 0 && p.Time < q.Time
-}
-
-func (p Position) append(dst []byte) []byte {
-	dst = enc.AppendVarint(enc.AppendVarint(dst, p.LSN), p.File)
-	return enc.AppendVarint(enc.AppendVarint(dst, p.Offset), p.Time)
-}
-
-func readPosition(r *enc.Reader) Position {
-	return Position{r.Varint(), r.Varint(), r.Varint(), r.Varint()}
-}
-
 // Event is a change of a database table, as Capture takes it.
 type Event struct {
-	Op       Op
-	Position Position
+	Op       debezium.Op
+	Position debezium.Position
 	Table    string // the qualified name of the database table; empty if it is unknown
 	// KeyChange marks the delete and the insert that stand for an update of the key. They have the same position.
 	KeyChange bool
@@ -73,14 +23,14 @@ type Event struct {
 
 // DeleteOf returns the delete of the old key for an update that changes the key.
 func (e *Event) DeleteOf(oldKey []byte) *Event {
-	return &Event{Op: OpDelete, Position: e.Position, Table: e.Table, KeyChange: true, Key: oldKey}
+	return &Event{Op: debezium.OpDelete, Position: e.Position, Table: e.Table, KeyChange: true, Key: oldKey}
 }
 
 // AddTo sends the event to the exchange of a Capture. It returns buf, which it uses as scratch memory.
 func (e *Event) AddTo(out *plan.Deltas, buf []byte) ([]byte, error) {
 	buf = value.AppendKeyInt(buf[:0], 0)
 	n := len(buf)
-	buf = e.Position.append(enc.AppendBool(append(buf, byte(e.Op)), e.KeyChange))
+	buf = e.Position.Append(enc.AppendBool(append(buf, byte(e.Op)), e.KeyChange))
 	buf = enc.AppendString(buf, e.Table)
 	buf = enc.AppendUvarint(enc.AppendBytes(enc.AppendBytes(buf, e.Key), e.Row), uint64(len(e.Unchanged)))
 	for _, column := range e.Unchanged {
@@ -95,7 +45,7 @@ func (e *Event) AddTo(out *plan.Deltas, buf []byte) ([]byte, error) {
 
 func readEvent(b []byte) (Event, error) {
 	r := enc.NewReader(b)
-	e := Event{Op: Op(r.Byte()), KeyChange: r.Bool(), Position: readPosition(r), Table: r.String()}
+	e := Event{Op: debezium.Op(r.Byte()), KeyChange: r.Bool(), Position: debezium.ReadPosition(r), Table: r.String()}
 	e.Key, e.Row = r.Bytes(), r.Bytes()
 	for range r.Count(1) {
 		e.Unchanged = append(e.Unchanged, int(r.Uvarint()))

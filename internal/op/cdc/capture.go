@@ -1,4 +1,5 @@
-package changelog
+// Package cdc holds the operator of a table that follows the change events of a database.
+package cdc
 
 import (
 	"bytes"
@@ -6,12 +7,14 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/format/debezium"
 	"github.com/tridentd/tridentd/internal/op/btree"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -35,8 +38,8 @@ type Capture struct {
 	c         *plan.KeyContext
 	index     index
 	tree      *btree.Tree
-	truncated map[string]Position // of the latest truncate, by table
-	changed   map[string][]byte   // the rows that this batch has set; nil for those that it has deleted
+	truncated map[string]debezium.Position // of the latest truncate, by table
+	changed   map[string][]byte            // the rows that this batch has set; nil for those that it has deleted
 	val, out  []byte
 }
 
@@ -54,10 +57,10 @@ const captureMemory = 24 * time.Hour
 
 // keyState is what Capture knows about a row key.
 type keyState struct {
-	expires  int64    // 0 unless the row has been deleted
-	position Position // of the last event that was applied
-	table    string   // of that event, if the row is live
-	live     bool     // the table has a row
+	expires  int64             // 0 unless the row has been deleted
+	position debezium.Position // of the last event that was applied
+	table    string            // of that event, if the row is live
+	live     bool              // the table has a row
 	// snapshot is set if that event came from a snapshot. A transaction that was open during the snapshot follows it
 	// with lower positions.
 	snapshot bool
@@ -70,7 +73,8 @@ func CaptureSchemas(table state.Schema) (own, index state.Schema) {
 	key := []state.Column{{Name: "table", Type: "int"}}
 	own = state.Schema{Name: table.Name + plan.HistorySuffix, Kind: "opaque", Key: key}
 	own.Values = slices.Concat(table.Key, table.Values)
-	return own, IndexSchema(table.Name, key)
+	key = append(key, state.Column{Name: "node", Type: "int"})
+	return own, state.Schema{Name: table.Name + plan.IndexSuffix, Kind: "opaque", Key: key}
 }
 
 // InstallCapture makes the exchange of a plan.Table take Events. A stage after it must be wrapped by CapturedRows.
@@ -101,11 +105,11 @@ func (s capturedRows) Row(_, b []byte) error {
 func (o *Capture) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []byte, keep bool, err error) {
 	var lastID uint64
 	r := enc.NewReader(old)
-	if o.truncated = map[string]Position{}; old != nil {
+	if o.truncated = map[string]debezium.Position{}; old != nil {
 		r.Varint()
 		for range r.Count(1) {
 			table := r.String()
-			o.truncated[table] = readPosition(r)
+			o.truncated[table] = debezium.ReadPosition(r)
 		}
 		if lastID = r.Uvarint(); r.Err() != nil {
 			return nil, false, r.Err()
@@ -125,7 +129,7 @@ func (o *Capture) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ [
 	root := o.tree.Save()
 	o.val = enc.AppendUvarint(enc.AppendVarint(o.val[:0], wake), uint64(len(o.truncated)))
 	for _, table := range slices.Sorted(maps.Keys(o.truncated)) {
-		o.val = o.truncated[table].append(enc.AppendString(o.val, table))
+		o.val = o.truncated[table].Append(enc.AppendString(o.val, table))
 	}
 	o.val = append(enc.AppendUvarint(o.val, o.index.LastID), root...)
 	o.c, o.tree, o.changed = nil, nil, nil
@@ -134,6 +138,12 @@ func (o *Capture) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ [
 
 // Wake implements plan.Operator.
 func (*Capture) Wake(val []byte) int64 { return enc.NewReader(val).Varint() }
+
+// KeyOfOutput implements plan.Rekeying. It returns the only key of the exchange: see Event.AddTo.
+func (*Capture) KeyOfOutput([]byte) []byte { return value.AppendKeyInt(nil, 0) }
+
+// Grows implements plan.Growing.
+func (*Capture) Grows(keyed bool) string { return plan.GrowsWithKeys(keyed) }
 
 // Keeps implements plan.Keeping.
 func (*Capture) Keeps() (waiting, output string) {
@@ -146,7 +156,7 @@ func (o *Capture) take(delta []byte) error {
 	if err != nil {
 		return err
 	}
-	if e.Op == OpTruncate {
+	if e.Op == debezium.OpTruncate {
 		return o.truncate(e.Table, e.Position)
 	}
 	k, err := o.load(e.Key)
@@ -158,17 +168,17 @@ func (o *Capture) take(delta []byte) error {
 		k.waiting = enc.AppendBytes(slices.Clip(k.waiting), delta)
 		o.store(e.Key, k)
 		return nil
-	case e.Op == OpTombstone:
+	case e.Op == debezium.OpTombstone:
 		if !k.replay && k.expires == 0 {
 			o.remove(e.Key, k)
 		}
 		return nil
 	case o.obsolete(&e, k):
-		if k.replay = e.Op == OpDelete; k.live || k.expires != 0 {
+		if k.replay = e.Op == debezium.OpDelete; k.live || k.expires != 0 {
 			o.store(e.Key, k)
 		}
 		return o.handOver(&e, nil)
-	case e.Op == OpDelete:
+	case e.Op == debezium.OpDelete:
 		var row []byte
 		if e.KeyChange {
 			if row, err = o.row(e.Key); err != nil {
@@ -184,9 +194,9 @@ func (o *Capture) take(delta []byte) error {
 // obsolete reports whether an event is a duplicate, or comes before a truncate that has been applied. An event with the
 // key's own position is applied again, which changes nothing.
 func (o *Capture) obsolete(e *Event, k keyState) bool {
-	ordered := e.Op != OpSnapshot && !k.snapshot && e.Position.LSN != 0 && k.position.LSN != 0
-	truncated := e.Position.precedes(o.truncated[e.Table]) || e.Position.precedes(o.truncated[""])
-	return truncated || ordered && e.Position.precedes(k.position)
+	ordered := e.Op != debezium.OpSnapshot && !k.snapshot && e.Position.LSN != 0 && k.position.LSN != 0
+	truncated := e.Position.Precedes(o.truncated[e.Table]) || e.Position.Precedes(o.truncated[""])
+	return truncated || ordered && e.Position.Precedes(k.position)
 }
 
 // set applies an event that has a new row.
@@ -199,7 +209,7 @@ func (o *Capture) set(e *Event, k keyState, delta []byte) (err error) {
 	}
 	if lsn := e.Position.LSN; e.KeyChange && lsn != 0 {
 		// Any other row that the key has is one that a truncate will delete.
-		applied := k.live && (k.position == e.Position || e.Position.precedes(k.position))
+		applied := k.live && (k.position == e.Position || e.Position.Precedes(k.position))
 		switch moved, arrived := o.pop(lsnKey(ofMove, lsn)); {
 		case applied || len(e.Unchanged) == 0:
 		case arrived:
@@ -221,7 +231,7 @@ func (o *Capture) set(e *Event, k keyState, delta []byte) (err error) {
 		}
 	}
 	o.changed[string(e.Key)] = nonNil(row)
-	o.store(e.Key, keyState{position: e.Position, table: e.Table, live: true, snapshot: e.Op == OpSnapshot})
+	o.store(e.Key, keyState{position: e.Position, table: e.Table, live: true, snapshot: e.Op == debezium.OpSnapshot})
 	return nil
 }
 
@@ -251,7 +261,7 @@ func (o *Capture) reject(e *Event) error {
 
 // handOver leaves the old row of a key change for its insert, and resumes that if it waits. A nil row is unknown.
 func (o *Capture) handOver(e *Event, row []byte) error {
-	if e.Op != OpDelete || !e.KeyChange || e.Position.LSN == 0 {
+	if e.Op != debezium.OpDelete || !e.KeyChange || e.Position.LSN == 0 {
 		return nil
 	}
 	return o.move(e.Position.LSN, row)
@@ -278,8 +288,8 @@ func (o *Capture) move(lsn int64, row []byte) error {
 	return err
 }
 
-func (o *Capture) truncate(table string, at Position) error {
-	if !at.precedes(o.truncated[table]) {
+func (o *Capture) truncate(table string, at debezium.Position) error {
+	if !at.Precedes(o.truncated[table]) {
 		o.truncated[table] = at
 	}
 	var keys [][]byte
@@ -294,7 +304,7 @@ func (o *Capture) truncate(table string, at Position) error {
 		if err != nil {
 			return err
 		}
-		if k.live && (table == "" || table == k.table) && !at.precedes(k.position) {
+		if k.live && (table == "" || table == k.table) && !at.Precedes(k.position) {
 			o.changed[string(key)] = nil
 			o.store(key, keyState{waiting: k.waiting})
 		}
@@ -347,7 +357,7 @@ func (o *Capture) load(key []byte) (keyState, error) {
 		return keyState{}, nil
 	}
 	r := enc.NewReader(b)
-	return keyState{r.Varint(), readPosition(r), r.String(), r.Bool(), r.Bool(), r.Bool(), r.Rest()}, r.Err()
+	return keyState{r.Varint(), debezium.ReadPosition(r), r.String(), r.Bool(), r.Bool(), r.Bool(), r.Rest()}, r.Err()
 }
 
 func (o *Capture) store(key []byte, k keyState) {
@@ -356,7 +366,7 @@ func (o *Capture) store(key []byte, k keyState) {
 		o.tree.Delete(key)
 		return
 	}
-	b := k.position.append(enc.AppendVarint(make([]byte, 0, 32+len(k.table)+len(k.waiting)), k.expires))
+	b := k.position.Append(enc.AppendVarint(make([]byte, 0, 32+len(k.table)+len(k.waiting)), k.expires))
 	b = enc.AppendString(b, k.table)
 	b = enc.AppendBool(enc.AppendBool(enc.AppendBool(b, k.live), k.snapshot), k.replay)
 	o.tree.Set(key, append(b, k.waiting...))
@@ -383,7 +393,8 @@ func (o *Capture) pop(key []byte) (content []byte, ok bool) {
 
 // schedule returns the time at which an entry expires, and indexes it. Whole hours spare batches without data.
 func (o *Capture) schedule(key []byte) int64 {
-	at := plus(o.c.Now-o.c.Now%int64(time.Hour), int64(captureMemory+time.Hour))
+	const wait = int64(captureMemory + time.Hour)
+	at := min(o.c.Now-o.c.Now%int64(time.Hour), math.MaxInt64-wait) + wait
 	o.tree.Set(slices.Concat([]byte{ofExpiry}, timeKey(at), key), nil)
 	return at
 }
