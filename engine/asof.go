@@ -10,6 +10,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/changelog"
+	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
@@ -38,7 +39,7 @@ func (t Table[K, V]) History(keep time.Duration) Table[K, V] {
 		Name: t.name + plan.HistorySuffix, Kind: "opaque", Key: rows.Schema.Key, Values: rows.Schema.Values,
 	}
 	e.Merge, e.Output = nil, rows
-	e.State, e.Index = &plan.State{Schema: versions}, &plan.State{Schema: changelog.IndexSchema(t.name, versions.Key)}
+	e.State, e.Index = &plan.State{Schema: versions}, &plan.State{Schema: opstate.IndexSchema(t.name, versions.Key)}
 	e.Operator = func() plan.Operator { return &changelog.History{Keep: int64(keep), Emit: rows.Emit} }
 	s.history, t.p.timed[e.State] = keep, s.sources
 	for _, name := range []string{versions.Name, e.Index.Schema.Name} {

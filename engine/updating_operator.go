@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/mem"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/changelog"
+	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/op/windowop"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -182,7 +183,7 @@ func (o *operator) keepRows(key, rows []state.Column) {
 		rows = append(slices.Clip(rows), state.Column{Name: "updating"})
 	}
 	o.e.State = &plan.State{Schema: state.Schema{Name: o.name, Kind: "opaque", Key: key, Values: rows}}
-	o.e.Index = &plan.State{Schema: changelog.IndexSchema(o.name, key)}
+	o.e.Index = &plan.State{Schema: opstate.IndexSchema(o.name, key)}
 }
 
 // outputOf returns the stream after an operator, which has no event time.

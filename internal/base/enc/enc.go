@@ -130,6 +130,16 @@ func (r *Reader) Uvarint() uint64 {
 
 // Varint reads what AppendVarint wrote.
 func (r *Reader) Varint() int64 {
+	// A time since 1972 takes nine bytes. Operators read one for each row, so they are decoded without a loop.
+	const more = 0x8080808080808080
+	if b := r.b; len(b) >= 9 && b[8] < 0x80 && binary.LittleEndian.Uint64(b)&more == more {
+		u := binary.LittleEndian.Uint64(b)
+		u = u&0x007f007f007f007f | u&0x7f007f007f007f00>>1
+		u = u&0x00003fff00003fff | u&0x3fff00003fff0000>>2
+		u = u&0x000000000fffffff | u&0x0fffffff00000000>>4 | uint64(b[8])<<56
+		r.b = b[9:]
+		return int64(u>>1) ^ -int64(u&1)
+	}
 	v, n := binary.Varint(r.b)
 	if n <= 0 {
 		r.Fail("no varint")
@@ -170,11 +180,13 @@ func (r *Reader) Uint64() uint64 {
 
 // Byte reads one byte.
 func (r *Reader) Byte() byte {
-	b := r.take(1)
-	if b == nil {
+	if len(r.b) == 0 {
+		r.take(1) // fails
 		return 0
 	}
-	return b[0]
+	c := r.b[0]
+	r.b = r.b[1:]
+	return c
 }
 
 // Bool reads what AppendBool wrote.

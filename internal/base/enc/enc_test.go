@@ -2,7 +2,10 @@ package enc_test
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
+	"math"
+	"math/rand/v2"
 	"strings"
 	"testing"
 	"time"
@@ -170,4 +173,16 @@ func cmp(a, b int32) int {
 		return 1
 	}
 	return 0
+}
+
+func TestVarintsOfEveryLength(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 2))
+	for i := range 2000 {
+		for _, n := range []int64{int64(rng.Uint64()) >> (i % 64), math.MinInt64 >> (i % 64), math.MaxInt64 >> (i % 64)} {
+			r := enc.NewReader(append(binary.AppendVarint(nil, n), "0123456789"...))
+			if got := r.Varint(); got != n || string(r.Rest()) != "0123456789" {
+				t.Fatalf("%d is read as %d, and %q follows", n, got, r.Rest())
+			}
+		}
+	}
 }

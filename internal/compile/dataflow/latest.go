@@ -6,7 +6,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/compile/expr"
 	"github.com/tridentd/tridentd/internal/op/cdc"
-	"github.com/tridentd/tridentd/internal/op/changelog"
+	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
@@ -41,7 +41,7 @@ func (l *Latest) finish(g *Graph) {
 	}
 	if g.finishTTL(&l.Exchange); l.History > 0 {
 		s.Auxiliary = state.Schema{Name: s.Name + plan.HistorySuffix, Kind: "opaque", Key: s.Schema.Key, Values: s.Schema.Values}
-		s.Index, s.TimeSources = changelog.IndexSchema(s.Name, s.Schema.Key), g.sourcesOf(&l.Exchange)
+		s.Index, s.TimeSources = opstate.IndexSchema(s.Name, s.Schema.Key), g.sourcesOf(&l.Exchange)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/compile/expr"
 	"github.com/tridentd/tridentd/internal/op/changelog"
+	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
@@ -119,7 +120,7 @@ func (s *Shuffle) finishRows(settings ...string) {
 	}
 	s.finishRetractor(rows)
 	s.State.Schema = state.Schema{Name: s.State.Name, Kind: "opaque", Key: StateColumns(s.Key), Values: rows}
-	s.State.Index = changelog.IndexSchema(s.State.Name, s.State.Schema.Key)
+	s.State.Index = opstate.IndexSchema(s.State.Name, s.State.Schema.Key)
 }
 
 // TopN keeps the first Rows rows of each key in the order of Send.Order. Its results are updating.

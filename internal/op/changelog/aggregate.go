@@ -10,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
@@ -61,7 +62,7 @@ func (a Aggregation) Schemas(results state.Schema) (groups, index state.Schema) 
 	for _, f := range a.Functions {
 		groups.Values = append(groups.Values, state.Column{Name: fmt.Sprintf("%s(%s)/%d", f.Name, f.Param, f.Args), Type: f.Type})
 	}
-	return groups, IndexSchema(results.Name, results.Key)
+	return groups, opstate.IndexSchema(results.Name, results.Key)
 }
 
 // Install makes e, whose State holds the results, the exchange of the aggregation. It returns the state of the
@@ -85,7 +86,7 @@ type aggregate struct {
 	Aggregation
 	stamped      bool
 	accumulators []accumulator
-	index        index
+	index        opstate.Trees
 	group        groupHeader
 
 	changes    []Change
@@ -112,7 +113,7 @@ func (o *aggregate) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_
 	}
 	for _, change := range o.changes {
 		if err := o.apply(c, change); err != nil {
-			return nil, false, o.index.failure("aggregate", err)
+			return nil, false, failure(&o.index, "aggregate", err)
 		}
 	}
 	if o.group.rows == 0 {
@@ -122,7 +123,7 @@ func (o *aggregate) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_
 	o.cells = o.cells[:0]
 	for i, a := range o.accumulators {
 		if o.cells, err = a.result(o.cells); err != nil {
-			return nil, false, o.index.failure("aggregate", overflow(o.Functions[i], err))
+			return nil, false, failure(&o.index, "aggregate", overflow(o.Functions[i], err))
 		}
 	}
 	o.save()
@@ -138,7 +139,7 @@ func (o *aggregate) load(c *plan.KeyContext, key, old []byte) error {
 		}
 		o.group.rows, lastID = r.Uvarint(), r.Uvarint()
 	}
-	o.index.begin(c, key, lastID)
+	o.index.Begin(c, key, lastID)
 	for _, a := range o.accumulators {
 		var b []byte
 		if old != nil {
@@ -212,7 +213,7 @@ func (o *aggregate) renew(c *plan.KeyContext, eventTime int64) {
 	if o.Clock == plan.ClockBatch || o.group.expires == plan.NoWake && eventTime < c.Now {
 		eventTime = c.Now
 	}
-	o.group.expires = max(o.group.expires, plus(eventTime, o.TTL))
+	o.group.expires = max(o.group.expires, opstate.Plus(eventTime, o.TTL))
 }
 
 // publish writes and emits the results of a group, unless they are unchanged. nil deletes them.

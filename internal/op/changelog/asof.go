@@ -10,6 +10,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -21,11 +22,11 @@ import (
 // History is the operator of a table that keeps earlier versions. A delta is an event time as a varint, followed
 // by a delta of plan.Table. A tombstone has its record's timestamp instead, and no table delta. The table's rows are the operator's output.
 type History struct {
-	noTimers
+	opstate.NoTimers
 	Keep int64 // for how long of event time a replaced version is kept
 	Emit plan.Emit
 
-	index index
+	index opstate.Trees
 	val   []byte
 }
 
@@ -44,13 +45,8 @@ func readVersions(b []byte) (versions, error) {
 	return versions{r.Varint(), r.Uvarint(), r.Rest()}, r.Err()
 }
 
-// newestFirst orders timeKeys.
+// newestFirst orders the keys of opstate.AppendTime.
 func newestFirst(a, b []byte) int { return bytes.Compare(b, a) }
-
-const timeKeySize = 8
-
-func timeKey(at int64) []byte { return enc.AppendUint64(nil, uint64(at)^1<<63) }
-func timeOf(key []byte) int64 { return int64(binary.BigEndian.Uint64(key) ^ 1<<63) }
 
 // Key implements plan.Operator.
 func (o *History) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []byte, keep bool, err error) {
@@ -58,7 +54,7 @@ func (o *History) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ [
 	if err != nil {
 		return nil, false, err
 	}
-	o.index.begin(c, key, v.lastID)
+	o.index.Begin(c, key, v.lastID)
 	tree := o.index.Open(v.root, newestFirst)
 	var last []byte
 	for _, d := range deltas {
@@ -66,15 +62,15 @@ func (o *History) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ [
 		if last = d[n:]; len(last) == 0 { // a tombstone removes the newest version, whatever its timestamp
 			last = []byte{plan.TableRemoves}
 			for newest := range tree.All() {
-				at = max(at, plus(timeOf(newest), 1))
+				at = max(at, opstate.Plus(opstate.TimeOf(newest), 1))
 				break
 			}
 		}
-		tree.Set(timeKey(at), last)
+		tree.Set(opstate.AppendTime(nil, at), last)
 	}
 	// Rows that Wait releases in this batch may be older than its clock allows for, but not than an earlier one's.
 	if v.clock > math.MinInt64+o.Keep {
-		dropAfter(tree, timeKey(v.clock-o.Keep))
+		dropAfter(tree, opstate.AppendTime(nil, v.clock-o.Keep))
 	}
 	o.val = append(enc.AppendUvarint(enc.AppendVarint(o.val[:0], c.Now), o.index.LastID), tree.Save()...)
 	return o.val, true, cmp.Or(o.index.Err, o.publish(c, key, last))
@@ -110,9 +106,9 @@ func VersionAt(ctx context.Context, history, nodes state.Reader, key []byte, at 
 	if err != nil {
 		return nil, err
 	}
-	var x index
-	x.begin(&plan.KeyContext{Node: func(k []byte) ([]byte, bool, error) { return nodes.Get(ctx, k) }}, key, v.lastID)
-	for _, delta := range x.Open(v.root, newestFirst).From(timeKey(at)) {
+	var x opstate.Trees
+	x.Begin(&plan.KeyContext{Node: func(k []byte) ([]byte, bool, error) { return nodes.Get(ctx, k) }}, key, v.lastID)
+	for _, delta := range x.Open(v.root, newestFirst).From(opstate.AppendTime(nil, at)) {
 		if delta[0] == plan.TableSets {
 			return delta[1:], x.Err
 		}
@@ -124,7 +120,7 @@ func VersionAt(ctx context.Context, history, nodes state.Reader, key []byte, at 
 // Wait holds each row until the clock has passed the timestamp that it begins with, in the row encoding. It emits the
 // rows of a key in order of time.
 type Wait struct {
-	index   index
+	index   opstate.Trees
 	changes []Change
 	val     []byte
 }
@@ -138,7 +134,7 @@ func (o *Wait) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []by
 	if old != nil {
 		_, count, latest, lastID, lastRow = r.Varint(), r.Uvarint(), r.Varint(), r.Uvarint(), r.Uvarint()
 	}
-	o.index.begin(c, key, lastID)
+	o.index.Begin(c, key, lastID)
 	rows := o.index.Open(r.Rest(), bytes.Compare)
 	if o.changes, err = ReadChanges(o.changes[:0], deltas...); err != nil || r.Err() != nil {
 		return nil, false, cmp.Or(err, r.Err())
@@ -149,12 +145,12 @@ func (o *Wait) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []by
 			return nil, false, err
 		}
 		lastRow, count, latest = lastRow+1, count+1, max(latest, at.Nanos())
-		rows.Set(enc.AppendUint64(timeKey(at.Nanos()), lastRow), change.Row)
+		rows.Set(enc.AppendUint64(opstate.AppendTime(nil, at.Nanos()), lastRow), change.Row)
 	}
 	var released [][]byte
 	var wake int64
 	for k, row := range rows.All() {
-		if wake = plus(timeOf(k), 1); wake > c.Now {
+		if wake = opstate.Plus(opstate.TimeOf(k), 1); wake > c.Now {
 			break
 		}
 		if released, err = append(released, k), c.Emit(row); err != nil {
@@ -180,7 +176,7 @@ func (*Wait) WaitsWith() string { return "row" }
 func (*Wait) Waits(val []byte) (count, until int64, err error) {
 	r := enc.NewReader(val)
 	_, rows, latest := r.Varint(), r.Uvarint(), r.Varint()
-	return int64(rows), plus(latest, 1), r.Err()
+	return int64(rows), opstate.Plus(latest, 1), r.Err()
 }
 
 // Keeps implements plan.Keeping.

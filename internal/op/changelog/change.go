@@ -2,11 +2,9 @@ package changelog
 
 import (
 	"errors"
-	"math"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
-	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // Change is the insert or the retraction of one row. The operator that takes it defines the encoding of Row.
@@ -37,25 +35,3 @@ func ReadChanges(dst []Change, deltas ...[]byte) ([]Change, error) {
 // errNotInserted can only result from a store whose states do not belong together.
 var errNotInserted = batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "retract",
 	errors.New("a row is retracted that the state does not hold"), "rebuild the state with tridentd migrate --rebuild")
-
-// noTimers is embedded by operators that have none.
-type noTimers struct{}
-
-// Wake implements plan.Operator.
-func (noTimers) Wake([]byte) int64 { return plan.NoWake }
-
-// wakeAt returns the timer for a time. A time that has saturated never comes.
-func wakeAt(t int64) int64 {
-	if t == math.MaxInt64 {
-		return plan.NoWake
-	}
-	return t
-}
-
-// plus adds a positive duration to a time, and saturates.
-func plus(t, d int64) int64 {
-	if t > math.MaxInt64-d {
-		return math.MaxInt64
-	}
-	return t + d
-}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -45,7 +46,7 @@ func (o *Dedup) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ []byt
 		if o.Clock == plan.ClockBatch || !known && at < c.Now { // a key that a late row creates counts as of the clock
 			at = c.Now
 		}
-		expires = max(expires, plus(at, o.TTL))
+		expires = max(expires, opstate.Plus(at, o.TTL))
 	}
 	if o.TTL == 0 {
 		expires = plan.NoWake

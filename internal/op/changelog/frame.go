@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/btree"
+	"github.com/tridentd/tridentd/internal/op/opstate"
 )
 
 // Frame describes the functions of an OVER window and the rows that they cover. Without Rows and Range, the frame of a
@@ -158,11 +159,11 @@ func overflow(f Function, err error) error {
 	return &functionError{f.Name, err}
 }
 
-// failure returns the error of the work on the current key, given the one that the operator has seen.
-func (x *index) failure(step string, err error) error {
+// failure returns the error of the work on the current key of x, given the one that the operator has seen.
+func failure(x *opstate.Trees, step string, err error) error {
 	if e, ok := errors.AsType[*functionError](err); ok {
 		err = batch.NewError(batch.Permanent, batch.CodeOverflow, step,
-			fmt.Errorf("%s(), key %s: %w", e.name, value.KeyText(x.key), e.err), remedy.Overflow)
+			fmt.Errorf("%s(), key %s: %w", e.name, value.KeyText(x.Key()), e.err), remedy.Overflow)
 	}
 	return cmp.Or(x.Err, err)
 }

@@ -4,45 +4,10 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/binary"
-	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/btree"
-	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/state"
 )
-
-// index connects the trees of one key to the exchange's index state. A node's key is the key followed by its number.
-type index struct {
-	btree.Forest
-	c   *plan.KeyContext
-	key []byte
-	buf []byte
-}
-
-// IndexSchema returns the schema of the state that holds the tree nodes of the operator with the given state.
-func IndexSchema(owner string, key []state.Column) state.Schema {
-	key = append(slices.Clone(key), state.Column{Name: "node", Type: "int"})
-	return state.Schema{Name: owner + plan.IndexSuffix, Kind: "opaque", Key: key}
-}
-
-// begin starts the work on a key whose highest node number is lastID.
-func (x *index) begin(c *plan.KeyContext, key []byte, lastID uint64) {
-	x.Forest, x.c, x.key = btree.Forest{Store: x, LastID: lastID}, c, key
-}
-
-func (x *index) nodeKey(id uint64) []byte {
-	x.buf = value.AppendKeyUint(append(x.buf[:0], x.key...), id)
-	return x.buf
-}
-
-func (x *index) Node(id uint64) ([]byte, error) {
-	b, _, err := x.c.Node(x.nodeKey(id)) // a missing node does not decode
-	return b, err
-}
-
-func (x *index) PutNode(id uint64, b []byte) { x.c.PutNode(x.nodeKey(id), b) }
-func (x *index) DeleteNode(id uint64)        { x.c.PutNode(x.nodeKey(id), nil) }
 
 // ByValues returns the order of rows in the row encoding. The first columns descend where the flags say so.
 func ByValues(descending ...bool) func(a, b []byte) int {

@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/btree"
+	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -30,7 +31,7 @@ type Join struct {
 	// AppendOnly says that nothing takes the deletes of results, so they are not computed.
 	AppendOnly bool
 
-	index    index
+	index    opstate.Trees
 	changes  []Change
 	val, out []byte
 }
@@ -53,12 +54,12 @@ func (j *Joined) AppendIdentity(dst []byte) []byte {
 }
 
 // AppendJoinStamp appends the stamp of a row for a Join with a TTL. at must not be earlier than the join's clock.
-func AppendJoinStamp(dst []byte, at int64) []byte { return append(dst, timeKey(at)...) }
+func AppendJoinStamp(dst []byte, at int64) []byte { return opstate.AppendTime(dst, at) }
 
 // DropStamps removes the stamps from the rows of a Join with a TTL. The identity must be taken first.
 func (j *Joined) DropStamps() {
 	for side, row := range j.Rows {
-		j.Rows[side] = row[min(len(row), timeKeySize):]
+		j.Rows[side] = row[min(len(row), opstate.TimeSize):]
 	}
 }
 
@@ -115,7 +116,7 @@ func (o *Join) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []by
 			return nil, false, r.Err()
 		}
 	}
-	o.index.begin(c, key, lastID)
+	o.index.Begin(c, key, lastID)
 	var sides [2]joinSide
 	order := bytes.Compare
 	if o.TTL > 0 {
@@ -166,7 +167,7 @@ func (o *Join) expire(s *joinSide, now int64) {
 		return
 	}
 	for row := range s.staying {
-		if plus(timeOf(row.fields()), o.TTL) > now {
+		if opstate.Plus(opstate.TimeOf(row.fields()), o.TTL) > now {
 			break
 		}
 		s.retracted = append(s.retracted, row)
@@ -178,7 +179,7 @@ func (o *Join) expire(s *joinSide, now int64) {
 
 func (o *Join) nextExpiry(s *joinSide) int64 {
 	for row := range s.staying {
-		return plus(timeOf(row.fields()), o.TTL)
+		return opstate.Plus(opstate.TimeOf(row.fields()), o.TTL)
 	}
 	return math.MaxInt64
 }
@@ -188,7 +189,7 @@ func (o *Join) Wake(val []byte) int64 {
 	if o.TTL == 0 {
 		return plan.NoWake
 	}
-	return wakeAt(enc.NewReader(val).Varint())
+	return opstate.WakeAt(enc.NewReader(val).Varint())
 }
 
 // highest returns the stored row with the given fields that has the highest number; nil if there is none.

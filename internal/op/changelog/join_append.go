@@ -6,6 +6,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
@@ -15,7 +16,7 @@ import (
 //
 // It takes the rows of a Join. The next stage must be a plan.PairTask.
 type AppendJoin struct {
-	noTimers
+	opstate.NoTimers
 
 	changes   []Change
 	fresh     [2][][]byte
@@ -73,9 +74,9 @@ func (o *AppendJoin) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (
 }
 
 // ChunksSchema returns the schema of the index state of the AppendJoin with the given state. Its key differs in type
-// from that of IndexSchema, so that a change to or from a Join needs a rebuild.
+// from that of opstate.IndexSchema, so that a change to or from a Join needs a rebuild.
 func ChunksSchema(owner state.Schema) state.Schema {
-	s := IndexSchema(owner.Name, owner.Key)
+	s := opstate.IndexSchema(owner.Name, owner.Key)
 	s.Key[len(s.Key)-1] = state.Column{Name: "chunk", Type: "bytes"}
 	return s
 }

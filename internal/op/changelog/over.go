@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/btree"
+	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -20,12 +21,12 @@ import (
 // A row is its sort values, the arguments of all functions and its fields, in the row encoding. The arguments and
 // fields break ties, and equal rows are numbered from 1.
 type Over struct {
-	noTimers
+	opstate.NoTimers
 	values   frameValues
 	sortKeys int
 	byRow    func(a, b []byte) int
 
-	index index
+	index opstate.Trees
 	// rows holds the cells that were emitted for each row. A key is the row followed by its number in 8 bytes.
 	rows    *btree.Tree
 	changes []Change
@@ -80,7 +81,7 @@ func (o *Over) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []by
 		}
 	}
 	if err != nil {
-		return nil, false, o.index.failure("over", err)
+		return nil, false, failure(&o.index, "over", err)
 	}
 	if o.val = enc.AppendBytes(o.val[:0], o.rows.Save()); o.values.Cumulative() {
 		o.val = o.values.save(o.val)
@@ -90,7 +91,7 @@ func (o *Over) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []by
 }
 
 func (o *Over) load(c *plan.KeyContext, key, old []byte) error {
-	o.index.begin(c, key, 0)
+	o.index.Begin(c, key, 0)
 	if old == nil {
 		o.rows = o.index.Open(nil, o.compare)
 		return o.values.load(&o.index.Forest, nil)

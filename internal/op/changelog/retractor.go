@@ -6,6 +6,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
@@ -97,7 +98,7 @@ func (o *Retractor) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ [
 // Wake implements plan.Operator.
 func (*Retractor) Wake(val []byte) int64 {
 	forgetAt, _ := splitFinal(val)
-	return wakeAt(forgetAt)
+	return opstate.WakeAt(forgetAt)
 }
 
 // replace emits the changes from one list of rows to another. Rows that stay at the start and at the end cause none.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
@@ -196,7 +197,7 @@ func (o *Seen) Wake(val []byte) int64 {
 	if o.Window == nil {
 		return plan.NoWake
 	}
-	return wakeAt(enc.NewReader(val).Varint())
+	return opstate.WakeAt(enc.NewReader(val).Varint())
 }
 
 // Keeps implements plan.Keeping.

@@ -8,6 +8,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/btree"
+	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -19,7 +20,7 @@ import (
 type TimeOver struct {
 	values frameValues
 
-	index   index
+	index   opstate.Trees
 	head    timeOverHeader
 	waiting *btree.Tree // rows by time and arrival
 	past    *btree.Tree // the time and the arguments of emitted rows, by number
@@ -64,12 +65,12 @@ func (o *TimeOver) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ 
 	h := &o.head
 	if err == nil && o.waiting.Empty() && o.forgets() {
 		// No row that is not late can have the last one in its frame after this time.
-		if h.wake = plus(plus(h.latest, o.values.Range), 1); h.wake <= c.Now {
-			return nil, false, o.index.failure("over", o.evict(math.MaxInt64))
+		if h.wake = opstate.Plus(opstate.Plus(h.latest, o.values.Range), 1); h.wake <= c.Now {
+			return nil, false, failure(&o.index, "over", o.evict(math.MaxInt64))
 		}
 	}
 	if err != nil {
-		return nil, false, o.index.failure("over", err)
+		return nil, false, failure(&o.index, "over", err)
 	}
 	o.val = enc.AppendBytes(enc.AppendBytes(h.append(o.val[:0]), o.waiting.Save()), o.past.Save())
 	o.val = enc.AppendUvarint(o.values.save(o.val), o.index.LastID)
@@ -80,7 +81,7 @@ func (o *TimeOver) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ 
 func (o *TimeOver) forgets() bool { return o.values.Range > 0 && o.values.maxLag == 0 }
 
 func (o *TimeOver) load(c *plan.KeyContext, key, old []byte) error {
-	o.index.begin(c, key, 0)
+	o.index.Begin(c, key, 0)
 	if old == nil {
 		o.head = timeOverHeader{latest: math.MinInt64}
 		o.waiting, o.past = o.index.Open(nil, bytes.Compare), o.index.Open(nil, bytes.Compare)
@@ -105,7 +106,7 @@ func (o *TimeOver) receive(deltas [][]byte) (err error) {
 		if err != nil {
 			return err
 		}
-		o.waiting.Set(enc.AppendUint64(timeKey(at.Nanos()), o.head.arrived), change.Row)
+		o.waiting.Set(enc.AppendUint64(opstate.AppendTime(nil, at.Nanos()), o.head.arrived), change.Row)
 		o.head.arrived, o.head.latest = o.head.arrived+1, max(o.head.latest, at.Nanos())
 	}
 	return nil
@@ -116,7 +117,7 @@ func (o *TimeOver) release(c *plan.KeyContext) error {
 	var keys, rows [][]byte
 	o.head.wake = math.MaxInt64
 	for k, row := range o.waiting.All() {
-		if wake := plus(timeOf(k), 1); wake > c.Now {
+		if wake := opstate.Plus(opstate.TimeOf(k), 1); wake > c.Now {
 			o.head.wake = wake
 			break
 		}
@@ -125,8 +126,8 @@ func (o *TimeOver) release(c *plan.KeyContext) error {
 	entered := 0 // rows
 	for i, row := range rows {
 		o.waiting.Delete(keys[i])
-		at := timeOf(keys[i])
-		for ; entered <= i || o.values.Range > 0 && entered < len(rows) && timeOf(keys[entered]) == at; entered++ {
+		at := opstate.TimeOf(keys[i])
+		for ; entered <= i || o.values.Range > 0 && entered < len(rows) && opstate.TimeOf(keys[entered]) == at; entered++ {
 			if err := o.enter(at, rows[entered], o.head.emitted+uint64(entered-i)); err != nil {
 				return err
 			}
@@ -150,7 +151,7 @@ func (o *TimeOver) enter(at int64, row []byte, number uint64) error {
 	if err != nil {
 		return err
 	}
-	o.past.Set(numberKey(number), append(timeKey(at), args[:len(args)-len(fields)]...))
+	o.past.Set(numberKey(number), append(opstate.AppendTime(nil, at), args[:len(args)-len(fields)]...))
 	return o.values.add(args, false)
 }
 
@@ -163,7 +164,7 @@ func (o *TimeOver) emit(c *plan.KeyContext, at int64, row []byte) (err error) {
 	}
 	o.cells, err = o.values.appendCells(o.cells[:0], func(n int64) []byte {
 		if b, ok := o.past.Get(numberKey(h.emitted - 1 - uint64(n))); ok { // a negative number wraps around
-			return b[timeKeySize:]
+			return b[opstate.TimeSize:]
 		}
 		return nil
 	})
@@ -186,10 +187,10 @@ func (o *TimeOver) evict(at int64) error {
 		if !ok {
 			return errNotInserted
 		}
-		if v.Rows > 0 && h.emitted-h.first <= uint64(v.Rows) || v.Range > 0 && plus(timeOf(b), v.Range) >= at {
+		if v.Rows > 0 && h.emitted-h.first <= uint64(v.Rows) || v.Range > 0 && opstate.Plus(opstate.TimeOf(b), v.Range) >= at {
 			break
 		}
-		if err := v.add(b[timeKeySize:], true); err != nil {
+		if err := v.add(b[opstate.TimeSize:], true); err != nil {
 			return err
 		}
 	}
@@ -200,7 +201,7 @@ func (o *TimeOver) evict(at int64) error {
 }
 
 // Wake implements plan.Operator.
-func (*TimeOver) Wake(val []byte) int64 { return wakeAt(enc.NewReader(val).Varint()) }
+func (*TimeOver) Wake(val []byte) int64 { return opstate.WakeAt(enc.NewReader(val).Varint()) }
 
 // WaitsWith implements plan.Waiting.
 func (*TimeOver) WaitsWith() string { return "row" }
@@ -212,7 +213,7 @@ func (*TimeOver) Waits(val []byte) (count, until int64, err error) {
 	if h.arrived == h.emitted {
 		return 0, math.MinInt64, r.Err()
 	}
-	return int64(h.arrived - h.emitted), plus(h.latest, 1), r.Err()
+	return int64(h.arrived - h.emitted), opstate.Plus(h.latest, 1), r.Err()
 }
 
 // Keeps implements plan.Keeping.

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -16,14 +17,14 @@ import (
 // A row is its sort values followed by its fields, in the row encoding. The fields break ties, so the result does not
 // depend on the order of arrival. The identity of a result is the key and its rank.
 type TopN struct {
-	noTimers
+	opstate.NoTimers
 	N          int
 	Descending []bool // for each sort value
 	// AppendOnly promises that no row is retracted, so rows beyond the first N are not kept.
 	AppendOnly bool
 
 	compare  func(a, b []byte) int
-	index    index
+	index    opstate.Trees
 	changes  []Change
 	val, out []byte
 }
@@ -43,7 +44,7 @@ func ReadRanked(b []byte) (Ranked, error) {
 // Key implements plan.Operator. The value is the highest node number and the root of a multiset of rows.
 func (o *TopN) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []byte, keep bool, err error) {
 	lastID, n := binary.Uvarint(old)
-	o.index.begin(c, key, lastID)
+	o.index.Begin(c, key, lastID)
 	if o.compare == nil {
 		o.compare = totalOrder(ByValues(o.Descending...))
 	}

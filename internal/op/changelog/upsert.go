@@ -5,6 +5,7 @@ import (
 	"cmp"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -16,12 +17,12 @@ import (
 // it depends only on which rows exist, not on the batches that brought them. Rows without an identity are never
 // retracted: each replaces the previous one, and is current only while the key has no other row.
 type Upsert struct {
-	noTimers
+	opstate.NoTimers
 	// These only describe how the state grows.
 	Windows    bool // some rows are those of windows, which are not retracted when their retention ends
 	AppendOnly bool // some rows have no identity
 
-	index    index
+	index    opstate.Trees
 	changes  []Change
 	val, out []byte
 }
@@ -47,7 +48,7 @@ func (o *Upsert) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []
 	if o.changes, err = ReadChanges(o.changes[:0], deltas...); err != nil {
 		return nil, false, err
 	}
-	o.index.begin(c, key, lastID)
+	o.index.Begin(c, key, lastID)
 	k.identified = multiset{o.index.Open(r.Rest(), greatestFirst)}
 	before, existed := k.current()
 	for _, change := range o.changes {

@@ -3,6 +3,7 @@ package windowop
 import (
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/internal/op/longlist"
+	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -126,7 +127,7 @@ func (k *chunker) arrange(a *Aggregate, v *content, closes bool) (err error) {
 			k.c.PutNode(longlist.Key(k.key, id), nil)
 		}
 		v.chunks = nil
-	case !closes && a.Lists && mayUseNodes(k.c):
+	case !closes && a.Lists && opstate.MayUseNodes(k.c):
 		err = k.cut(v, chunkBytes)
 	}
 	return err

@@ -2,10 +2,10 @@ package windowop
 
 import (
 	"encoding/binary"
-	"fmt"
-	"math"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -46,7 +46,7 @@ const grains = 32
 func (o *Count) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]byte, bool, error) {
 	o.chunks = chunker{c: c, key: key}
 	if err := o.load(old); err != nil {
-		return nil, false, fmt.Errorf("what is kept of it: %w", err)
+		return nil, false, opstate.Corrupt(err)
 	}
 	if err := o.detach(c, key); err != nil {
 		return nil, false, err
@@ -135,9 +135,9 @@ func (o *Count) close(c *plan.KeyContext, key []byte, w *counted) error {
 		return err
 	}
 	grain := max(o.Retention/grains, 1)
-	until := plus(c.Now, o.Retention)
+	until := opstate.Plus(c.Now, o.Retention)
 	if rest := until % grain; rest > 0 {
-		until = plus(until, grain-rest)
+		until = opstate.Plus(until, grain-rest)
 	}
 	if n := len(o.closed); n > 0 && o.closed[n-1].until == until && o.closed[n-1].to == w.start {
 		o.closed[n-1].to = w.start + o.Every
@@ -157,22 +157,18 @@ func (o *Count) send(c *plan.KeyContext, kind RowKind, why plan.Emit, start int6
 
 // Wake is part of plan.Operator.
 func (o *Count) Wake(val []byte) int64 {
-	r := reader{b: val}
-	r.varint()
-	for range r.count() {
-		r.varint()
-		r.sized()
+	r := enc.NewReader(val)
+	r.Varint()
+	for range r.Count(1) {
+		r.Varint()
+		r.Bytes()
 	}
-	if r.count() == 0 {
+	if r.Count(1) == 0 {
 		return plan.NoWake
 	}
-	r.varint()
-	r.varint()
-	until := r.varint()
-	if until == math.MaxInt64 {
-		return plan.NoWake
-	}
-	return until
+	r.Varint()
+	r.Varint()
+	return opstate.WakeAt(r.Varint())
 }
 
 // A key's value: how many values have come (varint); the number of open windows, of each its start (varint) and its
@@ -184,7 +180,7 @@ func (o *Count) store(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(o.open)))
 	for i := range o.open {
 		dst = binary.AppendVarint(dst, o.open[i].start)
-		dst = appendSized(dst, o.chunks.encode(&o.open[i].content))
+		dst = enc.AppendBytes(dst, o.chunks.encode(&o.open[i].content))
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(o.closed)))
 	for _, r := range o.closed {
@@ -201,24 +197,21 @@ func (o *Count) load(b []byte) error {
 	if b == nil {
 		return nil
 	}
-	r := reader{b: b}
-	o.seen = r.varint()
-	for range r.count() {
-		start := r.varint()
-		v, err := o.chunks.load(&o.Aggregate, slices.Clip(r.sized()))
+	r := enc.NewReader(b)
+	o.seen = r.Varint()
+	for range r.Count(1) {
+		start := r.Varint()
+		v, err := o.chunks.load(&o.Aggregate, slices.Clip(r.Bytes()))
 		if err != nil {
 			return err
 		}
 		o.open = append(o.open, counted{start: start, content: v})
 	}
-	for range r.count() {
-		o.closed = append(o.closed, run{r.varint(), r.varint(), r.varint()})
+	for range r.Count(1) {
+		o.closed = append(o.closed, run{r.Varint(), r.Varint(), r.Varint()})
 	}
 	if o.chunks.lastID > 0 {
-		o.wasN = r.varint()
+		o.wasN = r.Varint()
 	}
-	if len(r.b) > 0 && r.err == nil {
-		return fmt.Errorf("%d bytes follow it", len(r.b))
-	}
-	return r.err
+	return r.Done()
 }

@@ -2,10 +2,11 @@ package windowop
 
 import (
 	"encoding/binary"
-	"fmt"
 	"math"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -81,13 +82,9 @@ func ExpiringSchema(rows state.Schema) state.Schema {
 func (o *Expiring) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]byte, bool, error) {
 	until := int64(math.MaxInt64)
 	if old != nil {
-		r := reader{b: old}
-		until = r.varint()
-		if r.err == nil && len(r.b) > 0 {
-			r.err = fmt.Errorf("%d bytes follow it", len(r.b))
-		}
-		if r.err != nil {
-			return nil, false, fmt.Errorf("what is kept of it: %w", r.err)
+		r := enc.NewReader(old)
+		if until = r.Varint(); r.Done() != nil {
+			return nil, false, opstate.Corrupt(r.Err())
 		}
 	}
 	if len(deltas) == 0 {
@@ -126,7 +123,7 @@ func (o *Expiring) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]
 		if has = keep; has {
 			o.next, o.cur, row = o.cur, v, v
 		}
-		until = max(until, plus(at, o.TTL))
+		until = max(until, opstate.Plus(at, o.TTL))
 	}
 	if !has {
 		if there {
@@ -143,9 +140,9 @@ func (o *Expiring) split(c *plan.KeyContext, delta []byte) (at int64, cells []by
 	if !o.Timed {
 		return c.Now, delta, nil
 	}
-	r := reader{b: delta}
-	at = r.varint()
-	return at, r.b, r.err
+	r := enc.NewReader(delta)
+	at = r.Varint()
+	return at, r.Rest(), r.Err()
 }
 
 // extend is Key for a row with lists that has not expired. It avoids reading the row, which may be long.
@@ -156,7 +153,7 @@ func (o *Expiring) extend(c *plan.KeyContext, key []byte, until int64, deltas []
 		if err != nil {
 			return nil, false, err
 		}
-		o.cells, until = append(o.cells, cells), max(until, plus(at, o.TTL))
+		o.cells, until = append(o.cells, cells), max(until, opstate.Plus(at, o.TTL))
 	}
 	row, err := c.Extend(key, o.cells)
 	if err != nil {
@@ -184,13 +181,7 @@ func (o *Expiring) delete(c *plan.KeyContext, key []byte) error {
 }
 
 // Wake is part of plan.Operator.
-func (o *Expiring) Wake(val []byte) int64 {
-	r := reader{b: val}
-	if until := r.varint(); until != math.MaxInt64 {
-		return until
-	}
-	return plan.NoWake
-}
+func (o *Expiring) Wake(val []byte) int64 { return opstate.WakeAt(enc.NewReader(val).Varint()) }
 
 // Keeps is part of plan.Keeping.
 func (o *Expiring) Keeps() (waiting, output string) {

@@ -4,10 +4,11 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/binary"
-	"fmt"
 	"math"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/window"
 )
@@ -35,7 +36,7 @@ type Join struct {
 	merged []joinRow
 	// waited and arrived point into kept and fresh, by side. arrived has only the rows that have been processed.
 	waited, arrived [2]partners
-	nodes           nodes
+	nodes           opstate.Trees
 	segments        *segments // nil unless this is an innerJoin
 	val, row        []byte
 	// latest is the closed interval of the window that reach has found last.
@@ -139,43 +140,40 @@ func (j *Joined) append(dst []byte) []byte {
 		}
 	}
 	dst = binary.AppendVarint(append(dst, flags), j.Time)
-	dst = appendSized(dst, j.Rows[0])
+	dst = enc.AppendBytes(dst, j.Rows[0])
 	return append(dst, j.Rows[1]...)
 }
 
 // ReadJoined reads what a Join has handed on.
 func ReadJoined(b []byte) (j Joined, err error) {
-	r := reader{b: b}
-	flags := r.byte()
-	j.Time = r.varint()
-	j.Rows[0] = r.sized()
-	j.Rows[1] = r.b
+	r := enc.NewReader(b)
+	flags := r.Byte()
+	j.Time = r.Varint()
+	j.Rows[0] = r.Bytes()
+	j.Rows[1] = r.Rest()
 	for side := range j.Has {
 		j.Has[side] = flags&(1<<side) != 0
 	}
-	return j, r.err
+	return j, r.Err()
 }
-
-// corrupt is the error for a stored value that does not decode.
-func corrupt(err error) error { return fmt.Errorf("what is kept of it: %w", err) }
 
 // Key is part of plan.Operator.
 func (o *Join) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]byte, bool, error) {
 	o.fresh = slices.Grow(o.fresh[:0], len(deltas))[:len(deltas)]
 	for i, b := range deltas {
-		r := reader{b: b}
-		side, time := int(r.byte()), r.varint()
-		if r.err != nil || side > 1 {
-			return nil, false, errCutOff
+		r := enc.NewReader(b)
+		side, time := int(r.Byte()), r.Varint()
+		if r.Err() != nil || side > 1 {
+			return nil, false, enc.ErrMalformed
 		}
-		o.fresh[i] = joinRow{side: side, time: time, wire: r.b}
+		o.fresh[i] = joinRow{side: side, time: time, wire: r.Rest()}
 	}
 	sortRows(o.fresh)
-	if inTrees(old) || len(old) > maxJoinValue && mayUseNodes(c) {
+	if inTrees(old) || len(old) > maxJoinValue && opstate.MayUseNodes(c) {
 		return o.keyInTrees(c, key, old)
 	}
 	if err := o.load(old); err != nil {
-		return nil, false, corrupt(err)
+		return nil, false, opstate.Corrupt(err)
 	}
 	if err := o.useSegments(c, key); err != nil {
 		return nil, false, err
@@ -299,18 +297,18 @@ func (o *Join) Wake(val []byte) int64 {
 		}
 		return plan.NoWake
 	}
-	r := reader{b: val}
+	r := enc.NewReader(val)
 	end := int64(math.MaxInt64)
-	for len(r.b) > 0 {
-		side, t := int(r.byte()&1), r.varint()
-		if r.sized(); t >= end {
+	for len(r.Rest()) > 0 {
+		side, t := int(r.Byte()&1), r.Varint()
+		if r.Bytes(); t >= end {
 			break
 		}
-		if end = min(end, plus(o.deadline(side, t), 1)); o.Between == nil {
+		if end = min(end, opstate.Plus(o.deadline(side, t), 1)); o.Between == nil {
 			break // both sides wait equally long
 		}
 	}
-	if r.err != nil || end == math.MaxInt64 {
+	if r.Err() != nil || end == math.MaxInt64 {
 		return plan.NoWake
 	}
 	return end
@@ -329,17 +327,17 @@ func (r *joinRow) flags() byte {
 func (o *Join) store(dst []byte, rows []joinRow) []byte {
 	for i := range rows {
 		r := &rows[i]
-		dst = appendSized(binary.AppendVarint(append(dst, r.flags()), r.time), r.wire)
+		dst = enc.AppendBytes(binary.AppendVarint(append(dst, r.flags()), r.time), r.wire)
 	}
 	return dst
 }
 
 func (o *Join) load(b []byte) error {
 	o.kept = o.kept[:0]
-	r := reader{b: b}
-	for len(r.b) > 0 {
-		flags := r.byte()
-		o.kept = append(o.kept, joinRow{side: int(flags & 1), met: flags&joinMet != 0, time: r.varint(), wire: r.sized()})
+	r := enc.NewReader(b)
+	for len(r.Rest()) > 0 {
+		flags := r.Byte()
+		o.kept = append(o.kept, joinRow{side: int(flags & 1), met: flags&joinMet != 0, time: r.Varint(), wire: r.Bytes()})
 	}
-	return r.err
+	return r.Err()
 }

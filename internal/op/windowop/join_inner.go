@@ -3,6 +3,7 @@ package windowop
 import (
 	"math"
 
+	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -68,12 +69,9 @@ func (o innerJoin) firstExpiry() int64 {
 	first := int64(math.MaxInt64)
 	for i := range o.segments.stored {
 		g := &o.segments.stored[i]
-		first = min(first, plus(o.deadline(g.side, g.last), 1))
+		first = min(first, opstate.Plus(o.deadline(g.side, g.last), 1))
 	}
-	if first == math.MaxInt64 {
-		return plan.NoWake
-	}
-	return first
+	return opstate.WakeAt(first)
 }
 
 // useSegments adds to o.kept the rows in segments that the fresh rows can match. Then it stores the fresh rows in

@@ -1,6 +1,10 @@
 package windowop
 
-import "math"
+import (
+	"math"
+
+	"github.com/tridentd/tridentd/internal/op/opstate"
+)
 
 // Bounds is a closed interval of differences in event time, in nanoseconds. Either end may be negative. Lower is at
 // most Upper, and above math.MinInt64.
@@ -36,7 +40,7 @@ func (o *Join) deadline(side int, t int64) int64 {
 // shift returns t + d, limited to the range of int64.
 func shift(t, d int64) int64 {
 	if d >= 0 {
-		return plus(t, d)
+		return opstate.Plus(t, d)
 	}
 	return max(t, math.MinInt64-d) + d
 }

@@ -7,7 +7,9 @@ import (
 	"math"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/op/btree"
+	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -31,12 +33,12 @@ type treeHead struct {
 func inTrees(val []byte) bool { return len(val) > 0 && val[0] == joinInTrees }
 
 func readTreeHead(val []byte) (treeHead, error) {
-	r := reader{b: val[1:]}
+	r := enc.NewReader(val[1:])
 	h := treeHead{
-		wake: r.varint(), unmatched: r.varint(), until: r.varint(), lastID: r.uvarint(), serial: r.uvarint(),
-		roots: [2][]byte{r.sized(), r.sized()},
+		wake: r.Varint(), unmatched: r.Varint(), until: r.Varint(), lastID: r.Uvarint(), serial: r.Uvarint(),
+		roots: [2][]byte{r.Bytes(), r.Bytes()},
 	}
-	return h, r.err
+	return h, r.Err()
 }
 
 func (h *treeHead) append(dst []byte) []byte {
@@ -45,7 +47,7 @@ func (h *treeHead) append(dst []byte) []byte {
 		dst = binary.AppendVarint(dst, n)
 	}
 	dst = binary.AppendUvarint(binary.AppendUvarint(dst, h.lastID), h.serial)
-	return appendSized(appendSized(dst, h.roots[0]), h.roots[1])
+	return enc.AppendBytes(enc.AppendBytes(dst, h.roots[0]), h.roots[1])
 }
 
 // keyInTrees is Key for a key with many rows. It loads only those that expire or can match, so its cost follows the
@@ -58,9 +60,9 @@ func (o *Join) keyInTrees(c *plan.KeyContext, key, old []byte) (_ []byte, keep b
 		err = o.load(old)
 	}
 	if err != nil {
-		return nil, false, corrupt(err)
+		return nil, false, opstate.Corrupt(err)
 	}
-	o.nodes.begin(c, key, h.lastID)
+	o.nodes.BeginInOwnState(c, key, h.lastID)
 	var trees [2]*btree.Tree
 	for side := range trees {
 		trees[side] = o.nodes.Open(h.roots[side], bytes.Compare)
@@ -90,7 +92,7 @@ func (o *Join) keyInTrees(c *plan.KeyContext, key, old []byte) (_ []byte, keep b
 	h.wake = math.MaxInt64
 	for side, tree := range trees {
 		for k, v := range tree.All() {
-			h.wake = min(h.wake, plus(o.deadline(side, o.storedRow(side, k, v).time), 1))
+			h.wake = min(h.wake, opstate.Plus(o.deadline(side, o.storedRow(side, k, v).time), 1))
 			break
 		}
 		h.roots[side] = tree.Save()
@@ -108,7 +110,7 @@ func (o *Join) storeRows(h *treeHead, trees [2]*btree.Tree, waiting []joinRow) {
 	for i := range waiting {
 		r := &waiting[i]
 		if o.unmatched(r) {
-			h.unmatched, h.until = h.unmatched+1, max(h.until, plus(o.deadline(r.side, r.time), 1))
+			h.unmatched, h.until = h.unmatched+1, max(h.until, opstate.Plus(o.deadline(r.side, r.time), 1))
 		}
 		if r.stored != nil && r.met == r.storedMet {
 			continue
@@ -116,7 +118,7 @@ func (o *Join) storeRows(h *treeHead, trees [2]*btree.Tree, waiting []joinRow) {
 		entry := append(make([]byte, 0, 8+binary.MaxVarintLen64+1+len(r.wire)), r.stored...)
 		if r.stored == nil {
 			h.serial++
-			entry = binary.AppendUvarint(appendOrdered(entry, r.time), h.serial)
+			entry = binary.AppendUvarint(opstate.AppendTime(entry, r.time), h.serial)
 		}
 		size := len(entry)
 		entry = append(append(entry, r.flags()), r.wire...)
@@ -126,10 +128,10 @@ func (o *Join) storeRows(h *treeHead, trees [2]*btree.Tree, waiting []joinRow) {
 
 // storedRow decodes an entry of a side's tree.
 func (o *Join) storedRow(side int, key, val []byte) joinRow {
-	k, v := reader{b: key}, reader{b: val}
-	met := v.byte()&joinMet != 0
-	r := joinRow{side: side, time: k.ordered(), wire: v.b, met: met, stored: key, storedMet: met}
-	o.nodes.Err = cmp.Or(o.nodes.Err, k.err, v.err)
+	k, v := enc.NewReader(key), enc.NewReader(val)
+	met := v.Byte()&joinMet != 0
+	r := joinRow{side: side, time: opstate.ReadTime(k), wire: v.Rest(), met: met, stored: key, storedMet: met}
+	o.nodes.Err = cmp.Or(o.nodes.Err, k.Err(), v.Err())
 	return r
 }
 
@@ -164,7 +166,7 @@ func (o *Join) loadSide(side int, tree *btree.Tree, now int64) {
 		case next.time >= from:
 			load(next.stored, wanted)
 		default:
-			load(appendOrdered(nil, from), wanted)
+			load(opstate.AppendTime(nil, from), wanted)
 		}
 	}
 }

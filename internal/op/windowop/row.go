@@ -9,9 +9,9 @@ package windowop
 
 import (
 	"encoding/binary"
-	"errors"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -51,14 +51,12 @@ func appendRow(dst []byte, r Row) []byte {
 	return append(binary.AppendVarint(dst, r.End), r.Cells...)
 }
 
-var errCutOff = errors.New("it is cut off")
-
 // ReadRow reads what an operator has handed on.
 func ReadRow(b []byte) (Row, error) {
-	r := reader{b: b}
-	row := Row{Kind: RowKind(r.byte()), Start: r.varint(), End: r.varint()}
-	row.Cells = r.b
-	return row, r.err
+	r := enc.NewReader(b)
+	row := Row{Kind: RowKind(r.Byte()), Start: r.Varint(), End: r.Varint()}
+	row.Cells = r.Rest()
+	return row, r.Err()
 }
 
 // Delta is one value as a session takes it.
@@ -98,126 +96,33 @@ func AppendDelta(dst []byte, d *Delta) []byte {
 	}
 	o := d.Origin
 	dst = binary.AppendVarint(append(dst, deltaMayBeLate), d.Time)
-	dst = appendSized(dst, o.Partition.Source)
-	dst = appendSized(dst, o.Partition.Topic)
+	dst = enc.AppendString(dst, o.Partition.Source)
+	dst = enc.AppendString(dst, o.Partition.Topic)
 	dst = binary.AppendVarint(dst, int64(o.Partition.Number))
 	dst = binary.AppendVarint(dst, o.Offset)
 	dst = binary.AppendVarint(dst, o.Timestamp)
-	dst = appendBytes(appendBytes(dst, o.Key), o.Value)
-	dst = appendSized(dst, d.Wire)
+	dst = enc.AppendNullable(enc.AppendNullable(dst, o.Key), o.Value)
+	dst = enc.AppendBytes(dst, d.Wire)
 	return append(dst, d.Cells...)
 }
 
 func readDelta(b []byte) (d Delta, err error) {
-	r := reader{b: b}
-	kind := r.byte()
-	d.Time = r.varint()
+	r := enc.NewReader(b)
+	kind := r.Byte()
+	d.Time = r.Varint()
 	switch kind {
 	case deltaCombined:
-		d.Length = r.varint()
+		d.Length = r.Varint()
 	case deltaMayBeLate:
 		o := &Origin{}
-		o.Partition.Source, o.Partition.Topic = string(r.sized()), string(r.sized())
-		o.Partition.Number = int32(r.varint())
-		o.Offset, o.Timestamp = r.varint(), r.varint()
-		o.Key, o.Value = r.bytes(), r.bytes()
-		d.Origin, d.Wire = o, r.sized()
+		o.Partition.Source, o.Partition.Topic = string(r.Bytes()), string(r.Bytes())
+		o.Partition.Number = int32(r.Varint())
+		o.Offset, o.Timestamp = r.Varint(), r.Varint()
+		o.Key, o.Value = r.Nullable(), r.Nullable()
+		d.Origin, d.Wire = o, r.Bytes()
 	}
-	d.Cells = r.b
-	return d, r.err
-}
-
-func appendSized[S ~string | ~[]byte](dst []byte, s S) []byte {
-	return append(binary.AppendUvarint(dst, uint64(len(s))), s...)
-}
-
-// appendBytes is appendSized that tells nil from empty.
-func appendBytes(dst, b []byte) []byte {
-	if b == nil {
-		return append(dst, 0)
-	}
-	return append(binary.AppendUvarint(dst, uint64(len(b))+1), b...)
-}
-
-// reader takes encoded things off the front of b. After an error it returns zeros.
-type reader struct {
-	b   []byte
-	err error
-}
-
-func (r *reader) fail() {
-	r.b, r.err = nil, errCutOff
-}
-
-func (r *reader) byte() byte {
-	if len(r.b) == 0 {
-		r.fail()
-		return 0
-	}
-	c := r.b[0]
-	r.b = r.b[1:]
-	return c
-}
-
-func (r *reader) varint() int64 {
-	// A time since 1972 takes nine bytes.
-	const more = 0x8080808080808080
-	if b := r.b; len(b) >= 9 && b[8] < 0x80 && binary.LittleEndian.Uint64(b)&more == more {
-		u := binary.LittleEndian.Uint64(b)
-		u = u&0x007f007f007f007f | u&0x7f007f007f007f00>>1
-		u = u&0x00003fff00003fff | u&0x3fff00003fff0000>>2
-		u = u&0x000000000fffffff | u&0x0fffffff00000000>>4 | uint64(b[8])<<56
-		r.b = b[9:]
-		return int64(u>>1) ^ -int64(u&1)
-	}
-	n, w := binary.Varint(r.b)
-	if w <= 0 {
-		r.fail()
-		return 0
-	}
-	r.b = r.b[w:]
-	return n
-}
-
-func (r *reader) uvarint() uint64 {
-	n, w := binary.Uvarint(r.b)
-	if w <= 0 {
-		r.fail()
-		return 0
-	}
-	r.b = r.b[w:]
-	return n
-}
-
-// count is a number of things that take a byte at least.
-func (r *reader) count() int {
-	n := r.uvarint()
-	if n > uint64(len(r.b)) {
-		r.fail()
-		return 0
-	}
-	return int(n)
-}
-
-func (r *reader) sized() []byte {
-	n := r.count()
-	s := r.b[:n:n]
-	r.b = r.b[n:]
-	return s
-}
-
-func (r *reader) bytes() []byte {
-	n := r.uvarint()
-	if n == 0 || r.err != nil {
-		return nil
-	}
-	if n--; n > uint64(len(r.b)) {
-		r.fail()
-		return nil
-	}
-	s := r.b[:n:n]
-	r.b = r.b[n:]
-	return s
+	d.Cells = r.Rest()
+	return d, r.Err()
 }
 
 // The schemas of an operator's two states: what it keeps for a key, and the rows of windows, whose keys begin with start and end.

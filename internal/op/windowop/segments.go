@@ -7,13 +7,16 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"math/bits"
 	"slices"
 	"sync"
 
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
@@ -67,7 +70,7 @@ type segments struct {
 // segmentHash is never 0, which marks an empty bucket. The low bits of the key's hash have chosen the shard.
 func segmentHash(key []byte) uint32 { return uint32(xxhash.Sum64(key)>>32) | 1 }
 
-func corruptSegment(err error) error { return corrupt(fmt.Errorf("a segment: %w", err)) }
+func corruptSegment(err error) error { return opstate.Corrupt(fmt.Errorf("a segment: %w", err)) }
 
 // begin reads the directory of a shard.
 func (s *segments) begin(c *plan.KeyContext, shards int) error {
@@ -84,11 +87,11 @@ func (s *segments) begin(c *plan.KeyContext, shards int) error {
 	if !found {
 		return s.refuseRuns(c)
 	}
-	r := reader{b: b}
-	for len(r.b) > 0 {
-		g := segment{slot: int(r.byte()), side: int(r.byte()), first: r.varint(), last: r.varint()}
-		if r.err != nil || g.slot >= maxSegments || g.side > 1 || s.taken[g.slot] {
-			return corruptSegment(errCutOff)
+	r := enc.NewReader(b)
+	for len(r.Rest()) > 0 {
+		g := segment{slot: int(r.Byte()), side: int(r.Byte()), first: r.Varint(), last: r.Varint()}
+		if r.Err() != nil || g.slot >= maxSegments || g.side > 1 || s.taken[g.slot] {
+			return corruptSegment(enc.ErrMalformed)
 		}
 		s.stored, s.taken[g.slot] = append(s.stored, g), true
 	}
@@ -159,11 +162,11 @@ func (s *segments) add(c *plan.KeyContext, side int, key []byte, hash uint32, ro
 		}
 	}
 	w.buckets = append(w.buckets, uint64(hash)<<32|uint64(len(w.entries)))
-	b := appendSized(w.entries, key)
+	b := enc.AppendBytes(w.entries, key)
 	for i := range rows {
 		if r := &rows[i]; r.side == side {
 			w.first, w.last = min(w.first, r.time), max(w.last, r.time)
-			b = binary.LittleEndian.AppendUint64(appendBytes(b, r.wire), uint64(r.time))
+			b = binary.LittleEndian.AppendUint64(enc.AppendNullable(b, r.wire), uint64(r.time))
 		}
 	}
 	if w.entries = append(b, 0); len(w.entries) >= segmentBytes {
@@ -253,7 +256,7 @@ func (s *segments) loadIndex(c *plan.KeyContext, g *segment) (err error) {
 		g.index, _, err = c.Node(s.indexKey(c, g))
 	}
 	if err == nil && (len(g.index) == 0 || len(g.index)%bucketBytes != 0) {
-		return corruptSegment(errCutOff)
+		return corruptSegment(enc.ErrMalformed)
 	}
 	return err
 }
@@ -263,7 +266,7 @@ func (s *segments) loadEntries(c *plan.KeyContext, g *segment) (err error) {
 		g.entries, _, err = c.Node(s.entriesKey(c, g))
 	}
 	if err == nil && len(g.entries) == 0 {
-		return corruptSegment(errCutOff)
+		return corruptSegment(enc.ErrMalformed)
 	}
 	return err
 }
@@ -287,13 +290,13 @@ func (s *segments) findIn(
 		if err := s.loadEntries(c, g); err != nil {
 			return dst, err
 		}
-		r := reader{b: g.entries[min(uint64(uint32(bucket)), uint64(len(g.entries))):]}
-		if found := r.sized(); len(r.b) == 0 {
-			return dst, corruptSegment(errCutOff)
+		r := enc.NewReader(g.entries[min(uint64(uint32(bucket)), uint64(len(g.entries))):])
+		if found := r.Bytes(); len(r.Rest()) == 0 {
+			return dst, corruptSegment(enc.ErrMalformed)
 		} else if !bytes.Equal(found, key) {
 			continue
 		}
-		if dst, err = appendEntryRows(dst, r.b, g.side, times); err != nil {
+		if dst, err = appendEntryRows(dst, r.Rest(), g.side, times); err != nil {
 			return dst, err
 		}
 	}
@@ -301,22 +304,18 @@ func (s *segments) findIn(
 }
 
 func appendEntryRows(dst []joinRow, entry []byte, side int, times span) ([]joinRow, error) {
-	r := reader{b: entry}
-	for wire := r.bytes(); wire != nil; wire = r.bytes() {
-		if len(r.b) < 8 {
-			r.fail()
-			break
-		}
-		t := int64(binary.LittleEndian.Uint64(r.b))
-		if r.b = r.b[8:]; t > times.end {
+	r := enc.NewReader(entry)
+	for wire := r.Nullable(); wire != nil; wire = r.Nullable() {
+		t := int64(bits.ReverseBytes64(r.Uint64())) // little endian
+		if r.Err() != nil || t > times.end {
 			break
 		}
 		if t >= times.start {
 			dst = append(dst, joinRow{side: side, time: t, wire: wire, inSegment: true})
 		}
 	}
-	if r.err != nil {
-		return dst, corruptSegment(r.err)
+	if r.Err() != nil {
+		return dst, corruptSegment(r.Err())
 	}
 	return dst, nil
 }

@@ -2,10 +2,8 @@ package windowop
 
 import (
 	"bytes"
-	"encoding/binary"
 	"fmt"
 	"maps"
-	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -181,17 +179,5 @@ func TestAnInnerJoinRefusesRuns(t *testing.T) {
 	_, err := s.run(0, 100, map[string][][]byte{"k": {AppendJoinDelta(nil, 0, 5, nil)}})
 	if err == nil || !strings.Contains(err.Error(), "cannot read") {
 		t.Errorf("got %v", err)
-	}
-}
-
-func TestVarintsOfEveryLength(t *testing.T) {
-	rng := rand.New(rand.NewPCG(1, 2))
-	for i := range 2000 {
-		for _, n := range []int64{int64(rng.Uint64()) >> (i % 64), math.MinInt64 >> (i % 64), math.MaxInt64 >> (i % 64)} {
-			r := reader{b: append(binary.AppendVarint(nil, n), "0123456789"...)}
-			if got := r.varint(); got != n || string(r.b) != "0123456789" {
-				t.Fatalf("%d is read as %d, and %q follows", n, got, r.b)
-			}
-		}
 	}
 }

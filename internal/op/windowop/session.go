@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -30,7 +32,7 @@ type Session struct {
 	closed []span
 	root   []byte // of the tree of further closed sessions; nil if there is none
 	lastID uint64 // of its nodes
-	nodes  nodes
+	nodes  opstate.Trees
 	chunks chunker
 	was    []session // the open ones before the batch
 	late   []Delta
@@ -53,20 +55,13 @@ type session struct {
 type span struct{ start, end int64 }
 
 // alone is where the session ends that a value at t makes alone.
-func (o *Session) alone(t int64) int64 { return plus(t, o.Gap) }
-
-func plus(a, b int64) int64 {
-	if a > math.MaxInt64-b {
-		return math.MaxInt64
-	}
-	return a + b
-}
+func (o *Session) alone(t int64) int64 { return opstate.Plus(t, o.Gap) }
 
 // Key is part of plan.Operator.
 func (o *Session) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]byte, bool, error) {
 	o.chunks = chunker{c: c, key: key}
 	if err := o.load(old); err != nil {
-		return nil, false, corrupt(err)
+		return nil, false, opstate.Corrupt(err)
 	}
 	o.was = append(o.was[:0], o.open...)
 	o.late = o.late[:0]
@@ -230,21 +225,18 @@ func (o *Session) send(c *plan.KeyContext, kind RowKind, why plan.Emit, s *sessi
 
 // Wake is part of plan.Operator.
 func (o *Session) Wake(val []byte) int64 {
-	r := reader{b: val}
+	r := enc.NewReader(val)
 	first := int64(math.MaxInt64)
-	for range r.count() {
-		r.varint()
-		first = min(first, r.varint())
-		r.sized()
+	for range r.Count(1) {
+		r.Varint()
+		first = min(first, r.Varint())
+		r.Bytes()
 	}
-	if r.count() > 0 { // the first to be forgotten comes first
-		r.varint()
-		first = min(first, plus(r.varint(), o.Retention))
+	if r.Count(1) > 0 { // the first to be forgotten comes first
+		r.Varint()
+		first = min(first, opstate.Plus(r.Varint(), o.Retention))
 	}
-	if first == math.MaxInt64 {
-		return plan.NoWake
-	}
-	return first
+	return opstate.WakeAt(first)
 }
 
 // A key's value: the number of open sessions, of each its start and end (varints) and its content with its length;
@@ -256,14 +248,14 @@ func (o *Session) store(dst []byte) []byte {
 	for i := range o.open {
 		s := &o.open[i]
 		dst = binary.AppendVarint(binary.AppendVarint(dst, s.start), s.end)
-		dst = appendSized(dst, o.chunks.encode(&s.content))
+		dst = enc.AppendBytes(dst, o.chunks.encode(&s.content))
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(o.closed)))
 	for _, s := range o.closed {
 		dst = binary.AppendVarint(binary.AppendVarint(dst, s.start), s.end)
 	}
 	if o.root != nil {
-		dst = appendSized(binary.AppendUvarint(dst, o.lastID), o.root)
+		dst = enc.AppendBytes(binary.AppendUvarint(dst, o.lastID), o.root)
 	}
 	return dst
 }
@@ -273,23 +265,20 @@ func (o *Session) load(b []byte) error {
 	if b == nil {
 		return nil
 	}
-	r := reader{b: b}
-	for range r.count() {
-		s := span{r.varint(), r.varint()}
-		v, err := o.chunks.load(&o.Aggregate, r.sized())
+	r := enc.NewReader(b)
+	for range r.Count(1) {
+		s := span{r.Varint(), r.Varint()}
+		v, err := o.chunks.load(&o.Aggregate, r.Bytes())
 		if err != nil {
 			return err
 		}
 		o.open = append(o.open, session{span: s, content: v})
 	}
-	for range r.count() {
-		o.closed = append(o.closed, span{r.varint(), r.varint()})
+	for range r.Count(1) {
+		o.closed = append(o.closed, span{r.Varint(), r.Varint()})
 	}
-	if len(r.b) > 0 && len(o.closed) == 1 {
-		o.lastID, o.root = r.uvarint(), r.sized()
+	if len(r.Rest()) > 0 && len(o.closed) == 1 {
+		o.lastID, o.root = r.Uvarint(), r.Bytes()
 	}
-	if len(r.b) > 0 && r.err == nil {
-		return fmt.Errorf("%d bytes follow it", len(r.b))
-	}
-	return r.err
+	return r.Done()
 }

@@ -1,13 +1,17 @@
 package windowop
 
-import "math"
+import (
+	"math"
+
+	"github.com/tridentd/tridentd/internal/op/opstate"
+)
 
 // WaitsWith implements plan.Waiting.
 func (o *Session) WaitsWith() string { return "session" }
 
 // Waits implements plan.Waiting.
 func (o *Session) Waits(val []byte) (count, until int64, err error) {
-	if until = math.MinInt64; isNode(val) {
+	if until = math.MinInt64; opstate.IsNode(val) {
 		return 0, until, nil
 	}
 	err = o.load(val)
@@ -28,7 +32,7 @@ func (o *Join) WaitsWith() string {
 // Waits implements plan.Waiting.
 func (o *Join) Waits(val []byte) (count, until int64, err error) {
 	switch until = math.MinInt64; {
-	case isNode(val):
+	case opstate.IsNode(val):
 		return 0, until, nil
 	case inTrees(val):
 		h, err := readTreeHead(val)
@@ -37,7 +41,7 @@ func (o *Join) Waits(val []byte) (count, until int64, err error) {
 	err = o.load(val)
 	for _, r := range o.kept {
 		if o.unmatched(&r) {
-			count, until = count+1, max(until, plus(o.deadline(r.side, r.time), 1))
+			count, until = count+1, max(until, opstate.Plus(o.deadline(r.side, r.time), 1))
 		}
 	}
 	return count, until, err

@@ -273,7 +273,7 @@ func TestGarbledValuesAreRefused(t *testing.T) {
 	if err := session.load(binary.AppendUvarint(nil, 1<<40)); err == nil {
 		t.Error("a session's value that is cut off is taken")
 	}
-	if err := session.load([]byte{0, 0, 7}); err == nil || !strings.Contains(err.Error(), "follow") {
+	if err := session.load([]byte{0, 0, 7}); err == nil || !strings.Contains(err.Error(), "left over") {
 		t.Errorf("a session's value with something behind it: %v", err)
 	}
 	count := &Count{Aggregate: lists, N: 1, Every: 1}
