@@ -11,7 +11,9 @@ import (
 	"github.com/tridentd/tridentd/internal/base/keytable"
 	"github.com/tridentd/tridentd/internal/base/mem"
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/op/windowop"
+	"github.com/tridentd/tridentd/internal/op/aggregate"
+	"github.com/tridentd/tridentd/internal/op/keyedwindow"
+	"github.com/tridentd/tridentd/internal/op/ttl"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -39,11 +41,11 @@ func Aggregate[K comparable, T any](g Grouped[K, T], name string, a agg.Aggregat
 	}
 	windows := g.windows.settings()
 	lists := !a.Exact() && a.Err() == nil && !agg.HasCombine(a.Columns()) && agg.HasLists(zero(a))
-	e := windowop.Aggregation{
-		Aggregate: windowop.Aggregate{Merge: a.Merge, Update: a.Update, Lists: lists},
+	e := aggregate.Persistent{
+		Aggregate: keyedwindow.Aggregate{Merge: a.Merge, Update: a.Update, Lists: lists},
 		State:     name, Key: g.codec.Columns(), Values: a.Columns(), Windows: windows,
 		Zero: func() []byte { return zero(a) }, Mergeable: a.Exact() || lists && agg.Appendable(zero(a)), Appends: lists,
-		Step: name, Late: func() windowop.LateRows { return g.windows.late.handling(&s.stateRows) },
+		Step: name, Late: func() aggregate.LateRows { return g.windows.late.handling(&s.stateRows) },
 	}.Exchange(name)
 	s.exchange = e
 	p.report.aggregate(name, g.s.trail, windows, a.Columns())
@@ -129,8 +131,8 @@ type combine[K comparable, T any] struct {
 	live  []bool         // by slot: a value has been added; false after a failure only
 	cells []byte
 
-	timed  bool                 // deltas begin with times
-	latest windowop.LatestTimes // by slot, if they do
+	timed  bool            // deltas begin with times
+	latest ttl.LatestTimes // by slot, if they do
 
 	// With windows.
 	mark   plan.Watermark // the watermark by which rows are late
@@ -274,7 +276,7 @@ func (c *combine[K, T]) flush(rc *rec) {
 		}
 		cells := c.cells[:0]
 		if c.timed {
-			cells = windowop.AppendTimed(cells, c.latest[slot])
+			cells = ttl.AppendTimed(cells, c.latest[slot])
 		}
 		c.cells = c.table.Append(cells, slot)
 		if err := out.Add(key, c.cells); err != nil {

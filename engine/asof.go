@@ -9,8 +9,9 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/op/changelog"
+	"github.com/tridentd/tridentd/internal/op/asof"
 	"github.com/tridentd/tridentd/internal/op/opstate"
+	"github.com/tridentd/tridentd/internal/op/updating"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
@@ -40,7 +41,7 @@ func (t Table[K, V]) History(keep time.Duration) Table[K, V] {
 	}
 	e.Merge, e.Output = nil, rows
 	e.State, e.Index = &plan.State{Schema: versions}, &plan.State{Schema: opstate.IndexSchema(t.name, versions.Key)}
-	e.Operator = func() plan.Operator { return &changelog.History{Keep: int64(keep), Emit: rows.Emit} }
+	e.Operator = func() plan.Operator { return &asof.History{Keep: int64(keep), Emit: rows.Emit} }
 	s.history, t.p.timed[e.State] = keep, s.sources
 	for _, name := range []string{versions.Name, e.Index.Schema.Name} {
 		t.p.define(s.trail, name, "latest")
@@ -80,7 +81,7 @@ func LookupAsOf[T any, K comparable, V, R any](
 		return derive[R](s)
 	}
 	o.keepRows(keys.Columns(), storedColumns[T]("row"))
-	o.e.Operator = func() plan.Operator { return new(changelog.Wait) }
+	o.e.Operator = func() plan.Operator { return new(asof.Wait) }
 	o.p.timed[o.e.State] = table.sources
 	o.add("lookup in " + t.name + " as of the event time")
 	o.trail.state = t.name
@@ -102,7 +103,7 @@ func LookupAsOf[T any, K comparable, V, R any](
 			return err
 		}
 		// The states are local, so there is no wait to cancel.
-		version, err := changelog.VersionAt(context.Background(), t.rc.tc.State(history), t.rc.tc.State(nodes), key,
+		version, err := asof.VersionAt(context.Background(), t.rc.tc.State(history), t.rc.tc.State(nodes), key,
 			at.Nanos())
 		if err != nil {
 			t.rc.fail(err)
@@ -127,7 +128,7 @@ func LookupAsOf[T any, K comparable, V, R any](
 	return out
 }
 
-// sendAsOf rejects the values whose version cannot be determined, and sends the others to a changelog.Wait.
+// sendAsOf rejects the values whose version cannot be determined, and sends the others to a asof.Wait.
 func sendAsOf[T any](s Stream[T], o *operator, history time.Duration, key encoder[T], wire *value.Wire[T]) {
 	all := &plan.State{} // only its TimeSources are used
 	o.p.timed[all] = slices.Clone(o.sources)
@@ -160,7 +161,7 @@ func sendAsOf[T any](s Stream[T], o *operator, history time.Duration, key encode
 			if !encoded {
 				return
 			}
-			delta = changelog.Change{Row: row}.Append(delta[:0])
+			delta = updating.Change{Row: row}.Append(delta[:0])
 			if err := rc.tc.Out[o.index].Add(keyBuf, delta); err != nil {
 				rc.fail(tooLarge(o.name, err))
 			}

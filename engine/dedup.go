@@ -6,7 +6,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/op/changelog"
+	"github.com/tridentd/tridentd/internal/op/dedup"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
@@ -69,7 +69,7 @@ func DedupLast[K comparable, T any](s Stream[T], name string, key func(T) K, ttl
 	return updatingOf(out, from)
 }
 
-// deduplicate adds a changelog.Dedup and sends it the values. Unless last is set, each is preceded by its position. It
+// deduplicate adds a dedup.Operator and sends it the values. Unless last is set, each is preceded by its position. It
 // returns nil after an error.
 func deduplicate[K comparable, T any](s Stream[T], o *operator, last bool, key func(T) K, ttl []Expiry) *value.Wire[T] {
 	keys, errKeys := value.KeyOf[K]()
@@ -83,7 +83,7 @@ func deduplicate[K comparable, T any](s Stream[T], o *operator, last bool, key f
 		step = "last by "
 	}
 	e.State = &plan.State{Schema: state.Schema{Name: o.name, Kind: "opaque", Key: keys.Columns()}}
-	e.Operator = func() plan.Operator { return &changelog.Dedup{Last: last, TTL: int64(x.after), Clock: x.clock} }
+	e.Operator = func() plan.Operator { return &dedup.Operator{Last: last, TTL: int64(x.after), Clock: x.clock} }
 	o.setClock(x)
 	o.add(step + columnNames(keys.Columns()) + x.text())
 	o.defineStates()

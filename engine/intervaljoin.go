@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/op/windowop"
+	"github.com/tridentd/tridentd/internal/op/join"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/window"
 )
@@ -31,7 +31,7 @@ import (
 func Join[K comparable, A, B, R any](
 	a Stream[A], b Stream[B], within time.Duration, keyA func(A) K, keyB func(B) K, f func(a A, b B) R,
 ) Stream[R] {
-	j := intervalJoin[A, B, R]{kind: "join", op: windowop.Join{Pairs: true}, f: func(a *A, b *B) R { return f(*a, *b) }}
+	j := intervalJoin[A, B, R]{kind: "join", op: join.Interval{Pairs: true}, f: func(a *A, b *B) R { return f(*a, *b) }}
 	return joinWithin(j, a, b, within, keyA, keyB)
 }
 
@@ -39,7 +39,7 @@ func Join[K comparable, A, B, R any](
 func LeftJoin[K comparable, A, B, R any](
 	a Stream[A], b Stream[B], within time.Duration, keyA func(A) K, keyB func(B) K, f func(a A, b *B) R,
 ) Stream[R] {
-	j := intervalJoin[A, B, R]{kind: "left_join", op: windowop.Join{Pairs: true, Alone: [2]bool{true, false}}}
+	j := intervalJoin[A, B, R]{kind: "left_join", op: join.Interval{Pairs: true, Alone: [2]bool{true, false}}}
 	j.f = func(a *A, b *B) R { return f(*a, b) }
 	return joinWithin(j, a, b, within, keyA, keyB)
 }
@@ -48,7 +48,7 @@ func LeftJoin[K comparable, A, B, R any](
 func RightJoin[K comparable, A, B, R any](
 	a Stream[A], b Stream[B], within time.Duration, keyA func(A) K, keyB func(B) K, f func(a *A, b B) R,
 ) Stream[R] {
-	j := intervalJoin[A, B, R]{kind: "right_join", op: windowop.Join{Pairs: true, Alone: [2]bool{false, true}}}
+	j := intervalJoin[A, B, R]{kind: "right_join", op: join.Interval{Pairs: true, Alone: [2]bool{false, true}}}
 	j.f = func(a *A, b *B) R { return f(a, *b) }
 	return joinWithin(j, a, b, within, keyA, keyB)
 }
@@ -57,7 +57,7 @@ func RightJoin[K comparable, A, B, R any](
 func FullJoin[K comparable, A, B, R any](
 	a Stream[A], b Stream[B], within time.Duration, keyA func(A) K, keyB func(B) K, f func(a *A, b *B) R,
 ) Stream[R] {
-	j := intervalJoin[A, B, R]{kind: "full_join", op: windowop.Join{Pairs: true, Alone: [2]bool{true, true}}, f: f}
+	j := intervalJoin[A, B, R]{kind: "full_join", op: join.Interval{Pairs: true, Alone: [2]bool{true, true}}, f: f}
 	return joinWithin(j, a, b, within, keyA, keyB)
 }
 
@@ -66,7 +66,7 @@ func FullJoin[K comparable, A, B, R any](
 func AntiJoin[K comparable, A, B any](
 	a Stream[A], b Stream[B], within time.Duration, keyA func(A) K, keyB func(B) K,
 ) Stream[A] {
-	j := intervalJoin[A, B, A]{kind: "anti_join", op: windowop.Join{Alone: [2]bool{true, false}}}
+	j := intervalJoin[A, B, A]{kind: "anti_join", op: join.Interval{Alone: [2]bool{true, false}}}
 	j.f = func(a *A, _ *B) A { return *a }
 	return joinWithin(j, a, b, within, keyA, keyB)
 }
@@ -78,7 +78,7 @@ func JoinBetween[K comparable, A, B, R any](
 	a *Side[K, A], b *Side[K, B], lower, upper time.Duration, f func(a *A, b *B) R,
 ) Stream[R] {
 	j := intervalJoin[A, B, R]{match: fmt.Sprintf("between %s and %s", lower, upper), f: f}
-	j.op.Between = &windowop.Bounds{
+	j.op.Between = &join.Bounds{
 		Lower: max(int64(lower), math.MinInt64+1), Upper: max(int64(upper), math.MinInt64+1),
 	}
 	if lower > upper {
@@ -97,7 +97,7 @@ func JoinWindows[K comparable, A, B, R any](
 	} else if w.Kind() != window.OfTime || w.Slide() != 0 || w.BatchTime() {
 		a.g.s.p.errorf("JoinWindows: the windows (%s) do not tumble in event time; use window.Tumbling", w)
 	}
-	return joinSides(intervalJoin[A, B, R]{match: "in window " + w.String(), op: windowop.Join{Window: &w}, f: f}, a, b)
+	return joinSides(intervalJoin[A, B, R]{match: "in window " + w.String(), op: join.Interval{Window: &w}, f: f}, a, b)
 }
 
 func joinSides[K comparable, A, B, R any](j intervalJoin[A, B, R], a *Side[K, A], b *Side[K, B]) Stream[R] {
@@ -122,7 +122,7 @@ func joinSides[K comparable, A, B, R any](j intervalJoin[A, B, R], a *Side[K, A]
 type intervalJoin[A, B, R any] struct {
 	kind  string
 	match string // which times match; it is part of the plan
-	op    windowop.Join
+	op    join.Interval
 	f     func(a *A, b *B) R
 }
 
@@ -166,7 +166,7 @@ func joinInTime[K comparable, A, B, R any](
 		p.errorf("%s: %w", j.kind, errB)
 		return out
 	}
-	p.timed[windowop.JoinWithin(e, j.op, windowop.JoinSchema("", keys.Columns(), nil))] = out.sources
+	p.timed[join.InstallInterval(e, j.op, join.IntervalSchema("", keys.Columns(), nil))] = out.sources
 	defined := len(p.defined)
 	p.define(out.trail, "", j.match)
 	p.defined[defined].Joins = nil // a join owns none of those before it
@@ -187,7 +187,7 @@ func joinInTime[K comparable, A, B, R any](
 	}
 	sendTimed(b, e, index, 1, &out.n.stepName, wireB, keyed(keys, keyB))
 	stageOf(e, out, func(t *operatorTask[R], _, encoded []byte) error {
-		joined, err := windowop.ReadJoined(encoded)
+		joined, err := join.ReadMatch(encoded)
 		if err != nil {
 			return err
 		}
@@ -238,7 +238,7 @@ func sendTimed[T any](
 				rc.bad(step, err)
 				return
 			}
-			delta = windowop.AppendJoinDelta(delta[:0], side, rc.time, wireBuf)
+			delta = join.AppendDelta(delta[:0], side, rc.time, wireBuf)
 			if err := rc.tc.Out[index].Add(keyBuf, delta); err != nil {
 				rc.fail(tooLarge(step, err))
 			}

@@ -17,28 +17,28 @@ import (
 //     values, then by the earlier one, so swapping the sides changes neither the rows nor their order.
 func BatchJoin[K comparable, A, B, R any](a Stream[A], b Stream[B], keyA func(A) K, keyB func(B) K, f func(a A, b B) R) Stream[R] {
 	l, r := Inner(GroupBy(a, keyA)), Inner(GroupBy(b, keyB))
-	return join("join", []AnySide[K]{l, r}, func(j *Joined[K]) R { return f(*l.Row(j), *r.Row(j)) })
+	return joinBatch("join", []AnySide[K]{l, r}, func(j *Joined[K]) R { return f(*l.Row(j), *r.Row(j)) })
 }
 
 // BatchLeftJoin is like [BatchJoin], but also keeps each value of a that has no match in the batch. f then receives
 // nil.
 func BatchLeftJoin[K comparable, A, B, R any](a Stream[A], b Stream[B], keyA func(A) K, keyB func(B) K, f func(a A, b *B) R) Stream[R] {
 	l, r := Inner(GroupBy(a, keyA)), Outer(GroupBy(b, keyB))
-	return join("left_join", []AnySide[K]{l, r}, func(j *Joined[K]) R { return f(*l.Row(j), r.Row(j)) })
+	return joinBatch("left_join", []AnySide[K]{l, r}, func(j *Joined[K]) R { return f(*l.Row(j), r.Row(j)) })
 }
 
 // BatchRightJoin is like [BatchJoin], but also keeps each value of b that has no match in the batch. f then receives
 // nil.
 func BatchRightJoin[K comparable, A, B, R any](a Stream[A], b Stream[B], keyA func(A) K, keyB func(B) K, f func(a *A, b B) R) Stream[R] {
 	l, r := Outer(GroupBy(a, keyA)), Inner(GroupBy(b, keyB))
-	return join("right_join", []AnySide[K]{l, r}, func(j *Joined[K]) R { return f(l.Row(j), *r.Row(j)) })
+	return joinBatch("right_join", []AnySide[K]{l, r}, func(j *Joined[K]) R { return f(l.Row(j), *r.Row(j)) })
 }
 
 // BatchFullJoin is like [BatchJoin], but also keeps the unmatched values of both streams. f receives nil for the
 // missing side.
 func BatchFullJoin[K comparable, A, B, R any](a Stream[A], b Stream[B], keyA func(A) K, keyB func(B) K, f func(a *A, b *B) R) Stream[R] {
 	l, r := Outer(GroupBy(a, keyA)), Outer(GroupBy(b, keyB))
-	return join("full_join", []AnySide[K]{l, r}, func(j *Joined[K]) R { return f(l.Row(j), r.Row(j)) })
+	return joinBatch("full_join", []AnySide[K]{l, r}, func(j *Joined[K]) R { return f(l.Row(j), r.Row(j)) })
 }
 
 // BatchAntiJoin keeps the values of a for which b has none with the same key in the batch.
@@ -61,10 +61,10 @@ func BatchAntiJoin[K comparable, A, B any](a Stream[A], b Stream[B], keyA func(A
 // values contributes nil. f gets the row's values with side.Row(j). If all streams have event times, a row has the
 // latest of its values.
 func MultiJoin[K comparable, R any](f func(j *Joined[K]) R, first AnySide[K], others ...AnySide[K]) Stream[R] {
-	return join("join", append([]AnySide[K]{first}, others...), f)
+	return joinBatch("join", append([]AnySide[K]{first}, others...), f)
 }
 
-func join[K comparable, R any](kind string, sides []AnySide[K], f func(j *Joined[K]) R) Stream[R] {
+func joinBatch[K comparable, R any](kind string, sides []AnySide[K], f func(j *Joined[K]) R) Stream[R] {
 	return reduce(kind, sides, func(r *reduction, step string) taker[K, R] {
 		return func(t *rowsTask[R], key K, rows []row) {
 			j := &Joined[K]{Key: key, of: r, sides: t.sides, at: slices.Repeat([]int{-1}, len(t.sides))}

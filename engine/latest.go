@@ -3,7 +3,7 @@ package engine
 import (
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/op/windowop"
+	"github.com/tridentd/tridentd/internal/op/ttl"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
@@ -81,8 +81,8 @@ type lastRows[K comparable, V, T any] struct {
 
 	everyVersion bool // the table has a history, so rows are sent one by one
 
-	timed    bool                 // deltas begin with times
-	latest   windowop.LatestTimes // by slot, if they do
+	timed    bool            // deltas begin with times
+	latest   ttl.LatestTimes // by slot, if they do
 	slots    map[string]int
 	names    [][]byte // by slot: the encoded key
 	deltas   [][]byte // by slot
@@ -116,7 +116,7 @@ func (l *lastRows[K, V, T]) add(rc *rec, v T) {
 		}
 	}
 	if l.everyVersion {
-		l.version = append(windowop.AppendTimed(l.version[:0], rc.time), l.db...)
+		l.version = append(ttl.AppendTimed(l.version[:0], rc.time), l.db...)
 		if err := rc.tc.Out[l.index].Add(l.kbuf, l.version); err != nil {
 			rc.fail(tooLarge(l.step, err))
 		}
@@ -144,7 +144,7 @@ func (l *lastRows[K, V, T]) flush(rc *rec) {
 	for i, key := range l.names {
 		delta := l.deltas[i]
 		if l.timed {
-			l.db = append(windowop.AppendTimed(l.db[:0], l.latest[i]), delta...)
+			l.db = append(ttl.AppendTimed(l.db[:0], l.latest[i]), delta...)
 			delta = l.db
 		}
 		if err := out.Add(key, delta); err != nil {

@@ -8,7 +8,8 @@ import (
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/op/changelog"
+	"github.com/tridentd/tridentd/internal/op/accum"
+	"github.com/tridentd/tridentd/internal/op/over"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -16,7 +17,7 @@ import (
 // is given is that of its column. The aggregations of package agg cannot retract, so they are a different type.
 type Measure[T any] struct {
 	column    state.Column
-	function  changelog.Function
+	function  accum.Function
 	arguments []func(dst []byte, row T) ([]byte, error)
 	where     func(T) bool // nil for all rows
 	err       error
@@ -26,7 +27,7 @@ type Measure[T any] struct {
 // functions are not called for the others, so f can guard a nil pointer.
 func (m Measure[T]) Where(f func(T) bool) Measure[T] {
 	if m.function.Name == "count" {
-		m.function = changelog.Function{Name: "count_if", Type: "bool", Args: 1}
+		m.function = accum.Function{Name: "count_if", Type: "bool", Args: 1}
 		m.arguments = append(m.arguments, func(dst []byte, _ T) ([]byte, error) {
 			return value.AppendBinary(dst, value.BoolOf(true)), nil
 		})
@@ -55,7 +56,7 @@ func checkMeasures[T any](measures []Measure[T]) error {
 	return nil
 }
 
-func describeMeasures[T any](measures []Measure[T]) (functions []changelog.Function, columns []state.Column) {
+func describeMeasures[T any](measures []Measure[T]) (functions []accum.Function, columns []state.Column) {
 	for _, m := range measures {
 		functions, columns = append(functions, m.function), append(columns, m.column)
 	}
@@ -80,7 +81,7 @@ func appendArguments[T any](dst []byte, measures []Measure[T], row T) (_ []byte,
 
 // measureLike returns a measure, as yet without arguments, that has the column and the cells of a.
 func measureLike[T any](function string, a agg.Aggregation[T]) Measure[T] {
-	m := Measure[T]{function: changelog.Function{Name: function}, err: a.Err()}
+	m := Measure[T]{function: accum.Function{Name: function}, err: a.Err()}
 	if m.err == nil {
 		m.column = a.Columns()[0]
 	}
@@ -181,11 +182,11 @@ func Top[T any, V agg.Ordered](name string, k int, f func(T) V) Measure[T] {
 // Lag is the value of f in the row n before the current one, whatever the frame. It is null if there is no such row.
 // It is only for [Over] and [OverRows].
 func Lag[T, V any](name string, n int, f func(T) V) Measure[T] {
-	m := measureLike(changelog.Lag, agg.FirstOf(name, f))
+	m := measureLike(over.Lag, agg.FirstOf(name, f))
 	if m.function.Param = strconv.Itoa(n); n < 1 {
 		m.err = fmt.Errorf("measure %s: Lag looks back %d rows; it must be at least 1", name, n)
 	}
 	return withArgument(m, f)
 }
 
-func (m Measure[T]) isLag() bool { return m.function.Name == changelog.Lag }
+func (m Measure[T]) isLag() bool { return m.function.Name == over.Lag }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/op/changelog"
+	"github.com/tridentd/tridentd/internal/op/over"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
@@ -55,7 +55,7 @@ func Over[R any, K comparable, T any](
 	}
 	step := w.text("event time")
 	o.keepRows(g.codec.Columns(), append(storedColumns[T]("row"), state.Column{Name: step}))
-	o.e.Operator = func() plan.Operator { return changelog.NewTimeOver(w.frame) }
+	o.e.Operator = func() plan.Operator { return over.NewTimed(w.frame) }
 	o.p.timed[o.e.State] = o.sources
 	o.p.report.appendOnly(name)
 	o.p.report.dependsOnBatches(&name, lateByBatches)
@@ -71,7 +71,7 @@ func Over[R any, K comparable, T any](
 	out := outputOf[Framed[T, R]](o)
 	out.timed = true
 	stageOf(o.e, out, func(t *operatorTask[Framed[T, R]], _, b []byte) error {
-		f, err := changelog.ReadFramed(b)
+		f, err := over.ReadFramed(b)
 		if err != nil {
 			return err
 		}
@@ -128,7 +128,7 @@ func OverRows[R any, K comparable, T any](
 	o.retract(g.u.producers, slices.Concat(key, rows))
 	o.p.report.updating(name, "the whole row")
 	o.keepRows(key, rows)
-	o.e.Operator = func() plan.Operator { return changelog.NewOver(w.frame, order.descending) }
+	o.e.Operator = func() plan.Operator { return over.NewOrdered(w.frame, order.descending) }
 	o.add(step + " per " + columnNames(key))
 	o.defineStates()
 	sendChanges(g.u, o, keyEncoder(g.codec, g.key), func(_ *rec, dst []byte, row T) (_ []byte, err error) {
@@ -140,7 +140,7 @@ func OverRows[R any, K comparable, T any](
 
 	out, from := outputOf[identified[Framed[T, R]]](o), newProducer(o.e, o.index, slices.Concat(key, rows))
 	stageOf(o.e, out, func(t *operatorTask[identified[Framed[T, R]]], key, b []byte) error {
-		f, err := changelog.ReadFramed(b)
+		f, err := over.ReadFramed(b)
 		if err != nil {
 			return err
 		}
@@ -160,7 +160,7 @@ func OverRows[R any, K comparable, T any](
 
 // overWindow encodes the rows of an OVER window after their sort values, and decodes its results.
 type overWindow[T, R any] struct {
-	frame       changelog.Frame
+	frame       over.Frame
 	measures    []Measure[T]
 	arguments   int // of all measures
 	wire        *value.Wire[T]
@@ -176,7 +176,7 @@ func newOverWindow[R, T any](f Frame, measures []Measure[T]) (_ *overWindow[T, R
 	}
 	functions, columns := describeMeasures(measures)
 	w := &overWindow[T, R]{
-		frame: changelog.Frame{Functions: functions, Rows: int64(f.Rows), Range: int64(f.Range)}, measures: measures,
+		frame: over.Frame{Functions: functions, Rows: int64(f.Rows), Range: int64(f.Range)}, measures: measures,
 	}
 	for _, fn := range functions {
 		w.arguments += fn.Args
@@ -202,7 +202,7 @@ func (w *overWindow[T, R]) encode(dst []byte, row T) (_ []byte, err error) {
 	return w.wire.Append(dst, &row)
 }
 
-func (w *overWindow[T, R]) decode(f *changelog.Framed, sortValues int) (r Framed[T, R], err error) {
+func (w *overWindow[T, R]) decode(f *over.Framed, sortValues int) (r Framed[T, R], err error) {
 	fields, err := skipValues(f.Row, sortValues+w.arguments)
 	if err == nil {
 		r.Row, err = decodeWire(w.wire, fields)

@@ -6,7 +6,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/op/windowop"
+	"github.com/tridentd/tridentd/internal/op/keyedwindow"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -52,7 +52,7 @@ type stateRow struct {
 	key   []byte // without the window
 	cells []byte
 	span  Span
-	kind  windowop.RowKind
+	kind  keyedwindow.RowKind
 	from  int64 // of a late value: its time
 }
 
@@ -105,9 +105,9 @@ func results[R any, K comparable](s *State[K], what string, kind plan.Emit) Stre
 	}
 	s.stage(step)
 	out.trail.state = s.name
-	rowKind := windowop.Update
+	rowKind := keyedwindow.Update
 	if kind == plan.EmitCloses {
-		rowKind = windowop.Final
+		rowKind = keyedwindow.Final
 	} else {
 		out.trail.updatesOf = s.name
 		p.report.dependsOnBatches(&step, perBatchEvents)
@@ -169,7 +169,7 @@ func (s *stateRows) lateRows(f func(b *builder) push[stateRow]) {
 	s.rows.outs = append(s.rows.outs, func(b *builder) push[stateRow] {
 		next := f(b)
 		return func(rc *rec, row stateRow) {
-			if row.kind == windowop.Late {
+			if row.kind == keyedwindow.Late {
 				next(rc, row)
 			}
 		}
@@ -188,9 +188,9 @@ type resultTask struct {
 // timedRow decodes the rows of a state with windows of time, or without windows.
 func timedRow(w *state.Window) func(tc *plan.TaskContext, key, b []byte) (stateRow, int64, error) {
 	return func(tc *plan.TaskContext, key, b []byte) (stateRow, int64, error) {
-		row := stateRow{key: key, cells: b, kind: windowop.Update}
+		row := stateRow{key: key, cells: b, kind: keyedwindow.Update}
 		if tc.Final {
-			row.kind = windowop.Final
+			row.kind = keyedwindow.Final
 		}
 		if w == nil {
 			return row, txstate.NoTime, nil
@@ -214,12 +214,12 @@ func timedRow(w *state.Window) func(tc *plan.TaskContext, key, b []byte) (stateR
 // keyedRow decodes the rows that an operator emits.
 func keyedRow(w *window.Windows) func(tc *plan.TaskContext, key, b []byte) (stateRow, int64, error) {
 	return func(_ *plan.TaskContext, key, b []byte) (stateRow, int64, error) {
-		r, err := windowop.ReadRow(b)
+		r, err := keyedwindow.ReadRow(b)
 		row := stateRow{key: key, cells: r.Cells, kind: r.Kind}
 		switch {
 		case err != nil:
 			return row, 0, err
-		case r.Kind == windowop.Late:
+		case r.Kind == keyedwindow.Late:
 			row.from = r.Start
 			return row, r.Start, nil
 		case w.Kind() == window.OfCount:

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tridentd/tridentd/internal/op/windowop"
+	"github.com/tridentd/tridentd/internal/op/ttl"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -66,21 +66,21 @@ func (t Table[K, V]) expire(ttl time.Duration, clock plan.Clock) {
 }
 
 // expire puts an operator before the state of an exchange, which makes its rows expire.
-func (p *Pipeline) expire(e *plan.Exchange, ttl time.Duration, clock plan.Clock, sources []*sourceDef, timed bool) {
+func (p *Pipeline) expire(e *plan.Exchange, after time.Duration, clock plan.Clock, sources []*sourceDef, timed bool) {
 	rows := e.State
 	name := rows.Schema.Name
 	switch {
 	case e.Operator != nil:
 		p.errorf("TTL: state %s already has a TTL", e.Output.Schema.Name)
 		return
-	case ttl <= 0:
-		p.errorf("TTL: state %s: %s is not positive", name, ttl)
+	case after <= 0:
+		p.errorf("TTL: state %s: %s is not positive", name, after)
 		return
 	case clock == plan.ClockEvent && !timed:
 		p.errorf("TTL: state %s: its stream has no event time; call EventTime on each source, or use TTLByBatch", name)
 		return
 	}
-	kept, text := windowop.Expire(e, ttl, clock), windowop.TTLText(ttl, clock)
+	kept, text := ttl.Install(e, after, clock), ttl.Text(after, clock)
 	if clock == plan.ClockEvent {
 		p.timed[kept] = sources
 	}

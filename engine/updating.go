@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/op/changelog"
-	"github.com/tridentd/tridentd/internal/op/windowop"
+	"github.com/tridentd/tridentd/internal/op/keyedwindow"
+	"github.com/tridentd/tridentd/internal/op/updating"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
@@ -26,7 +26,7 @@ type Updating[T any] struct {
 	producers []*producer // those whose rows reach this point; none if the stream is append-only
 }
 
-// identified is the new version of a row (package changelog). It crosses exchanges, so its fields are exported.
+// identified is the new version of a row (package updating). It crosses exchanges, so its fields are exported.
 type identified[T any] struct {
 	ID  identity
 	Row T
@@ -116,18 +116,18 @@ func follow[R any](s *stateRows, decode func(stateRow) (R, error)) Updating[R] {
 		next := out.n.build(b)
 		var key, buf []byte
 		return func(rc *rec, row stateRow) {
-			if row.kind == windowop.Late {
+			if row.kind == keyedwindow.Late {
 				return
 			}
 			if key = append(key[:0], rc.key...); s.keyed != nil { // the exchange's key lacks the window
 				key = row.span.appendKey(key)
 			}
-			if row.kind == windowop.Final {
-				from.notify(rc, key, changelog.AppendFinal(nil, forgetAt(rc, rows.Schema.Window)), &buf)
+			if row.kind == keyedwindow.Final {
+				from.notify(rc, key, updating.AppendFinal(nil, forgetAt(rc, rows.Schema.Window)), &buf)
 				return
 			}
 			id := from.changed(rc, key, &buf)
-			if row.kind == windowop.Merged || row.cells == nil {
+			if row.kind == keyedwindow.Merged || row.cells == nil {
 				return
 			}
 			if r, err := decode(row); err != nil {

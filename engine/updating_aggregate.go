@@ -4,8 +4,8 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/tridentd/tridentd/internal/op/changelog"
-	"github.com/tridentd/tridentd/internal/op/windowop"
+	"github.com/tridentd/tridentd/internal/op/aggregate"
+	"github.com/tridentd/tridentd/internal/op/ttl"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
@@ -45,7 +45,7 @@ func AggregateRows[K comparable, T any](g GroupedRows[K, T], name string, measur
 	p.report.countsUpdates(name, o.trail)
 	sendChanges(g.u, o, keyEncoder(g.codec, g.key), func(rc *rec, dst []byte, row T) ([]byte, error) {
 		if a.TTL > 0 {
-			dst = changelog.AppendStamp(dst, rc.tc.Batch, a.expiry.timeOf(rc))
+			dst = aggregate.AppendStamp(dst, rc.tc.Batch, a.expiry.timeOf(rc))
 		}
 		return appendArguments(dst, measures, row)
 	})
@@ -54,7 +54,7 @@ func AggregateRows[K comparable, T any](g GroupedRows[K, T], name string, measur
 
 // retractingAggregate is the operator of AggregateRows, which may still be given a TTL.
 type retractingAggregate struct {
-	changelog.Aggregation
+	aggregate.Retracting
 	o       *operator
 	results *plan.State
 	expiry  Expiry
@@ -87,7 +87,7 @@ func (a *retractingAggregate) expire(x Expiry) {
 	}
 	a.TTL, a.Clock = int64(x.after), x.clock
 	a.install()
-	text := windowop.TTLText(x.after, x.clock)
+	text := ttl.Text(x.after, x.clock)
 	for _, d := range p.defined[a.defined:][:len(companionsOfAggregate)] {
 		for i := range d.Ways {
 			d.Ways[i].Steps = append(slices.Clip(d.Ways[i].Steps), text)

@@ -5,7 +5,8 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/op/changelog"
+	"github.com/tridentd/tridentd/internal/op/updating"
+	"github.com/tridentd/tridentd/internal/op/upsert"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/state"
@@ -69,7 +70,7 @@ func changesOf[T any](u Updating[T], o *operator, columns []state.Column, key en
 		o.upserts = true
 		windows := slices.ContainsFunc(u.producers, func(p *producer) bool { return p.windowed })
 		o.e.Operator = func() plan.Operator {
-			return &changelog.Upsert{Windows: windows, AppendOnly: len(u.producers) == 0}
+			return &upsert.Operator{Windows: windows, AppendOnly: len(u.producers) == 0}
 		}
 	}
 	o.add(step)
@@ -78,7 +79,7 @@ func changesOf[T any](u Updating[T], o *operator, columns []state.Column, key en
 	sendChanges(u, o, key, wireEncoder(wire))
 	out := outputOf[Change[T]](o)
 	stageOf(o.e, out, func(t *operatorTask[Change[T]], _, deltas []byte) error {
-		changes, err := changelog.ReadChanges(nil, deltas)
+		changes, err := updating.ReadChanges(nil, deltas)
 		if err != nil {
 			return err
 		}

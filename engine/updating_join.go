@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/op/changelog"
+	"github.com/tridentd/tridentd/internal/op/join"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
@@ -65,7 +65,7 @@ func AntiJoinRows[K comparable, A, B any](
 	return joinRows(j, a, b, name, keyA, keyB, ttl)
 }
 
-// rowJoin is a kind of join. pairs, outer and semi are as in changelog.Join.
+// rowJoin is a kind of join. pairs, outer and semi are as in join.Unbounded.
 type rowJoin[A, B, R any] struct {
 	kind        string
 	pairs, semi bool
@@ -110,12 +110,12 @@ func joinRows[K comparable, A, B, R any](
 		o.p.report.appendOnly(name)
 	}
 	o.e.Operator = func() plan.Operator {
-		return &changelog.Join{
+		return &join.Unbounded{
 			Pairs: j.pairs, Outer: j.outer, Semi: j.semi, TTL: int64(x.after), AppendOnly: len(from.followers) == 0,
 		}
 	}
 	stageOf(o.e, out.s, func(t *operatorTask[identified[R]], key, encoded []byte) error {
-		joined, err := changelog.ReadJoined(encoded)
+		joined, err := join.ReadResult(encoded)
 		if err != nil {
 			return err
 		}
@@ -140,14 +140,14 @@ func joinRows[K comparable, A, B, R any](
 	return out
 }
 
-// sideEncoder encodes a row of changelog.Join. Without a wire the row has no fields.
+// sideEncoder encodes a row of join.Unbounded. Without a wire the row has no fields.
 func sideEncoder[T any](o *operator, x Expiry, side byte, wire *value.Wire[T]) encoder[T] {
 	return func(rc *rec, dst []byte, row T) ([]byte, error) {
 		switch dst = append(dst, side); {
 		case x.byEventTime(): // a late row counts as of the watermark
-			dst = changelog.AppendJoinStamp(dst, max(rc.time, int64(rc.tc.Watermark(o.e.State.TimeSources))))
+			dst = join.AppendStamp(dst, max(rc.time, int64(rc.tc.Watermark(o.e.State.TimeSources))))
 		case x.after > 0:
-			dst = changelog.AppendJoinStamp(dst, rc.tc.Batch.Time.UnixNano())
+			dst = join.AppendStamp(dst, rc.tc.Batch.Time.UnixNano())
 		}
 		if wire == nil {
 			return dst, nil

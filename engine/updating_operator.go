@@ -11,15 +11,16 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/mem"
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/op/changelog"
 	"github.com/tridentd/tridentd/internal/op/opstate"
-	"github.com/tridentd/tridentd/internal/op/windowop"
+	"github.com/tridentd/tridentd/internal/op/ttl"
+	"github.com/tridentd/tridentd/internal/op/updating"
+	"github.com/tridentd/tridentd/internal/op/upsert"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// This file connects streams to the operators of package changelog, which describes how retractions come about.
+// This file connects streams to the operators that take changes. Package updating describes how retractions come about.
 
 // producer is a point at which updating rows get their identities.
 type producer struct {
@@ -41,7 +42,7 @@ func (p *producer) changed(rc *rec, key []byte, buf *[]byte) identity {
 	return identity{p.id, key}
 }
 
-// notify sends a delta of changelog.Retractor for a row to the followers.
+// notify sends a delta of updating.Retractor for a row to the followers.
 func (p *producer) notify(rc *rec, key, delta []byte, buf *[]byte) {
 	for _, r := range p.followers {
 		*buf = r.appendKey((*buf)[:0], identity{p.id, key})
@@ -85,7 +86,7 @@ type operator struct {
 	retractor *retractor // nil if its input is append-only
 	// retractionsFirst is true if it has no key, and takes all retractions of a batch before any insert.
 	retractionsFirst bool
-	upserts          bool // it is a changelog.Upsert
+	upserts          bool // it is a upsert.Operator
 
 	// These describe its inputs.
 	sources []*sourceDef
@@ -149,7 +150,7 @@ func (o *operator) retract(producers []*producer, rows []state.Column) {
 		}
 	}
 	o.p.exchanges = append(o.p.exchanges,
-		changelog.NewRetractor(schema.Name, schema, o.retractor.index+1, o.retractionsFirst))
+		updating.NewRetractor(schema.Name, schema, o.retractor.index+1, o.retractionsFirst))
 }
 
 // add adds the operator's exchange to the pipeline. step describes what decides the contents of its states.
@@ -222,18 +223,18 @@ func sendChanges[T any](u Updating[T], o *operator, key, row encoder[T]) {
 				tracked = o.retractor.appendKey(tracked, r.ID)
 			}
 			if o.upserts {
-				rowBuf, tagged = changelog.AppendIdentified(tagged[:0], tracked, rowBuf), rowBuf
+				rowBuf, tagged = upsert.AppendIdentified(tagged[:0], tracked, rowBuf), rowBuf
 			}
 			var err error
 			switch out := rc.tc.Out[o.index]; {
 			case r.ID.Producer != 0:
-				delta = changelog.AppendKeyed(delta[:0], keyBuf, rowBuf)
+				delta = updating.AppendKeyed(delta[:0], keyBuf, rowBuf)
 				err = rc.tc.Out[o.retractor.index].Add(tracked, delta)
-			case o.retractionsFirst: // where changelog.NewRetractor puts inserts
-				keyBuf, delta = value.AppendKeyBool(keyBuf[:0], true), changelog.Change{Row: rowBuf}.Append(delta[:0])
+			case o.retractionsFirst: // where updating.NewRetractor puts inserts
+				keyBuf, delta = value.AppendKeyBool(keyBuf[:0], true), updating.Change{Row: rowBuf}.Append(delta[:0])
 				err = out.AddAt(out.Shards()-1, keyBuf, delta)
 			default:
-				delta = changelog.Change{Row: rowBuf}.Append(delta[:0])
+				delta = updating.Change{Row: rowBuf}.Append(delta[:0])
 				err = out.Add(keyBuf, delta)
 			}
 			if err != nil {
@@ -397,5 +398,5 @@ func (x Expiry) text() string {
 	if x.after == 0 {
 		return ""
 	}
-	return ", " + windowop.TTLText(x.after, x.clock)
+	return ", " + ttl.Text(x.after, x.clock)
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/op/changelog"
+	"github.com/tridentd/tridentd/internal/op/topn"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
@@ -39,7 +39,7 @@ func TopN[K comparable, T any](g GroupedRows[K, T], name string, n int, order Or
 	o.retract(g.u.producers, slices.Concat(key, rows))
 	o.keepRows(key, rows)
 	o.e.Operator = func() plan.Operator {
-		return &changelog.TopN{N: n, Descending: order.descending, AppendOnly: o.retractor == nil}
+		return &topn.Operator{N: n, Descending: order.descending, AppendOnly: o.retractor == nil}
 	}
 	o.add(step + " per " + columnNames(key))
 	o.defineStates()
@@ -53,7 +53,7 @@ func TopN[K comparable, T any](g GroupedRows[K, T], name string, n int, order Or
 
 	out, from := outputOf[identified[Ranked[T]]](o), newProducer(o.e, o.index, key)
 	stageOf(o.e, out, func(t *operatorTask[identified[Ranked[T]]], key, b []byte) error {
-		r, err := changelog.ReadRanked(b)
+		r, err := topn.ReadRanked(b)
 		if err != nil {
 			return err
 		}

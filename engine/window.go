@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/op/windowop"
+	"github.com/tridentd/tridentd/internal/op/aggregate"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/window"
@@ -12,7 +12,7 @@ import (
 
 // windows are the windows of a group.
 type windows[T any] struct {
-	windowop.Windows
+	aggregate.Windows
 	time *state.Window // Windows.Fixed
 	late lateValues[T]
 }
@@ -25,7 +25,7 @@ type lateValues[T any] struct {
 }
 
 // settings returns nil for a group without windows.
-func (w *windows[T]) settings() *windowop.Windows {
+func (w *windows[T]) settings() *aggregate.Windows {
 	if w == nil {
 		return nil
 	}
@@ -33,14 +33,14 @@ func (w *windows[T]) settings() *windowop.Windows {
 }
 
 // handling returns what the aggregate s of the group does with late values.
-func (l *lateValues[T]) handling(s *stateRows) windowop.LateRows {
+func (l *lateValues[T]) handling(s *stateRows) aggregate.LateRows {
 	switch {
 	case l.n == nil:
-		return windowop.RejectLate
+		return aggregate.RejectLate
 	case l.from == s:
-		return windowop.ForwardLate
+		return aggregate.ForwardLate
 	}
-	return windowop.DropLate
+	return aggregate.DropLate
 }
 
 // WindowOption is a setting of a windowed group.
@@ -70,7 +70,7 @@ func GroupByWindow[K comparable, T any](s Stream[T], w window.Windows, key func(
 	for _, o := range opts {
 		o(&set)
 	}
-	g.windows = &windows[T]{Windows: windowop.Windows{Shape: w, Retention: set.retention}}
+	g.windows = &windows[T]{Windows: aggregate.Windows{Shape: w, Retention: set.retention}}
 	if !s.timed && g.windows.ByEventTime() {
 		s.p.errorf("GroupByWindow: the stream has no event time; call EventTime on each of its sources, and group before any BatchAggregate")
 	}

@@ -4,7 +4,7 @@ import (
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/op/windowop"
+	"github.com/tridentd/tridentd/internal/op/keyedwindow"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/window"
 )
@@ -32,7 +32,7 @@ type valueSender[K comparable, T any] struct {
 
 	table agg.Table[T]
 	mark  plan.Watermark
-	delta windowop.Delta
+	delta keyedwindow.Delta
 	key   []byte
 	cells []byte
 	wire  []byte
@@ -95,7 +95,7 @@ func (s *valueSender[K, T]) lift(rc *rec, v T) bool {
 
 // session makes s.buf what a session takes of v.
 func (s *valueSender[K, T]) session(rc *rec, v *T) bool {
-	s.delta = windowop.Delta{Time: rc.time, Cells: s.cells}
+	s.delta = keyedwindow.Delta{Time: rc.time, Cells: s.cells}
 	if s.mark.SessionEnded(rc.time, s.g.windows.Shape.Size()) && rc.canBeLate() {
 		s.delta.Origin = originOf(rc)
 		if wire := s.g.windows.late.wire; wire != nil {
@@ -107,13 +107,13 @@ func (s *valueSender[K, T]) session(rc *rec, v *T) bool {
 			s.delta.Wire = s.wire
 		}
 	}
-	s.buf = windowop.AppendDelta(s.buf[:0], &s.delta)
+	s.buf = keyedwindow.AppendDelta(s.buf[:0], &s.delta)
 	return true
 }
 
 // originOf is where the record, or the row, that is on its way comes from.
-func originOf(rc *rec) *windowop.Origin {
-	o := &windowop.Origin{Partition: rc.tc.Partition, Offset: rc.offset}
+func originOf(rc *rec) *keyedwindow.Origin {
+	o := &keyedwindow.Origin{Partition: rc.tc.Partition, Offset: rc.offset}
 	switch {
 	case rc.r != nil:
 		o.Timestamp, o.Key, o.Value = rc.r.Timestamp, rc.r.Key, rc.r.Value

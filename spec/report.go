@@ -173,7 +173,7 @@ func (c *typeChecker) operatorCauses(st *stepDecl) (causes []string) {
 	case *dataflow.Sort, *dataflow.Limit:
 		add(true, perBatch)
 	case *dataflow.Events:
-		upserts := st.op.(*eventsStep).field == hiddenOp // batches do not affect its rows: see changelog.Upsert
+		upserts := st.op.(*eventsStep).field == hiddenOp // batches do not affect its rows: see upsert.Operator
 		add(!upserts && (op.Retractor != nil || len(op.Key) > 0), perBatchEvents)
 	case *dataflow.TopN, *dataflow.Repartition, *dataflow.LateRows:
 	}

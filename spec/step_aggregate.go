@@ -8,7 +8,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/dataflow"
 	"github.com/tridentd/tridentd/internal/compile/expr"
-	"github.com/tridentd/tridentd/internal/op/changelog"
+	"github.com/tridentd/tridentd/internal/op/accum"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -275,7 +275,7 @@ func (s *aggregateStep) checkRetraction(c *typeChecker, d aggDecl) {
 	case d.call.Fn == "count_distinct" && a.Windows.Keyed():
 		c.add(d.n.place(0), "use distinct(), which is exact up to 128 values and estimates beyond that",
 			"count_distinct() is not available in sessions and count windows")
-	case a.Retractor != nil && !changelog.Retracts(d.call.Fn):
+	case a.Retractor != nil && !accum.Retracts(d.call.Fn):
 		c.warn("%s: %s does not support retractions, so it also covers the rows of %s that have been replaced or deleted",
 			s.label, d.n.text, producerNames(a.Retractor.Producers))
 	}

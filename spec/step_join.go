@@ -9,7 +9,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/compile/dataflow"
 	"github.com/tridentd/tridentd/internal/compile/expr"
-	"github.com/tridentd/tridentd/internal/op/windowop"
+	"github.com/tridentd/tridentd/internal/op/join"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/window"
 )
@@ -50,7 +50,7 @@ type joinStep struct {
 	ttl       ttlDecl
 
 	interval *node // the setting within, between or window; nil unless this is an interval join
-	between  *windowop.Bounds
+	between  *join.Bounds
 	window   *window.Windows
 
 	operator *dataflow.Join
@@ -123,7 +123,7 @@ func (s *joinStep) parseInterval(b *modeler) {
 }
 
 // bounds parses a list of two durations, which may be negative.
-func (b *modeler) bounds(n *node) *windowop.Bounds {
+func (b *modeler) bounds(n *node) *join.Bounds {
 	const example = "as in between: [-5m, 24h]"
 	if len(n.list) != 2 {
 		b.add(n.keyAt, example, "between takes a lower and an upper bound")
@@ -144,7 +144,7 @@ func (b *modeler) bounds(n *node) *windowop.Bounds {
 	if bounds[0] > bounds[1] {
 		b.add(n.list[0].at, "swap them", "the lower bound %s is above the upper bound %s", n.list[0].text, n.list[1].text)
 	}
-	return &windowop.Bounds{Lower: bounds[0], Upper: bounds[1]}
+	return &join.Bounds{Lower: bounds[0], Upper: bounds[1]}
 }
 
 func (s *joinStep) pairs() bool { return s.kind != "anti" && s.kind != "semi" }

@@ -6,8 +6,8 @@ import (
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/expr"
-	"github.com/tridentd/tridentd/internal/op/changelog"
-	"github.com/tridentd/tridentd/internal/op/windowop"
+	"github.com/tridentd/tridentd/internal/op/accum"
+	"github.com/tridentd/tridentd/internal/op/aggregate"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/window"
@@ -26,9 +26,9 @@ type Aggregate struct {
 	// Emit says which rows of the state go to the next stage. It must be nonzero before Graph.Add if any do.
 	Emit plan.Emit
 
-	Windows     *windowop.Windows // nil for none
-	WindowLabel string            // the step label of late rows
-	Late        *LateRows         // nil unless sessions forward their late rows
+	Windows     *aggregate.Windows // nil for none
+	WindowLabel string             // the step label of late rows
+	Late        *LateRows          // nil unless sessions forward their late rows
 }
 
 // Value is one aggregate function of an Aggregate.
@@ -120,18 +120,18 @@ func (a *Aggregate) FiltersDistinct() bool {
 }
 
 // Retraction describes an aggregate that Retracts.
-func (a *Aggregate) Retraction() changelog.Aggregation {
-	d := changelog.Aggregation{Functions: functionsOf(a.Values), Emit: a.Emits(a.Emit)}
+func (a *Aggregate) Retraction() aggregate.Retracting {
+	d := aggregate.Retracting{Functions: functionsOf(a.Values), Emit: a.Emits(a.Emit)}
 	if ttl := a.State.TTL; ttl != nil {
 		d.TTL, d.Clock = int64(ttl.After), ttl.Clock
 	}
 	return d
 }
 
-func functionsOf(values []Value) []changelog.Function {
-	var all []changelog.Function
+func functionsOf(values []Value) []accum.Function {
+	var all []accum.Function
 	for _, v := range values {
-		all = append(all, changelog.Function{Name: v.Call.Fn, Type: v.Arg.String(), Param: v.Call.Param, Args: len(v.Call.Args)})
+		all = append(all, accum.Function{Name: v.Call.Fn, Type: v.Arg.String(), Param: v.Call.Param, Args: len(v.Call.Args)})
 	}
 	return all
 }
@@ -150,12 +150,12 @@ func (a *Aggregate) ValueColumns() []state.Column {
 }
 
 // Aggregation returns the logical part of the description that the exchange of an aggregate with a State is built from.
-func (a *Aggregate) Aggregation() windowop.Aggregation {
+func (a *Aggregate) Aggregation() aggregate.Persistent {
 	emit := a.Emits(a.Emit)
 	if a.Windows != nil && len(a.Followers) > 0 { // they forget the rows of closed windows
 		emit |= plan.EmitCloses
 	}
-	return windowop.Aggregation{
+	return aggregate.Persistent{
 		State: a.State.Name, Key: StateColumns(a.Key), Values: a.ValueColumns(), Windows: a.Windows,
 		Emit: emit, TimeSources: a.State.TimeSources, Step: a.WindowLabel,
 	}
@@ -201,7 +201,7 @@ func (a *Aggregate) finish(g *Graph) {
 		a.State.TimeSources = g.sourcesOf(&a.Exchange)
 	}
 	if a.FiltersDistinct() {
-		a.State.Auxiliary = changelog.SeenSchema(a.State.Schema, functionsOf(a.Values))
+		a.State.Auxiliary = aggregate.SeenSchema(a.State.Schema, functionsOf(a.Values))
 	}
 	if g.finishTTL(&a.Exchange); !a.Retracts() {
 		return

@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/internal/compile/expr"
-	"github.com/tridentd/tridentd/internal/op/changelog"
-	"github.com/tridentd/tridentd/internal/op/windowop"
+	"github.com/tridentd/tridentd/internal/op/aggregate"
+	"github.com/tridentd/tridentd/internal/op/join"
 	"github.com/tridentd/tridentd/window"
 )
 
@@ -13,9 +13,9 @@ import (
 // wait in it: until no row can match their event times or, if the join is Unbounded, until they are retracted or expire.
 type Join struct {
 	Shuffle
-	// One of these says which event times match in an interval join: see windowop.Join.
+	// One of these says which event times match in an interval join: see join.Interval.
 	Within  time.Duration
-	Between *windowop.Bounds
+	Between *join.Bounds
 	Window  *window.Windows
 
 	Unbounded bool
@@ -52,13 +52,13 @@ func (j *Join) finish(g *Graph) {
 		}
 	case j.Appends():
 		j.finishRows("in order of arrival")
-		j.State.Index = changelog.ChunksSchema(j.State.Schema)
+		j.State.Index = join.ChunksSchema(j.State.Schema)
 	case j.Unbounded:
 		j.finishRows()
 	case j.State != nil:
 		// A waiting row holds its time and the fields that later steps read.
 		waiting := append(StateColumns([]Field{{"time", expr.Time}}), j.carriedColumns()...)
-		j.State.Schema = windowop.JoinSchema(j.State.Name, StateColumns(j.Key), waiting)
+		j.State.Schema = join.IntervalSchema(j.State.Name, StateColumns(j.Key), waiting)
 		j.State.TimeSources = g.sourcesOf(&j.Exchange)
 	}
 }
@@ -81,7 +81,7 @@ func (l *StateLookup) AsOf() bool { return l.State != nil }
 func (l *StateLookup) KeepAsOfTime() { l.Next.addTime() }
 
 // Windows returns the windows of the state; nil if it has none.
-func (l *StateLookup) Windows() *windowop.Windows {
+func (l *StateLookup) Windows() *aggregate.Windows {
 	if a, ok := l.In.(*Aggregate); ok {
 		return a.Windows
 	}

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tridentd/tridentd/internal/op/windowop"
+	"github.com/tridentd/tridentd/internal/op/ttl"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
@@ -83,7 +83,7 @@ type State struct {
 func (g *Graph) finishTTL(x *Exchange) {
 	s := x.State
 	if s.TTL != nil {
-		s.Auxiliary = windowop.ExpiringSchema(s.Schema)
+		s.Auxiliary = ttl.Schema(s.Schema)
 	}
 	if s.TTL.ByEventTime() {
 		s.TimeSources = g.sourcesOf(x)
@@ -100,4 +100,4 @@ type TTL struct {
 func (t *TTL) ByEventTime() bool { return t != nil && t.Clock == plan.ClockEvent }
 
 // String describes the TTL. The text is part of plan text.
-func (t *TTL) String() string { return windowop.TTLText(t.After, t.Clock) }
+func (t *TTL) String() string { return ttl.Text(t.After, t.Clock) }

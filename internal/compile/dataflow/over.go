@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/tridentd/tridentd/internal/op/changelog"
+	"github.com/tridentd/tridentd/internal/op/over"
 )
 
-// Over adds to each row the values of functions over the rows of its key that precede it: see changelog.Frame.
+// Over adds to each row the values of functions over the rows of its key that precede it: see over.Frame.
 type Over struct {
 	Shuffle
 	Values []Value
@@ -23,8 +23,8 @@ type Over struct {
 func (o *Over) ByEventTime() bool { return len(o.Descending) == 0 }
 
 // Frame describes the functions and the rows that they cover.
-func (o *Over) Frame() changelog.Frame {
-	return changelog.Frame{Functions: functionsOf(o.Values), Rows: o.Rows, Range: int64(o.Range)}
+func (o *Over) Frame() over.Frame {
+	return over.Frame{Functions: functionsOf(o.Values), Rows: o.Rows, Range: int64(o.Range)}
 }
 
 // Declare creates the root columns of the next stage.

@@ -6,13 +6,13 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/compile/expr"
-	"github.com/tridentd/tridentd/internal/op/changelog"
 	"github.com/tridentd/tridentd/internal/op/opstate"
+	"github.com/tridentd/tridentd/internal/op/upsert"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
 
-// A stream is append-only, or it is updating: its rows can be replaced and deleted (package changelog). The operators
+// A stream is append-only, or it is updating: its rows can be replaced and deleted (package updating). The operators
 // whose results are updating are the producers. Env.Producers lists those whose rows reach a point of a branch.
 
 // Retractor stands in front of an operator that takes retractions from updating streams.
@@ -167,7 +167,7 @@ func (d *Dedup) finish(g *Graph) {
 
 // Events turns the changes of a stream into an append-only stream with a field that names the operation. Without a Key,
 // all "delete"s of a batch precede its "insert"s. With one, each key has one "upsert" or "delete" in a batch, and
-// the rows of an updating input are kept in a State: see changelog.Upsert.
+// the rows of an updating input are kept in a State: see upsert.Operator.
 type Events struct {
 	Shuffle
 	// NeedsKey is the number of leading key fields that must not be null, because a sink deletes by them.
@@ -175,12 +175,12 @@ type Events struct {
 }
 
 // Upserts returns the operator of an Events with a State.
-func (e *Events) Upserts() *changelog.Upsert {
+func (e *Events) Upserts() *upsert.Operator {
 	windowed := func(x *Exchange) bool {
 		a, ok := x.Next.After.(*Aggregate)
 		return ok && a.Windows != nil
 	}
-	return &changelog.Upsert{
+	return &upsert.Operator{
 		Windows:    slices.ContainsFunc(e.Retractor.Producers, windowed),
 		AppendOnly: slices.ContainsFunc(e.sends, func(s *Send) bool { return !s.Updating }),
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/dataflow"
-	"github.com/tridentd/tridentd/internal/op/windowop"
+	"github.com/tridentd/tridentd/internal/op/keyedwindow"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/window"
@@ -28,7 +28,7 @@ type combineStep struct {
 
 	times  *vec.Column   // event times of the records; nil unless windows or a TTL go by them
 	fixed  *state.Window // nil without tumbling or sliding windows
-	simple bool          // see windowop.Windows.Simple
+	simple bool          // see aggregate.Windows.Simple
 	layout window.Layout
 	starts []int64 // the window of each row in sel
 	panes  panes
@@ -208,24 +208,24 @@ func (s *combineStep) list(sel []int32) {
 		l.keys = s.appendGroupKey(l.keys, int(i))
 		record := s.f.records[i]
 		if shape.Kind() == window.OfSession {
-			var d windowop.Delta
+			var d keyedwindow.Delta
 			if s.times != nil {
 				d.Time = s.times.Int[record]
 			}
 			if s.c.mark.SessionEnded(d.Time, shape.Size()) {
 				// The row may be late, so the operator needs enough to reject or forward it.
 				rec := &s.t.records[record]
-				d.Origin = &windowop.Origin{
+				d.Origin = &keyedwindow.Origin{
 					Partition: s.t.tc.Partition, Offset: rec.Offset, Timestamp: rec.Timestamp, Key: rec.Key, Value: rec.Value,
 				}
 				if from, row := s.t.feeder.origin(record); from != nil {
-					d.Origin = &windowop.Origin{Partition: from.Partition, Offset: from.Offset, Value: row}
+					d.Origin = &keyedwindow.Origin{Partition: from.Partition, Offset: from.Offset, Value: row}
 				}
 				s.wire = appendRow(s.wire[:0], s.lateColumns, int(i))
 				d.Wire = s.wire
 			}
 			if next := int32(len(l.rows)); d.Origin != nil || s.c.spans.gap == 0 {
-				l.data = windowop.AppendDelta(l.data, &d)
+				l.data = keyedwindow.AppendDelta(l.data, &d)
 			} else if row := s.c.spans.add(l.keys[keyStart:], d.Time, next); row != next {
 				s.groups, l.keys = append(s.groups, row), l.keys[:keyStart]
 				continue

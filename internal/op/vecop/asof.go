@@ -7,7 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/dataflow"
-	"github.com/tridentd/tridentd/internal/op/changelog"
+	"github.com/tridentd/tridentd/internal/op/asof"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
@@ -17,14 +17,14 @@ func history(e *plan.Exchange, l *dataflow.Latest) {
 	s, rows := l.State, e.State
 	e.State = &plan.State{Schema: s.Auxiliary, TimeSources: s.TimeSources}
 	e.Merge, e.Output, e.Index = nil, rows, &plan.State{Schema: s.Index}
-	e.Operator = func() plan.Operator { return &changelog.History{Keep: int64(l.History), Emit: rows.Emit} }
+	e.Operator = func() plan.Operator { return &asof.History{Keep: int64(l.History), Emit: rows.Emit} }
 }
 
 // asOf builds the exchange of a lookup in a table's history.
 func (c compiler) asOf(e *plan.Exchange, l *dataflow.StateLookup) {
 	e.State = &plan.State{Schema: l.State.Schema, TimeSources: l.State.TimeSources}
 	e.Index = &plan.State{Schema: l.State.Index}
-	e.Operator = func() plan.Operator { return new(changelog.Wait) }
+	e.Operator = func() plan.Operator { return new(asof.Wait) }
 	e.Next = func() plan.StageTask { return &asOfStage{lookupStage: c.newLookupStage(l)} }
 }
 
@@ -71,7 +71,7 @@ func (s *asOfStep) run(sel []int32) []int32 {
 	return s.changeStep.run(s.kept)
 }
 
-// asOfStage looks up the version for each row that changelog.Wait releases.
+// asOfStage looks up the version for each row that asof.Wait releases.
 type asOfStage struct {
 	*lookupStage
 	history, nodes state.Reader
@@ -95,7 +95,7 @@ func (s *asOfStage) Row(key, b []byte) error {
 		return s.malformed(key, err)
 	}
 	// The state is local, so there is no wait to cancel.
-	version, err := changelog.VersionAt(context.Background(), s.history, s.nodes, key, at.Nanos())
+	version, err := asof.VersionAt(context.Background(), s.history, s.nodes, key, at.Nanos())
 	if err == nil && version != nil {
 		err = s.decode(key, version)
 	}

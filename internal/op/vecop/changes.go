@@ -8,7 +8,10 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/dataflow"
-	"github.com/tridentd/tridentd/internal/op/changelog"
+	"github.com/tridentd/tridentd/internal/op/aggregate"
+	"github.com/tridentd/tridentd/internal/op/join"
+	"github.com/tridentd/tridentd/internal/op/updating"
+	"github.com/tridentd/tridentd/internal/op/upsert"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -45,14 +48,14 @@ func appendTracked(dst []byte, r *dataflow.Retractor, identity []byte) []byte {
 }
 
 // identity returns that of a record of the block, if the path is updating.
-func (t *task) identity(updating bool, record int32) []byte {
-	if !updating {
+func (t *task) identity(updates bool, record int32) []byte {
+	if !updates {
 		return nil
 	}
 	return t.feeder.identities[record]
 }
 
-// changeSender ships one task's rows to an operator of package changelog: through its retractor if they have an
+// changeSender ships one task's rows to an operator that takes changes: through its retractor if they have an
 // identity, and otherwise as inserts.
 type changeSender struct {
 	t     *task
@@ -92,11 +95,11 @@ func (s *changeSender) send() (err error) {
 		key, data := s.rows.row(n)
 		r := enc.NewReader(data)
 		if identity := r.Bytes(); len(identity) == 0 {
-			s.delta = changelog.Change{Row: s.operatorRow(nil, r.Rest())}.Append(s.delta[:0])
+			s.delta = updating.Change{Row: s.operatorRow(nil, r.Rest())}.Append(s.delta[:0])
 			err = s.insert(out[s.to.Slot], key)
 		} else {
 			s.tracked = appendTracked(s.tracked[:0], s.to.Retractor, identity)
-			s.delta = changelog.AppendKeyed(s.delta[:0], key, s.operatorRow(s.tracked, r.Rest()))
+			s.delta = updating.AppendKeyed(s.delta[:0], key, s.operatorRow(s.tracked, r.Rest()))
 			err = out[s.to.Retractor.Slot].Add(s.tracked, s.delta)
 		}
 		if err != nil {
@@ -111,11 +114,11 @@ func (s *changeSender) operatorRow(tracked, row []byte) []byte {
 	if !isEvents(s.to) || s.to.State == nil {
 		return row
 	}
-	s.row = changelog.AppendIdentified(s.row[:0], tracked, row)
+	s.row = upsert.AppendIdentified(s.row[:0], tracked, row)
 	return s.row
 }
 
-// insert adds s.delta. If the operator wants retractions first, it goes where changelog.NewRetractor puts inserts.
+// insert adds s.delta. If the operator wants retractions first, it goes where updating.NewRetractor puts inserts.
 func (s *changeSender) insert(out *plan.Deltas, key []byte) error {
 	if retractionsFirst(s.to) {
 		return out.AddAt(out.Shards()-1, value.AppendKeyBool(nil, true), s.delta)
@@ -137,15 +140,15 @@ func isEvents(x *dataflow.Exchange) bool {
 // retractingStep sends the arguments of each row on one path to an aggregate that retracts.
 type retractingStep struct {
 	arguments
-	out               *changeSender
-	path              int
-	updating, stamped bool
-	columns           []*vec.Column // of all arguments
-	times             *vec.Column   // nil unless a TTL goes by event time
+	out              *changeSender
+	path             int
+	updates, stamped bool
+	columns          []*vec.Column // of all arguments
+	times            *vec.Column   // nil unless a TTL goes by event time
 }
 
 func (t *task) newRetracting(d *dataflow.Combine) *retractingStep {
-	s := &retractingStep{arguments: t.newArguments(d.Site, d.Keys, d.To.Values), updating: d.Updating}
+	s := &retractingStep{arguments: t.newArguments(d.Site, d.Keys, d.To.Values), updates: d.Updating}
 	s.out, s.path = t.newPath(&d.To.Exchange)
 	s.columns, s.stamped = s.argumentColumns(), d.To.Retraction().Stamped()
 	if d.To.State.TTL.ByEventTime() {
@@ -159,13 +162,13 @@ func (s *retractingStep) run(sel []int32) []int32 {
 	for _, i := range s.evalArguments(sel) {
 		record := s.f.records[i]
 		l.keys = s.out.appendKey(l.keys, s.keys, int(i))
-		l.data = enc.AppendBytes(l.data, s.t.identity(s.updating, record))
+		l.data = enc.AppendBytes(l.data, s.t.identity(s.updates, record))
 		if s.stamped {
 			var at int64
 			if s.times != nil {
 				at = s.times.Int[record]
 			}
-			l.data = changelog.AppendStamp(l.data, s.t.tc.Batch, at)
+			l.data = aggregate.AppendStamp(l.data, s.t.tc.Batch, at)
 		}
 		l.data = appendRow(l.data, s.columns, int(i))
 		l.add(s.f.offsets[i], s.path)
@@ -225,11 +228,11 @@ func (t *task) joinHead(j *dataflow.Join, side byte) func([]byte, int32) []byte 
 	case ttl.ByEventTime():
 		return func(dst []byte, record int32) []byte {
 			at := max(t.times().Int[record], int64(t.tc.Watermark(j.State.TimeSources)))
-			return changelog.AppendJoinStamp(append(dst, side), at)
+			return join.AppendStamp(append(dst, side), at)
 		}
 	}
 	return func(dst []byte, _ int32) []byte {
-		return changelog.AppendJoinStamp(append(dst, side), t.tc.Batch.Time.UnixNano())
+		return join.AppendStamp(append(dst, side), t.tc.Batch.Time.UnixNano())
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/dataflow"
-	"github.com/tridentd/tridentd/internal/op/windowop"
+	"github.com/tridentd/tridentd/internal/op/ttl"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -25,7 +25,7 @@ type combiner struct {
 	spans    sessionSpans
 	accums   []accumulator
 	distinct distinctValues
-	latest   windowop.LatestTimes // by group, if expires is set
+	latest   ttl.LatestTimes // by group, if expires is set
 
 	mark   plan.Watermark
 	failed *batch.Error
@@ -159,7 +159,7 @@ func (c *combiner) end() error {
 	for n := range c.groups.Len() {
 		cells := c.cells[:0]
 		if c.expires {
-			cells = windowop.AppendTimed(cells, c.latest[n])
+			cells = ttl.AppendTimed(cells, c.latest[n])
 		}
 		for _, a := range c.accums {
 			cells = a.append(cells, n)

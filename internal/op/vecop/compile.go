@@ -8,8 +8,11 @@ import (
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/internal/compile/dataflow"
 	"github.com/tridentd/tridentd/internal/compile/expr"
-	"github.com/tridentd/tridentd/internal/op/changelog"
-	"github.com/tridentd/tridentd/internal/op/windowop"
+	"github.com/tridentd/tridentd/internal/op/aggregate"
+	"github.com/tridentd/tridentd/internal/op/join"
+	"github.com/tridentd/tridentd/internal/op/topn"
+	"github.com/tridentd/tridentd/internal/op/ttl"
+	"github.com/tridentd/tridentd/internal/op/updating"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -72,7 +75,7 @@ func (c compiler) exchanges(g *dataflow.Graph) []*plan.Exchange {
 	for _, op := range g.Operators {
 		x := op.Base()
 		if r := x.Retractor; r != nil {
-			all = append(all, changelog.NewRetractor(x.Name+plan.InputsSuffix, r.Schema, x.Slot, retractionsFirst(x)))
+			all = append(all, updating.NewRetractor(x.Name+plan.InputsSuffix, r.Schema, x.Slot, retractionsFirst(x)))
 		}
 		all = append(all, c.exchangesOf(op)...)
 		e := all[len(all)-1]
@@ -109,7 +112,7 @@ func (c compiler) exchangesOf(op dataflow.Operator) []*plan.Exchange {
 	case *dataflow.TopN:
 		e.State, e.Index = &plan.State{Schema: op.State.Schema}, &plan.State{Schema: op.State.Index}
 		e.Operator = func() plan.Operator {
-			return &changelog.TopN{N: op.Rows, Descending: op.Descending, AppendOnly: op.Retractor == nil}
+			return &topn.Operator{N: op.Rows, Descending: op.Descending, AppendOnly: op.Retractor == nil}
 		}
 		e.Next = func() plan.StageTask {
 			return &topStage{shuffleStage: c.newShuffleStage(op), sortValues: len(op.Descending)}
@@ -152,7 +155,7 @@ func (c compiler) exchangesOf(op dataflow.Operator) []*plan.Exchange {
 // expire makes the rows of an exchange expire if their state has a TTL.
 func expire(e *plan.Exchange, s *dataflow.State) {
 	if s.TTL != nil {
-		windowop.Expire(e, s.TTL.After, s.TTL.Clock).TimeSources = s.TimeSources
+		ttl.Install(e, s.TTL.After, s.TTL.Clock).TimeSources = s.TimeSources
 	}
 }
 
@@ -160,20 +163,20 @@ func (c compiler) join(e *plan.Exchange, j *dataflow.Join) {
 	switch {
 	case j.Appends():
 		e.State, e.Index = &plan.State{Schema: j.State.Schema}, &plan.State{Schema: j.State.Index}
-		e.Operator = func() plan.Operator { return new(changelog.AppendJoin) }
+		e.Operator = func() plan.Operator { return new(join.AppendOnly) }
 		e.Next = func() plan.StageTask { return c.newPairStage(j) }
 	case j.Unbounded:
 		e.State = &plan.State{Schema: j.State.Schema, TimeSources: j.State.TimeSources}
 		e.Index = &plan.State{Schema: j.State.Index}
-		join := changelog.Join{Pairs: j.Pairs, Outer: j.Outer, Semi: j.Semi, AppendOnly: len(j.Followers) == 0}
-		if ttl := j.State.TTL; ttl != nil {
-			join.TTL, e.State.Clock = int64(ttl.After), ttl.Clock
+		op := join.Unbounded{Pairs: j.Pairs, Outer: j.Outer, Semi: j.Semi, AppendOnly: len(j.Followers) == 0}
+		if t := j.State.TTL; t != nil {
+			op.TTL, e.State.Clock = int64(t.After), t.Clock
 		}
-		e.Operator = func() plan.Operator { return new(join) }
+		e.Operator = func() plan.Operator { return new(op) }
 		e.Next = func() plan.StageTask { return &unboundedJoinStage{shuffleStage: c.newShuffleStage(j)} }
 	case j.Interval():
-		join := windowop.Join{Within: int64(j.Within), Between: j.Between, Window: j.Window, Pairs: j.Pairs, Alone: j.Outer}
-		windowop.JoinWithin(e, join, j.State.Schema).TimeSources = j.State.TimeSources
+		op := join.Interval{Within: int64(j.Within), Between: j.Between, Window: j.Window, Pairs: j.Pairs, Alone: j.Outer}
+		join.InstallInterval(e, op, j.State.Schema).TimeSources = j.State.TimeSources
 		e.Next = func() plan.StageTask { return c.newPairStage(j) }
 	default:
 		e.Next = func() plan.StageTask { return &batchJoinStage{shuffleStage: c.newShuffleStage(j), join: j} }
@@ -190,7 +193,7 @@ func (c compiler) aggregateExchange(a *dataflow.Aggregate) *plan.Exchange {
 			d.Zero = func() []byte { return zeroCells(a.Values) }
 		}
 		if a.Late != nil {
-			d.Late = func() windowop.LateRows { return windowop.ForwardLate }
+			d.Late = func() aggregate.LateRows { return aggregate.ForwardLate }
 		}
 		if e = d.Exchange(a.Name); a.Retracts() {
 			a.Retraction().Install(e).TimeSources = a.State.TimeSources

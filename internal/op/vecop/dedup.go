@@ -6,11 +6,11 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/compile/dataflow"
-	"github.com/tridentd/tridentd/internal/op/changelog"
+	"github.com/tridentd/tridentd/internal/op/dedup"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// A dedup takes two exchanges. The first brings the rows of each key to changelog.Dedup. The second restores the order
+// A dedup takes two exchanges. The first brings the rows of each key to dedup.Operator. The second restores the order
 // of the rows that pass: its key is a row's position, and its shard follows the task that sent the row.
 
 // positionSize is the length of a position: stage, task, input and row, big endian.
@@ -28,7 +28,7 @@ func (s *sender) appendPosition(dst []byte, n int) []byte {
 	return dst
 }
 
-// dedupDelta converts a row in the format of sender to a delta of changelog.Dedup.
+// dedupDelta converts a row in the format of sender to a delta of dedup.Operator.
 func (s *sender) dedupDelta(n int, row []byte) []byte {
 	_, row, _, _ = nextDelta(row)
 	var at int64
@@ -41,7 +41,7 @@ func (s *sender) dedupDelta(n int, row []byte) []byte {
 }
 
 func (c compiler) dedupExchanges(d *dataflow.Dedup) []*plan.Exchange {
-	op := changelog.Dedup{Last: d.Last}
+	op := dedup.Operator{Last: d.Last}
 	if ttl := d.State.TTL; ttl != nil {
 		op.TTL, op.Clock = int64(ttl.After), ttl.Clock
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/dataflow"
-	"github.com/tridentd/tridentd/internal/op/changelog"
+	"github.com/tridentd/tridentd/internal/op/aggregate"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -20,10 +20,10 @@ import (
 // distinctValues collects the values that a task has for all count_distinct functions of an aggregate.
 type distinctValues struct {
 	t        *task
-	bucketed bool // the values go to a changelog.Seen; otherwise each is a bucket of its own
+	bucketed bool // the values go to a aggregate.Seen; otherwise each is a bucket of its own
 	// A key of seen is the number of a group in 4 bytes, an offset, and its bucket in the key encoding.
 	seen keytable.Table
-	sets []byte // a changelog.FunctionSet for each key of seen
+	sets []byte // a aggregate.FunctionSet for each key of seen
 	size int    // of a set
 
 	keys    []byte
@@ -45,7 +45,7 @@ func distinctPositions(a *dataflow.Aggregate) (positions []int) {
 // initDistinct connects the combiner's count_distinct accumulators to its distinctValues.
 func (c *combiner) initDistinct() {
 	positions := distinctPositions(c.to)
-	c.distinct = distinctValues{t: c.t, bucketed: c.to.State != nil, size: changelog.FunctionSetSize(len(positions))}
+	c.distinct = distinctValues{t: c.t, bucketed: c.to.State != nil, size: aggregate.FunctionSetSize(len(positions))}
 	for function, i := range positions {
 		c.accums[i] = &distinctAcc{values: &c.distinct, function: function, arg: c.to.Values[i].Arg}
 	}
@@ -56,7 +56,7 @@ func (d *distinctValues) reset() {
 	d.sets = d.sets[:0]
 }
 
-func (d *distinctValues) set(n int) changelog.FunctionSet { return d.sets[n*d.size:][:d.size] }
+func (d *distinctValues) set(n int) aggregate.FunctionSet { return d.sets[n*d.size:][:d.size] }
 
 func (d *distinctValues) add(function int, arg vec.Kind, c *vec.Column, sel, groups []int32) {
 	keys, ends, numbers, as := d.keys[:0], d.ends[:0], d.numbers[:0], c.Type
@@ -66,7 +66,7 @@ func (d *distinctValues) add(function int, arg vec.Kind, c *vec.Column, sel, gro
 	for k, i := range sel {
 		if !c.IsNull(int(i)) {
 			if keys = binary.BigEndian.AppendUint32(keys, uint32(groups[k])); arg == vec.Int && d.bucketed {
-				bucket, offset := changelog.SplitInt(c.Int[i])
+				bucket, offset := aggregate.SplitInt(c.Int[i])
 				keys = value.AppendKeyInt(binary.BigEndian.AppendUint16(keys, offset), bucket)
 			} else {
 				keys = d.t.appendKeyAs(binary.BigEndian.AppendUint16(keys, 0), c, int(i), as)
@@ -106,7 +106,7 @@ func (c *combiner) sendDistinct() error {
 	d := &c.distinct
 	for n := range d.seen.Len() {
 		seen := d.seen.Key(n)
-		group, offset, bucket := binary.BigEndian.Uint32(seen), seen[4:][:changelog.OffsetBytes], seen[4+changelog.OffsetBytes:]
+		group, offset, bucket := binary.BigEndian.Uint32(seen), seen[4:][:aggregate.OffsetBytes], seen[4+aggregate.OffsetBytes:]
 		d.keys = append(append(d.keys[:0], c.groups.Key(int(group))...), bucket...)
 		if d.entry = d.entry[:0]; d.bucketed {
 			d.entry = append(d.entry, offset...)
@@ -121,7 +121,7 @@ func (c *combiner) sendDistinct() error {
 
 // distinctExchange builds the exchange that lets each value pass once.
 func distinctExchange(a *dataflow.Aggregate) *plan.Exchange {
-	e := plan.NewExchange(a.Name+plan.SeenSuffix, changelog.MergeFunctionSets)
+	e := plan.NewExchange(a.Name+plan.SeenSuffix, aggregate.MergeFunctionSets)
 	keyColumns, positions := len(a.Key), distinctPositions(a)
 	if s := a.State; s != nil {
 		keyColumns = len(s.Schema.Key)
@@ -129,7 +129,7 @@ func distinctExchange(a *dataflow.Aggregate) *plan.Exchange {
 		if !a.Windows.ByEventTime() {
 			e.State.Clock = plan.ClockBatch
 		}
-		e.Operator = func() plan.Operator { return &changelog.Seen{Functions: len(positions), Window: s.Schema.Window} }
+		e.Operator = func() plan.Operator { return &aggregate.Seen{Functions: len(positions), Window: s.Schema.Window} }
 	}
 	zeros := make([][]byte, len(a.Values))
 	for i := range a.Values {
@@ -173,7 +173,7 @@ func (s *distinctStage) Row(key, functions []byte) error {
 		}
 	}
 	for function, i := range s.positions {
-		if changelog.FunctionSet(functions).Has(function) {
+		if aggregate.FunctionSet(functions).Has(function) {
 			s.counts[i]++
 		}
 	}

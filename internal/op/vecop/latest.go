@@ -9,7 +9,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/dataflow"
 	"github.com/tridentd/tridentd/internal/compile/expr"
-	"github.com/tridentd/tridentd/internal/op/windowop"
+	"github.com/tridentd/tridentd/internal/op/ttl"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -22,8 +22,8 @@ type latestRows struct {
 
 	deltas *plan.Deltas
 	slots  keytable.Table
-	rows   []lastRow            // by slot
-	latest windowop.LatestTimes // by slot, if expires is set
+	rows   []lastRow       // by slot
+	latest ttl.LatestTimes // by slot, if expires is set
 	delta  []byte
 	// versions holds all rows instead, if the table has a history.
 	versions rowList
@@ -53,7 +53,7 @@ func (l *latestRows) end() error {
 	for n := range l.rows {
 		delta := l.rows[n].delta
 		if l.expires {
-			l.delta = append(windowop.AppendTimed(l.delta[:0], l.latest[n]), delta...)
+			l.delta = append(ttl.AppendTimed(l.delta[:0], l.latest[n]), delta...)
 			delta = l.delta
 		}
 		if err := l.deltas.Add(l.slots.Key(n), delta); err != nil {
@@ -171,7 +171,7 @@ func (s *upsertStep) put(i int32, remove bool, at int64) {
 		if rec := &s.t.records[s.f.records[i]]; at == txstate.NoTime { // a tombstone
 			at, s.delta = min(max(rec.Timestamp, 0), math.MaxInt64/int64(time.Millisecond))*int64(time.Millisecond), s.delta[:0]
 		}
-		l.keys, l.data = append(l.keys, s.key...), append(windowop.AppendTimed(l.data, at), s.delta...)
+		l.keys, l.data = append(l.keys, s.key...), append(ttl.AppendTimed(l.data, at), s.delta...)
 		l.add(offset, s.path)
 		return
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/dataflow"
-	"github.com/tridentd/tridentd/internal/op/changelog"
+	"github.com/tridentd/tridentd/internal/op/over"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -17,9 +17,9 @@ func (c compiler) over(e *plan.Exchange, o *dataflow.Over) {
 	e.Index = &plan.State{Schema: o.State.Index}
 	e.Operator = func() plan.Operator {
 		if o.ByEventTime() {
-			return changelog.NewTimeOver(o.Frame())
+			return over.NewTimed(o.Frame())
 		}
-		return changelog.NewOver(o.Frame(), o.Descending)
+		return over.NewOrdered(o.Frame(), o.Descending)
 	}
 	leading := max(len(o.Descending), 1)
 	for _, v := range o.Values {
@@ -76,7 +76,7 @@ func (s *overStep) run(sel []int32) []int32 {
 	return s.sender.run(s.evalArguments(sel))
 }
 
-// overStage decodes what changelog.Over and changelog.TimeOver emit.
+// overStage decodes what over.Ordered and over.Timed emit.
 type overStage struct {
 	*shuffleStage
 	of      *dataflow.Over
@@ -86,7 +86,7 @@ type overStage struct {
 
 // Row implements plan.StageTask.
 func (s *overStage) Row(key, b []byte) error {
-	f, err := changelog.ReadFramed(b)
+	f, err := over.ReadFramed(b)
 	if err != nil {
 		return s.malformed(key, err)
 	}
@@ -107,7 +107,7 @@ func (s *overStage) Row(key, b []byte) error {
 }
 
 // decode fills the row, and returns its event time if it has one.
-func (s *overStage) decode(f *changelog.Framed) (at int64, err error) {
+func (s *overStage) decode(f *over.Framed) (at int64, err error) {
 	fields := f.Row
 	for i := range s.leading {
 		var v value.Value

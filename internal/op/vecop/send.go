@@ -12,7 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/dataflow"
-	"github.com/tridentd/tridentd/internal/op/windowop"
+	"github.com/tridentd/tridentd/internal/op/join"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
@@ -20,7 +20,7 @@ import (
 // sender ships one task's rows to a dataflow.Shuffler, in the order of their records, and the rows of one record in
 // the order of their paths.
 //
-// An interval join takes deltas in the format of windowop.AppendJoinDelta. For all other shufflers a delta is the side
+// An interval join takes deltas in the format of join.AppendDelta. For all other shufflers a delta is the side
 // in one byte, the length of the row as a uvarint, and the row. A row is its sort values; if the operator forwards
 // rows, its recordRef, its event time and its identity, if any; and its carried fields.
 type sender struct {
@@ -196,7 +196,7 @@ func (s *sendStep) run(sel []int32) []int32 {
 			continue
 		}
 		if out.interval { // the join sorts its rows, so they need not wait for those of other paths
-			s.wire = appendRow(windowop.AppendJoinDelta(s.wire[:0], s.side, at, nil), s.fields, int(i))
+			s.wire = appendRow(join.AppendDelta(s.wire[:0], s.side, at, nil), s.fields, int(i))
 			if err := s.t.tc.Out[out.to.Slot].Add(l.keys, s.wire); err != nil {
 				out.failed = err
 			}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/keytable"
 	"github.com/tridentd/tridentd/internal/compile/dataflow"
-	"github.com/tridentd/tridentd/internal/op/windowop"
+	"github.com/tridentd/tridentd/internal/op/keyedwindow"
 	"github.com/tridentd/tridentd/txstate"
 	"github.com/tridentd/tridentd/window"
 )
@@ -60,5 +60,5 @@ func (s *timeSpan) extend(at, gap int64) bool {
 // appendHead appends what precedes the cells in the delta of a row that add has made.
 func (p *sessionSpans) appendHead(dst []byte, row int) []byte {
 	s := p.times[row]
-	return windowop.AppendDelta(dst, &windowop.Delta{Time: s.first, Length: s.last - s.first})
+	return keyedwindow.AppendDelta(dst, &keyedwindow.Delta{Time: s.first, Length: s.last - s.first})
 }

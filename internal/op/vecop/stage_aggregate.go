@@ -7,8 +7,8 @@ import (
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/dataflow"
-	"github.com/tridentd/tridentd/internal/op/changelog"
-	"github.com/tridentd/tridentd/internal/op/windowop"
+	"github.com/tridentd/tridentd/internal/op/keyedwindow"
+	"github.com/tridentd/tridentd/internal/op/updating"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/window"
@@ -35,12 +35,12 @@ func (c compiler) newAggregateStage(a *dataflow.Aggregate) *aggregateStage {
 func (s *aggregateStage) Row(key, cells []byte) error {
 	own, deleted, final := key, cells == nil, s.t.tc.Final
 	if s.of.Windows.Keyed() && len(s.of.Followers) > 0 {
-		row, err := windowop.ReadRow(cells)
+		row, err := keyedwindow.ReadRow(cells)
 		if err != nil {
 			return s.malformed(key, err)
 		}
 		s.key = value.AppendKeyInt(value.AppendKeyInt(append(s.key[:0], key...), row.Start), row.End)
-		own, deleted, final = s.key, row.Kind == windowop.Merged, row.Kind == windowop.Final
+		own, deleted, final = s.key, row.Kind == keyedwindow.Merged, row.Kind == keyedwindow.Final
 	}
 	if final && s.of.Emit == plan.EmitUpdates {
 		return s.closed(own)
@@ -63,7 +63,7 @@ func (s *aggregateStage) closed(key []byte) error {
 		forgetAt += min(s.fixed.Retention, math.MaxInt64-max(forgetAt, 0))
 	}
 	var buf [16]byte
-	_, err := s.notify(key, changelog.AppendFinal(buf[:0], forgetAt))
+	_, err := s.notify(key, updating.AppendFinal(buf[:0], forgetAt))
 	return err
 }
 
@@ -95,7 +95,7 @@ func (s *aggregateStage) decode(key, cells []byte) (err error) {
 func (s *aggregateStage) decodeWindow(key, b []byte) (rest, cells []byte, err error) {
 	var start, end int64
 	if s.fixed == nil {
-		row, err := windowop.ReadRow(b)
+		row, err := keyedwindow.ReadRow(b)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -150,11 +150,11 @@ func (s *sessionStage) Begin(tc *plan.TaskContext) error {
 
 // Row implements plan.StageTask.
 func (s *sessionStage) Row(key, b []byte) error {
-	row, err := windowop.ReadRow(b)
+	row, err := keyedwindow.ReadRow(b)
 	if err != nil {
 		return s.late.malformed(key, err)
 	}
-	if row.Kind != windowop.Late {
+	if row.Kind != keyedwindow.Late {
 		if err := s.switchTo(s.results.stage); err != nil {
 			return err
 		}

@@ -2,8 +2,9 @@ package vecop
 
 import (
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/op/changelog"
-	"github.com/tridentd/tridentd/internal/op/windowop"
+	"github.com/tridentd/tridentd/internal/op/join"
+	"github.com/tridentd/tridentd/internal/op/topn"
+	"github.com/tridentd/tridentd/internal/op/updating"
 )
 
 // These stages follow the operators whose results are updating, or that take retractions.
@@ -26,7 +27,7 @@ func (s latestStage) Row(key, row []byte) error {
 	return s.add(key, recordRef{}, identity)
 }
 
-// topStage decodes what changelog.TopN emits.
+// topStage decodes what topn.Operator emits.
 type topStage struct {
 	*shuffleStage
 	sortValues int
@@ -35,7 +36,7 @@ type topStage struct {
 
 // Row implements plan.StageTask.
 func (s *topStage) Row(key, b []byte) error {
-	r, err := changelog.ReadRanked(b)
+	r, err := topn.ReadRanked(b)
 	if err != nil {
 		return s.malformed(key, err)
 	}
@@ -60,7 +61,7 @@ func (s *shuffleStage) emitStored(key, b []byte, added value.Value) error {
 	return s.emit(key, 0)
 }
 
-// unboundedJoinStage decodes what changelog.Join emits.
+// unboundedJoinStage decodes what join.Unbounded emits.
 type unboundedJoinStage struct {
 	*shuffleStage
 	key []byte
@@ -68,7 +69,7 @@ type unboundedJoinStage struct {
 
 // Row implements plan.StageTask.
 func (s *unboundedJoinStage) Row(key, b []byte) error {
-	j, err := changelog.ReadJoined(b)
+	j, err := join.ReadResult(b)
 	if err != nil {
 		return s.malformed(key, err)
 	}
@@ -81,19 +82,19 @@ func (s *unboundedJoinStage) Row(key, b []byte) error {
 	if s.exchange.State.TTL != nil {
 		j.DropStamps()
 	}
-	return s.emitJoined(key, &windowop.Joined{Has: [2]bool{j.Numbers[0] > 0, j.Numbers[1] > 0}, Rows: j.Rows})
+	return s.emitJoined(key, &join.Match{Has: [2]bool{j.Numbers[0] > 0, j.Numbers[1] > 0}, Rows: j.Rows})
 }
 
 // eventsStage turns the changes of each key into rows: see dataflow.Events.
 type eventsStage struct {
 	*shuffleStage
 	keyed   bool
-	changes []changelog.Change
+	changes []updating.Change
 }
 
 // Row implements plan.StageTask.
 func (s *eventsStage) Row(key, deltas []byte) (err error) {
-	if s.changes, err = changelog.ReadChanges(s.changes[:0], deltas); err != nil {
+	if s.changes, err = updating.ReadChanges(s.changes[:0], deltas); err != nil {
 		return s.malformed(key, err)
 	}
 	changes, insert := s.changes, "insert"

@@ -2,10 +2,10 @@ package vecop
 
 import (
 	"github.com/tridentd/tridentd/internal/compile/dataflow"
-	"github.com/tridentd/tridentd/internal/op/windowop"
+	"github.com/tridentd/tridentd/internal/op/join"
 )
 
-func (s *shuffleStage) emitJoined(key []byte, j *windowop.Joined) error {
+func (s *shuffleStage) emitJoined(key []byte, j *join.Match) error {
 	clear(s.row)
 	for side, has := range j.Has {
 		if !has {
@@ -38,7 +38,7 @@ func (s *batchJoinStage) Row(key, deltas []byte) error {
 			continue
 		}
 		for _, other := range s.sides[1-side] {
-			j := windowop.Joined{Has: [2]bool{true, true}}
+			j := join.Match{Has: [2]bool{true, true}}
 			j.Rows[side], j.Rows[1-side] = row, other
 			if err := s.emitJoined(key, &j); err != nil {
 				return err
@@ -50,7 +50,7 @@ func (s *batchJoinStage) Row(key, deltas []byte) error {
 			continue
 		}
 		for _, row := range s.sides[side] {
-			var j windowop.Joined
+			var j join.Match
 			j.Has[side], j.Rows[side] = true, row
 			if err := s.emitJoined(key, &j); err != nil {
 				return err

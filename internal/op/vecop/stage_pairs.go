@@ -7,11 +7,11 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/dataflow"
-	"github.com/tridentd/tridentd/internal/op/windowop"
+	"github.com/tridentd/tridentd/internal/op/join"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// pairStage decodes the results of a windowop.Join or a changelog.AppendJoin into columns. A row that matches several
+// pairStage decodes the results of a join.Interval or a join.AppendOnly into columns. A row that matches several
 // rows in succession is decoded once, and no string is copied.
 type pairStage struct {
 	*stage
@@ -48,7 +48,7 @@ func (s *pairStage) Begin(tc *plan.TaskContext) error {
 // Row implements plan.StageTask.
 func (s *pairStage) Row(key, b []byte) error {
 	b = append(append(make([]byte, 0, len(key)+len(b)), key...), b...)
-	j, err := windowop.ReadJoined(b[len(key):])
+	j, err := join.ReadMatch(b[len(key):])
 	if err != nil {
 		return s.malformed(key, err)
 	}

@@ -4,7 +4,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/keytable"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/dataflow"
-	"github.com/tridentd/tridentd/internal/op/changelog"
+	"github.com/tridentd/tridentd/internal/op/updating"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -31,7 +31,7 @@ type topRound struct {
 
 func newTopStep(s *changeStep, to *dataflow.TopN) *topStep {
 	return &topStep{
-		changeStep: s, n: to.Rows, order: s.columns[:len(to.Descending)], compare: changelog.ByValues(to.Descending...),
+		changeStep: s, n: to.Rows, order: s.columns[:len(to.Descending)], compare: updating.ByValues(to.Descending...),
 	}
 }
 

@@ -16,8 +16,10 @@ var deterministic = []string{
 	"agg", "batch", "codec", "coordinator", "decimal", "emitter", "emitter/file", "emitter/gen", "engine",
 	"internal/format/csvscan", "internal/base/enc", "internal/runtime/exec", "internal/compile/expr", "internal/format/jsonscan", "internal/base/names",
 	"internal/plan", "internal/runtime/query", "internal/base/value", "internal/base/vec",
-	"internal/operate/datadir/edit", "internal/compile/dataflow", "internal/runtime/exchange", "internal/compile/expr/ast", "internal/op/vecop", "internal/op/windowop",
-	"internal/op/btree", "internal/op/changelog", "internal/op/longlist",
+	"internal/operate/datadir/edit", "internal/compile/dataflow", "internal/runtime/exchange", "internal/compile/expr/ast", "internal/op/vecop",
+	"internal/op/btree", "internal/op/longlist", "internal/op/accum", "internal/op/aggregate", "internal/op/asof", "internal/op/cdc",
+	"internal/op/dedup", "internal/op/join", "internal/op/keyedwindow", "internal/op/opstate", "internal/op/over",
+	"internal/op/topn", "internal/op/ttl", "internal/op/updating", "internal/op/upsert",
 	"pebblestate", "replay", "spec", "state", "txstate", "window",
 }
 
@@ -27,8 +29,10 @@ var pure = []string{
 	"agg", "batch", "codec", "coordinator", "decimal", "emitter",
 	"internal/format/csvscan", "internal/base/enc", "internal/runtime/exec", "internal/compile/expr", "internal/format/jsonscan", "internal/base/names",
 	"internal/plan", "internal/runtime/query", "internal/base/value", "internal/base/vec",
-	"internal/operate/datadir/edit", "internal/compile/dataflow", "internal/runtime/exchange", "internal/compile/expr/ast", "internal/op/vecop", "internal/op/windowop",
-	"internal/op/btree", "internal/op/changelog", "internal/op/longlist",
+	"internal/operate/datadir/edit", "internal/compile/dataflow", "internal/runtime/exchange", "internal/compile/expr/ast", "internal/op/vecop",
+	"internal/op/btree", "internal/op/longlist", "internal/op/accum", "internal/op/aggregate", "internal/op/asof", "internal/op/cdc",
+	"internal/op/dedup", "internal/op/join", "internal/op/keyedwindow", "internal/op/opstate", "internal/op/over",
+	"internal/op/topn", "internal/op/ttl", "internal/op/updating", "internal/op/upsert",
 	"spec", "state", "txstate", "window",
 }
 

@@ -1,0 +1,293 @@
+package accum
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/remedy"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/op/btree"
+	"github.com/tridentd/tridentd/internal/op/opstate"
+	"github.com/tridentd/tridentd/internal/op/updating"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// Function is one aggregate function of an aggregate.Retracting.
+type Function struct {
+	Name  string
+	Type  string // of the first argument, as state.Column names it
+	Param string // the constant argument, if there is one
+	Args  int    // how many arguments each row has for it
+}
+
+// Retracts reports whether a function can take a row back. The others see every insert and ignore retractions.
+func Retracts(name string) bool {
+	_, folds := NewRetracting(Function{Name: name}).(*fold)
+	return !folds
+}
+
+// Retracting computes one function for one group at a time.
+type Retracting interface {
+	// Load starts a group from what save returned, or from nil.
+	Load(f *btree.Forest, b []byte) error
+	// Add inserts or retracts a row. The values are valid only during the call.
+	Add(x, by value.Value, retract bool) error
+	// Result appends the function's cell.
+	Result(dst []byte) ([]byte, error)
+	// Save returns the state, which is valid until the next call.
+	Save() []byte
+	// Clear removes all rows.
+	Clear()
+}
+
+func NewRetracting(f Function) Retracting {
+	switch f.Name {
+	case "count", "count_if":
+		return &counter{conditional: f.Args > 0}
+	case "sum", "avg", "variance", "stddev":
+		return &totals{Function: f}
+	case "min", "min_by", "count_distinct":
+		return &ordered{Function: f, compare: updating.ByValues()}
+	case "max", "max_by", "top":
+		return &ordered{Function: f, compare: updating.ByValues(true)}
+	}
+	return &fold{Function: f}
+}
+
+type counter struct {
+	conditional bool
+	n           int64
+	buf         []byte
+}
+
+func (a *counter) Load(_ *btree.Forest, b []byte) error {
+	a.n, _ = binary.Varint(b)
+	return nil
+}
+
+func (a *counter) Add(x, _ value.Value, retract bool) error {
+	switch {
+	case a.conditional && (x.IsNull() || !x.Bool()):
+	case retract:
+		a.n--
+	default:
+		a.n++
+	}
+	return nil
+}
+
+func (a *counter) Result(dst []byte) ([]byte, error) { return agg.AppendCount(dst, a.n), nil }
+func (a *counter) Clear()                            { a.n = 0 }
+
+func (a *counter) Save() []byte {
+	a.buf = binary.AppendVarint(a.buf[:0], a.n)
+	return a.buf
+}
+
+type totals struct {
+	Function
+	sums agg.Totals
+	buf  []byte
+}
+
+func (a *totals) Load(_ *btree.Forest, b []byte) error {
+	a.Clear()
+	return a.sums.Load(b)
+}
+
+func (a *totals) Add(x, _ value.Value, retract bool) error { return a.sums.Add(x, retract) }
+func (a *totals) Result(dst []byte) ([]byte, error)        { return a.sums.AppendCell(dst), nil }
+func (a *totals) Clear()                                   { a.sums = agg.NewTotals(a.Name, a.Type) }
+
+func (a *totals) Save() []byte {
+	a.buf = a.sums.Save(a.buf[:0])
+	return a.buf
+}
+
+// ordered keeps all values of a group, best first. An entry is the value that decides the order, followed by the first
+// argument if there are two. Of rows that tie, min_by and max_by therefore return the least first argument.
+type ordered struct {
+	Function
+	compare  func(a, b []byte) int
+	values   updating.Multiset
+	distinct int64
+	buf      []byte
+}
+
+func (a *ordered) Load(f *btree.Forest, b []byte) error {
+	r := enc.NewReader(b)
+	if a.distinct = 0; len(b) > 0 {
+		a.distinct = r.Varint()
+	}
+	a.values = updating.Multiset{Tree: f.Open(r.Rest(), a.compare)}
+	return r.Err()
+}
+
+func (a *ordered) Add(x, by value.Value, retract bool) error {
+	var entry []byte
+	switch {
+	case a.Args == 2 && by.IsNull(), x.IsNull() && (a.Args == 1 || a.Name == "top"):
+		return nil
+	case a.Args == 2:
+		entry = value.AppendBinary(entry, by)
+	}
+	n, err := a.values.Add(value.AppendBinary(entry, x), retract)
+	a.distinct += n
+	return err
+}
+
+func (a *ordered) Result(dst []byte) ([]byte, error) {
+	if a.Name == "count_distinct" {
+		return agg.AppendCount(dst, a.distinct), nil
+	}
+	best, err := a.best()
+	if err != nil {
+		return dst, err
+	}
+	if a.Name == "min" || a.Name == "max" {
+		best = append(best, [2]value.Value{}) // null, for a group without values
+		return agg.AppendMinMax(dst, a.Name == "max", best[0][0]), nil
+	}
+	return appendFed(dst, a.Function, best...)
+}
+
+// best returns the arguments of the rows that decide the result: one, or for top as many distinct ones as it keeps.
+func (a *ordered) best() (rows [][2]value.Value, err error) {
+	want := 1
+	if a.Name == "top" {
+		if want, err = strconv.Atoi(a.Param); err != nil {
+			return nil, err
+		}
+	}
+	for entry := range a.values.All() {
+		var row [2]value.Value
+		for n := a.Args - 1; n >= 0; n-- {
+			if row[n], entry, err = value.ViewBinary(entry); err != nil {
+				return nil, err
+			}
+		}
+		if !slices.ContainsFunc(rows, func(r [2]value.Value) bool { return value.Compare(r[0], row[0]) == 0 }) {
+			if rows = append(rows, row); len(rows) == want {
+				break
+			}
+		}
+	}
+	return rows, nil
+}
+
+func (a *ordered) Save() []byte {
+	a.buf = append(enc.AppendVarint(a.buf[:0], a.distinct), a.values.Save()...)
+	return a.buf
+}
+
+func (a *ordered) Clear() {
+	a.values.Clear()
+	a.distinct = 0
+}
+
+// appendFed appends the cell that a function with an agg.Feed has for the given arguments.
+func appendFed(dst []byte, f Function, rows ...[2]value.Value) ([]byte, error) {
+	feed, err := agg.NewFeed(f.Name, f.Type, f.Param, f.Args == 2)
+	if err != nil {
+		return dst, err
+	}
+	for _, r := range rows {
+		if err := feed.Add(r[0], r[1]); err != nil {
+			return dst, err
+		}
+	}
+	return feed.Append(dst), nil
+}
+
+// fold is a function that cannot retract. Its state is its cell.
+type fold struct {
+	Function
+	cell    []byte
+	inserts [][2]value.Value // of this batch
+}
+
+func (a *fold) Load(_ *btree.Forest, b []byte) error {
+	a.cell, a.inserts = b, a.inserts[:0]
+	return nil
+}
+
+func (a *fold) Add(x, _ value.Value, retract bool) error {
+	if !retract && !x.IsNull() {
+		a.inserts = append(a.inserts, [2]value.Value{x.Clone()})
+	}
+	return nil
+}
+
+func (a *fold) Result(dst []byte) ([]byte, error) {
+	delta, err := a.delta()
+	if err == nil && len(a.cell) > 0 {
+		delta, err = agg.Merge(nil, a.cell, delta)
+	}
+	a.cell, a.inserts = delta, a.inserts[:0]
+	return append(dst, a.cell...), err
+}
+
+// delta returns the cell of this batch's inserts.
+func (a *fold) delta() ([]byte, error) {
+	var first, last value.Value
+	if n := len(a.inserts); n > 0 {
+		first, last = a.inserts[0][0], a.inserts[n-1][0]
+	}
+	switch a.Name {
+	case "first":
+		return agg.AppendFirst(nil, first), nil
+	case "last":
+		return agg.AppendLast(nil, last), nil
+	case "collect":
+		all := make([]value.Value, len(a.inserts))
+		for i, r := range a.inserts {
+			all[i] = r[0]
+		}
+		return agg.AppendCollect(nil, all), nil
+	}
+	return appendFed(nil, a.Function, a.inserts...)
+}
+
+func (a *fold) Save() []byte { return a.cell }
+func (a *fold) Clear()       { a.cell, a.inserts = nil, a.inserts[:0] }
+
+// Growth says what the accumulators of functions grow with.
+func Growth(functions []Function, keyed bool) string {
+	for _, f := range functions {
+		if _, ordered := NewRetracting(f).(*ordered); ordered || f.Name == "collect" {
+			return "grows with the number of keys and values, because " + f.Name + "() keeps every value"
+		}
+	}
+	return plan.GrowsWithKeys(keyed)
+}
+
+// functionError is the failure of an aggregate function, to which the operator adds the key.
+type functionError struct {
+	name string
+	err  error
+}
+
+func (e *functionError) Error() string { return e.name + "(): " + e.err.Error() }
+
+func Overflow(f Function, err error) error {
+	if _, ok := errors.AsType[*batch.Error](err); ok {
+		return err
+	}
+	return &functionError{f.Name, err}
+}
+
+// Failure returns the error of the work on the current key of x, given the one that the operator has seen.
+func Failure(x *opstate.Trees, step string, err error) error {
+	if e, ok := errors.AsType[*functionError](err); ok {
+		err = batch.NewError(batch.Permanent, batch.CodeOverflow, step,
+			fmt.Errorf("%s(), key %s: %w", e.name, value.KeyText(x.Key()), e.err), remedy.Overflow)
+	}
+	return cmp.Or(x.Err, err)
+}

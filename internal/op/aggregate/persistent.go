@@ -1,0 +1,136 @@
+package aggregate
+
+import (
+	"time"
+
+	"github.com/tridentd/tridentd/internal/op/keyedwindow"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
+	"github.com/tridentd/tridentd/window"
+)
+
+// Windows describes the windows of an aggregate. A nil *Windows stands for an aggregate without windows.
+type Windows struct {
+	Shape     window.Windows // must be valid
+	Retention time.Duration  // how long the rows of a closed window are kept
+}
+
+// Keyed reports whether the boundaries depend on the rows of each key, as those of sessions and count windows do. An
+// operator maintains such windows and takes one delta for each row.
+func (w *Windows) Keyed() bool { return w != nil && w.Shape.Kind() != window.OfTime }
+
+// ByEventTime reports whether the watermark closes the windows. Only then can a row be late.
+func (w *Windows) ByEventTime() bool {
+	return w != nil && w.Shape.Kind() != window.OfCount && !w.Shape.BatchTime()
+}
+
+// Simple reports whether the windows tumble in UTC event time, so that window.Start finds the only window of a row.
+// Other tumbling and sliding windows need a window.Layout.
+func (w *Windows) Simple() bool {
+	return w.ByEventTime() && !w.Keyed() && w.Shape.Slide() == 0 && w.Shape.ZoneName() == ""
+}
+
+// Fixed returns the stored description of tumbling or sliding windows, and nil for all others.
+func (w *Windows) Fixed() *state.Window {
+	if w == nil || w.Keyed() {
+		return nil
+	}
+	return &state.Window{
+		Size: w.Shape.Size(), Offset: w.Shape.OffsetNanos(), Retention: int64(w.Retention),
+		Slide: w.Shape.Slide(), Zone: w.Shape.ZoneName(), ByBatch: w.Shape.BatchTime(),
+	}
+}
+
+// LateRows says what a session operator does with late rows.
+type LateRows uint8
+
+// The ways to handle late rows.
+const (
+	RejectLate  LateRows = iota // record them in the state _rejected
+	ForwardLate                 // emit them as rows of kind Late
+	DropLate                    // discard them: another operator over the same rows forwards them
+)
+
+// Persistent describes a persistent aggregate, with or without windows. Both front ends compile to it.
+type Persistent struct {
+	// Aggregate combines cells. If its Update is nil, the first delta is the value and later ones are merged into it.
+	keyedwindow.Aggregate
+	State       string         // the name of the state that holds the results
+	Key, Values []state.Column // Key excludes the columns of the window
+	Windows     *Windows
+
+	// These are copied to the fields of plan.State with the same names. Keyed windows are never mergeable.
+	Zero        func() []byte
+	Mergeable   bool
+	Appends     bool
+	Emit        plan.Emit
+	TimeSources []int
+
+	// Step is the label of the rows that a session operator rejects.
+	Step string
+	// Late is called when a session operator is created, after the whole pipeline is known. nil means RejectLate.
+	Late func() LateRows
+}
+
+// Schemas returns the schema of the results and, for keyed windows, that of the state that holds the open windows.
+func (a Persistent) Schemas() (rows, open state.Schema) {
+	switch {
+	case !a.Windows.Keyed():
+		rows = state.Schema{Name: a.State, Kind: "aggregate", Window: a.Windows.Fixed(), Key: a.Key, Values: a.Values}
+		if rows.Window != nil {
+			rows.Key = append(rows.Window.Columns(), a.Key...)
+		}
+	case a.Windows.Shape.Kind() == window.OfSession:
+		open, rows = keyedwindow.SessionSchemas(a.State, a.Key, a.Values)
+	default:
+		open, rows = keyedwindow.CountSchemas(a.State, a.Key, a.Values)
+	}
+	return rows, open
+}
+
+// Exchange builds the exchange that maintains the aggregate. Until the plan runs, the caller may still set Next and
+// Parallel, change State.TimeSources and Rows().Emit, and call ttl.Install.
+func (a Persistent) Exchange(name string) *plan.Exchange {
+	if a.Update == nil {
+		a.Update = keyedwindow.MergeInto(a.Merge)
+	}
+	schema, open := a.Schemas()
+	rows := &plan.State{Schema: schema, Zero: a.Zero, Emit: a.Emit, Lists: a.Lists, Appends: a.Appends}
+	e := plan.NewExchange(name, nil)
+	if a.Windows.Keyed() {
+		e.State, e.Output = &plan.State{Schema: open}, rows
+		e.Operator = func() plan.Operator { return a.operator(rows.Emit) }
+		if a.Windows.Shape.Kind() == window.OfSession {
+			rows.Gap = a.Windows.Shape.Size()
+		}
+	} else {
+		e.State, e.Merge = rows, a.Merge
+		update := a.Update
+		rows.Mergeable = a.Mergeable
+		rows.Update = func(dst, old, delta []byte) ([]byte, bool, error) {
+			v, err := update(dst, old, delta)
+			return v, true, err
+		}
+	}
+	e.State.TimeSources = a.TimeSources
+	if a.Windows != nil && !a.Windows.ByEventTime() {
+		e.State.Clock = plan.ClockBatch
+	}
+	return e
+}
+
+func (a Persistent) operator(emit plan.Emit) plan.Operator {
+	shape, retention := a.Windows.Shape, int64(a.Windows.Retention)
+	if shape.Kind() == window.OfCount {
+		n, every := shape.Values()
+		return &keyedwindow.Count{Aggregate: a.Aggregate, N: n, Every: every, Retention: retention, Emit: emit}
+	}
+	late := RejectLate
+	if a.Late != nil {
+		late = a.Late()
+	}
+	return &keyedwindow.Session{
+		Aggregate: a.Aggregate, Step: a.Step, Gap: shape.Size(), Retention: retention, ByBatch: shape.BatchTime(),
+		Emit: emit, SendLate: late == ForwardLate, DropLate: late == DropLate,
+	}
+}

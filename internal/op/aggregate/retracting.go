@@ -1,0 +1,263 @@
+package aggregate
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/op/accum"
+	"github.com/tridentd/tridentd/internal/op/opstate"
+	"github.com/tridentd/tridentd/internal/op/updating"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
+)
+
+// Retracting describes an aggregate that takes inserts and retractions.
+//
+// A row is a stamp (AppendStamp), if Stamped says so, followed by the arguments of all functions in the row encoding. The results
+// are ordinary cells (package agg).
+type Retracting struct {
+	Functions []accum.Function
+	// TTL is how long after its last change a group expires, in nanoseconds; 0 means never.
+	TTL   int64
+	Clock plan.Clock // of the TTL
+	Emit  plan.Emit
+}
+
+// Stamped reports whether rows begin with a stamp. It makes each new version of a row differ from the previous one, so
+// that a version with the same arguments still renews the TTL and reaches the functions that cannot retract.
+func (a Retracting) Stamped() bool {
+	return a.TTL > 0 || slices.ContainsFunc(a.Functions, func(f accum.Function) bool { return !accum.Retracts(f.Name) })
+}
+
+// instant orders batches. The txid alone does not, because a rebuilt state comes from a replay with txids of its own.
+type instant struct{ time, txid int64 }
+
+func instantOf(b *batch.Batch) instant { return instant{b.Time.UnixNano(), int64(b.Txid)} }
+
+func (e instant) before(o instant) bool {
+	return e.time < o.time || e.time == o.time && e.txid < o.txid
+}
+
+func (e instant) append(dst []byte) []byte {
+	return enc.AppendVarint(enc.AppendVarint(dst, e.time), e.txid)
+}
+
+func readInstant(r *enc.Reader) instant { return instant{r.Varint(), r.Varint()} }
+
+// AppendStamp appends the stamp of a row that batch b inserts. Its event time matters only to a TTL in event time.
+func AppendStamp(dst []byte, b *batch.Batch, eventTime int64) []byte {
+	return enc.AppendVarint(instantOf(b).append(dst), eventTime)
+}
+
+// Schemas returns the schemas of the accumulators and of their tree nodes, given that of the results.
+func (a Retracting) Schemas(results state.Schema) (groups, index state.Schema) {
+	groups = state.Schema{Name: results.Name + plan.GroupsSuffix, Kind: "opaque", Key: results.Key}
+	if a.TTL > 0 {
+		groups.Values = []state.Column{{Name: "expires", Type: "timestamp"}}
+	}
+	for _, f := range a.Functions {
+		groups.Values = append(groups.Values, state.Column{Name: fmt.Sprintf("%s(%s)/%d", f.Name, f.Param, f.Args), Type: f.Type})
+	}
+	return groups, opstate.IndexSchema(results.Name, results.Key)
+}
+
+// Install makes e, whose State holds the results, the exchange of the aggregation. It returns the state of the
+// accumulators; the caller sets its TimeSources.
+func (a Retracting) Install(e *plan.Exchange) *plan.State {
+	groups, index := a.Schemas(e.State.Schema)
+	e.Merge, e.Output = nil, e.State
+	e.State, e.Index = &plan.State{Schema: groups, Clock: a.Clock}, &plan.State{Schema: index}
+	e.Operator = func() plan.Operator {
+		o := &aggregate{Retracting: a, stamped: a.Stamped()}
+		for _, f := range a.Functions {
+			o.accumulators = append(o.accumulators, accum.NewRetracting(f))
+		}
+		return o
+	}
+	return e.State
+}
+
+// aggregate is the operator of an Retracting. Its value is the group's header, followed by each accumulator.
+type aggregate struct {
+	Retracting
+	stamped      bool
+	accumulators []accum.Retracting
+	index        opstate.Trees
+	group        groupHeader
+
+	changes    []updating.Change
+	val, cells []byte
+}
+
+type groupHeader struct {
+	expires int64   // plan.NoWake without a TTL
+	since   instant // with a TTL: the batch that created the group. Rows from before it have expired
+	rows    uint64
+}
+
+// Key implements plan.Operator.
+func (o *aggregate) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []byte, keep bool, err error) {
+	if err := o.load(c, key, old); err != nil {
+		return nil, false, err
+	}
+	if g := &o.group; g.expires != plan.NoWake && g.expires <= c.Now || old == nil {
+		o.clear()
+		*g = groupHeader{expires: plan.NoWake, since: instantOf(c.Batch)}
+	}
+	if o.changes, err = updating.ReadChanges(o.changes[:0], deltas...); err != nil {
+		return nil, false, err
+	}
+	for _, change := range o.changes {
+		if err := o.apply(c, change); err != nil {
+			return nil, false, accum.Failure(&o.index, "aggregate", err)
+		}
+	}
+	if o.group.rows == 0 {
+		o.clear()
+		return nil, false, cmp.Or(o.index.Err, o.publish(c, key, nil))
+	}
+	o.cells = o.cells[:0]
+	for i, a := range o.accumulators {
+		if o.cells, err = a.Result(o.cells); err != nil {
+			return nil, false, accum.Failure(&o.index, "aggregate", accum.Overflow(o.Functions[i], err))
+		}
+	}
+	o.save()
+	return o.val, true, cmp.Or(o.index.Err, o.publish(c, key, o.cells))
+}
+
+func (o *aggregate) load(c *plan.KeyContext, key, old []byte) error {
+	r, lastID := enc.NewReader(old), uint64(0)
+	o.group = groupHeader{expires: plan.NoWake}
+	if old != nil {
+		if o.TTL > 0 {
+			o.group.expires, o.group.since = r.Varint(), readInstant(r)
+		}
+		o.group.rows, lastID = r.Uvarint(), r.Uvarint()
+	}
+	o.index.Begin(c, key, lastID)
+	for _, a := range o.accumulators {
+		var b []byte
+		if old != nil {
+			b = r.Bytes()
+		}
+		if err := a.Load(&o.index.Forest, b); err != nil {
+			return err
+		}
+	}
+	return cmp.Or(r.Done(), o.index.Err)
+}
+
+func (o *aggregate) save() {
+	b := o.val[:0]
+	if o.TTL > 0 {
+		b = o.group.since.append(enc.AppendVarint(b, o.group.expires))
+	}
+	b = enc.AppendUvarint(enc.AppendUvarint(b, o.group.rows), o.index.LastID)
+	for _, a := range o.accumulators {
+		b = enc.AppendBytes(b, a.Save())
+	}
+	o.val = b
+}
+
+func (o *aggregate) clear() {
+	for _, a := range o.accumulators {
+		a.Clear()
+	}
+}
+
+func (o *aggregate) apply(c *plan.KeyContext, change updating.Change) (err error) {
+	g, row := &o.group, change.Row
+	if o.stamped {
+		r := enc.NewReader(row)
+		inserted, at := readInstant(r), r.Varint()
+		if row = r.Rest(); r.Err() != nil {
+			return r.Err()
+		}
+		if o.TTL > 0 && change.Retract && (inserted.before(g.since) || g.rows == 0) {
+			return nil // the row has expired with its group
+		}
+		o.renew(c, at)
+	}
+	switch {
+	case !change.Retract:
+		g.rows++
+	case g.rows == 0:
+		return updating.ErrNotInserted
+	default:
+		g.rows--
+	}
+	for i, a := range o.accumulators {
+		var args [2]value.Value
+		for n := range o.Functions[i].Args {
+			if args[n], row, err = value.ViewBinary(row); err != nil {
+				return err
+			}
+		}
+		if err := a.Add(args[0], args[1], change.Retract); err != nil {
+			return accum.Overflow(o.Functions[i], err)
+		}
+	}
+	return nil
+}
+
+// renew extends the group's life. A group that a late row creates counts as of the clock.
+func (o *aggregate) renew(c *plan.KeyContext, eventTime int64) {
+	if o.TTL == 0 {
+		return
+	}
+	if o.Clock == plan.ClockBatch || o.group.expires == plan.NoWake && eventTime < c.Now {
+		eventTime = c.Now
+	}
+	o.group.expires = max(o.group.expires, opstate.Plus(eventTime, o.TTL))
+}
+
+// publish writes and emits the results of a group, unless they are unchanged. nil deletes them.
+func (o *aggregate) publish(c *plan.KeyContext, key, cells []byte) error {
+	was, exists, err := c.Row(key)
+	if err != nil || exists == (cells != nil) && bytes.Equal(was, cells) {
+		return err
+	}
+	needs := plan.EmitUpdates
+	if cells == nil {
+		c.Delete(key)
+		needs = plan.EmitDeletes
+	} else {
+		c.Put(key, cells)
+	}
+	if o.Emit&needs == 0 {
+		return nil
+	}
+	return c.Emit(cells)
+}
+
+// Wake implements plan.Operator.
+func (o *aggregate) Wake(val []byte) int64 {
+	if o.TTL == 0 {
+		return plan.NoWake
+	}
+	return enc.NewReader(val).Varint()
+}
+
+// Keeps implements plan.Keeping.
+func (o *aggregate) Keeps() (waiting, output string) {
+	kept := "as long as the group has rows"
+	if o.TTL > 0 {
+		kept += ", and at most " + plan.Duration(time.Duration(o.TTL)) + " after its last change"
+	}
+	return kept, kept
+}
+
+// Grows implements plan.Growing.
+func (o *aggregate) Grows(keyed bool) string {
+	if o.TTL > 0 {
+		return ""
+	}
+	return accum.Growth(o.Functions, keyed)
+}

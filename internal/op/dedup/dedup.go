@@ -1,0 +1,79 @@
+package dedup
+
+import (
+	"encoding/binary"
+	"time"
+
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/op/opstate"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// Operator emits the first row of each key, or, with Last, each key's last row as an updating stream.
+//
+// A delta is the row's event time as a varint, followed by the row. The value is the time at which the key expires.
+type Operator struct {
+	Last bool
+	// TTL is how long a key is remembered, in nanoseconds: after its first row or, with Last, after its latest. 0 means
+	// indefinitely.
+	TTL   int64
+	Clock plan.Clock // of the TTL
+
+	val []byte
+}
+
+// Key implements plan.Operator.
+func (o *Operator) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ []byte, keep bool, err error) {
+	expires := o.Wake(old)
+	known := old != nil && (expires == plan.NoWake || expires > c.Now)
+	switch {
+	case known && (!o.Last || len(deltas) == 0):
+		return old, true, nil
+	case len(deltas) == 0 && o.Last:
+		return nil, false, c.Emit(nil)
+	case len(deltas) == 0:
+		return nil, false, nil
+	case !o.Last:
+		deltas = deltas[:1]
+	}
+	var row []byte
+	for _, d := range deltas {
+		r := enc.NewReader(d)
+		at := r.Varint()
+		if row = r.Rest(); r.Err() != nil {
+			return nil, false, r.Err()
+		}
+		if o.Clock == plan.ClockBatch || !known && at < c.Now { // a key that a late row creates counts as of the clock
+			at = c.Now
+		}
+		expires = max(expires, opstate.Plus(at, o.TTL))
+	}
+	if o.TTL == 0 {
+		expires = plan.NoWake
+	}
+	o.val = enc.AppendVarint(o.val[:0], expires)
+	// Without a TTL, Last needs no state: the operators downstream remember what they have received.
+	return o.val, !o.Last || o.TTL > 0, c.Emit(row)
+}
+
+// Wake implements plan.Operator.
+func (o *Operator) Wake(val []byte) int64 {
+	if at, n := binary.Varint(val); n > 0 {
+		return at
+	}
+	return plan.NoWake
+}
+
+// Keeps implements plan.Keeping.
+func (o *Operator) Keeps() (waiting, output string) {
+	switch {
+	case o.TTL > 0:
+		return "each key for " + plan.Duration(time.Duration(o.TTL)), ""
+	case o.Last:
+		return "nothing", ""
+	}
+	return "each key, indefinitely", ""
+}
+
+// Grows implements plan.Growing.
+func (o *Operator) Grows(keyed bool) string { return plan.GrowsWithKeys(keyed && o.TTL == 0) }

@@ -1,0 +1,53 @@
+package join
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tridentd/tridentd/internal/op/optest"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/window"
+)
+
+func TestJoinInTreesGivesTheSameResults(t *testing.T) {
+	padding := strings.Repeat("x", 400)
+	modes := []Interval{
+		{Within: 30}, {Between: &Bounds{-10, 60}}, {Between: &Bounds{20, 25}}, {Window: new(window.Tumbling(50 * time.Nanosecond))},
+	}
+	for i, kind := range []Interval{
+		{Pairs: true},
+		{Pairs: true, Alone: [2]bool{true, false}},
+		{Pairs: true, Alone: [2]bool{true, true}},
+		{Alone: [2]bool{true, false}},
+		{Alone: [2]bool{true, true}},
+	} {
+		for m, op := range modes {
+			op.Pairs, op.Alone = kind.Pairs, kind.Alone
+			rng := rand.New(rand.NewPCG(uint64(i), uint64(m)))
+			next := func(now int64) (deltas [][]byte) {
+				for range rng.IntN(60) {
+					row := fmt.Append(nil, rng.IntN(3), padding)
+					deltas = append(deltas, AppendDelta(nil, rng.IntN(12)/11, now+rng.Int64N(1000), row))
+				}
+				return deltas
+			}
+			if !optest.CompareLayouts(t, func() plan.Operator { return new(op) }, rng, next) {
+				t.Errorf("kind %d, mode %d: the rows never moved into trees", i, m)
+			}
+		}
+	}
+}
+
+func TestAHotKeyMovesBytesInProportionToItsRows(t *testing.T) {
+	row := bytes.Repeat([]byte("x"), 100)
+	optest.CheckProportional(t, &Interval{Within: 1e9, Pairs: true}, func(at int64) []byte {
+		return AppendDelta(nil, 0, at, row)
+	})
+	optest.CheckProportional(t, &Interval{Within: 1e9, Alone: [2]bool{true}}, func(at int64) []byte {
+		return AppendDelta(nil, int(at/2%2), at, row)
+	})
+}

@@ -1,0 +1,357 @@
+package join
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"math/bits"
+	"slices"
+	"sync"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/op/opstate"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
+)
+
+// A segment holds rows that one batch, or a few small ones, have brought to one side of a join in one shard. It takes
+// two rows of the state: its entries, and a small hash index of them. The shard's directory lists its segments. See
+// docs/internals/format.md.
+
+// These decide what is stored, so a change needs a new semantics version.
+const (
+	maxSegments  = 128     // of a shard
+	segmentBytes = 1 << 20 // a segment is closed once it has so many
+	shortSegment = 4 << 10 // bytes below which a small batch extends a segment
+)
+
+const (
+	segmentRowBytes = 9 // the least that a row takes beyond its content
+	bucketBytes     = 8
+)
+
+// segment is an entry of a directory.
+type segment struct {
+	slot, side  int
+	first, last int64 // the times of its rows
+
+	index, entries []byte // nil until they have been read
+	extended       bool   // the batch writes a longer one in its slot
+}
+
+// segmentWriter builds a segment.
+type segmentWriter struct {
+	segment
+	buckets []uint64 // of its entries, in order
+}
+
+// segments are those of one shard while a batch works on it.
+type segments struct {
+	keys      *slotKeys
+	runs      *slotKeys // of the directories of runs, in which earlier builds packed the keys of inner joins too
+	shards    int
+	directory []byte    // its key
+	stored    []segment // before the batch and, once it has ended, after it
+	written   []segment
+	writers   [2]segmentWriter
+	taken     [maxSegments]bool // by slot
+	limit     int               // how many the shard may have with the new ones; 0 if the batch adds none
+	extends   bool              // the batch is small
+	key, buf  []byte
+}
+
+// segmentHash is never 0, which marks an empty bucket. The low bits of the key's hash have chosen the shard.
+func segmentHash(key []byte) uint32 { return uint32(xxhash.Sum64(key)>>32) | 1 }
+
+func corruptSegment(err error) error { return opstate.Corrupt(fmt.Errorf("a segment: %w", err)) }
+
+// begin reads the directory of a shard.
+func (s *segments) begin(c *plan.KeyContext, shards int) error {
+	clear(s.stored)
+	s.shards, s.stored, s.written, s.taken = shards, s.stored[:0], s.written[:0], [maxSegments]bool{}
+	for side := range s.writers {
+		s.writers[side].buckets = s.writers[side].buckets[:0]
+	}
+	s.directory = s.keys.append(nil, shards, c.Shard, 0)
+	b, found, err := c.Node(s.directory)
+	if err != nil {
+		return err
+	}
+	if !found {
+		return s.refuseRuns(c)
+	}
+	r := enc.NewReader(b)
+	for len(r.Rest()) > 0 {
+		g := segment{slot: int(r.Byte()), side: int(r.Byte()), first: r.Varint(), last: r.Varint()}
+		if r.Err() != nil || g.slot >= maxSegments || g.side > 1 || s.taken[g.slot] {
+			return corruptSegment(enc.ErrMalformed)
+		}
+		s.stored, s.taken[g.slot] = append(s.stored, g), true
+	}
+	return nil
+}
+
+// refuseRuns fails if the shard has runs, whose rows would never be matched.
+func (s *segments) refuseRuns(c *plan.KeyContext) error {
+	s.key = s.runs.append(s.key[:0], s.shards, c.Shard, 0)
+	if _, found, err := c.Node(s.key); err != nil || !found {
+		return err
+	}
+	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "join",
+		errors.New("an unreleased build stored the waiting rows of an inner join in a layout that this build cannot read"),
+		"rebuild the join's state with `tridentd migrate FILE --accept --rebuild NAME.join`")
+}
+
+// end writes the open segments, deletes those that have expired, and updates the directory.
+func (s *segments) end(c *plan.KeyContext, expired func(*segment) bool) {
+	for side := range s.writers {
+		s.close(c, &s.writers[side])
+	}
+	kept := s.stored[:0]
+	for i := range s.stored {
+		switch g := &s.stored[i]; {
+		case g.extended:
+		case expired(g):
+			c.PutNode(s.indexKey(c, g), nil)
+			c.PutNode(s.entriesKey(c, g), nil)
+		default:
+			kept = append(kept, *g)
+		}
+	}
+	if len(kept) == len(s.stored) && len(s.written) == 0 {
+		return
+	}
+	clear(s.stored[len(kept):])
+	if s.stored = append(kept, s.written...); len(s.stored) == 0 {
+		c.PutNode(s.directory, nil)
+		return
+	}
+	s.buf = s.buf[:0]
+	for _, g := range s.stored {
+		s.buf = binary.AppendVarint(binary.AppendVarint(append(s.buf, byte(g.slot), byte(g.side)), g.first), g.last)
+	}
+	c.PutNode(s.directory, s.buf)
+}
+
+func (s *segments) indexKey(c *plan.KeyContext, g *segment) []byte {
+	s.key = s.keys.append(s.key[:0], s.shards, c.Shard, 1+2*g.slot)
+	return s.key
+}
+
+func (s *segments) entriesKey(c *plan.KeyContext, g *segment) []byte {
+	s.key = s.keys.append(s.key[:0], s.shards, c.Shard, 2+2*g.slot)
+	return s.key
+}
+
+// hasRoom reports whether a key can be added to both sides.
+func (s *segments) hasRoom() bool { return len(s.stored)+len(s.written)+len(s.writers) <= s.limit }
+
+// add stores those of a key's rows that belong to a side. They are in order. The caller has checked hasRoom.
+func (s *segments) add(c *plan.KeyContext, side int, key []byte, hash uint32, rows []joinRow) error {
+	w := &s.writers[side]
+	if len(w.buckets) == 0 {
+		if err := s.open(c, w, side); err != nil {
+			return err
+		}
+	}
+	w.buckets = append(w.buckets, uint64(hash)<<32|uint64(len(w.entries)))
+	b := enc.AppendBytes(w.entries, key)
+	for i := range rows {
+		if r := &rows[i]; r.side == side {
+			w.first, w.last = min(w.first, r.time), max(w.last, r.time)
+			b = binary.LittleEndian.AppendUint64(enc.AppendNullable(b, r.wire), uint64(r.time))
+		}
+	}
+	if w.entries = append(b, 0); len(w.entries) >= segmentBytes {
+		s.close(c, w)
+	}
+	return nil
+}
+
+// open starts a segment. In a small batch, it starts with the content of the side's newest one, if that is short.
+func (s *segments) open(c *plan.KeyContext, w *segmentWriter, side int) error {
+	w.segment = segment{side: side, first: math.MaxInt64, last: math.MinInt64, entries: w.entries[:0]}
+	newest := len(s.stored) - 1
+	for newest >= 0 && s.stored[newest].side != side {
+		newest--
+	}
+	if !s.extends || newest < 0 || s.stored[newest].extended {
+		return nil
+	}
+	g := &s.stored[newest]
+	if err := s.loadEntries(c, g); err != nil || len(g.entries) >= shortSegment {
+		return err
+	}
+	if err := s.loadIndex(c, g); err != nil {
+		return err
+	}
+	for at := 0; at < len(g.index); at += bucketBytes {
+		if bucket := binary.LittleEndian.Uint64(g.index[at:]); bucket != 0 {
+			w.buckets = append(w.buckets, bucket)
+		}
+	}
+	// A search must find the entries of a key in the order of their batches.
+	slices.SortFunc(w.buckets, func(a, b uint64) int { return cmp.Compare(uint32(a), uint32(b)) })
+	g.extended = true
+	w.slot, w.first, w.last, w.extended, w.entries = g.slot, g.first, g.last, true, append(w.entries, g.entries...)
+	return nil
+}
+
+// close writes a segment, unless it is empty.
+func (s *segments) close(c *plan.KeyContext, w *segmentWriter) {
+	if len(w.buckets) == 0 {
+		return
+	}
+	size := bucketBytes * (len(w.buckets) + len(w.buckets)/2 + 1)
+	index := append(s.buf[:0], make([]byte, size)...)
+	for _, bucket := range w.buckets {
+		at := homeOf(index, uint32(bucket>>32))
+		for binary.LittleEndian.Uint64(index[at:]) != 0 {
+			at = nextBucket(index, at)
+		}
+		binary.LittleEndian.PutUint64(index[at:], bucket)
+	}
+	g := segment{slot: w.slot, side: w.side, first: w.first, last: w.last}
+	if !w.extended {
+		g.slot = slices.Index(s.taken[:], false)
+	}
+	c.PutNode(s.indexKey(c, &g), index)
+	c.PutNode(s.entriesKey(c, &g), w.entries)
+	s.written, s.taken[g.slot], s.buf, w.buckets = append(s.written, g), true, index, w.buckets[:0]
+}
+
+// homeOf returns the offset of the bucket at which the search for a hash starts.
+func homeOf(index []byte, hash uint32) int {
+	return bucketBytes * int(uint64(hash)*uint64(len(index)/bucketBytes)>>32)
+}
+
+func nextBucket(index []byte, at int) int {
+	if at += bucketBytes; at == len(index) {
+		return 0
+	}
+	return at
+}
+
+// find appends the rows of a key and a side with times.start <= time <= times.end.
+func (s *segments) find(
+	c *plan.KeyContext, dst []joinRow, side int, key []byte, hash uint32, times span,
+) (_ []joinRow, err error) {
+	for i := 0; i < len(s.stored) && err == nil; i++ {
+		if g := &s.stored[i]; g.side == side && g.first <= times.end && g.last >= times.start {
+			dst, err = s.findIn(c, dst, g, key, hash, times)
+		}
+	}
+	return dst, err
+}
+
+func (s *segments) loadIndex(c *plan.KeyContext, g *segment) (err error) {
+	if g.index == nil {
+		g.index, _, err = c.Node(s.indexKey(c, g))
+	}
+	if err == nil && (len(g.index) == 0 || len(g.index)%bucketBytes != 0) {
+		return corruptSegment(enc.ErrMalformed)
+	}
+	return err
+}
+
+func (s *segments) loadEntries(c *plan.KeyContext, g *segment) (err error) {
+	if g.entries == nil {
+		g.entries, _, err = c.Node(s.entriesKey(c, g))
+	}
+	if err == nil && len(g.entries) == 0 {
+		return corruptSegment(enc.ErrMalformed)
+	}
+	return err
+}
+
+// findIn is find for one segment. A key has an entry for each batch that has added rows of it.
+func (s *segments) findIn(
+	c *plan.KeyContext, dst []joinRow, g *segment, key []byte, hash uint32, times span,
+) (_ []joinRow, err error) {
+	if err := s.loadIndex(c, g); err != nil {
+		return dst, err
+	}
+	at := homeOf(g.index, hash)
+	for range len(g.index) / bucketBytes {
+		bucket := binary.LittleEndian.Uint64(g.index[at:])
+		if bucket == 0 {
+			break
+		}
+		if at = nextBucket(g.index, at); uint32(bucket>>32) != hash {
+			continue
+		}
+		if err := s.loadEntries(c, g); err != nil {
+			return dst, err
+		}
+		r := enc.NewReader(g.entries[min(uint64(uint32(bucket)), uint64(len(g.entries))):])
+		if found := r.Bytes(); len(r.Rest()) == 0 {
+			return dst, corruptSegment(enc.ErrMalformed)
+		} else if !bytes.Equal(found, key) {
+			continue
+		}
+		if dst, err = appendEntryRows(dst, r.Rest(), g.side, times); err != nil {
+			return dst, err
+		}
+	}
+	return dst, nil
+}
+
+func appendEntryRows(dst []joinRow, entry []byte, side int, times span) ([]joinRow, error) {
+	r := enc.NewReader(entry)
+	for wire := r.Nullable(); wire != nil; wire = r.Nullable() {
+		t := int64(bits.ReverseBytes64(r.Uint64())) // little endian
+		if r.Err() != nil || t > times.end {
+			break
+		}
+		if t >= times.start {
+			dst = append(dst, joinRow{side: side, time: t, wire: wire, inSegment: true})
+		}
+	}
+	if r.Err() != nil {
+		return dst, corruptSegment(r.Err())
+	}
+	return dst, nil
+}
+
+// slotKeys makes the keys under which shards keep their directories and segments. Each is a prefix and a number, and a
+// shard takes in turn the numbers that make the key its own. It is safe for concurrent use.
+type slotKeys struct {
+	prefix []byte // a whole key of the state and one more column
+
+	mu      sync.Mutex
+	numbers [][]uint32 // by shard
+	next    uint32     // the lower ones are in numbers
+}
+
+func newSlotKeys(columns int, layout string) *slotKeys {
+	var prefix []byte
+	for range columns {
+		prefix = value.AppendKeyNull(prefix)
+	}
+	return &slotKeys{prefix: value.AppendKeyString(prefix, layout)}
+}
+
+// append appends the nth key of a shard.
+func (k *slotKeys) append(dst []byte, shards, shard, n int) []byte {
+	start := len(dst)
+	dst = append(dst, k.prefix...)
+	end := len(dst)
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if len(k.numbers) != shards {
+		k.numbers, k.next = make([][]uint32, shards), 0
+	}
+	for ; len(k.numbers[shard]) <= n; k.next++ {
+		dst = value.AppendKeyUint(dst[:end], uint64(k.next))
+		owner := &k.numbers[state.ShardOf(dst[start:], shards)]
+		*owner = append(*owner, k.next)
+	}
+	return value.AppendKeyUint(dst[:end], uint64(k.numbers[shard][n]))
+}

@@ -1,0 +1,183 @@
+package join
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
+	"github.com/tridentd/tridentd/txstate"
+	"github.com/tridentd/tridentd/window"
+)
+
+// joinShard runs an inner join on one of four shards, as the executor does.
+type joinShard struct {
+	op            plan.Segmenting
+	semantics     txstate.Semantics
+	values, nodes map[string][]byte
+	wake          int64
+}
+
+func newJoinShard(op Interval, semantics txstate.Semantics) *joinShard {
+	e := plan.NewExchange("j", nil)
+	InstallInterval(e, op, state.Schema{Key: make([]state.Column, 1)})
+	return &joinShard{
+		op: e.Operator().(plan.Segmenting), semantics: semantics, wake: plan.NoWake,
+		values: map[string][]byte{}, nodes: map[string][]byte{},
+	}
+}
+
+// run returns the pairs of a batch, in order.
+func (s *joinShard) run(now, horizon int64, deltas map[string][][]byte) (out []string, _ error) {
+	written, load := map[string][]byte{}, plan.ShardLoad{Shards: 4, Horizon: horizon}
+	keys := slices.Collect(maps.Keys(deltas))
+	for _, key := range keys {
+		load.Deltas += len(deltas[key])
+	}
+	for key, val := range s.values {
+		if deltas[key] == nil && s.op.Wake(val) <= now {
+			keys = append(keys, key)
+		}
+	}
+	if slices.Sort(keys); len(keys) == 0 && (s.wake == plan.NoWake || s.wake > now) {
+		return nil, nil
+	}
+	c := &plan.KeyContext{
+		Semantics: s.semantics, Shard: 3, Now: now,
+		Emit:    func(row []byte) error { out = append(out, string(row)); return nil },
+		Node:    func(key []byte) ([]byte, bool, error) { b, ok := s.nodes[string(key)]; return b, ok, nil },
+		PutNode: func(key, b []byte) { written[string(key)] = bytes.Clone(b) },
+	}
+	if _, wake, err := s.op.BeginShard(c, load); err != nil {
+		return nil, err
+	} else if wake != s.wake {
+		return nil, fmt.Errorf("the timer was set to %d, and is read as %d", s.wake, wake)
+	}
+	for _, key := range keys {
+		val, keep, err := s.op.Key(c, []byte(key), s.values[key], deltas[key])
+		if err != nil {
+			return nil, err
+		}
+		if delete(s.values, key); keep {
+			s.values[key] = bytes.Clone(val)
+		}
+	}
+	if s.wake = s.op.EndShard(c); s.wake != plan.NoWake && s.wake <= now {
+		return nil, fmt.Errorf("a timer at %d, with the clock at %d", s.wake, now)
+	}
+	maps.Copy(s.nodes, written)
+	maps.DeleteFunc(s.nodes, func(_ string, b []byte) bool { return b == nil })
+	return out, nil
+}
+
+// segmentKeys returns the keys of the directory and the segments.
+func (s *joinShard) segmentKeys() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.nodes)), func(key string) bool { return !strings.Contains(key, "segments") })
+}
+
+// The initial semantics keep one value for each key, which TestJoinAgainstModel checks.
+func TestSegmentsGiveTheSameResults(t *testing.T) {
+	long := strings.Repeat("x", 20<<10)
+	for m, op := range []Interval{
+		{Within: 30}, {Between: &Bounds{-10, 60}}, {Between: &Bounds{20, 25}}, {Window: new(window.Tumbling(50 * time.Nanosecond))},
+	} {
+		op.Pairs = true
+		flat, packed := newJoinShard(op, txstate.SemanticsInitial), newJoinShard(op, txstate.CurrentSemantics)
+		rng := rand.New(rand.NewPCG(1, uint64(m)))
+		var now int64
+		most, pairs := 0, 0
+		for n := 0; n < 200 || len(flat.values) > 0; n++ {
+			deltas, rows, horizon := map[string][][]byte{}, rng.IntN(40), now+[]int64{0, 1000, 1000}[rng.IntN(3)]
+			if n >= 200 {
+				rows = 0
+			} else if n == 10 { // more than a segment holds, and more for one key than a segment takes
+				horizon = now + 1000
+				for i := range 75 {
+					key := fmt.Sprint(max(i, 14))
+					deltas[key] = append(deltas[key], AppendDelta(nil, 0, now+rng.Int64N(300), []byte(long)))
+				}
+			}
+			for range rows {
+				key, row := fmt.Sprint(rng.IntN(80)), strings.Repeat("r", rng.IntN(3))
+				deltas[key] = append(deltas[key], AppendDelta(nil, rng.IntN(2), now+rng.Int64N(300), []byte(row)))
+			}
+			want, _ := flat.run(now, horizon, deltas)
+			if got, err := packed.run(now, horizon, deltas); err != nil || !slices.Equal(got, want) {
+				t.Fatalf("mode %d, batch %d: %d pairs differ from the %d of single values: %v", m, n, len(got), len(want), err)
+			}
+			keys := packed.segmentKeys()
+			if slices.ContainsFunc(keys, func(key string) bool { return state.ShardOf([]byte(key), 4) != 3 }) {
+				t.Fatalf("mode %d, batch %d: a segment is in another shard", m, n)
+			}
+			if most, pairs = max(most, len(keys)/2), pairs+len(want); n < 30 || n > 160 { // in between, the directory fills up
+				now += rng.Int64N(40)
+			}
+		}
+		if len(flat.nodes) > 0 || most < maxSegments-1 || most > maxSegments || pairs == 0 {
+			t.Errorf("mode %d: %d nodes under the initial semantics, up to %d segments, %d pairs", m, len(flat.nodes), most, pairs)
+		}
+		if len(packed.values)+len(packed.nodes) > 0 || packed.wake != plan.NoWake {
+			t.Errorf("mode %d: %d values, %d nodes and a timer at %d are left", m, len(packed.values), len(packed.nodes), packed.wake)
+		}
+	}
+}
+
+func TestSmallBatchesShareSegments(t *testing.T) {
+	op := Interval{Within: 200, Pairs: true}
+	flat, packed := newJoinShard(op, txstate.SemanticsInitial), newJoinShard(op, txstate.CurrentSemantics)
+	rng := rand.New(rand.NewPCG(1, 2))
+	most := 0
+	for now := int64(0); now < 600 || len(flat.values) > 0; now++ {
+		deltas := map[string][][]byte{}
+		n := 1 + rng.IntN(4)
+		if now == 0 {
+			n = minSegmentRows
+		}
+		for ; n > 0 && now < 600; n-- { // with few keys and times, the order of equal ones shows
+			key, row := fmt.Sprint(rng.IntN(30)), fmt.Appendf(nil, "%40d", rng.Int())
+			deltas[key] = append(deltas[key], AppendDelta(nil, rng.IntN(2), now/20*20+20, row))
+		}
+		want, _ := flat.run(now, now+32, deltas)
+		if got, err := packed.run(now, now+32, deltas); err != nil || !slices.Equal(got, want) {
+			t.Fatalf("batch %d: %d pairs differ from the %d of single values: %v", now, len(got), len(want), err)
+		}
+		if most = max(most, len(packed.nodes)/2); len(packed.values) > 0 {
+			t.Fatalf("batch %d: %d keys have rows of their own", now, len(packed.values))
+		}
+	}
+	if most < 4 || most > 10 || len(packed.nodes) > 0 {
+		t.Errorf("there were up to %d segments, and %d nodes are left", most, len(packed.nodes))
+	}
+}
+
+func TestCorruptSegmentsAreRefused(t *testing.T) {
+	batchOf := func(side int) map[string][][]byte {
+		return map[string][][]byte{"k": slices.Repeat([][]byte{AppendDelta(nil, side, 5, []byte("row"))}, minSegmentRows)}
+	}
+	for row := range 3 { // the directory, the index, the entries
+		s := newJoinShard(Interval{Within: 10, Pairs: true}, txstate.CurrentSemantics)
+		if _, err := s.run(0, 100, batchOf(0)); err != nil {
+			t.Fatal(err)
+		}
+		key := s.segmentKeys()[row]
+		s.nodes[key] = s.nodes[key][:len(s.nodes[key])-1]
+		if _, err := s.run(0, 100, batchOf(1)); err == nil || !strings.Contains(err.Error(), "a segment") {
+			t.Errorf("with row %d cut off: %v", row, err)
+		}
+	}
+}
+
+func TestAnInnerJoinRefusesRuns(t *testing.T) {
+	s := newJoinShard(Interval{Within: 10, Pairs: true}, txstate.CurrentSemantics)
+	s.nodes[string(newSlotKeys(1, "runs").append(nil, 4, 3, 0))] = []byte{0}
+	_, err := s.run(0, 100, map[string][][]byte{"k": {AppendDelta(nil, 0, 5, nil)}})
+	if err == nil || !strings.Contains(err.Error(), "cannot read") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -1,0 +1,172 @@
+// Package keyedwindow holds the operators for windows whose bounds depend on a key's values: sessions and count windows. A
+// key's pending values and open windows are stored in the operator's state. That state commits with the offsets, so a
+// restart loses and duplicates nothing. The rows of all windows, open and closed, are stored in the operator's output.
+// So are rows that expire (Expiring), whose operator keeps their times.
+//
+// A pipeline compiler gives each operator its aggregate functions, sends it one delta for each value (AppendDelta) and
+// reads the rows that it emits (ReadRow).
+package keyedwindow
+
+import (
+	"encoding/binary"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
+)
+
+// Aggregate is what an operator does with the values of a window, as cells.
+type Aggregate struct {
+	// Merge appends the combination of two deltas, a before b.
+	Merge func(dst, a, b []byte) ([]byte, error)
+	// Update appends the value of a window whose value was old (nil: it had none), after delta.
+	Update func(dst, old, delta []byte) ([]byte, error)
+	// Lists says that the cells have a list of collect, and that both functions are agg.Merge.
+	Lists bool
+}
+
+// RowKind says why a row is handed on.
+type RowKind byte
+
+// The kinds of rows.
+const (
+	Update RowKind = iota + 1 // the window has changed in this batch
+	Final                     // it has closed
+	Late                      // no window takes it in
+	Merged                    // the session has become part of another; it has no cells
+)
+
+// Row is what an operator emits. Start and End are the window's bounds, in nanoseconds since 1970 or in numbers of
+// values. Cells are the window's value. For a late row, Start is the event time and Cells is the sender's Delta.Wire.
+type Row struct {
+	Kind       RowKind
+	Start, End int64
+	Cells      []byte
+}
+
+func appendRow(dst []byte, r Row) []byte {
+	dst = binary.AppendVarint(append(dst, byte(r.Kind)), r.Start)
+	return append(binary.AppendVarint(dst, r.End), r.Cells...)
+}
+
+// ReadRow reads what an operator has handed on.
+func ReadRow(b []byte) (Row, error) {
+	r := enc.NewReader(b)
+	row := Row{Kind: RowKind(r.Byte()), Start: r.Varint(), End: r.Varint()}
+	row.Cells = r.Rest()
+	return row, r.Err()
+}
+
+// Delta is one value as a session takes it.
+type Delta struct {
+	Time int64 // of the event
+	// Length is how much later the last event is, if the delta combines several that are in one session and cannot be late.
+	Length int64
+	// Origin is where a value comes from that may be late; nil: it can't be.
+	Origin *Origin
+	Wire   []byte // the value, where late ones are handed on
+	Cells  []byte // its delta
+}
+
+// Origin is the place of a record, and the record itself, or a row as text.
+type Origin struct {
+	Partition         batch.Partition
+	Offset, Timestamp int64
+	Key, Value        []byte
+}
+
+// The first byte of a delta.
+const (
+	deltaTimely byte = iota
+	deltaMayBeLate
+	deltaCombined
+)
+
+// AppendDelta appends d as Session takes it.
+func AppendDelta(dst []byte, d *Delta) []byte {
+	if d.Origin == nil {
+		if d.Length == 0 {
+			dst = binary.AppendVarint(append(dst, deltaTimely), d.Time)
+		} else {
+			dst = binary.AppendVarint(binary.AppendVarint(append(dst, deltaCombined), d.Time), d.Length)
+		}
+		return append(dst, d.Cells...)
+	}
+	o := d.Origin
+	dst = binary.AppendVarint(append(dst, deltaMayBeLate), d.Time)
+	dst = enc.AppendString(dst, o.Partition.Source)
+	dst = enc.AppendString(dst, o.Partition.Topic)
+	dst = binary.AppendVarint(dst, int64(o.Partition.Number))
+	dst = binary.AppendVarint(dst, o.Offset)
+	dst = binary.AppendVarint(dst, o.Timestamp)
+	dst = enc.AppendNullable(enc.AppendNullable(dst, o.Key), o.Value)
+	dst = enc.AppendBytes(dst, d.Wire)
+	return append(dst, d.Cells...)
+}
+
+func readDelta(b []byte) (d Delta, err error) {
+	r := enc.NewReader(b)
+	kind := r.Byte()
+	d.Time = r.Varint()
+	switch kind {
+	case deltaCombined:
+		d.Length = r.Varint()
+	case deltaMayBeLate:
+		o := &Origin{}
+		o.Partition.Source, o.Partition.Topic = string(r.Bytes()), string(r.Bytes())
+		o.Partition.Number = int32(r.Varint())
+		o.Offset, o.Timestamp = r.Varint(), r.Varint()
+		o.Key, o.Value = r.Nullable(), r.Nullable()
+		d.Origin, d.Wire = o, r.Bytes()
+	}
+	d.Cells = r.Rest()
+	return d, r.Err()
+}
+
+// The schemas of an operator's two states: what it keeps for a key, and the rows of windows, whose keys begin with start and end.
+
+// KeptName is the name of the state that an operator keeps beside the state of its rows.
+func KeptName(rows string) string { return rows + plan.OpenSuffix }
+
+func schemas(rows, typ string, key, values []state.Column) (kept, out state.Schema) {
+	kept = state.Schema{Name: KeptName(rows), Kind: "opaque", Key: key}
+	out = state.Schema{Name: rows, Kind: "aggregate", Values: values}
+	out.Key = append([]state.Column{{Name: "window_start", Type: typ}, {Name: "window_end", Type: typ}}, key...)
+	return kept, out
+}
+
+// SessionSchemas are the states of a Session.
+func SessionSchemas(rows string, key, values []state.Column) (kept, out state.Schema) {
+	return schemas(rows, "timestamp", key, values)
+}
+
+// CountSchemas are the states of a Count.
+func CountSchemas(rows string, key, values []state.Column) (kept, out state.Schema) {
+	return schemas(rows, "int", key, values)
+}
+
+func sessionKey(dst []byte, start, end int64, key []byte) []byte {
+	return append(value.AppendKeyTime(value.AppendKeyTime(dst, start), end), key...)
+}
+
+func countKey(dst []byte, start, end int64, key []byte) []byte {
+	return append(value.AppendKeyInt(value.AppendKeyInt(dst, start), end), key...)
+}
+
+// afterBounds removes the window's start and end from a key. A malformed key has no row, so its result is irrelevant.
+func afterBounds(key []byte) []byte {
+	_, key, _ = value.DecodeKey(key)
+	_, key, _ = value.DecodeKey(key)
+	return key
+}
+
+func MergeInto(merge func(dst, a, b []byte) ([]byte, error)) func(dst, old, delta []byte) ([]byte, error) {
+	return func(dst, old, delta []byte) ([]byte, error) {
+		if old == nil {
+			return append(dst, delta...), nil
+		}
+		return merge(dst, old, delta)
+	}
+}

@@ -1,0 +1,315 @@
+package keyedwindow
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math"
+	"slices"
+	"sort"
+	"time"
+
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/op/opstate"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// Session is the operator of sessions. Values of a key that lie less than Gap apart are one session, from the time of its first
+// value to Gap after that of its last. A session closes once the watermark has reached its end, after the batch's own values
+// were taken in. A value is late if the session that it would make alone has ended by the watermark, and no open one takes it in.
+// Values that can't be late come first, each in the order of its task, then those that may be.
+//
+// Sessions that come together are merged in the order of their times: only that can show in aggregates for which order counts.
+type Session struct {
+	Aggregate
+	Step      string // of the rows that it rejects
+	Gap       int64  // nanoseconds, above 0
+	Retention int64  // nanoseconds of event time for which the rows of a closed session are kept
+	ByBatch   bool   // times are those of batches, of the retention too: a value has that of the batch that brings it
+	Emit      plan.Emit
+	SendLate  bool // late values are emitted instead of rejected
+	DropLate  bool // neither: another operator over the same values hands them on
+
+	open   []session
+	closed []span
+	root   []byte // of the tree of further closed sessions; nil if there is none
+	lastID uint64 // of its nodes
+	nodes  opstate.Trees
+	chunks chunker
+	was    []session // the open ones before the batch
+	late   []Delta
+	val    []byte
+	key    []byte
+	cells  []byte
+	row    []byte
+}
+
+// Packable implements plan.Packable.
+func (*Session) Packable() {}
+
+// session is an open session.
+type session struct {
+	span
+	content // its values' deltas, merged
+	changed bool
+}
+
+type span struct{ start, end int64 }
+
+// alone is where the session ends that a value at t makes alone.
+func (o *Session) alone(t int64) int64 { return opstate.Plus(t, o.Gap) }
+
+// Key is part of plan.Operator.
+func (o *Session) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]byte, bool, error) {
+	o.chunks = chunker{c: c, key: key}
+	if err := o.load(old); err != nil {
+		return nil, false, opstate.Corrupt(err)
+	}
+	o.was = append(o.was[:0], o.open...)
+	o.late = o.late[:0]
+	for _, b := range deltas {
+		d, err := readDelta(b)
+		if err != nil {
+			return nil, false, err
+		}
+		if o.ByBatch {
+			d.Time = c.Now
+		}
+		if d.Origin != nil && o.alone(d.Time) <= c.Now {
+			o.late = append(o.late, d)
+			continue
+		}
+		if err := o.take(&d); err != nil {
+			return nil, false, err
+		}
+	}
+	for i := range o.late {
+		d := &o.late[i]
+		if from, to := o.touched(d.Time, d.Time); from < to {
+			if err := o.take(d); err != nil {
+				return nil, false, err
+			}
+		} else if err := o.turnAway(c, d); err != nil {
+			return nil, false, err
+		}
+	}
+	if err := o.write(c, key); err != nil {
+		return nil, false, err
+	}
+	if len(o.open) == 0 && len(o.closed) == 0 {
+		return nil, false, nil
+	}
+	o.val = o.store(o.val[:0])
+	return o.val, true, nil
+}
+
+// touched returns which open sessions a chain of values from first to last would become part of.
+func (o *Session) touched(first, last int64) (from, to int) {
+	from = sort.Search(len(o.open), func(i int) bool { return o.open[i].end > first })
+	to = from
+	for to < len(o.open) && o.open[to].start < o.alone(last) {
+		to++
+	}
+	return from, to
+}
+
+// take makes a value part of a session.
+func (o *Session) take(d *Delta) error {
+	last := d.Time + d.Length
+	from, to := o.touched(d.Time, last)
+	s := session{span: span{d.Time, o.alone(last)}, content: content{cells: d.Cells}, changed: true}
+	if from < to {
+		s.start, s.end = min(s.start, o.open[from].start), max(s.end, o.open[to-1].end)
+		s.content = o.open[from].content
+		for i := from + 1; i < to; i++ {
+			if err := o.chunks.absorb(&o.Aggregate, &s.content, &o.open[i].content); err != nil {
+				return err
+			}
+		}
+		s.add(d.Cells)
+	}
+	o.open = slices.Replace(o.open, from, to, s)
+	return nil
+}
+
+func (o *Session) turnAway(c *plan.KeyContext, d *Delta) error {
+	if o.SendLate {
+		o.row = appendRow(o.row[:0], Row{Kind: Late, Start: d.Time, Cells: d.Wire})
+		return c.Emit(o.row)
+	}
+	if o.DropLate {
+		return nil
+	}
+	var from *plan.Origin
+	if d.Origin.Partition.Topic != "" { // stages have none
+		from = &plan.Origin{Partition: d.Origin.Partition, Offset: d.Origin.Offset}
+	}
+	c.Reject(plan.Rejected{
+		From: from, Kind: plan.RejectLate, Step: o.Step, Timestamp: d.Origin.Timestamp, Key: slices.Clone(d.Origin.Key), Value: slices.Clone(d.Origin.Value),
+		Cause: fmt.Sprintf("row of %s at offset %d: the session that it would begin had ended at %s: event time %s, watermark %s",
+			d.Origin.Partition, d.Origin.Offset, plan.TimeText(o.alone(d.Time)), plan.TimeText(d.Time), plan.TimeText(c.Now)),
+	})
+	return nil
+}
+
+// write brings the output in line with the sessions, hands rows on, and closes and forgets sessions.
+func (o *Session) write(c *plan.KeyContext, key []byte) error {
+	for _, w := range o.was {
+		if i, _ := o.touched(w.start, w.start); i == len(o.open) || o.open[i].span != w.span {
+			o.key = sessionKey(o.key[:0], w.start, w.end, key)
+			c.Delete(o.key)
+			if o.Emit&plan.EmitDeletes != 0 {
+				o.row = appendRow(o.row[:0], Row{Kind: Merged, Start: w.start, End: w.end})
+				if err := c.Emit(o.row); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	for i := range o.open {
+		s := &o.open[i]
+		if s.changed || s.end <= c.Now && len(s.chunks) > 0 { // the row of a closed session is whole
+			if err := o.put(c, key, s); err != nil {
+				return err
+			}
+		}
+		if s.changed {
+			if err := o.send(c, Update, plan.EmitUpdates, s); err != nil {
+				return err
+			}
+		}
+	}
+	open := o.open[:0]
+	for i := range o.open {
+		s := &o.open[i]
+		if s.end > c.Now {
+			open = append(open, *s)
+			continue
+		}
+		if err := o.total(s); err != nil {
+			return err
+		}
+		if err := o.send(c, Final, plan.EmitCloses, s); err != nil {
+			return err
+		}
+		o.closed = append(o.closed, s.span)
+	}
+	o.open = open
+	return o.expire(c, key)
+}
+
+// total puts the value of a settled session without chunks into o.cells.
+func (o *Session) total(s *session) (err error) {
+	o.cells, err = o.Update(o.cells[:0], nil, s.cells)
+	return err
+}
+
+// put writes the row of a session, and leaves it in o.cells.
+func (o *Session) put(c *plan.KeyContext, key []byte, s *session) (err error) {
+	if err := o.chunks.arrange(&o.Aggregate, &s.content, s.end <= c.Now); err != nil {
+		return err
+	}
+	if o.key = sessionKey(o.key[:0], s.start, s.end, key); len(s.chunks) > 0 {
+		o.cells, err = o.chunks.put(o.key, &s.content)
+	} else if err = o.total(s); err == nil {
+		c.Put(o.key, o.cells)
+	}
+	return err
+}
+
+func (o *Session) send(c *plan.KeyContext, kind RowKind, why plan.Emit, s *session) error {
+	if o.Emit&why == 0 {
+		return nil
+	}
+	o.row = appendRow(o.row[:0], Row{Kind: kind, Start: s.start, End: s.end, Cells: o.cells})
+	return c.Emit(o.row)
+}
+
+// Wake is part of plan.Operator.
+func (o *Session) Wake(val []byte) int64 {
+	r := enc.NewReader(val)
+	first := int64(math.MaxInt64)
+	for range r.Count(1) {
+		r.Varint()
+		first = min(first, r.Varint())
+		r.Bytes()
+	}
+	if r.Count(1) > 0 { // the first to be forgotten comes first
+		r.Varint()
+		first = min(first, opstate.Plus(r.Varint(), o.Retention))
+	}
+	return opstate.WakeAt(first)
+}
+
+// A key's value: the number of open sessions, of each its start and end (varints) and its content with its length;
+// the number of closed ones, of each start and end, by end. If there is a tree of further closed ones, its highest node
+// number and its root follow.
+
+func (o *Session) store(dst []byte) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(o.open)))
+	for i := range o.open {
+		s := &o.open[i]
+		dst = binary.AppendVarint(binary.AppendVarint(dst, s.start), s.end)
+		dst = enc.AppendBytes(dst, o.chunks.encode(&s.content))
+	}
+	dst = binary.AppendUvarint(dst, uint64(len(o.closed)))
+	for _, s := range o.closed {
+		dst = binary.AppendVarint(binary.AppendVarint(dst, s.start), s.end)
+	}
+	if o.root != nil {
+		dst = enc.AppendBytes(binary.AppendUvarint(dst, o.lastID), o.root)
+	}
+	return dst
+}
+
+func (o *Session) load(b []byte) error {
+	o.open, o.closed, o.root, o.lastID = o.open[:0], o.closed[:0], nil, 0
+	if b == nil {
+		return nil
+	}
+	r := enc.NewReader(b)
+	for range r.Count(1) {
+		s := span{r.Varint(), r.Varint()}
+		v, err := o.chunks.load(&o.Aggregate, r.Bytes())
+		if err != nil {
+			return err
+		}
+		o.open = append(o.open, session{span: s, content: v})
+	}
+	for range r.Count(1) {
+		o.closed = append(o.closed, span{r.Varint(), r.Varint()})
+	}
+	if len(r.Rest()) > 0 && len(o.closed) == 1 {
+		o.lastID, o.root = r.Uvarint(), r.Bytes()
+	}
+	return r.Done()
+}
+
+// Nesting implements plan.Nesting.
+func (*Session) Nesting() {}
+
+// KeyOfOutput implements plan.Rekeying.
+func (*Session) KeyOfOutput(key []byte) []byte { return afterBounds(key) }
+
+// Keeps is part of plan.Keeping.
+func (o *Session) Keeps() (waiting, output string) {
+	clock := "event"
+	if o.ByBatch {
+		clock = "batch"
+	}
+	return "while a session is open", plan.Duration(time.Duration(o.Retention)) + " of " + clock + " time after the session has closed"
+}
+
+// WaitsWith implements plan.Waiting.
+func (o *Session) WaitsWith() string { return "session" }
+
+// Waits implements plan.Waiting.
+func (o *Session) Waits(val []byte) (count, until int64, err error) {
+	if until = math.MinInt64; opstate.IsNode(val) {
+		return 0, until, nil
+	}
+	err = o.load(val)
+	for _, s := range o.open {
+		count, until = count+1, max(until, s.end)
+	}
+	return count, until, err
+}

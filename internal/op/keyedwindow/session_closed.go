@@ -1,0 +1,69 @@
+package keyedwindow
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/op/opstate"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// maxClosedSessions is how many closed sessions a key's value holds before they move into a tree. It decides what is
+// stored, so a change needs a new semantics version.
+const maxClosedSessions = 256
+
+// expire removes the rows of the closed sessions whose retention has ended.
+func (o *Session) expire(c *plan.KeyContext, key []byte) error {
+	slices.SortFunc(o.closed, func(a, b span) int {
+		return cmp.Or(cmp.Compare(a.end, b.end), cmp.Compare(a.start, b.start))
+	})
+	if o.closed = slices.Compact(o.closed); o.root != nil || len(o.closed) > maxClosedSessions && opstate.MayUseNodes(c) {
+		return o.expireInTree(c, key)
+	}
+	for len(o.closed) > 0 && o.expires(c, key, o.closed[0]) {
+		o.closed = o.closed[1:]
+	}
+	return nil
+}
+
+// expires removes the row of a closed session, and reports true, if its retention has ended.
+func (o *Session) expires(c *plan.KeyContext, key []byte, s span) bool {
+	if opstate.Plus(s.end, o.Retention) > c.Now {
+		return false
+	}
+	o.key = sessionKey(o.key[:0], s.start, s.end, key)
+	c.Expire(o.key)
+	return true
+}
+
+// expireInTree is expire for a key with many closed sessions. The tree holds all of them but the first, by end and start.
+func (o *Session) expireInTree(c *plan.KeyContext, key []byte) error {
+	if len(o.closed) == 1 && opstate.Plus(o.closed[0].end, o.Retention) > c.Now {
+		return nil
+	}
+	o.nodes.BeginInOwnState(c, key, o.lastID)
+	tree := o.nodes.Open(o.root, bytes.Compare)
+	for _, s := range o.closed {
+		tree.Set(opstate.AppendTime(opstate.AppendTime(make([]byte, 0, 16), s.end), s.start), nil)
+	}
+	o.closed = o.closed[:0]
+	var gone [][]byte
+	for k := range tree.All() {
+		r := enc.NewReader(k)
+		s := span{end: opstate.ReadTime(r), start: opstate.ReadTime(r)}
+		if r.Err() != nil {
+			return opstate.Corrupt(r.Err())
+		}
+		if gone = append(gone, k); !o.expires(c, key, s) {
+			o.closed = append(o.closed, s)
+			break
+		}
+	}
+	for _, k := range gone {
+		tree.Delete(k)
+	}
+	o.root, o.lastID = tree.Save(), o.nodes.LastID
+	return o.nodes.Err
+}

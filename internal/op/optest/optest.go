@@ -1,0 +1,130 @@
+// Package optest runs a stateful operator on one key, for the tests of the operators.
+package optest
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// Key runs an operator on one key, and stores its nodes.
+type Key struct {
+	t         *testing.T
+	Op        plan.Operator
+	semantics txstate.Semantics
+	val       []byte
+	Nodes     map[string][]byte
+	moved     int // bytes read and written
+}
+
+// NewKey returns a key without a state.
+func NewKey(t *testing.T, op plan.Operator, semantics txstate.Semantics) *Key {
+	return &Key{t: t, Op: op, semantics: semantics, Nodes: map[string][]byte{}}
+}
+
+// Run returns all that the operator emits and does to its output, in order.
+func (k *Key) Run(now int64, deltas [][]byte) (out []string) {
+	if len(deltas) == 0 && (k.val == nil || k.Op.Wake(k.val) > now) {
+		return nil
+	}
+	var written [][2][]byte
+	c := &plan.KeyContext{
+		Batch: &batch.Batch{}, Semantics: k.semantics, Now: now,
+		Emit:   func(row []byte) error { out = append(out, "emit "+string(row)); return nil },
+		Put:    func(key, row []byte) { out = append(out, "put "+string(key)+string(row)) },
+		Delete: func(key []byte) { out = append(out, "delete "+string(key)) },
+		Expire: func(key []byte) { out = append(out, "expire "+string(key)) },
+		Node: func(key []byte) ([]byte, bool, error) {
+			b, ok := k.Nodes[string(key)]
+			k.moved += len(b)
+			return b, ok, nil
+		},
+		PutNode: func(key, b []byte) { written = append(written, [2][]byte{bytes.Clone(key), bytes.Clone(b)}) },
+	}
+	c.WholeRows, c.PutAs = true, func(key, row, _ []byte) { c.Put(key, row) }
+	val, keep, err := k.Op.Key(c, []byte("k"), k.val, deltas)
+	if err != nil {
+		k.t.Fatal(err)
+	}
+	for _, w := range written {
+		k.moved += len(w[1])
+		if k.Nodes[string(w[0])] = w[1]; w[1] == nil {
+			delete(k.Nodes, string(w[0]))
+		}
+	}
+	k.moved += len(k.val) + len(val)
+	if k.val = nil; keep {
+		k.val = bytes.Clone(val)
+	}
+	return out
+}
+
+// waiting counts what the value and the nodes hold back.
+func (k *Key) waiting() (count, until int64) {
+	op := k.Op.(plan.Waiting)
+	count, until, err := op.Waits(k.val)
+	for _, node := range k.Nodes { // order: a sum
+		n, _, nodeErr := op.Waits(node)
+		if count += n; nodeErr != nil {
+			err = nodeErr
+		}
+	}
+	if err != nil {
+		k.t.Fatal(err)
+	}
+	return count, until
+}
+
+// CompareLayouts gives the same batches to an operator that may use trees, and to one under the initial semantics, which
+// keeps a single value. It reports whether there were nodes.
+func CompareLayouts(t *testing.T, op func() plan.Operator, rng *rand.Rand, next func(now int64) [][]byte) (hadNodes bool) {
+	t.Helper()
+	flat, trees := NewKey(t, op(), txstate.SemanticsInitial), NewKey(t, op(), txstate.CurrentSemantics)
+	var now int64
+	for n := 0; n < 25 || flat.val != nil; n++ {
+		var deltas [][]byte
+		if n < 25 && rng.IntN(5) > 0 {
+			deltas = next(now)
+		}
+		if got, want := trees.Run(now, deltas), flat.Run(now, deltas); !slices.Equal(got, want) {
+			t.Fatalf("batch %d: %d results differ from the %d of a single value", n, len(got), len(want))
+		}
+		count, until := trees.waiting()
+		if want, least := flat.waiting(); count != want || count > 0 && until < least {
+			t.Fatalf("batch %d: %d wait until %d, want %d until %d", n, count, until, want, least)
+		}
+		if len(flat.Nodes) > 0 {
+			t.Fatal("the initial semantics wrote nodes")
+		}
+		hadNodes = hadNodes || len(trees.Nodes) > 0
+		now += rng.Int64N(200)
+	}
+	if trees.Run(now+1e6, nil); trees.val != nil || len(trees.Nodes) > 0 {
+		t.Fatalf("a value of %d bytes and %d nodes are left", len(trees.val), len(trees.Nodes))
+	}
+	return hadNodes
+}
+
+// CheckProportional fails if a batch reads and writes more bytes as the key's rows accumulate.
+func CheckProportional(t *testing.T, op plan.Operator, delta func(at int64) []byte) {
+	t.Helper()
+	k := NewKey(t, op, txstate.CurrentSemantics)
+	var moved [4]int // in each quarter of the run
+	for n := range int64(80) {
+		var deltas [][]byte
+		for i := range int64(100) {
+			deltas = append(deltas, delta(2*(100*n+i)))
+		}
+		k.moved = 0
+		k.Run(200*n, deltas)
+		moved[n/20] += k.moved
+	}
+	if moved[3] > moved[1]*3/2 {
+		t.Errorf("the quarters of the run moved %v bytes", moved)
+	}
+}

@@ -1,0 +1,164 @@
+package over
+
+import (
+	"strconv"
+
+	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/op/accum"
+	"github.com/tridentd/tridentd/internal/op/btree"
+	"github.com/tridentd/tridentd/internal/op/updating"
+)
+
+// Frame describes the functions of an OVER window and the rows that they cover. Without Rows and Range, the frame of a
+// row is all rows of its key up to it.
+type Frame struct {
+	// Functions are aggregates, and "lag", whose Param says how many rows it looks back, regardless of the frame.
+	Functions []accum.Function
+	// Rows is the size of the frame: the row and those before it.
+	Rows int64
+	// Range is the length of the frame in nanoseconds: it holds the rows whose times are at most this much before the
+	// row's. As in SQL, that includes the later rows with the same time.
+	Range int64
+}
+
+// Lag is the name of the function that returns a value of an earlier row.
+const Lag = "lag"
+
+// Cumulative reports whether the frame has aggregates that cover all earlier rows.
+func (f Frame) Cumulative() bool { return f.Rows == 0 && f.Range == 0 && f.aggregates() }
+
+func (f Frame) aggregates() bool {
+	for _, fn := range f.Functions {
+		if fn.Name != Lag {
+			return true
+		}
+	}
+	return false
+}
+
+// frameValues computes the functions of a Frame for one key at a time.
+type frameValues struct {
+	Frame
+	accumulators []accum.Retracting // nil for lag
+	lags         []int64            // 0 for an aggregate
+	maxLag       int64
+	args         int // of all functions
+}
+
+func newFrameValues(f Frame) frameValues {
+	if !f.aggregates() {
+		f.Rows, f.Range = 1, 0
+	}
+	v := frameValues{Frame: f, accumulators: make([]accum.Retracting, len(f.Functions)), lags: make([]int64, len(f.Functions))}
+	for i, fn := range f.Functions {
+		if v.args += fn.Args; fn.Name != Lag {
+			v.accumulators[i] = accum.NewRetracting(fn)
+			continue
+		}
+		n, _ := strconv.ParseInt(fn.Param, 10, 64)
+		v.lags[i] = max(n, 1)
+		v.maxLag = max(v.maxLag, v.lags[i])
+	}
+	return v
+}
+
+// load reads what save has appended. A nil reader starts with an empty frame.
+func (v *frameValues) load(f *btree.Forest, r *enc.Reader) error {
+	for _, a := range v.accumulators {
+		if a == nil {
+			continue
+		}
+		var b []byte
+		if r != nil {
+			b = r.Bytes()
+		}
+		if err := a.Load(f, b); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (v *frameValues) save(dst []byte) []byte {
+	for _, a := range v.accumulators {
+		if a != nil {
+			dst = enc.AppendBytes(dst, a.Save())
+		}
+	}
+	return dst
+}
+
+// add moves a row into the frame, or out of it. args begins with the arguments of all functions.
+func (v *frameValues) add(args []byte, retract bool) (err error) {
+	for i, a := range v.accumulators {
+		var x [2]value.Value
+		for n := range v.Functions[i].Args {
+			if x[n], args, err = value.ViewBinary(args); err != nil {
+				return err
+			}
+		}
+		if a != nil {
+			if err := a.Add(x[0], x[1], retract); err != nil {
+				return accum.Overflow(v.Functions[i], err)
+			}
+		}
+	}
+	return nil
+}
+
+// appendCells appends the results of a row. earlier returns the arguments of the row n before it; nil if there is none.
+func (v *frameValues) appendCells(dst []byte, earlier func(n int64) []byte) (_ []byte, err error) {
+	at := 0
+	for i, a := range v.accumulators {
+		if a != nil {
+			if dst, err = a.Result(dst); err != nil {
+				return dst, accum.Overflow(v.Functions[i], err)
+			}
+		} else {
+			var x value.Value
+			if args := earlier(v.lags[i]); args != nil {
+				if args, err = skipValues(args, at); err == nil {
+					x, _, err = value.ViewBinary(args)
+				}
+			}
+			if dst = agg.AppendFirst(dst, x); err != nil {
+				return dst, err
+			}
+		}
+		at += v.Functions[i].Args
+	}
+	return dst, nil
+}
+
+// skipValues returns what follows the first n values of a row.
+func skipValues(row []byte, n int) (_ []byte, err error) {
+	for ; n > 0 && err == nil; n-- {
+		_, row, err = value.ViewBinary(row)
+	}
+	return row, err
+}
+
+// Framed is a result of Ordered or of Timed.
+type Framed struct {
+	Deleted bool
+	Number  uint64 // tells equal rows apart
+	Row     []byte // as the operator received it
+	Cells   []byte // one for each function: see agg.Results
+}
+
+func (f *Framed) append(dst []byte) []byte {
+	return append(enc.AppendBytes(enc.AppendUvarint(enc.AppendBool(dst, f.Deleted), f.Number), f.Row), f.Cells...)
+}
+
+// ReadFramed decodes what Ordered and Timed emit.
+func ReadFramed(b []byte) (Framed, error) {
+	r := enc.NewReader(b)
+	return Framed{r.Bool(), r.Uvarint(), r.Bytes(), r.Rest()}, r.Err()
+}
+
+// AppendIdentity appends, in the key encoding, what distinguishes a result of Ordered from the others of its key.
+func (f *Framed) AppendIdentity(dst []byte) []byte {
+	return updating.AppendIdentity(dst, [2]uint64{f.Number}, [2][]byte{f.Row})
+}

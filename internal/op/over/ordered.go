@@ -1,0 +1,289 @@
+package over
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/op/accum"
+	"github.com/tridentd/tridentd/internal/op/btree"
+	"github.com/tridentd/tridentd/internal/op/opstate"
+	"github.com/tridentd/tridentd/internal/op/updating"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// Ordered computes an OVER window in any order, over rows that may arrive in any order and be retracted. It emits a Framed
+// for each row whose results a batch changes, so a change costs as much as the frames that contain it.
+//
+// A row is its sort values, the arguments of all functions and its fields, in the row encoding. The arguments and
+// fields break ties, and equal rows are numbered from 1.
+type Ordered struct {
+	opstate.NoTimers
+	values   frameValues
+	sortKeys int
+	byRow    func(a, b []byte) int
+
+	index opstate.Trees
+	// rows holds the cells that were emitted for each row. A key is the row followed by its number in 8 bytes.
+	rows    *btree.Tree
+	changes []updating.Change
+	segment []overRow
+	val     []byte
+	out     []byte
+}
+
+// NewOrdered returns an Ordered with one sort value for each element of descending. All aggregates must retract. With a Range,
+// the first sort value is an ascending timestamp or null.
+func NewOrdered(f Frame, descending []bool) *Ordered {
+	byOrder := updating.ByValues(descending...)
+	return &Ordered{values: newFrameValues(f), sortKeys: len(descending), byRow: func(a, b []byte) int {
+		if c := byOrder(a, b); c != 0 {
+			return c
+		}
+		return bytes.Compare(a, b)
+	}}
+}
+
+type overRow struct {
+	key, args, cells []byte
+	at               value.Value // the first sort value
+}
+
+func numbered(row []byte, n uint64) []byte { return enc.AppendUint64(slices.Clip(row), n) }
+
+func splitNumbered(key []byte) (row []byte, n uint64) {
+	return key[:len(key)-8], binary.BigEndian.Uint64(key[len(key)-8:])
+}
+
+func (o *Ordered) compare(a, b []byte) int {
+	x, m := splitNumbered(a)
+	y, n := splitNumbered(b)
+	return cmp.Or(o.byRow(x, y), cmp.Compare(m, n))
+}
+
+// Key implements plan.Operator. The value is the root of the rows, for a cumulative frame the accumulators of all rows,
+// and the highest node number.
+func (o *Ordered) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []byte, keep bool, err error) {
+	if err = o.load(c, key, old); err == nil {
+		o.changes, err = updating.ReadChanges(o.changes[:0], deltas...)
+	}
+	var changed [][]byte
+	if err == nil {
+		changed, err = o.apply(c)
+	}
+	for err == nil && len(changed) > 0 {
+		var from int
+		if from, changed, err = o.collect(changed); err == nil {
+			err = o.evaluate(c, from)
+		}
+	}
+	if err != nil {
+		return nil, false, accum.Failure(&o.index, "over", err)
+	}
+	if o.val = enc.AppendBytes(o.val[:0], o.rows.Save()); o.values.Cumulative() {
+		o.val = o.values.save(o.val)
+	}
+	o.val = enc.AppendUvarint(o.val, o.index.LastID)
+	return o.val, !o.rows.Empty(), o.index.Err
+}
+
+func (o *Ordered) load(c *plan.KeyContext, key, old []byte) error {
+	o.index.Begin(c, key, 0)
+	if old == nil {
+		o.rows = o.index.Open(nil, o.compare)
+		return o.values.load(&o.index.Forest, nil)
+	}
+	r := enc.NewReader(old)
+	if o.rows = o.index.Open(r.Bytes(), o.compare); o.values.Cumulative() {
+		if err := o.values.load(&o.index.Forest, r); err != nil {
+			return err
+		}
+	}
+	o.index.LastID = r.Uvarint()
+	return r.Done()
+}
+
+// apply makes the net changes to the rows and emits the deletes. It returns the keys that it has changed, in order.
+func (o *Ordered) apply(c *plan.KeyContext) (changed [][]byte, err error) {
+	slices.SortFunc(o.changes, func(a, b updating.Change) int { return o.byRow(a.Row, b.Row) })
+	for rest := o.changes; len(rest) > 0; {
+		row := rest[0].Row
+		had := o.count(row)
+		has := had
+		for ; len(rest) > 0 && bytes.Equal(rest[0].Row, row); rest = rest[1:] {
+			if has++; rest[0].Retract {
+				has -= 2
+			}
+		}
+		if has < 0 {
+			return nil, updating.ErrNotInserted
+		}
+		for n := min(had, has) + 1; n <= max(had, has); n++ {
+			key := numbered(row, uint64(n))
+			if changed = append(changed, key); has > had {
+				o.rows.Set(key, nil)
+			} else {
+				o.rows.Delete(key)
+				err = o.emit(c, key, nil)
+			}
+			if err == nil && o.values.Cumulative() {
+				var r overRow
+				if r, err = o.decode(key, nil); err == nil {
+					err = o.values.add(r.args, has < had)
+				}
+			}
+			if err != nil {
+				return nil, err
+			}
+		}
+	}
+	return changed, nil
+}
+
+// count returns how many stored rows equal row.
+func (o *Ordered) count(row []byte) int64 {
+	for key := range o.rows.Before(numbered(row, math.MaxUint64)) {
+		if stored, n := splitNumbered(key); bytes.Equal(stored, row) {
+			return int64(n)
+		}
+		break
+	}
+	return 0
+}
+
+func (o *Ordered) decode(key, cells []byte) (r overRow, err error) {
+	r.key, r.cells = key, cells
+	if o.values.Range > 0 {
+		if r.at, _, err = value.ViewBinary(key); err != nil {
+			return r, err
+		}
+	}
+	r.args, err = skipValues(key, o.sortKeys)
+	return r, err
+}
+
+// inRange reports whether the frame is a Range and that of row later reaches back to row earlier.
+func (o *Ordered) inRange(earlier, later *overRow) bool {
+	switch {
+	case o.values.Range == 0:
+		return false
+	case earlier.at.IsNull() || later.at.IsNull():
+		return later.at.IsNull()
+	}
+	return !earlier.at.Time().Before(later.at.Time().Add(-time.Duration(o.values.Range)))
+}
+
+// peers reports whether the frame is a Range and two rows have the same time, and so the same frame.
+func (o *Ordered) peers(a, b *overRow) bool {
+	return o.values.Range > 0 && value.Compare(a.at, b.at) == 0
+}
+
+// collect fills the segment with the consecutive rows that the first of the changed keys affects, together with the next
+// ones if their effects touch. Those rows start at index from, after the rows that their frames reach back to. It
+// returns the changed keys that are left.
+func (o *Ordered) collect(changed [][]byte) (from int, rest [][]byte, err error) {
+	last, err := o.decode(changed[0], nil)
+	if err != nil {
+		return 0, nil, err
+	}
+	reach := max(o.values.Rows-1, o.values.maxLag) // how many rows after a change it affects
+	o.segment = o.segment[:0]
+	for key, cells := range o.rows.Before(last.key) {
+		r, err := o.decode(key, cells)
+		if err != nil {
+			return 0, nil, err
+		}
+		if !o.peers(&r, &last) {
+			if int64(from) >= reach && !o.inRange(&r, &last) {
+				break
+			}
+			from++
+		}
+		o.segment = append(o.segment, r)
+	}
+	slices.Reverse(o.segment)
+	var distance int64 // of the current row from the last change
+	for key, cells := range o.rows.From(last.key) {
+		r, err := o.decode(key, cells)
+		for distance++; err == nil && len(changed) > 0 && o.compare(changed[0], key) <= 0; changed = changed[1:] {
+			if distance = 1; bytes.Equal(changed[0], key) {
+				distance = 0
+			}
+			last, err = o.decode(changed[0], nil)
+		}
+		if err != nil {
+			return 0, nil, err
+		}
+		n := len(o.segment)
+		if distance > reach && !o.values.Cumulative() && !o.inRange(&last, &r) && (n == from || !o.peers(&o.segment[n-1], &r)) {
+			return from, changed, nil
+		}
+		o.segment = append(o.segment, r)
+	}
+	return from, nil, nil
+}
+
+// evaluate computes the results of the segment's rows from the given one on, and emits those that have changed.
+func (o *Ordered) evaluate(c *plan.KeyContext, from int) (err error) {
+	rows, v := o.segment, &o.values
+	lo, hi := 0, 0      // the accumulators hold rows[lo:hi]
+	if v.Cumulative() { // they hold all rows of the key, and the segment ends with its last one
+		for hi = len(rows); hi > from && err == nil; hi-- {
+			err = v.add(rows[hi-1].args, true)
+		}
+	} else {
+		err = v.load(&btree.Forest{Store: unsaved{}}, nil)
+	}
+	for i := from; i < len(rows) && err == nil; i++ {
+		for ; err == nil && hi < len(rows) && (hi <= i || o.peers(&rows[i], &rows[hi])); hi++ {
+			err = v.add(rows[hi].args, false)
+		}
+		for ; err == nil && (v.Rows > 0 && int64(i-lo) >= v.Rows || v.Range > 0 && !o.inRange(&rows[lo], &rows[i])); lo++ {
+			err = v.add(rows[lo].args, true)
+		}
+		if err == nil {
+			err = o.publish(c, i)
+		}
+	}
+	return err
+}
+
+// publish stores and emits the results of row i of the segment, unless they are unchanged.
+func (o *Ordered) publish(c *plan.KeyContext, i int) error {
+	cells, err := o.values.appendCells(nil, func(n int64) []byte {
+		if n > int64(i) {
+			return nil
+		}
+		return o.segment[i-int(n)].args
+	})
+	r := &o.segment[i]
+	if err != nil || bytes.Equal(cells, r.cells) {
+		return err
+	}
+	o.rows.Set(r.key, cells)
+	return o.emit(c, r.key, cells)
+}
+
+// emit emits the results of a row; nil deletes them.
+func (o *Ordered) emit(c *plan.KeyContext, key, cells []byte) error {
+	f := Framed{Deleted: cells == nil, Cells: cells}
+	f.Row, f.Number = splitNumbered(key)
+	o.out = f.append(o.out[:0])
+	return c.Emit(o.out)
+}
+
+// Keeps implements plan.Keeping.
+func (*Ordered) Keeps() (waiting, output string) { return "all rows, until they are retracted", "" }
+
+// unsaved is the store of trees that are never saved, and so stay in memory.
+type unsaved struct{ btree.Store }
+
+func (unsaved) DeleteNode(uint64) {}
+
+// Grows implements plan.Growing.
+func (*Ordered) Grows(bool) string { return updating.GrowsWithRows }

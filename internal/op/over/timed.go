@@ -1,0 +1,235 @@
+package over
+
+import (
+	"bytes"
+	"math"
+	"time"
+
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/op/accum"
+	"github.com/tridentd/tridentd/internal/op/btree"
+	"github.com/tridentd/tridentd/internal/op/opstate"
+	"github.com/tridentd/tridentd/internal/op/updating"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// Timed computes an OVER window of an append-only stream in the order of event time. A row waits until the watermark
+// has passed its time, and is then emitted once, as a Framed. Rows with the same time keep the order of their arrival.
+// Only what later frames need is kept, and the cost of a row does not depend on the size of its frame.
+//
+// A row is its time, the arguments of all functions and its fields, in the row encoding. The sender rejects late rows.
+type Timed struct {
+	values frameValues
+
+	index   opstate.Trees
+	head    timeOverHeader
+	waiting *btree.Tree // rows by time and arrival
+	past    *btree.Tree // the time and the arguments of emitted rows, by number
+	changes []updating.Change
+
+	val, out, cells []byte
+}
+
+// timeOverHeader begins the value of a Timed. Emitted rows are numbered from 0.
+type timeOverHeader struct {
+	wake    int64
+	latest  int64  // the latest time of any row
+	arrived uint64 // rows
+	emitted uint64
+	first   uint64 // the accumulators hold the emitted rows from this one on
+	oldest  uint64 // and the tree of past rows from this one on
+}
+
+func readTimeOverHeader(r *enc.Reader) timeOverHeader {
+	return timeOverHeader{r.Varint(), r.Varint(), r.Uvarint(), r.Uvarint(), r.Uvarint(), r.Uvarint()}
+}
+
+func (h *timeOverHeader) append(dst []byte) []byte {
+	dst = enc.AppendVarint(enc.AppendVarint(dst, h.wake), h.latest)
+	for _, n := range [...]uint64{h.arrived, h.emitted, h.first, h.oldest} {
+		dst = enc.AppendUvarint(dst, n)
+	}
+	return dst
+}
+
+// NewTimed returns a Timed. Unless the frame is cumulative, all aggregates must retract.
+func NewTimed(f Frame) *Timed { return &Timed{values: newFrameValues(f)} }
+
+// Key implements plan.Operator. The value is the header, the two roots, the accumulators and the highest node number.
+func (o *Timed) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []byte, keep bool, err error) {
+	if err = o.load(c, key, old); err == nil {
+		err = o.receive(deltas)
+	}
+	if err == nil {
+		err = o.release(c)
+	}
+	h := &o.head
+	if err == nil && o.waiting.Empty() && o.forgets() {
+		// No row that is not late can have the last one in its frame after this time.
+		if h.wake = opstate.Plus(opstate.Plus(h.latest, o.values.Range), 1); h.wake <= c.Now {
+			return nil, false, accum.Failure(&o.index, "over", o.evict(math.MaxInt64))
+		}
+	}
+	if err != nil {
+		return nil, false, accum.Failure(&o.index, "over", err)
+	}
+	o.val = enc.AppendBytes(enc.AppendBytes(h.append(o.val[:0]), o.waiting.Save()), o.past.Save())
+	o.val = enc.AppendUvarint(o.values.save(o.val), o.index.LastID)
+	return o.val, true, o.index.Err
+}
+
+// forgets reports whether a key without recent rows needs no state.
+func (o *Timed) forgets() bool { return o.values.Range > 0 && o.values.maxLag == 0 }
+
+func (o *Timed) load(c *plan.KeyContext, key, old []byte) error {
+	o.index.Begin(c, key, 0)
+	if old == nil {
+		o.head = timeOverHeader{latest: math.MinInt64}
+		o.waiting, o.past = o.index.Open(nil, bytes.Compare), o.index.Open(nil, bytes.Compare)
+		return o.values.load(&o.index.Forest, nil)
+	}
+	r := enc.NewReader(old)
+	o.head = readTimeOverHeader(r)
+	o.waiting, o.past = o.index.Open(r.Bytes(), bytes.Compare), o.index.Open(r.Bytes(), bytes.Compare)
+	if err := o.values.load(&o.index.Forest, r); err != nil {
+		return err
+	}
+	o.index.LastID = r.Uvarint()
+	return r.Done()
+}
+
+func (o *Timed) receive(deltas [][]byte) (err error) {
+	if o.changes, err = updating.ReadChanges(o.changes[:0], deltas...); err != nil {
+		return err
+	}
+	for _, change := range o.changes {
+		at, _, err := value.ViewBinary(change.Row)
+		if err != nil {
+			return err
+		}
+		o.waiting.Set(enc.AppendUint64(opstate.AppendTime(nil, at.Nanos()), o.head.arrived), change.Row)
+		o.head.arrived, o.head.latest = o.head.arrived+1, max(o.head.latest, at.Nanos())
+	}
+	return nil
+}
+
+// release emits the rows that the watermark has passed, and sets the timer for the next one.
+func (o *Timed) release(c *plan.KeyContext) error {
+	var keys, rows [][]byte
+	o.head.wake = math.MaxInt64
+	for k, row := range o.waiting.All() {
+		if wake := opstate.Plus(opstate.TimeOf(k), 1); wake > c.Now {
+			o.head.wake = wake
+			break
+		}
+		keys, rows = append(keys, k), append(rows, row)
+	}
+	entered := 0 // rows
+	for i, row := range rows {
+		o.waiting.Delete(keys[i])
+		at := opstate.TimeOf(keys[i])
+		for ; entered <= i || o.values.Range > 0 && entered < len(rows) && opstate.TimeOf(keys[entered]) == at; entered++ {
+			if err := o.enter(at, rows[entered], o.head.emitted+uint64(entered-i)); err != nil {
+				return err
+			}
+		}
+		if err := o.emit(c, at, row); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func numberKey(n uint64) []byte { return enc.AppendUint64(nil, n) }
+
+// enter adds a row to the frame.
+func (o *Timed) enter(at int64, row []byte, number uint64) error {
+	args, err := skipValues(row, 1)
+	if err != nil {
+		return err
+	}
+	fields, err := skipValues(args, o.values.args)
+	if err != nil {
+		return err
+	}
+	o.past.Set(numberKey(number), append(opstate.AppendTime(nil, at), args[:len(args)-len(fields)]...))
+	return o.values.add(args, false)
+}
+
+// emit emits the next row, which has entered the frame.
+func (o *Timed) emit(c *plan.KeyContext, at int64, row []byte) (err error) {
+	h := &o.head
+	h.emitted++
+	if err := o.evict(at); err != nil {
+		return err
+	}
+	o.cells, err = o.values.appendCells(o.cells[:0], func(n int64) []byte {
+		if b, ok := o.past.Get(numberKey(h.emitted - 1 - uint64(n))); ok { // a negative number wraps around
+			return b[opstate.TimeSize:]
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	o.out = (&Framed{Number: h.emitted, Row: row, Cells: o.cells}).append(o.out[:0])
+	return c.Emit(o.out)
+}
+
+// evict takes the rows out of the accumulators that are not in the frame of the last emitted row, whose time is at. It
+// drops those that lag does not need either.
+func (o *Timed) evict(at int64) error {
+	h, v := &o.head, &o.values
+	if v.Cumulative() {
+		h.first = h.emitted
+	}
+	for ; h.first < h.emitted; h.first++ {
+		b, ok := o.past.Get(numberKey(h.first))
+		if !ok {
+			return updating.ErrNotInserted
+		}
+		if v.Rows > 0 && h.emitted-h.first <= uint64(v.Rows) || v.Range > 0 && opstate.Plus(opstate.TimeOf(b), v.Range) >= at {
+			break
+		}
+		if err := v.add(b[opstate.TimeSize:], true); err != nil {
+			return err
+		}
+	}
+	for ; h.oldest < h.first && (v.maxLag == 0 || h.oldest+uint64(v.maxLag)+1 < h.emitted); h.oldest++ {
+		o.past.Delete(numberKey(h.oldest))
+	}
+	return nil
+}
+
+// Wake implements plan.Operator.
+func (*Timed) Wake(val []byte) int64 { return opstate.WakeAt(enc.NewReader(val).Varint()) }
+
+// WaitsWith implements plan.Waiting.
+func (*Timed) WaitsWith() string { return "row" }
+
+// Waits implements plan.Waiting.
+func (*Timed) Waits(val []byte) (count, until int64, err error) {
+	r := enc.NewReader(val)
+	h := readTimeOverHeader(r)
+	if h.arrived == h.emitted {
+		return 0, math.MinInt64, r.Err()
+	}
+	return int64(h.arrived - h.emitted), opstate.Plus(h.latest, 1), r.Err()
+}
+
+// Keeps implements plan.Keeping.
+func (o *Timed) Keeps() (waiting, output string) {
+	if o.forgets() {
+		return "each row until the watermark is " + plan.Duration(time.Duration(o.values.Range)) + " past it", ""
+	}
+	return "each row until the watermark has passed it; the last frame of each key indefinitely", ""
+}
+
+// Grows implements plan.Growing.
+func (o *Timed) Grows(keyed bool) string {
+	if o.values.Cumulative() {
+		return accum.Growth(o.values.Functions, keyed)
+	}
+	return plan.GrowsWithKeys(keyed && !o.forgets())
+}

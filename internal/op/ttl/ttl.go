@@ -1,0 +1,194 @@
+package ttl
+
+import (
+	"encoding/binary"
+	"math"
+	"time"
+
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/op/opstate"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// Operator is the operator of a state whose rows expire some time after their last change, in batch time or in event
+// time. In event time, a row is kept until the watermark is TTL past its latest value.
+//
+// A batch first deletes the rows that have expired by its clock, which is the previous batch's watermark or its own
+// timestamp. It then applies its values, so a value for an expired key starts a new row. A value that is older than the
+// clock and starts a row counts as of the clock: no row expires in the batch that changed it, and nothing is rejected.
+type Operator struct {
+	TTL int64 // nanoseconds, above 0
+	// Timed says that a delta begins with the latest event time of its values (AppendTimed), and that the clock is the watermark.
+	Timed bool
+	// Update is that of the state; see plan.State.
+	Update func(dst, old, delta []byte) (value []byte, keep bool, err error)
+	Emit   plan.Emit
+	Lists  bool // see plan.State
+
+	val       []byte
+	cur, next []byte
+	cells     [][]byte
+}
+
+// Install has the rows of an exchange's state forgotten ttl after their last change. It returns the state that keeps when; by event time its
+// TimeSources are the caller's to set.
+func Install(e *plan.Exchange, ttl time.Duration, clock plan.Clock) *plan.State {
+	rows := e.State
+	rows.Mergeable, rows.TimeSources = false, nil
+	kept := &plan.State{Schema: Schema(rows.Schema), Clock: clock}
+	e.State, e.Output, e.Merge = kept, rows, nil
+	e.Operator = func() plan.Operator {
+		return &Operator{
+			TTL: int64(ttl), Timed: clock == plan.ClockEvent, Update: rows.Update, Emit: rows.Emit, Lists: rows.Lists,
+		}
+	}
+	return kept
+}
+
+// Text says in a plan when rows expire.
+func Text(ttl time.Duration, clock plan.Clock) string {
+	if clock == plan.ClockBatch {
+		return "ttl " + ttl.String() + " of batch time"
+	}
+	return "ttl " + ttl.String() + " of event time"
+}
+
+// LatestTimes holds the latest event time of each group of a task, by the groups' numbers.
+type LatestTimes []int64
+
+// Note takes the time of a value of group n.
+func (l *LatestTimes) Note(n int, at int64) {
+	for len(*l) <= n {
+		*l = append(*l, txstate.NoTime)
+	}
+	(*l)[n] = max((*l)[n], at)
+}
+
+// AppendTimed appends what comes before a delta for an Operator that is Timed.
+func AppendTimed(dst []byte, time int64) []byte { return binary.AppendVarint(dst, time) }
+
+// Name is the name of the state in which an Operator keeps when the rows of another expire.
+func Name(rows string) string { return rows + plan.TTLSuffix }
+
+// Schema is the state that an Operator keeps beside one of rows.
+func Schema(rows state.Schema) state.Schema {
+	return state.Schema{Name: Name(rows.Name), Kind: "opaque", Key: rows.Key}
+}
+
+// Key is part of plan.Operator. A row without a time, which was there before its state's rows began to expire, has one from its next
+// change on.
+func (o *Operator) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]byte, bool, error) {
+	until := int64(math.MaxInt64)
+	if old != nil {
+		r := enc.NewReader(old)
+		if until = r.Varint(); r.Done() != nil {
+			return nil, false, opstate.Corrupt(r.Err())
+		}
+	}
+	if len(deltas) == 0 {
+		if until > c.Now {
+			return old, true, nil
+		}
+		return nil, false, o.delete(c, key)
+	}
+	if o.Lists && old != nil && until > c.Now && c.Semantics != txstate.SemanticsInitial {
+		return o.extend(c, key, until, deltas)
+	}
+	row, there, err := c.Row(key)
+	if err != nil {
+		return nil, false, err
+	}
+	has := there && until > c.Now
+	if old == nil {
+		until = math.MinInt64
+	}
+	for _, d := range deltas {
+		at, d, err := o.split(c, d)
+		if err != nil {
+			return nil, false, err
+		}
+		switch {
+		case !has:
+			at = max(at, c.Now)
+			row, until = nil, at
+		case until == math.MinInt64:
+			at = max(at, c.Now)
+		}
+		v, keep, err := o.Update(o.next[:0], row, d)
+		if err != nil {
+			return nil, false, err
+		}
+		if has = keep; has {
+			o.next, o.cur, row = o.cur, v, v
+		}
+		until = max(until, opstate.Plus(at, o.TTL))
+	}
+	if !has {
+		if there {
+			err = o.delete(c, key)
+		}
+		return nil, false, err
+	}
+	c.Put(key, row)
+	return o.keep(c, row, until)
+}
+
+// split returns the time and the cells of a delta.
+func (o *Operator) split(c *plan.KeyContext, delta []byte) (at int64, cells []byte, err error) {
+	if !o.Timed {
+		return c.Now, delta, nil
+	}
+	r := enc.NewReader(delta)
+	at = r.Varint()
+	return at, r.Rest(), r.Err()
+}
+
+// extend is Key for a row with lists that has not expired. It avoids reading the row, which may be long.
+func (o *Operator) extend(c *plan.KeyContext, key []byte, until int64, deltas [][]byte) ([]byte, bool, error) {
+	o.cells = o.cells[:0]
+	for _, d := range deltas {
+		at, cells, err := o.split(c, d)
+		if err != nil {
+			return nil, false, err
+		}
+		o.cells, until = append(o.cells, cells), max(until, opstate.Plus(at, o.TTL))
+	}
+	row, err := c.Extend(key, o.cells)
+	if err != nil {
+		return nil, false, err
+	}
+	return o.keep(c, row, until)
+}
+
+// keep emits a row that has changed, and returns the key's new value.
+func (o *Operator) keep(c *plan.KeyContext, row []byte, until int64) ([]byte, bool, error) {
+	if o.Emit&plan.EmitUpdates != 0 {
+		if err := c.Emit(row); err != nil {
+			return nil, false, err
+		}
+	}
+	o.val = binary.AppendVarint(o.val[:0], until)
+	return o.val, true, nil
+}
+
+func (o *Operator) delete(c *plan.KeyContext, key []byte) error {
+	if c.Delete(key); o.Emit&plan.EmitDeletes != 0 {
+		return c.Emit(nil)
+	}
+	return nil
+}
+
+// Wake is part of plan.Operator.
+func (o *Operator) Wake(val []byte) int64 { return opstate.WakeAt(enc.NewReader(val).Varint()) }
+
+// Keeps is part of plan.Keeping.
+func (o *Operator) Keeps() (waiting, output string) {
+	of := "batch time after its last change"
+	if o.Timed {
+		of = "event time after the latest of its values"
+	}
+	kept := plan.Duration(time.Duration(o.TTL)) + " of " + of
+	return kept, kept
+}

@@ -1,0 +1,179 @@
+package updating
+
+import (
+	"bytes"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/op/opstate"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
+)
+
+// Retractor remembers the rows that one operator has received for each identity of its updating inputs.
+//
+// Its key is the identity. An empty delta says that the identity has changed. Any other is a row that it now has
+// (AppendKeyed), or says that it is final (AppendFinal). Its value is the concatenation of those, the latter first.
+type Retractor struct {
+	before, after  []keyedRow
+	rows, val, out []byte
+}
+
+type keyedRow struct{ key, row []byte }
+
+// The first byte of a delta of a Retractor.
+const (
+	keyedDelta byte = iota
+	finalDelta
+)
+
+// AppendFinal appends a delta of a Retractor that says that an identity is not expected to change again, because its
+// window has closed. Its rows are forgotten at the given batch time, without being retracted.
+func AppendFinal(dst []byte, forgetAt int64) []byte {
+	return enc.AppendVarint(append(dst, finalDelta), forgetAt)
+}
+
+// splitFinal returns the time of the AppendFinal that b begins with, or plan.NoWake, and the rest of b.
+func splitFinal(b []byte) (forgetAt int64, rest []byte) {
+	if len(b) == 0 || b[0] != finalDelta {
+		return plan.NoWake, b
+	}
+	r := enc.NewReader(b[1:])
+	return r.Varint(), r.Rest()
+}
+
+// AppendKeyed appends a delta of a Retractor: a row, and the key under which the operator takes it.
+func AppendKeyed(dst, key, row []byte) []byte {
+	return enc.AppendBytes(enc.AppendBytes(append(dst, keyedDelta), key), row)
+}
+
+func readKeyed(dst []keyedRow, b []byte) ([]keyedRow, error) {
+	r := enc.NewReader(b)
+	for len(r.Rest()) > 0 {
+		r.Byte()
+		dst = append(dst, keyedRow{r.Bytes(), r.Bytes()})
+	}
+	return dst, r.Err()
+}
+
+// NewRetractor returns the exchange of a Retractor that feeds the exchange with index to. With
+// retractionsFirst, that exchange has no state, and its stages see all retractions of a batch before any insert.
+func NewRetractor(name string, schema state.Schema, to int, retractionsFirst bool) *plan.Exchange {
+	e := plan.NewExchange(name, nil)
+	e.State, e.FormatKey = &plan.State{Schema: schema, Clock: plan.ClockBatch}, nil
+	e.Operator = func() plan.Operator { return new(Retractor) }
+	e.Next = func() plan.StageTask { return &forwarder{name: name, to: to, retractionsFirst: retractionsFirst} }
+	return e
+}
+
+// Key implements plan.Operator.
+func (o *Retractor) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ []byte, keep bool, err error) {
+	forgetAt, rows := splitFinal(old)
+	final, changed := int64(plan.NoWake), false
+	o.rows = o.rows[:0]
+	for _, d := range deltas {
+		if at, _ := splitFinal(d); at != plan.NoWake {
+			final = at
+		} else {
+			o.rows, changed = append(o.rows, d...), true
+		}
+	}
+	if changed {
+		err, rows = o.replace(c, rows, o.rows), o.rows
+	}
+	if len(deltas) > 0 {
+		forgetAt = final
+	}
+	switch {
+	case err != nil || len(rows) == 0 || forgetAt != plan.NoWake && forgetAt <= c.Now:
+		return nil, false, err
+	case forgetAt != plan.NoWake:
+		o.val = append(AppendFinal(o.val[:0], forgetAt), rows...)
+		return o.val, true, nil
+	}
+	return rows, true, nil
+}
+
+// Wake implements plan.Operator.
+func (*Retractor) Wake(val []byte) int64 {
+	forgetAt, _ := splitFinal(val)
+	return opstate.WakeAt(forgetAt)
+}
+
+// replace emits the changes from one list of rows to another. Rows that stay at the start and at the end cause none.
+func (o *Retractor) replace(c *plan.KeyContext, from, to []byte) (err error) {
+	if o.before, err = readKeyed(o.before[:0], from); err != nil {
+		return err
+	}
+	if o.after, err = readKeyed(o.after[:0], to); err != nil {
+		return err
+	}
+	before, after := o.before, o.after
+	for len(before) > 0 && len(after) > 0 && before[0].equal(after[0]) {
+		before, after = before[1:], after[1:]
+	}
+	for len(before) > 0 && len(after) > 0 && before[len(before)-1].equal(after[len(after)-1]) {
+		before, after = before[:len(before)-1], after[:len(after)-1]
+	}
+	if err := o.emit(c, before, true); err != nil {
+		return err
+	}
+	return o.emit(c, after, false)
+}
+
+func (r keyedRow) equal(o keyedRow) bool {
+	return bytes.Equal(r.key, o.key) && bytes.Equal(r.row, o.row)
+}
+
+func (o *Retractor) emit(c *plan.KeyContext, rows []keyedRow, retract bool) error {
+	for _, r := range rows {
+		o.out = Change{retract, r.row}.Append(enc.AppendBytes(o.out[:0], r.key))
+		if err := c.Emit(o.out); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Keeps implements plan.Keeping.
+func (*Retractor) Keeps() (waiting, output string) {
+	return "as long as the upstream row", ""
+}
+
+// forwarder is the stage after a Retractor. It passes the changes to the operator's exchange.
+type forwarder struct {
+	name             string
+	to               int
+	retractionsFirst bool
+
+	out   *plan.Deltas
+	shard int
+	key   []byte
+}
+
+func (f *forwarder) Begin(tc *plan.TaskContext) error {
+	f.out, f.shard = tc.Out[f.to], tc.Shard
+	return nil
+}
+
+func (f *forwarder) Row(_, b []byte) (err error) {
+	r := enc.NewReader(b)
+	if key, change := r.Bytes(), r.Rest(); f.retractionsFirst {
+		// Stages run in the order of shards and keys. Retractions take the lower half of the shards, and the lesser key.
+		shard, insert := f.shard, !r.Bool()
+		if insert {
+			shard += f.out.Shards()
+		}
+		f.key = value.AppendKeyBool(f.key[:0], insert)
+		err = f.out.AddAt(shard/2, f.key, change)
+	} else {
+		err = f.out.Add(key, change)
+	}
+	if err != nil {
+		return batch.NewError(batch.Permanent, batch.CodeBatchTooLarge, f.name, err, "lower batch.max_records")
+	}
+	return nil
+}
+
+func (*forwarder) End() error { return nil }
