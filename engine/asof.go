@@ -10,10 +10,8 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/asof"
-	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/op/updating"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/state"
 )
 
 // History makes a table of latest rows keep each replaced or removed version for keep of event time, so that
@@ -35,15 +33,9 @@ func (t Table[K, V]) History(keep time.Duration) Table[K, V] {
 		t.p.errorf("History: table %s: its stream has no event time; call EventTime on each source", t.name)
 		return t
 	}
-	e, rows := s.exchange, s.exchange.State
-	versions := state.Schema{
-		Name: t.name + plan.HistorySuffix, Kind: "opaque", Key: rows.Schema.Key, Values: rows.Schema.Values,
-	}
-	e.Merge, e.Output = nil, rows
-	e.State, e.Index = &plan.State{Schema: versions}, &plan.State{Schema: opstate.IndexSchema(t.name, versions.Key)}
-	e.Operator = func() plan.Operator { return &asof.History{Keep: int64(keep), Emit: rows.Emit} }
-	s.history, t.p.timed[e.State] = keep, s.sources
-	for _, name := range []string{versions.Name, e.Index.Schema.Name} {
+	versions := asof.InstallHistory(s.exchange, keep)
+	s.history, t.p.timed[versions] = keep, s.sources
+	for _, name := range []string{versions.Schema.Name, s.exchange.Index.Schema.Name} {
 		t.p.define(s.trail, name, "latest")
 	}
 	t.p.describe("  table %s keeps a history of %s", t.name, keep)
@@ -80,9 +72,8 @@ func LookupAsOf[T any, K comparable, V, R any](
 		o.p.errorf("LookupAsOf %s: the stream has no event time; call EventTime on each source", name)
 		return derive[R](s)
 	}
-	o.keepRows(keys.Columns(), storedColumns[T]("row"))
-	o.e.Operator = func() plan.Operator { return new(asof.Wait) }
-	o.p.timed[o.e.State] = table.sources
+	waiting := asof.InstallWait(o.e, o.rowsSchema(keys.Columns(), storedColumns[T]("row")))
+	o.p.timed[waiting] = table.sources
 	o.add("lookup in " + t.name + " as of the event time")
 	o.trail.state = t.name
 	o.defineStates()

@@ -78,12 +78,12 @@ func deduplicate[K comparable, T any](s Stream[T], o *operator, last bool, key f
 		o.p.errorf("dedup %s: %w", o.name, err)
 		return nil
 	}
-	x, e, step := o.expiry(ttl), o.e, "first by "
+	x, step := o.expiry(ttl), "first by "
 	if last {
 		step = "last by "
 	}
-	e.State = &plan.State{Schema: state.Schema{Name: o.name, Kind: "opaque", Key: keys.Columns()}}
-	e.Operator = func() plan.Operator { return &dedup.Operator{Last: last, TTL: int64(x.after), Clock: x.clock} }
+	schema := state.Schema{Name: o.name, Kind: "opaque", Key: keys.Columns()}
+	dedup.Install(o.e, schema, dedup.Operator{Last: last, TTL: int64(x.after), Clock: x.clock})
 	o.setClock(x)
 	o.add(step + columnNames(keys.Columns()) + x.text())
 	o.defineStates()

@@ -166,7 +166,7 @@ func joinInTime[K comparable, A, B, R any](
 		p.errorf("%s: %w", j.kind, errB)
 		return out
 	}
-	p.timed[join.InstallInterval(e, j.op, join.IntervalSchema("", keys.Columns(), nil))] = out.sources
+	p.timed[join.InstallInterval(e, join.IntervalSchema("", keys.Columns(), nil), j.op)] = out.sources
 	defined := len(p.defined)
 	p.define(out.trail, "", j.match)
 	p.defined[defined].Joins = nil // a join owns none of those before it

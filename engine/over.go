@@ -54,9 +54,8 @@ func Over[R any, K comparable, T any](
 		return outputOf[Framed[T, R]](o)
 	}
 	step := w.text("event time")
-	o.keepRows(g.codec.Columns(), append(storedColumns[T]("row"), state.Column{Name: step}))
-	o.e.Operator = func() plan.Operator { return over.NewTimed(w.frame) }
-	o.p.timed[o.e.State] = o.sources
+	rows := o.rowsSchema(g.codec.Columns(), append(storedColumns[T]("row"), state.Column{Name: step}))
+	o.p.timed[over.InstallTimed(o.e, rows, w.frame)] = o.sources
 	o.p.report.appendOnly(name)
 	o.p.report.dependsOnBatches(&name, lateByBatches)
 	if frame.Range == 0 || slices.ContainsFunc(measures, Measure[T].isLag) {
@@ -127,8 +126,7 @@ func OverRows[R any, K comparable, T any](
 	rows := append(storedColumns[T]("row"), state.Column{Name: step})
 	o.retract(g.u.producers, slices.Concat(key, rows))
 	o.p.report.updating(name, "the whole row")
-	o.keepRows(key, rows)
-	o.e.Operator = func() plan.Operator { return over.NewOrdered(w.frame, order.descending) }
+	over.InstallOrdered(o.e, o.rowsSchema(key, rows), w.frame, order.descending)
 	o.add(step + " per " + columnNames(key))
 	o.defineStates()
 	sendChanges(g.u, o, keyEncoder(g.codec, g.key), func(_ *rec, dst []byte, row T) (_ []byte, err error) {

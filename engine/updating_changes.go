@@ -7,7 +7,6 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/updating"
 	"github.com/tridentd/tridentd/internal/op/upsert"
-	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/state"
 )
@@ -66,12 +65,9 @@ func changesOf[T any](u Updating[T], o *operator, columns []state.Column, key en
 	o.retract(u.producers, slices.Concat(columns, rows))
 	if len(columns) > 0 {
 		step, insert = "upserts by "+columnNames(columns), OpUpsert
-		o.keepRows(columns, rows)
 		o.upserts = true
 		windows := slices.ContainsFunc(u.producers, func(p *producer) bool { return p.windowed })
-		o.e.Operator = func() plan.Operator {
-			return &upsert.Operator{Windows: windows, AppendOnly: len(u.producers) == 0}
-		}
+		upsert.Install(o.e, o.rowsSchema(columns, rows), upsert.Operator{Windows: windows, AppendOnly: len(u.producers) == 0})
 	}
 	o.add(step)
 	o.defineStates()

@@ -6,7 +6,6 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/join"
-	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -95,24 +94,22 @@ func joinRows[K comparable, A, B, R any](
 		rows = append(rows, state.Column{Name: "expiring"})
 	}
 	o.retract(unionOf(a.producers, b.producers), slices.Concat(keys.Columns(), rows))
-	o.keepRows(keys.Columns(), rows)
+	var from *producer
+	op := join.Unbounded{Pairs: j.pairs, Outer: j.outer, Semi: j.semi, TTL: int64(x.after)}
+	join.InstallUnbounded(o.e, o.rowsSchema(keys.Columns(), rows), op, func() bool { return len(from.followers) > 0 })
 	o.setClock(x)
 	o.add(j.kind + " join on " + columnNames(keys.Columns()) + x.text())
 	o.defineStates()
 	sendChanges(a, o, keyEncoder(keys, keyA), sideEncoder(o, x, 0, wireA))
 	sendChanges(b, o, keyEncoder(keys, keyB), sideEncoder(o, x, 1, wireB))
 
-	out, from := updatingOf(outputOf[identified[R]](o)), newProducer(o.e, o.index, slices.Concat(keys.Columns(), rows))
+	out := updatingOf(outputOf[identified[R]](o))
+	from = newProducer(o.e, o.index, slices.Concat(keys.Columns(), rows))
 	if o.retractor != nil || j.outer != [2]bool{} || j.semi && x.after > 0 {
 		out.producers = []*producer{from}
 		o.p.report.updating(name, "the joined rows")
 	} else {
 		o.p.report.appendOnly(name)
-	}
-	o.e.Operator = func() plan.Operator {
-		return &join.Unbounded{
-			Pairs: j.pairs, Outer: j.outer, Semi: j.semi, TTL: int64(x.after), AppendOnly: len(from.followers) == 0,
-		}
 	}
 	stageOf(o.e, out.s, func(t *operatorTask[identified[R]], key, encoded []byte) error {
 		joined, err := join.ReadResult(encoded)

@@ -11,7 +11,6 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/mem"
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/op/ttl"
 	"github.com/tridentd/tridentd/internal/op/updating"
 	"github.com/tridentd/tridentd/internal/op/upsert"
@@ -178,13 +177,12 @@ func (o *operator) defineStates() {
 	}
 }
 
-// keepRows gives the operator a state of trees with the given key.
-func (o *operator) keepRows(key, rows []state.Column) {
+// rowsSchema returns the schema of the state in which the operator keeps its rows.
+func (o *operator) rowsSchema(key, rows []state.Column) state.Schema {
 	if o.retractor != nil {
 		rows = append(slices.Clip(rows), state.Column{Name: "updating"})
 	}
-	o.e.State = &plan.State{Schema: state.Schema{Name: o.name, Kind: "opaque", Key: key, Values: rows}}
-	o.e.Index = &plan.State{Schema: opstate.IndexSchema(o.name, key)}
+	return state.Schema{Name: o.name, Kind: "opaque", Key: key, Values: rows}
 }
 
 // outputOf returns the stream after an operator, which has no event time.

@@ -7,7 +7,6 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/topn"
-	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -37,10 +36,7 @@ func TopN[K comparable, T any](g GroupedRows[K, T], name string, n int, order Or
 	key, step := g.codec.Columns(), fmt.Sprintf("first %d by %s", n, order.text())
 	rows := append(storedColumns[T]("row"), state.Column{Name: step})
 	o.retract(g.u.producers, slices.Concat(key, rows))
-	o.keepRows(key, rows)
-	o.e.Operator = func() plan.Operator {
-		return &topn.Operator{N: n, Descending: order.descending, AppendOnly: o.retractor == nil}
-	}
+	topn.Install(o.e, o.rowsSchema(key, rows), topn.Operator{N: n, Descending: order.descending, AppendOnly: o.retractor == nil})
 	o.add(step + " per " + columnNames(key))
 	o.defineStates()
 	o.p.report.updating(name, columnNames(key)+" and the rank")

@@ -5,9 +5,8 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/internal/compile/expr"
+	"github.com/tridentd/tridentd/internal/op/asof"
 	"github.com/tridentd/tridentd/internal/op/cdc"
-	"github.com/tridentd/tridentd/internal/op/opstate"
-	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -40,8 +39,8 @@ func (l *Latest) finish(g *Graph) {
 		s.Auxiliary, s.Index = cdc.CaptureSchemas(s.Schema)
 	}
 	if g.finishTTL(&l.Exchange); l.History > 0 {
-		s.Auxiliary = state.Schema{Name: s.Name + plan.HistorySuffix, Kind: "opaque", Key: s.Schema.Key, Values: s.Schema.Values}
-		s.Index, s.TimeSources = opstate.IndexSchema(s.Name, s.Schema.Key), g.sourcesOf(&l.Exchange)
+		s.Auxiliary, s.Index = asof.HistorySchemas(s.Schema)
+		s.TimeSources = g.sourcesOf(&l.Exchange)
 	}
 }
 

@@ -31,6 +31,22 @@ type History struct {
 	val   []byte
 }
 
+// HistorySchemas returns the schemas of the versions of a table and of their tree nodes.
+func HistorySchemas(table state.Schema) (own, index state.Schema) {
+	own = state.Schema{Name: table.Name + plan.HistorySuffix, Kind: "opaque", Key: table.Key, Values: table.Values}
+	return own, opstate.IndexSchema(table.Name, table.Key)
+}
+
+// InstallHistory makes the exchange of a table keep each replaced version for the given event time. It returns the
+// state of the versions; the caller sets its TimeSources.
+func InstallHistory(e *plan.Exchange, keep time.Duration) *plan.State {
+	rows := e.State
+	own, index := HistorySchemas(rows.Schema)
+	e.Merge, e.Output, e.State, e.Index = nil, rows, &plan.State{Schema: own}, &plan.State{Schema: index}
+	e.Operator = func() plan.Operator { return &History{Keep: int64(keep), Emit: rows.Emit} }
+	return e.State
+}
+
 // versions is the value of a History: a tree of table deltas by event time, newest first.
 type versions struct {
 	clock  int64 // of the batch that last wrote the key
@@ -124,6 +140,12 @@ type Wait struct {
 	index   opstate.Trees
 	changes []updating.Change
 	val     []byte
+}
+
+// InstallWait makes e the exchange of a Wait. It returns the state of the rows; the caller sets its TimeSources to those
+// of the table.
+func InstallWait(e *plan.Exchange, rows state.Schema) *plan.State {
+	return opstate.Install(e, rows, func() plan.Operator { return new(Wait) })
 }
 
 // Key implements plan.Operator. The value is the time of the next timer, the number of rows, the latest of their times,

@@ -7,6 +7,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
 )
 
 // Operator emits the first row of each key, or, with Last, each key's last row as an updating stream.
@@ -20,6 +21,14 @@ type Operator struct {
 	Clock plan.Clock // of the TTL
 
 	val []byte
+}
+
+// Install makes e the exchange of a dedup with the settings of op. It returns the state of the keys; the caller sets
+// its TimeSources.
+func Install(e *plan.Exchange, keys state.Schema, op Operator) *plan.State {
+	e.State = &plan.State{Schema: keys, Clock: op.Clock}
+	e.Operator = func() plan.Operator { return new(op) }
+	return e.State
 }
 
 // Key implements plan.Operator.

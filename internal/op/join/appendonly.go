@@ -25,6 +25,12 @@ type AppendOnly struct {
 	val, node []byte
 }
 
+// InstallAppendOnly makes e the exchange of an AppendOnly join.
+func InstallAppendOnly(e *plan.Exchange, rows state.Schema) {
+	e.State, e.Index = &plan.State{Schema: rows}, &plan.State{Schema: ChunksSchema(rows)}
+	e.Operator = func() plan.Operator { return new(AppendOnly) }
+}
+
 // These decide what is stored, so a change needs a new semantics version.
 const (
 	maxTailBytes = 1 << 10  // of the rows that a side leaves in the key's value

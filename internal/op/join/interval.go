@@ -389,7 +389,7 @@ func IntervalSchema(name string, key, values []state.Column) state.Schema {
 
 // InstallInterval turns an exchange without a state into an interval join with the settings of op. It returns the state in
 // which rows wait; the caller sets its TimeSources.
-func InstallInterval(e *plan.Exchange, op Interval, waiting state.Schema) *plan.State {
+func InstallInterval(e *plan.Exchange, waiting state.Schema, op Interval) *plan.State {
 	e.State = &plan.State{Schema: waiting}
 	keys, runs := newSlotKeys(len(waiting.Key), "segments"), newSlotKeys(len(waiting.Key), "runs")
 	e.Operator = func() plan.Operator {

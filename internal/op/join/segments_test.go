@@ -26,7 +26,7 @@ type joinShard struct {
 
 func newJoinShard(op Interval, semantics txstate.Semantics) *joinShard {
 	e := plan.NewExchange("j", nil)
-	InstallInterval(e, op, state.Schema{Key: make([]state.Column, 1)})
+	InstallInterval(e, state.Schema{Key: make([]state.Column, 1)}, op)
 	return &joinShard{
 		op: e.Operator().(plan.Segmenting), semantics: semantics, wake: plan.NoWake,
 		values: map[string][]byte{}, nodes: map[string][]byte{},

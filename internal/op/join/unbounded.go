@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/op/updating"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
 )
 
 // Unbounded matches the rows of two sides by key, without a time bound.
@@ -27,12 +28,22 @@ type Unbounded struct {
 	Outer [2]bool // the sides whose rows are emitted alone while the other side has none
 	Semi  bool    // emit the rows of side 0 alone while the other side has any
 	TTL   int64   // in nanoseconds; 0 means that rows do not expire
-	// AppendOnly says that nothing takes the deletes of results, so they are not computed.
-	AppendOnly bool
 
-	index    opstate.Trees
-	changes  []updating.Change
-	val, out []byte
+	noDeletes bool // nothing takes the deletes of results, so they are not computed
+	index     opstate.Trees
+	changes   []updating.Change
+	val, out  []byte
+}
+
+// InstallUnbounded makes e the exchange of a join with the settings of op. followed reports, once the whole pipeline is
+// known, whether anything takes the deletes of results. It returns the state of the rows; with a TTL, the caller sets its
+// Clock and TimeSources.
+func InstallUnbounded(e *plan.Exchange, rows state.Schema, op Unbounded, followed func() bool) *plan.State {
+	return opstate.Install(e, rows, func() plan.Operator {
+		o := new(op)
+		o.noDeletes = !followed()
+		return o
+	})
 }
 
 // Result is a result of a Unbounded. A side whose number is 0 is absent.
@@ -214,7 +225,7 @@ func (s *joinSide) insert(fields []byte, last uint64) uint64 {
 func (o *Unbounded) results(sides *[2]joinSide) iter.Seq[Result] {
 	return func(yield func(Result) bool) {
 		for _, deleted := range [...]bool{true, false} {
-			if deleted && o.AppendOnly {
+			if deleted && o.noDeletes {
 				continue
 			}
 			emit := func(side int, row, other storedRow) bool {

@@ -81,3 +81,10 @@ func (t *Trees) DeleteNode(id uint64) { t.c.PutNode(t.nodeKey(id), nil) }
 
 // Corrupt returns the error for a stored value that does not decode.
 func Corrupt(err error) error { return fmt.Errorf("what is kept of it: %w", err) }
+
+// Install gives an exchange an operator that keeps its trees in an index state. It returns the operator's own state.
+func Install(e *plan.Exchange, own state.Schema, operator func() plan.Operator) *plan.State {
+	e.State, e.Index = &plan.State{Schema: own}, &plan.State{Schema: IndexSchema(own.Name, own.Key)}
+	e.Operator = operator
+	return e.State
+}

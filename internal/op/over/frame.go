@@ -8,7 +8,10 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/accum"
 	"github.com/tridentd/tridentd/internal/op/btree"
+	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/op/updating"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
 )
 
 // Frame describes the functions of an OVER window and the rows that they cover. Without Rows and Range, the frame of a
@@ -36,6 +39,16 @@ func (f Frame) aggregates() bool {
 		}
 	}
 	return false
+}
+
+// InstallTimed makes e the exchange of a Timed. It returns the state of the rows; the caller sets its TimeSources.
+func InstallTimed(e *plan.Exchange, rows state.Schema, f Frame) *plan.State {
+	return opstate.Install(e, rows, func() plan.Operator { return &Timed{values: newFrameValues(f)} })
+}
+
+// InstallOrdered makes e the exchange of an Ordered. descending has the direction of each sort value.
+func InstallOrdered(e *plan.Exchange, rows state.Schema, f Frame, descending []bool) {
+	opstate.Install(e, rows, func() plan.Operator { return newOrdered(f, descending) })
 }
 
 // frameValues computes the functions of a Frame for one key at a time.

@@ -37,9 +37,9 @@ type Ordered struct {
 	out     []byte
 }
 
-// NewOrdered returns an Ordered with one sort value for each element of descending. All aggregates must retract. With a Range,
+// newOrdered returns an Ordered with one sort value for each element of descending. All aggregates must retract. With a Range,
 // the first sort value is an ascending timestamp or null.
-func NewOrdered(f Frame, descending []bool) *Ordered {
+func newOrdered(f Frame, descending []bool) *Ordered {
 	byOrder := updating.ByValues(descending...)
 	return &Ordered{values: newFrameValues(f), sortKeys: len(descending), byRow: func(a, b []byte) int {
 		if c := byOrder(a, b); c != 0 {

@@ -19,6 +19,7 @@ import (
 // Only what later frames need is kept, and the cost of a row does not depend on the size of its frame.
 //
 // A row is its time, the arguments of all functions and its fields, in the row encoding. The sender rejects late rows.
+// Unless the frame is cumulative, all aggregates must retract.
 type Timed struct {
 	values frameValues
 
@@ -52,9 +53,6 @@ func (h *timeOverHeader) append(dst []byte) []byte {
 	}
 	return dst
 }
-
-// NewTimed returns a Timed. Unless the frame is cumulative, all aggregates must retract.
-func NewTimed(f Frame) *Timed { return &Timed{values: newFrameValues(f)} }
 
 // Key implements plan.Operator. The value is the header, the two roots, the accumulators and the highest node number.
 func (o *Timed) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []byte, keep bool, err error) {

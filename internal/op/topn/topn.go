@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/op/updating"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
 )
 
 // Operator keeps the first N rows of each key in a given order.
@@ -28,6 +29,11 @@ type Operator struct {
 	index    opstate.Trees
 	changes  []updating.Change
 	val, out []byte
+}
+
+// Install makes e the exchange of a top-N with the settings of op.
+func Install(e *plan.Exchange, rows state.Schema, op Operator) {
+	opstate.Install(e, rows, func() plan.Operator { return new(op) })
 }
 
 // Ranked is what Operator emits for each rank whose row has changed. Row is nil if the rank is now vacant.

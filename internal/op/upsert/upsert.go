@@ -8,6 +8,7 @@ import (
 	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/op/updating"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
 )
 
 // Operator reduces the changes of a key to at most one updating.Change for each batch: the insert of the key's current row, or the
@@ -26,6 +27,11 @@ type Operator struct {
 	index    opstate.Trees
 	changes  []updating.Change
 	val, out []byte
+}
+
+// Install makes e the exchange of an upsert with the settings of op.
+func Install(e *plan.Exchange, rows state.Schema, op Operator) {
+	opstate.Install(e, rows, func() plan.Operator { return new(op) })
 }
 
 // AppendIdentified appends a row for an Operator. identity is the row's key in the Retractor; empty if it has none.

@@ -12,22 +12,6 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// history makes the exchange of a table keep earlier versions.
-func history(e *plan.Exchange, l *dataflow.Latest) {
-	s, rows := l.State, e.State
-	e.State = &plan.State{Schema: s.Auxiliary, TimeSources: s.TimeSources}
-	e.Merge, e.Output, e.Index = nil, rows, &plan.State{Schema: s.Index}
-	e.Operator = func() plan.Operator { return &asof.History{Keep: int64(l.History), Emit: rows.Emit} }
-}
-
-// asOf builds the exchange of a lookup in a table's history.
-func (c compiler) asOf(e *plan.Exchange, l *dataflow.StateLookup) {
-	e.State = &plan.State{Schema: l.State.Schema, TimeSources: l.State.TimeSources}
-	e.Index = &plan.State{Schema: l.State.Index}
-	e.Operator = func() plan.Operator { return new(asof.Wait) }
-	e.Next = func() plan.StageTask { return &asOfStage{lookupStage: c.newLookupStage(l)} }
-}
-
 // asOfStep rejects the rows whose version cannot be determined, and sends the others.
 type asOfStep struct {
 	*changeStep

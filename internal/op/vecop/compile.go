@@ -9,10 +9,12 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/dataflow"
 	"github.com/tridentd/tridentd/internal/compile/expr"
 	"github.com/tridentd/tridentd/internal/op/aggregate"
+	"github.com/tridentd/tridentd/internal/op/asof"
 	"github.com/tridentd/tridentd/internal/op/join"
 	"github.com/tridentd/tridentd/internal/op/topn"
 	"github.com/tridentd/tridentd/internal/op/ttl"
 	"github.com/tridentd/tridentd/internal/op/updating"
+	"github.com/tridentd/tridentd/internal/op/upsert"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -102,7 +104,7 @@ func (c compiler) exchangesOf(op dataflow.Operator) []*plan.Exchange {
 			}
 		}
 		if expire(e, op.State); op.History > 0 {
-			history(e, op)
+			asof.InstallHistory(e, op.History).TimeSources = op.State.TimeSources
 		}
 		if op.Captured {
 			capture(e)
@@ -110,10 +112,7 @@ func (c compiler) exchangesOf(op dataflow.Operator) []*plan.Exchange {
 	case *dataflow.Join:
 		c.join(e, op)
 	case *dataflow.TopN:
-		e.State, e.Index = &plan.State{Schema: op.State.Schema}, &plan.State{Schema: op.State.Index}
-		e.Operator = func() plan.Operator {
-			return &topn.Operator{N: op.Rows, Descending: op.Descending, AppendOnly: op.Retractor == nil}
-		}
+		topn.Install(e, op.State.Schema, topn.Operator{N: op.Rows, Descending: op.Descending, AppendOnly: op.Retractor == nil})
 		e.Next = func() plan.StageTask {
 			return &topStage{shuffleStage: c.newShuffleStage(op), sortValues: len(op.Descending)}
 		}
@@ -123,8 +122,7 @@ func (c compiler) exchangesOf(op dataflow.Operator) []*plan.Exchange {
 		return c.dedupExchanges(op)
 	case *dataflow.Events:
 		if op.State != nil {
-			e.State, e.Index = &plan.State{Schema: op.State.Schema}, &plan.State{Schema: op.State.Index}
-			e.Operator = func() plan.Operator { return op.Upserts() }
+			upsert.Install(e, op.State.Schema, *op.Upserts())
 		}
 		e.Next = func() plan.StageTask {
 			s := &eventsStage{shuffleStage: c.newShuffleStage(op), keyed: len(op.Key) > 0}
@@ -133,7 +131,8 @@ func (c compiler) exchangesOf(op dataflow.Operator) []*plan.Exchange {
 		}
 	case *dataflow.StateLookup:
 		if op.AsOf() {
-			c.asOf(e, op)
+			asof.InstallWait(e, op.State.Schema).TimeSources = op.State.TimeSources
+			e.Next = func() plan.StageTask { return &asOfStage{lookupStage: c.newLookupStage(op)} }
 			break
 		}
 		e.InOrder, e.Reads = true, op.In.Base().State.Name
@@ -162,21 +161,19 @@ func expire(e *plan.Exchange, s *dataflow.State) {
 func (c compiler) join(e *plan.Exchange, j *dataflow.Join) {
 	switch {
 	case j.Appends():
-		e.State, e.Index = &plan.State{Schema: j.State.Schema}, &plan.State{Schema: j.State.Index}
-		e.Operator = func() plan.Operator { return new(join.AppendOnly) }
+		join.InstallAppendOnly(e, j.State.Schema)
 		e.Next = func() plan.StageTask { return c.newPairStage(j) }
 	case j.Unbounded:
-		e.State = &plan.State{Schema: j.State.Schema, TimeSources: j.State.TimeSources}
-		e.Index = &plan.State{Schema: j.State.Index}
-		op := join.Unbounded{Pairs: j.Pairs, Outer: j.Outer, Semi: j.Semi, AppendOnly: len(j.Followers) == 0}
+		op, clock := join.Unbounded{Pairs: j.Pairs, Outer: j.Outer, Semi: j.Semi}, plan.ClockEvent
 		if t := j.State.TTL; t != nil {
-			op.TTL, e.State.Clock = int64(t.After), t.Clock
+			op.TTL, clock = int64(t.After), t.Clock
 		}
-		e.Operator = func() plan.Operator { return new(op) }
+		rows := join.InstallUnbounded(e, j.State.Schema, op, func() bool { return len(j.Followers) > 0 })
+		rows.Clock, rows.TimeSources = clock, j.State.TimeSources
 		e.Next = func() plan.StageTask { return &unboundedJoinStage{shuffleStage: c.newShuffleStage(j)} }
 	case j.Interval():
 		op := join.Interval{Within: int64(j.Within), Between: j.Between, Window: j.Window, Pairs: j.Pairs, Alone: j.Outer}
-		join.InstallInterval(e, op, j.State.Schema).TimeSources = j.State.TimeSources
+		join.InstallInterval(e, j.State.Schema, op).TimeSources = j.State.TimeSources
 		e.Next = func() plan.StageTask { return c.newPairStage(j) }
 	default:
 		e.Next = func() plan.StageTask { return &batchJoinStage{shuffleStage: c.newShuffleStage(j), join: j} }

@@ -46,8 +46,7 @@ func (c compiler) dedupExchanges(d *dataflow.Dedup) []*plan.Exchange {
 		op.TTL, op.Clock = int64(ttl.After), ttl.Clock
 	}
 	keys, ordered := plan.NewExchange(d.Name+".keys", nil), plan.NewExchange(d.Name, nil)
-	keys.State = &plan.State{Schema: d.State.Schema, Clock: op.Clock, TimeSources: d.State.TimeSources}
-	keys.Operator = func() plan.Operator { return new(op) }
+	dedup.Install(keys, d.State.Schema, op).TimeSources = d.State.TimeSources
 	keys.Next = func() plan.StageTask { return &reorderStage{to: d} }
 	ordered.Next = func() plan.StageTask { return dedupStage{c.newShuffleStage(d)} }
 	return []*plan.Exchange{keys, ordered}

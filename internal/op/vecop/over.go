@@ -13,13 +13,10 @@ import (
 
 // over builds the exchange of an OVER window.
 func (c compiler) over(e *plan.Exchange, o *dataflow.Over) {
-	e.State = &plan.State{Schema: o.State.Schema, TimeSources: o.State.TimeSources}
-	e.Index = &plan.State{Schema: o.State.Index}
-	e.Operator = func() plan.Operator {
-		if o.ByEventTime() {
-			return over.NewTimed(o.Frame())
-		}
-		return over.NewOrdered(o.Frame(), o.Descending)
+	if o.ByEventTime() {
+		over.InstallTimed(e, o.State.Schema, o.Frame()).TimeSources = o.State.TimeSources
+	} else {
+		over.InstallOrdered(e, o.State.Schema, o.Frame(), o.Descending)
 	}
 	leading := max(len(o.Descending), 1)
 	for _, v := range o.Values {

@@ -230,8 +230,8 @@ var table = map[string]rule{
 	"internal/compile/dataflow": {
 		ours: []string{
 			"agg", "internal/base/vec", "internal/compile/expr", "internal/format/debezium", "internal/op/accum",
-			"internal/op/aggregate", "internal/op/cdc", "internal/op/join", "internal/op/opstate", "internal/op/over",
-			"internal/op/ttl", "internal/op/upsert", "internal/plan", "state", "window",
+			"internal/op/aggregate", "internal/op/asof", "internal/op/cdc", "internal/op/join", "internal/op/opstate",
+			"internal/op/over", "internal/op/ttl", "internal/op/upsert", "internal/plan", "state", "window",
 		},
 	},
 	"internal/op/vecop": {
@@ -307,7 +307,7 @@ var table = map[string]rule{
 		},
 	},
 	"internal/op/asof":  {ours: []string{"internal/op/opstate", "internal/op/updating", "internal/plan", "state", "txstate"}},
-	"internal/op/dedup": {ours: []string{"internal/op/opstate", "internal/plan"}},
+	"internal/op/dedup": {ours: []string{"internal/op/opstate", "internal/plan", "state"}},
 	"internal/op/join": {
 		ours: []string{
 			"internal/op/btree", "internal/op/opstate", "internal/op/updating", "internal/plan", "state", "txstate",
@@ -321,23 +321,23 @@ var table = map[string]rule{
 	"internal/op/over": {
 		ours: []string{
 			"agg", "internal/op/accum", "internal/op/btree", "internal/op/opstate", "internal/op/updating",
-			"internal/plan",
+			"internal/plan", "state",
 		},
 	},
-	"internal/op/topn":       {ours: []string{"internal/op/opstate", "internal/op/updating", "internal/plan"}},
+	"internal/op/topn":       {ours: []string{"internal/op/opstate", "internal/op/updating", "internal/plan", "state"}},
 	"internal/op/ttl":        {ours: []string{"internal/op/opstate", "internal/plan", "state", "txstate"}},
 	"internal/op/updating":   {ours: []string{"internal/op/btree", "internal/op/opstate", "internal/plan", "state"}},
-	"internal/op/upsert":     {ours: []string{"internal/op/opstate", "internal/op/updating", "internal/plan"}},
+	"internal/op/upsert":     {ours: []string{"internal/op/opstate", "internal/op/updating", "internal/plan", "state"}},
 	"internal/test/model":    {clients: []string{xxhash}},
 	"internal/runtime/query": {ours: []string{"agg", "internal/format/jsonvalue", "internal/base/vec", "pebblestate", "state"}},
 	"engine": {
 		ours: []string{
 			"agg", "codec", "emitter", "internal/format/debezium", "internal/op/accum", "internal/op/aggregate",
 			"internal/op/asof", "internal/op/cdc", "internal/op/dedup", "internal/op/join", "internal/op/keyedwindow",
-			"internal/op/opstate", "internal/op/over", "internal/op/topn", "internal/op/ttl", "internal/op/updating",
-			"internal/op/upsert", "internal/operate/datadir/edit", "internal/plan", "internal/plan/plandiff",
-			"internal/runtime/exec", "internal/runtime/notice", "internal/runtime/run", "pebblestate", "sink",
-			"sink/deadletter", "state", "txstate", "window",
+			"internal/op/over", "internal/op/topn", "internal/op/ttl", "internal/op/updating", "internal/op/upsert",
+			"internal/operate/datadir/edit", "internal/plan", "internal/plan/plandiff", "internal/runtime/exec",
+			"internal/runtime/notice", "internal/runtime/run", "pebblestate", "sink", "sink/deadletter", "state",
+			"txstate", "window",
 		},
 		clients: []string{xxhash, hclog, "github.com/prometheus/client_golang"},
 	},
