@@ -128,10 +128,14 @@ func (a *Aggregate) Retraction() aggregate.Retracting {
 	return d
 }
 
-func functionsOf(values []Value) []accum.Function {
-	var all []accum.Function
+// Function describes the call to the accumulators.
+func (v Value) Function() accum.Function {
+	return accum.Function{Name: v.Call.Fn, Type: v.Arg.String(), Param: v.Call.Param, Args: len(v.Call.Args)}
+}
+
+func functionsOf(values []Value) (all []accum.Function) {
 	for _, v := range values {
-		all = append(all, accum.Function{Name: v.Call.Fn, Type: v.Arg.String(), Param: v.Call.Param, Args: len(v.Call.Args)})
+		all = append(all, v.Function())
 	}
 	return all
 }

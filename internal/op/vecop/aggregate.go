@@ -221,7 +221,7 @@ func (s *combineStep) list(sel []int32) {
 				if from, row := s.t.feeder.origin(record); from != nil {
 					d.Origin = &keyedwindow.Origin{Partition: from.Partition, Offset: from.Offset, Value: row}
 				}
-				s.wire = appendRow(s.wire[:0], s.lateColumns, int(i))
+				s.wire = vec.AppendRow(s.wire[:0], s.lateColumns, int(i))
 				d.Wire = s.wire
 			}
 			if next := int32(len(l.rows)); d.Origin != nil || s.c.spans.gap == 0 {

@@ -170,7 +170,7 @@ func (s *retractingStep) run(sel []int32) []int32 {
 			}
 			l.data = aggregate.AppendStamp(l.data, s.t.tc.Batch, at)
 		}
-		l.data = appendRow(l.data, s.columns, int(i))
+		l.data = vec.AppendRow(l.data, s.columns, int(i))
 		l.add(s.f.offsets[i], s.path)
 	}
 	return nil
@@ -251,7 +251,7 @@ func (s *changeStep) run(sel []int32) []int32 {
 		if s.head != nil {
 			l.data = s.head(l.data, s.f.records[i])
 		}
-		l.data = appendRow(l.data, s.columns, int(i))
+		l.data = vec.AppendRow(l.data, s.columns, int(i))
 		l.add(s.f.offsets[i], s.path)
 	}
 	return nil

@@ -7,7 +7,9 @@ import (
 	"github.com/tridentd/tridentd/internal/base/keytable"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/op/accum"
 	"github.com/tridentd/tridentd/internal/op/ttl"
 	"github.com/tridentd/tridentd/internal/plan"
 )
@@ -23,7 +25,7 @@ type combiner struct {
 	groups   keytable.Table
 	list     *rowList // instead of groups, with keyed windows
 	spans    sessionSpans
-	accums   []accumulator
+	accums   []accum.Grouped
 	distinct distinctValues
 	latest   ttl.LatestTimes // by group, if expires is set
 
@@ -38,8 +40,8 @@ func newCombiner(t *task, a *dataflow.Aggregate) *combiner {
 	if a.Windows.Keyed() {
 		c.list = new(rowList)
 	}
-	for i := range a.Values {
-		c.accums = append(c.accums, newAccumulator(&a.Values[i]))
+	for _, v := range a.Values {
+		c.accums = append(c.accums, accum.NewGrouped(v.Function(), v.Arg, v.By))
 	}
 	c.initDistinct()
 	return c
@@ -49,10 +51,10 @@ func (c *combiner) begin(tc *plan.TaskContext) {
 	c.groups.Reset()
 	c.distinct.reset()
 	c.latest, c.failed = c.latest[:0], nil
-	for _, a := range c.accums {
-		a.reset()
-		if f, ok := a.(*feedAcc); ok {
-			f.canonical = isUntypedDistinct(f.v) && c.t.mergesNumbers()
+	for i, a := range c.accums {
+		a.Reset()
+		if f, ok := a.(*accum.Fed); ok {
+			f.Canonical = isUntypedDistinct(&c.to.Values[i]) && c.t.mergesNumbers()
 		}
 	}
 	if c.list != nil {
@@ -71,7 +73,7 @@ func (c *combiner) endBlock() {
 		n = len(c.list.rows)
 	}
 	for _, a := range c.accums {
-		a.grow(n)
+		a.Grow(n)
 	}
 	if len(c.paths) == 1 {
 		c.add(c.paths[0], 0, len(c.paths[0].sel))
@@ -85,7 +87,7 @@ func (c *combiner) endBlock() {
 
 // interleave adds the rows of several paths in runs. A run ends where another path has an earlier record.
 func (c *combiner) interleave() {
-	c.next = extend(c.next[:0], len(c.paths))
+	c.next = vec.Extend(c.next[:0], len(c.paths))
 	for {
 		first, other := c.earliest()
 		if first < 0 {
@@ -131,7 +133,7 @@ func (s *combineStep) record(k int) int32 { return s.f.records[s.sel[k]] }
 func (c *combiner) add(p *combineStep, from, to int) {
 	sel, groups := p.sel[from:to], p.groups[from:to]
 	for i, a := range c.accums {
-		if bad, err := a.add(p.args[i].column, p.bys[i].column, sel, groups); err != nil && c.failed == nil {
+		if bad, err := a.Add(p.args[i].column, p.bys[i].column, sel, groups); err != nil && c.failed == nil {
 			key := value.KeyText(c.key(int(bad)))
 			err = fmt.Errorf("stream %s, aggregate %s, key %s: %w", c.to.Stream, c.to.Values[i].Name, key, err)
 			c.failed = batch.NewError(batch.Permanent, batch.CodeOverflow, p.label, err, remedy.Overflow).At(c.t.tc.Partition, batch.NoOffset)
@@ -162,7 +164,7 @@ func (c *combiner) end() error {
 			cells = ttl.AppendTimed(cells, c.latest[n])
 		}
 		for _, a := range c.accums {
-			cells = a.append(cells, n)
+			cells = a.Append(cells, n)
 		}
 		c.cells = cells
 		if err := deltas.Add(c.groups.Key(n), cells); err != nil {
@@ -182,7 +184,7 @@ func (c *combiner) endList(deltas *plan.Deltas) error {
 			cells = c.spans.appendHead(cells, n)
 		}
 		for _, a := range c.accums {
-			cells = a.append(cells, n)
+			cells = a.Append(cells, n)
 		}
 		c.cells = cells
 		if err := deltas.Add(key, cells); err != nil {
@@ -190,4 +192,15 @@ func (c *combiner) endList(deltas *plan.Deltas) error {
 		}
 	}
 	return nil
+}
+
+// zeroCells returns the cells of a group that no row has reached.
+func zeroCells(values []dataflow.Value) []byte {
+	var cells []byte
+	for _, v := range values {
+		a := accum.NewGrouped(v.Function(), v.Arg, v.By)
+		a.Grow(1)
+		cells = a.Append(cells, 0)
+	}
+	return cells
 }

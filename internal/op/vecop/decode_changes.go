@@ -166,7 +166,7 @@ func (s *captureStep) take(d *changeDecoder) {
 			s.send(e.DeleteOf(s.old))
 		}
 		if e.Key = s.key; e.Op.Sets() {
-			s.row = appendRow(s.row[:0], s.values, int(i))
+			s.row = vec.AppendRow(s.row[:0], s.values, int(i))
 			e.Row, e.Origin = s.row, plan.Origin{Partition: s.t.tc.Partition, Offset: s.f.offsets[i]}
 			e.Unchanged = s.unchanged(d, from.Unchanged)
 		}

@@ -78,7 +78,7 @@ func (d *distinctValues) add(function int, arg vec.Kind, c *vec.Column, sel, gro
 			keys, ends = keys[:0], ends[:0]
 		}
 	}
-	d.sets = extend(d.sets, d.seen.Len()*d.size)
+	d.sets = vec.Extend(d.sets, d.seen.Len()*d.size)
 	for _, n := range numbers {
 		d.set(int(n)).Add(function)
 	}
@@ -92,11 +92,11 @@ type distinctAcc struct {
 	arg      vec.Kind
 }
 
-func (*distinctAcc) reset()                          {}
-func (*distinctAcc) grow(int)                        {}
-func (*distinctAcc) append(dst []byte, _ int) []byte { return agg.AppendCount(dst, 0) }
+func (*distinctAcc) Reset()                          {}
+func (*distinctAcc) Grow(int)                        {}
+func (*distinctAcc) Append(dst []byte, _ int) []byte { return agg.AppendCount(dst, 0) }
 
-func (a *distinctAcc) add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
+func (a *distinctAcc) Add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
 	a.values.add(a.function, a.arg, c, sel, groups)
 	return 0, nil
 }

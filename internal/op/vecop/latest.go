@@ -164,7 +164,7 @@ func (s *upsertStep) put(i int32, remove bool, at int64) {
 	s.delta = append(s.delta[:0], plan.TableRemoves)
 	if !remove {
 		s.delta[0] = plan.TableSets
-		s.delta = appendRow(s.delta, s.values, int(i))
+		s.delta = vec.AppendRow(s.delta, s.values, int(i))
 	}
 	out, offset := s.out, s.f.offsets[i]
 	if l := &out.versions; out.to.History > 0 {

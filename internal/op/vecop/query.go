@@ -95,7 +95,7 @@ func (s *answerStep) begin(tc *plan.TaskContext) { s.tc, s.rows = tc, nil }
 
 func (s *answerStep) run(sel []int32) []int32 {
 	for _, i := range sel {
-		s.rows = append(s.rows, appendRow(nil, s.columns, int(i)))
+		s.rows = append(s.rows, vec.AppendRow(nil, s.columns, int(i)))
 	}
 	return nil
 }

@@ -196,14 +196,14 @@ func (s *sendStep) run(sel []int32) []int32 {
 			continue
 		}
 		if out.interval { // the join sorts its rows, so they need not wait for those of other paths
-			s.wire = appendRow(join.AppendDelta(s.wire[:0], s.side, at, nil), s.fields, int(i))
+			s.wire = vec.AppendRow(join.AppendDelta(s.wire[:0], s.side, at, nil), s.fields, int(i))
 			if err := s.t.tc.Out[out.to.Slot].Add(l.keys, s.wire); err != nil {
 				out.failed = err
 			}
 			l.keys = l.keys[:0]
 			continue
 		}
-		s.wire = appendRow(s.wire[:0], s.order, int(i))
+		s.wire = vec.AppendRow(s.wire[:0], s.order, int(i))
 		if out.forwards {
 			s.wire = out.ref(record).append(s.wire)
 			if s.times != nil {
@@ -213,7 +213,7 @@ func (s *sendStep) run(sel []int32) []int32 {
 				s.wire = enc.AppendBytes(s.wire, s.t.identity(s.updating, record))
 			}
 		}
-		s.wire = appendRow(s.wire, s.fields, int(i))
+		s.wire = vec.AppendRow(s.wire, s.fields, int(i))
 		l.data = append(binary.AppendUvarint(append(l.data, byte(s.side)), uint64(len(s.wire))), s.wire...)
 		l.add(s.f.offsets[i], s.path)
 	}

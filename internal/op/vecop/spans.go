@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/keytable"
+	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/dataflow"
 	"github.com/tridentd/tridentd/internal/op/keyedwindow"
 	"github.com/tridentd/tridentd/txstate"
@@ -42,7 +43,7 @@ func (p *sessionSpans) add(key []byte, at int64, next int32) int32 {
 	} else {
 		p.latest[n] = next
 	}
-	p.times = append(extend(p.times, int(next)), timeSpan{at, at})
+	p.times = append(vec.Extend(p.times, int(next)), timeSpan{at, at})
 	return next
 }
 

@@ -96,7 +96,7 @@ func (s *stage) flush() error {
 		return nil
 	}
 	t.startBlock(s.records)
-	s.bad = extend(s.bad[:0], n)
+	s.bad = vec.Extend(s.bad[:0], n)
 	for k, index := range s.columns {
 		if d := t.stage.Root.Columns[index]; d.Used {
 			s.fill(t.root.rows.Cols[index], d, s.values[k:], n)

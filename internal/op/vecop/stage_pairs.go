@@ -119,7 +119,7 @@ func (s *pairStage) runBlock() error {
 		c.Reset(vec.Type{Kind: vec.Time}, n)
 		copy(c.Int, s.times)
 	}
-	s.refs, s.identities = extend(s.refs, n), extend(s.identities, n)
+	s.refs, s.identities = vec.Extend(s.refs, n), vec.Extend(s.identities, n)
 	t.sel = vec.Iota(t.sel, n)
 	if t.run(t.sel); len(t.rejected) > 0 {
 		s.fillValues()
@@ -153,7 +153,7 @@ func (s *pairStage) decode(d *joinSide) error {
 
 // fillValues sets stage.values, from which a rejection may show its row.
 func (s *pairStage) fillValues() {
-	s.values = extend(s.values, len(s.records)*len(s.columns))
+	s.values = vec.Extend(s.values, len(s.records)*len(s.columns))
 	for side := range s.sides {
 		d := &s.sides[side]
 		for _, r := range s.t.rejected {

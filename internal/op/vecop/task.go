@@ -155,7 +155,7 @@ func (t *task) Process(c *batch.Chunk) error {
 // startBlock gives the root frame one row for each record. The caller fills its columns.
 func (t *task) startBlock(records []batch.Record) {
 	t.records, t.rejected = records, t.rejected[:0]
-	t.ctx.Built = extend(t.ctx.Built[:0], len(records))
+	t.ctx.Built = vec.Extend(t.ctx.Built[:0], len(records))
 	r := t.root
 	r.rows.N = len(records)
 	r.records, r.offsets = vec.Iota(r.records, len(records)), r.offsets[:0]

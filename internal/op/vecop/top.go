@@ -50,7 +50,7 @@ func (s *topStep) run(sel []int32) []int32 {
 			s.rounds = append(s.rounds, topRound{})
 		}
 		start := len(s.values)
-		if s.values = appendRow(s.values, s.order, int(i)); s.admits(&s.rounds[group], s.values[start:]) {
+		if s.values = vec.AppendRow(s.values, s.order, int(i)); s.admits(&s.rounds[group], s.values[start:]) {
 			s.sel = append(s.sel, i)
 		} else {
 			s.values = s.values[:start]

@@ -5,29 +5,9 @@ import (
 	"errors"
 
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/base/vec"
 )
 
 var errTruncated = errors.New("a group of rows is cut off")
-
-// appendRow appends row i of the columns in the row encoding. A nil column is null.
-func appendRow(dst []byte, columns []*vec.Column, i int) []byte {
-	for _, c := range columns {
-		switch {
-		case c == nil || c.IsNull(i):
-			dst = value.AppendBinary(dst, value.NullValue())
-		case c.Type.Kind == vec.Int:
-			dst = value.AppendBinaryInt(dst, c.Int[i])
-		case c.Type.Kind == vec.String:
-			dst = value.AppendBinaryString(dst, c.Str[i])
-		case c.Type.Kind == vec.Time && len(c.Era) == 0:
-			dst = value.AppendBinaryTime(dst, c.Int[i])
-		default:
-			dst = value.AppendBinary(dst, c.Value(i))
-		}
-	}
-	return dst
-}
 
 // decodeRow appends to dst all values of b, which is in the row encoding.
 func decodeRow(dst []value.Value, b []byte) ([]value.Value, error) {

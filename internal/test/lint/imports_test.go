@@ -237,10 +237,10 @@ var table = map[string]rule{
 	"internal/op/vecop": {
 		ours: []string{
 			"agg", "internal/base/vec", "internal/compile/dataflow", "internal/compile/expr", "internal/format/debezium",
-			"internal/format/jsonvalue", "internal/op/aggregate", "internal/op/asof", "internal/op/cdc",
-			"internal/op/dedup", "internal/op/join", "internal/op/keyedwindow", "internal/op/over", "internal/op/topn",
-			"internal/op/ttl", "internal/op/updating", "internal/op/upsert", "internal/plan", "sink", "state", "txstate",
-			"window",
+			"internal/format/jsonvalue", "internal/op/accum", "internal/op/aggregate", "internal/op/asof",
+			"internal/op/cdc", "internal/op/dedup", "internal/op/join", "internal/op/keyedwindow", "internal/op/over",
+			"internal/op/topn", "internal/op/ttl", "internal/op/updating", "internal/op/upsert", "internal/plan", "sink",
+			"state", "txstate", "window",
 		},
 		clients: []string{xxhash},
 	},
@@ -299,7 +299,10 @@ var table = map[string]rule{
 	"internal/op/cdc":            {ours: []string{"internal/format/debezium", "internal/op/btree", "internal/plan", "state"}},
 	"internal/test/differential": {},
 	"internal/op/longlist":       {ours: []string{"agg"}},
-	"internal/op/accum":          {ours: []string{"agg", "internal/op/btree", "internal/op/opstate", "internal/op/updating", "internal/plan"}},
+	"internal/op/accum": {ours: []string{
+		"agg", "internal/base/vec", "internal/op/btree", "internal/op/opstate", "internal/op/updating",
+		"internal/plan",
+	}},
 	"internal/op/aggregate": {
 		ours: []string{
 			"internal/op/accum", "internal/op/keyedwindow", "internal/op/opstate", "internal/op/updating",

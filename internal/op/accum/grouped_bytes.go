@@ -1,4 +1,4 @@
-package vecop
+package accum
 
 import (
 	"github.com/tridentd/tridentd/agg"
@@ -18,8 +18,8 @@ type slot struct {
 	has            bool
 }
 
-func (s *slab) reset()     { s.slots, s.data = s.slots[:0], s.data[:0] }
-func (s *slab) grow(n int) { s.slots = extend(s.slots, n) }
+func (s *slab) Reset()     { s.slots, s.data = s.slots[:0], s.data[:0] }
+func (s *slab) Grow(n int) { s.slots = vec.Extend(s.slots, n) }
 
 func (s *slab) get(g int32) (b []byte, has bool) {
 	p := &s.slots[g]
@@ -45,7 +45,7 @@ type textExtremeAcc struct {
 	slab
 }
 
-func (a *textExtremeAcc) add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
+func (a *textExtremeAcc) Add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
 	for k, i := range sel {
 		if c.IsNull(int(i)) {
 			continue
@@ -58,7 +58,7 @@ func (a *textExtremeAcc) add(c, _ *vec.Column, sel, groups []int32) (int32, erro
 	return 0, nil
 }
 
-func (a *textExtremeAcc) append(dst []byte, g int) []byte {
+func (a *textExtremeAcc) Append(dst []byte, g int) []byte {
 	v := value.NullValue()
 	switch best, has := a.get(int32(g)); {
 	case !has:
@@ -78,17 +78,17 @@ type byAcc struct {
 	encoded   []byte
 }
 
-func (a *byAcc) reset() {
+func (a *byAcc) Reset() {
 	a.best = a.best[:0]
-	a.values.reset()
+	a.values.Reset()
 }
 
-func (a *byAcc) grow(n int) {
-	a.best = extend(a.best, n)
-	a.values.grow(n)
+func (a *byAcc) Grow(n int) {
+	a.best = vec.Extend(a.best, n)
+	a.values.Grow(n)
 }
 
-func (a *byAcc) add(c, by *vec.Column, sel, groups []int32) (int32, error) {
+func (a *byAcc) Add(c, by *vec.Column, sel, groups []int32) (int32, error) {
 	column := []*vec.Column{c}
 	for k, i := range sel {
 		if by.IsNull(int(i)) {
@@ -98,13 +98,13 @@ func (a *byAcc) add(c, by *vec.Column, sel, groups []int32) (int32, error) {
 		if a.values.slots[g].has && (v == a.best[g] || (v.Compare(a.best[g]) > 0) != a.max) {
 			continue
 		}
-		a.best[g], a.encoded = v, appendRow(a.encoded[:0], column, int(i))
+		a.best[g], a.encoded = v, vec.AppendRow(a.encoded[:0], column, int(i))
 		a.values.set(g, a.encoded)
 	}
 	return 0, nil
 }
 
-func (a *byAcc) append(dst []byte, g int) []byte {
+func (a *byAcc) Append(dst []byte, g int) []byte {
 	best := value.NullValue()
 	encoded, has := a.values.get(int32(g))
 	switch {

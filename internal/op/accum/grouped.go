@@ -1,4 +1,4 @@
-package vecop
+package accum
 
 import (
 	"errors"
@@ -8,25 +8,24 @@ import (
 	"github.com/tridentd/tridentd/decimal"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
 )
 
-// accumulator computes one aggregate function for all groups of a task, in slices indexed by group.
-type accumulator interface {
-	reset()
-	// grow makes room for n groups. New groups are empty.
-	grow(n int)
-	// add adds row sel[k] of c to group groups[k], for each k. by is the second argument, if there is one. On an error,
+// Grouped computes one aggregate function for all groups of a task, in slices indexed by group.
+type Grouped interface {
+	// Reset removes all groups.
+	Reset()
+	// Grow makes room for n groups. New groups are empty.
+	Grow(n int)
+	// Add adds row sel[k] of c to group groups[k], for each k. by is the second argument, if there is one. On an error,
 	// bad is the group that failed.
-	add(c, by *vec.Column, sel, groups []int32) (bad int32, err error)
-	// append appends the cell of a group.
-	append(dst []byte, group int) []byte
+	Add(c, by *vec.Column, sel, groups []int32) (bad int32, err error)
+	// Append appends the cell of a group.
+	Append(dst []byte, group int) []byte
 }
 
-// newAccumulator returns the accumulator of an aggregate.
-func newAccumulator(v *dataflow.Value) accumulator {
-	fn, arg := v.Call.Fn, v.Arg
-	switch fn {
+// NewGrouped returns the accumulator of a call whose arguments have the given kinds.
+func NewGrouped(f Function, arg, by vec.Kind) Grouped {
+	switch fn := f.Name; fn {
 	case "count":
 		return &countAcc{}
 	case "count_if":
@@ -42,16 +41,16 @@ func newAccumulator(v *dataflow.Value) accumulator {
 	case "collect":
 		return &collectAcc{}
 	case "count_distinct":
-		return &distinctAcc{}
+		return &countAcc{}
 	case "min_by", "max_by":
-		if v.By == vec.Int || v.By == vec.Time {
-			return &byAcc{max: fn == "max_by", time: v.By == vec.Time}
+		if by == vec.Int || by == vec.Time {
+			return &byAcc{max: fn == "max_by", time: by == vec.Time}
 		}
 	}
-	return &feedAcc{v: v}
+	return &Fed{call: f}
 }
 
-func newSum(mean bool, arg vec.Kind) accumulator {
+func newSum(mean bool, arg vec.Kind) Grouped {
 	switch arg {
 	case vec.Int:
 		return &intSumAcc{mean: mean}
@@ -64,7 +63,7 @@ func newSum(mean bool, arg vec.Kind) accumulator {
 	}
 }
 
-func newExtreme(max bool, arg vec.Kind) accumulator {
+func newExtreme(max bool, arg vec.Kind) Grouped {
 	switch arg {
 	case vec.Int:
 		return &intExtremeAcc{max: max}
@@ -77,45 +76,23 @@ func newExtreme(max bool, arg vec.Kind) accumulator {
 	}
 }
 
-// zeroCells returns the cells of a group that no row has reached.
-func zeroCells(values []dataflow.Value) []byte {
-	var cells []byte
-	for i := range values {
-		a := newAccumulator(&values[i])
-		a.grow(1)
-		cells = a.append(cells, 0)
-	}
-	return cells
-}
-
-// extend returns s with n elements. The new ones are zero.
-func extend[T any](s []T, n int) []T {
-	old := len(s)
-	if cap(s) < n {
-		s = append(make([]T, 0, max(n, 2*cap(s))), s...)
-	}
-	s = s[:n]
-	clear(s[old:])
-	return s
-}
-
 type countAcc struct{ n []int64 }
 
-func (a *countAcc) reset()     { a.n = a.n[:0] }
-func (a *countAcc) grow(n int) { a.n = extend(a.n, n) }
+func (a *countAcc) Reset()     { a.n = a.n[:0] }
+func (a *countAcc) Grow(n int) { a.n = vec.Extend(a.n, n) }
 
-func (a *countAcc) add(_, _ *vec.Column, _, groups []int32) (int32, error) {
+func (a *countAcc) Add(_, _ *vec.Column, _, groups []int32) (int32, error) {
 	for _, g := range groups {
 		a.n[g]++
 	}
 	return 0, nil
 }
 
-func (a *countAcc) append(dst []byte, g int) []byte { return agg.AppendCount(dst, a.n[g]) }
+func (a *countAcc) Append(dst []byte, g int) []byte { return agg.AppendCount(dst, a.n[g]) }
 
 type countIfAcc struct{ countAcc }
 
-func (a *countIfAcc) add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
+func (a *countIfAcc) Add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
 	nulls := c.HasNulls()
 	for k, i := range sel {
 		if nulls && c.Null[i] {
@@ -140,10 +117,10 @@ type intSumAcc struct {
 	s    []intSum
 }
 
-func (a *intSumAcc) reset()     { a.s = a.s[:0] }
-func (a *intSumAcc) grow(n int) { a.s = extend(a.s, n) }
+func (a *intSumAcc) Reset()     { a.s = a.s[:0] }
+func (a *intSumAcc) Grow(n int) { a.s = vec.Extend(a.s, n) }
 
-func (a *intSumAcc) add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
+func (a *intSumAcc) Add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
 	nulls := c.HasNulls()
 	for k, i := range sel {
 		if nulls && c.Null[i] {
@@ -158,7 +135,7 @@ func (a *intSumAcc) add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
 	return 0, nil
 }
 
-func (a *intSumAcc) append(dst []byte, g int) []byte {
+func (a *intSumAcc) Append(dst []byte, g int) []byte {
 	s := &a.s[g]
 	if a.mean {
 		return agg.AppendAvgInt(dst, s.sum.Hi, s.sum.Lo, s.n)
@@ -177,10 +154,10 @@ type floatSumAcc struct {
 	s    []floatSum
 }
 
-func (a *floatSumAcc) reset()     { a.s = a.s[:0] }
-func (a *floatSumAcc) grow(n int) { a.s = extend(a.s, n) }
+func (a *floatSumAcc) Reset()     { a.s = a.s[:0] }
+func (a *floatSumAcc) Grow(n int) { a.s = vec.Extend(a.s, n) }
 
-func (a *floatSumAcc) add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
+func (a *floatSumAcc) Add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
 	nulls := c.HasNulls()
 	for k, i := range sel {
 		if nulls && c.Null[i] {
@@ -197,7 +174,7 @@ func (a *floatSumAcc) add(c, _ *vec.Column, sel, groups []int32) (int32, error) 
 	return 0, nil
 }
 
-func (a *floatSumAcc) append(dst []byte, g int) []byte {
+func (a *floatSumAcc) Append(dst []byte, g int) []byte {
 	s := &a.s[g]
 	if a.mean {
 		return agg.AppendAvgFloat(dst, s.sum, s.n)
@@ -215,10 +192,10 @@ type decimalSumAcc struct {
 	s    []decimalSum
 }
 
-func (a *decimalSumAcc) reset()     { a.s = a.s[:0] }
-func (a *decimalSumAcc) grow(n int) { a.s = extend(a.s, n) }
+func (a *decimalSumAcc) Reset()     { a.s = a.s[:0] }
+func (a *decimalSumAcc) Grow(n int) { a.s = vec.Extend(a.s, n) }
 
-func (a *decimalSumAcc) add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
+func (a *decimalSumAcc) Add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
 	for k, i := range sel {
 		if c.IsNull(int(i)) {
 			continue
@@ -233,7 +210,7 @@ func (a *decimalSumAcc) add(c, _ *vec.Column, sel, groups []int32) (int32, error
 	return 0, nil
 }
 
-func (a *decimalSumAcc) append(dst []byte, g int) []byte {
+func (a *decimalSumAcc) Append(dst []byte, g int) []byte {
 	s := &a.s[g]
 	if a.mean {
 		return agg.AppendAvgDecimal(dst, s.sum, s.n)
@@ -241,16 +218,16 @@ func (a *decimalSumAcc) append(dst []byte, g int) []byte {
 	return agg.AppendSumDecimal(dst, s.sum, s.n)
 }
 
-// numberSumAcc sums an undeclared field. combineStep has rejected the values that are not numbers.
+// numberSumAcc sums an undeclared field. The caller has rejected the values that are not numbers.
 type numberSumAcc struct {
 	mean bool
 	s    []agg.NumberSum
 }
 
-func (a *numberSumAcc) reset()     { a.s = a.s[:0] }
-func (a *numberSumAcc) grow(n int) { a.s = extend(a.s, n) }
+func (a *numberSumAcc) Reset()     { a.s = a.s[:0] }
+func (a *numberSumAcc) Grow(n int) { a.s = vec.Extend(a.s, n) }
 
-func (a *numberSumAcc) add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
+func (a *numberSumAcc) Add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
 	for k, i := range sel {
 		if c.IsNull(int(i)) {
 			continue
@@ -262,7 +239,7 @@ func (a *numberSumAcc) add(c, _ *vec.Column, sel, groups []int32) (int32, error)
 	return 0, nil
 }
 
-func (a *numberSumAcc) append(dst []byte, g int) []byte {
+func (a *numberSumAcc) Append(dst []byte, g int) []byte {
 	if a.mean {
 		return agg.AppendAvgNumber(dst, &a.s[g])
 	}
@@ -276,11 +253,11 @@ type intExtremeAcc struct {
 	has  []bool
 }
 
-func (a *intExtremeAcc) reset() { a.best, a.has = a.best[:0], a.has[:0] }
+func (a *intExtremeAcc) Reset() { a.best, a.has = a.best[:0], a.has[:0] }
 
-func (a *intExtremeAcc) grow(n int) { a.best, a.has = extend(a.best, n), extend(a.has, n) }
+func (a *intExtremeAcc) Grow(n int) { a.best, a.has = vec.Extend(a.best, n), vec.Extend(a.has, n) }
 
-func (a *intExtremeAcc) add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
+func (a *intExtremeAcc) Add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
 	nulls := c.HasNulls()
 	for k, i := range sel {
 		if nulls && c.Null[i] {
@@ -294,7 +271,7 @@ func (a *intExtremeAcc) add(c, _ *vec.Column, sel, groups []int32) (int32, error
 	return 0, nil
 }
 
-func (a *intExtremeAcc) append(dst []byte, g int) []byte {
+func (a *intExtremeAcc) Append(dst []byte, g int) []byte {
 	v := value.NullValue()
 	if a.has[g] {
 		v = value.IntOf(a.best[g])
@@ -309,11 +286,11 @@ type timeExtremeAcc struct {
 	has  []bool
 }
 
-func (a *timeExtremeAcc) reset() { a.best, a.has = a.best[:0], a.has[:0] }
+func (a *timeExtremeAcc) Reset() { a.best, a.has = a.best[:0], a.has[:0] }
 
-func (a *timeExtremeAcc) grow(n int) { a.best, a.has = extend(a.best, n), extend(a.has, n) }
+func (a *timeExtremeAcc) Grow(n int) { a.best, a.has = vec.Extend(a.best, n), vec.Extend(a.has, n) }
 
-func (a *timeExtremeAcc) add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
+func (a *timeExtremeAcc) Add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
 	for k, i := range sel {
 		if c.IsNull(int(i)) {
 			continue
@@ -325,7 +302,7 @@ func (a *timeExtremeAcc) add(c, _ *vec.Column, sel, groups []int32) (int32, erro
 	return 0, nil
 }
 
-func (a *timeExtremeAcc) append(dst []byte, g int) []byte {
+func (a *timeExtremeAcc) Append(dst []byte, g int) []byte {
 	v := value.NullValue()
 	if a.has[g] {
 		v = a.best[g].Value()
@@ -339,10 +316,10 @@ type valueExtremeAcc struct {
 	best []value.Value
 }
 
-func (a *valueExtremeAcc) reset()     { a.best = a.best[:0] }
-func (a *valueExtremeAcc) grow(n int) { a.best = extend(a.best, n) }
+func (a *valueExtremeAcc) Reset()     { a.best = a.best[:0] }
+func (a *valueExtremeAcc) Grow(n int) { a.best = vec.Extend(a.best, n) }
 
-func (a *valueExtremeAcc) add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
+func (a *valueExtremeAcc) Add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
 	for k, i := range sel {
 		if v := c.Value(int(i)); agg.Better(a.max, a.best[groups[k]], v) {
 			a.best[groups[k]] = v.Clone()
@@ -351,16 +328,16 @@ func (a *valueExtremeAcc) add(c, _ *vec.Column, sel, groups []int32) (int32, err
 	return 0, nil
 }
 
-func (a *valueExtremeAcc) append(dst []byte, g int) []byte {
+func (a *valueExtremeAcc) Append(dst []byte, g int) []byte {
 	return agg.AppendMinMax(dst, a.max, a.best[g])
 }
 
 type firstAcc struct{ v []value.Value }
 
-func (a *firstAcc) reset()     { a.v = a.v[:0] }
-func (a *firstAcc) grow(n int) { a.v = extend(a.v, n) }
+func (a *firstAcc) Reset()     { a.v = a.v[:0] }
+func (a *firstAcc) Grow(n int) { a.v = vec.Extend(a.v, n) }
 
-func (a *firstAcc) add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
+func (a *firstAcc) Add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
 	for k, i := range sel {
 		if g := groups[k]; a.v[g].IsNull() && !c.IsNull(int(i)) {
 			a.v[g] = c.Value(int(i)).Clone()
@@ -369,7 +346,7 @@ func (a *firstAcc) add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
 	return 0, nil
 }
 
-func (a *firstAcc) append(dst []byte, g int) []byte { return agg.AppendFirst(dst, a.v[g]) }
+func (a *firstAcc) Append(dst []byte, g int) []byte { return agg.AppendFirst(dst, a.v[g]) }
 
 // lastAcc keeps the last value of each group in the row encoding, in a buffer that it reuses.
 type lastAcc struct {
@@ -377,11 +354,11 @@ type lastAcc struct {
 	has []bool
 }
 
-func (a *lastAcc) reset() { a.v, a.has = a.v[:0], a.has[:0] }
+func (a *lastAcc) Reset() { a.v, a.has = a.v[:0], a.has[:0] }
 
-func (a *lastAcc) grow(n int) { a.v, a.has = extend(a.v, n), extend(a.has, n) }
+func (a *lastAcc) Grow(n int) { a.v, a.has = vec.Extend(a.v, n), vec.Extend(a.has, n) }
 
-func (a *lastAcc) add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
+func (a *lastAcc) Add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
 	for k, i := range sel {
 		if c.IsNull(int(i)) {
 			continue
@@ -392,23 +369,23 @@ func (a *lastAcc) add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
 	return 0, nil
 }
 
-func (a *lastAcc) append(dst []byte, g int) []byte {
+func (a *lastAcc) Append(dst []byte, g int) []byte {
 	if !a.has[g] {
 		return agg.AppendLast(dst, value.NullValue())
 	}
 	v, _, err := value.ViewBinary(a.v[g])
 	if err != nil {
-		panic(fmt.Sprintf("vecop: a value does not survive its encoding: %v", err))
+		panic(fmt.Sprintf("accum: a value does not survive its encoding: %v", err))
 	}
 	return agg.AppendLast(dst, v)
 }
 
 type collectAcc struct{ v [][]value.Value }
 
-func (a *collectAcc) reset()     { a.v = a.v[:0] }
-func (a *collectAcc) grow(n int) { a.v = extend(a.v, n) }
+func (a *collectAcc) Reset()     { a.v = a.v[:0] }
+func (a *collectAcc) Grow(n int) { a.v = vec.Extend(a.v, n) }
 
-func (a *collectAcc) add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
+func (a *collectAcc) Add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
 	for k, i := range sel {
 		if !c.IsNull(int(i)) {
 			a.v[groups[k]] = append(a.v[groups[k]], c.Value(int(i)).Clone())
@@ -417,18 +394,18 @@ func (a *collectAcc) add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
 	return 0, nil
 }
 
-func (a *collectAcc) append(dst []byte, g int) []byte { return agg.AppendCollect(dst, a.v[g]) }
+func (a *collectAcc) Append(dst []byte, g int) []byte { return agg.AppendCollect(dst, a.v[g]) }
 
-// feedAcc computes the functions that need more than a number or a value, such as sketches.
-type feedAcc struct {
-	v     *dataflow.Value
+// Fed computes the functions that need more than a number or a value, such as sketches.
+type Fed struct {
+	call  Function
 	feeds []agg.Feed
-	// canonical makes 2 and 2.0 one value.
-	canonical bool
+	// Canonical makes 2 and 2.0 one value.
+	Canonical bool
 }
 
-// reset keeps the feeds that can be reused in the capacity of a.feeds.
-func (a *feedAcc) reset() {
+// Reset keeps the feeds that can be reused in the capacity of a.feeds.
+func (a *Fed) Reset() {
 	for i, f := range a.feeds {
 		if r, ok := f.(interface{ Reset() }); ok {
 			r.Reset()
@@ -439,28 +416,30 @@ func (a *feedAcc) reset() {
 	a.feeds = a.feeds[:0]
 }
 
-func (a *feedAcc) grow(n int) {
+// Grow implements Grouped.
+func (a *Fed) Grow(n int) {
 	for len(a.feeds) < n {
 		if next := len(a.feeds); next < cap(a.feeds) && a.feeds[:next+1][next] != nil {
 			a.feeds = a.feeds[:next+1]
 			continue
 		}
-		f, err := agg.NewFeed(a.v.Call.Fn, a.v.Arg.String(), a.v.Call.Param, a.v.Call.Fn == "top" && a.v.By != vec.Null)
+		f, err := agg.NewFeed(a.call.Name, a.call.Type, a.call.Param, a.call.Args == 2)
 		if err != nil {
-			panic(fmt.Sprintf("vecop: %s(%s): %v", a.v.Call.Fn, a.v.Call.Param, err))
+			panic(fmt.Sprintf("accum: %s(%s): %v", a.call.Name, a.call.Param, err))
 		}
 		a.feeds = append(a.feeds, f)
 	}
 }
 
-func (a *feedAcc) add(c, by *vec.Column, sel, groups []int32) (int32, error) {
+// Add implements Grouped.
+func (a *Fed) Add(c, by *vec.Column, sel, groups []int32) (int32, error) {
 	for k, i := range sel {
 		var second value.Value
 		if by != nil {
 			second = by.Value(int(i))
 		}
 		v := c.Value(int(i))
-		if a.canonical {
+		if a.Canonical {
 			v = value.Canonical(v)
 		}
 		if err := a.feeds[groups[k]].Add(v, second); err != nil {
@@ -470,4 +449,5 @@ func (a *feedAcc) add(c, by *vec.Column, sel, groups []int32) (int32, error) {
 	return 0, nil
 }
 
-func (a *feedAcc) append(dst []byte, g int) []byte { return a.feeds[g].Append(dst) }
+// Append implements Grouped.
+func (a *Fed) Append(dst []byte, g int) []byte { return a.feeds[g].Append(dst) }
