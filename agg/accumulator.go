@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/mem"
 	"github.com/tridentd/tridentd/internal/base/value"
 )
@@ -317,7 +318,7 @@ func (m Mean[N]) Value() (mean float64, ok bool) {
 func (m Mean[N]) String() string { return m.s.result(true).String() }
 
 func (m *Mean[N]) describe() (fn, typ string, err error) {
-	typ, err = funcs["avg"].Result(numberType(kindOf[N]()))
+	typ, err = funcOf(aggfunc.Avg).Result(numberType(kindOf[N]()))
 	return "avg", typ, err
 }
 func (m *Mean[N]) append(dst []byte) []byte          { return m.s.append(dst, kindOf[N](), true) }

@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/mem"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/state"
@@ -40,8 +41,8 @@ func accumulatorDecoder[V any](found []cellAt, cols []state.Column) (func([]byte
 	for i, c := range found {
 		names[i] = c.column.Name
 		want := cols[i]
-		if want.Agg == "count_if" { // its cell is a count
-			want.Agg = "count"
+		if f := aggfunc.OfColumn(want); f != nil && f.ReadAs != "" {
+			want.Agg = f.ReadAs
 		}
 		if base, _, ok := strings.Cut(want.Agg, "("); ok && c.param == "" && c.column.Agg == base {
 			want.Agg = base // a plain accumulator reads what any parameter made

@@ -440,7 +440,7 @@ func (o *momentsOf[N]) load(cells []byte, root bool) ([]byte, error) {
 }
 
 func (o *momentsOf[N]) describe(fn string) (string, string, error) {
-	typ, err := funcs[fn].Result(numberType(kindOf[N]()))
+	typ, err := funcOf(funcs[fn]).Result(numberType(kindOf[N]()))
 	return fn, typ, err
 }
 

@@ -7,9 +7,8 @@ import (
 	"strconv"
 
 	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/op/accum"
-	"github.com/tridentd/tridentd/internal/op/over"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -17,7 +16,7 @@ import (
 // is given is that of its column. The aggregations of package agg cannot retract, so they are a different type.
 type Measure[T any] struct {
 	column    state.Column
-	function  accum.Function
+	function  aggfunc.Call
 	arguments []func(dst []byte, row T) ([]byte, error)
 	where     func(T) bool // nil for all rows
 	err       error
@@ -26,8 +25,8 @@ type Measure[T any] struct {
 // Where restricts the measure to the rows for which f is true, like FILTER (WHERE ...) in SQL. The measure's own
 // functions are not called for the others, so f can guard a nil pointer.
 func (m Measure[T]) Where(f func(T) bool) Measure[T] {
-	if m.function.Name == "count" {
-		m.function = accum.Function{Name: "count_if", Type: "bool", Args: 1}
+	if m.function.Func == aggfunc.Count {
+		m.function = aggfunc.Call{Func: aggfunc.CountIf, Type: "bool", Args: 1}
 		m.arguments = append(m.arguments, func(dst []byte, _ T) ([]byte, error) {
 			return value.AppendBinary(dst, value.BoolOf(true)), nil
 		})
@@ -47,7 +46,7 @@ func checkMeasures[T any](measures []Measure[T]) error {
 		switch {
 		case m.err != nil:
 			return m.err
-		case m.function.Name == "":
+		case m.function.Func == nil:
 			return errors.New("a measure is the zero value; make it with a function such as engine.Count")
 		case slices.ContainsFunc(measures[:i], func(o Measure[T]) bool { return o.column.Name == m.column.Name }):
 			return fmt.Errorf("two measures are named %q", m.column.Name)
@@ -56,7 +55,7 @@ func checkMeasures[T any](measures []Measure[T]) error {
 	return nil
 }
 
-func describeMeasures[T any](measures []Measure[T]) (functions []accum.Function, columns []state.Column) {
+func describeMeasures[T any](measures []Measure[T]) (functions []aggfunc.Call, columns []state.Column) {
 	for _, m := range measures {
 		functions, columns = append(functions, m.function), append(columns, m.column)
 	}
@@ -80,8 +79,8 @@ func appendArguments[T any](dst []byte, measures []Measure[T], row T) (_ []byte,
 }
 
 // measureLike returns a measure, as yet without arguments, that has the column and the cells of a.
-func measureLike[T any](function string, a agg.Aggregation[T]) Measure[T] {
-	m := Measure[T]{function: accum.Function{Name: function}, err: a.Err()}
+func measureLike[T any](function *aggfunc.Func, a agg.Aggregation[T]) Measure[T] {
+	m := Measure[T]{function: aggfunc.Call{Func: function}, err: a.Err()}
 	if m.err == nil {
 		m.column = a.Columns()[0]
 	}
@@ -123,58 +122,58 @@ func withAddend[T any, N agg.Number](m Measure[T], f func(T) N) Measure[T] {
 }
 
 // Count counts the rows. With [Measure.Where] it counts those that meet a condition.
-func Count[T any](name string) Measure[T] { return measureLike("count", agg.Count[T](name)) }
+func Count[T any](name string) Measure[T] { return measureLike(aggfunc.Count, agg.Count[T](name)) }
 
 // CountDistinct counts the distinct values of f exactly, and ignores null. It stores each of them; [agg.DistinctOf]
 // estimates the number in constant space, but cannot retract.
 func CountDistinct[T, V any](name string, f func(T) V) Measure[T] {
-	return withArgument(measureLike("count_distinct", agg.Count[T](name)), f)
+	return withArgument(measureLike(aggfunc.CountDistinct, agg.Count[T](name)), f)
 }
 
 // Sum adds up f. A sum of floats is exact and rounded once, so it does not drift, and it recovers when a NaN or an
 // infinity is retracted.
 func Sum[T any, N agg.Number](name string, f func(T) N) Measure[T] {
-	return withAddend(measureLike("sum", agg.SumOf(name, f)), f)
+	return withAddend(measureLike(aggfunc.Sum, agg.SumOf(name, f)), f)
 }
 
 // Mean is the arithmetic mean of f.
 func Mean[T any, N agg.Number](name string, f func(T) N) Measure[T] {
-	return withAddend(measureLike("avg", agg.MeanOf(name, f)), f)
+	return withAddend(measureLike(aggfunc.Avg, agg.MeanOf(name, f)), f)
 }
 
 // Variance is the sample variance of f. It is null for fewer than two values.
 func Variance[T any, N agg.Number](name string, f func(T) N) Measure[T] {
-	return withAddend(measureLike("variance", agg.VarianceOf(name, f)), f)
+	return withAddend(measureLike(aggfunc.Variance, agg.VarianceOf(name, f)), f)
 }
 
 // StdDev is the sample standard deviation of f. It is null for fewer than two values.
 func StdDev[T any, N agg.Number](name string, f func(T) N) Measure[T] {
-	return withAddend(measureLike("stddev", agg.StdDevOf(name, f)), f)
+	return withAddend(measureLike(aggfunc.StdDev, agg.StdDevOf(name, f)), f)
 }
 
 // Min is the least value of f.
 func Min[T any, V agg.Ordered](name string, f func(T) V) Measure[T] {
-	return withArgument(measureLike("min", agg.MinOf(name, f)), f)
+	return withArgument(measureLike(aggfunc.Min, agg.MinOf(name, f)), f)
 }
 
 // Max is the greatest value of f.
 func Max[T any, V agg.Ordered](name string, f func(T) V) Measure[T] {
-	return withArgument(measureLike("max", agg.MaxOf(name, f)), f)
+	return withArgument(measureLike(aggfunc.Max, agg.MaxOf(name, f)), f)
 }
 
 // MinBy is the value of f in the row with the least by. Of rows that tie, it is the least value of f.
 func MinBy[T, V any, W agg.Ordered](name string, f func(T) V, by func(T) W) Measure[T] {
-	return withArgument(withArgument(measureLike("min_by", agg.MinByOf(name, f, by)), f), by)
+	return withArgument(withArgument(measureLike(aggfunc.MinBy, agg.MinByOf(name, f, by)), f), by)
 }
 
 // MaxBy is the value of f in the row with the greatest by. Of rows that tie, it is the least value of f.
 func MaxBy[T, V any, W agg.Ordered](name string, f func(T) V, by func(T) W) Measure[T] {
-	return withArgument(withArgument(measureLike("max_by", agg.MaxByOf(name, f, by)), f), by)
+	return withArgument(withArgument(measureLike(aggfunc.MaxBy, agg.MaxByOf(name, f, by)), f), by)
 }
 
 // Top is the list of the k greatest distinct values of f. For whole rows, use [TopN].
 func Top[T any, V agg.Ordered](name string, k int, f func(T) V) Measure[T] {
-	m := measureLike("top", agg.TopOf(name, k, f))
+	m := measureLike(aggfunc.Top, agg.TopOf(name, k, f))
 	m.function.Param = strconv.Itoa(k)
 	return withArgument(m, f)
 }
@@ -182,11 +181,11 @@ func Top[T any, V agg.Ordered](name string, k int, f func(T) V) Measure[T] {
 // Lag is the value of f in the row n before the current one, whatever the frame. It is null if there is no such row.
 // It is only for [Over] and [OverRows].
 func Lag[T, V any](name string, n int, f func(T) V) Measure[T] {
-	m := measureLike(over.Lag, agg.FirstOf(name, f))
+	m := measureLike(aggfunc.Lag, agg.FirstOf(name, f))
 	if m.function.Param = strconv.Itoa(n); n < 1 {
 		m.err = fmt.Errorf("measure %s: Lag looks back %d rows; it must be at least 1", name, n)
 	}
 	return withArgument(m, f)
 }
 
-func (m Measure[T]) isLag() bool { return m.function.Name == over.Lag }
+func (m Measure[T]) isLag() bool { return m.function.Func != nil && m.function.LooksBack }

@@ -3,8 +3,8 @@ package engine
 import (
 	"fmt"
 	"slices"
-	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/op/aggregate"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -74,14 +74,13 @@ func (r *report) aggregate(name string, from *trail, w *aggregate.Windows, colum
 	add(w != nil && w.Shape.Kind() == window.OfCount, arrivalOrder)
 	add(w != nil, "rows are dropped when the window's retention ends")
 	for _, c := range columns {
-		switch function, _, _ := strings.Cut(c.Agg, "("); function {
-		case "count", "min", "max", "top", "distinct", "quantile":
-		case "sum", "avg", "variance", "stddev":
-			add(c.Type == "float", "the rounding of floats in "+c.Name+" can depend on the order of the additions")
-		case "min_by", "max_by":
-			add(true, "among rows that tie, "+c.Name+" "+arrivalOrder)
-		default:
+		switch f := aggfunc.OfColumn(c); {
+		case f == nil || f.Order == aggfunc.Arrival: // nothing is known about the user's own aggregators
 			add(true, c.Name+" "+arrivalOrder)
+		case f.Order == aggfunc.Ties:
+			add(true, "among rows that tie, "+c.Name+" "+arrivalOrder)
+		case f.Order == aggfunc.Rounding:
+			add(c.Type == "float", "the rounding of floats in "+c.Name+" can depend on the order of the additions")
 		}
 	}
 	r.countsUpdates(name, from)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/dataflow"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -180,22 +181,18 @@ func (c *typeChecker) operatorCauses(st *stepDecl) (causes []string) {
 	return causes
 }
 
-func isLag(v dataflow.Value) bool { return v.Call.Fn == "lag" }
+func isLag(v dataflow.Value) bool { return v.Call.Fn.LooksBack }
 
 // functionCauses is operatorCauses for one function. An aggregate that retracts sums floats exactly, and breaks ties by
 // value.
 func functionCauses(v dataflow.Value, retracts bool) []string {
-	switch v.Call.Fn {
-	case "first", "last", "first_n", "last_n", "collect":
+	switch order := v.Call.Fn.Order; {
+	case order == aggfunc.Arrival:
 		return []string{v.Text + " " + arrivalOrder}
-	case "min_by", "max_by":
-		if !retracts {
-			return []string{"among rows that tie, " + v.Text + " " + arrivalOrder}
-		}
-	case "sum", "avg", "variance", "stddev":
-		if !retracts && (v.Arg == vec.Float || v.Arg == vec.Any) {
-			return []string{"the rounding of floats in " + v.Text + " depends on the order of the additions"}
-		}
+	case order == aggfunc.Ties && !retracts:
+		return []string{"among rows that tie, " + v.Text + " " + arrivalOrder}
+	case order == aggfunc.Rounding && !retracts && (v.Arg == vec.Float || v.Arg == vec.Any):
+		return []string{"the rounding of floats in " + v.Text + " depends on the order of the additions"}
 	}
 	return nil
 }

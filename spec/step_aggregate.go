@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/dataflow"
 	"github.com/tridentd/tridentd/internal/compile/expr"
-	"github.com/tridentd/tridentd/internal/op/accum"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -242,7 +242,7 @@ func (st *stepDecl) checkValues(c *typeChecker, p *path, values []dataflow.Value
 			continue
 		}
 		if v.Arg == vec.List {
-			c.add(d.n.place(0), "", "%s() of lists is not available", d.call.Fn)
+			c.add(d.n.place(0), "", "%s() of lists is not available", d.call.Fn.Name)
 		}
 		if first {
 			values = append(values, v)
@@ -272,10 +272,9 @@ func (st *stepDecl) checkValues(c *typeChecker, p *path, values []dataflow.Value
 // checkRetraction checks one function against the kind of aggregate and of stream.
 func (s *aggregateStep) checkRetraction(c *typeChecker, d aggDecl) {
 	switch a := s.operator; {
-	case d.call.Fn == "count_distinct" && a.Windows.Keyed():
-		c.add(d.n.place(0), "use distinct(), which is exact up to 128 values and estimates beyond that",
-			"count_distinct() is not available in sessions and count windows")
-	case a.Retractor != nil && !accum.Retracts(d.call.Fn):
+	case a.Windows.Keyed() && !d.call.Fn.In(aggfunc.KeyedWindows):
+		c.add(d.n.place(0), d.call.Fn.Instead, "%s() is not available in sessions and count windows", d.call.Fn.Name)
+	case a.Retractor != nil && !d.call.Fn.Retracts:
 		c.warn("%s: %s does not support retractions, so it also covers the rows of %s that have been replaced or deleted",
 			s.label, d.n.text, producerNames(a.Retractor.Producers))
 	}
@@ -340,7 +339,7 @@ func distinctKind() stepKind {
 		},
 		role: roleBatchAggregate,
 		parse: func(_ *modeler, st *stepDecl, _ *node) stepOp {
-			st.aggs = []aggDecl{{n: st.n, call: &expr.Aggregate{Fn: "count"}}}
+			st.aggs = []aggDecl{{n: st.n, call: &expr.Aggregate{Fn: aggfunc.Count}}}
 			return &distinctStep{aggregateStep{stepDecl: st}, groupByStep{newFieldList(st)}}
 		},
 	}

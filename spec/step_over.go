@@ -6,8 +6,6 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/dataflow"
-	"github.com/tridentd/tridentd/internal/op/accum"
-	"github.com/tridentd/tridentd/internal/op/over"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -61,9 +59,9 @@ func parseOver(b *modeler, st *stepDecl, _ *node) stepOp {
 	}
 	for _, d := range st.aggs {
 		b.settable(d.name, d.n.keyAt)
-		if fn := d.call.Fn; fn != over.Lag && !accum.Retracts(fn) && (updating || s.rows != nil || s.span != nil) {
+		if fn := d.call.Fn; !fn.Retracts && (updating || s.rows != nil || s.span != nil) {
 			b.add(d.n.place(0), "use lag(), min_by(), max_by() or count_distinct(), or remove by, rows and range",
-				"%s() does not support retractions, which a moving or changing frame needs", fn)
+				"%s() does not support retractions, which a moving or changing frame needs", fn.Name)
 		}
 	}
 	return s

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -190,7 +191,7 @@ func (p *Plan) explainGrowth(x *Explanation) {
 			continue
 		}
 		s := &cmp.Or(e.Output, e.State).Schema
-		switch collects := slices.ContainsFunc(s.Values, func(c state.Column) bool { return c.Agg == "collect" }); {
+		switch collects := slices.ContainsFunc(s.Values, aggfunc.HoldsLongList); {
 		case e.Operator != nil:
 			if g, ok := e.Operator().(Growing); ok {
 				grows(s, g.Grows(len(e.State.Schema.Key) > 0))

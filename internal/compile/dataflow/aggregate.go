@@ -3,10 +3,9 @@ package dataflow
 import (
 	"slices"
 
-	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/expr"
-	"github.com/tridentd/tridentd/internal/op/accum"
 	"github.com/tridentd/tridentd/internal/op/aggregate"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -50,7 +49,7 @@ func (e *Env) CheckCall(name, text string, call *expr.Aggregate) (Value, expr.Er
 	for i, x := range call.Args {
 		arg, _ := e.Check(x) // call.Check has accepted it
 		switch kinds[i] = arg.Kind; {
-		case call.Fn == "count_if":
+		case call.Fn.Takes[i] == aggfunc.Condition:
 			kinds[i] = vec.Bool
 		case arg.Kind == vec.Null:
 			kinds[i] = vec.Any
@@ -59,34 +58,20 @@ func (e *Env) CheckCall(name, text string, call *expr.Aggregate) (Value, expr.Er
 	return Value{Field: Field{name, t}, Call: call, Text: text, Arg: kinds[0], By: kinds[1]}, nil
 }
 
-// exact reports whether merging partial results is associative to the last bit.
-func (v Value) exact() bool {
-	f, ok := agg.Lookup(v.Call.Fn)
-	if !ok {
-		panic("dataflow: unknown aggregate " + v.Call.Fn)
-	}
-	arg := ""
-	if f.MaxArgs > 0 {
-		arg = v.Arg.String()
-	}
-	return f.Exact(arg)
-}
-
 // Exact reports whether the results depend neither on the order of the rows nor on how they are grouped for merging.
 func (a *Aggregate) Exact() bool {
-	return !slices.ContainsFunc(a.Values, func(v Value) bool { return !v.exact() })
+	return !slices.ContainsFunc(a.Values, func(v Value) bool { return !v.Call.Fn.Exact(v.Arg) })
 }
 
 // HasLists is agg.HasLists for the aggregate's cells.
 func (a *Aggregate) HasLists() bool {
-	return slices.ContainsFunc(a.Values, func(v Value) bool { return v.Call.Fn == "collect" })
+	return slices.ContainsFunc(a.Values, func(v Value) bool { return v.Call.Fn.LongList })
 }
 
 // appendable is agg.Appendable for the aggregate's cells.
 func (a *Aggregate) appendable() bool {
 	return a.HasLists() && !slices.ContainsFunc(a.Values, func(v Value) bool {
-		fn := v.Call.Fn
-		return !v.exact() && fn != "collect" && fn != "first" && fn != "last"
+		return !v.Call.Fn.Exact(v.Arg) && !v.Call.Fn.MergesInOrder
 	})
 }
 
@@ -111,7 +96,7 @@ func (a *Aggregate) Retracts() bool {
 }
 
 // CountsDistinct reports whether the function is count_distinct.
-func (v Value) CountsDistinct() bool { return v.Call.Fn == "count_distinct" }
+func (v Value) CountsDistinct() bool { return v.Call.Fn.OncePerValue }
 
 // FiltersDistinct reports whether the values of count_distinct pass through an exchange of their own, just before that
 // of the aggregate. It turns the first occurrence of a value in a group into a count of one.
@@ -129,11 +114,11 @@ func (a *Aggregate) Retraction() aggregate.Retracting {
 }
 
 // Function describes the call to the accumulators.
-func (v Value) Function() accum.Function {
-	return accum.Function{Name: v.Call.Fn, Type: v.Arg.String(), Param: v.Call.Param, Args: len(v.Call.Args)}
+func (v Value) Function() aggfunc.Call {
+	return aggfunc.Call{Func: v.Call.Fn, Type: v.Arg.String(), Param: v.Call.Param, Args: len(v.Call.Args)}
 }
 
-func functionsOf(values []Value) (all []accum.Function) {
+func functionsOf(values []Value) (all []aggfunc.Call) {
 	for _, v := range values {
 		all = append(all, v.Function())
 	}
@@ -144,11 +129,7 @@ func functionsOf(values []Value) (all []accum.Function) {
 func (a *Aggregate) ValueColumns() []state.Column {
 	var all []state.Column
 	for _, v := range a.Values {
-		c := state.Column{Name: v.Name, Type: v.Type.Kind.String(), Agg: v.Call.Fn}
-		if v.Call.Param != "" {
-			c.Agg += "(" + v.Call.Param + ")"
-		}
-		all = append(all, c)
+		all = append(all, state.Column{Name: v.Name, Type: v.Type.Kind.String(), Agg: v.Call.Name()})
 	}
 	return all
 }

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/compile/expr"
-	"github.com/tridentd/tridentd/internal/op/accum"
 )
 
 // Derivation says how some aggregates follow from the stored rows of others, without the sources.
@@ -45,7 +44,7 @@ func (g *Graph) Derive(states []string) (d Derivation, ok bool) {
 
 func (a *Aggregate) dependsOnlyOnRows() bool {
 	return a.State.TTL == nil && !slices.ContainsFunc(a.Values, func(v Value) bool {
-		return !accum.Retracts(v.Call.Fn) || usesBatch(v.Call.Args...)
+		return !v.Call.Fn.Retracts || usesBatch(v.Call.Args...)
 	})
 }
 

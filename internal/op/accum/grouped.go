@@ -6,6 +6,7 @@ import (
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 )
@@ -23,35 +24,8 @@ type Grouped interface {
 	Append(dst []byte, group int) []byte
 }
 
-// NewGrouped returns the accumulator of a call whose arguments have the given kinds.
-func NewGrouped(f Function, arg, by vec.Kind) Grouped {
-	switch fn := f.Name; fn {
-	case "count":
-		return &countAcc{}
-	case "count_if":
-		return &countIfAcc{}
-	case "sum", "avg":
-		return newSum(fn == "avg", arg)
-	case "min", "max":
-		return newExtreme(fn == "max", arg)
-	case "first":
-		return &firstAcc{}
-	case "last":
-		return &lastAcc{}
-	case "collect":
-		return &collectAcc{}
-	case "count_distinct":
-		return &countAcc{}
-	case "min_by", "max_by":
-		if by == vec.Int || by == vec.Time {
-			return &byAcc{max: fn == "max_by", time: by == vec.Time}
-		}
-	}
-	return &Fed{call: f}
-}
-
-func newSum(mean bool, arg vec.Kind) Grouped {
-	switch arg {
+func newSum(c aggfunc.Call, arg, _ vec.Kind) Grouped {
+	switch mean := c.Func == aggfunc.Avg; arg {
 	case vec.Int:
 		return &intSumAcc{mean: mean}
 	case vec.Float:
@@ -63,8 +37,8 @@ func newSum(mean bool, arg vec.Kind) Grouped {
 	}
 }
 
-func newExtreme(max bool, arg vec.Kind) Grouped {
-	switch arg {
+func newExtreme(c aggfunc.Call, arg, _ vec.Kind) Grouped {
+	switch max := c.Func == aggfunc.Max; arg {
 	case vec.Int:
 		return &intExtremeAcc{max: max}
 	case vec.Time:
@@ -398,11 +372,13 @@ func (a *collectAcc) Append(dst []byte, g int) []byte { return agg.AppendCollect
 
 // Fed computes the functions that need more than a number or a value, such as sketches.
 type Fed struct {
-	call  Function
+	call  aggfunc.Call
 	feeds []agg.Feed
 	// Canonical makes 2 and 2.0 one value.
 	Canonical bool
 }
+
+func newFed(c aggfunc.Call, _, _ vec.Kind) Grouped { return &Fed{call: c} }
 
 // Reset keeps the feeds that can be reused in the capacity of a.feeds.
 func (a *Fed) Reset() {

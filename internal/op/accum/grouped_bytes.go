@@ -2,6 +2,7 @@ package accum
 
 import (
 	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 )
@@ -76,6 +77,13 @@ type byAcc struct {
 	best      []value.Instant // an int is held as nanoseconds
 	values    slab            // in the row encoding
 	encoded   []byte
+}
+
+func newBy(c aggfunc.Call, arg, by vec.Kind) Grouped {
+	if by != vec.Int && by != vec.Time {
+		return newFed(c, arg, by)
+	}
+	return &byAcc{max: c.Func == aggfunc.MaxBy, time: by == vec.Time}
 }
 
 func (a *byAcc) Reset() {

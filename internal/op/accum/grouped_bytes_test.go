@@ -6,13 +6,14 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 )
 
 func TestByAccumulatorWritesTheCellsOfItsFeed(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		f := Function{Name: rapid.SampledFrom([]string{"min_by", "max_by"}).Draw(t, "function"), Type: "string", Args: 2}
+		f := aggfunc.Call{Func: rapid.SampledFrom([]*aggfunc.Func{aggfunc.MinBy, aggfunc.MaxBy}).Draw(t, "function"), Type: "string", Args: 2}
 		kind := rapid.SampledFrom([]vec.Kind{vec.Int, vec.Time}).Draw(t, "by")
 		got, want := NewGrouped(f, vec.String, kind).(*byAcc), &Fed{call: f}
 		for range 2 {

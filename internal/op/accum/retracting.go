@@ -10,6 +10,7 @@ import (
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -19,21 +20,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// Function is one aggregate function of an aggregate.Retracting.
-type Function struct {
-	Name  string
-	Type  string // of the first argument, as state.Column names it
-	Param string // the constant argument, if there is one
-	Args  int    // how many arguments each row has for it
-}
-
-// Retracts reports whether a function can take a row back. The others see every insert and ignore retractions.
-func Retracts(name string) bool {
-	_, folds := NewRetracting(Function{Name: name}).(*fold)
-	return !folds
-}
-
-// Retracting computes one function for one group at a time.
+// Retracting computes one function for one group at a time. If the function cannot retract, it ignores retractions.
 type Retracting interface {
 	// Load starts a group from what save returned, or from nil.
 	Load(f *btree.Forest, b []byte) error
@@ -47,19 +34,13 @@ type Retracting interface {
 	Clear()
 }
 
-func NewRetracting(f Function) Retracting {
-	switch f.Name {
-	case "count", "count_if":
-		return &counter{conditional: f.Args > 0}
-	case "sum", "avg", "variance", "stddev":
-		return &totals{Function: f}
-	case "min", "min_by", "count_distinct":
-		return &ordered{Function: f, compare: updating.ByValues()}
-	case "max", "max_by", "top":
-		return &ordered{Function: f, compare: updating.ByValues(true)}
-	}
-	return &fold{Function: f}
+func newCounter(c aggfunc.Call) Retracting { return &counter{conditional: c.Args > 0} }
+func newTotals(c aggfunc.Call) Retracting  { return &totals{Call: c} }
+func leastFirst(c aggfunc.Call) Retracting { return &ordered{Call: c, compare: updating.ByValues()} }
+func greatestFirst(c aggfunc.Call) Retracting {
+	return &ordered{Call: c, compare: updating.ByValues(true)}
 }
+func newFold(c aggfunc.Call) Retracting { return &fold{Call: c} }
 
 type counter struct {
 	conditional bool
@@ -92,7 +73,7 @@ func (a *counter) Save() []byte {
 }
 
 type totals struct {
-	Function
+	aggfunc.Call
 	sums agg.Totals
 	buf  []byte
 }
@@ -114,7 +95,7 @@ func (a *totals) Save() []byte {
 // ordered keeps all values of a group, best first. An entry is the value that decides the order, followed by the first
 // argument if there are two. Of rows that tie, min_by and max_by therefore return the least first argument.
 type ordered struct {
-	Function
+	aggfunc.Call
 	compare  func(a, b []byte) int
 	values   updating.Multiset
 	distinct int64
@@ -133,7 +114,7 @@ func (a *ordered) Load(f *btree.Forest, b []byte) error {
 func (a *ordered) Add(x, by value.Value, retract bool) error {
 	var entry []byte
 	switch {
-	case a.Args == 2 && by.IsNull(), x.IsNull() && (a.Args == 1 || a.Name == "top"):
+	case a.Args == 2 && by.IsNull(), x.IsNull() && (a.Args == 1 || a.Func == aggfunc.Top):
 		return nil
 	case a.Args == 2:
 		entry = value.AppendBinary(entry, by)
@@ -144,24 +125,24 @@ func (a *ordered) Add(x, by value.Value, retract bool) error {
 }
 
 func (a *ordered) Result(dst []byte) ([]byte, error) {
-	if a.Name == "count_distinct" {
+	if a.Func == aggfunc.CountDistinct {
 		return agg.AppendCount(dst, a.distinct), nil
 	}
 	best, err := a.best()
 	if err != nil {
 		return dst, err
 	}
-	if a.Name == "min" || a.Name == "max" {
+	if a.Func == aggfunc.Min || a.Func == aggfunc.Max {
 		best = append(best, [2]value.Value{}) // null, for a group without values
-		return agg.AppendMinMax(dst, a.Name == "max", best[0][0]), nil
+		return agg.AppendMinMax(dst, a.Func == aggfunc.Max, best[0][0]), nil
 	}
-	return appendFed(dst, a.Function, best...)
+	return appendFed(dst, a.Call, best...)
 }
 
 // best returns the arguments of the rows that decide the result: one, or for top as many distinct ones as it keeps.
 func (a *ordered) best() (rows [][2]value.Value, err error) {
 	want := 1
-	if a.Name == "top" {
+	if a.Func == aggfunc.Top {
 		if want, err = strconv.Atoi(a.Param); err != nil {
 			return nil, err
 		}
@@ -193,7 +174,7 @@ func (a *ordered) Clear() {
 }
 
 // appendFed appends the cell that a function with an agg.Feed has for the given arguments.
-func appendFed(dst []byte, f Function, rows ...[2]value.Value) ([]byte, error) {
+func appendFed(dst []byte, f aggfunc.Call, rows ...[2]value.Value) ([]byte, error) {
 	feed, err := agg.NewFeed(f.Name, f.Type, f.Param, f.Args == 2)
 	if err != nil {
 		return dst, err
@@ -208,7 +189,7 @@ func appendFed(dst []byte, f Function, rows ...[2]value.Value) ([]byte, error) {
 
 // fold is a function that cannot retract. Its state is its cell.
 type fold struct {
-	Function
+	aggfunc.Call
 	cell    []byte
 	inserts [][2]value.Value // of this batch
 }
@@ -240,28 +221,31 @@ func (a *fold) delta() ([]byte, error) {
 	if n := len(a.inserts); n > 0 {
 		first, last = a.inserts[0][0], a.inserts[n-1][0]
 	}
-	switch a.Name {
-	case "first":
+	switch a.Func {
+	case aggfunc.First:
 		return agg.AppendFirst(nil, first), nil
-	case "last":
+	case aggfunc.Last:
 		return agg.AppendLast(nil, last), nil
-	case "collect":
+	case aggfunc.Collect:
 		all := make([]value.Value, len(a.inserts))
 		for i, r := range a.inserts {
 			all[i] = r[0]
 		}
 		return agg.AppendCollect(nil, all), nil
 	}
-	return appendFed(nil, a.Function, a.inserts...)
+	return appendFed(nil, a.Call, a.inserts...)
 }
 
 func (a *fold) Save() []byte { return a.cell }
 func (a *fold) Clear()       { a.cell, a.inserts = nil, a.inserts[:0] }
 
 // Growth says what the accumulators of functions grow with.
-func Growth(functions []Function, keyed bool) string {
+func Growth(functions []aggfunc.Call, keyed bool) string {
 	for _, f := range functions {
-		if _, ordered := NewRetracting(f).(*ordered); ordered || f.Name == "collect" {
+		if f.LooksBack {
+			continue
+		}
+		if _, ordered := NewRetracting(f).(*ordered); ordered || f.LongList {
 			return "grows with the number of keys and values, because " + f.Name + "() keeps every value"
 		}
 	}
@@ -276,7 +260,8 @@ type functionError struct {
 
 func (e *functionError) Error() string { return e.name + "(): " + e.err.Error() }
 
-func Overflow(f Function, err error) error {
+// Overflow attributes an error of an accumulator to its function. See Failure.
+func Overflow(f aggfunc.Call, err error) error {
 	if _, ok := errors.AsType[*batch.Error](err); ok {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/accum"
@@ -22,7 +23,7 @@ import (
 // A row is a stamp (AppendStamp), if Stamped says so, followed by the arguments of all functions in the row encoding. The results
 // are ordinary cells (package agg).
 type Retracting struct {
-	Functions []accum.Function
+	Functions []aggfunc.Call
 	// TTL is how long after its last change a group expires, in nanoseconds; 0 means never.
 	TTL   int64
 	Clock plan.Clock // of the TTL
@@ -32,7 +33,7 @@ type Retracting struct {
 // Stamped reports whether rows begin with a stamp. It makes each new version of a row differ from the previous one, so
 // that a version with the same arguments still renews the TTL and reaches the functions that cannot retract.
 func (a Retracting) Stamped() bool {
-	return a.TTL > 0 || slices.ContainsFunc(a.Functions, func(f accum.Function) bool { return !accum.Retracts(f.Name) })
+	return a.TTL > 0 || slices.ContainsFunc(a.Functions, func(f aggfunc.Call) bool { return !f.Retracts })
 }
 
 // instant orders batches. The txid alone does not, because a rebuilt state comes from a replay with txids of its own.

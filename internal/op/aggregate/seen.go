@@ -7,9 +7,9 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/op/accum"
 	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -70,11 +70,11 @@ func MergeFunctionSets(dst, a, b []byte) ([]byte, error) {
 }
 
 // SeenSchema returns the schema of a Seen, given that of the aggregate and its functions.
-func SeenSchema(results state.Schema, functions []accum.Function) state.Schema {
+func SeenSchema(results state.Schema, functions []aggfunc.Call) state.Schema {
 	key := append(slices.Clone(results.Key), state.Column{Name: "bucket", Type: "any"})
 	s := state.Schema{Name: results.Name + plan.SeenSuffix, Kind: "opaque", Key: key}
 	for i, f := range functions {
-		if f.Name == "count_distinct" {
+		if f.OncePerValue {
 			s.Values = append(s.Values, state.Column{Name: fmt.Sprintf("values of function %d", i), Type: f.Type})
 		}
 	}

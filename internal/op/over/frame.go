@@ -1,9 +1,11 @@
 package over
 
 import (
+	"slices"
 	"strconv"
 
 	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/accum"
@@ -18,7 +20,7 @@ import (
 // row is all rows of its key up to it.
 type Frame struct {
 	// Functions are aggregates, and "lag", whose Param says how many rows it looks back, regardless of the frame.
-	Functions []accum.Function
+	Functions []aggfunc.Call
 	// Rows is the size of the frame: the row and those before it.
 	Rows int64
 	// Range is the length of the frame in nanoseconds: it holds the rows whose times are at most this much before the
@@ -26,19 +28,11 @@ type Frame struct {
 	Range int64
 }
 
-// Lag is the name of the function that returns a value of an earlier row.
-const Lag = "lag"
-
 // Cumulative reports whether the frame has aggregates that cover all earlier rows.
 func (f Frame) Cumulative() bool { return f.Rows == 0 && f.Range == 0 && f.aggregates() }
 
 func (f Frame) aggregates() bool {
-	for _, fn := range f.Functions {
-		if fn.Name != Lag {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(f.Functions, func(c aggfunc.Call) bool { return !c.LooksBack })
 }
 
 // InstallTimed makes e the exchange of a Timed. It returns the state of the rows; the caller sets its TimeSources.
@@ -66,7 +60,7 @@ func newFrameValues(f Frame) frameValues {
 	}
 	v := frameValues{Frame: f, accumulators: make([]accum.Retracting, len(f.Functions)), lags: make([]int64, len(f.Functions))}
 	for i, fn := range f.Functions {
-		if v.args += fn.Args; fn.Name != Lag {
+		if v.args += fn.Args; !fn.LooksBack {
 			v.accumulators[i] = accum.NewRetracting(fn)
 			continue
 		}

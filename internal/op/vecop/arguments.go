@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/dataflow"
@@ -32,7 +33,7 @@ func (t *task) newArguments(d dataflow.Site, keys []int, values []dataflow.Value
 	for i, v := range values {
 		s.args = append(s.args, s.newArgument(d.Scope, v.Call, 0, v.Arg))
 		s.bys = append(s.bys, s.newArgument(d.Scope, v.Call, 1, v.By))
-		if v.Call.Fn != "count" && v.Call.Fn != "distinct" {
+		if len(v.Call.Args) > 0 && !v.Call.Fn.Hashes {
 			s.stored = append(s.stored, s.args[i].column, s.bys[i].column)
 		}
 	}
@@ -61,7 +62,7 @@ func (s *arguments) newArgument(scope *expr.Scope, call *expr.Aggregate, n int, 
 	if kind == vec.Any {
 		return argument{compiled(expr.Compile(x, scope)), new(vec.Column)}
 	}
-	return argument{compiled(expr.CompileAs(x, scope, call.Fn+"()", vec.Type{Kind: kind})), new(vec.Column)}
+	return argument{compiled(expr.CompileAs(x, scope, call.Fn.Name+"()", vec.Type{Kind: kind})), new(vec.Column)}
 }
 
 // evalArguments computes the arguments of all functions and returns the rows for which they are valid.
@@ -74,19 +75,11 @@ func (s *arguments) evalArguments(sel []int32) []int32 {
 		}
 	}
 	for i := range s.args {
-		if v := &s.values[i]; v.Arg == vec.Any && takesNumbers(v.Call.Fn) {
+		if v := &s.values[i]; v.Arg == vec.Any && v.Call.Fn.Takes[0] == aggfunc.Number {
 			sel = s.onlyNumbers(sel, s.args[i].column, v.Text)
 		}
 	}
 	return s.withinRowLimit(sel, s.stored)
-}
-
-func takesNumbers(fn string) bool {
-	switch fn {
-	case "sum", "avg", "quantile", "variance", "stddev":
-		return true
-	}
-	return false
 }
 
 // onlyNumbers rejects the rows whose value in c is neither a number nor null.

@@ -73,7 +73,7 @@ func countsUntyped(op dataflow.Operator) bool {
 	return ok && slices.ContainsFunc(a.Values, func(v dataflow.Value) bool { return isUntypedDistinct(&v) })
 }
 
-func isUntypedDistinct(v *dataflow.Value) bool { return v.Call.Fn == "distinct" && v.Arg == vec.Any }
+func isUntypedDistinct(v *dataflow.Value) bool { return v.Call.Fn.Hashes && v.Arg == vec.Any }
 
 // hasSplitKeys reports whether a state of op has a key that the current semantics would encode differently. The values
 // that distinct() has counted are stored only as hashes, so any of its rows may have one.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -270,7 +271,7 @@ func (r *resolver) holdsListsOfKeptOwner(name string) bool {
 		return false
 	}
 	return slices.ContainsFunc(r.stored, func(s state.Schema) bool {
-		return s.Name == owner && slices.ContainsFunc(s.Values, func(c state.Column) bool { return c.Agg == "collect" })
+		return s.Name == owner && slices.ContainsFunc(s.Values, aggfunc.HoldsLongList)
 	})
 }
 

@@ -19,7 +19,7 @@ var deterministic = []string{
 	"internal/operate/datadir/edit", "internal/compile/dataflow", "internal/runtime/exchange", "internal/compile/expr/ast", "internal/op/vecop",
 	"internal/op/btree", "internal/op/longlist", "internal/op/accum", "internal/op/aggregate", "internal/op/asof", "internal/op/cdc",
 	"internal/op/dedup", "internal/op/join", "internal/op/keyedwindow", "internal/op/opstate", "internal/op/over",
-	"internal/op/topn", "internal/op/ttl", "internal/op/updating", "internal/op/upsert",
+	"internal/op/topn", "internal/op/ttl", "internal/op/updating", "internal/op/upsert", "internal/base/aggfunc",
 	"pebblestate", "replay", "spec", "state", "txstate", "window",
 }
 
@@ -32,7 +32,7 @@ var pure = []string{
 	"internal/operate/datadir/edit", "internal/compile/dataflow", "internal/runtime/exchange", "internal/compile/expr/ast", "internal/op/vecop",
 	"internal/op/btree", "internal/op/longlist", "internal/op/accum", "internal/op/aggregate", "internal/op/asof", "internal/op/cdc",
 	"internal/op/dedup", "internal/op/join", "internal/op/keyedwindow", "internal/op/opstate", "internal/op/over",
-	"internal/op/topn", "internal/op/ttl", "internal/op/updating", "internal/op/upsert",
+	"internal/op/topn", "internal/op/ttl", "internal/op/updating", "internal/op/upsert", "internal/base/aggfunc",
 	"spec", "state", "txstate", "window",
 }
 

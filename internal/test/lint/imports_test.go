@@ -54,7 +54,7 @@ var table = map[string]rule{
 	"emitter":     {clients: []string{hclog}},
 	"codec":       {},
 	"state":       {ours: []string{"window"}, clients: []string{xxhash}, bare: true},
-	"agg":         {ours: []string{"state"}, clients: []string{xxhash}},
+	"agg":         {ours: []string{"internal/base/aggfunc", "internal/base/vec", "state"}, clients: []string{xxhash}},
 	"sink":        {},
 	"bucket":      {},
 
@@ -88,7 +88,9 @@ var table = map[string]rule{
 		},
 	},
 	"internal/compile/expr": {
-		ours:    []string{"internal/compile/expr/ast", "internal/format/jsonvalue", "internal/base/vec"},
+		ours: []string{
+			"internal/base/aggfunc", "internal/base/vec", "internal/compile/expr/ast", "internal/format/jsonvalue",
+		},
 		clients: []string{xxhash, exprLang + "/file", exprLang + "/parser/operator"},
 	},
 	"internal/client/redisdb": {
@@ -229,18 +231,18 @@ var table = map[string]rule{
 	},
 	"internal/compile/dataflow": {
 		ours: []string{
-			"agg", "internal/base/vec", "internal/compile/expr", "internal/format/debezium", "internal/op/accum",
+			"internal/base/aggfunc", "internal/base/vec", "internal/compile/expr", "internal/format/debezium",
 			"internal/op/aggregate", "internal/op/asof", "internal/op/cdc", "internal/op/join", "internal/op/opstate",
 			"internal/op/over", "internal/op/ttl", "internal/op/upsert", "internal/plan", "state", "window",
 		},
 	},
 	"internal/op/vecop": {
 		ours: []string{
-			"agg", "internal/base/vec", "internal/compile/dataflow", "internal/compile/expr", "internal/format/debezium",
-			"internal/format/jsonvalue", "internal/op/accum", "internal/op/aggregate", "internal/op/asof",
-			"internal/op/cdc", "internal/op/dedup", "internal/op/join", "internal/op/keyedwindow", "internal/op/over",
-			"internal/op/topn", "internal/op/ttl", "internal/op/updating", "internal/op/upsert", "internal/plan", "sink",
-			"state", "txstate", "window",
+			"agg", "internal/base/aggfunc", "internal/base/vec", "internal/compile/dataflow", "internal/compile/expr",
+			"internal/format/debezium", "internal/format/jsonvalue", "internal/op/accum", "internal/op/aggregate",
+			"internal/op/asof", "internal/op/cdc", "internal/op/dedup", "internal/op/join", "internal/op/keyedwindow",
+			"internal/op/over", "internal/op/topn", "internal/op/ttl", "internal/op/updating", "internal/op/upsert",
+			"internal/plan", "sink", "state", "txstate", "window",
 		},
 		clients: []string{xxhash},
 	},
@@ -283,7 +285,8 @@ var table = map[string]rule{
 	"cli": {ours: []string{"engine", "internal/operate/command", "internal/base/quiet"}},
 	"internal/plan": {
 		ours: []string{
-			"emitter", "internal/client/fabric", "internal/base/humanize", "sink", "sink/deadletter", "state", "txstate",
+			"emitter", "internal/base/aggfunc", "internal/base/humanize", "internal/client/fabric", "sink",
+			"sink/deadletter", "state", "txstate",
 		},
 		clients: []string{hclog, xxhash},
 	},
@@ -294,19 +297,19 @@ var table = map[string]rule{
 		},
 		clients: []string{xxhash, hclog},
 	},
-	"internal/plan/plandiff":     {ours: []string{"internal/plan", "state"}},
+	"internal/plan/plandiff":     {ours: []string{"internal/base/aggfunc", "internal/plan", "state"}},
 	"internal/op/btree":          {},
 	"internal/op/cdc":            {ours: []string{"internal/format/debezium", "internal/op/btree", "internal/plan", "state"}},
 	"internal/test/differential": {},
 	"internal/op/longlist":       {ours: []string{"agg"}},
 	"internal/op/accum": {ours: []string{
-		"agg", "internal/base/vec", "internal/op/btree", "internal/op/opstate", "internal/op/updating",
-		"internal/plan",
+		"agg", "internal/base/aggfunc", "internal/base/vec", "internal/op/btree", "internal/op/opstate",
+		"internal/op/updating", "internal/plan",
 	}},
 	"internal/op/aggregate": {
 		ours: []string{
-			"internal/op/accum", "internal/op/keyedwindow", "internal/op/opstate", "internal/op/updating",
-			"internal/plan", "state", "window",
+			"internal/base/aggfunc", "internal/op/accum", "internal/op/keyedwindow", "internal/op/opstate",
+			"internal/op/updating", "internal/plan", "state", "window",
 		},
 	},
 	"internal/op/asof":  {ours: []string{"internal/op/opstate", "internal/op/updating", "internal/plan", "state", "txstate"}},
@@ -323,19 +326,20 @@ var table = map[string]rule{
 	"internal/op/optest":      {ours: []string{"internal/plan", "txstate"}},
 	"internal/op/over": {
 		ours: []string{
-			"agg", "internal/op/accum", "internal/op/btree", "internal/op/opstate", "internal/op/updating",
-			"internal/plan", "state",
+			"agg", "internal/base/aggfunc", "internal/op/accum", "internal/op/btree", "internal/op/opstate",
+			"internal/op/updating", "internal/plan", "state",
 		},
 	},
 	"internal/op/topn":       {ours: []string{"internal/op/opstate", "internal/op/updating", "internal/plan", "state"}},
 	"internal/op/ttl":        {ours: []string{"internal/op/opstate", "internal/plan", "state", "txstate"}},
 	"internal/op/updating":   {ours: []string{"internal/op/btree", "internal/op/opstate", "internal/plan", "state"}},
 	"internal/op/upsert":     {ours: []string{"internal/op/opstate", "internal/op/updating", "internal/plan", "state"}},
+	"internal/base/aggfunc":  {ours: []string{"internal/base/vec", "state"}},
 	"internal/test/model":    {clients: []string{xxhash}},
 	"internal/runtime/query": {ours: []string{"agg", "internal/format/jsonvalue", "internal/base/vec", "pebblestate", "state"}},
 	"engine": {
 		ours: []string{
-			"agg", "codec", "emitter", "internal/format/debezium", "internal/op/accum", "internal/op/aggregate",
+			"agg", "codec", "emitter", "internal/base/aggfunc", "internal/format/debezium", "internal/op/aggregate",
 			"internal/op/asof", "internal/op/cdc", "internal/op/dedup", "internal/op/join", "internal/op/keyedwindow",
 			"internal/op/over", "internal/op/topn", "internal/op/ttl", "internal/op/updating", "internal/op/upsert",
 			"internal/operate/datadir/edit", "internal/plan", "internal/plan/plandiff", "internal/runtime/exec",
@@ -386,13 +390,12 @@ var table = map[string]rule{
 	"spec": {
 		ours: []string{
 			"bucket", "connect/kafka", "connect/schema", "connect/zookeeper", "connector", "emitter", "emitter/file",
-			"emitter/file/container", "emitter/gen", "emitter/kafka", "engine", "internal/base/vec",
-			"internal/compile/dataflow", "internal/compile/expr", "internal/format/debezium",
-			"internal/format/debezium/debeziumavro", "internal/format/schemacodec", "internal/op/accum",
-			"internal/op/aggregate", "internal/op/join", "internal/op/over", "internal/op/schemadecode",
-			"internal/op/vecop", "internal/plan", "sink", "sink/deadletter", "sink/filesink", "sink/httpsink",
-			"sink/kafkasink", "sink/sqlsink", "state", "state/redisstate", "state/sqlstate", "txstate",
-			"txstate/kafkajournal", "txstate/pgjournal", "window",
+			"emitter/file/container", "emitter/gen", "emitter/kafka", "engine", "internal/base/aggfunc",
+			"internal/base/vec", "internal/compile/dataflow", "internal/compile/expr", "internal/format/debezium",
+			"internal/format/debezium/debeziumavro", "internal/format/schemacodec", "internal/op/aggregate",
+			"internal/op/join", "internal/op/schemadecode", "internal/op/vecop", "internal/plan", "sink",
+			"sink/deadletter", "sink/filesink", "sink/httpsink", "sink/kafkasink", "sink/sqlsink", "state",
+			"state/redisstate", "state/sqlstate", "txstate", "txstate/kafkajournal", "txstate/pgjournal", "window",
 		},
 		clients: []string{xxhash, yaml, "golang.org/x/text"},
 	},

@@ -1,0 +1,206 @@
+// Package aggfunc is the table of aggregate functions. Each function is one entry, which holds all that front ends,
+// planners and operators need to know about it besides how to compute it. Signatures are checked on types, so the
+// table serves every language.
+//
+// The package is in base because the public package agg and the physical plan read it too.
+package aggfunc
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/state"
+)
+
+// Func is the entry of one function. Entries are compared by address and never changed.
+type Func struct {
+	Name string
+
+	// Takes has the class of each argument that is computed for every row.
+	Takes []Class
+	// Constant, if set, is written as the second argument, between those of Takes.
+	Constant Constant
+	// Optional says that the last argument may be left out.
+	Optional bool
+	// result returns the type of the result for valid arguments. If it is nil, that is the type of the first.
+	result func(args []Type) Type
+
+	// Order says how the order of the rows can show in the result.
+	Order Order
+	// Retracts says that the function can take a row back. The others see every insert and ignore retractions.
+	Retracts bool
+	// MergesInOrder says that partial results may be grouped in any way for merging, as long as their order stays.
+	MergesInOrder bool
+	// LongList says that the result is a list of all values. It is stored in chunks once it is long.
+	LongList bool
+	// Hashes says that the function keeps only hashes of its values.
+	Hashes bool
+	// OncePerValue says that the function counts distinct values. Unless the aggregate retracts, a filter in front of it
+	// passes each value of a group once.
+	OncePerValue bool
+	// LooksBack says that the result is the argument of an earlier row, whatever the frame. There is no accumulator.
+	LooksBack bool
+	// ReadAs, if set, names the function whose Go accumulator reads the stored cells.
+	ReadAs string
+
+	// NotIn has the places where the function is not available, and Instead says what to use there.
+	NotIn   Place
+	Instead string
+}
+
+// Place is a set of the places where functions are called.
+type Place uint8
+
+// The places.
+const (
+	Groups       Place = 1 << iota // an aggregate without windows, or with tumbling or sliding ones
+	KeyedWindows                   // an aggregate over sessions or count windows
+	Frames                         // an OVER window
+)
+
+// Order says how the order of the rows can show in a result. An accumulator that retracts sums floats exactly and
+// breaks ties by value, so only Arrival applies to it.
+type Order uint8
+
+// The ways in which order can matter.
+const (
+	Never    Order = iota
+	Rounding       // in the rounding of floats
+	Ties           // in which of several equally good rows is chosen
+	Arrival        // always
+)
+
+// Class is a set of types that an argument may have. Its value describes it in errors.
+type Class string
+
+// The classes.
+const (
+	Anything  Class = "any value"
+	Condition Class = "a condition"
+	Number    Class = "a number"
+	Ordered   Class = "a number, a string or a timestamp"
+)
+
+// Has reports whether the class has a kind. Every class has vec.Any, whose values are checked row by row.
+func (c Class) Has(k vec.Kind) bool {
+	switch k {
+	case vec.Any:
+		return true
+	case vec.Bool:
+		return c == Anything || c == Condition
+	case vec.Int, vec.Float, vec.Decimal:
+		return c != Condition
+	case vec.String, vec.Time:
+		return c == Anything || c == Ordered
+	default:
+		return c == Anything
+	}
+}
+
+// Constant names a constant argument: Share, or a number of values or rows.
+type Constant string
+
+// Share is the constant that is a fraction of the rows.
+const Share Constant = "p"
+
+const maxCount = 1000
+
+// Check returns the canonical text of a number, which is part of schemas. integer says whether it was written as one.
+// If the number is not valid for the constant, need describes those that are.
+func (c Constant) Check(x float64, integer bool) (text, need string) {
+	switch {
+	case c == Share && !(x > 0 && x <= 1):
+		return "", "a number above 0 and up to 1"
+	case c != Share && (!integer || x < 1 || x > maxCount):
+		return "", fmt.Sprintf("a number from 1 to %d", maxCount)
+	}
+	return strconv.FormatFloat(x, 'g', -1, 64), ""
+}
+
+// Type is the type of an argument or of a result.
+type Type struct {
+	vec.Type
+	Nullable bool
+}
+
+// Arity returns how many arguments a call may have, including the constant.
+func (f *Func) Arity() (least, most int) {
+	if most = len(f.Takes); f.Constant != "" {
+		most++
+	}
+	if f.Optional {
+		return most - 1, most
+	}
+	return most, most
+}
+
+// Mismatch returns the index of the first argument that is not of its class in Takes, or -1. args excludes the constant.
+func (f *Func) Mismatch(args ...Type) int {
+	for i, t := range args {
+		if !f.Takes[i].Has(t.Kind) {
+			return i
+		}
+	}
+	return -1
+}
+
+// Result returns the type of the result for arguments without a Mismatch.
+func (f *Func) Result(args ...Type) Type {
+	if f.result == nil {
+		return args[0]
+	}
+	return f.result(args)
+}
+
+// Exact reports whether, for a kind of first argument, the result depends neither on the order of the rows nor on how
+// partial results are grouped for merging.
+func (f *Func) Exact(arg vec.Kind) bool {
+	return f.Order == Never || f.Order == Rounding && (arg == vec.Int || arg == vec.Decimal)
+}
+
+// In reports whether the function is available in a place.
+func (f *Func) In(p Place) bool { return f.NotIn&p == 0 }
+
+// Call is a function with what its accumulator needs to know of the arguments.
+type Call struct {
+	*Func
+	Type  string // of the first argument, as state.Column names it
+	Param string // the constant argument, if there is one
+	Args  int    // how many arguments each row has for it
+}
+
+var all []*Func
+
+func define(f Func) *Func {
+	all = append(all, &f)
+	return &f
+}
+
+// Available returns the functions that are available in a place, by name.
+func Available(p Place) map[string]*Func {
+	byName := map[string]*Func{}
+	for _, f := range all {
+		if f.In(p) {
+			byName[f.Name] = f
+		}
+	}
+	return byName
+}
+
+// OfColumn returns the function whose results a column of a state holds, or nil if it is none of the table.
+func OfColumn(c state.Column) *Func {
+	name, _, _ := strings.Cut(c.Agg, "(")
+	if i := slices.IndexFunc(all, func(f *Func) bool { return f.Name == name && f.In(Groups) }); i >= 0 {
+		return all[i]
+	}
+	return nil
+}
+
+// HoldsLongList reports whether a column of a state holds the results of a function with a LongList.
+func HoldsLongList(c state.Column) bool {
+	f := OfColumn(c)
+	return f != nil && f.LongList
+}

@@ -1,0 +1,61 @@
+// Package accum computes the aggregate functions of package aggfunc. A function has two accumulators, which both produce
+// the cells of package agg. A [Grouped] adds columns of rows to many groups, for aggregates whose partial results are
+// merged. A [Retracting] works on the stored state of one group, for updating streams and OVER windows.
+//
+// # Stored layout
+//
+// The operator stores what Retracting.Save returns. That is a varint for a count, and agg.Totals for a sum or a moment.
+// A function that keeps every value has a varint number of distinct values and the root of an updating.Multiset. A
+// function that cannot retract has its cell.
+package accum
+
+import (
+	"github.com/tridentd/tridentd/internal/base/aggfunc"
+	"github.com/tridentd/tridentd/internal/base/vec"
+)
+
+// accumulators holds the constructors of a function's accumulators.
+type accumulators struct {
+	grouped    func(c aggfunc.Call, arg, by vec.Kind) Grouped
+	retracting func(c aggfunc.Call) Retracting
+}
+
+// registry has a row for each function of the table that does not look back. newFed and newFold serve any function that
+// has an agg.Feed.
+var registry = map[*aggfunc.Func]accumulators{
+	aggfunc.Count:         {plain[countAcc], newCounter},
+	aggfunc.CountIf:       {plain[countIfAcc], newCounter},
+	aggfunc.Sum:           {newSum, newTotals},
+	aggfunc.Avg:           {newSum, newTotals},
+	aggfunc.Variance:      {newFed, newTotals},
+	aggfunc.StdDev:        {newFed, newTotals},
+	aggfunc.Quantile:      {newFed, newFold},
+	aggfunc.Min:           {newExtreme, leastFirst},
+	aggfunc.Max:           {newExtreme, greatestFirst},
+	aggfunc.MinBy:         {newBy, leastFirst},
+	aggfunc.MaxBy:         {newBy, greatestFirst},
+	aggfunc.Top:           {newFed, greatestFirst},
+	aggfunc.First:         {plain[firstAcc], newFold},
+	aggfunc.Last:          {plain[lastAcc], newFold},
+	aggfunc.FirstN:        {newFed, newFold},
+	aggfunc.LastN:         {newFed, newFold},
+	aggfunc.Collect:       {plain[collectAcc], newFold},
+	aggfunc.Distinct:      {newFed, newFold},
+	aggfunc.CountDistinct: {plain[countAcc], leastFirst}, // it counts the values that pass aggregate.Seen
+}
+
+// NewGrouped returns the Grouped of a call whose arguments have the given kinds.
+func NewGrouped(c aggfunc.Call, arg, by vec.Kind) Grouped {
+	return registry[c.Func].grouped(c, arg, by)
+}
+
+// NewRetracting returns the Retracting of a call.
+func NewRetracting(c aggfunc.Call) Retracting { return registry[c.Func].retracting(c) }
+
+// plain constructs an accumulator that has no settings.
+func plain[T any, P interface {
+	*T
+	Grouped
+}](aggfunc.Call, vec.Kind, vec.Kind) Grouped {
+	return P(new(T))
+}
