@@ -39,16 +39,8 @@ func (p *planner) open(ctx context.Context, saved []txstate.SavedPosition) (err 
 	return nil
 }
 
-// newEmitter returns an emitter of a source that is not open yet.
-func (e *env) newEmitter(s *plan.Source) (emitter.Emitter, error) {
-	if e.cfg.Sources != nil {
-		return e.cfg.Sources(s.ID)
-	}
-	return s.Open(plan.Env{Logger: e.log.With("source", s.ID), Buffer: e.cfg.Fetched / int64(len(e.plan.Sources))})
-}
-
 func (p *planner) openSource(ctx context.Context, s *plan.Source, saved []txstate.SavedPosition) (em emitter.Emitter, err error) {
-	if em, err = p.newEmitter(s); err != nil {
+	if em, err = p.cfg.newEmitter(s); err != nil {
 		return nil, err
 	}
 	if p.remote != nil {

@@ -3,6 +3,7 @@ package exec
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"runtime/debug"
 	"slices"
@@ -54,7 +55,7 @@ func QueryNamed(p *plan.Plan, name string) (*plan.Query, error) {
 	if near, ok := names.Nearest(name, have); ok {
 		msg += fmt.Sprintf("; did you mean %s?", near)
 	}
-	return nil, batch.NewError(batch.Permanent, batch.CodeConfiguration, "query", errorText(msg), "")
+	return nil, batch.NewError(batch.Permanent, batch.CodeConfiguration, "query", errors.New(msg), "")
 }
 
 // Answer is what a query came to at a txid.

@@ -8,7 +8,6 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/sink"
 )
 
@@ -31,7 +30,7 @@ func (a *Asked) Refused() bool {
 
 // AskSinks compares the progress of a pipeline's sinks and external state tables with the store of the stopped
 // pipeline. It claims nothing and changes nothing.
-func AskSinks(ctx context.Context, p *plan.Plan, db *pebblestate.DB, log hclog.Logger) ([]Asked, error) {
+func AskSinks(ctx context.Context, p *plan.Plan, db stateStore, log hclog.Logger) ([]Asked, error) {
 	all, err := loadGiven(ctx, p, db)
 	if err != nil {
 		return nil, err

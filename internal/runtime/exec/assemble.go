@@ -3,7 +3,6 @@ package exec
 import (
 	"bytes"
 	"slices"
-	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/invariant"
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -49,7 +48,7 @@ func (p *program) assemble(j *job, before carry, after *times, out *stateOutput)
 		p.assembleWindows(res, before)
 	}
 	res.addReadable(out.timers.writeSet(TimersState, out.summed))
-	slices.SortFunc(res.sets, func(a, b *state.WriteSet) int { return strings.Compare(a.State, b.State) })
+	slices.SortFunc(res.sets, byState)
 	if invariant.Enabled {
 		p.assertSorted(res.sets)
 	}
@@ -94,13 +93,13 @@ func (r *result) stateDigests() (all []txstate.StateDigest) {
 	return all
 }
 
-// entryOf returns the ledger entry of a result, without its chain, commit time and durations.
-func (e *env) entryOf(res *result) *txstate.Entry {
+// entryOf returns the ledger entry of a result, without its chain, build, plan hash, commit time and durations.
+func (p *program) entryOf(res *result) *txstate.Entry {
 	j, times := res.job, res.carry.times
 	entry := &txstate.Entry{
 		Txid: j.Txid, Attempt: j.Attempt, Attempts: j.Attempt.N, Time: j.Time, Seed: j.Seed, Semantics: j.semantics,
 		Idle: j.Idle, Joined: j.Joined, Drain: j.Drain, Counts: res.counts, States: res.stateDigests(),
-		Build: e.cfg.Build, Plan: e.cfg.PlanSum, Watermarks: times.watermarks(e.plan), Refusals: j.refusals(),
+		Watermarks: times.watermarks(p.plan), Refusals: j.refusals(),
 	}
 	for i, r := range j.Ranges {
 		entry.Ranges = append(entry.Ranges,
@@ -108,7 +107,7 @@ func (e *env) entryOf(res *result) *txstate.Entry {
 	}
 	for i, out := range res.outputs {
 		if out != nil {
-			entry.Sinks = append(entry.Sinks, txstate.SinkDigest{Sink: e.plan.Sinks[i].Name, Records: out.Count, Chain: out.Chain})
+			entry.Sinks = append(entry.Sinks, txstate.SinkDigest{Sink: p.plan.Sinks[i].Name, Records: out.Count, Chain: out.Chain})
 		}
 	}
 	for _, c := range j.contents {
@@ -125,4 +124,27 @@ func rowOf(cols ...value.Value) []byte {
 		b = value.AppendBinary(b, c)
 	}
 	return b
+}
+
+// heldBy is about how many bytes a processed batch keeps in memory.
+func (p *program) heldBy(res *result) (n int64) {
+	const perWrite = 56                                                                        // a state.Write
+	rows := len(res.tasks) > len(res.job.Ranges) || len(p.plan.Sinks)+len(p.plan.Persists) > 0 // they keep rows uncombined
+	for _, t := range res.sourceTasks() {
+		if rows {
+			n += t.Input.Bytes
+		}
+		for _, deltas := range t.Deltas {
+			n += deltas.Bytes()
+		}
+	}
+	for _, s := range res.sets {
+		for _, writes := range s.Shards {
+			n += int64(cap(writes)) * perWrite
+			for i := range writes {
+				n += int64(len(writes[i].Value))
+			}
+		}
+	}
+	return n
 }

@@ -3,9 +3,10 @@ package exec
 import (
 	"context"
 	"fmt"
+	"time"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -23,7 +24,7 @@ type carry struct {
 	// scan of the timers, and one that is too late would lose a timer (assertWakes).
 	wakes map[string]int64
 	// amendments counts those that the carry reflects. It is not stored. A batch in flight whose count differs from the
-	// committed one was computed from an outdated result (committer.rebase).
+	// committed one was computed from an outdated result (stages.rebase).
 	amendments int
 }
 
@@ -36,7 +37,7 @@ type past struct {
 }
 
 // loadCarry reads what the last committed batch left.
-func (p *program) loadCarry(ctx context.Context, db *pebblestate.DB, snap *txstate.Snapshot) (c carry, err error) {
+func (p *program) loadCarry(ctx context.Context, db stateStore, snap *txstate.Snapshot) (c carry, err error) {
 	c.times = newTimes(p.plan)
 	if snap.Txid > 0 {
 		for e, err := range db.Store().Entries(ctx, snap.Txid, snap.Txid) {
@@ -51,7 +52,7 @@ func (p *program) loadCarry(ctx context.Context, db *pebblestate.DB, snap *txsta
 	}
 	for _, at := range snap.Positions {
 		i, listed := p.sourceAt[at.Source]
-		if listed && !isMarker(at.Partition) && at.Joined != 0 && p.plan.Sources[i].Time != nil {
+		if listed && at.Topic != "" && at.Joined != 0 && p.plan.Sources[i].Time != nil {
 			c.times.parts[at.Partition] = at.EventTime
 		}
 	}
@@ -120,4 +121,12 @@ func (c carry) mayBeDue(p *program, t *times) bool {
 		}
 	}
 	return c.closable(p, t, txstate.NoTime)
+}
+
+// head is the last committed batch.
+type head struct {
+	txid  batch.Txid
+	chain uint64
+	clock time.Time // the batch timestamp
+	carry
 }

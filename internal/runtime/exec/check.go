@@ -5,34 +5,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime"
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/runtime/exchange"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/state"
 )
 
-// checkStep seeds the random numbers that select the batches to check and shuffle their schedule.
-const checkStep = "check determinism"
-
-// checks reports whether a batch is computed twice. It depends on the seed and txid only, so a retry is checked too.
-func (e *env) checks(b *batch.Batch) bool {
-	return e.cfg.Check > 0 && b.Rand(checkStep, batch.Partition{}, int64(b.Txid)).Float64() < e.cfg.Check
-}
-
-// check computes a batch again under a different schedule, and compares input, event times, rejected rows and every
-// write with the first result. Nothing of either has been written.
-func (x *Executor) check(ctx context.Context, first *result, prior past) error {
-	s, j := x.stages.shuffled(first.job.Batch), *first.job
-	j.peeks = nil
-	defer x.remote.again(&j)()
-	var second *result
-	read, err := s.sourceStage(ctx, &j, prior.times)
-	if err == nil {
-		second, err = s.stateStage(ctx, &j, prior, read)
-	}
+// twice computes a batch again under a different schedule, and compares input, event times, rejected rows and every
+// write with the first result. Nothing of either has been written. j is a copy of the first result's job.
+func twice(ctx context.Context, p *plan.Plan, s *stages, j *job, prior past, first *result) error {
+	s = s.shuffled(j.Batch)
+	second, err := s.compute(ctx, j, prior)
 	if err != nil {
 		return failedAgain(err)
 	}
@@ -44,65 +29,13 @@ func (x *Executor) check(ctx context.Context, first *result, prior past) error {
 				"find out what modifies records that have already been read").At(r.Partition, r.Start)
 		}
 	}
-	if !equalResults(first, second) {
-		if j.run != nil { // the deltas that would explain it are on the slots
-			return disagreement("check")
-		}
-		return (&comparison{stages: s, before: prior.times, first: first, second: second}).explain(ctx)
-	}
-	if x.cfg.OnChecked != nil {
-		x.cfg.OnChecked(j.Txid)
-	}
-	return nil
-}
-
-// shuffled returns stages that share as little with s as possible. They have new tasks and a different degree of
-// parallelism, start ranges and shards in a different order, and get their records in different chunks.
-func (s *stages) shuffled(b *batch.Batch) *stages {
-	procs := max(4, 2*s.procs, 2*runtime.GOMAXPROCS(0))
-	serial := s.procs > 1 && b.Rand(checkStep, batch.Partition{}, batch.NoOffset).IntN(2) == 0
-	if serial {
-		procs = 1
-	}
-	other := newStages(s.env, recut{s.input, b}, new(exchange.Memory), procs)
-	other.serial, other.sourceSlots = serial, make([]slots, len(s.plan.Sources))
-	other.notices = nil
-	other.order = func(n int) []int {
-		order := make([]int, n)
-		for i := range order {
-			order[i] = i
-		}
-		// Seeded by the batch and n only, so that the order of calls does not matter.
-		r := b.Rand(checkStep, batch.Partition{Number: int32(n)}, batch.NoOffset)
-		for i := n - 1; i > 0; i-- {
-			j := r.IntN(i + 1)
-			order[i], order[j] = order[j], order[i]
-		}
-		return order
-	}
-	return other
-}
-
-// recut splits each chunk of a reader at a random point.
-type recut struct {
-	rangeReader
-	b *batch.Batch
-}
-
-func (e recut) read(ctx context.Context, source int, r batch.Range, yield func(*batch.Chunk) error) error {
-	rng := e.b.Rand(checkStep, r.Partition, r.Start)
-	return e.rangeReader.read(ctx, source, r, func(c *batch.Chunk) error {
-		cut := rng.IntN(len(c.Records) + 1)
-		for _, recs := range [][]batch.Record{c.Records[:cut], c.Records[cut:]} {
-			if len(recs) == 0 {
-				continue
-			}
-			if err := yield(&batch.Chunk{Records: recs, Fields: c.Fields}); err != nil {
-				return err
-			}
-		}
+	switch {
+	case equalResults(first, second):
 		return nil
-	})
+	case j.runner != nil: // the deltas that would explain it are in other processes
+		return disagreement("check")
+	}
+	return (&comparison{plan: p, stages: s, before: prior.times, first: first, second: second}).explain(ctx)
 }
 
 // failedAgain is the failure of a second run whose first one succeeded.
@@ -119,6 +52,7 @@ func failedAgain(err error) error {
 	return err
 }
 
+// notDeterministicRemedy is the remedy of errors with batch.CodeNotDeterministic.
 const notDeterministicRemedy = "fix the function: it may depend only on its arguments, Batch.Time and Batch.Rand, " +
 	"not on a clock, random numbers, map order or earlier calls; nothing of this batch was applied"
 
@@ -150,4 +84,11 @@ func equalWrites(a, b state.Write) bool {
 // first, which then wrote it whole.
 func sameWrite(a, b state.Write) bool {
 	return equalWrites(a, b) || (a.Op == state.Merge) != (b.Op == state.Merge) && bytes.Equal(a.Key, b.Key)
+}
+
+// disagreement is the error for two runs of one batch that have different results.
+func disagreement(op string) error {
+	return batch.NewError(batch.Permanent, batch.CodeNotDeterministic, op,
+		errors.New("computed twice, the batch came to two results"),
+		notDeterministicRemedy+"; to find the function, run the pipeline in one process with --check-determinism")
 }

@@ -13,7 +13,8 @@ import (
 
 // comparison locates the first difference between two results of a batch.
 type comparison struct {
-	*stages       // that computed the second
+	plan          *plan.Plan
+	stages        *stages // that computed the second
 	before        *times
 	first, second *result
 }
@@ -153,13 +154,13 @@ func rejectedDiffer(a, b []plan.Rejected, p batch.Partition) *finding {
 // trace reruns the range in question a few times, and records what each step emits. A difference that does not recur is
 // not reported.
 func (c *comparison) trace(ctx context.Context, d *finding) {
-	first := c.traced(ctx, d.ranged)
+	first := c.stages.traced(ctx, c.second.job, d.ranged, c.before)
 	if first == nil {
 		return
 	}
 	const runs = 5
 	for range runs {
-		again := c.traced(ctx, d.ranged)
+		again := c.stages.traced(ctx, c.second.job, d.ranged, c.before)
 		if again == nil {
 			return
 		}
@@ -173,16 +174,4 @@ func (c *comparison) trace(ctx context.Context, d *finding) {
 			return
 		}
 	}
-}
-
-// traced runs range i with tracing, and returns nil if it fails or its task cannot trace.
-func (c *comparison) traced(ctx context.Context, i int) *plan.TaskContext {
-	j := c.second.job
-	r := j.Ranges[i]
-	tc := c.sourceContext(j, r, c.before)
-	tc.Careful, tc.Trace = true, &plan.Trace{}
-	if _, err := c.readRange(ctx, c.plan.Sources[c.sourceAt[r.Source]].NewTask(), tc, r); err != nil || len(tc.Trace.Steps) == 0 {
-		return nil
-	}
-	return tc
 }

@@ -34,19 +34,18 @@ func closingWindows(st *plan.State, mark int64, closed map[string]int64, starts 
 	return all
 }
 
-// startsIn lists the encoded window starts that lead the keys of deltas.
-func startsIn(name string, in []*plan.Deltas) map[string]struct{} {
-	starts := map[string]struct{}{}
-	for _, d := range in {
-		var last []byte
-		for key := range d.Keys() {
-			if last == nil || !bytes.HasPrefix(key, last) {
-				last = leadingTime(name, key)
-				starts[string(last)] = struct{}{}
-			}
+// addStarts adds the encoded window starts that lead the keys of deltas for a state to starts.
+func addStarts(starts map[string]struct{}, name string, d *plan.Deltas) {
+	if d.Len() == 0 {
+		return
+	}
+	var last []byte
+	for key := range d.Keys() {
+		if last == nil || !bytes.HasPrefix(key, last) {
+			last = leadingTime(name, key)
+			starts[string(last)] = struct{}{}
 		}
 	}
-	return starts
 }
 
 // closingRows returns the rows of closing windows in one shard as they were before the batch, in key order.

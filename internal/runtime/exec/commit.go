@@ -19,8 +19,7 @@ type committer struct {
 	*env
 	line    *timeline
 	epoch   batch.Epoch
-	sinks   []*target      // as Plan.Sinks; empty without Config.Deliver
-	outside []*table       // as Plan.Outside; empty without Config.Deliver
+	targets *targets
 	schemas []state.Schema // new or changed schemas, which the next commit stores
 }
 
@@ -30,12 +29,9 @@ type pending struct {
 	took txstate.Durations
 }
 
-// delivers reports whether batches go to external targets.
-func (c *committer) delivers() bool { return len(c.sinks)+len(c.outside) > 0 }
-
 // record writes a batch's entry ahead of its commit.
 func (c *committer) record(ctx context.Context, res *result, took txstate.Durations) error {
-	e := c.entryOf(res)
+	e := c.ledgerEntry(res)
 	e.Took = took
 	// Once a target holds the batch, it must be able to commit here too.
 	if err := c.db().Fits(c.commitOf(res, e)); err != nil {
@@ -66,18 +62,18 @@ func (c *committer) commit(ctx context.Context, batches []pending) ([]*txstate.E
 	joined := map[batch.Partition]batch.Txid{}
 	entries, commits := make([]*txstate.Entry, len(batches)), make([]pebblestate.Commit, len(batches))
 	for i, b := range batches {
-		e := c.entryOf(b.result)
+		e := c.ledgerEntry(b.result)
 		chain = Chain(chain, e)
 		e.Chain, e.Committed, e.Took = chain, began, b.took
 		entries[i], commits[i] = e, c.commitOf(b.result, e)
 		commits[i].Positions = c.positionsOf(e, b.carry.times, joined)
 	}
 	commits[0].Schemas = c.schemas
-	if c.delivers() {
+	if c.targets.delivers() {
 		if invariant.Enabled {
 			invariant.Check(c.line.record(head.txid+1) != nil, "txid %d is delivered before it is recorded", head.txid+1)
 		}
-		if err := c.deliver(ctx, head, batches[0].result, chain); err != nil {
+		if err := c.targets.deliver(ctx, head, batches[0].result, chain); err != nil {
 			return entries, err
 		}
 	}
@@ -131,13 +127,9 @@ func (c *committer) assertPlanStored(ctx context.Context) {
 	invariant.Check(known || err != nil, "the ledger names plan %016x, which the store does not know", c.cfg.PlanSum)
 }
 
-func (c *committer) close(ctx context.Context) error {
-	var errs []error
-	for _, t := range c.sinks {
-		errs = append(errs, t.Close(ctx))
-	}
-	for _, t := range c.outside {
-		errs = append(errs, t.Close(ctx))
-	}
-	return errors.Join(errs...)
+// ledgerEntry returns the ledger entry of a result, without its chain, commit time and durations.
+func (e *env) ledgerEntry(res *result) *txstate.Entry {
+	entry := e.program.entryOf(res)
+	entry.Build, entry.Plan = e.cfg.Build, e.cfg.PlanSum
+	return entry
 }

@@ -2,6 +2,7 @@ package exec
 
 import (
 	"context"
+	"runtime"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -61,17 +62,7 @@ type Transport struct {
 }
 
 // Delivery says how a run treats sinks and external states.
-type Delivery struct {
-	// Deliver opens the plan's sinks and external states and delivers each batch to them before it commits. Each batch
-	// must then be recorded and committed individually. Without Deliver, output is only digested.
-	Deliver bool
-	// Fresh lets a pipeline start over although a sink holds its output. It empties the tables of external states.
-	Fresh bool
-	// Refill names the external states whose tables are overwritten with the local state at the start.
-	Refill []string
-	// ApproveOverwrite, if set, is called before Fresh or Refill destroys rows that the store does not hold.
-	ApproveOverwrite func([]Overwrite) error
-}
+type Delivery = targetOptions
 
 // Limits bound the memory of batches in flight. Zero values mean the defaults.
 type Limits struct {
@@ -116,3 +107,28 @@ type Overrides struct {
 }
 
 func (c *Config) replaying() bool { return c.Tables != nil }
+
+// prepare fills in the defaults, and returns the configuration of the stages without their store.
+func (c *Config) prepare() stageConfig {
+	if c.Procs <= 0 {
+		c.Procs = runtime.GOMAXPROCS(0)
+	}
+	if c.Logger == nil {
+		c.Logger = hclog.NewNullLogger()
+	}
+	if c.Exchange == nil {
+		c.Exchange = new(exchange.Memory)
+	}
+	return stageConfig{
+		Program: newProgram(c.Plan, c.Shards), Exchange: c.Exchange, Procs: c.Procs, Now: c.Now, Notices: c.Notices,
+		Watermark: c.Watermark, WholeRows: c.replaying() && c.OnWrites != nil,
+	}
+}
+
+// newEmitter returns an emitter of a source that is not open yet.
+func (c *Config) newEmitter(s *plan.Source) (emitter.Emitter, error) {
+	if c.Sources != nil {
+		return c.Sources(s.ID)
+	}
+	return s.Open(plan.Env{Logger: c.Logger.With("source", s.ID), Buffer: c.Fetched / int64(len(c.Plan.Sources))})
+}

@@ -18,7 +18,7 @@ import (
 
 // PlanOn returns the plan that continues a store. That is p, unless the store has the initial semantics and one of the
 // plan's corrections invalidates its rows. It then keeps those semantics, and PlanOn logs how to migrate it.
-func PlanOn(ctx context.Context, db *pebblestate.DB, p *plan.Plan, log hclog.Logger) (*plan.Plan, error) {
+func PlanOn(ctx context.Context, db planReader, p *plan.Plan, log hclog.Logger) (*plan.Plan, error) {
 	if !slices.ContainsFunc(p.Corrections, func(c plan.Correction) bool { return c.Affects != nil }) {
 		return p, nil
 	}
@@ -46,7 +46,7 @@ func PlanOn(ctx context.Context, db *pebblestate.DB, p *plan.Plan, log hclog.Log
 }
 
 // hasInitialSemantics reports whether the newest ledger entry, committed or only recorded, has the initial semantics.
-func hasInitialSemantics(ctx context.Context, db *pebblestate.DB) (bool, error) {
+func hasInitialSemantics(ctx context.Context, db planReader) (bool, error) {
 	snap, err := db.Store().Load(ctx)
 	if err != nil {
 		return false, err

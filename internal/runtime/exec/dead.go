@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/sink/deadletter"
 	"github.com/tridentd/tridentd/state"
@@ -79,7 +79,7 @@ func (t tally) add(l plan.DeadLimit, at time.Time, bad, records int64) (after ta
 func (c counted) key() []byte { return value.AppendKey(nil, value.TimeOf(c.since)) }
 
 // loadTally reads what the last committed batch has left.
-func loadTally(ctx context.Context, db *pebblestate.DB) (tally, error) {
+func loadTally(ctx context.Context, db stateStore) (tally, error) {
 	snap, err := db.Snapshot()
 	if err != nil {
 		return nil, err
@@ -93,7 +93,7 @@ func loadTally(ctx context.Context, db *pebblestate.DB) (tally, error) {
 		c, err := parseCounted(row.Key, row.Value)
 		if err != nil {
 			return nil, batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "open",
-				fmt.Errorf("state %s, key %x: %w", DeadState, row.Key, err), remedyRestore)
+				fmt.Errorf("state %s, key %x: %w", DeadState, row.Key, err), remedy.Restore)
 		}
 		t = append(t, c)
 	}

@@ -4,9 +4,13 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
@@ -14,6 +18,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
+	"github.com/tridentd/tridentd/txstate"
 )
 
 // DefinitionOf describes a plan by its parts, the engine's own states left out.
@@ -52,7 +57,7 @@ func ours(name string) bool { return strings.HasPrefix(name, "_") }
 
 // StoredDefinition returns the stored definition of the plan that produced the store's states. A store without one is
 // assumed to have the definition is, except for the states, which have their own schemas.
-func StoredDefinition(ctx context.Context, db *pebblestate.DB, is plan.Definition) (was plan.Definition, stored []state.Schema, err error) {
+func StoredDefinition(ctx context.Context, db planReader, is plan.Definition) (was plan.Definition, stored []state.Schema, err error) {
 	snap, err := db.Snapshot()
 	if err != nil {
 		return was, nil, err
@@ -90,25 +95,48 @@ func PlanFor(sum uint64, d plan.Definition) pebblestate.Plan {
 	return pebblestate.Plan{Sum: sum, Definition: b}
 }
 
-// adoptPlan compares the plan with the one that wrote the store's states, whose last commit is txid. It logs and stores
-// a compatible change and refuses any other. It returns the schemas that the next commit must store. A replay compares
-// nothing.
-func (e *env) adoptPlan(ctx context.Context, txid batch.Txid) ([]state.Schema, error) {
-	db, is := e.db(), DefinitionOf(e.plan)
+// adoption describes the run that adopts a plan.
+type adoption struct {
+	Plan      *plan.Plan
+	Sum       uint64     // of the plan's text
+	Txid      batch.Txid // of the store's last commit
+	Replaying bool       // a replay compares nothing
+	Logger    hclog.Logger
+	Now       func() time.Time
+}
+
+// planReader is the part of a pebblestate.DB that holds a definition.
+type planReader interface {
+	Snapshot() (*pebblestate.Snapshot, error)
+	Plan(ctx context.Context) (pebblestate.Plan, bool, error)
+	Store() txstate.Store
+}
+
+// planStore is a planReader whose definition can be replaced.
+type planStore interface {
+	planReader
+	SetPlan(ctx context.Context, p pebblestate.Plan) error
+	MakeBase(ctx context.Context, now time.Time) (pebblestate.Base, error)
+}
+
+// adoptPlan compares a plan with the one that wrote the store's states. It logs and stores a compatible change and
+// refuses any other. It returns the schemas that the next commit must store.
+func adoptPlan(ctx context.Context, db planStore, a adoption) ([]state.Schema, error) {
+	is, txid := DefinitionOf(a.Plan), a.Txid
 	was, stored, err := StoredDefinition(ctx, db, is)
 	if err != nil {
 		return nil, err
 	}
-	schemas, err := newSchemas(e.plan, stored)
+	schemas, err := newSchemas(a.Plan, stored)
 	if err != nil {
 		return nil, err
 	}
-	now := PlanFor(e.cfg.PlanSum, is)
+	now := PlanFor(a.Sum, is)
 	have, known, err := db.Plan(ctx)
 	if err != nil || known && have.Sum == now.Sum && string(have.Definition) == string(now.Definition) {
 		return schemas, err
 	}
-	if e.cfg.replaying() || txid == 0 { // before the first commit, a change has nothing to invalidate
+	if a.Replaying || txid == 0 { // before the first commit, a change has nothing to invalidate
 		return schemas, db.SetPlan(ctx, now)
 	}
 	r, err := plandiff.Resolve(was, is, stored, plandiff.Decisions{})
@@ -120,16 +148,16 @@ func (e *env) adoptPlan(ctx context.Context, txid batch.Txid) ([]state.Schema, e
 	}
 	for i := range r.Steps {
 		s := &r.Steps[i]
-		e.log.Info("the pipeline has changed", "action", s.Action, "what", said(s), "means", s.Means, "from_txid", uint64(txid)+1)
+		a.Logger.Info("the pipeline has changed", "action", s.Action, "what", said(s), "means", s.Means, "from_txid", uint64(txid)+1)
 	}
 	if err := db.SetPlan(ctx, now); err != nil || !known || have.Sum == now.Sum {
 		return schemas, err
 	}
-	e.log.Info("batches use a different plan from now on", "from_txid", uint64(txid)+1,
+	a.Logger.Info("batches use a different plan from now on", "from_txid", uint64(txid)+1,
 		"plan", fmt.Sprintf("%016x", now.Sum), "was", fmt.Sprintf("%016x", have.Sum))
 	// The new plan cannot run earlier batches, so its replays start from this base.
-	if _, err := db.MakeBase(ctx, e.cfg.Now()); err != nil {
-		e.log.Warn("cannot create a base snapshot at the plan change: the following batches cannot be replayed until the next base is created", "error", err)
+	if _, err := db.MakeBase(ctx, a.Now()); err != nil {
+		a.Logger.Warn("cannot create a base snapshot at the plan change: the following batches cannot be replayed until the next base is created", "error", err)
 	}
 	return schemas, nil
 }
@@ -210,11 +238,15 @@ func Refused(open []plandiff.Difference) error {
 	if slices.ContainsFunc(open, func(d plandiff.Difference) bool { return d.Need == plandiff.Rename }) {
 		add("--accept, if it is something new")
 	}
-	return batch.NewError(batch.Permanent, batch.CodePlanChanged, "open", errorText(b.String()),
+	return batch.NewError(batch.Permanent, batch.CodePlanChanged, "open", errors.New(b.String()),
 		"undo the change; or rename what has changed; or run tridentd migrate with "+strings.Join(ways, ", or "))
 }
 
-// errorText is an error that is all text.
-type errorText string
-
-func (e errorText) Error() string { return string(e) }
+// SchemaText is the canonical form of a schema.
+func SchemaText(s state.Schema) string {
+	b, err := json.Marshal(s)
+	if err != nil {
+		panic(err) // a Schema holds only strings and numbers
+	}
+	return string(b)
+}

@@ -1,10 +1,12 @@
 package exec
 
 import (
+	"context"
 	"fmt"
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -82,4 +84,34 @@ func differentSink(want, got []txstate.SinkDigest) (name, wantText, gotText stri
 		want, got = want[1:], got[1:]
 	}
 	return "", "", "", false
+}
+
+// compareRejected replaces the comparison of an adopted digest: each rejected row must be in the recorded store, apart
+// from its text. After an offset reset, a later batch may have overwritten it.
+func compareRejected(ctx context.Context, r *result, stored state.Reader) (*Difference, error) {
+	set := r.setOf(RejectedState)
+	if set == nil {
+		return nil, nil
+	}
+	for _, writes := range set.Shards {
+		for _, w := range writes {
+			was, ok, err := stored.Get(ctx, w.Key)
+			if err != nil {
+				return nil, err
+			}
+			if ok && (SameValue(RejectedState, was, w.Value) || rejectedBy(was) > r.job.Txid) {
+				continue
+			}
+			schema := RejectedSchema()
+			d := &Difference{
+				Txid: r.job.Txid, What: "state " + RejectedState + ", key " + keyText(&schema, w.Key),
+				Want: "no row", Got: rowText(&schema, w.Key, w.Value),
+			}
+			if ok {
+				d.Want = rowText(&schema, w.Key, was)
+			}
+			return d, nil
+		}
+	}
+	return nil, nil
 }

@@ -1,16 +1,14 @@
 package exec
 
 import (
-	"bytes"
-	"cmp"
 	"context"
-	"math"
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/humanize"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -26,85 +24,6 @@ type OpenWindows struct {
 	Watermark time.Time
 	HeldBy    batch.Partition
 	Lateness  time.Duration
-}
-
-// openState counts the open windows of a state, or what its operator waits with.
-type openState struct {
-	*plan.State
-	name, kind string
-	count      int64
-	until      int64 // the clock that closes the last of them
-}
-
-func (o *openState) add(count, until int64) {
-	if count > 0 && until != never { // a window that ends after the last representable time cannot close
-		o.count, o.until = o.count+count, max(o.until, until)
-	}
-}
-
-// openStates lists the states in which the last committed batch has left something open. No batch is in flight.
-func (e *env) openStates(ctx context.Context, h head) ([]openState, error) {
-	var all []openState
-	for _, st := range e.windowed {
-		o := openState{State: st, name: st.Schema.Name, kind: "window", until: math.MinInt64}
-		clock := h.times.least(st.TimeSources)
-		if st.Clock == plan.ClockBatch {
-			clock = h.clock.UnixNano()
-		}
-		for start, closed := range h.windows[o.name] { // order: a count and a maximum
-			if end := endOf(st.Schema.Window, o.name, start); closed == 0 && end > clock {
-				o.add(1, end)
-			}
-		}
-		all = append(all, o)
-	}
-	for _, x := range e.plan.Exchanges {
-		if x.Operator == nil {
-			continue
-		}
-		op, ok := x.Operator().(plan.Waiting)
-		if !ok || op.WaitsWith() == "" {
-			continue
-		}
-		o := openState{State: x.State, name: x.Name, kind: op.WaitsWith(), until: math.MinInt64}
-		if x.Output != nil {
-			o.name = x.Output.Schema.Name
-		}
-		if err := o.scan(ctx, e.db(), op, e.directories[x.State]); err != nil {
-			return nil, err
-		}
-		all = append(all, o)
-	}
-	return slices.DeleteFunc(all, func(o openState) bool { return o.count == 0 }), nil
-}
-
-// scan adds what the values of the state's keys wait with. directories are those of its packed keys, if it can have any.
-func (o *openState) scan(ctx context.Context, db *pebblestate.DB, op plan.Waiting, directories [][]byte) error {
-	snap, err := db.Snapshot()
-	if err != nil {
-		return err
-	}
-	defer snap.Close() //nolint:errcheck // it only reads
-	var malformed error
-	add := func(value []byte) {
-		count, until, err := op.Waits(value)
-		o.add(count, until)
-		malformed = cmp.Or(malformed, err)
-	}
-	runs := runPrefix(&o.Schema)
-	for row, err := range snap.Scan(ctx, o.Schema.Name, nil, nil) {
-		if err != nil {
-			return err
-		}
-		if directories == nil || !bytes.HasPrefix(row.Key, runs) {
-			add(row.Value)
-		}
-	}
-	get := func(ctx context.Context, key []byte) ([]byte, bool, error) { return snap.Get(ctx, o.Schema.Name, key) }
-	if err := eachPacked(ctx, get, directories, add); err != nil || malformed == nil {
-		return err
-	}
-	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "state "+o.Schema.Name, malformed, remedyRestore)
 }
 
 // startDraining makes the planner stop reading once every partition has committed up to its offset in ends.
@@ -124,7 +43,7 @@ func (p *planner) chooseDrain(ctx context.Context, b *batch.Batch) (bool, error)
 	if due, err := p.dueBy(ctx, head.times, b.Time); err != nil || due {
 		return due, err
 	}
-	open, err := p.openStates(ctx, head)
+	open, err := p.program.openStates(ctx, p.db(), head)
 	if err != nil {
 		return false, err
 	}
@@ -149,7 +68,7 @@ func (p *planner) chooseDrain(ctx context.Context, b *batch.Batch) (bool, error)
 // StillOpen lists what the last committed batch has left open, and what holds it. No batch may be in flight.
 func (x *Executor) StillOpen(ctx context.Context) ([]OpenWindows, error) {
 	head, _ := x.line.state()
-	states, err := x.openStates(ctx, head)
+	states, err := x.program.openStates(ctx, x.db(), head)
 	if err != nil || len(states) == 0 {
 		return nil, err
 	}
@@ -182,25 +101,21 @@ func (x *Executor) StillOpen(ctx context.Context) ([]OpenWindows, error) {
 	return all, nil
 }
 
-// holder returns the partition that decides a source's watermark: the earliest that is not idle, or else the latest.
-// It has no topic if the source has no partition. idle is sorted.
-func (t *times) holder(source string, idle []batch.Partition) batch.Partition {
-	var active, resting []batch.Partition
-	for p := range t.parts { // order: the comparison below is total
-		switch _, isIdle := slices.BinarySearchFunc(idle, p, batch.Partition.Compare); {
-		case p.Source != source:
-		case isIdle:
-			resting = append(resting, p)
-		default:
-			active = append(active, p)
-		}
-	}
-	byTime := func(a, b batch.Partition) int { return cmp.Or(cmp.Compare(t.parts[a], t.parts[b]), a.Compare(b)) }
+// String says in one line what is open and why.
+func (o OpenWindows) String() string {
+	text := fmt.Sprintf("%s: %s still open, until %s", o.State,
+		humanize.Count(o.Count, o.Kind+" is", o.Kind+"s are"), o.Until.Format(time.RFC3339Nano))
 	switch {
-	case len(active) > 0:
-		return slices.MinFunc(active, byTime)
-	case len(resting) > 0:
-		return slices.MaxFunc(resting, byTime)
+	case o.ByBatch:
+		return text + " of batch time, which only a later run reaches"
+	case o.HeldBy.Topic == "":
+		return text + "; there is no watermark, because source " + o.HeldBy.Source + " has no partition"
+	case o.Watermark.IsZero():
+		return fmt.Sprintf("%s; there is no watermark, because %s has shown no event time", text, o.HeldBy)
 	}
-	return batch.Partition{Source: source}
+	text += fmt.Sprintf("; the watermark is %s, held by %s", o.Watermark.Format(time.RFC3339Nano), o.HeldBy)
+	if o.Lateness > 0 {
+		text += fmt.Sprintf(" and a lateness of %s", o.Lateness)
+	}
+	return text
 }

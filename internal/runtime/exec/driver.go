@@ -147,7 +147,8 @@ func (d *driver) begin(ctx context.Context, e *txstate.Entry, was uint64) error 
 			return
 		}
 		if r.res = f.result; d.o.Kept != nil {
-			r.kept, r.err = x.compareKept(ctx, r.res, d.o.Kept)
+			r.kept, r.err = compareKept(ctx, x.plan, r.res, d.o.Kept)
+			r.err = x.located(r.err, e.Txid)
 		}
 	}()
 	return nil
@@ -171,10 +172,10 @@ func (d *driver) compare(ctx context.Context) error {
 	if <-r.done; r.err != nil {
 		return r.err
 	}
-	diff := difference(x.entryOf(r.res), r.e, d.chain(r.was))
+	diff := difference(x.ledgerEntry(r.res), r.e, d.chain(r.was))
 	if diff == nil && r.res.reworded && d.o.Rejected != nil && r.b.Txid >= d.o.From {
 		var err error
-		if diff, err = r.res.compareRejected(ctx, d.o.Rejected); err != nil {
+		if diff, err = compareRejected(ctx, r.res, d.o.Rejected); err != nil {
 			return err
 		}
 	}
@@ -191,7 +192,7 @@ func (d *driver) compare(ctx context.Context) error {
 		d.o.Reworded(r.b.Txid)
 	}
 	d.flying, d.raw = d.flying[1:], d.raw-d.weight(r.e)
-	d.equal, d.held = append(d.equal, r.b), d.held+x.heldBy(r.res)
+	d.equal, d.held = append(d.equal, r.b), d.held+x.program.heldBy(r.res)
 	// An entry without a chain leaves the next one only the committed chain to go by.
 	if len(d.equal) < d.o.Together && (r.e.Chain != 0 || d.o.AnyInput) && !d.crowded(d.held, r.e) {
 		return nil
@@ -230,29 +231,6 @@ func (d *driver) ends(diff *Difference) error {
 	}
 	d.before = cmp.Or(d.before, diff)
 	return nil
-}
-
-// heldBy is about how many bytes a processed batch keeps in memory.
-func (p *program) heldBy(res *result) (n int64) {
-	const perWrite = 56                                                                        // a state.Write
-	rows := len(res.tasks) > len(res.job.Ranges) || len(p.plan.Sinks)+len(p.plan.Persists) > 0 // they keep rows uncombined
-	for _, t := range res.sourceTasks() {
-		if rows {
-			n += t.Input.Bytes
-		}
-		for _, deltas := range t.Deltas {
-			n += deltas.Bytes()
-		}
-	}
-	for _, s := range res.sets {
-		for _, writes := range s.Shards {
-			n += int64(cap(writes)) * perWrite
-			for i := range writes {
-				n += int64(len(writes[i].Value))
-			}
-		}
-	}
-	return n
 }
 
 // crowded tells whether a batch must wait for those in flight, which hold so many raw bytes.

@@ -28,12 +28,12 @@ func (p *planner) nextDue() time.Time {
 		return atOnce
 	}
 	first := int64(never) // by the batch timestamp
-	for _, st := range p.windowed {
+	for _, st := range p.program.windowed {
 		if st.Clock == plan.ClockBatch {
 			first = min(first, head.firstEnd(st))
 		}
 	}
-	for _, st := range p.operators {
+	for _, st := range p.program.operators {
 		wake, known := head.wakes[st.Schema.Name]
 		if !known || st.Clock == plan.ClockEvent && wake <= head.times.least(st.TimeSources) {
 			return atOnce
@@ -82,7 +82,7 @@ func (p *planner) dueBy(ctx context.Context, t *times, now time.Time) (due bool,
 	}
 	wakes := map[string]int64{}
 	maps.Copy(wakes, head.wakes)
-	for _, st := range p.operators {
+	for _, st := range p.program.operators {
 		name, clock := st.Schema.Name, now.UnixNano()
 		if st.Clock == plan.ClockEvent {
 			clock = t.least(st.TimeSources)
@@ -125,7 +125,7 @@ func (p *planner) reached(ends map[batch.Partition]int64) bool {
 	if !through || head.closable(p.program, at, txstate.NoTime) {
 		return false
 	}
-	for _, st := range p.operators {
+	for _, st := range p.program.operators {
 		clock := at.least(st.TimeSources)
 		if wake, known := head.wakes[st.Schema.Name]; st.Clock == plan.ClockBatch || known && wake > clock {
 			continue

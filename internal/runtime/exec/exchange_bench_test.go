@@ -3,6 +3,7 @@ package exec
 import (
 	"context"
 	"fmt"
+	"runtime"
 	"testing"
 	"time"
 
@@ -22,11 +23,12 @@ const benchKeys, benchTasks = 20_000, 4
 // benchExchange returns a function that runs one exchange of a new batch.
 func benchExchange(b *testing.B, st *plan.State, next func() plan.StageTask, db *pebblestate.DB, procs int) func([]task, windowSet) *stateOutput {
 	e := &plan.Exchange{Name: "totals", Merge: agg.Merge, State: st, Next: next}
-	x := New(Config{Plan: &plan.Plan{Name: "bench", Exchanges: []*plan.Exchange{e}}, DB: db, Shards: plan.DefaultShards, Procs: procs})
+	p := newProgram(&plan.Plan{Name: "bench", Exchanges: []*plan.Exchange{e}}, plan.DefaultShards)
+	s := newStages(stageConfig{Program: p, Procs: procs}, nil).on(db)
 	j := &job{Batch: &batch.Batch{Txid: 2, Time: time.Unix(3600, 0)}}
 	return func(tasks []task, windows windowSet) *stateOutput {
 		out := &stateOutput{tasks: tasks, writes: writes{overlays: overlays{}}}
-		if _, err := x.stages.runExchange(b.Context(), j, past{carry: carry{times: &times{}, windows: windows}}, 0, out); err != nil {
+		if _, err := s.runExchange(b.Context(), s.newStep(j, past{carry: carry{times: &times{}, windows: windows}}, 0, out)); err != nil {
 			b.Fatal(err)
 		}
 		return out
@@ -41,7 +43,7 @@ func userKey(prefix []byte, i int) []byte {
 // the order of the tasks, and made writes of a state.
 func BenchmarkExchange(b *testing.B) {
 	st := &plan.State{Schema: state.Schema{Name: "totals", Kind: "aggregate"}, Mergeable: true}
-	run := benchExchange(b, st, nil, nil, 0)
+	run := benchExchange(b, st, nil, nil, runtime.GOMAXPROCS(0))
 	var tasks []task
 	for t := range benchTasks {
 		d := new(plan.Deltas)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime"
 	"sync/atomic"
 	"time"
 
@@ -13,7 +12,8 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/base/invariant"
-	"github.com/tridentd/tridentd/internal/runtime/exchange"
+	"github.com/tridentd/tridentd/internal/base/remedy"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -29,17 +29,19 @@ type Executor struct {
 	profiler  *profiler
 }
 
-// env is what all parts of an executor need. Apart from a cache, only the database changes, when Reopen replaces it.
+// env is what all parts of an executor need. Only the database changes, when Reopen replaces it.
 type env struct {
-	*program
+	plan    *plan.Plan
+	program *program
 	cfg     Config
 	log     hclog.Logger
 	remote  *remote // nil unless the executor is the master of a cluster
 	current atomic.Pointer[pebblestate.DB]
-	long    longRows
 }
 
 func (e *env) db() *pebblestate.DB { return e.current.Load() }
+
+func (e *env) located(err error, txid batch.Txid) error { return e.program.located(err, txid) }
 
 // staticWith finds the version of a static table that a ledger entry names.
 func (e *env) staticWith(ctx context.Context, name string, digest uint64) (pebblestate.StaticTable, bool, error) {
@@ -51,26 +53,27 @@ func (e *env) staticWith(ctx context.Context, name string, digest uint64) (pebbl
 
 // New returns an executor. Open must succeed before it runs batches.
 func New(cfg Config) *Executor {
-	if cfg.Procs <= 0 {
-		cfg.Procs = runtime.GOMAXPROCS(0)
-	}
-	if cfg.Logger == nil {
-		cfg.Logger = hclog.NewNullLogger()
-	}
-	if cfg.Exchange == nil {
-		cfg.Exchange = new(exchange.Memory)
-	}
-	e := &env{program: newProgram(cfg.Plan, cfg.Shards), log: cfg.Logger, remote: newRemote(cfg.Cluster)}
+	computing := cfg.prepare()
+	e := &env{plan: cfg.Plan, program: computing.Program, log: cfg.Logger}
 	e.current.Store(cfg.DB)
 	cfg.DB = nil // read it through db, which follows Reopen
-	e.cfg = cfg
+	e.cfg, computing.Store = cfg, func() stateStore { return e.db() }
+	if cfg.Cluster != nil {
+		e.remote = newRemote(cfg.Cluster, cfg.Plan, e.program, remoteLimits{
+			Bytes: e.maxBytes(), Records: cfg.MaxRecords, Batches: pressedShare * e.maxPending(),
+		})
+	}
 	line, sources := newTimeline(), newSources()
+	all := newTargets(targetConfig{
+		targetOptions: cfg.Delivery, Plan: cfg.Plan, Program: e.program, Logger: e.log,
+		Store: func() targetStore { return e.db() },
+	})
 	return &Executor{
 		env: e, line: line, sources: sources,
 		planner:   newPlanner(e, line, sources),
-		stages:    newStages(e, sources, cfg.Exchange, cfg.Procs),
-		committer: &committer{env: e, line: line},
-		profiler:  &profiler{total: NewProfile(cfg.Plan)},
+		stages:    newStages(computing, sources.read),
+		committer: &committer{env: e, line: line, targets: all},
+		profiler:  newProfiler(cfg.Plan),
 	}
 }
 
@@ -86,7 +89,7 @@ func (x *Executor) Open(ctx context.Context) (txstate.Snapshot, error) {
 
 // Close closes the sources, sinks and external states.
 func (x *Executor) Close(ctx context.Context) error {
-	return errors.Join(x.sources.close(ctx), x.committer.close(ctx))
+	return errors.Join(x.sources.close(ctx), x.committer.targets.close(ctx))
 }
 
 // Plan fills b with the next range of every partition that has data or, if recorded is set, adopts the ranges in b.
@@ -107,7 +110,7 @@ func (x *Executor) Process(ctx context.Context, b *batch.Batch) (err error) {
 
 func (x *Executor) process(ctx context.Context, f *flight) error {
 	previous, before := x.line.predecessor(f)
-	if x.timed && previous != nil { // a row is late relative to the watermark that the previous batch leaves
+	if x.program.timed && previous != nil { // a row is late relative to the watermark that the previous batch leaves
 		if err := wait(ctx, previous.read); err != nil {
 			return err
 		}
@@ -118,8 +121,8 @@ func (x *Executor) process(ctx context.Context, f *flight) error {
 	if err != nil {
 		return err
 	}
-	deltaBytes := read.deltaBytes()
-	x.planner.deltaBytes.Store(deltaBytes / x.spread())
+	produced := deltaBytes(read.tasks)
+	x.planner.deltaBytes.Store(produced / x.remote.spread())
 	f.times, f.took.Read = read.times, x.cfg.Now().Sub(began)
 	close(f.read)
 
@@ -133,7 +136,7 @@ func (x *Executor) process(ctx context.Context, f *flight) error {
 	prior := past{carry: before, overlays: x.line.overlaysBefore(f)}
 	res, err := x.stages.stateStage(ctx, f.job, prior, read)
 	if err == nil && x.cfg.Deliver {
-		res.changes, err = x.externalChanges(res)
+		res.changes, err = externalChanges(x.plan, res)
 	}
 	if err != nil {
 		return err
@@ -141,7 +144,7 @@ func (x *Executor) process(ctx context.Context, f *flight) error {
 	if r := f.job.record; r != nil && r.foreign != nil && !x.committer.matchesRecord(res) {
 		return r.foreign // a target may already hold the recorded output
 	}
-	if f.job.run != nil && f.job.record != nil && !x.committer.matchesRecord(res) {
+	if x.remote != nil && f.job.record != nil && !x.committer.matchesRecord(res) {
 		return disagreement("process")
 	}
 	if res.reworded && !x.cfg.replaying() {
@@ -149,17 +152,18 @@ func (x *Executor) process(ctx context.Context, f *flight) error {
 			"it keeps the recorded digests", "txid", uint64(f.job.Txid))
 	}
 	f.took.Process = x.cfg.Now().Sub(began)
-	x.planner.observe(res, deltaBytes)
+	x.planner.observe(res, produced)
 	f.finish(res)
-	if f.job.run != nil {
-		if err := x.stages.prepare(ctx, res); err != nil {
-			return err
-		}
+	if err := x.remote.prepare(ctx, res); err != nil || !isChecked(f.job.Batch, x.cfg.Check) {
+		return err
 	}
-	if x.checks(f.job.Batch) {
-		return x.check(ctx, res, prior)
+	again := *f.job
+	again.peeks = nil
+	defer x.remote.again(&again)()
+	if err = twice(ctx, x.plan, x.stages, &again, prior, res); err == nil && x.cfg.OnChecked != nil {
+		x.cfg.OnChecked(again.Txid)
 	}
-	return nil
+	return err
 }
 
 func wait(ctx context.Context, c <-chan struct{}) error {
@@ -184,7 +188,7 @@ func (x *Executor) Commit(ctx context.Context, bs []*batch.Batch) error {
 		flights[i] = x.line.flight(b)
 		flights[i].assertCarryUnchanged()
 	}
-	if !x.committer.delivers() {
+	if !x.committer.targets.delivers() {
 		return x.located(x.commit(ctx, flights), bs[0].Txid)
 	}
 	invariant.Check(len(bs) == 1, "%d batches with external targets share a commit", len(bs))
@@ -210,7 +214,7 @@ func (x *Executor) Success(b *batch.Batch) {
 	if x.planner.retire(f) {
 		defer x.sources.signal()
 	}
-	x.notify(f.result) // while the sources still hold the records, so that Locate need not read them again
+	x.stages.notify(f.result) // while the sources still hold the records, so that Locate need not read them again
 	x.sources.ack(b)
 	if len(x.cfg.Mirrors) > 0 {
 		at := x.Point()
@@ -283,7 +287,7 @@ func (x *Executor) revive(ctx context.Context) error {
 	now, err := x.Reopen(ctx)
 	if err == nil && now != head.txid {
 		err = batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "reopen",
-			fmt.Errorf("the store holds txid %d, the last to commit was %d", now, head.txid), remedyRestore)
+			fmt.Errorf("the store holds txid %d, the last to commit was %d", now, head.txid), remedy.Restore)
 	}
 	return err
 }
@@ -349,3 +353,6 @@ func Tell(m txstate.Mirror, at txstate.Point) {
 	}
 	m.Committed(at.Txid, at.Epoch, at.Positions)
 }
+
+// Profile returns the totals of the batches that x has committed.
+func (x *Executor) Profile() Profile { return x.profiler.totals() }

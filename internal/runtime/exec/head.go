@@ -51,9 +51,7 @@ func checkHead(ctx context.Context, db *pebblestate.DB, snap *txstate.Snapshot) 
 	return nil
 }
 
-const remedyRestore = remedy.Restore
-
 func misplaced(r *batch.Range, txid batch.Txid, has string) error {
 	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "open", fmt.Errorf("by the ledger txid %d has moved it to offset %d, %s", txid, r.End, has),
-		remedyRestore).At(r.Partition, r.End)
+		remedy.Restore).At(r.Partition, r.End)
 }

@@ -147,7 +147,7 @@ func (p *planner) heldBack(t *times, all []quiet) (held map[int][]int64, silent 
 		return math.MaxInt64 // it has not joined yet
 	}
 	for part, et := range t.parts { // order: a minimum
-		i, listed := p.sourceAt[part.Source]
+		i, listed := p.program.sourceAt[part.Source]
 		if !listed || isQuiet[part] {
 			continue
 		}
@@ -156,7 +156,7 @@ func (p *planner) heldBack(t *times, all []quiet) (held map[int][]int64, silent 
 		}
 	}
 	for _, part := range p.joining {
-		if i, listed := p.sourceAt[part.Source]; listed && part.Topic != "" {
+		if i, listed := p.program.sourceAt[part.Source]; listed && part.Topic != "" {
 			left[i] = txstate.NoTime
 		}
 	}

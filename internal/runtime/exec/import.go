@@ -1,11 +1,6 @@
 package exec
 
 import (
-	"context"
-	"fmt"
-	"slices"
-	"strings"
-
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -62,32 +57,4 @@ func AddImport(c *pebblestate.Commit, e *txstate.Entry, s ImportedState, shards 
 	c.Statics = append(c.Statics, t)
 	e.States = append(e.States, txstate.StateDigest{State: s.Schema.Name, Writes: set.Writes, Digest: set.Digest})
 	e.Statics = append(e.Statics, txstate.StaticVersion{Name: t.Name, Rows: set.Writes, Digest: set.Digest})
-}
-
-// reimport does again what an import brought into states, from the copies that the store in question keeps.
-func (e *env) reimport(ctx context.Context, want *txstate.Entry, c *pebblestate.Commit, entry *txstate.Entry) error {
-	fail := func(format string, args ...any) error {
-		return batch.NewError(batch.Permanent, batch.CodeUnreplayable, "plan", fmt.Errorf(format, args...), "start from a savepoint made after the import")
-	}
-	schemas := SchemasOf(e.plan)
-	for _, v := range want.Statics {
-		name, ok := strings.CutPrefix(v.Name, ImportTable(""))
-		i := slices.IndexFunc(schemas, func(s state.Schema) bool { return s.Name == name })
-		if !ok || i < 0 {
-			return fail("txid %d imported rows of state %q, which the pipeline doesn't keep", want.Txid, name)
-		}
-		t, ok, err := e.staticWith(ctx, v.Name, v.Digest)
-		switch {
-		case err != nil:
-			return err
-		case !ok || len(t.Parts) != 1:
-			return fail("what txid %d imported into state %s isn't in the store any more", want.Txid, name)
-		}
-		s := ImportedState{Schema: schemas[i]}
-		for _, r := range t.Parts[0].Records {
-			s.Rows = append(s.Rows, ImportedRow{r.Key, r.Value})
-		}
-		AddImport(c, entry, s, e.shards)
-	}
-	return nil
 }

@@ -18,7 +18,7 @@ type job struct {
 	contents  []*content // the table versions that this batch is the first to use
 	peeks     *peekLog   // nil if peeks are not shown
 	amending  bool       // record has refusals that are not durable yet
-	run       Run        // on the master of a cluster; otherwise nil
+	runner    runner     // runs its tasks; nil for this process
 }
 
 // record is the ledger entry of a batch that has been computed before.

@@ -28,20 +28,20 @@ type KeyDifference struct {
 const keyDifferences = 5
 
 // compareKept compares what a processed batch writes with what had been kept of its writes.
-func (p *program) compareKept(ctx context.Context, res *result, kept func(context.Context, batch.Txid) ([]*state.WriteSet, bool, error)) (*Difference, error) {
+func compareKept(ctx context.Context, p *plan.Plan, res *result, kept func(context.Context, batch.Txid) ([]*state.WriteSet, bool, error)) (*Difference, error) {
 	want, ok, err := kept(ctx, res.job.Txid)
 	damaged := err != nil && batch.CodeOf(err) == batch.CodeStoreDamaged && want != nil
 	if err != nil && !damaged || !ok {
-		return nil, p.located(err, res.job.Txid)
+		return nil, err
 	}
-	p.alignForms(want, res)
+	alignForms(p, want, res)
 	keys := differentWrites(want, res.sets)
 	if len(keys) == 0 && !damaged {
 		return nil, nil
 	}
 	for i := range keys {
 		k := &keys[i]
-		k.Key, k.From = bytes.Clone(k.Key), p.reach(res, k) // the difference outlives the batch's buffers
+		k.Key, k.From = bytes.Clone(k.Key), reach(p, res, k) // the difference outlives the batch's buffers
 		if k.Got != nil {
 			k.Got = &state.Write{Op: k.Got.Op, Key: k.Key, Value: bytes.Clone(k.Got.Value)}
 		}
@@ -58,11 +58,11 @@ func (p *program) compareKept(ctx context.Context, res *result, kept func(contex
 // alignForms replaces each recorded write that only has another form than the one that the batch now writes for its
 // key. Version 1 wrote whole values of some states that now get merge operands, and a row with lists can be whole, an
 // operand or a reference. The digests are the same for all forms, and a replay compares the final values.
-func (p *program) alignForms(recorded []*state.WriteSet, res *result) {
+func alignForms(p *plan.Plan, recorded []*state.WriteSet, res *result) {
 	initial := res.job.semantics == txstate.SemanticsInitial
 	for _, set := range recorded {
 		now := res.setOf(set.State)
-		lists := slices.ContainsFunc(p.plan.Exchanges, func(e *plan.Exchange) bool {
+		lists := slices.ContainsFunc(p.Exchanges, func(e *plan.Exchange) bool {
 			rows := e.Rows()
 			return rows != nil && rows.Lists && rows.Schema.Name == set.State
 		})
@@ -163,22 +163,21 @@ func differentRuns(name string, want, got []state.Write) []KeyDifference {
 }
 
 // reach lists the partitions with a delta for a key of a state that they feed without a stage between.
-func (p *program) reach(res *result, k *KeyDifference) []batch.Partition {
+func reach(p *plan.Plan, res *result, k *KeyDifference) []batch.Partition {
 	if k.Window {
 		return nil
 	}
 	var all []batch.Partition
-	for i, e := range p.plan.Exchanges {
+	for i, e := range p.Exchanges {
 		if e.State == nil || e.State.Schema.Name != k.State {
 			continue
 		}
-		shard := state.ShardOf(k.Key, p.shards)
 		for _, t := range res.sourceTasks() {
 			d := t.Deltas[i]
 			if d.Len() == 0 {
 				continue
 			}
-			deltas := d.Shard(shard)
+			deltas := d.Shard(state.ShardOf(k.Key, d.Shards()))
 			if slices.ContainsFunc(deltas, func(e plan.Delta) bool { return bytes.Equal(d.Key(&e), k.Key) }) {
 				all = append(all, t.Partition)
 			}

@@ -96,8 +96,8 @@ func (w *shardWorker) extend(ctx context.Context, key []byte, deltas [][]byte, o
 
 // wholeRows reports whether batches must write the lists of st whole. Kept changes and traces must not depend on a
 // cache, and are read without the store of their batch, where a reference could not be resolved.
-func (e *env) wholeRows(st *plan.State) bool {
-	return st == nil || !st.Appends || e.plan.Ledger.Changes || e.cfg.replaying() && e.cfg.OnWrites != nil
+func (s *stages) wholeRows(st *plan.State) bool {
+	return st == nil || !st.Appends || s.plan.Ledger.Changes || s.cfg.WholeRows
 }
 
 // replaceWrites puts the stored forms of rows in the place of those that a set has digested.

@@ -20,8 +20,8 @@ type Notices interface {
 }
 
 // notify passes the rejected rows and warnings of a committed batch to Config.Notices.
-func (e *env) notify(res *result) {
-	n := e.cfg.Notices
+func (s *stages) notify(res *result) {
+	n := s.cfg.Notices
 	if n == nil {
 		return
 	}
@@ -37,7 +37,7 @@ func (e *env) notify(res *result) {
 			} else if k >= len(res.job.Ranges) {
 				at.Offset = batch.NoOffset
 			}
-			n.Rejected(at, r, e.isDeadLetter(r, t.policy))
+			n.Rejected(at, r, s.isDeadLetter(r, t.policy))
 		}
 	}
 }

@@ -32,20 +32,15 @@ type table struct {
 	stands sink.Progress
 }
 
-func outsideName(state string) string { return "state " + state }
-
 // openTables makes the tables and returns the highest epoch that one of them holds.
-func (c *committer) openTables(ctx context.Context) (highest batch.Epoch, err error) {
-	if !c.cfg.Deliver {
-		return 0, nil
-	}
+func (c *targets) openTables(ctx context.Context) (highest batch.Epoch, err error) {
 	for _, name := range c.cfg.Refill {
-		if !slices.ContainsFunc(c.plan.Outside, func(o *plan.Outside) bool { return o.Schema.Name == name }) {
+		if !slices.ContainsFunc(c.cfg.Plan.Outside, func(o *plan.Outside) bool { return o.Schema.Name == name }) {
 			return 0, batch.NewError(batch.Permanent, batch.CodeConfiguration, "refill", fmt.Errorf("there is no external state %s", name), "name a state that is written through")
 		}
 	}
-	for _, o := range c.plan.Outside {
-		t, err := openTable(o, c.log)
+	for _, o := range c.cfg.Plan.Outside {
+		t, err := openTable(o, c.cfg.Logger)
 		if err != nil {
 			return 0, err
 		}
@@ -74,37 +69,32 @@ type point struct {
 	chain uint64
 }
 
-func (p point) progress(epoch batch.Epoch) sink.Progress {
-	return sink.Progress{Txid: p.txid, Epoch: epoch, Chain: p.chain}
-}
-
 func (p point) is(q sink.Progress) bool { return p.txid == q.Txid && p.chain == q.Chain }
 
 // claimTables takes all tables over and brings them to where the store is, if that can be done without losing anything.
-func (c *committer) claimTables(ctx context.Context, snap *txstate.Snapshot) error {
-	at := point{snap.Txid, snap.Chain}
+func (c *targets) claimTables(ctx context.Context, at head, snap *txstate.Snapshot, foreign func(batch.Txid) bool) error {
 	for _, t := range c.outside {
 		if err := t.claim(ctx, c.epoch); err != nil {
 			return err
 		}
 		name := t.of.Schema.Name
 		if slices.Contains(c.cfg.Refill, name) {
-			c.log.Info("the state's table is refilled, as requested", "state", name, "txid", uint64(at.txid), "was", uint64(t.progress.Txid))
+			c.cfg.Logger.Info("the state's table is refilled, as requested", "state", name, "txid", uint64(at.txid), "was", uint64(t.progress.Txid))
 			if err := c.refill(ctx, t, at); err != nil {
 				return err
 			}
 			continue
 		}
 		if c.startsOver(snap) && t.progress.Txid != 0 {
-			c.log.Warn("starting over: the state's table holds rows of another run of the pipeline, which are deleted", "state", name, "txid", uint64(t.progress.Txid))
+			c.cfg.Logger.Warn("starting over: the state's table holds rows of another run of the pipeline, which are deleted", "state", name, "txid", uint64(t.progress.Txid))
 			if err := c.refill(ctx, t, at); err != nil {
 				return err
 			}
 			continue
 		}
 		// Digests cover the input of a fold, not its result, so they cannot show that this build computes the same rows.
-		if r := c.line.record(t.progress.Txid); r != nil && r.foreign != nil {
-			c.log.Warn("the state's table holds an uncommitted batch of another build and is rolled back", "state", name, "txid", uint64(r.Txid))
+		if foreign(t.progress.Txid) {
+			c.cfg.Logger.Warn("the state's table holds an uncommitted batch of another build and is rolled back", "state", name, "txid", uint64(t.progress.Txid))
 			if err := c.refill(ctx, t, at); err != nil {
 				return err
 			}
@@ -123,7 +113,7 @@ func (t *table) pending(snap *txstate.Snapshot) bool {
 }
 
 // askTable compares a table with the store of a stopped pipeline, and changes neither.
-func askTable(ctx context.Context, o *plan.Outside, db *pebblestate.DB, snap *txstate.Snapshot, log hclog.Logger) (sink.Progress, error) {
+func askTable(ctx context.Context, o *plan.Outside, db targetStore, snap *txstate.Snapshot, log hclog.Logger) (sink.Progress, error) {
 	t, err := openTable(o, log)
 	if err != nil {
 		return sink.Progress{}, err
@@ -140,13 +130,13 @@ func askTable(ctx context.Context, o *plan.Outside, db *pebblestate.DB, snap *tx
 
 // align brings a claimed table to a committed point, or returns why it must not. pending means that the table may be
 // one batch ahead: that batch is retried, and is then compared with the table.
-func (c *committer) align(ctx context.Context, t *table, at point, pending bool) error {
-	v, err := t.compare(ctx, c.db(), at, pending)
+func (c *targets) align(ctx context.Context, t *table, at head, pending bool) error {
+	v, err := t.compare(ctx, c.cfg.Store(), point{at.txid, at.chain}, pending)
 	if err != nil {
 		return err
 	}
 	if v.refill != "" {
-		c.log.Warn("the state's table is filled from the store", "state", t.of.Schema.Name, "why", v.refill, "txid", uint64(at.txid), "was", uint64(t.progress.Txid))
+		c.cfg.Logger.Warn("the state's table is filled from the store", "state", t.of.Schema.Name, "why", v.refill, "txid", uint64(at.txid), "was", uint64(t.progress.Txid))
 		return c.refill(ctx, t, at)
 	}
 	t.stands = t.progress
@@ -157,7 +147,7 @@ func (c *committer) align(ctx context.Context, t *table, at point, pending bool)
 type verdict struct{ refill string }
 
 // compare holds what a table says of itself against the ledger.
-func (t *table) compare(ctx context.Context, db *pebblestate.DB, at point, pending bool) (verdict, error) {
+func (t *table) compare(ctx context.Context, db targetStore, at point, pending bool) (verdict, error) {
 	p, name := t.progress, t.of.Schema.Name
 	// A refill destroys what the table holds, so every remedy names it last.
 	refill := fmt.Sprintf("; to replace the table's rows with the store's, run `tridentd run FILE --refill %s`", remedy.Quote(name))
@@ -211,7 +201,7 @@ func (t *table) compare(ctx context.Context, db *pebblestate.DB, at point, pendi
 }
 
 // since reports whether a table's point is in the store's history, and whether a later batch has changed the state.
-func since(ctx context.Context, db *pebblestate.DB, p sink.Progress, at point, name string) (same, changed bool, err error) {
+func since(ctx context.Context, db targetStore, p sink.Progress, at point, name string) (same, changed bool, err error) {
 	for e, err := range db.Store().Entries(ctx, p.Txid, at.txid) {
 		switch {
 		case err != nil:
@@ -231,7 +221,7 @@ func since(ctx context.Context, db *pebblestate.DB, p sink.Progress, at point, n
 }
 
 // hasRefusals reports whether the ledger shows that a state's table has refused a row.
-func hasRefusals(ctx context.Context, db *pebblestate.DB, name string) (bool, error) {
+func hasRefusals(ctx context.Context, db targetStore, name string) (bool, error) {
 	for e, err := range db.Store().Entries(ctx, 1, 0) {
 		if err != nil || slices.ContainsFunc(e.Refusals, func(r txstate.Refusal) bool { return r.State == name }) {
 			return err == nil, err
@@ -240,7 +230,7 @@ func hasRefusals(ctx context.Context, db *pebblestate.DB, name string) (bool, er
 	return false, nil
 }
 
-func hasRows(ctx context.Context, db *pebblestate.DB, name string) (bool, error) {
+func hasRows(ctx context.Context, db targetStore, name string) (bool, error) {
 	snap, err := db.Snapshot()
 	if err != nil {
 		return false, err
@@ -253,8 +243,8 @@ func hasRows(ctx context.Context, db *pebblestate.DB, name string) (bool, error)
 }
 
 // refill makes a table's rows those of the store, which is at a point.
-func (c *committer) refill(ctx context.Context, t *table, at point) error {
-	snap, err := c.db().Snapshot()
+func (c *targets) refill(ctx context.Context, t *table, at head) error {
+	snap, err := c.cfg.Store().Snapshot()
 	if err != nil {
 		return err
 	}
@@ -262,14 +252,14 @@ func (c *committer) refill(ctx context.Context, t *table, at point) error {
 	if snap.Txid() != at.txid {
 		panic(fmt.Sprintf("exec: state %s is to be filled at txid %d, the store is at txid %d", t.of.Schema.Name, at.txid, snap.Txid()))
 	}
-	r := sink.Refill{Progress: at.progress(c.epoch)}
-	if r.Keep, err = c.keeps(ctx, snap, t.of); err != nil {
-		return c.located(err, at.txid)
+	r := sink.Refill{Progress: sink.Progress{Txid: at.txid, Epoch: c.epoch, Chain: at.chain}}
+	if r.Keep, err = c.keeps(ctx, at, snap, t.of); err != nil {
+		return c.cfg.Program.located(err, at.txid)
 	}
 	r.Rows = tableRows(ctx, snap, t.of.Schema)
-	if c.onBad != plan.Stop {
+	if c.cfg.Program.onBad != plan.Stop {
 		r.Refused = func(key []byte, cause string) {
-			c.log.Warn("the table refuses a row of the state and is filled without it",
+			c.cfg.Logger.Warn("the table refuses a row of the state and is filled without it",
 				"state", t.of.Schema.Name, "key", string(key), "cause", cause)
 		}
 	}
@@ -283,12 +273,11 @@ func (c *committer) refill(ctx context.Context, t *table, at point) error {
 
 // keeps says for a refill which rows the table keeps though the store has dropped them: those of windows that began before this time. No batch behind the
 // committed one, such as an attempt that the table took and the store didn't, can have written to any of these: they have closed.
-func (c *committer) keeps(ctx context.Context, snap *pebblestate.Snapshot, o *plan.Outside) (int64, error) {
+func (c *targets) keeps(ctx context.Context, head head, snap *pebblestate.Snapshot, o *plan.Outside) (int64, error) {
 	if o.Expires || snap.Txid() == 0 {
 		return sink.NoTimestamp, nil
 	}
-	head, _ := c.line.state()
-	first, ok := c.firstOpen(head, o.Schema.Name)
+	first, ok := firstOpen(c.cfg.Plan, head, o.Schema.Name)
 	if !ok {
 		return sink.NoTimestamp, nil
 	}
@@ -298,7 +287,7 @@ func (c *committer) keeps(ctx context.Context, snap *pebblestate.Snapshot, o *pl
 		}
 		start, _, err := value.DecodeKey(row.Key)
 		if err != nil {
-			return 0, batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "refill", fmt.Errorf("state %s, key %x: %w", o.Schema.Name, row.Key, err), remedyRestore)
+			return 0, batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "refill", fmt.Errorf("state %s, key %x: %w", o.Schema.Name, row.Key, err), remedy.Restore)
 		}
 		first = min(first, start.Nanos())
 		break
@@ -307,8 +296,8 @@ func (c *committer) keeps(ctx context.Context, snap *pebblestate.Snapshot, o *pl
 }
 
 // firstOpen is the earliest start of a window that the next batch may write to; ok is false if the state has no windows in time, or none has closed.
-func (p *program) firstOpen(head head, name string) (start int64, ok bool) {
-	for _, e := range p.plan.Exchanges {
+func firstOpen(p *plan.Plan, head head, name string) (start int64, ok bool) {
+	for _, e := range p.Exchanges {
 		st := e.State
 		if e.Output != nil && e.Output.Schema.Name == name {
 			st = e.Output
@@ -333,12 +322,12 @@ func (p *program) firstOpen(head head, name string) (start int64, ok bool) {
 }
 
 // drops adds the rows of windows that the batch drops, none of which it writes to, for a table that wants them gone, too. The store is at the batch before.
-func (c *committer) drops(ctx context.Context, res *result, o *plan.Outside, out *sink.Output) error {
+func (c *targets) drops(ctx context.Context, res *result, o *plan.Outside, out *sink.Output) error {
 	set := res.setOf(o.Schema.Name)
 	if !o.Expires || set == nil || len(set.DropWindows) == 0 {
 		return nil
 	}
-	snap, err := c.db().Snapshot()
+	snap, err := c.cfg.Store().Snapshot()
 	if err != nil {
 		return err
 	}
@@ -354,7 +343,7 @@ func (c *committer) drops(ctx context.Context, res *result, o *plan.Outside, out
 			}
 		}
 	}
-	part := sink.Part{Partition: batch.Partition{Source: o.Schema.Name, Number: int32(c.shards)}, Records: w.take()}
+	part := sink.Part{Partition: batch.Partition{Source: o.Schema.Name, Number: int32(c.cfg.Program.shards)}, Records: w.take()}
 	if len(part.Records) > 0 {
 		out.Parts, out.Count = append(slices.Clip(out.Parts), part), out.Count+int64(len(part.Records))
 	}
@@ -362,8 +351,7 @@ func (c *committer) drops(ctx context.Context, res *result, o *plan.Outside, out
 }
 
 // offer says which outside states a batch is still to be given to: those whose tables don't hold it. They stand at the batch before then.
-func (c *committer) offer(ctx context.Context, head head, res *result, chain uint64) ([]delivery, error) {
-	at := point{head.txid, head.chain}
+func (c *targets) offer(ctx context.Context, at head, res *result, chain uint64) ([]delivery, error) {
 	var all []delivery
 	for i, t := range c.outside {
 		if !t.claimed {
@@ -374,12 +362,12 @@ func (c *committer) offer(ctx context.Context, head head, res *result, chain uin
 		next := point{res.job.Txid, chain}
 		switch p := t.progress; {
 		case next.is(p):
-			c.log.Info("the state's table holds the batch already", "state", t.of.Schema.Name, "txid", uint64(res.job.Txid))
+			c.cfg.Logger.Info("the state's table holds the batch already", "state", t.of.Schema.Name, "txid", uint64(res.job.Txid))
 			t.stands = p
 			continue
 		case p.Txid == res.job.Txid:
 			// It was given the batch as it was before: read from other ranges, or made by another pipeline. That never committed.
-			c.log.Warn("the state's table holds an uncommitted attempt of the batch and is rolled back to the previous batch", "state", t.of.Schema.Name, "txid", uint64(res.job.Txid))
+			c.cfg.Logger.Warn("the state's table holds an uncommitted attempt of the batch and is rolled back to the previous batch", "state", t.of.Schema.Name, "txid", uint64(res.job.Txid))
 			if err := c.refill(ctx, t, at); err != nil {
 				return nil, err
 			}

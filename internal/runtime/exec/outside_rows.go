@@ -7,6 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/sink"
@@ -90,9 +91,9 @@ func (w *rowsOut) appendObject(dst []byte, row []value.Value) []byte {
 }
 
 // externalChanges converts a batch's writes into the rows for each of Plan.Outside.
-func (p *program) externalChanges(res *result) ([]*sink.Output, error) {
-	all := make([]*sink.Output, len(p.plan.Outside))
-	for i, o := range p.plan.Outside {
+func externalChanges(p *plan.Plan, res *result) ([]*sink.Output, error) {
+	all := make([]*sink.Output, len(p.Outside))
+	for i, o := range p.Outside {
 		name := o.Schema.Name
 		out := &sink.Output{Txid: res.job.Txid, Time: res.job.Time}
 		all[i] = out

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"sort"
+	"strings"
 
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -76,12 +77,12 @@ type view struct {
 	shards   int
 }
 
-func (e *env) viewOf(name string, batches []overlays) (*view, error) {
-	base, err := e.db().State(name)
+func (s *stages) viewOf(name string, batches []overlays) (*view, error) {
+	base, err := s.cfg.Store().State(name)
 	if err != nil {
 		return nil, err
 	}
-	v := &view{base: base, shards: e.shards}
+	v := &view{base: base, shards: s.shards}
 	for _, b := range batches {
 		if o := b[name]; o != nil {
 			v.overlays = append(v.overlays, o)
@@ -116,16 +117,16 @@ func (v *view) Get(ctx context.Context, key []byte) ([]byte, bool, error) {
 }
 
 // readers returns a plan.TaskContext.State for one goroutine, which reads states through the given overlays.
-func (e *env) readers(batches []overlays) func(name string) state.Reader {
+func (s *stages) readers(batches []overlays) func(name string) state.Reader {
 	readers := map[string]state.Reader{}
 	return func(name string) state.Reader {
 		if readers[name] != nil {
 			return readers[name]
 		}
-		if !e.readable(name) {
+		if !s.readable(name) {
 			panic("exec: a stage reads state " + name + ", which doesn't exist or is written as merge operands")
 		}
-		if v, err := e.viewOf(name, batches); err != nil {
+		if v, err := s.viewOf(name, batches); err != nil {
 			readers[name] = failedReader{err}
 		} else {
 			readers[name] = v
@@ -142,6 +143,7 @@ func (r failedReader) Get(context.Context, []byte) ([]byte, bool, error) { retur
 // rowWriter collects individual writes to one state, in any order, by shard. A nil value is a deletion.
 type rowWriter []map[string][]byte
 
+// newRowWriter returns a writer without writes.
 func newRowWriter(shards int) rowWriter { return make(rowWriter, shards) }
 
 // Set copies key and val.
@@ -149,7 +151,14 @@ func (w rowWriter) Set(key, val []byte) {
 	w.put(key, append(make([]byte, 0, len(val)), val...)) // never nil: an empty value is a value
 }
 
+// Delete removes a key.
 func (w rowWriter) Delete(key []byte) { w.put(key, nil) }
+
+// has reports whether a key has been set or deleted.
+func (w rowWriter) has(key []byte) bool {
+	_, ok := w[state.ShardOf(key, len(w))][string(key)]
+	return ok
+}
 
 func (w rowWriter) put(key, val []byte) {
 	s := state.ShardOf(key, len(w))
@@ -186,6 +195,8 @@ func writeOf(key, val []byte) state.Write {
 	}
 	return state.Write{Op: state.Set, Key: key, Value: val}
 }
+
+func byState(a, b *state.WriteSet) int { return strings.Compare(a.State, b.State) }
 
 func byKey(a, b state.Write) int { return bytes.Compare(a.Key, b.Key) }
 

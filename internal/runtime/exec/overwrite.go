@@ -24,13 +24,13 @@ type rowCounter interface {
 }
 
 // startsOver reports whether the run discards what its targets hold from an earlier run.
-func (c *committer) startsOver(snap *txstate.Snapshot) bool {
+func (c *targets) startsOver(snap *txstate.Snapshot) bool {
 	return c.cfg.Fresh && snap.Txid == 0 && len(snap.Recorded) == 0
 }
 
 // approveOverwrites calls Config.ApproveOverwrite with the tables whose rows Config.Fresh or Config.Refill would
 // destroy. It runs before any target loses rows or progress, so a refusal changes nothing but epochs.
-func (c *committer) approveOverwrites(ctx context.Context, snap *txstate.Snapshot) error {
+func (c *targets) approveOverwrites(ctx context.Context, snap *txstate.Snapshot) error {
 	if c.cfg.ApproveOverwrite == nil {
 		return nil
 	}
@@ -54,14 +54,14 @@ func (c *committer) approveOverwrites(ctx context.Context, snap *txstate.Snapsho
 }
 
 // overwriteOf returns what a refill of t would destroy, or nil if t is empty or its rows come from the store's history.
-func (c *committer) overwriteOf(ctx context.Context, t *table, snap *txstate.Snapshot) (*Overwrite, error) {
+func (c *targets) overwriteOf(ctx context.Context, t *table, snap *txstate.Snapshot) (*Overwrite, error) {
 	if err := t.claim(ctx, c.epoch); err != nil { // only then is the table sure to exist
 		return nil, err
 	}
 	if t.progress.Txid == 0 && !slices.Contains(c.cfg.Refill, t.of.Schema.Name) {
 		return nil, nil // Fresh overwrites only rows that a run of the pipeline wrote
 	}
-	_, err := t.compare(ctx, c.db(), point{snap.Txid, snap.Chain}, t.pending(snap))
+	_, err := t.compare(ctx, c.cfg.Store(), point{snap.Txid, snap.Chain}, t.pending(snap))
 	if asked := (Asked{Err: err}); !asked.Refused() {
 		return nil, err
 	}

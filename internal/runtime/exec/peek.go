@@ -15,6 +15,9 @@ type peekLog struct {
 	shown map[*plan.Peek]int
 }
 
+// newPeekLog returns the log for an attempt of a batch.
+func newPeekLog(log hclog.Logger, txid batch.Txid) *peekLog { return &peekLog{log: log, txid: txid} }
+
 func (l *peekLog) show(rows []plan.Peeked) {
 	if l == nil {
 		return
@@ -33,5 +36,11 @@ func (l *peekLog) show(rows []plan.Peeked) {
 			"partition", r.Partition.String(), "offset", r.Offset,
 		}
 		l.log.Info("peek", append(args, r.Fields...)...)
+	}
+}
+
+func (l *peekLog) showShards(shards []shardOutput) {
+	for i := range shards {
+		l.show(shards[i].peeked)
 	}
 }

@@ -81,7 +81,7 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 			return false, err
 		}
 	}
-	j, rec := &job{Batch: b, semantics: p.semantics()}, p.line.record(b.Txid)
+	j, rec := &job{Batch: b, semantics: p.program.semantics()}, p.line.record(b.Txid)
 	if recorded && rec != nil {
 		j.record, j.semantics = rec, cmp.Or(rec.Semantics, j.semantics)
 	}
@@ -89,7 +89,7 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 		return false, err
 	}
 	if !p.cfg.replaying() {
-		j.peeks = &peekLog{log: p.log, txid: b.Txid}
+		j.peeks = newPeekLog(p.log, b.Txid)
 	}
 	if err := tables.assign(ctx, p.env, j, rec); err != nil {
 		return false, err
@@ -133,7 +133,7 @@ const remedySourceGone = "put its source back into the pipeline until the batch 
 // p.mu.
 func (p *planner) isAt(txid batch.Txid, r batch.Range) bool {
 	c := p.cursors[r.Partition]
-	if _, listed := p.sourceAt[r.Source]; c == nil || !listed {
+	if _, listed := p.program.sourceAt[r.Source]; c == nil || !listed {
 		return false
 	}
 	if c.next != r.Start {
@@ -158,7 +158,7 @@ func (p *planner) retire(f *flight) bool {
 	p.line.remove(f.job.Txid)
 	waiting := p.waiting
 	p.waiting = false
-	return waiting || p.loads
+	return waiting || p.program.loads
 }
 
 // abort takes batches out of flight, newest first, and rewinds the cursors. It returns their flights.
@@ -195,7 +195,7 @@ func (p *planner) reset(snap *txstate.Snapshot, c carry, records map[batch.Txid]
 			continue
 		}
 		p.cursors[at.Partition] = &cursor{next: at.Next, moved: at.MovedAt}
-		if _, listed := p.sourceAt[at.Source]; listed && at.Joined == 0 {
+		if _, listed := p.program.sourceAt[at.Source]; listed && at.Joined == 0 {
 			p.joining = append(p.joining, at.Position)
 		}
 	}
@@ -206,7 +206,7 @@ func (p *planner) reset(snap *txstate.Snapshot, c carry, records map[batch.Txid]
 func (p *planner) choose(ctx context.Context, b *batch.Batch) (bool, error) {
 	if p.draining.Load() {
 		ok, err := p.chooseDrain(ctx, b)
-		if ok && p.timed {
+		if ok && p.program.timed {
 			p.chooseIdle(b)
 		}
 		return ok, err
@@ -227,7 +227,7 @@ func (p *planner) choose(ctx context.Context, b *batch.Batch) (bool, error) {
 			return false, err
 		}
 	}
-	if p.timed {
+	if p.program.timed {
 		p.chooseIdle(b)
 	}
 	return true, nil
@@ -258,15 +258,18 @@ func (p *planner) backpressure(pressed, large bool) bool {
 	return wait
 }
 
-func (p *planner) maxBytes() int64 {
-	return cmp.Or(p.cfg.MaxBytes, p.plan.Batch.MaxBytes, plan.DefaultMaxBytes)
+func (e *env) maxBytes() int64 {
+	return cmp.Or(e.cfg.MaxBytes, e.plan.Batch.MaxBytes, plan.DefaultMaxBytes)
+}
+
+func (e *env) maxPending() int64 {
+	return int64(cmp.Or(max(e.plan.Batch.MaxPending, 0), plan.DefaultMaxPending))
 }
 
 // limit returns the limit of each range in the next batch, and the number of records that the whole batch may have.
 // The batch is divided evenly among the partitions that had data last time. Prefetch limits bound the others.
 func (p *planner) limit(pressed, large bool) (_ emitter.Limit, records int64) {
-	batches := int64(cmp.Or(max(p.plan.Batch.MaxPending, 0), plan.DefaultMaxPending))
-	bytes := p.maxBytes()
+	batches, bytes := p.maxPending(), p.maxBytes()
 	if pressed {
 		batches *= pressedShare
 	} else if large {
@@ -277,7 +280,7 @@ func (p *planner) limit(pressed, large bool) (_ emitter.Limit, records int64) {
 		active += int64(p.active[em.ID()])
 	}
 	records = cmp.Or(p.cfg.MaxRecords, math.MaxInt64) / batches
-	workers := max(min(p.spread(), active), 1)
+	workers := max(min(p.remote.spread(), active), 1)
 	bytes, records = bytes*workers, min(records, math.MaxInt64/workers)*workers
 	share := func(all int64) int64 { return max(all/max(active, 1), 1) }
 	return emitter.Limit{

@@ -41,28 +41,32 @@ func NewProfile(p *plan.Plan) Profile {
 	return Profile{Plan: p, Stages: stages, Writes: map[string]int64{}, Output: map[string]int64{}}
 }
 
-// Profile returns the totals of the batches that x has committed.
-func (x *Executor) Profile() Profile {
-	x.profiler.mu.Lock()
-	defer x.profiler.mu.Unlock()
-	p := x.profiler.total
-	p.Stages, p.Writes, p.Output = slices.Clone(p.Stages), maps.Clone(p.Writes), maps.Clone(p.Output)
-	for i := range p.Stages {
-		s := &p.Stages[i]
-		s.Deltas, s.Output, s.Persisted = slices.Clone(s.Deltas), slices.Clone(s.Output), slices.Clone(s.Persisted)
-	}
-	return p
-}
-
 // span is one batch's run of an exchange or a persist: its duration, and where its tasks are in the batch's.
 type span struct {
 	first, tasks int
 	took         time.Duration
 }
 
+// profiler keeps a Profile. It is safe for concurrent use.
 type profiler struct {
 	mu    sync.Mutex // guards total; a leaf
 	total Profile
+}
+
+// newProfiler returns a profiler that has counted no batch.
+func newProfiler(p *plan.Plan) *profiler { return &profiler{total: NewProfile(p)} }
+
+// totals returns a copy of the profile.
+func (pr *profiler) totals() Profile {
+	pr.mu.Lock()
+	defer pr.mu.Unlock()
+	p := pr.total
+	p.Stages, p.Writes, p.Output = slices.Clone(p.Stages), maps.Clone(p.Writes), maps.Clone(p.Output)
+	for i := range p.Stages {
+		s := &p.Stages[i]
+		s.Deltas, s.Output, s.Persisted = slices.Clone(s.Deltas), slices.Clone(s.Output), slices.Clone(s.Persisted)
+	}
+	return p
 }
 
 // add counts a committed batch.

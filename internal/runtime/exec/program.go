@@ -1,7 +1,6 @@
 package exec
 
 import (
-	"encoding/json"
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
@@ -118,15 +117,6 @@ func SchemasOf(p *plan.Plan) []state.Schema {
 		all = append(all, SinksSchema())
 	}
 	return all
-}
-
-// SchemaText is the canonical form of a schema.
-func SchemaText(s state.Schema) string {
-	b, err := json.Marshal(s)
-	if err != nil {
-		panic(err) // a Schema holds only strings and numbers
-	}
-	return string(b)
 }
 
 func checkStages(p *plan.Plan) {

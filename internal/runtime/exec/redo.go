@@ -3,9 +3,12 @@ package exec
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -51,7 +54,7 @@ func (x *Executor) redo(ctx context.Context, want *txstate.Entry, before uint64,
 	if err := x.db().Commit(ctx, []pebblestate.Commit{c}); err != nil {
 		return d, x.located(err, e.Txid)
 	}
-	head.times = x.timesAfter(&batch.Batch{Txid: e.Txid, Joined: e.Joined}, head.times, nil)
+	head.times = x.stages.timesAfter(&batch.Batch{Txid: e.Txid, Joined: e.Joined}, head.times, nil)
 	x.planner.finishReset(&e, head.carry, c.Positions)
 	if x.cfg.OnWrites != nil {
 		x.cfg.OnWrites(e.Txid, c.Sets)
@@ -90,4 +93,32 @@ func (p *planner) finishReset(e *txstate.Entry, c carry, moved []txstate.SavedPo
 		p.cursors[at.Partition] = &cursor{next: at.Next, moved: at.MovedAt}
 	}
 	p.line.advance(e, c, moved)
+}
+
+// reimport does again what an import brought into states, from the copies that the store in question keeps.
+func (e *env) reimport(ctx context.Context, want *txstate.Entry, c *pebblestate.Commit, entry *txstate.Entry) error {
+	fail := func(format string, args ...any) error {
+		return batch.NewError(batch.Permanent, batch.CodeUnreplayable, "plan", fmt.Errorf(format, args...), "start from a savepoint made after the import")
+	}
+	schemas := SchemasOf(e.plan)
+	for _, v := range want.Statics {
+		name, ok := strings.CutPrefix(v.Name, ImportTable(""))
+		i := slices.IndexFunc(schemas, func(s state.Schema) bool { return s.Name == name })
+		if !ok || i < 0 {
+			return fail("txid %d imported rows of state %q, which the pipeline doesn't keep", want.Txid, name)
+		}
+		t, ok, err := e.staticWith(ctx, v.Name, v.Digest)
+		switch {
+		case err != nil:
+			return err
+		case !ok || len(t.Parts) != 1:
+			return fail("what txid %d imported into state %s isn't in the store any more", want.Txid, name)
+		}
+		s := ImportedState{Schema: schemas[i]}
+		for _, r := range t.Parts[0].Records {
+			s.Rows = append(s.Rows, ImportedRow{Key: r.Key, Value: r.Value})
+		}
+		AddImport(c, entry, s, e.cfg.Shards)
+	}
+	return nil
 }

@@ -1,18 +1,21 @@
 package exec
 
 import (
-	"cmp"
+	"context"
+	"errors"
+	"maps"
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/exchange"
 	"github.com/tridentd/tridentd/sink"
+	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
 )
 
 // A database's refusal of a row is an input of the batch (ADR 0020). This file applies the refusals in a batch's record
-// while the batch is computed. amend.go adds refusals to the record.
+// while the batch is computed. The executor adds refusals to the record.
 
 // refusals returns the rows of the batch that a database has refused. Those of one sink and task are in order.
 func (j *job) refusals() []txstate.Refusal {
@@ -107,47 +110,44 @@ func (p *program) refusedStateRows(j *job) (tasks []task, _ error) {
 	return tasks, nil
 }
 
-// withoutRefused returns the changes of an external state as its table receives them. A row that the table has refused
-// is deleted instead, so that readers never see an outdated value. A refused deletion is left out. A table that
-// would lose other data with the row fails instead of refusing it.
-func withoutRefused(out *sink.Output, state string, all []txstate.Refusal) *sink.Output {
-	type change struct {
-		key     string
-		deletes bool
-	}
-	refused := map[change]bool{}
-	for _, r := range all {
-		if r.State == state {
-			refused[change{r.Key, r.Value == ""}] = true
-		}
-	}
-	if len(refused) == 0 {
-		return out
-	}
-	kept := *out
-	kept.Parts, kept.Count = nil, 0
-	for _, part := range out.Parts {
-		records := make([]sink.Record, 0, len(part.Records))
-		for _, r := range part.Records {
-			if refused[change{string(r.Key), false}] {
-				r.Value = nil
-			}
-			if r.Value != nil || !refused[change{string(r.Key), true}] {
-				records = append(records, r)
-			}
-		}
-		kept.Parts = append(kept.Parts, sink.Part{Partition: part.Partition, Records: records})
-		kept.Count += int64(len(records))
-	}
-	return &kept
+// remedyRefused is the remedy for a refused row that stops the pipeline.
+const remedyRefused = "change the table so that it accepts the row and start again, " +
+	"or set on_bad_record: skip or dead_letter"
+
+func refusedError(op, cause string) error {
+	return batch.NewError(batch.Permanent, batch.CodeBadRecord, op, errors.New(cause), remedyRefused)
 }
 
-// mergeRefusals returns the refusals of both lists in the order of the ledger: by destination, task, index and key.
-func mergeRefusals(a, b []txstate.Refusal) []txstate.Refusal {
-	all := slices.Concat(a, b)
-	slices.SortStableFunc(all, func(a, b txstate.Refusal) int {
-		return cmp.Or(cmp.Compare(a.State, b.State), cmp.Compare(a.Sink, b.Sink), a.Task.Compare(b.Task),
-			cmp.Compare(a.Index, b.Index), cmp.Compare(a.Key, b.Key))
-	})
-	return all
+// bookkeeping reports whether a state is one of the engine's own that refusals change.
+func bookkeeping(name string) bool {
+	return name == RejectedState || name == rejectedAgesState || name == SinksState || name == DeadState
+}
+
+// resultDigests returns the digests that do not depend on refusals.
+func resultDigests(res *result) []txstate.StateDigest {
+	return slices.DeleteFunc(res.stateDigests(), func(d txstate.StateDigest) bool { return bookkeeping(d.State) })
+}
+
+// outsideName is how errors and rejected rows name the table of an external state.
+func outsideName(state string) string { return "state " + state }
+
+// rebase corrects the bookkeeping of a batch that was computed before an earlier one was amended.
+func (s *stages) rebase(ctx context.Context, outdated *result, committed carry) (*result, error) {
+	res := *outdated
+	res.carry.amendments, res.overlays = committed.amendments, maps.Clone(res.overlays) // later batches read the original
+	res.sets = slices.DeleteFunc(slices.Clone(res.sets), func(w *state.WriteSet) bool { return bookkeeping(w.State) })
+	out := &stateOutput{tasks: res.tasks, writes: res.writes}
+	if err := s.expireRejected(ctx, res.job, past{carry: committed}, out); err != nil {
+		return nil, err
+	}
+	res.writes = out.writes
+	s.assembleRejected(&res, out.expiredRejected)
+	if err := s.assembleTally(&res, committed.tally); err != nil {
+		return nil, err
+	}
+	if err := s.assembleSinks(&res, committed.given); err != nil {
+		return nil, err
+	}
+	slices.SortFunc(res.sets, byState)
+	return &res, nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/state"
 )
@@ -41,8 +42,8 @@ func appendAges(b []byte, ages []age) []byte {
 	return b
 }
 
-func (e *env) readAges(ctx context.Context, key []byte, prior past) (ages []age, _ error) {
-	v, err := e.viewOf(rejectedAgesState, prior.overlays)
+func (s *stages) readAges(ctx context.Context, key []byte, prior past) (ages []age, _ error) {
+	v, err := s.viewOf(rejectedAgesState, prior.overlays)
 	if err != nil {
 		return nil, err
 	}
@@ -56,19 +57,19 @@ func (e *env) readAges(ctx context.Context, key []byte, prior past) (ages []age,
 	}
 	if err := r.Done(); err != nil {
 		return nil, batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "expire rejected rows",
-			fmt.Errorf("state %s: %w", rejectedAgesState, err), remedyRestore)
+			fmt.Errorf("state %s: %w", rejectedAgesState, err), remedy.Restore)
 	}
 	return ages, nil
 }
 
 // expireRejected updates the ages and lists the rejected rows that the batch deletes in out.
-func (e *env) expireRejected(ctx context.Context, j *job, prior past, out *stateOutput) error {
-	retention := int64(e.plan.RejectedRetention)
+func (s *stages) expireRejected(ctx context.Context, j *job, prior past, out *stateOutput) error {
+	retention := int64(s.plan.RejectedRetention)
 	if retention == 0 {
 		return nil
 	}
 	key := value.AppendKeyString(nil, RejectedState)
-	before, err := e.readAges(ctx, key, prior)
+	before, err := s.readAges(ctx, key, prior)
 	if err != nil {
 		return err
 	}
@@ -78,7 +79,7 @@ func (e *env) expireRejected(ctx context.Context, j *job, prior past, out *state
 		n++
 	}
 	if n > 0 {
-		if out.expiredRejected, err = e.rejectedThrough(ctx, ages[n-1].txid, prior); err != nil {
+		if out.expiredRejected, err = s.rejectedThrough(ctx, ages[n-1].txid, prior); err != nil {
 			return err
 		}
 		if len(out.expiredRejected) < maxExpired {
@@ -96,7 +97,7 @@ func (e *env) expireRejected(ctx context.Context, j *job, prior past, out *state
 		}
 	}
 	if !slices.Equal(ages, before) {
-		w := newRowWriter(e.shards)
+		w := newRowWriter(s.shards)
 		w.Set(key, appendAges(nil, ages))
 		out.addReadable(w.writeSet(rejectedAgesState, nil))
 	}
@@ -105,7 +106,7 @@ func (e *env) expireRejected(ctx context.Context, j *job, prior past, out *state
 
 // rejectedThrough returns the first maxExpired keys of the rows that the batches up to txid have rejected. The result
 // does not depend on which of the earlier batches have committed.
-func (e *env) rejectedThrough(ctx context.Context, txid batch.Txid, prior past) (keys [][]byte, _ error) {
+func (s *stages) rejectedThrough(ctx context.Context, txid batch.Txid, prior past) (keys [][]byte, _ error) {
 	pending := map[string][]byte{}
 	for _, b := range slices.Backward(prior.overlays) { // the oldest first
 		if o := b[RejectedState]; o != nil {
@@ -116,7 +117,7 @@ func (e *env) rejectedThrough(ctx context.Context, txid batch.Txid, prior past) 
 			}
 		}
 	}
-	snap, err := e.db().Snapshot()
+	snap, err := s.cfg.Store().Snapshot()
 	if err != nil {
 		return nil, err
 	}

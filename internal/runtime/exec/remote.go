@@ -10,6 +10,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -36,20 +37,28 @@ type Run interface {
 	End()
 }
 
-// remote tracks the runs of the batches in flight. A nil remote, that of a single process, does nothing.
+// remote has the slots compute the batches in flight. A nil remote, that of a single process, does nothing.
 type remote struct {
-	Cluster
-	heavy atomic.Bool // see isHeavy; of the batch that was read last
+	cluster Cluster
+	plan    *plan.Plan
+	program *program
+	limits  remoteLimits
+	heavy   atomic.Bool // see isHeavy; of the batch that was read last
 
 	mu   sync.Mutex // guards jobs; a leaf
 	jobs map[*batch.Batch]*job
 }
 
-func newRemote(c Cluster) *remote {
-	if c == nil {
-		return nil
-	}
-	return &remote{Cluster: c, jobs: map[*batch.Batch]*job{}}
+// remoteLimits are the limits on all batches in flight. A batch that may have reached its part of them is not small.
+type remoteLimits struct {
+	Bytes   int64
+	Records int64 // 0 for no limit
+	Batches int64 // the most parts that the limits are divided into
+}
+
+// newRemote returns the remote of an executor that leads a cluster.
+func newRemote(c Cluster, pl *plan.Plan, p *program, limits remoteLimits) *remote {
+	return &remote{cluster: c, plan: pl, program: p, limits: limits, jobs: map[*batch.Batch]*job{}}
 }
 
 // begin starts the run of a planned batch.
@@ -57,7 +66,7 @@ func (r *remote) begin(j *job) {
 	if r == nil {
 		return
 	}
-	j.run = r.newRun(j, true)
+	j.runner = r.newRun(j, true)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.jobs[j.Batch] = j
@@ -68,8 +77,9 @@ func (r *remote) again(j *job) (end func()) {
 	if r == nil {
 		return func() {}
 	}
-	j.run = r.newRun(j, false)
-	return j.run.End
+	run := r.newRun(j, false)
+	j.runner = run
+	return run.End
 }
 
 // finish calls Run.Commit or Run.End for a batch, if it has a run.
@@ -82,18 +92,17 @@ func (r *remote) finish(b *batch.Batch, how func(Run)) {
 	delete(r.jobs, b)
 	r.mu.Unlock()
 	if j != nil {
-		how(j.run)
+		how(j.runner.(*jobRun))
 	}
 }
 
 // spread is the number of processes that each hold a part of a batch, within their own limits. It is 1 if the master or
 // one slot may have to hold all of it.
-func (e *env) spread() int64 {
-	p := e.plan
-	if e.remote == nil || p.Cluster.Uneven || len(p.Sinks)+len(p.Outside) > 0 || p.Ledger.Changes {
+func (r *remote) spread() int64 {
+	if r == nil || r.plan.Cluster.Uneven || len(r.plan.Sinks)+len(r.plan.Outside) > 0 || r.plan.Ledger.Changes {
 		return 1
 	}
-	return int64(len(slices.Compact(slices.Sorted(slices.Values(e.remote.Owners())))))
+	return int64(len(slices.Compact(slices.Sorted(slices.Values(r.cluster.Owners())))))
 }
 
 // distributed returns the emitter of a cluster's source.
@@ -121,16 +130,16 @@ func (r *remote) checkDistributable(j *job) error {
 //
 // Of several failures it reports a permanent one if there is one, and among those the first by source partition, then
 // by slot.
-func (j *job) call(ctx context.Context, kind protocol.Kind, requests [][]byte) ([][]byte, error) {
-	replies, err := j.run.Call(ctx, kind, requests)
+func (r *jobRun) call(ctx context.Context, kind protocol.Kind, requests [][]byte) ([][]byte, error) {
+	replies, err := r.Call(ctx, kind, requests)
 	if err != nil {
 		return nil, err
 	}
 	bodies := make([][]byte, len(requests))
 	var failures []*batch.Error
-	for _, r := range replies {
-		if bodies[r.Slot] = r.Body; r.Failed {
-			failures = append(failures, DecodeError(r.Body))
+	for _, reply := range replies {
+		if bodies[reply.Slot] = reply.Body; reply.Failed {
+			failures = append(failures, DecodeError(reply.Body))
 		}
 	}
 	if failures == nil {
@@ -148,22 +157,15 @@ func (j *job) call(ctx context.Context, kind protocol.Kind, requests [][]byte) (
 }
 
 // callAll is call with the same request for every slot.
-func (s *stages) callAll(ctx context.Context, j *job, kind protocol.Kind, request []byte) ([][]byte, error) {
-	return j.call(ctx, kind, slices.Repeat([][]byte{request}, s.plan.Cluster.Slots))
+func (r *jobRun) callAll(ctx context.Context, kind protocol.Kind, request []byte) ([][]byte, error) {
+	return r.call(ctx, kind, slices.Repeat([][]byte{request}, r.master.plan.Cluster.Slots))
 }
 
 // prepare has the slots make the write sets of a processed batch durable.
-func (s *stages) prepare(ctx context.Context, res *result) error {
-	if res.job.jobRun().prepared {
+func (r *remote) prepare(ctx context.Context, res *result) error {
+	if r == nil || res.job.runner.(*jobRun).prepared {
 		return nil
 	}
-	_, err := s.callAll(ctx, res.job, protocol.Prepare, appendDrops([]byte{opPrepare}, res.sets))
+	_, err := res.job.runner.(*jobRun).callAll(ctx, protocol.Prepare, appendDrops([]byte{opPrepare}, res.sets))
 	return err
-}
-
-// disagreement is the error for two runs of one batch that have different results.
-func disagreement(op string) error {
-	return batch.NewError(batch.Permanent, batch.CodeNotDeterministic, op,
-		errors.New("computed twice, the batch came to two results"),
-		notDeterministicRemedy+"; to find the function, run the pipeline in one process with --check-determinism")
 }

@@ -1,13 +1,11 @@
 package exec
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
 )
 
@@ -21,19 +19,17 @@ const (
 )
 
 // leastShare divides a limit for all batches in flight into less than one of n ranges gets, if the last batch had as many.
-func (e *env) leastShare(limit int64, n int) int64 {
-	batches := cmp.Or(max(e.plan.Batch.MaxPending, 0), plan.DefaultMaxPending)
-	return limit / int64(2*pressedShare*batches*n)
+func (r *remote) leastShare(limit int64, n int) int64 {
+	return limit / (2 * r.limits.Batches * int64(n))
 }
 
 // isHeavy reports whether the source tasks of a batch were worth distributing, however few their records: they were
 // large or slow, or one may have been cut short by the limit on bytes.
-func (e *env) isHeavy(tasks []task) bool {
-	limit := cmp.Or(e.cfg.MaxBytes, e.plan.Batch.MaxBytes, plan.DefaultMaxBytes)
+func (r *remote) isHeavy(tasks []task) bool {
 	var bytes int64
 	var took time.Duration
 	for _, t := range tasks {
-		if t.Input.Bytes > e.leastShare(limit, len(tasks)) {
+		if t.Input.Bytes > r.leastShare(r.limits.Bytes, len(tasks)) {
 			return true
 		}
 		bytes, took = bytes+t.Input.Bytes, took+t.took
@@ -41,16 +37,16 @@ func (e *env) isHeavy(tasks []task) bool {
 	return bytes > smallBytes || took > smallTime
 }
 
-// IsSmall reports whether a planned batch is a small batch of a cluster. One that may have been cut short by a limit is
+// isSmall reports whether a planned batch is a small batch of a cluster. One that may have been cut short by a limit is
 // part of a backlog, and is not. The size and cost of its records are not known yet, so those of the last batch count.
-func (e *env) IsSmall(b *batch.Batch) bool {
-	if e.remote == nil || len(b.Ranges) > smallRanges || e.remote.heavy.Load() {
+func (r *remote) isSmall(b *batch.Batch) bool {
+	if r == nil || len(b.Ranges) > smallRanges || r.heavy.Load() {
 		return false
 	}
 	var offsets int64
-	for _, r := range b.Ranges {
-		n, limit := r.End-r.Start, e.plan.Batch.MaxRecords
-		if limit > 0 && n >= limit || e.cfg.MaxRecords > 0 && n > e.leastShare(e.cfg.MaxRecords, len(b.Ranges)) {
+	for _, rg := range b.Ranges {
+		n, limit := rg.End-rg.Start, r.plan.Batch.MaxRecords
+		if limit > 0 && n >= limit || r.limits.Records > 0 && n > r.leastShare(r.limits.Records, len(b.Ranges)) {
 			return false
 		}
 		offsets += n
@@ -58,9 +54,10 @@ func (e *env) IsSmall(b *batch.Batch) bool {
 	return offsets <= smallOffsets
 }
 
-// jobRun is the Run of a job. It adds the job to the first request that each slot gets.
+// jobRun is the runner of a job. It adds the job to the first request that each slot gets.
 type jobRun struct {
 	Run
+	master   *remote
 	job      []byte // encoded; set before the first call
 	briefed  []bool // by slot
 	commits  bool   // it is not a second computation of the batch
@@ -69,10 +66,8 @@ type jobRun struct {
 }
 
 func (r *remote) newRun(j *job, commits bool) *jobRun {
-	return &jobRun{Run: r.Begin(protocol.Ref{Txid: j.Txid, Attempt: j.Attempt}), commits: commits}
+	return &jobRun{Run: r.cluster.Begin(protocol.Ref{Txid: j.Txid, Attempt: j.Attempt}), master: r, commits: commits}
 }
-
-func (j *job) jobRun() *jobRun { return j.run.(*jobRun) }
 
 // Call implements Run.
 func (r *jobRun) Call(ctx context.Context, kind protocol.Kind, requests [][]byte) ([]protocol.Reply, error) {

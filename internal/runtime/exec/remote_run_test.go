@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -33,15 +34,18 @@ func TestOnlyBatchesOutsideABacklogAreSmall(t *testing.T) {
 		"below max_records":   {ranges: 1, offsets: 9, maxRecords: 10, want: true},
 		"reaches max_records": {ranges: 1, offsets: 10, maxRecords: 10},
 	} {
-		e := &env{program: &program{plan: &plan.Plan{}}, remote: &remote{}}
-		e.plan.Batch.MaxRecords, e.cfg.MaxBytes, e.cfg.MaxRecords = test.maxRecords, test.maxBytes, test.recordsInFlight
+		e := &remote{plan: &plan.Plan{}}
+		e.plan.Batch.MaxRecords = test.maxRecords
+		e.limits = remoteLimits{
+			Bytes: cmp.Or(test.maxBytes, plan.DefaultMaxBytes), Records: test.recordsInFlight, Batches: 4 * plan.DefaultMaxPending,
+		}
 		last := &exchange.TaskOutput{Input: batch.Input{Bytes: test.lastBytes}}
-		e.remote.heavy.Store(e.isHeavy([]task{{TaskOutput: last, took: test.lastTook}}))
+		e.heavy.Store(e.isHeavy([]task{{TaskOutput: last, took: test.lastTook}}))
 		b := &batch.Batch{Ranges: slices.Repeat([]batch.Range{{Start: 5, End: 5 + test.offsets}}, test.ranges)}
-		if got := e.IsSmall(b); got != test.want {
+		if got := e.isSmall(b); got != test.want {
 			t.Errorf("%s: got %t", name, got)
 		}
-		if e.remote = nil; e.IsSmall(b) {
+		if e = nil; e.isSmall(b) {
 			t.Errorf("%s: the batch of a single process is small", name)
 		}
 	}

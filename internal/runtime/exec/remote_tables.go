@@ -15,24 +15,24 @@ import (
 // tablePageBytes is the size of the keys and values at which a page ends.
 const tablePageBytes = 1 << 20
 
-// ServeTable answers a worker's request for a page of a static table that a batch in flight uses.
-func (x *Executor) ServeTable(request []byte) ([]byte, error) {
+// serveTable answers a worker's request for a page of a static table that a batch in flight uses.
+func (r *remote) serveTable(request []byte) ([]byte, error) {
 	in := enc.NewReader(request)
-	index, digest := readIndex(in, len(x.plan.Statics)), in.Uint64()
+	index, digest := readIndex(in, len(r.plan.Statics)), in.Uint64()
 	if err := in.Err(); err != nil {
 		return nil, malformed(err)
 	}
 	var parts []pebblestate.StaticPart
 	found := false
-	x.remote.mu.Lock()
-	for _, j := range x.remote.jobs { // order: equal digests mean equal contents
+	r.mu.Lock()
+	for _, j := range r.jobs { // order: equal digests mean equal contents
 		if t := &j.versions[index].table; t.Digest == digest {
 			parts, found = t.Parts, true
 		}
 	}
-	x.remote.mu.Unlock()
+	r.mu.Unlock()
 	if !found {
-		return nil, fmt.Errorf("no batch in flight uses version %016x of static table %s", digest, x.plan.Statics[index].Name)
+		return nil, fmt.Errorf("no batch in flight uses version %016x of static table %s", digest, r.plan.Statics[index].Name)
 	}
 	n := readIndex(in, len(parts)+1)
 	if n == len(parts) {
@@ -62,7 +62,7 @@ func (w *Worker) table(ctx context.Context, index int, digest uint64) (any, erro
 	var part pebblestate.StaticPart
 	for {
 		request := enc.AppendUint64(appendInt(nil, index), digest)
-		answer, err := w.askTable(ctx, appendInt(appendInt(request, len(c.table.Parts)), len(part.Records)))
+		answer, err := w.cfg.AskTable(ctx, appendInt(appendInt(request, len(c.table.Parts)), len(part.Records)))
 		if err != nil {
 			return nil, err
 		}
@@ -79,7 +79,7 @@ func (w *Worker) table(ctx context.Context, index int, digest uint64) (any, erro
 			c.table.Parts, part = append(c.table.Parts, part), pebblestate.StaticPart{}
 		}
 	}
-	if err := c.build(w.stages.plan.Statics[index]); err != nil {
+	if err := c.build(w.cfg.Plan.Statics[index]); err != nil {
 		return nil, err
 	}
 	w.tables[index] = c

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -61,7 +63,7 @@ func readStrings(in *enc.Reader) []string          { return enc.ReadList(in, (*e
 func readByteLists(in *enc.Reader) [][]byte        { return enc.ReadList(in, (*enc.Reader).Bytes) }
 
 func appendTaskID(b []byte, id taskID) []byte { return appendInt(appendInt(b, id.stage), id.n) }
-func readTaskID(in *enc.Reader) taskID        { return taskID{int(in.Uint32()), int(in.Uint32())} }
+func readTaskID(in *enc.Reader) taskID        { return taskID{stage: int(in.Uint32()), n: int(in.Uint32())} }
 
 func appendPosition(b []byte, p batch.Position) []byte {
 	b = enc.AppendVarint(exchange.AppendPartition(b, p.Partition), p.Next)
@@ -95,7 +97,7 @@ func appendJob(b []byte, j *job, before *times) []byte {
 }
 
 // readJob returns a job without its static tables, and their digests.
-func readJob(in *enc.Reader) (_ *job, before *times, tables []uint64) {
+func readJob(in *enc.Reader, log hclog.Logger) (_ *job, before *times, tables []uint64) {
 	b := &batch.Batch{
 		Txid: batch.Txid(in.Uvarint()), Attempt: batch.Attempt{Epoch: batch.Epoch(in.Uvarint()), N: in.Uint32()},
 		Time: in.Time(), Seed: in.Uint64(),
@@ -115,7 +117,7 @@ func readJob(in *enc.Reader) (_ *job, before *times, tables []uint64) {
 	before.marks = enc.ReadList(in, (*enc.Reader).Varint)
 	j := &job{Batch: b, semantics: txstate.Semantics(in.Uvarint()), amending: in.Bool(), record: &record{}}
 	if in.Bool() {
-		j.peeks = &peekLog{txid: b.Txid}
+		j.peeks = newPeekLog(log, b.Txid)
 	}
 	j.record.Refusals = enc.ReadList(in, func(in *enc.Reader) txstate.Refusal {
 		return txstate.Refusal{
@@ -125,30 +127,26 @@ func readJob(in *enc.Reader) (_ *job, before *times, tables []uint64) {
 	return j, before, enc.ReadList(in, (*enc.Reader).Uint64)
 }
 
-// exchangeRequest holds the fields of a shardInput that depend on all slots.
+// exchangeRequest asks a slot for its part of an exchange.
 type exchangeRequest struct {
-	exchange     int
-	senders      []taskID // of a lookup: the tasks that have deltas, in order
-	closing      [][]byte
-	spans        []keySpan
-	emitter      int // the slot that emits the rows of closing windows
-	now, horizon int64
+	bounds
+	senders []taskID // of a lookup: the tasks that have deltas, in order
+	emitter int      // the slot that emits the rows of closing windows
 }
 
 func (q *exchangeRequest) append(op byte) []byte {
-	b := enc.AppendList(appendInt([]byte{op}, q.exchange), q.senders, appendTaskID)
-	b = enc.AppendList(enc.AppendList(b, q.closing, enc.AppendBytes), q.spans, func(b []byte, s keySpan) []byte {
+	b := enc.AppendList(appendInt([]byte{op}, q.number), q.senders, appendTaskID)
+	b = enc.AppendList(enc.AppendList(b, q.closing, enc.AppendBytes), q.closingSpans, func(b []byte, s keySpan) []byte {
 		return enc.AppendNullable(enc.AppendNullable(b, s.from), s.to)
 	})
 	return enc.AppendVarint(enc.AppendVarint(appendInt(b, q.emitter), q.now), q.horizon)
 }
 
-func readExchangeRequest(in *enc.Reader, p *program) exchangeRequest {
-	return exchangeRequest{
-		exchange: readIndex(in, len(p.plan.Exchanges)), senders: enc.ReadList(in, readTaskID), closing: readByteLists(in),
-		spans:   enc.ReadList(in, func(in *enc.Reader) keySpan { return keySpan{in.Nullable(), in.Nullable()} }),
-		emitter: readIndex(in, p.plan.Cluster.Slots), now: in.Varint(), horizon: in.Varint(),
-	}
+func readExchangeRequest(in *enc.Reader, p *plan.Plan) (q exchangeRequest) {
+	q.number, q.senders, q.closing = readIndex(in, len(p.Exchanges)), enc.ReadList(in, readTaskID), readByteLists(in)
+	q.closingSpans = enc.ReadList(in, func(in *enc.Reader) keySpan { return keySpan{from: in.Nullable(), to: in.Nullable()} })
+	q.emitter, q.now, q.horizon = readIndex(in, p.Cluster.Slots), in.Varint(), in.Varint()
+	return q
 }
 
 // appendDrops appends the windows that write sets drop, by state.
@@ -166,10 +164,8 @@ func appendDrops(b []byte, sets []*state.WriteSet) []byte {
 
 // stepReply is the outcome of one step on one slot.
 type stepReply struct {
-	tasks   []task // without their deltas
-	changes []slotChange
-	wake    int64 // of an operator: the hint for the slot's timers
-	closed  int   // the number of rows that were sent to the emitter
+	shareOutput     // its tasks travel without their deltas
+	closed      int // the number of rows that were sent to the emitter
 }
 
 func (r *stepReply) append(b []byte) []byte {
@@ -188,13 +184,11 @@ func (r *stepReply) append(b []byte) []byte {
 }
 
 // decodeReply reads a reply, which then refers to b.
-func (p *program) decodeReply(b []byte) (stepReply, error) {
+func (r *remote) decodeReply(b []byte) (reply stepReply, _ error) {
 	in := enc.NewReader(b)
-	r := stepReply{
-		tasks: enc.ReadList(in, p.readTask), changes: enc.ReadList(in, p.readChange),
-		wake: in.Varint(), closed: int(in.Uint32()),
-	}
-	return r, malformed(in.Done())
+	reply.tasks, reply.changes = enc.ReadList(in, r.readTask), enc.ReadList(in, r.readChange)
+	reply.wake, reply.closed = in.Varint(), int(in.Uint32())
+	return reply, malformed(in.Done())
 }
 
 func appendTask(b []byte, t task) []byte {
@@ -207,13 +201,13 @@ func appendTask(b []byte, t task) []byte {
 	return b
 }
 
-func (p *program) readTask(in *enc.Reader) task {
+func (r *remote) readTask(in *enc.Reader) task {
 	t := task{
-		TaskOutput: exchange.Read(in, p.shards), id: readTaskID(in), policy: plan.OnBad(in.Byte()),
-		took: time.Duration(in.Varint()), feeds: make([]deltaSummary, len(p.plan.Exchanges)),
+		TaskOutput: exchange.Read(in, r.program.shards), id: readTaskID(in), policy: plan.OnBad(in.Byte()),
+		took: time.Duration(in.Varint()), feeds: make([]deltaSummary, len(r.plan.Exchanges)),
 	}
 	for i := range t.feeds {
-		t.feeds[i] = deltaSummary{int(in.Uint32()), in.Varint(), readStrings(in)}
+		t.feeds[i] = deltaSummary{deltas: int(in.Uint32()), bytes: in.Varint(), starts: readStrings(in)}
 	}
 	return t
 }
@@ -228,17 +222,17 @@ func appendChange(b []byte, c slotChange) []byte {
 	return appendStrings(appendStrings(b, c.starts), c.expired)
 }
 
-func (p *program) readChange(in *enc.Reader) slotChange {
+func (r *remote) readChange(in *enc.Reader) slotChange {
 	set := &state.WriteSet{State: in.String(), Writes: in.Varint(), Digest: in.Uint64()}
 	set.Shards = enc.ReadList(in, func(in *enc.Reader) []state.Write {
 		return enc.ReadList(in, func(in *enc.Reader) state.Write {
 			return state.Write{Op: state.Op(in.Byte()), Key: in.Bytes(), Value: in.Nullable()}
 		})
 	})
-	if n := len(set.Shards); n != 0 && n != p.shards {
+	if n := len(set.Shards); n != 0 && n != r.program.shards {
 		in.Fail("a write set of %d shards", n)
 	}
-	return slotChange{set, readStrings(in), readStrings(in)}
+	return slotChange{set: set, starts: readStrings(in), expired: readStrings(in)}
 }
 
 // AppendError encodes an error for another worker. Its cause becomes text.

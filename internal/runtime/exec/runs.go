@@ -13,6 +13,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -100,7 +101,7 @@ type getter func(ctx context.Context, key []byte) ([]byte, bool, error)
 
 func corruptRun(key []byte, err error) error {
 	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "operate",
-		fmt.Errorf("the packed keys in row %x: %w", key, err), remedyRestore)
+		fmt.Errorf("the packed keys in row %x: %w", key, err), remedy.Restore)
 }
 
 // load starts with the directory that has the given key.

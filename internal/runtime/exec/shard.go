@@ -14,6 +14,7 @@ import (
 
 // shardInput is what the shards of one exchange read in one batch. It is immutable while they run.
 type shardInput struct {
+	bounds
 	job      *job
 	exchange *plan.Exchange
 	deltas   []*plan.Deltas // of the tasks that have any, in task order
@@ -24,15 +25,11 @@ type shardInput struct {
 	index   *view      // the same for its index
 	visible []overlays // what the next stage reads: this batch's earlier exchanges, then the batches before it
 
-	closing      [][]byte              // the encoded starts of the windows to emit
-	closingSpans []keySpan             // their keys
-	committed    *pebblestate.Snapshot // for the rows of those windows
-	uncommitted  []*overlay            // what earlier batches add to that, newest first
-	closed       [][]state.Write       // set for the second pass, which emits those rows: see emitClosed
+	committed   *pebblestate.Snapshot // for the rows of closing windows
+	uncommitted []*overlay            // what earlier batches add to that, newest first
+	closed      [][]state.Write       // set for the second pass, which emits those rows: see emitClosed
 
-	now     int64      // the operator's clock
-	horizon int64      // see runHorizon
-	due     [][][]byte // by shard: the sorted keys whose timers fire; nil if there are none
+	due [][][]byte // by shard: the sorted keys whose timers fire; nil if there are none
 }
 
 // shardOutput is what one shard of an exchange produced.

@@ -8,9 +8,9 @@ import (
 	"strconv"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -44,7 +44,7 @@ func (g given) progress(epoch batch.Epoch) sink.Progress {
 }
 
 // loadGiven reads what a pipeline's sinks were given up to the last committed batch.
-func loadGiven(ctx context.Context, p *plan.Plan, db *pebblestate.DB) ([]given, error) {
+func loadGiven(ctx context.Context, p *plan.Plan, db stateStore) ([]given, error) {
 	if len(p.Sinks) == 0 {
 		return nil, nil
 	}
@@ -62,7 +62,7 @@ func loadGiven(ctx context.Context, p *plan.Plan, db *pebblestate.DB) ([]given, 
 			continue
 		}
 		if all[i], err = parseGiven(row); err != nil {
-			damaged := batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "open", fmt.Errorf("state %s, sink %s: %w", SinksState, s.Name, err), remedyRestore)
+			damaged := batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "open", fmt.Errorf("state %s, sink %s: %w", SinksState, s.Name, err), remedy.Restore)
 			damaged.Pipeline = p.Name
 			return nil, damaged
 		}

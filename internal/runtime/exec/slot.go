@@ -3,9 +3,6 @@ package exec
 import (
 	"context"
 	"errors"
-	"maps"
-	"runtime"
-	"slices"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -13,15 +10,14 @@ import (
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
-	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 )
 
 // Worker is what the slots of one process share: sources, static tables, buffers and the limit on parallelism.
 type Worker struct {
+	cfg      workerConfig
 	stages   *stages // the template for those of the slots
 	homes    map[string]func(key []byte) int
-	askTable func(ctx context.Context, request []byte) ([]byte, error)
 	received pool[*plan.Deltas]
 	buffers  bufferUse
 
@@ -32,31 +28,29 @@ type Worker struct {
 	tables  []*content // the latest version of each that a batch has used
 }
 
-// WorkerConfig configures a Worker.
-type WorkerConfig struct {
-	Config // only Plan, Shards, Logger, Now, Procs, Notices, Fetched and Sources are used
-	// AskTable passes a request to the master's Executor.ServeTable.
+// workerConfig configures a Worker.
+type workerConfig struct {
+	Plan   *plan.Plan
+	Stages stageConfig // without a store, which each slot has for itself
+	Logger hclog.Logger
+	// NewEmitter returns an emitter of a source that is not open yet.
+	NewEmitter func(*plan.Source) (emitter.Emitter, error)
+	// AskTable passes a request to the master's remote.serveTable.
 	AskTable func(ctx context.Context, request []byte) ([]byte, error)
 }
 
-// NewWorker returns a worker. It opens a source when the first range of it is read.
-func NewWorker(cfg WorkerConfig) *Worker {
-	if cfg.Procs <= 0 {
-		cfg.Procs = runtime.GOMAXPROCS(0)
-	}
-	if cfg.Logger == nil {
-		cfg.Logger = hclog.NewNullLogger()
-	}
+// newWorker returns a worker. It opens a source when the first range of it is read.
+func newWorker(cfg workerConfig) *Worker {
 	w := &Worker{
-		homes: Homes(cfg.Plan, cfg.Shards), askTable: cfg.AskTable,
+		cfg: cfg, homes: Homes(cfg.Plan, cfg.Stages.Program.shards),
 		opening: make(slots, 1), readers: make([]emitter.Emitter, len(cfg.Plan.Sources)),
 		loading: make(slots, 1), tables: make([]*content, len(cfg.Plan.Statics)),
 	}
-	w.stages = newStages(&env{program: newProgram(cfg.Plan, cfg.Shards), cfg: cfg.Config, log: cfg.Logger}, w, nil, cfg.Procs)
+	w.stages = newStages(cfg.Stages, w.read)
 	return w
 }
 
-// read implements rangeReader.
+// read is a rangeReader.
 func (w *Worker) read(ctx context.Context, source int, r batch.Range, yield func(*batch.Chunk) error) error {
 	em, err := w.reader(ctx, source)
 	if err != nil {
@@ -73,7 +67,7 @@ func (w *Worker) reader(ctx context.Context, source int) (emitter.Emitter, error
 	if em := w.readers[source]; em != nil {
 		return em, nil
 	}
-	em, err := w.stages.newEmitter(w.stages.plan.Sources[source])
+	em, err := w.cfg.NewEmitter(w.cfg.Plan.Sources[source])
 	if err != nil {
 		return nil, err
 	}
@@ -102,19 +96,21 @@ func (w *Worker) Close(ctx context.Context) error {
 // Slot executes the master's calls on one slot's store. Its methods follow the actions of a protocol.Slot and are for
 // one goroutine. The functions that Step returns may run concurrently with them.
 type Slot struct {
-	*stages
-	worker *Worker
-	number int
-	runs   map[protocol.Run]*slotRun
-	wakes  map[string]int64 // the timer hints of the store
+	stages  *stages
+	plan    *plan.Plan
+	program *program
+	worker  *Worker
+	number  int
+	runs    map[protocol.Run]*slotRun
+	wakes   map[string]int64 // the timer hints of the store
 }
 
 // Slot returns the executor of a slot whose rows are in db.
-func (w *Worker) Slot(number int, db *pebblestate.DB) *Slot {
-	s := *w.stages
-	s.env = &env{program: s.program, cfg: s.cfg, log: s.log}
-	s.current.Store(db)
-	return &Slot{stages: &s, worker: w, number: number, runs: map[protocol.Run]*slotRun{}}
+func (w *Worker) Slot(number int, db stateStore) *Slot {
+	return &Slot{
+		stages: w.stages.on(db), worker: w, plan: w.cfg.Plan, program: w.cfg.Stages.Program,
+		number: number, runs: map[protocol.Run]*slotRun{},
+	}
 }
 
 // StepFunc executes a call. It returns the body of the reply, and a frame or nil for each slot.
@@ -127,29 +123,26 @@ func (s *Slot) Step(x protocol.Execute) StepFunc {
 		r = newSlotRun(s)
 		s.runs[x.Call.Run] = r
 	}
-	prior := past{carry: carry{wakes: s.wakes}}
-	for _, before := range x.Over {
-		out := &s.runs[before].out
-		prior.wakes, prior.overlays = out.wakes, append(prior.overlays, out.overlays)
-	}
-	slices.Reverse(prior.overlays)
-	if x.Call.Kind != protocol.Read && r.out.wakes == nil { // exchanges without work leave their hints as they are
-		r.out.wakes = map[string]int64{}
-		maps.Copy(r.out.wakes, prior.wakes)
+	if x.Call.Kind != protocol.Read {
+		var earlier []*share
+		for _, run := range x.Over {
+			earlier = append(earlier, s.runs[run].share)
+		}
+		r.share.follow(s.wakes, earlier)
 	}
 	return func(ctx context.Context) (reply []byte, frames [][]byte, err error) {
-		whole(func() { reply, frames, err = r.execute(ctx, x, prior) })
+		whole(func() { reply, frames, err = r.execute(ctx, x) })
 		return reply, frames, err
 	}
 }
 
 // Sets returns the write sets of a run that has executed its Prepare. They are valid until Release.
-func (s *Slot) Sets(run protocol.Run) []*state.WriteSet { return s.runs[run].out.sets }
+func (s *Slot) Sets(run protocol.Run) []*state.WriteSet { return s.runs[run].sets }
 
 // Applied notes that the store holds a run's write sets. run is zero if they came from the journal.
 func (s *Slot) Applied(run protocol.Run) {
 	if s.wakes = nil; run != (protocol.Run{}) {
-		s.wakes = s.runs[run].out.wakes
+		s.wakes = s.runs[run].leaves
 	}
 }
 

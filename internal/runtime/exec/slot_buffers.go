@@ -46,15 +46,13 @@ func (u *bufferUse) note(txid batch.Txid, bytes int64) (drop bool) {
 
 // recycle keeps the buffers of a run for later ones.
 func (w *Worker) recycle(r *slotRun) {
-	bytes := sourceOutput{tasks: r.tasks}.deltaBytes()
+	bytes := deltaBytes(r.tasks)
 	for _, d := range r.received {
 		bytes += d.Bytes()
 	}
 	if r.job != nil && w.buffers.note(r.job.Txid, bytes) {
 		w.received.clear()
-		for _, p := range w.stages.deltas { // order: each pool by itself
-			p.clear()
-		}
+		w.stages.dropBuffers()
 	}
 	if r.generation != w.buffers.generation() { // it may hold some of those that were to be dropped
 		return
@@ -63,10 +61,4 @@ func (w *Worker) recycle(r *slotRun) {
 	for _, d := range r.received {
 		w.received.put(d)
 	}
-}
-
-func (p *pool[T]) clear() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.free = nil
 }

@@ -85,11 +85,11 @@ func (r *slotRun) readShards(in *enc.Reader) (taskDeltas, error) {
 	if !ok {
 		d = new(plan.Deltas)
 	}
-	d.Reset(r.shards)
+	d.Reset(r.program.shards)
 	r.received = append(r.received, d)
 	id := readTaskID(in)
 	for n := in.Count(2); n > 0; n = in.Count(2) {
-		shard := readIndex(in, r.shards)
+		shard := readIndex(in, r.program.shards)
 		for range n {
 			if err := d.AddAt(shard, in.Bytes(), in.Bytes()); err != nil {
 				return taskDeltas{}, err

@@ -3,9 +3,7 @@ package exec
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
-	"strings"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
@@ -17,9 +15,11 @@ import (
 // slotRun is one slot's part of one run. Its steps execute one after the other.
 type slotRun struct {
 	*Slot
-	job    *job
-	before *times
-	out    stateOutput
+	job   *job
+	share *share
+	// Once the run is prepared: its write sets, and the timer hints that it leaves.
+	sets   []*state.WriteSet
+	leaves map[string]int64
 
 	generation int // of the worker's buffers, when the run began
 
@@ -45,11 +45,11 @@ type taskDeltas struct {
 }
 
 func newSlotRun(s *Slot) *slotRun {
-	r := &slotRun{Slot: s, inputs: make([]exchangeInbox, len(s.plan.Exchanges)), generation: s.worker.buffers.generation()}
-	r.out.writes = writes{overlays: overlays{}, summed: true}
+	r := &slotRun{Slot: s, share: s.stages.newShare(), generation: s.worker.buffers.generation()}
+	r.inputs = make([]exchangeInbox, len(s.plan.Exchanges))
 	for i, e := range s.plan.Exchanges {
 		if e.InOrder {
-			r.inputs[i].asked, r.inputs[i].found = make([][][]byte, s.plan.Cluster.Slots), newRowWriter(s.shards)
+			r.inputs[i].asked, r.inputs[i].found = make([][][]byte, s.plan.Cluster.Slots), newRowWriter(s.program.shards)
 		}
 	}
 	return r
@@ -58,7 +58,7 @@ func newSlotRun(s *Slot) *slotRun {
 func (r *slotRun) slotOf(shard int) int { return shard % r.plan.Cluster.Slots }
 
 // execute takes the frames that a call has waited for, then runs its step.
-func (r *slotRun) execute(ctx context.Context, x protocol.Execute, prior past) (_ []byte, frames [][]byte, err error) {
+func (r *slotRun) execute(ctx context.Context, x protocol.Execute) (_ []byte, frames [][]byte, err error) {
 	for i, frame := range x.Frames {
 		if err := r.takeFrame(x.Call.Needs[i].From, frame); err != nil {
 			return nil, nil, malformed(err)
@@ -73,7 +73,6 @@ func (r *slotRun) execute(ctx context.Context, x protocol.Execute, prior past) (
 		}
 		op = in.Byte()
 	}
-	prior.times = r.before
 	var reply stepReply
 	switch op {
 	case opRead:
@@ -81,13 +80,13 @@ func (r *slotRun) execute(ctx context.Context, x protocol.Execute, prior past) (
 	case opPrepare:
 		err = r.dropWindows(in)
 	default:
-		reply, err = r.compute(ctx, op, in, prior)
+		reply, err = r.compute(ctx, op, in)
 	}
 	if err != nil {
 		return nil, nil, err
 	}
 	if x.Call.Kind == protocol.Prepare {
-		slices.SortFunc(r.out.sets, func(a, b *state.WriteSet) int { return strings.Compare(a.State, b.State) })
+		r.sets, r.leaves = r.share.finish()
 	}
 	for i := range reply.tasks {
 		r.route(&reply.tasks[i])
@@ -99,13 +98,11 @@ func (r *slotRun) execute(ctx context.Context, x protocol.Execute, prior past) (
 
 // takeJob reads the job, and loads its static tables.
 func (r *slotRun) takeJob(ctx context.Context, in *enc.Reader) error {
-	var digests []uint64
-	if r.job, r.before, digests = readJob(in); in.Err() != nil {
+	j, before, digests := readJob(in, r.worker.cfg.Logger)
+	if r.job = j; in.Err() != nil {
 		return malformed(in.Err())
 	}
-	if r.job.peeks != nil {
-		r.job.peeks.log = r.log
-	}
+	r.share.begin(j, before)
 	for i, digest := range digests {
 		table, err := r.worker.table(ctx, i, digest)
 		if err != nil {
@@ -126,133 +123,67 @@ func (r *slotRun) read(ctx context.Context, in *enc.Reader) (reply stepReply, er
 	for _, i := range indices {
 		ranges = append(ranges, r.job.Ranges[i])
 	}
-	reply.tasks, err = r.runSources(ctx, r.job, ranges, r.before)
+	reply.tasks, err = r.share.runRanges(ctx, ranges)
 	for k, i := range indices {
-		reply.tasks[k].id = taskID{0, i}
+		reply.tasks[k].id = taskID{n: i}
 	}
 	return reply, err
 }
 
-func (r *slotRun) compute(ctx context.Context, op byte, in *enc.Reader, prior past) (reply stepReply, err error) {
-	req := readExchangeRequest(in, r.program)
+func (r *slotRun) compute(ctx context.Context, op byte, in *enc.Reader) (reply stepReply, err error) {
+	req := readExchangeRequest(in, r.plan)
 	if err := in.Done(); err != nil {
 		return reply, malformed(err)
 	}
-	input := &shardInput{job: r.job, exchange: r.plan.Exchanges[req.exchange], times: r.before}
-	input.visible = append([]overlays{r.out.overlays}, prior.overlays...)
 	switch op {
 	case opServe:
-		return reply, r.serve(ctx, req.exchange, input.visible)
+		return reply, r.serve(ctx, req.number)
 	case opEmit:
-		reply.tasks, err = r.emit(ctx, input)
+		reply.tasks, err = r.share.emitClosed(ctx, req.number, r.closed)
+		r.closed = nil
 	case opExchange:
-		reply, err = r.exchangeShards(ctx, &req, input, prior)
+		reply, err = r.exchangeShards(ctx, &req)
 	default:
 		err = malformed(fmt.Errorf("step %d", op))
 	}
 	for i := range reply.tasks {
-		reply.tasks[i].id = taskID{req.exchange + 1, int(reply.tasks[i].Partition.Number)}
+		reply.tasks[i].id = taskID{stage: req.number + 1, n: int(reply.tasks[i].Partition.Number)}
 	}
 	return reply, err
 }
 
 // exchangeShards runs the slot's shards of an exchange, or its tasks of a lookup.
-func (r *slotRun) exchangeShards(
-	ctx context.Context, req *exchangeRequest, in *shardInput, prior past,
-) (reply stepReply, err error) {
-	e, inbox := in.exchange, &r.inputs[req.exchange]
-	in.closing, in.closingSpans, in.now, in.horizon = req.closing, req.spans, req.now, req.horizon
-	if e.Operator != nil {
-		name := e.State.Schema.Name
-		if in.due, r.out.wakes[name], err = r.dueTimers(ctx, prior, name, in.now); err != nil {
-			return reply, err
-		}
-	}
-	release, err := r.openViews(in, prior)
-	if err != nil {
-		return reply, err
-	}
-	defer release()
+func (r *slotRun) exchangeShards(ctx context.Context, req *exchangeRequest) (reply stepReply, err error) {
+	inbox := &r.inputs[req.number]
 	slices.SortFunc(inbox.deltas, func(a, b taskDeltas) int { return a.id.compare(b.id) })
-	var shards []shardOutput
-	if e.InOrder {
-		in.deltas = make([]*plan.Deltas, len(req.senders))
+	deltas := make([]*plan.Deltas, len(req.senders))
+	if r.plan.Exchanges[req.number].InOrder {
 		for _, d := range inbox.deltas {
 			n, _ := slices.BinarySearchFunc(req.senders, d.id, taskID.compare)
-			in.deltas[n], shards = d.Deltas, append(shards, shardOutput{shard: n})
+			deltas[n] = d.Deltas
 		}
-		in.visible = []overlays{{e.Reads: &overlay{shards: inbox.found.sorted()}}}
-	} else {
-		for _, d := range inbox.deltas {
-			in.deltas = append(in.deltas, d.Deltas)
-		}
-		shards = slices.DeleteFunc(in.busyShards(r.shards), func(s shardOutput) bool { return r.slotOf(s.shard) != r.number })
-	}
-	if len(shards) > 0 {
-		err = r.runShards(ctx, in, shards)
-	}
-	for k := range shards {
-		r.job.peeks.show(shards[k].peeked)
-	}
-	if err != nil {
+		reply.shareOutput, err = r.share.runLookups(ctx, req.number, deltas, inbox.found)
 		return reply, err
 	}
-	for k := range shards {
-		reply.closed += len(shards[k].closed)
-		r.sendClosed(req.emitter, shards[k].closed)
+	for _, d := range inbox.deltas {
+		deltas = append(deltas, d.Deltas)
 	}
-	reply.tasks = r.out.collect(e, shards, r.shards)
-	reply.changes = r.changesOf(e)
-	if e.Operator != nil {
-		reply.wake = r.out.wakes[e.State.Schema.Name]
+	var closed [][]state.Write
+	owns := func(shard int) bool { return r.slotOf(shard) == r.number }
+	if reply.shareOutput, closed, err = r.share.runShards(ctx, req.bounds, deltas, owns); err != nil {
+		return reply, err
+	}
+	for _, rows := range closed {
+		reply.closed += len(rows)
+		r.sendClosed(req.emitter, rows)
 	}
 	return reply, nil
 }
 
-// changesOf describes what an exchange has just written, and adds its timers to the write sets.
-func (r *slotRun) changesOf(e *plan.Exchange) (all []slotChange) {
-	add := func(set *state.WriteSet, windowed bool) {
-		if set == nil {
-			return
-		}
-		c := slotChange{set: &state.WriteSet{State: set.State, Writes: set.Writes, Digest: set.Digest}}
-		if windowed {
-			c.starts = slices.Sorted(maps.Keys(startsOf(set)))
-		}
-		if r.shipsRows(set.State) {
-			c.set.Shards, c.expired = slices.Clone(set.Shards), slices.Sorted(maps.Keys(r.out.expired[set.State]))
-		}
-		all = append(all, c)
-	}
-	for _, st := range statesOf(e) {
-		add(r.out.setOf(st.Schema.Name), st.Schema.Window != nil)
-	}
-	if timers := r.out.timers.writeSet(TimersState, true); timers != nil {
-		add(timers, false)
-		r.out.include(timers)
-	}
-	r.out.timers = nil
-	return all
-}
-
-// emit runs the next stage over the rows of closing windows from all slots.
-func (r *slotRun) emit(ctx context.Context, in *shardInput) (tasks []task, _ error) {
-	shards, err := r.emitClosed(ctx, in, []shardOutput{{closed: r.closed}})
-	r.closed = nil
-	for k := range shards {
-		r.job.peeks.show(shards[k].peeked)
-		tasks = append(tasks, shards[k].next)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return tasks, nil
-}
-
 // serve looks up the keys that slots have asked for.
-func (r *slotRun) serve(ctx context.Context, exchange int, visible []overlays) error {
+func (r *slotRun) serve(ctx context.Context, exchange int) error {
 	inbox := &r.inputs[exchange]
-	rows := r.readers(visible)(r.plan.Exchanges[exchange].Reads)
+	rows := r.share.reader(r.plan.Exchanges[exchange].Reads)
 	for slot, keys := range inbox.asked {
 		for _, key := range keys {
 			switch val, ok, err := rows.Get(ctx, key); {
@@ -273,24 +204,20 @@ func (r *slotRun) serve(ctx context.Context, exchange int, visible []overlays) e
 func (r *slotRun) dropWindows(in *enc.Reader) error {
 	for range in.Count(2) {
 		name, starts := in.String(), readByteLists(in)
-		kept := slices.ContainsFunc(r.windowed, func(st *plan.State) bool { return st.Schema.Name == name && hasOverlays(st) })
-		r.out.dropWindows(name, starts, kept, r.shards)
+		r.share.dropWindows(name, starts)
 	}
 	return malformed(in.Done())
 }
 
 // route keeps a task's deltas for this slot, adds those for other slots to the frames, and describes them for the master.
 func (r *slotRun) route(t *task) {
-	t.feeds = make([]deltaSummary, len(r.plan.Exchanges))
+	r.program.summarize(t)
 	for i, d := range t.Deltas {
 		e, inbox := r.plan.Exchanges[i], &r.inputs[i]
-		if t.feeds[i].deltas, t.feeds[i].bytes = d.Len(), d.Bytes(); d.Len() == 0 {
+		if d.Len() == 0 {
 			continue
 		}
 		inbox.deltas = append(inbox.deltas, taskDeltas{t.id, d})
-		if emitsCloses(e) {
-			t.feeds[i].starts = slices.Sorted(maps.Keys(startsIn(e.State.Schema.Name, []*plan.Deltas{d})))
-		}
 		if e.InOrder {
 			r.ask(i, d)
 			continue
@@ -307,7 +234,7 @@ func (r *slotRun) route(t *task) {
 func (r *slotRun) ask(exchange int, d *plan.Deltas) {
 	inbox, home := &r.inputs[exchange], r.worker.homes[r.plan.Exchanges[exchange].Reads]
 	for key := range d.Keys() {
-		if _, asked := inbox.found[state.ShardOf(key, r.shards)][string(key)]; asked {
+		if inbox.found.has(key) {
 			continue
 		}
 		inbox.found.Delete(key)

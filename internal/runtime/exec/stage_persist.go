@@ -47,7 +47,7 @@ func (s *stages) runPersist(ctx context.Context, j *job, prior past, i int, out 
 	if p.Next == nil {
 		return nil, nil
 	}
-	states := s.readers(append([]overlays{out.overlays}, prior.overlays...))
+	states := s.readers(out.visible(prior))
 	for n, rows := range emitted {
 		if len(rows) == 0 {
 			continue

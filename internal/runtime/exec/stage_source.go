@@ -20,8 +20,9 @@ type sourceOutput struct {
 	times *times // as the batch leaves them
 }
 
-func (o sourceOutput) deltaBytes() (n int64) {
-	for _, t := range o.tasks {
+// deltaBytes is the size of the deltas that tasks have produced.
+func deltaBytes(tasks []task) (n int64) {
+	for _, t := range tasks {
 		for _, d := range t.Deltas {
 			n += d.Bytes()
 		}
@@ -33,13 +34,8 @@ func (o sourceOutput) deltaBytes() (n int64) {
 }
 
 // sourceStage reads every range of a batch through its source's task. before holds the previous batch's event times.
-func (s *stages) sourceStage(ctx context.Context, j *job, before *times) (_ sourceOutput, err error) {
-	var tasks []task
-	if j.run != nil {
-		tasks, err = s.readRemotely(ctx, j, before)
-	} else {
-		tasks, err = s.runSources(ctx, j, j.Ranges, before)
-	}
+func (s *stages) sourceStage(ctx context.Context, j *job, before *times) (sourceOutput, error) {
+	tasks, err := s.runnerOf(j).runSources(ctx, j, before)
 	if err == nil {
 		err = s.transfer(ctx, j, 0, tasks)
 	}
@@ -54,11 +50,11 @@ func (s *stages) sourceStage(ctx context.Context, j *job, before *times) (_ sour
 }
 
 // timesAfter returns the event times that batch b leaves, whose ranges brought the event times in seen.
-func (e *env) timesAfter(b *batch.Batch, before *times, seen []int64) *times {
-	after := before.next(e.plan, b, seen)
-	for i, src := range e.plan.Sources {
-		if src.Time != nil && e.cfg.Watermark != nil {
-			after.marks[i] = e.cfg.Watermark(b.Txid, src.ID, after.marks[i])
+func (s *stages) timesAfter(b *batch.Batch, before *times, seen []int64) *times {
+	after := before.next(s.plan, b, seen)
+	for i, src := range s.plan.Sources {
+		if src.Time != nil && s.cfg.Watermark != nil {
+			after.marks[i] = s.cfg.Watermark(b.Txid, src.ID, after.marks[i])
 		}
 		if invariant.Enabled {
 			invariant.Check(after.marks[i] >= before.marks[i], "txid %d lowers the watermark of source %s", b.Txid, src.ID)
@@ -67,8 +63,13 @@ func (e *env) timesAfter(b *batch.Batch, before *times, seen []int64) *times {
 	return after
 }
 
-// runSources runs the tasks of ranges in parallel. If several fail, it reports the first in partition order.
-func (s *stages) runSources(ctx context.Context, j *job, ranges []batch.Range, before *times) ([]task, error) {
+// runSources implements runner.
+func (s *stages) runSources(ctx context.Context, j *job, before *times) ([]task, error) {
+	return s.runRanges(ctx, j, j.Ranges, before)
+}
+
+// runRanges runs the tasks of ranges in parallel. If several fail, it reports the first in partition order.
+func (s *stages) runRanges(ctx context.Context, j *job, ranges []batch.Range, before *times) ([]task, error) {
 	n := len(ranges)
 	tasks, peeked := make([]task, n), make([][]plan.Peeked, n)
 	failed := firstFailureOf(j.Batch)
@@ -175,10 +176,10 @@ func (s *stages) readRange(ctx context.Context, runner plan.Task, tc *plan.TaskC
 		return t, err
 	}
 	in := newInput()
-	err = s.input.read(ctx, s.sourceAt[r.Source], r, func(c *batch.Chunk) error {
+	err = s.input(ctx, s.sourceAt[r.Source], r, func(c *batch.Chunk) error {
 		in.add(c.Records)
-		if s.notices != nil && !tc.Careful {
-			s.notices.Read(r.Source, c)
+		if s.cfg.Notices != nil && !tc.Careful {
+			s.cfg.Notices.Read(r.Source, c)
 		}
 		return runner.Process(c)
 	})

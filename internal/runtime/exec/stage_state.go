@@ -28,10 +28,6 @@ type stateOutput struct {
 func (s *stages) stateStage(ctx context.Context, j *job, prior past, read sourceOutput) (*result, error) {
 	out := &stateOutput{tasks: read.tasks, times: read.times, writes: writes{overlays: overlays{}, summed: j.sumsDigests()}}
 	out.wakes = make(map[string]int64, len(s.operators))
-	runExchange := s.runExchange
-	if j.run != nil {
-		runExchange = s.exchangeRemotely
-	}
 	out.spans = make([]span, len(s.plan.Exchanges)+len(s.plan.Persists))
 	stage, began := 0, s.cfg.Now()
 	advance := func(sp *span, tasks []task, err error) error {
@@ -61,7 +57,7 @@ func (s *stages) stateStage(ctx context.Context, j *job, prior past, read source
 		if err := persistsBefore(e); err != nil {
 			return nil, err
 		}
-		tasks, err := runExchange(ctx, j, prior, i, out)
+		tasks, err := s.runnerOf(j).runExchange(ctx, s.newStep(j, prior, i, out))
 		if err := advance(&out.spans[i], tasks, err); err != nil {
 			return nil, err
 		}
@@ -98,34 +94,19 @@ func (p *program) checkOrder(tasks []task, seen []int, exchanged int) {
 	}
 }
 
-// runExchange runs exchange i over the deltas of out.tasks and adds its writes to out. It returns the tasks of the stage
-// that follows the exchange.
-func (s *stages) runExchange(ctx context.Context, j *job, prior past, i int, out *stateOutput) (_ []task, err error) {
-	e := s.plan.Exchanges[i]
-	in := &shardInput{job: j, exchange: e, times: prior.times}
-	for _, t := range out.tasks {
-		if len(t.Deltas) > 0 && t.Deltas[i].Len() > 0 {
-			in.deltas = append(in.deltas, t.Deltas[i])
+// runExchange implements runner.
+func (s *stages) runExchange(ctx context.Context, step *step) ([]task, error) {
+	var deltas []*plan.Deltas
+	for _, t := range step.tasks {
+		if len(t.Deltas) > 0 && t.Deltas[step.number].Len() > 0 {
+			deltas = append(deltas, t.Deltas[step.number])
 		}
 	}
-	if st := e.State; emitsCloses(e) {
-		written := startsIn(st.Schema.Name, in.deltas)
-		in.closing = closingWindows(st, j.clockOf(st, prior.times), prior.windows[st.Schema.Name], written)
-		in.closingSpans = closingSpans(in.closing, prior.windows[st.Schema.Name])
+	in, err := s.inputOf(ctx, step, deltas)
+	if err != nil || len(in.deltas) == 0 && len(in.closing) == 0 && in.due == nil {
+		return nil, err
 	}
-	if e.Operator != nil {
-		name := e.State.Schema.Name
-		in.now = j.clockOf(e.State, prior.times)
-		in.horizon = runHorizon(j, in.now, j.clockOf(e.State, out.times))
-		if in.due, out.wakes[name], err = s.dueTimers(ctx, prior, name, in.now); err != nil {
-			return nil, err
-		}
-	}
-	if len(in.deltas) == 0 && len(in.closing) == 0 && in.due == nil {
-		return nil, nil
-	}
-	in.visible = append([]overlays{out.overlays}, prior.overlays...)
-	release, err := s.openViews(in, prior)
+	release, err := s.openViews(in, step.prior)
 	if err != nil {
 		return nil, err
 	}
@@ -136,13 +117,26 @@ func (s *stages) runExchange(ctx context.Context, j *job, prior past, i int, out
 		closed, err = s.emitClosed(ctx, in, shards)
 		shards = append(shards, closed...)
 	}
-	for k := range shards {
-		j.peeks.show(shards[k].peeked)
-	}
-	if err != nil {
+	if step.job.peeks.showShards(shards); err != nil {
 		return nil, err
 	}
-	return out.collect(e, shards, s.shards), nil
+	return step.out.collect(in.exchange, shards, s.shards), nil
+}
+
+// inputOf returns the input of a step's shards, with the timers that fire but without the views of openViews.
+func (s *stages) inputOf(ctx context.Context, step *step, deltas []*plan.Deltas) (in *shardInput, err error) {
+	in = &shardInput{bounds: step.bounds, job: step.job, exchange: s.plan.Exchanges[step.number], deltas: deltas}
+	in.times, in.visible = step.prior.times, step.out.visible(step.prior)
+	if in.exchange.Operator != nil {
+		name := in.exchange.State.Schema.Name
+		in.due, step.out.wakes[name], err = s.dueTimers(ctx, step.prior, name, in.now)
+	}
+	return in, err
+}
+
+// visible returns what the next stage reads: the batch's writes so far, then those of the batches before it.
+func (w *writes) visible(prior past) []overlays {
+	return append([]overlays{w.overlays}, prior.overlays...)
 }
 
 // openViews gives the shards of an exchange its states as they were before the batch.
@@ -166,7 +160,7 @@ func (s *stages) openViews(in *shardInput, prior past) (release func(), err erro
 	if len(in.closing) == 0 {
 		return func() {}, nil
 	}
-	if in.committed, err = s.db().Snapshot(); err != nil {
+	if in.committed, err = s.cfg.Store().Snapshot(); err != nil {
 		return nil, err
 	}
 	in.uncommitted = uncommitted(prior.overlays, e.State.Schema.Name, in.job.Txid, in.committed.Txid())
@@ -207,7 +201,7 @@ func (s *stages) runShards(ctx context.Context, in *shardInput, shards []shardOu
 			}
 		}
 	}
-	workers := min(s.procs, len(shards))
+	workers := min(s.cfg.Procs, len(shards))
 	if limit := in.exchange.Parallel; limit > 0 {
 		workers = min(workers, limit)
 	}

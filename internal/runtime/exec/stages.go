@@ -1,8 +1,8 @@
 package exec
 
 import (
+	"cmp"
 	"context"
-	"sync"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
@@ -16,12 +16,11 @@ import (
 // stages computes batches. It keeps nothing from one batch to the next except buffers and scheduling limits, so it is
 // safe for several batches at once.
 type stages struct {
-	*env
-	input    rangeReader
-	exchange exchange.Exchange
-	notices  Notices // nil if the records are not watched
-	procs    int
-	// A running task or shard holds a slot. They have separate slots, so that a hanging read cannot keep an earlier
+	*program
+	cfg   stageConfig
+	input rangeReader
+	long  *longRows
+	// A running task or shard holds a permit. They have separate limits, so that a hanging read cannot keep an earlier
 	// batch from finishing.
 	taskSlots, shardSlots slots
 	sourceSlots           []slots // by source; nil unless the source limits its parallelism
@@ -35,30 +34,69 @@ type stages struct {
 }
 
 // rangeReader reads a range from the source with the given index in Plan.Sources.
-type rangeReader interface {
-	read(ctx context.Context, source int, r batch.Range, yield func(*batch.Chunk) error) error
+type rangeReader func(ctx context.Context, source int, r batch.Range, yield func(*batch.Chunk) error) error
+
+// runner runs the tasks of a batch. stages is the runner of a single process, and package remote has that of a cluster.
+// The calls for one batch come one after the other: the sources, then each exchange in the plan's order.
+type runner interface {
+	// runSources runs a task for each of the job's ranges, and returns them in that order. before holds the previous
+	// batch's event times.
+	runSources(ctx context.Context, j *job, before *times) ([]task, error)
+	// runExchange applies the deltas that the step's tasks have for its exchange, and adds the writes to the step. It
+	// returns the tasks of the stage that follows, in task order.
+	runExchange(ctx context.Context, step *step) ([]task, error)
 }
 
-func newStages(e *env, input rangeReader, ex exchange.Exchange, procs int) *stages {
+// runnerOf returns the runner of a job's tasks.
+func (s *stages) runnerOf(j *job) runner { return cmp.Or[runner](j.runner, s) }
+
+// newStages returns stages that read their ranges from input.
+func newStages(cfg stageConfig, input rangeReader) *stages {
+	pl := cfg.Program.plan
 	s := &stages{
-		env: e, input: input, exchange: ex, notices: e.cfg.Notices, procs: procs,
-		taskSlots: make(slots, procs), shardSlots: make(slots, procs),
-		sourceSlots: make([]slots, len(e.plan.Sources)), tasks: make([]pool[plan.Task], len(e.plan.Sources)),
+		program: cfg.Program, cfg: cfg, input: input, long: new(longRows),
+		taskSlots: make(slots, cfg.Procs), shardSlots: make(slots, cfg.Procs),
+		sourceSlots: make([]slots, len(pl.Sources)), tasks: make([]pool[plan.Task], len(pl.Sources)),
 		deltas: map[string]*pool[[]*plan.Deltas]{},
 	}
-	for _, x := range e.plan.Exchanges {
+	for _, x := range pl.Exchanges {
 		s.deltas[x.Name] = new(pool[[]*plan.Deltas])
 	}
-	for _, p := range e.plan.Persists {
+	for _, p := range pl.Persists {
 		s.deltas[p.Name] = new(pool[[]*plan.Deltas])
 	}
-	for i, src := range e.plan.Sources {
+	for i, src := range pl.Sources {
 		s.deltas[src.ID] = new(pool[[]*plan.Deltas])
 		if src.Parallel > 0 {
 			s.sourceSlots[i] = make(slots, src.Parallel)
 		}
 	}
 	return s
+}
+
+// separate returns stages that do not wait for the tasks and shards of s, except where a source limits its parallelism.
+func (s *stages) separate() *stages {
+	cfg := s.cfg
+	cfg.Exchange = new(exchange.Memory)
+	other := newStages(cfg, s.input)
+	other.long, other.sourceSlots = s.long, s.sourceSlots
+	return other
+}
+
+// on returns stages that read another store, and share their limits and buffers with s.
+func (s *stages) on(db stateStore) *stages {
+	other := *s
+	other.cfg.Store, other.long = func() stateStore { return db }, new(longRows)
+	return &other
+}
+
+// compute runs the source stage and the state stage of a batch whose predecessor has been computed.
+func (s *stages) compute(ctx context.Context, j *job, prior past) (*result, error) {
+	read, err := s.sourceStage(ctx, j, prior.times)
+	if err != nil {
+		return nil, err
+	}
+	return s.stateStage(ctx, j, prior, read)
 }
 
 // schedule returns a function from a position in the schedule to the range or shard that starts there.
@@ -134,16 +172,16 @@ func (s *stages) transfer(ctx context.Context, j *job, n int, tasks []task) (err
 	stage := exchange.Stage{Txid: j.Txid, Attempt: j.Attempt, N: n}
 	defer func() {
 		if err != nil {
-			s.exchange.Discard(stage)
+			s.cfg.Exchange.Discard(stage)
 		}
 	}()
 	for i, t := range tasks {
 		t.Task = i
-		if err := s.exchange.Send(ctx, stage, t.TaskOutput); err != nil {
+		if err := s.cfg.Exchange.Send(ctx, stage, t.TaskOutput); err != nil {
 			return err
 		}
 	}
-	received, err := s.exchange.Receive(ctx, stage, len(tasks))
+	received, err := s.cfg.Exchange.Receive(ctx, stage, len(tasks))
 	for i, out := range received {
 		tasks[i].TaskOutput = out
 	}
@@ -180,39 +218,27 @@ func (s *stages) recycle(tasks []task) {
 	}
 }
 
-// pool is a free list. Unlike sync.Pool it survives garbage collections, so tasks keep their grown buffers.
-type pool[T any] struct {
-	mu   sync.Mutex
-	free []T
-}
-
-func (p *pool[T]) get() (v T, ok bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	n := len(p.free)
-	if n == 0 {
-		return v, false
-	}
-	v, p.free = p.free[n-1], p.free[:n-1]
-	return v, true
-}
-
-func (p *pool[T]) put(v T) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.free = append(p.free, v)
-}
-
-// slots is a counting semaphore.
-type slots chan struct{}
-
-func (s slots) acquire(ctx context.Context) error {
-	select {
-	case s <- struct{}{}:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
+// dropBuffers frees the buffers that recycle has kept.
+func (s *stages) dropBuffers() {
+	for _, p := range s.deltas { // order: the pools are independent
+		p.clear()
 	}
 }
 
-func (s slots) release() { <-s }
+// taskID is the position of a task in task order.
+type taskID struct {
+	stage int // 0 for the source stage, otherwise one more than the index of the exchange
+	n     int // the index of the range, or the shard
+}
+
+// compare returns -1, 0 or 1 as a comes before, with or after b.
+func (a taskID) compare(b taskID) int {
+	return cmp.Or(cmp.Compare(a.stage, b.stage), cmp.Compare(a.n, b.n))
+}
+
+// deltaSummary describes the deltas that a task in another process has for one exchange.
+type deltaSummary struct {
+	deltas int
+	bytes  int64
+	starts []string // of their windows, if the exchange emits closing windows
+}

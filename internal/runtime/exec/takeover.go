@@ -2,7 +2,6 @@ package exec
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/tridentd/tridentd/batch"
@@ -17,16 +16,11 @@ func (x *Executor) takeOver(ctx context.Context) (txstate.Snapshot, error) {
 	if err != nil {
 		return snap, err
 	}
-	ofSinks, err := c.openSinks(ctx)
+	ofTargets, err := c.targets.open(ctx)
 	if err != nil {
 		return snap, err
 	}
-	ofTables, err := c.openTables(ctx)
-	if err != nil {
-		return snap, err
-	}
-	c.announceOrder()
-	c.epoch = max(snap.Epoch, x.cfg.Epoch, ofSinks, ofTables) + 1
+	c.epoch = max(snap.Epoch, x.cfg.Epoch, ofTargets) + 1
 	if err := store.Claim(ctx, c.epoch); err != nil {
 		return snap, err
 	}
@@ -42,21 +36,22 @@ func (x *Executor) takeOver(ctx context.Context) (txstate.Snapshot, error) {
 	if err := x.restore(ctx, &snap); err != nil {
 		return snap, err
 	}
-	if c.schemas, err = x.adoptPlan(ctx, snap.Txid); err != nil {
+	c.schemas, err = adoptPlan(ctx, x.db(), adoption{
+		Plan: x.plan, Sum: x.cfg.PlanSum, Txid: snap.Txid, Replaying: x.cfg.replaying(), Logger: x.log, Now: x.cfg.Now,
+	})
+	if err != nil {
 		return snap, err
 	}
-	if err := c.approveOverwrites(ctx, &snap); err != nil {
-		return snap, err
-	}
-	if err := c.claimSinks(ctx, &snap); err != nil {
-		return snap, err
-	}
-	return snap, c.claimTables(ctx, &snap)
+	head, _ := x.line.state()
+	return snap, c.targets.claimAll(ctx, head, &snap, func(txid batch.Txid) bool {
+		r := x.line.record(txid)
+		return r != nil && r.foreign != nil
+	})
 }
 
 // restore continues from what the store holds. If it fails, nothing has changed.
 func (x *Executor) restore(ctx context.Context, snap *txstate.Snapshot) error {
-	c, err := x.loadCarry(ctx, x.db(), snap)
+	c, err := x.program.loadCarry(ctx, x.db(), snap)
 	if err != nil {
 		return err
 	}
@@ -109,51 +104,13 @@ func (x *Executor) adoptRecord(ctx context.Context, e txstate.Entry) (*record, e
 //
 // It needs the plan that recorded the batches, because no other is sure to know every target that may hold them.
 func (x *Executor) Abandon(ctx context.Context) error {
-	snap, err := x.takeOver(ctx)
+	_, err := x.takeOver(ctx)
 	if err == nil {
-		err = x.committer.rollBack(ctx, point{snap.Txid, snap.Chain})
+		head, _ := x.line.state()
+		err = x.committer.targets.rollBack(ctx, head)
 	}
 	if err == nil {
 		err = x.db().ForgetRecorded(ctx)
 	}
 	return x.located(err, 0)
-}
-
-// rollBack makes sure that no target is ahead of the last commit.
-func (c *committer) rollBack(ctx context.Context, to point) error {
-	for _, t := range c.sinks {
-		if t.progress.Txid > to.txid {
-			return c.located(sinkError(t.name, batch.NewError(batch.Permanent, batch.CodeSinkAhead, "",
-				errors.New("the target holds the batch, which can't be rolled back"),
-				"run the pipeline as it is until the batch has committed")), t.progress.Txid)
-		}
-	}
-	for _, t := range c.outside {
-		if t.progress.Txid > to.txid {
-			if err := c.refill(ctx, t, to); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// adviseAbandon extends the remedy of a target's permanent refusal of a recorded batch. It names the command abandon
-// only if that would succeed.
-func (c *committer) adviseAbandon(err error, txid batch.Txid) error {
-	e, ok := errors.AsType[*batch.Error](err)
-	if !ok || e.Kind != batch.Permanent ||
-		e.Code != batch.CodeBadRecord && e.Code != batch.CodeBatchTooLarge && e.Code != batch.CodeDeadLetters {
-		return err
-	}
-	advised := *e
-	for _, t := range c.sinks {
-		if t.progress.Txid == txid && !t.repeats() {
-			advised.Remedy += "; sink " + t.name + " already holds the batch, so the pipeline cannot change until it has committed"
-			return &advised
-		}
-	}
-	advised.Remedy += "; the batch is recorded and is retried unchanged, so before you change the pipeline, drop it with " +
-		"`tridentd abandon FILE`"
-	return &advised
 }

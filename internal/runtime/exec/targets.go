@@ -24,13 +24,10 @@ type target struct {
 }
 
 // openSinks makes the sinks and returns the highest epoch that a target holds.
-func (c *committer) openSinks(ctx context.Context) (batch.Epoch, error) {
-	if !c.cfg.Deliver {
-		return 0, nil
-	}
+func (c *targets) openSinks(ctx context.Context) (batch.Epoch, error) {
 	var highest batch.Epoch
-	for _, s := range c.plan.Sinks {
-		out, err := s.Open(plan.Env{Logger: c.log.With("sink", s.Name)})
+	for _, s := range c.cfg.Plan.Sinks {
+		out, err := s.Open(plan.Env{Logger: c.cfg.Logger.With("sink", s.Name)})
 		if err != nil {
 			return 0, sinkError(s.Name, err)
 		}
@@ -55,7 +52,7 @@ type ordered interface {
 }
 
 // announceOrder tells the sinks and external states in which order deliver commits them. Dead letters are left out.
-func (c *committer) announceOrder() {
+func (c *targets) announceOrder() {
 	var all []sink.Sink
 	for _, t := range c.sinks {
 		if t.name != plan.DeadLettersSink {
@@ -73,15 +70,14 @@ func (c *committer) announceOrder() {
 }
 
 // claimSinks takes all targets over and holds what they say of themselves against the store.
-func (c *committer) claimSinks(ctx context.Context, snap *txstate.Snapshot) error {
-	head, _ := c.line.state()
+func (c *targets) claimSinks(ctx context.Context, head head, snap *txstate.Snapshot) error {
 	for i, t := range c.sinks {
 		t.recall(head.given[i], c.epoch)
 		if err := t.claim(ctx, c.epoch); err != nil {
 			return err
 		}
 		if c.startsOver(snap) && t.progress.Txid != 0 {
-			c.log.Warn("starting over: the sink's target holds output of another run of the pipeline, which is left unchanged", "sink", t.name, "txid", uint64(t.progress.Txid))
+			c.cfg.Logger.Warn("starting over: the sink's target holds output of another run of the pipeline, which is left unchanged", "sink", t.name, "txid", uint64(t.progress.Txid))
 			t.claimed = false
 			if err := t.Forget(ctx); err != nil {
 				return sinkError(t.name, err)
@@ -174,7 +170,7 @@ func (d delivery) rank() int {
 // deliver sends a recorded batch to all sinks and external states. It prepares all of them, then commits them one by
 // one, and skips those that already hold the batch. chain is the ledger's chain including the batch.
 // If a target refuses rows, it commits nothing and returns a *refusedRows.
-func (c *committer) deliver(ctx context.Context, head head, res *result, chain uint64) error {
+func (c *targets) deliver(ctx context.Context, head head, res *result, chain uint64) error {
 	all, err := c.outputs(ctx, head, res)
 	if err != nil {
 		return err
@@ -189,7 +185,7 @@ func (c *committer) deliver(ctx context.Context, head head, res *result, chain u
 	undo := func(err error) error {
 		for _, d := range prepared {
 			if aerr := d.Abort(ctx); aerr != nil {
-				c.log.Debug("an abort failed", "sink", d.name, "error", aerr)
+				c.cfg.Logger.Debug("an abort failed", "sink", d.name, "error", aerr)
 				d.claimed = false
 			}
 		}
@@ -217,7 +213,7 @@ func (c *committer) deliver(ctx context.Context, head head, res *result, chain u
 }
 
 // outputs says which sinks a batch has something for that their targets don't hold.
-func (c *committer) outputs(ctx context.Context, head head, res *result) ([]delivery, error) {
+func (c *targets) outputs(ctx context.Context, head head, res *result) ([]delivery, error) {
 	var all []delivery
 	for i, t := range c.sinks {
 		out := res.outputs[i]
@@ -233,7 +229,7 @@ func (c *committer) outputs(ctx context.Context, head head, res *result) ([]deli
 		before := head.given[i]
 		switch p := t.progress; {
 		case p.Txid == out.Txid && p.Chain == out.Chain:
-			c.log.Info("the sink's target holds the batch already", "sink", t.name, "txid", uint64(out.Txid))
+			c.cfg.Logger.Info("the sink's target holds the batch already", "sink", t.name, "txid", uint64(out.Txid))
 			continue
 		case p.Txid == out.Txid:
 			return nil, sinkError(t.name, batch.NewError(batch.Permanent, batch.CodeSinkDiffers, "",
@@ -260,4 +256,43 @@ func sinkError(name string, err error) error {
 		c.Op = "sink " + name
 	}
 	return &c
+}
+
+// rollBack makes sure that no target is ahead of the last commit.
+func (c *targets) rollBack(ctx context.Context, to head) error {
+	for _, t := range c.sinks {
+		if t.progress.Txid > to.txid {
+			return c.cfg.Program.located(sinkError(t.name, batch.NewError(batch.Permanent, batch.CodeSinkAhead, "",
+				errors.New("the target holds the batch, which can't be rolled back"),
+				"run the pipeline as it is until the batch has committed")), t.progress.Txid)
+		}
+	}
+	for _, t := range c.outside {
+		if t.progress.Txid > to.txid {
+			if err := c.refill(ctx, t, to); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// adviseAbandon extends the remedy of a target's permanent refusal of a recorded batch. It names the command abandon
+// only if that would succeed.
+func (c *targets) adviseAbandon(err error, txid batch.Txid) error {
+	e, ok := errors.AsType[*batch.Error](err)
+	if !ok || e.Kind != batch.Permanent ||
+		e.Code != batch.CodeBadRecord && e.Code != batch.CodeBatchTooLarge && e.Code != batch.CodeDeadLetters {
+		return err
+	}
+	advised := *e
+	for _, t := range c.sinks {
+		if t.progress.Txid == txid && !t.repeats() {
+			advised.Remedy += "; sink " + t.name + " already holds the batch, so the pipeline cannot change until it has committed"
+			return &advised
+		}
+	}
+	advised.Remedy += "; the batch is recorded and is retried unchanged, so before you change the pipeline, drop it with " +
+		"`tridentd abandon FILE`"
+	return &advised
 }

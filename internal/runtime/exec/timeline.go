@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/invariant"
@@ -22,14 +21,6 @@ type timeline struct {
 	positions map[batch.Partition]txstate.SavedPosition // committed, without markers
 	flights   map[batch.Txid]*flight                    // from Plan until Success or Abort
 	records   map[batch.Txid]*record                    // recorded but not committed
-}
-
-// head is the last committed batch.
-type head struct {
-	txid  batch.Txid
-	chain uint64
-	clock time.Time // the batch timestamp
-	carry
 }
 
 // flight is one attempt of a batch between Plan and Success or Abort. The goroutine that runs the batch's current

@@ -10,8 +10,8 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/invariant"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -47,12 +47,12 @@ func decodeTimer(b []byte) (wake int64, key []byte, err error) {
 		}
 	}
 	return 0, nil, batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "load timers",
-		fmt.Errorf("state %s, key %x: not a valid timer", TimersState, b), remedyRestore)
+		fmt.Errorf("state %s, key %x: not a valid timer", TimersState, b), remedy.Restore)
 }
 
 // dueTimers returns, by shard, the sorted keys of an operator's state whose timers fire at time now, and a hint for the
 // next timer after those.
-func (e *env) dueTimers(ctx context.Context, prior past, name string, now int64) (byShard [][][]byte, next int64, _ error) {
+func (s *stages) dueTimers(ctx context.Context, prior past, name string, now int64) (byShard [][][]byte, next int64, _ error) {
 	lead := timersOf(name)
 	from, end := lead, enc.PrefixEnd(lead)
 	if first, known := prior.wakes[name]; known && first > now {
@@ -62,13 +62,13 @@ func (e *env) dueTimers(ctx context.Context, prior past, name string, now int64)
 	}
 	later := enc.PrefixEnd(value.AppendKeyTime(slices.Clone(lead), now))
 	// first is the earliest timer after now, which may have been deleted since.
-	committed, first, err := e.db().QueueHead(ctx, TimersState, lead, from, later)
+	committed, first, err := s.cfg.Store().QueueHead(ctx, TimersState, lead, from, later)
 	if err != nil {
 		return nil, 0, err
 	}
-	due := make([][]state.Write, e.shards) // by the shard of the timer's row
+	due := make([][]state.Write, s.shards) // by the shard of the timer's row
 	for _, key := range committed {
-		shard := state.ShardOf(key, e.shards)
+		shard := state.ShardOf(key, s.shards)
 		due[shard] = append(due[shard], state.Write{Op: state.Set, Key: key})
 	}
 	for _, b := range slices.Backward(prior.overlays) { // the oldest first
@@ -116,7 +116,7 @@ func keysOfTimers(timers [][]state.Write, lead int) (byShard [][][]byte, _ error
 }
 
 // firstTimer is the earliest committed timer of an operator's state.
-func firstTimer(ctx context.Context, db *pebblestate.DB, name string) (int64, error) {
+func firstTimer(ctx context.Context, db stateStore, name string) (int64, error) {
 	snap, err := db.Snapshot()
 	if err != nil {
 		return 0, err
@@ -134,7 +134,7 @@ func firstTimer(ctx context.Context, db *pebblestate.DB, name string) (int64, er
 }
 
 // assertWakes checks the hints of the last committed batch against the stored timers.
-func assertWakes(ctx context.Context, db *pebblestate.DB, wakes map[string]int64) {
+func assertWakes(ctx context.Context, db stateStore, wakes map[string]int64) {
 	for name, hint := range wakes { // order: only checks
 		first, err := firstTimer(ctx, db, name)
 		invariant.Check(err != nil || hint <= first, "state %s has a timer at %d, before its hint %d", name, first, hint)

@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"cmp"
 	"maps"
 	"math"
 	"slices"
@@ -179,4 +180,27 @@ func (t *times) least(sources []int) int64 {
 		m = min(m, t.marks[i])
 	}
 	return m
+}
+
+// holder returns the partition that decides a source's watermark: the earliest that is not idle, or else the latest.
+// It has no topic if the source has no partition. idle is sorted.
+func (t *times) holder(source string, idle []batch.Partition) batch.Partition {
+	var active, resting []batch.Partition
+	for p := range t.parts { // order: the comparison below is total
+		switch _, isIdle := slices.BinarySearchFunc(idle, p, batch.Partition.Compare); {
+		case p.Source != source:
+		case isIdle:
+			resting = append(resting, p)
+		default:
+			active = append(active, p)
+		}
+	}
+	byTime := func(a, b batch.Partition) int { return cmp.Or(cmp.Compare(t.parts[a], t.parts[b]), a.Compare(b)) }
+	switch {
+	case len(active) > 0:
+		return slices.MinFunc(active, byTime)
+	case len(resting) > 0:
+		return slices.MaxFunc(resting, byTime)
+	}
+	return batch.Partition{Source: source}
 }

@@ -2,7 +2,6 @@ package exec
 
 import (
 	"testing"
-	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -67,47 +66,6 @@ func TestWatermark(t *testing.T) {
 	}
 	if got := ts.least(nil); got != txstate.NoTime {
 		t.Errorf("least of nothing: %d", got)
-	}
-}
-
-// The digests are part of the ledger's format.
-func TestDigestGolden(t *testing.T) {
-	in := newInput()
-	in.add([]batch.Record{
-		{Offset: 7, Timestamp: 1700000000000, Key: []byte("k"), Value: []byte("v"), Headers: []batch.Header{{Key: "h", Value: []byte("x")}, {Key: "n"}}},
-		{Offset: 9, Value: []byte{}},
-	})
-	got := in.result()
-	if want := (batch.Input{Records: 2, Bytes: 3, Digest: 0xdbae6f3035c83bc3}); got != want {
-		t.Errorf("input %+v, want %+v (digest %#x)", got, want, got.Digest)
-	}
-	e := &txstate.Entry{
-		Txid: 3, Time: time.UnixMilli(1700000000000), Seed: 5,
-		Ranges:  []txstate.RangeEntry{{Range: batch.Range{Partition: batch.Partition{Source: "s", Topic: "t", Number: 1}, Start: 7, End: 10}, Input: got}},
-		States:  []txstate.StateDigest{{State: "a", Writes: 2, Digest: 11}},
-		Statics: []txstate.StaticVersion{{Name: "tab", Digest: 12}},
-	}
-	if got, want := Chain(1, e), uint64(0x9498cb3ade676ad4); got != want {
-		t.Errorf("chain %#x, want %#x", got, want)
-	}
-}
-
-func TestDigestTellsNullFromEmptyAndOrder(t *testing.T) {
-	of := func(recs ...batch.Record) uint64 {
-		in := newInput()
-		in.add(recs)
-		return in.result().Digest
-	}
-	null, empty := of(batch.Record{}), of(batch.Record{Value: []byte{}})
-	if null == empty {
-		t.Error("a null value and an empty one have one digest")
-	}
-	a, b := batch.Record{Offset: 1, Value: []byte("a")}, batch.Record{Offset: 2, Value: []byte("b")}
-	if of(a, b) == of(b, a) {
-		t.Error("the order of records doesn't show")
-	}
-	if of(a) == of(a, a) {
-		t.Error("a record read twice doesn't show")
 	}
 }
 

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -32,7 +32,7 @@ func WindowsSchema() state.Schema {
 // (milliseconds since 1970, 0 while open). It is a value: copied when it changes.
 type windowSet map[string]map[string]int64
 
-func loadWindows(ctx context.Context, db *pebblestate.DB) (windowSet, error) {
+func loadWindows(ctx context.Context, db stateStore) (windowSet, error) {
 	ws := windowSet{}
 	snap, err := db.Snapshot()
 	if err != nil {
@@ -46,7 +46,7 @@ func loadWindows(ctx context.Context, db *pebblestate.DB) (windowSet, error) {
 		name, start, closed, err := decodeWindow(row.Key, row.Value)
 		if err != nil {
 			return nil, batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "load windows",
-				fmt.Errorf("state %s, key %x: %w", windowsState, row.Key, err), remedyRestore)
+				fmt.Errorf("state %s, key %x: %w", windowsState, row.Key, err), remedy.Restore)
 		}
 		m := ws[name]
 		if m == nil {

@@ -1,0 +1,28 @@
+package exec
+
+import (
+	"context"
+
+	"github.com/tridentd/tridentd/batch"
+)
+
+// WorkerConfig configures the part of a cluster's worker that computes.
+type WorkerConfig struct {
+	Config // only Plan, Shards, Logger, Now, Procs, Notices, Fetched and Sources are used
+	// AskTable passes a request to the master's Executor.ServeTable.
+	AskTable func(ctx context.Context, request []byte) ([]byte, error)
+}
+
+// NewWorker returns what executes the master's calls on the slots of this process.
+func NewWorker(cfg WorkerConfig) *Worker {
+	computing := cfg.prepare()
+	return newWorker(workerConfig{
+		Stages: computing, Plan: cfg.Plan, Logger: cfg.Logger, NewEmitter: cfg.newEmitter, AskTable: cfg.AskTable,
+	})
+}
+
+// ServeTable answers a worker's request for a page of a static table that a batch in flight uses.
+func (x *Executor) ServeTable(request []byte) ([]byte, error) { return x.remote.serveTable(request) }
+
+// IsSmall reports whether a planned batch is a small batch of a cluster, which takes fewer steps.
+func (e *env) IsSmall(b *batch.Batch) bool { return e.remote.isSmall(b) }
