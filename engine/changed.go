@@ -9,7 +9,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
-	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
@@ -19,11 +19,11 @@ func checkUnchanged(ctx context.Context, db *pebblestate.DB, pl *plan.Plan) erro
 	if err != nil || head.Txid == 0 {
 		return err
 	}
-	if pl, err = exec.PlanOn(ctx, db, pl, hclog.NewNullLogger()); err != nil {
+	if pl, err = definition.PlanOn(ctx, db, pl, hclog.NewNullLogger()); err != nil {
 		return err
 	}
-	is := exec.DefinitionOf(pl)
-	was, stored, err := exec.StoredDefinition(ctx, db, is)
+	is := definition.Of(pl)
+	was, stored, err := definition.Stored(ctx, db, is)
 	if err != nil {
 		return err
 	}
@@ -31,7 +31,7 @@ func checkUnchanged(ctx context.Context, db *pebblestate.DB, pl *plan.Plan) erro
 	if err != nil || len(r.Open) == 0 {
 		return err
 	}
-	err = exec.Refused(r.Open)
+	err = definition.Refused(r.Open)
 	if e, ok := errors.AsType[*batch.Error](err); ok {
 		if e.Pipeline = pl.Name; len(head.Recorded) > 0 {
 			e.Remedy += "; a batch is recorded but not committed, so first run the previous version " +

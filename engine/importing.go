@@ -10,7 +10,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/operate/datadir/edit"
-	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -29,12 +29,12 @@ type Import struct {
 //
 //	Schema state.Schema
 //	Rows   []ImportedRow  each key once, in any order
-type ImportedState = exec.ImportedState
+type ImportedState = compute.ImportedState
 
 // ImportedRow is a row in the store's encoding (docs/internals/values.md), as a pebblestate.Snapshot returns it:
 //
 //	Key, Value []byte
-type ImportedRow = exec.ImportedRow
+type ImportedRow = compute.ImportedRow
 
 // ImportInto writes initial positions and rows as txid 1, in one synced write. The store must be empty and open for
 // writing; otherwise nothing changes.

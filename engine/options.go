@@ -10,7 +10,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/embedded"
-	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/deliver"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -80,7 +80,7 @@ type Options struct {
 //	Rows      int64      // how many there are; -1 unless the table has a method CountRows(context.Context) (int64, error)
 //	TableTxid batch.Txid // the last batch in the table; 0 if it has no progress record
 //	StoreTxid batch.Txid // the last batch in the store, whose rows replace the table's
-type Overwrite = exec.Overwrite
+type Overwrite = deliver.Overwrite
 
 // DefaultGrace is the default of Options.Grace.
 const DefaultGrace = 6 * time.Second

@@ -12,7 +12,7 @@ import (
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -21,7 +21,7 @@ import (
 type QueryStream[A, R any] struct {
 	name    string
 	plan    *plan.Query
-	answers func() (*exec.Answers, error)
+	answers func() (*query.Answers, error)
 }
 
 // Query declares a named query, like a DRPC stream in Trident. f builds the stream of answers from the stream of
@@ -34,12 +34,12 @@ type QueryStream[A, R any] struct {
 // A is a struct whose fields are the arguments, named as by codec.JSON. R follows the rules for the rows of
 // [PartitionPersist]. Call the query with [QueryStream.Ask], with the command query --call, or over HTTP.
 func Query[A, R any](p *Pipeline, name string, f func(args Stream[A]) Stream[R]) *QueryStream[A, R] {
-	q := &QueryStream[A, R]{name: name, answers: sync.OnceValues(func() (*exec.Answers, error) {
+	q := &QueryStream[A, R]{name: name, answers: sync.OnceValues(func() (*query.Answers, error) {
 		pl, err := p.Plan()
 		if err != nil {
 			return nil, err
 		}
-		return exec.NewAnswers(pl), nil
+		return query.NewAnswers(pl), nil
 	})}
 	p.checkName("query", name)
 	if slices.ContainsFunc(p.queries, func(o *queryDef) bool { return o.plan.Name == name }) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/operate/datadir/edit"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
@@ -53,5 +54,5 @@ func (p *Pipeline) planOn(ctx context.Context, db *pebblestate.DB) (*plan.Plan, 
 	if err != nil {
 		return nil, err
 	}
-	return exec.PlanOn(ctx, db, pl, hclog.NewNullLogger())
+	return definition.PlanOn(ctx, db, pl, hclog.NewNullLogger())
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/embedded"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -51,7 +52,7 @@ func Start(ctx context.Context, p *Pipeline, o Options) (*Handle, error) {
 	}
 	o = o.withDefaults()
 	memory := exec.NewBudget(cmp.Or(pl.Memory, o.MemoryLimit), o.CacheBytes, pl.Batch.MaxBytes)
-	h := &Handle{memoryLimit: memory.Limit, schemas: exec.SchemasOf(pl), embedded: embedded.Is(ctx)}
+	h := &Handle{memoryLimit: memory.Limit, schemas: compute.SchemasOf(pl), embedded: embedded.Is(ctx)}
 	if h.embedded {
 		o.Logger = embeddedLogger{o.Logger}
 	}

@@ -11,7 +11,8 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
+	"github.com/tridentd/tridentd/internal/runtime/verify"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -68,7 +69,7 @@ func (d *Different) Error() string {
 }
 
 // told puts a difference into words.
-func (r *run) told(ctx context.Context, d *exec.Difference) *Different {
+func (r *run) told(ctx context.Context, d *verify.Difference) *Different {
 	t := &Different{Txid: d.Txid, What: d.What, Want: d.Want, Got: d.Got, Causes: r.causes(ctx, d)}
 	if len(d.Keys) > 0 {
 		t.Writes = true
@@ -78,7 +79,7 @@ func (r *run) told(ctx context.Context, d *exec.Difference) *Different {
 }
 
 // explain finds out what there is to know about the first batch that differs.
-func (r *run) explain(ctx context.Context, db *pebblestate.DB, d *exec.Difference) error {
+func (r *run) explain(ctx context.Context, db *pebblestate.DB, d *verify.Difference) error {
 	found := r.told(ctx, d)
 	if r.o.To != r.last || found.Writes || d.Kept || r.o.SkipStates {
 		return found
@@ -94,9 +95,9 @@ func (r *run) explain(ctx context.Context, db *pebblestate.DB, d *exec.Differenc
 }
 
 // causes returns likely reasons why a batch produced a different result.
-func (r *run) causes(ctx context.Context, d *exec.Difference) []string {
+func (r *run) causes(ctx context.Context, d *verify.Difference) []string {
 	const byHand = "the store was changed by hand, or by a damaged disk"
-	if d.Kept && !slices.ContainsFunc(d.Keys, func(k exec.KeyDifference) bool { return k.Got != nil && k.Got.Op == state.Set }) {
+	if d.Kept && !slices.ContainsFunc(d.Keys, func(k verify.KeyDifference) bool { return k.Got != nil && k.Got.Op == state.Set }) {
 		return []string{"the kept changes differ from what was written: " + byHand}
 	}
 	var all []string
@@ -105,7 +106,7 @@ func (r *run) causes(ctx context.Context, d *exec.Difference) []string {
 	}
 	e := r.entry(ctx, d.Txid)
 	if e != nil {
-		if names := exec.CorrectionsFor(r.plan, e); len(names) > 0 {
+		if names := definition.CorrectionsFor(r.plan, e); len(names) > 0 {
 			all = append(all, fmt.Sprintf("the batch was recorded under semantics version %d, and this release corrects "+
 				"results that it may have (%s: see docs/internals/format.md)", e.Semantics, strings.Join(names, ", ")))
 		}

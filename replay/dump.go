@@ -13,7 +13,7 @@ import (
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/base/scratch"
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -53,7 +53,7 @@ func Input(ctx context.Context, p *engine.Pipeline, o Options, yield func(p batc
 		}
 		for ; i < j; i++ {
 			var recs []batch.Record
-			err := exec.Reread(ctx, em, e.Txid, &e.Ranges[i], func(c *batch.Chunk) error {
+			err := compute.Reread(ctx, em, e.Txid, &e.Ranges[i], func(c *batch.Chunk) error {
 				for k := range c.Records {
 					recs = append(recs, copyRecord(&c.Records[k]))
 				}

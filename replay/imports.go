@@ -9,7 +9,8 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
-	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -42,12 +43,12 @@ func (r *run) followImports(ctx context.Context, all *imports, e *txstate.Entry)
 	}
 	d, known := r.definition(ctx, e.Plan)
 	if !known { // then no migration has changed the states since
-		if d, _, err = exec.StoredDefinition(ctx, r.o.Store, d); err != nil {
+		if d, _, err = definition.Stored(ctx, r.o.Store, d); err != nil {
 			return err
 		}
 	}
 	for _, v := range e.Statics {
-		i := &imported{txid: e.Txid, table: v, state: strings.TrimPrefix(v.Name, exec.ImportTable(""))}
+		i := &imported{txid: e.Txid, table: v, state: strings.TrimPrefix(v.Name, compute.ImportTable(""))}
 		for _, s := range d.States {
 			if s.Schema.Name == i.state {
 				i.schema = &s.Schema
@@ -62,7 +63,7 @@ func (r *run) followImports(ctx context.Context, all *imports, e *txstate.Entry)
 // by the txid that brings them.
 func (r *run) loadImports(ctx context.Context, all imports) (map[batch.Txid][]txstate.StaticVersion, error) {
 	by := map[batch.Txid][]txstate.StaticVersion{}
-	schemas := exec.SchemasOf(r.plan)
+	schemas := compute.SchemasOf(r.plan)
 	for _, i := range all {
 		at := slices.IndexFunc(schemas, func(s state.Schema) bool { return s.Name == i.state })
 		if at < 0 {
@@ -79,11 +80,11 @@ func (r *run) loadImports(ctx context.Context, all imports) (map[batch.Txid][]tx
 			return nil, err
 		}
 		if order != nil {
-			if err := exec.ReorderImport(&t, order); err != nil {
+			if err := compute.ReorderImport(&t, order); err != nil {
 				return nil, fmt.Errorf("what txid %d imported into state %s: %w", i.txid, i.state, err)
 			}
 		}
-		i.table.Name = exec.ImportTable(i.state)
+		i.table.Name = compute.ImportTable(i.state)
 		r.tables[i.table.Name] = t
 		by[i.txid] = append(by[i.txid], i.table)
 	}

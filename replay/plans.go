@@ -12,7 +12,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
-	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -107,7 +107,7 @@ func (r *run) mine(ctx context.Context, sum uint64) bool {
 	same, known := r.same[sum]
 	if !known {
 		was, ok := r.definition(ctx, sum)
-		same = !ok || plandiff.SameResults(was, exec.DefinitionOf(r.plan))
+		same = !ok || plandiff.SameResults(was, definition.Of(r.plan))
 		r.same[sum] = same
 	}
 	return same
@@ -140,7 +140,7 @@ func (r *run) differences(ctx context.Context, sum uint64) []string {
 		return nil
 	}
 	var all []string
-	is := exec.DefinitionOf(r.plan)
+	is := definition.Of(r.plan)
 	for _, d := range plandiff.Compare(was, is) {
 		d.Means = ""
 		all = append(all, d.String())

@@ -13,7 +13,7 @@ import (
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
-	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -221,7 +221,7 @@ func (r *run) newTables(ctx context.Context, first batch.Txid, used map[string]b
 		if at := used[s.Name]; at > 0 && at <= first {
 			continue
 		}
-		t, err := exec.ReadStatic(ctx, s, r.o.Logger)
+		t, err := compute.ReadStatic(ctx, s, r.o.Logger)
 		if err != nil {
 			return nil, fmt.Errorf("static table %s: %w", s.Name, err)
 		}

@@ -18,7 +18,10 @@ import (
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/base/scratch"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/verify"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -142,7 +145,7 @@ func newRun(p *engine.Pipeline, o Options) (*run, error) {
 
 // followStore switches to the plan of the initial semantics if the store keeps those.
 func (r *run) followStore(ctx context.Context) (err error) {
-	if r.plan, err = exec.PlanOn(ctx, r.o.Store, r.plan, hclog.NewNullLogger()); err == nil {
+	if r.plan, err = definition.PlanOn(ctx, r.o.Store, r.plan, hclog.NewNullLogger()); err == nil {
 		r.sum = r.plan.Sum()
 	}
 	return err
@@ -274,7 +277,7 @@ func (r *run) verify(ctx context.Context) (rep Report, err error) {
 		r.before = r.told(ctx, before)
 		rep.Before = r.before
 	}
-	if d, ok := errors.AsType[*exec.Difference](err); ok {
+	if d, ok := errors.AsType[*verify.Difference](err); ok {
 		return rep, r.explain(ctx, db, d)
 	}
 	if err != nil {
@@ -341,14 +344,14 @@ func (r *run) failed(ctx context.Context, err error) error {
 	}
 	switch e.Code {
 	case batch.CodeBadRecord, batch.CodeUserError, batch.CodeOverflow:
-		return &Different{Txid: e.Txid, What: "the batch", Want: "that it commits", Got: e.Error(), Causes: r.causes(ctx, &exec.Difference{Txid: e.Txid})}
+		return &Different{Txid: e.Txid, What: "the batch", Want: "that it commits", Got: e.Error(), Causes: r.causes(ctx, &verify.Difference{Txid: e.Txid})}
 	}
 	return err
 }
 
 // drive runs the batches from first, which follows what db holds, to last, and compares those from a txid on. before is the first
 // below it that differs.
-func (r *run) drive(ctx context.Context, db *pebblestate.DB, first, last, from batch.Txid) (before *exec.Difference, err error) {
+func (r *run) drive(ctx context.Context, db *pebblestate.DB, first, last, from batch.Txid) (before *verify.Difference, err error) {
 	cfg := exec.Config{
 		Plan: r.plan, DB: db, Shards: db.Shards(), Logger: r.o.Logger, Procs: cmp.Or(r.o.Procs, 2*runtime.GOMAXPROCS(0)),
 		Build: engine.Build(), PlanSum: r.sum, Now: time.Now,
@@ -370,7 +373,7 @@ func (r *run) drive(ctx context.Context, db *pebblestate.DB, first, last, from b
 	}
 	entries, n := r.entries(ctx, first, last), int64(last+1-first)
 	o := exec.DriveOptions{Pending: r.o.Pending, Together: together, From: from, Kept: r.changes}
-	if o.Rejected, err = r.o.Store.State(exec.RejectedState); err != nil {
+	if o.Rejected, err = r.o.Store.State(compute.RejectedState); err != nil {
 		return nil, err
 	}
 	o.Reworded = func(txid batch.Txid) {

@@ -12,8 +12,9 @@ import (
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/query"
+	"github.com/tridentd/tridentd/internal/runtime/verify"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 )
@@ -41,7 +42,7 @@ func (r *run) differentKeys(ctx context.Context, db *pebblestate.DB) (keys []Key
 			if err != nil {
 				return nil, false, err
 			}
-			if p.was != nil && p.is != nil && exec.SameValue(name, p.was, p.is) {
+			if p.was != nil && p.is != nil && compute.SameValue(name, p.was, p.is) {
 				reworded = true
 				continue
 			}
@@ -205,13 +206,13 @@ func fields(cols []state.Column, row []value.Value) string {
 }
 
 // writtenKeys puts the writes of a batch into words.
-func (r *run) writtenKeys(ks []exec.KeyDifference) []Key {
+func (r *run) writtenKeys(ks []verify.KeyDifference) []Key {
 	schemas := map[string]state.Schema{}
 	if snap, err := r.o.Store.Snapshot(); err == nil {
 		schemas, _ = schemasOf(snap) // without a schema, key and value are shown as bytes
 		snap.Close()                 //nolint:errcheck // nothing was written
 	}
-	for _, s := range exec.SchemasOf(r.plan) {
+	for _, s := range compute.SchemasOf(r.plan) {
 		if _, ok := schemas[s.Name]; !ok {
 			schemas[s.Name] = s
 		}

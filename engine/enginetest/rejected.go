@@ -6,7 +6,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 )
 
@@ -30,7 +30,7 @@ func (r *Result) Rejected() []Rejected {
 	if r.Txid() == 0 {
 		return nil
 	}
-	schema, err := query.Schema(r.snap(), exec.RejectedState)
+	schema, err := query.Schema(r.snap(), compute.RejectedState)
 	if err != nil {
 		r.t.Fatal(err)
 	}

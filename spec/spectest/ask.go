@@ -9,7 +9,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/spec"
 	"github.com/tridentd/tridentd/state"
@@ -21,7 +21,7 @@ func (r *run) checkCalls() error {
 	for _, b := range r.test.Batches {
 		for i := range b.Expect.Calls {
 			c := &b.Expect.Calls[i]
-			q, err := exec.QueryNamed(r.plan, c.Query.Text)
+			q, err := query.QueryNamed(r.plan, c.Query.Text)
 			if err != nil {
 				return r.test.ProblemAt(c.Query, "", "%v", err)
 			}
@@ -36,11 +36,11 @@ func (r *run) checkCalls() error {
 }
 
 // ask calls the queries of a batch over what it has left, and returns what differs from the answers that are expected.
-func (r *run) ask(ctx context.Context, answers *exec.Answers, snap *pebblestate.Snapshot, clock time.Time) (failures []string, err error) {
+func (r *run) ask(ctx context.Context, answers *query.Answers, snap *pebblestate.Snapshot, clock time.Time) (failures []string, err error) {
 	txid := snap.Txid()
 	for i := range r.test.Batches[txid-1].Expect.Calls {
 		c := &r.test.Batches[txid-1].Expect.Calls[i]
-		q, err := exec.QueryNamed(r.plan, c.Query.Text)
+		q, err := query.QueryNamed(r.plan, c.Query.Text)
 		if err != nil {
 			return nil, err
 		}
@@ -56,7 +56,7 @@ func (r *run) ask(ctx context.Context, answers *exec.Answers, snap *pebblestate.
 }
 
 // call asks a query as an HTTP client would: with a document.
-func call(ctx context.Context, answers *exec.Answers, q *plan.Query, given *spec.Literal, snap *pebblestate.Snapshot, clock time.Time) (rows [][]value.Value, err error) {
+func call(ctx context.Context, answers *query.Answers, q *plan.Query, given *spec.Literal, snap *pebblestate.Snapshot, clock time.Time) (rows [][]value.Value, err error) {
 	doc := []byte("{}")
 	if given != nil {
 		doc = given.AppendJSON(nil)

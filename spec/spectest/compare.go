@@ -17,7 +17,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/sink/deadletter"
@@ -163,7 +163,7 @@ var rejectedColumns = []state.Column{
 
 // compareRejected compares the rows one by one, in the order in which they are kept.
 func (r *run) compareRejected(ctx context.Context, txid batch.Txid, snap *pebblestate.Snapshot, want *spec.Literal) (string, error) {
-	schema, err := query.Schema(snap, exec.RejectedState)
+	schema, err := query.Schema(snap, compute.RejectedState)
 	if err != nil {
 		return "", err
 	}

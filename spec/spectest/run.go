@@ -11,7 +11,7 @@ import (
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/operate/rerun"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/spec"
 	"github.com/tridentd/tridentd/txstate"
@@ -174,7 +174,7 @@ func (r *run) run(ctx context.Context, out *Outcome) (err error) {
 		return cause
 	}
 	out.Batches = len(snaps)
-	answers := exec.NewAnswers(pl)
+	answers := query.NewAnswers(pl)
 	for i, snap := range snaps {
 		failures, err := r.compare(ctx, batch.Txid(i+1), snap)
 		if err != nil {

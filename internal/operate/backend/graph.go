@@ -10,7 +10,8 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/server"
 )
@@ -54,7 +55,7 @@ func (b *Backend) stateSizes(ctx context.Context) map[string]pebblestate.Size {
 	}
 	defer snap.Close() //nolint:errcheck // nothing was written
 	c.byState = map[string]pebblestate.Size{}
-	for _, schema := range exec.SchemasOf(b.target.Plan) {
+	for _, schema := range compute.SchemasOf(b.target.Plan) {
 		if size, err := snap.Size(ctx, schema.Name); err == nil {
 			c.byState[schema.Name] = size
 		}
@@ -71,7 +72,7 @@ func (b *Backend) stateSizes(ctx context.Context) map[string]pebblestate.Size {
 type grapher struct {
 	server.Graph
 	before, now reading
-	was         exec.Profile
+	was         compute.Profile
 	details     map[string]string // by the subject of a plan.Remark
 	stages      []string          // node IDs, as Profile.Stages
 	writers     map[string]string // the node ID of the stage that writes each state
@@ -196,7 +197,7 @@ func (g *grapher) attachUnreached() {
 			}
 		}
 	}
-	d := exec.DefinitionOf(g.now.Plan)
+	d := definition.Of(g.now.Plan)
 	for _, s := range d.States {
 		for _, name := range append(slices.Clone(s.Joins), s.Schema.Name) {
 			attach(g.writers[name], plan.SourcesOf(s.Ways))

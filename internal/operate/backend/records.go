@@ -13,7 +13,7 @@ import (
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/sink/deadletter"
@@ -53,7 +53,7 @@ func (b *Backend) Records(
 		if err != nil {
 			return out, err
 		}
-		err = exec.Reread(ctx, em, txid, r, func(c *batch.Chunk) error {
+		err = compute.Reread(ctx, em, txid, r, func(c *batch.Chunk) error {
 			for k := range c.Records {
 				if c.Records[k].Offset >= offset && !full() {
 					record := server.RecordOf(r.Partition, &c.Records[k])
@@ -105,7 +105,7 @@ func (b *Backend) Rejected(
 	ctx context.Context, kind string, cursor server.RowID, limit int,
 ) (server.RejectedRows, error) {
 	out := server.RejectedRows{Rows: []server.RejectedRow{}}
-	sel := server.Selection{State: exec.RejectedState, Cursor: cursor}
+	sel := server.Selection{State: compute.RejectedState, Cursor: cursor}
 	err := b.withView(ctx, sel, func(snap *pebblestate.Snapshot, v view) (err error) {
 		out.Txid = snap.Txid()
 		out.Next, err = v.page(ctx, snap, limit, func(_ []byte, row []value.Value) int {
@@ -121,7 +121,7 @@ func (b *Backend) Rejected(
 	return out, err
 }
 
-// rejectedRow converts a row of exec.RejectedSchema.
+// rejectedRow converts a row of compute.RejectedSchema.
 func rejectedRow(row []value.Value) server.RejectedRow {
 	source, topic, partition, offset := row[0], row[1], row[2], row[3]
 	kind, step, cause, txid, timestamp, key, val := row[5], row[6], row[7], row[8], row[9], row[10], row[11]

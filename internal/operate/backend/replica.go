@@ -9,7 +9,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -25,8 +25,8 @@ type replica struct {
 // followed is what a replica has read.
 type followed struct {
 	head   txstate.Snapshot
-	last   *txstate.Entry // nil if the ledger has none
-	totals exec.Profile   // of the batches since the first poll; the ledger has nothing on later stages
+	last   *txstate.Entry  // nil if the ledger has none
+	totals compute.Profile // of the batches since the first poll; the ledger has nothing on later stages
 }
 
 func (r *replica) get() *followed {
@@ -52,7 +52,7 @@ func readFollowed(ctx context.Context, h *engine.Handle, before *followed) *foll
 	if err != nil {
 		return nil
 	}
-	f := &followed{head: head, totals: exec.NewProfile(h.Supervisor().Plan())}
+	f := &followed{head: head, totals: compute.NewProfile(h.Supervisor().Plan())}
 	from, counts := max(head.Txid, 1), before != nil && before.head.Txid <= head.Txid
 	if counts {
 		f.last, f.totals = before.last, cloneTotals(before.totals)
@@ -73,12 +73,12 @@ func readFollowed(ctx context.Context, h *engine.Handle, before *followed) *foll
 }
 
 // cloneTotals copies what addEntry modifies.
-func cloneTotals(p exec.Profile) exec.Profile {
+func cloneTotals(p compute.Profile) compute.Profile {
 	p.Stages, p.Writes, p.Output = slices.Clone(p.Stages), maps.Clone(p.Writes), maps.Clone(p.Output)
 	return p
 }
 
-func addEntry(p *exec.Profile, e *txstate.Entry) {
+func addEntry(p *compute.Profile, e *txstate.Entry) {
 	p.Batches++
 	p.Records += e.Counts.Read
 	p.Rejected += e.Counts.Rejected + e.Counts.Late + e.Counts.Future
@@ -119,7 +119,7 @@ func (r *replica) status(h *engine.Handle) engine.Status {
 }
 
 // profile returns the totals of the batches that the run has committed or followed.
-func (r *replica) profile(h *engine.Handle) exec.Profile {
+func (r *replica) profile(h *engine.Handle) compute.Profile {
 	if f := r.get(); f != nil {
 		return f.totals
 	}

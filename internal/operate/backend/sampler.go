@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -34,15 +34,15 @@ type sampler struct {
 // reading holds the totals at one time.
 type reading struct {
 	at time.Time
-	exec.Profile
+	compute.Profile
 }
 
 func (s *sampler) read(h *engine.Handle) reading { return reading{time.Now(), s.replica.profile(h)} }
 
 // baseline returns the totals to subtract from those of a later reading. They are zero if a new term has begun since.
-func (r reading) baseline(later reading) exec.Profile {
+func (r reading) baseline(later reading) compute.Profile {
 	if r.Plan != later.Plan || r.Batches > later.Batches {
-		return exec.NewProfile(later.Plan)
+		return compute.NewProfile(later.Plan)
 	}
 	return r.Profile
 }
@@ -50,7 +50,7 @@ func (r reading) baseline(later reading) exec.Profile {
 func startSampler(h *engine.Handle) *sampler {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	start := reading{h.Status().Began, exec.NewProfile(h.Supervisor().Plan())}
+	start := reading{h.Status().Began, compute.NewProfile(h.Supervisor().Plan())}
 	s := &sampler{readings: []reading{start}, stop: func() {
 		cancel()
 		running.Wait()

@@ -7,7 +7,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
-	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -38,7 +38,7 @@ func (b *Backend) withView(ctx context.Context, sel server.Selection, f func(*pe
 	var v view
 	if v.schema, err = query.Schema(snap, sel.State); err != nil {
 		// The store learns of a state with the first commit.
-		planned := exec.SchemasOf(b.target.Plan)
+		planned := compute.SchemasOf(b.target.Plan)
 		i := slices.IndexFunc(planned, func(s state.Schema) bool { return s.Name == sel.State })
 		if i < 0 {
 			return server.NotFound(err)

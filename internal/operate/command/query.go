@@ -11,7 +11,6 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
-	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/state"
@@ -142,7 +141,7 @@ func (f *queryFlags) callRemote(ctx context.Context, client *server.Client, args
 
 // answer calls a query that the pipeline declares.
 func (f *queryFlags) answer(ctx context.Context, t *datadir.Target, at *datadir.Moment, args []string, w Printer) error {
-	q, err := exec.QueryNamed(t.Plan, f.call)
+	q, err := query.QueryNamed(t.Plan, f.call)
 	if err != nil {
 		return err
 	}

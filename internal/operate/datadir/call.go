@@ -12,7 +12,6 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/server"
@@ -22,11 +21,11 @@ import (
 // Queries answers the queries that a pipeline declares.
 type Queries struct {
 	plan *plan.Plan
-	exec *exec.Answers
+	exec *query.Answers
 }
 
 // NewQueries returns the queries of a plan.
-func NewQueries(pl *plan.Plan) *Queries { return &Queries{plan: pl, exec: exec.NewAnswers(pl)} }
+func NewQueries(pl *plan.Plan) *Queries { return &Queries{plan: pl, exec: query.NewAnswers(pl)} }
 
 // List describes the queries.
 func (qs *Queries) List() []server.QueryInfo {
@@ -42,14 +41,14 @@ func (qs *Queries) List() []server.QueryInfo {
 // Call is a query with decoded arguments.
 type Call struct {
 	request server.QueryCall
-	exec    *exec.Answers
+	exec    *query.Answers
 	query   *plan.Query
 	args    any
 }
 
 // Prepare finds the query of a request and decodes the arguments.
 func (qs *Queries) Prepare(c server.QueryCall) (*Call, error) {
-	q, err := exec.QueryNamed(qs.plan, c.Name)
+	q, err := query.QueryNamed(qs.plan, c.Name)
 	if err != nil {
 		return nil, server.NotFound(err)
 	}

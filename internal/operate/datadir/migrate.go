@@ -17,7 +17,8 @@ import (
 	"github.com/tridentd/tridentd/internal/operate/datadir/edit"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
-	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/replay"
 	"github.com/tridentd/tridentd/savepoint"
@@ -63,7 +64,7 @@ func (m *Migration) Undecided() error {
 	if len(m.Open) == 0 {
 		return nil
 	}
-	return exec.Refused(m.Open)
+	return definition.Refused(m.Open)
 }
 
 // PlanMigration compares the pipeline with the one that wrote the store, and returns what Migrate would do.
@@ -127,8 +128,8 @@ func Migrate(ctx context.Context, t *Target, o MigrateOptions) (m Migration, err
 
 // resolve applies the decisions to the differences between pl and the pipeline that wrote db.
 func (o *MigrateOptions) resolve(ctx context.Context, pl *plan.Plan, db *pebblestate.DB) (*plandiff.Resolution, error) {
-	is := exec.DefinitionOf(pl)
-	was, stored, err := exec.StoredDefinition(ctx, db, is)
+	is := definition.Of(pl)
+	was, stored, err := definition.Stored(ctx, db, is)
 	if err != nil {
 		return nil, err
 	}
@@ -259,10 +260,10 @@ func (m *migration) savepoint(ctx context.Context) (savepoint.Info, error) {
 // edits translates a resolution into changes to the store.
 func (m *migration) edits(r *plandiff.Resolution) edit.Migration {
 	e := edit.Migration{
-		Plan: exec.PlanFor(m.Plan.Sum(), exec.DefinitionOf(m.Plan)), Schemas: r.Schemas, Retimed: r.Retimed,
+		Plan: definition.PlanFor(m.Plan.Sum(), definition.Of(m.Plan)), Schemas: r.Schemas, Retimed: r.Retimed,
 		Rename: map[string]string{}, Sources: map[string]string{}, Build: engine.Build(),
 	}
-	schemas := exec.SchemasOf(m.Plan)
+	schemas := compute.SchemasOf(m.Plan)
 	for _, s := range r.Steps {
 		if !s.ByItself() {
 			e.Did = append(e.Did, s.String())

@@ -8,7 +8,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/usage"
-	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/deliver"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
@@ -37,7 +37,7 @@ func Repair(ctx context.Context, t *Target, timeout time.Duration, approve func(
 		}
 		asking, cancel := WithTimeout(ctx, timeout)
 		defer cancel()
-		asked, err := exec.AskSinks(asking, t.Plan, db, hclog.NewNullLogger())
+		asked, err := deliver.AskSinks(asking, t.Plan, db, hclog.NewNullLogger())
 		if err != nil {
 			return err
 		}

@@ -15,7 +15,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/platform"
 	"github.com/tridentd/tridentd/internal/base/usage"
-	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/deliver"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/replay"
 	"github.com/tridentd/tridentd/savepoint"
@@ -210,7 +210,7 @@ func (r *restore) checkSinks(ctx context.Context, dir string, old *txstate.Snaps
 }
 
 // askSinks compares the progress of the sinks and external states with the store in dir.
-func (t *Target) askSinks(ctx context.Context, dir string, timeout time.Duration) ([]exec.Asked, error) {
+func (t *Target) askSinks(ctx context.Context, dir string, timeout time.Duration) ([]deliver.Asked, error) {
 	if len(t.Plan.Sinks)+len(t.Plan.Outside) == 0 {
 		return nil, nil
 	}
@@ -220,7 +220,7 @@ func (t *Target) askSinks(ctx context.Context, dir string, timeout time.Duration
 	}
 	asking, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	asked, err := exec.AskSinks(asking, t.Plan, db, hclog.NewNullLogger())
+	asked, err := deliver.AskSinks(asking, t.Plan, db, hclog.NewNullLogger())
 	return asked, errors.Join(err, db.Close())
 }
 

@@ -12,7 +12,9 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/remote"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
@@ -79,8 +81,8 @@ func ledgerDiff(ctx context.Context, want, got *pebblestate.DB) (string, error) 
 
 // placementDiff checks that each row of want is where a cluster would put it, and that there are no others.
 func placementDiff(ctx context.Context, pl *plan.Plan, want *pebblestate.DB, stores []*pebblestate.DB) (string, error) {
-	homes := exec.Homes(pl, want.Shards())
-	for _, schema := range exec.SchemasOf(pl) {
+	homes := compute.Homes(pl, want.Shards())
+	for _, schema := range compute.SchemasOf(pl) {
 		all, err := rowsOf(ctx, want, schema.Name)
 		if err != nil {
 			return "", err
@@ -119,13 +121,13 @@ func rowsOf(ctx context.Context, db *pebblestate.DB, name string) (rows []pebble
 	return rows, nil
 }
 
-// localCluster is an exec.Cluster without failures. It calls its slots directly.
+// localCluster is an remote.Cluster without failures. It calls its slots directly.
 type localCluster struct {
 	stores []*pebblestate.DB
 
 	mu        sync.Mutex
 	changed   sync.Cond // after a run has been prepared, and when a call's context ends
-	slots     []*exec.Slot
+	slots     []*remote.Slot
 	begun     uint64
 	prepared  map[batch.Txid]protocol.Run // after committed
 	committed batch.Txid
@@ -134,7 +136,7 @@ type localCluster struct {
 
 func (c *localCluster) Owners() []string { return make([]string, len(c.stores)) }
 
-func (c *localCluster) Begin(ref protocol.Ref) exec.Run {
+func (c *localCluster) Begin(ref protocol.Ref) remote.Run {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.begun++
@@ -162,7 +164,7 @@ func (r *localRun) Call(ctx context.Context, kind protocol.Kind, requests [][]by
 		}
 		body, frames, err := step(ctx)
 		if err != nil {
-			body = exec.AppendError(nil, err)
+			body = remote.AppendError(nil, err)
 		}
 		replies = append(replies, protocol.Reply{Slot: slot, Body: body, Failed: err != nil})
 		for to, frame := range frames {
@@ -181,7 +183,7 @@ func (r *localRun) Call(ctx context.Context, kind protocol.Kind, requests [][]by
 }
 
 // steps waits until a call may execute, and returns the function of each slot that takes part.
-func (r *localRun) steps(ctx context.Context, kind protocol.Kind, requests [][]byte) ([]exec.StepFunc, error) {
+func (r *localRun) steps(ctx context.Context, kind protocol.Kind, requests [][]byte) ([]remote.StepFunc, error) {
 	defer context.AfterFunc(ctx, func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -201,7 +203,7 @@ func (r *localRun) steps(ctx context.Context, kind protocol.Kind, requests [][]b
 			over = append(over, r.prepared[txid])
 		}
 	}
-	steps := make([]exec.StepFunc, len(requests))
+	steps := make([]remote.StepFunc, len(requests))
 	for slot, body := range requests {
 		if body != nil {
 			x := r.inboxes[slot]

@@ -12,7 +12,7 @@ import (
 	"github.com/tridentd/tridentd/coordinator"
 	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
 	"github.com/tridentd/tridentd/internal/runtime/cluster/share"
-	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/remote"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
@@ -36,7 +36,7 @@ type MasterConfig struct {
 	Pause     func() *Pause
 }
 
-// Master drives a protocol.Master for one executor. It implements exec.Cluster, and is safe for concurrent use.
+// Master drives a protocol.Master for one executor. It implements remote.Cluster, and is safe for concurrent use.
 type Master struct {
 	worker *Worker
 	cfg    MasterConfig
@@ -52,7 +52,7 @@ type Master struct {
 	reported chan struct{} // receives after each report
 }
 
-var _ exec.Colocated = (*Master)(nil)
+var _ remote.Colocated = (*Master)(nil)
 
 // NewMaster returns a master that has not started.
 func (w *Worker) NewMaster(cfg MasterConfig) *Master {
@@ -204,7 +204,7 @@ func (m *Master) view() masterView {
 	return v
 }
 
-// Owners implements exec.Cluster.
+// Owners implements remote.Cluster.
 func (m *Master) Owners() (owners []string) {
 	m.step(func(machine *protocol.Master) {
 		for _, r := range machine.Reports() {
@@ -214,7 +214,7 @@ func (m *Master) Owners() (owners []string) {
 	return owners
 }
 
-// LocalSlot implements exec.Colocated.
+// LocalSlot implements remote.Colocated.
 func (m *Master) LocalSlot() (slot int, ok bool) {
 	for slot := range m.worker.slots {
 		if _, local := m.worker.post.lookup(slot); local != nil {
@@ -224,8 +224,8 @@ func (m *Master) LocalSlot() (slot int, ok bool) {
 	return 0, false
 }
 
-// Begin implements exec.Cluster.
-func (m *Master) Begin(ref protocol.Ref) exec.Run {
+// Begin implements remote.Cluster.
+func (m *Master) Begin(ref protocol.Ref) remote.Run {
 	r := &run{master: m, ref: ref}
 	m.step(func(machine *protocol.Master) {
 		m.attempts[ref.Txid] = ref.Attempt
@@ -234,7 +234,7 @@ func (m *Master) Begin(ref protocol.Ref) exec.Run {
 	return r
 }
 
-// run implements exec.Run.
+// run implements remote.Run.
 type run struct {
 	master *Master
 	id     protocol.Run

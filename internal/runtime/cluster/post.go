@@ -14,7 +14,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/client/fabric"
 	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
-	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/remote"
 )
 
 // The first byte of a message in an inbox.
@@ -223,7 +223,7 @@ func (p *post) serve(ctx context.Context, member fabric.Member, r recipient, in 
 	}
 	message := enc.AppendBool(enc.AppendUint64([]byte{kindAnswer}, id), err != nil)
 	if err != nil {
-		message = exec.AppendError(message, err)
+		message = remote.AppendError(message, err)
 	}
 	member.Send(int(inbox), append(message, body...))
 }
@@ -241,7 +241,7 @@ func (p *post) takeAnswer(message []byte) {
 	switch {
 	case answered == nil: // it is for another worker, or a repetition
 	case failed:
-		answered <- answer{err: exec.DecodeError(in.Rest())}
+		answered <- answer{err: remote.DecodeError(in.Rest())}
 	default:
 		answered <- answer{body: in.Rest()}
 	}

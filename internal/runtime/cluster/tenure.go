@@ -12,7 +12,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
 	"github.com/tridentd/tridentd/internal/runtime/cluster/share"
-	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/remote"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -34,7 +34,7 @@ type tenure struct {
 
 	// The rest belongs to the machine's goroutine.
 	machine *protocol.Slot
-	exec    *exec.Slot
+	exec    *remote.Slot
 	cancels map[protocol.Run]context.CancelFunc // of the steps that are executing
 	tasks   sync.WaitGroup
 }
@@ -234,7 +234,7 @@ func (t *tenure) execute(ctx context.Context, x protocol.Execute) {
 			if err := t.damage(); err != nil {
 				return err
 			}
-			reply = exec.AppendError(nil, failure)
+			reply = remote.AppendError(nil, failure)
 		}
 		return nil
 	}, func() {

@@ -15,7 +15,9 @@ import (
 	"github.com/tridentd/tridentd/internal/client/fabric"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/cluster/share"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/remote"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -27,8 +29,8 @@ type Config struct {
 	// Store returns the options of a slot's local store.
 	Store   func(slot int) pebblestate.Options
 	Procs   int
-	Fetched int64        // see exec.Limits
-	Notices exec.Notices // gets the records that this worker reads
+	Fetched int64           // see exec.Limits
+	Notices compute.Notices // gets the records that this worker reads
 	Logger  hclog.Logger
 	// Failed is called with each failure of a slot. After a permanent one the worker must be closed. It must not block.
 	Failed func(error)
@@ -44,7 +46,7 @@ type Worker struct {
 	slots  int
 	fabric fabric.Fabric
 	homes  map[string]func(key []byte) int
-	exec   *exec.Worker
+	exec   *remote.Worker
 	post   *post
 
 	// Join sets these.
@@ -63,7 +65,7 @@ func fingerprint(p *plan.Plan) string {
 		outside = append(outside, o.Schema.Name)
 	}
 	return fmt.Sprintf("%016x", xxhash.Sum64String(fmt.Sprintln(
-		p.Sum(), txstate.CurrentSemantics, exec.WireVersion, p.Cluster.Slots, p.Ledger.Changes, outside)))
+		p.Sum(), txstate.CurrentSemantics, remote.WireVersion, p.Cluster.Slots, p.Ledger.Changes, outside)))
 }
 
 // New returns a worker that has not joined yet. It does no I/O.
@@ -75,7 +77,7 @@ func New(cfg Config) (*Worker, error) {
 		return nil, err
 	}
 	w := &Worker{
-		cfg: cfg, log: cfg.Logger, slots: options.Slots, fabric: f, homes: exec.Homes(p, plan.DefaultShards),
+		cfg: cfg, log: cfg.Logger, slots: options.Slots, fabric: f, homes: compute.Homes(p, plan.DefaultShards),
 		post: newPost(options, cfg.Logger), owners: map[int]*owner{},
 	}
 	w.exec = exec.NewWorker(exec.WorkerConfig{

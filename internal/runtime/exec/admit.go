@@ -8,6 +8,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/remote"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -44,7 +45,7 @@ func (p *planner) openSource(ctx context.Context, s *plan.Source, saved []txstat
 		return nil, err
 	}
 	if p.remote != nil {
-		d, err := distributed(em)
+		d, err := remote.Distributed(em)
 		if err != nil {
 			return nil, errors.Join(err, em.Close(ctx))
 		}

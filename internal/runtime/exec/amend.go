@@ -8,6 +8,9 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/deliver"
+	"github.com/tridentd/tridentd/internal/runtime/verify"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -19,65 +22,65 @@ import (
 // commitDelivered commits one batch that has targets. It amends the batch until they accept it.
 func (x *Executor) commitDelivered(ctx context.Context, f *flight) error {
 	head, _ := x.line.state()
-	err := x.rebase(ctx, f, head.carry)
+	err := x.rebase(ctx, f, head.Carry)
 	for err == nil {
 		err = x.commit(ctx, []*flight{f})
-		refused, ok := errors.AsType[*refusedRows](err)
+		refused, ok := errors.AsType[*deliver.RefusedError](err)
 		if !ok {
 			break
 		}
 		err = x.amend(ctx, f, head, refused)
 	}
-	return x.committer.targets.adviseAbandon(err, f.job.Txid)
+	return x.committer.targets.AdviseAbandon(err, f.job.Txid)
 }
 
 // amend replaces the result and the record of the batch that is committing with ones that reject the refused rows.
-func (x *Executor) amend(ctx context.Context, f *flight, head head, refused *refusedRows) error {
+func (x *Executor) amend(ctx context.Context, f *flight, head compute.Head, refused *deliver.RefusedError) error {
 	was := f.result
-	j := *was.job
-	j.record, j.amending, j.peeks = &record{Entry: *x.ledgerEntry(was)}, true, nil
-	j.record.Refusals = mergeRefusals(j.record.Refusals, refused.rows)
-	res, err := x.recompute(ctx, &j, head.carry)
+	j := *was.Job
+	j.Record, j.Amending, j.Peeks = &compute.Record{Entry: *x.ledgerEntry(was)}, true, nil
+	j.Record.Refusals = mergeRefusals(j.Record.Refusals, refused.Rows)
+	res, err := x.recompute(ctx, &j, head.Carry)
 	if e, ok := errors.AsType[*batch.Error](err); ok && e.Code == batch.CodeBadRecord {
 		stop := *e
-		stop.Remedy = remedyRefused
+		stop.Remedy = compute.RemedyRefused
 		return &stop
 	}
 	if err != nil {
 		return err
 	}
 	// Later batches have read the first result, so nothing but the fate of the refused rows may differ.
-	if !slices.Equal(resultDigests(was), resultDigests(res)) ||
-		res.counts.Rejected != was.counts.Rejected+int64(len(refused.rows)) {
+	if !slices.Equal(compute.ResultDigests(was), compute.ResultDigests(res)) ||
+		res.Counts.Rejected != was.Counts.Rejected+int64(len(refused.Rows)) {
 		return batch.NewError(batch.Permanent, batch.CodeNotDeterministic, "commit",
-			fmt.Errorf("the batch was computed again because %w, and the result differs", refused), notDeterministicRemedy)
+			fmt.Errorf("the batch was computed again because %w, and the result differs", refused), verify.NotDeterministicRemedy)
 	}
-	if err := x.committer.targets.reopenLetters(ctx, head, res, refused); err != nil {
+	if err := x.committer.targets.ReopenLetters(ctx, head, res, refused); err != nil {
 		return err
 	}
 	if err := x.committer.record(ctx, res, f.took); err != nil {
 		return err
 	}
 	x.log.Debug("the batch is amended, because rows were refused", "txid", uint64(j.Txid),
-		"destination", refused.target, "rows", len(refused.rows), "first", refused.rows[0].Cause)
-	x.stages.recycle(was.tasks)
-	res.carry.amendments++
+		"destination", refused.Target, "rows", len(refused.Rows), "first", refused.Rows[0].Cause)
+	x.stages.Recycle(was.Tasks)
+	res.Carry.Amendments++
 	f.result = res
 	return nil
 }
 
 // recompute computes the batch after the last committed one. It has its own limits, so that it does not wait for later
 // batches.
-func (x *Executor) recompute(ctx context.Context, j *job, before carry) (res *result, err error) {
+func (x *Executor) recompute(ctx context.Context, j *compute.Job, before compute.Carry) (res *compute.Result, err error) {
 	if limit := x.plan.Batch.Timeout; limit > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, limit)
 		defer cancel()
 	}
-	defer x.remote.again(j)()
-	whole(func() { res, err = x.stages.separate().compute(ctx, j, past{carry: before}) })
+	defer x.remote.Again(j)()
+	compute.Whole(func() { res, err = x.stages.Separate().Compute(ctx, j, compute.Past{Carry: before}) })
 	if err == nil {
-		res.changes, err = externalChanges(x.plan, res)
+		res.Changes, err = deliver.Changes(x.plan, res)
 	}
 	return res, err
 }
@@ -86,17 +89,17 @@ func (x *Executor) recompute(ctx context.Context, j *job, before carry) (res *re
 //
 // If batches can be amended, the record may predate the amendment of an earlier batch. The chains of the sinks that an
 // amendment changes are then left to those sinks, which compare them with their own progress.
-func (c *committer) matchesRecord(res *result) bool {
-	want, got := res.job.record.Clone(), c.ledgerEntry(res)
-	if !c.targets.mayAmend() {
+func (c *committer) matchesRecord(res *compute.Result) bool {
+	want, got := res.Job.Record.Clone(), c.ledgerEntry(res)
+	if !c.targets.MayAmend() {
 		return want.Counts == got.Counts && slices.Equal(want.States, got.States)
 	}
 	for _, e := range []*txstate.Entry{&want, got} {
 		e.States = slices.DeleteFunc(e.States, func(d txstate.StateDigest) bool {
-			return bookkeeping(d.State) && (d.State != RejectedState || c.plan.RejectedRetention > 0)
+			return compute.Bookkeeping(d.State) && (d.State != compute.RejectedState || c.plan.RejectedRetention > 0)
 		})
 		for i, s := range e.Sinks {
-			if c.targets.amends(s.Sink) {
+			if c.targets.Amends(s.Sink) {
 				e.Sinks[i].Chain = 0
 			}
 		}
@@ -115,11 +118,11 @@ func mergeRefusals(a, b []txstate.Refusal) []txstate.Refusal {
 }
 
 // rebase replaces the result and the record of a batch that was computed before an earlier one was amended.
-func (x *Executor) rebase(ctx context.Context, f *flight, committed carry) error {
-	if f.result.carry.amendments == committed.amendments {
+func (x *Executor) rebase(ctx context.Context, f *flight, committed compute.Carry) error {
+	if f.result.Carry.Amendments == committed.Amendments {
 		return nil
 	}
-	res, err := x.stages.rebase(ctx, f.result, committed)
+	res, err := x.stages.Rebase(ctx, f.result, committed)
 	if err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 )
 
 // A batch delivers each changed key once, however many records changed it. If records combine well, fewer and larger
@@ -25,24 +26,24 @@ const (
 )
 
 // observe notes whether the next batches should be large, as judged from a processed one.
-func (p *planner) observe(res *result, deltaBytes int64) {
+func (p *planner) observe(res *compute.Result, deltaBytes int64) {
 	if limits := p.plan.Batch; p.cfg.BacklogBytes == 0 || limits.MaxRecords > 0 || limits.MaxPending > 0 {
 		return
 	}
 	var input, written, delivered int64
-	for _, t := range res.sourceTasks() {
+	for _, t := range res.SourceTasks() {
 		input += t.Input.Bytes
 	}
 	if p.cfg.BacklogBytes <= plan.DefaultMaxBytes/2 && deltaBytes < input {
 		p.large.Store(true)
 		return
 	}
-	for _, out := range slices.Concat(res.outputs, res.changes) {
+	for _, out := range slices.Concat(res.Outputs, res.Changes) {
 		if out != nil {
 			delivered = max(delivered, out.Count)
 		}
 	}
-	for _, set := range res.sets {
+	for _, set := range res.Sets {
 		var n int
 		for _, writes := range set.Shards {
 			n += len(writes)
@@ -50,7 +51,7 @@ func (p *planner) observe(res *result, deltaBytes int64) {
 		written = max(written, int64(n))
 	}
 	p.large.Store(min(written, delivered) >= minDelivered &&
-		max(written, delivered)*minCombining <= res.counts.Read && deltaBytes*minCombining <= input)
+		max(written, delivered)*minCombining <= res.Counts.Read && deltaBytes*minCombining <= input)
 }
 
 // reserve resizes the buffers of the sources for large or for ordinary batches.

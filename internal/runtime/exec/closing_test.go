@@ -12,7 +12,7 @@ import (
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/txstate"
 	"github.com/tridentd/tridentd/window"
 )
@@ -110,7 +110,7 @@ func TestSilentPartition(t *testing.T) {
 		t.Errorf("the last batch has %+v", last.Counts)
 	}
 	late := 0
-	w.scan(fs, exec.RejectedState, func(_, _ []byte) { late++ })
+	w.scan(fs, compute.RejectedState, func(_, _ []byte) { late++ })
 	if late != 2 {
 		t.Errorf("%d rows are listed as turned away", late)
 	}

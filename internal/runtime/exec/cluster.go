@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/runtime/remote"
 )
 
 // WorkerConfig configures the part of a cluster's worker that computes.
@@ -14,15 +15,15 @@ type WorkerConfig struct {
 }
 
 // NewWorker returns what executes the master's calls on the slots of this process.
-func NewWorker(cfg WorkerConfig) *Worker {
+func NewWorker(cfg WorkerConfig) *remote.Worker {
 	computing := cfg.prepare()
-	return newWorker(workerConfig{
+	return remote.NewWorker(remote.WorkerConfig{
 		Stages: computing, Plan: cfg.Plan, Logger: cfg.Logger, NewEmitter: cfg.newEmitter, AskTable: cfg.AskTable,
 	})
 }
 
 // ServeTable answers a worker's request for a page of a static table that a batch in flight uses.
-func (x *Executor) ServeTable(request []byte) ([]byte, error) { return x.remote.serveTable(request) }
+func (x *Executor) ServeTable(request []byte) ([]byte, error) { return x.remote.ServeTable(request) }
 
 // IsSmall reports whether a planned batch is a small batch of a cluster, which takes fewer steps.
-func (e *env) IsSmall(b *batch.Batch) bool { return e.remote.isSmall(b) }
+func (e *env) IsSmall(b *batch.Batch) bool { return e.remote.IsSmall(b) }

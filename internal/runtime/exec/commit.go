@@ -7,6 +7,9 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/invariant"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/deliver"
+	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -19,18 +22,18 @@ type committer struct {
 	*env
 	line    *timeline
 	epoch   batch.Epoch
-	targets *targets
+	targets *deliver.Targets
 	schemas []state.Schema // new or changed schemas, which the next commit stores
 }
 
 // pending is a processed batch that waits for its commit.
 type pending struct {
-	*result
+	*compute.Result
 	took txstate.Durations
 }
 
 // record writes a batch's entry ahead of its commit.
-func (c *committer) record(ctx context.Context, res *result, took txstate.Durations) error {
+func (c *committer) record(ctx context.Context, res *compute.Result, took txstate.Durations) error {
 	e := c.ledgerEntry(res)
 	e.Took = took
 	// Once a target holds the batch, it must be able to commit here too.
@@ -40,15 +43,15 @@ func (c *committer) record(ctx context.Context, res *result, took txstate.Durati
 	if err := c.db().Store().Record(ctx, *e); err != nil {
 		return err
 	}
-	c.line.setRecord(&record{Entry: *e})
+	c.line.setRecord(&compute.Record{Entry: *e})
 	return nil
 }
 
 // commitOf is what a batch writes, without positions and schemas.
-func (c *committer) commitOf(res *result, e *txstate.Entry) pebblestate.Commit {
-	commit := pebblestate.Commit{Entry: *e, Sets: res.sets, Keep: c.plan.Ledger.Changes}
-	for _, content := range res.job.contents {
-		commit.Statics = append(commit.Statics, content.table)
+func (c *committer) commitOf(res *compute.Result, e *txstate.Entry) pebblestate.Commit {
+	commit := pebblestate.Commit{Entry: *e, Sets: res.Sets, Keep: c.plan.Ledger.Changes}
+	for _, content := range res.Job.Contents {
+		commit.Statics = append(commit.Statics, content.Table)
 	}
 	return commit
 }
@@ -58,22 +61,22 @@ func (c *committer) commitOf(res *result, e *txstate.Entry) pebblestate.Commit {
 func (c *committer) commit(ctx context.Context, batches []pending) ([]*txstate.Entry, error) {
 	began := c.cfg.Now()
 	head, _ := c.line.state()
-	chain := head.chain
+	chain := head.Chain
 	joined := map[batch.Partition]batch.Txid{}
 	entries, commits := make([]*txstate.Entry, len(batches)), make([]pebblestate.Commit, len(batches))
 	for i, b := range batches {
-		e := c.ledgerEntry(b.result)
-		chain = Chain(chain, e)
+		e := c.ledgerEntry(b.Result)
+		chain = compute.Chain(chain, e)
 		e.Chain, e.Committed, e.Took = chain, began, b.took
-		entries[i], commits[i] = e, c.commitOf(b.result, e)
-		commits[i].Positions = c.positionsOf(e, b.carry.times, joined)
+		entries[i], commits[i] = e, c.commitOf(b.Result, e)
+		commits[i].Positions = c.positionsOf(e, b.Carry.Times, joined)
 	}
 	commits[0].Schemas = c.schemas
-	if c.targets.delivers() {
+	if c.targets.Any() {
 		if invariant.Enabled {
-			invariant.Check(c.line.record(head.txid+1) != nil, "txid %d is delivered before it is recorded", head.txid+1)
+			invariant.Check(c.line.record(head.Txid+1) != nil, "txid %d is delivered before it is recorded", head.Txid+1)
 		}
-		if err := c.targets.deliver(ctx, head, batches[0].result, chain); err != nil {
+		if err := c.targets.Deliver(ctx, head, batches[0].Result, chain); err != nil {
 			return entries, err
 		}
 	}
@@ -88,23 +91,23 @@ func (c *committer) commit(ctx context.Context, batches []pending) ([]*txstate.E
 	took := c.cfg.Now().Sub(began)
 	for i, e := range entries {
 		e.Took.Commit = took
-		c.line.advance(e, batches[i].carry, commits[i].Positions)
+		c.line.advance(e, batches[i].Carry, commits[i].Positions)
 	}
 	if invariant.Enabled {
 		c.assertPlanStored(ctx)
 	}
 	if invariant.Enabled && c.remote == nil {
-		assertWakes(ctx, c.db(), batches[len(batches)-1].carry.wakes)
+		compute.AssertWakes(ctx, c.db(), batches[len(batches)-1].Carry.Wakes)
 	}
 	return entries, nil
 }
 
 // positionsOf returns the positions of the partitions that a batch admits or moves. joined tracks the partitions that
 // batches of the same commit have admitted.
-func (c *committer) positionsOf(e *txstate.Entry, t *times, joined map[batch.Partition]batch.Txid) []txstate.SavedPosition {
+func (c *committer) positionsOf(e *txstate.Entry, t *watermark.Times, joined map[batch.Partition]batch.Txid) []txstate.SavedPosition {
 	all := make([]txstate.SavedPosition, 0, len(e.Joined)+len(e.Ranges))
 	add := func(p batch.Position) {
-		at := txstate.SavedPosition{Position: p, EventTime: t.partTime(p.Partition), MovedAt: e.Time, Txid: e.Txid}
+		at := txstate.SavedPosition{Position: p, EventTime: t.PartTime(p.Partition), MovedAt: e.Time, Txid: e.Txid}
 		if at.Joined = joined[p.Partition]; at.Joined == 0 {
 			was, _ := c.line.position(p.Partition)
 			at.Joined = was.Joined
@@ -128,8 +131,8 @@ func (c *committer) assertPlanStored(ctx context.Context) {
 }
 
 // ledgerEntry returns the ledger entry of a result, without its chain, commit time and durations.
-func (e *env) ledgerEntry(res *result) *txstate.Entry {
-	entry := e.program.entryOf(res)
+func (e *env) ledgerEntry(res *compute.Result) *txstate.Entry {
+	entry := e.program.EntryOf(res)
 	entry.Build, entry.Plan = e.cfg.Build, e.cfg.PlanSum
 	return entry
 }

@@ -10,7 +10,10 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/deliver"
 	"github.com/tridentd/tridentd/internal/runtime/exchange"
+	"github.com/tridentd/tridentd/internal/runtime/remote"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/state"
@@ -44,7 +47,7 @@ type Config struct {
 	// more records are read, and OnDrained is called when nothing is left open. It must not block.
 	OnDrained func()
 	// Notices may be nil.
-	Notices Notices
+	Notices compute.Notices
 
 	Transport
 	Delivery
@@ -58,11 +61,11 @@ type Transport struct {
 	// Exchange transports task outputs between stages. The default is an exchange.Memory.
 	Exchange exchange.Exchange
 	// Cluster, if set, runs the tasks on the slots of Plan.Cluster.
-	Cluster Cluster
+	Cluster remote.Cluster
 }
 
 // Delivery says how a run treats sinks and external states.
-type Delivery = targetOptions
+type Delivery = deliver.Options
 
 // Limits bound the memory of batches in flight. Zero values mean the defaults.
 type Limits struct {
@@ -109,7 +112,7 @@ type Overrides struct {
 func (c *Config) replaying() bool { return c.Tables != nil }
 
 // prepare fills in the defaults, and returns the configuration of the stages without their store.
-func (c *Config) prepare() stageConfig {
+func (c *Config) prepare() compute.Config {
 	if c.Procs <= 0 {
 		c.Procs = runtime.GOMAXPROCS(0)
 	}
@@ -119,8 +122,8 @@ func (c *Config) prepare() stageConfig {
 	if c.Exchange == nil {
 		c.Exchange = new(exchange.Memory)
 	}
-	return stageConfig{
-		Program: newProgram(c.Plan, c.Shards), Exchange: c.Exchange, Procs: c.Procs, Now: c.Now, Notices: c.Notices,
+	return compute.Config{
+		Program: compute.NewProgram(c.Plan, c.Shards), Exchange: c.Exchange, Procs: c.Procs, Now: c.Now, Notices: c.Notices,
 		Watermark: c.Watermark, WholeRows: c.replaying() && c.OnWrites != nil,
 	}
 }

@@ -1,20 +1,12 @@
-// Package exec computes and commits the batches of one pipeline.
+// Package exec takes the batches of one pipeline through their steps.
 //
-// The coordinator (package coordinator) decides when each step runs. [Executor] is what its runner drives, and is a
-// composition of three parts that own their state:
+// The coordinator (package coordinator) decides when each step runs. [Executor] is what its runner drives:
 //
-//	step        owner      function     from -> to
-//	plan        planner    planBatch    cursors, limits -> job (the batch and its ranges)
-//	run source  stages     runSource    job, range, event times -> exchange.TaskOutput
-//	exchange    stages     transfer     task outputs of a stage, through an exchange.Exchange
-//	run shard   stages     runShard     deltas of one shard, state before the batch -> shardOutput
-//	assemble    program    assemble     job, carry, stage outputs -> result (write sets, sink output, next carry)
-//	commit      committer  commit       results -> sinks and external states, then one atomic write
+//	step     owner            from -> to
+//	plan     planner          cursors, limits -> compute.Job (the batch and its ranges)
+//	process  compute.Stages   job, what earlier batches left -> compute.Result
+//	commit   committer        results -> sinks and external states (package deliver), then one atomic write
 //
-// Exchange and run shard repeat for each of the plan's exchanges. The parts share only the timeline: the last commit
-// and the batches in flight after it.
-//
-// What a batch writes is a function of its job, the records in its ranges and what earlier batches left. It does not
-// depend on the number of cores or of batches in flight. Tasks run in parallel and are merged in task order. Shards
-// run in parallel, each in key order and txid order.
+// These parts share only the timeline: the last commit and the batches in flight after it. On the master of a cluster,
+// package remote runs the tasks of the process step on the slots.
 package exec

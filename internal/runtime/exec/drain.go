@@ -40,21 +40,21 @@ func (p *planner) chooseDrain(ctx context.Context, b *batch.Batch) (bool, error)
 	if flying > 0 || p.drained.Load() {
 		return false, nil
 	}
-	if due, err := p.dueBy(ctx, head.times, b.Time); err != nil || due {
+	if due, err := p.dueBy(ctx, head.Times, b.Time); err != nil || due {
 		return due, err
 	}
-	open, err := p.program.openStates(ctx, p.db(), head)
+	open, err := p.program.OpenStates(ctx, p.db(), head)
 	if err != nil {
 		return false, err
 	}
 	for i, src := range p.plan.Sources {
-		to := head.times.marks[i]
+		to := head.Times.Marks[i]
 		for _, o := range open {
 			if o.Clock == plan.ClockEvent && slices.Contains(o.TimeSources, i) {
-				to = max(to, o.until)
+				to = max(to, o.Until)
 			}
 		}
-		if to > head.times.marks[i] && src.Time != nil {
+		if to > head.Times.Marks[i] && src.Time != nil {
 			b.Drain = append(b.Drain, batch.Advance{Source: src.ID, Time: to})
 		}
 	}
@@ -68,12 +68,12 @@ func (p *planner) chooseDrain(ctx context.Context, b *batch.Batch) (bool, error)
 // StillOpen lists what the last committed batch has left open, and what holds it. No batch may be in flight.
 func (x *Executor) StillOpen(ctx context.Context) ([]OpenWindows, error) {
 	head, _ := x.line.state()
-	states, err := x.program.openStates(ctx, x.db(), head)
+	states, err := x.program.OpenStates(ctx, x.db(), head)
 	if err != nil || len(states) == 0 {
 		return nil, err
 	}
 	var idle []batch.Partition
-	for e, err := range x.db().Store().Entries(ctx, head.txid, head.txid) {
+	for e, err := range x.db().Store().Entries(ctx, head.Txid, head.Txid) {
 		if err != nil {
 			return nil, err
 		}
@@ -82,17 +82,17 @@ func (x *Executor) StillOpen(ctx context.Context) ([]OpenWindows, error) {
 	all := make([]OpenWindows, len(states))
 	for i, s := range states {
 		o := &all[i]
-		*o = OpenWindows{State: s.name, Kind: s.kind, Count: s.count, Until: time.Unix(0, s.until).UTC()}
+		*o = OpenWindows{State: s.Name, Kind: s.Kind, Count: s.Count, Until: time.Unix(0, s.Until).UTC()}
 		if o.ByBatch = s.Clock == plan.ClockBatch; o.ByBatch {
 			continue
 		}
-		mark := head.times.least(s.TimeSources)
+		mark := head.Times.Least(s.TimeSources)
 		if mark != txstate.NoTime {
 			o.Watermark = time.Unix(0, mark).UTC()
 		}
-		if k := slices.IndexFunc(s.TimeSources, func(k int) bool { return head.times.marks[k] == mark }); k >= 0 {
+		if k := slices.IndexFunc(s.TimeSources, func(k int) bool { return head.Times.Marks[k] == mark }); k >= 0 {
 			src := x.plan.Sources[s.TimeSources[k]]
-			o.HeldBy = head.times.holder(src.ID, idle)
+			o.HeldBy = head.Times.Holder(src.ID, idle)
 			if src.Time != nil {
 				o.Lateness = src.Time.Lateness
 			}

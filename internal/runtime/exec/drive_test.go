@@ -15,8 +15,10 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/query"
+	"github.com/tridentd/tridentd/internal/runtime/verify"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -39,7 +41,7 @@ func TestSameBytes(t *testing.T) {
 	for _, s := range want.states {
 		rows[s.State] = s.Rows
 	}
-	for _, s := range []string{"sums", "means", "lasts", "windowed", "windowed_too", "rolls", "team_events", "sizes", "history", "kept", "words", "_windows", exec.RejectedState} {
+	for _, s := range []string{"sums", "means", "lasts", "windowed", "windowed_too", "rolls", "team_events", "sizes", "history", "kept", "words", "_windows", compute.RejectedState} {
 		if rows[s] == 0 {
 			t.Errorf("state %s is empty", s)
 		}
@@ -48,8 +50,8 @@ func TestSameBytes(t *testing.T) {
 	for _, e := range want.entries {
 		n.Rejected, n.Late, n.Future = n.Rejected+e.Counts.Rejected, n.Late+e.Counts.Late, n.Future+e.Counts.Future
 	}
-	if n.Rejected == 0 || n.Late == 0 || n.Future == 0 || rows[exec.RejectedState] != n.Rejected+n.Late+n.Future {
-		t.Errorf("%d rows were turned away and kept, counted were %+v", rows[exec.RejectedState], n)
+	if n.Rejected == 0 || n.Late == 0 || n.Future == 0 || rows[compute.RejectedState] != n.Rejected+n.Late+n.Future {
+		t.Errorf("%d rows were turned away and kept, counted were %+v", rows[compute.RejectedState], n)
 	}
 	if n := w.totalsTurnedAway(first); n < 5 {
 		t.Errorf("%d rows of the later stage were turned away", n)
@@ -165,13 +167,13 @@ func TestDriveFindsTheDifference(t *testing.T) {
 		for i := range o.entries {
 			entries[i] = o.entries[i].Clone()
 		}
-		if entries[at].States[0].State != exec.RejectedState {
+		if entries[at].States[0].State != compute.RejectedState {
 			t.Fatalf("txid %d turned no row away", at+1)
 		}
 		c.change(&entries[at])
 		fs := vfs.NewMem()
 		err := w.drive(fs, entries, 4, tables)
-		var d *exec.Difference
+		var d *verify.Difference
 		if !errors.As(err, &d) || d.Txid != batch.Txid(at+1) || d.What != c.what || d.Want == d.Got {
 			t.Errorf("%s: error %v", name, err)
 		}
@@ -241,7 +243,7 @@ func (w *world) totalsTurnedAway(fs vfs.FS) (n int) {
 		w.t.Fatal(err)
 	}
 	defer snap.Close()
-	schema := exec.RejectedSchema()
+	schema := compute.RejectedSchema()
 	err = query.Rows(w.t.Context(), snap, schema, nil, func(row []value.Value) error {
 		if row[0].Str() != "per_batch" {
 			return nil

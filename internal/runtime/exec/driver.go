@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/verify"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -47,7 +49,7 @@ type DriveOptions struct {
 
 // DriveWith is Drive with other settings. It takes each entry when its batch is to begin, and keeps it until that has committed. It
 // also returns the first batch below o.From that didn't come out as recorded.
-func (x *Executor) DriveWith(ctx context.Context, entries iter.Seq2[txstate.Entry, error], o DriveOptions) (before *Difference, _ error) {
+func (x *Executor) DriveWith(ctx context.Context, entries iter.Seq2[txstate.Entry, error], o DriveOptions) (before *verify.Difference, _ error) {
 	d := &driver{x: x, o: o}
 	work, cancel := context.WithCancel(ctx)
 	err := d.run(work, entries)
@@ -71,7 +73,7 @@ func (x *Executor) DriveWith(ctx context.Context, entries iter.Seq2[txstate.Entr
 type driver struct {
 	x      *Executor
 	o      DriveOptions
-	before *Difference
+	before *verify.Difference
 
 	flying []*driven // being computed, or not compared yet
 	raw    int64     // bytes of their records
@@ -86,10 +88,10 @@ type driven struct {
 	b    *batch.Batch
 	e    *txstate.Entry
 	was  uint64 // the recorded chain of the entry before; 0 where there is none
-	res  *result
+	res  *compute.Result
 	done chan struct{} // closed when res, err and kept are set
 	err  error
-	kept *Difference
+	kept *verify.Difference
 }
 
 func (d *driver) run(ctx context.Context, entries iter.Seq2[txstate.Entry, error]) error {
@@ -124,11 +126,11 @@ func (d *driver) begin(ctx context.Context, e *txstate.Entry, was uint64) error 
 	for _, r := range e.Ranges {
 		b.Ranges = append(b.Ranges, r.Range)
 	}
-	if err := checkSemantics(e); err != nil {
+	if err := compute.CheckSemantics(e); err != nil {
 		return x.located(err, e.Txid)
 	}
 	if e.Chain != 0 || d.o.AnyInput {
-		rec := &record{Entry: *e}
+		rec := &compute.Record{Entry: *e}
 		if d.o.AnyInput {
 			rec.Ranges, rec.Refusals = nil, nil
 		}
@@ -138,7 +140,7 @@ func (d *driver) begin(ctx context.Context, e *txstate.Entry, was uint64) error 
 		return err
 	}
 	f := x.line.flight(b)
-	f.job.semantics = cmp.Or(e.Semantics, f.job.semantics)
+	f.job.Semantics = cmp.Or(e.Semantics, f.job.Semantics)
 	r := &driven{b: b, e: e, was: was, done: make(chan struct{})}
 	d.flying, d.raw = append(d.flying, r), d.raw+d.weight(e)
 	go func() {
@@ -147,7 +149,7 @@ func (d *driver) begin(ctx context.Context, e *txstate.Entry, was uint64) error 
 			return
 		}
 		if r.res = f.result; d.o.Kept != nil {
-			r.kept, r.err = compareKept(ctx, x.plan, r.res, d.o.Kept)
+			r.kept, r.err = verify.Kept(ctx, x.plan, r.res, d.o.Kept)
 			r.err = x.located(r.err, e.Txid)
 		}
 	}()
@@ -172,10 +174,10 @@ func (d *driver) compare(ctx context.Context) error {
 	if <-r.done; r.err != nil {
 		return r.err
 	}
-	diff := difference(x.ledgerEntry(r.res), r.e, d.chain(r.was))
-	if diff == nil && r.res.reworded && d.o.Rejected != nil && r.b.Txid >= d.o.From {
+	diff := verify.Entry(x.ledgerEntry(r.res), r.e, d.chain(r.was))
+	if diff == nil && r.res.Reworded && d.o.Rejected != nil && r.b.Txid >= d.o.From {
 		var err error
-		if diff, err = compareRejected(ctx, r.res, d.o.Rejected); err != nil {
+		if diff, err = verify.Rejected(ctx, r.res, d.o.Rejected); err != nil {
 			return err
 		}
 	}
@@ -188,11 +190,11 @@ func (d *driver) compare(ctx context.Context) error {
 	if err := d.ends(diff); err != nil {
 		return err
 	}
-	if r.res.reworded && d.o.Reworded != nil {
+	if r.res.Reworded && d.o.Reworded != nil {
 		d.o.Reworded(r.b.Txid)
 	}
 	d.flying, d.raw = d.flying[1:], d.raw-d.weight(r.e)
-	d.equal, d.held = append(d.equal, r.b), d.held+x.program.heldBy(r.res)
+	d.equal, d.held = append(d.equal, r.b), d.held+x.program.HeldBy(r.res)
 	// An entry without a chain leaves the next one only the committed chain to go by.
 	if len(d.equal) < d.o.Together && (r.e.Chain != 0 || d.o.AnyInput) && !d.crowded(d.held, r.e) {
 		return nil
@@ -221,11 +223,11 @@ func (d *driver) chain(was uint64) uint64 {
 		return was
 	}
 	head, _ := d.x.line.state()
-	return head.chain
+	return head.Chain
 }
 
 // ends returns a difference that ends the drive, and notes the first that doesn't.
-func (d *driver) ends(diff *Difference) error {
+func (d *driver) ends(diff *verify.Difference) error {
 	if diff != nil && diff.Txid >= d.o.From {
 		return diff
 	}

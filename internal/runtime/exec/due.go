@@ -8,6 +8,8 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -24,26 +26,26 @@ func (p *planner) nextDue() time.Time {
 	if flying > 0 || p.drained.Load() {
 		return time.Time{}
 	}
-	if p.draining.Load() || head.closable(p.program, head.times, txstate.NoTime) {
+	if p.draining.Load() || head.Closable(p.program, head.Times, txstate.NoTime) {
 		return atOnce
 	}
-	first := int64(never) // by the batch timestamp
-	for _, st := range p.program.windowed {
+	first := int64(compute.Never) // by the batch timestamp
+	for _, st := range p.program.Windowed {
 		if st.Clock == plan.ClockBatch {
-			first = min(first, head.firstEnd(st))
+			first = min(first, head.FirstEnd(st))
 		}
 	}
-	for _, st := range p.program.operators {
-		wake, known := head.wakes[st.Schema.Name]
-		if !known || st.Clock == plan.ClockEvent && wake <= head.times.least(st.TimeSources) {
+	for _, st := range p.program.Operators {
+		wake, known := head.Wakes[st.Schema.Name]
+		if !known || st.Clock == plan.ClockEvent && wake <= head.Times.Least(st.TimeSources) {
 			return atOnce
 		}
 		if st.Clock == plan.ClockBatch {
 			first = min(first, wake)
 		}
 	}
-	at := p.idleDue(head.carry)
-	if t := time.Unix(0, first).UTC(); first != never && (at.IsZero() || t.Before(at)) {
+	at := p.idleDue(head.Carry)
+	if t := time.Unix(0, first).UTC(); first != compute.Never && (at.IsZero() || t.Before(at)) {
 		at = t
 	}
 	if at.IsZero() {
@@ -61,13 +63,13 @@ func (p *planner) dueWithoutData(ctx context.Context, b *batch.Batch) (bool, err
 	if flying > 0 {
 		return false, nil
 	}
-	if due, err := p.dueBy(ctx, head.times, b.Time); err != nil || due || !head.waitsForWatermark(p.program) {
+	if due, err := p.dueBy(ctx, head.Times, b.Time); err != nil || due || !head.WaitsForWatermark(p.program) {
 		return due, err
 	}
 	// A partition that has just become idle may have held the watermark back.
 	p.chooseIdle(b)
-	next := head.times.next(p.plan, &batch.Batch{Joined: joining, Idle: b.Idle}, nil)
-	if slices.Equal(next.marks, head.times.marks) {
+	next := head.Times.Next(p.plan, &batch.Batch{Joined: joining, Idle: b.Idle}, nil)
+	if slices.Equal(next.Marks, head.Times.Marks) {
 		return false, nil
 	}
 	return p.dueBy(ctx, next, b.Time)
@@ -75,17 +77,17 @@ func (p *planner) dueWithoutData(ctx context.Context, b *batch.Batch) (bool, err
 
 // dueBy reports whether a window closes or a timer fires by the watermarks in t and the batch timestamp now. It
 // refreshes the timer hints that it has to check. No batch is in flight, and only its caller can start one.
-func (p *planner) dueBy(ctx context.Context, t *times, now time.Time) (due bool, err error) {
+func (p *planner) dueBy(ctx context.Context, t *watermark.Times, now time.Time) (due bool, err error) {
 	head, _ := p.line.state()
-	if head.closable(p.program, t, now.UnixNano()) {
+	if head.Closable(p.program, t, now.UnixNano()) {
 		return true, nil
 	}
 	wakes := map[string]int64{}
-	maps.Copy(wakes, head.wakes)
-	for _, st := range p.program.operators {
+	maps.Copy(wakes, head.Wakes)
+	for _, st := range p.program.Operators {
 		name, clock := st.Schema.Name, now.UnixNano()
 		if st.Clock == plan.ClockEvent {
-			clock = t.least(st.TimeSources)
+			clock = t.Least(st.TimeSources)
 		}
 		if wake, known := wakes[name]; known && wake > clock {
 			continue
@@ -99,13 +101,13 @@ func (p *planner) dueBy(ctx context.Context, t *times, now time.Time) (due bool,
 	return due, nil
 }
 
-// firstTimer is the earliest committed timer of an operator's state. The master of a cluster assumes that it is due,
+// compute.FirstTimer is the earliest committed timer of an operator's state. The master of a cluster assumes that it is due,
 // since a batch without data costs less than a scan of all slots, and renews the hint.
 func (p *planner) firstTimer(ctx context.Context, name string) (int64, error) {
 	if p.remote != nil {
 		return txstate.NoTime, nil
 	}
-	return firstTimer(ctx, p.db(), name)
+	return compute.FirstTimer(ctx, p.db(), name)
 }
 
 // reached implements Executor.Reached. Windows and timers on batch time do not count, because that never stops.
@@ -122,12 +124,12 @@ func (p *planner) reached(ends map[batch.Partition]int64) bool {
 	at := p.reachedAt
 	p.mu.Unlock()
 	head, _ := p.line.state()
-	if !through || head.closable(p.program, at, txstate.NoTime) {
+	if !through || head.Closable(p.program, at, txstate.NoTime) {
 		return false
 	}
-	for _, st := range p.program.operators {
-		clock := at.least(st.TimeSources)
-		if wake, known := head.wakes[st.Schema.Name]; st.Clock == plan.ClockBatch || known && wake > clock {
+	for _, st := range p.program.Operators {
+		clock := at.Least(st.TimeSources)
+		if wake, known := head.Wakes[st.Schema.Name]; st.Clock == plan.ClockBatch || known && wake > clock {
 			continue
 		}
 		// A read error is left for the next batch to report.

@@ -14,6 +14,10 @@ import (
 	"github.com/tridentd/tridentd/internal/base/invariant"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/deliver"
+	"github.com/tridentd/tridentd/internal/runtime/remote"
+	"github.com/tridentd/tridentd/internal/runtime/verify"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -24,24 +28,24 @@ type Executor struct {
 	line      *timeline
 	sources   *sources
 	planner   *planner
-	stages    *stages
+	stages    *compute.Stages
 	committer *committer
-	profiler  *profiler
+	profiler  *compute.Profiler
 }
 
 // env is what all parts of an executor need. Only the database changes, when Reopen replaces it.
 type env struct {
 	plan    *plan.Plan
-	program *program
+	program *compute.Program
 	cfg     Config
 	log     hclog.Logger
-	remote  *remote // nil unless the executor is the master of a cluster
+	remote  *remote.Dispatcher // nil unless the executor is the master of a cluster
 	current atomic.Pointer[pebblestate.DB]
 }
 
 func (e *env) db() *pebblestate.DB { return e.current.Load() }
 
-func (e *env) located(err error, txid batch.Txid) error { return e.program.located(err, txid) }
+func (e *env) located(err error, txid batch.Txid) error { return e.program.Located(err, txid) }
 
 // staticWith finds the version of a static table that a ledger entry names.
 func (e *env) staticWith(ctx context.Context, name string, digest uint64) (pebblestate.StaticTable, bool, error) {
@@ -57,23 +61,23 @@ func New(cfg Config) *Executor {
 	e := &env{plan: cfg.Plan, program: computing.Program, log: cfg.Logger}
 	e.current.Store(cfg.DB)
 	cfg.DB = nil // read it through db, which follows Reopen
-	e.cfg, computing.Store = cfg, func() stateStore { return e.db() }
+	e.cfg, computing.Store = cfg, func() compute.Store { return e.db() }
 	if cfg.Cluster != nil {
-		e.remote = newRemote(cfg.Cluster, cfg.Plan, e.program, remoteLimits{
+		e.remote = remote.NewDispatcher(cfg.Cluster, cfg.Plan, e.program, remote.Limits{
 			Bytes: e.maxBytes(), Records: cfg.MaxRecords, Batches: pressedShare * e.maxPending(),
 		})
 	}
 	line, sources := newTimeline(), newSources()
-	all := newTargets(targetConfig{
-		targetOptions: cfg.Delivery, Plan: cfg.Plan, Program: e.program, Logger: e.log,
-		Store: func() targetStore { return e.db() },
+	all := deliver.New(deliver.Config{
+		Options: cfg.Delivery, Plan: cfg.Plan, Program: e.program, Logger: e.log,
+		Store: func() deliver.Store { return e.db() },
 	})
 	return &Executor{
 		env: e, line: line, sources: sources,
 		planner:   newPlanner(e, line, sources),
-		stages:    newStages(computing, sources.read),
+		stages:    compute.NewStages(computing, sources.read),
 		committer: &committer{env: e, line: line, targets: all},
-		profiler:  newProfiler(cfg.Plan),
+		profiler:  compute.NewProfiler(cfg.Plan),
 	}
 }
 
@@ -89,7 +93,7 @@ func (x *Executor) Open(ctx context.Context) (txstate.Snapshot, error) {
 
 // Close closes the sources, sinks and external states.
 func (x *Executor) Close(ctx context.Context) error {
-	return errors.Join(x.sources.close(ctx), x.committer.targets.close(ctx))
+	return errors.Join(x.sources.close(ctx), x.committer.targets.Close(ctx))
 }
 
 // Plan fills b with the next range of every partition that has data or, if recorded is set, adopts the ranges in b.
@@ -104,26 +108,26 @@ func (x *Executor) Plan(ctx context.Context, b *batch.Batch, recorded bool) (ok 
 // Process computes what batch b changes. It may be called for several batches at once: each waits for what it needs
 // from its predecessor.
 func (x *Executor) Process(ctx context.Context, b *batch.Batch) (err error) {
-	whole(func() { err = x.process(ctx, x.line.flight(b)) })
+	compute.Whole(func() { err = x.process(ctx, x.line.flight(b)) })
 	return x.located(x.sources.locate(ctx, b, err), b.Txid)
 }
 
 func (x *Executor) process(ctx context.Context, f *flight) error {
 	previous, before := x.line.predecessor(f)
-	if x.program.timed && previous != nil { // a row is late relative to the watermark that the previous batch leaves
+	if x.program.Timed && previous != nil { // a row is late relative to the watermark that the previous batch leaves
 		if err := wait(ctx, previous.read); err != nil {
 			return err
 		}
-		before.times = previous.times
+		before.Times = previous.times
 	}
 	began := x.cfg.Now()
-	read, err := x.stages.sourceStage(ctx, f.job, before.times)
+	read, err := x.stages.SourceStage(ctx, f.job, before.Times)
 	if err != nil {
 		return err
 	}
-	produced := deltaBytes(read.tasks)
-	x.planner.deltaBytes.Store(produced / x.remote.spread())
-	f.times, f.took.Read = read.times, x.cfg.Now().Sub(began)
+	produced := compute.DeltaBytes(read.Tasks)
+	x.planner.deltaBytes.Store(produced / x.remote.Spread())
+	f.times, f.took.Read = read.Times, x.cfg.Now().Sub(began)
 	close(f.read)
 
 	if previous != nil {
@@ -133,34 +137,34 @@ func (x *Executor) process(ctx context.Context, f *flight) error {
 		before = previous.carry
 	}
 	began = x.cfg.Now()
-	prior := past{carry: before, overlays: x.line.overlaysBefore(f)}
-	res, err := x.stages.stateStage(ctx, f.job, prior, read)
+	prior := compute.Past{Carry: before, Overlays: x.line.overlaysBefore(f)}
+	res, err := x.stages.StateStage(ctx, f.job, prior, read)
 	if err == nil && x.cfg.Deliver {
-		res.changes, err = externalChanges(x.plan, res)
+		res.Changes, err = deliver.Changes(x.plan, res)
 	}
 	if err != nil {
 		return err
 	}
-	if r := f.job.record; r != nil && r.foreign != nil && !x.committer.matchesRecord(res) {
-		return r.foreign // a target may already hold the recorded output
+	if r := f.job.Record; r != nil && r.Foreign != nil && !x.committer.matchesRecord(res) {
+		return r.Foreign // a target may already hold the recorded output
 	}
-	if x.remote != nil && f.job.record != nil && !x.committer.matchesRecord(res) {
-		return disagreement("process")
+	if x.remote != nil && f.job.Record != nil && !x.committer.matchesRecord(res) {
+		return verify.Disagreement("process")
 	}
-	if res.reworded && !x.cfg.replaying() {
+	if res.Reworded && !x.cfg.replaying() {
 		x.log.Warn("the batch was recorded under semantics version 1, and the text of its rejected rows has changed since; "+
 			"it keeps the recorded digests", "txid", uint64(f.job.Txid))
 	}
 	f.took.Process = x.cfg.Now().Sub(began)
 	x.planner.observe(res, produced)
 	f.finish(res)
-	if err := x.remote.prepare(ctx, res); err != nil || !isChecked(f.job.Batch, x.cfg.Check) {
+	if err := x.remote.Prepare(ctx, res); err != nil || !compute.IsChecked(f.job.Batch, x.cfg.Check) {
 		return err
 	}
 	again := *f.job
-	again.peeks = nil
-	defer x.remote.again(&again)()
-	if err = twice(ctx, x.plan, x.stages, &again, prior, res); err == nil && x.cfg.OnChecked != nil {
+	again.Peeks = nil
+	defer x.remote.Again(&again)()
+	if err = verify.Twice(ctx, x.plan, x.stages, &again, prior, res); err == nil && x.cfg.OnChecked != nil {
 		x.cfg.OnChecked(again.Txid)
 	}
 	return err
@@ -188,7 +192,7 @@ func (x *Executor) Commit(ctx context.Context, bs []*batch.Batch) error {
 		flights[i] = x.line.flight(b)
 		flights[i].assertCarryUnchanged()
 	}
-	if !x.committer.targets.delivers() {
+	if !x.committer.targets.Any() {
 		return x.located(x.commit(ctx, flights), bs[0].Txid)
 	}
 	invariant.Check(len(bs) == 1, "%d batches with external targets share a commit", len(bs))
@@ -210,11 +214,11 @@ func (x *Executor) commit(ctx context.Context, flights []*flight) error {
 // Success notifies sources, mirrors and observers that b has committed, and frees its memory.
 func (x *Executor) Success(b *batch.Batch) {
 	f := x.line.flight(b)
-	x.remote.finish(b, Run.Commit)
+	x.remote.Finish(b, remote.Run.Commit)
 	if x.planner.retire(f) {
 		defer x.sources.signal()
 	}
-	x.stages.notify(f.result) // while the sources still hold the records, so that Locate need not read them again
+	x.stages.Notify(f.result) // while the sources still hold the records, so that Locate need not read them again
 	x.sources.ack(b)
 	if len(x.cfg.Mirrors) > 0 {
 		at := x.Point()
@@ -222,14 +226,14 @@ func (x *Executor) Success(b *batch.Batch) {
 			Tell(m, at)
 		}
 	}
-	for i, out := range f.result.outputs {
+	for i, out := range f.result.Outputs {
 		if out != nil && x.cfg.OnOutput != nil {
 			x.cfg.OnOutput(x.plan.Sinks[i].Name, out)
 		}
 	}
-	x.profiler.add(x.program, f.result, f.entry)
+	x.profiler.Add(x.program, f.result, f.entry)
 	if x.cfg.OnWrites != nil {
-		x.cfg.OnWrites(b.Txid, f.result.sets)
+		x.cfg.OnWrites(b.Txid, f.result.Sets)
 	}
 	if x.cfg.OnCommit != nil {
 		x.cfg.OnCommit(f.entry)
@@ -240,7 +244,7 @@ func (x *Executor) Success(b *batch.Batch) {
 // Abort drops the batches, newest first, and rewinds their partitions.
 func (x *Executor) Abort(bs []*batch.Batch) {
 	for _, b := range bs {
-		x.remote.finish(b, Run.End)
+		x.remote.Finish(b, remote.Run.End)
 	}
 	for _, f := range x.planner.abort(bs) {
 		x.release(f)
@@ -250,7 +254,7 @@ func (x *Executor) Abort(bs []*batch.Batch) {
 // release recycles a batch's buffers. Its carry and overlays stay valid for later batches that still read them.
 func (x *Executor) release(f *flight) {
 	if f.result != nil {
-		x.stages.recycle(f.result.tasks)
+		x.stages.Recycle(f.result.Tasks)
 		f.result = nil
 	}
 }
@@ -285,9 +289,9 @@ func (x *Executor) revive(ctx context.Context) error {
 	}
 	x.log.Warn("the store is no longer writable and is being reopened", "error", x.db().Err())
 	now, err := x.Reopen(ctx)
-	if err == nil && now != head.txid {
+	if err == nil && now != head.Txid {
 		err = batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "reopen",
-			fmt.Errorf("the store holds txid %d, the last to commit was %d", now, head.txid), remedy.Restore)
+			fmt.Errorf("the store holds txid %d, the last to commit was %d", now, head.Txid), remedy.Restore)
 	}
 	return err
 }
@@ -339,8 +343,8 @@ type Given struct {
 func (x *Executor) Given() []Given {
 	head, _ := x.line.state()
 	var all []Given
-	for i, g := range head.given {
-		all = append(all, Given{Sink: x.plan.Sinks[i].Name, Txid: g.txid, Records: g.records})
+	for i, g := range head.Given {
+		all = append(all, Given{Sink: x.plan.Sinks[i].Name, Txid: g.Txid, Records: g.Records})
 	}
 	return all
 }
@@ -355,4 +359,4 @@ func Tell(m txstate.Mirror, at txstate.Point) {
 }
 
 // Profile returns the totals of the batches that x has committed.
-func (x *Executor) Profile() Profile { return x.profiler.totals() }
+func (x *Executor) Profile() compute.Profile { return x.profiler.Totals() }

@@ -9,5 +9,5 @@ func (x *Executor) InFlight() int {
 // Watermark is what the last committed batch left for a source, in nanoseconds.
 func (x *Executor) Watermark(source string) int64 {
 	head, _ := x.line.state()
-	return head.times.marks[x.program.sourceAt[source]]
+	return head.Times.Marks[x.program.SourceAt[source]]
 }

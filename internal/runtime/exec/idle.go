@@ -9,6 +9,8 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -72,8 +74,8 @@ type quiet struct {
 // idleDue returns the time at which enough partitions will be idle for the watermark to close a window or fire a timer,
 // or the zero time. If a source does not know yet whether a partition is at its end, it returns a time to check again.
 // No batch is in flight. The caller holds p.mu.
-func (p *planner) idleDue(c carry) time.Time {
-	if !c.waitsForWatermark(p.program) {
+func (p *planner) idleDue(c compute.Carry) time.Time {
+	if !c.WaitsForWatermark(p.program) {
 		return time.Time{}
 	}
 	var all []quiet
@@ -105,20 +107,20 @@ func (p *planner) idleDue(c carry) time.Time {
 	slices.SortFunc(all, func(a, b quiet) int {
 		return cmp.Or(a.from.Compare(b.from), a.partition.Compare(b.partition))
 	})
-	times := &times{marks: slices.Clone(c.times.marks)}
-	held, silent := p.heldBack(c.times, all)
+	times := &watermark.Times{Marks: slices.Clone(c.Times.Marks)}
+	held, silent := p.heldBack(c.Times, all)
 	idle := make([]bool, len(p.plan.Sources))
 	for n := 0; n < len(all); {
 		at := all[n].from
 		for ; n < len(all) && all[n].from.Equal(at); n++ {
 			i := all[n].source
 			if held[i] = held[i][1:]; len(held[i]) > 0 && held[i][0] != txstate.NoTime && held[i][0] != math.MaxInt64 {
-				times.marks[i] = max(times.marks[i], held[i][0]-int64(p.plan.Sources[i].Time.Lateness))
+				times.Marks[i] = max(times.Marks[i], held[i][0]-int64(p.plan.Sources[i].Time.Lateness))
 			}
 			idle[i] = silent[i] && len(held[i]) == 1
 		}
-		times.follow(p.plan, idle)
-		if c.mayBeDue(p.program, times) {
+		times.Follow(p.plan, idle)
+		if c.MayBeDue(p.program, times) {
 			if at.IsZero() {
 				return atOnce
 			}
@@ -132,7 +134,7 @@ func (p *planner) idleDue(c carry) time.Time {
 // idle, then once the first is, and so on. Once all are, that is the largest time of all. It is txstate.NoTime while a
 // partition has shown no time, and math.MaxInt64 if no partition has joined. silent holds the sources whose partitions
 // are all quiet.
-func (p *planner) heldBack(t *times, all []quiet) (held map[int][]int64, silent map[int]bool) {
+func (p *planner) heldBack(t *watermark.Times, all []quiet) (held map[int][]int64, silent map[int]bool) {
 	order := map[int][]batch.Partition{}
 	left := map[int]int64{}
 	isQuiet := map[batch.Partition]bool{}
@@ -141,13 +143,13 @@ func (p *planner) heldBack(t *times, all []quiet) (held map[int][]int64, silent 
 		isQuiet[q.partition] = true
 	}
 	shown := func(part batch.Partition) int64 {
-		if et, ok := t.parts[part]; ok {
+		if et, ok := t.Parts[part]; ok {
 			return et
 		}
 		return math.MaxInt64 // it has not joined yet
 	}
-	for part, et := range t.parts { // order: a minimum
-		i, listed := p.program.sourceAt[part.Source]
+	for part, et := range t.Parts { // order: a minimum
+		i, listed := p.program.SourceAt[part.Source]
 		if !listed || isQuiet[part] {
 			continue
 		}
@@ -156,7 +158,7 @@ func (p *planner) heldBack(t *times, all []quiet) (held map[int][]int64, silent 
 		}
 	}
 	for _, part := range p.joining {
-		if i, listed := p.program.sourceAt[part.Source]; listed && part.Topic != "" {
+		if i, listed := p.program.SourceAt[part.Source]; listed && part.Topic != "" {
 			left[i] = txstate.NoTime
 		}
 	}
@@ -166,7 +168,7 @@ func (p *planner) heldBack(t *times, all []quiet) (held map[int][]int64, silent 
 		steps := []int64{least}
 		if !ok { // all of the source's are quiet
 			least = math.MaxInt64
-			if steps[0], silent[i] = t.most(parts[0].Source); !silent[i] {
+			if steps[0], silent[i] = t.Most(parts[0].Source); !silent[i] {
 				steps[0] = math.MaxInt64
 			}
 		}

@@ -14,6 +14,8 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -23,7 +25,7 @@ type planner struct {
 	*env
 	line    *timeline
 	sources *sources
-	// deltaBytes is the size of the latest source stage's deltas, the estimate for the next batches.
+	// compute.DeltaBytes is the size of the latest source stage's deltas, the estimate for the next batches.
 	deltaBytes atomic.Int64
 	large      atomic.Bool // batches are sized by Limits.BacklogBytes
 	// Under Config.OnDrained, draining is set once the end offsets have committed, and drained once nothing is open.
@@ -45,7 +47,7 @@ type planner struct {
 	waiting bool             // backpressure has delayed a batch
 	// reachedAt holds the event times at which a bounded run first reached its end offsets. Later watermarks must not
 	// keep the run from finishing.
-	reachedAt *times
+	reachedAt *watermark.Times
 }
 
 // cursor is the planned position of a partition.
@@ -81,15 +83,15 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 			return false, err
 		}
 	}
-	j, rec := &job{Batch: b, semantics: p.program.semantics()}, p.line.record(b.Txid)
+	j, rec := &compute.Job{Batch: b, Semantics: p.program.Semantics()}, p.line.record(b.Txid)
 	if recorded && rec != nil {
-		j.record, j.semantics = rec, cmp.Or(rec.Semantics, j.semantics)
+		j.Record, j.Semantics = rec, cmp.Or(rec.Semantics, j.Semantics)
 	}
-	if err := p.remote.checkDistributable(j); err != nil {
+	if err := p.remote.CheckDistributable(j); err != nil {
 		return false, err
 	}
 	if !p.cfg.replaying() {
-		j.peeks = newPeekLog(p.log, b.Txid)
+		j.Peeks = compute.NewPeekLog(p.log, b.Txid)
 	}
 	if err := tables.assign(ctx, p.env, j, rec); err != nil {
 		return false, err
@@ -99,7 +101,7 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 	if err := p.launch(f, tables, recorded); err != nil {
 		return false, err
 	}
-	p.remote.begin(j)
+	p.remote.Begin(j)
 	return true, nil
 }
 
@@ -133,7 +135,7 @@ const remedySourceGone = "put its source back into the pipeline until the batch 
 // p.mu.
 func (p *planner) isAt(txid batch.Txid, r batch.Range) bool {
 	c := p.cursors[r.Partition]
-	if _, listed := p.program.sourceAt[r.Source]; c == nil || !listed {
+	if _, listed := p.program.SourceAt[r.Source]; c == nil || !listed {
 		return false
 	}
 	if c.next != r.Start {
@@ -158,7 +160,7 @@ func (p *planner) retire(f *flight) bool {
 	p.line.remove(f.job.Txid)
 	waiting := p.waiting
 	p.waiting = false
-	return waiting || p.program.loads
+	return waiting || p.program.Loads
 }
 
 // abort takes batches out of flight, newest first, and rewinds the cursors. It returns their flights.
@@ -182,7 +184,7 @@ func (p *planner) abort(bs []*batch.Batch) (dropped []*flight) {
 }
 
 // reset sets the cursors and the timeline to what the store holds.
-func (p *planner) reset(snap *txstate.Snapshot, c carry, records map[batch.Txid]*record) {
+func (p *planner) reset(snap *txstate.Snapshot, c compute.Carry, records map[batch.Txid]*compute.Record) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if lost := p.line.reset(snap, c, records); lost != nil {
@@ -195,7 +197,7 @@ func (p *planner) reset(snap *txstate.Snapshot, c carry, records map[batch.Txid]
 			continue
 		}
 		p.cursors[at.Partition] = &cursor{next: at.Next, moved: at.MovedAt}
-		if _, listed := p.program.sourceAt[at.Source]; listed && at.Joined == 0 {
+		if _, listed := p.program.SourceAt[at.Source]; listed && at.Joined == 0 {
 			p.joining = append(p.joining, at.Position)
 		}
 	}
@@ -206,7 +208,7 @@ func (p *planner) reset(snap *txstate.Snapshot, c carry, records map[batch.Txid]
 func (p *planner) choose(ctx context.Context, b *batch.Batch) (bool, error) {
 	if p.draining.Load() {
 		ok, err := p.chooseDrain(ctx, b)
-		if ok && p.program.timed {
+		if ok && p.program.Timed {
 			p.chooseIdle(b)
 		}
 		return ok, err
@@ -227,7 +229,7 @@ func (p *planner) choose(ctx context.Context, b *batch.Batch) (bool, error) {
 			return false, err
 		}
 	}
-	if p.program.timed {
+	if p.program.Timed {
 		p.chooseIdle(b)
 	}
 	return true, nil
@@ -280,7 +282,7 @@ func (p *planner) limit(pressed, large bool) (_ emitter.Limit, records int64) {
 		active += int64(p.active[em.ID()])
 	}
 	records = cmp.Or(p.cfg.MaxRecords, math.MaxInt64) / batches
-	workers := max(min(p.remote.spread(), active), 1)
+	workers := max(min(p.remote.Spread(), active), 1)
 	bytes, records = bytes*workers, min(records, math.MaxInt64/workers)*workers
 	share := func(all int64) int64 { return max(all/max(active, 1), 1) }
 	return emitter.Limit{

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/verify"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -28,7 +30,7 @@ func ResetPositions(e *txstate.Entry, was func(batch.Partition) txstate.SavedPos
 
 // redo repeats a recorded reset during a replay. before is the recorded chain of the previous entry. If compare is set
 // and the chain differs, nothing is written. No batch is in flight.
-func (x *Executor) redo(ctx context.Context, want *txstate.Entry, before uint64, compare bool) (d *Difference, _ error) {
+func (x *Executor) redo(ctx context.Context, want *txstate.Entry, before uint64, compare bool) (d *verify.Difference, _ error) {
 	e := want.Clone()
 	e.States, e.Statics = nil, nil
 	var c pebblestate.Commit
@@ -38,14 +40,14 @@ func (x *Executor) redo(ctx context.Context, want *txstate.Entry, before uint64,
 	if err := x.planner.beginReset(&e); err != nil {
 		return nil, x.located(err, e.Txid)
 	}
-	if now := Chain(before, &e); want.Chain != 0 && now != want.Chain {
-		d = &Difference{Txid: e.Txid, What: "chain", Want: fmt.Sprintf("%016x", want.Chain), Got: fmt.Sprintf("%016x", now)}
+	if now := compute.Chain(before, &e); want.Chain != 0 && now != want.Chain {
+		d = &verify.Difference{Txid: e.Txid, What: "chain", Want: fmt.Sprintf("%016x", want.Chain), Got: fmt.Sprintf("%016x", now)}
 		if compare {
 			return d, nil
 		}
 	}
 	head, _ := x.line.state()
-	e.Chain = Chain(head.chain, &e)
+	e.Chain = compute.Chain(head.Chain, &e)
 	c.Entry, c.Keep = e, x.plan.Ledger.Changes
 	c.Positions = ResetPositions(&e, func(p batch.Partition) txstate.SavedPosition {
 		was, _ := x.line.position(p)
@@ -54,8 +56,8 @@ func (x *Executor) redo(ctx context.Context, want *txstate.Entry, before uint64,
 	if err := x.db().Commit(ctx, []pebblestate.Commit{c}); err != nil {
 		return d, x.located(err, e.Txid)
 	}
-	head.times = x.stages.timesAfter(&batch.Batch{Txid: e.Txid, Joined: e.Joined}, head.times, nil)
-	x.planner.finishReset(&e, head.carry, c.Positions)
+	head.Times = x.stages.TimesAfter(&batch.Batch{Txid: e.Txid, Joined: e.Joined}, head.Times, nil)
+	x.planner.finishReset(&e, head.Carry, c.Positions)
 	if x.cfg.OnWrites != nil {
 		x.cfg.OnWrites(e.Txid, c.Sets)
 	}
@@ -85,7 +87,7 @@ func (p *planner) beginReset(e *txstate.Entry) error {
 }
 
 // finishReset moves the cursors and the timeline past a committed reset.
-func (p *planner) finishReset(e *txstate.Entry, c carry, moved []txstate.SavedPosition) {
+func (p *planner) finishReset(e *txstate.Entry, c compute.Carry, moved []txstate.SavedPosition) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.dropJoined(e.Joined)
@@ -100,9 +102,9 @@ func (e *env) reimport(ctx context.Context, want *txstate.Entry, c *pebblestate.
 	fail := func(format string, args ...any) error {
 		return batch.NewError(batch.Permanent, batch.CodeUnreplayable, "plan", fmt.Errorf(format, args...), "start from a savepoint made after the import")
 	}
-	schemas := SchemasOf(e.plan)
+	schemas := compute.SchemasOf(e.plan)
 	for _, v := range want.Statics {
-		name, ok := strings.CutPrefix(v.Name, ImportTable(""))
+		name, ok := strings.CutPrefix(v.Name, compute.ImportTable(""))
 		i := slices.IndexFunc(schemas, func(s state.Schema) bool { return s.Name == name })
 		if !ok || i < 0 {
 			return fail("txid %d imported rows of state %q, which the pipeline doesn't keep", want.Txid, name)
@@ -114,11 +116,11 @@ func (e *env) reimport(ctx context.Context, want *txstate.Entry, c *pebblestate.
 		case !ok || len(t.Parts) != 1:
 			return fail("what txid %d imported into state %s isn't in the store any more", want.Txid, name)
 		}
-		s := ImportedState{Schema: schemas[i]}
+		s := compute.ImportedState{Schema: schemas[i]}
 		for _, r := range t.Parts[0].Records {
-			s.Rows = append(s.Rows, ImportedRow{Key: r.Key, Value: r.Value})
+			s.Rows = append(s.Rows, compute.ImportedRow{Key: r.Key, Value: r.Value})
 		}
-		AddImport(c, entry, s, e.cfg.Shards)
+		compute.AddImport(c, entry, s, e.cfg.Shards)
 	}
 	return nil
 }

@@ -15,8 +15,10 @@ import (
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/exchange"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/verify"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/sink/deadletter"
 	"github.com/tridentd/tridentd/sink/sinktest"
@@ -122,7 +124,7 @@ func all(entries []txstate.Entry) iter.Seq2[txstate.Entry, error] {
 }
 
 func isDifference(err error) bool {
-	_, ok := errors.AsType[*exec.Difference](err)
+	_, ok := errors.AsType[*verify.Difference](err)
 	return ok
 }
 
@@ -189,7 +191,7 @@ func TestAdoptedDigestIsCheckedAgainstTheStoredRows(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer db.Close()
-	stored, err := db.State(exec.RejectedState)
+	stored, err := db.State(compute.RejectedState)
 	if err != nil {
 		t.Fatal(err)
 	}

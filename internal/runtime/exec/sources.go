@@ -50,7 +50,7 @@ func (s *sources) signal() {
 	}
 }
 
-// read is a rangeReader.
+// read is a compute.RangeReader.
 func (s *sources) read(ctx context.Context, source int, r batch.Range, yield func(*batch.Chunk) error) error {
 	return s.emitters[source].Read(ctx, r, yield)
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/datadir/edit"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -212,7 +213,7 @@ type anyRows struct{ *relay }
 func (r anyRows) Row(row any) error { return r.relay.Row(nil, row.([]byte)) }
 
 var stageStates = []string{
-	"lasts", "changes", "inner", "outer", "total", "gaps", "ended", "quiet", "expired", "ends", "looked", "notes", "read", "_windows", exec.TimersState, exec.RejectedState,
+	"lasts", "changes", "inner", "outer", "total", "gaps", "ended", "quiet", "expired", "ends", "looked", "notes", "read", "_windows", compute.TimersState, compute.RejectedState,
 }
 
 // The same batches give the same bytes in every state of later stages: on any number of cores, with any number of batches in
@@ -299,7 +300,7 @@ func TestStagesLoseNothing(t *testing.T) {
 		if n, rows := w.sum(fs, "total"), w.rows(fs, "gaps"); n != 120 || rows != 1 {
 			t.Errorf("seed %d: the closed windows hold %d records, want 120; %d keys of the operator are left, want that of 300 s", seed, n, rows)
 		}
-		if timers, quiet := w.rows(fs, exec.TimersState), w.rows(fs, "quiet"); timers != 1+quiet {
+		if timers, quiet := w.rows(fs, compute.TimersState), w.rows(fs, "quiet"); timers != 1+quiet {
 			t.Errorf("seed %d: %d timers, want one for each key that the operators keep (1 and %d)", seed, timers, quiet)
 		}
 	}
@@ -407,7 +408,7 @@ func TestTimersBeginBatches(t *testing.T) {
 	for _, e := range o.entries {
 		var states []string
 		for _, s := range e.States {
-			if s.State == "inner" || s.State == "outer" || s.State == "expired" || s.State == "quiet" || s.State == exec.TimersState {
+			if s.State == "inner" || s.State == "outer" || s.State == "expired" || s.State == "quiet" || s.State == compute.TimersState {
 				states = append(states, s.State)
 			}
 		}
@@ -621,7 +622,7 @@ func TestMigrationTakesTimersAlong(t *testing.T) {
 		}
 		defer snap.Close()
 		n := map[string]int{}
-		err = query.Rows(t.Context(), snap, exec.TimersSchema(), nil, func(row []value.Value) error {
+		err = query.Rows(t.Context(), snap, compute.TimersSchema(), nil, func(row []value.Value) error {
 			n[row[0].Str()]++
 			if wake := time.Unix(0, row[1].Nanos()); wake.Before(clock0.Add(-time.Hour)) || wake.After(clock0.Add(time.Hour)) {
 				t.Errorf("a timer at %s", wake)

@@ -6,27 +6,28 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/txstate"
 )
 
 // tables are the static tables as a batch leaves them to the next, by index in Plan.Statics. It is a value: replaced
 // and never changed.
 type tables struct {
-	inUse []*content // nil for a table that no batch has used yet
-	next  []*content // the version that the next new batch is the first to use; nil if there is none
+	inUse []*compute.TableVersion // nil for a table that no batch has used yet
+	next  []*compute.TableVersion // the version that the next new batch is the first to use; nil if there is none
 }
 
 func (t *tables) clone() tables { return tables{slices.Clone(t.inUse), slices.Clone(t.next)} }
 
 // take makes c the content in use, as a new version.
-func (t *tables) take(i int, c *content) *content {
-	c = &content{table: c.table, built: c.built}
-	c.table.Version = 1
+func (t *tables) take(i int, c *compute.TableVersion) *compute.TableVersion {
+	c = &compute.TableVersion{Table: c.Table, Built: c.Built}
+	c.Table.Version = 1
 	if was := t.inUse[i]; was != nil {
-		c.table.Version = was.table.Version + 1
+		c.Table.Version = was.Table.Version + 1
 	}
 	t.inUse[i] = c
-	if n := t.next[i]; n != nil && n.table.Digest == c.table.Digest {
+	if n := t.next[i]; n != nil && n.Table.Digest == c.Table.Digest {
 		t.next[i] = nil
 	}
 	return c
@@ -35,37 +36,37 @@ func (t *tables) take(i int, c *content) *content {
 // loadTables reads each static table. Content that differs from the stored copy becomes a new version. If a table
 // cannot be read at all, the stored copy is used.
 func loadTables(ctx context.Context, e *env) (tables, error) {
-	t := tables{make([]*content, len(e.plan.Statics)), make([]*content, len(e.plan.Statics))}
+	t := tables{make([]*compute.TableVersion, len(e.plan.Statics)), make([]*compute.TableVersion, len(e.plan.Statics))}
 	for i, s := range e.plan.Statics {
 		stored, have, err := e.db().Static(ctx, s.Name)
 		if err != nil {
 			return t, err
 		}
 		if have {
-			t.inUse[i] = &content{table: stored}
+			t.inUse[i] = &compute.TableVersion{Table: stored}
 		}
 		if e.cfg.replaying() {
 			continue
 		}
 		c := t.inUse[i]
-		table, err := ReadStatic(ctx, s, e.log)
+		table, err := compute.ReadStatic(ctx, s, e.log)
 		switch {
 		case err != nil && have && batch.CodeOf(err) != batch.CodeFileDamaged:
 			e.log.Warn("static table can't be read; continuing with the copy in the store", "table", s.Name, "error", err)
 		case err != nil:
 			return t, fmt.Errorf("static table %s: %w", s.Name, err)
 		case !have || stored.Digest != table.Digest:
-			c = &content{table: table}
+			c = &compute.TableVersion{Table: table}
 			t.next[i] = c
 			if have {
-				e.log.Info("static table has changed: the next batch uses its new content", "table", s.Name, "rows", rowsOf(&table))
+				e.log.Info("static table has changed: the next batch uses its new content", "table", s.Name, "rows", compute.RowsOf(&table))
 			}
 		}
-		if err := c.build(s); err != nil { // report a bad row before the first batch
+		if err := c.Build(s); err != nil { // report a bad row before the first batch
 			return t, locateInTable(ctx, s, err)
 		}
 		if e.cfg.Notices != nil {
-			e.cfg.Notices.Table(s, partsOf(&c.table))
+			e.cfg.Notices.Table(s, compute.PartsOf(&c.Table))
 		}
 	}
 	return t, nil
@@ -73,7 +74,7 @@ func loadTables(ctx context.Context, e *env) (tables, error) {
 
 // assign gives a job its static tables and updates t to what the batch leaves. A batch with a record uses the versions
 // that the record names, and any other batch the newest.
-func (t *tables) assign(ctx context.Context, e *env, j *job, rec *record) (err error) {
+func (t *tables) assign(ctx context.Context, e *env, j *compute.Job, rec *compute.Record) (err error) {
 	for i, s := range e.plan.Statics {
 		c := t.next[i]
 		if rec != nil {
@@ -82,18 +83,18 @@ func (t *tables) assign(ctx context.Context, e *env, j *job, rec *record) (err e
 			}
 		}
 		if c != nil {
-			j.contents = append(j.contents, t.take(i, c))
+			j.Contents = append(j.Contents, t.take(i, c))
 		}
-		if err := t.inUse[i].build(s); err != nil {
+		if err := t.inUse[i].Build(s); err != nil {
 			return err
 		}
-		j.tables, j.versions = append(j.tables, t.inUse[i].built), append(j.versions, t.inUse[i])
+		j.Tables, j.Versions = append(j.Tables, t.inUse[i].Built), append(j.Versions, t.inUse[i])
 	}
 	return nil
 }
 
 // recorded returns the version of table i that a recorded batch is the first to use, or nil if it keeps the current one.
-func (t *tables) recorded(ctx context.Context, e *env, rec *record, i int) (*content, error) {
+func (t *tables) recorded(ctx context.Context, e *env, rec *compute.Record, i int) (*compute.TableVersion, error) {
 	s := e.plan.Statics[i]
 	at := slices.IndexFunc(rec.Statics, func(v txstate.StaticVersion) bool { return v.Name == s.Name })
 	if at < 0 {
@@ -104,7 +105,7 @@ func (t *tables) recorded(ctx context.Context, e *env, rec *record, i int) (*con
 			fmt.Errorf("no content of static table %s is recorded with txid %d or before", s.Name, rec.Txid), "run it with the pipeline that recorded it")
 	}
 	want := rec.Statics[at].Digest
-	if n := t.next[i]; n != nil && n.table.Digest == want {
+	if n := t.next[i]; n != nil && n.Table.Digest == want {
 		return n, nil
 	}
 	table, ok, err := e.staticWith(ctx, s.Name, want)
@@ -116,5 +117,5 @@ func (t *tables) recorded(ctx context.Context, e *env, rec *record, i int) (*con
 			fmt.Errorf("txid %d used static table %s with digest %016x, which is neither in the store nor what the table holds now", rec.Txid, s.Name, want),
 			"put the table back as it was until the batch has committed")
 	}
-	return &content{table: table}, nil
+	return &compute.TableVersion{Table: table}, nil
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -16,7 +18,7 @@ func (x *Executor) takeOver(ctx context.Context) (txstate.Snapshot, error) {
 	if err != nil {
 		return snap, err
 	}
-	ofTargets, err := c.targets.open(ctx)
+	ofTargets, err := c.targets.Open(ctx)
 	if err != nil {
 		return snap, err
 	}
@@ -36,26 +38,26 @@ func (x *Executor) takeOver(ctx context.Context) (txstate.Snapshot, error) {
 	if err := x.restore(ctx, &snap); err != nil {
 		return snap, err
 	}
-	c.schemas, err = adoptPlan(ctx, x.db(), adoption{
+	c.schemas, err = definition.Adopt(ctx, x.db(), definition.Adoption{
 		Plan: x.plan, Sum: x.cfg.PlanSum, Txid: snap.Txid, Replaying: x.cfg.replaying(), Logger: x.log, Now: x.cfg.Now,
 	})
 	if err != nil {
 		return snap, err
 	}
 	head, _ := x.line.state()
-	return snap, c.targets.claimAll(ctx, head, &snap, func(txid batch.Txid) bool {
+	return snap, c.targets.Claim(ctx, head, &snap, func(txid batch.Txid) bool {
 		r := x.line.record(txid)
-		return r != nil && r.foreign != nil
+		return r != nil && r.Foreign != nil
 	})
 }
 
 // restore continues from what the store holds. If it fails, nothing has changed.
 func (x *Executor) restore(ctx context.Context, snap *txstate.Snapshot) error {
-	c, err := x.program.loadCarry(ctx, x.db(), snap)
+	c, err := x.program.LoadCarry(ctx, x.db(), snap)
 	if err != nil {
 		return err
 	}
-	records := map[batch.Txid]*record{}
+	records := map[batch.Txid]*compute.Record{}
 	for _, e := range snap.Recorded {
 		if records[e.Txid], err = x.adoptRecord(ctx, e); err != nil {
 			return err
@@ -68,8 +70,8 @@ func (x *Executor) restore(ctx context.Context, snap *txstate.Snapshot) error {
 // adoptRecord decides whether this run can finish a batch that is recorded but not committed. It refuses one from a
 // different pipeline definition. It accepts one from another build, or from a plan whose text differs although its
 // definition is the same, on condition that the batch produces the recorded digests.
-func (x *Executor) adoptRecord(ctx context.Context, e txstate.Entry) (*record, error) {
-	if err := checkSemantics(&e); err != nil {
+func (x *Executor) adoptRecord(ctx context.Context, e txstate.Entry) (*compute.Record, error) {
+	if err := compute.CheckSemantics(&e); err != nil {
 		return nil, err
 	}
 	refusal := func(format string, args ...any) error {
@@ -79,20 +81,20 @@ func (x *Executor) adoptRecord(ctx context.Context, e txstate.Entry) (*record, e
 		err.Txid = e.Txid
 		return err
 	}
-	r := &record{Entry: e}
+	r := &compute.Record{Entry: e}
 	switch {
 	case e.Plan != x.cfg.PlanSum:
-		r.foreign = refusal("txid %d was recorded by plan %016x and hasn't committed; the plan now is %016x",
+		r.Foreign = refusal("txid %d was recorded by plan %016x and hasn't committed; the plan now is %016x",
 			e.Txid, e.Plan, x.cfg.PlanSum)
 		was, known, err := x.db().PlanWith(ctx, e.Plan)
 		if err != nil {
 			return nil, err
 		}
-		if !known || x.plan.Definition == nil || !defines(was.Definition, x.plan) {
-			return nil, r.foreign
+		if !known || x.plan.Definition == nil || !definition.Defines(was.Definition, x.plan) {
+			return nil, r.Foreign
 		}
 	case e.Build != x.cfg.Build:
-		r.foreign = refusal("txid %d was recorded by build %q and hasn't committed; this build, %q, computes a different result",
+		r.Foreign = refusal("txid %d was recorded by build %q and hasn't committed; this build, %q, computes a different result",
 			e.Txid, e.Build, x.cfg.Build)
 	}
 	return r, nil
@@ -107,7 +109,7 @@ func (x *Executor) Abandon(ctx context.Context) error {
 	_, err := x.takeOver(ctx)
 	if err == nil {
 		head, _ := x.line.state()
-		err = x.committer.targets.rollBack(ctx, head)
+		err = x.committer.targets.RollBack(ctx, head)
 	}
 	if err == nil {
 		err = x.db().ForgetRecorded(ctx)

@@ -8,6 +8,8 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/invariant"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -17,34 +19,34 @@ import (
 // Its lock is a leaf: no method blocks or calls out while holding it.
 type timeline struct {
 	mu        sync.Mutex
-	head      head
+	head      compute.Head
 	positions map[batch.Partition]txstate.SavedPosition // committed, without markers
 	flights   map[batch.Txid]*flight                    // from Plan until Success or Abort
-	records   map[batch.Txid]*record                    // recorded but not committed
+	records   map[batch.Txid]*compute.Record            // recorded but not committed
 }
 
 // flight is one attempt of a batch between Plan and Success or Abort. The goroutine that runs the batch's current
 // step owns it. Later batches read only the fields that its channels publish.
 type flight struct {
-	job  *job
+	job  *compute.Job
 	undo tables // the planner's static tables before this batch
 	took txstate.Durations
 
 	read  chan struct{} // closed once times is set
-	times *times
+	times *watermark.Times
 
 	done     chan struct{} // closed once carry and overlays are set
-	carry    carry
-	overlays overlays
+	carry    compute.Carry
+	overlays compute.Overlays
 	sealed   string // carry as printed when it was published, if invariant.Enabled
 
-	result *result        // from Process until its memory is released
-	entry  *txstate.Entry // set by Commit
+	result *compute.Result // from Process until its memory is released
+	entry  *txstate.Entry  // set by Commit
 }
 
 // finish publishes the batch's result to its successors.
-func (f *flight) finish(res *result) {
-	f.result, f.carry, f.overlays = res, res.carry, res.overlays
+func (f *flight) finish(res *compute.Result) {
+	f.result, f.carry, f.overlays = res, res.Carry, res.Overlays
 	if invariant.Enabled {
 		f.sealed = f.carry.String()
 	}
@@ -63,12 +65,12 @@ func newTimeline() *timeline {
 	return &timeline{
 		positions: map[batch.Partition]txstate.SavedPosition{},
 		flights:   map[batch.Txid]*flight{},
-		records:   map[batch.Txid]*record{},
+		records:   map[batch.Txid]*compute.Record{},
 	}
 }
 
 // state returns the last commit and the number of batches in flight.
-func (l *timeline) state() (_ head, flying int) {
+func (l *timeline) state() (_ compute.Head, flying int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.head, len(l.flights)
@@ -79,7 +81,7 @@ func (l *timeline) point(epoch batch.Epoch) txstate.Point {
 	defer l.mu.Unlock()
 	all := slices.AppendSeq(make([]txstate.SavedPosition, 0, len(l.positions)), maps.Values(l.positions)) // order: sorted below
 	slices.SortFunc(all, func(a, b txstate.SavedPosition) int { return a.Compare(b.Partition) })
-	return txstate.Point{Txid: l.head.txid, Epoch: epoch, Time: l.head.clock, Chain: l.head.chain, Positions: all}
+	return txstate.Point{Txid: l.head.Txid, Epoch: epoch, Time: l.head.Clock, Chain: l.head.Chain, Positions: all}
 }
 
 func (l *timeline) position(p batch.Partition) (txstate.SavedPosition, bool) {
@@ -91,7 +93,7 @@ func (l *timeline) position(p batch.Partition) (txstate.SavedPosition, bool) {
 
 // committedThrough reports whether every partition has committed up to its offset in ends. If so, it also returns the
 // event times of the last commit.
-func (l *timeline) committedThrough(ends map[batch.Partition]int64) (*times, bool) {
+func (l *timeline) committedThrough(ends map[batch.Partition]int64) (*watermark.Times, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for p, end := range ends { // order: a conjunction
@@ -99,7 +101,7 @@ func (l *timeline) committedThrough(ends map[batch.Partition]int64) (*times, boo
 			return nil, false
 		}
 	}
-	return l.head.times, true
+	return l.head.Times, true
 }
 
 // admit adds a partition whose start offset is durable.
@@ -110,11 +112,11 @@ func (l *timeline) admit(p batch.Position) {
 }
 
 // advance makes a committed batch the head.
-func (l *timeline) advance(e *txstate.Entry, c carry, moved []txstate.SavedPosition) {
+func (l *timeline) advance(e *txstate.Entry, c compute.Carry, moved []txstate.SavedPosition) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	invariant.Check(e.Txid == l.head.txid+1, "txid %d commits after txid %d", e.Txid, l.head.txid)
-	l.head = head{txid: e.Txid, chain: e.Chain, clock: e.Time, carry: c}
+	invariant.Check(e.Txid == l.head.Txid+1, "txid %d commits after txid %d", e.Txid, l.head.Txid)
+	l.head = compute.Head{Txid: e.Txid, Chain: e.Chain, Clock: e.Time, Carry: c}
 	delete(l.records, e.Txid)
 	for _, p := range moved {
 		l.positions[p.Partition] = p
@@ -125,15 +127,15 @@ func (l *timeline) advance(e *txstate.Entry, c carry, moved []txstate.SavedPosit
 func (l *timeline) refineWakes(wakes map[string]int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.head.wakes = wakes
+	l.head.Wakes = wakes
 }
 
 // reset sets the timeline to what the store holds. Batches that did commit stay in flight until Success. It returns
 // the first batch that did not, or nil.
-func (l *timeline) reset(snap *txstate.Snapshot, c carry, records map[batch.Txid]*record) *flight {
+func (l *timeline) reset(snap *txstate.Snapshot, c compute.Carry, records map[batch.Txid]*compute.Record) *flight {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.head, l.records = head{txid: snap.Txid, chain: snap.Chain, clock: snap.Time, carry: c}, records
+	l.head, l.records = compute.Head{Txid: snap.Txid, Chain: snap.Chain, Clock: snap.Time, Carry: c}, records
 	clear(l.positions)
 	for _, p := range snap.Positions {
 		if !isMarker(p.Partition) {
@@ -145,14 +147,14 @@ func (l *timeline) reset(snap *txstate.Snapshot, c carry, records map[batch.Txid
 	return lost
 }
 
-func (l *timeline) setRecord(r *record) {
+func (l *timeline) setRecord(r *compute.Record) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.records[r.Txid] = r
 }
 
 // record returns the write-ahead entry of a txid, or nil.
-func (l *timeline) record(txid batch.Txid) *record {
+func (l *timeline) record(txid batch.Txid) *compute.Record {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.records[txid]
@@ -185,17 +187,17 @@ func (l *timeline) flight(b *batch.Batch) *flight {
 }
 
 // predecessor returns the batch before f if it is still in flight, and the carry of the last commit.
-func (l *timeline) predecessor(f *flight) (*flight, carry) {
+func (l *timeline) predecessor(f *flight) (*flight, compute.Carry) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.flights[f.job.Txid-1], l.head.carry
+	return l.flights[f.job.Txid-1], l.head.Carry
 }
 
 // overlaysBefore lists the uncommitted writes of the batches before f, newest first. All of them are processed.
-func (l *timeline) overlaysBefore(f *flight) []overlays {
+func (l *timeline) overlaysBefore(f *flight) []compute.Overlays {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	var all []overlays
+	var all []compute.Overlays
 	for t := f.job.Txid - 1; l.flights[t] != nil; t-- {
 		all = append(all, l.flights[t].overlays)
 	}

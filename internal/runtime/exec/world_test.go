@@ -25,6 +25,7 @@ import (
 	"github.com/tridentd/tridentd/coordinator/runner"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
@@ -242,7 +243,7 @@ func (w *world) accept(fs vfs.FS) {
 		w.t.Fatal(err)
 	}
 	pl := w.pipeline()
-	err = db.SetPlan(context.Background(), exec.PlanFor(pl.Sum(), exec.DefinitionOf(pl)))
+	err = db.SetPlan(context.Background(), definition.PlanFor(pl.Sum(), definition.Of(pl)))
 	if err := errors.Join(err, db.Close()); err != nil {
 		w.t.Fatal(err)
 	}

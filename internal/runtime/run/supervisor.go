@@ -11,6 +11,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/notice"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -139,11 +140,11 @@ func (s *Supervisor) Resume() {
 func (s *Supervisor) Plan() *plan.Plan { return s.cfg.Plan }
 
 // Profile returns the totals of the batches that the current term has committed.
-func (s *Supervisor) Profile() exec.Profile {
+func (s *Supervisor) Profile() compute.Profile {
 	if x := s.health.get().term.get().exec; x != nil {
 		return x.Profile()
 	}
-	return exec.NewProfile(s.cfg.Plan)
+	return compute.NewProfile(s.cfg.Plan)
 }
 
 // Done is closed when the run has ended.

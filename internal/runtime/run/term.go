@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/coordinator/runner"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/cluster"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/savepoint"
 	"github.com/tridentd/tridentd/sink"
@@ -185,7 +186,7 @@ func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, 
 			}
 			guarded = true
 		}
-		if cfg.Plan, err = exec.PlanOn(ctx, db, s.cfg.Plan, s.log); err != nil {
+		if cfg.Plan, err = definition.PlanOn(ctx, db, s.cfg.Plan, s.log); err != nil {
 			return err
 		}
 		if err := cluster.CheckPlacement(db, cfg.Plan); err != nil {

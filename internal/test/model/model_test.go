@@ -21,7 +21,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/rerun"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/test/model"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -255,7 +255,7 @@ func (r *run) note(ctx context.Context, db *pebblestate.DB, e *txstate.Entry) er
 			l.answer(q, args, a.Rows, err == nil)
 		}
 	}
-	schema, err := query.Schema(snap, exec.RejectedState)
+	schema, err := query.Schema(snap, compute.RejectedState)
 	if err != nil {
 		return err
 	}

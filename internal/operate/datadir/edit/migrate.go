@@ -14,7 +14,8 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -88,7 +89,7 @@ func Migrate(ctx context.Context, db *pebblestate.DB, m Migration) (txstate.Entr
 	if err := describeImport(ctx, db); err != nil {
 		return e, err
 	}
-	for _, s := range []state.Schema{exec.WindowsSchema(), exec.TimersSchema()} {
+	for _, s := range []state.Schema{compute.WindowsSchema(), compute.TimersSchema()} {
 		if err := m.index(ctx, db, s); err != nil {
 			return e, err
 		}
@@ -96,7 +97,7 @@ func Migrate(ctx context.Context, db *pebblestate.DB, m Migration) (txstate.Entr
 	if e.States, err = m.digests(ctx); err != nil {
 		return e, err
 	}
-	e.Chain = exec.Chain(snap.Chain, &e)
+	e.Chain = compute.Chain(snap.Chain, &e)
 	err = db.Migrate(ctx, pebblestate.Migration{
 		Entry: e, Plan: m.Plan, Drop: m.Drop, Rename: m.Rename, Sources: m.Sources, Schemas: m.Schemas, Positions: positions,
 	})
@@ -127,11 +128,11 @@ func describeImport(ctx context.Context, db *pebblestate.DB) error {
 		if _, known, err := db.PlanWith(ctx, e.Plan); err != nil || known {
 			return err
 		}
-		was, _, err := exec.StoredDefinition(ctx, db, plan.Definition{})
+		was, _, err := definition.Stored(ctx, db, plan.Definition{})
 		if err != nil {
 			return err
 		}
-		return db.SetPlan(ctx, exec.PlanFor(e.Plan, was))
+		return db.SetPlan(ctx, definition.PlanFor(e.Plan, was))
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
@@ -30,7 +31,7 @@ type ResetOptions struct {
 	Now     time.Time
 	// Imported says where the positions, and States, come from: for an import. It isn't empty if there are States.
 	Imported string
-	States   []exec.ImportedState
+	States   []compute.ImportedState
 }
 
 // Reset raises the epoch, then stores the positions and a ledger entry in one synced write. It returns the entry.
@@ -89,9 +90,9 @@ func Reset(ctx context.Context, db *pebblestate.DB, moves []Move, o ResetOptions
 	}
 	var c pebblestate.Commit
 	for _, s := range o.States {
-		exec.AddImport(&c, &e, s, db.Shards())
+		compute.AddImport(&c, &e, s, db.Shards())
 	}
-	e.Chain = exec.Chain(snap.Chain, &e)
+	e.Chain = compute.Chain(snap.Chain, &e)
 	// The input before a reset is often gone, so a replay of the batches after it needs a starting point.
 	if snap.Txid > 0 {
 		if _, err := db.MakeBase(ctx, o.Now); err != nil {

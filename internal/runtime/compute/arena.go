@@ -1,0 +1,20 @@
+package compute
+
+// arena makes many byte slices from one allocation. They stay where they are.
+type arena struct{ page []byte }
+
+// Pages begin small, as most batches of a pipeline that has caught up are.
+const (
+	minPage = 256
+	maxPage = 64 << 10
+)
+
+// copy returns a copy of b in the arena; never nil.
+func (a *arena) copy(b []byte) []byte {
+	if a.page == nil || cap(a.page)-len(a.page) < len(b) {
+		a.page = make([]byte, 0, max(min(4*cap(a.page), maxPage), minPage, len(b)))
+	}
+	at := len(a.page)
+	a.page = append(a.page, b...)
+	return a.page[at:len(a.page):len(a.page)]
+}

@@ -1,0 +1,151 @@
+package compute
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/base/invariant"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/watermark"
+	"github.com/tridentd/tridentd/sink"
+	"github.com/tridentd/tridentd/state"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// Result is a processed batch: everything that its commit writes and delivers.
+type Result struct {
+	Job     *Job
+	Tasks   []Task // in task order
+	spans   []span // as Plan.Exchanges, then Plan.Persists
+	Writes         // with the write sets sorted by state
+	Counts  txstate.Counts
+	Outputs []*sink.Output // as Plan.Sinks; nil where the batch has nothing
+	Changes []*sink.Output // as Plan.Outside, if they are delivered; without epoch and chain
+	Carry   Carry
+	// Reworded is set if a digest was taken from the batch's record because it covers text that has since changed.
+	Reworded bool
+}
+
+// assemble combines the output of all stages with the previous batch's carry. It does no I/O.
+func (p *Program) assemble(j *Job, before Carry, after *watermark.Times, out *stateOutput) (*Result, error) {
+	res := &Result{Job: j, Tasks: out.tasks, spans: out.spans, Writes: out.Writes, Carry: before}
+	res.Carry.Times, res.Carry.Wakes = after, out.wakes
+	for _, t := range res.Tasks {
+		res.Counts.Read += t.Input.Records
+		res.Counts.Filtered += t.Filtered
+		for i := range t.Rejected {
+			p.countRejected(&res.Counts, &t.Rejected[i], t.Policy)
+		}
+	}
+	p.assembleRejected(res, out.expiredRejected)
+	if err := p.assembleTally(res, before.tally); err != nil {
+		return nil, err
+	}
+	if err := p.assembleSinks(res, before.Given); err != nil {
+		return nil, err
+	}
+	if len(p.Windowed) > 0 {
+		p.assembleWindows(res, before)
+	}
+	res.addReadable(out.timers.writeSet(TimersState, out.summed))
+	slices.SortFunc(res.Sets, byState)
+	if invariant.Enabled {
+		p.assertSorted(res.Sets)
+	}
+	return res, nil
+}
+
+func (p *Program) countRejected(c *txstate.Counts, r *plan.Rejected, policy plan.OnBad) {
+	if p.isDeadLetter(r, policy) {
+		c.Dead++
+	}
+	switch r.Kind {
+	case plan.RejectLate:
+		c.Late++
+	case plan.RejectFuture:
+		c.Future++
+	default:
+		c.Rejected++
+	}
+}
+
+// assertSorted checks what state.WriteSet promises: one set for a state, and each key once, in its shard, in order.
+func (p *Program) assertSorted(sets []*state.WriteSet) {
+	for n, set := range sets {
+		invariant.Check(n == 0 || sets[n-1].State < set.State, "state %s has two write sets", set.State)
+		for shard, writes := range set.Shards {
+			for i, w := range writes {
+				if state.ShardOf(w.Key, p.Shards) != shard || i > 0 && bytes.Compare(writes[i-1].Key, w.Key) >= 0 {
+					invariant.Check(false, "state %s: key %x is out of place in shard %d", set.State, w.Key, shard)
+				}
+			}
+		}
+	}
+}
+
+// SourceTasks returns the tasks of the source stage, as the batch's ranges.
+func (r *Result) SourceTasks() []Task { return r.Tasks[:len(r.Job.Ranges)] }
+
+func (r *Result) stateDigests() (all []txstate.StateDigest) {
+	for _, s := range r.Sets {
+		all = append(all, txstate.StateDigest{State: s.State, Writes: s.Writes, Digest: s.Digest})
+	}
+	return all
+}
+
+// EntryOf returns the ledger entry of a result, without its chain, build, plan hash, commit time and durations.
+func (p *Program) EntryOf(res *Result) *txstate.Entry {
+	j, times := res.Job, res.Carry.Times
+	entry := &txstate.Entry{
+		Txid: j.Txid, Attempt: j.Attempt, Attempts: j.Attempt.N, Time: j.Time, Seed: j.Seed, Semantics: j.Semantics,
+		Idle: j.Idle, Joined: j.Joined, Drain: j.Drain, Counts: res.Counts, States: res.stateDigests(),
+		Watermarks: times.Watermarks(p.plan), Refusals: j.Refusals(),
+	}
+	for i, r := range j.Ranges {
+		entry.Ranges = append(entry.Ranges,
+			txstate.RangeEntry{Range: r, Input: res.Tasks[i].Input, EventTime: times.PartTime(r.Partition)})
+	}
+	for i, out := range res.Outputs {
+		if out != nil {
+			entry.Sinks = append(entry.Sinks, txstate.SinkDigest{Sink: p.plan.Sinks[i].Name, Records: out.Count, Chain: out.Chain})
+		}
+	}
+	for _, c := range j.Contents {
+		entry.Statics = append(entry.Statics,
+			txstate.StaticVersion{Name: c.Table.Name, Rows: RowsOf(&c.Table), Digest: c.Table.Digest})
+	}
+	return entry
+}
+
+// rowOf encodes the value columns of a state of kind "rows".
+func rowOf(cols ...value.Value) []byte {
+	var b []byte
+	for _, c := range cols {
+		b = value.AppendBinary(b, c)
+	}
+	return b
+}
+
+// HeldBy is about how many bytes a processed batch keeps in memory.
+func (p *Program) HeldBy(res *Result) (n int64) {
+	const perWrite = 56                                                                        // a state.Write
+	rows := len(res.Tasks) > len(res.Job.Ranges) || len(p.plan.Sinks)+len(p.plan.Persists) > 0 // they keep rows uncombined
+	for _, t := range res.SourceTasks() {
+		if rows {
+			n += t.Input.Bytes
+		}
+		for _, deltas := range t.Deltas {
+			n += deltas.Bytes()
+		}
+	}
+	for _, s := range res.Sets {
+		for _, writes := range s.Shards {
+			n += int64(cap(writes)) * perWrite
+			for i := range writes {
+				n += int64(len(writes[i].Value))
+			}
+		}
+	}
+	return n
+}

@@ -1,0 +1,133 @@
+package compute
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/watermark"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// Carry is what one batch leaves to the next, besides the rows of its states. It is stored with each commit, in the
+// ledger entry, the positions and the engine's own states.
+//
+// Invariant: a carry is immutable once its batch is processed. The next batch copies what it changes
+// (flight.assertCarryUnchanged).
+type Carry struct {
+	Times   *watermark.Times
+	windows windowSet
+	Given   []Given // as Plan.Sinks
+	tally   tally   // of dead letters
+	// Wakes holds, by operator state, a time before which no timer is set. A hint that is missing or too early costs a
+	// scan of the timers, and one that is too late would lose a timer (AssertWakes).
+	Wakes map[string]int64
+	// Amendments counts those that the carry reflects. It is not stored. A batch in flight whose count differs from the
+	// committed one was computed from an outdated result (Stages.Rebase).
+	Amendments int
+}
+
+func (c Carry) String() string { return fmt.Sprint(*c.Times, c.windows, c.Given, c.tally, c.Wakes) }
+
+// Past is everything that the state stage reads from earlier batches, other than the committed store.
+type Past struct {
+	Carry
+	Overlays []Overlays // of the batches still in flight, newest first
+}
+
+// LoadCarry reads what the last committed batch left.
+func (p *Program) LoadCarry(ctx context.Context, db Store, snap *txstate.Snapshot) (c Carry, err error) {
+	c.Times = watermark.New(p.plan)
+	if snap.Txid > 0 {
+		for e, err := range db.Store().Entries(ctx, snap.Txid, snap.Txid) {
+			if err != nil {
+				return c, err
+			}
+			if err := CheckSemantics(&e); err != nil {
+				return c, err
+			}
+			c.Times.Take(p.plan, e.Watermarks)
+		}
+	}
+	for _, at := range snap.Positions {
+		i, listed := p.SourceAt[at.Source]
+		if listed && at.Topic != "" && at.Joined != 0 && p.plan.Sources[i].Time != nil {
+			c.Times.Parts[at.Partition] = at.EventTime
+		}
+	}
+	if len(p.Windowed) > 0 {
+		if c.windows, err = loadWindows(ctx, db); err != nil {
+			return c, err
+		}
+	}
+	if p.plan.Dead != nil {
+		if c.tally, err = loadTally(ctx, db); err != nil {
+			return c, err
+		}
+	}
+	c.Given, err = LoadGiven(ctx, p.plan, db)
+	return c, err
+}
+
+// FirstEnd is the earliest end of an open window of st that will be emitted when it closes, or never.
+func (c Carry) FirstEnd(st *plan.State) int64 {
+	first := int64(Never)
+	if st.Emit&plan.EmitCloses == 0 {
+		return first
+	}
+	for start, closed := range c.windows[st.Schema.Name] { // order: a minimum
+		if closed == 0 {
+			first = min(first, endOf(st.Schema.Window, st.Schema.Name, start))
+		}
+	}
+	return first
+}
+
+// Closable reports whether an open window is due to be emitted, given the watermarks in t and the batch timestamp now.
+func (c Carry) Closable(p *Program, t *watermark.Times, now int64) bool {
+	for _, st := range p.Windowed {
+		mark := now
+		if st.Clock == plan.ClockEvent {
+			mark = t.Least(st.TimeSources)
+		}
+		if end := c.FirstEnd(st); end != Never && end <= mark {
+			return true
+		}
+	}
+	return false
+}
+
+// WaitsForWatermark reports whether a higher watermark could close a window or fire a timer.
+func (c Carry) WaitsForWatermark(p *Program) bool {
+	for _, st := range p.Windowed {
+		if st.Clock == plan.ClockEvent && c.FirstEnd(st) != Never {
+			return true
+		}
+	}
+	for _, st := range p.Operators {
+		if wake, known := c.Wakes[st.Schema.Name]; st.Clock == plan.ClockEvent && (!known || wake != Never) {
+			return true
+		}
+	}
+	return false
+}
+
+// MayBeDue reports whether the watermarks in t would close a window or, going by the hints, fire a timer.
+func (c Carry) MayBeDue(p *Program, t *watermark.Times) bool {
+	for _, st := range p.Operators {
+		if st.Clock == plan.ClockEvent && c.Wakes[st.Schema.Name] <= t.Least(st.TimeSources) {
+			return true
+		}
+	}
+	return c.Closable(p, t, txstate.NoTime)
+}
+
+// Head is the last committed batch.
+type Head struct {
+	Txid  batch.Txid
+	Chain uint64
+	Clock time.Time // the batch timestamp
+	Carry
+}

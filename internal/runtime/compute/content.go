@@ -1,0 +1,99 @@
+package compute
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+// TableVersion is what a static table holds from some batch on.
+type TableVersion struct {
+	Table pebblestate.StaticTable
+	Built any // what Static.Build made of it; nil until a batch uses it
+}
+
+// Build sets built, unless that is set.
+func (c *TableVersion) Build(s *plan.Static) (err error) {
+	if c.Built == nil {
+		c.Built, err = s.Build(PartsOf(&c.Table))
+	}
+	return err
+}
+
+// RowsOf counts the rows of a static table.
+func RowsOf(t *pebblestate.StaticTable) int64 {
+	var n int64
+	for i := range t.Parts {
+		n += int64(len(t.Parts[i].Records))
+	}
+	return n
+}
+
+// PartsOf returns a stored static table in the form that Static.Build takes.
+func PartsOf(t *pebblestate.StaticTable) []plan.StaticPart {
+	parts := make([]plan.StaticPart, len(t.Parts))
+	for i, p := range t.Parts {
+		parts[i] = plan.StaticPart{Partition: p.Partition, Chunk: batch.Chunk{Records: p.Records, Fields: p.Fields}}
+	}
+	return parts
+}
+
+// ReadStatic reads what a static table holds now.
+func ReadStatic(ctx context.Context, s *plan.Static, log hclog.Logger) (t pebblestate.StaticTable, err error) {
+	em, err := s.Open(plan.Env{Logger: log.With("table", s.Name)})
+	if err != nil {
+		return t, err
+	}
+	defer func() { err = errors.Join(err, em.Close(ctx)) }()
+	starts, err := em.Open(ctx, nil, true)
+	if err != nil {
+		return t, err
+	}
+	em.Admit(starts)
+	ends, err := em.Ends(ctx)
+	if err != nil {
+		return t, err
+	}
+	slices.SortFunc(starts, func(a, b batch.Position) int { return a.Compare(b.Partition) })
+	t.Name = s.Name
+	d := digest(seedInput)
+	for _, p := range starts {
+		part := pebblestate.StaticPart{Partition: p.Partition}
+		in := newInput()
+		if end := ends[p.Partition]; end > p.Next {
+			r := batch.Range{Partition: p.Partition, Start: p.Next, End: end, Identity: p.Identity, LeaderEpoch: p.LeaderEpoch}
+			err := em.Read(ctx, r, func(c *batch.Chunk) error {
+				in.add(c.Records)
+				part.Fields = slices.Clone(c.Fields)
+				for i := range c.Records {
+					part.Records = append(part.Records, cloneRecord(&c.Records[i]))
+				}
+				return nil
+			})
+			if err != nil {
+				return t, err
+			}
+		}
+		got := in.result()
+		d = d.text(p.Topic).word(uint64(p.Number)).word(uint64(got.Records)).word(got.Digest)
+		for _, f := range part.Fields {
+			d = d.text(f)
+		}
+		t.Parts = append(t.Parts, part)
+	}
+	t.Digest = d.sum()
+	return t, nil
+}
+
+func cloneRecord(r *batch.Record) batch.Record {
+	c := *r
+	c.Key, c.Value = slices.Clone(r.Key), slices.Clone(r.Value)
+	c.Headers = batch.CloneHeaders(r.Headers)
+	return c
+}

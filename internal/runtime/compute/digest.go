@@ -1,0 +1,164 @@
+package compute
+
+import (
+	"math/bits"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/sink"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// The primes of xxHash64; digests here are its rounds over 64-bit words, with fixed seeds. They are part of the
+// ledger's format (docs/internals/format.md): a change needs a new semantics version.
+const (
+	prime1 = 0x9E3779B185EBCA87
+	prime2 = 0xC2B2AE3D27D4EB4F
+	prime3 = 0x165667B19E3779F9
+
+	seedInput  = 0x7472_6964_656e_7401
+	seedChange = 0x7472_6964_656e_7402
+	seedChain  = 0x7472_6964_656e_7403
+	seedReset  = 0x7472_6964_656e_7404
+	seedOutput = 0x7472_6964_656e_7405
+)
+
+// digest folds 64-bit words, in order. Two sequences of different length or order differ.
+type digest uint64
+
+func (d digest) word(v uint64) digest {
+	return digest(bits.RotateLeft64(uint64(d)^v*prime2, 31) * prime1)
+}
+
+func (d digest) bytes(b []byte) digest {
+	return d.word(xxhash.Sum64(b)).word(uint64(len(b)))
+}
+
+func (d digest) text(s string) digest {
+	return d.word(xxhash.Sum64String(s)).word(uint64(len(s)))
+}
+
+func (d digest) sum() uint64 {
+	h := uint64(d)
+	h ^= h >> 33
+	h *= prime2
+	h ^= h >> 29
+	h *= prime3
+	return h ^ h>>32
+}
+
+// setDigest builds the digest of a write set from those of its parts. A summed one does not depend on their order, so
+// the digests of the slots of a cluster add up to that of a single process.
+type setDigest struct {
+	summed bool
+	total  uint64
+	folded digest
+	begun  bool
+}
+
+// addShard adds the digest of the n changes of one shard. Unless the digest is summed, shards come in order.
+func (d *setDigest) addShard(shard int, n int64, changes digest) {
+	if d.summed || !d.begun {
+		d.folded, d.begun = seedChange, true
+	}
+	d.folded = d.folded.word(uint64(shard)).word(uint64(n)).word(changes.sum())
+	d.total += d.folded.sum()
+}
+
+func (d *setDigest) sum() uint64 {
+	if d.summed {
+		return d.total
+	}
+	return d.folded.sum()
+}
+
+// null stands for a nil key or value, which is not the empty one.
+const null = ^uint64(0)
+
+func (d digest) nullable(b []byte) digest {
+	if b == nil {
+		return d.word(null)
+	}
+	return d.word(xxhash.Sum64(b)).word(uint64(len(b)))
+}
+
+func (d digest) headers(all []batch.Header) digest {
+	d = d.word(uint64(len(all)))
+	for _, h := range all {
+		d = d.text(h.Key).nullable(h.Value)
+	}
+	return d
+}
+
+// OutputDigest extends a sink's chain by a batch's output. It does not cover which task produced a record.
+func OutputDigest(before uint64, out *sink.Output) uint64 {
+	d := digest(seedOutput).word(before).word(uint64(out.Txid)).word(uint64(out.Count))
+	for _, r := range out.All() {
+		d = d.text(r.Topic).word(uint64(r.Timestamp)).nullable(r.Key).nullable(r.Value).headers(r.Headers)
+	}
+	return d.sum()
+}
+
+// Chain extends the ledger's chain by an entry.
+func Chain(before uint64, e *txstate.Entry) uint64 {
+	d := digest(seedChain).word(before).word(uint64(e.Txid)).word(uint64(e.Time.UnixMilli())).word(e.Seed)
+	for _, r := range e.Ranges {
+		d = d.text(r.Source).text(r.Topic).word(uint64(r.Number)).word(uint64(r.Start)).word(uint64(r.End)).
+			word(uint64(r.Records)).word(r.Digest)
+	}
+	for _, s := range e.States {
+		d = d.text(s.State).word(uint64(s.Writes)).word(s.Digest)
+	}
+	for _, s := range e.Statics {
+		d = d.text(s.Name).word(s.Digest)
+	}
+	if e.Reset {
+		d = d.word(seedReset)
+		for _, r := range e.Ranges {
+			d = d.text(r.Identity)
+		}
+	}
+	if e.Imported != "" {
+		d = d.text(e.Imported)
+	}
+	for _, a := range e.Drain {
+		d = d.text(a.Source).word(uint64(a.Time))
+	}
+	for _, m := range e.Migrated {
+		d = d.text(m)
+	}
+	return d.sum()
+}
+
+// Input accumulates what was read of one range: offset, timestamp, key, value and headers of each record.
+type Input struct {
+	d digest
+	n batch.Input
+}
+
+func newInput() Input { return Input{d: seedInput} }
+
+func (in *Input) add(recs []batch.Record) {
+	d, n := in.d, in.n.Bytes
+	for i := range recs {
+		r := &recs[i]
+		d = d.word(uint64(r.Offset)).word(uint64(r.Timestamp)).nullable(r.Key).nullable(r.Value)
+		n += int64(len(r.Key) + len(r.Value))
+		if len(r.Headers) > 0 {
+			d = d.word(uint64(len(r.Headers)))
+			for _, h := range r.Headers {
+				d = d.text(h.Key).nullable(h.Value)
+				n += int64(len(h.Value))
+			}
+		}
+	}
+	in.d, in.n.Bytes = d, n
+	in.n.Records += int64(len(recs))
+}
+
+func (in *Input) result() batch.Input {
+	r := in.n
+	r.Digest = in.d.sum()
+	return r
+}

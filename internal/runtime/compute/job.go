@@ -1,0 +1,42 @@
+package compute
+
+import (
+	"sync"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/watermark"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// Job is a planned batch: everything that its result depends on, other than its records and the batches before it.
+type Job struct {
+	*batch.Batch
+	Semantics txstate.Semantics
+	Record    *Record         // nil unless the batch reruns a recorded one
+	Tables    []any           // the static tables, as Plan.Statics
+	Versions  []*TableVersion // what they are built from
+	Contents  []*TableVersion // the table versions that this batch is the first to use
+	Peeks     *PeekLog        // nil if peeks are not shown
+	Amending  bool            // record has refusals that are not durable yet
+	Runner    Runner          // runs its tasks; nil for this process
+}
+
+// Record is the ledger entry of a batch that has been computed before.
+type Record struct {
+	txstate.Entry
+	// Foreign is set if another build or plan text recorded the batch. It is the error to report if the batch now
+	// produces a different result.
+	Foreign error
+
+	group   sync.Once
+	grouped map[Outlet][]txstate.Refusal // see outlets
+}
+
+// clockOf is the clock of an operator's timers or of a state's windows. before holds the previous batch's watermarks.
+func (j *Job) clockOf(st *plan.State, before *watermark.Times) int64 {
+	if st.Clock == plan.ClockBatch {
+		return j.Time.UnixNano()
+	}
+	return before.Least(st.TimeSources)
+}

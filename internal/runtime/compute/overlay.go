@@ -1,0 +1,368 @@
+package compute
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"sort"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
+)
+
+// overlay holds the values that an uncommitted batch has written to one state. Later batches may read it after that
+// batch has committed, so it must not refer to the batch's deltas.
+type overlay struct {
+	shards [][]state.Write // in key order; the value of a deletion is nil
+	// dropped are the encoded starts of the windows whose rows the batch removes, except for those in shards.
+	dropped [][]byte
+}
+
+// hasOverlays reports whether batches in flight keep overlays of a state. Those of a mergeable state hold operands, which
+// only closing windows read.
+func hasOverlays(st *plan.State) bool { return !st.Mergeable || st.Emit != 0 }
+
+// Overlays are the overlays of one batch, by state. They are immutable once the batch is processed.
+type Overlays map[string]*overlay
+
+// get returns what the batch does to a key. known is false if the batch does not change the key.
+func (o *overlay) get(shard int, key []byte) (w state.Write, known bool) {
+	writes := o.shards[shard]
+	if i := firstFrom(writes, key); i < len(writes) && bytes.Equal(writes[i].Key, key) {
+		return writes[i], true
+	}
+	return state.Write{Op: state.Delete}, hasAnyPrefix(key, o.dropped)
+}
+
+// firstFrom returns the index of the first of the sorted writes whose key is not less than key.
+func firstFrom(writes []state.Write, key []byte) int {
+	return sort.Search(len(writes), func(i int) bool { return bytes.Compare(writes[i].Key, key) >= 0 })
+}
+
+// between returns the sorted writes with from <= key < to.
+func between(writes []state.Write, from, to []byte) []state.Write {
+	return writes[firstFrom(writes, from):firstFrom(writes, to)]
+}
+
+// applyWrites returns what the rows are after the writes. All three are in key order. The result may be rows itself.
+func applyWrites(rows, writes []state.Write) []state.Write {
+	if len(writes) == 0 {
+		return rows
+	}
+	after := make([]state.Write, 0, len(rows)+len(writes))
+	for _, w := range writes {
+		for ; len(rows) > 0; rows = rows[1:] {
+			if order := bytes.Compare(rows[0].Key, w.Key); order < 0 {
+				after = append(after, rows[0])
+			} else if order > 0 {
+				break
+			}
+		}
+		if w.Op != state.Delete {
+			after = append(after, w)
+		}
+	}
+	return append(after, rows...)
+}
+
+func hasAnyPrefix(key []byte, prefixes [][]byte) bool {
+	return slices.ContainsFunc(prefixes, func(p []byte) bool { return bytes.HasPrefix(key, p) })
+}
+
+// view reads one state through the overlays of uncommitted batches, newest first, and then from the store.
+type view struct {
+	overlays []*overlay
+	base     state.Reader
+	shards   int
+}
+
+func (s *Stages) viewOf(name string, batches []Overlays) (*view, error) {
+	base, err := s.cfg.Store().State(name)
+	if err != nil {
+		return nil, err
+	}
+	v := &view{base: base, shards: s.Shards}
+	for _, b := range batches {
+		if o := b[name]; o != nil {
+			v.overlays = append(v.overlays, o)
+		}
+	}
+	return v, nil
+}
+
+func (v *view) get(ctx context.Context, shard int, key []byte) ([]byte, bool, error) {
+	for _, o := range v.overlays {
+		if w, known := o.get(shard, key); known {
+			return w.Value, w.Value != nil, nil
+		}
+	}
+	return v.base.Get(ctx, key)
+}
+
+// endsInOperand reports whether the last uncommitted write to a key is a merge operand, which get would mistake for the
+// value.
+func (v *view) endsInOperand(shard int, key []byte) bool {
+	for _, o := range v.overlays {
+		if w, known := o.get(shard, key); known {
+			return w.Op == state.Merge
+		}
+	}
+	return false
+}
+
+// Get implements state.Reader.
+func (v *view) Get(ctx context.Context, key []byte) ([]byte, bool, error) {
+	return v.get(ctx, state.ShardOf(key, v.shards), key)
+}
+
+// readers returns a plan.TaskContext.State for one goroutine, which reads states through the given overlays.
+func (s *Stages) readers(batches []Overlays) func(name string) state.Reader {
+	readers := map[string]state.Reader{}
+	return func(name string) state.Reader {
+		if readers[name] != nil {
+			return readers[name]
+		}
+		if !s.readable(name) {
+			panic("exec: a stage reads state " + name + ", which doesn't exist or is written as merge operands")
+		}
+		if v, err := s.viewOf(name, batches); err != nil {
+			readers[name] = failedReader{err}
+		} else {
+			readers[name] = v
+		}
+		return readers[name]
+	}
+}
+
+// failedReader is a state of a closed database.
+type failedReader struct{ err error }
+
+func (r failedReader) Get(context.Context, []byte) ([]byte, bool, error) { return nil, false, r.err }
+
+// RowWriter collects individual writes to one state, in any order, by shard. A nil value is a deletion.
+type RowWriter []map[string][]byte
+
+// NewRowWriter returns a writer without writes.
+func NewRowWriter(shards int) RowWriter { return make(RowWriter, shards) }
+
+// Set copies key and val.
+func (w RowWriter) Set(key, val []byte) {
+	w.put(key, append(make([]byte, 0, len(val)), val...)) // never nil: an empty value is a value
+}
+
+// Delete removes a key.
+func (w RowWriter) Delete(key []byte) { w.put(key, nil) }
+
+// Has reports whether a key has been set or deleted.
+func (w RowWriter) Has(key []byte) bool {
+	_, ok := w[state.ShardOf(key, len(w))][string(key)]
+	return ok
+}
+
+func (w RowWriter) put(key, val []byte) {
+	s := state.ShardOf(key, len(w))
+	if w[s] == nil {
+		w[s] = map[string][]byte{}
+	}
+	w[s][string(key)] = val
+}
+
+// writeSet sorts and digests the writes: see writeSetOf.
+func (w RowWriter) writeSet(name string, digested func(val []byte) []byte) *state.WriteSet {
+	if !slices.ContainsFunc(w, func(m map[string][]byte) bool { return len(m) > 0 }) {
+		return nil
+	}
+	return writeSetOf(name, w.sorted(), digested)
+}
+
+// sorted returns the writes of each shard in key order.
+func (w RowWriter) sorted() [][]state.Write {
+	shards := make([][]state.Write, len(w))
+	for i, m := range w {
+		for k, v := range m { // order: sorted below
+			shards[i] = append(shards[i], writeOf([]byte(k), v))
+		}
+		slices.SortFunc(shards[i], byKey)
+	}
+	return shards
+}
+
+// writeOf returns the write that sets a key, or deletes it if val is nil.
+func writeOf(key, val []byte) state.Write {
+	if val == nil {
+		return state.Write{Op: state.Delete, Key: key}
+	}
+	return state.Write{Op: state.Set, Key: key, Value: val}
+}
+
+func byState(a, b *state.WriteSet) int { return strings.Compare(a.State, b.State) }
+
+func byKey(a, b state.Write) int { return bytes.Compare(a.Key, b.Key) }
+
+// rowLog collects writes to one state by shard, where nothing reads them before they are complete. The zero value is
+// empty.
+type rowLog [][]state.Write
+
+// put keeps key and val. A nil val is a deletion.
+func (l *rowLog) put(shards int, key, val []byte) {
+	if *l == nil {
+		*l = make(rowLog, shards)
+	}
+	s := &(*l)[state.ShardOf(key, shards)]
+	*s = append(*s, writeOf(key, val))
+}
+
+// writeSet keeps the last write of each key, and sorts and digests these: see writeSetOf. A summed digest adds
+// up those of the rows, because several slots may write to one shard.
+func (l rowLog) writeSet(name string, summed bool) *state.WriteSet {
+	var order []int32
+	for shard, writes := range l {
+		if len(writes) < 2 {
+			continue
+		}
+		order = order[:0]
+		for i := range writes {
+			order = append(order, int32(i))
+		}
+		slices.SortFunc(order, func(a, b int32) int {
+			if c := bytes.Compare(writes[a].Key, writes[b].Key); c != 0 {
+				return c
+			}
+			return int(b - a)
+		})
+		last := make([]state.Write, 0, len(writes))
+		for n, i := range order {
+			if n == 0 || !bytes.Equal(writes[i].Key, last[len(last)-1].Key) {
+				last = append(last, writes[i])
+			}
+		}
+		l[shard] = last
+	}
+	if !summed {
+		return writeSetOf(name, l, nil)
+	}
+	set := &state.WriteSet{State: name, Shards: l}
+	for _, writes := range l {
+		for i := range writes {
+			set.Digest += digest(seedChange).bytes(writes[i].Key).nullable(writes[i].Value).sum()
+		}
+		set.Writes += int64(len(writes))
+	}
+	if set.Writes == 0 {
+		return nil
+	}
+	return set
+}
+
+// writeSetOf digests writes that are sorted by key. It returns nil if there are none. digested, if not nil, selects the
+// part of a value that enters the digest.
+func writeSetOf(name string, shards [][]state.Write, digested func(val []byte) []byte) *state.WriteSet {
+	set := &state.WriteSet{State: name, Shards: shards}
+	d := digest(seedChange)
+	for i, writes := range shards {
+		if len(writes) == 0 {
+			continue
+		}
+		shard := digest(seedChange)
+		for _, w := range writes {
+			if w.Value != nil && digested != nil {
+				w.Value = digested(w.Value)
+			}
+			shard = shard.bytes(w.Key).nullable(w.Value)
+		}
+		set.Writes += int64(len(writes))
+		d = d.word(uint64(i)).word(uint64(len(writes))).word(shard.sum())
+	}
+	if set.Writes == 0 {
+		return nil
+	}
+	set.Digest = d.sum()
+	return set
+}
+
+// Writes are the changes of one batch to its states.
+type Writes struct {
+	Sets     []*state.WriteSet // one for each state that changed
+	Overlays Overlays          // for the states that later stages and batches read
+	// Expired holds, by state, the keys that are removed only because of their age. External states may keep them.
+	Expired map[string]map[string]bool
+	// starts holds, by state, the encoded starts of the windows that the slots of a cluster write to.
+	starts map[string][]string
+	summed bool // see job.sumsDigests
+}
+
+// add adds a write set, unless it is nil.
+func (w *Writes) add(set *state.WriteSet) {
+	if set != nil {
+		w.Sets = append(w.Sets, set)
+	}
+}
+
+// addReadable is add for a state that later stages and batches read.
+func (w *Writes) addReadable(set *state.WriteSet) {
+	if set != nil {
+		w.add(set)
+		w.Overlays[set.State] = &overlay{shards: set.Shards}
+	}
+}
+
+// include adds writes to a readable state that may have a write set already. No key is in both.
+func (w *Writes) include(more *state.WriteSet) {
+	set := w.SetOf(more.State)
+	if set == nil {
+		w.addReadable(more)
+		return
+	}
+	for shard, writes := range more.Shards {
+		if len(set.Shards[shard]) == 0 {
+			set.Shards[shard] = writes
+		} else if len(writes) > 0 {
+			set.Shards[shard] = append(set.Shards[shard], writes...)
+			slices.SortFunc(set.Shards[shard], byKey)
+		}
+	}
+	set.Writes += more.Writes
+	set.Digest += more.Digest // only summed digests get here
+}
+
+// DropWindows removes all rows of the windows with the given encoded starts from a state.
+func (w *Writes) dropWindows(name string, starts [][]byte, readable bool, shards int) {
+	set := w.SetOf(name)
+	if set == nil {
+		set = &state.WriteSet{State: name, Shards: make([][]state.Write, shards)}
+		w.add(set)
+	}
+	if readable {
+		if w.Overlays[name] == nil {
+			w.Overlays[name] = &overlay{shards: make([][]state.Write, shards)}
+		}
+		w.Overlays[name].dropped = starts
+	}
+	d := digest(set.Digest)
+	for _, start := range starts {
+		d = d.bytes(start)
+	}
+	set.DropWindows, set.Digest = starts, d.sum()
+	set.Writes += int64(len(starts))
+}
+
+// SetOf returns the write set of a state, or nil.
+func (w *Writes) SetOf(name string) *state.WriteSet {
+	for _, s := range w.Sets {
+		if s.State == name {
+			return s
+		}
+	}
+	return nil
+}
+
+func (w *Writes) expire(name string, key []byte) {
+	if w.Expired == nil {
+		w.Expired = map[string]map[string]bool{}
+	}
+	if w.Expired[name] == nil {
+		w.Expired[name] = map[string]bool{}
+	}
+	w.Expired[name][string(key)] = true
+}

@@ -1,0 +1,182 @@
+package compute
+
+import (
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
+)
+
+// Program is a validated plan and the facts derived from it. It is immutable.
+type Program struct {
+	plan        *plan.Plan
+	Shards      int
+	SourceAt    map[string]int           // index in Sources, by id
+	Windowed    []*plan.State            // the states with windows
+	Operators   []*plan.State            // the states that operators keep
+	directories map[*plan.State][][]byte // of the states whose keys may be packed: see directoryKeys
+	Timed       bool                     // a source has event time
+	Loads       bool                     // a source is loaded first
+	// OnBad is the policy of later stages, whose rows may come from several sources. It is Stop if any source stops,
+	// otherwise DeadLetter if any source uses that, otherwise Skip.
+	OnBad plan.OnBad
+}
+
+// NewProgram panics if the plan is inconsistent, which is a bug in the front end that compiled it.
+func NewProgram(pl *plan.Plan, shards int) *Program {
+	checkStages(pl)
+	checkTargets(pl)
+	p := &Program{plan: pl, Shards: shards, SourceAt: map[string]int{}, OnBad: plan.Skip}
+	p.directories = map[*plan.State][][]byte{}
+	for i, s := range pl.Sources {
+		p.SourceAt[s.ID] = i
+		p.Timed, p.Loads = p.Timed || s.Time != nil, p.Loads || s.LoadFirst
+		if s.OnBad != plan.Skip && p.OnBad != plan.Stop {
+			p.OnBad = s.OnBad
+		}
+	}
+	for _, e := range pl.Exchanges {
+		for _, st := range StatesOf(e) {
+			if st.Schema.Window != nil {
+				p.Windowed = append(p.Windowed, st)
+			}
+		}
+		if e.Operator != nil {
+			p.Operators = append(p.Operators, e.State)
+			if _, ok := e.Operator().(plan.Packable); ok {
+				p.directories[e.State] = directoryKeys(&e.State.Schema, shards)
+			}
+		}
+	}
+	return p
+}
+
+// StatesOf lists the states that an exchange writes.
+func StatesOf(e *plan.Exchange) []*plan.State {
+	return slices.DeleteFunc([]*plan.State{e.State, e.Output, e.Index}, func(st *plan.State) bool { return st == nil })
+}
+
+// readable reports whether later stages can read a state, that is, whether batches in flight keep an overlay of it.
+func (p *Program) readable(name string) bool {
+	for _, e := range p.plan.Exchanges {
+		for _, st := range StatesOf(e) {
+			if st.Schema.Name == name {
+				return !st.Mergeable && !st.Appends
+			}
+		}
+	}
+	return slices.ContainsFunc(p.plan.Persists, func(q *plan.Persist) bool { return q.Schema.Name == name })
+}
+
+// Located adds the pipeline and txid to an error. It leaves a wrapped error alone, because the wrapper may carry
+// meaning, as pebblestate.ErrUnknownOutcome does.
+func (p *Program) Located(err error, txid batch.Txid) error {
+	e, ok := err.(*batch.Error) //nolint:errorlint // see above
+	if !ok {
+		return err
+	}
+	c := *e
+	if c.Pipeline == "" {
+		c.Pipeline = p.plan.Name
+	}
+	if c.Txid == 0 {
+		c.Txid = txid
+	}
+	return &c
+}
+
+// SchemasOf lists the schemas of all states that a plan keeps, including the engine's own.
+func SchemasOf(p *plan.Plan) []state.Schema {
+	var all []state.Schema
+	windowed, timers := false, false
+	for _, e := range p.Exchanges {
+		for _, st := range StatesOf(e) {
+			all = append(all, st.Schema)
+			windowed = windowed || st.Schema.Window != nil
+		}
+		timers = timers || e.Operator != nil
+	}
+	for _, s := range p.Persists {
+		all = append(all, s.Schema)
+	}
+	all = append(all, RejectedSchema())
+	if p.RejectedRetention > 0 {
+		all = append(all, rejectedAgesSchema())
+	}
+	if windowed {
+		all = append(all, WindowsSchema())
+	}
+	if timers {
+		all = append(all, TimersSchema())
+	}
+	if p.Dead != nil {
+		all = append(all, DeadSchema())
+	}
+	if len(p.Sinks) > 0 {
+		all = append(all, SinksSchema())
+	}
+	return all
+}
+
+func checkStages(p *plan.Plan) {
+	stages := map[string]bool{}
+	stage := func(name string) {
+		if stages[name] {
+			panic("exec: two stages are named " + name + ", so their rejected rows would share keys")
+		}
+		stages[name] = true
+	}
+	for _, e := range p.Exchanges {
+		st := e.State
+		if e.Next != nil || e.Operator != nil {
+			stage(e.Name)
+		}
+		if rows := e.Rows(); rows != nil && rows.Appends && rows.Emit&^plan.EmitCloses != 0 {
+			panic("exec: rows of " + e.Name + " are sent on, so its lists must be written whole")
+		}
+		if e.Operator != nil {
+			if st == nil || st.Mergeable || st.Emit != 0 || st.Schema.Window != nil {
+				panic("exec: the operator of " + e.Name + " needs a state of its own, without windows, that emits nothing by itself")
+			}
+			continue
+		}
+		switch {
+		case e.Output != nil:
+			panic("exec: " + e.Name + " has no operator that could write to its output")
+		case st == nil:
+		case st.Mergeable && st.Emit&^plan.EmitCloses != 0:
+			panic("exec: rows of " + e.Name + " are sent on, so its state can't be written as merge operands")
+		case (st.Emit != 0) != (e.Next != nil):
+			panic("exec: " + e.Name + " sends rows on and nothing takes them, or the other way round")
+		case st.Emit&plan.EmitCloses != 0 && st.Schema.Window == nil:
+			panic("exec: " + e.Name + " has no windows that could close")
+		}
+	}
+	for _, q := range p.Persists {
+		if q.Next != nil {
+			stage(q.Name)
+		}
+		if q.Before != nil && !slices.Contains(p.Exchanges, q.Before) {
+			panic("exec: persist " + q.Name + " is placed before an exchange of another plan")
+		}
+	}
+}
+
+func checkTargets(p *plan.Plan) {
+	for i, s := range p.Sinks {
+		if i > 0 && p.Sinks[i-1].Name >= s.Name {
+			panic("exec: the plan's sinks aren't in the order of their names: " + p.Sinks[i-1].Name + ", " + s.Name)
+		}
+	}
+	for i, o := range p.Outside {
+		if i > 0 && p.Outside[i-1].Schema.Name >= o.Schema.Name {
+			panic("exec: the plan's outside states aren't in the order of their names: " + o.Schema.Name)
+		}
+		for _, e := range p.Exchanges {
+			if e.State != nil && e.State.Schema.Name == o.Schema.Name && e.State.Mergeable {
+				panic("exec: external state " + o.Schema.Name + " is written as merge operands")
+			}
+		}
+	}
+}

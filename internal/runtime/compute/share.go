@@ -1,0 +1,178 @@
+package compute
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/watermark"
+	"github.com/tridentd/tridentd/state"
+)
+
+// Share is the part of a batch that one slot of a cluster computes: some of its ranges, and some shards of each
+// exchange. The caller moves the deltas between shares. Its methods are called one after the other.
+type Share struct {
+	stages *Stages
+	job    *Job
+	prior  Past
+	out    stateOutput
+}
+
+// ShareOutput is what a share has produced in one step.
+type ShareOutput struct {
+	Tasks   []Task
+	Changes []Change
+	Wake    int64 // of an operator: the hint for the share's timers
+}
+
+// NewShare returns an empty share.
+func (s *Stages) NewShare() *Share {
+	return &Share{stages: s, out: stateOutput{Writes: Writes{Overlays: Overlays{}, summed: true}}}
+}
+
+// Begin sets the share's job. before holds the previous batch's event times.
+func (s *Share) Begin(j *Job, before *watermark.Times) { s.job, s.prior.Times = j, before }
+
+// Follow sets what the next step reads besides the store: the shares of the batches that the store does not hold yet,
+// oldest first. wakes are the timer hints of the store.
+func (s *Share) Follow(wakes map[string]int64, earlier []*Share) {
+	s.prior.Wakes, s.prior.Overlays = wakes, nil
+	for _, e := range earlier {
+		s.prior.Wakes, s.prior.Overlays = e.out.wakes, append(s.prior.Overlays, e.out.Overlays)
+	}
+	slices.Reverse(s.prior.Overlays)
+	if s.out.wakes == nil { // exchanges without work leave their hints as they are
+		s.out.wakes = map[string]int64{}
+		maps.Copy(s.out.wakes, s.prior.Wakes)
+	}
+}
+
+// RunRanges runs the source stage over some of the job's ranges.
+func (s *Share) RunRanges(ctx context.Context, ranges []batch.Range) ([]Task, error) {
+	return s.stages.runRanges(ctx, s.job, ranges, s.prior.Times)
+}
+
+// RunShards runs those shards of an exchange that the share owns. deltas are in task order. It also returns the rows of
+// closing windows, which one share must pass to EmitClosed for all.
+func (s *Share) RunShards(
+	ctx context.Context, b Bounds, deltas []*plan.Deltas, owns func(shard int) bool,
+) (_ ShareOutput, closed [][]state.Write, _ error) {
+	in, err := s.stages.inputOf(ctx, &Step{Bounds: b, Job: s.job, prior: s.prior, out: &s.out}, deltas)
+	if err != nil {
+		return ShareOutput{}, nil, err
+	}
+	shards := slices.DeleteFunc(in.busyShards(s.stages.Shards), func(o shardOutput) bool { return !owns(o.shard) })
+	out, err := s.run(ctx, in, shards)
+	for i := range shards {
+		closed = append(closed, shards[i].closed)
+	}
+	return out, closed, err
+}
+
+// RunLookups runs the tasks of an in-order exchange. deltas has an element for each of the batch's tasks that has deltas
+// for it, which is nil for those of other shares. found holds the rows that the tasks read.
+func (s *Share) RunLookups(ctx context.Context, exchange int, deltas []*plan.Deltas, found RowWriter) (ShareOutput, error) {
+	in := s.input(exchange)
+	in.deltas, in.visible = deltas, []Overlays{{in.exchange.Reads: &overlay{shards: found.sorted()}}}
+	return s.run(ctx, in, slices.DeleteFunc(in.busyShards(0), func(o shardOutput) bool { return deltas[o.shard] == nil }))
+}
+
+func (s *Share) input(exchange int) *shardInput {
+	return &shardInput{job: s.job, exchange: s.stages.plan.Exchanges[exchange], times: s.prior.Times, visible: s.out.visible(s.prior)}
+}
+
+func (s *Share) run(ctx context.Context, in *shardInput, shards []shardOutput) (out ShareOutput, _ error) {
+	release, err := s.stages.openViews(in, s.prior)
+	if err != nil {
+		return out, err
+	}
+	defer release()
+	if len(shards) > 0 {
+		err = s.stages.runShards(ctx, in, shards)
+	}
+	if s.job.Peeks.showShards(shards); err != nil {
+		return out, err
+	}
+	e := in.exchange
+	out.Tasks = s.out.collect(e, shards, s.stages.Shards)
+	if out.Changes = s.changesOf(e); e.Operator != nil {
+		out.Wake = s.out.wakes[e.State.Schema.Name]
+	}
+	return out, nil
+}
+
+// changesOf describes what an exchange has just written, and adds its timers to the write sets.
+func (s *Share) changesOf(e *plan.Exchange) (all []Change) {
+	add := func(set *state.WriteSet, windowed bool) {
+		if set == nil {
+			return
+		}
+		c := Change{Set: &state.WriteSet{State: set.State, Writes: set.Writes, Digest: set.Digest}}
+		if windowed {
+			c.Starts = slices.Sorted(maps.Keys(startsOf(set)))
+		}
+		if s.stages.shipsRows(set.State) {
+			c.Set.Shards, c.Expired = slices.Clone(set.Shards), slices.Sorted(maps.Keys(s.out.Expired[set.State]))
+		}
+		all = append(all, c)
+	}
+	for _, st := range StatesOf(e) {
+		add(s.out.SetOf(st.Schema.Name), st.Schema.Window != nil)
+	}
+	if timers := s.out.timers.writeSet(TimersState, true); timers != nil {
+		add(timers, false)
+		s.out.include(timers)
+	}
+	s.out.timers = nil
+	return all
+}
+
+// shipsRows reports whether the master needs the rows that slots write to a state, to deliver them or to keep them.
+func (p *Program) shipsRows(name string) bool {
+	return p.plan.Ledger.Changes ||
+		slices.ContainsFunc(p.plan.Outside, func(o *plan.Outside) bool { return o.Schema.Name == name })
+}
+
+// EmitClosed runs the stage after an exchange over the rows of closing windows from all shares.
+func (s *Share) EmitClosed(ctx context.Context, exchange int, rows []state.Write) (tasks []Task, _ error) {
+	shards, err := s.stages.emitClosed(ctx, s.input(exchange), []shardOutput{{closed: rows}})
+	if s.job.Peeks.showShards(shards); err != nil {
+		return nil, err
+	}
+	for i := range shards {
+		tasks = append(tasks, shards[i].next)
+	}
+	return tasks, nil
+}
+
+// Reader reads the share's rows of a state, as the exchanges so far have left them.
+func (s *Share) Reader(name string) state.Reader {
+	return s.stages.readers(s.out.visible(s.prior))(name)
+}
+
+// DropWindows removes the share's rows of the windows with the given encoded starts from a state.
+func (s *Share) DropWindows(name string, starts [][]byte) {
+	kept := slices.ContainsFunc(s.stages.Windowed, func(st *plan.State) bool { return st.Schema.Name == name && hasOverlays(st) })
+	s.out.dropWindows(name, starts, kept, s.stages.Shards)
+}
+
+// Finish returns the share's write sets, sorted by state, and the timer hints that it leaves.
+func (s *Share) Finish() (sets []*state.WriteSet, wakes map[string]int64) {
+	slices.SortFunc(s.out.Sets, byState)
+	return s.out.Sets, s.out.wakes
+}
+
+// Summarize describes the deltas of a task for a process that does not get them.
+func (p *Program) Summarize(t *Task) {
+	t.Feeds = make([]DeltaSummary, len(p.plan.Exchanges))
+	for i, d := range t.Deltas {
+		t.Feeds[i] = DeltaSummary{Deltas: d.Len(), Bytes: d.Bytes()}
+		if e := p.plan.Exchanges[i]; emitsCloses(e) && d.Len() > 0 {
+			starts := map[string]struct{}{}
+			addStarts(starts, e.State.Schema.Name, d)
+			t.Feeds[i].Starts = slices.Sorted(maps.Keys(starts))
+		}
+	}
+}

@@ -1,0 +1,106 @@
+package compute
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"slices"
+)
+
+// sortByKey sorts words by their keys, and those with equal keys by index. The low bits of a word, which the mask index
+// selects, are the index of its key. Afterwards two words have the same high bits exactly if their keys are equal. It
+// returns the number of distinct keys.
+//
+// It sorts integers instead of comparing keys: the high bits first take the bytes that follow the common prefix of all
+// keys, and each run of equal ones is then sorted in the same way.
+func sortByKey(words []uint64, index uint64, keyOf func(word uint64) []byte) (distinct int) {
+	s := keySorter{index: index, keyOf: keyOf}
+	if len(words) > 0 {
+		s.sort(words, 0, 0)
+	}
+	return s.distinct
+}
+
+type keySorter struct {
+	index    uint64
+	keyOf    func(word uint64) []byte
+	distinct int // the keys that are in their final positions
+}
+
+// maxSortDepth bounds the recursion, which keys that differ only in length or very late do not shorten.
+const maxSortDepth = 6
+
+// sort sorts words that are in the order of their indices, and whose keys share at least their first skip bytes.
+func (s *keySorter) sort(words []uint64, skip, depth int) {
+	common, same := s.keyOf(words[0])[skip:], true
+	for _, w := range words[1:] {
+		key := s.keyOf(w)[skip:]
+		if !bytes.HasPrefix(key, common) {
+			common, same = commonPrefix(key, common), false
+		}
+		same = same && len(key) == len(common)
+	}
+	switch skip += len(common); {
+	case same:
+		s.number(words)
+		return
+	case depth == maxSortDepth:
+		s.sortByComparison(words)
+		return
+	}
+	for i, w := range words {
+		words[i] = firstWord(s.keyOf(w)[skip:])&^s.index | w&s.index
+	}
+	slices.Sort(words)
+	for len(words) > 0 {
+		n := 1
+		for n < len(words) && words[0]^words[n] <= s.index {
+			n++
+		}
+		if n == 1 {
+			s.number(words[:1])
+		} else {
+			s.sort(words[:n], skip, depth+1)
+		}
+		words = words[n:]
+	}
+}
+
+func (s *keySorter) sortByComparison(words []uint64) {
+	slices.SortFunc(words, func(a, b uint64) int { return cmp.Or(bytes.Compare(s.keyOf(a), s.keyOf(b)), cmp.Compare(a, b)) })
+	for len(words) > 0 {
+		n := 1
+		for n < len(words) && bytes.Equal(s.keyOf(words[0]), s.keyOf(words[n])) {
+			n++
+		}
+		s.number(words[:n])
+		words = words[n:]
+	}
+}
+
+// number gives the words of the next distinct key their high bits.
+func (s *keySorter) number(words []uint64) {
+	for i, w := range words {
+		words[i] = uint64(s.distinct)*(s.index+1) | w&s.index
+	}
+	s.distinct++
+}
+
+func commonPrefix(a, b []byte) []byte {
+	n := 0
+	for n < min(len(a), len(b)) && a[n] == b[n] {
+		n++
+	}
+	return a[:n]
+}
+
+// firstWord is the first eight bytes, big endian, padded with zeros: a lower word means lower bytes.
+func firstWord(b []byte) (word uint64) {
+	if len(b) >= 8 {
+		return binary.BigEndian.Uint64(b)
+	}
+	for i, c := range b {
+		word |= uint64(c) << (56 - 8*i)
+	}
+	return word
+}

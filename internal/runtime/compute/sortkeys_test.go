@@ -1,0 +1,35 @@
+package compute
+
+import (
+	"bytes"
+	"slices"
+	"testing"
+
+	"pgregory.net/rapid"
+)
+
+func TestSortByKey(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		parts := rapid.SampledFrom([][]byte{{0}, {1}, {0xff}, make([]byte, 7), []byte("abcdefghi")})
+		var keys [][]byte
+		var words, want []uint64
+		for i, p := range rapid.SliceOfN(rapid.SliceOfN(parts, 0, 5), 0, 200).Draw(t, "keys") {
+			keys, words, want = append(keys, slices.Concat(p...)), append(words, uint64(i)), append(want, uint64(i))
+		}
+		const index = 0xff
+		slices.SortStableFunc(want, func(a, b uint64) int { return bytes.Compare(keys[a], keys[b]) })
+		got, distinct := sortByKey(words, index, func(w uint64) []byte { return keys[w&index] }), 0
+		for i, w := range words {
+			differs := i == 0 || !bytes.Equal(keys[want[i-1]], keys[want[i]])
+			if differs {
+				distinct++
+			}
+			if w&index != want[i] || i > 0 && (words[i-1]^w > index) != differs {
+				t.Fatalf("got %x, want the order %x", words, want)
+			}
+		}
+		if got != distinct {
+			t.Fatalf("%d distinct keys, want %d", got, distinct)
+		}
+	})
+}

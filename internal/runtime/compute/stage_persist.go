@@ -1,0 +1,72 @@
+package compute
+
+import (
+	"context"
+
+	"github.com/tridentd/tridentd/state"
+)
+
+// persistWriter is the plan.ReadWriter of a partitionPersist. Reads see the batch's own writes.
+type persistWriter struct {
+	RowWriter
+	before  *view
+	emitted []any
+}
+
+func (w *persistWriter) Get(ctx context.Context, key []byte) ([]byte, bool, error) {
+	shard := state.ShardOf(key, len(w.RowWriter))
+	if v, ok := w.RowWriter[shard][string(key)]; ok {
+		return v, v != nil, nil
+	}
+	return w.before.get(ctx, shard, key)
+}
+
+func (w *persistWriter) Emit(row any) { w.emitted = append(w.emitted, row) }
+
+// runPersist applies the rows that out.tasks have for persist i, one task after the other, and adds the writes to out.
+// It returns the tasks of the stage that follows the persist.
+func (s *Stages) runPersist(ctx context.Context, j *Job, prior Past, i int, out *stateOutput) (tasks []Task, _ error) {
+	p := s.plan.Persists[i]
+	before, err := s.viewOf(p.Schema.Name, prior.Overlays)
+	if err != nil {
+		return nil, err
+	}
+	w := &persistWriter{RowWriter: NewRowWriter(s.Shards), before: before}
+	var emitted [][]any // by task that had rows
+	for _, t := range out.tasks {
+		if t.Persist[i] == nil {
+			continue
+		}
+		w.emitted = nil
+		if err := p.Apply(ctx, j.Batch, t.Partition, t.Persist[i], w); err != nil {
+			return nil, err
+		}
+		emitted = append(emitted, w.emitted)
+	}
+	out.addReadable(w.writeSet(p.Schema.Name, nil))
+	if p.Next == nil {
+		return nil, nil
+	}
+	states := s.readers(out.visible(prior))
+	for n, rows := range emitted {
+		if len(rows) == 0 {
+			continue
+		}
+		tc := s.taskContext(j, prior.Times, n)
+		tc.Out, tc.State = s.newDeltas(p.Name), states
+		next := p.Next()
+		if err := next.Begin(tc); err != nil {
+			return nil, err
+		}
+		for _, row := range rows {
+			if err := next.Row(row); err != nil {
+				return nil, err
+			}
+		}
+		if err := next.End(); err != nil {
+			return nil, err
+		}
+		tasks = append(tasks, finishTask(tc, stagePartition(p.Name, n)))
+	}
+	return tasks, nil
+}

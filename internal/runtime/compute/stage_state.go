@@ -1,0 +1,311 @@
+package compute
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/watermark"
+	"github.com/tridentd/tridentd/state"
+)
+
+// stateOutput is what the exchanges and persists of a batch have produced so far.
+type stateOutput struct {
+	// tasks are in task order: the source tasks as the batch's ranges, then each later stage by shard.
+	tasks []Task
+	times *watermark.Times // as the batch leaves them
+	Writes
+	timers rowLog           // changes to _timers
+	wakes  map[string]int64 // see Carry.Wakes
+	// expiredRejected are the keys that the batch deletes from _rejected.
+	expiredRejected [][]byte
+	spans           []span // as Plan.Exchanges, then Plan.Persists
+}
+
+// StateStage runs the plan's exchanges and persists in order, each over the output of all tasks before it, and
+// assembles the result. The previous batch has finished its own state stage.
+func (s *Stages) StateStage(ctx context.Context, j *Job, prior Past, read SourceOutput) (*Result, error) {
+	out := &stateOutput{tasks: read.Tasks, times: read.Times, Writes: Writes{Overlays: Overlays{}, summed: j.sumsDigests()}}
+	out.wakes = make(map[string]int64, len(s.Operators))
+	out.spans = make([]span, len(s.plan.Exchanges)+len(s.plan.Persists))
+	stage, began := 0, s.cfg.Now()
+	advance := func(sp *span, tasks []Task, err error) error {
+		if stage++; err == nil {
+			err = s.transfer(ctx, j, stage, tasks)
+		}
+		now := s.cfg.Now()
+		*sp, began = span{first: len(out.tasks), tasks: len(tasks), took: now.Sub(began)}, now
+		out.tasks = append(out.tasks, tasks...)
+		return err
+	}
+	seen := make([]int, len(s.plan.Persists)) // how many tasks had finished when each persist ran
+	persistsBefore := func(e *plan.Exchange) error {
+		for i, p := range s.plan.Persists {
+			if p.Before != e {
+				continue
+			}
+			seen[i] = len(out.tasks)
+			tasks, err := s.runPersist(ctx, j, prior, i, out)
+			if err := advance(&out.spans[len(s.plan.Exchanges)+i], tasks, err); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	for i, e := range s.plan.Exchanges {
+		if err := persistsBefore(e); err != nil {
+			return nil, err
+		}
+		tasks, err := s.runnerOf(j).RunExchange(ctx, s.newStep(j, prior, i, out))
+		if err := advance(&out.spans[i], tasks, err); err != nil {
+			return nil, err
+		}
+	}
+	exchanged := len(out.tasks)
+	if err := persistsBefore(nil); err != nil {
+		return nil, err
+	}
+	s.checkOrder(out.tasks, seen, exchanged)
+	refused, err := s.refusedStateRows(j)
+	if err != nil {
+		return nil, err
+	}
+	out.tasks = append(out.tasks, refused...)
+	if err := s.expireRejected(ctx, j, prior, out); err != nil {
+		return nil, err
+	}
+	return s.assemble(j, prior.Carry, read.Times, out)
+}
+
+// checkOrder panics if a task has rows for a persist or an exchange that had already run.
+func (p *Program) checkOrder(tasks []Task, seen []int, exchanged int) {
+	for n, t := range tasks {
+		for i, rows := range t.Persist {
+			if rows != nil && n >= seen[i] {
+				panic("exec: persist " + p.plan.Persists[i].Name + " comes before " + t.Partition.Source + ", which has rows for it")
+			}
+		}
+		for i, d := range t.Deltas {
+			if n >= exchanged && d.Len() > 0 {
+				panic("exec: exchange " + p.plan.Exchanges[i].Name + " comes before " + t.Partition.Source + ", which has deltas for it")
+			}
+		}
+	}
+}
+
+// RunExchange implements Runner.
+func (s *Stages) RunExchange(ctx context.Context, step *Step) ([]Task, error) {
+	var deltas []*plan.Deltas
+	for _, t := range step.Tasks {
+		if len(t.Deltas) > 0 && t.Deltas[step.Number].Len() > 0 {
+			deltas = append(deltas, t.Deltas[step.Number])
+		}
+	}
+	in, err := s.inputOf(ctx, step, deltas)
+	if err != nil || len(in.deltas) == 0 && len(in.Closing) == 0 && in.due == nil {
+		return nil, err
+	}
+	release, err := s.openViews(in, step.prior)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	shards := in.busyShards(s.Shards)
+	if err = s.runShards(ctx, in, shards); err == nil {
+		var closed []shardOutput
+		closed, err = s.emitClosed(ctx, in, shards)
+		shards = append(shards, closed...)
+	}
+	if step.Job.Peeks.showShards(shards); err != nil {
+		return nil, err
+	}
+	return step.out.collect(in.exchange, shards, s.Shards), nil
+}
+
+// inputOf returns the input of a step's shards, with the timers that fire but without the views of openViews.
+func (s *Stages) inputOf(ctx context.Context, step *Step, deltas []*plan.Deltas) (in *shardInput, err error) {
+	in = &shardInput{Bounds: step.Bounds, job: step.Job, exchange: s.plan.Exchanges[step.Number], deltas: deltas}
+	in.times, in.visible = step.prior.Times, step.out.visible(step.prior)
+	if in.exchange.Operator != nil {
+		name := in.exchange.State.Schema.Name
+		in.due, step.out.wakes[name], err = s.dueTimers(ctx, step.prior, name, in.Now)
+	}
+	return in, err
+}
+
+// visible returns what the next stage reads: the batch's writes so far, then those of the batches before it.
+func (w *Writes) visible(prior Past) []Overlays {
+	return append([]Overlays{w.Overlays}, prior.Overlays...)
+}
+
+// openViews gives the shards of an exchange its states as they were before the batch.
+func (s *Stages) openViews(in *shardInput, prior Past) (release func(), err error) {
+	e := in.exchange
+	if e.State != nil && !e.State.Mergeable {
+		if in.state, err = s.viewOf(e.State.Schema.Name, prior.Overlays); err != nil {
+			return nil, err
+		}
+	}
+	if e.Output != nil {
+		if in.output, err = s.viewOf(e.Output.Schema.Name, prior.Overlays); err != nil {
+			return nil, err
+		}
+	}
+	if in.index = in.state; e.Index != nil {
+		if in.index, err = s.viewOf(e.Index.Schema.Name, prior.Overlays); err != nil {
+			return nil, err
+		}
+	}
+	if len(in.Closing) == 0 {
+		return func() {}, nil
+	}
+	if in.committed, err = s.cfg.Store().Snapshot(); err != nil {
+		return nil, err
+	}
+	in.uncommitted = uncommitted(prior.Overlays, e.State.Schema.Name, in.job.Txid, in.committed.Txid())
+	return func() { _ = in.committed.Close() }, nil // it only reads
+}
+
+// RunShards runs the given shards in parallel and fills in their outputs. If several fail, it reports the first.
+func (s *Stages) runShards(ctx context.Context, in *shardInput, shards []shardOutput) error {
+	at := s.schedule(len(shards))
+	failed := newFirstFailure()
+	var next atomic.Int64
+	work := func() {
+		if err := s.shardSlots.Acquire(ctx); err != nil {
+			failed.note(len(shards), err)
+			return
+		}
+		defer s.shardSlots.Release()
+		w := &shardWorker{shardInput: in, stages: s}
+		defer func() {
+			if w.unused != nil {
+				s.deltas[in.exchange.Name].Put(w.unused)
+			}
+		}()
+		// Shards are taken in order, so when one fails, all before it have been taken and run to their end.
+		for k := int(next.Add(1)) - 1; k < len(shards); k = int(next.Add(1)) - 1 {
+			i := at(k)
+			if !failed.matters(i) {
+				return
+			}
+			err := w.runShard(ctx, &shards[i])
+			if err == nil {
+				s.assertHomes(in.exchange, &shards[i])
+				err = context.Cause(ctx)
+			}
+			if err != nil {
+				failed.note(i, err)
+				return
+			}
+		}
+	}
+	workers := min(s.cfg.Procs, len(shards))
+	if limit := in.exchange.Parallel; limit > 0 {
+		workers = min(workers, limit)
+	}
+	var wg sync.WaitGroup
+	for range workers - 1 {
+		wg.Go(func() { Whole(work) })
+	}
+	work()
+	wg.Wait()
+	return failed.first()
+}
+
+// collect adds the outputs of an exchange's shards to the batch, in shard order, and returns their tasks.
+func (out *stateOutput) collect(e *plan.Exchange, shards []shardOutput, n int) (tasks []Task) {
+	if e.State != nil {
+		out.collectState(e.State, shards, n)
+	}
+	if e.Operator != nil {
+		out.collectOperator(e, shards, n)
+	}
+	for i := range shards {
+		if shards[i].next.TaskOutput != nil {
+			tasks = slices.Grow(tasks, len(shards)-i)
+			tasks = append(tasks, shards[i].next)
+		}
+	}
+	return tasks
+}
+
+func (out *stateOutput) collectState(st *plan.State, shards []shardOutput, n int) {
+	set := &state.WriteSet{State: st.Schema.Name, Shards: make([][]state.Write, n)}
+	d := setDigest{summed: out.summed}
+	for i := range shards {
+		s := &shards[i]
+		if s.changes == 0 {
+			continue
+		}
+		set.Shards[s.shard] = s.writes
+		set.Writes += s.changes
+		d.addShard(s.shard, s.changes, s.digest)
+	}
+	if set.Writes == 0 {
+		return // windows only closed, or an operator changed nothing
+	}
+	set.Digest = d.sum()
+	if hasOverlays(st) {
+		out.addReadable(set)
+	} else {
+		out.add(set)
+	}
+}
+
+// collectOperator collects an operator's timers and the rows of its output and index states.
+func (out *stateOutput) collectOperator(e *plan.Exchange, shards []shardOutput, n int) {
+	out.collectTimers(e.State.Schema.Name, shards, n)
+	var output, index rowLog
+	for i := range shards {
+		for _, row := range shards[i].rows {
+			if e.Output == nil {
+				panic("exec: " + e.Name + " writes to an output that it doesn't have")
+			}
+			if output.put(n, row.key, row.value); row.expired {
+				out.expire(e.Output.Schema.Name, row.key)
+			}
+		}
+		for _, node := range shards[i].nodes {
+			index.put(n, node.key, node.value)
+		}
+	}
+	if output != nil {
+		set := output.writeSet(e.Output.Schema.Name, out.summed)
+		for i := range shards {
+			replaceWrites(set, shards[i].stored)
+		}
+		out.addReadable(set)
+	}
+	switch {
+	case index == nil:
+	case e.Index != nil:
+		out.addReadable(index.writeSet(e.Index.Schema.Name, out.summed))
+	default:
+		out.include(index.writeSet(e.State.Schema.Name, out.summed))
+	}
+}
+
+func (out *stateOutput) collectTimers(name string, shards []shardOutput, n int) {
+	var mem arena
+	lead, first := timersOf(name), out.wakes[name]
+	key := lead
+	put := func(wake int64, of, val []byte) {
+		key = appendTimer(key[:len(lead)], wake, of)
+		out.timers.put(n, mem.copy(key), val)
+	}
+	for i := range shards {
+		for _, t := range shards[i].timers {
+			if t.was != plan.NoWake {
+				put(t.was, t.key, nil)
+			}
+			if t.now != plan.NoWake {
+				put(t.now, t.key, []byte{})
+				first = min(first, t.now)
+			}
+		}
+	}
+	out.wakes[name] = first
+}

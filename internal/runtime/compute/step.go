@@ -1,0 +1,82 @@
+package compute
+
+import "github.com/tridentd/tridentd/state"
+
+// Bounds are what the shards of an exchange must know about the batch as a whole.
+type Bounds struct {
+	Number       int       // of the exchange in Plan.Exchanges
+	Closing      [][]byte  // the encoded starts of the windows to emit
+	ClosingSpans []KeySpan // their keys
+	Now          int64     // the operator's clock
+	Horizon      int64     // the latest timer for which a key is packed: see runHorizon
+}
+
+// Step is the turn of one exchange in a batch.
+type Step struct {
+	Bounds
+	Job       *Job
+	Tasks     []Task // of all earlier stages, in task order
+	TimersDue bool   // the hints do not rule out that a timer fires
+
+	prior Past
+	out   *stateOutput
+}
+
+func (s *Stages) newStep(j *Job, prior Past, i int, out *stateOutput) *Step {
+	e, step := s.plan.Exchanges[i], &Step{Bounds: Bounds{Number: i}, Job: j, Tasks: out.tasks, prior: prior, out: out}
+	st := e.State
+	if emitsCloses(e) {
+		name, written := st.Schema.Name, map[string]struct{}{}
+		for _, t := range out.tasks {
+			if len(t.Deltas) > 0 {
+				addStarts(written, name, t.Deltas[i])
+			}
+			if len(t.Feeds) > 0 {
+				for _, start := range t.Feeds[i].Starts {
+					written[start] = struct{}{}
+				}
+			}
+		}
+		step.Closing = closingWindows(st, j.clockOf(st, prior.Times), prior.windows[name], written)
+		step.ClosingSpans = closingSpans(step.Closing, prior.windows[name])
+	}
+	if e.Operator != nil {
+		step.Now = j.clockOf(st, prior.Times)
+		step.Horizon = runHorizon(j, step.Now, j.clockOf(st, out.times))
+		wake, known := prior.Wakes[st.Schema.Name]
+		out.wakes[st.Schema.Name], step.TimersDue = wake, !known || wake <= step.Now
+	}
+	return step
+}
+
+// Change is what a share of a batch has written to one state in one step.
+type Change struct {
+	// Set has Shards only if the rows are needed to deliver them or to keep them as changes.
+	Set     *state.WriteSet
+	Starts  []string // of the windows that it writes to
+	Expired []string // see Writes.Expired; only with the rows
+}
+
+// AddChanges completes a step that ran in shares. wake is the least of their timer hints.
+func (p *Program) AddChanges(step *Step, changes []Change, wake int64) {
+	out := step.out
+	if e := p.plan.Exchanges[step.Number]; e.Operator != nil {
+		out.wakes[e.State.Schema.Name] = wake
+	}
+	for _, c := range changes {
+		name := c.Set.State
+		if c.Set.Shards == nil {
+			c.Set.Shards = make([][]state.Write, p.Shards)
+		}
+		out.include(c.Set)
+		for _, key := range c.Expired {
+			out.expire(name, []byte(key))
+		}
+		for _, start := range c.Starts {
+			if out.starts == nil {
+				out.starts = map[string][]string{}
+			}
+			out.starts[name] = append(out.starts[name], start)
+		}
+	}
+}

@@ -1,0 +1,142 @@
+package compute
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/invariant"
+	"github.com/tridentd/tridentd/internal/base/remedy"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/state"
+)
+
+// TimersState is the state that indexes the operators' timers by time. It is derived from the operators' own states
+// and changes in the same commits: a key has one row if Operator.Wake returns a time for its value, and none otherwise.
+const TimersState = "_timers"
+
+// TimersSchema describes it. There are no values.
+func TimersSchema() state.Schema {
+	return state.Schema{
+		Name: TimersState, Kind: "opaque",
+		Key: []state.Column{{Name: "state", Type: "string"}, {Name: "wake", Type: "timestamp"}, {Name: "key", Type: "bytes"}},
+	}
+}
+
+// Never is later than every timer.
+const Never = math.MaxInt64
+
+func timersOf(name string) []byte { return value.AppendKeyString(nil, name) }
+
+// appendTimer appends what follows timersOf in the key of a timer's row.
+func appendTimer(dst []byte, wake int64, key []byte) []byte {
+	return value.AppendKeyBytes(value.AppendKeyTime(dst, wake), key)
+}
+
+// decodeTimer reads what follows timersOf in a row's key.
+func decodeTimer(b []byte) (wake int64, key []byte, err error) {
+	at, rest, err := value.DecodeKey(b)
+	if err == nil {
+		var k value.Value
+		if k, rest, err = value.DecodeKey(rest); err == nil && len(rest) == 0 && at.Kind() == value.Time && k.Kind() == value.Bytes {
+			return at.Nanos(), k.Bytes(), nil
+		}
+	}
+	return 0, nil, batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "load timers",
+		fmt.Errorf("state %s, key %x: not a valid timer", TimersState, b), remedy.Restore)
+}
+
+// dueTimers returns, by shard, the sorted keys of an operator's state whose timers fire at time now, and a hint for the
+// next timer after those.
+func (s *Stages) dueTimers(ctx context.Context, prior Past, name string, now int64) (byShard [][][]byte, next int64, _ error) {
+	lead := timersOf(name)
+	from, end := lead, enc.PrefixEnd(lead)
+	if first, known := prior.Wakes[name]; known && first > now {
+		return nil, first, nil
+	} else if known { // the scan need not step over the tombstones of earlier timers
+		from = value.AppendKeyTime(slices.Clone(lead), first)
+	}
+	later := enc.PrefixEnd(value.AppendKeyTime(slices.Clone(lead), now))
+	// first is the earliest timer after now, which may have been deleted since.
+	committed, first, err := s.cfg.Store().QueueHead(ctx, TimersState, lead, from, later)
+	if err != nil {
+		return nil, 0, err
+	}
+	due := make([][]state.Write, s.Shards) // by the shard of the timer's row
+	for _, key := range committed {
+		shard := state.ShardOf(key, s.Shards)
+		due[shard] = append(due[shard], state.Write{Op: state.Set, Key: key})
+	}
+	for _, b := range slices.Backward(prior.Overlays) { // the oldest first
+		if b[TimersState] == nil {
+			continue
+		}
+		for shard, writes := range b[TimersState].shards {
+			due[shard] = applyWrites(due[shard], between(writes, from, later))
+			writes = between(writes, later, end)
+			i := slices.IndexFunc(writes, func(w state.Write) bool { return w.Op == state.Set })
+			if i >= 0 && (first == nil || bytes.Compare(writes[i].Key, first) < 0) {
+				first = writes[i].Key
+			}
+		}
+	}
+	if next = Never; first != nil {
+		if next, _, err = decodeTimer(first[len(lead):]); err != nil {
+			return nil, 0, err
+		}
+	}
+	byShard, err = keysOfTimers(due, len(lead))
+	return byShard, next, err
+}
+
+// keysOfTimers returns the sorted keys that the rows of timers name, by shard; nil if there are none. lead is the length
+// of timersOf.
+func keysOfTimers(timers [][]state.Write, lead int) (byShard [][][]byte, _ error) {
+	for _, rows := range timers {
+		for _, row := range rows {
+			_, key, err := decodeTimer(row.Key[lead:])
+			if err != nil {
+				return nil, err
+			}
+			if byShard == nil {
+				byShard = make([][][]byte, len(timers))
+			}
+			shard := state.ShardOf(key, len(timers))
+			byShard[shard] = append(byShard[shard], key)
+		}
+	}
+	for _, keys := range byShard {
+		slices.SortFunc(keys, bytes.Compare)
+	}
+	return byShard, nil
+}
+
+// FirstTimer is the earliest committed timer of an operator's state.
+func FirstTimer(ctx context.Context, db Store, name string) (int64, error) {
+	snap, err := db.Snapshot()
+	if err != nil {
+		return 0, err
+	}
+	defer snap.Close() //nolint:errcheck // it only reads
+	lead := timersOf(name)
+	for row, err := range snap.Scan(ctx, TimersState, lead, enc.PrefixEnd(lead)) {
+		if err != nil {
+			return 0, err
+		}
+		wake, _, err := decodeTimer(row.Key[len(lead):])
+		return wake, err
+	}
+	return Never, nil
+}
+
+// AssertWakes checks the hints of the last committed batch against the stored timers.
+func AssertWakes(ctx context.Context, db Store, wakes map[string]int64) {
+	for name, hint := range wakes { // order: only checks
+		first, err := FirstTimer(ctx, db, name)
+		invariant.Check(err != nil || hint <= first, "state %s has a timer at %d, before its hint %d", name, first, hint)
+	}
+}

@@ -1,0 +1,124 @@
+package definition
+
+import (
+	"cmp"
+	"context"
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/plandiff"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/state"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// PlanOn returns the plan that continues a store. That is p, unless the store has the initial semantics and one of the
+// plan's corrections invalidates its rows. It then keeps those semantics, and PlanOn logs how to migrate it.
+func PlanOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (*plan.Plan, error) {
+	if !slices.ContainsFunc(p.Corrections, func(c plan.Correction) bool { return c.Affects != nil }) {
+		return p, nil
+	}
+	if initial, err := hasInitialSemantics(ctx, db); err != nil || !initial {
+		return p, err
+	}
+	was, _, err := Stored(ctx, db, Of(p))
+	if err != nil {
+		return nil, err
+	}
+	snap, err := db.Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close() //nolint:errcheck // it only reads
+	store := stored{was, func(name string) iter.Seq2[pebblestate.Row, error] { return snap.Scan(ctx, name, nil, nil) }}
+	names, states, err := affected(store, p)
+	if err != nil || len(states) == 0 {
+		return p, err
+	}
+	log.Warn("this release corrects results that the store holds; the pipeline keeps computing them the old way until it is migrated",
+		"corrections", strings.Join(names, ", "), "states", strings.Join(states, ", "),
+		"remedy", "stop the pipeline and run tridentd migrate with --rebuild "+strings.Join(states, " --rebuild "))
+	return p.UnderInitialSemantics(store)
+}
+
+// hasInitialSemantics reports whether the newest ledger entry, committed or only recorded, has the initial semantics.
+func hasInitialSemantics(ctx context.Context, db Reader) (bool, error) {
+	snap, err := db.Store().Load(ctx)
+	if err != nil {
+		return false, err
+	}
+	if n := len(snap.Recorded); n > 0 {
+		return snap.Recorded[n-1].Semantics == txstate.SemanticsInitial, nil
+	}
+	version, err := txstate.SemanticsOf(ctx, db.Store(), snap.Txid)
+	return version == txstate.SemanticsInitial, err
+}
+
+// affected returns the corrections that invalidate stored rows, and the states of those rows, sorted.
+func affected(store plan.Stored, p *plan.Plan) (names, states []string, err error) {
+	for _, c := range p.Corrections {
+		if c.Affects == nil {
+			continue
+		}
+		found, err := c.Affects(store)
+		if err != nil {
+			return nil, nil, err
+		}
+		if len(found) > 0 {
+			names = append(names, c.Name)
+		}
+		for _, name := range found {
+			states = append(states, plandiff.Owner(name))
+		}
+	}
+	slices.Sort(states)
+	return names, slices.Compact(states), nil
+}
+
+// stored implements plan.Stored.
+type stored struct {
+	definition plan.Definition
+	scan       func(name string) iter.Seq2[pebblestate.Row, error]
+}
+
+func (s stored) Schema(name string) (state.Schema, bool) {
+	for _, d := range s.definition.States {
+		if d.Schema.Name == name {
+			return d.Schema, true
+		}
+	}
+	return state.Schema{}, false
+}
+
+func (s stored) Keys(name string) iter.Seq2[[]byte, error] {
+	return func(yield func([]byte, error) bool) {
+		for row, err := range s.scan(name) {
+			if !yield(row.Key, err) {
+				return
+			}
+		}
+	}
+}
+
+// correctionInput stands for all input that an earlier release rejected and this one reads.
+const correctionInput = "readable-input"
+
+// CorrectionsFor names the corrections that can change the result of a recorded batch when this build computes it.
+func CorrectionsFor(p *plan.Plan, e *txstate.Entry) (names []string) {
+	if cmp.Or(e.Semantics, txstate.CurrentSemantics) >= txstate.CurrentSemantics {
+		return nil
+	}
+	if e.Counts.Rejected > 0 {
+		names = append(names, correctionInput)
+	}
+	for _, c := range p.Corrections {
+		if e.Semantics < c.Since {
+			names = append(names, c.Name)
+		}
+	}
+	return names
+}

@@ -1,0 +1,388 @@
+package deliver
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/remedy"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/sink"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// An external state is written through. The local store holds it like any other state and serves all reads, and an
+// external table receives each batch's changes before the batch commits. The table stores its point in the ledger, a
+// txid and the chain up to it. The local rows are authoritative, so a table at another point of the same history is
+// refilled from them.
+
+// table is the open table of an external state.
+type table struct {
+	target
+	rows sink.Table // the target's Sink
+	of   *plan.Outside
+	// stands is the point at which the table was found or left. It has been validated against the ledger.
+	stands sink.Progress
+}
+
+// openTables makes the tables and returns the highest epoch that one of them holds.
+func (c *Targets) openTables(ctx context.Context) (highest batch.Epoch, err error) {
+	for _, name := range c.cfg.Refill {
+		if !slices.ContainsFunc(c.cfg.Plan.Outside, func(o *plan.Outside) bool { return o.Schema.Name == name }) {
+			return 0, batch.NewError(batch.Permanent, batch.CodeConfiguration, "refill", fmt.Errorf("there is no external state %s", name), "name a state that is written through")
+		}
+	}
+	for _, o := range c.cfg.Plan.Outside {
+		t, err := openTable(o, c.cfg.Logger)
+		if err != nil {
+			return 0, err
+		}
+		c.outside = append(c.outside, t)
+		p, err := t.Progress(ctx)
+		if err != nil {
+			return 0, sinkError(t.name, err)
+		}
+		highest = max(highest, p.Epoch)
+	}
+	return highest, nil
+}
+
+func openTable(o *plan.Outside, log hclog.Logger) (*table, error) {
+	name := compute.OutsideName(o.Schema.Name)
+	out, err := o.Open(plan.Env{Logger: log.With("state", o.Schema.Name)})
+	if err != nil {
+		return nil, sinkError(name, err)
+	}
+	return &table{target: target{Sink: out, name: name}, rows: out, of: o}, nil
+}
+
+// point is a committed batch: what a table says of itself when it has all up to there.
+type point struct {
+	txid  batch.Txid
+	chain uint64
+}
+
+func (p point) is(q sink.Progress) bool { return p.txid == q.Txid && p.chain == q.Chain }
+
+// claimTables takes all tables over and brings them to where the store is, if that can be done without losing anything.
+func (c *Targets) claimTables(ctx context.Context, at compute.Head, snap *txstate.Snapshot, foreign func(batch.Txid) bool) error {
+	for _, t := range c.outside {
+		if err := t.claim(ctx, c.epoch); err != nil {
+			return err
+		}
+		name := t.of.Schema.Name
+		if slices.Contains(c.cfg.Refill, name) {
+			c.cfg.Logger.Info("the state's table is refilled, as requested", "state", name, "txid", uint64(at.Txid), "was", uint64(t.progress.Txid))
+			if err := c.refill(ctx, t, at); err != nil {
+				return err
+			}
+			continue
+		}
+		if c.startsOver(snap) && t.progress.Txid != 0 {
+			c.cfg.Logger.Warn("starting over: the state's table holds rows of another run of the pipeline, which are deleted", "state", name, "txid", uint64(t.progress.Txid))
+			if err := c.refill(ctx, t, at); err != nil {
+				return err
+			}
+			continue
+		}
+		// Digests cover the input of a fold, not its result, so they cannot show that this build computes the same rows.
+		if foreign(t.progress.Txid) {
+			c.cfg.Logger.Warn("the state's table holds an uncommitted batch of another build and is rolled back", "state", name, "txid", uint64(t.progress.Txid))
+			if err := c.refill(ctx, t, at); err != nil {
+				return err
+			}
+			continue
+		}
+		if err := c.align(ctx, t, at, t.pending(snap)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// pending tells whether the table stands at a batch that is recorded and hasn't committed.
+func (t *table) pending(snap *txstate.Snapshot) bool {
+	return slices.ContainsFunc(snap.Recorded, func(e txstate.Entry) bool { return e.Txid == t.progress.Txid })
+}
+
+// askTable compares a table with the store of a stopped pipeline, and changes neither.
+func askTable(ctx context.Context, o *plan.Outside, db Store, snap *txstate.Snapshot, log hclog.Logger) (sink.Progress, error) {
+	t, err := openTable(o, log)
+	if err != nil {
+		return sink.Progress{}, err
+	}
+	defer t.Close(ctx) //nolint:errcheck // it was only asked
+	if t.progress, err = t.Progress(ctx); err != nil {
+		return t.progress, sinkError(t.name, err)
+	}
+	if t.progress.Txid > 0 { // otherwise it may not have been made yet, and is the same to every store
+		_, err = t.compare(ctx, db, point{snap.Txid, snap.Chain}, t.pending(snap))
+	}
+	return t.progress, err
+}
+
+// align brings a claimed table to a committed point, or returns why it must not. pending means that the table may be
+// one batch ahead: that batch is retried, and is then compared with the table.
+func (c *Targets) align(ctx context.Context, t *table, at compute.Head, pending bool) error {
+	v, err := t.compare(ctx, c.cfg.Store(), point{at.Txid, at.Chain}, pending)
+	if err != nil {
+		return err
+	}
+	if v.refill != "" {
+		c.cfg.Logger.Warn("the state's table is filled from the store", "state", t.of.Schema.Name, "why", v.refill, "txid", uint64(at.Txid), "was", uint64(t.progress.Txid))
+		return c.refill(ctx, t, at)
+	}
+	t.stands = t.progress
+	return nil
+}
+
+// verdict says what a usable table needs before the run continues. refill is the reason to refill it, or empty.
+type verdict struct{ refill string }
+
+// compare holds what a table says of itself against the ledger.
+func (t *table) compare(ctx context.Context, db Store, at point, pending bool) (verdict, error) {
+	p, name := t.progress, t.of.Schema.Name
+	// A refill destroys what the table holds, so every remedy names it last.
+	refill := fmt.Sprintf("; to replace the table's rows with the store's, run `tridentd run FILE --refill %s`", remedy.Quote(name))
+	fail := func(code batch.Code, advice, format string, args ...any) (verdict, error) {
+		return verdict{}, sinkError(t.name, batch.NewError(batch.Permanent, code, "", fmt.Errorf(format, args...), advice+refill))
+	}
+	if pending && p.Txid == at.txid+1 {
+		return verdict{}, nil
+	}
+	if p.Txid > at.txid {
+		return fail(batch.CodeSinkAhead, remedy.FindStore, "the table holds txid %d, the store ends at txid %d", p.Txid, at.txid)
+	}
+	empty, err := t.rows.Empty(ctx)
+	if err != nil {
+		return verdict{}, sinkError(t.name, err)
+	}
+	switch {
+	case p.Txid == 0 && !empty:
+		return fail(batch.CodeSinkDiffers, "name another table", "the table has rows, but no progress record shows that they belong to this state; the store ends at txid %d", at.txid)
+	case p.Txid == 0 && at.txid == 0:
+		return verdict{}, nil
+	case p.Txid == 0:
+		return verdict{"it is new"}, nil
+	}
+	if empty {
+		rows, err := hasRows(ctx, db, name)
+		switch {
+		case err != nil:
+			return verdict{}, err
+		case rows && at.is(p): // otherwise it may have been empty at that txid
+			if refused, err := hasRefusals(ctx, db, name); err != nil || refused {
+				return verdict{"it is empty, and has refused rows before"}, err
+			}
+			return fail(batch.CodeSinkBehind, "restore the table from a backup", "the table says that it holds txid %d, and is empty; the store, at txid %d, has rows of the state", p.Txid, at.txid)
+		}
+	}
+	if at.is(p) {
+		return verdict{}, nil
+	}
+	same, changed, err := since(ctx, db, p, at, name)
+	switch {
+	case err != nil:
+		return verdict{}, err
+	case p.Txid == at.txid || !same:
+		return fail(batch.CodeSinkDiffers, remedy.FindStore,
+			"the table holds txid %d of another history, or of one that the ledger no longer has; the store ends at txid %d", p.Txid, at.txid)
+	case changed:
+		return verdict{"it is behind"}, nil
+	}
+	return verdict{}, nil
+}
+
+// since reports whether a table's point is in the store's history, and whether a later batch has changed the state.
+func since(ctx context.Context, db Store, p sink.Progress, at point, name string) (same, changed bool, err error) {
+	for e, err := range db.Store().Entries(ctx, p.Txid, at.txid) {
+		switch {
+		case err != nil:
+			return false, false, err
+		case e.Txid == p.Txid:
+			if e.Chain != p.Chain {
+				return false, false, nil
+			}
+			same = true
+		case !same:
+			return false, false, nil
+		case len(e.Migrated) > 0, slices.ContainsFunc(e.States, func(d txstate.StateDigest) bool { return d.State == name }):
+			return true, true, nil
+		}
+	}
+	return same, false, nil
+}
+
+// hasRefusals reports whether the ledger shows that a state's table has refused a row.
+func hasRefusals(ctx context.Context, db Store, name string) (bool, error) {
+	for e, err := range db.Store().Entries(ctx, 1, 0) {
+		if err != nil || slices.ContainsFunc(e.Refusals, func(r txstate.Refusal) bool { return r.State == name }) {
+			return err == nil, err
+		}
+	}
+	return false, nil
+}
+
+func hasRows(ctx context.Context, db Store, name string) (bool, error) {
+	snap, err := db.Snapshot()
+	if err != nil {
+		return false, err
+	}
+	defer snap.Close() //nolint:errcheck // it only reads
+	for _, err := range snap.Scan(ctx, name, nil, nil) {
+		return err == nil, err
+	}
+	return false, nil
+}
+
+// refill makes a table's rows those of the store, which is at a point.
+func (c *Targets) refill(ctx context.Context, t *table, at compute.Head) error {
+	snap, err := c.cfg.Store().Snapshot()
+	if err != nil {
+		return err
+	}
+	defer snap.Close() //nolint:errcheck // it only reads
+	if snap.Txid() != at.Txid {
+		panic(fmt.Sprintf("exec: state %s is to be filled at txid %d, the store is at txid %d", t.of.Schema.Name, at.Txid, snap.Txid()))
+	}
+	r := sink.Refill{Progress: sink.Progress{Txid: at.Txid, Epoch: c.epoch, Chain: at.Chain}}
+	if r.Keep, err = c.keeps(ctx, at, snap, t.of); err != nil {
+		return c.cfg.Program.Located(err, at.Txid)
+	}
+	r.Rows = tableRows(ctx, snap, t.of.Schema)
+	if c.cfg.Program.OnBad != plan.Stop {
+		r.Refused = func(key []byte, cause string) {
+			c.cfg.Logger.Warn("the table refuses a row of the state and is filled without it",
+				"state", t.of.Schema.Name, "key", string(key), "cause", cause)
+		}
+	}
+	t.claimed = false
+	if err := t.rows.Refill(ctx, r); err != nil {
+		return sinkError(t.name, err)
+	}
+	t.claimed, t.progress, t.stands = true, r.Progress, r.Progress
+	return nil
+}
+
+// keeps says for a refill which rows the table keeps though the store has dropped them: those of windows that began before this time. No batch behind the
+// committed one, such as an attempt that the table took and the store didn't, can have written to any of these: they have closed.
+func (c *Targets) keeps(ctx context.Context, head compute.Head, snap *pebblestate.Snapshot, o *plan.Outside) (int64, error) {
+	if o.Expires || snap.Txid() == 0 {
+		return sink.NoTimestamp, nil
+	}
+	first, ok := firstOpen(c.cfg.Plan, head, o.Schema.Name)
+	if !ok {
+		return sink.NoTimestamp, nil
+	}
+	for row, err := range snap.Scan(ctx, o.Schema.Name, nil, nil) {
+		if err != nil {
+			return 0, err
+		}
+		start, _, err := value.DecodeKey(row.Key)
+		if err != nil {
+			return 0, batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "refill", fmt.Errorf("state %s, key %x: %w", o.Schema.Name, row.Key, err), remedy.Restore)
+		}
+		first = min(first, start.Nanos())
+		break
+	}
+	return time.Unix(0, first).Truncate(time.Second).UnixNano(), nil
+}
+
+// firstOpen is the earliest start of a window that the next batch may write to; ok is false if the state has no windows in time, or none has closed.
+func firstOpen(p *plan.Plan, head compute.Head, name string) (start int64, ok bool) {
+	for _, e := range p.Exchanges {
+		st := e.State
+		if e.Output != nil && e.Output.Schema.Name == name {
+			st = e.Output
+		}
+		if st == nil || st.Schema.Name != name || st.Schema.Window == nil && st.Gap == 0 {
+			continue
+		}
+		mark := head.Times.Least(e.State.TimeSources)
+		if e.State.Clock == plan.ClockBatch {
+			mark = head.Clock.UnixNano()
+		}
+		switch {
+		case mark == txstate.NoTime:
+			return 0, false
+		case st.Schema.Window == nil:
+			return mark - st.Gap, true
+		}
+		l := st.Schema.Window.Layout()
+		return slices.Min(l.Starts([]int64{mark}, mark)), true
+	}
+	return 0, false
+}
+
+// drops adds the rows of windows that the batch drops, none of which it writes to, for a table that wants them gone, too. The store is at the batch before.
+func (c *Targets) drops(ctx context.Context, res *compute.Result, o *plan.Outside, out *sink.Output) error {
+	set := res.SetOf(o.Schema.Name)
+	if !o.Expires || set == nil || len(set.DropWindows) == 0 {
+		return nil
+	}
+	snap, err := c.cfg.Store().Snapshot()
+	if err != nil {
+		return err
+	}
+	defer snap.Close() //nolint:errcheck // it only reads
+	w := newRowsOut(o.Schema)
+	for _, start := range set.DropWindows {
+		for row, err := range snap.Scan(ctx, o.Schema.Name, start, enc.PrefixEnd(start)) {
+			if err == nil {
+				err = w.add(len(w.buffer.Records), row.Key, nil)
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+	part := sink.Part{Partition: batch.Partition{Source: o.Schema.Name, Number: int32(c.cfg.Program.Shards)}, Records: w.take()}
+	if len(part.Records) > 0 {
+		out.Parts, out.Count = append(slices.Clip(out.Parts), part), out.Count+int64(len(part.Records))
+	}
+	return nil
+}
+
+// offer says which outside states a batch is still to be given to: those whose tables don't hold it. They stand at the batch before then.
+func (c *Targets) offer(ctx context.Context, at compute.Head, res *compute.Result, chain uint64) ([]delivery, error) {
+	var all []delivery
+	for i, t := range c.outside {
+		if !t.claimed {
+			if err := t.claim(ctx, c.epoch); err != nil {
+				return nil, err
+			}
+		}
+		next := point{res.Job.Txid, chain}
+		switch p := t.progress; {
+		case next.is(p):
+			c.cfg.Logger.Info("the state's table holds the batch already", "state", t.of.Schema.Name, "txid", uint64(res.Job.Txid))
+			t.stands = p
+			continue
+		case p.Txid == res.Job.Txid:
+			// It was given the batch as it was before: read from other ranges, or made by another pipeline. That never committed.
+			c.cfg.Logger.Warn("the state's table holds an uncommitted attempt of the batch and is rolled back to the previous batch", "state", t.of.Schema.Name, "txid", uint64(res.Job.Txid))
+			if err := c.refill(ctx, t, at); err != nil {
+				return nil, err
+			}
+		case p.Txid != t.stands.Txid || p.Chain != t.stands.Chain:
+			if err := c.align(ctx, t, at, false); err != nil {
+				return nil, err
+			}
+		}
+		out := *res.Changes[i] // a repeated commit begins with the same
+		out.Epoch, out.Chain = c.epoch, chain
+		if err := c.drops(ctx, res, t.of, &out); err != nil {
+			return nil, err
+		}
+		all = append(all, delivery{&t.target, withoutRefused(&out, t.of.Schema.Name, res.Job.Refusals()), t})
+	}
+	return all, nil
+}

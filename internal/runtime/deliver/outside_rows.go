@@ -1,0 +1,125 @@
+package deliver
+
+import (
+	"context"
+	"iter"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/query"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/sink"
+	"github.com/tridentd/tridentd/state"
+)
+
+// tableRows iterates over all rows of a state, as tables take them.
+func tableRows(ctx context.Context, snap *pebblestate.Snapshot, s state.Schema) iter.Seq2[*sink.Record, error] {
+	return func(yield func(*sink.Record, error) bool) {
+		w := newRowsOut(s)
+		for row, err := range snap.Scan(ctx, s.Name, nil, nil) {
+			if err == nil {
+				err = w.add(0, row.Key, row.Value)
+			}
+			if err != nil {
+				yield(&sink.Record{}, err)
+				return
+			}
+			if !yield(&w.take()[0], nil) {
+				return
+			}
+		}
+	}
+}
+
+// rowsOut encodes the rows of a state as the records of a sink.Table.
+type rowsOut struct {
+	schema state.Schema
+	names  [][]byte // by column: what precedes its value in a JSON object
+	row    []value.Value
+	text   []byte
+	buffer sink.Buffer
+}
+
+func newRowsOut(s state.Schema) *rowsOut {
+	w := &rowsOut{schema: s}
+	separator := byte('{')
+	for _, c := range query.Columns(s) {
+		w.names = append(w.names, append(value.AppendJSON([]byte{separator}, value.StringOf(c.Name)), ':'))
+		separator = ','
+	}
+	return w
+}
+
+// add appends the record of a row to the buffer. A nil value deletes the row.
+func (w *rowsOut) add(offset int, key, val []byte) (err error) {
+	if val == nil {
+		w.row, err = query.Key(w.schema, key)
+	} else {
+		w.row, err = query.Decode(w.row[:0], w.schema, key, val)
+	}
+	if err != nil {
+		return err
+	}
+	w.text = w.appendObject(w.text[:0], w.row[:min(len(w.schema.Key), len(w.row))])
+	r, n := sink.Record{Offset: int64(offset), Timestamp: sink.NoTimestamp, Key: w.text}, len(w.text)
+	if val != nil {
+		w.text = w.appendObject(w.text, w.row)
+		r.Value = w.text[n:]
+	}
+	w.buffer.Add(r)
+	return nil
+}
+
+// take returns the records that were added since the last call.
+func (w *rowsOut) take() []sink.Record {
+	records := w.buffer.Records
+	w.buffer.Records = records[len(records):]
+	return slices.Clip(records)
+}
+
+// appendObject appends the leading columns of a row.
+func (w *rowsOut) appendObject(dst []byte, row []value.Value) []byte {
+	if len(row) == 0 {
+		dst = append(dst, '{')
+	}
+	for i, v := range row {
+		dst = value.AppendJSON(append(dst, w.names[i]...), v)
+	}
+	return append(dst, '}')
+}
+
+// Changes converts a batch's writes into the rows for each of Plan.Outside.
+func Changes(p *plan.Plan, res *compute.Result) ([]*sink.Output, error) {
+	all := make([]*sink.Output, len(p.Outside))
+	for i, o := range p.Outside {
+		name := o.Schema.Name
+		out := &sink.Output{Txid: res.Job.Txid, Time: res.Job.Time}
+		all[i] = out
+		set := res.SetOf(name)
+		if set == nil {
+			continue
+		}
+		w := newRowsOut(o.Schema)
+		for shard, writes := range set.Shards {
+			w.buffer.Records = make([]sink.Record, 0, len(writes))
+			for j := range writes {
+				wr := &writes[j]
+				if wr.Op == state.Delete && !o.Expires && res.Expired[name][string(wr.Key)] {
+					continue
+				}
+				if err := w.add(j, wr.Key, wr.Value); err != nil {
+					return nil, err
+				}
+			}
+			part := sink.Part{Partition: batch.Partition{Source: name, Number: int32(shard)}, Records: w.take()}
+			if len(part.Records) > 0 {
+				out.Parts = append(out.Parts, part)
+				out.Count += int64(len(part.Records))
+			}
+		}
+	}
+	return all, nil
+}

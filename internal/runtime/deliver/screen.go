@@ -1,0 +1,164 @@
+package deliver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/sink"
+	"github.com/tridentd/tridentd/sink/deadletter"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// RefusedError is the error of a delivery in which a target has refused rows. No target has committed anything in it.
+type RefusedError struct {
+	Target string
+	Rows   []txstate.Refusal
+}
+
+func (e *RefusedError) Error() string {
+	return fmt.Sprintf("%s refuses %d rows: %s", e.Target, len(e.Rows), e.Rows[0].Cause)
+}
+
+// firstSearch is how many refusals the first search of a batch looks for. Each further search doubles the total, so a
+// batch far over the dead-letter limit fails early and no batch needs many searches.
+const firstSearch = 1024
+
+// tolerant reports whether any row can be rejected without stopping the pipeline.
+func (c *Targets) tolerant() bool {
+	return slices.ContainsFunc(c.cfg.Plan.Sources, func(s *plan.Source) bool { return s.OnBad != plan.Stop })
+}
+
+// screens reports whether the target's refusals follow the policy for bad records. A refused dead letter has nowhere
+// to go and stops the pipeline.
+func (t *target) screens() bool {
+	_, ok := t.Sink.(sink.Screener)
+	return ok && t.name != plan.DeadLettersSink
+}
+
+// MayAmend reports whether a batch of this run can be amended.
+func (c *Targets) MayAmend() bool {
+	return c.tolerant() && (slices.ContainsFunc(c.sinks, (*target).screens) ||
+		slices.ContainsFunc(c.outside, func(t *table) bool { return t.screens() }))
+}
+
+// prepare prepares a delivery, or returns a *RefusedError.
+func (c *Targets) prepare(ctx context.Context, d delivery, j *compute.Job) error {
+	d.claimed = false // unless the call succeeds
+	var found []sink.Refusal
+	var err error
+	switch {
+	case !d.screens():
+		err = d.Prepare(ctx, d.out)
+	case c.tolerant():
+		found, err = d.Sink.(sink.Screener).Screen(ctx, d.out, max(firstSearch, len(j.Refusals())))
+	default:
+		found, err = d.Sink.(sink.Screener).Screen(ctx, d.out, 1)
+	}
+	if err != nil {
+		return sinkError(d.name, err)
+	}
+	if d.claimed = true; len(found) == 0 {
+		return nil
+	}
+	rows := d.identify(found, compute.ByOutlet(j.Refusals()))
+	if len(rows) != len(found) {
+		return sinkError(d.name, batch.NewError(batch.Permanent, batch.CodeUserError, "",
+			errors.New("its refusals are not ascending positions in the batch"), "fix the sink's method Screen"))
+	}
+	return &RefusedError{Target: d.name, Rows: rows}
+}
+
+// identify converts positions in a delivery's output to the ledger's form. earlier holds the refusals that the output
+// already lacks.
+func (d delivery) identify(found []sink.Refusal, earlier map[compute.Outlet][]txstate.Refusal) (rows []txstate.Refusal) {
+	first := 0 // the position of the part's first record
+	for _, part := range d.out.Parts {
+		missing, skipped := earlier[compute.Outlet{Sink: d.name, Task: part.Partition}], 0
+		for last := -1; len(found) > 0; found = found[1:] {
+			i := found[0].Index - first
+			if i <= last || i >= len(part.Records) {
+				break
+			}
+			last = i
+			r, row := &part.Records[i], txstate.Refusal{Cause: deadletter.ShortCause(found[0].Cause)}
+			if d.table != nil {
+				row.State, row.Key, row.Value = d.table.of.Schema.Name, string(r.Key), string(r.Value)
+			} else {
+				for skipped < len(missing) && missing[skipped].Index <= int64(i+skipped) {
+					skipped++
+				}
+				row.Sink, row.Task, row.Index, row.Digest = d.name, part.Partition, int64(i+skipped), compute.RecordDigest(r)
+			}
+			rows = append(rows, row)
+		}
+		first += len(part.Records)
+	}
+	return rows
+}
+
+// ReopenLetters makes sure that the dead-letter target can still take the letters of an amended batch. It commits last,
+// so it holds the batch only if the refusing database has lost a commit or an earlier release delivered the batch.
+func (c *Targets) ReopenLetters(ctx context.Context, head compute.Head, res *compute.Result, refused *RefusedError) error {
+	for i, t := range c.sinks {
+		out := res.Outputs[i]
+		if t.name != plan.DeadLettersSink || out == nil {
+			continue
+		}
+		if !t.claimed {
+			if err := t.claim(ctx, c.epoch); err != nil {
+				return err
+			}
+		}
+		switch {
+		case t.progress.Txid != out.Txid || t.progress.Chain == out.Chain:
+		case t.repeats():
+			t.recall(head.Given[i], c.epoch)
+			t.claimed = false
+		default:
+			return sinkError(refused.Target, batch.NewError(batch.Permanent, batch.CodeBadRecord, "",
+				fmt.Errorf("%s; the batch's dead letters are already published, so none can be added", refused.Rows[0].Cause),
+				"change the table so that it accepts the batch, and start again"))
+		}
+	}
+	return nil
+}
+
+// withoutRefused returns the changes of an external state as its table receives them. A row that the table has refused
+// is deleted instead, so that readers never see an outdated value. A refused deletion is left out. A table that
+// would lose other data with the row fails instead of refusing it.
+func withoutRefused(out *sink.Output, state string, all []txstate.Refusal) *sink.Output {
+	type change struct {
+		key     string
+		deletes bool
+	}
+	refused := map[change]bool{}
+	for _, r := range all {
+		if r.State == state {
+			refused[change{r.Key, r.Value == ""}] = true
+		}
+	}
+	if len(refused) == 0 {
+		return out
+	}
+	kept := *out
+	kept.Parts, kept.Count = nil, 0
+	for _, part := range out.Parts {
+		records := make([]sink.Record, 0, len(part.Records))
+		for _, r := range part.Records {
+			if refused[change{string(r.Key), false}] {
+				r.Value = nil
+			}
+			if r.Value != nil || !refused[change{string(r.Key), true}] {
+				records = append(records, r)
+			}
+		}
+		kept.Parts = append(kept.Parts, sink.Part{Partition: part.Partition, Records: records})
+		kept.Count += int64(len(records))
+	}
+	return &kept
+}

@@ -1,0 +1,299 @@
+package deliver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/remedy"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/sink"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// target is an open sink and its last known progress. After any error it counts as unclaimed, and the next claim
+// resolves a commit of unknown outcome.
+type target struct {
+	sink.Sink
+	name     string
+	progress sink.Progress // as the target holds it; valid if claimed
+	claimed  bool          // no failure since the last Claim
+}
+
+// openSinks makes the sinks and returns the highest epoch that a target holds.
+func (c *Targets) openSinks(ctx context.Context) (batch.Epoch, error) {
+	var highest batch.Epoch
+	for _, s := range c.cfg.Plan.Sinks {
+		out, err := s.Open(plan.Env{Logger: c.cfg.Logger.With("sink", s.Name)})
+		if err != nil {
+			return 0, sinkError(s.Name, err)
+		}
+		t := &target{Sink: out, name: s.Name}
+		c.sinks = append(c.sinks, t)
+		if t.repeats() && !s.AtLeastOnce {
+			return 0, sinkError(s.Name, batch.NewError(batch.Permanent, batch.CodeConfiguration, "",
+				errors.New("it is at least once, but its target does not declare that"), "give the target a method AtLeastOnce() bool that returns true"))
+		}
+		p, err := out.Progress(ctx)
+		if err != nil {
+			return 0, sinkError(s.Name, err)
+		}
+		highest = max(highest, p.Epoch)
+	}
+	return highest, nil
+}
+
+// ordered is a sink whose destination can have constraints that involve the destinations of other sinks.
+type ordered interface {
+	CommitsBetween(earlier, later []sink.Sink)
+}
+
+// announceOrder tells the sinks and external states in which order deliver commits them. Dead letters are left out.
+func (c *Targets) announceOrder() {
+	var all []sink.Sink
+	for _, t := range c.sinks {
+		if t.name != plan.DeadLettersSink {
+			all = append(all, t.Sink)
+		}
+	}
+	for _, t := range c.outside {
+		all = append(all, t.Sink)
+	}
+	for i, s := range all {
+		if o, ok := s.(ordered); ok {
+			o.CommitsBetween(all[:i:i], all[i+1:])
+		}
+	}
+}
+
+// claimSinks takes all targets over and holds what they say of themselves against the store.
+func (c *Targets) claimSinks(ctx context.Context, head compute.Head, snap *txstate.Snapshot) error {
+	for i, t := range c.sinks {
+		t.recall(head.Given[i], c.epoch)
+		if err := t.claim(ctx, c.epoch); err != nil {
+			return err
+		}
+		if c.startsOver(snap) && t.progress.Txid != 0 {
+			c.cfg.Logger.Warn("starting over: the sink's target holds output of another run of the pipeline, which is left unchanged", "sink", t.name, "txid", uint64(t.progress.Txid))
+			t.claimed = false
+			if err := t.Forget(ctx); err != nil {
+				return sinkError(t.name, err)
+			}
+			t.claimed, t.progress = true, sink.Progress{Epoch: c.epoch}
+		}
+		if err := t.agrees(head.Given[i], snap); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// recall tells a sink whose target keeps no progress what the store says that it was given.
+func (t *target) recall(g compute.Given, epoch batch.Epoch) {
+	if r, ok := t.Sink.(*sink.Repeating); ok {
+		r.Recall(g.Progress(epoch))
+	}
+}
+
+// repeats tells whether a crash may have the target take a batch again.
+func (t *target) repeats() bool {
+	_, ok := t.Sink.(*sink.Repeating)
+	return ok
+}
+
+func (t *target) claim(ctx context.Context, epoch batch.Epoch) error {
+	p, err := t.Claim(ctx, epoch)
+	if err != nil {
+		return sinkError(t.name, err)
+	}
+	t.progress, t.claimed = p, true
+	return nil
+}
+
+const (
+	aheadRemedy = "pass the directory in which the pipeline last ran with --data, or restore a savepoint up to that " +
+		"txid (savepoint restore --to-txid); to write all output again, move the data directory away and run " +
+		"`tridentd run FILE --fresh`; to write only what follows, give the sink another name"
+	behindRemedy = "if the target was emptied or its progress has expired, write all output again: " + remedy.StartOver +
+		"; to write only what follows, give the sink another name"
+)
+
+// agrees holds a target's progress against what the store says that the sink was given, and against the batches that were recorded
+// and have not committed.
+func (t *target) agrees(g compute.Given, snap *txstate.Snapshot) error {
+	fail := func(code batch.Code, advice, format string, args ...any) error {
+		return sinkError(t.name, batch.NewError(batch.Permanent, code, "", fmt.Errorf(format, args...), advice))
+	}
+	p := t.progress
+	switch {
+	case p.Txid == g.Txid && p.Chain == g.Chain:
+		return nil
+	case p.Txid == g.Txid:
+		return fail(batch.CodeSinkDiffers, aheadRemedy, "the target holds txid %d of another history: digest %016x, the store's is %016x", p.Txid, p.Chain, g.Chain)
+	case p.Txid < g.Txid && p.Txid == 0:
+		return fail(batch.CodeSinkBehind, behindRemedy, "it was sent the output up to txid %d, but its target has no record of that", g.Txid)
+	case p.Txid < g.Txid:
+		return fail(batch.CodeSinkBehind, behindRemedy, "it was sent the output up to txid %d, but its target only holds it up to txid %d", g.Txid, p.Txid)
+	case slices.ContainsFunc(snap.Recorded, func(e txstate.Entry) bool { return e.Txid == p.Txid }):
+		return nil // settled when the batch comes again
+	case p.Txid > snap.Txid:
+		return fail(batch.CodeSinkAhead, aheadRemedy, "the target holds txid %d, the store ends at txid %d", p.Txid, snap.Txid)
+	}
+	return fail(batch.CodeSinkDiffers, aheadRemedy, "the target holds txid %d of another history: according to the store, that batch had no output for it", p.Txid)
+}
+
+// delivery is what one target still has to take of a batch.
+type delivery struct {
+	*target
+	out   *sink.Output
+	table *table // nil for a sink
+}
+
+// rank orders the deliveries of a batch.
+//
+// At-least-once targets come first, because they find out only by sending whether the output is accepted. A batch that
+// one of them rejects is then in no other target and can be abandoned. Dead letters come last, because any other target
+// can add to them until it has committed.
+func (d delivery) rank() int {
+	switch {
+	case d.repeats():
+		return 0
+	case d.name == plan.DeadLettersSink:
+		return 2
+	}
+	return 1
+}
+
+// Deliver sends a recorded batch to all sinks and external states. It prepares all of them, then commits them one by
+// one, and skips those that already hold the batch. chain is the ledger's chain including the batch.
+// If a target refuses rows, it commits nothing and returns a *RefusedError.
+func (c *Targets) Deliver(ctx context.Context, head compute.Head, res *compute.Result, chain uint64) error {
+	all, err := c.outputs(ctx, head, res)
+	if err != nil {
+		return err
+	}
+	tables, err := c.offer(ctx, head, res, chain)
+	if err != nil {
+		return err
+	}
+	all = append(all, tables...)
+	slices.SortStableFunc(all, func(a, b delivery) int { return a.rank() - b.rank() })
+	var prepared []delivery
+	undo := func(err error) error {
+		for _, d := range prepared {
+			if aerr := d.Abort(ctx); aerr != nil {
+				c.cfg.Logger.Debug("an abort failed", "sink", d.name, "error", aerr)
+				d.claimed = false
+			}
+		}
+		return err
+	}
+	for _, d := range all {
+		if err := c.prepare(ctx, d, res.Job); err != nil {
+			return undo(err)
+		}
+		prepared = append(prepared, d)
+	}
+	for len(prepared) > 0 {
+		d := prepared[0]
+		prepared = prepared[1:]
+		d.claimed = false
+		if err := d.Commit(ctx); err != nil {
+			return undo(sinkError(d.name, err))
+		}
+		d.claimed, d.progress = true, sink.Progress{Txid: d.out.Txid, Epoch: d.out.Epoch, Chain: d.out.Chain}
+		if d.table != nil {
+			d.table.stands = d.progress
+		}
+	}
+	return nil
+}
+
+// outputs says which sinks a batch has something for that their targets don't hold.
+func (c *Targets) outputs(ctx context.Context, head compute.Head, res *compute.Result) ([]delivery, error) {
+	var all []delivery
+	for i, t := range c.sinks {
+		out := res.Outputs[i]
+		if out == nil {
+			continue
+		}
+		if !t.claimed {
+			if err := t.claim(ctx, c.epoch); err != nil {
+				return nil, err
+			}
+		}
+		out.Epoch = c.epoch
+		before := head.Given[i]
+		switch p := t.progress; {
+		case p.Txid == out.Txid && p.Chain == out.Chain:
+			c.cfg.Logger.Info("the sink's target holds the batch already", "sink", t.name, "txid", uint64(out.Txid))
+			continue
+		case p.Txid == out.Txid:
+			return nil, sinkError(t.name, batch.NewError(batch.Permanent, batch.CodeSinkDiffers, "",
+				fmt.Errorf("the target holds txid %d with different output: digest %016x, this attempt has %016x", p.Txid, p.Chain, out.Chain),
+				"start the pipeline as it was when that output was written (file, program, build), until the batch has committed; then change it"))
+		case p.Txid != before.Txid || p.Chain != before.Chain:
+			return nil, sinkError(t.name, batch.NewError(batch.Permanent, batch.CodeSinkDiffers, "",
+				fmt.Errorf("the target holds txid %d with digest %016x, where it was left at txid %d with digest %016x", p.Txid, p.Chain, before.Txid, before.Chain),
+				"make sure that only one process runs the pipeline and that nothing else changes its progress, then start again"))
+		}
+		all = append(all, delivery{target: t, out: out})
+	}
+	return all, nil
+}
+
+// sinkError says which sink failed.
+func sinkError(name string, err error) error {
+	e, ok := errors.AsType[*batch.Error](err)
+	if !ok {
+		e = batch.NewError(batch.Transient, batch.CodeOf(err), "", err, "")
+	}
+	c := *e
+	if c.Op = name; !strings.HasPrefix(name, compute.OutsideName("")) {
+		c.Op = "sink " + name
+	}
+	return &c
+}
+
+// RollBack makes sure that no target is ahead of the last commit.
+func (c *Targets) RollBack(ctx context.Context, to compute.Head) error {
+	for _, t := range c.sinks {
+		if t.progress.Txid > to.Txid {
+			return c.cfg.Program.Located(sinkError(t.name, batch.NewError(batch.Permanent, batch.CodeSinkAhead, "",
+				errors.New("the target holds the batch, which can't be rolled back"),
+				"run the pipeline as it is until the batch has committed")), t.progress.Txid)
+		}
+	}
+	for _, t := range c.outside {
+		if t.progress.Txid > to.Txid {
+			if err := c.refill(ctx, t, to); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// AdviseAbandon extends the remedy of a target's permanent refusal of a recorded batch. It names the command abandon
+// only if that would succeed.
+func (c *Targets) AdviseAbandon(err error, txid batch.Txid) error {
+	e, ok := errors.AsType[*batch.Error](err)
+	if !ok || e.Kind != batch.Permanent ||
+		e.Code != batch.CodeBadRecord && e.Code != batch.CodeBatchTooLarge && e.Code != batch.CodeDeadLetters {
+		return err
+	}
+	advised := *e
+	for _, t := range c.sinks {
+		if t.progress.Txid == txid && !t.repeats() {
+			advised.Remedy += "; sink " + t.name + " already holds the batch, so the pipeline cannot change until it has committed"
+			return &advised
+		}
+	}
+	advised.Remedy += "; the batch is recorded and is retried unchanged, so before you change the pipeline, drop it with " +
+		"`tridentd abandon FILE`"
+	return &advised
+}

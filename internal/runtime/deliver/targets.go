@@ -1,0 +1,107 @@
+package deliver
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// Options says how a run treats sinks and external states.
+type Options struct {
+	// Deliver opens the plan's sinks and external states and delivers each batch to them before it commits. Each batch
+	// must then be recorded and committed individually. Without Deliver, output is only digested.
+	Deliver bool
+	// Fresh lets a pipeline start over although a sink holds its output. It empties the tables of external states.
+	Fresh bool
+	// Refill names the external states whose tables are overwritten with the local state at the start.
+	Refill []string
+	// ApproveOverwrite, if set, is called before Fresh or Refill destroys rows that the store does not hold.
+	ApproveOverwrite func([]Overwrite) error
+}
+
+// Store is the part of a pebblestate.DB that targets are compared with and refilled from.
+type Store interface {
+	Snapshot() (*pebblestate.Snapshot, error)
+	Store() txstate.Store
+}
+
+// Config configures targets.
+type Config struct {
+	Options
+	Plan    *plan.Plan
+	Program *compute.Program
+	// Store returns the local store. It is called for each use, because a store can be reopened.
+	Store  func() Store
+	Logger hclog.Logger
+}
+
+// Targets are the sinks and the tables of external states of one run. Its methods must not be called concurrently,
+// except for those that only report which targets there are.
+type Targets struct {
+	cfg     Config
+	epoch   batch.Epoch
+	sinks   []*target // as Plan.Sinks
+	outside []*table  // as Plan.Outside
+}
+
+// New returns targets that are not open yet.
+func New(cfg Config) *Targets { return &Targets{cfg: cfg} }
+
+// Open opens the targets, if the options say to deliver, and returns the highest epoch that one of them holds.
+func (c *Targets) Open(ctx context.Context) (batch.Epoch, error) {
+	if !c.cfg.Deliver {
+		return 0, nil
+	}
+	ofSinks, err := c.openSinks(ctx)
+	if err != nil {
+		return 0, err
+	}
+	ofTables, err := c.openTables(ctx)
+	if err != nil {
+		return 0, err
+	}
+	c.announceOrder()
+	return max(ofSinks, ofTables), nil
+}
+
+// Claim takes the targets over with the epoch of snap, and validates them against the store, whose last commit is
+// head. foreign reports whether another build or plan text has recorded a batch that is not committed.
+func (c *Targets) Claim(ctx context.Context, head compute.Head, snap *txstate.Snapshot, foreign func(batch.Txid) bool) error {
+	c.epoch = snap.Epoch
+	if err := c.approveOverwrites(ctx, snap); err != nil {
+		return err
+	}
+	if err := c.claimSinks(ctx, head, snap); err != nil {
+		return err
+	}
+	return c.claimTables(ctx, head, snap, foreign)
+}
+
+// Amends reports whether an amendment can change what the sink with the given name receives.
+func (c *Targets) Amends(name string) bool {
+	return name == plan.DeadLettersSink ||
+		slices.ContainsFunc(c.sinks, func(t *target) bool { return t.name == name && t.screens() })
+}
+
+// Any reports whether batches go to external targets.
+func (c *Targets) Any() bool { return len(c.sinks)+len(c.outside) > 0 }
+
+// Close closes the targets that are open.
+func (c *Targets) Close(ctx context.Context) error {
+	var errs []error
+	for _, t := range c.sinks {
+		errs = append(errs, t.Close(ctx))
+	}
+	for _, t := range c.outside {
+		errs = append(errs, t.Close(ctx))
+	}
+	return errors.Join(errs...)
+}

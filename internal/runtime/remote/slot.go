@@ -1,0 +1,159 @@
+package remote
+
+import (
+	"context"
+	"errors"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/base/pool"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/state"
+)
+
+// Worker is what the slots of one process share: sources, static tables, buffers and the limit on parallelism.
+type Worker struct {
+	cfg      WorkerConfig
+	stages   *compute.Stages // the template for those of the slots
+	homes    map[string]func(key []byte) int
+	received pool.List[*plan.Deltas]
+	buffers  bufferUse
+
+	opening pool.Permits // held while readers is read or filled
+	readers []emitter.Emitter
+
+	loading pool.Permits            // held while tables is read or filled
+	tables  []*compute.TableVersion // the latest version of each that a batch has used
+}
+
+// WorkerConfig configures a Worker.
+type WorkerConfig struct {
+	Plan   *plan.Plan
+	Stages compute.Config // without a store, which each slot has for itself
+	Logger hclog.Logger
+	// NewEmitter returns an emitter of a source that is not open yet.
+	NewEmitter func(*plan.Source) (emitter.Emitter, error)
+	// AskTable passes a request to the master's Dispatcher.ServeTable.
+	AskTable func(ctx context.Context, request []byte) ([]byte, error)
+}
+
+// NewWorker returns a worker. It opens a source when the first range of it is read.
+func NewWorker(cfg WorkerConfig) *Worker {
+	w := &Worker{
+		cfg: cfg, homes: compute.Homes(cfg.Plan, cfg.Stages.Program.Shards),
+		opening: make(pool.Permits, 1), readers: make([]emitter.Emitter, len(cfg.Plan.Sources)),
+		loading: make(pool.Permits, 1), tables: make([]*compute.TableVersion, len(cfg.Plan.Statics)),
+	}
+	w.stages = compute.NewStages(cfg.Stages, w.read)
+	return w
+}
+
+// read is a compute.RangeReader.
+func (w *Worker) read(ctx context.Context, source int, r batch.Range, yield func(*batch.Chunk) error) error {
+	em, err := w.reader(ctx, source)
+	if err != nil {
+		return err
+	}
+	return em.Read(ctx, r, yield)
+}
+
+func (w *Worker) reader(ctx context.Context, source int) (emitter.Emitter, error) {
+	if err := w.opening.Acquire(ctx); err != nil {
+		return nil, err
+	}
+	defer w.opening.Release()
+	if em := w.readers[source]; em != nil {
+		return em, nil
+	}
+	em, err := w.cfg.NewEmitter(w.cfg.Plan.Sources[source])
+	if err != nil {
+		return nil, err
+	}
+	d, err := Distributed(em)
+	if err == nil {
+		err = d.OpenReader(ctx)
+	}
+	if err != nil {
+		return nil, errors.Join(err, em.Close(ctx))
+	}
+	w.readers[source] = em
+	return em, nil
+}
+
+// Close closes the sources. No step may be executing.
+func (w *Worker) Close(ctx context.Context) error {
+	var errs []error
+	for _, em := range w.readers {
+		if em != nil {
+			errs = append(errs, em.Close(ctx))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// Slot executes the master's calls on one slot's store. Its methods follow the actions of a protocol.Slot and are for
+// one goroutine. The functions that Step returns may run concurrently with them.
+type Slot struct {
+	stages  *compute.Stages
+	plan    *plan.Plan
+	program *compute.Program
+	worker  *Worker
+	number  int
+	runs    map[protocol.Run]*slotRun
+	wakes   map[string]int64 // the timer hints of the store
+}
+
+// Slot returns the executor of a slot whose rows are in db.
+func (w *Worker) Slot(number int, db compute.Store) *Slot {
+	return &Slot{
+		stages: w.stages.On(db), worker: w, plan: w.cfg.Plan, program: w.cfg.Stages.Program,
+		number: number, runs: map[protocol.Run]*slotRun{},
+	}
+}
+
+// StepFunc executes a call. It returns the body of the reply, and a frame or nil for each slot.
+type StepFunc func(ctx context.Context) (reply []byte, frames [][]byte, err error)
+
+// Step returns the function that executes a call.
+func (s *Slot) Step(x protocol.Execute) StepFunc {
+	r := s.runs[x.Call.Run]
+	if r == nil {
+		r = newSlotRun(s)
+		s.runs[x.Call.Run] = r
+	}
+	if x.Call.Kind != protocol.Read {
+		var earlier []*compute.Share
+		for _, run := range x.Over {
+			earlier = append(earlier, s.runs[run].share)
+		}
+		r.share.Follow(s.wakes, earlier)
+	}
+	return func(ctx context.Context) (reply []byte, frames [][]byte, err error) {
+		compute.Whole(func() { reply, frames, err = r.execute(ctx, x) })
+		return reply, frames, err
+	}
+}
+
+// Sets returns the write sets of a run that has executed its Prepare. They are valid until Release.
+func (s *Slot) Sets(run protocol.Run) []*state.WriteSet { return s.runs[run].sets }
+
+// Applied notes that the store holds a run's write sets. run is zero if they came from the journal.
+func (s *Slot) Applied(run protocol.Run) {
+	if s.wakes = nil; run != (protocol.Run{}) {
+		s.wakes = s.runs[run].leaves
+	}
+}
+
+// Release recycles the buffers of a run.
+func (s *Slot) Release(run protocol.Run) {
+	r := s.runs[run]
+	if r == nil {
+		return
+	}
+	delete(s.runs, run)
+	s.worker.recycle(r)
+}

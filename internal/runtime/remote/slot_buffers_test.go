@@ -1,0 +1,45 @@
+package remote
+
+import (
+	"testing"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+)
+
+func TestWorkerDropsItsBuffersAfterABacklog(t *testing.T) {
+	t.Parallel()
+	w := &Worker{stages: &compute.Stages{}}
+	var txid batch.Txid
+	begin := func(bytes int) *slotRun {
+		d, ok := w.received.Get()
+		if !ok {
+			d = new(plan.Deltas)
+		}
+		d.Reset(1)
+		if err := d.Add(nil, make([]byte, bytes)); err != nil {
+			t.Fatal(err)
+		}
+		j := &compute.Job{Batch: &batch.Batch{Txid: txid}}
+		return &slotRun{job: j, received: []*plan.Deltas{d}, generation: w.buffers.generation()}
+	}
+	first := begin(2 * minPeak)
+	w.recycle(first)
+	reusesFirst := func(bytes, batches int) bool {
+		for range batches {
+			txid++
+			w.recycle(begin(bytes))
+			w.recycle(begin(1)) // a slot with little to do
+		}
+		r := begin(2 * minPeak)
+		defer w.recycle(r)
+		return r.received[0] == first.received[0]
+	}
+	if !reusesFirst(minPeak, 2*quietBatches) || !reusesFirst(1, quietBatches-1) {
+		t.Error("a buffer that is needed was dropped")
+	}
+	if reusesFirst(1, quietBatches) {
+		t.Error("the buffer of the backlog was kept")
+	}
+}

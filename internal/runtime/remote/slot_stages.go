@@ -1,0 +1,258 @@
+package remote
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/state"
+)
+
+// slotRun is one slot's part of one run. Its steps execute one after the other.
+type slotRun struct {
+	*Slot
+	job   *compute.Job
+	share *compute.Share
+	// Once the run is prepared: its write sets, and the timer hints that it leaves.
+	sets   []*state.WriteSet
+	leaves map[string]int64
+
+	generation int // of the worker's buffers, when the run began
+
+	tasks    []compute.Task // that ran here
+	received []*plan.Deltas // from other slots
+	inputs   []exchangeInbox
+	closed   []state.Write // the rows of closing windows that this slot is to emit
+	frames   [][]byte      // of the current step, by slot
+}
+
+// exchangeInbox is what a slot has for an exchange that has not run yet.
+type exchangeInbox struct {
+	deltas []taskDeltas
+	// For a lookup: the keys that each slot has asked this one for, and the rows that this slot has asked for. The value of
+	// a row that is absent, or has not arrived yet, is nil.
+	asked [][][]byte
+	found compute.RowWriter
+}
+
+type taskDeltas struct {
+	id compute.TaskID
+	*plan.Deltas
+}
+
+func newSlotRun(s *Slot) *slotRun {
+	r := &slotRun{Slot: s, share: s.stages.NewShare(), generation: s.worker.buffers.generation()}
+	r.inputs = make([]exchangeInbox, len(s.plan.Exchanges))
+	for i, e := range s.plan.Exchanges {
+		if e.InOrder {
+			r.inputs[i].asked, r.inputs[i].found = make([][][]byte, s.plan.Cluster.Slots), compute.NewRowWriter(s.program.Shards)
+		}
+	}
+	return r
+}
+
+func (r *slotRun) slotOf(shard int) int { return shard % r.plan.Cluster.Slots }
+
+// execute takes the frames that a call has waited for, then runs its step.
+func (r *slotRun) execute(ctx context.Context, x protocol.Execute) (_ []byte, frames [][]byte, err error) {
+	for i, frame := range x.Frames {
+		if err := r.takeFrame(x.Call.Needs[i].From, frame); err != nil {
+			return nil, nil, malformed(err)
+		}
+	}
+	r.frames = make([][]byte, r.plan.Cluster.Slots)
+	in := enc.NewReader(x.Call.Body)
+	op := in.Byte()
+	if op == opJob {
+		if err := r.takeJob(ctx, in); err != nil {
+			return nil, nil, err
+		}
+		op = in.Byte()
+	}
+	var reply stepReply
+	switch op {
+	case opRead:
+		reply, err = r.read(ctx, in)
+	case opPrepare:
+		err = r.dropWindows(in)
+	default:
+		reply, err = r.compute(ctx, op, in)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	if x.Call.Kind == protocol.Prepare {
+		r.sets, r.leaves = r.share.Finish()
+	}
+	for i := range reply.Tasks {
+		r.route(&reply.Tasks[i])
+	}
+	r.tasks = append(r.tasks, reply.Tasks...)
+	frames, r.frames = r.frames, nil
+	return reply.append(nil), frames, nil
+}
+
+// takeJob reads the job, and loads its static tables.
+func (r *slotRun) takeJob(ctx context.Context, in *enc.Reader) error {
+	j, before, digests := readJob(in, r.worker.cfg.Logger)
+	if r.job = j; in.Err() != nil {
+		return malformed(in.Err())
+	}
+	r.share.Begin(j, before)
+	for i, digest := range digests {
+		table, err := r.worker.table(ctx, i, digest)
+		if err != nil {
+			return err
+		}
+		r.job.Tables = append(r.job.Tables, table)
+	}
+	return nil
+}
+
+// read runs the source stage over the slot's ranges.
+func (r *slotRun) read(ctx context.Context, in *enc.Reader) (reply stepReply, err error) {
+	indices := readInts(in, len(r.job.Ranges))
+	if err := in.Done(); err != nil {
+		return reply, malformed(err)
+	}
+	var ranges []batch.Range
+	for _, i := range indices {
+		ranges = append(ranges, r.job.Ranges[i])
+	}
+	reply.Tasks, err = r.share.RunRanges(ctx, ranges)
+	for k, i := range indices {
+		reply.Tasks[k].ID = compute.TaskID{N: i}
+	}
+	return reply, err
+}
+
+func (r *slotRun) compute(ctx context.Context, op byte, in *enc.Reader) (reply stepReply, err error) {
+	req := readExchangeRequest(in, r.plan)
+	if err := in.Done(); err != nil {
+		return reply, malformed(err)
+	}
+	switch op {
+	case opServe:
+		return reply, r.serve(ctx, req.Number)
+	case opEmit:
+		reply.Tasks, err = r.share.EmitClosed(ctx, req.Number, r.closed)
+		r.closed = nil
+	case opExchange:
+		reply, err = r.exchangeShards(ctx, &req)
+	default:
+		err = malformed(fmt.Errorf("step %d", op))
+	}
+	for i := range reply.Tasks {
+		reply.Tasks[i].ID = compute.TaskID{Stage: req.Number + 1, N: int(reply.Tasks[i].Partition.Number)}
+	}
+	return reply, err
+}
+
+// exchangeShards runs the slot's shards of an exchange, or its tasks of a lookup.
+func (r *slotRun) exchangeShards(ctx context.Context, req *exchangeRequest) (reply stepReply, err error) {
+	inbox := &r.inputs[req.Number]
+	slices.SortFunc(inbox.deltas, func(a, b taskDeltas) int { return a.id.Compare(b.id) })
+	deltas := make([]*plan.Deltas, len(req.senders))
+	if r.plan.Exchanges[req.Number].InOrder {
+		for _, d := range inbox.deltas {
+			n, _ := slices.BinarySearchFunc(req.senders, d.id, compute.TaskID.Compare)
+			deltas[n] = d.Deltas
+		}
+		reply.ShareOutput, err = r.share.RunLookups(ctx, req.Number, deltas, inbox.found)
+		return reply, err
+	}
+	for _, d := range inbox.deltas {
+		deltas = append(deltas, d.Deltas)
+	}
+	var closed [][]state.Write
+	owns := func(shard int) bool { return r.slotOf(shard) == r.number }
+	if reply.ShareOutput, closed, err = r.share.RunShards(ctx, req.Bounds, deltas, owns); err != nil {
+		return reply, err
+	}
+	for _, rows := range closed {
+		reply.closed += len(rows)
+		r.sendClosed(req.emitter, rows)
+	}
+	return reply, nil
+}
+
+// serve looks up the keys that slots have asked for.
+func (r *slotRun) serve(ctx context.Context, exchange int) error {
+	inbox := &r.inputs[exchange]
+	rows := r.share.Reader(r.plan.Exchanges[exchange].Reads)
+	for slot, keys := range inbox.asked {
+		for _, key := range keys {
+			switch val, ok, err := rows.Get(ctx, key); {
+			case err != nil:
+				return err
+			case !ok:
+			case slot == r.number:
+				inbox.found.Set(key, val)
+			default:
+				r.frames[slot] = appendRow(r.frames[slot], sectionFound, exchange, key, val)
+			}
+		}
+	}
+	return nil
+}
+
+// DropWindows completes the write sets with the windows that the master has dropped.
+func (r *slotRun) dropWindows(in *enc.Reader) error {
+	for range in.Count(2) {
+		name, starts := in.String(), readByteLists(in)
+		r.share.DropWindows(name, starts)
+	}
+	return malformed(in.Done())
+}
+
+// route keeps a task's deltas for this slot, adds those for other slots to the frames, and describes them for the master.
+func (r *slotRun) route(t *compute.Task) {
+	r.program.Summarize(t)
+	for i, d := range t.Deltas {
+		e, inbox := r.plan.Exchanges[i], &r.inputs[i]
+		if d.Len() == 0 {
+			continue
+		}
+		inbox.deltas = append(inbox.deltas, taskDeltas{t.ID, d})
+		if e.InOrder {
+			r.ask(i, d)
+			continue
+		}
+		for slot := range r.frames {
+			if slot != r.number {
+				r.frames[slot] = appendShards(r.frames[slot], i, taskDeltas{t.ID, d}, slot, len(r.frames))
+			}
+		}
+	}
+}
+
+// ask sends each key of a lookup to the slot that holds its row, once.
+func (r *slotRun) ask(exchange int, d *plan.Deltas) {
+	inbox, home := &r.inputs[exchange], r.worker.homes[r.plan.Exchanges[exchange].Reads]
+	for key := range d.Keys() {
+		if inbox.found.Has(key) {
+			continue
+		}
+		inbox.found.Delete(key)
+		if slot := r.slotOf(home(key)); slot == r.number {
+			inbox.asked[slot] = append(inbox.asked[slot], key)
+		} else {
+			r.frames[slot] = appendRow(r.frames[slot], sectionAsked, exchange, key, nil)
+		}
+	}
+}
+
+func (r *slotRun) sendClosed(emitter int, rows []state.Write) {
+	if emitter == r.number {
+		r.closed = append(r.closed, rows...)
+		return
+	}
+	for _, row := range rows {
+		r.frames[emitter] = appendRow(r.frames[emitter], sectionClosed, 0, row.Key, row.Value)
+	}
+}

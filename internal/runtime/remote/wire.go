@@ -1,0 +1,261 @@
+package remote
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/exchange"
+	"github.com/tridentd/tridentd/internal/runtime/watermark"
+	"github.com/tridentd/tridentd/state"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// This file encodes the calls and replies between the master and the slots. They are never stored.
+
+// WireVersion changes with the encoding or the meaning of any message. Workers of different versions do not join one
+// cluster.
+const WireVersion = 2
+
+// The first byte of a call.
+const (
+	opJob      = iota + 1 // the job, followed by a run's first call to the slot
+	opRead                // the indices of the slot's ranges
+	opServe               // an exchangeRequest: answer the keys of a lookup
+	opExchange            // an exchangeRequest: run the slot's shards
+	opEmit                // an exchangeRequest: emit the rows of closing windows
+	opPrepare             // the windows to drop
+)
+
+func malformed(err error) error {
+	if err == nil {
+		return nil
+	}
+	return batch.NewError(batch.Permanent, batch.CodeInternal, "exchange",
+		fmt.Errorf("a message of another worker cannot be read: %w", err), "")
+}
+
+func appendInt(b []byte, n int) []byte { return enc.AppendUvarint(b, uint64(n)) }
+
+// readIndex reads a number below limit. It returns 0 if in has failed.
+func readIndex(in *enc.Reader, limit int) int {
+	n := in.Uvarint()
+	if n >= uint64(limit) {
+		in.Fail("index %d of %d", n, limit)
+		return 0
+	}
+	return int(n)
+}
+
+func appendInts(b []byte, list []int) []byte { return enc.AppendList(b, list, appendInt) }
+
+func readInts(in *enc.Reader, limit int) []int {
+	return enc.ReadList(in, func(in *enc.Reader) int { return readIndex(in, limit) })
+}
+
+func appendStrings(b []byte, list []string) []byte { return enc.AppendList(b, list, enc.AppendString) }
+func readStrings(in *enc.Reader) []string          { return enc.ReadList(in, (*enc.Reader).String) }
+func readByteLists(in *enc.Reader) [][]byte        { return enc.ReadList(in, (*enc.Reader).Bytes) }
+
+func appendTaskID(b []byte, id compute.TaskID) []byte { return appendInt(appendInt(b, id.Stage), id.N) }
+func readTaskID(in *enc.Reader) compute.TaskID {
+	return compute.TaskID{Stage: int(in.Uint32()), N: int(in.Uint32())}
+}
+
+func appendPosition(b []byte, p batch.Position) []byte {
+	b = enc.AppendVarint(exchange.AppendPartition(b, p.Partition), p.Next)
+	return enc.AppendVarint(enc.AppendString(b, p.Identity), int64(p.LeaderEpoch))
+}
+
+func readPosition(in *enc.Reader) batch.Position {
+	return batch.Position{
+		Partition: exchange.ReadPartition(in), Next: in.Varint(), Identity: in.String(), LeaderEpoch: in.Int32(),
+	}
+}
+
+// appendJob appends what the tasks of a batch depend on. before holds the previous batch's event times.
+func appendJob(b []byte, j *compute.Job, before *watermark.Times) []byte {
+	b = enc.AppendUvarint(enc.AppendUvarint(b, uint64(j.Txid)), uint64(j.Attempt.Epoch))
+	b = enc.AppendUint64(enc.AppendTime(enc.AppendUvarint(b, uint64(j.Attempt.N)), j.Time), j.Seed)
+	b = enc.AppendList(b, j.Ranges, func(b []byte, r batch.Range) []byte {
+		return enc.AppendVarint(enc.AppendVarint(appendPosition(b, r.Position()), r.Start), before.PartTime(r.Partition))
+	})
+	b = enc.AppendList(enc.AppendList(b, j.Idle, exchange.AppendPartition), j.Joined, appendPosition)
+	b = enc.AppendList(b, j.Drain, func(b []byte, a batch.Advance) []byte {
+		return enc.AppendVarint(enc.AppendString(b, a.Source), a.Time)
+	})
+	b = enc.AppendList(b, before.Marks, enc.AppendVarint)
+	b = enc.AppendBool(enc.AppendBool(enc.AppendUvarint(b, uint64(j.Semantics)), j.Amending), j.Peeks != nil)
+	b = enc.AppendList(b, j.Refusals(), func(b []byte, r txstate.Refusal) []byte { // tasks need only those of sinks
+		b = exchange.AppendPartition(enc.AppendString(enc.AppendString(b, r.Sink), r.Cause), r.Task)
+		return enc.AppendUint64(enc.AppendVarint(b, r.Index), r.Digest)
+	})
+	return enc.AppendList(b, j.Versions, func(b []byte, c *compute.TableVersion) []byte { return enc.AppendUint64(b, c.Table.Digest) })
+}
+
+// readJob returns a job without its static tables, and their digests.
+func readJob(in *enc.Reader, log hclog.Logger) (_ *compute.Job, before *watermark.Times, tables []uint64) {
+	b := &batch.Batch{
+		Txid: batch.Txid(in.Uvarint()), Attempt: batch.Attempt{Epoch: batch.Epoch(in.Uvarint()), N: in.Uint32()},
+		Time: in.Time(), Seed: in.Uint64(),
+	}
+	before = &watermark.Times{Parts: map[batch.Partition]int64{}}
+	b.Ranges = enc.ReadList(in, func(in *enc.Reader) batch.Range {
+		end, start := readPosition(in), in.Varint()
+		before.Parts[end.Partition] = in.Varint()
+		return batch.Range{
+			Partition: end.Partition, Start: start, End: end.Next, Identity: end.Identity, LeaderEpoch: end.LeaderEpoch,
+		}
+	})
+	b.Idle, b.Joined = enc.ReadList(in, exchange.ReadPartition), enc.ReadList(in, readPosition)
+	b.Drain = enc.ReadList(in, func(in *enc.Reader) batch.Advance {
+		return batch.Advance{Source: in.String(), Time: in.Varint()}
+	})
+	before.Marks = enc.ReadList(in, (*enc.Reader).Varint)
+	j := &compute.Job{Batch: b, Semantics: txstate.Semantics(in.Uvarint()), Amending: in.Bool(), Record: &compute.Record{}}
+	if in.Bool() {
+		j.Peeks = compute.NewPeekLog(log, b.Txid)
+	}
+	j.Record.Refusals = enc.ReadList(in, func(in *enc.Reader) txstate.Refusal {
+		return txstate.Refusal{
+			Sink: in.String(), Cause: in.String(), Task: exchange.ReadPartition(in), Index: in.Varint(), Digest: in.Uint64(),
+		}
+	})
+	return j, before, enc.ReadList(in, (*enc.Reader).Uint64)
+}
+
+// exchangeRequest asks a slot for its part of an exchange.
+type exchangeRequest struct {
+	compute.Bounds
+	senders []compute.TaskID // of a lookup: the tasks that have deltas, in order
+	emitter int              // the slot that emits the rows of closing windows
+}
+
+func (q *exchangeRequest) append(op byte) []byte {
+	b := enc.AppendList(appendInt([]byte{op}, q.Number), q.senders, appendTaskID)
+	b = enc.AppendList(enc.AppendList(b, q.Closing, enc.AppendBytes), q.ClosingSpans, func(b []byte, s compute.KeySpan) []byte {
+		return enc.AppendNullable(enc.AppendNullable(b, s.From), s.To)
+	})
+	return enc.AppendVarint(enc.AppendVarint(appendInt(b, q.emitter), q.Now), q.Horizon)
+}
+
+func readExchangeRequest(in *enc.Reader, p *plan.Plan) (q exchangeRequest) {
+	q.Number, q.senders, q.Closing = readIndex(in, len(p.Exchanges)), enc.ReadList(in, readTaskID), readByteLists(in)
+	q.ClosingSpans = enc.ReadList(in, func(in *enc.Reader) compute.KeySpan { return compute.KeySpan{From: in.Nullable(), To: in.Nullable()} })
+	q.emitter, q.Now, q.Horizon = readIndex(in, p.Cluster.Slots), in.Varint(), in.Varint()
+	return q
+}
+
+// appendDrops appends the windows that write sets drop, by state.
+func appendDrops(b []byte, sets []*state.WriteSet) []byte {
+	var dropping []*state.WriteSet
+	for _, s := range sets {
+		if len(s.DropWindows) > 0 {
+			dropping = append(dropping, s)
+		}
+	}
+	return enc.AppendList(b, dropping, func(b []byte, s *state.WriteSet) []byte {
+		return enc.AppendList(enc.AppendString(b, s.State), s.DropWindows, enc.AppendBytes)
+	})
+}
+
+// stepReply is the outcome of one step on one slot.
+type stepReply struct {
+	compute.ShareOutput     // its tasks travel without their deltas
+	closed              int // the number of rows that were sent to the emitter
+}
+
+func (r *stepReply) append(b []byte) []byte {
+	const recordOverhead, taskOverhead = 24, 128
+	size := 0 // about that of the sinks' records, which may be most of a batch
+	for _, t := range r.Tasks {
+		size += taskOverhead
+		for _, records := range t.Sinks {
+			for i := range records {
+				size += len(records[i].Key) + len(records[i].Value) + recordOverhead
+			}
+		}
+	}
+	b = enc.AppendList(enc.AppendList(slices.Grow(b, size), r.Tasks, appendTask), r.Changes, appendChange)
+	return appendInt(enc.AppendVarint(b, r.Wake), r.closed)
+}
+
+// decodeReply reads a reply, which then refers to b.
+func (r *Dispatcher) decodeReply(b []byte) (reply stepReply, _ error) {
+	in := enc.NewReader(b)
+	reply.Tasks, reply.Changes = enc.ReadList(in, r.readTask), enc.ReadList(in, r.readChange)
+	reply.Wake, reply.closed = in.Varint(), int(in.Uint32())
+	return reply, malformed(in.Done())
+}
+
+func appendTask(b []byte, t compute.Task) []byte {
+	out := *t.TaskOutput
+	out.Deltas = nil
+	b = enc.AppendVarint(append(appendTaskID(exchange.Append(b, &out), t.ID), byte(t.Policy)), int64(t.Took))
+	for _, f := range t.Feeds {
+		b = appendStrings(enc.AppendVarint(appendInt(b, f.Deltas), f.Bytes), f.Starts)
+	}
+	return b
+}
+
+func (r *Dispatcher) readTask(in *enc.Reader) compute.Task {
+	t := compute.Task{
+		TaskOutput: exchange.Read(in, r.program.Shards), ID: readTaskID(in), Policy: plan.OnBad(in.Byte()),
+		Took: time.Duration(in.Varint()), Feeds: make([]compute.DeltaSummary, len(r.plan.Exchanges)),
+	}
+	for i := range t.Feeds {
+		t.Feeds[i] = compute.DeltaSummary{Deltas: int(in.Uint32()), Bytes: in.Varint(), Starts: readStrings(in)}
+	}
+	return t
+}
+
+func appendChange(b []byte, c compute.Change) []byte {
+	b = enc.AppendUint64(enc.AppendVarint(enc.AppendString(b, c.Set.State), c.Set.Writes), c.Set.Digest)
+	b = enc.AppendList(b, c.Set.Shards, func(b []byte, writes []state.Write) []byte {
+		return enc.AppendList(b, writes, func(b []byte, w state.Write) []byte {
+			return enc.AppendNullable(enc.AppendBytes(append(b, byte(w.Op)), w.Key), w.Value)
+		})
+	})
+	return appendStrings(appendStrings(b, c.Starts), c.Expired)
+}
+
+func (r *Dispatcher) readChange(in *enc.Reader) compute.Change {
+	set := &state.WriteSet{State: in.String(), Writes: in.Varint(), Digest: in.Uint64()}
+	set.Shards = enc.ReadList(in, func(in *enc.Reader) []state.Write {
+		return enc.ReadList(in, func(in *enc.Reader) state.Write {
+			return state.Write{Op: state.Op(in.Byte()), Key: in.Bytes(), Value: in.Nullable()}
+		})
+	})
+	if n := len(set.Shards); n != 0 && n != r.program.Shards {
+		in.Fail("a write set of %d shards", n)
+	}
+	return compute.Change{Set: set, Starts: readStrings(in), Expired: readStrings(in)}
+}
+
+// AppendError encodes an error for another worker. Its cause becomes text.
+func AppendError(b []byte, err error) []byte {
+	e, ok := errors.AsType[*batch.Error](err)
+	if !ok {
+		e = batch.NewError(batch.KindOf(err), batch.CodeOf(err), "", err, "")
+	}
+	b = appendStrings(append(b, byte(e.Kind)), []string{string(e.Code), e.Op, fmt.Sprint(e.Err), e.Remedy})
+	return enc.AppendVarint(exchange.AppendPartition(b, e.Partition), e.Offset)
+}
+
+// DecodeError reads what AppendError wrote.
+func DecodeError(b []byte) *batch.Error {
+	in := enc.NewReader(b)
+	kind, texts, partition, offset := batch.Kind(in.Byte()), readStrings(in), exchange.ReadPartition(in), in.Varint()
+	if in.Done() != nil || len(texts) != 4 {
+		return batch.NewError(batch.Permanent, batch.CodeInternal, "exchange",
+			fmt.Errorf("another worker has failed with an error that cannot be read: %q", b), "")
+	}
+	return batch.NewError(kind, batch.Code(texts[0]), texts[1], errors.New(texts[2]), texts[3]).At(partition, offset)
+}

@@ -1,0 +1,118 @@
+package verify
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/state"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// Difference is a batch that didn't come out as its ledger entry says.
+type Difference struct {
+	Txid batch.Txid
+	What string // "state <name>", "counts", …
+	Want string
+	Got  string
+	// Keys are the first writes that differ, by state and key, where the recorded ones had been kept.
+	Keys []KeyDifference
+	// Kept says that the batch came out as its entry says: only the changes kept beside it differ.
+	Kept bool
+}
+
+func (d *Difference) Error() string {
+	return fmt.Sprintf("txid %d: %s differs: recorded %s, now %s", d.Txid, d.What, d.Want, d.Got)
+}
+
+// Entry compares the entry of a recomputed batch with the recorded one, whose predecessor has the given chain.
+func Entry(got, want *txstate.Entry, before uint64) *Difference {
+	if want.Chain == 0 {
+		return nil
+	}
+	diff := func(what string, was, now any) *Difference {
+		return &Difference{Txid: got.Txid, What: what, Want: fmt.Sprint(was), Got: fmt.Sprint(now)}
+	}
+	// An entry of a build that didn't list them has them in the digest of the state _sinks alone.
+	if len(want.Sinks) > 0 || !slices.ContainsFunc(want.States, func(s txstate.StateDigest) bool { return s.State == compute.SinksState }) {
+		if name, w, g, ok := differentSink(want.Sinks, got.Sinks); ok {
+			return diff("sink "+name, w, g)
+		}
+	}
+	digests := map[string]txstate.StateDigest{}
+	for _, s := range got.States {
+		digests[s.State] = s
+	}
+	for _, w := range want.States {
+		g, ok := digests[w.State]
+		if !ok || g != w {
+			return diff("state "+w.State, fmt.Sprintf("%d writes, digest %016x", w.Writes, w.Digest), fmt.Sprintf("%d writes, digest %016x", g.Writes, g.Digest))
+		}
+		delete(digests, w.State)
+	}
+	for _, s := range got.States {
+		if _, extra := digests[s.State]; extra {
+			return diff("state "+s.State, "no write", fmt.Sprintf("%d writes", s.Writes))
+		}
+	}
+	if want.Counts.Filtered == txstate.Uncounted {
+		got.Counts.Filtered = txstate.Uncounted
+	}
+	if got.Counts != want.Counts {
+		return diff("counts", fmt.Sprintf("%+v", want.Counts), fmt.Sprintf("%+v", got.Counts))
+	}
+	if chain := compute.Chain(before, got); chain != want.Chain {
+		return diff("chain", fmt.Sprintf("%016x", want.Chain), fmt.Sprintf("%016x", chain))
+	}
+	return nil
+}
+
+// differentSink finds the first sink, by name, that was given something else than recorded.
+func differentSink(want, got []txstate.SinkDigest) (name, wantText, gotText string, ok bool) {
+	text := func(s *txstate.SinkDigest) string { return fmt.Sprintf("%d records, digest %016x", s.Records, s.Chain) }
+	const nothing = "no record"
+	for len(want) > 0 || len(got) > 0 {
+		switch {
+		case len(got) == 0 || len(want) > 0 && want[0].Sink < got[0].Sink:
+			return want[0].Sink, text(&want[0]), nothing, true
+		case len(want) == 0 || got[0].Sink < want[0].Sink:
+			return got[0].Sink, nothing, text(&got[0]), true
+		case want[0] != got[0]:
+			return want[0].Sink, text(&want[0]), text(&got[0]), true
+		}
+		want, got = want[1:], got[1:]
+	}
+	return "", "", "", false
+}
+
+// Rejected replaces the comparison of an adopted digest: each rejected row must be in the recorded store, apart
+// from its text. After an offset reset, a later batch may have overwritten it.
+func Rejected(ctx context.Context, r *compute.Result, stored state.Reader) (*Difference, error) {
+	set := r.SetOf(compute.RejectedState)
+	if set == nil {
+		return nil, nil
+	}
+	for _, writes := range set.Shards {
+		for _, w := range writes {
+			was, ok, err := stored.Get(ctx, w.Key)
+			if err != nil {
+				return nil, err
+			}
+			if ok && (compute.SameValue(compute.RejectedState, was, w.Value) || compute.RejectedBy(was) > r.Job.Txid) {
+				continue
+			}
+			schema := compute.RejectedSchema()
+			d := &Difference{
+				Txid: r.Job.Txid, What: "state " + compute.RejectedState + ", key " + keyText(&schema, w.Key),
+				Want: "no row", Got: rowText(&schema, w.Key, w.Value),
+			}
+			if ok {
+				d.Want = rowText(&schema, w.Key, was)
+			}
+			return d, nil
+		}
+	}
+	return nil, nil
+}

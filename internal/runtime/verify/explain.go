@@ -1,0 +1,179 @@
+package verify
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/watermark"
+	"github.com/tridentd/tridentd/state"
+)
+
+// comparison locates the first difference between two results of a batch.
+type comparison struct {
+	plan          *plan.Plan
+	stages        *compute.Stages // that computed the second
+	before        *watermark.Times
+	first, second *compute.Result
+}
+
+// finding is the first thing that differs.
+type finding struct {
+	what          string // "state counts", "rejected rows", …
+	key           string
+	first, second string
+	part          batch.Partition
+	offset        int64
+	step          string
+	detail        string         // of the step
+	ranged        int            // index in the batch's ranges of the part in which it arose, -1 if none
+	exchange      *plan.Exchange // in what the part hands to it the difference shows; nil: in something else
+	fed           int            // its index
+}
+
+func (c *comparison) explain(ctx context.Context) error {
+	d := c.find()
+	if d.ranged >= 0 && d.step == "" {
+		c.trace(ctx, d)
+	}
+	var b strings.Builder
+	fmt.Fprintf(&b, "computed twice, the batch came to two results: %s", d.what)
+	if d.key != "" {
+		fmt.Fprintf(&b, ", key %s", d.key)
+	}
+	fmt.Fprintf(&b, ": %s, then %s", orNothing(d.first), orNothing(d.second))
+	if d.step != "" {
+		fmt.Fprintf(&b, "; the difference arises in step %s%s", d.step, d.detail)
+	}
+	return batch.NewError(batch.Permanent, batch.CodeNotDeterministic, "check", errors.New(b.String()), NotDeterministicRemedy).At(d.part, d.offset)
+}
+
+func orNothing(s string) string {
+	if s == "" {
+		return "nothing"
+	}
+	return s
+}
+
+// find follows the batch's data flow: the rows that a source's steps reject, the input of each exchange, and each
+// state's changes.
+func (c *comparison) find() *finding {
+	for i, t := range c.first.SourceTasks() {
+		if d := rejectedDiffer(t.Rejected, c.second.Tasks[i].Rejected, t.Partition); d != nil {
+			d.ranged = i
+			return d
+		}
+	}
+	for i, e := range c.plan.Exchanges {
+		if d := c.fed(i, e); d != nil {
+			d.exchange, d.fed = e, i
+			return d
+		}
+		for _, st := range compute.StatesOf(e) {
+			if d := c.state(&st.Schema); d != nil {
+				d.step = "aggregate " + e.Name
+				return d
+			}
+		}
+	}
+	for i := len(c.first.Job.Ranges); i < min(len(c.first.Tasks), len(c.second.Tasks)); i++ {
+		t := c.first.Tasks[i]
+		if d := rejectedDiffer(t.Rejected, c.second.Tasks[i].Rejected, t.Partition); d != nil {
+			return d
+		}
+	}
+	for i, p := range c.plan.Persists {
+		if d := c.state(&p.Schema); d != nil {
+			c.persisted(i, d)
+			return d
+		}
+	}
+	for i, t := range c.first.SourceTasks() {
+		if a, b := t.EventTime, c.second.Tasks[i].EventTime; a != b {
+			return &finding{
+				what: "the largest event time", first: fmt.Sprint(a), second: fmt.Sprint(b),
+				part: t.Partition, offset: batch.NoOffset, ranged: i,
+			}
+		}
+	}
+	for _, s := range []state.Schema{compute.RejectedSchema(), compute.WindowsSchema(), compute.TimersSchema(), compute.DeadSchema(), compute.SinksSchema()} {
+		if d := c.state(&s); d != nil {
+			return d
+		}
+	}
+	for i, a := range c.first.Outputs {
+		if b := c.second.Outputs[i]; a != nil && b != nil && compute.OutputDigest(0, a) != compute.OutputDigest(0, b) {
+			return &finding{
+				what: "sink " + c.plan.Sinks[i].Name, offset: batch.NoOffset, ranged: -1,
+				first: fmt.Sprintf("digest %016x", compute.OutputDigest(0, a)), second: fmt.Sprintf("digest %016x", compute.OutputDigest(0, b)),
+			}
+		}
+	}
+	return &finding{
+		what: "counts", first: fmt.Sprintf("%+v", c.first.Counts), second: fmt.Sprintf("%+v", c.second.Counts), offset: batch.NoOffset, ranged: -1,
+	}
+}
+
+// rejectedDiffer compares the rows that one part rejected.
+func rejectedDiffer(a, b []plan.Rejected, p batch.Partition) *finding {
+	for i := range max(len(a), len(b)) {
+		var first, second *plan.Rejected
+		if i < len(a) {
+			first = &a[i]
+		}
+		if i < len(b) {
+			second = &b[i]
+		}
+		if first != nil && second != nil && first.Offset == second.Offset && first.Kind == second.Kind && first.Step == second.Step && first.Cause == second.Cause {
+			continue
+		}
+		// The row that only one of the runs rejected is the one that sorts first.
+		switch {
+		case first != nil && second != nil && first.Offset < second.Offset:
+			second = nil
+		case first != nil && second != nil && second.Offset < first.Offset:
+			first = nil
+		}
+		d := &finding{what: "rejected rows", part: p, ranged: -1}
+		for _, side := range []struct {
+			row  *plan.Rejected
+			text *string
+		}{{first, &d.first}, {second, &d.second}} {
+			if side.row != nil {
+				d.offset, d.step = side.row.Offset, side.row.Step
+				*side.text = fmt.Sprintf("%s (%s)", side.row.Kind, side.row.Cause)
+			}
+		}
+		return d
+	}
+	return nil
+}
+
+// trace reruns the range in question a few times, and records what each step emits. A difference that does not recur is
+// not reported.
+func (c *comparison) trace(ctx context.Context, d *finding) {
+	first := c.stages.Traced(ctx, c.second.Job, d.ranged, c.before)
+	if first == nil {
+		return
+	}
+	const runs = 5
+	for range runs {
+		again := c.stages.Traced(ctx, c.second.Job, d.ranged, c.before)
+		if again == nil {
+			return
+		}
+		if t, ok := first.Trace.Differ(again.Trace); ok {
+			d.step, d.offset = t.Step, t.Offset
+			d.detail = fmt.Sprintf(", which emitted %s, then %s", orNothing(t.First), orNothing(t.Second))
+			return
+		}
+		if e := d.exchange; e != nil && c.feedsDiffer(e, feed{}, merged(e, first.Out[d.fed]), merged(e, again.Out[d.fed])) != nil {
+			d.step, d.detail = "group by or aggregate "+e.Name, ": its input was the same"
+			return
+		}
+	}
+}

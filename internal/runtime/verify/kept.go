@@ -1,0 +1,188 @@
+package verify
+
+import (
+	"bytes"
+	"context"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/op/longlist"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/state"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// KeyDifference is one key that a batch wrote otherwise than it was recorded.
+type KeyDifference struct {
+	State     string
+	Key       []byte
+	Want, Got *state.Write // recorded, and now; nil: none
+	// Window says that Key is the start of a window whose rows only one of the two drops: the one that has a write, which then
+	// is a deletion.
+	Window bool
+	// From lists the partitions whose records now reach the key; empty if that cannot be determined.
+	From []batch.Partition
+}
+
+// keyDifferences bounds Difference.Keys.
+const keyDifferences = 5
+
+// Kept compares what a processed batch writes with what had been kept of its writes.
+func Kept(ctx context.Context, p *plan.Plan, res *compute.Result, kept func(context.Context, batch.Txid) ([]*state.WriteSet, bool, error)) (*Difference, error) {
+	want, ok, err := kept(ctx, res.Job.Txid)
+	damaged := err != nil && batch.CodeOf(err) == batch.CodeStoreDamaged && want != nil
+	if err != nil && !damaged || !ok {
+		return nil, err
+	}
+	alignForms(p, want, res)
+	keys := differentWrites(want, res.Sets)
+	if len(keys) == 0 && !damaged {
+		return nil, nil
+	}
+	for i := range keys {
+		k := &keys[i]
+		k.Key, k.From = bytes.Clone(k.Key), reach(p, res, k) // the difference outlives the batch's buffers
+		if k.Got != nil {
+			k.Got = &state.Write{Op: k.Got.Op, Key: k.Key, Value: bytes.Clone(k.Got.Value)}
+		}
+	}
+	d := &Difference{Txid: res.Job.Txid, What: "the kept changes", Keys: keys, Kept: true, Want: "other writes", Got: "the changes that its digests cover"}
+	if damaged {
+		d.Want = err.Error()
+	} else if len(keys) > 0 {
+		d.What = "the kept changes of state " + keys[0].State
+	}
+	return d, nil
+}
+
+// alignForms replaces each recorded write that only has another form than the one that the batch now writes for its
+// key. Version 1 wrote whole values of some states that now get merge operands, and a row with lists can be whole, an
+// operand or a reference. The digests are the same for all forms, and a replay compares the final values.
+func alignForms(p *plan.Plan, recorded []*state.WriteSet, res *compute.Result) {
+	initial := res.Job.Semantics == txstate.SemanticsInitial
+	for _, set := range recorded {
+		now := res.SetOf(set.State)
+		lists := slices.ContainsFunc(p.Exchanges, func(e *plan.Exchange) bool {
+			rows := e.Rows()
+			return rows != nil && rows.Lists && rows.Schema.Name == set.State
+		})
+		if now == nil || !initial && !lists {
+			continue
+		}
+		for shard, writes := range set.Shards {
+			others := shardOf(now, shard)
+			for k := range min(len(writes), len(others)) {
+				was, is := writes[k], others[k]
+				asOperand := was.Op == state.Set && is.Op == state.Merge
+				asList := lists && (was.Op == state.Merge && is.Op == state.Set || was.Op == state.Set && longlist.IsRef(is.Value))
+				if (asOperand || asList) && bytes.Equal(was.Key, is.Key) {
+					writes[k] = is
+				}
+			}
+		}
+	}
+}
+
+// differentWrites lists the first keys, by state and key, that two lists of write sets, each by state, don't agree on.
+func differentWrites(want, got []*state.WriteSet) []KeyDifference {
+	var all []KeyDifference
+	for len(want)+len(got) > 0 && len(all) < keyDifferences {
+		var w, g *state.WriteSet
+		if len(got) == 0 || len(want) > 0 && want[0].State <= got[0].State {
+			w, want = want[0], want[1:]
+		}
+		if len(got) > 0 && (w == nil || w.State == got[0].State) {
+			g, got = got[0], got[1:]
+		}
+		all = append(all, differentSets(w, g)...)
+	}
+	return all[:min(len(all), keyDifferences)]
+}
+
+// differentSets does so for one state; nil is no write.
+func differentSets(want, got *state.WriteSet) []KeyDifference {
+	none := &state.WriteSet{}
+	if want == nil {
+		want, none.State = none, got.State
+	}
+	if got == nil {
+		got, none.State = none, want.State
+	}
+	all := differentRuns(got.State, dropsOf(want), dropsOf(got))
+	for i := range all {
+		all[i].Window = true
+	}
+	for i := range max(len(want.Shards), len(got.Shards)) {
+		all = append(all, differentRuns(got.State, shardOf(want, i), shardOf(got, i))...)
+	}
+	slices.SortStableFunc(all, func(a, b KeyDifference) int { return bytes.Compare(a.Key, b.Key) })
+	return all
+}
+
+func shardOf(s *state.WriteSet, i int) []state.Write {
+	if i < len(s.Shards) {
+		return s.Shards[i]
+	}
+	return nil
+}
+
+// dropsOf are the dropped windows as deletions.
+func dropsOf(s *state.WriteSet) []state.Write {
+	var all []state.Write
+	for _, start := range s.DropWindows {
+		all = append(all, state.Write{Op: state.Delete, Key: start})
+	}
+	return all
+}
+
+// differentRuns compares two lists of writes in key order, up to keyDifferences differences.
+func differentRuns(name string, want, got []state.Write) []KeyDifference {
+	var all []KeyDifference
+	for len(want)+len(got) > 0 && len(all) < keyDifferences {
+		d := KeyDifference{State: name}
+		order := 0
+		switch {
+		case len(got) == 0:
+			order = -1
+		case len(want) == 0:
+			order = 1
+		default:
+			order = bytes.Compare(want[0].Key, got[0].Key)
+		}
+		if order <= 0 {
+			d.Key, d.Want, want = want[0].Key, &want[0], want[1:]
+		}
+		if order >= 0 {
+			d.Key, d.Got, got = got[0].Key, &got[0], got[1:]
+		}
+		if order != 0 || d.Want.Op != d.Got.Op || !compute.SameValue(name, d.Want.Value, d.Got.Value) {
+			all = append(all, d)
+		}
+	}
+	return slices.Clip(all)
+}
+
+// reach lists the partitions with a delta for a key of a state that they feed without a stage between.
+func reach(p *plan.Plan, res *compute.Result, k *KeyDifference) []batch.Partition {
+	if k.Window {
+		return nil
+	}
+	var all []batch.Partition
+	for i, e := range p.Exchanges {
+		if e.State == nil || e.State.Schema.Name != k.State {
+			continue
+		}
+		for _, t := range res.SourceTasks() {
+			d := t.Deltas[i]
+			if d.Len() == 0 {
+				continue
+			}
+			deltas := d.Shard(state.ShardOf(k.Key, d.Shards()))
+			if slices.ContainsFunc(deltas, func(e plan.Delta) bool { return bytes.Equal(d.Key(&e), k.Key) }) {
+				all = append(all, t.Partition)
+			}
+		}
+	}
+	return all
+}

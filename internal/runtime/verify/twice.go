@@ -1,0 +1,95 @@
+package verify
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/sink"
+	"github.com/tridentd/tridentd/state"
+)
+
+// Twice computes a batch again under a different schedule, and compares input, event times, rejected rows and every
+// write with the first result. Nothing of either has been written. j is a copy of the first result's job.
+func Twice(ctx context.Context, p *plan.Plan, s *compute.Stages, j *compute.Job, prior compute.Past, first *compute.Result) error {
+	s = s.Shuffled(j.Batch)
+	second, err := s.Compute(ctx, j, prior)
+	if err != nil {
+		return failedAgain(err)
+	}
+	for i, r := range j.Ranges {
+		if a, b := first.Tasks[i].Input, second.Tasks[i].Input; a != b {
+			return batch.NewError(batch.Permanent, batch.CodeUnreplayable, "check",
+				fmt.Errorf("[%d,%d) held %d records with digest %016x when it was read first, and %d with digest %016x a moment later",
+					r.Start, r.End, a.Records, a.Digest, b.Records, b.Digest),
+				"find out what modifies records that have already been read").At(r.Partition, r.Start)
+		}
+	}
+	switch {
+	case equalResults(first, second):
+		return nil
+	case j.Runner != nil: // the deltas that would explain it are in other processes
+		return Disagreement("check")
+	}
+	return (&comparison{plan: p, stages: s, before: prior.Times, first: first, second: second}).explain(ctx)
+}
+
+// failedAgain is the failure of a second run whose first one succeeded.
+func failedAgain(err error) error {
+	e, ok := errors.AsType[*batch.Error](err)
+	if !ok || e.Kind != batch.Permanent {
+		return err
+	}
+	switch e.Code {
+	case batch.CodeBadRecord, batch.CodeUserError, batch.CodeOverflow:
+		return batch.NewError(batch.Permanent, batch.CodeNotDeterministic, "check",
+			fmt.Errorf("computed twice, the batch came to two results: it succeeded, then step %s failed: %w", e.Op, e.Err), NotDeterministicRemedy).At(e.Partition, e.Offset)
+	}
+	return err
+}
+
+// NotDeterministicRemedy is the remedy of errors with batch.CodeNotDeterministic.
+const NotDeterministicRemedy = "fix the function: it may depend only on its arguments, Batch.Time and Batch.Rand, " +
+	"not on a clock, random numbers, map order or earlier calls; nothing of this batch was applied"
+
+// equalResults compares two results of a batch whose input was the same.
+func equalResults(a, b *compute.Result) bool {
+	sameTask := func(s, t compute.Task) bool {
+		return s.EventTime == t.EventTime && rejectedDiffer(s.Rejected, t.Rejected, s.Partition) == nil
+	}
+	sameSet := func(s, t *state.WriteSet) bool {
+		// The digest covers the deltas. The values that they produce must be equal too.
+		return s.State == t.State && s.Digest == t.Digest && s.Writes == t.Writes &&
+			slices.EqualFunc(s.DropWindows, t.DropWindows, bytes.Equal) &&
+			slices.EqualFunc(s.Shards, t.Shards, func(v, w []state.Write) bool { return slices.EqualFunc(v, w, sameWrite) })
+	}
+	// The digest of dead letters leaves out the text and the target's encoding, so compare their records.
+	sameOutput := func(s, t *sink.Output) bool {
+		return s == t || s != nil && t != nil && compute.OutputDigest(0, s) == compute.OutputDigest(0, t)
+	}
+	return a.Counts == b.Counts && slices.Equal(a.Carry.Times.Marks, b.Carry.Times.Marks) &&
+		slices.EqualFunc(a.SourceTasks(), b.SourceTasks(), sameTask) && slices.EqualFunc(a.Sets, b.Sets, sameSet) &&
+		slices.EqualFunc(a.Outputs, b.Outputs, sameOutput)
+}
+
+func equalWrites(a, b state.Write) bool {
+	return a.Op == b.Op && bytes.Equal(a.Key, b.Key) && bytes.Equal(a.Value, b.Value)
+}
+
+// sameWrite is equalWrites for two computations of one batch. A later batch may have found a row to be long since the
+// first, which then wrote it whole.
+func sameWrite(a, b state.Write) bool {
+	return equalWrites(a, b) || (a.Op == state.Merge) != (b.Op == state.Merge) && bytes.Equal(a.Key, b.Key)
+}
+
+// Disagreement is the error for two runs of one batch that have different results.
+func Disagreement(op string) error {
+	return batch.NewError(batch.Permanent, batch.CodeNotDeterministic, op,
+		errors.New("computed twice, the batch came to two results"),
+		NotDeterministicRemedy+"; to find the function, run the pipeline in one process with --check-determinism")
+}

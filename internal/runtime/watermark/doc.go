@@ -1,0 +1,2 @@
+// Package watermark derives the watermark of each source from the event times of its partitions.
+package watermark

@@ -1,0 +1,206 @@
+package watermark
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// Times is how far event time has come: a value, replaced and never changed once a batch has left it. It is a
+// function of the ledger alone: of the partitions that joined, the largest event time each range brought, and
+// the recorded idle flags and drains.
+type Times struct {
+	// Parts holds the largest event time of every joined partition of a timed source.
+	Parts map[batch.Partition]int64
+	// Marks holds the watermark of each source, by index in Plan.Sources; txstate.NoTime where there is none.
+	Marks []int64
+	// absent holds the watermarks of sources that the plan doesn't have, or not with event time, for the day when they are
+	// back. Each entry of the ledger carries them on, since a restart looks at the last one only.
+	absent []txstate.Watermark
+}
+
+func New(p *plan.Plan) *Times {
+	t := &Times{Parts: map[batch.Partition]int64{}, Marks: make([]int64, len(p.Sources))}
+	for i := range t.Marks {
+		t.Marks[i] = txstate.NoTime
+	}
+	return t
+}
+
+// Next returns what batch b leaves, whose ranges brought the event times of seen (same order as b.Ranges). A
+// source's watermark is the least, over its partitions that are not idle, of the largest event time seen less
+// the lateness; it never falls. A partition that joined and has shown no time yet holds it where it is. Once all are idle it is the
+// largest time of all: as it would be if they had become idle one after the other, the last to speak last. Such a source is idle
+// itself: see follow.
+func (t *Times) Next(p *plan.Plan, b *batch.Batch, seen []int64) *Times {
+	timed := map[string]int{}
+	for i, s := range p.Sources {
+		if s.Time != nil {
+			timed[s.ID] = i
+		}
+	}
+	if len(timed) == 0 {
+		return t
+	}
+	n := &Times{Parts: maps.Clone(t.Parts), Marks: slices.Clone(t.Marks), absent: t.absent}
+	for _, j := range b.Joined {
+		if _, ok := timed[j.Source]; ok && j.Topic != "" {
+			n.Parts[j.Partition] = txstate.NoTime
+		}
+	}
+	for i, r := range b.Ranges {
+		if _, ok := timed[r.Source]; !ok {
+			continue
+		}
+		if et, ok := n.Parts[r.Partition]; !ok || seen[i] > et {
+			n.Parts[r.Partition] = seen[i]
+		}
+	}
+	idle := make(map[batch.Partition]bool, len(b.Idle))
+	for _, q := range b.Idle {
+		idle[q] = true
+	}
+	least := make(map[int]int64, len(timed))
+	for q, et := range n.Parts { // order: a minimum
+		if idle[q] {
+			continue
+		}
+		i := timed[q.Source]
+		if m, ok := least[i]; !ok || et < m {
+			least[i] = et
+		}
+	}
+	silent := make([]bool, len(p.Sources))
+	for id, i := range timed { // order: each source by itself
+		if _, held := least[i]; held {
+			continue
+		}
+		if et, ok := n.Most(id); ok {
+			least[i], silent[i] = et, true
+		}
+	}
+	for i, et := range least { // order: each source by itself
+		if et == txstate.NoTime {
+			continue
+		}
+		if w := et - int64(p.Sources[i].Time.Lateness); w > n.Marks[i] {
+			n.Marks[i] = w
+		}
+	}
+	for _, a := range b.Drain {
+		if i, ok := timed[a.Source]; ok {
+			n.Marks[i] = max(n.Marks[i], a.Time)
+		}
+	}
+	n.Follow(p, silent)
+	return n
+}
+
+// Follow raises the watermarks of idle sources until they hold back no state that goes by several: to the least of its sources
+// that aren't idle, or to the largest if all are. Leaving them out of the state's minimum instead would let that fall when they
+// wake up, and let it overtake the windows that feed it.
+func (t *Times) Follow(p *plan.Plan, idle []bool) {
+	for raised := slices.Contains(idle, true); raised; {
+		raised = false
+		for _, e := range p.Exchanges {
+			if e.State == nil {
+				continue
+			}
+			least, most := int64(math.MaxInt64), int64(txstate.NoTime)
+			for _, i := range e.State.TimeSources {
+				most = max(most, t.Marks[i])
+				if !idle[i] {
+					least = min(least, t.Marks[i])
+				}
+			}
+			for _, i := range e.State.TimeSources {
+				if to := min(least, most); t.Marks[i] < to {
+					t.Marks[i], raised = to, true
+				}
+			}
+		}
+	}
+}
+
+// PartTime is the largest event time of a partition, or txstate.NoTime.
+func (t *Times) PartTime(p batch.Partition) int64 {
+	if et, ok := t.Parts[p]; ok {
+		return et
+	}
+	return txstate.NoTime
+}
+
+// Most is the largest event time that a partition of a source has shown; false if none takes part.
+func (t *Times) Most(source string) (most int64, ok bool) {
+	for q, et := range t.Parts { // order: a maximum
+		if q.Source == source && (!ok || et > most) {
+			most, ok = et, true
+		}
+	}
+	return most, ok
+}
+
+// Take sets the watermarks that a batch left.
+func (t *Times) Take(p *plan.Plan, left []txstate.Watermark) {
+	for _, w := range left {
+		i := slices.IndexFunc(p.Sources, func(s *plan.Source) bool { return s.ID == w.Source && s.Time != nil })
+		if i < 0 {
+			t.absent = append(t.absent, w)
+			continue
+		}
+		t.Marks[i] = w.Time
+	}
+}
+
+// Watermarks lists, by source, what there is.
+func (t *Times) Watermarks(p *plan.Plan) []txstate.Watermark {
+	all := slices.Clone(t.absent)
+	for i, s := range p.Sources {
+		if s.Time != nil && t.Marks[i] != txstate.NoTime {
+			all = append(all, txstate.Watermark{Source: s.ID, Time: t.Marks[i]})
+		}
+	}
+	slices.SortFunc(all, func(a, b txstate.Watermark) int { return strings.Compare(a.Source, b.Source) })
+	return all
+}
+
+// Least is the watermark of several sources together: the lowest of theirs.
+func (t *Times) Least(sources []int) int64 {
+	if len(sources) == 0 {
+		return txstate.NoTime
+	}
+	m := t.Marks[sources[0]]
+	for _, i := range sources[1:] {
+		m = min(m, t.Marks[i])
+	}
+	return m
+}
+
+// Holder returns the partition that decides a source's watermark: the earliest that is not idle, or else the latest.
+// It has no topic if the source has no partition. idle is sorted.
+func (t *Times) Holder(source string, idle []batch.Partition) batch.Partition {
+	var active, resting []batch.Partition
+	for p := range t.Parts { // order: the comparison below is total
+		switch _, isIdle := slices.BinarySearchFunc(idle, p, batch.Partition.Compare); {
+		case p.Source != source:
+		case isIdle:
+			resting = append(resting, p)
+		default:
+			active = append(active, p)
+		}
+	}
+	byTime := func(a, b batch.Partition) int { return cmp.Or(cmp.Compare(t.Parts[a], t.Parts[b]), a.Compare(b)) }
+	switch {
+	case len(active) > 0:
+		return slices.MinFunc(active, byTime)
+	case len(resting) > 0:
+		return slices.MaxFunc(resting, byTime)
+	}
+	return batch.Partition{Source: source}
+}
