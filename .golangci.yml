@@ -36,7 +36,7 @@ linters:
     - unused
     - usetesting
   settings:
-    # The whole table of imports is a test (internal/test/lint). Here stands what an editor should show at once.
+    # The rules on imports are a test (internal/test/lint). These are repeated so that an editor shows them at once.
     depguard:
       rules:
         coordinator:

@@ -242,7 +242,7 @@ func (r *resolver) check() error {
 		}
 	}
 	for _, name := range r.d.Drop {
-		renamed := slices.Contains(slices.Collect(maps.Values(r.d.Rename)), name)
+		renamed := slices.Contains(slices.Collect(maps.Values(r.d.Rename)), name) // order: only membership counts
 		switch {
 		case !r.holds(name):
 			errs = append(errs, noSuch(State, name, "the store", r.storedNames()))

@@ -55,7 +55,7 @@ func (r *resolver) followDrops() {
 	said := r.d.Drop
 	r.d.Drop = slices.Clone(said)
 	for _, owner := range said {
-		replaced := slices.Contains(slices.Collect(maps.Values(r.d.Rename)), owner)
+		replaced := slices.Contains(slices.Collect(maps.Values(r.d.Rename)), owner) // order: only membership counts
 		for _, name := range r.storedNames() {
 			// Of a state that the last plan didn't have any more, only the name tells the joins.
 			join := slices.Contains(joinsOf(&r.was, owner), name) || strings.HasPrefix(name+".", owner+".join.")

@@ -26,7 +26,7 @@ type Config struct {
 	Locate func(plan.Origin) string
 }
 
-// Board holds the notices of one run. It implements exec.Notices, and is safe for concurrent use.
+// Board holds the notices of one run. It implements compute.Notices, and is safe for concurrent use.
 type Board struct {
 	cfg     Config
 	watches map[string]*watch // by source; the map is immutable

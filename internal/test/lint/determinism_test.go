@@ -10,56 +10,58 @@ import (
 	"testing"
 )
 
-// deterministic are the packages through which results, digests or what is stored pass: the order of a map's keys
-// must not show in what they do.
-var deterministic = []string{
-	"agg", "batch", "codec", "coordinator", "decimal", "emitter", "emitter/file", "emitter/gen", "engine",
-	"internal/format/csvscan", "internal/base/enc", "internal/runtime/exec", "internal/compile/expr", "internal/format/jsonscan", "internal/base/names",
-	"internal/plan", "internal/runtime/query", "internal/base/value", "internal/base/vec",
-	"internal/operate/datadir/edit", "internal/compile/dataflow", "internal/runtime/exchange", "internal/compile/expr/ast", "internal/op/vecop",
-	"internal/op/btree", "internal/op/longlist", "internal/op/accum", "internal/op/aggregate", "internal/op/asof", "internal/op/cdc",
-	"internal/op/dedup", "internal/op/join", "internal/op/keyedwindow", "internal/op/opstate", "internal/op/over",
-	"internal/op/topn", "internal/op/ttl", "internal/op/updating", "internal/op/upsert", "internal/base/aggfunc",
-	"pebblestate", "replay", "spec", "state", "txstate", "window",
+// pure are the packages and folders whose results are a function of their arguments. They use no clock and no random
+// source, and the order of a map's keys does not show in what they do.
+var pure = []string{
+	"agg", "batch", "codec", "coordinator", "decimal", "emitter", "spec", "state", "txstate", "window",
+	"internal/base/", "internal/format/", "internal/plan/", "internal/compile/", "internal/op/", "internal/lang/",
+	"internal/runtime/", "internal/operate/datadir/edit",
 }
 
-// pure are the packages whose results are a function of their arguments: they have no clock and no random source.
-// (What is told the time by its caller isn't among them as far as it takes durations for people: that needs a comment.)
-var pure = []string{
-	"agg", "batch", "codec", "coordinator", "decimal", "emitter",
-	"internal/format/csvscan", "internal/base/enc", "internal/runtime/exec", "internal/compile/expr", "internal/format/jsonscan", "internal/base/names",
-	"internal/plan", "internal/runtime/query", "internal/base/value", "internal/base/vec",
-	"internal/operate/datadir/edit", "internal/compile/dataflow", "internal/runtime/exchange", "internal/compile/expr/ast", "internal/op/vecop",
-	"internal/op/btree", "internal/op/longlist", "internal/op/accum", "internal/op/aggregate", "internal/op/asof", "internal/op/cdc",
-	"internal/op/dedup", "internal/op/join", "internal/op/keyedwindow", "internal/op/opstate", "internal/op/over",
-	"internal/op/topn", "internal/op/ttl", "internal/op/updating", "internal/op/upsert", "internal/base/aggfunc",
-	"spec", "state", "txstate", "window",
+// ordered are the packages that may use a clock, but in which the order of a map's keys must not show either.
+var ordered = []string{"emitter/file", "emitter/gen", "engine", "pebblestate", "replay"}
+
+// exempt are the packages in those folders to which neither rule applies.
+var exempt = []string{
+	// These deal with processes and the operating system, not with results.
+	"internal/base/malloc", "internal/base/platform", "internal/base/scratch",
+	"internal/runtime/cluster", "internal/runtime/notice", "internal/runtime/run",
+
+	"internal/base/keytable", // its hashes are seeded, and its order is that of insertion
+	"internal/op/optest",     // generates test input
 }
 
 func TestMapOrder(t *testing.T) {
-	eachPackage(t, deterministic, mapOrder)
+	eachPackage(t, slices.Concat(pure, ordered), mapOrder)
 }
 
 func TestNoClockNoRandomSource(t *testing.T) {
 	eachPackage(t, pure, clocks)
 }
 
+// eachPackage applies a rule to the named packages. A name that ends in a slash stands for a whole folder.
 func eachPackage(t *testing.T, names []string, rule func(*checked) []finding) {
 	t.Helper()
 	tr := loadTree(t)
 	for _, name := range names {
-		p := tr.all[module+"/"+name]
-		if p == nil || len(p.GoFiles) == 0 {
-			t.Errorf("package %s does not exist", name)
-			continue
+		found := false
+		for _, p := range tr.ours {
+			folder, whole := strings.CutSuffix(name, "/")
+			if p.name() != folder && (!whole || !within(p.name(), folder)) || within(p.name(), exempt...) {
+				continue
+			}
+			found = true
+			c, err := tr.checkPackage(p)
+			if err != nil {
+				t.Errorf("%s: %v", p.name(), err)
+				continue
+			}
+			for _, f := range rule(c) {
+				t.Error(f)
+			}
 		}
-		c, err := tr.checkPackage(p)
-		if err != nil {
-			t.Errorf("%s: %v", name, err)
-			continue
-		}
-		for _, f := range rule(c) {
-			t.Error(f)
+		if !found {
+			t.Errorf("there is no package %s", name)
 		}
 	}
 }
@@ -415,14 +417,6 @@ func f(t time.Time, now func() time.Time) time.Duration {
 		}
 		if !maps.Equal(got, want) {
 			t.Errorf("%s: found lines %v, want %v", name, slices.Sorted(maps.Keys(got)), slices.Sorted(maps.Keys(want)))
-		}
-	}
-}
-
-func TestPackageNamesOfTheRulesAreKnown(t *testing.T) {
-	for _, name := range append(slices.Clone(deterministic), pure...) {
-		if _, ok := lookup(name); !ok {
-			t.Errorf("%s is in no row of the table of imports", name)
 		}
 	}
 }

@@ -1,637 +1,227 @@
 package lint
 
 import (
-	"path"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
 )
 
-// rule says what a package may import besides the standard library, itself excepted.
-type rule struct {
-	ours    []string // names within the module; "…/*" stands for all below
-	clients []string // prefixes of other modules' import paths
-	// bare packages may import neither batch nor the helpers; all others may.
-	bare bool
-	// any lifts all limits but that on unsafe: programs and what ties everything together.
-	any bool
+// folders are those of internal/, from low to high. A package must not depend on a higher folder, whether directly or
+// through a public package.
+var folders = []string{"base", "format", "client", "plan", "compile", "op", "lang", "runtime", "operate", "test"}
+
+// edge stands for the imports of a package of this module from another package, or from a folder.
+type edge struct{ from, to string }
+
+func (e edge) covers(from, path string) bool { return from == e.from && within(path, module+"/"+e.to) }
+
+// upward are the imports that still break the order of the folders. Add none.
+var upward = []edge{{"internal/compile/dataflow", "internal/op"}}
+
+// common are the libraries that any package may import, except for the coordinator.
+var common = []string{
+	"github.com/cenkalti/backoff", "github.com/cespare/xxhash", "github.com/hashicorp/go-hclog",
+	"golang.org/x/sync", "golang.org/x/sys", "golang.org/x/text",
 }
 
-// helpers are packages without side effects that everyone but the bare may use.
-var helpers = []string{
-	"batch", "decimal", "doctor",
-	"internal/format/csvscan", "internal/base/enc", "internal/base/invariant", "internal/format/jsonscan", "internal/base/keytable", "internal/base/mem", "internal/base/names", "internal/base/value",
-	"internal/base/platform", "internal/base/timefmt", "internal/base/remedy", "internal/format/schemaid",
-	"internal/base/embedded", "internal/format/jsontag", "internal/base/safetext", "internal/base/secret",
-}
-
-// Modules that many packages use, and that are no client of anything.
 const (
-	hclog    = "github.com/hashicorp/go-hclog"
-	xxhash   = "github.com/cespare/xxhash/v2"
-	xsync    = "golang.org/x/sync"
-	pebble   = "github.com/cockroachdb/pebble/v2"
-	franz    = "github.com/twmb/franz-go"
-	zk       = "github.com/go-zookeeper/zk"
-	yaml     = "github.com/goccy/go-yaml"
-	exprLang = "github.com/expr-lang/expr"
-	lz       = "github.com/klauspost/compress"
-	rapid    = "pgregory.net/rapid"
-	data     = "github.com/cockroachdb/datadriven"
-	leak     = "go.uber.org/goleak"
+	pebble     = "github.com/cockroachdb/pebble"
+	compress   = "github.com/klauspost/compress"
+	prometheus = "github.com/prometheus/client_golang"
+	exprLang   = "github.com/expr-lang/expr"
 )
 
-// table is the order of the packages: each may import what stands in its row. Clients of servers stay in the packages
-// named after them; pebble is pebblestate's alone, but for the file systems that the test kit gives it.
-var table = map[string]rule{
-	// Values and interfaces.
-	"batch":       {bare: true},
-	"coordinator": {ours: []string{"batch"}, bare: true},
-	"decimal":     {bare: true},
-	"doctor":      {ours: []string{"batch"}, clients: []string{hclog}, bare: true},
-	"window":      {bare: true},
-	"txstate":     {},
-	"emitter":     {clients: []string{hclog}},
-	"codec":       {},
-	"state":       {ours: []string{"window"}, clients: []string{xxhash}, bare: true},
-	"agg":         {ours: []string{"internal/base/aggfunc", "internal/base/vec", "state"}, clients: []string{xxhash}},
-	"sink":        {},
-	"bucket":      {},
+// owners says which packages, or folders of packages, may import each other library.
+var owners = map[string][]string{
+	"unsafe": {"internal/base/mem"},
+	"C":      {"internal/base/malloc"},
 
-	// Helpers.
-	"internal/base/safetext":    {bare: true},
-	"internal/lang/starter":     {ours: []string{"internal/compile/dataflow", "internal/base/humanize"}},
-	"internal/runtime/notice":   {ours: []string{"internal/base/humanize", "internal/plan"}, clients: []string{hclog}},
-	"internal/base/secret":      {bare: true},
-	"internal/base/embedded":    {},
-	"internal/format/jsontag":   {},
-	"internal/format/csvscan":   {ours: []string{"batch"}, bare: true},
-	"internal/base/enc":         {},
-	"internal/format/schemaid":  {},
-	"internal/base/invariant":   {bare: true},
-	"internal/format/jsonscan":  {clients: []string{"golang.org/x/sys/cpu"}, bare: true},
-	"internal/base/keytable":    {bare: true},
-	"internal/base/malloc":      {bare: true},
-	"internal/base/mem":         {ours: []string{"decimal"}, bare: true},
-	"internal/base/names":       {bare: true},
-	"internal/base/remedy":      {},
-	"internal/base/scratch":     {ours: []string{"internal/base/platform"}, bare: true},
-	"internal/base/value":       {ours: []string{"state"}},
-	"internal/format/jsonvalue": {ours: []string{"internal/base/vec"}},
-	"internal/base/timefmt":     {ours: []string{"window"}},
-	"internal/base/vec":         {},
-	"internal/format/schemacodec": {
-		ours: []string{"internal/base/vec"},
-		clients: []string{
-			"github.com/bufbuild/protocompile", "github.com/twmb/avro", "golang.org/x/text",
-			"google.golang.org/genproto", "google.golang.org/protobuf",
-		},
-	},
-	"internal/compile/expr": {
-		ours: []string{
-			"internal/base/aggfunc", "internal/base/vec", "internal/compile/expr/ast", "internal/format/jsonvalue",
-		},
-		clients: []string{xxhash, exprLang + "/file", exprLang + "/parser/operator"},
-	},
-	"internal/client/redisdb": {
-		ours:    []string{"batch", "internal/base/quiet", "internal/base/secret"},
-		clients: []string{"github.com/redis/go-redis/v9"},
-		bare:    true,
-	},
-	"internal/client/sqldb": {
-		ours:    []string{"batch", "internal/base/secret"},
-		clients: []string{"github.com/jackc/pgx/v5", "modernc.org/sqlite"},
-		bare:    true,
-	},
-	"internal/test/testenv":             {clients: []string{zk, "github.com/jackc/pgx/v5", franz}},
-	"internal/test/testenv/determinism": {ours: []string{"engine", "engine/enginetest"}},
-	"internal/client/zkconn":            {ours: []string{"internal/client/zkaddr"}, clients: []string{zk, hclog}},
-	"internal/base/quiet":               {bare: true},
-	"internal/test/lint":                {bare: true},
-	"internal/test/compat":              {bare: true},
-	"internal/test/processtest":         {bare: true},
-	// expr-lang's parser and syntax tree would add 20 MB to the binary (docs/adr/0013).
-	"internal/compile/expr/ast": {
-		clients: []string{exprLang + "/file", exprLang + "/parser/lexer", exprLang + "/parser/operator", exprLang + "/parser/utils"},
-		bare:    true,
-	},
-	"internal/base/humanize": {bare: true},
-	"internal/base/platform": {clients: []string{"golang.org/x/sys"}, bare: true},
-	"internal/client/storm":  {},
-	"internal/base/usage":    {},
-	"internal/client/zkaddr": {bare: true},
+	// Stores and servers. The test kits import Pebble for its file systems.
+	pebble:                      {"pebblestate", "internal/operate/rerun", "replay/replaytest"},
+	"github.com/twmb/franz-go":  {"connect/kafka", "connect/schema", "daemon", "emitter/kafka", "sink/kafkasink", "txstate/kafkagroup", "txstate/kafkajournal"},
+	"github.com/jcmturner":      {"emitter/kafka"},
+	"github.com/go-zookeeper":   {"internal/client/zkconn", "migrate/storm", "txstate/zkstore"},
+	"github.com/jackc/pgx":      {"internal/client/sqldb"},
+	"modernc.org/sqlite":        {"internal/client/sqldb"},
+	"github.com/redis/go-redis": {"internal/client/redisdb"},
+	"github.com/Azure":          {"connect/blob/azure"},
+	"github.com/aws":            {"connect/blob/s3"},
+	"gocloud.dev":               {"connect/blob"},
 
-	// The machine and what drives it.
-	"coordinator/runner": {ours: []string{"coordinator", "txstate"}, clients: []string{hclog}},
-	"coordinator/coordtest": {
-		ours:    []string{"coordinator", "coordinator/runner", "txstate"},
-		clients: []string{data},
-	},
+	// Formats.
+	compress:                   {"emitter/file", "internal/format", "pebblestate", "savepoint", "sink/filesink"},
+	"github.com/pierrec/lz4":   {"emitter/file"},
+	"github.com/parquet-go":    {"emitter/file/container", "sink/filesink"},
+	"github.com/twmb/avro":     {"connect/schema", "emitter/file/container", "internal/format"},
+	"github.com/bufbuild":      {"internal/format"},
+	"google.golang.org":        {"connect/schema", "internal/format"},
+	"github.com/goccy/go-yaml": {"spec"},
 
-	// Clients.
-	"emitter/emittertest": {ours: []string{"emitter"}, clients: []string{leak, rapid}},
-	"emitter/kafka": {
-		ours:    []string{"emitter"},
-		clients: []string{hclog, "github.com/jcmturner/gokrb5/v8", franz},
-	},
-	"emitter/file": {
-		ours:    []string{"emitter"},
-		clients: []string{xxhash, hclog, lz, "github.com/pierrec/lz4/v4", "golang.org/x/sys/cpu", "golang.org/x/text"},
-	},
-	"emitter/gen": {ours: []string{"emitter"}},
-	"connect/kafka": {
-		ours: []string{
-			"codec", "emitter", "emitter/kafka", "sink", "sink/deadletter", "sink/kafkasink", "txstate",
-			"txstate/kafkagroup", "txstate/kafkajournal",
-		},
-		clients: []string{hclog, franz},
-	},
-	"txstate/txstatetest": {ours: []string{"txstate"}, clients: []string{rapid}},
-	"txstate/zkstore":     {ours: []string{"txstate"}, clients: []string{zk, hclog, "golang.org/x/sys"}},
-	"emitter/file/container": {
-		ours:    []string{"codec", "emitter/file", "internal/format/schemacodec"},
-		clients: []string{lz, "github.com/parquet-go/parquet-go", "github.com/twmb/avro"},
-	},
-	"connect/schema": {
-		ours:    []string{"codec", "internal/format/schemacodec"},
-		clients: []string{"github.com/twmb/avro", franz, "google.golang.org/protobuf"},
-	},
-	"connect/schema/schematest": {},
-	"connect/blob/s3test":       {},
-	"connect/zookeeper": {
-		ours:    []string{"emitter", "engine", "internal/client/zkaddr", "internal/client/zkconn", "txstate", "txstate/zkstore"},
-		clients: []string{hclog},
-	},
-	"migrate/storm":      {ours: []string{"internal/client/storm", "internal/client/zkconn"}, clients: []string{zk}},
-	"txstate/pgjournal":  {ours: []string{"emitter", "internal/client/sqldb", "txstate"}},
-	"txstate/kafkagroup": {ours: []string{"txstate"}, clients: []string{hclog, franz}},
-	"state/sqlstate":     {ours: []string{"emitter", "sink", "sink/sqlsink", "state"}},
-	"state/redisstate":   {ours: []string{"codec", "emitter", "internal/client/redisdb", "sink", "state"}},
-	"sink/deadletter":    {ours: []string{"sink"}},
-	"sink/sinktest":      {ours: []string{"sink", "state"}},
-	"sink/kafkasink":     {ours: []string{"sink"}, clients: []string{hclog, franz}},
-	"txstate/kafkajournal": {
-		ours:    []string{"emitter", "emitter/kafka", "internal/client/fabric", "txstate"},
-		clients: []string{hclog, franz},
-	},
-	"internal/runtime/cluster": {
-		ours: []string{
-			"coordinator", "internal/client/fabric", "internal/runtime/cluster/protocol", "internal/runtime/cluster/share", "internal/runtime/exec",
-			"internal/plan", "pebblestate", "txstate",
-		},
-		clients: []string{"github.com/cenkalti/backoff/v5", hclog, xxhash},
-	},
-	"internal/runtime/cluster/protocol": {},
-	"internal/runtime/cluster/share": {
-		ours: []string{"internal/client/fabric", "internal/runtime/cluster/protocol", "pebblestate", "state", "txstate"},
-	},
-	"internal/client/fabric": {ours: []string{"txstate"}, clients: []string{hclog}},
-	"internal/client/fabric/fabrictest": {
-		ours: []string{"internal/client/fabric", "txstate", "txstate/txstatetest"},
-	},
-	"sink/sqlsink": {
-		ours:    []string{"codec", "emitter", "internal/client/sqldb", "sink", "sink/deadletter", "state"},
-		clients: []string{hclog},
-	},
-	"sink/httpsink": {ours: []string{"codec", "emitter", "sink"}, clients: []string{hclog}},
-	"sink/filesink": {
-		ours:    []string{"bucket", "codec", "emitter", "sink", "sink/deadletter"},
-		clients: []string{hclog, lz, "github.com/parquet-go/parquet-go", xsync},
-	},
-	"pebblestate": {
-		ours:    []string{"agg", "internal/op/longlist", "internal/base/malloc", "state", "txstate"},
-		clients: []string{xxhash, pebble, hclog, lz},
-	},
-	"connector": {ours: []string{"emitter", "sink", "sink/deadletter", "state"}},
-	"connect/blob/azure": {
-		ours: []string{"bucket", "connect/blob/internal/store"},
-		clients: []string{
-			"github.com/Azure/azure-sdk-for-go/sdk/azcore", "github.com/Azure/azure-sdk-for-go/sdk/azidentity",
-			"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob",
-		},
-	},
-	"connect/blob/files": {ours: []string{"bucket", "connect/blob/internal/store"}},
-	"connect/blob/s3": {
-		ours:    []string{"bucket", "connect/blob/internal/store"},
-		clients: []string{"github.com/aws/aws-sdk-go-v2"},
-	},
-	"connect/blob/internal/store": {ours: []string{"bucket"}},
+	// The parser and the syntax tree of expr-lang would add 20 MB to the binary (docs/adr/0013).
+	exprLang + "/file":            {"internal/compile", "internal/lang"},
+	exprLang + "/parser/lexer":    {"internal/compile", "internal/lang"},
+	exprLang + "/parser/operator": {"internal/compile", "internal/lang"},
+	exprLang + "/parser/utils":    {"internal/compile", "internal/lang"},
 
-	// The engine.
-	"internal/format/debezium": {ours: []string{"internal/format/jsonvalue", "internal/base/vec"}},
-	"internal/format/debezium/debeziumavro": {
-		ours:    []string{"connect/schema", "internal/format/schemacodec", "internal/format/debezium", "internal/base/vec"},
-		clients: []string{"github.com/twmb/avro"},
-	},
-	"connect/debezium": {
-		ours: []string{
-			"codec", "connect/schema", "internal/format/debezium", "internal/format/debezium/debeziumavro",
-			"internal/base/vec",
-		},
-	},
-	"internal/compile/dataflow": {
-		ours: []string{
-			"internal/base/aggfunc", "internal/base/vec", "internal/compile/expr", "internal/format/debezium",
-			"internal/op/aggregate", "internal/op/asof", "internal/op/cdc", "internal/op/join", "internal/op/opstate",
-			"internal/op/over", "internal/op/ttl", "internal/op/upsert", "internal/plan", "state", "window",
-		},
-	},
-	"internal/op/vecop": {
-		ours: []string{
-			"agg", "internal/base/aggfunc", "internal/base/vec", "internal/compile/dataflow", "internal/compile/expr",
-			"internal/format/debezium", "internal/format/jsonvalue", "internal/op/accum", "internal/op/aggregate",
-			"internal/op/asof", "internal/op/cdc", "internal/op/dedup", "internal/op/join", "internal/op/keyedwindow",
-			"internal/op/over", "internal/op/topn", "internal/op/ttl", "internal/op/updating", "internal/op/upsert",
-			"internal/plan", "sink", "state", "txstate", "window",
-		},
-		clients: []string{xxhash},
-	},
-	"internal/op/schemadecode": {
-		ours: []string{
-			"connect/schema", "internal/format/schemacodec", "internal/compile/dataflow", "internal/base/vec", "internal/op/vecop",
-		},
-	},
-	"internal/runtime/exchange": {ours: []string{"internal/plan", "sink"}},
-	"internal/runtime/run": {
-		ours: []string{
-			"bucket", "coordinator", "coordinator/runner", "internal/runtime/cluster", "internal/runtime/exec", "internal/runtime/notice",
-			"internal/plan", "pebblestate", "savepoint", "sink", "state", "txstate",
-		},
-		clients: []string{"github.com/cenkalti/backoff/v5", xxhash, hclog, "github.com/prometheus/client_golang"},
-	},
-	"internal/operate/datadir/edit": {
-		ours: []string{"agg", "internal/runtime/exec", "internal/plan", "pebblestate", "state", "txstate"},
-	},
-	"internal/operate/datadir": {
-		ours: []string{
-			"agg", "emitter", "engine", "internal/operate/datadir/edit", "internal/plan/plandiff", "internal/runtime/cluster",
-			"internal/client/fabric", "internal/runtime/cluster/share", "internal/runtime/exec", "internal/base/humanize", "internal/plan",
-			"internal/runtime/query", "internal/operate/rerun", "internal/base/scratch", "internal/client/storm", "internal/base/usage", "pebblestate",
-			"replay", "savepoint", "server", "state", "txstate",
-		},
-		clients: []string{hclog},
-	},
-	"internal/operate/command": {
-		ours: []string{
-			"console", "emitter", "engine", "internal/operate/datadir", "internal/operate/backend", "internal/plan/plandiff", "internal/runtime/exec",
-			"internal/base/humanize", "internal/plan", "internal/runtime/query", "internal/client/storm", "internal/base/usage",
-			"internal/client/zkaddr", "replay", "savepoint", "server", "sink", "sink/deadletter", "state", "txstate",
-		},
-		clients: []string{
-			hclog, "github.com/mattn/go-isatty", "github.com/prometheus/client_golang", "github.com/spf13/cobra", "github.com/spf13/pflag",
-			"github.com/vbauerster/mpb/v8",
-		},
-	},
-	"cli": {ours: []string{"engine", "internal/operate/command", "internal/base/quiet"}},
-	"internal/plan": {
-		ours: []string{
-			"emitter", "internal/base/aggfunc", "internal/base/humanize", "internal/client/fabric", "sink",
-			"sink/deadletter", "state", "txstate",
-		},
-		clients: []string{hclog, xxhash},
-	},
-	"internal/runtime/exec": {
-		ours: []string{
-			"agg", "emitter", "internal/plan/plandiff", "internal/runtime/cluster/protocol", "internal/runtime/exchange", "internal/base/humanize",
-			"internal/op/longlist", "internal/plan", "internal/runtime/query", "pebblestate", "sink", "sink/deadletter", "state", "txstate",
-		},
-		clients: []string{xxhash, hclog},
-	},
-	"internal/plan/plandiff":     {ours: []string{"internal/base/aggfunc", "internal/plan", "state"}},
-	"internal/op/btree":          {},
-	"internal/op/cdc":            {ours: []string{"internal/format/debezium", "internal/op/btree", "internal/plan", "state"}},
-	"internal/test/differential": {},
-	"internal/op/longlist":       {ours: []string{"agg"}},
-	"internal/op/accum": {ours: []string{
-		"agg", "internal/base/aggfunc", "internal/base/vec", "internal/op/btree", "internal/op/opstate",
-		"internal/op/updating", "internal/plan",
-	}},
-	"internal/op/aggregate": {
-		ours: []string{
-			"internal/base/aggfunc", "internal/op/accum", "internal/op/keyedwindow", "internal/op/opstate",
-			"internal/op/updating", "internal/plan", "state", "window",
-		},
-	},
-	"internal/op/asof":  {ours: []string{"internal/op/opstate", "internal/op/updating", "internal/plan", "state", "txstate"}},
-	"internal/op/dedup": {ours: []string{"internal/op/opstate", "internal/plan", "state"}},
-	"internal/op/join": {
-		ours: []string{
-			"internal/op/btree", "internal/op/opstate", "internal/op/updating", "internal/plan", "state", "txstate",
-			"window",
-		},
-		clients: []string{xxhash},
-	},
-	"internal/op/keyedwindow": {ours: []string{"agg", "internal/op/longlist", "internal/op/opstate", "internal/plan", "state"}},
-	"internal/op/opstate":     {ours: []string{"internal/op/btree", "internal/op/longlist", "internal/plan", "state", "txstate"}},
-	"internal/op/optest":      {ours: []string{"internal/plan", "txstate"}},
-	"internal/op/over": {
-		ours: []string{
-			"agg", "internal/base/aggfunc", "internal/op/accum", "internal/op/btree", "internal/op/opstate",
-			"internal/op/updating", "internal/plan", "state",
-		},
-	},
-	"internal/op/topn":       {ours: []string{"internal/op/opstate", "internal/op/updating", "internal/plan", "state"}},
-	"internal/op/ttl":        {ours: []string{"internal/op/opstate", "internal/plan", "state", "txstate"}},
-	"internal/op/updating":   {ours: []string{"internal/op/btree", "internal/op/opstate", "internal/plan", "state"}},
-	"internal/op/upsert":     {ours: []string{"internal/op/opstate", "internal/op/updating", "internal/plan", "state"}},
-	"internal/base/aggfunc":  {ours: []string{"internal/base/vec", "state"}},
-	"internal/test/model":    {clients: []string{xxhash}},
-	"internal/runtime/query": {ours: []string{"agg", "internal/format/jsonvalue", "internal/base/vec", "pebblestate", "state"}},
-	"engine": {
-		ours: []string{
-			"agg", "codec", "emitter", "internal/base/aggfunc", "internal/format/debezium", "internal/op/aggregate",
-			"internal/op/asof", "internal/op/cdc", "internal/op/dedup", "internal/op/join", "internal/op/keyedwindow",
-			"internal/op/over", "internal/op/topn", "internal/op/ttl", "internal/op/updating", "internal/op/upsert",
-			"internal/operate/datadir/edit", "internal/plan", "internal/plan/plandiff", "internal/runtime/exec",
-			"internal/runtime/notice", "internal/runtime/run", "pebblestate", "sink", "sink/deadletter", "state",
-			"txstate", "window",
-		},
-		clients: []string{xxhash, hclog, "github.com/prometheus/client_golang"},
-	},
-	"replay/replaytest": {
-		ours: []string{
-			"emitter", "engine", "internal/runtime/exec", "internal/plan", "internal/operate/rerun", "pebblestate", "replay",
-			"txstate",
-		},
-		clients: []string{xxhash, pebble + "/vfs"},
-	},
-	"internal/operate/rerun": {
-		ours: []string{
-			"emitter", "internal/runtime/cluster/protocol", "internal/runtime/exchange", "internal/runtime/exec", "internal/plan",
-			"internal/runtime/query", "pebblestate", "replay", "sink", "state", "txstate",
-		},
-		clients: []string{xxhash, pebble},
-	},
-	"engine/enginetest": {
-		ours: []string{
-			"emitter", "engine", "internal/runtime/exec", "internal/plan", "internal/runtime/query", "internal/operate/rerun",
-			"pebblestate", "sink", "txstate",
-		},
-	},
-	"savepoint": {
-		ours:    []string{"bucket", "internal/base/scratch", "pebblestate"},
-		clients: []string{"github.com/cenkalti/backoff/v5", lz, xsync},
-	},
-	"connect/blob": {
-		ours: []string{
-			"bucket", "connect/blob/azure", "connect/blob/files", "connect/blob/internal/store",
-			"connect/blob/s3",
-		},
-		clients: []string{"gocloud.dev"},
-	},
-	"connect/blob/gcs": {ours: []string{"bucket", "connect/blob"}, clients: []string{"gocloud.dev"}},
-	"replay": {
-		ours: []string{
-			"agg", "emitter", "engine", "internal/plan/plandiff", "internal/runtime/exec", "internal/plan", "internal/runtime/query",
-			"internal/base/scratch", "pebblestate", "state", "txstate",
-		},
-		clients: []string{xxhash, hclog},
-	},
-	"spec": {
-		ours: []string{
-			"bucket", "connect/kafka", "connect/schema", "connect/zookeeper", "connector", "emitter", "emitter/file",
-			"emitter/file/container", "emitter/gen", "emitter/kafka", "engine", "internal/base/aggfunc",
-			"internal/base/vec", "internal/compile/dataflow", "internal/compile/expr", "internal/format/debezium",
-			"internal/format/debezium/debeziumavro", "internal/format/schemacodec", "internal/op/aggregate",
-			"internal/op/join", "internal/op/schemadecode", "internal/op/vecop", "internal/plan", "sink",
-			"sink/deadletter", "sink/filesink", "sink/httpsink", "sink/kafkasink", "sink/sqlsink", "state",
-			"state/redisstate", "state/sqlstate", "txstate", "txstate/kafkajournal", "txstate/pgjournal", "window",
-		},
-		clients: []string{xxhash, yaml, "golang.org/x/text"},
-	},
-	"spec/spectest": {
-		ours: []string{
-			"emitter", "internal/runtime/exec", "internal/plan", "internal/runtime/query", "internal/operate/rerun", "internal/base/vec",
-			"pebblestate", "sink", "sink/deadletter", "spec", "state", "txstate",
-		},
-	},
-	"server": {
-		ours:    []string{"state", "txstate"},
-		clients: []string{hclog, "github.com/prometheus/client_golang"},
-	},
-	"console": {bare: true},
-	"internal/operate/backend": {
-		ours: []string{
-			"console", "emitter", "engine", "internal/operate/datadir", "internal/runtime/exec", "internal/plan", "internal/runtime/query",
-			"internal/runtime/run", "internal/base/usage", "pebblestate", "replay", "savepoint", "server", "sink/deadletter",
-			"state", "txstate",
-		},
-		clients: []string{hclog},
-	},
-	"admin": {
-		ours: []string{
-			"engine", "internal/operate/datadir", "internal/operate/backend", "internal/plan/plandiff", "internal/base/usage", "replay", "savepoint",
-			"server",
-		},
-		clients: []string{hclog, "github.com/prometheus/client_golang"},
-	},
-	"daemon": {any: true},
-	"cmd/tridentd": {
-		ours: []string{"connect/blob/azure", "connect/blob/files", "connect/blob/s3", "daemon"},
-	},
-	"scripts/*":  {any: true},
-	"examples/*": {any: true},
-	"bench/*":    {any: true},
-	"bench":      {any: true},
+	// Commands and metrics.
+	prometheus:                   {"admin", "engine", "internal/operate", "internal/runtime/run", "server"},
+	"github.com/spf13":           {"daemon", "internal/operate"},
+	"github.com/mattn/go-isatty": {"internal/operate"},
+	"github.com/vbauerster/mpb":  {"internal/operate"},
+
+	// Test kits.
+	"github.com/cockroachdb/datadriven": {"coordinator/coordtest"},
+	"go.uber.org/goleak":                {"emitter/emittertest"},
+	"pgregory.net/rapid":                {"emitter/emittertest", "txstate/txstatetest"},
 }
 
-func lookup(name string) (rule, bool) {
-	if r, ok := table[name]; ok {
-		return r, true
-	}
-	for dir := name; ; {
-		i := strings.LastIndexByte(dir, '/')
-		if i < 0 {
-			return rule{}, false
-		}
-		dir = dir[:i]
-		if r, ok := table[dir+"/*"]; ok {
-			return r, true
-		}
-	}
-}
+// tools are the folders that are not part of the product. They may import any library but unsafe and C.
+var tools = []string{"bench", "examples", "internal/test", "scripts"}
 
-// forbidden tells what is wrong with an import, or nothing.
-func forbidden(r rule, name, path string) string {
-	if path == "unsafe" && name != "internal/base/mem" {
-		return name + " may not import unsafe: that is for internal/base/mem alone"
-	}
-	if r.any {
-		return ""
-	}
-	if of, ok := strings.CutPrefix(path, module+"/"); ok {
-		if slices.Contains(r.ours, of) || !r.bare && slices.Contains(helpers, of) {
-			return ""
-		}
-		return name + " may not import " + of
-	}
-	first, _, _ := strings.Cut(path, "/")
-	if !strings.Contains(first, ".") { // the standard library
-		if name == "coordinator" && slices.Contains(impure, path) {
-			return name + " does no I/O, starts nothing and logs nothing: it may not import " + path
-		}
-		return ""
-	}
-	for _, c := range r.clients {
-		if path == c || strings.HasPrefix(path, c+"/") {
-			return ""
-		}
-	}
-	return name + " may not import " + path
+// light lists public packages with all the libraries that they may bring into a program, besides the common ones.
+var light = map[string][]string{
+	"agg": nil, "batch": nil, "bucket": nil, "codec": nil, "connector": nil, "decimal": nil, "doctor": nil,
+	"emitter": nil, "emitter/gen": nil, "sink": nil, "sink/httpsink": nil, "state": nil, "txstate": nil, "window": nil,
+
+	"emitter/file": {compress, "github.com/pierrec/lz4"},
+	"engine":       {pebble, compress, prometheus},
+	"cli":          {pebble, compress, prometheus, "github.com/spf13", "github.com/mattn/go-isatty", "github.com/vbauerster/mpb"},
 }
 
 // impure are the packages of the standard library that a pure state machine has no use for.
-var impure = []string{
-	"context", "crypto/rand", "io", "io/fs", "io/ioutil", "log", "log/slog", "math/rand", "math/rand/v2", "net", "net/http",
-	"os", "os/exec", "sync", "sync/atomic", "syscall", "testing",
+var impure = []string{"context", "crypto/rand", "io", "log", "math/rand", "net", "os", "sync", "syscall", "testing"}
+
+// within reports whether a path is one of dirs, or below one.
+func within(path string, dirs ...string) bool {
+	return slices.ContainsFunc(dirs, func(dir string) bool { return path == dir || strings.HasPrefix(path, dir+"/") })
+}
+
+// isLibrary reports whether an import path is that of another module.
+func isLibrary(path string) bool {
+	host, _, _ := strings.Cut(path, "/")
+	return strings.Contains(host, ".") && !within(path, module)
+}
+
+// height is the index of a package's folder in folders, or -1.
+func height(name string) int {
+	return slices.IndexFunc(folders, func(folder string) bool { return within(name, "internal/"+folder) })
+}
+
+// graph holds the import paths of each package of this module, by name.
+type graph map[string][]string
+
+// reach lists a package and those of this module that it depends on, without following the given imports.
+func (g graph) reach(name string, except []edge) []string {
+	all := []string{name}
+	for i := 0; i < len(all); i++ {
+		for _, path := range g[all[i]] {
+			to, ours := strings.CutPrefix(path, module+"/")
+			excepted := slices.ContainsFunc(except, func(e edge) bool { return e.covers(all[i], path) })
+			if ours && !excepted && !slices.Contains(all, to) {
+				all = append(all, to)
+			}
+		}
+	}
+	return all
+}
+
+// faults lists the rules that a package breaks.
+func (g graph) faults(name string) (all []string) {
+	if within(name, "internal") && height(name) < 0 {
+		all = append(all, "is in none of the folders of internal/")
+	}
+	for _, path := range g[name] {
+		if !mayImport(name, path) {
+			all = append(all, "may not import "+path)
+		}
+	}
+	for _, dep := range g.reach(name, upward) {
+		if height(name) >= 0 && height(dep) > height(name) || within(dep, "internal/test") && !within(name, tools...) {
+			all = append(all, "may not depend on "+dep+", which is in a higher folder")
+		}
+	}
+	if allowed, ok := light[name]; ok {
+		for _, dep := range g.reach(name, nil) {
+			for _, path := range g[dep] {
+				if isLibrary(path) && !within(path, slices.Concat(common, allowed)...) {
+					all = append(all, "must stay light, but gets "+path+" through "+dep)
+				}
+			}
+		}
+	}
+	return all
+}
+
+func mayImport(name, path string) bool {
+	switch {
+	case name == "coordinator": // it does no I/O, starts no goroutine and logs nothing
+		return path == module+"/batch" || !isLibrary(path) && !within(path, module, "unsafe") && !within(path, impure...)
+	case isLibrary(path) && (within(name, tools...) || within(path, common...)):
+		return true
+	}
+	for library, dirs := range owners {
+		if within(path, library) {
+			return within(name, dirs...)
+		}
+	}
+	return !isLibrary(path)
 }
 
 func TestImports(t *testing.T) {
+	g := graph{}
 	for _, p := range loadTree(t).ours {
-		name := p.name()
-		r, ok := lookup(name)
-		if !ok {
-			t.Errorf("%s has no row in the table of imports; give it one", name)
-			continue
+		g[p.name()] = p.Imports
+	}
+	for _, name := range slices.Sorted(maps.Keys(g)) {
+		for _, fault := range g.faults(name) {
+			t.Errorf("%s %s", name, fault)
 		}
-		for _, path := range p.Imports {
-			if msg := forbidden(r, name, path); msg != "" {
-				t.Error(msg)
-			}
+	}
+	for _, e := range upward {
+		if !slices.ContainsFunc(g[e.from], func(path string) bool { return e.covers(e.from, path) }) {
+			t.Errorf("%s no longer imports %s: remove the exception", e.from, e.to)
+		}
+	}
+	for name := range light {
+		if _, ok := g[name]; !ok {
+			t.Errorf("the light package %s does not exist", name)
 		}
 	}
 }
 
-// A row or a permission that nothing uses would hide a dependency that creeps back.
-func TestTableHasNoUnusedEntry(t *testing.T) {
-	imports := map[string][]string{}
-	for _, p := range loadTree(t).ours {
-		imports[p.name()] = p.Imports
-		for dir := path.Dir(p.name()); dir != "."; dir = path.Dir(dir) {
-			imports[dir+"/*"] = nil
-		}
-	}
-	for _, name := range helpers {
-		if _, exists := imports[name]; !exists {
-			t.Errorf("helper %s does not exist", name)
-		}
-	}
-	for name, r := range table {
-		have, exists := imports[name]
-		if !exists {
-			t.Errorf("the table has a row for %s, which does not exist", name)
-			continue
-		}
-		for _, allowed := range r.ours {
-			if !slices.Contains(have, module+"/"+allowed) {
-				t.Errorf("%s does not import %s; remove it from its row", name, allowed)
-			}
-		}
-	}
-}
-
-// reachable lists the packages and modules that the table lets name depend on, directly or not.
-func reachable(name string, seen map[string]bool) map[string]bool {
-	r, _ := lookup(name)
-	next := slices.Concat(r.ours, r.clients)
-	if !r.bare {
-		next = append(next, helpers...)
-	}
-	for _, n := range next {
-		if !seen[n] {
-			seen[n] = true
-			if _, ours := lookup(n); ours {
-				reachable(n, seen)
-			}
-		}
-	}
-	return seen
-}
-
-func TestGraphAndOperatorsAreIndependentOfYAML(t *testing.T) {
-	for _, name := range []string{"internal/compile/dataflow", "internal/op/vecop"} {
-		deps := reachable(name, map[string]bool{})
-		if !deps["internal/plan"] {
-			t.Errorf("%s does not reach internal/plan: %v", name, deps)
-		}
-		for _, banned := range []string{yaml, "spec", "engine"} {
-			if deps[banned] {
-				t.Errorf("the table lets %s depend on %s", name, banned)
-			}
-		}
-	}
-}
-
-func TestForbiddenImports(t *testing.T) {
+func TestWhichImportsAreRefused(t *testing.T) {
+	const kafka = "github.com/twmb/franz-go/pkg/kgo"
 	for _, c := range []struct {
 		name, path string
-		bad        bool
+		refused    bool
 	}{
 		{"coordinator", module + "/batch", false},
 		{"coordinator", module + "/txstate", true},
-		{"coordinator", module + "/internal/value", true},
 		{"coordinator", "time", false},
-		{"coordinator", "os", true},
-		{"coordinator", hclog, true},
-		{"txstate", module + "/batch", false},
-		{"txstate", module + "/internal/enc", false},
-		{"txstate", pebble, true},
-		{"internal/runtime/exec", module + "/pebblestate", false},
-		{"internal/runtime/exec", module + "/engine", true},
-		{"internal/runtime/exec", pebble, true},
-		{"emitter/kafka", franz + "/pkg/kgo", false},
-		{"emitter/file", franz + "/pkg/kgo", true},
+		{"coordinator", "os/exec", true},
+		{"coordinator", "github.com/hashicorp/go-hclog", true},
+		{"internal/op/a", module + "/internal/plan", false},
+		{"internal/op/a", module + "/internal/op/b", false},
+		{"internal/plan", module + "/internal/op/b", true},
+		{"internal/op/a", module + "/spec", true},
+		{"internal/operate/a", module + "/spec", false},
+		{"internal/new", "fmt", true},
+		{"daemon", module + "/internal/test/testenv", true},
+		{"emitter/kafka", kafka, false},
 		{"emitter/kafka", "github.com/twmb/franz-gopher", true},
+		{"sink/filesink", kafka, true},
+		{"engine", module + "/emitter/kafka", true},
+		{"daemon", module + "/emitter/kafka", false},
+		{"internal/lang/a", exprLang + "/parser", true},
 		{"internal/base/mem", "unsafe", false},
-		{"agg", "unsafe", true},
-		{"daemon", "unsafe", true},
-		{"examples/words", module + "/internal/exec", false},
+		{"bench", "unsafe", true},
+		{"bench", kafka, false},
 	} {
-		r, ok := lookup(c.name)
-		if !ok {
-			t.Errorf("no rule for %s", c.name)
-		}
-		if msg := forbidden(r, c.name, c.path); (msg != "") != c.bad {
-			t.Errorf("%s importing %s: %q", c.name, c.path, msg)
-		}
-	}
-	if _, ok := lookup("unheard"); ok {
-		t.Error("an unknown package has a rule")
-	}
-}
-
-// The table itself must have an order: nothing may import, over any number of steps, what imports it.
-func TestTableHasNoCycle(t *testing.T) {
-	const (
-		unseen = iota
-		open
-		done
-	)
-	state := map[string]int{}
-	var visit func(name string, way []string)
-	visit = func(name string, way []string) {
-		switch state[name] {
-		case open:
-			t.Errorf("cycle: %s", strings.Join(append(way, name), " → "))
-		case unseen:
-			state[name] = open
-			r := table[name]
-			next := r.ours
-			if !r.bare && !r.any && !slices.Contains(helpers, name) {
-				next = append(slices.Clone(next), helpers...)
-			}
-			for _, n := range next {
-				visit(n, append(slices.Clone(way), name))
-			}
-			state[name] = done
-		}
-	}
-	for name, r := range table {
-		visit(name, nil)
-		for _, n := range r.ours {
-			if _, ok := lookup(n); !ok {
-				t.Errorf("%s may import %s, which has no row", name, n)
-			}
+		g := graph{"spec": {module + "/internal/runtime/run"}, "emitter/kafka": {kafka}}
+		g[c.name] = []string{c.path}
+		if faults := g.faults(c.name); (len(faults) > 0) != c.refused {
+			t.Errorf("%s importing %s: %q", c.name, c.path, faults)
 		}
 	}
 }

@@ -1,19 +1,52 @@
 package lint
 
 import (
+	"bytes"
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 )
+
+const maxLines = 6000
+
+// oversized are the packages that still exceed maxLines. Add none.
+var oversized = []string{"internal/op/vecop", "internal/operate/command"}
+
+// A package that outgrows the limit has more than one job. Its tests do not count.
+func TestInternalPackagesStaySmall(t *testing.T) {
+	lines := map[string]int{}
+	for _, p := range loadTree(t).ours {
+		if !within(p.name(), "internal") {
+			continue
+		}
+		for _, file := range p.GoFiles {
+			src, err := os.ReadFile(filepath.Join(p.Dir, file))
+			if err != nil {
+				t.Fatal(err)
+			}
+			lines[p.name()] += bytes.Count(src, []byte("\n"))
+		}
+		if n := lines[p.name()]; n > maxLines && !slices.Contains(oversized, p.name()) {
+			t.Errorf("%s has %d lines, the limit is %d", p.name(), n, maxLines)
+		}
+	}
+	for _, name := range oversized {
+		if lines[name] <= maxLines {
+			t.Errorf("%s is within the limit: remove the exception", name)
+		}
+	}
+}
 
 const maxFields, maxMethods = 20, 40
 
 // The supervisor and the executor are compositions of small types. One that outgrows these limits has more than one job.
 func TestRuntimeTypesStaySmall(t *testing.T) {
-	for _, name := range []string{"internal/runtime/exec", "internal/runtime/run"} {
-		p := loadTree(t).all[module+"/"+name]
+	for _, name := range []string{"compute", "deliver", "exec", "remote", "run"} {
+		p := loadTree(t).all[module+"/internal/runtime/"+name]
 		fields, methods := map[string]int{}, map[string]int{}
 		for _, file := range p.GoFiles {
 			f, err := parser.ParseFile(token.NewFileSet(), filepath.Join(p.Dir, file), nil, parser.SkipObjectResolution)
