@@ -3,7 +3,7 @@ package plan
 import "github.com/tridentd/tridentd/internal/base/value"
 
 // NewExchange returns an exchange without a state, such as that of a batch aggregate, a batch join or a sort. With a
-// nil merge the deltas of a key are concatenated. Package windowop builds the exchanges that keep a state.
+// nil merge the deltas of a key are concatenated. The packages under internal/op add states and operators.
 func NewExchange(name string, merge func(dst, a, b []byte) ([]byte, error)) *Exchange {
 	return &Exchange{Name: name, Merge: merge, FormatKey: value.KeyText}
 }

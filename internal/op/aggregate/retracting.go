@@ -84,7 +84,7 @@ func (a Retracting) Install(e *plan.Exchange) *plan.State {
 	return e.State
 }
 
-// aggregate is the operator of an Retracting. Its value is the group's header, followed by each accumulator.
+// aggregate is the operator of a Retracting.
 type aggregate struct {
 	Retracting
 	stamped      bool

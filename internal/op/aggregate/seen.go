@@ -81,8 +81,7 @@ func SeenSchema(results state.Schema, functions []aggfunc.Call) state.Schema {
 	return s
 }
 
-// Key implements plan.Operator. The value is the end of the window, if there is one, and the bucket: its entries by
-// offset or, once that is no larger, a bitmap. That has a bit for each offset and function, in this order.
+// Key implements plan.Operator.
 func (o *Seen) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []byte, keep bool, err error) {
 	bucket := old
 	if o.val, keep = o.val[:0], true; o.Window != nil {

@@ -1,3 +1,15 @@
+// Package asof looks up the row that a table had at a given time. That takes two operators: [History] keeps the
+// versions of the table's rows, and [Wait] holds each row that looks one up until the table's watermark has passed its
+// time.
+//
+// # Stored layout
+//
+// Both keep a tree for each key, whose nodes are in the index state.
+//
+//   - History: varint clock of the batch that last wrote the key, uvarint highest node number, and the root. The tree
+//     maps event times to deltas of plan.Table, newest first.
+//   - Wait: varint next timer, uvarint number of rows, varint latest of their times, uvarint highest node number,
+//     uvarint highest row number, and the root. The tree maps time and row number to the row.
 package asof
 
 import (
@@ -16,9 +28,6 @@ import (
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
 )
-
-// A lookup "as of" a time takes two operators: History keeps the versions of a table's rows, and Wait holds the rows
-// that look into it until the table's watermark has passed their time.
 
 // History is the operator of a table that keeps earlier versions. A delta is an event time as a varint, followed
 // by a delta of plan.Table. A tombstone has its record's timestamp instead, and no table delta. The table's rows are the operator's output.
@@ -148,8 +157,7 @@ func InstallWait(e *plan.Exchange, rows state.Schema) *plan.State {
 	return opstate.Install(e, rows, func() plan.Operator { return new(Wait) })
 }
 
-// Key implements plan.Operator. The value is the time of the next timer, the number of rows, the latest of their times,
-// the highest node number, the highest row number and the root of a tree of rows by time and number.
+// Key implements plan.Operator.
 func (o *Wait) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []byte, keep bool, err error) {
 	var count, lastID, lastRow uint64
 	latest := int64(math.MinInt64)

@@ -1,3 +1,8 @@
+// Package dedup keeps the first or the last row of each key.
+//
+// # Stored layout
+//
+// A key's value is a varint: the time at which it expires, or plan.NoWake. Rows are not stored.
 package dedup
 
 import (
@@ -12,7 +17,7 @@ import (
 
 // Operator emits the first row of each key, or, with Last, each key's last row as an updating stream.
 //
-// A delta is the row's event time as a varint, followed by the row. The value is the time at which the key expires.
+// A delta is the row's event time as a varint, followed by the row.
 type Operator struct {
 	Last bool
 	// TTL is how long a key is remembered, in nanoseconds: after its first row or, with Last, after its latest. 0 means

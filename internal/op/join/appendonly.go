@@ -12,10 +12,10 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// AppendOnly is the inner Unbounded of two append-only streams without a TTL. No row is ever removed, so it keeps the rows
+// AppendOnly is the inner join of two append-only streams without a TTL. No row is ever removed, so it keeps the rows
 // of a side in order of arrival: the latest in the key's value, and the others in chunks that are written once.
 //
-// It takes the rows of a Unbounded. The next stage must be a plan.PairTask.
+// It takes the rows of an Unbounded. The next stage must be a plan.PairTask.
 type AppendOnly struct {
 	opstate.NoTimers
 
@@ -45,7 +45,7 @@ type appendedSide struct {
 
 var errChunkMissing = errors.New("a chunk of its rows is missing")
 
-// Key implements plan.Operator. The value is, for each side, the number of its chunks and its tail with its length.
+// Key implements plan.Operator.
 func (o *AppendOnly) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []byte, keep bool, err error) {
 	var sides [2]appendedSide
 	if old != nil {
@@ -81,7 +81,7 @@ func (o *AppendOnly) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (
 }
 
 // ChunksSchema returns the schema of the index state of the AppendOnly with the given state. Its key differs in type
-// from that of opstate.IndexSchema, so that a change to or from a Unbounded needs a rebuild.
+// from that of opstate.IndexSchema, so that a change to or from an Unbounded needs a rebuild.
 func ChunksSchema(owner state.Schema) state.Schema {
 	s := opstate.IndexSchema(owner.Name, owner.Key)
 	s.Key[len(s.Key)-1] = state.Column{Name: "chunk", Type: "bytes"}

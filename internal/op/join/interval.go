@@ -46,7 +46,7 @@ type Interval struct {
 	hasLatest bool
 }
 
-// packedJoin is a Interval that emits unmatched rows. It must note their matches and visit them when they expire.
+// packedJoin is an Interval that emits unmatched rows. It must note their matches and visit them when they expire.
 type packedJoin struct{ *Interval }
 
 // Packable implements plan.Packable.
@@ -126,7 +126,7 @@ func AppendDelta(dst []byte, side int, time int64, wire []byte) []byte {
 	return append(dst, wire...)
 }
 
-// Match is what a Interval emits: a row of each side, or one unmatched row. Time is the later time of a pair or, for an
+// Match is what an Interval emits: a row of each side, or one unmatched row. Time is the later time of a pair or, for an
 // unmatched row, the latest time at which it could have matched.
 type Match struct {
 	Has  [2]bool
@@ -146,7 +146,7 @@ func (j *Match) append(dst []byte) []byte {
 	return append(dst, j.Rows[1]...)
 }
 
-// ReadMatch reads what a Interval has handed on.
+// ReadMatch decodes what an Interval emits.
 func ReadMatch(b []byte) (j Match, err error) {
 	r := enc.NewReader(b)
 	flags := r.Byte()
@@ -159,7 +159,7 @@ func ReadMatch(b []byte) (j Match, err error) {
 	return j, r.Err()
 }
 
-// Key is part of plan.Operator.
+// Key implements plan.Operator.
 func (o *Interval) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]byte, bool, error) {
 	o.fresh = slices.Grow(o.fresh[:0], len(deltas))[:len(deltas)]
 	for i, b := range deltas {
@@ -291,7 +291,7 @@ func (o *Interval) merge() []joinRow {
 	return o.merged
 }
 
-// Wake is part of plan.Operator.
+// Wake implements plan.Operator.
 func (o *Interval) Wake(val []byte) int64 {
 	if inTrees(val) {
 		if h, err := readTreeHead(val); err == nil && h.wake != math.MaxInt64 {
@@ -316,7 +316,7 @@ func (o *Interval) Wake(val []byte) int64 {
 	return end
 }
 
-// A key's value is its rows, in order: the side, and joinMet if it has met another, as a byte; the time (varint); the rest with its length.
+// joinMet is the flag of a stored row that has found a match.
 const joinMet = 2
 
 func (r *joinRow) flags() byte {
@@ -347,7 +347,7 @@ func (o *Interval) load(b []byte) error {
 // Nesting implements plan.Nesting.
 func (*Interval) Nesting() {}
 
-// Keeps is part of plan.Keeping.
+// Keeps implements plan.Keeping.
 func (o *Interval) Keeps() (waiting, output string) {
 	if o.Window != nil {
 		return "until its window closes", ""

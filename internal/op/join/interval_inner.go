@@ -8,7 +8,7 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// innerJoin is a Interval that emits only pairs. A stored row never changes, and nothing happens when it expires. So rows
+// innerJoin is an Interval that emits only pairs. A stored row never changes, and nothing happens when it expires. So rows
 // that wait for only a few batches go into segments, which are searched only by the other side, and deleted unread.
 //
 // Invariant: each waiting row is either under its key or in one segment (TestSegmentsGiveTheSameResults).

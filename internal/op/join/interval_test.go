@@ -15,7 +15,7 @@ import (
 	"github.com/tridentd/tridentd/window"
 )
 
-// joinWorld runs a Interval on one key.
+// joinWorld runs an Interval on one key.
 type joinWorld struct {
 	t    *rapid.T
 	op   Interval

@@ -21,10 +21,6 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// A segment holds rows that one batch, or a few small ones, have brought to one side of a join in one shard. It takes
-// two rows of the state: its entries, and a small hash index of them. The shard's directory lists its segments. See
-// docs/internals/format.md.
-
 // These decide what is stored, so a change needs a new semantics version.
 const (
 	maxSegments  = 128     // of a shard

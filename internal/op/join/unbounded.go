@@ -46,7 +46,7 @@ func InstallUnbounded(e *plan.Exchange, rows state.Schema, op Unbounded, followe
 	})
 }
 
-// Result is a result of a Unbounded. A side whose number is 0 is absent.
+// Result is what an Unbounded emits. A side whose number is 0 is absent.
 type Result struct {
 	Deleted bool
 	Numbers [2]uint64
@@ -58,17 +58,17 @@ func (j *Result) AppendIdentity(dst []byte) []byte {
 	return updating.AppendIdentity(dst, j.Numbers, j.Rows)
 }
 
-// AppendStamp appends the stamp of a row for a Unbounded with a TTL. at must not be earlier than the join's clock.
+// AppendStamp appends the stamp of a row for an Unbounded with a TTL. at must not be earlier than the join's clock.
 func AppendStamp(dst []byte, at int64) []byte { return opstate.AppendTime(dst, at) }
 
-// DropStamps removes the stamps from the rows of a Unbounded with a TTL. The identity must be taken first.
+// DropStamps removes the stamps from the rows of an Unbounded with a TTL. The identity must be taken first.
 func (j *Result) DropStamps() {
 	for side, row := range j.Rows {
 		j.Rows[side] = row[min(len(row), opstate.TimeSize):]
 	}
 }
 
-// ReadResult decodes what a Unbounded emits.
+// ReadResult decodes what an Unbounded emits.
 func ReadResult(b []byte) (Result, error) {
 	r := enc.NewReader(b)
 	return Result{r.Bool(), [2]uint64{r.Uvarint(), r.Uvarint()}, [2][]byte{r.Bytes(), r.Bytes()}}, r.Done()
@@ -98,8 +98,7 @@ func (s *joinSide) staying(yield func(storedRow) bool) {
 	}
 }
 
-// Key implements plan.Operator. The value is the next expiry, if there is a TTL, the highest node number and the two
-// roots.
+// Key implements plan.Operator.
 func (o *Unbounded) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []byte, keep bool, err error) {
 	var lastID uint64
 	var roots [2][]byte

@@ -10,9 +10,9 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// Count is the operator of windows of so many values of a key: window k holds the N values from the one numbered k*Every on. Values
-// are numbered in the order in which the ledger has them: batch by batch, within a batch by source, partition and offset. A
-// window closes with its last value, in the same batch. A delta is the value's cells.
+// Count is the operator of count windows: window k of a key holds N rows, starting with row number k*Every. Rows are
+// numbered in ledger order: by batch, then by source, partition and offset. A window closes in the batch that brings
+// its last row. A delta is the cells of one row.
 type Count struct {
 	Aggregate
 	N, Every  int64 // 0 < Every <= N
@@ -43,7 +43,7 @@ type run struct{ from, to, until int64 }
 // few expiry times.
 const grains = 32
 
-// Key is part of plan.Operator.
+// Key implements plan.Operator.
 func (o *Count) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]byte, bool, error) {
 	o.chunks = chunker{c: c, key: key}
 	if err := o.load(old); err != nil {
@@ -156,7 +156,7 @@ func (o *Count) send(c *plan.KeyContext, kind RowKind, why plan.Emit, start int6
 	return c.Emit(o.row)
 }
 
-// Wake is part of plan.Operator.
+// Wake implements plan.Operator.
 func (o *Count) Wake(val []byte) int64 {
 	r := enc.NewReader(val)
 	r.Varint()
@@ -171,10 +171,6 @@ func (o *Count) Wake(val []byte) int64 {
 	r.Varint()
 	return opstate.WakeAt(r.Varint())
 }
-
-// A key's value: how many values have come (varint); the number of open windows, of each its start (varint) and its
-// content with its length; the number of runs of closed ones, of each three varints, the first to be forgotten first.
-// If a window has chunks, N follows.
 
 func (o *Count) store(dst []byte) []byte {
 	dst = binary.AppendVarint(dst, o.seen)
@@ -226,7 +222,7 @@ func (*Count) Nesting() {}
 // KeyOfOutput implements plan.Rekeying.
 func (*Count) KeyOfOutput(key []byte) []byte { return afterBounds(key) }
 
-// Keeps is part of plan.Keeping.
+// Keeps implements plan.Keeping.
 func (o *Count) Keeps() (waiting, output string) {
 	return "until a window is full; each key's count of values indefinitely", plan.Duration(time.Duration(o.Retention)) + " of batch time after the window is full"
 }

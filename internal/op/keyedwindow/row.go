@@ -1,10 +1,3 @@
-// Package keyedwindow holds the operators for windows whose bounds depend on a key's values: sessions and count windows. A
-// key's pending values and open windows are stored in the operator's state. That state commits with the offsets, so a
-// restart loses and duplicates nothing. The rows of all windows, open and closed, are stored in the operator's output.
-// So are rows that expire (Expiring), whose operator keeps their times.
-//
-// A pipeline compiler gives each operator its aggregate functions, sends it one delta for each value (AppendDelta) and
-// reads the rows that it emits (ReadRow).
 package keyedwindow
 
 import (
@@ -17,7 +10,7 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// Aggregate is what an operator does with the values of a window, as cells.
+// Aggregate combines the cells of a window's rows.
 type Aggregate struct {
 	// Merge appends the combination of two deltas, a before b.
 	Merge func(dst, a, b []byte) ([]byte, error)
@@ -27,7 +20,7 @@ type Aggregate struct {
 	Lists bool
 }
 
-// RowKind says why a row is handed on.
+// RowKind says why a row is emitted.
 type RowKind byte
 
 // The kinds of rows.
@@ -51,7 +44,7 @@ func appendRow(dst []byte, r Row) []byte {
 	return append(binary.AppendVarint(dst, r.End), r.Cells...)
 }
 
-// ReadRow reads what an operator has handed on.
+// ReadRow decodes what an operator emits.
 func ReadRow(b []byte) (Row, error) {
 	r := enc.NewReader(b)
 	row := Row{Kind: RowKind(r.Byte()), Start: r.Varint(), End: r.Varint()}
@@ -64,13 +57,13 @@ type Delta struct {
 	Time int64 // of the event
 	// Length is how much later the last event is, if the delta combines several that are in one session and cannot be late.
 	Length int64
-	// Origin is where a value comes from that may be late; nil: it can't be.
+	// Origin is set if the row may be late.
 	Origin *Origin
-	Wire   []byte // the value, where late ones are handed on
+	Wire   []byte // the row, if late rows are forwarded
 	Cells  []byte // its delta
 }
 
-// Origin is the place of a record, and the record itself, or a row as text.
+// Origin locates the record of a row that may be late, and holds the record or the row as text.
 type Origin struct {
 	Partition         batch.Partition
 	Offset, Timestamp int64
@@ -125,9 +118,7 @@ func readDelta(b []byte) (d Delta, err error) {
 	return d, r.Err()
 }
 
-// The schemas of an operator's two states: what it keeps for a key, and the rows of windows, whose keys begin with start and end.
-
-// KeptName is the name of the state that an operator keeps beside the state of its rows.
+// KeptName returns the name of the operator's own state, given that of its output.
 func KeptName(rows string) string { return rows + plan.OpenSuffix }
 
 func schemas(rows, typ string, key, values []state.Column) (kept, out state.Schema) {
@@ -137,12 +128,12 @@ func schemas(rows, typ string, key, values []state.Column) (kept, out state.Sche
 	return kept, out
 }
 
-// SessionSchemas are the states of a Session.
+// SessionSchemas returns the schemas of a Session's own state and of its output.
 func SessionSchemas(rows string, key, values []state.Column) (kept, out state.Schema) {
 	return schemas(rows, "timestamp", key, values)
 }
 
-// CountSchemas are the states of a Count.
+// CountSchemas returns the schemas of a Count's own state and of its output.
 func CountSchemas(rows string, key, values []state.Column) (kept, out state.Schema) {
 	return schemas(rows, "int", key, values)
 }
@@ -162,6 +153,7 @@ func afterBounds(key []byte) []byte {
 	return key
 }
 
+// MergeInto returns the Aggregate.Update of cells that are merged: the first delta is the value.
 func MergeInto(merge func(dst, a, b []byte) ([]byte, error)) func(dst, old, delta []byte) ([]byte, error) {
 	return func(dst, old, delta []byte) ([]byte, error) {
 		if old == nil {

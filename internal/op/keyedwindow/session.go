@@ -13,21 +13,22 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// Session is the operator of sessions. Values of a key that lie less than Gap apart are one session, from the time of its first
-// value to Gap after that of its last. A session closes once the watermark has reached its end, after the batch's own values
-// were taken in. A value is late if the session that it would make alone has ended by the watermark, and no open one takes it in.
-// Values that can't be late come first, each in the order of its task, then those that may be.
+// Session is the operator of session windows. Rows of a key that are less than Gap apart form one session, which lasts
+// from its first row until Gap after its last. It closes when the watermark reaches its end, after the batch's own rows
+// have been added. A row is late if the session that it would form alone has ended by the watermark, and no open
+// session takes it. Rows that cannot be late are added first, in task order, and then the others.
 //
-// Sessions that come together are merged in the order of their times: only that can show in aggregates for which order counts.
+// Sessions that grow together are merged in the order of their times. That shows only in functions that depend on
+// order.
 type Session struct {
 	Aggregate
 	Step      string // of the rows that it rejects
 	Gap       int64  // nanoseconds, above 0
 	Retention int64  // nanoseconds of event time for which the rows of a closed session are kept
-	ByBatch   bool   // times are those of batches, of the retention too: a value has that of the batch that brings it
+	ByBatch   bool   // a value has the time of its batch, and the retention is in batch time
 	Emit      plan.Emit
 	SendLate  bool // late values are emitted instead of rejected
-	DropLate  bool // neither: another operator over the same values hands them on
+	DropLate  bool // late values are discarded, because another operator over the same values emits them
 
 	open   []session
 	closed []span
@@ -55,10 +56,10 @@ type session struct {
 
 type span struct{ start, end int64 }
 
-// alone is where the session ends that a value at t makes alone.
+// alone returns the end of a session whose only value is at t.
 func (o *Session) alone(t int64) int64 { return opstate.Plus(t, o.Gap) }
 
-// Key is part of plan.Operator.
+// Key implements plan.Operator.
 func (o *Session) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]byte, bool, error) {
 	o.chunks = chunker{c: c, key: key}
 	if err := o.load(old); err != nil {
@@ -151,7 +152,7 @@ func (o *Session) turnAway(c *plan.KeyContext, d *Delta) error {
 	return nil
 }
 
-// write brings the output in line with the sessions, hands rows on, and closes and forgets sessions.
+// write updates the output and emits its changes. It also closes sessions and expires closed ones.
 func (o *Session) write(c *plan.KeyContext, key []byte) error {
 	for _, w := range o.was {
 		if i, _ := o.touched(w.start, w.start); i == len(o.open) || o.open[i].span != w.span {
@@ -224,7 +225,7 @@ func (o *Session) send(c *plan.KeyContext, kind RowKind, why plan.Emit, s *sessi
 	return c.Emit(o.row)
 }
 
-// Wake is part of plan.Operator.
+// Wake implements plan.Operator.
 func (o *Session) Wake(val []byte) int64 {
 	r := enc.NewReader(val)
 	first := int64(math.MaxInt64)
@@ -239,10 +240,6 @@ func (o *Session) Wake(val []byte) int64 {
 	}
 	return opstate.WakeAt(first)
 }
-
-// A key's value: the number of open sessions, of each its start and end (varints) and its content with its length;
-// the number of closed ones, of each start and end, by end. If there is a tree of further closed ones, its highest node
-// number and its root follow.
 
 func (o *Session) store(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(o.open)))
@@ -290,7 +287,7 @@ func (*Session) Nesting() {}
 // KeyOfOutput implements plan.Rekeying.
 func (*Session) KeyOfOutput(key []byte) []byte { return afterBounds(key) }
 
-// Keeps is part of plan.Keeping.
+// Keeps implements plan.Keeping.
 func (o *Session) Keeps() (waiting, output string) {
 	clock := "event"
 	if o.ByBatch {

@@ -1,3 +1,14 @@
+// Package over computes OVER windows, which add to each row the values of functions over the rows that precede it.
+// [Timed] takes an append-only stream in the order of event time. [Ordered] takes any order, and retractions.
+//
+// # Stored layout
+//
+// Tree nodes are in the index state. Roots and accumulators (package accum) have their length in front.
+//
+//   - Timed: the fields of timeOverHeader, the roots of the waiting rows and of the past rows, the accumulators, and
+//     uvarint highest node number.
+//   - Ordered: the root of the rows, the accumulators of all rows if the frame is cumulative, and uvarint highest node
+//     number.
 package over
 
 import (

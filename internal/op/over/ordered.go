@@ -66,8 +66,7 @@ func (o *Ordered) compare(a, b []byte) int {
 	return cmp.Or(o.byRow(x, y), cmp.Compare(m, n))
 }
 
-// Key implements plan.Operator. The value is the root of the rows, for a cumulative frame the accumulators of all rows,
-// and the highest node number.
+// Key implements plan.Operator.
 func (o *Ordered) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []byte, keep bool, err error) {
 	if err = o.load(c, key, old); err == nil {
 		o.changes, err = updating.ReadChanges(o.changes[:0], deltas...)

@@ -54,7 +54,7 @@ func (h *timeOverHeader) append(dst []byte) []byte {
 	return dst
 }
 
-// Key implements plan.Operator. The value is the header, the two roots, the accumulators and the highest node number.
+// Key implements plan.Operator.
 func (o *Timed) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []byte, keep bool, err error) {
 	if err = o.load(c, key, old); err == nil {
 		err = o.receive(deltas)

@@ -1,3 +1,9 @@
+// Package topn keeps the first rows of each key in a given order.
+//
+// # Stored layout
+//
+// A key's value is a uvarint, the highest node number, and the root of an updating.Multiset of its rows. The nodes are
+// in the index state.
 package topn
 
 import (
@@ -48,7 +54,7 @@ func ReadRanked(b []byte) (Ranked, error) {
 	return Ranked{r.Varint(), r.Nullable()}, r.Done()
 }
 
-// Key implements plan.Operator. The value is the highest node number and the root of a multiset of rows.
+// Key implements plan.Operator.
 func (o *Operator) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []byte, keep bool, err error) {
 	lastID, n := binary.Uvarint(old)
 	o.index.Begin(c, key, lastID)

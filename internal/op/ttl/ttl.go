@@ -1,3 +1,9 @@
+// Package ttl makes the rows of a state expire.
+//
+// # Stored layout
+//
+// The rows stay in their state. A second state, whose name ends in plan.TTLSuffix, has the same keys. Its value is a
+// varint: the time at which the row expires.
 package ttl
 
 import (
@@ -12,7 +18,7 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Operator is the operator of a state whose rows expire some time after their last change, in batch time or in event
+// Operator makes the rows of a state expire some time after their last change, in batch time or in event
 // time. In event time, a row is kept until the watermark is TTL past its latest value.
 //
 // A batch first deletes the rows that have expired by its clock, which is the previous batch's watermark or its own
@@ -32,8 +38,8 @@ type Operator struct {
 	cells     [][]byte
 }
 
-// Install has the rows of an exchange's state forgotten ttl after their last change. It returns the state that keeps when; by event time its
-// TimeSources are the caller's to set.
+// Install makes the rows of an exchange's state expire ttl after their last change. It returns the state of the expiry
+// times; for event time, the caller sets its TimeSources.
 func Install(e *plan.Exchange, ttl time.Duration, clock plan.Clock) *plan.State {
 	rows := e.State
 	rows.Mergeable, rows.TimeSources = false, nil
@@ -47,7 +53,7 @@ func Install(e *plan.Exchange, ttl time.Duration, clock plan.Clock) *plan.State 
 	return kept
 }
 
-// Text says in a plan when rows expire.
+// Text describes a TTL. It is part of plan text.
 func Text(ttl time.Duration, clock plan.Clock) string {
 	if clock == plan.ClockBatch {
 		return "ttl " + ttl.String() + " of batch time"
@@ -66,19 +72,16 @@ func (l *LatestTimes) Note(n int, at int64) {
 	(*l)[n] = max((*l)[n], at)
 }
 
-// AppendTimed appends what comes before a delta for an Operator that is Timed.
+// AppendTimed appends the event time that precedes each delta if rows expire by event time.
 func AppendTimed(dst []byte, time int64) []byte { return binary.AppendVarint(dst, time) }
 
-// Name is the name of the state in which an Operator keeps when the rows of another expire.
-func Name(rows string) string { return rows + plan.TTLSuffix }
-
-// Schema is the state that an Operator keeps beside one of rows.
+// Schema returns the schema of the expiry times of a state.
 func Schema(rows state.Schema) state.Schema {
-	return state.Schema{Name: Name(rows.Name), Kind: "opaque", Key: rows.Key}
+	return state.Schema{Name: rows.Name + plan.TTLSuffix, Kind: "opaque", Key: rows.Key}
 }
 
-// Key is part of plan.Operator. A row without a time, which was there before its state's rows began to expire, has one from its next
-// change on.
+// Key implements plan.Operator. A row that was stored before the state had a TTL gets an expiry time with its next
+// change.
 func (o *Operator) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]byte, bool, error) {
 	until := int64(math.MaxInt64)
 	if old != nil {
@@ -180,10 +183,10 @@ func (o *Operator) delete(c *plan.KeyContext, key []byte) error {
 	return nil
 }
 
-// Wake is part of plan.Operator.
+// Wake implements plan.Operator.
 func (o *Operator) Wake(val []byte) int64 { return opstate.WakeAt(enc.NewReader(val).Varint()) }
 
-// Keeps is part of plan.Keeping.
+// Keeps implements plan.Keeping.
 func (o *Operator) Keeps() (waiting, output string) {
 	of := "batch time after its last change"
 	if o.Timed {

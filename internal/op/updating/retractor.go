@@ -14,7 +14,7 @@ import (
 // Retractor remembers the rows that one operator has received for each identity of its updating inputs.
 //
 // Its key is the identity. An empty delta says that the identity has changed. Any other is a row that it now has
-// (AppendKeyed), or says that it is final (AppendFinal). Its value is the concatenation of those, the latter first.
+// (AppendKeyed), or says that it is final (AppendFinal).
 type Retractor struct {
 	before, after  []keyedRow
 	rows, val, out []byte

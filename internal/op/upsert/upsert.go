@@ -1,3 +1,9 @@
+// Package upsert turns an updating stream into at most one change for each key and batch.
+//
+// # Stored layout
+//
+// A key's value is the last row without an identity, with its length; a uvarint, the highest node number; and the root
+// of an updating.Multiset of the other rows. The nodes are in the index state.
 package upsert
 
 import (
@@ -41,8 +47,7 @@ func AppendIdentified(dst, identity, row []byte) []byte {
 
 func greatestFirst(a, b []byte) int { return updating.ByFields(b, a) }
 
-// Key implements plan.Operator. The value is the last row without an identity, the highest node number, and a multiset
-// of the other rows.
+// Key implements plan.Operator.
 func (o *Operator) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []byte, keep bool, err error) {
 	var k keyRows
 	var lastID uint64

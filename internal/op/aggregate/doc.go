@@ -1,0 +1,15 @@
+// Package aggregate builds the exchanges of aggregates that keep a state. A [Persistent] merges partial results, with
+// or without windows. A [Retracting] also takes rows back. [Seen] is the filter in front of count_distinct.
+//
+// # Stored layout
+//
+// The results of every aggregate are cells (package agg). Sessions and count windows have a further state: see package
+// keyedwindow.
+//
+// A Retracting keeps its groups in the state that ends in plan.GroupsSuffix. With a TTL, a value begins with three
+// varints: the expiry, and the time and txid of the batch that created the group. Then come uvarint number of rows,
+// uvarint highest node number, and each accumulator (package accum) with its length. Tree nodes are in the index state.
+//
+// A value of Seen is the varint end of the window, if there is one, and the bucket. That is a list of entries by offset
+// or, once that is no larger, a bitmap with a bit for each offset and function, in this order.
+package aggregate

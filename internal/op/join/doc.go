@@ -1,0 +1,39 @@
+// Package join matches the rows of two streams by key. [Interval] matches rows whose event times are close, and forgets
+// them as the watermark passes. [Unbounded] has no time bound and takes retractions. [AppendOnly] is its cheaper form
+// for an inner join whose rows are never removed.
+//
+// # Stored layout
+//
+// Below, "bytes" has its length in front.
+//
+// A value of an Unbounded is the varint next expiry, if there is a TTL, uvarint highest node number, and bytes root of
+// each side. The trees hold storedRows, and their nodes are in the index state.
+//
+// A value of an AppendOnly is, for each side, uvarint number of chunks and bytes tail. A tail or a chunk is a sequence
+// of bytes row. Chunks are in the index state: see chunkKey.
+//
+// A value of an Interval is the key's rows by time. Each is a byte (bit 0: side, bit 1: matched), varint time and bytes
+// row. Semantics version 2 adds trees and segments, which are further rows of the operator's own state. The runtime
+// packs the keys of a join that emits unmatched rows into runs (docs/internals/format.md).
+//
+// When a value of over 16 KiB changes, it becomes byte 4, varint timer, varint unmatched rows, varint bound of their
+// deadlines, uvarint highest node number, uvarint last serial number, and bytes root of each side. A tree maps time and
+// serial number to the byte and the row.
+//
+// A segment holds rows that one batch brings to one side of a shard of an inner join, up to about 1 MiB, of keys with
+// at most 256 KiB in the batch. It is deleted when its last row expires. A batch with 8 rows or more in the shard
+// writes segments if the join's bound is within 32 times its advance of the watermark, and the shard has room (128
+// segments; 4 before there is a watermark). Otherwise a batch with fewer than 32 rows does, within 256 times its
+// advance and 32 segments, if it has 8 or the shard has a segment. It extends the side's newest segment if that has
+// less than 4 KiB.
+//
+// The keys of segments are a null for each key column, "segments" and a number. Of those that fall in a shard, the
+// first is its directory, which has the only timer. Each following pair is a slot: the index and the entries of one
+// segment.
+//
+//   - Directory: for each segment, byte slot, byte side, varint first time, varint last time.
+//   - Index: a hash table with linear probing. A bucket is 8 bytes, little endian: the upper half of the key's xxHash64
+//     with bit 0 set, above the offset of its entry. An empty bucket is 0.
+//   - Entries: for each batch and key, bytes key; for each row, the nullable row and its time as 8 bytes, little
+//     endian; then 0.
+package join

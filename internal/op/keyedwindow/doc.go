@@ -1,0 +1,18 @@
+// Package keyedwindow holds the operators for windows whose bounds depend on the rows of each key: [Session] and
+// [Count]. Each takes one delta for each row and emits a [Row] when a window changes or closes.
+//
+// # Stored layout
+//
+// The results of all windows, open and closed, are rows of the operator's output, whose keys begin with the window's
+// start and end. The operator's own state, whose name ends in plan.OpenSuffix, has a value for each key. A list is a
+// uvarint count and the elements. The content of a window is its cells or a reference to chunks (package longlist),
+// with its length.
+//
+//   - Session: a list of open sessions (varint start, varint end, content), then a list of retained closed ones,
+//     ordered by end (varint start, varint end). From semantics version 2, a key with over 256 closed sessions lists
+//     only the first, and ends with uvarint highest node number and the root of a tree, with its length. The tree's
+//     keys are end and start, and its nodes are in the operator's own state.
+//   - Count: varint number of rows so far, a list of open windows (varint start, content), and a list of runs of closed
+//     ones (varint first start, varint start after the last, varint batch time at which they expire). While a window
+//     has chunks, the varint window size follows.
+package keyedwindow
