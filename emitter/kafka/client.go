@@ -49,6 +49,9 @@ func (c Config) ClientOptions(log hclog.Logger) ([]kgo.Opt, error) {
 		}
 		opts = append(opts, kgo.SASL(m))
 	}
+	if c.TLS.CertFile != "" || c.SASL.TokenFile != "" {
+		opts = append(opts, kgo.WithHooks(newIdentityWatcher(c.readIdentity, log)))
+	}
 	return append(opts, c.Opts...), nil
 }
 

@@ -8,10 +8,8 @@ import (
 	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/base64"
 	"encoding/pem"
 	"errors"
-	"fmt"
 	"net"
 	"os"
 	"path/filepath"
@@ -39,14 +37,14 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// identity is a certificate with its key.
-type identity struct {
+// keyPair is a certificate with its key.
+type keyPair struct {
 	cert *x509.Certificate
 	key  *ecdsa.PrivateKey
 }
 
 // issue returns a certificate for 127.0.0.1. Without an issuer, it is that of an authority.
-func issue(t *testing.T, issuer *identity, name string) *identity {
+func issue(t *testing.T, issuer *keyPair, name string) *keyPair {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	check(t, err)
@@ -56,21 +54,21 @@ func issue(t *testing.T, issuer *identity, name string) *identity {
 		IsCA: issuer == nil, BasicConstraintsValid: true,
 	}
 	if issuer == nil {
-		issuer = &identity{cert, key}
+		issuer = &keyPair{cert, key}
 	}
 	der, err := x509.CreateCertificate(rand.Reader, cert, issuer.cert, key.Public(), issuer.key)
 	check(t, err)
 	cert, err = x509.ParseCertificate(der)
 	check(t, err)
-	return &identity{cert, key}
+	return &keyPair{cert, key}
 }
 
-func (id *identity) certPEM() string {
+func (id *keyPair) certPEM() string {
 	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: id.cert.Raw}))
 }
 
 // bothPEM returns the key and the certificate.
-func (id *identity) bothPEM(t *testing.T) string {
+func (id *keyPair) bothPEM(t *testing.T) string {
 	t.Helper()
 	der, err := x509.MarshalPKCS8PrivateKey(id.key)
 	check(t, err)
@@ -90,17 +88,10 @@ func tempFile(t *testing.T, content string) string {
 	return replaceFile(t, filepath.Join(t.TempDir(), "secret"), content)
 }
 
-// bearerToken returns an unsigned JWT, which the broker's built-in validator accepts until it expires.
-func bearerToken(user string, lifetime time.Duration) string {
-	encode := base64.RawURLEncoding.EncodeToString
-	expiry := time.Now().Add(lifetime).Unix()
-	return encode([]byte(`{"alg":"none"}`)) + "." + encode(fmt.Appendf(nil, `{"sub":%q,"exp":%d}`, user, expiry)) + "."
-}
-
 // secured is a broker with ACLs. Its plaintext listener, which the cluster's own client uses, has all permissions.
 type secured struct {
 	*cluster
-	ca           *identity
+	ca           *keyPair
 	caFile       string
 	ssl, saslSSL string // addresses
 }
@@ -268,7 +259,7 @@ func rotates(t *testing.T, cfg Config, revoke, renew func()) {
 	next := relays(s, w, 0, "before")
 
 	revoke()
-	conns.cut()
+	conns.cut() // a broker checks a password or a token only when a client connects
 	s.eventually("refusal of the source", func() bool {
 		return batch.CodeOf(s.Status()[0].Err) == batch.CodeUnauthorized
 	})
@@ -277,7 +268,6 @@ func rotates(t *testing.T, cfg Config, revoke, renew func()) {
 	}
 
 	renew()
-	conns.cut()
 	relays(s, w, next, "after")
 }
 
@@ -339,6 +329,16 @@ func TestRealSecurity(t *testing.T) {
 		rotates(t, cfg,
 			func() { replaceFile(t, file, expired) },
 			func() { replaceFile(t, file, bearerToken("bearer", 2*time.Hour)) })
+	})
+
+	run("subject", func(t *testing.T, b secured, cfg Config) {
+		file := tempFile(t, bearerToken("first", time.Hour))
+		cfg.SASL = SASL{Mechanism: mechanismToken, TokenFile: file}
+		b.permit(true, "first", cfg.Topics[0])
+		b.permit(true, "second", cfg.Topics[0])
+		rotates(t, cfg,
+			func() { b.permit(false, "first", cfg.Topics[0]) },
+			func() { replaceFile(t, file, bearerToken("second", time.Hour)) })
 	})
 
 	// A topic that the user may not describe is missing from the listing, like one that was deleted.
