@@ -87,10 +87,6 @@ func (c *cluster) process() *journal {
 func (c *cluster) leader() (*journal, *lease) {
 	j, ctx := c.process(), c.t.Context()
 	_, err := j.Acquire(ctx, false)
-	if err != nil && !permanent(err) { // a run tries again too
-		c.t.Logf("acquire: %v", err)
-		_, err = j.Acquire(ctx, false)
-	}
 	must(c.t, err)
 	must(c.t, j.Replace(ctx, at(1), imageOf("a")))
 	must(c.t, j.Append(ctx, at(1), at(2), []byte("b")))

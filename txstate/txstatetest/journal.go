@@ -111,10 +111,6 @@ func (t journalTest) lead(expiring bool) (txstate.Journal, txstate.Lease) {
 	t.Helper()
 	j := t.open(expiring)
 	l, err := j.Acquire(t.Context(), true)
-	if err != nil && batch.KindOf(err) == batch.Transient { // a run tries again too
-		t.Logf("acquire: %v", err)
-		l, err = j.Acquire(t.Context(), true)
-	}
 	t.must(err)
 	return j, l
 }
