@@ -13,6 +13,7 @@ import (
 const (
 	StopTimeout = run.StopTimeout
 	CloseGrace  = run.CloseGrace
+	MirrorGrace = run.MirrorGrace
 )
 
 // Reopen opens the store again, as is done after a write of unknown outcome.

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/codec"
@@ -24,6 +26,7 @@ type mirror struct {
 	carried []txstate.Carried
 	refused []error // what Carried answers first
 	open    error
+	flush   func(context.Context) error // Close's work, if set
 
 	mu     sync.Mutex
 	asked  int
@@ -65,7 +68,10 @@ func (m *mirror) Committed(txid batch.Txid, epoch batch.Epoch, positions []txsta
 
 func (m *mirror) Status() txstate.MirrorStatus { return txstate.MirrorStatus{Txid: 7, Pending: true} }
 
-func (m *mirror) Close(context.Context) error {
+func (m *mirror) Close(ctx context.Context) error {
+	if m.flush != nil {
+		return m.flush(ctx)
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.closed++
@@ -158,6 +164,46 @@ func TestMirrorIsTold(t *testing.T) {
 	}
 	if err := r.run(nil); err != nil {
 		t.Errorf("without a mirror: %v", err)
+	}
+}
+
+func TestEndOfARunWaitsForItsMirrors(t *testing.T) {
+	const never = time.Hour
+	for name, tc := range map[string]struct {
+		bounded           bool
+		write, stop, want time.Duration // from the beginning of the last write
+	}{
+		"slow mirror":            {true, 20 * time.Second, never, 20 * time.Second},
+		"hung mirror":            {true, never, never, engine.MirrorGrace},
+		"stopped while it waits": {true, never, 5 * time.Second, 5*time.Second + engine.CloseGrace},
+		"not bounded":            {false, never, never, engine.CloseGrace},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				ctx, stop := context.WithCancel(t.Context())
+				defer stop()
+				if !tc.bounded {
+					time.AfterFunc(time.Second, stop)
+				}
+				var waited time.Duration
+				m := &mirror{flush: func(ctx context.Context) error {
+					defer time.AfterFunc(tc.stop, stop).Stop()
+					began := time.Now()
+					select {
+					case <-time.After(tc.write):
+					case <-ctx.Done():
+					}
+					waited = time.Since(began)
+					return ctx.Err()
+				}}
+				r, p := newMirrorRun(t), engine.New("test")
+				countWords(engine.From(p, "lines", mirrored{Source: file.Paths(r.file), m: m}, codec.String()), "counts")
+				err := engine.Run(ctx, p, engine.Options{DataDir: t.TempDir(), UntilCaughtUp: tc.bounded})
+				if err != nil || waited != tc.want {
+					t.Errorf("the run waited %s, want %s; error: %v", waited, tc.want, err)
+				}
+			})
+		})
 	}
 }
 

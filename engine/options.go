@@ -22,7 +22,9 @@ type Options struct {
 	DataDir string
 	// Logger receives the run's log. [SlogLogger] adapts a *slog.Logger. Default: none.
 	Logger hclog.Logger
-	// UntilCaughtUp ends the run once every partition has reached the end that it had when the run began.
+	// UntilCaughtUp ends the run once every partition has reached the end that it had when the run began. The run
+	// then waits up to 30 seconds for its mirrors. One that stays behind is no error: it is logged, and is Pending in
+	// Status.Mirrors.
 	UntilCaughtUp bool
 	// Drain makes a run with UntilCaughtUp close all windows in event time before it ends, so that their results reach
 	// the sinks. A recorded batch raises the watermarks to the end of the last open window. Records that later runs read

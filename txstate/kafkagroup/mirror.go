@@ -205,7 +205,7 @@ func (m *Mirror) Close(ctx context.Context) error {
 	return fmt.Errorf("%s: what has committed since txid %d isn't written; the next run writes it: %w", m.name, st.Txid, err)
 }
 
-// run does the rounds until Close, and one more then if something is outstanding.
+// run does the rounds until Close.
 func (m *Mirror) run() {
 	defer close(m.done)
 	for {
@@ -215,13 +215,27 @@ func (m *Mirror) run() {
 		}
 		select {
 		case <-m.closing:
-			if m.Status().Pending {
-				m.do()
-			}
+			m.flush()
 			return
 		case <-m.wake:
 		case <-timer:
 			m.do()
+		}
+	}
+}
+
+// flush writes what is outstanding. It retries only while the group's coordinator is moving or busy, which passes within
+// seconds, and only until Close gives up.
+func (m *Mirror) flush() {
+	for m.Status().Pending {
+		m.do()
+		if err := m.Status().Err; err == nil || batch.CodeOf(err) != batch.CodeGroupCoordinator {
+			return
+		}
+		select {
+		case <-time.After(m.cfg.RetryMin):
+		case <-m.ctx.Done():
+			return
 		}
 	}
 }

@@ -165,6 +165,19 @@ func TestCloseIsBounded(t *testing.T) {
 	})
 }
 
+func TestCloseOutlastsALoadingCoordinator(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.answer(kerr.CoordinatorLoadInProgress)
+		time.AfterFunc(10*time.Second, func() { w.answer(nil) })
+		m := w.mirror()
+		m.Committed(7, 1, at(7, 5, 5, 5))
+		if err := m.Close(w.t.Context()); err != nil {
+			t.Error(err)
+		}
+		w.want("0:5@7 1:5@7 2:5@7")
+	})
+}
+
 func TestCloseOfAnIdleMirror(t *testing.T) {
 	inWorld(t, func(w *world) {
 		m := w.mirror()

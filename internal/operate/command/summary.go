@@ -13,7 +13,8 @@ import (
 // causesInLine is how many causes of rejected rows the last line of a run shows.
 const causesInLine = 3
 
-// printSummary prints the end of a run: what is still open, and then the last line, which begins with figures.
+// printSummary prints the end of a run: what is still open, the mirrors that are behind, and then the last line, which
+// begins with figures.
 func printSummary(w io.Writer, figures string, st *engine.Status) {
 	for _, o := range st.Open {
 		line := o.String()
@@ -21,6 +22,11 @@ func printSummary(w io.Writer, figures string, st *engine.Status) {
 			line += "; run with --until caught-up --drain to close what is open"
 		}
 		fmt.Fprintln(w, line)
+	}
+	for _, m := range st.Mirrors {
+		if m.Pending && !st.Failing {
+			fmt.Fprintln(w, behindText(&m))
+		}
 	}
 	var total int64
 	var causes []string
@@ -36,6 +42,15 @@ func printSummary(w io.Writer, figures string, st *engine.Status) {
 		figures += fmt.Sprintf("  %s rejected: %s", humanize.Int(total), strings.Join(causes, "; "))
 	}
 	fmt.Fprintln(w, figures)
+}
+
+// behindText describes a mirror that lacks the last offsets at the end of a run.
+func behindText(m *engine.MirrorStatus) string {
+	cause := "no answer in time"
+	if m.Err != nil {
+		cause = m.Err.Error()
+	}
+	return fmt.Sprintf("offsets not mirrored to %s; the results are committed, and the next run tries again: %s", m.Name, cause)
 }
 
 // rejectionsText describes the rejected rows of one cause.

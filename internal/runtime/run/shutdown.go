@@ -14,6 +14,10 @@ const (
 	CloseGrace = 2 * time.Second
 )
 
+// MirrorGrace bounds the last write to the mirrors of a bounded run that has caught up, because no later write would
+// make up for it. A mirror whose server refuses the write gives up earlier.
+const MirrorGrace = 30 * time.Second
+
 // shutdown holds the two reasons for which a run stops without a failure.
 type shutdown struct {
 	// draining fires when no further batch may begin: on request, or because a bounded run has caught up.

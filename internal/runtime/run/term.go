@@ -115,14 +115,8 @@ func (t *term) connect(ctx, leased context.Context) (err error) {
 		s.health.setClosing(err)
 		var wg sync.WaitGroup
 		defer wg.Wait()
-		wg.Go(func() {
-			writing, cancel := context.WithTimeout(leased, CloseGrace)
-			defer cancel()
-			if t.lease != nil && t.lease.Err() != nil { // leased ends a moment later
-				cancel()
-			}
-			ms.close(writing, s.log)
-		})
+		caughtUp := err == nil && s.open.Load() != nil
+		wg.Go(func() { t.closeMirrors(leased, ms, caughtUp) })
 		if x == nil {
 			return
 		}
@@ -211,6 +205,30 @@ func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, 
 		return nil, snap, err
 	}
 	return x, snap, nil
+}
+
+// closeMirrors lets the mirrors write the last positions, and closes them. It waits for CloseGrace, or for MirrorGrace
+// if the run has caught up and is not asked to stop.
+func (t *term) closeMirrors(leased context.Context, ms mirrors, caughtUp bool) {
+	ctx, cancel := context.WithTimeout(leased, MirrorGrace)
+	defer cancel()
+	ctx, cut := context.WithCancelCause(ctx)
+	defer cut(nil)
+	if t.lease != nil && t.lease.Err() != nil { // leased ends a moment later
+		cancel()
+	}
+	go func() {
+		if caughtUp {
+			select {
+			case <-t.s.shutdown.requested.c:
+			case <-ctx.Done():
+			}
+		}
+		if expires(CloseGrace, ctx.Done()) {
+			cut(context.DeadlineExceeded)
+		}
+	}()
+	ms.close(ctx, t.s.log)
 }
 
 // closeExecutor closes sources and sinks, and logs the error that it returns.
