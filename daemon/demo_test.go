@@ -26,8 +26,6 @@ func demoJob(t *testing.T) *job {
 	}
 }
 
-var outOfTime = regexp.MustCompile(`\[code=(lock_lost|timeout)\]\n$`)
-
 // startDemo runs the demo in the job's directory until the test ends, and returns its output.
 func startDemo(j *job, listen string, flags ...string) *lockedBuffer {
 	var log lockedBuffer
@@ -36,10 +34,7 @@ func startDemo(j *job, listen string, flags ...string) *lockedBuffer {
 	go func() {
 		defer close(done)
 		args := append([]string{"demo", "--dir", j.dir, "--rate", "100", "--listen", listen}, flags...)
-		exit := daemon.Execute(ctx, args, &log, &log)
-		// The workers have a short lease and little time to stop, which a busy machine can miss.
-		slowStop := ctx.Err() != nil && slices.Contains(flags, "--workers") && outOfTime.MatchString(log.String())
-		if exit != 0 && !slowStop {
+		if exit := daemon.Execute(ctx, args, &log, &log); exit != 0 {
 			j.t.Errorf("demo: exit %d\n%s", exit, log.String())
 		}
 	}()

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -320,6 +321,29 @@ func TestLockEpoch(t *testing.T) {
 	}
 }
 
+// On a fake clock, which only pauses and timeouts advance, a takeover takes no time. A failover therefore lasts as long
+// as the lock's session, plus the work of opening the store and the sources.
+func TestStandbyTakesOverWithoutAPause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newLockRun(t)
+		first := r.start(standby)
+		r.counted(first, 5)
+		second := r.start(standby)
+		time.Sleep(time.Minute) // any backoff has grown
+		if role := second.Status().Role; role != engine.Standby {
+			t.Fatalf("the second process is %s", role)
+		}
+		first.Drain()
+		if err := first.Wait(); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		if st := second.Status(); st.Role != engine.Leader || len(st.Reasons) > 0 {
+			t.Errorf("as soon as the lock is free, the second process is %s and waits for %q", st.Role, st.Reasons)
+		}
+	})
+}
+
 // A lease that is lost ends the run at once: with that cause, and without anything being written outside at the end.
 func TestLockLost(t *testing.T) {
 	r := newLockRun(t)
@@ -509,6 +533,25 @@ func TestStandby(t *testing.T) {
 	}
 	if !slices.IsSorted(r.l.claimed) || len(r.l.claimed) != 3 {
 		t.Errorf("epochs %v", r.l.claimed)
+	}
+}
+
+func TestLossOfTheLockDuringAStopFailsOnlyARunWithoutStandby(t *testing.T) {
+	for _, standby := range []bool{false, true} {
+		r := newLockRun(t)
+		h := r.start(func(o *engine.Options) { o.Standby = standby })
+		r.counted(h, 5)
+		lease := r.l.lease(t, 1)
+		lease.mu.Lock()
+		lease.doubt = make(chan struct{})
+		lease.mu.Unlock()
+		r.append("d\n")
+		<-lease.waiting // so the stop cannot end before the loss
+		h.Drain()
+		lease.lose()
+		if err := h.Wait(); standby && err != nil || !standby && batch.CodeOf(err) != batch.CodeLockLost {
+			t.Errorf("standby: %t; the run ended with %v", standby, err)
+		}
 	}
 }
 

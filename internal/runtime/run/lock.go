@@ -65,7 +65,14 @@ func (s *Supervisor) underLock(ctx context.Context) (err error) {
 		s.health.setClosing(err)
 		s.release(ctx, lease.Release)
 		lost := err != nil && batch.CodeOf(err) == batch.CodeLockLost
-		if !lost || !s.cfg.Standby || isClosed(s.shutdown.draining.c) {
+		switch {
+		case !lost || !s.cfg.Standby:
+			return err
+		case isClosed(s.shutdown.requested.c):
+			// A standby survives the loss at any other moment. Its successor repeats the batches that were dropped.
+			s.log.Warn("the lock was lost during the stop", "error", err)
+			return nil
+		case isClosed(s.shutdown.draining.c):
 			return err
 		}
 		s.observers.Failed(err)
