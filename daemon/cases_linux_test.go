@@ -21,7 +21,7 @@ const namespaceVar = "TRIDENTD_TEST_NAMESPACE"
 // needs no privilege, and nothing is left behind.
 func TestRemedyForStoreFull(t *testing.T) {
 	if testing.Short() {
-		t.Skip("writes three million keys: runs without -short")
+		t.Skip("it fills a device, which takes too long with -short")
 	}
 	if os.Getenv(namespaceVar) == "" {
 		t.Parallel()
@@ -43,7 +43,7 @@ func TestRemedyForStoreFull(t *testing.T) {
 		}
 		return
 	}
-	const total = 3_000_000
+	total := int64(3_000_000) // more than the device has room for
 	orders := func(rate int) string {
 		return fmt.Sprintf(`pipeline: orders
 batch: {max_records: 20000}
@@ -114,9 +114,11 @@ streams:
 	if err := os.Remove(ballast); err != nil {
 		t.Fatal(err)
 	}
+	total = done + 100_000
+	j.rewrite(nil, orders(0))
 	j.run(0)
 	j.holds("all", fmt.Sprint(total))
-	if n := len(j.rows("by_id")); n != total {
+	if n := int64(len(j.rows("by_id"))); n != total {
 		t.Errorf("%d orders, want %d", n, total)
 	}
 	j.checkRanges(0, total)

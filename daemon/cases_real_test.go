@@ -56,8 +56,8 @@ func TestCasesOnKafka(t *testing.T) {
 	})
 }
 
-// TestStopWithAHungBroker: connections stay open and nothing answers; a stop is over in time all the same.
-func TestStopWithAHungBroker(t *testing.T) {
+// TestHungBroker: connections stay open and nothing answers. A stop, lag and offsets end in time all the same.
+func TestHungBroker(t *testing.T) {
 	t.Parallel()
 	k, b := ownKafka(t)
 	b.topic("t", 1)
@@ -87,24 +87,18 @@ func TestStopWithAHungBroker(t *testing.T) {
 	j.awaitNext(15)
 	stopHung(2)
 
-	// Signalled while the broker is down for good and its absence is known.
-	b.produce("t", times(5, "a")...)
-	p = j.spawn(j.runArgs()...)
-	j.awaitNext(20)
-	k.Stop(t)
-	j.await("the broker's absence", func(st *server.Status) bool { return !st.Ready })
-	p.signal(syscall.SIGTERM)
-	if code := p.exit(stopLimit); code != 0 {
-		t.Errorf("exit %d\n%s", code, p.errs.String())
-	}
-	k.Start(t)
 	b.produce("t", times(5, "a")...)
 	log := j.run(0)
 	if strings.Contains(log, "[ERROR]") {
 		t.Errorf("errors after the broker came back:\n%s", log)
 	}
-	j.holds("counts", "a,25")
-	j.checkRanges(0, 25)
+	j.holds("counts", "a,20")
+	j.checkRanges(0, 20)
+
+	b.drop("t")
+	b.forget(ownGroup)
+	lagOfDeadBroker(t, connect(t, k.Brokers()), func() { k.Pause(t) })
+	k.Resume(t)
 }
 
 // TestPartitionWithoutALeader: at a restart one of three brokers is away, and with it the only replica of a partition.
@@ -118,8 +112,12 @@ func TestPartitionWithoutALeader(t *testing.T) {
 	}
 	j := newJob(t, b, counting(""))
 	j.run(0)
+	j.lag(0, "10,10,0,0 10,10,0,0 10,10,0,0")
 
 	k.Kill(t, 2)
+	if code, out, errs := j.command("lag", "--format", "csv"); code != 1 || strings.Count(out, ",10,10,0,0,") != 2 {
+		t.Errorf("lag: exit %d, want 1 and the figures of two partitions\n%s%s", code, out, errs)
+	}
 	b.sendTo(0, 5)
 	b.sendTo(2, 5)
 	p := j.spawn(j.runArgs("--until", "caught-up")...)

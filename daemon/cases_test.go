@@ -417,6 +417,11 @@ func (j *job) awaitNext(n int64) {
 	j.await(fmt.Sprintf("position %d", n), func(st *server.Status) bool { return committed(*st) == n })
 }
 
+// mirrored reports whether every mirror shows the last commit. A run that is told to stop hardly waits for that.
+func mirrored(st *server.Status) bool {
+	return !slices.ContainsFunc(st.Mirrors, func(m server.MirrorStatus) bool { return m.Pending || m.Txid != st.Committed })
+}
+
 // files is the content of every file below a directory, but of those that tell of running processes.
 func files(t *testing.T, dir string) map[string]string {
 	t.Helper()

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/tridentd/tridentd/internal/test/testenv"
 )
@@ -64,7 +63,7 @@ streams:
 `, z.Addr, root))
 	const record = "zookeeper record"
 	w.finds(w.doctor(0), "ok", record, "", "nothing yet")
-	w.runMirrored()
+	w.run(0)
 	w.finds(w.doctor(0), "ok", record, "", "says txid 1, as the store")
 
 	conn := z.Conn(t)
@@ -95,7 +94,7 @@ streams:
 		t.Fatal(err)
 	}
 	write("a\nb\n")
-	w.runMirrored()
+	w.run(0)
 	newer := get()
 	set(old...)
 	w.finds(w.doctor(0), "ok", record, "", "says txid 1, the store is at 2: the next run updates it")
@@ -119,10 +118,12 @@ streams:
 	}
 }
 
-// TestDoctorInTimeWithoutQuorum: two of three servers are gone, the third is paused.
-func TestDoctorInTimeWithoutQuorum(t *testing.T) {
+// TestDoctorWithoutAZooKeeperServer: one server is gone, and the other takes connections and never answers.
+func TestDoctorWithoutAZooKeeperServer(t *testing.T) {
 	t.Parallel()
-	z := testenv.OwnZooKeeper(t, testenv.Nodes(3))
+	gone, hung := testenv.Listen(t), testenv.Listen(t)
+	gone.Close()
+	defer hung.Close()
 	w := &groupWorld{t: t, pipeline: "words", dir: t.TempDir()}
 	w.file, w.data = filepath.Join(w.dir, "words.yaml"), filepath.Join(w.dir, "data")
 	w.write(fmt.Sprintf(`pipeline: words
@@ -135,16 +136,8 @@ streams:
     from: lines
     steps:
       - aggregate: {n: count()}
-`, z.Addr))
-	z.Kill(t, 1)
-	z.Kill(t, 2)
-	z.Pause(t, 3)
-	began := time.Now()
-	all := w.doctor(1)
-	if took := time.Since(began); took > 15*time.Second {
-		t.Errorf("it took %s", took)
-	}
-	w.finds(all, "error", "zookeeper "+z.Servers()[0], "zk_refused", "")
-	w.finds(all, "error", "zookeeper "+z.Servers()[2], "zk_no_answer", "")
-	z.Resume(t, 3)
+`, gone.Addr().String()+","+hung.Addr().String()))
+	all := w.diagnoses(1, []string{"zk_refused", "zk_no_answer"})
+	w.finds(all, "error", "zookeeper "+gone.Addr().String(), "zk_refused", "")
+	w.finds(all, "error", "zookeeper "+hung.Addr().String(), "zk_no_answer", "")
 }

@@ -25,10 +25,10 @@ func TestGroupSeenByKafka(t *testing.T) {
 	t.Parallel()
 	k := testenv.Kafka(t)
 	w := newGroupWorld(t, k.Brokers(), 3, "")
-	w.runMirrored()
+	w.run(0)
 	w.described(k, "0 0 0", "0 0 0", "0 0 0")
 	w.produce(20, 0, 1, 2)
-	w.runMirrored()
+	w.run(0)
 	w.described(k, "20 20 0", "20 20 0", "20 20 0")
 	if code, out, errs := w.command("ledger", w.file, "--data", w.data, "--format", "csv"); code != 0 || strings.Count(out, "\n") != 4 {
 		t.Errorf("not one batch with three ranges: exit %d\n%s%s", code, out, errs)
@@ -80,7 +80,7 @@ func TestGroupOutage(t *testing.T) {
 	if !strings.Contains(log, "up to date again") {
 		t.Errorf("the end of the outage is not logged\n%s", log)
 	}
-	w.runMirrored()
+	w.run(0)
 	w.shows("20")
 	w.counted(20)
 }

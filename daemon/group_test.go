@@ -13,8 +13,10 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/daemon"
@@ -100,31 +102,6 @@ func (w *groupWorld) run(want int, flags ...string) (errs string) {
 		w.t.Fatalf("run %v: exit %d, want %d\n%s", flags, code, want, errs)
 	}
 	return errs
-}
-
-// runMirrored runs the pipeline until it has caught up and has written the group's offsets.
-func (w *groupWorld) runMirrored(flags ...string) {
-	w.t.Helper()
-	untilMirrored(w.t, w.run(0, flags...), func() string { return w.run(0) })
-}
-
-// runMirrored runs the job until it has caught up and has written its mirrors. It returns the log of the first run.
-func (j *job) runMirrored(flags ...string) string {
-	j.t.Helper()
-	log := j.run(0, flags...)
-	untilMirrored(j.t, log, func() string { return j.run(0) })
-	return log
-}
-
-// untilMirrored runs a pipeline again for as long as its log says that a mirror is behind. A run that ends gives its
-// mirrors only a short grace period, which a busy server can miss.
-func untilMirrored(t *testing.T, log string, run func() (log string)) {
-	t.Helper()
-	for deadline := time.Now().Add(3 * patience); strings.Contains(log, "the next run writes it"); log = run() {
-		if time.Now().After(deadline) {
-			t.Fatalf("no run has written its mirrors\n%s", log)
-		}
-	}
 }
 
 func (w *groupWorld) counted(want int) {
@@ -242,13 +219,13 @@ func committed(st server.Status) int64 {
 func groupLost(t *testing.T, brokers []string) {
 	w := newGroupWorld(t, brokers, 1, "")
 	w.produce(10, 0)
-	w.runMirrored()
+	w.run(0)
 	w.shows("10")
 	w.deleteGroup()
-	w.runMirrored()
+	w.run(0)
 	w.shows("10")
 	w.produce(2, 0)
-	w.runMirrored()
+	w.run(0)
 	w.shows("12")
 	w.counted(12)
 }
@@ -297,11 +274,29 @@ func groupMembers(t *testing.T, brokers []string) {
 	w.counted(40)
 }
 
+// A bounded run that ends with 0 has mirrored its offsets, or says that it has not.
+func TestBoundedRunReportsAMirrorThatIsBehind(t *testing.T) {
+	t.Parallel()
+	const behind = "offsets not mirrored to kafka group "
+	b := fakeBrokers(t)
+	w := newGroupWorld(t, b.addrs, 1, "")
+	w.produce(10, 0)
+	refusal := b.fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.OffsetCommit}, Err: kerr.UnknownMemberID, Count: -1})
+	if log := w.run(0, "--log-level", "error"); !strings.Contains(log, behind+w.group) || !strings.Contains(log, "has members") {
+		t.Errorf("the run does not say that the group is behind, and why:\n%s", log)
+	}
+	refusal.Remove()
+	if log := w.run(0); strings.Contains(log, behind) {
+		t.Errorf("the group is reported as behind:\n%s", log)
+	}
+	w.shows("10")
+}
+
 // emptyDirectory: a lost data directory isn't a reason to count everything again.
 func emptyDirectory(t *testing.T, brokers []string) {
 	w := newGroupWorld(t, brokers, 2, "")
 	w.produce(10, 0, 1)
-	w.runMirrored()
+	w.run(0)
 	w.shows("10,10")
 	if err := os.RemoveAll(w.data); err != nil {
 		t.Fatal(err)
@@ -319,7 +314,7 @@ func emptyDirectory(t *testing.T, brokers []string) {
 		w.shows("10,10")
 	}
 	w.produce(1, 0)
-	w.runMirrored("--fresh")
+	w.run(0, "--fresh")
 	w.counted(21)
 	w.shows("11,10")
 	if errs := w.run(0, "--fresh"); !strings.Contains(errs, "the data directory is not empty") {
@@ -338,7 +333,7 @@ func takenOver(t *testing.T, brokers []string) {
 	if err := w.adm.CommitAllOffsets(t.Context(), w.group, os); err != nil {
 		t.Fatal(err)
 	}
-	w.runMirrored()
+	w.run(0)
 	w.counted(13)
 	w.shows("10,10")
 }

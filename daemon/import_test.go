@@ -73,7 +73,7 @@ func importOfGroup(t *testing.T, b *brokers) {
 	j := newJob(t, b, counting(""))
 	out, _ := j.offsets(0, "import", "--from", "kafka-group", "--group", "app", "--yes", "--format", "csv")
 	j.tells(out, "lines,t,0,4,3,,,group app,", "lines,t,1,0,2,,,the source's own start,")
-	j.runMirrored()
+	j.run(0)
 	if got := j.counted(); got != "a4,1 a5,1 a6,1 b0,1 b1,1" {
 		t.Errorf("counts %s", got)
 	}
@@ -168,7 +168,7 @@ func importBesideAnOwnGroup(t *testing.T, b *brokers) {
 	b.topic("t", 1)
 	b.fill(0, 3)
 	j := newJob(t, b, counting(""))
-	j.runMirrored()
+	j.run(0)
 	j.data = filepath.Join(j.dir, "another")
 	b.commitAs(0, 1, "")
 	_, errs := j.offsets(1, "import", "--from", "kafka-group", "--group", "app", "--yes")

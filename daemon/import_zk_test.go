@@ -178,7 +178,7 @@ func TestImportBesideARecord(t *testing.T) {
 	j.put("positions.csv", "topic,partition,next\nlines.txt,0,2\n")
 	from := []string{"--from", "file", "--path", j.dir + "/positions.csv", "--yes"}
 	j.offsets(0, "import", from...)
-	j.runMirrored()
+	j.run(0)
 	if got := j.counted(); got != "c,1" {
 		t.Errorf("counts %s", got)
 	}

@@ -159,10 +159,9 @@ func (w *locked) outside() map[string]string {
 	return all
 }
 
-// exact compares the state and the mirrors with what was produced. log is that of the last run, which has ended.
-func (w *locked) exact(log string) {
+// exact compares the state and the mirrors with what was produced. The last run must have ended.
+func (w *locked) exact() {
 	w.t.Helper()
-	untilMirrored(w.t, log, func() string { return w.run(0) })
 	testenv.AwaitTransaction(w.t, w.b.cl, kafkagroup.TransactionalID("words", w.topic))
 	if got, want := w.number("counts"), fmt.Sprint(w.sent.Load()); got != want {
 		w.t.Errorf("counted %s, want %s", got, want)
@@ -183,6 +182,46 @@ func (w *locked) exact(log string) {
 		}
 	}
 }
+
+// queue returns the sessions that hold the lock or wait for it, in this order.
+func (w *locked) queue() (sessions []int64) {
+	w.t.Helper()
+	dir := w.chroot + "/trident/words/lock"
+	names, _, err := w.by.Children(dir)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	const digits = 10 // of the sequence number that ends each name
+	slices.SortFunc(names, func(a, b string) int { return cmp.Compare(a[len(a)-digits:], b[len(b)-digits:]) })
+	for _, name := range names {
+		exists, stat, err := w.by.Exists(dir + "/" + name)
+		if err != nil {
+			w.t.Fatal(err)
+		}
+		if exists {
+			sessions = append(sessions, stat.EphemeralOwner)
+		}
+	}
+	return sessions
+}
+
+// sessionTimeout returns the timeout that ZooKeeper has granted to a connected session.
+func (w *locked) sessionTimeout(session int64) time.Duration {
+	w.t.Helper()
+	connections := w.z.Word(w.t, 1, "cons")
+	m := regexp.MustCompile(fmt.Sprintf(`sid=0x%x,.*\bto=(\d+)`, uint64(session))).FindStringSubmatch(connections)
+	if m == nil {
+		w.t.Fatalf("session %x is not among the connections\n%s", uint64(session), connections)
+	}
+	timeout, err := time.ParseDuration(m[1] + "ms")
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return timeout
+}
+
+// takeoverPause matches what a standby logs before each pause between getting the lock and leading.
+var takeoverPause = regexp.MustCompile(`failed; trying again|waiting for the data directory|waiting for the lock again`)
 
 var listening = regexp.MustCompile(`url=(http://127\.0\.0\.1:\d+)`)
 
@@ -266,12 +305,13 @@ func (p *process) gauge(name string) float64 {
 }
 
 // TestLockShortCutsAndFailOver: the master is cut off from ZooKeeper for a second, many times, while it counts; that changes nothing.
-// Then it is killed, and the standby leads soon after the session has timed out.
+// Then it is killed, and the standby leads when the session has timed out. The tests of zkstore and engine show on a
+// fake clock that nothing else delays it.
 func TestLockShortCutsAndFailOver(t *testing.T) {
 	t.Parallel()
-	cuts, takeover := 3, 40*time.Second // the default run shares its cores with many other tests
+	cuts := 3
 	if testenv.Full() {
-		cuts, takeover = 20, 2*time.Second
+		cuts = 20
 	}
 	w := newLocked(t, 10*time.Second)
 	proxy := testenv.NewProxy(t, w.z.Addr)
@@ -305,18 +345,24 @@ func TestLockShortCutsAndFailOver(t *testing.T) {
 		t.Errorf("a second run in another directory: exit %d\n%s", code, errs)
 	}
 
-	goroutines := master.gauge("go_goroutines")
+	goroutines, queue := master.gauge("go_goroutines"), w.queue()
+	if len(queue) != 2 {
+		t.Fatalf("the queue for the lock is %v", queue)
+	}
+	if granted := w.sessionTimeout(queue[0]); granted != w.session {
+		t.Errorf("the master's session lasts %s, want %s", granted, w.session)
+	}
 	for i := range cuts {
 		at := master.state().Committed
 		proxy.Refuse()
 		time.Sleep(time.Second) // the cut's length is what is tested
 		proxy.Accept(t)
-		st, took := master.becomes("the master goes on after a cut", func(st *server.Status) bool { return leads(st) && st.Committed > at+10 && proxy.Open() == 1 })
+		st, _ := master.becomes("the master goes on after a cut", func(st *server.Status) bool { return leads(st) && st.Committed > at+10 && proxy.Open() == 1 })
 		if st.Epoch != before.Epoch {
 			t.Fatalf("cut %d changed the epoch from %d to %d", i+1, before.Epoch, st.Epoch)
 		}
-		if testenv.Full() && took > w.session { // as one that has to take the lock again
-			t.Errorf("cut %d held the master up for %s", i+1, took)
+		if now := w.queue(); !slices.Equal(now, queue) {
+			t.Fatalf("cut %d changed the queue for the lock from %v to %v", i+1, queue, now)
 		}
 	}
 	if role := standby.state().Role; role != engine.Standby.String() {
@@ -331,12 +377,13 @@ func TestLockShortCutsAndFailOver(t *testing.T) {
 	}
 
 	master.signal(syscall.SIGKILL)
-	killed := time.Now()
-	after, _ := standby.becomes("the standby leads", leads)
-	if took := time.Since(killed); took > w.session+takeover {
-		t.Errorf("the standby led %s after the kill", took)
-	} else {
-		t.Logf("the standby led %s after the kill, epoch %d after %d", took.Round(time.Millisecond), after.Epoch, before.Epoch)
+	after, took := standby.becomes("the standby leads", leads)
+	t.Logf("the standby led %s after the kill", took.Round(time.Millisecond))
+	if now := w.queue(); !slices.Equal(now, queue[1:]) {
+		t.Errorf("the queue for the lock is %v, want the standby's first entry of %v", now, queue)
+	}
+	if log := standby.errs.String(); takeoverPause.MatchString(log) {
+		t.Errorf("the standby has paused on its way to lead\n%s", log)
 	}
 	if after.Epoch <= before.Epoch {
 		t.Errorf("epoch %d after %d", after.Epoch, before.Epoch)
@@ -347,12 +394,12 @@ func TestLockShortCutsAndFailOver(t *testing.T) {
 	at := after.Committed
 	standby.becomes("it counts", func(st *server.Status) bool { return st.Committed > at })
 	stop()
-	standby.becomes("all is counted", func(st *server.Status) bool { return committed(*st) == w.sent.Load() })
+	standby.becomes("all is counted and mirrored", func(st *server.Status) bool { return committed(*st) == w.sent.Load() && mirrored(st) })
 	standby.signal(syscall.SIGTERM)
 	if code := standby.exit(patience); code != 0 {
 		t.Errorf("exit %d\n%s", code, standby.errs.String())
 	}
-	w.exact(standby.errs.String())
+	w.exact()
 }
 
 // TestLockDeposedMaster: a master is stopped for longer than its session, and somebody else holds the lock when it wakes. It changes nothing
@@ -410,7 +457,8 @@ func TestLockDeposedMaster(t *testing.T) {
 		cancel()
 	}
 	stop()
-	w.exact(w.run(0))
+	w.run(0)
+	w.exact()
 }
 
 type sessionOf struct{ *zkconn.Conn }
@@ -455,25 +503,25 @@ func TestLockChangesHands(t *testing.T) {
 	at := second.Committed
 	b.becomes("it counts", func(st *server.Status) bool { return st.Committed > at })
 
+	queue := w.queue()
 	b.signal(syscall.SIGTERM)
-	ended := time.Now()
-	third, _ := a.becomes("the first leads again", leads)
-	if took := time.Since(ended); testenv.Full() && took > w.session-time.Second { // what isn't given up goes with its session
-		t.Errorf("an orderly end was followed by a new leader after %s", took)
-	}
 	if code := b.exit(patience); code != 0 {
 		t.Errorf("exit %d\n%s", code, b.errs.String())
 	}
+	if slices.Contains(w.queue(), queue[0]) {
+		t.Errorf("the leader has ended, and left the lock to expire with its session\n%s", b.errs.String())
+	}
+	third, _ := a.becomes("the first leads again", leads)
 	if third.Epoch <= second.Epoch {
 		t.Errorf("epoch %d after %d", third.Epoch, second.Epoch)
 	}
 	stop()
-	a.becomes("all is counted", func(st *server.Status) bool { return committed(*st) == w.sent.Load() })
+	a.becomes("all is counted and mirrored", func(st *server.Status) bool { return committed(*st) == w.sent.Load() && mirrored(st) })
 	a.signal(syscall.SIGTERM)
 	if code := a.exit(patience); code != 0 {
 		t.Errorf("exit %d\n%s", code, a.errs.String())
 	}
-	w.exact(a.errs.String())
+	w.exact()
 	if left, _, err := w.by.Children(w.chroot + "/trident/words/lock"); err != nil || len(left) > 0 {
 		t.Errorf("%v is left of the queue, %v", left, err)
 	}

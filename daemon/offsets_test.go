@@ -284,7 +284,7 @@ func resetAtRest(t *testing.T, b *brokers) {
 	j.offsets(0, "reset", "--to", "latest", "--yes") // it stands there
 	j.offsets(0, "reset", "--to", "12", "--yes")
 	j.rewrite(b, counting(", isolation: read_committed"))
-	j.runMirrored()
+	j.run(0)
 	j.holds("counts", "a,20", "b,8")
 	if got := b.groupHolds(ownGroup); got != 15 {
 		t.Errorf("the group holds %d", got)
@@ -300,7 +300,7 @@ func offsetsOfForeignGroup(t *testing.T, b *brokers) {
 	if strings.Count(out, "\n") != 1 {
 		t.Errorf("before the first run:\n%s", out)
 	}
-	j.runMirrored()
+	j.run(0)
 	out, _ = j.offsets(0, "show", "--format", "csv")
 	j.tells(out, "source,topic,partition,next,txid,group_next,group_txid,group_by,zookeeper_next,zookeeper_txid,zookeeper_by\nlines,t,0,10,1,10,1,,,,\n")
 	b.commit(ownGroup, 4)
@@ -393,7 +393,7 @@ func resetOfNewTopic(t *testing.T, b *brokers) {
 	j.refused(4, "deleted and recreated")
 	out, _ := j.offsets(0, "reset", "--to", "earliest", "--yes", "--format", "csv")
 	j.tells(out, "lines,t,0,10,0,0,4,it was deleted and recreated")
-	j.runMirrored()
+	j.run(0)
 	j.holds("counts", "a,10", "b,4")
 	if got := b.groupHolds(ownGroup); got != 4 {
 		t.Errorf("the group holds %d, want 4", got)
@@ -491,7 +491,7 @@ func movedFromConsumer(t *testing.T, b *brokers) {
 		}
 		consumer.Close()
 		j := newJob(t, b, counting(fmt.Sprintf(", group: app, start: \"committed:%s\"", fallback)))
-		j.runMirrored()
+		j.run(0)
 		j.holds("counts", want)
 		if got := b.groupHolds("app"); got != 4 {
 			t.Errorf("the group holds %d, want 4", got)
@@ -509,8 +509,8 @@ func twoPipelines(t *testing.T, b *brokers) {
 	b.produce("t", times(10, "a")...)
 	one := newJob(t, b, counting(""))
 	other := newJob(t, b, strings.Replace(counting(""), "counting", "another", 1))
-	one.runMirrored()
-	other.runMirrored()
+	one.run(0)
+	other.run(0)
 	one.holds("counts", "a,10")
 	other.holds("counts", "a,10")
 	if a, c := b.groupHolds(ownGroup), b.groupHolds("tridentd-another"); a != 10 || c != 10 {
@@ -561,7 +561,7 @@ streams:
 	j := newJob(t, b, text(""))
 	j.refused(2, "sources lines and others would both write", "group: off")
 	j.rewrite(b, text(", group: second"))
-	j.runMirrored()
+	j.run(0)
 	j.holds("counts", "a,20")
 	if a, c := b.groupHolds(ownGroup), b.groupHolds("second"); a != 10 || c != 10 {
 		t.Errorf("the groups hold %d and %d", a, c)
@@ -574,7 +574,7 @@ streams:
 	j.tells(errs, "both read topic t", "--source")
 	j.offsets(0, "export", "--to", "group:third", "--source", "others")
 	j.offsets(0, "reset", "--to", "6", "--source", "others", "--yes")
-	j.runMirrored()
+	j.run(0)
 	j.holds("counts", "a,24")
 	if a, c, d := b.groupHolds(ownGroup), b.groupHolds("second"), b.groupHolds("third"); a != 10 || c != 10 || d != 10 {
 		t.Errorf("the groups hold %d, %d and %d", a, c, d)
@@ -688,7 +688,7 @@ func TestOffsetsInGo(t *testing.T) {
 	j.run(0)
 	j.lag(0, "10,10,0,0")
 	j.offsets(0, "reset", "--to", "8", "--yes")
-	j.runMirrored()
+	j.run(0)
 	j.holds("counts", "a,12")
 	j.offsets(0, "export", "--to", "group:next")
 	out, _ := j.offsets(0, "show", "--format", "csv")
@@ -746,7 +746,7 @@ func TestResetWhileHeld(t *testing.T) {
 	b.topic("t", 1)
 	b.produce("t", times(10, "a")...)
 	j := newJob(t, b, counting(""))
-	j.runMirrored()
+	j.run(0)
 	b.produce("t", times(10, "a")...)
 	b.deleteBelow("t", 15)
 	stop := j.start("--on-stop", "hold")

@@ -28,7 +28,7 @@ func countingTwoTopics(t *testing.T) (*job, *brokers) {
 	b.produce("t", "a")
 	b.produce("u", "u")
 	j := newJob(t, b, strings.Replace(counting(""), "[t]", "[t, u]", 1))
-	j.runMirrored()
+	j.run(0)
 	return j, b
 }
 

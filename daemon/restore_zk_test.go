@@ -22,7 +22,7 @@ func TestRestoreUnderARecord(t *testing.T) {
 	j.must(0, "savepoint", "create", "--name", "s")
 	restored := j.committedTxid()
 	j.put("pipeline.yaml", generated(800, 0, settings))
-	j.runMirrored()
+	j.run(0)
 	j.must(0, "savepoint", "restore", "s", "--replace")
 
 	log := j.refused(4, "ahead of the store")
@@ -33,7 +33,7 @@ func TestRestoreUnderARecord(t *testing.T) {
 		t.Errorf("txid %d, restored was %d", got, restored)
 	}
 	j.must(0, "offsets", "export", "--to", "zookeeper")
-	j.runMirrored()
+	j.run(0)
 	r := recordAt(t, z.Conn(t), chroot+"/trident/words")
 	if r.total() != 800 || r.Committed.Txid != j.committedTxid() || j.number("counts") != "800" {
 		t.Errorf("the record is %+v, %s are counted", r, j.number("counts"))

@@ -126,7 +126,7 @@ func TestStopWithAHungZooKeeper(t *testing.T) {
 			}
 			n += 1000
 			j.put("pipeline.yaml", text(n, 0))
-			j.runMirrored()
+			j.run(0)
 			if got := j.number("counts"); got != fmt.Sprint(n) {
 				t.Errorf("counted %s of %d", got, n)
 			}
@@ -143,7 +143,7 @@ func TestUnresolvedZooKeeperServerIsSkipped(t *testing.T) {
 	z := testenv.ZooKeeper(t)
 	chroot := z.Chroot(t, "names")
 	j := newJob(t, nil, generated(100, 50, fmt.Sprintf("servers: [\"no-such-host..invalid:2181\", %q], chroot: %s/a/b, update_interval: 0s", z.Addr, chroot)))
-	log := j.runMirrored()
+	log := j.run(0)
 	if r := recordAt(t, z.Conn(t), chroot+"/a/b/trident/words"); r.total() != 100 {
 		t.Errorf("the record is %+v", r)
 	}

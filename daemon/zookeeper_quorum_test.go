@@ -71,7 +71,7 @@ func TestZooKeeperQuorumLossIsReported(t *testing.T) {
 			t.Errorf("%s: exit %d after %s\n%s", outage.name, code, time.Since(began), p.errs.String())
 		}
 		outage.heal(leader, other)
-		j.runMirrored()
+		j.run(0)
 		j.holds("counts", fmt.Sprintf("a,%d", total))
 		if r := recordAt(t, z.Conn(t), "/trident/counting"); r.total() != total || r.Committed.Txid != j.committedTxid() {
 			t.Errorf("%s: the record is %+v, want %d", outage.name, r, total)

@@ -87,7 +87,7 @@ func (k *keptJob) shutDown(p *process) {
 func (k *keptJob) recovers(flags ...string) {
 	k.t.Helper()
 	k.feed()
-	k.runMirrored(flags...)
+	k.run(0, flags...)
 	k.holds("counts", fmt.Sprintf("a,%d", k.lines))
 	if r := recordAt(k.t, k.z.Conn(k.t), k.base()); r.total() != int64(k.lines) || r.Committed.Txid != k.committedTxid() {
 		k.t.Errorf("the record is %+v after %d lines", r, k.lines)
@@ -168,7 +168,7 @@ func TestRemedyForRecordForeign(t *testing.T) {
 		other := newJob(t, nil, strings.Replace(linesFile, "counting", "other", 1)+
 			fmt.Sprintf("zookeeper: {servers: %q, id: counting, %s}\n", k.z.Addr+k.chroot, role))
 		other.put("lines.txt", "b\n")
-		other.runMirrored()
+		other.run(0)
 		k.configure(k.z.Addr, role)
 		log := k.stops(batch.CodeRecordForeign, "pipeline other", "set another zookeeper.id")
 
@@ -471,7 +471,7 @@ func TestPipelinesOfDifferentUsersShareAParent(t *testing.T) {
 		if code, out, _ := k.command("doctor"); code != 0 {
 			t.Errorf("doctor: exit %d\n%s", code, out)
 		}
-		k.runMirrored()
+		k.run(0)
 		if r := recordAt(t, z.Conn(t), fmt.Sprintf("%s/trident/p%d", chroot, i)); r.total() != 10 {
 			t.Errorf("the record is %+v", r)
 		}

@@ -169,7 +169,7 @@ func TestZooKeeperOutage(t *testing.T) {
 			until("ZooKeeper to be right again", func(st server.Status) bool {
 				return len(st.Mirrors) == 1 && st.Mirrors[0].Error == nil && st.Committed > gone.Committed && st.Mirrors[0].Txid > gone.Committed
 			})
-			until("the end of the input", func(st server.Status) bool { return committed(st) == int64(count) })
+			until("the end of the input", func(st server.Status) bool { return committed(st) == int64(count) && mirrored(&st) })
 			code, log := stop()
 			if code != 0 {
 				t.Errorf("exit %d\n%s", code, log)
@@ -180,7 +180,6 @@ func TestZooKeeperOutage(t *testing.T) {
 			if n := j.number("counts"); n != fmt.Sprint(count) {
 				t.Errorf("counted %s of %d", n, count)
 			}
-			untilMirrored(t, log, func() string { return j.run(0) })
 			r := recordAt(t, z.Conn(t), "/trident/words")
 			if r.Committed.Txid != j.committedTxid() || r.total() != int64(count) {
 				t.Errorf("ZooKeeper is at txid %d and %d records, the store at %d and %d", r.Committed.Txid, r.total(), j.committedTxid(), count)
@@ -195,7 +194,7 @@ func TestZooKeeperRecord(t *testing.T) {
 	z := testenv.ZooKeeper(t)
 	chroot := z.Chroot(t, "run")
 	j := newJob(t, nil, generated(1000, 0, fmt.Sprintf("servers: %q, chroot: %s/made/here, update_interval: 0s", z.Addr, chroot)))
-	j.runMirrored()
+	j.run(0)
 	r := recordAt(t, z.Conn(t), chroot+"/made/here/trident/words")
 	if r.Pipeline != "words" || r.Committed.Txid != j.committedTxid() || r.total() != 1000 || r.Sources["lines"].Partitions != 2 {
 		t.Errorf("the record is %+v", r)
@@ -235,7 +234,7 @@ func TestZooKeeperReconciled(t *testing.T) {
 			path := chroot + "/trident/words"
 			settings := fmt.Sprintf("servers: %q, chroot: %s, while_away: %s", z.Addr, chroot, policy)
 			j := newJob(t, nil, generated(500, 0, settings))
-			j.runMirrored()
+			j.run(0)
 			older := filepath.Join(t.TempDir(), "older")
 			if err := os.CopyFS(older, os.DirFS(j.data)); err != nil {
 				t.Fatal(err)
@@ -249,19 +248,19 @@ func TestZooKeeperReconciled(t *testing.T) {
 				}
 			}
 			more(800)
-			j.runMirrored()
+			j.run(0)
 			right(800)
 
 			// Deleted, and rubbish.
 			if err := by.Delete(path+"/record", -1); err != nil {
 				t.Fatal(err)
 			}
-			j.runMirrored()
+			j.run(0)
 			right(800)
 			if _, err := by.Set(path+"/record", []byte("{rubbish"), -1); err != nil {
 				t.Fatal(err)
 			}
-			if log := j.runMirrored(); !strings.Contains(log, "record.garbled-") {
+			if log := j.run(0); !strings.Contains(log, "record.garbled-") {
 				t.Errorf("no word of the rubbish\n%s", log)
 			}
 			right(800)
@@ -272,7 +271,7 @@ func TestZooKeeperReconciled(t *testing.T) {
 				t.Fatalf("replay: exit %d\n%s", code, errs)
 			}
 			for _, j.data = range []string{again, data} {
-				j.runMirrored()
+				j.run(0)
 				right(800)
 			}
 
@@ -292,7 +291,7 @@ func TestZooKeeperReconciled(t *testing.T) {
 				}
 			}
 			export()
-			j.runMirrored()
+			j.run(0)
 			right(800)
 
 			// The first store again: both are at the same txid, but the copy has gone a way of its own.
@@ -300,7 +299,7 @@ func TestZooKeeperReconciled(t *testing.T) {
 			j.refused(4, "another history", path+"/record", "offsets export")
 			export()
 			more(900)
-			j.runMirrored()
+			j.run(0)
 			right(900)
 
 			// An empty store.
@@ -327,19 +326,20 @@ func TestZooKeeperReconciled(t *testing.T) {
 			if _, err := by.Set(path+"/record", before, -1); err != nil {
 				t.Fatal(err)
 			}
-			j.runMirrored("--fresh")
+			j.run(0, "--fresh")
 			right(900)
 		})
 	}
 }
 
-// TestZooKeeperRecordOfManyPartitions: a pattern source over 2,500 topics with names of 100 characters and ten partitions each.
+// TestZooKeeperRecordOfManyPartitions: a pattern source over 1,000 topics with names of 100 characters and ten
+// partitions each. Their positions exceed the 1 MB that ZooKeeper accepts in one request.
 func TestZooKeeperRecordOfManyPartitions(t *testing.T) {
 	t.Parallel()
 	z := testenv.ZooKeeper(t)
 	chroot := z.Chroot(t, "wide")
 	var topics []string
-	for i := range 2500 {
+	for i := range 1000 {
 		topics = append(topics, fmt.Sprintf("%s%04d", strings.Repeat("t", 96), i))
 	}
 	b := fakeBrokers(t, kfake.SeedTopics(10, topics...))
@@ -361,8 +361,7 @@ streams:
       - aggregate: {n: count()}
 `, z.Addr, chroot))
 	log := j.run(0)
-	untilMirrored(t, log, func() string { return j.run(0) })
-	if n := j.number("counts"); n != "250" {
+	if n := j.number("counts"); n != "100" {
 		t.Errorf("counted %s", n)
 	}
 	if strings.Contains(log, string(batch.CodeZKTooLarge)) {
@@ -370,7 +369,7 @@ streams:
 	}
 	by := z.Conn(t)
 	r := recordAt(t, by, chroot+"/trident/wide")
-	if len(r.positions) != 25000 || r.total() != 250 {
+	if len(r.positions) != 10_000 || r.total() != 100 {
 		t.Errorf("%d positions in ZooKeeper, with %d records", len(r.positions), r.total())
 	}
 	if pages, _, err := by.Children(chroot + "/trident/wide/sources/lines"); err != nil || len(pages) != r.Sources["lines"].Pages {

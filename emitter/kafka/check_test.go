@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -18,6 +19,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kfake"
@@ -34,12 +36,7 @@ import (
 func examine(t *testing.T, cfg Config, opts CheckOptions, positions ...batch.Position) []doctor.Finding {
 	t.Helper()
 	check := func() []doctor.Finding {
-		began := time.Now()
-		all := Check(t.Context(), cfg, opts, doctor.Env{Pipeline: "p", Source: "s", Positions: positions})
-		if took := time.Since(began); testenv.Full() && took > 3*checkTimeout {
-			t.Errorf("the check took %s", took)
-		}
-		return all
+		return Check(t.Context(), cfg, opts, doctor.Env{Pipeline: "p", Source: "s", Positions: positions})
 	}
 	all := check()
 	if slices.ContainsFunc(all, func(f doctor.Finding) bool { return f.Code == batch.CodeTimeout }) {
@@ -303,6 +300,24 @@ func listen(t *testing.T, f func(net.Conn)) string {
 		}
 	}()
 	return l.Addr().String()
+}
+
+func TestCheckOfSilentBrokersEndsInTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		hang := func(ctx context.Context, _, _ string) (net.Conn, error) {
+			<-ctx.Done()
+			return nil, ctx.Err()
+		}
+		cfg := Config{Brokers: []string{"127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"}, Topics: []string{"t"}, Opts: []kgo.Opt{kgo.Dialer(hang)}}
+		began := time.Now()
+		all := Check(t.Context(), cfg, CheckOptions{Group: "g"}, doctor.Env{Pipeline: "p", Source: "s"})
+		if took := time.Since(began); took > checkTimeout {
+			t.Errorf("the check took %s", took)
+		}
+		for _, addr := range cfg.Brokers {
+			wantFinding(t, all, doctor.Error, "kafka "+addr, batch.CodeTimeout, "no connection")
+		}
+	})
 }
 
 func TestCheckAddresses(t *testing.T) {

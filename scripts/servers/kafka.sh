@@ -274,7 +274,8 @@ tool() {
     *.*) class=$TOOL; boot=();;
     *) usage >&2; die "unknown tool '$TOOL'";;
   esac
-  exec java -Xmx256m -XX:TieredStopAtLevel=1 -Dlog4j2.configurationFile="$HERE/kafka-jars/tools-log4j2.properties" -cp "$JARS/*" "$class" "${boot[@]}" "${ARGS[@]}"
+  jvm_options -XX:TieredStopAtLevel=1
+  exec java -Xmx256m "${JVM[@]}" -Dlog4j2.configurationFile="$HERE/kafka-jars/tools-log4j2.properties" -cp "$JARS/*" "$class" "${boot[@]}" "${ARGS[@]}"
 }
 
 VERSION=$(sed -n 's:.*<kafka.version>\(.*\)</kafka.version>.*:\1:p' "$HERE/kafka-jars/pom.xml")

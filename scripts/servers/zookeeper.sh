@@ -224,7 +224,8 @@ case $CMD in
     for i in $(nodes); do rm -rf "$DIR/node-$i/data/version-2"; done;;
   4lw) for i in $(nodes); do flw "$(cport "$i")" "${ARGS[0]:-ruok}" || die "node $i does not answer on 127.0.0.1:$(cport "$i")"; echo; done;;
   cli) need_java; jars "zookeeper-$VERSION" "$HERE/zookeeper-jars/pom.xml"
-    exec java -Xmx128m -XX:TieredStopAtLevel=1 -Dlogback.configurationFile="$HERE/zookeeper-jars/cli-logback.xml" -cp "$JARS/*" \
+    jvm_options -XX:TieredStopAtLevel=1
+    exec java -Xmx128m "${JVM[@]}" -Dlogback.configurationFile="$HERE/zookeeper-jars/cli-logback.xml" -cp "$JARS/*" \
       org.apache.zookeeper.ZooKeeperMain -server "$(connect)" "${ARGS[@]}";;
   classpath) need_java; jars "zookeeper-$VERSION" "$HERE/zookeeper-jars/pom.xml" >&2; echo "$JARS/*";;
   prepare) need_java; jars "zookeeper-$VERSION" "$HERE/zookeeper-jars/pom.xml"; archive_classes ZK_JVM;;

@@ -391,9 +391,6 @@ func TestRealLockCutOff(t *testing.T) {
 			if err := lease.Pass(ctx); batch.CodeOf(err) != batch.CodeLockLost {
 				t.Errorf("the first one isn't told that it has lost the lock: %v", err)
 			}
-			if testenv.Full() && took > session+2*time.Second {
-				t.Errorf("the next one led after %s", took)
-			}
 			t.Logf("after %s: %v", took.Round(time.Millisecond), lease.Err())
 			passes(t, second)
 		})

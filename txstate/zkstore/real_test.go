@@ -4,6 +4,7 @@ package zkstore
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -331,11 +332,7 @@ func TestRealNoAnswer(t *testing.T) {
 	r.Advance(at(3))
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
-	began := time.Now()
-	if err := r.Close(ctx); err == nil {
-		t.Error("closed, though nothing was answered")
-	}
-	if took := time.Since(began); testenv.Full() && took > 2500*time.Millisecond { // the call's own limit is 3 s
-		t.Errorf("the close took %s", took)
+	if err := r.Close(ctx); !errors.Is(err, context.DeadlineExceeded) || r.Status().Err != nil {
+		t.Errorf("Close: %v, want its own deadline to end the write, before the limit of the call", err)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
@@ -14,7 +15,9 @@ import (
 )
 
 // A check that doesn't heed its context is left behind; what others found is told nevertheless, in the plan's order.
-func TestExamineLeavesBehindWhatHangs(t *testing.T) {
+func TestExamineLeavesBehindWhatHangs(t *testing.T) { synctest.Test(t, examineWhatHangs) }
+
+func examineWhatHangs(t *testing.T) {
 	release := make(chan struct{})
 	defer close(release)
 	finding := doctor.Finding{Subject: "server b", Text: "well"}
@@ -34,7 +37,7 @@ func TestExamineLeavesBehindWhatHangs(t *testing.T) {
 	dir := t.TempDir()
 	began := time.Now()
 	all := Examine(t.Context(), &Target{Plan: pl, Root: dir, Dir: dir + "/p"}, time.Second)
-	if took := time.Since(began); took > time.Minute {
+	if took := time.Since(began); took > time.Second {
 		t.Errorf("it took %s", took)
 	}
 	var got []string

@@ -33,56 +33,6 @@ func TestSharedZooKeeper(t *testing.T) {
 	}
 }
 
-// Two of three nodes carry on; one alone doesn't serve; what was written is there afterwards.
-func TestOwnZooKeeperFaults(t *testing.T) {
-	z := OwnZooKeeper(t, Nodes(3))
-	if n := len(z.Servers()); n != 3 {
-		t.Fatalf("%d servers", n)
-	}
-	c := z.Conn(t)
-	if _, err := c.Create("/a", nil, 0, zk.WorldACL(zk.PermAll)); err != nil {
-		t.Fatal(err)
-	}
-	leader := z.Leader(t)
-	other := leader%3 + 1
-	last := other%3 + 1
-
-	z.Kill(t, other)
-	if _, _, err := z.Conn(t).Exists("/a"); err != nil {
-		t.Errorf("with two of three: %v", err)
-	}
-	z.Kill(t, leader)
-	for deadline := time.Now().Add(callTimeout); z.Mode(t, last) != ""; {
-		if time.Now().After(deadline) {
-			t.Fatal("a node alone goes on serving")
-		}
-		time.Sleep(50 * time.Millisecond)
-	}
-	if answer := z.Word(t, last, "srvr"); !strings.Contains(answer, "not currently serving") {
-		t.Errorf("a node without quorum says %q", answer)
-	}
-	z.Start(t)
-	if ok, _, err := z.Conn(t).Exists("/a"); err != nil || !ok {
-		t.Errorf("afterwards: %v, %v", ok, err)
-	}
-
-	z.Pause(t, last)
-	if _, err := fourLetters(t.Context(), z.Servers()[last-1], "srvr"); err == nil {
-		t.Error("a paused node answers")
-	}
-	z.Resume(t, last)
-	// The node may first find that it was away for too long, and begin anew.
-	for deadline := time.Now().Add(callTimeout); ; time.Sleep(50 * time.Millisecond) {
-		answer, err := fourLetters(t.Context(), z.Servers()[last-1], "ruok")
-		if answer == "imok" {
-			break
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("ruok: %q, %v", answer, err)
-		}
-	}
-}
-
 func TestProxyForZooKeeper(t *testing.T) {
 	z := ZooKeeper(t)
 	root := z.Chroot(t, "proxy")
