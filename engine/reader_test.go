@@ -159,7 +159,10 @@ func TestReaderSelectsWhatAFilterOverAllRowsSelects(t *testing.T) {
 		t.Errorf("Get outside the selection: %d, %t, %v", n, ok, err)
 	}
 
-	rng := rand.New(rand.NewPCG(1, 2))
+	rng, rounds := rand.New(rand.NewPCG(1, 2)), 60
+	if testing.Short() {
+		rounds = 8
+	}
 	for name, hours := range map[string]int{"plain": 0, "tumbling": 1, "sliding": 2} {
 		counts := map[shopRow]int64{}
 		for _, v := range sales {
@@ -176,7 +179,7 @@ func TestReaderSelectsWhatAFilterOverAllRowsSelects(t *testing.T) {
 		for i := range all {
 			all[i].Value = counts[all[i]]
 		}
-		for round := range 60 {
+		for round := range rounds {
 			r, want := readerOf[shopItem, int64](s, name), slices.Clone(all)
 			var did []string
 			sometimes := func(what string, narrower func() *engine.Reader[shopItem, int64], keep func(shopRow) bool) {

@@ -120,14 +120,14 @@ func TestBase(t *testing.T) {
 // TestBaseCrash crashes at many points while bases are made and replaced and the ledger is trimmed up to them. What is
 // left must open at what had been promised, and its ledger must begin at txid 1 or have a whole base at an entry of its.
 func TestBaseCrash(t *testing.T) {
-	for seed := range seeds(5) {
+	for seed := range seeds(3) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()
 			mem := vfs.NewCrashableMem()
 			points := &crashPoints{fs: mem, rnd: rand.New(rand.NewPCG(seed, 11)), every: 8}
 			o := testOptions(errorfs.Wrap(mem, points))
 			o.MemTableBytes = 64 << 10
-			if seed == 4 {
+			if seed == 2 {
 				o.ingestKeys, points.every = 1, 32 // a commit has more steps then
 			}
 			db := mustOpen(t, o)

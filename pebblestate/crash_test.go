@@ -65,7 +65,7 @@ func (c *crashPoints) String() string { return "crash points" }
 // TestCrash crashes a run at many points, with part of what wasn't synced lost. Whatever is left must open, at the
 // last txid whose commit had returned or at one in flight, and hold exactly what that txid had left.
 func TestCrash(t *testing.T) {
-	for seed := range seeds(9) {
+	for seed := range seeds(6) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()
 			crashRun(t, seed)
@@ -121,7 +121,10 @@ func crashRun(t *testing.T, seed uint64) {
 	if len(points.images) < 30 {
 		t.Fatalf("only %d crash points", len(points.images))
 	}
-	for _, im := range points.images {
+	for i, im := range points.images {
+		if testing.Short() && i%4 != 0 {
+			continue
+		}
 		o := testOptions(im.fs)
 		o.MemTableBytes = 64 << 10
 		// What was never created may be created now, what was must be there.

@@ -189,6 +189,8 @@ func TestDamagedAnywhere(t *testing.T) {
 	flips, cuts := 6, 3
 	if os.Getenv("TRIDENTD_TEST_FULL") == "1" {
 		flips, cuts = 200, 60
+	} else if testing.Short() {
+		flips, cuts = 1, 1
 	}
 	for _, kill := range []bool{false, true} {
 		o, all, want := damagedBase(t, kill)

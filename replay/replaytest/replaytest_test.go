@@ -143,7 +143,11 @@ func live(t *testing.T, brokers []string, topic string, n int) {
 
 func TestLive(t *testing.T) {
 	brokers := fake(t)
-	live(t, brokers, "events", 1500)
+	records := 1500
+	if testing.Short() {
+		records = 300
+	}
+	live(t, brokers, "events", records)
 	fails(t, func(tb testing.TB) {
 		replaytest.Verify(tb, events(kafka.New(brokers...).Topics("empty"), same), replaytest.Live{})
 	}, "hold no records")

@@ -42,10 +42,14 @@ func manifestOf(t *testing.T, p place) []File {
 
 // TestManifest writes more batches than a page has, from several processes, each of which ends between the step that decides and the rest.
 func TestManifest(t *testing.T) {
+	batches := 2*PageEntries + 7
+	if testing.Short() {
+		batches -= PageEntries
+	}
 	everywhere(t, func(t *testing.T, at target) {
 		epoch := batch.Epoch(1)
 		k := at.claimed(epoch)
-		for txid := batch.Txid(1); txid <= 2*PageEntries+7; txid++ {
+		for txid := batch.Txid(1); txid <= batch.Txid(batches); txid++ {
 			o := out(txid, epoch, "a", fmt.Sprint(txid))
 			must(t, k.Prepare(t.Context(), o))
 			if txid%PageEntries > 2 && txid%31 != 0 {
@@ -58,7 +62,7 @@ func TestManifest(t *testing.T) {
 		}
 		files := manifestOf(t, k.place)
 		names, content := at.files()
-		if len(files) != len(names) || len(files) != 2*PageEntries+7 {
+		if len(files) != len(names) || len(files) != batches {
 			t.Fatalf("%d files, the manifest has %d", len(names), len(files))
 		}
 		for i, f := range files {

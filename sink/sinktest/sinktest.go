@@ -225,11 +225,19 @@ func ifAny(txid batch.Txid) uint64 {
 	return chainOf(txid)
 }
 
+// manyRecords is the size of a batch or a refill that a target has to split into several requests.
+func manyRecords() int64 {
+	if testing.Short() {
+		return 2500
+	}
+	return 20_000
+}
+
 func many(s *suite) {
 	k := s.open()
 	s.claim(k, 1, 0, 0)
 	var values []string
-	for i := range 20_000 {
+	for i := range manyRecords() {
 		values = append(values, fmt.Sprintf("%06d", i))
 	}
 	s.deliver(k, output(1, 1, values...))

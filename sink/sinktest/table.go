@@ -257,7 +257,7 @@ func refilled(s *tables) {
 	k := s.open(1, 0)
 	s.deliver(k, 1, 1, map[rowKey]int64{{0, "old"}: 1, {0, "both"}: 2})
 	s.want = map[rowKey]int64{{0, "both"}: 3}
-	for i := range int64(20_000) {
+	for i := range manyRecords() {
 		s.want[rowKey{3600 * (i % 5), fmt.Sprint(i)}] = i
 	}
 	s.ok(k.Refill(s.ctx, whole(9, 1, sink.NoTimestamp, s.want, nil)))
@@ -287,7 +287,7 @@ func refillCut(s *tables) {
 	k := s.open(1, 0)
 	s.deliver(k, 1, 1, map[rowKey]int64{{0, "old"}: 1})
 	rows := map[rowKey]int64{}
-	for i := range int64(5000) {
+	for i := range manyRecords() / 4 {
 		rows[rowKey{0, fmt.Sprint(i)}] = i
 	}
 	cut := errors.New("cut off")

@@ -367,6 +367,9 @@ func TestStagesCrashAtEverySync(t *testing.T) {
 	w.same(want, w.once(points.fs()), "without a crash")
 	w.hook = nil
 	for i, fs := range points.clones {
+		if testing.Short() && i%4 != 0 {
+			continue
+		}
 		w.same(want, w.once(fs), fmt.Sprintf("after a crash at sync %d of %d", i+1, len(points.clones)))
 	}
 }
