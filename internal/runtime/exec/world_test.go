@@ -32,7 +32,7 @@ import (
 	"github.com/tridentd/tridentd/window"
 )
 
-var long = flag.Bool("exec.long", false, "run the tests on more records, seeds and crash points")
+var long = flag.Bool("exec.long", os.Getenv("TRIDENTD_TEST_FULL") == "1", "run the tests on more records, seeds and crash points")
 
 // clock0 is the batches' clock. It moves by a nanosecond whenever it is read, so that back-offs end and batches, whose
 // clock has milliseconds, all have the same.
