@@ -34,7 +34,7 @@ func startDemo(j *job, listen string, flags ...string) *lockedBuffer {
 	go func() {
 		defer close(done)
 		args := append([]string{"demo", "--dir", j.dir, "--rate", "100", "--listen", listen}, flags...)
-		if exit := daemon.Execute(ctx, args, &log, &log); exit != 0 {
+		if exit := daemon.Execute(ctx, args, &log, &log); exit != 0 || j.t.Failed() {
 			j.t.Errorf("demo: exit %d\n%s", exit, log.String())
 		}
 	}()

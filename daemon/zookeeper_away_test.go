@@ -108,12 +108,11 @@ func TestStopWithAHungZooKeeper(t *testing.T) {
 			stop := j.start()
 			j.awaits("a hundred", func(st server.Status) bool { return committed(st) >= 100 })
 			z.Pause(t)
-			st := j.awaits("the silence to show", func(st server.Status) bool {
-				return len(st.Mirrors) == 1 && st.Mirrors[0].Error != nil && (policy == "continue" || strings.Contains(strings.Join(st.Reasons, ""), "commits wait for ZooKeeper"))
+			// On a busy machine the server may have been reported as overloaded before the pause.
+			j.awaits("the silence to be named", func(st server.Status) bool {
+				return len(st.Mirrors) == 1 && st.Mirrors[0].Error != nil && st.Mirrors[0].Error.Code == "zk_no_answer" &&
+					(policy == "continue" || strings.Contains(strings.Join(st.Reasons, ""), "commits wait for ZooKeeper"))
 			})
-			if code := string(st.Mirrors[0].Error.Code); code != "zk_no_answer" {
-				t.Errorf("named as %s: %+v", code, st.Mirrors[0].Error)
-			}
 			began := time.Now()
 			code, log := stop()
 			if took := time.Since(began); code != 0 || took > stopLimit {
