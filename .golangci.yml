@@ -100,7 +100,7 @@ linters:
       default-signifies-exhaustive: true
       ignore-types:
         - ^reflect\.Kind$
-        - /(agg|internal/(compile/expr|format/jsonscan|base/value|base/vec))\.
+        - /(agg|internal/(compile/scalar|format/jsonscan|base/value|base/vec))\.
         - /batch\.Code$
         - /errorfs\.
     forbidigo:

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
+	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/vec"
 )
 
@@ -53,7 +54,7 @@ func (f Func) Result(arg string) (string, error) {
 		}
 		return "", fmt.Errorf("%s() needs %s, not %s %s", f.Name, need, article, arg)
 	}
-	if result := f.entry.Result(aggfunc.Type{Type: vec.Type{Kind: kind}}).Kind; result != kind {
+	if result := f.entry.Result(types.Type{Type: vec.Type{Kind: kind}}).Kind; result != kind {
 		return result.String(), nil
 	}
 	return arg, nil

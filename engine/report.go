@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
-	"github.com/tridentd/tridentd/internal/op/aggregate"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/window"
@@ -63,7 +62,7 @@ func (r *report) sink(name string, from *trail) {
 }
 
 // aggregate notes what the results of an aggregate that does not retract depend on.
-func (r *report) aggregate(name string, from *trail, w *aggregate.Windows, columns []state.Column) {
+func (r *report) aggregate(name string, from *trail, w *plan.Windows, columns []state.Column) {
 	add := func(applies bool, says string) {
 		if applies {
 			r.dependsOnBatches(&name, says)

@@ -80,7 +80,7 @@ func (p *Pipeline) expire(e *plan.Exchange, after time.Duration, clock plan.Cloc
 		p.errorf("TTL: state %s: its stream has no event time; call EventTime on each source, or use TTLByBatch", name)
 		return
 	}
-	kept, text := ttl.Install(e, after, clock), ttl.Text(after, clock)
+	kept, text := ttl.Install(e, after, clock), plan.TTL{After: after, Clock: clock}.String()
 	if clock == plan.ClockEvent {
 		p.timed[kept] = sources
 	}

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/op/aggregate"
-	"github.com/tridentd/tridentd/internal/op/ttl"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
@@ -87,7 +86,7 @@ func (a *retractingAggregate) expire(x Expiry) {
 	}
 	a.TTL, a.Clock = int64(x.after), x.clock
 	a.install()
-	text := ttl.Text(x.after, x.clock)
+	text := plan.TTL{After: x.after, Clock: x.clock}.String()
 	for _, d := range p.defined[a.defined:][:len(companionsOfAggregate)] {
 		for i := range d.Ways {
 			d.Ways[i].Steps = append(slices.Clip(d.Ways[i].Steps), text)

@@ -11,7 +11,6 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/mem"
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/op/ttl"
 	"github.com/tridentd/tridentd/internal/op/updating"
 	"github.com/tridentd/tridentd/internal/op/upsert"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -396,5 +395,5 @@ func (x Expiry) text() string {
 	if x.after == 0 {
 		return ""
 	}
-	return ", " + ttl.Text(x.after, x.clock)
+	return ", " + plan.TTL{After: x.after, Clock: x.clock}.String()
 }

@@ -12,7 +12,7 @@ import (
 
 // windows are the windows of a group.
 type windows[T any] struct {
-	aggregate.Windows
+	plan.Windows
 	time *state.Window // Windows.Fixed
 	late lateValues[T]
 }
@@ -25,7 +25,7 @@ type lateValues[T any] struct {
 }
 
 // settings returns nil for a group without windows.
-func (w *windows[T]) settings() *aggregate.Windows {
+func (w *windows[T]) settings() *plan.Windows {
 	if w == nil {
 		return nil
 	}
@@ -70,7 +70,7 @@ func GroupByWindow[K comparable, T any](s Stream[T], w window.Windows, key func(
 	for _, o := range opts {
 		o(&set)
 	}
-	g.windows = &windows[T]{Windows: aggregate.Windows{Shape: w, Retention: set.retention}}
+	g.windows = &windows[T]{Windows: plan.Windows{Shape: w, Retention: set.retention}}
 	if !s.timed && g.windows.ByEventTime() {
 		s.p.errorf("GroupByWindow: the stream has no event time; call EventTime on each of its sources, and group before any BatchAggregate")
 	}

@@ -4,39 +4,52 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/stages"
+	"github.com/tridentd/tridentd/internal/lang/bind"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// typeChecker checks the fields and types in the streams of a model, and builds the dataflow graph as it goes. It
-// visits the stages in the order of the graph, and follows every path through each (check_path.go).
+// typeChecker checks the fields and types in the streams of a model, and builds the relational plan as it goes. It
+// visits the sources and then the operators in the order of the plan, and follows every path from each (check_path.go).
 type typeChecker struct {
 	*reporter
 	m     *model
-	graph *dataflow.Graph
+	b     *bind.Builder
+	flow  *rel.Flow    // of the pipeline or of the query that is being checked
 	outer *typeChecker // of a query: that of the pipeline, whose states and tables it can look rows up in
 
-	exchanges []*stepDecl                     // the step of each of graph.Operators
-	operators map[*stepDecl]dataflow.Operator // and the reverse
-	peeks     []checkedPeek
+	exchanges []*stepDecl                // the step of each of flow.Operators
+	operators map[*stepDecl]rel.Operator // and the reverse
+	producers map[string][]rel.Operator  // of the rows at the end of each stream that is read
 
-	uncorrected []string                        // the states of aggregates that take no retractions, as under the initial semantics
-	producers   map[string][]*dataflow.Exchange // of the rows at the end of each stream that is read
-	report      plan.Report
+	// The other fields are used only for the pipeline.
+	written      rel.Plan // as the file has it
+	catalog      catalog.Catalog
+	tables       []*bind.Table
+	peeks        []checkedPeek
+	uncorrected  []string // the states of aggregates that take no retractions, as under the initial semantics
+	keepsMembers bool     // a keep step retains a member of an object without the object
+	report       plan.Report
+
+	// finish sets these.
+	optimized *rel.Plan
+	stages    *stages.Graph
 }
 
 // checkTypes checks the streams and queries of a model.
 func checkTypes(r *reporter, m *model, uncorrected []string) *typeChecker {
-	c := &typeChecker{
-		reporter: r, m: m, graph: &dataflow.Graph{IsTransient: engine.IsTransient, MemoryLimit: m.memory},
-		uncorrected: uncorrected, producers: map[string][]*dataflow.Exchange{},
-	}
-	c.addOperators()
+	c := &typeChecker{reporter: r, m: m, b: bind.NewBuilder(), uncorrected: uncorrected, catalog: catalog.Catalog{
+		Sources: map[string]*catalog.Source{}, Tables: map[string]*catalog.Table{},
+		IsTransient: engine.IsTransient, MemoryLimit: m.memory,
+	}}
+	c.addOperators(&c.written.Flow)
 	for _, d := range m.statics {
 		c.addTable(d)
 	}
 	for _, d := range m.sources {
-		if !c.addSource(c.newSource(d)) && len(c.list) == 0 {
+		if c.addSource(c.newSource(d)); !m.consumed(d.name) && len(c.list) == 0 {
 			c.add(d.at, "", "no stream begins at source %s", d.name)
 		}
 	}
@@ -53,14 +66,13 @@ func checkTypes(r *reporter, m *model, uncorrected []string) *typeChecker {
 	return c
 }
 
-// addSource adds a source to the graph and checks its stage. It reports whether anything reads the source.
-func (c *typeChecker) addSource(s *dataflow.Source) bool {
-	c.graph.Sources = append(c.graph.Sources, s)
-	s.Stage.Branches = c.consumers(s.Name, dataflow.NewEnv(s.Stage), map[string]bool{})
-	return len(s.Stage.Branches) > 0
+// addSource adds a source to the plan, and checks the paths that start at it.
+func (c *typeChecker) addSource(s *bind.Source) {
+	c.flow.Sources = append(c.flow.Sources, s.Scan)
+	c.consumers(s.Scan.Source, s.Env(), map[string]bool{})
 }
 
-// checkLaterStages checks the stage after each operator.
+// checkLaterStages checks the paths that start at each operator.
 func (c *typeChecker) checkLaterStages() {
 	for _, st := range c.exchanges {
 		// An operator has no input only if a problem upstream has been reported.
@@ -71,7 +83,7 @@ func (c *typeChecker) checkLaterStages() {
 }
 
 // keeping returns the operator that keeps the state of a stream; nil if there is none.
-func (c *typeChecker) keeping(name string) dataflow.Operator {
+func (c *typeChecker) keeping(name string) rel.Operator {
 	for _, st := range slices.Backward(c.exchanges) {
 		if st.role == roleState && st.stream.state == name {
 			return c.operators[st]

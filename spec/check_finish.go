@@ -2,40 +2,57 @@ package spec
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/rules"
+	"github.com/tridentd/tridentd/internal/compile/stages"
+	"github.com/tridentd/tridentd/internal/op/vecop"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
+	"github.com/tridentd/tridentd/txstate"
 )
 
-// finish completes the graph of a pipeline in which no problem was found. It may report problems of peeks.
+// finish optimizes the plan of a pipeline in which no problem was found. It may report problems of peeks.
 func (c *typeChecker) finish() {
 	for _, d := range c.m.outside {
-		c.keeping(d.name).Base().State.Shared = true
+		c.keeping(d.name).Base().State.External = true
 	}
-	c.graph.Finish()
-	c.resolvePeeks()
+	c.fillPeeks()
+	c.optimized = rules.Optimize(&c.written)
+	c.stages = stages.Cut(c.optimized)
+	c.checkPeeks()
 	c.finishReport()
-	for i, q := range c.graph.Queries {
-		q.Lines = c.m.queries[i].lines(q)
-	}
 }
 
 // stateSchema returns the schema of a state that a stream keeps. It is valid after finish.
 func (c *typeChecker) stateSchema(name string) state.Schema {
-	return c.keeping(name).Base().State.Schema
+	return vecop.StatesOf(c.stages.Operators[slices.Index(c.flow.Operators, c.keeping(name))]).Rows
 }
 
 // connect attaches the connectors: sources and static tables in the order of the model, and sinks sorted by name.
-func (c *typeChecker) connect(sources []plan.Source, statics []plan.Static, sinks []plan.Sink) {
-	for i, s := range c.graph.Sources {
-		s.Connector = sources[i]
+func (c *typeChecker) connect(sources []plan.Source, statics []plan.Static, sinks []*catalog.Sink) {
+	for i, d := range c.m.sources {
+		c.catalog.Sources[d.name].Connector = sources[i]
 	}
-	for i, t := range c.graph.Tables {
-		t.Connector = statics[i]
+	for i, d := range c.m.statics {
+		c.catalog.Tables[d.name].Connector = statics[i]
 	}
-	c.graph.Sinks = sinks
+	c.catalog.Sinks = sinks
+}
+
+// compile returns a new physical plan, without its name, text and settings.
+func (c *typeChecker) compile() *plan.Plan {
+	p := vecop.Compile(c.optimized, &c.catalog)
+	if c.keepsMembers {
+		p.Correct(plan.Correction{Name: "kept-members", Since: txstate.SemanticsStableDigests})
+	}
+	for _, q := range p.Queries {
+		q.Lines = c.m.queries[slices.IndexFunc(c.m.queries, func(d *queryDecl) bool { return d.stream.name == q.Name })].lines(q)
+	}
+	return p
 }
 
 // lines describe the streams and the operators for people.
@@ -44,8 +61,8 @@ func (c *typeChecker) lines() []string {
 	for _, s := range c.m.streams {
 		lines = append(lines, s.lines()...)
 	}
-	for _, st := range c.exchanges {
-		lines = append(lines, st.op.(exchangeOp).describe())
+	for i, st := range c.exchanges {
+		lines = append(lines, st.op.(exchangeOp).describe(c.stages.Operators[i]))
 	}
 	return lines
 }
@@ -53,8 +70,8 @@ func (c *typeChecker) lines() []string {
 // fieldsInUse lists the fields that are decoded for the source with the given index.
 func (c *typeChecker) fieldsInUse(source int) string {
 	var all []string
-	for _, col := range c.graph.Sources[source].Stage.Root.Columns {
-		if col.Needed() && (col.Origin == dataflow.FromValue || col.Origin == dataflow.FromRecord) {
+	for _, col := range c.optimized.Sources[source].Columns {
+		if col.Needed() && col.Origin != rel.FromExpr {
 			all = append(all, col.Name)
 		}
 	}

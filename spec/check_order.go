@@ -4,12 +4,12 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/rel"
 )
 
-// addOperators adds an operator to the graph for each step that ends a stage. They are sorted by depth, which is the
+// addOperators adds an operator to a flow for each step that ends a stage. They are sorted by depth, which is the
 // largest number of operators between them and a source, so that each comes after those that feed it.
-func (c *typeChecker) addOperators() {
+func (c *typeChecker) addOperators(flow *rel.Flow) {
 	depths := map[*stepDecl]int{}
 	for _, s := range c.m.streams {
 		c.m.depthAfter(s, map[string]bool{}, func(st *stepDecl, depth int) {
@@ -17,19 +17,19 @@ func (c *typeChecker) addOperators() {
 		})
 	}
 	slices.SortStableFunc(c.exchanges, func(a, b *stepDecl) int { return depths[a] - depths[b] })
-	c.operators = map[*stepDecl]dataflow.Operator{}
+	c.flow, c.operators, c.producers = flow, map[*stepDecl]rel.Operator{}, map[string][]rel.Operator{}
 	for _, st := range c.exchanges {
 		s := st.stream
-		x := dataflow.Exchange{Name: s.name + "." + strconv.Itoa(st.index+1), Stream: s.name}
+		x := rel.Exchange{Name: s.name + "." + strconv.Itoa(st.index+1), Stream: s.name}
 		if st.role == roleState {
-			x.Name, x.State = s.name, &dataflow.State{Name: s.state}
+			x.Name, x.State = s.name, &rel.State{Name: s.state}
 		}
 		c.operators[st] = st.op.(exchangeOp).newOperator(c, x)
-		c.graph.Add(c.operators[st])
+		flow.Operators = append(flow.Operators, c.operators[st])
 	}
 }
 
-// endsStage reports whether a step is an operator of the graph.
+// endsStage reports whether a step is an operator of the plan.
 func (m *model) endsStage(st *stepDecl) bool {
 	_, ok := st.op.(exchangeOp)
 	return ok && (st.role != roleLookup || m.looksIn(st) != nil)

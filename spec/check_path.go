@@ -3,44 +3,43 @@ package spec
 import (
 	"slices"
 
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/lang/bind"
 )
 
-// path is one route from the start of a stage through a stream, while it is being checked.
+// path is one route from a source or an operator through a stream, while it is being checked.
 type path struct {
-	*dataflow.Env                 // the fields at the current step
-	visiting      map[string]bool // the streams on the route, to stop in a cycle, which resolve has reported
-	steps         dataflow.Branch
-	ended         bool
+	*bind.Env                 // the fields at the current step
+	visiting  map[string]bool // the streams on the route, to stop in a cycle, which resolve has reported
+	ended     bool
 
 	// These wait for the next aggregate.
 	window *windowStep
-	keys   []int
+	keys   []rel.Column
 }
 
-func (p *path) add(s dataflow.Step) { p.steps = append(p.steps, s) }
+// end ends the path at a step.
+func (p *path) end(st *stepDecl) rel.Exit {
+	p.ended = true
+	return p.Exit(st.label)
+}
 
-// end adds the last step.
-func (p *path) end(s dataflow.Step) { p.steps, p.ended = append(p.steps, s), true }
-
-// consumers checks every stream, sink and join that reads the rows with the given name, and returns their branches.
-// It does not modify e.
-func (c *typeChecker) consumers(name string, e *dataflow.Env, visiting map[string]bool) []dataflow.Branch {
-	c.producers[name] = append(c.producers[name], e.Producers...)
-	var all []dataflow.Branch
+// consumers checks every stream, sink and join that reads the rows with the given name. It does not modify e.
+func (c *typeChecker) consumers(name string, e *bind.Env, visiting map[string]bool) {
+	c.producers[name] = append(c.producers[name], e.Rows().Producers...)
 	for _, s := range c.m.streams {
 		if !visiting[s.name] && slices.ContainsFunc(s.from, named(name)) {
 			visiting[s.name] = true
-			all = append(all, c.branch(s, 0, e.Clone(), visiting))
+			c.branch(s, 0, e.Clone(), visiting)
 			delete(visiting, s.name)
 		}
 	}
-	for i, s := range c.m.sinks {
+	for _, s := range c.m.sinks {
 		if slices.ContainsFunc(s.from, named(name)) {
 			c.warnOfDeletes(s, e)
 			p := &path{Env: e.Clone()}
 			p.defineMembers(s.label(), s.listed())
-			all = append(all, append(p.steps, c.write(i, s, p.Env)))
+			c.flow.Outputs = append(c.flow.Outputs, c.write(s, p.Env))
 		}
 	}
 	for _, st := range c.exchanges {
@@ -48,10 +47,8 @@ func (c *typeChecker) consumers(name string, e *dataflow.Env, visiting map[strin
 			p := &path{Env: e.Clone(), visiting: visiting}
 			p.defineMembers(st.label, st.withFields)
 			st.op.(twoInputOp).checkSecond(c, p)
-			all = append(all, p.steps)
 		}
 	}
-	return all
 }
 
 // twoInputOp is an exchangeOp whose step sets stepDecl.with.
@@ -60,9 +57,9 @@ type twoInputOp interface {
 	checkSecond(c *typeChecker, p *path)
 }
 
-// branch checks the steps of a stream from the given one to the end of the stage.
-func (c *typeChecker) branch(s *streamDecl, from int, e *dataflow.Env, visiting map[string]bool) dataflow.Branch {
-	e.Stage.LimitParallel(s.parallel)
+// branch checks the steps of a stream from the given one up to the next operator.
+func (c *typeChecker) branch(s *streamDecl, from int, e *bind.Env, visiting map[string]bool) {
+	e.LimitParallel(s.parallel)
 	p := &path{Env: e, visiting: visiting}
 	for _, st := range s.steps[from:] {
 		c.addPeeks(p, s, st.index)
@@ -70,37 +67,36 @@ func (c *typeChecker) branch(s *streamDecl, from int, e *dataflow.Env, visiting 
 			p.defineMembers(st.label, st.fields)
 		}
 		if st.op.check(c, p); p.ended {
-			return p.steps
+			return
 		}
 	}
 	c.addPeeks(p, s, len(s.steps))
-	return append(p.steps, &dataflow.Fork{Branches: c.consumers(s.name, e, visiting)})
+	c.consumers(s.name, e, visiting)
 }
 
-// continueAfter checks the rest of a stream in the stage after one of its operators, whose columns are declared.
-func (c *typeChecker) continueAfter(st *stepDecl) {
-	next := c.operators[st].Base().Next
-	next.Branches = []dataflow.Branch{c.branch(st.stream, st.index+1, dataflow.NewEnv(next), st.visiting())}
+// continueAfter checks the rest of a stream after one of its operators, whose results have the fields of e.
+func (c *typeChecker) continueAfter(st *stepDecl, e *bind.Env) {
+	c.branch(st.stream, st.index+1, e, st.visiting())
 }
 
 // visiting returns the initial path.visiting of a stage after the step.
 func (st *stepDecl) visiting() map[string]bool { return map[string]bool{st.stream.name: true} }
 
-// needsTime checks that the rows of a path have an event time, and marks it as read. what names the reason.
+// needsTime checks that the rows of a path have an event time. what names the reason.
 func (c *typeChecker) needsTime(what string, st *stepDecl, p *path) {
-	if p.Stage.UseTime() {
+	if p.Rows().Timed {
 		return
 	}
-	if src := p.Stage.Source; src != nil {
-		if d := c.m.source(src.Name); d.timeField == nil { // otherwise the field is invalid, which has been reported
+	if src := p.Source; src != nil {
+		if d := c.m.source(src.Scan.Source); d.timeField == nil { // otherwise the field is invalid, which has been reported
 			c.add(st.at, "", "%s needs event time, and source %s (line %d) has no time:", what, d.name, d.at.line)
 		}
 		return
 	}
-	x := p.Stage.After.Base()
-	before := c.exchanges[x.Index].name
-	switch op := p.Stage.After.(type) {
-	case *dataflow.Aggregate:
+	x := p.Start.(rel.Operator).Base()
+	before := c.exchanges[slices.IndexFunc(c.flow.Operators, func(op rel.Operator) bool { return op.Base().Name == x.Name })].name
+	switch op := p.Start.(type) {
+	case *rel.Aggregate:
 		switch {
 		case op.State == nil:
 			c.add(st.at, "", "%s needs event time, and the rows of a %s have none", what, before)
@@ -110,13 +106,13 @@ func (c *typeChecker) needsTime(what string, st *stepDecl, p *path) {
 		default:
 			c.add(st.at, "", "%s needs event time, and the rows of %s have none: its windows do not use event time", what, x.Stream)
 		}
-	case *dataflow.Join:
+	case *rel.Join:
 		kind := "a join within a batch"
 		if op.Unbounded {
 			kind = "an unbounded join"
 		}
 		c.add(st.at, "set within on the join", "%s needs event time, and the rows of %s have none", what, kind)
-	case *dataflow.Latest, *dataflow.TopN, *dataflow.Over, *dataflow.Events:
+	case *rel.Latest, *rel.TopN, *rel.Over, *rel.Events:
 		c.add(st.at, "", "%s needs event time, and the rows of %s have none", what, before)
 	default:
 		c.add(st.at, "", "%s needs event time, and not all rows of the %s before it have one", what, before)

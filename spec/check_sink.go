@@ -3,67 +3,67 @@ package spec
 import (
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
-	"github.com/tridentd/tridentd/internal/compile/expr"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/format/schemacodec"
+	"github.com/tridentd/tridentd/internal/lang/bind"
 )
 
-// write checks what the sink with the given index in the model takes from the rows of one path.
-func (c *typeChecker) write(index int, s *sinkDecl, e *dataflow.Env) *dataflow.Write {
-	w := &dataflow.Write{Sink: c.m.sinkIndex(index), NewValidator: s.newValidator}
+// write checks what a sink takes from the rows of one path.
+func (c *typeChecker) write(s *sinkDecl, e *bind.Env) *rel.Write {
+	w := &rel.Write{Exit: e.Exit(s.label()), Sink: s.name}
+	var names []string
 	if s.encode.plain() {
-		w.Names, w.Plain, w.Text = c.plainField(s, e), true, s.encode.form == "string"
+		names, w.Plain, w.Text = c.plainField(s, e), true, s.encode.form == "string"
 	} else {
-		w.Names = c.sinkFields(s, e)
+		names = c.sinkFields(s, e)
 	}
-	e.Stage.UseTime() // as the timestamp of the sink's records
-	var fields []schemacodec.Field
-	for _, name := range w.Names {
-		f, _ := e.Use(name)
-		w.Columns, fields = append(w.Columns, f.Index), append(fields, schemacodec.Field{Name: name, Type: f.Type.Type})
+	for _, name := range names {
+		column, _ := e.Column(name)
+		w.Fields = append(w.Fields, column)
 	}
-	if s.encode.schema != nil {
-		w.NewWriter = func(columns []*vec.Column) dataflow.RowWriter { return s.encode.writer(fields, columns) }
-	}
-	var exprs []*expr.Expr
 	if s.key != nil {
-		c.key(*s.key, e)
-		w.Key, exprs = s.key.e, append(exprs, s.key.e)
+		w.Key, _ = c.key(*s.key, e)
 	}
 	if s.remove != nil {
-		c.condition(*s.remove, "delete_if", e)
-		w.Remove, exprs = s.remove.e, append(exprs, s.remove.e)
+		w.Remove = c.condition(*s.remove, "delete_if", e)
 	}
-	exprs = append(exprs, c.record(&s.record, w, e)...)
-	if s.deletes != nil {
-		if _, errs := e.Check(s.deletes); len(errs) == 0 { // otherwise delete_if has been reported
-			w.Remove, w.Tombstone, exprs = s.deletes, !s.table, append(exprs, s.deletes)
+	if c.record(&s.record, w, e); s.deletes != nil {
+		if x, errs := s.deletes.BindAs(e.Scope, "filter", types.Bool.Type); len(errs) == 0 { // otherwise delete_if has been reported
+			w.Remove, w.Tombstone = x, !s.table
 		}
 	}
 	if s.table && w.Remove != nil {
 		for _, k := range s.removalKey() {
-			if i := slices.Index(w.Names, k); i >= 0 {
+			if i := slices.Index(names, k); i >= 0 {
 				w.RemoveKey = append(w.RemoveKey, i)
 			}
 		}
 	}
-	if by, folder := s.folders(); by != nil {
-		w.Folder, w.FolderTime = folder, c.folderTime(by, e)
+	if s.file != nil && s.file.by != nil {
+		w.FolderTime = c.folderTime(s.file.by, e)
 	}
 	from := "rows on another way"
-	if src := e.Stage.Source; src != nil {
-		from = "rows of " + src.Name
+	if e.Source != nil {
+		from = "rows of " + e.Source.Scan.Source
 	}
-	s.checkFields(c.reporter, fields, from)
-	w.Site = e.Site(s.label(), exprs...)
+	s.checkFields(c.reporter, codecFields(rel.Fields(w.Fields)), from)
 	return w
 }
 
+func codecFields(fields []types.Field) (all []schemacodec.Field) {
+	for _, f := range fields {
+		all = append(all, schemacodec.Field{Name: f.Name, Type: f.Type.Type})
+	}
+	return all
+}
+
 // sinkFields returns the fields that a sink writes: those that it lists, or else all that are known.
-func (c *typeChecker) sinkFields(s *sinkDecl, e *dataflow.Env) []string {
+func (c *typeChecker) sinkFields(s *sinkDecl, e *bind.Env) []string {
 	var all []string
-	switch src := e.Stage.Source; {
+	switch src := e.Source; {
 	case len(s.fields) > 0:
 		for i, f := range s.fields {
 			if c.listedTwice(s.fields, i) {
@@ -76,9 +76,9 @@ func (c *typeChecker) sinkFields(s *sinkDecl, e *dataflow.Env) []string {
 			all = append(all, f.text)
 		}
 	case e.Open() && src != nil && len(src.Format.Types) == 0:
-		c.add(s.at, "fields: [a, b]", "sink %s: the fields of the documents of %s are unknown", s.name, src.Name)
+		c.add(s.at, "fields: [a, b]", "sink %s: the fields of the documents of %s are unknown", s.name, src.Scan.Source)
 	default:
-		all = slices.DeleteFunc(slices.DeleteFunc(e.Scope.Names(), dataflow.IsProperty), s.hides)
+		all = slices.DeleteFunc(slices.DeleteFunc(e.Scope.Names(), catalog.IsProperty), s.hides)
 		if len(all) == 0 {
 			c.add(s.at, "fields: [_offset]", "sink %s: the rows have no fields", s.name)
 		}
@@ -87,8 +87,8 @@ func (c *typeChecker) sinkFields(s *sinkDecl, e *dataflow.Env) []string {
 }
 
 // folderTime returns the column of the timestamp that selects a row's directory.
-func (c *typeChecker) folderTime(by *node, e *dataflow.Env) int {
-	f, ok := e.Use(by.text)
+func (c *typeChecker) folderTime(by *node, e *bind.Env) rel.ColumnID {
+	f, ok := e.Column(by.text)
 	switch {
 	case !ok:
 		c.add(by.at, nearestField(by.text, e), "there is no field %s here", by.text)
@@ -96,5 +96,5 @@ func (c *typeChecker) folderTime(by *node, e *dataflow.Env) int {
 		c.add(by.at, "declare it under types, or set: {"+by.text+": timestamp("+by.text+")}",
 			"partitioning into directories needs a timestamp, %s is %s", by.text, typeText(f.Type))
 	}
-	return f.Index
+	return f.ID
 }

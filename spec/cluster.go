@@ -1,7 +1,7 @@
 package spec
 
 import (
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -76,18 +76,18 @@ func (p *Pipeline) planCluster(pl *plan.Plan) error {
 }
 
 // hasOneKey reports whether the operator of a step sends all rows to the same key.
-func hasOneKey(st *stepDecl, op dataflow.Operator) bool {
+func hasOneKey(st *stepDecl, op rel.Operator) bool {
 	switch op := op.(type) {
-	case *dataflow.Latest:
+	case *rel.Latest:
 		return op.Captured
-	case *dataflow.Repartition:
+	case *rel.Repartition:
 		return op.Tasks == 1
-	case *dataflow.Limit:
+	case *rel.Limit:
 		limit, ok := st.op.(*limitStep)
 		return ok && limit.by == nil
-	case *dataflow.Aggregate, *dataflow.TopN, *dataflow.Over, *dataflow.Sort:
+	case *rel.Aggregate, *rel.TopN, *rel.Over, *rel.Sort:
 		return len(op.Base().Key) == 0
-	case *dataflow.Join, *dataflow.Dedup, *dataflow.Events, *dataflow.StateLookup, *dataflow.LateRows:
+	case *rel.Join, *rel.Dedup, *rel.Events, *rel.StateLookup, *rel.LateRows:
 	}
 	return false
 }

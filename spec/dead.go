@@ -62,14 +62,6 @@ func (b *modeler) deadLetters(n *node, given bool) {
 	b.m.dead = d
 }
 
-// sinkIndex is the number in Plan.Sinks of sinks[i]: they are in the order of their names, that of dead letters among them.
-func (m *model) sinkIndex(i int) int {
-	if m.dead != nil && m.sinks[i].name > plan.DeadLettersSink {
-		return i + 1
-	}
-	return i
-}
-
 // planDead returns the plan's dead-letter settings; nil if there are none.
 func (p *Pipeline) planDead() *plan.DeadLetters {
 	d := p.m.dead

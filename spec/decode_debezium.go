@@ -5,8 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/format/debezium"
 	"github.com/tridentd/tridentd/internal/format/debezium/debeziumavro"
 )
@@ -47,11 +48,11 @@ func (b *modeler) readDebezium(s *sourceDecl, dir string) {
 			d.changes.Scales[name] = int(scales.get(name).num)
 		}
 	}
-	if i := slices.IndexFunc(d.types, func(t typeDecl) bool { return t.name == dataflow.OpField }); i >= 0 {
-		b.add(d.types[i].at, "remove it", "%s names the operation of a change event, and is a string", dataflow.OpField)
+	if i := slices.IndexFunc(d.types, func(t typeDecl) bool { return t.name == catalog.OpField }); i >= 0 {
+		b.add(d.types[i].at, "remove it", "%s names the operation of a change event, and is a string", catalog.OpField)
 	}
 	for _, t := range d.types {
-		if _, inKey := dataflow.KeyPath(t.name); !inKey && strings.Contains(t.name, ".") {
+		if _, inKey := catalog.KeyPath(t.name); !inKey && strings.Contains(t.name, ".") {
 			b.add(t.at, "name the column itself, without after.; parse_json reads a JSON column",
 				"%s is not a column of a table", t.name)
 		}
@@ -71,9 +72,9 @@ func (b *modeler) readDebezium(s *sourceDecl, dir string) {
 }
 
 // changeFormat completes the format of a source of change events.
-func (d *decodeDecl) changeFormat(f *dataflow.Format) {
-	f.Schema = dataflow.Schema{
-		Fields: []dataflow.Field{dataflow.Declared(dataflow.OpField, vec.String)},
+func (d *decodeDecl) changeFormat(f *catalog.Format) {
+	f.Schema = catalog.Schema{
+		Fields: []types.Field{types.Field{Name: catalog.OpField, Type: types.Of(vec.String)}},
 		Has:    func(path string) bool { return !strings.Contains(path, ".") },
 	}
 	f.Changes = func(columns []debezium.Column, mem *vec.Arena) *debezium.Decoder {
@@ -86,13 +87,13 @@ func (d *decodeDecl) changeFormat(f *dataflow.Format) {
 
 // warnOfEvents warns of the streams that take change events for rows, unless something looks at their operation.
 func (c *typeChecker) warnOfEvents(d *sourceDecl) {
-	if d.decode.changes == nil || slices.Contains(c.m.namedOfSource(d.name), dataflow.OpField) {
+	if d.decode.changes == nil || slices.Contains(c.m.namedOfSource(d.name), catalog.OpField) {
 		return
 	}
 	for _, s := range c.m.streams {
 		if !s.table && slices.ContainsFunc(s.inputs(), named(d.name)) {
 			c.warn("stream %s takes each change event of %s as a new row, deletes included; "+
-				"read a latest table of the source, or use the field %s", s.name, d.name, dataflow.OpField)
+				"read a latest table of the source, or use the field %s", s.name, d.name, catalog.OpField)
 		}
 	}
 }
@@ -100,7 +101,7 @@ func (c *typeChecker) warnOfEvents(d *sourceDecl) {
 // checkCapture checks a table that follows a source of change events.
 func (s *latestStep) checkCapture(c *typeChecker) {
 	for _, x := range s.exprs {
-		if name, ok := x.e.Name(); !ok || dataflow.IsProperty(name) || name == dataflow.OpField {
+		if name, ok := x.e.Name(); !ok || catalog.IsProperty(name) || name == catalog.OpField {
 			c.add(x.n.at, "name the columns of the primary key", "the key of a table of change events consists of columns")
 		}
 	}

@@ -1,6 +1,9 @@
 package spec
 
-import "github.com/tridentd/tridentd/internal/compile/dataflow"
+import (
+	"github.com/tridentd/tridentd/internal/base/types"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
+)
 
 func decodeKeyField() *field {
 	return &field{
@@ -43,9 +46,9 @@ func (b *modeler) readKeySchema(s *sourceDecl, dir string) {
 }
 
 // splitKeyTypes separates the declared fields of the value from those of the key, which lose their prefix.
-func splitKeyTypes(all []dataflow.Field) (ofValue, ofKey []dataflow.Field) {
+func splitKeyTypes(all []types.Field) (ofValue, ofKey []types.Field) {
 	for _, f := range all {
-		if path, inKey := dataflow.KeyPath(f.Name); inKey {
+		if path, inKey := catalog.KeyPath(f.Name); inKey {
 			f.Name = path
 			ofKey = append(ofKey, f)
 		} else {

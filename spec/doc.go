@@ -6,7 +6,7 @@
 //
 // The grammar is a table (grammar.go) from which the parser, the reference page and the JSON Schema are derived. Parse
 // turns the text into nodes that fit the grammar (parse.go), then into declarations with resolved names (model.go,
-// stream.go, resolve.go), then into a typed graph (check*.go; see internal/compile/dataflow). Pipeline.Plan compiles that graph
-// to column operators (internal/op/vecop). Each kind of step has its syntax, its plan text and its check in one file
-// (step_*.go), and one entry in the list in step.go.
+// stream.go, resolve.go), then into a relational plan (check*.go; see internal/compile/rel). Pipeline.Plan compiles that
+// plan to column operators (internal/op/vecop). Each kind of step has its syntax, its plan text and its check in one
+// file (step_*.go), and one entry in the list in step.go.
 package spec

@@ -6,7 +6,7 @@ import (
 
 	"github.com/tridentd/tridentd/connect/schema"
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/format/schemacodec"
 )
 
@@ -120,7 +120,7 @@ func (b *modeler) subject(s *sinkDecl) *schema.Subject {
 }
 
 // rowWriterOf makes a writer of rows with fields, or tells what keeps them from being written.
-func (d *encodeDecl) rowWriterOf(fields []schemacodec.Field, cols []*vec.Column) (dataflow.RowWriter, error) {
+func (d *encodeDecl) rowWriterOf(fields []schemacodec.Field, cols []*vec.Column) (catalog.RowWriter, error) {
 	if d.form == "avro" {
 		return schemacodec.NewAvroWriter(d.schema.avro, fields, cols)
 	}
@@ -128,7 +128,7 @@ func (d *encodeDecl) rowWriterOf(fields []schemacodec.Field, cols []*vec.Column)
 }
 
 // writer is rowWriterOf for what was checked.
-func (d *encodeDecl) writer(fields []schemacodec.Field, cols []*vec.Column) dataflow.RowWriter {
+func (d *encodeDecl) writer(fields []schemacodec.Field, cols []*vec.Column) catalog.RowWriter {
 	w, err := d.rowWriterOf(fields, cols)
 	if err != nil {
 		panic("spec: cannot write rows that match the schema: " + err.Error())

@@ -2,9 +2,7 @@ package spec
 
 import (
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
-	"github.com/tridentd/tridentd/internal/compile/expr"
-	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/lang/bind"
 )
 
 // eventTime reads the field or the expression of a source's setting time, and reports whether it has one.
@@ -23,16 +21,14 @@ func (b *modeler) eventTime(s *sourceDecl, n *node) bool {
 }
 
 // computeTime makes an expression the event time of a source.
-func (c *typeChecker) computeTime(s *dataflow.Source, x exprDecl) {
-	e := dataflow.NewEnv(s.Stage)
-	switch t, errs := e.Check(x.e); {
+func (c *typeChecker) computeTime(s *bind.Source, x exprDecl) {
+	switch bound, errs := x.e.Bind(s.Env().Scope); {
 	case len(errs) > 0:
 		c.exprError(x.n, errs)
-	case t.Kind != vec.Time:
+	case bound.Type.Kind != vec.Time:
 		c.add(x.n.place(0), "convert it with timestamp(), timestamp_s() or parse_time()",
-			"event time needs a timestamp, this is %s", typeText(t))
+			"event time needs a timestamp, this is %s", typeText(bound.Type))
 	default:
-		s.Stage.Time = e.Temporary(t)
-		s.Time = &dataflow.Set{Site: e.Site(plan.EventTimeStep, x.e), Exprs: []*expr.Expr{x.e}, Into: []int{s.Stage.Time}}
+		s.ComputeTime(bound)
 	}
 }

@@ -1,13 +1,17 @@
 package spec
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
-	"github.com/tridentd/tridentd/internal/compile/expr"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/lang/bind"
+	"github.com/tridentd/tridentd/internal/lang/expr"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -31,7 +35,7 @@ func unknown() *expr.Expr {
 }
 
 func (b *modeler) parseError(n *node, err error) {
-	errs, ok := errors.AsType[expr.Errors](err)
+	errs, ok := errors.AsType[scalar.Errors](err)
 	if !ok {
 		b.add(n.at, "", "%v", err)
 		return
@@ -40,42 +44,49 @@ func (b *modeler) parseError(n *node, err error) {
 }
 
 // exprError reports the mistakes that package expr found in the text of n.
-func (r *reporter) exprError(n *node, errs expr.Errors) {
+func (r *reporter) exprError(n *node, errs scalar.Errors) {
 	for _, e := range errs {
 		r.add(n.place(e.Offset), e.Hint, "%s", e.Msg)
 	}
 }
 
-// typed checks an expression and marks the columns that it reads. If it is invalid, or always null, its type is Any, so
-// that uses of its value are not reported as well.
-func (r *reporter) typed(x exprDecl, e *dataflow.Env) expr.Type {
-	t, errs := e.Check(x.e)
-	r.exprError(x.n, errs)
-	if len(errs) > 0 || t.Kind == vec.Null {
-		return expr.Any
+// typed binds an expression and returns its type. If it is invalid, or always null, that type is Any, so that uses of its
+// value are not reported as well.
+func (r *reporter) typed(x exprDecl, e *bind.Env) (*scalar.Expr, types.Type) {
+	switch bound, errs := x.e.Bind(e.Scope); {
+	case len(errs) > 0:
+		r.exprError(x.n, errs)
+		return scalar.Null(), types.Any
+	case bound.Type.Kind == vec.Null:
+		return bound, types.Any
+	default:
+		return bound, bound.Type
 	}
-	return t
 }
 
-// condition checks an expression that must be true or false. what names its use in messages.
-func (r *reporter) condition(x exprDecl, what string, e *dataflow.Env) {
-	if t := r.typed(x, e); t.Kind != vec.Bool && t.Kind != vec.Any {
+// condition binds an expression that must be true or false. what names its use in messages.
+func (r *reporter) condition(x exprDecl, what string, e *bind.Env) *scalar.Expr {
+	if _, t := r.typed(x, e); t.Kind != vec.Bool && t.Kind != vec.Any {
 		r.add(x.n.place(0), "", "%s needs a condition, this is %s", what, typeText(t))
+		return scalar.Null()
 	}
+	bound, errs := x.e.BindAs(e.Scope, "filter", types.Bool.Type)
+	r.exprError(x.n, errs)
+	return cmp.Or(bound, scalar.Null())
 }
 
-// key checks an expression that must be a single value, and returns its type.
-func (r *reporter) key(x exprDecl, e *dataflow.Env) expr.Type {
-	t := r.typed(x, e)
+// key is typed for an expression that must be a single value.
+func (r *reporter) key(x exprDecl, e *bind.Env) (*scalar.Expr, types.Type) {
+	bound, t := r.typed(x, e)
 	if t.Kind == vec.List {
 		r.add(x.n.place(0), "", "a key is one value, this is %s", typeText(t))
 	}
-	return t
+	return bound, t
 }
 
 // settable reports whether a step may set a field, and adds a problem if it may not.
 func (r *reporter) settable(name string, at pos) bool {
-	if dataflow.IsProperty(name) {
+	if catalog.IsProperty(name) {
 		r.add(at, "", "%s is a property of the record and can't be set", name)
 		return false
 	}
@@ -97,7 +108,7 @@ func named(text string) func(*node) bool {
 }
 
 // listedFields returns the fields and records in a list that exist, and reports the others.
-func (r *reporter) listedFields(list *node, e *dataflow.Env) []string {
+func (r *reporter) listedFields(list *node, e *bind.Env) []string {
 	var all []string
 	for _, n := range list.list {
 		if slices.Contains(all, n.text) {
@@ -112,10 +123,10 @@ func (r *reporter) listedFields(list *node, e *dataflow.Env) []string {
 }
 
 // nearestField returns a hint for a misspelt field or record.
-func nearestField(name string, e *dataflow.Env) string {
+func nearestField(name string, e *bind.Env) string {
 	var all []string
 	for _, n := range e.Scope.Names() {
-		if first, _, _ := strings.Cut(n, "."); !dataflow.IsProperty(n) && !slices.Contains(all, first) {
+		if first, _, _ := strings.Cut(n, "."); !catalog.IsProperty(n) && !slices.Contains(all, first) {
 			all = append(all, first)
 		}
 	}
@@ -123,7 +134,7 @@ func nearestField(name string, e *dataflow.Env) string {
 }
 
 // keyHint returns a hint for a name that is not a field although a key needs one.
-func keyHint(name string, e *dataflow.Env) string {
+func keyHint(name string, e *bind.Env) string {
 	if e.Scope.IsRecord(name) {
 		return "set a field to it first"
 	}
@@ -131,19 +142,19 @@ func keyHint(name string, e *dataflow.Env) string {
 }
 
 // merge widens f to the type that it has on another path, or reports that the two conflict.
-func (r *reporter) merge(st *stepDecl, f *dataflow.Field, t expr.Type) {
+func (r *reporter) merge(st *stepDecl, f *types.Field, t types.Type) {
 	if !f.Merge(t) {
 		r.disagree(st, f.Name, f.Type, t)
 	}
 }
 
-func (r *reporter) disagree(st *stepDecl, what string, a, b expr.Type) {
+func (r *reporter) disagree(st *stepDecl, what string, a, b types.Type) {
 	r.add(st.at, "declare the same type for both in types", "the merged streams disagree: %s is %s in one and %s in another",
 		what, typeText(a), typeText(b))
 }
 
 // typeText describes a type for people.
-func typeText(t expr.Type) string {
+func typeText(t types.Type) string {
 	switch t.Kind {
 	case vec.Any:
 		return "of no declared type"
@@ -151,14 +162,6 @@ func typeText(t expr.Type) string {
 		return "always null"
 	}
 	return t.Article()
-}
-
-func expressions(list []exprDecl) []*expr.Expr {
-	var all []*expr.Expr
-	for _, x := range list {
-		all = append(all, x.e)
-	}
-	return all
 }
 
 // expressionsText writes expressions for plan text.
@@ -179,4 +182,4 @@ func columnsText(cols []state.Column) string {
 	return "[" + strings.Join(parts, ", ") + "]"
 }
 
-func fieldsText(fields []dataflow.Field) string { return columnsText(dataflow.StateColumns(fields)) }
+func fieldsText(fields []types.Field) string { return columnsText(types.StateColumns(fields)) }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/tridentd/tridentd/connect/schema"
 	"github.com/tridentd/tridentd/doctor"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/format/schemacodec"
 	"github.com/tridentd/tridentd/internal/plan"
 )
@@ -114,7 +114,7 @@ func (b *modeler) readSchemas(dir string) {
 		switch what := "source " + s.name; {
 		case d.kind == "debezium":
 			b.readDebezium(s, dir)
-		case encodings[d.kind] != dataflow.BySchema || s.connector == "":
+		case encodings[d.kind] != catalog.BySchema || s.connector == "":
 		case s.connector == "file" && d.kind != "protobuf":
 			b.readContainerSchema(d, dir, what)
 		case d.kind == "parquet":
@@ -126,7 +126,7 @@ func (b *modeler) readSchemas(dir string) {
 		}
 	}
 	for _, s := range b.m.statics {
-		if encodings[s.decode.kind] == dataflow.BySchema {
+		if encodings[s.decode.kind] == catalog.BySchema {
 			b.readContainerSchema(&s.decode, dir, "state "+s.name)
 		}
 	}

@@ -4,34 +4,35 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tridentd/tridentd/internal/compile/expr"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/lang/expr"
 )
 
 // Purity declares what the result of a Go function depends on. The engine trusts the declaration; the determinism check
 // detects a function that violates it. Its String method returns its name.
-type Purity = expr.Purity
+type Purity = scalar.Purity
 
 // The purities.
 const (
 	// Pure means that the result depends only on the arguments. The function may be called repeatedly for the same row,
 	// and in any order.
-	Pure = expr.Pure
+	Pure = scalar.Pure
 	// OfBatch means that the result depends only on the arguments and on the recorded values that a *Call provides.
-	OfBatch = expr.OfBatch
+	OfBatch = scalar.OfBatch
 	// Outside means that the result depends on external data, such as a server or a file that other processes change. A
 	// replay may produce a different result, and validate reports this.
-	Outside = expr.Outside
+	Outside = scalar.Outside
 )
 
 // Call is the first parameter of a function whose purity is OfBatch. A *Call has these methods:
 //
 //	Time() time.Time    the batch timestamp, in UTC
 //	Rand() *batch.Rand  random numbers for this call and record; each call of Rand restarts the sequence
-type Call = expr.Call
+type Call = scalar.Call
 
 // Func is a Go function that expressions in a pipeline file can call by name.
 type Func struct {
-	custom *expr.Custom
+	custom *scalar.Custom
 	err    error
 }
 
@@ -50,8 +51,8 @@ func Function(name string, f any, purity Purity) Func {
 }
 
 // functions are those of the options, or what is wrong with them.
-func (o *Options) functions(file string) (*expr.Functions, Problems) {
-	var all []*expr.Custom
+func (o *Options) functions(file string) (*scalar.Functions, Problems) {
+	var all []*scalar.Custom
 	var wrong Problems
 	for _, f := range o.Functions {
 		switch {
@@ -63,7 +64,7 @@ func (o *Options) functions(file string) (*expr.Functions, Problems) {
 			all = append(all, f.custom)
 		}
 	}
-	fs, err := expr.NewFunctions(all)
+	fs, err := scalar.NewFunctions(all)
 	if err != nil {
 		wrong = append(wrong, Problem{File: file, Msg: err.Error()})
 	}
@@ -71,8 +72,8 @@ func (o *Options) functions(file string) (*expr.Functions, Problems) {
 }
 
 // customs lists the functions of Go that the pipeline calls, by name.
-func (m *model) customs() []*expr.Custom {
-	var all []*expr.Custom
+func (m *model) customs() []*scalar.Custom {
+	var all []*scalar.Custom
 	add := func(e *expr.Expr) {
 		for _, c := range e.Customs() {
 			if !slices.Contains(all, c) {
@@ -105,14 +106,14 @@ func (m *model) customs() []*expr.Custom {
 			}
 		}
 	}
-	slices.SortFunc(all, func(a, b *expr.Custom) int { return strings.Compare(a.Name(), b.Name()) })
+	slices.SortFunc(all, func(a, b *scalar.Custom) int { return strings.Compare(a.Name(), b.Name()) })
 	return all
 }
 
 // noteOutside notes the functions that a replay can't be sure of.
 func (m *model) noteOutside() {
 	for _, c := range m.customs() {
-		if c.Purity() == expr.Outside {
+		if c.Purity() == scalar.Outside {
 			m.notes = append(m.notes, "not replayable: "+c.Name()+"() depends on external data, so a replay may produce a different result")
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/emitter/file"
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/format/csvscan"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
@@ -83,7 +83,7 @@ func (in fileInput) content() emitter.Content {
 	var c emitter.Content
 	optional := in.settings.get("optional_columns").texts()
 	for _, t := range in.decode.types {
-		name := dataflow.DataName(t.name)
+		name := catalog.DataName(t.name)
 		if !slices.Contains(optional, name) {
 			c.Columns = append(c.Columns, name)
 		}
@@ -95,7 +95,7 @@ func (in fileInput) content() emitter.Content {
 		c.Columns = append(c.Columns, in.key.text)
 	}
 	for _, name := range in.used {
-		if column := dataflow.DataName(name); !dataflow.IsProperty(name) && !slices.Contains(optional, column) {
+		if column := catalog.DataName(name); !catalog.IsProperty(name) && !slices.Contains(optional, column) {
 			c.Used = append(c.Used, column)
 		}
 	}

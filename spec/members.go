@@ -6,8 +6,9 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
-	"github.com/tridentd/tridentd/internal/compile/expr"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/lang/expr"
 )
 
 // Expressions reach into the objects that fields hold. Settings that list fields, such as group_by, need columns
@@ -86,9 +87,8 @@ func (p *path) compute(label, name, src string) {
 	if err != nil {
 		return // the name is too long for an expression, and is reported as unknown
 	}
-	if _, errs := p.Check(x); len(errs) == 0 {
-		site := p.Site(label, x)
-		p.add(&dataflow.Set{Site: site, Exprs: []*expr.Expr{x}, Into: []int{p.DefineObject(name)}})
+	if bound, errs := x.Bind(p.Scope); len(errs) == 0 {
+		p.Node = &rel.Project{Step: p.Step(label), Exprs: []*scalar.Expr{bound}, Into: []rel.Column{p.DefineObject(name)}}
 	}
 }
 

@@ -7,9 +7,9 @@ import (
 
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/base/names"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
-	"github.com/tridentd/tridentd/internal/compile/expr"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/format/debezium"
+	"github.com/tridentd/tridentd/internal/lang/expr"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -44,7 +44,7 @@ type decodeDecl struct {
 	kind  string // json, csv, string, bytes, avro, protobuf
 	nulls []string
 	types []typeDecl
-	// Of files: what detection may rely on, and dataflow.Format's Optional and WholeTo.
+	// Of files: what detection may rely on, and catalog.Format's Optional and WholeTo.
 	content  emitter.Content
 	optional []string
 	wholeTo  string
@@ -112,7 +112,7 @@ type modeler struct {
 	// broken are sources and streams that are there but couldn't be used.
 	broken []string
 	// functions are those of Go that expressions may call.
-	functions *expr.Functions
+	functions expr.Parser
 }
 
 func (b *modeler) build(root *node) *model {
@@ -273,15 +273,15 @@ func (b *modeler) decode(n *node, what string) decodeDecl {
 	if types == nil {
 		return d
 	}
-	ofValue := func(name string) bool { _, inKey := dataflow.KeyPath(name); return !inKey }
+	ofValue := func(name string) bool { _, inKey := catalog.KeyPath(name); return !inKey }
 	if (d.kind == "string" || d.kind == "bytes") && slices.ContainsFunc(types.keys, ofValue) {
 		b.add(types.keyAt, "", "%s: types are for json and csv; decode: %s gives the field value", what, d.kind)
 		return d
 	}
 	for _, name := range types.keys {
 		t := types.values[name]
-		if dataflow.IsProperty(name) && ofValue(name) {
-			b.add(t.keyAt, "write "+dataflow.DataPrefix+name+" for a field of that name in the data",
+		if catalog.IsProperty(name) && ofValue(name) {
+			b.add(t.keyAt, "write "+catalog.DataPrefix+name+" for a field of that name in the data",
 				"%s is a record property, so its type is fixed", name)
 			continue
 		}

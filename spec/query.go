@@ -5,7 +5,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/base/types"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // A query is a small pipeline: its source is the arguments of a call, and its only stream is the query's steps. It is
@@ -14,7 +17,7 @@ import (
 func queryField() *field {
 	return &field{name: "query", kind: kindObject, fields: []*field{
 		{
-			name: "args", kind: kindMap, keys: kindRef, def: "none", example: "args: {customer: string}", item: &field{kind: kindEnum, enum: typeNames, doc: "The argument's type."},
+			name: "args", kind: kindMap, keys: kindRef, def: "none", example: "args: {customer: string}", item: &field{kind: kindEnum, enum: types.ScalarNames(), doc: "The argument's type."},
 			doc: "Argument names and types, which form the input row. Omitted arguments are null.",
 		},
 		{name: "steps", kind: kindList, item: stepField(), def: "none", doc: "The steps, applied in order: `lookup`, `filter`, `set`, `keep`, `drop`, `flat_map`, `distinct`, `group_by` with `batch_aggregate`, `sort`, `limit`."},
@@ -51,10 +54,10 @@ func (b *modeler) query(name string, n *node) *queryDecl {
 	if args := n.get("args"); args != nil {
 		for _, arg := range args.keys {
 			t := args.values[arg]
-			if dataflow.IsProperty(arg) {
+			if catalog.IsProperty(arg) {
 				b.add(t.keyAt, "", "an argument can't be called %s, which is a property of records", arg)
 			}
-			q.args = append(q.args, typeDecl{name: arg, at: t.keyAt, kind: kindByName[t.text]})
+			q.args = append(q.args, typeDecl{name: arg, at: t.keyAt, kind: types.Named(t.text)})
 		}
 	}
 	for _, st := range s.steps {
@@ -79,44 +82,22 @@ func (b *modeler) query(name string, n *node) *queryDecl {
 }
 
 // answerStep sets the columns of a query's answer, and returns them.
-type answerStep struct {
-	setStep
-	columns []dataflow.Field // set by check
-}
+type answerStep struct{ setStep }
 
 func (s *answerStep) check(c *typeChecker, p *path) {
 	s.setStep.check(c, p)
-	answer := &dataflow.Answer{Frame: p.Frame}
-	for _, x := range s.exprs {
-		f, _ := p.Use(x.name)
-		answer.Columns = append(answer.Columns, f.Index)
-		s.columns = append(s.columns, dataflow.Field{Name: x.name, Type: f.Type})
-	}
-	p.end(answer)
+	c.flow.Outputs = append(c.flow.Outputs, &rel.Answer{Fields: p.Node.Defines(), Exit: p.end(s.stepDecl)})
 }
 
-// addQuery checks a query and adds it to the graph.
+// addQuery checks a query and adds it to the plan.
 func (c *typeChecker) addQuery(d *queryDecl) {
-	name := d.stream.name
-	q := &dataflow.Query{Name: name}
-	c.graph.Queries = append(c.graph.Queries, q)
-	m := &model{outer: c.m, streams: []*streamDecl{d.stream}, sources: []*sourceDecl{{name: name, at: d.at}}}
-	qc := &typeChecker{reporter: c.reporter, m: m, graph: &q.Graph, outer: c, producers: map[string][]*dataflow.Exchange{}}
-	qc.addOperators()
-	qc.addSource(dataflow.NewArguments(name, declaredFields(d.args)))
+	q := &rel.Query{Name: d.stream.name, Params: declaredFields(d.args)}
+	c.written.Queries = append(c.written.Queries, q)
+	m := &model{outer: c.m, streams: []*streamDecl{d.stream}, sources: []*sourceDecl{{name: q.Name, at: d.at}}}
+	qc := &typeChecker{reporter: c.reporter, m: m, b: c.b, outer: c}
+	qc.addOperators(&q.Flow)
+	qc.addSource(c.b.Arguments(q.Name, q.Params))
 	qc.checkLaterStages()
-	if d.answer != nil {
-		q.Columns = d.answer.columns
-	}
-	for _, st := range d.stream.steps {
-		switch {
-		case m.looksIn(st) != nil:
-			q.ReadsStates = append(q.ReadsStates, st.looksUp.text)
-		case st.looksUp != nil:
-			q.ReadsTables = append(q.ReadsTables, st.looksUp.text)
-		}
-	}
-	q.ReadsStates, q.ReadsTables = sortedSet(q.ReadsStates), sortedSet(q.ReadsTables)
 	// The order of a sort lasts until the next operator, unless that is a limit of all rows.
 	for _, st := range qc.exchanges {
 		_, sorts := st.op.(*sortStep)
@@ -125,11 +106,9 @@ func (c *typeChecker) addQuery(d *queryDecl) {
 	}
 }
 
-func sortedSet(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }
-
 // lines describe a query for people.
-func (d *queryDecl) lines(q *dataflow.Query) []string {
-	lines := []string{fmt.Sprintf("query %s: %s to %s", q.Name, fieldsText(q.Params()), fieldsText(q.Columns))}
+func (d *queryDecl) lines(q *plan.Query) []string {
+	lines := []string{fmt.Sprintf("query %s: %s to %s", q.Name, columnsText(q.Params), columnsText(q.Columns))}
 	for i, st := range d.stream.steps[:d.answer.index] {
 		lines = append(lines, fmt.Sprintf("  %d %s", i+1, st.op.text()))
 	}

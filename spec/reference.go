@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
 )
 
 // referenceText is the part of the reference that isn't derived from the grammar. A line {{settings PATH}} stands
@@ -31,7 +31,7 @@ func Reference() []byte {
 			settingsTable(&b, g.at(path))
 		case "properties":
 			b.WriteString("| field | type | description |\n|---|---|---|\n")
-			for _, m := range dataflow.Properties {
+			for _, m := range catalog.Properties {
 				fmt.Fprintf(&b, "| `%s` | %s | %s |\n", m.Name, m.Type.Type, m.Doc)
 			}
 		default:

@@ -6,7 +6,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/window"
 )
@@ -47,8 +47,8 @@ func (c *typeChecker) appendStates(dst []string, s *streamDecl, seen map[*stream
 		}
 		if x := op.Base(); x.State != nil {
 			dst = append(dst, x.State.Name)
-		} else if x.Retractor != nil {
-			dst = append(dst, x.Retractor.Name)
+		} else if c.b.Retracted(op) {
+			dst = append(dst, op.(*rel.Events).Retained)
 		}
 	}
 	for _, d := range c.m.dependencies(s) {
@@ -71,9 +71,9 @@ func (c *typeChecker) streamKind(s *streamDecl) string {
 		return "updating, " + rowKey(c.keeping(s.state)) + "; no stream reads it"
 	}
 	var keys []string
-	for _, x := range producers {
-		key := rowKey(c.graph.Operators[x.Index])
-		if x.Stream != s.name {
+	for _, op := range producers {
+		key := rowKey(op)
+		if x := op.Base(); x.Stream != s.name {
 			key += " of " + x.Stream
 		}
 		if !slices.Contains(keys, key) {
@@ -87,19 +87,19 @@ func (c *typeChecker) streamKind(s *streamDecl) string {
 }
 
 // rowKey says what identifies the rows of a producer.
-func rowKey(op dataflow.Operator) string {
+func rowKey(op rel.Operator) string {
 	var names []string
 	for _, f := range op.Base().Key {
 		names = append(names, f.Name)
 	}
 	switch op := op.(type) {
-	case *dataflow.Join:
+	case *rel.Join:
 		return "keyed by the joined rows"
-	case *dataflow.Over:
+	case *rel.Over:
 		return "keyed by the whole row"
-	case *dataflow.TopN:
+	case *rel.TopN:
 		names = append(names, "rank")
-	case *dataflow.Aggregate:
+	case *rel.Aggregate:
 		if op.Windows != nil {
 			names = slices.Insert(names, 0, "window")
 		}
@@ -146,9 +146,9 @@ func (c *typeChecker) operatorCauses(st *stepDecl) (causes []string) {
 	}
 	x := op.Base()
 	add(x.State != nil && x.State.TTL != nil, "rows expire between batches (ttl)")
-	canBeLate := slices.ContainsFunc(x.Inputs, func(s *dataflow.Stage) bool { return s.CanBeLate })
+	canBeLate := slices.ContainsFunc(x.Inputs, func(in *rel.Input) bool { return c.b.Of(in.From).CanBeLate })
 	switch op := op.(type) {
-	case *dataflow.Aggregate:
+	case *rel.Aggregate:
 		w := op.Windows
 		add(op.State == nil, perBatch)
 		add(w.ByEventTime() && canBeLate, lateByBatches)
@@ -156,37 +156,37 @@ func (c *typeChecker) operatorCauses(st *stepDecl) (causes []string) {
 		add(w != nil && w.Shape.Kind() == window.OfCount, arrivalOrder)
 		add(w != nil, "rows are dropped when the window's retention ends")
 		for _, v := range op.Values {
-			causes = append(causes, functionCauses(v, op.Retracts())...)
+			causes = append(causes, functionCauses(v, c.b.Retracts(op))...)
 		}
-	case *dataflow.Join:
+	case *rel.Join:
 		add(op.State == nil, perBatch)
 		add(op.Interval() && canBeLate, lateByBatches)
-	case *dataflow.Over:
+	case *rel.Over:
 		add(op.ByEventTime() && canBeLate, lateByBatches)
 		add(op.ByEventTime() && (op.Range == 0 || slices.ContainsFunc(op.Values, isLag)), "among rows with the same time, "+arrivalOrder)
-	case *dataflow.StateLookup:
+	case *rel.StateLookup:
 		add(op.AsOf(), lateByBatches)
 		add(!op.AsOf(), "finds the row of "+st.looksUp.text+" as the current batch leaves it")
-	case *dataflow.Latest: // change events carry their log positions
+	case *rel.Latest: // change events carry their log positions
 		add(!op.Captured, "which row of a key is kept "+arrivalOrder)
-	case *dataflow.Dedup:
+	case *rel.Dedup:
 		add(true, "which row of a key is kept "+arrivalOrder)
-	case *dataflow.Sort, *dataflow.Limit:
+	case *rel.Sort, *rel.Limit:
 		add(true, perBatch)
-	case *dataflow.Events:
+	case *rel.Events:
 		upserts := st.op.(*eventsStep).field == hiddenOp // batches do not affect its rows: see upsert.Operator
-		add(!upserts && (op.Retractor != nil || len(op.Key) > 0), perBatchEvents)
-	case *dataflow.TopN, *dataflow.Repartition, *dataflow.LateRows:
+		add(!upserts && (c.b.Retracted(op) || len(op.Key) > 0), perBatchEvents)
+	case *rel.TopN, *rel.Repartition, *rel.LateRows:
 	}
 	return causes
 }
 
-func isLag(v dataflow.Value) bool { return v.Call.Fn.LooksBack }
+func isLag(v rel.Value) bool { return v.Call().LooksBack }
 
 // functionCauses is operatorCauses for one function. An aggregate that retracts sums floats exactly, and breaks ties by
 // value.
-func functionCauses(v dataflow.Value, retracts bool) []string {
-	switch order := v.Call.Fn.Order; {
+func functionCauses(v rel.Value, retracts bool) []string {
+	switch order := v.Call().Order; {
 	case order == aggfunc.Arrival:
 		return []string{v.Text + " " + arrivalOrder}
 	case order == aggfunc.Ties && !retracts:

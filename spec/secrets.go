@@ -7,6 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/internal/base/secret"
+	"github.com/tridentd/tridentd/internal/base/types"
 )
 
 // This file keeps secrets out of problems. It works on lines, because the file may not be valid YAML.
@@ -93,7 +94,7 @@ func hideSettings(line string, httpHeaders bool, hide func(at int, value string)
 				hide(m[1]+at, header)
 				at = len(value) - len(strings.TrimLeft(value[at+len(header):], " \t]},"))
 			}
-		case slices.Contains(typeNames, value), strings.HasPrefix(value, "{") && strings.Contains(value, ": "):
+		case slices.Contains(types.ScalarNames(), value), strings.HasPrefix(value, "{") && strings.Contains(value, ": "):
 			continue // the type of a field, or the settings of a source or sink, with such a name
 		default:
 			hide(m[1], value)

@@ -1,6 +1,9 @@
 package spec
 
-import "github.com/tridentd/tridentd/internal/compile/dataflow"
+import (
+	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+)
 
 // Shape describes the encoding of the records of a source, or of the rows of a static table.
 type Shape struct {
@@ -12,9 +15,9 @@ type Shape struct {
 
 // SourceShape returns the encoding of a source's records, and whether the source exists.
 func (p *Pipeline) SourceShape(name string) (Shape, bool) {
-	for i, s := range p.types.graph.Sources {
-		if s.Name == name {
-			return recordShape(p.m.sources[i].decode.kind, &s.Format, s.Stage.Root.Columns), true
+	for i, s := range p.types.optimized.Sources {
+		if s.Source == name {
+			return recordShape(p.m.sources[i].decode.kind, p.types.catalog.Sources[name].Format, s.Columns), true
 		}
 	}
 	return Shape{}, false
@@ -22,22 +25,22 @@ func (p *Pipeline) SourceShape(name string) (Shape, bool) {
 
 // TableShape returns the encoding of a static table's rows, and whether the table exists.
 func (p *Pipeline) TableShape(name string) (Shape, bool) {
-	for i, t := range p.types.graph.Tables {
+	for i, t := range p.types.optimized.Tables {
 		if t.Name == name {
-			return recordShape(p.m.statics[i].decode.kind, &t.Format, t.Columns), true
+			return recordShape(p.m.statics[i].decode.kind, p.types.catalog.Tables[name].Format, t.Columns), true
 		}
 	}
 	return Shape{}, false
 }
 
-func recordShape(decode string, f *dataflow.Format, columns []*dataflow.Column) Shape {
+func recordShape(decode string, f *catalog.Format, columns rel.SourceColumns) Shape {
 	if f.Changes != nil {
 		decode = "json" // the envelope of a change event
 	}
 	s := Shape{Decode: decode, Columns: f.Header, Exact: f.Header != nil, Nulls: f.Nulls}
 	if !s.Exact {
 		for _, c := range columns {
-			if c.Needed() && c.Origin == dataflow.FromValue {
+			if c.Needed() && c.Origin == rel.FromValue {
 				s.Columns = append(s.Columns, c.Name)
 			}
 		}

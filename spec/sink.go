@@ -7,8 +7,11 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/connector"
-	"github.com/tridentd/tridentd/internal/compile/expr"
+	"github.com/tridentd/tridentd/internal/base/types"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/format/schemacodec"
+	"github.com/tridentd/tridentd/internal/lang/expr"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/sink/filesink"
@@ -140,15 +143,6 @@ func targetOf[T connector.Sink](c *checker, t *connector.Table[T], s *sinkDecl) 
 // removalKey lists the fields of the record that deletes a row; see sinkDecl.remove.
 func (s *sinkDecl) removalKey() []string { return s.settings.get("key").texts() }
 
-// folders returns the timestamp field that selects a row's directory, and the function that names the directory. All
-// times of one hour share a directory. The field is nil if the sink has no directories.
-func (s *sinkDecl) folders() (by *node, name func(time.Time) string) {
-	if s.file == nil {
-		return nil, nil
-	}
-	return s.file.by, func(at time.Time) string { return filesink.Folder(at, s.file.unit) }
-}
-
 // newValidator returns a function that rejects an encoded row that the sink cannot store; nil if it stores any.
 func (s *sinkDecl) newValidator() func(row []byte) error {
 	if s.file == nil {
@@ -167,17 +161,24 @@ func (s *sinkDecl) checkFields(r *reporter, fields []schemacodec.Field, from str
 }
 
 // planSinks returns the sinks of a plan, that of dead letters among them, sorted by name.
-func (p *Pipeline) planSinks() []plan.Sink {
-	var all []plan.Sink
+func (p *Pipeline) planSinks() []*catalog.Sink {
+	var all []*catalog.Sink
 	for i, s := range p.m.sinks {
-		out := p.planSink(s.name, s.text(p.c.targets[i].describe), p.c.targets[i].sink)
-		out.KeepsEmpty = s.encode.plain()
+		out := &catalog.Sink{Connector: p.planSink(s.name, s.text(p.c.targets[i].describe), p.c.targets[i].sink), NewValidator: s.newValidator}
+		if out.Connector.KeepsEmpty = s.encode.plain(); s.encode.schema != nil {
+			out.NewWriter = func(fields []types.Field, columns []*vec.Column) catalog.RowWriter {
+				return s.encode.writer(codecFields(fields), columns)
+			}
+		}
+		if s.file != nil {
+			out.Folder = func(at time.Time) string { return filesink.Folder(at, s.file.unit) }
+		}
 		all = append(all, out)
 	}
 	if p.m.dead != nil {
-		all = append(all, p.planSink(plan.DeadLettersSink, p.c.dead.describe+", dead letters", p.c.dead.sink))
+		all = append(all, &catalog.Sink{Connector: p.planSink(plan.DeadLettersSink, p.c.dead.describe+", dead letters", p.c.dead.sink)})
 	}
-	slices.SortFunc(all, func(a, b plan.Sink) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(all, func(a, b *catalog.Sink) int { return strings.Compare(a.Connector.Name, b.Connector.Name) })
 	return all
 }
 

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/tridentd/tridentd/internal/compile/expr"
+	"github.com/tridentd/tridentd/internal/lang/expr"
 )
 
 // A sink with the setting `changes` reads a stream of its own, which ends in a to_events step.

@@ -4,8 +4,9 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
-	"github.com/tridentd/tridentd/internal/compile/expr"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/lang/bind"
 )
 
 // recordDecl holds the expressions that compute the parts of a Kafka record other than its key and value.
@@ -49,38 +50,31 @@ func (d *recordDecl) text() (parts []string) {
 	return parts
 }
 
-// record checks the expressions of d, adds them to w and returns them.
-func (c *typeChecker) record(d *recordDecl, w *dataflow.Write, e *dataflow.Env) (exprs []*expr.Expr) {
-	typed := func(x *exprDecl, want, hint string, kinds ...vec.Kind) *expr.Expr {
+// record checks the expressions of d, and adds them to w.
+func (c *typeChecker) record(d *recordDecl, w *rel.Write, e *bind.Env) {
+	typed := func(x *exprDecl, want, hint string, kinds ...vec.Kind) *scalar.Expr {
 		if x == nil {
 			return nil
 		}
-		if t := c.typed(*x, e); t.Kind != vec.Any && !slices.Contains(kinds, t.Kind) {
+		bound, t := c.typed(*x, e)
+		if t.Kind != vec.Any && !slices.Contains(kinds, t.Kind) {
 			c.add(x.n.place(0), hint, "%s needs %s, this is %s", x.name, want, typeText(t))
 		}
-		exprs = append(exprs, x.e)
-		return x.e
+		return bound
 	}
-	env := &dataflow.Envelope{
-		Topic:     typed(d.topic, "a string", "convert it with string()", vec.String, vec.Bytes),
-		Timestamp: typed(d.timestamp, "a timestamp", "convert it with timestamp()", vec.Time),
-	}
+	w.Topic = typed(d.topic, "a string", "convert it with string()", vec.String, vec.Bytes)
+	w.Timestamp = typed(d.timestamp, "a timestamp", "convert it with timestamp()", vec.Time)
 	for _, h := range d.headers {
-		c.typed(h, e)
-		env.Headers, exprs = append(env.Headers, dataflow.Header{Name: h.name, Value: h.e}), append(exprs, h.e)
-	}
-	if len(exprs) > 0 {
-		w.Envelope = env
+		x, _ := c.typed(h, e)
+		w.Headers = append(w.Headers, rel.Header{Name: h.name, Value: x})
 	}
 	if x := d.tombstone; x != nil {
-		c.condition(*x, x.name, e)
-		w.Remove, w.Tombstone, exprs = x.e, true, append(exprs, x.e)
+		w.Remove, w.Tombstone = c.condition(*x, x.name, e), true
 	}
-	return exprs
 }
 
 // plainField returns the one field that a sink with the encoding bytes or string writes as its records' value.
-func (c *typeChecker) plainField(s *sinkDecl, e *dataflow.Env) []string {
+func (c *typeChecker) plainField(s *sinkDecl, e *bind.Env) []string {
 	if len(s.fields) == 0 && slices.Contains(e.Scope.Names(), "value") {
 		return []string{"value"}
 	}

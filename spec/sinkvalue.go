@@ -8,7 +8,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
 )
 
 // SinkValue converts the value of a record that the pipeline produced for a sink into a JSON object with the fields of
@@ -30,11 +30,11 @@ func (p *Pipeline) SinkValue(sink string, b []byte) ([]byte, error) {
 	if d.schema == nil {
 		return b, nil
 	}
-	var fields []dataflow.Target
+	var fields []catalog.Target
 	for _, name := range d.names {
 		c := new(vec.Column)
 		c.Reset(vec.Type{Kind: vec.Any}, 1)
-		fields = append(fields, dataflow.Target{Name: name, Type: c.Type, Column: c})
+		fields = append(fields, catalog.Target{Name: name, Type: c.Type, Column: c})
 	}
 	// The sink adds the schema ID when it sends a record. An empty value is a valid message, not a null.
 	schemas := d.schema.schemas()

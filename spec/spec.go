@@ -8,7 +8,7 @@ import (
 	connect "github.com/tridentd/tridentd/connect/zookeeper"
 	"github.com/tridentd/tridentd/connector"
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/op/vecop"
+	"github.com/tridentd/tridentd/internal/lang/expr"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -75,7 +75,7 @@ func parse(name string, src []byte, opts Options, spelling *columnSpelling, unco
 	if root == nil || tree.swallowed {
 		return nil, r.problems().asError()
 	}
-	b := &modeler{reporter: r, functions: functions}
+	b := &modeler{reporter: r, functions: expr.Parser{Functions: functions}}
 	m := b.build(root)
 	b.readSchemas(opts.Dir)
 	m.readHeaders(opts.Dir, src, spelling)
@@ -141,7 +141,7 @@ func (p *Pipeline) Plan() (*plan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	pl := vecop.Compile(p.types.graph)
+	pl := p.types.compile()
 	p.m.correctColumnNames(pl)
 	pl.Name, pl.Batch, pl.Ledger, pl.Memory, pl.Savepoints = p.name, p.m.limits, p.m.ledger, p.m.memory, saves
 	pl.Text, pl.Definition, pl.Lines = p.text(), p.definition(), p.lines()

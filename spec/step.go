@@ -6,8 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
-	"github.com/tridentd/tridentd/internal/compile/expr"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/stages"
+	"github.com/tridentd/tridentd/internal/lang/expr"
 )
 
 // stepKinds lists the operators that a step can have, in the order of the reference. Each is defined in a file
@@ -57,11 +58,11 @@ type stepOp interface {
 type exchangeOp interface {
 	stepOp
 	// newOperator returns the step's operator, which embeds x.
-	newOperator(c *typeChecker, x dataflow.Exchange) dataflow.Operator
-	// checkResults checks the stage after the operator, once all paths to it have been checked.
+	newOperator(c *typeChecker, x rel.Exchange) rel.Operator
+	// checkResults checks the steps after the operator, once all paths to it have been checked.
 	checkResults(c *typeChecker)
-	// describe returns the line that describes the operator for people.
-	describe() string
+	// describe returns the line that describes the operator of the optimized plan for people.
+	describe(x *stages.Operator) string
 }
 
 // stepDecl is one step of a stream.

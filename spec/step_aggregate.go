@@ -6,9 +6,13 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
+	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
-	"github.com/tridentd/tridentd/internal/compile/expr"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/compile/stages"
+	"github.com/tridentd/tridentd/internal/lang/expr"
+	"github.com/tridentd/tridentd/internal/op/vecop"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -34,8 +38,8 @@ func (s groupByStep) check(c *typeChecker, p *path) {
 			c.add(s.at, "set a field to it first", "%s takes fields, but %s is a whole row", s.name, name)
 			continue
 		}
-		f, _ := p.Use(name)
-		p.keys = append(p.keys, f.Index)
+		column, _ := p.Column(name)
+		p.keys = append(p.keys, column)
 	}
 }
 
@@ -88,7 +92,7 @@ type aggregateStep struct {
 	emit *node
 	ttl  ttlDecl
 
-	operator *dataflow.Aggregate
+	operator *rel.Aggregate
 	late     string // the stream that takes late rows; empty for none
 }
 
@@ -141,19 +145,19 @@ func (s *aggregateStep) text() string {
 	return text
 }
 
-func (s *aggregateStep) describe() string {
-	a := s.operator
+func (s *aggregateStep) describe(x *stages.Operator) string {
+	a := x.Node.(*rel.Aggregate)
 	if a.State == nil {
 		return s.describeStage(columnsText(a.ValueColumns()) + " by")
 	}
 	how := "read, changed and written"
-	switch {
+	switch auxiliary := vecop.StatesOf(x).Auxiliary.Name; {
 	case a.Windows.Keyed():
-		how = "open windows in " + a.State.Auxiliary.Name
-	case a.FiltersDistinct():
-		how = "distinct values in " + a.State.Auxiliary.Name
-	case a.Retracts():
-		how = "can take rows back; accumulators in " + a.State.Auxiliary.Name
+		how = "open windows in " + auxiliary
+	case x.FiltersDistinct:
+		how = "distinct values in " + auxiliary
+	case x.Retracts:
+		how = "can take rows back; accumulators in " + auxiliary
 	case a.Mergeable():
 		how = "written as merge operands"
 	}
@@ -165,7 +169,7 @@ func (s *aggregateStep) describe() string {
 		sent = "; rows that change are sent on"
 	default:
 	}
-	return describeState(a.State, how, sent)
+	return describeState(x, how, sent)
 }
 
 func (s *aggregateStep) describeStage(what string) string {
@@ -174,16 +178,17 @@ func (s *aggregateStep) describeStage(what string) string {
 }
 
 // describeState returns the line that describes a state for people: how it is written, and which rows are sent on.
-func describeState(s *dataflow.State, how, sent string) string {
+func describeState(x *stages.Operator, how, sent string) string {
+	s, rows := x.State, vecop.StatesOf(x).Rows
 	if s.TTL != nil {
 		how += "; expire: " + s.TTL.String()
 	}
 	return fmt.Sprintf("state %s: %s by %s; %s%s; %d shards",
-		s.Name, columnsText(s.Schema.Values), columnsText(s.Schema.Key), how, sent, plan.DefaultShards)
+		s.Name, columnsText(rows.Values), columnsText(rows.Key), how, sent, plan.DefaultShards)
 }
 
-func (s *aggregateStep) newOperator(c *typeChecker, x dataflow.Exchange) dataflow.Operator {
-	s.operator = &dataflow.Aggregate{Exchange: x}
+func (s *aggregateStep) newOperator(c *typeChecker, x rel.Exchange) rel.Operator {
+	s.operator = &rel.Aggregate{Exchange: x}
 	if x.State != nil && c.m.consumed(s.stream.name) {
 		s.operator.Emit = plan.EmitUpdates
 	}
@@ -192,55 +197,60 @@ func (s *aggregateStep) newOperator(c *typeChecker, x dataflow.Exchange) dataflo
 
 func (s *aggregateStep) check(c *typeChecker, p *path) {
 	a := s.operator
-	combine := &dataflow.Combine{To: a, Keys: p.keys}
 	switch {
 	case a.State == nil || p.window != nil:
 		c.takeAsEvents(s.stepDecl, p)
-	case !slices.Contains(c.uncorrected, a.State.Name):
-		combine.Updating = p.Retract(&a.Exchange, a.State.Name+plan.InputsSuffix)
+	case slices.Contains(c.uncorrected, a.State.Name):
+		p.NewValues()
 	}
+	end := p.end(s.stepDecl)
 	if w := p.window; w != nil {
 		a.Windows, a.WindowLabel, s.late = w.windows, w.label, w.lates[0].str()
 		switch {
 		case s.late == "":
 		case a.Windows.Keyed():
-			combine.SendLate = p.SendLate(s.label, a)
+			if a.Late == nil {
+				a.Late = new(rel.LateRows)
+				a.Late.Name, a.Late.Stream = a.Name, a.Stream
+			}
+			p.Send(end, a.Late, 0)
 		default:
-			combine.Late = c.consumers(s.late, p.Env, p.visiting)
+			c.consumers(s.late, p.Late(end), p.visiting)
 		}
 		s.checkWindowNames(c, p)
 	}
-	combine.Site = p.Site(s.label, s.arguments()...)
 	if a.State != nil {
 		a.State.TTL = s.ttl.check(c, s.stepDecl, p)
 		s.checkEmit(c)
 	}
 	first := len(a.Inputs) == 0
-	a.AddInput(p.Stage)
+	in := p.Send(end, a, 0)
+	in.Key = rel.IDs(p.keys)
 	for i, k := range p.keys {
-		if col := p.Frame.Columns[k]; first {
-			a.Key = append(a.Key, dataflow.Field{Name: col.Name, Type: col.Type})
-		} else if i < len(a.Key) && !a.Key[i].Merge(col.Type) {
-			c.disagree(s.stepDecl, col.Name, a.Key[i].Type, col.Type)
+		if first {
+			a.Key = append(a.Key, k.Field)
+		} else if i < len(a.Key) && !a.Key[i].Merge(k.Type) {
+			c.disagree(s.stepDecl, k.Name, a.Key[i].Type, k.Type)
 		}
 	}
-	a.Values = s.checkValues(c, p, a.Values, first)
+	a.Values, in.Args = s.checkValues(c, p, a.Values, first)
 	for _, d := range s.aggs {
 		if s.checkRetraction(c, d); hasField(a.Key, d.name) {
 			c.add(d.n.keyAt, "", "%s is a field of the group", d.name)
 		}
 	}
-	p.end(combine)
 }
 
-// checkValues checks the aggregate functions. The first path defines their types, and the others widen them.
-func (st *stepDecl) checkValues(c *typeChecker, p *path, values []dataflow.Value, first bool) []dataflow.Value {
+// checkValues binds the arguments of the aggregate functions on one path. The first path defines the types of the
+// values, and the others widen them.
+func (st *stepDecl) checkValues(c *typeChecker, p *path, values []rel.Value, first bool) (_ []rel.Value, all [][]*scalar.Expr) {
 	for i, d := range st.aggs {
-		v, errs := p.CheckCall(d.name, d.n.text, d.call)
-		if len(errs) > 0 {
+		args, t, errs := d.call.Bind(p.Scope)
+		if all = append(all, args); len(errs) > 0 {
 			c.exprError(d.n, errs)
 			continue
 		}
+		v := rel.NewValue(types.Field{Name: d.name, Type: t}, d.call.Fn, d.call.Param, d.n.text, args)
 		if v.Arg == vec.List {
 			c.add(d.n.place(0), "", "%s() of lists is not available", d.call.Fn.Name)
 		}
@@ -252,9 +262,9 @@ func (st *stepDecl) checkValues(c *typeChecker, p *path, values []dataflow.Value
 			continue // a function was invalid on the first path
 		}
 		merge := func(into *vec.Kind, k vec.Kind) bool {
-			common, ok := dataflow.CommonKind(*into, k)
+			common, ok := types.Merged(*into, k)
 			if !ok {
-				c.disagree(st, d.n.text, expr.Type{Type: vec.Type{Kind: *into}}, expr.Type{Type: vec.Type{Kind: k}})
+				c.disagree(st, d.n.text, types.Type{Type: vec.Type{Kind: *into}}, types.Type{Type: vec.Type{Kind: k}})
 				return false
 			}
 			*into = common
@@ -262,11 +272,11 @@ func (st *stepDecl) checkValues(c *typeChecker, p *path, values []dataflow.Value
 		}
 		w := &values[i]
 		if merge(&w.Arg, v.Arg) && w.Type.Type != v.Type.Type {
-			w.Type = expr.Any
+			w.Type = types.Any
 		}
 		merge(&w.By, v.By)
 	}
-	return values
+	return values, all
 }
 
 // checkRetraction checks one function against the kind of aggregate and of stream.
@@ -274,24 +284,22 @@ func (s *aggregateStep) checkRetraction(c *typeChecker, d aggDecl) {
 	switch a := s.operator; {
 	case a.Windows.Keyed() && !d.call.Fn.In(aggfunc.KeyedWindows):
 		c.add(d.n.place(0), d.call.Fn.Instead, "%s() is not available in sessions and count windows", d.call.Fn.Name)
-	case a.Retractor != nil && !d.call.Fn.Retracts:
+	case c.b.Retracted(a) && !d.call.Fn.Retracts:
 		c.warn("%s: %s does not support retractions, so it also covers the rows of %s that have been replaced or deleted",
-			s.label, d.n.text, producerNames(a.Retractor.Producers))
+			s.label, d.n.text, producerNames(c.b.Producers(a)))
 	}
 }
 
-func hasField(fields []dataflow.Field, name string) bool {
-	return slices.ContainsFunc(fields, func(f dataflow.Field) bool { return f.Name == name })
-}
+func hasField(fields []types.Field, name string) bool { return types.Index(fields, name) >= 0 }
 
 // checkWindowNames reports keys and values that have the name of a window's boundary.
 func (s *aggregateStep) checkWindowNames(c *typeChecker, p *path) {
 	a := s.operator
-	hasEnd := a.Windows.Keyed() || a.Windows.Shape.Slide() != 0 || a.Next != nil
-	reserved := func(name string) bool { return name == dataflow.WindowStart || name == dataflow.WindowEnd && hasEnd }
+	hasEnd := a.Windows.Keyed() || a.Windows.Shape.Slide() != 0 || a.State == nil || a.Emit != 0
+	reserved := func(name string) bool { return name == rel.WindowStart || name == rel.WindowEnd && hasEnd }
 	for _, k := range p.keys {
-		if name := p.Frame.Columns[k].Name; reserved(name) {
-			c.add(s.at, "set another name", "%s is the name of the window's own column", name)
+		if reserved(k.Name) {
+			c.add(s.at, "set another name", "%s is the name of the window's own column", k.Name)
 		}
 	}
 	for _, d := range s.aggs {
@@ -306,27 +314,24 @@ func (s *aggregateStep) checkEmit(c *typeChecker) {
 	switch a := s.operator; {
 	case s.emit.str() == "closed" && a.Windows == nil:
 		c.add(s.emit.at, "", "emit: closed needs a window")
-	case s.emit != nil && a.Next == nil:
+	case s.emit != nil && a.Emit == 0:
 		c.add(s.emit.at, "", "no stream begins at %s", s.stream.name)
-	case s.emit.str() != "updates" && a.Next != nil && a.Windows != nil:
+	case s.emit.str() != "updates" && a.Emit != 0 && a.Windows != nil:
 		a.Emit = plan.EmitCloses
 	}
 }
 
 func (s *aggregateStep) checkResults(c *typeChecker) {
 	a := s.operator
-	if late := a.Late; late != nil {
-		c.keepTimes(s.stepDecl, &late.Shuffle)
-		late.Declare(nil)
-		late.Next.Branches = c.consumers(s.late, dataflow.NewEnv(late.Next), s.visiting())
+	if a.Late != nil {
+		c.checkLateness(s.stepDecl, a.Late)
+		c.consumers(s.late, c.b.AfterShuffle(a.Late, "", nil), s.visiting())
 	}
-	if a.Next == nil {
-		return
-	}
-	if a.Declare(); a.State == nil {
-		c.continueAfter(s.stepDecl)
-	} else {
-		a.Next.Branches = c.consumers(s.stream.name, dataflow.NewEnv(a.Next), s.visiting())
+	switch e := c.b.After(a, a.NewResults()); {
+	case a.State == nil:
+		c.continueAfter(s.stepDecl, e)
+	case a.Emit != 0:
+		c.consumers(s.stream.name, e, s.visiting())
 	}
 }
 
@@ -351,9 +356,9 @@ type distinctStep struct {
 	group groupByStep
 }
 
-func (s *distinctStep) text() string       { return s.group.text() }
-func (s *distinctStep) definition() string { return s.text() }
-func (s *distinctStep) describe() string   { return s.describeStage("distinct") }
+func (s *distinctStep) text() string                     { return s.group.text() }
+func (s *distinctStep) definition() string               { return s.text() }
+func (s *distinctStep) describe(*stages.Operator) string { return s.describeStage("distinct") }
 
 func (s *distinctStep) check(c *typeChecker, p *path) {
 	s.group.check(c, p)

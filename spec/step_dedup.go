@@ -3,7 +3,7 @@ package spec
 import (
 	"strings"
 
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/rel"
 )
 
 func dedupKind() stepKind {
@@ -30,7 +30,7 @@ type dedupStep struct {
 	forwardStep
 	last     bool
 	ttl      ttlDecl
-	operator *dataflow.Dedup
+	operator *rel.Dedup
 }
 
 func (s *dedupStep) text() string {
@@ -44,23 +44,14 @@ func (s *dedupStep) text() string {
 	return text
 }
 
-func (s *dedupStep) describe() string { return s.describeState() }
-
-func (s *dedupStep) newOperator(_ *typeChecker, x dataflow.Exchange) dataflow.Operator {
-	x.State = &dataflow.State{Name: s.ownState("dedup", nil)}
-	s.operator = &dataflow.Dedup{Shuffle: dataflow.Shuffle{Exchange: x}, Last: s.last}
-	s.shuffle = &s.operator.Shuffle
+func (s *dedupStep) newOperator(_ *typeChecker, x rel.Exchange) rel.Operator {
+	x.State = &rel.State{Name: s.ownState("dedup", nil)}
+	s.operator = &rel.Dedup{Shuffle: rel.Shuffle{Exchange: x}, Last: s.last}
 	return s.operator
 }
 
 func (s *dedupStep) check(c *typeChecker, p *path) {
 	c.takeAsEvents(s.stepDecl, p)
 	s.operator.State.TTL = s.ttl.check(c, s.stepDecl, p)
-	p.end(s.keyedSend(c, p))
-}
-
-func (s *dedupStep) checkResults(c *typeChecker) {
-	c.keepTimes(s.stepDecl, s.shuffle)
-	s.operator.Declare()
-	c.continueAfter(s.stepDecl)
+	s.keyedSend(c, p, p.end(s.stepDecl))
 }

@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/base/types"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -44,17 +46,17 @@ func (newValuesStep) text() string { return "to_events new_values" }
 func (newValuesStep) definition() string { return "" }
 
 func (s newValuesStep) check(c *typeChecker, p *path) {
-	if len(p.Producers) > 0 {
+	if p.Rows().Updating() {
 		c.dependsOnBatches(s.step, perBatchEvents)
 	}
-	p.Producers = nil
+	p.NewValues()
 }
 
 type eventsStep struct {
 	forwardStep
 	field    string // of the operation
-	needsKey int    // see dataflow.Events
-	operator *dataflow.Events
+	needsKey int    // see rel.Events
+	operator *rel.Events
 }
 
 func (s *eventsStep) text() string {
@@ -64,16 +66,16 @@ func (s *eventsStep) text() string {
 	return "to_events " + s.field + " by " + strings.Join(s.fields, ", ")
 }
 
-func (s *eventsStep) describe() string {
+func (s *eventsStep) describe(x *stages.Operator) string {
 	if s.operator.State != nil {
-		return s.describeState()
+		return s.forwardStep.describe(x)
 	}
-	return s.describeTasks(fmt.Sprintf("%d shards", plan.DefaultShards))
+	return s.describeTasks(x, fmt.Sprintf("%d shards", plan.DefaultShards))
 }
 
-func (s *eventsStep) newOperator(_ *typeChecker, x dataflow.Exchange) dataflow.Operator {
-	s.operator = &dataflow.Events{Shuffle: dataflow.Shuffle{Exchange: x}, NeedsKey: s.needsKey}
-	s.shuffle = &s.operator.Shuffle
+func (s *eventsStep) newOperator(_ *typeChecker, x rel.Exchange) rel.Operator {
+	s.operator = &rel.Events{Shuffle: rel.Shuffle{Exchange: x}, NeedsKey: s.needsKey}
+	s.operator.Retained = s.ownState("events", func(st *stepDecl) bool { return st.role == roleShuffle })
 	return s.operator
 }
 
@@ -81,16 +83,11 @@ func (s *eventsStep) check(c *typeChecker, p *path) {
 	if _, taken := p.Scope.Declared(s.field); taken {
 		c.add(s.at, "choose another name for op", "the rows already have a field %s", s.field)
 	}
-	send := s.keyedSend(c, p)
-	name := s.ownState("events", func(st *stepDecl) bool { return st.role == roleShuffle })
-	if s.by != nil && len(p.Producers) > 0 {
-		s.operator.State, name = &dataflow.State{Name: name}, name+plan.InputsSuffix
+	if s.keyedSend(c, p, p.end(s.stepDecl)); s.by != nil && p.Rows().Updating() {
+		s.operator.State = &rel.State{Name: s.operator.Retained}
 	}
-	send.Updating = p.Retract(&s.operator.Exchange, name)
-	p.end(send)
 }
 
 func (s *eventsStep) checkResults(c *typeChecker) {
-	s.operator.Declare(s.field)
-	c.continueAfter(s.stepDecl)
+	s.continueWith(c, types.Field{Name: s.field, Type: types.String.NotNull()})
 }

@@ -7,11 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
-	"github.com/tridentd/tridentd/internal/compile/expr"
-	"github.com/tridentd/tridentd/internal/op/join"
+	"github.com/tridentd/tridentd/internal/base/types"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/window"
 )
 
 func joinKind() stepKind { return stepKind{field: joinField(), role: roleShuffle, parse: parseJoin} }
@@ -50,10 +49,10 @@ type joinStep struct {
 	ttl       ttlDecl
 
 	interval *node // the setting within, between or window; nil unless this is an interval join
-	between  *join.Bounds
-	window   *window.Windows
+	between  *[2]time.Duration
+	window   *plan.Windows
 
-	operator *dataflow.Join
+	operator *rel.Join
 }
 
 // fieldRef is the name of a field and where it is written.
@@ -117,19 +116,19 @@ func (s *joinStep) parseInterval(b *modeler) {
 		w := &windowStep{stepDecl: &stepDecl{n: n}}
 		if shape, ok := w.shape(b.reporter); ok {
 			shape, _ = w.applyOptions(b.reporter, shape)
-			s.window = &shape
+			s.window = &plan.Windows{Shape: shape}
 		}
 	}
 }
 
 // bounds parses a list of two durations, which may be negative.
-func (b *modeler) bounds(n *node) *join.Bounds {
+func (b *modeler) bounds(n *node) *[2]time.Duration {
 	const example = "as in between: [-5m, 24h]"
 	if len(n.list) != 2 {
 		b.add(n.keyAt, example, "between takes a lower and an upper bound")
 		return nil
 	}
-	var bounds [2]int64
+	var bounds [2]time.Duration
 	for i, item := range n.list {
 		text, negative := strings.CutPrefix(item.text, "-")
 		d, err := parseDuration(text)
@@ -137,14 +136,14 @@ func (b *modeler) bounds(n *node) *join.Bounds {
 			b.add(item.at, example, "%s is not a duration", item.text)
 			return nil
 		}
-		if bounds[i] = int64(d); negative {
+		if bounds[i] = d; negative {
 			bounds[i] = -bounds[i]
 		}
 	}
 	if bounds[0] > bounds[1] {
 		b.add(n.list[0].at, "swap them", "the lower bound %s is above the upper bound %s", n.list[0].text, n.list[1].text)
 	}
-	return &join.Bounds{Lower: bounds[0], Upper: bounds[1]}
+	return &bounds
 }
 
 func (s *joinStep) pairs() bool { return s.kind != "anti" && s.kind != "semi" }
@@ -160,7 +159,7 @@ func (s *joinStep) text() string {
 	text := fmt.Sprintf("join %s with %s on %s", s.kind, s.with.text, strings.Join(on, ", "))
 	switch {
 	case s.between != nil:
-		text += fmt.Sprintf(" between %s and %s", time.Duration(s.between.Lower), time.Duration(s.between.Upper))
+		text += fmt.Sprintf(" between %s and %s", s.between[0], s.between[1])
 	case s.window != nil:
 		text += " in " + (&windowStep{stepDecl: &stepDecl{n: s.interval}}).text()
 	case s.interval != nil:
@@ -188,7 +187,7 @@ func (s *joinStep) definition() string {
 	return text
 }
 
-func (s *joinStep) describe() string {
+func (s *joinStep) describe(*stages.Operator) string {
 	how := "of each batch"
 	if s.keepsRows() {
 		how = "rows wait in state " + s.operator.State.Name
@@ -200,16 +199,16 @@ var outerSides = map[string][2]bool{
 	"left": {true, false}, "right": {false, true}, "full": {true, true}, "anti": {true, false},
 }
 
-func (s *joinStep) newOperator(_ *typeChecker, x dataflow.Exchange) dataflow.Operator {
-	j := &dataflow.Join{
-		Shuffle: dataflow.Shuffle{Exchange: x, Alias: s.alias, Outer: outerSides[s.kind]},
+func (s *joinStep) newOperator(_ *typeChecker, x rel.Exchange) rel.Operator {
+	j := &rel.Join{
+		Shuffle: rel.Shuffle{Exchange: x, Outer: outerSides[s.kind]},
 		Pairs:   s.pairs(), Semi: s.kind == "semi", Unbounded: s.unbounded, Between: s.between, Window: s.window,
 	}
 	if n := s.n.get("within"); n != nil {
 		j.Within = n.dur
 	}
 	if s.keepsRows() {
-		j.State = &dataflow.State{Name: s.ownState("join", func(st *stepDecl) bool { return st.op.(*joinStep).keepsRows() })}
+		j.State = &rel.State{Name: s.ownState("join", func(st *stepDecl) bool { return st.op.(*joinStep).keepsRows() })}
 	}
 	s.operator = j
 	return j
@@ -231,34 +230,31 @@ func (s *joinStep) checkSide(c *typeChecker, p *path, side int) {
 	} else if c.outer != nil {
 		c.add(s.at, "use a lookup", "a query keeps no state, so it can have no unbounded join")
 	}
-	var late []dataflow.Branch
+	end := p.end(s.stepDecl)
 	if n := s.lates[side]; n != nil {
-		late = c.consumers(n.text, p.Env, p.visiting)
+		c.consumers(n.text, p.Late(end), p.visiting)
 	}
 	first := len(j.Inputs) == 0
-	send := p.Send(s.label, j, side)
-	send.Late, send.Updating = late, s.unbounded && p.Retract(&j.Exchange, j.State.Name+plan.InputsSuffix)
+	in := p.Send(end, j, side)
 	for i, pair := range s.on {
 		ref := pair[side]
-		f, ok := p.Use(ref.name)
+		f, ok := p.Column(ref.name)
 		if !ok {
 			where := [2]string{"the stream here", s.with.str()}[side]
 			c.add(ref.at, keyHint(ref.name, p.Env), "there is no field %s in %s", ref.name, where)
-			f.Type = expr.Any
+			f.Type = types.Any
 		}
-		send.Keys = append(send.Keys, f.Index)
+		in.Key = append(in.Key, f.ID)
 		if first {
-			j.Key = append(j.Key, dataflow.Field{Name: pair[0].name, Type: f.Type})
+			j.Key = append(j.Key, types.Field{Name: pair[0].name, Type: f.Type})
 		} else if !j.Key[i].Merge(f.Type) {
 			c.add(ref.at, "convert one of them in a set step, or declare the same type for both in types",
 				"%s is %s, and %s, which it must equal, %s",
 				ref.name, typeText(f.Type), pair[1-side].name, typeText(j.Key[i].Type))
 		}
 	}
-	p.end(send)
 }
 
 func (s *joinStep) checkResults(c *typeChecker) {
-	s.operator.Declare(c.m.namedAfter(s.stepDecl))
-	c.continueAfter(s.stepDecl)
+	c.continueAfter(s.stepDecl, c.b.AfterShuffle(s.operator, s.alias, c.m.namedAfter(s.stepDecl)))
 }

@@ -5,8 +5,10 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
-	"github.com/tridentd/tridentd/internal/compile/expr"
+	"github.com/tridentd/tridentd/internal/base/types"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/stages"
 )
 
 // A table of latest values is declared under `states`, and modelled as a stream whose only step keeps the last row of
@@ -28,7 +30,7 @@ type latestStep struct {
 	remove *exprDecl // nil for none
 	ttl    ttlDecl
 
-	operator *dataflow.Latest
+	operator *rel.Latest
 }
 
 // latest returns the stream of a table of latest values.
@@ -95,22 +97,20 @@ func (s *latestStep) text() string {
 	return text
 }
 
-func (s *latestStep) describe() string { return describeState(s.operator.State, "the last rows", "") }
+func (s *latestStep) describe(x *stages.Operator) string {
+	return describeState(x, "the last rows", "")
+}
 
-func (s *latestStep) newOperator(c *typeChecker, x dataflow.Exchange) dataflow.Operator {
-	s.operator = &dataflow.Latest{Exchange: x, KeyExprs: expressions(s.exprs)}
-	s.operator.Streamed = c.m.consumed(s.stream.name) && c.m.source(s.stream.name) == nil // such a clash has been reported
+func (s *latestStep) newOperator(_ *typeChecker, x rel.Exchange) rel.Operator {
+	s.operator = &rel.Latest{Exchange: x, KeyWithoutValue: true}
 	for _, k := range s.exprs {
 		s.operator.KeyTexts = append(s.operator.KeyTexts, k.n.text)
-	}
-	if s.remove != nil {
-		s.operator.Remove = s.remove.e
 	}
 	return s.operator
 }
 
 func (s *latestStep) check(c *typeChecker, p *path) {
-	l, src := s.operator, p.Stage.Source
+	l, src := s.operator, p.Source
 	c.takeAsEvents(s.stepDecl, p)
 	l.State.TTL = s.ttl.check(c, s.stepDecl, p)
 	if h := s.n.get("history"); h != nil {
@@ -119,52 +119,48 @@ func (s *latestStep) check(c *typeChecker, p *path) {
 		}
 		c.needsTime("history", s.stepDecl, p)
 	}
-	u := &dataflow.Upsert{To: l, KeyWithoutValue: true}
-	u.Tombstones = src != nil && c.m.source(s.stream.from[0].text) != nil
-	if l.Captured = u.Tombstones && p.Captures(); l.Captured {
+	l.Tombstones = src != nil && c.m.source(s.stream.from[0].text) != nil
+	if l.Captured = l.Tombstones && src.Format.Changes != nil; l.Captured {
 		s.checkCapture(c)
 	}
 	first := len(l.Inputs) == 0
-	l.AddInput(p.Stage)
+	in := p.Send(p.end(s.stepDecl), l, 0)
 	for i, x := range s.exprs {
-		if t := c.key(x, p.Env); first {
-			l.Key = append(l.Key, dataflow.Field{Name: x.name, Type: t})
+		bound, t := c.key(x, p.Env)
+		if in.KeyExprs = append(in.KeyExprs, bound); first {
+			l.Key = append(l.Key, types.Field{Name: x.name, Type: t})
 		} else {
 			c.merge(s.stepDecl, &l.Key[i], t)
 		}
 		for _, f := range x.e.Fields() {
-			if !dataflow.IsProperty(f) && (f != "key" || src == nil || !src.Format.Plain()) {
-				u.KeyWithoutValue = false
+			if !catalog.IsProperty(f) && (f != "key" || src == nil || !src.Format.Plain()) {
+				l.KeyWithoutValue = false
 			}
 		}
 	}
-	exprs := expressions(s.exprs)
 	if s.remove != nil {
-		c.condition(*s.remove, "remove", p.Env)
-		exprs = append(exprs, s.remove.e)
+		in.Remove = c.condition(*s.remove, "remove", p.Env)
 	}
 	if first {
 		for _, name := range s.storedFields(c, p) {
 			if !hasField(l.Key, name) && !hasField(l.Values, name) {
-				l.Values = append(l.Values, dataflow.Field{Name: name, Type: expr.Any})
+				l.Values = append(l.Values, types.Field{Name: name, Type: types.Any})
 			}
 		}
 	}
 	for i := range l.Values {
 		v := &l.Values[i]
-		f, ok := p.Use(v.Name)
+		f, ok := p.Column(v.Name)
 		switch {
 		case !ok:
-			f.Index, v.Type.Nullable = -1, true
+			v.Type.Nullable = true
 		case first:
 			v.Type = f.Type
 		default:
 			c.merge(s.stepDecl, v, f.Type)
 		}
-		u.Columns = append(u.Columns, f.Index)
+		in.Fields = append(in.Fields, f.ID)
 	}
-	u.Site = p.Site(s.label, exprs...)
-	p.end(u)
 }
 
 // storedFields returns the fields that the table lists. Without a list it returns, sorted, the known fields and those
@@ -192,13 +188,13 @@ func (s *latestStep) storedFields(c *typeChecker, p *path) []string {
 	slices.Sort(all)
 	return slices.DeleteFunc(all, func(name string) bool {
 		_, ok := p.Scope.Lookup(name)
-		return !ok || dataflow.IsProperty(name) || s.operator.Captured && name == dataflow.OpField
+		return !ok || catalog.IsProperty(name) || s.operator.Captured && name == catalog.OpField
 	})
 }
 
 func (s *latestStep) checkResults(c *typeChecker) {
-	if l := s.operator; l.Next != nil {
-		l.Declare()
-		l.Next.Branches = c.consumers(s.stream.name, dataflow.NewEnv(l.Next), s.visiting())
+	e := c.b.After(s.operator, slices.Concat(s.operator.Key, s.operator.Values))
+	if name := s.stream.name; c.m.consumed(name) && c.m.source(name) == nil { // such a clash has been reported
+		c.consumers(name, e, s.visiting())
 	}
 }

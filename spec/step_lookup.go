@@ -5,9 +5,12 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
-	"github.com/tridentd/tridentd/internal/compile/expr"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/compile/stages"
+	"github.com/tridentd/tridentd/internal/lang/bind"
 )
 
 func lookupKind() stepKind {
@@ -31,9 +34,8 @@ type lookupStep struct {
 	inner bool
 	asOf  *node // nil for a lookup of the current row
 
-	operator  *dataflow.StateLookup // nil for a static table
-	keyTypes  [][]expr.Type         // by path
-	otherTime bool                  // on some path, as_of is not the event time
+	operator *rel.StateLookup // nil for a static table
+	keyTypes [][]types.Type   // by path
 }
 
 func parseLookup(b *modeler, st *stepDecl, _ *node) stepOp {
@@ -61,18 +63,18 @@ func (s *lookupStep) text() string {
 	return text
 }
 
-func (s *lookupStep) describe() string {
+func (s *lookupStep) describe(*stages.Operator) string {
 	if s.asOf != nil {
 		return fmt.Sprintf("stage %s: %s; rows wait in state %s", s.operator.Name, s.text(), s.operator.State.Name)
 	}
 	return fmt.Sprintf("stage %s: %s; as the batch has left the state; rows keep their order", s.operator.Name, s.text())
 }
 
-func (s *lookupStep) newOperator(_ *typeChecker, x dataflow.Exchange) dataflow.Operator {
+func (s *lookupStep) newOperator(_ *typeChecker, x rel.Exchange) rel.Operator {
 	if s.asOf != nil {
-		x.State = &dataflow.State{Name: s.ownState("lookup", func(st *stepDecl) bool { return st.n.has("as_of") })}
+		x.State = &rel.State{Name: s.ownState("lookup", func(st *stepDecl) bool { return st.n.has("as_of") })}
 	}
-	s.operator = &dataflow.StateLookup{Shuffle: dataflow.Shuffle{Exchange: x, Alias: s.alias, Outer: [2]bool{!s.inner}}}
+	s.operator = &rel.StateLookup{Shuffle: rel.Shuffle{Exchange: x, Outer: [2]bool{!s.inner}}}
 	return s.operator
 }
 
@@ -95,7 +97,7 @@ func (s *lookupStep) check(c *typeChecker, p *path) {
 // assume declares every field that is named of an invalid lookup, so that those uses are not reported as well.
 func (s *lookupStep) assume(c *typeChecker, p *path) {
 	for _, f := range c.m.namedAfter(s.stepDecl) {
-		p.Define(s.alias+"."+f, expr.Any)
+		p.Define(s.alias+"."+f, types.Any)
 	}
 }
 
@@ -108,15 +110,15 @@ func (s *lookupStep) keyAt() pos {
 }
 
 func (s *lookupStep) checkStatic(c *typeChecker, p *path) {
-	name, tables := s.looksUp.text, cmp.Or(c.outer, c).graph.Tables
-	i := slices.IndexFunc(tables, func(t *dataflow.Table) bool { return t.Name == name })
+	name, tables := s.looksUp.text, cmp.Or(c.outer, c).tables
+	i := slices.IndexFunc(tables, func(t *bind.Table) bool { return t.Node.Name == name })
 	if i < 0 {
 		var all []string
 		for _, stream := range c.m.stateStreams() {
 			all = append(all, stream.state)
 		}
 		for _, t := range tables {
-			all = append(all, t.Name)
+			all = append(all, t.Node.Name)
 		}
 		c.add(s.looksUp.at, nearest(name, all), "there is no state %s", name)
 		s.assume(c, p)
@@ -129,18 +131,17 @@ func (s *lookupStep) checkStatic(c *typeChecker, p *path) {
 		return
 	}
 	t, x := tables[i], s.exprs[0]
-	if have := c.typed(x, p.Env); t.Key >= 0 {
-		s.checkKey(c, x, "the key", t.Columns[t.Key].Type, have)
+	key, have := c.typed(x, p.Env)
+	if k := t.Node.Columns.Find(t.Node.Key); k != nil {
+		s.checkKey(c, x, "the key", k.Type, have)
 	}
 	if c.settable(s.alias, s.n.get("as").at) {
-		lookup := p.LookUp(s.label, t, x.e, s.alias, c.m.namedAfter(s.stepDecl))
-		lookup.Inner = s.inner
-		p.add(lookup)
+		p.LookUp(s.label, t, key, s.inner, s.alias, c.m.namedAfter(s.stepDecl))
 	}
 }
 
-func (s *lookupStep) checkKey(c *typeChecker, x exprDecl, what string, want, have expr.Type) {
-	if _, ok := dataflow.CommonKind(want.Kind, have.Kind); !ok {
+func (s *lookupStep) checkKey(c *typeChecker, x exprDecl, what string, want, have types.Type) {
+	if _, ok := types.Merged(want.Kind, have.Kind); !ok {
 		c.add(x.n.place(0), "", "%s of %s is %s, this is %s", what, s.looksUp.text, typeText(want), typeText(have))
 	}
 }
@@ -151,31 +152,25 @@ func (s *lookupStep) checkState(c *typeChecker, p *path) {
 		c.add(s.at, "move the window after the lookup",
 			"a lookup in a changing state is not allowed between window and its aggregate")
 	}
-	var keys []int
-	var types []expr.Type
-	set := &dataflow.Set{}
+	var keys []rel.ColumnID
+	var have []types.Type
+	set := &rel.Project{Step: p.Step(s.label)}
 	for _, x := range s.exprs {
-		t := c.typed(x, p.Env)
-		types = append(types, t)
-		if name, plain := x.e.Name(); plain {
-			if f, ok := p.Use(name); ok {
-				keys = append(keys, f.Index)
-				continue
-			}
+		bound, t := c.typed(x, p.Env)
+		if have = append(have, t); bound.Op == scalar.Column {
+			keys = append(keys, bound.Column)
+			continue
 		}
 		column := p.Temporary(t)
-		keys, set.Exprs, set.Into = append(keys, column), append(set.Exprs, x.e), append(set.Into, column)
+		keys, set.Exprs, set.Into = append(keys, column.ID), append(set.Exprs, bound), append(set.Into, column)
 	}
 	if len(set.Exprs) > 0 {
-		set.Site = p.Site(s.label, set.Exprs...)
-		p.add(set)
+		p.Node = set
 	}
-	s.keyTypes = append(s.keyTypes, types)
+	s.keyTypes = append(s.keyTypes, have)
 	order := s.checkAsOf(c, p)
-	send := p.Send(s.label, s.operator, 0)
-	send.Keys, send.Order = keys, order
-	send.Forward()
-	p.end(send)
+	in := p.Send(p.end(s.stepDecl), s.operator, 0)
+	in.Key, in.Order = keys, order
 }
 
 func (s *lookupStep) hasHistory(c *typeChecker) bool {
@@ -184,12 +179,12 @@ func (s *lookupStep) hasHistory(c *typeChecker) bool {
 }
 
 // checkAsOf returns the column of as_of, if there is one.
-func (s *lookupStep) checkAsOf(c *typeChecker, p *path) []int {
+func (s *lookupStep) checkAsOf(c *typeChecker, p *path) []rel.ColumnID {
 	if s.asOf == nil {
 		return nil
 	}
 	c.takeAsEvents(s.stepDecl, p)
-	f, ok := p.Use(s.asOf.text)
+	f, ok := p.Column(s.asOf.text)
 	switch {
 	case !ok:
 		c.add(s.asOf.at, keyHint(s.asOf.text, p.Env), "there is no field %s here", s.asOf.text)
@@ -197,16 +192,15 @@ func (s *lookupStep) checkAsOf(c *typeChecker, p *path) []int {
 	case f.Type.Kind != vec.Time:
 		c.add(s.asOf.at, "declare it under types", "as_of needs a timestamp, %s is %s", s.asOf.text, typeText(f.Type))
 	}
-	s.otherTime = s.otherTime || !p.IsEventTime(f.Index)
-	return []int{f.Index}
+	return []rel.ColumnID{f.ID}
 }
 
 func (s *lookupStep) checkResults(c *typeChecker) {
 	l := s.operator
 	l.In = c.keeping(s.looksUp.text)
 	in := l.In.Base()
-	if c.outer == nil { // a query reads only what has committed
-		in.State.Shared = true
+	if l.AsOf() {
+		l.Key = in.Key
 	}
 	switch key := l.LookupKey(); {
 	case len(in.Inputs) == 0: // the cause has been reported
@@ -220,21 +214,18 @@ func (s *lookupStep) checkResults(c *typeChecker) {
 		}
 		c.add(s.keyAt(), "", "the key of %s is %s, but the lookup's key has length %d", s.looksUp.text, text, len(s.exprs))
 	default:
-		for _, types := range s.keyTypes {
+		for _, have := range s.keyTypes {
 			for i, k := range key {
 				what := "the key"
-				if k.Name == dataflow.WindowStart {
+				if k.Name == rel.WindowStart {
 					what = "the start of the windows"
 				}
-				s.checkKey(c, s.exprs[i], what, k.Type, types[i])
+				s.checkKey(c, s.exprs[i], what, k.Type, have[i])
 			}
 		}
 		if s.asOf == nil {
-			c.keepTimes(s.stepDecl, &l.Shuffle)
-		} else if !s.otherTime {
-			l.KeepAsOfTime()
+			c.checkLateness(s.stepDecl, l)
 		}
 	}
-	l.Declare(c.m.namedAfter(s.stepDecl))
-	c.continueAfter(s.stepDecl)
+	c.continueAfter(s.stepDecl, c.b.AfterShuffle(l, s.alias, c.m.namedAfter(s.stepDecl)))
 }

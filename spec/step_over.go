@@ -5,8 +5,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
-	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/compile/rel"
 )
 
 func overKind() stepKind {
@@ -38,7 +37,7 @@ type overStep struct {
 	forwardStep
 	order      ordering // without fields for event time
 	rows, span *node
-	operator   *dataflow.Over
+	operator   *rel.Over
 }
 
 func parseOver(b *modeler, st *stepDecl, _ *node) stepOp {
@@ -100,45 +99,40 @@ func (s *overStep) text() string {
 	return s.definition()
 }
 
-func (s *overStep) describe() string { return s.describeState() }
-
-func (s *overStep) newOperator(_ *typeChecker, x dataflow.Exchange) dataflow.Operator {
-	x.State = &dataflow.State{Name: s.ownState("over", nil)}
-	o := &dataflow.Over{Shuffle: dataflow.Shuffle{Exchange: x}, Descending: s.order.descending, Order: s.orderText()}
+func (s *overStep) newOperator(_ *typeChecker, x rel.Exchange) rel.Operator {
+	x.State = &rel.State{Name: s.ownState("over", nil)}
+	o := &rel.Over{Shuffle: rel.Shuffle{Exchange: x}, Order: rel.Ordering{Descending: s.order.descending, Text: s.orderText()}}
 	if s.rows != nil {
 		o.Rows = s.rows.num
 	}
 	if s.span != nil {
 		o.Range = s.span.dur
 	}
-	s.operator, s.shuffle = o, &o.Shuffle
+	s.operator = o
 	return o
 }
 
 func (s *overStep) check(c *typeChecker, p *path) {
 	o := s.operator
-	var late []dataflow.Branch
 	if o.ByEventTime() {
 		c.needsTime("over (without by)", s.stepDecl, p)
 		c.takeAsEvents(s.stepDecl, p)
-		if n := s.lates[0]; n != nil {
-			late = c.consumers(n.text, p.Env, p.visiting)
-		}
 	}
-	o.Values = s.checkValues(c, p, o.Values, len(o.Inputs) == 0)
-	send := s.keyedSend(c, p)
-	send.Site, send.Late, send.Order = p.Site(s.label, s.arguments()...), late, s.order.columns(c, p)
-	send.Updating = p.Retract(&o.Exchange, o.State.Name+plan.InputsSuffix)
+	end := p.end(s.stepDecl)
+	if n := s.lates[0]; n != nil && o.ByEventTime() {
+		c.consumers(n.text, p.Late(end), p.visiting)
+	}
+	values, args := s.checkValues(c, p, o.Values, len(o.Inputs) == 0)
+	in := s.keyedSend(c, p, end)
+	o.Values, in.Args, in.Order = values, args, s.order.columns(c, p)
 	if s.span != nil && !o.ByEventTime() {
 		if f, ok := p.Scope.Lookup(s.order.fields[0]); ok && f.Type.Kind != vec.Time {
 			c.add(s.order.n.list[0].at, "declare it under types, or use rows",
 				"a range needs a timestamp, %s is %s", s.order.fields[0], typeText(f.Type))
 		}
 	}
-	p.end(send)
 }
 
 func (s *overStep) checkResults(c *typeChecker) {
-	s.operator.Declare()
-	c.continueAfter(s.stepDecl)
+	s.continueWith(c, rel.ValueFields(s.operator.Values)...)
 }

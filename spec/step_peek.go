@@ -6,7 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/lang/bind"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -63,11 +64,11 @@ func (p *peekDecl) text() string {
 	return fmt.Sprintf("peek %d: %s; no more than %d of a batch go to the log", p.log.N, what, p.log.Rows)
 }
 
-// checkedPeek is a peek on one path. Its columns are chosen when the graph is finished.
+// checkedPeek is a peek on one path. Its columns are chosen when all steps have been checked.
 type checkedPeek struct {
 	*peekDecl
-	step     *dataflow.Peek
-	atSource bool
+	node *rel.Peek
+	env  *bind.Env
 }
 
 // addPeeks adds to a path the peeks that stand before a step of a stream.
@@ -76,9 +77,8 @@ func (c *typeChecker) addPeeks(p *path, s *streamDecl, step int) {
 		if d.before != step {
 			continue
 		}
-		peek := p.Peek(d.log)
-		p.add(peek)
-		c.peeks = append(c.peeks, checkedPeek{d, peek, p.Stage.Source != nil})
+		peek := &rel.Peek{Step: p.Step(""), Log: d.log}
+		p.Node, c.peeks = peek, append(c.peeks, checkedPeek{d, peek, p.Clone()})
 		if d.fields == nil {
 			continue
 		}
@@ -95,20 +95,35 @@ func (c *typeChecker) addPeeks(p *path, s *streamDecl, step int) {
 	}
 }
 
-// resolvePeeks chooses the columns that peeks show, and reports listed fields that have no values at run time.
-func (c *typeChecker) resolvePeeks() {
+// fillPeeks gives each peek the fields that it lists, or else all, including undeclared ones that only later steps name.
+func (c *typeChecker) fillPeeks() {
 	for _, p := range c.peeks {
 		if p.fields == nil {
-			p.step.ShowAll()
-			continue
+			p.node.Shows = p.env.Visible()
 		}
+		for _, name := range p.fields.texts() {
+			column, _ := p.env.Column(name)
+			p.node.Shows = append(p.node.Shows, column)
+		}
+	}
+}
+
+// checkPeeks reports the listed fields that have no values in the optimized plan.
+func (c *typeChecker) checkPeeks() {
+	var shown []rel.Column
+	for _, n := range c.optimized.Nodes() {
+		if peek, ok := n.(*rel.Peek); ok {
+			shown = append(shown, peek.Shows...)
+		}
+	}
+	for _, p := range c.peeks {
 		hint := "leave it out"
-		if p.atSource {
+		if p.env.Source != nil {
 			hint += ", or declare its type under types"
 		}
-		for _, n := range p.fields.list {
-			if !p.step.Show(n.text) {
-				c.add(n.at, hint, "peek shows only fields that the pipeline already reads, and no other step uses %s", n.text)
+		for i, name := range p.fields.texts() {
+			if !slices.Contains(shown, p.node.Shows[i]) {
+				c.add(p.fields.list[i].at, hint, "peek shows only fields that the pipeline already reads, and no other step uses %s", name)
 			}
 		}
 	}

@@ -3,9 +3,10 @@ package spec
 import (
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
-	"github.com/tridentd/tridentd/internal/compile/expr"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/compile/rel"
 )
 
 // This file holds the steps that work on each row by itself: filter, set, keep, drop and flat_map.
@@ -30,9 +31,7 @@ type filterStep struct{ *stepDecl }
 func (s filterStep) text() string { return "filter " + expressionsText(s.exprs) }
 
 func (s filterStep) check(c *typeChecker, p *path) {
-	x := s.exprs[0]
-	c.condition(x, "filter", p.Env)
-	p.add(&dataflow.Filter{Site: p.Site(s.label, x.e), Condition: x.e})
+	p.Node = &rel.Filter{Step: p.Step(s.label), Condition: c.condition(s.exprs[0], "filter", p.Env)}
 }
 
 func setKind() stepKind {
@@ -70,17 +69,17 @@ type setStep struct{ *stepDecl }
 func (s setStep) text() string { return s.assignmentsText() }
 
 func (s setStep) check(c *typeChecker, p *path) {
-	var types []expr.Type
+	set := &rel.Project{Step: p.Step(s.label)}
+	var results []types.Type
 	for _, x := range s.exprs {
-		types = append(types, c.typed(x, p.Env))
+		bound, t := c.typed(x, p.Env)
+		set.Exprs, results = append(set.Exprs, bound), append(results, t)
 		c.settable(x.name, x.n.keyAt)
 	}
-	set := &dataflow.Set{Exprs: expressions(s.exprs)}
-	set.Site = p.Site(s.label, set.Exprs...)
 	for i, x := range s.exprs {
-		set.Into = append(set.Into, p.Define(x.name, types[i]))
+		set.Into = append(set.Into, p.Define(x.name, results[i]))
 	}
-	p.add(set)
+	p.Node = set
 }
 
 // fieldList is the part that the steps share whose argument is a list of fields.
@@ -105,7 +104,9 @@ func keepKind() stepKind {
 
 type keepStep struct{ fieldList }
 
-func (s keepStep) check(c *typeChecker, p *path) { p.Keep(c.listedFields(s.n, p.Env)) }
+func (s keepStep) check(c *typeChecker, p *path) {
+	c.keepsMembers = p.Keep(c.listedFields(s.n, p.Env)) || c.keepsMembers
+}
 
 func dropKind() stepKind {
 	return stepKind{
@@ -126,7 +127,7 @@ func (s dropStep) check(c *typeChecker, p *path) {
 		}
 	}
 	for _, name := range c.listedFields(s.n, p.Env) {
-		if !dataflow.IsProperty(name) {
+		if !catalog.IsProperty(name) {
 			c.dropMember(p, s.label, name)
 			p.Drop(name)
 		}
@@ -161,13 +162,14 @@ func (s flatMapStep) check(c *typeChecker, p *path) {
 		return
 	}
 	x := s.exprs[0]
-	element := dataflow.Field{Name: x.name, Type: expr.Any}
-	switch t := c.typed(x, p.Env); {
+	element := types.Field{Name: x.name, Type: types.Any}
+	list, t := c.typed(x, p.Env)
+	switch {
 	case t.Kind == vec.List && t.Elem != vec.Null:
-		element = dataflow.Declared(x.name, t.Elem)
+		element.Type = types.Of(t.Elem)
 	case t.Kind != vec.List && t.Kind != vec.Any:
 		c.add(x.n.place(0), `split(s, " ") makes a list of a string`, "flat_map needs a list, this is %s", typeText(t))
 	}
 	c.settable(x.name, x.n.keyAt)
-	p.add(p.FlatMap(s.label, x.e, element))
+	p.Unnest(s.label, list, element)
 }

@@ -6,7 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/base/types"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -16,8 +18,7 @@ import (
 // forwardStep is the part that these steps share.
 type forwardStep struct {
 	*stepDecl
-	by      *node // the fields that rows are partitioned by; nil for none
-	shuffle *dataflow.Shuffle
+	by *node // the fields that rows are partitioned by; nil for none
 }
 
 func newForwardStep(st *stepDecl, by *node) forwardStep {
@@ -25,35 +26,40 @@ func newForwardStep(st *stepDecl, by *node) forwardStep {
 	return forwardStep{stepDecl: st, by: by}
 }
 
-func (s *forwardStep) send(c *typeChecker, p *path) *dataflow.Send {
-	send := p.Send(s.label, c.operators[s.stepDecl].(dataflow.Shuffler), 0)
+// send ends a path at the step's operator.
+func (s *forwardStep) send(c *typeChecker, p *path, end rel.Exit) *rel.Input {
+	in := p.Send(end, c.operators[s.stepDecl], 0)
 	if s.by == nil {
-		return send
+		return in
 	}
 	for _, n := range s.by.list {
-		f, ok := p.Use(n.text)
+		f, ok := p.Column(n.text)
 		if !ok {
 			c.add(n.at, keyHint(n.text, p.Env), "there is no field %s here", n.text)
 		}
-		send.Keys = append(send.Keys, f.Index)
+		in.Key = append(in.Key, f.ID)
 	}
-	return send
+	return in
 }
 
 func (s *forwardStep) checkResults(c *typeChecker) {
-	c.keepTimes(s.stepDecl, s.shuffle)
-	s.shuffle.Declare(nil)
-	c.continueAfter(s.stepDecl)
+	c.checkLateness(s.stepDecl, c.operators[s.stepDecl])
+	s.continueWith(c)
+}
+
+// continueWith checks the steps after the operator, which adds the given fields to the rows.
+func (s *forwardStep) continueWith(c *typeChecker, added ...types.Field) {
+	c.continueAfter(s.stepDecl, c.b.AfterShuffle(c.operators[s.stepDecl].(rel.Shuffler), "", nil, added...))
 }
 
 // describeTasks describes the step for people, with the tasks that take its rows.
-func (s *forwardStep) describeTasks(tasks string) string {
-	return fmt.Sprintf("stage %s: %s; of each batch; %s", s.shuffle.Name, s.op.text(), tasks)
+func (s *forwardStep) describeTasks(x *stages.Operator, tasks string) string {
+	return fmt.Sprintf("stage %s: %s; of each batch; %s", x.Name, s.op.text(), tasks)
 }
 
-// keepTimes gives the rows that a step forwards their event times.
-func (c *typeChecker) keepTimes(st *stepDecl, s *dataflow.Shuffle) {
-	if !s.KeepTimes() {
+// checkLateness checks that the rows which a step forwards can keep their event times.
+func (c *typeChecker) checkLateness(st *stepDecl, op rel.Operator) {
+	if c.b.MixesLateness(op) {
 		c.add(st.at, "give them a "+st.name+" each, in two streams",
 			"rows from windows, which are never late, cannot be mixed with source rows in one %s", st.name)
 	}
@@ -103,10 +109,14 @@ func (o ordering) String() string {
 	return strings.Join(by, ", ")
 }
 
+func (o ordering) ordering() rel.Ordering {
+	return rel.Ordering{Descending: o.descending, Text: o.String()}
+}
+
 // columns resolves the fields on one path.
-func (o ordering) columns(c *typeChecker, p *path) (all []int) {
+func (o ordering) columns(c *typeChecker, p *path) (all []rel.ColumnID) {
 	for i, name := range o.fields {
-		f, ok := p.Use(name)
+		f, ok := p.Column(name)
 		if !ok {
 			hint := keyHint(name, p.Env)
 			if strings.ContainsAny(name, " -()") {
@@ -114,7 +124,7 @@ func (o ordering) columns(c *typeChecker, p *path) (all []int) {
 			}
 			c.add(o.n.list[i].at, hint, "there is no field %s here", name)
 		}
-		all = append(all, f.Index)
+		all = append(all, f.ID)
 	}
 	return all
 }
@@ -126,19 +136,16 @@ type sortStep struct {
 
 func (s *sortStep) text() string { return "sort by " + s.order.String() }
 
-func (s *sortStep) describe() string { return s.describeTasks("one task") }
+func (s *sortStep) describe(x *stages.Operator) string { return s.describeTasks(x, "one task") }
 
-func (s *sortStep) newOperator(_ *typeChecker, x dataflow.Exchange) dataflow.Operator {
-	op := &dataflow.Sort{Shuffle: dataflow.Shuffle{Exchange: x}, Descending: s.order.descending}
-	s.shuffle = &op.Shuffle
-	return op
+func (s *sortStep) newOperator(_ *typeChecker, x rel.Exchange) rel.Operator {
+	return &rel.Sort{Shuffle: rel.Shuffle{Exchange: x}, Order: s.order.ordering()}
 }
 
 func (s *sortStep) check(c *typeChecker, p *path) {
 	c.takeAsEvents(s.stepDecl, p)
-	send := s.send(c, p)
-	send.Order = s.order.columns(c, p)
-	p.end(send)
+	in := s.send(c, p, p.end(s.stepDecl))
+	in.Order = s.order.columns(c, p)
 }
 
 func limitKind() stepKind {
@@ -170,22 +177,20 @@ func (s *limitStep) text() string {
 	return fmt.Sprintf("limit %d per %s", s.rows, strings.Join(s.fields, ", "))
 }
 
-func (s *limitStep) describe() string {
+func (s *limitStep) describe(x *stages.Operator) string {
 	if s.by == nil {
-		return s.describeTasks("one task")
+		return s.describeTasks(x, "one task")
 	}
-	return s.describeTasks(fmt.Sprintf("%d shards", plan.DefaultShards))
+	return s.describeTasks(x, fmt.Sprintf("%d shards", plan.DefaultShards))
 }
 
 func (s *limitStep) check(c *typeChecker, p *path) {
 	c.takeAsEvents(s.stepDecl, p)
-	p.end(s.send(c, p))
+	s.send(c, p, p.end(s.stepDecl))
 }
 
-func (s *limitStep) newOperator(_ *typeChecker, x dataflow.Exchange) dataflow.Operator {
-	op := &dataflow.Limit{Shuffle: dataflow.Shuffle{Exchange: x}, Rows: s.rows}
-	s.shuffle = &op.Shuffle
-	return op
+func (s *limitStep) newOperator(_ *typeChecker, x rel.Exchange) rel.Operator {
+	return &rel.Limit{Shuffle: rel.Shuffle{Exchange: x}, Rows: s.rows}
 }
 
 // defaultTasks is how many tasks a repartition spreads rows over.
@@ -232,21 +237,15 @@ func (s *repartitionStep) text() string {
 	return fmt.Sprintf("repartition shuffle into %d", s.tasks)
 }
 
-func (s *repartitionStep) describe() string {
+func (s *repartitionStep) describe(x *stages.Operator) string {
 	if s.tasks == 1 {
-		return s.describeTasks("one task")
+		return s.describeTasks(x, "one task")
 	}
-	return s.describeTasks(fmt.Sprintf("%d tasks", s.tasks))
+	return s.describeTasks(x, fmt.Sprintf("%d tasks", s.tasks))
 }
 
-func (s *repartitionStep) check(c *typeChecker, p *path) {
-	send := s.send(c, p)
-	send.Forward()
-	p.end(send)
-}
+func (s *repartitionStep) check(c *typeChecker, p *path) { s.send(c, p, p.end(s.stepDecl)) }
 
-func (s *repartitionStep) newOperator(_ *typeChecker, x dataflow.Exchange) dataflow.Operator {
-	op := &dataflow.Repartition{Shuffle: dataflow.Shuffle{Exchange: x}, Tasks: s.tasks}
-	s.shuffle = &op.Shuffle
-	return op
+func (s *repartitionStep) newOperator(_ *typeChecker, x rel.Exchange) rel.Operator {
+	return &rel.Repartition{Shuffle: rel.Shuffle{Exchange: x}, Tasks: s.tasks}
 }

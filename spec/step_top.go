@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
-	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/base/types"
+	"github.com/tridentd/tridentd/internal/compile/rel"
 )
 
 // maxTopRows bounds the rows of a top_n, all of which are read when one changes.
@@ -44,10 +44,9 @@ func topKind() stepKind {
 
 type topStep struct {
 	forwardStep
-	order    ordering
-	rows     int64
-	rank     string
-	operator *dataflow.TopN
+	order ordering
+	rows  int64
+	rank  string
 }
 
 func (s *topStep) text() string {
@@ -61,24 +60,16 @@ func (s *topStep) text() string {
 	return text
 }
 
-func (s *topStep) describe() string { return s.describeState() }
-
-func (s *topStep) newOperator(_ *typeChecker, x dataflow.Exchange) dataflow.Operator {
-	x.State = &dataflow.State{Name: s.ownState("top", nil)}
-	s.operator = &dataflow.TopN{
-		Shuffle: dataflow.Shuffle{Exchange: x}, Rows: int(s.rows), Descending: s.order.descending, Order: s.order.String(),
-	}
-	s.shuffle = &s.operator.Shuffle
-	return s.operator
+func (s *topStep) newOperator(_ *typeChecker, x rel.Exchange) rel.Operator {
+	x.State = &rel.State{Name: s.ownState("top", nil)}
+	return &rel.TopN{Shuffle: rel.Shuffle{Exchange: x}, Rows: int(s.rows), Order: s.order.ordering()}
 }
 
 func (s *topStep) check(c *typeChecker, p *path) {
-	send := s.keyedSend(c, p)
-	send.Order, send.Updating = s.order.columns(c, p), p.Retract(&s.operator.Exchange, s.operator.State.Name+plan.InputsSuffix)
-	p.end(send)
+	in := s.keyedSend(c, p, p.end(s.stepDecl))
+	in.Order = s.order.columns(c, p)
 }
 
 func (s *topStep) checkResults(c *typeChecker) {
-	s.operator.Declare(s.rank)
-	c.continueAfter(s.stepDecl)
+	s.continueWith(c, types.Field{Name: s.rank, Type: types.Int.NotNull()})
 }

@@ -5,7 +5,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/tridentd/tridentd/internal/op/aggregate"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/window"
 )
@@ -34,7 +33,7 @@ func windowField() *field {
 
 type windowStep struct {
 	*stepDecl
-	windows *aggregate.Windows // set by check
+	windows *plan.Windows // set by check
 }
 
 func (s *windowStep) text() string {
@@ -85,7 +84,7 @@ func (s *windowStep) check(c *typeChecker, p *path) {
 	if !ok {
 		return
 	}
-	p.window, s.windows = s, &aggregate.Windows{Shape: shape, Retention: plan.DefaultRetention}
+	p.window, s.windows = s, &plan.Windows{Shape: shape, Retention: plan.DefaultRetention}
 	if n := s.n.get("retention"); n != nil {
 		s.windows.Retention = n.dur
 	}

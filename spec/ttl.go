@@ -1,9 +1,6 @@
 package spec
 
-import (
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
-	"github.com/tridentd/tridentd/internal/plan"
-)
+import "github.com/tridentd/tridentd/internal/plan"
 
 // ttlFields returns the settings that make rows expire: as options of the given operator, or of none.
 func ttlFields(of string) []*field {
@@ -19,18 +16,18 @@ type ttlDecl struct{ ttl, by *node }
 func ttlOf(n *node) ttlDecl { return ttlDecl{n.get("ttl"), n.get("ttl_by")} }
 
 // get returns the TTL; nil if rows do not expire.
-func (d ttlDecl) get() *dataflow.TTL {
+func (d ttlDecl) get() *plan.TTL {
 	switch {
 	case d.ttl == nil:
 		return nil
 	case d.by.str() == "batch":
-		return &dataflow.TTL{After: d.ttl.dur, Clock: plan.ClockBatch}
+		return &plan.TTL{After: d.ttl.dur, Clock: plan.ClockBatch}
 	}
-	return &dataflow.TTL{After: d.ttl.dur, Clock: plan.ClockEvent}
+	return &plan.TTL{After: d.ttl.dur, Clock: plan.ClockEvent}
 }
 
 // check checks the settings of a step against one path, and returns the TTL.
-func (d ttlDecl) check(c *typeChecker, st *stepDecl, p *path) *dataflow.TTL {
+func (d ttlDecl) check(c *typeChecker, st *stepDecl, p *path) *plan.TTL {
 	ttl := d.get()
 	switch {
 	case ttl == nil && d.by != nil:

@@ -6,20 +6,11 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/timefmt"
+	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
 )
 
 // This file holds the setting `types` of sources and static tables.
-
-// typeNames are the types of scalars, which both fields and the arguments of queries can have.
-var typeNames = []string{"string", "int", "float", "bool", "decimal", "timestamp", "bytes"}
-
-// kindByName maps the names of types, without a unit, to kinds of columns.
-var kindByName = map[string]vec.Kind{
-	"string": vec.String, "int": vec.Int, "float": vec.Float, "bool": vec.Bool, "decimal": vec.Decimal,
-	"timestamp": vec.Time, "bytes": vec.Bytes, "any": vec.Any,
-}
 
 func typesField() *field {
 	epochs := []string{"timestamp_s", "timestamp_ms", "timestamp_us", "timestamp_ns"}
@@ -28,7 +19,7 @@ func typesField() *field {
 		doc: "Field types, checked on every record. Undeclared CSV columns are strings, and JSON fields " +
 			"are `any`. See [Times](formats.md#times) for units, layouts and zones.",
 		item: &field{
-			kind: kindEnum, enum: slices.Concat(typeNames, epochs, []string{"any"}), doc: "The field's type.",
+			kind: kindEnum, enum: slices.Concat(types.ScalarNames(), epochs, []string{"any"}), doc: "The field's type.",
 			enumOr: &field{kind: kindObject, fields: []*field{
 				{
 					name: "type", kind: kindEnum, enum: append([]string{"timestamp"}, epochs...), def: "timestamp",
@@ -63,7 +54,7 @@ func (b *modeler) declaredType(name string, n *node, decode string) typeDecl {
 		}
 	}
 	typ, unit, hasUnit := strings.Cut(typ, "_")
-	t := typeDecl{name: name, at: n.keyAt, kind: kindByName[typ]}
+	t := typeDecl{name: name, at: n.keyAt, kind: types.Named(typ)}
 	if t.kind == vec.Any && decode == "csv" {
 		b.add(n.at, "parse_json("+name+") reads a cell that holds JSON", "a CSV column cannot have the type any")
 	}
@@ -92,18 +83,18 @@ func (b *modeler) declaredType(name string, n *node, decode string) typeDecl {
 	return t
 }
 
-func declaredFields(types []typeDecl) []dataflow.Field {
-	var all []dataflow.Field
-	for _, t := range types {
-		all = append(all, dataflow.Declared(t.name, t.kind))
+func declaredFields(declared []typeDecl) []types.Field {
+	var all []types.Field
+	for _, t := range declared {
+		all = append(all, types.Field{Name: t.name, Type: types.Of(t.kind)})
 	}
 	return all
 }
 
 // timeFormats returns the formats of the timestamps that have settings, by their names without the given prefix.
-func timeFormats(types []typeDecl, prefix string) map[string]*timefmt.Format {
+func timeFormats(declared []typeDecl, prefix string) map[string]*timefmt.Format {
 	all := map[string]*timefmt.Format{}
-	for _, t := range types {
+	for _, t := range declared {
 		if name, ok := strings.CutPrefix(t.name, prefix); ok && t.time != nil {
 			all[name] = t.time
 		}

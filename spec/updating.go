@@ -6,8 +6,10 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
-	"github.com/tridentd/tridentd/internal/compile/expr"
+	"github.com/tridentd/tridentd/internal/base/types"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/stages"
+	"github.com/tridentd/tridentd/internal/lang/bind"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -23,19 +25,19 @@ func (c *typeChecker) warn(format string, args ...any) {
 
 // takeAsEvents is called by a step that cannot take retractions. From there on, the updates of a path are plain rows.
 func (c *typeChecker) takeAsEvents(st *stepDecl, p *path) {
-	if len(p.Producers) > 0 {
+	if rows := p.Rows(); rows.Updating() {
 		c.warn("%s takes each update of %s as a new row, so its result depends on batch boundaries; "+
-			"put to_events: new_values before it if that is intended", st.label, producerNames(p.Producers))
+			"put to_events: new_values before it if that is intended", st.label, producerNames(rows.Producers))
 		c.dependsOnBatches(st, "takes each update as a new row")
 	}
-	p.Producers = nil
+	p.NewValues()
 }
 
 // warnOfDeletes warns if a sink receives a stream whose rows can be deleted.
-func (c *typeChecker) warnOfDeletes(s *sinkDecl, e *dataflow.Env) {
-	deleting := slices.DeleteFunc(slices.Clone(e.Producers), func(x *dataflow.Exchange) bool {
-		a, ok := c.graph.Operators[x.Index].(*dataflow.Aggregate)
-		return ok && a.Retractor == nil && a.State.TTL == nil && !a.Windows.Keyed()
+func (c *typeChecker) warnOfDeletes(s *sinkDecl, e *bind.Env) {
+	deleting := slices.DeleteFunc(slices.Clone(e.Rows().Producers), func(op rel.Operator) bool {
+		a, ok := op.(*rel.Aggregate)
+		return ok && !c.b.Retracted(a) && a.State.TTL == nil && !a.Windows.Keyed()
 	})
 	if len(deleting) > 0 {
 		c.warn("%s receives the new rows of %s but not their deletes; to get those, set changes: %s, "+
@@ -45,18 +47,18 @@ func (c *typeChecker) warnOfDeletes(s *sinkDecl, e *dataflow.Env) {
 	}
 }
 
-func producerNames(all []*dataflow.Exchange) string {
+func producerNames(all []rel.Operator) string {
 	var names []string
 	for _, x := range all {
-		names = append(names, x.Stream)
+		names = append(names, x.Base().Stream)
 	}
 	return strings.Join(slices.Compact(names), ", ")
 }
 
 // retracting lists the states of the aggregates that take retractions.
 func (c *typeChecker) retracting() (states []string) {
-	for _, op := range c.graph.Operators {
-		if a, ok := op.(*dataflow.Aggregate); ok && a.Retractor != nil {
+	for _, op := range c.flow.Operators {
+		if a, ok := op.(*rel.Aggregate); ok && c.b.Retracted(a) {
 			states = append(states, a.State.Name)
 		}
 	}
@@ -103,20 +105,20 @@ func (st *stepDecl) ownState(kind string, alike func(*stepDecl) bool) string {
 }
 
 // keyedSend ships the rows of a path to an operator that keeps them by the fields in forwardStep.by.
-func (s *forwardStep) keyedSend(c *typeChecker, p *path) *dataflow.Send {
+func (s *forwardStep) keyedSend(c *typeChecker, p *path, end rel.Exit) *rel.Input {
 	if c.outer != nil {
 		c.add(s.at, "", "a query keeps no state, so it can have no %s", s.name)
 	}
-	x := &s.shuffle.Exchange
+	x := c.operators[s.stepDecl].Base()
 	first := len(x.Inputs) == 0
-	send := s.send(c, p)
+	send := s.send(c, p, end)
 	for i, name := range s.by.texts() {
 		f, ok := p.Scope.Lookup(name)
 		if !ok { // reported by send
-			f.Type = expr.Any
+			f.Type = types.Any
 		}
 		if first {
-			x.Key = append(x.Key, dataflow.Field{Name: name, Type: f.Type})
+			x.Key = append(x.Key, types.Field{Name: name, Type: f.Type})
 		} else if !x.Key[i].Merge(f.Type) {
 			c.disagree(s.stepDecl, name, x.Key[i].Type, f.Type)
 		}
@@ -124,7 +126,7 @@ func (s *forwardStep) keyedSend(c *typeChecker, p *path) *dataflow.Send {
 	return send
 }
 
-// describeState describes a step that keeps rows in a state of its own.
-func (s *forwardStep) describeState() string {
-	return fmt.Sprintf("stage %s: %s; in state %s; %d shards", s.shuffle.Name, s.op.text(), s.shuffle.State.Name, plan.DefaultShards)
+// describe describes a step that keeps rows in a state of its own.
+func (s *forwardStep) describe(x *stages.Operator) string {
+	return fmt.Sprintf("stage %s: %s; in state %s; %d shards", x.Name, s.op.text(), x.State.Name, plan.DefaultShards)
 }

@@ -3,19 +3,20 @@ package spec
 import (
 	"slices"
 
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/op/vecop"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // stateDefinitions describes each state by its schema and by the steps that lead to it.
 func (c *typeChecker) stateDefinitions() []plan.StateDefinition {
 	var all []plan.StateDefinition
-	for _, st := range c.exchanges {
+	for i, st := range c.exchanges {
 		def := plan.StateDefinition{Ways: c.m.waysTo(st.stream, st.index+1)}
 		if st.role == roleState {
 			def.Joins, def.Tables = c.upstreamStates(st.stream)
 		}
-		for _, def.Schema = range c.operators[st].Base().Schemas() {
+		for _, def.Schema = range vecop.StatesOf(c.stages.Operators[i]).All() {
 			all = append(all, def)
 		}
 	}
@@ -25,8 +26,8 @@ func (c *typeChecker) stateDefinitions() []plan.StateDefinition {
 // upstreamStates lists the states of joins and other steps, and the static tables, that the rows of a stream depend on.
 func (c *typeChecker) upstreamStates(s *streamDecl) (joins, tables []string) {
 	for _, st := range s.steps {
-		if op, ok := c.operators[st].(dataflow.Shuffler); ok {
-			for _, schema := range op.Base().Schemas() {
+		if _, ok := c.operators[st].(rel.Shuffler); ok {
+			for _, schema := range vecop.StatesOf(c.stages.Operators[slices.Index(c.exchanges, st)]).All() {
 				joins = append(joins, schema.Name)
 			}
 		}

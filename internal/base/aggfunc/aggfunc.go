@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/state"
 )
@@ -26,7 +27,7 @@ type Func struct {
 	// Optional says that the last argument may be left out.
 	Optional bool
 	// result returns the type of the result for valid arguments. If it is nil, that is the type of the first.
-	result func(args []Type) Type
+	result func(args []types.Type) types.Type
 
 	// Order says how the order of the rows can show in the result.
 	Order Order
@@ -120,12 +121,6 @@ func (c Constant) Check(x float64, integer bool) (text, need string) {
 	return strconv.FormatFloat(x, 'g', -1, 64), ""
 }
 
-// Type is the type of an argument or of a result.
-type Type struct {
-	vec.Type
-	Nullable bool
-}
-
 // Arity returns how many arguments a call may have, including the constant.
 func (f *Func) Arity() (least, most int) {
 	if most = len(f.Takes); f.Constant != "" {
@@ -138,7 +133,7 @@ func (f *Func) Arity() (least, most int) {
 }
 
 // Mismatch returns the index of the first argument that is not of its class in Takes, or -1. args excludes the constant.
-func (f *Func) Mismatch(args ...Type) int {
+func (f *Func) Mismatch(args ...types.Type) int {
 	for i, t := range args {
 		if !f.Takes[i].Has(t.Kind) {
 			return i
@@ -148,7 +143,7 @@ func (f *Func) Mismatch(args ...Type) int {
 }
 
 // Result returns the type of the result for arguments without a Mismatch.
-func (f *Func) Result(args ...Type) Type {
+func (f *Func) Result(args ...types.Type) types.Type {
 	if f.result == nil {
 		return args[0]
 	}
@@ -190,11 +185,19 @@ func Available(p Place) map[string]*Func {
 	return byName
 }
 
+// Named returns the function with the given name, or nil.
+func Named(name string) *Func {
+	if i := slices.IndexFunc(all, func(f *Func) bool { return f.Name == name }); i >= 0 {
+		return all[i]
+	}
+	return nil
+}
+
 // OfColumn returns the function whose results a column of a state holds, or nil if it is none of the table.
 func OfColumn(c state.Column) *Func {
 	name, _, _ := strings.Cut(c.Agg, "(")
-	if i := slices.IndexFunc(all, func(f *Func) bool { return f.Name == name && f.In(Groups) }); i >= 0 {
-		return all[i]
+	if f := Named(name); f != nil && f.In(Groups) {
+		return f
 	}
 	return nil
 }

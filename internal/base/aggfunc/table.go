@@ -1,6 +1,9 @@
 package aggfunc
 
-import "github.com/tridentd/tridentd/internal/base/vec"
+import (
+	"github.com/tridentd/tridentd/internal/base/types"
+	"github.com/tridentd/tridentd/internal/base/vec"
+)
 
 // The functions. Their accumulators are registered in internal/op/accum.
 var (
@@ -41,12 +44,14 @@ var (
 	})
 )
 
-func aCount([]Type) Type { return Type{Type: vec.Type{Kind: vec.Int}} }
-func aFloat([]Type) Type { return Type{Type: vec.Type{Kind: vec.Float}, Nullable: true} }
+func aCount([]types.Type) types.Type { return types.Type{Type: vec.Type{Kind: vec.Int}} }
+func aFloat([]types.Type) types.Type {
+	return types.Type{Type: vec.Type{Kind: vec.Float}, Nullable: true}
+}
 
-func orNull(args []Type) Type { return Type{Type: args[0].Type, Nullable: true} }
+func orNull(args []types.Type) types.Type { return types.Type{Type: args[0].Type, Nullable: true} }
 
-func aMean(args []Type) Type {
+func aMean(args []types.Type) types.Type {
 	if args[0].Kind == vec.Int {
 		return aFloat(args)
 	}
@@ -54,12 +59,12 @@ func aMean(args []Type) Type {
 }
 
 // aSpread is nullable because a single number has no variance.
-func aSpread(args []Type) Type { return Type{Type: aMean(args).Type, Nullable: true} }
+func aSpread(args []types.Type) types.Type { return types.Type{Type: aMean(args).Type, Nullable: true} }
 
 // aList is a list of the first argument. With a second argument its elements are pairs.
-func aList(args []Type) Type {
+func aList(args []types.Type) types.Type {
 	if len(args) > 1 || args[0].Kind == vec.List {
-		return Type{Type: vec.ListOf(vec.Any)}
+		return types.Type{Type: vec.ListOf(vec.Any)}
 	}
-	return Type{Type: vec.ListOf(args[0].Kind)}
+	return types.Type{Type: vec.ListOf(args[0].Kind)}
 }

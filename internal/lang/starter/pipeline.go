@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/humanize"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
 )
 
 const (
@@ -54,8 +54,8 @@ func isPlain(name string) bool {
 
 // reference returns the name by which a pipeline file refers to the field.
 func (f *Field) reference() string {
-	if dataflow.IsProperty(f.Name) {
-		return dataflow.DataPrefix + f.Name
+	if catalog.IsProperty(f.Name) {
+		return catalog.DataPrefix + f.Name
 	}
 	return f.Name
 }

@@ -1,45 +1,11 @@
 package aggregate
 
 import (
-	"time"
-
 	"github.com/tridentd/tridentd/internal/op/keyedwindow"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/window"
 )
-
-// Windows describes the windows of an aggregate. A nil *Windows stands for an aggregate without windows.
-type Windows struct {
-	Shape     window.Windows // must be valid
-	Retention time.Duration  // how long the rows of a closed window are kept
-}
-
-// Keyed reports whether the boundaries depend on the rows of each key, as those of sessions and count windows do. An
-// operator maintains such windows and takes one delta for each row.
-func (w *Windows) Keyed() bool { return w != nil && w.Shape.Kind() != window.OfTime }
-
-// ByEventTime reports whether the watermark closes the windows. Only then can a row be late.
-func (w *Windows) ByEventTime() bool {
-	return w != nil && w.Shape.Kind() != window.OfCount && !w.Shape.BatchTime()
-}
-
-// Simple reports whether the windows tumble in UTC event time, so that window.Start finds the only window of a row.
-// Other tumbling and sliding windows need a window.Layout.
-func (w *Windows) Simple() bool {
-	return w.ByEventTime() && !w.Keyed() && w.Shape.Slide() == 0 && w.Shape.ZoneName() == ""
-}
-
-// Fixed returns the stored description of tumbling or sliding windows, and nil for all others.
-func (w *Windows) Fixed() *state.Window {
-	if w == nil || w.Keyed() {
-		return nil
-	}
-	return &state.Window{
-		Size: w.Shape.Size(), Offset: w.Shape.OffsetNanos(), Retention: int64(w.Retention),
-		Slide: w.Shape.Slide(), Zone: w.Shape.ZoneName(), ByBatch: w.Shape.BatchTime(),
-	}
-}
 
 // LateRows says what a session operator does with late rows.
 type LateRows uint8
@@ -57,7 +23,7 @@ type Persistent struct {
 	keyedwindow.Aggregate
 	State       string         // the name of the state that holds the results
 	Key, Values []state.Column // Key excludes the columns of the window
-	Windows     *Windows
+	Windows     *plan.Windows
 
 	// These are copied to the fields of plan.State with the same names. Keyed windows are never mergeable.
 	Zero        func() []byte

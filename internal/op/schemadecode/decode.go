@@ -11,7 +11,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/connect/schema"
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/format/schemacodec"
 	"github.com/tridentd/tridentd/internal/format/schemaid"
 	"github.com/tridentd/tridentd/internal/op/vecop"
@@ -26,7 +26,7 @@ type Schemas struct {
 	Container bool                      // the header of each chunk is the Avro schema of its records
 }
 
-// decoder implements dataflow.Decoder.
+// decoder implements catalog.Decoder.
 type decoder struct {
 	schemas Schemas
 	targets []schemacodec.Target
@@ -42,7 +42,7 @@ type schemaReader struct {
 }
 
 // NewDecoder returns a decoder of the given fields for one task.
-func (s Schemas) NewDecoder(fields []dataflow.Target, mem *vec.Arena) dataflow.Decoder {
+func (s Schemas) NewDecoder(fields []catalog.Target, mem *vec.Arena) catalog.Decoder {
 	d := &decoder{schemas: s, mem: mem, readers: map[string]schemaReader{}}
 	for _, f := range fields {
 		d.targets = append(d.targets, schemacodec.Target{Name: f.Name, Col: f.Column})

@@ -53,14 +53,6 @@ func Install(e *plan.Exchange, ttl time.Duration, clock plan.Clock) *plan.State 
 	return kept
 }
 
-// Text describes a TTL. It is part of plan text.
-func Text(ttl time.Duration, clock plan.Clock) string {
-	if clock == plan.ClockBatch {
-		return "ttl " + ttl.String() + " of batch time"
-	}
-	return "ttl " + ttl.String() + " of event time"
-}
-
 // LatestTimes holds the latest event time of each group of a task, by the groups' numbers.
 type LatestTimes []int64
 

@@ -6,7 +6,8 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/op/keyedwindow"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -17,7 +18,7 @@ import (
 // combiner adds the rows up at the end of the block.
 type combineStep struct {
 	arguments
-	to *dataflow.Aggregate
+	to *rel.Aggregate
 	c  *combiner
 
 	key     []byte
@@ -28,7 +29,7 @@ type combineStep struct {
 
 	times  *vec.Column   // event times of the records; nil unless windows or a TTL go by them
 	fixed  *state.Window // nil without tumbling or sliding windows
-	simple bool          // see aggregate.Windows.Simple
+	simple bool          // see plan.Windows.Simple
 	layout window.Layout
 	starts []int64 // the window of each row in sel
 	panes  panes
@@ -39,21 +40,20 @@ type combineStep struct {
 	wire        []byte
 }
 
-func (t *task) newCombine(d *dataflow.Combine) *combineStep {
-	a := d.To
-	s := &combineStep{arguments: t.newArguments(d.Site, d.Keys, a.Values), to: a}
+func newCombine(at site, d *stages.Step, a *rel.Aggregate) *combineStep {
+	t, s := at.t, &combineStep{arguments: newArguments(at, d.Input, a.Values), to: a}
 	s.fixed, s.simple = a.Windows.Fixed(), a.Windows.Simple()
-	s.c = collectorOf(t, a, func() *combiner { return newCombiner(t, a) })
+	s.c = collectorOf(t, a, func() *combiner { return newCombiner(t, d.To, a) })
 	s.c.paths = append(s.c.paths, s)
 	if a.Windows.ByEventTime() || s.c.expires {
-		s.times = t.times()
+		s.times = t.times
 	}
 	if s.fixed != nil {
 		s.layout = s.fixed.Layout()
 	}
-	s.late.branches = t.newBranches(d.Late)
-	if d.SendLate != nil {
-		s.lateColumns = s.f.carried(d.SendLate)
+	s.late.branches = t.newBranches(d.Next, at.f)
+	if d.LateInput != nil {
+		s.lateColumns = s.f.carried(d.To.Late, d.LateInput)
 	}
 	return s
 }

@@ -7,62 +7,48 @@ import (
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
-	"github.com/tridentd/tridentd/internal/compile/expr"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
 )
 
 // arguments evaluates the arguments of aggregate functions on one path.
 type arguments struct {
 	site
-	values    []dataflow.Value
+	values    []rel.Value
 	keys      []*vec.Column
 	args, bys []argument    // the first and second argument of each function
+	all       []*vec.Column // the columns of all arguments, function by function
+	untyped   []int         // the functions that need numbers and get untyped values
 	stored    []*vec.Column // the keys, and the arguments that the functions may copy
 }
 
 // argument is one argument of an aggregate function.
 type argument struct {
-	program *expr.Program // nil if column belongs to the frame
-	column  *vec.Column   // nil if the function has no such argument
+	program *scalar.Program // nil if column belongs to the frame
+	column  *vec.Column     // nil if the function has no such argument
 }
 
-func (t *task) newArguments(d dataflow.Site, keys []int, values []dataflow.Value) arguments {
-	s := arguments{site: t.site(d), values: values}
-	s.keys = s.f.columns(keys)
+func newArguments(at site, in *rel.Input, values []rel.Value) arguments {
+	s := arguments{site: at, values: values, keys: at.f.columns(in.Key)}
 	s.stored = slices.Clone(s.keys)
 	for i, v := range values {
-		s.args = append(s.args, s.newArgument(d.Scope, v.Call, 0, v.Arg))
-		s.bys = append(s.bys, s.newArgument(d.Scope, v.Call, 1, v.By))
-		if len(v.Call.Args) > 0 && !v.Call.Fn.Hashes {
-			s.stored = append(s.stored, s.args[i].column, s.bys[i].column)
+		var both [2]argument
+		for n, x := range in.Args[i] {
+			if x.Op == scalar.Column { // read in place
+				both[n].column = at.f.column(x.Column)
+			} else {
+				both[n] = argument{at.f.compile(x), new(vec.Column)}
+			}
+			if s.all = append(s.all, both[n].column); !v.Call().Hashes {
+				s.stored = append(s.stored, both[n].column)
+			}
+		}
+		s.args, s.bys = append(s.args, both[0]), append(s.bys, both[1])
+		if v.Arg == vec.Any && v.Call().Takes[0] == aggfunc.Number {
+			s.untyped = append(s.untyped, i)
 		}
 	}
 	return s
-}
-
-// argumentColumns lists the arguments of all functions.
-func (s *arguments) argumentColumns() (all []*vec.Column) {
-	for i, v := range s.values {
-		all = append(all, []*vec.Column{s.args[i].column, s.bys[i].column}[:len(v.Call.Args)]...)
-	}
-	return all
-}
-
-// newArgument returns argument n of a call, as values of the given kind. A plain field of that kind is read in place.
-func (s *arguments) newArgument(scope *expr.Scope, call *expr.Aggregate, n int, kind vec.Kind) argument {
-	if n >= len(call.Args) {
-		return argument{}
-	}
-	x := call.Args[n]
-	if name, ok := x.Name(); ok {
-		if field, ok := scope.Lookup(name); ok && field.Type.Kind == kind {
-			return argument{column: s.f.rows.Cols[field.Index]}
-		}
-	}
-	if kind == vec.Any {
-		return argument{compiled(expr.Compile(x, scope)), new(vec.Column)}
-	}
-	return argument{compiled(expr.CompileAs(x, scope, call.Fn.Name+"()", vec.Type{Kind: kind})), new(vec.Column)}
 }
 
 // evalArguments computes the arguments of all functions and returns the rows for which they are valid.
@@ -74,10 +60,8 @@ func (s *arguments) evalArguments(sel []int32) []int32 {
 			}
 		}
 	}
-	for i := range s.args {
-		if v := &s.values[i]; v.Arg == vec.Any && v.Call.Fn.Takes[0] == aggfunc.Number {
-			sel = s.onlyNumbers(sel, s.args[i].column, v.Text)
-		}
+	for _, i := range s.untyped {
+		sel = s.onlyNumbers(sel, s.args[i].column, s.values[i].Text)
 	}
 	return s.withinRowLimit(sel, s.stored)
 }

@@ -6,7 +6,6 @@ import (
 	"math"
 
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
 	"github.com/tridentd/tridentd/internal/op/asof"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -15,19 +14,19 @@ import (
 // asOfStep rejects the rows whose version cannot be determined, and sends the others.
 type asOfStep struct {
 	*changeStep
-	lookup *dataflow.StateLookup
+	keep   int64          // the length of the table's history
 	oldest int64          // the earliest time whose versions are still kept
 	mark   plan.Watermark // rows before it are late for the windows downstream
 	kept   []int32
 }
 
 func (s *asOfStep) begin(tc *plan.TaskContext) {
-	l, keep := s.lookup, int64(s.lookup.In.(*dataflow.Latest).History)
+	l, keep := s.out.to, s.keep
 	s.oldest, s.mark = math.MaxInt64, plan.NoWatermark
-	for _, i := range l.State.TimeSources {
+	for _, i := range l.TimeSources {
 		s.oldest = min(s.oldest, max(tc.Watermarks[i], math.MinInt64+keep)-keep)
 	}
-	if l.Next.Time >= 0 {
+	if l.Next.Timed {
 		s.mark = tc.Watermark(l.AllTimeSources)
 	}
 }
@@ -58,13 +57,13 @@ func (s *asOfStep) run(sel []int32) []int32 {
 // asOfStage looks up the version for each row that asof.Wait releases.
 type asOfStage struct {
 	*lookupStage
+	table          States
 	history, nodes state.Reader
 }
 
 // Begin implements plan.StageTask.
 func (s *asOfStage) Begin(tc *plan.TaskContext) error {
-	table := s.lookup.In.Base().State
-	s.history, s.nodes = tc.State(table.Auxiliary.Name), tc.State(table.Index.Name)
+	s.history, s.nodes = tc.State(s.table.Auxiliary.Name), tc.State(s.table.Index.Name)
 	return s.stage.Begin(tc)
 }
 

@@ -7,7 +7,8 @@ import (
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/op/aggregate"
 	"github.com/tridentd/tridentd/internal/op/join"
 	"github.com/tridentd/tridentd/internal/op/updating"
@@ -40,9 +41,9 @@ func (s *stage) notify(key, delta []byte) ([]byte, error) {
 
 // appendTracked appends the key under which a retractor stores an identity. Unlike the Index of the producer, it does
 // not change when other streams are added to the pipeline.
-func appendTracked(dst []byte, r *dataflow.Retractor, identity []byte) []byte {
+func appendTracked(dst []byte, r *stages.Retractor, identity []byte) []byte {
 	index, n := binary.Uvarint(identity)
-	position := slices.IndexFunc(r.Producers, func(p *dataflow.Exchange) bool { return p.Index == int(index) })
+	position := slices.IndexFunc(r.Producers, func(p *stages.Operator) bool { return p.Index == int(index) })
 	var buf [64]byte
 	return value.AppendKeyBytes(dst, append(binary.AppendUvarint(buf[:0], uint64(position)), identity[n:]...))
 }
@@ -59,7 +60,7 @@ func (t *task) identity(updates bool, record int32) []byte {
 // identity, and otherwise as inserts.
 type changeSender struct {
 	t     *task
-	to    *dataflow.Exchange
+	to    *stages.Operator
 	paths int
 	// rows are those of the current block. The data of a row is its identity with its length, followed by the row.
 	rows   rowList
@@ -69,7 +70,7 @@ type changeSender struct {
 }
 
 // newPath returns the task's sender to an operator, and the number of a new path to it.
-func (t *task) newPath(to *dataflow.Exchange) (_ *changeSender, path int) {
+func (t *task) newPath(to *stages.Operator) (_ *changeSender, path int) {
 	s := collectorOf(t, to, func() *changeSender { return &changeSender{t: t, to: to} })
 	s.paths++
 	return s, s.paths - 1
@@ -127,13 +128,10 @@ func (s *changeSender) insert(out *plan.Deltas, key []byte) error {
 }
 
 // retractionsFirst reports whether an operator turns changes into events without consolidating them by a key.
-func retractionsFirst(x *dataflow.Exchange) bool { return isEvents(x) && len(x.Key) == 0 }
+func retractionsFirst(x *stages.Operator) bool { return isEvents(x) && len(x.Key) == 0 }
 
-func isEvents(x *dataflow.Exchange) bool {
-	if x.Next == nil {
-		return false
-	}
-	_, events := x.Next.After.(*dataflow.Events)
+func isEvents(x *stages.Operator) bool {
+	_, events := x.Node.(*rel.Events)
 	return events
 }
 
@@ -143,16 +141,15 @@ type retractingStep struct {
 	out              *changeSender
 	path             int
 	updates, stamped bool
-	columns          []*vec.Column // of all arguments
-	times            *vec.Column   // nil unless a TTL goes by event time
+	times            *vec.Column // nil unless a TTL goes by event time
 }
 
-func (t *task) newRetracting(d *dataflow.Combine) *retractingStep {
-	s := &retractingStep{arguments: t.newArguments(d.Site, d.Keys, d.To.Values), updates: d.Updating}
-	s.out, s.path = t.newPath(&d.To.Exchange)
-	s.columns, s.stamped = s.argumentColumns(), d.To.Retraction().Stamped()
-	if d.To.State.TTL.ByEventTime() {
-		s.times = t.times()
+func newRetracting(at site, d *stages.Step, a *rel.Aggregate) *retractingStep {
+	s := &retractingStep{
+		arguments: newArguments(at, d.Input, a.Values), updates: d.Rows.Updating(), stamped: retracting(d.To, a).Stamped(),
+	}
+	if s.out, s.path = at.t.newPath(d.To); a.State.TTL.ByEventTime() {
+		s.times = at.t.times
 	}
 	return s
 }
@@ -170,7 +167,7 @@ func (s *retractingStep) run(sel []int32) []int32 {
 			}
 			l.data = aggregate.AppendStamp(l.data, s.t.tc.Batch, at)
 		}
-		l.data = vec.AppendRow(l.data, s.columns, int(i))
+		l.data = vec.AppendRow(l.data, s.all, int(i))
 		l.add(s.f.offsets[i], s.path)
 	}
 	return nil
@@ -180,7 +177,7 @@ func (s *retractingStep) run(sel []int32) []int32 {
 // head, followed by its sort values and its carried fields.
 type changeStep struct {
 	site
-	send          *dataflow.Send
+	updating      bool
 	out           *changeSender
 	path          int
 	keys, columns []*vec.Column
@@ -190,29 +187,29 @@ type changeStep struct {
 }
 
 // takesChanges reports whether a shuffler is fed by changeSteps.
-func takesChanges(op dataflow.Shuffler) bool {
-	if j, ok := op.(*dataflow.Join); ok {
+func takesChanges(op rel.Operator) bool {
+	if j, ok := op.(*rel.Join); ok {
 		return j.Unbounded
 	}
-	return !op.Shuffled().Forwards()
+	return !rel.Forwards(op)
 }
 
-func (t *task) newChange(d *dataflow.Send) step {
-	s := &changeStep{site: t.site(d.Site), send: d}
-	s.out, s.path = t.newPath(d.To.Base())
-	s.keys, s.columns = s.f.columns(d.Keys), append(s.f.columns(d.Order), s.f.carried(d)...)
-	switch to := d.To.(type) {
-	case *dataflow.StateLookup:
-		return &asOfStep{changeStep: s, lookup: to}
-	case *dataflow.Join:
-		s.head = t.joinHead(to, byte(d.Side))
-	case *dataflow.TopN:
-		if to.Retractor == nil {
+func newChange(at site, d *stages.Step) step {
+	s, in := &changeStep{site: at, updating: d.Rows.Updating()}, d.Input
+	s.out, s.path = at.t.newPath(d.To)
+	s.keys, s.columns = at.f.columns(in.Key), append(at.f.columns(in.Order), at.f.carried(d.To, in)...)
+	switch to := d.Node.(type) {
+	case *rel.StateLookup:
+		return &asOfStep{changeStep: s, keep: int64(to.In.(*rel.Latest).History)}
+	case *rel.Join:
+		s.head = at.t.joinHead(d.To, byte(in.Side))
+	case *rel.TopN:
+		if d.To.Retractor == nil {
 			return newTopStep(s, to)
 		}
-	case *dataflow.Over:
-		return t.newOver(s, to)
-	case *dataflow.Events:
+	case *rel.Over:
+		return newOver(s, d, to)
+	case *rel.Events:
 		s.needed = s.keys[:to.NeedsKey]
 	default:
 	}
@@ -221,13 +218,13 @@ func (t *task) newChange(d *dataflow.Send) step {
 
 // joinHead returns the changeStep.head of a join: the side and, with a TTL, the stamp. A row that is older than the
 // watermark counts as of the watermark.
-func (t *task) joinHead(j *dataflow.Join, side byte) func([]byte, int32) []byte {
+func (t *task) joinHead(j *stages.Operator, side byte) func([]byte, int32) []byte {
 	switch ttl := j.State.TTL; {
 	case ttl == nil:
 		return func(dst []byte, _ int32) []byte { return append(dst, side) }
 	case ttl.ByEventTime():
 		return func(dst []byte, record int32) []byte {
-			at := max(t.times().Int[record], int64(t.tc.Watermark(j.State.TimeSources)))
+			at := max(t.times.Int[record], int64(t.tc.Watermark(j.TimeSources)))
 			return join.AppendStamp(append(dst, side), at)
 		}
 	}
@@ -247,7 +244,7 @@ func (s *changeStep) run(sel []int32) []int32 {
 			continue
 		}
 		l.keys = s.out.appendKey(l.keys, s.keys, int(i))
-		l.data = enc.AppendBytes(l.data, s.t.identity(s.send.Updating, s.f.records[i]))
+		l.data = enc.AppendBytes(l.data, s.t.identity(s.updating, s.f.records[i]))
 		if s.head != nil {
 			l.data = s.head(l.data, s.f.records[i])
 		}

@@ -8,7 +8,8 @@ import (
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/op/accum"
 	"github.com/tridentd/tridentd/internal/op/ttl"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -18,7 +19,8 @@ import (
 // the rows of one record in the order of their paths.
 type combiner struct {
 	t       *task
-	to      *dataflow.Aggregate
+	x       *stages.Operator
+	to      *rel.Aggregate // x.Node
 	paths   []*combineStep
 	expires bool // rows of the state expire by event time
 
@@ -35,13 +37,13 @@ type combiner struct {
 	cells  []byte
 }
 
-func newCombiner(t *task, a *dataflow.Aggregate) *combiner {
-	c := &combiner{t: t, to: a, expires: a.State != nil && a.State.TTL.ByEventTime()}
+func newCombiner(t *task, x *stages.Operator, a *rel.Aggregate) *combiner {
+	c := &combiner{t: t, x: x, to: a, expires: a.State != nil && a.State.TTL.ByEventTime()}
 	if a.Windows.Keyed() {
 		c.list = new(rowList)
 	}
 	for _, v := range a.Values {
-		c.accums = append(c.accums, accum.NewGrouped(v.Function(), v.Arg, v.By))
+		c.accums = append(c.accums, accum.NewGrouped(v.Call(), v.Arg, v.By))
 	}
 	c.initDistinct()
 	return c
@@ -63,7 +65,7 @@ func (c *combiner) begin(tc *plan.TaskContext) {
 	}
 	c.mark = plan.NoWatermark
 	if c.to.Windows.ByEventTime() {
-		c.mark = c.t.watermark(c.to.State)
+		c.mark = c.t.watermark(c.x)
 	}
 }
 
@@ -154,7 +156,7 @@ func (c *combiner) end() error {
 	if c.failed != nil {
 		return c.failed
 	}
-	deltas := c.t.tc.Out[c.to.Slot]
+	deltas := c.t.tc.Out[c.x.Slot]
 	if c.list != nil {
 		return c.endList(deltas)
 	}
@@ -195,10 +197,10 @@ func (c *combiner) endList(deltas *plan.Deltas) error {
 }
 
 // zeroCells returns the cells of a group that no row has reached.
-func zeroCells(values []dataflow.Value) []byte {
+func zeroCells(values []rel.Value) []byte {
 	var cells []byte
 	for _, v := range values {
-		a := accum.NewGrouped(v.Function(), v.Arg, v.By)
+		a := accum.NewGrouped(v.Call(), v.Arg, v.By)
 		a.Grow(1)
 		cells = a.Append(cells, 0)
 	}

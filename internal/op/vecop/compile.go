@@ -1,13 +1,14 @@
 package vecop
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/tridentd/tridentd/agg"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
-	"github.com/tridentd/tridentd/internal/compile/expr"
+	"github.com/tridentd/tridentd/internal/base/types"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/op/aggregate"
 	"github.com/tridentd/tridentd/internal/op/asof"
 	"github.com/tridentd/tridentd/internal/op/join"
@@ -16,70 +17,69 @@ import (
 	"github.com/tridentd/tridentd/internal/op/updating"
 	"github.com/tridentd/tridentd/internal/op/upsert"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Compile returns a new plan with the sources, exchanges, sinks, static tables and queries of a finished graph. The
-// front end adds the name, the text, the definition and the settings.
-func Compile(g *dataflow.Graph) *plan.Plan {
-	c := compiler{isTransient: g.IsTransient, memoryLimit: g.MemoryLimit}
+// Compile returns a new physical plan with the sources, exchanges, sinks, static tables and queries of a relational one.
+// The front end adds the name, the text, the definition and the settings.
+func Compile(logical *rel.Plan, names *catalog.Catalog) *plan.Plan {
+	g, c := stages.Cut(logical), compiler{catalog: names, tables: logical.Tables}
 	p := &plan.Plan{Exchanges: c.exchanges(g)}
 	p.Derive = func(states []string) *plan.Plan { return c.derive(g, states) }
 	for _, s := range g.Sources {
-		src := s.Connector
-		src.NewTask = func() plan.Task { return c.newTask(s.Stage) }
-		src.Parallel, src.Fields = s.Stage.Parallel, fieldsOf(&s.Format, s.Stage.Root.Columns)
+		src := names.Sources[s.Scan.Source].Connector
+		src.NewTask = func() plan.Task { return c.newTask(s) }
+		src.Parallel, src.Fields = s.Parallel, fieldsOf(c.format(s.Scan), s.Scan.Columns)
 		p.Sources = append(p.Sources, &src)
 	}
-	for _, s := range g.Sinks {
-		p.Sinks = append(p.Sinks, &s)
+	for _, s := range names.Sinks {
+		p.Sinks = append(p.Sinks, new(s.Connector))
 	}
-	for _, t := range g.Tables {
-		static := t.Connector
-		static.Fields = fieldsOf(&t.Format, t.Columns)
-		static.Build = func(parts []plan.StaticPart) (any, error) { return buildTable(t, parts) }
+	for _, t := range logical.Tables {
+		static, format := names.Tables[t.Name].Connector, names.Tables[t.Name].Format
+		static.Fields = fieldsOf(format, t.Columns)
+		static.Build = func(parts []plan.StaticPart) (any, error) { return buildTable(t, format, parts) }
 		p.Statics = append(p.Statics, &static)
 	}
-	for _, q := range g.Queries {
-		p.Queries = append(p.Queries, compiler{isTransient: g.IsTransient, inQuery: true}.query(q))
+	for i, q := range logical.Queries {
+		p.Queries = append(p.Queries, c.query(q, g.Queries[i]))
 	}
+	slices.SortFunc(p.Queries, func(a, b *plan.Query) int { return strings.Compare(a.Name, b.Name) })
 	if correction, applies := numberKeys(g); applies {
 		p.Correct(correction)
 	}
-	if anyStage(g, expands) {
+	if slices.ContainsFunc(g.Sources, expands) ||
+		slices.ContainsFunc(g.Operators, func(x *stages.Operator) bool { return x.Next != nil && expands(x.Next) }) {
 		p.Correct(plan.Correction{Name: "record-limits", Since: txstate.SemanticsStableDigests})
 	}
-	if anyStage(g, func(s *dataflow.Stage) bool { return s.KeepsMembers }) {
-		p.Correct(plan.Correction{Name: "kept-members", Since: txstate.SemanticsStableDigests})
-	}
-	slices.SortFunc(p.Queries, func(a, b *plan.Query) int { return strings.Compare(a.Name, b.Name) })
 	return p
-}
-
-// anyStage reports whether f is true for a stage of g.
-func anyStage(g *dataflow.Graph, f func(*dataflow.Stage) bool) bool {
-	return slices.ContainsFunc(g.Sources, func(s *dataflow.Source) bool { return f(s.Stage) }) ||
-		slices.ContainsFunc(g.Operators, func(op dataflow.Operator) bool {
-			return op.Base().Next != nil && f(op.Base().Next)
-		})
 }
 
 // compiler holds what all tasks of a pipeline, or of a query, share.
 type compiler struct {
-	isTransient func(error) bool // may be nil
-	inQuery     bool
-	memoryLimit int64                      // 0 for none
-	needs       func(dataflow.Branch) bool // selects the branches that run; nil for all
+	catalog   *catalog.Catalog
+	tables    []*rel.Table
+	arguments *catalog.Format         // of a query; nil in a pipeline
+	needs     func(*stages.Step) bool // selects the steps that run; nil for all
 }
 
-func (c compiler) exchanges(g *dataflow.Graph) []*plan.Exchange {
+// format returns the format of the records that a scan reads.
+func (c compiler) format(s *rel.Scan) *catalog.Format {
+	if c.arguments != nil {
+		return c.arguments
+	}
+	return c.catalog.Sources[s.Source].Format
+}
+
+func (c compiler) exchanges(g *stages.Graph) []*plan.Exchange {
 	var all []*plan.Exchange
-	for _, op := range g.Operators {
-		x := op.Base()
-		if r := x.Retractor; r != nil {
-			all = append(all, updating.NewRetractor(x.Name+plan.InputsSuffix, r.Schema, x.Slot, retractionsFirst(x)))
+	for _, x := range g.Operators {
+		states := StatesOf(x)
+		if x.Retractor != nil {
+			all = append(all, updating.NewRetractor(x.Name+plan.InputsSuffix, states.Retractor, x.Slot, retractionsFirst(x)))
 		}
-		all = append(all, c.exchangesOf(op)...)
+		all = append(all, c.exchangesOf(x, states)...)
 		e := all[len(all)-1]
 		if x.Next != nil && x.Next.Parallel > 0 && (e.Parallel == 0 || x.Next.Parallel < e.Parallel) {
 			e.Parallel = x.Next.Parallel
@@ -89,130 +89,177 @@ func (c compiler) exchanges(g *dataflow.Graph) []*plan.Exchange {
 }
 
 // exchangesOf builds the exchanges of an operator, with the tasks of the stage after it.
-func (c compiler) exchangesOf(op dataflow.Operator) []*plan.Exchange {
-	e := plan.NewExchange(op.Base().Name, nil)
-	switch op := op.(type) {
-	case *dataflow.Aggregate:
-		if e = c.aggregateExchange(op); op.FiltersDistinct() {
-			return []*plan.Exchange{distinctExchange(op), e}
+func (c compiler) exchangesOf(x *stages.Operator, states States) []*plan.Exchange {
+	e, rows := plan.NewExchange(x.Name, nil), states.Rows
+	switch op := x.Node.(type) {
+	case *rel.Aggregate:
+		if e = c.aggregateExchange(x, op); x.FiltersDistinct {
+			return []*plan.Exchange{distinctExchange(x, op, states), e}
 		}
-	case *dataflow.Latest:
-		if e = plan.Table(op.Name, op.State.Schema); op.Next != nil {
-			e.State.Emit = op.Emits(plan.EmitUpdates)
-			e.Next = func() plan.StageTask {
-				return latestStage{c.newStage(&op.Exchange, firstColumns(len(op.Key)+len(op.Values)))}
-			}
-		}
-		if expire(e, op.State); op.History > 0 {
-			asof.InstallHistory(e, op.History).TimeSources = op.State.TimeSources
-		}
-		if op.Captured {
-			capture(e)
-		}
-	case *dataflow.Join:
-		c.join(e, op)
-	case *dataflow.TopN:
-		topn.Install(e, op.State.Schema, topn.Operator{N: op.Rows, Descending: op.Descending, AppendOnly: op.Retractor == nil})
+	case *rel.Latest:
+		e = c.latestExchange(x, op, rows)
+	case *rel.Join:
+		c.join(e, x, op, rows)
+	case *rel.TopN:
+		topn.Install(e, rows, topn.Operator{N: op.Rows, Descending: op.Order.Descending, AppendOnly: x.Retractor == nil})
 		e.Next = func() plan.StageTask {
-			return &topStage{shuffleStage: c.newShuffleStage(op), sortValues: len(op.Descending)}
+			return &topStage{shuffleStage: c.newShuffleStage(x), sortValues: len(op.Order.Descending)}
 		}
-	case *dataflow.Over:
-		c.over(e, op)
-	case *dataflow.Dedup:
-		return c.dedupExchanges(op)
-	case *dataflow.Events:
-		if op.State != nil {
-			upsert.Install(e, op.State.Schema, *op.Upserts())
-		}
-		e.Next = func() plan.StageTask {
-			s := &eventsStage{shuffleStage: c.newShuffleStage(op), keyed: len(op.Key) > 0}
-			s.showsRows = true
-			return s
-		}
-	case *dataflow.StateLookup:
+	case *rel.Over:
+		c.over(e, x, op, rows)
+	case *rel.Dedup:
+		return c.dedupExchanges(x, op, rows)
+	case *rel.Events:
+		c.events(e, x, rows)
+	case *rel.StateLookup:
 		if op.AsOf() {
-			asof.InstallWait(e, op.State.Schema).TimeSources = op.State.TimeSources
-			e.Next = func() plan.StageTask { return &asOfStage{lookupStage: c.newLookupStage(op)} }
+			table := StatesOf(x.In)
+			asof.InstallWait(e, rows).TimeSources = x.TimeSources
+			e.Next = func() plan.StageTask { return &asOfStage{lookupStage: c.newLookupStage(x, op), table: table} }
 			break
 		}
-		e.InOrder, e.Reads = true, op.In.Base().State.Name
-		e.Next = func() plan.StageTask { return c.newLookupStage(op) }
-	case *dataflow.Sort:
+		e.InOrder, e.Reads = true, x.In.State.Name
+		e.Next = func() plan.StageTask { return c.newLookupStage(x, op) }
+	case *rel.Sort:
 		e.Next = func() plan.StageTask {
-			return &forwardStage{shuffleStage: c.newShuffleStage(op), descending: op.Descending}
+			return &forwardStage{shuffleStage: c.newShuffleStage(x), descending: op.Order.Descending}
 		}
-	case *dataflow.Limit:
-		e.Next = func() plan.StageTask { return &forwardStage{shuffleStage: c.newShuffleStage(op), limit: op.Rows} }
-	case *dataflow.Repartition:
-		e.Next = func() plan.StageTask { return &forwardStage{shuffleStage: c.newShuffleStage(op)} }
-	case *dataflow.LateRows:
+	case *rel.Limit:
+		e.Next = func() plan.StageTask { return &forwardStage{shuffleStage: c.newShuffleStage(x), limit: op.Rows} }
+	case *rel.Repartition:
+		e.Next = func() plan.StageTask { return &forwardStage{shuffleStage: c.newShuffleStage(x)} }
+	case *rel.LateRows:
 		panic("vecop: the late rows of " + op.Name + " have no exchange of their own")
 	}
 	return []*plan.Exchange{e}
 }
 
-// expire makes the rows of an exchange expire if their state has a TTL.
-func expire(e *plan.Exchange, s *dataflow.State) {
-	if s.TTL != nil {
-		ttl.Install(e, s.TTL.After, s.TTL.Clock).TimeSources = s.TimeSources
+// expire makes the rows of an exchange expire if the operator's state has a TTL.
+func expire(e *plan.Exchange, x *stages.Operator) {
+	if t := x.State.TTL; t != nil {
+		ttl.Install(e, t.After, t.Clock).TimeSources = x.TimeSources
 	}
 }
 
-func (c compiler) join(e *plan.Exchange, j *dataflow.Join) {
+// withDeletes adds to emit what the followers of an operator need.
+func withDeletes(x *stages.Operator, emit plan.Emit) plan.Emit {
+	if len(x.Followers) > 0 {
+		emit |= plan.EmitDeletes
+	}
+	return emit
+}
+
+func (c compiler) latestExchange(x *stages.Operator, l *rel.Latest, rows state.Schema) *plan.Exchange {
+	e := plan.Table(x.Name, rows)
+	if x.Next != nil {
+		e.State.Emit = withDeletes(x, plan.EmitUpdates)
+		e.Next = func() plan.StageTask { return latestStage{c.newStage(x)} }
+	}
+	if expire(e, x); l.History > 0 {
+		asof.InstallHistory(e, l.History).TimeSources = x.TimeSources
+	}
+	if l.Captured {
+		capture(e)
+	}
+	return e
+}
+
+func (c compiler) events(e *plan.Exchange, x *stages.Operator, rows state.Schema) {
+	if x.State != nil {
+		upsert.Install(e, rows, upsert.Operator{
+			Windows: slices.ContainsFunc(x.Retractor.Producers, func(p *stages.Operator) bool {
+				a, ok := p.Node.(*rel.Aggregate)
+				return ok && a.Windows != nil
+			}),
+			AppendOnly: slices.ContainsFunc(x.Entries, func(s *stages.Step) bool { return !s.Rows.Updating() }),
+		})
+	}
+	e.Next = func() plan.StageTask {
+		s := &eventsStage{shuffleStage: c.newShuffleStage(x), keyed: len(x.Key) > 0}
+		s.showsRows = true
+		return s
+	}
+}
+
+// appendsOnly reports whether a join is unbounded and never removes a row or a pair.
+func appendsOnly(x *stages.Operator, j *rel.Join) bool {
+	return j.Unbounded && j.Pairs && !x.Next.Updating() && j.State.TTL == nil
+}
+
+func (c compiler) join(e *plan.Exchange, x *stages.Operator, j *rel.Join, rows state.Schema) {
 	switch {
-	case j.Appends():
-		join.InstallAppendOnly(e, j.State.Schema)
-		e.Next = func() plan.StageTask { return c.newPairStage(j) }
+	case appendsOnly(x, j):
+		join.InstallAppendOnly(e, rows)
+		e.Next = func() plan.StageTask { return c.newPairStage(x) }
 	case j.Unbounded:
 		op, clock := join.Unbounded{Pairs: j.Pairs, Outer: j.Outer, Semi: j.Semi}, plan.ClockEvent
 		if t := j.State.TTL; t != nil {
 			op.TTL, clock = int64(t.After), t.Clock
 		}
-		rows := join.InstallUnbounded(e, j.State.Schema, op, func() bool { return len(j.Followers) > 0 })
-		rows.Clock, rows.TimeSources = clock, j.State.TimeSources
-		e.Next = func() plan.StageTask { return &unboundedJoinStage{shuffleStage: c.newShuffleStage(j)} }
+		kept := join.InstallUnbounded(e, rows, op, func() bool { return len(x.Followers) > 0 })
+		kept.Clock, kept.TimeSources = clock, x.TimeSources
+		e.Next = func() plan.StageTask { return &unboundedJoinStage{shuffleStage: c.newShuffleStage(x)} }
 	case j.Interval():
-		op := join.Interval{Within: int64(j.Within), Between: j.Between, Window: j.Window, Pairs: j.Pairs, Alone: j.Outer}
-		join.InstallInterval(e, j.State.Schema, op).TimeSources = j.State.TimeSources
-		e.Next = func() plan.StageTask { return c.newPairStage(j) }
+		op := join.Interval{Within: int64(j.Within), Pairs: j.Pairs, Alone: j.Outer}
+		if b := j.Between; b != nil {
+			op.Between = &join.Bounds{Lower: int64(b[0]), Upper: int64(b[1])}
+		}
+		if j.Window != nil {
+			op.Window = &j.Window.Shape
+		}
+		join.InstallInterval(e, rows, op).TimeSources = x.TimeSources
+		e.Next = func() plan.StageTask { return c.newPairStage(x) }
 	default:
-		e.Next = func() plan.StageTask { return &batchJoinStage{shuffleStage: c.newShuffleStage(j), join: j} }
+		e.Next = func() plan.StageTask { return &batchJoinStage{shuffleStage: c.newShuffleStage(x), join: j} }
 	}
 }
 
-func (c compiler) aggregateExchange(a *dataflow.Aggregate) *plan.Exchange {
+// persistent describes the state of an aggregate that has one.
+func persistent(x *stages.Operator, a *rel.Aggregate) aggregate.Persistent {
+	emit := withDeletes(x, a.Emit)
+	if a.Windows != nil && len(x.Followers) > 0 { // they forget the rows of closed windows
+		emit |= plan.EmitCloses
+	}
+	return aggregate.Persistent{
+		State: a.State.Name, Key: types.StateColumns(a.Key), Values: a.ValueColumns(), Windows: a.Windows,
+		Emit: emit, TimeSources: x.TimeSources, Step: a.WindowLabel,
+	}
+}
+
+// retracting describes an aggregate that retracts.
+func retracting(x *stages.Operator, a *rel.Aggregate) aggregate.Retracting {
+	d := aggregate.Retracting{Functions: rel.Calls(a.Values), Emit: withDeletes(x, a.Emit)}
+	if t := a.State.TTL; t != nil {
+		d.TTL, d.Clock = int64(t.After), t.Clock
+	}
+	return d
+}
+
+func (c compiler) aggregateExchange(x *stages.Operator, a *rel.Aggregate) *plan.Exchange {
 	merge := agg.Merger(a.ValueColumns())
 	e := plan.NewExchange(a.Name, merge)
 	if a.State != nil {
-		d := a.Aggregation()
-		d.Merge, d.Lists, d.Mergeable, d.Appends = merge, a.HasLists(), a.Mergeable(), a.Appends()
-		if !a.Retracts() {
+		d := persistent(x, a)
+		d.Merge, d.Lists, d.Mergeable, d.Appends = merge, a.HasLists(), a.Mergeable(), a.HasLists() && a.Blind
+		if !x.Retracts {
 			d.Zero = func() []byte { return zeroCells(a.Values) }
 		}
 		if a.Late != nil {
 			d.Late = func() aggregate.LateRows { return aggregate.ForwardLate }
 		}
-		if e = d.Exchange(a.Name); a.Retracts() {
-			a.Retraction().Install(e).TimeSources = a.State.TimeSources
+		if e = d.Exchange(a.Name); x.Retracts {
+			retracting(x, a).Install(e).TimeSources = x.TimeSources
 		} else {
-			e.Rows().Derived = a.FiltersDistinct()
-			expire(e, a.State)
+			e.Rows().Derived = x.FiltersDistinct
+			expire(e, x)
 		}
 	}
 	switch {
-	case a.Late != nil:
-		e.Parallel = a.Late.Next.Parallel
-		e.Next = func() plan.StageTask { return c.newSessionStage(a) }
-	case a.Next != nil:
-		e.Next = func() plan.StageTask { return c.newAggregateStage(a) }
+	case x.Late != nil:
+		e.Parallel = x.Late.Next.Parallel
+		e.Next = func() plan.StageTask { return c.newSessionStage(x, a) }
+	case x.Next != nil:
+		e.Next = func() plan.StageTask { return c.newAggregateStage(x, a) }
 	}
 	return e
-}
-
-// compiled returns the program of an expression that has passed the type check.
-func compiled(p *expr.Program, err error) *expr.Program {
-	if err != nil {
-		panic(fmt.Sprintf("vecop: a checked expression does not compile: %v", err))
-	}
-	return p
 }

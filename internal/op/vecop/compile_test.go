@@ -6,9 +6,13 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
-	"github.com/tridentd/tridentd/internal/compile/expr"
+	"github.com/tridentd/tridentd/internal/base/aggfunc"
+	"github.com/tridentd/tridentd/internal/base/types"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/rules"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/operate/rerun"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
@@ -21,52 +25,44 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// totalsGraph builds, as a front end other than YAML would, the graph of
+// totalsPlan builds, as a front end other than YAML would, the plan of
 //
 //	SELECT customer, sum(amount) AS total FROM orders WHERE amount > 0 GROUP BY customer
 //
 // with a sink that takes the rows that each batch changes.
-func totalsGraph(t *testing.T) *dataflow.Graph {
-	t.Helper()
-	orders := dataflow.NewSource("orders", dataflow.Format{
-		Encoding: dataflow.JSON, Types: []dataflow.Field{dataflow.Declared("amount", vec.Int)},
+func totalsPlan() *plan.Plan {
+	column := func(id rel.ColumnID, name string, t types.Type) rel.Column {
+		return rel.Column{ID: id, Field: types.Field{Name: name, Type: t}}
+	}
+	customer, amount := column(1, "customer", types.Any), column(2, "amount", types.Int)
+	orders := &rel.Scan{Source: "orders", Columns: rel.SourceColumns{{Column: customer}, {Column: amount, Checked: true}}}
+
+	var b scalar.Builder
+	args := []*scalar.Expr{scalar.NewColumn(scalar.Source{}, amount.ID, amount.Type)}
+	zero := scalar.NewConstant(scalar.Source{}, types.Int.Type, value.IntOf(0))
+	where := &rel.Filter{Step: rel.Step{From: orders, Label: "where"}, Condition: b.Compare(scalar.Source{}, ">", args[0], zero)}
+
+	results := []rel.Column{column(3, "customer", types.Any), column(4, "total", types.Int)}
+	totals := &rel.Aggregate{
+		Exchange: rel.Exchange{
+			Name: "totals", Stream: "totals", State: &rel.State{Name: "totals"}, Key: []types.Field{customer.Field}, Results: results,
+			Inputs: []*rel.Input{{
+				Exit: rel.Exit{Step: rel.Step{From: where, Label: "select"}, Path: 1},
+				Key:  []rel.ColumnID{customer.ID}, Args: [][]*scalar.Expr{args},
+			}},
+		},
+		Values: []rel.Value{rel.NewValue(results[1].Field, aggfunc.Named("sum"), "", "sum(amount)", args)}, Emit: plan.EmitUpdates,
+	}
+	write := &rel.Write{Exit: rel.Exit{Step: rel.Step{From: totals, Label: "out"}, Path: 2}, Sink: "out", Fields: results}
+
+	flow := rel.Flow{Sources: []*rel.Scan{orders}, Operators: []rel.Operator{totals}, Outputs: []rel.Output{write}}
+	return Compile(rules.Optimize(&rel.Plan{Flow: flow}), &catalog.Catalog{
+		Sources: map[string]*catalog.Source{"orders": {
+			Format:    &catalog.Format{Encoding: catalog.JSON, Types: []types.Field{amount.Field}},
+			Connector: plan.Source{ID: "orders", OnBad: plan.Skip},
+		}},
+		Sinks: []*catalog.Sink{{Connector: plan.Sink{Name: "out"}}},
 	})
-	orders.Connector = plan.Source{ID: "orders", OnBad: plan.Skip}
-	totals := &dataflow.Aggregate{
-		Exchange: dataflow.Exchange{Name: "totals", Stream: "totals", State: &dataflow.State{Name: "totals"}},
-		Emit:     plan.EmitUpdates,
-	}
-	g := &dataflow.Graph{Sources: []*dataflow.Source{orders}, Sinks: []plan.Sink{{Name: "out"}}}
-	g.Add(totals)
-
-	e := dataflow.NewEnv(orders.Stage)
-	where := must(expr.Parse("amount > 0"))
-	if _, errs := e.Check(where); len(errs) > 0 {
-		t.Fatal(errs)
-	}
-	call := must(expr.ParseAggregate("sum(amount)"))
-	sum, errs := e.CheckCall("total", "sum(amount)", call)
-	if len(errs) > 0 {
-		t.Fatal(errs)
-	}
-	customer, _ := e.Use("customer")
-	totals.Key, totals.Values = []dataflow.Field{{Name: "customer", Type: customer.Type}}, []dataflow.Value{sum}
-	totals.AddInput(orders.Stage)
-	orders.Stage.Branches = []dataflow.Branch{{
-		&dataflow.Filter{Site: e.Site("where", where), Condition: where},
-		&dataflow.Combine{Site: e.Site("select", call.Args...), To: totals, Keys: []int{customer.Index}},
-	}}
-
-	totals.Declare()
-	e = dataflow.NewEnv(totals.Next)
-	write := &dataflow.Write{Site: e.Site("out"), Names: []string{"customer", "total"}}
-	for _, name := range write.Names {
-		f, _ := e.Use(name)
-		write.Columns = append(write.Columns, f.Index)
-	}
-	totals.Next.Branches = []dataflow.Branch{{write}}
-	g.Finish()
-	return g
 }
 
 func records(values ...string) []batch.Record {
@@ -77,8 +73,8 @@ func records(values ...string) []batch.Record {
 	return all
 }
 
-func TestGraphRunsWithoutAFrontEnd(t *testing.T) {
-	p := Compile(totalsGraph(t))
+func TestPlanRunsWithoutAFrontEnd(t *testing.T) {
+	p := totalsPlan()
 	p.Name = "totals"
 	orders := must(rerun.ParsePartition(p, "orders"))
 	script := must(rerun.NewScript(p, t.Name(), nil, []rerun.Step{
@@ -110,7 +106,7 @@ func TestGraphRunsWithoutAFrontEnd(t *testing.T) {
 }
 
 func TestSourceTaskDoesNotAllocatePerRecord(t *testing.T) {
-	task := Compile(totalsGraph(t)).Sources[0].NewTask()
+	task := totalsPlan().Sources[0].NewTask()
 	chunk := &batch.Chunk{Records: slices.Repeat(records(`{"customer":"ann","amount":2}`), 2*BlockRows)}
 	deltas := new(plan.Deltas)
 	tc := &plan.TaskContext{Batch: &batch.Batch{Time: time.Unix(0, 0)}, Out: []*plan.Deltas{deltas}}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/format/schemaid"
 )
 
@@ -19,7 +19,7 @@ var errTombstone = batch.WithRemedy(fmt.Errorf("%w (a tombstone)", ErrNull),
 
 // decodeTagged retries a JSON record that d has refused with err, if the record starts with a schema ID. No JSON text
 // starts like an ID, so records without one pay nothing for this.
-func decodeTagged(d dataflow.Decoder, r *batch.Record, i int, err error) error {
+func decodeTagged(d catalog.Decoder, r *batch.Record, i int, err error) error {
 	j, isJSON := d.(*jsonDecoder)
 	doc, tagged := schemaid.Trim(r.Value)
 	if !isJSON || !tagged {
@@ -28,7 +28,7 @@ func decodeTagged(d dataflow.Decoder, r *batch.Record, i int, err error) error {
 	return j.Decode(&batch.Record{Value: doc}, i)
 }
 
-func newDecoder(f *dataflow.Format, fields []dataflow.Target, mem *vec.Arena) dataflow.Decoder {
+func newDecoder(f *catalog.Format, fields []catalog.Target, mem *vec.Arena) catalog.Decoder {
 	for _, field := range fields {
 		field.Column.TimeFormat = f.TimeFormat(field.Name)
 	}
@@ -36,13 +36,13 @@ func newDecoder(f *dataflow.Format, fields []dataflow.Target, mem *vec.Arena) da
 		return newChangeDecoder(f, fields, mem)
 	}
 	switch f.Encoding {
-	case dataflow.JSON:
+	case catalog.JSON:
 		return newJSONDecoder(fields, mem)
-	case dataflow.CSV:
+	case catalog.CSV:
 		return &csvDecoder{format: f, fields: fields}
-	case dataflow.String, dataflow.Bytes:
+	case catalog.String, catalog.Bytes:
 		return plainDecoder{}
-	case dataflow.BySchema:
+	case catalog.BySchema:
 		return f.Schema.NewDecoder(fields, mem)
 	}
 	panic(fmt.Sprintf("vecop: unknown encoding %d", f.Encoding))

@@ -8,7 +8,9 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/format/debezium"
 	"github.com/tridentd/tridentd/internal/op/cdc"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -25,11 +27,11 @@ type changeDecoder struct {
 	taken  []int32          // the rows that have been decoded
 }
 
-func newChangeDecoder(f *dataflow.Format, fields []dataflow.Target, mem *vec.Arena) *changeDecoder {
+func newChangeDecoder(f *catalog.Format, fields []catalog.Target, mem *vec.Arena) *changeDecoder {
 	d := new(changeDecoder)
 	var wanted []debezium.Column
 	for _, t := range fields {
-		if t.Name == dataflow.OpField {
+		if t.Name == catalog.OpField {
 			d.op = t.Column
 			continue
 		}
@@ -104,7 +106,7 @@ func (in *recordInput) decodeChanges(d *changeDecoder, records []batch.Record) (
 			t.tc.Filtered++
 		}
 	}
-	if t.stage.Time >= 0 {
+	if t.times != nil {
 		return in.checkTimes(t.sel), nil
 	}
 	return t.sel, nil
@@ -113,7 +115,7 @@ func (in *recordInput) decodeChanges(d *changeDecoder, records []batch.Record) (
 // captureStep sends the change events of a source to a table: see cdc.Capture.
 type captureStep struct {
 	site
-	to           *dataflow.Latest
+	to           *stages.Operator
 	keys, values []*vec.Column
 
 	before   vec.Column // converts a value of an old key
@@ -122,13 +124,11 @@ type captureStep struct {
 	err      error // the batch is too large
 }
 
-func (t *task) newCapture(d *dataflow.Upsert) *captureStep {
-	return collectorOf(t, d.To, func() *captureStep {
-		s := &captureStep{site: t.site(d.Site), to: d.To}
-		s.values = s.f.columns(d.Columns)
-		for _, k := range d.To.Key {
-			f, _ := d.Scope.Lookup(k.Name)
-			s.keys = append(s.keys, s.f.rows.Cols[f.Index])
+func newCapture(at site, d *stages.Step) *captureStep {
+	return collectorOf(at.t, d.To, func() *captureStep {
+		s := &captureStep{site: at, to: d.To, values: at.f.columns(d.Input.Fields)}
+		for _, k := range d.Input.KeyExprs { // the front end allows only plain columns
+			s.keys = append(s.keys, at.f.column(k.Column))
 		}
 		return s
 	})
@@ -153,7 +153,7 @@ func (s *captureStep) take(d *changeDecoder) {
 			if e.Op == debezium.OpTombstone { // the record's key is not the table's; the delete has done the work
 				s.t.tc.Filtered++
 			} else {
-				s.reject(i, "the key "+s.to.KeyTexts[null]+" is null")
+				s.reject(i, "the key "+s.to.Node.(*rel.Latest).KeyTexts[null]+" is null")
 			}
 			continue
 		}

@@ -10,15 +10,15 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/format/csvscan"
 	"github.com/tridentd/tridentd/txstate"
 )
 
 // csvDecoder decodes the needed columns of CSV records.
 type csvDecoder struct {
-	format *dataflow.Format
-	fields []dataflow.Target
+	format *catalog.Format
+	fields []catalog.Target
 	task   *task // nil for a static table
 
 	at      []int // the column of each field in the header line; negative if an optional one is missing
@@ -64,7 +64,7 @@ func (d *csvDecoder) droppedBySink(columns []string) error {
 	}
 	known := csvscan.NewHeader(d.format.Header)
 	if d.format.Header == nil {
-		known = csvscan.NewHeader(dataflow.Names(d.task.stage.Root.Columns))
+		known = csvscan.NewHeader(d.task.stage.Scan.Columns.Names())
 	}
 	unknown := slices.DeleteFunc(slices.Clone(columns), func(name string) bool {
 		return strings.TrimSpace(name) == "" || known.Find(name) != csvscan.Missing

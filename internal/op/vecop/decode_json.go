@@ -12,7 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/timefmt"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/format/jsonscan"
 )
 
@@ -21,7 +21,7 @@ type jsonDecoder struct {
 	object jsonObject
 	value  int // the index of the field "value"; -1 if it is not needed
 	mem    jsonMemory
-	fields []dataflow.Target
+	fields []catalog.Target
 }
 
 // jsonObject decodes the members of one object, into columns or as nested objects.
@@ -46,7 +46,7 @@ type flatMember struct {
 	col    *vec.Column
 }
 
-func newJSONDecoder(fields []dataflow.Target, mem *vec.Arena) *jsonDecoder {
+func newJSONDecoder(fields []catalog.Target, mem *vec.Arena) *jsonDecoder {
 	d := &jsonDecoder{value: -1, mem: jsonMemory{Arena: mem}, fields: fields}
 	for i, f := range fields {
 		d.object.want(strings.Split(f.Name, "."), f.Column)

@@ -4,14 +4,14 @@ import (
 	"fmt"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/format/schemaid"
 )
 
 // keyInput decodes the needed fields of record keys.
 type keyInput struct {
-	decoder dataflow.Decoder  // nil if no field is needed
-	fields  []dataflow.Target // named by their paths within the key
+	decoder catalog.Decoder  // nil if no field is needed
+	fields  []catalog.Target // named by their paths within the key
 	keys    schemaid.Keys
 }
 

@@ -5,9 +5,11 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/op/dedup"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
 )
 
 // A dedup takes two exchanges. The first brings the rows of each key to dedup.Operator. The second restores the order
@@ -22,7 +24,7 @@ func (s *sender) appendPosition(dst []byte, n int) []byte {
 	if f := s.t.feeder; f != nil {
 		stage, task = 1+f.exchange.Slot, s.t.tc.Shard
 	}
-	for _, part := range [...]int{stage, task, slices.Index(s.to.Inputs, s.t.stage), n} {
+	for _, part := range [...]int{stage, task, slices.Index(s.to.Feeders, s.t.stage), n} {
 		dst = binary.BigEndian.AppendUint32(dst, uint32(part))
 	}
 	return dst
@@ -32,7 +34,7 @@ func (s *sender) appendPosition(dst []byte, n int) []byte {
 func (s *sender) dedupDelta(n int, row []byte) []byte {
 	_, row, _, _ = nextDelta(row)
 	var at int64
-	if s.to.Next.Time >= 0 {
+	if s.to.Next.Timed {
 		rest, _ := new(recordRef).read(row)
 		at, _ = binary.Varint(rest)
 	}
@@ -40,21 +42,21 @@ func (s *sender) dedupDelta(n int, row []byte) []byte {
 	return s.delta
 }
 
-func (c compiler) dedupExchanges(d *dataflow.Dedup) []*plan.Exchange {
+func (c compiler) dedupExchanges(x *stages.Operator, d *rel.Dedup, rows state.Schema) []*plan.Exchange {
 	op := dedup.Operator{Last: d.Last}
 	if ttl := d.State.TTL; ttl != nil {
 		op.TTL, op.Clock = int64(ttl.After), ttl.Clock
 	}
 	keys, ordered := plan.NewExchange(d.Name+".keys", nil), plan.NewExchange(d.Name, nil)
-	dedup.Install(keys, d.State.Schema, op).TimeSources = d.State.TimeSources
-	keys.Next = func() plan.StageTask { return &reorderStage{to: d} }
-	ordered.Next = func() plan.StageTask { return dedupStage{c.newShuffleStage(d)} }
+	dedup.Install(keys, rows, op).TimeSources = x.TimeSources
+	keys.Next = func() plan.StageTask { return &reorderStage{to: x} }
+	ordered.Next = func() plan.StageTask { return dedupStage{c.newShuffleStage(x)} }
 	return []*plan.Exchange{keys, ordered}
 }
 
 // reorderStage sends the rows that pass to the second exchange. Its delta is the key with its length, and the row.
 type reorderStage struct {
-	to    *dataflow.Dedup
+	to    *stages.Operator
 	out   *plan.Deltas
 	shard int
 	delta []byte

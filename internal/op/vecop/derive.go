@@ -5,15 +5,19 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // derive implements plan.Plan.Derive. The exchanges keep their slots, and those that are not needed do nothing. That of a
 // stored aggregate has no state, so it passes the rows that it is given to the next stage.
-func (c compiler) derive(g *dataflow.Graph, states []string) *plan.Plan {
+func (c compiler) derive(g *stages.Graph, states []string) *plan.Plan {
 	d, ok := g.Derive(states)
-	if !ok {
+	covered := 0
+	for _, x := range d.Computed {
+		covered += len(StatesOf(x).All())
+	}
+	if !ok || covered != len(states) { // every state must belong to a computed aggregate
 		return nil
 	}
 	c.needs = d.Needs
@@ -34,7 +38,7 @@ func (c compiler) derive(g *dataflow.Graph, states []string) *plan.Plan {
 
 // storedRows is the task of a source whose records are the stored rows of an aggregate.
 type storedRows struct {
-	of  *dataflow.Aggregate
+	of  *stages.Operator
 	out *plan.Deltas
 }
 

@@ -10,12 +10,13 @@ import (
 	"github.com/tridentd/tridentd/internal/base/keytable"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/op/aggregate"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// This file holds count_distinct of append-only rows: see dataflow.Aggregate.FiltersDistinct.
+// This file holds count_distinct of append-only rows: see stages.Operator.FiltersDistinct.
 
 // distinctValues collects the values that a task has for all count_distinct functions of an aggregate.
 type distinctValues struct {
@@ -33,9 +34,9 @@ type distinctValues struct {
 }
 
 // distinctPositions returns the positions of the count_distinct functions among those of an aggregate.
-func distinctPositions(a *dataflow.Aggregate) (positions []int) {
+func distinctPositions(a *rel.Aggregate) (positions []int) {
 	for i, v := range a.Values {
-		if v.CountsDistinct() {
+		if v.Call().OncePerValue {
 			positions = append(positions, i)
 		}
 	}
@@ -112,7 +113,7 @@ func (c *combiner) sendDistinct() error {
 			d.entry = append(d.entry, offset...)
 		}
 		d.entry = append(d.entry, d.set(n)...)
-		if err := c.t.tc.Out[c.to.Slot-1].Add(d.keys, d.entry); err != nil {
+		if err := c.t.tc.Out[c.x.Slot-1].Add(d.keys, d.entry); err != nil {
 			return tooLarge("aggregate of stream "+c.to.Stream, err)
 		}
 	}
@@ -120,30 +121,30 @@ func (c *combiner) sendDistinct() error {
 }
 
 // distinctExchange builds the exchange that lets each value pass once.
-func distinctExchange(a *dataflow.Aggregate) *plan.Exchange {
+func distinctExchange(x *stages.Operator, a *rel.Aggregate, states States) *plan.Exchange {
 	e := plan.NewExchange(a.Name+plan.SeenSuffix, aggregate.MergeFunctionSets)
 	keyColumns, positions := len(a.Key), distinctPositions(a)
-	if s := a.State; s != nil {
-		keyColumns = len(s.Schema.Key)
-		e.Merge, e.State = nil, &plan.State{Schema: s.Auxiliary, TimeSources: s.TimeSources}
+	if a.State != nil {
+		keyColumns = len(states.Rows.Key)
+		e.Merge, e.State = nil, &plan.State{Schema: states.Auxiliary, TimeSources: x.TimeSources}
 		if !a.Windows.ByEventTime() {
 			e.State.Clock = plan.ClockBatch
 		}
-		e.Operator = func() plan.Operator { return &aggregate.Seen{Functions: len(positions), Window: s.Schema.Window} }
+		e.Operator = func() plan.Operator { return &aggregate.Seen{Functions: len(positions), Window: states.Rows.Window} }
 	}
 	zeros := make([][]byte, len(a.Values))
 	for i := range a.Values {
 		zeros[i] = zeroCells(a.Values[i : i+1])
 	}
 	e.Next = func() plan.StageTask {
-		return &distinctStage{to: a, keyColumns: keyColumns, positions: positions, zeros: zeros, counts: make([]int64, len(zeros))}
+		return &distinctStage{to: x, keyColumns: keyColumns, positions: positions, zeros: zeros, counts: make([]int64, len(zeros))}
 	}
 	return e
 }
 
 // distinctStage counts the new values of each group, and sends the counts to the aggregate.
 type distinctStage struct {
-	to         *dataflow.Aggregate
+	to         *stages.Operator
 	keyColumns int      // of a group, with those of its window
 	positions  []int    // see distinctPositions
 	zeros      [][]byte // by function: the cell that adds nothing

@@ -1,4 +1,4 @@
-// Package vecop runs a dataflow graph on columns. Compile turns the graph into a plan.Plan.
+// Package vecop runs a relational plan on columns. Compile turns its stages into a plan.Plan.
 //
 // A task decodes the fields in use into columns, BlockRows records at a time (task.go, input.go). It runs the steps
 // of all its branches over a selection of the block's rows (steps.go). The last step of a branch passes the rows to a

@@ -10,14 +10,14 @@ import (
 	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
-	"github.com/tridentd/tridentd/internal/compile/expr"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/sink"
 )
 
 // envelope computes the topic, the timestamp and the headers of a sink's records.
 type envelope struct {
-	decl             *dataflow.Envelope
+	decl             *rel.Write
 	topic, timestamp *computed // nil if not set
 	headers          []*computed
 	all              []*computed
@@ -31,17 +31,21 @@ const maxTopics = 4096
 
 // computed is an expression and its values for the current block.
 type computed struct {
-	program *expr.Program
+	program *scalar.Program
 	values  vec.Column
 }
 
-func newEnvelope(d *dataflow.Envelope, scope *expr.Scope) *envelope {
+// newEnvelope returns nil if the records keep all defaults.
+func newEnvelope(d *rel.Write, f *frame) *envelope {
+	if d.Topic == nil && d.Timestamp == nil && len(d.Headers) == 0 {
+		return nil
+	}
 	e := &envelope{decl: d, topics: map[string]string{}}
-	compile := func(x *expr.Expr) *computed {
+	compile := func(x *scalar.Expr) *computed {
 		if x == nil {
 			return nil
 		}
-		c := &computed{program: compiled(expr.Compile(x, scope))}
+		c := &computed{program: f.compile(x)}
 		e.all = append(e.all, c)
 		return c
 	}

@@ -6,8 +6,8 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
-	"github.com/tridentd/tridentd/internal/compile/expr"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
 )
 
 // MaxFlatMapRows is how many rows one flat_map step may make of one record, including the rows that earlier steps made.
@@ -17,11 +17,10 @@ const tooManyRows = "flat_map makes more than 1,000,000 rows of one record"
 
 type flatMapStep struct {
 	site
-	list    *expr.Program
-	next    *frame
-	carried [][2]*vec.Column // the columns that are copied to the next frame: from, into
-	typ     vec.Type         // of the element
-	into    *vec.Column
+	list *scalar.Program
+	next *frame
+	typ  vec.Type // of the element
+	into *vec.Column
 
 	lists    vec.Column
 	kept     []int32 // the rows that have elements
@@ -31,15 +30,9 @@ type flatMapStep struct {
 	entries  vec.Arena // the elements that are made of the members of objects
 }
 
-func (t *task) newFlatMap(d *dataflow.FlatMap) *flatMapStep {
-	s := &flatMapStep{site: t.site(d.Site), list: compiled(expr.Compile(d.List, d.Scope)), next: t.frame(d.Next)}
-	s.typ, s.into = d.Next.Columns[d.Into].Type.Type, s.next.rows.Cols[d.Into]
-	for i, c := range d.Next.Columns {
-		if c.Origin == dataflow.FromParent && c.Used {
-			s.carried = append(s.carried, [2]*vec.Column{s.f.rows.Cols[c.Parent], s.next.rows.Cols[i]})
-		}
-	}
-	return s
+func newFlatMap(at site, u *rel.Unnest) *flatMapStep {
+	next := newFrame(at.f)
+	return &flatMapStep{site: at, list: at.f.compile(u.List), next: next, typ: u.Element.Type.Type, into: next.define(u.Element.ID)}
 }
 
 func (s *flatMapStep) run(sel []int32) []int32 {
@@ -57,7 +50,7 @@ func (s *flatMapStep) run(sel []int32) []int32 {
 		next.records = append(next.records, s.f.records[r])
 		next.offsets = append(next.offsets, s.f.offsets[r])
 	}
-	for _, c := range s.carried {
+	for _, c := range next.inherited {
 		c[1].Share(c[0], s.rows)
 	}
 	s.all = vec.Iota(s.all, n)

@@ -9,7 +9,9 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -19,10 +21,11 @@ const decodeStep = "decode"
 // recordInput fills the root frame of a source stage's task from records.
 type recordInput struct {
 	t          *task
-	decoder    dataflow.Decoder
-	mem        vec.Arena         // values that cannot point into the record
-	fields     []dataflow.Target // decoded from the value
-	properties []dataflow.Target
+	format     *catalog.Format
+	decoder    catalog.Decoder
+	mem        vec.Arena        // values that cannot point into the record
+	fields     []catalog.Target // decoded from the value
+	properties []catalog.Target
 	key        keyInput
 	time       *setStep // computes the event time; nil if that is a field
 
@@ -36,18 +39,20 @@ type recordInput struct {
 
 // newRecordInput returns the input of a task whose branches have been created.
 func newRecordInput(t *task) *recordInput {
-	format := &t.stage.Source.Format
-	in := &recordInput{t: t, tombstones: len(t.tombstones) > 0 && !format.Plain(), skipTombstones: format.SkipTombstones}
-	for i, c := range t.stage.Root.Columns {
-		target := dataflow.Target{Name: dataflow.DataName(c.Name), Type: c.Type.Type, Column: t.root.rows.Cols[i]}
-		switch path, inKey := dataflow.KeyPath(c.Name); {
-		case !c.Needed():
-		case c.Origin == dataflow.FromRecord && inKey:
+	format, scan := t.format(t.stage.Scan), t.stage.Scan
+	in := &recordInput{t: t, format: format, tombstones: len(t.tombstones) > 0 && !format.Plain(), skipTombstones: format.SkipTombstones}
+	for _, c := range scan.Columns {
+		if !c.Needed() {
+			continue
+		}
+		target := catalog.Target{Name: catalog.DataName(c.Name), Type: c.Type.Type, Column: t.root.column(c.ID)}
+		switch path, inKey := catalog.KeyPath(c.Name); {
+		case c.Origin == rel.FromRecord && inKey:
 			target.Name = path
 			in.key.fields = append(in.key.fields, target)
-		case c.Origin == dataflow.FromRecord:
+		case c.Origin == rel.FromRecord:
 			in.properties = append(in.properties, target)
-		case c.Origin == dataflow.FromValue:
+		case c.Origin == rel.FromValue:
 			in.fields = append(in.fields, target)
 		}
 	}
@@ -55,8 +60,8 @@ func newRecordInput(t *task) *recordInput {
 	if len(in.key.fields) > 0 {
 		in.key.decoder = newDecoder(format.Key, in.key.fields, &in.mem)
 	}
-	if d := t.stage.Source.Time; d != nil {
-		in.time = t.newSet(d)
+	if scan.TimeExpr != nil {
+		in.time = newSet(site{t, t.root, plan.EventTimeStep}, []*scalar.Expr{scan.TimeExpr}, t.times)
 	}
 	if csv, ok := in.decoder.(*csvDecoder); ok {
 		csv.task = t
@@ -88,7 +93,7 @@ func (in *recordInput) decode(records []batch.Record) ([]int32, error) {
 	t := in.t
 	in.mem.Reset()
 	in.decoder.Reset()
-	for _, targets := range [...][]dataflow.Target{in.properties, in.key.fields, in.fields} {
+	for _, targets := range [...][]catalog.Target{in.properties, in.key.fields, in.fields} {
 		for _, f := range targets {
 			f.Column.Reset(f.Type, len(records))
 		}
@@ -114,7 +119,7 @@ func (in *recordInput) decode(records []batch.Record) ([]int32, error) {
 		}
 	}
 	t.sel = sel
-	if t.stage.Time >= 0 {
+	if t.times != nil {
 		sel = in.checkTimes(sel)
 	}
 	return sel, nil
@@ -161,7 +166,7 @@ func (in *recordInput) checkTimes(sel []int32) []int32 {
 	if in.time != nil && len(sel) > 0 {
 		sel = in.time.run(sel)
 	}
-	c, limit := t.times(), t.tc.FutureLimit()
+	c, limit := t.times, t.tc.FutureLimit()
 	kept := sel[:0]
 	for _, i := range sel {
 		switch ns := c.Int[i]; {
@@ -185,7 +190,7 @@ func (in *recordInput) timeName() string {
 	if in.time != nil {
 		return "the value of time.expr"
 	}
-	return "field " + in.t.stage.Root.Columns[in.t.stage.Time].Name
+	return "field " + in.t.stage.Scan.Columns.Find(in.t.stage.Scan.Time).Name
 }
 
 func (in *recordInput) setProperties(rec *batch.Record, i int) error {
@@ -231,7 +236,7 @@ func setProperty(name string, c *vec.Column, i int, r *batch.Record, p *batch.Pa
 		}
 		setBytes(c, i, b)
 	default:
-		header, ok := dataflow.HeaderOf(name)
+		header, ok := catalog.HeaderOf(name)
 		if !ok {
 			panic("vecop: no property " + name)
 		}

@@ -2,9 +2,10 @@ package vecop
 
 import (
 	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -59,15 +60,15 @@ func (t *task) appendKeyAs(dst []byte, c *vec.Column, i int, as vec.Type) []byte
 }
 
 // matchedKey returns the key columns that the rows sent to an operator are matched with.
-func matchedKey(op dataflow.Shuffler) []dataflow.Field {
-	if l, ok := op.(*dataflow.StateLookup); ok {
+func matchedKey(op rel.Operator) []types.Field {
+	if l, ok := op.(*rel.StateLookup); ok {
 		return l.LookupKey()
 	}
 	return op.Base().Key
 }
 
 // keyColumnType returns the type of column n of a key. If the operator declares none, it is that of the column c itself.
-func keyColumnType(key []dataflow.Field, n int, c *vec.Column) vec.Type {
+func keyColumnType(key []types.Field, n int, c *vec.Column) vec.Type {
 	if n < len(key) {
 		return key[n].Type.Type
 	}

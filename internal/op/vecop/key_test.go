@@ -5,10 +5,11 @@ import (
 	"iter"
 	"testing"
 
+	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
-	"github.com/tridentd/tridentd/internal/compile/expr"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -16,12 +17,12 @@ import (
 
 func TestOldBatchesKeepTwoKeysForEqualNumbers(t *testing.T) {
 	var c vec.Column
-	c.Reset(expr.Any.Type, 0)
+	c.Reset(types.Any.Type, 0)
 	c.AppendAny(value.IntOf(2))
 	c.AppendAny(value.FloatOf(2))
 	for semantics, want := range map[txstate.Semantics]bool{txstate.SemanticsInitial: false, 0: true} {
 		task := &task{tc: &plan.TaskContext{Semantics: semantics}}
-		for _, as := range []expr.Type{expr.Any, expr.Int, expr.Float, expr.Decimal} {
+		for _, as := range []types.Type{types.Any, types.Int, types.Float, types.Decimal} {
 			if got := bytes.Equal(task.appendKeyAs(nil, &c, 0, as.Type), task.appendKeyAs(nil, &c, 1, as.Type)); got != want {
 				t.Errorf("semantics %d, as %s: equal keys is %t", semantics, as, got)
 			}
@@ -41,8 +42,8 @@ func (s oneKey) Keys(string) iter.Seq2[[]byte, error] {
 }
 
 func TestOnlyStoredWholeFloatsNeedAMigration(t *testing.T) {
-	x := dataflow.Exchange{Key: []dataflow.Field{{Name: "k", Type: expr.Any}}, State: &dataflow.State{Name: "s"}}
-	correction, _ := numberKeys(&dataflow.Graph{Operators: []dataflow.Operator{&dataflow.Latest{Exchange: x}}})
+	x := rel.Exchange{Key: []types.Field{{Name: "k", Type: types.Any}}, State: &rel.State{Name: "s"}}
+	correction, _ := numberKeys(stages.Cut(&rel.Plan{Flow: rel.Flow{Operators: []rel.Operator{&rel.Latest{Exchange: x}}}}))
 	for i, key := range []value.Value{value.FloatOf(2), value.IntOf(2), value.FloatOf(2.5), value.StringOf("2.0")} {
 		if states, err := correction.Affects(oneKey{key}); err != nil || (len(states) == 1) != (i == 0) {
 			t.Errorf("the %s %s affects %v, %v", key.Kind(), key, states, err)

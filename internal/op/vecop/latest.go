@@ -7,16 +7,17 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/keytable"
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
-	"github.com/tridentd/tridentd/internal/compile/expr"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/op/ttl"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// latestRows keeps one task's last row of each key for a dataflow.Latest.
+// latestRows keeps one task's last row of each key for a rel.Latest.
 type latestRows struct {
-	to      *dataflow.Latest
+	to      *stages.Operator
 	paths   int
 	expires bool // rows of the state expire by event time
 
@@ -66,13 +67,13 @@ func (l *latestRows) end() error {
 // upsertStep passes the rows of one path to latestRows.
 type upsertStep struct {
 	site
-	upsert *dataflow.Upsert
-	out    *latestRows
-	path   int
+	table *rel.Latest
+	out   *latestRows
+	path  int
 
-	keyPrograms []*expr.Program
+	keyPrograms []*scalar.Program
 	keys        []vec.Column
-	remove      *expr.Program // nil for none
+	remove      *scalar.Program // nil for none
 	values      []*vec.Column
 	times       *vec.Column // event times of the records; nil unless a TTL or a history goes by them
 
@@ -81,24 +82,20 @@ type upsertStep struct {
 	stored     []*vec.Column // the keys and the values
 }
 
-func (t *task) newUpsert(d *dataflow.Upsert) *upsertStep {
-	to := d.To
-	out := collectorOf(t, to, func() *latestRows { return &latestRows{to: to, expires: to.State.TTL.ByEventTime()} })
-	s := &upsertStep{site: t.site(d.Site), upsert: d, out: out, path: out.paths, keys: make([]vec.Column, len(to.Key))}
+func newUpsert(at site, d *stages.Step, to *rel.Latest) *upsertStep {
+	t := at.t
+	out := collectorOf(t, to, func() *latestRows { return &latestRows{to: d.To, expires: to.State.TTL.ByEventTime()} })
+	s := &upsertStep{site: at, table: to, out: out, path: out.paths, keys: make([]vec.Column, len(to.Key))}
 	out.paths++
-	s.values = s.f.columns(d.Columns)
+	s.values, s.remove = s.f.columns(d.Input.Fields), s.f.compile(d.Input.Remove)
 	s.stored = slices.Clone(s.values)
-	for k, x := range to.KeyExprs {
-		s.stored = append(s.stored, &s.keys[k])
-		s.keyPrograms = append(s.keyPrograms, compiled(expr.Compile(x, d.Scope)))
-	}
-	if to.Remove != nil {
-		s.remove = compiled(expr.CompileFilter(to.Remove, d.Scope))
+	for k, x := range d.Input.KeyExprs {
+		s.stored, s.keyPrograms = append(s.stored, &s.keys[k]), append(s.keyPrograms, s.f.compile(x))
 	}
 	if out.expires || to.History > 0 {
-		s.times = t.times()
+		s.times = t.times
 	}
-	if d.Tombstones {
+	if to.Tombstones {
 		t.tombstones = append(t.tombstones, s)
 	}
 	return s
@@ -115,7 +112,7 @@ func (s *upsertStep) run(sel []int32) []int32 {
 			removed = removed[1:]
 		}
 		record := s.f.records[i]
-		remove := len(removed) > 0 && removed[0] == i || s.upsert.Tombstones && s.t.records[record].Value == nil
+		remove := len(removed) > 0 && removed[0] == i || s.table.Tombstones && s.t.records[record].Value == nil
 		at := int64(txstate.NoTime)
 		if s.times != nil {
 			at = s.times.Int[record]
@@ -127,7 +124,7 @@ func (s *upsertStep) run(sel []int32) []int32 {
 
 // delete takes records without a value.
 func (s *upsertStep) delete(sel []int32) {
-	if !s.upsert.KeyWithoutValue {
+	if !s.table.KeyWithoutValue {
 		for _, i := range sel {
 			s.reject(i, "the value is null, and the key of the row to remove is a field of it")
 		}
@@ -145,7 +142,7 @@ func (s *upsertStep) withKeys(sel []int32) []int32 {
 		kept := sel[:0:0]
 		for _, i := range s.eval(p, sel, c) {
 			if c.IsNull(int(i)) {
-				s.reject(i, "the key "+s.upsert.To.KeyTexts[k]+" is null")
+				s.reject(i, "the key "+s.table.KeyTexts[k]+" is null")
 				continue
 			}
 			kept = append(kept, i)
@@ -159,7 +156,7 @@ func (s *upsertStep) withKeys(sel []int32) []int32 {
 func (s *upsertStep) put(i int32, remove bool, at int64) {
 	s.key = s.key[:0]
 	for k := range s.keys {
-		s.key = s.t.appendKeyAs(s.key, &s.keys[k], int(i), s.upsert.To.Key[k].Type.Type)
+		s.key = s.t.appendKeyAs(s.key, &s.keys[k], int(i), s.table.Key[k].Type.Type)
 	}
 	s.delta = append(s.delta[:0], plan.TableRemoves)
 	if !remove {
@@ -167,7 +164,7 @@ func (s *upsertStep) put(i int32, remove bool, at int64) {
 		s.delta = vec.AppendRow(s.delta, s.values, int(i))
 	}
 	out, offset := s.out, s.f.offsets[i]
-	if l := &out.versions; out.to.History > 0 {
+	if l := &out.versions; s.table.History > 0 {
 		if rec := &s.t.records[s.f.records[i]]; at == txstate.NoTime { // a tombstone
 			at, s.delta = min(max(rec.Timestamp, 0), math.MaxInt64/int64(time.Millisecond))*int64(time.Millisecond), s.delta[:0]
 		}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/stages"
 )
 
 // This file limits the output of steps that expand records. No limit depends on how records are grouped into blocks.
@@ -68,16 +68,14 @@ func exceedsRowLimit(sel []int32, columns []*vec.Column) bool {
 	return room < 0
 }
 
-// rowLimitStep applies maxRecordRows to the rows for a dataflow.Send.
+// rowLimitStep applies maxRecordRows to the rows for a rel.Shuffler.
 type rowLimitStep struct {
 	site
 	columns []*vec.Column
 }
 
-func (t *task) newRowLimit(d *dataflow.Send) *rowLimitStep {
-	s := &rowLimitStep{site: t.site(d.Site)}
-	s.columns = slices.Concat(s.f.columns(d.Keys), s.f.columns(d.Order), s.f.carried(d))
-	return s
+func newRowLimit(at site, d *stages.Step) *rowLimitStep {
+	return &rowLimitStep{at, slices.Concat(at.f.columns(d.Input.Key), at.f.columns(d.Input.Order), at.f.carried(d.To, d.Input))}
 }
 
 func (s *rowLimitStep) run(sel []int32) []int32 { return s.withinRowLimit(sel, s.columns) }
@@ -106,8 +104,8 @@ func (s *writeStep) wrote(record int32, size int) {
 	}
 	g.bytes, g.several = g.bytes+int64(size), g.several || r.Offset != g.first
 	limit := int64(defaultMaxGrowth)
-	if t.memoryLimit > 0 {
-		limit = t.memoryLimit / 4
+	if t.catalog.MemoryLimit > 0 {
+		limit = t.catalog.MemoryLimit / 4
 	}
 	if g.several && g.bytes > limit && t.unusable == nil {
 		t.unusable = tooLarge(s.label, fmt.Errorf("the steps enlarge the batch's output by more than %d MiB", limit>>20))

@@ -6,42 +6,43 @@ import (
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/op/over"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
 )
 
 // over builds the exchange of an OVER window.
-func (c compiler) over(e *plan.Exchange, o *dataflow.Over) {
+func (c compiler) over(e *plan.Exchange, x *stages.Operator, o *rel.Over, rows state.Schema) {
+	frame := over.Frame{Functions: rel.Calls(o.Values), Rows: o.Rows, Range: int64(o.Range)}
 	if o.ByEventTime() {
-		over.InstallTimed(e, o.State.Schema, o.Frame()).TimeSources = o.State.TimeSources
+		over.InstallTimed(e, rows, frame).TimeSources = x.TimeSources
 	} else {
-		over.InstallOrdered(e, o.State.Schema, o.Frame(), o.Descending)
+		over.InstallOrdered(e, rows, frame, o.Order.Descending)
 	}
-	leading := max(len(o.Descending), 1)
-	for _, v := range o.Values {
-		leading += len(v.Call.Args)
+	leading := max(len(o.Order.Descending), 1)
+	for _, f := range frame.Functions {
+		leading += f.Args
 	}
-	e.Next = func() plan.StageTask { return &overStage{shuffleStage: c.newShuffleStage(o), of: o, leading: leading} }
+	e.Next = func() plan.StageTask { return &overStage{shuffleStage: c.newShuffleStage(x), of: o, leading: leading} }
 }
 
 // overStep evaluates the arguments of an OVER window, and sends the rows that are not late.
 type overStep struct {
 	sender *changeStep
 	arguments
-	to    *dataflow.Over
 	times *vec.Column // nil unless the order is that of event time
 	mark  plan.Watermark
 	late  lateRows
 	kept  []int32
 }
 
-func (t *task) newOver(sender *changeStep, to *dataflow.Over) *overStep {
-	d := sender.send
-	s := &overStep{sender: sender, arguments: t.newArguments(d.Site, d.Keys, to.Values), to: to}
-	sender.columns = slices.Insert(sender.columns, len(d.Order), s.argumentColumns()...)
+func newOver(sender *changeStep, d *stages.Step, to *rel.Over) *overStep {
+	s := &overStep{sender: sender, arguments: newArguments(sender.site, d.Input, to.Values)}
+	sender.columns = slices.Insert(sender.columns, len(d.Input.Order), s.all...)
 	if to.ByEventTime() {
-		s.times, s.late.branches = t.times(), t.newBranches(d.Late)
+		s.times, s.late.branches = s.t.times, s.t.newBranches(d.Next, s.f)
 		sender.head = func(dst []byte, record int32) []byte {
 			return value.AppendBinary(dst, value.TimeOf(s.times.Int[record]))
 		}
@@ -50,7 +51,7 @@ func (t *task) newOver(sender *changeStep, to *dataflow.Over) *overStep {
 }
 
 func (s *overStep) begin(tc *plan.TaskContext) {
-	s.mark = s.t.watermark(s.to.State)
+	s.mark = s.t.watermark(s.sender.out.to)
 	beginAll(s.late.branches, tc)
 }
 
@@ -76,7 +77,7 @@ func (s *overStep) run(sel []int32) []int32 {
 // overStage decodes what over.Ordered and over.Timed emit.
 type overStage struct {
 	*shuffleStage
-	of      *dataflow.Over
+	of      *rel.Over
 	leading int // how many values precede the carried fields of a row
 	key     []byte
 }

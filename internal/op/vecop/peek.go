@@ -5,7 +5,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -13,16 +13,10 @@ import (
 const peekClip = 200
 
 type peekStep struct {
-	t       *task
-	f       *frame
-	peek    *dataflow.Peek
+	site
+	peek    *rel.Peek
 	columns []*vec.Column
 	shown   int // rows of this batch
-}
-
-func (t *task) newPeek(d *dataflow.Peek) *peekStep {
-	f := t.frame(d.Frame)
-	return &peekStep{t: t, f: f, peek: d, columns: f.columns(d.Columns)}
 }
 
 func (s *peekStep) begin(*plan.TaskContext) { s.shown = 0 }
@@ -32,7 +26,7 @@ func (s *peekStep) run(sel []int32) []int32 {
 	for _, i := range sel[:min(s.peek.Log.Rows-s.shown, len(sel))] {
 		row := plan.Peeked{Peek: s.peek.Log, Partition: tc.Partition, Offset: s.f.offsets[i]}
 		for k, c := range s.columns {
-			row.Fields = append(row.Fields, "row."+s.peek.Names[k], logValue(c, int(i)))
+			row.Fields = append(row.Fields, "row."+s.peek.Shows[k].Name, logValue(c, int(i)))
 		}
 		tc.Peeked = append(tc.Peeked, row)
 		s.shown++

@@ -7,39 +7,58 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/names"
+	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
 )
 
-func (c compiler) query(q *dataflow.Query) *plan.Query {
+func (c compiler) query(q *rel.Query, g *stages.Graph) *plan.Query {
+	c.arguments = catalog.Arguments(q.Params)
+	var states, tables []string
+	all := slices.Clone(g.Sources)
+	for _, x := range g.Operators {
+		if all = append(all, x.Next); x.In != nil {
+			states = append(states, x.In.State.Name)
+		}
+	}
+	for _, s := range all {
+		for step := range s.All() {
+			if l, ok := step.Node.(*rel.TableLookup); ok {
+				tables = append(tables, l.Table.Name)
+			}
+		}
+	}
 	return &plan.Query{
-		Name: q.Name, Lines: slices.Clone(q.Lines), Sorted: q.Sorted,
-		Params: dataflow.StateColumns(q.Params()), Columns: dataflow.StateColumns(q.Columns),
-		States: slices.Clone(q.ReadsStates), Tables: slices.Clone(q.ReadsTables),
+		Name: q.Name, Sorted: q.Sorted, States: sortedSet(states), Tables: sortedSet(tables),
+		Params: types.StateColumns(q.Params), Columns: types.StateColumns(rel.Fields(q.Outputs[0].(*rel.Answer).Fields)),
 		Decode: func(text []byte) (any, error) {
-			if err := checkArguments(q.Params(), text); err != nil {
+			if err := checkArguments(q.Params, text); err != nil {
 				err = fmt.Errorf("arguments of query %s: %w", q.Name, err)
 				return nil, batch.NewError(batch.Permanent, batch.CodeConfiguration, "query", err, "")
 			}
 			return slices.Clone(text), nil
 		},
 		NewTask: func(args any) plan.Task {
-			return &queryTask{task: c.newTask(q.Sources[0].Stage), args: args.([]byte)}
+			return &queryTask{task: c.newTask(g.Sources[0]), args: args.([]byte)}
 		},
-		Exchanges: c.exchanges(&q.Graph),
+		Exchanges: c.exchanges(g),
 		Rows:      answerRows,
 	}
 }
 
+func sortedSet(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }
+
 // checkArguments checks that text is a JSON object whose members are parameters, with values of their types.
-func checkArguments(params []dataflow.Field, text []byte) error {
-	var fields []dataflow.Target
+func checkArguments(params []types.Field, text []byte) error {
+	var fields []catalog.Target
 	var known []string
 	for _, p := range params {
-		f := dataflow.Target{Name: p.Name, Type: p.Type.Type, Column: new(vec.Column)}
+		f := catalog.Target{Name: p.Name, Type: p.Type.Type, Column: new(vec.Column)}
 		f.Column.Reset(f.Type, 1)
 		fields, known = append(fields, f), append(known, p.Name)
 	}
@@ -87,8 +106,8 @@ type answerStep struct {
 	rows    [][]byte
 }
 
-func (t *task) newAnswer(d *dataflow.Answer) *answerStep {
-	return collectorOf(t, d, func() *answerStep { return &answerStep{columns: t.frame(d.Frame).columns(d.Columns)} })
+func newAnswer(at site, d *rel.Answer) *answerStep {
+	return collectorOf(at.t, d, func() *answerStep { return &answerStep{columns: at.f.columns(rel.IDs(d.Fields))} })
 }
 
 func (s *answerStep) begin(tc *plan.TaskContext) { s.tc, s.rows = tc, nil }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/compile/expr"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -36,7 +36,7 @@ func (t *task) rejectUndecodable(record int, err error) {
 
 // evaluating prepares the expression context for a step over the rows of f. After the evaluation, the step calls
 // withoutFailed or rejectFailed.
-func (t *task) evaluating(f *frame, step string) *expr.Context {
+func (t *task) evaluating(f *frame, step string) *scalar.Context {
 	t.ctx.Step, t.ctx.Offsets, t.ctx.Records = step, f.offsets, f.records
 	return &t.ctx
 }
@@ -67,7 +67,7 @@ func (t *task) rejectFailed(f *frame, kept []int32) []int32 {
 	var tooLarge []int32 // records, in order
 	for i := range t.ctx.Errs {
 		e := &t.ctx.Errs[i]
-		if errors.Is(e.Err, expr.ErrTooLarge) {
+		if errors.Is(e.Err, scalar.ErrTooLarge) {
 			if n := len(tooLarge); n > 0 && tooLarge[n-1] == f.records[e.Row] {
 				continue
 			}
@@ -98,7 +98,7 @@ func (t *task) flushRejected() error {
 		from, row := t.feeder.origin(r.record)
 		if from != nil {
 			key, val, at = nil, row, *from
-		} else if t.feeder != nil && !(t.inQuery && len(key) == 0) {
+		} else if t.feeder != nil && !(t.arguments != nil && len(key) == 0) {
 			key = []byte(value.KeyText(key))
 			r.cause = fmt.Sprintf("key %s: %s", key, r.cause)
 			if r.showsRow || t.feeder.showsRows {
@@ -107,9 +107,9 @@ func (t *task) flushRejected() error {
 		}
 		policy, remedy := t.tc.Policy(r.kind, r.step), batch.RemedyOf(r.err)
 		switch {
-		case r.step != decodeStep && t.isTransient != nil && t.isTransient(r.err):
+		case r.step != decodeStep && t.catalog.IsTransient != nil && t.catalog.IsTransient(r.err):
 			return batch.NewError(batch.Transient, batch.CodeUserError, r.step, errors.New(r.cause), "").At(at.Partition, at.Offset)
-		case t.inQuery:
+		case t.arguments != nil:
 			return batch.NewError(batch.Permanent, batch.CodeBadRecord, r.step, errors.New(r.cause),
 				cmp.Or(remedy, "call the query with other arguments, or fix the step"))
 		case r.kind == plan.RejectBad && policy == plan.Stop:

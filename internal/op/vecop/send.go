@@ -9,15 +9,17 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/op/join"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
 
-// sender ships one task's rows to a dataflow.Shuffler, in the order of their records, and the rows of one record in
+// sender ships one task's rows to a rel.Shuffler, in the order of their records, and the rows of one record in
 // the order of their paths.
 //
 // An interval join takes deltas in the format of join.AppendDelta. For all other shufflers a delta is the side
@@ -25,7 +27,7 @@ import (
 // rows, its recordRef, its event time and its identity, if any; and its carried fields.
 type sender struct {
 	t          *task
-	to         *dataflow.Shuffle
+	to         *stages.Operator
 	kind       string // names the operator in errors
 	paths      int
 	forwards   bool
@@ -43,25 +45,25 @@ type sender struct {
 	partition int64 // in a source stage: recordRef.partition of the task
 }
 
-func newSender(t *task, to dataflow.Shuffler) *sender {
-	s := &sender{t: t, to: to.Shuffled(), forwards: to.Shuffled().Forwards(), identified: forwardsIdentity(to.Shuffled())}
-	switch to := to.(type) {
-	case *dataflow.Join:
+func newSender(t *task, x *stages.Operator) *sender {
+	s := &sender{t: t, to: x, forwards: rel.Forwards(x.Node), identified: forwardsIdentity(x)}
+	switch to := x.Node.(rel.Shuffler).(type) {
+	case *rel.Join:
 		s.kind, s.interval = "join", to.Interval()
-	case *dataflow.StateLookup:
+	case *rel.StateLookup:
 		s.kind = "lookup"
 		if w := to.Windows().Fixed(); w != nil && w.Slide != 0 {
 			s.sliding = w
 		}
-	case *dataflow.Sort:
+	case *rel.Sort:
 		s.kind = "sort"
-	case *dataflow.Limit:
+	case *rel.Limit:
 		s.kind, s.limit = "limit", &plan.Limiter{Rows: to.Rows}
-	case *dataflow.Repartition:
+	case *rel.Repartition:
 		s.kind, s.spread = "repartition", &spreader{tasks: uint64(to.Tasks)}
-	case *dataflow.Dedup:
+	case *rel.Dedup:
 		s.kind, s.dedup = "dedup", true
-	case *dataflow.LateRows, *dataflow.TopN, *dataflow.Over, *dataflow.Events:
+	case *rel.LateRows, *rel.TopN, *rel.Over, *rel.Events:
 		panic("vecop: the rows for " + to.Base().Name + " are sent by other steps")
 	}
 	return s
@@ -82,7 +84,7 @@ func (s *sender) begin(tc *plan.TaskContext) {
 	}
 	s.mark = plan.NoWatermark
 	if s.interval {
-		s.mark = s.t.watermark(s.to.State)
+		s.mark = s.t.watermark(s.to)
 	}
 }
 
@@ -116,8 +118,8 @@ func (s *sender) end() error {
 }
 
 // forwardsIdentity reports whether a shuffler forwards the updating rows of other producers.
-func forwardsIdentity(s *dataflow.Shuffle) bool {
-	return len(s.Next.Producers) > 0 && s.Next.Producers[0] != &s.Exchange
+func forwardsIdentity(s *stages.Operator) bool {
+	return len(s.Next.Producers) > 0 && s.Next.Producers[0] != s.Node
 }
 
 // ref identifies a record of the task's block.
@@ -139,29 +141,19 @@ type sendStep struct {
 	times               *vec.Column // event times of the records; nil if the results have none
 	late                lateRows
 	wire                []byte
-	key                 []dataflow.Field // that the keys must match; nil if the operator declares none
+	key                 []types.Field // that the keys must match; nil if the operator declares none
 }
 
-func (t *task) newSend(d *dataflow.Send) *sendStep {
+func newSend(at site, d *stages.Step) *sendStep {
+	t, f, in := at.t, at.f, d.Input
 	out := collectorOf(t, d.To, func() *sender { return newSender(t, d.To) })
-	s := &sendStep{site: t.site(d.Site), out: out, side: d.Side, path: out.paths, updating: d.Updating}
+	s := &sendStep{site: at, out: out, side: in.Side, path: out.paths, updating: d.Rows.Updating(), key: matchedKey(d.To.Node)}
 	out.paths++
-	s.keys, s.order, s.fields = s.f.columns(d.Keys), s.f.columns(d.Order), s.f.carried(d)
-	if out.to.Next.Time >= 0 {
-		s.times = t.times()
+	if s.keys, s.order, s.fields = f.columns(in.Key), f.columns(in.Order), f.carried(d.To, in); d.To.Next.Timed {
+		s.times = t.times
 	}
-	s.key = matchedKey(d.To)
-	s.late.branches = t.newBranches(d.Late)
+	s.late.branches = t.newBranches(d.Next, f)
 	return s
-}
-
-// carried returns the columns that a Send step ships.
-func (f *frame) carried(d *dataflow.Send) []*vec.Column {
-	var indices []int
-	for _, i := range d.To.Shuffled().Carried(d.Side) {
-		indices = append(indices, d.Columns[i])
-	}
-	return f.columns(indices)
 }
 
 func (s *sendStep) begin(tc *plan.TaskContext) { beginAll(s.late.branches, tc) }

@@ -9,8 +9,9 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
-	"github.com/tridentd/tridentd/internal/compile/expr"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/sink"
 )
@@ -127,23 +128,24 @@ const maxRecordOutput = 64 << 20
 // writeStep encodes the rows of one path as records of a sink.
 type writeStep struct {
 	site
-	write *dataflow.Write
+	write *rel.Write
 	out   *sinkRecords
 
 	columns  []*vec.Column
 	members  []jsonColumn       // as columns
 	all      []int              // the indices of all columns
-	writer   dataflow.RowWriter // nil for JSON
+	writer   catalog.RowWriter  // nil for JSON
 	validate func([]byte) error // may be nil
 	times    *vec.Column        // event times of the records; nil if they have none
 
-	key     *expr.Program // nil for none
+	key     *scalar.Program // nil for none
 	keys    vec.Column
-	remove  *expr.Program // nil for none
+	remove  *scalar.Program // nil for none
 	removed []int32
 
 	envelope *envelope // nil for none
 
+	nameFolder  func(time.Time) string
 	folderTimes *vec.Column // nil if the sink has no directories
 	hour        time.Time   // of the previous row
 	lastFolder  string      // and its directory; empty before the first
@@ -158,33 +160,24 @@ type jsonColumn struct {
 	times value.TimeWriter
 }
 
-func (t *task) newWrite(d *dataflow.Write) *writeStep {
-	s := &writeStep{site: t.site(d.Site), write: d, times: t.times()}
-	s.out = collectorOf(t, d.Sink, func() *sinkRecords {
-		return &sinkRecords{t: t, label: s.label, sink: d.Sink, arena: []byte{}}
-	})
-	s.columns = s.f.columns(d.Columns)
-	for i, name := range d.Names {
-		s.members = append(s.members, jsonColumn{lead: append(value.AppendJSON(append(make([]byte, 0, shortLead), ','), value.StringOf(name)), ':')})
+func newWrite(at site, d *rel.Write) *writeStep {
+	t, f := at.t, at.f
+	index := slices.IndexFunc(t.catalog.Sinks, func(s *catalog.Sink) bool { return s.Connector.Name == d.Sink })
+	to := t.catalog.Sinks[index]
+	s := &writeStep{
+		site: at, write: d, times: t.times, columns: f.columns(rel.IDs(d.Fields)), key: f.compile(d.Key), remove: f.compile(d.Remove),
+		envelope: newEnvelope(d, f), nameFolder: to.Folder, folderTimes: f.column(d.FolderTime),
+	}
+	s.out = collectorOf(t, to, func() *sinkRecords { return &sinkRecords{t: t, label: s.label, sink: index, arena: []byte{}} })
+	for i, c := range d.Fields {
+		s.members = append(s.members, jsonColumn{lead: append(value.AppendJSON(append(make([]byte, 0, shortLead), ','), value.StringOf(c.Name)), ':')})
 		s.all = append(s.all, i)
 	}
-	if d.NewWriter != nil {
-		s.writer = d.NewWriter(s.columns)
+	if to.NewWriter != nil {
+		s.writer = to.NewWriter(rel.Fields(d.Fields), s.columns)
 	}
-	if d.NewValidator != nil {
-		s.validate = d.NewValidator()
-	}
-	if d.Key != nil {
-		s.key = compiled(expr.Compile(d.Key, d.Scope))
-	}
-	if d.Remove != nil {
-		s.remove = compiled(expr.CompileFilter(d.Remove, d.Scope))
-	}
-	if d.Envelope != nil {
-		s.envelope = newEnvelope(d.Envelope, d.Scope)
-	}
-	if d.Folder != nil {
-		s.folderTimes = s.f.rows.Cols[d.FolderTime]
+	if to.NewValidator != nil {
+		s.validate = to.NewValidator()
 	}
 	return s
 }
@@ -286,13 +279,13 @@ var errKeylessTombstone = errors.New("the row needs a tombstone, and its key is 
 // folder returns the directory of row i. It caches the last one, which neighbouring rows mostly share.
 func (s *writeStep) folder(i int) string {
 	if s.folderTimes.IsNull(i) {
-		return s.write.Folder(time.Time{})
+		return s.nameFolder(time.Time{})
 	}
 	at := s.folderTimes.Instant(i).Time()
 	if since := at.Unix() - s.hour.Unix(); since < 0 || since >= 3600 || s.lastFolder == "" {
 		hour := at.Truncate(time.Hour)
 		// The first instant of the year 1 is the zero time, which stands for null, so a later one names the hour.
-		s.hour, s.lastFolder = hour, s.write.Folder(hour.Add(time.Minute))
+		s.hour, s.lastFolder = hour, s.nameFolder(hour.Add(time.Minute))
 	}
 	return s.lastFolder
 }

@@ -2,11 +2,10 @@ package vecop
 
 import (
 	"math"
-	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/keytable"
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/op/keyedwindow"
 	"github.com/tridentd/tridentd/txstate"
 	"github.com/tridentd/tridentd/window"
@@ -23,11 +22,11 @@ type sessionSpans struct {
 
 type timeSpan struct{ first, last int64 }
 
-func (p *sessionSpans) begin(a *dataflow.Aggregate, semantics txstate.Semantics) {
+func (p *sessionSpans) begin(a *rel.Aggregate, semantics txstate.Semantics) {
 	p.keys.Reset()
 	p.gap, p.latest, p.times = 0, p.latest[:0], p.times[:0]
 	// Combining changes the order of merges. That shows in which of two equal extremes is kept, such as 1.0 and 1.00.
-	reorders := semantics != txstate.SemanticsInitial && a.Exact() && !slices.ContainsFunc(a.Values, dataflow.Value.CountsDistinct)
+	reorders := semantics != txstate.SemanticsInitial && a.Exact() && !a.CountsDistinct()
 	if reorders && a.Windows.Shape.Kind() == window.OfSession {
 		p.gap = a.Windows.Shape.Size()
 	}

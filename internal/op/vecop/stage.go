@@ -6,9 +6,11 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -16,9 +18,10 @@ import (
 // that embeds it and implements Row, which appends to values and times and then calls add.
 type stage struct {
 	t         *task
-	exchange  *dataflow.Exchange
-	columns   []int // the root column of each value of a row
-	showsRows bool  // as rejection.showsRow, for all rejections
+	exchange  *stages.Operator
+	columns   []rel.Column  // of each value of a row
+	vectors   []*vec.Column // of each of those columns; nil if no step reads it
+	showsRows bool          // as rejection.showsRow, for all rejections
 
 	// These hold the current block.
 	memory     int            // estimated by task.costs
@@ -35,17 +38,11 @@ type stage struct {
 	next              *int64 // the number of the next row in this batch and shard
 }
 
-// firstColumns lists the root columns 0 to n-1.
-func firstColumns(n int) []int {
-	columns := make([]int, n)
-	for i := range columns {
-		columns[i] = i
+func (c compiler) newStage(x *stages.Operator) *stage {
+	s := &stage{t: c.newTask(x.Next), exchange: x, columns: x.Node.Defines(), next: new(int64)}
+	for _, c := range s.columns {
+		s.vectors = append(s.vectors, s.t.root.ifRead(c.ID))
 	}
-	return columns
-}
-
-func (c compiler) newStage(x *dataflow.Exchange, columns []int) *stage {
-	s := &stage{t: c.newTask(x.Next), exchange: x, columns: columns, next: new(int64)}
 	s.t.feeder = s
 	return s
 }
@@ -97,15 +94,12 @@ func (s *stage) flush() error {
 	}
 	t.startBlock(s.records)
 	s.bad = vec.Extend(s.bad[:0], n)
-	for k, index := range s.columns {
-		if d := t.stage.Root.Columns[index]; d.Used {
-			s.fill(t.root.rows.Cols[index], d, s.values[k:], n)
+	for k, c := range s.vectors {
+		if c != nil {
+			s.fill(c, &s.columns[k], s.values[k:], n)
 		}
 	}
-	if c := t.times(); c != nil && t.stage.Root.Columns[t.stage.Time].Used {
-		c.Reset(vec.Type{Kind: vec.Time}, n)
-		copy(c.Int, s.times)
-	}
+	s.fillTimes(n)
 	t.sel = t.sel[:0]
 	for i := range n {
 		if !s.bad[i] {
@@ -120,8 +114,15 @@ func (s *stage) flush() error {
 	return nil
 }
 
+func (s *stage) fillTimes(n int) {
+	if c := s.t.times; c != nil {
+		c.Reset(types.Time.Type, n)
+		copy(c.Int, s.times)
+	}
+}
+
 // fill makes c the n values that start at values[0] and are one row apart.
-func (s *stage) fill(c *vec.Column, d *dataflow.Column, values []value.Value, n int) {
+func (s *stage) fill(c *vec.Column, d *rel.Column, values []value.Value, n int) {
 	c.Reset(d.Type.Type, n)
 	kind, width := c.Type.Kind, len(s.columns)
 	for i := range n {
@@ -159,9 +160,8 @@ func (s *stage) origin(row int32) (*plan.Origin, []byte) {
 // document returns the used fields of a row of the block as JSON.
 func (s *stage) document(row int32) []byte {
 	doc := []byte{'{'}
-	for k, index := range s.columns {
-		c := s.t.stage.Root.Columns[index]
-		if !c.Used {
+	for k, c := range s.columns {
+		if s.vectors[k] == nil {
 			continue
 		}
 		if len(doc) > 1 {
@@ -173,7 +173,7 @@ func (s *stage) document(row int32) []byte {
 	return append(doc, '}')
 }
 
-// shuffleStage is the stage after a dataflow.Shuffler. It decodes the rows of a sender.
+// shuffleStage is the stage after a rel.Shuffler. It decodes the rows of a sender.
 type shuffleStage struct {
 	*stage
 	carried     [2][]int      // by side: the indices in row of the fields that are shipped
@@ -188,16 +188,11 @@ type shuffleStage struct {
 // maxFieldsBytes is the usual size of shuffleStage.fields.
 const maxFieldsBytes = 32 << 10
 
-func (c compiler) newShuffleStage(op dataflow.Shuffler) *shuffleStage {
-	sh := op.Shuffled()
-	var columns []int
-	for _, f := range sh.Fields {
-		columns = append(columns, f.Column)
-	}
-	columns = append(columns, sh.Added...)
+func (c compiler) newShuffleStage(x *stages.Operator) *shuffleStage {
+	s, sh := c.newStage(x), shuffleOf(x)
 	return &shuffleStage{
-		stage: c.newStage(&sh.Exchange, columns), carried: [2][]int{sh.Carried(0), sh.Carried(1)},
-		row: make([]value.Value, len(columns)), timed: sh.Next.Time >= 0, identified: forwardsIdentity(sh),
+		stage: s, carried: [2][]int{sh.Carried(0), sh.Carried(1)},
+		row: make([]value.Value, len(s.columns)), timed: x.Next.Timed, identified: forwardsIdentity(x),
 	}
 }
 

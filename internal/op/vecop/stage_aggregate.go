@@ -6,7 +6,8 @@ import (
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/op/keyedwindow"
 	"github.com/tridentd/tridentd/internal/op/updating"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -17,24 +18,19 @@ import (
 // aggregateStage decodes the results of an aggregate: the window's boundaries, the key and the values.
 type aggregateStage struct {
 	*stage
-	of    *dataflow.Aggregate
+	of    *rel.Aggregate
 	fixed *state.Window // nil without tumbling or sliding windows
 	key   []byte        // of a row of keyed windows, with its boundaries
 }
 
-func (c compiler) newAggregateStage(a *dataflow.Aggregate) *aggregateStage {
-	width := len(a.Key) + len(a.Values)
-	if a.Windows != nil {
-		width += 2
-	}
-	// The columns are those of dataflow.Aggregate.Declare.
-	return &aggregateStage{stage: c.newStage(&a.Exchange, firstColumns(width)), of: a, fixed: a.Windows.Fixed()}
+func (c compiler) newAggregateStage(x *stages.Operator, a *rel.Aggregate) *aggregateStage {
+	return &aggregateStage{stage: c.newStage(x), of: a, fixed: a.Windows.Fixed()}
 }
 
 // Row implements plan.StageTask.
 func (s *aggregateStage) Row(key, cells []byte) error {
 	own, deleted, final := key, cells == nil, s.t.tc.Final
-	if s.of.Windows.Keyed() && len(s.of.Followers) > 0 {
+	if s.of.Windows.Keyed() && len(s.exchange.Followers) > 0 {
 		row, err := keyedwindow.ReadRow(cells)
 		if err != nil {
 			return s.malformed(key, err)
@@ -115,7 +111,7 @@ func (s *aggregateStage) decodeWindow(key, b []byte) (rest, cells []byte, err er
 	} else {
 		s.values = append(s.values, value.TimeOf(start), value.TimeOf(end))
 	}
-	if s.t.stage.Time >= 0 {
+	if s.t.times != nil {
 		s.times = append(s.times, end-1)
 	}
 	return rest, cells, nil
@@ -128,10 +124,10 @@ type sessionStage struct {
 	last    *stage // the one that took the previous row
 }
 
-func (c compiler) newSessionStage(a *dataflow.Aggregate) *sessionStage {
-	s := &sessionStage{late: c.newShuffleStage(a.Late)}
-	if a.Next != nil {
-		s.results = c.newAggregateStage(a)
+func (c compiler) newSessionStage(x *stages.Operator, a *rel.Aggregate) *sessionStage {
+	s := &sessionStage{late: c.newShuffleStage(x.Late)}
+	if x.Next != nil {
+		s.results = c.newAggregateStage(x, a)
 		s.results.next = s.late.next // rejected rows are identified by their numbers
 	}
 	return s

@@ -85,7 +85,7 @@ func (s *unboundedJoinStage) Row(key, b []byte) error {
 	return s.emitJoined(key, &join.Match{Has: [2]bool{j.Numbers[0] > 0, j.Numbers[1] > 0}, Rows: j.Rows})
 }
 
-// eventsStage turns the changes of each key into rows: see dataflow.Events.
+// eventsStage turns the changes of each key into rows: see rel.Events.
 type eventsStage struct {
 	*shuffleStage
 	keyed   bool

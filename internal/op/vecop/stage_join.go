@@ -1,7 +1,7 @@
 package vecop
 
 import (
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/op/join"
 )
 
@@ -21,7 +21,7 @@ func (s *shuffleStage) emitJoined(key []byte, j *join.Match) error {
 // batchJoinStage joins the rows that one batch has for each key.
 type batchJoinStage struct {
 	*shuffleStage
-	join  *dataflow.Join
+	join  *rel.Join
 	sides [2][][]byte // the rows of the current key so far
 }
 

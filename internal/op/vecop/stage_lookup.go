@@ -3,12 +3,13 @@ package vecop
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/internal/base/keytable"
+	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
@@ -16,7 +17,7 @@ import (
 // lookupStage adds the fields of a state's row to each row that a sender ships.
 type lookupStage struct {
 	*shuffleStage
-	lookup *dataflow.StateLookup
+	lookup *rel.StateLookup
 	width  int   // of the state's rows
 	wanted []int // for each carried field of side 1, its index in those rows
 	latest bool  // the state holds rows, not the cells of aggregates
@@ -29,12 +30,12 @@ type lookupStage struct {
 	probes  int // of checkMiss
 }
 
-func (c compiler) newLookupStage(l *dataflow.StateLookup) *lookupStage {
+func (c compiler) newLookupStage(x *stages.Operator, l *rel.StateLookup) *lookupStage {
 	row := l.Row()
-	s := &lookupStage{shuffleStage: c.newShuffleStage(l), lookup: l, width: len(row)}
-	_, s.latest = l.In.(*dataflow.Latest)
+	s := &lookupStage{shuffleStage: c.newShuffleStage(x), lookup: l, width: len(row)}
+	_, s.latest = l.In.(*rel.Latest)
 	for _, i := range s.carried[1] {
-		s.wanted = append(s.wanted, slices.IndexFunc(row, func(f dataflow.Field) bool { return f.Name == l.Fields[i].Name }))
+		s.wanted = append(s.wanted, types.Index(row, l.Fields[i].OnSide))
 	}
 	return s
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/op/join"
 	"github.com/tridentd/tridentd/internal/plan"
 )
@@ -26,14 +26,10 @@ type joinSide struct {
 	picks   []int32 // for each result, the index of its row; -1 if it has none
 }
 
-func (c compiler) newPairStage(j *dataflow.Join) *pairStage {
-	var columns []int
-	for _, f := range j.Fields {
-		columns = append(columns, f.Column)
-	}
-	s := &pairStage{stage: c.newStage(&j.Exchange, columns)}
+func (c compiler) newPairStage(x *stages.Operator) *pairStage {
+	s := &pairStage{stage: c.newStage(x)}
 	for side := range s.sides {
-		fields := j.Carried(side)
+		fields := shuffleOf(x).Carried(side)
 		s.sides[side] = joinSide{fields: fields, decoded: make([]vec.Column, len(fields))}
 	}
 	return s
@@ -115,10 +111,7 @@ func (s *pairStage) runBlock() error {
 			return err
 		}
 	}
-	if c := t.times(); c != nil && t.stage.Root.Columns[t.stage.Time].Used {
-		c.Reset(vec.Type{Kind: vec.Time}, n)
-		copy(c.Int, s.times)
-	}
+	s.fillTimes(n)
 	s.refs, s.identities = vec.Extend(s.refs, n), vec.Extend(s.identities, n)
 	t.sel = vec.Iota(t.sel, n)
 	if t.run(t.sel); len(t.rejected) > 0 {
@@ -134,8 +127,8 @@ func (s *pairStage) runBlock() error {
 // decode fills the root columns of one side. It consumes d.rows.
 func (s *pairStage) decode(d *joinSide) error {
 	for f, k := range d.fields {
-		index, c := s.columns[k], &d.decoded[f]
-		c.Reset(s.t.stage.Root.Columns[index].Type.Type, len(d.rows))
+		c := &d.decoded[f]
+		c.Reset(s.columns[k].Type.Type, len(d.rows))
 		for i, row := range d.rows {
 			v, rest, err := value.ViewBinary(row)
 			if err == nil {
@@ -146,7 +139,7 @@ func (s *pairStage) decode(d *joinSide) error {
 			}
 			d.rows[i] = rest
 		}
-		s.t.root.rows.Cols[index].Gather(c, d.picks)
+		s.vectors[k].Gather(c, d.picks)
 	}
 	return nil
 }

@@ -5,12 +5,13 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
-	"github.com/tridentd/tridentd/internal/compile/expr"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// step is a dataflow.Step in one task.
+// step is a stages.Step in one task.
 type step interface {
 	begin(tc *plan.TaskContext)
 	// run processes the rows in sel, which it does not modify, and returns the rows for the next step. A step that
@@ -18,60 +19,77 @@ type step interface {
 	run(sel []int32) []int32
 }
 
-func (t *task) newStep(s dataflow.Step) step {
-	switch s := s.(type) {
-	case *dataflow.Filter:
-		return &filterStep{site: t.site(s.Site), condition: compiled(expr.CompileFilter(s.Condition, s.Scope))}
-	case *dataflow.Set:
-		return t.newSet(s)
-	case *dataflow.FlatMap:
-		return t.newFlatMap(s)
-	case *dataflow.TableLookup:
-		return t.newTableLookup(s)
-	case *dataflow.Peek:
-		return t.newPeek(s)
-	case *dataflow.Fork:
-		return forkStep(t.newBranches(s.Branches))
-	case *dataflow.Combine:
-		if s.To.Retracts() {
-			return t.newRetracting(s)
-		}
-		return t.newCombine(s)
-	case *dataflow.Upsert:
-		if s.To.Captured {
-			return t.newCapture(s)
-		}
-		return t.newUpsert(s)
-	case *dataflow.Send:
-		if takesChanges(s.To) {
-			return t.newChange(s)
-		}
-		return t.newSend(s)
-	case *dataflow.Write:
-		return t.newWrite(s)
-	case *dataflow.Answer:
-		return t.newAnswer(s)
-	}
-	panic(fmt.Sprintf("vecop: unknown step %T", s))
-}
-
-// branch is a dataflow.Branch in one task.
+// branch is a list of steps, each of which takes the rows of the one before it.
 type branch []step
 
-func (t *task) newBranches(branches []dataflow.Branch) []branch {
-	all := make([]branch, len(branches))
-	for i, b := range branches {
-		if t.needs != nil && !t.needs(b) {
-			continue
-		}
-		for _, s := range b {
-			if send, ok := s.(*dataflow.Send); ok && send.Frame != t.stage.Root {
-				all[i] = append(all[i], t.newRowLimit(send))
-			}
-			all[i] = append(all[i], t.newStep(s))
+// newBranches returns a branch for each of the steps that take the rows of a frame.
+func (t *task) newBranches(steps []*stages.Step, f *frame) (all []branch) {
+	for _, s := range steps {
+		if t.needs == nil || t.needs(s) {
+			all = append(all, t.newBranch(s, f))
 		}
 	}
 	return all
+}
+
+func (t *task) newBranch(s *stages.Step, f *frame) branch {
+	if s.To != nil {
+		return t.newEntry(site{t, f, s.Input.Label}, s)
+	}
+	at := site{t, f, s.Node.(rel.RowStep).Own().Label}
+	var first step
+	switch n := s.Node.(type) {
+	case *rel.Filter:
+		first = &filterStep{site: at, condition: f.compile(n.Condition)}
+	case *rel.Project:
+		var into []*vec.Column
+		for _, c := range n.Into {
+			into = append(into, f.define(c.ID))
+		}
+		first = newSet(at, n.Exprs, into...)
+	case *rel.Unnest:
+		unnest := newFlatMap(at, n)
+		first, f = unnest, unnest.next
+	case *rel.TableLookup:
+		first = newTableLookup(at, n)
+	case *rel.Peek:
+		first = &peekStep{site: at, peek: n, columns: f.columns(rel.IDs(n.Shows))}
+	case *rel.Write:
+		return branch{newWrite(at, n)}
+	case *rel.Answer:
+		return branch{newAnswer(at, n)}
+	default:
+		panic(fmt.Sprintf("vecop: %T is not a step", n))
+	}
+	next := t.newBranches(s.Next, f)
+	if len(next) == 1 {
+		return append(branch{first}, next[0]...)
+	}
+	return branch{first, forkStep(next)}
+}
+
+// newEntry returns the steps that hand the rows of one path to an operator.
+func (t *task) newEntry(at site, s *stages.Step) (b branch) {
+	switch op := s.Node.(type) {
+	case *rel.Aggregate:
+		if s.To.Retracts {
+			return branch{newRetracting(at, s, op)}
+		}
+		return branch{newCombine(at, s, op)}
+	case *rel.Latest:
+		if op.Captured {
+			return branch{newCapture(at, s)}
+		}
+		return branch{newUpsert(at, s, op)}
+	default:
+	}
+	if at.f != t.root {
+		b = branch{newRowLimit(at, s)}
+	}
+	if takesChanges(s.To.Node) {
+		return append(b, newChange(at, s))
+	}
+	return append(b, newSend(at, s))
 }
 
 func beginAll(branches []branch, tc *plan.TaskContext) {
@@ -92,25 +110,23 @@ func runAll(branches []branch, sel []int32) {
 	}
 }
 
-// site is a dataflow.Site in one task. Steps embed it.
+// site is the position of a step in its task: the frame of its rows, and its label. Steps embed it.
 type site struct {
 	t     *task
 	f     *frame
 	label string
 }
 
-func (t *task) site(s dataflow.Site) site { return site{t: t, f: t.frame(s.Frame), label: s.Label} }
-
 func (*site) begin(*plan.TaskContext) {}
 
 // eval evaluates p over the selected rows, rejects those for which it fails, and returns the others.
-func (s *site) eval(p *expr.Program, sel []int32, into *vec.Column) []int32 {
+func (s *site) eval(p *scalar.Program, sel []int32, into *vec.Column) []int32 {
 	p.Eval(s.t.evaluating(s.f, s.label), &s.f.rows, sel, into)
 	return s.t.withoutFailed(s.f, sel)
 }
 
 // match appends to dst the selected rows for which a condition is true. The caller handles the failed rows.
-func (s *site) match(condition *expr.Program, sel, dst []int32) []int32 {
+func (s *site) match(condition *scalar.Program, sel, dst []int32) []int32 {
 	return condition.Filter(s.t.evaluating(s.f, s.label), &s.f.rows, sel, dst)
 }
 
@@ -149,7 +165,7 @@ func (l *lateRows) flush() {
 
 type filterStep struct {
 	site
-	condition *expr.Program
+	condition *scalar.Program
 	kept      []int32
 }
 
@@ -162,17 +178,21 @@ func (s *filterStep) run(sel []int32) []int32 {
 
 type setStep struct {
 	site
-	programs []*expr.Program
+	programs []*scalar.Program
 	in       vec.Rows // the frame's rows without the columns that the step computes
 	into     []*vec.Column
 }
 
-func (t *task) newSet(d *dataflow.Set) *setStep {
-	s := &setStep{site: t.site(d.Site)}
-	s.in.Cols, s.into = slices.Clone(s.f.rows.Cols), s.f.columns(d.Into)
-	for i, x := range d.Exprs {
-		s.programs = append(s.programs, compiled(expr.Compile(x, d.Scope)))
-		s.in.Cols[d.Into[i]] = nil
+func newSet(at site, exprs []*scalar.Expr, into ...*vec.Column) *setStep {
+	s := &setStep{site: at, into: into}
+	for _, x := range exprs {
+		s.programs = append(s.programs, s.f.compile(x))
+	}
+	s.in.Cols = slices.Clone(s.f.rows.Cols)
+	for i, c := range s.in.Cols {
+		if slices.Contains(into, c) {
+			s.in.Cols[i] = nil
+		}
 	}
 	return s
 }

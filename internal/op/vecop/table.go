@@ -9,14 +9,16 @@ import (
 	"github.com/tridentd/tridentd/internal/base/keytable"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
-	"github.com/tridentd/tridentd/internal/compile/expr"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // staticTable is the content of a static table. It is immutable.
 type staticTable struct {
-	columns  []*vec.Column  // as dataflow.Table.Columns; nil for those that are not needed
+	columns  []*vec.Column  // as rel.Table.Columns; nil for those that are not needed
+	keys     *vec.Column    // one of columns
 	index    keytable.Table // rows by encoded key
 	keyTypes []string
 	// whole has the rows whose untyped key holds a whole float or decimal, by the key that has an int in its place.
@@ -27,29 +29,32 @@ type staticTable struct {
 
 // buildTable decodes a static table. A bad record stops the pipeline whatever the policy, because skipping it would
 // silently change the result of every row that looks it up.
-func buildTable(d *dataflow.Table, parts []plan.StaticPart) (any, error) {
+func buildTable(d *rel.Table, format *catalog.Format, parts []plan.StaticPart) (any, error) {
 	rows := 0
 	for i := range parts {
 		rows += len(parts[i].Chunk.Records)
 	}
 	t := &staticTable{columns: make([]*vec.Column, len(d.Columns))}
-	var fields []dataflow.Target
+	var fields []catalog.Target
 	for i, c := range d.Columns {
 		if c.Needed() {
 			t.columns[i] = new(vec.Column)
 			t.columns[i].Reset(c.Type.Type, rows)
-			fields = append(fields, dataflow.Target{Name: c.Name, Type: c.Type.Type, Column: t.columns[i]})
+			fields = append(fields, catalog.Target{Name: c.Name, Type: c.Type.Type, Column: t.columns[i]})
+		}
+		if c.ID == d.Key {
+			t.keys = t.columns[i]
 		}
 	}
-	decoder := newDecoder(&d.Format, fields, new(vec.Arena))
+	decoder := newDecoder(format, fields, new(vec.Arena))
 	var key []byte
 	add := func(rec *batch.Record) error {
-		row, keys := t.index.Len(), t.columns[d.Key]
+		row, keys := t.index.Len(), t.keys
 		if err := decoder.Decode(rec, row); err != nil {
 			return err
 		}
 		if keys.IsNull(row) {
-			return fmt.Errorf("the key %s is null", d.Columns[d.Key].Name)
+			return fmt.Errorf("the key %s is null", d.Columns.Find(d.Key).Name)
 		}
 		key = appendKey(key[:0], keys, row)
 		if int(t.index.Number(key)) != row {
@@ -72,13 +77,13 @@ func buildTable(d *dataflow.Table, parts []plan.StaticPart) (any, error) {
 			}
 		}
 	}
-	t.keyTypes = keyTypesOf(t.columns[d.Key], t.index.Len())
+	t.keyTypes = keyTypesOf(t.keys, t.index.Len())
 	t.indexWholeNumbers(d)
 	return t, nil
 }
 
-func (t *staticTable) indexWholeNumbers(d *dataflow.Table) {
-	keys := t.columns[d.Key]
+func (t *staticTable) indexWholeNumbers(d *rel.Table) {
+	keys := t.keys
 	if keys.Type.Kind != vec.Any {
 		return
 	}
@@ -106,9 +111,11 @@ func (t *staticTable) find(key []byte) (row int32, found bool) {
 
 type tableLookupStep struct {
 	site
-	lookup *dataflow.TableLookup
-	key    *expr.Program
-	reads  []dataflow.TableRead // those that later steps use
+	lookup *rel.TableLookup
+	key    *scalar.Program
+	index  int           // of the table in the plan
+	from   []int         // for each of lookup.Reads, its column in the table
+	into   []*vec.Column // and in the frame
 
 	table   *staticTable
 	keys    vec.Column
@@ -117,18 +124,17 @@ type tableLookupStep struct {
 	kept    []int32
 }
 
-func (t *task) newTableLookup(d *dataflow.TableLookup) *tableLookupStep {
-	s := &tableLookupStep{site: t.site(d.Site), lookup: d, key: compiled(expr.Compile(d.Key, d.Scope))}
+func newTableLookup(at site, d *rel.TableLookup) *tableLookupStep {
+	s := &tableLookupStep{site: at, lookup: d, key: at.f.compile(d.Key), index: slices.Index(at.t.tables, d.Table)}
 	for _, r := range d.Reads {
-		if d.Frame.Columns[r.Into].Used {
-			s.reads = append(s.reads, r)
-		}
+		s.from = append(s.from, slices.IndexFunc(d.Table.Columns, func(c rel.SourceColumn) bool { return c.ID == r.From }))
+		s.into = append(s.into, at.f.define(r.ID))
 	}
 	return s
 }
 
 func (s *tableLookupStep) begin(tc *plan.TaskContext) {
-	table, ok := tc.Statics[s.lookup.Table.Index].(*staticTable)
+	table, ok := tc.Statics[s.index].(*staticTable)
 	if !ok {
 		panic("vecop: the static table " + s.lookup.Table.Name + " was not built")
 	}
@@ -148,7 +154,7 @@ func (s *tableLookupStep) run(sel []int32) []int32 {
 	for i := range s.hits {
 		s.hits[i] = -1
 	}
-	as := s.table.columns[s.lookup.Table.Key].Type
+	as := s.table.keys.Type
 	for _, r := range sel {
 		if s.keys.IsNull(int(r)) {
 			continue // null equals nothing
@@ -159,8 +165,8 @@ func (s *tableLookupStep) run(sel []int32) []int32 {
 		}
 	}
 	s.checkMiss(sel)
-	for _, r := range s.reads {
-		s.f.rows.Cols[r.Into].Gather(s.table.columns[r.From], s.hits)
+	for i, from := range s.from {
+		s.into[i].Gather(s.table.columns[from], s.hits)
 	}
 	if !s.lookup.Inner {
 		return sel

@@ -3,8 +3,8 @@ package vecop
 import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
-	"github.com/tridentd/tridentd/internal/compile/expr"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -15,20 +15,20 @@ const BlockRows = 2048
 // task runs the rows of one partition, or of one shard, through all branches of a stage.
 type task struct {
 	compiler
-	stage  *dataflow.Stage
+	stage  *stages.Stage
 	costs  recordCosts
 	input  *recordInput // of a source stage; nil otherwise
 	feeder *stage       // of a later stage; nil otherwise
 
 	root       *frame
-	frames     map[*dataflow.Frame]*frame
+	times      *vec.Column // the event times of the block's records; nil if they have none
 	branches   []branch
 	collectors []collector
 	byTarget   map[any]collector
 	tombstones []*upsertStep // the steps that take records without a value
 
 	tc       *plan.TaskContext
-	ctx      expr.Context
+	ctx      scalar.Context
 	unusable error // set by a step that cannot run or continue in this batch
 	growth   outputGrowth
 
@@ -57,56 +57,21 @@ func collectorOf[C collector](t *task, target any, create func() C) C {
 	return c
 }
 
-// frame holds the current block's rows of a dataflow.Frame.
-type frame struct {
-	rows    vec.Rows
-	records []int32 // for each row, the index of its record in the block
-	offsets []int64 // and that record's offset
-}
-
-// columns returns the columns with the given indices. A negative index gives nil, which stands for nulls.
-func (f *frame) columns(indices []int) []*vec.Column {
-	all := make([]*vec.Column, len(indices))
-	for i, k := range indices {
-		if k >= 0 {
-			all[i] = f.rows.Cols[k]
-		}
+func (c compiler) newTask(s *stages.Stage) *task {
+	t := &task{compiler: c, stage: s, root: newFrame(nil), costs: newRecordCosts(s), byTarget: map[any]collector{}}
+	if s.Scan != nil {
+		t.times = t.root.column(s.Scan.Time)
+	} else if s.Timed {
+		t.times = new(vec.Column)
 	}
-	return all
-}
-
-func (c compiler) newTask(s *dataflow.Stage) *task {
-	t := &task{compiler: c, stage: s, frames: map[*dataflow.Frame]*frame{}, byTarget: map[any]collector{}}
-	t.root, t.costs = t.frame(s.Root), newRecordCosts(s)
-	t.branches = t.newBranches(s.Branches)
-	if s.Source != nil {
+	if t.branches = t.newBranches(s.Steps, t.root); s.Scan != nil {
 		t.input = newRecordInput(t)
 	}
 	return t
 }
 
-func (t *task) frame(f *dataflow.Frame) *frame {
-	r := t.frames[f]
-	if r == nil {
-		r = &frame{}
-		for range f.Columns {
-			r.rows.Cols = append(r.rows.Cols, new(vec.Column))
-		}
-		t.frames[f] = r
-	}
-	return r
-}
-
-// times returns the event times of the block's records; nil if they have none.
-func (t *task) times() *vec.Column {
-	if t.stage.Time < 0 {
-		return nil
-	}
-	return t.root.rows.Cols[t.stage.Time]
-}
-
 // watermark returns the watermark by which the task's rows are late for an operator that works in event time.
-func (t *task) watermark(of *dataflow.State) plan.Watermark {
+func (t *task) watermark(of *stages.Operator) plan.Watermark {
 	if !t.stage.CanBeLate {
 		return plan.NoWatermark
 	}
@@ -116,7 +81,7 @@ func (t *task) watermark(of *dataflow.State) plan.Watermark {
 // Begin implements plan.Task.
 func (t *task) Begin(tc *plan.TaskContext) error {
 	t.tc, t.unusable = tc, nil
-	t.ctx = expr.Context{Batch: tc.Batch, Partition: tc.Partition, Errs: t.ctx.Errs[:0], Built: t.ctx.Built}
+	t.ctx = scalar.Context{Batch: tc.Batch, Partition: tc.Partition, Errs: t.ctx.Errs[:0], Built: t.ctx.Built}
 	t.growth = outputGrowth{}
 	beginAll(t.branches, tc)
 	for _, c := range t.collectors {

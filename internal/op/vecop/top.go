@@ -3,7 +3,7 @@ package vecop
 import (
 	"github.com/tridentd/tridentd/internal/base/keytable"
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/op/updating"
 	"github.com/tridentd/tridentd/internal/plan"
 )
@@ -29,9 +29,9 @@ type topRound struct {
 	rows         int
 }
 
-func newTopStep(s *changeStep, to *dataflow.TopN) *topStep {
+func newTopStep(s *changeStep, to *rel.TopN) *topStep {
 	return &topStep{
-		changeStep: s, n: to.Rows, order: s.columns[:len(to.Descending)], compare: updating.ByValues(to.Descending...),
+		changeStep: s, n: to.Rows, order: s.columns[:len(to.Order.Descending)], compare: updating.ByValues(to.Order.Descending...),
 	}
 }
 

@@ -11,21 +11,22 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/dataflow"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // This file looks for signs that the pipeline misreads rows that it accepts.
 
 // fieldsOf lists the fields that the columns of a source or a static table are read from.
-func fieldsOf(format *dataflow.Format, columns []*dataflow.Column) (f plan.Fields) {
+func fieldsOf(format *catalog.Format, columns rel.SourceColumns) (f plan.Fields) {
 	for _, c := range columns {
 		switch {
-		case c.Origin == dataflow.FromValue && c.Needed() && format.Encoding == dataflow.JSON:
-			f.JSON = append(f.JSON, dataflow.DataName(c.Name))
-		case c.Origin == dataflow.FromRecord && dataflow.IsProperty(c.Name) && !format.Plain():
-			if alias := dataflow.DataPrefix + c.Name; !slices.Contains(dataflow.Names(columns), alias) {
-				f.Hidden = append(f.Hidden, plan.HiddenField{Name: c.Name, Alias: alias, Read: c.Used})
+		case c.Origin == rel.FromValue && c.Needed() && format.Encoding == catalog.JSON:
+			f.JSON = append(f.JSON, catalog.DataName(c.Name))
+		case c.Origin == rel.FromRecord && catalog.IsProperty(c.Name) && !format.Plain():
+			if alias := catalog.DataPrefix + c.Name; !slices.Contains(columns.Names(), alias) {
+				f.Hidden = append(f.Hidden, plan.HiddenField{Name: c.Name, Alias: alias, Read: !c.Unused})
 			}
 		}
 	}
@@ -36,11 +37,11 @@ func fieldsOf(format *dataflow.Format, columns []*dataflow.Column) (f plan.Field
 // one row of each block.
 func (in *recordInput) checkUnits(sel []int32) {
 	t := in.t
-	for k, c := range t.stage.Root.Columns {
-		if c.Type.Kind != vec.Time || !c.Needed() || c.Origin != dataflow.FromValue && k != t.stage.Time {
+	for _, c := range t.stage.Scan.Columns {
+		if c.Type.Kind != vec.Time || !c.Needed() || c.Origin != rel.FromValue && c.ID != t.stage.Scan.Time {
 			continue
 		}
-		col := t.root.rows.Cols[k]
+		col := t.root.column(c.ID)
 		at := slices.IndexFunc(sel, func(i int32) bool { return !col.IsNull(int(i)) })
 		if at < 0 {
 			continue
@@ -60,7 +61,7 @@ func (in *recordInput) checkUnits(sel []int32) {
 func (in *recordInput) isNumberIn(record int, t time.Time) bool {
 	const secondsDigits = 9 // that the number has in any unit
 	digits := strconv.AppendInt(nil, t.UnixNano(), 10)[:secondsDigits]
-	binary := in.t.stage.Source.Format.Encoding == dataflow.BySchema
+	binary := in.format.Encoding == catalog.BySchema
 	return binary || bytes.Contains(in.t.records[record].Value, digits)
 }
 

@@ -11,14 +11,6 @@ import (
 // through a public package.
 var folders = []string{"base", "format", "client", "plan", "compile", "op", "lang", "runtime", "operate", "test"}
 
-// edge stands for the imports of a package of this module from another package, or from a folder.
-type edge struct{ from, to string }
-
-func (e edge) covers(from, path string) bool { return from == e.from && within(path, module+"/"+e.to) }
-
-// upward are the imports that still break the order of the folders. Add none.
-var upward = []edge{{"internal/compile/dataflow", "internal/op"}}
-
 // common are the libraries that any package may import, except for the coordinator.
 var common = []string{
 	"github.com/cenkalti/backoff", "github.com/cespare/xxhash", "github.com/hashicorp/go-hclog",
@@ -59,10 +51,10 @@ var owners = map[string][]string{
 	"github.com/goccy/go-yaml": {"spec"},
 
 	// The parser and the syntax tree of expr-lang would add 20 MB to the binary (docs/adr/0013).
-	exprLang + "/file":            {"internal/compile", "internal/lang"},
-	exprLang + "/parser/lexer":    {"internal/compile", "internal/lang"},
-	exprLang + "/parser/operator": {"internal/compile", "internal/lang"},
-	exprLang + "/parser/utils":    {"internal/compile", "internal/lang"},
+	exprLang + "/file":            {"internal/lang"},
+	exprLang + "/parser/lexer":    {"internal/lang"},
+	exprLang + "/parser/operator": {"internal/lang"},
+	exprLang + "/parser/utils":    {"internal/lang"},
 
 	// Commands and metrics.
 	prometheus:                   {"admin", "engine", "internal/operate", "internal/runtime/run", "server"},
@@ -111,14 +103,12 @@ func height(name string) int {
 // graph holds the import paths of each package of this module, by name.
 type graph map[string][]string
 
-// reach lists a package and those of this module that it depends on, without following the given imports.
-func (g graph) reach(name string, except []edge) []string {
+// reach lists a package and those of this module that it depends on.
+func (g graph) reach(name string) []string {
 	all := []string{name}
 	for i := 0; i < len(all); i++ {
 		for _, path := range g[all[i]] {
-			to, ours := strings.CutPrefix(path, module+"/")
-			excepted := slices.ContainsFunc(except, func(e edge) bool { return e.covers(all[i], path) })
-			if ours && !excepted && !slices.Contains(all, to) {
+			if to, ours := strings.CutPrefix(path, module+"/"); ours && !slices.Contains(all, to) {
 				all = append(all, to)
 			}
 		}
@@ -136,13 +126,13 @@ func (g graph) faults(name string) (all []string) {
 			all = append(all, "may not import "+path)
 		}
 	}
-	for _, dep := range g.reach(name, upward) {
+	for _, dep := range g.reach(name) {
 		if height(name) >= 0 && height(dep) > height(name) || within(dep, "internal/test") && !within(name, tools...) {
 			all = append(all, "may not depend on "+dep+", which is in a higher folder")
 		}
 	}
 	if allowed, ok := light[name]; ok {
-		for _, dep := range g.reach(name, nil) {
+		for _, dep := range g.reach(name) {
 			for _, path := range g[dep] {
 				if isLibrary(path) && !within(path, slices.Concat(common, allowed)...) {
 					all = append(all, "must stay light, but gets "+path+" through "+dep)
@@ -176,11 +166,6 @@ func TestImports(t *testing.T) {
 	for _, name := range slices.Sorted(maps.Keys(g)) {
 		for _, fault := range g.faults(name) {
 			t.Errorf("%s %s", name, fault)
-		}
-	}
-	for _, e := range upward {
-		if !slices.ContainsFunc(g[e.from], func(path string) bool { return e.covers(e.from, path) }) {
-			t.Errorf("%s no longer imports %s: remove the exception", e.from, e.to)
 		}
 	}
 	for name := range light {

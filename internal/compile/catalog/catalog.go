@@ -1,0 +1,56 @@
+// Package catalog holds what a relational plan refers to by name: its sources, static tables and sinks, with their
+// connectors and formats. Unlike a plan, it holds Go functions and secrets, so it is never stored.
+package catalog
+
+import (
+	"time"
+
+	"github.com/tridentd/tridentd/internal/base/types"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// Catalog is what a plan needs in order to run.
+type Catalog struct {
+	Sources map[string]*Source
+	Tables  map[string]*Table
+	Sinks   []*Sink // sorted by name
+
+	// IsTransient reports whether the error of a user's function fails the attempt instead of the record. If it is nil,
+	// no error does.
+	IsTransient func(error) bool
+	// MemoryLimit is the pipeline's own limit in bytes; 0 if it has none.
+	MemoryLimit int64
+}
+
+// Source is an input of records.
+type Source struct {
+	Format *Format
+	// Connector has the source's policies and opens its emitter. The compiler sets NewTask and Parallel.
+	Connector plan.Source
+}
+
+// Table is a static table.
+type Table struct {
+	Format *Format
+	// Connector opens the table's emitter. The compiler sets Build.
+	Connector plan.Static
+}
+
+// Sink is a sink, and how rows become its records.
+type Sink struct {
+	Connector plan.Sink
+	// Folder names the directory of a row by its time; nil if the sink has no directories. All times of one hour share
+	// a directory. A null is passed as the zero time.
+	Folder func(time.Time) string
+	// NewWriter returns one task's encoder of the given columns. If it is nil, rows are written as JSON objects.
+	NewWriter func(fields []types.Field, columns []*vec.Column) RowWriter
+	// NewValidator, if it is not nil, returns one task's check of encoded rows, or nil. An error rejects the row.
+	NewValidator func() func(row []byte) error
+}
+
+// RowWriter encodes the rows of a fixed set of columns.
+type RowWriter interface {
+	// Write appends row i to dst and returns the extended slice, even with an error. An error rejects the row.
+	Write(dst []byte, i int) ([]byte, error)
+}

@@ -1,0 +1,167 @@
+package rel
+
+import (
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/base/aggfunc"
+	"github.com/tridentd/tridentd/internal/base/types"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
+	"github.com/tridentd/tridentd/window"
+)
+
+// The fields that hold the boundaries of a result's window.
+const (
+	WindowStart = "window_start"
+	WindowEnd   = "window_end"
+)
+
+// Aggregate groups rows by Key and, if it has windows, by window. Without a State it aggregates each batch separately.
+// Its Results are the window's boundaries, the key and the values, in this order.
+type Aggregate struct {
+	Exchange
+	Values []Value
+	// Emit says which rows of the state are its results. It is zero if nothing reads them.
+	Emit plan.Emit `json:",omitempty"`
+
+	Windows     *plan.Windows `json:",omitempty"` // nil for none
+	WindowLabel string        `json:",omitempty"` // the step label of late rows
+	Late        *LateRows     `json:"-"`          // nil unless sessions forward their late rows
+
+	// Blind is true if a batch can change a row without knowing its new value: see rules.WriteBlind.
+	Blind bool `json:",omitempty"`
+}
+
+// Value is one call of an aggregate function. Each Input has its arguments.
+type Value struct {
+	types.Field
+	Fn    string // the name of the function
+	Param string `json:",omitempty"` // the constant argument; empty if there is none
+	Text  string // the call as the user wrote it, for the causes of rejected rows
+	// Arg and By are the kinds of the first and second argument: Null if there is none, Any if it varies by row.
+	Arg, By vec.Kind `json:",omitempty"`
+}
+
+// NewValue returns the Value of a call whose arguments, on the first path, are args.
+func NewValue(result types.Field, fn *aggfunc.Func, param, text string, args []*scalar.Expr) Value {
+	var kinds [2]vec.Kind
+	for i, x := range args {
+		kinds[i] = x.Type.Kind
+	}
+	return Value{Field: result, Fn: fn.Name, Param: param, Text: text, Arg: kinds[0], By: kinds[1]}
+}
+
+// Call returns the entry of the function, with what its accumulator needs to know of the arguments.
+func (v Value) Call() aggfunc.Call {
+	args := slices.DeleteFunc([]vec.Kind{v.Arg, v.By}, func(k vec.Kind) bool { return k == vec.Null })
+	return aggfunc.Call{Func: aggfunc.Named(v.Fn), Type: v.Arg.String(), Param: v.Param, Args: len(args)}
+}
+
+// Calls returns the Call of each value.
+func Calls(values []Value) (all []aggfunc.Call) {
+	for _, v := range values {
+		all = append(all, v.Call())
+	}
+	return all
+}
+
+// NewResults returns the names and types of the aggregate's Results.
+func (a *Aggregate) NewResults() (all []types.Field) {
+	if a.Windows != nil {
+		t := types.Time.NotNull()
+		if a.Windows.Shape.Kind() == window.OfCount {
+			t = types.Int.NotNull()
+		}
+		all = []types.Field{{Name: WindowStart, Type: t}, {Name: WindowEnd, Type: t}}
+	}
+	return slices.Concat(all, a.Key, ValueFields(a.Values))
+}
+
+// ValueFields lists the names and types of the values.
+func ValueFields(values []Value) (all []types.Field) {
+	for _, v := range values {
+		all = append(all, v.Field)
+	}
+	return all
+}
+
+// ValueColumns describes the values as the columns of a state.
+func (a *Aggregate) ValueColumns() []state.Column {
+	all := types.StateColumns(ValueFields(a.Values))
+	for i, v := range a.Values {
+		if all[i].Agg = v.Fn; v.Param != "" {
+			all[i].Agg += "(" + v.Param + ")"
+		}
+	}
+	return all
+}
+
+// Exact reports whether the results depend neither on the order of the rows nor on how they are grouped for merging.
+func (a *Aggregate) Exact() bool {
+	return !slices.ContainsFunc(a.Values, func(v Value) bool { return !v.Call().Exact(v.Arg) })
+}
+
+// HasLists is agg.HasLists for the aggregate's cells.
+func (a *Aggregate) HasLists() bool {
+	return slices.ContainsFunc(a.Values, func(v Value) bool { return v.Call().LongList })
+}
+
+// CountsDistinct reports whether a function takes each distinct value once.
+func (a *Aggregate) CountsDistinct() bool {
+	return slices.ContainsFunc(a.Values, func(v Value) bool { return v.Call().OncePerValue })
+}
+
+// Mergeable reports whether the state can be written as merge operands: see plan.State.
+func (a *Aggregate) Mergeable() bool {
+	appendable := a.HasLists() && !slices.ContainsFunc(a.Values, func(v Value) bool {
+		return !v.Call().Exact(v.Arg) && !v.Call().MergesInOrder
+	})
+	return a.Blind && (a.Exact() || appendable) && a.State.TTL == nil
+}
+
+// Retracts reports whether an aggregate keeps what it needs to take rows back. With a TTL, count_distinct needs the
+// same, so that the values of a group expire with it.
+func (d *Deriver) Retracts(a *Aggregate) bool {
+	return d.Retracted(a) || a.State != nil && a.State.TTL != nil && a.CountsDistinct()
+}
+
+func (a *Aggregate) link(f func(Node) Node) {
+	var late Node
+	if a.Exchange.link(f); a.Late != nil {
+		late = a.Late
+	}
+	a.Late, _ = f(late).(*LateRows)
+}
+
+func (a *Aggregate) derive(d *Deriver) Properties {
+	p := d.results(&a.Exchange)
+	p.Timed, p.Bounded = a.Windows.ByEventTime(), p.Bounded || a.Windows != nil
+	if a.State != nil && a.Emit == plan.EmitUpdates {
+		p.Producers, p.Unique = []Operator{a}, true
+		p.Key = IDs(a.Results[:max(len(a.Results)-len(a.Values), 0)])
+	}
+	return p
+}
+
+func (a *Aggregate) text(p *printer) string {
+	text := p.values(a.Values)
+	if a.Windows != nil {
+		text += p.option("in windows", a.Windows.Shape.String())
+	}
+	return text + p.flag("emits closed windows", a.Emit == plan.EmitCloses) + p.flag("blind writes", a.Blind)
+}
+
+// LateRows forwards the late rows of an Aggregate over sessions. Only the operator can tell that a row is late for
+// those, so each row that may be late takes the fields along. It has an Input for each of the aggregate's, with the same
+// Path. It shares the aggregate's exchange, so it is not in Flow.Operators.
+type LateRows struct{ Shuffle }
+
+func (*LateRows) text(*printer) string { return "" }
+
+func (l *LateRows) derive(d *Deriver) Properties {
+	p := d.forwarded(l)
+	p.CanBeLate = p.Timed
+	return p
+}

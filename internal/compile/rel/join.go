@@ -1,0 +1,154 @@
+package rel
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/tridentd/tridentd/internal/base/types"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// Join matches the rows of two sides that have equal keys. Without a State, rows match within a batch. With one, they
+// wait in it: until no row can match their event times or, if the join is Unbounded, until they are retracted or expire.
+type Join struct {
+	Shuffle
+	// One of these says which event times match in an interval join.
+	Within  time.Duration     `json:",omitempty"` // the largest difference, in either direction
+	Between *[2]time.Duration `json:",omitempty"` // the closed interval of side 1's time minus side 0's
+	Window  *plan.Windows     `json:",omitempty"` // both are in the same tumbling window
+
+	Unbounded bool `json:",omitempty"`
+	Pairs     bool `json:",omitempty"` // emit the matches; false for a semi or anti join
+	Semi      bool `json:",omitempty"` // emit the rows of side 0 that have a match; only if Unbounded
+}
+
+// Interval reports whether this is an interval join.
+func (j *Join) Interval() bool { return j.State != nil && !j.Unbounded }
+
+func (j *Join) derive(d *Deriver) Properties {
+	p := d.results(&j.Exchange)
+	p.Timed, p.Bounded = j.Interval(), p.Bounded || j.Interval()
+	if !j.Unbounded {
+		return p
+	}
+	// The pairs of an inner join of append-only streams stay when their rows expire.
+	if d.Retracted(j) || j.Outer != [2]bool{} || j.Semi && j.State.TTL != nil {
+		p.Producers = []Operator{j}
+	}
+	if j.State.TTL == nil {
+		p.Key, p.Unique = j.key(d)
+	}
+	return p
+}
+
+// key returns the key of the results. It is that of one side if each of its rows has at most one match and the other
+// side has no results of its own. Otherwise the keys of both sides identify the pairs of an inner join.
+func (j *Join) key(d *Deriver) (key []ColumnID, ok bool) {
+	if !j.Pairs {
+		return d.carriedKey(&j.Shuffle, 0)
+	}
+	for side := range 2 {
+		if key, ok = d.carriedKey(&j.Shuffle, side); ok && !j.Outer[1-side] && j.matchesOnce(d, 1-side) {
+			return key, true
+		}
+	}
+	left, leftOK := d.carriedKey(&j.Shuffle, 0)
+	right, rightOK := d.carriedKey(&j.Shuffle, 1)
+	if !leftOK || !rightOK || j.Outer != [2]bool{} {
+		return nil, false
+	}
+	return append(left, right...), true
+}
+
+// matchesOnce reports whether a side has at most one row for each key of the join.
+func (j *Join) matchesOnce(d *Deriver, side int) bool {
+	in := j.onlyInput(side)
+	return in != nil && d.Of(in.From).Unique &&
+		!slices.ContainsFunc(d.Of(in.From).Key, func(c ColumnID) bool { return !slices.Contains(in.Key, c) })
+}
+
+func (j *Join) text(p *printer) string {
+	text := "inner"
+	switch {
+	case j.Semi:
+		text = "semi"
+	case !j.Pairs:
+		text = "anti"
+	case j.Outer[0] && j.Outer[1]:
+		text = "full"
+	case j.Outer[0]:
+		text = "left"
+	case j.Outer[1]:
+		text = "right"
+	}
+	if j.Between != nil {
+		text += fmt.Sprintf(" between %s and %s", j.Between[0], j.Between[1])
+	}
+	if j.Window != nil {
+		text += " in window " + j.Window.Shape.String()
+	}
+	return text + p.duration("within", j.Within) + p.flag("unbounded", j.Unbounded)
+}
+
+// StateLookup adds to each row the fields of the matching row of a state, as the current batch leaves it. Rows keep
+// their order. Unless Outer[0] is set, those without a match are dropped.
+type StateLookup struct {
+	Shuffle
+	// In is a Latest, or an Aggregate with a State and without keyed windows. In a query it belongs to the pipeline.
+	In Operator `json:"-"`
+}
+
+// AsOf reports whether each row looks up the version that held at the time in its Input.Order. In is then a Latest with
+// a History. The rows wait in the lookup's State, and do not keep their order.
+func (l *StateLookup) AsOf() bool { return l.State != nil }
+
+// Windows returns the windows of the state; nil if it has none.
+func (l *StateLookup) Windows() *plan.Windows {
+	if a, ok := l.In.(*Aggregate); ok {
+		return a.Windows
+	}
+	return nil
+}
+
+// LookupKey lists the fields that Input.Key must supply: the start of the window, if there is one, and the state's key.
+func (l *StateLookup) LookupKey() []types.Field {
+	if l.Windows().Fixed() == nil {
+		return l.In.Base().Key
+	}
+	return append([]types.Field{{Name: WindowStart, Type: types.Time.NotNull()}}, l.In.Base().Key...)
+}
+
+// Row lists the fields of the state's rows in their stored order: window, key, values.
+func (l *StateLookup) Row() (all []types.Field) {
+	if w := l.Windows().Fixed(); w != nil {
+		for _, c := range w.Columns() {
+			all = append(all, types.Field{Name: c.Name, Type: types.Time.NotNull()})
+		}
+	}
+	if t, ok := l.In.(*Latest); ok {
+		return slices.Concat(t.Key, t.Values)
+	}
+	return slices.Concat(all, l.In.Base().Key, ValueFields(l.In.(*Aggregate).Values))
+}
+
+func (l *StateLookup) link(f func(Node) Node) {
+	l.Exchange.link(f)
+	l.In = f(l.In).(Operator)
+}
+
+func (l *StateLookup) derive(d *Deriver) Properties {
+	p := d.forwarded(l)
+	if p.Deterministic = false; l.AsOf() {
+		// The rows leave when the table's watermark lets them. They keep their event time only if they wait for it.
+		p.Sources, p.CanBeLate, p.Bounded = union(p.Sources, d.results(l.In.Base()).Sources), false, true
+		p.Timed = !slices.ContainsFunc(l.Inputs, func(in *Input) bool {
+			return len(in.Order) > 0 && in.Order[0] != d.Of(in.From).TimeColumn
+		})
+	}
+	return p
+}
+
+func (l *StateLookup) text(p *printer) string {
+	return "in " + l.In.Base().State.Name + p.flag("as of", l.AsOf()) + p.flag("inner", !l.Outer[0])
+}

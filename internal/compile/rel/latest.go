@@ -1,0 +1,43 @@
+package rel
+
+import (
+	"time"
+
+	"github.com/tridentd/tridentd/internal/base/types"
+)
+
+// Latest keeps the last row of each key in its State. Lookups read it, and its results are updating. Its Results are
+// the key and then the values.
+type Latest struct {
+	Exchange
+	KeyTexts []string      // the expressions of the key as the user wrote them, for the causes of rejected rows
+	Values   []types.Field // the fields that are stored besides the key
+	// History is for how long, in event time, replaced rows are kept; 0 for not at all. It excludes a TTL.
+	History time.Duration `json:",omitempty"`
+
+	// Tombstones makes a record without a value delete its key. The only input is then a Scan.
+	Tombstones bool `json:",omitempty"`
+	// KeyWithoutValue is true if the key can be computed for such a record. Otherwise the record is rejected.
+	KeyWithoutValue bool `json:",omitempty"`
+	// Captured is true if the records are the change events of a database.
+	Captured bool `json:",omitempty"`
+}
+
+// Uses implements Node.
+func (l *Latest) Uses() Uses {
+	u := l.Exchange.Uses()
+	for _, in := range l.Inputs {
+		u.Columns = append(u.Columns, in.Fields...)
+	}
+	return u
+}
+
+func (l *Latest) derive(d *Deriver) Properties {
+	p := d.results(&l.Exchange)
+	p.Producers, p.Unique, p.Key = []Operator{l}, true, IDs(l.Results[:min(len(l.Key), len(l.Results))])
+	return p
+}
+
+func (l *Latest) text(p *printer) string {
+	return p.flag("of change events", l.Captured) + p.duration("history", l.History)
+}

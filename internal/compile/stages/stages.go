@@ -1,0 +1,275 @@
+// Package stages cuts a relational plan into the work of tasks.
+//
+// A plan's nodes refer to their inputs, but rows are pushed the other way. A Stage is the tree of steps that the rows of
+// one source or operator pass through within a task. Each leaf is an output of the plan, or hands the rows to an
+// Operator, which starts the next stage.
+//
+//	Stage of a source: Filter, Project, ... -> Operator -> Stage: Filter, ... -> Write
+package stages
+
+import (
+	"iter"
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// Graph is the stages of a pipeline, or of one of its queries.
+type Graph struct {
+	Sources   []*Stage    // as rel.Flow.Sources
+	Operators []*Operator // as rel.Flow.Operators
+	Queries   []*Graph    // as rel.Plan.Queries
+}
+
+// Stage is the work of one kind of task.
+type Stage struct {
+	rel.Properties // of the rows that it starts with
+
+	Scan  *rel.Scan // whose records it reads, or nil
+	After *Operator // whose results it reads, or nil
+	Steps []*Step   // each takes all rows, in this order
+	// Parallel limits how many of its tasks run at once; 0 means no limit.
+	Parallel int
+}
+
+// Step is a node of the plan, or one input of an operator, within a stage.
+type Step struct {
+	Node rel.Node
+	// Next are the steps that take its rows, in order. If To is set, they take only the rows that are late for it.
+	Next []*Step
+
+	// These are set if Node is an operator.
+	To        *Operator
+	Input     *rel.Input
+	Rows      rel.Properties // of the input
+	LateInput *rel.Input     // of To.Late, if there is one
+}
+
+// All yields the steps of the stage, each before those that follow it.
+func (s *Stage) All() iter.Seq[*Step] { return func(yield func(*Step) bool) { walk(s.Steps, yield) } }
+
+func walk(steps []*Step, yield func(*Step) bool) bool {
+	return !slices.ContainsFunc(steps, func(s *Step) bool { return !yield(s) || !walk(s.Next, yield) })
+}
+
+// Operator is an operator of the plan with the exchanges that it runs in.
+type Operator struct {
+	Node          rel.Operator
+	*rel.Exchange // of Node
+
+	Index int // in Graph.Operators
+	// Slot is the index of the exchange that takes its input. The exchange of its Retractor comes before that, and so
+	// does the one for distinct values. A rel.Dedup has a second exchange after it.
+	Slot int
+
+	Entries []*Step  // of its inputs
+	Feeders []*Stage // the stages of those steps
+	Next    *Stage   // nil if nothing reads the results
+	// TimeSources are the indices of the sources whose watermarks close its windows, expire its rows and make rows late.
+	// For a lookup as of a time they are those of the table, and AllTimeSources adds those of the rows.
+	TimeSources, AllTimeSources []int
+
+	Retractor *Retractor   // nil unless it receives retractions
+	Followers []*Retractor // those that track its results
+
+	Late *Operator // of rel.Aggregate.Late
+	In   *Operator // of rel.StateLookup.In
+	// Retracts is rel.Deriver.Retracts of an aggregate. FiltersDistinct is true if the values of count_distinct pass
+	// through an exchange of their own instead, which turns the first occurrence of a value in a group into a count of one.
+	Retracts, FiltersDistinct bool
+}
+
+// Retractor stands in front of an operator that receives retractions. It stores the rows that the operator has
+// received, so that it can take them back.
+type Retractor struct {
+	Name      string      // of its state
+	Slot      int         // the index of its exchange
+	Producers []*Operator // sorted by name
+}
+
+// Cut returns the stages of a valid plan.
+func Cut(p *rel.Plan) *Graph {
+	c := cutter{operators: map[rel.Operator]*Operator{}, stages: map[rel.Node]*Stage{}, steps: map[rel.Node]*Step{}}
+	g := c.cut(&p.Flow)
+	for _, q := range p.Queries {
+		g.Queries = append(g.Queries, c.cut(&q.Flow))
+	}
+	return g
+}
+
+type cutter struct {
+	rel.Deriver
+	operators map[rel.Operator]*Operator
+	stages    map[rel.Node]*Stage // by the node that they start with
+	steps     map[rel.Node]*Step
+	exits     map[int]*Step // by rel.Exit.Path
+}
+
+// exit is a step that ends a path.
+type exit struct {
+	*rel.Exit
+	step *Step
+}
+
+func (c *cutter) cut(f *rel.Flow) *Graph {
+	g := new(Graph)
+	for _, s := range f.Sources {
+		g.Sources = append(g.Sources, c.stage(s))
+	}
+	var exits []exit
+	slot := 0
+	for i, op := range f.Operators {
+		x := c.operator(op, i, f)
+		g.Operators, slot = append(g.Operators, x), x.assignSlots(slot)
+		for n, in := range x.Inputs {
+			s := &Step{Node: op, To: x, Input: in, Rows: c.Of(in.From)}
+			if x.Late != nil {
+				s.LateInput = x.Late.Inputs[n]
+			}
+			x.Entries, exits = append(x.Entries, s), append(exits, exit{&in.Exit, s})
+		}
+	}
+	for _, out := range f.Outputs {
+		exits = append(exits, exit{out.End(), &Step{Node: out}})
+	}
+	slices.SortFunc(exits, func(a, b exit) int { return a.Path - b.Path })
+	c.exits = map[int]*Step{}
+	for _, e := range exits {
+		c.exits[e.Path] = e.step
+	}
+	for _, e := range exits {
+		s := c.attach(e.step, e.From)
+		if e.Parallel > 0 && (s.Parallel == 0 || e.Parallel < s.Parallel) {
+			s.Parallel = e.Parallel
+		}
+		if to := e.step.To; to != nil && !slices.Contains(to.Feeders, s) {
+			to.Feeders = append(to.Feeders, s)
+		}
+	}
+	return g
+}
+
+// operator returns a new Operator. Those that feed it exist.
+func (c *cutter) operator(op rel.Operator, index int, f *rel.Flow) *Operator {
+	x := &Operator{Node: op, Exchange: op.Base(), Index: index}
+	c.operators[op] = x
+	var sources []int
+	for i, s := range f.Sources {
+		if slices.Contains(c.Of(op).Sources, s.Source) {
+			sources = append(sources, i)
+		}
+	}
+	if goesByEventTime(op) {
+		x.TimeSources = sources
+	}
+	if c.Retracted(op) {
+		x.Retractor = &Retractor{Name: retractorName(op)}
+		for _, p := range c.Producers(op) {
+			producer := c.operators[p]
+			x.Retractor.Producers, producer.Followers = append(x.Retractor.Producers, producer), append(producer.Followers, x.Retractor)
+		}
+	}
+	switch op := op.(type) {
+	case *rel.Aggregate:
+		x.Retracts = c.Retracts(op)
+		if x.FiltersDistinct = !x.Retracts && op.CountsDistinct(); op.Late != nil {
+			x.Late = c.operator(op.Late, index, f)
+			c.stage(op.Late)
+		}
+	case *rel.StateLookup:
+		if x.In = c.operators[op.In]; op.AsOf() {
+			x.TimeSources, x.AllTimeSources = x.In.TimeSources, sources
+		}
+	default:
+	}
+	return x
+}
+
+// goesByEventTime reports whether watermarks affect what an operator does.
+func goesByEventTime(op rel.Operator) bool {
+	if s := op.Base().State; s == nil || s.TTL != nil {
+		return s != nil && s.TTL.ByEventTime()
+	}
+	switch op := op.(type) {
+	case *rel.Aggregate:
+		return op.Windows.ByEventTime()
+	case *rel.Latest:
+		return op.History > 0
+	case *rel.Join:
+		return op.Interval()
+	case *rel.Over:
+		return op.ByEventTime()
+	default:
+		return false
+	}
+}
+
+func retractorName(op rel.Operator) string {
+	if s := op.Base().State; s != nil {
+		return s.Name + plan.InputsSuffix
+	}
+	return op.(*rel.Events).Retained
+}
+
+// assignSlots numbers the operator's exchanges from the given slot, and returns the slot after them.
+func (x *Operator) assignSlots(slot int) int {
+	if x.Retractor != nil {
+		x.Retractor.Slot = slot
+		slot++
+	}
+	if x.FiltersDistinct {
+		slot++
+	}
+	x.Slot = slot
+	if _, ok := x.Node.(*rel.Dedup); ok {
+		slot++
+	}
+	return slot + 1
+}
+
+// stage returns the stage that starts with a scan or an operator.
+func (c *cutter) stage(start rel.Node) *Stage {
+	s := c.stages[start]
+	if s == nil {
+		s = &Stage{Properties: c.Of(start)}
+		c.stages[start] = s
+		s.Scan, _ = start.(*rel.Scan)
+		if op, ok := start.(rel.Operator); ok {
+			s.After = c.operators[op]
+			s.After.Next = s
+		}
+	}
+	return s
+}
+
+// attach adds a step after a node, adds the steps that lead there if they are new, and returns their stage. If the step
+// is nil, it only finds the stage.
+func (c *cutter) attach(step *Step, from rel.Node) *Stage {
+	add := func(to *[]*Step) {
+		if step != nil {
+			*to = append(*to, step)
+		}
+	}
+	switch n := from.(type) {
+	case *rel.NewValues:
+		return c.attach(step, n.From)
+	case *rel.Late:
+		add(&c.exits[n.Path].Next)
+		return c.attach(nil, n.From)
+	case rel.RowStep:
+		if step == nil {
+			return c.attach(nil, n.Own().From)
+		}
+		if known := c.steps[n]; known != nil {
+			add(&known.Next)
+			return c.attach(nil, n.Own().From)
+		}
+		c.steps[n] = &Step{Node: n, Next: []*Step{step}}
+		return c.attach(c.steps[n], n.Own().From)
+	default:
+		s := c.stage(from)
+		add(&s.Steps)
+		return s
+	}
+}

@@ -1,0 +1,148 @@
+package vecop
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/base/types"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/stages"
+	"github.com/tridentd/tridentd/internal/op/aggregate"
+	"github.com/tridentd/tridentd/internal/op/asof"
+	"github.com/tridentd/tridentd/internal/op/cdc"
+	"github.com/tridentd/tridentd/internal/op/join"
+	"github.com/tridentd/tridentd/internal/op/opstate"
+	"github.com/tridentd/tridentd/internal/op/ttl"
+	"github.com/tridentd/tridentd/state"
+)
+
+// States are the schemas of an operator's states. The name is empty for one that it does not have.
+type States struct {
+	Rows state.Schema
+	// Auxiliary holds open windows, expiry times, distinct values or accumulators. Index holds the operator's tree nodes
+	// or chunks of rows.
+	Auxiliary, Index state.Schema
+	Retractor        state.Schema
+}
+
+// All lists the states that exist.
+func (s States) All() []state.Schema {
+	return slices.DeleteFunc([]state.Schema{s.Rows, s.Auxiliary, s.Index, s.Retractor}, func(s state.Schema) bool { return s.Name == "" })
+}
+
+// StatesOf returns the schemas of an operator's states. A schema also describes the settings that decide what is stored,
+// so that a change to them needs a migration.
+func StatesOf(x *stages.Operator) (s States) {
+	var received []state.Column // describes the rows that the operator receives
+	key := types.StateColumns(x.Key)
+	keepsRows := func(settings ...string) {
+		if received = carriedColumns(x); x.Retractor != nil {
+			settings = append(settings, "updating")
+		}
+		for _, text := range settings {
+			received = append(received, state.Column{Name: text})
+		}
+		s.Rows = state.Schema{Name: x.State.Name, Kind: "opaque", Key: key, Values: received}
+		s.Index = opstate.IndexSchema(x.State.Name, key)
+	}
+	if x.State == nil {
+		if x.Retractor != nil {
+			s.Retractor = retractorSchema(x, carriedColumns(x))
+		}
+		return s
+	}
+	switch op := x.Node.(type) {
+	case *rel.Aggregate:
+		s = aggregateStates(x, op)
+		received = s.Auxiliary.Values
+	case *rel.Latest:
+		s = latestStates(op)
+	case *rel.Join:
+		switch {
+		case op.Interval(): // a waiting row holds its time and the fields that later steps read
+			waiting := append([]state.Column{{Name: "time", Type: types.Time.Kind.String()}}, carriedColumns(x)...)
+			s.Rows = join.IntervalSchema(x.State.Name, key, waiting)
+		case x.State.TTL != nil:
+			keepsRows("expiring")
+		case appendsOnly(x, op):
+			keepsRows("in order of arrival")
+			s.Index = join.ChunksSchema(s.Rows)
+		default:
+			keepsRows()
+		}
+	case *rel.TopN:
+		keepsRows(fmt.Sprintf("first %d by %s", op.Rows, op.Order.Text))
+	case *rel.Over:
+		settings := []string{fmt.Sprintf("over %d rows, %s by %s", op.Rows, op.Range, op.Order.Text)}
+		for _, f := range rel.Calls(op.Values) {
+			settings = append(settings, fmt.Sprintf("%s(%s %s)/%d", f.Name, f.Type, f.Param, f.Args))
+		}
+		keepsRows(settings...)
+	case *rel.Dedup:
+		s.Rows = state.Schema{Name: x.State.Name, Kind: "opaque", Key: key}
+	case *rel.StateLookup, *rel.Events:
+		keepsRows()
+	case *rel.Sort, *rel.Limit, *rel.Repartition, *rel.LateRows:
+	}
+	if x.Retractor != nil {
+		s.Retractor = retractorSchema(x, received)
+	}
+	return s
+}
+
+func aggregateStates(x *stages.Operator, a *rel.Aggregate) (s States) {
+	s.Rows, s.Auxiliary = persistent(x, a).Schemas()
+	switch {
+	case x.Retracts:
+		s.Auxiliary, s.Index = retracting(x, a).Schemas(s.Rows)
+	case a.State.TTL != nil:
+		s.Auxiliary = ttl.Schema(s.Rows)
+	case x.FiltersDistinct:
+		s.Auxiliary = aggregate.SeenSchema(s.Rows, rel.Calls(a.Values))
+	}
+	return s
+}
+
+func latestStates(l *rel.Latest) (s States) {
+	s.Rows = state.Schema{Name: l.State.Name, Kind: "rows", Key: types.StateColumns(l.Key), Values: types.StateColumns(l.Values)}
+	switch {
+	case l.Captured:
+		s.Auxiliary, s.Index = cdc.CaptureSchemas(s.Rows)
+	case l.State.TTL != nil:
+		s.Auxiliary = ttl.Schema(s.Rows)
+	case l.History > 0:
+		s.Auxiliary, s.Index = asof.HistorySchemas(s.Rows)
+	}
+	return s
+}
+
+// retractorSchema describes what a retractor stores for each row, and what its keys are made of.
+func retractorSchema(x *stages.Operator, received []state.Column) state.Schema {
+	values := slices.Concat(types.StateColumns(x.Key), received)
+	for _, p := range x.Retractor.Producers {
+		if len(x.Retractor.Producers) > 1 { // their positions are part of the key
+			values = append(values, state.Column{Name: "from " + p.Name})
+		}
+		for _, k := range p.Key {
+			values = append(values, state.Column{Name: "by", Type: k.Type.Kind.String()})
+		}
+		switch p.Node.(type) {
+		case *rel.Join:
+			values = append(values, carriedColumns(p)...)
+		case *rel.Over:
+			values = append(values, StatesOf(p).Rows.Values...)
+		default:
+		}
+	}
+	return state.Schema{Name: x.Retractor.Name, Kind: "opaque", Key: []state.Column{{Name: "row", Type: "bytes"}}, Values: values}
+}
+
+// carriedColumns describes the shipped fields of both sides of a shuffler.
+func carriedColumns(x *stages.Operator) []state.Column {
+	var all []types.Field
+	s := shuffleOf(x)
+	for _, i := range slices.Concat(s.Carried(0), s.Carried(1)) {
+		all = append(all, s.Fields[i].Field)
+	}
+	return types.StateColumns(all)
+}

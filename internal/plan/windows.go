@@ -1,0 +1,82 @@
+package plan
+
+import (
+	"encoding/json"
+	"time"
+
+	"github.com/tridentd/tridentd/state"
+	"github.com/tridentd/tridentd/window"
+)
+
+// Windows describes the windows of an aggregate. A nil *Windows stands for an aggregate without windows.
+type Windows struct {
+	Shape     window.Windows // must be valid
+	Retention time.Duration  // how long the rows of a closed window are kept
+}
+
+// Keyed reports whether the boundaries depend on the rows of each key, as those of sessions and count windows do. An
+// operator maintains such windows and takes one delta for each row.
+func (w *Windows) Keyed() bool { return w != nil && w.Shape.Kind() != window.OfTime }
+
+// ByEventTime reports whether the watermark closes the windows. Only then can a row be late.
+func (w *Windows) ByEventTime() bool {
+	return w != nil && w.Shape.Kind() != window.OfCount && !w.Shape.BatchTime()
+}
+
+// Simple reports whether the windows tumble in UTC event time, so that window.Start finds the only window of a row.
+// Other tumbling and sliding windows need a window.Layout.
+func (w *Windows) Simple() bool {
+	return w.ByEventTime() && !w.Keyed() && w.Shape.Slide() == 0 && w.Shape.ZoneName() == ""
+}
+
+// Fixed returns the stored description of tumbling or sliding windows, and nil for all others.
+func (w *Windows) Fixed() *state.Window {
+	if w == nil || w.Keyed() {
+		return nil
+	}
+	return &state.Window{
+		Size: w.Shape.Size(), Offset: w.Shape.OffsetNanos(), Retention: int64(w.Retention),
+		Slide: w.Shape.Slide(), Zone: w.Shape.ZoneName(), ByBatch: w.Shape.BatchTime(),
+	}
+}
+
+// storedWindows is the stored form of Windows.
+type storedWindows struct {
+	Kind                           window.Kind
+	Size, Slide, Offset, Retention time.Duration `json:",omitempty"`
+	Rows, Every                    int64         `json:",omitempty"`
+	Zone                           string        `json:",omitempty"`
+	ByBatch                        bool          `json:",omitempty"`
+}
+
+// MarshalJSON implements json.Marshaler.
+func (w *Windows) MarshalJSON() ([]byte, error) {
+	s := w.Shape
+	rows, every := s.Values()
+	return json.Marshal(storedWindows{
+		s.Kind(), time.Duration(s.Size()), time.Duration(s.Slide()), time.Duration(s.OffsetNanos()), w.Retention,
+		rows, every, s.ZoneName(), s.BatchTime(),
+	})
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (w *Windows) UnmarshalJSON(text []byte) error {
+	var s storedWindows
+	if err := json.Unmarshal(text, &s); err != nil {
+		return err
+	}
+	switch {
+	case s.Kind == window.OfCount:
+		w.Shape = window.SlidingCount(s.Rows, s.Every)
+	case s.Kind == window.OfSession:
+		w.Shape = window.Session(s.Size)
+	case s.Slide != 0:
+		w.Shape = window.Sliding(s.Size, s.Slide)
+	default:
+		w.Shape = window.Tumbling(s.Size)
+	}
+	if w.Shape, w.Retention = w.Shape.Offset(s.Offset).Zone(s.Zone), s.Retention; s.ByBatch {
+		w.Shape = w.Shape.ByBatchTime()
+	}
+	return w.Shape.Validate()
+}
