@@ -25,6 +25,8 @@ type Result struct {
 	Carry   Carry
 	// Reworded is set if a digest was taken from the batch's record because it covers text that has since changed.
 	Reworded bool
+	// Corrected is set if a correction has changed the result of a recorded batch. Its sinks keep the recorded chains.
+	Corrected bool
 }
 
 // assemble combines the output of all stages with the previous batch's carry. It does no I/O.

@@ -28,6 +28,10 @@ type Record struct {
 	// Foreign is set if another build or plan text recorded the batch. It is the error to report if the batch now
 	// produces a different result.
 	Foreign error
+	// Corrections names the corrections that the batch predates. If there are any, it may have a different result.
+	Corrections []string
+	// HeldBy names the sinks that had received the batch when this run began.
+	HeldBy []string
 
 	group   sync.Once
 	grouped map[Outlet][]txstate.Refusal // see outlets

@@ -115,13 +115,14 @@ func (p *Program) assembleSinks(res *Result, before []Given) error {
 			}
 		}
 		switch {
-		case out.Count == 0:
+		case out.Count == 0 && !res.Job.Record.isCorrectedAndHeldBy(s.Name):
 			continue
 		case s.Name == plan.DeadLettersSink:
 			out.Chain = p.lettersChain(res, before[i].Chain, out)
 		default:
 			out.Chain = OutputDigest(before[i].Chain, out)
 		}
+		out.Chain = res.adoptSinkChain(s.Name, out.Chain)
 		after := Given{Txid: out.Txid, Records: before[i].Records + out.Count, Chain: out.Chain}
 		res.Outputs[i], res.Carry.Given[i] = out, after
 		w.Set(sinkKey(s.Name), after.row())

@@ -297,3 +297,13 @@ func (c *Targets) AdviseAbandon(err error, txid batch.Txid) error {
 		"`tridentd abandon FILE`"
 	return &advised
 }
+
+// Holding names the sinks whose last batch is txid, as far as this run knows.
+func (c *Targets) Holding(txid batch.Txid) (names []string) {
+	for _, t := range c.sinks {
+		if t.progress.Txid == txid {
+			names = append(names, t.name)
+		}
+	}
+	return names
+}

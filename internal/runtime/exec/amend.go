@@ -39,6 +39,9 @@ func (x *Executor) amend(ctx context.Context, f *flight, head compute.Head, refu
 	was := f.result
 	j := *was.Job
 	j.Record, j.Amending, j.Peeks = &compute.Record{Entry: *x.ledgerEntry(was)}, true, nil
+	if was.Corrected {
+		j.Record = was.Job.Record.Copy()
+	}
 	j.Record.Refusals = mergeRefusals(j.Record.Refusals, refused.Rows)
 	res, err := x.recompute(ctx, &j, head.Carry)
 	if e, ok := errors.AsType[*batch.Error](err); ok && e.Code == batch.CodeBadRecord {
@@ -49,6 +52,7 @@ func (x *Executor) amend(ctx context.Context, f *flight, head compute.Head, refu
 	if err != nil {
 		return err
 	}
+	res.Corrected = was.Corrected
 	// Later batches have read the first result, so nothing but the fate of the refused rows may differ.
 	if !slices.Equal(compute.ResultDigests(was), compute.ResultDigests(res)) ||
 		res.Counts.Rejected != was.Counts.Rejected+int64(len(refused.Rows)) {

@@ -40,10 +40,15 @@ func (c *committer) record(ctx context.Context, res *compute.Result, took txstat
 	if err := c.db().Fits(c.commitOf(res, e)); err != nil {
 		return err
 	}
-	if err := c.db().Store().Record(ctx, *e); err != nil {
+	r := &compute.Record{Entry: *e}
+	if res.Corrected { // the old record stays, so that a later attempt finds the same corrections and chains
+		r = res.Job.Record.Copy()
+		r.Attempt, r.Attempts = e.Attempt, e.Attempts
+	}
+	if err := c.db().Store().Record(ctx, r.Entry); err != nil {
 		return err
 	}
-	c.line.setRecord(&compute.Record{Entry: *e})
+	c.line.setRecord(r)
 	return nil
 }
 
@@ -66,6 +71,9 @@ func (c *committer) commit(ctx context.Context, batches []pending) ([]*txstate.E
 	entries, commits := make([]*txstate.Entry, len(batches)), make([]pebblestate.Commit, len(batches))
 	for i, b := range batches {
 		e := c.ledgerEntry(b.Result)
+		if b.Corrected { // a replay computes other sink chains, and must not blame the user's functions for it
+			e.Build = b.Job.Record.Build
+		}
 		chain = compute.Chain(chain, e)
 		e.Chain, e.Committed, e.Took = chain, began, b.took
 		entries[i], commits[i] = e, c.commitOf(b.Result, e)

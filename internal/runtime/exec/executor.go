@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -145,10 +146,16 @@ func (x *Executor) process(ctx context.Context, f *flight) error {
 	if err != nil {
 		return err
 	}
-	if r := f.job.Record; r != nil && r.Foreign != nil && !x.committer.matchesRecord(res) {
+	switch r := f.job.Record; {
+	case r == nil || r.Foreign == nil && x.remote == nil || !res.Corrected && x.committer.matchesRecord(res):
+	case r.MayBeCorrected():
+		res.Corrected = true
+		x.log.Warn("the batch was recorded by an older release, and this one corrects its result; "+
+			"sinks that already hold the batch keep the old rows, and the others receive the new ones",
+			"txid", uint64(r.Txid), "corrections", strings.Join(r.Corrections, ", "), "held_by", strings.Join(r.HeldBy, ", "))
+	case r.Foreign != nil:
 		return r.Foreign // a target may already hold the recorded output
-	}
-	if x.remote != nil && f.job.Record != nil && !x.committer.matchesRecord(res) {
+	default:
 		return verify.Disagreement("process")
 	}
 	if res.Reworded && !x.cfg.replaying() {

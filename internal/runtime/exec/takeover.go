@@ -3,6 +3,7 @@ package exec
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
@@ -45,10 +46,14 @@ func (x *Executor) takeOver(ctx context.Context) (txstate.Snapshot, error) {
 		return snap, err
 	}
 	head, _ := x.line.state()
-	return snap, c.targets.Claim(ctx, head, &snap, func(txid batch.Txid) bool {
+	err = c.targets.Claim(ctx, head, &snap, func(txid batch.Txid) bool {
 		r := x.line.record(txid)
 		return r != nil && r.Foreign != nil
 	})
+	if r := x.line.record(snap.Txid + 1); r != nil {
+		r.HeldBy = c.targets.Holding(r.Txid)
+	}
+	return snap, err
 }
 
 // restore continues from what the store holds. If it fails, nothing has changed.
@@ -58,10 +63,18 @@ func (x *Executor) restore(ctx context.Context, snap *txstate.Snapshot) error {
 		return err
 	}
 	records := map[batch.Txid]*compute.Record{}
+	var corrections []string // those of a batch can also change the batches after it
 	for _, e := range snap.Recorded {
-		if records[e.Txid], err = x.adoptRecord(ctx, e); err != nil {
+		r, err := x.adoptRecord(ctx, e)
+		if err != nil {
 			return err
 		}
+		if r.Foreign != nil {
+			all := slices.Concat(corrections, definition.CorrectionsFor(x.plan, &e))
+			corrections = slices.Compact(slices.Sorted(slices.Values(all)))
+			r.Corrections, r.HeldBy = corrections, x.committer.targets.Holding(e.Txid)
+		}
+		records[e.Txid] = r
 	}
 	x.planner.reset(snap, c, records)
 	return nil
@@ -69,7 +82,7 @@ func (x *Executor) restore(ctx context.Context, snap *txstate.Snapshot) error {
 
 // adoptRecord decides whether this run can finish a batch that is recorded but not committed. It refuses one from a
 // different pipeline definition. It accepts one from another build, or from a plan whose text differs although its
-// definition is the same, on condition that the batch produces the recorded digests.
+// definition is the same, on condition that the batch produces the recorded digests or predates a correction.
 func (x *Executor) adoptRecord(ctx context.Context, e txstate.Entry) (*compute.Record, error) {
 	if err := compute.CheckSemantics(&e); err != nil {
 		return nil, err
@@ -93,7 +106,8 @@ func (x *Executor) adoptRecord(ctx context.Context, e txstate.Entry) (*compute.R
 		if !known || x.plan.Definition == nil || !definition.Defines(was.Definition, x.plan) {
 			return nil, r.Foreign
 		}
-	case e.Build != x.cfg.Build:
+	case e.Build != x.cfg.Build, e.Semantics != 0 && e.Semantics < txstate.CurrentSemantics && !x.plan.KeepsInitial:
+		// Builds without version information have the same name, so older semantics also show another build.
 		r.Foreign = refusal("txid %d was recorded by build %q and hasn't committed; this build, %q, computes a different result",
 			e.Txid, e.Build, x.cfg.Build)
 	}
