@@ -13,29 +13,47 @@ type hierarchy struct {
 	fileSystem string
 	controller string   // empty in version 2, which has one tree for all controllers
 	limits     []string // names of the files that hold a limit
+	// inherited is the field of memory.stat with the lowest limit of all ancestors, including those that are not mounted.
+	inherited string
 }
 
 var hierarchies = []hierarchy{
 	{fileSystem: "cgroup2", limits: []string{"memory.max", "memory.high"}},
-	{fileSystem: "cgroup", controller: "memory", limits: []string{"memory.limit_in_bytes"}},
+	{fileSystem: "cgroup", controller: "memory", limits: []string{"memory.limit_in_bytes"}, inherited: "hierarchical_memory_limit"},
 }
 
-// cgroupMemory returns the lowest memory limit of the process's control group and its visible ancestors, in bytes, or 0
-// if it finds none. root is the root of the file system.
+// cgroupMemory returns the lowest memory limit of the process's control group and its ancestors, in bytes, or 0 if it
+// finds none. Version 2 does not reveal the limits of ancestors that are not mounted. root is the file system's root.
 func cgroupMemory(root fs.FS) int64 {
 	groups, mounts := readText(root, "/proc/self/cgroup"), readText(root, "/proc/self/mountinfo")
 	var lowest int64
 	for _, h := range hierarchies {
 		for _, dir := range h.directories(groups, mounts) {
-			for _, name := range h.limits {
+			for _, limit := range h.limitsIn(root, dir) {
 				// "max" means no limit. Version 1 reports a number above any machine's memory instead.
-				if n, err := strconv.ParseInt(readText(root, path.Join(dir, name)), 10, 64); err == nil {
+				if n, err := strconv.ParseInt(limit, 10, 64); err == nil {
 					lowest = lowerLimit(lowest, n)
 				}
 			}
 		}
 	}
 	return lowest
+}
+
+// limitsIn returns the texts of the limits in a group's directory.
+func (h hierarchy) limitsIn(root fs.FS, dir string) (limits []string) {
+	for _, name := range h.limits {
+		limits = append(limits, readText(root, path.Join(dir, name)))
+	}
+	if h.inherited == "" {
+		return limits
+	}
+	for line := range strings.Lines(readText(root, path.Join(dir, "memory.stat"))) {
+		if limit, ok := strings.CutPrefix(line, h.inherited+" "); ok {
+			limits = append(limits, strings.TrimSpace(limit))
+		}
+	}
+	return limits
 }
 
 // lowerLimit returns the lower of two limits, where 0 means none.

@@ -45,6 +45,14 @@ func TestCgroupMemory(t *testing.T) {
 			500,
 		},
 		{
+			"limit of a parent that is not mounted", `4:memory:/pods/a\x2db` + "\n", subtree,
+			map[string]string{
+				"memory/memory.limit_in_bytes": "9223372036854771712",
+				"memory/memory.stat":           "cache 1\nhierarchical_memory_limit 300\nhierarchical_memsw_limit 2\ntotal_cache 1",
+			},
+			300,
+		},
+		{
 			"sibling of the mounted subtree", `4:memory:/pods/a\x2dbc` + "\n", subtree,
 			map[string]string{"memory/memory.limit_in_bytes": "1"},
 			0,
