@@ -52,12 +52,12 @@ func (p Place) fabric(o fabric.Options) (*kafkaFabric, error) {
 				"--replace --to-txid N` with the ledger's last txid"),
 		exchange: &layout{
 			name: name("exchange"), role: "exchange", partitions: int32(o.Inboxes()),
-			required: map[string]string{"cleanup.policy": "delete", "unclean.leader.election.enable": "false"},
+			required: map[string]string{"cleanup.policy": "delete", uncleanElection: "false"},
 			initial: map[string]string{
 				"retention.bytes": "-1",
 				"retention.ms":    strconv.FormatInt(exchangeRetention.Milliseconds(), 10),
 				"segment.ms":      strconv.FormatInt(time.Minute.Milliseconds(), 10),
-				"segment.bytes":   strconv.Itoa(32 << 20),
+				"segment.bytes":   segmentBytes,
 			},
 		},
 	}

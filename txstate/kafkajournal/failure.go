@@ -57,7 +57,8 @@ func (t *topic) failure(op string, err error) error {
 	case kerr.InvalidTransactionTimeout:
 		kind, code = batch.Permanent, batch.CodeConfiguration
 		remedy = fmt.Sprintf("raise the brokers' transaction.max.timeout.ms to %d", transactionTimeout.Milliseconds())
-	case kerr.InvalidTopicException, kerr.PolicyViolation, kerr.InvalidConfig, kerr.UnsupportedVersion:
+	case kerr.InvalidTopicException, kerr.PolicyViolation, kerr.InvalidConfig, kerr.InvalidRequest, kerr.InvalidRecord,
+		kerr.UnsupportedVersion:
 		kind, code = batch.Permanent, batch.CodeConfiguration
 		remedy = "use Kafka 2.8 or later, and create the topic as docs/reference/no-disk.md describes"
 	case nil, kerr.SaslAuthenticationFailed, kerr.UnsupportedSaslMechanism, kerr.IllegalSaslState:

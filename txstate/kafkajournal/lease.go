@@ -19,11 +19,10 @@ const (
 // lease is the lock while it is held. It is lost when the group elects another process or the journal's head has
 // another token, and not when its term passes. Writes are fenced anyway, so an outage of the brokers ends no run.
 type lease struct {
-	j          *journal
-	member     *member // nil for a slot's journal
-	token      string
-	epoch      batch.Epoch
-	batchBytes int
+	j      *journal
+	member *member // nil for a slot's journal
+	token  string
+	epoch  batch.Epoch
 
 	// sure is the time until which no other process can be elected: a term after the last renewal was sent.
 	sure    atomic.Pointer[time.Time]
@@ -32,9 +31,10 @@ type lease struct {
 	stop    context.CancelFunc // ends renew
 	stopped chan struct{}
 
-	turn     chan struct{} // holds a value while a goroutine uses the fields below
-	producer *producer     // nil after a failure
-	building uint64        // the only image that may still be completed; 0 if there is none
+	turn       chan struct{} // holds a value while a goroutine uses the fields below
+	producer   *producer     // nil after a failure
+	batchBytes int           // the limit of the producer's record batches
+	building   uint64        // the only image that may still be completed; 0 if there is none
 }
 
 var _ txstate.Confirming = (*lease)(nil)
@@ -151,6 +151,13 @@ func (l *lease) settle(ctx context.Context) error {
 	if err := l.verify(ctx); err != nil {
 		return err
 	}
+	if l.j.topic.tooLarge.Load() > 0 {
+		now, err := l.j.topic.settings(ctx)
+		if err != nil {
+			return err
+		}
+		l.batchBytes = now.batchBytes
+	}
 	p, err := newProducer(ctx, l.j.reader, l.batchBytes)
 	if err != nil {
 		return err
@@ -188,6 +195,7 @@ func (l *lease) write(ctx context.Context, record []byte, edit func(*tip) error)
 			return nil
 		}
 		l.discard()
+		l.j.topic.noteTooLarge(err, l.batchBytes)
 		ctx, cancel := context.WithTimeout(ctx, verifyLimit)
 		defer cancel()
 		if fenced(err) {

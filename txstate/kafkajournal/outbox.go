@@ -120,6 +120,7 @@ func (o *outbox) awaitFailure(ctx context.Context, s *sender) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		case err := <-s.failed:
+			o.topic.noteTooLarge(err, s.settings.batchBytes)
 			return o.topic.failure("sending", err)
 		case <-tick.C:
 		}

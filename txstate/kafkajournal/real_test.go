@@ -67,3 +67,14 @@ func TestLeaderOutlivesABrokerCrash(t *testing.T) {
 	must(t, l.(*lease).Confirm(ctx))
 	holds(t, j, 2, "a b")
 }
+
+func TestJournalFollowsALoweredLimitOnKafka(t *testing.T) {
+	t.Parallel()
+	j, ctx := fixture(t, testenv.Kafka(t).Brokers(), testenv.Unique("journal")).Open(false), t.Context()
+	defer j.Close(ctx)
+	_, err := j.Acquire(ctx, false)
+	must(t, err)
+	must(t, j.Replace(ctx, at(1), imageOf("a")))
+	must(t, j.Append(ctx, at(1), at(2), []byte("b")))
+	followsALoweredLimit(t, j.(*journal))
+}

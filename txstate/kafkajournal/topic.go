@@ -5,9 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -33,11 +31,6 @@ const (
 	fetchBytes                   = 4 << 20
 )
 
-// required are the topic settings without which Kafka may drop records.
-var required = map[string]string{
-	"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1", "unclean.leader.election.enable": "false",
-}
-
 // connection is how a process reaches the topics of a pipeline.
 type connection struct {
 	pipeline string
@@ -53,19 +46,21 @@ type layout struct {
 	name, role string
 	partitions int32
 	required   map[string]string // the settings that are checked
-	initial    map[string]string // further settings of a new topic
+	initial    map[string]string // further settings of a new topic, as far as the brokers allow them
 	repair     string            // the remedy for lost records; empty if the topic may be recreated at any time
 
 	id   atomic.Pointer[[16]byte] // as first seen; nil for a topic that may be recreated
 	led  atomic.Bool              // this process has been allowed to use the topic
 	gone atomic.Bool              // the topic with that id has been deleted
+	// tooLarge is the batch limit under which the brokers have last refused a record batch for its size, or 0.
+	tooLarge atomic.Int64
 }
 
 // journalLayout returns the layout of a topic that has a journal in each partition.
 func journalLayout(name, role string, partitions int, repair string) *layout {
 	return &layout{
 		name: name, role: role, partitions: int32(partitions), repair: repair, required: required,
-		initial: map[string]string{"segment.bytes": strconv.Itoa(64 << 20)}, // trimming frees whole segments
+		initial: map[string]string{"segment.bytes": segmentBytes},
 	}
 }
 
@@ -297,86 +292,6 @@ func (t *topic) fetch(ctx context.Context, from int64) (records []*kgo.Record, n
 		return got.Err
 	})
 	return records, next, err
-}
-
-// ensure creates the topic unless it exists, and returns its settings.
-func (t *topic) ensure(ctx context.Context) (settings, error) {
-	p, err := t.locate(ctx)
-	if err == nil && !p.exists {
-		err = t.create(ctx, false)
-	}
-	if err == nil && !p.exists {
-		err = t.retry(ctx, "waiting for the new topic", func(ctx context.Context) (err error) {
-			if p, err = t.locate(ctx); err == nil && !p.exists {
-				return kerr.UnknownTopicOrPartition
-			}
-			return err
-		})
-	}
-	if err != nil {
-		return settings{}, err
-	}
-	return t.settings(ctx)
-}
-
-// create creates the topic with the brokers' default replication factor. A dry run only checks that it could.
-func (t *topic) create(ctx context.Context, dryRun bool) error {
-	configs := map[string]*string{}
-	for _, settings := range []map[string]string{t.initial, t.required} {
-		for key, value := range settings {
-			configs[key] = &value
-		}
-	}
-	create := kadm.NewClient(t.client).CreateTopics
-	if dryRun {
-		create = kadm.NewClient(t.client).ValidateCreateTopics
-	}
-	return t.retry(ctx, "creating the topic", func(ctx context.Context) error {
-		created, err := create(ctx, t.partitions, -1, configs, t.name)
-		if err == nil && !errors.Is(created[t.name].Err, kerr.TopicAlreadyExists) {
-			err = created[t.name].Err
-		}
-		return err
-	})
-}
-
-type settings struct{ batchBytes, minInSync int }
-
-// settings reads the topic's settings, and refuses those that are unsafe.
-func (t *topic) settings(ctx context.Context) (settings, error) {
-	values := map[string]string{}
-	err := t.retry(ctx, "reading the topic's settings", func(ctx context.Context) error {
-		described, err := kadm.NewClient(t.client).DescribeTopicConfigs(ctx, t.name)
-		for _, d := range described {
-			err = errors.Join(err, d.Err)
-			for _, c := range d.Configs {
-				values[c.Key] = c.MaybeValue()
-			}
-		}
-		return err
-	})
-	if err != nil {
-		return settings{}, err
-	}
-	for _, key := range slices.Sorted(maps.Keys(t.required)) {
-		if value, ok := values[key]; ok && value != t.required[key] {
-			return settings{}, t.errorf(batch.Permanent, batch.CodeConfiguration,
-				fmt.Sprintf("set the topic's %s to %s", key, t.required[key]),
-				"%s is %s, so Kafka may drop records that are needed", key, value)
-		}
-	}
-	s := settings{batchBytes: maxBatchBytes, minInSync: 1}
-	if n, err := strconv.Atoi(values["min.insync.replicas"]); err == nil {
-		s.minInSync = n
-	}
-	if n, err := strconv.Atoi(values["max.message.bytes"]); err == nil {
-		s.batchBytes = min(n, maxBatchBytes)
-	}
-	if s.batchBytes < minBatchBytes {
-		return s, t.errorf(batch.Permanent, batch.CodeConfiguration,
-			fmt.Sprintf("raise it to at least %d", minBatchBytes), "the topic's max.message.bytes is %d", s.batchBytes)
-	}
-	return s, nil
 }
 
 // checkAccess looks up the coordinators of the group and of the transactional ID, which needs Describe on both.
