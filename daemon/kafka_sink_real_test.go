@@ -147,3 +147,24 @@ func TestRemedyForTopicChangedUnderAPattern(t *testing.T) {
 	j.run(0)
 	j.holds("counts", "a,2", "b,3")
 }
+
+func TestRecordsThatATopicRefusesBecomeDeadLetters(t *testing.T) {
+	t.Parallel()
+	for _, mode := range []string{"", "      transactions: off\n"} {
+		j, b, id := sharedJob(t, routing+mode+"on_bad_record: dead_letter\ndead_letters: {kafka: {topic: ID-dead}}\n",
+			map[string]string{"max.message.bytes": "2000"})
+		testenv.Kafka(t).TopicNamed(t, id+"-dead", 1, nil)
+		large := strings.Repeat("x", 3000)
+		b.produce(id+"-in", "a", large, "b")
+		j.run(0)
+		if out := b.consume(id+"-out", 2); len(out) != 2 || string(out[0].Value)+string(out[1].Value) != "ab" {
+			t.Errorf("%q: the topic has %d records, the first is %.9s", mode, len(out), out[0].Value)
+		}
+		if dead := b.consume(id+"-dead", 1); len(dead) != 1 || string(dead[0].Value) != large {
+			t.Errorf("%q: %d dead letters, the first is %.9s", mode, len(dead), dead[0].Value)
+		}
+		if code, out := j.verify(); code != 0 {
+			t.Errorf("%q: replay: exit %d\n%s", mode, code, out)
+		}
+	}
+}

@@ -8,7 +8,8 @@ type Screener interface {
 	Sink
 	// Screen takes the place of Prepare. If the destination accepts every record, it prepares the output and returns no
 	// refusal. Otherwise it prepares nothing, stays claimed, and returns refusals in ascending order. It may stop
-	// searching once it has found limit of them.
+	// searching once it has found limit of them. A limit of 1 says that the caller stops at the first refusal, so Screen
+	// may then fail as Prepare does.
 	//
 	// A failure that is not caused by a record must be an error, never a refusal.
 	Screen(ctx context.Context, out *Output, limit int) ([]Refusal, error)

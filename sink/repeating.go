@@ -16,6 +16,13 @@ type Sender interface {
 	Close(ctx context.Context) error
 }
 
+// ScreeningSender is a Sender that can tell, before it sends a batch, which records its destination refuses.
+type ScreeningSender interface {
+	Sender
+	// Refusals sends nothing. Its arguments and results are those of Screener.Screen.
+	Refusals(ctx context.Context, out *Output, limit int) ([]Refusal, error)
+}
+
 // Repeating is an at-least-once sink built on a Sender. Only the store records what was sent. If the process dies
 // between sending a batch and committing it, the batch is resent with the same output, txid and chain.
 type Repeating struct {
@@ -26,7 +33,7 @@ type Repeating struct {
 	prepared *Output
 }
 
-var _ Sink = (*Repeating)(nil)
+var _ Screener = (*Repeating)(nil)
 
 // AtLeastOnce wraps a Sender in a sink.
 func AtLeastOnce(s Sender) *Repeating { return &Repeating{sender: s} }
@@ -54,11 +61,32 @@ func (s *Repeating) Claim(_ context.Context, epoch batch.Epoch) (Progress, error
 }
 
 // Prepare implements Sink. It sends nothing yet.
-func (s *Repeating) Prepare(_ context.Context, out *Output) error {
+func (s *Repeating) Prepare(ctx context.Context, out *Output) error {
+	refused, err := s.Screen(ctx, out, 1)
+	if len(refused) > 0 {
+		return batch.NewError(batch.Permanent, batch.CodeBadRecord, "prepare", errors.New(refused[0].Cause),
+			"change the destination so that it accepts the record")
+	}
+	return err
+}
+
+// Screens reports whether the sender is a ScreeningSender. Otherwise Screen refuses nothing.
+func (s *Repeating) Screens() bool {
+	_, ok := s.sender.(ScreeningSender)
+	return ok
+}
+
+// Screen implements Screener. It sends nothing yet.
+func (s *Repeating) Screen(ctx context.Context, out *Output, limit int) ([]Refusal, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if sender, ok := s.sender.(ScreeningSender); ok {
+		if refused, err := sender.Refusals(ctx, out, limit); err != nil || len(refused) > 0 {
+			return refused, err
+		}
+	}
 	s.prepared = out
-	return nil
+	return nil, nil
 }
 
 // Commit implements Sink: it sends what was prepared.

@@ -9,5 +9,8 @@
 // reads the progress and writes the new epoch into it. The brokers reject the transaction of a former leader that
 // resumes. If that process requests the producer ID again, it finds the higher epoch and stops permanently.
 //
+// A broker refuses a whole record batch without naming the record. The sink then finds it by sending parts of the batch
+// in transactions that it aborts.
+//
 // NewPlain uses none of this, and delivers at least once.
 package kafkasink

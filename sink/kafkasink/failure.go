@@ -102,11 +102,11 @@ func (s *Sink) diagnoseBroker(ke *kerr.Error, topic string) diagnosis {
 		return permanent(batch.CodeBatchTooLarge, "the record is larger than the topic takes",
 			"raise the topic's max.message.bytes and the sink's max_record_bytes, or "+abandonFirst+"shorten the record")
 	case kerr.InvalidTimestamp:
-		return permanent(batch.CodeBadRecord, "the topic refuses the timestamp of this record or a later one",
+		return permanent(batch.CodeBadRecord, "the topic refuses the timestamp",
 			"raise the topic's message.timestamp.before.max.ms or message.timestamp.after.max.ms, or "+
 				abandonFirst+"set the sink's timestamp")
 	case kerr.InvalidRecord:
-		return permanent(batch.CodeBadRecord, "the topic refuses this record or a later one",
+		return permanent(batch.CodeBadRecord, "the topic refuses the record",
 			"see the broker's log; if the topic is compacted, "+keyRemedy)
 	case kerr.UnknownTopicOrPartition: // retriable, but the client has already retried it
 		return permanent(batch.CodeTopicMissing, "the topic doesn't exist",

@@ -2,7 +2,9 @@ package kafkasink
 
 import (
 	"context"
+	"fmt"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/sink"
 )
 
@@ -16,7 +18,30 @@ func NewPlain(cfg Config) (*sink.Repeating, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
+	cfg.Plain = true
 	return sink.AtLeastOnce(&plain{&Sink{cfg: cfg, log: cfg.Logger}}), nil
+}
+
+// Refusals implements sink.ScreeningSender. Without a transaction no record can be sent on trial, so only the topics'
+// settings decide. A record that a broker refuses nevertheless fails Send.
+func (p *plain) Refusals(ctx context.Context, out *sink.Output, limit int) ([]sink.Refusal, error) {
+	ctx, cancel := context.WithTimeout(ctx, p.s.cfg.TransactionTimeout)
+	defer cancel()
+	if err := p.connect(ctx); err != nil {
+		return nil, err
+	}
+	return p.s.checkRecords(ctx, out, max(limit, 1)).report(limit)
+}
+
+func (p *plain) connect(ctx context.Context) error {
+	if p.s.client != nil {
+		return nil
+	}
+	if err := p.s.connect(ctx); err != nil {
+		p.s.drop()
+		return p.s.failure("sending the batch", err)
+	}
+	return nil
 }
 
 // Send implements sink.Sender.
@@ -24,14 +49,14 @@ func (p *plain) Send(ctx context.Context, out *sink.Output) error {
 	s := p.s
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.TransactionTimeout)
 	defer cancel()
-	var err error
-	if s.client == nil {
-		err = s.connect(ctx)
+	if err := p.connect(ctx); err != nil {
+		return err
 	}
-	if err == nil {
-		err = s.produce(ctx, out)
-	}
-	if err != nil {
+	if err := s.produce(ctx, out); err != nil {
+		if tooLarge(err) && s.adoptTopicLimit(ctx, out) {
+			err = batch.NewError(batch.Transient, batch.CodeUnavailable, "sending the batch",
+				fmt.Errorf("the batch is sent again in pieces that fit the topic's max.message.bytes: %w", err), "")
+		}
 		s.drop()
 		return s.failure("sending the batch", err)
 	}

@@ -18,15 +18,13 @@ import (
 // produce sends the records of a batch and returns when the brokers have them all. ctx ends after the transaction
 // timeout; the client's own limit would count from the records' timestamps.
 func (s *Sink) produce(ctx context.Context, out *sink.Output) error {
-	if err := s.checkKeys(ctx, out); err != nil {
-		return err
-	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	s.txid = out.Txid
 	var mu sync.Mutex
 	var failed error // of the first record that failed
 	var headed arena
+	var unflushed piece
 parts:
 	for _, part := range out.Parts {
 		for records := range slices.Chunk(part.Records, slabRecords) {
@@ -44,6 +42,10 @@ parts:
 				}
 			}
 			for i := range records {
+				if s.pieceBytes > 0 && !unflushed.add(s.size(&records[i]), s.pieceBytes) {
+					_ = s.client.Flush(ctx) // it fails only if ctx has ended, which is handled below
+					unflushed = piece(s.size(&records[i]))
+				}
 				s.convert(ctx, &slab[i], &records[i], out.Time, &headed)
 				s.client.Produce(ctx, &slab[i], done)
 			}
@@ -84,18 +86,6 @@ func (s *Sink) convert(ctx context.Context, rec *kgo.Record, r *sink.Record, bat
 	for _, h := range r.Headers {
 		rec.Headers = append(rec.Headers, kgo.RecordHeader{Key: h.Key, Value: h.Value})
 	}
-}
-
-// checkKeys finds a record without a key for a compacted topic before anything is sent. A broker would refuse the
-// whole record batch without naming the record, and one older than 2.4 with an error that clients retry.
-func (s *Sink) checkKeys(ctx context.Context, out *sink.Output) error {
-	for p, r := range out.All() {
-		if topic := cmp.Or(r.Topic, s.cfg.Topic); r.Key == nil && s.rulesOf(ctx, topic).compacted {
-			return batch.NewError(batch.Permanent, batch.CodeBadRecord, "sending",
-				fmt.Errorf("topic %s is compacted, and the record has no key", topic), keyRemedy).At(p, r.Offset)
-		}
-	}
-	return nil
 }
 
 // timestamp returns the timestamp to send for a record's own. An event time that is too far ahead for the topic, such

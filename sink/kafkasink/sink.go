@@ -33,12 +33,14 @@ type Sink struct {
 	closing  chan struct{}
 	refresh  sync.WaitGroup
 	rules    map[string]topicRules // by topic; valid if there is a client
+	// pieceBytes, if not 0, limits what is sent at once, because a topic has refused the client's full record batches.
+	pieceBytes int
 
 	// What has worked in this run: a claim or a batch, and a batch. See denied.
 	connected, sent atomic.Bool
 }
 
-var _ sink.Sink = (*Sink)(nil)
+var _ sink.Screener = (*Sink)(nil)
 
 // New returns a transactional sink. It does not connect.
 func New(cfg Config) (*Sink, error) {
@@ -175,19 +177,49 @@ func (s *Sink) drop() {
 
 var errUnclaimed = errors.New("the sink isn't claimed")
 
-// Prepare implements sink.Sink.
+// Prepare implements sink.Sink. It fails permanently if a topic refuses a record.
 func (s *Sink) Prepare(ctx context.Context, out *sink.Output) error {
+	_, err := s.Screen(ctx, out, 1)
+	return err
+}
+
+// Screen implements sink.Screener. A topic can refuse a record for its size, its timestamp or its lack of a key, and a
+// broker can validate its content.
+func (s *Sink) Screen(ctx context.Context, out *sink.Output, limit int) ([]sink.Refusal, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.client == nil {
-		return s.failure("prepare", errUnclaimed)
+		return nil, s.failure("prepare", errUnclaimed)
 	}
-	if err := s.prepare(ctx, out); err != nil {
+	refused, err := s.screen(ctx, out, max(limit, 1))
+	if err != nil {
 		// The transaction stays behind; the next claim settles it.
 		s.drop()
-		return s.failure("sending the batch", err)
+		return nil, s.failure("sending the batch", err)
 	}
-	return nil
+	return refused.report(limit)
+}
+
+func (s *Sink) screen(ctx context.Context, out *sink.Output, limit int) (refusals, error) {
+	if refused := s.checkRecords(ctx, out, limit); len(refused) > 0 {
+		return refused, nil
+	}
+	for {
+		cause := s.prepare(ctx, out)
+		if !refusesRecords(cause) {
+			return nil, cause
+		}
+		before := s.pieceBytes
+		refused, err := s.search(ctx, out, limit)
+		if err != nil || len(refused) > 0 {
+			s.pieceBytes = before // one large record is no reason to send all later batches in pieces
+			return refused, err
+		}
+		if s.pieceBytes == before {
+			return nil, batch.NewError(batch.Transient, batch.CodeUnavailable, "sending the batch",
+				fmt.Errorf("the brokers refused the batch, and then accepted each of its records: %w", cause), "")
+		}
+	}
 }
 
 func (s *Sink) prepare(ctx context.Context, out *sink.Output) error {

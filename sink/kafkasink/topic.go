@@ -13,6 +13,7 @@ import (
 
 // topicRules are the settings by which a topic refuses records.
 type topicRules struct {
+	known     bool // the brokers have reported them
 	compacted bool // records need a key
 	// maxAhead and maxBehind are how far a timestamp may be from the broker's clock, in milliseconds.
 	maxAhead, maxBehind int64
@@ -31,6 +32,7 @@ func describeTopic(ctx context.Context, client *kgo.Client, topic string) topicR
 		return defaultRules
 	}
 	rules := defaultRules
+	rules.known = true
 	settings := map[string]string{}
 	for _, c := range rs[0].Configs {
 		settings[c.Key] = c.MaybeValue()

@@ -111,7 +111,7 @@ func (p *Program) refusedStateRows(j *Job) (tasks []Task, _ error) {
 }
 
 // RemedyRefused is the remedy for a refused row that stops the pipeline.
-const RemedyRefused = "change the table so that it accepts the row and start again, " +
+const RemedyRefused = "change the table or topic so that it accepts the row and start again, " +
 	"or set on_bad_record: skip or dead_letter"
 
 func refusedError(op, cause string) error {

@@ -37,6 +37,9 @@ func (c *Targets) tolerant() bool {
 // to go and stops the pipeline.
 func (t *target) screens() bool {
 	_, ok := t.Sink.(sink.Screener)
+	if r, repeats := t.Sink.(*sink.Repeating); repeats {
+		ok = r.Screens()
+	}
 	return ok && t.name != plan.DeadLettersSink
 }
 
