@@ -181,3 +181,45 @@ sinks:
 	db.exec("DROP TABLE a, b, dead, total, tridentd_sinks")
 	verified(t, j.file, j.data)
 }
+
+const mirroring = `pipeline: mirror
+batch: {max_records: BATCH}
+sources: {events: {file: {paths: [events.jsonl]}, decode: json, types: {id: string, handle: string}}}
+states: {users: {latest: {from: events, key: id, remove: handle == "gone"}}}
+sinks: {mirror: {from: users, changes: upsert, postgres: {url: "URL", table: users, columns: [id, handle], key: id}}}
+`
+
+func TestMirrorTakesTheHistoryOfItsSource(t *testing.T) {
+	t.Parallel()
+	user := func(id, handle string) string { return fmt.Sprintf(`{"id":%q,"handle":%q}`, id, handle) }
+	for _, size := range []string{"1", "1000"} {
+		db := newRefusingDB(t, "CREATE EXTENSION citext; CREATE TABLE users (id citext PRIMARY KEY, handle text NOT NULL UNIQUE)")
+		j := newJob(t, nil, strings.NewReplacer("BATCH", size, "URL", db.url).Replace(mirroring))
+		events := []string{user("1", "red"), user("2", "blue"), user("a", "green")}
+		j.put("events.jsonl", lines(events...))
+		j.run(0)
+		// Two rows swap their handles by way of a third value, and the key a becomes A.
+		events = append(events, user("1", "spare"), user("2", "red"), user("1", "blue"), user("a", "gone"), user("A", "green"))
+		j.put("events.jsonl", lines(events...))
+		j.run(0)
+		db.expect("SELECT id || ' ' || handle FROM users ORDER BY id", "1 blue", "2 red", "A green")
+	}
+}
+
+func TestDoctorAsksAMirrorForThePermissionToDelete(t *testing.T) {
+	t.Parallel()
+	role := strings.ReplaceAll(testenv.Unique("role"), "-", "_")
+	db := newRefusingDB(t, "CREATE TABLE users (id text PRIMARY KEY, handle text); CREATE ROLE "+role+
+		"; GRANT SELECT, INSERT, UPDATE ON users TO "+role+"; GRANT CREATE ON SCHEMA public TO "+role)
+	defer db.exec("DROP OWNED BY " + role + "; DROP ROLE " + role)
+	j := newJob(t, nil, strings.NewReplacer("BATCH", "1", "URL", db.url+"&role="+role).Replace(mirroring))
+	j.put("events.jsonl", "")
+	remedy := "GRANT DELETE ON users TO " + role
+	if code, out, errs := j.command("doctor"); code == 0 || !strings.Contains(out, remedy) {
+		t.Errorf("exit %d\n%s%s", code, out, errs)
+	}
+	db.exec(remedy)
+	if _, out, errs := j.command("doctor"); strings.Contains(out, "GRANT") {
+		t.Errorf("%s%s", out, errs)
+	}
+}

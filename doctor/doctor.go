@@ -51,6 +51,7 @@ type Env struct {
 	Dir      string // base of relative paths; empty: the working directory
 	Locked   bool   // the pipeline runs under a lock, so its offsets are committed in transactions
 	Running  bool   // the pipeline is running, so positions may change
+	Upsert   bool   // the sink mirrors an updating stream, so it also deletes
 	Logger   hclog.Logger
 	// Positions are the source's positions in the store, or nil if there is no store yet.
 	Positions []batch.Position

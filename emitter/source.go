@@ -17,6 +17,9 @@ type Env struct {
 	// with a lower limit keeps it.
 	Buffer int64
 	Dir    string // base of relative paths; empty: the working directory
+	// Upsert is set for a sink that mirrors an updating stream. A batch then has at most one record for each key, and
+	// the order of its records has no meaning.
+	Upsert bool
 }
 
 // Source describes where a pipeline reads; each run of the pipeline opens an emitter of its own from it.

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -38,7 +39,7 @@ type Target[T any] interface {
 func To[T any](s Stream[T], name string, target Target[T]) { sendTo(s, name, target, target.Encode) }
 
 // sendTo is To with an encoding of the caller's choice.
-func sendTo[T, R any](s Stream[T], name string, target Target[R], encodeValue func(T, *sink.Record) error) {
+func sendTo[T, R any](s Stream[T], name string, target Target[R], encodeValue func(T, *sink.Record) error) *sinkDef {
 	p := s.p
 	p.checkName("sink", name)
 	for _, d := range p.sinks {
@@ -89,6 +90,7 @@ func sendTo[T, R any](s Stream[T], name string, target Target[R], encodeValue fu
 			buf.Add(r)
 		}
 	})
+	return def
 }
 
 // initialEncoder is a target whose records were different under txstate.SemanticsInitial. A batch recorded then
@@ -104,20 +106,25 @@ type transactor interface {
 
 // sinkDef is a sink under construction.
 type sinkDef struct {
-	plan  *plan.Sink
-	index int // in Plan.Sinks; known once the pipeline is compiled
+	plan   *plan.Sink
+	index  int  // in Plan.Sinks; known once the pipeline is compiled
+	upsert bool // it was added by UpsertTo
 }
 
 // addSink adds a sink to the pipeline; what is sent to it is up to the caller.
 func addSink[T any](p *Pipeline, name string, target Target[T]) *sinkDef {
-	def := &sinkDef{plan: &plan.Sink{
-		Name: name, Describe: target.Describe(),
-		Open: func(env plan.Env) (sink.Sink, error) { return target.Open(p.name, name, env) },
-	}}
+	def := &sinkDef{plan: &plan.Sink{Name: name, Describe: target.Describe()}}
+	def.plan.Open = func(env plan.Env) (sink.Sink, error) {
+		env.Upsert = def.upsert
+		return target.Open(p.name, name, env)
+	}
 	p.noteCodec("sink "+name, target)
 	p.noteTarget("sink "+name, target)
 	if ch, ok := target.(doctor.Checker); ok {
-		def.plan.Check = ch.Check
+		def.plan.Check = func(ctx context.Context, env doctor.Env) []doctor.Finding {
+			env.Upsert = def.upsert
+			return ch.Check(ctx, env)
+		}
 	}
 	if r, ok := target.(interface{ AtLeastOnce() bool }); ok {
 		def.plan.AtLeastOnce = r.AtLeastOnce()

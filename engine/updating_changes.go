@@ -121,10 +121,11 @@ func UpsertTo[T any](u Updating[T], name string, target UpsertTarget[T]) {
 	}
 	columns := []state.Column{{Name: "topic", Type: "string"}, {Name: "key", Type: "string"}}
 	changes := changesOf(u, uncheckedOperator(name+".sink", inputOf(u.s)), columns, key)
-	sendTo(changes, name, target, func(c Change[T], r *sink.Record) error {
+	def := sendTo(changes, name, target, func(c Change[T], r *sink.Record) error {
 		if c.Op == OpDelete {
 			return encodeDelete(c.Row, r)
 		}
 		return target.Encode(c.Row, r)
 	})
+	def.upsert = true
 }

@@ -154,22 +154,26 @@ func newTableLetters(c connector.Config) (connector.DeadLetterSink, error) {
 	return checkedTableSink(cfg.ForLetters())
 }
 
-func checkedTableSink(cfg sqlsink.Config) (tableSink, error) {
+func checkedTableSink(cfg sqlsink.Config) (*tableSink, error) {
 	if cfg.Table == "" { // an empty variable; commands that open no sink still work, and Open rejects it
-		return tableSink{cfg}, nil
+		return &tableSink{cfg}, nil
 	}
-	return tableSink{cfg}, cfg.Validate()
+	return &tableSink{cfg}, cfg.Validate()
 }
 
-func (t tableSink) Describe() string { return t.cfg.Describe() }
+func (t *tableSink) setEncoding(s *sinkDecl) {
+	t.cfg.Deletes, t.cfg.Upsert = s.remove != nil, s.deletes != nil
+}
 
-func (t tableSink) Local() bool { return t.cfg.Local() }
+func (t *tableSink) Describe() string { return t.cfg.Describe() }
 
-func (t tableSink) Check(ctx context.Context, env doctor.Env) []doctor.Finding {
+func (t *tableSink) Local() bool { return t.cfg.Local() }
+
+func (t *tableSink) Check(ctx context.Context, env doctor.Env) []doctor.Finding {
 	return sqlsink.Check(ctx, t.cfg.In(env.Dir))
 }
 
-func (t tableSink) Open(pipeline, name string, env emitter.Env) (sink.Sink, error) {
+func (t *tableSink) Open(pipeline, name string, env emitter.Env) (sink.Sink, error) {
 	cfg := t.cfg.In(env.Dir)
 	cfg.Pipeline, cfg.Sink, cfg.Logger = pipeline, name, env.Logger
 	s, err := sqlsink.New(cfg)
@@ -179,12 +183,12 @@ func (t tableSink) Open(pipeline, name string, env emitter.Env) (sink.Sink, erro
 	return s, nil
 }
 
-func (tableSink) Encode(l *deadletter.Letter, r *sink.Record) error {
+func (*tableSink) Encode(l *deadletter.Letter, r *sink.Record) error {
 	r.Value = l.AppendTableRow(nil)
 	return nil
 }
 
-func (t tableSink) ReadLetters(ctx context.Context, env emitter.Env, pipeline string, yield func(*deadletter.Letter) error) error {
+func (t *tableSink) ReadLetters(ctx context.Context, env emitter.Env, pipeline string, yield func(*deadletter.Letter) error) error {
 	return sqlsink.ReadLetters(ctx, t.cfg.In(env.Dir), pipeline, yield)
 }
 

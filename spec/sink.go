@@ -125,7 +125,7 @@ type targetDecl struct {
 	describe string
 }
 
-// encodingSink is a built-in sink that depends on the setting encode, which is not among its own settings.
+// encodingSink is a built-in sink that depends on the settings encode or changes, which are not among its own.
 type encodingSink interface{ setEncoding(s *sinkDecl) }
 
 // targetOf constructs the connector of a sink from a table.

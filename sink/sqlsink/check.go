@@ -30,6 +30,9 @@ func Check(ctx context.Context, cfg Config) []doctor.Finding {
 		case err != nil:
 			return []doctor.Finding{doctor.Of(server, err)}
 		case !there:
+			if err := s.checkPermissions(ctx); err != nil {
+				return []doctor.Finding{doctor.Of(table, s.failure("checking permissions", err))}
+			}
 			return []doctor.Finding{{Subject: table, Text: "there is no table " + cfg.Table + " yet: the run creates it"}}
 		}
 	}
@@ -38,10 +41,7 @@ func Check(ctx context.Context, cfg Config) []doctor.Finding {
 		return []doctor.Finding{doctor.Of(server, s.failure("querying the version", err))}
 	}
 	all := []doctor.Finding{{Subject: server, Text: version}}
-	columns, err := inspect(ctx, &s.cfg, s.db, s.db)
-	if g, ok := s.dialect.(guarded); ok && err == nil {
-		err = g.refusal(ctx, &s.cfg, s.db)
-	}
+	columns, err := s.checkTable(ctx)
 	if err != nil {
 		all = append(all, doctor.Of(table, s.failure("looking at the table", err)))
 	} else {
@@ -52,6 +52,28 @@ func Check(ctx context.Context, cfg Config) []doctor.Finding {
 		return append(all, doctor.Of(progress, s.failure("reading the progress", err)))
 	}
 	return append(all, doctor.Finding{Subject: progress, Text: p.Text()})
+}
+
+// checkTable makes the checks of a claim, and returns the columns that are written.
+func (s *Sink) checkTable(ctx context.Context) ([]Column, error) {
+	if err := s.makeTable(ctx); err != nil { // the table exists, so this only validates it
+		return nil, err
+	}
+	columns, err := inspect(ctx, &s.cfg, s.db)
+	if err == nil {
+		err = s.cfg.checkStateKey(columns)
+	}
+	if err == nil {
+		err = s.checkPermissions(ctx)
+	}
+	return columns, err
+}
+
+func (s *Sink) checkPermissions(ctx context.Context) error {
+	if g, ok := s.dialect.(guarded); ok {
+		return g.refusal(ctx, &s.cfg, s.db)
+	}
+	return nil
 }
 
 func (s *Sink) version(ctx context.Context) (string, error) {

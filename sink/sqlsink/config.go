@@ -37,6 +37,12 @@ type Config struct {
 	// Key lists the columns that identify a row. A record replaces the row with its key. Without Key, records are
 	// appended.
 	Key []string
+	// Deletes declares that records can delete rows, so that Check requires the permission. Upsert implies it.
+	Deletes bool
+	// Upsert declares that the table mirrors an updating stream: a batch has at most one record for each key, in no
+	// particular order. Deletions are then applied first. Where the table takes "A" and "a" for one key, deleting "a"
+	// leaves a row "A" alone, because that is another row of the stream.
+	Upsert bool
 	// Timeout limits each step that waits for the database. Zero means DefaultTimeout.
 	Timeout time.Duration
 	Logger  hclog.Logger
@@ -119,6 +125,12 @@ func (c *Config) dialect() Dialect {
 	}
 	return sqlite{}
 }
+
+// holdsState reports whether the table is the copy of a state.
+func (c *Config) holdsState() bool { return c.Make != nil && len(c.Key) > 0 }
+
+// deletes reports whether the sink is known to delete rows.
+func (c *Config) deletes() bool { return c.Deletes || c.Upsert || c.holdsState() }
 
 // progressName is the quoted name of the table of progresses.
 func (c *Config) progressName() string {

@@ -35,7 +35,7 @@ func (s *Sink) makeTable(ctx context.Context) error {
 	if err != nil {
 		return s.failure("looking at the table", err)
 	}
-	if len(have) == 0 {
+	if len(have) == 0 && !s.cfg.asks {
 		definition := s.definition(table, s.cfg.Make, s.cfg.Key, false)
 		if d, ok := s.dialect.(tuned); ok && len(s.cfg.Key) > 0 {
 			definition += d.storage()

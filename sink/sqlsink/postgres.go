@@ -3,13 +3,11 @@ package sqlsink
 import (
 	"context"
 	"database/sql"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 	"github.com/tridentd/tridentd/state"
 )
@@ -38,8 +36,9 @@ func (postgres) Type(c state.Column, _ bool) string {
 func (postgres) Mend(c state.Column, key bool, have Column) (wrong, alter []string) {
 	typ, takes := postgresType(c)
 	column := "ALTER COLUMN " + sqldb.QuoteColumn(c.Name)
-	bare, _, _ := strings.Cut(have.Type, "(")
-	if have.Type != typ && !slices.Contains(takes, strings.TrimRight(bare, " ")) || strings.HasPrefix(have.Type, "numeric(") {
+	base := have.BaseType()
+	bare, _, _ := strings.Cut(base, "(")
+	if base != typ && !slices.Contains(takes, strings.TrimRight(bare, " ")) || strings.HasPrefix(base, "numeric(") {
 		wrong = append(wrong, fmt.Sprintf("column %s is %s, which doesn't hold every value as it is", c.Name, have.Type))
 		alter = append(alter, column+" TYPE "+typ)
 	}
@@ -77,16 +76,22 @@ func postgresType(c state.Column) (typ string, takes []string) {
 // position is the name of a record's number in the array, from 1. No column can have it.
 const position = `"tridentd order"`
 
-// postgresField returns how a column is declared when it is read from JSON, and the expression for its value.
+// postgresField returns how a column is declared when it is read from JSON, and the expression for its value. A domain
+// is read as its base type, so that its constraints apply only to the rows that are written.
 func postgresField(c Column) (typed, value string) {
 	name := sqldb.QuoteColumn(c.Name)
-	if c.Type == "bytea" { // bytes are base64 in JSON
-		return name + " text", "decode(" + name + ", 'base64') AS " + name
+	if c.BaseType() != "bytea" {
+		return name + " " + c.BaseType(), name
 	}
-	return name + " " + c.Type, name
+	value = "decode(" + name + ", 'base64')"
+	if c.Base != "" { // a domain also takes PostgreSQL's hex format, which is never valid base64
+		value = "CASE WHEN starts_with(" + name + `, E'\\x') THEN ` + name + "::bytea ELSE " + value + " END"
+	}
+	return name + " text", value
 }
 
-func (postgres) Statements(cfg *Config, columns []sqldb.Column) Statements {
+// postgresRecords returns the function that reads the records in the JSON array $1.
+func postgresRecords(cfg *Config, columns []Column) string {
 	typed := make([]string, len(columns))
 	for i, c := range columns {
 		typed[i], _ = postgresField(c)
@@ -94,8 +99,11 @@ func (postgres) Statements(cfg *Config, columns []sqldb.Column) Statements {
 	if len(cfg.Key) > 0 {
 		typed = append(typed, sqldb.QuoteColumn(Deleted)+" boolean")
 	}
-	source := "json_to_recordset($1::json) AS (" + strings.Join(typed, ", ") + ")"
-	return postgresStatements(cfg, columns, source, "r."+position+" <= $2", false)
+	return "json_to_recordset($1::json) AS (" + strings.Join(typed, ", ") + ")"
+}
+
+func (postgres) Statements(cfg *Config, columns []sqldb.Column) Statements {
+	return postgresStatements(cfg, columns, postgresRecords(cfg, columns), "r."+position+" <= $2", false)
 }
 
 // storage leaves room in each page for a new version of every row. An update then needs no new index entry.
@@ -134,54 +142,4 @@ func (postgres) Version(ctx context.Context, q sqldb.Queryer) (string, error) {
 	var version, user string
 	err := q.QueryRowContext(ctx, "SELECT current_setting('server_version'), current_user").Scan(&version, &user)
 	return "PostgreSQL " + version + ", as user " + user, err
-}
-
-func (postgres) refusal(ctx context.Context, cfg *Config, q sqldb.Queryer) error {
-	var user string
-	var standby bool
-	if err := q.QueryRowContext(ctx, "SELECT current_user, pg_is_in_recovery()").Scan(&user, &standby); err != nil {
-		return err
-	}
-	if standby {
-		return batch.NewError(batch.Transient, batch.CodeUnavailable, "rights", errors.New("the server is a read-only standby"), "connect to the primary server")
-	}
-	table, progress := sqldb.Quote(cfg.Table), cfg.progressName()
-	may := func(right, query string, args ...any) error {
-		var ok bool
-		err := q.QueryRowContext(ctx, "SELECT "+query, args...).Scan(&ok)
-		if err == nil && !ok {
-			err = batch.NewError(batch.Transient, batch.CodeUnauthorized, "rights", fmt.Errorf("user %s may not %s", user, right), "GRANT "+right+" TO "+user)
-		}
-		return err
-	}
-	rights := map[string][]string{"INSERT": cfg.Columns}
-	if len(cfg.Key) > 0 {
-		rights["SELECT"], rights["UPDATE"] = cfg.Key, cfg.others()
-	}
-	for _, right := range []string{"INSERT", "SELECT", "UPDATE"} {
-		for _, column := range rights[right] {
-			if err := may(right+" ON "+cfg.Table, "has_column_privilege($1, $2, $3)", table, column, right); err != nil {
-				return err
-			}
-		}
-	}
-	there, err := (sqldb.Postgres{}).TableExists(ctx, q, progress)
-	if err != nil {
-		return err
-	}
-	if !there {
-		schema, _, given := strings.Cut(cfg.Table, ".")
-		if !given {
-			if err := q.QueryRowContext(ctx, "SELECT coalesce(current_schema(), 'public')").Scan(&schema); err != nil {
-				return err
-			}
-		}
-		return may("CREATE ON SCHEMA "+schema, "has_schema_privilege($1, 'CREATE')", schema)
-	}
-	for _, right := range []string{"SELECT", "INSERT", "UPDATE"} {
-		if err := may(right+" ON "+progressTable, "has_table_privilege($1, $2)", progress, right); err != nil {
-			return err
-		}
-	}
-	return nil
 }

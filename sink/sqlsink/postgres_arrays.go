@@ -24,7 +24,7 @@ var arrayTypes = regexp.MustCompile(`^(text|character varying|bytea|boolean|smal
 func (postgres) arrayStatements(cfg *Config, t *shape) Statements {
 	var arrays []string
 	for i, c := range t.columns {
-		typ := c.Type
+		typ := c.BaseType()
 		switch {
 		case !arrayTypes.MatchString(typ):
 			return Statements{}
@@ -39,30 +39,43 @@ func (postgres) arrayStatements(cfg *Config, t *shape) Statements {
 	return postgresStatements(cfg, t.columns, strings.Join(arrays, ", "), "true", t.layout.anyOrder)
 }
 
-// postgresStatements returns the statements that write the records which the functions in source produce and which meet
-// a condition. Only the last record of each key counts, as the key's type compares, because no statement may change a
-// row twice. With anyOrder the rows are written in key order, which makes the index lookups local.
-func postgresStatements(cfg *Config, columns []Column, source, condition string, anyOrder bool) Statements {
-	table, names := sqldb.Quote(cfg.Table), list(cfg.Columns, sqldb.QuoteColumn)
+// postgresRows returns a subquery r with the records that the functions in source produce: the columns, Deleted if the
+// sink has a key, and the position.
+func postgresRows(cfg *Config, columns []Column, source string) string {
 	values := make([]string, len(columns))
 	for i, c := range columns {
-		_, values[i] = postgresField(c)
+		_, value := postgresField(c)
+		values[i] = collated(value, c) + " AS " + sqldb.QuoteColumn(c.Name)
 	}
-	from := " FROM ROWS FROM (" + source + ") WITH ORDINALITY AS r (" + names + ", "
-	insert, order := "INSERT INTO "+table+" ("+names+") SELECT ", " ORDER BY "+position
+	extra := position
+	if len(cfg.Key) > 0 {
+		extra = sqldb.QuoteColumn(Deleted) + ", " + position
+	}
+	return "(SELECT " + strings.Join(values, ", ") + ", " + extra + " FROM ROWS FROM (" + source + ") WITH ORDINALITY AS r (" +
+		list(cfg.Columns, sqldb.QuoteColumn) + ", " + extra + ")) AS r"
+}
+
+// postgresStatements returns the statements that write the records which the functions in source produce and which meet
+// a condition. Only the last record of each key counts, as the key's index compares, because no statement may change a
+// row twice. With anyOrder the rows are written in key order, which makes the index lookups local.
+func postgresStatements(cfg *Config, columns []Column, source, condition string, anyOrder bool) Statements {
+	table, names, rows := sqldb.Quote(cfg.Table), list(cfg.Columns, sqldb.QuoteColumn), postgresRows(cfg, columns, source)
+	insert, order := "INSERT INTO "+table+" ("+names+") SELECT "+names+" FROM ", " ORDER BY "+position
 	if len(cfg.Key) == 0 {
-		return Statements{Write: insert + strings.Join(values, ", ") + from + position + ") WHERE " + condition + order}
+		return Statements{Write: insert + rows + " WHERE " + condition + order}
 	}
 	if anyOrder {
 		order = ""
 	}
 	gone, key := sqldb.QuoteColumn(Deleted), list(cfg.Key, sqldb.QuoteColumn)
-	extra := gone + ", " + position
-	rows := "(SELECT " + strings.Join(values, ", ") + ", " + extra + from + extra + ")) AS r"
 	last := "(SELECT DISTINCT ON (" + key + ") * FROM " + rows + " ORDER BY " + key + ", " + position + " DESC) AS r"
+	deleted := last + " WHERE "
+	if spelled := sameSpelling(cfg, columns, `::text COLLATE "C"`); spelled != "" {
+		deleted = rows + " WHERE " + spelled + " AND "
+	}
 	return Statements{
-		Remove: "DELETE FROM " + table + " t USING " + last + " WHERE r." + gone + " AND " + condition + " AND " + same(cfg),
-		Write:  insert + names + " FROM " + last + " WHERE r." + gone + " IS NOT TRUE AND " + condition + order + conflict(cfg),
+		Remove: "DELETE FROM " + table + " t USING " + deleted + "r." + gone + " AND " + condition + " AND " + same(cfg, columns),
+		Write:  insert + last + " WHERE r." + gone + " IS NOT TRUE AND " + condition + order + conflict(cfg, columns),
 	}
 }
 
@@ -87,7 +100,7 @@ func (a *arrays) hasRoom(object []byte) bool {
 func (a *arrays) pack(_ []byte, deletes bool) error {
 	a.bytes, a.deletes = 0, a.deletes || deletes
 	for i, c := range a.shape.columns {
-		literal, ok := a.appendElement(a.literals[i], a.found[i], c.Type == "jsonb")
+		literal, ok := a.appendElement(a.literals[i], a.found[i], c.BaseType() == "jsonb")
 		if !ok {
 			return errSearch
 		}

@@ -3,6 +3,7 @@ package sqlsink
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/client/sqldb"
@@ -81,15 +82,22 @@ func (d postgres) explain(ctx context.Context, s *search, r *row) (columns []str
 			return nil, "", err
 		}
 	}
-	switch {
-	case !ok:
+	if !ok {
 		return nil, r.err.Error(), nil
+	}
+	if err := faultOfTable(ctx, s, r, e); err != nil {
+		return nil, "", err
+	}
+	switch {
 	case e.ColumnName != "":
 		columns = []string{e.ColumnName}
 	case e.ConstraintName != "" && e.TableName != "":
 		columns, err = d.constraintColumns(ctx, s, e)
-	case strings.HasPrefix(e.Code, "22") || e.DataTypeName != "":
-		return d.unconvertible(ctx, s, r, e)
+	case strings.HasPrefix(e.Code, "22") || e.DataTypeName != "" || e.Code == stackDepthExceeded:
+		if columns, message, err = d.unconvertible(ctx, s, r, e); err == nil && columns == nil {
+			err = faultBesideValues(ctx, s, e)
+		}
+		return columns, message, err
 	}
 	return columns, postgresMessage(e), err
 }
@@ -134,9 +142,12 @@ func (postgres) unconvertible(ctx context.Context, s *search, r *row, e *sqldb.P
 	columns := s.shape.columns
 	for n := range columns {
 		i := (s.blamed + n) % len(columns)
+		if r.deletes && !slices.Contains(s.shape.key, i) {
+			continue
+		}
 		typed, value := postgresField(columns[i])
 		object := s.appendFound(nil, func(field int) bool { return field == i })
-		err := s.tx.exec(ctx, "SELECT "+value+" FROM json_to_record($1::json) AS r ("+typed+")", string(object))
+		err := s.tx.exec(ctx, "SELECT ("+value+")::"+columns[i].Type+" FROM json_to_record($1::json) AS r ("+typed+")", string(object))
 		if alone, ok := errors.AsType[*sqldb.PostgresError](err); ok && s.refuses(err) {
 			s.blamed = i
 			return []string{columns[i].Name}, postgresMessage(alone), s.undo(ctx, s.tx, beforePiece, err)

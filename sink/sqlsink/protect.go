@@ -30,7 +30,7 @@ WHERE t.type = 'table' AND k."table" = ?1 COLLATE NOCASE AND k.on_delete NOT IN 
 // protectRows fails if a state's table refuses the update of a row that carries data which is not the state's. Such a
 // refusal deletes the row, and the state could not restore that data.
 func (s *Sink) protectRows(ctx context.Context, tx *transaction, out *sink.Output, refused []sink.Refusal) error {
-	if len(refused) == 0 || s.cfg.Make == nil || len(s.cfg.Key) == 0 {
+	if len(refused) == 0 || !s.cfg.holdsState() {
 		return nil
 	}
 	lost, err := s.foreignData(ctx, tx)

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"iter"
 
 	"github.com/tridentd/tridentd/internal/format/jsonscan"
 	"github.com/tridentd/tridentd/sink"
@@ -36,7 +37,30 @@ func (s *Sink) object(r *sink.Record) (object []byte, err error) {
 			return nil, fmt.Errorf("column %s: %s", s.cfg.Columns[i], why)
 		}
 	}
+	if len(s.shape.nested) > 0 {
+		return s.withNestedBytes()
+	}
 	return object, nil
+}
+
+// inOrder yields the records with their positions in Output.All, in the order in which they are applied.
+func (s *Sink) inOrder(out *sink.Output) iter.Seq2[int, *sink.Record] {
+	return func(yield func(int, *sink.Record) bool) {
+		pass := func(selected func(*sink.Record) bool) bool {
+			index := -1
+			for _, r := range out.All() {
+				if index++; selected(r) && !yield(index, r) {
+					return false
+				}
+			}
+			return true
+		}
+		if !s.cfg.Upsert {
+			pass(func(*sink.Record) bool { return true })
+		} else if pass(func(r *sink.Record) bool { return r.Value == nil }) {
+			pass(func(r *sink.Record) bool { return r.Value != nil })
+		}
+	}
 }
 
 // deletion returns the object that deletes the row with a key. The key is a JSON object with the key's columns, or the

@@ -84,7 +84,7 @@ func (s *Sink) refill(ctx context.Context, tx *transaction, r sink.Refill) error
 	if err := f.flush(ctx); err != nil {
 		return err
 	}
-	gone := "DELETE FROM " + sqldb.Quote(s.cfg.Table) + " AS t WHERE NOT EXISTS (SELECT 1 FROM " + sqldb.Quote(kept) + " AS r WHERE " + same(&s.cfg) + ")"
+	gone := "DELETE FROM " + sqldb.Quote(s.cfg.Table) + " AS t WHERE NOT EXISTS (SELECT 1 FROM " + sqldb.Quote(kept) + " AS r WHERE " + same(&s.cfg, s.shape.columns) + ")"
 	var err error
 	if r.Keep == sink.NoTimestamp {
 		err = exec(gone)

@@ -20,6 +20,7 @@ type search struct {
 	chunk   chunk
 	blamed  int                 // the column of the last value that could not be converted
 	named   map[string][]string // the columns of constraints, by name
+	ofRows  map[[4]string]bool  // the violations that faultOfTable has blamed on rows
 }
 
 // beforePiece is the savepoint after the last piece that succeeded.
@@ -30,7 +31,7 @@ type row struct {
 	index   int   // in Output.All
 	offset  int64 // rows with equal offsets come from one source record
 	object  []byte
-	key     string // equal keys name the same row; empty if the sink has no key
+	key     string // a JSON object; equal keys name the same row; empty if the sink has no key
 	deletes bool
 	hides   *row  // the previous record with this key, which is written only if this one is refused
 	err     error // why the last attempt to write this row alone failed
@@ -46,6 +47,9 @@ func (s *search) run(ctx context.Context, out *sink.Output) ([]sink.Refusal, err
 	}
 	rows := s.encode(out)
 	err := s.fromStart(ctx, func() error { return s.parse(ctx, rows) })
+	if err == nil && !s.full() {
+		err = s.unifyKeys(ctx, rows)
+	}
 	if err == nil {
 		err = s.fromStart(ctx, func() error { return s.apply(ctx, rows) })
 	}
@@ -90,9 +94,8 @@ func (s *search) keep(ctx context.Context) error {
 
 // encode returns the records that pass the checks of this process, and refuses the others.
 func (s *search) encode(out *sink.Output) (rows []*row) {
-	index := -1
-	for _, r := range out.All() {
-		if index++; s.full() {
+	for index, r := range s.inOrder(out) {
+		if s.full() {
 			break
 		}
 		next := &row{index: index, offset: r.Offset, deletes: r.Value == nil}
@@ -161,13 +164,15 @@ func (s *search) applyInOrder(ctx context.Context, all []*row) ([]*row, error) {
 		failed[r] = true
 		return nil
 	})
-	written := map[string]int{} // by key: the index of the last row that was written
-	for _, r := range rows {
+	replaced := map[string]bool{} // the keys of the later rows that were written
+	for _, r := range slices.Backward(rows) {
 		if !failed[r] {
-			written[r.key] = r.index
+			replaced[r.key] = true
+		} else if replaced[r.key] {
+			delete(failed, r)
 		}
 	}
-	return slices.DeleteFunc(rows, func(r *row) bool { return !failed[r] || r.index < written[r.key] }), err
+	return slices.DeleteFunc(rows, func(r *row) bool { return !failed[r] }), err
 }
 
 // lastOfKeys returns the remaining rows that no later one replaces, in order, and links each to the one that it replaces.
@@ -202,6 +207,10 @@ func (s *search) applyDistinct(ctx context.Context, rows []*row) error {
 		}
 		slices.Reverse(failed) // a chain of forward references resolves in one pass
 		rows = failed
+	}
+	rows, err := s.exchange(ctx, rows)
+	if err != nil {
+		return err
 	}
 	for _, r := range rows {
 		if err := s.refuseFailed(ctx, r); err != nil {

@@ -12,7 +12,8 @@ type shape struct {
 	columns    []Column // as Config.Columns
 	key        []int    // the indices of Config.Key in columns
 	statements Statements
-	checks     []valueCheck // as columns; nil for a column that changes no value
+	checks     []valueCheck  // as columns; nil for a column that changes no value
+	nested     []*bytesPaths // as columns, or empty; nil for a column without bytes inside its values
 	// competing is set if a row can free a value that another row needs: the sink has a key, and the table has another
 	// unique index or an exclusion constraint.
 	competing bool
@@ -94,11 +95,19 @@ func (s *Sink) loadShape(ctx context.Context, q Queryer) (t shape, err error) {
 		}
 		t.competing = len(unique) > 1
 	}
-	if t.columns, err = inspect(ctx, &s.cfg, s.db, q); err != nil {
+	if t.columns, err = inspect(ctx, &s.cfg, q); err != nil {
 		return t, err
 	}
 	for _, name := range s.cfg.Key {
 		t.key = append(t.key, slices.Index(s.cfg.Columns, name))
+	}
+	if err := s.cfg.checkStateKey(t.columns); err != nil {
+		return t, err
+	}
+	if d, ok := s.dialect.(nesting); ok {
+		if t.nested, err = d.nestedBytes(ctx, q, &s.cfg); err != nil {
+			return t, err
+		}
 	}
 	t.statements = s.dialect.Statements(&s.cfg, t.columns)
 	if d, ok := s.dialect.(columnar); ok {

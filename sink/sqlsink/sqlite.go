@@ -1,6 +1,7 @@
 package sqlsink
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -80,19 +81,44 @@ func (sqlite) Lock(context.Context, sqldb.Queryer, string, time.Duration) error 
 // EndOthers: there is no server that could end anything.
 func (sqlite) EndOthers(context.Context, sqldb.Queryer, string) error { return nil }
 
-// Statements: of several records with a key the last counts.
-func (sqlite) Statements(cfg *Config, _ []sqldb.Column) Statements {
+// sqliteField is the expression for a field of a record that json_each yields.
+func sqliteField(name string) string { return "value ->> " + sqldb.Literal(`$."`+name+`"`) }
+
+// sqliteKey lists the expressions for a record's key as the table stores and compares it.
+func sqliteKey(cfg *Config, columns []Column) string {
+	return list(cfg.Key, func(name string) string {
+		c, v := columnNamed(columns, name), "("+sqliteField(name)+")"
+		switch affinityOf(c.Type) {
+		case text:
+			v = "CAST(" + v + " AS TEXT)"
+		case numeric, integer, real: // the comparison converts a text only if the column would
+			v = "CASE WHEN CAST(" + v + " AS NUMERIC) = " + v + " THEN CAST(" + v + " AS NUMERIC) ELSE " + v + " END"
+		case none:
+		}
+		return collated(v, c)
+	})
+}
+
+// Statements implements Dialect.
+func (sqlite) Statements(cfg *Config, columns []sqldb.Column) Statements {
 	table, names := sqldb.Quote(cfg.Table), list(cfg.Columns, sqldb.QuoteColumn)
-	field := func(name string) string { return "value ->> " + sqldb.Literal(`$."`+name+`"`) }
 	insert := "INSERT INTO " + table + " (" + names + ") SELECT "
 	if len(cfg.Key) == 0 {
-		return Statements{Write: insert + list(cfg.Columns, field) + " FROM json_each(?1) WHERE key < ?2 ORDER BY key"}
+		return Statements{Write: insert + list(cfg.Columns, sqliteField) + " FROM json_each(?1) WHERE key < ?2 ORDER BY key"}
 	}
-	last := "(SELECT " + list(cfg.Columns, func(n string) string { return field(n) + " AS " + sqldb.QuoteColumn(n) }) + ", " + field(Deleted) + " AS gone, key AS ord, " +
-		"row_number() OVER (PARTITION BY " + list(cfg.Key, field) + " ORDER BY key DESC) AS nth FROM json_each(?1))"
+	fields := list(cfg.Columns, func(name string) string {
+		if c := columnNamed(columns, name); slices.Contains(cfg.Key, name) && affinityOf(c.Type) == text {
+			return "CAST(" + sqliteField(name) + " AS TEXT) AS " + sqldb.QuoteColumn(name) // a comparison would not convert it
+		}
+		return sqliteField(name) + " AS " + sqldb.QuoteColumn(name)
+	})
+	records := "(SELECT " + fields + ", " + sqliteField(Deleted) + " AS gone, key AS ord, " +
+		"row_number() OVER (PARTITION BY " + sqliteKey(cfg, columns) + " ORDER BY key DESC) AS nth FROM json_each(?1))"
+	deleted := cmp.Or(sameSpelling(cfg, columns, " COLLATE BINARY"), "nth = 1")
 	return Statements{
-		Remove: "DELETE FROM " + table + " AS t WHERE EXISTS (SELECT 1 FROM " + last + " AS r WHERE nth = 1 AND gone AND ord < ?2 AND " + same(cfg) + ")",
-		Write:  insert + names + " FROM " + last + " WHERE nth = 1 AND gone IS NULL AND ord < ?2 ORDER BY ord" + conflict(cfg),
+		Remove: "DELETE FROM " + table + " AS t WHERE EXISTS (SELECT 1 FROM " + records + " AS r WHERE " + deleted +
+			" AND gone AND ord < ?2 AND " + same(cfg, columns) + ")",
+		Write: insert + names + " FROM " + records + " WHERE nth = 1 AND gone IS NULL AND ord < ?2 ORDER BY ord" + conflict(cfg, columns),
 	}
 }
 
@@ -136,13 +162,19 @@ func affinityOf(declared string) affinity {
 
 // checks refuses the numbers that SQLite would round. It stores a number that is not a 64-bit integer as a float, and a
 // numeric column does the same with the text of a number.
-func (sqlite) checks(_ context.Context, _ Queryer, _ *Config, columns []Column) ([]valueCheck, error) {
+func (sqlite) checks(_ context.Context, _ Queryer, cfg *Config, columns []Column) ([]valueCheck, error) {
 	all := make([]valueCheck, len(columns))
 	for i, c := range columns {
 		kind := affinityOf(c.Type)
+		// The texts "1" and "01" are two keys of a state, and one number.
+		textKey := cfg.holdsState() && slices.Contains(cfg.Key, c.Name) &&
+			slices.ContainsFunc(cfg.Make, func(m state.Column) bool { return m.Name == c.Name && m.Type == "string" })
 		all[i] = func(v jsonscan.Field) string {
 			converted := v.Kind == jsonscan.Number || v.Kind == jsonscan.Float ||
 				v.Kind == jsonscan.String && kind != text && kind != none && !v.Escaped
+			if converted && textKey && !canonicalNumber(string(v.Raw)) {
+				return "SQLite would keep the key " + strconv.Quote(string(v.Raw)) + " as a number; declare the column TEXT"
+			}
 			if !converted || survivesFloat(v.Raw, 64) {
 				return ""
 			}
@@ -157,7 +189,7 @@ func (sqlite) checks(_ context.Context, _ Queryer, _ *Config, columns []Column) 
 }
 
 // explain takes the columns from SQLite's message, which names them as table.column or quotes a check's expression.
-func (sqlite) explain(_ context.Context, s *search, r *row) (columns []string, message string, _ error) {
+func (sqlite) explain(ctx context.Context, s *search, r *row) (columns []string, message string, err error) {
 	message = strings.TrimPrefix(r.err.Error(), "constraint failed: ")
 	_, check, _ := strings.Cut(message, "CHECK constraint failed: ")
 	words := strings.FieldsFunc(check, func(r rune) bool { return r != '_' && !unicode.IsLetter(r) && !unicode.IsDigit(r) })
@@ -170,7 +202,10 @@ func (sqlite) explain(_ context.Context, s *search, r *row) (columns []string, m
 			columns = append(columns, c.Name)
 		}
 	}
-	return columns, message, nil
+	if len(columns) == 0 && !r.deletes {
+		err = sqliteFaultOfTable(ctx, s, message)
+	}
+	return columns, message, err
 }
 
 func (sqlite) Version(ctx context.Context, q sqldb.Queryer) (string, error) {
@@ -180,6 +215,9 @@ func (sqlite) Version(ctx context.Context, q sqldb.Queryer) (string, error) {
 }
 
 func (sqlite) refusal(_ context.Context, cfg *Config, _ sqldb.Queryer) error {
+	if cfg.noFile() {
+		return nil
+	}
 	f, err := os.OpenFile(cfg.Path, os.O_RDWR, 0)
 	if err != nil {
 		return batch.NewError(batch.Transient, batch.CodeUnauthorized, "rights", err, "give this user write access to the database file and its directory")

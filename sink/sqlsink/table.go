@@ -9,9 +9,9 @@ import (
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 )
 
-// inspect holds the settings against the table. It returns the table's columns that are written, in the settings' order.
-func inspect(ctx context.Context, cfg *Config, d sqldb.Dialect, q sqldb.Queryer) ([]sqldb.Column, error) {
-	table := sqldb.Quote(cfg.Table)
+// inspect validates the settings against the table. It returns the table's columns that are written, in the settings' order.
+func inspect(ctx context.Context, cfg *Config, q sqldb.Queryer) ([]sqldb.Column, error) {
+	d, table := cfg.dialect(), sqldb.Quote(cfg.Table)
 	columns, err := d.Columns(ctx, q, table)
 	if err != nil {
 		return nil, d.Failure("reading the table's columns", err)
@@ -57,6 +57,11 @@ func inspect(ctx context.Context, cfg *Config, d sqldb.Dialect, q sqldb.Queryer)
 				"column %s of table %s is in the key, and may be null", c.Name, cfg.Table)
 		}
 	}
+	if k, ok := d.(keyed); ok && len(cfg.Key) > 0 {
+		if err := k.collate(ctx, q, cfg, written); err != nil {
+			return nil, d.Failure("reading the key's collations", err)
+		}
+	}
 	return written, nil
 }
 
@@ -67,28 +72,4 @@ func list(names []string, f func(name string) string) string {
 		all[i] = f(n)
 	}
 	return strings.Join(all, ", ")
-}
-
-// others are the columns that aren't in the key.
-func (c *Config) others() []string {
-	return slices.DeleteFunc(slices.Clone(c.Columns), func(name string) bool { return slices.Contains(c.Key, name) })
-}
-
-// conflict is the end of an INSERT that replaces the row with the same key.
-func conflict(cfg *Config) string {
-	others := cfg.others()
-	end := " ON CONFLICT (" + list(cfg.Key, sqldb.QuoteColumn) + ") DO "
-	if len(others) == 0 {
-		return end + "NOTHING"
-	}
-	return end + "UPDATE SET " + list(others, func(n string) string { return sqldb.QuoteColumn(n) + " = excluded." + sqldb.QuoteColumn(n) })
-}
-
-// same compares the keys of the tables t and r.
-func same(cfg *Config) string {
-	conds := make([]string, len(cfg.Key))
-	for i, k := range cfg.Key {
-		conds[i] = "t." + sqldb.QuoteColumn(k) + " = r." + sqldb.QuoteColumn(k)
-	}
-	return strings.Join(conds, " AND ")
 }

@@ -139,7 +139,7 @@ func (t Target[T]) Open(pipeline, name string, env emitter.Env) (sink.Sink, erro
 	if err != nil {
 		return nil, err
 	}
-	cfg.Logger = env.Logger
+	cfg.Logger, cfg.Upsert = env.Logger, env.Upsert
 	s, err := New(cfg)
 	if err != nil {
 		return nil, err
@@ -155,13 +155,14 @@ func (t Target[T]) Check(ctx context.Context, env doctor.Env) []doctor.Finding {
 	if err != nil {
 		return []doctor.Finding{doctor.Of("sink "+env.Sink, err)}
 	}
+	cfg.Upsert = env.Upsert
 	return Check(ctx, cfg)
 }
 
 // config returns the settings of one run.
 func (t Target[T]) config(pipeline, name, dir string) (Config, error) {
 	cfg := t.cfg.In(dir)
-	cfg.Pipeline, cfg.Sink = pipeline, name
+	cfg.Pipeline, cfg.Sink, cfg.Deletes = pipeline, name, t.remove != nil
 	switch {
 	case t.err != nil:
 		return cfg, t.err

@@ -91,7 +91,7 @@ func (s *Sink) writeAll(ctx context.Context, tx *transaction, out *sink.Output) 
 		return tx.apply(ctx, statements, deletes, args...)
 	}
 	empty := true
-	for _, r := range out.All() {
+	for _, r := range s.inOrder(out) {
 		object, err := s.object(r)
 		if err != nil {
 			return errSearch

@@ -118,10 +118,18 @@ func (Postgres) TableExists(ctx context.Context, q Queryer, table string) (there
 	return there, err
 }
 
-// Columns implements Dialect.
+// Columns implements Dialect. A column inherits NOT NULL and the default from its domain.
 func (Postgres) Columns(ctx context.Context, q Queryer, table string) ([]Column, error) {
-	return columns(q.QueryContext(ctx, `SELECT attname, format_type(atttypid, atttypmod), attnotnull, attnotnull AND NOT atthasdef AND attidentity = '', attgenerated <> '' OR attidentity = 'a'
-FROM pg_attribute WHERE attrelid = to_regclass($1) AND attnum > 0 AND NOT attisdropped ORDER BY attnum`, table))
+	return columns(q.QueryContext(ctx, `WITH RECURSIVE t (num, type, modifier, not_null, depth) AS (
+	SELECT attnum, atttypid, atttypmod, attnotnull, 0 FROM pg_attribute
+	WHERE attrelid = to_regclass($1) AND attnum > 0 AND NOT attisdropped
+	UNION ALL
+	SELECT num, typbasetype, typtypmod, not_null OR typnotnull, depth + 1 FROM t JOIN pg_type y ON y.oid = type WHERE typtype = 'd')
+SELECT DISTINCT ON (num) attname, format_type(atttypid, atttypmod), not_null,
+	not_null AND NOT atthasdef AND attidentity = '' AND typdefault IS NULL, attgenerated <> '' OR attidentity = 'a',
+	CASE WHEN depth > 0 THEN format_type(type, modifier) ELSE '' END
+FROM t JOIN pg_attribute ON attrelid = to_regclass($1) AND attnum = num JOIN pg_type y ON y.oid = atttypid
+ORDER BY num, depth DESC`, table))
 }
 
 // Unique implements Dialect.
@@ -150,6 +158,8 @@ func (Postgres) Failure(op string, err error) *batch.Error {
 	return batch.NewError(kind, code, op, fmt.Errorf("%s: %w", op, err), remedy)
 }
 
+// explainPostgres returns CodeBadRecord or CodeBatchTooLarge only for errors that the content of a row can cause, because
+// a sink may drop the row for those.
 func explainPostgres(pe *pgconn.PgError) (kind batch.Kind, code batch.Code, remedy string) {
 	const transient, permanent = batch.Transient, batch.Permanent
 	const remedyTrigger = "correct the value, or the trigger that refuses it"
@@ -162,6 +172,10 @@ func explainPostgres(pe *pgconn.PgError) (kind batch.Kind, code batch.Code, reme
 	// Row-level security shares its code with a missing privilege.
 	if pe.Code == "42501" && pe.Routine == "ExecWithCheckOptions" {
 		return permanent, batch.CodeBadRecord, "correct the value, or the table's row-level security policy"
+	}
+	// The limits of the server share their code with those of a row.
+	if pe.Code == "54000" && slices.Contains([]string{"GetNewTransactionId", "GetNewMultiXactId", "mdextend", "mdzeroextend"}, pe.Routine) {
+		return transient, batch.CodeStoreFull, "run VACUUM on the database, or partition a table that has reached its maximum size"
 	}
 	switch pe.Code {
 	case "42501":
@@ -176,6 +190,12 @@ func explainPostgres(pe *pgconn.PgError) (kind batch.Kind, code batch.Code, reme
 		return transient, batch.CodeUnavailable, "raise the server's max_connections, or close connections"
 	case "55P03", "57014":
 		return transient, batch.CodeTimeout, "find the session that holds the lock (pg_stat_activity, pg_locks), and terminate it"
+	case "2200H":
+		return permanent, batch.CodeConfiguration, "raise the sequence's limit with ALTER SEQUENCE, and widen its column if needed"
+	case "2F002", "2F003", "2F004", "2F005", "38001", "38002", "38003", "38004", "39001", "39004", "39P01", "39P02", "39P03", "P0000":
+		return permanent, batch.CodeConfiguration, "correct the function that the message names"
+	case "54011", "54023":
+		return permanent, batch.CodeConfiguration, "use fewer columns or function arguments"
 	case "55000", "25006":
 		return transient, batch.CodeUnavailable, "connect to the primary server: this one is read-only"
 	}

@@ -6,6 +6,7 @@
 package sqldb
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"strings"
@@ -41,7 +42,17 @@ type Column struct {
 	NotNull  bool   // no row has a null there
 	Required bool   // it takes no null and has no default
 	Computed bool   // the database makes its values
+	// Base is the type that Type is an alias of, such as the base type of a PostgreSQL domain. It is empty for other types.
+	Base string
+	// Collation is set for a column of a sink's key if text must be compared under a collation: the quoted name of the
+	// one that the key's index uses.
+	Collation string
+	// Folds is set for a column of a sink's key in which different texts can be equal, such as "A" and "a".
+	Folds bool
 }
+
+// BaseType returns the type of the column's values: Base, or else Type.
+func (c Column) BaseType() string { return cmp.Or(c.Base, c.Type) }
 
 // DB is a database. Close it.
 type DB struct {
@@ -67,7 +78,7 @@ func Literal(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + 
 
 // columns reads a result of one row for each column.
 func columns(rows *sql.Rows, err error) ([]Column, error) {
-	return collect(rows, err, func(c *Column) []any { return []any{&c.Name, &c.Type, &c.NotNull, &c.Required, &c.Computed} })
+	return collect(rows, err, func(c *Column) []any { return []any{&c.Name, &c.Type, &c.NotNull, &c.Required, &c.Computed, &c.Base} })
 }
 
 // Texts reads a result of one column of text.

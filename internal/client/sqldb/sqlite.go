@@ -53,7 +53,7 @@ func (d SQLite) TableExists(ctx context.Context, q Queryer, table string) (bool,
 func (SQLite) Columns(ctx context.Context, q Queryer, table string) ([]Column, error) {
 	// hidden: 1 of a virtual table, 2 and 3 computed. A primary key that is an integer alone is given by the database; others take nulls
 	// unless they say that they don't.
-	return columns(q.QueryContext(ctx, `SELECT name, type, "notnull" OR pk > 0 AND lower(type) = 'integer' AND max(pk) OVER () = 1, "notnull" AND dflt_value IS NULL AND pk = 0, hidden > 1 FROM pragma_table_xinfo(`+Literal(unquote(table))+`) WHERE hidden <> 1 ORDER BY cid`))
+	return columns(q.QueryContext(ctx, `SELECT name, type, "notnull" OR pk > 0 AND lower(type) = 'integer' AND max(pk) OVER () = 1, "notnull" AND dflt_value IS NULL AND pk = 0, hidden > 1, '' FROM pragma_table_xinfo(`+Literal(unquote(table))+`) WHERE hidden <> 1 ORDER BY cid`))
 }
 
 // Unique implements Dialect.

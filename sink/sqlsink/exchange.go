@@ -1,0 +1,202 @@
+package sqlsink
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/client/sqldb"
+)
+
+// A batch often has only the last value of each key. If rows have exchanged the values of a unique column, by way of
+// values that the batch lacks, no order of updates is valid. The sink then deletes those rows and inserts them again.
+
+// exchanging is a Dialect whose rows can exchange unique values.
+type exchanging interface {
+	// conflicts reports whether an error says that another row holds a value.
+	conflicts(err error) bool
+	// deleteTriggers lists the user's triggers that the deletion of a row fires.
+	deleteTriggers(ctx context.Context, q Queryer, table string) ([]string, error)
+	// exchangeRemedy says how to change a table so that no row needs to be deleted.
+	exchangeRemedy() string
+}
+
+// replacing is a Dialect that can delete and insert rows in one statement, which a plain foreign key to them allows.
+type replacing interface {
+	// replace returns that statement. It takes a JSON array of records.
+	replace(cfg *Config, columns []Column) string
+}
+
+var (
+	_, _ exchanging = postgres{}, sqlite{}
+	_    replacing  = postgres{}
+)
+
+func (postgres) conflicts(err error) bool {
+	e, ok := errors.AsType[*sqldb.PostgresError](err)
+	return ok && (e.Code == "23505" || e.Code == "23P01")
+}
+
+func (postgres) deleteTriggers(ctx context.Context, q Queryer, table string) ([]string, error) {
+	return sqldb.Texts(q.QueryContext(ctx, `SELECT DISTINCT tgname FROM pg_trigger
+WHERE (tgrelid = to_regclass($1) OR tgrelid IN (SELECT relid FROM pg_partition_tree(to_regclass($1))))
+AND NOT tgisinternal AND tgenabled IN ('O', 'A') AND tgtype & 8 <> 0 ORDER BY 1`, sqldb.Quote(table)))
+}
+
+func (postgres) exchangeRemedy() string {
+	return "drop the constraint, add it again as DEFERRABLE INITIALLY DEFERRED, and start again"
+}
+
+// replace counts the deleted rows before it inserts any, which forces that order.
+func (postgres) replace(cfg *Config, columns []Column) string {
+	table, names := sqldb.Quote(cfg.Table), list(cfg.Columns, sqldb.QuoteColumn)
+	rows := postgresRows(cfg, columns, postgresRecords(cfg, columns))
+	return "WITH tridentd_gone AS (DELETE FROM " + table + " t USING " + rows + " WHERE " + same(cfg, columns) + " RETURNING 1) " +
+		"INSERT INTO " + table + " (" + names + ") SELECT " + names + " FROM " + rows + " WHERE (SELECT count(*) FROM tridentd_gone) >= 0"
+}
+
+func (sqlite) conflicts(err error) bool {
+	return strings.Contains(err.Error(), "UNIQUE constraint failed")
+}
+
+// deleteTriggers has only the text of a trigger to go by.
+func (sqlite) deleteTriggers(ctx context.Context, q Queryer, table string) ([]string, error) {
+	return sqldb.Texts(q.QueryContext(ctx, `SELECT name FROM sqlite_master WHERE type = 'trigger' AND tbl_name = ?1 COLLATE NOCASE
+AND upper(sql) GLOB '*[^A-Z_]DELETE[^A-Z_]*ON[^A-Z_]*BEGIN*' ORDER BY 1`, table))
+}
+
+func (sqlite) exchangeRemedy() string {
+	return "remove the unique constraint or index, and start again"
+}
+
+// beforeExchange is the savepoint before the deletions of an exchange.
+const beforeExchange = "tridentd_exchange"
+
+// exchange takes rows that each fail alone. It writes those that conflict only with the old values of each other, and
+// returns the rest. It fails if writing them would lose data that is not the sink's.
+func (s *search) exchange(ctx context.Context, failed []*row) (rest []*row, err error) {
+	d, ok := s.dialect.(exchanging)
+	if !ok || !s.shape.competing || s.full() {
+		return failed, nil
+	}
+	rows := slices.DeleteFunc(slices.Clone(failed), func(r *row) bool { return r.deletes || !d.conflicts(r.err) })
+	// A row that fails even so keeps its old values, which can make others fail.
+	for len(rows) > 1 {
+		if err := s.tx.exec(ctx, "SAVEPOINT "+beforeExchange); err != nil {
+			return nil, err
+		}
+		written, err := s.reinsert(ctx, d, rows)
+		if err != nil {
+			// A sink that was never meant to delete need not have the permission.
+			if s.db.Failure("write", err).Code != batch.CodeUnauthorized || s.cfg.deletes() {
+				return nil, err
+			}
+			written = nil
+		}
+		if len(written) == len(rows) {
+			if err := s.checkExchange(ctx, d, rows); err != nil {
+				return nil, err
+			}
+			if err := s.tx.exec(ctx, "RELEASE SAVEPOINT "+beforeExchange); err != nil {
+				return nil, err
+			}
+			return without(failed, rows), s.keep(ctx)
+		}
+		for _, end := range []string{"ROLLBACK TO SAVEPOINT ", "RELEASE SAVEPOINT "} {
+			if err := s.tx.exec(ctx, end+beforeExchange); err != nil {
+				return nil, err
+			}
+		}
+		rows = written
+	}
+	return failed, nil
+}
+
+// reinsert deletes the rows with the keys of rows, writes rows, and returns those that it has written.
+func (s *search) reinsert(ctx context.Context, d exchanging, rows []*row) (written []*row, err error) {
+	if err := s.tx.exec(ctx, "SAVEPOINT "+beforePiece); err != nil { // it hides the outer one
+		return nil, err
+	}
+	deletions := make([]*row, len(rows))
+	for i, r := range rows {
+		object, err := s.deletion([]byte(r.key))
+		if err != nil {
+			return nil, err
+		}
+		deletions[i] = &row{object: object, deletes: true}
+	}
+	for len(deletions) > 0 {
+		n, refusal, err := s.try(ctx, deletions, true)
+		if err != nil {
+			return nil, err
+		}
+		if refusal != nil {
+			return s.replaceAtOnce(ctx, d, rows, refusal)
+		}
+		deletions = deletions[n:]
+	}
+	var failed []*row
+	err = s.sift(ctx, rows, true, func(r *row) error {
+		failed = append(failed, r)
+		return nil
+	})
+	return without(rows, failed), err
+}
+
+// replaceAtOnce is reinsert for rows whose deletion the table has refused, usually because of a foreign key. It writes all
+// of them or none.
+func (s *search) replaceAtOnce(ctx context.Context, d exchanging, rows []*row, refusal error) (written []*row, _ error) {
+	r, ok := s.dialect.(replacing)
+	if !ok {
+		return nil, nil
+	}
+	var all chunk
+	for _, r := range rows {
+		all.add(r.object, false)
+	}
+	switch err := s.tx.exec(ctx, r.replace(&s.cfg, s.shape.columns), all.text()); {
+	case err == nil:
+		return rows, nil
+	case !s.refuses(err):
+		return nil, err
+	case d.conflicts(err): // a real duplicate is among them
+		return nil, nil
+	}
+	return nil, s.cannotExchange(d, rows, "the table refuses that ("+refusal.Error()+")")
+}
+
+// checkExchange fails if deleting rows affects more than the columns that the sink writes.
+func (s *search) checkExchange(ctx context.Context, d exchanging, rows []*row) error {
+	lost, err := s.foreignData(ctx, s.tx)
+	if err != nil {
+		return err
+	}
+	if len(lost) > 0 {
+		return s.cannotExchange(d, rows, "that would lose data in "+strings.Join(lost, ", "))
+	}
+	ctx, cancel := s.limit(ctx)
+	defer cancel()
+	triggers, err := d.deleteTriggers(ctx, s.tx, s.cfg.Table)
+	if len(triggers) > 0 {
+		return s.cannotExchange(d, rows, "that would fire the trigger "+strings.Join(triggers, ", "))
+	}
+	return err
+}
+
+// cannotExchange does not wrap the conflict, so that nothing takes its error for a refusal.
+func (s *search) cannotExchange(d exchanging, rows []*row, why string) error {
+	return configError(d.exchangeRemedy(),
+		"%d rows of table %s, among them %s, exchange unique values (%s); they would have to be deleted and inserted again, and %s",
+		len(rows), s.cfg.Table, rows[0].key, rows[0].err.Error(), why)
+}
+
+// without returns the rows of all that are not in some.
+func without(all, some []*row) []*row {
+	drop := make(map[*row]bool, len(some))
+	for _, r := range some {
+		drop[r] = true
+	}
+	return slices.DeleteFunc(slices.Clone(all), func(r *row) bool { return drop[r] })
+}

@@ -1,0 +1,107 @@
+package sqlsink
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/client/sqldb"
+)
+
+// An error can look like the refusal of a row although the table would refuse any row: a sequence has outgrown its
+// column, or lags behind the values in it. Skipping those rows would drop all further output, so the sink stops.
+
+const (
+	triggeredDataChange = "27000"
+	stackDepthExceeded  = "54001"
+)
+
+// tableFault returns the error that stops the sink. It does not wrap its cause, so that nothing takes it for a refusal.
+func (s *Sink) tableFault(remedy, message string) error {
+	return configError(remedy, "table %s refuses a row for a reason that is not in the row: %s", s.cfg.Table, message)
+}
+
+const remedyUnwritten = "correct the default or the constraint of the column that the sink does not write; " +
+	"for a sequence, set it above the column's highest value with setval, or widen the column"
+
+// faultOfTable returns an error if a row has violated a constraint that involves nothing which the sink writes. A
+// generated column, or one that a trigger can set and no sequence fills, may derive from the row.
+func faultOfTable(ctx context.Context, s *search, r *row, e *sqldb.PostgresError) error {
+	if e.Code == triggeredDataChange && e.Routine != "exec_stmt_raise" {
+		return s.tableFault("let an AFTER trigger change the rows, instead of a BEFORE trigger", postgresMessage(e))
+	}
+	if r.deletes || e.TableName == "" || e.ConstraintName == "" && e.ColumnName == "" {
+		return nil
+	}
+	subject := [4]string{e.SchemaName, e.TableName, e.ConstraintName, e.ColumnName}
+	if s.ofRows[subject] {
+		return nil
+	}
+	ctx, cancel := s.limit(ctx)
+	defer cancel()
+	var unwritten bool
+	err := s.tx.QueryRowContext(ctx, `SELECT coalesce(bool_and(attname::text <> ALL ($6::text[]) AND attgenerated = '' AND (
+	attidentity <> '' OR coalesce(pg_get_expr(adbin, adrelid) LIKE 'nextval(%', false) OR
+	NOT EXISTS (SELECT FROM pg_trigger WHERE tgrelid = t.oid AND tgtype & 3 = 3))), false) -- BEFORE, FOR EACH ROW
+FROM pg_attribute JOIN pg_class t ON t.oid = attrelid JOIN pg_namespace n ON n.oid = t.relnamespace
+LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum
+WHERE n.nspname = $1 AND t.relname = $2 AND `+tableIdentity("t.oid")+` = $5 AND (attname = $4 OR
+	EXISTS (SELECT FROM pg_constraint WHERE conrelid = t.oid AND conname = $3 AND contype IN ('c', 'f') AND attnum = ANY (conkey)) OR
+	EXISTS (SELECT FROM pg_index JOIN pg_class i ON i.oid = indexrelid
+		WHERE indrelid = t.oid AND i.relname = $3 AND attnum = ANY (indkey) AND indexprs IS NULL AND indpred IS NULL))`,
+		e.SchemaName, e.TableName, e.ConstraintName, e.ColumnName, s.shape.identity, s.cfg.Columns).Scan(&unwritten)
+	if err == nil && unwritten {
+		return s.tableFault(remedyUnwritten, postgresMessage(e))
+	}
+	if s.ofRows == nil {
+		s.ofRows = map[[4]string]bool{}
+	}
+	s.ofRows[subject] = true
+	return err
+}
+
+// faultBesideValues is called for a data error in a row whose values all fit their columns. It evaluates the defaults of
+// the other columns, and returns an error if one of them fails.
+func faultBesideValues(ctx context.Context, s *search, e *sqldb.PostgresError) error {
+	if e.Code == stackDepthExceeded {
+		return s.tableFault("end the recursion in the table's triggers or functions", postgresMessage(e))
+	}
+	query, cancel := s.limit(ctx)
+	defer cancel()
+	defaults, err := sqldb.Texts(s.tx.QueryContext(query, `SELECT
+	format('(%s)::%s', coalesce(pg_get_expr(adbin, adrelid), pg_get_expr(typdefaultbin, 0), 'NULL'), format_type(atttypid, atttypmod))
+FROM pg_attribute JOIN pg_type y ON y.oid = atttypid LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum
+WHERE attrelid = to_regclass($1) AND attnum > 0 AND attgenerated = '' AND attname::text <> ALL ($2::text[])
+AND (atthasdef OR typtype = 'd')`, sqldb.Quote(s.cfg.Table), s.cfg.Columns))
+	if err != nil || len(defaults) == 0 {
+		return err
+	}
+	if err = s.tx.exec(ctx, "SELECT "+strings.Join(defaults, ", ")); s.refuses(err) {
+		return s.tableFault(remedyUnwritten, postgresMessage(e))
+	}
+	return err
+}
+
+// sqliteFaultOfTable is faultOfTable for a message that names none of the written columns.
+func sqliteFaultOfTable(ctx context.Context, s *search, message string) error {
+	ctx, cancel := s.limit(ctx)
+	defer cancel()
+	columns, err := s.db.Columns(ctx, s.tx, sqldb.Quote(s.cfg.Table))
+	if err != nil {
+		return err
+	}
+	named := slices.DeleteFunc(columns, func(c Column) bool {
+		name := " " + s.cfg.Table + "." + c.Name
+		return !strings.Contains(message, name+" ") && !strings.Contains(message, name+",")
+	})
+	if len(named) == 0 || slices.ContainsFunc(named, func(c Column) bool { return c.Computed }) {
+		return nil
+	}
+	var triggered bool // a trigger may have derived the column from the row
+	err = s.tx.QueryRowContext(ctx, "SELECT count(*) > 0 FROM sqlite_master WHERE type = 'trigger' AND tbl_name = ?1 COLLATE NOCASE",
+		s.cfg.Table).Scan(&triggered)
+	if err != nil || triggered {
+		return err
+	}
+	return s.tableFault("correct the default or the constraint of the column that the sink does not write", message)
+}
