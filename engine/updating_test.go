@@ -202,7 +202,7 @@ func TestUpsertToKeepsATableEqualAcrossRuns(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer db.Close()
-	const create = "CREATE TABLE totals (customer TEXT NOT NULL PRIMARY KEY, total INTEGER)"
+	const create = "CREATE TABLE totals (customer TEXT COLLATE NOCASE NOT NULL PRIMARY KEY, total INTEGER)"
 	if _, err := db.ExecContext(t.Context(), create); err != nil {
 		t.Fatal(err)
 	}
@@ -210,6 +210,7 @@ func TestUpsertToKeepsATableEqualAcrossRuns(t *testing.T) {
 	for _, run := range []struct{ lines, want string }{
 		{"o1 ann 30\no2 bob 20\no3 cy 1\n", "ann 30,bob 20,cy 1"},
 		{"o1 bob 30\no3\n", "bob 50"},
+		{"o1 Bob 30\no2 Bob 20\n", "Bob 50"}, // the deletion of bob must not take Bob
 	} {
 		lines += run.lines
 		if err := os.WriteFile(input, []byte(lines), 0o600); err != nil {

@@ -46,7 +46,7 @@ AND NOT tgisinternal AND tgenabled IN ('O', 'A') AND tgtype & 8 <> 0 ORDER BY 1`
 }
 
 func (postgres) exchangeRemedy() string {
-	return "drop the constraint, add it again as DEFERRABLE INITIALLY DEFERRED, and start again"
+	return "replace the index or constraint with a constraint that is DEFERRABLE INITIALLY DEFERRED, and start again"
 }
 
 // replace counts the deleted rows before it inserts any, which forces that order.
