@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -77,18 +78,40 @@ func incompatible(t *testing.T, before, after []byte) []string {
 	return output(t, dir, apidiff, "-incompatible", "./before", "./after")
 }
 
-func TestAPIOfTheRelease(t *testing.T) {
+// growing matches the one constant whose value changes by design: each release may raise the semantics version.
+var growing = regexp.MustCompile(`^- Txstate_CurrentSemantics: value changed from (\d+) to (\d+)$`)
+
+// isGrowth reports whether a change only raises txstate.CurrentSemantics.
+func isGrowth(change string) bool {
+	m := growing.FindStringSubmatch(change)
+	if m == nil {
+		return false
+	}
+	from, _ := strconv.Atoi(m[1])
+	to, _ := strconv.Atoi(m[2])
+	return to > from
+}
+
+func TestAPIOfTheReleases(t *testing.T) {
 	t.Parallel()
-	released, current := readFile(t, releaseDir, apiFile), currentAPI(t)
-	for _, change := range incompatible(t, released, current) {
-		t.Errorf("incompatible with the release: %s", change)
+	current := currentAPI(t)
+	breaks := func(r *release, api []byte) []string {
+		return slices.DeleteFunc(incompatible(t, readFile(t, r.path(apiFile)), api), isGrowth)
+	}
+	for _, r := range releases {
+		for _, change := range breaks(r, current) {
+			t.Errorf("incompatible with %s: %s", r.commit, change)
+		}
 	}
 
-	t.Run("a removed identifier and a changed error code fail", func(t *testing.T) {
+	t.Run("a removed identifier, a changed error code and a lowered semantics version fail", func(t *testing.T) {
 		broken := regexp.MustCompile(`(?m)^func Engine_Run\(.*\n`).ReplaceAll(current, nil)
+		broken = regexp.MustCompile(`(?m)^(const Txstate_CurrentSemantics .* =) \d+$`).ReplaceAll(broken, []byte("$1 1"))
 		broken = []byte(strings.Replace(string(broken), `"bad_record"`, `"bad_row"`, 1))
-		changes := strings.Join(incompatible(t, released, broken), "\n")
-		for _, want := range []string{"Engine_Run: removed", "Batch_CodeBadRecord: value changed"} {
+		changes := strings.Join(breaks(secondRelease, broken), "\n")
+		for _, want := range []string{
+			"Engine_Run: removed", "Batch_CodeBadRecord: value changed", "Txstate_CurrentSemantics: value changed",
+		} {
 			if !strings.Contains(changes, want) {
 				t.Errorf("%q is not among the changes:\n%s", want, changes)
 			}

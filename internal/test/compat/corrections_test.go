@@ -14,15 +14,15 @@ import (
 )
 
 // releasedPlan returns the plan with which a store of the release continues.
-func releasedPlan(p *spec.Pipeline) (*plan.Plan, error) {
+func releasedPlan(r *release, p *spec.Pipeline) (*plan.Plan, error) {
 	pl, err := p.Plan()
-	if err != nil {
-		return nil, err
+	if err != nil || r != firstRelease {
+		return pl, err
 	}
 	return pl.UnderInitialSemantics(releasedStore{})
 }
 
-// releasedStore has every state that the release can have.
+// releasedStore has every state that the first release can have.
 type releasedStore struct{ plan.Stored }
 
 func (releasedStore) Schema(name string) (state.Schema, bool) {
@@ -31,7 +31,7 @@ func (releasedStore) Schema(name string) (state.Schema, bool) {
 
 func TestAnAggregateThatIsAddedToAnUncorrectedStoreRetracts(t *testing.T) {
 	t.Parallel()
-	w := unpack(t, "chained")
+	w := unpack(t, "f7d0d45/chained")
 	w.grow(w.Pipeline, []byte("  users:\n    from: by_user\n    steps:\n      - aggregate: {n: count()}\n"))
 	w.resume()
 	want := []row{{"n": json.RawMessage(strconv.Itoa(len(w.read("state by_user"))))}}
@@ -44,7 +44,7 @@ func TestAnAggregateThatIsAddedToAnUncorrectedStoreRetracts(t *testing.T) {
 func TestTheWarningOfAChainedAggregateNamesAMigrationThatCorrectsIt(t *testing.T) {
 	t.Parallel()
 	const remedy = "tridentd migrate with --rebuild all"
-	w := unpack(t, "chained")
+	w := unpack(t, "f7d0d45/chained")
 	if _, log := w.exits(0, runLine); !strings.Contains(log, remedy) {
 		t.Fatalf("no warning with %q:\n%s", remedy, log)
 	}

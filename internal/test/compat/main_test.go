@@ -1,47 +1,42 @@
 package compat
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
 	"testing"
 
+	"github.com/tridentd/tridentd/connect/kafka"
 	"github.com/tridentd/tridentd/daemon"
-	"github.com/tridentd/tridentd/internal/test/compat/testdata/programs/flights"
-	"github.com/tridentd/tridentd/internal/test/compat/testdata/programs/functions"
-	"github.com/tridentd/tridentd/internal/test/compat/testdata/programs/operators"
-	"github.com/tridentd/tridentd/internal/test/compat/testdata/programs/orders"
-	"github.com/tridentd/tridentd/internal/test/compat/testdata/programs/ownsink"
-	"github.com/tridentd/tridentd/internal/test/compat/testdata/programs/reach"
-	"github.com/tridentd/tridentd/internal/test/compat/testdata/programs/readings"
-	"github.com/tridentd/tridentd/internal/test/compat/testdata/programs/sessions"
-	"github.com/tridentd/tridentd/internal/test/compat/testdata/programs/totals"
-	"github.com/tridentd/tridentd/internal/test/compat/testdata/programs/trending"
+	"github.com/tridentd/tridentd/engine"
 )
 
-const (
-	// programVar makes the test binary run one of the programs instead of the tests.
-	programVar = "TRIDENTD_COMPAT_PROGRAM"
-	// releaseDir holds what the release recorded.
-	releaseDir = "testdata/release"
-)
-
-// programs are the main functions that the test binary can run. All were written against the release.
-var programs = map[string]func(){
-	"tridentd":  func() { daemon.Main() },
-	"operators": operators.Main,
-	"flights":   flights.Main,
-	"functions": functions.Main,
-	"orders":    orders.Main,
-	"ownsink":   ownsink.Main,
-	"reach":     reach.Main,
-	"readings":  readings.Main,
-	"sessions":  sessions.Main,
-	"totals":    totals.Main,
-	"trending":  trending.Main,
+// release is a released commit with the Go programs that were written against it.
+type release struct {
+	commit string
+	// pipelines returns the Go pipelines whose plans are recorded.
+	pipelines func(*kafka.Cluster) map[string]*engine.Pipeline
+	// programs are the main functions that its fixtures introduced, by a name that no other release uses.
+	programs map[string]func()
 }
+
+// releases lists the releases, oldest first. The script regenerate records the last one.
+var releases = []*release{firstRelease, secondRelease}
+
+// path returns the path of one of the release's records.
+func (r *release) path(name string) string { return filepath.Join("testdata", r.commit, name) }
+
+// programVar makes the test binary run one of the programs instead of the tests.
+const programVar = "TRIDENTD_COMPAT_PROGRAM"
+
+// programs are the main functions that the test binary can run, besides those of the releases.
+var programs = map[string]func(){"tridentd": func() { daemon.Main() }}
 
 func TestMain(m *testing.M) {
 	if name := os.Getenv(programVar); name != "" {
+		for _, r := range releases {
+			maps.Copy(programs, r.programs)
+		}
 		programs[name]()
 		return
 	}

@@ -10,15 +10,6 @@ import (
 )
 
 func TestRecordPostgresFixtures(t *testing.T) {
-	for name, pipeline := range map[string]string{"totals-yaml": "totals.yaml", "totals-go": "totals"} {
-		t.Run(name, func(t *testing.T) {
-			useDatabase(t, readFile(t, examplesDir, "totals", "schema.sql"))
-			r := newRecorder(t)
-			r.example("totals", pipeline, "../orders/data/orders.jsonl")
-			r.also("postgres totals")
-			r.finish(postgresPrefix+name, r.dump)
-		})
-	}
 	t.Run("journal", func(t *testing.T) {
 		useDatabase(t, nil)
 		r := newRecorder(t)
@@ -26,7 +17,7 @@ func TestRecordPostgresFixtures(t *testing.T) {
 		r.edit(r.Pipeline, "ledger: {", `ledger: {postgres: {url: "${DATABASE_URL}"}, `)
 		r.edit(r.Pipeline, "tumbling: {sqlite: {path: out.db}}", `tumbling: {postgres: {url: "${DATABASE_URL}"}}`)
 		r.do(runLine)
-		r.leaveRecorded(false)
+		r.leaveRecorded(eventsA, "totals")
 		r.also("files out/dead", "sqlite totals", "postgres tumbling")
 		r.finish(postgresPrefix+"journal", func() {
 			r.dump()

@@ -5,18 +5,14 @@ package compat
 import (
 	"archive/tar"
 	"bytes"
-	"compress/gzip"
-	"fmt"
-	"io"
+	"io/fs"
 	"maps"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/klauspost/compress/zstd"
 	"github.com/rogpeppe/go-internal/txtar"
@@ -24,9 +20,12 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/spec"
+	"github.com/tridentd/tridentd/state"
 )
 
-// record writes a file of testdata/release in the tree from which regenerate was called.
+const pipelinesDir = "testdata/pipelines"
+
+// record writes a file to the release's directory in the tree from which regenerate was called.
 func record(t *testing.T, name string, content []byte) {
 	t.Helper()
 	dir := os.Getenv("TRIDENTD_COMPAT_RECORD")
@@ -41,22 +40,38 @@ func TestRecordAPI(t *testing.T) { record(t, apiFile, currentAPI(t)) }
 func TestRecordSurface(t *testing.T) {
 	for file, probe := range surfaces {
 		facts := slices.Compact(slices.Sorted(slices.Values(probe(t))))
+		for range 2 { // a field that only some runs have is not a fact
+			again := probe(t)
+			facts = slices.DeleteFunc(facts, func(fact string) bool { return !slices.Contains(again, fact) })
+		}
 		record(t, file, []byte(strings.Join(facts, "\n")+"\n"))
 	}
-	handler := regexp.MustCompile(`mux\.Handle\w*\("([A-Z]+ [^"]+)"`)
-	sources, err := filepath.Glob(rootDir + "/server/*.go")
-	check(t, err)
-	for _, file := range sources {
-		for _, m := range handler.FindAllSubmatch(readFile(t, file), -1) {
-			if !slices.ContainsFunc(routes, func(r route) bool { return r.pattern == string(m[1]) }) {
-				t.Errorf("%s serves %s: add it to routes", file, m[1])
-			}
+	served := regexp.MustCompile(`\{"([A-Z]+ /[^"]*)", [Rr]ole`).FindAllSubmatch(readFile(t, rootDir, "server/routes.go"), -1)
+	if len(served) == 0 {
+		t.Error("server/routes.go no longer lists the routes")
+	}
+	for _, m := range served {
+		if !slices.ContainsFunc(routes, func(r route) bool { return r.pattern == string(m[1]) }) {
+			t.Errorf("the release serves %s: add it to routes", m[1])
 		}
 	}
 }
 
 func TestRecordPlans(t *testing.T) {
-	all, archive := plans(t), &txtar.Archive{}
+	sources := &txtar.Archive{}
+	for _, pattern := range []string{
+		"examples/*/*.yaml", "examples/*/pipelines/*.yaml", "bench/nexmark/queries/*.yaml",
+		"internal/test/compat/" + pipelinesDir + "/*.yaml",
+	} {
+		files, err := fs.Glob(os.DirFS(rootDir), pattern)
+		check(t, err)
+		for _, file := range slices.DeleteFunc(files, spec.IsTestFile) {
+			sources.Files = append(sources.Files, txtar.File{Name: file, Data: readFile(t, rootDir, file)})
+		}
+	}
+	record(t, sourcesFile, txtar.Format(sources))
+
+	all, archive := plans(t, releases[len(releases)-1], sources.Files), &txtar.Archive{}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		archive.Files = append(archive.Files, txtar.File{Name: name, Data: all[name]})
 	}
@@ -64,55 +79,24 @@ func TestRecordPlans(t *testing.T) {
 }
 
 func TestRecordFixtures(t *testing.T) {
-	ordersInput := []string{"data/orders.jsonl", "data/payments.jsonl"}
 	for name, build := range map[string]func(*recorder){
 		"operators-yaml": func(r *recorder) { r.operators("tridentd", "operators.yaml") },
 		"operators-go":   func(r *recorder) { r.operators("operators", "operators") },
-
-		"recorded-yaml":  func(r *recorder) { r.letters("tridentd", "letters.yaml"); r.leaveRecorded(false) },
-		"recorded-go":    func(r *recorder) { r.letters("operators", "letters"); r.leaveRecorded(false) },
-		"delivered-yaml": func(r *recorder) { r.letters("tridentd", "letters.yaml"); r.leaveRecorded(true) },
-		"delivered-go":   func(r *recorder) { r.letters("operators", "letters"); r.leaveRecorded(true) },
-
-		"chained":  (*recorder).chained,
-		"imported": (*recorder).imported,
-		"migrated": (*recorder).migrated,
-		"trimmed":  (*recorder).trimmed,
-
-		"flights-yaml":  func(r *recorder) { r.example("flights", "flights.yaml", "data/flights-2013-01.csv.gz") },
-		"flights-go":    func(r *recorder) { r.example("flights", "flights", "data/flights-2013-01.csv.gz") },
-		"orders-yaml":   func(r *recorder) { r.example("orders", "orders.yaml", ordersInput...) },
-		"orders-go":     func(r *recorder) { r.example("orders", "orders", ordersInput...) },
-		"sessions-yaml": func(r *recorder) { r.example("sessions", "sessions.yaml", "data/views.jsonl") },
-		"sessions-go":   func(r *recorder) { r.example("sessions", "sessions", "data/views.jsonl") },
-		"trending-yaml": func(r *recorder) { r.example("trending", "trending.yaml", "data/posts.jsonl") },
-		"trending-go":   func(r *recorder) { r.example("trending", "trending", "data/posts.jsonl") },
-		"readings-yaml": func(r *recorder) {
-			r.example("readings", "readings.yaml", "data/readings.jsonl")
-			r.also("files out")
-		},
-		"readings-go": func(r *recorder) {
-			r.example("readings", "readings", "data/readings.jsonl")
-			r.also("files out")
-		},
-		"functions-yaml": func(r *recorder) {
-			r.example("functions", "visits.yaml", "data/visits.jsonl")
-			r.random = "state sample"
-		},
-		"ownsink-go": func(r *recorder) {
-			r.example("ownsink", "stock", "data/movements.jsonl")
-			r.also("command entries")
-		},
-		"reach-go": func(r *recorder) {
-			r.example("reach", "reach", "data/tweets.csv", "data/follows.csv")
-			r.also("command query PIPELINE --call reach /news --format json")
-		},
+		"updating-yaml":  func(r *recorder) { r.updating("tridentd", "updating.yaml") },
+		"updating-go":    func(r *recorder) { r.updating("updating", "updating") },
+		"capture-yaml":   func(r *recorder) { r.capture("tridentd", "capture.yaml") },
+		"capture-go":     func(r *recorder) { r.capture("updating", "capture") },
+		"large-yaml":     func(r *recorder) { r.large("tridentd", "large.yaml") },
+		"large-go":       func(r *recorder) { r.large("updating", "large") },
+		"half-delivered": (*recorder).halfDelivered,
+		"kafka-journal":  func(r *recorder) { r.inKafka("ledger: {kafka: {}, ") },
+		"kafka-cluster":  func(r *recorder) { r.inKafka("cluster: {slots: 2}\nledger: {") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := newRecorder(t)
 			build(r)
-			r.finish(name, func() {})
+			r.finish(name, r.stopKafka)
 		})
 	}
 }
@@ -120,8 +104,8 @@ func TestRecordFixtures(t *testing.T) {
 // recorder builds one fixture.
 type recorder struct {
 	*workspace
-	outputs []string // the tables to read besides the states
-	random  string   // a table whose resumed rows depend on random numbers
+	outputs   []string // the tables to read besides the states
+	allChange bool     // resuming must change every table
 }
 
 func newRecorder(t *testing.T) *recorder {
@@ -140,20 +124,20 @@ func (r *recorder) finish(name string, seal func()) {
 	resumed := *r
 	resumed.workspace = &workspace{manifest: r.manifest, t: r.t, root: r.t.TempDir()}
 	check(r.t, os.CopyFS(resumed.root, os.DirFS(r.root)))
+	resumed.startKafka()
 	resumed.resume()
 	resumed.verify()
 	r.Resumed = resumed.readAll()
-	// How operators keep their pending work is not part of the promise. The rows that result from it are.
-	maps.DeleteFunc(r.Resumed, func(table string, _ []row) bool {
-		name, ok := strings.CutPrefix(table, "state ")
-		return table == r.random || ok && name != "_rejected" && (name[0] == '_' || strings.Contains(name, "."))
-	})
 	changed := false
 	for table, rows := range r.Resumed {
 		if len(rows) == 0 && table != "state _rejected" {
 			r.t.Errorf("%s has no rows", table)
 		}
-		changed = changed || difference(rows, r.Stored[table], nil) != ""
+		if difference(rows, r.Stored[table], nil) != "" {
+			changed = true
+		} else if r.allChange && table != "state _rejected" {
+			r.t.Errorf("resuming does not change %s", table)
+		}
 	}
 	if !changed {
 		r.t.Error("resuming changes no row")
@@ -180,7 +164,8 @@ func (r *recorder) storeDir() string {
 	return filepath.Dir(found[0]) // what a migration moves aside has a longer name
 }
 
-func (r *recorder) states() (tables []string) {
+// inspect calls f with the stopped store.
+func (r *recorder) inspect(f func(*pebblestate.DB, *pebblestate.Snapshot, []state.Schema)) {
 	db, err := pebblestate.Open(r.t.Context(), pebblestate.Options{Dir: r.storeDir(), ReadOnly: true})
 	check(r.t, err)
 	defer db.Close()
@@ -189,9 +174,21 @@ func (r *recorder) states() (tables []string) {
 	defer snapshot.Close()
 	schemas, err := snapshot.Schemas()
 	check(r.t, err)
-	for _, s := range schemas {
-		tables = append(tables, "state "+s.Name)
+	f(db, snapshot, schemas)
+}
+
+// states lists the states whose rows are part of the promise. How operators keep their pending work is not.
+func (r *recorder) states() (tables []string) {
+	if r.broker != nil { // the rows are in Kafka, and the recorder lists the commands that fetch them
+		return nil
 	}
+	r.inspect(func(_ *pebblestate.DB, _ *pebblestate.Snapshot, schemas []state.Schema) {
+		for _, s := range schemas {
+			if s.Name == "_rejected" || s.Name[0] != '_' && !strings.Contains(s.Name, ".") && s.Kind != "opaque" {
+				tables = append(tables, "state "+s.Name)
+			}
+		}
+	})
 	return tables
 }
 
@@ -220,116 +217,7 @@ func pack(t *testing.T, dir string) []byte {
 	return out.Bytes()
 }
 
-// example runs an example on the first two thirds of its input.
-func (r *recorder) example(name, pipeline string, growing ...string) {
-	r.Program, r.Pipeline, r.Rounds, r.Expiring = name, pipeline, [][]string{growing}, true
-	if strings.HasSuffix(pipeline, ".yaml") {
-		if name != "functions" {
-			r.Program = "tridentd"
-		}
-		writeFile(r.t, r.path(pipeline), readFile(r.t, examplesDir, name, pipeline))
-	}
-	if name == "totals" {
-		check(r.t, os.CopyFS(r.path("../orders/data"), os.DirFS(examplesDir+"/orders/data")))
-		check(r.t, os.MkdirAll(r.path(), 0o750))
-	} else {
-		check(r.t, os.CopyFS(r.path("data"), os.DirFS(filepath.Join(examplesDir, name, "data"))))
-	}
-	for _, file := range growing {
-		content, encode := readFile(r.t, r.path(file)), func(b []byte) []byte { return b }
-		if strings.HasSuffix(file, ".gz") {
-			content, encode = r.sampleFlights(content), r.gzip
-		}
-		lines := slices.Collect(bytes.Lines(content))
-		cut := 2 * len(lines) / 3
-		writeFile(r.t, r.path(file), encode(slices.Concat(lines[:cut]...)))
-		writeFile(r.t, filepath.Join(r.root, moreDir, filepath.Base(file)), encode(slices.Concat(lines[cut:]...)))
-	}
-	r.do(runLine)
-}
-
-// sampleFlights keeps the header and one line in a hundred.
-func (r *recorder) sampleFlights(packed []byte) (sample []byte) {
-	unpacked, err := gzip.NewReader(bytes.NewReader(packed))
-	check(r.t, err)
-	content, err := io.ReadAll(unpacked)
-	check(r.t, err)
-	for lines := range slices.Chunk(slices.Collect(bytes.Lines(content)), 100) {
-		sample = append(sample, lines[0]...)
-	}
-	return sample
-}
-
-func (r *recorder) gzip(content []byte) []byte {
-	var out bytes.Buffer
-	packer := gzip.NewWriter(&out)
-	_, err := packer.Write(content)
-	check(r.t, err)
-	check(r.t, packer.Close())
-	return out.Bytes()
-}
-
-// The generated input files.
-const (
-	eventsA  = "in/events-a.jsonl"
-	eventsB  = "in/events-b.jsonl"
-	payments = "in/payments.jsonl"
-	users    = "in/users.jsonl"
-)
-
-// generate returns the input for one period of 48 minutes of event time. Each file of events has 28 records, of which
-// one each is malformed, has a field of the wrong type, fails in an expression, is late and lies in the future.
-func generate(period int) map[string][]byte {
-	files := map[string][]byte{}
-	add := func(file, format string, args ...any) { files[file] = fmt.Appendf(files[file], format+"\n", args...) }
-	random := rand.New(rand.NewPCG(uint64(period), 1))
-	pick := func(choices ...string) string { return choices[random.IntN(len(choices))] }
-	at := func(minute int) string {
-		return time.Date(2026, 1, 1, 10, minute, random.IntN(60), 0, time.UTC).Format(time.RFC3339)
-	}
-	event := func(file, id, code, at string, n int) {
-		add(file, `{"id":%q,"user":"u%d","kind":%q,"tags":%q,"code":%q,"amount":"%d.%02d","n":%d,"ratio":%g,`+
-			`"note":%s,"extra":%s,"at":%q}`,
-			id, random.IntN(5), pick("view", "view", "buy", "buy", "other"), pick("a", "a b", "b c"), code,
-			random.IntN(90), random.IntN(100), n, float64(random.IntN(1000))/7,
-			pick(`null`, `1`, `"x"`), pick("1", "0.1"), at)
-	}
-	for i := range 24 {
-		minute := 48*period + 2*i
-		for f, file := range []string{eventsA, eventsB} {
-			id := fmt.Sprintf("%c%d", 'a'+f, minute)
-			switch i {
-			case 3:
-				add(file, `{"id":%q,"user":`, id)
-			case 9:
-				add(file, `{"id":%q,"n":"many","at":%q}`, id, at(minute))
-			case 15:
-				event(file, id+"-future", "1", "2200-01-01T00:00:00Z", 1)
-			case 21:
-				event(file, id+"-late", "1", at(minute-90), 1)
-			}
-			if i == 12 {
-				event(file, id, "twelve", at(minute), 0)
-			} else {
-				event(file, id, fmt.Sprint(i), at(minute), 1+random.IntN(9))
-			}
-		}
-		switch i % 6 {
-		case 0, 3:
-			add(payments, `{"event":"a%d","paid":%d,"at":%q}`, minute-4, 1+random.IntN(9), at(minute))
-		case 4:
-			add(payments, `{"event":"none","paid":1,"at":%q}`, at(minute))
-		case 5:
-			add(users, `{"id":"u%d","country":%q,"closed":%t,"at":%q}`,
-				random.IntN(5), pick("DE", "PT", "SE"), i == 11, at(minute))
-		}
-	}
-	add(payments, `{"event":"late","paid":1,"at":%q}`, at(48*period-60))
-	add(payments, `{"event":`)
-	return files
-}
-
-// start writes the pipeline, the input of period 0 and the table of the SQLite sink, and puts period 2 aside.
+// start writes the pipeline, the input of period 0 and the tables of the SQLite sinks, and puts period 2 aside.
 //
 // Each round that resumes reads one file. Otherwise the batch boundaries, and with them the late rows and the results
 // of per-batch operators, would depend on which file is fetched first.
@@ -344,6 +232,8 @@ func (r *recorder) start(program, pipeline string, files ...string) {
 		r.Rounds = append(r.Rounds, []string{file})
 	}
 	r.execSQLite("CREATE TABLE totals (tag TEXT NOT NULL PRIMARY KEY, total INTEGER)")
+	r.execSQLite("CREATE TABLE board (shop TEXT NOT NULL, place INTEGER NOT NULL, id INTEGER, price INTEGER, " +
+		"PRIMARY KEY (shop, place))")
 }
 
 func (r *recorder) execSQLite(statement string) {
@@ -378,80 +268,16 @@ func (r *recorder) operators(program, pipeline string) {
 	r.Volatile = map[string][]string{"state drawn": {"r", "u", "t"}, "state session_by_clock": {"window_end"}}
 }
 
-// letters runs a pipeline with dead letters on one period.
-func (r *recorder) letters(program, pipeline string) {
-	files := []string{eventsA, eventsB}
-	if program == "tridentd" {
-		files = append(files, payments)
-	}
-	r.start(program, pipeline, files...)
-	r.do(runLine)
-	r.also("files out/dead", "sqlite totals", "sqlite tumbling", "command deadletters PIPELINE --format json")
-}
-
-// leaveRecorded makes the SQLite sink refuse a batch that has rejected rows and dead letters of every kind, so that it
-// stays recorded and uncommitted. If delivered is true, all sinks then receive the batch and the store does not, as
-// after a crash just before the local commit.
-func (r *recorder) leaveRecorded(delivered bool) {
-	r.grow(eventsA, generate(1)[eventsA])
-	r.execSQLite("CREATE TRIGGER refuse BEFORE INSERT ON totals BEGIN SELECT RAISE(ABORT, 'refused'); END")
-	if _, stderr := r.exits(4, runLine); !strings.Contains(stderr, "abandon") {
+// leaveRecorded adds period 1 to a file, and makes the SQLite sink fail on a table, so that the next batch stays
+// recorded and uncommitted.
+func (r *recorder) leaveRecorded(file, table string) {
+	r.grow(file, generate(1)[file])
+	r.execSQLite("CREATE TRIGGER refuse BEFORE INSERT ON " + table + " BEGIN SELECT abs(-9223372036854775807 - 1); END")
+	if _, stderr := r.exits(2, runLine); !strings.Contains(stderr, "phase=committing") {
 		r.t.Fatalf("the run did not stop at a recorded batch:\n%s", stderr)
 	}
 	r.execSQLite("DROP TRIGGER refuse")
-	if delivered {
-		store, saved := r.storeDir(), r.t.TempDir()
-		check(r.t, os.CopyFS(saved, os.DirFS(store)))
-		r.do(runLine)
-		check(r.t, os.RemoveAll(store))
-		check(r.t, os.CopyFS(store, os.DirFS(saved)))
-	}
 	r.Rounds = slices.Insert(r.Rounds, 0, nil)
 }
 
-// imported begins with imported offsets and rows, and has its offsets reset.
-func (r *recorder) imported() {
-	r.start("tridentd", "history.yaml", eventsA)
-	writeFile(r.t, r.path("offsets.csv"), []byte("topic,partition,next\n"+eventsA+",0,2\n"))
-	writeFile(r.t, r.path("rows.jsonl"), []byte(`{"user":"u1","rows":100,"total":1000}`+"\n"))
-	r.do("offsets import PIPELINE --from file --path offsets.csv --state by_user=rows.jsonl --yes")
-	r.do(runLine)
-	r.do("offsets reset PIPELINE --to 20 --yes")
-	r.do(runLine)
-	r.also("sqlite dead")
-}
-
-// migrated has a migration, after which its replay begins.
-func (r *recorder) migrated() {
-	r.start("tridentd", "history.yaml", eventsA)
-	r.do(runLine)
-	r.edit(r.Pipeline, `"none"`, `"other"`)
-	r.do("migrate PIPELINE --accept")
-	r.grow(eventsA, generate(1)[eventsA])
-	r.do(runLine)
-	r.also("sqlite dead")
-}
-
-// trimmed has a trimmed ledger, so that its replay begins at a base snapshot.
-func (r *recorder) trimmed() {
-	r.start("tridentd", "history.yaml", eventsA)
-	r.edit(r.Pipeline, "age: 0s", "age: 0s, batches: 2")
-	r.do(runLine)
-	r.do(runLine) // a run trims when it starts
-	r.edit(r.Pipeline, ", batches: 2", "")
-	r.grow(eventsA, generate(1)[eventsA])
-	r.do(runLine)
-	if first := string(r.read(ledgerTable)[0]["txid"]); first == "1" {
-		r.t.Fatal("the ledger was not trimmed")
-	}
-	r.also("sqlite dead")
-}
-
-// chained has an aggregate of an aggregate, which the release computes from all updates instead of the current rows.
-func (r *recorder) chained() {
-	r.start("tridentd", "history.yaml", eventsA)
-	r.grow(r.Pipeline, []byte("  all:\n    from: by_user\n    steps:\n      - aggregate: {users: count(), rows: sum(rows)}\n"))
-	r.do(runLine)
-}
-
-func releasedPlan(p *spec.Pipeline) (*plan.Plan, error) { return p.Plan() }
+func releasedPlan(_ *release, p *spec.Pipeline) (*plan.Plan, error) { return p.Plan() }

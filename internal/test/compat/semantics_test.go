@@ -15,14 +15,14 @@ import (
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/operate/rerun"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/test/compat/testdata/programs/flights"
-	"github.com/tridentd/tridentd/internal/test/compat/testdata/programs/operators"
-	"github.com/tridentd/tridentd/internal/test/compat/testdata/programs/orders"
-	"github.com/tridentd/tridentd/internal/test/compat/testdata/programs/ownsink"
-	"github.com/tridentd/tridentd/internal/test/compat/testdata/programs/reach"
-	"github.com/tridentd/tridentd/internal/test/compat/testdata/programs/readings"
-	"github.com/tridentd/tridentd/internal/test/compat/testdata/programs/sessions"
-	"github.com/tridentd/tridentd/internal/test/compat/testdata/programs/trending"
+	"github.com/tridentd/tridentd/internal/test/compat/testdata/f7d0d45/programs/flights"
+	"github.com/tridentd/tridentd/internal/test/compat/testdata/f7d0d45/programs/operators"
+	"github.com/tridentd/tridentd/internal/test/compat/testdata/f7d0d45/programs/orders"
+	"github.com/tridentd/tridentd/internal/test/compat/testdata/f7d0d45/programs/ownsink"
+	"github.com/tridentd/tridentd/internal/test/compat/testdata/f7d0d45/programs/reach"
+	"github.com/tridentd/tridentd/internal/test/compat/testdata/f7d0d45/programs/readings"
+	"github.com/tridentd/tridentd/internal/test/compat/testdata/f7d0d45/programs/sessions"
+	"github.com/tridentd/tridentd/internal/test/compat/testdata/f7d0d45/programs/trending"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/spec"
 )
@@ -100,7 +100,7 @@ func TestLedgersOfTheReleaseSurviveARewording(t *testing.T) {
 	for _, name := range []string{"operators-yaml", "operators-go", "recorded-yaml", "delivered-go"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			w := unpack(t, name)
+			w := unpack(t, "f7d0d45/"+name)
 			w.Program, w.env = "reworded", []string{rewordedVar + "=" + w.Pipeline}
 			if out := w.do("replay PIPELINE --verify"); !strings.Contains(out, "semantics version 1") || strings.Contains(out, "byte for byte") {
 				t.Errorf("the replay does not report the older semantics:\n%s", out)
@@ -118,7 +118,7 @@ func TestExamplesThroughAnEncodedExchange(t *testing.T) {
 		"readings-go", "readings-yaml", "sessions-go", "sessions-yaml", "trending-go", "trending-yaml",
 	} {
 		t.Run(name, func(t *testing.T) {
-			ctx, w := t.Context(), unpack(t, name)
+			ctx, w := t.Context(), unpack(t, "f7d0d45/"+name)
 			t.Chdir(w.path())
 			pl, err := planOf(w.Pipeline)
 			check(t, err)

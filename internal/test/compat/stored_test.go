@@ -18,16 +18,16 @@ const ledgerTable = "command ledger PIPELINE --format json"
 // fixtures lists the recorded fixtures that do or do not need PostgreSQL.
 func fixtures(t *testing.T, postgres bool) (names []string) {
 	t.Helper()
-	files, err := filepath.Glob(releaseDir + "/*.tar.zst")
+	files, err := filepath.Glob("testdata/*/*.tar.zst")
 	check(t, err)
 	for _, file := range files {
 		name := strings.TrimSuffix(filepath.Base(file), ".tar.zst")
 		if strings.HasPrefix(name, postgresPrefix) == postgres {
-			names = append(names, name)
+			names = append(names, filepath.Base(filepath.Dir(file))+"/"+name)
 		}
 	}
 	if len(names) == 0 {
-		t.Fatalf("no fixtures in %s", releaseDir)
+		t.Fatal("no fixtures in testdata")
 	}
 	return names
 }
@@ -46,7 +46,7 @@ func TestDataDirectoriesOfTheRelease(t *testing.T) {
 
 func TestSavepointsOfTheRelease(t *testing.T) {
 	t.Parallel()
-	for _, name := range []string{"operators-yaml", "operators-go"} {
+	for _, name := range []string{"f7d0d45/operators-yaml", "f7d0d45/operators-go", "7c4376b5/operators-yaml"} {
 		t.Run(name+"/exported", func(t *testing.T) {
 			t.Parallel()
 			w := unpack(t, name)

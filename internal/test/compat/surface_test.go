@@ -25,7 +25,7 @@ import (
 	"github.com/tridentd/tridentd/spec"
 )
 
-// surfaces are the probes of what users see, by the file that holds the release's answer. Each returns one fact a line.
+// surfaces are the probes of what users see, by the file that holds a release's answer. Each returns one fact a line.
 var surfaces = map[string]func(*testing.T) []string{
 	"commands.txt":   func(t *testing.T) []string { return commandFacts(t, nil) },
 	"yaml-keys.txt":  yamlFacts,
@@ -34,7 +34,7 @@ var surfaces = map[string]func(*testing.T) []string{
 	"routes.txt":     routeFacts,
 }
 
-func TestSurfaceOfTheRelease(t *testing.T) {
+func TestSurfaceOfTheReleases(t *testing.T) {
 	t.Parallel()
 	for file, probe := range surfaces {
 		t.Run(file, func(t *testing.T) {
@@ -44,12 +44,14 @@ func TestSurfaceOfTheRelease(t *testing.T) {
 	}
 }
 
-// checkFacts checks that every line of a recorded file is among the facts. Additional facts are compatible.
+// checkFacts checks that every line that a release recorded is among the facts. Additional facts are compatible.
 func checkFacts(t *testing.T, file string, facts []string) {
 	t.Helper()
-	for want := range strings.SplitSeq(strings.TrimSpace(string(readFile(t, releaseDir, file))), "\n") {
-		if !slices.Contains(facts, want) {
-			t.Errorf("true of the release, but not of this tree: %s", want)
+	for _, r := range releases {
+		for want := range strings.SplitSeq(strings.TrimSpace(string(readFile(t, r.path(file)))), "\n") {
+			if !slices.Contains(facts, want) {
+				t.Errorf("true of %s, but not of this tree: %s", r.commit, want)
+			}
 		}
 	}
 }
@@ -247,6 +249,9 @@ func (r *running) request(client *http.Client, route, body string) (*http.Respon
 	resp, err := client.Do(req)
 	check(r.t, err)
 	defer resp.Body.Close()
+	if strings.HasPrefix(resp.Header.Get("Content-Type"), "text/event-stream") { // it does not end
+		return resp, nil
+	}
 	content, err := io.ReadAll(resp.Body)
 	check(r.t, err)
 	return resp, content
@@ -262,9 +267,12 @@ func (r *running) await(text string) string {
 	}
 }
 
-type route struct{ pattern, query, body string }
+type route struct {
+	pattern, query, body string
+	varies               bool // the fields of the answer depend on timing or on the machine
+}
 
-// routes are requests for all routes, in an order in which they can be sent. Only the socket takes the last two.
+// routes are requests for all routes, in an order in which they can be sent.
 var routes = []route{
 	{pattern: "GET /{$}"},
 	{pattern: "GET /healthz"},
@@ -278,6 +286,35 @@ var routes = []route{
 	{pattern: "GET /api/v1/queries"},
 	{pattern: "GET /api/v1/queries/{name}", query: "?k=a"},
 	{pattern: "POST /api/v1/queries/{name}", body: `{"k":"a"}`},
+	{pattern: "GET /assets/{file...}"},
+	{pattern: "GET /debug/pprof/{profile}"},
+	{pattern: "GET /api/v1/openapi.yaml"},
+	{pattern: "GET /api/v1/session"},
+	{pattern: "POST /api/v1/session"},
+	{pattern: "DELETE /api/v1/session"},
+	{pattern: "GET /api/v1/events"},
+	{pattern: "GET /api/v1/history", varies: true},
+	{pattern: "GET /api/v1/graph"},
+	{pattern: "GET /api/v1/offsets"},
+	{pattern: "GET /api/v1/doctor", varies: true},
+	{pattern: "GET /api/v1/batches"},
+	{pattern: "GET /api/v1/batches/find", query: "?offset=0"},
+	{pattern: "GET /api/v1/batches/{txid}"},
+	{pattern: "GET /api/v1/batches/{txid}/records"},
+	{pattern: "GET /api/v1/rejected"},
+	{pattern: "GET /api/v1/dead-letters"},
+	{pattern: "GET /api/v1/states/{name}/rows"},
+	{pattern: "GET /api/v1/states/{name}/download"},
+	{pattern: "GET /api/v1/states/{name}/changes"},
+	{pattern: "GET /api/v1/states/{name}/diff", query: "?from=1"},
+	{pattern: "GET /api/v1/states/{name}/explain", query: "?key=a"},
+	{pattern: "GET /api/v1/verify"},
+	{pattern: "POST /api/v1/verify", varies: true},
+	{pattern: "DELETE /api/v1/verify", varies: true},
+	{pattern: "POST /api/v1/savepoints"},
+	{pattern: "GET /api/v1/savepoints"},
+	{pattern: "POST /api/v1/pause"},
+	{pattern: "POST /api/v1/resume"},
 	{pattern: "POST /api/v1/checkpoint", query: "?dir=COPY"},
 	{pattern: "POST /api/v1/stop"},
 }
@@ -298,7 +335,7 @@ func routeFacts(t *testing.T) (facts []string) {
 		facts = append(facts, "GET /metrics has "+m[1])
 	}
 	fill := strings.NewReplacer("{$}", "", "states/{name}", "states/totals", "queries/{name}", "queries/total",
-		"COPY", url.QueryEscape(r.path("copy")))
+		"{file...}", "missing.js", "{profile}", "heap", "{txid}", "1", "COPY", url.QueryEscape(r.path("copy")))
 	for _, route := range routes {
 		target := fill.Replace(route.pattern + route.query)
 		resp, _ := r.request(http.DefaultClient, target, route.body)
@@ -306,7 +343,9 @@ func routeFacts(t *testing.T) (facts []string) {
 		resp, body := r.request(r.socket, target, route.body)
 		mediaType, _, _ := strings.Cut(resp.Header.Get("Content-Type"), ";")
 		facts = append(facts, fmt.Sprintf("%s on the socket: %d %q", route.pattern, resp.StatusCode, mediaType))
-		facts = append(facts, jsonFields(route.pattern+" has ", decode(body))...)
+		if !route.varies {
+			facts = append(facts, jsonFields(route.pattern+" has ", decode(body))...)
+		}
 	}
 	return facts
 }

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/klauspost/compress/zstd"
+	"github.com/twmb/franz-go/pkg/kfake"
 )
 
 // patience bounds one command. It only keeps a hang from lasting until the timeout of the whole test binary.
@@ -53,13 +54,15 @@ type workspace struct {
 	t    *testing.T
 	root string
 	env  []string // additional variables for the program
+
+	broker *kfake.Cluster // nil unless the fixture needs Kafka
 }
 
-// unpack extracts a fixture into a temporary directory.
+// unpack extracts a fixture, such as "f7d0d45/orders-go", into a temporary directory.
 func unpack(t *testing.T, name string) *workspace {
 	t.Helper()
 	w := &workspace{t: t, root: t.TempDir()}
-	unpacked, err := zstd.NewReader(bytes.NewReader(readFile(t, releaseDir, name+".tar.zst")))
+	unpacked, err := zstd.NewReader(bytes.NewReader(readFile(t, "testdata", name+".tar.zst")))
 	check(t, err)
 	defer unpacked.Close()
 	for archive := tar.NewReader(unpacked); ; {
@@ -78,6 +81,7 @@ func unpack(t *testing.T, name string) *workspace {
 		writeFile(t, path, content)
 	}
 	check(t, json.Unmarshal(readFile(t, w.root, manifestFile), &w.manifest))
+	w.startKafka()
 	return w
 }
 
@@ -102,6 +106,9 @@ func (w *workspace) command(args ...string) *exec.Cmd {
 	cmd.Env = append(cmd.Environ(), programVar+"="+w.Program,
 		"TRIDENTD_DATA_DIR=", "READINGS_DIR=", "GORACE=atexit_sleep_ms=0")
 	cmd.Env = append(cmd.Env, w.env...)
+	if w.broker != nil {
+		cmd.Env = append(cmd.Env, "KAFKA_BROKERS="+w.broker.ListenAddrs()[0])
+	}
 	return cmd
 }
 
@@ -145,9 +152,13 @@ func (w *workspace) resume() {
 	}
 }
 
-// grow appends to an input file.
+// grow appends to an input file or topic.
 func (w *workspace) grow(file string, content []byte) {
 	w.t.Helper()
+	if topic, ok := strings.CutPrefix(file, topicPrefix); ok {
+		w.produce(topic, content)
+		return
+	}
 	writeFile(w.t, w.path(file), append(readFile(w.t, w.path(file)), content...))
 }
 

@@ -1,0 +1,148 @@
+//go:build record
+
+package compat
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/state"
+)
+
+// updating runs a pipeline with every operator of updating streams.
+func (r *recorder) updating(program, pipeline string) {
+	// The files arrive one by one, so that the sales find the stored history and do not outrun the items.
+	files := []string{items, shops, rates, sales}
+	r.start(program, pipeline, files...)
+	for _, file := range files {
+		writeFile(r.t, r.path(file), nil)
+	}
+	for _, file := range files {
+		r.grow(file, generate(0)[file])
+		r.do(runLine)
+	}
+	r.also("sqlite board")
+	r.allChange = true
+	r.requireNodes("by_shop", "ranking", "over_rows", "over_all", "over_time", "inner", "left", "right", "full", "semi",
+		"anti", "expiring_join", "append_join", "as_of", "rates", "keyed_events")
+}
+
+func (r *recorder) capture(program, pipeline string) {
+	r.start(program, pipeline, captured)
+	r.do(runLine)
+	r.allChange = true
+	r.requireNodes("items")
+}
+
+// large runs a pipeline with the layouts for keys with many rows, for short-lived keys and for long lists.
+func (r *recorder) large(program, pipeline string) {
+	files := []string{visits}
+	if program == "tridentd" {
+		files = append(files, bursts)
+	}
+	r.start(program, pipeline, files...)
+	// A list becomes long, and a join moves into trees, when a later batch adds to it.
+	all := generate(0)[visits]
+	most := len(all)*9/10 + bytes.IndexByte(all[len(all)*9/10:], '\n') + 1
+	writeFile(r.t, r.path(visits), all[:most])
+	r.do(runLine)
+	r.grow(visits, all[most:])
+	r.do(runLine)
+	r.allChange = true
+
+	node := func(row pebblestate.Row) bool { return bytes.HasPrefix(row.Value, []byte{0x80, 0x00}) }
+	for _, name := range []string{"session_list.open", "counted_list.open", "short_sessions.open", "join_in_trees.join"} {
+		r.require("a chunk or a tree node", name, "", node)
+	}
+	if program == "tridentd" {
+		for _, layout := range []string{"runs", "segments"} {
+			r.require(layout, "join_in_"+layout, "", func(row pebblestate.Row) bool {
+				return bytes.Contains(row.Key, []byte(layout))
+			})
+		}
+	}
+}
+
+// requireNodes checks that each of the named operators has tree nodes or chunks in its index state.
+func (r *recorder) requireNodes(operators ...string) {
+	for _, name := range operators {
+		r.require("a tree node", name, ".index", func(pebblestate.Row) bool { return true })
+	}
+}
+
+// require checks that a state whose name has the part and the suffix holds a row with a layout.
+func (r *recorder) require(layout, part, suffix string, has func(pebblestate.Row) bool) {
+	r.inspect(func(_ *pebblestate.DB, snapshot *pebblestate.Snapshot, schemas []state.Schema) {
+		for _, s := range schemas {
+			if !strings.Contains(s.Name, part) || !strings.HasSuffix(s.Name, suffix) {
+				continue
+			}
+			for row, err := range snapshot.Scan(r.t.Context(), s.Name, nil, nil) {
+				if check(r.t, err); has(row) {
+					r.t.Logf("%s has %s", s.Name, layout)
+					return
+				}
+			}
+		}
+		r.t.Errorf("no state like %s*%s has %s", part, suffix, layout)
+	})
+}
+
+// halfDelivered leaves a recorded batch that the sink audit has received and the sink board has not, as after a crash
+// between their commits.
+func (r *recorder) halfDelivered() {
+	r.start("tridentd", "board.yaml", items)
+	r.do(runLine)
+	r.requireNodes("by_shop", "ranking")
+	r.leaveRecorded(items, "board")
+
+	before, saved := len(r.read("files out/audit")), r.t.TempDir()
+	check(r.t, os.CopyFS(saved, os.DirFS(r.path())))
+	r.do(runLine)
+	check(r.t, os.RemoveAll(filepath.Join(saved, "out")))
+	check(r.t, os.Rename(r.path("out"), filepath.Join(saved, "out")))
+	check(r.t, os.RemoveAll(r.path()))
+	check(r.t, os.Rename(saved, r.path()))
+
+	if len(r.read("files out/audit")) <= before {
+		r.t.Fatal("the recorded batch has no rows for the sink audit")
+	}
+	r.inspect(func(db *pebblestate.DB, _ *pebblestate.Snapshot, _ []state.Schema) {
+		stored, err := db.Store().Load(r.t.Context())
+		if check(r.t, err); len(stored.Recorded) != 1 {
+			r.t.Fatalf("%d batches are recorded, want 1", len(stored.Recorded))
+		}
+	})
+	r.also("files out/audit", "sqlite board")
+	r.allChange = true
+}
+
+// inKafka runs a pipeline that reads a topic and keeps its store in Kafka. The text replaces the start of its ledger.
+func (r *recorder) inKafka(ledger string) {
+	const topic = "items.jsonl" // like the file, so that it grows by the same input
+	r.start("tridentd", "board.yaml", items)
+	r.Rounds = [][]string{{topicPrefix + topic}}
+	r.edit(r.Pipeline, "ledger: {", `connections: {kafka: {brokers: ["${KAFKA_BROKERS}"]}}`+"\n"+ledger)
+	r.edit(r.Pipeline, "file: {paths: [in/items.jsonl]}", "kafka: {topics: ["+topic+"]}")
+	check(r.t, os.Mkdir(filepath.Join(r.root, kafkaDir), 0o750))
+	r.startKafka(kfake.SeedTopics(1, topic))
+	r.produce(topic, readFile(r.t, r.path(items)))
+	check(r.t, os.RemoveAll(r.path("in")))
+	r.do(runLine)
+	r.also("files out/audit", "sqlite board",
+		"command query PIPELINE items --format json", "command query PIPELINE by_shop --format json")
+	r.allChange = true
+}
+
+// stopKafka stops the broker and removes the data directory, so that the fixture's store exists only in Kafka.
+func (r *recorder) stopKafka() {
+	if r.broker != nil {
+		r.broker.Close()
+		check(r.t, os.RemoveAll(r.path(dataDir)))
+	}
+}
