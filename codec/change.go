@@ -21,6 +21,19 @@ type ChangeEvent[V any] struct {
 
 	LSN        int64     // PostgreSQL's log sequence number; 0 if it is unknown
 	CommitTime time.Time // zero if it is unknown
+
+	// Origin is what the decoder knows beyond the fields above. A function that maps events should copy it.
+	Origin ChangeOrigin `json:"-" trident:"-"`
+}
+
+// ChangeOrigin holds the details by which engine.Capture orders and checks an event. The zero value means unknown.
+type ChangeOrigin struct {
+	// Position is the event's place in the database's commit order, in an encoding that is private to tridentd.
+	Position []byte
+	// Unlogged names the columns of a delete's Before that may hold a filler instead of the row's value.
+	Unlogged []string
+	// Unkeyed names the columns that are not in the record's key. It is set for an update without Before.
+	Unkeyed []string
 }
 
 // RowImage is a row, or a part of one. The zero value stands for no row.

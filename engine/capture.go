@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/codec"
+	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/format/debezium"
 	"github.com/tridentd/tridentd/internal/op/cdc"
@@ -74,14 +75,15 @@ type capturer[K comparable, V any] struct {
 	rows   *value.Row[V]
 	key    func(V) K
 
-	oldKey, newKey, row, buf []byte
+	oldKey, newKey, oldRow, row, buf []byte
 }
 
 func (c *capturer[K, V]) add(rc *rec, from codec.ChangeEvent[V]) {
 	e := cdc.Event{Op: captureOps[from.Op], Table: from.Table, KeyChange: from.KeyChange}
-	e.Position = debezium.Position{LSN: from.LSN, File: from.BinlogFile, Offset: from.BinlogOffset}
-	if !from.CommitTime.IsZero() {
-		e.Position.Time = from.CommitTime.UnixMilli()
+	e.Position, e.Origin = positionOf(&from), plan.Origin{Partition: rc.tc.Partition, Offset: rc.offset}
+	e.Unlogged = c.keyAmong(from.Origin.Unlogged) != ""
+	if column := c.keyAmong(from.Origin.Unkeyed); column != "" {
+		rc.tc.Warn(cdc.UnkeyedWarning(c.schema.Name, column))
 	}
 	if !rc.try(c.b, c.step, func() error { return c.encode(&from, &e) }) {
 		return
@@ -93,11 +95,33 @@ func (c *capturer[K, V]) add(rc *rec, from codec.ChangeEvent[V]) {
 		e.KeyChange = true
 		c.send(rc, e.DeleteOf(c.oldKey))
 	}
-	e.Origin = plan.Origin{Partition: rc.tc.Partition, Offset: rc.offset}
 	c.send(rc, &e)
 }
 
-// encode sets c.oldKey, and the key and the row of e.
+// positionOf returns the position that the decoder has found, unless the program has changed the fields that show it.
+func positionOf[V any](e *codec.ChangeEvent[V]) debezium.Position {
+	shown := debezium.Position{LSN: e.LSN, File: e.BinlogFile, Offset: e.BinlogOffset}
+	if !e.CommitTime.IsZero() {
+		shown.Time = e.CommitTime.UnixMilli()
+	}
+	r := enc.NewReader(e.Origin.Position)
+	if whole := debezium.ReadPosition(r); r.Done() == nil && whole.Basic() == shown {
+		return whole
+	}
+	return shown
+}
+
+// keyAmong returns the first column of the key that is among the given ones, or "".
+func (c *capturer[K, V]) keyAmong(columns []string) string {
+	for _, k := range c.schema.Key {
+		if slices.Contains(columns, k.Name) {
+			return k.Name
+		}
+	}
+	return ""
+}
+
+// encode sets c.oldKey, and the key and the rows of e.
 func (c *capturer[K, V]) encode(from *codec.ChangeEvent[V], e *cdc.Event) (err error) {
 	switch e.Op {
 	case 0:
@@ -108,6 +132,11 @@ func (c *capturer[K, V]) encode(from *codec.ChangeEvent[V], e *cdc.Event) (err e
 	}
 	if c.oldKey, err = c.appendKey(c.oldKey[:0], &from.Before); err != nil {
 		return err
+	}
+	if from.Before.Valid && e.Op != debezium.OpTombstone {
+		if old, err := c.rows.Encode(c.oldRow[:0], from.Before.Row); err == nil { // its fillers may be out of range
+			c.oldRow, e.Before = old, old
+		}
 	}
 	if e.Key = c.oldKey; e.Op.Sets() {
 		if c.newKey, err = c.appendKey(c.newKey[:0], &from.After); err != nil {
@@ -123,6 +152,9 @@ func (c *capturer[K, V]) encode(from *codec.ChangeEvent[V], e *cdc.Event) (err e
 			}
 		}
 	}
+	if len(e.Key) == 0 && e.Op == debezium.OpDelete {
+		return fmt.Errorf("the event lacks the key %s in a delete; %s", columnNames(c.schema.Key), cdc.DeleteRemedy)
+	}
 	if len(e.Key) == 0 && e.Op != debezium.OpTombstone {
 		return fmt.Errorf("the event lacks the key %s", columnNames(c.schema.Key))
 	}
@@ -131,8 +163,7 @@ func (c *capturer[K, V]) encode(from *codec.ChangeEvent[V], e *cdc.Event) (err e
 
 // appendKey appends nothing if the image lacks the key.
 func (c *capturer[K, V]) appendKey(dst []byte, image *codec.RowImage[V]) ([]byte, error) {
-	missing := func(k state.Column) bool { return slices.Contains(image.Missing, k.Name) }
-	if !image.Valid || slices.ContainsFunc(c.schema.Key, missing) {
+	if !image.Valid || c.keyAmong(image.Missing) != "" {
 		return dst, nil
 	}
 	return c.keys.Encode(dst, c.key(image.Row))
@@ -140,7 +171,7 @@ func (c *capturer[K, V]) appendKey(dst []byte, image *codec.RowImage[V]) ([]byte
 
 func (c *capturer[K, V]) send(rc *rec, e *cdc.Event) {
 	var err error
-	if c.buf, err = e.AddTo(rc.tc.Out[c.index], c.buf); err != nil {
+	if c.buf, err = e.AddTo(rc.tc, c.index, c.buf); err != nil {
 		rc.fail(tooLarge(c.step, err))
 	}
 }

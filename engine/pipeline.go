@@ -10,6 +10,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/names"
+	"github.com/tridentd/tridentd/internal/op/cdc"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -293,6 +294,9 @@ func (p *Pipeline) Plan() (*plan.Plan, error) {
 		pl.Sources = append(pl.Sources, s.plan)
 		if strings.Contains(s.decode, "ids of a registry") { // the stored description of a schema.Format, however wrapped
 			pl.Correct(plan.SchemaResolution)
+		}
+		if strings.Contains(s.decode, "debezium ") { // and that of a debezium.Format
+			pl.Correct(cdc.Correction)
 		}
 	}
 	p.tags.apply(pl)

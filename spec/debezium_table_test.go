@@ -29,9 +29,13 @@ type document struct {
 // changeEvent is a record of Debezium, without a schema. Its position is also its commit time.
 func changeEvent(op string, lsn, id int64, before, after any, header string) string {
 	r := batch.Record{Key: fmt.Appendf(nil, `{"id":%d}`, id)}
+	source := map[string]any{"lsn": lsn, "ts_ms": lsn}
+	if op != "r" {
+		source["sequence"] = fmt.Sprintf(`["%d","%[1]d"]`, lsn)
+	}
 	if op != "" {
 		r.Value, _ = json.Marshal(map[string]any{
-			"op": op, "before": before, "after": after, "source": map[string]any{"lsn": lsn, "ts_ms": lsn},
+			"op": op, "before": before, "after": after, "source": source,
 		})
 	}
 	if header != "" {
@@ -293,16 +297,7 @@ func TestChangeEventCases(t *testing.T) {
 		"a missing image":   {[]enginetest.Input{{"events": {`{"op":"u"}`}}}, "after is not an object"},
 	} {
 		for front, f := range frontEnds(t) {
-			res, err := enginetest.Try(t, f.build(), tc.in...)
-			got := fmt.Sprint(err)
-			if err == nil {
-				bodies := map[int64]string{}
-				for id, row := range f.read(res) {
-					bodies[id] = row.Body
-				}
-				got = fmt.Sprint(bodies)
-			}
-			if !strings.Contains(got, tc.want) {
+			if got := f.bodies(t, tc.in...); !strings.Contains(got, tc.want) {
 				t.Errorf("%s in %s: %s, want %s", name, front, got, tc.want)
 			}
 		}

@@ -19,6 +19,10 @@ func debeziumField() *field {
 		{name: "format", kind: kindEnum, enum: []string{"json", "avro"}, def: "json", doc: "The connector's converter."},
 		registry,
 		{
+			name: "flattened", kind: kindBool, def: "false",
+			doc: "Whether the transform `ExtractNewRecordState` has replaced the events with their rows.",
+		},
+		{
 			name: "scales", kind: kindMap, keys: kindRef, item: &field{kind: kindInt}, example: "scales: {amount: 2}",
 			doc: "For JSON without schemas: the scale of each decimal in base64.",
 		},
@@ -42,6 +46,9 @@ func (b *modeler) readDebezium(s *sourceDecl, dir string) {
 	d, n := &s.decode, s.decode.settings
 	d.changes = &debezium.Options{Dates: n.get("dates").texts(), Placeholder: n.get("placeholder").str()}
 	d.changes.TextDecimals = n.has("decimals")
+	if flattened := n.get("flattened"); flattened != nil {
+		d.changes.Flattened = flattened.yes
+	}
 	if scales := n.get("scales"); scales != nil {
 		d.changes.Scales = map[string]int{}
 		for _, name := range scales.keys {
@@ -79,9 +86,9 @@ func (d *decodeDecl) changeFormat(f *catalog.Format) {
 	}
 	f.Changes = func(columns []debezium.Column, mem *vec.Arena) *debezium.Decoder {
 		if d.schema != nil {
-			return debezium.NewDecoder(*d.changes, columns, debeziumavro.NewReader(d.schema.registry, columns, mem), mem)
+			return debezium.NewDecoder(*d.changes, columns, debeziumavro.NewReader(d.schema.registry), mem)
 		}
-		return debezium.NewDecoder(*d.changes, columns, debezium.NewJSON(columns, mem), mem)
+		return debezium.NewDecoder(*d.changes, columns, debezium.ReadJSON, mem)
 	}
 }
 

@@ -9,13 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/avro"
-
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/connect/debezium"
-	"github.com/tridentd/tridentd/connect/schema"
-	"github.com/tridentd/tridentd/connect/schema/schematest"
 	"github.com/tridentd/tridentd/decimal"
 	"github.com/tridentd/tridentd/emitter/file"
 	"github.com/tridentd/tridentd/engine"
@@ -167,14 +163,7 @@ const paymentEnvelope = `{"type":"record","name":"Envelope","namespace":"shop.pa
 
 func TestDebeziumAvro(t *testing.T) {
 	const keySchema = `{"type":"record","name":"Key","fields":[{"name":"id","type":"long"}]}`
-	server := schematest.New(t)
-	encode := func(subject, text string, v map[string]any) []byte {
-		b, err := avro.MustParse(text).AppendEncode(schema.AppendID(nil, server.Add(subject, "AVRO", text)), v)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return b
-	}
+	url, registry, encode := avroWriter(t)
 	event := func(op string, lsn, id, cents int64, memo string) string {
 		return enginetest.Record(batch.Record{Value: encode("t-value", paymentEnvelope, map[string]any{
 			"op": op, "before": nil, "source": map[string]any{"ts_ms": lsn, "lsn": lsn},
@@ -209,7 +198,7 @@ sources:
     types: {id: int, amount: decimal, rate: decimal, due: timestamp, memo: string}
 states:
   payments: {latest: {from: events, key: id}}
-`, server.URL))(), in), "payments") {
+`, url))(), in), "payments") {
 		got[id] = fmt.Sprintf("%s %s %s %s", r.Amount, r.Due.Format(time.DateOnly), r.Memo, r.Rate)
 	}
 	if !maps.Equal(got, want) {
@@ -221,10 +210,6 @@ states:
 		Amount, Rate decimal.Decimal
 		Due          time.Time
 		Memo         codec.Null[string]
-	}
-	registry, err := schema.New(schema.Config{URLs: []string{server.URL}})
-	if err != nil {
-		t.Fatal(err)
 	}
 	p := engine.New("p")
 	events := engine.From(p, "events", file.Paths("unused"), debezium.Avro[payment](registry))

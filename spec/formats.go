@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/format/schemacodec"
+	"github.com/tridentd/tridentd/internal/op/cdc"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -228,11 +229,14 @@ func (b *modeler) registry(n *node) *schema.Registry {
 	return r
 }
 
-// correctSchemas declares the correction of schema resolution if a source reads records with schema IDs.
+// correctSchemas declares the corrections for sources that read records with schema IDs, or change events.
 func (p *Pipeline) correctSchemas(pl *plan.Plan) {
 	for _, s := range p.m.sources {
 		if d := s.decode.schema; d != nil && d.registry != nil {
 			pl.Correct(plan.SchemaResolution)
+		}
+		if s.decode.changes != nil {
+			pl.Correct(cdc.Correction)
 		}
 	}
 }

@@ -9,6 +9,8 @@ package debezium
 
 import (
 	"context"
+	"encoding"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -31,7 +33,7 @@ import (
 // Format is a codec.Decoder of the change events of a table with rows of type V. Its methods return changed copies.
 type Format[V any] struct {
 	name      string
-	newReader func(columns []debezium.Column, mem *vec.Arena) debezium.Reader
+	newReader debezium.NewReader
 	registry  *schema.Registry // nil for JSON
 	options   debezium.Options
 
@@ -42,28 +44,30 @@ type Format[V any] struct {
 
 // JSON decodes the events of Kafka Connect's JsonConverter, with or without schemas. Without them, a time.Time that
 // is sent as a number needs the tag trident_unit or [Format.Dates], and a decimal in base64 needs [Format.Scale].
-func JSON[V any]() Format[V] {
-	return newFormat[V]("json", func(columns []debezium.Column, mem *vec.Arena) debezium.Reader {
-		return debezium.NewJSON(columns, mem)
-	})
-}
+func JSON[V any]() Format[V] { return newFormat[V]("json", debezium.ReadJSON) }
 
 // Avro decodes the events of an Avro converter that uses the given registry.
 func Avro[V any](registry *schema.Registry) Format[V] {
-	f := newFormat[V]("avro", func(columns []debezium.Column, mem *vec.Arena) debezium.Reader {
-		return debeziumavro.NewReader(registry, columns, mem)
-	})
+	f := newFormat[V]("avro", debeziumavro.NewReader(registry))
 	if f.registry = registry; registry == nil {
 		f.err = errors.New("debezium.Avro: the registry is nil")
 	}
 	return f
 }
 
-func newFormat[V any](name string, newReader func([]debezium.Column, *vec.Arena) debezium.Reader) Format[V] {
+func newFormat[V any](name string, newReader debezium.NewReader) Format[V] {
 	f := Format[V]{name: name, newReader: newReader}
 	fields, err := codec.Fields[V]()
 	for _, field := range fields {
-		f.columns = append(f.columns, debezium.Column{Name: field.Name, Kind: kindOf(field.Type), HasUnit: true})
+		column := debezium.Column{Name: field.Name, Kind: kindOf(field.Type), HasUnit: true}
+		switch reflect.New(field.Type).Interface().(type) {
+		case json.Unmarshaler, encoding.TextUnmarshaler:
+			column.Parses = true
+		}
+		if column.Kind == vec.Time { // codec.JSON applies the field's zone to text that has none
+			column.Local = func(text string) (value.Value, error) { return value.StringOf(text), nil }
+		}
+		f.columns = append(f.columns, column)
 	}
 	if err == nil {
 		f.zeros, err = zeroValues[V](debezium.Names(f.columns))
@@ -74,11 +78,19 @@ func newFormat[V any](name string, newReader func([]debezium.Column, *vec.Arena)
 	return f
 }
 
-// kindOf returns the kind of value that a field takes.
+// kindOf returns the kind of value that a field takes, or that its elements do if they are decimals or times.
 func kindOf(t reflect.Type) vec.Kind {
 	switch kind := t.Kind(); {
 	case t == reflect.TypeFor[decimal.Decimal]():
 		return vec.Decimal
+	case t == reflect.TypeFor[time.Time]():
+		return vec.Time
+	case kind == reflect.Slice && t.Elem().Kind() == reflect.Struct:
+		if elem := kindOf(t.Elem()); elem == vec.Decimal || elem == vec.Time {
+			return elem
+		}
+	case kind == reflect.Bool:
+		return vec.Bool
 	case kind == reflect.Struct && t.PkgPath() == reflect.TypeFor[codec.Null[int]]().PkgPath() && t.NumField() == 2:
 		return kindOf(t.Field(0).Type)
 	case kind == reflect.String:
@@ -133,6 +145,10 @@ func (f Format[V]) Dates(columns ...string) Format[V] {
 // Placeholder is the connector's unavailable.value.placeholder, if that is not the default.
 func (f Format[V]) Placeholder(text string) Format[V] { f.options.Placeholder = text; return f }
 
+// Flattened reads the rows that the transform ExtractNewRecordState writes instead of events. A row whose __deleted is
+// true is a delete, and so is a tombstone. Without the added field __op, all other rows are updates.
+func (f Format[V]) Flattened() Format[V] { f.options.Flattened = true; return f }
+
 // Describe implements codec.Decoder.
 func (f Format[V]) Describe() string {
 	return "debezium " + f.name + f.options.Describe() + " as " + codec.JSON[V]().Describe()
@@ -162,7 +178,7 @@ func (f Format[V]) Check(ctx context.Context, env doctor.Env) []doctor.Finding {
 // New implements codec.Decoder.
 func (f Format[V]) New() codec.Decode[codec.ChangeEvent[V]] {
 	d := &decoder[V]{rows: codec.JSON[V]().New(), names: debezium.Names(f.columns), zeros: f.zeros}
-	d.events = debezium.NewDecoder(f.options, f.columns, f.newReader(f.columns, &d.mem), &d.mem)
+	d.events = debezium.NewDecoder(f.options, f.columns, f.newReader, &d.mem)
 	return d
 }
 
@@ -188,6 +204,10 @@ func (d *decoder[V]) Decode(r *batch.Record, into *codec.ChangeEvent[V]) error {
 		Op: codec.ChangeOp(e.Op.String()), KeyChange: e.KeyChange, Table: e.Table,
 		LSN: e.Position.LSN, BinlogFile: e.Position.File, BinlogOffset: e.Position.Offset,
 	}
+	into.Origin = codec.ChangeOrigin{Unlogged: d.namesOf(e.Unlogged), Unkeyed: d.namesOf(e.Unkeyed)}
+	if e.Position != e.Position.Basic() {
+		into.Origin.Position = e.Position.Append(make([]byte, 0, 48))
+	}
 	if e.Position.Time != 0 {
 		into.CommitTime = time.UnixMilli(e.Position.Time).UTC()
 	}
@@ -208,6 +228,14 @@ func (d *decoder[V]) Decode(r *batch.Record, into *codec.ChangeEvent[V]) error {
 		into.Before = codec.RowImage[V]{}
 	}
 	return nil
+}
+
+func (d *decoder[V]) namesOf(columns []int) []string {
+	names := slices.Grow([]string(nil), len(columns))
+	for _, i := range columns {
+		names = append(names, d.names[i])
+	}
+	return names
 }
 
 func (d *decoder[V]) image(row []value.Value, missing func(column int) bool, into *codec.RowImage[V]) error {

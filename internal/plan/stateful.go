@@ -127,6 +127,8 @@ type KeyContext struct {
 	EmitPair func(left, right []byte, time int64) error
 	// Reject rejects a row.
 	Reject func(r Rejected)
+	// Warn reports a warning when the batch commits.
+	Warn func(w Warning)
 	// Row reads a row of Exchange.Output as the batches before have left it.
 	Row func(key []byte) (row []byte, ok bool, err error)
 	// Put and Delete write a row of Exchange.Output. They are applied in the order of shards, keys and calls. Both arguments are copied.

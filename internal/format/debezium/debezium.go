@@ -2,7 +2,8 @@
 //
 // A Reader takes an event apart as its converter has written it: [JSON] is here, and the one for Avro is in package
 // debeziumavro, which needs the registry's client.
-// A Decoder interprets the parts: the operation, the position, unchanged values and logical types.
+// A Decoder interprets the parts: the operation, the position, unchanged values and logical types. [Precedes],
+// [Superseded] and [Progress] order the events by their positions.
 package debezium
 
 import (
@@ -10,8 +11,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -29,6 +28,8 @@ type Options struct {
 	TextDecimals bool
 	// Placeholder is the connector's unavailable.value.placeholder; empty for its default.
 	Placeholder string
+	// Flattened says that the transform ExtractNewRecordState has replaced each event with its row.
+	Flattened bool
 }
 
 // Describe returns the options that are set, for plan text.
@@ -45,36 +46,48 @@ func (o Options) Describe() (text string) {
 	if o.Placeholder != "" {
 		text += fmt.Sprintf(" placeholder %q", o.Placeholder)
 	}
+	if o.Flattened {
+		text += " flattened"
+	}
 	return text
 }
 
 // Column is a column that is wanted.
 type Column struct {
 	Name string
-	// Kind is the kind that the caller expects, or vec.Any. An Int or a String gets a time as it was sent.
+	// Kind is the kind that the caller expects, for an array that of its elements, or vec.Any. An Int or a String gets
+	// a time as it was sent.
 	Kind vec.Kind
 	// HasUnit tells that the caller can convert a number to a Time.
 	HasUnit bool
+	// Parses tells that the caller has its own parser, so booleans and numbers keep the kind that they were sent as.
+	Parses bool
+	// Local, if set, converts the times that have no zone in the database, given in ISO 8601. Otherwise they are in UTC.
+	Local func(text string) (value.Value, error)
 }
-
-// SourceFields are the members of an event's source that a Reader reads.
-var SourceFields = [...]string{"lsn", "ts_ms", "file", "pos", "db", "schema", "table"}
 
 // Parts are the raw values of an event or of a key. The slices have an element for each wanted column.
 type Parts struct {
 	Op            value.Value
-	Source        [len(SourceFields)]value.Value
+	Source        Source
 	Before, After []value.Value // all null if there is no such image; a key is read into Before
 	Types         []Type        // nil if the event has no schema
 	Null          bool          // the event is a null in an envelope
+	Document      *Document     // replaces Before and After in an event from MongoDB
 }
+
+// operation returns 0 unless Op is a change of a table.
+func (p *Parts) operation() Op { return operations[textOf(p.Op)] }
 
 // Reader fills in Parts, whose values are all null. A *batch.Error is not the record's fault.
 type Reader interface {
 	ReadEvent(r *batch.Record, into *Parts) error
-	// ReadKey reads a record whose value is the key of another.
+	// ReadKey reads a record whose value is a plain row, such as the key of another record, into Before.
 	ReadKey(r *batch.Record, into *Parts) error
 }
+
+// NewReader returns a reader of the given columns. Values refer to the record or to mem.
+type NewReader func(columns []Column, mem *vec.Arena) Reader
 
 // Event is a decoded change event. Its slices have an element for each wanted column.
 type Event struct {
@@ -88,6 +101,11 @@ type Event struct {
 	Before []value.Value
 	// Unchanged lists the columns whose values the database has not sent. They are null in Row.
 	Unchanged []int
+	// Unlogged lists the columns of a delete that may hold a filler, because they are outside the replica identity.
+	Unlogged []int
+	// Unkeyed lists the columns whose changes an update without an old row hides, because they are not in the record's
+	// key. It is taken from the first such record, and is only fit for a warning.
+	Unkeyed []int
 }
 
 // Decoder decodes events for one goroutine.
@@ -95,17 +113,25 @@ type Decoder struct {
 	columns     []Column
 	assumed     []Type // for events without a schema
 	reader      Reader
+	documents   *documents
+	flattened   bool
 	mem         *vec.Arena
 	placeholder placeholder
 	keys        schemaid.Keys
 	parts       Parts
 	table       string // of the last event
+	unkeyed     []int  // nil until an update without an old row has had a key
 	buf         []byte
 }
 
 // NewDecoder returns a decoder of the given columns. Values refer to the record or to mem.
-func NewDecoder(o Options, columns []Column, reader Reader, mem *vec.Arena) *Decoder {
-	d := &Decoder{columns: columns, reader: reader, mem: mem}
+func NewDecoder(o Options, columns []Column, newReader NewReader, mem *vec.Arena) *Decoder {
+	d := &Decoder{columns: columns, documents: newDocuments(columns, newReader, mem), flattened: o.Flattened, mem: mem}
+	if o.Flattened {
+		d.reader = newFlatReader(columns, newReader, mem)
+	} else {
+		d.reader = newReader(columns, mem)
+	}
 	d.placeholder = newPlaceholder(cmp.Or(o.Placeholder, "__debezium_unavailable_value"))
 	for _, c := range columns {
 		d.assumed = append(d.assumed, o.assumedType(c))
@@ -128,7 +154,8 @@ var operations = map[string]Op{
 }
 
 var errNoOp = batch.WithRemedy(errors.New("the record is not a Debezium change event: it has no op"),
-	"read only the topics of tables; events that ExtractNewRecordState has flattened are plain JSON or Avro")
+	"read only the topics of tables; "+
+		"if ExtractNewRecordState has flattened the events, set flattened: true (Flattened in Go)")
 
 // Decode decodes a record.
 func (d *Decoder) Decode(r *batch.Record) (e Event, err error) {
@@ -141,62 +168,114 @@ func (d *Decoder) Decode(r *batch.Record) (e Event, err error) {
 	switch {
 	case r.Value == nil || p.Null:
 		e.Op = OpTombstone
-		e.Row, err = d.key(r)
+		e.Row, _, err = d.key(r)
 		return e, err
 	case p.Op.Kind() != value.String:
 		return e, errNoOp
 	}
-	if e.Op = operations[p.Op.Str()]; e.Op == 0 {
+	if e.Op = p.operation(); e.Op == 0 {
 		return e, fmt.Errorf("op %.20q is not a change of a table", p.Op.Str())
 	}
-	e.Position, e.Table = d.source()
+	if d.buf = p.Source.appendTable(d.buf[:0]); d.table != string(d.buf) {
+		d.table = string(d.buf)
+	}
+	e.Position, e.Table = p.Source.position(e.Op), d.table
 	e.KeyChange = slices.ContainsFunc(r.Headers, func(h batch.Header) bool {
 		return h.Key == "__debezium.newkey" || h.Key == "__debezium.oldkey"
 	})
-	if !e.Op.Sets() {
-		if e.Row = d.oldRow(); e.Op == OpDelete && !slices.ContainsFunc(e.Row, isSet) {
-			e.Row, err = d.key(r)
-		}
-		return e, err
+	switch {
+	case p.Document != nil:
+		err = d.document(r, &e)
+	case e.Op == OpDelete:
+		err = d.deletedRow(r, &e)
+	case e.Op == OpTruncate:
+		e.Row = d.oldRow()
+	default:
+		err = d.newRow(r, &e)
 	}
-	if e.Op == OpUpdate {
-		e.Before = d.oldRow()
-	}
-	e.Row = p.After
+	return e, err
+}
+
+// newRow completes a snapshot, an insert or an update.
+func (d *Decoder) newRow(r *batch.Record, e *Event) (err error) {
+	e.Row = d.parts.After
 	for i, v := range e.Row {
 		if e.Op != OpSnapshot && d.placeholder.matches(v) {
 			e.Row[i], e.Unchanged = value.NullValue(), append(e.Unchanged, i)
 		} else if e.Row[i], err = d.convert(i, v); err != nil {
-			return e, fmt.Errorf("field %s: %w", d.columns[i].Name, err)
+			return fmt.Errorf("field %s: %w", d.columns[i].Name, err)
 		}
 	}
-	return e, nil
+	if e.Op != OpUpdate {
+		return nil
+	}
+	if e.Before = d.oldRow(); r.Key == nil || slices.ContainsFunc(e.Before, isSet) {
+		return nil
+	}
+	if d.unkeyed == nil {
+		d.unkeyed = []int{}
+		if key, readable, _ := d.key(r); readable { // a warning is not worth a failure
+			d.unkeyed = indicesOf(key, func(i int) bool { return key[i].IsNull() })
+		}
+	}
+	e.Unkeyed = d.unkeyed
+	return nil
 }
 
-// source returns the position and the table of the current event.
-func (d *Decoder) source() (at Position, table string) {
-	s := &d.parts.Source
-	lsn, commit, file, pos, names := s[0], s[1], s[2], s[3], s[4:]
-	at = Position{LSN: intOrZero(lsn), Time: intOrZero(commit)}
-	if file.Kind() == value.String && pos.Kind() == value.Int { // as in mysql-bin.000042
-		name := file.Str()
-		if n, err := strconv.ParseInt(name[strings.LastIndexByte(name, '.')+1:], 10, 64); err == nil {
-			at.File, at.Offset = n, pos.Int()
+// deletedRow completes a delete.
+func (d *Decoder) deletedRow(r *batch.Record, e *Event) (err error) {
+	if e.Row = d.oldRow(); !slices.ContainsFunc(e.Row, isSet) {
+		e.Row, _, err = d.key(r)
+		return err
+	}
+	if !d.parts.Source.from("postgresql") || !slices.ContainsFunc(e.Row, isFiller) {
+		return nil
+	}
+	key, _, err := d.key(r)
+	if err == nil {
+		e.Unlogged = indicesOf(key, func(i int) bool { return key[i].IsNull() && isFiller(e.Row[i]) })
+	}
+	return err
+}
+
+// document completes an event from MongoDB.
+func (d *Decoder) document(r *batch.Record, e *Event) (err error) {
+	m, doc, before, after := d.documents, d.parts.Document, d.parts.Before, d.parts.After
+	if m.read(doc.Before, before) != nil {
+		clear(before) // the key still identifies the document
+	}
+	if e.Row = before; e.Op.Sets() {
+		if e.Row = after; doc.After.Kind() == value.String {
+			err = m.read(doc.After, after)
+		} else {
+			e.Unchanged, err = m.patch(doc.Update, after)
 		}
 	}
-	if names[len(names)-1].Kind() != value.String {
-		return at, ""
+	if e.Op == OpUpdate {
+		e.Before = before
 	}
-	d.buf = d.buf[:0]
-	for _, name := range names {
-		if name.Kind() == value.String {
-			d.buf = append(append(d.buf, '.'), name.Str()...)
+	if err != nil {
+		return err
+	}
+	return d.documentID(r, e.Row)
+}
+
+// documentID sets a null column _id from the record's key, if that is one of MongoDB.
+func (d *Decoder) documentID(r *batch.Record, row []value.Value) error {
+	if id := d.documents.id; id < 0 || r.Key == nil || !row[id].IsNull() {
+		return nil
+	}
+	return unlessBadRecord(d.documents.readID(d.keys.AsValue(r), d.flattened, row))
+}
+
+func indicesOf(row []value.Value, selected func(column int) bool) []int {
+	indices := []int{}
+	for i := range row {
+		if selected(i) {
+			indices = append(indices, i)
 		}
 	}
-	if d.table != string(d.buf[1:]) {
-		d.table = string(d.buf[1:])
-	}
-	return at, d.table
+	return indices
 }
 
 func (d *Decoder) blankParts() *Parts {
@@ -220,17 +299,27 @@ func (d *Decoder) oldRow() []value.Value {
 	return row
 }
 
-// key returns the columns in a record's key. All are null if the key's converter is one that the reader does not know.
-func (d *Decoder) key(r *batch.Record) ([]value.Value, error) {
-	if p := d.blankParts(); r.Key != nil {
-		err := d.reader.ReadKey(d.keys.AsValue(r), p)
-		if e, ok := errors.AsType[*batch.Error](err); ok && e.Code != batch.CodeBadRecord {
-			return nil, err
-		} else if err != nil {
-			clear(p.Before)
-		}
+// key returns the columns in a record's key, and overwrites d.parts. All are null if the key is not readable, as when
+// its converter is one that the reader does not know.
+func (d *Decoder) key(r *batch.Record) (row []value.Value, readable bool, err error) {
+	p := d.blankParts()
+	if r.Key == nil {
+		return p.Before, false, nil
 	}
-	return d.oldRow(), nil
+	if err := d.reader.ReadKey(d.keys.AsValue(r), p); err != nil {
+		clear(p.Before)
+		return p.Before, false, unlessBadRecord(err)
+	}
+	row = d.oldRow()
+	return row, !p.Null, d.documentID(r, row)
+}
+
+// unlessBadRecord returns only the errors that are not the record's fault, such as an unavailable registry.
+func unlessBadRecord(err error) error {
+	if e, ok := errors.AsType[*batch.Error](err); ok && e.Code != batch.CodeBadRecord {
+		return err
+	}
+	return nil
 }
 
 func (d *Decoder) convert(column int, v value.Value) (value.Value, error) {
@@ -238,14 +327,7 @@ func (d *Decoder) convert(column int, v value.Value) (value.Value, error) {
 	if d.parts.Types != nil {
 		t = &d.parts.Types[column]
 	}
-	return t.convert(v, d.columns[column].Kind)
+	return t.convert(v, &d.columns[column])
 }
 
 func isSet(v value.Value) bool { return !v.IsNull() }
-
-func intOrZero(v value.Value) int64 {
-	if v.Kind() != value.Int {
-		return 0
-	}
-	return v.Int()
-}

@@ -16,17 +16,18 @@ func FuzzDecode(f *testing.F) {
 	for _, value := range []string{
 		first, schema + `null}`, schema + `{"op":"c"},"payload":{"op":"t"}}`, schema + `{"op":"t"},"other":{}}`,
 		`{"op":"u","before":{"a":1},"after":{"a":2,"b":"AQ==","c":{"scale":1,"value":"/w=="}},"source":{"lsn":1}}`,
-		`{"op":"d"}`,
+		`{"op":"d"}`, `{"op":"c","after":"{\"a\":{\"$date\":1}}","source":{"sequence":"[\"1\",\"2\"]"}}`,
 	} {
 		f.Add([]byte(`{"a":1}`), []byte(value))
 	}
 	columns := []Column{{Name: "a", Kind: vec.Any}, {Name: "b", Kind: vec.Decimal}, {Name: "c", Kind: vec.Time}}
 	decode := func(records ...batch.Record) (last string) {
 		mem := new(vec.Arena)
-		d := NewDecoder(Options{Scales: map[string]int{"b": 2}}, columns, NewJSON(columns, mem), mem)
+		d := NewDecoder(Options{Scales: map[string]int{"b": 2}}, columns, ReadJSON, mem)
 		for _, r := range records {
 			last = "rejected"
 			if e, err := d.Decode(&r); err == nil {
+				e.Unkeyed = nil // only a hint
 				last = fmt.Sprint(e)
 			}
 		}

@@ -47,11 +47,15 @@ type knownSchema struct {
 	types  []Type
 }
 
+// ReadJSON is the NewReader of JSON.
+func ReadJSON(columns []Column, mem *vec.Arena) Reader { return NewJSON(columns, mem) }
+
 // NewJSON returns a reader of the given columns.
 func NewJSON(columns []Column, mem *vec.Arena) *JSON {
 	return &JSON{
 		columns: columns, mem: mem, envelope: newObject("schema", "payload"), row: newObject(Names(columns)...),
-		event: newObject("op", "before", "after", "source"), source: newObject(SourceFields[:]...),
+		event:  newObject("op", "before", "after", "source", "updateDescription"),
+		source: newObject(SourceFields[:]...),
 	}
 }
 
@@ -82,10 +86,24 @@ func (j *JSON) ReadEvent(r *batch.Record, p *Parts) error {
 	if after.Kind == jsonscan.Object {
 		return j.readRow(after.Raw, p.Types, p.After)
 	}
-	if p.Op.Kind() == value.String && operations[p.Op.Str()].Sets() {
+	if before.Kind == jsonscan.String || after.Kind == jsonscan.String || p.Source.text(srcConnector) == "mongodb" {
+		return j.readDocument(before, after, &found[4], p)
+	}
+	if p.operation().Sets() {
 		return errors.New("the event's after is not an object")
 	}
 	return nil
+}
+
+func (j *JSON) readDocument(before, after, update *jsonscan.Field, p *Parts) error {
+	var d Document
+	var errs [3]error
+	d.Before, errs[0] = j.values.Field(before, j.mem)
+	if d.After, errs[1] = j.values.Field(after, j.mem); d.After.IsNull() {
+		d.Update, errs[2] = j.values.Field(update, j.mem)
+	}
+	p.Document = &d
+	return errors.Join(errs[:]...)
 }
 
 func (j *JSON) readSource(doc []byte, p *Parts) error {
@@ -194,7 +212,7 @@ func (j *JSON) readRow(doc []byte, types []Type, into []value.Value) error {
 		return err
 	}
 	for i := range found {
-		exact := j.columns[i].Kind == vec.Decimal || types != nil && types[i].form == asUnscaled
+		exact := j.columns[i].Kind == vec.Decimal || types != nil && types[i].element().form == asUnscaled
 		if into[i], err = j.field(&found[i], exact); err != nil {
 			return fmt.Errorf("field %s: %w", j.columns[i].Name, err)
 		}
@@ -208,7 +226,18 @@ func (j *JSON) field(f *jsonscan.Field, exact bool) (value.Value, error) {
 		d, err := decimal.ParseBytes(f.Raw)
 		return value.DecimalOf(d), err
 	}
-	return j.values.Field(f, j.mem)
+	v, err := j.values.Field(f, j.mem)
+	if exact && f.Kind == jsonscan.Array && err == nil {
+		elems := v.List()[:0] // they are replaced in place
+		jsonscan.Elements(f.Raw, func(elem jsonscan.Field) bool {
+			var e value.Value
+			e, err = j.field(&elem, true)
+			elems = append(elems, e)
+			return err == nil
+		})
+		v = value.ListOf(elems)
+	}
+	return v, err
 }
 
 // integer returns null for anything but an int64.

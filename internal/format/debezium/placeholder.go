@@ -26,9 +26,9 @@ func newPlaceholder(text string) placeholder {
 	id := md5.Sum(b) // a UUID of version 3
 	id[6], id[8] = id[6]&0x0f|0x30, id[8]&0x3f|0x80
 	return placeholder{text, []string{
-		text, base64.StdEncoding.EncodeToString(b), hex.EncodeToString(b),
+		text, base64.StdEncoding.EncodeToString(b), base64.URLEncoding.EncodeToString(b),
+		hex.EncodeToString(b), uuidText(id),
 		fmt.Sprintf("{%q:%q}", text, text), // hstore
-		fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:]),
 	}}
 }
 

@@ -1,35 +1,101 @@
 package debezium
 
-import "github.com/tridentd/tridentd/internal/base/enc"
+import (
+	"cmp"
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/base/enc"
+)
 
 // Position locates a change in the database's log. A zero field is unknown.
 type Position struct {
-	LSN int64 // the log sequence number
-	// File and Offset are the number of a MySQL binlog file and the position in it. The rows of one statement can
-	// share them, so they only order events against truncates.
+	// LSN is the log sequence number of a change in PostgreSQL. It orders the changes of one transaction only.
+	LSN int64
+	// File and Offset are the number of a binlog file and the position in it. Several rows can share them.
 	File, Offset int64
-	Time         int64 // of the commit, in milliseconds since 1970
+	// Time is source.ts_ms. It is the time of the commit or of the statement, or for a snapshot the connector's clock.
+	Time int64
+
+	// The fields below exist since semantics version 3.
+
+	// Commit is the position in the database's commit order.
+	Commit [2]int64
+	// Tx identifies the transaction. If Server is set, the two are a GTID, and Tx rises with that server's commits.
+	Tx, Server int64
+	// Step numbers the changes of a transaction in Oracle.
+	Step int64
+	// Snapshot marks a row that a snapshot has read after all commits before Commit.
+	Snapshot bool
 }
 
-// Precedes reports whether p is certainly before q. Sequence numbers restart when a database is restored and clocks can
-// step back, so two positions have no order if those two disagree.
-func (p Position) Precedes(q Position) bool {
-	if p.LSN != 0 && q.LSN != 0 {
-		return p.LSN < q.LSN && p.Time <= q.Time
-	}
-	if p.File != 0 && q.File != 0 {
-		return (p.File < q.File || p.File == q.File && p.Offset < q.Offset) && p.Time <= q.Time
-	}
-	return p.Time != 0 && p.Time < q.Time
+// Basic returns the part of p that semantics versions 1 and 2 know.
+func (p Position) Basic() Position {
+	return Position{LSN: p.LSN, File: p.File, Offset: p.Offset, Time: p.Time}
 }
 
-// Append appends the stored form of p.
+func (p Position) hasCommit() bool { return p.Commit != [2]int64{} }
+
+// Unique reports whether no other change of the same row can have this position.
+func (p Position) Unique() bool { return p.LSN != 0 || p.Step != 0 }
+
+// Same reports whether p and q can belong to one event. A connector that repeats an event may report another Commit for
+// it in PostgreSQL, and a stored position may lack that field.
+func (p Position) Same(q Position) bool {
+	return p.Basic() == q.Basic() && (p.LSN != 0 || !p.hasCommit() || !q.hasCommit() || compare(p, q) == 0)
+}
+
+// SameTransaction reports whether p and q belong to one transaction, by the best evidence that both have.
+func (p Position) SameTransaction(q Position) bool {
+	switch {
+	case p.Tx != 0 && q.Tx != 0:
+		return p.Tx == q.Tx && p.Server == q.Server
+	case p.hasCommit() && q.hasCommit():
+		return p.Commit == q.Commit
+	}
+	return p.Time == q.Time
+}
+
+// compare orders two positions of one log that have a Commit. It returns 0 if their order is unknown.
+func compare(p, q Position) int {
+	commits, changes := slices.Compare(p.Commit[:], q.Commit[:]), cmp.Compare(p.LSN, q.LSN)
+	if p.Tx == 0 || q.Tx == 0 || p.Server != q.Server {
+		return cmp.Or(commits, changes)
+	}
+	switch {
+	case p.Tx != q.Tx && p.Server != 0: // unlike a binlog position, a GTID survives a failover
+		return cmp.Compare(p.Tx, q.Tx)
+	case p.Tx != q.Tx:
+		return cmp.Or(commits, changes)
+	case p.File != q.File: // one transaction in the binlogs of two servers
+		return 0
+	case commits*changes < 0 && p.Time == q.Time: // one transaction before and after a restart of the connector
+		return 0
+	}
+	return cmp.Or(commits, changes, cmp.Compare(p.Step, q.Step))
+}
+
+// extended starts the stored form of a position that has more than the basic fields. No LSN is negative.
+const extended = -64
+
+// Append appends the stored form of p. That of a basic position is the same in all semantics versions.
 func (p Position) Append(dst []byte) []byte {
+	if p != p.Basic() || p.LSN == extended {
+		for _, n := range [...]int64{extended, p.Commit[0], p.Commit[1], p.Tx, p.Server, p.Step} {
+			dst = enc.AppendVarint(dst, n)
+		}
+		dst = enc.AppendBool(dst, p.Snapshot)
+	}
 	dst = enc.AppendVarint(enc.AppendVarint(dst, p.LSN), p.File)
 	return enc.AppendVarint(enc.AppendVarint(dst, p.Offset), p.Time)
 }
 
 // ReadPosition reads what Append has written.
-func ReadPosition(r *enc.Reader) Position {
-	return Position{r.Varint(), r.Varint(), r.Varint(), r.Varint()}
+func ReadPosition(r *enc.Reader) (p Position) {
+	if p.LSN = r.Varint(); p.LSN == extended {
+		p.Commit = [2]int64{r.Varint(), r.Varint()}
+		p.Tx, p.Server, p.Step, p.Snapshot = r.Varint(), r.Varint(), r.Varint(), r.Bool()
+		p.LSN = r.Varint()
+	}
+	p.File, p.Offset, p.Time = r.Varint(), r.Varint(), r.Varint()
+	return p
 }

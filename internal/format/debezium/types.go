@@ -13,6 +13,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/base/timefmt"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 )
@@ -22,6 +23,7 @@ type Type struct {
 	form  form
 	scale int           // of asUnscaled
 	unit  time.Duration // of asEpoch
+	local bool          // the database has no zone for this time, and Debezium sends it as if that were UTC
 	elem  *Type         // of asArray
 }
 
@@ -43,15 +45,15 @@ const (
 const day = 24 * time.Hour
 
 var logicalTypes = map[string]Type{
-	"io.debezium.time.Date":                   {form: asEpoch, unit: day},
-	"org.apache.kafka.connect.data.Date":      {form: asEpoch, unit: day},
-	"io.debezium.time.Timestamp":              {form: asEpoch, unit: time.Millisecond},
-	"org.apache.kafka.connect.data.Timestamp": {form: asEpoch, unit: time.Millisecond},
-	"io.debezium.time.MicroTimestamp":         {form: asEpoch, unit: time.Microsecond},
-	"io.debezium.time.NanoTimestamp":          {form: asEpoch, unit: time.Nanosecond},
+	"io.debezium.time.Date":                   {form: asEpoch, unit: day, local: true},
+	"org.apache.kafka.connect.data.Date":      {form: asEpoch, unit: day, local: true},
+	"io.debezium.time.Timestamp":              {form: asEpoch, unit: time.Millisecond, local: true},
+	"org.apache.kafka.connect.data.Timestamp": {form: asEpoch, unit: time.Millisecond, local: true},
+	"io.debezium.time.MicroTimestamp":         {form: asEpoch, unit: time.Microsecond, local: true},
+	"io.debezium.time.NanoTimestamp":          {form: asEpoch, unit: time.Nanosecond, local: true},
 	"io.debezium.time.ZonedTimestamp":         {form: asISO},
-	"io.debezium.time.IsoTimestamp":           {form: asISO},
-	"io.debezium.time.IsoDate":                {form: asISO},
+	"io.debezium.time.IsoTimestamp":           {form: asISO, local: true},
+	"io.debezium.time.IsoDate":                {form: asISO, local: true},
 }
 
 // TypeOf returns the type for a Kafka Connect schema, given its primitive type, its name and its parameter "scale".
@@ -72,11 +74,14 @@ func TypeOf(primitive, name, scale string) (Type, error) {
 }
 
 // ArrayOf returns the type of an array.
-func ArrayOf(elem Type) Type {
-	if elem.form == asIs {
-		return elem
+func ArrayOf(elem Type) Type { return Type{form: asArray, elem: &elem} }
+
+// element returns the type of an array's elements. Without a schema, that is the type assumed for the column.
+func (t *Type) element() *Type {
+	if t.form == asArray {
+		return t.elem
 	}
-	return Type{form: asArray, elem: &elem}
+	return t
 }
 
 // assumedType returns the type of a column in events without a schema.
@@ -85,7 +90,7 @@ func (o Options) assumedType(c Column) Type {
 	case scaled:
 		return Type{form: asUnscaled, scale: scale}
 	case slices.Contains(o.Dates, c.Name):
-		return Type{form: asEpoch, unit: day}
+		return Type{form: asEpoch, unit: day, local: true}
 	case c.Kind == vec.Time && !c.HasUnit:
 		return Type{form: asSomeTime}
 	case c.Kind == vec.Decimal && o.TextDecimals:
@@ -103,14 +108,84 @@ func (o Options) assumedType(c Column) Type {
 var errUnit = batch.WithRemedy(errors.New("the event has no schema, so the unit of this time is unknown"),
 	"declare its unit, as in timestamp_us, or list it under the dates of decode")
 
-// convert returns the value that v stands for, for a caller that expects the given kind.
-func (t *Type) convert(v value.Value, want vec.Kind) (value.Value, error) {
+// convert returns the value that v stands for in a column.
+func (t *Type) convert(v value.Value, c *Column) (_ value.Value, err error) {
+	if v.Kind() == value.List {
+		return mapList(v, func(elem value.Value) (value.Value, error) { return t.element().convert(elem, c) })
+	}
+	local := t.local
+	if v.Kind() == value.Object && c.Kind == vec.Time {
+		v, local, err = structuredTime(v)
+	} else {
+		v, err = t.logical(v, c.Kind)
+	}
+	switch {
+	case err != nil:
+		return v, err
+	case local && c.Local != nil && v.Kind() == value.Time:
+		return c.Local(v.Time().UTC().Format("2006-01-02T15:04:05.999999999"))
+	}
+	return declared(v, c)
+}
+
+// InZone returns a Column.Local that places times in a zone, by the rules of all other formats.
+func InZone(zone *time.Location) func(string) (value.Value, error) {
+	format := &timefmt.Format{Zone: zone}
+	return func(text string) (value.Value, error) {
+		t, err := format.Parse(vec.Raw(text))
+		return t.Value(), err
+	}
+}
+
+func mapList(list value.Value, f func(value.Value) (value.Value, error)) (_ value.Value, err error) {
+	elems := slices.Clone(list.List())
+	for i := range elems {
+		if elems[i], err = f(elems[i]); err != nil {
+			return list, err
+		}
+	}
+	return value.ListOf(elems), nil
+}
+
+// declared converts between the kinds that a database or a connector's settings can choose for one type of column.
+// The caller rejects a value that is left with another kind than it expects.
+func declared(v value.Value, c *Column) (value.Value, error) {
+	switch kind, want := v.Kind(), c.Kind; {
+	case c.Parses && want != vec.Decimal:
+	case want == vec.Bool && kind == value.Int: // MySQL's BOOLEAN is a TINYINT(1)
+		if n := v.Int(); n != 0 && n != 1 {
+			return v, batch.WithRemedy(fmt.Errorf("%d is neither true nor false", n), "declare the column as an int")
+		}
+		return value.BoolOf(v.Int() == 1), nil
+	case want == vec.Int && kind == value.Bool:
+		if v.Bool() {
+			return value.IntOf(1), nil
+		}
+		return value.IntOf(0), nil
+	case want == vec.Int && kind == value.Decimal && v.Decimal().IsInt(): // NUMERIC(10), or Oracle's NUMBER
+		if n, ok := v.Decimal().Int64(); ok {
+			return value.IntOf(n), nil
+		}
+		return value.WholeOf(v.Decimal()), nil
+	case want == vec.Float && kind == value.Decimal:
+		if f := v.Decimal().Float64(); !math.IsInf(f, 0) {
+			return value.FloatOf(f), nil
+		}
+	case want == vec.Decimal && kind == value.Float: // decimal.handling.mode=double
+		d, err := decimal.FromFloat(v.Float())
+		return value.DecimalOf(d), err
+	case want == vec.Bytes && kind == value.String: // binary.handling.mode=base64
+		b, err := binary(v)
+		return value.BytesOf(b), err
+	}
+	return v, nil
+}
+
+// logical decodes a value that is not an array, for a caller that expects the given kind.
+func (t *Type) logical(v value.Value, want vec.Kind) (value.Value, error) {
 	switch kind := v.Kind(); {
 	case kind == value.Object:
 		return variableScale(v)
-	case kind == value.Float && want == vec.Decimal: // decimal.handling.mode=double
-		d, err := decimal.FromFloat(v.Float())
-		return value.DecimalOf(d), err
 	case t.form == asUnscaled && (kind == value.String || kind == value.Bytes):
 		return unscaled(v, int64(t.scale))
 	case (t.form == asSomeExact || t.form == asText) && kind == value.String:
@@ -128,15 +203,6 @@ func (t *Type) convert(v value.Value, want vec.Kind) (value.Value, error) {
 		return isoTime(v.Str())
 	case t.form == asSomeTime && kind == value.Int:
 		return v, errUnit
-	case t.form == asArray && kind == value.List:
-		elems := slices.Clone(v.List())
-		for i := range elems {
-			var err error
-			if elems[i], err = t.elem.convert(elems[i], vec.Any); err != nil {
-				return v, err
-			}
-		}
-		return value.ListOf(elems), nil
 	}
 	return v, nil
 }
@@ -232,4 +298,50 @@ func isoTime(text string) (value.Value, error) {
 			"declare the column as a string if it can hold infinity")
 	}
 	return value.FromTime(t)
+}
+
+// structuredTime converts a date or a timestamp of time.precision.mode=structured, and returns any other object as it is.
+func structuredTime(v value.Value) (_ value.Value, local bool, err error) {
+	if special := member(v, "specialValue"); !special.IsNull() {
+		return v, false, batch.WithRemedy(fmt.Errorf("%.40s is not a time within the years 1 to 9999", special),
+			"declare the column as any if it can hold infinity")
+	}
+	if member(v, "year").Kind() != value.Int {
+		return v, false, nil
+	}
+	field := func(name string) int {
+		if n := member(v, name); n.Kind() == value.Int {
+			return int(n.Int())
+		}
+		return 0
+	}
+	t := time.Date(field("year"), time.Month(field("month")), field("day"), field("hour"), field("minute"), field("second"),
+		field("nanos"), time.FixedZone("", field("offsetSeconds")))
+	if int(t.Month()) != field("month") || t.Day() != field("day") { // such as MySQL's 0000-00-00
+		return v, false, batch.WithRemedy(fmt.Errorf("%.80s is not a valid date", v), "declare the column as any")
+	}
+	at, err := value.FromTime(t)
+	return at, member(v, "offsetSeconds").IsNull(), err
+}
+
+// isFiller reports whether v is what Debezium sends for a NOT NULL column that PostgreSQL has not logged.
+func isFiller(v value.Value) bool {
+	switch v.Kind() {
+	case value.Bool:
+		return !v.Bool()
+	case value.Int:
+		return v.Int() == 0
+	case value.Float:
+		return v.Float() == 0
+	case value.Decimal:
+		return v.Decimal().IsZero()
+	case value.Bytes:
+		return len(v.Bytes()) == 0
+	case value.String:
+		return v.Str() == "" || v.Str() == "00000000-0000-0000-0000-000000000000" || strings.HasPrefix(v.Str(), "1970-01-01T00")
+	case value.Time: // in any zone
+		return v.Time().Sub(time.Unix(0, 0)).Abs() < day
+	default:
+		return false
+	}
 }

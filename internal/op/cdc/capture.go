@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"time"
 
@@ -16,6 +15,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/format/debezium"
 	"github.com/tridentd/tridentd/internal/op/btree"
+	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
@@ -23,33 +23,40 @@ import (
 // Capture is the operator of a table that follows the change events of a database table. The rows are its output.
 //
 // The events of one row key arrive in order, except that a restarted connector repeats some. Events of different keys
-// arrive in any order, because they are in different partitions. Capture therefore goes by their positions:
+// arrive in any order, because they are in different partitions. Capture therefore goes by their positions, which
+// package debezium orders:
 //
 //   - An event that precedes the last one applied to its key is a duplicate.
 //   - A truncate deletes the rows of its table that it does not precede, and makes that table's events before it
 //     obsolete. One that names no table applies to all.
 //   - The delete of a key change passes the old row to the insert with the same position, which may lack unchanged
 //     values. If that insert comes first, it waits, and the later events of its key wait after it.
+//   - Within a transaction, a key can have several rows: see overlap.
 //
 // Truncates and key changes involve several row keys, so the exchange has a single key.
 type Capture struct {
 	rows *plan.State // the table
 
 	c         *plan.KeyContext
-	index     index
+	index     opstate.Trees
 	tree      *btree.Tree
 	truncated map[string]debezium.Position // of the latest truncate, by table
 	changed   map[string][]byte            // the rows that this batch has set; nil for those that it has deleted
+	lane      lane
+	logStart  int64 // see debezium.Precedes
 	val, out  []byte
 }
 
-// The tree has four kinds of entries, by the first byte of their keys. The values of the first three start with the
-// time at which they expire.
+// The kinds of entries in the tree, by the first byte of their keys. The values of the first four start with the time
+// at which they expire. ofExpiry must sort last.
 const (
-	ofKey    = 'k' // by row key: a keyState
-	ofMove   = 'm' // by LSN: the nullable row that the delete of a key change has removed
-	ofWaiter = 'w' // by LSN: the row key that waits for this row
-	ofExpiry = 'x' // by time and the key of another entry: nothing
+	ofKey      = 'k' // by row key: a keyState
+	ofMove     = 'm' // by LSN: the nullable row that the delete of a key change has removed
+	ofWaiter   = 'w' // by LSN: the row key that waits for this row
+	ofOverlap  = 'o' // by row key: an overlap
+	ofLane     = 'p' // by partition and table: a debezium.Progress
+	ofLogStart = 'l' // Capture.logStart
+	ofExpiry   = 'x' // by time and the key of another entry: nothing
 )
 
 // captureMemory is for how long of batch time deleted keys and halves of key changes are remembered.
@@ -61,11 +68,27 @@ type keyState struct {
 	position debezium.Position // of the last event that was applied
 	table    string            // of that event, if the row is live
 	live     bool              // the table has a row
-	// snapshot is set if that event came from a snapshot. A transaction that was open during the snapshot follows it
-	// with lower positions.
-	snapshot bool
-	replay   bool   // the last event was a duplicate of a delete, and so is a tombstone after it
-	waiting  []byte // events, each with its length
+	snapshot bool              // that event came from a snapshot
+	overlaps bool              // the transaction of that event has an overlap for the key
+	replay   bool              // the last event was a delete that has not removed the key, so a tombstone after it does not either
+	waiting  []byte            // events, each with its length
+}
+
+// The bits of a stored keyState's flags.
+const (
+	flagReplay = 1 << iota
+	flagOverlaps
+)
+
+// last returns the last change that was applied. It does not tell inserts from updates.
+func (k *keyState) last() debezium.Change {
+	switch {
+	case k.snapshot:
+		return debezium.Change{Op: debezium.OpSnapshot, At: k.position}
+	case k.live:
+		return debezium.Change{Op: debezium.OpUpdate, At: k.position}
+	}
+	return debezium.Change{Op: debezium.OpDelete, At: k.position}
 }
 
 // CaptureSchemas returns the schemas of the states that a Capture keeps in addition to the table.
@@ -73,8 +96,7 @@ func CaptureSchemas(table state.Schema) (own, index state.Schema) {
 	key := []state.Column{{Name: "table", Type: "int"}}
 	own = state.Schema{Name: table.Name + plan.HistorySuffix, Kind: "opaque", Key: key}
 	own.Values = slices.Concat(table.Key, table.Values)
-	key = append(key, state.Column{Name: "node", Type: "int"})
-	return own, state.Schema{Name: table.Name + plan.IndexSuffix, Kind: "opaque", Key: key}
+	return own, opstate.IndexSchema(table.Name, key)
 }
 
 // InstallCapture makes the exchange of a plan.Table take Events. A stage after it must be wrapped by CapturedRows.
@@ -115,13 +137,16 @@ func (o *Capture) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ [
 			return nil, false, r.Err()
 		}
 	}
-	o.index.begin(c, key, lastID)
+	o.index.Begin(c, key, lastID)
 	o.c, o.tree, o.changed = c, o.index.Open(r.Rest(), bytes.Compare), map[string][]byte{}
+	logStart, _ := o.tree.Get([]byte{ofLogStart})
+	o.lane, o.logStart = lane{}, enc.NewReader(logStart).Varint()
 	for _, d := range deltas {
-		if err := o.take(d); err != nil {
+		if err := o.receive(d); err != nil {
 			return nil, false, cmp.Or(o.index.Err, err)
 		}
 	}
+	o.saveLane()
 	wake, err := o.expire()
 	if err == nil {
 		err = o.publish()
@@ -150,12 +175,21 @@ func (*Capture) Keeps() (waiting, output string) {
 	return "the position of each row, and of a deleted one for " + plan.Duration(captureMemory), "until the row is deleted"
 }
 
-// take applies an encoded event, or makes it wait.
-func (o *Capture) take(delta []byte) error {
+// receive takes an encoded event as it arrives from its partition.
+func (o *Capture) receive(delta []byte) error {
 	e, err := readEvent(delta)
 	if err != nil {
 		return err
 	}
+	arrival, err := o.arrive(&e)
+	if err != nil {
+		return err
+	}
+	return o.take(&e, arrival)
+}
+
+// take applies an event, or makes it wait.
+func (o *Capture) take(e *Event, arrival debezium.Arrival) error {
 	if e.Op == debezium.OpTruncate {
 		return o.truncate(e.Table, e.Position)
 	}
@@ -165,7 +199,7 @@ func (o *Capture) take(delta []byte) error {
 	}
 	switch {
 	case len(k.waiting) > 0:
-		k.waiting = enc.AppendBytes(slices.Clip(k.waiting), delta)
+		k.waiting = enc.AppendBytes(slices.Clip(k.waiting), e.append(nil))
 		o.store(e.Key, k)
 		return nil
 	case e.Op == debezium.OpTombstone:
@@ -173,34 +207,60 @@ func (o *Capture) take(delta []byte) error {
 			o.remove(e.Key, k)
 		}
 		return nil
-	case o.obsolete(&e, k):
-		if k.replay = e.Op == debezium.OpDelete; k.live || k.expires != 0 {
-			o.store(e.Key, k)
-		}
-		return o.handOver(&e, nil)
+	case o.obsolete(e, k, arrival):
+		return o.ignore(e, k)
 	case e.Op == debezium.OpDelete:
-		var row []byte
-		if e.KeyChange {
-			if row, err = o.row(e.Key); err != nil {
-				return err
-			}
-		}
-		o.remove(e.Key, keyState{position: e.Position})
-		return o.handOver(&e, row)
+		return o.delete(e, k)
 	}
-	return o.set(&e, k, delta)
+	return o.set(e, k)
 }
 
 // obsolete reports whether an event is a duplicate, or comes before a truncate that has been applied. An event with the
 // key's own position is applied again, which changes nothing.
-func (o *Capture) obsolete(e *Event, k keyState) bool {
-	ordered := e.Op != debezium.OpSnapshot && !k.snapshot && e.Position.LSN != 0 && k.position.LSN != 0
-	truncated := e.Position.Precedes(o.truncated[e.Table]) || e.Position.Precedes(o.truncated[""])
-	return truncated || ordered && e.Position.Precedes(k.position)
+func (o *Capture) obsolete(e *Event, k keyState, arrival debezium.Arrival) bool {
+	return arrival != debezium.Reread && o.isTruncated(e.Table, e.Position) ||
+		debezium.Superseded(debezium.Change{Op: e.Op, At: e.Position}, k.last(), arrival)
+}
+
+func (o *Capture) precedes(p, q debezium.Position) bool { return debezium.Precedes(p, q, o.logStart) }
+
+// isTruncated reports whether a truncate that has been applied comes after a change.
+func (o *Capture) isTruncated(table string, p debezium.Position) bool {
+	return o.precedes(p, o.truncated[table]) || o.precedes(p, o.truncated[""])
+}
+
+// ignore handles an obsolete event.
+func (o *Capture) ignore(e *Event, k keyState) error {
+	if k.replay = e.Op == debezium.OpDelete; k.live || k.expires != 0 {
+		o.store(e.Key, k)
+	}
+	return o.handOver(e, nil)
+}
+
+// delete applies a delete.
+func (o *Capture) delete(e *Event, k keyState) (err error) {
+	if e.Unlogged && !k.live && (k.expires == 0 || !e.Position.Same(k.position)) {
+		cause := "the table has no such row, and the key looks like a filler for a column that the database has not logged"
+		if err := o.reject(e, cause, DeleteRemedy); err != nil {
+			return err
+		}
+		return o.handOver(e, nil)
+	}
+	if done, err := o.deleteInOverlap(e, k); done || err != nil {
+		return err
+	}
+	var row []byte
+	if e.KeyChange {
+		if row, err = o.row(e.Key); err != nil {
+			return err
+		}
+	}
+	o.remove(e.Key, keyState{position: e.Position})
+	return o.handOver(e, row)
 }
 
 // set applies an event that has a new row.
-func (o *Capture) set(e *Event, k keyState, delta []byte) (err error) {
+func (o *Capture) set(e *Event, k keyState) (err error) {
 	var earlier []byte
 	if len(e.Unchanged) > 0 {
 		if earlier, err = o.row(e.Key); err != nil {
@@ -209,13 +269,13 @@ func (o *Capture) set(e *Event, k keyState, delta []byte) (err error) {
 	}
 	if lsn := e.Position.LSN; e.KeyChange && lsn != 0 {
 		// Any other row that the key has is one that a truncate will delete.
-		applied := k.live && (k.position == e.Position || e.Position.Precedes(k.position))
+		applied := k.live && (e.Position.Same(k.position) || o.precedes(e.Position, k.position))
 		switch moved, arrived := o.pop(lsnKey(ofMove, lsn)); {
 		case applied || len(e.Unchanged) == 0:
 		case arrived:
 			earlier = enc.NewReader(moved).Nullable()
 		default:
-			k.waiting = enc.AppendBytes(nil, delta)
+			k.waiting = enc.AppendBytes(nil, e.append(nil))
 			o.store(e.Key, k)
 			o.remember(lsnKey(ofWaiter, lsn), e.Key)
 			return nil
@@ -224,11 +284,16 @@ func (o *Capture) set(e *Event, k keyState, delta []byte) (err error) {
 	row := e.Row
 	if len(e.Unchanged) > 0 {
 		if earlier == nil {
-			return o.reject(e)
+			column := o.rows.Schema.Values[e.Unchanged[0]].Name
+			return o.reject(e, "the event lacks the unchanged value of "+column+", and the table has no earlier row",
+				"set on_bad_record to skip and let the connector take a new snapshot; REPLICA IDENTITY FULL prevents this")
 		}
 		if row, err = e.filled(earlier); err != nil {
 			return err
 		}
+	}
+	if done, err := o.setInOverlap(e, k, row); done || err != nil {
+		return err
 	}
 	o.changed[string(e.Key)] = nonNil(row)
 	o.store(e.Key, keyState{position: e.Position, table: e.Table, live: true, snapshot: e.Op == debezium.OpSnapshot})
@@ -242,12 +307,10 @@ func nonNil(b []byte) []byte {
 	return b
 }
 
-// reject handles an event whose unchanged values are not known.
-func (o *Capture) reject(e *Event) error {
+// reject handles an event whose effect is not known.
+func (o *Capture) reject(e *Event, cause, remedy string) error {
 	step := "latest " + o.rows.Schema.Name
-	cause := fmt.Sprintf("key %s: the event lacks the unchanged value of %s, and the table has no earlier row",
-		value.KeyText(e.Key), o.rows.Schema.Values[e.Unchanged[0]].Name)
-	remedy := "set on_bad_record to skip and let the connector take a new snapshot; REPLICA IDENTITY FULL prevents this"
+	cause = fmt.Sprintf("key %s: %s", value.KeyText(e.Key), cause)
 	if o.c.OnBad == plan.Stop {
 		return batch.NewError(batch.Permanent, batch.CodeBadRecord, step, errors.New(cause), remedy).
 			At(e.Origin.Partition, e.Origin.Offset)
@@ -282,14 +345,20 @@ func (o *Capture) move(lsn int64, row []byte) error {
 	r := enc.NewReader(k.waiting)
 	k.waiting = nil
 	o.store(key, k)
-	for len(r.Rest()) > 0 && err == nil {
-		err = o.take(r.Bytes())
+	for len(r.Rest()) > 0 {
+		e, err := readEvent(r.Bytes())
+		if err == nil {
+			err = o.take(&e, debezium.Ahead)
+		}
+		if err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
 func (o *Capture) truncate(table string, at debezium.Position) error {
-	if !at.Precedes(o.truncated[table]) {
+	if !o.precedes(at, o.truncated[table]) {
 		o.truncated[table] = at
 	}
 	var keys [][]byte
@@ -304,7 +373,15 @@ func (o *Capture) truncate(table string, at debezium.Position) error {
 		if err != nil {
 			return err
 		}
-		if k.live && (table == "" || table == k.table) && !at.Precedes(k.position) {
+		v, err := o.overlapOf(key, k)
+		if err != nil {
+			return err
+		}
+		written := k.position
+		if len(v.rows) > 0 {
+			written = v.rows[len(v.rows)-1].position
+		}
+		if k.live && (table == "" || table == k.table) && !o.precedes(at, written) {
 			o.changed[string(key)] = nil
 			o.store(key, keyState{waiting: k.waiting})
 		}
@@ -314,7 +391,7 @@ func (o *Capture) truncate(table string, at debezium.Position) error {
 
 // remove deletes the row of a key, and remembers its position for a while.
 func (o *Capture) remove(key []byte, k keyState) {
-	k.live, k.expires = false, o.schedule(append([]byte{ofKey}, key...))
+	k.live, k.overlaps, k.expires = false, false, o.schedule(append([]byte{ofKey}, key...))
 	o.changed[string(key)] = nil
 	o.store(key, k)
 }
@@ -357,7 +434,10 @@ func (o *Capture) load(key []byte) (keyState, error) {
 		return keyState{}, nil
 	}
 	r := enc.NewReader(b)
-	return keyState{r.Varint(), debezium.ReadPosition(r), r.String(), r.Bool(), r.Bool(), r.Bool(), r.Rest()}, r.Err()
+	k := keyState{expires: r.Varint(), position: debezium.ReadPosition(r), table: r.String(), live: r.Bool(), snapshot: r.Bool()}
+	flags := r.Byte()
+	k.replay, k.overlaps, k.waiting = flags&flagReplay != 0, flags&flagOverlaps != 0, r.Rest()
+	return k, r.Err()
 }
 
 func (o *Capture) store(key []byte, k keyState) {
@@ -368,7 +448,14 @@ func (o *Capture) store(key []byte, k keyState) {
 	}
 	b := k.position.Append(enc.AppendVarint(make([]byte, 0, 32+len(k.table)+len(k.waiting)), k.expires))
 	b = enc.AppendString(b, k.table)
-	b = enc.AppendBool(enc.AppendBool(enc.AppendBool(b, k.live), k.snapshot), k.replay)
+	var flags byte
+	if k.replay {
+		flags |= flagReplay
+	}
+	if k.overlaps {
+		flags |= flagOverlaps
+	}
+	b = append(enc.AppendBool(enc.AppendBool(b, k.live), k.snapshot), flags)
 	o.tree.Set(key, append(b, k.waiting...))
 }
 
@@ -393,9 +480,8 @@ func (o *Capture) pop(key []byte) (content []byte, ok bool) {
 
 // schedule returns the time at which an entry expires, and indexes it. Whole hours spare batches without data.
 func (o *Capture) schedule(key []byte) int64 {
-	const wait = int64(captureMemory + time.Hour)
-	at := min(o.c.Now-o.c.Now%int64(time.Hour), math.MaxInt64-wait) + wait
-	o.tree.Set(slices.Concat([]byte{ofExpiry}, timeKey(at), key), nil)
+	at := opstate.Plus(o.c.Now-o.c.Now%int64(time.Hour), int64(captureMemory+time.Hour))
+	o.tree.Set(slices.Concat([]byte{ofExpiry}, opstate.AppendTime(nil, at), key), nil)
 	return at
 }
 
@@ -409,7 +495,7 @@ func (o *Capture) expire() (int64, error) {
 		if first == nil {
 			break
 		}
-		at, key := timeOf(first[1:]), first[1+8:]
+		at, key := opstate.TimeOf(first[1:]), first[1+opstate.TimeSize:]
 		if at > o.c.Now {
 			return at, nil
 		}

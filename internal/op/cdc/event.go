@@ -6,7 +6,24 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/format/debezium"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/txstate"
 )
+
+// Correction covers the order of change events and the conversion of their values.
+var Correction = plan.Correction{Name: "change-events", Since: txstate.Semantics3}
+
+// DeleteRemedy says what to do about a delete that lacks the table's key.
+const DeleteRemedy = "key the table by the primary key, or set REPLICA IDENTITY FULL in the database"
+
+// UnkeyedWarning is for a table whose key has a column that is not in the keys of the records.
+func UnkeyedWarning(table, column string) plan.Warning {
+	return plan.Warning{
+		Subject: "table " + table + ", key " + column,
+		Text: "this column is not in the records' keys, and updates lack the old row; unless the replica identity " +
+			"covers it, a change of the column leaves the old row in the table",
+		Remedy: DeleteRemedy,
+	}
+}
 
 // Event is a change of a database table, as Capture takes it.
 type Event struct {
@@ -18,29 +35,57 @@ type Event struct {
 	Key, Row  []byte // in the encodings of the table's state
 	// Unchanged lists, in ascending order, the columns of Row whose values the event lacks.
 	Unchanged []int
-	Origin    plan.Origin // the event's record; it is only sent along with Unchanged
+	Origin    plan.Origin // the event's record
+
+	// Before is the old row of an update or a delete, with nulls for what is unknown; nil if the event has none.
+	Before []byte
+	// Unlogged says that the key of a delete may be a filler: see debezium.Event.Unlogged.
+	Unlogged bool
+
+	// detailed is false in batches before semantics version 3. They know neither Before nor Unlogged, only the basic
+	// position, and Origin only along with Unchanged.
+	detailed bool
 }
 
 // DeleteOf returns the delete of the old key for an update that changes the key.
 func (e *Event) DeleteOf(oldKey []byte) *Event {
-	return &Event{Op: debezium.OpDelete, Position: e.Position, Table: e.Table, KeyChange: true, Key: oldKey}
+	return &Event{
+		Op: debezium.OpDelete, Position: e.Position, Table: e.Table, KeyChange: true, Key: oldKey, Origin: e.Origin,
+		Before: e.Before,
+	}
 }
 
-// AddTo sends the event to the exchange of a Capture. It returns buf, which it uses as scratch memory.
-func (e *Event) AddTo(out *plan.Deltas, buf []byte) ([]byte, error) {
+// AddTo sends the event to the Capture with the given index in tc.Out. It returns buf, which it uses as scratch memory.
+func (e *Event) AddTo(tc *plan.TaskContext, exchange int, buf []byte) ([]byte, error) {
+	e.detailed = tc.Semantics == 0 || tc.Semantics >= Correction.Since
 	buf = value.AppendKeyInt(buf[:0], 0)
 	n := len(buf)
-	buf = e.Position.Append(enc.AppendBool(append(buf, byte(e.Op)), e.KeyChange))
-	buf = enc.AppendString(buf, e.Table)
-	buf = enc.AppendUvarint(enc.AppendBytes(enc.AppendBytes(buf, e.Key), e.Row), uint64(len(e.Unchanged)))
+	buf = e.append(buf)
+	return buf, tc.Out[exchange].Add(buf[:n], buf[n:])
+}
+
+// append appends the encoded event. Those that wait are stored in this form.
+func (e *Event) append(b []byte) []byte {
+	position := e.Position
+	if !e.detailed {
+		position = position.Basic()
+	}
+	b = enc.AppendString(position.Append(enc.AppendBool(append(b, byte(e.Op)), e.KeyChange)), e.Table)
+	b = enc.AppendUvarint(enc.AppendBytes(enc.AppendBytes(b, e.Key), e.Row), uint64(len(e.Unchanged)))
 	for _, column := range e.Unchanged {
-		buf = enc.AppendUvarint(buf, uint64(column))
+		b = enc.AppendUvarint(b, uint64(column))
 	}
-	if p := e.Origin.Partition; len(e.Unchanged) > 0 {
-		buf = enc.AppendString(enc.AppendString(buf, p.Source), p.Topic)
-		buf = enc.AppendVarint(enc.AppendVarint(buf, int64(p.Number)), e.Origin.Offset)
+	if e.detailed || len(e.Unchanged) > 0 {
+		b = enc.AppendVarint(appendPartition(b, e.Origin.Partition), e.Origin.Offset)
 	}
-	return buf, out.Add(buf[:n], buf[n:])
+	if e.detailed {
+		b = enc.AppendBool(enc.AppendNullable(b, e.Before), e.Unlogged)
+	}
+	return b
+}
+
+func appendPartition(b []byte, p batch.Partition) []byte {
+	return enc.AppendVarint(enc.AppendString(enc.AppendString(b, p.Source), p.Topic), int64(p.Number))
 }
 
 func readEvent(b []byte) (Event, error) {
@@ -50,9 +95,12 @@ func readEvent(b []byte) (Event, error) {
 	for range r.Count(1) {
 		e.Unchanged = append(e.Unchanged, int(r.Uvarint()))
 	}
-	if len(e.Unchanged) > 0 {
+	if len(r.Rest()) > 0 {
 		e.Origin.Partition = batch.Partition{Source: r.String(), Topic: r.String(), Number: int32(r.Varint())}
 		e.Origin.Offset = r.Varint()
+	}
+	if e.detailed = len(r.Rest()) > 0; e.detailed {
+		e.Before, e.Unlogged = r.Nullable(), r.Bool()
 	}
 	return e, r.Done()
 }

@@ -36,8 +36,11 @@ func newChangeDecoder(f *catalog.Format, fields []catalog.Target, mem *vec.Arena
 			continue
 		}
 		format := f.Times[t.Name]
-		wanted = append(wanted, debezium.Column{Name: t.Name, Kind: t.Type.Kind, HasUnit: format != nil && format.Unit != 0})
-		d.columns = append(d.columns, t.Column)
+		column := debezium.Column{Name: t.Name, Kind: t.Type.Kind, HasUnit: format != nil && format.Unit != 0}
+		if format != nil && format.Zone != nil {
+			column.Local = debezium.InZone(format.Zone)
+		}
+		wanted, d.columns = append(wanted, column), append(d.columns, t.Column)
 	}
 	d.decoder, d.names = f.Changes(wanted, mem), debezium.Names(wanted)
 	return d
@@ -118,8 +121,9 @@ type captureStep struct {
 	to           *stages.Operator
 	keys, values []*vec.Column
 
-	before   vec.Column // converts a value of an old key
+	before   vec.Column // converts a value of an old row
 	key, old []byte
+	oldRow   []byte
 	row, buf []byte
 	err      error // the batch is too large
 }
@@ -145,15 +149,19 @@ func (s *captureStep) take(d *changeDecoder) {
 	for _, i := range d.taken {
 		from := &d.events[i]
 		e := cdc.Event{Op: from.Op, Position: from.Position, Table: from.Table, KeyChange: from.KeyChange}
+		e.Origin = plan.Origin{Partition: s.t.tc.Partition, Offset: s.f.offsets[i]}
 		if e.Op == debezium.OpTruncate {
 			s.send(&e)
 			continue
 		}
 		if null := slices.IndexFunc(s.keys, func(c *vec.Column) bool { return c.IsNull(int(i)) }); null >= 0 {
-			if e.Op == debezium.OpTombstone { // the record's key is not the table's; the delete has done the work
+			switch cause := "the key " + s.keyText(null) + " is null"; e.Op {
+			case debezium.OpTombstone: // the record's key is not the table's; the delete has done the work
 				s.t.tc.Filtered++
-			} else {
-				s.reject(i, "the key "+s.to.Node.(*rel.Latest).KeyTexts[null]+" is null")
+			case debezium.OpDelete:
+				s.reject(i, cause+" in a delete; "+cdc.DeleteRemedy)
+			default:
+				s.reject(i, cause)
 			}
 			continue
 		}
@@ -161,17 +169,61 @@ func (s *captureStep) take(d *changeDecoder) {
 		for k, c := range s.keys {
 			s.key = s.t.appendKeyAs(s.key, c, int(i), s.to.Key[k].Type.Type)
 		}
+		if k := s.keyAmong(d, from.Unkeyed); k >= 0 {
+			s.t.tc.Warn(cdc.UnkeyedWarning(s.to.Name, s.keyText(k)))
+		}
+		e.Before, e.Unlogged = s.encodeOldRow(d, from), s.keyAmong(d, from.Unlogged) >= 0
 		if s.readOldKey(d, from.Before) && !slices.Equal(s.old, s.key) {
 			e.KeyChange = true
 			s.send(e.DeleteOf(s.old))
 		}
 		if e.Key = s.key; e.Op.Sets() {
 			s.row = vec.AppendRow(s.row[:0], s.values, int(i))
-			e.Row, e.Origin = s.row, plan.Origin{Partition: s.t.tc.Partition, Offset: s.f.offsets[i]}
-			e.Unchanged = s.unchanged(d, from.Unchanged)
+			e.Row, e.Unchanged = s.row, s.unchanged(d, from.Unchanged)
 		}
 		s.send(&e)
 	}
+}
+
+// keyText returns a column of the key as the user has written it.
+func (s *captureStep) keyText(k int) string { return s.to.Node.(*rel.Latest).KeyTexts[k] }
+
+// keyAmong returns the index of the first key column that is among the given columns of the decoder, or -1.
+func (s *captureStep) keyAmong(d *changeDecoder, decoded []int) int {
+	return slices.IndexFunc(s.keys, func(c *vec.Column) bool {
+		return slices.ContainsFunc(decoded, func(k int) bool { return d.columns[k] == c })
+	})
+}
+
+// convertOld sets s.before to the value of a column in an old row. It returns false if that value is unknown.
+func (s *captureStep) convertOld(d *changeDecoder, old []value.Value, c *vec.Column) bool {
+	k := slices.Index(d.columns, c)
+	if k < 0 || old[k].IsNull() {
+		return false
+	}
+	s.before.Reset(c.Type, 1)
+	s.before.TimeFormat = c.TimeFormat
+	return SetValue(&s.before, 0, old[k]) == nil
+}
+
+// encodeOldRow returns cdc.Event.Before.
+func (s *captureStep) encodeOldRow(d *changeDecoder, e *debezium.Event) []byte {
+	old := e.Before
+	if e.Op == debezium.OpDelete {
+		old = e.Row
+	}
+	if !slices.ContainsFunc(old, func(v value.Value) bool { return !v.IsNull() }) {
+		return nil
+	}
+	s.oldRow = slices.Grow(s.oldRow[:0], 1) // not nil, even without columns
+	for _, c := range s.values {
+		var converted [1]*vec.Column // nil stands for null
+		if s.convertOld(d, old, c) {
+			converted[0] = &s.before
+		}
+		s.oldRow = vec.AppendRow(s.oldRow, converted[:], 0)
+	}
+	return s.oldRow
 }
 
 // readOldKey encodes the key in the image before an update as s.old. It returns false if that image lacks the key.
@@ -181,9 +233,7 @@ func (s *captureStep) readOldKey(d *changeDecoder, before []value.Value) bool {
 	}
 	s.old = s.old[:0]
 	for k, c := range s.keys {
-		s.before.Reset(c.Type, 1)
-		s.before.TimeFormat = c.TimeFormat
-		if v := before[slices.Index(d.columns, c)]; v.IsNull() || SetValue(&s.before, 0, v) != nil {
+		if !s.convertOld(d, before, c) {
 			return false
 		}
 		s.old = s.t.appendKeyAs(s.old, &s.before, 0, s.to.Key[k].Type.Type)
@@ -204,7 +254,7 @@ func (s *captureStep) unchanged(d *changeDecoder, decoded []int) (stored []int) 
 
 func (s *captureStep) send(e *cdc.Event) {
 	var err error
-	if s.buf, err = e.AddTo(s.t.tc.Out[s.to.Slot], s.buf); err != nil {
+	if s.buf, err = e.AddTo(s.t.tc, s.to.Slot, s.buf); err != nil {
 		s.err = tooLarge("table "+s.to.Name, err)
 	}
 }

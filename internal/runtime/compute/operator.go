@@ -47,6 +47,7 @@ func (w *shardWorker) keyContext(ctx context.Context) *plan.KeyContext {
 			return w.stage.Row(w.key, row)
 		},
 		Reject: func(r plan.Rejected) { w.task.Rejected = append(w.task.Rejected, r) },
+		Warn:   func(warning plan.Warning) { w.task.Warn(warning) },
 		Row:    func(k []byte) ([]byte, bool, error) { return w.output.Get(ctx, k) },
 		Put:    func(k, v []byte) { row(k, w.mem.copy(v), false) },
 		PutAs: func(k, v, short []byte) {

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/avro"
 
@@ -23,6 +24,7 @@ type reader struct {
 	columns     []debezium.Column
 	mem         *vec.Arena
 	events, key layout
+	documents   layout         // of events from MongoDB
 	jsonKeys    *debezium.JSON // keys often have another converter than values
 }
 
@@ -34,6 +36,7 @@ type layout struct {
 
 type writerSchema struct {
 	rows  *schemacodec.AvroReader
+	into  *layout
 	types []debezium.Type
 	err   error // why no such record can be read
 }
@@ -51,27 +54,34 @@ func newLayout(paths []string) layout {
 // header is the number of paths of an event that precede those of its images: the operation, then the source's.
 const header = 1 + len(debezium.SourceFields)
 
-// NewReader returns a reader of the given columns. Values refer to the record or to mem.
-func NewReader(registry *schema.Registry, columns []debezium.Column, mem *vec.Arena) debezium.Reader {
-	names := debezium.Names(columns)
-	paths := []string{"op"}
-	for _, name := range debezium.SourceFields {
-		paths = append(paths, "source."+name)
+// NewReader returns a constructor of readers that use a registry.
+func NewReader(registry *schema.Registry) debezium.NewReader {
+	return func(columns []debezium.Column, mem *vec.Arena) debezium.Reader {
+		names := debezium.Names(columns)
+		paths := []string{"op"}
+		for _, name := range debezium.SourceFields {
+			paths = append(paths, "source."+name)
+		}
+		documents := newLayout(append(slices.Clone(paths), "before", "after", "updateDescription"))
+		for _, name := range names {
+			paths = append(paths, "before."+name, "after."+name)
+		}
+		return &reader{registry, columns, mem, newLayout(paths), newLayout(names), documents, debezium.NewJSON(columns, mem)}
 	}
-	for _, name := range names {
-		paths = append(paths, "before."+name, "after."+name)
-	}
-	return &reader{registry, columns, mem, newLayout(paths), newLayout(names), debezium.NewJSON(columns, mem)}
 }
 
-func (r *reader) ReadEvent(rec *batch.Record, p *debezium.Parts) (err error) {
-	l := &r.events
-	if p.Types, err = r.read(rec, l); err != nil {
+func (r *reader) ReadEvent(rec *batch.Record, p *debezium.Parts) error {
+	l, err := r.read(rec, &r.events, p)
+	if err != nil {
 		return err
 	}
 	p.Op = l.value(0)
 	for i := range p.Source {
 		p.Source[i] = l.value(1 + i)
+	}
+	if l == &r.documents {
+		p.Document = &debezium.Document{Before: l.value(header), After: l.value(header + 1), Update: l.value(header + 2)}
+		return nil
 	}
 	for i := range r.columns {
 		p.Before[i], p.After[i] = l.value(header+2*i), l.value(header+2*i+1)
@@ -79,11 +89,11 @@ func (r *reader) ReadEvent(rec *batch.Record, p *debezium.Parts) (err error) {
 	return nil
 }
 
-func (r *reader) ReadKey(rec *batch.Record, p *debezium.Parts) (err error) {
+func (r *reader) ReadKey(rec *batch.Record, p *debezium.Parts) error {
 	if bytes.HasPrefix(rec.Value, []byte("{")) && r.jsonKeys.ReadKey(rec, p) == nil {
 		return nil
 	}
-	if p.Types, err = r.read(rec, &r.key); err != nil {
+	if _, err := r.read(rec, &r.key, p); err != nil {
 		return err
 	}
 	for i := range r.columns {
@@ -94,8 +104,8 @@ func (r *reader) ReadKey(rec *batch.Record, p *debezium.Parts) (err error) {
 
 func (l *layout) value(target int) value.Value { return l.targets[target].Col.Value(0) }
 
-// read fills the layout's columns and returns the types of the wanted ones.
-func (r *reader) read(rec *batch.Record, l *layout) ([]debezium.Type, error) {
+// read sets p.Types and returns the layout whose columns it has filled: l, or r.documents for an event from MongoDB.
+func (r *reader) read(rec *batch.Record, l *layout, p *debezium.Parts) (*layout, error) {
 	tag, data, err := schemaid.Split(rec, false)
 	if err != nil {
 		return nil, err
@@ -114,17 +124,21 @@ func (r *reader) read(rec *batch.Record, l *layout) ([]debezium.Type, error) {
 	if w.err != nil {
 		return nil, w.err
 	}
-	for _, t := range l.targets {
+	for _, t := range w.into.targets {
 		t.Col.Reset(vec.Type{Kind: vec.Any}, 1)
 	}
-	return w.types, w.rows.Read(data, 0)
+	p.Types = w.types
+	return w.into, w.rows.Read(data, 0)
 }
 
 func (r *reader) compile(s *schemacodec.AvroSchema, l *layout) (w writerSchema) {
-	if w.rows, w.err = schemacodec.NewAvroReader(s, nil, l.targets, r.mem, (*vec.Column).SetValue); w.err != nil {
+	row := nonNull(s.Parsed().Root())
+	if w.into = l; l == &r.events && field(row, "after").Type == "string" {
+		w.into = &r.documents
+	}
+	if w.rows, w.err = schemacodec.NewAvroReader(s, nil, w.into.targets, r.mem, (*vec.Column).SetValue); w.err != nil {
 		return w
 	}
-	row := nonNull(s.Parsed().Root())
 	if l == &r.events { // one image defines the record, and the other refers to it
 		envelope := row
 		if row = field(envelope, "before"); len(row.Fields) == 0 {
