@@ -4,6 +4,7 @@ package main
 
 import (
 	"database/sql"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -11,9 +12,11 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5/pgconn"
 	_ "github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/tridentd/tridentd/daemon"
@@ -145,12 +148,69 @@ func randomChange(r *rand.Rand) string {
 			other, order)
 	case n < 78:
 		return fmt.Sprintf("DELETE FROM orders WHERE id = %d", order)
-	case n < 95:
-		return fmt.Sprintf("INSERT INTO customers VALUES (%d, '%s') ON CONFLICT (id) DO UPDATE SET country = '%[2]s'",
+	case n < 82:
+		return fmt.Sprintf("UPDATE customers SET country = '%s' WHERE id = %d", country, customer)
+	case n < 92:
+		return fmt.Sprintf("INSERT INTO customers SELECT %d, '%s' WHERE NOT EXISTS (SELECT FROM customers WHERE id = %[1]d)",
 			customer, country)
+	case n < 96: // the key is deferrable, so rows share a key until the statement ends
+		return "UPDATE customers SET id = (id + 1) % 12 WHERE id < 12"
 	default:
 		return fmt.Sprintf("DELETE FROM customers WHERE id = %d", customer)
 	}
+}
+
+// change runs random transactions in each of four concurrent sessions. They contend for the same keys.
+func (d database) change(r *rand.Rand, transactions int) {
+	const uniqueViolation, deadlock = "23505", "40P01"
+	var writers sync.WaitGroup
+	for range 4 {
+		own := rand.New(rand.NewPCG(r.Uint64(), 0))
+		writers.Go(func() {
+			for range transactions {
+				statements := randomChange(own) + ";" + randomChange(own) + ";" + randomChange(own)
+				_, err := d.ExecContext(d.t.Context(), statements)
+				if e, ok := errors.AsType[*pgconn.PgError](err); ok && (e.Code == uniqueViolation || e.Code == deadlock) {
+					continue // another session has won
+				} else if err != nil {
+					d.t.Errorf("%s: %v", statements, err)
+				}
+			}
+		})
+	}
+	writers.Wait()
+}
+
+// reuseKey makes an insert wait for the transaction that deletes its key. The insert has the lower LSN and the later
+// commit, often in the same millisecond.
+func (d database) reuseKey(id int) {
+	ctx, insert := d.t.Context(), fmt.Sprintf("INSERT INTO orders VALUES (%d, 100, %%d)", id)
+	d.exec(fmt.Sprintf(insert, 1))
+	tx, err := d.BeginTx(ctx, nil)
+	if err != nil {
+		d.t.Fatal(err)
+	}
+	defer tx.Rollback()
+	if _, err := tx.ExecContext(ctx, "UPDATE orders SET amount = 2 WHERE id = $1", id); err != nil {
+		d.t.Fatal(err)
+	}
+	inserted := make(chan error, 1)
+	go func() {
+		_, err := d.ExecContext(ctx, fmt.Sprintf(insert, 3))
+		inserted <- err
+	}()
+	for d.text("SELECT count(*) FROM pg_locks WHERE locktype = 'transactionid' AND NOT granted") == "0" && len(inserted) == 0 {
+		time.Sleep(time.Millisecond)
+	}
+	_, err = tx.ExecContext(ctx, "DELETE FROM orders WHERE id = $1", id)
+	if err := errors.Join(err, tx.Commit(), <-inserted); err != nil {
+		d.t.Fatal(err)
+	}
+}
+
+// requestSnapshot asks Debezium for an incremental snapshot of the orders.
+func (d database) requestSnapshot() {
+	d.exec(`INSERT INTO signals VALUES (gen_random_uuid(), 'execute-snapshot', '{"data-collections": ["public.orders"]}')`)
 }
 
 func TestRevenueFollowsTheDatabase(t *testing.T) {
@@ -164,27 +224,27 @@ func TestRevenueFollowsTheDatabase(t *testing.T) {
 			t.Fatalf("%s: %v", seedVar, err)
 		}
 	}
-	t.Logf("%s=%d repeats these changes", seedVar, seed)
+	t.Logf("%s=%d repeats these statements", seedVar, seed)
 	r := rand.New(rand.NewPCG(seed, 0))
-	kafka, postgres := testenv.Kafka(t), testenv.OwnPostgres(t, testenv.Set("wal_level", "logical"))
+	kafka := testenv.Kafka(t)
+	postgres := testenv.OwnPostgres(t, testenv.Set("wal_level", "logical"),
+		testenv.Set("synchronous_commit", "off"), testenv.Set("deadlock_timeout", "20ms"))
 	prefix := testenv.Unique("shop")
-	for _, table := range []string{"customers", "orders"} {
+	for _, table := range []string{"customers", "orders", "signals"} {
 		kafka.TopicNamed(t, prefix+".public."+table, 3, nil)
 	}
 	source := newDatabase(t, postgres)
-	source.exec("ALTER TABLE orders ALTER note SET STORAGE EXTERNAL")
-	change := func(transactions int) {
-		for range transactions {
-			source.exec(randomChange(r) + ";" + randomChange(r) + ";" + randomChange(r))
-		}
-	}
-	change(30) // for the snapshot
+	source.exec(`ALTER TABLE orders ALTER note SET STORAGE EXTERNAL;
+		ALTER TABLE customers DROP CONSTRAINT customers_pkey, ADD PRIMARY KEY (id) DEFERRABLE, REPLICA IDENTITY FULL;
+		CREATE TABLE signals (id varchar(64) PRIMARY KEY, type varchar(32) NOT NULL, data varchar(2048))`)
+	source.change(r, 8) // for the initial snapshot
 
 	_, port, _ := strings.Cut(postgres.Addr(t), ":")
 	debezium := start(t, "Debezium", []string{"TRIDENTD_QUICK_JVM=1"},
 		"../../scripts/servers/debezium.sh", "run", "--dir", t.TempDir(), "--kafka", kafka.Addr,
 		"--set", "database.port="+port, "--set", "database.dbname="+source.text("SELECT current_database()"),
-		"--set", "topic.prefix="+prefix, "debezium.properties")
+		"--set", "table.include.list=public.customers,public.orders,public.signals",
+		"--set", "signal.data.collection=public.signals", "--set", "topic.prefix="+prefix, "debezium.properties")
 	processes, targets := []*process{debezium}, map[string]database{}
 	for name, args := range map[string][]string{"yaml": {"revenue.yaml"}, "go": nil} {
 		targets[name] = newDatabase(t, postgres)
@@ -195,43 +255,84 @@ func TestRevenueFollowsTheDatabase(t *testing.T) {
 		args = append([]string{os.Args[0], "run", "--data", t.TempDir(), "--listen", "off"}, args...)
 		processes = append(processes, start(t, name, env, args...))
 	}
-	awaitEqual := func() {
+	await := func(pending func() string) {
 		t.Helper()
-		want := source.rows("revenue_query")
-		for name, target := range targets {
-			for deadline := time.Now().Add(5 * time.Minute); target.rows("revenue") != want; time.Sleep(20 * time.Millisecond) {
-				for _, p := range processes {
-					p.check()
-				}
-				if time.Now().After(deadline) {
-					t.Fatalf("%s: the table holds\n%s\nand the query gives\n%s", name, target.rows("revenue"), want)
-				}
+		for deadline := time.Now().Add(5 * time.Minute); pending() != ""; time.Sleep(10 * time.Millisecond) {
+			for _, p := range processes {
+				p.check()
+			}
+			if time.Now().After(deadline) {
+				t.Fatal(pending())
 			}
 		}
 	}
+	awaitEqual := func() {
+		t.Helper()
+		want := source.rows("revenue_query")
+		await(func() string {
+			for name, target := range targets {
+				if got := target.rows("revenue"); got != want {
+					return fmt.Sprintf("%s: the table holds\n%s\nand the query gives\n%s", name, got, want)
+				}
+			}
+			return ""
+		})
+	}
+	// The keys of a barrier reach every partition of both topics, and the result counts each of them. It is therefore
+	// equal only when all earlier events have been applied.
+	barrier := func(first int) {
+		t.Helper()
+		source.exec(fmt.Sprintf("INSERT INTO customers SELECT id, 'last' FROM generate_series(%d, %d) id;"+
+			"INSERT INTO orders SELECT id, id, 1 FROM generate_series(%[1]d, %[2]d) id", first, first+63))
+		awaitEqual()
+	}
 
 	awaitEqual()
-	for round := range 24 {
-		change(20)
+	for round := range 12 {
+		source.change(r, 10)
 		if round%5 == 2 {
 			source.exec("TRUNCATE " + []string{"orders", "customers"}[round%2] + ";" + randomChange(r))
 		}
 		for _, p := range processes[1:] {
 			time.Sleep(time.Duration(r.IntN(400)) * time.Millisecond) // varies the moment of the crash
 			p.restart()
-			change(10)
+			source.change(r, 5)
 		}
 		if round%4 == 3 {
 			awaitEqual()
 		}
-		if round%8 == 3 { // it repeats the events since it last stored its offsets
+		if round%4 == 3 && round < 11 { // it repeats the events since it last stored its offsets
 			debezium.restart()
 		}
 	}
-	// These keys reach every partition of both topics, and the result counts each of them. It is therefore equal only
-	// when all earlier events have been applied.
-	source.exec("INSERT INTO customers SELECT id, 'last' FROM generate_series(100, 163) id;" +
-		"INSERT INTO orders SELECT id, id, 1 FROM generate_series(100, 163) id")
-	awaitEqual()
+	t.Log("equal after crashes")
+
+	source.requestSnapshot()
+	await(func() string {
+		source.change(r, 1)
+		if log, _ := os.ReadFile(debezium.log); !strings.Contains(string(log), "incremental snapshotting of table") {
+			return "the incremental snapshot has not finished"
+		}
+		return ""
+	})
+	barrier(100)
+	t.Log("equal after an incremental snapshot during changes")
+
+	// Debezium logs the end of a chunk, and stamps its rows when it reads that entry. The truncate comes in between.
+	const chunks = "SELECT count(*) FROM signals WHERE type = 'snapshot-window-close'"
+	before := source.text(chunks)
+	source.requestSnapshot()
+	await(func() string {
+		if source.text(chunks) == before {
+			return "the second incremental snapshot has not started"
+		}
+		return ""
+	})
+	source.exec("TRUNCATE orders")
+	for id := range 100 {
+		source.reuseKey(1000 + id)
+	}
+	source.change(r, 10)
+	barrier(200)
 	t.Logf("the final table:\n%s", source.rows("revenue_query"))
 }
