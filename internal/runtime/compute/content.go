@@ -12,7 +12,7 @@ import (
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
-// TableVersion is what a static table holds from some batch on.
+// TableVersion is the content of a static table from some batch on.
 type TableVersion struct {
 	Table pebblestate.StaticTable
 	Built any // what Static.Build made of it; nil until a batch uses it

@@ -24,10 +24,10 @@ func (p *Program) isDeadLetter(r *plan.Rejected, policy plan.OnBad) bool {
 	return p.plan.Steps.Of(r.Kind, r.Step, policy) == plan.DeadLetter
 }
 
-// DeadState is the state that counts the bad records that became dead letters, by which their limit is kept.
+// DeadState is the state that counts dead letters, to enforce their limit.
 const DeadState = "_dead_letters"
 
-// DeadSchema describes it: a row for each piece of batch time that the limit still looks at.
+// DeadSchema describes DeadState. It has a row for each period of batch time that the limit still covers.
 func DeadSchema() state.Schema {
 	return state.Schema{
 		Name: DeadState, Kind: "rows",
@@ -42,13 +42,13 @@ func DeadSchema() state.Schema {
 // tally counts bad records by batch time: what the state _dead_letters holds. It is never changed.
 type tally []counted
 
-// counted is a piece of batch time that begins at since, in nanoseconds since 1970.
+// counted holds the counts of a period of batch time that begins at since, in nanoseconds since 1970.
 type counted struct {
 	since        int64
 	bad, records int64
 }
 
-// tallyPieces is into how many pieces the time that a limit looks back is cut. What has begun within it counts.
+// tallyPieces is the number of periods in DeadLimit.Within. A period counts if it begins within that time.
 const tallyPieces = 60
 
 // add returns the tally after a batch, and its sums over the time that the limit looks at.
@@ -152,7 +152,7 @@ func (p *Program) assembleTally(res *Result, before tally) error {
 	return nil
 }
 
-// overLimit tells whether sum, which ends in the letter last, is more than the limit lets pass.
+// overLimit returns an error if sum exceeds the limit. last is the latest dead letter.
 func overLimit(l plan.DeadLimit, sum counted, last *deadletter.Letter) error {
 	share := float64(sum.bad) / float64(max(sum.records, 1))
 	limit := ""

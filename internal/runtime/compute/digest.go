@@ -131,15 +131,15 @@ func Chain(before uint64, e *txstate.Entry) uint64 {
 	return d.sum()
 }
 
-// Input accumulates what was read of one range: offset, timestamp, key, value and headers of each record.
-type Input struct {
+// input accumulates what was read of one range: offset, timestamp, key, value and headers of each record.
+type input struct {
 	d digest
 	n batch.Input
 }
 
-func newInput() Input { return Input{d: seedInput} }
+func newInput() input { return input{d: seedInput} }
 
-func (in *Input) add(recs []batch.Record) {
+func (in *input) add(recs []batch.Record) {
 	d, n := in.d, in.n.Bytes
 	for i := range recs {
 		r := &recs[i]
@@ -157,7 +157,7 @@ func (in *Input) add(recs []batch.Record) {
 	in.n.Records += int64(len(recs))
 }
 
-func (in *Input) result() batch.Input {
+func (in *input) result() batch.Input {
 	r := in.n
 	r.Digest = in.d.sum()
 	return r

@@ -8,8 +8,8 @@ import (
 	"github.com/tridentd/tridentd/batch"
 )
 
-// Whole calls f, which must return. A function of the pipeline that ends its goroutine would otherwise leave its part of a batch undone without
-// an error, and the batch would commit.
+// Whole calls f, and panics if f ends its goroutine. Otherwise a user's function that calls runtime.Goexit would leave
+// part of a batch undone without an error, and the batch would commit.
 func Whole(f func()) {
 	why := any("exec: a function of the pipeline has ended its goroutine (runtime.Goexit, as t.Fatal does); nothing of the batch was applied")
 	defer func() {
@@ -21,8 +21,8 @@ func Whole(f func()) {
 	why = nil
 }
 
-// patience is how many attempts of a batch a transient failure may end at once. From then on the parts beside it run to their
-// end, so that it doesn't hide a permanent failure of one of them for as long as it lasts.
+// patience is the number of attempts in which a transient failure cancels the other tasks. In later attempts they run
+// to their end, so that a lasting transient failure cannot hide a permanent one.
 const patience = 3
 
 // firstFailure keeps, of the failures of concurrent parts, that of the first part in their order. To make the reported
@@ -49,8 +49,8 @@ func firstFailureOf(b *batch.Batch) *firstFailure {
 	return f
 }
 
-// note takes the failure of part i and tells the first part whose outcome has ceased to matter by it: that and all
-// behind it may be cut off.
+// note records the failure of part i. It returns the first part that no longer matters and may be cancelled, with all
+// after it.
 func (f *firstFailure) note(i int, err error) (from int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -73,12 +73,12 @@ func (f *firstFailure) note(i int, err error) (from int) {
 	return 0
 }
 
-// matters tells whether part i still has to run.
+// matters reports whether part i still has to run.
 func (f *firstFailure) matters(i int) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return !f.over && (i < f.at || f.whole && f.kind == batch.Transient)
 }
 
-// first is the failure to tell, nil if there was none. No part runs any more.
+// first returns the failure to report, or nil. It is called after all parts have ended.
 func (f *firstFailure) first() error { return f.err }

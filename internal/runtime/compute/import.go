@@ -11,19 +11,19 @@ import (
 // An import is a reset that may also load rows into states. No record produces those rows, so the store keeps a copy of
 // them as a static table, from which a replay reads them.
 
-// ImportedState are the rows that an import brings into a state that has none.
+// ImportedState holds the rows that an import loads into an empty state.
 type ImportedState struct {
 	Schema state.Schema
 	Rows   []ImportedRow // each key once, in any order
 }
 
-// ImportedRow is one of them, encoded as the state keeps it.
+// ImportedRow is an imported row in the state's encoding.
 type ImportedRow struct{ Key, Value []byte }
 
 // ImportTable is the static table that keeps what was imported into a state. No table of a pipeline has a space in its name.
 func ImportTable(stateName string) string { return "state " + stateName }
 
-// ReorderImport has the aggregates of the rows in such a table change places, as agg.Reorder does.
+// ReorderImport reorders the aggregates of the rows in an import's table, as agg.Reorder does.
 func ReorderImport(t *pebblestate.StaticTable, order []int) (err error) {
 	for _, part := range t.Parts {
 		for i := range part.Records {

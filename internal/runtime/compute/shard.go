@@ -287,6 +287,8 @@ func (w *shardWorker) fail(op string, key []byte, err error) error {
 		"fix the function or the values of this key; nothing of this batch was applied")
 }
 
+// CodeOf returns the code for the error of a merge or an update. One that is not permanent comes from a function of the
+// user.
 func CodeOf(err error) batch.Code {
 	if batch.KindOf(err) == batch.Permanent {
 		return batch.CodeOf(err)

@@ -16,7 +16,8 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// SinksState is the state that says what each sink was given last: what its target must hold once the batch has committed.
+// SinksState is the state that holds the progress of each sink, which its target must have once the batch has
+// committed.
 const SinksState = "_sinks"
 
 // SinksSchema describes it.
@@ -32,13 +33,14 @@ func SinksSchema() state.Schema {
 	}
 }
 
-// Given is what one sink was given up to some batch.
+// Given sums up the output of one sink up to some batch.
 type Given struct {
 	Txid    batch.Txid // the last that had something for it; 0: none had
 	Records int64
 	Chain   uint64
 }
 
+// Progress returns the progress of a target that holds exactly this output.
 func (g Given) Progress(epoch batch.Epoch) sink.Progress {
 	return sink.Progress{Txid: g.Txid, Epoch: epoch, Chain: g.Chain}
 }

@@ -22,7 +22,7 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Of describes a plan by its parts, the engine's own states left out.
+// Of returns the definition of a plan, without the engine's own states.
 func Of(p *plan.Plan) plan.Definition {
 	d := p.Define(slices.DeleteFunc(compute.SchemasOf(p), func(s state.Schema) bool { return ours(s.Name) }))
 	for i := range d.States {
@@ -53,7 +53,7 @@ func Defines(stored []byte, p *plan.Plan) bool {
 	return bytes.Equal(stored, PlanFor(0, d).Definition)
 }
 
-// ours tells whether a state is the engine's own.
+// ours reports whether a state is the engine's own.
 func ours(name string) bool { return strings.HasPrefix(name, "_") }
 
 // Stored returns the stored definition of the plan that produced the store's states. A store without one is
@@ -87,7 +87,7 @@ func Stored(ctx context.Context, db Reader, is plan.Definition) (was plan.Defini
 	return was, stored, nil
 }
 
-// PlanFor is a plan as the store keeps it.
+// PlanFor encodes a definition for the store, under the hash of its plan.
 func PlanFor(sum uint64, d plan.Definition) pebblestate.Plan {
 	b, err := json.Marshal(d)
 	if err != nil {
@@ -163,7 +163,7 @@ func Adopt(ctx context.Context, db Store, a Adoption) ([]state.Schema, error) {
 	return schemas, nil
 }
 
-// said is what a step is about, in a line.
+// said describes a step of a resolution in one line.
 func said(s *plandiff.Step) string {
 	if s.Difference == nil {
 		return s.What
@@ -173,8 +173,8 @@ func said(s *plandiff.Step) string {
 	return d.String()
 }
 
-// newSchemas finds the states that the next commit describes: new ones, and those whose descriptions have changed. The engine's
-// own states don't change.
+// newSchemas returns the schemas that the next commit must store: new and changed ones. It refuses a change to one of
+// the engine's own states.
 func newSchemas(p *plan.Plan, stored []state.Schema) (changed []state.Schema, _ error) {
 	have := make(map[string]string, len(stored))
 	for _, s := range stored {
@@ -194,7 +194,8 @@ func newSchemas(p *plan.Plan, stored []state.Schema) (changed []state.Schema, _ 
 	return changed, nil
 }
 
-// Refused is the error of a start, or a migration, that leaves differences open.
+// Refused returns the error for differences that a start or a migration has not resolved, with the flags that would
+// resolve them.
 func Refused(open []plandiff.Difference) error {
 	var b strings.Builder
 	b.WriteString("the pipeline has changed, and its stored state is incompatible:")

@@ -12,7 +12,7 @@ import (
 	"github.com/tridentd/tridentd/sink"
 )
 
-// Asked is what a sink's target says of a store.
+// Asked is the progress that a target reports, and whether it fits a store.
 type Asked struct {
 	Sink     string
 	State    string // whose table the target is; empty for a sink
@@ -20,7 +20,7 @@ type Asked struct {
 	Err      error // why a run of the store would be refused, or why the target could not be asked
 }
 
-// Refused says whether a run of the store would be refused for what the target holds.
+// Refused reports whether a run of the store would be refused because of what the target holds.
 func (a *Asked) Refused() bool {
 	switch batch.CodeOf(a.Err) {
 	case batch.CodeSinkAhead, batch.CodeSinkBehind, batch.CodeSinkDiffers:

@@ -33,7 +33,7 @@ type table struct {
 	stands sink.Progress
 }
 
-// openTables makes the tables and returns the highest epoch that one of them holds.
+// openTables opens the tables and returns the highest epoch that one of them holds.
 func (c *Targets) openTables(ctx context.Context) (highest batch.Epoch, err error) {
 	for _, name := range c.cfg.Refill {
 		if !slices.ContainsFunc(c.cfg.Plan.Outside, func(o *plan.Outside) bool { return o.Schema.Name == name }) {
@@ -64,7 +64,7 @@ func openTable(o *plan.Outside, log hclog.Logger) (*table, error) {
 	return &table{target: target{Sink: out, name: name}, rows: out, of: o}, nil
 }
 
-// point is a committed batch: what a table says of itself when it has all up to there.
+// point identifies a committed batch in the ledger.
 type point struct {
 	txid  batch.Txid
 	chain uint64
@@ -72,7 +72,7 @@ type point struct {
 
 func (p point) is(q sink.Progress) bool { return p.txid == q.Txid && p.chain == q.Chain }
 
-// claimTables takes all tables over and brings them to where the store is, if that can be done without losing anything.
+// claimTables takes all tables over and brings them to the store's last commit, if that loses no rows.
 func (c *Targets) claimTables(ctx context.Context, at compute.Head, snap *txstate.Snapshot, foreign func(batch.Txid) bool) error {
 	for _, t := range c.outside {
 		if err := t.claim(ctx, c.epoch); err != nil {
@@ -108,7 +108,7 @@ func (c *Targets) claimTables(ctx context.Context, at compute.Head, snap *txstat
 	return nil
 }
 
-// pending tells whether the table stands at a batch that is recorded and hasn't committed.
+// pending reports whether the table holds a batch that is recorded but not committed.
 func (t *table) pending(snap *txstate.Snapshot) bool {
 	return slices.ContainsFunc(snap.Recorded, func(e txstate.Entry) bool { return e.Txid == t.progress.Txid })
 }
@@ -147,7 +147,7 @@ func (c *Targets) align(ctx context.Context, t *table, at compute.Head, pending 
 // verdict says what a usable table needs before the run continues. refill is the reason to refill it, or empty.
 type verdict struct{ refill string }
 
-// compare holds what a table says of itself against the ledger.
+// compare validates the table's progress against the ledger.
 func (t *table) compare(ctx context.Context, db Store, at point, pending bool) (verdict, error) {
 	p, name := t.progress, t.of.Schema.Name
 	// A refill destroys what the table holds, so every remedy names it last.
@@ -243,7 +243,7 @@ func hasRows(ctx context.Context, db Store, name string) (bool, error) {
 	return false, nil
 }
 
-// refill makes a table's rows those of the store, which is at a point.
+// refill replaces a table's rows with those of the store, whose last commit is at.
 func (c *Targets) refill(ctx context.Context, t *table, at compute.Head) error {
 	snap, err := c.cfg.Store().Snapshot()
 	if err != nil {
@@ -272,8 +272,8 @@ func (c *Targets) refill(ctx context.Context, t *table, at compute.Head) error {
 	return nil
 }
 
-// keeps says for a refill which rows the table keeps though the store has dropped them: those of windows that began before this time. No batch behind the
-// committed one, such as an attempt that the table took and the store didn't, can have written to any of these: they have closed.
+// keeps returns sink.Refill.Keep: the table keeps the rows of windows that start before this time, although the store
+// has dropped them. These windows have closed, so no uncommitted attempt can have written to them.
 func (c *Targets) keeps(ctx context.Context, head compute.Head, snap *pebblestate.Snapshot, o *plan.Outside) (int64, error) {
 	if o.Expires || snap.Txid() == 0 {
 		return sink.NoTimestamp, nil
@@ -296,7 +296,8 @@ func (c *Targets) keeps(ctx context.Context, head compute.Head, snap *pebblestat
 	return time.Unix(0, first).Truncate(time.Second).UnixNano(), nil
 }
 
-// firstOpen is the earliest start of a window that the next batch may write to; ok is false if the state has no windows in time, or none has closed.
+// firstOpen returns the earliest start of a window that the next batch may write to. ok is false if the state has no
+// time windows, or none has closed.
 func firstOpen(p *plan.Plan, head compute.Head, name string) (start int64, ok bool) {
 	for _, e := range p.Exchanges {
 		st := e.State
@@ -322,7 +323,8 @@ func firstOpen(p *plan.Plan, head compute.Head, name string) (start int64, ok bo
 	return 0, false
 }
 
-// drops adds the rows of windows that the batch drops, none of which it writes to, for a table that wants them gone, too. The store is at the batch before.
+// drops adds deletions for the rows of the windows that the batch drops, if the table expires them. The batch writes to
+// none of these windows, and the store is still at the previous batch.
 func (c *Targets) drops(ctx context.Context, res *compute.Result, o *plan.Outside, out *sink.Output) error {
 	set := res.SetOf(o.Schema.Name)
 	if !o.Expires || set == nil || len(set.DropWindows) == 0 {
@@ -351,7 +353,8 @@ func (c *Targets) drops(ctx context.Context, res *compute.Result, o *plan.Outsid
 	return nil
 }
 
-// offer says which outside states a batch is still to be given to: those whose tables don't hold it. They stand at the batch before then.
+// offer returns the deliveries for the tables that do not hold the batch yet, after bringing each of them to the
+// previous batch.
 func (c *Targets) offer(ctx context.Context, at compute.Head, res *compute.Result, chain uint64) ([]delivery, error) {
 	var all []delivery
 	for i, t := range c.outside {

@@ -24,7 +24,7 @@ type target struct {
 	claimed  bool          // no failure since the last Claim
 }
 
-// openSinks makes the sinks and returns the highest epoch that a target holds.
+// openSinks opens the sinks and returns the highest epoch that one of them holds.
 func (c *Targets) openSinks(ctx context.Context) (batch.Epoch, error) {
 	var highest batch.Epoch
 	for _, s := range c.cfg.Plan.Sinks {
@@ -52,7 +52,7 @@ type ordered interface {
 	CommitsBetween(earlier, later []sink.Sink)
 }
 
-// announceOrder tells the sinks and external states in which order deliver commits them. Dead letters are left out.
+// announceOrder passes the order of commits to the sinks and tables that need it. Dead letters are left out.
 func (c *Targets) announceOrder() {
 	var all []sink.Sink
 	for _, t := range c.sinks {
@@ -70,7 +70,7 @@ func (c *Targets) announceOrder() {
 	}
 }
 
-// claimSinks takes all targets over and holds what they say of themselves against the store.
+// claimSinks takes all sinks over and validates their progress against the store.
 func (c *Targets) claimSinks(ctx context.Context, head compute.Head, snap *txstate.Snapshot) error {
 	for i, t := range c.sinks {
 		t.recall(head.Given[i], c.epoch)
@@ -92,14 +92,14 @@ func (c *Targets) claimSinks(ctx context.Context, head compute.Head, snap *txsta
 	return nil
 }
 
-// recall tells a sink whose target keeps no progress what the store says that it was given.
+// recall gives an at-least-once sink, which stores no progress, the progress that the store has for it.
 func (t *target) recall(g compute.Given, epoch batch.Epoch) {
 	if r, ok := t.Sink.(*sink.Repeating); ok {
 		r.Recall(g.Progress(epoch))
 	}
 }
 
-// repeats tells whether a crash may have the target take a batch again.
+// repeats reports whether the target is at least once: after a crash it may receive a batch again.
 func (t *target) repeats() bool {
 	_, ok := t.Sink.(*sink.Repeating)
 	return ok
@@ -122,8 +122,8 @@ const (
 		"; to write only what follows, give the sink another name"
 )
 
-// agrees holds a target's progress against what the store says that the sink was given, and against the batches that were recorded
-// and have not committed.
+// agrees validates a sink's progress against the output that the store has committed for it, and against the batches
+// that are recorded but not committed.
 func (t *target) agrees(g compute.Given, snap *txstate.Snapshot) error {
 	fail := func(code batch.Code, advice, format string, args ...any) error {
 		return sinkError(t.name, batch.NewError(batch.Permanent, code, "", fmt.Errorf(format, args...), advice))
@@ -146,7 +146,7 @@ func (t *target) agrees(g compute.Given, snap *txstate.Snapshot) error {
 	return fail(batch.CodeSinkDiffers, aheadRemedy, "the target holds txid %d of another history: according to the store, that batch had no output for it", p.Txid)
 }
 
-// delivery is what one target still has to take of a batch.
+// delivery is the output of a batch that one target does not hold yet.
 type delivery struct {
 	*target
 	out   *sink.Output
@@ -213,7 +213,7 @@ func (c *Targets) Deliver(ctx context.Context, head compute.Head, res *compute.R
 	return nil
 }
 
-// outputs says which sinks a batch has something for that their targets don't hold.
+// outputs returns the deliveries for the sinks that the batch has output for and that do not hold it yet.
 func (c *Targets) outputs(ctx context.Context, head compute.Head, res *compute.Result) ([]delivery, error) {
 	var all []delivery
 	for i, t := range c.sinks {
@@ -246,7 +246,7 @@ func (c *Targets) outputs(ctx context.Context, head compute.Head, res *compute.R
 	return all, nil
 }
 
-// sinkError says which sink failed.
+// sinkError adds the name of the target to an error.
 func sinkError(name string, err error) error {
 	e, ok := errors.AsType[*batch.Error](err)
 	if !ok {

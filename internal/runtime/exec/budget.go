@@ -8,12 +8,12 @@ import (
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
-// Budget is how a memory limit is shared out, in bytes: a sixteenth each for the cached values, the cached table blocks, the writes that
-// wait for their flush, what sources have fetched and the raw records in flight. These are there about seven times at worst, where every record becomes
-// a large row of its own: as rows, deltas, values and in the batches and the log of the store. Where the limit leaves more than
-// the defaults take, these stay.
+// Budget divides a memory limit, in bytes. Cached values, cached table blocks, memtables, prefetched records and raw
+// records in flight each get a sixteenth, but no more than their defaults. At worst, a record in flight is in memory
+// about seven times: as a row, a delta and a value, and in the store's batches and log.
 //
-// Two things go by their number rather than their size: records in flight get a quarter for that, tables that wait for compaction an eighth.
+// Two more shares limit numbers instead of sizes: a quarter for records in flight, and an eighth for tables that wait
+// for compaction.
 type Budget struct {
 	Limit     int64 // 0: none; all others are the defaults then
 	Cache     int64 // of values, and once more of blocks
@@ -32,7 +32,7 @@ const (
 	sublevelBytes = 128 << 10 // of a compaction's buffers, and of the index of level 0
 )
 
-// NewBudget shares a limit out. Cache and bytes in flight are what was asked for, 0 for the defaults.
+// NewBudget divides a limit. cache and inFlight are the requested sizes, or 0 for the defaults.
 func NewBudget(limit, cache, inFlight int64) Budget {
 	b := Budget{
 		Limit: limit, Cache: cmp.Or(cache, defaultCache), MemTable: pebblestate.DefaultMemTableBytes,
@@ -57,11 +57,11 @@ func NewBudget(limit, cache, inFlight int64) Budget {
 // programBytes is about how much of the executable is resident.
 const programBytes = 32 << 20
 
-// HeapLimit is Go's share of a memory limit. Beside it lie the program itself, and a quarter for what the store keeps outside the heap:
-// blocks of tables and memtables.
+// HeapLimit is the Go heap's share of a memory limit. The rest is for the executable, and a quarter for the table
+// blocks and memtables that the store keeps outside the heap.
 func HeapLimit(limit int64) int64 { return max(limit-limit/4-programBytes, limit/2) }
 
-// Bound has an executor keep to its share.
+// Bound sets the limits of an executor to its share.
 func (b Budget) Bound(c *Config) {
 	c.Limits = Limits{MaxBytes: b.InFlight, BacklogBytes: b.Backlog, MaxRecords: b.Records, Fetched: b.Fetched}
 	if b.Limit > 0 {
@@ -69,8 +69,8 @@ func (b Budget) Bound(c *Config) {
 	}
 }
 
-// pressed tells whether so much of the heap is in use that a batch should wait until the one before has committed. The limit is the
-// process's, as the heap is.
+// pressed reports whether so much of the process's heap is in use that a batch should wait until the previous one has
+// committed.
 func (b Budget) pressed() bool {
 	s := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	metrics.Read(s)

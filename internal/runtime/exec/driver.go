@@ -13,10 +13,9 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Drive runs the batches of entries, which follow the last committed one, over their recorded ranges, with so
-// many in flight. Where an entry carries digests (its Chain isn't zero), the batch must come out equal: the first
-// that doesn't is returned as a *Difference, and nothing of it is committed. It stands in for the coordinator
-// where the order of everything is known beforehand: replay, and tests.
+// Drive runs the batches of entries, which follow the last committed one, over their recorded ranges, with up to
+// pending in flight. It replaces the coordinator in replays and tests. If an entry has digests (its Chain is not zero),
+// the batch must match them. The first that does not is not committed, and is returned as a *verify.Difference.
 func (x *Executor) Drive(ctx context.Context, entries []txstate.Entry, pending int) error {
 	_, err := x.DriveWith(ctx, func(yield func(txstate.Entry, error) bool) {
 		for i := range entries {
@@ -47,8 +46,8 @@ type DriveOptions struct {
 	Kept func(ctx context.Context, txid batch.Txid) ([]*state.WriteSet, bool, error)
 }
 
-// DriveWith is Drive with other settings. It takes each entry when its batch is to begin, and keeps it until that has committed. It
-// also returns the first batch below o.From that didn't come out as recorded.
+// DriveWith is Drive with options. It takes each entry when its batch begins, and keeps it until that has committed. It
+// also returns the first difference below o.From.
 func (x *Executor) DriveWith(ctx context.Context, entries iter.Seq2[txstate.Entry, error], o DriveOptions) (before *verify.Difference, _ error) {
 	d := &driver{x: x, o: o}
 	work, cancel := context.WithCancel(ctx)
@@ -83,7 +82,7 @@ type driver struct {
 	failed error // of a commit
 }
 
-// driven is a batch at work.
+// driven is a batch that the driver has begun.
 type driven struct {
 	b    *batch.Batch
 	e    *txstate.Entry
@@ -156,7 +155,7 @@ func (d *driver) begin(ctx context.Context, e *txstate.Entry, was uint64) error 
 	return nil
 }
 
-// redo does again what a command has done, behind all batches before.
+// redo repeats a recorded reset, after committing all batches before it.
 func (d *driver) redo(ctx context.Context, e *txstate.Entry, was uint64) error {
 	if err := d.commit(ctx); err != nil {
 		return err
@@ -168,7 +167,7 @@ func (d *driver) redo(ctx context.Context, e *txstate.Entry, was uint64) error {
 	return d.ends(diff)
 }
 
-// compare waits for the oldest batch at work, and holds it against its entry.
+// compare waits for the oldest batch in flight, and compares it with its entry.
 func (d *driver) compare(ctx context.Context) error {
 	x, r := d.x, d.flying[0]
 	if <-r.done; r.err != nil {
@@ -226,7 +225,7 @@ func (d *driver) chain(was uint64) uint64 {
 	return head.Chain
 }
 
-// ends returns a difference that ends the drive, and notes the first that doesn't.
+// ends returns a difference that ends the drive, and remembers the first one that does not.
 func (d *driver) ends(diff *verify.Difference) error {
 	if diff != nil && diff.Txid >= d.o.From {
 		return diff
@@ -235,7 +234,7 @@ func (d *driver) ends(diff *verify.Difference) error {
 	return nil
 }
 
-// crowded tells whether a batch must wait for those in flight, which hold so many raw bytes.
+// crowded reports whether the next batch must wait for those in flight, which hold raw bytes.
 func (d *driver) crowded(raw int64, next *txstate.Entry) bool {
 	cfg := &d.x.cfg
 	return cfg.MaxBytes > 0 && raw+d.weight(next) > cfg.MaxBytes || cfg.Pressed != nil && cfg.Pressed()

@@ -16,8 +16,8 @@ const (
 	headRanges  = 1 << 12
 )
 
-// checkHead compares the positions that were moved last with the ledger's newest entries: were one of them another, records would
-// be counted twice, or left out, without a trace. A replay compares them all.
+// checkHead compares the most recently moved positions with the newest ledger entries. A wrong position would silently
+// repeat or skip records. A replay compares all positions.
 func checkHead(ctx context.Context, db *pebblestate.DB, snap *txstate.Snapshot) error {
 	at := make(map[batch.Partition]*txstate.SavedPosition, len(snap.Positions))
 	for i := range snap.Positions {

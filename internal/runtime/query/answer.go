@@ -21,8 +21,8 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Answers answers the queries of a plan, each over one snapshot: what it finds there is a function of the arguments and of the
-// snapshot's txid. It may be used by many goroutines at once.
+// Answers answers the queries of a plan. An answer depends only on the arguments and on the txid of the snapshot that
+// it reads. It is safe for concurrent use.
 type Answers struct {
 	plan *plan.Plan
 
@@ -59,7 +59,7 @@ func QueryNamed(p *plan.Plan, name string) (*plan.Query, error) {
 	return nil, batch.NewError(batch.Permanent, batch.CodeConfiguration, "query", errors.New(msg), "")
 }
 
-// Answer is what a query came to at a txid.
+// Answer is the result of a query at a txid.
 type Answer struct {
 	Txid  batch.Txid
 	Query *plan.Query
@@ -137,8 +137,7 @@ func (a *Answers) tablesOf(ctx context.Context, q *plan.Query, snap *pebblestate
 	return all, nil
 }
 
-// answering is one call of a query. Its tasks run one after the other: what they have for an exchange is put into one Deltas, in
-// their order.
+// answering is one call of a query. Its tasks run one after the other, and share one Deltas for each exchange.
 type answering struct {
 	ctx     context.Context
 	q       *plan.Query
@@ -208,7 +207,7 @@ func (r *answering) take(tc *plan.TaskContext) {
 	}
 }
 
-// exchange gives the deltas of each shard to the stage behind, by key, as a batch would.
+// exchange merges the deltas of each key and passes them to the next stage, shard by shard, as a batch does.
 func (r *answering) exchange(e *plan.Exchange, in *plan.Deltas) error {
 	if in.Len() == 0 {
 		return nil

@@ -11,7 +11,7 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Difference is a batch that didn't come out as its ledger entry says.
+// Difference describes a recomputed batch that differs from its ledger entry.
 type Difference struct {
 	Txid batch.Txid
 	What string // "state <name>", "counts", …
@@ -69,7 +69,7 @@ func Entry(got, want *txstate.Entry, before uint64) *Difference {
 	return nil
 }
 
-// differentSink finds the first sink, by name, that was given something else than recorded.
+// differentSink finds the first sink, by name, whose output differs from the recorded output.
 func differentSink(want, got []txstate.SinkDigest) (name, wantText, gotText string, ok bool) {
 	text := func(s *txstate.SinkDigest) string { return fmt.Sprintf("%d records, digest %016x", s.Records, s.Chain) }
 	const nothing = "no record"

@@ -17,14 +17,14 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// feed is what one part hands to an exchange.
+// feed is the deltas that one task has for an exchange.
 type feed struct {
 	part   batch.Partition
 	ranged int // index in the batch's ranges, -1 for a part of a later stage
 	deltas *plan.Deltas
 }
 
-// feeds lists the parts that feed an exchange: ranges, then the shards of the stages before it.
+// feeds lists the tasks that feed an exchange: those of the ranges, then those of earlier stages.
 func feeds(res *compute.Result, exchange int) (all []feed) {
 	for i, t := range res.Tasks {
 		if i >= len(res.Job.Ranges) {
@@ -37,7 +37,8 @@ func feeds(res *compute.Result, exchange int) (all []feed) {
 	return all
 }
 
-// fed compares what comes to an exchange, part by part: a key's deltas merged, as their number is no result.
+// fed compares the input of an exchange, task by task. It merges the deltas of each key first, because their number may
+// vary.
 func (c *comparison) fed(i int, e *plan.Exchange) *finding {
 	second := map[batch.Partition]map[string][]byte{}
 	left := map[batch.Partition]feed{}
@@ -61,7 +62,7 @@ func (c *comparison) fed(i int, e *plan.Exchange) *finding {
 	return nil
 }
 
-// merged holds, by key, what one part has for an exchange.
+// merged returns the merged delta of each key that one task has for an exchange.
 func merged(e *plan.Exchange, d *plan.Deltas) map[string][]byte {
 	all := map[string][]byte{}
 	for _, x := range d.InOrder() {
@@ -164,7 +165,7 @@ func (c *comparison) state(s *state.Schema) *finding {
 	return nil
 }
 
-// persisted finds the part whose rows for a persist differ; if none does, it is the update function that isn't pure.
+// persisted finds the task whose rows for a persist differ. If none does, the update function is not deterministic.
 func (c *comparison) persisted(i int, d *finding) {
 	d.step = "persist " + c.plan.Persists[i].Name
 	for k, t := range c.first.Tasks {

@@ -13,7 +13,7 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// KeyDifference is one key that a batch wrote otherwise than it was recorded.
+// KeyDifference is one key for which a batch's write differs from the recorded one.
 type KeyDifference struct {
 	State     string
 	Key       []byte
@@ -84,7 +84,8 @@ func alignForms(p *plan.Plan, recorded []*state.WriteSet, res *compute.Result) {
 	}
 }
 
-// differentWrites lists the first keys, by state and key, that two lists of write sets, each by state, don't agree on.
+// differentWrites lists the first keys on which two lists of write sets differ. The lists and the result are sorted by
+// state.
 func differentWrites(want, got []*state.WriteSet) []KeyDifference {
 	var all []KeyDifference
 	for len(want)+len(got) > 0 && len(all) < keyDifferences {
@@ -100,7 +101,7 @@ func differentWrites(want, got []*state.WriteSet) []KeyDifference {
 	return all[:min(len(all), keyDifferences)]
 }
 
-// differentSets does so for one state; nil is no write.
+// differentSets is differentWrites for one state. A nil set has no writes.
 func differentSets(want, got *state.WriteSet) []KeyDifference {
 	none := &state.WriteSet{}
 	if want == nil {
@@ -163,7 +164,7 @@ func differentRuns(name string, want, got []state.Write) []KeyDifference {
 	return slices.Clip(all)
 }
 
-// reach lists the partitions with a delta for a key of a state that they feed without a stage between.
+// reach lists the source partitions that have a delta for a key, if they feed its state directly.
 func reach(p *plan.Plan, res *compute.Result, k *KeyDifference) []batch.Partition {
 	if k.Window {
 		return nil

@@ -12,9 +12,9 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Times is how far event time has come: a value, replaced and never changed once a batch has left it. It is a
-// function of the ledger alone: of the partitions that joined, the largest event time each range brought, and
-// the recorded idle flags and drains.
+// Times holds the event times and the watermarks that a batch leaves, and is immutable from then on. It depends on the
+// ledger alone: the partitions that joined, the largest event time of each range, and the recorded idle partitions and
+// drains.
 type Times struct {
 	// Parts holds the largest event time of every joined partition of a timed source.
 	Parts map[batch.Partition]int64
@@ -25,6 +25,7 @@ type Times struct {
 	absent []txstate.Watermark
 }
 
+// New returns the times before the first batch.
 func New(p *plan.Plan) *Times {
 	t := &Times{Parts: map[batch.Partition]int64{}, Marks: make([]int64, len(p.Sources))}
 	for i := range t.Marks {
@@ -33,11 +34,11 @@ func New(p *plan.Plan) *Times {
 	return t
 }
 
-// Next returns what batch b leaves, whose ranges brought the event times of seen (same order as b.Ranges). A
-// source's watermark is the least, over its partitions that are not idle, of the largest event time seen less
-// the lateness; it never falls. A partition that joined and has shown no time yet holds it where it is. Once all are idle it is the
-// largest time of all: as it would be if they had become idle one after the other, the last to speak last. Such a source is idle
-// itself: see follow.
+// Next returns the times that batch b leaves. seen holds the largest event time of each of its ranges.
+//
+// A source's watermark is the least of the largest event times of its partitions that are not idle, minus the lateness.
+// It never falls, and stays where it is while a partition has shown no time. If all partitions are idle, the largest
+// time of all counts, and the source is idle too: see Follow.
 func (t *Times) Next(p *plan.Plan, b *batch.Batch, seen []int64) *Times {
 	timed := map[string]int{}
 	for i, s := range p.Sources {
@@ -102,9 +103,9 @@ func (t *Times) Next(p *plan.Plan, b *batch.Batch, seen []int64) *Times {
 	return n
 }
 
-// Follow raises the watermarks of idle sources until they hold back no state that goes by several: to the least of its sources
-// that aren't idle, or to the largest if all are. Leaving them out of the state's minimum instead would let that fall when they
-// wake up, and let it overtake the windows that feed it.
+// Follow raises the watermarks of idle sources so that they do not hold back a state with several sources: to the least
+// watermark of those that are not idle, or to the largest if all are. Leaving them out of the state's minimum instead
+// would let it fall when they resume, and let it overtake the windows that feed the state.
 func (t *Times) Follow(p *plan.Plan, idle []bool) {
 	for raised := slices.Contains(idle, true); raised; {
 		raised = false
@@ -136,7 +137,7 @@ func (t *Times) PartTime(p batch.Partition) int64 {
 	return txstate.NoTime
 }
 
-// Most is the largest event time that a partition of a source has shown; false if none takes part.
+// Most returns the largest event time of a source. ok is false if none of its partitions has joined.
 func (t *Times) Most(source string) (most int64, ok bool) {
 	for q, et := range t.Parts { // order: a maximum
 		if q.Source == source && (!ok || et > most) {
@@ -158,7 +159,7 @@ func (t *Times) Take(p *plan.Plan, left []txstate.Watermark) {
 	}
 }
 
-// Watermarks lists, by source, what there is.
+// Watermarks lists the watermarks for a ledger entry, by source.
 func (t *Times) Watermarks(p *plan.Plan) []txstate.Watermark {
 	all := slices.Clone(t.absent)
 	for i, s := range p.Sources {
