@@ -119,7 +119,7 @@ func (c *Call) AsOf(ctx context.Context, t *Target, at Moment, w server.RowWrite
 	return t.asOf(ctx, at, func(h *history, snap *pebblestate.Snapshot) error { return c.offline(ctx, h.db, snap, w) })
 }
 
-func (c *Call) offline(ctx context.Context, db *pebblestate.DB, snap *pebblestate.Snapshot, w server.RowWriter) error {
+func (c *Call) offline(ctx context.Context, db ledgerReader, snap *pebblestate.Snapshot, w server.RowWriter) error {
 	if least := c.request.AtLeast; snap.Txid() < least {
 		return fmt.Errorf("the pipeline isn't running, and its store ends at txid %d, before %d", snap.Txid(), least)
 	}

@@ -164,7 +164,7 @@ func (h *history) txidAt(ctx context.Context, at time.Time) (batch.Txid, error) 
 }
 
 // inHistory reports whether the ledger of db contains the txid and digest chain of a savepoint.
-func inHistory(ctx context.Context, db *pebblestate.DB, info *savepoint.Info) (bool, error) {
+func inHistory(ctx context.Context, db ledgerReader, info *savepoint.Info) (bool, error) {
 	if info.Txid == 0 {
 		return false, nil
 	}
@@ -175,7 +175,7 @@ func inHistory(ctx context.Context, db *pebblestate.DB, info *savepoint.Info) (b
 }
 
 // restoreOurs restores a savepoint to dir if it belongs to the history of db and is intact. It reports whether it did.
-func restoreOurs(ctx context.Context, db *pebblestate.DB, place savepoint.Place, info *savepoint.Info, dir string) (bool, error) {
+func restoreOurs(ctx context.Context, db ledgerReader, place savepoint.Place, info *savepoint.Info, dir string) (bool, error) {
 	if ours, err := inHistory(ctx, db, info); !ours {
 		return false, err
 	}

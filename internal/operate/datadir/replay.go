@@ -138,7 +138,7 @@ func (t *Target) verify(ctx context.Context, o replay.Options, progress Progress
 
 // restoreOldest restores the oldest savepoint of db's history with a txid in [from, to] to dir. It returns nil if there
 // is none.
-func (t *Target) restoreOldest(ctx context.Context, db *pebblestate.DB, from, to batch.Txid, dir string) (*savepoint.Info, error) {
+func (t *Target) restoreOldest(ctx context.Context, db ledgerReader, from, to batch.Txid, dir string) (*savepoint.Info, error) {
 	place, err := t.Savepoints(ctx, "")
 	if err != nil {
 		t.notef("savepoints can't be used: %v", err)

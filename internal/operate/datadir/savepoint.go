@@ -96,7 +96,7 @@ func OnlyCopy(ctx context.Context, t *Target, place savepoint.Place, name string
 
 // hasPassed reports whether a savepoint is in the history of db. If the ledger has been trimmed beyond the savepoint's
 // txid, the store's identity decides.
-func hasPassed(ctx context.Context, db *pebblestate.DB, info *savepoint.Info) bool {
+func hasPassed(ctx context.Context, db ledgerReader, info *savepoint.Info) bool {
 	if first, _ := db.Ledger(); info.Txid < first {
 		id, err := db.Identity(ctx)
 		return err == nil && id == info.Identity

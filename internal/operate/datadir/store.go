@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/savepoint"
 	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/txstate"
 )
 
 func errNoData(dir string) error {
@@ -55,8 +56,20 @@ func openOffline(ctx context.Context, dir string) (*pebblestate.DB, error) {
 	return db, err
 }
 
+// rowReader is the part of a pebblestate.DB that reads rows.
+type rowReader interface {
+	Snapshot() (*pebblestate.Snapshot, error)
+}
+
+// ledgerReader is the part of a pebblestate.DB that identifies a store and reads its history.
+type ledgerReader interface {
+	Identity(ctx context.Context) (string, error)
+	Ledger() (first, last batch.Txid)
+	Store() txstate.Store
+}
+
 // withSnapshot calls f with a snapshot of db.
-func withSnapshot(db *pebblestate.DB, f func(*pebblestate.Snapshot) error) error {
+func withSnapshot(db rowReader, f func(*pebblestate.Snapshot) error) error {
 	snap, err := db.Snapshot()
 	if err != nil {
 		return err

@@ -213,8 +213,13 @@ func (in *Input) once(ctx context.Context, build Build, fs vfs.FS, c Circumstanc
 	return o, err
 }
 
+// ledgerReader is the part of a pebblestate.DB that holds the ledger.
+type ledgerReader interface {
+	Store() txstate.Store
+}
+
 // Entries lists a store's ledger.
-func Entries(ctx context.Context, db *pebblestate.DB) ([]txstate.Entry, error) {
+func Entries(ctx context.Context, db ledgerReader) ([]txstate.Entry, error) {
 	var all []txstate.Entry
 	for e, err := range db.Store().Entries(ctx, 1, 0) {
 		if err != nil {

@@ -62,7 +62,7 @@ func (in *Input) OnSlots(
 	return placementDiff(ctx, pl, want, stores)
 }
 
-func ledgerDiff(ctx context.Context, want, got *pebblestate.DB) (string, error) {
+func ledgerDiff(ctx context.Context, want, got ledgerReader) (string, error) {
 	wanted, err := Entries(ctx, want)
 	if err != nil {
 		return "", err

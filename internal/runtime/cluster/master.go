@@ -96,7 +96,7 @@ func (m *Master) Start(ctx context.Context, epoch batch.Epoch) error {
 	return nil
 }
 
-func lastCommit(ctx context.Context, db *pebblestate.DB) (protocol.Ref, error) {
+func lastCommit(ctx context.Context, db placed) (protocol.Ref, error) {
 	snap, err := db.Store().Load(ctx)
 	if err != nil || snap.Txid == 0 {
 		return protocol.Ref{}, err

@@ -11,10 +11,18 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
 	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/txstate"
 )
 
+// placed is the part of a pebblestate.DB that records where the rows are.
+type placed interface {
+	Placement() pebblestate.Placement
+	Place(ctx context.Context, p pebblestate.Placement) error
+	Store() txstate.Store
+}
+
 // CheckPlacement returns an error unless a plan, with or without a cluster, can run on a store.
-func CheckPlacement(db *pebblestate.DB, p *plan.Plan) error {
+func CheckPlacement(db placed, p *plan.Plan) error {
 	refuse := func(cause error, remedy string) error {
 		e := batch.NewError(batch.Permanent, batch.CodeConfiguration, "cluster", cause, remedy)
 		e.Pipeline = p.Name
@@ -78,7 +86,7 @@ func (m *Master) Place(ctx context.Context, fresh bool) error {
 }
 
 // nextGeneration waits for all slots, and returns a generation that replaces whatever they hold.
-func (m *Master) nextGeneration(ctx context.Context, db *pebblestate.DB, fresh bool) (uint64, error) {
+func (m *Master) nextGeneration(ctx context.Context, db placed, fresh bool) (uint64, error) {
 	var reports []protocol.Report
 	var generation uint64
 	err := m.await(ctx, func(machine *protocol.Master) (ok bool) {
@@ -103,7 +111,7 @@ func (m *Master) nextGeneration(ctx context.Context, db *pebblestate.DB, fresh b
 }
 
 // announce makes a placement durable, then tells the slots.
-func (m *Master) announce(ctx context.Context, db *pebblestate.DB, p pebblestate.Placement) error {
+func (m *Master) announce(ctx context.Context, db placed, p pebblestate.Placement) error {
 	if err := db.Place(ctx, p); err != nil {
 		return err
 	}

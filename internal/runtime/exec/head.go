@@ -6,7 +6,6 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/remedy"
-	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -16,9 +15,15 @@ const (
 	headRanges  = 1 << 12
 )
 
+// ledgerReader is the part of a pebblestate.DB that holds the ledger.
+type ledgerReader interface {
+	Ledger() (first, last batch.Txid)
+	Store() txstate.Store
+}
+
 // checkHead compares the most recently moved positions with the newest ledger entries. A wrong position would silently
 // repeat or skip records. A replay compares all positions.
-func checkHead(ctx context.Context, db *pebblestate.DB, snap *txstate.Snapshot) error {
+func checkHead(ctx context.Context, db ledgerReader, snap *txstate.Snapshot) error {
 	at := make(map[batch.Partition]*txstate.SavedPosition, len(snap.Positions))
 	for i := range snap.Positions {
 		at[snap.Positions[i].Partition] = &snap.Positions[i]

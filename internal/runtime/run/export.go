@@ -7,14 +7,13 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
 
 // ExportRecord overwrites the record in ZooKeeper with the position of a stopped pipeline, under the pipeline's lock if
 // it has one. It returns the name of the record and the position.
 func ExportRecord(
-	ctx context.Context, p *plan.Plan, db *pebblestate.DB, env plan.Env,
+	ctx context.Context, p *plan.Plan, db identified, env plan.Env,
 ) (name string, at txstate.Point, err error) {
 	if p.Keeper == nil || p.Keeper.Record == nil {
 		return "", at, batch.NewError(batch.Permanent, batch.CodeConfiguration, "export",

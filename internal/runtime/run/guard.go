@@ -13,7 +13,6 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/remedy"
-	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -31,8 +30,14 @@ type guard struct {
 	log      hclog.Logger
 }
 
+// identified is the part of a pebblestate.DB that says which store it is and what it has committed.
+type identified interface {
+	Identity(ctx context.Context) (string, error)
+	Store() txstate.Store
+}
+
 // check returns an error if the pipeline must not start from db.
-func (g guard) check(ctx context.Context, db *pebblestate.DB) error {
+func (g guard) check(ctx context.Context, db identified) error {
 	snap, err := db.Store().Load(ctx)
 	if err != nil {
 		return err

@@ -78,7 +78,13 @@ func (r *restore) upTo(ctx context.Context, v txstate.JournalView, generation ui
 	return r.flush(ctx)
 }
 
-func copyRows(ctx context.Context, db *pebblestate.DB, put pebblestate.PutRows) error {
+// rowReader is the part of a pebblestate.DB that reads rows.
+type rowReader interface {
+	Snapshot() (*pebblestate.Snapshot, error)
+	Shards() int
+}
+
+func copyRows(ctx context.Context, db rowReader, put pebblestate.PutRows) error {
 	snap, err := db.Snapshot()
 	if err != nil {
 		return err

@@ -46,7 +46,7 @@ func (s *snapshot) unref() {
 }
 
 // add takes a snapshot of db, which must have changed since the last one.
-func (h *history) add(db *pebblestate.DB, generation uint64, now time.Time) error {
+func (h *history) add(db rowReader, generation uint64, now time.Time) error {
 	snap, err := db.Snapshot()
 	if err != nil {
 		return err

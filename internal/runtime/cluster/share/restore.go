@@ -211,7 +211,7 @@ func (r *restore) flush(ctx context.Context) error {
 	return r.db.Commit(ctx, group)
 }
 
-func positionIn(db *pebblestate.DB) (position, error) {
+func positionIn(db rowReader) (position, error) {
 	snap, err := db.Snapshot()
 	if err != nil {
 		return position{}, err

@@ -131,7 +131,7 @@ func (d dump) page(ctx context.Context, from cursor) (page, error) {
 
 // ServeSeed answers a request of Share.Seed from the master's store, which must be placed but not yet seeded.
 func ServeSeed(
-	ctx context.Context, db *pebblestate.DB, homes map[string]func([]byte) int, request []byte,
+	ctx context.Context, db rowReader, homes map[string]func([]byte) int, request []byte,
 ) ([]byte, error) {
 	q, err := decodeRequest(request)
 	if err != nil {
