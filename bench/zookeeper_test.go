@@ -14,6 +14,7 @@ import (
 	"github.com/tridentd/tridentd/connect/zookeeper"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
@@ -41,7 +42,7 @@ func BenchmarkDrainWithZooKeeper(b *testing.B) {
 				if kept {
 					pl.Keeper = plan.NewKeeper(pl.Name, tc.change(zookeeper.New(z.Addr).Chroot(z.Chroot(b, "bench"))))
 				}
-				p := engine.Wrap(pl)
+				p := engine.Wrap(released.Of(pl))
 				began, before := time.Now(), processorTime(b)
 				h, err := engine.Start(b.Context(), p, engine.Options{DataDir: dir, UntilCaughtUp: true, Fresh: true})
 				if err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/plan/released"
 	engexec "github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/spec"
@@ -224,7 +225,7 @@ func TestBatchAboveTheStoresLimit(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	pl, err := sp.Plan()
+	pl, err := released.Unwrap(sp.Plan())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,7 +3,7 @@ package engine
 import (
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter"
-	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -21,4 +21,4 @@ type JournalPlace interface {
 // PlanJournal makes a plan keep its store in a journal, whose relative paths are resolved against dir.
 //
 // Deprecated: its signature has a type that only this module can use. Use [WithLedger] with Ledger.In.
-func PlanJournal(pl *plan.Plan, in JournalPlace, dir string) error { return pl.SetJournal(in, dir) }
+func PlanJournal(pl *released.Plan, in JournalPlace, dir string) error { return pl.SetJournal(in, dir) }

@@ -15,6 +15,7 @@ import (
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/operate/rerun"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -57,7 +58,7 @@ func listWindows(w window.Windows) func(engine.Stream[string]) {
 
 func scripted(t testing.TB, p *engine.Pipeline, steps []rerun.Step) (*plan.Plan, *rerun.Input) {
 	t.Helper()
-	pl, err := p.Plan()
+	pl, err := released.Unwrap(p.Plan())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/internal/op/cdc"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/released"
 )
 
 // Pipeline is a graph of streams from sources to states and sinks. Build it in one goroutine, and do not change it once
@@ -62,7 +63,7 @@ type Pipeline struct {
 	tags
 	report report
 
-	compiled *plan.Plan
+	compiled *released.Plan
 }
 
 // sourceDef is a source under construction.
@@ -178,7 +179,7 @@ func New(name string, opts ...PipelineOption) *Pipeline {
 //
 // Deprecated: its signature has a type that only this module can use. Build a pipeline with [New], or run a
 // pipeline file with package daemon.
-func Wrap(pl *plan.Plan) *Pipeline { return &Pipeline{name: pl.Name, compiled: pl} }
+func Wrap(pl *released.Plan) *Pipeline { return &Pipeline{name: pl.Name, compiled: pl} }
 
 // Name returns the pipeline's name.
 func (p *Pipeline) Name() string { return p.name }
@@ -254,7 +255,7 @@ func (p *Pipeline) Validate() error {
 //	Lines []string  a description for people, which the command validate prints
 //	Text  string    a canonical description of everything that determines the results
 //	Sum() uint64    the hash of Text, which the ledger records
-func (p *Pipeline) Plan() (*plan.Plan, error) {
+func (p *Pipeline) Plan() (*released.Plan, error) {
 	if p.compiled != nil {
 		return p.compiled, nil
 	}
@@ -336,6 +337,6 @@ func (p *Pipeline) Plan() (*plan.Plan, error) {
 	}
 	pl.SetStepPolicies(p.stepPolicies())
 	pl.SetRejectedRetention(p.rejectedRetention)
-	p.compiled = pl
-	return pl, nil
+	p.compiled = released.Of(pl)
+	return p.compiled, nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/operate/datadir/edit"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -50,7 +51,7 @@ func Abandon(ctx context.Context, p *Pipeline, db *pebblestate.DB) error {
 
 // planOn compiles the pipeline under the semantics that a store keeps.
 func (p *Pipeline) planOn(ctx context.Context, db *pebblestate.DB) (*plan.Plan, error) {
-	pl, err := p.Plan()
+	pl, err := released.Unwrap(p.Plan())
 	if err != nil {
 		return nil, err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/embedded"
+	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/run"
@@ -43,7 +44,7 @@ type Handle struct {
 // of opening the store, and batch.CodePlanChanged if the pipeline has changed in a way that needs admin.Migrate. If
 // the store is opened late ([Handle.OpensLate]), [Handle.Wait] returns the last two kinds, as it does all other errors.
 func Start(ctx context.Context, p *Pipeline, o Options) (*Handle, error) {
-	pl, err := p.Plan()
+	pl, err := released.Unwrap(p.Plan())
 	if err != nil {
 		return nil, err
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/tridentd/tridentd/engine/enginetest"
 	"github.com/tridentd/tridentd/internal/operate/rerun"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/sink/sqlsink"
 	"github.com/tridentd/tridentd/window"
 )
@@ -159,7 +160,7 @@ func storedRows(t *testing.T, p *engine.Pipeline, state string, in []feed) (n in
 			t.Fatal(err)
 		}
 	}
-	pl, err := p.Plan()
+	pl, err := released.Unwrap(p.Plan())
 	check(err)
 	script, err := rerun.NewScript(pl, "test", nil, steps)
 	check(err)

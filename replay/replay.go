@@ -18,6 +18,7 @@ import (
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/base/scratch"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
@@ -129,7 +130,7 @@ func Verify(ctx context.Context, p *engine.Pipeline, o Options) (Report, error) 
 }
 
 func newRun(p *engine.Pipeline, o Options) (*run, error) {
-	pl, err := p.Plan()
+	pl, err := released.Unwrap(p.Plan())
 	if err != nil {
 		return nil, err
 	}

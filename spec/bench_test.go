@@ -76,7 +76,7 @@ streams:
 			if err != nil {
 				b.Fatal(err)
 			}
-			pl, err := p.Plan()
+			pl, err := p.compile()
 			if err != nil {
 				b.Fatal(err)
 			}

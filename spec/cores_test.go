@@ -130,7 +130,7 @@ type driven struct {
 func drive(t *testing.T, p *Pipeline, entries []txstate.Entry, procs, pending int) driven {
 	t.Helper()
 	ctx := t.Context()
-	pl, err := p.Plan()
+	pl, err := p.compile()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -261,7 +261,7 @@ func TestFirstBadRecordOnAnyCores(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	pl, err := p.Plan()
+	pl, err := p.compile()
 	if err != nil {
 		t.Fatal(err)
 	}

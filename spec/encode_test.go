@@ -58,7 +58,7 @@ func writeSold(t *testing.T) string {
 // encoded runs records through a pipeline's only source, for its only sink.
 func encoded(t *testing.T, p *Pipeline, docs ...string) ([]sink.Record, []plan.Rejected) {
 	t.Helper()
-	pl, err := p.Plan()
+	pl, err := p.compile()
 	if err != nil {
 		t.Fatal(err)
 	}

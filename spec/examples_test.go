@@ -28,7 +28,7 @@ const examples = "../examples"
 func drain(t *testing.T, p *Pipeline, dir string, procs int) uint64 {
 	t.Helper()
 	ctx := t.Context()
-	pl, err := p.Plan()
+	pl, err := p.compile()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -34,7 +34,7 @@ type bench struct {
 }
 
 func newBench(p *Pipeline, statics map[string]plan.StaticPart) (*bench, error) {
-	pl, err := p.Plan()
+	pl, err := p.compile()
 	if err != nil {
 		return nil, err
 	}

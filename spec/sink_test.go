@@ -211,7 +211,7 @@ sinks:
 	if err != nil {
 		t.Fatal(err)
 	}
-	pl, err := p.Plan()
+	pl, err := p.compile()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/lang/expr"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/released"
 )
 
 // Options configure how a pipeline file is read.
@@ -136,7 +137,12 @@ func (p *Pipeline) Notes() []string { return slices.Clone(p.notes) }
 
 // Plan compiles the pipeline into a new plan, which is for this module's own use. engine.Pipeline.Plan lists the
 // members that other programs may read.
-func (p *Pipeline) Plan() (*plan.Plan, error) {
+func (p *Pipeline) Plan() (*released.Plan, error) {
+	pl, err := p.compile()
+	return released.Of(pl), err
+}
+
+func (p *Pipeline) compile() (*plan.Plan, error) {
 	saves, err := p.planSavepoints()
 	if err != nil {
 		return nil, err

@@ -86,7 +86,7 @@ func (p *Pipeline) planRetraction(pl *plan.Plan) {
 		if err != nil {
 			return nil, err
 		}
-		return old.Plan()
+		return old.compile()
 	}
 }
 

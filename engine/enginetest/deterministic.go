@@ -6,6 +6,7 @@ import (
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/operate/rerun"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/released"
 )
 
 // Deterministic asserts that a pipeline always produces the same bytes. It computes each batch twice, runs on 1, 2 and
@@ -22,7 +23,7 @@ func Deterministic(t testing.TB, build func() *engine.Pipeline, in ...Input) {
 		t.Fatal(err)
 	}
 	again := func() (*plan.Plan, error) {
-		pl, err := build().Plan()
+		pl, err := released.Unwrap(build().Plan())
 		if err != nil {
 			return nil, err
 		}

@@ -27,6 +27,7 @@ import (
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/operate/rerun"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/txstate"
@@ -255,7 +256,7 @@ type world struct {
 }
 
 func newWorld(p *engine.Pipeline, in []Input) (*world, error) {
-	pl, err := p.Plan()
+	pl, err := released.Unwrap(p.Plan())
 	if err != nil {
 		return nil, err
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/operate/rerun"
+	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -44,7 +45,7 @@ const (
 )
 
 func (dir Recorded) verify(ctx context.Context, build func() *engine.Pipeline) ([]string, error) {
-	pl, err := build().Plan()
+	pl, err := released.Unwrap(build().Plan())
 	if err != nil {
 		return nil, err
 	}

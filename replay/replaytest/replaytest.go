@@ -24,6 +24,7 @@ import (
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/operate/rerun"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/replay"
 )
@@ -51,7 +52,7 @@ func Verify(t testing.TB, build func() *engine.Pipeline, in Input) {
 const Crashes = 20
 
 func verify(ctx context.Context, build func() *engine.Pipeline, in *rerun.Input, more ...rerun.Circumstances) ([]string, error) {
-	return in.Verify(ctx, func() (*plan.Plan, error) { return build().Plan() }, rerun.Options{Crashes: Crashes, More: more})
+	return in.Verify(ctx, func() (*plan.Plan, error) { return released.Unwrap(build().Plan()) }, rerun.Options{Crashes: Crashes, More: more})
 }
 
 // Ledger is the parent of a pipeline's data directory. The recorded batches are rerun and compared with the ledger and

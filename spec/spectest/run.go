@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/operate/rerun"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/spec"
@@ -31,7 +32,7 @@ type run struct {
 
 func newRun(p *spec.Pipeline, test *spec.Test) (*run, error) {
 	r := &run{p: p, test: test, tables: map[string]func(plan.Env) (emitter.Emitter, error){}, outputs: rerun.Outputs{}}
-	pl, err := p.Plan()
+	pl, err := released.Unwrap(p.Plan())
 	if err != nil {
 		return nil, err
 	}
@@ -117,7 +118,7 @@ func (r *run) newScript() (*rerun.Script, error) {
 
 // build is the pipeline's plan over the test's tables and times.
 func (r *run) build() (*plan.Plan, error) {
-	pl, err := r.p.Plan()
+	pl, err := released.Unwrap(r.p.Plan())
 	if err != nil {
 		return nil, err
 	}

@@ -15,7 +15,9 @@ import (
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
+	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/query"
+	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -51,13 +53,13 @@ const replayShare = 8
 
 // New returns the backend of a run. stop requests a shutdown. The caller closes the backend after its server.
 func New(h *engine.Handle, stop func()) *Backend {
-	pl := h.Supervisor().Plan()
+	pl := run.PlanOf(h.Supervisor())
 	target := datadir.Target{
-		Pipeline: engine.Wrap(pl), Plan: pl, Root: filepath.Dir(h.Dir()), Dir: h.Dir(), Live: ownStore{h},
+		Pipeline: engine.Wrap(released.Of(pl)), Plan: pl, Root: filepath.Dir(h.Dir()), Dir: h.Dir(), Live: ownStore{h},
 	}
 	small, replays := *pl, target
 	small.Memory = max(h.MemoryLimit()/replayShare, engine.MinMemoryLimit)
-	replays.Pipeline, replays.Plan, replays.MemoryLimit = engine.Wrap(&small), &small, small.Memory
+	replays.Pipeline, replays.Plan, replays.MemoryLimit = engine.Wrap(released.Of(&small)), &small, small.Memory
 	return &Backend{
 		h: h, target: &target, replays: &replays, queries: datadir.NewQueries(pl), stop: stop, sampler: startSampler(h),
 	}

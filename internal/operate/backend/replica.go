@@ -10,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -52,7 +53,7 @@ func readFollowed(ctx context.Context, h *engine.Handle, before *followed) *foll
 	if err != nil {
 		return nil
 	}
-	f := &followed{head: head, totals: compute.NewProfile(h.Supervisor().Plan())}
+	f := &followed{head: head, totals: compute.NewProfile(run.PlanOf(h.Supervisor()))}
 	from, counts := max(head.Txid, 1), before != nil && before.head.Txid <= head.Txid
 	if counts {
 		f.last, f.totals = before.last, cloneTotals(before.totals)
@@ -123,5 +124,5 @@ func (r *replica) profile(h *engine.Handle) compute.Profile {
 	if f := r.get(); f != nil {
 		return f.totals
 	}
-	return h.Supervisor().Profile()
+	return run.ProfileOf(h.Supervisor())
 }

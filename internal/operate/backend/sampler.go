@@ -10,6 +10,7 @@ import (
 
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -50,7 +51,7 @@ func (r reading) baseline(later reading) compute.Profile {
 func startSampler(h *engine.Handle) *sampler {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	start := reading{h.Status().Began, compute.NewProfile(h.Supervisor().Plan())}
+	start := reading{h.Status().Began, compute.NewProfile(run.PlanOf(h.Supervisor()))}
 	s := &sampler{readings: []reading{start}, stop: func() {
 		cancel()
 		running.Wait()

@@ -27,6 +27,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/platform"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
@@ -54,7 +55,7 @@ type Checkpointer interface {
 
 // NewTarget compiles p, whose data directory is in root.
 func NewTarget(p *engine.Pipeline, root string) (*Target, error) {
-	pl, err := p.Plan()
+	pl, err := released.Unwrap(p.Plan())
 	if err != nil {
 		return nil, usage.Wrap(err)
 	}

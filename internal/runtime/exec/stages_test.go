@@ -23,6 +23,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/datadir/edit"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/query"
@@ -54,7 +55,7 @@ func (w *world) stages() *engine.Pipeline {
 
 	engine.Aggregate(windows, "gaps", agg.Count[event]("n"))
 	engine.Aggregate(engine.GroupBy(lines, func(s string) string { return s[:1] }, "line"), "quiet", agg.Count[string]("n"))
-	pl, err := p.Plan()
+	pl, err := released.Unwrap(p.Plan())
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -116,7 +117,7 @@ func (w *world) stages() *engine.Pipeline {
 	}
 	pl.Persists = append([]*plan.Persist{notes}, pl.Persists...)
 	folded("read", 0, nil)
-	return engine.Wrap(pl)
+	return engine.Wrap(released.Of(pl))
 }
 
 // fold isn't commutative: another order gives another value. It is associative in that it only joins.

@@ -25,6 +25,7 @@ import (
 	"github.com/tridentd/tridentd/coordinator/runner"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -147,7 +148,7 @@ func (w *world) pipeline() *plan.Plan {
 	if p == nil {
 		p = w.everything
 	}
-	pl, err := p().Plan()
+	pl, err := released.Unwrap(p().Plan())
 	if err != nil {
 		w.t.Fatal(err)
 	}

@@ -10,8 +10,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/notice"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -134,17 +132,6 @@ func (s *Supervisor) Resume() {
 	if x := s.health.get().term.get().exec; x != nil {
 		x.Wake()
 	}
-}
-
-// Plan returns the plan that the run was started with.
-func (s *Supervisor) Plan() *plan.Plan { return s.cfg.Plan }
-
-// Profile returns the totals of the batches that the current term has committed.
-func (s *Supervisor) Profile() compute.Profile {
-	if x := s.health.get().term.get().exec; x != nil {
-		return x.Profile()
-	}
-	return compute.NewProfile(s.cfg.Plan)
 }
 
 // Done is closed when the run has ended.

@@ -9,13 +9,14 @@ import (
 	"testing"
 
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/spec"
 	"github.com/tridentd/tridentd/state"
 )
 
 // releasedPlan returns the plan with which a store of the release continues.
 func releasedPlan(r *release, p *spec.Pipeline) (*plan.Plan, error) {
-	pl, err := p.Plan()
+	pl, err := released.Unwrap(p.Plan())
 	if err != nil || r != firstRelease {
 		return pl, err
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/operate/rerun"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/test/compat/testdata/f7d0d45/programs/flights"
 	"github.com/tridentd/tridentd/internal/test/compat/testdata/f7d0d45/programs/operators"
 	"github.com/tridentd/tridentd/internal/test/compat/testdata/f7d0d45/programs/orders"
@@ -34,14 +35,14 @@ func planOf(pipeline string) (*plan.Plan, error) {
 		ownsink.Stock(&ownsink.File{Path: "stock.bolt"}), readings.Readings("out"), sessions.Sessions(), trending.Trending(),
 	} {
 		if p.Name() == pipeline {
-			return p.Plan()
+			return released.Unwrap(p.Plan())
 		}
 	}
 	p, err := spec.Load(pipeline, spec.Options{Env: func(string) (string, bool) { return "", false }})
 	if err != nil {
 		return nil, err
 	}
-	return p.Plan()
+	return released.Unwrap(p.Plan())
 }
 
 const (
@@ -72,7 +73,7 @@ func rewordedMain() {
 			os.Args[i] = pl.Name
 		}
 	}
-	daemon.Main(engine.Wrap(pl))
+	daemon.Main(engine.Wrap(released.Of(pl)))
 }
 
 type rewording struct {

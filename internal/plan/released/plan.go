@@ -1,0 +1,185 @@
+// Package released holds the plan that public signatures expose, such as that of Pipeline.Plan. Its declarations are
+// those of the releases and must not change. The engine does not run it, so the types of package plan that execute a
+// pipeline are free to change.
+//
+// A Plan describes the engine's plan and refers to it. Settings and connectors have the types of package plan, which
+// may therefore gain members but must not lose any. The functions that create tasks and operators are nil.
+package released
+
+import (
+	"reflect"
+	"time"
+
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// Plan describes a compiled pipeline. plan.Plan documents its fields and methods.
+type Plan struct {
+	Name, Text string
+	Definition *plan.Definition
+	Lines      []string
+	Report     plan.Report
+
+	Sources   []*Source
+	Exchanges []*Exchange
+	Persists  []*Persist
+	Queries   []*Query
+	Statics   []*plan.Static
+	Sinks     []*plan.Sink
+	Outside   []*plan.Outside
+
+	Steps             plan.StepPolicies
+	Dead              *plan.DeadLetters
+	RejectedRetention time.Duration
+	Batch             plan.Limits
+	Ledger            plan.Ledger
+	Memory            int64
+	Savepoints        plan.Savepoints
+	Keeper            *plan.Keeper
+	Journal           *plan.Journal
+	Cluster           *plan.Cluster
+
+	Corrections  []plan.Correction
+	Initial      func(plan.Stored) (*Plan, error)
+	Derive       func(states []string) *Plan
+	KeepsInitial bool
+
+	compiled *plan.Plan
+}
+
+// Of describes a plan. It returns nil for nil.
+func Of(compiled *plan.Plan) *Plan {
+	if compiled == nil {
+		return nil
+	}
+	p := &Plan{compiled: compiled}
+	copyFields(p, compiled)
+	p.Sources, p.Persists = describeAll[Source](compiled.Sources), describeAll[Persist](compiled.Persists)
+	p.Exchanges, p.Queries = describeExchanges(compiled.Exchanges), describeAll[Query](compiled.Queries)
+	for i, s := range compiled.Sources {
+		p.Sources[i].compiled = s
+	}
+	for i, q := range compiled.Queries {
+		p.Queries[i].Exchanges = describeExchanges(q.Exchanges)
+	}
+	return p
+}
+
+// Compiled returns the plan that runs p. It reflects changes to the fields of p and of its sources, but not changes to
+// its exchanges, persists and queries.
+func Compiled(p *Plan) *plan.Plan {
+	compiled := *p.compiled
+	copyFields(&compiled, p)
+	compiled.Sources = nil
+	for _, s := range p.Sources {
+		source := *s.compiled
+		copyFields(&source, s)
+		compiled.Sources = append(compiled.Sources, &source)
+	}
+	return &compiled
+}
+
+// Unwrap applies Compiled to the results of a method Plan.
+func Unwrap(p *Plan, err error) (*plan.Plan, error) {
+	if err != nil {
+		return nil, err
+	}
+	return Compiled(p), nil
+}
+
+// copyFields copies the exported fields that have the same name and type between two pointers to structs.
+func copyFields(dst, src any) {
+	from := reflect.ValueOf(src).Elem()
+	for field, to := range reflect.ValueOf(dst).Elem().Fields() {
+		if v := from.FieldByName(field.Name); field.IsExported() && v.IsValid() && v.Type() == field.Type {
+			to.Set(v)
+		}
+	}
+}
+
+func describe[D, S any](src *S) (d *D) {
+	if src != nil {
+		d = new(D)
+		copyFields(d, src)
+	}
+	return d
+}
+
+func describeAll[D, S any](list []*S) (all []*D) {
+	for _, src := range list {
+		all = append(all, describe[D](src))
+	}
+	return all
+}
+
+func describeExchanges(list []*plan.Exchange) []*Exchange {
+	all := describeAll[Exchange](list)
+	for i, e := range list {
+		all[i].State, all[i].Output, all[i].Index = describe[State](e.State), describe[State](e.Output), describe[State](e.Index)
+	}
+	return all
+}
+
+// edit returns the plan that runs p, and a function that makes p describe the changes to it.
+func (p *Plan) edit() (compiled *plan.Plan, done func()) {
+	compiled = Compiled(p)
+	return compiled, func() { *p = *Of(compiled) }
+}
+
+// Sum is the hash of Text.
+func (p *Plan) Sum() uint64 { return Compiled(p).Sum() }
+
+// Define is plan.Plan.Define.
+func (p *Plan) Define(schemas []state.Schema) plan.Definition { return Compiled(p).Define(schemas) }
+
+// Explain is plan.Plan.Explain.
+func (p *Plan) Explain(shards int) plan.Explanation { return Compiled(p).Explain(shards) }
+
+// NewLock is plan.Plan.NewLock.
+func (p *Plan) NewLock() func(plan.Env) (txstate.Lock, error) { return Compiled(p).NewLock() }
+
+// Written is plan.Plan.Written.
+func (p *Plan) Written(name string) *state.Schema { return p.compiled.Written(name) }
+
+// UnderInitialSemantics is plan.Plan.UnderInitialSemantics.
+func (p *Plan) UnderInitialSemantics(store plan.Stored) (*Plan, error) {
+	old, err := Compiled(p).UnderInitialSemantics(store)
+	return Of(old), err
+}
+
+// Correct is plan.Plan.Correct.
+func (p *Plan) Correct(c plan.Correction) {
+	compiled, done := p.edit()
+	defer done()
+	compiled.Correct(c)
+}
+
+// SetStepPolicies is plan.Plan.SetStepPolicies.
+func (p *Plan) SetStepPolicies(all plan.StepPolicies) {
+	compiled, done := p.edit()
+	defer done()
+	compiled.SetStepPolicies(all)
+}
+
+// SetRejectedRetention is plan.Plan.SetRejectedRetention.
+func (p *Plan) SetRejectedRetention(d time.Duration) {
+	compiled, done := p.edit()
+	defer done()
+	compiled.SetRejectedRetention(d)
+}
+
+// SetJournal is plan.Plan.SetJournal.
+func (p *Plan) SetJournal(in plan.JournalService, dir string) error {
+	compiled, done := p.edit()
+	defer done()
+	return compiled.SetJournal(in, dir)
+}
+
+// SetCluster is plan.Plan.SetCluster.
+func (p *Plan) SetCluster(s plan.ClusterSettings) error {
+	compiled, done := p.edit()
+	defer done()
+	return compiled.SetCluster(s)
+}

@@ -1,0 +1,68 @@
+package released
+
+import (
+	"reflect"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
+)
+
+func sample() *plan.Plan {
+	return &plan.Plan{
+		Name: "p", Text: "text", Definition: &plan.Definition{},
+		Sources:   []*plan.Source{{ID: "in", NewTask: func() plan.Task { return nil }}},
+		Exchanges: []*plan.Exchange{plan.Table("rows", state.Schema{Name: "rows"})},
+	}
+}
+
+func TestAPlanDescribesThePipeline(t *testing.T) {
+	compiled := sample()
+	p := Of(compiled)
+	if p.Name != "p" || p.Sum() != compiled.Sum() || p.Sources[0].ID != "in" || p.Exchanges[0].Rows().Schema.Name != "rows" {
+		t.Errorf("got %+v", p)
+	}
+}
+
+func TestChangedSettingsReachTheEngine(t *testing.T) {
+	original := sample()
+	p := Of(original)
+	p.Batch.MaxRecords, p.Sources[0].Parallel = 7, 2
+	p.SetRejectedRetention(time.Hour)
+	got := Compiled(p)
+	if got.Batch.MaxRecords != 7 || got.Sources[0].Parallel != 2 || got.RejectedRetention != time.Hour || p.Text == "text" {
+		t.Errorf("got %+v with source %+v", got, got.Sources[0])
+	}
+	if got.Sources[0].NewTask == nil || got.Exchanges[0] != original.Exchanges[0] {
+		t.Error("the plan has lost its tasks or its exchanges")
+	}
+}
+
+// Fields are copied by name and type, so one that package plan renames would silently stay empty.
+func TestEveryFieldIsFilledOrKnownToBeEmpty(t *testing.T) {
+	notCopied := []string{
+		"Plan.Sources", "Plan.Exchanges", "Plan.Persists", "Plan.Queries", "Query.Exchanges", // described in turn
+		"Exchange.State", "Exchange.Output", "Exchange.Index",
+		"Plan.Initial", "Plan.Derive", "Source.NewTask", "Exchange.Operator", "Exchange.Next", // empty
+		"Persist.Apply", "Persist.Before", "Persist.Next", "Query.NewTask",
+	}
+	for _, pair := range [][2]any{
+		{Plan{}, plan.Plan{}},
+		{Source{}, plan.Source{}},
+		{Exchange{}, plan.Exchange{}},
+		{State{}, plan.State{}},
+		{Persist{}, plan.Persist{}},
+		{Query{}, plan.Query{}},
+	} {
+		ours := reflect.TypeOf(pair[0])
+		for field := range ours.Fields() {
+			name := ours.Name() + "." + field.Name
+			theirs, _ := reflect.TypeOf(pair[1]).FieldByName(field.Name)
+			if copied := theirs.Type == field.Type; field.IsExported() && copied == slices.Contains(notCopied, name) {
+				t.Errorf("%s: copied is %t; fill it in Of and Compiled, or correct the list", name, copied)
+			}
+		}
+	}
+}

@@ -1,0 +1,40 @@
+package run
+
+import (
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/released"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// engine.Handle exposes the methods of a Supervisor, so they must not return the engine's plan. The packages of this
+// module use PlanOf and ProfileOf.
+
+// PlanOf returns the plan that a run was started with.
+func PlanOf(s *Supervisor) *plan.Plan { return s.cfg.Plan }
+
+// ProfileOf returns the totals of the batches that the current term has committed.
+func ProfileOf(s *Supervisor) compute.Profile {
+	if x := s.health.get().term.get().exec; x != nil {
+		return x.Profile()
+	}
+	return compute.NewProfile(s.cfg.Plan)
+}
+
+// Plan describes the result of PlanOf.
+func (s *Supervisor) Plan() *released.Plan { return released.Of(s.cfg.Plan) }
+
+// Profile is a compute.Profile whose plan is replaced by its description.
+type Profile struct {
+	Plan                              *released.Plan
+	Batches, Records, Bytes, Rejected int64
+	Took                              txstate.Durations
+	Stages                            []compute.StageProfile
+	Writes, Output                    map[string]int64
+}
+
+// Profile returns the result of ProfileOf.
+func (s *Supervisor) Profile() Profile {
+	p := ProfileOf(s)
+	return Profile{released.Of(p.Plan), p.Batches, p.Records, p.Bytes, p.Rejected, p.Took, p.Stages, p.Writes, p.Output}
+}
