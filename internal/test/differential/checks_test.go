@@ -6,10 +6,14 @@ import (
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 )
 
-// check is a state of both front ends, and the query that must give its rows.
-type check struct{ state, query string }
+// check is a state, and the query that must give its rows.
+type check struct {
+	state, query string
+	operator     string // the one of goOperators that it checks; empty for a state of both front ends
+}
 
 const countRows = "SELECT id, g, v, count(*) FROM %s GROUP BY id, g, v"
 
@@ -20,7 +24,8 @@ func wholeRow(r row) row      { return r }
 func rowOf(c counted) row     { return c.Key }
 func timesOf(c counted) int64 { return c.Value }
 
-// addChecks checks the rows of each relation. The last one also feeds one of the operators that give no relation.
+// addChecks checks the rows of each relation. The last one also feeds one of the operators that give no relation, and
+// the Go pipeline gets one of goOperators.
 func (p *pipeline) addChecks() {
 	var rows *engine.State[row]
 	for _, in := range p.relations {
@@ -36,11 +41,19 @@ func (p *pipeline) addChecks() {
 	default:
 		p.checkUpserts(last, engine.FromState[int64](rows))
 	}
+	op := pick(p.r, goOperators...)
+	p.operator = op.name
+	op.add(p, p.items())
+}
+
+// checkRejected checks the kind and the txid of the rows that the step picky has rejected.
+func (p *pipeline) checkRejected(query string) {
+	p.checks = append(p.checks, check{compute.RejectedState, query, p.operator})
 }
 
 func (p *pipeline) check(name, from, query string, steps ...string) {
 	p.stream(name, from, steps...)
-	p.checks = append(p.checks, check{name, query})
+	p.checks = append(p.checks, check{state: name, query: query})
 }
 
 // checkFunctions covers the aggregates that are not in functions. Adding the id to the weights avoids ties.

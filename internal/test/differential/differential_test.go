@@ -15,6 +15,9 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/rerun"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/released"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/spec"
@@ -41,10 +44,16 @@ func TestEveryCommitEqualsSQL(t *testing.T) {
 		runCase(t, seed, withRows)
 	}
 	t.Log("how often each operator had results:", withRows)
-	for _, op := range operators {
-		if n >= 200 && !t.Failed() && withRows[op.name] == 0 {
-			t.Errorf("no case has results of %s", op.name)
+	require := func(operator string) {
+		if n >= 200 && !t.Failed() && withRows[operator] == 0 {
+			t.Errorf("no case has results of %s", operator)
 		}
+	}
+	for _, op := range operators {
+		require(op.name)
+	}
+	for _, op := range goOperators {
+		require(op.name)
 	}
 }
 
@@ -66,9 +75,12 @@ func runCase(t *testing.T, seed uint64, withRows map[string]int) {
 		}
 	}()
 	in = p.input(t)
-	for i, rel := range p.relations {
-		if slices.ContainsFunc(in.want, func(checks [][]string) bool { return len(checks[i]) > 0 }) {
-			withRows[rel.operator]++
+	for i, c := range p.checks {
+		if i < len(p.relations) {
+			c.operator = p.relations[i].operator
+		}
+		if c.operator != "" && slices.ContainsFunc(in.want, func(checks [][]string) bool { return len(checks[i]) > 0 }) {
+			withRows[c.operator]++
 		}
 	}
 	parsed, err := spec.Parse("generated.yaml", []byte(p.yaml()), spec.Options{})
@@ -89,11 +101,11 @@ func runCase(t *testing.T, seed uint64, withRows map[string]int) {
 
 type frontEnd struct {
 	name    string
-	compile func() (*plan.Plan, error)
+	compile func() (*released.Plan, error)
 }
 
 func (f frontEnd) plan() (*plan.Plan, error) {
-	pl, err := f.compile()
+	pl, err := released.Unwrap(f.compile())
 	if err == nil && len(pl.Statics) > 0 {
 		pl.Statics[0].Open = rerun.OpenTable(staticTable, nil, staticRecords())
 	}
@@ -113,12 +125,18 @@ func (f frontEnd) run(t *testing.T, p *pipeline, in *input) *rerun.Input {
 	crash := vfs.CrashCloneCfg{UnsyncedDataPercent: pick(p.r, 0, 50), RNG: rand.New(rand.NewPCG(p.r.Uint64(), 0))}
 	beforeCrash := min(int(crashAt)+c.Pending-1, len(in.steps))
 	slots := pick(p.r, 0, 0, 2, 3)
+	if len(pl.Persists) > 0 { // a cluster cannot run them
+		slots = 0
+	}
 	for _, batches := range []int{beforeCrash, len(in.steps)} {
 		db := must(pebblestate.Open(t.Context(), pebblestate.Options{
 			Dir: "data", FS: disk, Pipeline: pl.Name, Shards: 3, CreateIfMissing: true,
 		}))
 		c.OnCommit = func(e *txstate.Entry) {
 			for i, check := range p.checks {
+				if check.operator != "" && f.name != "Go" {
+					continue
+				}
 				got, want := stateRows(t, db, check.state), in.want[e.Txid-1][i]
 				if !slices.Equal(got, want) && !t.Failed() {
 					t.Errorf("%s, txid %d, state %s:\n got %q\nwant %q", f.name, e.Txid, check.state, got, want)
@@ -161,6 +179,9 @@ func text(row []any) string {
 func stateRows(t *testing.T, db *pebblestate.DB, name string) (all []string) {
 	snap := must(db.Snapshot())
 	defer snap.Close()
+	if name == compute.RejectedState {
+		return rejectedRows(t, snap)
+	}
 	for stored, err := range snap.Scan(t.Context(), name, nil, nil) {
 		var values []value.Value
 		for key := must(stored.Key, err); len(key) > 0; {
@@ -180,6 +201,19 @@ func stateRows(t *testing.T, db *pebblestate.DB, name string) (all []string) {
 			}
 		}
 		all = append(all, text(row))
+	}
+	slices.Sort(all)
+	return all
+}
+
+// rejectedRows returns the kind and the txid of the rows that the step picky has rejected.
+func rejectedRows(t *testing.T, snap *pebblestate.Snapshot) (all []string) {
+	schema := compute.RejectedSchema()
+	for stored, err := range snap.Scan(t.Context(), schema.Name, nil, nil) {
+		row := must(query.Decode(nil, schema, must(stored.Key, err), stored.Value))[len(schema.Key):]
+		if kind, step, txid := row[0].Str(), row[1].Str(), row[3].Int(); step == picky {
+			all = append(all, text([]any{kind, txid}))
+		}
 	}
 	slices.Sort(all)
 	return all
