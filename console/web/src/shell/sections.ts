@@ -1,21 +1,14 @@
 import type { ComponentType } from "preact";
-import type { Status } from "../api/schema";
-import type { Route } from "../lib/route";
 import type { IconName } from "../ui/Icon";
 import { Explain } from "../views/Explain";
 import { Ledger } from "../views/Ledger";
 import { Offsets } from "../views/Offsets";
 import { Overview } from "../views/Overview";
 import { Pipeline } from "../views/Pipeline";
+import type { ViewProps } from "../views/props";
 import { Recovery } from "../views/Recovery";
 import { Rejected } from "../views/Rejected";
 import { States } from "../views/States";
-
-export interface ViewProps {
-  /** Its path starts after the section's name. */
-  route: Route;
-  status: Status;
-}
 
 /** The sections in the order of the navigation. The id is the first part of the route, and names the icon. */
 export const sections: { id: IconName; name: string; View: ComponentType<ViewProps> }[] = [

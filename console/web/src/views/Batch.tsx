@@ -4,12 +4,12 @@ import type { LedgerEntry, Records } from "../api/schema";
 import { bytes, dateTime, duration, integer, partitionName, plural, preciseTime } from "../lib/format";
 import { totalSeconds } from "../lib/health";
 import { href, navigate } from "../lib/route";
-import type { ViewProps } from "../shell/sections";
 import { Button, Pager, Select } from "../ui/controls";
 import { PayloadText, PhaseBar, PhaseLegend, recordsHref, Time } from "../ui/data";
 import { Empty, Loaded, Notice } from "../ui/feedback";
 import { Card, Facts, Page, Stat, Stats, Tabs } from "../ui/layout";
 import { Table } from "../ui/Table";
+import type { ViewProps } from "./props";
 
 const RECORDS_PER_PAGE = 50;
 

@@ -6,13 +6,13 @@ import { epochSeconds, integer, plural, precise, preciseTime } from "../lib/form
 import { href, navigate } from "../lib/route";
 import { keyText } from "../lib/selection";
 import { isNumeric, valueNumber, valueText } from "../lib/value";
-import type { ViewProps } from "../shell/sections";
 import { Chart } from "../ui/Chart";
 import { Button, Field, Form, Select } from "../ui/controls";
 import { Cell, Change, heading, Ranges, TxidLink } from "../ui/data";
 import { Badge, Empty, Loaded, Notice } from "../ui/feedback";
 import { Card, Page, Stat, Stats } from "../ui/layout";
 import { Table } from "../ui/Table";
+import type { ViewProps } from "./props";
 import { isInternal } from "./States";
 
 type RowChange = Explanation["changes"][number];

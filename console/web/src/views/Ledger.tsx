@@ -6,7 +6,6 @@ import type { Batches } from "../api/schema";
 import { bytes, dateTime, duration, integer, plural, preciseTime, utcTime } from "../lib/format";
 import { totalSeconds } from "../lib/health";
 import { href, navigate } from "../lib/route";
-import type { ViewProps } from "../shell/sections";
 import { Button, Field, Form, Pager, Segments } from "../ui/controls";
 import { PhaseBar, PhaseLegend, recordsHref, TxidLink } from "../ui/data";
 import { Badge, Empty, Failure, Loaded } from "../ui/feedback";
@@ -14,6 +13,7 @@ import { Card, Page } from "../ui/layout";
 import { useKept } from "../ui/paging";
 import { Table } from "../ui/Table";
 import { Batch } from "./Batch";
+import type { ViewProps } from "./props";
 
 type Summary = Batches["batches"][number];
 

@@ -17,7 +17,6 @@ import {
 import { type Health, PHASES, totalSeconds } from "../lib/health";
 import { href } from "../lib/route";
 import { useStore } from "../lib/store";
-import type { ViewProps } from "../shell/sections";
 import { Chart } from "../ui/Chart";
 import { Segments } from "../ui/controls";
 import { phaseColors, TxidLink } from "../ui/data";
@@ -25,6 +24,7 @@ import { Badge, Empty, Notice } from "../ui/feedback";
 import { Card, Facts, Page, Stat, Stats } from "../ui/layout";
 import { Table } from "../ui/Table";
 import { Cluster } from "./Cluster";
+import type { ViewProps } from "./props";
 
 const SPANS = [
   ["60", "1 min"],

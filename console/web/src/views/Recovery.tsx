@@ -4,12 +4,12 @@ import { actions, api } from "../api/routes";
 import type { Status, Verification } from "../api/schema";
 import { useReadOnlyReason } from "../api/session";
 import { bytes, dateTime, duration, epochSeconds, integer, plural, sentence } from "../lib/format";
-import type { ViewProps } from "../shell/sections";
 import { Button, Field, Form, Pager } from "../ui/controls";
 import { Time, TxidLink } from "../ui/data";
 import { Badge, Empty, Failure, Loaded, Notice } from "../ui/feedback";
 import { Card, Page } from "../ui/layout";
 import { Table } from "../ui/Table";
+import type { ViewProps } from "./props";
 
 export function Recovery({ status }: ViewProps) {
   return (

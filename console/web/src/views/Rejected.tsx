@@ -3,13 +3,13 @@ import { api } from "../api/routes";
 import type { RejectedRow, Status } from "../api/schema";
 import { integer, partitionName, plural, sentence } from "../lib/format";
 import { href, navigate } from "../lib/route";
-import type { ViewProps } from "../shell/sections";
 import { Button, Pager, Segments } from "../ui/controls";
 import { PayloadText, recordsHref, TxidLink } from "../ui/data";
 import { Badge, Empty, Loaded } from "../ui/feedback";
 import { Card, Page, Tabs } from "../ui/layout";
 import { useCursor, useKept } from "../ui/paging";
 import { Table } from "../ui/Table";
+import type { ViewProps } from "./props";
 
 const PAGE_SIZE = 50;
 const KINDS = [

@@ -10,7 +10,7 @@ import { Cell, Change, heading, TxidLink } from "../ui/data";
 import { Badge, Empty, Loaded, type Tone } from "../ui/feedback";
 import { Card } from "../ui/layout";
 import { type Column, Table } from "../ui/Table";
-import type { StateProps } from "./States";
+import type { StateProps } from "./props";
 
 const MAX_ROWS = 1000;
 const tones: Record<string, Tone> = { added: "ok", changed: "info", removed: "error" };

@@ -11,7 +11,7 @@ import { Button, Field, Form, Pager, Select } from "../ui/controls";
 import { TxidLink } from "../ui/data";
 import { Empty, Loaded, Notice } from "../ui/feedback";
 import { Card } from "../ui/layout";
-import type { StateProps } from "./States";
+import type { StateProps } from "./props";
 
 const MAX_ROWS = 10_000;
 const MAX_SERIES = 8;

@@ -12,7 +12,7 @@ import { Empty, Failure, Loaded } from "../ui/feedback";
 import { Card } from "../ui/layout";
 import { useCursor, useKept } from "../ui/paging";
 import { Table } from "../ui/Table";
-import type { StateProps } from "./States";
+import type { StateProps } from "./props";
 
 const PAGE_SIZE = 50;
 const WINDOWS = [

@@ -4,21 +4,14 @@ import { api } from "../api/routes";
 import type { Columns, StateSchema } from "../api/schema";
 import { bytes, compact, duration, NONE, rate } from "../lib/format";
 import { href } from "../lib/route";
-import type { ViewProps } from "../shell/sections";
 import { Filter } from "../ui/controls";
 import { Badge, Empty, Loaded } from "../ui/feedback";
 import { Card, Page, Tabs } from "../ui/layout";
 import { Table } from "../ui/Table";
+import type { StateProps, ViewProps } from "./props";
 import { StateCompare } from "./StateCompare";
 import { isPlottable, StatePlot } from "./StatePlot";
 import { StateRows } from "./StateRows";
-
-export interface StateProps {
-  state: StateSchema;
-  params: URLSearchParams;
-  /** The last committed. */
-  txid: number;
-}
 
 export const isInternal = ({ name }: StateSchema): boolean => name.startsWith("_") || name.includes(".");
 

@@ -1,0 +1,17 @@
+import type { StateSchema, Status } from "../api/schema";
+import type { Route } from "../lib/route";
+
+/** What the view of a section receives. */
+export interface ViewProps {
+  /** Its path starts after the section's name. */
+  route: Route;
+  status: Status;
+}
+
+/** What a tab of one state receives. */
+export interface StateProps {
+  state: StateSchema;
+  params: URLSearchParams;
+  /** The last committed txid. */
+  txid: number;
+}
