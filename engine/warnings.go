@@ -19,6 +19,12 @@ func fieldsOf(dec any) plan.Fields {
 	if d, ok := dec.(interface{ ExpectedFields() []string }); ok {
 		return plan.Fields{JSON: d.ExpectedFields(), AnyCase: true}
 	}
+	if d, ok := dec.(interface {
+		ExpectedColumns() []string
+		MissingColumns(header, columns []string) map[string]string
+	}); ok {
+		return plan.Fields{Columns: d.ExpectedColumns(), Missing: d.MissingColumns}
+	}
 	return plan.Fields{}
 }
 

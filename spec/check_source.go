@@ -6,6 +6,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/format/schemacodec"
 	"github.com/tridentd/tridentd/internal/lang/bind"
 	"github.com/tridentd/tridentd/internal/lang/expr"
 	"github.com/tridentd/tridentd/internal/op/schemadecode"
@@ -67,6 +68,9 @@ func (c *typeChecker) format(d *decodeDecl, header []string) catalog.Format {
 		d.changeFormat(&f)
 	} else if s := d.schema; s != nil {
 		f.Schema = catalog.Schema{Has: s.has, NewDecoder: s.schemas().NewDecoder}
+		if s.container && s.avro == nil {
+			f.Schema.Missing = schemacodec.MissingInFile
+		}
 		for _, sf := range s.fields() {
 			f.Schema.Fields = append(f.Schema.Fields, types.Field{Name: sf.Name, Type: types.Of(sf.Type.Kind)})
 		}

@@ -30,6 +30,12 @@ type Fields struct {
 	// AnyCase is set if the decoder matches those names case-insensitively.
 	AnyCase bool
 	Hidden  []HiddenField
+
+	// Columns holds the fields that the pipeline reads from files with a schema, and takes for null if they are missing.
+	Columns []string
+	// Missing returns those of some columns that the schema in the header of a chunk lacks, each with a similar name
+	// that it has, or "". It is set if Columns is.
+	Missing func(header, columns []string) map[string]string
 }
 
 // HiddenField is a record property, which hides a field of that name in the data.

@@ -24,6 +24,8 @@ func fieldsOf(format *catalog.Format, columns rel.SourceColumns) (f plan.Fields)
 		switch {
 		case c.Origin == rel.FromValue && c.Needed() && format.Encoding == catalog.JSON:
 			f.JSON = append(f.JSON, catalog.DataName(c.Name))
+		case c.Origin == rel.FromValue && c.Needed() && format.Schema.Missing != nil:
+			f.Columns, f.Missing = append(f.Columns, catalog.DataName(c.Name)), format.Schema.Missing
 		case c.Origin == rel.FromRecord && catalog.IsProperty(c.Name) && !format.Plain():
 			if alias := catalog.DataPrefix + c.Name; !slices.Contains(columns.Names(), alias) {
 				f.Hidden = append(f.Hidden, plan.HiddenField{Name: c.Name, Alias: alias, Read: !c.Unused})

@@ -70,7 +70,9 @@ func (b *Board) Table(s *plan.Static, parts []plan.StaticPart) {
 		})
 		return
 	}
-	w := newWatch(subject, plan.Fields{JSON: s.Fields.JSON, AnyCase: s.Fields.AnyCase}, true, b.Warn)
+	fields := s.Fields
+	fields.Hidden = nil // the rows of a table have no properties
+	w := newWatch(subject, fields, true, b.Warn)
 	for i := range parts {
 		w.read(&parts[i].Chunk)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/humanize"
 	"github.com/tridentd/tridentd/internal/base/names"
+	"github.com/tridentd/tridentd/internal/base/safetext"
 	"github.com/tridentd/tridentd/internal/format/schemaid"
 	"github.com/tridentd/tridentd/internal/plan"
 )
@@ -32,6 +33,7 @@ type watch struct {
 	hidden  map[string]plan.HiddenField
 	bounded bool
 	anyCase bool
+	missing func(header, columns []string) map[string]string // nil for JSON
 	warn    func(plan.Warning)
 	done    atomic.Bool
 
@@ -41,11 +43,14 @@ type watch struct {
 	records int64
 	first   []byte // the first object, whose names a warning suggests
 	timer   *time.Timer
+
+	header  []string          // the schema that was checked last
+	similar map[string]string // by unseen field, the name that it suggests
 }
 
 func newWatch(subject string, f plan.Fields, bounded bool, warn func(plan.Warning)) *watch {
 	w := &watch{subject: subject, hidden: map[string]plan.HiddenField{}, bounded: bounded, anyCase: f.AnyCase, warn: warn}
-	w.unseen = slices.Clone(f.JSON)
+	w.unseen, w.missing = slices.Concat(f.JSON, f.Columns), f.Missing
 	for _, h := range f.Hidden {
 		w.hidden[h.Name] = h
 	}
@@ -61,6 +66,30 @@ func (w *watch) read(c *batch.Chunk) {
 	if !w.begun {
 		w.begin(c)
 	}
+	if w.missing != nil {
+		w.readSchema(c)
+	} else {
+		w.readJSON(c)
+	}
+	if len(w.unseen) == 0 || w.records >= maxWatched {
+		w.report()
+	}
+}
+
+// readSchema looks for the unseen fields in the schema of a chunk's file.
+func (w *watch) readSchema(c *batch.Chunk) {
+	if w.records += int64(len(c.Records)); slices.Equal(w.header, c.Fields) {
+		return
+	}
+	w.header, w.similar = slices.Clone(c.Fields), w.missing(c.Fields, w.unseen)
+	w.unseen = slices.DeleteFunc(w.unseen, func(path string) bool {
+		_, missing := w.similar[path]
+		return !missing
+	})
+}
+
+// readJSON looks for the unseen fields in the records of a chunk.
+func (w *watch) readJSON(c *batch.Chunk) {
 	for i := 0; i < len(c.Records) && len(w.unseen) > 0 && w.records < maxWatched; i++ {
 		if doc := objectIn(c.Records[i].Value); doc != nil {
 			if w.records++; w.first == nil {
@@ -76,9 +105,6 @@ func (w *watch) read(c *batch.Chunk) {
 				return mayHave(doc, path) && has(doc, path)
 			})
 		}
-	}
-	if len(w.unseen) == 0 || w.records == maxWatched {
-		w.report()
 	}
 }
 
@@ -118,6 +144,8 @@ func (w *watch) report() {
 		remedy := "check its spelling, unless the field is optional"
 		if near, ok := similar(w.first, path); ok {
 			remedy = "did you mean " + near + "?"
+		} else if near := w.similar[path]; near != "" {
+			remedy = "did you mean " + safetext.EscapeLine(near) + "?"
 		}
 		w.warn(plan.Warning{
 			Subject: w.subject + ", field " + path,
@@ -125,7 +153,7 @@ func (w *watch) report() {
 			Remedy:  remedy,
 		})
 	}
-	w.unseen, w.first = nil, nil
+	w.unseen, w.first, w.header, w.similar = nil, nil, nil, nil
 }
 
 // objectIn returns the JSON object that a value seems to be, after any schema registry prefix; otherwise nil.

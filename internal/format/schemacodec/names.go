@@ -1,0 +1,83 @@
+package schemacodec
+
+import (
+	"cmp"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/base/names"
+)
+
+// Members lists the names of a record's own fields, including the maps and records that Fields leaves out.
+func (s *AvroSchema) Members() []string { return s.root.optional().fieldNames() }
+
+// Members lists the names of the message's own fields, including the maps and messages that Fields leaves out.
+func (m *ProtoMessage) Members() []string {
+	all := make([]string, m.desc.Fields().Len())
+	for i := range all {
+		all[i] = string(m.desc.Fields().Get(i).Name())
+	}
+	return all
+}
+
+func (t *avroType) fieldNames() []string {
+	all := make([]string, len(t.fields))
+	for i, f := range t.fields {
+		all[i] = f.name
+	}
+	return all
+}
+
+// MissingInFile returns the paths that the schema in the header of a container file lacks, each with a similar path
+// that it has, or "". It returns nil for a header that is not a schema, which the decoder reports.
+func MissingInFile(header, paths []string) map[string]string {
+	if len(header) != 1 {
+		return nil
+	}
+	s, err := ParseAvroWriter(header[0])
+	if err != nil {
+		return nil
+	}
+	missing := map[string]string{}
+	for _, path := range paths {
+		if !s.Has(path) && s.root.field(path) < 0 { // the name of a Parquet column may contain dots
+			missing[path] = s.root.similar(path)
+		}
+	}
+	return missing
+}
+
+// similar returns a path in t that differs a little from one that t lacks, or "".
+func (t *avroType) similar(path string) string {
+	t = t.optional()
+	first, rest, nested := strings.Cut(path, ".")
+	if i := t.field(first); nested && i >= 0 {
+		if near := t.fields[i].typ.similar(rest); near != "" {
+			return first + "." + near
+		}
+		return ""
+	}
+	if near, ok := names.Nearest(first, t.fieldNames()); ok {
+		return near
+	}
+	return ""
+}
+
+// AvroNames returns the names of the Avro fields that the library decodes into a struct. It leaves out those of
+// embedded and inline structs, and returns nil for another type.
+func AvroNames(t reflect.Type) (all []string) {
+	if t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	if t.Kind() != reflect.Struct {
+		return nil
+	}
+	for f := range t.Fields() {
+		tag := strings.Split(f.Tag.Get("avro"), ",")
+		if f.IsExported() && (!f.Anonymous || tag[0] != "") && tag[0] != "-" && !slices.Contains(tag[1:], "inline") {
+			all = append(all, cmp.Or(tag[0], f.Name))
+		}
+	}
+	return all
+}
