@@ -329,7 +329,8 @@ func TestCSVHeader(t *testing.T) {
 	}{
 		{nil, "decode: the source has no columns (use a source with a header line for CSV, or another decoder)"},
 		{[]string{"skv", "count"}, "decode: the header line has no column sku: skv,count (did you mean skv? Set it with a trident tag)"},
-		{[]string{"count"}, "decode: the header line has no column sku: count (add the column, or rename the field with a trident tag)"},
+		{[]string{"count"}, "decode: the header line has no column sku: count (add the column, or rename the field with a trident tag; " +
+			"for a file without a header line, use WithColumns)"},
 		{[]string{"sku", "count", "sku"}, "decode: the header line has the column sku twice (name each column once)"},
 	} {
 		err := codec.CSV[Item]().New().Begin(c.columns)

@@ -13,11 +13,11 @@ import (
 	"github.com/tridentd/tridentd/internal/format/csvscan"
 )
 
-// CSV reads records of CSV text with a header line into the struct T, by the columns' names. A name that the header
-// line lacks matches a column that differs only in case or spacing. A cell whose text is one of nulls, quoted or not,
-// is null, and so is an empty cell for a number, a bool or a time. Those may have spaces around them, and numbers may
-// have thousands separators and a decimal comma. A record with more or fewer fields than the header line is a bad
-// record.
+// CSV reads records of CSV text into the struct T, by the columns' names. A name that the header line lacks matches a
+// column that differs only in case or spacing, and a column without a name is column_N, counted from 1. A cell whose
+// text is one of nulls, quoted or not, is null, and so is an empty cell for a number, a bool or a time. Those may have
+// spaces around them, and numbers may have thousands separators and a decimal comma. A record with more or fewer fields
+// than the header line is a bad record.
 func CSV[T any](nulls ...string) Decoder[T] {
 	d := &csvDecoder[T]{nulls: slices.Clone(nulls)}
 	slices.Sort(d.nulls)
@@ -112,7 +112,7 @@ func (d *csvDecode[T]) Begin(columns []string) error {
 	for _, name := range d.str.names {
 		i := header.Find(name)
 		if i == csvscan.Missing {
-			remedy := "add the column, or rename the field with a trident tag"
+			remedy := "add the column, or rename the field with a trident tag; for a file without a header line, use WithColumns"
 			if near, ok := names.Nearest(name, columns); ok {
 				remedy = fmt.Sprintf("did you mean %s? Set it with a trident tag", near)
 			}
@@ -137,11 +137,11 @@ func (d *csvDecode[T]) Decode(r *batch.Record, into *T) error {
 	}
 	dialect := csvscan.DialectOf(r)
 	var err error
-	if d.fields, d.scratch, err = dialect.Split(r.Value, d.fields[:0], d.scratch[:0]); err != nil {
-		return err
+	if d.fields, d.scratch, err = dialect.Split(r.Value, d.fields[:0], d.scratch[:0]); err == nil {
+		err = csvscan.Count(d.fields, d.columns)
 	}
-	if err := csvscan.Count(d.fields, d.columns); err != nil {
-		return err
+	if err != nil {
+		return dialect.RecordError(r.Value, err)
 	}
 	v := reflect.ValueOf(into).Elem()
 	for i := range d.str.fields {

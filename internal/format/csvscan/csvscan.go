@@ -10,6 +10,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"slices"
 )
 
 // Dialect says how a file writes its fields. The zero value is RFC 4180.
@@ -17,6 +18,28 @@ type Dialect struct {
 	Separator byte // 0: the comma
 	Decimal   byte // the decimal mark, '.' or ','; 0 if it is not known
 	Trim      bool // spaces around a field are not part of it
+	Quotes    Quotes
+	Backslash bool // a backslash escapes a following quote, separator, CR, LF or backslash
+}
+
+// Quotes says where a record may have quotes. Its values are part of the DialectHeader.
+type Quotes uint8
+
+// The rules for quotes.
+const (
+	StrictQuotes Quotes = iota // only around a field, and doubled within such a field
+	BareQuotes                 // also as text in a field that does not start with one
+	NoQuotes                   // only as text
+)
+
+var quotesNames = []string{"strict", "bare", "none"}
+
+func (q Quotes) String() string { return quotesNames[q] }
+
+// QuotesNamed is the inverse of Quotes.String.
+func QuotesNamed(name string) (Quotes, bool) {
+	i := slices.Index(quotesNames, name)
+	return Quotes(max(i, 0)), i >= 0
 }
 
 // DialectHeader is the key of the record header that carries a Dialect from the source to the decoder. Records of the
@@ -24,22 +47,33 @@ type Dialect struct {
 const DialectHeader = "csv-dialect"
 
 // Encode returns the value of DialectHeader: the separator, the decimal mark or '?', and 't' for Trim or '-'.
+// Unless both are the default, a digit for Quotes follows, and 'b' for Backslash or '-'.
 func (d Dialect) Encode() []byte {
 	trim := byte('-')
 	if d.Trim {
 		trim = 't'
 	}
-	return []byte{d.Sep(), cmp.Or(d.Decimal, '?'), trim}
+	b := []byte{d.Sep(), cmp.Or(d.Decimal, '?'), trim}
+	switch {
+	case d.Backslash:
+		return append(b, '0'+byte(d.Quotes), 'b')
+	case d.Quotes != StrictQuotes:
+		return append(b, '0'+byte(d.Quotes), '-')
+	}
+	return b
 }
 
 // DecodeDialect is the inverse of Encode. It returns the zero Dialect for a value of another form.
 func DecodeDialect(b []byte) Dialect {
-	if len(b) != 3 {
+	if len(b) != 3 && (len(b) != 5 || Quotes(b[3]-'0') > NoQuotes) {
 		return Dialect{}
 	}
 	d := Dialect{Separator: b[0], Trim: b[2] == 't'}
 	if b[1] != '?' {
 		d.Decimal = b[1]
+	}
+	if len(b) == 5 {
+		d.Quotes, d.Backslash = Quotes(b[3]-'0'), b[4] == 'b'
 	}
 	return d
 }
@@ -68,7 +102,7 @@ type Cutter struct {
 // size of 0 means that data ends before the record does. An empty line is a record with empty text.
 func (c Cutter) Cut(data []byte) (rec []byte, size int) {
 	line, lineSize := Line(data, c.CR)
-	if lineSize == 0 || bytes.IndexByte(line, '"') < 0 {
+	if lineSize == 0 || c.isSimple(line) {
 		return line, lineSize
 	}
 	switch end, broken := c.recordEnd(data, len(line)); {
@@ -83,6 +117,16 @@ func (c Cutter) Cut(data []byte) (rec []byte, size int) {
 		_, n := Line(data[end:], c.CR)
 		return rec, end + n
 	}
+}
+
+// isSimple reports whether a line has neither quotes nor escapes.
+func (d Dialect) isSimple(line []byte) bool {
+	return bytes.IndexByte(line, '"') < 0 && (!d.Backslash || bytes.IndexByte(line, '\\') < 0)
+}
+
+// opensQuote reports whether the field that starts at i is quoted.
+func (d Dialect) opensQuote(data []byte, i int) bool {
+	return i < len(data) && data[i] == '"' && d.Quotes != NoQuotes
 }
 
 // Swallows reports whether a record is not a row of the file, and has such rows after its first line. A stray quote
@@ -114,7 +158,7 @@ func (c Cutter) RowsFollow(data []byte) bool {
 
 // isRow reports whether a record is well-formed and has the fields of the header line.
 func (c Cutter) isRow(rec []byte) bool {
-	if bytes.IndexByte(rec, '"') < 0 {
+	if c.isSimple(rec) {
 		return bytes.Count(rec, []byte{c.Sep()})+1 == c.Columns
 	}
 	fields, _, err := c.Split(rec, nil, nil)
@@ -155,9 +199,9 @@ func Rest(data []byte) []byte {
 func (c Cutter) recordEnd(data []byte, firstLine int) (end int, broken bool) {
 	sep := c.Sep()
 	for i := 0; ; i++ {
-		if i = c.skipSpaces(data, i); i < len(data) && data[i] == '"' {
+		if i = c.skipSpaces(data, i); c.opensQuote(data, i) {
 			for i++; ; i += 2 {
-				n := bytes.IndexByte(data[i:], '"')
+				n := c.indexQuote(data[i:])
 				if n < 0 || i+n+1 == len(data) {
 					return -1, false // a quote at the very end may be the first of two
 				}
@@ -173,6 +217,9 @@ func (c Cutter) recordEnd(data []byte, firstLine int) (end int, broken bool) {
 		for ; i < len(data) && data[i] != sep; i++ {
 			if data[i] == '\n' || data[i] == '\r' && c.CR {
 				return i, false
+			}
+			if data[i] == '\\' && c.Backslash && i+1 < len(data) {
+				i++
 			}
 		}
 		if i == len(data) {
@@ -205,29 +252,40 @@ type Error struct {
 	Msg    string
 }
 
+const (
+	msgAfterQuote = "text between a closing quote and the separator"
+	msgBareQuote  = "a quote inside a field that doesn't begin with one"
+	msgLineFeed   = "a line feed outside quotes"
+	msgOpenQuote  = "a quote is never closed"
+	msgLastEscape = "a backslash with nothing after it"
+)
+
 func (e *Error) Error() string { return fmt.Sprintf("%s, at byte %d of the record", e.Msg, e.Offset+1) }
 
 // Split appends the fields of a record, as Cut returned it, to dst. Fields point into raw, or into scratch if they
-// hold doubled quotes. Both slices are returned for the next call. Count checks the number of fields.
+// hold doubled quotes or escapes. Both slices are returned for the next call. Count checks the number of fields.
 func (d Dialect) Split(raw []byte, dst [][]byte, scratch []byte) (fields [][]byte, newScratch []byte, err error) {
+	if d.Backslash && bytes.IndexByte(raw, '\\') >= 0 {
+		return d.splitEscaped(raw, dst, scratch)
+	}
 	sep := d.Sep()
 	for i := 0; ; i++ {
 		var field []byte
-		if i = d.skipSpaces(raw, i); i < len(raw) && raw[i] == '"' {
+		if i = d.skipSpaces(raw, i); d.opensQuote(raw, i) {
 			if field, scratch, i, err = quoted(raw, i, scratch); err != nil {
 				return dst, scratch, err
 			}
 			if i = d.skipSpaces(raw, i); i < len(raw) && raw[i] != sep {
-				return dst, scratch, &Error{Offset: i, Msg: "text between a closing quote and the separator"}
+				return dst, scratch, &Error{Offset: i, Msg: msgAfterQuote}
 			}
 		} else {
 			start := i
 			for ; i < len(raw) && raw[i] != sep; i++ {
-				if raw[i] == '"' {
-					return dst, scratch, &Error{Offset: i, Msg: "a quote inside a field that doesn't begin with one"}
+				if raw[i] == '"' && d.Quotes == StrictQuotes {
+					return dst, scratch, &Error{Offset: i, Msg: msgBareQuote}
 				}
 				if raw[i] == '\n' {
-					return dst, scratch, &Error{Offset: i, Msg: "a line feed outside quotes"}
+					return dst, scratch, &Error{Offset: i, Msg: msgLineFeed}
 				}
 			}
 			end := i
@@ -251,7 +309,7 @@ func quoted(raw []byte, i int, scratch []byte) (field, newScratch []byte, end in
 	for i = start; ; {
 		n := bytes.IndexByte(raw[i:], '"')
 		if n < 0 {
-			return nil, scratch, 0, &Error{Offset: open, Msg: "a quote is never closed"}
+			return nil, scratch, 0, &Error{Offset: open, Msg: msgOpenQuote}
 		}
 		i += n
 		if i+1 < len(raw) && raw[i+1] == '"' {

@@ -17,6 +17,15 @@ func Fold(name string) string {
 	return strings.Join(strings.FieldsFunc(name, func(r rune) bool { return r == '_' || between(r) }), "_")
 }
 
+// Name returns the name by which a pipeline refers to the column at index i. That of a column without a name, such as
+// the index that pandas writes, is column_N, counted from 1.
+func Name(written string, i int) string {
+	if strings.TrimSpace(written) == "" {
+		return "column_" + strconv.Itoa(i+1)
+	}
+	return written
+}
+
 // Results of Header.Find other than an index.
 const (
 	Missing = -1 // no column has the name
@@ -24,11 +33,11 @@ const (
 )
 
 // Header finds the columns of a header line by name.
-type Header struct{ exact, folded map[string]int }
+type Header struct{ exact, folded, unnamed map[string]int }
 
 // NewHeader indexes the names of columns.
 func NewHeader(columns []string) Header {
-	h := Header{make(map[string]int, len(columns)), make(map[string]int, len(columns))}
+	h := Header{make(map[string]int, len(columns)), make(map[string]int, len(columns)), map[string]int{}}
 	add := func(m map[string]int, name string, i int) {
 		if _, ok := m[name]; ok {
 			i = Twice
@@ -38,17 +47,23 @@ func NewHeader(columns []string) Header {
 	for i, name := range columns {
 		add(h.exact, name, i)
 		add(h.folded, Fold(name), i)
+		if positional := Name(name, i); positional != name {
+			h.unnamed[positional] = i
+		}
 	}
 	return h
 }
 
-// Find returns the index of the column with exactly that name, or else of the one whose name folds to the same. It
-// returns Missing or Twice if there is not exactly one.
+// Find returns the index of the column with exactly that name, or else of the one whose name folds to the same, or
+// else of the unnamed one with that Name. It returns Missing or Twice if there is not exactly one.
 func (h Header) Find(name string) int {
 	if i, ok := h.exact[name]; ok {
 		return i
 	}
 	if i, ok := h.folded[Fold(name)]; ok {
+		return i
+	}
+	if i, ok := h.unnamed[name]; ok {
 		return i
 	}
 	return Missing

@@ -1,6 +1,7 @@
 package csvscan
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"unicode/utf8"
@@ -16,6 +17,20 @@ func DialectOf(r *batch.Record) Dialect {
 		}
 	}
 	return Dialect{}
+}
+
+// RecordError returns an error of Split or Count about a record, with the setting that helps if there is one.
+func (d Dialect) RecordError(raw []byte, err error) error {
+	syntax, isSyntax := errors.AsType[*Error](err)
+	switch {
+	case !d.Backslash && (bytes.Contains(raw, []byte(`\"`)) || bytes.Contains(raw, []byte{'\\', d.Sep()})):
+		return batch.WithRemedy(err, "set escape: backslash in the file settings if a backslash escapes the next character")
+	case isSyntax && syntax.Msg == msgBareQuote:
+		return batch.WithRemedy(err, "set quotes: bare in the file settings if such a quote is text")
+	case isSyntax && syntax.Msg == msgAfterQuote:
+		return batch.WithRemedy(err, "correct the record, or set quotes: none in the file settings if the file never quotes fields")
+	}
+	return err
 }
 
 // FieldError returns the error for a cell that cannot be read, with the setting that helps if there is one.

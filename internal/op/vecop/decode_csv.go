@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/format/csvscan"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -24,9 +25,16 @@ type csvDecoder struct {
 	at      []int // the column of each field in the header line; negative if an optional one is missing
 	columns int
 	dropped error // the header line has columns that a sink would lose
+	unnamed []unnamedColumn
 
 	texts          [][]byte
 	scratch, clean []byte
+}
+
+// unnamedColumn is a column without a name that a sink of all fields does not write.
+type unnamedColumn struct {
+	at      int
+	warning plan.Warning // for a record that has a value in it
 }
 
 func headerError(err error, remedy string) *batch.Error {
@@ -48,13 +56,30 @@ func (d *csvDecoder) Header(columns []string) error {
 			remedy := "add the column to the file, or list it under optional_columns in the file settings"
 			if near, ok := names.Nearest(f.Name, columns); ok {
 				remedy = fmt.Sprintf("write %s if that is meant; otherwise %s", csvscan.List([]string{near}), remedy)
+			} else {
+				remedy += "; if the file has no header line, name its columns under columns"
 			}
 			return headerError(fmt.Errorf("the header line has no column %s: %s", f.Name, csvscan.List(columns)), remedy)
 		}
 		d.at = append(d.at, i)
 	}
-	d.dropped = d.droppedBySink(columns)
+	d.dropped, d.unnamed = d.droppedBySink(columns), d.unnamedColumns(columns)
 	return nil
+}
+
+// unnamedColumns returns the columns that a sink of all fields leaves out because the pipeline does not name them.
+func (d *csvDecoder) unnamedColumns(columns []string) (unnamed []unnamedColumn) {
+	for i, written := range columns {
+		if name := csvscan.Name(written, i); name != written && d.format.WholeTo != "" && !slices.Contains(d.at, i) &&
+			!slices.Contains(d.format.Header, name) {
+			unnamed = append(unnamed, unnamedColumn{i, plan.Warning{
+				Subject: fmt.Sprintf("source %s, column %d", d.task.tc.Partition.Source, i+1),
+				Text:    "it has values but no name in the header line, so sink " + d.format.WholeTo + " does not write it",
+				Remedy:  "declare it as types: {" + name + ": string} to write it, or list the sink's fields",
+			}})
+		}
+	}
+	return unnamed
 }
 
 // droppedBySink returns an error if a sink that writes all fields does not know some of the columns.
@@ -92,11 +117,16 @@ func (d *csvDecoder) Decode(r *batch.Record, i int) error {
 	}
 	dialect := csvscan.DialectOf(r)
 	var err error
-	if d.texts, d.scratch, err = dialect.Split(r.Value, d.texts[:0], d.scratch); err != nil {
-		return err
+	if d.texts, d.scratch, err = dialect.Split(r.Value, d.texts[:0], d.scratch); err == nil {
+		err = csvscan.Count(d.texts, d.columns)
 	}
-	if err := csvscan.Count(d.texts, d.columns); err != nil {
-		return err
+	if err != nil {
+		return dialect.RecordError(r.Value, err)
+	}
+	for _, u := range d.unnamed {
+		if len(bytes.TrimSpace(d.texts[u.at])) > 0 {
+			d.task.tc.Warn(u.warning)
+		}
 	}
 	for k := range d.fields {
 		f := &d.fields[k]
