@@ -24,6 +24,18 @@ func fileSourceSettings() []connector.Setting {
 		choice("line_end", "`cr`: CR ends lines too.", "lf", "cr"),
 		{Name: "separator", Kind: connector.String, Default: detected, Doc: "CSV: a character, or `tab`."},
 		{Name: "header_line", Kind: connector.Int, Min: 1, Default: detected, Doc: "CSV: the header's line number."},
+		{
+			Name: "columns", Kind: connector.List, Item: texts, Example: "columns: [id, city, amount]",
+			Doc: "CSV: the column names of files without a header. With `header_line`, they replace that line's.",
+		},
+		{
+			Name: "quotes", Kind: connector.Enum, Enum: []string{"strict", "bare", "none"}, Default: "strict",
+			Doc: "CSV: `bare` allows quotes inside unquoted fields; with `none`, every quote is text.",
+		},
+		{
+			Name: "escape", Kind: connector.Enum, Enum: []string{"none", "backslash"}, Default: "none",
+			Doc: "CSV: a backslash escapes a quote, a separator, a line end or a backslash.",
+		},
 		{Name: "decimal", Kind: connector.String, Default: detected, Doc: "CSV: `\".\"` or `\",\"`."},
 		choice("spaces", "CSV: spaces around text.", "trim", "keep"),
 		{Name: "blank_rows", Kind: connector.Enum, Enum: []string{"skip", "keep"}, Default: "skip", Doc: "CSV: rows with only separators."},
@@ -45,15 +57,16 @@ func newFileSource(v connector.Value) (file.Source, error) {
 		Compression: v.Get("compression").Text, Encoding: v.Get("encoding").Text, LineEnd: v.Get("line_end").Text,
 		Separator: v.Get("separator").Text, HeaderLine: int(v.Get("header_line").Int), Decimal: v.Get("decimal").Text,
 		Spaces: v.Get("spaces").Text, BlankRows: v.Get("blank_rows").Text, Layout: v.Get("layout").Text,
+		Quotes: v.Get("quotes").Text, Escape: v.Get("escape").Text,
 	}
-	src := file.Paths(v.Get("paths").Texts()...).WithFormat(format)
+	src := file.Paths(v.Get("paths").Texts()...).WithFormat(format).WithColumns(v.Get("columns").Texts()...)
 	if v.Get("order").Set {
 		src = src.OrderByName()
 	}
 	if rotate := v.Get("rotate"); rotate.Set {
 		src = src.Rotate(rotate.Bool)
 	}
-	if e, ok := errors.AsType[*file.SettingError](format.Validate()); ok {
+	if e, ok := errors.AsType[*file.SettingError](src.Validate()); ok {
 		return src, v.Get(e.Setting).Errorf("", "%v", e)
 	}
 	return src, nil

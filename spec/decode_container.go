@@ -34,7 +34,7 @@ func (b *modeler) readContainerSchema(d *decodeDecl, dir, what string) {
 // withContainer makes a source of Avro or Parquet files read them as such.
 func (d *decodeDecl) withContainer(src emitter.Source) emitter.Source {
 	if s, ok := src.(file.Source); ok && d.schema != nil && d.schema.container {
-		return s.WithContainer(container.Open)
+		return container.Of(s)
 	}
 	return src
 }

@@ -206,6 +206,11 @@ func (m *model) headerOf(in fileInput, samples []file.Sample) []string {
 			header = append(header, name) // another column has the trimmed name
 		}
 	}
+	// An unnamed column at the end is usually a separator that ends each line. The run warns if it has values.
+	if i := slices.Index(header, ""); i >= 0 && i < len(header)-1 && len(header) == len(all) {
+		m.notes = append(m.notes, fmt.Sprintf("%s: column %d has no name; to read it, declare it under types as %s",
+			in.what, i+1, csvscan.Name("", i)))
+	}
 	if partial = slices.DeleteFunc(partial, func(name string) bool { return name == "" }); len(partial) > 0 {
 		m.notes = append(m.notes, fmt.Sprintf("%s: only some files have the columns %s; to read them, list them under optional_columns",
 			in.what, csvscan.List(partial)))

@@ -18,11 +18,19 @@ type generation struct {
 	f  *partition
 	id batch.Partition
 	location
-	info       os.FileInfo // of the file in which it was seen last
-	encoding   string
+	info os.FileInfo // of the file in which it was seen last
+	decoding
 	head, mark fingerprint // of its first records, and of all that were read; either may be zero
 	gone, lost bool
 }
+
+// decoding is the part of a dialect that decides which bytes a fingerprint covers.
+type decoding struct {
+	encoding string
+	revision int
+}
+
+func (d dialect) decoding() decoding { return decoding{d.encoding, d.revision} }
 
 // generations returns a snapshot of all partitions, in partition order.
 func (e *Emitter) generations() []*generation {
@@ -33,7 +41,7 @@ func (e *Emitter) generations() []*generation {
 		f := e.parts[id]
 		g := &generation{f: f, id: id, location: f.location, info: cmp.Or(f.found, f.info), mark: f.mark, gone: f.gone, lost: f.lost}
 		if f.form != nil {
-			g.encoding, g.head = f.form.encoding, f.form.head
+			g.decoding, g.head = f.form.decoding(), f.form.head
 			if f.form.at.bytes > g.mark.bytes { // a recorded range that has not been read again yet
 				g.mark = f.form.at
 			}
@@ -57,18 +65,18 @@ func (g *generation) position() fingerprint {
 // startsWith returns the generations whose fingerprint, as of selects it, is that of the beginning of a file. size is
 // the size of the file's content, or at least that of the longest fingerprint.
 func (r *reading) startsWith(ctx context.Context, path string, gs []*generation, of func(*generation) fingerprint) (same []*generation, size int64) {
-	byEncoding := map[string][]fingerprint{}
+	byDecoding := map[decoding][]fingerprint{}
 	for _, g := range gs {
-		byEncoding[g.encoding] = append(byEncoding[g.encoding], of(g))
+		byDecoding[g.decoding] = append(byDecoding[g.decoding], of(g))
 	}
-	found := map[string]map[fingerprint]bool{}
-	for encoding, fps := range byEncoding { // order: a map and a maximum are made
+	found := map[decoding]map[fingerprint]bool{}
+	for d, fps := range byDecoding { // order: a map and a maximum are made
 		var n int64
-		found[encoding], n = r.prefixes(ctx, path, encoding, fps)
+		found[d], n = r.prefixes(ctx, path, d, fps)
 		size = max(size, n)
 	}
 	for _, g := range gs {
-		if found[g.encoding][of(g)] {
+		if found[g.decoding][of(g)] {
 			same = append(same, g)
 		}
 	}
@@ -77,13 +85,13 @@ func (r *reading) startsWith(ctx context.Context, path string, gs []*generation,
 
 // prefixes reads a file once, and returns those of the fingerprints that its beginning has, and how many bytes it read.
 // A file that cannot be read to its end counts as far as it can.
-func (r *reading) prefixes(ctx context.Context, path, encoding string, fps []fingerprint) (found map[fingerprint]bool, size int64) {
-	s, err := r.openAny(path)
+func (r *reading) prefixes(ctx context.Context, path string, d decoding, fps []fingerprint) (found map[fingerprint]bool, size int64) {
+	s, err := r.openAny(path, d.revision)
 	if err != nil {
 		return nil, 0
 	}
 	defer s.close() //nolint:errcheck // nothing was written
-	s.decode(encoding)
+	s.decode(d.encoding)
 	slices.SortFunc(fps, func(a, b fingerprint) int { return cmp.Compare(a.bytes, b.bytes) })
 	found = map[fingerprint]bool{}
 	p, buf := newProgress(), make([]byte, min(fps[len(fps)-1].bytes, 64<<10))
@@ -99,10 +107,10 @@ func (r *reading) prefixes(ctx context.Context, path, encoding string, fps []fin
 }
 
 // openAny opens a file whose compression is recognized by its content, whatever the records are.
-func (r *reading) openAny(path string) (*stream, error) {
+func (r *reading) openAny(path string, revision int) (*stream, error) {
 	sniffing := *r
 	sniffing.sniff = true
-	return sniffing.open(path)
+	return sniffing.openRevision(path, revision)
 }
 
 // isPrefix reports whether the content of the file at long starts with all that can be read of the file at short.

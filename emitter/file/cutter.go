@@ -87,16 +87,19 @@ func (c *cutter) attach(ctx context.Context) error {
 
 // attachAt opens the file after the bytes that fp covers.
 func (c *cutter) attachAt(ctx context.Context, fp fingerprint) error {
-	s, err := c.open(c.path)
+	if !c.fixed {
+		c.form.revision = len(c.earlier)
+	}
+	s, err := c.openRevision(c.path, c.form.revision)
 	if err != nil {
 		return err
 	}
 	if !c.fixed {
-		c.form.dialect = dialect{}
+		c.form.dialect = dialect{revision: c.form.revision}
 		if c.detects() {
 			c.form.encoding = detectEncoding(s.head)
 		}
-		c.form.dialect = c.form.with(c.format)
+		c.form.dialect = c.form.with(c.Source)
 	}
 	s.decode(c.form.encoding)
 	if c.hasOnlyGrown(s) {
@@ -109,11 +112,17 @@ func (c *cutter) attachAt(ctx context.Context, fp fingerprint) error {
 		}
 	}
 	if err != nil {
+		if ch, ok := errors.AsType[*changed](err); ok {
+			ch.revised = c.isRevised()
+		}
 		return errors.Join(err, s.close())
 	}
 	c.s, c.info, c.complete, c.have = s, s.info, s.complete, nil
 	return nil
 }
+
+// isRevised reports whether the file is read with an earlier revision of the Container.
+func (c *cutter) isRevised() bool { return c.form.revision < len(c.earlier) }
 
 // hasOnlyGrown reports whether s is the large file that was attached before, with nothing but its end changed.
 func (c *cutter) hasOnlyGrown(s *stream) bool {
@@ -345,6 +354,8 @@ func (c *cutter) cut(ctx context.Context, end ending) (*block, error) {
 		case readErr != nil:
 			return nil, readErr
 		case c.pos > before:
+		case full && c.container != nil:
+			return nil, malformed(0, fmt.Errorf("a row of more than %d bytes", c.record), "write the file without its largest values")
 		case full:
 			return nil, malformed(c.lines+1, fmt.Errorf("a record of more than %d bytes at byte %d of the file", c.record, c.pos),
 				"check the file's line ends, and the settings line_end and layout")

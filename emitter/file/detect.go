@@ -50,17 +50,22 @@ func (c *cutter) detect(whole bool) error {
 	sample = bytes.TrimPrefix(sample, byteOrderMark)
 	var d dialect
 	if c.csv {
-		known := clues{Format: c.format, Content: c.content, guess: c.guess}
+		known := clues{Format: c.format, Content: c.content, columns: c.columns, guess: c.guess}
 		t, err := detectCSV(sample, whole, known)
 		if err != nil {
 			return err
+		}
+		if t.repeatsNames {
+			line := t.rows[1].line + 1
+			return malformed(int64(line), errors.New("the setting columns says that there is no header, but this line has the same names"),
+				fmt.Sprintf("remove columns, or set header_line: %d as well", line))
 		}
 		d, c.otherHeader = t.dialect(known), t.otherHeader
 	} else {
 		d = detectJSON(sample, whole)
 	}
 	d.encoding = c.form.encoding
-	c.form.dialect, c.known = d.with(c.format), true
+	c.form.dialect, c.known = d.with(c.Source), true
 	return nil
 }
 
@@ -85,7 +90,8 @@ func foreignFormat(head []byte) (what, remedy string) {
 type clues struct {
 	Format
 	emitter.Content
-	guess bool // as reading.guess
+	columns []string // as Source.WithColumns sets them
+	guess   bool     // as reading.guess
 }
 
 // names returns the names of all columns that the pipeline reads.
@@ -137,8 +143,13 @@ func bestTable(sample []byte, whole, cr bool, f clues) (*table, error) {
 	var tables []*table
 	for i, sep := range separators {
 		if i == 0 || bytes.IndexByte(sample, sep) >= 0 {
-			t := parseTable(sample, whole, csvscan.Cutter{Dialect: csvscan.Dialect{Separator: sep, Trim: true}, CR: cr, Recover: true}, above)
-			t.findHeader(f)
+			scan := csvscan.Cutter{Dialect: f.quoting(csvscan.Dialect{Separator: sep, Trim: true}), CR: cr, Recover: true}
+			t := parseTable(sample, whole, scan, above)
+			if len(f.columns) > 0 {
+				t.nameColumns(f)
+			} else {
+				t.findHeader(f)
+			}
 			tables = append(tables, t)
 		}
 	}
@@ -188,11 +199,13 @@ type table struct {
 	agree  int  // the number of rows from the header on that have as many cells as it has
 	unsure bool // only their shape suggests that the rows above the header are titles
 
+	repeatsNames bool // the first row of a file without a header has the names of the columns
+
 	otherHeader int // as Sample.OtherHeaderLine
 }
 
 type row struct {
-	text   []byte
+	text   []byte   // nil for the header that stands in for the setting columns
 	cells  [][]byte // nil if the row is malformed
 	filled int      // the number of cells that are not empty
 	line   int      // from 0
@@ -254,15 +267,23 @@ func (t *table) compare(u *table) int {
 	return slices.Compare(rank(t), rank(u))
 }
 
-// padded reports whether the header and all rows have a space after each separator, or at their end.
+// padded reports whether the header and all rows have a space after each separator, or at their end. Below the header,
+// a quoted field may lack the space, which a writer that pads its values puts only before those without quotes.
 func (t *table) padded() bool {
-	afterSeparator, atEnd := t.width() > 1, true
-	for _, r := range t.rows[t.header:] {
+	afterSeparator, atEnd, hasSpace := t.width() > 1, true, false
+	for i, r := range t.rows[t.header:] {
+		if r.text == nil {
+			continue
+		}
 		atEnd = atEnd && bytes.HasSuffix(r.text, []byte(" "))
 		spaced := bytes.Count(r.text, []byte{t.scan.Sep(), ' '})
+		if hasSpace = hasSpace || spaced > 0; i > 0 {
+			spaced += bytes.Count(r.text, []byte{t.scan.Sep(), '"'})
+		}
 		afterSeparator = afterSeparator && spaced >= r.filled-1 && (spaced > 0 || r.filled <= 1)
 	}
-	return t.scan.Sep() != ' ' && len(t.rows) > t.header+1 && (afterSeparator && t.rows[t.header].filled > 1 || atEnd)
+	afterSeparator = afterSeparator && hasSpace && t.rows[t.header].filled > 1
+	return t.scan.Sep() != ' ' && len(t.rows) > t.header+1 && (afterSeparator || atEnd)
 }
 
 // readsAsWritten reports whether the table is valid RFC 4180 whose header spells the names exactly as the pipeline
@@ -272,9 +293,11 @@ func (t *table) readsAsWritten(names []string) bool {
 		return false
 	}
 	var header [][]byte
+	asWritten := t.scan.Dialect
+	asWritten.Trim = false
 	for _, r := range slices.Backward(t.rows) {
 		var err error
-		if header, _, err = (csvscan.Dialect{}).Split(r.text, nil, nil); err != nil && r.cells != nil {
+		if header, _, err = asWritten.Split(r.text, nil, nil); err != nil && r.cells != nil {
 			return false
 		}
 	}
@@ -333,7 +356,7 @@ func (t *table) numberColumns(want emitter.Content) (columns []int) {
 		numbers[csvscan.Fold(name)] = true
 	}
 	for i, name := range t.rows[t.header].cells {
-		if len(want.Columns) == 0 || numbers[csvscan.Fold(string(name))] {
+		if len(want.Columns) == 0 || numbers[csvscan.Fold(csvscan.Name(string(name), i))] {
 			columns = append(columns, i)
 		}
 	}

@@ -235,6 +235,8 @@ func TestColumnsOfThePipelineDecideTheDialect(t *testing.T) {
 		{"k, v\nb , 1\n", "k", ""},
 		{"k, v\nb, 1\n", "k,v", "spaces: trim"},
 		{"k, v\nb, \"1\"\n", "k", "spaces: trim"},
+		{"k, v, n\na, x, 1\nb,\"y\", 2\n", "k,v", "spaces: trim"},
+		{"\"k\",\"v\"\nb, x\n", "K", ""},
 	} {
 		names := strings.Split(c.names, ",")
 		for _, want := range []emitter.Content{{Columns: names}, {Used: names}} {

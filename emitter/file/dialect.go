@@ -2,6 +2,7 @@ package file
 
 import (
 	"fmt"
+	"net/url"
 	"strconv"
 	"strings"
 
@@ -32,10 +33,35 @@ type dialect struct {
 	// upgraded is the byte up to which a file was read with the plain syntax, if it was. Such a file keeps that
 	// numbering: its blank lines take offsets, although from here on they give no records.
 	upgraded int64
+
+	columns    string // the names of the CSV columns, as joinColumns writes them; "" for those of the header line
+	headerless bool   // the CSV file has no header line
+	revision   int    // of the Container
 }
 
-// with returns the dialect with the fields that f sets.
-func (d dialect) with(f Format) dialect {
+// joinColumns writes names in a form that is comparable and can be part of an identity.
+func joinColumns(names []string) string {
+	var b strings.Builder
+	for _, name := range names {
+		b.WriteString(url.QueryEscape(name) + ",")
+	}
+	return b.String()
+}
+
+// splitColumns is the inverse of joinColumns.
+func splitColumns(text string) (names []string) {
+	for part := range strings.SplitAfterSeq(text, ",") {
+		if escaped, ok := strings.CutSuffix(part, ","); ok {
+			name, _ := url.QueryUnescape(escaped) // parseIdentity rejects a text that joinColumns does not write
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// with returns the dialect with the settings of a source.
+func (d dialect) with(s Source) dialect {
+	f := s.format
 	if f.Encoding != "" {
 		d.encoding = canonicalEncoding(f.Encoding, d.encoding)
 	}
@@ -59,6 +85,10 @@ func (d dialect) with(f Format) dialect {
 		}
 		if f.BlankRows != "" {
 			d.blanks = f.BlankRows == "keep"
+		}
+		d.csv = f.quoting(d.csv)
+		if len(s.columns) > 0 {
+			d.columns, d.headerless = joinColumns(s.columns), f.HeaderLine == 0
 		}
 	default:
 		if f.Layout != "" {
@@ -120,6 +150,11 @@ func (id identity) String() string {
 	add(id.csv.Trim, "trim")
 	add(id.skip > 0, "skip=%d", id.skip)
 	add(id.blanks, "blanks")
+	add(id.csv.Quotes != csvscan.StrictQuotes, "quotes=%s", id.csv.Quotes)
+	add(id.csv.Backslash, "backslash")
+	add(id.columns != "", "columns=%s", id.columns)
+	add(id.headerless && id.columns != "", "headerless")
+	add(id.revision > 0, "revision=%d", id.revision)
 	add(id.upgraded > 0, "upgraded=%d", id.upgraded)
 	for _, at := range id.quotes {
 		add(true, "quote=%d", at)
@@ -153,6 +188,16 @@ func parseIdentity(s string) (identity, error) {
 			id.skip = int(n)
 		case "blanks":
 			id.blanks = true
+		case "quotes":
+			id.csv.Quotes, _ = csvscan.QuotesNamed(value)
+		case "backslash":
+			id.csv.Backslash = true
+		case "columns":
+			id.columns = joinColumns(splitColumns(value))
+		case "headerless":
+			id.headerless = true
+		case "revision":
+			id.revision = int(n)
 		case "upgraded":
 			id.upgraded = n
 		case "quote":

@@ -24,7 +24,13 @@ func isDamage(err error) bool {
 type changed struct {
 	at, now fingerprint // now has fewer bytes if the file is shorter
 	tail    bool        // the last line was read as a record and has become longer
+	revised bool        // the file was read with an earlier revision of its Container
 }
+
+// misreadAdvice is added to the advice about a file that an earlier release has read. Such a release may have taken
+// the fingerprint of wrong records, which cannot be told from a change of the file.
+const misreadAdvice = "; if it is an unchanged Parquet file with LZ4 compression, the earlier release misread it " +
+	"and its results are wrong: compute them again with run --fresh"
 
 func (c *changed) Error() string {
 	switch {
@@ -96,6 +102,9 @@ func (l location) classify(op string, p batch.Partition, record int64, err error
 			"give it another name or read it from its start with " + remedy.RereadTopic(p)
 		if !ch.tail {
 			advice = "if it is a rotated log, set rotate: true; otherwise " + advice
+		}
+		if ch.revised {
+			advice += misreadAdvice
 		}
 		return permanent(batch.CodeFileChanged, err, advice)
 	}

@@ -1,4 +1,4 @@
-// Package file reads batches from files: lines of text, JSON, or CSV with a header line, compressed or not.
+// Package file reads batches from files: lines of text, JSON, or CSV, compressed or not.
 //
 // Every file is a partition, and a record's offset is its number in the file, from 0. A position carries a fingerprint
 // of all bytes below it, so that a file that differs from what was processed is an error and never a different answer.
@@ -40,7 +40,9 @@ type Source struct {
 	globs     []string
 	format    Format
 	content   emitter.Content
-	container Container
+	columns   []string
+	container Container   // the latest revision
+	earlier   []Container // the revisions before it
 	ordered   bool
 	rotation  rotation
 	tuning
@@ -86,6 +88,13 @@ func (s Source) WithFormat(f Format) Source {
 	return s
 }
 
+// WithColumns returns a source whose CSV columns have the given names. The files have no header line, unless
+// Format.HeaderLine is set; the names then replace those of that line.
+func (s Source) WithColumns(names ...string) Source {
+	s.columns = slices.Clone(names)
+	return s
+}
+
 // OrderByName returns a source that reads its files as one sequence, in the byte order of their names. Order-dependent
 // functions then follow the names, and only the current file holds the watermark back. By default, files are read
 // side by side. Records that arrive for an earlier name are read when they arrive.
@@ -110,14 +119,21 @@ func (s Source) Rotate(follow bool) Source {
 }
 
 // Container opens a binary file that holds records. header becomes batch.Chunk.Fields. next returns the following
-// record, which is valid until the next call, or io.EOF. An error other than an *fs.PathError means that the file is
-// damaged. The same file must always give the same header and records.
+// record, which is valid until the next call, or io.EOF. A *batch.Error is reported as it is. Any other error
+// but an *fs.PathError means that the file is corrupt. The same file must always give the same header and records.
 type Container func(r io.ReaderAt, size int64) (header []string, next func() ([]byte, error), err error)
 
 // WithContainer returns a source whose files are read by c instead of being cut into lines. Like compressed files,
 // they count as complete.
 func (s Source) WithContainer(c Container) Source {
-	s.container = c
+	s.container, s.earlier = c, nil
+	return s
+}
+
+// WithRevision returns a source that reads new files with c, a later revision of its Container that may give other
+// records. A file with a stored position keeps the revision that began to read it, so that it resumes and replays.
+func (s Source) WithRevision(c Container) Source {
+	s.container, s.earlier = c, append(slices.Clip(s.earlier), s.container)
 	return s
 }
 
@@ -133,6 +149,18 @@ func (s Source) Describe() string { return "files " + strings.Join(s.globs, ", "
 // Inputs lists the files.
 func (s Source) Inputs() []string { return slices.Clone(s.globs) }
 
+// Validate returns a *SettingError for the first invalid setting of the format or the columns.
+func (s Source) Validate() error {
+	seen := map[string]bool{}
+	for _, name := range s.columns {
+		if seen[name] && name != "" {
+			return &SettingError{"columns", strings.Join(s.columns, ", "), "each name once"}
+		}
+		seen[name] = true
+	}
+	return s.format.Validate()
+}
+
 // Open returns an emitter of the files.
 func (s Source) Open(id string, framing emitter.Framing, env emitter.Env) (emitter.Emitter, error) {
 	if len(s.globs) == 0 {
@@ -143,7 +171,7 @@ func (s Source) Open(id string, framing emitter.Framing, env emitter.Env) (emitt
 			return nil, err
 		}
 	}
-	if err := s.format.Validate(); err != nil {
+	if err := s.Validate(); err != nil {
 		return nil, configuration(fmt.Errorf("source %s: %w", id, err), "correct the setting")
 	}
 	if env.Logger == nil {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/tridentd/tridentd/internal/format/csvscan"
 )
 
 // Format says how the files of a source are written. A field that is left empty is detected for each CSV or JSON
@@ -18,6 +20,12 @@ type Format struct {
 	Decimal    string // CSV: the decimal mark, "." or ","
 	Spaces     string // CSV: trim or keep the spaces around text
 	BlankRows  string // CSV: skip or keep rows of nothing but separators and spaces
+	// Quotes says where CSV may have quotes: strict, only around a field; bare, also as text in a field that does not
+	// start with one; none, only as text. It is not detected, and the default is strict.
+	Quotes string
+	// Escape is backslash if in CSV a backslash makes text of a following quote, separator, line end or backslash. It
+	// is not detected, and the default is none.
+	Escape string
 
 	Layout string // JSON: lines for one value per line, array for the elements of an array, values for any spacing
 }
@@ -44,6 +52,8 @@ func (f Format) Validate() error {
 		{"decimal", f.Decimal, []string{".", ","}},
 		{"spaces", f.Spaces, []string{"trim", "keep"}},
 		{"blank_rows", f.BlankRows, []string{"skip", "keep"}},
+		{"quotes", f.Quotes, []string{"strict", "bare", "none"}},
+		{"escape", f.Escape, []string{"none", "backslash"}},
 		{"layout", f.Layout, []string{"lines", "array", "values"}},
 	} {
 		if s.value != "" && !slices.Contains(s.allowed, s.value) {
@@ -56,10 +66,24 @@ func (f Format) Validate() error {
 	if f.Separator != "" && !validSeparator(f.separator()) {
 		return &SettingError{"separator", f.Separator, `one ASCII character other than a quote or a line end, or "tab"`}
 	}
+	if f.Escape == "backslash" && f.separator() == '\\' {
+		return &SettingError{"separator", f.Separator, "a character other than the escape"}
+	}
 	if f.HeaderLine < 0 {
 		return &SettingError{"header_line", fmt.Sprint(f.HeaderLine), "a line number from 1"}
 	}
 	return nil
+}
+
+// quoting returns d with the quotes and the escape that f sets.
+func (f Format) quoting(d csvscan.Dialect) csvscan.Dialect {
+	if quotes, ok := csvscan.QuotesNamed(f.Quotes); ok {
+		d.Quotes = quotes
+	}
+	if f.Escape != "" {
+		d.Backslash = f.Escape == "backslash"
+	}
+	return d
 }
 
 // separator returns the separator, or 0 if it is not set or not a single byte.

@@ -19,6 +19,7 @@ func FuzzIdentity(f *testing.F) {
 	f.Add("")
 	f.Add(fingerprint{bytes: 1 << 40, sum: 0xabc}.String())
 	f.Add("-1:1")
+	f.Add(";csv;quotes=bare;backslash;columns=a%3Bb,,c,;headerless;revision=1")
 	f.Add("9:0000000000000001;csv;encoding=utf-16le;cr;separator=59;decimal=44;trim;skip=2;blanks;upgraded=4;quote=7;head=3:0000000000000002")
 	f.Fuzz(func(t *testing.T, s string) {
 		id, err := parseIdentity(s)

@@ -38,6 +38,29 @@ func (t *table) findHeader(c clues) {
 	default:
 		t.header, t.unsure = at, !top[at].gap && top[at-1].text[0] != '#'
 	}
+	t.countAgreeing()
+}
+
+// nameColumns makes the names of the setting columns the header: in place of the header line, or above the first row.
+func (t *table) nameColumns(c clues) {
+	names := row{filled: len(c.columns)}
+	for _, name := range c.columns {
+		names.cells = append(names.cells, []byte(name))
+	}
+	switch {
+	case len(t.rows) == 0:
+		return
+	case c.HeaderLine > 0:
+		t.rows[0] = names
+	default:
+		t.repeatsNames = len(t.rows[0].cells) == len(c.columns) && t.rows[0].count(c.columns) == len(c.columns)
+		t.rows = slices.Insert(t.rows, 0, names)
+	}
+	t.countAgreeing()
+}
+
+// countAgreeing sets t.agree.
+func (t *table) countAgreeing() {
 	for _, r := range t.rows[t.header:] {
 		if r.cells != nil && len(r.cells) == t.width() {
 			t.agree++

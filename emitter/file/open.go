@@ -171,12 +171,12 @@ func (e *Emitter) applySettings(ctx context.Context, f *partition) {
 		return
 	}
 	want := *f.form
-	want.dialect = want.with(e.source.format)
+	want.dialect = want.with(e.source.Source)
 	switch {
 	case f.acked == 0 && want.at.bytes == 0: // nothing depends on the dialect yet
 		if form, _, err := e.source.begin(ctx, f.path); err == nil && form != nil {
 			want.dialect = form.dialect
-			if want.encoding != f.form.encoding {
+			if want.decoding() != f.form.decoding() {
 				want.head = form.head
 			}
 		}

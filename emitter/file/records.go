@@ -199,6 +199,9 @@ func (c *cutter) cutCSV(b *block, at int, end ending, full bool) (int, error) {
 			}
 			at += size
 		}
+		if form.headerless {
+			c.header = splitColumns(form.columns)
+		}
 	}
 	scan := csvscan.Cutter{Dialect: form.csv, CR: form.cr}
 	skipBlank := form.syntax != plain && !form.blanks
@@ -289,7 +292,15 @@ func (c *cutter) readHeader(rec []byte, at int) error {
 		fields, _, err = d.Split(rec, nil, nil)
 	}
 	if err != nil {
-		return malformed(c.lineAt(at), fmt.Errorf("header line: %w", err), "correct the line, or set header_line or separator")
+		return malformed(c.lineAt(at), fmt.Errorf("header line: %w", err), "correct the line, or set header_line, separator, quotes or escape")
+	}
+	if names := splitColumns(c.form.columns); names != nil {
+		if len(names) != len(fields) {
+			return malformed(c.lineAt(at), fmt.Errorf("the header line has %d columns, and the setting columns has %d", len(fields), len(names)),
+				"list one name for each column")
+		}
+		c.header = names
+		return nil
 	}
 	c.header = make([]string, len(fields))
 	for i, f := range fields {

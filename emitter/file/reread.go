@@ -194,7 +194,7 @@ func (c *cursor) continues(form *identity) bool {
 
 // locateContent returns the file of a rotated log that has the content of an identity, or the zero location.
 func (e *Emitter) locateContent(ctx context.Context, p batch.Partition, id *identity) location {
-	g := []*generation{{id: p, encoding: id.encoding, head: id.head, mark: id.at}}
+	g := []*generation{{id: p, decoding: id.decoding(), head: id.head, mark: id.at}}
 	files, _ := expand(e.dir, e.source.globs) // Open has checked the patterns
 	for _, file := range e.withRotated(files) {
 		if same, _ := e.source.startsWith(ctx, file.path, g, (*generation).beginning); len(same) == 0 {
@@ -231,8 +231,11 @@ func (c *cursor) read(ctx context.Context, form *identity, r batch.Range, end in
 		return nil
 	}
 	if err := c.b.verify(r.End, form.at); err != nil {
-		return c.located("read", c.p, r.Start, unreplayable(fmt.Errorf("[%d,%d) cannot be read again: %w", r.Start, r.End, err),
-			"put the file back as it was (it may have grown at its end)"))
+		advice := "put the file back as it was (it may have grown at its end)"
+		if c.cut.isRevised() {
+			advice += misreadAdvice
+		}
+		return c.located("read", c.p, r.Start, unreplayable(fmt.Errorf("[%d,%d) cannot be read again: %w", r.Start, r.End, err), advice))
 	}
 	return nil
 }

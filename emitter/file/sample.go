@@ -18,10 +18,10 @@ type Sample struct {
 	Name    string   // the file, as the source's paths spell it
 	Decode  string   // csv, json, string, parquet or avro
 	Format  Format   // the settings that would read the file as it was detected; defaults are left empty
-	Columns []string // of the header line of CSV, as written; nil if the file has none yet
+	Columns []string // of CSV, as written, or the header of a Container; nil if the file has none yet
 	// OtherHeaderLine is a later line, from 1, that could be the header of CSV as well; 0 if there is none.
 	OtherHeaderLine int
-	// Records are the first records. Only Detect sets them.
+	// Records are the first records. Source.Samples does not set them.
 	Records []batch.Record
 	// Err is why the file could not be read. Only Source.Samples sets it.
 	Err error
@@ -78,6 +78,11 @@ func looksLikeJSON(head []byte) bool {
 
 // isTable reports whether most records have the several columns of the header line.
 func (s Sample) isTable() bool { return len(s.Columns) > 1 && 2*len(s.Rows()) >= len(s.Records) }
+
+// Sample returns the header and the first records of a file, as the source reads them with emitter.Lines.
+func (s Source) Sample(path string) (Sample, error) {
+	return s.reading(emitter.Lines).sample(location{path, path}, sampleRecords)
+}
 
 // Samples returns what detection finds in each file that the paths match now, relative to dir.
 func (s Source) Samples(dir string, framing emitter.Framing) ([]Sample, error) {
@@ -168,6 +173,12 @@ func (d dialect) format() Format {
 	if d.blanks {
 		f.BlankRows = "keep"
 	}
+	if d.csv.Quotes != csvscan.StrictQuotes {
+		f.Quotes = d.csv.Quotes.String()
+	}
+	if d.csv.Backslash {
+		f.Escape = "backslash"
+	}
 	if !d.byLine() {
 		f.Layout = string(d.syntax)
 	}
@@ -196,6 +207,8 @@ func (f Format) String() string {
 	add("decimal", f.Decimal)
 	add("spaces", f.Spaces)
 	add("blank_rows", f.BlankRows)
+	add("quotes", f.Quotes)
+	add("escape", f.Escape)
 	add("layout", f.Layout)
 	return strings.Join(all, ", ")
 }

@@ -17,6 +17,8 @@ import (
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
+
+	"github.com/tridentd/tridentd/batch"
 )
 
 // headSize is the number of bytes by which compression and encoding are recognized.
@@ -46,8 +48,19 @@ func (s *stream) close() error {
 	return s.f.Close()
 }
 
-// open opens a regular file at its beginning.
-func (r *reading) open(path string) (_ *stream, err error) {
+// open opens a regular file at its beginning. A Container reads it in its latest revision.
+func (r *reading) open(path string) (*stream, error) { return r.openRevision(path, len(r.earlier)) }
+
+// openRevision is open with a given revision of the Container, if there is one.
+func (r *reading) openRevision(path string, revision int) (_ *stream, err error) {
+	container := r.container
+	switch {
+	case revision < len(r.earlier):
+		container = r.earlier[revision]
+	case revision > len(r.earlier) && container != nil:
+		return nil, configuration(fmt.Errorf("the file was read with revision %d of its format, which this source lacks", revision),
+			"use the source that read it, such as container.Paths, or reset the position of this file")
+	}
 	// Opening a pipe would block until it has a writer.
 	if info, err := os.Stat(path); err != nil {
 		return nil, err
@@ -67,8 +80,8 @@ func (r *reading) open(path string) (_ *stream, err error) {
 	if s.info, err = f.Stat(); err != nil {
 		return nil, err
 	}
-	if r.container != nil {
-		header, next, err := r.container(f, s.info.Size())
+	if container != nil {
+		header, next, err := container(f, s.info.Size())
 		records := &containerReader{next: next}
 		records.frame(fmt.Appendf(nil, "%q", header))
 		s.r, s.fields, s.seekable, s.complete = records, header, false, true
@@ -156,8 +169,11 @@ func (d *decompressor) Read(p []byte) (n int, _ error) {
 	return n, d.err
 }
 
-// corrupt turns the error of a parser of binary data into damage, unless it is an I/O error.
+// corrupt turns the error of a parser of binary data into damage, unless it is an I/O error or already classified.
 func corrupt(kind string, err error) error {
+	if e, ok := errors.AsType[*batch.Error](err); ok {
+		return e
+	}
 	if _, ok := errors.AsType[*fs.PathError](err); ok || err == nil {
 		return err
 	}

@@ -3,14 +3,10 @@ package container
 import (
 	"bufio"
 	"bytes"
-	"compress/bzip2"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
-
-	"github.com/klauspost/compress/zstd"
-	"github.com/twmb/avro/ocf"
 
 	"github.com/tridentd/tridentd/internal/format/schemacodec"
 )
@@ -18,15 +14,18 @@ import (
 // maxBlock bounds the size of an Avro block, compressed or not, and of the file's metadata.
 const maxBlock = 128 << 20
 
-var (
-	errTruncated = errors.New("the Avro file is truncated")
-	errTooLarge  = fmt.Errorf("a block of the Avro file is larger than %d MiB", maxBlock>>20)
-)
+var errTruncated = errors.New("the Avro file is truncated")
+
+func errBlockTooLarge() error {
+	return unsupported(fmt.Sprintf("Avro blocks of more than %d MiB are not supported", maxBlock>>20),
+		"write the file with a smaller sync interval")
+}
 
 // avroFile splits an object container file into records. ocf.Reader returns only decoded values, whereas digests and
 // dead letters need the bytes of each record.
 type avroFile struct {
 	r          *bufio.Reader
+	size       int64
 	schema     *schemacodec.AvroSchema
 	decompress func(block []byte) ([]byte, error)
 	sync       []byte
@@ -36,8 +35,8 @@ type avroFile struct {
 }
 
 // openAvro reads a file from the end of its magic number.
-func openAvro(r io.Reader) (header []string, next func() ([]byte, error), err error) {
-	f := &avroFile{r: bufio.NewReaderSize(r, 64<<10)}
+func openAvro(r *io.SectionReader) (header []string, next func() ([]byte, error), err error) {
+	f := &avroFile{r: bufio.NewReaderSize(r, 64<<10), size: r.Size()}
 	meta, err := f.metadata()
 	if err != nil {
 		return nil, nil, err
@@ -55,33 +54,6 @@ func openAvro(r io.Reader) (header []string, next func() ([]byte, error), err er
 		return nil, nil, err
 	}
 	return []string{meta["avro.schema"]}, f.next, nil
-}
-
-func decompressor(codec string) (func([]byte) ([]byte, error), error) {
-	bounded := func(c ocf.Codec) func([]byte) ([]byte, error) {
-		return func(b []byte) ([]byte, error) { return c.(ocf.BoundedDecompressor).DecompressBounded(b, maxBlock) }
-	}
-	switch codec {
-	case "", "null":
-		return func(b []byte) ([]byte, error) { return b, nil }, nil
-	case "deflate":
-		return bounded(ocf.DeflateCodec(-1)), nil
-	case "snappy":
-		return bounded(ocf.SnappyCodec()), nil
-	case "zstandard":
-		// This decoder starts no goroutines, so it needs no Close.
-		d, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxBlock))
-		return func(b []byte) ([]byte, error) { return d.DecodeAll(b, nil) }, err
-	case "bzip2":
-		return func(b []byte) ([]byte, error) {
-			b, err := io.ReadAll(io.LimitReader(bzip2.NewReader(bytes.NewReader(b)), maxBlock+1))
-			if len(b) > maxBlock {
-				return nil, errTooLarge
-			}
-			return b, err
-		}, nil
-	}
-	return nil, fmt.Errorf("the Avro codec %.40q is not supported; use deflate, snappy, zstandard or bzip2", codec)
 }
 
 // metadata reads the header's map and returns the entries that describe the records.
@@ -165,8 +137,12 @@ func (f *avroFile) sized() ([]byte, error) {
 	switch n, err := f.long(); {
 	case err != nil:
 		return nil, err
-	case n < 0 || n > maxBlock:
-		return nil, errTooLarge
+	case n < 0:
+		return nil, fmt.Errorf("the Avro file has a length of %d bytes", n)
+	case n > f.size:
+		return nil, errTruncated
+	case n > maxBlock:
+		return nil, errBlockTooLarge()
 	default:
 		return f.take(n)
 	}

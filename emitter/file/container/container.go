@@ -24,28 +24,49 @@ import (
 
 // Paths returns a source of the Parquet and Avro files that match the patterns, as file.Paths does for text files. A
 // file must be complete when it appears.
-func Paths(globs ...string) file.Source { return file.Paths(globs...).WithContainer(Open) }
+func Paths(globs ...string) file.Source { return Of(file.Paths(globs...)) }
 
-// Open is the file.Container of both formats, which it recognizes by their first bytes.
+// Of returns a source that reads the files of s as Parquet and Avro files.
+func Of(s file.Source) file.Source { return s.WithContainer(Open).WithRevision(openRevised) }
+
+// Open is the first revision of the file.Container of both formats, which it recognizes by their first bytes. It
+// returns FLOAT16 values as two bytes. Prefer Paths and Of, which return them as floats, except in the files that a
+// source began to read with Open.
 func Open(r io.ReaderAt, size int64) (header []string, next func() ([]byte, error), err error) {
+	return open(r, size, parquetOptions{halfAsBytes: true, memory: parquetMemory()})
+}
+
+func openRevised(r io.ReaderAt, size int64) (header []string, next func() ([]byte, error), err error) {
+	return open(r, size, parquetOptions{memory: parquetMemory()})
+}
+
+func open(r io.ReaderAt, size int64, opts parquetOptions) (header []string, next func() ([]byte, error), err error) {
 	var magic [4]byte
-	if _, err := r.ReadAt(magic[:], 0); err != nil && !errors.Is(err, io.EOF) {
+	if _, err := r.ReadAt(magic[:], 0); errors.Is(err, io.EOF) {
+		return nil, nil, fmt.Errorf("the file has only %d bytes, so it is neither Parquet nor an Avro container", size)
+	} else if err != nil {
 		return nil, nil, err
 	}
 	switch string(magic[:]) {
 	case "Obj\x01":
 		return openAvro(io.NewSectionReader(r, int64(len(magic)), size-int64(len(magic))))
-	case "PAR1":
-		return openParquet(r, size)
+	case parquetMagic:
+		return openParquet(r, size, opts)
 	case "PARE":
-		return nil, nil, errors.New("encrypted Parquet files are not supported")
+		return nil, nil, errEncrypted()
 	}
-	return nil, nil, fmt.Errorf("the file starts with %q, so it is neither Parquet nor an Avro container", magic[:min(size, 4)])
+	return nil, nil, unsupported(fmt.Sprintf("the file starts with %q, so it is neither Parquet nor an Avro container", magic),
+		"set decode to the file's format, or leave the file out of paths; decompress a file that is compressed as a whole")
+}
+
+// unsupported returns the error for a file that may be intact, but needs a feature that is missing or exceeds a limit.
+func unsupported(what, remedy string) error {
+	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "read", errors.New(what), remedy)
 }
 
 // Rows decodes the rows of each file by the file's own schema. T is mapped by github.com/twmb/avro: fields by the tag
 // `avro:"name"`, a pointer for a nullable column, time.Time for dates and timestamps, and *big.Rat for decimals. It
-// needs only the wanted columns; a field that a file lacks stays zero.
+// needs only the wanted columns; a field that a file lacks stays zero, and a run warns if no file has it.
 func Rows[T any]() codec.Decoder[T] { return rows[T]{} }
 
 type rows[T any] struct{}
@@ -54,6 +75,14 @@ func (rows[T]) Describe() string     { return "container rows as " + reflect.Typ
 func (rows[T]) CSV() bool            { return false }
 func (rows[T]) Err() error           { return nil }
 func (rows[T]) New() codec.Decode[T] { return &rowDecoder[T]{opts: []avro.Opt{avro.SkipUnknown()}} }
+
+// ExpectedColumns lists the columns that T has fields for. A run warns of one that no file has.
+func (rows[T]) ExpectedColumns() []string { return schemacodec.AvroNames(reflect.TypeFor[T]()) }
+
+// MissingColumns returns those of the columns that a file with the given header lacks, each with a similar name or "".
+func (rows[T]) MissingColumns(header, columns []string) map[string]string {
+	return schemacodec.MissingInFile(header, columns)
+}
 
 type rowDecoder[T any] struct {
 	schema *schemacodec.AvroResolution

@@ -82,7 +82,7 @@ func avroOf(t testing.TB, rows int, opts ...ocf.WriterOpt) []byte {
 
 // readAll returns the named fields of each row of a file, as JSON.
 func readAll(file []byte, names ...string) (rows []string, err error) {
-	header, next, err := Open(bytes.NewReader(file), int64(len(file)))
+	header, next, err := openRevised(bytes.NewReader(file), int64(len(file)))
 	if err != nil {
 		return nil, err
 	}
@@ -132,6 +132,8 @@ func TestEveryRowOfEveryBlockIsRead(t *testing.T) {
 	for name, file := range map[string][]byte{
 		"Parquet":   parquetOf(t, many, parquet.MaxRowsPerRowGroup(70), parquet.Compression(&parquet.Zstd)),
 		"Avro":      avroOf(t, n),
+		"xz":        fixtures(t, "xz.avro")["xz.avro"],
+		"bzip2":     fixtures(t, "bzip2.avro")["bzip2.avro"],
 		"deflate":   avroOf(t, n, ocf.WithCodec(ocf.DeflateCodec(1))),
 		"snappy":    avroOf(t, n, ocf.WithCodec(ocf.SnappyCodec())),
 		"zstandard": avroOf(t, n, ocf.WithCodec(ocf.MustZstdCodec(nil, nil))),
@@ -197,6 +199,7 @@ func TestRowsOfASourceDecodeIntoStructs(t *testing.T) {
 func FuzzAvroFile(f *testing.F) {
 	f.Add(avroOf(f, 3)[4:])
 	f.Add(avroOf(f, 3, ocf.WithCodec(ocf.SnappyCodec()))[4:])
+	f.Add(fixtures(f, "xz.avro")["xz.avro"][4:])
 	f.Add(make([]byte, 1+16)) // no metadata, and a sync marker
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if _, err := readAll(append([]byte("Obj\x01"), b...), "id", "s"); errors.Is(err, io.EOF) {

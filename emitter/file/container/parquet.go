@@ -6,30 +6,41 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"runtime/debug"
 
-	"github.com/parquet-go/parquet-go"
+	"github.com/parquet-go/parquet-go/format"
 )
 
-// parquetFile converts the rows of a Parquet file to Avro records.
-type parquetFile struct {
-	root   *column
-	groups []parquet.RowGroup // those not opened yet
-	rows   parquet.Rows       // of the current group; nil between groups
-	left   int64              // the rows of that group that have not been read
+// maxRow bounds the Avro record of a row, which a few bytes of a file can make arbitrarily long. A file source takes no
+// larger record.
+const maxRow = 16 << 20
 
-	buffer  [64]parquet.Row
-	pending []parquet.Row     // the part of buffer that has not been converted
-	leaves  [][]parquet.Value // the unconverted values of the current row, by leaf column
+// parquetFile converts the rows of a Parquet file to Avro records. It holds one page and one dictionary of each column.
+// ADR 0024 explains why it does not use the row reader of parquet-go.
+type parquetFile struct {
+	root    *column
+	groups  []format.RowGroup // those not opened yet
+	left    int64             // the rows of the current group that have not been read
+	readers []columnReader    // by leaf
 	record  []byte
 }
 
-func openParquet(r io.ReaderAt, size int64) (header []string, next func() ([]byte, error), err error) {
-	defer recoverCorrupt(&err)
-	pf, err := parquet.OpenFile(r, size, parquet.SkipPageIndex(true), parquet.SkipBloomFilters(true))
+// parquetOptions say how a file is converted.
+type parquetOptions struct {
+	halfAsBytes bool  // FLOAT16 values stay two bytes, as in the first revision of the conversion
+	memory      int64 // the most bytes for the metadata and the current pages
+}
+
+// parquetMemory returns the memory that one file may use: half of the process's limit, within bounds.
+func parquetMemory() int64 { return min(max(debug.SetMemoryLimit(-1)/2, 128<<20), 4<<30) }
+
+func openParquet(r io.ReaderAt, size int64, opts parquetOptions) (header []string, next func() ([]byte, error), err error) {
+	src := &pageSource{r: r, size: size, memory: budget{limit: opts.memory}}
+	meta, err := src.readFooter()
 	if err != nil {
-		return nil, nil, parquetError(err)
+		return nil, nil, err
 	}
-	b := schemaBuilder{elements: pf.Metadata().Schema}
+	b := schemaBuilder{elements: meta.Schema, halfAsBytes: opts.halfAsBytes}
 	root, err := b.root()
 	if err != nil {
 		return nil, nil, err
@@ -38,116 +49,119 @@ func openParquet(r io.ReaderAt, size int64) (header []string, next func() ([]byt
 	if err != nil {
 		return nil, nil, err
 	}
-	f := &parquetFile{root: root, groups: pf.RowGroups(), leaves: make([][]parquet.Value, b.leaves)}
+	f := &parquetFile{root: root, groups: meta.RowGroups, readers: make([]columnReader, len(b.leaves))}
+	for i, leaf := range b.leaves {
+		f.readers[i] = columnReader{source: src, column: leaf}
+	}
 	return []string{string(text)}, f.next, nil
 }
 
-// recoverCorrupt turns a panic into an error. The library panics on some malformed files, and so does the assembly of
-// a row whose levels contradict the schema.
-func recoverCorrupt(err *error) {
-	if v := recover(); v != nil {
-		*err = fmt.Errorf("the Parquet file is corrupt: %v", v)
-	}
-}
-
-// parquetError keeps an error of the library from passing for the regular end of the file.
-func parquetError(err error) error {
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return errors.New("the Parquet file is truncated")
-	}
-	return fmt.Errorf("reading the Parquet file: %w", err)
-}
-
 func (f *parquetFile) next() (record []byte, err error) {
-	defer recoverCorrupt(&err)
-	for len(f.pending) == 0 {
-		if err := f.fill(); err != nil {
+	for f.left == 0 {
+		if err := f.nextGroup(); err != nil {
 			return nil, err
 		}
 	}
-	clear(f.leaves)
-	for leaf, values := range f.pending[0].Range {
-		f.leaves[leaf] = values
+	f.left--
+	if f.record, err = f.appendFields(f.record[:0], f.root, 0); err != nil {
+		return nil, err
 	}
-	f.pending = f.pending[1:]
-	f.record = f.appendFields(f.record[:0], f.root)
 	return f.record, nil
 }
 
-// fill reads more rows, or moves on to the next row group.
-func (f *parquetFile) fill() error {
-	switch {
-	case f.left > 0:
-		n, err := f.rows.ReadRows(f.buffer[:min(f.left, int64(len(f.buffer)))])
-		if n == 0 && err == nil {
-			err = io.ErrNoProgress
+// nextGroup checks that the current row group has no values left, and moves on to the next one.
+func (f *parquetFile) nextGroup() error {
+	for i := range f.readers {
+		if r := &f.readers[i]; r.more() {
+			return r.locate(errors.New("it has more values than its row group has rows"))
 		}
-		if err != nil && (n == 0 || !errors.Is(err, io.EOF)) {
-			return parquetError(err)
-		}
-		f.pending, f.left = f.buffer[:n], f.left-int64(n)
-		return nil
-	case f.rows != nil:
-		rows := f.rows
-		f.rows = nil
-		if err := rows.Close(); err != nil {
-			return parquetError(err)
-		}
-		return nil
-	case len(f.groups) == 0:
+	}
+	if len(f.groups) == 0 {
 		return io.EOF
 	}
-	f.rows, f.left, f.groups = f.groups[0].Rows(), f.groups[0].NumRows(), f.groups[1:]
+	g := &f.groups[0]
+	f.groups = f.groups[1:]
+	switch {
+	case g.NumRows == 0:
+		return nil
+	case g.NumRows < 0 || len(g.Columns) != len(f.readers):
+		return fmt.Errorf("a Parquet row group has %d rows and %d columns, and the schema has %d columns",
+			g.NumRows, len(g.Columns), len(f.readers))
+	case len(f.readers) == 0:
+		return unsupported("Parquet rows without columns are not supported", "write the file with at least one column")
+	}
+	f.left = g.NumRows
+	for i := range f.readers {
+		f.readers[i].open(&g.Columns[i].MetaData)
+	}
 	return nil
 }
 
 // The methods below reassemble a nested row from the repetition and definition levels of its leaf values. The first
-// leaf below a column shows whether the column is present and how often it repeats.
-
-// present reports whether c has a value at the current position. If not, it consumes the placeholders of its leaves.
-func (f *parquetFile) present(c *column) bool {
-	if f.leaves[c.first][0].DefinitionLevel() >= c.definition {
-		return true
-	}
-	for leaf := c.first; leaf < c.end; leaf++ {
-		f.leaves[leaf] = f.leaves[leaf][1:]
-	}
-	return false
-}
+// leaf below a column shows whether the column is present and how often it repeats; the other leaves must agree.
+// repetition is the level that the next value of each of these leaves must have.
 
 // appendColumn appends c with its repetition: as an array or a map, as a union with null, or as it is.
-func (f *parquetFile) appendColumn(dst []byte, c *column) []byte {
-	switch {
-	case !c.optional && !c.repeated:
-		return f.appendContent(dst, c)
-	case !f.present(c):
-		return append(dst, 0) // the branch null, or no blocks
-	case c.optional:
-		return f.appendContent(binary.AppendVarint(dst, 1), c)
+func (f *parquetFile) appendColumn(dst []byte, c *column, repetition int) ([]byte, error) {
+	if !c.optional && !c.repeated {
+		return f.appendContent(dst, c, repetition)
+	}
+	first := &f.readers[c.first]
+	if err := first.peek(); err != nil {
+		return nil, err
+	}
+	if first.definition < c.definition {
+		for leaf := c.first; leaf < c.end; leaf++ {
+			if err := f.readers[leaf].skipAbsent(repetition, c.definition); err != nil {
+				return nil, err
+			}
+		}
+		return append(dst, 0), nil // the branch null, or no blocks
 	}
 	for {
-		dst = f.appendContent(binary.AppendVarint(dst, 1), c) // a block of one element
-		if rest := f.leaves[c.first]; len(rest) == 0 || rest[0].RepetitionLevel() != c.repetition {
-			return append(dst, 0)
+		var err error
+		// The 1 is the second branch of a union, or a block of one element.
+		if dst, err = f.appendContent(binary.AppendVarint(dst, 1), c, repetition); err != nil || c.optional {
+			return dst, err
+		}
+		if !first.more() {
+			return append(dst, 0), nil
+		}
+		if err := first.peek(); err != nil {
+			return nil, err
+		}
+		if repetition = c.repetition; first.repetition != repetition {
+			return append(dst, 0), nil
 		}
 	}
 }
 
 // appendContent appends one occurrence of c.
-func (f *parquetFile) appendContent(dst []byte, c *column) []byte {
-	if c.leaf == nil {
-		return f.appendFields(dst, c)
+func (f *parquetFile) appendContent(dst []byte, c *column, repetition int) ([]byte, error) {
+	var value []byte
+	if c.leaf != nil {
+		var err error
+		if value, err = f.readers[c.first].value(repetition); err != nil {
+			return nil, err
+		}
 	}
-	v := f.leaves[c.first][0]
-	f.leaves[c.first] = f.leaves[c.first][1:]
-	return c.leaf.append(dst, v)
+	switch {
+	case len(dst)+len(value) > maxRow:
+		return nil, unsupported(fmt.Sprintf("a row of the Parquet file is larger than %d MiB", maxRow>>20),
+			"write the file without its largest values")
+	case c.leaf != nil:
+		return c.leaf.append(dst, value), nil
+	}
+	return f.appendFields(dst, c, repetition)
 }
 
 // appendFields appends the children of a group. In Avro, a record, the wrapper of a list and an entry of a map are
 // all just that.
-func (f *parquetFile) appendFields(dst []byte, c *column) []byte {
+func (f *parquetFile) appendFields(dst []byte, c *column, repetition int) (_ []byte, err error) {
 	for _, child := range c.children {
-		dst = f.appendColumn(dst, child)
+		if dst, err = f.appendColumn(dst, child, repetition); err != nil {
+			return nil, err
+		}
 	}
-	return dst
+	return dst, nil
 }

@@ -11,11 +11,11 @@ import (
 	"github.com/parquet-go/parquet-go/format"
 )
 
-// leafType converts the values of a primitive Parquet column to Avro.
+// leafType converts the values of a primitive Parquet column, as valueReader returns them, to Avro.
 type leafType struct {
 	avro      any
-	append    func(dst []byte, v parquet.Value) []byte
-	appendKey func(dst []byte, v parquet.Value) []byte // as a string; nil if the values cannot be the keys of a map
+	append    func(dst, v []byte) []byte
+	appendKey func(dst, v []byte) []byte // as a string; nil if the values cannot be the keys of a map
 }
 
 // logicalType returns the logical type of a column, which old writers give only as a converted type.
@@ -41,35 +41,47 @@ func logicalType(e *format.SchemaElement) any {
 	}
 }
 
-// leafTypeOf returns the conversion of a column. id is unique in its schema.
-func leafTypeOf(e *format.SchemaElement, id int) *leafType {
+// leafTypeOf returns the conversion of a column. id is unique in its schema. A logical type that has no counterpart in
+// Avro, or that does not apply to the physical type, is ignored, as the Parquet specification asks.
+func (b *schemaBuilder) leafTypeOf(e *format.SchemaElement, id int) *leafType {
 	physical := e.Type.V
 	isInt := physical == format.Int32 || physical == format.Int64
+	isBytes := physical == format.ByteArray || physical == format.FixedLenByteArray
+	isFixed := func(size int32) bool { return physical == format.FixedLenByteArray && e.TypeLength.V == size }
 	switch t := logicalType(e).(type) {
 	case *format.StringType, *format.EnumType, *format.JsonType:
-		if !isInt {
+		if isBytes {
 			return &leafType{"string", appendBytes, appendBytes}
 		}
 	case *format.DecimalType:
-		l := &leafType{avro: decimalType(t.Precision, t.Scale), append: appendBytes}
-		if isInt {
-			l.append = func(dst []byte, v parquet.Value) []byte {
-				return binary.BigEndian.AppendUint64(binary.AppendVarint(dst, 8), uint64(integer(v)))
-			}
+		if isBytes {
+			return &leafType{avro: decimalType(t.Precision, t.Scale), append: appendBytes}
 		}
-		return l
+		if isInt {
+			return &leafType{avro: decimalType(t.Precision, t.Scale), append: func(dst, v []byte) []byte {
+				return binary.BigEndian.AppendUint64(binary.AppendVarint(dst, 8), uint64(integer(v)))
+			}}
+		}
 	case *format.DateType:
-		return &leafType{avro: object{"type": "int", "logicalType": "date"}, append: appendInteger}
+		if isInt {
+			return &leafType{avro: object{"type": "int", "logicalType": "date"}, append: appendInteger}
+		}
 	case *format.TimestampType:
-		return &leafType{avro: timestampType(unitName(t.Unit)), append: appendInteger}
+		if isInt {
+			return &leafType{avro: timestampType(unitName(t.Unit)), append: appendInteger}
+		}
 	case *format.IntType:
-		if !t.IsSigned {
+		if isInt && !t.IsSigned {
 			return unsignedType(physical)
 		}
 	case *format.UUIDType:
-		if e.TypeLength.V == 16 {
+		if isFixed(16) {
 			uuid := object{"type": "fixed", "name": fmt.Sprintf("uuid%d", id), "size": 16, "logicalType": "uuid"}
-			return &leafType{avro: uuid, append: func(dst []byte, v parquet.Value) []byte { return append(dst, v.ByteArray()...) }}
+			return &leafType{avro: uuid, append: appendUnchanged}
+		}
+	case *format.Float16Type:
+		if isFixed(2) && !b.halfAsBytes {
+			return &leafType{avro: "float", append: appendHalf}
 		}
 	}
 	return physicalType(physical)
@@ -78,7 +90,7 @@ func leafTypeOf(e *format.SchemaElement, id int) *leafType {
 func physicalType(t format.Type) *leafType {
 	switch t {
 	case format.Boolean:
-		return &leafType{avro: "boolean", append: func(dst []byte, v parquet.Value) []byte { return append(dst, v.Byte()) }}
+		return &leafType{avro: "boolean", append: appendUnchanged}
 	case format.Int32:
 		return &leafType{"int", appendInteger, appendDigits}
 	case format.Int64:
@@ -86,13 +98,9 @@ func physicalType(t format.Type) *leafType {
 	case format.Int96:
 		return &leafType{avro: timestampType("micros"), append: appendInt96}
 	case format.Float:
-		return &leafType{avro: "float", append: func(dst []byte, v parquet.Value) []byte {
-			return binary.LittleEndian.AppendUint32(dst, math.Float32bits(v.Float()))
-		}}
+		return &leafType{avro: "float", append: appendUnchanged}
 	case format.Double:
-		return &leafType{avro: "double", append: func(dst []byte, v parquet.Value) []byte {
-			return binary.LittleEndian.AppendUint64(dst, math.Float64bits(v.Double()))
-		}}
+		return &leafType{avro: "double", append: appendUnchanged}
 	default:
 		return &leafType{avro: "bytes", append: appendBytes}
 	}
@@ -101,12 +109,12 @@ func physicalType(t format.Type) *leafType {
 // unsignedType converts 32 bits to a long, and 64 bits to a decimal.
 func unsignedType(physical format.Type) *leafType {
 	if physical == format.Int32 {
-		return &leafType{avro: "long", append: func(dst []byte, v parquet.Value) []byte {
-			return binary.AppendVarint(dst, int64(v.Uint32()))
+		return &leafType{avro: "long", append: func(dst, v []byte) []byte {
+			return binary.AppendVarint(dst, int64(binary.LittleEndian.Uint32(v)))
 		}}
 	}
-	return &leafType{avro: decimalType(20, 0), append: func(dst []byte, v parquet.Value) []byte {
-		return binary.BigEndian.AppendUint64(append(binary.AppendVarint(dst, 9), 0), v.Uint64())
+	return &leafType{avro: decimalType(20, 0), append: func(dst, v []byte) []byte {
+		return binary.BigEndian.AppendUint64(append(binary.AppendVarint(dst, 9), 0), binary.LittleEndian.Uint64(v))
 	}}
 }
 
@@ -128,31 +136,44 @@ func unitName(u format.TimeUnit) string {
 	return "nanos"
 }
 
-func integer(v parquet.Value) int64 {
-	if v.Kind() == parquet.Int32 {
-		return int64(v.Int32())
+func integer(v []byte) int64 {
+	if len(v) == 4 {
+		return int64(int32(binary.LittleEndian.Uint32(v)))
 	}
-	return v.Int64()
+	return int64(binary.LittleEndian.Uint64(v))
 }
 
-func appendInteger(dst []byte, v parquet.Value) []byte { return binary.AppendVarint(dst, integer(v)) }
+func appendUnchanged(dst, v []byte) []byte { return append(dst, v...) }
 
-func appendBytes(dst []byte, v parquet.Value) []byte {
-	b := v.ByteArray()
-	return append(binary.AppendVarint(dst, int64(len(b))), b...)
-}
+func appendInteger(dst, v []byte) []byte { return binary.AppendVarint(dst, integer(v)) }
 
-func appendDigits(dst []byte, v parquet.Value) []byte {
+func appendBytes(dst, v []byte) []byte { return append(binary.AppendVarint(dst, int64(len(v))), v...) }
+
+func appendDigits(dst, v []byte) []byte {
 	var buf [20]byte
-	b := strconv.AppendInt(buf[:0], integer(v), 10)
-	return append(binary.AppendVarint(dst, int64(len(b))), b...)
+	return appendBytes(dst, strconv.AppendInt(buf[:0], integer(v), 10))
+}
+
+// appendHalf widens an IEEE 754 number of 16 bits to one of 32 bits, which is exact.
+func appendHalf(dst, v []byte) []byte {
+	half := uint32(binary.LittleEndian.Uint16(v))
+	sign, exponent, fraction := half>>15, half>>10&0x1f, half&0x3ff
+	var magnitude uint32
+	switch exponent {
+	case 0: // zero or subnormal
+		magnitude = math.Float32bits(float32(fraction) * 0x1p-24)
+	case 0x1f: // infinity or NaN
+		magnitude = 0xff<<23 | fraction<<13
+	default:
+		magnitude = (exponent+127-15)<<23 | fraction<<13
+	}
+	return binary.LittleEndian.AppendUint32(dst, sign<<31|magnitude)
 }
 
 // appendInt96 converts the legacy timestamp of Spark and Hive: nanoseconds of the day, then the Julian day. As in
 // Spark, the result has microseconds, because 64 bits of nanoseconds end in the year 2262.
-func appendInt96(dst []byte, v parquet.Value) []byte {
+func appendInt96(dst, v []byte) []byte {
 	const epochDay, dayMicros = 2_440_588, 24 * 60 * 60 * 1_000_000
-	words := v.Int96()
-	nanos := int64(words[1])<<32 | int64(words[0])
-	return binary.AppendVarint(dst, (int64(int32(words[2]))-epochDay)*dayMicros+nanos/1000)
+	nanos, day := integer(v[:8]), integer(v[8:])
+	return binary.AppendVarint(dst, (day-epochDay)*dayMicros+nanos/1000)
 }

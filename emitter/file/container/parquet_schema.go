@@ -11,15 +11,27 @@ import (
 // column is a node of a Parquet schema.
 type column struct {
 	name               string
+	parent             *column
 	id                 int // its position in the schema, which makes the names of records unique
 	optional, repeated bool
 	definition         int // the definition level from which it is present
 	repetition         int // the repetition level at which it repeats
 	first, end         int // its leaves
 
-	leaf     *leafType // nil for a group
+	leaf     *leafType   // nil for a group
+	physical format.Type // of a leaf
+	width    int         // the bytes of a leaf's value; 0 for booleans and byte arrays
+
 	children []*column
 	role     role
+}
+
+// path returns the names from the root down to c, for messages.
+func (c *column) path() string {
+	if c.parent == nil || c.parent.id == 0 {
+		return c.name
+	}
+	return c.parent.path() + "." + c.name
 }
 
 // role says what a group stands for.
@@ -64,9 +76,10 @@ func (c *column) contentType() any {
 
 // schemaBuilder builds the tree of a schema, which a file lists in depth-first order.
 type schemaBuilder struct {
-	elements []format.SchemaElement
-	next     int
-	leaves   int
+	elements    []format.SchemaElement
+	halfAsBytes bool // as in parquetOptions
+	next        int
+	leaves      []*column
 }
 
 func (b *schemaBuilder) root() (*column, error) {
@@ -75,11 +88,16 @@ func (b *schemaBuilder) root() (*column, error) {
 
 func (b *schemaBuilder) column(parent *column, depth int) (*column, error) {
 	const deepest = 64
-	if b.next == len(b.elements) || depth > deepest {
-		return nil, errors.New("the schema of the Parquet file is incomplete or nested too deep")
+	switch {
+	case b.next == len(b.elements):
+		return nil, errors.New("the schema of the Parquet file is incomplete")
+	case depth > deepest:
+		return nil, unsupported(fmt.Sprintf("Parquet schemas of more than %d levels are not supported", deepest),
+			"write the file with less nesting")
 	}
 	e := &b.elements[b.next]
-	c := &column{name: e.Name, id: b.next, definition: parent.definition, repetition: parent.repetition, first: b.leaves}
+	c := &column{name: e.Name, parent: parent, id: b.next, first: len(b.leaves)}
+	c.definition, c.repetition = parent.definition, parent.repetition
 	b.next++
 	if depth > 0 { // some writers call the root repeated
 		c.optional, c.repeated = e.RepetitionType.V == format.Optional, e.RepetitionType.V == format.Repeated
@@ -90,23 +108,51 @@ func (b *schemaBuilder) column(parent *column, depth int) (*column, error) {
 	if c.repeated {
 		c.repetition++
 	}
+	names := map[string]bool{}
 	for range e.NumChildren.V {
 		child, err := b.column(c, depth+1)
 		if err != nil {
 			return nil, err
 		}
-		c.children = append(c.children, child)
-	}
-	if len(c.children) == 0 {
-		if !e.Type.Valid || depth == 0 {
-			return nil, fmt.Errorf("the Parquet column %.40q has neither a type nor fields", e.Name)
+		if names[child.name] {
+			return nil, unsupported(fmt.Sprintf("Parquet columns with the same name are not supported, such as %.80q", child.path()),
+				"write the file with distinct names")
 		}
-		c.leaf = leafTypeOf(e, c.id)
-		b.leaves++
+		c.children, names[child.name] = append(c.children, child), true
 	}
-	c.end = b.leaves
+	if len(c.children) == 0 && depth > 0 {
+		if err := b.addLeaf(c, e); err != nil {
+			return nil, err
+		}
+	}
+	c.end = len(b.leaves)
 	c.unwrap(e)
 	return c, nil
+}
+
+func (b *schemaBuilder) addLeaf(c *column, e *format.SchemaElement) error {
+	if !e.Type.Valid {
+		return unsupported(fmt.Sprintf("Parquet groups without fields are not supported, such as %.80q", c.path()),
+			"write the file without that column")
+	}
+	switch c.physical = e.Type.V; c.physical {
+	case format.Boolean, format.ByteArray:
+	case format.Int32, format.Float:
+		c.width = 4
+	case format.Int64, format.Double:
+		c.width = 8
+	case format.Int96:
+		c.width = 12
+	case format.FixedLenByteArray:
+		if c.width = int(e.TypeLength.V); c.width <= 0 {
+			return fmt.Errorf("the Parquet column %.80q has values of %d bytes", c.path(), c.width)
+		}
+	default:
+		return unsupported(fmt.Sprintf("the physical type %d of the Parquet column %.80q is not supported", c.physical, c.path()),
+			"write the file without that column")
+	}
+	c.leaf, b.leaves = b.leafTypeOf(e, c.id), append(b.leaves, c)
+	return nil
 }
 
 // unwrap recognizes lists and maps, including the legacy forms that the Parquet specification describes.

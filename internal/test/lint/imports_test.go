@@ -42,13 +42,15 @@ var owners = map[string][]string{
 	"gocloud.dev":               {"connect/blob"},
 
 	// Formats.
-	compress:                   {"emitter/file", "internal/format", "pebblestate", "savepoint", "sink/filesink"},
-	"github.com/pierrec/lz4":   {"emitter/file"},
-	"github.com/parquet-go":    {"emitter/file/container", "sink/filesink"},
-	"github.com/twmb/avro":     {"connect/schema", "emitter/file/container", "internal/format"},
-	"github.com/bufbuild":      {"internal/format"},
-	"google.golang.org":        {"connect/schema", "internal/format"},
-	"github.com/goccy/go-yaml": {"spec"},
+	compress:                        {"emitter/file", "internal/format", "pebblestate", "savepoint", "sink/filesink"},
+	"github.com/pierrec/lz4":        {"emitter/file"},
+	"github.com/andybalholm/brotli": {"emitter/file/container"},
+	"github.com/mikelolasagasti/xz": {"emitter/file/container"},
+	"github.com/parquet-go":         {"emitter/file/container", "sink/filesink"},
+	"github.com/twmb/avro":          {"connect/schema", "emitter/file/container", "internal/format"},
+	"github.com/bufbuild":           {"internal/format"},
+	"google.golang.org":             {"connect/schema", "internal/format"},
+	"github.com/goccy/go-yaml":      {"spec"},
 
 	// The parser and the syntax tree of expr-lang would add 20 MB to the binary (docs/adr/0013).
 	exprLang + "/file":            {"internal/lang"},
