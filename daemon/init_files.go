@@ -7,9 +7,12 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/emitter/file"
+	"github.com/tridentd/tridentd/emitter/file/container"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/format/csvscan"
+	"github.com/tridentd/tridentd/internal/format/schemacodec"
 	"github.com/tridentd/tridentd/internal/lang/starter"
+	"github.com/tridentd/tridentd/internal/op/schemadecode"
 )
 
 // maxSampledFiles is how many files init looks at.
@@ -38,7 +41,7 @@ func sampleFiles(paths []string, p *starter.Pipeline) error {
 	p.Connector = "file: {paths: [" + strings.Join(patterns, ", ") + "]}"
 	var samples []file.Sample
 	for _, path := range files[:min(len(files), maxSampledFiles)] {
-		s, err := file.Detect(path)
+		s, err := detect(path)
 		switch {
 		case err != nil:
 			return err
@@ -53,7 +56,60 @@ func sampleFiles(paths []string, p *starter.Pipeline) error {
 	if len(samples) == 0 {
 		return usage.Errorf("%s is empty, so there is nothing to sample", files[0])
 	}
+	if p.Decode = samples[0].Decode; isContainer(p.Decode) {
+		return describeContainers(samples, p)
+	}
 	describeFiles(samples, p)
+	return nil
+}
+
+func isContainer(decode string) bool { return decode == "parquet" || decode == "avro" }
+
+// detect is file.Detect that also reads the schema and the first rows of Parquet and Avro files.
+func detect(path string) (file.Sample, error) {
+	s, err := file.Detect(path)
+	if decode := s.Decode; err == nil && isContainer(decode) {
+		s, err = container.Paths().Sample(path)
+		s.Decode = decode
+	} else {
+		nameUnnamed(s)
+	}
+	return s, err
+}
+
+// nameUnnamed gives each CSV column that has values but no name the one by which a pipeline reads it.
+func nameUnnamed(s file.Sample) {
+	var rows [][]string
+	for i, written := range s.Columns {
+		if name := csvscan.Name(written, i); name != written {
+			if rows == nil {
+				rows = s.Rows()
+			}
+			if slices.ContainsFunc(rows, func(row []string) bool { return strings.TrimSpace(row[i]) != "" }) {
+				s.Columns[i] = name
+			}
+		}
+	}
+}
+
+// describeContainers sets the fields of p from samples of Parquet or Avro files.
+func describeContainers(samples []file.Sample, p *starter.Pipeline) error {
+	var all []starter.Column
+	for _, s := range samples {
+		if len(s.Columns) != 1 {
+			return usage.Errorf("%s: its schema cannot be read", s.Name)
+		}
+		schema, err := schemacodec.ParseAvroWriter(s.Columns[0])
+		if err != nil {
+			return usage.Errorf("%s: its schema cannot be read: %v", s.Name, err)
+		}
+		columns, err := sampleSchema(schema, schemadecode.Schemas{Container: true}, s.Columns, s.Records)
+		if err != nil {
+			return err
+		}
+		all, p.Records = append(all, columns...), p.Records+len(s.Records)
+	}
+	p.Fields, p.FromSchema = starter.FromSchema(all), true
 	return nil
 }
 
@@ -69,10 +125,10 @@ func relativeTo(pipelineFile, path string) string {
 	return filepath.ToSlash(path)
 }
 
-// describeFiles sets the format and the fields of p from samples of one format.
+// describeFiles sets the fields of p from samples of one text format.
 func describeFiles(samples []file.Sample, p *starter.Pipeline) {
 	first := samples[0]
-	p.Decode, p.Found = first.Decode, first.Format.String()
+	p.Found = first.Format.String()
 	switch first.Decode {
 	case "json":
 		var docs [][]byte

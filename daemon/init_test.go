@@ -1,6 +1,9 @@
 package daemon_test
 
 import (
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -50,6 +53,59 @@ func TestInitSamplesATopic(t *testing.T) {
 		if said := out.String() + errs.String(); code != step.code || !strings.Contains(said, step.want) {
 			written, _ := os.ReadFile(file)
 			t.Fatalf("%s: exit code %d\n%s\n%s", step.args, code, said, written)
+		}
+	}
+}
+
+func TestInitListsTheFieldsOfARegistrysSchema(t *testing.T) {
+	t.Parallel()
+	schemas := map[string]string{
+		"/schemas/ids/1": `{"schema": "{\"type\":\"record\",\"name\":\"R\",\"fields\":[{\"name\":\"city\",\"type\":\"string\"},` +
+			`{\"name\":\"qty\",\"type\":\"long\"},{\"name\":\"labels\",\"type\":{\"type\":\"map\",\"values\":\"string\"}}]}"}`,
+		"/schemas/ids/2": `{"schemaType": "PROTOBUF", "schema": "syntax = 'proto3'; ` +
+			`message R { string city = 1; int64 qty = 2; map<string, string> labels = 3; }"}`,
+	}
+	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.WriteString(w, schemas[r.URL.Path])
+	}))
+	defer registry.Close()
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "avro", "protobuf"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cluster.Close()
+	brokers := cluster.ListenAddrs()[0]
+	client, err := kgo.NewClient(kgo.SeedBrokers(brokers))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	for topic, value := range map[string]string{
+		"avro":     "\x00\x00\x00\x00\x01\x08Bern\x06\x00",
+		"protobuf": "\x00\x00\x00\x00\x02\x00\x0a\x04Bern\x10\x03",
+	} {
+		for range 2 {
+			if err := client.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Value: []byte(value)}).FirstErr(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		file := filepath.Join(t.TempDir(), "p.yaml")
+		var out strings.Builder
+		for _, args := range [][]string{
+			{"init", "--topic", topic, "--brokers", brokers, "--registry", registry.URL, "-o", file},
+			{"run", file, "--until", "caught-up", "--listen", "off"},
+			{"query", file, "totals", "--format", "csv"},
+		} {
+			var errs strings.Builder
+			if code := daemon.Execute(t.Context(), args, &out, &errs); code != 0 {
+				t.Fatalf("%s: exit code %d\n%s", args, code, &errs)
+			}
+		}
+		written, _ := os.ReadFile(file)
+		for _, want := range []string{"decode: {" + topic, "city: string", "such as Bern", "qty: int", "# labels", "Bern,2,6"} {
+			if all := string(written) + out.String(); !strings.Contains(all, want) {
+				t.Errorf("%s: %q is missing in\n%s", topic, want, all)
+			}
 		}
 	}
 }

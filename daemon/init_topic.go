@@ -21,6 +21,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/format/schemaid"
 	"github.com/tridentd/tridentd/internal/lang/starter"
+	"github.com/tridentd/tridentd/internal/op/schemadecode"
 )
 
 // sampledOffsets is how many offsets of a topic init reads, divided among its partitions.
@@ -69,7 +70,7 @@ func (f *initFlags) sampleTopic(ctx context.Context, p *starter.Pipeline) error 
 	case 2*len(docs) > len(values):
 		p.Decode, p.Fields = "json", starter.FromJSON(docs)
 	case tagged == len(values):
-		p.Decode, err = f.registryFormat(ctx, values[0])
+		err = f.describeTagged(ctx, values, p)
 	case text == len(values):
 		p.Decode = "string"
 	default:
@@ -131,26 +132,40 @@ func firstValues(ctx context.Context, src emitter.Source) (values [][]byte, err 
 	return values, nil
 }
 
-// registryFormat returns the value of decode for a record that begins with a schema ID.
-func (f *initFlags) registryFormat(ctx context.Context, value []byte) (string, error) {
-	id, rest, err := schemaid.Cut(value)
+// describeTagged sets the format and the fields of p for records that begin with a schema ID. The fields are those of
+// the last record's schema, which is likely the newest in the sample.
+func (f *initFlags) describeTagged(ctx context.Context, values [][]byte, p *starter.Pipeline) error {
+	last := &batch.Record{Value: values[len(values)-1]}
+	id, rest, err := schemaid.Cut(last.Value)
 	if err != nil {
-		return "", err
+		return err
 	}
 	if f.registry == "" {
-		return "", usage.Errorf("the records of topic %s begin with the schema ID %s; name the registry with --registry",
+		return usage.Errorf("the records of topic %s begin with the schema ID %s; name the registry with --registry",
 			f.topic, id)
 	}
 	registry, err := schema.New(schema.Config{URLs: []string{f.registry}})
 	if err != nil {
-		return "", err
+		return err
 	}
-	format := "avro"
-	if _, err := registry.AvroOf(ctx, value[:len(value)-len(rest)]); err != nil {
-		if _, protoErr := registry.Proto(ctx, id.Number); protoErr != nil {
-			return "", err
+	var listed listedSchema
+	format, from := "avro", schemadecode.Schemas{Registry: registry}
+	if listed, err = registry.AvroOf(ctx, last.Value[:len(last.Value)-len(rest)]); err != nil {
+		tag, _, protoErr := schemaid.Split(last, true)
+		if protoErr == nil {
+			listed, protoErr = registry.MessageOf(ctx, tag)
 		}
-		format = "protobuf"
+		if protoErr != nil {
+			return err
+		}
+		format, from.Protobuf = "protobuf", true
 	}
-	return "{" + format + ": {registry: {url: " + starter.Quote(f.registry) + "}}}", nil
+	records := make([]batch.Record, len(values))
+	for i, v := range values {
+		records[i].Value = v
+	}
+	columns, err := sampleSchema(listed, from, nil, records)
+	p.Decode = "{" + format + ": {registry: {url: " + starter.Quote(f.registry) + "}}}"
+	p.Fields, p.FromSchema = starter.FromSchema(columns), true
+	return err
 }

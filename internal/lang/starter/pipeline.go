@@ -32,12 +32,14 @@ type Pipeline struct {
 	Found     string // what else was detected, and needs no setting
 	Settings  []string
 	Fields    []*Field
+
+	FromSchema bool // the types of the fields come from a schema, not from the sample
 }
 
 var (
 	identifier = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_]*$`)
 	// notAQuantity matches the names of numbers whose sum means nothing.
-	notAQuantity = regexp.MustCompile(`(?i:(^|[_. -])(id|no|nr|code|zip|year|month|day|hour|minute|time|status|lat|lon|lng)$)|[a-z]I[dD]$`)
+	notAQuantity = regexp.MustCompile(`(?i:(^|[_. -])(id|column_\d+|no|nr|code|zip|year|month|day|hour|minute|time|status|lat|lon|lng)$)|[a-z]I[dD]$`)
 	// reserved are the names that YAML or an expression takes for something other than a field, and those of the results.
 	reserved = strings.Fields("and or not in nil null true false matches contains startswith endswith let if else " +
 		"records total window_start window_end")
@@ -157,7 +159,11 @@ func (p *Pipeline) source(t *text, clock *Field) {
 		t.line("    %s", s)
 	}
 	if len(p.Fields) > 0 {
-		t.line("    # The types fit the %s sampled. Every record is checked against them.", humanize.Records(int64(p.Records)))
+		origin := "fit the " + humanize.Records(int64(p.Records)) + " sampled"
+		if p.FromSchema {
+			origin = "come from the schema"
+		}
+		t.line("    # The types %s. Every record is checked against them.", origin)
 		if p.first(func(f *Field) bool { return f.Type != "" }) != nil {
 			t.line("    types:")
 		}

@@ -25,17 +25,25 @@ func (f *Field) all(is func(text string) bool) bool {
 	return !slices.ContainsFunc(f.values, func(v sampled) bool { return !is(v.text) })
 }
 
-// infer sets the narrowest type that holds all sampled values.
-func (f *Field) infer(plain Numbers) {
-	if len(f.values) == 0 {
-		f.Note = "no value in the sample"
-		return
-	}
+const noValue = "no value in the sample"
+
+// summarize sets the example, and counts the distinct values.
+func (f *Field) summarize() {
 	seen := map[string]bool{}
 	for _, v := range f.values {
 		seen[v.text] = true
 	}
-	f.Example, f.distinct = f.values[0].text, len(seen)
+	if f.distinct = len(seen); f.distinct > 0 {
+		f.Example = f.values[0].text
+	}
+}
+
+// infer sets the narrowest type that holds all sampled values.
+func (f *Field) infer(plain Numbers) {
+	if f.summarize(); len(f.values) == 0 {
+		f.Note = noValue
+		return
+	}
 	switch form := f.values[0].form; {
 	case slices.ContainsFunc(f.values, func(v sampled) bool { return v.form != form }):
 		f.Note = "values of several types"

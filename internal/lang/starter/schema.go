@@ -1,0 +1,44 @@
+package starter
+
+import (
+	"slices"
+	"strings"
+)
+
+// Column is a field of a schema.
+type Column struct {
+	Name   string
+	Type   string   // as in a pipeline file; empty if none fits, as for lists, maps and unions
+	Values []string // those in the sample that are not null
+}
+
+// FromSchema returns the fields of one or more schemas, in the order of their first occurrence. A field whose type
+// differs between the schemas is left undeclared.
+func FromSchema(columns []Column) (fields []*Field) {
+	byName := map[string]*Field{}
+	for _, c := range columns {
+		if slices.Contains(strings.Split(c.Name, "."), "") {
+			continue // a pipeline cannot name it
+		}
+		f := byName[c.Name]
+		if f == nil {
+			f = &Field{Name: c.Name, Type: c.Type}
+			if c.Type == "" {
+				f.Note = "a list, a map or a union; flat_map makes a row of each element of a list"
+			}
+			fields, byName[c.Name] = append(fields, f), f
+		}
+		if f.Type != c.Type {
+			f.Type, f.Note = "", "its type differs between the files"
+		}
+		for _, text := range c.Values {
+			f.values = append(f.values, sampled{text: text})
+		}
+	}
+	for _, f := range fields {
+		if f.summarize(); len(f.values) == 0 && f.Note == "" {
+			f.Note = noValue
+		}
+	}
+	return fields
+}
