@@ -17,6 +17,8 @@ import (
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/operate/backend"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
+	"github.com/tridentd/tridentd/internal/operate/lagwatch"
+	"github.com/tridentd/tridentd/internal/operate/sdnotify"
 	"github.com/tridentd/tridentd/server"
 )
 
@@ -149,7 +151,7 @@ func (r *Runner) Run(ctx context.Context, t *datadir.Target, s *Stopper, stderr 
 	if err := r.Check(); err != nil {
 		return err
 	}
-	obs, reg, growing := &observer{}, prometheus.NewRegistry(), newLagGrowing(t.Pipeline.Name())
+	obs, reg, growing := &observer{}, prometheus.NewRegistry(), lagwatch.NewGauge(t.Pipeline.Name())
 	reg.MustRegister(growing)
 	var quiet hclog.Logger
 	grace := engine.DefaultGrace
@@ -189,10 +191,10 @@ func (r *Runner) Run(ctx context.Context, t *datadir.Target, s *Stopper, stderr 
 		return runError(errors.Join(err, h.Wait()))
 	}
 	door.serve(serving, h.Dir(), h.OpensLate())
-	defer notifySystemd(h.Status, s.asked, log)()
+	defer sdnotify.Start(h.Status, s.asked, log)()
 
 	go bar.follow(h)
-	go watchLag(h, growing, log)
+	go lagwatch.Run(h, growing, log)
 	err = h.Wait()
 	bar.stop()
 	if r.holds(err) {
@@ -229,7 +231,7 @@ func (r *Runner) hold(ctx context.Context, t *datadir.Target, s *Stopper, log hc
 		return errors.Join(err, serr)
 	}
 	log.Error("failed permanently at startup; staying up until shut down", "error", err, "url", srv.URL())
-	defer notifySystemd(b.status, s.asked, log)()
+	defer sdnotify.Start(b.status, s.asked, log)()
 	<-s.asked
 	closeServer(ctx, srv, log)
 	return err

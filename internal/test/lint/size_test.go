@@ -14,7 +14,7 @@ import (
 const maxLines = 6000
 
 // oversized are the packages that still exceed maxLines. Add none.
-var oversized = []string{"internal/op/vecop", "internal/operate/command"}
+var oversized = []string{"internal/op/vecop"}
 
 // A package that outgrows the limit has more than one job. Its tests do not count.
 func TestInternalPackagesStaySmall(t *testing.T) {

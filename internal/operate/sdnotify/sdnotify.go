@@ -1,4 +1,5 @@
-package command
+// Package sdnotify reports the status of a running pipeline to systemd.
+package sdnotify
 
 import (
 	"net"
@@ -18,12 +19,12 @@ const (
 	maxStatusBytes = 1024            // systemd drops a message that exceeds 4,096 bytes
 )
 
-// notifySystemd reports to systemd, as sd_notify(3) describes, until end is called. It does nothing in a process that
+// Start reports to systemd, as sd_notify(3) describes, until end is called. It does nothing in a process that
 // systemd has not started as a Type=notify service.
 //
 // The service is ready as soon as the process answers requests, and the watchdog is fed as long as status returns.
 // Neither depends on whether batches can be processed: a standby is healthy, and a restart does not bring Kafka back.
-func notifySystemd(status func() engine.Status, stopping <-chan struct{}, log hclog.Logger) (end func()) {
+func Start(status func() engine.Status, stopping <-chan struct{}, log hclog.Logger) (end func()) {
 	socket := os.Getenv("NOTIFY_SOCKET")
 	if socket == "" {
 		return func() {}
