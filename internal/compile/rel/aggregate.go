@@ -137,7 +137,7 @@ func (a *Aggregate) link(f func(Node) Node) {
 
 func (a *Aggregate) derive(d *Deriver) Properties {
 	p := d.results(&a.Exchange)
-	p.Timed, p.Bounded = a.Windows.ByEventTime(), p.Bounded || a.Windows != nil
+	p.Timed, p.Bounded = a.Windows.ByEventTime(), p.Bounded || a.Windows != nil && a.Windows.Shape.Kind() != window.OfCount
 	if a.State != nil && a.Emit == plan.EmitUpdates {
 		p.Producers, p.Unique = []Operator{a}, true
 		p.Key = IDs(a.Results[:max(len(a.Results)-len(a.Values), 0)])

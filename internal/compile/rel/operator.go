@@ -59,7 +59,7 @@ func (x *Exchange) Defines() []Column { return x.Results }
 // Uses implements Node.
 func (x *Exchange) Uses() (u Uses) {
 	for _, in := range x.Inputs {
-		u.Columns, u.Exprs = slices.Concat(u.Columns, in.Key, in.Order), append(u.Exprs, in.Exprs()...)
+		u.Columns, u.Exprs = append(append(u.Columns, in.Key...), in.Order...), append(u.Exprs, in.Exprs()...)
 	}
 	return u
 }

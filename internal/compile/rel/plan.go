@@ -63,6 +63,15 @@ type Uses struct {
 	Exprs   []*scalar.Expr
 }
 
+// All lists the columns that are read directly or by an expression. A column may occur more than once.
+func (u Uses) All() []ColumnID {
+	all := slices.Clone(u.Columns)
+	for _, e := range u.Exprs {
+		all = append(all, e.Columns()...)
+	}
+	return all
+}
+
 // exprs returns the Uses of the expressions that are not nil.
 func exprs(all ...*scalar.Expr) Uses {
 	return Uses{Exprs: slices.DeleteFunc(slices.Clone(all), func(e *scalar.Expr) bool { return e == nil })}

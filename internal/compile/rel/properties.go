@@ -43,9 +43,11 @@ type Deriver struct{ known map[Node]Properties }
 func (d *Deriver) Of(n Node) Properties {
 	p, ok := d.known[n]
 	if !ok {
-		if p = n.derive(d); d.known == nil {
+		if d.known == nil {
 			d.known = map[Node]Properties{}
 		}
+		d.known[n] = Properties{} // a front end that continues after a mistake may have built a cycle
+		p = n.derive(d)
 		d.known[n] = p
 	}
 	return p

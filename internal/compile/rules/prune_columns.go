@@ -44,10 +44,7 @@ func PruneColumns(p *rel.Plan) *rel.Plan {
 func usedColumns(p *rel.Plan) map[rel.ColumnID]bool {
 	used := map[rel.ColumnID]bool{}
 	for _, n := range slices.Backward(p.Nodes()) {
-		u := n.Uses()
-		for _, e := range u.Exprs {
-			u.Columns = append(u.Columns, e.Columns()...)
-		}
+		read := n.Uses().All()
 		switch n := n.(type) {
 		case *rel.TableLookup:
 			for _, r := range n.Reads {
@@ -56,11 +53,11 @@ func usedColumns(p *rel.Plan) map[rel.ColumnID]bool {
 		case rel.Shuffler:
 			s := n.Shuffled()
 			for _, in := range s.Inputs {
-				u.Columns = append(u.Columns, keep(in.Fields, func(i int) bool { return used[s.Fields[i].ID] })...)
+				read = append(read, keep(in.Fields, func(i int) bool { return used[s.Fields[i].ID] })...)
 			}
 		default:
 		}
-		for _, c := range u.Columns {
+		for _, c := range read {
 			used[c] = true
 		}
 	}

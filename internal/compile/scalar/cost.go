@@ -50,8 +50,7 @@ func (c *Cost) of(e *Expr, size func(ColumnID) float64, elements []float64) floa
 	case Element:
 		return elements[len(elements)-1-e.N]
 	case Constant:
-		n, _ := value.Measure(e.Value.Value, MaxMemory)
-		return float64(max(n-value.Size, 0))
+		return sizeOf(e.Value.Value)
 	case Lambda:
 		var body Cost
 		list := c.of(e.Args[0], size, elements)
@@ -78,6 +77,26 @@ func (c *Cost) of(e *Expr, size func(ColumnID) float64, elements []float64) floa
 		return c.built(e.Func.growth(first, last, sum))
 	}
 	return sum
+}
+
+// sizeOf counts the bytes of a constant's strings, and one for each of its elements and members.
+func sizeOf(v value.Value) (size float64) {
+	var parts []value.Value
+	switch v.Kind() {
+	case value.String:
+		return float64(len(v.Str()))
+	case value.Bytes:
+		return float64(len(v.Bytes()))
+	case value.List:
+		parts = v.List()
+	case value.Object:
+		parts = v.Pairs()
+	default:
+	}
+	for _, part := range parts {
+		size += 1 + sizeOf(part)
+	}
+	return size
 }
 
 // built notes a result of the given size, each byte of which takes overhead bytes of memory.

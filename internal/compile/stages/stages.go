@@ -46,6 +46,18 @@ type Step struct {
 	LateInput *rel.Input     // of To.Late, if there is one
 }
 
+// Uses lists what the step reads. For an operator, that is only what this input sends.
+func (s *Step) Uses() rel.Uses {
+	if s.Input == nil {
+		return s.Node.Uses()
+	}
+	u := rel.Uses{Columns: slices.Concat(s.Input.Key, s.Input.Order, s.Input.Fields), Exprs: s.Input.Exprs()}
+	if s.LateInput != nil {
+		u.Columns = append(u.Columns, s.LateInput.Fields...)
+	}
+	return u
+}
+
 // All yields the steps of the stage, each before those that follow it.
 func (s *Stage) All() iter.Seq[*Step] { return func(yield func(*Step) bool) { walk(s.Steps, yield) } }
 
@@ -144,7 +156,9 @@ func (c *cutter) cut(f *rel.Flow) *Graph {
 			s.Parallel = e.Parallel
 		}
 		if to := e.step.To; to != nil && !slices.Contains(to.Feeders, s) {
-			to.Feeders = append(to.Feeders, s)
+			if to.Feeders = append(to.Feeders, s); to.Late != nil {
+				to.Late.Feeders = to.Feeders
+			}
 		}
 	}
 	return g

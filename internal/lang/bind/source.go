@@ -111,7 +111,9 @@ func (s *Source) Env() *Env {
 
 // ComputeTime makes an expression the event time of the records.
 func (s *Source) ComputeTime(x *scalar.Expr) {
-	s.Scan.Time, s.Scan.TimeExpr = s.column("", x.Type, rel.FromExpr).ID, x
+	c := s.b.column(types.Field{Type: x.Type})
+	s.Scan.Time, s.Scan.TimeExpr = c.ID, x
+	s.Scan.Columns = append(s.Scan.Columns, rel.SourceColumn{Column: c, Origin: rel.FromExpr})
 }
 
 // keyField returns the column of a field of the record's decoded key.

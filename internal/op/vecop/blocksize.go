@@ -83,11 +83,8 @@ func (e estimate) size(column rel.ColumnID) float64 {
 // steps returns the memory that the given steps and all after them need.
 func (e estimate) steps(all []*stages.Step) (memory float64) {
 	for _, s := range all {
-		exprs, after := s.Node.Uses().Exprs, e
-		if s.Input != nil {
-			exprs = s.Input.Exprs()
-		}
-		for i, x := range exprs {
+		after := e
+		for i, x := range s.Uses().Exprs {
 			c := x.Cost(e.size)
 			memory += min(e.rows*c.Memory, scalar.MaxMemory)
 			switch n := s.Node.(type) {

@@ -58,14 +58,6 @@ func (f *frame) columns(ids []rel.ColumnID) []*vec.Column {
 	return all
 }
 
-// ifRead returns a column if a step has asked for it, and otherwise nil.
-func (f *frame) ifRead(id rel.ColumnID) *vec.Column {
-	if i, ok := f.slots[id]; ok {
-		return f.rows.Cols[i]
-	}
-	return nil
-}
-
 // carried returns the columns that an input ships to a shuffler.
 func (f *frame) carried(to *stages.Operator, in *rel.Input) (all []*vec.Column) {
 	for _, i := range shuffleOf(to).Carried(in.Side) {

@@ -3,6 +3,7 @@ package vecop
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
@@ -40,8 +41,14 @@ type stage struct {
 
 func (c compiler) newStage(x *stages.Operator) *stage {
 	s := &stage{t: c.newTask(x.Next), exchange: x, columns: x.Node.Defines(), next: new(int64)}
-	for _, c := range s.columns {
-		s.vectors = append(s.vectors, s.t.root.ifRead(c.ID))
+	// Steps that a derivation skips count too, because decoding a column can reject its row.
+	s.vectors = make([]*vec.Column, len(s.columns))
+	for step := range x.Next.All() {
+		for _, id := range step.Uses().All() {
+			if k := slices.IndexFunc(s.columns, func(c rel.Column) bool { return c.ID == id }); k >= 0 {
+				s.vectors[k] = s.t.root.column(id)
+			}
+		}
 	}
 	s.t.feeder = s
 	return s
