@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/rules"
 	"github.com/tridentd/tridentd/internal/compile/stages"
+	"github.com/tridentd/tridentd/internal/op/stored"
 	"github.com/tridentd/tridentd/internal/op/vecop"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -29,7 +30,7 @@ func (c *typeChecker) finish() {
 
 // stateSchema returns the schema of a state that a stream keeps. It is valid after finish.
 func (c *typeChecker) stateSchema(name string) state.Schema {
-	return vecop.StatesOf(c.stages.Operators[slices.Index(c.flow.Operators, c.keeping(name))]).Rows
+	return stored.Of(c.stages.Operators[slices.Index(c.flow.Operators, c.keeping(name))]).Rows
 }
 
 // connect attaches the connectors: sources and static tables in the order of the model, and sinks sorted by name.

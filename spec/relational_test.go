@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/rules"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // These tests belong to the packages rel and rules, whose test files they run. They are here because the files write
@@ -151,5 +153,80 @@ streams: {out: {from: in, steps: [{filter: 'parse_json("1")'}, {aggregate: {n: c
 `), Options{})
 	if err == nil || !strings.Contains(err.Error(), "filter needs a bool") {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestALookupInAStateThatIsNamedTwiceIsReported(t *testing.T) {
+	_, err := Parse("p.yaml", []byte(`
+pipeline: p
+sources: {in: {file: {paths: [in.jsonl]}, decode: json, types: {at: timestamp}, time: {field: at}}}
+states: {rates: {latest: {from: in, key: id, history: 1d}}}
+streams:
+  totals:
+    from: in
+    steps: [{lookup: {state: rates, key: id, as: r, as_of: at}}, {aggregate: {n: count()}, state: rates}]
+`), Options{})
+	if err == nil || !strings.Contains(err.Error(), "state rates is already written") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func planOf(t *testing.T, src string, functions ...Func) *plan.Plan {
+	t.Helper()
+	p, err := Parse("p.yaml", []byte(src), Options{Functions: functions, Dir: t.TempDir()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	pl, err := p.compile()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return pl
+}
+
+func TestCreatingATaskIsLinearInItsPaths(t *testing.T) {
+	allocations := func(merges int) float64 {
+		src, from := "pipeline: p\nsources: {in: {file: {paths: [in.jsonl]}, decode: json}}\nstreams:\n", "in"
+		for i := range merges { // each doubles the paths
+			src += fmt.Sprintf("  a%d: {from: %s, steps: [{filter: x > 0}]}\n  b%[1]d: {from: %[2]s, steps: [{filter: x < 0}]}\n", i, from)
+			from = fmt.Sprintf("[a%d, b%[1]d]", i)
+		}
+		source := planOf(t, src+"  out: {from: "+from+", steps: [{group_by: [k]}, {aggregate: {n: sum(x)}}]}\n").Sources[0]
+		return testing.AllocsPerRun(1, func() { source.NewTask() })
+	}
+	if few, many := allocations(3), allocations(6); many > 12*few {
+		t.Errorf("%v allocations for 8 paths, and %v for 64", few, many)
+	}
+}
+
+func TestOnlyDeterministicStepsDeriveAStateFromAnother(t *testing.T) {
+	for purity, derived := range map[Purity]bool{Pure: true, Outside: false} {
+		pl := planOf(t, `
+pipeline: p
+sources: {in: {file: {paths: [in.jsonl]}, decode: json, types: {k: string}}}
+streams:
+  a: {from: in, steps: [{group_by: [k]}, {aggregate: {n: count()}}]}
+  b: {from: a, steps: [{set: {c: shout(k)}}, {group_by: [c]}, {aggregate: {n: sum(n)}}]}
+`, Function("shout", strings.ToUpper, purity))
+		var states []string
+		for _, s := range pl.Definition.States {
+			if strings.HasPrefix(s.Schema.Name, "b") {
+				states = append(states, s.Schema.Name)
+			}
+		}
+		if got := pl.Derive(states) != nil; got != derived {
+			t.Errorf("with a function that is %s, %v can be derived: %t", purity, states, got)
+		}
+	}
+}
+
+func TestAShortConstantListDoesNotCountAsExpandingRecords(t *testing.T) {
+	pl := planOf(t, `
+pipeline: p
+sources: {in: {file: {paths: [in.jsonl]}, decode: json}}
+streams: {out: {from: in, steps: [{flat_map: {i: '[1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15]'}}, {aggregate: {n: sum(i)}}]}}
+`)
+	if slices.ContainsFunc(pl.Corrections, func(c plan.Correction) bool { return c.Name == "record-limits" }) {
+		t.Errorf("the corrections are %v", pl.Corrections)
 	}
 }

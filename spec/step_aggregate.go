@@ -12,7 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/lang/expr"
-	"github.com/tridentd/tridentd/internal/op/vecop"
+	"github.com/tridentd/tridentd/internal/op/stored"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -151,7 +151,7 @@ func (s *aggregateStep) describe(x *stages.Operator) string {
 		return s.describeStage(columnsText(a.ValueColumns()) + " by")
 	}
 	how := "read, changed and written"
-	switch auxiliary := vecop.StatesOf(x).Auxiliary.Name; {
+	switch auxiliary := stored.Of(x).Auxiliary.Name; {
 	case a.Windows.Keyed():
 		how = "open windows in " + auxiliary
 	case x.FiltersDistinct:
@@ -179,7 +179,7 @@ func (s *aggregateStep) describeStage(what string) string {
 
 // describeState returns the line that describes a state for people: how it is written, and which rows are sent on.
 func describeState(x *stages.Operator, how, sent string) string {
-	s, rows := x.State, vecop.StatesOf(x).Rows
+	s, rows := x.State, stored.Of(x).Rows
 	if s.TTL != nil {
 		how += "; expire: " + s.TTL.String()
 	}

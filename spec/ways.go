@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/compile/rel"
-	"github.com/tridentd/tridentd/internal/op/vecop"
+	"github.com/tridentd/tridentd/internal/op/stored"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -16,7 +16,7 @@ func (c *typeChecker) stateDefinitions() []plan.StateDefinition {
 		if st.role == roleState {
 			def.Joins, def.Tables = c.upstreamStates(st.stream)
 		}
-		for _, def.Schema = range vecop.StatesOf(c.stages.Operators[i]).All() {
+		for _, def.Schema = range stored.Of(c.stages.Operators[i]).All() {
 			all = append(all, def)
 		}
 	}
@@ -27,7 +27,7 @@ func (c *typeChecker) stateDefinitions() []plan.StateDefinition {
 func (c *typeChecker) upstreamStates(s *streamDecl) (joins, tables []string) {
 	for _, st := range s.steps {
 		if _, ok := c.operators[st].(rel.Shuffler); ok {
-			for _, schema := range vecop.StatesOf(c.stages.Operators[slices.Index(c.exchanges, st)]).All() {
+			for _, schema := range stored.Of(c.stages.Operators[slices.Index(c.exchanges, st)]).All() {
 				joins = append(joins, schema.Name)
 			}
 		}

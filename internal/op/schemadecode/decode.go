@@ -14,7 +14,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/format/schemacodec"
 	"github.com/tridentd/tridentd/internal/format/schemaid"
-	"github.com/tridentd/tridentd/internal/op/vecop"
+	"github.com/tridentd/tridentd/internal/op/decode"
 )
 
 // Schemas says where the schemas of records come from.
@@ -59,12 +59,12 @@ func (s Schemas) NewDecoder(fields []catalog.Target, mem *vec.Arena) catalog.Dec
 }
 
 func (d *decoder) avro(writer *schemacodec.AvroSchema) schemaReader {
-	r, err := schemacodec.NewAvroReader(writer, d.schemas.Avro, d.targets, d.mem, vecop.SetValue)
+	r, err := schemacodec.NewAvroReader(writer, d.schemas.Avro, d.targets, d.mem, decode.SetValue)
 	return schemaReader{r, err}
 }
 
 func (d *decoder) proto(m *schemacodec.ProtoMessage) schemaReader {
-	return schemaReader{rows: schemacodec.NewProtoReader(m, d.targets, d.mem, vecop.SetValue)}
+	return schemaReader{rows: schemacodec.NewProtoReader(m, d.targets, d.mem, decode.SetValue)}
 }
 
 func (d *decoder) Header(header []string) error {
@@ -89,7 +89,7 @@ func (d *decoder) Reset() {}
 func (d *decoder) Decode(r *batch.Record, i int) error {
 	switch {
 	case r.Value == nil:
-		return vecop.ErrNull
+		return decode.ErrNull
 	case d.schemas.Registry != nil:
 		return d.tagged(r, i)
 	case d.current.err != nil:

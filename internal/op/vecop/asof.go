@@ -7,6 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/asof"
+	"github.com/tridentd/tridentd/internal/op/stored"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
@@ -57,7 +58,7 @@ func (s *asOfStep) run(sel []int32) []int32 {
 // asOfStage looks up the version for each row that asof.Wait releases.
 type asOfStage struct {
 	*lookupStage
-	table          States
+	table          stored.States
 	history, nodes state.Reader
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/op/aggregate"
 	"github.com/tridentd/tridentd/internal/op/join"
+	"github.com/tridentd/tridentd/internal/op/stored"
 	"github.com/tridentd/tridentd/internal/op/updating"
 	"github.com/tridentd/tridentd/internal/op/upsert"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -146,7 +147,7 @@ type retractingStep struct {
 
 func newRetracting(at site, d *stages.Step, a *rel.Aggregate) *retractingStep {
 	s := &retractingStep{
-		arguments: newArguments(at, d.Input, a.Values), updates: d.Rows.Updating(), stamped: retracting(d.To, a).Stamped(),
+		arguments: newArguments(at, d.Input, a.Values), updates: d.Rows.Updating(), stamped: stored.Retracting(d.To, a).Stamped(),
 	}
 	if s.out, s.path = at.t.newPath(d.To); a.State.TTL.ByEventTime() {
 		s.times = at.t.times

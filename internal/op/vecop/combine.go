@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/op/accum"
+	"github.com/tridentd/tridentd/internal/op/stored"
 	"github.com/tridentd/tridentd/internal/op/ttl"
 	"github.com/tridentd/tridentd/internal/plan"
 )
@@ -56,7 +57,7 @@ func (c *combiner) begin(tc *plan.TaskContext) {
 	for i, a := range c.accums {
 		a.Reset()
 		if f, ok := a.(*accum.Fed); ok {
-			f.Canonical = isUntypedDistinct(&c.to.Values[i]) && c.t.mergesNumbers()
+			f.Canonical = stored.CountsUntyped(&c.to.Values[i]) && c.t.mergesNumbers()
 		}
 	}
 	if c.list != nil {

@@ -5,13 +5,13 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/agg"
-	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/op/aggregate"
 	"github.com/tridentd/tridentd/internal/op/asof"
 	"github.com/tridentd/tridentd/internal/op/join"
+	"github.com/tridentd/tridentd/internal/op/stored"
 	"github.com/tridentd/tridentd/internal/op/topn"
 	"github.com/tridentd/tridentd/internal/op/ttl"
 	"github.com/tridentd/tridentd/internal/op/updating"
@@ -46,7 +46,7 @@ func Compile(logical *rel.Plan, names *catalog.Catalog) *plan.Plan {
 		p.Queries = append(p.Queries, c.query(q, g.Queries[i]))
 	}
 	slices.SortFunc(p.Queries, func(a, b *plan.Query) int { return strings.Compare(a.Name, b.Name) })
-	if correction, applies := numberKeys(g); applies {
+	if correction, applies := stored.NumberKeys(g); applies {
 		p.Correct(correction)
 	}
 	if slices.ContainsFunc(g.Sources, expands) ||
@@ -75,7 +75,7 @@ func (c compiler) format(s *rel.Scan) *catalog.Format {
 func (c compiler) exchanges(g *stages.Graph) []*plan.Exchange {
 	var all []*plan.Exchange
 	for _, x := range g.Operators {
-		states := StatesOf(x)
+		states := stored.Of(x)
 		if x.Retractor != nil {
 			all = append(all, updating.NewRetractor(x.Name+plan.InputsSuffix, states.Retractor, x.Slot, retractionsFirst(x)))
 		}
@@ -89,7 +89,7 @@ func (c compiler) exchanges(g *stages.Graph) []*plan.Exchange {
 }
 
 // exchangesOf builds the exchanges of an operator, with the tasks of the stage after it.
-func (c compiler) exchangesOf(x *stages.Operator, states States) []*plan.Exchange {
+func (c compiler) exchangesOf(x *stages.Operator, states stored.States) []*plan.Exchange {
 	e, rows := plan.NewExchange(x.Name, nil), states.Rows
 	switch op := x.Node.(type) {
 	case *rel.Aggregate:
@@ -113,7 +113,7 @@ func (c compiler) exchangesOf(x *stages.Operator, states States) []*plan.Exchang
 		c.events(e, x, rows)
 	case *rel.StateLookup:
 		if op.AsOf() {
-			table := StatesOf(x.In)
+			table := stored.Of(x.In)
 			asof.InstallWait(e, rows).TimeSources = x.TimeSources
 			e.Next = func() plan.StageTask { return &asOfStage{lookupStage: c.newLookupStage(x, op), table: table} }
 			break
@@ -141,18 +141,10 @@ func expire(e *plan.Exchange, x *stages.Operator) {
 	}
 }
 
-// withDeletes adds to emit what the followers of an operator need.
-func withDeletes(x *stages.Operator, emit plan.Emit) plan.Emit {
-	if len(x.Followers) > 0 {
-		emit |= plan.EmitDeletes
-	}
-	return emit
-}
-
 func (c compiler) latestExchange(x *stages.Operator, l *rel.Latest, rows state.Schema) *plan.Exchange {
 	e := plan.Table(x.Name, rows)
 	if x.Next != nil {
-		e.State.Emit = withDeletes(x, plan.EmitUpdates)
+		e.State.Emit = stored.WithDeletes(x, plan.EmitUpdates)
 		e.Next = func() plan.StageTask { return latestStage{c.newStage(x)} }
 	}
 	if expire(e, x); l.History > 0 {
@@ -181,14 +173,9 @@ func (c compiler) events(e *plan.Exchange, x *stages.Operator, rows state.Schema
 	}
 }
 
-// appendsOnly reports whether a join is unbounded and never removes a row or a pair.
-func appendsOnly(x *stages.Operator, j *rel.Join) bool {
-	return j.Unbounded && j.Pairs && !x.Next.Updating() && j.State.TTL == nil
-}
-
 func (c compiler) join(e *plan.Exchange, x *stages.Operator, j *rel.Join, rows state.Schema) {
 	switch {
-	case appendsOnly(x, j):
+	case stored.AppendsOnly(x, j):
 		join.InstallAppendOnly(e, rows)
 		e.Next = func() plan.StageTask { return c.newPairStage(x) }
 	case j.Unbounded:
@@ -214,32 +201,11 @@ func (c compiler) join(e *plan.Exchange, x *stages.Operator, j *rel.Join, rows s
 	}
 }
 
-// persistent describes the state of an aggregate that has one.
-func persistent(x *stages.Operator, a *rel.Aggregate) aggregate.Persistent {
-	emit := withDeletes(x, a.Emit)
-	if a.Windows != nil && len(x.Followers) > 0 { // they forget the rows of closed windows
-		emit |= plan.EmitCloses
-	}
-	return aggregate.Persistent{
-		State: a.State.Name, Key: types.StateColumns(a.Key), Values: a.ValueColumns(), Windows: a.Windows,
-		Emit: emit, TimeSources: x.TimeSources, Step: a.WindowLabel,
-	}
-}
-
-// retracting describes an aggregate that retracts.
-func retracting(x *stages.Operator, a *rel.Aggregate) aggregate.Retracting {
-	d := aggregate.Retracting{Functions: rel.Calls(a.Values), Emit: withDeletes(x, a.Emit)}
-	if t := a.State.TTL; t != nil {
-		d.TTL, d.Clock = int64(t.After), t.Clock
-	}
-	return d
-}
-
 func (c compiler) aggregateExchange(x *stages.Operator, a *rel.Aggregate) *plan.Exchange {
 	merge := agg.Merger(a.ValueColumns())
 	e := plan.NewExchange(a.Name, merge)
 	if a.State != nil {
-		d := persistent(x, a)
+		d := stored.Persistent(x, a)
 		d.Merge, d.Lists, d.Mergeable, d.Appends = merge, a.HasLists(), a.Mergeable(), a.HasLists() && a.Blind
 		if !x.Retracts {
 			d.Zero = func() []byte { return zeroCells(a.Values) }
@@ -248,7 +214,7 @@ func (c compiler) aggregateExchange(x *stages.Operator, a *rel.Aggregate) *plan.
 			d.Late = func() aggregate.LateRows { return aggregate.ForwardLate }
 		}
 		if e = d.Exchange(a.Name); x.Retracts {
-			retracting(x, a).Install(e).TimeSources = x.TimeSources
+			stored.Retracting(x, a).Install(e).TimeSources = x.TimeSources
 		} else {
 			e.Rows().Derived = x.FiltersDistinct
 			expire(e, x)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/compile/stages"
+	"github.com/tridentd/tridentd/internal/op/stored"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -15,7 +16,7 @@ func (c compiler) derive(g *stages.Graph, states []string) *plan.Plan {
 	d, ok := g.Derive(states)
 	covered := 0
 	for _, x := range d.Computed {
-		covered += len(StatesOf(x).All())
+		covered += len(stored.Of(x).All())
 	}
 	if !ok || covered != len(states) { // every state must belong to a computed aggregate
 		return nil

@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/op/aggregate"
+	"github.com/tridentd/tridentd/internal/op/stored"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -121,7 +122,7 @@ func (c *combiner) sendDistinct() error {
 }
 
 // distinctExchange builds the exchange that lets each value pass once.
-func distinctExchange(x *stages.Operator, a *rel.Aggregate, states States) *plan.Exchange {
+func distinctExchange(x *stages.Operator, a *rel.Aggregate, states stored.States) *plan.Exchange {
 	e := plan.NewExchange(a.Name+plan.SeenSuffix, aggregate.MergeFunctionSets)
 	keyColumns, positions := len(a.Key), distinctPositions(a)
 	if a.State != nil {

@@ -1,6 +1,6 @@
 // Package vecop runs a relational plan on columns. Compile turns its stages into a plan.Plan.
 //
-// A task decodes the fields in use into columns, BlockRows records at a time (task.go, input.go). It runs the steps
+// A task decodes the fields in use into columns, BlockRows records at a time (task.go, input.go, package decode). It runs the steps
 // of all its branches over a selection of the block's rows (steps.go). The last step of a branch passes the rows to a
 // collector, which all paths to the same operator or sink share: it combines them by key (aggregate.go, combine.go),
 // keeps the last of each key (latest.go), encodes them whole (send.go) or makes records of them (sink.go). After an

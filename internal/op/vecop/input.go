@@ -4,14 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
-	"unicode/utf8"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/compile/stages"
+	"github.com/tridentd/tridentd/internal/op/decode"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -22,11 +22,12 @@ const decodeStep = "decode"
 type recordInput struct {
 	t          *task
 	format     *catalog.Format
+	task       decode.Task
 	decoder    catalog.Decoder
 	mem        vec.Arena        // values that cannot point into the record
 	fields     []catalog.Target // decoded from the value
 	properties []catalog.Target
-	key        keyInput
+	key        decode.Key
 	time       *setStep // computes the event time; nil if that is a field
 
 	columns   []string // the header that the decoder was given last
@@ -49,24 +50,39 @@ func newRecordInput(t *task) *recordInput {
 		switch path, inKey := catalog.KeyPath(c.Name); {
 		case c.Origin == rel.FromRecord && inKey:
 			target.Name = path
-			in.key.fields = append(in.key.fields, target)
+			in.key.Fields = append(in.key.Fields, target)
 		case c.Origin == rel.FromRecord:
 			in.properties = append(in.properties, target)
 		case c.Origin == rel.FromValue:
 			in.fields = append(in.fields, target)
 		}
 	}
-	in.decoder = newDecoder(format, in.fields, &in.mem)
-	if len(in.key.fields) > 0 {
-		in.key.decoder = newDecoder(format.Key, in.key.fields, &in.mem)
+	in.decoder = decode.New(format, in.fields, &in.mem, &in.task)
+	if len(in.key.Fields) > 0 {
+		in.key.Decoder = decode.New(format.Key, in.key.Fields, &in.mem, nil)
 	}
 	if scan.TimeExpr != nil {
 		in.time = newSet(site{t, t.root, plan.EventTimeStep}, []*scalar.Expr{scan.TimeExpr}, t.times)
 	}
-	if csv, ok := in.decoder.(*csvDecoder); ok {
-		csv.task = t
-	}
+	in.task.Named = append(scan.Columns.Names(), setFields(t.stage.Steps)...)
 	return in
+}
+
+// setFields lists the fields that steps set on the records themselves, before any Unnest.
+func setFields(steps []*stages.Step) (names []string) {
+	for _, s := range steps {
+		switch s.Node.(type) {
+		case *rel.Unnest:
+			continue
+		case *rel.Project, *rel.TableLookup:
+			for _, c := range s.Node.Defines() {
+				names = append(names, c.Name)
+			}
+		default:
+		}
+		names = append(names, setFields(s.Next)...)
+	}
+	return names
 }
 
 // header passes the column names of a chunk to the decoder if they have changed.
@@ -93,12 +109,12 @@ func (in *recordInput) decode(records []batch.Record) ([]int32, error) {
 	t := in.t
 	in.mem.Reset()
 	in.decoder.Reset()
-	for _, targets := range [...][]catalog.Target{in.properties, in.key.fields, in.fields} {
+	for _, targets := range [...][]catalog.Target{in.properties, in.key.Fields, in.fields} {
 		for _, f := range targets {
 			f.Column.Reset(f.Type, len(records))
 		}
 	}
-	if d, ok := in.decoder.(*changeDecoder); ok {
+	if d, ok := in.decoder.(*decode.Changes); ok {
 		return in.decodeChanges(d, records)
 	}
 	sel := t.sel[:0]
@@ -129,13 +145,13 @@ func (in *recordInput) decode(records []batch.Record) ([]int32, error) {
 func (in *recordInput) record(rec *batch.Record, i int) error {
 	if err := in.decoder.Decode(rec, i); err != nil {
 		if rec.Value == nil {
-			return errTombstone
+			return decode.ErrTombstone
 		}
-		if err = decodeTagged(in.decoder, rec, i, err); err != nil {
+		if err = decode.Tagged(in.decoder, rec, i, err); err != nil {
 			return err
 		}
 	}
-	if len(in.properties) == 0 && in.key.decoder == nil {
+	if len(in.properties) == 0 && in.key.Decoder == nil {
 		return nil
 	}
 	return in.setProperties(rec, i)
@@ -154,7 +170,7 @@ func (in *recordInput) tombstone(rec *batch.Record, i int) error {
 		}
 	}
 	if !in.skipTombstones {
-		return errTombstone
+		return decode.ErrTombstone
 	}
 	t.tc.Filtered++
 	return nil
@@ -172,9 +188,9 @@ func (in *recordInput) checkTimes(sel []int32) []int32 {
 		switch ns := c.Int[i]; {
 		case c.IsNull(int(i)):
 			t.reject(i, plan.RejectBad, plan.EventTimeStep, in.timeName()+" is null")
-		case !isEventTime(c.Instant(int(i))):
+		case !decode.IsEventTime(c.Instant(int(i))):
 			cause := fmt.Sprintf("%s is %s, and event time must be within the years %d to %d",
-				in.timeName(), c.Value(int(i)), firstYear, lastYear)
+				in.timeName(), c.Value(int(i)), decode.FirstYear, decode.LastYear)
 			t.reject(i, plan.RejectBad, plan.EventTimeStep, cause)
 		case ns > limit:
 			t.reject(i, plan.RejectFuture, plan.EventTimeStep, t.tc.FutureCause(ns))
@@ -196,66 +212,12 @@ func (in *recordInput) timeName() string {
 func (in *recordInput) setProperties(rec *batch.Record, i int) error {
 	for k := range in.properties {
 		p := &in.properties[k]
-		if err := setProperty(p.Name, p.Column, i, rec, &in.t.tc.Partition); err != nil {
+		if err := decode.SetProperty(p.Name, p.Column, i, rec, &in.t.tc.Partition); err != nil {
 			return err
 		}
 	}
-	if in.key.decoder != nil {
-		return in.key.decode(rec, i)
+	if in.key.Decoder != nil {
+		return in.key.Decode(rec, i)
 	}
 	return nil
-}
-
-// setProperty stores a property of a record in row i of a column.
-func setProperty(name string, c *vec.Column, i int, r *batch.Record, p *batch.Partition) error {
-	switch name {
-	case "_key":
-		setBytes(c, i, r.Key)
-	case "_topic":
-		c.Str[i] = vec.Raw(p.Topic)
-	case "_partition":
-		c.Int[i] = int64(p.Number)
-	case "_offset":
-		c.Int[i] = r.Offset
-	case "_timestamp":
-		switch {
-		case r.Timestamp == 0:
-			c.SetNull(i)
-		case r.Timestamp < minMillis || r.Timestamp > maxMillis:
-			return fmt.Errorf("the record's timestamp of %d ms lies outside the years %d to %d", r.Timestamp, firstYear, lastYear)
-		default:
-			c.Int[i] = r.Timestamp * int64(time.Millisecond)
-		}
-	case "key", "value":
-		b := r.Value
-		if name == "key" {
-			b = r.Key
-		}
-		if c.Type.Kind == vec.String && !utf8.Valid(b) {
-			return fmt.Errorf("field %s: %s is not UTF-8", name, clip(b))
-		}
-		setBytes(c, i, b)
-	default:
-		header, ok := catalog.HeaderOf(name)
-		if !ok {
-			panic("vecop: no property " + name)
-		}
-		c.SetNull(i)
-		for _, h := range slices.Backward(r.Headers) {
-			if h.Key == header {
-				c.Null[i] = h.Value == nil
-				c.Str[i] = h.Value
-				break
-			}
-		}
-	}
-	return nil
-}
-
-func setBytes(c *vec.Column, i int, b []byte) {
-	if b == nil {
-		c.SetNull(i)
-		return
-	}
-	c.Str[i] = b
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/stages"
+	"github.com/tridentd/tridentd/internal/op/decode"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -62,7 +63,7 @@ func checkArguments(params []types.Field, text []byte) error {
 		f.Column.Reset(f.Type, 1)
 		fields, known = append(fields, f), append(known, p.Name)
 	}
-	if err := newJSONDecoder(fields, new(vec.Arena)).Decode(&batch.Record{Value: text}, 0); err != nil {
+	if err := decode.New(catalog.Arguments(params), fields, new(vec.Arena), nil).Decode(&batch.Record{Value: text}, 0); err != nil {
 		return err
 	}
 	var given map[string]json.RawMessage

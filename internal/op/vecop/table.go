@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/op/decode"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -46,7 +47,7 @@ func buildTable(d *rel.Table, format *catalog.Format, parts []plan.StaticPart) (
 			t.keys = t.columns[i]
 		}
 	}
-	decoder := newDecoder(format, fields, new(vec.Arena))
+	decoder := decode.New(format, fields, new(vec.Arena), nil)
 	var key []byte
 	add := func(rec *batch.Record) error {
 		row, keys := t.index.Len(), t.keys

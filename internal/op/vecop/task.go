@@ -82,7 +82,9 @@ func (t *task) watermark(of *stages.Operator) plan.Watermark {
 func (t *task) Begin(tc *plan.TaskContext) error {
 	t.tc, t.unusable = tc, nil
 	t.ctx = scalar.Context{Batch: tc.Batch, Partition: tc.Partition, Errs: t.ctx.Errs[:0], Built: t.ctx.Built}
-	t.growth = outputGrowth{}
+	if t.growth = (outputGrowth{}); t.input != nil {
+		t.input.task.Context = tc
+	}
 	beginAll(t.branches, tc)
 	for _, c := range t.collectors {
 		c.begin(tc)

@@ -7,14 +7,10 @@ import (
 	"go/token"
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
 )
 
 const maxLines = 6000
-
-// oversized are the packages that still exceed maxLines. Add none.
-var oversized = []string{"internal/op/vecop"}
 
 // A package that outgrows the limit has more than one job. Its tests do not count.
 func TestInternalPackagesStaySmall(t *testing.T) {
@@ -30,13 +26,8 @@ func TestInternalPackagesStaySmall(t *testing.T) {
 			}
 			lines[p.name()] += bytes.Count(src, []byte("\n"))
 		}
-		if n := lines[p.name()]; n > maxLines && !slices.Contains(oversized, p.name()) {
+		if n := lines[p.name()]; n > maxLines {
 			t.Errorf("%s has %d lines, the limit is %d", p.name(), n, maxLines)
-		}
-	}
-	for _, name := range oversized {
-		if lines[name] <= maxLines {
-			t.Errorf("%s is within the limit: remove the exception", name)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-package vecop
+package decode
 
 import (
 	"bytes"
@@ -20,7 +20,7 @@ import (
 type csvDecoder struct {
 	format *catalog.Format
 	fields []catalog.Target
-	task   *task // nil for a static table
+	task   *Task // nil for a static table
 
 	at      []int // the column of each field in the header line; negative if an optional one is missing
 	columns int
@@ -73,7 +73,7 @@ func (d *csvDecoder) unnamedColumns(columns []string) (unnamed []unnamedColumn) 
 		if name := csvscan.Name(written, i); name != written && d.format.WholeTo != "" && !slices.Contains(d.at, i) &&
 			!slices.Contains(d.format.Header, name) {
 			unnamed = append(unnamed, unnamedColumn{i, plan.Warning{
-				Subject: fmt.Sprintf("source %s, column %d", d.task.tc.Partition.Source, i+1),
+				Subject: fmt.Sprintf("source %s, column %d", d.task.Context.Partition.Source, i+1),
 				Text:    "it has values but no name in the header line, so sink " + d.format.WholeTo + " does not write it",
 				Remedy:  "declare it as types: {" + name + ": string} to write it, or list the sink's fields",
 			}})
@@ -89,7 +89,7 @@ func (d *csvDecoder) droppedBySink(columns []string) error {
 	}
 	known := csvscan.NewHeader(d.format.Header)
 	if d.format.Header == nil {
-		known = csvscan.NewHeader(d.task.stage.Scan.Columns.Names())
+		known = csvscan.NewHeader(d.task.Named)
 	}
 	unknown := slices.DeleteFunc(slices.Clone(columns), func(name string) bool {
 		return strings.TrimSpace(name) == "" || known.Find(name) != csvscan.Missing
@@ -105,7 +105,7 @@ func (d *csvDecoder) droppedBySink(columns []string) error {
 
 // initial reports whether the batch has the initial semantics, which read cells only as they are written.
 func (d *csvDecoder) initial() bool {
-	return d.task != nil && d.task.tc.Semantics == txstate.SemanticsInitial
+	return d.task != nil && d.task.Context.Semantics == txstate.SemanticsInitial
 }
 
 func (d *csvDecoder) Decode(r *batch.Record, i int) error {
@@ -125,7 +125,7 @@ func (d *csvDecoder) Decode(r *batch.Record, i int) error {
 	}
 	for _, u := range d.unnamed {
 		if len(bytes.TrimSpace(d.texts[u.at])) > 0 {
-			d.task.tc.Warn(u.warning)
+			d.task.Context.Warn(u.warning)
 		}
 	}
 	for k := range d.fields {

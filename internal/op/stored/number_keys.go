@@ -1,4 +1,4 @@
-package vecop
+package stored
 
 import (
 	"bytes"
@@ -13,19 +13,19 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// numberKeys is the correction that makes 2 and 2.0 one key. Old batches are reproduced, so it concerns only stored rows.
-func numberKeys(g *stages.Graph) (c plan.Correction, applies bool) {
+// NumberKeys is the correction that makes 2 and 2.0 one key. Old batches are reproduced, so it concerns only stored rows.
+func NumberKeys(g *stages.Graph) (c plan.Correction, applies bool) {
 	var stateful []*stages.Operator
 	for _, op := range g.Operators {
-		hasUntypedKey := slices.ContainsFunc(op.Key, func(f types.Field) bool { return untyped(f.Type.Type) })
-		if op.State != nil && (hasUntypedKey || countsUntyped(op)) {
+		hasUntypedKey := slices.ContainsFunc(op.Key, isUntyped)
+		if op.State != nil && (hasUntypedKey || hashesUntyped(op)) {
 			stateful = append(stateful, op)
 		}
 	}
 	affects := func(store plan.Stored) (states []string, err error) {
 		for _, op := range stateful {
 			s := op.State
-			for _, name := range []string{s.Name, StatesOf(op).Auxiliary.Name} {
+			for _, name := range []string{s.Name, Of(op).Auxiliary.Name} {
 				affected, err := hasSplitKeys(store, name, op)
 				if err != nil {
 					return nil, err
@@ -63,13 +63,14 @@ func followsMatching(op *stages.Operator) bool {
 	})
 }
 
-// countsUntyped reports whether an operator counts the distinct values of an untyped field.
-func countsUntyped(op *stages.Operator) bool {
+// hashesUntyped reports whether an operator counts the distinct values of an untyped field.
+func hashesUntyped(op *stages.Operator) bool {
 	a, ok := op.Node.(*rel.Aggregate)
-	return ok && slices.ContainsFunc(a.Values, func(v rel.Value) bool { return isUntypedDistinct(&v) })
+	return ok && slices.ContainsFunc(a.Values, func(v rel.Value) bool { return CountsUntyped(&v) })
 }
 
-func isUntypedDistinct(v *rel.Value) bool { return v.Call().Hashes && v.Arg == vec.Any }
+// CountsUntyped reports whether a function keeps the hashes of untyped values.
+func CountsUntyped(v *rel.Value) bool { return v.Call().Hashes && v.Arg == vec.Any }
 
 // hasSplitKeys reports whether a state of op has a key that the current semantics would encode differently. The values
 // that distinct() has counted are stored only as hashes, so any of its rows may have one.
@@ -80,26 +81,29 @@ func hasSplitKeys(store plan.Stored, name string, op *stages.Operator) (bool, er
 	}
 	var columns []int
 	for i, c := range schema.Key {
-		isUntyped := func(f types.Field) bool { return f.Name == c.Name && untyped(f.Type.Type) }
-		if slices.ContainsFunc(op.Key, isUntyped) {
+		matches := func(f types.Field) bool { return f.Name == c.Name && isUntyped(f) }
+		if slices.ContainsFunc(op.Key, matches) {
 			columns = append(columns, i)
 		}
 	}
-	var row []value.Value
-	var before, after []byte
+	var untyped []byte
 	for key, err := range store.Keys(name) {
-		if err == nil {
-			row, err = decodeKey(row[:0], key)
-		}
-		if err != nil || countsUntyped(op) {
+		if err != nil || hashesUntyped(op) {
 			return err == nil, err
 		}
-		for i, v := range row {
-			before, after = value.AppendKey(before[:0], v), value.AppendUntypedKey(after[:0], v)
-			if !bytes.Equal(before, after) && slices.Contains(columns, i) {
+		for i := 0; len(key) > 0; i++ {
+			v, rest, err := value.DecodeKey(key)
+			if err != nil {
+				return false, err
+			}
+			if untyped = value.AppendUntypedKey(untyped[:0], v); !bytes.Equal(key[:len(key)-len(rest)], untyped) && slices.Contains(columns, i) {
 				return true, nil
 			}
+			key = rest
 		}
 	}
 	return false, nil
 }
+
+// isUntyped reports whether one number can occur as several kinds in a field.
+func isUntyped(f types.Field) bool { return f.Type.Kind == vec.Any || f.Type.Elem == vec.Any }

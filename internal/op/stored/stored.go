@@ -1,4 +1,6 @@
-package vecop
+// Package stored describes what each operator of a relational plan stores: the schemas of its states, and the
+// corrections that invalidate their rows.
+package stored
 
 import (
 	"fmt"
@@ -13,6 +15,7 @@ import (
 	"github.com/tridentd/tridentd/internal/op/join"
 	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/op/ttl"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -30,9 +33,9 @@ func (s States) All() []state.Schema {
 	return slices.DeleteFunc([]state.Schema{s.Rows, s.Auxiliary, s.Index, s.Retractor}, func(s state.Schema) bool { return s.Name == "" })
 }
 
-// StatesOf returns the schemas of an operator's states. A schema also describes the settings that decide what is stored,
+// Of returns the schemas of an operator's states. A schema also describes the settings that decide what is stored,
 // so that a change to them needs a migration.
-func StatesOf(x *stages.Operator) (s States) {
+func Of(x *stages.Operator) (s States) {
 	var received []state.Column // describes the rows that the operator receives
 	key := types.StateColumns(x.Key)
 	keepsRows := func(settings ...string) {
@@ -64,7 +67,7 @@ func StatesOf(x *stages.Operator) (s States) {
 			s.Rows = join.IntervalSchema(x.State.Name, key, waiting)
 		case x.State.TTL != nil:
 			keepsRows("expiring")
-		case appendsOnly(x, op):
+		case AppendsOnly(x, op):
 			keepsRows("in order of arrival")
 			s.Index = join.ChunksSchema(s.Rows)
 		default:
@@ -91,10 +94,10 @@ func StatesOf(x *stages.Operator) (s States) {
 }
 
 func aggregateStates(x *stages.Operator, a *rel.Aggregate) (s States) {
-	s.Rows, s.Auxiliary = persistent(x, a).Schemas()
+	s.Rows, s.Auxiliary = Persistent(x, a).Schemas()
 	switch {
 	case x.Retracts:
-		s.Auxiliary, s.Index = retracting(x, a).Schemas(s.Rows)
+		s.Auxiliary, s.Index = Retracting(x, a).Schemas(s.Rows)
 	case a.State.TTL != nil:
 		s.Auxiliary = ttl.Schema(s.Rows)
 	case x.FiltersDistinct:
@@ -130,7 +133,7 @@ func retractorSchema(x *stages.Operator, received []state.Column) state.Schema {
 		case *rel.Join:
 			values = append(values, carriedColumns(p)...)
 		case *rel.Over:
-			values = append(values, StatesOf(p).Rows.Values...)
+			values = append(values, Of(p).Rows.Values...)
 		default:
 		}
 	}
@@ -140,9 +143,43 @@ func retractorSchema(x *stages.Operator, received []state.Column) state.Schema {
 // carriedColumns describes the shipped fields of both sides of a shuffler.
 func carriedColumns(x *stages.Operator) []state.Column {
 	var all []types.Field
-	s := shuffleOf(x)
+	s := x.Node.(rel.Shuffler).Shuffled()
 	for _, i := range slices.Concat(s.Carried(0), s.Carried(1)) {
 		all = append(all, s.Fields[i].Field)
 	}
 	return types.StateColumns(all)
+}
+
+// WithDeletes adds to emit what the followers of an operator need.
+func WithDeletes(x *stages.Operator, emit plan.Emit) plan.Emit {
+	if len(x.Followers) > 0 {
+		emit |= plan.EmitDeletes
+	}
+	return emit
+}
+
+// AppendsOnly reports whether a join is unbounded and never removes a row or a pair.
+func AppendsOnly(x *stages.Operator, j *rel.Join) bool {
+	return j.Unbounded && j.Pairs && !x.Next.Updating() && j.State.TTL == nil
+}
+
+// Persistent describes the state of an aggregate that has one.
+func Persistent(x *stages.Operator, a *rel.Aggregate) aggregate.Persistent {
+	emit := WithDeletes(x, a.Emit)
+	if a.Windows != nil && len(x.Followers) > 0 { // they forget the rows of closed windows
+		emit |= plan.EmitCloses
+	}
+	return aggregate.Persistent{
+		State: a.State.Name, Key: types.StateColumns(a.Key), Values: a.ValueColumns(), Windows: a.Windows,
+		Emit: emit, TimeSources: x.TimeSources, Step: a.WindowLabel,
+	}
+}
+
+// Retracting describes an aggregate that retracts.
+func Retracting(x *stages.Operator, a *rel.Aggregate) aggregate.Retracting {
+	d := aggregate.Retracting{Functions: rel.Calls(a.Values), Emit: WithDeletes(x, a.Emit)}
+	if t := a.State.TTL; t != nil {
+		d.TTL, d.Clock = int64(t.After), t.Clock
+	}
+	return d
 }

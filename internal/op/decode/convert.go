@@ -1,4 +1,4 @@
-package vecop
+package decode
 
 import (
 	"bytes"
@@ -67,7 +67,7 @@ func SetText(c *vec.Column, i int, text []byte) error {
 		}
 		c.SetInstant(i, t)
 	default:
-		panic("vecop: a text for a column of type " + c.Type.String())
+		panic("decode: a text for a column of type " + c.Type.String())
 	}
 	return nil
 }
@@ -207,7 +207,7 @@ func setJSON(c *vec.Column, i int, f *jsonscan.Field, mem *jsonMemory) error {
 		c.Str[i] = b[:n:n]
 		return nil
 	default:
-		panic("vecop: a JSON field for a column of type " + c.Type.String())
+		panic("decode: a JSON field for a column of type " + c.Type.String())
 	}
 }
 

@@ -1,4 +1,4 @@
-package vecop
+package decode
 
 import (
 	"errors"
@@ -11,17 +11,17 @@ import (
 
 // The years of event times. Their nanoseconds fit an int64, with room for the ends of windows.
 const (
-	firstYear = 1678
-	lastYear  = 2261
+	FirstYear = 1678
+	LastYear  = 2261
 )
 
 var (
-	minMillis = time.Date(firstYear, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli()
-	maxMillis = time.Date(lastYear+1, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli() - 1
+	minMillis = time.Date(FirstYear, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli()
+	maxMillis = time.Date(LastYear+1, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli() - 1
 )
 
-// isEventTime reports whether t is within the years of event times.
-func isEventTime(t value.Instant) bool {
+// IsEventTime reports whether t is within the years of event times.
+func IsEventTime(t value.Instant) bool {
 	return t.Era == 0 && t.Nanos >= minMillis*1e6 && t.Nanos < (maxMillis+1)*1e6
 }
 

@@ -2,81 +2,22 @@ package vecop
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/format/debezium"
 	"github.com/tridentd/tridentd/internal/op/cdc"
+	"github.com/tridentd/tridentd/internal/op/decode"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// changeDecoder fills columns from the change events of a database, and keeps the events of the block.
-type changeDecoder struct {
-	decoder *debezium.Decoder
-	columns []*vec.Column // as the decoder's
-	names   []string
-	op      *vec.Column // nil if it is not needed
-
-	events []debezium.Event // by row
-	taken  []int32          // the rows that have been decoded
-}
-
-func newChangeDecoder(f *catalog.Format, fields []catalog.Target, mem *vec.Arena) *changeDecoder {
-	d := new(changeDecoder)
-	var wanted []debezium.Column
-	for _, t := range fields {
-		if t.Name == catalog.OpField {
-			d.op = t.Column
-			continue
-		}
-		format := f.Times[t.Name]
-		column := debezium.Column{Name: t.Name, Kind: t.Type.Kind, HasUnit: format != nil && format.Unit != 0}
-		if format != nil && format.Zone != nil {
-			column.Local = debezium.InZone(format.Zone)
-		}
-		wanted, d.columns = append(wanted, column), append(d.columns, t.Column)
-	}
-	d.decoder, d.names = f.Changes(wanted, mem), debezium.Names(wanted)
-	return d
-}
-
-func (*changeDecoder) Header([]string) error { return nil }
-
-func (d *changeDecoder) Reset() {
-	clear(d.events)
-	d.events, d.taken = d.events[:0], d.taken[:0]
-}
-
-func (d *changeDecoder) Decode(r *batch.Record, i int) error {
-	e, err := d.decoder.Decode(r)
-	if err != nil {
-		return err
-	}
-	for k, c := range d.columns {
-		if err := SetValue(c, i, e.Row[k]); err != nil {
-			if e.Op.Sets() {
-				return fmt.Errorf("field %s: %w", d.names[k], err)
-			}
-			c.SetNull(i) // see debezium.Event.Row
-		}
-	}
-	if d.op != nil {
-		d.op.Str[i] = vec.Raw(e.Op.String())
-	}
-	d.events = slices.Grow(d.events, i+1-len(d.events))[:i+1]
-	d.events[i] = e
-	return nil
-}
-
 // decodeChanges is the rest of decode for a source of change events. Tables take all events at once, without regard to
 // event time, which a delete lacks. The other branches get the returned rows, among which are no tombstones.
-func (in *recordInput) decodeChanges(d *changeDecoder, records []batch.Record) ([]int32, error) {
+func (in *recordInput) decodeChanges(d *decode.Changes, records []batch.Record) ([]int32, error) {
 	t := in.t
 	for i := range records {
 		rec := &records[i]
@@ -89,7 +30,7 @@ func (in *recordInput) decodeChanges(d *changeDecoder, records []batch.Record) (
 		} else if err != nil {
 			t.rejectUndecodable(i, err)
 		} else {
-			d.taken = append(d.taken, int32(i))
+			d.Taken = append(d.Taken, int32(i))
 		}
 	}
 	tables := 0
@@ -102,8 +43,8 @@ func (in *recordInput) decodeChanges(d *changeDecoder, records []batch.Record) (
 	if t.sel = t.sel[:0]; tables == len(t.branches) {
 		return nil, nil
 	}
-	for _, i := range d.taken {
-		if d.events[i].Op != debezium.OpTombstone {
+	for _, i := range d.Taken {
+		if d.Events[i].Op != debezium.OpTombstone {
 			t.sel = append(t.sel, i)
 		} else if tables == 0 {
 			t.tc.Filtered++
@@ -145,9 +86,9 @@ func (s *captureStep) begin(*plan.TaskContext) { s.err = nil }
 func (*captureStep) endBlock()                 {}
 func (s *captureStep) end() error              { return s.err }
 
-func (s *captureStep) take(d *changeDecoder) {
-	for _, i := range d.taken {
-		from := &d.events[i]
+func (s *captureStep) take(d *decode.Changes) {
+	for _, i := range d.Taken {
+		from := &d.Events[i]
 		e := cdc.Event{Op: from.Op, Position: from.Position, Table: from.Table, KeyChange: from.KeyChange}
 		e.Origin = plan.Origin{Partition: s.t.tc.Partition, Offset: s.f.offsets[i]}
 		if e.Op == debezium.OpTruncate {
@@ -189,25 +130,25 @@ func (s *captureStep) take(d *changeDecoder) {
 func (s *captureStep) keyText(k int) string { return s.to.Node.(*rel.Latest).KeyTexts[k] }
 
 // keyAmong returns the index of the first key column that is among the given columns of the decoder, or -1.
-func (s *captureStep) keyAmong(d *changeDecoder, decoded []int) int {
+func (s *captureStep) keyAmong(d *decode.Changes, decoded []int) int {
 	return slices.IndexFunc(s.keys, func(c *vec.Column) bool {
-		return slices.ContainsFunc(decoded, func(k int) bool { return d.columns[k] == c })
+		return slices.ContainsFunc(decoded, func(k int) bool { return d.Columns[k] == c })
 	})
 }
 
 // convertOld sets s.before to the value of a column in an old row. It returns false if that value is unknown.
-func (s *captureStep) convertOld(d *changeDecoder, old []value.Value, c *vec.Column) bool {
-	k := slices.Index(d.columns, c)
+func (s *captureStep) convertOld(d *decode.Changes, old []value.Value, c *vec.Column) bool {
+	k := slices.Index(d.Columns, c)
 	if k < 0 || old[k].IsNull() {
 		return false
 	}
 	s.before.Reset(c.Type, 1)
 	s.before.TimeFormat = c.TimeFormat
-	return SetValue(&s.before, 0, old[k]) == nil
+	return decode.SetValue(&s.before, 0, old[k]) == nil
 }
 
 // encodeOldRow returns cdc.Event.Before.
-func (s *captureStep) encodeOldRow(d *changeDecoder, e *debezium.Event) []byte {
+func (s *captureStep) encodeOldRow(d *decode.Changes, e *debezium.Event) []byte {
 	old := e.Before
 	if e.Op == debezium.OpDelete {
 		old = e.Row
@@ -227,7 +168,7 @@ func (s *captureStep) encodeOldRow(d *changeDecoder, e *debezium.Event) []byte {
 }
 
 // readOldKey encodes the key in the image before an update as s.old. It returns false if that image lacks the key.
-func (s *captureStep) readOldKey(d *changeDecoder, before []value.Value) bool {
+func (s *captureStep) readOldKey(d *decode.Changes, before []value.Value) bool {
 	if before == nil {
 		return false
 	}
@@ -242,9 +183,9 @@ func (s *captureStep) readOldKey(d *changeDecoder, before []value.Value) bool {
 }
 
 // unchanged converts indices of the decoder's columns to those of the table's.
-func (s *captureStep) unchanged(d *changeDecoder, decoded []int) (stored []int) {
+func (s *captureStep) unchanged(d *decode.Changes, decoded []int) (stored []int) {
 	for _, k := range decoded {
-		if column := slices.Index(s.values, d.columns[k]); column >= 0 {
+		if column := slices.Index(s.values, d.Columns[k]); column >= 0 {
 			stored = append(stored, column)
 		}
 	}

@@ -1,4 +1,4 @@
-package vecop
+package decode
 
 import (
 	"encoding/json"
