@@ -234,6 +234,11 @@ func (m *migration) prepare(ctx context.Context) (Migration, error) {
 	if err := result.Undecided(); err != nil || len(edits.Did) == 0 {
 		return result, usage.Wrap(err)
 	}
+	notes, err := definition.CorrectionNotes(ctx, m.db, m.Plan, r.Refill)
+	if err != nil {
+		return result, err
+	}
+	edits.Did = append(edits.Did, notes...)
 	info, err := m.savepoint(ctx)
 	if err != nil {
 		return result, fmt.Errorf("creating the savepoint before the migration: %w", err)

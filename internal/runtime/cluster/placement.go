@@ -38,7 +38,7 @@ func CheckPlacement(db placed, p *plan.Plan) error {
 			fmt.Sprintf("run it with cluster.slots set to %d until all slots are ready", placed.Slots))
 	case p.Cluster != nil && p.KeepsInitial:
 		return refuse(errors.New("the store keeps semantics version 1, which a cluster cannot run"),
-			"run `tridentd migrate FILE --rebuild` first, or run the pipeline without cluster")
+			"run `tridentd migrate FILE --rebuild all` first, or run the pipeline without cluster")
 	}
 	return nil
 }

@@ -34,8 +34,12 @@ func PlanOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (*pl
 		return nil, err
 	}
 	defer snap.Close() //nolint:errcheck // it only reads
+	corrected, err := correctedStates(ctx, db)
+	if err != nil {
+		return nil, err
+	}
 	store := stored{was, func(name string) iter.Seq2[pebblestate.Row, error] { return snap.Scan(ctx, name, nil, nil) }}
-	names, states, err := affected(store, p)
+	names, states, err := affected(store, p, corrected)
 	if err != nil || len(states) == 0 {
 		return p, err
 	}
@@ -58,8 +62,54 @@ func hasInitialSemantics(ctx context.Context, db Reader) (bool, error) {
 	return version == txstate.SemanticsInitial, err
 }
 
-// affected returns the corrections that invalidate stored rows, and the states of those rows, sorted.
-func affected(store plan.Stored, p *plan.Plan) (names, states []string, err error) {
+// correctionNote is how the ledger entry of a migration says that a state has a correction.
+func correctionNote(c plan.Correction, state string) string {
+	return "correct " + c.Name + " in " + plandiff.Owner(state)
+}
+
+// CorrectionNotes returns what the ledger entry of a migration must list if it recomputes the given states. The rows
+// alone cannot always show that they have a correction: those of a distinct, for example, hold only hashes.
+func CorrectionNotes(ctx context.Context, db Reader, p *plan.Plan, recomputed []string) (notes []string, err error) {
+	if initial, err := hasInitialSemantics(ctx, db); err != nil || !initial {
+		return nil, err
+	}
+	for _, c := range p.Corrections {
+		for _, name := range recomputed {
+			if note := correctionNote(c, name); c.Affects != nil && !slices.Contains(notes, note) {
+				notes = append(notes, note)
+			}
+		}
+	}
+	return notes, nil
+}
+
+// correctedStates returns the notes of the migrations since the last batch. Earlier notes no longer hold, because that
+// batch had the initial semantics.
+func correctedStates(ctx context.Context, db Reader) (map[string]bool, error) {
+	notes := map[string]bool{}
+	snap, err := db.Store().Load(ctx)
+	if err != nil || len(snap.Recorded) > 0 {
+		return notes, err
+	}
+	renames := func(did string) bool { return strings.HasPrefix(did, plandiff.ActionRename+" ") }
+	for txid, more := snap.Txid, true; txid > 0 && more; txid-- {
+		more = false
+		for e, err := range db.Store().Entries(ctx, txid, txid) {
+			if err != nil {
+				return nil, err
+			}
+			for _, did := range e.Migrated {
+				notes[did] = true
+			}
+			more = e.Reset && !slices.ContainsFunc(e.Migrated, renames) // earlier notes have other names
+		}
+	}
+	return notes, nil
+}
+
+// affected returns the corrections that invalidate stored rows, and the states of those rows, sorted. It leaves out
+// the states that a migration has corrected.
+func affected(store plan.Stored, p *plan.Plan, corrected map[string]bool) (names, states []string, err error) {
 	for _, c := range p.Corrections {
 		if c.Affects == nil {
 			continue
@@ -68,6 +118,7 @@ func affected(store plan.Stored, p *plan.Plan) (names, states []string, err erro
 		if err != nil {
 			return nil, nil, err
 		}
+		found = slices.DeleteFunc(found, func(name string) bool { return corrected[correctionNote(c, name)] })
 		if len(found) > 0 {
 			names = append(names, c.Name)
 		}
