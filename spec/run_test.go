@@ -17,6 +17,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -92,6 +93,7 @@ func (b *bench) run(at time.Time, watermark int64, inputs ...input) error {
 			d.Reset(4)
 			tc.Out = append(tc.Out, d)
 		}
+		tc.Sinks = make([]*sink.Buffer, len(b.plan.Sinks))
 		if err := task.Begin(tc); err != nil {
 			return err
 		}
@@ -161,6 +163,7 @@ func (b *bench) stage(e *plan.Exchange, bt *batch.Batch, rows map[string][]byte,
 			d.Reset(4)
 			tc.Out = append(tc.Out, d)
 		}
+		tc.Sinks = make([]*sink.Buffer, len(b.plan.Sinks))
 		if err := task.Begin(tc); err != nil {
 			return nil, err
 		}
