@@ -98,19 +98,19 @@ func TestAPIOfTheReleases(t *testing.T) {
 	breaks := func(r *release, api []byte) []string {
 		return slices.DeleteFunc(incompatible(t, readFile(t, r.path(apiFile)), api), isGrowth)
 	}
-	for _, r := range releases[:1] { // the API of 7c4376b5 is not recorded yet
+	for _, r := range releases {
 		for _, change := range breaks(r, current) {
 			t.Errorf("incompatible with %s: %s", r.commit, change)
 		}
 	}
 
-	t.Run("a removed identifier and a changed error code fail", func(t *testing.T) {
+	t.Run("a removed identifier, a changed error code and a lowered semantics version fail", func(t *testing.T) {
 		broken := regexp.MustCompile(`(?m)^func Engine_Run\(.*\n`).ReplaceAll(current, nil)
 		broken = regexp.MustCompile(`(?m)^(const Txstate_CurrentSemantics .* =) \d+$`).ReplaceAll(broken, []byte("$1 1"))
 		broken = []byte(strings.Replace(string(broken), `"bad_record"`, `"bad_row"`, 1))
-		changes := strings.Join(breaks(firstRelease, broken), "\n")
+		changes := strings.Join(breaks(secondRelease, broken), "\n")
 		for _, want := range []string{
-			"Engine_Run: removed", "Batch_CodeBadRecord: value changed",
+			"Engine_Run: removed", "Batch_CodeBadRecord: value changed", "Txstate_CurrentSemantics: value changed",
 		} {
 			if !strings.Contains(changes, want) {
 				t.Errorf("%q is not among the changes:\n%s", want, changes)

@@ -52,7 +52,7 @@ func plans(t *testing.T, r *release, sources []txtar.File) map[string][]byte {
 
 func TestPlanHashesOfTheReleases(t *testing.T) {
 	t.Parallel()
-	for _, r := range releases[:1] { // the plans of 7c4376b5 are not recorded yet
+	for _, r := range releases {
 		got := plans(t, r, txtar.Parse(readFile(t, r.path(sourcesFile))).Files)
 		recorded := txtar.Parse(readFile(t, r.path(plansFile))).Files
 		if len(recorded) != len(got) {
