@@ -7,6 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
+	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/op/btree"
@@ -54,7 +55,7 @@ func TestAccumulatorsAgreeWithEachOtherAndWithTheTable(t *testing.T) {
 		if value.Compare(got[0], want[0]) != 0 {
 			t.Errorf("%s: the retracting accumulator gives %v, the grouped one %v", name, got[0], want[0])
 		}
-		args := slices.Repeat([]aggfunc.Type{{Type: column.Type}}, call.Args)
+		args := slices.Repeat([]types.Type{{Type: column.Type}}, call.Args)
 		if kind := f.Result(args...).Kind; vec.KindOf(want[0]) != kind {
 			t.Errorf("%s: the result %v is not of the kind %s", name, want[0], kind)
 		}
