@@ -41,7 +41,8 @@ type Config struct {
 	Deletes bool
 	// Upsert declares that the table mirrors an updating stream: a batch has at most one record for each key, in no
 	// particular order. Deletions are then applied first. Where the table takes "A" and "a" for one key, deleting "a"
-	// leaves a row "A" alone, because that is another row of the stream.
+	// leaves a row "A" alone and writing "a" is refused, because "A" is another row of the stream. This needs a column
+	// that stores the spelling, such as citext.
 	Upsert bool
 	// Timeout limits each step that waits for the database. Zero means DefaultTimeout.
 	Timeout time.Duration

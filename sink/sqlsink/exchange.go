@@ -19,6 +19,9 @@ type exchanging interface {
 	conflicts(err error) bool
 	// deleteTriggers lists the user's triggers that the deletion of a row fires.
 	deleteTriggers(ctx context.Context, q Queryer, table string) ([]string, error)
+	// followers lists the tables with a foreign key that refers to a column outside the sink's key and has an action for
+	// its update. Deleting and inserting skips that action, so their rows would refer to other rows afterwards.
+	followers(ctx context.Context, q Queryer, cfg *Config) ([]string, error)
 	// exchangeRemedy says how to change a table so that no row needs to be deleted.
 	exchangeRemedy() string
 }
@@ -27,6 +30,9 @@ type exchanging interface {
 type replacing interface {
 	// replace returns that statement. It takes a JSON array of records.
 	replace(cfg *Config, columns []Column) string
+	// waitingForEachOther returns those of the conflicting rows that may need a value which another of them holds. It
+	// only reads the table.
+	waitingForEachOther(ctx context.Context, s *search, rows []*row) ([]*row, error)
 }
 
 var (
@@ -36,13 +42,20 @@ var (
 
 func (postgres) conflicts(err error) bool {
 	e, ok := errors.AsType[*sqldb.PostgresError](err)
-	return ok && (e.Code == "23505" || e.Code == "23P01")
+	return ok && (e.Code == uniqueViolation || e.Code == "23P01")
 }
 
 func (postgres) deleteTriggers(ctx context.Context, q Queryer, table string) ([]string, error) {
 	return sqldb.Texts(q.QueryContext(ctx, `SELECT DISTINCT tgname FROM pg_trigger
 WHERE (tgrelid = to_regclass($1) OR tgrelid IN (SELECT relid FROM pg_partition_tree(to_regclass($1))))
 AND NOT tgisinternal AND tgenabled IN ('O', 'A') AND tgtype & 8 <> 0 ORDER BY 1`, sqldb.Quote(table)))
+}
+
+func (postgres) followers(ctx context.Context, q Queryer, cfg *Config) ([]string, error) {
+	return sqldb.Texts(q.QueryContext(ctx, `SELECT DISTINCT conrelid::regclass::text FROM pg_constraint
+JOIN pg_attribute ON attrelid = confrelid AND attnum = ANY (confkey)
+WHERE (confrelid = to_regclass($1) OR confrelid IN (SELECT relid FROM pg_partition_tree(to_regclass($1))))
+AND confupdtype <> 'a' AND attname::text <> ALL ($2::text[]) ORDER BY 1`, sqldb.Quote(cfg.Table), cfg.Key))
 }
 
 func (postgres) exchangeRemedy() string {
@@ -57,6 +70,34 @@ func (postgres) replace(cfg *Config, columns []Column) string {
 		"INSERT INTO " + table + " (" + names + ") SELECT " + names + " FROM " + rows + " WHERE (SELECT count(*) FROM tridentd_gone) >= 0"
 }
 
+// waitingForEachOther compares the written columns of the violated unique constraints. For expressions and exclusion
+// constraints it assumes that any stored row may hold the value.
+func (d postgres) waitingForEachOther(ctx context.Context, s *search, rows []*row) ([]*row, error) {
+	records := postgresRows(&s.cfg, s.shape.columns, postgresRecords(&s.cfg, s.shape.columns))
+	var holders []string
+	seen := map[string]bool{}
+	for _, r := range rows {
+		e, ok := errors.AsType[*sqldb.PostgresError](r.err)
+		if !ok || seen[e.ConstraintName] {
+			continue
+		}
+		seen[e.ConstraintName] = true
+		columns, err := d.constraintColumns(ctx, s, e)
+		if err != nil {
+			return nil, err
+		}
+		condition := same(&s.cfg, s.shape.columns) + " AND r." + position + " <> n." + position
+		for _, name := range columns {
+			if e.Code == uniqueViolation && slices.Contains(s.cfg.Columns, name) {
+				condition += " AND t." + sqldb.QuoteColumn(name) + " = n." + sqldb.QuoteColumn(name)
+			}
+		}
+		holders = append(holders, "SELECT n."+position+" - 1 FROM (SELECT * FROM "+records+") AS n WHERE EXISTS (SELECT FROM "+
+			sqldb.Quote(s.cfg.Table)+" t, "+records+" WHERE "+condition+")")
+	}
+	return s.selectRows(ctx, strings.Join(holders, " UNION ")+" ORDER BY 1", rows)
+}
+
 func (sqlite) conflicts(err error) bool {
 	return strings.Contains(err.Error(), "UNIQUE constraint failed")
 }
@@ -65,6 +106,14 @@ func (sqlite) conflicts(err error) bool {
 func (sqlite) deleteTriggers(ctx context.Context, q Queryer, table string) ([]string, error) {
 	return sqldb.Texts(q.QueryContext(ctx, `SELECT name FROM sqlite_master WHERE type = 'trigger' AND tbl_name = ?1 COLLATE NOCASE
 AND upper(sql) GLOB '*[^A-Z_]DELETE[^A-Z_]*ON[^A-Z_]*BEGIN*' ORDER BY 1`, table))
+}
+
+// followers takes a foreign key that names no columns to refer to the primary key.
+func (sqlite) followers(ctx context.Context, q Queryer, cfg *Config) ([]string, error) {
+	return sqldb.Texts(q.QueryContext(ctx, `SELECT DISTINCT t.name FROM sqlite_master t, pragma_foreign_key_list(t.name) k
+WHERE t.type = 'table' AND k."table" = ?1 COLLATE NOCASE AND k.on_update <> 'NO ACTION'
+AND coalesce(k."to", (SELECT name FROM pragma_table_info(?1) WHERE pk = k.seq + 1)) COLLATE NOCASE
+	NOT IN (`+list(cfg.Key, sqldb.Literal)+`) ORDER BY 1`, cfg.Table))
 }
 
 func (sqlite) exchangeRemedy() string {
@@ -84,18 +133,22 @@ func (s *search) exchange(ctx context.Context, failed []*row) (rest []*row, err 
 	rows := slices.DeleteFunc(slices.Clone(failed), func(r *row) bool { return r.deletes || !d.conflicts(r.err) })
 	// A row that fails even so keeps its old values, which can make others fail.
 	for len(rows) > 1 {
+		switch written, err := s.updateAtOnce(ctx, rows); {
+		case err != nil:
+			return nil, err
+		case written:
+			return without(failed, rows), nil
+		}
 		if err := s.tx.exec(ctx, "SAVEPOINT "+beforeExchange); err != nil {
 			return nil, err
 		}
 		written, err := s.reinsert(ctx, d, rows)
-		if err != nil {
-			// A sink that was never meant to delete need not have the permission.
-			if s.db.Failure("write", err).Code != batch.CodeUnauthorized || s.cfg.deletes() {
-				return nil, err
-			}
-			written = nil
+		// A sink that was never meant to delete needs the permission only if rows do exchange values.
+		denied := err != nil && s.db.Failure("write", err).Code == batch.CodeUnauthorized && !s.cfg.deletes()
+		if err != nil && !denied {
+			return nil, err
 		}
-		if len(written) == len(rows) {
+		if !denied && len(written) == len(rows) {
 			if err := s.checkExchange(ctx, d, rows); err != nil {
 				return nil, err
 			}
@@ -109,9 +162,58 @@ func (s *search) exchange(ctx context.Context, failed []*row) (rest []*row, err 
 				return nil, err
 			}
 		}
+		if denied {
+			if written, err = s.withoutDeleting(ctx, rows, err); err != nil {
+				return nil, err
+			}
+		}
 		rows = written
 	}
 	return failed, nil
+}
+
+// updateAtOnce writes all rows in one statement, or none. A deferrable constraint allows an exchange that way, since it
+// is never checked before the end of a statement.
+func (s *search) updateAtOnce(ctx context.Context, rows []*row) (written bool, _ error) {
+	if !s.shape.interdependent {
+		return false, nil
+	}
+	switch err := s.send(ctx, s.tx, chunkOf(rows), len(rows)); {
+	case s.refuses(err):
+		return false, s.undo(ctx, s.tx, beforePiece, err)
+	case err != nil:
+		return false, err
+	}
+	return true, s.keep(ctx)
+}
+
+// chunkOf returns a chunk of any size with rows that delete nothing.
+func chunkOf(rows []*row) *chunk {
+	var all chunk
+	for _, r := range rows {
+		all.add(r.object, false)
+	}
+	return &all
+}
+
+// withoutDeleting stands in for reinsert if the user may not delete. It returns the rows that can be part of an exchange,
+// and fails if all of them can.
+func (s *search) withoutDeleting(ctx context.Context, rows []*row, denial error) ([]*row, error) {
+	d, ok := s.dialect.(replacing)
+	if !ok {
+		return nil, denial
+	}
+	waiting, err := d.waitingForEachOther(ctx, s, rows)
+	if err != nil || len(waiting) < len(rows) {
+		return waiting, err
+	}
+	ctx, cancel := s.limit(ctx)
+	defer cancel()
+	var user string
+	if err := s.tx.QueryRowContext(ctx, "SELECT quote_ident(current_user)").Scan(&user); err != nil {
+		return nil, err
+	}
+	return nil, s.cannotExchange("GRANT DELETE ON "+s.cfg.Table+" TO "+user, rows, "the user may not do that ("+denial.Error()+")")
 }
 
 // reinsert deletes the rows with the keys of rows, writes rows, and returns those that it has written.
@@ -152,11 +254,7 @@ func (s *search) replaceAtOnce(ctx context.Context, d exchanging, rows []*row, r
 	if !ok {
 		return nil, nil
 	}
-	var all chunk
-	for _, r := range rows {
-		all.add(r.object, false)
-	}
-	switch err := s.tx.exec(ctx, r.replace(&s.cfg, s.shape.columns), all.text()); {
+	switch err := s.tx.exec(ctx, r.replace(&s.cfg, s.shape.columns), chunkOf(rows).text()); {
 	case err == nil:
 		return rows, nil
 	case !s.refuses(err):
@@ -164,30 +262,38 @@ func (s *search) replaceAtOnce(ctx context.Context, d exchanging, rows []*row, r
 	case d.conflicts(err): // a real duplicate is among them
 		return nil, nil
 	}
-	return nil, s.cannotExchange(d, rows, "the table refuses that ("+refusal.Error()+")")
+	return nil, s.cannotExchange(d.exchangeRemedy(), rows, "the table refuses that ("+refusal.Error()+")")
 }
 
 // checkExchange fails if deleting rows affects more than the columns that the sink writes.
 func (s *search) checkExchange(ctx context.Context, d exchanging, rows []*row) error {
+	ctx, cancel := s.limit(ctx)
+	defer cancel()
+	followers, err := d.followers(ctx, s.tx, &s.cfg)
+	if err != nil {
+		return err
+	}
+	if len(followers) > 0 { // the usual remedy fails, because no foreign key can refer to a deferrable constraint
+		return s.cannotExchange("let the foreign key refer to the sink's key, or drop it, and start again", rows,
+			"that would skip the ON UPDATE action of a foreign key in table "+strings.Join(followers, ", "))
+	}
 	lost, err := s.foreignData(ctx, s.tx)
 	if err != nil {
 		return err
 	}
 	if len(lost) > 0 {
-		return s.cannotExchange(d, rows, "that would lose data in "+strings.Join(lost, ", "))
+		return s.cannotExchange(d.exchangeRemedy(), rows, "that would lose data in "+strings.Join(lost, ", "))
 	}
-	ctx, cancel := s.limit(ctx)
-	defer cancel()
 	triggers, err := d.deleteTriggers(ctx, s.tx, s.cfg.Table)
 	if len(triggers) > 0 {
-		return s.cannotExchange(d, rows, "that would fire the trigger "+strings.Join(triggers, ", "))
+		return s.cannotExchange(d.exchangeRemedy(), rows, "that would fire the trigger "+strings.Join(triggers, ", "))
 	}
 	return err
 }
 
 // cannotExchange does not wrap the conflict, so that nothing takes its error for a refusal.
-func (s *search) cannotExchange(d exchanging, rows []*row, why string) error {
-	return configError(d.exchangeRemedy(),
+func (s *search) cannotExchange(remedy string, rows []*row, why string) error {
+	return configError(remedy,
 		"%d rows of table %s, among them %s, exchange unique values (%s); they would have to be deleted and inserted again, and %s",
 		len(rows), s.cfg.Table, rows[0].key, rows[0].err.Error(), why)
 }

@@ -2,6 +2,7 @@ package sqlsink
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 
@@ -9,9 +10,11 @@ import (
 )
 
 // An error can look like the refusal of a row although the table would refuse any row: a sequence has outgrown its
-// column, or lags behind the values in it. Skipping those rows would drop all further output, so the sink stops.
+// column or lags behind the values in it, or a partition is missing. Skipping those rows would drop all further output,
+// so the sink stops.
 
 const (
+	uniqueViolation     = "23505"
 	triggeredDataChange = "27000"
 	stackDepthExceeded  = "54001"
 )
@@ -30,12 +33,16 @@ func faultOfTable(ctx context.Context, s *search, r *row, e *sqldb.PostgresError
 	if e.Code == triggeredDataChange && e.Routine != "exec_stmt_raise" {
 		return s.tableFault("let an AFTER trigger change the rows, instead of a BEFORE trigger", postgresMessage(e))
 	}
-	if r.deletes || e.TableName == "" || e.ConstraintName == "" && e.ColumnName == "" {
-		return nil
+	// Rows are routed before NOT NULL is checked, so a row that lacks the partition key gets this error too.
+	if e.Routine == "ExecFindPartition" && !strings.Contains(e.Detail, ") = (null)") {
+		return s.tableFault("create the missing partition or a DEFAULT partition, and start again", postgresMessage(e))
 	}
 	subject := [4]string{e.SchemaName, e.TableName, e.ConstraintName, e.ColumnName}
-	if s.ofRows[subject] {
+	if e.TableName == "" || e.ConstraintName == "" && e.ColumnName == "" || s.ofRows[subject] {
 		return nil
+	}
+	if err := laggingSequence(ctx, s, r, e); err != nil || r.deletes {
+		return err
 	}
 	ctx, cancel := s.limit(ctx)
 	defer cancel()
@@ -60,11 +67,66 @@ WHERE n.nspname = $1 AND t.relname = $2 AND `+tableIdentity("t.oid")+` = $5 AND 
 	return err
 }
 
+// laggingSequence returns an error if a trigger has violated a unique index whose columns are filled by sequences. The
+// trigger may instead have taken their values from the row, in which case a second attempt fails on the same values.
+func laggingSequence(ctx context.Context, s *search, r *row, e *sqldb.PostgresError) error {
+	if e.Code != uniqueViolation || e.Where == "" {
+		return nil
+	}
+	query, cancel := s.limit(ctx)
+	defer cancel()
+	var counted bool
+	err := s.tx.QueryRowContext(query, `SELECT
+	coalesce(bool_and(attidentity <> '' OR coalesce(pg_get_expr(adbin, adrelid) LIKE 'nextval(%', false)), false)
+FROM pg_index JOIN pg_class i ON i.oid = indexrelid JOIN pg_namespace n ON n.oid = i.relnamespace
+JOIN pg_attribute ON attrelid = indrelid AND attnum = ANY ((indkey::int2[])[:indnkeyatts - 1])
+LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum
+WHERE n.nspname = $1 AND i.relname = $2`, e.SchemaName, e.ConstraintName).Scan(&counted)
+	if err != nil || !counted {
+		return err
+	}
+	_, refusal, err := s.try(ctx, []*row{r}, true)
+	if err != nil {
+		return err
+	}
+	// The detail is empty if the user may not read the columns.
+	if again, ok := errors.AsType[*sqldb.PostgresError](refusal); ok && e.Detail != "" && again.Detail == e.Detail {
+		return nil
+	}
+	return s.tableFault("set the sequence of table "+e.TableName+" above its column's highest value with setval", postgresMessage(e))
+}
+
+// overflowingSequence returns an error if a trigger has failed to narrow a bigint in a statement that names a table whose
+// sequence has outgrown its column. If the user may not read the sequence, it is enough that it can outgrow the column.
+func overflowingSequence(ctx context.Context, s *search, e *sqldb.PostgresError) error {
+	bits, ok := map[string]int{"int82": 16, "int84": 32}[e.Routine]
+	if !ok || e.Where == "" {
+		return nil
+	}
+	ctx, cancel := s.limit(ctx)
+	defer cancel()
+	columns, err := sqldb.Texts(s.tx.QueryContext(ctx, `SELECT t.relname || '.' || attname FROM pg_attrdef d
+JOIN pg_class t ON t.oid = adrelid JOIN pg_attribute ON attrelid = adrelid AND attnum = adnum
+JOIN pg_depend ON classid = 'pg_attrdef'::regclass AND objid = d.oid AND refclassid = 'pg_class'::regclass
+JOIN pg_sequence ON seqrelid = refobjid
+WHERE t.relpersistence <> 't' AND attlen = $2 AND CASE
+	WHEN t.relname::text <> ALL (regexp_split_to_array($1::text || ' ' || lower($1::text), '\W+')) THEN false
+	WHEN has_sequence_privilege(seqrelid, 'SELECT, USAGE') THEN pg_sequence_last_value(seqrelid) > $3
+	ELSE seqmax > $3 END ORDER BY 1`, e.Where, bits/8, int64(1)<<(bits-1)-1))
+	if err != nil || len(columns) == 0 {
+		return err
+	}
+	return s.tableFault("widen the column "+strings.Join(columns, ", ")+", which its sequence has outgrown", postgresMessage(e))
+}
+
 // faultBesideValues is called for a data error in a row whose values all fit their columns. It evaluates the defaults of
 // the other columns, and returns an error if one of them fails.
 func faultBesideValues(ctx context.Context, s *search, e *sqldb.PostgresError) error {
 	if e.Code == stackDepthExceeded {
 		return s.tableFault("end the recursion in the table's triggers or functions", postgresMessage(e))
+	}
+	if err := overflowingSequence(ctx, s, e); err != nil {
+		return err
 	}
 	query, cancel := s.limit(ctx)
 	defer cancel()

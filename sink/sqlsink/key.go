@@ -10,8 +10,9 @@ import (
 )
 
 // Keys that differ in a record can be equal in a table: by their type (citext, char(n), numeric), by a collation, or by
-// SQLite's conversion of text to numbers. The sink always compares keys as the key's index does, so that the table's
-// rows do not depend on which records share a batch.
+// SQLite's conversion of text to numbers. The sink always compares keys as the key's index does. Where a mirror's table
+// stores the spelling of a key, a record also never deletes or replaces a row of another spelling, because that is
+// another row of the stream.
 
 // keyed is a Dialect that can tell how a table compares its keys.
 type keyed interface {
@@ -20,6 +21,9 @@ type keyed interface {
 	// firstEqual returns a query that takes a JSON array of keys. For each, in order, it returns the index of the first
 	// one that the table takes for the same key.
 	firstEqual(cfg *Config, columns []Column) string
+	// respelled returns a query that takes a JSON array of a mirror's records. It returns, in order, the indexes of those
+	// whose key the table holds in another spelling.
+	respelled(cfg *Config, columns []Column) string
 }
 
 var _, _ keyed = postgres{}, sqlite{}
@@ -54,6 +58,27 @@ ORDER BY 2 DESC, i.indexrelid LIMIT 1`, sqldb.Quote(cfg.Table), c.Name, cfg.Key)
 func (postgres) firstEqual(cfg *Config, columns []Column) string {
 	return "SELECT min(" + position + ") OVER (PARTITION BY " + list(cfg.Key, sqldb.QuoteColumn) + ") - 1 FROM " +
 		postgresRows(cfg, columns, postgresRecords(cfg, columns)) + " ORDER BY " + position
+}
+
+// The suffixes that make a text compare byte by byte.
+const (
+	postgresExact = `::text COLLATE "C"`
+	sqliteExact   = " COLLATE BINARY"
+)
+
+func (postgres) respelled(cfg *Config, columns []Column) string {
+	return "SELECT r." + position + " - 1 FROM " + postgresRows(cfg, columns, postgresRecords(cfg, columns)) +
+		" WHERE EXISTS (" + otherSpelling(cfg, columns, postgresExact) + ") ORDER BY 1"
+}
+
+func (sqlite) respelled(cfg *Config, columns []Column) string {
+	return "SELECT r." + position + " FROM (SELECT " + sqliteFields(cfg, columns) + ", key AS " + position + " FROM json_each(?1)) AS r" +
+		" WHERE EXISTS (" + otherSpelling(cfg, columns, sqliteExact) + ") ORDER BY 1"
+}
+
+// otherSpelling selects the stored row that has the key of the record r in another spelling.
+func otherSpelling(cfg *Config, columns []Column, exact string) string {
+	return "SELECT 1 FROM " + sqldb.Quote(cfg.Table) + " AS t WHERE " + same(cfg, columns) + " AND NOT (" + sameSpelling(cfg, columns, exact) + ")"
 }
 
 // collate finds no index for an INTEGER PRIMARY KEY, which holds no text.
@@ -159,7 +184,7 @@ func (s *search) unifyKeys(ctx context.Context, rows []*row) error {
 		return nil
 	}
 	// A mirror's deletion must not be replaced by that of another spelling, which would leave the row alone.
-	spelled := sameSpelling(&s.cfg, s.shape.columns, "") != ""
+	spelled := s.keepsSpellings()
 	rows = slices.DeleteFunc(slices.Clone(rows), func(r *row) bool { return r.out || spelled && r.deletes })
 	var keys chunk
 	for _, r := range rows {
@@ -177,6 +202,40 @@ func (s *search) unifyKeys(ctx context.Context, rows []*row) error {
 			return err
 		}
 		rows[i].key = rows[first].key
+	}
+	return nil
+}
+
+// keepsSpellings reports whether the table is a mirror that stores different spellings of equal keys.
+func (s *Sink) keepsSpellings() bool { return sameSpelling(&s.cfg, s.shape.columns, "") != "" }
+
+// refuseRespelled refuses the rows that would replace a row of another spelling which the batch does not delete, whether
+// that is stored or earlier in the batch. The keys have been unified. It writes the deletions, which the caller undoes.
+func (s *search) refuseRespelled(ctx context.Context, all []*row) error {
+	d, ok := s.dialect.(keyed)
+	if !ok {
+		return nil
+	}
+	deletions := slices.DeleteFunc(slices.Clone(all), func(r *row) bool { return r.out || !r.deletes })
+	if err := s.sift(ctx, deletions, true, func(*row) error { return nil }); err != nil {
+		return err
+	}
+	rows := slices.DeleteFunc(slices.Clone(all), func(r *row) bool { return r.out || r.deletes })
+	respelled, err := s.selectRows(ctx, d.respelled(&s.cfg, s.shape.columns), rows)
+	if err != nil {
+		return err
+	}
+	cause := "key " + strings.Join(s.cfg.Key, ", ") + ": the row would replace another one whose key is spelled differently, " +
+		"which table " + s.cfg.Table + " takes for equal"
+	for _, r := range respelled {
+		s.refuse(r, cause)
+	}
+	taken := map[string]bool{}
+	for _, r := range without(rows, respelled) {
+		if taken[r.key] {
+			s.refuse(r, cause)
+		}
+		taken[r.key] = true
 	}
 	return nil
 }

@@ -105,13 +105,13 @@ func TestTextKeyDeletesTheNumberSQLite(t *testing.T) {
 	}
 }
 
-// mirrorFollowsARespelledKey renames the key a to A. The two changes reach a mirror in any order and in any batches.
+// mirrorFollowsARespelledKey renames the key a to A. It also sends both spellings as rows of their own.
 func mirrorFollowsARespelledKey(t *testing.T, p place, column string) {
 	p.exec(t, "DROP TABLE IF EXISTS t; CREATE TABLE t (k "+column+" NOT NULL PRIMARY KEY, v integer CHECK (v >= 0))")
 	s := p.mirror(t)
 	const write, remove, bad = `{"k":"A","v":2}`, `delete a`, `{"k":"z","v":-1}`
 	for _, batches := range [][][]string{
-		{{write}, {remove}}, {{remove}, {write}}, {{write, remove}}, {{remove, write}}, {{write, bad, remove}},
+		{{remove}, {write}}, {{write, remove}}, {{remove, write}}, {{write, bad, remove}},
 	} {
 		screen(t, s, `{"k":"a","v":1}`)
 		for _, values := range batches {
@@ -120,6 +120,19 @@ func mirrorFollowsARespelledKey(t *testing.T, p place, column string) {
 		p.expect(t, "SELECT k || '=' || v FROM t", "A=2")
 		screen(t, s, `delete A`, `delete a`)
 		p.expect(t, "SELECT count(*) FROM t", "0")
+	}
+	// The stream inserts A and a, and deletes a. The last batching is what remains of that within one batch.
+	const other = `{"k":"a","v":3}`
+	for _, batches := range [][][]string{{{write}, {other}, {remove}}, {{write, other}, {remove}}, {{write}, {other, write}, {remove}}, {{write}}} {
+		for _, values := range batches {
+			var offers []offer
+			for _, v := range values {
+				offers = append(offers, offer{v, map[string]string{other: "key k: "}[v]})
+			}
+			expectRefusals(t, s, offers...)
+		}
+		p.expect(t, "SELECT k || '=' || v FROM t", "A=2")
+		screen(t, s, `delete A`)
 	}
 }
 
@@ -202,6 +215,7 @@ func exchangeStops(t *testing.T, p place, change, text string) *Sink {
 
 func TestExchangeLosesNoForeignDataSQLite(t *testing.T) {
 	for text, change := range map[string]string{
+		"table kids":   "CREATE TABLE kids (v integer REFERENCES t (v) ON UPDATE CASCADE DEFERRABLE INITIALLY DEFERRED); INSERT INTO kids VALUES (1)",
 		"column note":  "ALTER TABLE t ADD COLUMN note text DEFAULT 'x'",
 		"table notes":  "CREATE TABLE notes (k integer REFERENCES t ON DELETE CASCADE)",
 		"trigger tidy": "CREATE TABLE notes (k integer); CREATE TRIGGER tidy AFTER DELETE ON t BEGIN DELETE FROM notes; END",

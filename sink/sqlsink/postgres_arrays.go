@@ -70,7 +70,7 @@ func postgresStatements(cfg *Config, columns []Column, source, condition string,
 	gone, key := sqldb.QuoteColumn(Deleted), list(cfg.Key, sqldb.QuoteColumn)
 	last := "(SELECT DISTINCT ON (" + key + ") * FROM " + rows + " ORDER BY " + key + ", " + position + " DESC) AS r"
 	deleted := last + " WHERE "
-	if spelled := sameSpelling(cfg, columns, `::text COLLATE "C"`); spelled != "" {
+	if spelled := sameSpelling(cfg, columns, postgresExact); spelled != "" {
 		deleted = rows + " WHERE " + spelled + " AND "
 	}
 	return Statements{

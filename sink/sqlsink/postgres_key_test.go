@@ -2,7 +2,12 @@
 
 package sqlsink
 
-import "testing"
+import (
+	"strings"
+	"testing"
+
+	"github.com/tridentd/tridentd/batch"
+)
 
 const ignoringCase = `CREATE EXTENSION citext; CREATE DOMAIN mail AS citext;
 CREATE COLLATION nocase (provider = icu, locale = 'und-u-ks-level2', deterministic = false)`
@@ -81,4 +86,43 @@ CREATE TRIGGER tidy AFTER DELETE ON t FOR EACH ROW EXECUTE FUNCTION f()`,
 		expectRefusals(t, s, offer{set(1, 2), ""}, offer{set(2, 1), ""})
 		p.expect(t, "SELECT v FROM t ORDER BY k", "2 1 3")
 	}
+}
+
+func TestExchangeGivesNoRowAnotherParent(t *testing.T) {
+	for _, action := range []string{"CASCADE", "SET NULL", "SET DEFAULT"} {
+		p := server(t)
+		s := exchangeStops(t, p, "CREATE TABLE kids (v integer REFERENCES t (v) ON UPDATE "+action+"); INSERT INTO kids VALUES (1)", "table kids")
+		p.exec(t, "ALTER TABLE kids DROP CONSTRAINT kids_v_fkey, ADD FOREIGN KEY (v) REFERENCES t ON UPDATE "+action) // the remedy
+		_, err := s.Claim(t.Context(), 1)
+		must(t, err)
+		expectRefusals(t, s, offer{set(1, 2), ""}, offer{set(2, 1), ""})
+	}
+}
+
+func TestDeferredExchangeBesideADuplicate(t *testing.T) {
+	for _, grants := range []string{"ALL", "SELECT, INSERT, UPDATE"} {
+		admin := server(t)
+		p, user := admin.user(t)
+		admin.exec(t, `CREATE TABLE t (k integer PRIMARY KEY, v integer UNIQUE DEFERRABLE INITIALLY DEFERRED, note text);
+INSERT INTO t SELECT n, n, 'kept' FROM generate_series(1, 4) n; GRANT `+grants+" ON t TO "+user+"; GRANT CREATE ON SCHEMA public TO "+user)
+		expectRefusals(t, claimed(t, p, "t", []string{"k"}, "k", "v"), offer{set(1, 2), ""}, offer{set(3, 4), "column v: "}, offer{set(2, 1), ""})
+		admin.expect(t, "SELECT v || note FROM t ORDER BY k", "2kept 1kept 3kept 4kept")
+	}
+}
+
+func TestExchangeAsksForThePermissionToDelete(t *testing.T) {
+	admin := server(t)
+	p, user := admin.user(t)
+	admin.exec(t, twoRows+"INSERT INTO t VALUES (3, 3); GRANT SELECT, INSERT, UPDATE ON t TO "+user+"; GRANT CREATE ON SCHEMA public TO "+user)
+	s := claimed(t, p, "t", []string{"k"}, "k", "v")
+	expectRefusals(t, s, offer{set(1, 2), "column v: "}, offer{set(2, 3), "column v: "}) // 3 keeps its value
+	_, err := s.Screen(t.Context(), output(2, set(1, 2), set(4, 3), set(2, 1)), 10)
+	if batch.CodeOf(err) != batch.CodeConfiguration || !strings.HasPrefix(batch.RemedyOf(err), "GRANT DELETE") {
+		t.Fatalf("an exchange: %v", err)
+	}
+	admin.exec(t, batch.RemedyOf(err))
+	_, err = s.Claim(t.Context(), 1)
+	must(t, err)
+	expectRefusals(t, s, offer{set(1, 2), ""}, offer{set(4, 3), "column v: "}, offer{set(2, 1), ""})
+	admin.expect(t, "SELECT v FROM t ORDER BY k", "2 1 3")
 }

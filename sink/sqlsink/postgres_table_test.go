@@ -63,6 +63,11 @@ func TestFaultOfTheTableRefusesNoRowPostgres(t *testing.T) {
 		{"23505", "CREATE TABLE t (id serial PRIMARY KEY, v integer); INSERT INTO t SELECT generate_series(1, 100)"},
 		{"23514", "CREATE TABLE t (n integer DEFAULT 0 CHECK (n > 0), v integer)"},
 		{"23502", "CREATE TABLE t (n text NOT NULL DEFAULT current_setting('app.user', true), v integer)"},
+		{"no partition", "CREATE TABLE t (v integer) PARTITION BY RANGE (v); CREATE TABLE t1 PARTITION OF t FOR VALUES FROM (0) TO (2)"},
+		{"23505", "CREATE TABLE lags (id serial PRIMARY KEY); INSERT INTO lags SELECT generate_series(1, 100);" +
+			trigger("INSERT INTO lags DEFAULT VALUES; RETURN NEW;")},
+		{"22003", "CREATE SEQUENCE far START 2147483647; CREATE TABLE narrow (id integer DEFAULT nextval('far'));" +
+			trigger("INSERT INTO narrow DEFAULT VALUES; RETURN NEW;")},
 		{"2F005", trigger("NULL;")},
 		{"54001", trigger("SET LOCAL max_stack_depth = 100; INSERT INTO t VALUES (1); RETURN NEW;")},
 	} {
@@ -73,6 +78,13 @@ func TestFaultOfTheTableRefusesNoRowPostgres(t *testing.T) {
 ALTER TABLE t ADD id serial, ADD m integer CHECK (m <> 5), ADD n integer GENERATED ALWAYS AS (10 / v) STORED UNIQUE`)
 	expectRefusals(t, claimed(t, p, "t", nil, "v"),
 		offer{`{"v":9}`, ""}, offer{`{"v":0}`, "division by zero"}, offer{`{"v":8}`, "column n: "}, offer{`{"v":5}`, "column m: "})
+	// A trigger takes the values of another table from the row, although a sequence could fill them.
+	p.exec(t, "DROP TABLE t; CREATE TABLE copies (id serial PRIMARY KEY);"+trigger("INSERT INTO copies VALUES (NEW.v * 1000::bigint); RETURN NEW;"))
+	expectRefusals(t, claimed(t, p, "t", nil, "v"),
+		offer{`{"v":1}`, ""}, offer{`{"v":1}`, "column id: "}, offer{`{"v":3000000}`, "integer out of range"})
+	// No partition would take a row without the partition key.
+	p.exec(t, "DROP TABLE t; CREATE TABLE t (v integer NOT NULL) PARTITION BY RANGE (v); CREATE TABLE t1 PARTITION OF t FOR VALUES FROM (0) TO (2)")
+	expectRefusals(t, claimed(t, p, "t", nil, "v"), offer{`{"v":1}`, ""}, offer{`{}`, "no partition"})
 }
 
 // user returns the database as a new user without permissions sees it.

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strconv"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/client/sqldb"
 	"github.com/tridentd/tridentd/sink"
 )
 
@@ -49,6 +51,9 @@ func (s *search) run(ctx context.Context, out *sink.Output) ([]sink.Refusal, err
 	err := s.fromStart(ctx, func() error { return s.parse(ctx, rows) })
 	if err == nil && !s.full() {
 		err = s.unifyKeys(ctx, rows)
+	}
+	if err == nil && !s.full() && s.keepsSpellings() {
+		err = s.fromStart(ctx, func() error { return s.refuseRespelled(ctx, rows) })
 	}
 	if err == nil {
 		err = s.fromStart(ctx, func() error { return s.apply(ctx, rows) })
@@ -292,6 +297,24 @@ func (s *search) try(ctx context.Context, rows []*row, write bool) (n int, refus
 	default:
 		return n, nil, err
 	}
+}
+
+// selectRows runs a query that takes a JSON array of records and returns indexes into it.
+func (s *search) selectRows(ctx context.Context, query string, rows []*row) (selected []*row, _ error) {
+	ctx, cancel := s.limit(ctx)
+	defer cancel()
+	indexes, err := sqldb.Texts(s.tx.QueryContext(ctx, query, chunkOf(rows).text()))
+	if err != nil {
+		return nil, err
+	}
+	for _, text := range indexes {
+		i, err := strconv.Atoi(text)
+		if err != nil {
+			return nil, err
+		}
+		selected = append(selected, rows[i])
+	}
+	return selected, nil
 }
 
 // refuseFailed refuses a row that has failed alone, with a cause that names the column if the database can tell.

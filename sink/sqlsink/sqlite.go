@@ -99,6 +99,16 @@ func sqliteKey(cfg *Config, columns []Column) string {
 	})
 }
 
+// sqliteFields lists the fields of a record under the names of their columns.
+func sqliteFields(cfg *Config, columns []Column) string {
+	return list(cfg.Columns, func(name string) string {
+		if c := columnNamed(columns, name); slices.Contains(cfg.Key, name) && affinityOf(c.Type) == text {
+			return "CAST(" + sqliteField(name) + " AS TEXT) AS " + sqldb.QuoteColumn(name) // a comparison would not convert it
+		}
+		return sqliteField(name) + " AS " + sqldb.QuoteColumn(name)
+	})
+}
+
 // Statements implements Dialect.
 func (sqlite) Statements(cfg *Config, columns []sqldb.Column) Statements {
 	table, names := sqldb.Quote(cfg.Table), list(cfg.Columns, sqldb.QuoteColumn)
@@ -106,15 +116,9 @@ func (sqlite) Statements(cfg *Config, columns []sqldb.Column) Statements {
 	if len(cfg.Key) == 0 {
 		return Statements{Write: insert + list(cfg.Columns, sqliteField) + " FROM json_each(?1) WHERE key < ?2 ORDER BY key"}
 	}
-	fields := list(cfg.Columns, func(name string) string {
-		if c := columnNamed(columns, name); slices.Contains(cfg.Key, name) && affinityOf(c.Type) == text {
-			return "CAST(" + sqliteField(name) + " AS TEXT) AS " + sqldb.QuoteColumn(name) // a comparison would not convert it
-		}
-		return sqliteField(name) + " AS " + sqldb.QuoteColumn(name)
-	})
-	records := "(SELECT " + fields + ", " + sqliteField(Deleted) + " AS gone, key AS ord, " +
+	records := "(SELECT " + sqliteFields(cfg, columns) + ", " + sqliteField(Deleted) + " AS gone, key AS ord, " +
 		"row_number() OVER (PARTITION BY " + sqliteKey(cfg, columns) + " ORDER BY key DESC) AS nth FROM json_each(?1))"
-	deleted := cmp.Or(sameSpelling(cfg, columns, " COLLATE BINARY"), "nth = 1")
+	deleted := cmp.Or(sameSpelling(cfg, columns, sqliteExact), "nth = 1")
 	return Statements{
 		Remove: "DELETE FROM " + table + " AS t WHERE EXISTS (SELECT 1 FROM " + records + " AS r WHERE " + deleted +
 			" AND gone AND ord < ?2 AND " + same(cfg, columns) + ")",

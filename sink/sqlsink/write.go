@@ -90,10 +90,10 @@ func (s *Sink) writeAll(ctx context.Context, tx *transaction, out *sink.Output) 
 		statements, args, deletes := p.take()
 		return tx.apply(ctx, statements, deletes, args...)
 	}
-	empty := true
+	empty, spelled := true, s.keepsSpellings() // only the search compares spellings
 	for _, r := range s.inOrder(out) {
 		object, err := s.object(r)
-		if err != nil {
+		if err != nil || spelled {
 			return errSearch
 		}
 		if !p.hasRoom(object) {
