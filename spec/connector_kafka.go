@@ -250,7 +250,8 @@ func newKafkaSink(c connector.Config) (*kafkaSink, error) {
 }
 
 func (k *kafkaSink) setEncoding(s *sinkDecl) {
-	k.cfg.Keyless = s.key == nil && s.from != nil && s.record.topic == nil // dead letters keep their keys
+	k.cfg.Keyless = s.key == nil && s.from != nil // dead letters keep their keys
+	k.cfg.Routed = s.record.topic != nil
 	if k.subject = s.encode.subject; k.subject != nil {
 		k.cfg.Head = k.subject.Head
 	}

@@ -85,7 +85,7 @@ func (s *Sink) checkTopic(rules topicRules, subject string, partitions int) []do
 			fmt.Sprintf("accepts records of up to %s, the sink's max_record_bytes is %s", doctor.Bytes(rules.maxBytes), doctor.Bytes(most)),
 			"raise the topic's max.message.bytes, or lower max_record_bytes")
 	}
-	if rules.compacted && s.cfg.Keyless {
+	if rules.compacted && s.cfg.Keyless && !s.cfg.Routed {
 		add(doctor.Error, batch.CodeBadRecord, "is compacted, and the sink's records have no key",
 			"set the sink's key, or set the topic's cleanup.policy to delete")
 	}

@@ -44,8 +44,11 @@ type Config struct {
 	// ExactTimestamps sends every timestamp as it is. By default, one that is too far in the future for the topic is
 	// replaced by the batch timestamp.
 	ExactTimestamps bool
-	// Keyless declares that no record has a key, so that Check can report a compacted topic.
+	// Keyless declares that no record has a key, so that Check reports a compacted topic, and such a topic stops the
+	// run instead of refusing every record.
 	Keyless bool
+	// Routed declares that records name their own topics, so that Check does not require Topic to take keyless records.
+	Routed bool
 	// MaxRecordBytes bounds a record, with its key and headers.
 	MaxRecordBytes int32
 	// Head returns the prefix of each non-null record value: its schema ID. It is called at each claim, and digests

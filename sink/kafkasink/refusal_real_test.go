@@ -135,6 +135,15 @@ func TestTimestampsAreRefused(t *testing.T) {
 	})
 }
 
+func TestTimestampsAreJudgedByTheClockAfterAnOutage(t *testing.T) {
+	t.Parallel()
+	p := configured(t, map[string]string{"message.timestamp.before.max.ms": "36000000"})
+	p.cfg.ExactTimestamps = true
+	out := timed(-50*time.Hour, -time.Hour, -60*time.Hour, 0)
+	out.Time = out.Time.Add(-100 * time.Hour)
+	p.screens(p.screener(false), out, 0, 2)
+}
+
 func TestKeylessRecordsAreRefused(t *testing.T) {
 	t.Parallel()
 	keyless := sink.Record{Timestamp: sink.NoTimestamp, Value: []byte("none")}
@@ -161,6 +170,9 @@ func TestFaultOfTheSinkRefusesNoRecord(t *testing.T) {
 	p := configured(t, map[string]string{"cleanup.policy": "compact"})
 	p.cfg.Keyless = true
 	stops(p, sink.Record{Timestamp: sink.NoTimestamp, Value: []byte("none")})
+	routed := configured(t, nil)
+	routed.cfg.Keyless, routed.cfg.Routed = true, true
+	stops(routed, sink.Record{Topic: p.name, Timestamp: sink.NoTimestamp, Value: []byte("none")})
 	// The batch timestamp is old, and the record has none of its own.
 	stops(configured(t, map[string]string{"message.timestamp.before.max.ms": "3600000"}), value("a"))
 }

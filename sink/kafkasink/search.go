@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sort"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -133,11 +134,13 @@ func (t *trial) sentTime(ctx context.Context, r suspect) int64 {
 // the limit by binary search, so a backlog of old records needs few transactions.
 func (t *trial) refuseAlike(ctx context.Context, first suspect, answer *kerr.Error, rest []suspect) (_ []suspect, err error) {
 	var excess func(suspect) int64 // grows towards the limit and beyond; negative on the side of another limit
-	switch now := t.out.Time.UnixMilli(); {
+	// The brokers judge a timestamp by their clock, which after an outage is far ahead of the batch timestamp.
+	now := time.Now().UnixMilli()
+	switch ahead := t.sentTime(ctx, first) - now; {
 	case tooLarge(answer) && !t.compresses():
 		excess = func(r suspect) int64 { return int64(t.size(r.Record)) }
-	case errors.Is(answer, kerr.InvalidTimestamp):
-		sign := int64(cmp.Compare(t.sentTime(ctx, first), now))
+	case errors.Is(answer, kerr.InvalidTimestamp) && max(ahead, -ahead) > clockSkew.Milliseconds():
+		sign := int64(cmp.Compare(ahead, 0))
 		excess = func(r suspect) int64 { return sign * (t.sentTime(ctx, r) - now) }
 	default:
 		return rest, nil
