@@ -207,7 +207,7 @@ func exchangeStops(t *testing.T, p place, change, text string) *Sink {
 	expectRefusals(t, s, offer{set(1, 3), "column v: "}, offer{set(2, 3), "column v: "})
 	_, err := s.Screen(t.Context(), output(2, set(1, 2), set(2, 1)), 10)
 	if batch.CodeOf(err) != batch.CodeConfiguration || batch.KindOf(err) != batch.Permanent || !strings.Contains(err.Error(), text) {
-		t.Errorf("%s: %v, want %q", change, err, text)
+		t.Fatalf("%s: %v, want %q", change, err, text) // a transaction may be open, and would block the caller
 	}
 	p.expect(t, "SELECT v FROM t ORDER BY k", "1 2 3")
 	return s
