@@ -34,6 +34,8 @@ type ChangeOrigin struct {
 	Unlogged []string
 	// Unkeyed names the columns that are not in the record's key. It is set for an update without Before.
 	Unkeyed []string
+	// Flattened says that the event was only a row, so a tombstone may be the only sign of a delete.
+	Flattened bool
 }
 
 // RowImage is a row, or a part of one. The zero value stands for no row.

@@ -79,7 +79,7 @@ type capturer[K comparable, V any] struct {
 }
 
 func (c *capturer[K, V]) add(rc *rec, from codec.ChangeEvent[V]) {
-	e := cdc.Event{Op: captureOps[from.Op], Table: from.Table, KeyChange: from.KeyChange}
+	e := cdc.Event{Op: captureOps[from.Op], Table: from.Table, KeyChange: from.KeyChange, Flattened: from.Origin.Flattened}
 	e.Position, e.Origin = positionOf(&from), plan.Origin{Partition: rc.tc.Partition, Offset: rc.offset}
 	e.Unlogged = c.keyAmong(from.Origin.Unlogged) != ""
 	if column := c.keyAmong(from.Origin.Unkeyed); column != "" {
@@ -89,7 +89,7 @@ func (c *capturer[K, V]) add(rc *rec, from codec.ChangeEvent[V]) {
 		return
 	}
 	switch {
-	case e.Op == debezium.OpTombstone && len(e.Key) == 0: // the record's key is not the table's
+	case e.Op == debezium.OpTombstone && len(e.Key) == 0 && !e.Flattened: // the record's key is not the table's
 		return
 	case e.Op == debezium.OpUpdate && len(c.oldKey) > 0 && !slices.Equal(c.oldKey, e.Key):
 		e.KeyChange = true

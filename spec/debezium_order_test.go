@@ -2,8 +2,10 @@ package spec_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/connect/debezium"
@@ -80,6 +82,13 @@ func TestChangeEventsFollowTheCommitOrder(t *testing.T) {
 		"a snapshot of a restored database":      {oneByOne("events", truncate, incremental(1, 3, 900)), "map[1:read]"},
 		"a truncate that has waited for a lock":  {inputs{{"events/0": {waited}}, {"events/1": {during}}}, "map[]"},
 		"and a repetition of what it waited for": {oneByOne("events", during, waited, during), "map[]"},
+		"a truncate that arrives after an insert that a restart repeats with an earlier commit": {
+			inputs{
+				{"events/1": {eventAt("c", 1, "a", `"sequence":"[\"10\",\"50\"]","lsn":50,"txId":20,"ts_ms":5`)}},
+				{"events/0": {eventAt("t", 0, "", postgresAt(20, 40, 5))}},
+			},
+			"map[1:a]",
+		},
 		"a binlog that has been reset": {
 			inputs{
 				{"events/0": {waited, eventAt("c", 1, "a", binlogAt(7, 400, 2000))}},
@@ -134,29 +143,115 @@ func TestDeferrableKey(t *testing.T) {
 				if got := f.bodies(t, in...); got != "map[2:a 3:b 4:c]" {
 					t.Errorf("%s in %s, repeated from %d: %s", database, front, restart, got)
 				}
+				in = slices.Insert(in, 3, enginetest.Input{}.At(enginetest.Clock.Add(26*time.Hour)))
+				if got := f.bodies(t, in...); got != "map[2:a 3:b 4:c]" {
+					t.Errorf("%s in %s, repeated from %d a day later: %s", database, front, restart, got)
+				}
 			}
 		}
 	}
 }
 
-func TestDeleteThatLacksTheTablesKey(t *testing.T) {
-	p := func() *engine.Pipeline {
+// byOwner returns the front ends for a table whose key is not the primary key.
+func byOwner(t *testing.T, decode string, format debezium.Format[document]) map[string]frontEnd {
+	inGo := func() *engine.Pipeline {
 		p := engine.New("p")
-		events := engine.From(p, "events", file.Paths("events.jsonl"), debezium.JSON[document]())
+		events := engine.From(p, "events", file.Paths("events.jsonl"), format)
 		engine.Capture(events, "documents", func(d document) string { return d.Owner }, "owner")
 		return p
 	}
-	yaml := parsed(t, strings.Replace(documentsYAML, "key: id", "key: owner", 1))
-	for front, build := range map[string]func() *engine.Pipeline{"go": p, "yaml": yaml} {
-		for _, owner := range []any{"ann", "", nil} { // the whole row, the filler for NOT NULL, and null
-			_, err := enginetest.Try(t, build(), enginetest.Input{"events": {
-				changeEvent("c", 1, 1, nil, document{1, "ann", "a"}, ""),
-				changeEvent("d", 2, 1, map[string]any{"id": 1, "owner": owner}, nil, ""),
+	text, _, _ := strings.Cut(documentsYAML, "streams:")
+	text = strings.NewReplacer("key: id", "key: owner", "decode: debezium", "decode: "+decode).Replace(text)
+	return map[string]frontEnd{"go": {inGo, readByOwner}, "yaml": {parsed(t, text), readByOwner}}
+}
+
+func readByOwner(r *enginetest.Result) map[int64]document {
+	rows := map[int64]document{}
+	for _, row := range enginetest.State[string, document](r, "documents") {
+		rows[row.ID] = row
+	}
+	return rows
+}
+
+func TestDeleteThatLacksTheTablesKey(t *testing.T) {
+	const refused, deleted = "has not logged", "map[2:b 3:c]"
+	const withDefault = `{"schema":{"fields":[{"field":"after","fields":[{"field":"owner","type":"string","default":"bob"}]}]},` +
+		`"payload":{"op":"d","before":{"id":%d,"owner":%q},"source":{"lsn":9,"ts_ms":9}}}`
+	remove := func(id int64, owner, body any) string {
+		return changeEvent("d", 9, id, map[string]any{"id": id, "owner": owner, "body": body}, nil, "")
+	}
+	for name, tc := range map[string]struct{ event, want string }{
+		"the whole row":                      {remove(1, "ann", "a"), deleted},
+		"the whole row with an empty key":    {remove(3, "", "c"), "map[1:a 2:b]"},
+		"null":                               {remove(1, nil, nil), "REPLICA IDENTITY FULL"},
+		"a filler that is another row's key": {remove(1, "", nil), refused},
+		"a default that is another's key":    {remove(1, "bob", nil), refused},
+		"a default that is no row's key":     {remove(1, "nobody", nil), refused},
+		"the schema's default":               {fmt.Sprintf(withDefault, 1, "bob"), refused},
+		"not the schema's default":           {fmt.Sprintf(withDefault, 1, "ann"), deleted},
+	} {
+		for front, f := range byOwner(t, "debezium", debezium.JSON[document]()) {
+			got := f.bodies(t, enginetest.Input{"events": {
+				changeEvent("c", 1, 1, nil, document{1, "ann", "a"}, ""), changeEvent("c", 2, 2, nil, document{2, "bob", "b"}, ""),
+				changeEvent("c", 3, 3, nil, document{3, "", "c"}, ""), tc.event,
 			}})
-			want := map[any]string{"ann": "<nil>", "": "has not logged", nil: "REPLICA IDENTITY FULL"}[owner]
-			if !strings.Contains(fmt.Sprint(err), want) {
-				t.Errorf("%s, owner %#v: %v", front, owner, err)
+			if !strings.Contains(got, tc.want) {
+				t.Errorf("%s in %s: %s, want %s", name, front, got, tc.want)
 			}
+		}
+	}
+}
+
+func TestDeleteWithTheDefaultOfAnAvroSchema(t *testing.T) {
+	const envelope = `{"type":"record","name":"Envelope","fields":[{"name":"op","type":"string"},
+		{"name":"before","type":{"type":"record","name":"Value","fields":[{"name":"id","type":"long"},
+		  {"name":"owner","type":{"type":"string","connect.default":"bob"},"default":"bob"}]}},{"name":"after","type":"Value"}]}`
+	url, registry, encode := avroWriter(t)
+	event := func(op string, id int) string {
+		row := map[string]any{"id": id, "owner": "bob"}
+		return enginetest.Record(batch.Record{Value: encode("t-value", envelope, map[string]any{"op": op, "before": row, "after": row})})
+	}
+	for front, f := range byOwner(t, "{debezium: {format: avro, registry: {url: '"+url+"'}}}", debezium.Avro[document](registry)) {
+		for id, want := range map[int]string{1: "map[]", 7: "has not logged"} {
+			if got := f.bodies(t, oneByOne("events", event("c", 1), event("d", id))...); !strings.Contains(got, want) {
+				t.Errorf("delete of %d in %s: %s, want %s", id, front, got, want)
+			}
+		}
+	}
+}
+
+func TestFlattenedTombstoneThatLacksTheTablesKey(t *testing.T) {
+	const row, refused = `{"id":%d,"owner":"o%[1]d","body":"a","__deleted":"%t"}`, "the tombstone lacks the table's key"
+	one, two, remove := fmt.Sprintf(row, 1, false), fmt.Sprintf(row, 2, false), fmt.Sprintf(row, 1, true)
+	tombstone := func(id int64) string { return changeEvent("", 0, id, nil, nil, "") }
+	for front, f := range byOwner(t, "{debezium: {flattened: true}}", debezium.JSON[document]().Flattened()) {
+		for i, tc := range []struct {
+			records []string
+			want    string
+		}{
+			{[]string{one, tombstone(1)}, refused},
+			{[]string{one, two, remove, tombstone(1)}, "map[2:a]"},
+			{[]string{one, two, remove, tombstone(1), tombstone(2)}, refused},
+			{[]string{one, remove, two, tombstone(2)}, refused},
+		} {
+			for _, in := range [][]enginetest.Input{oneByOne("events", tc.records...), {{"events": tc.records}}} {
+				if got := f.bodies(t, in...); !strings.Contains(got, tc.want) {
+					t.Errorf("case %d in %s, in %d batches: %s, want %s", i, front, len(in), got, tc.want)
+				}
+			}
+		}
+	}
+}
+
+// The insert has waited for the delete of the row that had its key, and its partition is read first.
+func TestKeyThatMovesToAnotherPartition(t *testing.T) {
+	for front, f := range byOwner(t, "debezium", debezium.JSON[document]()) {
+		got := f.bodies(t,
+			enginetest.Input{"events/0": {eventAt("c", 1, "a", binlogAt(7, 100, 500))}},
+			enginetest.Input{"events/1": {eventAt("c", 2, "b", binlogAt(7, 300, 1000))}},
+			enginetest.Input{"events/0": {eventAt("d", 1, "a", binlogAt(7, 200, 5000))}})
+		if got != "map[2:b]" {
+			t.Errorf("%s: %s", front, got)
 		}
 	}
 }

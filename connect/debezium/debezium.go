@@ -204,7 +204,7 @@ func (d *decoder[V]) Decode(r *batch.Record, into *codec.ChangeEvent[V]) error {
 		Op: codec.ChangeOp(e.Op.String()), KeyChange: e.KeyChange, Table: e.Table,
 		LSN: e.Position.LSN, BinlogFile: e.Position.File, BinlogOffset: e.Position.Offset,
 	}
-	into.Origin = codec.ChangeOrigin{Unlogged: d.namesOf(e.Unlogged), Unkeyed: d.namesOf(e.Unkeyed)}
+	into.Origin = codec.ChangeOrigin{Unlogged: d.namesOf(e.Unlogged), Unkeyed: d.namesOf(e.Unkeyed), Flattened: e.Flattened}
 	if e.Position != e.Position.Basic() {
 		into.Origin.Position = e.Position.Append(make([]byte, 0, 48))
 	}

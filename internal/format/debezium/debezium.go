@@ -95,13 +95,15 @@ type Event struct {
 	Position  Position
 	Table     string // the qualified name of the database table; empty if it is unknown
 	KeyChange bool   // marks the delete and the insert that stand for an update of the key
+	Flattened bool   // see Options
 	// Row is the new row. For a delete or a tombstone it holds what is known of the old one, often only the key.
 	Row []value.Value
 	// Before is what is known of the old row of an update; otherwise nil.
 	Before []value.Value
 	// Unchanged lists the columns whose values the database has not sent. They are null in Row.
 	Unchanged []int
-	// Unlogged lists the columns of a delete that may hold a filler, because they are outside the replica identity.
+	// Unlogged lists the columns of a delete that may hold a filler or their default, because they may be outside the
+	// replica identity.
 	Unlogged []int
 	// Unkeyed lists the columns whose changes an update without an old row hides, because they are not in the record's
 	// key. It is taken from the first such record, and is only fit for a warning.
@@ -160,6 +162,7 @@ var errNoOp = batch.WithRemedy(errors.New("the record is not a Debezium change e
 // Decode decodes a record.
 func (d *Decoder) Decode(r *batch.Record) (e Event, err error) {
 	p := d.blankParts()
+	e.Flattened = d.flattened
 	if r.Value != nil {
 		if err := d.reader.ReadEvent(r, p); err != nil {
 			return e, err
@@ -224,18 +227,25 @@ func (d *Decoder) newRow(r *batch.Record, e *Event) (err error) {
 
 // deletedRow completes a delete.
 func (d *Decoder) deletedRow(r *batch.Record, e *Event) (err error) {
+	sent, types := d.parts.Before, d.parts.Types
+	defaults := indicesOf(sent, func(i int) bool { return types != nil && types[i].mayBeDefault(sent[i]) })
 	if e.Row = d.oldRow(); !slices.ContainsFunc(e.Row, isSet) {
 		e.Row, _, err = d.key(r)
 		return err
 	}
-	if !d.parts.Source.from("postgresql") || !slices.ContainsFunc(e.Row, isFiller) {
+	if !d.parts.Source.from("postgresql") {
 		return nil
 	}
-	key, _, err := d.key(r)
-	if err == nil {
-		e.Unlogged = indicesOf(key, func(i int) bool { return key[i].IsNull() && isFiller(e.Row[i]) })
+	key, readable, err := d.key(r)
+	if err != nil {
+		return err
 	}
-	return err
+	// Without a schema any value can be a default. That counts only if the record's key shows which columns are logged.
+	anyValue := types == nil && readable
+	e.Unlogged = indicesOf(key, func(i int) bool {
+		return key[i].IsNull() && isSet(e.Row[i]) && (anyValue || isFiller(e.Row[i]) || slices.Contains(defaults, i))
+	})
+	return nil
 }
 
 // document completes an event from MongoDB.

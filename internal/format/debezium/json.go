@@ -171,6 +171,7 @@ type connectSchema struct {
 	Fields            []connectSchema
 	Items             *connectSchema
 	Parameters        struct{ Scale string }
+	Default           any
 }
 
 func (s *connectSchema) field(name string) *connectSchema {
@@ -199,9 +200,11 @@ func (j *JSON) typesIn(text []byte, event bool) (_ []Type, err error) {
 	}
 	types := make([]Type, len(j.columns))
 	for i, c := range j.columns {
-		if types[i], err = row.field(c.Name).columnType(); err != nil {
+		column := row.field(c.Name)
+		if types[i], err = column.columnType(); err != nil {
 			return nil, fmt.Errorf("field %s: %w", c.Name, err)
 		}
+		types[i].Default = column.Default
 	}
 	return types, nil
 }

@@ -5,7 +5,8 @@ import "github.com/tridentd/tridentd/internal/base/enc"
 // This file holds the ordering rule. It depends on positions alone, not on how a table stores them.
 
 // longestWait is by how many milliseconds the time of a change can exceed that of a later one in the same log. Binlogs
-// and Oracle report when a statement started, which may be long before it got its locks.
+// and Oracle report when a statement started, which may be long before it got its locks, and a snapshot has the time of
+// the connector's clock.
 const longestWait = 60 * 60 * 1000
 
 // Precedes reports whether p is certainly before q. They may come from different keys and partitions. logStart is the
@@ -22,7 +23,7 @@ func Precedes(p, q Position, logStart int64) bool {
 	case pIsOld: // the log may have started earlier than it was noticed
 		return p.Time <= q.Time
 	}
-	return p.Snapshot || q.Snapshot || p.Time-q.Time <= longestWait
+	return p.Time-q.Time <= longestWait
 }
 
 // precedesWithoutCommit orders by the basic fields. Sequence numbers restart when a database is restored and clocks can
@@ -45,12 +46,14 @@ type Change struct {
 
 // Superseded reports whether the change c must be ignored because last, the latest change that has been applied to its
 // key, comes after it. In doubt it returns false: a change that is applied twice is followed by the later ones again,
-// whereas one that is ignored by mistake is lost.
-func Superseded(c, last Change, arrival Arrival) bool {
+// whereas one that is ignored by mistake is lost. logStart is as for Precedes.
+func Superseded(c, last Change, arrival Arrival, logStart int64) bool {
 	p, q, snapshot := c.At, last.At, c.Op == OpSnapshot || last.Op == OpSnapshot
 	switch {
 	case p.hasCommit() && q.hasCommit():
-		return compare(p, q) < 0 && (arrival == Behind || !snapshot && p.Time <= q.Time)
+		// A change that is ahead in its own partition starts no new log, even if last has an earlier time.
+		overtaken := p.Time <= q.Time || arrival == Ahead && Precedes(p, q, logStart)
+		return compare(p, q) < 0 && (arrival == Behind || !snapshot && overtaken)
 	case snapshot: // a transaction that was open during a snapshot follows it with lower LSNs
 		return false
 	case p.LSN == 0 || q.LSN == 0:

@@ -39,7 +39,7 @@ func TestOrderOfEachDatabase(t *testing.T) {
 		{
 			"PostgreSQL: a transaction that resumes with another previous commit",
 			`"sequence":"[\"20\",\"40\"]","lsn":40,"txId":7,"ts_ms":5`,
-			`"sequence":"[\"10\",\"50\"]","lsn":50,"txId":7,"ts_ms":5`, false,
+			`"sequence":"[\"10\",\"50\"]","lsn":50,"txId":7,"ts_ms":5`, true,
 		},
 		{
 			"PostgreSQL: the first transaction", `"sequence":"[null,\"40\"]","lsn":40,"ts_ms":5`,
@@ -72,10 +72,10 @@ func TestOrderOfEachDatabase(t *testing.T) {
 		{"MongoDB: wall time", `"ts_ms":1000,"wallTime":1000,"ord":57`, `"ts_ms":1000,"wallTime":1000,"ord":1`, false},
 	} {
 		first, second := changeAt(t, "u", tc.first), changeAt(t, "u", tc.second)
-		if Precedes(first.At, second.At, 0) != tc.ordered || Superseded(first, second, Behind) != tc.ordered {
+		if Precedes(first.At, second.At, 0) != tc.ordered || Superseded(first, second, Behind, 0) != tc.ordered {
 			t.Errorf("%s: the first precedes the second: want %v", tc.name, tc.ordered)
 		}
-		if Precedes(second.At, first.At, 0) || Superseded(second, first, Ahead) || Superseded(second, second, Behind) {
+		if Precedes(second.At, first.At, 0) || Superseded(second, first, Ahead, 0) || Superseded(second, second, Behind, 0) {
 			t.Errorf("%s: the second passes for an earlier change", tc.name)
 		}
 	}
@@ -94,7 +94,9 @@ func TestPrecedesAcrossLogs(t *testing.T) {
 		logStart int64
 		want     bool
 	}{
-		{"a snapshot's clock does not count", snapshotAt(1, 9*longestWait), committed(2, 1), 0, true},
+		{"a snapshot whose clock is ahead", snapshotAt(1, longestWait), committed(2, 1), 0, true},
+		{"a snapshot of a restored database", snapshotAt(1, 9*longestWait), committed(2, 1), 0, false},
+		{"a truncate of a restored database", committed(1, 9*longestWait), snapshotAt(2, 1), 0, false},
 		{"a log that no partition has reported", committed(1, 9*longestWait), committed(2, 1), 0, false},
 		{"the old log comes first", committed(9, 1), committed(2, 5), 5, true},
 		{"and the new one does not", committed(2, 5), committed(9, 1), 5, false},
@@ -127,7 +129,7 @@ func TestSupersededByABasicPosition(t *testing.T) {
 		{"a new log", event(OpUpdate, 1, 2, 6), OpUpdate, false},
 		{"a transaction that was open during the snapshot", event(OpUpdate, 10, 20, 4), OpSnapshot, false},
 	} {
-		if got := Superseded(tc.c, Change{tc.lastOp, Position{LSN: 50, Time: 5}}, Ahead); got != tc.ignored {
+		if got := Superseded(tc.c, Change{tc.lastOp, Position{LSN: 50, Time: 5}}, Ahead, 0); got != tc.ignored {
 			t.Errorf("%s: %v", tc.name, got)
 		}
 	}

@@ -69,7 +69,7 @@ func compare(p, q Position) int {
 	case p.File != q.File: // one transaction in the binlogs of two servers
 		return 0
 	case commits*changes < 0 && p.Time == q.Time: // one transaction before and after a restart of the connector
-		return 0
+		return changes
 	}
 	return cmp.Or(commits, changes, cmp.Compare(p.Step, q.Step))
 }

@@ -25,6 +25,8 @@ type Type struct {
 	unit  time.Duration // of asEpoch
 	local bool          // the database has no zone for this time, and Debezium sends it as if that were UTC
 	elem  *Type         // of asArray
+	// Default is the column's default in the schema, as parsed JSON; nil if it has none.
+	Default any
 }
 
 type form uint8
@@ -324,7 +326,26 @@ func structuredTime(v value.Value) (_ value.Value, local bool, err error) {
 	return at, member(v, "offsetSeconds").IsNull(), err
 }
 
-// isFiller reports whether v is what Debezium sends for a NOT NULL column that PostgreSQL has not logged.
+// mayBeDefault reports whether a value, as it was sent, can be the column's default.
+func (t *Type) mayBeDefault(v value.Value) bool {
+	if t.Default == nil {
+		return false
+	}
+	text := fmt.Sprint(t.Default)
+	switch v.Kind() {
+	case value.String:
+		return v.Str() == text
+	case value.Bool:
+		return strconv.FormatBool(v.Bool()) == text
+	case value.Int:
+		n, err := strconv.ParseFloat(text, 64)
+		return err != nil || n == float64(v.Int())
+	default: // the converters write other defaults in several forms
+		return true
+	}
+}
+
+// isFiller reports whether v is what Debezium sends for a NOT NULL column without a default that PostgreSQL has not logged.
 func isFiller(v value.Value) bool {
 	switch v.Kind() {
 	case value.Bool:

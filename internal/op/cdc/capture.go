@@ -55,6 +55,7 @@ const (
 	ofWaiter   = 'w' // by LSN: the row key that waits for this row
 	ofOverlap  = 'o' // by row key: an overlap
 	ofLane     = 'p' // by partition and table: a debezium.Progress
+	ofDelete   = 'd' // by partition, if its last event was a flattened delete: nothing
 	ofLogStart = 'l' // Capture.logStart
 	ofExpiry   = 'x' // by time and the key of another entry: nothing
 )
@@ -70,6 +71,7 @@ type keyState struct {
 	live     bool              // the table has a row
 	snapshot bool              // that event came from a snapshot
 	overlaps bool              // the transaction of that event has an overlap for the key
+	proven   bool              // see overlap; the key remembers it after that has expired
 	replay   bool              // the last event was a delete that has not removed the key, so a tombstone after it does not either
 	waiting  []byte            // events, each with its length
 }
@@ -78,6 +80,7 @@ type keyState struct {
 const (
 	flagReplay = 1 << iota
 	flagOverlaps
+	flagProven
 )
 
 // last returns the last change that was applied. It does not tell inserts from updates.
@@ -181,11 +184,32 @@ func (o *Capture) receive(delta []byte) error {
 	if err != nil {
 		return err
 	}
+	if e.Flattened {
+		if afterDelete := o.followsDelete(&e); e.Op == debezium.OpTombstone && len(e.Key) == 0 {
+			if afterDelete {
+				return nil
+			}
+			return o.reject(&e, "the tombstone lacks the table's key, and follows no row with __deleted",
+				"key the table by the primary key, or set delete.tombstone.handling.mode=rewrite on the transform")
+		}
+	}
 	arrival, err := o.arrive(&e)
 	if err != nil {
 		return err
 	}
 	return o.take(&e, arrival)
+}
+
+// followsDelete reports whether the previous event of a partition was a delete, and notes whether e is one.
+func (o *Capture) followsDelete(e *Event) bool {
+	key := appendPartition([]byte{ofDelete}, e.Origin.Partition)
+	_, follows := o.tree.Get(key)
+	if e.Op == debezium.OpDelete {
+		o.tree.Set(key, nil)
+	} else if follows {
+		o.tree.Delete(key)
+	}
+	return follows
 }
 
 // take applies an event, or makes it wait.
@@ -208,6 +232,7 @@ func (o *Capture) take(e *Event, arrival debezium.Arrival) error {
 		}
 		return nil
 	case o.obsolete(e, k, arrival):
+		o.warnOfLateSnapshot(e)
 		return o.ignore(e, k)
 	case e.Op == debezium.OpDelete:
 		return o.delete(e, k)
@@ -219,7 +244,7 @@ func (o *Capture) take(e *Event, arrival debezium.Arrival) error {
 // key's own position is applied again, which changes nothing.
 func (o *Capture) obsolete(e *Event, k keyState, arrival debezium.Arrival) bool {
 	return arrival != debezium.Reread && o.isTruncated(e.Table, e.Position) ||
-		debezium.Superseded(debezium.Change{Op: e.Op, At: e.Position}, k.last(), arrival)
+		debezium.Superseded(debezium.Change{Op: e.Op, At: e.Position}, k.last(), arrival, o.logStart)
 }
 
 func (o *Capture) precedes(p, q debezium.Position) bool { return debezium.Precedes(p, q, o.logStart) }
@@ -227,6 +252,21 @@ func (o *Capture) precedes(p, q debezium.Position) bool { return debezium.Preced
 // isTruncated reports whether a truncate that has been applied comes after a change.
 func (o *Capture) isTruncated(table string, p debezium.Position) bool {
 	return o.precedes(p, o.truncated[table]) || o.precedes(p, o.truncated[""])
+}
+
+// warnOfLateSnapshot warns if an obsolete event is a row that a snapshot may have read after a truncate.
+func (o *Capture) warnOfLateSnapshot(e *Event) {
+	late := func(truncate debezium.Position) bool {
+		return e.Position.Time > truncate.Time && o.precedes(e.Position, truncate)
+	}
+	if e.Position.Snapshot && (late(o.truncated[e.Table]) || late(o.truncated[""])) {
+		o.c.Warn(plan.Warning{
+			Subject: "table " + o.rows.Schema.Name + ", snapshot",
+			Text: "rows of a snapshot are ignored because their log position is before a truncate, although their time " +
+				"is after it; either the connector's clock is ahead, or the database has been restored",
+			Remedy: "if the database has been restored, take another snapshot more than an hour after the truncate",
+		})
+	}
 }
 
 // ignore handles an obsolete event.
@@ -239,20 +279,26 @@ func (o *Capture) ignore(e *Event, k keyState) error {
 
 // delete applies a delete.
 func (o *Capture) delete(e *Event, k keyState) (err error) {
-	if e.Unlogged && !k.live && (k.expires == 0 || !e.Position.Same(k.position)) {
-		cause := "the table has no such row, and the key looks like a filler for a column that the database has not logged"
-		if err := o.reject(e, cause, DeleteRemedy); err != nil {
-			return err
-		}
-		return o.handOver(e, nil)
-	}
 	if done, err := o.deleteInOverlap(e, k); done || err != nil {
 		return err
 	}
 	var row []byte
-	if e.KeyChange {
+	if e.KeyChange || e.Unlogged {
 		if row, err = o.row(e.Key); err != nil {
 			return err
+		}
+	}
+	if e.Unlogged {
+		known := k.expires != 0 && e.Position.Same(k.position) // the connector repeats it
+		if k.live {
+			if known, err = e.describes(row); err != nil {
+				return err
+			}
+		}
+		if !known {
+			const cause = "the table has no row like the deleted one, and the key may be a filler or the default " +
+				"of a column that the database has not logged"
+			return cmp.Or(o.reject(e, cause, DeleteRemedy), o.handOver(e, nil))
 		}
 	}
 	o.remove(e.Key, keyState{position: e.Position})
@@ -310,13 +356,17 @@ func nonNil(b []byte) []byte {
 // reject handles an event whose effect is not known.
 func (o *Capture) reject(e *Event, cause, remedy string) error {
 	step := "latest " + o.rows.Schema.Name
-	cause = fmt.Sprintf("key %s: %s", value.KeyText(e.Key), cause)
+	var key string
+	if len(e.Key) > 0 {
+		key = value.KeyText(e.Key)
+		cause = fmt.Sprintf("key %s: %s", key, cause)
+	}
 	if o.c.OnBad == plan.Stop {
 		return batch.NewError(batch.Permanent, batch.CodeBadRecord, step, errors.New(cause), remedy).
 			At(e.Origin.Partition, e.Origin.Offset)
 	}
 	o.c.Reject(plan.Rejected{
-		Kind: plan.RejectBad, Step: step, Cause: cause, Remedy: remedy, Key: []byte(value.KeyText(e.Key)),
+		Kind: plan.RejectBad, Step: step, Cause: cause, Remedy: remedy, Key: []byte(key),
 		Offset: e.Origin.Offset, From: new(e.Origin),
 	})
 	return nil
@@ -391,7 +441,7 @@ func (o *Capture) truncate(table string, at debezium.Position) error {
 
 // remove deletes the row of a key, and remembers its position for a while.
 func (o *Capture) remove(key []byte, k keyState) {
-	k.live, k.overlaps, k.expires = false, false, o.schedule(append([]byte{ofKey}, key...))
+	k.live, k.overlaps, k.proven, k.expires = false, false, false, o.schedule(append([]byte{ofKey}, key...))
 	o.changed[string(key)] = nil
 	o.store(key, k)
 }
@@ -436,6 +486,7 @@ func (o *Capture) load(key []byte) (keyState, error) {
 	r := enc.NewReader(b)
 	k := keyState{expires: r.Varint(), position: debezium.ReadPosition(r), table: r.String(), live: r.Bool(), snapshot: r.Bool()}
 	flags := r.Byte()
+	k.proven = flags&flagProven != 0
 	k.replay, k.overlaps, k.waiting = flags&flagReplay != 0, flags&flagOverlaps != 0, r.Rest()
 	return k, r.Err()
 }
@@ -454,6 +505,9 @@ func (o *Capture) store(key []byte, k keyState) {
 	}
 	if k.overlaps {
 		flags |= flagOverlaps
+	}
+	if k.proven {
+		flags |= flagProven
 	}
 	b = append(enc.AppendBool(enc.AppendBool(b, k.live), k.snapshot), flags)
 	o.tree.Set(key, append(b, k.waiting...))

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/format/debezium"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -92,4 +93,35 @@ func TestNewLogIsAppliedWithAWarning(t *testing.T) {
 	if len(x.warnings) != 1 || !strings.Contains(x.warnings[0].Text, "goes back") {
 		t.Errorf("warnings: %v", x.warnings)
 	}
+}
+
+func (x *table) expectWarning(text string) {
+	x.t.Helper()
+	if len(x.warnings) != 1 || !strings.Contains(x.warnings[0].Text, text) {
+		x.t.Errorf("warnings: %v, want one with %q", x.warnings, text)
+	}
+}
+
+func TestSnapshotAfterARestoreToBeforeATruncate(t *testing.T) {
+	const minute = 60 * 1000
+	x := &table{t: t, rows: map[string]string{}}
+	insert, read := change(debezium.OpInsert, 850, 851, "a", "old"), change(debezium.OpSnapshot, 890, 0, "a", "restored")
+	insert.Origin.Partition.Number, read.Origin.Partition.Number, read.Position.Snapshot = 1, 1, true
+	read.Position.Time += 10 * minute
+	x.apply(true, insert, change(debezium.OpTruncate, 900, 901, "", ""), read)
+	x.expect("map[]")
+	x.expectWarning("rows of a snapshot are ignored")
+	read.Position.Time += 120 * minute
+	x.apply(true, read)
+	x.expect("map[a:restored]")
+}
+
+func TestDeleteThatMatchesNoRowOfAnOverlap(t *testing.T) {
+	x := &table{t: t, rows: map[string]string{}}
+	key := string(value.AppendKeyInt(nil, 1))
+	remove := change(debezium.OpDelete, 20, 22, key, "")
+	remove.Before = []byte("neither")
+	x.apply(true, change(debezium.OpInsert, 10, 11, key, "first"), change(debezium.OpInsert, 20, 21, key, "second"), remove)
+	x.expect("map[]")
+	x.expectWarning("matches none")
 }

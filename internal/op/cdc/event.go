@@ -1,6 +1,8 @@
 package cdc
 
 import (
+	"bytes"
+
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -41,6 +43,8 @@ type Event struct {
 	Before []byte
 	// Unlogged says that the key of a delete may be a filler: see debezium.Event.Unlogged.
 	Unlogged bool
+	// Flattened says that a tombstone need not follow a delete. Only such a tombstone may lack Key.
+	Flattened bool
 
 	// detailed is false in batches before semantics version 3. They know neither Before nor Unlogged, only the basic
 	// position, and Origin only along with Unchanged.
@@ -79,7 +83,7 @@ func (e *Event) append(b []byte) []byte {
 		b = enc.AppendVarint(appendPartition(b, e.Origin.Partition), e.Origin.Offset)
 	}
 	if e.detailed {
-		b = enc.AppendBool(enc.AppendNullable(b, e.Before), e.Unlogged)
+		b = enc.AppendBool(enc.AppendBool(enc.AppendNullable(b, e.Before), e.Unlogged), e.Flattened)
 	}
 	return b
 }
@@ -100,9 +104,29 @@ func readEvent(b []byte) (Event, error) {
 		e.Origin.Offset = r.Varint()
 	}
 	if e.detailed = len(r.Rest()) > 0; e.detailed {
-		e.Before, e.Unlogged = r.Nullable(), r.Bool()
+		e.Before, e.Unlogged, e.Flattened = r.Nullable(), r.Bool(), r.Bool()
 	}
 	return e, r.Done()
+}
+
+// describes reports whether the event's old row is the given one. A null in that row matches any value, because a
+// column that is added to a table gets its default without an event.
+func (e *Event) describes(row []byte) (bool, error) {
+	for old := e.Before; len(row) > 0; {
+		if len(old) == 0 {
+			return false, nil
+		}
+		v, rowRest, err := value.ViewBinary(row)
+		if err != nil {
+			return false, err
+		}
+		_, oldRest, err := value.ViewBinary(old)
+		if err != nil || !v.IsNull() && !bytes.Equal(row[:len(row)-len(rowRest)], old[:len(old)-len(oldRest)]) {
+			return false, err
+		}
+		row, old = rowRest, oldRest
+	}
+	return true, nil
 }
 
 // filled returns the event's row with its unchanged columns taken from an earlier row.

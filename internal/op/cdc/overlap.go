@@ -52,7 +52,12 @@ func (o *Capture) overlapOf(key []byte, k keyState) (v overlap, err error) {
 // overlapIn returns the overlap of an event's key, if that belongs to the event's transaction.
 func (o *Capture) overlapIn(e *Event, k keyState) (overlap, error) {
 	k.overlaps = k.overlaps && e.Position.SameTransaction(k.position)
-	return o.overlapOf(e.Key, k)
+	v, err := o.overlapOf(e.Key, k)
+	if err != nil || !k.overlaps || len(v.rows) > 0 {
+		return v, err
+	}
+	row, err := o.row(e.Key) // the overlap has expired, and this row is what is left of it
+	return overlap{rows: []version{{k.position, row}}, proven: k.proven}, err
 }
 
 // show stores an overlap, and makes its last row that of the key.
@@ -61,7 +66,9 @@ func (o *Capture) show(e *Event, v overlap) {
 		return enc.AppendBytes(r.position.Append(b), r.row)
 	}))
 	o.changed[string(e.Key)] = nonNil(bytes.Clone(v.rows[len(v.rows)-1].row))
-	o.store(e.Key, keyState{position: e.Position, table: e.Table, live: true, overlaps: true, replay: e.Op == debezium.OpDelete})
+	o.store(e.Key, keyState{
+		position: e.Position, table: e.Table, live: true, overlaps: true, proven: v.proven, replay: e.Op == debezium.OpDelete,
+	})
 }
 
 // find returns the index of the last row that equals the old row of an event, or -1.
@@ -129,6 +136,15 @@ func (o *Capture) deleteInOverlap(e *Event, k keyState) (bool, error) {
 		return true, o.ignore(e, k)
 	}
 	if i < 0 {
+		// The overlap may be only an apparent one, in a table whose deletes have just the key. So this is no bad record.
+		if len(v.rows) > 0 && !e.Unlogged && !o.isTruncated(e.Table, v.rows[0].position) {
+			o.c.Warn(plan.Warning{
+				Subject: "table " + o.rows.Schema.Name + ", ambiguous delete",
+				Text: fmt.Sprintf("the key %s has had several rows in one transaction, and the old row of a delete matches "+
+					"none of them, so all are deleted", value.KeyText(e.Key)),
+				Remedy: "if the key is deferrable, set REPLICA IDENTITY FULL in the database and take a new snapshot",
+			})
+		}
 		return false, nil
 	}
 	v.rows = slices.DeleteFunc(slices.Delete(v.rows, i, i+1), func(r version) bool { return o.isTruncated(e.Table, r.position) })

@@ -89,7 +89,7 @@ func (s *captureStep) end() error              { return s.err }
 func (s *captureStep) take(d *decode.Changes) {
 	for _, i := range d.Taken {
 		from := &d.Events[i]
-		e := cdc.Event{Op: from.Op, Position: from.Position, Table: from.Table, KeyChange: from.KeyChange}
+		e := cdc.Event{Op: from.Op, Position: from.Position, Table: from.Table, KeyChange: from.KeyChange, Flattened: from.Flattened}
 		e.Origin = plan.Origin{Partition: s.t.tc.Partition, Offset: s.f.offsets[i]}
 		if e.Op == debezium.OpTruncate {
 			s.send(&e)
@@ -97,8 +97,12 @@ func (s *captureStep) take(d *decode.Changes) {
 		}
 		if null := slices.IndexFunc(s.keys, func(c *vec.Column) bool { return c.IsNull(int(i)) }); null >= 0 {
 			switch cause := "the key " + s.keyText(null) + " is null"; e.Op {
-			case debezium.OpTombstone: // the record's key is not the table's; the delete has done the work
-				s.t.tc.Filtered++
+			case debezium.OpTombstone: // the record's key is not the table's
+				if e.Flattened {
+					s.send(&e) // the table knows whether a delete has come before it
+				} else {
+					s.t.tc.Filtered++ // the delete has done the work
+				}
 			case debezium.OpDelete:
 				s.reject(i, cause+" in a delete; "+cdc.DeleteRemedy)
 			default:

@@ -148,9 +148,11 @@ func (r *reader) compile(s *schemacodec.AvroSchema, l *layout) (w writerSchema) 
 	w.types = make([]debezium.Type, len(r.columns))
 	for i, c := range r.columns {
 		var err error
-		if w.types[i], err = typeOf(field(row, c.Name)); err != nil {
+		column := field(row, c.Name)
+		if w.types[i], err = typeOf(column); err != nil {
 			return writerSchema{err: fmt.Errorf("field %s: %w", c.Name, err)}
 		}
+		w.types[i].Default = column.Props["connect.default"]
 	}
 	return w
 }
