@@ -3,8 +3,10 @@ package engine
 import (
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/op/cdc"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
@@ -112,6 +114,9 @@ func (p *Pipeline) definition() *plan.Definition {
 			{Name: "decode", Value: s.decode},
 			{Name: "on_bad_record", Value: p.onBad.String(), Policy: true},
 		}}
+		if s.readsChanges() && strings.Contains(s.decode, " zone ") {
+			part.Settings = append(part.Settings, cdc.ZoneSetting)
+		}
 		if s.skipTombstones {
 			part.Settings = append(part.Settings, plan.Setting{Name: "tombstones", Value: "skip", Policy: true})
 		}
@@ -129,6 +134,9 @@ func (p *Pipeline) definition() *plan.Definition {
 	}
 	return d
 }
+
+// readsChanges reports whether the source has the stored description of a debezium.Format, however wrapped.
+func (s *sourceDef) readsChanges() bool { return strings.Contains(s.decode, "debezium ") }
 
 func or(d, def time.Duration) time.Duration {
 	if d == 0 {

@@ -296,7 +296,7 @@ func (p *Pipeline) Plan() (*released.Plan, error) {
 		if strings.Contains(s.decode, "ids of a registry") { // the stored description of a schema.Format, however wrapped
 			pl.Correct(plan.SchemaResolution)
 		}
-		if strings.Contains(s.decode, "debezium ") { // and that of a debezium.Format
+		if s.readsChanges() {
 			pl.Correct(cdc.Correction)
 		}
 	}

@@ -162,15 +162,25 @@ func byOwner(t *testing.T, decode string, format debezium.Format[document]) map[
 	}
 	text, _, _ := strings.Cut(documentsYAML, "streams:")
 	text = strings.NewReplacer("key: id", "key: owner", "decode: debezium", "decode: "+decode).Replace(text)
-	return map[string]frontEnd{"go": {inGo, readByOwner}, "yaml": {parsed(t, text), readByOwner}}
+	type stored struct {
+		Body string
+		ID   int64
+	}
+	return map[string]frontEnd{
+		"go":   {inGo, byID(func(d document) document { return d })},
+		"yaml": {parsed(t, text), byID(func(s stored) document { return document{ID: s.ID, Body: s.Body} })},
+	}
 }
 
-func readByOwner(r *enginetest.Result) map[int64]document {
-	rows := map[int64]document{}
-	for _, row := range enginetest.State[string, document](r, "documents") {
-		rows[row.ID] = row
+// byID reads a table whose key is the owner.
+func byID[V any](convert func(V) document) func(*enginetest.Result) map[int64]document {
+	return func(r *enginetest.Result) map[int64]document {
+		rows := map[int64]document{}
+		for _, row := range enginetest.State[string, V](r, "documents") {
+			rows[convert(row).ID] = convert(row)
+		}
+		return rows
 	}
-	return rows
 }
 
 func TestDeleteThatLacksTheTablesKey(t *testing.T) {
@@ -205,10 +215,11 @@ func TestDeleteThatLacksTheTablesKey(t *testing.T) {
 func TestDeleteWithTheDefaultOfAnAvroSchema(t *testing.T) {
 	const envelope = `{"type":"record","name":"Envelope","fields":[{"name":"op","type":"string"},
 		{"name":"before","type":{"type":"record","name":"Value","fields":[{"name":"id","type":"long"},
+		  {"name":"body","type":"string"},
 		  {"name":"owner","type":{"type":"string","connect.default":"bob"},"default":"bob"}]}},{"name":"after","type":"Value"}]}`
 	url, registry, encode := avroWriter(t)
 	event := func(op string, id int) string {
-		row := map[string]any{"id": id, "owner": "bob"}
+		row := map[string]any{"id": id, "owner": "bob", "body": ""}
 		return enginetest.Record(batch.Record{Value: encode("t-value", envelope, map[string]any{"op": op, "before": row, "after": row})})
 	}
 	for front, f := range byOwner(t, "{debezium: {format: avro, registry: {url: '"+url+"'}}}", debezium.Avro[document](registry)) {

@@ -1,6 +1,11 @@
 package spec
 
-import "github.com/tridentd/tridentd/internal/plan"
+import (
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/op/cdc"
+	"github.com/tridentd/tridentd/internal/plan"
+)
 
 // definition describes the pipeline by its parts: what text says as a whole.
 func (p *Pipeline) definition() *plan.Definition {
@@ -13,6 +18,10 @@ func (p *Pipeline) definition() *plan.Definition {
 		}}
 		if s.onBad == plan.DeadLetter || p.m.stepPolicies().Dead() {
 			part.Settings = append(part.Settings, plan.Setting{Name: "dead_letters", Value: p.m.dead.limit.Definition(), Policy: true})
+		}
+		zoned := func(t typeDecl) bool { return t.time != nil && t.time.Zone != nil }
+		if s.decode.changes != nil && slices.ContainsFunc(s.decode.types, zoned) {
+			part.Settings = append(part.Settings, cdc.ZoneSetting)
 		}
 		if s.decode.skipTombstones {
 			part.Settings = append(part.Settings, plan.Setting{Name: "tombstones", Value: "skip", Policy: true})

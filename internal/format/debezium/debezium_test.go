@@ -1,6 +1,7 @@
 package debezium
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
@@ -9,13 +10,18 @@ import (
 )
 
 func TestColumnsOutsideTheReplicaIdentity(t *testing.T) {
+	const withDefault = `{"schema":{"fields":[{"field":"after","fields":[{"field":"email","default":%s}]}]},` +
+		`"payload":{"op":"d","before":{"id":0,"email":"a"}}}`
 	columns := []Column{{Name: "id", Kind: vec.Int}, {Name: "email", Kind: vec.String}}
 	for _, tc := range []struct {
 		event             string
 		unlogged, unkeyed []int
 	}{
 		{`{"op":"d","before":{"id":0,"email":""}}`, []int{1}, nil},
-		{`{"op":"d","before":{"id":0,"email":"a"}}`, nil, nil},
+		{`{"op":"d","before":{"id":0,"email":"a"}}`, []int{1}, nil}, // without a schema it can be the default
+		{fmt.Sprintf(withDefault, "null"), nil, nil},
+		{fmt.Sprintf(withDefault, `"b"`), nil, nil},
+		{fmt.Sprintf(withDefault, `"a"`), []int{1}, nil},
 		{`{"op":"d","before":{"id":0,"email":""},"source":{"connector":"mysql"}}`, nil, nil},
 		{`{"op":"u","after":{"id":0,"email":"b"}}`, nil, []int{1}},
 		{`{"op":"u","before":{"id":0,"email":"a"},"after":{"id":0,"email":"b"}}`, nil, nil},

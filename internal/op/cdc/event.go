@@ -14,6 +14,11 @@ import (
 // Correction covers the order of change events and the conversion of their values.
 var Correction = plan.Correction{Name: "change-events", Since: txstate.Semantics3}
 
+// ZoneSetting belongs to the definition of a source of change events that declares a zone. Release 7c4376b5 ignored the
+// zone, so the times in its states, and in their keys, do not match those of new events. Its stored definition lacks
+// the setting, which stops a run until the states are migrated. The plan's text and hash stay the same.
+var ZoneSetting = plan.Setting{Name: "dates and timestamps", Value: "now in their declared zone, which release 7c4376b5 ignored"}
+
 // DeleteRemedy says what to do about a delete that lacks the table's key.
 const DeleteRemedy = "key the table by the primary key, or set REPLICA IDENTITY FULL in the database"
 
