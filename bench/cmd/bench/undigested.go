@@ -13,7 +13,7 @@ import (
 // The engine has no switch for its digests, as every guarantee of replay rests on them. What they cost is measured against a build
 // in which the go command takes an edited copy for their file.
 
-const digestFile = "internal/runtime/exec/digest.go"
+const digestFile = "internal/runtime/compute/digest.go"
 
 // undigested is the text of digestFile with no key or value hashed and nothing folded. Records and bytes are still counted.
 func undigested(text string) (string, error) {
