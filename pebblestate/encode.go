@@ -28,6 +28,8 @@ const (
 	deadVersion = 6
 	// entryVersion adds Semantics, Drain and Refusals before the checksum.
 	entryVersion = 7
+	// correctedVersion adds Corrected before the checksum. Only entries that name a correction have it.
+	correctedVersion = 8
 
 	positionVersion = 1
 	staticVersion   = 1
@@ -133,6 +135,13 @@ func appendEntry(b []byte, e *txstate.Entry) []byte {
 	for i := range e.Refusals {
 		b = appendRefusal(b, &e.Refusals[i])
 	}
+	if len(e.Corrected) > 0 {
+		b[begin] = correctedVersion
+		b = enc.AppendUvarint(b, uint64(len(e.Corrected)))
+		for _, name := range e.Corrected {
+			b = enc.AppendString(b, name)
+		}
+	}
 	return enc.AppendUint64(b, xxhash.Sum64(b[begin:]))
 }
 
@@ -158,8 +167,8 @@ func decodeEntry(b []byte) (txstate.Entry, error) {
 	var e txstate.Entry
 	r := enc.NewReader(b)
 	version := r.Byte()
-	if r.Err() == nil && (version < plainVersion || version > entryVersion) {
-		return e, fmt.Errorf("%w: ledger entry of version %d, versions %d to %d are known", enc.ErrMalformed, version, plainVersion, entryVersion)
+	if r.Err() == nil && (version < plainVersion || version > correctedVersion) {
+		return e, fmt.Errorf("%w: ledger entry of version %d, versions %d to %d are known", enc.ErrMalformed, version, plainVersion, correctedVersion)
 	}
 	if version >= sinkVersion {
 		end := len(b) - checksumSize
@@ -217,7 +226,7 @@ func decodeEntry(b []byte) (txstate.Entry, error) {
 		if e.Counts.Filtered = r.Varint(); r.Err() == nil && e.Counts.Filtered == txstate.Uncounted {
 			return e, fmt.Errorf("%w: a ledger entry of version %d without its count", enc.ErrMalformed, version)
 		}
-	case sinkVersion, deadVersion, entryVersion:
+	case sinkVersion, deadVersion, entryVersion, correctedVersion:
 		e.Imported = r.String()
 		e.Migrated = readSlice(r, 1, r.String)
 		e.Counts.Filtered = r.Varint()
@@ -231,6 +240,9 @@ func decodeEntry(b []byte) (txstate.Entry, error) {
 			e.Semantics = txstate.Semantics(r.Uint32())
 			e.Drain = readSlice(r, 2, func() batch.Advance { return batch.Advance{Source: r.String(), Time: r.Varint()} })
 			e.Refusals = readSlice(r, 17, func() txstate.Refusal { return readRefusal(r) })
+		}
+		if version >= correctedVersion {
+			e.Corrected = readSlice(r, 1, r.String)
 		}
 	}
 	return e, r.Done()

@@ -224,7 +224,7 @@ func TestPositionRoundTrip(t *testing.T) {
 
 func TestUnknownVersions(t *testing.T) {
 	e := appendEntry(nil, &goldenEntry)
-	e[0] = entryVersion + 1
+	e[0] = correctedVersion + 1
 	p := appendPosition(nil, &goldenPosition)
 	p[0] = positionVersion + 1
 	_, eerr := decodeEntry(e)
@@ -242,7 +242,7 @@ func FuzzDecode(f *testing.F) {
 	f.Add(appendStatic(nil, &StaticTable{Parts: []StaticPart{{Partition: goldenPartition, Fields: []string{"a"}}}}))
 	f.Add(floorMark{txid: 3}.encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if n := len(b) - checksumSize; n > 0 && b[0] == entryVersion { // its bytes are to get past the checksum
+		if n := len(b) - checksumSize; n > 0 && b[0] >= entryVersion { // its bytes are to get past the checksum
 			b = enc.AppendUint64(slices.Clone(b[:n]), xxhash.Sum64(b[:n]))
 		}
 		if e, err := decodeEntry(b); err == nil {

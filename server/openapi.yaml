@@ -770,6 +770,7 @@ components:
         reset: {type: boolean}
         imported: {type: string}
         migrated: {type: array, items: {type: string}}
+        corrected: {type: array, items: {type: string}, description: The corrections under which a later release finished the batch.}
         semantics: {type: integer}
         build: {type: string}
         arch: {type: string}

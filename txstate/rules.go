@@ -66,5 +66,6 @@ func (e *Entry) Clone() Entry {
 	c.Sinks = slices.Clone(e.Sinks)
 	c.Migrated = slices.Clone(e.Migrated)
 	c.Refusals = slices.Clone(e.Refusals)
+	c.Corrected = slices.Clone(e.Corrected)
 	return c
 }

@@ -117,6 +117,9 @@ type Entry struct {
 	Semantics Semantics
 	// Refusals are the rows that databases did not accept, by destination. Counts and digests include their effect.
 	Refusals []Refusal
+	// Corrected names the corrections under which a later release finished the batch, or a batch recorded just before it.
+	// Sinks then has the chains of the rows that the earlier release computed.
+	Corrected []string
 }
 
 // Snapshot is the content of the record at startup.

@@ -8,6 +8,9 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
+// ReadableInput is the correction that stands for all input that an earlier release rejected and this one reads.
+const ReadableInput = "readable-input"
+
 // Correction is a change to results that older batches predate. A plan lists the corrections that can affect it, so
 // that a replay that differs names them instead of blaming the user's functions or disk.
 type Correction struct {

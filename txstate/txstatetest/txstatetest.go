@@ -84,6 +84,7 @@ func EntryGen(txid batch.Txid, epoch batch.Epoch) *rapid.Generator[txstate.Entry
 			Statics:   rapid.SliceOfN(rapid.Custom(drawStatic), 1, 3).Draw(t, "statics"),
 			Sinks:     rapid.SliceOfN(rapid.Custom(drawSink), 1, 3).Draw(t, "sinks"),
 			Refusals:  rapid.SliceOfN(rapid.Custom(drawRefusal), 1, 3).Draw(t, "refusals"),
+			Corrected: rapid.SliceOfN(rapid.String(), 1, 2).Draw(t, "corrected"),
 			Chain:     rapid.Uint64().Draw(t, "chain"),
 			Build:     rapid.String().Draw(t, "build"),
 			Plan:      rapid.Uint64().Draw(t, "plan"),

@@ -265,6 +265,9 @@ func (l *ledgerSheet) entry(e server.LedgerEntry) error {
 	for _, s := range e.Sinks {
 		put("sink", "%s: %d records, digest %s (of these and all before)", s.Sink, s.Records, s.Digest)
 	}
+	for _, name := range e.Corrected {
+		put("corrected", "%s", name)
+	}
 	for _, r := range e.Refusals {
 		if r.State != "" {
 			put("refused", "state %s, key %s: %s", r.State, r.Key, r.Cause)

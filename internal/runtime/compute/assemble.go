@@ -27,6 +27,8 @@ type Result struct {
 	Reworded bool
 	// Corrected is set if a correction has changed the result of a recorded batch. Its sinks keep the recorded chains.
 	Corrected bool
+	// Corrections names the corrections that have changed this batch or one that was recorded before it.
+	Corrections []string
 }
 
 // assemble combines the output of all stages with the previous batch's carry. It does no I/O.

@@ -117,7 +117,7 @@ func (p *Program) assembleSinks(res *Result, before []Given) error {
 			}
 		}
 		switch {
-		case out.Count == 0 && !res.Job.Record.isCorrectedAndHeldBy(s.Name):
+		case out.Count == 0 && !res.isCorrectedAndHeldBy(s.Name):
 			continue
 		case s.Name == plan.DeadLettersSink:
 			out.Chain = p.lettersChain(res, before[i].Chain, out)

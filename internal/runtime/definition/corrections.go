@@ -155,19 +155,16 @@ func (s stored) Keys(name string) iter.Seq2[[]byte, error] {
 	}
 }
 
-// correctionInput stands for all input that an earlier release rejected and this one reads.
-const correctionInput = "readable-input"
-
 // CorrectionsFor names the corrections that can change the result of a recorded batch when this build computes it.
 func CorrectionsFor(p *plan.Plan, e *txstate.Entry) (names []string) {
 	if cmp.Or(e.Semantics, txstate.CurrentSemantics) >= txstate.CurrentSemantics {
 		return nil
 	}
-	if e.Counts.Rejected > 0 {
-		names = append(names, correctionInput)
+	if e.Counts.Rejected > int64(len(e.Refusals)) {
+		names = append(names, plan.ReadableInput)
 	}
 	for _, c := range p.Corrections {
-		if e.Semantics < c.Since {
+		if reproduced := p.KeepsInitial && c.Affects != nil; e.Semantics < c.Since && !reproduced {
 			names = append(names, c.Name)
 		}
 	}

@@ -42,7 +42,10 @@ func (x *Executor) amend(ctx context.Context, f *flight, head compute.Head, refu
 	if was.Corrected {
 		j.Record = was.Job.Record.Copy()
 	}
-	j.Record.Refusals = mergeRefusals(j.Record.Refusals, refused.Rows)
+	outdated := was.Corrected && f.forgetRefusals(j.Record, refused.Rows[0].Sink)
+	if !outdated {
+		j.Record.Refusals = mergeRefusals(j.Record.Refusals, refused.Rows)
+	}
 	res, err := x.recompute(ctx, &j, head.Carry)
 	if e, ok := errors.AsType[*batch.Error](err); ok && e.Code == batch.CodeBadRecord {
 		stop := *e
@@ -52,10 +55,10 @@ func (x *Executor) amend(ctx context.Context, f *flight, head compute.Head, refu
 	if err != nil {
 		return err
 	}
-	res.Corrected = was.Corrected
+	res.Corrected, res.Corrections = was.Corrected, was.Corrections
 	// Later batches have read the first result, so nothing but the fate of the refused rows may differ.
 	if !slices.Equal(compute.ResultDigests(was), compute.ResultDigests(res)) ||
-		res.Counts.Rejected != was.Counts.Rejected+int64(len(refused.Rows)) {
+		!outdated && res.Counts.Rejected != was.Counts.Rejected+int64(len(refused.Rows)) {
 		return batch.NewError(batch.Permanent, batch.CodeNotDeterministic, "commit",
 			fmt.Errorf("the batch was computed again because %w, and the result differs", refused), verify.NotDeterministicRemedy)
 	}
@@ -73,6 +76,19 @@ func (x *Executor) amend(ctx context.Context, f *flight, head compute.Head, refu
 	return nil
 }
 
+// forgetRefusals removes a sink's refusals from the record of a corrected batch, and reports whether there were any.
+// They name rows of the old result by position, so the sink must screen the new result from its start. It does nothing
+// when it is called again for the same sink.
+func (f *flight) forgetRefusals(r *compute.Record, sink string) bool {
+	if sink == "" || slices.Contains(f.screened, sink) {
+		return false
+	}
+	f.screened = append(f.screened, sink)
+	before := len(r.Refusals)
+	r.Refusals = slices.DeleteFunc(r.Refusals, func(old txstate.Refusal) bool { return old.Sink == sink })
+	return len(r.Refusals) < before
+}
+
 // recompute computes the batch after the last committed one. It has its own limits, so that it does not wait for later
 // batches.
 func (x *Executor) recompute(ctx context.Context, j *compute.Job, before compute.Carry) (res *compute.Result, err error) {
@@ -87,28 +103,6 @@ func (x *Executor) recompute(ctx context.Context, j *compute.Job, before compute
 		res.Changes, err = deliver.Changes(x.plan, res)
 	}
 	return res, err
-}
-
-// matchesRecord reports whether a batch that another build or plan text recorded has the recorded result.
-//
-// If batches can be amended, the record may predate the amendment of an earlier batch. The chains of the sinks that an
-// amendment changes are then left to those sinks, which compare them with their own progress.
-func (c *committer) matchesRecord(res *compute.Result) bool {
-	want, got := res.Job.Record.Clone(), c.ledgerEntry(res)
-	if !c.targets.MayAmend() {
-		return want.Counts == got.Counts && slices.Equal(want.States, got.States)
-	}
-	for _, e := range []*txstate.Entry{&want, got} {
-		e.States = slices.DeleteFunc(e.States, func(d txstate.StateDigest) bool {
-			return compute.Bookkeeping(d.State) && (d.State != compute.RejectedState || c.plan.RejectedRetention > 0)
-		})
-		for i, s := range e.Sinks {
-			if c.targets.Amends(s.Sink) {
-				e.Sinks[i].Chain = 0
-			}
-		}
-	}
-	return want.Counts == got.Counts && slices.Equal(want.States, got.States) && slices.Equal(want.Sinks, got.Sinks)
 }
 
 // mergeRefusals returns the refusals of both lists in the order of the ledger: by destination, task, index and key.

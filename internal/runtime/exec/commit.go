@@ -43,7 +43,7 @@ func (c *committer) record(ctx context.Context, res *compute.Result, took txstat
 	r := &compute.Record{Entry: *e}
 	if res.Corrected { // the old record stays, so that a later attempt finds the same corrections and chains
 		r = res.Job.Record.Copy()
-		r.Attempt, r.Attempts = e.Attempt, e.Attempts
+		r.Attempt, r.Attempts, r.Corrected = e.Attempt, e.Attempts, e.Corrected
 	}
 	if err := c.db().Store().Record(ctx, r.Entry); err != nil {
 		return err
@@ -71,9 +71,6 @@ func (c *committer) commit(ctx context.Context, batches []pending) ([]*txstate.E
 	entries, commits := make([]*txstate.Entry, len(batches)), make([]pebblestate.Commit, len(batches))
 	for i, b := range batches {
 		e := c.ledgerEntry(b.Result)
-		if b.Corrected { // a replay computes other sink chains, and must not blame the user's functions for it
-			e.Build = b.Job.Record.Build
-		}
 		chain = compute.Chain(chain, e)
 		e.Chain, e.Committed, e.Took = chain, began, b.took
 		entries[i], commits[i] = e, c.commitOf(b.Result, e)
@@ -141,6 +138,6 @@ func (c *committer) assertPlanStored(ctx context.Context) {
 // ledgerEntry returns the ledger entry of a result, without its chain, commit time and durations.
 func (e *env) ledgerEntry(res *compute.Result) *txstate.Entry {
 	entry := e.program.EntryOf(res)
-	entry.Build, entry.Plan = e.cfg.Build, e.cfg.PlanSum
+	entry.Build, entry.Plan, entry.Corrected = e.cfg.Build, e.cfg.PlanSum, res.Corrections
 	return entry
 }

@@ -22,7 +22,10 @@ import (
 )
 
 // lineSink keeps strings in memory.
-type lineSink struct{ *sinktest.Memory }
+type lineSink struct {
+	*sinktest.Memory
+	refuses bool
+}
 
 func (lineSink) Describe() string { return "memory" }
 
@@ -31,7 +34,32 @@ func (lineSink) Encode(line string, r *sink.Record) error {
 	return nil
 }
 
-func (s lineSink) Open(string, string, emitter.Env) (sink.Sink, error) { return s.Memory.Open() }
+func (s lineSink) Open(string, string, emitter.Env) (sink.Sink, error) {
+	opened, err := s.Memory.Open()
+	if s.refuses {
+		opened = refusingBang{opened}
+	}
+	return opened, err
+}
+
+// refusingBang refuses the lines that end with an exclamation mark.
+type refusingBang struct{ sink.Sink }
+
+func (s refusingBang) Screen(ctx context.Context, out *sink.Output, _ int) (refused []sink.Refusal, _ error) {
+	index := 0
+	for _, part := range out.Parts {
+		for _, r := range part.Records {
+			if strings.HasSuffix(string(r.Value), "!") {
+				refused = append(refused, sink.Refusal{Index: index, Cause: "too loud"})
+			}
+			index++
+		}
+	}
+	if len(refused) > 0 {
+		return refused, nil
+	}
+	return nil, s.Prepare(ctx, out)
+}
 
 // upgrade is a pipeline whose first batch an old release has delivered to the sink first, but not to the sink second.
 type upgrade struct {
@@ -54,49 +82,93 @@ func (s lineSink) dieAtCommit(after bool) {
 	}
 }
 
-func newUpgrade(t *testing.T) *upgrade {
+func asIs(line string) []string { return []string{line} }
+
+func oldRelease(c *exec.Config) { c.Build, c.Plan.KeepsInitial = "old", true }
+
+func noCorrection(*exec.Config) {}
+
+func beforeUpgrade(t *testing.T) *upgrade {
 	u := &upgrade{w: newWorld(t), fs: vfs.NewMem()}
-	u.first, u.second = lineSink{new(sinktest.Memory)}, lineSink{new(sinktest.Memory)}
-	u.w.lines.add(0, "ann", "bob")
-	u.second.dieAtCommit(false)
-	asIs := func(line string) []string { return []string{line} }
-	if err := u.commit(1, asIs, func(c *exec.Config) { c.Build, c.Plan.KeepsInitial = "old", true }); !errors.Is(err, errDies) {
-		t.Fatal(err)
-	}
-	u.expect("[ann]", "[]")
+	u.first, u.second = lineSink{Memory: new(sinktest.Memory)}, lineSink{Memory: new(sinktest.Memory)}
+	u.w.lines.add(0, "ann", "bob", "cid")
 	return u
 }
 
-// commit starts a process that commits the line with the given number as the batch with that txid.
-func (u *upgrade) commit(txid int64, f func(string) []string, set func(*exec.Config)) error {
+// interrupt leaves the first batch, as the old release computes it with f, in the first sink only.
+func (u *upgrade) interrupt(f func(string) []string) *upgrade {
+	u.second.dieAtCommit(false)
+	if err := u.commit(1, f, oldRelease); !errors.Is(err, errDies) {
+		u.w.t.Fatal(err)
+	}
+	return u
+}
+
+// process runs work in a new process, whose pipeline applies f to each line.
+func (u *upgrade) process(fs vfs.FS, f func(string) []string, set func(*exec.Config), work func(context.Context, *exec.Executor) error) error {
 	u.w.build = func() *engine.Pipeline {
-		p := engine.New("test")
+		p := engine.New("test", engine.OnBadRecord(engine.Skip))
 		lines := engine.FlatMap(engine.From(p, "lines", u.w.lines, codec.String()), f)
 		engine.To(lines, "first", u.first)
 		engine.To(lines, "second", u.second)
 		return p
 	}
-	return u.w.driven(u.fs, func(c *exec.Config) {
+	return u.w.driven(fs, func(c *exec.Config) {
 		c.Build, c.Deliver, c.Logger = "new", true, hclog.New(&hclog.LoggerOptions{Output: &u.log})
 		set(c)
-	}, func(ctx context.Context, x *exec.Executor) error {
-		p := batch.Partition{Source: "lines", Topic: "lines"}
-		b := &batch.Batch{
-			Txid: batch.Txid(txid), Attempt: batch.Attempt{Epoch: x.Epoch(), N: 1}, Time: clock0,
-			Ranges: []batch.Range{{Partition: p, Start: txid - 1, End: txid, LeaderEpoch: batch.NoEpoch}},
-		}
-		if _, err := x.Plan(ctx, b, true); err != nil {
+	}, work)
+}
+
+// lineBatch is the batch of the line with the given number, which is also its txid.
+func lineBatch(x *exec.Executor, txid int64) *batch.Batch {
+	p := batch.Partition{Source: "lines", Topic: "lines"}
+	return &batch.Batch{
+		Txid: batch.Txid(txid), Attempt: batch.Attempt{Epoch: x.Epoch(), N: 1}, Time: clock0,
+		Ranges: []batch.Range{{Partition: p, Start: txid - 1, End: txid, LeaderEpoch: batch.NoEpoch}},
+	}
+}
+
+func recordBatch(ctx context.Context, x *exec.Executor, b *batch.Batch) error {
+	if _, err := x.Plan(ctx, b, true); err != nil {
+		return err
+	}
+	if err := x.Process(ctx, b); err != nil {
+		return err
+	}
+	return x.Record(ctx, b)
+}
+
+// commit starts a process that commits one batch.
+func (u *upgrade) commit(txid int64, f func(string) []string, set func(*exec.Config)) error {
+	return u.process(u.fs, f, set, func(ctx context.Context, x *exec.Executor) error {
+		b := []*batch.Batch{lineBatch(x, txid)}
+		defer x.Abort(b)
+		if err := recordBatch(ctx, x, b[0]); err != nil {
 			return err
 		}
-		defer x.Abort([]*batch.Batch{b})
-		if err := x.Process(ctx, b); err != nil {
-			return err
-		}
-		if err := x.Record(ctx, b); err != nil {
-			return err
-		}
-		return x.Commit(ctx, []*batch.Batch{b})
+		return x.Commit(ctx, b)
 	})
+}
+
+// expectReplay replays the ledger with f in another store, which must find no difference.
+func (u *upgrade) expectReplay(f func(string) []string) {
+	t := u.w.t
+	t.Helper()
+	db, err := u.w.open(u.fs)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	err = u.process(vfs.NewMem(), f, func(c *exec.Config) { c.Deliver = false }, func(ctx context.Context, x *exec.Executor) error {
+		_, err := x.DriveWith(ctx, db.Store().Entries(ctx, 1, 3), exec.DriveOptions{Pending: 1})
+		if last, _ := x.Committed(); err == nil && last == 0 {
+			t.Error("nothing was replayed")
+		}
+		return err
+	})
+	if err != nil {
+		t.Errorf("replay: %v", err)
+	}
 }
 
 func (u *upgrade) expect(first, second string) {
@@ -131,7 +203,7 @@ func TestARecordedBatchIsFinishedAfterACorrection(t *testing.T) {
 		"no rows for the old batch": {func(s string) []string { return strings.Fields(strings.TrimPrefix(s, "ann")) }, false, "[ann bob]", "[bob]"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			u, corrected := newUpgrade(t), correctedSince(txstate.CurrentSemantics)
+			u, corrected := beforeUpgrade(t).interrupt(asIs), correctedSince(txstate.CurrentSemantics)
 			if c.crashes {
 				u.second.dieAtCommit(true)
 				if err := u.commit(1, c.f, corrected); !errors.Is(err, errDies) {
@@ -144,6 +216,7 @@ func TestARecordedBatchIsFinishedAfterACorrection(t *testing.T) {
 				}
 			}
 			u.expect(c.first, c.second)
+			u.expectReplay(c.f)
 			if log := u.log.String(); !strings.Contains(log, "corrections=letter-case held_by=first") {
 				t.Errorf("no warning names the correction and the sink:\n%s", log)
 			}
@@ -151,10 +224,94 @@ func TestARecordedBatchIsFinishedAfterACorrection(t *testing.T) {
 	}
 }
 
-func TestARecordedBatchThatHasTheCorrectionMustNotChange(t *testing.T) {
-	u := newUpgrade(t)
-	if err := u.commit(1, inCapitals, correctedSince(txstate.SemanticsInitial)); batch.CodeOf(err) != batch.CodeStoreForeign {
+// rejecting is like f, but rejects one line.
+func rejecting(bad string, f func(string) []string) func(string) []string {
+	return func(line string) []string {
+		if line == bad {
+			panic("unreadable")
+		}
+		return f(line)
+	}
+}
+
+func TestARecordedBatchMustNotChangeWithoutACorrection(t *testing.T) {
+	for name, set := range map[string]func(*exec.Config){
+		"it has the correction": correctedSince(txstate.SemanticsInitial),
+		"the plan reproduces the old result": func(c *exec.Config) {
+			nothing := func(plan.Stored) ([]string, error) { return nil, nil }
+			c.Plan.Correct(plan.Correction{Name: "letter-case", Since: txstate.CurrentSemantics, Affects: nothing})
+			c.Plan.KeepsInitial = true
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			u := beforeUpgrade(t).interrupt(asIs)
+			if err := u.commit(1, inCapitals, set); batch.CodeOf(err) != batch.CodeStoreForeign {
+				t.Fatal(err)
+			}
+			u.expect("[ann]", "[]")
+		})
+	}
+}
+
+// commitTwoLines is commit for a first batch of two lines.
+func (u *upgrade) commitTwoLines(f func(string) []string, set func(*exec.Config)) error {
+	return u.process(u.fs, f, set, func(ctx context.Context, x *exec.Executor) error {
+		b := []*batch.Batch{lineBatch(x, 1)}
+		b[0].Ranges[0].End = 2
+		defer x.Abort(b)
+		if err := recordBatch(ctx, x, b[0]); err != nil {
+			return err
+		}
+		return x.Commit(ctx, b)
+	})
+}
+
+func TestARejectedRowExcusesADifferenceOnlyIfItIsNowReadable(t *testing.T) {
+	u := beforeUpgrade(t)
+	u.second.dieAtCommit(false)
+	if err := u.commitTwoLines(rejecting("bob", asIs), oldRelease); !errors.Is(err, errDies) {
 		t.Fatal(err)
 	}
-	u.expect("[ann]", "[]")
+	if err := u.commitTwoLines(rejecting("bob", inCapitals), noCorrection); batch.CodeOf(err) != batch.CodeStoreForeign {
+		t.Fatal(err)
+	}
+	if err := u.commitTwoLines(asIs, noCorrection); err != nil {
+		t.Fatal(err)
+	}
+	u.expect("[ann]", "[ann bob]")
+	u.expectReplay(asIs)
+	if log := u.log.String(); !strings.Contains(log, "rows=1 held_by=first") || !strings.Contains(log, "[0, 2)") {
+		t.Errorf("no warning locates the row that the first sink lacks:\n%s", log)
+	}
+}
+
+func TestACorrectionReachesTheBatchesRecordedWithItAcrossRestarts(t *testing.T) {
+	u := beforeUpgrade(t)
+	err := u.process(u.fs, rejecting("ann", asIs), oldRelease, func(ctx context.Context, x *exec.Executor) error {
+		all := []*batch.Batch{lineBatch(x, 1), lineBatch(x, 2), lineBatch(x, 3)}
+		defer x.Abort([]*batch.Batch{all[2], all[1], all[0]})
+		return errors.Join(recordBatch(ctx, x, all[0]), recordBatch(ctx, x, all[1]), recordBatch(ctx, x, all[2]))
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for txid := range int64(3) { // the sinks' chains of the later batches continue that of the first
+		if err := u.commit(txid+1, asIs, noCorrection); err != nil {
+			t.Fatal(err)
+		}
+	}
+	u.expect("[ann bob cid]", "[ann bob cid]")
+	u.expectReplay(asIs)
+}
+
+func TestTheRefusedRowsOfACorrectedBatchAreFoundAgain(t *testing.T) {
+	u := beforeUpgrade(t)
+	u.first.refuses, u.second.refuses = true, true
+	u.interrupt(func(line string) []string { return []string{line + "!", line} })
+	moved := func(line string) []string { return []string{"new", line + "!", line} }
+	if err := u.commit(1, moved, correctedSince(txstate.CurrentSemantics)); err != nil {
+		t.Fatal(err)
+	}
+	u.expect("[ann]", "[new ann]")
+	u.expectReplay(moved)
 }

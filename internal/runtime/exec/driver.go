@@ -131,7 +131,10 @@ func (d *driver) begin(ctx context.Context, e *txstate.Entry, was uint64) error 
 	if e.Chain != 0 || d.o.AnyInput {
 		rec := &compute.Record{Entry: *e}
 		if d.o.AnyInput {
-			rec.Ranges, rec.Refusals = nil, nil
+			rec.Ranges, rec.Refusals, rec.Corrected = nil, nil, nil
+		}
+		for _, s := range e.Sinks {
+			rec.HeldBy = append(rec.HeldBy, s.Sink)
 		}
 		x.line.setRecord(rec)
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -32,6 +31,8 @@ type Executor struct {
 	stages    *compute.Stages
 	committer *committer
 	profiler  *compute.Profiler
+
+	corrections atomic.Pointer[[]string] // those that have changed a batch of an older release so far
 }
 
 // env is what all parts of an executor need. Only the database changes, when Reopen replaces it.
@@ -137,6 +138,7 @@ func (x *Executor) process(ctx context.Context, f *flight) error {
 		}
 		before = previous.carry
 	}
+	x.inheritCorrections(f.job.Record)
 	began = x.cfg.Now()
 	prior := compute.Past{Carry: before, Overlays: x.line.overlaysBefore(f)}
 	res, err := x.stages.StateStage(ctx, f.job, prior, read)
@@ -146,17 +148,8 @@ func (x *Executor) process(ctx context.Context, f *flight) error {
 	if err != nil {
 		return err
 	}
-	switch r := f.job.Record; {
-	case r == nil || r.Foreign == nil && x.remote == nil || !res.Corrected && x.committer.matchesRecord(res):
-	case r.MayBeCorrected():
-		res.Corrected = true
-		x.log.Warn("the batch was recorded by an older release, and this one corrects its result; "+
-			"sinks that already hold the batch keep the old rows, and the others receive the new ones",
-			"txid", uint64(r.Txid), "corrections", strings.Join(r.Corrections, ", "), "held_by", strings.Join(r.HeldBy, ", "))
-	case r.Foreign != nil:
-		return r.Foreign // a target may already hold the recorded output
-	default:
-		return verify.Disagreement("process")
+	if err := x.compareWithRecord(res); err != nil {
+		return err
 	}
 	if res.Reworded && !x.cfg.replaying() {
 		x.log.Warn("the batch was recorded under semantics version 1, and the text of its rejected rows has changed since; "+

@@ -3,7 +3,6 @@ package exec
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
@@ -62,20 +61,23 @@ func (x *Executor) restore(ctx context.Context, snap *txstate.Snapshot) error {
 	if err != nil {
 		return err
 	}
+	applied, err := x.lastCorrections(ctx, snap)
+	if err != nil {
+		return err
+	}
 	records := map[batch.Txid]*compute.Record{}
-	var corrections []string // those of a batch can also change the batches after it
 	for _, e := range snap.Recorded {
 		r, err := x.adoptRecord(ctx, e)
 		if err != nil {
 			return err
 		}
-		if r.Foreign != nil {
-			all := slices.Concat(corrections, definition.CorrectionsFor(x.plan, &e))
-			corrections = slices.Compact(slices.Sorted(slices.Values(all)))
-			r.Corrections, r.HeldBy = corrections, x.committer.targets.Holding(e.Txid)
+		if predatesCorrections(r) {
+			r.Corrections = definition.CorrectionsFor(x.plan, &e)
 		}
+		r.HeldBy = x.committer.targets.Holding(e.Txid)
 		records[e.Txid] = r
 	}
+	x.corrections.Store(&applied)
 	x.planner.reset(snap, c, records)
 	return nil
 }

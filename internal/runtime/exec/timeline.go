@@ -42,6 +42,8 @@ type flight struct {
 
 	result *compute.Result // from Process until its memory is released
 	entry  *txstate.Entry  // set by Commit
+
+	screened []string // see forgetRefusals
 }
 
 // finish publishes the batch's result to its successors.

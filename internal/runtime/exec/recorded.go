@@ -1,0 +1,97 @@
+package exec
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/verify"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// A batch that is already recorded must produce the recorded result, because a target may hold it. The only exception
+// is a batch of an older release whose result a correction changes.
+
+// inheritCorrections passes the corrections of earlier batches on to a record. It is called in txid order.
+func (x *Executor) inheritCorrections(r *compute.Record) {
+	if r != nil && predatesCorrections(r) {
+		r.Inherit(*x.corrections.Load())
+	}
+}
+
+// compareWithRecord fails if a result differs from the batch's record and no correction explains that.
+func (x *Executor) compareWithRecord(res *compute.Result) error {
+	r := res.Job.Record
+	switch {
+	case r == nil:
+	case r.Foreign == nil && (x.remote == nil || res.Corrected), !res.Corrected && x.committer.matchesRecord(res):
+		res.Corrections = r.Corrected
+	case r.Foreign == nil:
+		return verify.Disagreement("process")
+	case !res.AcceptAsCorrected():
+		return r.Foreign
+	default:
+		x.corrections.Store(new(res.Corrections))
+		x.warnOfCorrection(res)
+	}
+	return nil
+}
+
+// matchesRecord reports whether a batch that another build or plan text recorded has the recorded result.
+//
+// If batches can be amended, the record may predate the amendment of an earlier batch. The chains of the sinks that an
+// amendment changes are then left to those sinks, which compare them with their own progress.
+func (c *committer) matchesRecord(res *compute.Result) bool {
+	want, got := res.Job.Record.Clone(), c.ledgerEntry(res)
+	if !c.targets.MayAmend() {
+		return want.Counts == got.Counts && slices.Equal(want.States, got.States)
+	}
+	for _, e := range []*txstate.Entry{&want, got} {
+		e.States = slices.DeleteFunc(e.States, func(d txstate.StateDigest) bool {
+			return compute.Bookkeeping(d.State) && (d.State != compute.RejectedState || c.plan.RejectedRetention > 0)
+		})
+		for i, s := range e.Sinks {
+			if c.targets.Amends(s.Sink) {
+				e.Sinks[i].Chain = 0
+			}
+		}
+	}
+	return want.Counts == got.Counts && slices.Equal(want.States, got.States) && slices.Equal(want.Sinks, got.Sinks)
+}
+
+func (x *Executor) warnOfCorrection(res *compute.Result) {
+	r := res.Job.Record
+	txid, heldBy := uint64(r.Txid), strings.Join(r.HeldBy, ", ")
+	x.log.Warn("the batch was recorded by an older release, and this one corrects its result; "+
+		"sinks that already hold the batch keep the old rows, and the others receive the new ones",
+		"txid", txid, "corrections", strings.Join(res.Corrections, ", "), "held_by", heldBy)
+	readable := r.Counts.Rejected - res.Counts.Rejected
+	if readable <= 0 || heldBy == "" {
+		return
+	}
+	var ranges []string
+	for _, in := range r.Ranges {
+		ranges = append(ranges, fmt.Sprintf("%s [%d, %d)", in.Partition, in.Start, in.End))
+	}
+	x.log.Warn("rows that the older release rejected are now accepted, so they are not listed as rejected, "+
+		"but the sinks that already hold the batch lack them",
+		"txid", txid, "rows", readable, "held_by", heldBy, "ranges", strings.Join(ranges, ", "))
+}
+
+// lastCorrections returns the corrections of the last committed batch, if recorded batches follow it.
+func (x *Executor) lastCorrections(ctx context.Context, snap *txstate.Snapshot) ([]string, error) {
+	if snap.Txid == 0 || len(snap.Recorded) == 0 {
+		return nil, nil
+	}
+	for e, err := range x.db().Store().Entries(ctx, snap.Txid, snap.Txid) {
+		return e.Corrected, err
+	}
+	return nil, nil
+}
+
+// predatesCorrections reports whether another build recorded the batch under an older semantics version.
+func predatesCorrections(r *compute.Record) bool {
+	return r.Foreign != nil && r.Semantics != 0 && r.Semantics < txstate.CurrentSemantics
+}
