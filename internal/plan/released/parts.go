@@ -47,6 +47,8 @@ type Exchange struct {
 	FormatKey            func([]byte) string
 	Operator             func() Operator
 	Next                 func() StageTask
+
+	compiled *plan.Exchange
 }
 
 // Rows returns Output if there is one, otherwise State.
@@ -86,6 +88,8 @@ type Query struct {
 	Decode                func([]byte) (any, error)
 	Rows                  func(any, func([]value.Value) error) error
 	NewTask               func(any) Task
+
+	compiled *plan.Query
 }
 
 // These types appear only in the signatures of functions that are nil, so no program gets a value of them.

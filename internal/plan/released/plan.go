@@ -62,17 +62,34 @@ func Of(compiled *plan.Plan) *Plan {
 		p.Sources[i].compiled = s
 	}
 	for i, q := range compiled.Queries {
-		p.Queries[i].Exchanges = describeExchanges(q.Exchanges)
+		p.Queries[i].Exchanges, p.Queries[i].compiled = describeExchanges(q.Exchanges), q
+	}
+	if compiled.Initial != nil {
+		p.Initial = func(store plan.Stored) (*Plan, error) {
+			old, err := compiled.Initial(store)
+			return Of(old), err
+		}
+	}
+	if compiled.Derive != nil {
+		p.Derive = func(states []string) *Plan { return Of(compiled.Derive(states)) }
 	}
 	return p
 }
 
-// Compiled returns the plan that runs p. It reflects changes to the fields of p and of its sources, but not changes to
-// its exchanges, persists and queries.
+// Compiled returns the plan that runs p. It reflects changes to the fields of p and of its sources, the choice of its
+// queries, and the parallelism of its exchanges.
 func Compiled(p *Plan) *plan.Plan {
 	compiled := *p.compiled
 	copyFields(&compiled, p)
-	compiled.Sources = nil
+	compiled.Sources, compiled.Queries = nil, nil
+	for _, q := range p.Queries {
+		compiled.Queries = append(compiled.Queries, q.compiled)
+	}
+	for _, e := range p.Exchanges {
+		if e.compiled.Parallel != e.Parallel { // set in place, because persists refer to exchanges by address
+			e.compiled.Parallel = e.Parallel
+		}
+	}
 	for _, s := range p.Sources {
 		source := *s.compiled
 		copyFields(&source, s)
@@ -118,6 +135,7 @@ func describeExchanges(list []*plan.Exchange) []*Exchange {
 	all := describeAll[Exchange](list)
 	for i, e := range list {
 		all[i].State, all[i].Output, all[i].Index = describe[State](e.State), describe[State](e.Output), describe[State](e.Index)
+		all[i].compiled = e
 	}
 	return all
 }

@@ -40,12 +40,32 @@ func TestChangedSettingsReachTheEngine(t *testing.T) {
 	}
 }
 
+func TestRemovedQueriesAndParallelismReachTheEngine(t *testing.T) {
+	original := sample()
+	original.Queries = []*plan.Query{{Name: "removed"}, {Name: "kept"}}
+	p := Of(original)
+	p.Queries, p.Exchanges[0].Parallel = p.Queries[1:], 1
+	if got := Compiled(p); len(got.Queries) != 1 || got.Queries[0].Name != "kept" || got.Exchanges[0].Parallel != 1 {
+		t.Errorf("got the queries %+v and the exchange %+v", got.Queries, got.Exchanges[0])
+	}
+}
+
+func TestAPlanStillDerivesOtherPlans(t *testing.T) {
+	original := sample()
+	original.Derive = func(states []string) *plan.Plan { return &plan.Plan{Name: states[0]} }
+	original.Initial = func(plan.Stored) (*plan.Plan, error) { return &plan.Plan{Name: "initial"}, nil }
+	p := Of(original)
+	if old, err := p.Initial(nil); err != nil || old.Name != "initial" || p.Derive([]string{"rows"}).Name != "rows" {
+		t.Errorf("got %+v, %v", old, err)
+	}
+}
+
 // Fields are copied by name and type, so one that package plan renames would silently stay empty.
 func TestEveryFieldIsFilledOrKnownToBeEmpty(t *testing.T) {
 	notCopied := []string{
 		"Plan.Sources", "Plan.Exchanges", "Plan.Persists", "Plan.Queries", "Query.Exchanges", // described in turn
-		"Exchange.State", "Exchange.Output", "Exchange.Index",
-		"Plan.Initial", "Plan.Derive", "Source.NewTask", "Exchange.Operator", "Exchange.Next", // empty
+		"Exchange.State", "Exchange.Output", "Exchange.Index", "Plan.Initial", "Plan.Derive",
+		"Source.NewTask", "Exchange.Operator", "Exchange.Next", // empty
 		"Persist.Apply", "Persist.Before", "Persist.Next", "Query.NewTask",
 	}
 	for _, pair := range [][2]any{

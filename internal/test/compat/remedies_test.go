@@ -11,6 +11,7 @@ import (
 
 	"github.com/tridentd/tridentd/daemon"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/spec"
 )
 
@@ -27,7 +28,7 @@ func initialMain() {
 		panic(err)
 	}
 	os.Args[slices.Index(os.Args, "p.yaml")] = pl.Name
-	daemon.Main(engine.Wrap(pl))
+	daemon.Main(engine.Wrap(released.Of(pl)))
 }
 
 // initialStore returns a store with the given streams, in which the untyped field v has been 2, 2.0 and 3.
