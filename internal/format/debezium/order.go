@@ -26,6 +26,11 @@ func Precedes(p, q Position, logStart int64) bool {
 	return p.Time-q.Time <= longestWait
 }
 
+// Overtaken is like Precedes, but needs commit positions. Only those tell a late event from a repeated one.
+func Overtaken(p, q Position, logStart int64) bool {
+	return p.hasCommit() && q.hasCommit() && !p.Same(q) && Precedes(p, q, logStart)
+}
+
 // precedesWithoutCommit orders by the basic fields. Sequence numbers restart when a database is restored and clocks can
 // step back, so two positions have no order if those two disagree.
 func precedesWithoutCommit(p, q Position) bool {

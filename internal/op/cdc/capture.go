@@ -231,6 +231,9 @@ func (o *Capture) take(e *Event, arrival debezium.Arrival) error {
 			o.remove(e.Key, k)
 		}
 		return nil
+	}
+	o.warnIfOvertaken(e, k, arrival)
+	switch {
 	case o.obsolete(e, k, arrival):
 		o.warnOfLateSnapshot(e)
 		return o.ignore(e, k)

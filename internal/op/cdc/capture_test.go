@@ -125,3 +125,25 @@ func TestDeleteThatMatchesNoRowOfAnOverlap(t *testing.T) {
 	x.expect("map[]")
 	x.expectWarning("matches none")
 }
+
+// The row "taker" takes the key before the row "holder" frees it, and the two are in different partitions.
+func TestDeferrableKeyInTwoPartitionsIsRightOrCausesAWarning(t *testing.T) {
+	key := string(value.AppendKeyInt(nil, 2))
+	hold, free := change(debezium.OpInsert, 10, 11, key, "holder"), change(debezium.OpDelete, 20, 22, key, "")
+	take := change(debezium.OpInsert, 20, 21, key, "taker")
+	free.Before = hold.Row
+	local := take
+	take.Origin.Partition.Number = 1
+
+	for _, events := range [][]Event{{hold, take, free}, {hold, local, free, hold, local, free}} { // the second repeats
+		x := &table{t: t, rows: map[string]string{}}
+		if x.apply(true, events...); x.rows[key] != "taker" || len(x.warnings) > 0 {
+			t.Errorf("got %v with the warnings %v", x.rows, x.warnings)
+		}
+	}
+	for _, events := range [][]Event{{hold, free, take}, {take, hold, free}} {
+		x := &table{t: t, rows: map[string]string{}}
+		x.apply(true, events...)
+		x.expectWarning("several partitions")
+	}
+}
