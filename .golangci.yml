@@ -148,14 +148,17 @@ linters:
         source: sqldb\.(Texts|Pairs)\(
       # Clocks and random numbers are forbidden where a result is computed, and there alone.
       - linters: [forbidigo]
-        path-except: ^(agg|batch|codec|coordinator|decimal|emitter|spec|state|txstate|window)/[^/]+\.go$|^internal/(compile|op|plan|base/(enc|names|value|vec)|format/(csvscan|jsonscan)|runtime/(exchange|exec|query))/
+        path-except: ^(agg|batch|codec|coordinator|decimal|emitter|spec|state|txstate|window)/[^/]+\.go$|^internal/(compile|op|plan|lang/(bind|expr)|base/(aggfunc|enc|names|types|value|vec)|format/(csvscan|jsonscan)|runtime/(compute|definition|deliver|exchange|exec|query|remote|verify|watermark))/
       - linters: [forbidigo]
-        path: _test\.go$
+        path: _test\.go$|^internal/op/optest/
       - linters: [errcheck, bodyclose, errorlint, nolintlint, revive]
         path: _test\.go$
       # engine.Wrap is deprecated only for other modules, which cannot name a plan.
       - linters: [staticcheck]
         text: "^SA1019: .*engine\\.Wrap is deprecated"
+      # Stored data has these encodings: Parquet files of older writers, and the records of journals.
+      - linters: [staticcheck]
+        text: "^SA1019: .*(format\\.PlainDictionary|s2\\.Encode) is deprecated"
       # Structs that tests hand to reflection have fields that nobody reads.
       - linters: [unused]
         path: _test\.go$

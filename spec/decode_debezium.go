@@ -81,7 +81,7 @@ func (b *modeler) readDebezium(s *sourceDecl, dir string) {
 // changeFormat completes the format of a source of change events.
 func (d *decodeDecl) changeFormat(f *catalog.Format) {
 	f.Schema = catalog.Schema{
-		Fields: []types.Field{types.Field{Name: catalog.OpField, Type: types.Of(vec.String)}},
+		Fields: []types.Field{{Name: catalog.OpField, Type: types.Of(vec.String)}},
 		Has:    func(path string) bool { return !strings.Contains(path, ".") },
 	}
 	f.Changes = func(columns []debezium.Column, mem *vec.Arena) *debezium.Decoder {

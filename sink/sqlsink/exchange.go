@@ -86,14 +86,14 @@ func (d postgres) waitingForEachOther(ctx context.Context, s *search, rows []*ro
 		if err != nil {
 			return nil, err
 		}
-		condition := same(&s.cfg, s.shape.columns) + " AND r." + position + " <> n." + position
+		conditions := []string{same(&s.cfg, s.shape.columns), "r." + position + " <> n." + position}
 		for _, name := range columns {
 			if e.Code == uniqueViolation && slices.Contains(s.cfg.Columns, name) {
-				condition += " AND t." + sqldb.QuoteColumn(name) + " = n." + sqldb.QuoteColumn(name)
+				conditions = append(conditions, "t."+sqldb.QuoteColumn(name)+" = n."+sqldb.QuoteColumn(name))
 			}
 		}
 		holders = append(holders, "SELECT n."+position+" - 1 FROM (SELECT * FROM "+records+") AS n WHERE EXISTS (SELECT FROM "+
-			sqldb.Quote(s.cfg.Table)+" t, "+records+" WHERE "+condition+")")
+			sqldb.Quote(s.cfg.Table)+" t, "+records+" WHERE "+strings.Join(conditions, " AND ")+")")
 	}
 	return s.selectRows(ctx, strings.Join(holders, " UNION ")+" ORDER BY 1", rows)
 }

@@ -21,7 +21,7 @@ func (r *run) checkCalls() error {
 	for _, b := range r.test.Batches {
 		for i := range b.Expect.Calls {
 			c := &b.Expect.Calls[i]
-			q, err := query.QueryNamed(r.plan, c.Query.Text)
+			q, err := query.Named(r.plan, c.Query.Text)
 			if err != nil {
 				return r.test.ProblemAt(c.Query, "", "%v", err)
 			}
@@ -40,7 +40,7 @@ func (r *run) ask(ctx context.Context, answers *query.Answers, snap *pebblestate
 	txid := snap.Txid()
 	for i := range r.test.Batches[txid-1].Expect.Calls {
 		c := &r.test.Batches[txid-1].Expect.Calls[i]
-		q, err := query.QueryNamed(r.plan, c.Query.Text)
+		q, err := query.Named(r.plan, c.Query.Text)
 		if err != nil {
 			return nil, err
 		}

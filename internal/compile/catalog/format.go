@@ -4,10 +4,10 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/format/debezium"
 	"github.com/tridentd/tridentd/internal/base/timefmt"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/format/debezium"
 )
 
 // Encoding is the encoding of a record's value.

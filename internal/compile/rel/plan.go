@@ -148,7 +148,7 @@ func relinked[N Node](nodes []N, f func(Node) Node) (all []N) {
 func clone(n Node) Node {
 	v := reflect.New(reflect.TypeOf(n).Elem())
 	v.Elem().Set(reflect.ValueOf(n).Elem())
-	if op, ok := v.Interface().(Operator); ok {
+	if op, ok := reflect.TypeAssert[Operator](v); ok {
 		x := op.Base()
 		x.Inputs = slices.Clone(x.Inputs)
 		for i, in := range x.Inputs {

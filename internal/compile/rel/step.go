@@ -2,6 +2,7 @@ package rel
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -226,13 +227,13 @@ func (w *Write) Uses() Uses {
 }
 
 func (w *Write) text(p *printer) string {
-	text := w.Sink + " " + p.columns(IDs(w.Fields)...) + p.option("key", p.exprs(w.Key)) +
-		p.option("remove if", p.exprs(w.Remove)) + p.option("topic", p.exprs(w.Topic)) +
-		p.option("timestamp", p.exprs(w.Timestamp)) + p.option("directory by", p.columns(w.FolderTime))
+	var headers strings.Builder
 	for _, h := range w.Headers {
-		text += p.option("header "+h.Name, p.exprs(h.Value))
+		headers.WriteString(p.option("header "+h.Name, p.exprs(h.Value)))
 	}
-	return text
+	return w.Sink + " " + p.columns(IDs(w.Fields)...) + p.option("key", p.exprs(w.Key)) +
+		p.option("remove if", p.exprs(w.Remove)) + p.option("topic", p.exprs(w.Topic)) +
+		p.option("timestamp", p.exprs(w.Timestamp)) + p.option("directory by", p.columns(w.FolderTime)) + headers.String()
 }
 
 // Answer returns the rows to the caller of a query.

@@ -1,6 +1,10 @@
 package scalar
 
-import "github.com/tridentd/tridentd/internal/base/value"
+import (
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/base/value"
+)
 
 // Cost is a pessimistic estimate for one row. The size of a list also bounds the number of its elements.
 type Cost struct {
@@ -54,7 +58,7 @@ func (c *Cost) of(e *Expr, size func(ColumnID) float64, elements []float64) floa
 	case Lambda:
 		var body Cost
 		list := c.of(e.Args[0], size, elements)
-		result := body.of(e.Args[1], size, append(elements[:len(elements):len(elements)], list))
+		result := body.of(e.Args[1], size, append(slices.Clip(elements), list))
 		if c.built(list, body.Memory+4*value.Size); e.Name != "map" {
 			result = 1
 		}

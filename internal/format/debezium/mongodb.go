@@ -98,9 +98,7 @@ func (m *documents) patch(update value.Value, row []value.Value) (unchanged []in
 		if err != nil || fields.Kind() != value.Object {
 			return nil, fmt.Errorf("updatedFields %.40q is not a document", text.Str())
 		}
-		for path, v := range fields.Members() {
-			changed[path] = v
-		}
+		maps.Insert(changed, fields.Members())
 	}
 	for _, path := range listIn(update, "removedFields") {
 		changed[textOf(path)] = value.NullValue()

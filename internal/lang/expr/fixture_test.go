@@ -41,7 +41,7 @@ var fixture = []fixtureField{
 	{"raw", types.Bytes, [4]value.Value{value.BytesOf([]byte("ab")), {}, value.BytesOf([]byte{0xff}), value.BytesOf(nil)}},
 	{"a", types.Any, [4]value.Value{value.IntOf(5), {}, value.StringOf("text"), value.FloatOf(2.5)}},
 	{"al.name", types.String, [4]value.Value{value.StringOf("United"), {}, {}, value.StringOf("Delta")}},
-	{"l", types.Type{vec.ListOf(vec.String), true}, [4]value.Value{
+	{"l", types.Type{Type: vec.ListOf(vec.String), Nullable: true}, [4]value.Value{
 		value.ListOf([]value.Value{value.StringOf("x"), value.StringOf("y")}),
 		{},
 		value.ListOf(nil),

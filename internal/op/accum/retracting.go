@@ -37,6 +37,7 @@ type Retracting interface {
 func newCounter(c aggfunc.Call) Retracting { return &counter{conditional: c.Args > 0} }
 func newTotals(c aggfunc.Call) Retracting  { return &totals{Call: c} }
 func leastFirst(c aggfunc.Call) Retracting { return &ordered{Call: c, compare: updating.ByValues()} }
+
 func greatestFirst(c aggfunc.Call) Retracting {
 	return &ordered{Call: c, compare: updating.ByValues(true)}
 }

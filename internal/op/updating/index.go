@@ -64,6 +64,7 @@ func (m Multiset) Add(key []byte, retract bool) (distinct int64, err error) {
 	return 0, nil
 }
 
+// Occurrences decodes how often a row is present from the value of its entry.
 func Occurrences(b []byte) uint64 {
 	n, _ := binary.Uvarint(b)
 	return n

@@ -38,7 +38,7 @@ func (t *task) newBranch(s *stages.Step, f *frame) branch {
 	}
 	at := site{t, f, s.Node.(rel.RowStep).Own().Label}
 	var first step
-	switch n := s.Node.(type) {
+	switch n := s.Node.(type) { //nolint:gochecksumtype // the other nodes are operators, or no steps at all
 	case *rel.Filter:
 		first = &filterStep{site: at, condition: f.compile(n.Condition)}
 	case *rel.Project:

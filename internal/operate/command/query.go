@@ -141,7 +141,7 @@ func (f *queryFlags) callRemote(ctx context.Context, client *server.Client, args
 
 // answer calls a query that the pipeline declares.
 func (f *queryFlags) answer(ctx context.Context, t *datadir.Target, at *datadir.Moment, args []string, w Printer) error {
-	q, err := query.QueryNamed(t.Plan, f.call)
+	q, err := query.Named(t.Plan, f.call)
 	if err != nil {
 		return err
 	}

@@ -48,7 +48,7 @@ type Call struct {
 
 // Prepare finds the query of a request and decodes the arguments.
 func (qs *Queries) Prepare(c server.QueryCall) (*Call, error) {
-	q, err := query.QueryNamed(qs.plan, c.Name)
+	q, err := query.Named(qs.plan, c.Name)
 	if err != nil {
 		return nil, server.NotFound(err)
 	}

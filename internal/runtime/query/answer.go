@@ -40,8 +40,8 @@ func NewAnswers(p *plan.Plan) *Answers {
 	return &Answers{plan: p, tables: map[string]builtTable{}}
 }
 
-// QueryNamed finds a query of a plan. The error for one that isn't there names those that are.
-func QueryNamed(p *plan.Plan, name string) (*plan.Query, error) {
+// Named finds a query of a plan. The error for one that isn't there names those that are.
+func Named(p *plan.Plan, name string) (*plan.Query, error) {
 	var have []string
 	for _, q := range p.Queries {
 		if q.Name == name {

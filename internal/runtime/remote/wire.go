@@ -65,6 +65,7 @@ func readStrings(in *enc.Reader) []string          { return enc.ReadList(in, (*e
 func readByteLists(in *enc.Reader) [][]byte        { return enc.ReadList(in, (*enc.Reader).Bytes) }
 
 func appendTaskID(b []byte, id compute.TaskID) []byte { return appendInt(appendInt(b, id.Stage), id.N) }
+
 func readTaskID(in *enc.Reader) compute.TaskID {
 	return compute.TaskID{Stage: int(in.Uint32()), N: int(in.Uint32())}
 }
