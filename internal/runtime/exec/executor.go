@@ -29,10 +29,9 @@ type Executor struct {
 	sources   *sources
 	planner   *planner
 	stages    *compute.Stages
+	check     *recordCheck
 	committer *committer
 	profiler  *compute.Profiler
-
-	corrections atomic.Pointer[[]string] // those that have changed a batch of an older release so far
 }
 
 // env is what all parts of an executor need. Only the database changes, when Reopen replaces it.
@@ -78,6 +77,7 @@ func New(cfg Config) *Executor {
 		env: e, line: line, sources: sources,
 		planner:   newPlanner(e, line, sources),
 		stages:    compute.NewStages(computing, sources.read),
+		check:     &recordCheck{env: e, targets: all},
 		committer: &committer{env: e, line: line, targets: all},
 		profiler:  compute.NewProfiler(cfg.Plan),
 	}
@@ -138,7 +138,7 @@ func (x *Executor) process(ctx context.Context, f *flight) error {
 		}
 		before = previous.carry
 	}
-	x.inheritCorrections(f.job.Record)
+	x.check.inheritCorrections(f.job.Record)
 	began = x.cfg.Now()
 	prior := compute.Past{Carry: before, Overlays: x.line.overlaysBefore(f)}
 	res, err := x.stages.StateStage(ctx, f.job, prior, read)
@@ -148,7 +148,7 @@ func (x *Executor) process(ctx context.Context, f *flight) error {
 	if err != nil {
 		return err
 	}
-	if err := x.compareWithRecord(res); err != nil {
+	if err := x.check.compare(res); err != nil {
 		return err
 	}
 	if res.Reworded && !x.cfg.replaying() {

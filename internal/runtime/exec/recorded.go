@@ -5,36 +5,43 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/deliver"
 	"github.com/tridentd/tridentd/internal/runtime/verify"
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// A batch that is already recorded must produce the recorded result, because a target may hold it. The only exception
-// is a batch of an older release whose result a correction changes.
+// recordCheck makes sure that a batch that is already recorded produces the recorded result, because a target may hold
+// it. The only exception is a batch of an older release whose result a correction changes.
+type recordCheck struct {
+	*env
+	targets     *deliver.Targets
+	corrections atomic.Pointer[[]string] // those that have changed a batch of an older release so far
+}
 
 // inheritCorrections passes the corrections of earlier batches on to a record. It is called in txid order.
-func (x *Executor) inheritCorrections(r *compute.Record) {
+func (c *recordCheck) inheritCorrections(r *compute.Record) {
 	if r != nil && predatesCorrections(r) {
-		r.Inherit(*x.corrections.Load())
+		r.Inherit(*c.corrections.Load())
 	}
 }
 
-// compareWithRecord fails if a result differs from the batch's record and no correction explains that.
-func (x *Executor) compareWithRecord(res *compute.Result) error {
+// compare fails if a result differs from the batch's record and no correction explains that.
+func (c *recordCheck) compare(res *compute.Result) error {
 	r := res.Job.Record
 	switch {
 	case r == nil:
-	case r.Foreign == nil && (x.remote == nil || res.Corrected), !res.Corrected && x.committer.matchesRecord(res):
+	case r.Foreign == nil && (c.remote == nil || res.Corrected), !res.Corrected && c.matchesRecord(res):
 		res.Corrections = r.Corrected
 	case r.Foreign == nil:
 		return verify.Disagreement("process")
 	case !res.AcceptAsCorrected():
 		return r.Foreign
 	default:
-		x.corrections.Store(new(res.Corrections))
-		x.warnOfCorrection(res)
+		c.corrections.Store(new(res.Corrections))
+		c.warnOfCorrection(res)
 	}
 	return nil
 }
@@ -43,7 +50,7 @@ func (x *Executor) compareWithRecord(res *compute.Result) error {
 //
 // If batches can be amended, the record may predate the amendment of an earlier batch. The chains of the sinks that an
 // amendment changes are then left to those sinks, which compare them with their own progress.
-func (c *committer) matchesRecord(res *compute.Result) bool {
+func (c *recordCheck) matchesRecord(res *compute.Result) bool {
 	want, got := res.Job.Record.Clone(), c.ledgerEntry(res)
 	if !c.targets.MayAmend() {
 		return want.Counts == got.Counts && slices.Equal(want.States, got.States)
@@ -61,10 +68,10 @@ func (c *committer) matchesRecord(res *compute.Result) bool {
 	return want.Counts == got.Counts && slices.Equal(want.States, got.States) && slices.Equal(want.Sinks, got.Sinks)
 }
 
-func (x *Executor) warnOfCorrection(res *compute.Result) {
+func (c *recordCheck) warnOfCorrection(res *compute.Result) {
 	r := res.Job.Record
 	txid, heldBy := uint64(r.Txid), strings.Join(r.HeldBy, ", ")
-	x.log.Warn("the batch was recorded by an older release, and this one corrects its result; "+
+	c.log.Warn("the batch was recorded by an older release, and this one corrects its result; "+
 		"sinks that already hold the batch keep the old rows, and the others receive the new ones",
 		"txid", txid, "corrections", strings.Join(res.Corrections, ", "), "held_by", heldBy)
 	readable := r.Counts.Rejected - res.Counts.Rejected
@@ -75,17 +82,17 @@ func (x *Executor) warnOfCorrection(res *compute.Result) {
 	for _, in := range r.Ranges {
 		ranges = append(ranges, fmt.Sprintf("%s [%d, %d)", in.Partition, in.Start, in.End))
 	}
-	x.log.Warn("rows that the older release rejected are now accepted, so they are not listed as rejected, "+
+	c.log.Warn("rows that the older release rejected are now accepted, so they are not listed as rejected, "+
 		"but the sinks that already hold the batch lack them",
 		"txid", txid, "rows", readable, "held_by", heldBy, "ranges", strings.Join(ranges, ", "))
 }
 
 // lastCorrections returns the corrections of the last committed batch, if recorded batches follow it.
-func (x *Executor) lastCorrections(ctx context.Context, snap *txstate.Snapshot) ([]string, error) {
+func (c *recordCheck) lastCorrections(ctx context.Context, snap *txstate.Snapshot) ([]string, error) {
 	if snap.Txid == 0 || len(snap.Recorded) == 0 {
 		return nil, nil
 	}
-	for e, err := range x.db().Store().Entries(ctx, snap.Txid, snap.Txid) {
+	for e, err := range c.db().Store().Entries(ctx, snap.Txid, snap.Txid) {
 		return e.Corrected, err
 	}
 	return nil, nil

@@ -61,7 +61,7 @@ func (x *Executor) restore(ctx context.Context, snap *txstate.Snapshot) error {
 	if err != nil {
 		return err
 	}
-	applied, err := x.lastCorrections(ctx, snap)
+	applied, err := x.check.lastCorrections(ctx, snap)
 	if err != nil {
 		return err
 	}
@@ -77,7 +77,7 @@ func (x *Executor) restore(ctx context.Context, snap *txstate.Snapshot) error {
 		r.HeldBy = x.committer.targets.Holding(e.Txid)
 		records[e.Txid] = r
 	}
-	x.corrections.Store(&applied)
+	x.check.corrections.Store(&applied)
 	x.planner.reset(snap, c, records)
 	return nil
 }
