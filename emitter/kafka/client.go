@@ -35,6 +35,11 @@ func (c Config) ClientOptions(log hclog.Logger) ([]kgo.Opt, error) {
 		kgo.DisableClientMetrics(),
 		kgo.WithLogger(NewLogger(log)),
 	}
+	if len(c.Brokers) > 1 {
+		// A proxy in front of a dead broker accepts connections and closes them. The client would take that for wrong TLS
+		// settings, and give up without trying the other brokers.
+		opts = append(opts, kgo.AlwaysRetryEOF())
+	}
 	if c.TLS.enabled() {
 		conf, err := c.TLS.config()
 		if err != nil {
