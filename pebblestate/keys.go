@@ -32,6 +32,7 @@ var (
 	keyIdentity  = []byte{kindMeta, 'i', 'd', 'e', 'n', 't', 'i', 't', 'y'}
 	keyMark      = []byte{kindMeta, 'm', 'a', 'r', 'k'}
 	keyNote      = []byte{kindMeta, 'n', 'o', 't', 'e'}
+	keyZones     = []byte{kindMeta, 'z', 'o', 'n', 'e', 's'}
 	// keyPlacement is among the schemas, so that a build without clusters fails to decode it and refuses the store.
 	keyPlacement = []byte{kindState}
 )

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"sync"
 	"time"
-	_ "time/tzdata" // for machines without a list of zones
+
+	"github.com/tridentd/tridentd/internal/base/zones"
 )
 
 // Layout defines the boundaries of time windows. Size, Slide and Offset are in nanoseconds. Size is above 0, Slide is
@@ -157,21 +157,15 @@ func Start(nanos, size, offset int64) int64 {
 	return -1 << 63
 }
 
-var zones sync.Map // of *time.Location, by name
-
 // LoadZone returns a time zone by its IANA name. It rejects the local zone, because results would differ between
 // machines.
 func LoadZone(name string) (*time.Location, error) {
-	if z, ok := zones.Load(name); ok {
-		return z.(*time.Location), nil
-	}
 	if name == "" || name == "Local" {
 		return nil, fmt.Errorf("%q is not a valid time zone; use a name such as Europe/Berlin", name)
 	}
-	z, err := time.LoadLocation(name)
+	z, err := zones.Load(name)
 	if err != nil {
 		return nil, fmt.Errorf("time zone %q: %w", name, err)
 	}
-	zones.Store(name, z)
 	return z, nil
 }

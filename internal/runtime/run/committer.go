@@ -24,6 +24,7 @@ type committer struct {
 	gates   *gates
 	paused  *atomic.Bool
 	member  *membership   // nil without a cluster
+	zones   *zoneWatch    // nil if the plan needs none
 	durable atomic.Uint64 // the last txid that the store has confirmed
 	small   atomic.Uint64 // the txid that was planned last, if that is a cluster's small batch; otherwise 0
 }
@@ -72,7 +73,10 @@ func (c *committer) Commit(ctx context.Context, bs []*batch.Batch) error {
 	if err := c.gates.beforeCommit(bs[0].Txid); err != nil {
 		return err
 	}
-	err := c.Executor.Commit(ctx, bs)
+	err := c.zones.check(ctx)
+	if err == nil {
+		err = c.Executor.Commit(ctx, bs)
+	}
 	switch {
 	case err == nil:
 		c.durable.Store(uint64(bs[len(bs)-1].Txid))

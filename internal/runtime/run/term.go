@@ -34,6 +34,7 @@ type term struct {
 	s         *Supervisor
 	lease     txstate.Lease   // nil without a lock
 	master    *cluster.Master // of the open executor; nil without a cluster. Only the term's goroutine uses it.
+	zones     *zoneWatch      // of the open executor
 	retrier   retrier
 	abandoned chan struct{} // closed by abandon
 	finished  chan struct{} // closed when everything is closed; ends the term's watchers
@@ -146,7 +147,7 @@ func (t *term) connect(ctx, leased context.Context) (err error) {
 		return err
 	}
 	c := newCommitter(x, g, &s.paused, snap.Txid)
-	c.member = s.member
+	c.member, c.zones = s.member, t.zones
 	c.repair(ms)
 	r, err := runner.New(runner.Config{
 		Coordinator: coordination(s.cfg.Plan), Snapshot: snap, Executor: c,
@@ -222,6 +223,10 @@ func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, 
 		} else {
 			x = exec.New(cfg)
 			snap, err = x.Open(ctx)
+		}
+		if err == nil {
+			t.zones = newZoneWatch(cfg.Plan, s.store.current, s.log)
+			err = t.zones.check(ctx)
 		}
 		if err != nil {
 			_ = t.closeExecutor(context.WithoutCancel(ctx), x) // it logs the error
