@@ -38,6 +38,7 @@ func (c Change) Append(dst []byte) []byte {
 
 // ReadChanges appends the changes in concatenated deltas to dst. Their rows refer to the deltas.
 func ReadChanges(dst []Change, deltas ...[]byte) ([]Change, error) {
+	dst = slices.Grow(dst, len(deltas))
 	for _, d := range deltas {
 		r := enc.NewReader(d)
 		for len(r.Rest()) > 0 {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -182,7 +183,8 @@ func (w *shardWorker) eachKey(ctx context.Context, c *plan.KeyContext, shardTime
 			}
 		}
 		if w.keyDeltas = w.keyDeltas[:0]; fromDeltas {
-			for _, end := w.sorted.Group(i); i < end; i++ {
+			_, end := w.sorted.Group(i)
+			for w.keyDeltas = slices.Grow(w.keyDeltas, end-i); i < end; i++ {
 				w.keyDeltas = append(w.keyDeltas, w.sorted.Delta(i))
 			}
 			w.continues = w.sorted.Continues(i)

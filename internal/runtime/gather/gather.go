@@ -3,6 +3,7 @@ package gather
 
 import (
 	"math/bits"
+	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/keysort"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -33,9 +34,13 @@ func (g *Shard) Load(from []*plan.Deltas, shard int) {
 }
 
 func (g *Shard) sort(from []*plan.Deltas, shard int) {
-	g.from, g.refs, g.order = from, g.refs[:0], g.order[:0]
-	for t, d := range from {
+	n := 0
+	for _, d := range from {
 		d.Prefetch(shard)
+		n += len(d.Shard(shard))
+	}
+	g.from, g.refs, g.order = from, slices.Grow(g.refs[:0], n), slices.Grow(g.order[:0], n)
+	for t, d := range from {
 		for _, e := range d.Shard(shard) {
 			g.refs = append(g.refs, ref{e, int32(t)})
 		}
