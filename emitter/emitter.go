@@ -110,7 +110,7 @@ type Filling interface {
 // Reserving is an Emitter whose buffer also holds the records of the batches in flight, and so limits their size.
 type Reserving interface {
 	// Reserve asks for a buffer of the given size, or of the usual size if that is larger. The emitter keeps to
-	// Env.Buffer and to any limit that the user has set.
+	// any limit that the user has set. The memory limit has a share for reservations, so they may exceed Env.Buffer.
 	Reserve(bytes int64)
 }
 

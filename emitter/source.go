@@ -16,7 +16,10 @@ type Env struct {
 	// Buffer limits the bytes that the source prefetches. 0 selects the source's default. A source that is configured
 	// with a lower limit keeps it.
 	Buffer int64
-	Dir    string // base of relative paths; empty: the working directory
+	// Aligned is set for a source whose partitions are held back until others have the rest of a source transaction. It
+	// must offer records of every partition, even while those of the others are not planned.
+	Aligned bool
+	Dir     string // base of relative paths; empty: the working directory
 	// Upsert is set for a sink that mirrors an updating stream. A batch then has at most one record for each key, and
 	// the order of its records has no meaning.
 	Upsert bool

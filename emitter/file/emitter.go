@@ -25,6 +25,8 @@ type Emitter struct {
 	dir    string
 	log    hclog.Logger
 	ready  chan struct{}
+	// aligned is emitter.Env.Aligned. All files that have records are then open, and each may read one block ahead.
+	aligned bool
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -69,7 +71,7 @@ var (
 
 func newEmitter(id string, r *reading, env emitter.Env) *Emitter {
 	e := &Emitter{
-		id: id, source: r, dir: env.Dir, log: env.Logger, ready: make(chan struct{}, 1),
+		id: id, source: r, dir: env.Dir, log: env.Logger, ready: make(chan struct{}, 1), aligned: env.Aligned,
 		recorded: map[batch.Partition]string{}, parts: map[batch.Partition]*partition{},
 	}
 	e.work.L = &e.mu
@@ -168,7 +170,7 @@ func (e *Emitter) Plan(p batch.Partition, from int64, limit emitter.Limit) (r ba
 	f.through = due && f.exhausted()
 	freed := f.measure()
 	e.ahead += freed
-	if due && f.leads && f.readable() && !f.open {
+	if due && (f.leads || e.aligned) && f.readable() && !f.open {
 		e.hold(f) // the files that wait for it may occupy all places
 		freed = -1
 	}
@@ -211,7 +213,7 @@ func (e *Emitter) Reserve(bytes int64) {
 func (e *Emitter) Filling(limit emitter.Limit) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	behind, enough := false, e.ahead >= e.source.ahead
+	behind, enough := false, e.isFull()
 	for _, f := range e.opened {
 		if f.readable() && f.info != nil && (f.complete || f.info.Size() > f.mark.bytes) {
 			behind = true

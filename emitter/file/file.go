@@ -177,6 +177,9 @@ func (s Source) Open(id string, framing emitter.Framing, env emitter.Env) (emitt
 	if env.Logger == nil {
 		env.Logger = hclog.NewNullLogger()
 	}
+	if env.Buffer > 0 { // each open file needs room for a few blocks
+		s.ahead = min(s.ahead, max(env.Buffer, int64(2*s.files*s.block)))
+	}
 	return newEmitter(id, s.reading(framing), env), nil
 }
 

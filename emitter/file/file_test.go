@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -423,6 +424,21 @@ func TestJoinedAndCutGzip(t *testing.T) {
 	r.close()
 }
 
+func TestZstdWindowKeepsToTheMemoryLimit(t *testing.T) {
+	dir := t.TempDir()
+	appendFile(t, filepath.Join(dir, "f.zst"), "\x28\xb5\x2f\xfd\x00\x88"+"\x11\x00\x00a\n") // a window of 128 MiB, and one raw block
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(512 << 20))
+	r := mustBegin(t, open(t, dir, emitter.Lines, "f.zst"), nil)
+	r.until("error", func() bool { return r.em.Err() != nil })
+	wantError(t, r.em.Err(), batch.CodeConfiguration, "f.zst", "more than 64 MiB", "raise memory_limit")
+	r.close()
+
+	debug.SetMemoryLimit(1 << 30)
+	r = mustBegin(t, open(t, dir, emitter.Lines, "f.zst"), nil)
+	r.want(part("f.zst"), "a")
+	r.close()
+}
+
 func TestGarbledFiles(t *testing.T) {
 	for name, data := range map[string][]byte{
 		"text.gz": []byte("no gzip at all\n"), "empty.gz": nil, "text.zst": []byte("no zstd at all, but long enough\n"),
@@ -649,6 +665,53 @@ func TestReadAgainNotices(t *testing.T) {
 	}
 	wantError(t, fail(batch.Range{Partition: part("other"), End: 1}), batch.CodeUnreplayable, "doesn't read this file")
 	r.close()
+}
+
+func TestReadAheadKeepsToTheBuffer(t *testing.T) {
+	const buffer, reserved = 512, 4096
+	dir := t.TempDir()
+	appendFile(t, filepath.Join(dir, "f"), strings.Repeat("record\n", 1000))
+	em, err := Source{globs: []string{"f"}, tuning: quick}.Open("src", emitter.Lines, emitter.Env{Dir: dir, Buffer: buffer})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := mustBegin(t, em.(*Emitter), nil)
+	defer r.close()
+	settlesAt := func(want int64) {
+		t.Helper()
+		var ahead int64
+		r.until("pause of the workers", func() bool {
+			r.em.mu.Lock()
+			defer r.em.mu.Unlock()
+			ahead = r.em.ahead
+			return !r.em.order[0].busy && r.em.pick() == nil
+		})
+		if ahead < want || ahead > want+int64(quick.block) {
+			t.Fatalf("%d bytes are read ahead, want %d", ahead, want)
+		}
+	}
+	settlesAt(buffer / int64(quick.files))
+	r.em.Reserve(reserved)
+	settlesAt(reserved / 2)
+}
+
+func TestEveryFileOfAnAlignedSourceOffersRecords(t *testing.T) {
+	dir := t.TempDir()
+	for i := range 3 * quick.files {
+		appendFile(t, filepath.Join(dir, fmt.Sprint("f", i)), strings.Repeat("record\n", 1000))
+	}
+	em, err := Source{globs: []string{"f*"}, tuning: quick}.Open("src", emitter.Lines, emitter.Env{Dir: dir, Buffer: 1, Aligned: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := mustBegin(t, em.(*Emitter), nil)
+	defer r.close()
+	for _, p := range r.em.Partitions() { // each is then held back
+		r.until("record of "+p.String(), func() bool {
+			_, ok := r.em.Plan(p, 0, emitter.Limit{Records: 1})
+			return ok
+		})
+	}
 }
 
 // TestReadAheadIsBounded checks that the workers stop, and that all files are read in the end.

@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"strings"
 	"unicode/utf8"
 
@@ -137,7 +138,7 @@ func (s *stream) decompress(compression string) (err error) {
 		r, err = gzip.NewReader(r)
 	case "zstd":
 		// More goroutines for one file would only take cores from other files and from the pipeline.
-		s.zr, err = zstd.NewReader(r, zstd.WithDecoderConcurrency(1))
+		s.zr, err = zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow()))
 		r = s.zr
 	case "bzip2":
 		r = bzip2.NewReader(r)
@@ -155,6 +156,12 @@ func (s *stream) decompress(compression string) (err error) {
 	return nil
 }
 
+// maxWindow returns the largest window of a zstd file, which its reader keeps in memory. Four open files then take at most
+// half of the process's limit. Without --long or --ultra, zstd uses at most 8 MiB.
+func maxWindow() uint64 {
+	return uint64(min(max(debug.SetMemoryLimit(-1)/8, 8<<20), zstd.MaxWindowSize))
+}
+
 // decompressor reports the errors of a decompressing reader as damage, and repeats the first error.
 type decompressor struct {
 	r   io.Reader
@@ -163,7 +170,11 @@ type decompressor struct {
 
 func (d *decompressor) Read(p []byte) (n int, _ error) {
 	if d.err == nil {
-		if n, d.err = d.r.Read(p); !errors.Is(d.err, io.EOF) {
+		switch n, d.err = d.r.Read(p); {
+		case errors.Is(d.err, zstd.ErrWindowSizeExceeded), errors.Is(d.err, zstd.ErrDecoderSizeExceeded):
+			d.err = configuration(fmt.Errorf("the file needs a zstd window of more than %d MiB", maxWindow()>>20),
+				"compress it without --long and --ultra, or raise memory_limit; the window can be at most 512 MiB")
+		case !errors.Is(d.err, io.EOF):
 			d.err = corrupt("compressed ", d.err)
 		}
 	}

@@ -69,17 +69,20 @@ func (e *Emitter) pick() *partition {
 	var best *partition
 	each := e.shareAhead()
 	for i, f := range e.opened {
-		current := f.prev != nil && f.prev.through || f.prev == nil && f.leads // of a sequence
-		needed := f.ahead == 0 && current                                      // the files that wait for this one may have used up the budget
+		current := f.prev != nil && f.prev.through || f.prev == nil && (f.leads || e.aligned) // others wait for it
+		needed := f.ahead == 0 && current                                                     // and may have used up the budget
 		switch {
 		case i > 0 && !current && e.source.shared.crowded.Load():
-		case f.busy, f.ahead >= each, e.ahead >= e.source.ahead && !needed:
+		case f.busy, f.ahead >= each, e.isFull() && !needed:
 		case best == nil || f.ahead < best.ahead:
 			best = f
 		}
 	}
 	return best
 }
+
+// isFull reports whether the files together have been read as far ahead as they may be.
+func (e *Emitter) isFull() bool { return e.ahead >= max(e.source.ahead, e.reserved/2) }
 
 // shareAhead returns how many bytes of one file may be read and not planned.
 func (e *Emitter) shareAhead() int64 {

@@ -3,6 +3,7 @@ package exec
 import (
 	"context"
 	"runtime"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -144,5 +145,6 @@ func (c *Config) newEmitter(s *plan.Source) (emitter.Emitter, error) {
 	if c.Sources != nil {
 		return c.Sources(s.ID)
 	}
-	return s.Open(plan.Env{Logger: c.Logger.With("source", s.ID), Buffer: c.Fetched / int64(len(c.Plan.Sources))})
+	aligned := slices.ContainsFunc(c.Plan.Transactions, func(t *plan.Transactions) bool { return t.Commits == s.ID || t.Sources[s.ID] != nil })
+	return s.Open(plan.Env{Logger: c.Logger.With("source", s.ID), Buffer: c.Fetched / int64(len(c.Plan.Sources)), Aligned: aligned})
 }
