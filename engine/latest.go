@@ -192,12 +192,14 @@ func (l *lastRows[K, V, T]) add(rc *rec, v T) {
 	if l.timed {
 		l.latest.Note(slot, rc.time)
 	}
-	l.deltas[slot] = append(l.deltas[slot][:0], l.db...)
-	if !ok {
+	if ok {
+		l.bytes += max(len(l.db)-cap(l.deltas[slot]), 0)
+	} else {
 		const perKey = 128
 		l.bytes += 2*len(l.kbuf) + len(l.db) + perKey
-		l.relieve(rc)
 	}
+	l.deltas[slot] = append(l.deltas[slot][:0], l.db...)
+	l.relieve(rc)
 }
 
 // flush sends the rows in memory, or spills them.

@@ -130,6 +130,9 @@ func lookupMoving[T any, K comparable, V, R any](s Stream[T], t Table[K, V], key
 		func() func([]byte, *V) error { return rows.DecodeInto })
 }
 
+// A task of a lookup remembers at most maxKnownBytes of rows. Each counts its stored size and perKnownRow.
+const maxKnownBytes, perKnownRow = 4 << 20, 128
+
 // queryRows brings values to the rows of a state.
 func queryRows[T, V, R any](
 	s Stream[T], kind string, owner *Pipeline, name string,
@@ -172,8 +175,8 @@ func queryRows[T, V, R any](
 		vals := &sideOf[T]{wire: wire}
 		decode := decoder()
 		t := &rowsTask[R]{chains: chains[R]{n: out.n}, stage: e, sides: []side{vals}}
-		known := map[string]*V{} // a row is read once by each task
-		t.begin = func() { clear(known) }
+		known, knownBytes := map[string]*V{}, 0 // the rows that the task has read lately
+		t.begin = func() { clear(known); knownBytes = 0 }
 		t.take = func(t *rowsTask[R], key []byte, rows []row) error {
 			found, ok := known[string(key)]
 			if !ok {
@@ -188,7 +191,10 @@ func queryRows[T, V, R any](
 						return batch.NewError(batch.Permanent, batch.CodeInternal, e.Name, fmt.Errorf("state %s, key %s: %w", name, value.KeyText(key), err), "")
 					}
 				}
-				known[string(key)] = found
+				if knownBytes > min(maxKnownBytes, t.rc.tc.Space.Piece()) {
+					t.begin()
+				}
+				known[string(key)], knownBytes = found, knownBytes+len(key)+len(b)+perKnownRow
 			}
 			for i := range rows {
 				var r R

@@ -218,11 +218,12 @@ func (r *run) newTables(ctx context.Context, first batch.Txid, used map[string]b
 	if first == 0 {
 		return nil, nil
 	}
+	reader := compute.StaticReader{Logger: r.o.Logger, Ceiling: r.memory.Spill.Ceiling}
 	for _, s := range r.plan.Statics {
 		if at := used[s.Name]; at > 0 && at <= first {
 			continue
 		}
-		t, err := compute.ReadStatic(ctx, s, r.o.Logger)
+		t, err := reader.Read(ctx, s)
 		if err != nil {
 			return nil, fmt.Errorf("static table %s: %w", s.Name, err)
 		}

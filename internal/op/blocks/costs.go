@@ -38,7 +38,7 @@ func NewCosts(s *stages.Stage, widest map[rel.ColumnID]int) Costs {
 	costs, needed := make(Costs, 28), false
 	for i := range costs {
 		size := float64(int(1) << i)
-		e := estimate{input: size, rows: 1, sizes: map[rel.ColumnID]float64{}, widest: widest}
+		e := estimate{input: size, rows: 1, sizes: map[rel.ColumnID]float64{}, elements: map[rel.ColumnID]bool{}, widest: widest}
 		memory := e.steps(s.Steps)
 		if s.Scan != nil && s.Scan.TimeExpr != nil {
 			memory += s.Scan.TimeExpr.Cost(e.size).Memory
@@ -93,6 +93,8 @@ type estimate struct {
 	input float64                  // the size of the record, which bounds that of each of its fields
 	rows  float64                  // how many there are
 	sizes map[rel.ColumnID]float64 // of the fields that steps have computed
+	// elements are the columns in which each row has its own part of a list.
+	elements map[rel.ColumnID]bool
 
 	widest map[rel.ColumnID]int // see NewCosts
 }
@@ -116,7 +118,7 @@ func (e estimate) steps(all []*stages.Step) (memory float64) {
 				e.sizes[n.Into[i].ID] = c.Size
 			case *rel.Unnest:
 				after.rows, e.sizes[n.Element.ID] = min(e.rows*max(c.Size, 1), MaxFlatMapRows), c.Size
-				memory += after.rows * 2 * value.Size
+				memory, e.elements[n.Element.ID] = memory+after.rows*2*value.Size, true
 			case *rel.TableLookup:
 				for _, r := range n.Reads {
 					width := float64(e.widest[r.ID])
@@ -125,9 +127,25 @@ func (e estimate) steps(all []*stages.Step) (memory float64) {
 			default:
 			}
 		}
+		if _, writes := s.Node.(*rel.Write); e.rows > 1 && (writes || s.Input != nil) {
+			memory += e.copies(s.Uses().Columns)
+		}
 		memory += after.steps(s.Next)
 	}
 	return memory
+}
+
+// copies returns the memory of a copy of some columns for each row. Before that, the rows of a record share them.
+func (e estimate) copies(columns []rel.ColumnID) float64 {
+	var record, computed float64
+	for _, c := range columns {
+		if size, ok := e.sizes[c]; !ok {
+			record = e.input // all fields of the record together
+		} else if !e.elements[c] {
+			computed += size
+		}
+	}
+	return e.rows * (record + computed)
 }
 
 // maxRecordRows is how many bytes the rows that flat_map makes of one record may take in an operator. The rows share the

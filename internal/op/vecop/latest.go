@@ -251,6 +251,8 @@ func (s *upsertStep) put(i int32, remove bool, at int64) {
 	}
 	if slot == len(out.rows) {
 		out.bytes += len(s.key) + len(s.delta)
+	} else {
+		out.bytes += max(len(s.delta)-cap(out.rows[slot].delta), 0)
 	}
 	switch {
 	case slot < len(out.rows):

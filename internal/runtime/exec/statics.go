@@ -7,6 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -37,7 +38,15 @@ func (t *tables) take(i int, c *compute.TableVersion) *compute.TableVersion {
 // cannot be read at all, the stored copy is used.
 func loadTables(ctx context.Context, e *env) (tables, error) {
 	t := tables{make([]*compute.TableVersion, len(e.plan.Statics)), make([]*compute.TableVersion, len(e.plan.Statics))}
+	reader := compute.StaticReader{Logger: e.log, Ceiling: e.cfg.Spill.Ceiling}
 	for i, s := range e.plan.Statics {
+		var table pebblestate.StaticTable
+		var readErr error
+		if !e.cfg.replaying() { // first, because the stored copy of a table that is too large may not fit either
+			if table, readErr = reader.Read(ctx, s); batch.CodeOf(readErr) == batch.CodeBatchTooLarge {
+				return t, fmt.Errorf("static table %s: %w", s.Name, readErr)
+			}
+		}
 		stored, have, err := e.db().Static(ctx, s.Name)
 		if err != nil {
 			return t, err
@@ -49,8 +58,7 @@ func loadTables(ctx context.Context, e *env) (tables, error) {
 			continue
 		}
 		c := t.inUse[i]
-		table, err := compute.ReadStatic(ctx, s, e.log)
-		switch {
+		switch err := readErr; {
 		case err != nil && have && batch.CodeOf(err) != batch.CodeFileDamaged:
 			e.log.Warn("static table can't be read; continuing with the copy in the store", "table", s.Name, "error", err)
 			if e.cfg.AcceptsTable != nil { // or the next master's copy would replace the table

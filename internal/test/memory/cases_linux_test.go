@@ -241,6 +241,68 @@ sinks:
 	p.replays()
 }
 
+func TestElementsThatCarryAWideField(t *testing.T) {
+	p := newPipeline(t, `
+sources:
+  in: {file: {paths: [in.jsonl]}, decode: json, types: {pad: string}}
+streams:
+  each: {from: in, steps: [{flat_map: {x: all}}]}
+sinks:
+  out: {from: each, file: {dir: out}, fields: [x, pad]}
+`)
+	const records, elements = 32, 2000
+	line := fmt.Sprintf(`{"all":[%s1],"pad":%q}`, strings.Repeat("1,", elements-1), strings.Repeat("p", 4000))
+	p.add("in.jsonl", records, func(int) string { return line })
+	p.spills()
+	p.sent(records*elements, records*elements)
+}
+
+func TestNarrowRowsThatWideOnesReplace(t *testing.T) {
+	p := newPipeline(t, `
+sources:
+  facts: {file: {paths: [facts.jsonl]}, decode: json, types: {id: int, dim: int}}
+states:
+  dims: {static: {file: {paths: [dims.jsonl]}, decode: json, types: {id: int, pad: string}, key: id}}
+  rows: {latest: {from: wide, key: id}}
+streams:
+  wide: {from: facts, steps: [{lookup: {state: dims, key: dim, as: d}}, {set: {pad: d.pad}}, {keep: [id, pad]}]}
+  total: {from: rows, steps: [{aggregate: {bytes: sum(len(pad))}}]}
+`)
+	const n, width = 2000, 160_000
+	p.add("dims.jsonl", 2, func(i int) string { return fmt.Sprintf(`{"id":%d,"pad":%q}`, i, strings.Repeat("p", i*width)) })
+	p.add("facts.jsonl", 2*n, func(i int) string { return fmt.Sprintf(`{"id":%d,"dim":%d}`, i%n, i/n) })
+	p.spills()
+	p.has("total", fmt.Sprint(n*width))
+}
+
+func TestRemedyForBatchTooLargeInAStaticTable(t *testing.T) {
+	p := newPipeline(t, `
+sources:
+  facts: {file: {paths: [facts.jsonl]}, decode: json, types: {dim: int}}
+states:
+  dims: {static: {file: {paths: [dims.jsonl]}, decode: json, types: {id: int, pad: string}, key: id}}
+streams:
+  total: {from: facts, steps: [{lookup: {state: dims, key: dim, as: d}}, {aggregate: {bytes: sum(len(d.pad))}}]}
+`)
+	const width = 10_000
+	p.add("dims.jsonl", p.limit/4/width, func(i int) string { return fmt.Sprintf(`{"id":%d,"pad":%q}`, i, strings.Repeat("p", width)) })
+	p.add("facts.jsonl", 3, func(i int) string { return fmt.Sprintf(`{"dim":%d}`, i) })
+	low := p.limit
+	refused := func() {
+		t.Helper()
+		log, err := p.command("run", runArgs...)
+		if err == nil || !strings.Contains(log, "static table dims") || !strings.Contains(log, "raise memory_limit") {
+			t.Fatalf("%v:\n%s", err, log)
+		}
+	}
+	refused()
+	p.setLimit(2 * low)
+	p.run()
+	p.has("total", fmt.Sprint(3*width))
+	p.setLimit(low)
+	refused() // instead of using the stored copy
+}
+
 // The list of one key cannot be built in pieces.
 func TestRemedyForBatchTooLargeInOneKey(t *testing.T) {
 	p := newPipeline(t, pairSources+`
