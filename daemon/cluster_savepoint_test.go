@@ -24,11 +24,11 @@ streams:
 
 // Each stage pays the orders of the one before it and extends its sessions, so it needs all of that stage's rows.
 func TestSavepointsMoveAPipelineBetweenClusters(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it starts two clusters")
-	}
 	t.Parallel()
-	const users = 20
+	users, slots := 20, []int{0, 3, 2, 0} // 0 is a single process
+	if testing.Short() {
+		users, slots = 6, []int{0, 2, 0}
+	}
 	b := fakeBrokers(t)
 	b.topic("orders", 1)
 	b.topic("payments", 1)
@@ -41,12 +41,16 @@ func TestSavepointsMoveAPipelineBetweenClusters(t *testing.T) {
 			t.Fatalf("%s: exit %d\n%s", command, code, out.String())
 		}
 	}
-	for stage, setting := range []string{"", "cluster: {slots: 3}\n", "cluster: {slots: 2}\n", ""} {
+	for stage, n := range slots {
+		text := shopOnKafka
+		if n > 0 {
+			text += fmt.Sprintf("cluster: {slots: %d}\n", n)
+		}
 		if name := fmt.Sprint("stage-", stage); stage > 0 {
 			succeeds("savepoint create", "--name", name)
-			if j.rewrite(b, shopOnKafka+setting); stage == 2 {
+			if j.rewrite(b, text); stage == 2 {
 				_, report, _ := j.command("doctor")
-				j.tells(report, "spread over a cluster of 3 slots")
+				j.tells(report, fmt.Sprintf("spread over a cluster of %d slots", slots[1]))
 			}
 			succeeds("savepoint restore", name, "--replace")
 		}

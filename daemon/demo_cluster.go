@@ -14,9 +14,10 @@ import (
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 )
 
+// demoSlots divides evenly among up to four workers, and limits their number. Only tests change it.
+var demoSlots = 12
+
 const (
-	// demoSlots divides evenly among up to four workers, and limits their number.
-	demoSlots = 12
 	// demoLease is short, so that the slots of a killed worker move while the user watches.
 	demoLease = 3 * time.Second
 

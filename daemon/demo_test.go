@@ -85,7 +85,7 @@ func TestDemoPrintsTheConsolesAddress(t *testing.T) {
 
 func TestDemoRunsACluster(t *testing.T) {
 	if testing.Short() {
-		t.Skip("twelve slots take too long with -short")
+		daemon.SetDemoSlots(2) // before t.Parallel, while no other test runs
 	}
 	t.Parallel()
 	j := demoJob(t)

@@ -86,11 +86,12 @@ func TestSharesFollowTheOracle(t *testing.T) {
 }
 
 func TestLargeStatesArePaged(t *testing.T) {
+	keys, size := 1000, 3000
 	if testing.Short() {
-		t.Skip("it copies megabytes of rows")
+		keys, size = 40, 50_000 // few rows, which still fill a page
 	}
 	c := newCluster(t, 1)
-	c.commit(c.draw(1000, 3000))
+	c.commit(c.draw(keys, size))
 	c.seed(1)
 	if n := len(c.journals[0].content.image); n < 5 {
 		t.Fatalf("the image has %d records, so no state has several pages", n)
