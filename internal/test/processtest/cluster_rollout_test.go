@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -30,12 +31,12 @@ func TestRolloutOfACluster(t *testing.T) {
 
 	t.Log("a compatible change")
 	c.edit("streams:\n", "streams:\n  all: {from: events, steps: [{aggregate: {n: count()}}]}\n")
-	c.replaceWorkers()
+	c.replaceWorkers(false)
 
 	t.Log("a declared migration")
 	c.edit("{n: count(), total: sum(amount)}\n  windows:", "{n: count(), total: sum(amount), first: min(id)}\n  windows:")
 	c.edit("streams:\n", "migration: {name: first, rebuild: totals}\nstreams:\n")
-	c.replaceWorkers()
+	c.replaceWorkers(true)
 
 	events := finishLoad()
 	master := c.awaitIdle()
@@ -44,7 +45,8 @@ func TestRolloutOfACluster(t *testing.T) {
 }
 
 // replaceWorkers rolls out the pipeline's file. It stops the master first. Each step must leave the slots spread.
-func (c *cluster) replaceWorkers() {
+// If the file migrates the store, an old worker may exit with plan_changed, because its pipeline no longer fits.
+func (c *cluster) replaceWorkers(migrates bool) {
 	c.t.Helper()
 	master := c.awaitProgress()
 	old := slices.DeleteFunc(slices.Clone(c.workers), func(w *worker) bool { return w == master })
@@ -76,7 +78,9 @@ func (c *cluster) replaceWorkers() {
 			return nil
 		})
 		c.must(leaving.cmd.Process.Signal(syscall.SIGTERM))
-		if code := c.exitOf(leaving); code != 0 && code != 4 { // 4: it no longer fits the migrated store
+		code := c.exitOf(leaving)
+		outdated := migrates && code == 4 && strings.Contains(leaving.output(), "[code=plan_changed]")
+		if code != 0 && !outdated {
 			c.t.Fatalf("%s exits with status %d:\n%s", leaving.name, code, leaving.tail())
 		}
 	}
