@@ -57,6 +57,7 @@ func TestRollout(t *testing.T) {
 
 	if d.program != "" {
 		t.Log("an upgrade from", testenv.LastRelease)
+		d.stopStandbys() // as CHANGELOG.md requires: they cannot read the converted store
 		d.program = ""
 		d.rollOut()
 	} else {
@@ -165,6 +166,17 @@ func (d *deployment) rollOut() {
 	}
 	d.serving = pods
 	d.awaitCommit()
+}
+
+// stopStandbys stops all serving pods except the leader.
+func (d *deployment) stopStandbys() {
+	d.t.Helper()
+	leader := d.leader()
+	for _, p := range slices.Clone(d.serving) {
+		if p != leader {
+			d.terminate(p)
+		}
+	}
 }
 
 // terminate stops a pod. One that has failed exits with the status of its failure.
