@@ -23,8 +23,19 @@ import (
 	"github.com/tridentd/tridentd/internal/base/sorting"
 )
 
-// checkTimeout bounds each step of a check. It is short enough for interactive use even if a broker hangs.
+// checkTimeout is the default limit of each step of a check. It is short enough for interactive use even if a broker
+// hangs.
 const checkTimeout = 4 * time.Second
+
+// stepTimeout returns the limit of each step of a check. It grows with a later deadline, until the half that a probe
+// has for connecting is as long as a run waits for a connection.
+func stepTimeout(ctx context.Context) time.Duration {
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		return checkTimeout
+	}
+	return min(max(checkTimeout, (time.Until(deadline)/4).Truncate(time.Second)), 2*maxDial)
+}
 
 // CheckOptions selects what to check in addition to the brokers and the topics.
 type CheckOptions struct {
@@ -35,10 +46,11 @@ type CheckOptions struct {
 // Check probes every broker and the topics of cfg. It checks that the topics exist, have leaders, are readable and are
 // in sync, and whether unprocessed records are at risk. It changes nothing.
 func Check(ctx context.Context, cfg Config, opts CheckOptions, env doctor.Env) []doctor.Finding {
-	if cfg.Timeout == 0 || cfg.Timeout > checkTimeout {
-		cfg.Timeout = checkTimeout
+	step := stepTimeout(ctx)
+	if cfg.Timeout == 0 || cfg.Timeout > step {
+		cfg.Timeout = step
 	}
-	c := &checker{cfg: cfg, opts: opts, env: env, now: time.Now()}
+	c := &checker{cfg: cfg, opts: opts, env: env, now: time.Now(), step: step}
 	defer c.close(ctx)
 	if err := c.open(cfg.Brokers); err != nil {
 		return []doctor.Finding{doctor.Of("kafka", err)}
@@ -53,6 +65,7 @@ type checker struct {
 	opts CheckOptions
 	env  doctor.Env
 	now  time.Time
+	step time.Duration // the limit of each step
 
 	versions *kversion.Versions // what a broker that answers knows
 }
@@ -215,7 +228,7 @@ func (c *checker) group(ctx context.Context) []doctor.Finding {
 	if c.opts.Group == "" {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.step)
 	defer cancel()
 	f := doctor.Finding{Subject: "kafka group " + c.opts.Group, Text: "may be read and written"}
 	var members []string
@@ -266,7 +279,7 @@ func (c *checker) groupFault(subject string, err error) doctor.Finding {
 	case errors.Is(err, kerr.InvalidGroupID):
 		f.Level, f.Code, f.Text, f.Remedy = doctor.Error, batch.CodeConfiguration, "the brokers don't accept the name", "name another group (group: NAME)"
 	case timedOut(err):
-		f.Code, f.Text = batch.CodeTimeout, fmt.Sprintf("its coordinator doesn't answer within %s", checkTimeout)
+		f.Code, f.Text = batch.CodeTimeout, fmt.Sprintf("its coordinator doesn't answer within %s", c.step)
 	}
 	return f
 }
@@ -361,7 +374,7 @@ func (c *checker) transactions(ctx context.Context) doctor.Finding {
 		f.Level, f.Code, f.Text = doctor.Error, batch.CodeUnauthorized, "this user may not use the transactional id"
 		f.Remedy = "grant the user Write and Describe on the transactional id " + c.opts.TransactionalID
 	case timedOut(err):
-		f.Level, f.Code, f.Text = doctor.Warn, batch.CodeTimeout, fmt.Sprintf("its coordinator doesn't answer within %s", checkTimeout)
+		f.Level, f.Code, f.Text = doctor.Warn, batch.CodeTimeout, fmt.Sprintf("its coordinator doesn't answer within %s", c.step)
 		f.Remedy = "check the brokers that host the topic __transaction_state"
 	case errors.Is(err, kerr.CoordinatorNotAvailable), errors.Is(err, kerr.CoordinatorLoadInProgress), err != nil && !isKafka(err):
 		f.Level, f.Code, f.Text = doctor.Warn, batch.CodeUnavailable, "cannot be queried: "+plainText(err)

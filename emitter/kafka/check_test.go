@@ -303,21 +303,28 @@ func listen(t *testing.T, f func(net.Conn)) string {
 }
 
 func TestCheckOfSilentBrokersEndsInTime(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		hang := func(ctx context.Context, _, _ string) (net.Conn, error) {
-			<-ctx.Done()
-			return nil, ctx.Err()
-		}
-		cfg := Config{Brokers: []string{"127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"}, Topics: []string{"t"}, Opts: []kgo.Opt{kgo.Dialer(hang)}}
-		began := time.Now()
-		all := Check(t.Context(), cfg, CheckOptions{Group: "g"}, doctor.Env{Pipeline: "p", Source: "s"})
-		if took := time.Since(began); took > checkTimeout {
-			t.Errorf("the check took %s", took)
-		}
-		for _, addr := range cfg.Brokers {
-			wantFinding(t, all, doctor.Error, "kafka "+addr, batch.CodeTimeout, "no connection")
-		}
-	})
+	for timeout, wait := range map[time.Duration]time.Duration{
+		15 * time.Second: 2 * time.Second,
+		40 * time.Second: 5 * time.Second,
+		time.Hour:        maxDial,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), timeout)
+			defer cancel()
+			cfg := Config{
+				Brokers: []string{"127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"}, Topics: []string{"t"},
+				Opts: []kgo.Opt{kgo.Dialer(testenv.DialHanging)},
+			}
+			began := time.Now()
+			all := Check(ctx, cfg, CheckOptions{Group: "g"}, doctor.Env{Pipeline: "p", Source: "s"})
+			if took := time.Since(began); took != wait {
+				t.Errorf("with %s left, the check took %s, want %s", timeout, took, wait)
+			}
+			for _, addr := range cfg.Brokers {
+				wantFinding(t, all, doctor.Error, "kafka "+addr, batch.CodeTimeout, "no connection within "+wait.String())
+			}
+		})
+	}
 }
 
 func TestCheckAddresses(t *testing.T) {

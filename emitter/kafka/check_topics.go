@@ -107,7 +107,7 @@ func (c *checker) look(ctx context.Context, topics []*topicState) {
 		names = append(names, t.name)
 		byName[t.name] = t
 	}
-	ctx, cancel := context.WithTimeout(ctx, checkTimeout+checkTimeout/2)
+	ctx, cancel := context.WithTimeout(ctx, c.step+c.step/2)
 	defer cancel()
 	admin := kadm.NewClient(c.e.client)
 	var wg sync.WaitGroup

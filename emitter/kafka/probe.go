@@ -49,7 +49,7 @@ const minMetadata = 10
 // probe asks one address step by step, so that the first step that fails names what is wrong: name, connection, TLS,
 // protocol, authentication.
 func (c *checker) probe(ctx context.Context, addr string) (*answered, *fault) {
-	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.step)
 	defer cancel()
 	if f := c.connect(ctx, addr); f != nil {
 		return nil, f
@@ -82,13 +82,13 @@ func (c *checker) probe(ctx context.Context, addr string) (*answered, *fault) {
 func (c *checker) connect(ctx context.Context, addr string) *fault {
 	dial := c.e.client.OptValue(kgo.Dialer).(func(context.Context, string, string) (net.Conn, error))
 	// Half of the time is left for finding out what it is that doesn't answer.
-	dialling, stop := context.WithTimeout(ctx, checkTimeout/2)
+	dialling, stop := context.WithTimeout(ctx, c.step/2)
 	defer stop()
 	conn, err := dial(dialling, "tcp", addr)
 	if err != nil {
 		f := dialFault(err)
 		if f.code == batch.CodeTimeout {
-			f.text += limit(ctx)
+			f.text += c.limit(ctx)
 		}
 		if c.e.cfg.TLS.enabled() && f.handshake && c.plain(ctx, addr) {
 			return &fault{code: doctor.CodeTLS, text: "the listener doesn't speak TLS, and tls is set", remedy: "switch tls off, or name the broker's TLS listener"}
@@ -111,7 +111,7 @@ func (c *checker) connect(ctx context.Context, addr string) *fault {
 	case err == nil:
 		return newFault(doctor.CodeNotKafka, fmt.Sprintf("nothing that speaks Kafka there: something answers %q", start(reply)), "correct the address or the port")
 	case timedOut(err):
-		return newFault(batch.CodeTimeout, "takes connections, and doesn't answer"+limit(ctx), "check whether the broker is hung or overloaded, or correct the address")
+		return newFault(batch.CodeTimeout, "takes connections, and doesn't answer"+c.limit(ctx), "check whether the broker is hung or overloaded, or correct the address")
 	default:
 		return newFault(
 			doctor.CodeNotKafka, "closes the connection at the first request: "+plainText(err),
@@ -121,11 +121,11 @@ func (c *checker) connect(ctx context.Context, addr string) *fault {
 }
 
 // limit says how long was waited, unless that was cut short by the end of the whole check.
-func limit(ctx context.Context) string {
-	if d, ok := ctx.Deadline(); ok && time.Until(d) < checkTimeout/4 {
+func (c *checker) limit(ctx context.Context) string {
+	if d, ok := ctx.Deadline(); ok && time.Until(d) < c.step/4 {
 		return ""
 	}
-	return fmt.Sprintf(" within %s", checkTimeout/2)
+	return fmt.Sprintf(" within %s", c.step/2)
 }
 
 // exchangeVersions sends the first request of Kafka's protocol and returns the beginning of the answer.
@@ -181,15 +181,15 @@ func (c *checker) identify(ctx context.Context, addr string, reply []byte) strin
 }
 
 // asking bounds one attempt to identify a listener. It may use what is left of the first half of the probe's time, and
-// at least half a second.
-func asking(ctx context.Context) (context.Context, context.CancelFunc) {
+// at least an eighth of that time.
+func (c *checker) asking(ctx context.Context) (context.Context, context.CancelFunc) {
 	end, _ := ctx.Deadline()
-	return context.WithTimeout(ctx, max(time.Until(end)-checkTimeout/2, 500*time.Millisecond))
+	return context.WithTimeout(ctx, max(time.Until(end)-c.step/2, c.step/8))
 }
 
 // ask sends a few bytes on a bare connection and returns the beginning of what comes back.
 func (c *checker) ask(ctx context.Context, addr, text string) []byte {
-	ctx, cancel := asking(ctx)
+	ctx, cancel := c.asking(ctx)
 	defer cancel()
 	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", addr)
 	if err != nil {
@@ -209,7 +209,7 @@ func (c *checker) ask(ctx context.Context, addr, text string) []byte {
 
 // handshakes tells whether the listener takes part in a TLS handshake.
 func (c *checker) handshakes(ctx context.Context, addr string) bool {
-	ctx, cancel := asking(ctx)
+	ctx, cancel := c.asking(ctx)
 	defer cancel()
 	d := &tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true}} //nolint:gosec // nothing is sent: it only names what is there
 	conn, err := d.DialContext(ctx, "tcp", addr)
@@ -287,7 +287,7 @@ func (c *checker) refusal(err error) *fault {
 	case batch.CodeOf(err) == batch.CodeConfiguration:
 		return newFault(batch.CodeConfiguration, err.Error(), "correct the settings of sasl")
 	case timedOut(err):
-		return newFault(batch.CodeTimeout, fmt.Sprintf("speaks Kafka, and doesn't answer a request within %s", checkTimeout), "check whether the broker is hung or overloaded")
+		return newFault(batch.CodeTimeout, fmt.Sprintf("speaks Kafka, and doesn't answer a request within %s", c.step), "check whether the broker is hung or overloaded")
 	case sasl.Mechanism == "" && closed(err):
 		return newFault(batch.CodeUnauthorized, "closes the connection at the first request that requires authentication", "set sasl, or use a listener that does not require it")
 	case closed(err):
