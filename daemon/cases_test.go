@@ -19,7 +19,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/codec"
+	"github.com/tridentd/tridentd/connect/kafka"
 	"github.com/tridentd/tridentd/daemon"
+	kafkaemitter "github.com/tridentd/tridentd/emitter/kafka"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 	"github.com/tridentd/tridentd/server"
@@ -168,6 +172,20 @@ func newJob(t *testing.T, b *brokers, text string) *job {
 // goJob is a job of a program that holds its own pipeline.
 func goJob(t *testing.T, p *engine.Pipeline) *job {
 	return &job{t: t, name: p.Name(), file: p.Name(), data: t.TempDir(), goes: []*engine.Pipeline{p}}
+}
+
+// dialedBroker is the broker of jobWithDialer.
+const dialedBroker = "127.0.0.1:1"
+
+// jobWithDialer returns a job that reaches its Kafka source through dial.
+func jobWithDialer(t *testing.T, dial func(ctx context.Context, network, address string) (net.Conn, error)) *job {
+	p := engine.New("counting")
+	source := kafka.FromConfig(kafkaemitter.Config{
+		Brokers: []string{dialedBroker}, Topics: []string{"t"}, Opts: []kgo.Opt{kgo.Dialer(dial)},
+	})
+	lines := engine.From(p, "lines", source, codec.String())
+	engine.Aggregate(engine.GroupBy(lines, func(s string) string { return s }, "value"), "counts", agg.Count[string]("n"))
+	return goJob(t, p)
 }
 
 func (j *job) rewrite(b *brokers, text string) {

@@ -2,52 +2,36 @@ package daemon_test
 
 import (
 	"encoding/json"
-	"fmt"
-	"io"
-	"net"
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
 
+	"github.com/tridentd/tridentd/internal/test/testenv"
 	"github.com/tridentd/tridentd/server"
 )
+
+// doctorTimeout gives each step of a check a limit that a healthy server meets on a busy machine.
+const doctorTimeout = "4m"
 
 // found is one line of doctor's JSON.
 type found struct{ Level, Subject, Code, Text, Remedy string }
 
-// doctor runs the command and returns its findings.
-func (w *groupWorld) doctor(want int, flags ...string) []found {
+// doctor runs the command, which must exit with want, and returns its findings.
+func (w *groupWorld) doctor(want int) []found {
 	w.t.Helper()
-	return w.diagnoses(want, nil, flags...)
-}
-
-// diagnoses runs doctor, which must exit with want and print all of texts. It runs it again if a time limit may be why
-// it did not, because on a busy machine a healthy server can miss doctor's limits of a second or two.
-func (w *groupWorld) diagnoses(want int, texts []string, flags ...string) []found {
-	w.t.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
-		code, out, errs := w.command(append([]string{"doctor", w.file, "--data", w.data, "--format", "json"}, flags...)...)
-		var all []found
-		if err := json.Unmarshal([]byte(out), &all); err != nil {
-			w.t.Fatalf("%v\n%s%s", err, out, errs)
-		}
-		if code == want && !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(out, text) }) {
-			return all
-		}
-		slow := slices.ContainsFunc(all, func(f found) bool {
-			return slices.Contains([]string{"timeout", "not_checked", "zk_no_answer", "zk_overloaded"}, f.Code)
-		})
-		if !slow || time.Now().After(deadline) {
-			w.t.Fatalf("doctor: exit %d, want %d and %q\n%s%s", code, want, texts, out, errs)
-		}
+	code, out, errs := w.command("doctor", w.file, "--data", w.data, "--format", "json", "--timeout", doctorTimeout)
+	var all []found
+	if err := json.Unmarshal([]byte(out), &all); err != nil || code != want {
+		w.t.Fatalf("doctor: exit %d, want %d; %v\n%s%s", code, want, err, out, errs)
 	}
+	return all
 }
 
 // finds fails unless there is a finding with this level, code and subject, with text in it.
@@ -142,7 +126,7 @@ func TestDoctorForms(t *testing.T) {
 	w.write(strings.ReplaceAll(w.read(), w.topic, "nosuch"))
 	var tables []string
 	for range 3 {
-		code, out, errs := w.command("doctor", w.file, "--data", w.data)
+		code, out, errs := w.command("doctor", w.file, "--data", w.data, "--timeout", doctorTimeout)
 		if code != 1 || errs != "1 error must be fixed\n" {
 			t.Fatalf("exit %d, %q\n%s", code, errs, out)
 		}
@@ -202,32 +186,18 @@ streams:
 	w.finds(all, "ok", "kafka group more", "", "")
 }
 
-// TestDoctorInTime: whatever takes connections and never answers, the command ends within its limit, and names it.
+// TestDoctorInTime: with a broker that hangs, the command ends within --timeout and names the broker.
 func TestDoctorInTime(t *testing.T) {
 	t.Parallel()
-	w := doctorWorld(t)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	go func() {
-		for {
-			conn, err := l.Accept()
-			if err != nil {
-				return
-			}
-			go io.Copy(io.Discard, conn) //nolint:errcheck // until the other end has enough
+	synctest.Test(t, func(t *testing.T) {
+		j := jobWithDialer(t, testenv.DialHanging)
+		began := time.Now()
+		code, out, errs := j.command("doctor", "--format", "csv", "--timeout", "500ms")
+		if took := time.Since(began); code != 1 || took > 500*time.Millisecond {
+			t.Errorf("exit %d after %s\n%s%s", code, took, out, errs)
 		}
-	}()
-	w.write(strings.ReplaceAll(w.read(), w.brokers[0], l.Addr().String()))
-	// Without the flag, the broker's check would run to its own limit and name it.
-	subject := "kafka " + l.Addr().String()
-	all := w.diagnoses(1, []string{subject}, "--timeout", "500ms")
-	w.finds(all, "error", subject, "timeout", "")
-	if text := fmt.Sprint(all); strings.Contains(text, "within 2s") {
-		t.Errorf("--timeout has not shortened the check: %s", text)
-	}
+		j.tells(out, "error,kafka "+dialedBroker+",timeout,no connection,")
+	})
 }
 
 // TestDoctorLocal: the data directory and files.

@@ -30,7 +30,7 @@ streams:
       - group_by: [value]
       - aggregate: {n: count()}
 `, z.Servers()[0]))
-	w.finds(w.diagnoses(1, []string{"not_kafka"}), "error", "kafka "+z.Servers()[0], "not_kafka", "ZooKeeper answers")
+	w.finds(w.doctor(1), "error", "kafka "+z.Servers()[0], "not_kafka", "ZooKeeper answers")
 }
 
 // TestDoctorRecord follows what ZooKeeper's record says beside the store.
@@ -49,7 +49,7 @@ func TestDoctorRecord(t *testing.T) {
 	}
 	write("a\n")
 	w.write(fmt.Sprintf(`pipeline: words
-zookeeper: {servers: %q, chroot: %s, update_interval: 0s}
+zookeeper: {servers: %q, chroot: %s, update_interval: 0s, session_timeout: 40s, connect_timeout: 1m, call_timeout: 1m}
 sources:
   lines:
     file: {paths: [in.txt]}
@@ -137,7 +137,7 @@ streams:
     steps:
       - aggregate: {n: count()}
 `, gone.Addr().String()+","+hung.Addr().String()))
-	all := w.diagnoses(1, []string{"zk_refused", "zk_no_answer"})
+	all := w.doctor(1)
 	w.finds(all, "error", "zookeeper "+gone.Addr().String(), "zk_refused", "")
 	w.finds(all, "error", "zookeeper "+hung.Addr().String(), "zk_no_answer", "")
 }
