@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -245,9 +246,10 @@ func TestTransactionsThatExpire(t *testing.T) {
 			if err == nil {
 				break
 			}
-			if p.cfg.TransactionTimeout > 30*time.Second {
-				t.Fatal(err)
+			if !outlasted(err) || p.cfg.TransactionTimeout > 30*time.Second {
+				t.Fatalf("with a transaction_timeout of %s: %v", p.cfg.TransactionTimeout, err)
 			}
+			t.Logf("too slow for a transaction_timeout of %s: %v", p.cfg.TransactionTimeout, err)
 		}
 		testenv.AwaitTransaction(t, s.(*Sink).client, TransactionalID(p.cfg.Pipeline, p.cfg.Sink))
 		if err := s.Commit(t.Context()); err == nil || batch.KindOf(err) != batch.Transient {
@@ -261,6 +263,14 @@ func TestTransactionsThatExpire(t *testing.T) {
 		p.deliver(s, output(1, 1, value("a")))
 		p.holds("a")
 	})
+}
+
+// outlasted reports whether a step failed because it was too slow: the sink has stopped waiting, the broker has aborted
+// the transaction and raised the producer's epoch, or the transactional id has expired since the claim.
+func outlasted(err error) bool {
+	aborted := errors.Is(err, kerr.ProducerFenced) || errors.Is(err, kerr.InvalidProducerEpoch)
+	expired := errors.Is(err, kerr.InvalidProducerIDMapping)
+	return batch.KindOf(err) == batch.Transient && (batch.CodeOf(err) == batch.CodeTimeout || aborted || expired)
 }
 
 // TestTwoPipelinesOfOneTopic: neither fences the other.
