@@ -4,12 +4,12 @@ import (
 	"encoding/csv"
 	"encoding/json"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -637,11 +637,7 @@ func lagOfDeadBroker(t *testing.T, b *brokers, kill func()) {
 	kill()
 	check := func() {
 		t.Helper()
-		began := time.Now()
 		j.lag(1, "10,,,", b.addrs[0])
-		if took := time.Since(began); took > patience {
-			t.Errorf("lag took %s", took)
-		}
 		_, errs := j.offsets(1, "show")
 		j.tells(errs, "consumer group "+ownGroup)
 		j.offsets(1, "reset", "--to", "earliest", "--yes")
@@ -660,18 +656,17 @@ func lagOfDeadBroker(t *testing.T, b *brokers, kill func()) {
 // TestLagOfHangingServer: something takes connections and never answers.
 func TestLagOfHangingServer(t *testing.T) {
 	t.Parallel()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
+	for limit, args := range map[time.Duration][]string{time.Second: {"lag", "--timeout", "1s"}, 10 * time.Second: {"lag"}} {
+		synctest.Test(t, func(t *testing.T) {
+			j := jobWithDialer(t, testenv.DialSilent)
+			began := time.Now()
+			code, out, errs := j.command(args...)
+			if took := time.Since(began); code != 1 || took > limit {
+				t.Errorf("%q: exit %d after %s, want 1 within %s\n%s%s", args, code, took, limit, out, errs)
+			}
+			j.tells(errs, dialedBroker)
+		})
 	}
-	t.Cleanup(func() { l.Close() })
-	j := newJob(t, &brokers{t: t, addrs: []string{l.Addr().String()}}, counting(""))
-	began := time.Now()
-	code, out, errs := j.command("lag", "--timeout", "1s")
-	if took := time.Since(began); code != 1 || took > 9*time.Second { // without the limit it would be ten seconds
-		t.Errorf("exit %d after %s\n%s%s", code, took, out, errs)
-	}
-	j.tells(errs, l.Addr().String())
 }
 
 // TestOffsetsInGo: a program's own pipeline has the same commands.

@@ -17,6 +17,9 @@ import (
 
 var _ doctor.Checker = (*Keeper)(nil)
 
+// checkSubject is the subject of findings that concern no particular server or znode.
+const checkSubject = "zookeeper"
+
 // Time limits of a check's steps, short enough for interactive use. They grow with a later deadline.
 const (
 	checkConnect = 3 * time.Second
@@ -25,15 +28,19 @@ const (
 
 // Check implements doctor.Checker. It probes each server, then the permissions and limits that writes depend on.
 func (k *Keeper) Check(ctx context.Context, env doctor.Env) []doctor.Finding {
-	const subject = "zookeeper"
 	s, err := k.settings(env.Pipeline)
 	if err != nil {
-		return []doctor.Finding{doctor.Of(subject, err)}
+		return []doctor.Finding{doctor.Of(checkSubject, err)}
 	}
 	cfg, err := k.connConfig(s, emitter.Env{Logger: hclog.NewNullLogger(), Dir: env.Dir})
 	if err != nil {
-		return []doctor.Finding{doctor.Of(subject, err)}
+		return []doctor.Finding{doctor.Of(checkSubject, err)}
 	}
+	return checkEnsemble(ctx, cfg, s.store, env.Positions)
+}
+
+// checkEnsemble is the part of Check that talks to the servers.
+func checkEnsemble(ctx context.Context, cfg zkconn.Config, store zkstore.Config, positions []batch.Position) []doctor.Finding {
 	var left time.Duration
 	if deadline, ok := ctx.Deadline(); ok {
 		left = time.Until(deadline)
@@ -43,7 +50,7 @@ func (k *Keeper) Check(ctx context.Context, env doctor.Env) []doctor.Finding {
 	cfg.Chroot = "" // it is checked whether it is there
 	report, err := zkconn.Diagnose(ctx, cfg)
 	if err != nil {
-		return []doctor.Finding{doctor.Of(subject, err)}
+		return []doctor.Finding{doctor.Of(checkSubject, err)}
 	}
 	findings := report.Findings()
 	for i := range findings {
@@ -63,19 +70,19 @@ func (k *Keeper) Check(ctx context.Context, env doctor.Env) []doctor.Finding {
 	cfg.Servers = serving
 	conn, err := zkconn.New(cfg)
 	if err != nil {
-		return append(findings, doctor.Of(subject, err))
+		return append(findings, doctor.Of(checkSubject, err))
 	}
 	defer func() {
 		closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 		defer cancel()
 		conn.Close(closing) //nolint:errcheck // the session expires if it can't be ended
 	}()
-	nodes := zkstore.Check(ctx, conn, s.store)
+	nodes := zkstore.Check(ctx, conn, store)
 	if slices.ContainsFunc(nodes, func(f doctor.Finding) bool { return f.Code == batch.CodeZKMixedEnsembles }) {
 		// What the servers say about the size of their ensembles is void.
 		findings = slices.DeleteFunc(findings, func(f doctor.Finding) bool { return f.Subject == "zookeeper ensemble" })
 	}
-	return slices.Concat(findings, nodes, checkSize(ctx, conn, s.store, env.Positions))
+	return slices.Concat(findings, nodes, checkSize(ctx, conn, store, positions))
 }
 
 // checkSize reports a jute.maxbuffer that is too low for the pipeline's positions, or would be with more partitions.

@@ -20,9 +20,6 @@ import (
 	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
-// lateness is by how much a busy machine may miss a limit. What has no limit waits far longer.
-const lateness = 10 * time.Second
-
 // hasty has limits that are short enough for tests.
 var hasty = Config{SessionTimeout: 4 * time.Second, ConnectTimeout: time.Second, CallTimeout: 3 * time.Second}
 
@@ -60,28 +57,20 @@ func failing(t *testing.T, c *Conn, code batch.Code, words ...string) {
 	named(t, c.Err(), code, words...)
 }
 
-// limited checks that a call ends in time, and with this code.
+// limited checks that a call fails with this code. TestLimitsHoldWhenServersHang checks when.
 func limited(t *testing.T, c *Conn, code batch.Code) {
 	t.Helper()
-	begun := time.Now()
 	_, _, err := c.Get(t.Context(), "/")
 	named(t, err, code)
-	if took := time.Since(begun); took > c.cfg.CallTimeout+lateness {
-		t.Errorf("a call took %v, the limit is %v", took, c.cfg.CallTimeout)
-	}
 }
 
-// closes checks that Close ends soon in any state.
+// closes checks that Close succeeds in any state. It returns an error if its goroutines do not end soon.
 func closes(t *testing.T, c *Conn) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	begun := time.Now()
 	if err := c.Close(ctx); err != nil {
 		t.Errorf("Close: %v", err)
-	}
-	if took := time.Since(begun); took > time.Second+lateness {
-		t.Errorf("Close took %v", took)
 	}
 }
 
@@ -113,14 +102,10 @@ func TestNoAnswer(t *testing.T) {
 	c := open(t, hasty, z.Servers()...)
 	working(t, c)
 	z.Pause(t)
-	begun := time.Now()
 	_, err := c.Create(t.Context(), "/x", nil, 0, world)
 	named(t, err, batch.CodeZKNoAnswer)
 	if !errors.Is(err, ErrOutcomeUnknown) {
 		t.Errorf("a write without an answer: %v, want an unknown outcome", err)
-	}
-	if took := time.Since(begun); took > hasty.CallTimeout+lateness {
-		t.Errorf("the write took %v", took)
 	}
 	failing(t, c, batch.CodeZKNoAnswer)
 	limited(t, c, batch.CodeZKNoAnswer)
