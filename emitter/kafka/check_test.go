@@ -35,13 +35,9 @@ import (
 // examine checks a cluster for source s, and makes sure of what holds for all findings.
 func examine(t *testing.T, cfg Config, opts CheckOptions, positions ...batch.Position) []doctor.Finding {
 	t.Helper()
-	check := func() []doctor.Finding {
-		return Check(t.Context(), cfg, opts, doctor.Env{Pipeline: "p", Source: "s", Positions: positions})
-	}
-	all := check()
-	if slices.ContainsFunc(all, func(f doctor.Finding) bool { return f.Code == batch.CodeTimeout }) {
-		all = check() // the machine may have stalled
-	}
+	ctx, cancel := context.WithTimeout(t.Context(), 35*time.Second) // for steps of 8 s, which some checks wait out
+	defer cancel()
+	all := Check(ctx, cfg, opts, doctor.Env{Pipeline: "p", Source: "s", Positions: positions})
 	for _, f := range all {
 		if f.Subject == "" || f.Text == "" {
 			t.Errorf("a finding without subject or text: %+v", f)
