@@ -58,6 +58,15 @@ func start(t *testing.T, name string, env []string, args ...string) *process {
 	return p
 }
 
+// startDebezium runs the connector. It first fetches the jars, which can take longer than the tests wait for an event.
+func startDebezium(t *testing.T, args ...string) *process {
+	const script = "../../scripts/servers/debezium.sh"
+	if out, err := exec.CommandContext(t.Context(), script, "prepare").CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	return start(t, "Debezium", []string{"TRIDENTD_QUICK_JVM=1"}, append([]string{script, "run", "--dir", t.TempDir()}, args...)...)
+}
+
 func (p *process) kill() {
 	if p.cmd != nil {
 		p.cmd.Process.Kill()
@@ -240,8 +249,7 @@ func TestRevenueFollowsTheDatabase(t *testing.T) {
 	source.change(r, 8) // for the initial snapshot
 
 	_, port, _ := strings.Cut(postgres.Addr(t), ":")
-	debezium := start(t, "Debezium", []string{"TRIDENTD_QUICK_JVM=1"},
-		"../../scripts/servers/debezium.sh", "run", "--dir", t.TempDir(), "--kafka", kafka.Addr,
+	debezium := startDebezium(t, "--kafka", kafka.Addr,
 		"--set", "database.port="+port, "--set", "database.dbname="+source.text("SELECT current_database()"),
 		"--set", "table.include.list=public.customers,public.orders,public.signals",
 		"--set", "signal.data.collection=public.signals", "--set", "topic.prefix="+prefix, "debezium.properties")

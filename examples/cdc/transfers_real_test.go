@@ -43,8 +43,7 @@ func TestTransfersNeverChangeTheTotal(t *testing.T) {
 	source.exec("INSERT INTO checking SELECT id, 0 FROM generate_series(1, 20) id; INSERT INTO savings TABLE checking")
 
 	_, port, _ := strings.Cut(postgres.Addr(t), ":")
-	debezium := start(t, "Debezium", []string{"TRIDENTD_QUICK_JVM=1"},
-		"../../scripts/servers/debezium.sh", "run", "--dir", t.TempDir(), "--kafka", kafka.Addr,
+	debezium := startDebezium(t, "--kafka", kafka.Addr,
 		"--set", "database.port="+port, "--set", "database.dbname="+source.text("SELECT current_database()"),
 		"--set", "table.include.list=public.checking,public.savings,public.audit",
 		"--set", "provide.transaction.metadata=true", "--set", "topic.prefix="+prefix, "debezium.properties")
