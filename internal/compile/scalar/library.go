@@ -66,7 +66,7 @@ func (d *Definition) loop(call *Expr) loop {
 
 // Evaluate returns the value of an expression that reads no column, as a constant.
 func Evaluate(e *Expr) (*Expr, error) {
-	p := Program{root: newKernel(e, nil), typ: e.Type}
+	p := Program{root: newKernel(e, new(columns)), typ: e.Type}
 	var ctx Context
 	var out vec.Column
 	if p.Eval(&ctx, &vec.Rows{N: 1}, nil, &out); len(ctx.Errs) > 0 {

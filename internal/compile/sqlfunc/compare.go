@@ -105,6 +105,11 @@ func Quantified(op string, all bool, x, array Value) (Value, error) {
 	}
 	results := node(scalar.Lambda, Bool.ArrayOf().Column(), test.X.Text, array.X, negateIfAll(test.X))
 	results.Name, results.N, results.Type.Nullable = "map", 1, array.X.Type.Nullable
+	if isConstant(x.X) && isConstant(array.X) { // as in PostgreSQL, the constant can then make other operands needless
+		if folded, err := scalar.Evaluate(results); err == nil {
+			results = folded
+		}
+	}
 	// The second argument makes a row fail if x does, even if the array has no elements.
 	fails := False()
 	if CanFail(x.X) {

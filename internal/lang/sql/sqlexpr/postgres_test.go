@@ -341,6 +341,7 @@ const examples = `1 ; 2147483648 ; -2147483648 ; 9223372036854775808 ; 1.50 ; 1e
 CASE WHEN false THEN 1/0 ELSE 2 END ; CASE WHEN b THEN 1/0 END ; coalesce(1, 1/0) ; CASE WHEN j <> 0 THEN 10/j END ; CASE WHEN false THEN 'x' ELSE 1 END
 i + '1' ; i = '1.5' ; '1' + '2' ; 'a' || 'b' ; 'a' || 1 ; 1 || 2 ; i = t ; d + '1' ; ts - '1 day' ; ts + '1 day' ; d < '2024-01-01 10:00' ; r = '0.1' ; r = 0.1
 NULL = NULL ; NULL IS NULL ; NULL || t ; coalesce(NULL, NULL) ; nullif(1, 2.20) ; nullif(i, r) ; nullif(d, ts) ; b AND 't' ; b AND i ; length(i) ; round(f, 2)
+(3, 3 = ANY ('{1,2}')) IS DISTINCT FROM (abs(s), true) ; abs(s) > 1 AND 3 < ALL ('{4,2}') ; 3 = ANY (NULL::int[]) ; 3 = ANY ('{1,NULL}')
 round('1.5') ; abs('1') ; abs(s) ; s + s ; s * 2 ; m * 1.5 / 3 / 7 ; (m / 3) * 1000000 / 7 ; 100.00 * m / m2 ; ai = '{1}' ; ai || NULL ; js = '1' ; js || '[1]' ; y || 'a'
 ' 12 '::int ; '+1'::int ; '1 2'::int ; ''::int ; '32768'::smallint ; '1e400'::float8 ; '1e-400'::float8 ; '1e-45'::real ; 'inf'::real ; ' 1.5e+2 '::numeric ; '0.00'::numeric
 'ye'::bool ; 'o'::bool ; 'OFF'::bool ; 1e15::float8 ; 1e14::float8 ; 1e6::real ; 0.0001::float8 ; 0.00001::float8 ; 5e22::float8 ; 33554448::real ; 2.5::float8::int ; 2.5::int
