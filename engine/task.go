@@ -61,8 +61,7 @@ func (rc *rec) bad(step string, cause error) {
 		if rc.from != nil && !rc.from.record {
 			cause = fmt.Errorf("row of %s at offset %d: %w", part, offset, cause)
 		}
-		rc.reject(plan.RejectBad, step, cause.Error())
-		rc.tc.Rejected[len(rc.tc.Rejected)-1].Remedy = batch.RemedyOf(cause)
+		rc.rejectWith(plan.Rejected{Kind: plan.RejectBad, Step: step, Cause: cause.Error(), Remedy: batch.RemedyOf(cause)})
 		return
 	}
 	if rc.key != nil {
@@ -74,11 +73,18 @@ func (rc *rec) bad(step string, cause error) {
 }
 
 func (rc *rec) reject(kind plan.RejectKind, step, cause string) {
-	rej := plan.Rejected{Kind: kind, Offset: rc.offset, Step: step, Cause: cause}
-	if rc.r != nil {
+	rc.rejectWith(plan.Rejected{Kind: kind, Step: step, Cause: cause})
+}
+
+// rejectWith completes a rejection with the current value and its origin, and records it.
+func (rc *rec) rejectWith(rej plan.Rejected) {
+	if rc.tc.Silent {
+		return
+	}
+	if rej.Offset = rc.offset; rc.r != nil {
 		rej.Timestamp = rc.r.Timestamp
 		rej.Key, rej.Value = bytes.Clone(rc.r.Key), bytes.Clone(rc.r.Value)
-		if rc.tc.Policy(kind, step) == plan.DeadLetter {
+		if rc.tc.Policy(rej.Kind, rej.Step) == plan.DeadLetter {
 			rej.Headers = batch.CloneHeaders(rc.r.Headers)
 		}
 	}

@@ -83,6 +83,8 @@ type TaskContext struct {
 	// Rejected holds the rejected rows, in offset order.
 	Rejected []Rejected
 	rejected rejectedSize
+	// Silent makes the task drop the rows that it rejects, instead of adding them to Rejected.
+	Silent bool
 	// Filtered counts the rows that filters dropped. The task adds to it.
 	Filtered int64
 	// Rows counts the rows that the task takes and sends. The task adds to it.

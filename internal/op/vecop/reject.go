@@ -123,6 +123,8 @@ func (t *task) flushRejected() error {
 			return batch.NewError(batch.Permanent, batch.CodeBadRecord, r.step, errors.New(r.cause),
 				cmp.Or(remedy, "fix the record or the step, or set on_bad_record: skip or dead_letter")).
 				At(at.Partition, at.Offset)
+		case t.tc.Silent:
+			continue
 		}
 		if r.record != record {
 			record, copied = r.record, 0

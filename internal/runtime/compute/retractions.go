@@ -17,7 +17,7 @@ func (r *retractions) begin(own *plan.TaskContext) error {
 	}
 	r.context = plan.TaskContext{
 		Batch: own.Batch, Semantics: own.Semantics, Shard: own.Shard, OnBad: plan.Skip, Watermarks: own.Watermarks,
-		Statics: own.Statics, EventTime: own.EventTime, Out: own.Out, Space: own.Space,
+		Statics: own.Statics, EventTime: own.EventTime, Out: own.Out, Space: own.Space, Silent: true,
 	}
 	r.own = own
 	return r.stage.Begin(&r.context)

@@ -182,6 +182,29 @@ sinks:
 	p.replays()
 }
 
+// A retraction rejects each row again. Nothing reports that, so it must not count towards the rejected rows of the batch.
+func TestTruncateOfRowsThatAStepHasRejected(t *testing.T) {
+	p := newPipeline(t, `
+sources:
+  events: {file: {paths: [a.jsonl]}, decode: debezium, types: {x: int, zero: int}, on_bad_record: skip}
+states:
+  rows: {latest: {from: events, key: x}}
+streams:
+  total: {from: rows, steps: [{set: {y: x % zero}}, {aggregate: {n: count(), y: sum(y)}}]}
+`)
+	n := p.limit / 1000
+	p.add("a.jsonl", n, func(i int) string {
+		return fmt.Sprintf(`{"op":"c","before":null,"after":{"x":%d,"zero":0},"source":{"lsn":%d}}`, i, i+1)
+	})
+	p.run()
+	p.add("a.jsonl", 2, func(i int) string {
+		return fmt.Sprintf(`{"op":%q,"before":null,"after":%s,"source":{"lsn":%d}}`,
+			[]string{"t", "c"}[i], []string{"null", `{"x":7,"zero":4}`}[i], n+1+i)
+	})
+	p.run()
+	p.has("total", "1,3")
+}
+
 // The rows that are looked up, and the state that they are looked up in, both come from the same batch.
 func TestLookups(t *testing.T) {
 	p := newPipeline(t, pairSources+`
