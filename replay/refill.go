@@ -14,7 +14,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
-	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -218,7 +218,7 @@ func (r *run) newTables(ctx context.Context, first batch.Txid, used map[string]b
 	if first == 0 {
 		return nil, nil
 	}
-	reader := compute.StaticReader{Logger: r.o.Logger, Ceiling: r.memory.Spill.Ceiling}
+	reader := exec.StaticReader{Logger: r.o.Logger, Ceiling: r.memory.Spill.Ceiling}
 	for _, s := range r.plan.Statics {
 		if at := used[s.Name]; at > 0 && at <= first {
 			continue

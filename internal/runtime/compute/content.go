@@ -5,10 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/hashicorp/go-hclog"
-
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/pebblestate"
 )
@@ -45,36 +42,9 @@ func PartsOf(t *pebblestate.StaticTable) []plan.StaticPart {
 	return parts
 }
 
-// StaticReader reads the static tables of a pipeline. They stay in memory, as records and in the form that lookups use.
-type StaticReader struct {
-	Logger hclog.Logger
-	// Ceiling is how much memory all tables may take; 0: any.
-	Ceiling int64
-
-	used int64
-}
-
-// recordBytes is what a record takes besides its key and its value.
-const recordBytes = 96
-
-var staticContent = spill.Content{
-	Op: "read", What: "the static tables", Remedy: "read the largest one as a source, and keep its rows in a latest table",
-}
-
-// count adds records to the memory in use, and refuses too many.
-func (sr *StaticReader) count(records []batch.Record) error {
-	for i := range records {
-		sr.used += 2 * int64(len(records[i].Key)+len(records[i].Value)+recordBytes)
-	}
-	if sr.Ceiling > 0 && sr.used > sr.Ceiling {
-		return staticContent.Refusal(sr.Ceiling)
-	}
-	return nil
-}
-
-// Read reads what a static table holds now.
-func (sr *StaticReader) Read(ctx context.Context, s *plan.Static) (t pebblestate.StaticTable, err error) {
-	em, err := s.Open(plan.Env{Logger: sr.Logger.With("table", s.Name), Buffer: sr.Ceiling / 16})
+// ReadStatic reads what a static table holds now. admit sees all records before they are kept, and may refuse them.
+func ReadStatic(ctx context.Context, s *plan.Static, env plan.Env, admit func([]batch.Record) error) (t pebblestate.StaticTable, err error) {
+	em, err := s.Open(env)
 	if err != nil {
 		return t, err
 	}
@@ -97,7 +67,7 @@ func (sr *StaticReader) Read(ctx context.Context, s *plan.Static) (t pebblestate
 		if end := ends[p.Partition]; end > p.Next {
 			r := batch.Range{Partition: p.Partition, Start: p.Next, End: end, Identity: p.Identity, LeaderEpoch: p.LeaderEpoch}
 			err := em.Read(ctx, r, func(c *batch.Chunk) error {
-				if err := sr.count(c.Records); err != nil {
+				if err := admit(c.Records); err != nil {
 					return err
 				}
 				in.add(c.Records)
