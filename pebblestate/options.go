@@ -218,10 +218,10 @@ func (o *Options) pebbleOptions(fs vfs.FS, logger pebble.Logger, listener *pebbl
 	return p
 }
 
-// blockCacheBytes is the size of Pebble's cache, which also pays for the memtables. A small one therefore gets more than
-// CacheBytes, but the many stores of a cluster's worker must not each get much more.
+// blockCacheBytes is the size of Pebble's cache. Pebble subtracts its memtables from it, usually two: the current one and
+// one that it keeps for reuse. A small cache gets a little more, for the Bloom filters of large tables.
 func (o *Options) blockCacheBytes() int64 {
-	return max(o.CacheBytes, min(max(2*o.CacheBytes, 2<<20), 8<<20))
+	return max(o.CacheBytes+2*o.MemTableBytes, min(max(2*o.CacheBytes, 2<<20), 8<<20))
 }
 
 // logger is Pebble's view of the Logger. Pebble reports failures of its own invariants, of the MANIFEST and of
