@@ -119,9 +119,9 @@ func (e *Exchange) explain(shards int) string {
 	st := e.State
 	switch {
 	case e.Operator != nil && e.Output != nil:
-		parts = append(parts, "an operator with timers, which waits in state "+st.Schema.Name+" and writes to state "+e.Output.Schema.Name)
+		parts = append(parts, "a keyed operator stores its rows in state "+st.Schema.Name+" and its results in state "+e.Output.Schema.Name)
 	case e.Operator != nil:
-		parts = append(parts, "an operator with timers, which waits in state "+st.Schema.Name)
+		parts = append(parts, "a keyed operator stores its rows in state "+st.Schema.Name)
 	case st != nil && st.Mergeable:
 		parts = append(parts, "state "+st.Schema.Name+" is written without being read")
 	case st != nil:

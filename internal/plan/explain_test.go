@@ -52,7 +52,7 @@ func TestExplain(t *testing.T) {
 		"source in":         "at most 2 at once",
 		"exchange counts":   "16 shards by key; state counts is written without being read",
 		"exchange hourly":   "16 shards by key; state hourly is read, changed and written; then a task for each shard takes the rows of windows that close on",
-		"exchange sessions": "an operator with timers, which waits in state sessions.open and writes to state sessions",
+		"exchange sessions": "a keyed operator stores its rows in state sessions.open and its results in state sessions",
 		"exchange totals":   "16 shards by key, at most 3 at once; totals of the batch; then a task for each shard takes its rows on",
 
 		"state counts":        "indefinitely",
