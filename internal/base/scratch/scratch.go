@@ -21,16 +21,18 @@ const LockSuffix = ".lock"
 // Make creates an empty directory in parent, or in the system's temporary directory, whose name begins with prefix. It
 // first calls Sweep. remove deletes the directory, and also succeeds if that has been renamed or removed meanwhile.
 func Make(parent, prefix string) (dir string, remove func() error, err error) {
+	remedy := ""
 	if parent == "" {
-		parent = os.TempDir()
+		parent, remedy = os.TempDir(), "; set TMPDIR to a directory that this user can write to"
 		// TMPDIR may name a directory on a new volume. If it cannot be created, CreateTemp reports the failure.
 		_ = os.Mkdir(parent, 0o700)
 	}
+	failed := func(err error) error { return fmt.Errorf("cannot create a temporary directory: %w%s", err, remedy) }
 	Sweep(parent, prefix)
 	for {
 		lock, err := os.CreateTemp(parent, prefix+"*"+LockSuffix)
 		if err != nil {
-			return "", nil, fmt.Errorf("a directory that is thrown away: %w", err)
+			return "", nil, failed(err)
 		}
 		ok, err := acquire(lock)
 		if err == nil && !ok { // another process is sweeping the new file
@@ -42,7 +44,7 @@ func Make(parent, prefix string) (dir string, remove func() error, err error) {
 			err = os.Mkdir(dir, 0o700)
 		}
 		if err != nil {
-			return "", nil, errors.Join(fmt.Errorf("a directory that is thrown away: %w", err), discard(lock))
+			return "", nil, errors.Join(failed(err), discard(lock))
 		}
 		return dir, func() error { return errors.Join(os.RemoveAll(dir), discard(lock)) }, nil
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/tridentd/tridentd/internal/base/scratch"
@@ -58,5 +59,18 @@ func TestMakeCreatesTheTemporaryDirectory(t *testing.T) {
 	}
 	if err := remove(); err != nil || filepath.Dir(dir) != tmp {
 		t.Errorf("%s: %v", dir, err)
+	}
+}
+
+func TestMakeSaysWhatToDoWithoutATemporaryDirectory(t *testing.T) {
+	tmp := filepath.Join(t.TempDir(), "missing", "too")
+	t.Setenv("TMPDIR", tmp)
+	t.Setenv("TMP", tmp) // for Windows
+	_, _, err := scratch.Make("", "x-")
+	if err == nil || !strings.Contains(err.Error(), tmp) || !strings.Contains(err.Error(), "set TMPDIR") {
+		t.Errorf("got %v, want the directory and a remedy", err)
+	}
+	if _, _, err := scratch.Make(tmp, "x-"); err == nil || strings.Contains(err.Error(), "TMPDIR") {
+		t.Errorf("with a parent: got %v, want an error without TMPDIR", err)
 	}
 }
