@@ -42,7 +42,7 @@ check_deb() {
   as_root dpkg --install "$DIST"/*.deb
   as_root dpkg --install "$DIST"/*.deb # an upgrade
   flights /usr/share/tridentd/examples/flights/flights.yaml \
-    as_root runuser -u tridentd -- env -C / TRIDENTD_DATA_DIR=/var/lib/tridentd /usr/bin/tridentd
+    as_root runuser -u tridentd -- env -C / -u TMPDIR TRIDENTD_DATA_DIR=/var/lib/tridentd /usr/bin/tridentd
   # A wrong setting is only a warning.
   diff /dev/null <(systemd-analyze verify --man=no tridentd@flights.service 2>&1 || echo failed)
   as_root dpkg --remove tridentd
