@@ -206,17 +206,24 @@ func drainSlowly(t *testing.T, limit int64, slow string) {
 	if all["all"] != count || slow == "sink" && out.records != count {
 		t.Errorf("%d records are counted and %d sent, want %d", all["all"], out.records, count)
 	}
+	fmt.Printf("peak %d\n", peakMemory(t))
+}
+
+// peakMemory returns the peak resident bytes of this process, with a fixed size for its executable. How much of that the
+// kernel maps depends on the file system: 43 MiB on tmpfs, but 77 MiB on ext4 with large folios.
+func peakMemory(t *testing.T) int64 {
+	const executable = 44 << 20 // as in the budget
 	status, err := os.ReadFile("/proc/self/status")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for line := range strings.Lines(string(status)) {
-		if f := strings.Fields(line); len(f) == 3 && f[0] == "VmHWM:" {
-			kib, err := strconv.ParseInt(f[1], 10, 64)
-			if err != nil {
-				t.Fatal(err)
-			}
-			fmt.Printf("peak %d\n", kib<<10)
+	field := func(name string) int64 {
+		_, rest, _ := strings.Cut(string(status), name+":")
+		var kib int64
+		if _, err := fmt.Sscan(rest, &kib); err != nil {
+			t.Fatalf("%s in /proc/self/status: %v", name, err)
 		}
+		return kib << 10
 	}
+	return field("VmHWM") - field("RssFile") - field("RssShmem") + executable
 }
