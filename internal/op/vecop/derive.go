@@ -38,6 +38,13 @@ func DeriveCopies(logical *rel.Plan, names *catalog.Catalog, copies []string) (*
 	if len(d.Computed) != len(copies) {
 		return nil, fmt.Errorf("it has %d of the operators of %s", len(d.Computed), strings.Join(copies, ", "))
 	}
+	// The plan's sources are the stored operators, not those that TimeSources refer to. None of them has a watermark, and
+	// what a copy holds does not depend on one.
+	for _, x := range g.Operators {
+		if len(x.TimeSources) > 0 {
+			x.TimeSources = []int{0}
+		}
+	}
 	p, _ := compiler{catalog: names, tables: logical.Tables}.derivation(g, &d)
 	for _, x := range d.Computed { // the operator's own exchange may be busy with its stored results
 		p.Exchanges[x.Retractor.Slot].Next = func() plan.StageTask { return discard{} }
