@@ -43,7 +43,13 @@ func TestMigrationsKeepTheResultsOfSQL(t *testing.T) {
 	if n >= 30 && !t.Failed() && (done[plandiff.ActionCopy] == 0 || done[plandiff.ActionRebuild] == 0 || done[plandiff.ActionBackfill] == 0) {
 		t.Error("the migrations must write copies, rebuild and backfill")
 	}
+	if n >= 30 && uint64(done[refused]) > n/10 {
+		t.Errorf("%d of %d migrations were refused, so too few results were compared", done[refused], n)
+	}
 }
+
+// refused counts the migrations that were rightly refused.
+const refused = "refused"
 
 func migrateCase(t *testing.T, seed uint64, done map[string]int) {
 	p := generate(rand.New(rand.NewPCG(seed, 1)))
@@ -79,6 +85,10 @@ func migrateCase(t *testing.T, seed uint64, done map[string]int) {
 			return
 		}
 		target = must(datadir.NewTarget(engine.Wrap(released.Of(pl)), m.root))
+		if m.needsPrunedFields(target, o) {
+			done[refused]++
+			return
+		}
 	}
 	result, err := datadir.Migrate(t.Context(), target, o)
 	if err != nil {
@@ -115,6 +125,19 @@ func (m *migrated) withoutAbsent(text string) string {
 		return false
 	})
 	return text
+}
+
+// needsPrunedFields reports whether the added checks read a field that an operator did not store. The migration must
+// then be refused, because that operator needs a rebuild.
+func (m *migrated) needsPrunedFields(target *datadir.Target, o datadir.MigrateOptions) bool {
+	open := must(datadir.PlanMigration(m.t.Context(), target, o)).Open
+	if !slices.ContainsFunc(open, func(d plandiff.Difference) bool { return d.Aspect == "what it keeps" }) {
+		return false
+	}
+	if _, err := datadir.Migrate(m.t.Context(), target, o); err == nil || !strings.Contains(err.Error(), "--rebuild") {
+		m.t.Errorf("the migration returned %v, want a refusal that names --rebuild", err)
+	}
+	return true
 }
 
 func (m *migrated) compile(text string) *plan.Plan {
