@@ -59,6 +59,7 @@ func build(t *testing.T, kill bool) Options {
 		}
 	}
 	if kill {
+		db.pebble.TestOnlyWaitForCleaning() // files must not vanish while they are copied
 		if err := os.CopyFS(o.Dir, os.DirFS(work.Dir)); err != nil {
 			t.Fatal(err)
 		}
