@@ -28,6 +28,7 @@ import (
 	"github.com/tridentd/tridentd/emitter/gen"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/test/testenv"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/sink/sinktest"
@@ -206,24 +207,9 @@ func drainSlowly(t *testing.T, limit int64, slow string) {
 	if all["all"] != count || slow == "sink" && out.records != count {
 		t.Errorf("%d records are counted and %d sent, want %d", all["all"], out.records, count)
 	}
-	fmt.Printf("peak %d\n", peakMemory(t))
-}
-
-// peakMemory returns the peak resident bytes of this process, with a fixed size for its executable. How much of that the
-// kernel maps depends on the file system: 43 MiB on tmpfs, but 77 MiB on ext4 with large folios.
-func peakMemory(t *testing.T) int64 {
-	const executable = 44 << 20 // as in the budget
-	status, err := os.ReadFile("/proc/self/status")
+	peak, err := testenv.PeakMemory()
 	if err != nil {
 		t.Fatal(err)
 	}
-	field := func(name string) int64 {
-		_, rest, _ := strings.Cut(string(status), name+":")
-		var kib int64
-		if _, err := fmt.Sscan(rest, &kib); err != nil {
-			t.Fatalf("%s in /proc/self/status: %v", name, err)
-		}
-		return kib << 10
-	}
-	return field("VmHWM") - field("RssFile") - field("RssShmem") + executable
+	fmt.Printf("peak %d\n", peak)
 }

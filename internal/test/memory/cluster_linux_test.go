@@ -23,8 +23,7 @@ func TestClusterReadsLargeRecordsAfterSmallOnes(t *testing.T) {
 	const partitions, small, large = 12, 60_000, 15_000
 	broker := must(kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(partitions, "t")))
 	defer broker.Close()
-	producer := must(kgo.NewClient(kgo.SeedBrokers(broker.ListenAddrs()...), kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.MaxBufferedBytes(4<<20))) // a child's peak begins at that of this process
+	producer := must(kgo.NewClient(kgo.SeedBrokers(broker.ListenAddrs()...), kgo.RecordPartitioner(kgo.ManualPartitioner())))
 	defer producer.Close()
 	text := fmt.Sprintf(`
 connections: {kafka: {brokers: [%q]}}

@@ -7,6 +7,7 @@ package memory
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
@@ -18,11 +19,15 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/daemon"
+	"github.com/tridentd/tridentd/internal/base/quiet"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
 // limitVar makes the test binary act as tridentd, under the cap for a memory limit of that many bytes.
 const limitVar = "TRIDENTD_TEST_MEMORY_LIMIT"
+
+// peakFile is where a process that has acted as tridentd writes its peak memory, in bytes.
+func peakFile(pid int) string { return fmt.Sprint("peak-", pid) }
 
 // margin is how far a process may exceed its memory limit.
 const margin = 1.5
@@ -40,7 +45,10 @@ func TestMain(m *testing.M) {
 	_, err = fmt.Sscan(string(must(os.ReadFile("/proc/self/statm"))), &pages)
 	size := must(pages, err)*uint64(os.Getpagesize()) + uint64(margin*limit) + reserved
 	must(0, syscall.Setrlimit(syscall.RLIMIT_AS, &syscall.Rlimit{Cur: size, Max: size}))
-	daemon.Main()
+	quiet.Libraries()
+	code := daemon.Execute(context.Background(), os.Args[1:], os.Stdout, os.Stderr)
+	must(0, os.WriteFile(peakFile(os.Getpid()), fmt.Append(nil, must(testenv.PeakMemory())), 0o600))
+	os.Exit(code)
 }
 
 func must[T any](v T, err error) T {
@@ -108,7 +116,12 @@ func (p *pipeline) command(name string, args ...string) (output string, _ error)
 	if cmd.ProcessState == nil {
 		p.t.Fatal(err)
 	}
-	peak := cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss << 10
+	written, missing := os.ReadFile(filepath.Join(p.dir, peakFile(cmd.Process.Pid)))
+	if missing != nil {
+		p.t.Errorf("%s has died: %v", name, err)
+		return string(out), err
+	}
+	peak := must(strconv.ParseInt(string(written), 10, 64))
 	report := p.t.Logf
 	if testenv.Full() && float64(peak) > margin*float64(p.limit) { // under the lowest limit, the code alone takes most of it
 		report = p.t.Errorf
