@@ -1,6 +1,7 @@
 package differential
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"regexp"
 	"slices"
@@ -37,7 +38,7 @@ func TestMigrationsKeepTheResultsOfSQL(t *testing.T) {
 	}
 	done := map[string]int{}
 	for seed := *first; seed < *first+n && !t.Failed(); seed++ {
-		migrateCase(t, seed, done)
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { migrateCase(t, seed, done) }) // which removes its stores
 	}
 	t.Log("steps of the migrations:", done)
 	if n >= 30 && !t.Failed() && (done[plandiff.ActionCopy] == 0 || done[plandiff.ActionRebuild] == 0 || done[plandiff.ActionBackfill] == 0) {
