@@ -219,9 +219,13 @@ func (o *Options) pebbleOptions(fs vfs.FS, logger pebble.Logger, listener *pebbl
 }
 
 // blockCacheBytes is the size of Pebble's cache. Pebble subtracts its memtables from it, usually two: the current one and
-// one that it keeps for reuse. A small cache gets a little more, for the Bloom filters of large tables.
+// one that it keeps for reuse, unless it only reads. A small cache gets a little more, for the Bloom filters of large tables.
 func (o *Options) blockCacheBytes() int64 {
-	return max(o.CacheBytes+2*o.MemTableBytes, min(max(2*o.CacheBytes, 2<<20), 8<<20))
+	size := o.CacheBytes
+	if !o.ReadOnly {
+		size += 2 * o.MemTableBytes
+	}
+	return max(size, min(max(2*o.CacheBytes, 2<<20), 8<<20))
 }
 
 // logger is Pebble's view of the Logger. Pebble reports failures of its own invariants, of the MANIFEST and of
