@@ -22,7 +22,10 @@ func TestCredentialsOnEachConnection(t *testing.T) {
 	root := z.Chroot(t, "again")
 	p := testenv.NewProxy(t, z.Servers()[0])
 	const session = 6 * time.Second
-	c := open(t, Config{User: "app", Password: "secret", SessionTimeout: session, ConnectTimeout: 2 * time.Second}, p.Addr)
+	c := open(t, Config{
+		User: "app", Password: "secret", SessionTimeout: session, ConnectTimeout: 2 * time.Second,
+		CallTimeout: session, // a write that waits longer than this fails
+	}, p.Addr)
 	ctx := t.Context()
 	if _, err := c.Create(ctx, root+"/a", nil, 0, zk.AuthACL(zk.PermAll)); err != nil {
 		t.Fatal(err)
@@ -43,15 +46,11 @@ func TestCredentialsOnEachConnection(t *testing.T) {
 		p.Cut()
 		until(t, "another connection", func() bool { return c.Session().Lines > lines })
 		for range 5 {
-			begun := time.Now()
 			stat, err := c.Set(ctx, root+"/a", fmt.Appendf(nil, "%d", version), version)
 			if err != nil {
 				t.Fatalf("cut %d: %v", cut, err)
 			}
 			version = stat.Version
-			if took := time.Since(begun); took > session {
-				t.Errorf("cut %d: a write took %v", cut, took)
-			}
 		}
 		if cut == 2 && during.Load() >= 0 {
 			t.Error("no authentication has been cut")
