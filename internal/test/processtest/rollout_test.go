@@ -99,6 +99,7 @@ func TestRollout(t *testing.T) {
 	d.rollOut()
 
 	t.Log("a failover, which must not repeat the migration")
+	d.awaitStandbys() // they reload the store after a migration, and cannot answer meanwhile
 	d.terminate(d.leader())
 	d.awaitCommit()
 
@@ -221,6 +222,22 @@ func (d *deployment) awaitCommit() {
 		}
 		return err
 	})
+}
+
+// awaitStandbys waits until all serving pods are ready and have what the leader has committed so far.
+func (d *deployment) awaitStandbys() {
+	d.t.Helper()
+	led, err := d.leader().api.Status(d.t.Context())
+	d.must(err)
+	for _, p := range d.serving {
+		d.await(p.name+" to catch up", func() error {
+			st, err := p.api.Status(d.t.Context())
+			if err == nil && st.Committed < led.Committed {
+				err = fmt.Errorf("it is at txid %d of %d", st.Committed, led.Committed)
+			}
+			return cmp.Or(err, p.ready())
+		})
+	}
 }
 
 // startClient queries the totals until stop is called, which returns the first time that no pod answered.
