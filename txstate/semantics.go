@@ -20,9 +20,11 @@ const (
 	SemanticsStableDigests Semantics = 2
 	// Semantics3 includes the corrections that docs/internals/format.md lists for version 3.
 	Semantics3 Semantics = 3
+	// Semantics4 includes the corrections that docs/internals/format.md lists for version 4.
+	Semantics4 Semantics = 4
 
 	// CurrentSemantics is the version of new batches. Its value grows from release to release.
-	CurrentSemantics = Semantics3
+	CurrentSemantics = Semantics4
 )
 
 // SemanticsOf returns the version of a committed entry, or CurrentSemantics if the store does not hold that entry.
