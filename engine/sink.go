@@ -60,7 +60,8 @@ func sendTo[T, R any](s Stream[T], name string, target Target[R], encodeValue fu
 		var buf *sink.Buffer
 		var encodeBatch func(T, *sink.Record) error
 		b.begin = append(b.begin, func(rc *rec) {
-			if encodeBatch = encodeValue; rc.tc.Semantics == txstate.SemanticsInitial {
+			encodeBatch = encodeValue
+			if rc.tc.Legacy.EncodesHiddenFields {
 				encodeBatch = encodeInitial
 			}
 			buf = &sink.Buffer{} // that of the batch before is still to be delivered

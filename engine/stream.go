@@ -175,7 +175,7 @@ func (s Stream[T]) EventTime(f func(T) time.Time, lateness time.Duration, opts .
 				return
 			}
 			var op codec.ChangeOp
-			if opOf != nil && rc.tc.Semantics >= cdc.Correction.Since {
+			if opOf != nil && !rc.tc.Legacy.BasicChangeEvents {
 				op = opOf(v)
 			}
 			ns := t.UnixNano()

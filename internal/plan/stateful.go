@@ -157,10 +157,10 @@ type Enumerating interface {
 
 // KeyContext is an operator's view of its batch.
 type KeyContext struct {
-	Batch     *batch.Batch
-	Semantics txstate.Semantics // of the batch
-	Shard     int
-	OnBad     OnBad
+	Batch  *batch.Batch
+	Legacy Legacy // the old behaviours that the batch reproduces
+	Shard  int
+	OnBad  OnBad
 	// Now is the operator's clock: timers up to it are due. It is txstate.NoTime where there is no watermark yet.
 	Now int64
 	// Changes are the key's deltas if Exchange.Changes is set.

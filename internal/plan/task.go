@@ -9,7 +9,6 @@ import (
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/sink/deadletter"
 	"github.com/tridentd/tridentd/state"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 // Task runs the chain of one source partition (or, in a later stage, of one shard), for one batch at a time. A
@@ -43,10 +42,10 @@ type RowTask interface {
 // TaskContext is a task's view of its batch.
 type TaskContext struct {
 	Batch     *batch.Batch
-	Semantics txstate.Semantics // of the batch; zero in a query, which stands for the current version
-	Partition batch.Partition   // zero in later stages
-	Shard     int               // in later stages
-	Stage     int               // 0 in the source stage; it rises with the order of the later stages
+	Legacy    Legacy          // the old behaviours that the batch reproduces
+	Partition batch.Partition // zero in later stages
+	Shard     int             // in later stages
+	Stage     int             // 0 in the source stage; it rises with the order of the later stages
 	// Final says, in later stages, that the next rows are those of windows that have just closed (EmitCloses).
 	Final bool
 	// State returns a state as the exchanges, and the persists placed between them, that stand before have left it in this

@@ -15,7 +15,6 @@ import (
 	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 // Retracting describes an aggregate that takes inserts and retractions.
@@ -166,7 +165,7 @@ func (o *aggregate) restart(c *plan.KeyContext) {
 
 // finish publishes the results of the group, and returns its new value.
 func (o *aggregate) finish(c *plan.KeyContext, key []byte, hadRows bool) (_ []byte, keep bool, err error) {
-	hasRows, total := o.group.rows > 0, o.Total && c.Semantics >= txstate.Semantics3
+	hasRows, total := o.group.rows > 0, o.Total && !c.Legacy.OmitsEmptyTotal
 	if o.group.rows < 0 {
 		return nil, false, index.ErrNotInserted
 	}

@@ -65,7 +65,7 @@ func (x *store) apply(detailed bool, events ...Event) {
 	x.t.Helper()
 	tc := &plan.TaskContext{Batch: &batch.Batch{Time: time.Unix(0, x.now)}, Stage: 1, State: func(name string) state.Reader { return x.states[name] }}
 	if x.task, x.writes = tc, nil; !detailed {
-		tc.Semantics = txstate.SemanticsStableDigests
+		tc.Legacy = plan.LegacyOf(txstate.SemanticsStableDigests)
 	}
 	for range x.exchanges {
 		d := new(plan.Deltas)

@@ -66,7 +66,8 @@ type Sender struct {
 
 // Send sends an event, which it may modify. It fails if the batch is too large.
 func (s *Sender) Send(tc *plan.TaskContext, e *Event) error {
-	if e.detailed = tc.Semantics == 0 || tc.Semantics >= Correction.Since; !e.detailed {
+	e.detailed = !tc.Legacy.BasicChangeEvents
+	if !e.detailed {
 		e.Position, e.Before, e.Unlogged, e.Unverified, e.Flattened = e.Position.Basic(), nil, false, false, false
 	}
 	table, log := tc.Out[s.Slot], tc.Out[s.Slot-beforeLog]

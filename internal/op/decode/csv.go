@@ -13,7 +13,6 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/format/csvscan"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 // csvDecoder decodes the needed columns of CSV records.
@@ -105,7 +104,7 @@ func (d *csvDecoder) droppedBySink(columns []string) error {
 
 // initial reports whether the batch has the initial semantics, which read cells only as they are written.
 func (d *csvDecoder) initial() bool {
-	return d.task != nil && d.task.Context.Semantics == txstate.SemanticsInitial
+	return d.task != nil && d.task.Context.Legacy.LiteralCSV
 }
 
 func (d *csvDecoder) Decode(r *batch.Record, i int) error {

@@ -41,7 +41,7 @@ func (o innerJoin) BeginShard(c *plan.KeyContext, load plan.ShardLoad) (timer []
 func (o innerJoin) limit(c *plan.KeyContext, load plan.ShardLoad) (segments int, extends bool) {
 	many := load.Deltas >= minSegmentRows
 	switch {
-	case c.Semantics == txstate.SemanticsInitial:
+	case c.Legacy.OneRowPerKey:
 		return 0, false
 	case !many && (c.Now == txstate.NoTime || len(o.segments.stored) == 0): // a slow stream keeps a row for each key
 		return 0, false

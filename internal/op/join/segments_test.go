@@ -53,7 +53,7 @@ func (s *joinShard) run(now, horizon int64, deltas map[string][][]byte) (out []s
 		return nil, nil
 	}
 	c := &plan.KeyContext{
-		Semantics: s.semantics, Shard: 3, Now: now, Index: s.indexed.Index(),
+		Legacy: plan.LegacyOf(s.semantics), Shard: 3, Now: now, Index: s.indexed.Index(),
 		Emit:    func(row []byte) error { out = append(out, string(row)); return nil },
 		Node:    func(key []byte) ([]byte, bool, error) { b, ok := s.nodes[string(key)]; return b, ok, nil },
 		PutNode: func(key, b []byte) { written[string(key)] = bytes.Clone(b) },

@@ -11,7 +11,6 @@ import (
 	"github.com/tridentd/tridentd/internal/op/updating"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 // Unbounded matches the rows of two sides by key, without a time bound.
@@ -226,7 +225,7 @@ func (o *Unbounded) insertAll(s int) error {
 // keepsOrder reports whether the appended rows of a side are stored in their order of arrival. Before semantics version 3
 // that order was kept only by an AppendOnly join, and a replay must leave the same order as the conversion of the store.
 func (o *Unbounded) keepsOrder(s int) bool {
-	return !o.stamped() && !o.countsPairs(s) && (o.AppendOnly || o.c.Semantics == 0 || o.c.Semantics >= txstate.Semantics3)
+	return !o.stamped() && !o.countsPairs(s) && (o.AppendOnly || !o.c.Legacy.SortsJoinRows)
 }
 
 // emitResults emits or retracts the results that a changed row is part of, given the other side as it is now.

@@ -19,7 +19,6 @@ import (
 	"github.com/tridentd/tridentd/internal/op/longlist"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 // Corrupt returns the error for a stored value that does not decode.
@@ -44,4 +43,4 @@ func Install(e *plan.Exchange, own state.Schema, order plan.ChangeOrder, operato
 func IsNode(val []byte) bool { return bytes.HasPrefix(val, []byte(longlist.NodeMark)) }
 
 // MayUseNodes reports whether the batch may move parts of a key's value into an index or into chunks.
-func MayUseNodes(c *plan.KeyContext) bool { return c.Semantics != txstate.SemanticsInitial }
+func MayUseNodes(c *plan.KeyContext) bool { return !c.Legacy.OneRowPerKey }

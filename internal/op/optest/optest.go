@@ -38,7 +38,7 @@ func (k *Key) Run(now int64, deltas [][]byte) (out []string) {
 	}
 	var written [][2][]byte
 	c := &plan.KeyContext{
-		Batch: &batch.Batch{}, Semantics: k.semantics, Now: now, Index: k.Indexed.Index(),
+		Batch: &batch.Batch{}, Legacy: plan.LegacyOf(k.semantics), Now: now, Index: k.Indexed.Index(),
 		Emit:   func(row []byte) error { out = append(out, "emit "+string(row)); return nil },
 		Row:    func([]byte) ([]byte, bool, error) { return nil, false, nil },
 		Put:    func(key, row []byte) { out = append(out, "put "+string(key)+string(row)) },

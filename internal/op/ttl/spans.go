@@ -55,7 +55,8 @@ const RunSize = 4
 
 // Reset starts the task's part of a batch.
 func (r *Runs) Reset(tc *plan.TaskContext, ttl int64) {
-	if r.ttl, r.latest, r.account, r.bytes = ttl, r.latest[:0], tc.Space.Account(), 0; tc.Semantics < txstate.Semantics3 {
+	r.ttl, r.latest, r.account, r.bytes = ttl, r.latest[:0], tc.Space.Account(), 0
+	if tc.Legacy.ExpiresOnlyByWatermark {
 		r.ttl = 0
 	}
 	r.keys.Reset()

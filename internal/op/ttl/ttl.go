@@ -16,7 +16,6 @@ import (
 	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 // Operator makes the rows of a state expire some time after their last change, in batch time or in event
@@ -135,7 +134,7 @@ func (o *Operator) update(row, delta []byte) (_ []byte, keep bool, err error) {
 
 // extends reports whether deltas can be added to a row without reading it.
 func (o *Operator) extends(c *plan.KeyContext) bool {
-	return o.Lists && c.Semantics != txstate.SemanticsInitial
+	return o.Lists && !c.Legacy.OneRowPerKey
 }
 
 // split returns the time and the cells of a delta.

@@ -91,7 +91,7 @@ func (c *combiner) clear() {
 	}
 	if c.list != nil {
 		c.list.reset()
-		c.spans.Reset(stored.CombinedGap(c.to, c.t.tc.Semantics))
+		c.spans.Reset(stored.CombinedGap(c.to, c.t.tc.Legacy))
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/op/blocks"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 // appendKeyAs appends row i of a column for a key column of type as, so that equal numbers have equal keys.
@@ -25,4 +24,4 @@ func matchedKey(op rel.Operator) []types.Field {
 }
 
 // mergesNumbers reports whether 2 and 2.0 are one key in the task's batch.
-func (t *task) mergesNumbers() bool { return t.tc.Semantics != txstate.SemanticsInitial }
+func (t *task) mergesNumbers() bool { return !t.tc.Legacy.SplitsNumberKeys }

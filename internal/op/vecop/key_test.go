@@ -17,7 +17,7 @@ func TestOldBatchesKeepTwoKeysForEqualNumbers(t *testing.T) {
 	c.AppendAny(value.IntOf(2))
 	c.AppendAny(value.FloatOf(2))
 	for semantics, want := range map[txstate.Semantics]bool{txstate.SemanticsInitial: false, 0: true} {
-		task := &task{tc: &plan.TaskContext{Semantics: semantics}}
+		task := &task{tc: &plan.TaskContext{Legacy: plan.LegacyOf(semantics)}}
 		for _, as := range []types.Type{types.Any, types.Int, types.Float, types.Decimal} {
 			if got := bytes.Equal(task.appendKeyAs(nil, &c, 0, as.Type), task.appendKeyAs(nil, &c, 1, as.Type)); got != want {
 				t.Errorf("semantics %d, as %s: equal keys is %t", semantics, as, got)

@@ -145,7 +145,7 @@ func (p *Program) addLetters(res *Result, out *sink.Output) error {
 // lettersChain extends the chain of the dead-letter sink by the batch's letters. It covers their kind, location and
 // content, but not their step label and cause.
 func (p *Program) lettersChain(res *Result, before uint64, out *sink.Output) uint64 {
-	if res.Job.digestsText() {
+	if res.Job.Legacy().DigestsCauses {
 		return res.adoptLettersChain(plan.DeadLettersSink, OutputDigest(before, out))
 	}
 	d := digest(seedOutput).word(before).word(uint64(out.Txid)).word(uint64(out.Count))

@@ -8,7 +8,6 @@ import (
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 // A state that Appends is read and rewritten while a row is short. A long row gets merge operands that keep their
@@ -23,7 +22,7 @@ func (w *shardWorker) readUnlessLong(
 	ctx context.Context, st *plan.State, rows *view, shard int, key, delta []byte,
 ) (row []byte, long bool, _ error) {
 	var hash uint64
-	appends := w.job.Semantics != txstate.SemanticsInitial && !w.stages.wholeRows(st)
+	appends := !w.legacy.OneRowPerKey && !w.stages.wholeRows(st)
 	if appends {
 		hash = xxhash.Sum64String(st.Schema.Name) ^ xxhash.Sum64(key)
 		if w.stages.long.Has(hash) || rows.endsInOperand(shard, key) {

@@ -44,7 +44,7 @@ func (w *shardWorker) keyContext(ctx context.Context) *plan.KeyContext {
 		_ = w.relieve(w.out) // likewise
 	}
 	c := &plan.KeyContext{
-		Batch: w.job.Batch, Semantics: w.job.Semantics, OnBad: w.stages.OnBad, Now: w.Now,
+		Batch: w.job.Batch, Legacy: w.legacy, OnBad: w.stages.OnBad, Now: w.Now,
 		WholeRows: w.stages.wholeRows(w.exchange.Output),
 		Index:     w.indexOf(cmp.Or(w.exchange.Index, w.exchange.State).Schema.Name),
 		Emit: func(row []byte) error {

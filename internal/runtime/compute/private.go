@@ -39,7 +39,7 @@ func (j *Job) Adopts() bool { return j.Record != nil && j.Record.PredatesOperato
 // stateDigests returns the digests of a result for its ledger entry, sorted by state.
 func (p *Program) stateDigests(res *Result) (all []txstate.StateDigest) {
 	j := res.Job
-	computesPrivate := j.Semantics < txstate.Semantics3 && !j.Adopts()
+	computesPrivate := j.Legacy().DigestsPrivateStates && !j.Adopts()
 	for _, s := range res.Sets {
 		if computesPrivate || p.visible[s.State] {
 			all = append(all, txstate.StateDigest{State: s.State, Writes: s.Writes, Digest: s.Digest})

@@ -104,7 +104,7 @@ func (p *Program) assembleRejected(res *Result, expired [][]byte) {
 		}
 	}
 	digested := withoutText
-	if res.Job.digestsText() {
+	if res.Job.Legacy().DigestsCauses {
 		digested = nil
 	}
 	if set := w.writeSet(RejectedState, digested); set != nil {

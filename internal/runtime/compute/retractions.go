@@ -16,7 +16,7 @@ func (r *retractions) begin(own *plan.TaskContext) error {
 		return nil
 	}
 	r.context = plan.TaskContext{
-		Batch: own.Batch, Semantics: own.Semantics, Shard: own.Shard, OnBad: plan.Skip, Watermarks: own.Watermarks,
+		Batch: own.Batch, Legacy: own.Legacy, Shard: own.Shard, OnBad: plan.Skip, Watermarks: own.Watermarks,
 		Statics: own.Statics, EventTime: own.EventTime, Out: own.Out, Space: own.Space, Silent: true,
 	}
 	r.own = own

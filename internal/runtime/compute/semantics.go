@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -20,13 +21,8 @@ func (p *Program) Semantics() txstate.Semantics {
 	return txstate.CurrentSemantics
 }
 
-// closesByShard reports whether each shard emits its own rows of closing windows. The windows of one key then leave in
-// the order of their shards, not of time.
-func (j *Job) closesByShard() bool { return j.Semantics == txstate.SemanticsInitial }
-
-// sumsDigests reports whether the digests of keyed states and timers are sums over their shards or rows. Otherwise they
-// fold them in order.
-func (j *Job) sumsDigests() bool { return j.Semantics != txstate.SemanticsInitial }
+// Legacy returns the old behaviours that the job reproduces.
+func (j *Job) Legacy() plan.Legacy { return plan.LegacyOf(j.Semantics) }
 
 // nullLeadingEmpties reproduces a fault of the initial semantics in one task's output for a sink: empty keys, values and
 // header values are null until the first one that is not empty. It reports whether there is no such one.
@@ -64,15 +60,12 @@ func CheckSemantics(e *txstate.Entry) error {
 	return err
 }
 
-// digestsText reports whether the job's digests cover the step label and the cause of rejected rows and dead letters.
-func (j *Job) digestsText() bool { return j.Semantics < txstate.SemanticsStableDigests }
-
 // A digest that covers text cannot be recomputed once that text has been reworded. If the batch still rejects as many
 // rows of each kind as its record says, it takes the recorded digest instead. That keeps the ledger's chain, and the
 // progress that a dead-letter target may already hold, valid.
 
 func (r *Result) rejectsAsRecorded() bool {
-	if !r.Job.digestsText() || r.Job.Record == nil {
+	if !r.Job.Legacy().DigestsCauses || r.Job.Record == nil {
 		return false
 	}
 	was := r.Job.Record.Counts

@@ -91,7 +91,7 @@ func (in *shardInput) busyShards(n int) (shards []shardOutput) {
 func (in *shardInput) sends() bool {
 	e := in.exchange
 	return e.Next != nil && (e.State == nil || e.Operator != nil || e.State.Emit&plan.EmitUpdates != 0 ||
-		in.closed != nil || len(in.Closing) > 0 && in.job.closesByShard())
+		in.closed != nil || len(in.Closing) > 0 && in.job.Legacy().ClosesWindowsByShard)
 }
 
 // shardWorker runs shards of one exchange in one goroutine. It holds only buffers. Its writes refer to the tasks'
@@ -99,6 +99,7 @@ func (in *shardInput) sends() bool {
 type shardWorker struct {
 	*shardInput
 	stages *Stages
+	legacy plan.Legacy // of the job
 	mem    arena
 
 	sorted    gather.Shard
@@ -180,7 +181,7 @@ func (w *shardWorker) runShard(ctx context.Context, out *shardOutput) error {
 	if err == nil && len(w.Closing) > 0 && !idle {
 		err = w.closeWindows(ctx, out)
 	}
-	if err == nil && len(w.Closing) > 0 && w.job.closesByShard() {
+	if err == nil && len(w.Closing) > 0 && w.legacy.ClosesWindowsByShard {
 		err = w.sendClosed(tc, w.takeClosed(out))
 	}
 	if err != nil {

@@ -13,7 +13,6 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/state"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 // SinksState is the state that holds the progress of each sink, which its target must have once the batch has
@@ -144,9 +143,9 @@ func (p *Program) assembleSinks(res *Result, before []Given) error {
 		return nil
 	}
 	res.Outputs, res.Carry.Given = make([]*sink.Output, len(p.plan.Sinks)), slices.Clone(before)
-	w := NewRowWriter(p.Shards)
+	w, legacy := NewRowWriter(p.Shards), res.Job.Legacy()
 	for i, s := range p.plan.Sinks {
-		out, kept := res.outputFor(i, res.Job.Semantics == txstate.SemanticsInitial && !s.KeepsEmpty)
+		out, kept := res.outputFor(i, legacy.NullsEmptyOutput && !s.KeepsEmpty)
 		if s.Name == plan.DeadLettersSink {
 			if err := p.addLetters(res, out); err != nil {
 				return err
@@ -160,7 +159,7 @@ func (p *Program) assembleSinks(res *Result, before []Given) error {
 			continue
 		case s.Name == plan.DeadLettersSink:
 			out.Chain = p.lettersChain(res, before[i].Chain, out)
-		case res.Job.Semantics >= txstate.Semantics3:
+		case !legacy.FoldsSinkDigests:
 			out.Chain = summedOutputDigest(before[i].Chain, out, kept)
 		default:
 			out.Chain = OutputDigest(before[i].Chain, out)

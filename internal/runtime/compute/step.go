@@ -47,7 +47,7 @@ func (p *Program) StepAhead(current *Step, i int, tasks []Task) *Step {
 	}
 	if e.Operator != nil {
 		step.Now = j.clockOf(st, prior.Times)
-		step.Horizon = packing.Horizon(j.Semantics, step.Now, j.clockOf(st, out.times))
+		step.Horizon = packing.Horizon(j.Legacy(), step.Now, j.clockOf(st, out.times))
 		wake, known := prior.Wakes[st.Schema.Name]
 		out.wakes[st.Schema.Name], step.TimersDue = wake, !known || wake <= step.Now
 	}

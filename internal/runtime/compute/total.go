@@ -6,14 +6,13 @@ import (
 
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 // This file keeps the row of a plan.Total in existence.
 
 // visitsTotal reports whether the job visits the key of an exchange's total even without deltas.
 func (j *Job) visitsTotal(e *plan.Exchange) bool {
-	return e.Total != nil && j.Semantics >= txstate.Semantics3
+	return e.Total != nil && !j.Legacy().OmitsEmptyTotal
 }
 
 // visit makes the only key of an exchange due.

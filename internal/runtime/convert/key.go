@@ -67,7 +67,7 @@ func (k *keyWriter) open(w *worker, key, old []byte) {
 	k.index.Select(shard, key)
 	// No clock has started, so nothing expires, and the batches precede all real ones.
 	k.context = plan.KeyContext{
-		Batch: &batch.Batch{Time: time.Unix(0, math.MinInt64)}, Semantics: txstate.CurrentSemantics, Shard: shard,
+		Batch: &batch.Batch{Time: time.Unix(0, math.MinInt64)}, Shard: shard,
 		Now: txstate.NoTime, Index: &k.index, Emit: func([]byte) error { return nil },
 	}
 }

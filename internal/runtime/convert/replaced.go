@@ -19,7 +19,8 @@ func replaced(e *plan.Exchange) bool {
 
 // Predates reports whether a batch was recorded with an operator of the plan that has been replaced since.
 func Predates(e *txstate.Entry, p *plan.Plan) bool {
-	if e.Semantics == 0 || e.Semantics >= txstate.Semantics3 {
+	legacy := plan.LegacyOf(e.Semantics)
+	if !legacy.ReplacedOperators {
 		return false
 	}
 	return slices.ContainsFunc(p.Exchanges, func(x *plan.Exchange) bool {
@@ -27,7 +28,7 @@ func Predates(e *txstate.Entry, p *plan.Plan) bool {
 			return false
 		}
 		_, nests := x.Operator().(plan.Nesting) // the initial semantics never move such an operator's rows into trees
-		return !nests || e.Semantics != txstate.SemanticsInitial
+		return !nests || !legacy.OneRowPerKey
 	})
 }
 

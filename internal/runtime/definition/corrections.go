@@ -1,7 +1,6 @@
 package definition
 
 import (
-	"cmp"
 	"context"
 	"iter"
 	"slices"
@@ -188,14 +187,15 @@ func (s stored) Keys(name string) iter.Seq2[[]byte, error] {
 
 // CorrectionsFor names the corrections that can change the result of a recorded batch when this build computes it.
 func CorrectionsFor(p *plan.Plan, e *txstate.Entry) (names []string) {
-	if cmp.Or(e.Semantics, txstate.CurrentSemantics) >= txstate.CurrentSemantics {
+	if !plan.Predates(e.Semantics, txstate.CurrentSemantics) {
 		return nil
 	}
 	if e.Counts.Rejected > int64(len(e.Refusals)) {
 		names = append(names, plan.ReadableInput)
 	}
 	for _, c := range slices.Concat(p.Corrections, convert.Corrections(p)) {
-		if reproduced := p.KeepsInitial && c.Affects != nil || c.Outdated != nil; e.Semantics < c.Since && !reproduced {
+		reproduced := p.KeepsInitial && c.Affects != nil || c.Outdated != nil
+		if plan.Predates(e.Semantics, c.Since) && !reproduced {
 			names = append(names, c.Name)
 		}
 	}

@@ -29,7 +29,7 @@ func leaveRecordedToMaster(x *Executor, snap *txstate.Snapshot) {
 	for _, e := range snap.Recorded {
 		heldBy := x.committer.targets.Holding(e.Txid)
 		held := slices.ContainsFunc(x.plan.SlotSinks(), func(i int) bool { return slices.Contains(heldBy, x.plan.Sinks[i].Name) })
-		if held || e.Semantics < txstate.CurrentSemantics || len(e.Corrected) > 0 || convert.Predates(&e, x.plan) {
+		if held || plan.Predates(e.Semantics, txstate.CurrentSemantics) || len(e.Corrected) > 0 || convert.Predates(&e, x.plan) {
 			x.remote.LeaveToMaster(snap.Txid + batch.Txid(len(snap.Recorded)))
 		}
 	}

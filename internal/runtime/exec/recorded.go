@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
 	"github.com/tridentd/tridentd/internal/runtime/verify"
@@ -100,5 +101,5 @@ func (c *recordCheck) lastCorrections(ctx context.Context, snap *txstate.Snapsho
 
 // predatesCorrections reports whether another build recorded the batch under an older semantics version.
 func predatesCorrections(r *compute.Record) bool {
-	return r.Foreign != nil && r.Semantics != 0 && r.Semantics < txstate.CurrentSemantics
+	return r.Foreign != nil && plan.Predates(r.Semantics, txstate.CurrentSemantics)
 }

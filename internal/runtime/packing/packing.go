@@ -39,9 +39,9 @@ const (
 )
 
 // Horizon returns the latest timer for which a key is packed by a batch that moves the clock from before to after.
-func Horizon(semantics txstate.Semantics, before, after int64) int64 {
+func Horizon(legacy plan.Legacy, before, after int64) int64 {
 	switch step := uint64(after - before); {
-	case semantics == txstate.SemanticsInitial:
+	case legacy.OneRowPerKey:
 		return math.MinInt64
 	case before == txstate.NoTime || step > uint64(never-max(after, 0))/runLifetime:
 		return never

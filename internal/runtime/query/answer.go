@@ -90,7 +90,7 @@ func (a *Answers) Ask(ctx context.Context, q *plan.Query, args any, snap *pebble
 		readers: map[string]state.Reader{}, snap: snap,
 	}
 	if a.plan.KeepsInitial {
-		r.semantics = txstate.SemanticsInitial
+		r.legacy = plan.LegacyOf(txstate.SemanticsInitial)
 	}
 	if r.tables, err = a.tablesOf(ctx, q.Tables, snap); err != nil {
 		return nil, err
@@ -153,7 +153,7 @@ type answering struct {
 	readers map[string]state.Reader
 	answer  *Answer
 
-	semantics txstate.Semantics // by which the keys of the states are encoded; zero for the current version
+	legacy plan.Legacy // decides how the keys of the states are encoded
 }
 
 // snapshotReader reads one state of a snapshot.
@@ -177,7 +177,7 @@ func (r *answering) context(shard int) *plan.TaskContext {
 	return &plan.TaskContext{
 		Batch: r.b, Partition: batch.Partition{Source: r.q.Name}, Shard: shard, OnBad: plan.Stop, Careful: true,
 		Statics: r.tables, EventTime: txstate.NoTime, Out: r.out, Persist: make([]any, 1), State: r.state,
-		Semantics: r.semantics,
+		Legacy: r.legacy,
 	}
 }
 

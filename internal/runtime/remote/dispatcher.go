@@ -13,7 +13,6 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 // Cluster is the master's access to the slots. With one, the executor plans, assembles and commits batches as usual,
@@ -125,7 +124,7 @@ func Distributed(em emitter.Emitter) (emitter.Distributed, error) {
 
 // CheckDistributable refuses a batch of the initial semantics, whose digests cannot be combined from those of slots.
 func (r *Dispatcher) CheckDistributable(j *compute.Job) error {
-	if r == nil || j.Semantics != txstate.SemanticsInitial {
+	if r == nil || !j.Legacy().FoldsStateDigests {
 		return nil
 	}
 	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "plan",

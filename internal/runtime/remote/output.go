@@ -23,7 +23,7 @@ func (r *Dispatcher) LeaveToMaster(txid batch.Txid) {
 
 // slotSinks returns the indices of the sinks whose output of a job the slots deliver.
 func (r *Dispatcher) slotSinks(j *compute.Job) []int {
-	if uint64(j.Txid) <= r.byMaster.Load() || j.Semantics < txstate.Semantics3 { // older digests are not sums over tasks
+	if uint64(j.Txid) <= r.byMaster.Load() || j.Legacy().FoldsSinkDigests {
 		return nil
 	}
 	return r.plan.SlotSinks()

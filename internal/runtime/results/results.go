@@ -42,7 +42,7 @@ func Each(ctx context.Context, snap *pebblestate.Snapshot, e *plan.Exchange, key
 	n := &enumerator{ctx: ctx, snap: snap, e: e, op: op, pace: keys.Pace, indexName: cmp.Or(e.Index, e.State).Schema.Name}
 	n.index.Open = n.cursor
 	n.context = plan.KeyContext{
-		Batch: new(batch.Batch), Semantics: txstate.CurrentSemantics, Now: txstate.NoTime, Index: &n.index,
+		Batch: new(batch.Batch), Now: txstate.NoTime, Index: &n.index,
 		Emit: func(row []byte) error {
 			n.stopped = cmp.Or(context.Cause(ctx), yield(n.key, row))
 			return n.stopped

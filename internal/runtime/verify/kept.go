@@ -11,7 +11,6 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/state"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 // KeyDifference is one key for which a batch's write differs from the recorded one.
@@ -79,7 +78,7 @@ func Kept(ctx context.Context, p *plan.Plan, res *compute.Result, kept func(cont
 // operand or a reference. Before version 3, a total could get merge operands. The digests are the same for all forms, and a
 // replay compares the final values.
 func alignForms(p *plan.Plan, recorded []*state.WriteSet, res *compute.Result) {
-	initial := res.Job.Semantics == txstate.SemanticsInitial
+	wholeValues := res.Job.Legacy().OneRowPerKey
 	for _, set := range recorded {
 		now := res.SetOf(set.State)
 		lists := slices.ContainsFunc(p.Exchanges, func(e *plan.Exchange) bool {
@@ -87,7 +86,7 @@ func alignForms(p *plan.Plan, recorded []*state.WriteSet, res *compute.Result) {
 			return rows != nil && rows.Lists && rows.Schema.Name == set.State
 		})
 		total := slices.ContainsFunc(p.Exchanges, func(e *plan.Exchange) bool { return e.Total != nil && e.Rows().Schema.Name == set.State })
-		if now == nil || !initial && !lists && !total {
+		if now == nil || !wholeValues && !lists && !total {
 			continue
 		}
 		for shard, writes := range set.Shards {

@@ -1,0 +1,92 @@
+package plan
+
+import "github.com/tridentd/tridentd/txstate"
+
+// Legacy names the behaviours of earlier semantics versions that a batch must reproduce, because it was recorded under
+// such a version. The zero value is the current behaviour. Tasks find it in TaskContext.Legacy, and operators in
+// KeyContext.Legacy. Code tests these fields and never compares versions.
+//
+// To correct a result and still replay old batches exactly, add a field that names the old behaviour, set it in
+// LegacyOf, and list the correction in docs/internals/format.md. See also Correction.
+type Legacy struct {
+	// Behaviours of version 1.
+
+	// SplitsNumberKeys keeps 2 and 2.0 apart in untyped keys and in distinct.
+	SplitsNumberKeys bool
+	// LiteralCSV parses a CSV cell only exactly as it is written, and lets a sink without a list of fields lose the
+	// columns that only some files have.
+	LiteralCSV bool
+	// EncodesHiddenFields writes Go struct fields that are tagged `json:"-"` to JSON sinks.
+	EncodesHiddenFields bool
+	// NullsEmptyOutput writes the empty keys, values and headers at the start of a task's sink output as null.
+	NullsEmptyOutput bool
+	// ClosesWindowsByShard lets each shard emit its own rows of closing windows. The windows of one key then leave in
+	// the order of their shards, not of time.
+	ClosesWindowsByShard bool
+	// FoldsStateDigests digests the writes to a state in order. Later versions sum over shards, which the slots of a
+	// cluster can do independently.
+	FoldsStateDigests bool
+	// DigestsCauses includes the step label and the cause in the digests of rejected rows and dead letters.
+	DigestsCauses bool
+	// OneRowPerKey stores the whole value of each key in one row. It rules out chunks, segments, packed runs and
+	// appending to long lists.
+	OneRowPerKey bool
+	// UncombinedSessions sends each row of a session window as a delta of its own.
+	UncombinedSessions bool
+
+	// Behaviours of versions 1 and 2.
+
+	// DigestsPrivateStates includes the timers and the private states of operators in the ledger entry.
+	DigestsPrivateStates bool
+	// FoldsSinkDigests digests all output for a sink in order. Later versions sum over tasks, which the slots of a
+	// cluster can do independently.
+	FoldsSinkDigests bool
+	// OmitsEmptyTotal gives an aggregate without groups no row while it has no input rows.
+	OmitsEmptyTotal bool
+	// BasicChangeEvents orders a database's change events by log position and time instead of by commit, and ignores
+	// their old rows.
+	BasicChangeEvents bool
+	// ExpiresOnlyByWatermark ignores the gaps between a key's event times when it applies a TTL in event time.
+	ExpiresOnlyByWatermark bool
+	// SortsJoinRows stores the appended rows of an unbounded join by value instead of by arrival, unless both inputs are
+	// append-only.
+	SortsJoinRows bool
+	// ReplacedOperators says that the batch may have run on operators whose stored rows have been converted since.
+	ReplacedOperators bool
+
+	// Behaviours of versions 1 to 3.
+}
+
+// LegacyOf returns the behaviours of a semantics version.
+func LegacyOf(version txstate.Semantics) Legacy {
+	var l Legacy
+	if Predates(version, txstate.SemanticsStableDigests) {
+		l.SplitsNumberKeys = true
+		l.LiteralCSV = true
+		l.EncodesHiddenFields = true
+		l.NullsEmptyOutput = true
+		l.ClosesWindowsByShard = true
+		l.FoldsStateDigests = true
+		l.DigestsCauses = true
+		l.OneRowPerKey = true
+		l.UncombinedSessions = true
+	}
+	if Predates(version, txstate.Semantics3) {
+		l.DigestsPrivateStates = true
+		l.FoldsSinkDigests = true
+		l.OmitsEmptyTotal = true
+		l.BasicChangeEvents = true
+		l.ExpiresOnlyByWatermark = true
+		l.SortsJoinRows = true
+		l.ReplacedOperators = true
+	}
+	return l
+}
+
+// Predates reports whether version is earlier than other. As in txstate.Entry, zero stands for the current version.
+func Predates(version, other txstate.Semantics) bool {
+	if version == 0 {
+		version = txstate.CurrentSemantics
+	}
+	return version < other
+}
