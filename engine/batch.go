@@ -1,11 +1,11 @@
 package engine
 
 import (
-	"errors"
 	"fmt"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/transient"
 )
 
 // Batch gives a function access to the batch that it runs in. Everything in it is recorded, and is the same when the
@@ -55,26 +55,12 @@ func (b *Batch) Rand() *batch.Rand {
 	return b.values().Rand(b.step, b.Partition(), b.Offset())
 }
 
-// transient marks an error for which the batch is retried.
-type transient struct{ err error }
-
-func (t *transient) Error() string { return t.err.Error() }
-func (t *transient) Unwrap() error { return t.err }
-
 // Transient marks a function's error as temporary: the whole batch is retried with backoff, and the record is not a bad
 // record. Transient(nil) is nil.
-func Transient(err error) error {
-	if err == nil {
-		return nil
-	}
-	return &transient{err}
-}
+func Transient(err error) error { return transient.Mark(err) }
 
 // IsTransient reports whether err was marked by [Transient].
-func IsTransient(err error) bool {
-	_, ok := errors.AsType[*transient](err)
-	return ok
-}
+func IsTransient(err error) bool { return transient.Is(err) }
 
 // asTransient turns an error marked by Transient into the engine's own.
 func asTransient(err error, step string) *batch.Error {

@@ -3,7 +3,7 @@ package spec
 import (
 	"slices"
 
-	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/base/transient"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
@@ -46,7 +46,7 @@ type typeChecker struct {
 func checkTypes(r *reporter, m *model, old uncorrected) *typeChecker {
 	c := &typeChecker{reporter: r, m: m, b: bind.NewBuilder(), uncorrected: old, catalog: catalog.Catalog{
 		Sources: map[string]*catalog.Source{}, Tables: map[string]*catalog.Table{},
-		IsTransient: engine.IsTransient,
+		IsTransient: transient.Is,
 	}}
 	if c.addOperators(&c.written.Flow); m.sql != nil {
 		c.checkSQL()

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/connector"
-	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // grammar is the whole of what a pipeline's file may hold.
@@ -17,7 +17,7 @@ func grammar() *field {
 			batchField(),
 			ledgerField(),
 			clusterField(),
-			{name: "memory_limit", kind: kindSize, min: engine.MinMemoryLimit, def: "GOMEMLIMIT, or half of the cgroup's or machine's memory", doc: "The memory budget for caches, fetched records and in-flight batches. When memory is short, batches shrink and wait for each other."},
+			{name: "memory_limit", kind: kindSize, min: plan.MinMemoryLimit, def: "GOMEMLIMIT, or half of the cgroup's or machine's memory", doc: "The memory budget for caches, fetched records and in-flight batches. When memory is short, batches shrink and wait for each other."},
 			savepointsField(),
 			migrationField(),
 			connectionsField(),

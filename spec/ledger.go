@@ -2,7 +2,6 @@ package spec
 
 import (
 	"github.com/tridentd/tridentd/connector"
-	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate/kafkajournal"
 	"github.com/tridentd/tridentd/txstate/pgjournal"
@@ -37,7 +36,7 @@ func ledgerField() *field {
 }
 
 // journal returns the place that the setting ledger names. It returns nil if there is none, or after reporting a fault.
-func (c *checker) journal(ledger *node) engine.JournalPlace {
+func (c *checker) journal(ledger *node) plan.JournalService {
 	kind, build := "postgres", newPostgresJournal
 	if k := ledger.get("kafka"); k != nil {
 		if ledger.get("postgres") != nil {
@@ -66,7 +65,7 @@ func (c *checker) journal(ledger *node) engine.JournalPlace {
 	return place
 }
 
-func newKafkaJournal(c connector.Config) (engine.JournalPlace, error) {
+func newKafkaJournal(c connector.Config) (plan.JournalService, error) {
 	cluster, _, err := kafkaCluster(c)
 	place := kafkajournal.New(cluster)
 	if lease := c.Get("lease"); lease.Set {
@@ -75,7 +74,7 @@ func newKafkaJournal(c connector.Config) (engine.JournalPlace, error) {
 	return place, err
 }
 
-func newPostgresJournal(c connector.Config) (engine.JournalPlace, error) {
+func newPostgresJournal(c connector.Config) (plan.JournalService, error) {
 	url, passwordFile, err := databaseURL(c)
 	place := pgjournal.New(url).PasswordFile(passwordFile)
 	if lease := c.Get("lease"); lease.Set {

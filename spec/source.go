@@ -7,7 +7,6 @@ import (
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/emitter/kafka"
-	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/format/debezium"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
@@ -21,6 +20,17 @@ type sourceInput struct {
 	mirrored []string      // what the source's mirror writes; nil if it has none
 	kafka    *kafka.Config // nil for other sources
 	mirror   []string      // mirrored if the mirror is the consumer group kafka.Group, otherwise nil
+}
+
+// mirroredSource has the methods that engine.MirroredSource adds to a source.
+type mirroredSource interface {
+	Mirror(pipeline, id string, env emitter.Env) (txstate.Mirror, error)
+	Mirrored(pipeline string) []string
+}
+
+// exportedSource has the method that engine.ExportedSource adds to a source.
+type exportedSource interface {
+	Exporter(pipeline, id, place string, env emitter.Env) (txstate.Mirror, error)
 }
 
 func inputOf(src emitter.Source) sourceInput {
@@ -38,7 +48,7 @@ func (c *checker) connect(d *sourceDecl) sourceInput {
 		return sourceInput{}
 	}
 	in := inputOf(d.decode.expecting(src))
-	if m, ok := src.(engine.MirroredSource); ok {
+	if m, ok := src.(mirroredSource); ok {
 		in.mirrored = m.Mirrored(c.m.name)
 		c.unshared(d, in.mirrored)
 	}
@@ -93,10 +103,10 @@ func (p *Pipeline) planSource(id string, in sourceInput, decode string) plan.Sou
 	}
 	out := plan.Source{ID: id, Mirrored: in.mirrored, Check: p.checkOf(in.source)}
 	out.Open = func(env plan.Env) (emitter.Emitter, error) { return in.source.Open(id, framing, p.inDir(env)) }
-	if s, ok := in.source.(engine.MirroredSource); ok && len(in.mirrored) > 0 {
+	if s, ok := in.source.(mirroredSource); ok && len(in.mirrored) > 0 {
 		out.Mirror = func(env plan.Env) (txstate.Mirror, error) { return s.Mirror(p.name, id, p.inDir(env)) }
 	}
-	if s, ok := in.source.(engine.ExportedSource); ok {
+	if s, ok := in.source.(exportedSource); ok {
 		out.Exporter = func(env plan.Env, group string) (txstate.Mirror, error) {
 			return s.Exporter(p.name, id, group, p.inDir(env))
 		}

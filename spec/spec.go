@@ -7,7 +7,6 @@ import (
 
 	connect "github.com/tridentd/tridentd/connect/zookeeper"
 	"github.com/tridentd/tridentd/connector"
-	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/lang/expr"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -136,7 +135,7 @@ type Pipeline struct {
 	connectors []sourceInput       // as m.sources
 	tables     []sourceInput       // as m.statics
 	keeper     *connect.Keeper     // nil: nothing keeps the record outside
-	journal    engine.JournalPlace // nil: the store is only in the data directory
+	journal    plan.JournalService // nil: the store is only in the data directory
 	notes      []string
 	functions  *scalar.Functions
 	reparse    func(uncorrected) (*Pipeline, error) // see parse

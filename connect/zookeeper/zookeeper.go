@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/client/zkaddr"
 	"github.com/tridentd/tridentd/internal/client/zkconn"
 	"github.com/tridentd/tridentd/txstate/zkstore"
@@ -70,8 +69,6 @@ type Keeper struct {
 	cfg    Config
 	shared *shared
 }
-
-var _ engine.Keeper = (*Keeper)(nil)
 
 // New returns a Keeper for the given servers: host:port, or connect strings such as "a:2181,b:2181/chroot".
 func New(servers ...string) *Keeper {

@@ -75,7 +75,7 @@ func (b Budget) OfSlot(slots int) (cache, memTable int64) {
 }
 
 // MinMemoryLimit is the smallest memory limit, in bytes.
-const MinMemoryLimit = 64 << 20
+const MinMemoryLimit = plan.MinMemoryLimit
 
 // DefaultMemoryLimit returns the memory limit, in bytes, for a pipeline that sets none: GOMEMLIMIT, or else half of the
 // machine's memory. It returns 0 if neither is known.
