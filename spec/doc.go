@@ -1,12 +1,14 @@
-// Package spec reads pipelines from YAML files.
+// Package spec loads pipelines from files in YAML or SQL.
 //
-// A file that Load accepts can run: every name, type, expression and setting in it has been checked, and none is
-// ignored. For any other file, Load reports all mistakes, each with its line and column. Two files that differ only in
-// comments, in the order of their sections or in batch limits have the same plan, with the same text and results.
+//	p, err := spec.Load("orders.sql", spec.Options{})
+//	if err != nil {
+//		return err // lists each mistake with its line and column
+//	}
 //
-// The grammar is a table (grammar.go) from which the parser, the reference page and the JSON Schema are derived. Parse
-// turns the text into nodes that fit the grammar (parse.go), then into declarations with resolved names (model.go,
-// stream.go, resolve.go), then into a relational plan (check*.go; see internal/compile/rel). Pipeline.Plan compiles that
-// plan to column operators (internal/op/vecop). Each kind of step has its syntax, its plan text and its check in one
-// file (step_*.go), and one entry in the list in step.go.
+// A file that [Load] accepts can run: every name, type, expression and setting in it has been checked, and none is
+// ignored. For any other file, Load returns [Problems]. Two files that differ only in comments, in the order of their
+// sections or in batch limits have the same plan, with the same text and results.
+//
+// [Function] lets a file call functions written in Go, and package connector adds sources, sinks and external states.
+// [LoadTests] reads the tests of a pipeline, which package spectest runs. Package daemon runs pipeline files.
 package spec

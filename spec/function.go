@@ -1,11 +1,8 @@
 package spec
 
 import (
-	"slices"
-	"strings"
-
 	"github.com/tridentd/tridentd/internal/compile/scalar"
-	"github.com/tridentd/tridentd/internal/lang/expr"
+	"github.com/tridentd/tridentd/internal/lang/yaml"
 )
 
 // Purity declares what the result of a Go function depends on. The engine trusts the declaration; the determinism check
@@ -30,11 +27,8 @@ const (
 //	Rand() *batch.Rand  random numbers for this call and record; each call of Rand restarts the sequence
 type Call = scalar.Call
 
-// Func is a Go function that expressions in a pipeline file can call by name.
-type Func struct {
-	custom *scalar.Custom
-	err    error
-}
+// Func is a Go function that expressions in a pipeline file can call by name. [Function] makes one.
+type Func = yaml.Func
 
 // Function registers a Go function: Function("country", func(ip string) (string, error) { … }, Pure) lets expressions
 // call country(ip).
@@ -46,75 +40,5 @@ type Func struct {
 // An optional second result is an error. It causes a bad record or, if marked with engine.Transient, a retry of the
 // batch. A panic also causes a bad record. The function must be safe for concurrent use.
 func Function(name string, f any, purity Purity) Func {
-	c, err := expr.NewCustom(name, f, purity)
-	return Func{c, err}
-}
-
-// functions are those of the options, or what is wrong with them.
-func (o *Options) functions(file string) (*scalar.Functions, Problems) {
-	var all []*scalar.Custom
-	var wrong Problems
-	for _, f := range o.Functions {
-		switch {
-		case f.err != nil:
-			wrong = append(wrong, Problem{File: file, Msg: f.err.Error()})
-		case f.custom == nil:
-			wrong = append(wrong, Problem{File: file, Msg: "a function that wasn't made by spec.Function"})
-		default:
-			all = append(all, f.custom)
-		}
-	}
-	fs, err := scalar.NewFunctions(all)
-	if err != nil {
-		wrong = append(wrong, Problem{File: file, Msg: err.Error()})
-	}
-	return fs, wrong
-}
-
-// customs lists the functions of Go that the pipeline calls, by name.
-func (m *model) customs() []*scalar.Custom {
-	all := m.sql.customs()
-	add := func(e *expr.Expr) {
-		for _, c := range e.Customs() {
-			if !slices.Contains(all, c) {
-				all = append(all, c)
-			}
-		}
-	}
-	for _, s := range m.sources {
-		if s.timeExpr != nil {
-			add(s.timeExpr.e)
-		}
-	}
-	for _, s := range m.sinks {
-		if s.key != nil {
-			add(s.key.e)
-		}
-		if s.remove != nil {
-			add(s.remove.e)
-		}
-	}
-	for _, s := range m.streams {
-		for _, st := range s.steps {
-			for _, x := range st.exprs {
-				add(x.e)
-			}
-			for _, a := range st.aggs {
-				for _, e := range a.call.Args {
-					add(e)
-				}
-			}
-		}
-	}
-	slices.SortFunc(all, func(a, b *scalar.Custom) int { return strings.Compare(a.Name(), b.Name()) })
-	return all
-}
-
-// noteOutside notes the functions that a replay can't be sure of.
-func (m *model) noteOutside() {
-	for _, c := range m.customs() {
-		if c.Purity() == scalar.Outside {
-			m.notes = append(m.notes, "not replayable: "+c.Name()+"() depends on external data, so a replay may produce a different result")
-		}
-	}
+	return yaml.Function(name, f, purity)
 }

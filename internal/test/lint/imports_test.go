@@ -50,7 +50,7 @@ var owners = map[string][]string{
 	"github.com/twmb/avro":          {"connect/schema", "emitter/file/container", "internal/format"},
 	"github.com/bufbuild":           {"internal/format"},
 	"google.golang.org":             {"connect/schema", "internal/format", "internal/lang/sql/parse"},
-	"github.com/goccy/go-yaml":      {"spec"},
+	"github.com/goccy/go-yaml":      {"internal/lang/yaml"},
 
 	// The parser and the syntax tree of expr-lang would add 20 MB to the binary (docs/adr/0013).
 	exprLang + "/file":            {"internal/lang"},

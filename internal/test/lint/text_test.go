@@ -248,7 +248,7 @@ func deadLinks(name, text string, read func(string) (string, error)) []string {
 }
 
 // becomes tells which page a text is the source of: its links are meant from there.
-var becomes = map[string]string{"spec/reference.md": "docs/reference/pipeline.md"}
+var becomes = map[string]string{"internal/lang/yaml/reference.md": "docs/reference/pipeline.md"}
 
 func TestLinks(t *testing.T) {
 	root, err := testenv.Root()

@@ -1,0 +1,53 @@
+package yaml
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/tridentd/tridentd/connector"
+)
+
+// connectionsField is the section `connections`: servers that several connectors share.
+func connectionsField() *field {
+	return &field{name: "connections", kind: kindObject, doc: "Shared server connections.", fields: []*field{
+		{name: "kafka", kind: kindObject, doc: "The default Kafka cluster.", fields: settingFields(kafkaConnection(true))},
+		{name: "registry", kind: kindObject, doc: "The default schema registry for `avro` and `protobuf`. Not used if they set only `schema`.", fields: registryFields()},
+		{name: "postgres", kind: kindObject, doc: "The default PostgreSQL database for states and sinks.", fields: settingFields(postgresConnection(true))},
+		{name: "redis", kind: kindObject, doc: "The default Redis database.", fields: settingFields(redisConnection(true))},
+	}}
+}
+
+// noConnection is the error of a connector that names no server when `connections` has none for it either.
+type noConnection struct {
+	kind    string // the key under `connections`
+	setting string // names the server
+	example string // of that setting's value
+}
+
+// Error returns a message that lacks its subject: the source, sink or state.
+func (e *noConnection) Error() string {
+	return fmt.Sprintf("names no %s, and there is no %s under connections", e.setting, e.kind)
+}
+
+// firstSet returns own, or shared if the file omits own.
+func firstSet(own, shared connector.Value) connector.Value {
+	if own.Set {
+		return own
+	}
+	return shared
+}
+
+// databaseURL returns the connector's own database, or else the one of its kind under `connections`.
+func databaseURL(c connector.Config) (url, passwordFile string, err error) {
+	from := c.Value // a connector with its own URL must not receive the shared password
+	if !c.Get("url").Set {
+		if from = c.Connections.Get(c.Key); !from.Set {
+			return "", "", &noConnection{c.Key, "url", "${" + strings.ToUpper(c.Key) + "_URL}"}
+		}
+	}
+	return from.Get("url").Text, firstSet(c.Get("password_file"), from.Get("password_file")).Text, nil
+}
+
+func passwordFile() connector.Setting {
+	return connector.Setting{Name: "password_file", Kind: connector.String, Doc: "A password file, read for each connection."}
+}

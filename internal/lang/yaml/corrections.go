@@ -1,0 +1,143 @@
+package yaml
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/op/cdc"
+	"github.com/tridentd/tridentd/internal/op/stored"
+	"github.com/tridentd/tridentd/internal/op/ttl"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// This file lets the stores of earlier releases keep the meaning that their operators had (docs/internals/format.md).
+
+// The corrections that make an operator take retractions.
+const (
+	retractingFunctions = "retracting-functions"
+	retractingOperators = "retracting-operators"
+)
+
+// uncorrected names the states whose operators are compiled with an old meaning.
+type uncorrected struct {
+	initial  []string // aggregates that take no retractions, as under the initial semantics
+	outdated []string // see plan.Correction.Outdated
+	// retracting names the states that retract in the corrected plan. If an outdated state upstream makes their input
+	// append-only, their TTLs have the old meaning too.
+	retracting []string
+	chosen     []plan.QueryPlan // the queries in SQL that keep an earlier plan
+}
+
+// correctedState is a state whose meaning a correction has changed.
+type correctedState struct {
+	correction, name string
+	isOld            func(plan.Stored) bool
+}
+
+// isOutdated reports whether a state that a correction affects keeps its old meaning. isOld tells whether a store that has
+// the state requires that.
+func (c *typeChecker) isOutdated(correction, name string, isOld func(plan.Stored) bool) bool {
+	if slices.Contains(c.uncorrected.outdated, name) {
+		return true
+	}
+	c.corrected = append(c.corrected, correctedState{correction, name, isOld})
+	return false
+}
+
+// takeRetractions is called by a step that took each update as a new row in earlier releases, and still does in a store
+// that has its state in that form.
+func (c *typeChecker) takeRetractions(st *stepDecl, p *path) {
+	name := c.operators[st].Base().State.Name
+	if !p.Rows().Updating() || c.outer != nil {
+		return
+	}
+	isOld := func(store plan.Stored) bool {
+		rows, _ := store.Schema(name)
+		_, hasGroups := store.Schema(name + plan.GroupsSuffix)
+		return !hasGroups && !slices.Contains(rows.Values, state.Column{Name: stored.Updating})
+	}
+	if c.isOutdated(retractingOperators, name, isOld) {
+		p.NewValues()
+	}
+}
+
+// planCorrections declares the corrections that isOutdated has noted, which become part of the plan's text, and that of
+// declared zones.
+func (p *Pipeline) planCorrections(pl *plan.Plan) {
+	old, corrected := p.types.uncorrected, slices.Clone(p.types.corrected)
+	var expiring []ttl.Corrected
+	pl.Exchanges, expiring = ttl.Correct(pl.Exchanges, func(name string) bool {
+		return slices.Contains(old.outdated, name) || slices.Contains(old.retracting, name)
+	})
+	for _, s := range expiring {
+		corrected = append(corrected, correctedState{ttl.Correction, s.State, s.IsOld})
+	}
+	var lines []string
+	for _, s := range corrected {
+		lines = append(lines, "corrected "+s.correction+" in "+s.name+"\n")
+		pl.Correct(plan.Correction{Name: s.correction, Since: txstate.Semantics3, Outdated: func(store plan.Stored) (states []string) {
+			for _, other := range corrected {
+				if _, held := store.Schema(other.name); held && other.correction == s.correction && other.isOld(store) {
+					states = append(states, other.name)
+				}
+			}
+			return states
+		}})
+	}
+	if zoned := cdc.CorrectZones(pl); zoned || len(lines) > 0 {
+		pl.Uncorrected = func(states []string) (*plan.Plan, error) {
+			return p.compileUncorrected(uncorrected{initial: p.types.uncorrected.initial, outdated: states})
+		}
+	}
+	slices.Sort(lines)
+	pl.Text += strings.Join(slices.Compact(lines), "")
+}
+
+func (p *Pipeline) compileUncorrected(u uncorrected) (*plan.Plan, error) {
+	u.retracting = slices.Clone(p.types.uncorrected.retracting)
+	for _, op := range p.types.flow.Operators {
+		if s := op.Base().State; s != nil && s.TTL != nil && p.types.b.Retracted(op) {
+			u.retracting = append(u.retracting, s.Name)
+		}
+	}
+	old, err := p.reparse(u)
+	if err != nil {
+		return nil, err
+	}
+	old.reparse = p.reparse
+	return old.compile()
+}
+
+// retracting lists the states of the aggregates without windows that take retractions.
+func (c *typeChecker) retracting() (states []string) {
+	for _, op := range c.flow.Operators {
+		if a, ok := op.(*rel.Aggregate); ok && a.Windows == nil && c.b.Retracted(a) {
+			states = append(states, a.State.Name)
+		}
+	}
+	return states
+}
+
+// planRetraction declares the correction that makes aggregates take retractions, if the pipeline has such an aggregate.
+func (p *Pipeline) planRetraction(pl *plan.Plan) {
+	states := p.types.retracting()
+	if len(states) == 0 {
+		return
+	}
+	pl.Text += "retracting " + strings.Join(states, ", ") + "\n"
+	stale := func(store plan.Stored) ([]string, error) {
+		return slices.DeleteFunc(slices.Clone(states), func(name string) bool {
+			_, stored := store.Schema(name)
+			_, retracts := store.Schema(name + plan.GroupsSuffix)
+			return !stored || retracts
+		}), nil
+	}
+	pl.Correct(plan.Correction{Name: "retractions", Since: txstate.SemanticsStableDigests, Affects: stale})
+	pl.Initial = func(store plan.Stored) (*plan.Plan, error) {
+		initial, _ := stale(store)
+		return p.compileUncorrected(uncorrected{initial: initial})
+	}
+}

@@ -1,0 +1,90 @@
+package yaml
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/lang/expr"
+)
+
+// Func is a Go function that expressions in a pipeline file can call by name.
+type Func struct {
+	custom *scalar.Custom
+	err    error
+}
+
+// Function implements spec.Function.
+func Function(name string, f any, purity scalar.Purity) Func {
+	c, err := expr.NewCustom(name, f, purity)
+	return Func{c, err}
+}
+
+// functions are those of the options, or what is wrong with them.
+func (o *Options) functions(file string) (*scalar.Functions, Problems) {
+	var all []*scalar.Custom
+	var wrong Problems
+	for _, f := range o.Functions {
+		switch {
+		case f.err != nil:
+			wrong = append(wrong, Problem{File: file, Msg: f.err.Error()})
+		case f.custom == nil:
+			wrong = append(wrong, Problem{File: file, Msg: "a function that wasn't made by spec.Function"})
+		default:
+			all = append(all, f.custom)
+		}
+	}
+	fs, err := scalar.NewFunctions(all)
+	if err != nil {
+		wrong = append(wrong, Problem{File: file, Msg: err.Error()})
+	}
+	return fs, wrong
+}
+
+// customs lists the functions of Go that the pipeline calls, by name.
+func (m *model) customs() []*scalar.Custom {
+	all := m.sql.customs()
+	add := func(e *expr.Expr) {
+		for _, c := range e.Customs() {
+			if !slices.Contains(all, c) {
+				all = append(all, c)
+			}
+		}
+	}
+	for _, s := range m.sources {
+		if s.timeExpr != nil {
+			add(s.timeExpr.e)
+		}
+	}
+	for _, s := range m.sinks {
+		if s.key != nil {
+			add(s.key.e)
+		}
+		if s.remove != nil {
+			add(s.remove.e)
+		}
+	}
+	for _, s := range m.streams {
+		for _, st := range s.steps {
+			for _, x := range st.exprs {
+				add(x.e)
+			}
+			for _, a := range st.aggs {
+				for _, e := range a.call.Args {
+					add(e)
+				}
+			}
+		}
+	}
+	slices.SortFunc(all, func(a, b *scalar.Custom) int { return strings.Compare(a.Name(), b.Name()) })
+	return all
+}
+
+// noteOutside notes the functions that a replay can't be sure of.
+func (m *model) noteOutside() {
+	for _, c := range m.customs() {
+		if c.Purity() == scalar.Outside {
+			m.notes = append(m.notes, "not replayable: "+c.Name()+"() depends on external data, so a replay may produce a different result")
+		}
+	}
+}

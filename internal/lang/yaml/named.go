@@ -1,0 +1,167 @@
+package yaml
+
+import (
+	"maps"
+	"slices"
+	"strings"
+)
+
+// namedFields lists the fields of its own rows that a step names.
+func (st *stepDecl) namedFields() []string {
+	var all []string
+	for _, x := range st.exprs {
+		all = append(all, x.e.Fields()...)
+	}
+	for _, a := range st.aggs {
+		for _, x := range a.call.Args {
+			all = append(all, x.Fields()...)
+		}
+	}
+	return append(all, st.fields...)
+}
+
+// names lists the fields that a sink names.
+func (s *sinkDecl) names() []string {
+	var all []string
+	for _, x := range []*exprDecl{s.key, s.remove} {
+		if x != nil {
+			all = append(all, x.e.Fields()...)
+		}
+	}
+	for _, f := range s.fields {
+		all = append(all, f.text)
+	}
+	return all
+}
+
+// namedAfter lists the fields of a join's or lookup's other row that are named anywhere downstream of the step.
+// Documents have undeclared fields, and these are the ones that the step must provide.
+func (m *model) namedAfter(st *stepDecl) []string {
+	if st.alias == "" {
+		return nil
+	}
+	w := &nameWalk{m: m, alias: st.alias, seen: map[string]bool{}}
+	w.steps(st.stream, st.index+1)
+	return w.found
+}
+
+// namedOfTable lists the columns of a static table that are named after its lookups.
+func (m *model) namedOfTable(table string) (all []string) {
+	for _, s := range m.streams {
+		for _, st := range s.steps {
+			if st.looksUp.str() == table {
+				all = append(all, m.namedAfter(st)...)
+			}
+		}
+	}
+	return all
+}
+
+// namedOfSource lists the fields of a source that steps and sinks name, without those that an earlier step sets.
+func (m *model) namedOfSource(source string) (all []string) {
+	note := func(names, set []string) {
+		for _, name := range names {
+			if !slices.Contains(set, name) {
+				all = append(all, name)
+			}
+		}
+	}
+	seen := map[string]bool{}
+	var follow func(from string, set []string)
+	through := func(s *streamDecl, set []string) {
+		for _, st := range s.steps {
+			note(st.namedFields(), set)
+			if st.role == roleState || st.role == roleBatchAggregate {
+				return
+			}
+			set = append(set, st.alias)
+			for _, x := range st.exprs {
+				set = append(set, x.name)
+			}
+			for _, a := range st.aggs {
+				set = append(set, a.name)
+			}
+		}
+		follow(s.name, set)
+	}
+	follow = func(from string, set []string) {
+		if seen[from] {
+			return
+		}
+		seen[from] = true
+		for _, s := range m.streams {
+			if slices.ContainsFunc(s.from, named(from)) {
+				through(s, slices.Clone(set))
+			}
+			for _, st := range s.steps {
+				if st.with.str() == from {
+					note(slices.Concat(st.withFields, m.namedAfter(st)), set)
+				}
+			}
+		}
+		for _, s := range m.sinks {
+			if slices.ContainsFunc(s.from, named(from)) {
+				note(s.names(), set)
+			}
+		}
+	}
+	follow(source, nil)
+	return all
+}
+
+// nameWalk follows rows downstream for as long as an alias stands for the same row.
+type nameWalk struct {
+	m     *model
+	alias string
+	seen  map[string]bool // streams; this also ends the walk in a cycle, which resolve reports
+	found []string
+}
+
+func (w *nameWalk) note(names ...string) {
+	for _, name := range names {
+		if f, ok := strings.CutPrefix(name, w.alias+"."); ok && !slices.Contains(w.found, f) {
+			w.found = append(w.found, f)
+		}
+	}
+}
+
+// steps follows rows through a stream, starting at one of its steps.
+func (w *nameWalk) steps(s *streamDecl, from int) {
+	for _, st := range s.steps[from:] {
+		w.note(st.namedFields()...)
+		w.consumers(st.lates[0].str())
+		if st.alias == w.alias || st.role == roleState || st.role == roleBatchAggregate {
+			return
+		}
+	}
+	w.consumers(s.name)
+}
+
+// consumers follows the rows of a stream to everything that reads them.
+func (w *nameWalk) consumers(stream string) {
+	if stream == "" || w.seen[stream] {
+		return
+	}
+	w.seen[stream] = true
+	for _, s := range w.m.streams {
+		if slices.ContainsFunc(s.from, named(stream)) {
+			w.steps(s, 0)
+		}
+		for _, st := range s.steps {
+			if st.with.str() != stream {
+				continue
+			}
+			w.note(st.withFields...)
+			// After the step, the fields of these rows are under the step's alias.
+			after := &nameWalk{m: w.m, alias: st.alias, seen: maps.Clone(w.seen)}
+			after.steps(s, st.index+1)
+			w.note(after.found...)
+			w.consumers(st.lates[1].str())
+		}
+	}
+	for _, s := range w.m.sinks {
+		if slices.ContainsFunc(s.from, named(stream)) {
+			w.note(s.names()...)
+		}
+	}
+}

@@ -1,0 +1,249 @@
+package yaml
+
+import (
+	"cmp"
+	_ "embed"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/tridentd/tridentd/internal/compile/catalog"
+)
+
+// referenceText is the prose of the reference. These lines in it stand for tables:
+//
+//	{{settings PATH}}  the settings of that part of the grammar
+//	{{steps}}          the operators that a step can have
+//	{{options STEP}}   the keys that may stand next to that operator, or without STEP next to several
+//	{{properties}}     a record's own properties
+//
+// An object that no line names gets a section of its own, after the one that mentions it first. A new setting or
+// connector therefore needs no change to the text.
+//
+//go:embed reference.md
+var referenceText string
+
+const stepsPath = "streams.steps"
+
+// Reference returns the reference page for pipeline files, including all registered connectors.
+func Reference() []byte {
+	p := &referencePage{grammar: grammar(), anchors: map[string]string{}}
+	p.findSections()
+	for line := range strings.Lines(referenceText) {
+		if isHeading(line) {
+			p.writePending()
+		}
+		p.writeLine(line)
+	}
+	p.writePending()
+	return []byte(p.out.String())
+}
+
+// referencePage is the reference while it is written.
+type referencePage struct {
+	grammar *field
+	out     strings.Builder
+	// anchors has the section of each object, by its signature, so that equal objects such as tls share one.
+	anchors  map[string]string
+	headings []string         // the anchors of the text's own sections
+	pending  []pendingSection // linked to, but not written yet
+}
+
+type pendingSection struct {
+	path    string
+	setting *field
+}
+
+// isHeading leaves out the title, whose single # also begins a comment in an example.
+func isHeading(line string) bool { return strings.HasPrefix(line, "##") }
+
+func directiveOf(line string) (name, argument string) {
+	if directive, ok := strings.CutPrefix(strings.TrimSpace(line), "{{"); ok {
+		name, argument, _ = strings.Cut(strings.TrimSuffix(directive, "}}"), " ")
+	}
+	return name, argument
+}
+
+// anchorOf returns the fragment under which Markdown renderers link to a heading.
+func anchorOf(heading string) string {
+	return strings.Map(func(r rune) rune {
+		switch {
+		case r == ' ':
+			return '-'
+		case unicode.IsLetter(r), unicode.IsDigit(r), r == '-', r == '_':
+			return unicode.ToLower(r)
+		}
+		return -1
+	}, strings.Trim(heading, "# \n"))
+}
+
+// findSections notes which objects the text itself has a section for.
+func (p *referencePage) findSections() {
+	for line := range strings.Lines(referenceText) {
+		if isHeading(line) {
+			p.headings = append(p.headings, anchorOf(line))
+		} else if name, path := directiveOf(line); name == "settings" {
+			p.anchors[p.grammar.at(path).signature()] = p.headings[len(p.headings)-1]
+		}
+	}
+	p.anchors[p.grammar.at(stepsPath).signature()] = "steps"
+}
+
+// signature is equal for objects that have the same settings and descriptions.
+func (f *field) signature() string {
+	var b strings.Builder
+	for _, c := range f.fields {
+		fmt.Fprintln(&b, c.name, c.kind, c.enum, c.def, c.required, c.doc, "{", c.inner().signature(), "}")
+	}
+	return b.String()
+}
+
+func (p *referencePage) writeLine(line string) {
+	switch name, argument := directiveOf(line); name {
+	case "":
+		p.out.WriteString(line)
+	case "settings":
+		p.writeTable(argument, p.grammar.at(argument).fields)
+	case "steps":
+		p.writeSteps()
+	case "options":
+		others := func(c *field) bool { return c.operator || c.of != argument }
+		p.writeTable(stepsPath, slices.DeleteFunc(slices.Clone(p.grammar.at(stepsPath).fields), others))
+	case "properties":
+		p.out.WriteString("| field | type | description |\n|---|---|---|\n")
+		for _, m := range catalog.Properties {
+			fmt.Fprintf(&p.out, "| `%s` | %s | %s |\n", m.Name, m.Type.Type, m.Doc)
+		}
+	default:
+		panic("spec: the reference has a directive " + line)
+	}
+}
+
+func (p *referencePage) writeTable(path string, settings []*field) {
+	p.out.WriteString("| setting | value | default | description |\n|---|---|---|---|\n")
+	for _, c := range settings {
+		def, doc := cmp.Or(c.def, "–"), c.doc
+		if c.required {
+			def = "**required**"
+		}
+		if c.example != "" && !strings.Contains(c.example, "\n") {
+			doc += " Example: `" + c.example + "`"
+		}
+		fmt.Fprintf(&p.out, "| `%s` | %s | %s | %s |\n", c.name, p.valueOf(path, c), def, doc)
+	}
+}
+
+func (p *referencePage) writeSteps() {
+	p.out.WriteString("| step | value | description |\n|---|---|---|\n")
+	for _, c := range p.grammar.at(stepsPath).fields {
+		if !c.operator {
+			continue
+		}
+		name := "`" + c.name + "`"
+		if slices.Contains(p.headings, c.name) {
+			name = "[" + name + "](#" + c.name + ")"
+		}
+		fmt.Fprintf(&p.out, "| %s | %s | %s |\n", name, p.valueOf(stepsPath, c), c.doc)
+	}
+}
+
+// valueOf describes the value of a setting below path, with a link to the section of its own settings.
+func (p *referencePage) valueOf(path string, c *field) string {
+	signature := c.inner().signature()
+	if signature == "" {
+		return c.value("`{}`")
+	}
+	if p.anchors[signature] == "" {
+		path = strings.TrimPrefix(path+"."+c.name, ".")
+		p.anchors[signature] = anchorOf(path)
+		p.pending = append(p.pending, pendingSection{path, c})
+	}
+	return c.value("[settings](#" + p.anchors[signature] + ")")
+}
+
+// writePending writes the sections that tables have linked to, including those that they link to themselves.
+func (p *referencePage) writePending() {
+	for len(p.pending) > 0 {
+		s := p.pending[0]
+		p.pending = p.pending[1:]
+		if !strings.HasSuffix(p.out.String(), "\n\n") {
+			p.out.WriteString("\n")
+		}
+		fmt.Fprintf(&p.out, "#### `%s`\n\n", s.path)
+		p.writeTable(s.path, s.setting.inner().fields)
+		p.out.WriteString("\n")
+	}
+}
+
+// at descends to a part of the grammar: names separated by dots, items passed through.
+func (f *field) at(path string) *field {
+	for name := range strings.SplitSeq(path, ".") {
+		if name == "" {
+			continue
+		}
+		if f = f.inner().child(name); f == nil {
+			panic("spec: the grammar has no " + path)
+		}
+	}
+	return f.inner()
+}
+
+// inner passes from lists, maps and enums to the objects in them.
+func (f *field) inner() *field {
+	for {
+		switch {
+		case f.enumOr != nil:
+			f = f.enumOr
+		case f.kind != kindObject && f.item != nil:
+			f = f.item
+		default:
+			return f
+		}
+	}
+}
+
+// value says in a few words what may be written. settings stands for an object.
+func (f *field) value(settings string) string {
+	switch f.kind {
+	case kindList:
+		return "list of " + f.item.value(settings)
+	case kindMap:
+		return "map of " + f.item.value(settings)
+	case kindObject:
+		return settings
+	case kindEnum:
+		v := "`" + strings.Join(f.enum, "`, `") + "`"
+		if f.enumOr != nil {
+			v += ", or " + settings
+		}
+		return v
+	case kindInt:
+		v := fmt.Sprintf("integer ≥ %d", f.min)
+		if f.enumOr != nil {
+			v += ", or " + settings
+		}
+		return v
+	case kindBool:
+		return "`true`, `false`"
+	case kindDuration:
+		return "duration"
+	case kindSize:
+		return "size"
+	case kindShare:
+		return "fraction"
+	case kindName, kindField:
+		return "name"
+	case kindRef:
+		return "field"
+	case kindExpr:
+		return "expression"
+	case kindAggregate:
+		return "aggregate"
+	case kindString:
+		return "text"
+	case kindValue:
+		return "any value"
+	}
+	panic("spec: a field of no kind")
+}

@@ -1,0 +1,232 @@
+package yaml
+
+import (
+	"bytes"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/cockroachdb/datadriven"
+
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/rules"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// These tests belong to the packages rel and rules, whose test files they run. They are here because the files write
+// their plans as YAML.
+
+func parseCase(t *testing.T, d *datadriven.TestData) *Pipeline {
+	p, err := Parse("p.yaml", []byte(d.Input), Options{Dir: "testdata/data"})
+	if err != nil {
+		d.Fatalf(t, "%v", err)
+	}
+	return p
+}
+
+// Each rule has a file that shows plans as the earlier rules leave them, and after the rule.
+func TestRules(t *testing.T) {
+	for i, rule := range rules.All {
+		t.Run(rule.Name, func(t *testing.T) {
+			datadriven.RunTest(t, "../../compile/rules/testdata/"+rule.Name, func(t *testing.T, d *datadriven.TestData) string {
+				p := &parseCase(t, d).types.written
+				for _, earlier := range rules.All[:i] {
+					p = earlier.Apply(p)
+				}
+				before, stored := p.String(), marshal(t, p)
+				after := rule.Apply(p).String()
+				if !bytes.Equal(marshal(t, p), stored) {
+					d.Fatalf(t, "the rule has modified its input")
+				}
+				return "== before\n" + before + "== after\n" + after
+			})
+		})
+	}
+}
+
+func TestDerivedProperties(t *testing.T) {
+	datadriven.RunTest(t, "../../compile/rel/testdata/properties", func(t *testing.T, d *datadriven.TestData) string {
+		return parseCase(t, d).types.optimized.String()
+	})
+}
+
+func marshal(t *testing.T, p *rel.Plan) []byte {
+	t.Helper()
+	text, err := p.Marshal()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return text
+}
+
+// useStoredPlan makes a pipeline run the plan that is read back from its stored form.
+func useStoredPlan(t *testing.T, p *Pipeline) {
+	t.Helper()
+	text := marshal(t, p.types.optimized)
+	read, err := rel.Unmarshal(text, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, want := read.String(), p.types.optimized.String(); got != want || !bytes.Equal(marshal(t, read), text) {
+		t.Fatalf("the stored plan is read as\n%s\nwant\n%s", got, want)
+	}
+	p.types.optimized = read
+}
+
+func TestEveryKindOfNodeCanBeStored(t *testing.T) {
+	files, err := filepath.Glob("../../compile/rel/testdata/*.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	kinds := map[string]bool{}
+	for _, file := range files {
+		p, err := Load(file, Options{Dir: "testdata/data"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		useStoredPlan(t, p)
+		for _, n := range p.types.optimized.Nodes() {
+			kinds[fmt.Sprintf("%T", n)] = true
+		}
+	}
+	if want := 23; len(kinds) != want {
+		t.Errorf("the plans have %d kinds of nodes, want %d: %v", len(kinds), want, kinds)
+	}
+}
+
+func TestAStoredPlanComputesTheSameStates(t *testing.T) {
+	t.Parallel()
+	load := func() *Pipeline {
+		p, err := Load(examples+"/flights/flights.yaml", Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return p
+	}
+	stored := load()
+	useStoredPlan(t, stored)
+	if got, want := drain(t, stored, t.TempDir(), 2), drain(t, load(), t.TempDir(), 2); got != want {
+		t.Errorf("the states have the digest %x, want %x", got, want)
+	}
+}
+
+func TestAStoredPlanThatCannotRunIsRefused(t *testing.T) {
+	const src = `
+pipeline: p
+sources: {in: {file: {paths: [in.jsonl]}, decode: json}}
+streams: {out: {from: in, steps: [{aggregate: {n: max(shout(name))}}]}}
+`
+	p, err := Parse("p.yaml", []byte(src), Options{Functions: []Func{Function("shout", strings.ToUpper, scalar.Pure)}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	text := string(marshal(t, p.types.optimized))
+	if strings.Contains(text, "in.jsonl") {
+		t.Errorf("the stored plan has a connector's settings:\n%s", text)
+	}
+	functions, _ := scalar.NewFunctions(p.m.customs())
+	if _, err := rel.Unmarshal([]byte(text), functions); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range [][3]string{
+		{`"shout"`, `"whisper"`, "there is no function whisper()"},
+		{`"Version":1`, `"Version":2`, "it has version 2"},
+		{`"Kind":"Scan"`, `"Kind":"Recursion"`, "this build has no such node"},
+		{`"Links":[1,0]`, `"Links":[7,0]`, "do not fit together"},
+	} {
+		_, err := rel.Unmarshal([]byte(strings.Replace(text, c[0], c[1], 1)), functions)
+		if err == nil || !strings.Contains(err.Error(), c[2]) {
+			t.Errorf("with %s: %v, want %q", c[1], err, c[2])
+		}
+	}
+}
+
+// A value of unknown type that is a constant was accepted as a condition, and panicked when a task compiled it.
+func TestAConstantThatIsNoConditionIsReported(t *testing.T) {
+	_, err := Parse("p.yaml", []byte(`
+pipeline: p
+sources: {in: {file: {paths: [in.jsonl]}, decode: json}}
+streams: {out: {from: in, steps: [{filter: 'parse_json("1")'}, {aggregate: {n: count()}}]}}
+`), Options{})
+	if err == nil || !strings.Contains(err.Error(), "filter needs a bool") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestALookupInAStateThatIsNamedTwiceIsReported(t *testing.T) {
+	_, err := Parse("p.yaml", []byte(`
+pipeline: p
+sources: {in: {file: {paths: [in.jsonl]}, decode: json, types: {at: timestamp}, time: {field: at}}}
+states: {rates: {latest: {from: in, key: id, history: 1d}}}
+streams:
+  totals:
+    from: in
+    steps: [{lookup: {state: rates, key: id, as: r, as_of: at}}, {aggregate: {n: count()}, state: rates}]
+`), Options{})
+	if err == nil || !strings.Contains(err.Error(), "state rates is already written") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func planOf(t *testing.T, src string, functions ...Func) *plan.Plan {
+	t.Helper()
+	p, err := Parse("p.yaml", []byte(src), Options{Functions: functions, Dir: t.TempDir()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	pl, err := p.compile()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return pl
+}
+
+func TestCreatingATaskIsLinearInItsPaths(t *testing.T) {
+	allocations := func(merges int) float64 {
+		src, from := "pipeline: p\nsources: {in: {file: {paths: [in.jsonl]}, decode: json}}\nstreams:\n", "in"
+		for i := range merges { // each doubles the paths
+			src += fmt.Sprintf("  a%d: {from: %s, steps: [{filter: x > 0}]}\n  b%[1]d: {from: %[2]s, steps: [{filter: x < 0}]}\n", i, from)
+			from = fmt.Sprintf("[a%d, b%[1]d]", i)
+		}
+		source := planOf(t, src+"  out: {from: "+from+", steps: [{group_by: [k]}, {aggregate: {n: sum(x)}}]}\n").Sources[0]
+		return testing.AllocsPerRun(1, func() { source.NewTask() })
+	}
+	if few, many := allocations(3), allocations(6); many > 12*few {
+		t.Errorf("%v allocations for 8 paths, and %v for 64", few, many)
+	}
+}
+
+func TestOnlyDeterministicStepsDeriveAStateFromAnother(t *testing.T) {
+	for purity, derived := range map[scalar.Purity]bool{scalar.Pure: true, scalar.Outside: false} {
+		pl := planOf(t, `
+pipeline: p
+sources: {in: {file: {paths: [in.jsonl]}, decode: json, types: {k: string}}}
+streams:
+  a: {from: in, steps: [{group_by: [k]}, {aggregate: {n: count()}}]}
+  b: {from: a, steps: [{set: {c: shout(k)}}, {group_by: [c]}, {aggregate: {n: sum(n)}}]}
+`, Function("shout", strings.ToUpper, purity))
+		var states []string
+		for _, s := range pl.Definition.States {
+			if strings.HasPrefix(s.Schema.Name, "b") {
+				states = append(states, s.Schema.Name)
+			}
+		}
+		if got := pl.Derive(states) != nil; got != derived {
+			t.Errorf("with a function that is %s, %v can be derived: %t", purity, states, got)
+		}
+	}
+}
+
+func TestAShortConstantListDoesNotCountAsExpandingRecords(t *testing.T) {
+	pl := planOf(t, `
+pipeline: p
+sources: {in: {file: {paths: [in.jsonl]}, decode: json}}
+streams: {out: {from: in, steps: [{flat_map: {i: '[1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15]'}}, {aggregate: {n: sum(i)}}]}}
+`)
+	if slices.ContainsFunc(pl.Corrections, func(c plan.Correction) bool { return c.Name == "record-limits" }) {
+		t.Errorf("the corrections are %v", pl.Corrections)
+	}
+}

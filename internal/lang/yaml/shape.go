@@ -1,0 +1,49 @@
+package yaml
+
+import (
+	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+)
+
+// Shape describes the encoding of the records of a source, or of the rows of a static table.
+type Shape struct {
+	Decode  string   // json, csv, string or bytes
+	Columns []string // csv: the header's columns if it was readable, otherwise the columns in use
+	Exact   bool     // Columns came from a header line
+	Nulls   []string // csv: strings that are read as null
+}
+
+// SourceShape returns the encoding of a source's records, and whether the source exists.
+func (p *Pipeline) SourceShape(name string) (Shape, bool) {
+	for i, s := range p.types.optimized.Sources {
+		if s.Source == name {
+			return recordShape(p.m.sources[i].decode.kind, p.types.catalog.Sources[name].Format, s.Columns), true
+		}
+	}
+	return Shape{}, false
+}
+
+// TableShape returns the encoding of a static table's rows, and whether the table exists.
+func (p *Pipeline) TableShape(name string) (Shape, bool) {
+	for i, t := range p.types.optimized.Tables {
+		if t.Name == name {
+			return recordShape(p.m.statics[i].decode.kind, p.types.catalog.Tables[name].Format, t.Columns), true
+		}
+	}
+	return Shape{}, false
+}
+
+func recordShape(decode string, f *catalog.Format, columns rel.SourceColumns) Shape {
+	if f.Changes != nil {
+		decode = "json" // the envelope of a change event
+	}
+	s := Shape{Decode: decode, Columns: f.Header, Exact: f.Header != nil, Nulls: f.Nulls}
+	if !s.Exact {
+		for _, c := range columns {
+			if c.Needed() && c.Origin == rel.FromValue {
+				s.Columns = append(s.Columns, c.Name)
+			}
+		}
+	}
+	return s
+}

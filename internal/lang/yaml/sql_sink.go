@@ -1,0 +1,135 @@
+package yaml
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/compile/lower"
+)
+
+// sink adds the settings of a table that a query writes.
+func (s *sqlScript) sink(root *setting, g *field, q *sqlQuery) {
+	of := g.child("sinks").item
+	c := s.connector(q.Options, of, q.Name, q.At)
+	if c == nil {
+		return
+	}
+	entry := root.below(q.At, "sinks", q.Name)
+	target := entry.below(q.At, c.name)
+	format, hasFormat := s.option(q.Options, "format")
+	s.route(q.Options, []string{"connector", "format"}, append([]optionGroup{
+		group(c, entry, []string{c.name}), group(of, entry, nil, "from", "encode"),
+	}, formatGroups(of, entry, "encode", format.Text)...)...)
+	if hasFormat && entry.find("encode") == nil {
+		entry.below(format.At, "encode").values = append(entry.below(format.At, "encode").values, format)
+	}
+	entry.below(q.At, "from").imply(q.Name)
+	w := sqlSink{sqlScript: s, q: q, entry: entry, target: target, key: c.child("key")}
+	columns := []string{"unknown"} // after a mistake in the query, the sink is checked without its rows
+	if q.root != nil {
+		columns = q.columnNames()
+	}
+	if op := entry.find("changes", "op"); op != nil && op.values != nil {
+		columns = slices.Insert(columns, 0, op.values[0].Text)
+	}
+	if w.isTable = builtinTraits[c.name].table; w.isTable {
+		target.below(q.At, "columns").imply(columns...)
+	} else if format.Text != "string" && format.Text != "bytes" {
+		entry.below(q.At, "fields").imply(columns...)
+	}
+	if q.Key != nil && (w.isTable || c.name == "kafka") {
+		w.setKey(q.Key)
+	}
+	switch {
+	case q.root == nil:
+		if w.isTable && w.key.required {
+			w.setKey(columns)
+		}
+	case q.root.AppendOnly(), entry.find("changes", "op") != nil:
+	case w.isTable || c.name == "kafka":
+		w.upsert()
+	default:
+		s.add(s.pos(q.At), "add the option changes.op = 'op' to write each insert and delete as a row, or use a materialized view",
+			"the rows of sink %s can change, and the connector %s cannot replace or delete a row", q.Name, c.name)
+	}
+}
+
+// sqlSink is a sink while its settings are being completed.
+type sqlSink struct {
+	*sqlScript
+	q             *sqlQuery
+	entry, target *setting
+	key           *field // the connector's setting of that name; nil if it has none
+	isTable       bool   // its key is a list of columns, and not an expression
+}
+
+// setKey sets the key of the connector, unless the options do.
+func (w sqlSink) setKey(columns []string) {
+	key := w.target.below(w.q.At, "key")
+	switch {
+	case w.isTable:
+		key.imply(columns...)
+	case len(columns) == 1:
+		key.imply(fieldExpression(columns[0]))
+	default:
+		var members []string
+		for _, c := range columns {
+			members = append(members, strconv.Quote(c)+": "+fieldExpression(c))
+		}
+		key.imply("{" + strings.Join(members, ", ") + "}")
+	}
+}
+
+// upsert makes the sink replace and delete rows by a key that identifies them and cannot be null.
+func (w sqlSink) upsert() {
+	q, names := w.q, w.q.columnNames()
+	w.entry.below(q.At, "changes").imply("upsert")
+	var all, notNull, given []int
+	written, at := q.Key, q.At
+	if key := w.target.find("key"); key != nil && key.at != q.At {
+		written, at = nil, key.at
+		for _, v := range key.values {
+			written = append(written, splitNames(v.Text)...)
+		}
+		if !w.isTable && len(written) > 1 && !slices.ContainsFunc(written, func(name string) bool { return !slices.Contains(names, name) }) {
+			key.values = nil
+			w.setKey(written)
+		}
+	}
+	for i, c := range q.Bound.Columns {
+		if all = append(all, i); c.NotNull {
+			notNull = append(notNull, i)
+		}
+		if slices.Contains(written, c.Name) {
+			given = append(given, i)
+		}
+	}
+	named := func(columns []int) (list []string) {
+		for _, i := range columns {
+			list = append(list, names[i])
+		}
+		return list
+	}
+	derived, derivedOK := lower.KeyAmong(q.root, notNull)
+	someKey, unique := lower.KeyAmong(q.root, all)
+	switch {
+	case !unique:
+		w.add(w.pos(at), "select the primary keys of the tables or all columns of GROUP BY, or add the option changes.op = 'op'",
+			"the rows of sink %s can change, and no columns of its query are known to identify them", q.Name)
+	case written != nil && (len(given) == 0 || !lower.Identifies(q.root, given)):
+		w.add(w.pos(at), "use "+strings.Join(named(someKey), ", "), "the key of sink %s is not known to identify the rows of its query", q.Name)
+	case written != nil: // the sink rejects a row whose key is null
+	case q.root.Unique():
+		w.add(w.pos(at), "add 1 AS id to the query, and the option key = 'id'", "sink %s has a single row, and needs a key", q.Name)
+	case derivedOK:
+		w.setKey(named(derived))
+	default:
+		key := strings.Join(named(someKey), ", ")
+		w.add(w.pos(at), "declare it NOT NULL, filter out the nulls, or add the option key = '"+key+"' to make a null a bad record",
+			"sink %s replaces rows by their key (%s), which can be null", q.Name, key)
+	}
+	if w.target.find("key") == nil { // after a mistake, so that it is not reported again
+		w.setKey(names[:1])
+	}
+}

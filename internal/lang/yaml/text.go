@@ -1,0 +1,87 @@
+package yaml
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"regexp"
+	"strings"
+	"unicode/utf8"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+)
+
+// This file turns a YAML file as an editor has saved it into the text that the parser reads.
+
+// readFile reads a YAML file, or enough of it to show that it is too large.
+func readFile(path string) ([]byte, error) {
+	f, err := os.Open(path)
+	var src []byte
+	if err == nil {
+		src, err = io.ReadAll(io.LimitReader(f, maxFileBytes+1))
+		err = errors.Join(err, f.Close())
+	}
+	if pe, ok := errors.AsType[*fs.PathError](err); ok {
+		err = fmt.Errorf("can't be read: %w", pe.Err)
+	}
+	if err != nil {
+		return nil, Problems{{File: path, Msg: err.Error()}}
+	}
+	return src, nil
+}
+
+// reportOn returns the reporter of a file. It accepts UTF-8, UTF-16 with a byte order mark, and any kind of line end.
+func reportOn(name string, src []byte) (*reporter, error) {
+	if len(src) > maxFileBytes {
+		return nil, Problems{{
+			File: name, Msg: fmt.Sprintf("the file is larger than the limit of %d MiB", maxFileBytes>>20),
+			Hint: "keep data in files of its own",
+		}}
+	}
+	if bytes.HasPrefix(src, []byte("\xff\xfe")) || bytes.HasPrefix(src, []byte("\xfe\xff")) {
+		var err error
+		if src, _, err = transform.Bytes(unicode.BOMOverride(transform.Nop), src); err != nil {
+			return nil, Problems{{File: name, Msg: "the file is not valid UTF-16", Hint: "save it as UTF-8"}}
+		}
+	}
+	text := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(strings.TrimLeft(string(src), "\ufeff"))
+	r := &reporter{file: name, text: text, lines: strings.Split(text, "\n")}
+	for i, line := range r.lines {
+		if !utf8.ValidString(line) || strings.Contains(line, "\x00") {
+			r.add(pos{line: i + 1, column: 1}, "save the file as UTF-8", "the line is not UTF-8 text")
+		}
+	}
+	if len(r.list) > 0 {
+		return nil, r.problems()
+	}
+	return r, nil
+}
+
+// lookalike finds the characters that web pages and word processors substitute, where YAML needs a space, a dash or a
+// quote. Its first group is the character.
+var lookalike = regexp.MustCompile(`(?:^ *|[:,\[{-] *)([^\P{Zs} ]|[\x{200b}\x{feff}–‘’“”„])`)
+
+// reportLookalikes adds the first such character to the problems of a file, because it is their likely cause.
+func (r *reporter) reportLookalikes() {
+	for i, line := range r.lines {
+		line, _, _ = strings.Cut(line, "#")
+		m := lookalike.FindStringSubmatchIndex(line)
+		if m == nil || strings.Count(line[:m[2]], `"`)%2 == 1 || strings.Count(line[:m[2]], "'")%2 == 1 {
+			continue
+		}
+		c, _ := utf8.DecodeRuneInString(line[m[2]:])
+		what, hint := "a non-breaking or invisible space", "replace each with an ordinary space"
+		switch c {
+		case '–':
+			what, hint = "a typographic dash", "replace each with -"
+		case '‘', '’', '“', '”', '„':
+			what, hint = "a typographic quote", `replace each with ' or "`
+		}
+		r.add(pos{i + 1, utf8.RuneCountInString(line[:m[2]]) + 1}, hint, "YAML reads %s (%U) as part of the text", what, c)
+		return
+	}
+}
