@@ -426,3 +426,15 @@ func marshaled(w *wire, t reflect.Type) bool {
 func both[M, U any](p reflect.Type) bool {
 	return p.Implements(reflect.TypeFor[M]()) && p.Implements(reflect.TypeFor[U]())
 }
+
+// DecodeRow appends to dst all values of b, which is in the row encoding.
+func DecodeRow(dst []Value, b []byte) ([]Value, error) {
+	for len(b) > 0 {
+		v, rest, err := DecodeBinary(b)
+		if err != nil {
+			return dst, err
+		}
+		dst, b = append(dst, v), rest
+	}
+	return dst, nil
+}

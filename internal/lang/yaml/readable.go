@@ -13,7 +13,6 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/lang/bind"
-	"github.com/tridentd/tridentd/internal/op/blocks"
 	"github.com/tridentd/tridentd/internal/op/keyedwindow"
 	"github.com/tridentd/tridentd/internal/op/stored"
 	"github.com/tridentd/tridentd/internal/op/vecop"
@@ -162,7 +161,7 @@ func (c *typeChecker) readableStreams() (all []*plan.Stream) {
 				paths = append(paths, readPath{end, x, answers[i].(*rel.Answer)})
 			}
 		}
-		stream := &plan.Stream{Schema: state.Schema{Name: s.name, Kind: "rows"}, Rows: blocks.EachAnswer}
+		stream := &plan.Stream{Schema: state.Schema{Name: s.name, Kind: "rows"}, Rows: vecop.EachAnswer}
 		if obstacle == "" && current && !r.build(stream, paths) {
 			obstacle = "no later step reads a field of it, so none is stored"
 		}

@@ -9,7 +9,6 @@ import (
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/stages"
-	"github.com/tridentd/tridentd/internal/op/blocks"
 	"github.com/tridentd/tridentd/internal/op/join"
 	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/op/stored"
@@ -278,7 +277,7 @@ func (s *changeStep) run(sel []int32) []int32 {
 // appendKey appends row i of the columns as a key of the operator.
 func (s *changeSender) appendKey(dst []byte, columns []*vec.Column, i int) []byte {
 	for n, c := range columns {
-		dst = s.t.appendKeyAs(dst, c, i, blocks.KeyColumnType(s.to.Key, n, c))
+		dst = s.t.appendKeyAs(dst, c, i, keyColumnType(s.to.Key, n, c))
 	}
 	return dst
 }

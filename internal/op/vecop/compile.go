@@ -10,10 +10,8 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/op/aggregate"
 	"github.com/tridentd/tridentd/internal/op/asof"
-	"github.com/tridentd/tridentd/internal/op/blocks"
 	"github.com/tridentd/tridentd/internal/op/decode"
 	"github.com/tridentd/tridentd/internal/op/join"
-	"github.com/tridentd/tridentd/internal/op/static"
 	"github.com/tridentd/tridentd/internal/op/stored"
 	"github.com/tridentd/tridentd/internal/op/topn"
 	"github.com/tridentd/tridentd/internal/op/ttl"
@@ -43,7 +41,7 @@ func Compile(logical *rel.Plan, names *catalog.Catalog) *plan.Plan {
 	for _, t := range logical.Tables {
 		table, format := names.Tables[t.Name].Connector, names.Tables[t.Name].Format
 		table.Fields = decode.FieldsOf(format, t.Columns)
-		table.Build = func(parts []plan.StaticPart) (any, error) { return static.Build(t, format, parts) }
+		table.Build = func(parts []plan.StaticPart) (any, error) { return buildStaticTable(t, format, parts) }
 		p.Statics = append(p.Statics, &table)
 	}
 	for i, q := range logical.Queries {
@@ -53,8 +51,8 @@ func Compile(logical *rel.Plan, names *catalog.Catalog) *plan.Plan {
 	if correction, applies := stored.NumberKeys(g); applies {
 		p.Correct(correction)
 	}
-	if slices.ContainsFunc(g.Sources, blocks.Expands) ||
-		slices.ContainsFunc(g.Operators, func(x *stages.Operator) bool { return x.Next != nil && blocks.Expands(x.Next) }) {
+	if slices.ContainsFunc(g.Sources, expandsRecords) ||
+		slices.ContainsFunc(g.Operators, func(x *stages.Operator) bool { return x.Next != nil && expandsRecords(x.Next) }) {
 		p.Correct(plan.Correction{Name: "record-limits", Since: txstate.SemanticsStableDigests})
 	}
 	return p
@@ -219,7 +217,7 @@ func (c compiler) join(e *plan.Exchange, x *stages.Operator, j *rel.Join, rows s
 	}
 	var newCondition func() join.Condition
 	if j.Condition != nil {
-		newCondition = func() join.Condition { return blocks.NewPairTest(j, c.catalog).Matches }
+		newCondition = func() join.Condition { return newJoinCondition(j, c.catalog).Matches }
 	}
 	stored.InstallJoin(e, x, rows, newCondition)
 	if e.Next = func() plan.StageTask { return c.newPairStage(x) }; len(x.Followers) > 0 {

@@ -7,7 +7,6 @@ import (
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/stages"
-	"github.com/tridentd/tridentd/internal/op/blocks"
 	"github.com/tridentd/tridentd/internal/op/dedup"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -33,10 +32,10 @@ func (s *sender) appendPosition(dst []byte, n int) []byte {
 
 // dedupDelta converts a row in the format of sender to a delta of dedup.Operator.
 func (s *sender) dedupDelta(n int, row []byte) []byte {
-	_, row, _, _ = blocks.NextDelta(row)
+	_, row, _, _ = nextDelta(row)
 	var at int64
 	if s.to.Next.Timed {
-		rest, _ := new(blocks.RecordRef).Read(row)
+		rest, _ := new(recordRef).Read(row)
 		at, _ = binary.Varint(rest)
 	}
 	s.delta = append(s.appendPosition(binary.AppendVarint(s.delta[:0], at), n), row...)

@@ -8,11 +8,10 @@ import (
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
-	"github.com/tridentd/tridentd/internal/op/blocks"
 )
 
-// MaxFlatMapRows is how many rows flat_map may make of one record.
-const MaxFlatMapRows = blocks.MaxFlatMapRows
+// MaxFlatMapRows is how many rows one flat_map step may make of one record, including the rows that earlier steps made.
+const MaxFlatMapRows = 1_000_000
 
 const tooManyRows = "flat_map makes more than 1,000,000 rows of one record"
 

@@ -1,18 +1,19 @@
 package vecop
 
 import (
+	"github.com/tridentd/tridentd/decimal"
 	"github.com/tridentd/tridentd/internal/base/types"
+	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/rel"
-	"github.com/tridentd/tridentd/internal/op/blocks"
 )
 
 // appendKeyAs appends row i of a column for a key column of type as, so that equal numbers have equal keys.
 func (t *task) appendKeyAs(dst []byte, c *vec.Column, i int, as vec.Type) []byte {
-	if c.Type == as && !blocks.Untyped(as) || !t.mergesNumbers() {
-		return blocks.AppendKey(dst, c, i)
+	if c.Type == as && !isUntyped(as) || !t.mergesNumbers() {
+		return appendKey(dst, c, i)
 	}
-	return blocks.AppendNumberKey(dst, c.Value(i), as)
+	return appendNumberKey(dst, c.Value(i), as)
 }
 
 // matchedKey returns the key columns that the rows sent to an operator are matched with.
@@ -25,3 +26,61 @@ func matchedKey(op rel.Operator) []types.Field {
 
 // mergesNumbers reports whether 2 and 2.0 are one key in the task's batch.
 func (t *task) mergesNumbers() bool { return !t.tc.Legacy.SplitsNumberKeys }
+
+// appendKey appends row i of a column in the key encoding, as the kind of value that it is.
+func appendKey(dst []byte, c *vec.Column, i int) []byte {
+	if c.IsNull(i) {
+		return value.AppendKeyNull(dst)
+	}
+	switch c.Type.Kind {
+	case vec.Bool:
+		return value.AppendKeyBool(dst, c.Bool[i])
+	case vec.Int:
+		return value.AppendKeyInt(dst, c.Int[i])
+	case vec.Time:
+		return value.AppendKeyInstant(dst, c.Instant(i))
+	case vec.Float:
+		return value.AppendKeyFloat(dst, c.Float[i])
+	case vec.Decimal:
+		return value.AppendKeyDecimal(dst, c.Dec[i])
+	case vec.String:
+		return value.AppendKeyString(dst, c.Str[i])
+	case vec.Bytes:
+		return value.AppendKeyBytes(dst, c.Str[i])
+	default:
+		return value.AppendKey(dst, c.Value(i))
+	}
+}
+
+// appendNumberKey appends a value for a key column of type as, so that equal numbers have equal keys.
+func appendNumberKey(dst []byte, v value.Value, as vec.Type) []byte {
+	switch {
+	case as.Kind == vec.Float:
+		if n := value.Canonical(v); n.Kind() == value.Int {
+			if f := value.FloatOf(float64(n.Int())); value.Compare(n, f) == 0 {
+				v = f
+			}
+		}
+	case as.Kind == vec.Decimal:
+		if n := value.Canonical(v); n.Kind() == value.Int {
+			v = value.DecimalOf(decimal.FromInt(n.Int()))
+		} else if n.IsInteger() {
+			v = value.DecimalOf(n.Decimal())
+		}
+	case as.Kind == vec.Int, isUntyped(as):
+		return value.AppendUntypedKey(dst, v)
+	}
+	return value.AppendKey(dst, v)
+}
+
+// isUntyped reports whether one number can occur as several kinds in values of type t.
+func isUntyped(t vec.Type) bool { return t.Kind == vec.Any || t.Elem == vec.Any }
+
+// keyColumnType returns the type of column n of a key. If the operator declares none, it is that of the column c
+// itself.
+func keyColumnType(key []types.Field, n int, c *vec.Column) vec.Type {
+	if n < len(key) {
+		return key[n].Type.Type
+	}
+	return c.Type
+}

@@ -10,7 +10,6 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/stages"
-	"github.com/tridentd/tridentd/internal/op/blocks"
 	"github.com/tridentd/tridentd/internal/op/decode"
 	"github.com/tridentd/tridentd/internal/op/stored"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -47,7 +46,7 @@ func (c compiler) query(q *rel.Query, g *stages.Graph) *plan.Query {
 			return &queryTask{task: c.newTask(g.Sources[0]), args: args.([]byte)}
 		},
 		Exchanges: c.exchanges(g),
-		Rows:      blocks.DecodeAnswer,
+		Rows:      decodeAnswer,
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/op/aggregate"
-	"github.com/tridentd/tridentd/internal/op/blocks"
 	"github.com/tridentd/tridentd/internal/op/stored"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -105,7 +104,7 @@ func (s *retractingStep) timeOf(i int32) int64 {
 func (s *retractingStep) appendHead(dst []byte, l aggregate.Lateness, i int32) []byte {
 	s.buf = s.buf[:0]
 	for _, c := range s.identity {
-		s.buf = blocks.AppendKey(s.buf, c, int(i))
+		s.buf = appendKey(s.buf, c, int(i))
 	}
 	return l.AppendHead(dst, s.buf)
 }

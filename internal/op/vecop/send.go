@@ -14,7 +14,6 @@ import (
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/stages"
-	"github.com/tridentd/tridentd/internal/op/blocks"
 	"github.com/tridentd/tridentd/internal/op/join"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -25,7 +24,7 @@ import (
 //
 // An interval join takes deltas in the format of join.AppendDelta. For all other shufflers a delta is the side
 // in one byte, the length of the row as a uvarint, and the row. A row is its sort values; if the operator forwards
-// rows, its blocks.RecordRef, its event time and its identity, if any; and its carried fields.
+// rows, its recordRef, its event time and its identity, if any; and its carried fields.
 type sender struct {
 	t          *task
 	to         *stages.Operator
@@ -44,7 +43,7 @@ type sender struct {
 	failed    error // a row did not fit in the deltas
 	delta     []byte
 	mark      plan.Watermark
-	partition int64 // in a source stage: blocks.RecordRef.Partition of the task
+	partition int64 // in a source stage: recordRef.Partition of the task
 }
 
 func newSender(t *task, x *stages.Operator) *sender {
@@ -131,11 +130,11 @@ func forwardsIdentity(s *stages.Operator) bool {
 }
 
 // ref identifies a record of the task's block.
-func (s *sender) ref(record int32) blocks.RecordRef {
+func (s *sender) ref(record int32) recordRef {
 	if g := s.t.feeder; g != nil {
 		return g.refs[record]
 	}
-	return blocks.RecordRef{Partition: s.partition, Offset: s.t.records[record].Offset}
+	return recordRef{Partition: s.partition, Offset: s.t.records[record].Offset}
 }
 
 // sendStep encodes the rows of one path for a sender.
@@ -184,7 +183,7 @@ func (s *sendStep) run(sel []int32) []int32 {
 			l.keys = value.AppendKeyInt(l.keys, out.spread.task(s, int(i)))
 		} else {
 			for n, c := range s.keys {
-				l.keys = s.t.appendKeyAs(l.keys, c, int(i), blocks.KeyColumnType(s.key, n, c))
+				l.keys = s.t.appendKeyAs(l.keys, c, int(i), keyColumnType(s.key, n, c))
 				if out.sliding != nil && n == 0 {
 					l.keys = appendWindowEnd(l.keys, out.sliding, c, int(i))
 				}

@@ -12,7 +12,6 @@ import (
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/stages"
-	"github.com/tridentd/tridentd/internal/op/blocks"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -30,7 +29,7 @@ type stage struct {
 	values     []value.Value  // row after row
 	times      []int64        // event times, if the rows have them
 	records    []batch.Record // the key of each row, and its number as the offset
-	refs       []blocks.RecordRef
+	refs       []recordRef
 	identities [][]byte // see changes.go
 	keys       []byte   // the memory of keys and identities
 
@@ -85,13 +84,13 @@ func (s *stage) keep(b []byte) []byte {
 }
 
 // add completes the row whose values have been appended.
-func (s *stage) add(key []byte, ref blocks.RecordRef, identity []byte) error {
+func (s *stage) add(key []byte, ref recordRef, identity []byte) error {
 	s.identities = append(s.identities, s.keep(identity))
 	s.records = append(s.records, batch.Record{Offset: *s.next, Key: s.keep(key)})
 	s.refs = append(s.refs, ref)
 	*s.next++
 	s.memory += s.t.costs.OfRow(s.values[len(s.values)-len(s.columns):])
-	if len(s.records) == s.t.blockRows || s.memory >= blocks.MaxMemory {
+	if len(s.records) == s.t.blockRows || s.memory >= maxBlockMemory {
 		return s.flush()
 	}
 	return nil
@@ -187,13 +186,13 @@ func (s *stage) document(row int32) []byte {
 // shuffleStage is the stage after a rel.Shuffler. It decodes the rows of a sender.
 type shuffleStage struct {
 	*stage
-	carried     [2][]int         // by side: the indices in row of the fields that are shipped
-	row         []value.Value    // the row being assembled
-	ref         blocks.RecordRef // and its record
-	rowIdentity []byte           // and its identity
-	timed       bool             // rows have an event time
-	identified  bool             // forwarded rows carry their identity
-	fields      []byte           // the memory of the latest rows' strings; it is replaced, never overwritten
+	carried     [2][]int      // by side: the indices in row of the fields that are shipped
+	row         []value.Value // the row being assembled
+	ref         recordRef     // and its record
+	rowIdentity []byte        // and its identity
+	timed       bool          // rows have an event time
+	identified  bool          // forwarded rows carry their identity
+	fields      []byte        // the memory of the latest rows' strings; it is replaced, never overwritten
 }
 
 // maxFieldsBytes is the usual size of shuffleStage.fields.
@@ -225,7 +224,7 @@ func (s *shuffleStage) readFields(side int, b []byte) (err error) {
 // readForwarded starts a row from one that is forwarded, and returns its event time if it has one.
 func (s *shuffleStage) readForwarded(b []byte) (at int64, err error) {
 	if b, err = s.ref.Read(b); err == nil && s.timed {
-		at, b, err = blocks.ReadVarint(b)
+		at, b, err = readVarint(b)
 	}
 	if err == nil && s.identified {
 		r := enc.NewReader(b)

@@ -8,7 +8,6 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/stages"
-	"github.com/tridentd/tridentd/internal/op/blocks"
 	"github.com/tridentd/tridentd/internal/op/keyedwindow"
 	"github.com/tridentd/tridentd/internal/op/updating"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -53,7 +52,7 @@ func (s *aggregateStage) Row(key, cells []byte) error {
 	if err := s.decode(key, cells); err != nil {
 		return s.malformed(key, err)
 	}
-	return s.add(key, blocks.RecordRef{}, identity)
+	return s.add(key, recordRef{}, identity)
 }
 
 // closed lets the followers forget a row whose window has closed. A tumbling or sliding window in event time can reopen
@@ -77,7 +76,7 @@ func (s *aggregateStage) decode(key, cells []byte) (err error) {
 	}
 	keyStart := len(s.values)
 	s.keys = append(s.keys, key...)
-	if s.values, err = blocks.ViewKey(s.values, s.keys[len(s.keys)-len(key):]); err != nil {
+	if s.values, err = viewKey(s.values, s.keys[len(s.keys)-len(key):]); err != nil {
 		return err
 	}
 	if n := len(s.values) - keyStart; n != len(s.of.Key) {

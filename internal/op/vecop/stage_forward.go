@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/op/blocks"
 )
 
 // forwardStage forwards the rows of a sort, a limit or a repartition.
@@ -48,7 +47,7 @@ func (s *forwardStage) split(deltas []byte) (err error) {
 	s.rows, s.sortValues = s.rows[:0], s.sortValues[:0]
 	for len(deltas) > 0 {
 		var row []byte
-		if _, row, deltas, err = blocks.NextDelta(deltas); err != nil {
+		if _, row, deltas, err = nextDelta(deltas); err != nil {
 			return err
 		}
 		if s.limit > 0 && int64(len(s.rows)) == s.limit {

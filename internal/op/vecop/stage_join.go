@@ -2,7 +2,6 @@ package vecop
 
 import (
 	"github.com/tridentd/tridentd/internal/compile/rel"
-	"github.com/tridentd/tridentd/internal/op/blocks"
 	"github.com/tridentd/tridentd/internal/op/join"
 )
 
@@ -30,7 +29,7 @@ type batchJoinStage struct {
 func (s *batchJoinStage) Row(key, deltas []byte) error {
 	s.sides[0], s.sides[1] = s.sides[0][:0], s.sides[1][:0]
 	for len(deltas) > 0 {
-		side, row, rest, err := blocks.NextDelta(deltas)
+		side, row, rest, err := nextDelta(deltas)
 		if err != nil {
 			return s.malformed(key, err)
 		}

@@ -10,7 +10,6 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/stages"
-	"github.com/tridentd/tridentd/internal/op/blocks"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
@@ -75,7 +74,7 @@ func (s *lookupStage) Row(key, deltas []byte) error {
 	}
 	for len(deltas) > 0 {
 		var row []byte
-		if _, row, deltas, err = blocks.NextDelta(deltas); err != nil {
+		if _, row, deltas, err = nextDelta(deltas); err != nil {
 			return s.malformed(key, err)
 		}
 		at, err := s.readForwarded(row)
@@ -132,11 +131,11 @@ func (s *lookupStage) load(n int) error {
 
 // decode decodes a row of the state. Its values refer to key.
 func (s *lookupStage) decode(key, b []byte) (err error) {
-	if s.decoded, err = blocks.ViewKey(s.decoded[:0], key); err != nil {
+	if s.decoded, err = viewKey(s.decoded[:0], key); err != nil {
 		return err
 	}
 	if s.latest {
-		s.decoded, err = blocks.DecodeRow(s.decoded, b)
+		s.decoded, err = value.DecodeRow(s.decoded, b)
 	} else {
 		s.decoded, err = agg.Results(s.decoded, b)
 	}

@@ -6,7 +6,6 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/stages"
-	"github.com/tridentd/tridentd/internal/op/blocks"
 	"github.com/tridentd/tridentd/internal/op/join"
 	"github.com/tridentd/tridentd/internal/plan"
 )
@@ -71,7 +70,7 @@ func (s *pairStage) Pair(key, left, right []byte, time int64) error {
 	s.records = append(s.records, batch.Record{Offset: *s.next, Key: key})
 	*s.next++
 	s.memory += s.t.costs.OfResult(len(left) + len(right))
-	if len(s.records) == s.t.blockRows || s.memory >= blocks.MaxMemory {
+	if len(s.records) == s.t.blockRows || s.memory >= maxBlockMemory {
 		return s.runBlock()
 	}
 	return nil

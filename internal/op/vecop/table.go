@@ -6,7 +6,6 @@ import (
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
-	"github.com/tridentd/tridentd/internal/op/static"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -18,7 +17,7 @@ type tableLookupStep struct {
 	from   []int         // for each of lookup.Reads, its column in the table
 	into   []*vec.Column // and in the frame
 
-	table   *static.Table
+	table   *staticTable
 	keys    vec.Column
 	encoded []byte
 	hits    []int32 // for each row of the frame, the matching row of the table, or -1
@@ -35,7 +34,7 @@ func newTableLookup(at site, d *rel.TableLookup) *tableLookupStep {
 }
 
 func (s *tableLookupStep) begin(tc *plan.TaskContext) {
-	table, ok := tc.Statics[s.index].(*static.Table)
+	table, ok := tc.Statics[s.index].(*staticTable)
 	if !ok {
 		panic("vecop: the static table " + s.lookup.Table.Name + " was not built")
 	}

@@ -6,20 +6,16 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/stages"
-	"github.com/tridentd/tridentd/internal/op/blocks"
 	"github.com/tridentd/tridentd/internal/plan"
 )
-
-// BlockRows is the most rows that are processed at once.
-const BlockRows = blocks.MaxRows
 
 // task runs the rows of one partition, or of one shard, through all branches of a stage.
 type task struct {
 	compiler
 	stage     *stages.Stage
-	costs     blocks.Costs
-	expands   bool                 // see blocks.Expands
-	widest    map[rel.ColumnID]int // see blocks.NewCosts
+	costs     blockCosts
+	expands   bool                 // see expandsRecords
+	widest    map[rel.ColumnID]int // see newBlockCosts
 	blockRows int                  // at most BlockRows
 	// sendsLast says that another task shares the context, and that all its deltas must come before those of this one.
 	sendsLast bool
@@ -67,7 +63,7 @@ func collectorOf[C collector](t *task, target any, create func() C) C {
 }
 
 func (c compiler) newTask(s *stages.Stage) *task {
-	t := &task{compiler: c, stage: s, root: newFrame(nil), costs: blocks.NewCosts(s, nil), blockRows: BlockRows, byTarget: map[any]collector{}}
+	t := &task{compiler: c, stage: s, root: newFrame(nil), costs: newBlockCosts(s, nil), blockRows: BlockRows, byTarget: map[any]collector{}}
 	t.expands, t.widest = t.costs != nil, map[rel.ColumnID]int{}
 	if s.Scan != nil {
 		t.times = t.root.column(s.Scan.Time)
@@ -107,7 +103,7 @@ func (t *task) Begin(tc *plan.TaskContext) error {
 func (t *task) widen(column rel.ColumnID, size int) {
 	if size != t.widest[column] {
 		t.widest[column] = size
-		t.costs = blocks.NewCosts(t.stage, t.widest)
+		t.costs = newBlockCosts(t.stage, t.widest)
 	}
 }
 

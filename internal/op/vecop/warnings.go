@@ -13,7 +13,6 @@ import (
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/compile/rel"
-	"github.com/tridentd/tridentd/internal/op/static"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -57,8 +56,8 @@ func (s *tableLookupStep) checkMiss(sel []int32) {
 	if at < 0 || len(s.table.KeyTypes) == 0 {
 		return
 	}
-	if key := s.keys.Value(int(sel[at])); !slices.Contains(s.table.KeyTypes, static.KeyType(key)) {
-		s.t.tc.Warn(static.KeyTypeWarning(s.lookup.Table.Name, key, s.table.KeyTypes[0]))
+	if key := s.keys.Value(int(sel[at])); !slices.Contains(s.table.KeyTypes, keyTypeOf(key)) {
+		s.t.tc.Warn(keyTypeWarning(s.lookup.Table.Name, key, s.table.KeyTypes[0]))
 	}
 }
 
@@ -84,6 +83,6 @@ func (s *lookupStage) checkMiss(key []byte) {
 	}
 	_, found, err := s.state.Get(context.Background(), append(value.AppendKey(nil, other), rest...))
 	if err == nil && found {
-		s.t.tc.Warn(static.KeyTypeWarning(s.lookup.In.Base().State.Name, v, static.KeyType(other)))
+		s.t.tc.Warn(keyTypeWarning(s.lookup.In.Base().State.Name, v, keyTypeOf(other)))
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/op/blocks"
 	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/state"
@@ -79,7 +78,7 @@ func (r *result) writeTo(w query.RowWriter) (err error) {
 		if n < r.first {
 			continue
 		}
-		if row, err = blocks.DecodeRow(row[:0], r.sorted.Value); err != nil {
+		if row, err = value.DecodeRow(row[:0], r.sorted.Value); err != nil {
 			return err
 		}
 		if err := w.Row(row); err != nil {

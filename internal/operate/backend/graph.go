@@ -13,7 +13,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
-	"github.com/tridentd/tridentd/internal/runtime/profiling"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/server"
@@ -83,7 +83,7 @@ func (b *Backend) stateSizes(ctx context.Context) map[string]pebblestate.Size {
 type grapher struct {
 	server.Graph
 	before, now reading
-	was         profiling.Profile
+	was         exec.Profile
 	diskBytes   map[string]int64  // by state
 	details     map[string]string // by the subject of a plan.Remark
 	stages      []string          // as Profile.Stages: the node ID of the operator that each belongs to

@@ -9,7 +9,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/profiling"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -27,8 +27,8 @@ type replica struct {
 // followed is what a replica has read.
 type followed struct {
 	head   txstate.Snapshot
-	last   *txstate.Entry    // nil if the ledger has none
-	totals profiling.Profile // of the batches since the first poll; the ledger has nothing on later stages
+	last   *txstate.Entry // nil if the ledger has none
+	totals exec.Profile   // of the batches since the first poll; the ledger has nothing on later stages
 }
 
 func (r *replica) get() *followed {
@@ -64,7 +64,7 @@ func readFollowed(ctx context.Context, h *engine.Handle, before *followed) *foll
 	if err != nil {
 		return nil
 	}
-	f := &followed{head: head, totals: profiling.NewProfile(run.PlanOf(h.Supervisor()))}
+	f := &followed{head: head, totals: exec.NewProfile(run.PlanOf(h.Supervisor()))}
 	from, counts := max(head.Txid, 1), before != nil && before.head.Txid <= head.Txid
 	if counts {
 		f.last, f.totals = before.last, cloneTotals(before.totals)
@@ -85,12 +85,12 @@ func readFollowed(ctx context.Context, h *engine.Handle, before *followed) *foll
 }
 
 // cloneTotals copies what addEntry modifies.
-func cloneTotals(p profiling.Profile) profiling.Profile {
+func cloneTotals(p exec.Profile) exec.Profile {
 	p.Stages, p.Writes, p.Output = slices.Clone(p.Stages), maps.Clone(p.Writes), maps.Clone(p.Output)
 	return p
 }
 
-func addEntry(p *profiling.Profile, e *txstate.Entry) {
+func addEntry(p *exec.Profile, e *txstate.Entry) {
 	p.Batches++
 	p.Records += e.Counts.Read
 	p.Rejected += e.Counts.Rejected + e.Counts.Late + e.Counts.Future

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/runtime/profiling"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/txstate"
@@ -36,7 +36,7 @@ type sampler struct {
 // reading holds the totals at one time.
 type reading struct {
 	at time.Time
-	profiling.Profile
+	exec.Profile
 	followed bool // the totals come from the ledger, which says nothing about operators
 }
 
@@ -48,9 +48,9 @@ func (s *sampler) read(h *engine.Handle) reading {
 }
 
 // baseline returns the totals to subtract from those of a later reading. They are zero if a new term has begun since.
-func (r reading) baseline(later reading) profiling.Profile {
+func (r reading) baseline(later reading) exec.Profile {
 	if r.Plan != later.Plan || r.Batches > later.Batches {
-		return profiling.NewProfile(later.Plan)
+		return exec.NewProfile(later.Plan)
 	}
 	return r.Profile
 }
@@ -58,7 +58,7 @@ func (r reading) baseline(later reading) profiling.Profile {
 func startSampler(h *engine.Handle) *sampler {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	start := reading{at: h.Status().Began, Profile: profiling.NewProfile(run.PlanOf(h.Supervisor()))}
+	start := reading{at: h.Status().Began, Profile: exec.NewProfile(run.PlanOf(h.Supervisor()))}
 	s := &sampler{readings: []reading{start}, stop: func() {
 		cancel()
 		running.Wait()

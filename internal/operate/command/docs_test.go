@@ -11,7 +11,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/operate/lagwatch"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
@@ -26,7 +25,7 @@ func TestMetricsAreDocumented(t *testing.T) {
 		t.Fatal(err)
 	}
 	descs := make(chan *prometheus.Desc, 100)
-	for _, c := range []prometheus.Collector{engine.NewMetrics("words", nil), lagwatch.NewGauge("words")} {
+	for _, c := range []prometheus.Collector{engine.NewMetrics("words", nil), newLagGauge("words")} {
 		c.Describe(descs)
 	}
 	close(descs)

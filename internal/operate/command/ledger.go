@@ -10,14 +10,13 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
-	"github.com/tridentd/tridentd/internal/operate/ledgerscan"
 	"github.com/tridentd/tridentd/server"
 )
 
 func ledgerCommand(a *app) *cobra.Command {
 	var data, format string
 	var from, to uint64
-	var filter ledgerscan.Filter
+	var filter ledgerFilter
 	var txid uint64
 	var follow, wide bool
 	cmd := &cobra.Command{
@@ -70,7 +69,7 @@ func ledgerCommand(a *app) *cobra.Command {
 				return p.entry(e)
 			}
 			if follow {
-				err = ledgerscan.Follow(cmd.Context(), src.client, src.dir, last, emit, p.flush)
+				err = followLedger(cmd.Context(), src.client, src.dir, last, emit, p.flush)
 			} else {
 				err = src.entries(cmd.Context(), batch.Txid(from), batch.Txid(to), emit)
 			}

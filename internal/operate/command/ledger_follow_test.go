@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/operate/ledgerscan"
 	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -37,7 +36,7 @@ func TestFollowEndsWithADaemonThatHasClosedItsStore(t *testing.T) {
 		}
 		closed := make(chan error)
 		context.AfterFunc(alive, func() { closed <- s.Close(t.Context()) })
-		err = ledgerscan.Follow(t.Context(), nil, dir, 0, nil, func() error { return nil })
+		err = followLedger(t.Context(), nil, dir, 0, nil, func() error { return nil })
 		if (err == nil) != stopping {
 			t.Errorf("stopping %t: %v", stopping, err)
 		}

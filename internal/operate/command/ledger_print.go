@@ -12,7 +12,6 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/safetext"
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/operate/ledgerscan"
 	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/state"
 )
@@ -114,7 +113,7 @@ func filteredText(e *server.LedgerEntry) string {
 func rangesText(e *server.LedgerEntry) string {
 	var all []string
 	for i := range e.Ranges {
-		all = append(all, rangeText(&e.Ranges[i], ledgerscan.KindOf(e)))
+		all = append(all, rangeText(&e.Ranges[i], entryKind(e)))
 	}
 	if len(e.Migrated) > 0 {
 		all = append(all, "migrate: "+strings.Join(e.Migrated, "; "))
@@ -221,7 +220,7 @@ func (l *ledgerSheet) entry(e server.LedgerEntry) error {
 	}
 	put("build", "%s", strings.TrimSpace(strings.TrimSuffix(e.Build, e.Arch)))
 	put("arch", "%s", e.Arch)
-	put("kind", "%s", ledgerscan.KindOf(&e))
+	put("kind", "%s", entryKind(&e))
 	if e.Imported != "" {
 		put("imported", "%s", e.Imported)
 	}
@@ -230,7 +229,7 @@ func (l *ledgerSheet) entry(e server.LedgerEntry) error {
 	}
 	for i := range e.Ranges {
 		r := &e.Ranges[i]
-		put("range", "%s: %d records, %d bytes, digest %s%s%s", rangeText(r, ledgerscan.KindOf(&e)), r.Records, r.Bytes, r.Digest, idText(r.TopicID), timeText(", event time ", r.EventTime))
+		put("range", "%s: %d records, %d bytes, digest %s%s%s", rangeText(r, entryKind(&e)), r.Records, r.Bytes, r.Digest, idText(r.TopicID), timeText(", event time ", r.EventTime))
 	}
 	for _, p := range e.Joined {
 		put("joined", "%s at %d%s", p.LedgerPartition, p.Next, idText(p.TopicID))
@@ -356,7 +355,7 @@ func (l *ledgerCSV) entry(e server.LedgerEntry) error {
 	}
 	write := func(place, id []string) error {
 		row := append([]string{e.Txid.String(), e.Committed.UTC().Format(time.RFC3339Nano), e.Attempt}, place...)
-		row = append(append(row, e.Chain, ledgerscan.KindOf(&e)), id...)
+		row = append(append(row, e.Chain, entryKind(&e)), id...)
 		return l.write(append(row, rest...))
 	}
 	if len(e.Ranges) == 0 {

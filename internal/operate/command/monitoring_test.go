@@ -14,7 +14,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/operate/lagwatch"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
@@ -68,7 +67,7 @@ func TestMonitoringUsesExistingMetrics(t *testing.T) {
 	go func() {
 		defer close(descs)
 		engine.NewMetrics("p", nil).Describe(descs)
-		lagwatch.NewGauge("p").Describe(descs)
+		newLagGauge("p").Describe(descs)
 		collectors.NewGoCollector().Describe(descs)
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}).Describe(descs)
 	}()

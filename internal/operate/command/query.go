@@ -11,7 +11,6 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
-	"github.com/tridentd/tridentd/internal/operate/ledgerscan"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/state"
@@ -80,7 +79,7 @@ func (f *queryFlags) moment() (*datadir.Moment, error) {
 	if err != nil {
 		return nil, usage.Errorf("--at-time %q isn't a time such as 2026-12-01T10:00:00Z", f.atTime)
 	}
-	return &datadir.Moment{Time: new(ledgerscan.LastMoment(f.atTime, at))}, nil
+	return &datadir.Moment{Time: new(lastMoment(f.atTime, at))}, nil
 }
 
 func (f *queryFlags) query(ctx context.Context, c *catalog, args []string, w Printer) error {

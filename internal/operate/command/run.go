@@ -18,7 +18,6 @@ import (
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/operate/backend"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
-	"github.com/tridentd/tridentd/internal/operate/lagwatch"
 	"github.com/tridentd/tridentd/internal/operate/sdnotify"
 	"github.com/tridentd/tridentd/server"
 )
@@ -155,7 +154,7 @@ func (r *Runner) Run(ctx context.Context, t *datadir.Target, s *Stopper, stderr 
 	if dir := os.Getenv(embedded.OutputDirVariable); dir != "" {
 		_ = os.MkdirAll(dir, 0o755) // a sink that needs it reports what is wrong
 	}
-	obs, reg, growing := &observer{}, prometheus.NewRegistry(), lagwatch.NewGauge(t.Pipeline.Name())
+	obs, reg, growing := &observer{}, prometheus.NewRegistry(), newLagGauge(t.Pipeline.Name())
 	reg.MustRegister(growing)
 	var quiet hclog.Logger
 	grace := engine.DefaultGrace
@@ -203,7 +202,7 @@ func (r *Runner) Run(ctx context.Context, t *datadir.Target, s *Stopper, stderr 
 	defer sdnotify.Start(h.Status, b.Hanging, s.asked, log)()
 
 	go bar.follow(h)
-	go lagwatch.Run(h, growing, log)
+	go watchLag(h, growing, log)
 	err = h.Wait()
 	bar.stop()
 	if r.holds(err) {

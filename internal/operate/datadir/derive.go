@@ -14,7 +14,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
-	"github.com/tridentd/tridentd/internal/runtime/results"
+	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -97,7 +97,7 @@ func (r *deriver) feed(ctx context.Context, snap *pebblestate.Snapshot, s *plan.
 	part := r.in.Sources[s.ID].Part(batch.Partition{Source: s.ID, Topic: s.ID})
 	var offset int64
 	size := 0
-	err := results.Each(ctx, snap, s.Results, results.Keys{}, func(key, row []byte) error {
+	err := query.EachResult(ctx, snap, s.Results, query.ResultKeys{}, func(key, row []byte) error {
 		part.Records = append(part.Records, batch.Record{Offset: offset, Key: append([]byte{}, key...), Value: append([]byte{}, row...)})
 		if offset, size = offset+1, size+len(key)+len(row); len(part.Records) < deriveRows && size < deriveBytes {
 			return nil

@@ -7,7 +7,6 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/deadlimit"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -20,8 +19,8 @@ import (
 type Carry struct {
 	Times   *watermark.Times
 	windows windowSet
-	Given   []Given         // as Plan.Sinks
-	tally   deadlimit.Tally // of dead letters
+	Given   []Given   // as Plan.Sinks
+	tally   deadTally // of dead letters
 	// Wakes holds, by operator state, a time before which no timer is set. A hint that is missing or too early costs a
 	// scan of the timers, and one that is too late would lose a timer (AssertWakes).
 	Wakes map[string]int64

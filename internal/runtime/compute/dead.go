@@ -11,7 +11,6 @@ import (
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/deadlimit"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/sink/deadletter"
 	"github.com/tridentd/tridentd/state"
@@ -38,31 +37,31 @@ func DeadSchema() state.Schema {
 }
 
 // loadTally reads what the last committed batch has left.
-func loadTally(ctx context.Context, db Store) (deadlimit.Tally, error) {
+func loadTally(ctx context.Context, db Store) (deadTally, error) {
 	snap, err := db.Snapshot()
 	if err != nil {
 		return nil, err
 	}
 	defer snap.Close() //nolint:errcheck // it only reads
-	var t deadlimit.Tally
+	var t deadTally
 	for row, err := range snap.Scan(ctx, DeadState, nil, nil) {
 		if err != nil {
 			return nil, err
 		}
-		c, err := deadlimit.Parse(row.Key, row.Value)
+		c, err := parseDeadPeriod(row.Key, row.Value)
 		if err != nil {
 			return nil, batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "open",
 				fmt.Errorf("state %s, key %x: %w", DeadState, row.Key, err), remedy.Restore)
 		}
 		t = append(t, c)
 	}
-	slices.SortFunc(t, func(a, b deadlimit.Period) int { return cmp.Compare(a.Since, b.Since) })
+	slices.SortFunc(t, func(a, b deadPeriod) int { return cmp.Compare(a.Since, b.Since) })
 	return t, nil
 }
 
 // assembleTally counts the batch's dead letters in DeadState and enforces their limit. A recorded batch has already
 // passed the limit that applied then, unless refusals are being added to it.
-func (p *Program) assembleTally(res *Result, before deadlimit.Tally) error {
+func (p *Program) assembleTally(res *Result, before deadTally) error {
 	if p.plan.Dead == nil {
 		return nil
 	}
@@ -75,13 +74,13 @@ func (p *Program) assembleTally(res *Result, before deadlimit.Tally) error {
 	}
 	after, sum := before.Add(p.plan.Dead.Limit, res.Job.Time, bad, res.Counts.Read)
 	if bad > 0 && (res.Job.Record == nil || res.Job.Amending) {
-		if err := deadlimit.Check(p.plan.Dead.Limit, sum, last); err != nil {
+		if err := checkDeadLimit(p.plan.Dead.Limit, sum, last); err != nil {
 			return err
 		}
 	}
 	w := NewRowWriter(p.Shards)
 	for _, c := range before {
-		if !slices.ContainsFunc(after, func(d deadlimit.Period) bool { return d.Since == c.Since }) {
+		if !slices.ContainsFunc(after, func(d deadPeriod) bool { return d.Since == c.Since }) {
 			w.Delete(c.Key())
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/peek"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -19,7 +18,7 @@ type Job struct {
 	Tables    []any           // the static tables, as Plan.Statics
 	Versions  []*TableVersion // what they are built from
 	Contents  []*TableVersion // the table versions that this batch is the first to use
-	Peeks     *peek.Log       // nil if peeks are not shown
+	Peeks     *PeekLog        // nil if peeks are not shown
 	Amending  bool            // record has refusals that are not durable yet
 	Runner    Runner          // runs its tasks; nil for this process
 	Space     *spill.Space    // takes what does not fit in memory; nil without a limit

@@ -12,7 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/op/longlist"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/gather"
+	"github.com/tridentd/tridentd/internal/runtime/exchange"
 	"github.com/tridentd/tridentd/internal/runtime/packing"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -36,7 +36,7 @@ type shardInput struct {
 	uncommitted []*overlay            // what earlier batches add to that, newest first
 	closed      []pieces              // set for the second pass, which emits those rows: see EmitClosed
 
-	due gather.Due // the keys whose timers fire, or that of a total
+	due exchange.Due // the keys whose timers fire, or that of a total
 }
 
 // shardOutput is what one shard of an exchange produced.
@@ -74,9 +74,9 @@ func (in *shardInput) busyShards(n int) (shards []shardOutput) {
 	if in.spilled != nil {
 		held = nil
 	}
-	senders, busy := gather.Senders(held, n), make([]int, 0, n)
+	senders, busy := exchange.Senders(held, n), make([]int, 0, n)
 	for i := range n {
-		if len(senders(i)) > 0 || len(in.Closing) > 0 || in.due.Has(i) || gather.InShard(in.spilled, i) {
+		if len(senders(i)) > 0 || len(in.Closing) > 0 || in.due.Has(i) || exchange.InShard(in.spilled, i) {
 			busy = append(busy, i)
 		}
 	}
@@ -102,7 +102,7 @@ type shardWorker struct {
 	legacy plan.Legacy // of the job
 	mem    arena
 
-	sorted    gather.Shard
+	sorted    exchange.Shard
 	pinned    spill.Account // for the deltas and the value of one key
 	growth    longlist.Watch
 	acc, tmp  []byte

@@ -13,7 +13,6 @@ import (
 	"github.com/tridentd/tridentd/internal/base/invariant"
 	"github.com/tridentd/tridentd/internal/base/pool"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/failure"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -76,7 +75,7 @@ func (s *Stages) RunSources(ctx context.Context, j *Job, before *watermark.Times
 func (s *Stages) runRanges(ctx context.Context, j *Job, ranges []batch.Range, before *watermark.Times) ([]Task, error) {
 	n := len(ranges)
 	tasks, peeked := make([]Task, n), make([][]plan.Peeked, n)
-	failed := failure.OfBatch(j.Batch)
+	failed := firstFailureOf(j.Batch)
 	ctxs, cancels := make([]context.Context, n), make([]context.CancelFunc, n)
 	for i := range n {
 		ctxs[i], cancels[i] = context.WithCancel(ctx)

@@ -9,8 +9,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/failure"
-	"github.com/tridentd/tridentd/internal/runtime/gather"
+	"github.com/tridentd/tridentd/internal/runtime/exchange"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/state"
 )
@@ -111,7 +110,7 @@ func (s *Stages) RunExchange(ctx context.Context, step *Step) ([]Task, error) {
 		return nil, err
 	}
 	if !in.exchange.InOrder {
-		in.spilled = gather.Runs(step.Job.Space, deltas)
+		in.spilled = exchange.Runs(step.Job.Space, deltas)
 	}
 	release, err := s.openViews(in, step.prior)
 	if err != nil {
@@ -185,7 +184,7 @@ func (s *Stages) openViews(in *shardInput, prior Past) (release func(), err erro
 // RunShards runs the given shards in parallel and fills in their outputs. If several fail, it reports the first.
 func (s *Stages) runShards(ctx context.Context, in *shardInput, shards []shardOutput) error {
 	at := s.schedule(len(shards))
-	failed := failure.New()
+	failed := newFirstFailure()
 	var next atomic.Int64
 	work := func() {
 		if err := s.shardSlots.Acquire(ctx); err != nil {

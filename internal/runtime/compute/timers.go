@@ -15,7 +15,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/gather"
+	"github.com/tridentd/tridentd/internal/runtime/exchange"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 )
@@ -82,7 +82,7 @@ func decodeTimer(b []byte) (wake int64, key []byte, err error) {
 // next timer after those.
 func (s *Stages) dueTimers(
 	ctx context.Context, space *spill.Space, prior Past, name string, now int64,
-) (keys gather.Due, next int64, _ error) {
+) (keys exchange.Due, next int64, _ error) {
 	lead := timersOf(name)
 	from, end := lead, enc.PrefixEnd(lead)
 	if first, known := prior.Wakes[name]; known && first > now {
@@ -132,7 +132,7 @@ func (s *Stages) dueTimers(
 			disk.Add(shard, spill.Entry{Key: key})
 		}
 	}
-	return gather.Due{Runs: disk.Runs()}, next, err
+	return exchange.Due{Runs: disk.Runs()}, next, err
 }
 
 // sortTimers adds the keys of the committed timers in a span to a sorter, except for those that a batch in flight has

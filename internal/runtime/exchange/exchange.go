@@ -2,7 +2,8 @@
 //
 // A task's output is plain data with a wire format. Within a process it passes through an [Exchange]. In a cluster, a
 // slot sends it to the master in that format, but without the deltas, which go directly to the slots of their shards.
-// ([plan.Exchange] describes the operator that consumes the deltas.)
+// On the receiving side, a [Shard] merges the deltas that all tasks have for one shard into key order.
+// ([plan.Exchange] describes the operator that consumes them.)
 package exchange
 
 import (

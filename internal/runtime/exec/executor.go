@@ -17,7 +17,6 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
-	"github.com/tridentd/tridentd/internal/runtime/profiling"
 	"github.com/tridentd/tridentd/internal/runtime/remote"
 	"github.com/tridentd/tridentd/internal/runtime/verify"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -33,7 +32,7 @@ type Executor struct {
 	stages    *compute.Stages
 	check     *recordCheck
 	committer *committer
-	profiler  *profiling.Profiler
+	profiler  *profiler
 
 	Aligner Aligner // reports the source transactions that batches wait for
 }
@@ -96,7 +95,7 @@ func New(cfg Config) *Executor {
 		stages:    compute.NewStages(computing, sources.read),
 		check:     &recordCheck{env: e, targets: all},
 		committer: &committer{env: e, line: line, targets: all},
-		profiler:  profiling.NewProfiler(cfg.Plan),
+		profiler:  newProfiler(cfg.Plan),
 	}
 }
 
@@ -398,4 +397,4 @@ func Tell(m txstate.Mirror, at txstate.Point) {
 }
 
 // Profile returns the totals of the batches that x has committed.
-func (x *Executor) Profile() profiling.Profile { return x.profiler.Totals() }
+func (x *Executor) Profile() Profile { return x.profiler.Totals() }

@@ -18,7 +18,6 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/align"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
-	"github.com/tridentd/tridentd/internal/runtime/peek"
 	"github.com/tridentd/tridentd/internal/runtime/remote"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/txstate"
@@ -96,7 +95,7 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 		return false, err
 	}
 	if !p.cfg.replaying() {
-		j.Peeks = peek.NewLog(p.log, b.Txid)
+		j.Peeks = compute.NewPeekLog(p.log, b.Txid)
 	}
 	if err := tables.assign(ctx, p.env, j, rec); err != nil {
 		return false, err

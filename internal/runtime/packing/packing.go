@@ -22,7 +22,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/gather"
+	"github.com/tridentd/tridentd/internal/runtime/exchange"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -174,7 +174,7 @@ func (d *Directory) decode(r *run, row []byte, f func(i int, p Key) error) error
 }
 
 // Note remembers the keys that have deltas, and returns their number.
-func (d *Directory) Note(deltas *gather.Shard) (keys int, err error) {
+func (d *Directory) Note(deltas *exchange.Shard) (keys int, err error) {
 	var each func(key []byte)
 	if d.hashes = d.hashes[:0]; len(d.runs) > 0 {
 		each = func(key []byte) { d.hashes = append(d.hashes, runHash(key)) }

@@ -11,7 +11,6 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/results"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -44,7 +43,7 @@ func (t *Table) Check() error {
 		case !slices.Equal(stored[i].Key, own.Key) || !slices.Equal(stored[i].Values, own.Values):
 			return refuse("the store has the state "+own.Name+" in another form than the pipeline describes",
 				"use the pipeline that has written the store, or run tridentd migrate")
-		case t.snap.Outdated(own.Name) && results.Private(p.Exchange):
+		case t.snap.Outdated(own.Name) && hasPrivateRows(p.Exchange):
 			return refuse("an earlier release has written the state "+own.Name, "run the pipeline once, which converts the store")
 		}
 	}
@@ -93,9 +92,9 @@ func (t *Table) Compute(ctx context.Context, span Span, start []byte, take func(
 	}
 	for i, p := range t.Stream.Parts {
 		c := &computing{task: p.NewTask(), batch: &batch.Batch{Txid: t.snap.Txid()}, statics: statics, take: take}
-		keys := results.Keys{From: span.From, To: span.To}
+		keys := ResultKeys{From: span.From, To: span.To}
 		if len(t.Stream.Parts) > 1 {
-			c.key, keys = value.AppendKeyInt(nil, int64(i)), results.Keys{}
+			c.key, keys = value.AppendKeyInt(nil, int64(i)), ResultKeys{}
 		}
 		c.lead, keys.Pace = len(c.key), t.Pace
 		if rest, here := bytes.CutPrefix(start, c.key); start != nil {
@@ -108,7 +107,7 @@ func (t *Table) Compute(ctx context.Context, span Span, start []byte, take func(
 			}
 			start = nil
 		}
-		if err := results.Each(ctx, t.snap, p.Exchange, keys, c.result); err != nil {
+		if err := EachResult(ctx, t.snap, p.Exchange, keys, c.result); err != nil {
 			return err
 		}
 		if err := c.flush(); err != nil {

@@ -14,7 +14,6 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/exchange"
-	"github.com/tridentd/tridentd/internal/runtime/peek"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/state"
@@ -123,7 +122,7 @@ func readJob(in *enc.Reader, log hclog.Logger) (_ *compute.Job, before *watermar
 	before.Marks = enc.ReadList(in, (*enc.Reader).Varint)
 	j := &compute.Job{Batch: b, Semantics: txstate.Semantics(in.Uvarint()), Amending: in.Bool(), Record: &compute.Record{}}
 	if in.Bool() {
-		j.Peeks = peek.NewLog(log, b.Txid)
+		j.Peeks = compute.NewPeekLog(log, b.Txid)
 	}
 	j.Record.Refusals = enc.ReadList(in, readRefusal)
 	return j, before, enc.ReadList(in, (*enc.Reader).Uint64)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
-	"github.com/tridentd/tridentd/internal/runtime/profiling"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
 )
 
 // The values of Operator.Kind.
@@ -18,7 +18,7 @@ const (
 )
 
 // Operator is a source or an operator as users know it: with its helper exchanges, and with the stateless steps that
-// follow it. Its counts are those of one profiling.Profile.
+// follow it. Its counts are those of one exec.Profile.
 type Operator struct {
 	Kind, Name string // unique together
 	Stage      string // the name in the plan, which lacks the number that makes Name unique
@@ -37,7 +37,7 @@ type Operator struct {
 }
 
 // OperatorsIn groups the stages of a profile by operator, in their order.
-func OperatorsIn(p profiling.Profile) []Operator {
+func OperatorsIn(p exec.Profile) []Operator {
 	all := operatorsOf(p.Plan)
 	sources := len(p.Plan.Sources)
 	for i := range all {
@@ -107,7 +107,7 @@ func (op *Operator) DiskBytes(sizes map[string]int64) (sum int64, ok bool) {
 
 // DiskBytesOf returns the estimated disk space of each state of a profile's plan. It leaves out the states whose size is
 // not known. The caller must not modify the result.
-func DiskBytesOf(ctx context.Context, s *Supervisor, p profiling.Profile) map[string]int64 {
+func DiskBytesOf(ctx context.Context, s *Supervisor, p exec.Profile) map[string]int64 {
 	return s.sizes.get(ctx, s.store, p.Plan)
 }
 

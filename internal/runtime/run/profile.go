@@ -3,7 +3,7 @@ package run
 import (
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/released"
-	"github.com/tridentd/tridentd/internal/runtime/profiling"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -15,25 +15,25 @@ func PlanOf(s *Supervisor) *plan.Plan { return s.cfg.Plan }
 
 // ProfileOf returns the totals of the batches that the current term has committed, or the last term of a run that has
 // ended. The caller must not modify the result.
-func ProfileOf(s *Supervisor) profiling.Profile {
+func ProfileOf(s *Supervisor) exec.Profile {
 	switch t := s.health.get().term.get(); {
 	case t.exec != nil:
 		return t.exec.Profile()
 	case t.profile != nil:
 		return *t.profile
 	}
-	return profiling.NewProfile(s.cfg.Plan)
+	return exec.NewProfile(s.cfg.Plan)
 }
 
 // Plan describes the result of PlanOf.
 func (s *Supervisor) Plan() *released.Plan { return released.Of(s.cfg.Plan) }
 
-// Profile is a profiling.Profile whose plan is replaced by its description.
+// Profile is an exec.Profile whose plan is replaced by its description.
 type Profile struct {
 	Plan                              *released.Plan
 	Batches, Records, Bytes, Rejected int64
 	Took                              txstate.Durations
-	Stages                            []profiling.StageProfile
+	Stages                            []exec.StageProfile
 	Writes, Output                    map[string]int64
 }
 

@@ -17,7 +17,6 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/cluster"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
-	"github.com/tridentd/tridentd/internal/runtime/profiling"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/savepoint"
 	"github.com/tridentd/tridentd/sink"
@@ -52,7 +51,7 @@ type termState struct {
 	gates  *gates
 
 	settle  func() error              // see allowSettling; nil unless the runner of a master is running
-	profile *profiling.Profile        // the last of exec, once that is cleared
+	profile *exec.Profile             // the last of exec, once that is cleared
 	ends    map[batch.Partition]int64 // the offsets at which a bounded run stops; nil until they are known
 	fatal   failure                   // passed to abandon
 	decided bool                      // the outcome is fixed, and abandon has no effect any more

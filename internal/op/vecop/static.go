@@ -1,5 +1,4 @@
-// Package static decodes a static table into columns, and indexes its rows by key.
-package static
+package vecop
 
 import (
 	"cmp"
@@ -13,32 +12,31 @@ import (
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/compile/rel"
-	"github.com/tridentd/tridentd/internal/op/blocks"
 	"github.com/tridentd/tridentd/internal/op/decode"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// Table is the content of a static table. It is immutable.
-type Table struct {
+// staticTable is the content of a static table. It is immutable.
+type staticTable struct {
 	Columns  []*vec.Column  // as rel.Table.Columns; nil for those that are not needed
 	Widest   []int          // for each of Columns, the size of its largest value
 	Keys     *vec.Column    // one of Columns
 	index    keytable.Table // rows by encoded key
-	KeyTypes []string       // the KeyType of each kind of key
+	KeyTypes []string       // the types of the keys, as keyTypeOf names them
 	// whole has the rows whose untyped key holds a whole float or decimal, by the key that has an int in its place.
 	whole map[string]int32
 	// Conflict is the error for two such keys that are equal, which the initial semantics allow.
 	Conflict error
 }
 
-// Build decodes a static table. A bad record stops the pipeline whatever the policy, because skipping it would
-// silently change the result of every row that looks it up.
-func Build(d *rel.Table, format *catalog.Format, parts []plan.StaticPart) (any, error) {
+// buildStaticTable decodes a static table. A bad record stops the pipeline whatever the policy, because skipping it
+// would silently change the result of every row that looks it up.
+func buildStaticTable(d *rel.Table, format *catalog.Format, parts []plan.StaticPart) (any, error) {
 	rows := 0
 	for i := range parts {
 		rows += len(parts[i].Chunk.Records)
 	}
-	t := &Table{Columns: make([]*vec.Column, len(d.Columns))}
+	t := &staticTable{Columns: make([]*vec.Column, len(d.Columns))}
 	var fields []catalog.Target
 	for i, c := range d.Columns {
 		if c.Needed() {
@@ -60,7 +58,7 @@ func Build(d *rel.Table, format *catalog.Format, parts []plan.StaticPart) (any, 
 		if keys.IsNull(row) {
 			return fmt.Errorf("the key %s is null", d.Columns.Find(d.Key).Name)
 		}
-		key = blocks.AppendKey(key[:0], keys, row)
+		key = appendKey(key[:0], keys, row)
 		if int(t.index.Number(key)) != row {
 			return fmt.Errorf("the key %s occurs twice", keys.Value(row))
 		}
@@ -94,13 +92,13 @@ func Build(d *rel.Table, format *catalog.Format, parts []plan.StaticPart) (any, 
 
 func widest(c *vec.Column, rows int) (size int) {
 	for row := 0; c != nil && row < rows; row++ {
-		n, _ := value.Measure(c.Value(row), blocks.MaxMemory)
+		n, _ := value.Measure(c.Value(row), maxBlockMemory)
 		size = max(size, n)
 	}
 	return size
 }
 
-func (t *Table) indexWholeNumbers(d *rel.Table) {
+func (t *staticTable) indexWholeNumbers(d *rel.Table) {
 	keys := t.Keys
 	if keys.Type.Kind != vec.Any {
 		return
@@ -121,15 +119,15 @@ func (t *Table) indexWholeNumbers(d *rel.Table) {
 }
 
 // Find returns the row with an encoded key.
-func (t *Table) Find(key []byte) (row int32, found bool) {
+func (t *staticTable) Find(key []byte) (row int32, found bool) {
 	if row, found = t.index.Find(key); !found {
 		row, found = t.whole[string(key)]
 	}
 	return row, found
 }
 
-// KeyType names the types of key that can be equal to v.
-func KeyType(v value.Value) string {
+// keyTypeOf names the types of key that can be equal to v.
+func keyTypeOf(v value.Value) string {
 	switch v.Kind() {
 	case value.Int, value.Float, value.Decimal:
 		return "number"
@@ -141,7 +139,7 @@ func KeyType(v value.Value) string {
 // keyTypesOf lists the types in a column of keys.
 func keyTypesOf(keys *vec.Column, rows int) (all []string) {
 	for i := range rows {
-		if t := KeyType(keys.Value(i)); !slices.Contains(all, t) {
+		if t := keyTypeOf(keys.Value(i)); !slices.Contains(all, t) {
 			all = append(all, t)
 		}
 	}
@@ -149,17 +147,17 @@ func keyTypesOf(keys *vec.Column, rows int) (all []string) {
 }
 
 // Initial returns the table as the initial semantics read it: 2 and 2.0 are different keys.
-func (t *Table) Initial() *Table {
+func (t *staticTable) Initial() *staticTable {
 	initial := *t
 	initial.whole = nil
 	return &initial
 }
 
-// KeyTypeWarning is the warning for a key that finds no row because the keys of a table have another KeyType.
-func KeyTypeWarning(table string, key value.Value, stored string) plan.Warning {
+// keyTypeWarning is the warning for a key that finds no row because the keys of a table have another type.
+func keyTypeWarning(table string, key value.Value, stored string) plan.Warning {
 	return plan.Warning{
 		Subject: "lookup in " + table,
-		Text:    fmt.Sprintf("the key %.80s is a %s and finds no row, because the table's keys are %ss", key, KeyType(key), stored),
+		Text:    fmt.Sprintf("the key %.80s is a %s and finds no row, because the table's keys are %ss", key, keyTypeOf(key), stored),
 		Remedy:  "declare the same type for both under types, or convert the key with string() or int()",
 	}
 }

@@ -1,41 +1,36 @@
-// Package blocks bounds the blocks of rows that package vecop works on, and holds encoded rows until they are sent.
-package blocks
+package vecop
 
 import (
 	"math/bits"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/stages"
 )
 
-// MaxRows is the most rows that are processed at once: few enough for the columns to stay in the processor's cache. No
-// result depends on it.
-const MaxRows = 2048
+// BlockRows is the most rows that are processed at once: few enough for the columns to stay in the processor's cache.
+// No result depends on it.
+const BlockRows = 2048
 
-// MaxFlatMapRows is how many rows one flat_map step may make of one record, including the rows that earlier steps made.
-const MaxFlatMapRows = 1_000_000
+// maxBlockMemory is how much memory the steps of a stage may need for one block. The limits of expressions and of
+// flat_map apply to each record, so a block of records that each stay within them could still exhaust memory.
+const maxBlockMemory = 32 << 20
 
-// MaxMemory is how much memory the steps of a stage may need for one block. The limits of expressions and of flat_map
-// apply to each record, so a block of records that each stay within them could still exhaust memory.
-const MaxMemory = 32 << 20
-
-// wideFactor is what a byte of a row counts towards MaxMemory if it may be repeated in every row of a block, as after a
-// join or a lookup. Sinks and operators copy it for each row, outside any account until the block ends.
+// wideFactor is what a byte of a row counts towards maxBlockMemory if it may be repeated in every row of a block, as
+// after a join or a lookup. Sinks and operators copy it for each row, outside any account until the block ends.
 const wideFactor = 16
 
-// Costs estimates the memory that a stage needs for a record of n bytes, at index bits.Len(n). It is pessimistic,
+// blockCosts estimates the memory that a stage needs for a record of n bytes, at index bits.Len(n). It is pessimistic,
 // which only makes blocks smaller. It is nil if the need is proportional to the input, which is bounded anyway.
-type Costs []int
+type blockCosts []int
 
-// NewCosts returns the costs of a stage. widest has the size of the largest value of the columns that come from static
-// tables, as far as that is known.
-func NewCosts(s *stages.Stage, widest map[rel.ColumnID]int) Costs {
+// newBlockCosts returns the costs of a stage. widest has the size of the largest value of the columns that come from
+// static tables, as far as that is known.
+func newBlockCosts(s *stages.Stage, widest map[rel.ColumnID]int) blockCosts {
 	const proportional = 16
-	costs, needed := make(Costs, 28), false
+	costs, needed := make(blockCosts, 28), false
 	for i := range costs {
 		size := float64(int(1) << i)
 		e := estimate{input: size, rows: 1, sizes: map[rel.ColumnID]float64{}, elements: map[rel.ColumnID]bool{}, widest: widest}
@@ -43,8 +38,8 @@ func NewCosts(s *stages.Stage, widest map[rel.ColumnID]int) Costs {
 		if s.Scan != nil && s.Scan.TimeExpr != nil {
 			memory += s.Scan.TimeExpr.Cost(e.size).Memory
 		}
-		costs[i] = int(min(memory, MaxMemory))
-		needed = needed || memory > max(proportional*size, MaxMemory/MaxRows)
+		costs[i] = int(min(memory, maxBlockMemory))
+		needed = needed || memory > max(proportional*size, maxBlockMemory/BlockRows)
 	}
 	if !needed {
 		return nil
@@ -52,21 +47,21 @@ func NewCosts(s *stages.Stage, widest map[rel.ColumnID]int) Costs {
 	return costs
 }
 
-// Expands reports whether a stage can make much more of a record than it is, and so can meet the limits.
-func Expands(s *stages.Stage) bool { return NewCosts(s, nil) != nil }
+// expandsRecords reports whether a stage can make much more of a record than it is, and so can meet the limits.
+func expandsRecords(s *stages.Stage) bool { return newBlockCosts(s, nil) != nil }
 
 // Of returns the cost of a record of the given size.
-func (c Costs) Of(size int) int { return c[min(bits.Len(uint(size)), len(c)-1)] }
+func (c blockCosts) Of(size int) int { return c[min(bits.Len(uint(size)), len(c)-1)] }
 
 // Block returns how many of the first records make a block.
-func (c Costs) Block(records []batch.Record) int {
-	n := min(len(records), MaxRows)
+func (c blockCosts) Block(records []batch.Record) int {
+	n := min(len(records), BlockRows)
 	if c == nil {
 		return n
 	}
 	memory := 0
 	for i := range n {
-		if memory += c.Of(len(records[i].Key) + len(records[i].Value)); memory >= MaxMemory {
+		if memory += c.Of(len(records[i].Key) + len(records[i].Value)); memory >= maxBlockMemory {
 			return i + 1
 		}
 	}
@@ -75,7 +70,7 @@ func (c Costs) Block(records []batch.Record) int {
 
 // OfResult returns the cost of a row of the given size that an operator emits. Unlike records, those are not bounded
 // together.
-func (c Costs) OfResult(size int) int {
+func (c blockCosts) OfResult(size int) int {
 	if c == nil {
 		return wideFactor * size
 	}
@@ -83,8 +78,8 @@ func (c Costs) OfResult(size int) int {
 }
 
 // OfRow is OfResult for a row of values.
-func (c Costs) OfRow(row []value.Value) int {
-	size, _ := value.Measure(value.ListOf(row), MaxMemory)
+func (c blockCosts) OfRow(row []value.Value) int {
+	size, _ := value.Measure(value.ListOf(row), maxBlockMemory)
 	return c.OfResult(size)
 }
 
@@ -96,7 +91,7 @@ type estimate struct {
 	// elements are the columns in which each row has its own part of a list.
 	elements map[rel.ColumnID]bool
 
-	widest map[rel.ColumnID]int // see NewCosts
+	widest map[rel.ColumnID]int // see newBlockCosts
 }
 
 func (e estimate) size(column rel.ColumnID) float64 {
@@ -146,34 +141,4 @@ func (e estimate) copies(columns []rel.ColumnID) float64 {
 		}
 	}
 	return e.rows * (record + computed)
-}
-
-// maxRecordRows is how many bytes the rows that flat_map makes of one record may take in an operator. The rows share the
-// record's other fields, but the operator copies them for each row.
-const maxRecordRows = 32 << 20
-
-// ExceedsRowLimit reports whether the strings, lists and objects of the rows take more than maxRecordRows.
-func ExceedsRowLimit(sel []int32, columns []*vec.Column) bool {
-	room := maxRecordRows
-	for _, c := range columns {
-		if c == nil {
-			continue
-		}
-		switch c.Type.Kind {
-		case vec.String, vec.Bytes:
-			nulls := c.HasNulls()
-			for _, i := range sel {
-				if !nulls || !c.Null[i] {
-					room -= len(c.Str[i])
-				}
-			}
-		case vec.Any, vec.List:
-			for k := 0; k < len(sel) && room >= 0; k++ {
-				size, _ := value.Measure(c.Value(int(sel[k])), room+value.Size)
-				room -= size - value.Size
-			}
-		default:
-		}
-	}
-	return room < 0
 }

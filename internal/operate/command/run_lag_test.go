@@ -1,4 +1,4 @@
-package lagwatch
+package command
 
 import (
 	"bytes"
@@ -14,7 +14,7 @@ import (
 
 // The compatibility guard sees this metric only in the long run, because its first sample takes half a minute.
 func TestLagGrowingKeepsItsName(t *testing.T) {
-	got := NewGauge("p").WithLabelValues("in").Desc().String()
+	got := newLagGauge("p").WithLabelValues("in").Desc().String()
 	for _, want := range []string{`fqName: "tridentd_lag_growing"`, `{pipeline="p"}`, `{source}`} {
 		if !strings.Contains(got, want) {
 			t.Errorf("%s lacks %s", got, want)

@@ -1,5 +1,4 @@
-// Package gather brings together what the tasks of a batch have for one shard of an exchange, in key order.
-package gather
+package exchange
 
 import (
 	"math/bits"

@@ -1,5 +1,4 @@
-// Package ledgerscan selects and follows the entries of a ledger for the command ledger.
-package ledgerscan
+package command
 
 import (
 	"context"
@@ -16,8 +15,8 @@ import (
 	"github.com/tridentd/tridentd/server"
 )
 
-// Filter chooses ledger entries.
-type Filter struct {
+// ledgerFilter chooses ledger entries.
+type ledgerFilter struct {
 	offset, since, until string // as given
 
 	topic      string // empty without --offset
@@ -32,20 +31,20 @@ type Filter struct {
 }
 
 // Set reports whether any filter is set.
-func (f *Filter) Set() bool { return f.offset != "" || f.since != "" || f.until != "" }
+func (f *ledgerFilter) Set() bool { return f.offset != "" || f.since != "" || f.until != "" }
 
 // OnlyOffset reports whether --offset is the one filter that is set.
-func (f *Filter) OnlyOffset() bool { return f.offset != "" && f.since == "" && f.until == "" }
+func (f *ledgerFilter) OnlyOffset() bool { return f.offset != "" && f.since == "" && f.until == "" }
 
 // Add declares the flags.
-func (f *Filter) Add(cmd *cobra.Command) {
+func (f *ledgerFilter) Add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.offset, "offset", "", "only the batch that read this record: TOPIC-PARTITION:OFFSET")
 	cmd.Flags().StringVar(&f.since, "since", "", "only batches that committed at this time or later (RFC 3339)")
 	cmd.Flags().StringVar(&f.until, "until", "", "only batches that committed at this time or before (RFC 3339)")
 }
 
 // Check parses the flags.
-func (f *Filter) Check() error {
+func (f *ledgerFilter) Check() error {
 	for _, b := range []struct {
 		flag, text string
 		to         *time.Time
@@ -60,7 +59,7 @@ func (f *Filter) Check() error {
 		*b.to = at
 	}
 	if f.until != "" {
-		f.end = LastMoment(f.until, f.end)
+		f.end = lastMoment(f.until, f.end)
 	}
 	if f.offset == "" {
 		return nil
@@ -83,9 +82,9 @@ func (f *Filter) Check() error {
 	return nil
 }
 
-// LastMoment returns the last instant that a parsed time covers. A time without a fraction, as the ledger's table
+// lastMoment returns the last instant that a parsed time covers. A time without a fraction, as the ledger's table
 // prints it, covers its whole second.
-func LastMoment(text string, at time.Time) time.Time {
+func lastMoment(text string, at time.Time) time.Time {
 	if strings.ContainsAny(text, ".,") {
 		return at
 	}
@@ -93,7 +92,7 @@ func LastMoment(text string, at time.Time) time.Time {
 }
 
 // Takes reports whether an entry matches.
-func (f *Filter) Takes(e *server.LedgerEntry) bool {
+func (f *ledgerFilter) Takes(e *server.LedgerEntry) bool {
 	for i := range e.Ranges {
 		if r := &e.Ranges[i]; f.topic != "" && r.Topic == f.topic && r.Partition == f.partition {
 			if !f.read {
@@ -113,7 +112,7 @@ func (f *Filter) Takes(e *server.LedgerEntry) bool {
 		if r.Topic != f.topic || r.Partition != f.partition || f.at < r.Start || r.End <= f.at {
 			continue
 		}
-		if KindOf(e) == "batch" {
+		if entryKind(e) == "batch" {
 			return true
 		}
 		f.skipped = e.Txid // it moved the position over the record
@@ -122,10 +121,10 @@ func (f *Filter) Takes(e *server.LedgerEntry) bool {
 }
 
 // Skipped returns the record of --offset, and the reset that moved the position over it or 0.
-func (f *Filter) Skipped() (record string, by batch.Txid) { return f.offset, f.skipped }
+func (f *ledgerFilter) Skipped() (record string, by batch.Txid) { return f.offset, f.skipped }
 
 // NoBatch explains why no batch in a ledger that starts at txid first contains the record of --offset.
-func (f *Filter) NoBatch(first batch.Txid) error {
+func (f *ledgerFilter) NoBatch(first batch.Txid) error {
 	switch {
 	case f.skipped != 0:
 		return nil // the caller reports it
@@ -146,9 +145,9 @@ const (
 	endPatience = 3 * time.Second        // how long it waits for a daemon that may be ending by itself
 )
 
-// Follow emits the entries that a running pipeline adds, until ctx ends or the process exits. Without a client, it
-// connects to the daemon of a data directory.
-func Follow(ctx context.Context, client *server.Client, dir string, after batch.Txid, emit func(server.LedgerEntry) error, flush func() error) (err error) {
+// followLedger emits the entries that a running pipeline adds, until ctx ends or the process exits. Without a client,
+// it connects to the daemon of a data directory.
+func followLedger(ctx context.Context, client *server.Client, dir string, after batch.Txid, emit func(server.LedgerEntry) error, flush func() error) (err error) {
 	if client != nil {
 		_, err = client.Status(ctx)
 	} else if client, err = server.Dial(dir); errors.Is(err, server.ErrNotRunning) {
@@ -198,8 +197,8 @@ func ending(ctx context.Context, client *server.Client) bool {
 	return client.Wait(ctx) == nil
 }
 
-// KindOf returns the kind of operation that wrote an entry.
-func KindOf(e *server.LedgerEntry) string {
+// entryKind returns the kind of operation that wrote an entry.
+func entryKind(e *server.LedgerEntry) string {
 	switch {
 	case e.Imported != "":
 		return "import"

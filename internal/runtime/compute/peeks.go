@@ -1,5 +1,4 @@
-// Package peek logs the rows of peek steps.
-package peek
+package compute
 
 import (
 	"github.com/hashicorp/go-hclog"
@@ -8,19 +7,19 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// Log logs the first rows of each peek in one attempt of a batch. Stages call it in task order, also for tasks that
-// failed, so the log does not depend on the number of cores. A nil Log shows nothing.
-type Log struct {
+// PeekLog logs the first rows of each peek in one attempt of a batch. Stages call it in task order, also for tasks that
+// failed, so the log does not depend on the number of cores. A nil PeekLog shows nothing.
+type PeekLog struct {
 	log   hclog.Logger
 	txid  batch.Txid
 	shown map[*plan.Peek]int
 }
 
-// NewLog returns the log for an attempt of a batch.
-func NewLog(log hclog.Logger, txid batch.Txid) *Log { return &Log{log: log, txid: txid} }
+// NewPeekLog returns the log for an attempt of a batch.
+func NewPeekLog(log hclog.Logger, txid batch.Txid) *PeekLog { return &PeekLog{log: log, txid: txid} }
 
 // Show logs those of the rows that are among the first of their peek.
-func (l *Log) Show(rows []plan.Peeked) {
+func (l *PeekLog) Show(rows []plan.Peeked) {
 	if l == nil {
 		return
 	}

@@ -1,5 +1,4 @@
-// Package results enumerates the current results of an updating operator from its stored rows.
-package results
+package query
 
 import (
 	"bytes"
@@ -20,21 +19,23 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Keys selects the keys of an operator with From <= key < To. A nil bound is none.
-type Keys struct {
+// ResultKeys selects the keys of an operator with From <= key < To. A nil bound is none.
+type ResultKeys struct {
 	From, To []byte
-	// Start, if it is not nil, is one of those keys. The keys that Each would visit before it are left out.
+	// Start, if it is not nil, is one of those keys. The keys that EachResult would visit before it are left out.
 	Start []byte
 	// Pace, if it is not nil, is called between small pieces of work. It may wait.
 	Pace func()
 }
 
-// Each calls yield with each current result of an exchange, as a plan.StageTask takes it. The results of a key follow
-// each other. Keys ascend, but for an exchange that is IndexOnly they do so within each shard. The arguments are valid
-// only during the call.
+// EachResult calls yield with each current result of an exchange, as a plan.StageTask takes it. The results of a key
+// follow each other. Keys ascend, but for an exchange that is IndexOnly they do so within each shard. The arguments are
+// valid only during the call.
 //
 // The results of a plan.Enumerating are those that it emits. Those of any other exchange are the rows of its state.
-func Each(ctx context.Context, snap *pebblestate.Snapshot, e *plan.Exchange, keys Keys, yield func(key, row []byte) error) error {
+func EachResult(
+	ctx context.Context, snap *pebblestate.Snapshot, e *plan.Exchange, keys ResultKeys, yield func(key, row []byte) error,
+) error {
 	op := operatorOf(e)
 	if op == nil {
 		return eachRow(ctx, snap, e.Rows().Schema.Name, keys, yield)
@@ -60,8 +61,8 @@ func Each(ctx context.Context, snap *pebblestate.Snapshot, e *plan.Exchange, key
 	return err
 }
 
-// Private reports whether the results of an exchange are computed from rows that only its operator can read.
-func Private(e *plan.Exchange) bool { return operatorOf(e) != nil }
+// hasPrivateRows reports whether the results of an exchange are computed from rows that only its operator can read.
+func hasPrivateRows(e *plan.Exchange) bool { return operatorOf(e) != nil }
 
 func operatorOf(e *plan.Exchange) (op plan.Enumerating) {
 	if e.Operator != nil {
@@ -70,7 +71,7 @@ func operatorOf(e *plan.Exchange) (op plan.Enumerating) {
 	return op
 }
 
-func eachRow(ctx context.Context, snap *pebblestate.Snapshot, name string, keys Keys, yield func(key, row []byte) error) error {
+func eachRow(ctx context.Context, snap *pebblestate.Snapshot, name string, keys ResultKeys, yield func(key, row []byte) error) error {
 	if keys.Start != nil {
 		keys.From = keys.Start
 	}
@@ -146,7 +147,7 @@ func (n *enumerator) damaged(key []byte, err error) error {
 
 // indexedKeys emits the results of each key that has rows in the first two parts of the index, which are the sides of a
 // join.
-func (n *enumerator) indexedKeys(keys Keys) error {
+func (n *enumerator) indexedKeys(keys ResultKeys) error {
 	parts := [...]index.Cursor{n.cursor(), n.cursor()}
 	shard, end, from := 0, n.snap.Shards(), keys.From
 	if rest, err := n.afterKey(from); err == nil && len(rest) == 0 && bytes.Equal(keys.To, enc.PrefixEnd(from)) { // one key

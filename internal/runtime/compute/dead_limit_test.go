@@ -1,4 +1,4 @@
-package deadlimit
+package compute
 
 import (
 	"strings"
@@ -14,7 +14,7 @@ import (
 func TestTally(t *testing.T) {
 	limit := plan.DeadLimit{Within: time.Hour}
 	noon := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
-	var ta Tally
+	var ta deadTally
 	var sums [][2]int64
 	for _, b := range []struct {
 		at           time.Duration
@@ -28,7 +28,7 @@ func TestTally(t *testing.T) {
 		{61 * time.Minute, 0, 0}, // without a record nothing is noted
 		{5 * time.Hour, 16, 20},
 	} {
-		was := append(Tally{}, ta...)
+		was := append(deadTally{}, ta...)
 		after, sum := ta.Add(limit, noon.Add(b.at), b.bad, b.records)
 		for i := range was {
 			if ta[i] != was[i] {
@@ -44,7 +44,7 @@ func TestTally(t *testing.T) {
 			t.Errorf("batch %d: %v, want %v", i+1, sums[i], want[i])
 		}
 	}
-	if len(ta) != 1 || ta[0] != (Period{noon.Add(5 * time.Hour).UnixNano(), 16, 20}) {
+	if len(ta) != 1 || ta[0] != (deadPeriod{noon.Add(5 * time.Hour).UnixNano(), 16, 20}) {
 		t.Errorf("what is left: %v", ta)
 	}
 }
@@ -66,7 +66,7 @@ func TestOverLimit(t *testing.T) {
 		{plan.DeadLimit{Count: 3}, 3, 3, ""},
 		{plan.DeadLimit{Count: 3}, 4, 1000, "the limit is 3;"},
 	} {
-		err := Check(c.limit.WithDefaults(), Period{0, c.bad, c.records}, last)
+		err := checkDeadLimit(c.limit.WithDefaults(), deadPeriod{0, c.bad, c.records}, last)
 		switch {
 		case err == nil && c.want == "":
 		case err == nil || c.want == "":

@@ -1,5 +1,4 @@
-// Package profiling sums up where committed batches have spent their time, and how many rows each stage has sent.
-package profiling
+package exec
 
 import (
 	"maps"
@@ -46,17 +45,17 @@ func NewProfile(p *plan.Plan) Profile {
 	return Profile{Plan: p, Stages: stages, Writes: map[string]int64{}, Output: map[string]int64{}}
 }
 
-// Profiler keeps a Profile. It is safe for concurrent use.
-type Profiler struct {
+// profiler keeps a Profile. It is safe for concurrent use.
+type profiler struct {
 	mu    sync.Mutex // guards total; a leaf
 	total Profile
 }
 
-// NewProfiler returns a profiler that has counted no batch.
-func NewProfiler(p *plan.Plan) *Profiler { return &Profiler{total: NewProfile(p)} }
+// newProfiler returns a profiler that has counted no batch.
+func newProfiler(p *plan.Plan) *profiler { return &profiler{total: NewProfile(p)} }
 
 // Totals returns a copy of the profile.
-func (pr *Profiler) Totals() Profile {
+func (pr *profiler) Totals() Profile {
 	pr.mu.Lock()
 	defer pr.mu.Unlock()
 	p := pr.total
@@ -70,7 +69,7 @@ func (pr *Profiler) Totals() Profile {
 }
 
 // Add counts a committed batch.
-func (pr *Profiler) Add(p *compute.Program, res *compute.Result, e *txstate.Entry) {
+func (pr *profiler) Add(p *compute.Program, res *compute.Result, e *txstate.Entry) {
 	pr.mu.Lock()
 	defer pr.mu.Unlock()
 	t := &pr.total

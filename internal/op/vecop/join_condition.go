@@ -1,4 +1,4 @@
-package blocks
+package vecop
 
 import (
 	"errors"
@@ -13,8 +13,8 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// PairTest evaluates the condition of a join for one pair of rows at a time.
-type PairTest struct {
+// joinCondition evaluates the condition of a join for one pair of rows at a time.
+type joinCondition struct {
 	join      *rel.Join
 	catalog   *catalog.Catalog
 	carried   [2][]int // by side, as indices in join.Fields
@@ -24,9 +24,9 @@ type PairTest struct {
 	matched   []int32
 }
 
-// NewPairTest returns the test of a join that has a condition.
-func NewPairTest(j *rel.Join, names *catalog.Catalog) *PairTest {
-	t := &PairTest{join: j, catalog: names, carried: [2][]int{j.Carried(0), j.Carried(1)}, pair: vec.Rows{N: 1}}
+// newJoinCondition compiles the condition of a join that has one.
+func newJoinCondition(j *rel.Join, names *catalog.Catalog) *joinCondition {
+	t := &joinCondition{join: j, catalog: names, carried: [2][]int{j.Carried(0), j.Carried(1)}, pair: vec.Rows{N: 1}}
 	for range j.Fields {
 		t.pair.Cols = append(t.pair.Cols, new(vec.Column))
 	}
@@ -38,7 +38,7 @@ func NewPairTest(j *rel.Join, names *catalog.Catalog) *PairTest {
 }
 
 // Matches is a join.Condition.
-func (t *PairTest) Matches(c *plan.KeyContext, left, right []byte, retracted bool) (_ bool, err error) {
+func (t *joinCondition) Matches(c *plan.KeyContext, left, right []byte, retracted bool) (_ bool, err error) {
 	if err := t.catalog.Interrupted(); err != nil {
 		return false, err
 	}

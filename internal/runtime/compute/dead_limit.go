@@ -1,5 +1,4 @@
-// Package deadlimit counts dead letters over a sliding span of batch time, and enforces their limit.
-package deadlimit
+package compute
 
 import (
 	"cmp"
@@ -15,11 +14,11 @@ import (
 	"github.com/tridentd/tridentd/sink/deadletter"
 )
 
-// Tally counts bad records by batch time. It is immutable.
-type Tally []Period
+// deadTally counts bad records by batch time. It is immutable.
+type deadTally []deadPeriod
 
-// Period holds the counts of a period of batch time that begins at Since, in nanoseconds since 1970.
-type Period struct {
+// deadPeriod holds the counts of a period of batch time that begins at Since, in nanoseconds since 1970.
+type deadPeriod struct {
 	Since        int64
 	Bad, Records int64
 }
@@ -28,7 +27,7 @@ type Period struct {
 const tallyPieces = 60
 
 // Add returns the tally after a batch, and its sums over the time that the limit looks at.
-func (t Tally) Add(l plan.DeadLimit, at time.Time, bad, records int64) (after Tally, sum Period) {
+func (t deadTally) Add(l plan.DeadLimit, at time.Time, bad, records int64) (after deadTally, sum deadPeriod) {
 	width := max(int64(l.Within)/tallyPieces, 1)
 	since := at.UnixNano()
 	since -= since % width
@@ -38,9 +37,9 @@ func (t Tally) Add(l plan.DeadLimit, at time.Time, bad, records int64) (after Ta
 		}
 	}
 	if bad > 0 || records > 0 {
-		i, ok := slices.BinarySearchFunc(after, since, func(c Period, since int64) int { return cmp.Compare(c.Since, since) })
+		i, ok := slices.BinarySearchFunc(after, since, func(c deadPeriod, since int64) int { return cmp.Compare(c.Since, since) })
 		if !ok {
-			after = slices.Insert(after, i, Period{Since: since})
+			after = slices.Insert(after, i, deadPeriod{Since: since})
 		}
 		after[i].Bad += bad
 		after[i].Records += records
@@ -53,27 +52,27 @@ func (t Tally) Add(l plan.DeadLimit, at time.Time, bad, records int64) (after Ta
 }
 
 // Key returns the key of the period's row.
-func (c Period) Key() []byte { return value.AppendKey(nil, value.TimeOf(c.Since)) }
+func (c deadPeriod) Key() []byte { return value.AppendKey(nil, value.TimeOf(c.Since)) }
 
-// Parse decodes the row of a period.
-func Parse(key, row []byte) (c Period, err error) {
+// parseDeadPeriod decodes the row of a period.
+func parseDeadPeriod(key, row []byte) (c deadPeriod, err error) {
 	var cols [3]value.Value
 	if cols[0], key, err = value.DecodeKey(key); err != nil {
-		return Period{}, err
+		return deadPeriod{}, err
 	}
 	for i := range cols[1:] {
 		if cols[i+1], row, err = value.DecodeBinary(row); err != nil {
-			return Period{}, err
+			return deadPeriod{}, err
 		}
 	}
 	if cols[0].Kind() != value.Time || cols[1].Kind() != value.Int || cols[2].Kind() != value.Int || len(key)+len(row) > 0 {
-		return Period{}, errors.New("a row does not consist of a time and two counts")
+		return deadPeriod{}, errors.New("a row does not consist of a time and two counts")
 	}
-	return Period{cols[0].Nanos(), cols[1].Int(), cols[2].Int()}, nil
+	return deadPeriod{cols[0].Nanos(), cols[1].Int(), cols[2].Int()}, nil
 }
 
-// Check returns an error if sum exceeds the limit. last is the latest dead letter.
-func Check(l plan.DeadLimit, sum Period, last *deadletter.Letter) error {
+// checkDeadLimit returns an error if sum exceeds the limit. last is the latest dead letter.
+func checkDeadLimit(l plan.DeadLimit, sum deadPeriod, last *deadletter.Letter) error {
 	share := float64(sum.Bad) / float64(max(sum.Records, 1))
 	limit := ""
 	switch {

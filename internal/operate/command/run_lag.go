@@ -1,5 +1,4 @@
-// Package lagwatch warns when the lag of a source keeps growing.
-package lagwatch
+package command
 
 import (
 	"maps"
@@ -37,16 +36,16 @@ type lagTrend struct {
 	warned time.Time // zero unless the lag is reported as growing
 }
 
-// NewGauge returns the gauge that lagWatch sets.
-func NewGauge(pipeline string) *prometheus.GaugeVec {
+// newLagGauge returns the gauge that lagWatch sets.
+func newLagGauge(pipeline string) *prometheus.GaugeVec {
 	return prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Namespace: "tridentd", Name: "lag_growing", Help: "1 while the lag of a source keeps growing between samples.",
 		ConstLabels: prometheus.Labels{"pipeline": pipeline},
 	}, []string{"source"})
 }
 
-// Run samples the lag of a run until the run ends.
-func Run(h *engine.Handle, growing *prometheus.GaugeVec, log hclog.Logger) {
+// watchLag samples the lag of a run until the run ends.
+func watchLag(h *engine.Handle, growing *prometheus.GaugeVec, log hclog.Logger) {
 	w := &lagWatch{log: log, growing: func(source string, is bool) {
 		v := 0.0
 		if is {

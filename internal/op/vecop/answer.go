@@ -1,4 +1,4 @@
-package blocks
+package vecop
 
 import "github.com/tridentd/tridentd/internal/base/value"
 
@@ -12,11 +12,11 @@ func EachAnswer(left any, emit func(row []byte) error) error {
 	return nil
 }
 
-// DecodeAnswer is EachAnswer with decoded rows.
-func DecodeAnswer(left any, emit func(row []value.Value) error) error {
+// decodeAnswer is EachAnswer with decoded rows.
+func decodeAnswer(left any, emit func(row []value.Value) error) error {
 	var row []value.Value
 	return EachAnswer(left, func(b []byte) (err error) {
-		if row, err = DecodeRow(row[:0], b); err != nil {
+		if row, err = value.DecodeRow(row[:0], b); err != nil {
 			return err
 		}
 		return emit(row)

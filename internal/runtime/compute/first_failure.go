@@ -1,5 +1,4 @@
-// Package failure chooses which failure of concurrent parts is reported, independently of timing.
-package failure
+package compute
 
 import (
 	"math"
@@ -12,12 +11,12 @@ import (
 // to their end, so that a lasting transient failure cannot hide a permanent one.
 const patience = 3
 
-// First keeps, of the failures of concurrent parts, that of the first part in their order. To make the reported
+// firstFailure keeps, of the failures of concurrent parts, that of the first part in their order. To make the reported
 // failure independent of timing, a part's permanent failure may cancel later parts but must let earlier ones finish. A
 // transient failure cancels all parts: the next attempt finds any other failure.
 //
 // If whole is set, a transient failure cancels no other part, and is reported only if there is no permanent one.
-type First struct {
+type firstFailure struct {
 	whole bool
 
 	mu   sync.Mutex
@@ -27,19 +26,19 @@ type First struct {
 	over bool       // a transient failure has ended all
 }
 
-// New returns a First without a failure.
-func New() *First { return &First{at: math.MaxInt} }
+// newFirstFailure returns a firstFailure without a failure.
+func newFirstFailure() *firstFailure { return &firstFailure{at: math.MaxInt} }
 
-// OfBatch is for the parts of an attempt of a batch.
-func OfBatch(b *batch.Batch) *First {
-	f := New()
+// firstFailureOf is for the parts of an attempt of a batch.
+func firstFailureOf(b *batch.Batch) *firstFailure {
+	f := newFirstFailure()
 	f.whole = b.Attempt.N > patience
 	return f
 }
 
 // Note records the failure of part i. It returns the first part that no longer matters and may be cancelled, with all
 // after it.
-func (f *First) Note(i int, err error) (from int) {
+func (f *firstFailure) Note(i int, err error) (from int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	kind := batch.KindOf(err)
@@ -62,11 +61,11 @@ func (f *First) Note(i int, err error) (from int) {
 }
 
 // Matters reports whether part i still has to run.
-func (f *First) Matters(i int) bool {
+func (f *firstFailure) Matters(i int) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return !f.over && (i < f.at || f.whole && f.kind == batch.Transient)
 }
 
 // Err returns the failure to report, or nil. It is called after all parts have ended.
-func (f *First) Err() error { return f.err }
+func (f *firstFailure) Err() error { return f.err }
