@@ -11,6 +11,7 @@ type Error struct {
 	Offset int    // in bytes from the beginning of the source
 	Msg    string // what is wrong
 	Hint   string // what to write instead; may be empty
+	Cause  error  // identifies the kind of mistake for callers that treat it specially; comparable, and usually nil
 }
 
 func (e *Error) Error() string {

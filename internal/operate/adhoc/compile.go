@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
@@ -56,9 +55,9 @@ func compile(text string, readable []*query.Table, now time.Time) (*compiled, er
 		relations = append(relations, relationOf(t))
 		tables[t.Schema.Name] = table{t, relations[len(relations)-1]}
 	}
-	bound, err := bindText(text, relations, now)
+	bound, err := bindText(text, relations, namesStream(text, readable), now)
 	if err != nil {
-		return nil, explainPruning(err, text, readable)
+		return nil, err
 	}
 	root, err := planner.Plan(bound.Root, bound.IDs)
 	if err != nil {
@@ -92,8 +91,9 @@ func compile(text string, readable []*query.Table, now time.Time) (*compiled, er
 // sourceName returns names that sort as their numbers do.
 func sourceName(n int) string { return fmt.Sprintf("scan %05d", n) }
 
-// bindText parses and binds a query. Its error has the first mistakes, with their positions.
-func bindText(text string, relations []*sqlquery.Relation, now time.Time) (*sqlquery.AdHoc, error) {
+// bindText parses and binds a query. Its error has the first mistakes, with their positions. pruned says that the
+// query may read a stream, which lacks the columns that nothing else reads.
+func bindText(text string, relations []*sqlquery.Relation, pruned bool, now time.Time) (*sqlquery.AdHoc, error) {
 	file, mistakes := parse.Parse("query", []byte(text))
 	if len(mistakes) == 0 {
 		if len(file.Statements) != 1 || file.Statements[0].Stmt.GetSelectStmt() == nil {
@@ -107,29 +107,33 @@ func bindText(text string, relations []*sqlquery.Relation, now time.Time) (*sqlq
 	}
 	const maxMistakes = 5
 	var causes, hints []string
-	for _, m := range mistakes[:min(len(mistakes), maxMistakes)] {
+	mistakes = mistakes[:min(len(mistakes), maxMistakes)]
+	for _, m := range mistakes {
 		line, column := file.Position(m.Offset)
 		causes = append(causes, fmt.Sprintf("line %d, column %d: %s", line, column, m.Msg))
 		if hint := hintFor(m, relations); hint != "" && !slices.Contains(hints, hint) {
 			hints = append(hints, hint)
 		}
 	}
+	isNoColumn := func(m *parse.Error) bool { return errors.Is(m.Cause, sqlquery.ErrNoColumn) }
+	if len(hints) == 0 && pruned && slices.ContainsFunc(mistakes, isNoColumn) {
+		hints = []string{"a stream that a sink or another stream reads has only its key and the fields that those read"}
+	}
 	return nil, invalid(errors.New(strings.Join(causes, "; ")), strings.Join(hints, "; "))
 }
 
-// explainPruning adds to the error for an unknown column why a stream that the query names may lack it.
-func explainPruning(err error, text string, tables []*query.Table) error {
-	e, ok := errors.AsType[*batch.Error](err)
-	named := func(t *query.Table) bool { return t.Stream != nil && strings.Contains(text, t.Schema.Name) }
-	if ok && e.Remedy == "" && strings.Contains(e.Err.Error(), "no column") && slices.ContainsFunc(tables, named) {
-		e.Remedy = "a stream that a sink or another stream reads has only its key and the fields that those read"
-	}
-	return err
+// namesStream reports whether the text of a query contains the name of a stream.
+func namesStream(text string, tables []*query.Table) bool {
+	return slices.ContainsFunc(tables, func(t *query.Table) bool {
+		return t.Stream != nil && strings.Contains(text, t.Schema.Name)
+	})
 }
 
 // hintFor replaces the binder's hints that only suit a pipeline file.
 func hintFor(m *parse.Error, relations []*sqlquery.Relation) string {
-	if !strings.HasPrefix(m.Msg, sqlquery.NoRelation) && !strings.HasSuffix(m.Msg, isPrivate) {
+	e, unreadable := errors.AsType[sqlquery.UnreadableError](m.Cause)
+	private := unreadable && e.Relation.Unreadable == isPrivate
+	if !private && !errors.Is(m.Cause, sqlquery.ErrNoRelation) {
 		return m.Hint
 	}
 	var names []string

@@ -67,9 +67,14 @@ func (b *Binder) Errors() []*parse.Error { return slices.Concat(b.errs, b.custom
 
 // Errorf reports a mistake at an offset of the file. hint says what to write instead, and may be empty.
 func (b *Binder) Errorf(offset int, hint, format string, args ...any) Value {
+	return b.ErrorOf(nil, offset, hint, format, args...)
+}
+
+// ErrorOf is Errorf for a mistake that has a parse.Error.Cause.
+func (b *Binder) ErrorOf(cause error, offset int, hint, format string, args ...any) Value {
 	const most = 1000
 	if len(b.errs) < most {
-		b.errs.Add(&parse.Error{Offset: max(offset, 0), Msg: fmt.Sprintf(format, args...), Hint: hint})
+		b.errs.Add(&parse.Error{Offset: max(offset, 0), Msg: fmt.Sprintf(format, args...), Hint: hint, Cause: cause})
 	}
 	return Value{}
 }

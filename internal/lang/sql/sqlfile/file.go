@@ -3,8 +3,8 @@
 package sqlfile
 
 import (
+	"errors"
 	"slices"
-	"strings"
 
 	"github.com/sqlc-dev/oliphant/ast"
 
@@ -147,7 +147,7 @@ func (r *reader) bind(rel *sqlquery.Relation) *sqlquery.Query {
 	q := sqlquery.Bind(b, r.catalog, rel)
 	for _, e := range b.Errors() {
 		// The statement that did not parse may be the one that declares the table.
-		if !r.incomplete || !strings.HasPrefix(e.Msg, sqlquery.NoRelation) {
+		if !r.incomplete || !errors.Is(e.Cause, sqlquery.ErrNoRelation) {
 			r.Errors = append(r.Errors, e)
 		}
 	}

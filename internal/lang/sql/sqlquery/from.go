@@ -15,9 +15,6 @@ import (
 	"github.com/tridentd/tridentd/window"
 )
 
-// NoRelation begins the message for a name in FROM that the catalog lacks.
-const NoRelation = "there is no table or view "
-
 // source is a FROM clause, or a part of it.
 type source struct {
 	node *algebra.Node
@@ -92,10 +89,11 @@ func (k *block) rangeVar(v *ast.RangeVar) source {
 		for _, r := range k.catalog {
 			known = append(known, r.Name)
 		}
-		k.Errorf(at, cmp.Or(sqlexpr.Suggest(v.Relname, known), "create it before the statements that read it"),
-			NoRelation+"%s", v.Relname)
+		k.ErrorOf(ErrNoRelation, at, cmp.Or(sqlexpr.Suggest(v.Relname, known), "create it before the statements that read it"),
+			"there is no table or view %s", v.Relname)
 	case k.catalog[i].Unreadable != "":
-		k.Errorf(at, "put the query in a view, and read that", "%s %s", v.Relname, k.catalog[i].Unreadable)
+		cause := UnreadableError{k.catalog[i]}
+		k.ErrorOf(cause, at, "put the query in a view, and read that", "%v", cause)
 	case k.catalog[i].Broken:
 		k.broken = true
 	case k.catalog[i].Select != nil:

@@ -175,7 +175,7 @@ func (s *scope) noColumn(path []string, at int) sqlexpr.Value {
 	} else if hint == "" && strings.HasPrefix(s.File.Text[at:], `"`) {
 		hint = "a text is written in single quotes"
 	}
-	return s.Errorf(at, hint, "there is no column %s", path[0])
+	return s.ErrorOf(ErrNoColumn, at, hint, "there is no column %s", path[0])
 }
 
 func namesOf(all []*entry) (list []string) {

@@ -1,0 +1,16 @@
+package sqlquery
+
+import "errors"
+
+// These are values of parse.Error.Cause.
+var (
+	// ErrNoRelation means that FROM names a table or view that the catalog lacks.
+	ErrNoRelation = errors.New("no such table or view")
+	// ErrNoColumn means that no table in scope has a column of the given name.
+	ErrNoColumn = errors.New("no such column")
+)
+
+// UnreadableError is the parse.Error.Cause for a relation in FROM that queries cannot read.
+type UnreadableError struct{ Relation *Relation }
+
+func (e UnreadableError) Error() string { return e.Relation.Name + " " + e.Relation.Unreadable }
