@@ -45,6 +45,8 @@ type Config struct {
 	// are a permanent failure with batch.CodeNotDeterministic.
 	Check float64
 
+	// Bounded is set for a run that stops at the end offsets of its sources.
+	Bounded bool
 	// OnDrained, if set, makes a bounded run close its open windows. Once Reached has seen the end offsets committed, no
 	// more records are read, and OnDrained is called when nothing is left open. It must not block.
 	OnDrained func()

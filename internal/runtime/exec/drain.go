@@ -40,6 +40,9 @@ func (p *planner) chooseDrain(ctx context.Context, b *batch.Batch) (bool, error)
 	if flying > 0 || p.drained.Load() {
 		return false, nil
 	}
+	if p.needsFirstBatch() {
+		return true, nil
+	}
 	if due, err := p.dueBy(ctx, head.Times, b.Time); err != nil || due {
 		return due, err
 	}

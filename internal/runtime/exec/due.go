@@ -26,6 +26,9 @@ func (p *planner) nextDue() time.Time {
 	if flying > 0 || p.drained.Load() {
 		return time.Time{}
 	}
+	if head.Txid == 0 && !p.first.recheck.IsZero() && !p.draining.Load() {
+		return p.first.recheck
+	}
 	if p.draining.Load() || p.needsFirstBatch() || head.Closable(p.program, head.Times, txstate.NoTime) {
 		return atOnce
 	}

@@ -49,6 +49,7 @@ type planner struct {
 	tables  tables           // as the last planned batch leaves them
 	asked   time.Time        // the batch timestamp of the latest call to planBatch
 	waiting bool             // backpressure has delayed a batch
+	first   firstWait
 	// reachedAt holds the event times at which a bounded run first reached its end offsets. Later watermarks must not
 	// keep the run from finishing.
 	reachedAt *watermark.Times
@@ -233,7 +234,7 @@ func (p *planner) choose(ctx context.Context, b *batch.Batch) (bool, error) {
 		return false, nil
 	}
 	limit, records := p.limit(pressed, large)
-	if p.filling(limit) {
+	if p.waitsForFirstInput(ctx, b) || p.filling(limit) {
 		return false, nil
 	}
 	if ok, err := p.aligner().resetGroups(ctx); err != nil || !ok {
@@ -250,6 +251,10 @@ func (p *planner) choose(ctx context.Context, b *batch.Batch) (bool, error) {
 	}
 	if err := p.aligner().chooseAligned(ctx, b, p.remote.Bound(batch.Partition{}, 0, limit)); err != nil {
 		return false, err
+	}
+	if p.waitsForFirstTransaction(b) {
+		b.Ranges = nil
+		return false, nil
 	}
 	sorting.Sort(b.Ranges, func(a, b batch.Range) int { return a.Compare(b.Partition) })
 	if p.noteBacklog(b); len(b.Ranges) == 0 {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
@@ -19,6 +20,8 @@ type topic struct {
 	fields []string       // the columns of a CSV source
 	open   *source        // of the process that reads it
 
+	// silent makes the topic one that has not answered yet: no record is fetched, and no end is known.
+	silent atomic.Bool
 	// opened, if not nil, is called when a process opens the topic.
 	opened func()
 	// read, if not nil, is called before a range is read.
@@ -176,6 +179,9 @@ func (s *source) end(p batch.Partition) int64 {
 }
 
 func (s *source) Plan(p batch.Partition, from int64, limit emitter.Limit) (batch.Range, bool) {
+	if s.topic.silent.Load() {
+		return batch.Range{}, false
+	}
 	end := s.end(p)
 	if limit.Records > 0 {
 		end = min(end, from+limit.Records)
@@ -234,6 +240,9 @@ func (s *source) Status() []emitter.Status {
 	var all []emitter.Status
 	for _, p := range s.Partitions() {
 		end := s.end(p)
+		if s.topic.silent.Load() {
+			end = -1
+		}
 		s.mu.Lock()
 		all = append(all, emitter.Status{Partition: p, End: end, LogEnd: end, AtEnd: s.planned[p] == end})
 		s.mu.Unlock()

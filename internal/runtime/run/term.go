@@ -172,7 +172,7 @@ func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, 
 	s := t.s
 	cfg := exec.Config{
 		Logger: s.log, Procs: s.cfg.Procs, Build: s.cfg.Build, Now: time.Now,
-		Mirrors: ms, Reopened: t.reopen, Check: s.cfg.CheckDeterminism,
+		Mirrors: ms, Reopened: t.reopen, Check: s.cfg.CheckDeterminism, Bounded: s.cfg.UntilCaughtUp,
 		Hooks:    exec.Hooks{OnWrites: s.feed.publish, OnCommit: t.committed, OnHeld: t.drainIfCaughtUp},
 		Delivery: s.cfg.Delivery,
 	}

@@ -1,0 +1,86 @@
+package daemon_test
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/tridentd/tridentd/server"
+)
+
+const ratios = `SET connections.kafka.brokers = 'BROKERS';
+CREATE TABLE orders (paid boolean) WITH (connector = 'kafka', topics = 'orders', format = 'json');
+CREATE TABLE visits (id int) WITH (connector = 'kafka', topics = 'visits', format = 'json');
+CREATE TABLE refunds (id int) WITH (connector = 'kafka', topics = 'refunds', format = 'json');
+CREATE MATERIALIZED VIEW paid AS SELECT 100 * count(*) FILTER (WHERE paid) / count(*) AS percent FROM orders;
+CREATE MATERIALIZED VIEW conversion AS
+  SELECT 100 * (SELECT count(*) FROM orders) / (SELECT count(*) FROM visits) AS percent;
+CREATE MATERIALIZED VIEW refunded AS SELECT count(*) FROM refunds;
+`
+
+func TestFirstBatchReadsEveryTopicThatHasRecords(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		settings string
+		flags    []string
+	}{
+		"one process": {},
+		"cluster":     {"SET ledger.kafka.lease = '60s';\nSET cluster.slots = 2;\n", []string{"--worker", "one"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := fakeBrokers(t)
+			b.topic("orders", 1)
+			b.topic("visits", 3)
+			b.topic("refunds", 2)
+			b.produce("orders", `{"paid":true}`, `{"paid":false}`)
+			b.produce("visits", `{"id":1}`, `{"id":2}`, `{"id":3}`, `{"id":4}`)
+			j := jobInSQL(t, c.settings+strings.Replace(ratios, "BROKERS", strings.Join(b.addrs, ","), 1))
+			j.start(c.flags...)
+			j.await("a commit", func(st *server.Status) bool { return st.Committed > 0 })
+			j.awaitNext(6)
+			j.holds("paid", "50")
+			j.holds("conversion", "50")
+			j.holds("refunded", "0")
+		})
+	}
+}
+
+const ratioOfFiles = `CREATE TABLE orders (id int) WITH (connector = 'file', paths = 'orders.csv', format = 'csv');
+CREATE TABLE visits (id int) WITH (connector = 'file', paths = 'visits.csv', format = 'csv');
+CREATE MATERIALIZED VIEW conversion AS
+  SELECT 100 * (SELECT count(*) FROM orders) / (SELECT count(*) FROM visits) AS percent;
+`
+
+func TestFirstBatchReadsEveryFileThatHasRecords(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ orders, visits, want string }{
+		"both have records": {"id\n1\n", "id\n1\n2\n", "50"},
+		"no line end":       {"id\n1\n", "id\n1", "100"},
+		"one is empty":      {"id\n", "id\n1\n", "0"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			j := jobInSQL(t, ratioOfFiles)
+			j.put("orders.csv", c.orders)
+			j.put("visits.csv", c.visits)
+			j.run(0)
+			j.holds("conversion", c.want)
+		})
+	}
+}
+
+func TestTotalHasItsRowAfterADrainWithoutInput(t *testing.T) {
+	t.Parallel()
+	j := jobInSQL(t, `CREATE TABLE t (id int) WITH (connector = 'file', paths = 't.csv', format = 'csv');
+CREATE MATERIALIZED VIEW total AS SELECT count(*) FROM t;`)
+	j.put("t.csv", "id\n")
+	j.run(0, "--drain")
+	j.holds("total", "0")
+}
+
+func jobInSQL(t *testing.T, text string) *job {
+	dir := t.TempDir()
+	j := &job{t: t, name: "shop", dir: dir, file: filepath.Join(dir, "shop.sql"), data: filepath.Join(dir, "data")}
+	j.put("shop.sql", text)
+	return j
+}
