@@ -12,6 +12,9 @@ import (
 
 // Columns hands out the IDs of one tree, in ascending order, and holds its shared subtrees. The zero value is ready for use.
 type Columns struct {
+	// Limit, if set, ends the planning of the query once it has been reached.
+	Limit *scalar.Limit
+
 	last       ID
 	shared     []*Node
 	sharedSize int

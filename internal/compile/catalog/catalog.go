@@ -7,6 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -21,9 +22,11 @@ type Catalog struct {
 	IsTransient func(error) bool
 
 	// These are set for an ad hoc query. Answer takes each row of its result in the row encoding, and must not keep it.
-	// Interrupt is called between small pieces of work. An error from either ends the query.
+	// Interrupt is called between small pieces of work. An error from either ends the query. Limit ends the
+	// evaluation of its expressions.
 	Answer    func(row []byte) error
 	Interrupt func() error
+	Limit     *scalar.Limit
 }
 
 // Interrupted calls Interrupt, if it is set.

@@ -66,6 +66,9 @@ func Plan(root *algebra.Node, columns *algebra.Columns) (*algebra.Node, error) {
 
 func applyRules(root *node, columns *algebra.Columns) (*node, error) {
 	for _, r := range Rules {
+		if columns.Limit.Reached() {
+			return nil, scalar.ErrLimit
+		}
 		if root = r.Apply(root, columns); root.Size() > MaxNodes || columns.SharedSize() > MaxWork {
 			return nil, ErrTooLarge
 		}

@@ -11,10 +11,15 @@ import (
 // pushFilters moves each condition as close to the tables as it can, so that operators store fewer rows. It also derives
 // conditions for one side of a join, and turns an outer join into an inner one if its nulls are filtered out. Conditions
 // keep their order. Those that read the columns of an enclosing query stay, for unnestSubqueries.
-func pushFilters(root *node, _ *algebra.Columns) *node { return push(root, nil, nil) }
+func pushFilters(root *node, columns *algebra.Columns) *node {
+	return pusher{columns.Limit}.push(root, nil, nil)
+}
+
+// pusher has the limit of the planning, because a condition that moves may become a constant, which is computed.
+type pusher struct{ limit *scalar.Limit }
 
 // push returns the rows of n that satisfy the conditions. Joins further up drop the rows that do not satisfy later.
-func push(n *node, conditions, later []*expr) *node {
+func (p pusher) push(n *node, conditions, later []*expr) *node {
 	conditions, above := split(factorAll(conditions), n.Computes)
 	var below []*expr
 	pass := func(passes func(*expr) bool) {
@@ -24,21 +29,27 @@ func push(n *node, conditions, later []*expr) *node {
 	}
 	switch n.Op {
 	case algebra.Filter:
-		return algebra.Where(push(n.In[0], slices.Concat(n.Exprs, conditions), later), above...)
+		return algebra.Where(p.push(n.In[0], slices.Concat(n.Exprs, conditions), later), above...)
 	case algebra.Join:
-		return algebra.Where(pushIntoJoin(n, conditions, later), above...)
+		return algebra.Where(p.pushIntoJoin(n, conditions, later), above...)
 	case algebra.Union:
 		var in []*node
 		for i, columns := range n.Columns {
-			in = append(in, push(n.In[i], algebra.Rename(algebra.IDs(n.Into), columns).Exprs(conditions), nil))
+			in = append(in, p.push(n.In[i], algebra.Rename(algebra.IDs(n.Into), columns).Exprs(conditions), nil))
 		}
 		return algebra.Where(n.On(in...), above...)
 	case algebra.Project:
 		// Just above a table there is no operator to spare, and a condition that moved would compute a column again.
 		repeats := isRowByRow(n) && !n.In[0].HasAll(algebra.ColumnsOf(conditions...))
-		pass(func(c *expr) bool { return !repeats && inline(n, c) != nil })
+		inlined := map[*expr]*expr{}
+		pass(func(c *expr) bool {
+			if !repeats {
+				inlined[c] = inline(p.limit, n, c)
+			}
+			return inlined[c] != nil
+		})
 		for i, c := range below {
-			below[i] = inline(n, c)
+			below[i] = inlined[c]
 		}
 	case algebra.Unnest, algebra.Window, algebra.Lookup:
 		pass(n.In[0].Computes)
@@ -52,7 +63,7 @@ func push(n *node, conditions, later []*expr) *node {
 		pass(func(*expr) bool { return false })
 	}
 	if len(n.In) > 0 {
-		n = n.On(append([]*node{push(n.In[0], below, nil)}, n.In[1:]...)...)
+		n = n.On(append([]*node{p.push(n.In[0], below, nil)}, n.In[1:]...)...)
 	}
 	return algebra.Where(n, above...)
 }
@@ -67,9 +78,9 @@ func isRowByRow(n *node) bool {
 const maxInlined = 1000
 
 // inline returns an expression over the rows of a Project as one over its input; nil if that is not advisable.
-func inline(project *node, e *expr) *expr {
+func inline(limit *scalar.Limit, project *node, e *expr) *expr {
 	size, ok := 0, true
-	inlined := sqlfunc.Substitute(e, func(column *expr) *expr {
+	inlined := sqlfunc.SubstituteWithin(limit, e, func(column *expr) *expr {
 		i := slices.IndexFunc(project.Into, func(c algebra.Column) bool { return c.ID == column.Column })
 		if i < 0 || !ok {
 			return column
@@ -80,13 +91,13 @@ func inline(project *node, e *expr) *expr {
 		ok = size <= maxInlined && project.Exprs[i].Deterministic()
 		return project.Exprs[i]
 	})
-	if !ok {
+	if !ok || limit.Reached() {
 		return nil
 	}
 	return inlined
 }
 
-func pushIntoJoin(n *node, conditions, later []*expr) *node {
+func (p pusher) pushIntoJoin(n *node, conditions, later []*expr) *node {
 	kind, left, right := withoutUselessNulls(n, slices.Concat(conditions, later))
 	on := factorAll(n.Exprs)
 	var toLeft, toRight, above []*expr
@@ -101,14 +112,14 @@ func pushIntoJoin(n *node, conditions, later []*expr) *node {
 		toRight, on = split(on, right.Computes)
 		toLeft = append(toLeft, implied(above, left)...)
 	case algebra.Full:
-		return algebra.Where(algebra.NewJoin(kind, push(left, nil, nil), push(right, nil, nil), on...), conditions...)
+		return algebra.Where(algebra.NewJoin(kind, p.push(left, nil, nil), p.push(right, nil, nil), on...), conditions...)
 	}
 	toRight = slices.Concat(toRight, implied(on, right), transferred(toLeft, on, left, right))
 	laterRight := on
 	if kind == algebra.Inner {
 		laterRight = later
 	}
-	return algebra.Where(algebra.NewJoin(kind, push(left, toLeft, later), push(right, toRight, laterRight), on...), above...)
+	return algebra.Where(algebra.NewJoin(kind, p.push(left, toLeft, later), p.push(right, toRight, laterRight), on...), above...)
 }
 
 // withoutUselessNulls returns a join without the unmatched rows that the conditions would drop.

@@ -108,7 +108,7 @@ func (u unnester) joinOneRow(kind algebra.Kind, left, right *node, on []*expr) *
 func (u unnester) peelProject(kind algebra.Kind, left, project *node, on []*expr) *node {
 	var inlined []*expr
 	for _, c := range on {
-		inlined = append(inlined, inline(project, c))
+		inlined = append(inlined, inline(u.columns.Limit, project, c))
 	}
 	switch {
 	case slices.Contains(inlined, nil), project.CanFail() && project.In[0].Reads(left) && !slices.EqualFunc(inlined, on, (*expr).Equal):

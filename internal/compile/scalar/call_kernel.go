@@ -61,6 +61,7 @@ func (k *callKernel) eval(m *machine, sel []int32, out *vec.Column) *vec.Column 
 		sel = k.withoutNulls(m, sel, out)
 	}
 	k.m, k.out = m, out
+	m.ctx.Limit.spend(0)
 	k.run(k, m, k.cols, sel, out)
 	return out
 }

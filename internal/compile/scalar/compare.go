@@ -315,6 +315,7 @@ func (k *compareKernel) eval(m *machine, sel []int32, out *vec.Column) *vec.Colu
 // compare evaluates the right side and compares a with it.
 func (k *compareKernel) compare(m *machine, a *vec.Column, sel []int32, out *vec.Column) *vec.Column {
 	b := k.r.eval(m, sel, &k.bufR)
+	m.ctx.Limit.spend(0)
 	out.Reset(tBool, m.n)
 	o := out.Bool
 	if a.HasNulls() || b.HasNulls() {
@@ -422,6 +423,7 @@ func (k *compareKernel) filter(m *machine, sel, dst []int32) []int32 {
 		return truths(k.eval(m, sel, &k.result), sel, dst)
 	}
 	a := k.l.eval(m, sel, &k.bufL)
+	m.ctx.Limit.spend(0)
 	if a.HasNulls() {
 		if k.op == notEqual && !k.threeValued { // which is true for null
 			return truths(k.compare(m, a, sel, &k.result), sel, dst)

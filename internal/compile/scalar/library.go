@@ -64,13 +64,21 @@ func (d *Definition) loop(call *Expr) loop {
 	}
 }
 
-// Evaluate returns the value of an expression that reads no column, as a constant.
+// maxFolding is the number of steps, as Caller.Spend counts them, that Evaluate may take.
+const maxFolding = 1 << 25
+
+// Evaluate returns the value of an expression that reads no column, as a constant. It returns ErrLimit for one that is
+// too costly to compute while a query is compiled, where no timeout could end it. That depends only on the expression.
 func Evaluate(e *Expr) (*Expr, error) {
 	p := Program{root: newKernel(e, new(columns)), typ: e.Type}
-	var ctx Context
+	ctx := Context{Limit: &Limit{counted: true, steps: maxFolding}}
 	var out vec.Column
-	if p.Eval(&ctx, &vec.Rows{N: 1}, nil, &out); len(ctx.Errs) > 0 {
-		return nil, errors.New(ctx.Errs[0].Msg)
+	p.Eval(&ctx, &vec.Rows{N: 1}, nil, &out)
+	switch {
+	case len(ctx.Errs) == 0:
+		return NewConstant(e.Source, e.Type.Type, out.Value(0).Clone()), nil
+	case errors.Is(ctx.Errs[0].Err, ErrLimit):
+		return nil, ErrLimit
 	}
-	return NewConstant(e.Source, e.Type.Type, out.Value(0).Clone()), nil
+	return nil, errors.New(ctx.Errs[0].Msg)
 }

@@ -24,6 +24,8 @@ type Context struct {
 	// Built counts, by record, the bytes that all evaluations with this context have built, and limits them. The caller
 	// clears it for new records. If it is nil, only MaxMemory applies.
 	Built []int
+	// Limit, if set, can end an evaluation early. All its rows then fail with ErrLimit.
+	Limit *Limit
 
 	// Errs receives what went wrong, at most one failure for a row and evaluation, in the order of the rows.
 	Errs []RowError
@@ -33,7 +35,7 @@ type Context struct {
 type RowError struct {
 	Row int32
 	Msg string
-	Err error // returned by a user's function, or ErrTooLarge; nil otherwise
+	Err error // returned by a user's function, ErrTooLarge or ErrLimit; nil otherwise
 }
 
 // Program is a compiled expression with its scratch memory. Each task needs its own.
@@ -43,6 +45,7 @@ type Program struct {
 	m      machine
 	budget budget
 	sel    []int32
+	begun  []int32 // the selection of an evaluation with a Limit
 	buf    vec.Column
 }
 
@@ -57,8 +60,10 @@ func (p *Program) Eval(ctx *Context, in *vec.Rows, sel []int32, out *vec.Column)
 		panic("scalar: the result would overwrite a column of the input")
 	}
 	sel = p.begin(ctx, in, sel)
-	res := p.root.eval(&p.m, sel, out)
-	if res != out {
+	var res *vec.Column
+	if !p.within(sel, func() { res = p.root.eval(&p.m, sel, out) }) {
+		out.Reset(p.typ.Type, in.N)
+	} else if res != out {
 		out.Reset(res.Type, in.N)
 		p.m.copyRows(out, res, sel)
 	}
@@ -75,7 +80,7 @@ func (p *Program) Filter(ctx *Context, in *vec.Rows, sel, dst []int32) []int32 {
 	}
 	sel = p.begin(ctx, in, sel)
 	start := len(dst)
-	dst = filter(p.root, &p.m, sel, dst, &p.buf)
+	p.within(sel, func() { dst = filter(p.root, &p.m, sel, dst, &p.buf) })
 	if len(p.end(ctx)) > 0 {
 		kept := slices.DeleteFunc(dst[start:], func(r int32) bool { return p.m.failed[r] })
 		dst = dst[:start+len(kept)]

@@ -1,6 +1,7 @@
 package sqlfunc
 
 import (
+	"bytes"
 	"math"
 	"slices"
 	"strings"
@@ -137,7 +138,11 @@ func elements(v value.Value) list {
 }
 
 func equalTo(v value.Value, t Type) func(value.Value) bool {
-	return func(e value.Value) bool { return compare(e, v, t) == 0 }
+	if t.IsKey() || v.IsNull() {
+		return func(e value.Value) bool { return value.Compare(e, v) == 0 }
+	}
+	key := appendKey(nil, v, t) // once, because v may be far larger than the elements
+	return func(e value.Value) bool { return !e.IsNull() && bytes.Equal(appendKey(nil, e, t), key) }
 }
 
 // countCommon counts the elements of b that are in a. Null is in no array.

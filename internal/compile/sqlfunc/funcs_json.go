@@ -34,26 +34,28 @@ func init() {
 		}
 		return elementOfJSON(asElements(j), i)
 	}))
-	define("#>(jsonb,text[]) jsonb?", fn2(followPath))
+	define("#>(jsonb,text[]) jsonb?", costly2(followPath))
 	for _, form := range [][2]string{{"->", "text"}, {"->", "int4"}, {"#>", "text[]"}} {
 		rewrite(form[0]+">(jsonb,"+form[1]+") text", func(args []Value) (Value, error) { return unquoted(must(Call(form[0], args...))), nil })
 	}
 	variadics["jsonb_extract_path"] = func(args []Value) (Value, error) { return extractPath("#>", args) }
 	variadics["jsonb_extract_path_text"] = func(args []Value) (Value, error) { return extractPath("#>>", args) }
 
-	define("@>(jsonb,jsonb) bool", pure2(func(a, b jsonb) bool {
+	define("@>(jsonb,jsonb) bool", costly2(func(c scalar.Caller, a, b jsonb) (bool, error) {
 		if a.Kind() == "array" && isJSONScalar(b) { // only at the top level
 			b = "[" + b + "]"
 		}
-		return containsJSON(a, b)
+		return containsJSON(c, a, b), nil
 	}))
 	commuted("<@(jsonb,jsonb) bool", "@>")
-	define("?(jsonb,text) bool", pure2(hasName))
-	define("?|(jsonb,text[]) bool", pure2(func(j jsonb, names list) bool {
-		return slices.ContainsFunc(names, func(n value.Value) bool { return !n.IsNull() && hasName(j, n.Str()) })
+	define("?(jsonb,text) bool", costly2(func(c scalar.Caller, j jsonb, name string) (bool, error) {
+		return hasName(c, j, name), nil
 	}))
-	define("?&(jsonb,text[]) bool", pure2(func(j jsonb, names list) bool {
-		return !slices.ContainsFunc(names, func(n value.Value) bool { return !n.IsNull() && !hasName(j, n.Str()) })
+	define("?|(jsonb,text[]) bool", costly2(func(c scalar.Caller, j jsonb, names list) (bool, error) {
+		return slices.ContainsFunc(names, func(n value.Value) bool { return !n.IsNull() && hasName(c, j, n.Str()) }), nil
+	}))
+	define("?&(jsonb,text[]) bool", costly2(func(c scalar.Caller, j jsonb, names list) (bool, error) {
+		return !slices.ContainsFunc(names, func(n value.Value) bool { return !n.IsNull() && !hasName(c, j, n.Str()) }), nil
 	}))
 
 	define("||(jsonb,jsonb) jsonb", pure2(func(a, b jsonb) jsonb {
@@ -62,8 +64,10 @@ func init() {
 		}
 		return pgtext.JSONArray(append(asElements(a), asElements(b)...))
 	}))
-	define("-(jsonb,text[]) jsonb!", fn2(withoutNames))
-	define("-(jsonb,text) jsonb!", fn2(func(j jsonb, name value.Value) (jsonb, error) { return withoutNames(j, list{name}) }))
+	define("-(jsonb,text[]) jsonb!", costly2(withoutNames))
+	define("-(jsonb,text) jsonb!", costly2(func(c scalar.Caller, j jsonb, name value.Value) (jsonb, error) {
+		return withoutNames(c, j, list{name})
+	}))
 	define("-(jsonb,int4) jsonb!", fn2(func(j jsonb, i int64) (jsonb, error) {
 		all := j.Elements()
 		if i < 0 {
@@ -206,8 +210,9 @@ func elementOfJSON(all []jsonb, i int64) (jsonb, error) {
 	return all[i], nil
 }
 
-func followPath(j jsonb, path list) (jsonb, error) {
+func followPath(c scalar.Caller, j jsonb, path list) (jsonb, error) {
 	for _, step := range path {
+		c.Spend(len(j))
 		if step.IsNull() {
 			return "", errNull
 		}
@@ -262,7 +267,8 @@ func setPath(j jsonb, path list, v jsonb, create bool) (_ jsonb, err error) {
 	return pgtext.JSONArray(all), err
 }
 
-func containsJSON(a, b jsonb) bool {
+func containsJSON(c scalar.Caller, a, b jsonb) bool {
+	c.Spend(len(a) + len(b))
 	switch {
 	case a.Kind() != b.Kind():
 		return false
@@ -272,24 +278,29 @@ func containsJSON(a, b jsonb) bool {
 		return a == b
 	}
 	for name, want := range b.Members() {
-		if have, ok := a.Member(name); !ok || !containsJSON(have, want) {
+		c.Spend(len(a))
+		if have, ok := a.Member(name); !ok || !containsJSON(c, have, want) {
 			return false
 		}
 	}
 	all := a.Elements()
 	return !slices.ContainsFunc(b.Elements(), func(want jsonb) bool {
-		return !slices.ContainsFunc(all, func(have jsonb) bool { return containsJSON(have, want) })
+		return !slices.ContainsFunc(all, func(have jsonb) bool { return containsJSON(c, have, want) })
 	})
 }
 
 // hasName looks among the names of an object, or the strings of an array.
-func hasName(j jsonb, name string) bool {
+func hasName(c scalar.Caller, j jsonb, name string) bool {
+	c.Spend(len(j))
 	_, ok := j.Member(name)
 	return ok || slices.Contains(asElements(j), pgtext.JSONString(name))
 }
 
-func withoutNames(j jsonb, names list) (jsonb, error) {
-	listed := func(name string) bool { return slices.ContainsFunc(names, equalTo(value.StringOf(name), Text)) }
+func withoutNames(c scalar.Caller, j jsonb, names list) (jsonb, error) {
+	listed := func(name string) bool {
+		c.Spend(len(names))
+		return slices.ContainsFunc(names, equalTo(value.StringOf(name), Text))
+	}
 	if j.Kind() == "array" {
 		return pgtext.JSONArray(slices.DeleteFunc(j.Elements(), func(e jsonb) bool { return e.Kind() == "string" && listed(e.Text()) })), nil
 	}

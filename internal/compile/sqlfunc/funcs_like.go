@@ -11,12 +11,12 @@ import (
 
 func init() {
 	define("~~(text,text) bool!", compiled(compileLike, func(compile func(string) (*likePattern, error)) kernel {
-		return fn2(func(s, pattern string) (bool, error) {
+		return costly2(func(c scalar.Caller, s, pattern string) (bool, error) {
 			p, _ := compile(pattern) // which never fails
-			if p.unfinished && p.matches(s) {
+			if p.unfinished && p.matches(c, s) {
 				return false, errUnfinished
 			}
-			return !p.unfinished && p.matches(s), nil
+			return !p.unfinished && p.matches(c, s), nil
 		})
 	})).bind = bindLike
 	rewrite("~~*(text,text) bool", func(args []Value) (Value, error) {
@@ -43,10 +43,10 @@ var errUnfinished = errors.New("a LIKE pattern must not end with the escape char
 // constantLike is LIKE with a constant pattern, which cannot fail.
 var constantLike = helper("like(text,text) bool", perCall(func(call *scalar.Expr) kernel {
 	p, _ := compileLike(call.Args[1].Value.Str())
-	return columns(func(_ scalar.Caller, args []*vec.Column, sel []int32, out *vec.Column) {
+	return columns(func(c scalar.Caller, args []*vec.Column, sel []int32, out *vec.Column) {
 		a, o := args[0].Str, out.Bool
 		for _, r := range sel {
-			o[r] = p.matches(vec.Text(a[r]))
+			o[r] = p.matches(c, vec.Text(a[r]))
 		}
 	})
 }))
@@ -97,13 +97,14 @@ func compileLike(pattern string) (*likePattern, error) {
 }
 
 // matches anchors the first and the last part, and takes the earliest place for each of the others.
-func (p *likePattern) matches(s string) bool {
+func (p *likePattern) matches(c scalar.Caller, s string) bool {
+	c.Spend(1)
 	s, ok := p.cutPrefix(s, p.parts[0])
 	if !ok || len(p.parts) == 1 {
 		return ok && s == ""
 	}
 	for _, part := range p.parts[1 : len(p.parts)-1] {
-		if s, ok = p.cutThrough(s, part); !ok {
+		if s, ok = p.cutThrough(c, s, part); !ok {
 			return false
 		}
 	}
@@ -133,12 +134,13 @@ func (p *likePattern) cutPrefix(s, part string) (rest string, ok bool) {
 }
 
 // cutThrough returns what follows the first occurrence of a part.
-func (p *likePattern) cutThrough(s, part string) (rest string, ok bool) {
+func (p *likePattern) cutThrough(c scalar.Caller, s, part string) (rest string, ok bool) {
 	if !p.wildcards {
 		_, rest, ok = strings.Cut(s, part)
 		return rest, ok
 	}
 	for i := range s {
+		c.Spend(len(part))
 		if rest, ok = p.cutPrefix(s[i:], part); ok {
 			return rest, true
 		}

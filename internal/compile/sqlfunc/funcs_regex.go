@@ -9,8 +9,8 @@ import (
 )
 
 func init() {
-	matches := regexFunction("regexp_like(text,text,text) bool!", noGlobal, func(re *regex, args []value.Value) (value.Value, error) {
-		return value.BoolOf(re.MatchString(args[0].Str())), nil
+	matches := regexFunction("regexp_like(text,text,text) bool!", noGlobal, func(re search, args []value.Value) (value.Value, error) {
+		return value.BoolOf(re.matches(args[0].Str())), nil
 	})
 	alias("~(text,text) bool", matches.name)
 	alias("~*(text,text) bool", matches.name, literal("i"))
@@ -35,7 +35,7 @@ func init() {
 
 // regexFunction defines a function whose second argument is a pattern, and whose last holds the flags and is optional.
 // valid refuses the patterns that the function cannot run.
-func regexFunction(signature string, valid func(*regex, []value.Value) error, run func(*regex, []value.Value) (value.Value, error)) *function {
+func regexFunction(signature string, valid func(*regex, []value.Value) error, run func(search, []value.Value) (value.Value, error)) *function {
 	prepare := func(compile func(string) (*regex, error), args []value.Value) (*regex, error) {
 		flags := args[len(args)-1].Str()
 		if strings.Contains(flags, " ") {
@@ -51,16 +51,18 @@ func regexFunction(signature string, valid func(*regex, []value.Value) error, ru
 		fixed := isConstant(call.Args[1]) && isConstant(call.Args[len(call.Args)-1])
 		var re *regex
 		return compiled(compileRegex, func(compile func(string) (*regex, error)) kernel {
-			return fnN(func(args []value.Value) (_ value.Value, err error) {
-				if fixed && re != nil {
-					err = valid(re, args)
-				} else {
-					re, err = prepare(compile, args)
-				}
-				if err != nil {
-					return value.Value{}, err
-				}
-				return run(re, args)
+			return costly(func(c *scalar.Caller) kernel {
+				return fnN(func(args []value.Value) (_ value.Value, err error) {
+					if fixed && re != nil {
+						err = valid(re, args)
+					} else {
+						re, err = prepare(compile, args)
+					}
+					if err != nil {
+						return value.Value{}, err
+					}
+					return run(search{re, *c}, args)
+				})
 			})
 		})
 	}))
@@ -104,9 +106,9 @@ func replaces(re *regex, args []value.Value) error {
 }
 
 // firstMatch returns the groups of the first match, or the whole match if there are none.
-func firstMatch(re *regex, args []value.Value) (value.Value, error) {
+func firstMatch(re search, args []value.Value) (value.Value, error) {
 	s := args[0].Str()
-	at := re.FindStringSubmatchIndex(s)
+	at := re.first(s)
 	if len(at) > 2 {
 		at = at[2:]
 	}
@@ -119,14 +121,15 @@ func firstMatch(re *regex, args []value.Value) (value.Value, error) {
 	return value.ListOf(groups), nullUnless(at != nil)
 }
 
-func replaceMatches(re *regex, args []value.Value) (value.Value, error) {
+func replaceMatches(re search, args []value.Value) (value.Value, error) {
 	s, with, limit := args[0].Str(), args[2].Str(), 1
 	if re.global {
 		limit = -1
 	}
 	var out strings.Builder
 	done := 0
-	for _, at := range re.FindAllStringSubmatchIndex(s, limit) {
+	for _, at := range re.all(s, limit) {
+		re.Spend(len(with))
 		out.WriteString(s[done:at[0]])
 		for i := 0; i < len(with); i++ {
 			group := -1
@@ -152,10 +155,10 @@ func replaceMatches(re *regex, args []value.Value) (value.Value, error) {
 }
 
 // splitAtMatches ignores empty matches at either end of the text and right after another match.
-func splitAtMatches(re *regex, args []value.Value) (value.Value, error) {
+func splitAtMatches(re search, args []value.Value) (value.Value, error) {
 	s, done := args[0].Str(), 0
 	var parts []value.Value
-	for _, at := range re.FindAllStringIndex(s, scalar.MaxMemory/value.Size+1) {
+	for _, at := range re.all(s, scalar.MaxMemory/value.Size+1) {
 		if at[1] > done && at[0] < len(s) {
 			parts, done = append(parts, value.StringOf(s[done:at[0]])), at[1]
 		}

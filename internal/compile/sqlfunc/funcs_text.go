@@ -66,10 +66,15 @@ func init() {
 	alias("^@(text,text) bool", "starts_with")
 	define("split_part(text,text,int4) text!", fn3(splitPart))
 
-	for name, trim := range map[string]func(s, set string) string{ // order: each name is defined by itself
-		"btrim": strings.Trim, "ltrim": strings.TrimLeft, "rtrim": strings.TrimRight,
+	for name, trim := range map[string]func(string, func(rune) bool) string{ // order: each name is defined by itself
+		"btrim": strings.TrimFunc, "ltrim": strings.TrimLeftFunc, "rtrim": strings.TrimRightFunc,
 	} {
-		define(name+"(text,text) text", pure2(trim))
+		define(name+"(text,text) text", costly2(func(c scalar.Caller, s, set string) (string, error) {
+			return trim(s, func(r rune) bool {
+				c.Spend(len(set))
+				return strings.ContainsRune(set, r)
+			}), nil
+		}))
 		alias(name+"(text) text", name, literal(" "))
 	}
 	for _, name := range []string{"lpad", "rpad"} {
@@ -90,7 +95,9 @@ func init() {
 		}
 		return strings.ReplaceAll(s, from, to), nil
 	})).size = sizeByReplacement
-	define("translate(text,text,text) text", fn3(translate))
+	define("translate(text,text,text) text", costly(func(c *scalar.Caller) kernel {
+		return fn3(func(s, from, to string) (string, error) { return translate(*c, s, from, to), nil })
+	}))
 
 	define("ascii(text) int4", pure1(func(s string) int64 {
 		for _, r := range s {
@@ -232,9 +239,10 @@ func pad(s string, n int64, fill string, left bool) (string, error) {
 	return s + fill, nil
 }
 
-func translate(s, from, to string) (string, error) {
+func translate(c scalar.Caller, s, from, to string) string {
 	replacements := []rune(to)
 	return strings.Map(func(r rune) rune {
+		c.Spend(len(from))
 		at := strings.IndexRune(from, r)
 		if at < 0 {
 			return r
@@ -243,7 +251,7 @@ func translate(s, from, to string) (string, error) {
 			return replacements[i]
 		}
 		return -1
-	}, s), nil
+	}, s)
 }
 
 var joined = helper("concat_ws(text) text?", withNulls(func(args []value.Value) (string, error) {

@@ -135,6 +135,28 @@ func generically(build func(t Type) kernel) kernel {
 	return perCall(func(call *scalar.Expr) kernel { return build(decodeType(call.Name)) })
 }
 
+// costly is a kernel whose work for one row can far exceed the size of its arguments. It must call Spend of the running
+// evaluation, which c points to.
+//
+//go:noinline
+func costly(build func(c *scalar.Caller) kernel) kernel {
+	return kernel{loop: func(call *scalar.Expr) scalar.Loop {
+		current := new(scalar.Caller)
+		loop := build(current).loop(call)
+		return func(c scalar.Caller, args []*vec.Column, sel []int32, out *vec.Column) {
+			*current = c
+			loop(c, args, sel, out)
+		}
+	}}
+}
+
+// costly2 is fn2 for a costly function.
+//
+//go:noinline
+func costly2[A, B, R any](f func(scalar.Caller, A, B) (R, error)) kernel {
+	return costly(func(c *scalar.Caller) kernel { return fn2(func(a A, b B) (R, error) { return f(*c, a, b) }) })
+}
+
 // compiled is a kernel with a text argument that is costly to interpret, such as a pattern. build gets a version of
 // compile that remembers its last result.
 //
@@ -158,7 +180,11 @@ func compiled[P any](compile func(string) (P, error), build func(func(string) (P
 func rows[R any](row func(args []*vec.Column, r int32) (R, error)) kernel {
 	set := accessor[setter[R]]()
 	return columns(func(c scalar.Caller, args []*vec.Column, sel []int32, out *vec.Column) {
+		limited := c.Limited()
 		for _, r := range sel {
+			if limited {
+				c.Spend(1)
+			}
 			v, err := row(args, r)
 			if err == nil {
 				err = set(c, out, r, v)

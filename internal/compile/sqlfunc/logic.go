@@ -13,8 +13,8 @@ import (
 // This file builds the nodes that package scalar evaluates itself. Like PostgreSQL, the builders drop the operands that
 // a constant makes needless, so that an error in those is never raised.
 
-// finish derives whether a new node can be null, and folds it if its operands are constants. A node that fails for its
-// constants is left as it is: see Failure.
+// finish derives whether a new node can be null, and folds it if its operands are constants. A node that is too costly
+// for that, or that fails for its constants, is left as it is: see Failure.
 func finish(e *scalar.Expr) *scalar.Expr {
 	e.Type.Nullable = nullable(e)
 	if isStrict(e) && slices.ContainsFunc(e.Args, isNull) {
@@ -34,11 +34,14 @@ func foldable(e *scalar.Expr) bool {
 }
 
 // Failure returns the error of a node whose operands are constants, and which therefore fails for every row.
-func Failure(e *scalar.Expr) (err error) {
-	if foldable(e) {
-		_, err = scalar.Evaluate(e)
+func Failure(e *scalar.Expr) error {
+	if !foldable(e) {
+		return nil
 	}
-	return err
+	if _, err := scalar.Evaluate(e); !errors.Is(err, scalar.ErrLimit) {
+		return err
+	}
+	return nil
 }
 
 func nullable(e *scalar.Expr) bool {
@@ -98,7 +101,15 @@ func CanFailInPractice(e *scalar.Expr) bool {
 
 // Substitute replaces the columns of e by what f returns for them, and simplifies the result.
 func Substitute(e *scalar.Expr, f func(column *scalar.Expr) *scalar.Expr) *scalar.Expr {
+	return SubstituteWithin(nil, e, f)
+}
+
+// SubstituteWithin is Substitute, except that it returns an incomplete result once a limit has been reached.
+func SubstituteWithin(limit *scalar.Limit, e *scalar.Expr, f func(column *scalar.Expr) *scalar.Expr) *scalar.Expr {
 	return e.Rewrite(func(n *scalar.Expr) *scalar.Expr {
+		if limit.Reached() {
+			return n
+		}
 		switch n.Op {
 		case scalar.Column:
 			return f(n)

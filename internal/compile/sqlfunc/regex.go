@@ -20,6 +20,11 @@ type regex struct {
 	lazy, ambiguous bool // the matching part, or the groups within it, may differ
 	empty           bool // it can match an empty text
 	global          bool // it has the flag g
+	longest         bool // it prefers the longest match
+
+	// A search sets these when it needs them.
+	size     int
+	skipping *regexp.Regexp
 }
 
 const maxPattern = 10_000
@@ -54,6 +59,7 @@ func compileRegex(text string) (*regex, error) {
 	}
 	return &regex{
 		Regexp: re, lazy: t.lazy > 0 && (t.choices > 1), ambiguous: t.ambiguous, empty: whole.empty, global: strings.Contains(flags, "g"),
+		longest: t.lazy == 0,
 	}, nil
 }
 

@@ -33,7 +33,7 @@ func newJoinCondition(j *rel.Join, names *catalog.Catalog) *joinCondition {
 	t.condition = scalar.Compile(j.Condition, func(id rel.ColumnID) int {
 		return slices.IndexFunc(j.Fields, func(f rel.CarriedField) bool { return f.ID == id })
 	})
-	t.ctx = scalar.Context{Step: j.Inputs[0].Label, Offsets: []int64{0}, Records: []int32{0}}
+	t.ctx = scalar.Context{Step: j.Inputs[0].Label, Offsets: []int64{0}, Records: []int32{0}, Limit: names.Limit}
 	return t
 }
 

@@ -17,6 +17,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/spill"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/query"
@@ -102,9 +103,11 @@ func (r *runner) compute(ctx context.Context, q query.SQLRequest, pool *spill.Po
 	if err != nil {
 		return nil, err
 	}
-	c, err := compile(q.Text, tables, time.Now())
+	limit := new(scalar.Limit)
+	defer context.AfterFunc(ctx, limit.Stop)()
+	c, err := compile(q.Text, tables, time.Now(), limit)
 	if err != nil {
-		return nil, err
+		return nil, cmp.Or(context.Cause(ctx), err)
 	}
 	res, space := newResult(c, snap.Txid(), q.MaxRows, pool.NewSpace()), pool.NewSpace()
 	defer space.Close()

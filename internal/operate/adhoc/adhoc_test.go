@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -101,6 +102,7 @@ func TestAdHoc(t *testing.T) {
 	shared := newWorld(t)
 	for name, test := range map[string]func(*world){
 		"results": results, "keys": keys, "mistakes": mistakes, "spilling": spilling, "limits": limits, "turns": turns,
+		"costly": costly, "long texts": longTexts,
 	} {
 		t.Run(name, func(t *testing.T) { test(&world{t, shared.db, shared.answers}) })
 	}
@@ -148,7 +150,7 @@ func keys(w *world) {
 		"times WHERE at <= '2026-01-01 00:00:00.000002Z'":       {8, 7},
 	} {
 		text, read := "SELECT count(*) FROM "+from, 0
-		for _, s := range must(compile(text, must(w.answers.Tables(snap)), time.Now())).scans {
+		for _, s := range must(compile(text, must(w.answers.Tables(snap)), time.Now(), nil)).scans {
 			if err := s.read(w.Context(), func(c *batch.Chunk) error {
 				read += len(c.Records)
 				return nil
@@ -260,4 +262,65 @@ type nested struct {
 func (n *nested) Begin(txid batch.Txid, columns []state.Column) error {
 	n.during()
 	return n.lines.Begin(txid, columns)
+}
+
+// costly checks that the timeout ends an expression that would take minutes, wherever it is computed.
+func costly(w *world) {
+	const (
+		long    = "repeat('a', 3000000)"
+		pattern = "repeat('.{255}', 60) || 'b'"
+		numbers = "('[' || repeat('1,', 100000) || '2]')::jsonb"
+		names   = "string_to_array(repeat('b,', 100000), ',')"
+	)
+	r := newRunner(w.answers, query.SQLOptions{})
+	for _, text := range []string{
+		"SELECT " + long + " ~ (" + pattern + ")",
+		"SELECT regexp_match(" + long + " || id, " + pattern + ") FROM t",
+		"SELECT regexp_replace(" + long + ", 'a*b|a', '', 'g')",
+		"SELECT regexp_split_to_array(" + long + ", 'a*b|a')",
+		"SELECT " + long + " ~ ANY (ARRAY[" + pattern + "])",
+		"SELECT " + long + " LIKE '%' || repeat('a_', 50000) || 'b%'",
+		"SELECT translate(" + long + ", repeat('b', 3000000), '')",
+		"SELECT ltrim(" + long + ", repeat('é', 2000000) || 'a')",
+		"SELECT " + numbers + " @> ('[' || repeat('2,', 100000) || '2]')::jsonb",
+		"SELECT " + numbers + " ?| " + names,
+		"SELECT ('[' || repeat('\"a\",', 200000) || '1]')::jsonb - " + names,
+		"SELECT sum(ln(n + 1e-990)) FROM generate_series(2, 100000) n",
+		"SELECT count(*) FROM t a LEFT JOIN t b ON a.id = b.id AND (" + long + " || a.g || b.g) ~ (" + pattern + ")",
+		// The binder computes each of these terms, and the planner those of the next query.
+		"SELECT true" + strings.Repeat(" AND repeat('a', 2000) !~ ("+pattern+")", 500),
+		"SELECT * FROM (SELECT repeat('a', 2000) AS s, count(*) FROM t) c WHERE true" + strings.Repeat(" AND s !~ '.{255}.{255}.{255}b'", 900),
+	} {
+		// A query that ignored its timeout would return the same error, but much later.
+		began := time.Now()
+		w.refuses(r, text, 200*time.Millisecond, batch.CodeTimeout, "no result within 200ms")
+		if took := time.Since(began); took > 20*time.Second {
+			w.Errorf("%.100s: the timeout took effect after %s", text, took)
+		}
+	}
+}
+
+// longTexts checks that the searches which check their limit find what Go's own do.
+func longTexts(w *world) {
+	r := newRunner(w.answers, query.SQLOptions{})
+	text := strings.Repeat("ab é,, aab b ", 200)
+	for _, pattern := range []string{`a`, `^a|b $`, `\ya+(b)\y`, `é|,+`, `(a)(x)?`, `a.*?b`, `a|ab|aab`} {
+		re := regexp.MustCompile(strings.ReplaceAll(pattern, `\y`, `\b`))
+		if !strings.Contains(pattern, "*?") {
+			re.Longest()
+		}
+		got, err := w.ask(r, fmt.Sprintf(`SELECT regexp_replace('%s', '%s', '<\&\1>', 'g')`, text, pattern), time.Minute)
+		if want := re.ReplaceAllString(text, "<${0}${1}>"); err != nil || got[1] != want {
+			w.Errorf("%s: got %.80q, %v; want %.80q", pattern, got, err, want)
+		}
+	}
+	got, err := w.ask(r, fmt.Sprintf(`SELECT array_to_string(regexp_split_to_array('%s', ',*'), '|')`, text), time.Minute)
+	if want := strings.Join(strings.Split(strings.ReplaceAll(text, ",", ""), ""), "|"); err != nil || got[1] != want {
+		w.Errorf("split at empty matches: got %.80q, %v; want %.80q", got, err, want)
+	}
+	// This one is too costly for a constant, so it is computed like any other expression.
+	got, err = w.ask(r, "SELECT regexp_match(repeat('a', 200000) || 'xy', 'b{0,255}x(y)')::text", time.Minute)
+	if err != nil || got[1] != "{y}" {
+		w.Errorf("a costly constant: got %q, %v", got, err)
+	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/planner"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/rules"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/bind"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
@@ -47,15 +48,16 @@ type scan struct {
 	spans []query.Span // ascending and disjoint
 }
 
-// compile returns the pipeline of a SELECT, in which now() is the given time.
-func compile(text string, readable []*query.Table, now time.Time) (*compiled, error) {
+// compile returns the pipeline of a SELECT, in which now() is the given time. The limit ends both the compilation
+// and the pipeline's expressions.
+func compile(text string, readable []*query.Table, now time.Time, limit *scalar.Limit) (*compiled, error) {
 	tables := map[string]table{}
 	var relations []*sqlquery.Relation
 	for _, t := range readable {
 		relations = append(relations, relationOf(t))
 		tables[t.Schema.Name] = table{t, relations[len(relations)-1]}
 	}
-	bound, err := bindText(text, relations, namesStream(text, readable), now)
+	bound, err := bindText(text, relations, namesStream(text, readable), now, limit)
 	if err != nil {
 		return nil, err
 	}
@@ -63,7 +65,7 @@ func compile(text string, readable []*query.Table, now time.Time) (*compiled, er
 	if err != nil {
 		return nil, invalid(err, "use fewer subqueries")
 	}
-	c := &compiled{AdHoc: bound, catalog: catalog.Catalog{Sources: map[string]*catalog.Source{}}}
+	c := &compiled{AdHoc: bound, catalog: catalog.Catalog{Sources: map[string]*catalog.Source{}, Limit: limit}}
 	b, written, sources := bind.NewBuilder(), new(rel.Plan), map[string]lower.Table{}
 	root, c.scans = withScans(root, tables)
 	for i, s := range c.scans {
@@ -93,13 +95,15 @@ func sourceName(n int) string { return fmt.Sprintf("scan %05d", n) }
 
 // bindText parses and binds a query. Its error has the first mistakes, with their positions. pruned says that the
 // query may read a stream, which lacks the columns that nothing else reads.
-func bindText(text string, relations []*sqlquery.Relation, pruned bool, now time.Time) (*sqlquery.AdHoc, error) {
+func bindText(
+	text string, relations []*sqlquery.Relation, pruned bool, now time.Time, limit *scalar.Limit,
+) (*sqlquery.AdHoc, error) {
 	file, mistakes := parse.Parse("query", []byte(text))
 	if len(mistakes) == 0 {
 		if len(file.Statements) != 1 || file.Statements[0].Stmt.GetSelectStmt() == nil {
 			return nil, invalid(errors.New("a query is one SELECT, and cannot change anything"), "write SELECT columns FROM state")
 		}
-		b := &sqlexpr.Binder{File: file, Now: &now}
+		b := &sqlexpr.Binder{File: file, Now: &now, Limit: limit}
 		if bound := sqlquery.BindAdHoc(b, relations, file.Statements[0].Stmt.GetSelectStmt()); bound != nil {
 			return bound, nil
 		}

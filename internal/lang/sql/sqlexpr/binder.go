@@ -35,6 +35,7 @@ type Binder struct {
 	File      *parse.File
 	Functions *scalar.Functions // the program's own
 	Now       *time.Time        // for now(); nil where the time of a query is not defined
+	Limit     *scalar.Limit     // if set, reaching it ends the binding with a mistake
 
 	errs   scalar.Errors
 	custom scalar.Builder // makes the calls of Functions
@@ -58,7 +59,12 @@ const (
 	maxConstantBytes = 16 << 20
 )
 
+// exhausted reports whether the binding must end. The reason has then been reported.
 func (b *Binder) exhausted() bool {
+	if b.Limit.Reached() {
+		b.Errorf(0, "", "%v", scalar.ErrLimit)
+		return true
+	}
 	return b.allNodes > maxAllNodes || b.constantBytes > maxConstantBytes
 }
 
@@ -146,6 +152,9 @@ func (b *Binder) checked(v Value, at int) Value {
 	}
 	failed := false
 	for n := range v.X.Nodes() {
+		if b.exhausted() {
+			return Value{}
+		}
 		failed = b.report(b.nodes[n].at, sqlfunc.Failure(n)) || failed
 	}
 	if failed {

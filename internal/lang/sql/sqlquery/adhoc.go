@@ -23,7 +23,7 @@ type AdHoc struct {
 
 // BindAdHoc is Bind for a SELECT that is not part of a pipeline.
 func BindAdHoc(exprs *sqlexpr.Binder, catalog []*Relation, s *ast.SelectStmt) *AdHoc {
-	q := &AdHoc{IDs: new(algebra.Columns), Limit: -1}
+	q := &AdHoc{IDs: &algebra.Columns{Limit: exprs.Limit}, Limit: -1}
 	b := &binder{Binder: exprs, ids: q.IDs, catalog: catalog, views: map[*Relation]relation{}, outermost: outermost{AdHoc: q, stmt: s}}
 	r := b.computed(b.query(s, nil, nil))
 	if len(r.columns) == 0 && !r.unknown {
