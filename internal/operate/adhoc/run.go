@@ -42,8 +42,10 @@ func (c *compiled) run(ctx context.Context, space *spill.Space) error {
 	for _, s := range pl.Sources {
 		job.Ranges = append(job.Ranges, batch.Range{Partition: batch.Partition{Source: s.ID}})
 	}
+	program := compute.NewProgram(pl, shards)
+	program.OnBad = plan.Stop // the sources decide that in a pipeline, and a query may have none
 	stages := compute.NewStages(compute.Config{
-		Program: compute.NewProgram(pl, shards), Store: func() compute.Store { return empty },
+		Program: program, Store: func() compute.Store { return empty },
 		Exchange: new(exchange.Memory), Procs: 1, Now: time.Now,
 	}, func(ctx context.Context, source int, _ batch.Range, yield func(*batch.Chunk) error) error {
 		return c.scans[source].read(ctx, yield)
