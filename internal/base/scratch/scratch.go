@@ -21,12 +21,7 @@ const LockSuffix = ".lock"
 // Make creates an empty directory in parent, or in the system's temporary directory, whose name begins with prefix. It
 // first calls Sweep. remove deletes the directory, and also succeeds if that has been renamed or removed meanwhile.
 func Make(parent, prefix string) (dir string, remove func() error, err error) {
-	remedy := ""
-	if parent == "" {
-		parent, remedy = os.TempDir(), "; set TMPDIR to a directory that this user can write to"
-		// TMPDIR may name a directory on a new volume. If it cannot be created, CreateTemp reports the failure.
-		_ = os.Mkdir(parent, 0o700)
-	}
+	parent, remedy := orTempDir(parent)
 	failed := func(err error) error { return fmt.Errorf("cannot create a temporary directory: %w%s", err, remedy) }
 	Sweep(parent, prefix)
 	for {
@@ -48,6 +43,28 @@ func Make(parent, prefix string) (dir string, remove func() error, err error) {
 		}
 		return dir, func() error { return errors.Join(os.RemoveAll(dir), discard(lock)) }, nil
 	}
+}
+
+// CreateFile creates a file in parent, or in the system's temporary directory, whose name begins with prefix. The caller
+// removes it.
+func CreateFile(parent, prefix string) (*os.File, error) {
+	parent, remedy := orTempDir(parent)
+	f, err := os.CreateTemp(parent, prefix)
+	if err != nil {
+		return nil, fmt.Errorf("%w%s", err, remedy)
+	}
+	return f, nil
+}
+
+// orTempDir returns dir or, if that is empty, the system's temporary directory. remedy ends the message for a failure to
+// write there.
+func orTempDir(dir string) (_, remedy string) {
+	if dir != "" {
+		return dir, ""
+	}
+	// TMPDIR may name a directory on a new volume. If it cannot be created, its first use reports the failure.
+	_ = os.Mkdir(os.TempDir(), 0o700)
+	return os.TempDir(), "; set TMPDIR to a directory that this user can write to"
 }
 
 // tryLock locks f until it is closed. It returns false if the file is already locked.

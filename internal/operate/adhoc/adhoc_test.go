@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -211,6 +212,14 @@ func spilling(w *world) {
 	w.refuses(r, sortedJoin, time.Minute, batch.CodeConfiguration, "1 MiB of disk space")
 	if left := must(os.ReadDir(dir)); len(left) > 0 || r.disk.used.Load() != 0 {
 		w.Errorf("%d bytes are still in use, and %v are left", r.disk.used.Load(), left)
+	}
+}
+
+func TestSpillingCreatesTheTemporaryDirectory(t *testing.T) {
+	w := newWorld(t)
+	t.Setenv("TMPDIR", filepath.Join(t.TempDir(), "new"))
+	if got, err := w.ask(newRunner(w.answers, query.SQLOptions{Memory: 1 << 20}), sortedJoin, time.Minute); len(got) != size+1 {
+		t.Errorf("got %d lines, %v", len(got), err)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/tridentd/tridentd/internal/base/platform"
+	"github.com/tridentd/tridentd/internal/base/scratch"
 	"github.com/tridentd/tridentd/internal/base/spill"
 )
 
@@ -60,7 +61,7 @@ func (f *tempFile) Write(b []byte) (n int, err error) {
 			f.head = append(f.head, b...)
 			return len(b), nil
 		}
-		if f.file, err = os.CreateTemp(f.disk.dir, "query-"); err != nil {
+		if f.file, err = scratch.CreateFile(f.disk.dir, "query-"); err != nil {
 			return 0, diskError(err)
 		}
 		if f.allowed = f.disk.allowed(); os.Remove(f.file.Name()) != nil {
