@@ -40,6 +40,8 @@ type Content struct {
 	Columns []string // CSV: columns that the header line must have; there may be more
 	Numbers []string // CSV: those of Columns that hold numbers
 	Used    []string // CSV: other names that the pipeline reads; they help to find the header line
+	// Nulls says that empty CSV cells are nulls, so that a row of nothing else is a record by default.
+	Nulls bool
 }
 
 // Detecting is a Source that detects how its input is written.

@@ -83,8 +83,8 @@ func (d dialect) with(s Source) dialect {
 		if f.Spaces != "" {
 			d.csv.Trim = f.Spaces == "trim"
 		}
-		if f.BlankRows != "" {
-			d.blanks = f.BlankRows == "keep"
+		if f.BlankRows != "" || s.content.Nulls {
+			d.blanks = f.BlankRows != "skip"
 		}
 		d.csv = f.quoting(d.csv)
 		if len(s.columns) > 0 {

@@ -55,6 +55,9 @@ type Legacy struct {
 	ReplacedOperators bool
 
 	// Behaviours of versions 1 to 3.
+
+	// IgnoresSQLTypes reads a column of a table in SQL like a field in YAML, and leaves all conversions to the queries.
+	IgnoresSQLTypes bool
 }
 
 // LegacyOf returns the behaviours of a semantics version.
@@ -79,6 +82,9 @@ func LegacyOf(version txstate.Semantics) Legacy {
 		l.ExpiresOnlyByWatermark = true
 		l.SortsJoinRows = true
 		l.ReplacedOperators = true
+	}
+	if Predates(version, txstate.Semantics4) {
+		l.IgnoresSQLTypes = true
 	}
 	return l
 }

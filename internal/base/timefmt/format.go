@@ -33,6 +33,9 @@ var Units = map[string]time.Duration{
 	"s": time.Second, "ms": time.Millisecond, "us": time.Microsecond, "ns": time.Nanosecond,
 }
 
+// Day is a Format.Unit for dates.
+const Day = 24 * time.Hour
+
 // The errors that a setting can cure. Parse wraps them, and each front end adds the name of its setting.
 var (
 	ErrNeedsLayout = errors.New("the field needs a layout")
@@ -148,9 +151,10 @@ func refused(text []byte, err error) error {
 
 func epochRangeError(unit time.Duration) error {
 	name := map[time.Duration]string{
-		time.Second: "", time.Millisecond: "milli", time.Microsecond: "micro", time.Nanosecond: "nano",
+		Day: "days", time.Second: "seconds", time.Millisecond: "milliseconds", time.Microsecond: "microseconds",
+		time.Nanosecond: "nanoseconds",
 	}[unit]
-	return &settingError{"is outside the years 1 to 9999 as " + name + "seconds since 1970", ErrNeedsUnit}
+	return &settingError{"is outside the years 1 to 9999 as " + name + " since 1970", ErrNeedsUnit}
 }
 
 // isNumber reports whether s is a decimal number, with an optional sign, fraction and exponent.
@@ -177,7 +181,7 @@ func epoch(number string, unit time.Duration) (value.Instant, error) {
 	if r.accept('.') {
 		part = int64(r.fraction()) * int64(unit) / 1e9
 	}
-	if !r.done() || digits == 0 || whole < 0 {
+	if !r.done() || digits == 0 || whole < 0 || unit > time.Second {
 		return wideEpoch(number, unit)
 	}
 	if sign == 0 {
@@ -193,7 +197,7 @@ func epoch(number string, unit time.Duration) (value.Instant, error) {
 	return t, nil
 }
 
-// wideEpoch is epoch for numbers that have an exponent or exceed an int64.
+// wideEpoch is epoch for numbers that have an exponent or exceed an int64, and for days.
 func wideEpoch(number string, unit time.Duration) (value.Instant, error) {
 	if d, err := decimal.Parse(number); err == nil {
 		r := d.Rat()

@@ -6,6 +6,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/timefmt"
 	"github.com/tridentd/tridentd/internal/base/types"
+	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/format/debezium"
 )
@@ -30,6 +31,10 @@ type Format struct {
 	Nulls    []string      // CSV: the texts that stand for null
 	Optional []string      // CSV: the columns that are null in a file that lacks them
 	WholeTo  string        // CSV: a sink that writes all columns, so that a file must not have unknown ones
+	// UnquotedNulls says that a CSV cell in quotes is never null. Without Nulls, an empty cell is then null.
+	UnquotedNulls bool
+	// SQL has the columns of a table in SQL, including record properties, by name. See DeclareSQL.
+	SQL map[string]*SQLColumn
 	// Times has the formats of the declared timestamps that have a unit, a layout or a zone.
 	Times  map[string]*timefmt.Format
 	Schema Schema // BySchema
@@ -70,6 +75,9 @@ type Target struct {
 	Name   string
 	Type   vec.Type
 	Column *vec.Column
+	SQL    *SQLColumn // nil unless the field is declared in SQL
+	// Set stores a value in row i by the SQL type. It is given to Schema.NewDecoder for the fields that have one.
+	Set func(c *vec.Column, i int, v value.Value) error
 }
 
 // Plain reports whether the value is a single field. A null value is then an ordinary value, not a bad record.

@@ -15,6 +15,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/format/jsonvalue"
 	"github.com/tridentd/tridentd/internal/format/schemaid"
 )
 
@@ -64,6 +65,9 @@ type Column struct {
 	// Kind is the kind that the caller expects, for an array that of its elements, or vec.Any. An Int or a String gets
 	// a time as it was sent.
 	Kind vec.Kind
+	// Holds says more about the values, or about the elements if Array is set.
+	Holds Content
+	Array bool
 	// HasUnit tells that the caller can convert a number to a Time.
 	HasUnit bool
 	// Parses tells that the caller has its own parser, so booleans and numbers keep the kind that they were sent as.
@@ -74,6 +78,19 @@ type Column struct {
 	binary  string // see Options.Binary
 	hexLike bool   // see Decoder.HexLike
 }
+
+// Content is what a column holds, where its kind does not show that. The zero value says nothing.
+type Content uint8
+
+// The contents.
+const (
+	// Documents are JSON. Their numbers keep all digits, and a string is marked as their text (jsonvalue.MarkText).
+	Documents Content = iota + 1
+	// Dates count days if they are integers in an event without a schema.
+	Dates
+	// Intervals are strings. A duration or a time of day whose schema has a unit becomes the text of an interval.
+	Intervals
+)
 
 // Parts are the raw values of an event or of a key. The slices have an element for each wanted column.
 type Parts struct {
@@ -388,7 +405,12 @@ func unlessBadRecord(err error) error {
 }
 
 func (d *Decoder) convert(column int, v value.Value) (value.Value, error) {
-	return d.types()[column].convert(v, &d.columns[column])
+	c := &d.columns[column]
+	v, err := d.types()[column].convert(v, c)
+	if c.Holds == Documents {
+		v = jsonvalue.MarkText(v, c.Array)
+	}
+	return v, err
 }
 
 // types returns the types of the columns in the current event or key.

@@ -15,8 +15,8 @@ import (
 type Target struct {
 	Columns []*vec.Column
 	Row     int
-	// Set stores a value that may need a conversion to the column's type.
-	Set func(c *vec.Column, row int, v value.Value) error
+	// Set stores a value that may need a conversion to the type of the column with the given index.
+	Set func(column, row int, v value.Value) error
 }
 
 // direct finds all parts of a JSON event in one pass.
@@ -203,7 +203,7 @@ func (d *Decoder) readColumn(f jsonscan.Field, k int, e *Event, to Target) bool 
 	default:
 		v, err = d.convert(k, v)
 	}
-	return err == nil && to.Set(to.Columns[k], to.Row, v) == nil
+	return err == nil && to.Set(k, to.Row, v) == nil
 }
 
 func intAt(doc []byte, f *jsonscan.Span) (int64, bool) {

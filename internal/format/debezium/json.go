@@ -239,7 +239,12 @@ func (j *JSON) readRow(doc []byte, types []Type, into []value.Value) error {
 
 // column converts the value of column i.
 func (j *JSON) column(f *jsonscan.Field, types []Type, i int) (value.Value, error) {
-	return j.field(f, j.columns[i].Kind == vec.Decimal || types != nil && types[i].element().form == asUnscaled)
+	c := &j.columns[i]
+	j.values.Exact = c.Holds == Documents
+	mayBeWhole := c.Kind == vec.Int && !c.Parses && f.Kind != jsonscan.Number // as 1.0 is
+	v, err := j.field(f, c.Kind == vec.Decimal || mayBeWhole || types != nil && types[i].element().form == asUnscaled)
+	j.values.Exact = false
+	return v, err
 }
 
 // field converts a value. Under decimal.format=numeric a decimal is a JSON number, which no float may round.

@@ -16,13 +16,15 @@ import (
 	"github.com/tridentd/tridentd/internal/base/timefmt"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/format/pgtext"
 )
 
 // Type says how a column's values are encoded. The zero value is for those that need no conversion.
 type Type struct {
 	form  form
 	scale int           // of asUnscaled
-	unit  time.Duration // of asEpoch
+	unit  time.Duration // of asEpoch and asDuration
+	text  bool          // the schema says that the value is a string, so it is not base64
 	local bool          // the database has no zone for this time, and Debezium sends it as if that were UTC
 	elem  *Type         // of asArray
 	// Default is the column's default in the schema, as parsed JSON; nil if it has none.
@@ -38,6 +40,7 @@ const (
 	asUnscaled       // a decimal's coefficient in two's complement, big endian
 	asEpoch          // a number of units since 1970
 	asISO            // ISO 8601 with an offset
+	asDuration       // a number of units, or of those since midnight
 	asArray          // a list of elem
 	asSomeTime       // a time without a schema: a number needs a unit
 	asSomeExact      // a decimal without a schema: a string is its text, unless it can be base64
@@ -56,6 +59,12 @@ var logicalTypes = map[string]Type{
 	"io.debezium.time.ZonedTimestamp":         {form: asISO},
 	"io.debezium.time.IsoTimestamp":           {form: asISO, local: true},
 	"io.debezium.time.IsoDate":                {form: asISO, local: true},
+	"io.debezium.time.Time":                   {form: asDuration, unit: time.Millisecond},
+	"org.apache.kafka.connect.data.Time":      {form: asDuration, unit: time.Millisecond},
+	"io.debezium.time.MicroTime":              {form: asDuration, unit: time.Microsecond},
+	"io.debezium.time.NanoTime":               {form: asDuration, unit: time.Nanosecond},
+	"io.debezium.time.MicroDuration":          {form: asDuration, unit: time.Microsecond},
+	"io.debezium.time.NanoDuration":           {form: asDuration, unit: time.Nanosecond},
 }
 
 // TypeOf returns the type for a Kafka Connect schema, given its primitive type, its name and its parameter "scale".
@@ -71,6 +80,8 @@ func TypeOf(primitive, name, scale string) (Type, error) {
 		return Type{form: asBytes}, nil
 	case primitive == "float" || primitive == "double":
 		return Type{form: asFloat}, nil
+	case primitive == "string" && name == "":
+		return Type{text: true}, nil
 	}
 	return logicalTypes[name], nil
 }
@@ -91,16 +102,16 @@ func (o Options) assumedType(c Column) Type {
 	switch scale, scaled := o.Scales[c.Name]; {
 	case scaled:
 		return Type{form: asUnscaled, scale: scale}
-	case slices.Contains(o.Dates, c.Name):
+	case slices.Contains(o.Dates, c.Name), c.Holds == Dates:
 		return Type{form: asEpoch, unit: day, local: true}
 	case c.Kind == vec.Time && !c.HasUnit:
 		return Type{form: asSomeTime}
 	case c.Kind == vec.Decimal && o.TextDecimals:
-		return Type{form: asText}
+		return Type{form: asText, text: true}
 	case c.Kind == vec.Decimal:
 		return Type{form: asSomeExact}
 	case c.Kind == vec.Float:
-		return Type{form: asFloat}
+		return Type{form: asFloat, text: o.TextDecimals}
 	}
 	return Type{}
 }
@@ -114,9 +125,17 @@ func (t *Type) convert(v value.Value, c *Column) (_ value.Value, err error) {
 		return mapList(v, func(elem value.Value) (value.Value, error) { return t.element().convert(elem, c) })
 	}
 	local := t.local
-	if v.Kind() == value.Object && c.Kind == vec.Time {
+	switch kind := v.Kind(); {
+	case kind == value.Object && c.Kind == vec.Time:
 		v, local, err = structuredTime(v)
-	} else {
+	case kind == value.Int && t.form == asDuration && c.Holds == Intervals:
+		length, err := pgtext.IntervalOf(v.Int(), t.unit)
+		return value.StringOf(length.String()), err
+	case kind == value.String && t.text && c.Kind == vec.Float && !c.Parses:
+		v = floatText(v)
+	case kind == value.String && t.text && c.Kind == vec.Decimal && isNonFinite(v.Str()):
+		return v, notFinite(v.Str())
+	default:
 		v, err = t.logical(v, c.Kind)
 	}
 	switch {
@@ -213,7 +232,13 @@ func (t *Type) decimalText(v value.Value) (value.Value, error) {
 	const remedy = "list the column under the scales of decode; " +
 		"if the connector has decimal.handling.mode=string, set decimals: string there instead (TextDecimals in Go)"
 	d, err := decimal.Parse(v.Str())
-	if err != nil {
+	switch {
+	case err == nil:
+	case isNonFinite(v.Str()):
+		return v, notFinite(v.Str())
+	case t.form == asText:
+		return v, fmt.Errorf("%.40q is not a decimal number", v.Str())
+	default:
 		err = fmt.Errorf("%.40q is not a decimal number, and the event has no schema", v.Str())
 		return v, batch.WithRemedy(err, remedy)
 	}
@@ -226,7 +251,32 @@ func (t *Type) decimalText(v value.Value) (value.Value, error) {
 	return value.DecimalOf(d), nil
 }
 
-var nonFinite = map[string]float64{"NaN": math.NaN(), "Infinity": math.Inf(1), "-Infinity": math.Inf(-1)}
+// nonFinite has the names that the converters give to floats, and those that Debezium gives to decimals as text.
+var nonFinite = map[string]float64{
+	"NaN": math.NaN(), "Infinity": math.Inf(1), "-Infinity": math.Inf(-1),
+	"NAN": math.NaN(), "POSITIVE_INFINITY": math.Inf(1), "NEGATIVE_INFINITY": math.Inf(-1),
+}
+
+func isNonFinite(text string) bool {
+	_, ok := nonFinite[text]
+	return ok
+}
+
+func notFinite(text string) error {
+	return batch.WithRemedy(fmt.Errorf("%q is not a decimal number: a decimal cannot be NaN or infinite", text),
+		"declare the column as a float (double precision in SQL), or as text")
+}
+
+// floatText converts a decimal that is sent as text to the nearest float. It returns any other string as it is.
+func floatText(v value.Value) value.Value {
+	if f, ok := nonFinite[v.Str()]; ok {
+		return value.FloatOf(f)
+	}
+	if d, err := decimal.Parse(v.Str()); err == nil {
+		return value.DecimalOf(d) // declared converts it
+	}
+	return v
+}
 
 func binary(v value.Value) ([]byte, error) {
 	if v.Kind() == value.Bytes {

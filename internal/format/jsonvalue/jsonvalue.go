@@ -1,7 +1,7 @@
 // Package jsonvalue converts JSON text to values, by the types that the text itself has.
 //
-// Integers stay exact, even beyond 64 bits; other numbers are floats. Strings refer to the text unless they have
-// escapes. Everything else is allocated in an arena.
+// Integers stay exact, even beyond 64 bits; other numbers are floats, unless the Decoder is exact. Strings refer to the
+// text unless they have escapes. Everything else is allocated in an arena.
 package jsonvalue
 
 import (
@@ -17,10 +17,14 @@ import (
 // MaxValues is the most elements and members that one value may have, at all depths together.
 const MaxValues = 2_000_000
 
-var errTooMany = errors.New("the value has more than 2,000,000 elements and members")
+// ErrTooMany is the error for a value beyond MaxValues.
+var ErrTooMany = errors.New("the value has more than 2,000,000 elements and members")
 
 // Decoder holds scratch memory. The zero value is ready for use by one goroutine.
 type Decoder struct {
+	// Exact keeps all digits of each number, as jsonb does. The result is then written as JSON with the same numbers.
+	Exact bool
+
 	stack   []value.Value // the elements and members of the unfinished lists and objects
 	count   int
 	objects int // how many objects enclose the current value
@@ -51,6 +55,9 @@ func (d *Decoder) convert(f *jsonscan.Field, mem *vec.Arena) (value.Value, error
 		}
 		return d.wideInteger(f.Raw)
 	case jsonscan.Float:
+		if d.Exact {
+			return exactNumber(f.Raw)
+		}
 		x, ok := jsonscan.ParseFloat(f.Raw)
 		if !ok {
 			return value.Value{}, fmt.Errorf("%.40q is beyond the range of a float", f.Raw)
@@ -72,7 +79,7 @@ func (d *Decoder) wideInteger(text []byte) (value.Value, error) {
 	switch {
 	case err != nil:
 		return value.Value{}, fmt.Errorf("%.40q… is too long for an exact number: %w", text, err)
-	case d.objects > 0:
+	case d.objects > 0, d.Exact:
 		return value.WholeOf(n), nil
 	}
 	return value.DecimalOf(n), nil
@@ -88,7 +95,7 @@ func (d *Decoder) nested(f *jsonscan.Field, mem *vec.Arena) (value.Value, error)
 	}
 	counted := func(f jsonscan.Field) bool {
 		if d.count++; d.count > MaxValues {
-			err = errTooMany
+			err = ErrTooMany
 			return false
 		}
 		return push(f)

@@ -27,7 +27,7 @@ func TestBadDocumentsAreRefused(t *testing.T) {
 			t.Errorf("%.30s gives %.30s", text, v)
 		}
 	}
-	if _, err := parse("[" + strings.Repeat("0,", MaxValues) + "0]"); !errors.Is(err, errTooMany) {
+	if _, err := parse("[" + strings.Repeat("0,", MaxValues) + "0]"); !errors.Is(err, ErrTooMany) {
 		t.Errorf("too many elements: %v", err)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"math"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // Interval is a length of time. Its parts are separate, because months and days have no fixed length.
@@ -16,6 +17,24 @@ type Interval struct {
 
 // ErrIntervalRange is the error for an interval whose parts do not fit.
 var ErrIntervalRange = errors.New("interval out of range")
+
+// IntervalOf returns n units, rounded to microseconds. The unit is a nanosecond, a day, or a number of microseconds.
+func IntervalOf(n int64, unit time.Duration) (Interval, error) {
+	switch unit {
+	case time.Nanosecond:
+		return Interval{Micros: time.Duration(n).Round(time.Microsecond).Microseconds()}, nil
+	case 24 * time.Hour:
+		v := Interval{Days: n}
+		return v, v.Check()
+	}
+	micros := unit.Microseconds()
+	if n*micros/micros != n {
+		return Interval{}, ErrIntervalRange
+	}
+	return Interval{Micros: n * micros}, nil
+}
+
+func (v Interval) String() string { return string(v.Append(nil)) }
 
 // Check fails if the months or the days do not fit 32 bits.
 func (v Interval) Check() error {

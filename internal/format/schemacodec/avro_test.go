@@ -23,7 +23,7 @@ func columns(names ...string) []Target {
 	for _, n := range names {
 		c := new(vec.Column)
 		c.Reset(vec.Type{Kind: vec.Any}, 1)
-		ts = append(ts, Target{n, c})
+		ts = append(ts, Target{Name: n, Col: c})
 	}
 	return ts
 }

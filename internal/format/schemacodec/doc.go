@@ -16,6 +16,8 @@ import "github.com/tridentd/tridentd/internal/base/vec"
 type Target struct {
 	Name string
 	Col  *vec.Column
+	// Convert, if set, takes the place of the reader's. It also gets the values for a column of type any.
+	Convert Convert
 }
 
 // Field is the path and the type of a field.

@@ -28,6 +28,8 @@ type node struct {
 	col     *vec.Column // nil if only members are wanted
 	members []*node
 	convert Convert
+	// convertsAny is set if convert also gets the values for a column of type any.
+	convertsAny bool
 }
 
 // tree arranges targets by their paths. flat, unless nil, reports whether a path is the whole name of a field, as the
@@ -48,6 +50,9 @@ func tree(targets []Target, convert Convert, flat func(path string) bool) *node 
 			at = at.members[i]
 		}
 		at.col, at.convert = t.Col, convert
+		if t.Convert != nil {
+			at.convert, at.convertsAny = t.Convert, true
+		}
 	}
 	return root
 }
@@ -64,7 +69,11 @@ func (n *node) setNull(i int) {
 
 // set stores v in row i of n's own column.
 func (n *node) set(v value.Value, i int) error {
-	if kind := n.col.Type.Kind; kind == vec.KindOf(v) || kind == vec.Any || v.IsNull() {
+	fits := n.col.Type.Kind == vec.KindOf(v)
+	if n.col.Type.Kind == vec.Any {
+		fits = !n.convertsAny
+	}
+	if fits || v.IsNull() {
 		return n.col.SetValue(i, v)
 	}
 	return n.convert(n.col, i, v)

@@ -17,7 +17,9 @@ import (
 // newSource returns the source for a declaration, with its event time.
 func (c *typeChecker) newSource(d *sourceDecl) *bind.Source {
 	d.decode.ignoresZones = slices.Contains(c.uncorrected.outdated, plan.OutdatedSource(d.name))
-	s := c.b.Source(d.name, new(c.format(&d.decode, d.header)))
+	format := c.format(&d.decode, d.header)
+	c.m.sql.declareColumns(d.name, &format)
+	s := c.b.Source(d.name, &format)
 	c.catalog.Sources[d.name] = &catalog.Source{Format: s.Format}
 	c.warnOfEvents(d)
 	c.checkTransactions(d)
@@ -67,7 +69,7 @@ func (c *typeChecker) format(d *decodeDecl, header []string) catalog.Format {
 		}
 	}
 	f := catalog.Format{Encoding: encodings[d.kind], Types: declaredFields(d.types), Header: header, Nulls: d.nulls}
-	f.Optional, f.WholeTo = d.optional, d.wholeTo
+	f.Optional, f.WholeTo, f.UnquotedNulls = d.optional, d.wholeTo, d.unquotedNulls
 	if d.changes != nil {
 		d.changeFormat(&f)
 	} else if s := d.schema; s != nil {

@@ -57,6 +57,9 @@ func (d *decodeDecl) text() string {
 	if len(d.nulls) > 0 {
 		text += fmt.Sprintf(" nulls %q", d.nulls)
 	}
+	if d.unquotedNulls {
+		text += " nulls unquoted"
+	}
 	if d.schema != nil {
 		text += d.schema.text()
 	}

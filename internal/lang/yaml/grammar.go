@@ -73,6 +73,11 @@ func decodeField(doc string) *field {
 		enumOr: &field{kind: kindObject, fields: []*field{
 			{name: "csv", kind: kindObject, operator: true, doc: "CSV with options.", fields: []*field{
 				{name: "null_values", kind: kindList, item: &field{kind: kindString}, def: "none", example: `null_values: ["NA", ""]`, doc: "Strings read as null in any column."},
+				{
+					name: "nulls", kind: kindEnum, enum: []string{"unquoted"}, def: "quotes make no difference",
+					doc: "`unquoted` reads CSV as PostgreSQL's `COPY` writes it: an empty cell is null, and `\"\"` is empty. " +
+						"With `null_values`, those are null instead, unless they are in quotes.",
+				},
 			}},
 		}},
 	}

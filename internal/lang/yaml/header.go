@@ -80,7 +80,7 @@ func (in fileInput) content() emitter.Content {
 	if in.decode.kind == "json" {
 		return emitter.Content{JSON: true}
 	}
-	var c emitter.Content
+	c := emitter.Content{Nulls: in.decode.unquotedNulls}
 	optional := in.settings.get("optional_columns").texts()
 	for _, t := range in.decode.types {
 		name := catalog.DataName(t.name)

@@ -42,10 +42,11 @@ type model struct {
 
 // decodeDecl says how a record's value is read.
 type decodeDecl struct {
-	at    pos
-	kind  string // json, csv, string, bytes, avro, protobuf
-	nulls []string
-	types []typeDecl
+	at            pos
+	kind          string // json, csv, string, bytes, avro, protobuf
+	nulls         []string
+	unquotedNulls bool
+	types         []typeDecl
 	// Of files: what detection may rely on, and catalog.Format's Optional and WholeTo.
 	content  emitter.Content
 	optional []string
@@ -266,6 +267,7 @@ func (b *modeler) decode(n *node, what string) decodeDecl {
 		switch op, settings := v.operator(); {
 		case op == "csv":
 			d.kind, d.nulls = "csv", settings.get("null_values").texts()
+			d.unquotedNulls = settings.has("nulls")
 		case settings != nil:
 			d.kind, d.settings = op, settings
 		default:

@@ -13,7 +13,7 @@ import (
 // This file holds the setting `types` of sources and static tables.
 
 func typesField() *field {
-	epochs := []string{"timestamp_s", "timestamp_ms", "timestamp_us", "timestamp_ns"}
+	epochs := []string{"timestamp_s", "timestamp_ms", "timestamp_us", "timestamp_ns", "timestamp_days"}
 	return &field{
 		name: "types", kind: kindMap, keys: kindRef, example: "types: {amount: decimal, placed_at: timestamp}",
 		doc: "Field types, checked on every record. Undeclared CSV columns are strings, and JSON fields " +
@@ -55,10 +55,13 @@ func (b *modeler) declaredType(name string, n *node, decode string) typeDecl {
 	}
 	typ, unit, hasUnit := strings.Cut(typ, "_")
 	t := typeDecl{name: name, at: n.keyAt, kind: types.Named(typ)}
-	if t.kind == vec.Any && decode == "csv" {
+	if t.kind == vec.Any && decode == "csv" && b.m.sql == nil {
 		b.add(n.at, "parse_json("+name+") reads a cell that holds JSON", "a CSV column cannot have the type any")
 	}
 	f := timefmt.Format{Unit: timefmt.Units[unit]}
+	if unit == "days" {
+		f.Unit = timefmt.Day
+	}
 	if hasUnit {
 		t.settings = "_" + unit
 	}

@@ -138,7 +138,8 @@ func (s *ColumnSender) convertOld(d *decode.Changes, old []value.Value, c *vec.C
 	}
 	s.before.Reset(c.Type, 1)
 	s.before.TimeFormat = c.TimeFormat
-	return decode.SetValue(&s.before, 0, old[k]) == nil
+	d.SetOld(k, &s.before, 0, old[k])
+	return !s.before.IsNull(0)
 }
 
 // encodeOldRow returns Event.Before.

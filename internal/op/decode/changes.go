@@ -5,24 +5,29 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/format/debezium"
 )
 
 // Changes fills columns from the change events of a database, and keeps the events of the block.
 type Changes struct {
-	decoder *debezium.Decoder
-	Columns []*vec.Column // in the order of debezium.Event.Row
-	names   []string
-	op      *vec.Column // nil if it is not needed
+	decoder   *debezium.Decoder
+	Columns   []*vec.Column // in the order of debezium.Event.Row
+	names     []string
+	sql       []*sqlReader // as Columns; nil for one without a SQL type
+	conformer Conformer
+	direct    debezium.Target
+	op        *vec.Column // nil if it is not needed
 
 	Events []debezium.Event // by row; the Row of one that has a new row may be nil
 	Taken  []int32          // the rows that have been decoded; the caller appends to it
 }
 
-func newChanges(f *catalog.Format, fields []catalog.Target, mem *vec.Arena) *Changes {
-	d := new(Changes)
+func newChanges(f *catalog.Format, fields []catalog.Target, mem *vec.Arena, task *Task) *Changes {
+	d := &Changes{conformer: NewConformer(fields)}
 	var wanted []debezium.Column
 	for _, t := range fields {
 		if t.Name == catalog.OpField {
@@ -34,10 +39,22 @@ func newChanges(f *catalog.Format, fields []catalog.Target, mem *vec.Arena) *Cha
 		if format != nil && format.Zone != nil {
 			column.Local = debezium.InZone(format.Zone)
 		}
-		wanted, d.Columns = append(wanted, column), append(d.Columns, t.Column)
+		r := newSQLReader(t, mem, task)
+		if r != nil {
+			r.changes = true
+			column.Kind, column.Array = r.element.Type.Kind, r.array
+			column.Holds = debeziumContents[r.typ]
+		}
+		wanted, d.Columns, d.sql = append(wanted, column), append(d.Columns, t.Column), append(d.sql, r)
 	}
+	d.direct = debezium.Target{Columns: d.Columns, Set: func(k, i int, v value.Value) error { return d.set(k, d.Columns[k], i, v) }}
 	d.decoder, d.names = f.Changes(wanted, mem), debezium.Names(wanted)
 	return d
+}
+
+// debeziumContents has the SQL types that say more about Debezium's values than their kinds do.
+var debeziumContents = map[sqlfunc.Type]debezium.Content{
+	sqlfunc.JSONB: debezium.Documents, sqlfunc.Date: debezium.Dates, sqlfunc.Interval: debezium.Intervals,
 }
 
 // Decoder returns the decoder of the events.
@@ -66,23 +83,41 @@ func (d *Changes) Reset() {
 func (d *Changes) Decode(r *batch.Record, i int) error {
 	d.Events = slices.Grow(d.Events, i+1-len(d.Events))[:i+1]
 	e := &d.Events[i]
-	if !d.decoder.DecodeInto(r, e, debezium.Target{Columns: d.Columns, Row: i, Set: SetValue}) {
+	d.direct.Row = i
+	if !d.decoder.DecodeInto(r, e, d.direct) {
 		var err error
 		if *e, err = d.decoder.Decode(r); err != nil {
 			return err
 		}
 	}
-	for k, v := range e.Row {
-		c := d.Columns[k]
-		if err := SetValue(c, i, v); err != nil {
-			if e.Op.Sets() {
-				return fmt.Errorf("field %s: %w", d.names[k], err)
-			}
-			c.SetNull(i) // see debezium.Event.Row
-		}
-	}
 	if d.op != nil {
 		d.op.Str[i] = vec.Raw(e.Op.String())
 	}
-	return nil
+	if !e.Op.Sets() {
+		for k, v := range e.Row {
+			d.SetOld(k, d.Columns[k], i, v)
+		}
+		return nil
+	}
+	for k, v := range e.Row {
+		if err := d.set(k, d.Columns[k], i, v); err != nil {
+			return fmt.Errorf("field %s: %w", d.names[k], err)
+		}
+	}
+	return d.conformer.Row(i)
+}
+
+// SetOld stores the value that an old row has for column k in row i of c, which has that column's type. A value that does
+// not fit becomes null: see debezium.Event.Row.
+func (d *Changes) SetOld(k int, c *vec.Column, i int, v value.Value) {
+	if d.set(k, c, i, v) != nil || d.conformer.like(d.Columns[k], c, i) != nil {
+		c.SetNull(i)
+	}
+}
+
+func (d *Changes) set(k int, c *vec.Column, i int, v value.Value) error {
+	if r := d.sql[k]; r != nil {
+		return r.setValue(c, i, v)
+	}
+	return SetValue(c, i, v)
 }

@@ -28,7 +28,7 @@ func SetText(c *vec.Column, i int, text []byte) error {
 	switch c.Type.Kind {
 	case vec.String:
 		if !utf8.Valid(text) {
-			return fmt.Errorf("%s is not UTF-8", clip(text))
+			return notUTF8(text)
 		}
 		c.Str[i] = text
 	case vec.Bytes:
@@ -66,11 +66,15 @@ func SetText(c *vec.Column, i int, text []byte) error {
 			return timeRemedy(err)
 		}
 		c.SetInstant(i, t)
+	case vec.Any:
+		return errors.New("the semantics of the batch cannot read text as jsonb or as an array")
 	default:
 		panic("decode: a text for a column of type " + c.Type.String())
 	}
 	return nil
 }
+
+func notUTF8(text []byte) error { return fmt.Errorf("%s is not UTF-8", clip(text)) }
 
 func notInteger(text []byte) error {
 	digits := bytes.TrimPrefix(text, []byte("-"))

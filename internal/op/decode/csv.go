@@ -19,7 +19,9 @@ import (
 type csvDecoder struct {
 	format *catalog.Format
 	fields []catalog.Target
-	task   *Task // nil for a static table
+	sql    []*sqlReader // as fields; nil for one without a SQL type
+	task   *Task        // nil for a static table
+	nulls  csvNulls
 
 	at      []int // the column of each field in the header line; negative if an optional one is missing
 	columns int
@@ -28,6 +30,14 @@ type csvDecoder struct {
 
 	texts          [][]byte
 	scratch, clean []byte
+}
+
+func newCSVDecoder(f *catalog.Format, fields []catalog.Target, mem *vec.Arena, task *Task) *csvDecoder {
+	d := &csvDecoder{format: f, fields: fields, task: task, nulls: newCSVNulls(f)}
+	for _, field := range fields {
+		d.sql = append(d.sql, newSQLReader(field, mem, task))
+	}
+	return d
 }
 
 // unnamedColumn is a column without a name that a sink of all fields does not write.
@@ -127,20 +137,58 @@ func (d *csvDecoder) Decode(r *batch.Record, i int) error {
 			d.task.Context.Warn(u.warning)
 		}
 	}
-	for k := range d.fields {
+	d.nulls.begin(r.Value, dialect)
+	for k, at := range d.at {
 		f := &d.fields[k]
-		if d.at[k] < 0 || d.isNull(d.texts[d.at[k]]) {
+		switch {
+		case at < 0 || d.nulls.isNull(at, d.texts[at]):
 			f.Column.SetNull(i)
-		} else if err := d.set(f.Column, i, d.texts[d.at[k]], dialect); err != nil {
-			return csvscan.FieldError(f.Name, d.texts[d.at[k]], err)
+		case d.sql[k] != nil:
+			err = d.setSQL(d.sql[k], f.Column, i, at, dialect)
+		default:
+			err = d.set(f.Column, i, at, dialect)
+		}
+		if err != nil {
+			return csvscan.FieldError(f.Name, d.texts[at], err)
 		}
 	}
 	return nil
 }
 
-// set stores a cell in row i of a column. A cell that does not parse as it is written is cleaned first.
-func (d *csvDecoder) set(c *vec.Column, i int, cell []byte, dialect csvscan.Dialect) error {
-	kind := cellKind(c.Type.Kind)
+// setSQL is set for a column with a SQL type.
+func (d *csvDecoder) setSQL(r *sqlReader, c *vec.Column, i, at int, dialect csvscan.Dialect) error {
+	cell := d.texts[at]
+	switch {
+	case cellKind(c.Type.Kind) != csvscan.Text:
+		err := d.set(c, i, at, dialect)
+		if err == nil {
+			return nil
+		}
+		if _, inDoubt := errors.AsType[*csvscan.MarkError](err); inDoubt {
+			return err
+		}
+		return r.setLiteral(c, i, cell, err)
+	case r.hasEmptyValue():
+		d.noteIfEmpty(at)
+	case len(bytes.TrimSpace(cell)) == 0:
+		c.SetNull(i)
+		return nil
+	}
+	return r.setText(c, i, cell)
+}
+
+func (d *csvDecoder) noteIfEmpty(at int) {
+	if len(d.texts[at]) == 0 && d.task != nil {
+		d.nulls.noteEmpty(at, d.task.Context)
+	}
+}
+
+// set stores the cell with index at in row i of a column. A cell that does not parse as it is written is cleaned first.
+func (d *csvDecoder) set(c *vec.Column, i, at int, dialect csvscan.Dialect) error {
+	cell, kind := d.texts[at], cellKind(c.Type.Kind)
+	if kind == csvscan.Text {
+		d.noteIfEmpty(at)
+	}
 	if kind == csvscan.Text || dialect == (csvscan.Dialect{}) && d.initial() {
 		return SetText(c, i, cell)
 	}
@@ -151,7 +199,7 @@ func (d *csvDecoder) set(c *vec.Column, i int, cell []byte, dialect csvscan.Dial
 	switch {
 	case err != nil:
 		return err
-	case len(plain) == 0 || d.isNull(bytes.TrimSpace(cell)):
+	case len(plain) == 0 || d.nulls.isNull(at, bytes.TrimSpace(cell)):
 		c.SetNull(i)
 		return nil
 	}
@@ -174,7 +222,3 @@ func cellKind(k vec.Kind) csvscan.Kind {
 
 // Reset frees the unquoted texts that the previous block's columns refer to.
 func (d *csvDecoder) Reset() { d.scratch = d.scratch[:0] }
-
-func (d *csvDecoder) isNull(text []byte) bool {
-	return len(d.format.Nulls) > 0 && slices.Contains(d.format.Nulls, vec.Text(text))
-}

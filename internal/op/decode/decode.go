@@ -1,10 +1,13 @@
 // Package decode fills columns from records: from their values in each format, from their keys, and from their
 // properties. Package schemadecode adds the formats that have a schema.
+//
+// A column that is declared in SQL is read by its SQL type: see sqlReader and Conformer.
 package decode
 
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/vec"
@@ -44,19 +47,34 @@ func New(f *catalog.Format, fields []catalog.Target, mem *vec.Arena, task *Task)
 		field.Column.TimeFormat = f.TimeFormat(field.Name)
 	}
 	if f.Changes != nil {
-		return newChanges(f, fields, mem)
+		return newChanges(f, fields, mem, task)
 	}
 	switch f.Encoding {
 	case catalog.JSON:
-		return newJSONDecoder(fields, mem)
+		return newJSONDecoder(fields, mem, task)
 	case catalog.CSV:
-		return &csvDecoder{format: f, fields: fields, task: task}
+		return newCSVDecoder(f, fields, mem, task)
 	case catalog.String, catalog.Bytes:
 		return plainDecoder{}
 	case catalog.BySchema:
+		fields = slices.Clone(fields)
+		for i, field := range fields {
+			if r := newSQLReader(field, mem, task); r != nil {
+				fields[i].Set = r.setValue
+			}
+		}
 		return f.Schema.NewDecoder(fields, mem)
 	}
 	panic(fmt.Sprintf("decode: unknown encoding %d", f.Encoding))
+}
+
+// WithoutSQL returns a copy of some fields without their SQL types.
+func WithoutSQL(fields []catalog.Target) []catalog.Target {
+	fields = slices.Clone(fields)
+	for i := range fields {
+		fields[i].SQL = nil
+	}
+	return fields
 }
 
 // plainDecoder is for values that are a single field, which SetProperty fills.

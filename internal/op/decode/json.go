@@ -19,9 +19,21 @@ import (
 // jsonDecoder decodes the needed fields of JSON documents.
 type jsonDecoder struct {
 	object jsonObject
-	value  int // the index of the field "value"; -1 if it is not needed
+	value  jsonColumn // of the field "value"
 	mem    jsonMemory
-	fields []catalog.Target
+}
+
+// jsonColumn is the column of a field. The zero value stands for a field that is not needed.
+type jsonColumn struct {
+	col *vec.Column
+	sql *sqlReader // nil unless the field has a SQL type
+}
+
+func (c *jsonColumn) set(i int, f *jsonscan.Field, mem *jsonMemory) error {
+	if c.sql != nil {
+		return c.sql.setJSON(c.col, i, f)
+	}
+	return setJSON(c.col, i, f, mem)
 }
 
 // jsonObject decodes the members of one object, into columns or as nested objects.
@@ -34,31 +46,32 @@ type jsonObject struct {
 
 // jsonMember says what to do with one member of an object.
 type jsonMember struct {
-	col    *vec.Column // nil: nothing reads the member itself
-	nested *jsonObject // nil: nothing reads within the member
-	times  timefmt.Recent
+	jsonColumn             // of the member itself
+	nested     *jsonObject // nil: nothing reads within the member
+	times      timefmt.Recent
 }
 
 // flatMember is a member with dots in its name. {"a.b": 1} means the same as {"a": {"b": 1}}, and sinks write rows so.
 type flatMember struct {
 	at     int // its index in names
 	within int // the member whose object may hold the field instead
-	col    *vec.Column
+	jsonColumn
 }
 
-func newJSONDecoder(fields []catalog.Target, mem *vec.Arena) *jsonDecoder {
-	d := &jsonDecoder{value: -1, mem: jsonMemory{Arena: mem}, fields: fields}
-	for i, f := range fields {
-		d.object.want(strings.Split(f.Name, "."), f.Column)
+func newJSONDecoder(fields []catalog.Target, mem *vec.Arena, task *Task) *jsonDecoder {
+	d := &jsonDecoder{mem: jsonMemory{Arena: mem}}
+	for _, f := range fields {
+		column := jsonColumn{f.Column, newSQLReader(f, mem, task)}
+		d.object.want(strings.Split(f.Name, "."), column)
 		if f.Name == "value" {
-			d.value = i
+			d.value = column
 		}
 	}
 	d.object.finish()
 	return d
 }
 
-func (o *jsonObject) want(path []string, col *vec.Column) {
+func (o *jsonObject) want(path []string, col jsonColumn) {
 	i := slices.Index(o.names, path[0])
 	if i < 0 {
 		i = len(o.names)
@@ -66,10 +79,10 @@ func (o *jsonObject) want(path []string, col *vec.Column) {
 		o.members = append(o.members, jsonMember{})
 	}
 	if len(path) == 1 {
-		o.members[i].col = col
+		o.members[i].jsonColumn = col
 		return
 	}
-	o.flat = append(o.flat, flatMember{at: len(o.names), within: i, col: col})
+	o.flat = append(o.flat, flatMember{at: len(o.names), within: i, jsonColumn: col})
 	o.names, o.members = append(o.names, strings.Join(path, ".")), append(o.members, jsonMember{})
 	m := &o.members[i]
 	if m.nested == nil {
@@ -134,7 +147,7 @@ func (o *jsonObject) set(doc []byte, found []jsonscan.Span, i int, mem *jsonMemo
 func (o *jsonObject) setMember(doc []byte, found []jsonscan.Span, k, i int, mem *jsonMemory) error {
 	f, m := found[k].Field(doc), &o.members[k]
 	if m.col != nil {
-		if err := setJSON(m.col, i, &f, mem); err != nil {
+		if err := m.set(i, &f, mem); err != nil {
 			return err
 		}
 	}
@@ -170,7 +183,7 @@ func (o *jsonObject) setFlat(doc []byte, found []jsonscan.Span, i int, mem *json
 			return fmt.Errorf("field %s occurs twice: under its whole name, and in the object %s", o.names[m.at], o.names[m.within])
 		}
 		m.col.Null[i] = false
-		if err := setJSON(m.col, i, &f, mem); err != nil {
+		if err := m.set(i, &f, mem); err != nil {
 			return fmt.Errorf("field %s: %w", o.names[m.at], err)
 		}
 	}
@@ -198,7 +211,7 @@ func (d *jsonDecoder) other(doc []byte, i int, refused error) error {
 		null = firstByte(doc) == 'n'
 	}
 	switch {
-	case d.value >= 0:
+	case d.value.col != nil:
 	case null:
 		return ErrNull
 	default:
@@ -212,11 +225,10 @@ func (d *jsonDecoder) other(doc []byte, i int, refused error) error {
 	if err != nil {
 		return err
 	}
-	c := d.fields[d.value].Column
-	if c.HasNulls() {
+	if c := d.value.col; c.HasNulls() {
 		c.Null[i] = false
 	}
-	if err := setJSON(c, i, &element, &d.mem); err != nil {
+	if err := d.value.set(i, &element, &d.mem); err != nil {
 		return fmt.Errorf("field value: %w", err)
 	}
 	return nil

@@ -4,6 +4,7 @@
 package schemadecode
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,7 +30,7 @@ type Schemas struct {
 // decoder implements catalog.Decoder.
 type decoder struct {
 	schemas Schemas
-	targets []schemacodec.Target
+	fields  []catalog.Target
 	mem     *vec.Arena
 	current schemaReader            // without a registry
 	readers map[string]schemaReader // with one, by the record's schema ID and message index
@@ -43,10 +44,7 @@ type schemaReader struct {
 
 // NewDecoder returns a decoder of the given fields for one task.
 func (s Schemas) NewDecoder(fields []catalog.Target, mem *vec.Arena) catalog.Decoder {
-	d := &decoder{schemas: s, mem: mem, readers: map[string]schemaReader{}}
-	for _, f := range fields {
-		d.targets = append(d.targets, schemacodec.Target{Name: f.Name, Col: f.Column})
-	}
+	d := &decoder{schemas: s, fields: fields, mem: mem, readers: map[string]schemaReader{}}
 	switch {
 	case s.Proto != nil:
 		d.current = d.proto(s.Proto)
@@ -59,12 +57,13 @@ func (s Schemas) NewDecoder(fields []catalog.Target, mem *vec.Arena) catalog.Dec
 }
 
 func (d *decoder) avro(writer *schemacodec.AvroSchema) schemaReader {
-	r, err := schemacodec.NewAvroReader(writer, d.schemas.Avro, d.targets, d.mem, decode.SetValue)
+	targets := targetsOf(d.fields, cmp.Or(d.schemas.Avro, writer).Meaning)
+	r, err := schemacodec.NewAvroReader(writer, d.schemas.Avro, targets, d.mem, decode.SetValue)
 	return schemaReader{r, err}
 }
 
 func (d *decoder) proto(m *schemacodec.ProtoMessage) schemaReader {
-	return schemaReader{rows: schemacodec.NewProtoReader(m, d.targets, d.mem, decode.SetValue)}
+	return schemaReader{rows: schemacodec.NewProtoReader(m, targetsOf(d.fields, m.Meaning), d.mem, decode.SetValue)}
 }
 
 func (d *decoder) Header(header []string) error {

@@ -30,6 +30,10 @@ type recordInput struct {
 	key        decode.Key
 	time       *setStep // computes the event time; nil if that is a field
 
+	// These are empty unless the source is a table in SQL. The second also covers the fields of the key.
+	conformFields, conformProperties decode.Conformer
+	ignoresSQL                       bool // see plan.Legacy.IgnoresSQLTypes
+
 	columns   []string // the header that the decoder was given last
 	hasHeader bool
 
@@ -46,7 +50,7 @@ func newRecordInput(t *task) *recordInput {
 		if !c.Needed() {
 			continue
 		}
-		target := catalog.Target{Name: catalog.DataName(c.Name), Type: c.Type.Type, Column: t.root.column(c.ID)}
+		target := catalog.Target{Name: catalog.DataName(c.Name), Type: c.Type.Type, Column: t.root.column(c.ID), SQL: format.SQL[c.Name]}
 		switch path, inKey := catalog.KeyPath(c.Name); {
 		case c.Origin == rel.FromRecord && inKey:
 			target.Name = path
@@ -57,15 +61,33 @@ func newRecordInput(t *task) *recordInput {
 			in.fields = append(in.fields, target)
 		}
 	}
-	in.decoder = decode.New(format, in.fields, &in.mem, &in.task)
-	if len(in.key.Fields) > 0 {
-		in.key.Decoder = decode.New(format.Key, in.key.Fields, &in.mem, nil)
-	}
+	in.openDecoders()
 	if scan.TimeExpr != nil {
 		in.time = newSet(site{t, t.root, plan.EventTimeStep}, []*scalar.Expr{scan.TimeExpr}, t.times)
 	}
 	in.task.Named = append(scan.Columns.Names(), setFields(t.stage.Steps)...)
 	return in
+}
+
+// begin starts a batch.
+func (in *recordInput) begin(tc *plan.TaskContext) {
+	in.task.Context = tc
+	if in.format.SQL != nil && in.ignoresSQL != tc.Legacy.IgnoresSQLTypes {
+		in.ignoresSQL = tc.Legacy.IgnoresSQLTypes
+		in.openDecoders()
+	}
+}
+
+func (in *recordInput) openDecoders() {
+	fields, properties, key := in.fields, in.properties, in.key.Fields
+	if in.ignoresSQL {
+		fields, properties, key = decode.WithoutSQL(fields), decode.WithoutSQL(properties), decode.WithoutSQL(key)
+	}
+	in.decoder, in.hasHeader = decode.New(in.format, fields, &in.mem, &in.task), false
+	if len(key) > 0 {
+		in.key.Decoder = decode.New(in.format.Key, key, &in.mem, nil)
+	}
+	in.conformFields, in.conformProperties = decode.NewConformer(fields), decode.NewConformer(slices.Concat(properties, key))
 }
 
 // setFields lists the fields that steps set on the records themselves, before any Unnest.
@@ -156,6 +178,9 @@ func (in *recordInput) record(rec *batch.Record, i int) error {
 			return err
 		}
 	}
+	if err := in.conformFields.Row(i); err != nil {
+		return err
+	}
 	if len(in.properties) == 0 && in.key.Decoder == nil {
 		return nil
 	}
@@ -222,7 +247,9 @@ func (in *recordInput) setProperties(rec *batch.Record, i int) error {
 		}
 	}
 	if in.key.Decoder != nil {
-		return in.key.Decode(rec, i)
+		if err := in.key.Decode(rec, i); err != nil {
+			return err
+		}
 	}
-	return nil
+	return in.conformProperties.Row(i)
 }

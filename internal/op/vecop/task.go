@@ -90,7 +90,7 @@ func (t *task) Begin(tc *plan.TaskContext) error {
 	t.tc, t.unusable = tc, nil
 	t.ctx = scalar.Context{Batch: tc.Batch, Partition: tc.Partition, Errs: t.ctx.Errs[:0], Built: t.ctx.Built, Limit: t.catalog.Limit}
 	if t.input != nil {
-		t.input.task.Context = tc
+		t.input.begin(tc)
 	}
 	beginAll(t.branches, tc)
 	for _, c := range t.collectors {

@@ -1,0 +1,36 @@
+package catalog
+
+import (
+	"github.com/tridentd/tridentd/internal/base/types"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+)
+
+// SQLColumn is a column that CREATE TABLE declares. Its type and the format decide how its values are read.
+type SQLColumn struct {
+	Name string
+	Type sqlfunc.Type
+	// Stored is set if a table keeps the column, which is then given the exact value of its type as it is read. In a
+	// stream, the queries that read the column do that.
+	Stored bool
+}
+
+// DeclareSQL makes the format read a column by its SQL type.
+func (f *Format) DeclareSQL(c SQLColumn) {
+	if f.SQL == nil {
+		f.SQL = map[string]*SQLColumn{}
+	}
+	f.SQL[c.Name] = &c
+	of, name := f, c.Name
+	if path, inKey := KeyPath(c.Name); inKey && f.Key != nil {
+		of, name = f.Key, path
+	}
+	decoded := types.Of(c.Type.Decoded().Kind)
+	holdsTimes := c.Type.Kind == sqlfunc.Interval.Kind || c.Type.Elem().Column().Kind == vec.Time
+	switch i := types.Index(of.Types, name); {
+	case i >= 0 && holdsTimes && of.Types[i].Type.Kind == vec.Time: // an option has set the unit, the layout or the zone
+		of.Types[i].Type = decoded
+	case i < 0 && of != f && of.MayHave(name) && of.TypeOf(name).Type != decoded.Type:
+		of.Types = append(of.Types, types.Field{Name: name, Type: decoded})
+	}
+}

@@ -1,0 +1,62 @@
+package schemacodec
+
+import (
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
+)
+
+// Meaning is what a schema says about a field, or about the elements of a list, that their values do not show.
+type Meaning struct {
+	// Unit is the unit of an integer that is a duration or a time of day; otherwise 0.
+	Unit time.Duration
+	// Dynamic is set if the field can hold values of several kinds, among which a string is just one.
+	Dynamic bool
+}
+
+// Meaning returns the Meaning of the field with the given path.
+func (s *AvroSchema) Meaning(path string) Meaning {
+	t := s.root.optional()
+	names := []string{path}
+	if t.field(path) < 0 {
+		names = strings.Split(path, ".")
+	}
+	for _, name := range names {
+		if t.kind != avroMap && t.field(name) < 0 {
+			return Meaning{}
+		}
+		t = t.member(name).optional()
+	}
+	if t.kind == avroArray {
+		t = t.of.optional()
+	}
+	if t.logical != plainType {
+		return Meaning{}
+	}
+	return Meaning{Unit: t.unit, Dynamic: t.kind == avroUnion}
+}
+
+// Meaning returns the Meaning of the field with the given path.
+func (m *ProtoMessage) Meaning(path string) Meaning {
+	at := m.desc
+	var f protoreflect.FieldDescriptor
+	for name := range strings.SplitSeq(path, ".") {
+		if f != nil && f.IsMap() {
+			f = f.MapValue()
+		} else {
+			f = at.Fields().ByName(protoreflect.Name(name))
+		}
+		if f == nil || f.Message() == nil {
+			return Meaning{}
+		}
+		at = f.Message()
+		if wellKnown(at).dynamic() {
+			return Meaning{Dynamic: true}
+		}
+	}
+	if wellKnown(at) == knownDuration {
+		return Meaning{Unit: time.Nanosecond}
+	}
+	return Meaning{}
+}

@@ -1,0 +1,87 @@
+package decode
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/format/csvscan"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// csvNulls decides which cells of CSV records are null.
+type csvNulls struct {
+	texts    []string // that stand for null
+	unquoted bool     // they do so only without quotes
+	inSQL    bool
+
+	record  []byte
+	dialect csvscan.Dialect
+	quoted  []bool // for each cell of the record; empty until it is needed
+
+	// Whether the file has had an empty text without quotes, and one with them. Only a warning depends on these.
+	file                  batch.Partition
+	seenBare, seenInQuote bool
+}
+
+func newCSVNulls(f *catalog.Format) csvNulls {
+	n := csvNulls{texts: f.Nulls, unquoted: f.UnquotedNulls, inSQL: f.SQL != nil}
+	if n.unquoted && len(n.texts) == 0 {
+		n.texts = []string{""}
+	}
+	return n
+}
+
+// begin announces a record that has been split.
+func (n *csvNulls) begin(record []byte, dialect csvscan.Dialect) {
+	n.record, n.dialect, n.quoted = record, dialect, n.quoted[:0]
+}
+
+// isNull reports whether a cell of the record, which has the given text, is null.
+func (n *csvNulls) isNull(cell int, text []byte) bool {
+	return len(n.texts) > 0 && slices.Contains(n.texts, vec.Text(text)) && (!n.unquoted || !n.isQuoted(cell))
+}
+
+func (n *csvNulls) isQuoted(cell int) bool {
+	if len(n.quoted) == 0 {
+		if bytes.IndexByte(n.record, '"') < 0 {
+			return false
+		}
+		n.quoted = n.dialect.Quoted(n.record, n.quoted)
+	}
+	return n.quoted[cell]
+}
+
+// noteEmpty is called for a cell that is read as the empty text. It warns of a file that writes such cells both with and
+// without quotes, unless the pipeline says which cells are null.
+func (n *csvNulls) noteEmpty(cell int, tc *plan.TaskContext) {
+	if len(n.texts) > 0 {
+		return
+	}
+	if n.file != tc.Partition {
+		n.file, n.seenBare, n.seenInQuote = tc.Partition, false, false
+	}
+	if n.isQuoted(cell) {
+		n.seenInQuote = true
+	} else {
+		n.seenBare = true
+	}
+	if n.seenBare && n.seenInQuote {
+		n.seenBare, n.seenInQuote = false, false
+		tc.Warn(n.warning())
+	}
+}
+
+func (n *csvNulls) warning() plan.Warning {
+	w := plan.Warning{
+		Subject: "source " + n.file.Source + ", empty cells",
+		Text:    n.file.Topic + ` has both empty cells and "", as PostgreSQL writes null and the empty text; both are read as the empty text`,
+		Remedy:  `set decode: {csv: {nulls: unquoted}} to read only the empty cells as null, or null_values: [""] there to read both as null`,
+	}
+	if n.inSQL {
+		w.Remedy = "add the option nulls = 'unquoted' to read only the empty cells as null, or null_values = '' to read both as null"
+	}
+	return w
+}

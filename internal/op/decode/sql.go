@@ -1,0 +1,183 @@
+package decode
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/timefmt"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/format/jsonvalue"
+	"github.com/tridentd/tridentd/internal/format/pgtext"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// sqlReader reads the values of one column by its SQL type. It is where all input enters SQL.
+//
+// A format has a value in one of three forms, each with its own file: as text (setText), as JSON (setJSON), or as a value
+// of a schema (setValue). The elements of an array are read like a column of their type. A decoder may bypass the reader
+// for a value that has the column's own kind, such as an integer for a bigint.
+type sqlReader struct {
+	name   string
+	typ    sqlfunc.Type // without modifiers; for an array, that of its elements
+	array  bool
+	times  *timefmt.Format // from the options; may be nil
+	task   *Task           // nil if warnings have no receiver
+	memory jsonMemory
+
+	changes bool // the values come from Debezium
+
+	element  vec.Column // has one row
+	elements []value.Value
+	warning  *plan.Warning // of integers whose unit is a guess; nil until there has been one
+}
+
+// newSQLReader returns nil for a field that has no SQL type.
+func newSQLReader(f catalog.Target, mem *vec.Arena, task *Task) *sqlReader {
+	if f.SQL == nil {
+		return nil
+	}
+	r := &sqlReader{
+		name: f.SQL.Name, typ: f.SQL.Type.Elem().Plain(), array: f.SQL.Type.Array, times: f.Column.TimeFormat, task: task,
+		memory: jsonMemory{Arena: mem, json: jsonvalue.Decoder{Exact: true}},
+	}
+	r.element.TimeFormat = r.times
+	r.element.Reset(r.typ.Decoded(), 1)
+	return r
+}
+
+// unit returns the unit that the options give to numbers, or 0.
+func (r *sqlReader) unit() time.Duration {
+	if r.times == nil {
+		return 0
+	}
+	return r.times.Unit
+}
+
+// addElement adds what has been read into r.element to the current array, unless reading it has failed with err.
+func (r *sqlReader) addElement(err error) error {
+	if err != nil {
+		return fmt.Errorf("element %d: %w", len(r.elements)+1, err)
+	}
+	r.elements = append(r.elements, r.element.Value(0))
+	r.element.Reset(r.element.Type, 1)
+	return nil
+}
+
+// beginArray discards what a failed array has left.
+func (r *sqlReader) beginArray() {
+	r.elements = r.elements[:0]
+	r.element.Reset(r.element.Type, 1)
+}
+
+// endArray stores the current array in row i of a column.
+func (r *sqlReader) endArray(c *vec.Column, i int) error {
+	list := r.memory.Values(len(r.elements))
+	copy(list, r.elements)
+	clear(r.elements)
+	return c.SetValue(i, value.ListOf(list))
+}
+
+// setDocument stores the text of a jsonb value.
+func (r *sqlReader) setDocument(c *vec.Column, i int, text []byte) error {
+	v, err := Document(text, &r.memory.json, r.memory.Arena)
+	if err != nil {
+		return err
+	}
+	return c.SetValue(i, v)
+}
+
+// Document converts the text of a jsonb value with an exact decoder. The document null is not SQL's null.
+func Document(text []byte, exact *jsonvalue.Decoder, mem *vec.Arena) (value.Value, error) {
+	v, err := exact.Parse(text, mem)
+	if err != nil { // jsonb also takes an object that repeats a name, and keeps the last member
+		normal, invalid := pgtext.ParseJSON(vec.Text(text))
+		if invalid != nil {
+			return v, invalid
+		}
+		v, err = exact.Parse(vec.Raw(string(normal)), mem)
+	}
+	if v.IsNull() {
+		v = value.JSONOf(string(pgtext.JSONNull))
+	}
+	return v, err
+}
+
+// setDuration stores an integer in a column of intervals.
+func (r *sqlReader) setDuration(c *vec.Column, i int, n int64) error {
+	unit := r.unit()
+	if unit == 0 && !r.changes {
+		return batch.WithRemedy(fmt.Errorf("the interval %d has no unit", n), r.unitRemedy())
+	}
+	if unit == 0 {
+		unit = time.Microsecond
+		r.warnOfUnit()
+	}
+	length, err := pgtext.IntervalOf(n, unit)
+	if err != nil {
+		return err
+	}
+	return c.SetValue(i, value.StringOf(length.String()))
+}
+
+// noteInteger is called for each integer that is read as a date or a timestamp.
+func (r *sqlReader) noteInteger() {
+	described := r.times != nil && (r.times.Unit != 0 || r.times.Layout != nil)
+	if r.typ == sqlfunc.Date && !described {
+		r.warnOfUnit()
+	}
+}
+
+// warnOfUnit warns that the unit of a date's or an interval's integers is a guess.
+func (r *sqlReader) warnOfUnit() {
+	if r.task == nil {
+		return
+	}
+	if r.warning == nil {
+		r.warning = new(r.unitWarning())
+	}
+	r.task.Context.Warn(*r.warning)
+}
+
+func (r *sqlReader) unitWarning() plan.Warning {
+	subject := fmt.Sprintf("table %s, column %s", r.task.Context.Partition.Source, r.name)
+	if r.typ == sqlfunc.Interval {
+		return plan.Warning{
+			Subject: subject,
+			Text:    "integers without a unit are read as microseconds, but Debezium sends a time(1) to time(3) in milliseconds",
+			Remedy:  "add the option " + r.option("timestamp_us") + " to confirm that, or 'timestamp_ms' for such a time",
+		}
+	}
+	return plan.Warning{
+		Subject: subject,
+		Text:    "integers are read as milliseconds since 1970, so both 19000 and 20240229 become 1970-01-01",
+		Remedy: fmt.Sprintf(`add the option %s for days since 1970, "types.%s.layout" = '%%Y%%m%%d' for 20240229, or %s`,
+			r.option("timestamp_days"), r.name, r.option("timestamp_ms")),
+	}
+}
+
+// option spells the option of CREATE TABLE that sets the column's unit.
+func (r *sqlReader) option(unit string) string { return fmt.Sprintf(`"types.%s" = '%s'`, r.name, unit) }
+
+func (r *sqlReader) unitRemedy() string {
+	return "add the option " + r.option("timestamp_s") + ", or the same with _ms, _us, _ns or _days"
+}
+
+// inSQL replaces a remedy that names a setting of YAML with one that names the option.
+func (r *sqlReader) inSQL(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, timefmt.ErrNeedsLayout):
+		return batch.WithRemedy(err, `add an option such as "types.`+r.name+`.layout" = '%d/%m/%Y %H:%M'`)
+	case errors.Is(err, timefmt.ErrNeedsUnit):
+		return batch.WithRemedy(err, r.unitRemedy())
+	case errors.Is(err, timefmt.ErrNeedsZone):
+		return batch.WithRemedy(err, `add an option such as "types.`+r.name+`.zone" = 'America/Chicago'`)
+	}
+	return err
+}

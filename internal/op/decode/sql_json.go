@@ -1,0 +1,63 @@
+package decode
+
+import (
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/format/jsonscan"
+	"github.com/tridentd/tridentd/internal/format/jsonvalue"
+	"github.com/tridentd/tridentd/internal/format/pgtext"
+)
+
+// setJSON stores a field of a JSON document in row i of a column.
+func (r *sqlReader) setJSON(c *vec.Column, i int, f *jsonscan.Field) (err error) {
+	switch {
+	case !r.array, f.Kind == jsonscan.Missing, f.Kind == jsonscan.Null:
+		return r.setScalarJSON(c, i, f)
+	case f.Kind == jsonscan.String:
+		text, err := jsonvalue.Text(f, r.memory.Arena)
+		if err != nil {
+			return err
+		}
+		return r.setText(c, i, text)
+	case f.Kind != jsonscan.Array:
+		return due(f, "an array")
+	}
+	r.beginArray()
+	jsonscan.Elements(f.Raw, func(e jsonscan.Field) bool {
+		switch {
+		case len(r.elements) == jsonvalue.MaxValues:
+			err = jsonvalue.ErrTooMany
+		case e.Kind == jsonscan.Array && r.typ != sqlfunc.JSONB:
+			err = pgtext.ErrDimensions
+		default:
+			err = r.addElement(r.setScalarJSON(&r.element, 0, &e))
+		}
+		return err == nil
+	})
+	if err != nil {
+		return err
+	}
+	return r.endArray(c, i)
+}
+
+func (r *sqlReader) setScalarJSON(c *vec.Column, i int, f *jsonscan.Field) error {
+	switch kind := c.Type.Kind; {
+	case f.Kind == jsonscan.String && kind != vec.Any:
+		text, err := jsonvalue.Text(f, r.memory.Arena)
+		if err != nil {
+			return err
+		}
+		if kind != vec.Bytes || r.isHexBytea(text) {
+			return r.setScalarText(c, i, text)
+		}
+	case f.Kind == jsonscan.Float && kind == vec.Int:
+		return r.setScalarText(c, i, f.Raw)
+	case f.Kind == jsonscan.Number && kind == vec.Time:
+		r.noteInteger()
+	case f.Kind == jsonscan.Number && r.typ == sqlfunc.Interval:
+		if n, ok := jsonscan.ParseInt(f.Raw); ok {
+			return r.setDuration(c, i, n)
+		}
+	}
+	return r.inSQL(setJSON(c, i, f, &r.memory))
+}
