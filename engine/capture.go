@@ -256,6 +256,21 @@ func (p *Pipeline) planTransactions(pl *plan.Plan) {
 	cdc.InstallTransactions(pl, sources)
 }
 
+// watchColumns stops the pipeline when the events of a debezium.Format cease to have a column.
+func (p *Pipeline) watchColumns(pl *plan.Plan) {
+	remedy := func(column string) string {
+		return fmt.Sprintf("if it was renamed, add .Renamed(%q, NEW_NAME) to the debezium.Format; "+
+			"if it was dropped, add .Dropped(%[1]q) to read it as null", column)
+	}
+	sources := map[string]cdc.ChangeSource{}
+	for _, s := range p.sources {
+		if s.changes != nil {
+			sources[s.plan.ID] = cdc.ChangeSource{Renamed: s.changes.Renamed(), Remedy: remedy}
+		}
+	}
+	cdc.WatchColumns(pl, sources)
+}
+
 // changeDecoder is the part of a debezium.Format's decoder that the engine uses.
 type changeDecoder interface{ ChangeDecoder() *debezium.Decoder }
 
@@ -271,7 +286,7 @@ func correctZones(pl *plan.Plan) {
 			if !slices.Contains(outdated, plan.OutdatedSource(s.ID)) {
 				continue
 			}
-			if _, ok := taskDecoder(s.NewTask()).(changeDecoder); !ok {
+			if t, ok := s.NewTask().(cdc.ChangeTask); !ok || t.ChangeDecoder() == nil {
 				return nil, batch.NewError(batch.Permanent, batch.CodePlanChanged, "open",
 					fmt.Errorf("source %s wraps a debezium.Format with a declared zone, which the stored states have ignored", s.ID),
 					"run tridentd migrate with --rebuild for each state that the source feeds")
@@ -279,18 +294,10 @@ func correctZones(pl *plan.Plan) {
 			old.Sources[i] = new(*s)
 			old.Sources[i].NewTask = func() plan.Task {
 				t := s.NewTask()
-				taskDecoder(t).(changeDecoder).ChangeDecoder().IgnoreZones()
+				t.(cdc.ChangeTask).ChangeDecoder().IgnoreZones()
 				return t
 			}
 		}
 		return &old, nil
 	}
-}
-
-// taskDecoder returns the decoder of a source's task, or nil.
-func taskDecoder(t plan.Task) any {
-	if s, ok := t.(interface{ decoder() any }); ok {
-		return s.decoder()
-	}
-	return nil
 }

@@ -87,6 +87,7 @@ type sourceDef struct {
 	agesRows       bool                   // an operator compares its watermark with the times of stored rows
 	changeOp       any                    // if it feeds Capture, the func(codec.ChangeEvent[V]) codec.ChangeOp of its events
 	transactions   *debezium.Transactions // nil unless its batches end at a database's commits
+	changes        *debezium.Decoder      // one of its decoders; nil unless its format is a debezium.Format
 }
 
 // PipelineOption is a setting of a whole pipeline.
@@ -351,6 +352,7 @@ func (p *Pipeline) Plan() (*released.Plan, error) {
 		return nil, fmt.Errorf("pipeline %s: %w", p.name, err)
 	}
 	p.planTransactions(pl)
+	p.watchColumns(pl)
 	correctZones(pl)
 	pl.SetStepPolicies(p.stepPolicies())
 	pl.SetRejectedRetention(p.rejectedRetention)

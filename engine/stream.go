@@ -78,6 +78,9 @@ func From[T any](p *Pipeline, id string, src emitter.Source, dec codec.Decoder[T
 	if (def.readsChanges() || strings.HasPrefix(def.decode, "avro schema ")) && dec.Err() == nil {
 		sample := dec.New()
 		def.plan.Fields, def.transactions = fieldsOf(sample), transactionsOf(sample)
+		if d, ok := sample.(changeDecoder); ok {
+			def.changes = d.ChangeDecoder()
+		}
 	}
 	if l, ok := src.(emitter.Listing); ok {
 		def.inputs = l.Inputs()

@@ -10,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/format/debezium"
 	"github.com/tridentd/tridentd/internal/op/cdc"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
@@ -302,10 +303,16 @@ func (t *sourceTask[T]) Process(c *batch.Chunk) error {
 
 func (t *sourceTask[T]) End() error {
 	checkEventTime(t.rc.tc)
-	if d, ok := t.dec.(changeDecoder); ok {
-		cdc.WarnOfHex(t.rc.tc, d.ChangeDecoder())
+	if d := t.ChangeDecoder(); d != nil {
+		cdc.WarnOfHex(t.rc.tc, d)
 	}
 	return t.finish()
 }
 
-func (t *sourceTask[T]) decoder() any { return t.dec }
+// ChangeDecoder implements cdc.ChangeTask.
+func (t *sourceTask[T]) ChangeDecoder() *debezium.Decoder {
+	if d, ok := t.dec.(changeDecoder); ok {
+		return d.ChangeDecoder()
+	}
+	return nil
+}

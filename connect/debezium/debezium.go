@@ -150,6 +150,22 @@ func (f Format[V]) Dates(columns ...string) Format[V] {
 	return f
 }
 
+// Renamed declares that the database has renamed a column. An event that lacks the column is read under the first of the
+// new names that it has. Without Renamed or [Format.Dropped], the run stops at an event whose schema lacks a column that
+// earlier events had.
+func (f Format[V]) Renamed(column string, newNames ...string) Format[V] {
+	renamed := map[string][]string{}
+	maps.Copy(renamed, f.options.Renamed)
+	renamed[column], f.options.Renamed = slices.Concat(renamed[column], newNames), renamed
+	return f
+}
+
+// Dropped declares that the database has dropped columns. They are null in the events that lack them.
+func (f Format[V]) Dropped(columns ...string) Format[V] {
+	f.options.Dropped = slices.Concat(f.options.Dropped, columns)
+	return f
+}
+
 // Placeholder is the connector's unavailable.value.placeholder, if that is not the default.
 func (f Format[V]) Placeholder(text string) Format[V] { f.options.Placeholder = text; return f }
 
@@ -180,7 +196,8 @@ func (Format[V]) CSV() bool { return false }
 
 // Err implements codec.Decoder.
 func (f Format[V]) Err() error {
-	for _, name := range slices.Concat(slices.Sorted(maps.Keys(f.options.Scales)), f.options.Dates) {
+	o := &f.options
+	for _, name := range slices.Concat(slices.Sorted(maps.Keys(o.Scales)), o.Dates, slices.Sorted(maps.Keys(o.Renamed)), o.Dropped) {
 		if f.err == nil && !slices.Contains(debezium.Names(f.columns), name) {
 			return fmt.Errorf("debezium: %s has no field for the column %s", reflect.TypeFor[V](), name)
 		}

@@ -58,6 +58,8 @@ type Legacy struct {
 
 	// IgnoresSQLTypes reads a column of a table in SQL like a field in YAML, and leaves all conversions to the queries.
 	IgnoresSQLTypes bool
+	// NullsLostColumns reads null for a column that change events have ceased to have, and does not note their columns.
+	NullsLostColumns bool
 }
 
 // LegacyOf returns the behaviours of a semantics version.
@@ -85,6 +87,7 @@ func LegacyOf(version txstate.Semantics) Legacy {
 	}
 	if Predates(version, txstate.Semantics4) {
 		l.IgnoresSQLTypes = true
+		l.NullsLostColumns = true
 	}
 	return l
 }

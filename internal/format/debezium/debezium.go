@@ -34,9 +34,14 @@ type Options struct {
 	// Binary is the connector's binary.handling.mode, one of BinaryModes. If it is empty, text is read as base64, and
 	// Decoder.HexLike reports the text that may be hexadecimal.
 	Binary string
+
+	// Renamed lists the other names of some columns. They are read, in order, from an event that lacks the column.
+	Renamed map[string][]string
+	// Dropped lists the columns that events may cease to have.
+	Dropped []string
 }
 
-// Describe returns the options that are set, for plan text.
+// Describe returns the options that are set, for plan text. It leaves out Renamed and Dropped.
 func (o Options) Describe() (text string) {
 	if len(o.Scales) > 0 {
 		text += fmt.Sprint(" scales ", o.Scales) // sorted by key
@@ -101,6 +106,9 @@ type Parts struct {
 	OldJSON       []byte        // the whole image before the change, if it is JSON
 	Null          bool          // the event is a null in an envelope
 	Document      *Document     // replaces Before and After in an event from MongoDB
+
+	Omitted      []int // the columns that the last image does not have, even as null; only set for JSON
+	FlatDocument bool  // the event is a flattened document of MongoDB
 }
 
 // operation returns 0 unless Op is a change of a table.
@@ -156,6 +164,11 @@ type Decoder struct {
 	defaults    []int  // the columns of a delete that may hold their default
 	spare       []int  // memory for the lists of later events
 	buf         []byte
+
+	onNewRow func(*batch.Record, *Event, RowColumns) // may be nil
+	renamed  map[string][]string                     // see Options
+	dropped  []string                                // see Options
+	lacking  []int                                   // see RowColumns
 }
 
 // NewDecoder returns a decoder of the given columns. Values refer to the record or to mem.
@@ -165,6 +178,8 @@ func NewDecoder(o Options, columns []Column, newReader NewReader, mem *vec.Arena
 		columns[i].binary = o.Binary
 	}
 	d := &Decoder{columns: columns, documents: newDocuments(columns, newReader, mem), flattened: o.Flattened, mem: mem}
+	d.renamed, d.dropped = o.Renamed, o.Dropped
+	newReader = withRenamed(newReader, o.Renamed)
 	if o.Flattened {
 		d.reader = newFlatReader(columns, newReader, mem)
 	} else {
@@ -261,6 +276,7 @@ func (d *Decoder) newRow(r *batch.Record, e *Event) (err error) {
 			return fmt.Errorf("field %s: %w", d.columns[i].Name, err)
 		}
 	}
+	d.reportColumns(r, e)
 	if e.Op == OpUpdate {
 		d.update(r, e)
 	}

@@ -83,7 +83,9 @@ func (d *Decoder) DecodeInto(r *batch.Record, e *Event, to Target) bool {
 		return p.Source.text(srcConnector) != "mongodb" && d.deletedRow(r, e) == nil
 	case !d.readAfter(doc, e, to):
 		return false
-	case e.Op == OpUpdate:
+	}
+	d.reportColumns(r, e)
+	if e.Op == OpUpdate {
 		d.update(r, e)
 	}
 	return true
@@ -159,9 +161,13 @@ func (j *direct) readOrigin(doc []byte, present bool, into *Source) bool {
 // readAfter stores the new row. It handles the most common values itself.
 func (d *Decoder) readAfter(doc []byte, e *Event, to Target) bool {
 	found, types, i := d.direct.after.Found(), d.types(), to.Row
+	d.parts.Omitted = d.parts.Omitted[:0]
 	for k, c := range to.Columns {
 		switch f, t, kind := &found[k], &types[k], c.Type.Kind; {
-		case f.Kind == jsonscan.Missing || f.Kind == jsonscan.Null:
+		case f.Kind == jsonscan.Missing:
+			d.parts.Omitted = append(d.parts.Omitted, k)
+			fallthrough
+		case f.Kind == jsonscan.Null:
 			c.SetNull(i)
 			continue
 		case kind == vec.Int && f.Kind == jsonscan.Number:

@@ -17,12 +17,13 @@ type flatReader struct {
 
 	columns     []Column // the wanted ones, then the added fields
 	deleted, op int      // indices of columns
+	documentID  int      // likewise
 	source      [len(SourceFields)][]int
 }
 
 func newFlatReader(wanted []Column, newReader NewReader, mem *vec.Arena) *flatReader {
 	f := &flatReader{Reader: newReader(wanted, mem), mem: mem, columns: slices.Clone(wanted)}
-	f.deleted, f.op = f.add("__deleted"), f.add("__op")
+	f.deleted, f.op, f.documentID = f.add("__deleted"), f.add("__op"), f.add("_id")
 	for i, name := range SourceFields {
 		if f.source[i] = []int{f.add("__source_" + name)}; i != srcTime { // __ts_ms is the connector's clock
 			f.source[i] = append(f.source[i], f.add("__"+name))
@@ -49,6 +50,7 @@ func (f *flatReader) ReadEvent(r *batch.Record, p *Parts) error {
 		return err
 	}
 	p.Null, p.Types, p.Op = flat.Null, flat.Types, row[f.op]
+	p.Omitted, p.FlatDocument = flat.Omitted, !flat.lacks(f.documentID)
 	for i, columns := range f.source {
 		for _, column := range columns {
 			if !row[column].IsNull() {

@@ -80,12 +80,12 @@ func (j *JSON) ReadEvent(r *batch.Record, p *Parts) error {
 	}
 	if before.Kind == jsonscan.Object {
 		p.OldJSON = before.Raw
-		if err := j.readRow(before.Raw, p.Types, p.Before); err != nil {
+		if err := j.readRow(before.Raw, p, p.Before); err != nil {
 			return fmt.Errorf("before: %w", err)
 		}
 	}
 	if after.Kind == jsonscan.Object {
-		return j.readRow(after.Raw, p.Types, p.After)
+		return j.readRow(after.Raw, p, p.After)
 	}
 	if before.Kind == jsonscan.String || after.Kind == jsonscan.String || p.Source.text(srcConnector) == "mongodb" {
 		return j.readDocument(before, after, &found[4], p)
@@ -125,7 +125,7 @@ func (j *JSON) ReadKey(r *batch.Record, p *Parts) error {
 	if err != nil || p.Null {
 		return err
 	}
-	return j.readRow(doc, p.Types, p.Before)
+	return j.readRow(doc, p, p.Before)
 }
 
 // unwrap returns the payload of a document and sets p.Types and p.Null. A document without a schema is its own payload.
@@ -219,18 +219,23 @@ func (j *JSON) typesIn(text []byte, event bool) (_ []Type, err error) {
 		if types[i], err = column.columnType(); err != nil {
 			return nil, fmt.Errorf("field %s: %w", c.Name, err)
 		}
-		types[i].Default = column.Default
+		types[i].Default, types[i].Absent = column.Default, column.Field == ""
 	}
 	return types, nil
 }
 
-func (j *JSON) readRow(doc []byte, types []Type, into []value.Value) error {
+// readRow fills an image of p, and sets p.Omitted.
+func (j *JSON) readRow(doc []byte, p *Parts, into []value.Value) error {
 	found, err := j.row.scan(doc)
 	if err != nil {
 		return err
 	}
+	p.Omitted = nil
 	for i := range found {
-		if into[i], err = j.column(&found[i], types, i); err != nil {
+		if found[i].Kind == jsonscan.Missing {
+			p.Omitted = append(p.Omitted, i)
+		}
+		if into[i], err = j.column(&found[i], p.Types, i); err != nil {
 			return fmt.Errorf("field %s: %w", j.columns[i].Name, err)
 		}
 	}

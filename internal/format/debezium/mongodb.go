@@ -45,7 +45,7 @@ func (m *documents) read(text value.Value, row []value.Value) error {
 	if text.Kind() != value.String {
 		return nil
 	}
-	if err := m.fields.readRow(vec.Raw(text.Str()), nil, row); err != nil {
+	if err := m.fields.readRow(vec.Raw(text.Str()), new(Parts), row); err != nil {
 		return fmt.Errorf("the document is not valid Extended JSON: %w", err)
 	}
 	for i := range row {

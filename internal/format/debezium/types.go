@@ -29,6 +29,8 @@ type Type struct {
 	elem  *Type         // of asArray
 	// Default is the column's default in the schema, as parsed JSON; nil if it has none.
 	Default any
+	// Absent says that the schema has no such column.
+	Absent bool
 }
 
 type form uint8

@@ -2,6 +2,7 @@ package yaml
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -41,6 +42,15 @@ func debeziumField() *field {
 			doc: "For JSON without schemas: the columns that count days.",
 		},
 		{
+			name: "renamed", kind: kindMap, keys: kindRef, item: &field{kind: kindList, item: &field{kind: kindRef}},
+			example: "renamed: {amount: net_amount}",
+			doc:     "The new names of columns that the database has renamed. They are read from the events that lack the column.",
+		},
+		{
+			name: "dropped", kind: kindList, item: &field{kind: kindRef}, def: "none",
+			doc: "The columns that the database has dropped. They are null in the events that lack them.",
+		},
+		{
 			name: "placeholder", kind: kindString, def: "Debezium's",
 			doc: "The connector's `unavailable.value.placeholder`.",
 		},
@@ -73,6 +83,13 @@ func (b *modeler) readDebezium(s *sourceDecl, dir string) {
 			d.changes.Scales[name] = int(scales.get(name).num)
 		}
 	}
+	if renamed := n.get("renamed"); renamed != nil {
+		d.changes.Renamed = map[string][]string{}
+		for _, name := range renamed.keys {
+			d.changes.Renamed[name] = renamed.get(name).texts()
+		}
+	}
+	d.changes.Dropped = n.get("dropped").texts()
 	if i := slices.IndexFunc(d.types, func(t typeDecl) bool { return t.name == catalog.OpField }); i >= 0 {
 		b.add(d.types[i].at, "remove it", "%s names the operation of a change event, and is a string", catalog.OpField)
 	}
@@ -174,6 +191,25 @@ func (p *Pipeline) planTransactions(pl *plan.Plan) {
 		sources[s.name] = s.decode.transactions()
 	}
 	cdc.InstallTransactions(pl, sources)
+}
+
+// watchColumns stops the pipeline when the events of a source cease to have a column.
+func (p *Pipeline) watchColumns(pl *plan.Plan) {
+	remedy := "if it was renamed, set renamed: {%[1]s: NEW_NAME} under decode.debezium of source %[2]s; " +
+		"if it was dropped, set dropped: [%[1]s] there to read it as null"
+	if p.m.sql != nil {
+		remedy = `if it was renamed, add the option renamed."%[1]s" = 'NEW_NAME' to table %[2]s; ` +
+			"if it was dropped, add dropped = '%[1]s' to read it as null"
+	}
+	sources := map[string]cdc.ChangeSource{}
+	for _, s := range p.m.sources {
+		if o := s.decode.changes; o != nil {
+			sources[s.name] = cdc.ChangeSource{
+				Renamed: o.Renamed, Remedy: func(column string) string { return fmt.Sprintf(remedy, column, s.name) },
+			}
+		}
+	}
+	cdc.WatchColumns(pl, sources)
 }
 
 // warnOfEvents warns of the streams that take change events for rows, unless something looks at their operation.

@@ -190,6 +190,7 @@ func (p *Pipeline) compileWith(copies []string) (*plan.Plan, error) {
 	}
 	p.correctSchemas(pl)
 	p.planTransactions(pl)
+	p.watchColumns(pl)
 	if p.m.sql == nil {
 		p.planRetraction(pl)
 		p.planCorrections(pl)

@@ -119,3 +119,11 @@ func (s *captureStep) take(d *decode.Changes, sel []int32, times *vec.Column) {
 		s.err = tooLarge("table "+s.sender.Table, err)
 	}
 }
+
+// ChangeDecoder implements cdc.ChangeTask.
+func (t *task) ChangeDecoder() *debezium.Decoder {
+	if d, ok := t.input.decoder.(*decode.Changes); ok {
+		return d.Decoder()
+	}
+	return nil
+}

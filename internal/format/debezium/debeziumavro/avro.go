@@ -149,7 +149,7 @@ func (r *reader) compile(s *schemacodec.AvroSchema, l *layout) (w writerSchema) 
 		if w.types[i], err = typeOf(column); err != nil {
 			return writerSchema{err: fmt.Errorf("field %s: %w", c.Name, err)}
 		}
-		w.types[i].Default = column.Props["connect.default"]
+		w.types[i].Default, w.types[i].Absent = column.Props["connect.default"], column.Type == ""
 	}
 	return w
 }

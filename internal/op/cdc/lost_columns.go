@@ -1,0 +1,264 @@
+package cdc
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/format/debezium"
+	"github.com/tridentd/tridentd/internal/op/opstate"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
+)
+
+// A column that an event lacks is null. That is right for the events from before the database added the column. After
+// the database has renamed or dropped it, the nulls would replace stored values. columnsState therefore remembers the
+// earliest event that had each column, and a later event without it stops the pipeline. Because that is a state, a
+// restart, a replay and a cluster all come to the same decision.
+//
+// The state has a row for each database table of a source. Events that lack a table's name or a position can be ordered
+// only within their topic or partition, so they have a row for each of these. A row lists a name and a sighting for each
+// column.
+const columnsState = "_columns"
+
+// ChangeSource describes a source of change events for WatchColumns.
+type ChangeSource struct {
+	Renamed map[string][]string // as in debezium.Options
+	// Remedy says, in the language of the pipeline, how to declare that a column has been renamed or dropped.
+	Remedy func(column string) string
+}
+
+// ChangeTask is the task of a source that may have change events.
+type ChangeTask interface {
+	plan.Task
+	// ChangeDecoder returns the decoder of the events, or nil.
+	ChangeDecoder() *debezium.Decoder
+}
+
+// WatchColumns makes a finished plan notice the columns that the events of the given sources, by ID, cease to have. The
+// tasks of these sources must implement ChangeTask, and have a decoder.
+func WatchColumns(p *plan.Plan, sources map[string]ChangeSource) {
+	if len(sources) == 0 {
+		return
+	}
+	slot := len(p.Exchanges)
+	for _, s := range p.Sources {
+		source, ok := sources[s.ID]
+		if !ok {
+			continue
+		}
+		// The new names are in the plan's text but not in its definition, so declaring them needs no migration.
+		if len(source.Renamed) > 0 {
+			p.Text += fmt.Sprintf("\nsource %s renamed %q\n", s.ID, source.Renamed) // sorted by key
+		}
+		newTask := s.NewTask
+		s.NewTask = func() plan.Task {
+			t := &sightingTask{ChangeTask: newTask().(ChangeTask), slot: slot}
+			t.ChangeDecoder().OnNewRow(t.see)
+			return t
+		}
+	}
+	e := plan.NewExchange(columnsState, nil)
+	e.Operator, e.Upstream = func() plan.Operator { return &columnWatch{sources: sources} }, new(plan.Upstream)
+	e.State = &plan.State{Clock: plan.ClockBatch, Schema: state.Schema{
+		Name: columnsState, Kind: "opaque",
+		Key: []state.Column{
+			{Name: "source", Type: "string"},
+			{Name: "table", Type: "string"},
+			{Name: "topic", Type: "string"},
+			{Name: "partition", Type: "int"},
+		},
+	}}
+	p.Exchanges = append(slices.Clip(p.Exchanges), e)
+}
+
+// sighting locates an event in its source and in the database's log.
+type sighting struct {
+	plan.Origin
+	position debezium.Position
+}
+
+func (s *sighting) append(b []byte) []byte {
+	return s.position.Append(enc.AppendVarint(appendPartition(b, s.Partition), s.Offset))
+}
+
+func readSighting(r *enc.Reader) sighting {
+	return sighting{plan.Origin{Partition: readPartition(r), Offset: r.Varint()}, debezium.ReadPosition(r)}
+}
+
+// follows reports whether s is known to be a later change than earlier. An event that a connector repeats is not, and
+// neither is one from a partition that lags behind.
+func (s *sighting) follows(earlier *sighting) bool {
+	switch {
+	case debezium.Precedes(s.position, earlier.position, 0):
+		return false
+	case debezium.Precedes(earlier.position, s.position, 0), s.position.Time > earlier.position.Time:
+		return true
+	}
+	return s.Partition == earlier.Partition && s.Offset > earlier.Offset
+}
+
+// The first byte of a delta for columnsState. A sighting and the names of some columns follow it.
+const (
+	hasColumns  = iota
+	schemaLacks // the event's schema does not have them
+	rowLacks    // the event has no schema, and its row does not have them
+)
+
+// sightingTask is the task of a source of change events. It reports each event that lacks columns, and the columns of
+// each event that differs in these from the previous one of its table.
+type sightingTask struct {
+	ChangeTask
+	slot int
+
+	tc       *plan.TaskContext
+	lacked   map[string][]int // by table: debezium.RowColumns.Lacking of its previous event in this batch
+	key, buf []byte
+	err      error // the batch is too large
+}
+
+// Begin implements plan.Task.
+func (t *sightingTask) Begin(tc *plan.TaskContext) error {
+	t.tc, t.lacked, t.err = tc, map[string][]int{}, nil
+	return t.ChangeTask.Begin(tc)
+}
+
+// Process implements plan.Task.
+func (t *sightingTask) Process(c *batch.Chunk) error {
+	if err := t.ChangeTask.Process(c); err != nil {
+		return err
+	}
+	return t.err
+}
+
+func (t *sightingTask) see(r *batch.Record, e *debezium.Event, row debezium.RowColumns) {
+	if t.tc.Legacy.NullsLostColumns {
+		return
+	}
+	if before, ok := t.lacked[e.Table]; !ok || !slices.Equal(before, row.Lacking) {
+		t.lacked[e.Table] = slices.Clone(row.Lacking)
+		t.send(hasColumns, r, e, row)
+	}
+	switch {
+	case len(row.Lacking) == 0:
+	case row.HasSchema:
+		t.send(schemaLacks, r, e, row)
+	default:
+		t.send(rowLacks, r, e, row)
+	}
+}
+
+func (t *sightingTask) send(kind byte, r *batch.Record, e *debezium.Event, row debezium.RowColumns) {
+	at := sighting{plan.Origin{Partition: t.tc.Partition, Offset: r.Offset}, e.Position}
+	t.buf = at.append(append(t.buf[:0], kind))
+	for i := range row.Wanted {
+		if has := !slices.Contains(row.Lacking, i); has == (kind == hasColumns) {
+			t.buf = enc.AppendString(t.buf, row.Wanted[i].Name)
+		}
+	}
+	t.key = appendTableKey(t.key[:0], t.tc.Partition, e)
+	if err := t.tc.Out[t.slot].Add(t.key, t.buf); err != nil {
+		t.err = batch.NewError(batch.Permanent, batch.CodeBatchTooLarge, "decode", err, "lower batch.max_records")
+	}
+}
+
+// appendTableKey appends the key in columnsState of the events that can be ordered with e.
+func appendTableKey(b []byte, from batch.Partition, e *debezium.Event) []byte {
+	const anyPartition = -1
+	topic, number := from.Topic, from.Number
+	if e.Position != (debezium.Position{}) {
+		number = anyPartition
+		if e.Table != "" {
+			topic = ""
+		}
+	}
+	b = value.AppendKeyString(value.AppendKeyString(b, from.Source), e.Table)
+	return value.AppendKeyInt(value.AppendKeyString(b, topic), int64(number))
+}
+
+// columnWatch is the operator of columnsState.
+type columnWatch struct {
+	opstate.NoTimers
+	sources map[string]ChangeSource
+}
+
+// Key implements plan.Operator. It notes which columns the batch's events have before it looks at those that they
+// lack, so the order of the partitions does not matter.
+func (o *columnWatch) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ []byte, keep bool, _ error) {
+	earliest := map[string]sighting{}
+	for r := enc.NewReader(old); len(r.Rest()) > 0; {
+		column := r.String()
+		earliest[column] = readSighting(r)
+		if err := r.Err(); err != nil {
+			return nil, false, err
+		}
+	}
+	err := eachColumn(deltas, func(kind byte, column string, at *sighting) error {
+		if first, ok := earliest[column]; kind == hasColumns && (!ok || first.follows(at)) {
+			earliest[column] = *at
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, false, err
+	}
+	warned := map[string]bool{}
+	err = eachColumn(deltas, func(kind byte, column string, at *sighting) error {
+		first, had := earliest[column]
+		switch lost := kind != hasColumns && had && at.follows(&first); {
+		case lost && kind == schemaLacks:
+			return o.lostError(column, at)
+		case lost && !warned[column]:
+			warned[column] = true
+			c.Warn(o.lostWarning(column, at))
+		}
+		return nil
+	})
+	var val []byte
+	for _, column := range slices.Sorted(maps.Keys(earliest)) {
+		first := earliest[column]
+		val = first.append(enc.AppendString(val, column))
+	}
+	return val, len(val) > 0, err
+}
+
+// eachColumn calls f for each column in each delta.
+func eachColumn(deltas [][]byte, f func(kind byte, column string, at *sighting) error) error {
+	for _, d := range deltas {
+		r := enc.NewReader(d)
+		kind, at := r.Byte(), readSighting(r)
+		for r.Err() == nil && len(r.Rest()) > 0 {
+			if err := f(kind, r.String(), &at); err != nil {
+				return err
+			}
+		}
+		if err := r.Err(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (o *columnWatch) lostError(column string, at *sighting) error {
+	cause := fmt.Errorf("the event's schema lacks the column %s, which earlier events had: "+
+		"the database has renamed or dropped it", column)
+	remedy := o.sources[at.Partition.Source].Remedy(column)
+	return batch.NewError(batch.Permanent, batch.CodeColumnMissing, "decode", cause, remedy).At(at.Partition, at.Offset)
+}
+
+func (o *columnWatch) lostWarning(column string, at *sighting) plan.Warning {
+	return plan.Warning{
+		Subject: "source " + at.Partition.Source + ", column " + column,
+		Text: fmt.Sprintf("the event at offset %d of %v lacks this column, which earlier events had; "+
+			"it is read as null, and replaces the stored value", at.Offset, at.Partition),
+		Remedy: o.sources[at.Partition.Source].Remedy(column) + "; to restore values that are lost, take a new snapshot",
+	}
+}
+
+// Keeps implements plan.Keeping.
+func (*columnWatch) Keeps() (waiting, output string) {
+	return "the names of the columns that change events have had", ""
+}
