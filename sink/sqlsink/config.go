@@ -27,7 +27,8 @@ type Config struct {
 	Dialect   Dialect
 	// PasswordFile holds the PostgreSQL password. It is reread for each connection, so the password can be rotated.
 	PasswordFile string
-	// Table is the table's name, or schema.table outside the user's default schema.
+	// Table is the table's name, or schema.table outside the user's default schema. Each part is case-sensitive, and
+	// may be in double quotes.
 	Table string
 	// Columns lists the columns to write. Each takes the field of the same name.
 	Columns []string
@@ -78,7 +79,7 @@ func (c *Config) Validate() error {
 	} else if c.Path != "" && c.PasswordFile != "" {
 		return configError("leave it out", "password_file: a SQLite database has no password")
 	}
-	parts := strings.Split(c.Table, ".")
+	parts := sqldb.SplitName(c.Table)
 	if len(parts) > 2 || slices.Contains(parts, "") || c.Path != "" && len(parts) > 1 {
 		return configError("name the table to write to", "table: %q is not a valid table name", c.Table)
 	}
@@ -140,8 +141,19 @@ func (c *Config) progressName() string { return sqldb.Quote(c.inSchema(progressT
 
 // inSchema returns the name of a table in the schema of c.Table.
 func (c *Config) inSchema(table string) string {
-	if schema, _, ok := strings.Cut(c.Table, "."); ok {
-		return schema + "." + table
+	if schema, ok := c.schema(); ok {
+		return sqldb.QuoteColumn(schema) + "." + table
 	}
 	return table
 }
+
+// schema returns the schema that c.Table names, if any.
+func (c *Config) schema() (name string, ok bool) {
+	if parts := sqldb.SplitName(c.Table); len(parts) > 1 {
+		return parts[0], true
+	}
+	return "", false
+}
+
+// bareTable returns the name of the table without its schema and quotes.
+func (c *Config) bareTable() string { return sqldb.BareName(c.Table) }

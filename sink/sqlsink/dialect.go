@@ -90,7 +90,7 @@ type Statements struct {
 // Deleted is the field that is true in a record that deletes a row, and absent otherwise. No column may have this name.
 const Deleted = "tridentd deleted"
 
-// Quote double-quotes a name of the form table or schema.table.
+// Quote double-quotes a name of the form table or schema.table, whose parts may already be quoted.
 func Quote(table string) string { return sqldb.Quote(table) }
 
 // guarded is a Dialect that can check permissions without writing.

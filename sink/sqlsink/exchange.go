@@ -105,7 +105,7 @@ func (sqlite) conflicts(err error) bool {
 // deleteTriggers has only the text of a trigger to go by.
 func (sqlite) deleteTriggers(ctx context.Context, q Queryer, table string) ([]string, error) {
 	return sqldb.Texts(q.QueryContext(ctx, `SELECT name FROM sqlite_master WHERE type = 'trigger' AND tbl_name = ?1 COLLATE NOCASE
-AND upper(sql) GLOB '*[^A-Z_]DELETE[^A-Z_]*ON[^A-Z_]*BEGIN*' ORDER BY 1`, table))
+AND upper(sql) GLOB '*[^A-Z_]DELETE[^A-Z_]*ON[^A-Z_]*BEGIN*' ORDER BY 1`, sqldb.BareName(table)))
 }
 
 // followers takes a foreign key that names no columns to refer to the primary key.
@@ -113,7 +113,7 @@ func (sqlite) followers(ctx context.Context, q Queryer, cfg *Config) ([]string, 
 	return sqldb.Texts(q.QueryContext(ctx, `SELECT DISTINCT t.name FROM sqlite_master t, pragma_foreign_key_list(t.name) k
 WHERE t.type = 'table' AND k."table" = ?1 COLLATE NOCASE AND k.on_update <> 'NO ACTION'
 AND coalesce(k."to", (SELECT name FROM pragma_table_info(?1) WHERE pk = k.seq + 1)) COLLATE NOCASE
-	NOT IN (`+list(cfg.Key, sqldb.Literal)+`) ORDER BY 1`, cfg.Table))
+	NOT IN (`+list(cfg.Key, sqldb.Literal)+`) ORDER BY 1`, cfg.bareTable()))
 }
 
 func (sqlite) exchangeRemedy() string {

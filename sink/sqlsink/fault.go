@@ -226,7 +226,7 @@ func sqliteFaultOfTable(ctx context.Context, s *search, message string) error {
 		return err
 	}
 	named := slices.DeleteFunc(columns, func(c Column) bool {
-		name := " " + s.cfg.Table + "." + c.Name
+		name := " " + s.cfg.bareTable() + "." + c.Name
 		return !strings.Contains(message, name+" ") && !strings.Contains(message, name+",")
 	})
 	if len(named) == 0 || slices.ContainsFunc(named, func(c Column) bool { return c.Computed }) {
@@ -234,7 +234,7 @@ func sqliteFaultOfTable(ctx context.Context, s *search, message string) error {
 	}
 	var triggered bool // a trigger may have derived the column from the row
 	err = s.tx.QueryRowContext(ctx, "SELECT count(*) > 0 FROM sqlite_master WHERE type = 'trigger' AND tbl_name = ?1 COLLATE NOCASE",
-		s.cfg.Table).Scan(&triggered)
+		s.cfg.bareTable()).Scan(&triggered)
 	if err != nil || triggered {
 		return err
 	}

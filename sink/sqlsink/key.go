@@ -107,7 +107,7 @@ func (sqlite) texts(n int) string { return fmt.Sprintf("SELECT value FROM json_e
 // collate finds no index for an INTEGER PRIMARY KEY, which holds no text.
 func (sqlite) collate(ctx context.Context, q Queryer, cfg *Config, columns []Column) error {
 	indexes, err := sqldb.Texts(q.QueryContext(ctx,
-		`SELECT name FROM pragma_index_list(?1) WHERE "unique" = 1 AND partial = 0 ORDER BY seq`, cfg.Table))
+		`SELECT name FROM pragma_index_list(?1) WHERE "unique" = 1 AND partial = 0 ORDER BY seq`, cfg.bareTable()))
 	if err != nil {
 		return err
 	}

@@ -27,7 +27,7 @@ func (postgres) refusal(ctx context.Context, cfg *Config, q sqldb.Queryer) error
 	if standby {
 		return batch.NewError(batch.Transient, batch.CodeUnavailable, "rights", errors.New("the server is a read-only standby"), "connect to the primary server")
 	}
-	if given, _, ok := strings.Cut(cfg.Table, "."); ok {
+	if given, ok := cfg.schema(); ok {
 		schema = given
 	}
 	var needed []privilege
@@ -94,8 +94,11 @@ WHERE adrelid = to_regclass($1) AND attname::text <> ALL ($2::text[]) ORDER BY 1
 
 func progressPrivileges(_ context.Context, cfg *Config, _ Queryer) (all []privilege, _ error) {
 	name := progressTable
-	if schema, _, ok := strings.Cut(cfg.Table, "."); ok {
-		name = schema + "." + name
+	if schema, ok := cfg.schema(); ok {
+		name = cfg.progressName()
+		if strings.HasPrefix(cfg.Table, schema+".") { // the user has not quoted it
+			name = schema + "." + progressTable
+		}
 	}
 	for _, action := range []string{"SELECT", "INSERT", "UPDATE"} {
 		all = append(all, privilege{action + " ON " + name, "has_table_privilege($1, $2)", []any{cfg.progressName(), action}})

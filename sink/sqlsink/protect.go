@@ -24,7 +24,8 @@ WHERE confrelid = to_regclass($1) AND confdeltype IN ('c', 'n', 'd') ORDER BY 1`
 
 func (sqlite) dependents(ctx context.Context, q Queryer, table string) ([]string, error) {
 	return sqldb.Texts(q.QueryContext(ctx, `SELECT DISTINCT t.name FROM sqlite_master t, pragma_foreign_key_list(t.name) k
-WHERE t.type = 'table' AND k."table" = ?1 COLLATE NOCASE AND k.on_delete NOT IN ('NO ACTION', 'RESTRICT') ORDER BY 1`, table))
+WHERE t.type = 'table' AND k."table" = ?1 COLLATE NOCASE AND k.on_delete NOT IN ('NO ACTION', 'RESTRICT') ORDER BY 1`,
+		sqldb.BareName(table)))
 }
 
 // protectRows fails if a state's table refuses the update of a row that carries data which is not the state's. Such a

@@ -190,7 +190,7 @@ func (sqlite) explain(ctx context.Context, s *search, r *row) (columns []string,
 	_, check, _ := strings.Cut(message, "CHECK constraint failed: ")
 	words := strings.FieldsFunc(check, func(r rune) bool { return r != '_' && !unicode.IsLetter(r) && !unicode.IsDigit(r) })
 	for _, c := range s.shape.columns {
-		name := s.cfg.Table + "." + c.Name
+		name := s.cfg.bareTable() + "." + c.Name
 		// Only an INTEGER PRIMARY KEY gives a mismatch. It is never null, yet needs no value.
 		rowID := strings.EqualFold(c.Type, "integer") && c.NotNull && !c.Required
 		if strings.Contains(message, name+" ") || strings.Contains(message, name+",") || slices.Contains(words, c.Name) ||

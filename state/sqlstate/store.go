@@ -4,12 +4,12 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/client/sqldb"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/sink/sqlsink"
 	"github.com/tridentd/tridentd/state"
@@ -56,7 +56,7 @@ func (s Store) config(pipeline, dir string, schema state.Schema) (sqlsink.Config
 	}
 	// The progress belongs to the table: a state that moves to another table, or back, must not find the previous
 	// table's progress. It is stored in the table's schema.
-	cfg.Pipeline, cfg.Sink = pipeline, "state:"+schema.Name+":"+cfg.Table[strings.LastIndexByte(cfg.Table, '.')+1:]
+	cfg.Pipeline, cfg.Sink = pipeline, "state:"+schema.Name+":"+sqldb.BareName(cfg.Table)
 	cfg.Make = slices.Concat(schema.Key, schema.Values)
 	for _, c := range cfg.Make {
 		cfg.Columns = append(cfg.Columns, c.Name)

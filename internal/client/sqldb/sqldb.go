@@ -61,15 +61,6 @@ type DB struct {
 	Place string // what people call it by, without secrets: host:port/database, or a file
 }
 
-// Quote writes a name, or a schema's and a table's with a dot between them, as both dialects take it.
-func Quote(name string) string {
-	parts := strings.Split(name, ".")
-	for i, p := range parts {
-		parts[i] = `"` + strings.ReplaceAll(p, `"`, `""`) + `"`
-	}
-	return strings.Join(parts, ".")
-}
-
 // QuoteColumn writes a column's name, in which a dot is nothing special.
 func QuoteColumn(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
 

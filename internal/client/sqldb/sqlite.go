@@ -53,12 +53,12 @@ func (d SQLite) TableExists(ctx context.Context, q Queryer, table string) (bool,
 func (SQLite) Columns(ctx context.Context, q Queryer, table string) ([]Column, error) {
 	// hidden: 1 of a virtual table, 2 and 3 computed. A primary key that is an integer alone is given by the database; others take nulls
 	// unless they say that they don't.
-	return columns(q.QueryContext(ctx, `SELECT name, type, "notnull" OR pk > 0 AND lower(type) = 'integer' AND max(pk) OVER () = 1, "notnull" AND dflt_value IS NULL AND pk = 0, hidden > 1, '' FROM pragma_table_xinfo(`+Literal(unquote(table))+`) WHERE hidden <> 1 ORDER BY cid`))
+	return columns(q.QueryContext(ctx, `SELECT name, type, "notnull" OR pk > 0 AND lower(type) = 'integer' AND max(pk) OVER () = 1, "notnull" AND dflt_value IS NULL AND pk = 0, hidden > 1, '' FROM pragma_table_xinfo(`+Literal(BareName(table))+`) WHERE hidden <> 1 ORDER BY cid`))
 }
 
 // Unique implements Dialect.
 func (SQLite) Unique(ctx context.Context, q Queryer, table string) ([][]string, error) {
-	name := Literal(unquote(table))
+	name := Literal(BareName(table))
 	key, err := Texts(q.QueryContext(ctx, "SELECT name FROM pragma_table_info("+name+") WHERE pk > 0 ORDER BY pk"))
 	if err != nil {
 		return nil, err
@@ -74,18 +74,6 @@ func (SQLite) Unique(ctx context.Context, q Queryer, table string) ([][]string, 
 		all = append([][]string{key}, all...)
 	}
 	return all, err
-}
-
-// unquote is Quote's inverse for a table without a schema: SQLite's pragmas take a plain name.
-func unquote(quoted string) string {
-	var b []byte
-	for i := 1; i < len(quoted)-1; i++ {
-		if quoted[i] == '"' {
-			i++
-		}
-		b = append(b, quoted[i])
-	}
-	return string(b)
 }
 
 // Failure implements Dialect: what SQLite's result code says.

@@ -77,7 +77,7 @@ func postgresConnection(shared bool) []connector.Setting {
 
 func tableSinkSettings() []connector.Setting {
 	return []connector.Setting{
-		{Name: "table", Kind: connector.String, Required: true, Example: "table: totals", Doc: "An existing table."},
+		{Name: "table", Kind: connector.String, Required: true, Example: "table: totals", Doc: "An existing table, such as `sales.orders` or `'\"Sales\".\"Order\"'`. Names are case-sensitive."},
 		{
 			Name: "columns", Kind: connector.List, Required: true, Item: &connector.Setting{Kind: connector.Field}, Example: "columns: [customer, total]",
 			Doc: "The columns to write, from fields of the same name.",
