@@ -78,10 +78,12 @@ const (
 	TypeList           // an array of Elem, which must not be a list
 	// TypeTimestampMicros is TypeTimestamp in microseconds, which reach all years from 1 to 9999.
 	TypeTimestampMicros
+	// TypeJSONText is TypeJSON, but a string holds the text of the document. JSON's null can then differ from a null.
+	TypeJSONText
 )
 
 var typeNames = [...]string{
-	"bool", "int", "uint", "float", "decimal", "string", "bytes", "timestamp", "json", "list", "timestamp_us",
+	"bool", "int", "uint", "float", "decimal", "string", "bytes", "timestamp", "json", "list", "timestamp_us", "json text",
 }
 
 func (t Type) String() string { return typeNames[t] }

@@ -56,7 +56,7 @@ func node(c *Column, t Type) parquet.Node {
 		return parquet.Timestamp(parquet.Nanosecond)
 	case TypeTimestampMicros:
 		return parquet.Timestamp(parquet.Microsecond)
-	case TypeJSON:
+	case TypeJSON, TypeJSONText:
 		return parquet.JSON()
 	case TypeList:
 		return parquet.List(parquet.Optional(node(c, c.Elem)))

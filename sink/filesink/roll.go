@@ -100,7 +100,7 @@ func (w *waiting) check() error {
 		}
 	}
 	for _, c := range w.Format.Columns {
-		if c.Type > TypeList || c.Elem >= TypeList {
+		if int(max(c.Type, c.Elem)) >= len(typeNames) || c.Elem == TypeList {
 			return fmt.Errorf("column %s has no known type", c.Name)
 		}
 	}

@@ -168,7 +168,9 @@ func TestRollByTime(t *testing.T) {
 func TestRollForms(t *testing.T) {
 	for _, form := range []Form{FormJSON, FormCSV, FormParquet} {
 		for _, pack := range []string{"none", "gzip", "zstd"} {
-			f := Format{Form: form, Compression: pack, Columns: []Column{{Name: "n", Type: TypeInt}}}
+			f := Format{Form: form, Compression: pack, Columns: []Column{
+				{Name: "n", Type: TypeInt}, {Name: "at", Type: TypeTimestampMicros}, {Name: "docs", Type: TypeList, Elem: TypeJSONText},
+			}}
 			written := func(roll Roll, outs ...*sink.Output) content {
 				at := memory(t)
 				k := at.open(Config{Format: f, Roll: roll})

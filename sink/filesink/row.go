@@ -71,6 +71,12 @@ func (d *document) valueOf(f jsonscan.Field, c *Column, t Type) (value.Value, er
 			return value.StringOf(`"` + string(f.Raw) + `"`), nil
 		}
 		return value.StringOf(string(f.Raw)), nil
+	case TypeJSONText:
+		if f.Kind != jsonscan.String {
+			return value.StringOf(string(f.Raw)), nil
+		}
+		text, err := d.str(f)
+		return value.StringOf(string(text)), err
 	case TypeBool:
 		if f.Kind == jsonscan.True || f.Kind == jsonscan.False {
 			return value.BoolOf(f.Kind == jsonscan.True), nil

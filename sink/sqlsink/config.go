@@ -32,6 +32,8 @@ type Config struct {
 	Table string
 	// Columns lists the columns to write. Each takes the field of the same name.
 	Columns []string
+	// Documents lists the columns whose fields hold the text of JSON documents.
+	Documents []Document
 	// Make, if set, lists Columns with their types. A missing table is then created, and an existing one must be able
 	// to hold every value of these types.
 	Make []state.Column

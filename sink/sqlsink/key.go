@@ -68,7 +68,11 @@ func (postgres) firstEqual(cfg *Config, columns []Column) string {
 func (postgres) storedKeys(cfg *Config, columns []Column, table string) string {
 	array := func(of string) string {
 		return "json_build_array(" + list(cfg.Key, func(name string) string {
-			if typ := columnNamed(columns, name).BaseType(); strings.HasPrefix(typ, "timestamp") && strings.HasSuffix(typ, "with time zone") {
+			c := columnNamed(columns, name)
+			if cfg.parsesDocument(c) { // JSON would not tell its own null from a null element
+				return of + sqldb.QuoteColumn(name) + "::text"
+			}
+			if typ := c.BaseType(); strings.HasPrefix(typ, "timestamp") && strings.HasSuffix(typ, "with time zone") {
 				return of + sqldb.QuoteColumn(name) + " AT TIME ZONE 'UTC'" // not in the session's zone
 			}
 			return of + sqldb.QuoteColumn(name)

@@ -78,8 +78,14 @@ const position = `"tridentd order"`
 
 // postgresField returns how a column is declared when it is read from JSON, and the expression for its value. A domain
 // is read as its base type, so that its constraints apply only to the rows that are written.
-func postgresField(c Column) (typed, value string) {
+func postgresField(cfg *Config, c Column) (typed, value string) {
 	name := sqldb.QuoteColumn(c.Name)
+	if cfg.parsesDocument(c) {
+		if strings.HasSuffix(c.BaseType(), "[]") {
+			return name + " text[]", name + "::" + c.BaseType()
+		}
+		return name + " text", name + "::" + c.BaseType()
+	}
 	if c.BaseType() != "bytea" {
 		return name + " " + c.BaseType(), name
 	}
@@ -94,7 +100,7 @@ func postgresField(c Column) (typed, value string) {
 func postgresRecords(cfg *Config, columns []Column) string {
 	typed := make([]string, len(columns))
 	for i, c := range columns {
-		typed[i], _ = postgresField(c)
+		typed[i], _ = postgresField(cfg, c)
 	}
 	if len(cfg.Key) > 0 {
 		typed = append(typed, sqldb.QuoteColumn(Deleted)+" boolean")

@@ -44,7 +44,7 @@ func (postgres) arrayStatements(cfg *Config, t *shape) Statements {
 func postgresRows(cfg *Config, columns []Column, source string) string {
 	values := make([]string, len(columns))
 	for i, c := range columns {
-		_, value := postgresField(c)
+		_, value := postgresField(cfg, c)
 		values[i] = collated(value, c) + " AS " + sqldb.QuoteColumn(c.Name)
 	}
 	extra := position
@@ -80,13 +80,18 @@ func postgresStatements(cfg *Config, columns []Column, source, condition string,
 type arrays struct {
 	*Sink
 	literals [][]byte // each element is followed by a comma
+	parsed   []bool   // for each column: Config.parsesDocument
 	text     []byte   // scratch space
 	bytes    int
 	deletes  bool
 }
 
 func newArrays(s *Sink) *arrays {
-	return &arrays{Sink: s, literals: make([][]byte, len(s.cfg.Columns)+min(len(s.cfg.Key), 1))}
+	a := &arrays{Sink: s, literals: make([][]byte, len(s.cfg.Columns)+min(len(s.cfg.Key), 1))}
+	for _, c := range s.shape.columns {
+		a.parsed = append(a.parsed, s.cfg.parsesDocument(c))
+	}
+	return a
 }
 
 func (a *arrays) hasRoom(object []byte) bool {
@@ -96,7 +101,8 @@ func (a *arrays) hasRoom(object []byte) bool {
 func (a *arrays) pack(_ []byte, deletes bool) error {
 	a.bytes, a.deletes = 0, a.deletes || deletes
 	for i, c := range a.shape.columns {
-		literal, ok := a.appendElement(a.literals[i], a.found[i], c.BaseType() == "jsonb")
+		asJSON := c.BaseType() == "jsonb" && !a.parsed[i]
+		literal, ok := a.appendElement(a.literals[i], a.found[i], asJSON)
 		if !ok {
 			return errSearch
 		}

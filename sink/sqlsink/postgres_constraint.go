@@ -149,7 +149,7 @@ func (postgres) unconvertible(ctx context.Context, s *search, r *row, e *sqldb.P
 		if r.deletes && !slices.Contains(s.shape.key, i) {
 			continue
 		}
-		typed, value := postgresField(columns[i])
+		typed, value := postgresField(&s.cfg, columns[i])
 		object := s.appendFound(nil, func(field int) bool { return field == i })
 		err := s.tx.exec(ctx, "SELECT ("+value+")::"+columns[i].Type+" FROM json_to_record($1::json) AS r ("+typed+")", string(object))
 		if alone, ok := errors.AsType[*sqldb.PostgresError](err); ok && s.refuses(err) {

@@ -24,6 +24,9 @@ func (s *Sink) object(r *sink.Record) (object []byte, err error) {
 	if r.Value != nil && s.found[len(s.cfg.Columns)].Kind != jsonscan.Missing {
 		return nil, fmt.Errorf("the value has a field %q", Deleted)
 	}
+	if err := s.inlineDocuments(); err != nil {
+		return nil, err
+	}
 	for _, i := range s.shape.key {
 		if kind := s.found[i].Kind; kind == jsonscan.Missing || kind == jsonscan.Null {
 			return nil, fmt.Errorf("column %s is in the sink's key, and is null", s.cfg.Columns[i])
@@ -37,7 +40,7 @@ func (s *Sink) object(r *sink.Record) (object []byte, err error) {
 			return nil, fmt.Errorf("column %s: %s", s.cfg.Columns[i], why)
 		}
 	}
-	if len(s.shape.nested) > 0 {
+	if len(s.shape.nested) > 0 || len(s.shape.inlined) > 0 {
 		return s.withNestedBytes()
 	}
 	return object, nil

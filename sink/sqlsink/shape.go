@@ -14,6 +14,7 @@ type shape struct {
 	statements Statements
 	checks     []valueCheck  // as columns; nil for a column that changes no value
 	nested     []*bytesPaths // as columns, or empty; nil for a column without bytes inside its values
+	inlined    []int         // the columns among Config.Documents that take a document as any field, and not as text
 	// styles has the styles of each column of the key, or nil for one that keeps all keys apart. It is empty unless the
 	// sink tracks spellings.
 	styles [][]style
@@ -115,6 +116,7 @@ func (s *Sink) loadShape(ctx context.Context, q Queryer) (t shape, err error) {
 			return t, err
 		}
 	}
+	t.inlined = s.cfg.inlinedDocuments(t.columns)
 	t.statements = s.dialect.Statements(&s.cfg, t.columns)
 	if d, ok := s.dialect.(columnar); ok {
 		t.arrays = d.arrayStatements(&s.cfg, &t)

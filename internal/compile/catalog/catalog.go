@@ -7,6 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/plan"
 )
@@ -57,6 +58,8 @@ type Sink struct {
 	// Folder names the directory of a row by its time; nil if the sink has no directories. All times of one hour share
 	// a directory. A null is passed as the zero time.
 	Folder func(time.Time) string
+	// Convert, if it is not nil, returns the expression that is encoded in place of a field, or nil for the field itself.
+	Convert func(field rel.Column) *scalar.Expr
 	// NewWriter returns one task's encoder of the given columns. If it is nil, rows are written as JSON objects.
 	NewWriter func(fields []types.Field, columns []*vec.Column) RowWriter
 	// NewValidator, if it is not nil, returns one task's check of encoded rows, or nil. An error rejects the row.

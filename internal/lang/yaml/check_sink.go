@@ -49,7 +49,7 @@ func (c *typeChecker) write(s *sinkDecl, e *bind.Env) *rel.Write {
 	if e.Source != nil {
 		from = "rows of " + e.Source.Scan.Source
 	}
-	s.checkFields(c.reporter, codecFields(rel.Fields(w.Fields)), from)
+	s.checkFields(c.reporter, s.encodedFields(w.Fields), from)
 	return w
 }
 

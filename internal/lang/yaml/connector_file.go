@@ -178,6 +178,13 @@ func (s *sinkDecl) fileColumns(r *reporter, fields []schemacodec.Field, from str
 	columns := make([]filesink.Column, len(fields))
 	for i, f := range fields {
 		columns[i] = d.column(f.Name, f.Type)
+		switch t := s.sqlTypes[f.Name]; {
+		case d.format.Form != filesink.FormParquet || !s.writesDocumentText(t):
+		case t.Array:
+			columns[i].Elem = filesink.TypeJSONText
+		default:
+			columns[i].Type = filesink.TypeJSONText
+		}
 	}
 	if d.format.Columns == nil {
 		d.format.Columns, d.first = columns, from

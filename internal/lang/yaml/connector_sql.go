@@ -163,6 +163,7 @@ func checkedTableSink(cfg sqlsink.Config) (*tableSink, error) {
 
 func (t *tableSink) setEncoding(s *sinkDecl) {
 	t.cfg.Deletes, t.cfg.Upsert = s.remove != nil, s.deletes != nil
+	t.cfg.Documents = s.documents(t.cfg.Columns)
 }
 
 func (t *tableSink) Describe() string { return t.cfg.Describe() }

@@ -10,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/format/schemacodec"
 	"github.com/tridentd/tridentd/internal/lang/expr"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -51,10 +52,12 @@ type sinkDecl struct {
 	encode    encodeDecl
 	record    recordDecl
 	bySlots   *node // the setting delivered_by, if it is slots
+
+	sqlTypes map[string]sqlfunc.Type // of the columns of its query, by name; nil in YAML
 }
 
 func (b *modeler) sink(name string, n *node) *sinkDecl {
-	s := &sinkDecl{name: name, at: n.keyAt, fields: nil}
+	s := &sinkDecl{name: name, at: n.keyAt, sqlTypes: b.m.sql.sinkTypes(name)}
 	if f := n.get("from"); f != nil {
 		s.from = f.list
 	}
@@ -175,7 +178,7 @@ func (p *Pipeline) planSinks() []*catalog.Sink {
 				return s.encode.writer(codecFields(fields), columns)
 			}
 		}
-		out.Connector.BySlots = s.bySlots != nil
+		out.Convert, out.Connector.BySlots = s.convert, s.bySlots != nil
 		if s.file != nil {
 			out.Folder = func(at time.Time) string { return filesink.Folder(at, s.file.unit) }
 		}

@@ -189,6 +189,7 @@ func (p *Pipeline) compileWith(copies []string) (*plan.Plan, error) {
 		pl.Lines = append(pl.Lines, q.Lines...)
 	}
 	p.correctSchemas(pl)
+	p.correctSinkValues(pl)
 	p.planTransactions(pl)
 	p.watchColumns(pl)
 	if p.m.sql == nil {

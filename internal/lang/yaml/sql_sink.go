@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/compile/lower"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 )
 
 // sink adds the settings of a table that a query writes.
@@ -132,4 +133,17 @@ func (w sqlSink) upsert() {
 	if w.target.find("key") == nil { // after a mistake, so that it is not reported again
 		w.setKey(names[:1])
 	}
+}
+
+// sinkTypes returns the types of the columns that a sink writes, by name.
+func (s *sqlScript) sinkTypes(sink string) map[string]sqlfunc.Type {
+	q := s.feeding(sink + queryStream)
+	if q == nil || q.Bound == nil {
+		return nil
+	}
+	types := map[string]sqlfunc.Type{}
+	for _, c := range q.Bound.Columns {
+		types[c.Name] = c.Type
+	}
+	return types
 }

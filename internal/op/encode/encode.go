@@ -50,12 +50,19 @@ func New(w *rel.Write, to *catalog.Sink, column func(rel.ColumnID) *vec.Column, 
 		return computed(x)
 	}
 	e := &Encoder{write: w, keys: optional(w.Key), envelope: newEnvelope(w, optional), nameFolder: to.Folder, folderTimes: column(w.FolderTime)}
+	fields := rel.Fields(w.Fields)
 	for i, c := range w.Fields {
+		values := column(c.ID)
+		if to.Convert != nil {
+			if x := to.Convert(c); x != nil {
+				values, fields[i].Type = computed(x), x.Type
+			}
+		}
 		lead := append(value.AppendJSON(append(make([]byte, 0, shortLead), ','), value.StringOf(c.Name)), ':')
-		e.columns, e.members, e.all = append(e.columns, column(c.ID)), append(e.members, jsonColumn{lead: lead}), append(e.all, i)
+		e.columns, e.members, e.all = append(e.columns, values), append(e.members, jsonColumn{lead: lead}), append(e.all, i)
 	}
 	if to.NewWriter != nil {
-		e.writer = to.NewWriter(rel.Fields(w.Fields), e.columns)
+		e.writer = to.NewWriter(fields, e.columns)
 	}
 	if to.NewValidator != nil {
 		e.validate = to.NewValidator()

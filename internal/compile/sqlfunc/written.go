@@ -1,0 +1,61 @@
+package sqlfunc
+
+import (
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/format/jsonvalue"
+)
+
+// A sink's rows hold what Output returns, which suits JSON. This file converts them for the other formats. That happens
+// when a row is encoded, so the plan of a query does not depend on its sink's format.
+
+// DocumentText converts the Output of a jsonb, or of each element of an array of them, for a format that stores the text
+// of a document. The result is a string with that text. JSON's null then differs from SQL's, the string "1" from the
+// number, and an array in an array from a second dimension. An object stays as it is, because it is none of these.
+func DocumentText(output *scalar.Expr) *scalar.Expr {
+	return documentText.call("", output.Type.Type, []*scalar.Expr{output})
+}
+
+// DocumentValue converts the Output of a jsonb, or of each element of an array of them, to objects, lists and scalars,
+// for a format that has such values. Fractions become floats.
+func DocumentValue(output *scalar.Expr) *scalar.Expr {
+	return documentValue.call("", output.Type.Type, []*scalar.Expr{output})
+}
+
+// FromOutput reverses Output for a date, a bytea or a real, or an array of them, for a format that has such a type.
+func FromOutput(output *scalar.Expr, t Type) *scalar.Expr {
+	return fromOutput.typed(t.code(), t, output)
+}
+
+var (
+	documentText = helper("document_text(any) any", eachOutput(func(v value.Value) (value.Value, error) {
+		if v.IsJSON() && strings.HasPrefix(v.Str(), "{") {
+			return v, nil
+		}
+		return value.StringOf(vec.Text(value.AppendJSON(nil, v))), nil
+	}))
+	documentValue = helper("document_value(any) any?", eachOutput(func(v value.Value) (value.Value, error) {
+		return new(jsonvalue.Decoder).Parse(value.AppendJSON(nil, v), new(vec.Arena))
+	}))
+	fromOutput = helper("from_output(any) any", generically(func(t Type) kernel {
+		return eachOutput(func(v value.Value) (value.Value, error) {
+			if t.Elem() == Float4 {
+				return value.FloatOf(float64(float32(v.Float()))), nil
+			}
+			return parseText(v.Str(), t.Elem())
+		})
+	}))
+)
+
+// eachOutput returns a kernel that converts a value of Output, or each element if that is an array.
+func eachOutput(convert func(value.Value) (value.Value, error)) kernel {
+	return fn1(func(v value.Value) (value.Value, error) {
+		if v.Kind() == value.List {
+			return eachElement(v, convert)
+		}
+		return convert(v)
+	})
+}

@@ -1,0 +1,95 @@
+package sqlsink
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/internal/format/jsonscan"
+)
+
+// Document names a column whose field holds a JSON document, as a string with its text. Unlike the document itself, such
+// a string keeps JSON's null apart from SQL's. An object may also be given as it is.
+//
+// A column of json, jsonb or a type of text gets the document. A column of another type takes it as it takes any field.
+type Document struct {
+	Column string
+	Array  bool // the field is an array of such documents
+}
+
+// The types of PostgreSQL's columns that take the text of a document.
+var (
+	jsonTypes = []string{"json", "jsonb"}
+	textTypes = []string{"text", "character varying", "character", "bpchar", "citext"}
+)
+
+// fits reports whether a column has one of the given types, or an array of it if the field is an array.
+func (d Document) fits(c Column, types []string) bool {
+	element, array := strings.CutSuffix(c.BaseType(), "[]")
+	return array == d.Array && slices.Contains(types, typeModifiers.ReplaceAllString(element, ""))
+}
+
+// document returns the entry of a column in c.Documents.
+func (c *Config) document(column string) (_ Document, ok bool) {
+	i := slices.IndexFunc(c.Documents, func(d Document) bool { return d.Column == column })
+	if i < 0 {
+		return Document{}, false
+	}
+	return c.Documents[i], true
+}
+
+// parsesDocument reports whether PostgreSQL must read a column's field as text, and then parse that.
+func (c *Config) parsesDocument(column Column) bool {
+	d, ok := c.document(column.Name)
+	return ok && d.fits(column, jsonTypes)
+}
+
+// inlinedDocuments returns shape.inlined. Other databases than PostgreSQL store the text.
+func (c *Config) inlinedDocuments(columns []Column) (indices []int) {
+	if c.URL == "" {
+		return nil
+	}
+	for i, column := range columns {
+		if d, ok := c.document(column.Name); ok && !d.fits(column, jsonTypes) && !d.fits(column, textTypes) {
+			indices = append(indices, i)
+		}
+	}
+	return indices
+}
+
+// inlineDocuments replaces the texts in s.found with their documents, in the columns of shape.inlined.
+func (s *Sink) inlineDocuments() error {
+	for _, i := range s.shape.inlined {
+		if s.found[i].Kind == jsonscan.Missing {
+			continue
+		}
+		text, err := appendInlined(nil, s.found[i])
+		if err == nil {
+			s.found[i], err = jsonscan.Value(text)
+		}
+		if err != nil {
+			return fmt.Errorf("column %s: the field is not the text of a JSON document: %w", s.cfg.Columns[i], err)
+		}
+	}
+	return nil
+}
+
+// appendInlined appends a field as JSON, with the text of a string, or of each string in an array, in its place.
+func appendInlined(dst []byte, f jsonscan.Field) (_ []byte, err error) {
+	if f.Kind == jsonscan.String {
+		return jsonscan.Unescape(dst, f.Raw)
+	}
+	if f.Kind != jsonscan.Array {
+		return append(dst, f.Raw...), nil
+	}
+	dst = append(dst, '[')
+	empty := len(dst)
+	jsonscan.Elements(f.Raw, func(e jsonscan.Field) bool {
+		if len(dst) > empty {
+			dst = append(dst, ',')
+		}
+		dst, err = appendInlined(dst, e)
+		return err == nil
+	})
+	return append(dst, ']'), err
+}
