@@ -1,12 +1,16 @@
 package yaml
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/lower"
+	"github.com/tridentd/tridentd/internal/compile/planner"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
 )
 
 // sink adds the settings of a table that a query writes.
@@ -86,7 +90,6 @@ func (w sqlSink) setKey(columns []string) {
 func (w sqlSink) upsert() {
 	q, names := w.q, w.q.columnNames()
 	w.entry.below(q.At, "changes").imply("upsert")
-	var all, notNull, given []int
 	written, at := q.Key, q.At
 	if key := w.target.find("key"); key != nil && key.at != q.At {
 		written, at = nil, key.at
@@ -98,41 +101,62 @@ func (w sqlSink) upsert() {
 			w.setKey(written)
 		}
 	}
-	for i, c := range q.Bound.Columns {
-		if all = append(all, i); c.NotNull {
+	key, mistake := q.upsertKey(q.root, q.Bound.Columns, written)
+	if mistake != nil && q.ForKeys != nil {
+		if root, err := planner.Plan(q.ForKeys.Root, q.ForKeys.IDs); err == nil {
+			key, mistake = q.upsertKey(root, q.ForKeys.Columns, written)
+		}
+	}
+	if mistake != nil {
+		w.add(w.pos(at), mistake.Hint, "%s", mistake.Msg)
+	} else if key != nil {
+		w.setKey(key)
+	}
+	if w.target.find("key") == nil { // after a mistake, so that it is not reported again
+		w.setKey(names[:1])
+	}
+}
+
+// upsertKey checks the key that the user has written for a sink or, if that is nil, derives and returns one. root is a plan
+// of the sink's query, with the given columns.
+func (q *sqlQuery) upsertKey(root *algebra.Node, columns []sqlquery.Column, written []string) ([]string, *sqlfunc.Mistake) {
+	var all, notNull, given []int
+	for i, c := range columns {
+		all = append(all, i)
+		if c.NotNull {
 			notNull = append(notNull, i)
 		}
 		if slices.Contains(written, c.Name) {
 			given = append(given, i)
 		}
 	}
-	named := func(columns []int) (list []string) {
-		for _, i := range columns {
-			list = append(list, names[i])
+	named := func(indices []int) (names []string) {
+		for _, i := range indices {
+			names = append(names, columns[i].Name)
 		}
-		return list
+		return names
 	}
-	derived, derivedOK := lower.KeyAmong(q.root, notNull)
-	someKey, unique := lower.KeyAmong(q.root, all)
+	refuse := func(hint, format string, args ...any) ([]string, *sqlfunc.Mistake) {
+		return nil, &sqlfunc.Mistake{Msg: fmt.Sprintf(format, args...), Hint: hint}
+	}
+	derived, derivedOK := lower.KeyAmong(root, notNull)
+	someKey, unique := lower.KeyAmong(root, all)
+	key := strings.Join(named(someKey), ", ")
 	switch {
 	case !unique:
-		w.add(w.pos(at), "select the primary keys of the tables or all columns of GROUP BY, or add the option changes.op = 'op'",
+		return refuse("select the primary keys of the tables or all columns of GROUP BY, or add the option changes.op = 'op'",
 			"the rows of sink %s can change, and no columns of its query are known to identify them", q.Name)
-	case written != nil && (len(given) == 0 || !lower.Identifies(q.root, given)):
-		w.add(w.pos(at), "use "+strings.Join(named(someKey), ", "), "the key of sink %s is not known to identify the rows of its query", q.Name)
+	case written != nil && (len(given) == 0 || !lower.Identifies(root, given)):
+		return refuse("use "+key, "the key of sink %s is not known to identify the rows of its query", q.Name)
 	case written != nil: // the sink rejects a row whose key is null
-	case q.root.Unique():
-		w.add(w.pos(at), "add 1 AS id to the query, and the option key = 'id'", "sink %s has a single row, and needs a key", q.Name)
+		return nil, nil
+	case root.Unique():
+		return refuse("add 1 AS id to the query, and the option key = 'id'", "sink %s has a single row, and needs a key", q.Name)
 	case derivedOK:
-		w.setKey(named(derived))
-	default:
-		key := strings.Join(named(someKey), ", ")
-		w.add(w.pos(at), "declare it NOT NULL, filter out the nulls, or add the option key = '"+key+"' to make a null a bad record",
-			"sink %s replaces rows by their key (%s), which can be null", q.Name, key)
+		return named(derived), nil
 	}
-	if w.target.find("key") == nil { // after a mistake, so that it is not reported again
-		w.setKey(names[:1])
-	}
+	return refuse("declare it NOT NULL, filter out the nulls, or add the option key = '"+key+"' to make a null a bad record",
+		"sink %s replaces rows by their key (%s), which can be null", q.Name, key)
 }
 
 // sinkTypes returns the types of the columns that a sink writes, by name.

@@ -40,6 +40,8 @@ type Query struct {
 	// Options and Key are those of a sink. Key is its PRIMARY KEY, if it declares one.
 	Options []Option
 	Key     []string
+	// ForKeys is the result of sqlquery.BindForKeys for a sink that has an interval, a jsonb or an array. Otherwise it is nil.
+	ForKeys *sqlquery.Query
 }
 
 // Read reads a file. functions are the Go functions that its queries may call. keepsBytes reports whether the sink of a
@@ -154,6 +156,13 @@ func (r *reader) bind(rel *sqlquery.Relation) *sqlquery.Query {
 	return q
 }
 
+// bindForKeys sets the ForKeys of a sink whose query has been bound.
+func (r *reader) bindForKeys(q *Query, rel *sqlquery.Relation) {
+	if q.Bound != nil && slices.ContainsFunc(q.Bound.Columns, func(c sqlquery.Column) bool { return !c.Type.IsKey() }) {
+		q.ForKeys = sqlquery.BindForKeys(r.newBinder(), r.catalog, rel)
+	}
+}
+
 const isSink = "is a sink, which a query cannot read"
 
 // writesBytes returns sqlquery.Relation.KeepsBytes for a sink with the given options.
@@ -180,6 +189,7 @@ func (r *reader) createAs(s *ast.CreateTableAsStmt) {
 	if q.Bound, ok = r.declare(rel); ok && rel.Materialized {
 		r.Views = append(r.Views, q)
 	} else if ok {
+		r.bindForKeys(q, rel)
 		r.Sinks = append(r.Sinks, q)
 	}
 }
@@ -216,6 +226,7 @@ func (r *reader) insert(s *ast.InsertStmt) {
 	q := &Query{Name: name, At: t.At, Options: t.Options, Key: t.Key}
 	if r.Sinks = append(r.Sinks, q); !t.Broken && rel.Columns != nil {
 		q.Bound = r.bind(rel)
+		r.bindForKeys(q, rel)
 	}
 }
 

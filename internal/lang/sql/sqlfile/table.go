@@ -77,13 +77,16 @@ func (r *reader) constraint(t *sqlquery.Relation, c *ast.Constraint, columns []s
 			r.errorf(at, "write PRIMARY KEY (a, b) after the columns", "%s has two primary keys", t.Name)
 			return
 		}
+		_, written := r.targets[t.Name]
 		for _, name := range columns {
 			i := r.column(t, name, at)
 			switch {
 			case i < 0:
 				continue
-			case primary && (!t.Columns[i].Type.IsKey() || slices.Contains(t.Key, name)):
-				r.errorf(at, "", "a primary key has each column once, and none that is an interval, jsonb or an array")
+			case primary && slices.Contains(t.Key, name):
+				r.errorf(at, "", "a primary key has each column once")
+			case primary && !written && !t.Columns[i].Type.IsKey():
+				r.errorf(at, "", "the primary key of a table that is read cannot have an interval, a jsonb or an array")
 			case primary:
 				t.Key = append(t.Key, name)
 			}

@@ -192,15 +192,19 @@ func (g *grouping) key(v sqlexpr.Value, name string) *groupKey {
 	if g.rows != nil {
 		g.input = g.rows.steps.over(g.input)
 	}
+	equal := sqlexpr.Key(v)
+	if g.groupsByValue {
+		equal = v.X
+	}
 	var id []algebra.ID
-	g.input, id = g.ids.Compute(g.input, name, sqlexpr.Key(v))
+	g.input, id = g.ids.Compute(g.input, name, equal)
 	if k.input, k.column = id[0], g.input.Column(id[0]); g.set.ID != 0 {
 		k.column = g.ids.New(name, k.column.Type)
 	}
 	if !isOwnKey(v) {
 		k.result = finish(sqlexpr.Any(v), g.call)
 	}
-	if v.Type.IsKey() {
+	if v.Type.IsKey() || g.groupsByValue {
 		k.result.X = sqlexpr.Column(k.column.ID, name, v.Type, v.X.Type.Nullable || g.set.ID != 0).X
 	}
 	return k

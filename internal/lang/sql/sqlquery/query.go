@@ -62,7 +62,18 @@ type Query struct {
 // Bind binds a named query, which may read the relations in catalog. It returns nil if exprs has reported a mistake, or
 // if the query reads a broken relation.
 func Bind(exprs *sqlexpr.Binder, catalog []*Relation, r *Relation) *Query {
-	b := &binder{Binder: exprs, ids: new(algebra.Columns), catalog: catalog, views: map[*Relation]relation{}, at: r.At}
+	return bind(&binder{Binder: exprs, catalog: catalog}, r)
+}
+
+// BindForKeys is Bind for finding out which columns identify the results, and which can be null. Its tree must not be
+// run. An interval, a jsonb or an array is grouped by a key of bytes, and the result is one of the group's values. That
+// hides from the planner that the value identifies its group. In this tree, the value itself is the key.
+func BindForKeys(exprs *sqlexpr.Binder, catalog []*Relation, r *Relation) *Query {
+	return bind(&binder{Binder: exprs, catalog: catalog, groupsByValue: true}, r)
+}
+
+func bind(b *binder, r *Relation) *Query {
+	b.ids, b.views, b.at = new(algebra.Columns), map[*Relation]relation{}, r.At
 	result := b.stored(r, b.named(r))
 	if b.failed() {
 		return nil
@@ -85,7 +96,8 @@ type binder struct {
 	copied  int                    // nodes, so far
 	read    []*algebra.Node        // of the views and WITH queries that have been referred to
 
-	outermost outermost
+	outermost     outermost
+	groupsByValue bool // see BindForKeys
 }
 
 func (b *binder) failed() bool { return b.broken || len(b.Errors()) > 0 }
