@@ -1,0 +1,104 @@
+package values
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// The database table whose columns change, and the statements whose events are recorded after those of its two rows.
+const (
+	createOrders = `CREATE TABLE orders (id int PRIMARY KEY, amount int, note text);
+		INSERT INTO orders VALUES (1, 10, 'a'), (2, 5, 'b');`
+	alterOrders = `ALTER TABLE orders RENAME amount TO net_amount; UPDATE orders SET net_amount = 11 WHERE id = 1;
+		ALTER TABLE orders DROP note; UPDATE orders SET net_amount = 6 WHERE id = 2;`
+	orderChanges = 2
+)
+
+const exitStopped = 4
+
+func ordersPipeline(source events, options string) string {
+	return fmt.Sprintf(`SET on_bad_record = 'skip';
+		CREATE TABLE orders (id int PRIMARY KEY, amount int, note text) WITH (%s%s);`, source.options, options)
+}
+
+func (p project) expectOrders(want string) {
+	p.t.Helper()
+	if got := p.exits(0, "query", "orders", "--format", "csv"); !strings.Contains(got, "id,amount,note\n"+want) {
+		p.t.Errorf("the table has\n%s\nwant\n%s", got, want)
+	}
+}
+
+func expectText(t *testing.T, printed string, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if !strings.Contains(printed, part) {
+			t.Errorf("the output lacks %q:\n%s", part, printed)
+		}
+	}
+}
+
+// Each change of the columns comes as the first event after a restart. The test follows the remedies.
+func TestLostColumnStopsTheRun(t *testing.T) {
+	for _, format := range []string{"schemas", "avro"} {
+		t.Run(format, func(t *testing.T) {
+			t.Parallel()
+			p, lines := newProject(t), recorded(t, "testdata", "default", format, "orders")
+			source := newEvents(p, format)
+			source.add(lines[:2]...)
+			p.run(0, ordersPipeline(source, ""))
+
+			source.add(lines[2])
+			const renamed = `renamed."amount" = 'NEW_NAME'`
+			for range 2 {
+				expectText(t, p.run(exitStopped, ordersPipeline(source, "")), "lacks the column amount", renamed, "column_missing")
+			}
+			p.expectOrders("1,10,a\n2,5,b\n")
+			options := ", " + strings.Replace(renamed, "NEW_NAME", "net_amount", 1)
+			p.run(0, ordersPipeline(source, options))
+			p.expectOrders("1,11,a\n2,5,b\n")
+
+			source.add(lines[3])
+			const dropped = "dropped = 'note'"
+			expectText(t, p.run(exitStopped, ordersPipeline(source, options)), "lacks the column note", dropped)
+			p.run(0, ordersPipeline(source, options+", "+dropped))
+			p.expectOrders("1,11,a\n2,6,\n")
+			p.exits(0, "replay", "--verify")
+		})
+	}
+}
+
+func TestLostColumnWithoutSchemasWarns(t *testing.T) {
+	t.Parallel()
+	p, lines := newProject(t), recorded(t, "testdata", "default", "plain", "orders")
+	source := newEvents(p, "plain")
+	source.add(lines[:2]...)
+	p.run(0, ordersPipeline(source, ""))
+	source.add(lines[2])
+	expectText(t, p.run(0, ordersPipeline(source, "")), "column amount", "which earlier events had")
+	p.expectOrders("1,,a\n2,5,b\n")
+
+	source.add(lines[2:]...)
+	printed := p.run(0, ordersPipeline(source, ", renamed.amount = 'net_amount', dropped = 'note'"))
+	if strings.Contains(printed, "which earlier events had") {
+		t.Errorf("the run warns of a declared change:\n%s", printed)
+	}
+	p.expectOrders("1,11,a\n2,6,\n")
+}
+
+// Seen from its new name, a renamed column is an added one. Its earlier events may come late, or be repeated.
+func TestAddedColumnDoesNotStopTheRun(t *testing.T) {
+	for _, format := range []string{"schemas", "avro"} {
+		t.Run(format, func(t *testing.T) {
+			t.Parallel()
+			p, lines := newProject(t), recorded(t, "testdata", "default", format, "orders")
+			source := newEvents(p, format)
+			pipeline := "CREATE TABLE orders (id int PRIMARY KEY, net_amount int) WITH (" + source.options + ");"
+			for _, added := range [][]string{{lines[0], lines[2]}, lines} {
+				source.add(added...)
+				p.run(0, pipeline)
+			}
+			expectText(t, p.exits(0, "query", "orders", "--format", "csv"), "1,11\n2,6\n")
+		})
+	}
+}

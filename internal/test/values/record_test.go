@@ -1,0 +1,60 @@
+//go:build realsql
+
+package values
+
+import (
+	"cmp"
+	"encoding/json"
+	"flag"
+	"os/exec"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/tridentd/tridentd/internal/test/testenv"
+)
+
+var record = flag.Bool("record", false, "record the output of Debezium and DuckDB in testdata")
+
+func TestRecord(t *testing.T) {
+	if !*record {
+		t.Skip("needs -record")
+	}
+	recordDebezium(t, "testdata")
+	recordParquet(t, "testdata/duckdb.parquet")
+}
+
+func execute(t *testing.T, input, command string, args ...string) {
+	cmd := exec.CommandContext(t.Context(), command, args...)
+	cmd.Stdin = strings.NewReader(input)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", command, err, out)
+	}
+}
+
+// recordDebezium runs Debezium, in one JVM, and writes its events to a directory.
+func recordDebezium(t *testing.T, dir string) {
+	d := newDatabase(t, testenv.OwnPostgres(t, testenv.Set("wal_level", "logical")), createAwkward()+createOrders)
+	execute(t, "", "testdata/producers/debezium.sh", dir, d.url, doubleAwkward()+alterOrders, strconv.Itoa(rows+orderChanges))
+}
+
+// duckTypes has the types of DuckDB that differ from PostgreSQL's. Parquet's own interval has neither a sign nor
+// microseconds, so an interval is text.
+var duckTypes = map[string]string{"numeric": "DECIMAL(38,12)", "bytea": "BLOB", "jsonb": "JSON", "interval": "VARCHAR"}
+
+func recordParquet(t *testing.T, file string) {
+	d := newDatabase(t, testenv.Postgres(t), createAwkward()+doubleAwkward())
+	types := map[string]string{"id": "INTEGER"}
+	texts := each(columns(), func(c column) string {
+		types[c.id()] = cmp.Or(duckTypes[c.sql], c.sql)
+		if c.array {
+			types[c.id()] += "[]"
+			return c.id() + "::text[]"
+		}
+		return c.id() + "::text"
+	})
+	argument, err := json.Marshal(types)
+	check(t, err)
+	lines := d.lines("SELECT to_json(t)::text FROM (SELECT id, " + texts + " FROM awkward ORDER BY id) t")
+	execute(t, strings.Join(lines, "\n"), "python3", "testdata/producers/parquet.py", file, string(argument))
+}

@@ -1,0 +1,127 @@
+//go:build realsql
+
+package values
+
+import (
+	"database/sql"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	_ "modernc.org/sqlite"
+
+	"github.com/tridentd/tridentd/internal/test/testenv"
+)
+
+// fromJSON declares a table whose rows are in the file in.jsonl.
+func fromJSON(table string) string {
+	return "CREATE TABLE " + table + " WITH (connector = 'file', paths = 'in.jsonl', format = 'json');\n"
+}
+
+func (d database) expectLines(query string, want ...string) {
+	d.t.Helper()
+	if got := d.lines(query); !slices.Equal(got, want) {
+		d.t.Errorf("%s:\n got %q\nwant %q", query, got, want)
+	}
+}
+
+// A table without arrays takes the sink's fast path. PostgreSQL computes what each table must hold.
+func TestDocumentsInColumnsOfEachType(t *testing.T) {
+	t.Parallel()
+	const documents = `SELECT id, t::jsonb AS d, ARRAY[t::jsonb, t::jsonb] AS ds FROM texts`
+	tables := []struct{ columns, query, want string }{
+		{"x jsonb", "d AS x", "d"},
+		{"x json", "d AS x", "d"},
+		{"x document", "d AS x", "d"},
+		{"x text", "d AS x", "d::text"},
+		{"x jsonb[]", "ds AS x", "ds"},
+		{"x text[]", "ds AS x", "ds::text[]"},
+		{"x jsonb", "ds AS x", "to_jsonb(ds)"},
+		{"x integer", "jsonb_build_array(nullif(id, 1)) -> 0 AS x", "nullif(id, 1)"},
+		{"x date", `'"2024-02-29"'::jsonb AS x`, "date '2024-02-29'"},
+		{"x integer[]", "jsonb_build_array(id, 1) AS x", "ARRAY[id, 1]"},
+	}
+	d := newDatabase(t, testenv.Postgres(t), `CREATE DOMAIN document AS jsonb;
+		CREATE TABLE texts AS SELECT id::int, t
+		FROM unnest(ARRAY['null', NULL, '"null"', '"1"', '1', '[1, 2]', '{"a": "\\"}', '"\n"']) WITH ORDINALITY u (t, id)`)
+	p := newProject(t)
+	p.write("in.jsonl", strings.Join(d.lines("SELECT to_json(texts)::text FROM texts"), "\n")+"\n")
+	pipeline := fromJSON("texts (id int, t text)")
+	for i, table := range tables {
+		name := fmt.Sprint("s", i)
+		d.exec("CREATE TABLE " + name + " (id int, " + table.columns + ")")
+		pipeline += fmt.Sprintf("CREATE TABLE %s WITH (%s) AS SELECT id, %s FROM (%s) q;\n", name, d.sink(name), table.query, documents)
+	}
+	p.run(0, pipeline)
+	for i, table := range tables {
+		d.expectLines(fmt.Sprintf("SELECT quote_nullable(x) FROM s%d ORDER BY id", i),
+			d.lines("SELECT quote_nullable("+table.want+") FROM ("+documents+") q ORDER BY id")...)
+	}
+}
+
+func TestKeysOfArraysDocumentsAndIntervals(t *testing.T) {
+	keys := map[string][]string{ // the first two are equal in SQL, but need not be written alike
+		"text[]":   {`{a,b}`, `{"a","b"}`, `{"a,b"}`, `{}`, `{NULL}`},
+		"interval": {`1 day`, `24:00:00`, `1 mon`, `0`, `-1 day`},
+		"jsonb":    {`{"a": 1}`, `{"a": 1.0}`, `null`, `"null"`, `[1]`},
+		"jsonb[]":  {`{1.0}`, `{1}`, `{"null"}`, `{NULL}`, `{"[1]"}`},
+	}
+	for sqlType, values := range keys {
+		t.Run(sqlType, func(t *testing.T) {
+			t.Parallel()
+			d := newDatabase(t, testenv.Postgres(t), fmt.Sprintf(`CREATE TABLE src (id int PRIMARY KEY, t text);
+				CREATE TABLE derived (k %s PRIMARY KEY, n bigint); CREATE TABLE declared (LIKE derived INCLUDING ALL)`, sqlType))
+			query := "SELECT t::" + sqlType + " AS k, count(*) AS n FROM src GROUP BY 1"
+			pipeline := fromJSON("src (id int PRIMARY KEY, t text NOT NULL)") + fmt.Sprintf(`
+				CREATE TABLE derived WITH (%s) AS %s;
+				CREATE TABLE declared (k %s PRIMARY KEY, n bigint) WITH (%s);
+				INSERT INTO declared %[2]s;`, d.sink("derived"), query, sqlType, d.sink("declared"))
+			p, input := newProject(t), ""
+			for _, step := range [][]int{{0, 1, 2, 3, 4}, {1, 1, 3, 3, 4}, {2, 2, 2, 0, 2}, {4, 4, 4, 4, 4}} {
+				for id, v := range step {
+					d.exec("INSERT INTO src VALUES ($1, $2) ON CONFLICT (id) DO UPDATE SET t = excluded.t", id, values[v])
+				}
+				input += strings.Join(d.lines("SELECT to_json(src)::text FROM src"), "\n") + "\n"
+				p.write("in.jsonl", input)
+				p.run(0, pipeline)
+				for _, table := range []string{"derived", "declared"} {
+					d.expectLines(fmt.Sprintf("SELECT d::text FROM ((TABLE %s EXCEPT ALL %s) UNION ALL (%[2]s EXCEPT ALL TABLE %[1]s)) d",
+						table, query))
+				}
+			}
+		})
+	}
+}
+
+func openSQLite(p project, statements string) *sql.DB {
+	db, err := sql.Open("sqlite", p.path("out.db"))
+	check(p.t, err)
+	p.t.Cleanup(func() { _ = db.Close() })
+	_, err = db.ExecContext(p.t.Context(), statements)
+	check(p.t, err)
+	return db
+}
+
+func TestQuotedNamesOfTables(t *testing.T) {
+	t.Parallel()
+	d := newDatabase(t, testenv.Postgres(t), `CREATE SCHEMA "Sales"; CREATE SCHEMA "v1.2";
+		CREATE TABLE "Sales"."Order" (id int PRIMARY KEY); CREATE TABLE "v1.2"."a""b" (id int PRIMARY KEY);
+		CREATE TABLE "Sales"."Item" (id int PRIMARY KEY)`)
+	p := newProject(t)
+	lite := openSQLite(p, `CREATE TABLE "Order.s" (id INTEGER NOT NULL UNIQUE)`)
+	p.write("in.jsonl", `{"id":7}`+"\n")
+	pipeline := fromJSON("src (id int PRIMARY KEY)") +
+		`CREATE TABLE lite WITH (connector = 'sqlite', path = 'out.db', table = '"Order.s"') AS SELECT * FROM src;`
+	for i, table := range []string{`"Sales"."Order"`, `"v1.2"."a""b"`, `Sales.Item`} {
+		pipeline += fmt.Sprintf("CREATE TABLE s%d WITH (%s) AS SELECT * FROM src;\n", i, d.sink(table))
+	}
+	p.run(0, pipeline)
+	p.exits(0, "doctor")
+	d.expectLines(`SELECT id::text FROM (TABLE "Sales"."Order" UNION ALL TABLE "v1.2"."a""b" UNION ALL TABLE "Sales"."Item") t`,
+		"7", "7", "7")
+	var id int
+	if err := lite.QueryRowContext(t.Context(), `SELECT id FROM "Order.s"`).Scan(&id); err != nil || id != 7 {
+		t.Errorf("SQLite has %d, error %v", id, err)
+	}
+}

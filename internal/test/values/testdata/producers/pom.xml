@@ -1,0 +1,19 @@
+<project>
+  <!-- Only a list of jars: debezium.sh adds them to those of scripts/servers/debezium-jars. -->
+  <modelVersion>4.0.0</modelVersion>
+  <groupId>tridentd.servers</groupId>
+  <artifactId>avro-converter-jars</artifactId>
+  <version>1</version>
+  <packaging>pom</packaging>
+  <dependencies>
+    <dependency>
+      <groupId>io.apicurio</groupId>
+      <artifactId>apicurio-registry-utils-converter</artifactId>
+      <version>2.6.13.Final</version>
+      <exclusions>
+        <exclusion><groupId>org.apache.kafka</groupId><artifactId>*</artifactId></exclusion>
+        <exclusion><groupId>com.fasterxml.jackson.core</groupId><artifactId>*</artifactId></exclusion>
+      </exclusions>
+    </dependency>
+  </dependencies>
+</project>
