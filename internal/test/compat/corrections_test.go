@@ -13,11 +13,8 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// releasedPlan returns the plan with which a store of the release continues.
-func releasedPlan(r *release, p interface {
-	Plan() (*released.Plan, error)
-},
-) (*plan.Plan, error) {
+// releasedPlan returns the plan with which a store of the first or second release continues.
+func releasedPlan(r *release, p pipeline) (*plan.Plan, error) {
 	pl, err := released.Unwrap(p.Plan())
 	if err == nil && r == firstRelease {
 		pl, err = pl.UnderInitialSemantics(releasedStore{})

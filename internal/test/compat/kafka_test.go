@@ -2,12 +2,15 @@ package compat
 
 import (
 	"bytes"
+	"context"
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -45,4 +48,30 @@ func (w *workspace) produce(topic string, lines []byte) {
 		records = append(records, kgo.StringRecord(strings.TrimSpace(string(line))))
 	}
 	check(w.t, client.ProduceSync(w.t.Context(), records...).FirstErr())
+}
+
+// consume returns the committed records of a topic with one partition. They are sorted by key, and then by offset,
+// because the slots of a cluster write in any order.
+func (w *workspace) consume(topic string) (rows []row) {
+	w.t.Helper()
+	client, err := kgo.NewClient(kgo.SeedBrokers(w.broker.ListenAddrs()...), kgo.ConsumeTopics(topic),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
+	check(w.t, err)
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(w.t.Context(), patience)
+	defer cancel()
+	ends, err := kadm.NewClient(client).ListCommittedOffsets(ctx, topic)
+	check(w.t, err)
+	for next := int64(0); next < ends[topic][0].Offset; {
+		fetches := client.PollFetches(ctx)
+		check(w.t, fetches.Err())
+		for _, record := range fetches.Records() {
+			next = record.Offset + 1
+			if !record.Attrs.IsControl() {
+				rows = append(rows, row{"key": toJSON(w.t, string(record.Key)), "value": toJSON(w.t, string(record.Value))})
+			}
+		}
+	}
+	slices.SortStableFunc(rows, func(a, b row) int { return bytes.Compare(a["key"], b["key"]) })
+	return rows
 }

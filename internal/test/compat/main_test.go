@@ -9,11 +9,14 @@ import (
 	"github.com/tridentd/tridentd/connect/kafka"
 	"github.com/tridentd/tridentd/daemon"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/txstate"
 )
 
 // release is a released commit with the Go programs that were written against it.
 type release struct {
 	commit string
+	// semantics is the version of its new batches.
+	semantics txstate.Semantics
 	// pipelines returns the Go pipelines whose plans are recorded.
 	pipelines func(*kafka.Cluster) map[string]*engine.Pipeline
 	// programs are the main functions that its fixtures introduced, by a name that no other release uses.
@@ -21,7 +24,7 @@ type release struct {
 }
 
 // releases lists the releases, oldest first. The script regenerate records the last one.
-var releases = []*release{firstRelease, secondRelease}
+var releases = []*release{firstRelease, secondRelease, thirdRelease}
 
 // path returns the path of one of the release's records.
 func (r *release) path(name string) string { return filepath.Join("testdata", r.commit, name) }

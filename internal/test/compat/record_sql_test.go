@@ -11,14 +11,15 @@ import (
 
 func TestRecordPostgresFixtures(t *testing.T) {
 	t.Run("journal", func(t *testing.T) {
-		useDatabase(t, nil)
+		useDatabase(t, []byte("CREATE TABLE totals (shop text PRIMARY KEY, n bigint, total numeric, cheapest bigint)"))
 		r := newRecorder(t)
-		r.start("tridentd", "letters.yaml", eventsA, eventsB, payments)
-		r.edit(r.Pipeline, "ledger: {", `ledger: {postgres: {url: "${DATABASE_URL}"}, `)
-		r.edit(r.Pipeline, "tumbling: {sqlite: {path: out.db}}", `tumbling: {postgres: {url: "${DATABASE_URL}"}}`)
+		r.start("tridentd", "board.sql", items)
+		r.grow(r.Pipeline, []byte(`SET ledger.postgres.url = '${DATABASE_URL}';
+CREATE TABLE totals WITH (connector = 'postgres', url = '${DATABASE_URL}', table = 'totals') AS SELECT * FROM by_shop;
+`))
 		r.do(runLine)
-		r.leaveRecorded(eventsA, "totals")
-		r.also("files out/dead", "sqlite totals", "postgres tumbling")
+		r.leaveRecorded(items, generate(1)[items], "board")
+		r.also("files out/audit", "sqlite board", "postgres totals")
 		r.finish(postgresPrefix+"journal", func() {
 			r.dump()
 			check(t, os.RemoveAll(r.path(dataDir)))

@@ -5,6 +5,7 @@ package compat
 import (
 	"archive/tar"
 	"bytes"
+	"encoding/json"
 	"io/fs"
 	"maps"
 	"os"
@@ -17,7 +18,8 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/rogpeppe/go-internal/txtar"
 
-	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/released"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/spec"
 	"github.com/tridentd/tridentd/state"
@@ -61,7 +63,7 @@ func TestRecordPlans(t *testing.T) {
 	sources := &txtar.Archive{}
 	for _, pattern := range []string{
 		"examples/*/*.yaml", "examples/*/pipelines/*.yaml", "bench/nexmark/queries/*.yaml",
-		"internal/test/compat/" + pipelinesDir + "/*.yaml",
+		"examples/cdc/revenue.sql", "bench/nexmark/sql/*.sql", "internal/test/compat/" + pipelinesDir + "/*",
 	} {
 		files, err := fs.Glob(os.DirFS(rootDir), pattern)
 		check(t, err)
@@ -71,26 +73,31 @@ func TestRecordPlans(t *testing.T) {
 	}
 	record(t, sourcesFile, txtar.Format(sources))
 
-	all, archive := plans(t, releases[len(releases)-1], sources.Files), &txtar.Archive{}
-	for _, name := range slices.Sorted(maps.Keys(all)) {
-		archive.Files = append(archive.Files, txtar.File{Name: name, Data: all[name]})
+	pipelines := pipelinesOf(t, releases[len(releases)-1], sources.Files)
+	plans, definitions := &txtar.Archive{}, map[string]json.RawMessage{}
+	for _, name := range slices.Sorted(maps.Keys(pipelines)) {
+		pl, err := released.Unwrap(pipelines[name].Plan())
+		check(t, err)
+		plans.Files = append(plans.Files, txtar.File{Name: name, Data: planRecord(pl.Sum(), pl.Text)})
+		definitions[name] = definition.PlanFor(pl.Sum(), definition.Of(pl)).Definition
 	}
-	record(t, plansFile, txtar.Format(archive))
+	record(t, plansFile, txtar.Format(plans))
+	packer, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedBestCompression))
+	check(t, err)
+	record(t, definitionsFile, packer.EncodeAll(toJSON(t, definitions), nil))
 }
 
 func TestRecordFixtures(t *testing.T) {
 	for name, build := range map[string]func(*recorder){
 		"operators-yaml": func(r *recorder) { r.operators("tridentd", "operators.yaml") },
-		"operators-go":   func(r *recorder) { r.operators("operators", "operators") },
 		"updating-yaml":  func(r *recorder) { r.updating("tridentd", "updating.yaml") },
 		"updating-go":    func(r *recorder) { r.updating("updating", "updating") },
+		"relational-sql": (*recorder).relational,
 		"capture-yaml":   func(r *recorder) { r.capture("tridentd", "capture.yaml") },
-		"capture-go":     func(r *recorder) { r.capture("updating", "capture") },
 		"large-yaml":     func(r *recorder) { r.large("tridentd", "large.yaml") },
-		"large-go":       func(r *recorder) { r.large("updating", "large") },
 		"half-delivered": (*recorder).halfDelivered,
-		"kafka-journal":  func(r *recorder) { r.inKafka("ledger: {kafka: {}, ") },
-		"kafka-cluster":  func(r *recorder) { r.inKafka("cluster: {slots: 2}\nledger: {") },
+		"kafka-journal":  (*recorder).kafkaJournal,
+		"kafka-cluster":  (*recorder).kafkaCluster,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -268,18 +275,14 @@ func (r *recorder) operators(program, pipeline string) {
 	r.Volatile = map[string][]string{"state drawn": {"r", "u", "t"}, "state session_by_clock": {"window_end"}}
 }
 
-// leaveRecorded adds period 1 to a file, and makes the SQLite sink fail on a table, so that the next batch stays
-// recorded and uncommitted.
-func (r *recorder) leaveRecorded(file, table string) {
-	r.grow(file, generate(1)[file])
+// leaveRecorded appends to an input, and makes the SQLite sink fail on a table, so that the next batch stays recorded
+// and uncommitted.
+func (r *recorder) leaveRecorded(file string, content []byte, table string) {
+	r.grow(file, content)
 	r.execSQLite("CREATE TRIGGER refuse BEFORE INSERT ON " + table + " BEGIN SELECT abs(-9223372036854775807 - 1); END")
 	if _, stderr := r.exits(2, runLine); !strings.Contains(stderr, "phase=committing") {
 		r.t.Fatalf("the run did not stop at a recorded batch:\n%s", stderr)
 	}
 	r.execSQLite("DROP TRIGGER refuse")
 	r.Rounds = slices.Insert(r.Rounds, 0, nil)
-}
-
-func releasedPlan(_ *release, p interface{ Plan() (*plan.Plan, error) }) (*plan.Plan, error) {
-	return p.Plan()
 }

@@ -16,7 +16,21 @@ import (
 
 // updating runs a pipeline with every operator of updating streams.
 func (r *recorder) updating(program, pipeline string) {
-	// The files arrive one by one, so that the sales find the stored history and do not outrun the items.
+	r.runShop(program, pipeline)
+	r.requireIndexes("by_shop", "ranking", "over_rows", "over_all", "over_time", "inner", "left", "right", "full", "semi",
+		"anti", "expiring_join", "append_join", "as_of", "rates", "keyed_events")
+}
+
+// relational runs a pipeline with every operator of SQL.
+func (r *recorder) relational() {
+	r.runShop("tridentd", "relational.sql")
+	r.also("files out/large")
+	r.requireIndexes("groups", "join", "over", "top")
+}
+
+// runShop runs a pipeline on the items, shops, rates and sales. The files arrive one by one, so that the sales find the
+// stored history and do not outrun the items.
+func (r *recorder) runShop(program, pipeline string) {
 	files := []string{items, shops, rates, sales}
 	r.start(program, pipeline, files...)
 	for _, file := range files {
@@ -28,15 +42,13 @@ func (r *recorder) updating(program, pipeline string) {
 	}
 	r.also("sqlite board")
 	r.allChange = true
-	r.requireNodes("by_shop", "ranking", "over_rows", "over_all", "over_time", "inner", "left", "right", "full", "semi",
-		"anti", "expiring_join", "append_join", "as_of", "rates", "keyed_events")
 }
 
 func (r *recorder) capture(program, pipeline string) {
 	r.start(program, pipeline, captured)
 	r.do(runLine)
 	r.allChange = true
-	r.requireNodes("items")
+	r.require("the position of a row", "items", ".positions", anyRow)
 }
 
 // large runs a pipeline with the layouts for keys with many rows, for short-lived keys and for long lists.
@@ -46,7 +58,7 @@ func (r *recorder) large(program, pipeline string) {
 		files = append(files, bursts)
 	}
 	r.start(program, pipeline, files...)
-	// A list becomes long, and a join moves into trees, when a later batch adds to it.
+	// A list becomes long, and a join moves into its index, when a later batch adds to it.
 	all := generate(0)[visits]
 	most := len(all)*9/10 + bytes.IndexByte(all[len(all)*9/10:], '\n') + 1
 	writeFile(r.t, r.path(visits), all[:most])
@@ -55,9 +67,13 @@ func (r *recorder) large(program, pipeline string) {
 	r.do(runLine)
 	r.allChange = true
 
-	node := func(row pebblestate.Row) bool { return bytes.HasPrefix(row.Value, []byte{0x80, 0x00}) }
-	for _, name := range []string{"session_list.open", "counted_list.open", "short_sessions.open", "join_in_trees.join"} {
-		r.require("a chunk or a tree node", name, "", node)
+	isChunk := func(row pebblestate.Row) bool { return bytes.HasPrefix(row.Value, []byte{0x80, 0x00}) }
+	for _, name := range []string{"session_list.open", "counted_list.open"} {
+		r.require("a chunk", name, "", isChunk)
+	}
+	isOfIndex := func(row pebblestate.Row) bool { return bytes.HasPrefix(row.Key, []byte{0xff}) }
+	for _, name := range []string{"short_sessions.open", "join_in_trees.join"} {
+		r.require("a row of an index", name, "", isOfIndex)
 	}
 	if program == "tridentd" {
 		for _, layout := range []string{"runs", "segments"} {
@@ -68,12 +84,14 @@ func (r *recorder) large(program, pipeline string) {
 	}
 }
 
-// requireNodes checks that each of the named operators has tree nodes or chunks in its index state.
-func (r *recorder) requireNodes(operators ...string) {
+// requireIndexes checks that each of the named operators has rows in its index state.
+func (r *recorder) requireIndexes(operators ...string) {
 	for _, name := range operators {
-		r.require("a tree node", name, ".index", func(pebblestate.Row) bool { return true })
+		r.require("a row", name, ".index", anyRow)
 	}
 }
+
+func anyRow(pebblestate.Row) bool { return true }
 
 // require checks that a state whose name has the part and the suffix holds a row with a layout.
 func (r *recorder) require(layout, part, suffix string, has func(pebblestate.Row) bool) {
@@ -96,10 +114,9 @@ func (r *recorder) require(layout, part, suffix string, has func(pebblestate.Row
 // halfDelivered leaves a recorded batch that the sink audit has received and the sink board has not, as after a crash
 // between their commits.
 func (r *recorder) halfDelivered() {
-	r.start("tridentd", "board.yaml", items)
+	r.start("tridentd", "board.sql", items)
 	r.do(runLine)
-	r.requireNodes("by_shop", "ranking")
-	r.leaveRecorded(items, "board")
+	r.leaveRecorded(items, generate(1)[items], "board")
 
 	before, saved := len(r.read("files out/audit")), r.t.TempDir()
 	check(r.t, os.CopyFS(saved, os.DirFS(r.path())))
@@ -122,16 +139,31 @@ func (r *recorder) halfDelivered() {
 	r.allChange = true
 }
 
-// inKafka runs a pipeline that reads a topic and keeps its store in Kafka. The text replaces the start of its ledger.
-func (r *recorder) inKafka(ledger string) {
-	const topic = "items.jsonl" // like the file, so that it grows by the same input
-	r.start("tridentd", "board.yaml", items)
-	r.Rounds = [][]string{{topicPrefix + topic}}
-	r.edit(r.Pipeline, "ledger: {", `connections: {kafka: {brokers: ["${KAFKA_BROKERS}"]}}`+"\n"+ledger)
-	r.edit(r.Pipeline, "file: {paths: [in/items.jsonl]}", "kafka: {topics: ["+topic+"]}")
+// itemsTopic is named like the file, so that it grows by the same input.
+const itemsTopic = "items.jsonl"
+
+// kafkaJournal leaves a store in Kafka.
+func (r *recorder) kafkaJournal() {
+	r.inKafka("SET ledger.kafka.lease = '10s';")
+}
+
+// kafkaCluster leaves the slots of a cluster in Kafka. They deliver a sink, and a batch with output for it is recorded.
+func (r *recorder) kafkaCluster() {
+	r.inKafka(`SET cluster.slots = 2;
+CREATE TABLE prices WITH (connector = 'kafka', topic = 'prices', delivered_by = 'slots') AS SELECT id, price FROM items;`)
+	r.leaveRecorded(topicPrefix+itemsTopic, generate(1)[items], "board")
+	r.also("topic prices")
+}
+
+// inKafka runs a pipeline that reads a topic. The statements, which it appends, make it keep its store in Kafka.
+func (r *recorder) inKafka(statements string) {
+	r.start("tridentd", "board.sql", items)
+	r.Rounds = [][]string{{topicPrefix + itemsTopic}}
+	r.grow(r.Pipeline, []byte("SET connections.kafka.brokers = '${KAFKA_BROKERS}';\n"+statements+"\n"))
+	r.edit(r.Pipeline, "'file', paths = 'in/items.jsonl'", "'kafka', topics = '"+itemsTopic+"'")
 	check(r.t, os.Mkdir(filepath.Join(r.root, kafkaDir), 0o750))
-	r.startKafka(kfake.SeedTopics(1, topic))
-	r.produce(topic, readFile(r.t, r.path(items)))
+	r.startKafka(kfake.SeedTopics(1, itemsTopic, "prices"))
+	r.produce(itemsTopic, readFile(r.t, r.path(items)))
 	check(r.t, os.RemoveAll(r.path("in")))
 	r.do(runLine)
 	r.also("files out/audit", "sqlite board",

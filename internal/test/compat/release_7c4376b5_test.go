@@ -20,7 +20,8 @@ import (
 )
 
 var secondRelease = &release{
-	commit: "7c4376b5",
+	commit:    "7c4376b5",
+	semantics: 2,
 	pipelines: func(cluster *kafka.Cluster) map[string]*engine.Pipeline {
 		return map[string]*engine.Pipeline{
 			"capture":   updating.Capture(),

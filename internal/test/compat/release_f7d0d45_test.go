@@ -18,7 +18,8 @@ import (
 )
 
 var firstRelease = &release{
-	commit: "f7d0d45",
+	commit:    "f7d0d45",
+	semantics: 1,
 	pipelines: func(cluster *kafka.Cluster) map[string]*engine.Pipeline {
 		return map[string]*engine.Pipeline{
 			"flights":   flights.Flights(),

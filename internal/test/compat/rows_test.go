@@ -26,8 +26,8 @@ import (
 // row maps columns to their values in JSON.
 type row map[string]json.RawMessage
 
-// tables holds rows by where they come from: "state NAME", "files DIRECTORY", "sqlite TABLE", "postgres TABLE" or
-// "command LINE".
+// tables holds rows by where they come from: "state NAME", "files DIRECTORY", "sqlite TABLE", "postgres TABLE",
+// "topic NAME" or "command LINE".
 type tables map[string][]row
 
 // read returns the current rows of a table.
@@ -45,6 +45,8 @@ func (w *workspace) read(table string) []row {
 		return parseRows(w.t, out.Bytes())
 	case "files":
 		return w.readFiles(name)
+	case "topic":
+		return w.consume(name)
 	case "sqlite":
 		db := w.sqlite()
 		defer db.Close()

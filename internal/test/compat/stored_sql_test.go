@@ -23,7 +23,7 @@ func useDatabase(t *testing.T, statements []byte) {
 
 // The journal fixture has no data directory: its store exists only in the database.
 func TestPostgresDatabasesOfTheRelease(t *testing.T) {
-	for _, name := range fixtures(t, true) {
+	for _, name := range fixtures(t, postgresPrefix) {
 		t.Run(name, func(t *testing.T) {
 			w := unpack(t, name)
 			useDatabase(t, readFile(t, w.root, dumpFile))

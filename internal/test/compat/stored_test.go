@@ -15,14 +15,15 @@ const postgresPrefix = "postgres-"
 
 const ledgerTable = "command ledger PIPELINE --format json"
 
-// fixtures lists the recorded fixtures that do or do not need PostgreSQL.
-func fixtures(t *testing.T, postgres bool) (names []string) {
+// fixtures lists the recorded fixtures whose names begin with postgresPrefix, with faultPrefix or, for "", with neither.
+func fixtures(t *testing.T, prefix string) (names []string) {
 	t.Helper()
 	files, err := filepath.Glob("testdata/*/*.tar.zst")
 	check(t, err)
 	for _, file := range files {
 		name := strings.TrimSuffix(filepath.Base(file), ".tar.zst")
-		if strings.HasPrefix(name, postgresPrefix) == postgres {
+		special := strings.HasPrefix(name, postgresPrefix) || strings.HasPrefix(name, faultPrefix)
+		if strings.HasPrefix(name, prefix) && special == (prefix != "") {
 			names = append(names, filepath.Base(filepath.Dir(file))+"/"+name)
 		}
 	}
@@ -34,7 +35,7 @@ func fixtures(t *testing.T, postgres bool) (names []string) {
 
 func TestDataDirectoriesOfTheRelease(t *testing.T) {
 	t.Parallel()
-	for _, name := range fixtures(t, false) {
+	for _, name := range fixtures(t, "") {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			w := unpack(t, name)
@@ -46,7 +47,9 @@ func TestDataDirectoriesOfTheRelease(t *testing.T) {
 
 func TestSavepointsOfTheRelease(t *testing.T) {
 	t.Parallel()
-	for _, name := range []string{"f7d0d45/operators-yaml", "f7d0d45/operators-go", "7c4376b5/operators-yaml"} {
+	for _, name := range []string{
+		"f7d0d45/operators-yaml", "f7d0d45/operators-go", "7c4376b5/operators-yaml", "5435f998/operators-yaml",
+	} {
 		t.Run(name+"/exported", func(t *testing.T) {
 			t.Parallel()
 			w := unpack(t, name)
@@ -81,6 +84,12 @@ func (w *workspace) checkStored() {
 	if got := w.verify(); got != w.Verified {
 		w.t.Errorf("replay --verify covers %q, the release covered %q", got, w.Verified)
 	}
+	w.checkRows()
+}
+
+// checkRows checks that the stored data gives the release's rows.
+func (w *workspace) checkRows() {
+	w.t.Helper()
 	for _, table := range slices.Sorted(maps.Keys(w.Stored)) {
 		if d := difference(w.read(table), w.Stored[table], nil); d != "" {
 			w.t.Errorf("as stored, %s: %s", table, d)

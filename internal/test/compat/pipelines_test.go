@@ -1,0 +1,58 @@
+package compat
+
+import (
+	"fmt"
+	"path"
+	"path/filepath"
+	"testing"
+
+	"github.com/rogpeppe/go-internal/txtar"
+
+	"github.com/tridentd/tridentd/connect/kafka"
+	"github.com/tridentd/tridentd/internal/plan/released"
+	"github.com/tridentd/tridentd/spec"
+)
+
+const (
+	// sourcesFile holds a release's pipeline files by their paths in the repository, so that the originals may change.
+	sourcesFile = "pipelines.txtar"
+	// plansFile holds the planRecord of each pipeline.
+	plansFile = "plans.txtar"
+	// definitionsFile holds what a store of the release keeps of each pipeline, which includes the plans of its queries.
+	definitionsFile = "definitions.json.zst"
+)
+
+// pipeline is a pipeline in any language.
+type pipeline interface {
+	Plan() (*released.Plan, error)
+}
+
+// planRecord returns a plan hash, followed by the text that it covers.
+func planRecord(sum uint64, text string) []byte { return fmt.Appendf(nil, "%016x\n%s\n", sum, text) }
+
+// pipelinesOf returns a release's Go pipelines and those of the files, by the names under which they are recorded.
+func pipelinesOf(t *testing.T, r *release, files []txtar.File) map[string]pipeline {
+	t.Helper()
+	all := map[string]pipeline{}
+	for name, p := range r.pipelines(kafka.New("127.0.0.1:1")) { // a plan contacts no server
+		all[name+".go"] = p
+	}
+
+	// Only the names, types and purity of the functions that visits.yaml calls enter its plan.
+	options := spec.Options{Env: func(string) (string, bool) { return "", false }, Functions: []spec.Func{
+		spec.Function("family", func(*string) *string { return nil }, spec.Pure),
+		spec.Function("section", func(string) (string, error) { return "", nil }, spec.Pure),
+		spec.Function("chosen", func(*spec.Call, int64) bool { return false }, spec.OfBatch),
+	}}
+	for _, file := range files {
+		options.Dir = filepath.Join(rootDir, path.Dir(file.Name))
+		p, err := spec.Parse(file.Name, file.Data, options)
+		check(t, err)
+		name := path.Base(file.Name)
+		if all[name] != nil {
+			t.Fatalf("two pipelines are called %s", name)
+		}
+		all[name] = p
+	}
+	return all
+}
