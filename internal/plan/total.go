@@ -1,6 +1,10 @@
 package plan
 
-import "bytes"
+import (
+	"slices"
+
+	"bytes"
+)
 
 // Total describes the only row of an aggregate without groups. As in SQL, that row exists also while the aggregate has
 // no input rows. It is then said to be vacant.
@@ -22,4 +26,9 @@ func AppendVacant(dst, cells []byte) []byte { return append(append(dst, vacantMa
 // CutVacant returns the cells of a row that Exchange.Next has received from an exchange with a Total.
 func CutVacant(row []byte) (cells []byte, vacant bool) {
 	return bytes.CutPrefix(row, []byte{vacantMark})
+}
+
+// StartsWithoutInput reports whether the first batch runs even without input, so that the totals have their rows.
+func (p *Plan) StartsWithoutInput() bool {
+	return slices.ContainsFunc(p.Exchanges, func(e *Exchange) bool { return e.Total != nil && e.Total.Eager })
 }

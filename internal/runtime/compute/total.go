@@ -2,7 +2,6 @@ package compute
 
 import (
 	"context"
-	"slices"
 
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -34,9 +33,4 @@ func (w *shardWorker) createTotal(ctx context.Context, out *shardOutput) error {
 		return nil
 	}
 	return w.stage.Row(key, plan.AppendVacant(nil, zero))
-}
-
-// StartsWithoutInput reports whether the first batch runs at once, so that the totals have their rows.
-func (p *Program) StartsWithoutInput() bool {
-	return slices.ContainsFunc(p.plan.Exchanges, func(e *plan.Exchange) bool { return e.Total != nil && e.Total.Eager })
 }

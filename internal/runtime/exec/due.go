@@ -60,7 +60,7 @@ func (p *planner) nextDue() time.Time {
 // needsFirstBatch reports whether the pipeline has results even without input, and has not committed them yet.
 func (p *planner) needsFirstBatch() bool {
 	head, _ := p.line.state()
-	return head.Txid == 0 && p.program.StartsWithoutInput()
+	return head.Txid == 0 && p.plan.StartsWithoutInput()
 }
 
 // dueWithoutData reports whether batch b, which has no ranges, would close a window or fire a timer.

@@ -30,7 +30,7 @@ type firstWait struct {
 
 // waitsForFirstInput reports whether b is the first batch, and must wait for a source to fetch its first records.
 func (p *planner) waitsForFirstInput(ctx context.Context, b *batch.Batch) bool {
-	runsOnlyWithInput := len(p.sources.emitters) == 1 && !p.program.StartsWithoutInput()
+	runsOnlyWithInput := len(p.sources.emitters) == 1 && !p.plan.StartsWithoutInput()
 	if b.Txid != 1 || runsOnlyWithInput {
 		return false
 	}
@@ -79,7 +79,7 @@ func (p *planner) mayHaveInput(ctx context.Context, em emitter.Emitter) bool {
 	failing := false
 	for _, s := range em.Status() {
 		unread := s.End > p.cursorOf(s.Partition) || s.End < 0 && !s.AtEnd
-		if unread && (s.Err == nil || p.program.StartsWithoutInput()) {
+		if unread && (s.Err == nil || p.plan.StartsWithoutInput()) {
 			return true
 		}
 		failing = failing || s.Err != nil

@@ -19,8 +19,12 @@ import (
 // This file computes the rows of a stream. They look like those of a state of the kind "rows". The key of a row is that
 // of its operator, followed by the row's number within that key. In a merged stream, the number of the part comes first.
 
-// Check returns the error for a stream whose rows cannot be computed from the snapshot. It is nil for a state.
+// Check returns the error for a stream whose rows cannot be computed from the snapshot, and for a new view that a
+// migration has yet to fill.
 func (t *Table) Check() error {
+	if t.planned && t.SQL != nil && t.answers.Unchanged != nil {
+		return t.answers.Unchanged()
+	}
 	if t.Stream == nil {
 		return nil
 	}

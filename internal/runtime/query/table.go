@@ -75,10 +75,9 @@ func (a *Answers) Table(snap *pebblestate.Snapshot, name string) (*Table, error)
 	var have []string
 	for _, t := range all {
 		switch {
-		case t.planned:
-		case t.Schema.Name == name:
+		case t.Schema.Name == name && (!t.planned || t.awaitsInput()):
 			return t, nil
-		default:
+		case !t.planned:
 			have = append(have, t.Schema.Name)
 		}
 	}
@@ -94,6 +93,12 @@ func (a *Answers) Table(snap *pebblestate.Snapshot, name string) (*Table, error)
 		msg += fmt.Sprintf("; did you mean %s?", near)
 	}
 	return nil, batch.NewError(batch.Permanent, batch.CodeConfiguration, "query", errors.New(msg), hint)
+}
+
+// awaitsInput reports whether t is a table or a view in SQL that has no rows because its pipeline has had no input. A
+// pipeline with totals runs its first batch without input, and has no results before that.
+func (t *Table) awaitsInput() bool {
+	return t.SQL != nil && t.Txid() == 0 && !t.answers.plan.StartsWithoutInput()
 }
 
 // Txid is that of the table's snapshot.
