@@ -87,6 +87,7 @@ type Page struct {
 	KeyColumns int            `json:"key_columns"`
 	Rows       []Row          `json:"rows"`
 	Next       RowID          `json:"next,omitempty"`
+	Warnings   []string       `json:"warnings,omitempty"` // see Warner
 }
 
 // ChangeFeed yields the changes to a selection.

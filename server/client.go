@@ -126,7 +126,7 @@ func (c *Client) Query(ctx context.Context, name string, keys []string, w RowWri
 		return err
 	}
 	defer resp.Body.Close()
-	return readRows(resp.Body, w)
+	return readResponse(resp, w)
 }
 
 // Ledger streams the committed entries with from <= txid <= to, in order; to = 0 means no upper bound.

@@ -976,6 +976,7 @@ components:
         key_columns: {type: integer, description: How many of the columns form the key}
         rows: {type: array, items: {$ref: "#/components/schemas/Row"}}
         next: {type: string, description: The cursor of the next page; absent on the last}
+        warnings: {type: array, items: {type: string}, description: About the rows; absent if there is none}
     Result:
       type: object
       required: [txid, columns, rows, more]
@@ -984,6 +985,7 @@ components:
         columns: {$ref: "#/components/schemas/Columns"}
         rows: {type: array, items: {type: array, items: {}}}
         more: {type: boolean, description: The result has further rows}
+        warnings: {type: array, items: {type: string}, description: About the rows; absent if there is none}
     Changes:
       type: object
       required: [txid, reset, rows, deleted, dropped]

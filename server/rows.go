@@ -42,6 +42,7 @@ type rowsHead struct {
 // rowEncoder writes the answer to a query in one form.
 type rowEncoder interface {
 	RowWriter
+	Warner
 	end()
 	fail(error) // after Begin
 }

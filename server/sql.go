@@ -87,10 +87,11 @@ func (s *Server) sql(b Computing, w http.ResponseWriter, r *http.Request) {
 
 // sqlPage is the first rows of the result of an ad hoc query, with its columns.
 type sqlPage struct {
-	Txid    batch.Txid     `json:"txid"`
-	Columns []state.Column `json:"columns"`
-	Rows    []Cells        `json:"rows"`
-	More    bool           `json:"more"`
+	Txid     batch.Txid     `json:"txid"`
+	Columns  []state.Column `json:"columns"`
+	Rows     []Cells        `json:"rows"`
+	More     bool           `json:"more"`
+	Warnings []string       `json:"warnings,omitempty"`
 
 	limit, bytes int
 }
@@ -146,5 +147,5 @@ func (c *Client) askRows(req *http.Request, atLeast batch.Txid, timeout time.Dur
 		return err
 	}
 	defer resp.Body.Close()
-	return readRows(resp.Body, w)
+	return readResponse(resp, w)
 }

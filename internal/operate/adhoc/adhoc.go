@@ -111,6 +111,9 @@ func (r *runner) compute(ctx context.Context, q query.SQLRequest, pool *spill.Po
 	}
 	res, space := newResult(c, snap.Txid(), q.MaxRows, pool.NewSpace()), pool.NewSpace()
 	defer space.Close()
+	if res.warnings, err = c.warnings(); err != nil {
+		return nil, err
+	}
 	pace := r.pacer()
 	for _, s := range c.scans {
 		s.Pace = pace

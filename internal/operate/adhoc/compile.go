@@ -90,6 +90,19 @@ func compile(text string, readable []*query.Table, now time.Time, limit *scalar.
 	return c, nil
 }
 
+// warnings returns those of the tables that the query reads.
+func (c *compiled) warnings() (all []string, _ error) {
+	for _, s := range c.scans {
+		own, err := s.Warnings()
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, own...)
+	}
+	slices.Sort(all)
+	return slices.Compact(all), nil
+}
+
 // sourceName returns names that sort as their numbers do.
 func sourceName(n int) string { return fmt.Sprintf("scan %05d", n) }
 

@@ -19,6 +19,7 @@ type result struct {
 	order   opstate.ByValues
 	// The rows with the numbers from first, and below end, are written.
 	first, end int64
+	warnings   []string
 
 	space  *spill.Space
 	sorter *spill.Sorter
@@ -70,6 +71,7 @@ func (r *result) finish() error {
 }
 
 func (r *result) writeTo(w query.RowWriter) (err error) {
+	query.Warn(w, r.warnings...)
 	if err := w.Begin(r.txid, r.columns); err != nil {
 		return err
 	}

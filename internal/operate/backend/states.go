@@ -27,6 +27,8 @@ type view struct {
 	table  *query.Table
 	schema state.Schema
 	start  []byte // the row of a stream at which a page begins
+	// warnings are those of the table.
+	warnings []string
 	*query.Selection
 }
 
@@ -66,6 +68,9 @@ func (b *Backend) withView(
 	defer snap.Close() //nolint:errcheck // nothing was written
 	var v view
 	if v.table, err = find(snap, sel.State); err != nil {
+		return err
+	}
+	if v.warnings, err = v.table.Warnings(); err != nil {
 		return err
 	}
 	v.schema = v.table.Schema
@@ -127,6 +132,7 @@ func (b *Backend) Page(ctx context.Context, sel server.Selection, limit int) (p 
 	err = b.withView(ctx, b.find, sel, func(v view) (err error) {
 		p = server.Page{
 			Txid: v.table.Txid(), Columns: query.Columns(v.schema), KeyColumns: len(v.schema.Key), Rows: []server.Row{},
+			Warnings: v.warnings,
 		}
 		p.Next, err = v.page(ctx, limit, func(key []byte, row []value.Value) int {
 			cells := server.CellsOf(row)
@@ -141,6 +147,7 @@ func (b *Backend) Page(ctx context.Context, sel server.Selection, limit int) (p 
 // Scan implements server.Browser.
 func (b *Backend) Scan(ctx context.Context, sel server.Selection, w server.RowWriter) error {
 	return b.withView(ctx, b.find, sel, func(v view) error {
+		query.Warn(w, v.warnings...)
 		if err := w.Begin(v.table.Txid(), query.Columns(v.schema)); err != nil {
 			return err
 		}

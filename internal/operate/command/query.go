@@ -48,7 +48,7 @@ func queryCommand(a *app) *cobra.Command {
 			if cmd.Flags().Changed("sql") {
 				read = f.adHoc
 			}
-			if err := read(cmd.Context(), a.catalog, args, p); err != nil {
+			if err := read(cmd.Context(), a.catalog, args, warningPrinter{p, a.notify}); err != nil {
 				return usage.IfConfiguration(err)
 			}
 			return p.End()
@@ -64,6 +64,15 @@ func queryCommand(a *app) *cobra.Command {
 	cmd.Flags().DurationVar(&f.timeout, "timeout", server.DefaultCallTimeout, "with --sql or --call: give up after this time")
 	return cmd
 }
+
+// warningPrinter is a Printer that also takes the warnings about its rows.
+type warningPrinter struct {
+	Printer
+	notify func(text string)
+}
+
+// Warn implements server.Warner.
+func (p warningPrinter) Warn(text string) { p.notify("warning: " + text) }
 
 // moment returns the earlier txid or time that the flags select, or nil for the last committed txid.
 func (f *queryFlags) moment() (*datadir.Moment, error) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/state"
@@ -47,6 +48,8 @@ type watchedRows struct {
 	server.RowWriter
 	began bool
 }
+
+func (w *watchedRows) Warn(text string) { query.Warn(w.RowWriter, text) }
 
 func (w *watchedRows) Begin(txid batch.Txid, columns []state.Column) error {
 	w.began = true

@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/state"
 )
 
 // Query writes the rows of a state or a stream whose keys begin with keys to w, as of the last committed txid. t needs only
@@ -41,6 +42,13 @@ func Query(ctx context.Context, t *Target, name string, keys []string, w server.
 func (t *Target) answers(ctx context.Context, db definition.Reader) *query.Answers {
 	a := query.NewAnswers(t.Plan)
 	a.Unchanged = sync.OnceValue(func() error { return definition.Check(ctx, db, t.Plan) })
+	a.LastDeclared = func() (all []state.Schema, _ error) {
+		was, _, err := definition.Stored(ctx, db, plan.Definition{})
+		for _, s := range was.States {
+			all = append(all, s.Schema)
+		}
+		return all, err
+	}
 	return a
 }
 

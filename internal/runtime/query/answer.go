@@ -28,6 +28,9 @@ type Answers struct {
 	// Unchanged may be set before the first read. It fails if the plan cannot continue the store, so that the states of
 	// its operators do not mean what the plan says. A running pipeline has made that check.
 	Unchanged func() error
+	// LastDeclared may be set before the first read, and is used if there is no plan. It returns the states of the
+	// pipeline that last ran on the store.
+	LastDeclared func() ([]state.Schema, error)
 
 	plan *plan.Plan
 

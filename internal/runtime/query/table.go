@@ -115,6 +115,11 @@ func (t *Table) Write(ctx context.Context, keys []string, w RowWriter) error {
 	if err := CheckListable(ctx, t.snap, t.Schema); err != nil {
 		return err
 	}
+	warnings, err := t.Warnings()
+	if err != nil {
+		return err
+	}
+	Warn(w, warnings...)
 	if err := w.Begin(t.Txid(), Columns(t.Schema)); err != nil {
 		return err
 	}
