@@ -300,6 +300,10 @@ func (g *generator) item(depth int, outer, before []column) (text string, own []
 		return fmt.Sprintf(call, g.expr(kTime, 0, 0, before)) + " " + name + "(c1, c2)", columnsOf(kTime, kTime)
 	case n == 12 && before != nil:
 		return "jsonb_each_text(" + g.operand(kJSON, before) + ") " + name + "(c1, c2)", columnsOf(kText, kText)
+	case n == 15 && g.budget > 0:
+		inner, t := g.alias(), oneOf(g, untimed...)
+		g.budget--
+		return fmt.Sprintf("(SELECT %[1]s.* FROM %[2]s o, LATERAL (SELECT o.*) %[1]s) %[3]s", inner, t.name, name), t.as(name)
 	case n == 13 && g.budget > 1:
 		return "(" + g.using() + ") " + name + "(c1, c2, c3)", columnsOf(kInt, kInt, kText)
 	case n == 14 && g.budget > 1:

@@ -114,11 +114,7 @@ func (s *scope) Column(ref *ast.ColumnRef) sqlexpr.Value {
 		case len(found) > 1:
 			return s.Errorf(at, qualifiers(found), "column %s is ambiguous", strings.Join(path, "."))
 		case len(found) == 1:
-			for inner := s; inner != owner; inner = inner.parent {
-				inner.foreign++
-			}
-			owner.own++
-			return owner.read(found[0], at)
+			return s.readFrom(owner, found[0], at)
 		case final != nil && !final.unknown:
 			known := namesOf(final.columns)
 			return s.Errorf(at, cmp.Or(sqlexpr.Suggest(path[1], known), "it has "+strings.Join(known, ", ")), "%s has no column %s", path[0], path[1])
@@ -142,6 +138,15 @@ func (s *scope) find(path []string) (found []*entry, final *item) {
 		return it.columns, nil
 	}
 	return found, nil
+}
+
+// readFrom returns the value of a column of owner, which is s or a scope that encloses it, and counts the reference.
+func (s *scope) readFrom(owner *scope, e *entry, at int) sqlexpr.Value {
+	for inner := s; inner != owner; inner = inner.parent {
+		inner.foreign++
+	}
+	owner.own++
+	return owner.read(e, at)
 }
 
 // read returns the value of one of the scope's columns.

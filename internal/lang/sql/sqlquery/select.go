@@ -29,11 +29,15 @@ type target struct {
 	column
 	node  *ast.Node // nil for a column of *
 	entry *entry    // the column of *
+	owner *scope    // of that column, if it belongs to an enclosing query
 	key   *groupKey // if GROUP BY names it
 }
 
 func (t *target) bind(s *scope) sqlexpr.Value {
-	if t.entry != nil {
+	switch {
+	case t.owner != nil:
+		return s.checked(s.readFrom(t.owner, t.entry, t.at))
+	case t.entry != nil:
 		return s.checked(s.read(t.entry, t.at))
 	}
 	return s.checked(s.Bind(t.node, s))
@@ -108,8 +112,12 @@ func (k *block) targets(from names) (all []*target, unknown bool) {
 			continue
 		}
 		entries, open := from.columns, from.unknown
+		var owner *scope
 		if name := parse.Names(fields)[0]; len(fields) == 2 {
 			it := from.item(name)
+			for outer := k.outer; it == nil && outer != nil; outer = outer.parent {
+				it, owner = outer.names.item(name), outer
+			}
 			if it == nil {
 				k.scope(from, "").noColumn([]string{name, "*"}, at)
 				it = &item{unknown: true}
@@ -120,7 +128,7 @@ func (k *block) targets(from names) (all []*target, unknown bool) {
 			open = true
 		}
 		for _, e := range entries {
-			all = append(all, &target{column: column{name: e.name, at: at}, entry: e})
+			all = append(all, &target{column: column{name: e.name, at: at}, entry: e, owner: owner})
 		}
 		unknown = unknown || open
 	}

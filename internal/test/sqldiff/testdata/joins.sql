@@ -20,3 +20,8 @@ SELECT count(*) FROM (SELECT * FROM e LIMIT 3) some_rows;
 WITH few AS (SELECT x + 1 AS p, k + 1 AS q FROM e LIMIT 2) SELECT count(*) FROM (SELECT p, q FROM few EXCEPT ALL SELECT p, q FROM few) d;
 SELECT id, (SELECT 10 / b.x FROM b WHERE b.id = a.id AND b.x > 0) AS share FROM a;
 SELECT id, CASE WHEN (SELECT count(*) FROM b WHERE aid = a.id) = 1 THEN (SELECT x FROM b WHERE aid = a.id) END AS only FROM a;
+SELECT z.* FROM a, LATERAL (SELECT a.*, a.x + 1 AS next) z;
+SELECT z.* FROM a LEFT JOIN LATERAL (SELECT a.*, count(*) FROM b WHERE aid = a.id HAVING count(*) > 0) z ON true;
+SELECT id FROM a WHERE EXISTS (SELECT a.* FROM b WHERE aid = a.id AND EXISTS (SELECT a.*, b.*));
+SELECT id, (SELECT max(z.x) FROM (SELECT a.* FROM b WHERE aid = a.id) z) AS x FROM a GROUP BY id;
+SELECT x, (SELECT l.*) AS again FROM (SELECT x FROM a) l GROUP BY ROLLUP (x);
