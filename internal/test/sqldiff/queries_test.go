@@ -333,6 +333,9 @@ func (g *generator) plain(depth int, outer []column, kinds []kind) string {
 
 func (g *generator) grouped(depth int, outer []column, kinds []kind) string {
 	rows, own := g.rows(depth, outer)
+	if g.chance(20) {
+		return g.byConjunction(rows, own, kinds)
+	}
 	var keys []string
 	var groups []column
 	for range g.IntN(3) {
@@ -373,6 +376,16 @@ func (g *generator) grouped(depth int, outer []column, kinds []kind) string {
 		rows += " HAVING " + g.expr(kBool, 1, depth, simple)
 	}
 	return "SELECT " + selectList(exprs) + rows
+}
+
+// byConjunction returns a query whose HAVING repeats a key of GROUP BY that is a conjunction.
+func (g *generator) byConjunction(rows string, own []column, kinds []kind) string {
+	both := "(" + oneOf(g, own...).ref + " IS NOT NULL AND " + g.link(own, own) + ")"
+	var exprs []string
+	for _, k := range kinds {
+		exprs = append(exprs, g.aggregate(k, own, ""))
+	}
+	return "SELECT " + selectList(exprs) + rows + " GROUP BY " + both + " HAVING " + oneOf(g, "", "count(*) > 1 AND ") + both
 }
 
 // windowed returns a query with window functions over a subquery.

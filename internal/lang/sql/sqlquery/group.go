@@ -275,14 +275,20 @@ func (g *grouping) check(read []algebra.ID) (ok bool) {
 	}
 	ok = true
 	for _, id := range algebra.Distinct(read...) {
-		c, ungrouped := g.ungrouped[id]
-		if ungrouped && !slices.ContainsFunc(g.keys, func(k *groupKey) bool { return k.column.ID == id }) {
+		if g.isUngrouped(id) {
+			c := g.ungrouped[id]
 			g.Errorf(c.at, "add it to GROUP BY, or use an aggregate function such as min("+c.name+")",
 				"column %s is neither grouped by nor inside an aggregate function", c.name)
 			ok = false
 		}
 	}
 	return ok
+}
+
+// isUngrouped reports whether a column that an expression over the groups has read is one of the input, and not a key.
+func (g *grouping) isUngrouped(id algebra.ID) bool {
+	_, ofInput := g.ungrouped[id]
+	return ofInput && !slices.ContainsFunc(g.keys, func(k *groupKey) bool { return k.column.ID == id })
 }
 
 func (g *grouping) aggregate(call *ast.FuncCall) sqlexpr.Value {

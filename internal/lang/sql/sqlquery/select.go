@@ -184,7 +184,7 @@ func (s *scope) condition(n *ast.Node) (all []*expr) {
 	if n == nil {
 		return nil
 	}
-	if and := n.GetBoolExpr(); and.GetBoolop() == ast.BoolExprType_AND_EXPR {
+	if and := n.GetBoolExpr(); and.GetBoolop() == ast.BoolExprType_AND_EXPR && !s.isGroupedWhole(n) {
 		for _, term := range and.Args {
 			all = append(all, s.condition(term)...)
 		}
@@ -206,6 +206,33 @@ func (s *scope) condition(n *ast.Node) (all []*expr) {
 		s.steps.add(&algebra.Node{Op: algebra.Filter, Exprs: all})
 	}
 	return all
+}
+
+// isGroupedWhole reports whether a conjunction in HAVING is a key of GROUP BY, and its terms are not.
+func (s *scope) isGroupedWhole(and *ast.Node) bool {
+	isCondition := func(k *groupKey) bool { return k.value.Type == sqlexpr.Bool }
+	if s.groups == nil || !slices.ContainsFunc(s.groups.keys, isCondition) || !isOverOneRow(and) {
+		return false
+	}
+	ungrouped := func(n *ast.Node) bool {
+		return slices.ContainsFunc(s.Condition(n, s, s.clause).Columns(), s.groups.isUngrouped)
+	}
+	return !ungrouped(and) && slices.ContainsFunc(and.GetBoolExpr().Args, ungrouped)
+}
+
+// isOverOneRow reports whether an expression has no subquery, and calls only scalar functions. Binding it then adds
+// nothing to the query, so it may be bound more than once.
+func isOverOneRow(n *ast.Node) bool {
+	ok := true
+	parse.Walk(n, func(n *ast.Node) bool {
+		if call := n.GetFuncCall(); call != nil {
+			name := sqlexpr.FuncName(call)
+			ok = ok && call.Over == nil && !sqlexpr.IsAggregate(name) && !sqlexpr.IsSetReturning(name)
+		}
+		ok = ok && n.GetSubLink() == nil && n.GetGroupingFunc() == nil
+		return ok
+	})
+	return ok
 }
 
 // same reports whether two values are computed in the same way.
