@@ -20,8 +20,8 @@ var errFenced = errors.New("the database handle has been abandoned")
 
 // fence is the file system that Pebble uses.
 //
-// Once closed, it rejects all modifications. A handle with an unknown outcome, whose background work may never end,
-// therefore cannot touch a directory that a new handle is using.
+// Closing it waits for the modifications in progress, and it rejects all later ones. A handle with an unknown outcome,
+// whose background work may never end, therefore cannot touch a directory that a new handle is using.
 //
 // Pebble cannot handle a failed write to its log or MANIFEST: it calls Fatalf, or panics with its mutexes in an
 // inconsistent state, which kills the process. An armed fence hides such failures from Pebble: it reports them and
@@ -30,13 +30,15 @@ var errFenced = errors.New("the database handle has been abandoned")
 // The DB holds the directory's lock, which outlives Pebble's handles, so Lock gives Pebble a no-op lock.
 type fence struct {
 	vfs.FS
-	dir    string      // Pebble's own; what is copied elsewhere isn't vital
-	fail   func(error) // told of failures
-	armed  atomic.Bool // Pebble has been opened
-	down   atomic.Bool
+	dir    string                 // Pebble's own; what is copied elsewhere isn't vital
+	fail   func(error)            // told of failures
+	armed  atomic.Bool            // Pebble has been opened
+	down   atomic.Bool            // set while changing is held
 	full   atomic.Pointer[string] // the first file whose write found no space
 	once   sync.Once
 	parked chan struct{} // closed when a goroutine is parked
+	// changing is held for reading during each modification, and for writing by close.
+	changing sync.RWMutex
 	// copying is the directory that a checkpoint is being made in, which syncs it in the end rather than file by file.
 	copying atomic.Pointer[string]
 	// hurried ends each compaction at its next table. Pebble has no call for that, but takes the error for a cancellation of its own.
@@ -63,16 +65,20 @@ type noLock struct{}
 
 func (noLock) Close() error { return nil }
 
-func (f *fence) close() { f.down.Store(true) }
+func (f *fence) close() {
+	f.changing.Lock()
+	defer f.changing.Unlock()
+	f.down.Store(true)
+}
 
-func (f *fence) check(name string) error {
-	if !f.down.Load() {
-		return nil
+// modify runs op, or returns errFenced if the fence is closed. op must not call the fence.
+func (f *fence) modify(op func() error) error {
+	f.changing.RLock()
+	defer f.changing.RUnlock()
+	if f.down.Load() {
+		return errFenced
 	}
-	if f.armed.Load() && f.vital(name) {
-		select {} // like park, although the failure no longer matters
-	}
-	return errFenced
+	return op()
 }
 
 // park reports err and doesn't return.
@@ -119,22 +125,28 @@ func (f *fence) copied(path string) bool {
 
 func isMarker(name string) bool { return strings.HasPrefix(name, "marker.") }
 
+// do is modify for an operation on a file whose failure Pebble may be unable to handle.
 func (f *fence) do(name string, op func() error) error {
-	if err := f.check(name); err != nil {
-		return err
+	err := f.modify(op)
+	if !errors.Is(err, errFenced) {
+		return f.note(name, err)
 	}
-	return f.note(name, op())
+	if f.armed.Load() && f.vital(name) {
+		select {} // like park, although the failure no longer matters
+	}
+	return err
 }
 
-func (f *fence) file(name string, op func() (vfs.File, error)) (vfs.File, error) {
-	if err := f.check(name); err != nil {
+func (f *fence) file(name string, open func() (vfs.File, error)) (vfs.File, error) {
+	file := &fencedFile{fence: f, name: name}
+	err := f.do(name, func() (err error) {
+		file.File, err = open()
+		return err
+	})
+	if err != nil {
 		return nil, err
 	}
-	inner, err := op()
-	if err != nil {
-		return nil, f.note(name, err)
-	}
-	return &fencedFile{File: inner, fence: f, name: name}, nil
+	return file, nil
 }
 
 func (f *fence) Unwrap() vfs.FS { return f.FS }
@@ -196,22 +208,18 @@ func (f *fence) Remove(name string) error {
 	if f.isStaged(name) {
 		return nil // Link has moved it
 	}
-	if f.down.Load() {
-		return errFenced
-	}
-	if isMarker(f.PathBase(name)) && !f.copied(name) {
-		if err := syncDir(f.FS, f.PathDir(name)); err != nil {
-			return err
+	return f.modify(func() error {
+		if isMarker(f.PathBase(name)) && !f.copied(name) {
+			if err := syncDir(f.FS, f.PathDir(name)); err != nil {
+				return err
+			}
 		}
-	}
-	return f.FS.Remove(name)
+		return f.FS.Remove(name)
+	})
 }
 
 func (f *fence) RemoveAll(name string) error {
-	if f.down.Load() {
-		return errFenced
-	}
-	return f.FS.RemoveAll(name)
+	return f.modify(func() error { return f.FS.RemoveAll(name) })
 }
 
 func (f *fence) Rename(oldname, newname string) error {
