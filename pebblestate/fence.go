@@ -37,6 +37,8 @@ type fence struct {
 	full   atomic.Pointer[string] // the first file whose write found no space
 	once   sync.Once
 	parked chan struct{} // closed when a goroutine is parked
+	// reserve is the free space that commits leave on the device: Options.MinFreeBytes.
+	reserve int64
 	// changing is held for reading during each modification, and for writing by close.
 	changing sync.RWMutex
 	// copying is the directory that a checkpoint is being made in, which syncs it in the end rather than file by file.
@@ -48,8 +50,8 @@ type fence struct {
 // compactionOutput is what Pebble calls the tables that compactions write.
 const compactionOutput vfs.DiskWriteCategory = "pebble-compaction"
 
-func newFence(fsys vfs.FS, dir string, fail func(error)) *fence {
-	return &fence{FS: fsys, dir: dir, fail: fail, parked: make(chan struct{})}
+func newFence(o *Options, dir string, fail func(error)) *fence {
+	return &fence{FS: o.FS, dir: dir, fail: fail, reserve: max(o.MinFreeBytes, 0), parked: make(chan struct{})}
 }
 
 // stagedPath names table n of a write that is to be ingested.
@@ -245,6 +247,16 @@ func (f *fencedFile) Write(p []byte) (n int, err error) {
 func (f *fencedFile) WriteAt(p []byte, off int64) (n int, err error) {
 	err = f.fence.do(f.name, func() (err error) { n, err = f.File.WriteAt(p, off); return err })
 	return n, err
+}
+
+// Preallocate does nothing on a device that is nearly full. Pebble preallocates more than a memtable for each log, which
+// only makes syncs faster. That space must not come out of the reserve, or out of what the flush of the memtables needs.
+func (f *fencedFile) Preallocate(offset, length int64) error {
+	needed := f.fence.reserve + (1+MemTables)*length
+	if usage, err := f.fence.GetDiskUsage(f.fence.dir); err == nil && usage.AvailBytes < uint64(needed) {
+		return nil
+	}
+	return f.fence.modify(func() error { return f.File.Preallocate(offset, length) })
 }
 
 func (f *fencedFile) Sync() error {

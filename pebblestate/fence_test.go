@@ -10,6 +10,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+
+	"github.com/tridentd/tridentd/batch"
 )
 
 // slowRemoval holds the first removal of a log back, as a busy machine can hold the goroutine that Pebble has for it.
@@ -75,5 +77,42 @@ func TestCloseOfFailedStoreWaitsForARemoval(t *testing.T) {
 	defer mustClose(t, db)
 	if txid := txidOf(t, db); txid != 1 {
 		t.Errorf("reopened at txid %d", txid)
+	}
+}
+
+// preallocatingFS takes what is preallocated from its free space.
+type preallocatingFS struct{ smallFS }
+
+func (p *preallocatingFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	f, err := p.FS.Create(name, c)
+	return preallocatingFile{f, &p.free}, err
+}
+
+type preallocatingFile struct {
+	vfs.File
+	free *atomic.Uint64
+}
+
+func (preallocatingFile) Fd() uintptr { return 0 } // Pebble preallocates only for a file that has one
+
+func (f preallocatingFile) Preallocate(_, length int64) error {
+	f.free.Add(-min(uint64(length), f.free.Load()))
+	return nil
+}
+
+func TestLogsDoNotPreallocateTheReserve(t *testing.T) {
+	for free, preallocates := range map[uint64]bool{DefaultMinFreeBytes + 1<<20: false, 1 << 30: true} {
+		device := &preallocatingFS{smallFS{FS: vfs.NewMem()}}
+		device.free.Store(free)
+		o := testOptions(device)
+		o.MemTableBytes = DefaultMemTableBytes
+		db := mustOpen(t, o)
+		for txid := range batch.Txid(3) {
+			mustCommit(t, db, commitOf(txid+1))
+		}
+		mustClose(t, db)
+		if left := device.free.Load(); (left < free) != preallocates {
+			t.Errorf("%d of %d free bytes are left", left, free)
+		}
 	}
 }

@@ -252,7 +252,7 @@ func (r noRemote) Copy(context.Context, Point, PutRows) error             { retu
 // completeCopy makes dir, a Pebble checkpoint of the snapshot, a whole store that is no copy of a journal.
 func (s *Snapshot) completeCopy(ctx context.Context, dir string) (err error) {
 	o := &s.db.opts
-	p, err := openPebble(dir, o.pebbleOptions(newFence(o.FS, dir, func(error) {}), logger{o.Logger, o.Fatal}, nil))
+	p, err := openPebble(dir, o.pebbleOptions(newFence(o, dir, func(error) {}), logger{o.Logger, o.Fatal}, nil))
 	if err != nil {
 		return err
 	}

@@ -25,7 +25,7 @@ func TestTableFile(t *testing.T) {
 		written := func(t *testing.T) (*vfs.MemFS, *fence, vfs.File) {
 			t.Helper()
 			mem := vfs.NewCrashableMem()
-			fence := newFence(mem, "db", func(err error) { t.Error(err) })
+			fence := newFence(&Options{FS: mem}, "db", func(err error) { t.Error(err) })
 			if err := mem.MkdirAll("db", 0o755); err != nil {
 				t.Fatal(err)
 			}
