@@ -1,8 +1,12 @@
 package pebblestate
 
 import (
+	"encoding/json"
+	"errors"
+	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"sync"
 	"syscall"
@@ -10,6 +14,7 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
 )
@@ -90,3 +95,38 @@ type deniedLock struct {
 func (d deniedLock) Lock(name string) (io.Closer, error) {
 	return nil, &os.PathError{Op: "open", Path: name, Err: d.why}
 }
+
+// The file that names a writer outlives one that is killed, and must not make a reader look like a writer.
+func TestAwaitReadersAfterAKill(t *testing.T) {
+	o := testOptions(vfs.Default)
+	o.Dir, o.patience = filepath.Join(t.TempDir(), "words"), time.Nanosecond
+	mustClose(t, mustOpen(t, o))
+	child := exec.Command(os.Args[0], "-test.run=^$")
+	if err := child.Run(); err != nil {
+		t.Fatal(err)
+	}
+	killed := self()
+	killed.PID = child.Process.Pid
+	text, err := json.Marshal(killed)
+	if err = errors.Join(err, os.WriteFile(filepath.Join(o.Dir, ownerName), text, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+
+	read := o
+	read.ReadOnly = true
+	reader := mustOpen(t, read)
+	_, err = Open(t.Context(), o)
+	wantCode(t, err, batch.CodeStoreInUse, "which reads it")
+
+	o.AwaitReaders = true
+	o.Logger = hclog.New(&hclog.LoggerOptions{Level: hclog.Warn, Output: closeOnWrite{reader}})
+	db := mustOpen(t, o)
+	defer mustClose(t, db)
+	_, err = Open(t.Context(), o)
+	wantCode(t, err, batch.CodeStoreInUse, fmt.Sprintf("process %d", os.Getpid()))
+}
+
+// closeOnWrite closes a database when something is logged.
+type closeOnWrite struct{ db *DB }
+
+func (c closeOnWrite) Write(p []byte) (int, error) { return len(p), c.db.Close() }

@@ -1,16 +1,12 @@
 package pebblestate
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"slices"
-	"strings"
-	"syscall"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -91,43 +87,6 @@ func open(ctx context.Context, o Options) (_ *DB, err error) {
 		return nil, adviseRepair(ctx, o, err)
 	}
 	return db, nil
-}
-
-const (
-	lockPatience = 3 * time.Second // for readers, which are soon done
-	lockEvery    = 20 * time.Millisecond
-)
-
-// lockDir takes the lock that one process at a time holds. A reader, which leaves no owner's file, is waited for.
-func lockDir(ctx context.Context, o *Options) (io.Closer, error) {
-	if o.Lock != nil {
-		return noLock{}, nil
-	}
-	for deadline := time.Now().Add(cmp.Or(o.patience, lockPatience)); ; {
-		lock, err := o.FS.Lock(o.FS.PathJoin(o.Dir, lockName))
-		switch {
-		case err == nil:
-			return lock, nil
-		case o.ReadOnly && (errors.Is(err, syscall.EROFS) || errors.Is(err, fs.ErrPermission)):
-			return noLock{}, nil // the directory is read-only, or belongs to another user
-		case !errors.Is(err, platform.ErrStoreLocked) && !strings.Contains(err.Error(), "held by current process"):
-			return nil, openError(o.Dir, o.FS, err)
-		}
-		who, owned := "another process, which reads it", false
-		var h owner
-		if b, rerr := readFile(o.FS, o.FS.PathJoin(o.Dir, ownerName)); rerr == nil && json.Unmarshal(b, &h) == nil {
-			who, owned = fmt.Sprintf("process %d on %s, since %s", h.PID, h.Host, h.Started.Format(time.RFC3339)), true
-		}
-		if owned || !time.Now().Before(deadline) {
-			return nil, batch.NewError(batch.Permanent, batch.CodeStoreInUse, "open", fmt.Errorf("%s is in use by %s", o.Dir, who),
-				"stop that process first")
-		}
-		select {
-		case <-ctx.Done():
-			return nil, context.Cause(ctx)
-		case <-time.After(lockEvery):
-		}
-	}
 }
 
 func writeOwner(o *Options) error {

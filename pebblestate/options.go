@@ -56,6 +56,8 @@ type Options struct {
 	CreateIfMissing bool
 	// Lock is that of Dir, if the caller holds it; Close leaves it held. Nil: Open takes it.
 	Lock *Lock
+	// AwaitReaders makes Open wait until ctx ends, instead of three seconds, for a process that only reads Dir.
+	AwaitReaders bool
 	// Journal, whose lock the caller holds, is the authoritative copy of the database. Dir catches up with it or is
 	// created from it, and each write goes to it first. An empty journal is initialized from Dir. If nil, Dir is the
 	// only copy.

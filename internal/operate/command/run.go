@@ -173,15 +173,20 @@ func (r *Runner) Run(ctx context.Context, t *datadir.Target, s *Stopper, stderr 
 	s.log.Store(&log)
 
 	door := backend.NewDoor(log)
-	h, err := engine.Start(context.WithoutCancel(ctx), t.Pipeline, engine.Options{
+	starting, started := s.interruptStart(ctx)
+	h, err := engine.Start(starting, t.Pipeline, engine.Options{
 		DataDir: t.Root, Logger: log, UntilCaughtUp: r.until != "", Procs: r.procs, CheckDeterminism: r.twice,
 		Fresh: r.fresh, Refill: r.refill, ApproveOverwrite: r.approveOverwrite,
 		Standby: r.standby, Worker: r.Worker, Revision: r.revision, Registerer: reg, Observer: obs,
 		Drain: r.drain, Grace: grace,
 		AfterOpen: door.BeginReads, BeforeClose: door.EndReads,
 	})
+	started()
 	if err != nil {
 		bar.stop()
+		if starting.Err() != nil && errors.Is(err, context.Canceled) {
+			return nil
+		}
 		return r.hold(ctx, t, s, log, runError(err))
 	}
 	defer h.Supervisor().AddReader(door)() // for a standby that follows a journal

@@ -71,6 +71,21 @@ func (s *Stopper) listen(ctx context.Context, signals <-chan os.Signal) {
 	os.Exit(exitFailed)
 }
 
+// interruptStart returns a context that ends if a shutdown is requested before started is called. A start can wait
+// indefinitely for a command that reads the store.
+func (s *Stopper) interruptStart(ctx context.Context) (_ context.Context, started func()) {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	done := make(chan struct{})
+	go func() {
+		select {
+		case <-s.asked:
+			cancel()
+		case <-done:
+		}
+	}()
+	return ctx, func() { close(done) }
+}
+
 // passOn drains h when a shutdown is requested.
 func (s *Stopper) passOn(h *engine.Handle) {
 	go func() {

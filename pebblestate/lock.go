@@ -1,0 +1,83 @@
+package pebblestate
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/platform"
+)
+
+const (
+	lockPatience = 3 * time.Second // for readers, which are usually soon done
+	lockEvery    = 20 * time.Millisecond
+)
+
+// lockDir takes the lock that one process at a time holds. It fails at once if a writer has it, and waits for a reader.
+func lockDir(ctx context.Context, o *Options) (io.Closer, error) {
+	if o.Lock != nil {
+		return noLock{}, nil
+	}
+	deadline := time.Now().Add(cmp.Or(o.patience, lockPatience))
+	logged := false
+	for {
+		lock, err := o.FS.Lock(o.FS.PathJoin(o.Dir, lockName))
+		switch {
+		case err == nil:
+			return lock, nil
+		case o.ReadOnly && (errors.Is(err, syscall.EROFS) || errors.Is(err, fs.ErrPermission)):
+			return noLock{}, nil // the directory is read-only, or belongs to another user
+		case !errors.Is(err, platform.ErrStoreLocked) && !strings.Contains(err.Error(), "held by current process"):
+			return nil, openError(o.Dir, o.FS, err)
+		}
+		if w, ok := writerOf(o); ok {
+			return nil, inUse(o, fmt.Sprintf("process %d on %s, since %s", w.PID, w.Host, w.Started.Format(time.RFC3339)))
+		}
+		if !logged && !time.Now().Before(deadline) {
+			if !o.AwaitReaders {
+				return nil, inUse(o, "another process, which reads it")
+			}
+			o.Logger.Warn("waiting for a command that is using the data directory", "dir", o.Dir)
+			logged = true
+		}
+		select {
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		case <-time.After(lockEvery):
+		}
+	}
+}
+
+func inUse(o *Options, who string) error {
+	return batch.NewError(batch.Permanent, batch.CodeStoreInUse, "open", fmt.Errorf("%s is in use by %s", o.Dir, who),
+		"stop that process first")
+}
+
+// writerOf returns the process that has a locked directory open for writing. A reader does not write the file that
+// names it, and leaves the file of a writer that was killed.
+func writerOf(o *Options) (w owner, ok bool) {
+	b, err := readFile(o.FS, o.FS.PathJoin(o.Dir, ownerName))
+	if err != nil || json.Unmarshal(b, &w) != nil {
+		return owner{}, false
+	}
+	return w, w.Host != self().Host || !hasExited(w.PID)
+}
+
+// hasExited reports whether this machine is known to have no process with the ID.
+func hasExited(pid int) bool {
+	p, err := os.FindProcess(pid)
+	if err != nil { // only on Windows
+		return !errors.Is(err, fs.ErrPermission)
+	}
+	defer p.Release() //nolint:errcheck // it only closes a handle
+	return errors.Is(p.Signal(syscall.Signal(0)), os.ErrProcessDone)
+}
