@@ -196,8 +196,10 @@ func explainPostgres(pe *pgconn.PgError) (kind batch.Kind, code batch.Code, reme
 		return permanent, batch.CodeConfiguration, "correct the function that the message names"
 	case "54011", "54023":
 		return permanent, batch.CodeConfiguration, "use fewer columns or function arguments"
-	case "55000", "25006":
-		return transient, batch.CodeUnavailable, "connect to the primary server: this one is read-only"
+	case "25006":
+		return transient, batch.CodeUnavailable, remedyReadOnly
+	case "55000":
+		return explainObjectState(pe)
 	}
 	switch class {
 	case "08", "40", "53", "57", "25", "58":
@@ -217,6 +219,22 @@ func explainPostgres(pe *pgconn.PgError) (kind batch.Kind, code batch.Code, reme
 		return permanent, batch.CodeStoreDamaged, "restore the database from a backup"
 	}
 	return transient, batch.CodeUnavailable, "if this persists, check the server's log"
+}
+
+const remedyReadOnly = "connect to the primary server: this one is read-only"
+
+// explainObjectState explains object_not_in_prerequisite_state, a code that many unrelated conditions share.
+func explainObjectState(pe *pgconn.PgError) (kind batch.Kind, code batch.Code, remedy string) {
+	switch {
+	case pe.Routine == "CheckCmdReplicaIdentity":
+		return batch.Permanent, batch.CodeConfiguration, "run `ALTER TABLE NAME REPLICA IDENTITY FULL` for the table " +
+			"that the message names, or remove it from the publication, and start again"
+	case pe.Routine == "LockAcquireExtended": // during recovery
+		return batch.Transient, batch.CodeUnavailable, remedyReadOnly
+	case pe.SeverityUnlocalized == "FATAL": // such as a database that does not allow connections at present
+		return batch.Transient, batch.CodeUnavailable, "if this persists, check the server's log"
+	}
+	return batch.Permanent, batch.CodeConfiguration, "correct the table, view or function that the message names"
 }
 
 // noAnswer is a failure that the database didn't name.
