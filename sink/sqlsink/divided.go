@@ -94,10 +94,7 @@ var routableTypes = regexp.MustCompile(`^(text|character( varying)?(\(\d+\))?|bp
 const undividedRemedy = "remove delivered_by: slots from the sink"
 
 // checkDivided fails if the rows of one slot can affect those of another.
-func (s *Sink) checkDivided(ctx context.Context, t *shape) error {
-	if !s.cfg.Divided {
-		return nil
-	}
+func (s *Sink) checkDivided(ctx context.Context, q Queryer, t *shape) error {
 	for _, i := range t.key {
 		if c := t.columns[i]; c.Folds || !routableTypes.MatchString(c.BaseType()) {
 			return configError("give the column another type, or "+undividedRemedy, "slots cannot write to table %s: "+
@@ -105,7 +102,7 @@ func (s *Sink) checkDivided(ctx context.Context, t *shape) error {
 		}
 	}
 	var what string
-	err := s.db.QueryRowContext(ctx, `WITH tables (oid) AS (SELECT to_regclass($1) UNION SELECT relid FROM pg_partition_tree(to_regclass($1)))
+	err := q.QueryRowContext(ctx, `WITH tables (oid) AS (SELECT to_regclass($1) UNION SELECT relid FROM pg_partition_tree(to_regclass($1)))
 SELECT 'unique index or exclusion constraint ' || indexrelid::regclass FROM pg_index
 WHERE indrelid IN (TABLE tables) AND (indisexclusion OR indisunique AND (indpred IS NOT NULL OR indexprs IS NOT NULL
 	OR ARRAY(SELECT attname::text FROM pg_attribute WHERE attrelid = indrelid AND attnum = ANY ((indkey::int2[])[:indnkeyatts - 1])

@@ -96,11 +96,13 @@ func (t *transaction) exec(ctx context.Context, statement string, args ...any) e
 }
 
 func (s *Sink) begin(ctx context.Context) (*transaction, error) {
+	ctx, cancel := s.limitBegin(ctx)
+	defer cancel()
 	own, stop := context.WithCancel(context.WithoutCancel(ctx))
 	done := context.AfterFunc(ctx, stop)
 	tx, err := s.db.BeginTx(own, nil)
-	if !done() && err == nil {
-		err = errors.Join(context.Cause(ctx), tx.Rollback())
+	if !done() { // ctx has ended, which also rolls the transaction back
+		err = interrupted(ctx, err)
 	}
 	if err != nil {
 		stop()
@@ -148,6 +150,9 @@ func (s *Sink) limit(ctx context.Context) (context.Context, context.CancelFunc) 
 func (s *Sink) failure(op string, err error) error {
 	if err == nil {
 		return nil
+	}
+	if e := s.explainWait(op, err); e != nil {
+		return e
 	}
 	return s.db.Failure(op, err)
 }
@@ -202,12 +207,9 @@ func (s *Sink) Claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 	if err := s.makeProgress(ctx); err != nil {
 		return sink.Progress{}, err
 	}
-	shape, err := s.loadShape(ctx, s.db)
+	shape, err := s.loadCheckedShape(ctx)
 	if err != nil {
 		return sink.Progress{}, s.failure("reading the table's definition", err)
-	}
-	if err := s.checkDivided(ctx, &shape); err != nil {
-		return sink.Progress{}, s.failure("reading the table's constraints", err)
 	}
 	if s.keys, err = s.openKeyLog(ctx, &shape); err == nil {
 		err = s.keys.takeOver(ctx)
@@ -321,6 +323,9 @@ func (s *Sink) prepare(ctx context.Context, out *sink.Output, limit int) ([]sink
 	}
 	s.tx = tx
 	if err := s.dialect.Lock(ctx, tx, s.lockName(), s.cfg.Timeout*2/3); err != nil {
+		return nil, err
+	}
+	if err := s.limitLockWaits(ctx, tx); err != nil {
 		return nil, err
 	}
 	p, err := s.read(ctx, tx)

@@ -1,0 +1,89 @@
+package sqlsink
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/client/sqldb"
+)
+
+// A slot that has prepared a batch holds its connection and its locks until all slots have. One that waits for a
+// connection of a pooler, or behind an ALTER TABLE, therefore waits for itself, and the database cannot see that
+// deadlock. This file ends such waits. The attempt then fails, and all slots roll back.
+
+// slotLockWait is how long a slot waits for a lock. It is PostgreSQL's default deadlock_timeout.
+const slotLockWait = time.Second
+
+const lockNotAvailable = "55P03"
+
+const remedyPool = "if a pooler such as PgBouncer is in between, give its pool at least cluster.slots + 1 connections " +
+	"for each sink with delivered_by: slots, or remove that setting; otherwise check the load of the server"
+
+// limitLockWaits applies slotLockWait to the rest of a divided sink's transaction.
+func (s *Sink) limitLockWaits(ctx context.Context, tx *transaction) error {
+	if !s.cfg.Divided {
+		return nil
+	}
+	return tx.exec(ctx, fmt.Sprintf("SET LOCAL lock_timeout = %d", slotLockWait.Milliseconds()))
+}
+
+// limitBegin bounds the wait of a divided sink for BEGIN, which a pooler holds back until a connection is free.
+func (s *Sink) limitBegin(ctx context.Context) (context.Context, context.CancelFunc) {
+	if !s.cfg.Divided {
+		return ctx, func() {}
+	}
+	return context.WithTimeout(ctx, s.cfg.Timeout/3)
+}
+
+// interrupted returns why ctx has ended, along with err if the server was not reached.
+func interrupted(ctx context.Context, err error) error {
+	if _, connecting := errors.AsType[*pgconn.ConnectError](err); connecting {
+		return fmt.Errorf("%w: %w", context.Cause(ctx), err)
+	}
+	return context.Cause(ctx)
+}
+
+// loadCheckedShape is loadShape, followed by checkDivided for a divided sink. Some of their queries lock the table.
+func (s *Sink) loadCheckedShape(ctx context.Context) (t shape, err error) {
+	if !s.cfg.Divided {
+		return s.loadShape(ctx, s.db)
+	}
+	err = s.in(ctx, func(tx *transaction) (err error) {
+		if err := s.limitLockWaits(ctx, tx); err != nil {
+			return err
+		}
+		if t, err = s.loadShape(ctx, tx); err != nil {
+			return err
+		}
+		return s.checkDivided(ctx, tx, &t)
+	})
+	return t, err
+}
+
+// explainWait returns the error of a divided sink that has waited in vain, and nil for any other failure.
+func (s *Sink) explainWait(op string, err error) *batch.Error {
+	_, classified := errors.AsType[*batch.Error](err)
+	_, unreachable := errors.AsType[*pgconn.ConnectError](err)
+	if !s.cfg.Divided || classified || unreachable {
+		return nil
+	}
+	reply, replied := errors.AsType[*sqldb.PostgresError](err)
+	switch {
+	case replied && reply.Code == lockNotAvailable:
+		return batch.NewError(batch.Transient, batch.CodeTimeout, op,
+			fmt.Errorf("%s: another session holds or awaits a lock on table %s, so the slots release theirs: %w",
+				op, s.cfg.Table, err),
+			"if this persists, find that session in pg_stat_activity and pg_locks")
+	case replied && reply.Message == "query_wait_timeout", errors.Is(err, context.DeadlineExceeded):
+		return batch.NewError(batch.Transient, batch.CodeTimeout, op,
+			fmt.Errorf("%s: no answer in time, perhaps for lack of connections: all slots and the master need one at once: %w",
+				op, err),
+			remedyPool)
+	}
+	return nil
+}
