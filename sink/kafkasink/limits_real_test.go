@@ -409,16 +409,18 @@ func TestProgressIsRefreshed(t *testing.T) {
 	s := p.claimed(1).(*Sink)
 	p.deliver(s, output(1, 1, value("a")))
 	p.claimed(1) // takes the producer's id away
-	if s.again(); s.client != nil {
+	s.refreshProgress()
+	if s.client != nil {
 		t.Fatal("a producer that was fenced has written")
 	}
-	if s.again(); s.client == nil {
+	s.refreshProgress()
+	if s.client == nil {
 		t.Fatal("one failure has ended the refreshes")
 	}
 	p.holds("a")
 	gone, err := kadm.NewClient(s.client).DeleteGroup(t.Context(), "tridentd.sink."+p.cfg.Pipeline+".out")
 	must(t, errors.Join(err, gone.Err))
-	s.again()
+	s.refreshProgress()
 	got, err := s.Claim(t.Context(), 1)
 	must(t, err)
 	if got != (sink.Progress{Txid: 1, Epoch: 1, Chain: 1}) {

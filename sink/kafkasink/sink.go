@@ -26,7 +26,7 @@ type Sink struct {
 	mu       sync.Mutex
 	client   *kgo.Client   // of the claim; nil before the first, and after a failure
 	progress sink.Progress // as the group holds it; valid if there is a client
-	lapsed   bool          // a refresh has failed, and the sink has not been claimed since
+	epoch    batch.Epoch   // of the last claim, even if that has failed; 0 before the first, and once it is fenced
 	open     *sink.Progress
 	bare     bool       // the open transaction has no records, so the client does not know of it
 	txid     batch.Txid // that records without a key are placed by
@@ -89,12 +89,15 @@ func (s *Sink) Claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 // claim is Claim. REQUIRES: s.mu is held.
 func (s *Sink) claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, error) {
 	s.drop()
-	s.lapsed = false
+	s.epoch = epoch
 	// A predecessor's transaction is settled before the brokers hand the id over.
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
 	fail := func(op string, err error) (sink.Progress, error) {
 		s.drop()
+		if batch.CodeOf(err) == batch.CodeDeposed {
+			s.epoch = 0
+		}
 		return sink.Progress{}, s.failure(op, err)
 	}
 	if err := s.connect(ctx, kgo.MaxVersions(versions()), kgo.TransactionalID(TransactionalID(s.cfg.Pipeline, s.cfg.Sink)), kgo.TransactionTimeout(s.cfg.TransactionTimeout)); err != nil {
@@ -324,36 +327,38 @@ func (s *Sink) keepAlive() {
 	for {
 		select {
 		case <-t.C:
-			s.again()
+			s.refreshProgress()
 		case <-s.closing:
 			return
 		}
 	}
 }
 
-// again writes the progress as it is. After a failure it claims the sink first: no batch may come that would, for longer than a group lasts.
-func (s *Sink) again() {
+// refreshProgress writes the progress as it is. After any failure it claims the sink first, because the next batch with
+// output, which would do that, may come later than the group expires.
+func (s *Sink) refreshProgress() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.client == nil && !s.lapsed || s.open != nil {
+	if s.epoch == 0 || s.open != nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), s.cfg.Timeout)
 	defer cancel()
-	if s.lapsed {
-		was := s.progress
-		if p, err := s.claim(ctx, was.Epoch); err != nil || p != was {
-			// A progress that has changed is for the next batch's claim to find.
+	known := s.progress
+	if s.client == nil {
+		if _, err := s.claim(ctx, s.epoch); err != nil {
 			s.log.Warn("cannot reclaim the sink to keep its progress from expiring", "error", err)
-			s.drop()
-			s.lapsed = err != nil && batch.KindOf(err) == batch.Transient
 			return
 		}
 	}
 	if err := s.alone(ctx, s.progress); err != nil {
-		s.log.Warn("cannot refresh the sink's progress, which expires unless it is rewritten periodically; retrying later", "error", s.failure("refresh", err))
+		s.log.Warn("cannot refresh the sink's progress, which expires unless it is rewritten periodically; retrying later",
+			"error", s.failure("refresh", err))
 		s.drop()
-		s.lapsed = true
+	}
+	if s.progress != known { // the engine has not seen it, so the next batch must claim the sink
+		s.drop()
+		s.progress = known
 	}
 }
 
