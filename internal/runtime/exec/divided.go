@@ -19,8 +19,21 @@ import (
 // Settle waits until the slots have delivered all committed output, and notes that in the targets. It is called before
 // the first batch, with opening set, and after the last one.
 func Settle(ctx context.Context, x *Executor, opening bool, await deliver.Await) error {
+	if err := x.reviveUnlessPlanning(ctx); err != nil {
+		return x.located(err, 0)
+	}
 	head, _ := x.line.state()
 	return x.located(x.committer.targets.Settle(ctx, head, opening, await), 0)
+}
+
+// reviveUnlessPlanning reopens a store that has failed, because settling writes to it and no batch follows that would
+// reopen it. The first write after an idle time fails if Kafka has expired the ledger's transactional id.
+func (x *Executor) reviveUnlessPlanning(ctx context.Context) error {
+	if !x.planning.TryLock() { // Plan does it
+		return nil
+	}
+	defer x.planning.Unlock()
+	return x.revive(ctx)
 }
 
 // leaveRecordedToMaster has the master finish the recorded batches if slots cannot: one of their sinks already holds a

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -33,6 +34,8 @@ type Executor struct {
 	check     *recordCheck
 	committer *committer
 	profiler  *profiler
+
+	planning sync.Mutex // held by Plan, and by Settle while it reopens the store; taken before planner.mu
 
 	Aligner Aligner // reports the source transactions that batches wait for
 }
@@ -118,6 +121,8 @@ func (x *Executor) Close(ctx context.Context) error {
 // Plan fills b with the next range of every partition that has data or, if recorded is set, adopts the ranges in b.
 // It is called for one batch at a time, in txid order. ok is false if there is nothing to do.
 func (x *Executor) Plan(ctx context.Context, b *batch.Batch, recorded bool) (ok bool, err error) {
+	x.planning.Lock()
+	defer x.planning.Unlock()
 	if err = x.revive(ctx); err == nil {
 		ok, err = x.planner.planBatch(ctx, b, recorded)
 	}

@@ -58,12 +58,15 @@ func (t *term) handOver(ctx context.Context) {
 // recorded. Once the change is overdue, other batches in flight are dropped, and undelivered output is left to the next
 // version's slots. That version refuses to start if it would lose the output.
 func (t *term) mayYield(ctx context.Context, overdue bool) bool {
-	db, err := t.s.store.current()
-	if err != nil {
-		return false
-	}
 	st := t.get()
 	quiet := st.runner != nil && len(st.runner.Stats().InFlight) == 0
+	db, err := t.s.store.current()
+	if err != nil {
+		if quiet && st.settle != nil {
+			_ = st.settle() // an earlier call may have failed to reopen the store; it logs its error
+		}
+		return false
+	}
 	if head, err := db.Store().Load(ctx); err != nil || len(head.Recorded) > 0 {
 		return false
 	}
