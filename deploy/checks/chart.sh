@@ -2,6 +2,8 @@
 # The part of deploy/check that installs the chart. The cluster has no nodes, so run_pod stands in for the kubelet.
 
 TOKEN=token-of-the-deployment-check
+# A release whose chart keeps ConfigMaps with helm.sh/resource-policy.
+CHART_RELEASE=5435f998
 
 start_cluster() {
   local etcd=http://127.0.0.1:$((PORT + 1)) peer=http://127.0.0.1:$((PORT + 2))
@@ -76,6 +78,55 @@ run_pod() {
   done
 }
 
+# mounted NAME: prints the name of the ConfigMap that the new pods of a Deployment mount.
+mounted() { kubectl get deployment "$1" -o json | jq -er '.spec.template.spec.volumes[].configMap.name // empty'; }
+
+# has_version CONFIGMAP VERSION: the ConfigMap exists, and its file v has that text.
+has_version() { [[ $(kubectl get configmap "$1" -o 'jsonpath={.data.v}') == "$2" ]]; }
+
+# check_rollbacks HELM NAME ARGUMENT...: upgrades and rollbacks keep the files of old pods, and give new pods theirs.
+check_rollbacks() {
+  local helm=$1 name=$2 values=("${IMAGE[@]}" "${@:3}") released=$TMP/released-$2 first second
+  mkdir "$released"
+  git archive "$CHART_RELEASE:deploy/helm" | tar -C "$released" -x
+  "$helm" install "$name" "$released" "${values[@]}" --set-string files.v=1 >/dev/null
+  first=$(mounted "$name")
+  "$helm" upgrade "$name" "$CHART" "${values[@]}" --set-string files.v=2 >/dev/null
+  second=$(mounted "$name")
+  has_version "$first" 1
+  "$helm" rollback "$name" 1 >/dev/null
+  has_version "$(mounted "$name")" 1
+  "$helm" rollback "$name" 2 >/dev/null
+
+  "$helm" upgrade "$name" "$CHART" "${values[@]}" --set-string files.v=3 >/dev/null # revision 5
+  "$helm" upgrade "$name" "$CHART" "${values[@]}" --set-string files.v=3 --set replicas=2 >/dev/null
+  "$helm" upgrade "$name" "$CHART" "${values[@]}" --set-string files.v=4 >/dev/null # revision 7
+  has_version "$second" 2
+  "$helm" rollback "$name" >/dev/null
+  has_version "$(mounted "$name")" 3
+  kubectl delete configmap "$(mounted "$name")" >/dev/null
+  "$helm" rollback "$name" 7 >/dev/null
+  has_version "$(mounted "$name")" 4
+  "$helm" rollback "$name" 5 >/dev/null
+  has_version "$(mounted "$name")" 3
+}
+
+# mounts_as EXTENSION LINE...: the chart takes a pipeline file with these lines for that language.
+mounts_as() {
+  printf '%s\n' "${@:2}" >"$TMP/text"
+  helm template x "$CHART" "${IMAGE[@]}" --set-file "pipeline=$TMP/text" | grep "/etc/tridentd/pipeline.$1" >/dev/null
+}
+
+check_languages() {
+  local table='CREATE TABLE t (x bigint);'
+  mounts_as sql '-- pipeline: x' "SET pipeline = 'x';" "$table"
+  mounts_as sql '/*' 'pipeline: x' '*/' "/* - */ set pipeline = 'x';" "$table"
+  mounts_as sql "$table" "SET pipeline = 'x';"
+  mounts_as yaml '--- # set up with CREATE TABLE' 'pipeline: x'
+  mounts_as yaml '# CREATE TABLE t' '{"sources": {}, "pipeline": "x"}'
+  refuses 'SET pipeline' mounts_as sql "/* SET pipeline = 'x'; */" "$table"
+}
+
 check_chart() {
   local leader volume=(--set-file "pipeline=deploy/checks/visits.yaml")
   local postgres=(--set-file "pipeline=$TMP/postgres.yaml")
@@ -109,6 +160,7 @@ check_chart() {
   echo "SET pipeline = 'p';" >>"$TMP/postgres.sql"
   refuses ledger.kafka "${render[@]}" --set-file "pipeline=$TMP/postgres.sql" --set storage.mode=kafka
   "${render[@]}" --set-file "pipeline=$TMP/postgres.sql" --set storage.mode=postgres | grep /etc/tridentd/pipeline.sql >/dev/null
+  check_languages
   refuses api.tokenSecret "${render[@]}" "${volume[@]}" --set api.enabled=true,api.tlsAtProxy=true
   refuses api.tlsSecret "${render[@]}" "${volume[@]}" --set api.enabled=true,api.tokenSecret=t
   refuses replicaCount "${render[@]}" "${volume[@]}" --set replicaCount=2
@@ -128,9 +180,8 @@ check_chart() {
   # These pods are not run, because they need Kafka.
   install_chart standbys deployment "${kafka[@]}" --set storage.mode=kafka,replicas=2
   kubectl get pod standbys -o json | jq -e '.spec.containers[0].args | index("--standby")'
-  helm upgrade standbys "$CHART" --reuse-values --set-json 'files={"t.csv":"a"}' >/dev/null
-  kubectl get configmap "$(kubectl get pod standbys -o json | jq -er '.spec.volumes[].configMap.name // empty')"
-  helm rollback standbys >/dev/null
+  check_rollbacks "$HELM3" three "${kafka[@]}" --set storage.mode=kafka
+  check_rollbacks helm four "${kafka[@]}" --set storage.mode=kafka
   install_chart workers deployment "${cluster[@]}" --set storage.mode=cluster,replicas=3
   kubectl get pod workers -o json | jq -e '.spec.containers[0].readinessProbe.httpGet.path == "/readyz"'
   kubectl get pod workers -o json | jq -e '.spec.containers[0].env | any(.name == "TRIDENTD_REVISION")'

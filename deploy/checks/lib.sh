@@ -5,22 +5,30 @@ DIST=$WORK/dist
 
 as_root() { if ((EUID)); then sudo "$@"; else "$@"; fi; }
 
-# install_tools puts the tools in PATH. It installs nothing in the system, so no package can start a service.
-install_tools() {
-  local conda=(kubernetes-helm=4.2 kubernetes-server=1.34 kubernetes-client=1.34 etcd=3.4 shellcheck)
-  local cache=${XDG_CACHE_HOME:-$HOME/.cache}/tridentd/deploy-conda tool missing=()
+# conda NAME PACKAGE...: fetches packages from conda-forge into the cache, and prints the directory of their programs.
+conda() (
+  local cache=${XDG_CACHE_HOME:-$HOME/.cache}/tridentd/$1 packages=("${@:2}")
   mkdir -p "$cache"
-  (
-    flock 8
-    [[ $(cat "$cache/complete" 2>/dev/null) != "${conda[*]}" ]] || exit 0
-    command -v micromamba >/dev/null || die "install micromamba, which fetches ${conda[*]}"
-    say "fetching ${conda[*]} from conda-forge (once)"
+  exec 8>"$cache/lock"
+  flock 8
+  if [[ $(cat "$cache/complete" 2>/dev/null) != "${packages[*]}" ]]; then
+    command -v micromamba >/dev/null || die "install micromamba, which fetches ${packages[*]}"
+    say "fetching ${packages[*]} from conda-forge (once)" >&2
     rm -rf "$cache/complete" "$cache/root"
-    micromamba create -y -p "$cache/root" --override-channels -c conda-forge "${conda[@]}" >"$cache/log" 2>&1 ||
+    micromamba create -y -p "$cache/root" --override-channels -c conda-forge "${packages[@]}" >"$cache/log" 2>&1 ||
       die "micromamba failed (log: $cache/log)"
-    echo "${conda[*]}" >"$cache/complete"
-  ) 8>"$cache/lock" || exit 1
-  PATH=$cache/root/bin:$PATH
+    echo "${packages[*]}" >"$cache/complete"
+  fi
+  echo "$cache/root/bin"
+)
+
+# install_tools puts the tools in PATH, and Helm 3 in $HELM3. It installs nothing in the system, so no package can start
+# a service.
+install_tools() {
+  local bin tool missing=()
+  bin=$(conda deploy-conda kubernetes-helm=4.2 kubernetes-server=1.34 kubernetes-client=1.34 etcd=3.4 shellcheck) || exit 1
+  PATH=$bin:$PATH
+  HELM3=$(conda deploy-helm3 kubernetes-helm=3.19)/helm || exit 1
   for tool in curl jq mandoc openssl prometheus rpm skopeo socat systemd-analyze umoci; do
     command -v "$tool" >/dev/null || missing+=("${tool%-analyze}")
   done

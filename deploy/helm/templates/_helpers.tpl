@@ -6,8 +6,9 @@
 
 {{/* The ConfigMap that pods mount. A Deployment has one for each version of the pipeline: see configmap.yaml. */}}
 {{- define "tridentd.configMap" -}}
-{{ include "tridentd.name" . }}-pipeline
-{{- if ne .Values.storage.mode "volume" }}-{{ list .Values.pipeline .Values.files | toJson | sha256sum | trunc 10 }}{{ end -}}
+{{ include "tridentd.name" . }}
+{{- if eq .Values.storage.mode "volume" }}-pipeline
+{{- else }}-version-{{ list .Values.pipeline .Values.files | toJson | sha256sum | trunc 10 }}{{ end -}}
 {{- end }}
 
 {{- define "tridentd.selector" -}}
@@ -27,15 +28,23 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- else }}{{ $repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}{{ end -}}
 {{- end }}
 
-{{/* Takes the text of a pipeline file, and returns its name in the pod, which tells the language. */}}
+{{/*
+Takes the text of a pipeline file, and returns its name in the pod, which tells the language. After any line comments,
+SQL begins with a block comment or a statement.
+*/}}
 {{- define "tridentd.file" -}}
-{{- if and (regexMatch `(?i)\bcreate\s+table\b` .) (not (regexMatch `(?m)^\W*pipeline"?:` .)) }}pipeline.sql{{ else }}pipeline.yaml{{ end -}}
+{{- if regexMatch `(?i)^(\x{FEFF}|[\s;]|--.*\n)*(/\*|(set|create|insert)\b)` . }}pipeline.sql{{ else }}pipeline.yaml{{ end -}}
+{{- end }}
+
+{{/* Takes SQL, and returns it without comments, strings and the quotes of names. */}}
+{{- define "tridentd.statements" -}}
+{{ regexReplaceAll `'[^']*'|--.*|/\*(?s:.*?)\*/` . " " | replace `"` "" }}
 {{- end }}
 
 {{/* Takes the text of a pipeline file, and returns YAML that has its sections ledger and cluster. */}}
 {{- define "tridentd.settings" -}}
 {{- if eq (include "tridentd.file" .) "pipeline.yaml" }}{{ . }}{{ else -}}
-{{- $statements := regexReplaceAll `'[^']*'|--.*|/\*(?s:.*?)\*/|"` . "" -}}
+{{- $statements := include "tridentd.statements" . -}}
 ledger: { {{- regexFind `(?i)\bset\s+ledger\.(postgres|kafka)` $statements | ext | trimPrefix "." | lower }} }
 {{ if regexMatch `(?i)\bset\s+cluster\.` $statements }}cluster: {}{{ end }}
 {{- end -}}
@@ -53,7 +62,8 @@ ledger: { {{- regexFind `(?i)\bset\s+ledger\.(postgres|kafka)` $statements | ext
 {{- define "tridentd.check" -}}
 {{- $pipeline := required "set the pipeline with --set-file pipeline=FILE" .Values.pipeline | include "tridentd.settings" | fromYaml -}}
 {{- with $pipeline.Error }}{{ fail (print "pipeline is neither SQL nor a YAML mapping; use --set-file: " .) }}{{ end -}}
-{{- if and (eq (include "tridentd.file" .Values.pipeline) "pipeline.sql") (not (regexMatch `(?im)^[^-\n]*\bset\s+pipeline\b` .Values.pipeline)) -}}
+{{- $named := include "tridentd.statements" .Values.pipeline | regexMatch `(?i)\bset\s+pipeline\b` -}}
+{{- if and (eq (include "tridentd.file" .Values.pipeline) "pipeline.sql") (not $named) -}}
   {{- fail "the pods do not know the name of the file, so name the pipeline in it: SET pipeline = 'NAME';" -}}
 {{- end -}}
 {{- range list "pipeline.yaml" "pipeline.sql" }}{{ if hasKey $.Values.files . }}{{ fail (printf "files: the name %s is reserved" .) }}{{ end }}{{ end -}}
