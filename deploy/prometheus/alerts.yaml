@@ -87,7 +87,10 @@ groups:
 
       - alert: TridentdWatermarkStuck
         expr: |
-          changes(max by (namespace, job, pipeline, source) (tridentd_watermark_timestamp_seconds)[15m:1m]) == 0
+          (
+            changes(max by (namespace, job, pipeline, source) (tridentd_watermark_timestamp_seconds)[15m:1m]) == 0
+              or min by (namespace, job, pipeline, source) (tridentd_watermark_missing) == 1
+          )
             and sum by (namespace, job, pipeline, source) (increase(tridentd_records_total[10m])) > 0
         for: 15m
         labels: {severity: warning}

@@ -178,6 +178,24 @@ tests:
         exp_samples:
           - {labels: '{alertname="TridentdWatermarkStuck", pipeline="p", source="stuck"}', value: 1}
 
+  - name: a watermark is stuck before there is one
+    interval: 1m
+    input_series:
+      - {series: 'tridentd_watermark_missing{pipeline="p", instance="a", source="stuck"}', values: 1x30}
+      - {series: 'tridentd_records_total{pipeline="p", instance="a", source="stuck"}', values: 0+9x30}
+      - {series: 'tridentd_watermark_missing{pipeline="p", instance="a", source="empty"}', values: 1x30}
+      - {series: 'tridentd_records_total{pipeline="p", instance="a", source="empty"}', values: 0x30}
+      - {series: 'tridentd_watermark_missing{pipeline="p", instance="a", source="slow"}', values: 1x9 0x20}
+      - {series: 'tridentd_watermark_timestamp_seconds{pipeline="p", instance="a", source="slow"}', values: _x10 0+60x20}
+      - {series: 'tridentd_records_total{pipeline="p", instance="a", source="slow"}', values: 0+9x30}
+      - {series: 'tridentd_records_total{pipeline="p", instance="a", source="untimed"}', values: 0+9x30}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 14m, exp_samples: []}
+      - expr: *firing
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="TridentdWatermarkStuck", pipeline="p", source="stuck"}', value: 1}
+
   - name: rejected rows
     interval: 1m
     input_series:

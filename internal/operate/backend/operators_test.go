@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/emitter/gen"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/window"
 )
 
 // addOperators adds a second source with the same records, and operators that combine, retract and have helpers.
@@ -146,4 +147,21 @@ func TestWatermarkMetrics(t *testing.T) {
 		t.Errorf("the lag is %f, expected about %f", lag, before)
 	}
 	w.equal("a source without event time", w.metric("tridentd_watermark_timestamp_seconds", "more"), -1)
+	w.equal("a watermark is present", w.metric("tridentd_watermark_missing", "in"), 0)
+	w.equal("none is expected", w.metric("tridentd_watermark_missing", "more"), -1)
+}
+
+func TestMetricOfAMissingWatermark(t *testing.T) {
+	t.Parallel()
+	w := startWorld(t, func(p *engine.Pipeline) {
+		source := gen.New(gen.Config{Partitions: 1, Count: 1, Make: func(_ *batch.Rand, _ int32, _ int64, r *batch.Record) {
+			r.Value = []byte("not JSON")
+		}})
+		timed := engine.From(p, "bad", source, codec.JSON[sale]()).EventTime(func(s sale) time.Time { return time.Unix(s.Second, 0) }, 0)
+		byUser := engine.GroupByWindow(timed, window.Tumbling(time.Minute), func(s sale) string { return s.User }, "user")
+		engine.Aggregate(byUser, "never", agg.Count[sale]("n"))
+	}, 2, time.Hour)
+	w.await("the input is processed", func() bool { return w.h.Supervisor().Profile().Records == 3 })
+	w.equal("the watermark is missing", w.metric("tridentd_watermark_missing", "bad"), 1)
+	w.equal("and has no time", w.metric("tridentd_watermark_timestamp_seconds", "bad"), -1)
 }

@@ -1,12 +1,15 @@
 package run
 
 import (
+	"slices"
 	"strconv"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/txstate"
 )
 
 // statusMetrics are the metrics that are derived from a Status.
@@ -19,7 +22,7 @@ type statusMetrics struct {
 	sink      struct{ txid, records *prometheus.Desc }
 	ledger    struct{ first, held, base, bytes *prometheus.Desc }
 	savepoint struct{ txid, age, seconds, bytes, made, failing, failures *prometheus.Desc }
-	watermark struct{ time, lag *prometheus.Desc }
+	watermark struct{ time, lag, missing *prometheus.Desc }
 	cluster   clusterMetrics
 	operators operatorMetrics
 }
@@ -54,6 +57,7 @@ func newStatusMetrics(labels prometheus.Labels) *statusMetrics {
 
 	m.watermark.time = desc("watermark_timestamp_seconds", "The watermark of a source with event time.", "source")
 	m.watermark.lag = desc("watermark_lag_seconds", "The present time minus the watermark.", "source")
+	m.watermark.missing = desc("watermark_missing", "1 while a source with event time has no watermark yet.", "source")
 
 	m.mirror.txid = desc("mirror_txid",
 		"The txid up to which a mirror of the committed positions has been written.", "mirror")
@@ -84,6 +88,16 @@ func newStatusMetrics(labels prometheus.Labels) *statusMetrics {
 		"Failed attempts to create a scheduled savepoint since the process started.")
 	m.cluster, m.operators = newClusterMetrics(desc), newOperatorMetrics(desc)
 	return m
+}
+
+// collectMissingWatermarks sends a sample for each source with event time, given the watermarks that there are.
+func (m *statusMetrics) collectMissingWatermarks(out samples, sources []*plan.Source, marks []txstate.Watermark) {
+	for _, s := range sources {
+		if s.Time != nil {
+			present := slices.ContainsFunc(marks, func(w txstate.Watermark) bool { return w.Source == s.ID })
+			out.gauge(m.watermark.missing, truth(!present), s.ID)
+		}
+	}
 }
 
 // collect sends the samples of st. A value that is not known has no sample.
