@@ -19,10 +19,11 @@ type VerifyOptions struct {
 // Verify replays the ledger in a temporary store and compares the results with the recorded ones. The pipeline may be
 // running. If a batch differs, errors.As finds a [*replay.Different] in the error.
 func Verify(ctx context.Context, t Target, o VerifyOptions) (report replay.Report, err error) {
-	err = t.do(ctx, reads, func(target *datadir.Target) (err error) {
-		report, err = datadir.Verify(ctx, target, datadir.ReplayOptions{
+	err = t.do(ctx, reads, func(target *datadir.Target) error {
+		r, err := datadir.Verify(ctx, target, datadir.ReplayOptions{
 			From: o.From, To: o.To, Procs: o.Procs, AnyPlan: o.AnyPlan, Logger: t.Logger,
 		})
+		report = replay.Report(r)
 		return err
 	})
 	return report, err

@@ -16,7 +16,6 @@ import (
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/server"
@@ -60,12 +59,10 @@ const replayShare = 8
 // New returns the backend of a run. stop requests a shutdown. The caller closes the backend after its server.
 func New(h *engine.Handle, stop func()) *Backend {
 	pl := run.PlanOf(h.Supervisor())
-	target := datadir.Target{
-		Pipeline: engine.Wrap(released.Of(pl)), Plan: pl, Root: filepath.Dir(h.Dir()), Dir: h.Dir(), Live: ownStore{h},
-	}
+	target := datadir.Target{Plan: pl, Root: filepath.Dir(h.Dir()), Dir: h.Dir(), Live: ownStore{h}}
 	small, replays := *pl, target
 	small.Memory = max(h.MemoryLimit()/replayShare, engine.MinMemoryLimit)
-	replays.Pipeline, replays.Plan, replays.MemoryLimit = engine.Wrap(released.Of(&small)), &small, small.Memory
+	replays.Plan, replays.MemoryLimit = &small, small.Memory
 	queries := datadir.NewQueries(pl)
 	b := &Backend{
 		h: h, target: &target, replays: &replays, answers: queries.Answers(), queries: queries, sql: newSQL(h, queries.Answers()),

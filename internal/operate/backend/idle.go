@@ -30,7 +30,7 @@ func NewIdle(t *datadir.Target, why error, stop func()) *Idle {
 // RunStatus is the status of the run that has not started.
 func (b *Idle) RunStatus() engine.Status {
 	return engine.Status{
-		Pipeline: b.target.Pipeline.Name(), Dir: b.target.Dir, Began: b.began,
+		Pipeline: b.target.Plan.Name, Dir: b.target.Dir, Began: b.began,
 		Reasons: []string{b.why.Error()}, Failure: b.why, FailureSince: b.began, Failing: true,
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/internal/operate/datadir"
-	"github.com/tridentd/tridentd/replay"
+	"github.com/tridentd/tridentd/internal/runtime/replay"
 	"github.com/tridentd/tridentd/savepoint"
 	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/txstate"

@@ -13,7 +13,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/internal/runtime/query"
-	"github.com/tridentd/tridentd/replay"
+	"github.com/tridentd/tridentd/internal/runtime/replay"
 	"github.com/tridentd/tridentd/state"
 )
 

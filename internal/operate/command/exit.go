@@ -7,7 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/usage"
-	"github.com/tridentd/tridentd/replay"
+	"github.com/tridentd/tridentd/internal/runtime/replay"
 )
 
 // The exit codes.

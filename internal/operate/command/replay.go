@@ -15,7 +15,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/humanize"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
-	"github.com/tridentd/tridentd/replay"
+	"github.com/tridentd/tridentd/internal/runtime/replay"
 )
 
 // replayFlags are the settings of replay.

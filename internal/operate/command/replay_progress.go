@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/humanize"
-	"github.com/tridentd/tridentd/replay"
+	"github.com/tridentd/tridentd/internal/runtime/replay"
 	"github.com/tridentd/tridentd/txstate"
 )
 

@@ -16,9 +16,9 @@ import (
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/released"
+	"github.com/tridentd/tridentd/internal/runtime/replay"
 	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/pebblestate"
-	"github.com/tridentd/tridentd/replay"
 	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/txstate"
 )

@@ -11,8 +11,8 @@ import (
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/query"
+	"github.com/tridentd/tridentd/internal/runtime/replay"
 	"github.com/tridentd/tridentd/pebblestate"
-	"github.com/tridentd/tridentd/replay"
 	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/state"
 )
@@ -64,7 +64,7 @@ func (h *history) explain(
 	var steps []replay.RowStep // the last q.Limit
 	limited, cancel := context.WithTimeout(ctx, q.Timeout)
 	defer cancel()
-	traced, err := replay.Trace(limited, h.Pipeline, o, schema.Name, key, func(s replay.RowStep) {
+	traced, err := replay.Trace(limited, h.Plan, o, schema.Name, key, func(s replay.RowStep) {
 		if s.Txid >= q.From {
 			x.Total++
 			steps = append(steps[max(0, len(steps)+1-q.Limit):], s)

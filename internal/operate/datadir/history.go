@@ -14,8 +14,8 @@ import (
 	"github.com/tridentd/tridentd/internal/base/scratch"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/runtime/replay"
 	"github.com/tridentd/tridentd/pebblestate"
-	"github.com/tridentd/tridentd/replay"
 	"github.com/tridentd/tridentd/savepoint"
 )
 
@@ -86,7 +86,7 @@ func (h *history) build(ctx context.Context, txid batch.Txid, dir string) error 
 	if err != nil || base == txid {
 		return err
 	}
-	_, err = replay.Verify(ctx, h.Pipeline, replay.Options{
+	_, err = replay.Verify(ctx, h.Plan, replay.Options{
 		Store: h.db, Dir: dir, Base: base > 0, To: txid, MemoryLimit: h.MemoryLimit,
 		SkipStates: h.db.Placement().Seeded, // see rollForward
 	})

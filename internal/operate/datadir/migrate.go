@@ -21,8 +21,8 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/convert"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
+	"github.com/tridentd/tridentd/internal/runtime/replay"
 	"github.com/tridentd/tridentd/pebblestate"
-	"github.com/tridentd/tridentd/replay"
 	"github.com/tridentd/tridentd/savepoint"
 	"github.com/tridentd/tridentd/state"
 )
@@ -395,7 +395,7 @@ func (m *migration) build(ctx context.Context, dir string, e edit.Migration, r *
 func (m *migration) refill(ctx context.Context, dir string, e *edit.Migration) (*pebblestate.DB, error) {
 	o := replay.Options{Store: m.db, Dir: dir, MemoryLimit: m.MemoryLimit}
 	stop := m.o.Progress.watch(&o)
-	err := replay.Refill(ctx, m.Pipeline, o, replay.Refilling{
+	err := replay.Refill(ctx, m.Plan, o, replay.Refilling{
 		Sources: e.Sources, States: e.Rename, Drop: e.Drop, Retimed: e.Retimed, FromInput: m.o.FromInput,
 		Note: func(text string) { m.notef("%s", text) },
 	})

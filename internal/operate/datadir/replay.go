@@ -14,8 +14,8 @@ import (
 	"github.com/tridentd/tridentd/internal/base/scratch"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/runtime/replay"
 	"github.com/tridentd/tridentd/pebblestate"
-	"github.com/tridentd/tridentd/replay"
 	"github.com/tridentd/tridentd/savepoint"
 )
 
@@ -111,7 +111,7 @@ func (t *Target) verify(ctx context.Context, o replay.Options, progress Progress
 		}
 	}
 	stop := progress.watch(&o)
-	rep, err := replay.Verify(ctx, t.Pipeline, o)
+	rep, err := replay.Verify(ctx, t.Plan, o)
 	stop()
 	if err != nil || o.Base {
 		return rep, usage.IfConfiguration(err)
@@ -218,7 +218,7 @@ func Dump(ctx context.Context, t *Target, o DumpOptions) (different *replay.Diff
 		}
 		ro := o.of(t, h.db)
 		ro.From, ro.To = 0, o.Txid
-		if err := replay.Input(ctx, t.Pipeline, ro, o.Record); err != nil {
+		if err := replay.Input(ctx, t.Plan, ro, o.Record); err != nil {
 			return usage.IfConfiguration(err)
 		}
 		if _, kept, err := h.db.Changes(ctx, o.Txid); err != nil {
@@ -231,7 +231,7 @@ func Dump(ctx context.Context, t *Target, o DumpOptions) (different *replay.Diff
 			}
 			ro.Base = base > 0
 		}
-		from, err := replay.Writes(ctx, t.Pipeline, ro, o.Write)
+		from, err := replay.Writes(ctx, t.Plan, ro, o.Write)
 		different = from.Different
 		return usage.IfConfiguration(err)
 	})

@@ -16,8 +16,8 @@ import (
 	"github.com/tridentd/tridentd/internal/base/platform"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
+	"github.com/tridentd/tridentd/internal/runtime/replay"
 	"github.com/tridentd/tridentd/pebblestate"
-	"github.com/tridentd/tridentd/replay"
 	"github.com/tridentd/tridentd/savepoint"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -165,7 +165,7 @@ func (r *restore) rollForward(ctx context.Context, dir string, to batch.Txid) er
 	}
 	defer db.Close() //nolint:errcheck // nothing was written
 	// The rows of a cluster may be what was lost, so only the digests of its batches are compared.
-	_, err = replay.Verify(ctx, r.Pipeline, replay.Options{
+	_, err = replay.Verify(ctx, r.Plan, replay.Options{
 		Store: db, Dir: dir, Base: true, To: to, MemoryLimit: r.MemoryLimit, SkipStates: db.Placement().Seeded,
 	})
 	if batch.CodeOf(err) != batch.CodePlanChanged {

@@ -14,27 +14,11 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// Value is one column of a row. Its methods that are not listed here are for this module's own use.
-//
-//	String() string  the value as queries print it; "null" for null
-//	IsNull() bool
-//
-// These panic unless the value is not null and has the matching type, which state.Column.Type names:
-//
-//	Bool() bool
-//	Int() int64
-//	Float() float64
-//	Decimal() decimal.Decimal
-//	Str() string
-//	Bytes() []byte
-//	Time() time.Time
-type Value = value.Value
-
 // Change is one key of a state that differs between two stores. A row that isn't there is nil.
 type Change struct {
 	Schema   state.Schema // in the later store
-	Key      []Value
-	Was, Now []Value // the value columns, each side by its own schema
+	Key      []value.Value
+	Was, Now []value.Value // the value columns, each side by its own schema
 }
 
 // Schemas returns a state's schema in each of two snapshots. A snapshot that lacks the state gets the other's schema.

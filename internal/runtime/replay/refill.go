@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
@@ -19,19 +18,14 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Refilling describes how a pipeline differs from the one that wrote the ledger.
+// Refilling describes how a pipeline differs from the one that wrote the ledger. The public type of this name documents
+// the fields.
 type Refilling struct {
-	// Sources and States list renamed sources and states, keyed by their old names.
 	Sources, States map[string]string
-	// Drop lists the states whose rows are discarded. Their imported rows are not restored.
-	Drop []string
-	// Retimed lists the sources whose event time is reset. All other watermarks end at their values in the store.
-	Retimed []string
-	// FromInput reads what the sources still hold, up to the committed positions, without comparing it. Input from
-	// before the ledger's first entry is read in synthetic batches.
-	FromInput bool
-	// Note is called with each way in which that differs from rerunning the original batches. FromInput requires it.
-	Note func(text string)
+	Drop            []string
+	Retimed         []string
+	FromInput       bool
+	Note            func(text string)
 }
 
 // Refill reruns the whole ledger of o.Store with a possibly changed pipeline, into a new store in o.Dir. The new states
@@ -39,11 +33,8 @@ type Refilling struct {
 // seeds. The input must match the recording; the results are not compared.
 //
 // Removed sources are skipped, and no batch reads sources that were added.
-func Refill(ctx context.Context, p *engine.Pipeline, o Options, how Refilling) (err error) {
-	r, err := newRun(p, o)
-	if err != nil {
-		return err
-	}
+func Refill(ctx context.Context, p *plan.Plan, o Options, how Refilling) (err error) {
+	r := newRun(p, o)
 	if err := r.choose(ctx); err != nil {
 		return err
 	}

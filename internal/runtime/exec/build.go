@@ -1,4 +1,4 @@
-package engine
+package exec
 
 import (
 	"fmt"
@@ -6,8 +6,7 @@ import (
 	"runtime/debug"
 )
 
-// Build identifies the code that computes batches: revision, Go version, architecture and architecture level. Each
-// ledger entry records it, because two builds may differ in the last bit of a float.
+// Build identifies the running program, for the ledger: its revision, Go version, architecture and architecture level.
 func Build() string {
 	id := "unknown"
 	level := ""

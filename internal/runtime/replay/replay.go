@@ -15,10 +15,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/base/scratch"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
@@ -35,84 +33,46 @@ const DefaultPending = 4
 // batches change is written once. With more, reads would pass through too many overlays.
 const together = 16
 
-// Options are the settings of a replay. Store has no default.
+// Options are the settings of a replay. The public type of this name documents the fields.
 type Options struct {
-	// Store holds the ledger to replay. It is only read.
-	Store *pebblestate.DB
-	// To is the last batch to run; 0 is the last committed.
-	To batch.Txid
-	// From is the first batch to compare; 0 means the first of all. Earlier batches still run, to build the state.
-	From batch.Txid
-	// Dir is where the replayed store is built and left. It must not contain a store yet. If empty, a temporary
-	// directory is used and then removed.
-	Dir string
-	// Scratch declares that Dir will be discarded, so only what the replay needs is stored in it.
-	Scratch bool
-	// Base declares that Dir holds a restored savepoint. The replay begins there instead of at the first batch.
-	Base bool
-	// Savepoint restores the oldest savepoint of the store's history within a txid range, into a directory that does
-	// not exist yet; ok is false if there is none. It is called if the replay cannot begin at the first batch and no
-	// base snapshot is older. May be nil.
-	Savepoint func(ctx context.Context, from, to batch.Txid, dir string) (ok bool, err error)
-	// AnyPlan also runs and compares batches recorded under another plan. The differences show the effect of the
-	// change.
-	AnyPlan bool
-	// SkipStates skips the comparison of the final states.
-	SkipStates bool
-	// Procs limits how many partitions and shards are processed at once (default: twice GOMAXPROCS, as each waits for
-	// its own fetches). Pending limits the batches in flight (default: DefaultPending). Neither affects the results.
+	Store          *pebblestate.DB
+	To             batch.Txid
+	From           batch.Txid
+	Dir            string
+	Scratch        bool
+	Base           bool
+	Savepoint      func(ctx context.Context, from, to batch.Txid, dir string) (ok bool, err error)
+	AnyPlan        bool
+	SkipStates     bool
 	Procs, Pending int
-	// MemoryLimit is like engine.Options.MemoryLimit: a limit in bytes that the batches in flight share. A limit set on
-	// the pipeline takes precedence. Default: none.
-	MemoryLimit int64
-	// Begins is called with the number of batches about to run. May be nil.
-	Begins func(batches int64)
-	// Committed is called after each batch, in txid order. It must not block. May be nil.
-	Committed func(e *txstate.Entry)
-	Logger    hclog.Logger // default: none
+	MemoryLimit    int64
+	Begins         func(batches int64)
+	Committed      func(e *txstate.Entry)
+	Logger         hclog.Logger
 }
 
-// Report is the result of a replay.
+// Report is the result of a replay. The public type of this name documents the fields.
 type Report struct {
-	From, To batch.Txid
-	Batches  int64 // that were compared
-	Records  int64 // in them
-	Took     time.Duration
-	// States reports that the rows of all states were compared, which requires To to be the last committed batch.
-	States bool
-	// Kept counts the batches whose kept changes were compared individually.
-	Kept int64
-	// Reworded counts the compared batches that were recorded under [txstate.SemanticsInitial] and whose digests of
-	// rejected rows or dead letters could not be reproduced. Those digests cover step labels and error messages, which
-	// may have been reworded since. Their rejected rows were compared without that text, and their dead letters by count.
-	Reworded int64
-	// Adopted counts the compared batches that were recorded with operators that have been replaced since. Their input
-	// and the states that can be queried were compared. The digests of operators' private states and of sinks, and with
-	// them the chain, were taken from the ledger.
-	Adopted int64
-	// PrivateDiffers reports that the final states differ only in the form of operators' private rows, as they may in a
-	// store that an earlier release began.
+	From, To       batch.Txid
+	Batches        int64
+	Records        int64
+	Took           time.Duration
+	States         bool
+	Kept           int64
+	Reworded       int64
+	Adopted        int64
 	PrivateDiffers bool
-	// TextDiffers reports that rows of the final state _rejected differ in their step label or cause, and in nothing else.
-	TextDiffers bool
-	// Before is the first differing batch before From, if any. Later results that build on its values may also differ.
-	Before *Different
-	// Skipped is a txid below From whose input is gone, so that the replay began at a later base snapshot or savepoint.
-	// It is 0 if there is none.
-	Skipped batch.Txid
-	// Since is the change to the current plan; batches of earlier plans were not run. Behind is the next change, and To
-	// is the last batch before it. Each is nil if there is no such change.
-	Since, Behind *PlanChange
+	TextDiffers    bool
+	Before         *Different
+	Skipped        batch.Txid
+	Since, Behind  *PlanChange
 }
 
 // Verify reruns the batches up to o.To and compares them with the ledger. It returns a *Different for the first batch
 // that differs, or another error if it cannot compare.
-func Verify(ctx context.Context, p *engine.Pipeline, o Options) (Report, error) {
-	r, err := newRun(p, o)
-	if err == nil {
-		err = r.followStore(ctx)
-	}
-	if err != nil {
+func Verify(ctx context.Context, p *plan.Plan, o Options) (Report, error) {
+	r := newRun(p, o)
+	if err := r.followStore(ctx); err != nil {
 		return Report{}, err
 	}
 	if err := r.choose(ctx); err != nil {
@@ -136,19 +96,16 @@ func Verify(ctx context.Context, p *engine.Pipeline, o Options) (Report, error) 
 	return rep, r.inBase(err)
 }
 
-func newRun(p *engine.Pipeline, o Options) (*run, error) {
-	pl, err := released.Unwrap(p.Plan())
-	if err != nil {
-		return nil, err
-	}
+func newRun(p *plan.Plan, o Options) *run {
 	if o.Pending <= 0 {
 		o.Pending = DefaultPending
 	}
 	if o.Logger == nil {
 		o.Logger = hclog.NewNullLogger()
 	}
-	own := *pl // the pipeline's may be shared
-	return &run{o: o, plan: &own, memory: exec.NewBudget(cmp.Or(pl.Memory, o.MemoryLimit, exec.DefaultMemoryLimit()), 0, pl.Batch.MaxBytes), sum: own.Sum(), same: map[uint64]bool{}}, nil
+	own := *p // the caller's may be shared
+	memory := exec.NewBudget(cmp.Or(p.Memory, o.MemoryLimit, exec.DefaultMemoryLimit()), 0, p.Batch.MaxBytes)
+	return &run{o: o, plan: &own, memory: memory, sum: own.Sum(), same: map[uint64]bool{}}
 }
 
 // followStore switches to the plan that continues the store, which may keep the meaning of an earlier release.
@@ -262,7 +219,7 @@ func usage(format string, args ...any) error {
 
 // verify runs and compares.
 func (r *run) verify(ctx context.Context) (rep Report, err error) {
-	began := time.Now()
+	began := time.Now() // clock: for the report only
 	rep = Report{From: r.o.From, To: r.o.To, Since: r.since, Behind: r.behind}
 	db, err := r.openStore(ctx)
 	if err != nil {
@@ -282,7 +239,7 @@ func (r *run) verify(ctx context.Context) (rep Report, err error) {
 		defer stop()
 	}
 	before, err := r.drive(ctx, db, r.base+1, r.o.To, r.o.From)
-	rep.Took = time.Since(began)
+	rep.Took = time.Since(began) // clock: for the report only
 	rep.Kept, rep.Reworded, rep.Adopted = r.kept.Load(), r.reworded, r.adopted
 	if before != nil {
 		r.before = r.told(ctx, before)
@@ -359,7 +316,7 @@ func (r *run) failed(ctx context.Context, err error) error {
 func (r *run) drive(ctx context.Context, db *pebblestate.DB, first, last, from batch.Txid) (before *verify.Difference, err error) {
 	cfg := exec.Config{
 		Plan: r.plan, DB: db, Shards: db.Shards(), Logger: r.o.Logger, Procs: cmp.Or(r.o.Procs, 2*runtime.GOMAXPROCS(0)),
-		Build: engine.Build(), PlanSum: r.sum, Now: time.Now,
+		Build: exec.Build(), PlanSum: r.sum, Now: time.Now, // clock: no result depends on it
 		Hooks:     exec.Hooks{OnWrites: r.wrote, OnCommit: r.o.Committed},
 		Overrides: exec.Overrides{Sources: r.open, Mark: r.knows, Tables: r.table},
 	}

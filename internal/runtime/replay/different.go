@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/verify"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -114,7 +114,7 @@ func (r *run) causes(ctx context.Context, d *verify.Difference) []string {
 	if e != nil && e.Plan != r.plan.Sum() {
 		all = append(all, "the pipeline's definition has changed since")
 	}
-	if now := engine.Build(); e != nil && e.Build != now {
+	if now := exec.Build(); e != nil && e.Build != now {
 		all = append(all, fmt.Sprintf("the batch was made by another build (%s, this is %s)", e.Build, now))
 	}
 	if len(all) == 0 {

@@ -9,8 +9,8 @@ import (
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/base/scratch"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 )
@@ -35,12 +35,10 @@ type Traced struct {
 // after o.From. o.Savepoint should restore the newest savepoint in its range. After an error the result says how far
 // Trace came.
 func Trace(
-	ctx context.Context, p *engine.Pipeline, o Options, name string, key []byte, yield func(RowStep),
+	ctx context.Context, p *plan.Plan, o Options, name string, key []byte, yield func(RowStep),
 ) (_ Traced, err error) {
-	r, err := newRun(p, o)
-	if err == nil {
-		err = r.followStore(ctx)
-	}
+	r := newRun(p, o)
+	err = r.followStore(ctx)
 	if err == nil {
 		err = r.choose(ctx)
 	}

@@ -10,9 +10,9 @@ import (
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/base/scratch"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -23,7 +23,7 @@ import (
 // Input calls yield with the records that batch o.To read, in partition and offset order. If a partition's records
 // differ from what the batch read, none of them is passed, and the error names the partition and range, with
 // batch.CodeUnreplayable or a more specific code. Records are valid until yield returns.
-func Input(ctx context.Context, p *engine.Pipeline, o Options, yield func(p batch.Partition, r *batch.Record) error) (err error) {
+func Input(ctx context.Context, p *plan.Plan, o Options, yield func(p batch.Partition, r *batch.Record) error) (err error) {
 	r, e, err := oneBatch(ctx, p, o)
 	if err != nil || e.Reset {
 		return err
@@ -90,12 +90,9 @@ func copyRecord(r *batch.Record) batch.Record {
 }
 
 // oneBatch finds the ledger entry of batch o.To.
-func oneBatch(ctx context.Context, p *engine.Pipeline, o Options) (*run, *txstate.Entry, error) {
-	r, err := newRun(p, o)
-	if err == nil {
-		err = r.followStore(ctx)
-	}
-	if err != nil {
+func oneBatch(ctx context.Context, p *plan.Plan, o Options) (*run, *txstate.Entry, error) {
+	r := newRun(p, o)
+	if err := r.followStore(ctx); err != nil {
 		return nil, nil, err
 	}
 	if err := r.choose(ctx); err != nil {
@@ -110,12 +107,12 @@ func oneBatch(ctx context.Context, p *engine.Pipeline, o Options) (*run, *txstat
 // Write is what a batch did to one key of a state.
 type Write struct {
 	Schema state.Schema
-	Key    []Value // as many columns as could be decoded: of a dropped window its start
+	Key    []value.Value // as many columns as could be decoded: of a dropped window its start
 	// Op is "set", "add" (Change is merged into what is there), "delete", or "drop window" (all rows whose key begins with Key).
 	Op     string
-	Change []Value // what is added
+	Change []value.Value // what is added
 	// Old and New are the values before and after the batch, or nil if there is no row. Known reports which are known.
-	Old, New           []Value
+	Old, New           []value.Value
 	KnownOld, KnownNew bool
 }
 
@@ -131,7 +128,7 @@ type Written struct {
 
 // Writes calls yield with the writes of batch o.To, ordered by state and key. It reads the kept changes, or else reruns
 // the batches up to o.To as Verify does. It does nothing for an entry that NoBatch names.
-func Writes(ctx context.Context, p *engine.Pipeline, o Options, yield func(Write) error) (from Written, err error) {
+func Writes(ctx context.Context, p *plan.Plan, o Options, yield func(Write) error) (from Written, err error) {
 	r, e, err := oneBatch(ctx, p, o)
 	if err != nil {
 		return from, err
